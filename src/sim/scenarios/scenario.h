@@ -17,6 +17,8 @@ struct scenario {
     void (*play)(struct run *r);
 };
 
+#define SCENARIO(play, nodes, text) const struct scenario scenario_##play = {#play, text, nodes, play}
+
 /* All of them; `name` NULL behind the last. */
 extern const struct scenario *const scenarios[];
 const struct scenario *scenario_find(const char *name);

@@ -35,9 +35,7 @@ static void set_aside_and_back(struct run *r)
     expect_value(r, "key", "new", true);
     expect_absent(r, "secret");
 }
-const struct scenario scenario_set_aside_and_back = {
-    "set_aside_and_back", "a replica is down for long, is evicted, and is readmitted by itself", 5,
-    set_aside_and_back};
+SCENARIO(set_aside_and_back, 5, "a replica is down for long, is evicted, and is readmitted by itself");
 
 #define UNHEARD 24
 
@@ -73,8 +71,7 @@ static void aside_hands_over(struct run *r)
     for (int i = 0; i < UNHEARD; i++)
         expect_value(r, keys[i], "here alone", true);
 }
-const struct scenario scenario_aside_hands_over = {
-    "aside_hands_over", "an evicted node hands over the rows that only it has", 5, aside_hands_over};
+SCENARIO(aside_hands_over, 5, "an evicted node hands over the rows that only it has");
 
 /* Three of five are left, and could change the ring; but new homes would read only the one that missed the put. */
 static void two_homes_stay(struct run *r)
@@ -93,9 +90,7 @@ static void two_homes_stay(struct run *r)
     expect_aside(r, at[1], 120000);
     expect_value(r, "key", "value", true);
 }
-const struct scenario scenario_two_homes_stay = {
-    "two_homes_stay", "two replicas of a key die at once; neither is evicted before the other is back", 5,
-    two_homes_stay};
+SCENARIO(two_homes_stay, 5, "two replicas of a key die at once; neither is evicted before the other is back");
 
 static void three_stay(struct run *r)
 {
@@ -110,8 +105,7 @@ static void three_stay(struct run *r)
     start(r, 1);
     expect_home(r, 1, 120000);
 }
-const struct scenario scenario_three_stay = {"three_stay", "members die one after another; three stay", 4,
-                                             three_stay};
+SCENARIO(three_stay, 4, "members die one after another; three stay");
 
 static void away_for_too_long(struct run *r)
 {
@@ -132,9 +126,8 @@ static void away_for_too_long(struct run *r)
     expect_home(r, at[0], 300000);
     expect_absent(r, "secret");
 }
-const struct scenario scenario_away_for_too_long = {
-    "away_for_too_long", "a replica returns after tombstones were collected, and starts with an empty store",
-    5, away_for_too_long};
+SCENARIO(away_for_too_long, 5,
+         "a replica returns after tombstones were collected, and starts with an empty store");
 
 /* ---- with the limits of kvd, for as long as --seconds says */
 
@@ -209,6 +202,4 @@ static void away_for_days(struct run *r)
     if (how == CUT_OFF && in_time)
         expect_value(r, keys[PUT_ALONE], "here alone", true);
 }
-const struct scenario scenario_away_for_days = {
-    "away_for_days", "a replica is dead, partitioned or paused for --seconds, under the limits of kvd", 5,
-    away_for_days};
+SCENARIO(away_for_days, 5, "a replica is dead, partitioned or paused for --seconds, under the limits of kvd");

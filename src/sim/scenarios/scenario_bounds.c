@@ -160,24 +160,13 @@ static void bound_alone(struct run *r)
     expect_elapsed(r, "the warning", started_us, 2000, 2500);
 }
 
-const struct scenario scenario_bound_node_down = {
-    "bound_node_down", "a dead node is noticed in seconds, re-replicated after 30 s and evicted after 10 min",
-    4, bound_node_down};
-const struct scenario scenario_bound_anti_entropy = {
-    "bound_anti_entropy", "replicas compare their data within ten minutes, and seconds after one returns", 3,
-    bound_anti_entropy};
-const struct scenario scenario_bound_tombstones = {
-    "bound_tombstones", "a tombstone is collected after 122 s, even after a restart", 3, bound_tombstones};
-const struct scenario scenario_bound_restarting_member = {
-    "bound_restarting_member", "tombstones are collected if a member stays up for 70 s", 4,
-    bound_restarting_member};
-const struct scenario scenario_bound_many_tombstones = {
-    "bound_many_tombstones", "the tombstones of all partitions wait out their minute together", 1,
-    bound_many_tombstones};
-const struct scenario scenario_bound_ring_change = {
-    "bound_ring_change", "a ring change leaves out a member that has been down for 20 s", 5,
-    bound_ring_change};
-const struct scenario scenario_bound_timeout = {"bound_timeout", "an unanswered request ends after 2 s", 3,
-                                                bound_timeout};
-const struct scenario scenario_bound_alone = {
-    "bound_alone", "a node that finds no other node warns after 2 s", 3, bound_alone};
+SCENARIO(bound_node_down, 4,
+         "a dead node is noticed in seconds, re-replicated after 30 s and evicted after 10 min");
+SCENARIO(bound_anti_entropy, 3,
+         "replicas compare their data within ten minutes, and seconds after one returns");
+SCENARIO(bound_tombstones, 3, "a tombstone is collected after 122 s, even after a restart");
+SCENARIO(bound_restarting_member, 4, "tombstones are collected if a member stays up for 70 s");
+SCENARIO(bound_many_tombstones, 1, "the tombstones of all partitions wait out their minute together");
+SCENARIO(bound_ring_change, 5, "a ring change leaves out a member that has been down for 20 s");
+SCENARIO(bound_timeout, 3, "an unanswered request ends after 2 s");
+SCENARIO(bound_alone, 3, "a node that finds no other node warns after 2 s");

@@ -25,8 +25,7 @@ static void partition_during_join(struct run *r)
     expect(r, put(r, "key", "after", true) == KV_OK, "strict puts are taken again");
     expect_value(r, "key", "after", true);
 }
-const struct scenario scenario_partition_during_join = {
-    "partition_during_join", "the network splits 2|3 while a node joins", 5, partition_during_join};
+SCENARIO(partition_during_join, 5, "the network splits 2|3 while a node joins");
 
 static void joiner_dies(struct run *r)
 {
@@ -42,9 +41,8 @@ static void joiner_dies(struct run *r)
     expect_members(r, 6, CHANGE_MS);
     expect_value(r, "key", "after", true);
 }
-const struct scenario scenario_joiner_dies = {
-    "joiner_dies", "a joining node crashes; the change is rolled back, and completes when the node returns",
-    5, joiner_dies};
+SCENARIO(joiner_dies, 5,
+         "a joining node crashes; the change is rolled back, and completes when the node returns");
 
 static void source_dies(struct run *r)
 {
@@ -58,8 +56,7 @@ static void source_dies(struct run *r)
     expect_value(r, "key", "before", true);
     start(r, source);
 }
-const struct scenario scenario_source_dies = {
-    "source_dies", "a streaming source crashes, and the other replicas stream instead", 5, source_dies};
+SCENARIO(source_dies, 5, "a streaming source crashes, and the other replicas stream instead");
 
 static void proposer_dies(struct run *r)
 {
@@ -71,8 +68,7 @@ static void proposer_dies(struct run *r)
     expect_members(r, 6, CHANGE_MS);
     start(r, 1);
 }
-const struct scenario scenario_proposer_dies = {
-    "proposer_dies", "the proposer of a ring change crashes after the first step", 5, proposer_dies};
+SCENARIO(proposer_dies, 5, "the proposer of a ring change crashes after the first step");
 
 static void displaced_home_dies_in_switch(struct run *r)
 {
@@ -86,9 +82,8 @@ static void displaced_home_dies_in_switch(struct run *r)
     expect_value(r, "key", "before", true);
     start(r, home);
 }
-const struct scenario scenario_displaced_home_dies_in_switch = {
-    "displaced_home_dies_in_switch", "an old replica crashes after reads have moved to the new replicas", 5,
-    displaced_home_dies_in_switch};
+SCENARIO(displaced_home_dies_in_switch, 5,
+         "an old replica crashes after reads have moved to the new replicas");
 
 static void make_far(struct run *r, uint32_t from, uint32_t to)
 {
@@ -148,9 +143,7 @@ static void switch_half_known(struct run *r)
     if (there)
         expect_value(r, key, "value", true);
 }
-const struct scenario scenario_switch_half_known = {
-    "switch_half_known", "two nodes are unreachable when the first node enters the SWITCH phase", 5,
-    switch_half_known};
+SCENARIO(switch_half_known, 5, "two nodes are unreachable when the first node enters the SWITCH phase");
 
 static void make_deaf(struct run *r, uint32_t nodes, uint32_t node)
 {
@@ -176,10 +169,8 @@ static void given_up_and_joiner_lost(struct run *r)
     start(r, 3);
     expect_members(r, 3, CHANGE_MS);
 }
-const struct scenario scenario_given_up_and_joiner_lost = {
-    "given_up_and_joiner_lost",
-    "a ring change proceeds without an old replica, and then the new replica is lost", 3,
-    given_up_and_joiner_lost};
+SCENARIO(given_up_and_joiner_lost, 3,
+         "a ring change proceeds without an old replica, and then the new replica is lost");
 
 /* Of those that decide on the next step one is given up, and one lost: two are left, or one and the node that joins. */
 static void given_up_and_another_lost(struct run *r)
@@ -199,10 +190,8 @@ static void given_up_and_another_lost(struct run *r)
     start(r, home); /* it has heard that it is given up, and ended */
     expect_members(r, joiner - 1, CHANGE_MS);
 }
-const struct scenario scenario_given_up_and_another_lost = {
-    "given_up_and_another_lost",
-    "a ring change proceeds without one of four members, and then another is lost", 4,
-    given_up_and_another_lost};
+SCENARIO(given_up_and_another_lost, 4,
+         "a ring change proceeds without one of four members, and then another is lost");
 const struct scenario scenario_joiner_decides = {
     "joiner_decides", "a join proceeds without one of three members, and then another is lost", 3,
     given_up_and_another_lost};
@@ -251,9 +240,8 @@ static void source_behind(struct run *r)
     expect_members(r, 3, CHANGE_MS);
     expect_value(r, key, "meanwhile", true);
 }
-const struct scenario scenario_source_behind = {
-    "source_behind", "a source accepts a put after streaming has begun, but before it learns of the change",
-    4, source_behind};
+SCENARIO(source_behind, 4,
+         "a source accepts a put after streaming has begun, but before it learns of the change");
 
 /* Alone it has one home of three at most, whatever ring it believes in. */
 static void old_epoch_reader(struct run *r)
@@ -278,9 +266,8 @@ static void old_epoch_reader(struct run *r)
     expect(r, reply->status == KV_OK && strcmp((const char *)reply->value.data, "new") == 0,
            "the node returns the newest value once it is reachable again");
 }
-const struct scenario scenario_old_epoch_reader = {
-    "old_epoch_reader", "a replica is partitioned off during a whole ring change, and is queried meanwhile",
-    5, old_epoch_reader};
+SCENARIO(old_epoch_reader, 5,
+         "a replica is partitioned off during a whole ring change, and is queried meanwhile");
 
 /* Three changes, and in each another one dies as soon as it has sent some number of messages. The seeds
  * 1 to 400 have every number, a few seeds have numbers far apart. */
@@ -310,6 +297,5 @@ static void killed_at_message(struct run *r)
     expect_members(r, 8, CHANGE_MS);
     expect_value(r, "key", "value", true);
 }
-const struct scenario scenario_killed_at_message = {
-    "killed_at_message", "a joining node, a proposer or a source is killed after a random number of messages",
-    5, killed_at_message};
+SCENARIO(killed_at_message, 5,
+         "a joining node, a proposer or a source is killed after a random number of messages");

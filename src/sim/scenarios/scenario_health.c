@@ -43,9 +43,8 @@ static void update_reaches_stand_in(struct run *r)
     rest(r, GRACE_MS);
     expect(r, holds(r, at[3], stamp), "the temporary replica has the conditional write");
 }
-const struct scenario scenario_update_reaches_stand_in = {
-    "update_reaches_stand_in", "a conditional write reaches the temporary replica of a node that is down", 5,
-    update_reaches_stand_in};
+SCENARIO(update_reaches_stand_in, 5,
+         "a conditional write reaches the temporary replica of a node that is down");
 
 static void full_disk_is_reported(struct run *r)
 {
@@ -65,9 +64,8 @@ static void full_disk_is_reported(struct run *r)
     expect_healthy(r, observer);
     expect(r, holds(r, 3, stamp), "the node has the write when health counts it again");
 }
-const struct scenario scenario_full_disk_is_reported = {
-    "full_disk_is_reported", "a node with a full disk is no replica until it has the writes that it refused",
-    3, full_disk_is_reported};
+SCENARIO(full_disk_is_reported, 3,
+         "a node with a full disk is no replica until it has the writes that it refused");
 
 /* The third replica never learns that it has missed a write, and the only hint for it is gone. */
 static void hint_dies_with_node(struct run *r)
@@ -85,9 +83,8 @@ static void hint_dies_with_node(struct run *r)
     expect_healthy(r, at[1]);
     expect(r, holds(r, at[2], stamp), "the third replica has the write when health vouches for it");
 }
-const struct scenario scenario_hint_dies_with_node = {
-    "hint_dies_with_node", "a node dies with the only hint for a replica, and the audit repairs that replica",
-    7, hint_dies_with_node};
+SCENARIO(hint_dies_with_node, 7,
+         "a node dies with the only hint for a replica, and the audit repairs that replica");
 
 /* The coordinator is one of the two replicas that have the write, and dies before it has placed a hint. */
 static void quorum_member_dies(struct run *r)
@@ -110,9 +107,7 @@ static void quorum_member_dies(struct run *r)
     }
     expect(r, sim_look_least_copies(sim_node(s, at[1])) == 2, "health counts two replicas after the audit");
 }
-const struct scenario scenario_quorum_member_dies = {
-    "quorum_member_dies", "one of the two replicas with a write dies, and health waits for the audit", 5,
-    quorum_member_dies};
+SCENARIO(quorum_member_dies, 5, "one of the two replicas with a write dies, and health waits for the audit");
 
 static void only_temporary_replicas(struct run *r)
 {
@@ -127,6 +122,4 @@ static void only_temporary_replicas(struct run *r)
     expect(r, sim_look_least_copies(sim_node(sim_of(r), at[3])) == 2,
            "three temporary replicas count as two");
 }
-const struct scenario scenario_only_temporary_replicas = {
-    "only_temporary_replicas", "a partition whose replicas are all down is never fully replicated", 7,
-    only_temporary_replicas};
+SCENARIO(only_temporary_replicas, 7, "a partition whose replicas are all down is never fully replicated");

@@ -61,9 +61,7 @@ static void hub_coordinates_no_more(struct run *r)
 {
     hub_away(r, bystander(r), expect_no_put);
 }
-const struct scenario scenario_hub_coordinates_no_more = {
-    "hub_coordinates_no_more", "central: the hub dies, then a member, and the hub returns", 5,
-    hub_coordinates_no_more};
+SCENARIO(hub_coordinates_no_more, 5, "central: the hub dies, then a member, and the hub returns");
 
 static void expect_a_put(struct run *r)
 {
@@ -75,8 +73,7 @@ static void hub_tells_no_more(struct run *r)
 {
     hub_away(r, bystander(r), expect_a_put);
 }
-const struct scenario scenario_hub_tells_no_more = {
-    "hub_tells_no_more", "directory: the hub dies, then a member, and the hub returns", 5, hub_tells_no_more};
+SCENARIO(hub_tells_no_more, 5, "directory: the hub dies, then a member, and the hub returns");
 
 static void hub_moves(struct run *r)
 {
@@ -91,9 +88,7 @@ static void hub_moves(struct run *r)
     rest(r, 5000);
     expect_put(r, "key", "after", true);
 }
-const struct scenario scenario_hub_moves = {
-    "hub_moves", "central: the hub returns at another address, and a connected client finds it", 3,
-    hub_moves};
+SCENARIO(hub_moves, 3, "central: the hub returns at another address, and a connected client finds it");
 
 static void bound_hub_restart(struct run *r)
 {
@@ -102,6 +97,4 @@ static void bound_hub_restart(struct run *r)
     start(r, 1);
     expect(r, sim_run_until(sim_of(r), run_settled, r, 1000000), "the hub knows all members within a second");
 }
-const struct scenario scenario_bound_hub_restart = {
-    "bound_hub_restart", "directory: a restarted hub rebuilds the member list within a second", 5,
-    bound_hub_restart};
+SCENARIO(bound_hub_restart, 5, "directory: a restarted hub rebuilds the member list within a second");

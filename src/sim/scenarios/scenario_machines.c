@@ -23,9 +23,7 @@ static void clock_runs_ahead(struct run *r)
     expect_put(r, "key", "again", false);
     expect_value(r, "key", "again", true);
 }
-const struct scenario scenario_clock_runs_ahead = {
-    "clock_runs_ahead", "a node's wall clock is ten seconds ahead, and is then corrected", 5,
-    clock_runs_ahead};
+SCENARIO(clock_runs_ahead, 5, "a node's wall clock is ten seconds ahead, and is then corrected");
 
 static void clock_jumps_back(struct run *r)
 {
@@ -43,8 +41,7 @@ static void clock_jumps_back(struct run *r)
     expect_put(r, "key", "second", false);
     expect_value(r, "key", "second", true);
 }
-const struct scenario scenario_clock_jumps_back = {
-    "clock_jumps_back", "all wall clocks go back an hour over a restart", 5, clock_jumps_back};
+SCENARIO(clock_jumps_back, 5, "all wall clocks go back an hour over a restart");
 
 /* Seed 100213 found it: a client that connected while the nodes' clocks were wrong corrected its own by them
  * for as long as the connections lasted; its stamps fell behind those of the others. */
@@ -65,9 +62,7 @@ static void clocks_set_right(struct run *r)
     expect_put(r, "key", "value", true);
     expect_value(r, "key", "value", true);
 }
-const struct scenario scenario_clocks_set_right = {
-    "clocks_set_right", "four of five clocks are wrong when a node connects, and are then corrected", 5,
-    clocks_set_right};
+SCENARIO(clocks_set_right, 5, "four of five clocks are wrong when a node connects, and are then corrected");
 
 static void slow_disk_story(struct run *r)
 {
@@ -122,5 +117,4 @@ static void disk_wiped(struct run *r)
     expect_put(r, "key", "new", true);
     expect_value(r, "key", "new", true);
 }
-const struct scenario scenario_disk_wiped = {"disk_wiped", "a replica returns with an empty disk", 5,
-                                             disk_wiped};
+SCENARIO(disk_wiped, 5, "a replica returns with an empty disk");

@@ -78,9 +78,8 @@ static void both_sides_write(struct run *r)
     for (uint32_t i = 0; i < PARTITIONED_KEYS; i++)
         expect_items(r, keys[i], items[i]);
 }
-const struct scenario scenario_both_sides_write = {
-    "both_sides_write", "both sides of a network partition write the same causal keys, counters and sets", 5,
-    both_sides_write};
+SCENARIO(both_sides_write, 5,
+         "both sides of a network partition write the same causal keys, counters and sets");
 
 static void read_merges_replicas(struct run *r)
 {
@@ -96,8 +95,7 @@ static void read_merges_replicas(struct run *r)
     uint64_t found = perform(r, key, (struct plan_step){.verb = VERB_READ, .via = at[3], .quorum = 3}).items;
     expect(r, found == items, "a read of all replicas returns both writes");
 }
-const struct scenario scenario_read_merges_replicas = {
-    "read_merges_replicas", "a read meets two concurrent states before any repair", 5, read_merges_replicas};
+SCENARIO(read_merges_replicas, 5, "a read meets two concurrent states before any repair");
 
 static void note_count(const struct kv_scan_page *page, void *count)
 {
@@ -135,9 +133,7 @@ static void scan_merges_states(struct run *r)
     expect(r, count_by_scan(r, key, at[3]) == concurrent,
            "a scan lists the key only if a write has survived the delete");
 }
-const struct scenario scenario_scan_merges_states = {
-    "scan_merges_states", "a scan meets a replica that has missed the delete of a mergeable key", 5,
-    scan_merges_states};
+SCENARIO(scan_merges_states, 5, "a scan meets a replica that has missed the delete of a mergeable key");
 
 static void actor_loses_its_row(struct run *r)
 {
@@ -168,10 +164,8 @@ static void actor_loses_its_row(struct run *r)
     uint64_t found = perform(r, key, (struct plan_step){.verb = VERB_READ, .quorum = 3}).items;
     expect(r, (found & items) == items, "the writes from before and after the loss are all there");
 }
-const struct scenario scenario_actor_loses_its_row = {
-    "actor_loses_its_row",
-    "a node writes a mergeable key again after its disk was restored, damaged or wiped", 5,
-    actor_loses_its_row};
+SCENARIO(actor_loses_its_row, 5,
+         "a node writes a mergeable key again after its disk was restored, damaged or wiped");
 
 static void actor_crashes_unsaved(struct run *r)
 {
@@ -191,10 +185,8 @@ static void actor_crashes_unsaved(struct run *r)
     heal_and_repair(r);
     expect_items(r, key, items);
 }
-const struct scenario scenario_actor_crashes_unsaved = {
-    "actor_crashes_unsaved",
-    "a node crashes before it has stored its own acknowledged write, and writes again", 5,
-    actor_crashes_unsaved};
+SCENARIO(actor_crashes_unsaved, 5,
+         "a node crashes before it has stored its own acknowledged write, and writes again");
 
 static void actor_gets_an_old_copy(struct run *r)
 {
@@ -217,10 +209,8 @@ static void actor_gets_an_old_copy(struct run *r)
     rest(r, REPAIRED_MS);
     expect_items(r, key, items);
 }
-const struct scenario scenario_actor_gets_an_old_copy = {
-    "actor_gets_an_old_copy",
-    "a node loses its latest state of a key, receives an older state, and writes again", 5,
-    actor_gets_an_old_copy};
+SCENARIO(actor_gets_an_old_copy, 5,
+         "a node loses its latest state of a key, receives an older state, and writes again");
 
 static void fallback_acts_twice(struct run *r)
 {
@@ -240,9 +230,7 @@ static void fallback_acts_twice(struct run *r)
     }
     expect_items(r, key, items);
 }
-const struct scenario scenario_fallback_acts_twice = {
-    "fallback_acts_twice", "a fallback writes a mergeable key, hands it off, and writes it again", 5,
-    fallback_acts_twice};
+SCENARIO(fallback_acts_twice, 5, "a fallback writes a mergeable key, hands it off, and writes it again");
 
 static void write_arrives_in_handoff(struct run *r)
 {
@@ -269,10 +257,8 @@ static void write_arrives_in_handoff(struct run *r)
     heal_and_repair(r);
     expect_items(r, key, items);
 }
-const struct scenario scenario_write_arrives_in_handoff = {
-    "write_arrives_in_handoff",
-    "a concurrent write with an older timestamp reaches a fallback during its hinted handoff", 5,
-    write_arrives_in_handoff};
+SCENARIO(write_arrives_in_handoff, 5,
+         "a concurrent write with an older timestamp reaches a fallback during its hinted handoff");
 
 static void recreated_after_collection(struct run *r)
 {
@@ -302,10 +288,8 @@ static void recreated_after_collection(struct run *r)
     items |= expect_write(r, key, VERB_STALE, at[0]);
     expect_items(r, key, items);
 }
-const struct scenario scenario_recreated_after_collection = {
-    "recreated_after_collection",
-    "a mergeable key is deleted and created again, then meets a late hint and an old context", 5,
-    recreated_after_collection};
+SCENARIO(recreated_after_collection, 5,
+         "a mergeable key is deleted and created again, then meets a late hint and an old context");
 
 static void removal_overtakes_addition(struct run *r)
 {
@@ -327,9 +311,8 @@ static void removal_overtakes_addition(struct run *r)
     rest(r, DETECTED_MS);
     expect_items(r, key, 0);
 }
-const struct scenario scenario_removal_overtakes_addition = {
-    "removal_overtakes_addition", "a removal is applied by a replica that has not yet received the addition",
-    5, removal_overtakes_addition};
+SCENARIO(removal_overtakes_addition, 5,
+         "a removal is applied by a replica that has not yet received the addition");
 
 static void delete_races_addition(struct run *r)
 {
@@ -346,9 +329,8 @@ static void delete_races_addition(struct run *r)
     heal_and_repair(r);
     expect_items(r, key, items);
 }
-const struct scenario scenario_delete_races_addition = {
-    "delete_races_addition", "a delete cancels only what it observed, and a concurrent addition survives", 5,
-    delete_races_addition};
+SCENARIO(delete_races_addition, 5,
+         "a delete cancels only what it observed, and a concurrent addition survives");
 
 static void pruning_waits_for_fallback(struct run *r)
 {
@@ -379,9 +361,8 @@ static void pruning_waits_for_fallback(struct run *r)
     rest(r, REPAIRED_MS);
     expect_items(r, key, items);
 }
-const struct scenario scenario_pruning_waits_for_fallback = {
-    "pruning_waits_for_fallback", "a version vector is due for pruning while fallbacks still hold a write", 5,
-    pruning_waits_for_fallback};
+SCENARIO(pruning_waits_for_fallback, 5,
+         "a version vector is due for pruning while fallbacks still hold a write");
 
 static void addition_is_resent(struct run *r)
 {
@@ -407,6 +388,5 @@ static void addition_is_resent(struct run *r)
     rest(r, DETECTED_MS);
     expect_items(r, step.key, items | answer.items);
 }
-const struct scenario scenario_addition_is_resent = {
-    "addition_is_resent", "the answer to an addition is lost, and the counter contains the addition once", 5,
-    addition_is_resent};
+SCENARIO(addition_is_resent, 5,
+         "the answer to an addition is lost, and the counter contains the addition once");

@@ -105,9 +105,8 @@ static void siblings_exceed_the_limit(struct run *r)
     reply_deinit(&reply);
     sim_kv_destroy(kv);
 }
-const struct scenario scenario_siblings_exceed_the_limit = {
-    "siblings_exceed_the_limit", "two sides that each have the most siblings allowed are merged and resolved",
-    5, siblings_exceed_the_limit};
+SCENARIO(siblings_exceed_the_limit, 5,
+         "two sides that each have the most siblings allowed are merged and resolved");
 
 static void backup_is_merged_twice(struct run *r)
 {
@@ -136,9 +135,8 @@ static void backup_is_merged_twice(struct run *r)
     reply_deinit(&backup);
     sim_kv_destroy(kv);
 }
-const struct scenario scenario_backup_is_merged_twice = {
-    "backup_is_merged_twice", "the backup of a counter is restored repeatedly, before and after a delete", 5,
-    backup_is_merged_twice};
+SCENARIO(backup_is_merged_twice, 5,
+         "the backup of a counter is restored repeatedly, before and after a delete");
 
 static const char *const measured_keys[] = {"cart", "hits", "tags"};
 
@@ -207,6 +205,5 @@ static void metadata_stays_bounded(struct run *r)
     reply_deinit(&reply);
     sim_kv_destroy(kv);
 }
-const struct scenario scenario_metadata_stays_bounded = {
-    "metadata_stays_bounded", "--ops different clients write three mergeable keys, while nodes restart", 5,
-    metadata_stays_bounded};
+SCENARIO(metadata_stays_bounded, 5,
+         "--ops different clients write three mergeable keys, while nodes restart");

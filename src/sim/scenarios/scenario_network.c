@@ -18,9 +18,7 @@ static void split_brain_heals(struct run *r)
         expect_alive(r, node, 60000);
     expect_value(r, "shared", "in the majority", true);
 }
-const struct scenario scenario_split_brain_heals = {
-    "split_brain_heals", "two nodes and three cannot reach each other for half a minute", 5,
-    split_brain_heals};
+SCENARIO(split_brain_heals, 5, "two nodes and three cannot reach each other for half a minute");
 
 /* The two that were cut off are a majority of a key's homes, and hear of the cut only when it is over. */
 static void cut_off_homes(struct run *r)
@@ -41,8 +39,7 @@ static void cut_off_homes(struct run *r)
     for (int i = 0; i < KEYS; i++)
         expect_value(r, keys[i], "in the majority", false);
 }
-const struct scenario scenario_cut_off_homes = {
-    "cut_off_homes", "two nodes are queried immediately after a network partition heals", 5, cut_off_homes};
+SCENARIO(cut_off_homes, 5, "two nodes are queried immediately after a network partition heals");
 
 static void flaky_link(struct run *r)
 {
@@ -61,8 +58,7 @@ static void flaky_link(struct run *r)
     expect_never_dead(r, 1);
     expect_never_dead(r, 2);
 }
-const struct scenario scenario_flaky_link = {"flaky_link", "one link flaps and loses many packets", 5,
-                                             flaky_link};
+SCENARIO(flaky_link, 5, "one link flaps and loses many packets");
 
 static void one_way_link(struct run *r)
 {
@@ -74,8 +70,7 @@ static void one_way_link(struct run *r)
     expect_put(r, "key", "value", true);
     expect_value(r, "key", "value", true);
 }
-const struct scenario scenario_one_way_link = {"one_way_link", "one link fails in one direction only", 5,
-                                               one_way_link};
+SCENARIO(one_way_link, 5, "one link fails in one direction only");
 
 static void ring_of_neighbours(struct run *r)
 {
@@ -89,8 +84,7 @@ static void ring_of_neighbours(struct run *r)
     for (uint32_t node = 1; node <= 5; node++)
         expect_alive(r, node, 60000);
 }
-const struct scenario scenario_ring_of_neighbours = {
-    "ring_of_neighbours", "every node reaches its two neighbours and no other", 5, ring_of_neighbours};
+SCENARIO(ring_of_neighbours, 5, "every node reaches its two neighbours and no other");
 
 static void clogged_link(struct run *r)
 {
@@ -107,5 +101,4 @@ static void clogged_link(struct run *r)
     expect_alive(r, 1, 30000);
     expect_value(r, "key", "during", true);
 }
-const struct scenario scenario_clogged_link = {
-    "clogged_link", "one node's streams stall while its datagrams pass", 5, clogged_link};
+SCENARIO(clogged_link, 5, "one node's streams stall while its datagrams pass");

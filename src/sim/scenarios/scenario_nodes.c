@@ -23,9 +23,8 @@ static void two_die_one_returns(struct run *r)
     expect_put(r, "greeting", "four", true);
     expect_value(r, "greeting", "four", true);
 }
-const struct scenario scenario_two_die_one_returns = {
-    "two_die_one_returns", "two of three replicas crash; sloppy puts continue, and one replica returns", 5,
-    two_die_one_returns};
+SCENARIO(two_die_one_returns, 5,
+         "two of three replicas crash; sloppy puts continue, and one replica returns");
 
 static void rolling_restart(struct run *r)
 {
@@ -39,8 +38,7 @@ static void rolling_restart(struct run *r)
     }
     expect_value(r, "during", "odd", true);
 }
-const struct scenario scenario_rolling_restart = {
-    "rolling_restart", "the nodes restart one after another under load", 5, rolling_restart};
+SCENARIO(rolling_restart, 5, "the nodes restart one after another under load");
 
 static void pause_and_refute(struct run *r)
 {
@@ -52,9 +50,7 @@ static void pause_and_refute(struct run *r)
     expect_alive(r, 2, 20000);
     expect_value(r, "key", "meanwhile", true);
 }
-const struct scenario scenario_pause_and_refute = {
-    "pause_and_refute", "a node is paused until it is declared dead, then resumes and refutes that", 5,
-    pause_and_refute};
+SCENARIO(pause_and_refute, 5, "a node is paused until it is declared dead, then resumes and refutes that");
 
 static void homes_stand_still(struct run *r)
 {
@@ -70,10 +66,8 @@ static void homes_stand_still(struct run *r)
         expect_value(r, keys[i], "there", false);
     }
 }
-const struct scenario scenario_homes_stand_still = {
-    "homes_stand_still",
-    "all replicas of a key pause for 0.8 s during a read, which must not report it absent", 5,
-    homes_stand_still};
+SCENARIO(homes_stand_still, 5,
+         "all replicas of a key pause for 0.8 s during a read, which must not report it absent");
 
 static void all_lose_power(struct run *r)
 {
@@ -91,8 +85,7 @@ static void all_lose_power(struct run *r)
     expect_value(r, "key", "kept", true);
     expect_value(r, "other", "kept too", true);
 }
-const struct scenario scenario_all_lose_power = {
-    "all_lose_power", "every machine loses power at once; acknowledged writes survive", 5, all_lose_power};
+SCENARIO(all_lose_power, 5, "every machine loses power at once; acknowledged writes survive");
 
 static void start_all(struct run *r)
 {
@@ -120,9 +113,7 @@ static void moved_one_by_one(struct run *r)
     start_all(r);
     expect_value(r, "key", "kept", true);
 }
-const struct scenario scenario_moved_one_by_one = {
-    "moved_one_by_one", "each node comes back at another address, and then all lose power", 5,
-    moved_one_by_one};
+SCENARIO(moved_one_by_one, 5, "each node comes back at another address, and then all lose power");
 
 static void all_move_at_once(struct run *r)
 {
@@ -143,9 +134,7 @@ static void all_move_at_once(struct run *r)
     start_all(r);
     expect_value(r, "key", "kept", true);
 }
-const struct scenario scenario_all_move_at_once = {
-    "all_move_at_once", "all nodes restart at new addresses, and each knows one of those addresses", 5,
-    all_move_at_once};
+SCENARIO(all_move_at_once, 5, "all nodes restart at new addresses, and each knows one of those addresses");
 
 /* The name leads to any node that runs, and often to the one that dials it. */
 static void all_behind_one_name(struct run *r)
@@ -161,10 +150,8 @@ static void all_behind_one_name(struct run *r)
     expect_alive(r, 1, 20000);
     tell_clients(r, 1);
 }
-const struct scenario scenario_all_behind_one_name = {
-    "all_behind_one_name",
-    "all nodes restart at new addresses; one knows only a host name that resolves to all", 3,
-    all_behind_one_name};
+SCENARIO(all_behind_one_name, 3,
+         "all nodes restart at new addresses; one knows only a host name that resolves to all");
 
 static void deleted_while_away(struct run *r)
 {
@@ -182,8 +169,7 @@ static void deleted_while_away(struct run *r)
     rest(r, 5000);
     expect_absent(r, "secret");
 }
-const struct scenario scenario_deleted_while_away = {
-    "deleted_while_away", "a key is deleted while one of its replicas is down", 5, deleted_while_away};
+SCENARIO(deleted_while_away, 5, "a key is deleted while one of its replicas is down");
 
 #define MISSED 24
 
@@ -214,10 +200,8 @@ static void two_catch_up(struct run *r)
         rest(r, 10);
     }
 }
-const struct scenario scenario_two_catch_up = {
-    "two_catch_up",
-    "two of three replicas return, and their \"not found\" counts only after they have caught up", 5,
-    two_catch_up};
+SCENARIO(two_catch_up, 5,
+         "two of three replicas return, and their \"not found\" counts only after they have caught up");
 
 /* Three seeds in a row: each is cut off by itself; they still reach each other; they stand still. */
 static void back_before_they_know(struct run *r)
@@ -250,7 +234,5 @@ static void back_before_they_know(struct run *r)
         expect(r, get(r, "key", false, NULL) != KV_E_NOT_FOUND || !was_proven(r),
                "replicas that were unreachable do not report the key as certainly absent");
 }
-const struct scenario scenario_back_before_they_know = {
-    "back_before_they_know",
-    "two replicas are down too briefly to declare others dead, and must still catch up", 5,
-    back_before_they_know};
+SCENARIO(back_before_they_know, 5,
+         "two replicas are down too briefly to declare others dead, and must still catch up");

@@ -52,8 +52,7 @@ static void two_are_removed(struct run *r)
     for_keys(r, expect_value, "before", true);
 }
 
-const struct scenario scenario_two_are_removed = {
-    "two_are_removed", "two of five nodes are lost, and one ring change removes both", 5, two_are_removed};
+SCENARIO(two_are_removed, 5, "two of five nodes are lost, and one ring change removes both");
 
 static void joiner_and_member_die(struct run *r)
 {
@@ -73,9 +72,7 @@ static void joiner_and_member_die(struct run *r)
     for_keys(r, expect_put, "strict", true);
 }
 
-const struct scenario scenario_joiner_and_member_die = {
-    "joiner_and_member_die", "one of three nodes is dead when a joiner dies; puts still succeed", 3,
-    joiner_and_member_die};
+SCENARIO(joiner_and_member_die, 3, "one of three nodes is dead when a joiner dies; puts still succeed");
 
 static void begin_to_fill_site(struct run *r)
 {
@@ -99,9 +96,7 @@ static void new_site_dies(struct run *r)
     for_keys(r, expect_put, "after", true);
 }
 
-const struct scenario scenario_new_site_dies = {
-    "new_site_dies", "a data centre dies while it is filled; it gets no votes, and can be retired", 3,
-    new_site_dies};
+SCENARIO(new_site_dies, 3, "a data centre dies while it is filled; it gets no votes, and can be retired");
 
 /* The slow disk keeps the change from ending before the cancellation is decided. */
 static void leave_is_cancelled(struct run *r)
@@ -119,9 +114,7 @@ static void leave_is_cancelled(struct run *r)
     expect(r, sim_node(r->sim, 5) && sim_member(r->sim, 5) == member, "the node stays a member");
 }
 
-const struct scenario scenario_leave_is_cancelled = {
-    "leave_is_cancelled", "a node is told to leave, and that is cancelled in any phase", 5,
-    leave_is_cancelled};
+SCENARIO(leave_is_cancelled, 5, "a node is told to leave, and that is cancelled in any phase");
 
 static bool has_epoch(struct sim *s, void *epoch)
 {
@@ -146,9 +139,7 @@ static void retirement_is_cancelled(struct run *r)
     expect(r, sim_ring(r->sim)->homes == 5, "the data centre has its replicas again");
 }
 
-const struct scenario scenario_retirement_is_cancelled = {
-    "retirement_is_cancelled", "the retirement of a data centre is cancelled at any step", 3,
-    retirement_is_cancelled};
+SCENARIO(retirement_is_cancelled, 3, "the retirement of a data centre is cancelled at any step");
 
 static void even_factor_is_levelled(struct run *r)
 {
@@ -163,9 +154,8 @@ static void even_factor_is_levelled(struct run *r)
     rest(r, 10000);
 }
 
-const struct scenario scenario_even_factor_is_levelled = {
-    "even_factor_is_levelled", "after a change to an even factor, scans tolerate as much as in a new cluster",
-    5, even_factor_is_levelled};
+SCENARIO(even_factor_is_levelled, 5,
+         "after a change to an even factor, scans tolerate as much as in a new cluster");
 
 static void lost_majority_returns(struct run *r)
 {
@@ -191,6 +181,5 @@ static void lost_majority_returns(struct run *r)
     for_keys(r, expect_value, "after", true);
 }
 
-const struct scenario scenario_lost_majority_returns = {
-    "lost_majority_returns", "one of three nodes continues by force, and then the other two are started", 3,
-    lost_majority_returns};
+SCENARIO(lost_majority_returns, 3,
+         "one of three nodes continues by force, and then the other two are started");

@@ -164,10 +164,8 @@ static void deleted_total_stays_deleted(struct run *r)
            "that replica's additions survive, except for the one that was deleted");
     sim_kv_destroy(w.kv);
 }
-const struct scenario scenario_deleted_total_stays_deleted = {
-    "deleted_total_stays_deleted",
-    "a plain delete races with an addition to a counter that was deleted before", 5,
-    deleted_total_stays_deleted};
+SCENARIO(deleted_total_stays_deleted, 5,
+         "a plain delete races with an addition to a counter that was deleted before");
 
 static void put_after_newer_state(struct run *r)
 {
@@ -189,9 +187,7 @@ static void put_after_newer_state(struct run *r)
     sim_kv_destroy(other.kv);
     sim_kv_destroy(w.kv);
 }
-const struct scenario scenario_put_after_newer_state = {
-    "put_after_newer_state", "a put follows a counter's write whose clock was ahead", 5,
-    put_after_newer_state};
+SCENARIO(put_after_newer_state, 5, "a put follows a counter's write whose clock was ahead");
 
 static void put_beside_full_disks(struct run *r)
 {
@@ -214,8 +210,7 @@ static void put_beside_full_disks(struct run *r)
     fill_disk(r, homes[1], false);
     sim_kv_destroy(w.kv);
 }
-const struct scenario scenario_put_beside_full_disks = {
-    "put_beside_full_disks", "two of a key's three replicas have full disks", 5, put_beside_full_disks};
+SCENARIO(put_beside_full_disks, 5, "two of a key's three replicas have full disks");
 
 static void state_beside_lock(struct run *r)
 {
@@ -377,8 +372,7 @@ static void put_outlasts_a_ring(struct run *r)
     sim_kv_destroy(w.kv);
 }
 
-const struct scenario scenario_put_outlasts_a_ring = {
-    "put_outlasts_a_ring", "a put is overtaken by a ring change and by another put", 5, put_outlasts_a_ring};
+SCENARIO(put_outlasts_a_ring, 5, "a put is overtaken by a ring change and by another put");
 
 /* The writers put one key at the same moment, each through its own node. Returns whether all puts were ordered. */
 static bool race(struct run *r, struct writer *writers, uint32_t count, uint32_t flags, uint32_t key_number)
@@ -416,9 +410,7 @@ static void races_without_a_verdict(struct run *r)
         sim_kv_destroy(writers[i].kv);
 }
 
-const struct scenario scenario_races_without_a_verdict = {
-    "races_without_a_verdict", "puts race while a replica is dead, and while it is removed", 5,
-    races_without_a_verdict};
+SCENARIO(races_without_a_verdict, 5, "puts race while a replica is dead, and while it is removed");
 static void rejected_put_is_read(struct run *r)
 {
     uint32_t homes[PREFERENCE_MAX];
@@ -440,26 +432,12 @@ static void rejected_put_is_read(struct run *r)
     sim_kv_destroy(w.kv);
 }
 
-const struct scenario scenario_put_beside_lock = {
-    "put_beside_lock", "a put meets a committed lock that cannot be resolved", 5, put_beside_lock};
-const struct scenario scenario_delete_of_unseen_put = {
-    "delete_of_unseen_put", "a delete finds no key, because the put is beyond a network partition", 5,
-    delete_of_unseen_put};
-const struct scenario scenario_forgotten_verdicts = {
-    "forgotten_verdicts", "a put that was chosen and replaced is offered again after a restart", 5,
-    forgotten_verdicts};
-const struct scenario scenario_put_behind_proposer = {
-    "put_behind_proposer", "a put misses the proposer between two conditional writes", 5,
-    put_behind_proposer};
-const struct scenario scenario_read_put_loses_a_verdict = {
-    "read_put_loses_a_verdict", "a put is read and replaced, and a replica dies with its verdict", 5,
-    read_put_loses_a_verdict};
-const struct scenario scenario_state_beside_lock = {
-    "state_beside_lock", "a causal put meets the commit record of a transaction", 5, state_beside_lock};
-const struct scenario scenario_rejected_put_is_read = {
-    "rejected_put_is_read",
-    "a strict read meets a put that the replicas have rejected, before its confirmation", 5,
-    rejected_put_is_read};
-const struct scenario scenario_addition_after_unseen_put = {
-    "addition_after_unseen_put", "a counter is created at a replica that has missed a put", 5,
-    addition_after_unseen_put};
+SCENARIO(put_beside_lock, 5, "a put meets a committed lock that cannot be resolved");
+SCENARIO(delete_of_unseen_put, 5, "a delete finds no key, because the put is beyond a network partition");
+SCENARIO(forgotten_verdicts, 5, "a put that was chosen and replaced is offered again after a restart");
+SCENARIO(put_behind_proposer, 5, "a put misses the proposer between two conditional writes");
+SCENARIO(read_put_loses_a_verdict, 5, "a put is read and replaced, and a replica dies with its verdict");
+SCENARIO(state_beside_lock, 5, "a causal put meets the commit record of a transaction");
+SCENARIO(rejected_put_is_read, 5,
+         "a strict read meets a put that the replicas have rejected, before its confirmation");
+SCENARIO(addition_after_unseen_put, 5, "a counter is created at a replica that has missed a put");

@@ -68,6 +68,5 @@ static void repair_under_overload(struct run *r)
     expect(r, was_paused(r, WORK_ANTI_ENTROPY), "anti-entropy is paced");
     overload_all(r, false);
 }
-const struct scenario scenario_repair_under_overload = {
-    "repair_under_overload", "background work gets only its minimum share, and every repair still finishes",
-    NODES, repair_under_overload};
+SCENARIO(repair_under_overload, NODES,
+         "background work gets only its minimum share, and every repair still finishes");

@@ -184,21 +184,11 @@ static void evicted_outlives_delete(struct run *r)
     expect_absent(r, "key");
 }
 
-const struct scenario scenario_stale_replica_is_read = {
-    "stale_replica_is_read", "reads include a replica that has missed a put, a delete and an expiry", 3,
-    stale_replica_is_read};
-const struct scenario scenario_one_replica_answers = {
-    "one_replica_answers", "one node of three is enough for neither a put nor a complete scan", 3,
-    one_replica_answers};
-const struct scenario scenario_moving_slot_counts_once = {
-    "moving_slot_counts_once", "an old replica and its successor count only together, and only once", 5,
-    moving_slot_counts_once};
-const struct scenario scenario_hint_outlives_delete = {
-    "hint_outlives_delete", "a hint for a deleted value is stuck until garbage collection is due", 4,
-    hint_outlives_delete};
-const struct scenario scenario_evicted_outlives_delete = {
-    "evicted_outlives_delete", "an evicted node returns with a deleted value after garbage collection is due",
-    4, evicted_outlives_delete};
-const struct scenario scenario_factor_falls_and_rises = {
-    "factor_falls_and_rises", "a removed replica hands over its rows, and the factor moves in steps of one",
-    4, factor_falls_and_rises};
+SCENARIO(stale_replica_is_read, 3, "reads include a replica that has missed a put, a delete and an expiry");
+SCENARIO(one_replica_answers, 3, "one node of three is enough for neither a put nor a complete scan");
+SCENARIO(moving_slot_counts_once, 5, "an old replica and its successor count only together, and only once");
+SCENARIO(hint_outlives_delete, 4, "a hint for a deleted value is stuck until garbage collection is due");
+SCENARIO(evicted_outlives_delete, 4,
+         "an evicted node returns with a deleted value after garbage collection is due");
+SCENARIO(factor_falls_and_rises, 4,
+         "a removed replica hands over its rows, and the factor moves in steps of one");

@@ -33,8 +33,7 @@ static void zone_is_evicted(struct run *r)
     expect(r, sim_ring(sim_of(r))->value.epoch == epoch + 3, "one ring change evicts both nodes");
 }
 
-const struct scenario scenario_zone_is_evicted = {
-    "zone_is_evicted", "both nodes of a zone die, and are evicted together", NODES, zone_is_evicted};
+SCENARIO(zone_is_evicted, NODES, "both nodes of a zone die, and are evicted together");
 
 /* With four replicas, only one of the five members can be spared. */
 static void zone_fails(struct run *r)
@@ -59,10 +58,8 @@ static void zone_fails(struct run *r)
     expect_aside(r, 4, 120000);
     expect_value(r, "key", "meanwhile", true);
 }
-const struct scenario scenario_zone_fails = {
-    "zone_fails",
-    "both nodes of a zone die, and only one can be spared; no eviction begins until the other is back", NODES,
-    zone_fails};
+SCENARIO(zone_fails, NODES,
+         "both nodes of a zone die, and only one can be spared; no eviction begins until the other is back");
 
 /* ---- snapshots */
 
@@ -137,9 +134,7 @@ static void snapshots_of_all_disks(struct run *r)
     for (int i = 0; i < KEYS; i++)
         expect_value(r, late[i], "value", true);
 }
-const struct scenario scenario_snapshots_of_all_disks = {
-    "snapshots_of_all_disks", "all disks are restored from snapshots taken seconds apart", NODES,
-    snapshots_of_all_disks};
+SCENARIO(snapshots_of_all_disks, NODES, "all disks are restored from snapshots taken seconds apart");
 
 static bool has_late_key(struct sim *s, uint32_t node)
 {
@@ -176,9 +171,7 @@ static void snapshot_with_a_hint(struct run *r)
     expect(r, disks >= 3, "the hinted write is copied");
     slow_disk(r, at[3], 0);
 }
-const struct scenario scenario_snapshot_with_a_hint = {
-    "snapshot_with_a_hint", "after a start from snapshots, a hint is the only copy of a write", NODES,
-    snapshot_with_a_hint};
+SCENARIO(snapshot_with_a_hint, NODES, "after a start from snapshots, a hint is the only copy of a write");
 
 /* Only n5's snapshot knows the newest epochs. The other four are a majority, and could decide those epochs again. */
 static void snapshots_across_a_change(struct run *r)
@@ -208,6 +201,5 @@ static void snapshots_across_a_change(struct run *r)
     expect(r, epoch_of(r, 1) > newest, "the change follows the newest ring of any snapshot");
     expect_keys(r, "early", "value");
 }
-const struct scenario scenario_snapshots_across_a_change = {
-    "snapshots_across_a_change", "all disks are restored, and only the last snapshot has the newest ring",
-    NODES, snapshots_across_a_change};
+SCENARIO(snapshots_across_a_change, NODES,
+         "all disks are restored, and only the last snapshot has the newest ring");

@@ -204,33 +204,15 @@ static void paused_twice(struct run *r)
     expect(r, lead_of(r, 1) < 1000, "the node does not conclude that its clock is ahead");
 }
 
-const struct scenario scenario_given_up_with_hints = {
-    "given_up_with_hints", "a node with hints restarts while a ring change has given it up", 5,
-    given_up_with_hints};
-const struct scenario scenario_hints_for_expired_member = {
-    "hints_for_expired_member", "hints wait for an evicted node that may no longer return", 5,
-    hints_for_expired_member};
-const struct scenario scenario_undone_joiner_returns = {
-    "undone_joiner_returns", "a node whose join was undone is refused, and joins with an empty store", 3,
-    undone_joiner_returns};
-const struct scenario scenario_stop_outlasts_faults = {
-    "stop_outlasts_faults", "a ring change waits for nodes that are still stopping when the faults end", 3,
-    stop_outlasts_faults};
-const struct scenario scenario_last_founder_wiped = {
-    "last_founder_wiped", "a founder loses its disk after all other founders have left", 2,
-    last_founder_wiped};
-const struct scenario scenario_all_moved_before_return = {
-    "all_moved_before_return", "a node returns too late, and no member has its original address", 4,
-    all_moved_before_return};
-const struct scenario scenario_repair_meets_promise = {
-    "repair_meets_promise", "a Paxos promise delays the repair of one row by seconds, and of no other", 3,
-    repair_meets_promise};
-const struct scenario scenario_slow_replica_in_change = {
-    "slow_replica_in_change", "a replica answers reads and writes late while the ring changes", 3,
-    slow_replica_in_change};
-const struct scenario scenario_rollback_to_old_ring = {
-    "rollback_to_old_ring", "a partitioned node is rolled back to the ring that an evicted node still has", 5,
-    rollback_to_old_ring};
-const struct scenario scenario_paused_twice = {
-    "paused_twice", "a node is paused between asking its peers for the time and reading their answers", 3,
-    paused_twice};
+SCENARIO(given_up_with_hints, 5, "a node with hints restarts while a ring change has given it up");
+SCENARIO(hints_for_expired_member, 5, "hints wait for an evicted node that may no longer return");
+SCENARIO(undone_joiner_returns, 3, "a node whose join was undone is refused, and joins with an empty store");
+SCENARIO(stop_outlasts_faults, 3,
+         "a ring change waits for nodes that are still stopping when the faults end");
+SCENARIO(last_founder_wiped, 2, "a founder loses its disk after all other founders have left");
+SCENARIO(all_moved_before_return, 4, "a node returns too late, and no member has its original address");
+SCENARIO(repair_meets_promise, 3, "a Paxos promise delays the repair of one row by seconds, and of no other");
+SCENARIO(slow_replica_in_change, 3, "a replica answers reads and writes late while the ring changes");
+SCENARIO(rollback_to_old_ring, 5,
+         "a partitioned node is rolled back to the ring that an evicted node still has");
+SCENARIO(paused_twice, 3, "a node is paused between asking its peers for the time and reading their answers");

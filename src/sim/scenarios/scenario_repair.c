@@ -19,9 +19,7 @@ static void damaged_store_repaired(struct run *r)
     expect_rows(r, "key", 3, 60000);
     expect_value(r, "key", "value", true);
 }
-const struct scenario scenario_damaged_store_repaired = {
-    "damaged_store_repaired", "two of three replicas silently lose a row that is never read", 5,
-    damaged_store_repaired};
+SCENARIO(damaged_store_repaired, 5, "two of three replicas silently lose a row that is never read");
 
 static void torn_home_refilled(struct run *r)
 {
@@ -40,9 +38,7 @@ static void torn_home_refilled(struct run *r)
     crash(r, at[0]);
     expect_value(r, "key", "two", true);
 }
-const struct scenario scenario_torn_home_refilled = {
-    "torn_home_refilled", "one of the two replicas that have a put loses it to a bad disk block", 5,
-    torn_home_refilled};
+SCENARIO(torn_home_refilled, 5, "one of the two replicas that have a put loses it to a bad disk block");
 
 static void doubted_homes_read(struct run *r)
 {
@@ -57,9 +53,8 @@ static void doubted_homes_read(struct run *r)
     say(r, "only n%u does not doubt what it has, and it has not got the key", at[2]);
     expect_value(r, "key", "value", false);
 }
-const struct scenario scenario_doubted_homes_read = {
-    "doubted_homes_read", "two of three replicas may be missing rows; the rows that they have stay readable",
-    5, doubted_homes_read};
+SCENARIO(doubted_homes_read, 5,
+         "two of three replicas may be missing rows; the rows that they have stay readable");
 
 static void torn_home_alone(struct run *r)
 {
@@ -81,9 +76,7 @@ static void torn_home_alone(struct run *r)
     int status = get(r, "key", true, &value);
     expect(r, status != KV_OK || strcmp(value, "two") == 0, "a strict get does not return the old value");
 }
-const struct scenario scenario_torn_home_alone = {
-    "torn_home_alone", "a replica that lost a put is left with only a replica that missed that put", 5,
-    torn_home_alone};
+SCENARIO(torn_home_alone, 5, "a replica that lost a put is left with only a replica that missed that put");
 
 static void torn_home_waits(struct run *r)
 {
@@ -106,10 +99,8 @@ static void torn_home_waits(struct run *r)
            "the damaged node compares at most twice as many partitions as another node");
     expect_value(r, "key", "value", false);
 }
-const struct scenario scenario_torn_home_waits = {
-    "torn_home_waits",
-    "a replica loses all its data, and needs a dead node to confirm that repair is complete", 5,
-    torn_home_waits};
+SCENARIO(torn_home_waits, 5,
+         "a replica loses all its data, and needs a dead node to confirm that repair is complete");
 
 static void torn_source(struct run *r)
 {
@@ -119,8 +110,7 @@ static void torn_source(struct run *r)
     join(r);
     expect_members(r, 6, 120000);
 }
-const struct scenario scenario_torn_source = {
-    "torn_source", "a node joins while one of its streaming sources has lost all its rows", 5, torn_source};
+SCENARIO(torn_source, 5, "a node joins while one of its streaming sources has lost all its rows");
 
 static void torn_leaver(struct run *r)
 {
@@ -138,8 +128,7 @@ static void torn_leaver(struct run *r)
     expect_members(r, 4, 120000);
     expect_value(r, "key", "value", true);
 }
-const struct scenario scenario_torn_leaver = {
-    "torn_leaver", "a leaving node has lost the rows that it held for another node", 5, torn_leaver};
+SCENARIO(torn_leaver, 5, "a leaving node has lost the rows that it held for another node");
 
 static void tombstones_purged(struct run *r)
 {
@@ -151,9 +140,7 @@ static void tombstones_purged(struct run *r)
     expect_put(r, "key", "again", true);
     expect_value(r, "key", "again", true);
 }
-const struct scenario scenario_tombstones_purged = {
-    "tombstones_purged", "a key is deleted, and its tombstone is later garbage-collected everywhere", 5,
-    tombstones_purged};
+SCENARIO(tombstones_purged, 5, "a key is deleted, and its tombstone is later garbage-collected everywhere");
 
 static void purge_waits_for_the_absent(struct run *r)
 {
@@ -172,9 +159,7 @@ static void purge_waits_for_the_absent(struct run *r)
     expect_rows(r, "key", 0, 2 * PURGED_MS);
     expect_absent(r, "key");
 }
-const struct scenario scenario_purge_waits_for_the_absent = {
-    "purge_waits_for_the_absent", "no tombstone is garbage-collected until all nodes have answered", 5,
-    purge_waits_for_the_absent};
+SCENARIO(purge_waits_for_the_absent, 5, "no tombstone is garbage-collected until all nodes have answered");
 
 static void home_misses_delete(struct run *r)
 {
@@ -190,9 +175,8 @@ static void home_misses_delete(struct run *r)
     expect_rows(r, "key", 0, 2 * PURGED_MS);
     expect_absent(r, "key");
 }
-const struct scenario scenario_home_misses_delete = {
-    "home_misses_delete", "a replica is partitioned off from before a delete until garbage collection is due",
-    5, home_misses_delete};
+SCENARIO(home_misses_delete, 5,
+         "a replica is partitioned off from before a delete until garbage collection is due");
 
 static void clients_miss_a_home(struct run *r)
 {
@@ -215,10 +199,8 @@ static void clients_miss_a_home(struct run *r)
     expect_rows(r, "key", 0, 1);
     expect_absent(r, "key");
 }
-const struct scenario scenario_clients_miss_a_home = {
-    "clients_miss_a_home",
-    "a client's put reaches one replica only after the tombstone was garbage-collected", 5,
-    clients_miss_a_home};
+SCENARIO(clients_miss_a_home, 5,
+         "a client's put reaches one replica only after the tombstone was garbage-collected");
 
 /* Each is stood in for before the next dies: in the end none of the homes is left. */
 static void homes_die_one_by_one(struct run *r)
@@ -246,6 +228,4 @@ static void homes_die_one_by_one(struct run *r)
     expect_value(r, "other", "even", true);
     expect_rows(r, "key", 3, 60000);
 }
-const struct scenario scenario_homes_die_one_by_one = {
-    "homes_die_one_by_one", "all replicas of a key crash in turn, but re-replication saves the key", 5,
-    homes_die_one_by_one};
+SCENARIO(homes_die_one_by_one, 5, "all replicas of a key crash in turn, but re-replication saves the key");

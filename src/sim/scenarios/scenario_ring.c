@@ -16,8 +16,7 @@ static void join_under_load(struct run *r)
            "the new node owns partitions");
     expect_value(r, "key", "meanwhile", true);
 }
-const struct scenario scenario_join_under_load = {"join_under_load", "a node joins under load", 5,
-                                                  join_under_load};
+SCENARIO(join_under_load, 5, "a node joins under load");
 
 static void leave_under_load(struct run *r)
 {
@@ -34,8 +33,7 @@ static void leave_under_load(struct run *r)
     expect_members(r, 3, 120000);
     expect_value(r, "key", "meanwhile", true);
 }
-const struct scenario scenario_leave_under_load = {
-    "leave_under_load", "two replicas of a key leave one after the other under load", 5, leave_under_load};
+SCENARIO(leave_under_load, 5, "two replicas of a key leave one after the other under load");
 
 static void three_joins_at_once(struct run *r)
 {
@@ -46,9 +44,7 @@ static void three_joins_at_once(struct run *r)
     expect_members(r, 8, 300000);
     expect_value(r, "key", "value", true);
 }
-const struct scenario scenario_three_joins_at_once = {
-    "three_joins_at_once", "three nodes join at once, and their ring changes are queued", 5,
-    three_joins_at_once};
+SCENARIO(three_joins_at_once, 5, "three nodes join at once, and their ring changes are queued");
 
 static void remove_dead(struct run *r)
 {
@@ -66,8 +62,7 @@ static void remove_dead(struct run *r)
     crash(r, at[0]);
     expect_value(r, "key", "value", true);
 }
-const struct scenario scenario_remove_dead = {"remove_dead", "a machine is lost permanently and is removed",
-                                              5, remove_dead};
+SCENARIO(remove_dead, 5, "a machine is lost permanently and is removed");
 
 static void replace_wiped(struct run *r)
 {
@@ -83,8 +78,7 @@ static void replace_wiped(struct run *r)
     expect_members(r, 5, 120000);
     expect_value(r, "key", "value", true);
 }
-const struct scenario scenario_replace_wiped = {
-    "replace_wiped", "a replica loses its disk and rejoins under its old name", 5, replace_wiped};
+SCENARIO(replace_wiped, 5, "a replica loses its disk and rejoins under its old name");
 
 static void store_restored(struct run *r)
 {
@@ -102,9 +96,8 @@ static void store_restored(struct run *r)
     expect_replaced(r, at[0], member, 120000);
     expect_value(r, "key", "new", true);
 }
-const struct scenario scenario_store_restored = {
-    "store_restored", "a replica restored from an old disk image is refused, and rejoins as a new node", 5,
-    store_restored};
+SCENARIO(store_restored, 5,
+         "a replica restored from an old disk image is refused, and rejoins as a new node");
 
 static void one_to_five_and_back(struct run *r)
 {
@@ -122,6 +115,4 @@ static void one_to_five_and_back(struct run *r)
         expect_value(r, "key", "in company", true);
     }
 }
-const struct scenario scenario_one_to_five_and_back = {
-    "one_to_five_and_back", "a single node grows to a cluster of five, and shrinks again", 1,
-    one_to_five_and_back};
+SCENARIO(one_to_five_and_back, 1, "a single node grows to a cluster of five, and shrinks again");

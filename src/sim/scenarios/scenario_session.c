@@ -76,9 +76,8 @@ static void session_changes_sides(struct run *r)
     expect(r, status != KV_OK && status != KV_E_NOT_FOUND, "a read on the other side fails");
     session_unref(session);
 }
-const struct scenario scenario_session_changes_sides = {
-    "session_changes_sides", "a session moves to the side of a network partition that lacks its version", 5,
-    session_changes_sides};
+SCENARIO(session_changes_sides, 5,
+         "a session moves to the side of a network partition that lacks its version");
 
 static void ignore_txn(const struct kv_txn_result *result, void *arg)
 {
@@ -110,6 +109,5 @@ static void session_waits_for_lock(struct run *r)
     sim_kv_destroy(rival);
     session_unref(session);
 }
-const struct scenario scenario_session_waits_for_lock = {
-    "session_waits_for_lock", "a session must confirm its version of a locked key before a conditional write",
-    5, session_waits_for_lock};
+SCENARIO(session_waits_for_lock, 5,
+         "a session must confirm its version of a locked key before a conditional write");

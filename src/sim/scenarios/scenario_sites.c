@@ -132,10 +132,8 @@ static void bound_datacenters(struct run *r)
     expect_elapsed(r, "the graceful stop", stopped_us, 0, 5000);
     sim_kv_destroy(kv);
 }
-const struct scenario scenario_bound_datacenters = {
-    "bound_datacenters",
-    "a local write crosses a link after 10 ms, or within seconds of the end of an outage", FOUNDERS,
-    bound_datacenters};
+SCENARIO(bound_datacenters, FOUNDERS,
+         "a local write crosses a link after 10 ms, or within seconds of the end of an outage");
 
 #define LOST_KEYS 2000u
 
@@ -181,9 +179,8 @@ static void bound_link_repair(struct run *r)
         expect_rows(r, lost_key(key, i), 2 * FOUNDERS, 120000);
     expect_elapsed(r, "anti-entropy", healed_us, 0, 18000);
 }
-const struct scenario scenario_bound_link_repair = {
-    "bound_link_repair", "anti-entropy replaces lost queues within seconds, with or without kvcli repair",
-    FOUNDERS, bound_link_repair};
+SCENARIO(bound_link_repair, FOUNDERS,
+         "anti-entropy replaces lost queues within seconds, with or without kvcli repair");
 
 static void note_total(const struct kv_causal_result *result, void *total)
 {
@@ -227,9 +224,7 @@ static void local_beside_global(struct run *r)
     expect_addition(r, KV_GLOBAL_QUORUM, 4);
     sim_kv_destroy(kv);
 }
-const struct scenario scenario_local_beside_global = {
-    "local_beside_global", "a local addition to a counter does not wait for a global one", FOUNDERS,
-    local_beside_global};
+SCENARIO(local_beside_global, FOUNDERS, "a local addition to a counter does not wait for a global one");
 
 static void lone_site_starts(struct run *r)
 {
@@ -251,6 +246,5 @@ static void lone_site_starts(struct run *r)
     rest(r, 60000);
     expect_addition(r, KV_GLOBAL_QUORUM, 7);
 }
-const struct scenario scenario_lone_site_starts = {
-    "lone_site_starts", "the only node of a data centre starts while the link is down, and adds to a counter",
-    FOUNDERS, lone_site_starts};
+SCENARIO(lone_site_starts, FOUNDERS,
+         "the only node of a data centre starts while the link is down, and adds to a counter");

@@ -52,9 +52,7 @@ static void slow_replica_is_read(struct run *r)
                "a read with R=1 sees a write with W=3");
     }
 }
-const struct scenario scenario_slow_replica_is_read = {"slow_replica_is_read",
-                                                       "R + W > N holds while one replica is slow but alive",
-                                                       NODES, slow_replica_is_read};
+SCENARIO(slow_replica_is_read, NODES, "R + W > N holds while one replica is slow but alive");
 
 struct addition {
     bool done;
@@ -110,10 +108,8 @@ static void far_conditional_writes(struct run *r)
     for (uint32_t node = 1; node <= NODES; node++)
         expect_never_dead(r, node);
 }
-const struct scenario scenario_far_conditional_writes = {
-    "far_conditional_writes",
-    "a conditional write takes two round trips of up to 400 ms, and the next takes one", NODES,
-    far_conditional_writes};
+SCENARIO(far_conditional_writes, NODES,
+         "a conditional write takes two round trips of up to 400 ms, and the next takes one");
 
 /* A client that adds to one counter again and again, always through the same node. */
 struct rival {
@@ -171,9 +167,8 @@ static void rival_coordinators(struct run *r)
     say(r, "%u conditional writes succeeded and %u failed", added, failed);
     expect(r, failed == 0 && added >= 200, "no write fails, even in the first collision");
 }
-const struct scenario scenario_rival_coordinators = {
-    "rival_coordinators", "five clients change one key through five different nodes, on a slow network",
-    NODES, rival_coordinators};
+SCENARIO(rival_coordinators, NODES,
+         "five clients change one key through five different nodes, on a slow network");
 
 static void expect_added(struct run *r, struct rival *rival, const char *what)
 {
@@ -210,9 +205,8 @@ static void forwarded_requests(struct run *r)
     sim_kv_destroy(rival.kv);
     heal(r);
 }
-const struct scenario scenario_forwarded_requests = {
-    "forwarded_requests", "on a slow network only the first replica proposes, unless it reaches no majority",
-    NODES, forwarded_requests};
+SCENARIO(forwarded_requests, NODES,
+         "on a slow network only the first replica proposes, unless it reaches no majority");
 
 static int64_t clock_error_ms(struct run *r, uint32_t node)
 {
@@ -267,9 +261,8 @@ static void cold_start_wrong_clock(struct run *r)
     expect_writes_in_order(r, "early");
     expect_put(r, "key", "by a client that has outlived the cluster", false);
 }
-const struct scenario scenario_cold_start_wrong_clock = {
-    "cold_start_wrong_clock", "all nodes lose power and start one by one; one wall clock is a day off", NODES,
-    cold_start_wrong_clock};
+SCENARIO(cold_start_wrong_clock, NODES,
+         "all nodes lose power and start one by one; one wall clock is a day off");
 
 /* Two wrong clocks confirm each other. Their rows can only be overwritten if all nodes take over that time. */
 static void cluster_is_ahead(struct run *r)
@@ -302,6 +295,4 @@ static void cluster_is_ahead(struct run *r)
     for (uint32_t node = 1; node <= NODES; node++)
         expect(r, clock_error_ms(r, node) < DAY_MS - 2000, "the wall clocks are catching up");
 }
-const struct scenario scenario_cluster_is_ahead = {
-    "cluster_is_ahead", "two nodes have stamped rows a day ahead; later writes still win", NODES,
-    cluster_is_ahead};
+SCENARIO(cluster_is_ahead, NODES, "two nodes have stamped rows a day ahead; later writes still win");

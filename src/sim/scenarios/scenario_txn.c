@@ -80,10 +80,8 @@ static void late_lock_after_commit(struct run *r)
     row_release(&t.secondary_lock.request.row);
     sim_kv_destroy(t.kv);
 }
-const struct scenario scenario_late_lock_after_commit = {
-    "late_lock_after_commit",
-    "a duplicate lock request of a committed transaction arrives after a later write", 5,
-    late_lock_after_commit};
+SCENARIO(late_lock_after_commit, 5,
+         "a duplicate lock request of a committed transaction arrives after a later write");
 
 static void bound_locks(struct run *r)
 {
@@ -106,9 +104,8 @@ static void bound_locks(struct run *r)
     expect_elapsed(r, "the removal of locks that nobody waits for", abandoned_us, 4900, 6100);
     sim_kv_destroy(t.kv);
 }
-const struct scenario scenario_bound_locks = {
-    "bound_locks", "abandoned locks go after half a second if a request waits, and otherwise after 5 s", 5,
-    bound_locks};
+SCENARIO(bound_locks, 5,
+         "abandoned locks go after half a second if a request waits, and otherwise after 5 s");
 
 static void note_lock_request(const struct message *m, void *sent)
 {
@@ -161,6 +158,4 @@ static void reader_loses_lock(struct run *r)
     sim_kv_destroy(reader);
     sim_kv_destroy(writer.kv);
 }
-const struct scenario scenario_reader_loses_lock = {
-    "reader_loses_lock", "a read of two keys loses its first lock before it takes the second", 3,
-    reader_loses_lock};
+SCENARIO(reader_loses_lock, 3, "a read of two keys loses its first lock before it takes the second");

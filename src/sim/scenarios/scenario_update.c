@@ -90,10 +90,8 @@ static void promiser_restarts(struct run *r)
     if (sim_wait(sim_of(r), one)->status == KV_OK)
         expect_in_the_end(r, &d, "one");
 }
-const struct scenario scenario_promiser_restarts = {
-    "promiser_restarts",
-    "two nodes write a key conditionally at once, and the replica that saw both restarts", 5,
-    promiser_restarts};
+SCENARIO(promiser_restarts, 5,
+         "two nodes write a key conditionally at once, and the replica that saw both restarts");
 
 static void late(struct run *r, uint32_t from, uint32_t to)
 {
@@ -129,10 +127,8 @@ static void undecided_row_repaired(struct run *r)
     if (seen->status == KV_OK && strstr((const char *)seen->value.data, "one"))
         expect_in_the_end(r, &d, "one");
 }
-const struct scenario scenario_undecided_row_repaired = {
-    "undecided_row_repaired",
-    "repair copies an undecided Paxos value to a replica that promised to reject it", 5,
-    undecided_row_repaired};
+SCENARIO(undecided_row_repaired, 5,
+         "repair copies an undecided Paxos value to a replica that promised to reject it");
 
 static void old_put_meets_round(struct run *r)
 {
@@ -160,9 +156,7 @@ static void old_put_meets_round(struct run *r)
     expect(r, seen->status == KV_OK, "a strict get succeeds");
     expect_in_the_end(r, &d, strstr((const char *)seen->value.data, "old") ? "old" : "new");
 }
-const struct scenario scenario_old_put_meets_round = {
-    "old_put_meets_round", "a put from over a minute ago arrives during a round that has not seen it", 5,
-    old_put_meets_round};
+SCENARIO(old_put_meets_round, 5, "a put from over a minute ago arrives during a round that has not seen it");
 
 static void slow_home_is_updated(struct run *r)
 {
@@ -172,9 +166,8 @@ static void slow_home_is_updated(struct run *r)
     expect(r, sim_wait(sim_of(r), append(r, &d, 0, "one"))->status == KV_OK, "two replicas are enough");
     expect_rows(r, "list", 3, 5 * SLOW_MS);
 }
-const struct scenario scenario_slow_home_is_updated = {
-    "slow_home_is_updated", "a replica receives a conditional write before its Paxos promise is on disk", 5,
-    slow_home_is_updated};
+SCENARIO(slow_home_is_updated, 5,
+         "a replica receives a conditional write before its Paxos promise is on disk");
 
 static const struct sim_reply *append_again(struct run *r, const struct duel *d, uint32_t home,
                                             struct sim_call *first, bool says_so)
@@ -201,9 +194,8 @@ static void update_comes_again(struct run *r)
     expect(r, now->status == KV_OK && strcmp((const char *)now->value.data, "...onetwo!") == 0,
            "each append is applied once");
 }
-const struct scenario scenario_update_comes_again = {
-    "update_comes_again", "a conditional write is retried at another node, and then the original arrives", 5,
-    update_comes_again};
+SCENARIO(update_comes_again, 5,
+         "a conditional write is retried at another node, and then the original arrives");
 
 /* With an odd seed the accept arrives between the rival's two rounds, and with an even seed after them. */
 static void accept_is_overtaken(struct run *r)
@@ -225,6 +217,4 @@ static void accept_is_overtaken(struct run *r)
     if (has_two)
         expect_in_the_end(r, &d, "two");
 }
-const struct scenario scenario_accept_is_overtaken = {
-    "accept_is_overtaken", "a rival's prepare overtakes an accept that skipped its own prepare", 5,
-    accept_is_overtaken};
+SCENARIO(accept_is_overtaken, 5, "a rival's prepare overtakes an accept that skipped its own prepare");

@@ -86,9 +86,7 @@ static void watched_key_lost(struct run *r)
     expect_watched(r, &w, lost ? "" : "failed");
     sim_kv_destroy(w.kv);
 }
-const struct scenario scenario_watched_key_lost = {
-    "watched_key_lost", "disk damage destroys the only copy of a key that a watcher knows", 3,
-    watched_key_lost};
+SCENARIO(watched_key_lost, 3, "disk damage destroys the only copy of a key that a watcher knows");
 
 static void watched_version_lost(struct run *r)
 {
@@ -101,9 +99,7 @@ static void watched_version_lost(struct run *r)
     expect(r, !lost || w.counts[KV_EVENT_RESET] == 1, "the loss was announced once");
     sim_kv_destroy(w.kv);
 }
-const struct scenario scenario_watched_version_lost = {
-    "watched_version_lost", "disk damage destroys the only copy of the version that a watcher knows", 3,
-    watched_version_lost};
+SCENARIO(watched_version_lost, 3, "disk damage destroys the only copy of the version that a watcher knows");
 
 /* Partitions the clients and the key's two fallbacks from its three replicas, so that only hints hold the write. With `value`
  * NULL, the write is a delete. */
@@ -150,9 +146,7 @@ static void watched_hints_late(struct run *r)
     write_and_heal_slowly(r, &w, NULL);
     sim_kv_destroy(w.kv);
 }
-const struct scenario scenario_watched_hints_late = {
-    "watched_hints_late", "a watcher returns to a key's replicas before the hints for them do", 5,
-    watched_hints_late};
+SCENARIO(watched_hints_late, 5, "a watcher returns to a key's replicas before the hints for them do");
 
 static void note_status(const struct kv_txn_result *result, void *status)
 {
@@ -206,10 +200,8 @@ static void watched_hint_meets_lock(struct run *r)
     expect(r, w.counts[KV_EVENT_RESET] == 0, "the watcher reports no reset");
     sim_kv_destroy(w.kv);
 }
-const struct scenario scenario_watched_hint_meets_lock = {
-    "watched_hint_meets_lock",
-    "a transaction locks a key while the version that a watcher knows waits in a hint", 5,
-    watched_hint_meets_lock};
+SCENARIO(watched_hint_meets_lock, 5,
+         "a transaction locks a key while the version that a watcher knows waits in a hint");
 
 static void ignore_result(const struct kv_result *result, void *arg)
 {
@@ -257,9 +249,7 @@ static void watched_round_superseded(struct run *r)
     expect(r, w.counts[KV_EVENT_RESET] == (survives ? 0u : 1u), "only a loss is announced");
     sim_kv_destroy(w.kv);
 }
-const struct scenario scenario_watched_round_superseded = {
-    "watched_round_superseded", "a lock supersedes a failed conditional write that a watcher knows", 3,
-    watched_round_superseded};
+SCENARIO(watched_round_superseded, 3, "a lock supersedes a failed conditional write that a watcher knows");
 
 static void watched_holder_dies(struct run *r)
 {
@@ -279,9 +269,7 @@ static void watched_holder_dies(struct run *r)
     expect_watched(r, &w, "hinted");
     sim_kv_destroy(w.kv);
 }
-const struct scenario scenario_watched_holder_dies = {
-    "watched_holder_dies", "the only nodes that hold a version which a watcher knows stay down", 5,
-    watched_holder_dies};
+SCENARIO(watched_holder_dies, 5, "the only nodes that hold a version which a watcher knows stay down");
 
 static void put_via(struct run *r, uint32_t node, const char *value)
 {
@@ -326,8 +314,7 @@ static void watched_on_both_sides(struct run *r)
     expect_watched(r, &w, "unreachable");
     sim_kv_destroy(w.kv);
 }
-const struct scenario scenario_watched_on_both_sides = {
-    "watched_on_both_sides", "a watcher reaches both sides of a network partition", 5, watched_on_both_sides};
+SCENARIO(watched_on_both_sides, 5, "a watcher reaches both sides of a network partition");
 
 static void watched_holder_evicted(struct run *r)
 {
@@ -347,9 +334,7 @@ static void watched_holder_evicted(struct run *r)
     expect(r, w.counts[KV_EVENT_RESET] == 0, "the watcher has waited for the evicted node");
     sim_kv_destroy(w.kv);
 }
-const struct scenario scenario_watched_holder_evicted = {
-    "watched_holder_evicted", "only an evicted node has the version that a watcher knows", 5,
-    watched_holder_evicted};
+SCENARIO(watched_holder_evicted, 5, "only an evicted node has the version that a watcher knows");
 
 static void watched_node_hangs(struct run *r)
 {
@@ -365,9 +350,7 @@ static void watched_node_hangs(struct run *r)
     expect(r, w.counts[KV_EVENT_PUT] == 1 && w.counts[KV_EVENT_RESET] == 0, "nothing is reported again");
     sim_kv_destroy(w.kv);
 }
-const struct scenario scenario_watched_node_hangs = {
-    "watched_node_hangs", "a key is written and expires while the watched replica hangs", 5,
-    watched_node_hangs};
+SCENARIO(watched_node_hangs, 5, "a key is written and expires while the watched replica hangs");
 
 static void watched_delete_lost(struct run *r)
 {
@@ -388,9 +371,7 @@ static void watched_delete_lost(struct run *r)
     expect_watched(r, &w, "first");
     sim_kv_destroy(w.kv);
 }
-const struct scenario scenario_watched_delete_lost = {
-    "watched_delete_lost", "a failed delete that a watcher knows is lost with its only replica", 4,
-    watched_delete_lost};
+SCENARIO(watched_delete_lost, 4, "a failed delete that a watcher knows is lost with its only replica");
 
 static void note_request(const struct message *m, void *seen)
 {
@@ -424,9 +405,7 @@ static void watched_doubt_ends(struct run *r)
     expect_elapsed(r, "the end of the doubt", searched_us, 0, FOLLOW_LOST_US / 1000 + 20);
     sim_kv_destroy(w.kv);
 }
-const struct scenario scenario_watched_doubt_ends = {
-    "watched_doubt_ends", "a key is written again while a watcher searches for its last version", 5,
-    watched_doubt_ends};
+SCENARIO(watched_doubt_ends, 5, "a key is written again while a watcher searches for its last version");
 
 static void bound_watch(struct run *r)
 {
@@ -446,6 +425,4 @@ static void bound_watch(struct run *r)
     expect_elapsed(r, "the move to another replica", began_us, 0, 3000);
     sim_kv_destroy(w.kv);
 }
-const struct scenario scenario_bound_watch = {
-    "bound_watch", "a watcher gets a change in milliseconds, and leaves a hanging replica within 3 s", 5,
-    bound_watch};
+SCENARIO(bound_watch, 5, "a watcher gets a change in milliseconds, and leaves a hanging replica within 3 s");
