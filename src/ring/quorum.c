@@ -129,6 +129,14 @@ position_set quorum_unit(const struct quorum *q, uint32_t position)
     return position_bit(position) | (twin ? position_bit(twin) : 0);
 }
 
+position_set quorum_slot_of(const struct quorum *q, uint32_t holder)
+{
+    for (uint32_t home = 0; home < q->homes; home++)
+        if (quorum_unit(q, home) & position_bit(holder))
+            return quorum_unit(q, home);
+    return position_bit(holder);
+}
+
 position_set quorum_whole(const struct quorum *q, position_set set)
 {
     position_set whole = set & positions_below(q->listed) & ~q->given_up;
@@ -162,9 +170,8 @@ static uint32_t count_slow_replicas(const struct quorum *q, const struct votes *
 }
 
 /* A sloppy put without any fallback node counts a moving slot of which one holder has the row and the other is down, provided
- * that a hint is kept. The holder then does what a fallback node would do. */
-static uint32_t count_half_slots(const struct quorum *q, const struct votes *votes, position_set having,
-                                 position_set hinted)
+ * that the former keeps the hint. Without a hint of its own, it may drop the row when the change ends or is undone. */
+static uint32_t count_half_slots(const struct quorum *q, const struct votes *votes, position_set keepers)
 {
     position_set down = votes->unreachable & ~votes->yes;
     uint32_t count = 0;
@@ -172,17 +179,9 @@ static uint32_t count_half_slots(const struct quorum *q, const struct votes *vot
         return 0;
     for (uint32_t p = 0; p < q->homes; p++) {
         position_set slot = quorum_unit(q, p);
-        count += !(slot & q->given_up) && (slot & having) && (slot & down & hinted);
+        count += !(slot & q->given_up) && (slot & keepers) && (slot & down);
     }
     return count;
-}
-
-static position_set slot_of(const struct quorum *q, uint32_t holder)
-{
-    for (uint32_t home = 0; home < q->homes; home++)
-        if (quorum_unit(q, home) & position_bit(holder))
-            return quorum_unit(q, home);
-    return position_bit(holder);
 }
 
 struct copies quorum_copies(const struct quorum *q, const struct votes *votes)
@@ -196,7 +195,7 @@ struct copies quorum_copies(const struct quorum *q, const struct votes *votes)
     for (uint32_t p = q->homes; p < q->listed; p++) {
         position_set hints = votes->hints[p] & ~copies.counted;
         if (hints)
-            copies.counted |= slot_of(q, (uint32_t)__builtin_ctz(hints));
+            copies.counted |= quorum_slot_of(q, (uint32_t)__builtin_ctz(hints));
         else
             copies.redundant |= votes->yes & position_bit(p);
     }
@@ -206,11 +205,12 @@ struct copies quorum_copies(const struct quorum *q, const struct votes *votes)
 uint32_t quorum_acks(const struct quorum *q, const struct votes *votes)
 {
     MUTANT(two_as_two, return position_count(votes->yes));
-    position_set hinted = 0;
+    position_set keepers = 0;
     for (uint32_t p = 0; p < q->width; p++)
-        hinted |= votes->hints[p];
+        if (votes->hints[p] && (votes->hints[p] & quorum_slot_of(q, p) & ~position_bit(p)))
+            keepers |= position_bit(p);
     uint32_t acks = count_nodes(q, votes->yes & ~quorum_copies(q, votes).redundant) +
-                    count_half_slots(q, votes, votes->yes, hinted);
+                    count_half_slots(q, votes, votes->yes & keepers);
     KV_ASSERT(acks <= position_count(votes->yes)); /* No disk counts twice. */
     return acks;
 }
@@ -218,7 +218,7 @@ uint32_t quorum_acks(const struct quorum *q, const struct votes *votes)
 uint32_t quorum_reachable(const struct quorum *q, const struct votes *votes)
 {
     position_set up = ~votes->unreachable;
-    return min_u32(count_nodes(q, up), q->homes) + count_half_slots(q, votes, up, votes->unreachable);
+    return min_u32(count_nodes(q, up), q->homes) + count_half_slots(q, votes, up);
 }
 
 enum quorum_result quorum_judge(const struct quorum *q, const struct votes *votes)

@@ -98,6 +98,7 @@ position_set quorum_eligible(const struct quorum *q);
 
 /* A listed position together with its twin. */
 position_set quorum_unit(const struct quorum *q, uint32_t position);
+position_set quorum_slot_of(const struct quorum *q, uint32_t holder); /* The same for either holder. */
 
 /* The listed positions that are whole if the nodes of `set` have a row. */
 position_set quorum_whole(const struct quorum *q, position_set set);

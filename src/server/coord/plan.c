@@ -57,6 +57,22 @@ static position_set seat_fallbacks(struct plan *plan, position_set seats, positi
     return seats;
 }
 
+/* Returns the holders that are left. A partner that has yet to answer gets the hint in a later plan. */
+static position_set seat_partners(struct plan *plan, const struct plan_view *v, position_set bare)
+{
+    for (position_set left = bare; left; left &= left - 1) {
+        position_set holder = position_bit(lowest(left));
+        position_set partner = quorum_slot_of(v->moving, lowest(left)) & ~holder & ~v->no_hints;
+        if (partner & (plan->send | v->carriers)) {
+            plan->send |= partner;
+            plan->hints[lowest(partner)] |= holder;
+        }
+        if (partner & (plan->send | v->coming))
+            bare &= ~holder;
+    }
+    return bare;
+}
+
 struct plan plan_write(const struct plan_view *v)
 {
     KV_ASSERT(v->holders && !(v->holders & v->fallbacks));
@@ -68,7 +84,7 @@ struct plan plan_write(const struct plan_view *v)
     if (v->neighbours)
         seats = seat_fallbacks(&plan, seats, spare, v->neighbours);
     seats = seat_fallbacks(&plan, seats, spare, NULL);
-    bare &= seats;
+    bare = v->moving ? seat_partners(&plan, v, bare & seats) : bare & seats;
     uint32_t last = bare ? carrier(v, plan.send) : PLAN_NONE;
     if (last != PLAN_NONE) {
         plan.send |= position_bit(last);

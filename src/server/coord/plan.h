@@ -25,7 +25,9 @@ struct plan_view {
     position_set covered;   /* holders */
     position_set vacant;    /* holders that need a stand-in, whether they have the row or not */
     const position_set
-        *neighbours; /* By holder, the fallbacks that it prefers. NULL if it has no preference. */
+        *neighbours;             /* By holder, the fallbacks that it prefers. NULL if it has no preference. */
+    const struct quorum *moving; /* NULL unless a slot moves. */
+    position_set coming;         /* A write is on its way to them. */
 };
 
 /* The writes to send now: to every position of `send` one, with hints for the holders in hints[position]. */
@@ -36,7 +38,8 @@ struct plan {
 
 /* Every idle holder gets the row. For each holder that is not covered then, the next idle fallback stands in,
  * with a hint; when there is none left, the hint goes to a member that has or gets the row anyway: this node
- * if it is one of them, else one that is sent to in this plan, else the first that can be sent to again. */
+ * if it is one of them, else one that is sent to in this plan, else the first that can be sent to again.
+ * The other holder of a moving slot comes before all these, because only then does that slot count. */
 struct plan plan_write(const struct plan_view *view);
 
 /* The member to read from next among `candidates`: a home before a fallback, the nearer home before the

@@ -50,7 +50,7 @@ static void reuse_fallbacks(const struct request *r, uint64_t now_us, struct pla
 static struct plan_view view_of(const struct coord *c, const struct request *r, uint64_t now_us)
 {
     struct plan_view v = {.self = request_position(r, c->config.self), .holders = quorum_holders(&r->quorum)};
-    position_set hinted = 0, has = 0;
+    position_set hinted = 0;
     for (uint32_t p = 0; p < r->quorum.width; p++) {
         const struct target *g = &r->targets[p];
         bool coming = on_its_way(r, g, now_us);
@@ -60,12 +60,13 @@ static struct plan_view view_of(const struct coord *c, const struct request *r, 
             v.carriers |= position_bit(p);
         if (g->barred)
             v.no_hints |= position_bit(p);
-        if (g->ok || coming)
-            has |= position_bit(p);
+        if (coming)
+            v.coming |= position_bit(p);
         hinted |= g->hints_kept | (coming ? g->hints_sent : 0u);
     }
     v.fallbacks = quorum_fallbacks(&r->quorum);
-    v.covered = (has & v.holders) | hinted;
+    v.moving = quorum_moves(&r->quorum) ? &r->quorum : NULL;
+    v.covered = ((request_ok(r) | v.coming) & v.holders) | hinted;
     v.vacant = vacant(r) & ~hinted;
     reuse_fallbacks(r, now_us, &v);
     return v;

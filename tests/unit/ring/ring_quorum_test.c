@@ -216,6 +216,17 @@ static void a_fallback_counts_once_for_a_replica_that_is_down(void **state)
     assert_int_equal(quorum_judge(&q, &(struct votes){.yes = A | D, .hints[3] = B}), QUORUM_LOST);
 }
 
+static void half_a_slot_counts_only_with_its_own_hint(void **state)
+{
+    struct quorum q = quorum_among(3, 0);
+    q.sloppy = true;
+    q.twin[1] = q.width++;
+    assert_int_equal(quorum_acks(&q, &(struct votes){.yes = A | B, .unreachable = C | D, .hints = {C, D}}),
+                     2);
+    assert_int_equal(quorum_acks(&q, &(struct votes){.yes = A | B, .unreachable = C | D, .hints = {C | D}}),
+                     1);
+}
+
 static void a_missing_verdict_can_leave_the_outcome_open(void **state)
 {
     struct quorum three = quorum_among(3, 0), four = quorum_among(4, 0);
@@ -236,6 +247,7 @@ int main(void)
         cmocka_unit_test(quorums_intersect_while_members_come_and_go),
         cmocka_unit_test(quorums_intersect_while_the_factor_changes),
         cmocka_unit_test(every_tally_is_won_pending_or_lost),
+        cmocka_unit_test(half_a_slot_counts_only_with_its_own_hint),
         cmocka_unit_test(a_fallback_counts_once_for_a_replica_that_is_down),
         cmocka_unit_test(a_missing_verdict_can_leave_the_outcome_open),
     };
