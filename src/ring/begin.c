@@ -104,7 +104,8 @@ static struct ring_obstacle mover_obstacle(const struct view *w)
         if (view_moves(w, i, RING_LOSES) && !view_can_do_without(w, i))
             return (struct ring_obstacle){RING_OLD_HOME_DOWN, w->v->members[i].id};
     }
-    return (struct ring_obstacle){0};
+    down = view_missing_source(w, 0);
+    return (struct ring_obstacle){down ? RING_OLD_HOME_DOWN : RING_NO_OBSTACLE, down};
 }
 
 /* Looks at the ring that a change would begin with. A joiner has just asked for its place, so it counts as alive. */

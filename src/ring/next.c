@@ -269,7 +269,7 @@ static int next_of_pending(const struct view *w, enum ring_step *step, struct ri
         *step = RING_GIVE_UP;
         return give_up(w, lost, out);
     }
-    if (w->v->undo || new_home_lost(w) || is_back(w)) {
+    if (w->v->undo || new_home_lost(w) || is_back(w) || view_missing_source(w, RING_UNDO_US)) {
         if (!may_undo(w))
             return KV_OK;
         *step = RING_UNDO;

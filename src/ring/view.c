@@ -100,6 +100,41 @@ uint32_t view_holds_up_leaver(const struct view *w)
     return 0;
 }
 
+static bool stays_missing(const struct view *w, uint32_t member, uint64_t dead_us)
+{
+    return view_dead_for(w, member, dead_us) && !(w->movers[member] & RING_LOSES) &&
+           !view_is_abandoned(w, member) && !view_retires_without(w, member);
+}
+
+static uint32_t missing_among(const struct view *w, const struct ring_sources *from, uint64_t dead_us)
+{
+    position_set usable = 0;
+    uint32_t missing = 0;
+    for (uint32_t i = 0; i < from->count; i++) {
+        if (!stays_missing(w, (uint32_t)(ring_value_find(w->v, from->members[i]) - w->v->members), dead_us))
+            usable |= position_bit(i);
+        else if (!missing)
+            missing = from->members[i];
+    }
+    return quorum_has_streamed(from, usable) ? 0 : missing;
+}
+
+uint32_t view_missing_source(const struct view *w, uint64_t dead_us)
+{
+    uint32_t missing = 0;
+    bool any = false;
+    for (uint32_t i = 0; i < w->v->member_count && w->v->queue[0].kind == RING_REPLICATION; i++)
+        any = any || stays_missing(w, i, dead_us);
+    for (uint32_t at = 0; any && !missing && at < w->v->partitions * w->ring->twin_width; at++) {
+        uint16_t to = w->ring->pairs[at].to;
+        struct ring_sources from;
+        if (to != RING_NOBODY && w->words[to]->alive && w->words[to]->whole_epoch != w->v->source_epoch &&
+            ring_takes_over(w->ring, at / w->ring->twin_width, w->v->members[to].id, &from))
+            missing = missing_among(w, &from, dead_us);
+    }
+    return missing;
+}
+
 uint32_t view_fewest_alive(const struct view *w)
 {
     uint32_t fewest = w->ring->homes;

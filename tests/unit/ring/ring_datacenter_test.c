@@ -359,6 +359,32 @@ static void the_last_replica_of_a_site_that_is_down_is_not_dropped(void **state)
     bench_end(&b);
 }
 
+/* The member holds every partition of its site, so it gains none, but each new replica must read it. */
+static void a_factor_is_not_raised_while_a_needed_source_is_down(void **state)
+{
+    (void)state;
+    struct bench b = bench_of(4);
+    start_nodes(&b, "ap", 2);
+    ask(&b, (struct ring_change){.kind = RING_ZONE, .member = 5, .zone = "a"});
+    ask(&b, (struct ring_change){.kind = RING_ZONE, .member = 6, .zone = "b"});
+    struct ring_change third = join_in(&b, "ap");
+    third.zone[0] = 'b';
+    ask(&b, third);
+    run(&b);
+    ask(&b, factors("ap=2"));
+    run(&b);
+    assert_int_equal(ring_owned(b.ring, 5), value(&b)->partitions);
+    ask(&b, factors("ap=3"));
+    set_dead(&b, 5, 5, LONG_AGO_US);
+    assert_step(&b, RING_WAIT);
+    set_dead(&b, 5, 5, 0);
+    assert_step(&b, RING_BEGIN);
+    set_dead(&b, 5, 5, LONG_AGO_US);
+    b.partial[6] = true;
+    assert_step(&b, RING_UNDO);
+    bench_end(&b);
+}
+
 static void a_site_keeps_its_last_member_when_the_successor_fails_to_join(void **state)
 {
     (void)state;
@@ -468,6 +494,7 @@ int main(void)
         cmocka_unit_test(a_later_command_replaces_the_target),
         cmocka_unit_test(a_new_site_holds_nothing_and_serves_only_when_full),
         cmocka_unit_test(a_retired_site_drains_and_leaves),
+        cmocka_unit_test(a_factor_is_not_raised_while_a_needed_source_is_down),
         cmocka_unit_test(a_dead_site_is_not_evicted_but_can_be_retired),
         cmocka_unit_test(a_retirement_waits_for_a_site_that_goes_down),
         cmocka_unit_test(a_retirement_does_not_wait_for_single_members),
