@@ -172,6 +172,29 @@ static void given_up_and_joiner_lost(struct run *r)
 SCENARIO(given_up_and_joiner_lost, 3,
          "a ring change proceeds without an old replica, and then the new replica is lost");
 
+static void snapshots_without_disowned(struct run *r)
+{
+    uint32_t joiner = join(r);
+    expect_phase(r, RING_PENDING, 60000);
+    make_deaf(r, joiner, 3);
+    expect_phase(r, RING_SWITCH, 60000);
+    crash(r, 3);
+    expect_phase(r, RING_PENDING, 60000);
+    lose(r, joiner);
+    expect_members(r, 3, CHANGE_MS);
+    rest(r, 1000);
+    for (uint32_t node = 1; node <= 2; node++)
+        crash(r, node);
+    for (uint32_t node = 1; node <= 2; node++) {
+        sim_from_snapshot(sim_of(r), node);
+        start(r, node);
+    }
+    rest(r, 5000);
+    expect_put(r, "key", "value", false);
+}
+SCENARIO(snapshots_without_disowned, 3,
+         "a start from snapshots does not wait for a store that the ring refuses");
+
 /* Of those that decide on the next step one is given up, and one lost: two are left, or one and the node that joins. */
 static void given_up_and_another_lost(struct run *r)
 {

@@ -80,13 +80,14 @@ bool snapshot_allows_steps(const struct node *n)
 
 /* ---- waiting for all members */
 
-/* A member that has not been heard yet, or whose ring is newer than this node's; NULL: none. */
+/* A member that has not been heard yet, or whose ring is newer than this node's; NULL: none. A member whose store the ring
+ * has disowned is refused, so it cannot be waited for. */
 static const struct peer *first_missing(const struct node *n)
 {
     for (uint32_t i = 0; i < n->peers.count; i++) {
         const struct peer *p = &n->peers.items[i];
         const struct member *m = ring_value_find(&n->ring->value, p->id);
-        if (!m->dead && !ring_value_aside(m) && (!p->up || p->epoch > adopt_epoch(n)))
+        if (m->store_id && !m->dead && !ring_value_aside(m) && (!p->up || p->epoch > adopt_epoch(n)))
             return p;
     }
     return NULL;
