@@ -156,6 +156,22 @@ static void a_row_below_its_hint_is_handed_over_and_dropped(void **state)
     store_close(s);
 }
 
+/* No later hint has arrived, so only the status tells the node that this hint is still there. */
+static void a_row_that_changes_below_its_hint_is_delivered_again(void **state)
+{
+    struct store *s = open_ok(*state);
+    struct bytes key = bytes_str("k");
+    struct row both = counter_of(1, 10, 1), later = counter_of(2, 30, 1);
+    assert_int_equal(row_merge(&both, &later, NULL), KV_OK);
+    row_release(&later);
+    assert_int_equal(put_hinted(s, key, both, TARGET, 0), KV_OK);
+    struct stamp delivered = has(s, key).row;
+    delivered.origin--; /* The origin of a merged state is a hash, so a merge can lower it. */
+    assert_int_equal(store_hint_done(s, TARGET, key, delivered, HANDOFF_FALLBACK), KV_E_AGAIN);
+    assert_true(has(s, key).hinted);
+    store_close(s);
+}
+
 static void a_row_that_gained_an_older_operation_is_not_deleted(void **state)
 {
     struct store *s = open_ok(*state);
@@ -178,6 +194,7 @@ int main(void)
         IN_SCRATCH(a_hint_stays_until_every_operation_is_delivered),
         IN_SCRATCH(a_replica_gets_rid_of_the_hint_of_a_busy_key),
         IN_SCRATCH(a_row_below_its_hint_is_handed_over_and_dropped),
+        IN_SCRATCH(a_row_that_changes_below_its_hint_is_delivered_again),
         IN_SCRATCH(a_row_that_gained_an_older_operation_is_not_deleted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
