@@ -30,7 +30,8 @@ enum stage {
 struct resolution {
     struct list link;
     struct lock_secondary own,
-        primary; /* The lock that was met, and its primary lock. They may be the same. */
+        primary;     /* The lock that was met, and its primary lock. They may be the same. */
+    uint64_t holder; /* The origin of the client. */
     struct blob *record;
     enum stage stage;
     uint64_t serial; /* Zero while the stage's requests have not been sent. */
@@ -83,6 +84,7 @@ void resolver_start(struct resolver *r, const struct step *at, const struct cont
         return;
     job->own = (struct lock_secondary){bytes_of(memcpy(job->keys, key.data, key.len), key.len), lock->id};
     job->primary = job->own;
+    job->holder = lock->txn.origin;
     job->round_trip_us = c->round_trip_us;
     if (!lock_is_primary(lock)) {
         memcpy(job->keys + key.len, lock->primary.data, lock->primary.len);
@@ -224,6 +226,10 @@ static void abort_answered(struct updates *u, const struct step *at, struct reso
                            const struct msg_response *response)
 {
     struct resolver *r = &u->resolver;
+    /* If another node removes the lock, no batch of this node notices that its holder is dead. */
+    struct contest *c = contest_find(u, key_token(job->own.key), job->own.key);
+    if (c)
+        waiters_dismiss_client(u, at, c, job->holder);
     u->counters.resolved_aborts += response->lock.state == LOCK_ABORTED;
     if (response->lock.state != LOCK_COMMITTED) {
         if (met_primary(job))

@@ -456,6 +456,19 @@ static void the_queued_locks_of_a_dead_client_do_not_delay_others(void **state)
     assert_false(c->replied[disconnected]);
 }
 
+static void a_dead_client_is_also_dismissed_where_another_node_aborts(void **state)
+{
+    uint32_t node = first_home(c, A) % NODES + 1;
+    lock_primary(A, 1, "x");
+    struct msg_request same_client = lock_request(1);
+    same_client.lock.txn.hlc++;
+    uint32_t dismissed = submit(c, node, A, same_client, bytes_str("y"));
+    uint32_t live = submit(c, node, A, lock_request(3), bytes_str("live"));
+    run_for_ms(c, 700);
+    assert_int_equal(reply_to(dismissed)->status, KV_E_AGAIN);
+    granted(live);
+}
+
 static void sweep(uint32_t node, uint32_t key)
 {
     struct step at = cluster_step(c);
@@ -518,6 +531,7 @@ int main(void)
         TEST(the_resolver_applies_exactly_the_recorded_locks),
         TEST(the_resolver_takes_over_from_a_silent_coordinator),
         TEST(the_queued_locks_of_a_dead_client_do_not_delay_others),
+        TEST(a_dead_client_is_also_dismissed_where_another_node_aborts),
         TEST(the_sweep_resolves_a_lock_that_nobody_needs),
         TEST(the_sweep_replaces_a_lock_that_only_a_minority_has),
     };
