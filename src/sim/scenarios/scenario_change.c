@@ -195,6 +195,24 @@ static void snapshots_without_disowned(struct run *r)
 SCENARIO(snapshots_without_disowned, 3,
          "a start from snapshots does not wait for a store that the ring refuses");
 
+static bool has_decided_to_go(struct sim *s, void *decisions)
+{
+    return sim_logged(s, 1, "event=ring_decided") > *(const uint32_t *)decisions;
+}
+
+static void last_but_one_leaves(struct run *r)
+{
+    leave(r, 1);
+    expect_phase(r, RING_SWITCH, 60000);
+    uint32_t decisions = sim_logged(sim_of(r), 1, "event=ring_decided");
+    (void)sim_run_until(sim_of(r), has_decided_to_go, &decisions, 5000000);
+    crash(r, 2);
+    rest(r, 1000);
+    start(r, 2);
+    expect_members(r, 1, CHANGE_MS);
+}
+SCENARIO(last_but_one_leaves, 2, "a leaving node stays until the other one knows that it is alone");
+
 /* Of those that decide on the next step one is given up, and one lost: two are left, or one and the node that joins. */
 static void given_up_and_another_lost(struct run *r)
 {

@@ -54,6 +54,7 @@
     X(displaced_home_dies_in_switch) \
     X(switch_half_known)             \
     X(given_up_and_joiner_lost)      \
+    X(last_but_one_leaves)           \
     X(snapshots_without_disowned)    \
     X(given_up_and_another_lost)     \
     X(joiner_decides)                \

@@ -9,6 +9,7 @@
  * Invariants: an epoch is on disk before it is served; the epoch in force never goes back; one is written at
  * a time. */
 #include "base/mutant.h"
+#include "ring/quorum.h"
 #include "server/node/internal.h"
 #include "server/node/ring_change/released.h"
 
@@ -146,7 +147,23 @@ static bool is_premature(const struct node *n, const struct ring *next)
     return ring_value_recovers(&next->value) && join_active(n) && !centre_is_here(n) && !find_self(n, next);
 }
 
-void adopt_begin(struct node *n, struct bytes value)
+/* If the other members missed the decision that ends a leave, they could not repeat it without this node's vote. */
+static bool vote_is_still_needed(const struct node *n, const struct ring *next)
+{
+    uint32_t voters = 0, reachable = 0;
+    if (!adopt_leaving(n) || find_self(n, next))
+        return false;
+    const struct ring_value *v = &n->ring->value;
+    for (const struct member *m = v->members; m < v->members + v->member_count; m++) {
+        const struct peer *p = peers_find(n, m->id);
+        voters += ring_value_votes(v, m);
+        reachable += ring_value_votes(v, m) && p && p->reachable;
+    }
+    return !quorum_is_majority(reachable, voters);
+}
+
+/* Another node has the ring of `stored_epoch` on its disk. */
+static void begin(struct node *n, struct bytes value, uint64_t stored_epoch)
 {
     if (n->adopt.next)
         return; /* one at a time; what is newer will be heard of again */
@@ -154,7 +171,8 @@ void adopt_begin(struct node *n, struct bytes value)
     if (rc == KV_OK &&
         (n->adopt.next->value.partitions != n->partitions || !centre_same(n, &n->adopt.next->value)))
         rc = KV_E_WRONG_CLUSTER;
-    if (rc == KV_OK && n->adopt.next->value.epoch > adopt_epoch(n) && !is_premature(n, n->adopt.next)) {
+    if (rc == KV_OK && n->adopt.next->value.epoch > adopt_epoch(n) && !is_premature(n, n->adopt.next) &&
+        (stored_epoch > adopt_epoch(n) || !vote_is_still_needed(n, n->adopt.next))) {
         n->adopt.next_value = blob_copy(value);
         rc = n->adopt.next_value ? KV_OK : KV_E_NO_MEMORY;
     }
@@ -171,10 +189,15 @@ void adopt_begin(struct node *n, struct bytes value)
     write_next(n);
 }
 
+void adopt_begin(struct node *n, struct bytes value)
+{
+    begin(n, value, 0);
+}
+
 void adopt_message(struct node *n, const struct message *m)
 {
     if (m->ring.value)
-        adopt_begin(n, blob_bytes(m->ring.value));
+        begin(n, blob_bytes(m->ring.value), m->ring_epoch);
 }
 
 /* ---- in force ---- */
