@@ -241,6 +241,11 @@ static int try_change(const struct view *w, uint32_t at, enum ring_step *step, s
     const struct ring_change *c = &w->v->queue[at];
     ring_step_promote(&reordered, at);
     *obstacle = (struct ring_obstacle){0};
+    /* A driver that was paused or cut off may not have heard of the death, so a removal is dropped only if its member has answered. */
+    *step = RING_WAIT;
+    if (c->kind == RING_REMOVE && lives(w, c) &&
+        !view_adopted(w, (uint32_t)(ring_value_find(w->v, c->member) - w->v->members)))
+        return KV_OK;
     int status = lives(w, c) || is_unsupported(w, c) ? KV_E_INVALID : ring_step_begin(&reordered, c, out);
     *step = status == KV_E_INVALID ? RING_DROP : RING_BEGIN;
     if (status == KV_E_INVALID)

@@ -189,6 +189,11 @@ static void what_makes_no_sense_is_dropped(void **state)
         struct ring_value next;
         assert_int_equal(ring_change_ask(value(&b), &changes[i], &next), KV_OK);
         become(&b, &next);
+        if (changes[i].kind == RING_REMOVE && changes[i].member == 2) {
+            b.behind[2] = value(&b)->epoch - 1; /* The belief that it lives may be older than its death. */
+            assert_step(&b, RING_WAIT);
+            b.behind[2] = 0;
+        }
         uint64_t before = table_hash(b.ring);
         assert_step(&b, RING_DROP);
         assert_true(value(&b)->phase == RING_STABLE && value(&b)->queue_count == 0);

@@ -95,6 +95,7 @@ static void a_removal_behind_a_blocked_change_awaits_the_news_of_the_death(void 
     v->queue[v->queue_count++] = (struct ring_change){.kind = RING_LEAVE, .member = 2};
     v->queue[v->queue_count++] = (struct ring_change){.kind = RING_REMOVE, .member = 3};
     roster_remove(&b.node->members, 5);
+    peers_find(b.node, 3)->epoch = v->epoch;
     b.node->change.due_us = b.now.mono_us;
     tick_at(&b, b.now.mono_us + 1);
     assert_int_equal(b.node->change.step, RING_DROP);
