@@ -492,12 +492,32 @@ void updates_tick(struct updates *u, const struct step *at)
     }
 }
 
+static bool is_first_home(const struct updates *u, const struct ring *ring, const struct contest *c)
+{
+    uint32_t homes[REPLICAS_MAX];
+    return ring_homes(ring, ring_partition(ring, c->token), homes) && homes[0] == u->self;
+}
+
+/* New requests go to the new first replica, whose rounds could starve the requests that wait here. A request that may
+ * have been applied stays, because a refusal would tell its client that it was not. */
+static void redirect_waiters(struct updates *u, const struct step *at, struct contest *c)
+{
+    list_each_safe (it, &c->waiting)
+        if (!container_of(it, struct asker, link)->again && outbox_room(at->out) > OUT_MAX * 3 / 4)
+            update_turn_away(u, at, c, container_of(it, struct asker, link), KV_E_WRONG_RING);
+}
+
 void updates_ring_set(struct updates *u, const struct step *at, const struct ring *ring)
 {
+    const struct ring *old = u->ring;
     u->ring = ring;
-    for (uint32_t i = 0; i < u->slot_count; i++)
-        if (u->contests[i]->phase > PHASE_PAUSE)
-            pause(u, at, u->contests[i]);
+    for (uint32_t i = 0; i < u->slot_count; i++) {
+        struct contest *c = u->contests[i];
+        if (c->phase > PHASE_PAUSE)
+            pause(u, at, c);
+        if (c->phase != PHASE_FREE && is_first_home(u, old, c) && !is_first_home(u, ring, c))
+            redirect_waiters(u, at, c);
+    }
 }
 
 void updates_self(struct updates *u, uint32_t member)

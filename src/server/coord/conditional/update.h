@@ -37,7 +37,7 @@ struct updates;
 int updates_create(struct coord *coord, uint64_t seed, uint32_t value_max_bytes, struct updates **out);
 void updates_destroy(struct updates *u);
 
-/* Borrowed until the next call. */
+/* Borrowed until the next call has returned. */
 void updates_ring_set(struct updates *u, const struct step *at, const struct ring *ring);
 
 /* This node's member id, to which the resolver addresses the answers of its own requests. */

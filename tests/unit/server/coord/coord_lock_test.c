@@ -469,6 +469,26 @@ static void a_dead_client_is_also_dismissed_where_another_node_aborts(void **sta
     granted(live);
 }
 
+static void waiters_follow_the_first_replica_to_another_node(void **state)
+{
+    uint32_t node = first_home(c, A);
+    lock_primary(A, 1, "x");
+    uint32_t waiter = ask(A, lock_request(2), "y");
+    settle(c);
+    struct ring *next;
+    assert_int_equal(ring_create(&c->world->ring->value, &next), KV_OK);
+    uint16_t *homes = next->table + (size_t)ring_partition(next, key_token(key_of(A))) * next->width;
+    uint16_t first = homes[0];
+    homes[0] = homes[1];
+    homes[1] = first;
+    struct step at = cluster_step(c);
+    updates_ring_set(c->nodes[node].updates, &at, next);
+    collect(c, node);
+    assert_int_equal(reply_to(waiter)->status, KV_E_WRONG_RING);
+    assert_int_equal(reply_to(waiter)->asked, 0);
+    ring_destroy(next);
+}
+
 static void sweep(uint32_t node, uint32_t key)
 {
     struct step at = cluster_step(c);
@@ -531,6 +551,7 @@ int main(void)
         TEST(the_resolver_applies_exactly_the_recorded_locks),
         TEST(the_resolver_takes_over_from_a_silent_coordinator),
         TEST(the_queued_locks_of_a_dead_client_do_not_delay_others),
+        TEST(waiters_follow_the_first_replica_to_another_node),
         TEST(a_dead_client_is_also_dismissed_where_another_node_aborts),
         TEST(the_sweep_resolves_a_lock_that_nobody_needs),
         TEST(the_sweep_replaces_a_lock_that_only_a_minority_has),
