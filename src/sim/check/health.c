@@ -159,6 +159,8 @@ static void look(struct sim *s, struct sim_timer *t)
     let_writes_age(j);
     for (uint32_t i = 1; i <= s->config.nodes; i++)
         j->stopped_us[i] = sim_node(s, i) ? j->stopped_us[i] : s->now_us;
+    for (uint32_t i = 1; i <= s->config.nodes; i++) /* A node asks nobody while it is paused. */
+        j->informed_us[i] += sim_node(s, i) && sim_paused(s, i) ? LOOK_US : 0;
     for (uint32_t i = 1; i <= s->config.nodes; i++)
         count += take_report(s, i, &reports[count]) && !is_outdated(j, &reports[count]);
     for (size_t i = 0; i < j->vouched.count && !j->verdict[0]; i++)
