@@ -95,8 +95,12 @@ static void a_local_quorum_that_is_down_may_hold_writes(void **state)
                                          {.name = "us", .members = 3, .replicas = 3}};
     const char *sites[] = {"eu", "us"};
     const struct kv_datacenters all = {.count = 2, .list = list, .of_members = sites};
-    const struct kv_status s = {
-        .count = 2, .members = members, .datacenters = &all, .copy_count = 7, .advice = "Start them"};
+    const struct kv_status s = {.count = 2,
+                                .members = members,
+                                .datacenters = &all,
+                                .copy_count = 7,
+                                .copies = (uint32_t[7]){[4] = 64},
+                                .advice = "Start them"};
     advice_is(&s, "Start them");
     sites[0] = "us";
     advice_is(&s, "Writes that only n1, n2 acknowledged exist only on their disks. Start them");
