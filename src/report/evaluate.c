@@ -136,7 +136,7 @@ uint32_t quorums_missing(const struct kv_ring *ring, const uint32_t *usable, uin
 {
     const struct kv_replica *replica = ring->placement.replicas;
     uint32_t width = ring->placement.width;
-    struct quorum quorum = quorum_among(width, quorum_is_majority(needed, width) ? needed : 0);
+    struct quorum quorum = quorum_among(width, needed);
     uint32_t missing = 0;
     for (uint32_t p = 0; p < ring->partitions; p++) {
         position_set whole = 0;
@@ -146,6 +146,15 @@ uint32_t quorums_missing(const struct kv_ring *ring, const uint32_t *usable, uin
         missing += !quorum_is_won_by(&quorum, whole);
     }
     return missing;
+}
+
+/* A strict write needs a majority even if W is smaller. */
+bool quorums_serve_strict(const struct kv_ring *ring, const uint32_t *usable, uint32_t count,
+                          struct demand demand)
+{
+    uint32_t needed = demand.r > demand.w ? demand.r : demand.w;
+    return !quorums_missing(ring, usable, count,
+                            quorum_is_majority(needed, ring->placement.width) ? needed : 0);
 }
 
 struct sloppy_counts {

@@ -66,7 +66,9 @@ struct demand {
 enum readiness quorums_readiness(const struct kv_status *s, struct demand demand, struct buf *why);
 
 /* The number of partitions in which the `count` members whose ids are in `usable` form no strict quorum of the size
- * `needed`. A strict write needs a majority even if `needed` is smaller. */
+ * `needed`, where 0 means a majority. */
 uint32_t quorums_missing(const struct kv_ring *ring, const uint32_t *usable, uint32_t count, uint32_t needed);
+bool quorums_serve_strict(const struct kv_ring *ring, const uint32_t *usable, uint32_t count,
+                          struct demand demand);
 
 #endif

@@ -36,7 +36,7 @@ static void on_ring(const struct kv_ring *ring, void *arg)
     const struct gate_options *o = check->request->gate->o;
     if (ring->status != KV_OK)
         answer_failure(check->request, ring->status);
-    else if (quorums_missing(ring, check->usable, check->count, o->r > o->w ? o->r : o->w))
+    else if (!quorums_serve_strict(ring, check->usable, check->count, (struct demand){.r = o->r, .w = o->w}))
         answer(check->request, "some partitions have no quorum for strict requests");
     else
         answer(check->request, NULL);

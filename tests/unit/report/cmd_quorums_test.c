@@ -17,7 +17,9 @@ static void a_partition_needs_a_majority(void **state)
 {
     assert_int_equal(quorums_missing(&RING, (uint32_t[]){2, 3, 4, 5}, 4, 0), 0);
     assert_int_equal(quorums_missing(&RING, (uint32_t[]){3, 4, 5}, 3, 0), 1);
-    assert_int_equal(quorums_missing(&RING, (uint32_t[]){3, 4, 5}, 3, 1), 1);
+    assert_int_equal(quorums_missing(&RING, (uint32_t[]){3, 4, 5}, 3, 1), 0);
+    assert_false(quorums_serve_strict(&RING, (uint32_t[]){3, 4, 5}, 3, (struct demand){.r = 1, .w = 1}));
+    assert_true(quorums_serve_strict(&RING, (uint32_t[]){2, 3, 4, 5}, 4, (struct demand){.r = 1, .w = 1}));
     assert_int_equal(quorums_missing(&RING, NULL, 0, 0), 3);
     assert_int_equal(quorums_missing(&RING, (uint32_t[]){2, 3, 4, 5}, 4, 3), 2);
 }
