@@ -9,7 +9,7 @@
  * Invariants: an epoch is on disk before it is served; the epoch in force never goes back; one is written at
  * a time. */
 #include "base/mutant.h"
-#include "ring/quorum.h"
+#include "ring/voters.h"
 #include "server/node/internal.h"
 #include "server/node/ring_change/released.h"
 
@@ -147,19 +147,17 @@ static bool is_premature(const struct node *n, const struct ring *next)
     return ring_value_recovers(&next->value) && join_active(n) && !centre_is_here(n) && !find_self(n, next);
 }
 
+static bool is_reachable_peer(const struct member *m, const void *node)
+{
+    const struct peer *p = peers_find(node, m->id);
+    return p && p->reachable;
+}
+
 /* If the other members missed the decision that ends a leave, they could not repeat it without this node's vote. */
 static bool vote_is_still_needed(const struct node *n, const struct ring *next)
 {
-    uint32_t voters = 0, reachable = 0;
-    if (!adopt_leaving(n) || find_self(n, next))
-        return false;
-    const struct ring_value *v = &n->ring->value;
-    for (const struct member *m = v->members; m < v->members + v->member_count; m++) {
-        const struct peer *p = peers_find(n, m->id);
-        voters += ring_value_votes(v, m);
-        reachable += ring_value_votes(v, m) && p && p->reachable;
-    }
-    return !quorum_is_majority(reachable, voters);
+    return adopt_leaving(n) && !find_self(n, next) &&
+           !ring_voters_suffice(ring_count_voters(&n->ring->value, is_reachable_peer, n));
 }
 
 /* Another node has the ring of `stored_epoch` on its disk. */
