@@ -152,15 +152,21 @@ static void make_deaf(struct run *r, uint32_t nodes, uint32_t node)
             make_far(r, other, node);
 }
 
+static uint32_t join_until_switch(struct run *r)
+{
+    uint32_t joiner = join(r);
+    expect_phase(r, RING_PENDING, 60000);
+    make_deaf(r, joiner, 3);
+    expect_phase(r, RING_SWITCH, 60000);
+    return joiner;
+}
+
 /* Of some partitions two of three homes may then still answer under SWITCH: the one that is given up, and the one that is
  * lost. The change can be undone when the first has said that it has left SWITCH. */
 static void given_up_and_joiner_lost(struct run *r)
 {
     load(r, 0);
-    uint32_t joiner = join(r);
-    expect_phase(r, RING_PENDING, 60000);
-    make_deaf(r, joiner, 3);
-    expect_phase(r, RING_SWITCH, 60000);
+    uint32_t joiner = join_until_switch(r);
     hold(r, 3);
     expect_phase(r, RING_PENDING, 60000);
     lose(r, joiner);
@@ -174,10 +180,7 @@ SCENARIO(given_up_and_joiner_lost, 3,
 
 static void snapshots_without_disowned(struct run *r)
 {
-    uint32_t joiner = join(r);
-    expect_phase(r, RING_PENDING, 60000);
-    make_deaf(r, joiner, 3);
-    expect_phase(r, RING_SWITCH, 60000);
+    uint32_t joiner = join_until_switch(r);
     crash(r, 3);
     expect_phase(r, RING_PENDING, 60000);
     lose(r, joiner);
