@@ -278,6 +278,24 @@ static void readers_are_homes_first_then_nearest(void **state)
     assert_int_equal(plan_reader(3, set("011"), distance), 1);
 }
 
+/* The third slot moves, its twin is down, and there is no fallback node. */
+static void the_live_half_of_a_slot_keeps_the_hint(void **state)
+{
+    struct quorum q = shape("hhh--t");
+    struct plan_view v = {.self = 0, .holders = quorum_holders(&q), .idle = set("111"), .moving = &q};
+    assert_int_equal(plan_write(&v).hints[2], set("0001"));
+    v.idle = 0;
+    v.covered = set("111");
+    v.carriers = set("11");
+    v.coming = set("001");
+    assert_int_equal(plan_write(&v).send, 0);
+    v.carriers = set("111");
+    v.coming = 0;
+    assert_int_equal(plan_write(&v).hints[2], set("0001"));
+    v.no_hints = set("001");
+    assert_int_equal(plan_write(&v).hints[0], set("0001"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -285,6 +303,7 @@ int main(void)
         cmocka_unit_test(windows),
         cmocka_unit_test(shapes),
         cmocka_unit_test(wholes_are_sound),
+        cmocka_unit_test(the_live_half_of_a_slot_keeps_the_hint),
         cmocka_unit_test(writes_are_planned),
         cmocka_unit_test(plans_are_sound),
         cmocka_unit_test(readers_are_homes_first_then_nearest),
