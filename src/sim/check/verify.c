@@ -152,10 +152,17 @@ static uint32_t homes_of(const struct run *r, struct bytes key, uint32_t out[PRE
 
 /* ---- hints ---- */
 
+/* The disk is asked too, because a hint that the node no longer counts stays there until the next restart. */
+static uint64_t hints_of(const struct run *r, uint32_t node)
+{
+    uint64_t bytes, counted = sim_look_hints(sim_node(r->sim, node), 0);
+    return counted ? counted : sim_store_hints(sim_store(r->sim, node), 0, &bytes);
+}
+
 static uint64_t hints_left(const struct run *r, uint32_t *keeper)
 {
     for (uint32_t i = 1; i <= r->nodes; i++) {
-        uint64_t count = is_member(r, i) ? sim_look_hints(sim_node(r->sim, i), 0) : 0;
+        uint64_t count = is_member(r, i) ? hints_of(r, i) : 0;
         *keeper = i;
         if (count)
             return count;

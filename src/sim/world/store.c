@@ -133,7 +133,7 @@ uint32_t sim_store_hints(const struct sim_store *st, uint32_t member, uint64_t *
     uint32_t count = 0;
     *bytes = 0;
     for (size_t i = 0; i < st->hints.count; i++) {
-        if (st->hints.records[i].at.member != member)
+        if (member && st->hints.records[i].at.member != member)
             continue;
         count++;
         *bytes += st->hints.records[i].bytes;
