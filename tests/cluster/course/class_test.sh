@@ -6,15 +6,15 @@
 
 # ---- Ctrl-C in the middle of `up` ----
 
-# Programs of which the node named in $TMP/cut interrupts the script that starts it.
+# Programs of which the node named in $TMP/cut interrupts the script that starts it. Bash loses a SIGINT that arrives just as a
+# child ends, so the node repeats the signal, as a user would.
 mkdir "$TMP/bin"
 ln -s "$KV_BIN/kvcli" "$TMP/bin/kvcli"
 cat >"$TMP/bin/kvd" <<SH
 #!/bin/sh
 if [ "\$2" = "\$(cat "$TMP/cut" 2>/dev/null)" ]; then
-    rm "$TMP/cut"
-    kill -INT \$PPID
-    exit
+    while kill -INT \$PPID 2>/dev/null; do sleep 0.2; done
+    exec rm "$TMP/cut"
 fi
 exec "$KV_BIN/kvd" "\$@"
 SH
@@ -26,6 +26,7 @@ up_class() { env --default-signal=INT "$TOP/scripts/cluster.sh" up --bin "$TMP/b
 echo n2 >"$TMP/cut"
 exits "Ctrl-C in up says what goes on, and how" 130 "interrupted; running nodes were not stopped.*up.* again to start the rest" \
     up_class --nodes 3 --base-port auto --slow
+must within 10 test ! -e "$TMP/cut"
 exits "up finishes the job" 0 'already \([12] of 3 nodes\); starting the others.*n1 .* alive .*n2 .* alive .*n3 .* alive ' up_class
 use class
 check "and the cluster works" kvcli put key value
