@@ -125,6 +125,20 @@ static void logs_diverge(struct script *s, struct prng *dice)
     STEP(s, EXPECT_SERVICE, ALL);
 }
 
+/* n1 shares more uncommitted entries with n2 than fit into a message, and has a few further ones. A leader that goes back
+ * to the commit index of n1, or to the start of the term, therefore sends a message that ends before the conflict. */
+static void stale_tail(struct script *s, struct prng *dice)
+{
+    establish(s, N1, ALL);
+    STEP(s, ISOLATE, N3 | N4 | N5);
+    write_at(s, N1, 2, BURST);
+    STEP(s, ISOLATE, N1);
+    write_at(s, N1, 2, between(dice, 1, 4));
+    establish(s, N2, N3 | N4);
+    write_at(s, N2, 3, between(dice, 1, 8));
+    STEP(s, EXPECT_SERVICE, N1 | N2 | N3);
+}
+
 /* n1 lacks a committed entry. Its log is either shorter than the voter's, or longer with an older last term. */
 static void stale_candidate(struct script *s, struct prng *dice)
 {
@@ -318,28 +332,26 @@ static void recovery_check(script_writer *write, uint32_t variations)
 
 /* ---- The table. Its hints explain two different entries at one index; checks_search.c has all other hints. */
 
-#define MATCHING_HINT                                                                                        \
-    "A leader commits an entry once more than half of all nodes store it. A follower accepts entries only "  \
-    "from the "                                                                                              \
-    "current term's leader, and only if the index and the term of the preceding entry match. It commits no " \
-    "further "                                                                                               \
-    "than the last entry of that message (section 5.3)."
-#define RESTRICTION_HINT                                                                                   \
-    "Vote only for a candidate whose log is at least as up to date as your own. Compare the terms of the " \
-    "last "                                                                                                \
-    "entries first, and the lengths only if those terms are equal (section 5.4.1)."
-#define TRUNCATION_HINT                                                                                     \
-    "A late message must not shorten the log. Remove entries only from the first one whose term conflicts " \
-    "(figure 2)."
-#define RETURN_HINT                                                                                        \
-    "A node can lead several terms, with a different log in each. Reset matchIndex after every election, " \
-    "and ignore replies of older terms (figure 2)."
-#define GENERAL_HINT                                                                                       \
-    "Fix any earlier check first. Then compare your code with figure 2: ignore replies of older terms, "   \
-    "reset "                                                                                               \
-    "matchIndex after each election, take it from what the reply acknowledges, and let a follower commit " \
-    "no further "                                                                                          \
-    "than the last entry of the message."
+#define MATCHING_HINT                                                                                  \
+    "A leader commits an entry once more than half of all nodes store it. A follower accepts entries " \
+    "only from the current term's leader, and only if the index and the term of the preceding entry "  \
+    "match. It removes entries only from the first one whose term conflicts (section 5.3)."
+#define TAIL_HINT                                                                                    \
+    "A message proves only that the logs match up to its last entry. A follower commits no further " \
+    "than that entry, even if its log is longer and the leader has committed more (figure 2)."
+#define RESTRICTION_HINT                                                                               \
+    "Vote only for a candidate whose log is at least as up to date as your own. Compare the terms of " \
+    "the last entries first, and the lengths only if those terms are equal (section 5.4.1)."
+#define TRUNCATION_HINT                                                                           \
+    "A late message must not shorten the log. Remove entries only from the first one whose term " \
+    "conflicts (figure 2)."
+#define RETURN_HINT                                                                              \
+    "A node can lead several terms, with a different log in each. Reset matchIndex after every " \
+    "election, and ignore replies of older terms (figure 2)."
+#define GENERAL_HINT                                                                                     \
+    "Fix any earlier check first. Then compare your code with figure 2: ignore replies of older terms, " \
+    "reset matchIndex after each election, take it from what the reply acknowledges, and let a "         \
+    "follower commit no further than the last entry of the message."
 
 /* stage, name, function, script, variations, hint */
 #define CHECKS(X)                                                                           \
@@ -351,6 +363,7 @@ static void recovery_check(script_writer *write, uint32_t variations)
     X(ELECTION, random_elections, script_check, script_random_elections, 12, GENERAL_HINT)  \
     X(REPLICATION, puts_and_gets, script_check, puts_and_gets, 6, MATCHING_HINT)            \
     X(REPLICATION, logs_diverge, script_check, logs_diverge, 30, MATCHING_HINT)             \
+    X(REPLICATION, stale_tail, script_check, stale_tail, 12, TAIL_HINT)                     \
     X(REPLICATION, stale_candidate, script_check, stale_candidate, 18, RESTRICTION_HINT)    \
     X(REPLICATION, late_entries, script_check, late_entries, 6, TRUNCATION_HINT)            \
     X(REPLICATION, deposed_leader, script_check, deposed_leader, 36, GENERAL_HINT)          \

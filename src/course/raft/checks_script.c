@@ -193,7 +193,7 @@ static void perform_narrated(const struct script_step *step, uint32_t slow_perce
     script_describe(step, &text);
     timeline_step((const char *)text.data);
     if (!perform(step, slow_percent) && !judge.violation)
-        text_printf(&text, " That does not happen, which is allowed.");
+        text_printf(&text, " The wait ends without that result, which is no failure.");
     if (judge.newest.term != term)
         text_printf(&text, " n%u wins term %" PRIu64 ".", judge.newest.leader, judge.newest.term);
     check_step("%s", (const char *)text.data);

@@ -22,7 +22,8 @@ static const char *pattern_of(const struct script_step *step)
         return step->amount ? "Delay the next $a ms of messages from $w to $p."
                             : "Delay the messages from $w to $p.";
     case RELEASE: return "Deliver the delayed messages from $w to $p.";
-    case REPEAT: return "Link $w to $p, and deliver copies of its delayed messages until it wins.";
+    case REPEAT:
+        return "Link $w to $p, and wait until $w wins. Any delayed messages of $w arrive repeatedly.";
     case THROTTLE: return "Lose all but one message per $a ms from $w to $p.";
     case FLAKY: return "Lose, duplicate and delay $a% of all messages each.";
     case FAULT: return step->fault == FAULT_RING ? "For $a ms, $f." : "For $a ms, $f: $w to $p.";
@@ -31,7 +32,7 @@ static const char *pattern_of(const struct script_step *step)
     case DOOM:
         return step->amount == DOOM_NEXT_SYNC
                    ? "Crash $w inside the next sync."
-                   : "Crash $w inside a sync, if a message has left before that sync.";
+                   : "Crash $w as soon as it sends a message and syncs only afterwards.";
     case RESTART: return everyone ? "Restart the nodes that are down." : "Restart $w.";
     case PUT: return step->amount == 1 ? "Send a put of $k to $w." : "Send $a puts of $k to $w.";
     case GET: return "Send a get of $k to $w.";
@@ -40,7 +41,7 @@ static const char *pattern_of(const struct script_step *step)
     case EXPECT_LEADER: return "Run $w$g, and expect one leader.";
     case EXPECT_NO_LEADER: return "Run $w$g, with duplicated messages, and expect no new leader there.";
     case EXPECT_CALM: return "Run $w$g, and expect the leader to stay.";
-    case EXPECT_SERVICE: return "Run $w$g, put k0, and get every key.";
+    case EXPECT_SERVICE: return "Run $w$g. Expect a put of k0 and a get of every key to succeed.";
     }
     return "";
 }
@@ -63,7 +64,7 @@ void script_describe(const struct script_step *step, struct buf *out)
         case 'k': text_printf(out, "k%u", step->key); break;
         case 'f': text_printf(out, "%s", fault_text(step->fault)); break;
         case 'g':
-            text_printf(out, "%s", is_everyone(step->who) ? " without faults" : " apart from the rest");
+            text_printf(out, "%s", is_everyone(step->who) ? " without faults" : " as a separate group");
             break;
         default: text_printf(out, "%c", *c);
         }
