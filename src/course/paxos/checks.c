@@ -142,7 +142,7 @@ const struct check assignment_checks[] = {
      .run = proposer_adopts_value},
     {STAGE_UNIT, "proposer_adopts_highest",
      "Among the reported proposals, take the one with the highest ballot: not the first, the last or the "
-     "most frequent.",
+     "most frequent. Compare whole ballots, because two ballots can have the same round.",
      .run = proposer_adopts_highest},
     {STAGE_UNIT, "proposer_retries", .run = proposer_retries},
     {STAGE_UNIT, "proposer_ignores_old_replies", .run = proposer_ignores_old_replies},

@@ -115,6 +115,20 @@ static void arrive(struct world *w, struct move move)
 
 /* ---- The acceptors */
 
+/* A faulty proposer can use one ballot in several attempts, which the acceptors cannot tell apart. */
+static bool share_ballot(const struct attempt *a, const struct attempt *b)
+{
+    return !ballot_below(a->ballot, b->ballot) && !ballot_below(b->ballot, a->ballot);
+}
+
+static uint32_t count_acceptors(const struct world *w, const struct attempt *a)
+{
+    uint32_t acceptors = 0;
+    for (const struct attempt *b = w->attempts; b < w->attempts + ATTEMPTS_MAX; b++)
+        acceptors |= share_ballot(a, b) ? b->acceptors : 0;
+    return (uint32_t)__builtin_popcount(acceptors);
+}
+
 static void note_acceptance(struct world *w, struct attempt *a, uint32_t node)
 {
     sketch_note(ACCEPTOR_LANE(node), SKETCH_DISK, "accepts %u under " BALLOT, a->value,
@@ -125,7 +139,7 @@ static void note_acceptance(struct world *w, struct attempt *a, uint32_t node)
             "A promise binds the acceptor: reject every lower ballot.",
             "That acceptor has promised a higher ballot, whose proposer may now choose another value.");
     a->acceptors |= 1u << node;
-    if ((uint32_t)__builtin_popcount(a->acceptors) <= w->nodes / 2 || w->chosen == a->value)
+    if (count_acceptors(w, a) <= w->nodes / 2 || w->chosen == a->value)
         return;
     check_step("A majority has accepted the value %u, so that value is chosen.", a->value);
     sketch_note(SKETCH_ALL_LANES, SKETCH_STATE, "the value %u is chosen", a->value);
@@ -220,9 +234,13 @@ static void act(struct world *w, struct proposer *p, struct paxos_action action)
         check_step("Proposer %u sends ACCEPT" BALLOT " with the value %u.", a->proposer + 1,
                    BALLOT_ARGS(a->ballot), action.value);
         sketch_note(PROPOSER_LANE(a->proposer), SKETCH_STATE, "proposes %u", action.value);
-        if (a->value != PAXOS_NO_VALUE && a->value != action.value)
-            violate_agreement("Ignore a PROMISE that arrives in phase 2.",
-                              "That ballot now has two different values.");
+        for (const struct attempt *b = w->attempts; b < w->attempts + ATTEMPTS_MAX; b++)
+            if (share_ballot(a, b) && b->value != PAXOS_NO_VALUE && b->value != action.value)
+                violate_agreement(b == a
+                                      ? "Ignore a PROMISE that arrives in phase 2."
+                                      : "No ballot may be used twice, even after a crash. A ballot needs "
+                                        "the proposer's node id, and a round above that of `local_promise`.",
+                                  "That ballot now has two different values.");
         a->value = action.value;
         broadcast(w, ACCEPT, p->attempt);
         return;

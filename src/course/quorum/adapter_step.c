@@ -49,7 +49,8 @@ static void check_version(const struct quorum_request *request, struct version v
     if (same_version(version, garbage))
         student_error("The field `version` is meaningful only if `replied` is true.",
                       "coordinate_read() took step.version from a replica that has not replied");
-    student_error("Both SEND_WRITE and QUORUM_SUCCEED need step.version, which must come from a reply.",
+    student_error("Both SEND_WRITE and QUORUM_SUCCEED need step.version, which must come from a reply. "
+                  "If versions_are_ordered fails, fix that check first.",
                   "coordinate_read() set step.version to {%" PRIu64 ", %" PRIu64
                   "}, but no replica has replied with that version",
                   version.timestamp, version.writer);

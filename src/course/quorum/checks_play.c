@@ -80,6 +80,10 @@ static const char *hint_for_result(const struct play *p, struct version got)
     if (got.timestamp == newest_reply(&p->table).timestamp)
         return "Among the replies, the newest version wins. Between equal timestamps, that is the one with "
                "the higher writer id.";
+    if (is_older(got, newest_reply(&p->table)) && compare_versions(got, newest_reply(&p->table)) >= 0)
+        return "Your compare_versions() does not rank these two versions correctly. Compare the fields with "
+               "< "
+               "and >, because their difference does not fit in an int.";
     return "A read quorum may share only one replica with the last write quorum, so the newest version wins. "
            "A late reply "
            "can bring a newer version: find the newest one in every call.";

@@ -131,6 +131,16 @@ void read_returns_newest(void)
             reply(&p, i, i == holder ? newest : newer, i < 2 ? QUORUM_WAIT : QUORUM_SUCCEED);
         expect_result(&p, newest);
     }
+    /* Real timestamps and writer ids differ by more than an int can hold. */
+    const uint64_t far = UINT64_C(1) << 32;
+    const struct version successors[] = {{old.timestamp + far, old.writer},
+                                         {old.timestamp, old.writer + far}};
+    for (uint32_t i = 0; i < 4; i++) {
+        struct play p = begin_request(OPERATION_READ, 3, 2);
+        reply(&p, i % 2, old, QUORUM_WAIT);
+        reply(&p, 1 - i % 2, successors[i / 2], QUORUM_SUCCEED);
+        expect_result(&p, successors[i / 2]);
+    }
 }
 
 void read_of_unwritten_key(void)

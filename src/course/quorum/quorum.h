@@ -81,8 +81,8 @@ struct quorum_step {
 /* Decides the next step of a write. SEND_WRITE sends the client's new version.
  *
  * Send the WRITE to every replica that has not acknowledged it, not only to W of them. Succeed as soon as W replicas have
- * acknowledged. Fail as soon as fewer than W replicas have acknowledged or still can. Of the replicas that have not
- * acknowledged, those that are READY or BUSY still can, and those that are DOWN cannot. */
+ * acknowledged. Fail as soon as W acknowledgements have become impossible. A replica that is READY or BUSY can still
+ * acknowledge, and a replica that is DOWN cannot. */
 struct quorum_step coordinate_write(const struct quorum_request *request);
 
 /* Decides the next step of a read. SEND_READ may go only to a replica that has not replied, and SEND_WRITE only to a
@@ -90,7 +90,7 @@ struct quorum_step coordinate_write(const struct quorum_request *request);
  *
  * Every step that waits must send a READ to each READY replica that has not replied. This includes a replica that was DOWN
  * and is READY again, and it continues during read repair. Once R replicas have replied, the result is the newest version
- * among the replies; that can be {0, 0}. Fail as soon as fewer than R replicas have replied or still can, as in a write.
+ * among the replies; that can be {0, 0}. Fail as soon as R replies have become impossible, as in a write.
  *
  * If `linearizable` is false, succeed with that result at once, and send no WRITE.
  *
