@@ -149,7 +149,7 @@ def run_command(args: argparse.Namespace) -> int:
     try:
         started = start_cluster(assignment, source, args.build, directory, args.base_port)
     except CompileError as error:
-        print(f"The file does not compile:\n{textwrap.indent(str(error), '  ')}", file=sys.stderr)
+        print(f"The file is rejected:\n{textwrap.indent(str(error), '  ')}", file=sys.stderr)
         return 1
     if not started:
         print(f"\nThe cluster did not start. Check your code first: {_command_line('grade', args)}\n"

@@ -47,7 +47,7 @@ def check_text(result: CheckResult) -> str:
 def remarks(grade: Grade) -> list[str]:
     """Returns the paragraphs that concern the whole file."""
     if grade.compile_error:
-        return [f"The file does not compile:\n{textwrap.indent(grade.compile_error, '  ')}"]
+        return [f"The file is rejected:\n{textwrap.indent(grade.compile_error, '  ')}"]
     paragraphs = []
     if grade.warnings:
         paragraphs.append(f"Compiler warnings (they cost no points):\n{textwrap.indent(grade.warnings, '  ')}")

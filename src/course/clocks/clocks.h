@@ -47,7 +47,8 @@ void hybrid_receive(struct timestamp *clock, struct timestamp received);
  * cannot drag the cluster into the future. Returns true if at least one of these conditions holds:
  *
  *   - `received.ms` is at most MAX_OFFSET_MS ahead of `physical_ms`;
- *   - `received.ms` is at most 1 ms ahead of `clock.ms`, so a cluster whose clocks are already ahead keeps working.
+ *   - `received.ms` is at most 1 ms ahead of `clock.ms`, so a cluster whose clocks are already ahead keeps working. The
+ *     1 ms allows for a counter that has overflowed into `ms`.
  *
  * A timestamp from the past is always accepted. */
 bool hybrid_accepts(struct timestamp clock, uint64_t physical_ms, struct timestamp received);

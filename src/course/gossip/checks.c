@@ -372,9 +372,12 @@ const struct check assignment_checks[] = {
      "Within an incarnation, ALIVE < SUSPECT < DEAD < LEFT. An equal claim does not override.",
      .run = status_precedence},
     {STAGE_UNIT, "incarnations",
-     "Compare the incarnations before the statuses: that is how a refutation wins.", .run = incarnations},
+     "Compare the incarnations before the statuses: that is how a refutation wins. A lower incarnation "
+     "never overrides, whatever its status is.",
+     .run = incarnations},
     {STAGE_UNIT, "generations",
-     "A restarted member begins again at incarnation 0, so compare the generations first.",
+     "A restarted member begins again at incarnation 0, so compare the generations first. A lower "
+     "generation never overrides, whatever its incarnation is.",
      .run = generations},
     {STAGE_UNIT, "newer_claims", "Adopt only a claim that overrides the entry. " NEWS_HINT,
      .run = newer_claims},
@@ -384,7 +387,8 @@ const struct check assignment_checks[] = {
      "Count each accuser once, and only for the same claim. A confirmation does not restart the suspicion.",
      .run = confirmations},
     {STAGE_UNIT, "failed_probe",
-     "A failed probe is only a suspicion, with this node as the accuser. It keeps the member's incarnation.",
+     "A failed probe is only a suspicion, with this node as the accuser. It keeps the member's incarnation. "
+     "For a suspect it is one more confirmation, and a member that is DEAD or LEFT stays so.",
      .run = failed_probe},
     {STAGE_UNIT, "timeout_formula",
      "Test C >= K first: that covers K = 0, where the formula divides by zero.", .run = timeout_formula},

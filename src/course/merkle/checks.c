@@ -398,7 +398,9 @@ const struct check assignment_checks[] = {
      .run = different_versions},
     {STAGE_UNIT, "list_ends", "When one list ends, all remaining rows of the other list are differences.",
      .run = list_ends},
-    {STAGE_UNIT, "random_rows", "Keys use all 64 bits, so compare them with < and not by subtraction.",
+    {STAGE_UNIT, "random_rows",
+     "Fix any earlier unit case first. If those pass, note that keys use all 64 bits, so compare them "
+     "with < and not by subtraction.",
      .run = random_rows},
     {STAGE_SCENARIOS, "lost_leaves",
      "A changed leaf must change the root, and merkle_diff_leaves must report it.", .scenario = &lost_leaves},

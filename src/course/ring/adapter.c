@@ -70,7 +70,9 @@ static void place_partition(struct ring_lists *lists, const struct hash_ring *ri
                           ring->node_count, i);
         for (uint32_t earlier = 0; earlier < i; earlier++)
             if (list[earlier] == list[i])
-                student_error("Skip a virtual node whose owner is already in the list.",
+                student_error("Skip a virtual node whose owner is already in the list, and do not add a node "
+                              "again when you fill "
+                              "the remaining places.",
                               "preference_list listed the node with index %zu twice", list[i]);
         lists->table[(size_t)partition * lists->width + i] = (uint16_t)list[i];
         lists->owned[list[i]] += i < lists->homes;

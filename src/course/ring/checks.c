@@ -331,8 +331,8 @@ static void expect_placement(struct run *r)
                       partition_first_token(partition, value->partitions), value->replicas, list);
         for (uint32_t place = 0; place < value->replicas; place++) {
             uint32_t node = sim_process_of(s, nodes[list[place]].id);
-            snprintf(claim, sizeof claim, "n%u stores %s, as entry %u of its preference list", node, key,
-                     place);
+            snprintf(claim, sizeof claim, "n%u stores %s, as entry %u of the key's preference list", node,
+                     key, place);
             expect(r, sim_store_row(sim_store(s, node), name) != NULL, claim);
         }
     }
@@ -417,7 +417,9 @@ const struct check assignment_checks[] = {
      .run = zones},
     {STAGE_UNIT, "few_zones", "With fewer zones than replicas, the skipped nodes fill the remaining places.",
      .run = few_zones},
-    {STAGE_UNIT, "random_rings", "Positions and tokens use all 64 bits, and a ring may have a single node.",
+    {STAGE_UNIT, "random_rings",
+     "Fix any earlier unit case first, because this case combines all functions. Positions and tokens use "
+     "all 64 bits, and a ring may have a single node.",
      .run = random_rings},
     {STAGE_SCENARIOS, "placement", MOVEMENT_HINT, .scenario = &placement},
     {STAGE_SCENARIOS, "replicas_fail", "Writes go to the fallback nodes while replicas are down.",

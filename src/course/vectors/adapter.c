@@ -80,17 +80,18 @@ static void check_result(const char *function, const struct names *n, const stru
         if (s->value >= n->value_count || s->dot.actor >= n->actor_count || s->dot.count == 0 ||
             actor_cmp(&n->actors[s->dot.actor].actor, &n->values[s->value].actor) != 0)
             student_error("A value keeps the dot that it was written with.",
-                          "%s left the value %u with the dot (%u, %" PRIu64 ")", function, s->value,
-                          s->dot.actor, s->dot.count);
+                          "%s left the value %u with the dot (actor %u, count %" PRIu64 ")", function,
+                          s->value, s->dot.actor, s->dot.count);
         if (s->dot.count > key->seen.count[s->dot.actor])
             student_error("The vector seen must cover the dot of every sibling.",
-                          "%s left a sibling with the dot (%u, %" PRIu64 "), which seen does not cover",
+                          "%s left a sibling with the dot (actor %u, count %" PRIu64
+                          "), which seen does not cover",
                           function, s->dot.actor, s->dot.count);
         for (size_t j = 0; j < i; j++)
             if (key->siblings[j].dot.actor == s->dot.actor && key->siblings[j].dot.count == s->dot.count)
                 student_error("No two siblings may have the same dot.",
-                              "%s left two siblings with the dot (%u, %" PRIu64 ")", function, s->dot.actor,
-                              s->dot.count);
+                              "%s left two siblings with the dot (actor %u, count %" PRIu64 ")", function,
+                              s->dot.actor, s->dot.count);
     }
 }
 

@@ -74,7 +74,8 @@ static struct text describe(const struct causal_key *original)
     snprintf(both.chars, TEXT_BYTES, "%.300s{%.200s}", siblings.chars, vector.chars);
     for (size_t i = 0; i < key.sibling_count; i++)
         if (key.siblings[i].value != value_of(key.siblings[i].dot))
-            append(&both, "; the sibling ", key.siblings[i].dot, " has the wrong value");
+            append(&both, "; the sibling ", key.siblings[i].dot,
+                   " holds the value of a write that should have another dot");
     return both;
 }
 
@@ -239,9 +240,13 @@ static void expect_merge_into(const char *stored, const char *other, const char 
             check_hint(has_dot(&before, wanted.siblings[i].dot) && has_dot(&theirs, wanted.siblings[i].dot)
                            ? COMMON_HINT
                            : UNSEEN_HINT);
+    if (key.sibling_count == wanted.sibling_count && memcmp(&key.seen, &wanted.seen, sizeof key.seen) != 0)
+        check_hint(
+            "The vector in braces is wrong. After choosing the siblings, merge the two `seen` vectors.");
     CHECK_SAFETY(strcmp(describe(&key).chars, expected) == 0,
                  unsafe_change(stored, &key, expected, merge_is_written()),
-                 "key_merge(%s, %s): expected %s, got %s", stored, other, expected, describe(&key).chars);
+                 "key_merge of the state %s with the state %s: expected %s, got %s", stored, other, expected,
+                 describe(&key).chars);
 }
 
 static void expect_merge(const char *a, const char *b, const char *expected)

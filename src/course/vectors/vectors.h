@@ -60,7 +60,8 @@ void vv_merge(struct version_vector *vector, const struct version_vector *other)
  * before, the context, and the new dot.
  *
  * A client that has not read the key passes a context of zeros. The context may come from another replica, so it can cover
- * writes that this replica lacks, even those of `actor`. The array of siblings has room for one more. */
+ * writes that this replica lacks, even earlier writes of `actor` that a damaged disk has lost. The array of siblings has
+ * room for one more. */
 void key_put(struct causal_key *key, const struct version_vector *context, unsigned actor, unsigned value);
 
 /* Milestone 3. Merges `*other` into `*key`. A sibling is dropped if one of the two states covers its dot without having

@@ -61,10 +61,11 @@ static void found(struct updated *u, uint32_t key, const char *what, const struc
     int len =
         snprintf(u->wrong[key], sizeof u->wrong[key], "for the key \"%s\", %s", name_of(key, name), what);
     for (const struct act *d = a; d && len < 400; d = d == a ? b : NULL)
-        len += snprintf(u->wrong[key] + len, sizeof u->wrong[key] - (size_t)len,
-                        "\n    client %u %s, %.6f to %.6f: %s, %.120s", d->client, d->mark,
-                        (double)d->start_us / 1e6, (double)d->end_us / 1e6, kv_error_word(d->status),
-                        d->value ? d->value : "-");
+        len +=
+            snprintf(u->wrong[key] + len, sizeof u->wrong[key] - (size_t)len,
+                     "\n    client %u, from %.6f s to %.6f s, with the argument \"%s\": %s, value \"%.120s\"",
+                     d->client, (double)d->start_us / 1e6, (double)d->end_us / 1e6, d->mark,
+                     kv_error_word(d->status), d->value ? d->value : "");
     sim_say(u->sim, 0, "%s", u->wrong[key]);
 }
 
