@@ -13,7 +13,7 @@ from assignment import TOP, all_assignments
 EXPORTED = ("Makefile", "LICENSE", ".clang-format", "docs", "include", "proto", "scripts", "src")
 # The patterns also cover the backups that editors and patch(1) leave beside a file.
 WITHHELD = ("src/course/*solution*", "src/course/*mistakes*", "docs/course/*answers*", "docs/*contributing.md*",
-            "docs/internals/*assignments.md*", "*/.*", "*/__pycache__/*")
+            "docs/course/*internals.md*", "*/.*", "*/__pycache__/*")
 TEMPLATES = {"README.md": "README.in", ".gitignore": "gitignore",
              ".devcontainer/devcontainer.json": "devcontainer.json", ".devcontainer/Dockerfile": "Dockerfile"}
 

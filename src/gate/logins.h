@@ -1,5 +1,18 @@
 /* Password checks. scrypt takes about 50 ms and 16 MiB on purpose, so it runs in the thread pool, and this module decides
- * whose turn it is. docs/internals/tls.md#password-checks gives the rules and their reasons. */
+ * whose turn it is. These rules keep one client from using up the threads:
+ *
+ *     - A host occupies at most one thread.
+ *     - A password that has been verified is recognised by its HMAC, without scrypt.
+ *     - After a wrong password, further guesses for that user from that host are refused for 250 ms, doubling
+ *       up to 32 s. The HMAC shortcut is closed during that time, except for a host from which the user has
+ *       already logged in.
+ *     - Repeating the same wrong password does not extend the wait, so an outdated client does not lock out
+ *       its neighbours.
+ *     - All unknown names that are waiting share one hash. They take about as long as a wrong password, but
+ *       delay no real user.
+ *
+ * A session ends when its user's line in the users file changes (users.h). Closing the connection is simpler
+ * and safer than adjusting each subscription, blocked command and transaction to new rights. */
 #ifndef GATE_LOGINS_H
 #define GATE_LOGINS_H
 

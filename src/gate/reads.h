@@ -3,7 +3,11 @@
  * All clients share the gateway's connections to the nodes, so a small read waits behind every byte that was requested
  * before it. The gateway therefore remembers which keys had large values, and has only READS_LARGE_BYTES of those values in
  * flight. Reads of keys whose size is unknown have a window that works like TCP's slow start: it doubles while it is full and
- * the values are small, and shrinks when a value is large. Reads of values that are known to be small never wait. */
+ * the values are small, and shrinks when a value is large. Reads of values that are known to be small never wait.
+ *
+ * Only one read of a key is in flight until the key's size is known. A gateway that is already busy with
+ * many unknown keys has a wide window, so a sudden burst of unknown large values can still delay other
+ * clients. */
 #ifndef GATE_READS_H
 #define GATE_READS_H
 

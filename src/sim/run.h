@@ -23,7 +23,7 @@
  *     usable     keys and health recover after the faults, in verify_usable.c
  *     recovered  the advice of health ends a disaster, in disaster.c
  *
- * docs/internals/simulator.md, "Exemptions", lists what the checkers excuse. */
+ * docs/internals/testing.md, "Exemptions", lists what the checkers excuse. */
 #ifndef SIM_RUN_H
 #define SIM_RUN_H
 

@@ -1,6 +1,6 @@
 /* A server's mirror of the keys under dns/. It turns the events of a watch into the zones that are served, ends leases,
  * keeps serials from falling and compacts zones. It performs no I/O: the caller carries out its requests and supplies the
- * time. docs/internals/dns.md explains the design. */
+ * time. docs/internals/gateway.md, "DNS server", explains the design. */
 #ifndef DNS_MIRROR_H
 #define DNS_MIRROR_H
 

@@ -6,7 +6,14 @@
  *   3. stores a copy of the base for programs of 0.3.0, unless the zones are upgraded;
  *   4. sweeps: it deletes the parts that the new base contains.
  *
- * A round may stop or pause after any request without harm. */
+ * A round may stop or pause after any request without harm.
+ *
+ * A change without records keeps its tag for one more round. A removal whose record is unknown is never
+ * dropped, because the record may still arrive. Such removals accumulate only when a writer with an
+ * outdated zone removes a record a second time.
+ *
+ * Servers of 0.3.0 do not announce themselves, and they would read new zones too. Only the operator can
+ * therefore declare the zones upgraded. */
 #include "dns/mirror/mirror_private.h"
 
 #define ROUND_MS    10000u /* The least time from one base to the next. */

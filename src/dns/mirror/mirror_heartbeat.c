@@ -1,6 +1,11 @@
 /* Heartbeat keys. The sides of a network partition may give one record several leases, and a compaction deletes the keys of
  * those that have ended. A record has only one heartbeat key, however, which every heartbeat and every delete overwrites. Its
- * last write therefore decides whether the record is served, and the servers make the leases agree with it. */
+ * last write therefore decides whether the record is served, and the servers make the leases agree with it.
+ *
+ * If the key holds a withdrawal or has expired, the servers end every lease of the record that was last
+ * renewed before that version. If the key holds a copy of a lease and the record has been missing for five
+ * seconds, they store a sequel. They do not trust a copy from their first listing, because an older server
+ * may have deleted the record without a withdrawal. If the key is absent, they go by the leases alone. */
 #include <stdlib.h>
 
 #include "base/assert.h"

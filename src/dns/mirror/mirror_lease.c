@@ -1,6 +1,19 @@
 /* Ends and continues leases. A lease's key expires whether or not a server is running, so each server stores a *will* for it. A server
  * that finds a will without its lease knows that the lease has ended unnoticed, and counts it as the others did. Every
- * server writes the same bytes under the same keys, so they need not coordinate. */
+ * server writes the same bytes under the same keys, so they need not coordinate.
+ *
+ * A heartbeat reads the lease's copy in the heartbeat key, the will and the lease, and puts the lease
+ * again. When a change removes the record, the servers overwrite the lease's key, which sends the next
+ * heartbeat through the zone. A lease is not checked against the horizon (dns/zone/base.h), so a replica
+ * that missed the end of a lease can show that lease to a server until the replica is repaired.
+ *
+ * An end is final, because bases and servers of 0.3.0 cannot take it back. A server that sees an ended
+ * lease whose key still has time left therefore stores a sequel (lease.h) for the remaining time. All
+ * servers create the same key by compare-and-set, so that they never shorten a later heartbeat.
+ *
+ * A removal applies to the whole series, and the versions of the keys order it against a renewal. A later
+ * renewal gets a sequel. An earlier renewal gets none, and a sequel that was made before the removal
+ * arrived is ended. */
 #include "dns/mirror/lease.h"
 #include "dns/mirror/mirror_private.h"
 

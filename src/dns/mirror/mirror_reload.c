@@ -1,6 +1,8 @@
 /* Reloads a zone after the watch was reset. A key that the new watch does not list may be lost, or it may wait in a hint,
  * where no read finds it either. Its part therefore stays in the zone for a grace period. A base is never in a hint, so a
- * base that has gone back proves that data was lost, and ends the grace period at once. */
+ * base that has gone back proves that data was lost, and ends the grace period at once.
+ *
+ * During the grace period, the server neither compacts nor updates the zone. */
 #include "dns/mirror/mirror_private.h"
 
 #define GRACE_MS 15000u /* It restarts whenever a missing key arrives. */

@@ -5,7 +5,11 @@
  * and only to the peers that received that transfer.
  *
  * A checkpoint is an undo log. It keeps the old records of each name that changes before the next checkpoint, so a zone
- * that nobody transfers costs nothing. */
+ * that nobody transfers costs nothing.
+ *
+ * A difference compares those records with the present zone, so its cost depends on the changed names and
+ * not on the size of the zone. It also covers indirect effects, such as a record that a CNAME hides or a
+ * set whose TTL changes. */
 #ifndef DNS_JOURNAL_H
 #define DNS_JOURNAL_H
 

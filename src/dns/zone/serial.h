@@ -1,6 +1,9 @@
 /* A zone's serial is its floor plus the number of changes that it has had, minus one. The floor is the largest that any
  * part states. Both terms only grow and neither depends on the order of the parts, so servers that know the same changes
- * agree. The sum has 64 bits, of which the SOA record shows the low 32, so that the floor also grows when the serial wraps. */
+ * agree. The sum has 64 bits, of which the SOA record shows the low 32, so that the floor also grows when the serial wraps.
+ *
+ * To set a serial, a writer states the floor that yields it. If lost keys would lower the serial, a
+ * running server stores a change that raises it instead. */
 #ifndef DNS_SERIAL_H
 #define DNS_SERIAL_H
 

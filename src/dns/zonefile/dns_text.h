@@ -1,5 +1,9 @@
 /* Records as text: zone files (RFC 1035, section 5) and the arguments of a command. Where the standard leaves room, the
- * reader does what BIND 9.18 does. The parts are in zonefile/. */
+ * reader does what BIND 9.18 does. The parts are in zonefile/.
+ *
+ * The parser is our own, because the ldns library wraps numbers that are out of range and lacks $GENERATE,
+ * and the licence of Knot's scanner does not allow linking. tests/cluster/dns/dns_zonefile_test.sh
+ * compares the parser with BIND on generated files. */
 #ifndef CMD_KVCLI_DNS_TEXT_H
 #define CMD_KVCLI_DNS_TEXT_H
 

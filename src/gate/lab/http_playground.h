@@ -1,4 +1,4 @@
-/* The playground (docs/internals/playground.md) at /playground/. Only a gateway with --lab serves it. */
+/* The playground (docs/course/playground.md) at /playground/. Only a gateway with --lab serves it. */
 #ifndef GATE_LAB_HTTP_PLAYGROUND_H
 #define GATE_LAB_HTTP_PLAYGROUND_H
 

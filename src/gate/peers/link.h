@@ -9,7 +9,9 @@
  *     HELLO: proof, registration       ------>
  *                                      <----->        heartbeats and messages
  *
- * Both proofs are HMACs under the acceptor's token, which the dialler has read from the nodes' directory. */
+ * Both proofs are HMACs under the acceptor's token, which the dialler has read from the nodes' directory.
+ *
+ * The token is new for each process, so a proof also shows that the gateway has not restarted. */
 #ifndef GATE_PEERS_LINK_H
 #define GATE_PEERS_LINK_H
 

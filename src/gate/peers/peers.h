@@ -1,4 +1,5 @@
-/* The gateways of a cluster, as this gateway sees them, and messages between them. docs/internals/failover.md has the design.
+/* The gateways of a cluster, as this gateway sees them, and messages between them.
+ * docs/internals/gateway.md, "Links between gateways", has the design.
  *
  * `gate->peers` exists whenever the gateway has a Redis listener, from before redis_start until after redis_destroy. All
  * callbacks come from the event loop, never from within a call of this header, and none comes after peers_close. */

@@ -2,7 +2,23 @@
  *
  * A member is reachable if this gateway hears it, or hears a substitute that does. The master is the subject of a claim,
  * and every gateway adopts the highest claim whose master it can use. A gateway makes a new claim only when it can no longer
- * use its master. docs/internals/failover.md gives the reasons. */
+ * use its master.
+ *
+ * The failure detector draws these conclusions:
+ *
+ *     a link breaks, and the immediate redial is refused     the process has ended
+ *     a link breaks, and is not back within VIEW_GRACE_MS    the member is not heard
+ *     five heartbeat intervals pass in silence               the member is not heard
+ *     a heartbeat lists a member that is not heard here      the member is live; only the link is broken
+ *
+ * A new claim names the oldest healthy gateway, so gateways with the same view make the same claim. Of two
+ * claims in one epoch, the older master wins. A claim names a process, not an address, and a new process
+ * begins in epoch 0, so a restart never takes the role back.
+ *
+ * An isolated gateway that hears no live substitute cannot name a better gateway, but its clients may
+ * reach one. It is stranded, and refuses those clients, only if they lose nothing here and may gain
+ * elsewhere. Substitutes whose process has ended serve no client, so they count neither here nor towards a
+ * majority. */
 #ifndef GATE_PEERS_VIEW_H
 #define GATE_PEERS_VIEW_H
 

@@ -3,7 +3,20 @@
  *
  * A key has up to 64 items, which are the values of a causal key, the additions to a counter, or the members of a set.
  * A set of items is a bit mask. Addition i of a counter is plus or minus 4^i, so the total shows which additions it
- * contains, and how often. Only a member of a set is ever added more than once. */
+ * contains, and how often. Only a member of a set is ever added more than once.
+ *
+ *     siblings  An acknowledged put stays until a write replaces it with the context of an answer that
+ *               listed it. A replaced value never returns, and no answer lists a value beside one that
+ *               replaced it.
+ *     counted   A counter contains each acknowledged addition once, each addition with an unknown outcome
+ *               at most once, and no refused addition. A delete cancels only additions that it can have
+ *               observed.
+ *     add_wins  An acknowledged member stays unless a removal can have observed its addition. An addition
+ *               that a removal has observed never returns.
+ *
+ * An answer must reflect an acknowledged write if the replicas have converged, or if both operations used
+ * a majority of the replicas. It must also reflect every addition that its own version vector claims to
+ * include. */
 #ifndef SIM_MERGEABLE_HISTORY_H
 #define SIM_MERGEABLE_HISTORY_H
 

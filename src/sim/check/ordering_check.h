@@ -1,7 +1,24 @@
-/* The history of the ordering workload, and its checker. The rules are in docs/internals/simulator.md.
+/* The history of the ordering workload, and its checker.
  *
  * serial_check.h judges the ordered operations. To that checker an unordered write has an unknown outcome, and the TTL of
- * a key is a second key, so that a change of the TTL is a write that later reads can name. */
+ * a key is a second key, so that a change of the TTL is a write that later reads can name.
+ *
+ *     serial   Ordered writes, transactions and strict gets are strictly serializable, and one handle's
+ *              ordered puts keep their order. An unordered put takes effect at most once, at any time after
+ *              its start.
+ *     fresh    A plain get that can reach a majority (reach.h) never returns a state that an ordered write
+ *              had replaced before the get began.
+ *     merged   Neither such a get nor an ordered read returns an older version than an earlier ordered
+ *              write has, even if that write was a delete that found no key.
+ *     kept     No store hides a put behind an older version. In the end, each unordered put is there or has
+ *              lost to a write with a later timestamp.
+ *     marked   Each mark agrees with the acknowledgements that the network delivered (acks.h). An ordered
+ *              put has those of a majority and is on their disks, and an unordered put has W. A strict put
+ *              is never unordered, and a default put only for a reason in docs/internals/testing.md,
+ *              "Exemptions".
+ *
+ * A transaction that the client has published, as a gateway does, is ordered, except that plain reads may
+ * miss it. */
 #ifndef SIM_ORDERING_CHECK_H
 #define SIM_ORDERING_CHECK_H
 

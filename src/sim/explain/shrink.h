@@ -1,5 +1,10 @@
 /* Removes operations and faults from a failing run while it keeps failing in the same way (delta debugging: Zeller
- * and Hildebrandt, 2002). */
+ * and Hildebrandt, 2002).
+ *
+ * The shrinker first tries timing seeds until the plan violates the same invariant as the original run. It
+ * then removes the operations on other keys and the steps after the failure, and finally ever smaller
+ * groups of steps, until no single step can be removed. Each candidate runs in a child process (trial.h),
+ * so it may crash. */
 #ifndef CMD_KVSIM_EXPLAIN_SHRINK_H
 #define CMD_KVSIM_EXPLAIN_SHRINK_H
 

@@ -1,6 +1,6 @@
 /* Named stories. A scenario is a function that reads like a logbook: what happens to the cluster, one line
  * after the other, and what must be seen. Afterwards everything heals and all invariants are checked, as in
- * every run. docs/internals/simulator.md says how to write one. */
+ * every run. docs/internals/testing.md, "Writing a scenario", says how to write one. */
 #ifndef SIM_SCENARIO_H
 #define SIM_SCENARIO_H
 

@@ -1,6 +1,9 @@
 /* The time bounds that the manual states, with the default timers of kvd. Tests of real processes must allow for a busy
  * machine, so only virtual time can check these bounds. The figures are the manual's, and deliberately not the constants of the
- * code. */
+ * code.
+ *
+ * The other scenarios in KVD_TIMERS_SCENARIO_TABLE stand with their subjects. Each bound is an argument of
+ * an expectation in its scenario. */
 #include <stdio.h>
 
 #include "server/node/internal.h"

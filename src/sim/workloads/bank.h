@@ -6,7 +6,11 @@
  *                   collected in between.
  *
  * Conditional writes, strict and plain gets, scans and a watcher use the same keys. Clients crash and pause in the middle
- * of transactions, and their requests arrive again much later. serial_check.h judges the history. */
+ * of transactions, and their requests arrive again much later. serial_check.h judges the history.
+ *
+ * An aborted transaction counts as a read of the key whose condition failed. After the faults, the nodes
+ * must remove every lock without a client's help. All clients then compete for the same keys, and each
+ * must commit. */
 #ifndef SIM_BANK_H
 #define SIM_BANK_H
 

@@ -2,7 +2,11 @@
  * ordering_requests.c (what the clients send) and ordering_results.c (what they receive).
  *
  * The workload has the bank's clients, with their faults, and the bank's item keys. A value is a list of decimal tokens, each of
- * which names an operation: an append adds a token, and every other write leaves one. A long TTL names its operation too. */
+ * which names an operation: an append adds a token, and every other write leaves one. A long TTL names its operation too.
+ *
+ * In half of the seeds, the clients behave as Redis gateways do: they prelock keys and then claim the
+ * locks, send patient requests, and publish committed writes. Four clients share the links of a node, so a
+ * network partition has clients on both sides. */
 #ifndef SIM_ORDERING_STATE_H
 #define SIM_ORDERING_STATE_H
 

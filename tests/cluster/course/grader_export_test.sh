@@ -11,6 +11,8 @@ cd "$STARTER" || die "the repository exists"
 
 equals "it has no solutions, mistakes, answers, tests or history" '' \
     "$(find . -name 'solution*' -o -name 'mistakes*' -o -name answers.md -o -name tests -o -name .git)"
+equals "it lacks the pages for Gureum's developers" '' \
+    "$(find docs -name contributing.md -o -path docs/course/internals.md)"
 equals "its links lead to pages that it has" '' \
     "$("$TOP/scripts/check/check-references.sh" . | grep -E '^README|^docs/course/|^docs/.*no (section|file .*\.md)')"
 check "the dev container has its files" python3 -c '

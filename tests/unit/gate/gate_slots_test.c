@@ -126,7 +126,7 @@ static uint32_t largest_share_percent(uint32_t count)
     return (uint32_t)(sum * count * 100 / CLUSTERS / SLOT_COUNT);
 }
 
-/* docs/internals/cluster-mode.md quotes these figures. */
+/* gate/redis/cluster/slots.h quotes these figures. */
 static void the_shares_are_nearly_equal(void **state)
 {
     assert_in_range(largest_share_percent(3), 100, 105);

@@ -1,5 +1,10 @@
 /* A working copy of one key's value. The commands of a transaction, a script or a combined round change the cell in place,
- * and the result is encoded and written once. The cell answers the same requests as libkv, but synchronously. */
+ * and the result is encoded and written once. The cell answers the same requests as libkv, but synchronously.
+ *
+ * Each script and each command of a shared round has a savepoint, which is a copy of the cell's root.
+ * Later changes copy a block before they write to it, so a rollback only restores the root. When garbage
+ * outweighs the value, the cell moves to a new arena, so its memory follows the value and not the number
+ * of commands. */
 #ifndef GATE_CELL_H
 #define GATE_CELL_H
 

@@ -1,5 +1,7 @@
 /* The line of each key. One change of a key is in flight at a time, and the changes that wait for it share the next round. A
- * hot key therefore costs little more than a cold one, and the gateway's clients do not conflict with each other. */
+ * hot key therefore costs little more than a cold one, and the gateway's clients do not conflict with each other.
+ *
+ * A plain SET and a DEL of one key stay outside the line. */
 #include <stdlib.h>
 
 #include "base/hash.h"

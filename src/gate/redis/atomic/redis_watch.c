@@ -1,5 +1,9 @@
 /* WATCH remembers the version of each key. An absent key has the version of its tombstone or its expired value, so that EXEC
- * notices a value that was written and removed again. */
+ * notices a value that was written and removed again.
+ *
+ * The commit requires that version with KV_TXN_STILL_ABSENT. The nodes keep a tombstone for at least a
+ * minute, so the gateway reads an absent watched key every REFRESH_MS, and no tombstone can come and go
+ * unseen. If those reads fail for a whole minute, EXEC assumes a conflict. */
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,6 +1,13 @@
 /* A round's requests to the cluster. Only the keys that the commands have used need to be validated. One such key takes a
  * compare-and-set, and several take a transaction (kv_txn.h) with a condition on each. A round that keeps
- * losing conflicts prelocks its keys before it reads them. */
+ * losing conflicts prelocks its keys before it reads them.
+ *
+ * The condition is normally on the version. A key that is only deleted needs just its presence checked,
+ * and a key that is only overwritten needs no condition, so MSET never conflicts. If nothing has changed
+ * and one cell was used, the round is done, so polling an empty queue takes no locks.
+ *
+ * A round retries without a pause. A conflict on one key returns the current value, so that retry needs no
+ * read. Older nodes cannot claim a prelock, so the gateway takes no prelocks during an upgrade. */
 #include <stdio.h>
 
 #include "base/failure.h"

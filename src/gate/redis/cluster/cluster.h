@@ -1,7 +1,11 @@
 /* Cluster mode: on its second Redis port, a gateway presents itself as a master of a Redis Cluster.
  *
  * Any gateway can serve any key, so the slot map only spreads the load, and correctness never depends on it. A connection of
- * this port has MODE_CLUSTER. docs/internals/cluster-mode.md has the design. */
+ * this port has MODE_CLUSTER. docs/internals/gateway.md, "Cluster mode", has the design.
+ *
+ * Clients send SCAN, KEYS and DBSIZE to every master and combine the replies, so each gateway keeps only
+ * the keys of the slots that it owned when the command began. The nodes know nothing about slots, so each
+ * gateway still scans all keys. */
 #ifndef GATE_CLUSTER_CLUSTER_H
 #define GATE_CLUSTER_CLUSTER_H
 

@@ -2,7 +2,10 @@
  * other gateways are its fellow sentinels. There are no replicas, because every gateway accepts writes.
  *
  * The Redis port answers SENTINEL too. The port of --sentinel is for clients that must tell a Sentinel from a data server: it
- * reports the mode "sentinel", serves no keys, and delivers only Sentinel's events. */
+ * reports the mode "sentinel", serves no keys, and delivers only Sentinel's events.
+ *
+ * A stranded gateway answers LOADING, because redis-py treats that word as a connection failure and goes
+ * on to its next address. Other errors end its search. */
 #ifndef GATE_REDIS_SENTINEL_H
 #define GATE_REDIS_SENTINEL_H
 

@@ -2,7 +2,11 @@
  *
  * The assignment is rendezvous hashing (Thaler and Ravishankar 1998) over blocks of adjacent slots. Each gateway has a
  * rank for each block, which depends only on the gateway's ID, and the gateway with the best rank owns the block.
- * Gateways that know the same IDs therefore derive the same map, and removing a gateway moves only its own blocks. */
+ * Gateways that know the same IDs therefore derive the same map, and removing a gateway moves only its own blocks.
+ *
+ * The price is that the shares are only nearly equal. On average, the largest share is 1.05 times an equal
+ * share with 3 gateways, 1.10 with 5, 1.21 with 10, and 1.71 with 50. One range for each gateway would be
+ * exact, but it would move the slots of live gateways, or need agreement on the history of the map. */
 #ifndef GATE_CLUSTER_SLOTS_H
 #define GATE_CLUSTER_SLOTS_H
 

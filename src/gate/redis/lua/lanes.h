@@ -4,7 +4,11 @@
  * lane, so a slow script occupies a worker of the first lane only briefly.
  *
  * A script that has to wait for the nodes, because it computes a key or scans, starts again in a lane for such scripts. That lane
- * has more workers, since they are mostly idle. */
+ * has more workers, since they are mostly idle.
+ *
+ * In that lane, the values stay in the gateway, and the worker pauses for each read. A script thus restarts
+ * once, however many keys it discovers. In the other lanes, a script is restarted instead of paused,
+ * because pausing would need a process for each script that waits. */
 #ifndef GATE_LUA_LANES_H
 #define GATE_LUA_LANES_H
 

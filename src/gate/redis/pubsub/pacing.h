@@ -1,7 +1,11 @@
 /* Feeds published messages to the links no faster than the links take them, so that no burst overflows a link's queue.
  *
  * A message that a link cannot take yet waits in one queue, which all links share. A connection that publishes much begins its
- * next command only when its messages have left that queue. */
+ * next command only when its messages have left that queue.
+ *
+ * Each lagging gateway has a cursor in the queue, so a slow gateway does not delay the messages for the
+ * others. Backpressure acts on the next command rather than on the reply to PUBLISH, so it also covers
+ * transactions and scripts. */
 #ifndef GATE_PUBSUB_PACING_H
 #define GATE_PUBSUB_PACING_H
 

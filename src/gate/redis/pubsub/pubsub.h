@@ -1,4 +1,5 @@
-/* Pub/Sub between the clients of all gateways. docs/internals/pubsub.md explains the design.
+/* Pub/Sub between the clients of all gateways.
+ * docs/internals/gateway.md, "Publish and subscribe", explains the design.
  *
  *     pubsub.c           joins subscriptions to the directory, and delivers messages
  *     publish.c          PUBLISH and SPUBLISH, also in transactions and scripts

@@ -2,7 +2,12 @@
  *
  * Every message goes to every linked gateway that may read its channel, so delivery never depends on what a gateway knows
  * about remote subscriptions. The gateways also replicate their subscriber counts, which only PUBLISH's reply and the PUBSUB
- * command use. */
+ * command use.
+ *
+ * The counts must cover all gateways, because Socket.IO uses PUBSUB NUMSUB as the number of replies to
+ * wait for. SUBSCRIBE therefore waits until the other gateways have acknowledged the new count. A gateway
+ * that misses the deadline is not waited for again until it has caught up. A broken link takes its counts
+ * with it. */
 #ifndef GATE_PUBSUB_RELAY_H
 #define GATE_PUBSUB_RELAY_H
 
