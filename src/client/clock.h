@@ -1,6 +1,6 @@
-/* The client's idea of the cluster's clock, from which its writes get their stamps (docs/internals/clocks.md).
- * It is made of the clocks that nodes advertise and of this machine's monotonic clock; this
- * machine's wall clock never enters.
+/* The client's idea of the cluster's clock, from which its writes get their stamps
+ * (docs/internals/requests.md). It is made of the clocks that nodes advertise and of this machine's
+ * monotonic clock; this machine's wall clock never enters.
  *
  *     mint = max(largest hlc seen or minted + 1, the cluster's wall clock carried forward << 16)
  *

@@ -1,5 +1,6 @@
-/* The stages of a put or a delete (docs/internals/ordered-writes.md). The put is offered to its replicas, and confirmed in a
- * Paxos round if they do not find it in order. Once W nodes have stored it, a failure only makes it unordered. */
+/* The stages of a put or a delete (docs/internals/requests.md#ordered-writes). The put is offered to its
+ * replicas, and confirmed in a Paxos round if they do not find it in order. Once W nodes have stored it, a
+ * failure only makes it unordered. */
 #ifndef CLIENT_ORDERING_H
 #define CLIENT_ORDERING_H
 

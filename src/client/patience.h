@@ -1,5 +1,9 @@
 /* Requests with KV_PATIENT. When such a request has waited for locks for half of its time, its coordinator reports whether the
- * queue can still move. If it can, the request is sent again with a whole timeout. */
+ * queue can still move. If it can, the request is sent again with a whole timeout.
+ *
+ * The Redis gateway needs this distinction, because only a lock that cannot be resolved justifies working
+ * key by key. The invitations end when the resolver has failed on the current lock, or after
+ * CLIENT_PATIENCE_US. A patient transaction also gets a whole timeout for each of its rounds. */
 #ifndef CLIENT_PATIENCE_H
 #define CLIENT_PATIENCE_H
 

@@ -1,7 +1,12 @@
-/* When and how the client samples the time of its nodes (docs/internals/clocks.md). clock.h weighs the samples.
+/* When and how the client samples the time of its nodes. clock.h weighs the samples.
  *
  * The handshake gives the first sample. Further samples go along with the handle's traffic and need no timer, so an
  * idle handle sends nothing, and a program that blocks in its calls is listening when the answers arrive.
+ *
+ * A sample can be late by its round trip, plus the drift since it was taken. A slow sample is therefore
+ * repeated at once, and a new sample replaces the previous one only if it is more exact or shows that the
+ * previous one is wrong. For the way back, the client adds half of the connection's shortest round trip,
+ * and the TCP handshake counts as one.
  *
  * Invariant: a connection has at most one unanswered question for the time. */
 #ifndef CLIENT_TIME_SYNC_H

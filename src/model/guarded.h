@@ -1,4 +1,4 @@
-/* The merge law for keys that take both puts and Paxos rounds (docs/internals/ordered-writes.md).
+/* The merge law for keys that take both puts and Paxos rounds (docs/internals/requests.md#ordered-writes).
  *
  * Such a key has two parts, which merge separately: the row with the highest ballot, and the put with the highest stamp.
  * If the put is newer than the value of that row, the result is an overlaid row, which shows the put and keeps the ballot
@@ -6,7 +6,11 @@
  *
  * A mergeable state takes the place of the put, and merges with the value of the round by the law of model/causal/causal.h.
  *
- * The stamp of an overlaid row identifies both parts and exceeds both. It does not order two overlaid rows. */
+ * The stamp of an overlaid row identifies both parts and exceeds both. It does not order two overlaid rows.
+ *
+ * A round merges the replies of its majority by this law, and needs a ballot above the result. A round
+ * that changes nothing wraps the value, so it neither changes the version nor discards a put that it has
+ * not seen. */
 #ifndef MODEL_GUARDED_H
 #define MODEL_GUARDED_H
 

@@ -1,5 +1,5 @@
 /* The locks of multi-key transactions, and the wrapped rows that store them. The protocol is described in
- * docs/internals/multi-key-transactions.md.
+ * docs/internals/multi-key.md.
  *
  * A wrapped row (ROW_WRAPPED) contains the visible row, which is all that a reader may see. The outer header has the
  * ballot as its stamp, so replication and repair treat a wrapped row like any other. The payload is:
@@ -9,7 +9,15 @@
  * An overlaid row (model/guarded.h) has another stamp, and stores its ballot after the header of the visible row.
  *
  * The outer header of a locked row has neither a tombstone nor an expiry, so the row is never collected. Without a lock,
- * the outer header has the expiry and ROW_PRUNABLE of the visible row, and ROW_TOMBSTONE if that row is a tombstone or absent. */
+ * the outer header has the expiry and ROW_PRUNABLE of the visible row, and ROW_TOMBSTONE if that row is a
+ * tombstone or absent.
+ *
+ * The lock fixes the expiry of the new value, so the client and every resolver write the same row. A
+ * discarded lock leaves a wrapped row without a lock, and the next write makes the row an ordinary one
+ * again.
+ *
+ * A read of only the version returns the ballot, because a strict put must exceed it. A full read returns
+ * the ballot beside the visible row, so that libkv can compare the replicas by it. */
 #ifndef MODEL_LOCK_H
 #define MODEL_LOCK_H
 

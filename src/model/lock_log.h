@@ -1,5 +1,6 @@
 /* The lock log is the stream of bytes in which a node reports transactions to a running backup
- * (docs/internals/backup.md). Each record describes one locked row that the node was asked to store:
+ * (docs/internals/multi-key.md#consistent-backups). Each record describes one locked row that the node was
+ * asked to store:
  *
  *     | size of the rest u32 | kind u8 | lock id | size of the key u32 | key | body |
  *

@@ -1,4 +1,5 @@
-/* Whether a put is in order (docs/internals/ordered-writes.md). ring/quorum.h counts the verdicts of the replicas. */
+/* Whether a put is in order (docs/internals/requests.md#ordered-writes). ring/quorum.h counts the verdicts
+ * of the replicas. */
 #ifndef MODEL_VERDICT_H
 #define MODEL_VERDICT_H
 

@@ -8,7 +8,11 @@
  *     RECHECK    the replicas again, since a hint may have been delivered meanwhile
  *
  * The last three steps together prove that a version no longer exists, because the key was deleted and its tombstone has
- * been collected. */
+ * been collected.
+ *
+ * A strict read of a plain key must stay linearizable, so it returns only what a majority of the replicas
+ * holds. When a single node has a newer row, the lookup repeats the strict read with all replicas, whose
+ * read repair spreads that row. While only fallback nodes have the version, the read fails. */
 #ifndef CLIENT_SESSION_LOOKUP_H
 #define CLIENT_SESSION_LOOKUP_H
 

@@ -1,8 +1,19 @@
-/* What a session has read and written, in bounded space. docs/internals/sessions.md explains the design.
+/* What a session has read and written, in bounded space (docs/internals/multi-key.md#sessions).
  *
  * Recent versions are listed exactly, as entries. An entry is *settled* once a majority of its key's replicas is known
  * to hold the version or a newer one. Only a settled entry may be evicted. Its key then enters the summary, a Bloom filter,
- * and a key in the summary is read from a strict majority. */
+ * and a key in the summary is read from a strict majority.
+ *
+ * A strict write, a write that a majority of the replicas has acknowledged, and a majority read settle
+ * their version. Any other entry is settled later by a majority read, which completes read repair before
+ * it returns. That read needs the key, so an entry holds the key rather than its hash. A write reserves
+ * room for its entry before it is sent. Without that room it uses a strict majority, which settles its
+ * version.
+ *
+ * The entry of a mergeable row also has the version vector, because a larger timestamp does not show that
+ * a row includes another. Concurrent writes leave several entries, and a read must include all of them.
+ * The size of a vector is not known in advance, so an entry whose vector does not fit keeps only the
+ * timestamp. Such an entry is met by the same state, or by the merge of all members' states. */
 #ifndef CLIENT_SESSION_TOKEN_H
 #define CLIENT_SESSION_TOKEN_H
 

@@ -1,4 +1,5 @@
-/* One transaction, as the state machine of its coordinator. docs/internals/multi-key-transactions.md explains the protocol.
+/* One transaction, as the state machine of its coordinator. docs/internals/multi-key.md explains the
+ * protocol.
  *
  * The transaction runs in rounds. A round has at most one step for each key, and the next round begins when all steps
  * have ended. The state machine only chooses steps and interprets their answers; txn_runner.h turns them into requests.

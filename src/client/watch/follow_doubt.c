@@ -5,7 +5,12 @@
  * failed write on a single replica. The watcher therefore searches every node of the key's preference list before it gives
  * a version up. Hints move from fallbacks to replicas, so the search runs from the end of the list to its start, and cannot
  * miss a row that is handed over meanwhile. Members that are not on the list come first, because they may have
- * been on an earlier one. */
+ * been on an earlier one.
+ *
+ * If a node has the version or a newer one, the watcher keeps the version, and searches again until the
+ * watched replica has it. If a node is unreachable or evicted, the watcher repeats the search for
+ * FOLLOW_UNREACHABLE_US. That bound lets the watch converge when a node never returns, and it does not run
+ * while an evicted member is handing its rows back. A version is lost only if a last read misses it too. */
 #include <stdlib.h>
 
 #include "client/state.h"

@@ -1,4 +1,13 @@
-/* What a watcher concludes from the nodes' views of the members. Nodes before 0.5.0 report an empty view. */
+/* What a watcher concludes from the nodes' views of the members. Nodes before 0.5.0 report an empty view.
+ *
+ * Each reply to a heartbeat lists the members that the node regards as down. If the watcher reaches such a
+ * member, it asks for that member's list too. Two nodes that list each other show a network partition. The
+ * watcher then subscribes to every reachable node, because each side may store writes on replicas or on
+ * fallbacks.
+ *
+ * Only the listing of a partition's assigned replica shows which keys are missing. When another node's
+ * subscription ends, the assigned replicas therefore list again, which puts the versions that they lack in
+ * doubt. */
 #include "client/state.h"
 
 void client_follow_take_view(struct client *c, struct kv_follower *f, struct feed *feed,

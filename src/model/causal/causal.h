@@ -1,8 +1,16 @@
-/* Mergeable keys: causal keys with siblings, counters and add-wins sets. The payload of such a row is the key's whole
- * state, and two states merge into one that includes both. docs/internals/causal-keys.md explains the design.
+/* Mergeable keys: causal keys with siblings, counters and add-wins sets. The payload of such a row is the
+ * key's whole state, and two states merge into one that includes both.
+ * docs/internals/requests.md#mergeable-keys explains the design.
  *
  * Every function is pure. Those that take a `struct row_view` share no blob with their arguments, so the storage
- * thread may call them. */
+ * thread may call them.
+ *
+ * Limits apply to operations and never to merges. Otherwise two replicas that are each within a limit
+ * could not be repaired.
+ *
+ * A counter keeps one total for each actor, so it cannot split a total at a reset. An actor that goes on
+ * adding before it has received a plain write keeps its whole total. kvcli and the gateways therefore look
+ * at the type of a key before they delete it, and give a counter its own kind of delete. */
 #ifndef MODEL_CAUSAL_H
 #define MODEL_CAUSAL_H
 

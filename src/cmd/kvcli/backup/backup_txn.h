@@ -1,5 +1,6 @@
-/* Makes a backup consistent: follows the transactions during the sweep, reads their keys again, and corrects the parts
- * (docs/internals/backup.md). Once `consistency` is not CONSISTENT, nothing more is read or corrected. */
+/* Makes a backup consistent: follows the transactions during the sweep, reads their keys again, and
+ * corrects the parts (docs/internals/multi-key.md#consistent-backups). Once `consistency` is not
+ * CONSISTENT, nothing more is read or corrected. */
 #ifndef CMD_KVCLI_BACKUP_TXN_H
 #define CMD_KVCLI_BACKUP_TXN_H
 

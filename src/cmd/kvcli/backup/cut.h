@@ -1,10 +1,15 @@
-/* The cut decides which transactions a backup includes, and holds the values that must replace those of the sweep. It talks
- * to no node. docs/internals/backup.md has the argument.
+/* The cut decides which transactions a backup includes, and holds the values that must replace those of
+ * the sweep. It talks to no node. docs/internals/multi-key.md#consistent-backups has the argument.
  *
  * The caller passes all locked keys and log records of the sweep, and sets `horizon_hlc`. While any key is stale, it then
  *   1. reads the stale keys strictly;
  *   2. reads the logs to their end, and calls cut_confirm;
- *   3. reads the logs to their end again, and calls cut_settle. */
+ *   3. reads the logs to their end again, and calls cut_settle.
+ *
+ * The cut never needs a transaction's outcome. If a commit record reached only a minority and the
+ * transaction aborted, both the reads and the images show the old values. Including a further transaction
+ * is always safe, so the cut includes one whose image is missing. The horizon keeps a late copy of an old
+ * commit record from undoing anything. No step relies on the time that a clock shows. */
 #ifndef CMD_KVCLI_CUT_H
 #define CMD_KVCLI_CUT_H
 

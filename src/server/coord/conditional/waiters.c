@@ -1,6 +1,11 @@
 /* Requests that wait for a lock. They stay in the queue of their key's contest (contest_batch.c), which is parked while nothing
  * else is to be done. The holder's next request resumes the contest. A parked contest also polls the replicas, because the
- * release may go through another coordinator. */
+ * release may go through another coordinator.
+ *
+ * A waiter causes no round of its own, so the holder keeps the one-round path (streak.h). Waiters do not
+ * count towards the flow control of their connection, which may also carry the holder's requests. The
+ * grace period of a lock counts from the time when the lock was granted, so several abandoned locks do not
+ * add up their delays. */
 #include <stdlib.h>
 
 #include "base/backoff.h"

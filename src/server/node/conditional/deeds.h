@@ -2,7 +2,11 @@
  * node is made once. Part of internal.h.
  *
  * Kept in memory only: over a restart, and when there are too many, the outcome of one that comes again is unknown, which
- * is said (KV_E_TIMEOUT). A request has at most 24 bytes of its answer here; all of them, at most DEEDS_KEPT, take 8 MB. */
+ * is said (KV_E_TIMEOUT). A request has at most 24 bytes of its answer here; all of them, at most
+ * DEEDS_KEPT, take 8 MB.
+ *
+ * The locks and releases of transactions leave no deeds. A replica still remembers that a key's rows
+ * contain nothing else, so that a conditional write which loses a round to a transaction can be repeated. */
 #ifndef NODE_DEEDS_H
 #define NODE_DEEDS_H
 

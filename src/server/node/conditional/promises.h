@@ -3,7 +3,12 @@
  *
  * A row that hinted handoff or anti-entropy brings below a promise is *late*. The replica stores it, but has not accepted it in
  * the sense of Paxos: the promised round may yet replace the row without having seen it. Reads therefore report the row as
- * rejected while the promise lasts, so it never counts towards the majority that makes a row decided. */
+ * rejected while the promise lasts, so it never counts towards the majority that makes a row decided.
+ *
+ * A late row from read repair is refused, because the reader would count the acknowledgement towards its
+ * majority. A restart forgets which rows are late, so the replica records on disk that it has such rows
+ * before it stores the first. After a restart with that record, it reports all earlier rows of rounds as
+ * rejected until its old promises have expired. */
 #ifndef NODE_PROMISES_H
 #define NODE_PROMISES_H
 

@@ -1,5 +1,10 @@
-/* A Paxos round reserves its key for RESERVATION_US. The replica rejects puts meanwhile, so they cannot preempt the round
- * (docs/internals/ordered-writes.md). The rate of rounds bounds the table. Part of internal.h. */
+/* A Paxos round reserves its key for RESERVATION_US. The replica rejects puts meanwhile, so they cannot
+ * preempt the round (docs/internals/requests.md#reservations). The rate of rounds bounds the table. Part
+ * of internal.h.
+ *
+ * An accept renews the reservation, which covers the proposer's one-round path. A round that confirms only
+ * a single put ends its reservation and that path instead, so that the key's puts take one round trip
+ * again when contention ends. */
 #ifndef NODE_CONDITIONAL_RESERVATIONS_H
 #define NODE_CONDITIONAL_RESERVATIONS_H
 

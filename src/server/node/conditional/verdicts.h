@@ -1,5 +1,11 @@
-/* Whether a put is in order at this replica (docs/internals/ordered-writes.md). The first verdict on a put stands, whether
- * an offer, a read or the arrival of the row has caused it. Part of internal.h. */
+/* Whether a put is in order at this replica (docs/internals/requests.md#ordered-writes). The first verdict
+ * on a put stands, whether an offer, a read or the arrival of the row has caused it. Part of internal.h.
+ *
+ * Verdicts are kept in memory. A replica that may lack one answers an offer with PUT_UNKNOWN: after a
+ * restart, after RECENT_MAX later puts, and for the puts from before a ring change that moves this replica
+ * or changes the replication factor. A restart also loses the reservations. A replica that has ever given
+ * a promise therefore reserves all keys when it starts, and rejects the recent puts of its previous
+ * process. */
 #ifndef NODE_CONDITIONAL_VERDICTS_H
 #define NODE_CONDITIONAL_VERDICTS_H
 

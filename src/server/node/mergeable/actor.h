@@ -1,5 +1,10 @@
-/* The write path of mergeable keys. The node reads its own row, applies the waiting operations of the key as its actor,
- * and hands the result to an ordinary put. docs/internals/actors.md explains the rules. Part of internal.h. */
+/* The write path of mergeable keys. The node reads its own row, applies the waiting operations of the key
+ * as its actor, and hands the result to an ordinary put. docs/internals/requests.md#actors explains the
+ * rules. Part of internal.h.
+ *
+ * The node's own store is written in parallel with the other replicas. That is safe because an actor never
+ * outlives its process, and the node keeps the actor's latest state in memory until its store has
+ * acknowledged it. */
 #ifndef NODE_MERGEABLE_ACTOR_H
 #define NODE_MERGEABLE_ACTOR_H
 

@@ -1,5 +1,10 @@
 /* An actor may continue only from its own latest state, or it would use a dot twice. So the actor retires whenever the
- * node may forget that state: its nonce changes, and the key's next operation begins a new actor. */
+ * node may forget that state: its nonce changes, and the key's next operation begins a new actor.
+ *
+ * All actors retire when the process restarts, the store reports damage, or the disk is full. The actors
+ * of one bucket retire when a row is removed or cannot be read, and when a state that exists only in
+ * memory is dropped or may have escaped pruning. A needless retirement costs only an entry in a version
+ * vector, which pruning removes. */
 #include "server/node/mergeable/internal.h"
 
 static uint64_t *bucket_of(const struct actors *a, uint64_t token)
