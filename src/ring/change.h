@@ -1,4 +1,4 @@
-/* How the ring changes: pure functions from one ring value to the next (docs/internals/ring-changes.md;
+/* How the ring changes: pure functions from one ring value to the next (docs/internals/cluster.md;
  * the phases are those of reconfiguration by an auxiliary ring, as in Vertical Paxos). ring_paxos/ decides on the
  * next value; server/node/ring_change/change.c knows which member has adopted which epoch, and asks here for the next step.
  *

@@ -2,7 +2,7 @@
  *
  * No Paxos decides the ring of a recovery. One survivor computes it, and its epoch is far above any that the lost members can have
  * reached. That ring is PENDING, and has only the survivors. Each replica reads its partitions from every other survivor,
- * which also finds hints, temporary replicas and half-moved data. See docs/internals/ring-changes.md. */
+ * which also finds hints, temporary replicas and half-moved data. See docs/internals/cluster.md. */
 #ifndef RING_RECOVER_H
 #define RING_RECOVER_H
 

@@ -8,7 +8,26 @@
  *
  * Encoding allocates nothing but the output: the protobuf struct is on the stack, and the items of a list
  * are packed one by one behind the body (which is what a repeated field looks like). Decoding allocates in
- * the arena only. */
+ * the arena only.
+ *
+ * Every release ignores unknown fields and refuses unknown message types. A new field in an existing
+ * message therefore upgrades more smoothly than a new type. Every build must decode the frames in
+ * tests/release/.
+ *
+ * To add a message type (the compiler and the unit tests point out most omissions):
+ *   1. Add the type and its body to proto/gureum.proto, following the rules at the top of that file.
+ *   2. In model/message.h, add the same number to enum message_type, and a struct to the union in struct
+ *      message.
+ *   3. In model/message.c, add the name, and check that message_class classifies the number correctly. If
+ *      the message owns a row or a blob, add the code that releases it and counts its size.
+ *   4. In the matching file of wire/, write the encoder, the decoder and a struct codec. Declare the
+ *      codec here and add it to the table in codec.c. The decoder must check every field with a
+ *      wire_take_ function, so that other code sees only valid values.
+ *   5. In server/node/message.c, specify who may send the message and which part handles it.
+ *   6. In tests/unit/wire/, add the type to all_types in wire_support.c, a random instance there or in
+ *      wire_random.h, and its fields to wire_text.h. Add its name to
+ *      tests/unit/model/model_message_test.c. `make unit T=wire` then round-trips, truncates and corrupts
+ *      the message. Add important refusals to wire_refusal_test.c. */
 #ifndef WIRE_CODEC_H
 #define WIRE_CODEC_H
 

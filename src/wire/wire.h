@@ -8,7 +8,15 @@
  * copied: it is written from its blob and read straight into one. A datagram is a frame without payloads.
  *
  * Every length is checked before it is believed, unpacking runs in a bounded arena, and generated types never
- * leave this folder. */
+ * leave this folder.
+ *
+ * Input is untrusted:
+ *   - Lengths are checked before memory is allocated, and uncompressed sizes before decompression.
+ *   - No message type is recursive, so decoding needs a bounded stack.
+ *   - A connection may send only STRANGER_MAX_BYTES before a valid HELLO (server/shell/conn.h).
+ *   - The reply to a datagram from an unknown sender is never larger than that datagram, which prevents
+ *     amplification attacks (server/membership/swim/datagram.c).
+ *   - A malformed frame is counted and logged, and its connection is closed. */
 #ifndef WIRE_WIRE_H
 #define WIRE_WIRE_H
 

@@ -1,6 +1,10 @@
 /* Certificate revocation. The lists are read from crl.pem in the TLS directory, and from the file that $KV_TLS_CRL names.
  * Either file may be absent. A process never forgets a revocation, so a damaged, outdated or deleted file cannot let a
- * revoked certificate back in. docs/internals/tls.md#revocation gives the reasons. */
+ * revoked certificate back in.
+ *
+ * Each connection and each datagram key records its peer's chain. When further certificates are revoked,
+ * nodes and gateways drop the connections and keys that match. tls_send and tls_receive check too, which
+ * covers libkv. Session resumption is off, so every connection presents its certificate. */
 #ifndef TLS_REVOCATION_H
 #define TLS_REVOCATION_H
 

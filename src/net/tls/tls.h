@@ -3,7 +3,11 @@
  *
  *     socket -> tls_receive -> plain bytes            plain bytes -> tls_send -> socket
  *
- * Both may leave bytes to be sent, which the handshake needs. */
+ * Both may leave bytes to be sent, which the handshake needs.
+ *
+ * The first byte of a TLS handshake never begins a plain frame, so both kinds of connection can share a
+ * port during a migration. A connection switches to new encryption keys long before it reaches the usage
+ * limit of AES-GCM (RFC 8446, 5.5). */
 #ifndef TLS_TLS_H
 #define TLS_TLS_H
 

@@ -37,7 +37,10 @@
  * Purging (purge.h) needs that no row moves while it deletes: entropy_busy, entropy_hold.
  *
  * Bounded: one slice at a time, ENTROPY_SESSIONS sessions begun here and ENTROPY_SERVES questions answered
- * here at once, ENTROPY_PAGE_BYTES of rows in a message, ENTROPY_RATE_BYTES a second. */
+ * here at once, ENTROPY_PAGE_BYTES of rows in a message, ENTROPY_RATE_BYTES a second.
+ *
+ * If two replicas have different rows of a key and either row is mergeable, the higher version need not
+ * include the other. The replicas then exchange both rows in one session. */
 #ifndef REPAIR_ENTROPY_H
 #define REPAIR_ENTROPY_H
 

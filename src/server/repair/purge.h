@@ -42,7 +42,11 @@
  * Where dead rows are is not searched for: each that is written marks its partition with the time from which
  * on it is dead. A start, or a ring under which this node drives other partitions than before, marks those to
  * be looked at once, spread over PURGE_SPREAD intervals or a minute; after a restart, without delay. Bounded: rounds, the bytes of their keys, rounds
- * that talk at once, pages read a second; keys watched, holds of a partition. */
+ * that talk at once, pages read a second; keys watched, holds of a partition.
+ *
+ * A former replica fails NONE until it has deleted its rows (drop.h), so a node that regains a partition
+ * cannot bring deleted keys back. A deleted mergeable key is collected together with its version vector.
+ * Two live states can merge into a tombstone, so every write of a mergeable row marks its partition. */
 #ifndef REPAIR_PURGE_H
 #define REPAIR_PURGE_H
 

@@ -20,7 +20,18 @@
  *
  * The most urgent partitions come first. Per source TAKEOVER_PER_SOURCE sessions; one, and smaller pages, while
  * this node has foreground requests, whose writes are in the same batches. A source gives TAKEOVER_GIVES pages
- * at once, one if it has such requests and no background scheduler, and as many bytes a second as it would itself take. */
+ * at once, one if it has such requests and no background scheduler, and as many bytes a second as it would itself take.
+ *
+ * After a start from snapshots, all replicas count as damaged at once. These rules prevent circular
+ * waits:
+ *   - A replica gives no Paxos promise for a key that it may have lost. The promise would hold back the
+ *     row that repairs the key.
+ *   - A repair goes on while another node compares the same partition. Otherwise replicas that repair
+ *     from each other in a cycle would all yield.
+ *   - A node reports no hints to a member if it cannot read those hints. Otherwise the hints would wait
+ *     for the repair, which waits for the hints.
+ *   - For 2 s after a promise has held back a hint, a source does not make repairs wait. Rounds that fail
+ *     for lack of a repaired majority would keep renewing the promise. */
 #ifndef REPAIR_TAKEOVER_H
 #define REPAIR_TAKEOVER_H
 

@@ -2,7 +2,11 @@
  *
  * A reply is an effect of the event that the request waited for last, so that event explains the request's latency:
  * either a job of the local storage or the reply of another replica, which reports its own queue and disk time. What
- * happened before that job or message began is not broken down. docs/internals/requests.md has the reasons. */
+ * happened before that job or message began is not broken down.
+ *
+ * The shell does the timing, so the core and the simulator are unaffected. The rest of a replica's round
+ * trip counts as network time. Only durations travel, so the clocks need not agree. The fast path reads
+ * no additional clock per request. */
 #ifndef UV_SLOWLOG_H
 #define UV_SLOWLOG_H
 

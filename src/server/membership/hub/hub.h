@@ -1,4 +1,4 @@
-/* Membership with a centre: one member, the hub, keeps the list of all (docs/internals/membership.md).
+/* Membership with a centre: one member, the hub, keeps the list of all.
  * Members send it a heartbeat now and then; it alone judges who is alive, suspect or dead, with the
  * same time-outs as SWIM has for so many members, and pushes what changed to all. Members have no opinion:
  * while the hub is away its last list is in force.

@@ -1,5 +1,7 @@
 /* The engine's C interface reports errors as texts only; what kind they are is in their beginning, and for a
- * full disk in the system's own words inside. */
+ * full disk in the system's own words inside.
+ *
+ * An error of permissions, file descriptors or memory is never treated as damage. */
 #include "server/storage/engine/engine.h"
 
 #include <errno.h>

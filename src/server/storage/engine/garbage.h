@@ -2,7 +2,10 @@
  *
  * RocksDB compacts only when new tables pile up. A tombstone is small, so the tombstones of a large amount of data may
  * never fill a table, and the values that they replace stay on disk. This module estimates the size of those values, and
- * starts a compaction when they make up a quarter of the tables. reclaim.c covers the more urgent case of a full disk. */
+ * starts a compaction when they make up a quarter of the tables. reclaim.c covers the more urgent case of a full disk.
+ *
+ * The estimate is not persisted, so values that were deleted just before a restart wait for the next
+ * compaction. */
 #ifndef STORE_GARBAGE_H
 #define STORE_GARBAGE_H
 

@@ -1,5 +1,8 @@
 /* Rows that go: purged ones, and those that this node no longer holds. A row is compared and deleted on the
- * writer's thread, so that no write comes between; the comparison sees all operands of its key folded. */
+ * writer's thread, so that no write comes between; the comparison sees all operands of its key folded.
+ *
+ * A compaction filter cannot do this work: it does not see merge operands, and it removes rows from under
+ * a live snapshot. */
 #include "server/storage/engine/engine.h"
 
 int row_may_go(struct store *s, const struct row_version *v, uint64_t token, bool unless_hinted,

@@ -9,8 +9,17 @@
  * ready again. The active classes divide the share equally, and each class has a minimum. While the node is idle, and before
  * the first report, every class is always ready.
  *
- * The scheduler is a pure state machine: time is an argument, and never decreases. docs/internals/scheduler.md gives the
- * reasons for the design. */
+ * The scheduler is a pure state machine: time is an argument, and never decreases.
+ * docs/internals/cluster.md explains why thread priorities would not suffice.
+ *
+ * While a cluster heals, requests wait mostly for a processor and for the storage thread. A slice is
+ * therefore small: a page of rows or hints, one Merkle tree, or a fraction of a millisecond of a thread
+ * that loads or compacts. Little's law needs no timestamp for each request, and it counts a stall while
+ * the stall lasts. Since the baseline is measured, a slow disk or a heavy load does not starve repair.
+ *
+ * thread/background.h and engine/compaction.c describe how work pauses. A hinted write arrives as an
+ * ordinary write, so only its sender is paced. The repair protocols keep their own upper bounds, such as
+ * --transfer-rate. The scenario repair_under_overload checks that repair finishes at the minimum share. */
 #ifndef SCHEDULER_SCHEDULER_H
 #define SCHEDULER_SCHEDULER_H
 
