@@ -302,7 +302,8 @@ const struct cli_command CLI_COMMANDS[] = {
     {.name = "datacenter",
      .arguments = "list | add NAME[=N] | retire NAME | rename OLD NEW",
      .summary = "Add, retire or rename a data centre.",
-     .help = "  list    lists the data centres and their replication factors\n"
+     .help = "  list    lists the data centres, their replication factors and their\n"
+             "          states: normal, empty, filling, changing, draining, retiring\n"
              "  add     stores N replicas of each key in a data centre whose nodes\n"
              "          have joined with kvd --datacenter NAME; N defaults to the\n"
              "          highest factor of the others\n"

@@ -77,11 +77,12 @@ static const struct argp_option OPTIONS[] = {
      "Name of the cluster; nodes of different clusters refuse each other (default: gureum)", 0},
     {"replicas", KEY_REPLICAS, "N|NAME=N,...", 0,
      "Replication factor of a new cluster, in each of its data centres or by their names (default: 3). "
-     "Change it later with 'kvcli replication set'",
+     "Give every founder the same value. Change it later with 'kvcli replication set'",
      0},
     {"datacenter", KEY_DATACENTER, "NAME", 0,
-     "Data centre of this node, for as long as it is a member. A data centre that is new to the cluster "
-     "stores nothing until 'kvcli datacenter add'",
+     "Data centre of this node, for as long as it is a member (default: the one named 'default', or the "
+     "cluster's only one). Either all founders name one, or none does. A data centre that is new to the "
+     "cluster stores nothing until 'kvcli datacenter add'",
      0},
     {"topology", KEY_TOPOLOGY, "ring|central|directory", 0,
      "ring: decentralised, all nodes are equal (default). central: one node, the hub, tracks membership and "
@@ -91,8 +92,8 @@ static const struct argp_option OPTIONS[] = {
      "The hub of a central or directory cluster (default: the first node of --initial in alphabetical order)",
      0},
     {"zone", 'z', "ZONE", 0,
-     "Failure domain of this node; the replicas of a key go to different zones where possible. Change it "
-     "later with 'kvcli node zone'",
+     "Failure domain of this node; the replicas of a key go to different zones where possible (default: a "
+     "zone of its own). Change it later with 'kvcli node zone'",
      0},
     {"weight", 'w', "1..16", 0,
      "Relative share of the keys that this node stores (default: 1). Change it later with 'kvcli node "
@@ -161,7 +162,9 @@ static const struct argp_option OPTIONS[] = {
     {NULL, 0, NULL, 0, "Teaching and testing:", 6},
     {"lab", KEY_LAB, NULL, 0, "Allow fault injection with 'kvcli fault'", 0},
     {"lab-links", KEY_LAB_LINKS, "FILE", 0,
-     "Emulate the links to other data centres; each line of FILE is 'NAME MS' or 'NAME cut'; needs --lab", 0},
+     "Emulate the links to other data centres; needs --lab. Each line of FILE is 'NAME MS', a one-way delay, "
+     "or 'NAME cut'. The name * covers all others. Changes to FILE apply at once",
+     0},
     {"slow-motion", KEY_SLOW_MOTION, "TIMES", 0,
      "Slow down failure detection by this factor, the same on all nodes; needs --lab (default: 1)", 0},
     {"clock-skew", KEY_SKEW, "MS", 0, "Shift this node's wall clock by MS milliseconds; needs --lab", 0},
@@ -365,12 +368,14 @@ static const char DOC[] =
     "directory and --join. A hub also needs 'kvcli recover'.\n\n"
     "Signals:\n"
     "  SIGTERM  finish the requests in flight, sync the data and exit\n"
-    "  SIGHUP   reload the TLS certificates, if there are any\n\n"
+    "  SIGHUP   reload the TLS certificates and the revocation list, if any\n\n"
     "Exit status:\n"
     "  0   stopped, or left the cluster\n"
     "  1   could not start or continue; the log has the reason\n"
     "  2   invalid options\n"
-    "  70  the disk failed";
+    "  70  the disk failed\n\n"
+    "A stopped node remains a member. A node that has left or was removed creates\n"
+    "the file DEPARTED in its data directory, so a supervisor need not restart it.";
 
 static const struct argp PARSER = {OPTIONS, parse, NULL, DOC, NULL, NULL, NULL};
 

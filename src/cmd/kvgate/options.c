@@ -70,8 +70,8 @@ static const struct argp_option OPTIONS[] = {
      "Service name that Sentinel clients ask for, such as mymaster (default: gureum)", 0},
     {"crdt-prefix", KEY_CRDT_PREFIX, "PREFIX,...", 0,
      "Store Redis keys that begin with a PREFIX as counters and sets that merge (CRDTs), so that INCRBY, "
-     "SADD "
-     "and SREM work on both sides of a network partition. The option may be repeated",
+     "SADD and SREM work on both sides of a network partition. The option may be repeated, for up to 64 "
+     "prefixes",
      0},
     {"http", KEY_HTTP, "[HOST:]PORT", 0, "Listen for HTTP clients at this address (default HOST: loopback)",
      0},
@@ -88,12 +88,14 @@ static const struct argp_option OPTIONS[] = {
      "Use strict instead of sloppy quorums, so that requests for a key are linearizable", 0},
     {"atomicity", KEY_ATOMICITY, "prefer|require|off", 0,
      "If MSET, MGET, DEL or a MULTI of such writes cannot be atomic, work key by key (prefer) or fail "
-     "(require). With off, they always work key by key, which is faster (default: prefer)",
+     "(require). With off, they work key by key unless the connection is strict, which is faster (default: "
+     "prefer)",
      0},
     LOCALITY_OPTIONS,
     {"timeout", KEY_TIMEOUT, "MS", 0,
      "Timeout of a request to the cluster (default: 2000, plus 1000 per MiB of value)", 0},
-    {"host", KEY_HOST, "NAME,...", 0, "Names besides localhost to accept in the HTTP Host header", 0},
+    {"host", KEY_HOST, "NAME,...", 0,
+     "Names besides localhost and IP addresses to accept in the HTTP Host header", 0},
     {"tls-dir", KEY_KEYS, "DIR", 0,
      "Use TLS for clients and nodes, with the certificate in DIR (see 'gureum certs')", 0},
     {"keys", 0, NULL, OPTION_ALIAS, NULL, 0},
@@ -103,10 +105,11 @@ static const struct argp_option OPTIONS[] = {
     {"trust-network", KEY_TRUST, NULL, 0,
      "Allow a non-loopback address without --tls-dir. Traffic is then neither authenticated nor encrypted",
      0},
-    {"connections", KEY_CONNECTIONS, "N", 0, "Maximum number of clients per listener (default: 10000)", 0},
+    {"connections", KEY_CONNECTIONS, "N", 0,
+     "Maximum number of Redis clients, and also of HTTP clients (default: 10000)", 0},
     {"script-max", KEY_SCRIPT_MAX, "MIB", 0,
-     "Maximum size of a Lua script with its arguments, and of its result. A script may use four times as "
-     "much memory (default: 16)",
+     "Maximum size of a Lua script with its arguments, and of its result, up to 256. A script may use four "
+     "times as much memory (default: 16)",
      0},
     {"request-max", KEY_REQUEST, "MIB", 0, "Maximum size of a Redis command or HTTP body (default: 64)", 0},
     {"collection-max", KEY_COLLECTION, "MIB", 0,
@@ -120,11 +123,11 @@ static const struct argp_option OPTIONS[] = {
     {"idle", KEY_IDLE, "SECONDS", 0,
      "Close connections that are idle for this long; 0 means never (default: 0 for Redis, 120 for HTTP)", 0},
     {"read-max", KEY_READ_MAX, "MIB", 0,
-     "Maximum size of the values that one MGET or similar command reads; --memory must be more than twice as "
-     "large (default: 64)",
+     "Maximum size of the values that one MGET or similar command reads, 64 to 1024. If you set it, --memory "
+     "must be more than twice as large (default: 64)",
      0},
     {"pattern-max", KEY_PATTERN_MAX, "BYTES", 0,
-     "Maximum length of a Redis pattern from its first wildcard on (default: 255)", 0},
+     "Maximum length of a Redis pattern from its first wildcard on, up to 16384 (default: 255)", 0},
     {"log-slow", KEY_LOG_SLOW, "MS", 0,
      "Record Redis commands that take MS milliseconds or longer, for SLOWLOG; 0 disables it (default: 100)",
      0},
@@ -294,8 +297,9 @@ static const char DOC[] = "Gateway that serves a Gureum cluster over the Redis p
                           "  curl localhost:7901/kv/greeting\n\n"
                           "A gateway stores no data, so you can run any number of them, next to the nodes\n"
                           "or next to your applications.\n\n"
-                          "SIGHUP reloads the certificates and the users file. SIGTERM redirects Redis\n"
-                          "clients, completes the requests in flight and then stops the gateway.\n\n"
+                          "SIGHUP reloads the certificates, the revocation list and the users file.\n"
+                          "SIGTERM redirects Redis clients, completes the requests in flight and then\n"
+                          "stops the gateway.\n\n"
                           "Exit status: 0 stopped by a signal, 1 could not start, 2 usage error.";
 
 static const struct argp PARSER = {OPTIONS, parse, NULL, DOC, NULL, NULL, NULL};

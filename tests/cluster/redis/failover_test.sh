@@ -15,7 +15,7 @@ nodes=3 libraries=${KV_LIBRARIES:-redis-py ioredis node-redis}
 
 command -v redis-cli >/dev/null || { skip "failover" "redis-tools are not installed"; done_testing; }
 
-unlisted=$(sed -n '/^## Client settings/,/^## [^C]/p' "$TOP/docs/operating/failover.md" | sed -n '/^```[a-z]/,/^```$/p' |
+unlisted=$(sed -n '/^## Client settings/,/^## [^C]/p' "$TOP/docs/reference/failover.md" | sed -n '/^```[a-z]/,/^```$/p' |
     sed -n 's/^ *\([^` ]\)/\1/p' | while IFS= read -r line; do grep -qF -- "$line" "$WRITER_SOURCES"/* || echo "$line"; done)
 equals "the manual prints the settings that the writers use" "" "$unlisted"
 

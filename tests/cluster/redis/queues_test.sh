@@ -91,7 +91,7 @@ with_full_queue() { # NAME BACKLOG COMMAND...
 
 framework() { # NAME COMMAND...
     local backlog
-    backlog=$(sed -n "s/^| $1 [0-9.]* | .* | \([0-9,]*\) |$/\1/p" "$TOP/docs/operating/job-queues.md" | tr -d ,)
+    backlog=$(sed -n "s/^| $1 [0-9.]* | .* | \([0-9,]*\) |$/\1/p" "$TOP/docs/reference/redis.md" | tr -d ,)
     while_nodes_are_killed "$@"
     with_full_queue "$1" "$backlog" "${@:2}"
 }
