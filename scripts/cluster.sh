@@ -55,7 +55,8 @@ Data centres (after up --datacenters, or add --datacenter):
 Scaling:
   add [--datacenter NAME] [--nodes N] [--no-wait]
                 add a node, or N nodes; --no-wait returns before rebalancing
-                has finished. A new NAME creates an empty data centre
+                has finished. A new NAME creates an empty data centre. If the
+                cluster had none, its gateways use all nodes until they restart
   remove I [--dead] [--force]
                 remove a node from the ring and stop it. Use --dead if the node
                 is down, and --force to go below the replication factor
@@ -76,7 +77,9 @@ Comparison with a centralised design:
 Options of up:
   --nodes N            number of nodes, 1 to 99 (default: 5)
   --replicas N         replication factor, 1 to 7 (default: 3); with data
-                       centres, the factor of each, or a list: eu=2,us=2,ap=1
+                       centres, the factor of each, or a list: eu=2,us=2,ap=1.
+                       The default is lower where a data centre has fewer
+                       nodes, or where the total would exceed 7
   --datacenters LIST   data centres and their numbers of nodes: eu:3,us:3
   --latency MS         one-way delay between sites, 0 to $LATENCY_MAX (default: 0)
   --local-quorum       the gateways and DNS servers use local quorums
