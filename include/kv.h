@@ -325,16 +325,16 @@ struct kv_scan_entry {
     const void *key;
     size_t key_len;
     struct kv_stamp stamp;
-    uint32_t value_len;
-    uint8_t kind;    /* Since 0.5.0. The key's enum kv_kind (kv_causal.h). */
-    uint64_t ttl_ms; /* 0: for ever */
+    uint32_t value_len; /* For a causal key, a counter or a set, the size of the stored state. */
+    uint8_t kind;       /* Since 0.5.0. The key's enum kv_kind (kv_causal.h). */
+    uint64_t ttl_ms;    /* 0: for ever */
 };
 
 struct kv_scan_page {
     int status;
     const char *message;
     bool done;             /* nothing is behind `next` */
-    bool complete;         /* enough homes of every partition took part: no acknowledged key is missing */
+    bool complete;         /* Enough replicas answered that no key from a strict write is missing. */
     bool all_answered;     /* every node that is up took part. Always false from nodes older than 0.4.0 */
     struct kv_cursor next; /* where to go on */
     uint32_t count;        /* may be 0 although more follows */

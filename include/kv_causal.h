@@ -108,7 +108,8 @@ struct kv_version_vector {
 };
 
 /* A read returns the state that its quorum has. A successful write returns the state that it was replicated in, which may
- * include later writes of other requests. */
+ * include later writes of other requests. Its context covers those siblings too, so use that context only
+ * after you have merged them. */
 struct kv_causal_result {
     /* After a read, `result.value` is what kv_get returns: the newest sibling, the counter in decimal, or the members
      * with a newline between them. A key without values is KV_E_NOT_FOUND, and has a context unless

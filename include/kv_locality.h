@@ -11,7 +11,14 @@
  * need a majority of the replicas of all data centres.
  *
  * While the handle's data centre has no replicas, is being filled or is being drained, its nodes use a global quorum in
- * place of a local one. In a cluster with one data centre, the two quorums are the same. */
+ * place of a local one. In a cluster with one data centre, the two quorums are the same.
+ *
+ * A watch needs replicas in the handle's data centre, or `allow_remote`. With local quorums it stays ready
+ * while the link is down, and reports the writes of other data centres when they arrive.
+ *
+ * The addresses in kv_options.nodes may be in any data centre, because any node supplies the ring. A running
+ * handle follows a renaming of its data centre, and a new handle accepts the previous name. Requests in a
+ * retired data centre end with KV_E_INVALID, but with `allow_remote` a running handle leaves it. */
 #ifndef KV_LOCALITY_H
 #define KV_LOCALITY_H
 
@@ -36,7 +43,8 @@ struct kv_locality {
     const char *datacenter;
     bool local_quorum; /* Requests use a local quorum unless they have KV_GLOBAL_QUORUM. */
     /* A request may go to another data centre if its own cannot serve it. A local quorum then counts the replicas of that
-     * data centre, which may lack writes that this handle has had acknowledged. */
+     * data centre, which may lack writes that this handle has had acknowledged. The request leaves if no
+     * local node is up, or if the local nodes report that they have no local quorum, but not for overload. */
     bool allow_remote;
 };
 

@@ -13,7 +13,12 @@
  * A read never returns a version older than one that the session has read, or has written with KV_OK. If no
  * reachable node has such a version, the read fails with KV_E_UNAVAILABLE. A session covers gets, puts, deletes,
  * conditional writes, transactions, kv_get_many, kv_renew and the calls of kv_causal.h. Its requests for one key run one
- * after the other. Scans and watches are refused with KV_E_INVALID. docs/reference/sessions.md lists the costs and limits.
+ * after the other. Scans and watches are refused with KV_E_INVALID. docs/reference/transactions.md lists the
+ * costs and limits.
+ *
+ * A transaction sees the session's earlier requests, at the cost of one more read of each key. Wait for its
+ * result before you send a request that must follow it. Each write reserves its room in the token before it
+ * is sent, so writes in flight count towards a full token.
  *
  * A session is used by one thread at a time. It may move to another handle while it has no pending request. */
 #ifndef KV_SESSION_H

@@ -16,7 +16,20 @@
  *
  * Transactions are strictly serializable with each other, with conditional writes (kv_update.h), with ordered puts
  * and deletes (kv.h), and with strict gets. Every member of the
- * cluster must run 0.4.0 or later. docs/reference/transactions.md has the details. */
+ * cluster must run 0.4.0 or later. docs/reference/transactions.md has the details.
+ *
+ * Time. The default timeout is 5 s, plus 1 s per MiB of values, and longer on a slow network. A transaction
+ * that has all its locks may overrun the timeout to finish, by up to 0.5 s for each of its last four steps.
+ * A transaction that fails gets up to 0.5 s to unlock.
+ *
+ * Cost. A write of n keys sends 2n + 1 conditional writes, and a consistent read sends 2n. A read of one key
+ * is one request. So is a write of one key that is not also read and has at most one condition on its
+ * presence or version.
+ *
+ * Concurrency. A handle runs up to 256 transactions, with 1,024 keys in all, at a time. The others wait in
+ * order, and their timeout begins with their turn. Transactions that run at the same time may take effect in
+ * any order. kv_close abandons running transactions and leaves their locks to the nodes, whereas kv_finish
+ * completes them. */
 #ifndef KV_TXN_H
 #define KV_TXN_H
 

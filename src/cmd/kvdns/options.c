@@ -50,7 +50,7 @@ static const struct argp_option OPTIONS[] = {
      "and 'backup transfer *' (default: every key may do everything)",
      0},
     {"metrics", KEY_METRICS, "[HOST:]PORT", 0,
-     "Serve Prometheus metrics over HTTP at this address, under /metrics", 0},
+     "Serve Prometheus metrics over HTTP at this address, under /metrics, without authentication", 0},
     {"upgrade-zones", KEY_UPGRADE, NULL, 0,
      "Drop the history of zones, as after 'kvcli dns upgrade'. Use it unless a kvdns or kvcli older than "
      "0.4.0 reads the zones",
