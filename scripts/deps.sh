@@ -7,7 +7,8 @@ cd "$(dirname "$0")/.."
 usage() {
     cat <<'TEXT'
 usage: scripts/deps.sh [--test] [--test-all] [--deb] [--teaching] [--lint | --web | --contrast | --container |
-                       --dns-servers | --prometheus | --kubernetes | --playground | --queues | --costs | --debootstrap] [--user] [--list]
+                       --dns-servers | --prometheus | --kubernetes | --playground | --queues | --costs | --site |
+                       --debootstrap] [--user] [--list]
 
 Installs the missing Debian packages that are needed to build and run Gureum. The script prints the missing packages and
 each command before it runs the command. It uses sudo unless you are root.
@@ -24,6 +25,7 @@ exits with status 0 if nothing is missing.
   --contrast   install only the plotting tool for `scripts/cluster.sh contrast`
   --container  install only the container tools for the test of scripts/Containerfile
   --costs      install only valgrind, for `make costs`
+  --site       install only MkDocs and its theme, for `make site`
   --queues     install only Celery, Sidekiq and Laravel, for the test of job queues in `make test-long`
   --debootstrap
                install only debootstrap, for the test on a minimal Debian in `make test-long`
@@ -123,6 +125,7 @@ for word; do
     --contrast) packages=("${CONTRAST_PACKAGES[@]}") ;;
     --container) packages=("${CONTAINER_PACKAGES[@]}") ;;
     --costs) packages=(valgrind) ;;
+    --site) packages=(mkdocs mkdocs-material) ;;
     --queues) packages=("${QUEUE_PACKAGES[@]}") ;;
     --debootstrap) packages=(debootstrap debian-archive-keyring) ;;
     --dns-servers) packages=("${DNS_SERVER_PACKAGES[@]}"); user=yes private=build/dns-servers ;;
@@ -204,6 +207,7 @@ is_provided() {
     lld) has wasm-ld ;;
     dpkg-dev) has dpkg-shlibdeps ;;
     netavark | aardvark-dns) compgen -G "/usr/lib*/podman/$1" >/dev/null ;;
+    mkdocs-material) has_module material ;;
     gnuplot-nox) has gnuplot ;;
     *) has "$1" ;;
     esac

@@ -36,6 +36,16 @@ costs: $(OUT)/kvd $(OUT)/kvgate $(OUT)/tests/sim/costs ## count the messages, wr
 	@scripts/deps.sh --costs
 	@scripts/costs/main.py $(OUT) $(ARGS)
 
+.PHONY: manual site
+manual: $(addprefix $(OUT)/,kvd kvgate kvdns kvcli) ## write the manual's lists of options, Redis commands and metrics from the programs
+	@scripts/manual/generate.py $(OUT)
+
+site: playground ## build the manual as a web site with search and the playground, in build/site/
+	@scripts/deps.sh --site
+	@rm -rf $(BUILD)/site
+	@scripts/manual/publish.py $(BUILD)/playground $(BUILD)/site
+	@echo "Serve $(BUILD)/site/ with any web server, for example: python3 -m http.server --bind 127.0.0.1 -d $(BUILD)/site"
+
 mutants: ## check that the simulator finds every planted bug, and record the seeds that do
 	@KV_BIN=$(OUT) tests/sim/planted_bugs_test.sh --record
 

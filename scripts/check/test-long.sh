@@ -13,7 +13,7 @@ Each part takes less than an hour on two cores.
   data        repair, eviction, ring changes, transactions and garbage collection, with more data and faults
   gateways    failover, Sentinel, watches, job queues, DNS and malformed input
   upgrades    rolling upgrades from the older releases
-  browser     the web pages and the playground
+  browser     the web pages, the playground and the manual's site
   course      the exercises, the assignments and every page of the manual
   container   the container image, the systemd units, Compose and Kubernetes
   debian      the README's commands in a minimal Debian 13, as root and as a user; this part needs root
@@ -34,7 +34,7 @@ declare -A CLUSTER_TESTS=(
     [data]='purge|bank|backup_bank|return|aside|last_node|grow|replication|local_quorum|sites|mergeable_repair|txn_readers|ordering'
     [gateways]='failover*|sentinel|follow|queues|hostile|careless|redis_*|dns_cut|dns_zonefile'
     [upgrades]='*upgrade'
-    [browser]='page|playground'
+    [browser]='page|playground|site'
     [course]='labs*|assignment*|grader*|readme|kvsim_explain'
     [container]=container
     [debian]=debian
@@ -52,7 +52,7 @@ install_for() { # PART
     sim-*) scripts/deps.sh; return ;;
     debian) scripts/deps.sh && scripts/deps.sh --debootstrap; return ;;
     gateways) groups=(web queues) ;;
-    browser | checks) groups=(web playground) ;;
+    browser | checks) groups=(web playground site) ;;
     container) groups=(deb container) ;;
     cluster) groups=(deb web dns-servers prometheus kubernetes contrast) ;;
     esac

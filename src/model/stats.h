@@ -2,7 +2,7 @@
  *
  * `kvcli stats` shows the name, and the gateway derives the Prometheus series from it. The value is an expression in the
  * function that expands the group: in server/node/status.c, or in server/shell/effects.c for the last two. A name ends with its unit, and
- * never changes once it is released. Add each new row to docs/reference/metrics.md; a test compares the two. */
+ * never changes once it is released. `make manual` copies the rows into docs/reference/metrics.md. */
 #ifndef MODEL_STATS_H
 #define MODEL_STATS_H
 

@@ -5,7 +5,7 @@
  *     Any other command has a run_ function of its own, which is declared in redis.h.
  *  2. Add a row in alphabetical order; command_info.h explains the columns and the flags. Permissions follow from
  *     CMD_WRITE and the positions of the keys. A handler that does not work on cells (step.h) needs CMD_NO_STEP.
- *  3. Remove the name from refusal.c, and add it to docs/reference/redis.md. Add cases to tests/gate/commands.txt, whose
+ *  3. Remove the name from refusal.c, and run `make manual`. Add cases to tests/gate/commands.txt, whose
  *     replies are compared with those of Redis.
  *
  * Other code tests a command's flags, and never its name or its handler. */

@@ -1,0 +1,171 @@
+#!/usr/bin/env -S python3 -B
+"""Writes the manual's lists of options, Redis commands and metrics from the programs themselves.
+
+A page marks each list with the comments <!-- generated: NAME --> and <!-- end -->. Text outside the marks stays."""
+
+import argparse
+import difflib
+import json
+import os
+import re
+import socket
+import subprocess
+import sys
+import time
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any, BinaryIO
+
+EXAMPLES = """examples:
+  make manual
+  scripts/manual/generate.py build/release --check"""
+TOP = Path(__file__).resolve().parents[2]
+PAGES = ("options.md", "commands.md", "metrics.md")
+MARKED = re.compile(r"(<!-- generated: (.+?) -->\n).*?(<!-- end -->)", re.DOTALL)
+STATISTIC = re.compile(r'X\((\w+), (COUNTER|GAUGE)\w*,[^"]*("(?:[^"\\]|\\.)*")\)')
+START_S = 60
+# The help would otherwise follow the user's language and layout, and the servers the user's cluster.
+ENVIRONMENT = {"PATH": os.environ.get("PATH", ""), "LC_ALL": "C.UTF-8"}
+
+
+def table(heading: list[str], rows: Iterable[Iterable[str]]) -> str:
+    lines = [" | ".join(cell.replace("|", "\\|") for cell in row) for row in [heading, *rows]]
+    return f"| {lines[0]} |\n|{'---|' * len(heading)}\n" + "".join(f"| {line} |\n" for line in lines[1:])
+
+
+def help_text(*command: str | Path) -> str:
+    return f"```text\n{subprocess.check_output(command, env=ENVIRONMENT, text=True)}```\n"
+
+
+def kvcli_commands(kvcli: Path) -> str:
+    overview = subprocess.check_output([kvcli, "help"], env=ENVIRONMENT, text=True)
+    names = re.findall(r"(?m)^[a-z]+", overview)
+    return "\n".join(f"### kvcli {name}\n\n{help_text(kvcli, 'help', name)}" for name in names)
+
+
+def free_ports(count: int) -> list[int]:
+    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
+    ports = [held.getsockname()[1] for held in sockets]
+    for held in sockets:
+        held.close()
+    return ports
+
+
+@contextmanager
+def server(*command: str | Path) -> Iterator[None]:
+    """Runs a gateway or a DNS server whose only node refuses connections. Neither needs a cluster to describe itself."""
+    with socket.socket() as node:
+        node.bind(("127.0.0.1", 0))
+        nodes = f"--nodes=127.0.0.1:{node.getsockname()[1]}"
+        with subprocess.Popen([*command, nodes, "--log=error"], env=ENVIRONMENT) as process:
+            try:
+                yield
+            finally:
+                process.kill()
+
+
+@contextmanager
+def reply_to(port: int, request: str) -> Iterator[BinaryIO]:
+    deadline = time.monotonic() + START_S
+    while True:
+        try:
+            connection = socket.create_connection(("127.0.0.1", port), START_S)
+            break
+        except ConnectionRefusedError:
+            if time.monotonic() > deadline:
+                raise
+            time.sleep(0.05)
+    with connection, connection.makefile("rb") as reply:
+        connection.sendall(request.encode())
+        yield reply
+
+
+def read_resp(reply: BinaryIO) -> Any:
+    line = reply.readline().decode().rstrip()
+    if line.startswith("*"):
+        return [read_resp(reply) for _ in range(int(line[1:]))]
+    if line.startswith("$"):
+        return reply.read(int(line[1:]) + 2)[:-2].decode()
+    raise RuntimeError(f"the gateway's reply to COMMAND DOCS has the unexpected line {line!r}")
+
+
+def redis_commands(port: int) -> str:
+    with reply_to(port, "COMMAND DOCS\r\n") as reply:
+        docs = read_resp(reply)
+    groups: dict[str, list[list[str]]] = {}
+    for name, pairs in zip(docs[::2], docs[1::2]):
+        fields = dict(zip(pairs[::2], pairs[1::2]))
+        groups.setdefault(fields["group"], []).append([f"`{name.upper()}`", fields["summary"]])
+    return "\n".join(f"## {group}\n\n{table(['Command', 'Summary'], rows)}" for group, rows in sorted(groups.items()))
+
+
+def series(port: int) -> str:
+    with reply_to(port, "GET /metrics HTTP/1.0\r\nHost: localhost\r\n\r\n") as reply:
+        found = re.findall(r"(?m)^# HELP (\w+) (.*)\n# TYPE \1 (\w+)", reply.read().decode())
+    if not found:
+        raise RuntimeError(f"port {port} exports no metrics")
+    return table(["Series", "Type", "Meaning"], ([f"`{name}`", kind, meaning] for name, meaning, kind in found))
+
+
+def statistics() -> dict[str, str]:
+    """No single node reports all statistics, because some need a hub, TLS or several data centres."""
+    header = (TOP / "src/model/stats.h").read_text().replace("\\\n", "")
+    groups = {name: STATISTIC.findall(body) for name, body in re.findall(r"(?m)^#define (\w+)\(X\)(.*)", header)}
+    return {group: table(["Name", "Type", "Meaning"],
+                         ([f"`{name}`", kind.lower(), json.loads(meaning)] for name, kind, meaning in rows))
+            for group, rows in groups.items() if rows}
+
+
+def collect_lists(programs: Path) -> dict[str, str]:
+    lists = {name: help_text(programs / name, "--help") for name in ("kvd", "kvgate", "kvdns", "kvcli")}
+    lists["kvcli commands"] = kvcli_commands(programs / "kvcli")
+    redis, http, dns, metrics = free_ports(4)
+    with server(programs / "kvgate", f"--redis={redis}", f"--http={http}"):
+        lists["Redis commands"] = redis_commands(redis)
+        lists["gateway series"] = series(http)
+    with server(programs / "kvdns", f"--listen={dns}", f"--metrics={metrics}"):
+        lists["DNS series"] = series(metrics)
+    return lists | statistics()
+
+
+def fill(page: str, lists: dict[str, str]) -> str:
+    """Removes the lists that the page uses from `lists`."""
+    def replace(mark: re.Match[str]) -> str:
+        if mark[2] not in lists:
+            raise RuntimeError(f"a page marks the list '{mark[2]}', which is unknown or used twice")
+        return f"{mark[1]}\n{lists.pop(mark[2])}\n{mark[3]}"
+
+    return MARKED.sub(replace, page)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, epilog=EXAMPLES,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("programs", type=Path, metavar="BIN", help="the directory of the built programs")
+    parser.add_argument("--check", action="store_true", help="write nothing, and exit with 1 if a page is outdated")
+    parser.add_argument("--pages", type=Path, default=TOP / "docs/reference", metavar="DIR",
+                        help="the directory of the pages (default: docs/reference)")
+    options = parser.parse_args()
+    lists = collect_lists(options.programs.resolve())
+    old = {path: path.read_text(encoding="utf-8") for path in (options.pages / name for name in PAGES)}
+    new = {path: fill(text, lists) for path, text in old.items()}
+    if lists:
+        raise RuntimeError(f"no page has the mark <!-- generated: {next(iter(lists))} -->; add a section for that list")
+    outdated = [path for path in old if old[path] != new[path]]
+    for path in outdated:
+        if options.check:
+            print(*difflib.unified_diff(old[path].splitlines(), new[path].splitlines(), n=0, lineterm=""), sep="\n")
+            print(f"{path} is outdated; run make manual")
+        else:
+            path.write_text(new[path], encoding="utf-8")
+            print(f"wrote {path}")
+    return int(options.check and bool(outdated))
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main())
+    except (OSError, RuntimeError, subprocess.CalledProcessError) as error:
+        print(f"generate.py: {error}", file=sys.stderr)
+        sys.exit(2)

@@ -1,0 +1,80 @@
+# The configuration of `make site`. publish.py copies this file and the pages into a temporary directory.
+site_name: Gureum
+docs_dir: source
+use_directory_urls: false
+theme:
+  name: material
+  font: false # The site loads nothing from other servers.
+  features: [navigation.tabs, navigation.sections]
+extra_css: [site.css]
+markdown_extensions:
+  - toc: {permalink: true}
+nav:
+  - Manual:
+      - Overview: README.md
+      - docs/getting-started.md
+      - docs/guarantees.md
+      - docs/limits.md
+      - docs/known-issues.md
+      - docs/benchmarks.md
+      - docs/glossary.md
+      - docs/changelog.md
+      - Concepts:
+          - docs/concepts/partitioning.md
+          - docs/concepts/replication.md
+          - docs/concepts/concurrent-writes.md
+          - docs/concepts/failure-detection.md
+          - docs/concepts/repair.md
+          - docs/concepts/centralised-and-decentralised.md
+  - Operating:
+      - docs/operating/local-cluster.md
+      - docs/operating/deploy.md
+      - docs/operating/containers.md
+      - docs/operating/tls.md
+      - docs/operating/monitoring.md
+      - docs/operating/scaling.md
+      - docs/operating/datacenters.md
+      - docs/operating/backup.md
+      - docs/operating/recovery.md
+      - docs/operating/upgrade.md
+      - docs/operating/service-discovery.md
+  - Reference:
+      - docs/reference/redis.md
+      - docs/reference/failover.md
+      - docs/reference/http.md
+      - docs/reference/c-api.md
+      - docs/reference/transactions.md
+      - docs/reference/dns.md
+      - docs/reference/protocol.md
+      - docs/reference/programs.md
+      - docs/reference/options.md
+      - docs/reference/commands.md
+      - docs/reference/metrics.md
+  - Internals:
+      - docs/internals/architecture.md
+      - docs/internals/requests.md
+      - docs/internals/multi-key.md
+      - docs/internals/cluster.md
+      - docs/internals/gateway.md
+      - docs/internals/testing.md
+      - docs/contributing.md
+  - Course:
+      - docs/course/syllabus.md
+      - docs/course/teaching.md
+      - docs/course/labs.md
+      - docs/course/handout.md
+      - docs/course/answers.md
+      - docs/course/playground.md
+      - docs/course/internals.md
+      - Assignments:
+          - docs/course/assignments/README.md
+          - docs/course/assignments/ring.md
+          - docs/course/assignments/clocks.md
+          - docs/course/assignments/quorum.md
+          - docs/course/assignments/vectors.md
+          - docs/course/assignments/gossip.md
+          - docs/course/assignments/merkle.md
+          - docs/course/assignments/paxos.md
+          - docs/course/assignments/hunt.md
+          - docs/course/assignments/raft.md
+  - Playground: playground/index.html

@@ -1,0 +1,106 @@
+#!/usr/bin/env -S python3 -B
+"""Builds the manual as a static web site with search, and with the playground inside it.
+
+The exit status is 1 if a link is dead, or if a page is missing from the navigation in scripts/manual/mkdocs.yml."""
+
+import argparse
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+from html.parser import HTMLParser
+from pathlib import Path
+from urllib.parse import unquote, urlsplit
+
+EXAMPLES = """examples:
+  make site
+  python3 -m http.server --bind 127.0.0.1 -d build/site"""
+CONFIG = Path(__file__).resolve().with_name("mkdocs.yml")
+LINK = re.compile(r"(?<=\]\()[^)\s]+(?=\))")
+LOCAL_PLAYGROUND = "http://localhost:8000/"  # The course's pages assume `make playground` and its own web server.
+
+
+def stage(tree: Path, playground: Path, source: Path) -> None:
+    """Keeps the repository's layout, so that links between pages need no change."""
+    shutil.copytree(tree / "docs", source / "docs")
+    shutil.copy(tree / "README.md", source)
+    shutil.copy(CONFIG.with_name("site.css"), source)
+    for page in list(source.rglob("*.md")):
+        def relink(link: re.Match[str]) -> str:
+            if link[0].startswith(LOCAL_PLAYGROUND):
+                start = os.path.relpath(source / "playground/index.html", page.parent)
+                return start + link[0].removeprefix(LOCAL_PLAYGROUND)
+            path = os.path.relpath(page.parent / urlsplit(link[0]).path, source)
+            if path.startswith("docs/") or path.endswith(".md") or not (tree / path).is_file():
+                return link[0]
+            # A browser would download a source file instead of showing it.
+            (source / path).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(tree / path, source / f"{path}.txt")
+            return f"{urlsplit(link[0]).path}.txt"
+
+        page.write_text(LINK.sub(relink, page.read_text(encoding="utf-8")), encoding="utf-8")
+    shutil.copytree(playground, source / "playground")
+
+
+class Page(HTMLParser):
+    def __init__(self, path: Path) -> None:
+        super().__init__()
+        self.anchors: set[str] = set()
+        self.links: set[str] = set()
+        self.feed(path.read_text(encoding="utf-8"))
+
+    def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
+        self.anchors.update(value for name, value in attrs if name == "id" and value)
+        self.links.update(value for name, value in attrs if name in ("href", "src") and value)
+
+
+def dead_links(site: Path) -> list[str]:
+    """MkDocs does not check sections. The fragment of a link to the playground is a setting, and no section."""
+    pages = {path: Page(path) for path in (site / "index.html", *site.glob("docs/**/*.html"))}
+    dead = []
+    for path, page in pages.items():
+        for link in (url for url in map(urlsplit, sorted(page.links)) if not url.scheme):
+            target = (path.parent / unquote(link.path)).resolve() if link.path else path
+            lacks_section = link.fragment and target in pages and unquote(link.fragment) not in pages[target].anchors
+            if lacks_section or not target.exists():
+                dead.append(f"{path.relative_to(site)}: the link {link.geturl()} is dead")
+    return dead
+
+
+def unlisted_pages(tree: Path) -> list[str]:
+    listed = set(re.findall(r"docs/\S+\.md", CONFIG.read_text(encoding="utf-8")))
+    pages = {str(path.relative_to(tree)) for path in tree.glob("docs/**/*.md")}
+    return [f"{page} is missing from the navigation in {CONFIG}" for page in sorted(pages - listed)]
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, epilog=EXAMPLES,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("playground", type=Path, metavar="PLAYGROUND", help="the result of make playground")
+    parser.add_argument("site", type=Path, metavar="SITE", help="a new directory for the site")
+    parser.add_argument("--tree", type=Path, default=CONFIG.parents[2], metavar="DIR",
+                        help="the directory with README.md and docs/ (default: this repository)")
+    options = parser.parse_args()
+    site = options.site.resolve()
+    if site.exists():
+        raise RuntimeError(f"{site} already exists; remove it, or name another directory")
+    if not shutil.which("mkdocs"):
+        raise RuntimeError("MkDocs is not installed; run scripts/deps.sh --site")
+    with tempfile.TemporaryDirectory(prefix="gureum-site-") as name:
+        stage(options.tree, options.playground, Path(name, "source"))
+        subprocess.run(["mkdocs", "build", "--quiet", "--config-file", shutil.copy(CONFIG, name), "--site-dir", site],
+                       check=True)
+    problems = unlisted_pages(options.tree) + dead_links(site)
+    for problem in problems:
+        print(problem, file=sys.stderr)
+    return int(bool(problems))
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main())
+    except (OSError, RuntimeError, subprocess.CalledProcessError) as error:
+        print(f"publish.py: {error}", file=sys.stderr)
+        sys.exit(2)
