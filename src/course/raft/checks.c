@@ -136,6 +136,8 @@ static void stale_tail(struct script *s, struct prng *dice)
     write_at(s, N1, 2, between(dice, 1, 4));
     establish(s, N2, N3 | N4);
     write_at(s, N2, 3, between(dice, 1, 8));
+    if (between(dice, 0, 3)) /* Unlike n2, this leader cannot guess where the logs part. */
+        establish(s, N3, N2 | N4);
     STEP(s, EXPECT_SERVICE, N1 | N2 | N3);
 }
 
