@@ -189,9 +189,9 @@ spec:
             tcpSocket: {port: http}
           resources:
             requests: {cpu: 100m, memory: 256Mi}
-            # The sum of docs/limits.md, in MiB: 256 of --memory, 400 of buffers, 768 for scripts, 256 for the links to other
+            # The sum of docs/limits.md, in MiB: 256 of --memory, 400 of buffers, 1,792 for scripts, 512 for messages to other
             # gateways, and 2,500 for 20,000 connections. Lower --connections if you lower the limit.
-            limits: {memory: 4200Mi}
+            limits: {memory: 5500Mi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -17,8 +17,8 @@
 static const char doc[] =
     "Simulates how a cluster scales. For each cluster size, it measures control traffic while the cluster is "
     "idle, and then throughput and latency under load. It runs the real node and client code with service "
-    "times measured on real nodes. docs/benchmarks.md explains those times, and scripts/growth-check.sh "
-    "measures them on your machine.\v"
+    "times measured on real nodes. docs/internals/testing.md explains those times, and "
+    "scripts/growth-check.sh measures them on your machine.\v"
     "The core and disk columns show utilisation, for the busiest node and as the mean of all nodes.\n\n"
     "Examples:\n"
     "  kvsim growth                                    3 to 100 nodes\n"

@@ -1,5 +1,5 @@
 /* The checks by which an assignment is graded. Each assignment lists its checks in src/course/NAME/checks.c, and the
- * grader runs every check in a process of its own. docs/internals/assignments.md describes the whole framework. */
+ * grader runs every check in a process of its own. docs/course/internals.md describes the whole framework. */
 #ifndef COURSE_HARNESS_CHECK_H
 #define COURSE_HARNESS_CHECK_H
 

@@ -1,4 +1,4 @@
-/* The ring's way from one epoch to the next (docs/internals/ring-changes.md): headers and PROGRESS tell
+/* The ring's way from one epoch to the next (docs/internals/cluster.md): headers and PROGRESS tell
  * which epoch each member has adopted and whether it holds what it gains; ring/ says which step that allows;
  * ring_paxos/ decides it; all members adopt it.
  *
