@@ -1,0 +1,38 @@
+#!/usr/bin/env bash
+# The manual's generated lists match the programs, and its web site builds without a dead link.
+# shellcheck source-path=SCRIPTDIR source=../lib.sh
+. "$(dirname "$0")/../lib.sh"
+
+generate() { "$TOP/scripts/manual/generate.py" "$KV_BIN" "$@"; }
+run generate --check
+equals "the lists of options, commands and metrics are current" 0 "$status$out$err"
+
+mkdir "$TMP/tree"
+must cp -r "$TOP"/{README.md,docs} "$TMP/tree"
+must ln -s "$TOP"/{src,include,proto,scripts,tests} "$TMP/tree"
+pages=$TMP/tree/docs/reference
+sed -i '/--evict-after/d; /`GETDEL`/d; /`hints_waiting` |/{/gauge/d}' "$pages"/{options,commands,metrics}.md
+exits "an outdated list fails the check" 1 'evict-after.*GETDEL.*hints_waiting.*run make manual' generate --check --pages "$pages"
+must generate --pages "$pages"
+check "the generator restores the lists" diff -r "$pages" "$TOP/docs/reference"
+
+build=${KV_BIN%/*}
+if ! command -v mkdocs >/dev/null || [ ! -d "$TOP/build/sources/protobuf-c" ]; then
+    skip "the web site" "scripts/deps.sh --site and scripts/deps.sh --playground install what it needs"
+    done_testing
+fi
+# playground_test.sh builds the same files.
+must flock "$build/playground.lock" env -u MAKEFLAGS -u MAKELEVEL make -s -j2 -C "$TOP" BUILD="${build#"$TOP"/}" playground-files
+publish() { "$TOP/scripts/manual/publish.py" "$build/playground" "$@"; }
+run publish "$TMP/site"
+equals "the site has no dead link" 0 "$status$err"
+check "its search knows the pages" grep -q 'Can an acknowledged write be lost' "$TMP/site/search/search_index.json"
+check "the syllabus links to the site's own playground" grep -q '\./playground/index.html#example=' "$TMP/site/docs/course/syllabus.html"
+check "which has the simulator" test -s "$TMP/site/playground/kvsim.wasm"
+exits "an existing directory is not overwritten" 2 'already exists' publish "$TMP/site"
+
+printf '\n[A](guarantees.md#no-such-section) [B](no-such-page.md)\n' >>"$TMP/tree/docs/limits.md"
+echo '# New' >"$TMP/tree/docs/new.md"
+exits "dead links and unlisted pages are reported" 1 'docs/new.md is missing.*#no-such-section is dead.*no-such-page.md is dead' \
+    publish "$TMP/broken" --tree "$TMP/tree"
+done_testing
