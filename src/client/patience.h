@@ -2,7 +2,7 @@
  * queue can still move. If it can, the request is sent again with a whole timeout.
  *
  * The Redis gateway needs this distinction, because only a lock that cannot be resolved justifies working
- * key by key. The invitations end when the resolver has failed on the current lock, or after
+ * key by key. A request gets no new timeout once the resolver has failed on the current lock, or after
  * CLIENT_PATIENCE_US. A patient transaction also gets a whole timeout for each of its rounds. */
 #ifndef CLIENT_PATIENCE_H
 #define CLIENT_PATIENCE_H

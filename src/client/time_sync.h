@@ -5,8 +5,8 @@
  *
  * A sample can be late by its round trip, plus the drift since it was taken. A slow sample is therefore
  * repeated at once, and a new sample replaces the previous one only if it is more exact or shows that the
- * previous one is wrong. For the way back, the client adds half of the connection's shortest round trip,
- * and the TCP handshake counts as one.
+ * previous one is wrong. For the reply's travel time, the client adds half of the connection's shortest round
+ * trip. The TCP handshake counts as a round trip.
  *
  * Invariant: a connection has at most one unanswered question for the time. */
 #ifndef CLIENT_TIME_SYNC_H

@@ -9,8 +9,9 @@
  * could not be repaired.
  *
  * A counter keeps one total for each actor, so it cannot split a total at a reset. An actor that goes on
- * adding before it has received a plain write keeps its whole total. kvcli and the gateways therefore look
- * at the type of a key before they delete it, and give a counter its own kind of delete. */
+ * adding before it has received a plain write keeps its whole total. A plain delete could thus be undone,
+ * so kvcli and the gateways look at the type of a key first, and give a counter its own kind of delete.
+ * After that delete an actor restarts its total at zero, so that deleted additions cannot return. */
 #ifndef MODEL_CAUSAL_H
 #define MODEL_CAUSAL_H
 

@@ -204,6 +204,7 @@ static void answer_row(struct coord *c, const struct step *t, struct request *r)
             row = row_ref(&r->row);
         }
     }
+    /* Only the reply is flattened. Read repair must write the state, since a flattened row cannot merge. */
     if (!r->wants_state && row_flatten(&row) != KV_OK)
         status = KV_E_UNAVAILABLE;
     finish(c, t, r, status, proven, row);

@@ -6,7 +6,11 @@ static enum next_step accept_if_room(const struct prepared *p)
     return p->has_room ? NEXT_ACCEPT : NEXT_REFUSE;
 }
 
-/* A read may return only a decided row. The ways to establish that are tried in the order of their cost. */
+/* A read may return only a decided row. The ways to establish that are tried in the order of their cost.
+ *
+ * The newest row is sent again under its own ballot only if every acceptor has promised. A silent acceptor
+ * may still accept another row between that ballot and this round's, so the row otherwise needs the new
+ * ballot. */
 static enum next_step settle(const struct prepared *p)
 {
     if (p->agreement == QUORUM_WON && p->stable)

@@ -5,8 +5,9 @@
  * is said (KV_E_TIMEOUT). A request has at most 24 bytes of its answer here; all of them, at most
  * DEEDS_KEPT, take 8 MB.
  *
- * The locks and releases of transactions leave no deeds. A replica still remembers that a key's rows
- * contain nothing else, so that a conditional write which loses a round to a transaction can be repeated. */
+ * The locks and releases of transactions leave no deeds. A replica still remembers the keys whose recent
+ * rows contain only such steps. A conditional write that loses a round to a transaction is then known not to
+ * have been applied, and can be repeated. */
 #ifndef NODE_DEEDS_H
 #define NODE_DEEDS_H
 

@@ -30,7 +30,8 @@ enum actor_phase { ACTOR_IDLE, ACTOR_READING, ACTOR_OBSERVING, ACTOR_WRITING };
 enum actor_lock { ACTOR_LOCK_NONE, ACTOR_LOCK_SEEN, ACTOR_LOCK_AWAITED, ACTOR_LOCK_PASSED };
 
 /* A node has separate queues and actors for the global and the local-quorum writes of a key, so that a local write never
- * waits for another data centre. The two actors are as independent as those of two nodes. */
+ * waits for another data centre. The two actors are as independent as those of two nodes.
+ * A local write can therefore overtake an earlier global one. */
 enum actor_lane { LANE_GLOBAL, LANE_LOCAL };
 
 struct actor_key {

@@ -3,8 +3,9 @@
  *
  * All actors retire when the process restarts, the store reports damage, or the disk is full. The actors
  * of one bucket retire when a row is removed or cannot be read, and when a state that exists only in
- * memory is dropped or may have escaped pruning. A needless retirement costs only an entry in a version
- * vector, which pruning removes. */
+ * memory is dropped. They also retire when a node that is no replica holds such a state and no replica
+ * answers its read, because the node could then miss a seal of pruning. A needless retirement costs only an
+ * entry in a version vector, which pruning removes. */
 #include "server/node/mergeable/internal.h"
 
 static uint64_t *bucket_of(const struct actors *a, uint64_t token)
