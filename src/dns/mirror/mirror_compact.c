@@ -8,9 +8,9 @@
  *
  * A round may stop or pause after any request without harm.
  *
- * A change without records keeps its tag for one more round. A removal whose record is unknown is never
- * dropped, because the record may still arrive. Such removals accumulate only when a writer with an
- * outdated zone removes a record a second time.
+ * A change without records keeps its tag for one more round. A removal whose record is unknown is kept,
+ * because the record may still arrive. Such removals accumulate only when a writer with an outdated zone
+ * removes a record a second time.
  *
  * Servers of 0.3.0 do not announce themselves, and they would read new zones too. Only the operator can
  * therefore declare the zones upgraded. */

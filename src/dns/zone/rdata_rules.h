@@ -1,5 +1,7 @@
 /* Constraints on record data beyond the layout of its fields. A secondary rejects a whole zone transfer over one
- * record that breaks them. Each function returns the problem as a clause for an error message, or NULL. */
+ * record that breaks them. Each function returns the problem as a clause for an error message, or NULL.
+ *
+ * The rules are as strict as BIND's, and they apply wherever a record enters a zone. */
 #ifndef DNS_RDATA_RULES_H
 #define DNS_RDATA_RULES_H
 

@@ -16,9 +16,10 @@
  * begins in epoch 0, so a restart never takes the role back.
  *
  * An isolated gateway that hears no live substitute cannot name a better gateway, but its clients may
- * reach one. It is stranded, and refuses those clients, only if they lose nothing here and may gain
- * elsewhere. Substitutes whose process has ended serve no client, so they count neither here nor towards a
- * majority. */
+ * reach one. A stranded gateway refuses its clients, so a gateway counts as stranded only if they lose
+ * nothing here and may gain elsewhere: it can serve neither reads nor writes, and at least half of its group
+ * is silent. Substitutes whose process has ended serve no client, so they count neither in that group nor
+ * towards the majority for a claim. */
 #ifndef GATE_PEERS_VIEW_H
 #define GATE_PEERS_VIEW_H
 

@@ -17,8 +17,8 @@
  *              is never unordered, and a default put only for a reason in docs/internals/testing.md,
  *              "Exemptions".
  *
- * A transaction that the client has published, as a gateway does, is ordered, except that plain reads may
- * miss it. */
+ * A client may publish a committed transaction, as a gateway does. Such a transaction counts as ordered,
+ * except that plain reads may miss it. */
 #ifndef SIM_ORDERING_CHECK_H
 #define SIM_ORDERING_CHECK_H
 

@@ -2,8 +2,8 @@
  * machine, so only virtual time can check these bounds. The figures are the manual's, and deliberately not the constants of the
  * code.
  *
- * The other scenarios in KVD_TIMERS_SCENARIO_TABLE stand with their subjects. Each bound is an argument of
- * an expectation in its scenario. */
+ * The other bound_ scenarios are in the files for their subjects. Each scenario states its bounds in its
+ * expectations. */
 #include <stdio.h>
 
 #include "server/node/internal.h"

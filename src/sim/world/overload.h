@@ -1,7 +1,10 @@
 /* The background scheduler of a simulated node.
  *
  * A simulated node normally reports no latency, so its scheduler allows everything. A scenario can overload the node: the
- * scheduler then hears of a request that never completes, and falls to its minimum share. */
+ * scheduler then hears of a request that never completes, and falls to its minimum share.
+ *
+ * Without the scheduler, fixed limits apply while the node has requests: it streams one page at a time, and
+ * an anti-entropy pass rests for as long as it has worked. */
 #ifndef SIM_OVERLOAD_H
 #define SIM_OVERLOAD_H
 

@@ -3,9 +3,9 @@
  * Any gateway can serve any key, so the slot map only spreads the load, and correctness never depends on it. A connection of
  * this port has MODE_CLUSTER. docs/internals/gateway.md, "Cluster mode", has the design.
  *
- * Clients send SCAN, KEYS and DBSIZE to every master and combine the replies, so each gateway keeps only
+ * Clients send SCAN, KEYS and DBSIZE to every master and combine the replies, so each gateway returns only
  * the keys of the slots that it owned when the command began. The nodes know nothing about slots, so each
- * gateway still scans all keys. */
+ * gateway still scans all keys. A flush is idempotent, so it can cover all slots. */
 #ifndef GATE_CLUSTER_CLUSTER_H
 #define GATE_CLUSTER_CLUSTER_H
 

@@ -1,7 +1,8 @@
 /* Commands on several keys: a request for each key, some at a time. If some fail, the reply says how many were done.
  *
  * The same code is atomic when it runs on the cells of a step. A read is also atomic if two passes of strict gets find the same
- * versions, because all keys then had those versions between the passes. Only a read that finds a change needs a step. */
+ * versions, because all keys then had those versions between the passes. A strict get waits for a lock, so
+ * the passes cannot show only a part of a transaction. Only a read that finds a change needs a step. */
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -4,8 +4,9 @@
  * takes from malloc. The timer counts CPU time, so it stands still while the worker waits or the machine is busy.
  *
  * The handler first sets a Lua hook, which ends the script and keeps the worker. The hook cannot interrupt
- * a C function or a coroutine, so after a further 10 ms the handler exits, and the gateway starts a new
- * worker. Lua's allocator also exits at the memory limit, so that pcall cannot catch that error. */
+ * a C function or a coroutine. If the script stays in one for a further 10 ms, the handler exits, and the
+ * gateway starts a new worker. Lua's allocator also exits at the memory limit, so that pcall cannot catch
+ * that error. */
 #ifndef GATE_LUA_WATCHDOG_H
 #define GATE_LUA_WATCHDOG_H
 

@@ -6,8 +6,8 @@
  *
  * The counts must cover all gateways, because Socket.IO uses PUBSUB NUMSUB as the number of replies to
  * wait for. SUBSCRIBE therefore waits until the other gateways have acknowledged the new count. A gateway
- * that misses the deadline is not waited for again until it has caught up. A broken link takes its counts
- * with it. */
+ * that misses the deadline is not waited for again until it has caught up. When a link breaks, the counts
+ * that came over it are dropped. */
 #ifndef GATE_PUBSUB_RELAY_H
 #define GATE_PUBSUB_RELAY_H
 

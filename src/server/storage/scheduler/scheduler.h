@@ -17,9 +17,10 @@
  * that loads or compacts. Little's law needs no timestamp for each request, and it counts a stall while
  * the stall lasts. Since the baseline is measured, a slow disk or a heavy load does not starve repair.
  *
- * server/storage/thread/background.h and server/storage/engine/compaction.c describe how work pauses. A hinted write arrives as an
- * ordinary write, so only its sender is paced. The repair protocols keep their own upper bounds, such as
- * --transfer-rate. The scenario repair_under_overload checks that repair finishes at the minimum share. */
+ * server/storage/thread/background.h and server/storage/engine/compaction.c describe how work pauses. A
+ * hinted write arrives as an ordinary write, so only its sender is paced. The repair protocols keep their own
+ * upper bounds, such as --transfer-rate. The scenario repair_under_overload checks that repair finishes at
+ * the minimum share. */
 #ifndef SCHEDULER_SCHEDULER_H
 #define SCHEDULER_SCHEDULER_H
 

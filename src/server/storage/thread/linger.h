@@ -4,6 +4,8 @@
  * If another thread was ready to run, more writes have probably arrived by the time the yield returns, and the loop reads
  * them into the same batch. On a machine with an idle processor the yield returns at once, and the batch waits for nothing.
  *
+ * A lone write does not linger, nor does any write while reads are arriving (storage_linger in storage.c).
+ *
  * This file holds only the decisions. The caller yields and reads the clock. */
 #ifndef STORAGE_LINGER_H
 #define STORAGE_LINGER_H
