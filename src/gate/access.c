@@ -37,14 +37,15 @@ static bool reload_users(struct gate *g)
     return true;
 }
 
+/* With $KV_TLS_DIR instead of --tls-dir, only the connections to the nodes have certificates. */
 static bool reload_certificates(struct gate *g)
 {
     char error[TLS_ERROR_MAX];
-    if (tls_keys_reload(g->keys, error) != KV_OK)
+    if (g->keys && tls_keys_reload(g->keys, error) != KV_OK)
         log_failed_reload(g, error);
-    else if (g->http && !http_keys_read(g->o->keys))
+    else if (g->keys && g->http && !http_keys_read(g->o->keys))
         log_failed_reload(g, "the HTTP listener cannot read the certificate files");
-    else if (g->kv && kv_use_keys(g->kv, g->o->keys) != KV_OK)
+    else if (g->kv && kv_use_keys(g->kv, keys_dir()) != KV_OK)
         log_failed_reload(g, kv_reason());
     else
         return true;
@@ -64,11 +65,11 @@ static void on_hangup(uv_signal_t *signal, int number)
 {
     struct gate *g = signal->data;
     (void)number;
-    if (!gate_asks_who(g)) {
+    if (!keys_dir() && !g->users) {
         log_line(&g->log, LOG_INFO, "event=sighup text=\"there are no certificates or users to reload\"");
         return;
     }
-    bool ok = !g->keys || reload_certificates(g);
+    bool ok = !keys_dir() || reload_certificates(g);
     if (g->keys) {
         (void)tls_revocations_reload(g->keys, &g->log);
         close_invalid_sessions(g);
@@ -77,7 +78,7 @@ static void on_hangup(uv_signal_t *signal, int number)
         ok &= reload_users(g);
     if (ok)
         log_line(&g->log, LOG_INFO, "event=keys_read text=\"%s\"",
-                 tls_keys_news(g->keys ? g->o->keys : g->o->users));
+                 tls_keys_news(keys_dir() ? keys_dir() : g->o->users));
     log_expiry(g);
 }
 

@@ -29,6 +29,12 @@ kill "$gateway"
 wait "$gateway"
 equals "the gateway stops cleanly" 0 $?
 
+start_job env KV_TLS_DIR="$KEYS/admin" kvgate --redis "$redis" 2>"$TMP/plain-gateway.log"
+within 10 grep -q event=listening "$TMP/plain-gateway.log" || die "a gateway with plain listeners starts"
+kill -HUP "$job"
+soon "SIGHUP reloads the certificate of KV_TLS_DIR too" 10 grep -q event=keys_read "$TMP/plain-gateway.log"
+kill "$job"
+
 for name in app rotated late; do must certs client "$name" --role write; done
 cp -a "$KEYS/app" "$TMP/app"
 serial=$(openssl x509 -in "$KEYS/rotated/cert.pem" -noout -serial | cut -d= -f2)
