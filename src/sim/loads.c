@@ -211,7 +211,7 @@ void loads_lost(struct bytes key, bool wiped, void *arg)
 {
     const struct run *r = arg;
     if (r->workload)
-        workload_lost(r->workload, key, wiped && !loses_many_disks(r->sim));
+        workload_lost(r->workload, key, wiped);
     if (r->bank && may_lose_commits(r->sim))
         bank_lost(r->bank, key);
     ordering_lost(r->bank, key);

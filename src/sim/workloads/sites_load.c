@@ -135,13 +135,13 @@ static bool is_abandoned(const struct ring_value *v, const struct near_key *key)
     return false;
 }
 
-/* The replicas make up for one wiped or damaged disk. After a rollback or the loss of unsynced writes, a replica lacks the key
+/* The replicas make up for a minority of wiped or damaged disks. After a rollback or the loss of unsynced writes, a replica lacks the key
  * without knowing it. */
 static bool is_intact(const struct sim *s, const struct near_key *key)
 {
     bool unnoticed = s->tally.counts[TALLY_RESTORED] ||
                      (s->tally.counts[TALLY_POWER_CUT] && s->config.sync != SIM_SYNC_ALWAYS);
-    return key->losses == 0 || (key->losses == 1 && !unnoticed && sim_ring(s)->homes >= 3);
+    return key->losses == 0 || (!unnoticed && key->losses <= sim_spare_disks(s));
 }
 
 static void weigh_losses(const struct sim *s, struct near_key *key)

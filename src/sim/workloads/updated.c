@@ -328,11 +328,11 @@ uint32_t updated_pending(const struct updated *u)
     return u->pending;
 }
 
-void updated_lost(struct updated *u, struct bytes key, bool survivable)
+void updated_lost(struct updated *u, struct bytes key, uint32_t spare_disks)
 {
     char name[16];
     for (uint32_t i = 0; i < KEYS; i++)
-        if (bytes_eq(key, bytes_str(name_of(i, name))) && (!survivable || ++u->wiped[i] > 1))
+        if (bytes_eq(key, bytes_str(name_of(i, name))) && ++u->wiped[i] > spare_disks)
             close_history(u, i);
 }
 

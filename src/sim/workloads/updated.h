@@ -26,8 +26,8 @@ uint32_t updated_pending(const struct updated *u);
 void updated_perform(struct updated *u, struct sim_kv *kv, const struct plan_step *step);
 int updated_key_number(const char *name);
 
-/* A disk has lost a row of this key. The key's judged history ends here, unless this is its first `survivable` loss. */
-void updated_lost(struct updated *u, struct bytes key, bool survivable);
+/* A disk has lost a row of this key. The key's judged history ends here, unless it has lost at most `spare_disks`. */
+void updated_lost(struct updated *u, struct bytes key, uint32_t spare_disks);
 
 /* NULL: all is well. `judged`: how many answers were looked at. */
 const char *updated_wrong(struct updated *u, uint64_t *judged);

@@ -6,13 +6,13 @@
 
 #define CLOCK_SLACK_MS 1000
 
-/* A majority of three or more replicas survives one lost disk, but neither a rollback nor the loss of unsynced writes. */
+/* A key survives the loss of a minority of its disks, but neither a rollback nor the loss of unsynced writes. */
 void workload_lost(struct workload *w, struct bytes key, bool wiped)
 {
     const struct sim *s = w->sim;
-    bool survivable = wiped && !s->tally.counts[TALLY_RESTORED] && sim_ring(s) && sim_ring(s)->homes >= 3;
-    updated_lost(w->updated, key, survivable);
-    if (!survivable && s->config.witness)
+    uint32_t spare_disks = wiped && !s->tally.counts[TALLY_RESTORED] ? sim_spare_disks(s) : 0;
+    updated_lost(w->updated, key, spare_disks);
+    if (!spare_disks && s->config.witness)
         witness_lost(s->config.witness, key);
     uint32_t number = history_names_find(&w->keys, key);
     if (number == HISTORY_NO_NAME)
@@ -20,7 +20,7 @@ void workload_lost(struct workload *w, struct bytes key, bool wiped)
     struct loss *loss = &w->losses[number];
     loss->disks += wiped;
     loss->rows += !wiped;
-    if (!loss->void_ns && (!survivable || loss->disks > 1))
+    if (!loss->void_ns && (!spare_disks || loss->disks > spare_disks))
         loss->void_ns = s->now_us * 1000;
 }
 

@@ -15,6 +15,9 @@ void sim_rings_deinit(struct sim *s);
 /* The newest ring that any node has ever adopted; NULL: none yet. */
 const struct ring *sim_ring(const struct sim *s);
 
+/* How many disks a key can lose under that ring, while a majority of its replicas keeps its data. */
+uint32_t sim_spare_disks(const struct sim *s);
+
 /* The member that a process is, with the store it has now, in the newest ring: also one that joins or leaves.
  * 0: none. */
 uint32_t sim_member(const struct sim *s, uint32_t node);
