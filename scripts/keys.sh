@@ -55,8 +55,8 @@ Examples:
 
 To rotate the CA without downtime, append the new authority.pem to the old one
 on every node and client. Then issue new certificates, and finally remove the
-old CA. After each step, send the nodes SIGHUP, or restart their systemd
-services one at a time.
+old CA. After each step, send the nodes SIGHUP, or reload their systemd
+services.
 EOT
 }
 

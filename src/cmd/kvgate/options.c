@@ -88,8 +88,8 @@ static const struct argp_option OPTIONS[] = {
      "Use strict instead of sloppy quorums, so that requests for a key are linearizable", 0},
     {"atomicity", KEY_ATOMICITY, "prefer|require|off", 0,
      "If MSET, MGET, DEL or a MULTI of such writes cannot be atomic, work key by key (prefer) or fail "
-     "(require). With off, they work key by key unless the connection is strict, which is faster (default: "
-     "prefer)",
+     "(require). With off, they work key by key, which is faster, except on strict connections "
+     "(default: prefer)",
      0},
     LOCALITY_OPTIONS,
     {"timeout", KEY_TIMEOUT, "MS", 0,
