@@ -54,7 +54,7 @@ def free_ports(count: int) -> list[int]:
 
 @contextmanager
 def server(*command: str | Path) -> Iterator[None]:
-    """Runs a gateway or a DNS server whose only node refuses connections. Neither needs a cluster to describe itself."""
+    """Runs a gateway or DNS server whose only node refuses connections. It needs no cluster to describe itself."""
     with socket.socket() as node:
         node.bind(("127.0.0.1", 0))
         nodes = f"--nodes=127.0.0.1:{node.getsockname()[1]}"
