@@ -11,6 +11,7 @@ ${CC:-cc} -shared -fPIC -O1 -o "$TMP/syncs.so" "$TOP/tests/cluster/preload/syncs
 # started NODE...: with it.
 started() { LD_PRELOAD=$TMP/syncs.so cluster start "$@"; }
 
+export KV_HANG_SYNCS=$TMP/hanging
 lost=
 gone() { ! kill -0 "${pids[@]}"; }
 has_put() { [ "$(stat_of 1 rows_written)" -gt "$1" ]; }
@@ -36,7 +37,13 @@ for round in 1 2 3 4; do
     fi
     pids=()
     for i in 1 2 3 4 5; do pids+=("$(pid_of "$i")"); done
+    # On a busy machine, the nodes mostly wait for the load, so a random moment may find nothing unsynced.
+    if [ $round = 1 ]; then
+        touch "$KV_HANG_SYNCS"
+        within 20 test -s "$KV_HANG_SYNCS" || die "a node is in the middle of a sync"
+    fi
     kill -KILL "${pids[@]}" # under load, however slow the machine is
+    rm -f "$KV_HANG_SYNCS"
     kill -TERM "$load"
     wait "$load"
     within 10 gone
