@@ -69,6 +69,7 @@ equals "any bytes" NUL "$(kvcli get "\$'a\\x00b'")"
 equals "and" $'two\nlines' "$(kvcli get session)"
 between "with the time that it had left (ms)" 1000000 "$(number_of "$(kvcli --json get session)" ttl_ms)" 5000000
 exits "again: all are kept" 0 '^0 restored, [0-9]+ already present' kvcli restore "$backup"
+matches "a terminal is told how to overwrite them" 'note: .*--replace' "$(script -qec "kvcli restore '$backup'" /dev/null </dev/null)"
 exits "unless told otherwise" 0 '^[0-9]+ restored, 0 already present' kvcli restore "$backup" --replace
 equals "then the backup's value counts" 'newest 1' "$(kvcli get still/1)"
 

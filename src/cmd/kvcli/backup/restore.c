@@ -426,6 +426,10 @@ static int report(const struct restore *r, int rc, uint32_t lost, double seconds
                (unsigned long long)n[FATE_RESTORED], (unsigned long long)n[FATE_KEPT],
                (unsigned long long)n[FATE_EXPIRED], (unsigned long long)n[FATE_FAILED], seconds,
                (double)(n[FATE_RESTORED] + n[FATE_KEPT]) / (seconds + 1e-9));
+    if (n[FATE_KEPT] && !(r->cli->given & OPT_REPLACE) && !r->cli->json && isatty(STDERR_FILENO))
+        fputs("kvcli: note: keys that were present keep their values, even if the backup differs; "
+              "--replace overwrites them\n",
+              stderr);
     return status;
 }
 
