@@ -9,6 +9,7 @@ theme:
 extra_css: [site.css]
 markdown_extensions:
   - toc: {permalink: true}
+  - pymdownx.superfences # for code in list items
 nav:
   - Manual:
       - Overview: README.md

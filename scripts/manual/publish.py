@@ -10,6 +10,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import textwrap
 from html.parser import HTMLParser
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
@@ -19,7 +20,15 @@ EXAMPLES = """examples:
   python3 -m http.server --bind 127.0.0.1 -d build/site"""
 CONFIG = Path(__file__).resolve().with_name("mkdocs.yml")
 LINK = re.compile(r"(?<=\]\()[^)\s]+(?=\))")
+FENCE_OR_ITEM = re.compile(r"(?m)^```[\s\S]*?^```$|^(?P<marker>\d+\. |- ).*\n(?P<rest>(?:\n?  .*\n)*)")
 LOCAL_PLAYGROUND = "http://localhost:8000/"  # The course's pages assume `make playground` and its own web server.
+
+
+def indent_item(block: re.Match[str]) -> str:
+    """GitHub aligns the content of a list item with its first word, whereas MkDocs needs four spaces."""
+    if not block["rest"]:
+        return block[0]
+    return block[0].removesuffix(block["rest"]) + textwrap.indent(block["rest"], " " * (4 - len(block["marker"])))
 
 
 def stage(tree: Path, playground: Path, source: Path) -> None:
@@ -40,7 +49,8 @@ def stage(tree: Path, playground: Path, source: Path) -> None:
             shutil.copy(tree / path, source / f"{path}.txt")
             return f"{urlsplit(link[0]).path}.txt"
 
-        page.write_text(LINK.sub(relink, page.read_text(encoding="utf-8")), encoding="utf-8")
+        text = FENCE_OR_ITEM.sub(indent_item, page.read_text(encoding="utf-8"))
+        page.write_text(LINK.sub(relink, text), encoding="utf-8")
     shutil.copytree(playground, source / "playground")
 
 

@@ -26,6 +26,7 @@ must flock "$build/playground.lock" env -u MAKEFLAGS -u MAKELEVEL make -s -j2 -C
 publish() { "$TOP/scripts/manual/publish.py" "$build/playground" "$@"; }
 run publish "$TMP/site"
 equals "the site has no dead link" 0 "$status$err"
+equals "no block of code or table has become a paragraph" '' "$(grep -rE '<code>(text|c|python)$|```|\|---\|' "$TMP/site/docs" --include='*.html')"
 check "its search knows the pages" grep -q 'Can an acknowledged write be lost' "$TMP/site/search/search_index.json"
 check "the syllabus links to the site's own playground" grep -q '\./playground/index.html#example=' "$TMP/site/docs/course/syllabus.html"
 check "which has the simulator" test -s "$TMP/site/playground/kvsim.wasm"
