@@ -201,22 +201,21 @@ static bool may_lose_commits(const struct sim *s)
            (s->tally.counts[TALLY_POWER_CUT] && s->config.sync != SIM_SYNC_ALWAYS);
 }
 
-static bool loses_many_disks(const struct sim *s)
+static bool rolls_many_disks_back(const struct sim *s)
 {
-    return s->tally.counts[TALLY_SITE_LOST] ||
-           (s->tally.counts[TALLY_SNAPSHOTS] && s->tally.counts[TALLY_RESTORED]);
+    return s->tally.counts[TALLY_SNAPSHOTS] && s->tally.counts[TALLY_RESTORED];
 }
 
 void loads_lost(struct bytes key, bool wiped, void *arg)
 {
     const struct run *r = arg;
     if (r->workload)
-        workload_lost(r->workload, key, wiped);
+        workload_lost(r->workload, key, wiped && !rolls_many_disks_back(r->sim));
     if (r->bank && may_lose_commits(r->sim))
         bank_lost(r->bank, key);
     ordering_lost(r->bank, key);
     /* A tombstone that was collected between two snapshots is missing from all of them. */
-    bool is_total = r->mergeable && r->sim->tally.counts[TALLY_SNAPSHOTS] && loses_many_disks(r->sim) &&
+    bool is_total = r->mergeable && rolls_many_disks_back(r->sim) &&
                     witness_may_be_purged(&r->witness, key, (struct stamp){0});
     for (uint32_t i = 0; r->mergeable && i < (is_total ? REPLICAS_MAX : 1); i++)
         mergeable_lost(r->mergeable, key, wiped || is_total);

@@ -47,6 +47,13 @@ uint64_t workload_clock_error_ns(const struct workload *w)
     return (uint64_t)(w->sim->skew_max_ms - w->sim->skew_min_ms + CLOCK_SLACK_MS) * 1000000;
 }
 
+/* Only the loss of a site wipes several disks before repair can refill one of them. */
+static bool may_have_lost_a_quorum(const struct workload *w, const struct loss *loss)
+{
+    return loss->rows + (loss->disks > 0) > 1 ||
+           (w->sim->tally.counts[TALLY_SITE_LOST] && loss->void_ns && loss->disks > 1);
+}
+
 /* An operation that has not ended, or that had not when its key became void, may still have any effect. */
 void workload_history(const struct workload *w, bool kept, struct history *out)
 {
@@ -54,7 +61,7 @@ void workload_history(const struct workload *w, bool kept, struct history *out)
     for (uint32_t i = 0; i < w->count; i++) {
         struct history_op op = w->ops[i]->seen;
         const struct loss *loss = &w->losses[op.key];
-        if (kept ? loss->rows + (loss->disks > 0) > 1 : workload_is_void(w, op.key, op.start_ns))
+        if (kept ? may_have_lost_a_quorum(w, loss) : workload_is_void(w, op.key, op.start_ns))
             continue;
         if (!w->ops[i]->done || (!kept && workload_is_void(w, op.key, op.end_ns))) {
             op.outcome = HISTORY_UNKNOWN;
