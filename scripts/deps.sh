@@ -111,6 +111,22 @@ install_kubernetes() {
     micromamba create -y -q -p "$PWD/build/kubernetes" -c conda-forge kubernetes-server kubernetes-client etcd
 }
 
+# Debian 13 has dropped similarity-tester. The package of Debian 12 needs only libc, so it is unpacked in build/similarity.
+unpack_similarity_tester() (
+    [ ! -x build/similarity/usr/bin/sim_c ] || exit 0
+    echo "deps.sh: unpacking similarity-tester from Debian 12 in build/similarity"
+    mkdir -p build/similarity/lists/partial
+    cd build/similarity
+    mirror=$(apt-get indextargets --no-release-info --format '$(REPO_URI)' | grep -m 1 '/debian/$') || mirror=http://deb.debian.org/debian
+    echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror bookworm main" >bookworm.list
+    apt=(apt-get -qq -o Dir::Etc::sourcelist="$PWD/bookworm.list" -o Dir::Etc::sourceparts=/dev/null
+        -o Dir::State::lists="$PWD/lists" -o Dir::Cache="$PWD" -o APT::Sandbox::User="$(id -un)")
+    "${apt[@]}" update
+    "${apt[@]}" download similarity-tester
+    dpkg-deb --extract similarity-tester_*.deb .
+    rm -rf lists ./*.{bin,deb,list}
+)
+
 packages=("${BUILD_PACKAGES[@]}")
 user=no list=no web=no sources=()
 private= # The directory of servers that are unpacked instead of installed.
@@ -250,7 +266,11 @@ is_there() {
 
 missing=()
 for package in "${packages[@]}"; do
-    is_there "$package" || missing+=("$package")
+    if [ "$package" = similarity-tester ] && grep -qsE '^(1[3-9]|[a-z]+/sid)' /etc/debian_version && grep -qx ID=debian /etc/os-release; then
+        unpack_similarity_tester
+    else
+        is_there "$package" || missing+=("$package")
+    fi
 done
 [ ${#missing[@]} -gt 0 ] || exit 0
 

@@ -26,8 +26,8 @@ ENVIRONMENT = {"PATH": f"{UNPACKED_PROGRAMS}:/usr/local/bin:/usr/bin:/bin", "LC_
 
 
 def find_program(name: str) -> str | None:
-    """Also finds a program that `scripts/deps.sh --user` has unpacked."""
-    return shutil.which(name) or shutil.which(name, path=UNPACKED_PROGRAMS)
+    """Also finds a program that `scripts/deps.sh` has unpacked."""
+    return shutil.which(name) or shutil.which(name, path=f"{UNPACKED_PROGRAMS}:{TOP}/build/similarity/usr/bin")
 
 
 def _confined(command: list[str], readable: Sequence[Path], writable: Sequence[Path]) -> list[str]:

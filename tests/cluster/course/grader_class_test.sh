@@ -41,7 +41,7 @@ printf '#!/bin/sh\necho "no user namespaces" >&2; exit 1\n' >refusing/bwrap
 chmod +x refusing/bwrap
 PATH=$PWD/refusing:$PATH exits "a missing sandbox needs an option" 2 'no user namespaces.*--no-sandbox' class class --out results
 
-if ! bwrap --unshare-all --ro-bind / / --proc /proc true 2>/dev/null || ! command -v sim_c >/dev/null; then
+if ! bwrap --unshare-all --ro-bind / / --proc /proc true 2>/dev/null || ! PATH=$PATH:$TOP/build/similarity/usr/bin command -v sim_c >/dev/null; then
     skip "grading a class" "it needs user namespaces, and scripts/deps.sh --teaching"
     done_testing
 fi

@@ -50,6 +50,7 @@ if [ "$ACCOUNT" = root ]; then
     typed 'make test'
     typed 'scripts/run-tests.sh --match "/@(redis|servers)_test" cluster' # These depend on the versions of Redis and libmicrohttpd.
     typed 'scripts/deps.sh --test-all'
+    typed 'PATH=$PATH:build/similarity/usr/bin sim_c -p src/course/ring/solution.c'
     typed 'make -j"$(nproc)" playground'
     typed 'make lint'
 else
