@@ -31,9 +31,10 @@ static inline enum handoff_verdict handoff_judge(const struct row *row, struct s
     int order = stamp_cmp(row->stamp, delivered);
     if (row_has_parts(row) && order == 0)
         return HANDOFF_DONE;
-    /* A merge can lower the stamp of such a row, so a higher hint does not prove that a later write will start another pass. */
+    /* A merge can lower the stamp of such a row, and a plain write without a hint can then replace the row. A higher hint
+     * therefore proves that a later write will start another pass only if the stored row is that write. */
     if (stamp_cmp(hint, delivered) > 0)
-        return row_has_parts(row) ? HANDOFF_CHANGED : HANDOFF_NEWER;
+        return !row_has_parts(row) && stamp_cmp(row->stamp, hint) == 0 ? HANDOFF_NEWER : HANDOFF_CHANGED;
     bool changed = row_has_parts(row) ? role != HANDOFF_REPLICA : role == HANDOFF_FALLBACK && order > 0;
     MUTANT(handoff_trusts_timestamp, changed = changed && !row_has_parts(row));
     return changed ? HANDOFF_CHANGED : HANDOFF_DONE;

@@ -172,6 +172,19 @@ static void a_row_that_changes_below_its_hint_is_delivered_again(void **state)
     store_close(s);
 }
 
+static void a_plain_row_that_replaces_a_row_below_its_hint_is_delivered(void **state)
+{
+    struct store *s = open_ok(*state);
+    struct bytes key = bytes_str("k");
+    assert_int_equal(put_hinted(s, key, counter_of(1, 10, 1), TARGET, 0), KV_OK);
+    struct stamp delivered = has(s, key).row;
+    delivered.origin--;
+    assert_int_equal(put_hinted(s, key, plain_tombstone(20), 0, 0), KV_OK);
+    assert_int_equal(store_hint_done(s, TARGET, key, delivered, HANDOFF_REPLICA), KV_E_AGAIN);
+    assert_true(has(s, key).hinted);
+    store_close(s);
+}
+
 static void a_row_that_gained_an_older_operation_is_not_deleted(void **state)
 {
     struct store *s = open_ok(*state);
@@ -195,6 +208,7 @@ int main(void)
         IN_SCRATCH(a_replica_gets_rid_of_the_hint_of_a_busy_key),
         IN_SCRATCH(a_row_below_its_hint_is_handed_over_and_dropped),
         IN_SCRATCH(a_row_that_changes_below_its_hint_is_delivered_again),
+        IN_SCRATCH(a_plain_row_that_replaces_a_row_below_its_hint_is_delivered),
         IN_SCRATCH(a_row_that_gained_an_older_operation_is_not_deleted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
