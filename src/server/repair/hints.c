@@ -1,6 +1,7 @@
 /* Hinted handoff: see hints.h. */
 #include "base/assert.h"
 #include "base/list.h"
+#include "base/number.h"
 #include "kv_error.h"
 #include "model/id.h"
 #include "server/repair/hints_internal.h"
@@ -82,6 +83,7 @@ static struct keeper *keeper_of(struct hints *h, uint32_t member)
     }
     k->member = member;
     k->index = h->count;
+    k->pace.overdue_us = UINT64_MAX;
     h->keepers[h->count++] = k;
     return k;
 }
@@ -158,16 +160,35 @@ static void pass_end(struct hints *h, struct keeper *k, uint64_t now_us, struct 
     wake_if_wanted(h, k, now_us + HINTS_RETRY_US);
 }
 
+static struct keeper *keeper_named_by(const struct hints *h, uint64_t op)
+{
+    uint64_t index = id_serial(op) >> (PAGE_BITS + ENTRY_BITS);
+    return id_owner(op) == ID_HINTS && index < h->count ? h->keepers[index] : NULL;
+}
+
 /* The keeper and the entry an id is about; NULL: it is over. */
 static struct keeper *keeper_by_op(const struct hints *h, uint64_t op, uint32_t *entry)
 {
-    uint64_t serial = id_serial(op);
-    uint64_t index = serial >> (PAGE_BITS + ENTRY_BITS);
-    *entry = (uint32_t)serial & WHOLE_PAGE;
-    if (id_owner(op) != ID_HINTS || index >= h->count)
-        return NULL;
-    struct keeper *k = h->keepers[index];
-    return k->page == (uint32_t)(serial >> ENTRY_BITS) ? k : NULL;
+    struct keeper *k = keeper_named_by(h, op);
+    *entry = (uint32_t)id_serial(op) & WHOLE_PAGE;
+    return k && k->page == (uint32_t)(id_serial(op) >> ENTRY_BITS) ? k : NULL;
+}
+
+static void await_acks(struct hints *h, struct keeper *k)
+{
+    uint64_t least_us = HINTS_ACK_TIMEOUT_US + (k->page_bytes * TIMEOUT_PER_MIB_US >> 20);
+    wake(h, k, k->pace.sent_us + max_u64(least_us, min_u64(k->pace.patience_us, TIMEOUT_PUT_MAX_US)));
+}
+
+/* A late acknowledgement shows that the member is slow, and that the page was not lost. With a fixed timeout, the copies of
+ * a page would queue up at such a member, and none of them would ever be in time. */
+static void acked_late(struct hints *h, struct keeper *k, uint64_t now_us)
+{
+    if (k->pace.overdue_us == UINT64_MAX)
+        return;
+    k->pace.patience_us = 2 * (now_us - k->pace.overdue_us);
+    if (k->state == PASS_SENDING)
+        await_acks(h, k);
 }
 
 /* There is no time limit on the store: it always answers. */
@@ -204,6 +225,8 @@ static void page_over(struct hints *h, struct keeper *k, uint64_t now_us, struct
 {
     if (k->open > 0)
         return;
+    k->pace.overdue_us = UINT64_MAX;
+    k->pace.patience_us = 2 * (now_us - k->pace.sent_us);
     if (k->stopping || k->last_page) {
         pass_end(h, k, now_us, out);
     } else if (now_us >= k->next_page_us) {
@@ -233,7 +256,8 @@ void hints_page(struct hints *h, const struct step *at, const struct event *in)
     for (uint32_t i = 0; i < in->page.count && !k->stopping; i++)
         hints_entry_begin(h, k, i, &in->page.entries[i], at->hlc, at->out);
     k->next_page_us = at->now.mono_us + k->page_bytes * 1000000 / HINTS_RATE_BYTES;
-    wake(h, k, at->now.mono_us + HINTS_ACK_TIMEOUT_US);
+    k->pace.sent_us = at->now.mono_us;
+    await_acks(h, k);
     page_over(h, k, at->now.mono_us, at->out);
 }
 
@@ -248,6 +272,8 @@ void hints_acked(struct hints *h, const struct step *at, uint32_t member, const 
 {
     uint32_t i;
     struct keeper *k = keeper_by_op(h, m->id, &i);
+    if (!k && keeper_named_by(h, m->id))
+        acked_late(h, keeper_named_by(h, m->id), at->now.mono_us);
     if (m->type != MSG_WRITE_ACK || !k || k->state != PASS_SENDING || i >= HINTS_WINDOW)
         return;
     if (!hints_entry_acked(k, i, member, m->write_ack.status, at->out))
@@ -290,6 +316,7 @@ static void keeper_due(struct hints *h, struct keeper *k, uint64_t now_us, struc
     case PASS_PAUSED: page_ask(h, k, out); break;
     case PASS_SENDING:
         k->failed = true;
+        k->pace.overdue_us = min_u64(k->pace.overdue_us, k->pace.sent_us);
         pass_end(h, k, now_us, out);
         break;
     case PASS_READING: KV_ASSERT(k->state != PASS_READING); break;
@@ -351,6 +378,7 @@ void hints_peer_set(struct hints *h, struct now now, uint32_t member, bool is_re
     if (!k || k->reachable == is_reachable)
         return;
     k->reachable = is_reachable;
+    k->pace.overdue_us = UINT64_MAX; /* An outage says nothing about the member's speed. */
     if (!wanted(h, k))
         pass_stop(h, k);
     wake_if_wanted(h, k, now.mono_us);

@@ -47,6 +47,14 @@ enum pass_state {
     PASS_PAUSED,  /* the page is finished; the next would be above the rate now */
 };
 
+/* How long a member takes to acknowledge a page. */
+struct pace {
+    uint64_t sent_us; /* When the page at hand was sent. */
+    uint64_t
+        overdue_us; /* When the first page was sent that has timed out since the last finished one, or UINT64_MAX. */
+    uint64_t patience_us; /* Twice the latest delay that was seen. */
+};
+
 /* What is kept for one member. */
 struct keeper {
     struct heap_node timer;
@@ -67,6 +75,7 @@ struct keeper {
     uint32_t open;       /* entries that are not done */
     uint64_t page_bytes; /* sent of it */
     uint64_t next_page_us;
+    struct pace pace;
     struct buf after_key;
     uint64_t after_token;
     struct entry *entries; /* HINTS_WINDOW of them, allocated for the first pass and kept */

@@ -154,13 +154,58 @@ static void what_is_not_acknowledged_is_sent_again(void **state)
     world_serve(w);
     assert_int_equal(world_hints_left(w, 3), 1);
     world_wait(w);
-    assert_int_equal(w->now.mono_us, sent_us + HINTS_ACK_TIMEOUT_US);
+    uint64_t timed_out_us = w->now.mono_us;
+    assert_in_range(timed_out_us - sent_us, HINTS_ACK_TIMEOUT_US, HINTS_ACK_TIMEOUT_US + 1000);
     assert_false(w->reading);
     world_ack_mail(w, late, KV_OK); /* too late: it is sent again, which changes nothing there */
     assert_int_equal(w->forget_count, 0);
     world_wait(w);
-    assert_int_equal(w->now.mono_us, sent_us + HINTS_ACK_TIMEOUT_US + HINTS_RETRY_US);
+    assert_int_equal(w->now.mono_us, timed_out_us + HINTS_RETRY_US);
     world_serve(w);
+    world_nothing_waits(w, 3);
+    world_destroy(w);
+}
+
+/* The member needs `service_us` for each row, one row after another. Returns the number of rows that were sent. */
+static uint32_t deliver_to_a_slow_member(struct world *w, uint64_t service_us)
+{
+    uint64_t done_us = UINT64_MAX;
+    uint32_t answered = 0;
+    while (world_hints_left(w, 3) && w->sent_count < 20) {
+        if (w->sent_count && done_us == UINT64_MAX)
+            done_us = w->now.mono_us + service_us;
+        if (w->reading) {
+            world_page(w, KV_OK);
+        } else if (w->forget_count) {
+            world_forget(w, 0, KV_OK);
+        } else if (done_us < hints_deadline_us(w->hints)) {
+            w->now.mono_us = done_us;
+            done_us = UINT64_MAX;
+            answered++;
+            world_ack(w, 0, KV_OK);
+        } else {
+            world_wait(w);
+        }
+    }
+    return answered + w->sent_count;
+}
+
+static void a_member_slower_than_the_timeout_gets_its_hints(void **state)
+{
+    struct world *w = world_create();
+    world_fill(w, 1, 10, 3);
+    world_peer(w, 3, true);
+    assert_in_range(deliver_to_a_slow_member(w, 3 * HINTS_ACK_TIMEOUT_US), 2, 5);
+    world_nothing_waits(w, 3);
+    world_destroy(w);
+}
+
+static void a_large_row_has_time_to_arrive(void **state)
+{
+    struct world *w = world_create();
+    world_fill(w, 1, VALUE_MAX_BYTES, 3);
+    world_peer(w, 3, true);
+    assert_int_equal(deliver_to_a_slow_member(w, 3 * HINTS_ACK_TIMEOUT_US), 1);
     world_nothing_waits(w, 3);
     world_destroy(w);
 }
@@ -476,6 +521,8 @@ int main(void)
         cmocka_unit_test(what_is_refused_does_not_hold_up_the_rest),
         cmocka_unit_test(an_overloaded_member_is_left_alone_for_a_while),
         cmocka_unit_test(what_is_not_acknowledged_is_sent_again),
+        cmocka_unit_test(a_member_slower_than_the_timeout_gets_its_hints),
+        cmocka_unit_test(a_large_row_has_time_to_arrive),
         cmocka_unit_test(a_loss_ends_the_pass_and_a_return_begins_another),
         cmocka_unit_test(counts_become_exact_after_a_clean_pass),
         cmocka_unit_test(a_hint_during_the_pass_makes_another),
