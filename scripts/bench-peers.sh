@@ -15,7 +15,9 @@ Valkey takes the place of Redis if valkey-server is in PATH.
   --records N     number of keys (default: 10000)
   --only PATTERN  run only comparisons whose name matches this extended regular expression
   --puts N        age Gureum's store with N puts of random keys before the first round (default: 0)
-  --restart       then restart Gureum's nodes, and wait 10 s before measuring
+  --restart       then restart Gureum's nodes, and wait before measuring
+  --settle S      length of that wait (default: 10)
+  --save DIR      copy the results of every round to DIR, and stop if a write fails during the load
   --dir DIR       data directory of all stores (default: build/bench-peers)
 
 The stores:
@@ -29,6 +31,9 @@ The stores:
 Terms in the names of the comparisons:
   one handle         one program with many requests in flight; "50 handles" models 50 programs
   by the gate        the same program and connections as for Redis, through one kvgate
+  redis-benchmark    that program on random keys, with 50 connections and without WAIT. Its GET and SET use the loaded
+                     keys. An error reply or a GET of an absent key ends the run
+  memory             the resident memory of the servers after the load, measured once
   each, batch        one WAIT per SET, or one per pipeline of 16
   latency            a fixed rate. Latency counts from the time when a request was due, except in the first half second,
                      in which the clients connect. For YCSB A, each percentile is the worse of reads and updates
@@ -53,8 +58,9 @@ To compare the slowest requests at a fixed rate:
 TEXT
 }
 
-ROUNDS=5 SECONDS_EACH=5 RECORDS=10000 PUTS=0 RESTART='' ONLY='' DIR=build/bench-peers BIN=''
-declare -A VALUES=([--rounds]=ROUNDS [--seconds]=SECONDS_EACH [--records]=RECORDS [--puts]=PUTS [--only]=ONLY [--dir]=DIR) FLAGS=([--restart]=RESTART)
+ROUNDS=5 SECONDS_EACH=5 RECORDS=10000 PUTS=0 RESTART='' SETTLE=10 SAVE='' ONLY='' DIR=build/bench-peers BIN=''
+declare -A VALUES=([--rounds]=ROUNDS [--seconds]=SECONDS_EACH [--records]=RECORDS [--puts]=PUTS [--only]=ONLY [--dir]=DIR
+    [--settle]=SETTLE [--save]=SAVE) FLAGS=([--restart]=RESTART)
 . scripts/bench/bench-lib.sh
 . scripts/cluster/ports.sh
 take_options "$@"
@@ -137,7 +143,7 @@ etcd_can() {
     command -v etcd >/dev/null || { echo "etcd: not installed" >&2; return 1; }
     command -v go >/dev/null && [ -d "$ETCD_GO/src/go.etcd.io/etcd/clientv3" ] ||
         { echo "etcd: the load generator needs golang-go and golang-etcd-server-dev" >&2; return 1; }
-    GO111MODULE=off GOPATH=$ETCD_GO GOCACHE=$DIR/go go build -o "$DIR/etcd-load" scripts/bench/etcd-load.go ||
+    GO111MODULE=off GOPATH=$ETCD_GO GOCACHE=${GOCACHE:-$DIR/go} go build -o "$DIR/etcd-load" scripts/bench/etcd-load.go ||
         { echo "etcd: scripts/bench/etcd-load.go does not build" >&2; return 1; }
 }
 
@@ -163,7 +169,16 @@ etcd_up() {
 
 # ---- turns ----
 
-kvbench() { "$BIN/kvbench" --json --quiet --records "$RECORDS" --duration "$SECONDS_EACH" --distribution uniform "$@"; }
+# redis-benchmark pads the number of a key to 12 digits, and kvbench does not pad. With the prefix for DIGITS, both
+# programs give the same name to a number of that length.
+padded_prefix() { printf 'key:%0*d' $((12 - $1)) 0; }
+LAST_KEY=$((RECORDS - 1))
+SEED=1 # Each comparison has its own seed, so that it does not read just the keys that its predecessor has cached.
+
+kvbench() {
+    "$BIN/kvbench" --json --quiet --records "$RECORDS" --duration "$SECONDS_EACH" --distribution uniform --seed "$SEED" \
+        --key-prefix "$(padded_prefix ${#LAST_KEY})" "$@"
+}
 ours() { kvbench "$@"; }
 gate() { kvbench --redis 127.0.0.1:$((NODE_BASE + 101)) --redis-wait none "$@"; }
 redis() { kvbench --redis 127.0.0.1:$((BASE + 1)) "$@"; }
@@ -180,8 +195,47 @@ timed() {
     echo "$out"
 }
 
+# prepare KVBENCH-OPTION...: writes that are not measured.
+prepare() {
+    local out
+    out=$(kvbench --workload put "$@")
+    [[ -z $SAVE || ! $out =~ \"failures\":\{[^}]*:[1-9] ]] || die "writes failed during the load: $out"
+}
 # fill KVBENCH-OPTION...: every record once.
-fill() { kvbench --load --workload put --ops 1 "$@" >/dev/null; }
+fill() { prepare --load --ops 1 "$@"; }
+# fill_padded KVBENCH-OPTION...: the shorter numbers once more, under the names that redis-benchmark gives them.
+fill_padded() {
+    local digits
+    [[ ${COMPARISONS[*]} = *redis-benchmark* ]] || return 0
+    for ((digits = 1; digits < ${#LAST_KEY}; digits++)); do
+        fill --key-prefix "$(padded_prefix $digits)" --records $((10 ** digits)) "$@"
+    done
+}
+
+# note_memory NAME PID...: the result NAME is the mean and the sum of their resident memory, in KiB.
+note_memory() { rss_kib "${@:2}" | awk -v count=$(($# - 1)) '{ print $1, $1 * count, 0, 0, 0, 0 }' >"$RESULTS/$1"; }
+
+# benchmark_csv PORT REQUESTS ARG...: prints the result line of redis-benchmark, which exits with 1 after an error reply.
+benchmark_csv() {
+    "$REDIS-benchmark" -h 127.0.0.1 -p "$1" --csv -c 50 -d 100 -r "$RECORDS" -n "${@:2}" 2>"$RESULTS/.errors" | tail -n 1 ||
+        { cat "$RESULTS/.errors" >&2; return 1; }
+}
+misses() { "$REDIS-cli" -p "$1" info stats | grep -oP '^keyspace_misses:\K[0-9]+'; }
+
+# benchmark redis|gate PIPELINE ARG...: runs redis-benchmark, and prints what kvbench --json would. Older versions have no
+# option for the duration, so a short trial determines the number of requests.
+benchmark() {
+    local port=$((BASE + 1)) trial=$((1000 * $2)) requests csv missed
+    [ "$1" = redis ] || port=$((NODE_BASE + 101))
+    missed=$(misses $port) || return
+    csv=$(benchmark_csv $port $trial -P "${@:2}") || return
+    requests=$(awk -F'"' -v s="$SECONDS_EACH" -v least=$trial '{ printf "%d", ($4 * s > least ? $4 * s : least) }' <<<"$csv")
+    csv=$(benchmark_csv $port "$requests" -P "${@:2}") || return
+    [[ $* != *'-t get' || $(misses $port) = "$missed" ]] || die "redis-benchmark read absent keys on port $port"
+    awk -F'"' -v ops=$((trial + requests)) '{
+        printf "{\"ops\":%d,\"ops_per_s\":%s,\"failures\":{\"any\":0},\"p50_us\":%d,\"p99_us\":%d}\n", ops, $4, $10 * 1000, $14 * 1000 }' <<<"$csv"
+}
+
 # steps redis|gate WHAT KEYS: by scripts/bench/steps-load.py
 steps() {
     local port=$((BASE + 1)) waits=wait
@@ -218,6 +272,15 @@ get 50 R=2, one handle vs cluster|cluster --workload get|cluster|--workload get 
 get 50 handles R=1 vs cluster|cluster --workload get|cluster|--workload get -r 1
 get 50 handles R=2 vs cluster|cluster --workload get|cluster|--workload get
 get 50 by the gate vs cluster|cluster --workload get|cluster|gate --workload get
+get 50, one handle vs redis|redis --workload get|redis|--workload get --clients 1 --pipeline 50
+get 50 handles vs redis|redis --workload get|redis|--workload get
+get 50 by the gate vs redis|redis --workload get|redis|gate --workload get
+redis-benchmark GET x16|benchmark redis 16 -t get|redis|benchmark gate 16 -t get
+redis-benchmark GET|benchmark redis 1 -t get|redis|benchmark gate 1 -t get
+redis-benchmark SET|benchmark redis 1 -t set|redis|benchmark gate 1 -t set
+redis-benchmark INCR|benchmark redis 1 -t incr|redis|benchmark gate 1 -t incr
+redis-benchmark HSET|benchmark redis 1 HSET hash:__rand_int__ field value|redis|benchmark gate 1 HSET hash:__rand_int__ field value
+memory vs redis||redis|
 told 9900, 10 a second vs redis|steps redis told-10 9900|redis|steps gate told-10 9900
 put 50, one handle vs etcd|etcd_load 50 1|etcd|--workload put --clients 1 --pipeline 50
 txn put 1 vs etcd|etcd_load 1 1 txn-put|etcd|txn --workload put --clients 1
@@ -256,10 +319,16 @@ without() {
     mapfile -t COMPARISONS < <(printf '%s\n' "${COMPARISONS[@]}" | awk -F'|' -v p="$1" '$3 != p')
 }
 
+progress() { [[ ! -t 2 && -z $SAVE ]] || echo "$*" >&2; }
+
+progress "loading $RECORDS keys"
 nodes_up "$BIN" "$DIR/ours"
 GATE_PID=$(cat "$DIR/ours/n1/gate.pid")
 fill --clients 1 --pipeline 800
-[ "$PUTS" = 0 ] || kvbench --workload put --clients 1 --pipeline 800 --duration 3600 --ops "$PUTS" >/dev/null
+# shellcheck disable=SC2086 # a list of process IDs
+note_memory 'ours: memory vs redis' $NODE_PIDS
+fill_padded --clients 1 --pipeline 800
+[ "$PUTS" = 0 ] || prepare --clients 1 --pipeline 800 --duration 3600 --ops "$PUTS"
 for peer in redis cluster; do
     if ! compared_with $peer; then
         continue
@@ -267,26 +336,35 @@ for peer in redis cluster; do
         without $peer "redis-server is not installed"
         continue
     fi
+    progress "loading $peer"
     ${peer}_up
     at=127.0.0.1:$((BASE + 1))
     [ $peer = redis ] || at=$CLUSTER_AT
     fill --redis "$at" --redis-wait none --pipeline 16
+    [ $peer = redis ] || continue
+    # shellcheck disable=SC2086 # a list of process IDs
+    note_memory 'memory vs redis' ${PIDS[redis]}
+    fill_padded --redis "$at" --redis-wait none --pipeline 16
 done
 if compared_with etcd; then
+    progress "building the load generator for etcd"
     if etcd_can; then etcd_up; else without etcd "left out"; fi
 fi
 
 if [ -n "$RESTART" ]; then
+    progress "restarting the nodes"
     nodes_restart "$BIN" "$DIR/ours"
     GATE_PID=$(cat "$DIR/ours/n1/gate.pid")
-    sleep 10
+    sleep "$SETTLE"
 fi
 
 for ((round = 1; round <= ROUNDS; round++)); do
-    [ ! -t 2 ] || echo "round $round of $ROUNDS" >&2
+    progress "round $round of $ROUNDS"
     for c in "${COMPARISONS[@]}"; do
         IFS='|' read -r name command pids mine <<<"$c"
-        [[ $mine =~ ^(gate|steps)\  ]] || mine="ours $mine"
+        [ -n "$command" ] || continue
+        SEED=$((SEED + 1))
+        [[ $mine =~ ^(gate|steps|benchmark)\  ]] || mine="ours $mine"
         my_timer=() peer_timer=()
         [[ $name != latency* ]] || my_timer=(timed "ours: $name") peer_timer=(timed "$name")
         for side in $((round % 2)) $(((round + 1) % 2)); do # the store that begins takes turns, too
@@ -316,12 +394,19 @@ latency_rows() {
     echo
 }
 
+[ -z "$SAVE" ] || { mkdir -p "$SAVE" && cp "$RESULTS"/* "$SAVE"; } || die "cannot save the results in $SAVE"
+
 machine_line
 [ -z "${PIDS[redis]:-}${PIDS[cluster]:-}" ] || echo "redis is $REDIS $("$REDIS-server" --version | grep -oP 'v=\K\S+')"
 table_head
 for c in "${COMPARISONS[@]}"; do
     name=${c%%|*}
     [ -e "$RESULTS/$name" ] || continue
+    if [[ $name = memory* ]]; then
+        paste -d' ' "$RESULTS/ours: $name" "$RESULTS/$name" | awk -v name="$name" '{
+            printf "%-34s ours %.0f MiB per node, theirs %.0f MiB per server, x %.2f\n\n", name, $1 / 1024, $7 / 1024, $1 / $7 }'
+        continue
+    fi
     table_row "ours: $name"
     table_row "$name"
     if [[ $name = latency* ]]; then

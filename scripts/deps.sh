@@ -8,7 +8,7 @@ usage() {
     cat <<'TEXT'
 usage: scripts/deps.sh [--test] [--test-all] [--deb] [--teaching] [--lint | --web | --contrast | --container |
                        --dns-servers | --prometheus | --kubernetes | --playground | --queues | --costs | --site |
-                       --debootstrap] [--user] [--list]
+                       --debootstrap | --peers] [--user] [--list]
 
 Installs the missing Debian packages that are needed to build and run Gureum. The script prints the missing packages and
 each command before it runs the command. It uses sudo unless you are root.
@@ -25,6 +25,8 @@ exits with status 0 if nothing is missing.
   --contrast   install only the plotting tool for `scripts/cluster.sh contrast`
   --container  install only the container tools for the test of scripts/Containerfile
   --costs      install only valgrind, for `make costs`
+  --peers      install only Redis, etcd and Go, for `make benchmarks`. Debian starts both servers as system services,
+               which the benchmarks do not use
   --site       install only MkDocs and its theme, for `make site`
   --queues     install only Celery, Sidekiq and Laravel, for the test of job queues in `make test-long`
   --debootstrap
@@ -97,6 +99,10 @@ CONTRAST_PACKAGES=(
 QUEUE_PACKAGES=(
     python3-celery python3-redis ruby-sidekiq php-cli php-redis php-laravel-framework
 )
+PEER_PACKAGES=(
+    redis-server redis-tools etcd-server etcd-client
+    golang-go golang-etcd-server-dev # scripts/bench/etcd-load.go
+)
 DNS_SERVER_PACKAGES=(
     bind9 knot # never installed, because that would start them on port 53
 )
@@ -141,6 +147,7 @@ for word; do
     --contrast) packages=("${CONTRAST_PACKAGES[@]}") ;;
     --container) packages=("${CONTAINER_PACKAGES[@]}") ;;
     --costs) packages=(valgrind) ;;
+    --peers) packages=("${PEER_PACKAGES[@]}") ;;
     --site) packages=(mkdocs mkdocs-material) ;;
     --queues) packages=("${QUEUE_PACKAGES[@]}") ;;
     --debootstrap) packages=(debootstrap debian-archive-keyring) ;;
@@ -204,6 +211,10 @@ is_provided() {
     wamerican) [ -r /usr/share/dict/american-english ] || [ -r /usr/share/dict/words ] ;;
     netbase) [ -r /etc/services ] ;;
     redis-tools) has redis-cli ;;
+    etcd-server) has etcd ;;
+    etcd-client) has etcdctl ;;
+    golang-go) has go ;;
+    golang-etcd-server-dev) [ -d /usr/share/gocode/src/go.etcd.io/etcd ] ;;
     bind9-dnsutils) has dig && has nsupdate ;;
     bind9) has named || [ -x /usr/sbin/named ] ;;
     knot) has knotd || [ -x /usr/sbin/knotd ] ;;

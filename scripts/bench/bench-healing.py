@@ -105,6 +105,10 @@ def load(cluster: Cluster, data: Path) -> None:
         cluster.command("up", "--base-port", "auto")
         subprocess.run(cluster.kvbench("--load", "--in-order", "--clients", "16", "--pipeline", "16", "--ops", "1"),
                        check=True, stdout=subprocess.DEVNULL)
+        if cluster.options.puts:
+            subprocess.run(cluster.kvbench("--workload", "put", "--clients", "1", "--pipeline", "800", "--duration",
+                                           str(HEAL_TIMEOUT_S), "--ops", str(cluster.options.puts)),
+                           check=True, stdout=subprocess.DEVNULL)
         cluster.wait_until_settled()
         cluster.command("down")
         shutil.copytree(cluster.dir, data, copy_function=link_or_copy, ignore=shutil.ignore_patterns("log"))
@@ -164,12 +168,16 @@ def measure_under_load(cluster: Cluster) -> float:
     samples = read_history(history, options.rate)
     print(f"{'':<26} {'p50 ms':>8} {'p99 ms':>8} {'p99.9 ms':>9} {'p99 / quiet':>12} {'failed':>7}")
     quiet_ms = 0.0
+    results = {}
     for phase in phases:
         inside = [s for s in samples if phase.begin_ns <= s.due_ns < phase.end_ns]
         p50, p99, p999 = (percentile(inside, fraction) for fraction in (0.5, 0.99, 0.999))
         quiet_ms = quiet_ms or p99
         name = f"{phase.name}, {(phase.end_ns - phase.begin_ns) / 1e9:.0f} s"
         print(f"{name:<26} {p50:8.1f} {p99:8.1f} {p999:9.1f} {p99 / quiet_ms:12.1f} {sum(s.failed for s in inside):7}")
+        results[phase.name] = {"p99_ms": p99, "failed": sum(s.failed for s in inside)}
+    if options.json:
+        options.json.write_text(json.dumps(results))
     if options.plot:
         shown = [s for s in samples if phases[0].begin_ns <= s.due_ns < phases[-1].end_ns]
         events = {"node killed": phases[1].begin_ns, "node returns": phases[2].begin_ns}
@@ -196,12 +204,14 @@ def parse_options() -> argparse.Namespace:
     size.add_argument("--records", type=positive, default=1000000, metavar="N", help="keys (default: 1000000)")
     size.add_argument("--mib", type=positive, metavar="N", help="choose --records so that each node holds N MiB")
     parser.add_argument("--value-size", type=positive, default=100, metavar="BYTES", help="(default: 100)")
+    parser.add_argument("--puts", type=positive, metavar="N", help="overwrite N random keys after the load")
     parser.add_argument("--rate", type=positive, default=2000, metavar="OPS", help="per second (default: 2000)")
     parser.add_argument("--seconds", type=positive, default=10, metavar="S",
                         help="length of the quiet phase and of the phase after the return (default: 10); the node is "
                         "down for twice as long, or until re-replication has finished")
     parser.add_argument("--only", choices=("load", "idle"), help="make only one of the two runs")
     parser.add_argument("--plot", type=Path, metavar="FILE", help="draw the latency over time as SVG")
+    parser.add_argument("--json", type=Path, metavar="FILE", help="save the p99 and the failures of each phase")
     parser.add_argument("--dir", type=Path, default=Path("build/bench-healing"),
                         help="directory of the nodes, deleted at the end (default: build/bench-healing)")
     parser.add_argument("--data", type=Path, metavar="DIR", help="keep the loaded data in DIR for later runs")
@@ -221,7 +231,8 @@ def parse_options() -> argparse.Namespace:
 
 def measure(options: argparse.Namespace) -> None:
     cluster = Cluster(options)
-    data = (options.data or options.dir) / f"{options.records}x{options.value_size}"
+    aged = f"+{options.puts}" if options.puts else ""
+    data = (options.data or options.dir) / f"{options.records}x{options.value_size}{aged}"
     cluster.dir = options.dir / "nodes"
     if not data.exists():
         load(cluster, data)

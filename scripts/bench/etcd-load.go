@@ -29,6 +29,14 @@ func number(i int) int {
 	return n
 }
 
+func duration(i int) time.Duration {
+	d, err := time.ParseDuration(os.Args[i] + "s")
+	if err != nil {
+		panic(err)
+	}
+	return d
+}
+
 func connect(endpoints []string, c int) *clientv3.Client {
 	client, err := clientv3.New(clientv3.Config{
 		Endpoints: endpoints[c%len(endpoints) : c%len(endpoints)+1], DialTimeout: 5 * time.Second})
@@ -88,13 +96,13 @@ func transfer(client *clientv3.Client, r *rand.Rand, records int) error {
 
 var workloads = map[string]operation{"txn-put": putTwo, "txn-transfer": transfer}
 
-func load(endpoints []string, clients, pipeline, seconds, records int, operate operation) {
+func load(endpoints []string, clients, pipeline int, length time.Duration, records int, operate operation) {
 	var wait sync.WaitGroup
 	var lock sync.Mutex
 	var all []float64
 	failed := 0
 	begin := time.Now()
-	end := begin.Add(time.Duration(seconds) * time.Second)
+	end := begin.Add(length)
 	for c := 0; c < clients; c++ {
 		client := connect(endpoints, c)
 		for p := 0; p < pipeline; p++ {
@@ -198,8 +206,8 @@ func main() {
 	if len(os.Args) == 8 {
 		follow(endpoints, number(2), number(3), number(4), number(5), number(6), number(7))
 	} else if len(os.Args) == 7 {
-		load(endpoints, number(2), number(3), number(4), number(5), workloads[os.Args[6]])
+		load(endpoints, number(2), number(3), duration(4), number(5), workloads[os.Args[6]])
 	} else {
-		load(endpoints, number(2), number(3), number(4), number(5), putOne)
+		load(endpoints, number(2), number(3), duration(4), number(5), putOne)
 	}
 }

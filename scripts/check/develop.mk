@@ -6,7 +6,7 @@ TIDY_CHECKS  ?= clang-analyzer-*,bugprone-*,performance-*,-bugprone-easily-swapp
 C_FILES = $(sort $(shell find src include tests -name '*.[ch]'))
 CLANG_FORMAT := $(or $(shell command -v clang-format-14),clang-format)
 
-.PHONY: test-long unit cluster-test sim soak mutants tsan-test fuzz fuzzers bench bench-peers lint lint-files tidy fmt fmt-check
+.PHONY: test-long unit cluster-test sim soak mutants tsan-test fuzz fuzzers bench bench-peers benchmarks lint lint-files tidy fmt fmt-check
 
 test-long: ## run the tests that take hours; PART=NAME runs one part, and PART=--help lists the parts
 	@BUILD=$(BUILD) scripts/check/test-long.sh $(PART)
@@ -65,6 +65,9 @@ bench: all ## benchmark a temporary five-node cluster; ARGS=--help lists the opt
 
 bench-peers: all ## run the same benchmark on Redis, Redis Cluster and etcd, if they are installed; takes ARGS
 	@scripts/bench-peers.sh $(OUT) $(ARGS)
+
+benchmarks: all ## compare with Valkey and etcd, and write the tables of docs/benchmarks.md and README.md; takes ARGS=--help
+	@scripts/bench/benchmarks.py $(OUT) --results $(BUILD)/benchmarks.json $(ARGS)
 
 # The second make sees the packages that the first one has installed.
 lint: ## run clang-tidy, flake8 and mypy on the files added after 0.3.0; T=WORD selects files by path

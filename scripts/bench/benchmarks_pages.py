@@ -1,0 +1,110 @@
+"""Defines the rows that benchmarks.py measures, and formats their results as the tables of the manual."""
+
+import re
+from statistics import median
+from typing import NamedTuple, TypedDict
+
+
+class Result(TypedDict):
+    """The figures of one row, with one entry per round. `run` describes the machine and the settings."""
+    run: str
+    peer: str
+    ours: list[float]
+    theirs: list[float]
+    failed: int
+
+
+class Row(NamedTuple):
+    name: str
+    table: str
+    label: str
+    source: str  # A comparison of bench-peers.sh, or a phase of bench-healing.py.
+    column: int = 0  # In the result files of bench-lib.sh.
+    divisor: int = 1
+    headline: bool = False
+
+
+class Table(NamedTuple):
+    subject: str
+    unit: str
+    decimals: int
+    better: str
+
+
+TABLES = {
+    "throughput": Table("Operations", "per second", 0, "higher"),
+    "txn": Table("Transactions", "per second", 0, "higher"),
+    "latency": Table("Latency at 5,000 puts per second", "ms", 1, "lower"),
+    "healing": Table("p99 while the cluster heals", "ms", 1, "lower"),
+    "memory": Table("Resident memory after the load", "MiB", 0, "lower"),
+}
+ROWS = [
+    Row("libkv-get", "throughput", "libkv get, 50 in flight", "get 50, one handle vs redis", headline=True),
+    Row("libkv-put", "throughput", "libkv put, 50 in flight", "put 50, one handle vs redis", headline=True),
+    Row("handles-get", "throughput", "libkv get, 50 handles", "get 50 handles vs redis", headline=True),
+    Row("handles-put", "throughput", "libkv put, 50 handles", "put 50 handles vs redis", headline=True),
+    Row("gateway-get", "throughput", "gateway `GET`, 50 connections", "get 50 by the gate vs redis"),
+    Row("redis-get-pipelined", "throughput", "redis-benchmark `GET`, `-P 16`", "redis-benchmark GET x16"),
+    Row("redis-get", "throughput", "redis-benchmark `GET`", "redis-benchmark GET", headline=True),
+    Row("redis-set", "throughput", "redis-benchmark `SET`", "redis-benchmark SET", headline=True),
+    Row("redis-incr", "throughput", "redis-benchmark `INCR`", "redis-benchmark INCR"),
+    Row("redis-hset", "throughput", "redis-benchmark `HSET`", "redis-benchmark HSET"),
+    Row("txn-put-1", "txn", "put, 1 in flight", "txn put 1 vs etcd"),
+    Row("txn-put-50", "txn", "put, 50 in flight", "txn put 50 vs etcd"),
+    Row("txn-put-500", "txn", "put, 500 in flight", "txn put 500 vs etcd"),
+    Row("txn-transfer", "txn", "transfer, 50 in flight", "txn transfer 50 vs etcd"),
+    Row("txn-hot-put", "txn", "put on 10 keys, 16 in flight", "txn put 16, 10 keys vs etcd"),
+    Row("txn-hot-transfer", "txn", "transfer on 10 keys, 16 in flight", "txn transfer 16, 10 keys vs etcd"),
+    Row("latency-p50", "latency", "p50", "latency, 5000 puts vs redis", column=3, divisor=1000),
+    Row("latency-p99", "latency", "p99", "latency, 5000 puts vs redis", column=4, divisor=1000),
+    Row("healing-rebuild", "healing", "from a kill until the replicas are rebuilt", "after the kill"),
+    Row("healing-return", "healing", "while the node returns", "after the return"),
+    Row("memory-node", "memory", "mean of one server", "memory vs redis", divisor=1024),
+    Row("memory-total", "memory", "sum of five nodes, or of three servers", "memory vs redis", column=1, divisor=1024),
+]
+BLOCK = re.compile(r"(<!-- benchmarks: begin[^\n]*-->\n).*?(<!-- benchmarks: end -->)", re.S)
+
+
+def figure(values: list[float], decimals: int, with_range: bool = True) -> str:
+    middle, low, high = (f"{value if decimals or value < 1000 else float(f'{value:.3g}'):,.{decimals}f}"
+                         for value in (median(values), min(values), max(values)))
+    return f"{middle} ({low} to {high})" if with_range and len(values) > 1 else middle
+
+
+def markdown(table: Table, rows: list[Row], results: dict[str, Result], with_ranges: bool) -> str:
+    peer = " or ".join(sorted({results[row.name]["peer"] for row in rows}))
+    lines = [f"| {table.subject} | Gureum, {table.unit} | {peer}, {table.unit} | Ratio ({table.better} is better) |",
+             "|---|--:|--:|--:|"]
+    for row in rows:
+        ours, theirs = results[row.name]["ours"], results[row.name]["theirs"]
+        ratios = [a / b for a, b in zip(ours, theirs)]
+        lines.append(f"| {row.label} | {figure(ours, table.decimals, with_ranges)} "
+                     f"| {figure(theirs, table.decimals, with_ranges)} | {figure(ratios, 2)} |")
+    return "\n".join(lines)
+
+
+def runs(rows: list[Row], results: dict[str, Result]) -> list[str]:
+    """Describes the run that measured most rows, and names the rows that come from any other run."""
+    names: dict[str, list[str]] = {}
+    for row in rows:
+        names.setdefault(results[row.name]["run"], []).append(f"`{row.name}`")
+    ordered = sorted(names, key=lambda run: -len(names[run]))
+    return [f"Measured {run}" if run == ordered[0] else f"Measured separately ({', '.join(names[run])}) {run}"
+            for run in ordered]
+
+
+def all_tables(results: dict[str, Result]) -> list[str]:
+    rows = [row for row in ROWS if row.name in results]
+    groups = {name: [row for row in rows if row.table == name] for name in TABLES}
+    return runs(rows, results) + [markdown(TABLES[name], group, results, True)
+                                  for name, group in groups.items() if group]
+
+
+def headline_table(results: dict[str, Result]) -> list[str]:
+    rows = [row for row in ROWS if row.headline and row.name in results]
+    return [markdown(TABLES["throughput"], rows, results, False), *runs(rows, results)] if rows else []
+
+
+def replace_block(page: str, paragraphs: list[str]) -> str:
+    body = "".join(f"\n{paragraph}\n" for paragraph in paragraphs)
+    return BLOCK.sub(lambda block: f"{block[1]}{body}\n{block[2]}", page)
