@@ -152,6 +152,7 @@ LIBSIM   := $(OUT)/libsim.a
 LIBCLIENT := $(OUT)/libclient.a
 LIBPURE  := $(OUT)/libclientpure.a
 LIBCMD   := $(OUT)/libcmd.a
+LIBAPP   := $(OUT)/libapp.a
 LIBGATE  := $(OUT)/libgate.a
 LIBTLS   := $(OUT)/libtls.a
 
@@ -162,11 +163,12 @@ $(LIBUV):    $(call obj-of,$(UV_SRC) $(STREAM_SRC))
 $(LIBSIM):   $(call obj-of,$(SIM_SRC))
 $(LIBPURE):  $(call obj-of,$(CLIENT_PURE_SRC))
 $(LIBCMD):   $(call obj-of,$(filter-out $(MAIN_SRC),$(CMD_SRC)))
+$(LIBAPP):   $(call obj-of,$(filter-out $(MAIN_SRC) src/sim/% src/cmd/kvsim/% src/cmd/kvbench/%,$(CMD_SRC)))
 $(LIBTLS):   $(call obj-of,$(TLS_SRC) src/client/shell/uv_keys.c)
 $(LIBGATE):  $(call obj-of,$(GATE_SRC))
 $(LIBCLIENT): $(call obj-of,$(filter-out src/client/shell/uv_keys.c,$(CLIENT_SRC)) $(STREAM_SRC))
 
-ALL_LIBS := $(LIBCORE) $(LIBWIRE) $(LIBSTORE) $(LIBUV) $(LIBSIM) $(LIBPURE) $(LIBCMD) $(LIBGATE) $(LIBTLS) $(LIBCLIENT)
+ALL_LIBS := $(LIBCORE) $(LIBWIRE) $(LIBSTORE) $(LIBUV) $(LIBSIM) $(LIBPURE) $(LIBCMD) $(LIBAPP) $(LIBGATE) $(LIBTLS) $(LIBCLIENT)
 
 # What applications link: one object with all that it needs of ours, so that only libuv, protobuf-c and lz4 remain,
 # and with the names of its headers alone, so that a program may call its own functions as it likes.
@@ -175,11 +177,12 @@ LIBKV := $(OUT)/libkv.a
 LIBKVKEYS := $(OUT)/libkvkeys.a
 
 # ---- what links what ------------------------------------------------------------------------------------------
-# Each program takes from libcmd.a what its main file calls for.
+# Each program takes from libcmd.a what its main file calls for. The programs of a cluster use libapp.a instead, which
+# is the same without kvsim and kvbench, so that `cluster.sh up` need not wait for those.
 
-$(OUT)/kvd:     $(call main-obj,kvd) $(LIBCMD) $(LIBUV) $(LIBTLS) $(LIBSTORE) $(LIBWIRE) $(LIBCORE)
+$(OUT)/kvd:     $(call main-obj,kvd) $(LIBAPP) $(LIBUV) $(LIBTLS) $(LIBSTORE) $(LIBWIRE) $(LIBCORE)
 $(OUT)/kvd:     LDLIBS := $(ROCKSDB_LIBS) $(UV_LIBS) $(WIRE_LIBS) $(CONFUSE_LIBS) $(TLS_LIBS) $(KVD_MALLOC)
-$(OUT)/kvcli:   $(call main-obj,kvcli) $(LIBCMD) $(LIBTLS) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
+$(OUT)/kvcli:   $(call main-obj,kvcli) $(LIBAPP) $(LIBTLS) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
 $(OUT)/kvcli:   LDLIBS := $(UV_LIBS) $(WIRE_LIBS) $(CLI_LIBS) $(TLS_LIBS)
 # kvbench judges what it recorded by the simulator's checkers.
 $(OUT)/kvbench: $(call main-obj,kvbench) $(call obj-of,$(CHECK_SRC)) $(LIBCMD) $(LIBTLS) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
@@ -187,9 +190,9 @@ $(OUT)/kvbench: LDLIBS := $(UV_LIBS) $(WIRE_LIBS) $(CLI_LIBS) $(TLS_LIBS)
 $(OUT)/kvsim:   $(call main-obj,kvsim) $(LIBCMD) $(LIBSIM) $(LIBPURE) $(LIBWIRE) $(LIBCORE)
 $(OUT)/kvsim:   LDLIBS := $(WIRE_LIBS)
 
-$(OUT)/kvdns:   $(call main-obj,kvdns) $(LIBCMD) $(LIBTLS) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
+$(OUT)/kvdns:   $(call main-obj,kvdns) $(LIBAPP) $(LIBTLS) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
 $(OUT)/kvdns:   LDLIBS := $(UV_LIBS) $(HTTP_LIBS) $(WIRE_LIBS) $(CONFUSE_LIBS) $(TLS_LIBS) $(KVD_MALLOC)
-$(OUT)/kvgate:  $(call main-obj,kvgate) $(LIBGATE) $(LIBCMD) $(LIBTLS) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
+$(OUT)/kvgate:  $(call main-obj,kvgate) $(LIBGATE) $(LIBAPP) $(LIBTLS) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
 $(OUT)/kvgate:  LDLIBS := $(UV_LIBS) $(WIRE_LIBS) $(CLI_LIBS) $(CONFUSE_LIBS) $(HTTP_LIBS) $(LUA_LIBS) $(TLS_LIBS) $(KVD_MALLOC)
 
 # tests/unit/ mirrors src/. A unit test links by the GROUP that its name begins with, and with GROUP_support.c if there is one.
@@ -253,9 +256,10 @@ say = @printf '  %-5s %s\n' $(1) $(2)
 # Prerequisites to link: objects first, then archives as one group (wire and client need core, core needs nothing).
 link = $(CC) $(LDFLAGS) -o $@ $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(1) $(LDLIBS) -lm
 
-# Only src/wire/*.c sees the generated headers; a use anywhere else does not compile.
-$(call obj-of,$(WIRE_SRC)): CPPFLAGS += -I$(GEN)
-$(call obj-of,$(WIRE_SRC)): | $(GEN_HDR)
+# Only src/wire/*.c and one of its tests see the generated headers; a use anywhere else does not compile.
+PROTO_USERS := $(call obj-of,$(WIRE_SRC) tests/unit/wire/wire_onepass_test.c)
+$(PROTO_USERS): CPPFLAGS += -I$(GEN)
+$(PROTO_USERS): | $(GEN_HDR)
 $(call obj-of,$(CMD_SRC)): CPPFLAGS += $(EDIT_CPPFLAGS)
 $(call obj-of,$(GATE_SRC) tests/unit/gate/gate_lua_test.c): CPPFLAGS += $(LUA_CPPFLAGS)
 $(call obj-of,src/server/storage/engine/format.c): CPPFLAGS += -DENGINE_VERSION='"$(ROCKSDB_VERSION)"'
@@ -322,9 +326,11 @@ $(OUT)/gureum: scripts/cluster.sh
 
 # ---- targets --------------------------------------------------------------------------------------------------
 
-.PHONY: all libs tests tools test test-all deps clean help FORCE
+.PHONY: all cluster-programs libs tests tools test test-all deps clean help FORCE
 
 all: libs $(PROGRAMS) $(OUT)/gureum ## build the programs and libkv.a in build/MODE/ (MODE=release, debug, asan or tsan)
+
+cluster-programs: $(addprefix $(OUT)/,kvd kvgate kvdns kvcli gureum) $(LIBKV) $(LIBKVKEYS)
 
 libs: $(ALL_LIBS) $(LIBKV) $(LIBKVKEYS)
 

@@ -33,6 +33,16 @@ no_cluster() {
 
 # ---- starting ----
 
+# build_on_first_use PROGRAM...: each is replaced by first-use.sh, unless it is up to date.
+build_on_first_use() {
+    local program
+    for program; do
+        ! make -s -C "$TOP" -q -o FORCE "build/release/$program" || continue
+        install "$TOP/scripts/cluster/first-use.sh" "$BIN/$program"
+        touch -d 2000-01-01 "$BIN/$program"
+    done
+}
+
 build() {
     BIN=${BIN:-$INSTALLED}
     if [ -n "$BIN" ]; then
@@ -43,12 +53,13 @@ build() {
     "$TOP/scripts/deps.sh"
     local log
     log=$(mktemp)
-    if [[ $(make -C "$TOP" -n all 2>/dev/null) == *"' CC "* ]]; then
+    if [[ $(make -C "$TOP" -n cluster-programs 2>/dev/null) == *"' CC "* ]]; then
         say "building (about a minute the first time) ..."
     fi
-    make -C "$TOP" -j"$(nproc)" all >"$log" 2>&1 || { tail -n 40 "$log" >&2; rm -f "$log"; die "the build failed"; }
+    make -C "$TOP" -j"$(nproc)" cluster-programs >"$log" 2>&1 || { tail -n 40 "$log" >&2; rm -f "$log"; die "the build failed"; }
     rm -f "$log"
     BIN=$TOP/build/release
+    build_on_first_use kvsim kvbench
 }
 
 # Gate 0 may have outlived the nodes.

@@ -110,6 +110,18 @@ else
     exits "without apt, deps.sh names only the missing packages" 1 \
         $'missing:\n +protobuf-c-compiler\n +bind9-dnsutils\nInstall' env PATH="$TMP/no-apt" scripts/deps.sh --test
 fi
+
+# The tree is small, so that its program builds at once.
+tree="$TMP/a tree"
+mkdir -p "$tree"/{scripts,build/release}
+touch "$tree/scripts/cluster.sh"
+ln -s "$tree/scripts/cluster.sh" "$tree/build/release/gureum"
+printf 'build/release/kvsim: Makefile\n\trm $@ && cp %s $@\n' "$(type -P grep)" >"$tree/Makefile"
+install scripts/cluster/first-use.sh "$tree/build/release/kvsim"
+touch -d 2000-01-01 "$tree/build/release/kvsim"
+exits "a program is built on its first use, and gets its arguments and input" 0 '^two wordskvsim: building' \
+    "$tree/build/release/kvsim" 'two words' <<<'two words'
+exits "and is not built again" 1 '^$' "$tree/build/release/kvsim" other <<<'two words'
 exits "table.sh wants a run of the contrast" 1 'no run of the contrast' scripts/bench/contrast/table.sh "$TMP"
 for script in scripts/{bench,bench-peers,bench/bench-ordering,growth-check,contrast,keys,cluster,packaging/install,run-tests,deps}.sh; do
     exits "$script --help" 0 '[Uu]sage: ' "$script" --help
