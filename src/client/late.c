@@ -44,7 +44,7 @@ static void end(struct client *c, struct late_put *late)
     blob_unref(late->key);
     row_release(&late->row);
     late->key = NULL;
-    list_push_back(&c->late_spare, &late->link);
+    list_push_front(&c->late_spare, &late->link);
     c->late_spare_count++;
 }
 

@@ -248,7 +248,8 @@ void client_request_recycle(struct client *c, struct client_request *r)
         return;
     }
     release_content(r);
-    list_push_back(&c->spare, &r->link);
+    list_push_front(&c->spare,
+                    &r->link); /* The next request then finds its memory in the processor's cache. */
     c->spare_count++;
 }
 

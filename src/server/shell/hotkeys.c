@@ -61,8 +61,13 @@ static uint32_t admit(struct hot_sketch *s, uint64_t token, struct bytes key)
         at = s->count++;
         s->ranks[at] = 0;
     } else {
-        for (uint32_t i = 1; i < HOTKEYS_COUNTERS; i++)
-            at = s->ranks[i] < s->ranks[at] ? i : at;
+        uint64_t lowest = s->ranks[0];
+        for (uint32_t i = 1; i < HOTKEYS_COUNTERS; i++) {
+            if (s->ranks[i] < lowest) {
+                lowest = s->ranks[i];
+                at = i;
+            }
+        }
     }
     struct hot_counter *c = &s->counters[at];
     s->tokens[at] = token;

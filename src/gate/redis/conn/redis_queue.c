@@ -53,7 +53,7 @@ static void release(struct command *c)
         free(c);
         return;
     }
-    list_push_back(&redis->spare, &c->link);
+    list_push_front(&redis->spare, &c->link);
     redis->spare_count++;
 }
 
