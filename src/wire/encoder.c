@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "kv_error.h"
+#include "wire/onepass.h"
 
 /* Field 15, length-delimited, is one byte: (15 << 3) | 2. And a 32-bit length takes at most five. */
 #define LIST_TAG         0x7au
@@ -61,7 +62,7 @@ Gureum__Row *wire_row(const struct row *row, Gureum__Row *store)
 
 void wire_put_body(struct encoder *e, const void *body)
 {
-    if (e->error)
+    if (e->error || onepass_pack(body, e->out))
         return;
     size_t size = protobuf_c_message_get_packed_size(body);
     e->error = buf_reserve(e->out, size);

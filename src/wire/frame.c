@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "kv_error.h"
 #include "model/pack.h"
+#include "wire/onepass.h"
 
 /* Where the header's fields are. */
 enum {
@@ -21,6 +22,8 @@ enum {
 
 #define LENGTH_BYTES 4u                                 /* the length itself, which it does not count */
 #define COUNTED      (WIRE_HEADER_BYTES - LENGTH_BYTES) /* what it always counts */
+
+#define USUAL_BODY_BYTES 208u /* onepass_pack needs the room beforehand. */
 
 static void header_write(const struct message *m, uint32_t body_size, uint32_t payload_bytes,
                          uint8_t out[WIRE_HEADER_BYTES])
@@ -84,7 +87,7 @@ int wire_encode(const struct message *m, struct buf *out, struct wire_frame *fra
 {
     size_t start = out->len;
     frame->payload_count = 0;
-    int error = buf_reserve(out, WIRE_HEADER_BYTES);
+    int error = buf_reserve(out, WIRE_HEADER_BYTES + USUAL_BODY_BYTES);
     if (error)
         return error;
     out->len += WIRE_HEADER_BYTES;
@@ -116,7 +119,9 @@ static void arena_free(void *decoder, void *p)
 static void decode_body(struct decoder *d, const struct codec *codec, struct bytes body, struct message *out)
 {
     ProtobufCAllocator allocator = {arena_malloc, arena_free, d};
-    const void *unpacked = protobuf_c_message_unpack(codec->body, &allocator, body.len, body.data);
+    const void *unpacked = onepass_unpack(codec->body, body, d->arena);
+    if (!unpacked)
+        unpacked = protobuf_c_message_unpack(codec->body, &allocator, body.len, body.data);
     if (!unpacked) {
         wire_fail(d, KV_E_MALFORMED); /* unless the arena already said that it is full */
         return;
