@@ -1,7 +1,7 @@
 #!/usr/bin/env -S python3 -B
 """Compares Gureum with Valkey and etcd, and writes the tables of docs/benchmarks.md and README.md.
 
-A full run takes about 12 minutes on two processors, and needs an idle machine. Redis is the peer if valkey-server is
+A full run takes about 20 minutes on two processors, and needs an idle machine. Redis is the peer if valkey-server is
 not in PATH. The results of every round are saved. The pages change only if all rows have results and no operation
 has failed."""
 
@@ -151,7 +151,7 @@ def parse_options() -> argparse.Namespace:
                         help="number of keys, and of the overwrites before the restart (default: 1000000)")
     parser.add_argument("--seconds", type=float, default=2, metavar="S", help="length of a measurement (default: 2)")
     parser.add_argument("--rounds", type=int, default=5, metavar="N", help="rounds against the peers (default: 5)")
-    parser.add_argument("--healing-rounds", type=int, default=3, metavar="N", help="rounds of healing (default: 3)")
+    parser.add_argument("--healing-rounds", type=int, default=5, metavar="N", help="rounds of healing (default: 5)")
     parser.add_argument("--results", type=Path, default=TOP / "build/benchmarks.json", metavar="FILE",
                         help="the saved results; the stores run in the same directory (default: build/benchmarks.json)")
     parser.add_argument("--page", type=Path, default=TOP / "docs/benchmarks.md", metavar="FILE",
