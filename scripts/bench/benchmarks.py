@@ -72,13 +72,15 @@ def find_peers(rows: list[Row]) -> list[str]:
 def describe_run(options: argparse.Namespace, rows: list[Row]) -> str:
     model = re.findall(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text()) or [platform.machine()]
     memory_gib = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / 2**30
-    peers = " and ".join(find_peers(rows)) or "the quiet cluster"
     commit = output_of("git", "-C", TOP, "rev-parse", "--short", "HEAD") if shutil.which("git") else ""
-    rounds = [f"{options.rounds} of {options.seconds:g} s"] if any(row.table != "healing" for row in rows) else []
-    rounds += [f"{options.healing_rounds} for healing"] if any(row.table == "healing" for row in rows) else []
-    return (f"on {time.strftime('%Y-%m-%d', time.gmtime())} at commit {commit or 'unknown'} against {peers}, with "
+    text = (f"on {time.strftime('%Y-%m-%d', time.gmtime())} at commit {commit or 'unknown'}, with "
             f"{len(os.sched_getaffinity(0))} processors ({model[0]}), {memory_gib:.0f} GiB of memory and "
-            f"{options.records:,} keys. Rounds: {', and '.join(rounds)}.")
+            f"{options.records:,} keys.")
+    if peers := find_peers(rows):
+        text += f" The comparison with {' and '.join(peers)} has {options.rounds} rounds of {options.seconds:g} s."
+    if any(row.table == "healing" for row in rows):
+        text += f" Healing has {options.healing_rounds} rounds."
+    return text
 
 
 def measure_peers(options: argparse.Namespace, rows: list[Row], work: Path, about: str) -> dict[str, Result]:
@@ -108,7 +110,7 @@ def measure_healing(options: argparse.Namespace, rows: list[Row], work: Path, ab
             "--records", options.records, "--puts", options.records, "--seconds", math.ceil(2.5 * options.seconds),
             "--only", "load", "--json", work / "phases.json")
         rounds.append(json.loads((work / "phases.json").read_text()))
-    return {row.name: Result(run=about, peer="Quiet cluster",
+    return {row.name: Result(run=about, peer="Without failures",
                              ours=[phases[row.source]["p99_ms"] for phases in rounds],
                              theirs=[phases["quiet"]["p99_ms"] for phases in rounds],
                              failed=sum(phases[name]["failed"] for phases in rounds for name in ("quiet", row.source)))
@@ -183,7 +185,10 @@ def main() -> None:
             raise RuntimeError(f"{page} lacks the lines <!-- benchmarks: begin --> and <!-- benchmarks: end -->")
     results: dict[str, Result] = {}
     if (options.only or options.rewrite) and options.results.exists():
-        results = json.loads(options.results.read_text())
+        try:
+            results = json.loads(options.results.read_text())
+        except ValueError:
+            raise RuntimeError(f"{options.results} is not a file of results that this program has saved") from None
     if not options.rewrite:
         measure(options, options.rows, results)
     check(results, options.partial)

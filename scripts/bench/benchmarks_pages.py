@@ -29,32 +29,35 @@ class Table(NamedTuple):
     unit: str
     decimals: int
     better: str
+    ours: str = "Gureum"
 
 
 TABLES = {
     "throughput": Table("Operations", "per second", 0, "higher"),
-    "txn": Table("Transactions", "per second", 0, "higher"),
+    "txn": Table("Transactions on two keys", "per second", 0, "higher"),
     "latency": Table("Latency at 5,000 puts per second", "ms", 1, "lower"),
-    "healing": Table("p99 while the cluster heals", "ms", 1, "lower"),
+    "healing": Table("p99 of Gureum", "ms", 1, "lower", ours="While healing"),
     "memory": Table("Resident memory after the load", "MiB", 0, "lower"),
 }
 ROWS = [
-    Row("libkv-get", "throughput", "libkv get, 50 in flight", "get 50, one handle vs redis", headline=True),
-    Row("libkv-put", "throughput", "libkv put, 50 in flight", "put 50, one handle vs redis", headline=True),
-    Row("handles-get", "throughput", "libkv get, 50 handles", "get 50 handles vs redis", headline=True),
-    Row("handles-put", "throughput", "libkv put, 50 handles", "put 50 handles vs redis", headline=True),
-    Row("gateway-get", "throughput", "gateway `GET`, 50 connections", "get 50 by the gate vs redis"),
-    Row("redis-get-pipelined", "throughput", "redis-benchmark `GET`, `-P 16`", "redis-benchmark GET x16"),
+    Row("libkv-get", "throughput", "C library get, one client with 50 requests in flight",
+        "get 50, one handle vs redis", headline=True),
+    Row("libkv-put", "throughput", "C library put, one client with 50 requests in flight",
+        "put 50, one handle vs redis", headline=True),
+    Row("handles-get", "throughput", "C library get, 50 clients", "get 50 handles vs redis", headline=True),
+    Row("handles-put", "throughput", "C library put, 50 clients", "put 50 handles vs redis", headline=True),
+    Row("gateway-get", "throughput", "kvbench `GET` through the gateway", "get 50 by the gate vs redis"),
+    Row("redis-get-pipelined", "throughput", "redis-benchmark `GET`, `-P 16`", "redis-benchmark GET x16", headline=True),
     Row("redis-get", "throughput", "redis-benchmark `GET`", "redis-benchmark GET", headline=True),
     Row("redis-set", "throughput", "redis-benchmark `SET`", "redis-benchmark SET", headline=True),
-    Row("redis-incr", "throughput", "redis-benchmark `INCR`", "redis-benchmark INCR"),
+    Row("redis-incr", "throughput", "redis-benchmark `INCR`", "redis-benchmark INCR", headline=True),
     Row("redis-hset", "throughput", "redis-benchmark `HSET`", "redis-benchmark HSET"),
     Row("txn-put-1", "txn", "put, 1 in flight", "txn put 1 vs etcd"),
     Row("txn-put-50", "txn", "put, 50 in flight", "txn put 50 vs etcd"),
     Row("txn-put-500", "txn", "put, 500 in flight", "txn put 500 vs etcd"),
     Row("txn-transfer", "txn", "transfer, 50 in flight", "txn transfer 50 vs etcd"),
-    Row("txn-hot-put", "txn", "put on 10 keys, 16 in flight", "txn put 16, 10 keys vs etcd"),
-    Row("txn-hot-transfer", "txn", "transfer on 10 keys, 16 in flight", "txn transfer 16, 10 keys vs etcd"),
+    Row("txn-hot-put", "txn", "put, 16 in flight, contending for 10 keys", "txn put 16, 10 keys vs etcd"),
+    Row("txn-hot-transfer", "txn", "transfer, 16 in flight, contending for 10 keys", "txn transfer 16, 10 keys vs etcd"),
     Row("latency-p50", "latency", "p50", "latency, 5000 puts vs redis", column=3, divisor=1000),
     Row("latency-p99", "latency", "p99", "latency, 5000 puts vs redis", column=4, divisor=1000),
     Row("healing-rebuild", "healing", "from a kill until the replicas are rebuilt", "after the kill"),
@@ -73,7 +76,8 @@ def figure(values: list[float], decimals: int, with_range: bool = True) -> str:
 
 def markdown(table: Table, rows: list[Row], results: dict[str, Result], with_ranges: bool) -> str:
     peer = " or ".join(sorted({results[row.name]["peer"] for row in rows}))
-    lines = [f"| {table.subject} | Gureum, {table.unit} | {peer}, {table.unit} | Ratio ({table.better} is better) |",
+    lines = [f"| {table.subject} | {table.ours}, {table.unit} | {peer}, {table.unit} "
+             f"| Ratio ({table.better} is better) |",
              "|---|--:|--:|--:|"]
     for row in rows:
         ours, theirs = results[row.name]["ours"], results[row.name]["theirs"]

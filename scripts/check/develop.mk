@@ -3,6 +3,9 @@
 FUZZ_SECONDS ?= 60
 TIDY_CHECKS  ?= clang-analyzer-*,bugprone-*,performance-*,-bugprone-easily-swappable-parameters,-bugprone-assignment-in-if-condition,-bugprone-reserved-identifier,-clang-analyzer-security.insecureAPI.DeprecatedOrUnsafeBufferHandling
 
+# $(call unless-help,PREREQUISITES): ARGS=--help need not wait for a build.
+unless-help = $(if $(filter --help,$(ARGS)),,$(1))
+
 C_FILES = $(sort $(shell find src include tests -name '*.[ch]'))
 CLANG_FORMAT := $(or $(shell command -v clang-format-14),clang-format)
 
@@ -26,13 +29,13 @@ soak: $(OUT)/kvsim ## run simulations until one fails or you interrupt them
 .PHONY: chaos
 $(OUT)/tests/cluster/chaos_check: $(LIBSIM) $(LIBPURE)
 
-chaos: all $(OUT)/tests/cluster/chaos_check ## check the guarantees on real nodes under random faults for MINUTES (3); takes SEED, and ARGS=--help
+chaos: $(call unless-help,all $(OUT)/tests/cluster/chaos_check) ## check the guarantees on real nodes under random faults for MINUTES (3); takes SEED, and ARGS=--help
 	@scripts/chaos.sh --build $(OUT) $(if $(MINUTES),--minutes $(MINUTES)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
 .PHONY: costs
 $(OUT)/tests/sim/costs: $(LIBSIM) $(LIBPURE)
 
-costs: $(OUT)/kvd $(OUT)/kvgate $(OUT)/tests/sim/costs ## count the messages, writes and instructions of each operation; takes ARGS=--help
+costs: $(call unless-help,$(OUT)/kvd $(OUT)/kvgate $(OUT)/tests/sim/costs) ## count the messages, writes and instructions of each operation; takes ARGS=--help
 	@scripts/deps.sh --costs
 	@scripts/costs/main.py $(OUT) $(ARGS)
 
@@ -60,13 +63,13 @@ fuzz: ## build the fuzzers with clang and run each for FUZZ_SECONDS (60); T=WORD
 
 fuzzers: $(FUZZERS)
 
-bench: all ## benchmark a temporary five-node cluster; ARGS=--help lists the options
+bench: $(call unless-help,all) ## benchmark a temporary five-node cluster; ARGS=--help lists the options
 	@scripts/bench.sh $(OUT) $(ARGS)
 
-bench-peers: all ## run the same benchmark on Redis, Redis Cluster and etcd, if they are installed; takes ARGS
+bench-peers: $(call unless-help,all) ## run the same benchmark on Redis, Redis Cluster and etcd, if they are installed; takes ARGS
 	@scripts/bench-peers.sh $(OUT) $(ARGS)
 
-benchmarks: all ## compare with Valkey and etcd, and write the tables of docs/benchmarks.md and README.md; takes ARGS=--help
+benchmarks: $(call unless-help,all) ## compare with Valkey and etcd, and write the tables of docs/benchmarks.md and README.md; takes ARGS=--help
 	@scripts/bench/benchmarks.py $(OUT) --results $(BUILD)/benchmarks.json $(ARGS)
 
 # The second make sees the packages that the first one has installed.

@@ -54,7 +54,7 @@ build() {
     local log
     log=$(mktemp)
     if [[ $(make -C "$TOP" -n cluster-programs 2>/dev/null) == *"' CC "* ]]; then
-        say "building (about a minute the first time) ..."
+        say "building (one or two minutes the first time) ..."
     fi
     make -C "$TOP" -j"$(nproc)" cluster-programs >"$log" 2>&1 || { tail -n 40 "$log" >&2; rm -f "$log"; die "the build failed"; }
     rm -f "$log"

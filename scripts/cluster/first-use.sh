@@ -9,6 +9,6 @@ top=$(readlink -f "$directory/gureum")
 top=${top%/scripts/*}
 
 [ ! -d "$top/.deps/run" ] || PATH=$top/.deps/run:$PATH
-echo "${program##*/}: building this program for its first use ..." >&2
+echo "${program##*/}: building this program once, which takes up to a minute ..." >&2
 flock "$directory" env -u MAKEFLAGS -u MAKELEVEL make -s -C "$top" -j"$(nproc)" "build/release/${program##*/}" </dev/null >/dev/null
 exec "$program" "$@"

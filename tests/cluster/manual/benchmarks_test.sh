@@ -36,7 +36,7 @@ exits "a subset alone does not replace the tables" 1 'some rows have no results'
 equals "the pages are unchanged" "$original" "$(pages)"
 exits "another subset joins the saved results" 0 'Wrote ' benchmarks --only redis-hset --rounds 1 --partial
 matches "the page has both runs, with ranges" \
-    'Measured on .* 200 keys.*separately \(.redis-hset.*libkv put, 50 in flight \| [0-9,]+ \([0-9,]+ to .*HSET. \| [1-9].*one server \| [1-9]' \
+    'Measured on .* 200 keys.*separately \(.redis-hset.*put, one client with 50 requests in flight \| [0-9,]+ \([0-9,]+ to .*HSET. \| [1-9].*one server \| [1-9]' \
     "$(<"$TMP/benchmarks.md")"
 matches "the README has the headline rows" 'redis-benchmark .GET. \| [1-9].* 200 keys' "$(<"$TMP/README.md")"
 equals "the text around the tables is unchanged" "$original_prose" "$(prose)"
