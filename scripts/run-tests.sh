@@ -66,7 +66,8 @@ TIMEOUT_S=1500 # of a test that hangs; no other comes near it, on any machine
 [ -z "${KV_LONG:-}" ] || TIMEOUT_S=3600
 SHOWN_LINES=120
 ALLOWED_SKIPS=tests/allowed-skips.txt
-SLOW_UNIT_TESTS='^(store_(full|journal|mend)|uv_twin)_test$' # Each takes over 20 s, so `test` leaves them to `all`.
+# Each of these takes over 10 s, so `test` leaves them to `all`.
+SLOW_UNIT_TESTS='^(store_(full|journal|mend|power)|uv_(twin|rows)|cmd_check|sim_(form|change|purge)|client_random)_test$'
 
 RESULTS=$(mktemp -d)
 FAILURES=$(mktemp) # These are repeated at the end, because the middle of a long log is easily missed.

@@ -19,9 +19,11 @@ same_in() {
     diff <(lines_of "$KV_BIN") <(lines_of "$BUILD/$mode")
 }
 
-echo 1..9
+echo 1..11
 case_of "100 seeds, every class of faults" "$KVSIM" --seeds 100 --quiet
 case_of "30 seeds give the same run twice" "$KVSIM" --seed 201 --seeds 30 --twice --quiet
+case_of "30 more seeds give the same run twice" "$KVSIM" --seed 10010 --seeds 30 --twice --quiet
+case_of "15 seeds with sessions give the same run twice" "$KVSIM" --seed 14005 --seeds 15 --workload session --twice --quiet
 case_of "20 seeds of nine nodes" "$KVSIM" --seed 1000 --seeds 20 --nodes 9 --quiet
 case_of "20 seeds of three nodes" "$KVSIM" --seed 2000 --seeds 20 --nodes 3 --quiet
 case_of "20 seeds where a hub coordinates" "$KVSIM" --seed 4000 --seeds 20 --nodes 0 --topology central --quiet
