@@ -40,6 +40,12 @@ static bool is_wide(ProtobufCType type)
     return wide >> type & 1;
 }
 
+/* A message without fields has a null pointer, to which C does not allow adding even zero. */
+static const ProtobufCFieldDescriptor *end_of_fields(const ProtobufCMessageDescriptor *type)
+{
+    return type->n_fields ? type->fields + type->n_fields : type->fields;
+}
+
 /* ---- packing */
 
 static uint8_t *pack_fields(const ProtobufCMessage *message, uint8_t *at, const uint8_t *end);
@@ -97,8 +103,7 @@ static uint8_t *pack_fields(const ProtobufCMessage *message, uint8_t *at, const 
 {
     const uint8_t *base = (const uint8_t *)message;
     const ProtobufCFieldDescriptor *field = message->descriptor->fields;
-    for (const ProtobufCFieldDescriptor *last = field + message->descriptor->n_fields; field < last;
-         field++) {
+    for (const ProtobufCFieldDescriptor *last = end_of_fields(message->descriptor); field != last; field++) {
         if (field->quantifier_offset) {
             if (field->label != PROTOBUF_C_LABEL_REPEATED ||
                 *(const size_t *)(base + field->quantifier_offset))
@@ -230,11 +235,11 @@ ProtobufCMessage *onepass_unpack(const ProtobufCMessageDescriptor *type, struct 
     if (!message)
         return NULL;
     type->message_init(message);
-    const ProtobufCFieldDescriptor *field = type->fields, *last = field + type->n_fields;
+    const ProtobufCFieldDescriptor *field = type->fields, *last = end_of_fields(type);
     for (uint64_t tag; body.len; field += !field->quantifier_offset) {
         if (!take_varint(&body, &tag))
             return NULL;
-        while (field < last && field->id < tag >> 3)
+        while (field != last && field->id < tag >> 3)
             field++;
         if (field == last || field->id != tag >> 3)
             return NULL;
