@@ -356,9 +356,8 @@ static void test_who_reads_late_gets_it_all(void **state)
     ask_and_not_read(&r, COUNT);
     for (uint32_t i = COUNT + 1; i <= 2 * COUNT; i++)
         get_append(&world, &b, i, "big");
-    pump_ms(&world, 50);
-    raw_send_some(&r, buf_bytes(&b));
     pump_until(&world, world.shell.output_bytes > 8 * MIB);
+    raw_send_some(&r, buf_bytes(&b));
     pump_ms(&world, 50);
     other_is_served();
     assert_int_equal(world.shell.counters.slow_readers, 0);
