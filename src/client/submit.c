@@ -248,8 +248,8 @@ void client_request_recycle(struct client *c, struct client_request *r)
         return;
     }
     release_content(r);
-    list_push_front(&c->spare,
-                    &r->link); /* The next request then finds its memory in the processor's cache. */
+    /* The most recently freed request is the likeliest to be in the processor's cache. */
+    list_push_front(&c->spare, &r->link);
     c->spare_count++;
 }
 

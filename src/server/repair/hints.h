@@ -39,11 +39,10 @@
 #include "model/outbox.h"
 #include "ring/ring.h"
 
-#define HINTS_WINDOW     64u
-#define HINTS_RATE_BYTES (UINT64_C(8) << 20) /* a second, per member */
-#define HINTS_ACK_TIMEOUT_US \
-    UINT64_C(2000000)                   /* It grows with the size of the page, and for a slow member. */
-#define HINTS_RETRY_US UINT64_C(500000) /* after a failed hand-over, and after late hints */
+#define HINTS_WINDOW         64u
+#define HINTS_RATE_BYTES     (UINT64_C(8) << 20) /* a second, per member */
+#define HINTS_ACK_TIMEOUT_US UINT64_C(2000000)   /* Large pages and slow members get more. */
+#define HINTS_RETRY_US       UINT64_C(500000)    /* after a failed hand-over, and after late hints */
 
 struct hints;
 

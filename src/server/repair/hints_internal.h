@@ -50,8 +50,8 @@ enum pass_state {
 /* How long a member takes to acknowledge a page. */
 struct pace {
     uint64_t sent_us; /* When the page at hand was sent. */
-    uint64_t
-        overdue_us; /* When the first page was sent that has timed out since the last finished one, or UINT64_MAX. */
+    /* When the first page was sent that has timed out since the last finished page, or UINT64_MAX. */
+    uint64_t overdue_us;
     uint64_t patience_us; /* Twice the latest delay that was seen. */
 };
 
