@@ -75,7 +75,8 @@ enum ring_step {
  * - TO_SWITCH: every new home, and every member that leaves, has said WHOLE under source_epoch; every
  *   displaced home has adopted this epoch, and where one is given up so many of the others that it is in no
  *   majority; all of them are alive; no `undo`.
- * - FINISH: every displaced home has adopted SWITCH, and every member that gains a vote is alive.
+ * - FINISH: every displaced home has adopted SWITCH, and every member that gains a vote is alive. An eviction does not
+ *   wait for a displaced home that has been dead for RING_GIVE_UP_US, if the old homes that may be at PENDING are no quorum.
  * - GIVE_UP: a displaced home or a leaving member that is no new home has been dead for RING_GIVE_UP_US, and
  *   enough others are alive to take its rows over from; or a member whose removal or replacement is
  *   asked for has been dead for RING_CONFIRM_US.

@@ -77,6 +77,55 @@ static bool may_switch(const struct view *w)
     return !new_voter_is_down(w) && !view_holds_up_leaver(w);
 }
 
+/* A node that has just started takes every member for dead, so even an operator's word needs a moment to be confirmed. A member
+ * that has been given up is past that moment, and is no longer watched. */
+static bool is_written_off(const struct view *w, uint32_t member)
+{
+    return (w->v->members[member].dead || view_dead_for(w, member, RING_CONFIRM_US)) &&
+           view_is_abandoned(w, member);
+}
+
+static bool is_eviction(const struct view *w)
+{
+    return w->v->queue[0].kind == RING_ASIDE;
+}
+
+/* Whether so many of a partition's old homes have left PENDING that the rest cannot answer a read under it, either globally or
+ * in `datacenter`. A home that is given up counts in no quorum, and one that is written off is stopped. A data centre's only home
+ * is a local quorum by itself, so waiting for other members would gain nothing there. */
+static bool is_past_pending(const struct view *w, const struct ring_pair *pairs, uint32_t datacenter)
+{
+    uint32_t homes = 0, behind = 0, local_homes = 0, local_behind = 0;
+    for (uint32_t i = 0; i < w->ring->twin_width; i++) {
+        if (pairs[i].from == RING_NOBODY)
+            continue;
+        const struct member *m = &w->v->members[pairs[i].from];
+        bool is_behind = !m->dead && !view_adopted(w, pairs[i].from) && !is_written_off(w, pairs[i].from);
+        homes++;
+        behind += is_behind;
+        local_homes += m->datacenter == datacenter;
+        local_behind += m->datacenter == datacenter && is_behind;
+    }
+    return quorum_is_majority(homes - behind, homes) &&
+           (local_homes == 1 || !quorum_is_majority(local_behind, local_homes));
+}
+
+/* An eviction cannot be undone after SWITCH (see new_home_lost), so it must be able to end without a dead displaced home. That
+ * member keeps its store: the slots that it gains have acknowledged nothing without it. */
+static bool eviction_can_leave_behind(const struct view *w, uint32_t member)
+{
+    if (!is_eviction(w) || !(view_dead_for(w, member, RING_GIVE_UP_US) || is_written_off(w, member)))
+        return false;
+    for (uint32_t p = 0; p < w->v->partitions; p++) {
+        const struct ring_pair *pairs = w->ring->pairs + (size_t)p * w->ring->twin_width;
+        for (uint32_t i = 0; i < w->ring->twin_width; i++)
+            if (pairs[i].from == member && pairs[i].to != member &&
+                !is_past_pending(w, pairs, w->v->members[member].datacenter))
+                return false;
+    }
+    return true;
+}
+
 /* Every displaced home has adopted SWITCH: none is read from under PENDING any more, so it need not be
  * written any more. One that is given up: those its rows were taken over from are so many, and past
  * source_epoch, that no majority with it is left at an older one. */
@@ -84,7 +133,7 @@ static bool may_finish(const struct view *w)
 {
     MUTANT(no_switch_fence, return true);
     for (uint32_t i = 0; i < w->v->member_count; i++)
-        if (view_moves(w, i, RING_LOSES) && !view_adopted(w, i))
+        if (view_moves(w, i, RING_LOSES) && !view_adopted(w, i) && !eviction_can_leave_behind(w, i))
             return false;
     return !new_voter_is_down(w);
 }
@@ -113,14 +162,6 @@ static bool blocks_quorums(const struct view *w)
     return false;
 }
 
-/* A node that has just started takes every member for dead, so even an operator's word needs a moment to be confirmed. A member
- * that has been given up is past that moment, and is no longer watched. */
-static bool is_written_off(const struct view *w, uint32_t member)
-{
-    return (w->v->members[member].dead || view_dead_for(w, member, RING_CONFIRM_US)) &&
-           view_is_abandoned(w, member);
-}
-
 /* A newcomer cannot be given up, because the change is there to bring it in. */
 static bool is_newcomer(const struct view *w, uint32_t member)
 {
@@ -141,7 +182,7 @@ static bool predecessor_is_back(const struct view *w, uint32_t joiner)
 static bool new_home_lost(const struct view *w)
 {
     bool switched = w->v->switched || w->v->phase == RING_SWITCH;
-    if (w->v->queue[0].kind == RING_ASIDE && switched)
+    if (is_eviction(w) && switched)
         return false;
     for (uint32_t i = 0; i < w->v->member_count; i++) {
         if (!view_moves(w, i, RING_GAINS) && !view_gains_vote(w, i))
@@ -242,8 +283,7 @@ static int next_of_recovery(const struct view *w, enum ring_step *step, struct r
 /* A member that is being set aside: before a SWITCH it has missed no more than after any absence. */
 static bool is_back(const struct view *w)
 {
-    const struct ring_change *c = &w->v->queue[0];
-    for (uint32_t i = 0; c->kind == RING_ASIDE && !w->v->switched && i < w->v->member_count; i++)
+    for (uint32_t i = 0; is_eviction(w) && !w->v->switched && i < w->v->member_count; i++)
         if (w->v->members[i].aside_ms && w->v->members[i].old_weight && w->words[i]->alive)
             return true;
     return false;
@@ -291,7 +331,8 @@ static int next_of_switch(const struct view *w, enum ring_step *step, struct rin
         *step = RING_BACK;
         return ring_step_back(w->v, out);
     }
-    const struct member *lost = next_given_up(w);
+    /* Back in PENDING, an eviction would wait for ever if a new home died. */
+    const struct member *lost = is_eviction(w) ? NULL : next_given_up(w);
     if (!lost)
         return KV_OK;
     *step = RING_GIVE_UP;

@@ -1,5 +1,6 @@
 /* Stories of members that stay away for so long that the others set them aside. */
 #include "kv_error.h"
+#include "ring/step.h"
 #include "sim/world/rings.h"
 #include "sim/run_internal.h"
 #include "sim/scenarios/scenario_table.h"
@@ -106,6 +107,38 @@ static void three_stay(struct run *r)
     expect_home(r, 1, 120000);
 }
 SCENARIO(three_stay, 4, "members die one after another; three stay");
+
+/* The cap on a member's share makes an eviction move partitions between the other members too. */
+static uint32_t node_that_gains_and_loses(struct run *r)
+{
+    const struct ring *ring = sim_ring(sim_of(r));
+    uint8_t movers[MEMBERS_MAX];
+    ring_movers(ring, movers);
+    for (uint32_t i = ring->value.member_count; i-- > 0;)
+        if (movers[i] == (RING_GAINS | RING_LOSES))
+            return sim_ring_process(sim_of(r), ring, ring->value.members[i].id);
+    return 0;
+}
+
+static void death_in_eviction(struct run *r)
+{
+    load(r, 0);
+    crash(r, 3);
+    expect_phase(r, RING_PENDING, 60000);
+    uint32_t second = node_that_gains_and_loses(r);
+    expect(r, second != 0, "a node both receives and hands over partitions");
+    if (!second)
+        return;
+    expect_phase(r, RING_SWITCH, 60000);
+    crash(r, second);
+    expect_aside(r, 3, 60000);
+    expect_aside(r, second, 120000);
+    start(r, 3);
+    start(r, second);
+    expect_home(r, 3, 120000);
+    expect_home(r, second, 120000);
+}
+SCENARIO(death_in_eviction, 8, "a second node dies just before an eviction ends, and is evicted next");
 
 static void away_for_too_long(struct run *r)
 {

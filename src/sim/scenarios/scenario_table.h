@@ -183,6 +183,7 @@
     X(zone_is_evicted, 5, 600)          \
     X(zone_fails, 5, 600)               \
     X(three_stay, 10, 600)              \
+    X(death_in_eviction, 10, 600)       \
     X(away_for_too_long, 10, 40)        \
     X(hints_for_expired_member, 10, 20) \
     X(all_moved_before_return, 10, 20)  \

@@ -184,6 +184,66 @@ static void no_return_begins_that_cannot_finish(void **state)
     }
 }
 
+/* An eviction of member 3 that has reached SWITCH. `moving` hands over a partition that `staying` keeps. */
+struct late_eviction {
+    struct bench b;
+    uint32_t moving, staying;
+};
+
+static struct late_eviction late_eviction(void)
+{
+    struct late_eviction e = {.b = bench_of(8)};
+    away(&e.b, 3, 700);
+    assert_step(&e.b, RING_SET_ASIDE);
+    assert_step(&e.b, RING_TO_SWITCH);
+    for (uint32_t p = 0; p < value(&e.b)->partitions && !(e.moving && e.staying); p++) {
+        struct ring_slot slots[REPLICAS_MAX];
+        e.moving = e.staying = 0;
+        for (uint32_t i = ring_slots(e.b.ring, p, slots); i-- > 0;)
+            if (slots[i].from != 3)
+                *(slots[i].from == slots[i].to ? &e.staying : &e.moving) = slots[i].from;
+    }
+    assert_true(e.moving && e.staying);
+    return e;
+}
+
+static void miss_the_switch(struct bench *b, uint32_t id, uint64_t dead_us)
+{
+    b->behind[id] = value(b)->since;
+    b->dead_us[id] = dead_us;
+}
+
+static void an_eviction_ends_without_a_dead_old_replica(void **state)
+{
+    (void)state;
+    struct late_eviction e = late_eviction();
+    miss_the_switch(&e.b, e.moving, RING_GIVE_UP_US - 1);
+    assert_step(&e.b, RING_WAIT);
+    e.b.dead_us[e.moving] = RING_GIVE_UP_US;
+    assert_step(&e.b, RING_FINISH);
+    assert_true(ring_value_aside(member(&e.b, 3)));
+    assert_true(member(&e.b, e.moving)->store_id && ring_owned(e.b.ring, e.moving) > 0);
+    bench_end(&e.b);
+}
+
+/* The two may be cut off together, and still answer reads as a majority of the old replicas. */
+static void an_eviction_waits_while_a_majority_may_be_behind(void **state)
+{
+    (void)state;
+    for (int is_removed = 0; is_removed <= 1; is_removed++) {
+        struct late_eviction e = late_eviction();
+        miss_the_switch(&e.b, e.moving, 10 * RING_UNDO_US);
+        miss_the_switch(&e.b, e.staying, 10 * RING_UNDO_US);
+        assert_step(&e.b, RING_WAIT);
+        if (is_removed)
+            ask(&e.b, of_member(RING_REMOVE, e.staying));
+        else
+            e.b.behind[e.staying] = e.b.dead_us[e.staying] = 0;
+        assert_step(&e.b, RING_FINISH);
+        bench_end(&e.b);
+    }
+}
+
 static void a_hub_does_it_alike(void **state)
 {
     (void)state;
@@ -263,6 +323,8 @@ int main(void)
         cmocka_unit_test(no_majority_is_lost),
         cmocka_unit_test(no_eviction_begins_that_cannot_finish),
         cmocka_unit_test(no_return_begins_that_cannot_finish),
+        cmocka_unit_test(an_eviction_ends_without_a_dead_old_replica),
+        cmocka_unit_test(an_eviction_waits_while_a_majority_may_be_behind),
         cmocka_unit_test(a_hub_does_it_alike),
         cmocka_unit_test(it_comes_too_late),
         cmocka_unit_test(an_operator_removes_it),

@@ -271,6 +271,32 @@ static struct ring_change retire_dead(const char *datacenter)
     return c;
 }
 
+/* Two old replicas in one data centre are a local quorum, although the other four are a majority. */
+static void an_eviction_waits_while_a_local_quorum_may_be_behind(void **state)
+{
+    (void)state;
+    struct bench b = two_sites();
+    start_nodes(&b, "us", 4);
+    b.dead_us[5] = b.overdue_ms[5] = LONG_AGO_US;
+    assert_step(&b, RING_SET_ASIDE);
+    assert_step(&b, RING_TO_SWITCH);
+    uint32_t moving = 0, staying = 0;
+    for (uint32_t p = 0; p < value(&b)->partitions && !(moving && staying); p++) {
+        struct ring_slot slots[REPLICAS_MAX];
+        moving = staying = 0;
+        for (uint32_t i = ring_slots(b.ring, p, slots); i-- > 0;)
+            if (slots[i].from > 5)
+                *(slots[i].from == slots[i].to ? &staying : &moving) = slots[i].from;
+    }
+    assert_true(moving && staying);
+    b.behind[moving] = b.behind[staying] = value(&b)->since;
+    b.dead_us[moving] = b.dead_us[staying] = LONG_AGO_US;
+    assert_step(&b, RING_WAIT);
+    b.behind[staying] = b.dead_us[staying] = 0;
+    assert_step(&b, RING_FINISH);
+    bench_end(&b);
+}
+
 static void a_dead_site_is_not_evicted_but_can_be_retired(void **state)
 {
     (void)state;
@@ -495,6 +521,7 @@ int main(void)
         cmocka_unit_test(a_new_site_holds_nothing_and_serves_only_when_full),
         cmocka_unit_test(a_retired_site_drains_and_leaves),
         cmocka_unit_test(a_factor_is_not_raised_while_a_needed_source_is_down),
+        cmocka_unit_test(an_eviction_waits_while_a_local_quorum_may_be_behind),
         cmocka_unit_test(a_dead_site_is_not_evicted_but_can_be_retired),
         cmocka_unit_test(a_retirement_waits_for_a_site_that_goes_down),
         cmocka_unit_test(a_retirement_does_not_wait_for_single_members),
