@@ -65,9 +65,14 @@ const char *client_counted(struct client *c, struct client_request *r, const str
         return arena_printf(&r->arena, "%u of %u needed replicas can be reached; %s cannot",
                             m->asked - m->trace_count, m->needed, away);
     const char *answered = name_all(c, r, m, TRACE_ANSWER);
-    return arena_printf(&r->arena, "%u of %u needed %s answered%s%s%s%s%s%s%s%s", m->acked, m->needed, nodes,
+    const char *unreached = *away ? arena_printf(&r->arena, "; %s cannot be reached", away) : "";
+    /* A fallback node cannot prove that a key is absent, and a replica whose slot moves counts only with its twin. */
+    if (m->acked >= m->needed && *answered)
+        return arena_printf(&r->arena, "%s answered, but that did not decide the request%s%s%s%s", answered,
+                            *there ? "; " : "", there, *there ? " did not answer" : "", unreached);
+    return arena_printf(&r->arena, "%u of %u needed %s answered%s%s%s%s%s%s", m->acked, m->needed, nodes,
                         *answered ? ": " : "", answered, *there ? "; " : "", there, *there ? " did not" : "",
-                        *away ? "; " : "", away, *away ? " cannot be reached" : "");
+                        unreached);
 }
 
 /* `unavailable` says that nothing was done, though nodes may have been asked. */

@@ -104,6 +104,8 @@ static void a_failure_counts_and_names_the_nodes(void **state)
          "write "
          "may "
          "still be applied"},
+        {CLIENT_GET, 0, KV_E_TIMEOUT, 4, 3, 4, "+.++",
+         "no answer in time: n1, n3 and n4 answered, but that did not decide the request; n2 did not answer"},
         {CLIENT_GET, 0, KV_E_TIMEOUT, 3, 0, 3, "...",
          "no answer in time: 0 of 2 needed nodes answered; n1, n2 and n3 did not"},
     };
