@@ -55,12 +55,12 @@ exits "a put that never reached the store counts as lost" 1 'acknowledged: 1 los
 copies() {
     local node=$1
     sed 's/^/where /' "$TMP/keys" | kvcli --json |
-        sed -n "s/^{\"key\":\"\([^\"]*\)\".*\"homes\":\[[^]]*\"$node\"[],].*/\1/p" >"$TMP/keys-$node"
+        grep "\"homes\":\[[^]]*\"$node\"" | cut -d '"' -f 4 >"$TMP/keys-$node"
     sed 's/^/get /' "$TMP/keys-$node" | kvcli --json --via "$node" | version >"$TMP/majority-$node"
     sed 's/.*/get & --local/' "$TMP/keys-$node" | kvcli --json --via "$node" | version >"$TMP/local-$node"
 }
 # Key, value and stamp of each answer.
-version() { sed 's/.*"key":\("[^"]*"\),"value":\("[^"]*"\).*"stamp":\("[^"]*"\).*/\1 \2 \3/'; }
+version() { grep -oE '"(key|value|stamp)":"[^"]*"'; }
 
 sed -n 's/.*"op":"put","key":"\([^"]*\)".*"status":"ok".*/\1/p' "$TMP/all.jsonl" | sort -u >"$TMP/keys"
 all=$(wc -l <"$TMP/keys")
@@ -72,6 +72,7 @@ wait $!
 for node in n2 n4; do
     keys=$(wc -l <"$TMP/keys-$node")
     between "$node is a home of its share of the keys" $((all / 2)) "$keys" $((all * 3 / 4))
+    equals "a majority has a value for each of them" "$keys" "$(grep -c '^"value"' "$TMP/majority-$node")"
     soon "$node has its own newest copy of all $keys" 10 has_newest "$node"
 done
 
