@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # Updates on real nodes: counters that are added to while nodes are killed, stopped, cut off and joined; create once;
 # a lock whose owner dies.
-# make test
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
