@@ -100,6 +100,14 @@ check() {
     output=$("$@" 2>&1) || { printf '%s\n' "$output"; echo "$name" >>"$failures"; }
 }
 
+check_python() {
+    [ ${#python_files[@]} = 0 ] || check flake8 flake8 --isolated --max-line-length=$PYTHON_COLUMNS "${python_files[@]}"
+    for file in "${typed_files[@]}"; do
+        check "mypy $file" mypy --strict --ignore-missing-imports --follow-imports=silent --cache-dir="$mypy_cache" "$file"
+    done
+}
+check_python &
+
 # One file per process: clang-tidy 14 carries state from file to file, and then reports va_lists as uninitialised.
 for file in "${c_files[@]}"; do
     checks=("${TIDY_CHECKS[@]}")
@@ -109,10 +117,6 @@ for file in "${c_files[@]}"; do
         "$file" -- -x c -std=gnu11 "${ANALYZER_BUDGET[@]}" "${compiler_flags[@]}" &
 done
 wait
-[ ${#python_files[@]} = 0 ] || check flake8 flake8 --isolated --max-line-length=$PYTHON_COLUMNS "${python_files[@]}"
-for file in "${typed_files[@]}"; do
-    check "mypy $file" mypy --strict --ignore-missing-imports --follow-imports=silent --cache-dir="$mypy_cache" "$file"
-done
 
 if [ -s "$failures" ]; then
     sort "$failures" | sed 's/^/lint: FAIL /'
