@@ -276,7 +276,7 @@ static void put_whole(const struct kv_status *s, struct data_health h, struct bu
                h.strands_writes ? "but some writes may exist only on the nodes that are down"
                : recovered      ? "and the data that is stored now survives"
                                 : "and nothing is lost");
-    if (h.blocks_majority && !h.strands_writes)
+    if (h.blocks_majority)
         buf_printf(out, ". Strict and conditional requests may fail, because temporary replicas do not vote");
 }
 
@@ -286,11 +286,14 @@ static void put_less(const struct kv_status *s, uint32_t least, uint32_t margin,
     bool down = put_down(s, "", out);
     down |= datacenters_put_overdue(s, down ? "; " : "", out);
     bool incomplete = put_problems(s, CAUSES, down ? "; " : "", "; ", out);
-    /* During an audit the counts are only a lower bound, so they are left out unless they have another cause. */
-    bool counted = incomplete || least == 0 || s->copies_made < s->copies_due;
+    /* During an audit, a count that is the same for all partitions is only a lower bound, so it is left out. */
+    bool is_bound = least > 0 && any_member(s, has_problem_alone, KV_PROBLEM_VERIFYING);
     for (uint32_t i = least + 1; i < s->copy_count; i++)
-        counted |= s->copies[i] > 0;
-    if (!counted && put_problems(s, KV_PROBLEM_VERIFYING, down ? "; " : "", "; ", out)) {
+        is_bound &= s->copies[i] == 0;
+    if (is_bound) {
+        if (!incomplete)
+            put_problems(s, KV_PROBLEM_VERIFYING, down ? "; " : "", "; ", out);
+        put_progress(s, out);
         put_margin(s, margin, out);
         return;
     }

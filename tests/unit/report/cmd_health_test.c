@@ -62,7 +62,8 @@ static void a_quorum_that_is_down_may_hold_writes(void **state)
     says(
         3, (uint32_t[]){0, 0, 0, 64}, 3, 0, true,
         "n2, n3 are down; re-replication is complete, and every key has 3 replicas: any 2 nodes may die, but "
-        "some writes may exist only on the nodes that are down");
+        "some writes may exist only on the nodes that are down. Strict and conditional requests may fail, "
+        "because temporary replicas do not vote");
     says(
         5, (uint32_t[]){0, 0, 0, 0, 0, 64}, 3, 0, true,
         "n2, n3 are down; re-replication is complete, and every key has 5 replicas: any 4 nodes may die, and "
@@ -101,6 +102,30 @@ static void copies_that_are_made_now(void **state)
     assert_string_equal((const char *)out.data, "n2 is down: 60 of 64 partitions have 2 replicas; "
                                                 "re-replication is 38 % done, about 13 s left. One more node "
                                                 "may die");
+    buf_deinit(&out);
+}
+
+/* Until the replicas are verified, the node caps the count of every partition, also of those that have lost nothing. */
+static void a_lower_bound_is_not_shown_as_a_count(void **state)
+{
+    uint32_t problems[] = {KV_PROBLEM_VERIFYING, 0};
+    struct kv_status s = {.count = 2,
+                          .members = ALL,
+                          .problems = problems,
+                          .copy_count = 4,
+                          .copies = (uint32_t[]){0, 64, 0, 0},
+                          .copies_due = 50};
+    struct buf out = {0};
+    assert_false(health_text(&s, &out));
+    assert_string_equal(
+        (const char *)out.data,
+        "n2 is down; n1 is verifying replicas; re-replication is 0 % done. No more nodes may die");
+    problems[0] |= KV_PROBLEM_CATCHING_UP;
+    s.copies_due = 0;
+    buf_clear(&out);
+    assert_false(health_text(&s, &out));
+    assert_string_equal((const char *)out.data,
+                        "n2 is down; n1 is catching up on missed writes. No more nodes may die");
     buf_deinit(&out);
 }
 
@@ -244,6 +269,7 @@ int main(void)
         cmocka_unit_test(a_quorum_that_is_down_may_hold_writes),
         cmocka_unit_test(a_replacement_is_told_from_its_member),
         cmocka_unit_test(copies_that_are_made_now),
+        cmocka_unit_test(a_lower_bound_is_not_shown_as_a_count),
         cmocka_unit_test(the_partition_with_the_fewest_copies_decides),
         cmocka_unit_test(who_catches_up_has_no_whole_copies),
         cmocka_unit_test(older_members_keep_others_from_being_set_aside),
