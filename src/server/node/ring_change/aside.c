@@ -185,10 +185,12 @@ const char *aside_obstacle_text(struct node *n, uint32_t member)
         return arena_printf(arena, "%s is not evicted: most of its data centre is unreachable", name);
     if (!v->obstacle.member)
         return arena_printf(arena, "%s cannot be evicted: its other replicas are not a quorum", name);
-    const char *role = v->obstacle.kind == RING_NO_QUORUM ? "some partitions have no quorum without both"
-                       : v->obstacle.kind == RING_NEW_HOME_DOWN ? "it would have to receive partitions"
-                                                                : "it would have to hand over partitions";
-    return arena_printf(arena, "%s cannot %s while %s is down: %s", name, what, other, role);
+    if (v->obstacle.kind == RING_NO_QUORUM)
+        return arena_printf(arena,
+                            "%s cannot %s while %s is down: some partitions have no quorum without both",
+                            name, what, other);
+    return arena_printf(arena, "%s cannot %s while %s is down: %s would have to %s partitions", name, what,
+                        other, other, v->obstacle.kind == RING_NEW_HOME_DOWN ? "receive" : "hand over");
 }
 
 static bool is_due(const struct node *n, const struct peer *p)
