@@ -18,6 +18,7 @@ struct change {
     struct causal_state state;
     struct causal_state context;
     struct causal_actor actor; /* born_hlc is 0 until a new actor makes its first operation */
+    uint64_t before_hlc;       /* The time of a row of another kind, which the reset may understate. */
     struct causal_outcome *out;
 };
 
@@ -83,7 +84,7 @@ static int own_entry(const struct row *own, const struct change *c, bool is_merg
 static struct causal_entry *advance(struct change *c, uint64_t count)
 {
     struct causal_vector *seen = &c->state.seen;
-    uint64_t hlc = hlc_merge(c->author->hlc, latest_hlc(&c->state) + 1);
+    uint64_t hlc = hlc_merge(c->author->hlc, hlc_merge(latest_hlc(&c->state), c->before_hlc) + 1);
     if (c->actor.born_hlc == 0) {
         c->actor = (struct causal_actor){hlc, c->author->nonce, c->author->member_id};
         struct causal_entry first = {.actor = c->actor};
@@ -287,6 +288,7 @@ int causal_apply(const struct row *own, const struct row *observed, const struct
     int status = observed ? row_merge(&before, observed, &merged) : KV_OK;
     if (status == KV_OK)
         status = causal_decode_as(row_view_of(&before), op->kind, &c.state);
+    c.before_hlc = before.kind == op->kind ? 0 : before.stamp.hlc;
     size_t bytes_before = value_bytes(&c.state);
     uint64_t hlc_before = latest_hlc(&c.state);
     if (status == KV_OK && hlc_merge(hlc_before, author->hlc) >= UINT64_MAX - 1)

@@ -570,11 +570,23 @@ static void a_damaged_payload_is_refused_or_harmless(void **state)
     }
 }
 
+/* A clock that has been ahead stands still, so consecutive operations can see the same time. */
+static void a_new_kind_gets_a_later_time(void **state)
+{
+    apply(&a, ROW_CAUSAL, CAUSAL_PUT, "x", NULL);
+    apply(&a, ROW_CAUSAL, CAUSAL_DELETE, "", NULL);
+    uint64_t deleted_hlc = a.row.stamp.hlc;
+    now = deleted_hlc - 1;
+    add(&a, 1);
+    assert_true(a.row.stamp.hlc > deleted_hlc);
+}
+
 #define EXAMPLE(test) cmocka_unit_test_setup_teardown(test, reset, reset)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        EXAMPLE(a_new_kind_gets_a_later_time),
         EXAMPLE(a_context_replaces_exactly_what_the_read_saw),
         EXAMPLE(a_bad_context_is_refused),
         EXAMPLE(a_context_survives_its_text_form),
