@@ -60,10 +60,12 @@ enum deed_flag {
     DEED_VALUE = 1 << 0, /* the answer has a value, */
     DEED_LARGE = 1 << 1, /* ... too large to be kept, */
     DEED_LAST = 1 << 2,  /* ... and is the row itself */
-    DEED_PUT = 1 << 3,   /* In a question: the id is that of a put, which only higher ballots can contain. */
+    DEED_PUT = 1 << 3,   /* The id is that of a put, which only higher ballots can contain. */
     DEED_UNREAD =
         1 << 4, /* In an answer: no read has found the put in order at this replica, and none will. */
-    DEED_FLAGS = DEED_VALUE | DEED_LARGE | DEED_LAST | DEED_PUT | DEED_UNREAD,
+    DEED_SUPERSEDED =
+        1 << 5, /* In an answer: the row, or one that it was made from, has absorbed a newer put. */
+    DEED_FLAGS = DEED_VALUE | DEED_LARGE | DEED_LAST | DEED_PUT | DEED_UNREAD | DEED_SUPERSEDED,
 };
 
 struct deed {

@@ -241,7 +241,7 @@ static void confirm_put(struct modify *c, struct modify_base *base)
 {
     row_release(&c->answer);
     c->status = KV_OK;
-    if (modify_includes_put(base, c)) {
+    if (modify_includes_put(base, c) || (c->strict && c->superseded)) {
         /* The deed of a superseded put keeps a late copy of its confirmation from applying it. */
         base->rewrites |= stamp_cmp(c->row.stamp, base->row.stamp) != 0;
         return;

@@ -32,6 +32,7 @@ struct modify {
     bool wants_state; /* The answer to a read is not flattened. */
     bool
         strict; /* The timestamp of a strict put exceeds those of all writes that had ended when the put began. */
+    bool superseded; /* An earlier round has absorbed a newer put than the one that this change confirms. */
     int status;
     struct row answer; /* absent: nothing was there */
     uint32_t version;  /* of the answer */

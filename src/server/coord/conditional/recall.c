@@ -173,6 +173,7 @@ static enum recall judge_commit(const struct contest *c, struct asker *a, const 
 enum recall recall_judge(const struct updates *u, const struct contest *c, struct asker *a,
                          const struct modify_base *base)
 {
+    a->change.superseded = false;
     if (a->history == HISTORY_APPLIED) /* That was in a round that has failed. */
         a->history = HISTORY_UNKNOWN;
     if (a->change.update.what == UPDATE_COMMIT)
@@ -196,8 +197,10 @@ enum recall recall_judge(const struct updates *u, const struct contest *c, struc
         return RECALL_WAIT;
     if (!is_known(a, c->base.ballot))
         return a->again || !u->forgets ? RECALL_LOST : RECALL_MAKE; /* older nodes go on as they did */
-    if (a->found.fate == DEED_NONE)
+    if (a->found.fate == DEED_NONE) {
+        a->change.superseded = may_be_chosen(a) && (a->found.flags & DEED_SUPERSEDED);
         return RECALL_MAKE;
+    }
     if (!modify_recall(&a->change, &a->found, &c->newest))
         return RECALL_LOST;
     a->history = HISTORY_APPLIED;
@@ -231,6 +234,6 @@ uint32_t recall_tell(const struct contest *c, struct arena *arena, const struct 
         tell(c, container_of(it, struct asker, link), deeds, &count);
     MUTANT(order_put_applied_twice, return count);
     if (!stamp_is_zero(c->base.absorbed))
-        deeds[count++] = (struct deed){.id = c->base.absorbed, .fate = DEED_DONE};
+        deeds[count++] = (struct deed){.id = c->base.absorbed, .fate = DEED_DONE, .flags = DEED_PUT};
     return count;
 }

@@ -193,6 +193,19 @@ void deeds_note_refused(struct node *n, uint64_t token, const struct msg_write *
         deeds_note(n, token, w);
 }
 
+/* Only a row with a ballot above the put can have absorbed a newer one. */
+static bool has_absorbed_newer(const struct chain *c, struct stamp ballot, struct stamp put)
+{
+    for (const struct list *it = c->deeds.prev; it != &c->deeds; it = it->prev) {
+        const struct kept *k = container_of(it, struct kept, of_chain);
+        if (k->row.hlc < put.hlc)
+            break;
+        if ((k->deed.flags & DEED_PUT) && stamp_cmp(k->deed.id, put) > 0 && stamp_cmp(k->row, ballot) <= 0)
+            return true;
+    }
+    return false;
+}
+
 void deeds_recall(const struct node *n, uint64_t token, const struct row *row, struct deed *asked,
                   uint32_t count)
 {
@@ -208,7 +221,9 @@ void deeds_recall(const struct node *n, uint64_t token, const struct row *row, s
         bool done = k && k->chain == c && stamp_cmp(k->deed.id, id) == 0 && stamp_cmp(k->row, ballot) <= 0;
         MUTANT(update_unrecalled, done = false);
         bool none = id.hlc > (asked[i].flags & DEED_PUT ? puts_since : since);
+        bool superseded = known && !done && (asked[i].flags & DEED_PUT) && has_absorbed_newer(c, ballot, id);
         asked[i] = done ? k->deed : (struct deed){.id = id, .flags = asked[i].flags & DEED_UNREAD};
+        asked[i].flags |= superseded ? DEED_SUPERSEDED : 0;
         asked[i].fate = done ? DEED_DONE : none ? DEED_NONE : DEED_UNKNOWN;
         if (done && stamp_cmp(k->row, row->stamp) != 0)
             asked[i].flags &= (uint8_t)~DEED_LAST;
