@@ -351,6 +351,46 @@ static void read_put_loses_a_verdict(struct run *r)
     sim_kv_destroy(w.kv);
 }
 
+static bool is_stored(struct sim *s, void *key)
+{
+    for (uint32_t i = 1; i <= s->config.nodes; i++)
+        if (sim_store_row(sim_store(s, i), bytes_str(key)))
+            return true;
+    return false;
+}
+
+static void strict_put_is_superseded(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))}, rival = {.kv = sim_kv_create(sim_of(r))};
+    rest(r, 1000);
+    places_of(r, "k", homes);
+    submit(&w, homes[4], KV_STRICT,
+           (struct client_order){.op = CLIENT_PUT, .key = bytes_str("k"), .value = bytes_str("1")});
+    expect(r, sim_run_until(sim_of(r), is_stored, "k", TIMEOUT_MAX_US), "a strict put is stored");
+    say(r, "its answer is lost, and a conditional write builds on a newer put");
+    cut_one_way(r, homes[4], 0);
+    rest(r, 200);
+    begin_put(&rival, homes[1], "k", "2");
+    expect(r, await(r, &rival) == KV_OK && !rival.unordered, "the put is replaced");
+    expect(r, update(r, &rival, homes[1], (struct kv_update){.what = KV_ADD, .number = 1}) == KV_OK,
+           "the key is incremented");
+    say(r, "two replicas forget their verdicts, and the client offers the put again");
+    const uint32_t restarted[] = {homes[0], homes[2], homes[4]};
+    for (uint32_t i = 0; i < 3; i++)
+        power_cut(r, restarted[i]);
+    for (uint32_t i = 0; i < 3; i++)
+        start(r, restarted[i]);
+    rest(r, 12000); /* The connection that holds the answer breaks. */
+    heal(r);
+    expect(r, await(r, &w) == KV_OK, "the strict put succeeds");
+    expect(r, reads(r, homes[1], KV_STRICT, "k", "3"), "the put does not take effect again");
+    sim_kv_destroy(rival.kv);
+    sim_kv_destroy(w.kv);
+}
+
+SCENARIO(strict_put_is_superseded, 5, "a strict put is confirmed after a round has absorbed a newer put");
+
 static void put_outlasts_a_ring(struct run *r)
 {
     uint32_t homes[PREFERENCE_MAX];

@@ -100,6 +100,7 @@
     X(put_after_newer_state)         \
     X(put_beside_full_disks)         \
     X(state_beside_lock)             \
+    X(strict_put_is_superseded)      \
     X(read_put_loses_a_verdict)      \
     X(put_outlasts_a_ring)           \
     X(races_without_a_verdict)       \
