@@ -106,13 +106,14 @@ static void acknowledgement_counted_twice(void)
     hunt_put(a, KEY, "one", HUNT_STRICT);
 }
 
-/* The first write reaches two replicas after the second write. */
+/* The first write reaches two replicas after the second write. The get comes before repair can hide that. */
 static void last_arrival_wins(void)
 {
     hunt_delay(a, 3000);
     hunt_put(a, KEY, "one", HUNT_SLOPPY);
     hunt_put(b, KEY, "two", HUNT_STRICT);
-    hunt_sleep(8000);
+    hunt_sleep(1500);
+    hunt_get(b, KEY, HUNT_STRICT);
 }
 
 /* After the healing, new gossip overtakes the delayed gossip. */
