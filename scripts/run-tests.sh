@@ -36,6 +36,7 @@ A script in tests/sim or tests/cluster can have these comment lines:
   # make test               `make test` runs the script; without this line only `make test-all` does
   # modes: release asan     `all` runs the script in these builds (default release)
   # long                    the script starts before the others
+  # alone                   the cluster test runs after the others, because their load would change its result
   # waits                   the cluster test mostly waits, so `all` runs it while the sanitizer builds compile
 
 With CI=true, a skipped case fails unless tests/allowed-skips.txt lists it.
@@ -348,13 +349,15 @@ runs_in() {
 
 # run_cluster MODE...
 run_cluster() {
-    local mode script long=() short=()
+    local mode script long=() short=() alone=()
     for mode; do
         for script in tests/cluster/*/*_test.sh; do
             if [ "$WHAT" = all ] && { ! runs_in "$mode" "$script" || marked "$script" waits; }; then
                 continue
             elif [ "$WHAT" = test ] && ! marked "$script" 'make test'; then
                 continue
+            elif marked "$script" alone; then
+                alone+=("$mode:$script")
             elif marked "$script" long; then
                 long+=("$mode:$script")
             else
@@ -363,6 +366,7 @@ run_cluster() {
         done
     done
     KV_TMP=${KV_TMP-$(lane_data || true)} run_lanes $CLUSTER_JOBS "${long[@]}" "${short[@]}"
+    KV_TMP=${KV_TMP-$(lane_data || true)} run_lanes 1 "${alone[@]}"
 }
 
 run_waiting() {
