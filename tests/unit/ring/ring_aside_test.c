@@ -190,9 +190,13 @@ struct late_eviction {
     uint32_t moving, staying;
 };
 
-static struct late_eviction late_eviction(void)
+static struct late_eviction late_eviction(uint32_t replicas)
 {
-    struct late_eviction e = {.b = bench_of(8)};
+    struct ring_value v = numbered_value(8, 0);
+    v.epoch = 10;
+    v.partitions = 256;
+    v.replicas = replicas;
+    struct late_eviction e = {.b.ring = ring_taking(&v)};
     away(&e.b, 3, 700);
     assert_step(&e.b, RING_SET_ASIDE);
     assert_step(&e.b, RING_TO_SWITCH);
@@ -216,7 +220,7 @@ static void miss_the_switch(struct bench *b, uint32_t id, uint64_t dead_us)
 static void an_eviction_ends_without_a_dead_old_replica(void **state)
 {
     (void)state;
-    struct late_eviction e = late_eviction();
+    struct late_eviction e = late_eviction(3);
     miss_the_switch(&e.b, e.moving, RING_GIVE_UP_US - 1);
     assert_step(&e.b, RING_WAIT);
     e.b.dead_us[e.moving] = RING_GIVE_UP_US;
@@ -226,12 +230,13 @@ static void an_eviction_ends_without_a_dead_old_replica(void **state)
     bench_end(&e.b);
 }
 
-/* The two may be cut off together, and still answer reads as a majority of the old replicas. */
+/* The two may be cut off together, and still answer reads as two of three old replicas, or prove an absence as two of four. */
 static void an_eviction_waits_while_a_majority_may_be_behind(void **state)
 {
     (void)state;
-    for (int is_removed = 0; is_removed <= 1; is_removed++) {
-        struct late_eviction e = late_eviction();
+    for (uint32_t round = 0; round < 4; round++) {
+        bool is_removed = round % 2;
+        struct late_eviction e = late_eviction(3 + round / 2);
         miss_the_switch(&e.b, e.moving, 10 * RING_UNDO_US);
         miss_the_switch(&e.b, e.staying, 10 * RING_UNDO_US);
         assert_step(&e.b, RING_WAIT);
@@ -242,6 +247,17 @@ static void an_eviction_waits_while_a_majority_may_be_behind(void **state)
         assert_step(&e.b, RING_FINISH);
         bench_end(&e.b);
     }
+}
+
+static void an_eviction_does_not_return_to_pending(void **state)
+{
+    (void)state;
+    struct late_eviction e = late_eviction(3);
+    for (uint32_t id = 1; id <= 8; id++)
+        miss_the_switch(&e.b, id, id == e.moving || id == 3 ? RING_UNDO_US : 0);
+    ask(&e.b, of_member(RING_REMOVE, e.moving));
+    assert_step(&e.b, RING_WAIT);
+    bench_end(&e.b);
 }
 
 static void a_hub_does_it_alike(void **state)
@@ -325,6 +341,7 @@ int main(void)
         cmocka_unit_test(no_return_begins_that_cannot_finish),
         cmocka_unit_test(an_eviction_ends_without_a_dead_old_replica),
         cmocka_unit_test(an_eviction_waits_while_a_majority_may_be_behind),
+        cmocka_unit_test(an_eviction_does_not_return_to_pending),
         cmocka_unit_test(a_hub_does_it_alike),
         cmocka_unit_test(it_comes_too_late),
         cmocka_unit_test(an_operator_removes_it),

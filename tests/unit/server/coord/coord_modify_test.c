@@ -276,9 +276,29 @@ static void a_lock_reports_the_version_that_met_its_condition(void **state)
     modify_deinit(&m);
 }
 
+/* A plain put may have a slow clock, so a newer put may have ended before it began. */
+static void only_a_strict_put_may_be_superseded(void **state)
+{
+    const struct row absent = row_absent(), put = {.kind = ROW_REGISTER, .stamp = {5, 1}};
+    for (int strict = 0; strict <= 1; strict++) {
+        struct modify c;
+        struct modify_base base = modify_begin(&absent, 10, 1024);
+        modify_init(&c, &(struct update){.what = UPDATE_PUT, .condition = UPDATE_IF_PRESENT}, &put);
+        c.strict = strict;
+        c.superseded = true;
+        modify_apply(&c, &base);
+        assert_int_equal(c.status, strict ? KV_OK : KV_E_CONDITION);
+        assert_int_equal(base.version, 0);
+        struct row result = modify_end(&base);
+        row_release(&result);
+        modify_deinit(&c);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_a_strict_put_may_be_superseded),
         cmocka_unit_test(each_change_alone),
         cmocka_unit_test(a_lock_reports_the_version_that_met_its_condition),
         cmocka_unit_test(a_remove_if_absent_writes_a_tombstone),

@@ -169,6 +169,32 @@ static void a_refused_accept_leaves_its_deeds(void **state)
     bench_destroy(&b);
 }
 
+static bool is_superseded_in(struct bench *b, const struct row *row, uint64_t put_hlc)
+{
+    struct deed asked = {.id = {put_hlc, 1}, .flags = DEED_PUT};
+    deeds_recall(b->node, TOKEN, row, &asked, 1);
+    return asked.flags & DEED_SUPERSEDED;
+}
+
+static void only_a_newer_absorbed_put_supersedes_a_put(void **state)
+{
+    struct bench b;
+    struct deed deeds[] = {{.id = {15, 1}, .fate = DEED_DONE, .flags = DEED_PUT},
+                           {.id = {18, 1}, .fate = DEED_DONE}};
+    struct msg_write first = {.row = guarded_row(visible_row("a", 10))};
+    struct msg_write second = {
+        .row = guarded_row(visible_row("b", 30)), .base = first.row.stamp, .deed_count = 2, .deeds = deeds};
+    begin(&b);
+    deeds_note(b.node, TOKEN, &first);
+    deeds_note(b.node, TOKEN, &second);
+    assert_true(is_superseded_in(&b, &second.row, 14));
+    assert_false(is_superseded_in(&b, &second.row, 16));
+    assert_false(is_superseded_in(&b, &first.row, 14));
+    row_release(&first.row);
+    row_release(&second.row);
+    bench_destroy(&b);
+}
+
 static void a_state_preempts_a_round_unless_the_key_is_locked(void **state)
 {
     struct bench b;
@@ -275,6 +301,7 @@ int main(void)
         cmocka_unit_test(a_forgotten_verdict_is_unknown),
         cmocka_unit_test(only_a_replica_of_the_same_quorum_vouches_for_earlier_puts),
         cmocka_unit_test(only_an_unread_put_can_be_withdrawn),
+        cmocka_unit_test(only_a_newer_absorbed_put_supersedes_a_put),
         cmocka_unit_test(a_refused_accept_leaves_its_deeds),
         cmocka_unit_test(repair_respects_the_promises_of_the_previous_process),
         cmocka_unit_test(a_late_row_is_stored_but_not_accepted),
