@@ -122,6 +122,7 @@ void expect_replaced(struct run *r, uint32_t node, uint32_t before, uint64_t ms)
 
 /* No node has called `node` dead so far. */
 void expect_never_dead(struct run *r, uint32_t node);
+bool takes_for_dead(struct run *r, uint32_t observer, uint32_t node);
 
 /* How far a node takes its wall clock to be ahead of its peers'. */
 int64_t lead_of(struct run *r, uint32_t node);

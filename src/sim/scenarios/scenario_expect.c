@@ -115,6 +115,11 @@ static void expect_belief(struct run *r, uint32_t node, bool alive, uint64_t ms)
                      node, alive ? "alive" : "dead");
 }
 
+bool takes_for_dead(struct run *r, uint32_t observer, uint32_t node)
+{
+    return sim_look_sees(sim_node(r->sim, observer), sim_member(r->sim, node)) >= MEMBER_DEAD;
+}
+
 void expect_dead(struct run *r, uint32_t node, uint64_t ms)
 {
     expect_belief(r, node, false, ms);

@@ -72,6 +72,20 @@ static void one_way_link(struct run *r)
 }
 SCENARIO(one_way_link, 5, "one link fails in one direction only");
 
+static void restart_behind_a_cut(struct run *r)
+{
+    cut(r, 1, 3);
+    for (uint32_t i = 0; i < 6; i++) {
+        rest(r, 3000);
+        crash(r, 3);
+        start(r, 3);
+        say(r, "n3 cannot reach n1, so it asks the others about n1");
+        rest(r, 1200);
+        expect(r, !takes_for_dead(r, 3, 1), "n3 knows that n1 is alive");
+    }
+}
+SCENARIO(restart_behind_a_cut, 5, "a node restarts while its link to one member is broken");
+
 static void ring_of_neighbours(struct run *r)
 {
     load(r, 0);

@@ -20,6 +20,7 @@
     X(cut_off_homes)                 \
     X(flaky_link)                    \
     X(one_way_link)                  \
+    X(restart_behind_a_cut)          \
     X(ring_of_neighbours)            \
     X(clogged_link)                  \
     X(clock_runs_ahead)              \

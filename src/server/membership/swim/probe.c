@@ -134,11 +134,15 @@ void swim_absent_tick(struct swim *s, struct outbox *out)
     if (s->absent.count == 0 || s->next_absent_us > s->now_us)
         return;
     bool young = s->now_us < s->young_until_us;
+    bool had_time_to_answer = s->now_us + SWIM_YOUNG_US >= s->young_until_us + s->config.probe_interval_us;
     uint32_t many = young ? s->config.indirect_probes : 1;
     for (uint32_t i = 0; i < many && i < s->absent.count; i++) {
         const struct swim_member *m = swim_order_pick(&s->absent, &s->prng);
         s->counters.probes++;
         ping(s, m, swim_next_sequence(s), out);
+        /* A member that has never answered counts as dead, but the others may know that only a link is broken. */
+        if (young && m->belief.generation == 0 && had_time_to_answer)
+            s->next_sync_us = s->now_us;
     }
     s->next_absent_us = s->now_us + (young ? s->config.probe_interval_us : s->config.dead_probe_interval_us);
 }

@@ -419,6 +419,29 @@ static void test_sync_by_digest(void **state)
     assert_null(answer_to_sync(MSG_SYNC_REPLY, whole->send.message.id, 0)); /* the end */
 }
 
+/* Members 2 to `last` keep answering. Returns how many push-pulls this node begins in the next ten seconds. */
+static uint32_t syncs_while_hearing(uint32_t last)
+{
+    uint32_t syncs = 0;
+    for (uint64_t end_us = now.mono_us + 10 * SECOND_US; now.mono_us < end_us; now.mono_us += 10000) {
+        for (uint32_t i = 2; i <= last; i++)
+            tell(i, 1, about(i, 1, (uint32_t)(now.mono_us / 10000), MEMBER_ALIVE, i));
+        outbox_reset(&out);
+        swim_tick(s, now, &out);
+        for (uint32_t i = 0; i < out.count; i++)
+            syncs += out.effects[i].type == EF_SEND && out.effects[i].send.message.type == MSG_SYNC;
+        (void)answer_to_sync(MSG_SYNC_REPLY, 1, 0);
+    }
+    return syncs;
+}
+
+/* Only this node's link to member 5 may be broken, and until it knows, it reports that member as dead. */
+static void test_asks_about_a_member_that_it_has_not_met(void **state)
+{
+    assert_in_range(syncs_while_hearing(MEMBERS - 1), 12, 15);
+    assert_in_range(syncs_while_hearing(MEMBERS), 0, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -439,6 +462,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_news_is_passed_on, setup, teardown),
         cmocka_unit_test_setup_teardown(test_news_is_not_late, setup, teardown),
         cmocka_unit_test_setup_teardown(test_sync_by_digest, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_asks_about_a_member_that_it_has_not_met, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
