@@ -63,8 +63,9 @@ struct asker {
     bool patient; /* REQ_PATIENT */
     enum lock_wait wait;
     /* recall.c */
-    struct stamp stamp; /* its client's: what tells it from all others */
-    bool again;         /* it may have been made before, by this node or another */
+    struct stamp stamp;     /* its client's: what tells it from all others */
+    bool again;             /* it may have been made before, by this node or another */
+    bool in_earlier_ballot; /* A ballot below its id may contain it. */
     enum history history;
     uint32_t asked;      /* the round in which homes were asked for it */
     struct deed found;   /* what they said, */
@@ -268,7 +269,7 @@ enum recall {
 };
 
 /* For PREPARE: the requests that homes are asked for. Their count. */
-uint32_t recall_ask(struct contest *c, struct arena *arena, const struct deed **out);
+uint32_t recall_ask(const struct updates *u, struct contest *c, struct arena *arena, const struct deed **out);
 void recall_heard(struct contest *c, const struct msg_read_reply *r, struct stamp ballot, uint32_t seat);
 
 /* Whether the acceptors that have answered cannot tell what became of some put. */

@@ -41,6 +41,17 @@ static bool has_expired(const struct asker *a, uint64_t hlc)
     return a->change.update.what == UPDATE_PUT && hlc >= (uint64_t)a->change.update.number;
 }
 
+/* Repair spreads the ballot beneath a put regardless of promises, so only a new ballot proves what it contains. A read
+ * needs no such proof, nor does a request that a mergeable state refuses. Every mergeable write preempts an accept, so on
+ * a busy key that request would starve its batch. */
+static bool relies_on_ballot(const struct asker *a, enum recall recall, const struct modify_base *base)
+{
+    uint8_t verb = a->change.update.what;
+    bool judges_value = verb == UPDATE_LOCK || (verb != UPDATE_PUT && !update_is_lock_verb(verb));
+    bool refused = recall == RECALL_MAKE && judges_value && a->change.status != KV_OK;
+    return verb != UPDATE_READ && !(refused && base->there && row_is_mergeable(&base->row));
+}
+
 static void fill(struct updates *u, const struct step *at, struct contest *c, struct modify_base *base)
 {
     uint64_t made = 0;
@@ -72,8 +83,8 @@ static void fill(struct updates *u, const struct step *at, struct contest *c, st
         uint64_t holder = base->lock.txn.origin;
         if (recall == RECALL_MAKE)
             apply(a, base);
-        /* Repair spreads the ballot beneath a put regardless of promises, so only a new ballot proves what it contains. */
-        base->rewrites |= row_is_overlaid(&c->newest) && a->change.update.what != UPDATE_READ;
+        base->rewrites |= row_is_overlaid(&c->newest) && relies_on_ballot(a, recall, base);
+        a->in_earlier_ballot |= c->ballot.hlc < a->stamp.hlc;
         list_remove(&a->link);
         list_push_back(&c->batch, &a->link);
         made += blob_bytes(base->row.payload).len;

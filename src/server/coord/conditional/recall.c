@@ -52,8 +52,15 @@ static bool needs_asking(const struct contest *c, const struct asker *a)
     return is_put(a) || (!reads(a) && is_late(a, c->ballot));
 }
 
+/* A replica whose table is new cannot vouch for the ids of the next DEED_SPAN_HLC, unless it learns that only later
+ * ballots can contain the request. That is worth a record at the replica only if the outcome would be unknown. */
+static bool is_only_in_later_ballots(const struct updates *u, const struct asker *a)
+{
+    return is_put(a) || (u->guarded && a->again && !a->in_earlier_ballot && !is_lock_verb(a));
+}
+
 /* `ballot` is still that of the last round: no row of this node is newer. */
-uint32_t recall_ask(struct contest *c, struct arena *arena, const struct deed **out)
+uint32_t recall_ask(const struct updates *u, struct contest *c, struct arena *arena, const struct deed **out)
 {
     struct deed *deeds = NULL;
     uint32_t count = 0;
@@ -67,7 +74,8 @@ uint32_t recall_ask(struct contest *c, struct arena *arena, const struct deed **
         a->asked = c->serial;
         a->unread = 0;
         a->of_row = (struct stamp){0, 0};
-        a->found = deeds[count++] = (struct deed){.id = deed_id(a), .flags = is_put(a) ? DEED_PUT : 0};
+        a->found = deeds[count++] =
+            (struct deed){.id = deed_id(a), .flags = is_only_in_later_ballots(u, a) ? DEED_PUT : 0};
     }
     *out = deeds;
     return count;

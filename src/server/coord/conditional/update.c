@@ -104,7 +104,7 @@ static void prepare(struct updates *u, const struct step *at, struct contest *c)
         return;
     }
     c->serial++;
-    uint32_t deed_count = recall_ask(c, &at->out->arena, &deeds);
+    uint32_t deed_count = recall_ask(u, c, &at->out->arena, &deeds);
     u->last_hlc = hlc_merge(u->last_hlc, at->hlc) + 2; /* An overlaid row is one above the clock. */
     c->ballot = (struct stamp){u->last_hlc, u->origin};
     c->phase = PHASE_PREPARE;
@@ -362,6 +362,7 @@ static struct asker *asker_create(const struct step *at, struct endpoint from, c
         .omits_value = q->omits_value,
         .stamp = q->row.stamp,
         .again = again,
+        .in_earlier_ballot = again,
         .least_hlc = again ? q->row.stamp.hlc + DEED_SLACK_HLC : 0,
     };
     modify_init(&a->change, &q->update, &q->row);

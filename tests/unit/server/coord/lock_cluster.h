@@ -50,6 +50,7 @@ struct cluster {
     uint32_t prepares, accepts; /* Rounds, as member 1 sees them. */
     uint64_t start_us, start_hlc;
     bool forgetful;
+    struct stamp tables_begin; /* Unless it is zero, the replicas know only the rows made after this one. */
 };
 
 static inline struct step cluster_step(struct cluster *c)
@@ -177,8 +178,9 @@ static inline void collect(struct cluster *c, uint32_t from)
     updates_check(c->nodes[from].updates);
 }
 
-static inline struct deed recall_deed(const struct cluster *c, struct stamp row, struct stamp id)
+static inline struct deed recall_deed(const struct cluster *c, struct stamp row, struct deed asked)
 {
+    struct stamp id = asked.id;
     if (c->forgetful)
         return (struct deed){.id = id, .fate = DEED_UNKNOWN};
     for (uint32_t i = c->history_count; i-- > 0;) {
@@ -194,7 +196,9 @@ static inline struct deed recall_deed(const struct cluster *c, struct stamp row,
         }
         row = w->base;
     }
-    return (struct deed){.id = id, .fate = DEED_NONE};
+    uint64_t since = c->tables_begin.hlc + (asked.flags & DEED_PUT ? 0 : DEED_SPAN_HLC);
+    bool vouches = stamp_is_zero(c->tables_begin) || id.hlc > since;
+    return (struct deed){.id = id, .fate = vouches ? DEED_NONE : DEED_UNKNOWN};
 }
 
 static inline void serve_read(struct cluster *c, const struct envelope *e)
@@ -206,7 +210,7 @@ static inline void serve_read(struct cluster *c, const struct envelope *e)
     a->promised = promised ? read->promise : a->promised;
     c->prepares += e->to == 1;
     for (uint32_t i = 0; i < read->deed_count; i++)
-        deeds[i] = recall_deed(c, a->row.stamp, read->deeds[i].id);
+        deeds[i] = recall_deed(c, a->row.stamp, read->deeds[i]);
     struct message reply = {
         .type = MSG_READ_REPLY,
         .id = e->message.id,

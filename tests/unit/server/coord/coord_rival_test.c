@@ -1,0 +1,131 @@
+/* Rounds that compete with another proposer or with mergeable writes. */
+#include "unit/mergeable.h"
+
+#include "model/guarded.h"
+#include "unit/server/coord/lock_cluster.h"
+
+enum { KEY, RIVAL = 1, PROPOSER = 2 };
+
+static struct cluster *c;
+
+static int set_up(void **state)
+{
+    c = cluster_create(1);
+    for (uint32_t id = 1; id <= NODES; id++)
+        updates_guard(c->nodes[id].updates, true);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    cluster_destroy(c);
+    return 0;
+}
+
+static uint32_t ask(uint32_t node, struct msg_request request, const char *value)
+{
+    return submit(c, node, KEY, request, bytes_str(value));
+}
+
+static const struct msg_response *reply_to(uint32_t request)
+{
+    run_for_ms(c, 1500);
+    assert_true(c->replied[request]);
+    return &c->replies[request];
+}
+
+static struct msg_request add(int64_t number)
+{
+    return (struct msg_request){.update = {.what = UPDATE_ADD, .number = number}};
+}
+
+static void assert_total(const char *value)
+{
+    const struct msg_response *r = reply_to(ask(RIVAL, add(0), ""));
+    assert_int_equal(r->status, KV_OK);
+    assert_true(bytes_eq(blob_bytes(r->row.payload), bytes_str(value)));
+}
+
+/* The key's replicas change after this write, so their deduplication tables begin with its row. */
+static void write_and_move(uint32_t node)
+{
+    uint32_t request = ask(node, add(1), "");
+    settle(c);
+    assert_int_equal(c->replies[request].status, KV_OK);
+    c->tables_begin = c->nodes[node].keys[KEY].row.stamp;
+    advance(c, 100 * MS);
+}
+
+/* The proposer's accept reaches nobody, which it cannot know, and a rival decides another row. */
+static uint32_t lose_to_a_rival(struct msg_request request)
+{
+    uint32_t id = ask(PROPOSER, request, "");
+    while (c->queue[0].message.type != MSG_WRITE)
+        deliver(c, 0);
+    while (c->queued)
+        lose(c, 0);
+    advance(c, 50 * MS);
+    uint32_t rival = ask(RIVAL, add(100), "");
+    run_for_ms(c, 20);
+    assert_true(c->replied[rival] && !c->replied[id]);
+    return id;
+}
+
+static void new_replicas_show_that_a_lost_accept_had_no_effect(void **state)
+{
+    write_and_move(RIVAL);
+    assert_int_equal(reply_to(lose_to_a_rival(add(10)))->status, KV_OK);
+    assert_total("111");
+}
+
+/* The first copy may have been part of a row that is older than the tables. */
+static void new_replicas_cannot_vouch_for_a_repeated_request(void **state)
+{
+    struct msg_request request = add(10);
+    request.flags = REQ_AGAIN;
+    write_and_move(RIVAL);
+    assert_int_equal(reply_to(ask(PROPOSER, request, ""))->status, KV_E_TIMEOUT);
+    assert_total("1");
+}
+
+/* The ballots of the one-round path keep the time of their prepare, which is before the request's id. */
+static void new_replicas_cannot_vouch_for_an_accept_of_the_one_round_path(void **state)
+{
+    write_and_move(PROPOSER);
+    assert_int_equal(reply_to(lose_to_a_rival(add(10)))->status, KV_E_TIMEOUT);
+}
+
+/* Every mergeable write preempts an accept, so on a busy key the requests of such a batch would time out. */
+static void a_refusal_because_of_a_state_needs_no_accept(void **state)
+{
+    const struct msg_request refused[] = {
+        {.update = {.what = UPDATE_LOCK}, .lock = {.txn = {1, 1}, .intent = LOCK_INTENT_PUT}},
+        {.update = {.what = UPDATE_APPEND}},
+        {.update = {.what = UPDATE_SET, .condition = UPDATE_IF_ABSENT}},
+    };
+    const int statuses[] = {KV_E_WRONG_TYPE, KV_E_WRONG_TYPE, KV_E_CONDITION};
+    assert_int_equal(reply_to(ask(RIVAL, add(1), ""))->status, KV_OK);
+    struct row counter = counter_of(1, cluster_step(c).hlc, 5);
+    for (uint32_t id = 1; id <= NODES; id++) {
+        assert_int_equal(row_merge(&c->nodes[id].keys[KEY].row, &counter, NULL), KV_OK);
+        assert_true(row_is_overlaid(&c->nodes[id].keys[KEY].row));
+    }
+    row_release(&counter);
+    uint32_t accepts = c->accepts;
+    for (size_t i = 0; i < sizeof refused / sizeof *refused; i++)
+        assert_int_equal(reply_to(ask(PROPOSER, refused[i], "x"))->status, statuses[i]);
+    assert_int_equal(c->accepts, accepts);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(new_replicas_show_that_a_lost_accept_had_no_effect, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(new_replicas_cannot_vouch_for_a_repeated_request, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(new_replicas_cannot_vouch_for_an_accept_of_the_one_round_path, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_refusal_because_of_a_state_needs_no_accept, set_up, tear_down),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
