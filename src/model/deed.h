@@ -74,7 +74,11 @@ struct deed {
     uint8_t flags;   /* enum deed_flag */
     uint8_t len;     /* of the value */
     int32_t status;
-    uint64_t expires_hlc;
+    union {
+        uint64_t expires_hlc;
+        /* In a question, unless it is 0: no earlier ballot contains the request. It is not above the id. */
+        uint64_t first_ballot_hlc;
+    };
     uint8_t value[DEED_VALUE_BYTES];
 };
 

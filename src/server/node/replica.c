@@ -533,6 +533,8 @@ void replica_message(struct node *n, struct endpoint from, struct message *m, bo
     case MSG_WRITE:
         if (rc == KV_OK)
             rc = write(n, from, m, counts);
+        else if (rc == KV_E_WRONG_RING)
+            deeds_note_refused(n, key_token(m->write.key), &m->write);
         if (rc != KV_OK)
             ack(n, from, m->id, rc);
         break;

@@ -63,9 +63,8 @@ struct asker {
     bool patient; /* REQ_PATIENT */
     enum lock_wait wait;
     /* recall.c */
-    struct stamp stamp;     /* its client's: what tells it from all others */
-    bool again;             /* it may have been made before, by this node or another */
-    bool in_earlier_ballot; /* A ballot below its id may contain it. */
+    struct stamp stamp; /* its client's: what tells it from all others */
+    bool again;         /* it may have been made before, by this node or another */
     enum history history;
     uint32_t asked;      /* the round in which homes were asked for it */
     struct deed found;   /* what they said, */
@@ -73,6 +72,7 @@ struct asker {
     position_set unread; /* The acceptors of that round that have answered with DEED_UNREAD. */
     uint64_t least_hlc;  /* A repetition may only be applied under a ballot from this time on. */
     struct stamp unapplied_in;
+    uint64_t first_ballot_hlc; /* See struct deed. It is 0 if the client has repeated the request. */
 };
 
 /* The acceptors of a round, by their positions in its quorum. A prepare counts as a read, and an accept as a write. */
@@ -269,11 +269,14 @@ enum recall {
 };
 
 /* For PREPARE: the requests that homes are asked for. Their count. */
-uint32_t recall_ask(const struct updates *u, struct contest *c, struct arena *arena, const struct deed **out);
+uint32_t recall_ask(struct contest *c, struct arena *arena, const struct deed **out);
 void recall_heard(struct contest *c, const struct msg_read_reply *r, struct stamp ballot, uint32_t seat);
 
-/* Whether the acceptors that have answered cannot tell what became of some put. */
+/* Whether the acceptors that have answered cannot tell what became of some put or repeated request. */
 bool recall_is_open(const struct updates *u, const struct contest *c);
+
+/* Whether the batch has a request whose answer the acceptors have recalled. */
+bool recall_has_answered(const struct contest *c);
 
 /* Of one that waits. */
 enum recall recall_judge(const struct updates *u, const struct contest *c, struct asker *a,

@@ -4,6 +4,7 @@
  * the holder's own, are still applied. When one of those removes the lock, the queue is walked from its head again, so a
  * release and the next LOCK share a round. */
 #include "server/coord/conditional/contest.h"
+#include "base/number.h"
 #include "server/coord/conditional/modify_lock.h"
 #include "kv_error.h"
 
@@ -84,7 +85,7 @@ static void fill(struct updates *u, const struct step *at, struct contest *c, st
         if (recall == RECALL_MAKE)
             apply(a, base);
         base->rewrites |= row_is_overlaid(&c->newest) && relies_on_ballot(a, recall, base);
-        a->in_earlier_ballot |= c->ballot.hlc < a->stamp.hlc;
+        a->first_ballot_hlc = min_u64(a->first_ballot_hlc, c->ballot.hlc);
         list_remove(&a->link);
         list_push_back(&c->batch, &a->link);
         made += blob_bytes(base->row.payload).len;

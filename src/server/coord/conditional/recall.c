@@ -52,15 +52,17 @@ static bool needs_asking(const struct contest *c, const struct asker *a)
     return is_put(a) || (!reads(a) && is_late(a, c->ballot));
 }
 
-/* A replica whose table is new cannot vouch for the ids of the next DEED_SPAN_HLC, unless it learns that only later
- * ballots can contain the request. That is worth a record at the replica only if the outcome would be unknown. */
-static bool is_only_in_later_ballots(const struct updates *u, const struct asker *a)
+/* A table that is new cannot vouch for the ids of the next DEED_SPAN_HLC, unless it learns which ballots can contain the
+ * request. The coordinator knows them if only its own accepts are in doubt. */
+static struct deed question_for(const struct asker *a)
 {
-    return is_put(a) || (u->guarded && a->again && !a->in_earlier_ballot && !is_lock_verb(a));
+    return (struct deed){.id = deed_id(a),
+                         .flags = is_put(a) ? DEED_PUT : 0,
+                         .first_ballot_hlc = a->again && !is_lock_verb(a) ? a->first_ballot_hlc : 0};
 }
 
 /* `ballot` is still that of the last round: no row of this node is newer. */
-uint32_t recall_ask(const struct updates *u, struct contest *c, struct arena *arena, const struct deed **out)
+uint32_t recall_ask(struct contest *c, struct arena *arena, const struct deed **out)
 {
     struct deed *deeds = NULL;
     uint32_t count = 0;
@@ -74,8 +76,7 @@ uint32_t recall_ask(const struct updates *u, struct contest *c, struct arena *ar
         a->asked = c->serial;
         a->unread = 0;
         a->of_row = (struct stamp){0, 0};
-        a->found = deeds[count++] =
-            (struct deed){.id = deed_id(a), .flags = is_only_in_later_ballots(u, a) ? DEED_PUT : 0};
+        a->found = deeds[count++] = question_for(a);
     }
     *out = deeds;
     return count;
@@ -128,9 +129,18 @@ bool recall_is_open(const struct updates *u, const struct contest *c)
     struct stamp ballot = contest_ballot_of(u, &c->newest);
     list_each (it, &c->waiting) {
         const struct asker *a = container_of(it, struct asker, link);
-        if (a->asked == c->serial && is_put(a) && is_late(a, ballot) && !is_known(a, ballot))
+        bool would_fail = is_put(a) || (a->again && !is_lock_verb(a));
+        if (a->asked == c->serial && would_fail && is_late(a, ballot) && !is_known(a, ballot))
             return true;
     }
+    return false;
+}
+
+bool recall_has_answered(const struct contest *c)
+{
+    list_each (it, &c->batch)
+        if (container_of(it, struct asker, link)->history == HISTORY_APPLIED)
+            return true;
     return false;
 }
 

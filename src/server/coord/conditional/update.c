@@ -104,7 +104,7 @@ static void prepare(struct updates *u, const struct step *at, struct contest *c)
         return;
     }
     c->serial++;
-    uint32_t deed_count = recall_ask(u, c, &at->out->arena, &deeds);
+    uint32_t deed_count = recall_ask(c, &at->out->arena, &deeds);
     u->last_hlc = hlc_merge(u->last_hlc, at->hlc) + 2; /* An overlaid row is one above the clock. */
     c->ballot = (struct stamp){u->last_hlc, u->origin};
     c->phase = PHASE_PREPARE;
@@ -310,7 +310,8 @@ static void prepared(struct updates *u, const struct step *at, struct contest *c
         return;
     }
     renew_batch(u, at, c);
-    struct prepared replies = seats_summarize(u, c, awaited);
+    /* A further reply may bring an undecided row, of which no replica knows whether it contains the recalled request. */
+    struct prepared replies = seats_summarize(u, c, recall_has_answered(c) ? 0 : awaited);
     switch (prepared_next_step(&replies)) {
     case NEXT_SKIP:
         keep_streak_for_holder(u, c, c->ballot);
@@ -362,7 +363,7 @@ static struct asker *asker_create(const struct step *at, struct endpoint from, c
         .omits_value = q->omits_value,
         .stamp = q->row.stamp,
         .again = again,
-        .in_earlier_ballot = again,
+        .first_ballot_hlc = again ? 0 : q->row.stamp.hlc,
         .least_hlc = again ? q->row.stamp.hlc + DEED_SLACK_HLC : 0,
     };
     modify_init(&a->change, &q->update, &q->row);

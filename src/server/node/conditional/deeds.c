@@ -15,7 +15,7 @@ struct chain {
     struct stamp rows[CHAIN_ROWS]; /* The newest comes first, and each was made from the next. */
     uint32_t row_count;
     uint64_t since;      /* every request in the row whose id is above is here */
-    uint64_t puts_since; /* The same for puts. */
+    uint64_t puts_since; /* The same for requests that no earlier ballot can contain, such as puts. */
     struct list deeds;   /* in the order of their rows */
     struct list by_use;  /* In deeds.empty while the chain is kept without deeds. */
 };
@@ -220,7 +220,8 @@ void deeds_recall(const struct node *n, uint64_t token, const struct row *row, s
         const struct kept *k = known ? map_get(&n->deeds.all, key_of(id)) : NULL;
         bool done = k && k->chain == c && stamp_cmp(k->deed.id, id) == 0 && stamp_cmp(k->row, ballot) <= 0;
         MUTANT(update_unrecalled, done = false);
-        bool none = id.hlc > (asked[i].flags & DEED_PUT ? puts_since : since);
+        bool none = id.hlc > (asked[i].flags & DEED_PUT ? puts_since : since) ||
+                    asked[i].first_ballot_hlc > puts_since;
         bool superseded = known && !done && (asked[i].flags & DEED_PUT) && has_absorbed_newer(c, ballot, id);
         asked[i] = done ? k->deed : (struct deed){.id = id, .flags = asked[i].flags & DEED_UNREAD};
         asked[i].flags |= superseded ? DEED_SUPERSEDED : 0;

@@ -95,6 +95,46 @@ static void new_replicas_cannot_vouch_for_an_accept_of_the_one_round_path(void *
     assert_int_equal(reply_to(lose_to_a_rival(add(10)))->status, KV_E_TIMEOUT);
 }
 
+static uint32_t last_to_answer(void)
+{
+    uint32_t homes[REPLICAS_MAX];
+    ring_homes(c->world->ring, ring_partition(c->world->ring, key_token(key_of(KEY))), homes);
+    return homes[NODES - 1];
+}
+
+/* Applies a request, and returns the copy that its client sends when the answer is lost. */
+static struct msg_request apply_once(void)
+{
+    struct msg_request request = add(10);
+    request.row.stamp = (struct stamp){cluster_step(c).hlc, 77};
+    assert_int_equal(reply_to(ask(RIVAL, request, ""))->status, KV_OK);
+    request.flags = REQ_AGAIN;
+    return request;
+}
+
+static void the_last_replica_is_awaited_if_only_it_can_recall_a_request(void **state)
+{
+    struct msg_request copy = apply_once();
+    for (uint32_t id = 1; id <= NODES; id++)
+        c->nodes[id].forgetful = id != last_to_answer();
+    assert_int_equal(reply_to(ask(PROPOSER, copy, ""))->status, KV_OK);
+    assert_total("10");
+}
+
+/* The first replica has missed the request's row, and only the last one has accepted a later row. */
+static void a_recalled_answer_is_not_given_up_for_an_undecided_row(void **state)
+{
+    struct msg_request copy = apply_once();
+    struct acceptor *first = &c->nodes[first_home(c, KEY)].keys[KEY];
+    struct node_model *last = &c->nodes[last_to_answer()];
+    row_release(&first->row);
+    first->row = row_absent();
+    last->keys[KEY].row.stamp.hlc++;
+    last->forgetful = true;
+    assert_int_equal(reply_to(ask(PROPOSER, copy, ""))->status, KV_OK);
+    assert_total("10");
+}
+
 /* Every mergeable write preempts an accept, so on a busy key the requests of such a batch would time out. */
 static void a_refusal_because_of_a_state_needs_no_accept(void **state)
 {
@@ -124,6 +164,10 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(new_replicas_cannot_vouch_for_a_repeated_request, set_up, tear_down),
         cmocka_unit_test_setup_teardown(new_replicas_cannot_vouch_for_an_accept_of_the_one_round_path, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(the_last_replica_is_awaited_if_only_it_can_recall_a_request, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_recalled_answer_is_not_given_up_for_an_undecided_row, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_refusal_because_of_a_state_needs_no_accept, set_up, tear_down),
     };

@@ -39,6 +39,7 @@ struct cluster {
     struct node_model {
         struct updates *updates;
         struct acceptor keys[KEYS];
+        bool forgetful;
     } nodes[NODES + 1];
     struct envelope queue[ENVELOPES_MAX];
     uint32_t queued;
@@ -197,7 +198,8 @@ static inline struct deed recall_deed(const struct cluster *c, struct stamp row,
         row = w->base;
     }
     uint64_t since = c->tables_begin.hlc + (asked.flags & DEED_PUT ? 0 : DEED_SPAN_HLC);
-    bool vouches = stamp_is_zero(c->tables_begin) || id.hlc > since;
+    bool vouches =
+        stamp_is_zero(c->tables_begin) || id.hlc > since || asked.first_ballot_hlc > c->tables_begin.hlc;
     return (struct deed){.id = id, .fate = vouches ? DEED_NONE : DEED_UNKNOWN};
 }
 
@@ -210,7 +212,8 @@ static inline void serve_read(struct cluster *c, const struct envelope *e)
     a->promised = promised ? read->promise : a->promised;
     c->prepares += e->to == 1;
     for (uint32_t i = 0; i < read->deed_count; i++)
-        deeds[i] = recall_deed(c, a->row.stamp, read->deeds[i]);
+        deeds[i] = c->nodes[e->to].forgetful ? (struct deed){.id = read->deeds[i].id}
+                                             : recall_deed(c, a->row.stamp, read->deeds[i]);
     struct message reply = {
         .type = MSG_READ_REPLY,
         .id = e->message.id,
