@@ -63,7 +63,8 @@ static void stale(struct client *c, uint64_t now_us, struct client_request *r)
     }
     if (r->put_stage == PUT_CONFIRMING)
         r->tried_count = 0; /* Another proposer would compete with this one. */
-    bool out = r->put_stage != PUT_STORING || r->fate != FATE_UNDONE || r->coordination.asked.waiting;
+    bool stored = r->put_stage == PUT_STORED || r->put_stage == PUT_CONFIRMING;
+    bool out = stored || r->fate != FATE_UNDONE || r->coordination.asked.waiting;
     for (uint32_t i = 0; i < CLIENT_TRIES_MAX; i++)
         out = out || r->tries[i].state == TRY_SENT;
     if (!out)
@@ -130,6 +131,9 @@ static bool is_answer(const struct client_request *r, const struct msg_response 
 {
     if (m->status == KV_OK || m->status == KV_E_NOT_FOUND || (client_is_causal_write(r) && m->refusal))
         return true;
+    /* A proposed put has no condition, and fails with the statuses of any other put. */
+    if (r->put_stage == PUT_PROPOSING)
+        return false;
     return client_is_update(r) && m->asked && m->status != KV_E_TIMEOUT && m->status != KV_E_UNAVAILABLE;
 }
 
@@ -203,6 +207,8 @@ void client_answer_take(struct client *c, uint64_t now_us, struct client_request
     }
     if (r->round == ROUND_STAMP) {
         client_trace_coordinator(c, r, t, m);
+        if (m->verdict == PUT_UNKNOWN)
+            client_put_propose(r);
         client_request_next_round(c, now_us, r);
         return;
     }
@@ -218,7 +224,9 @@ void client_answer_take(struct client *c, uint64_t now_us, struct client_request
     if (r->step)
         client_step_answered(r->step, m);
     client_result_response(c, r, t, p, m, now_us);
-    if (client_is_put(r) && status == KV_OK)
+    if (r->put_stage == PUT_PROPOSING && status == KV_OK)
+        client_put_confirmed(c, now_us, r, m);
+    else if (client_is_put(r) && status == KV_OK)
         client_put_judged(c, now_us, r, client_offers(r) ? m->verdict : PUT_UNJUDGED);
     else
         client_request_finish(c, now_us, r, status);

@@ -13,9 +13,9 @@ struct detour {
 static bool is_worthwhile(struct client *c, uint64_t now_us, const struct client_request *r,
                           const struct msg_response *m)
 {
-    return m->minority && r->put_stage != PUT_CONFIRMING && (r->done.op == CLIENT_GET || client_offers(r)) &&
-           !r->via && !(r->flags & KV_EXPLAIN) && !client_needs_hub(c, r) &&
-           client_route_reaches_majority(c, now_us, r);
+    return m->minority && !put_stage_is_round(r->put_stage) &&
+           (r->done.op == CLIENT_GET || client_offers(r)) && !r->via && !(r->flags & KV_EXPLAIN) &&
+           !client_needs_hub(c, r) && client_route_reaches_majority(c, now_us, r);
 }
 
 bool detour_begin(struct client *c, uint64_t now_us, struct client_request *r, const struct try *t,
@@ -42,7 +42,7 @@ bool detour_begin(struct client *c, uint64_t now_us, struct client_request *r, c
 
 void detour_give_up(struct client *c, uint64_t now_us, struct client_request *r)
 {
-    KV_ASSERT(r->put_stage != PUT_CONFIRMING);
+    KV_ASSERT(!put_stage_is_round(r->put_stage));
     struct detour kept = *r->detour;
     r->detour = NULL;
     client_answer_take(c, now_us, r, &kept.attempt, &kept.response);

@@ -34,6 +34,13 @@ void client_put_judged(struct client *c, uint64_t now_us, struct client_request 
     client_request_next_round(c, now_us, r);
 }
 
+void client_put_propose(struct client_request *r)
+{
+    r->put_stage = PUT_PROPOSING;
+    r->flags |= KV_THROUGH_NODE;
+    r->update = (struct update){.what = UPDATE_PUT, .condition = UPDATE_ALWAYS};
+}
+
 void client_put_confirmed(struct client *c, uint64_t now_us, struct client_request *r,
                           const struct msg_response *m)
 {
@@ -49,7 +56,8 @@ void client_put_confirmed(struct client *c, uint64_t now_us, struct client_reque
 
 void client_put_give_up(struct client *c, uint64_t now_us, struct client_request *r)
 {
-    if (r->put_stage == PUT_CONFIRMING && r->fate == FATE_UNKNOWN && now_us < r->deadline_us && !c->closed) {
+    if (put_stage_is_round(r->put_stage) && r->fate == FATE_UNKNOWN && now_us < r->deadline_us &&
+        !c->closed) {
         /* The application's next write must not begin before the lost confirmation has expired. */
         r->hedge_us = UINT64_MAX;
         r->retry_us = r->deadline_us;

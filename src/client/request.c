@@ -427,7 +427,7 @@ void client_request_fail(struct client *c, uint64_t now_us, struct client_reques
     client_homes_unanswered(r);
     if (r->detour) {
         detour_give_up(c, now_us, r);
-    } else if (r->put_stage != PUT_STORING) {
+    } else if (r->put_stage == PUT_PROPOSING ? r->fate == FATE_UNKNOWN : r->put_stage != PUT_STORING) {
         end_tries(r);
         client_put_give_up(c, now_us, r);
     } else {

@@ -348,7 +348,7 @@ struct client {
 /* Sent a second time only to nodes that recall it, else it could be made twice. */
 static inline bool client_is_update(const struct client_request *r)
 {
-    return r->done.op == CLIENT_UPDATE || r->put_stage == PUT_CONFIRMING;
+    return r->done.op == CLIENT_UPDATE || put_stage_is_round(r->put_stage);
 }
 
 static inline bool client_is_causal_write(const struct client_request *r)

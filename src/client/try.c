@@ -125,12 +125,12 @@ static void fill_request(const struct client *c, const struct client_request *r,
     bool stamp = r->round == ROUND_STAMP;
     bool again = client_causal_bound(r) || (r->done.op == CLIENT_UPDATE && r->fate == FATE_UNKNOWN);
     m->op = (uint8_t)request_op(r);
+    bool offers = client_offers(r) && (m->op == OP_PUT || stamp);
     m->wants_state = r->done.is_causal && m->op == OP_GET;
     m->flags = (uint8_t)((r->flags & KV_STRICT ? REQ_STRICT : 0) | (r->flags & KV_EXPLAIN ? REQ_EXPLAIN : 0) |
                          (r->flags & KV_LOCAL ? REQ_LOCAL : 0) | (again ? REQ_AGAIN : 0) |
                          (client_is_patient(r) ? REQ_PATIENT : 0) |
-                         (client_wants_local_quorum(r) ? REQ_LOCAL_QUORUM : 0) |
-                         (m->op == OP_PUT && client_offers(r) ? REQ_OFFER : 0));
+                         (client_wants_local_quorum(r) ? REQ_LOCAL_QUORUM : 0) | (offers ? REQ_OFFER : 0));
     m->r = stamp ? 0 : r->r; /* the first round of a strict put is always a majority */
     m->w = r->w;
     m->timeout_us = time_left_us(r, now_us);
@@ -138,7 +138,7 @@ static void fill_request(const struct client *c, const struct client_request *r,
     if (client_is_write(r) && !stamp)
         m->row = r->row;
     m->update = r->update;
-    if (r->put_stage == PUT_CONFIRMING)
+    if (put_stage_is_round(r->put_stage))
         m->update.number = (int64_t)hlc_add_ms(client_clock_peek(&c->clock, now_us), m->timeout_us / 1000);
     m->operation = r->causal.operation;
     if (r->step)

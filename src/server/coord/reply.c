@@ -115,6 +115,8 @@ void request_reply(struct coord *c, const struct step *t, struct request *r, int
     a->minority = request_needs_majority(r) && quorum_judge_majority(&r->quorum, &votes) != QUORUM_WON;
     if (r->op == OP_PUT && request_offers(r))
         a->verdict = (uint8_t)quorum_verdict(&r->quorum, request_verdicts(r));
+    else if (r->op == OP_STAMP && (r->flags & REQ_OFFER))
+        a->verdict = PUT_UNKNOWN;
     if (!row_is_wrapped(&owned))
         a->row.flags &= (uint8_t)~ROW_ROUND_FLAGS;
     if (r->trace_count)

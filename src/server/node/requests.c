@@ -5,6 +5,7 @@
 #include "server/node/internal.h"
 
 #include "model/value.h"
+#include "ring/quorum.h"
 
 /* With a longer round trip, the two rounds of Paxos come close to the 20 ms that a released client waits at least. */
 #define DISTANT_US 5000u
@@ -132,6 +133,12 @@ static void show_life_to_released_client(struct node *n, const struct inbound *c
         adopt_send(n, to_conn(c->id), 0);
 }
 
+/* Whether a strict put should go to its proposer instead of being offered. A round cannot wait for more than a majority. */
+static bool advises_round(const struct node *n, const struct msg_request *q)
+{
+    return q->w <= majority_of(n->ring->homes) && verdicts_are_unsteady(n, key_token(q->key));
+}
+
 static void request(struct node *n, struct inbound *c, struct message *m)
 {
     struct endpoint from = to_conn(c->id);
@@ -148,6 +155,8 @@ static void request(struct node *n, struct inbound *c, struct message *m)
         clock_receive(&n->clock, q->row.stamp.hlc);
         health_note_write(n, m);
     }
+    if (q->op == OP_STAMP && !advises_round(n, q))
+        q->flags &= (uint8_t)~REQ_OFFER; /* The coordinator gives that advice if the flag stays. */
     if (q->flags & REQ_LOCAL) {
         n->asked.local_gets++;
         replica_local_get(n, from, m);

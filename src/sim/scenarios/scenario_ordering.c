@@ -451,6 +451,35 @@ static void races_without_a_verdict(struct run *r)
 }
 
 SCENARIO(races_without_a_verdict, 5, "puts race while a replica is dead, and while it is removed");
+
+/* A round that begins between the two steps of the put hides it, and replicas forget their verdicts at the switch. */
+static void strict_put_races_a_new_factor(struct run *r)
+{
+    struct writer w = {.kv = sim_kv_create(sim_of(r))}, rival = {.kv = sim_kv_create(sim_of(r))};
+    uint32_t homes[PREFERENCE_MAX];
+    bool succeeded = true;
+    for (uint32_t change = 0; change < 6; change++) {
+        uint64_t epoch = epoch_of(r, 1);
+        set_factor(r, "", change % 2 ? 3 : 2);
+        for (uint32_t i = 0; epoch_of(r, 1) < epoch + 3 && i < 1000; i++) {
+            places_of(r, "k", homes);
+            submit(&w, homes[4], KV_STRICT,
+                   (struct client_order){.op = CLIENT_PUT, .key = bytes_str("k"), .value = bytes_str("1")});
+            rest(r, i % 8);
+            succeeded &=
+                update(r, &rival, homes[0], (struct kv_update){.what = KV_ADD, .number = 1}) == KV_OK;
+            succeeded &= await(r, &w) == KV_OK;
+        }
+        expect(r, epoch_of(r, 1) >= epoch + 3, "the replication factor changes");
+        rest(r, 1500);
+    }
+    expect(r, succeeded, "every request succeeds");
+    sim_kv_destroy(rival.kv);
+    sim_kv_destroy(w.kv);
+}
+
+SCENARIO(strict_put_races_a_new_factor, 5, "strict puts race with increments while the factor changes");
+
 static void rejected_put_is_read(struct run *r)
 {
     uint32_t homes[PREFERENCE_MAX];

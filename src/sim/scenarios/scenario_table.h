@@ -103,6 +103,7 @@
     X(state_beside_lock)             \
     X(strict_put_is_superseded)      \
     X(read_put_loses_a_verdict)      \
+    X(strict_put_races_a_new_factor) \
     X(put_outlasts_a_ring)           \
     X(races_without_a_verdict)       \
     X(cold_start_wrong_clock)        \

@@ -157,6 +157,8 @@ static void answer_request(struct world *w, uint32_t node, const struct message 
     r->acked = 2;
     r->minority = n->in_minority;
     r->verdict = q->op == OP_PUT ? n->verdict : 0;
+    if (q->op == OP_STAMP && (q->flags & REQ_OFFER) && n->ring_changes)
+        r->verdict = PUT_UNKNOWN;
     const struct row *row = find_row(w, q->key, false);
     bool dead = !row || row_is_dead(row, hlc_from_ms(wall_ms(w, n)));
     if (q->op == OP_GET && dead) {

@@ -117,12 +117,48 @@ static void an_answer_to_the_offer_is_no_confirmation(void **state)
         put_with_a_late_verdict(ms * MS);
 }
 
+/* The proposers answer with `status` after the first step, or not at all. */
+static const struct outcome *strict_put_in_a_ring_change(int status, uint8_t asked)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    world_begin(&w, homes, NULL);
+    for (uint32_t i = 1; i <= w.count; i++) {
+        w.nodes[i].ring_changes = true;
+        w.nodes[i].delay_us = 2 * MS;
+    }
+    assert_int_equal(world_put(&w, "key", "v", &(struct kv_request){.flags = KV_STRICT}, &outcomes[0]),
+                     KV_OK);
+    world_run(&w, MS);
+    for (uint32_t i = 1; i <= w.count; i++) {
+        w.nodes[i].say = status;
+        w.nodes[i].say_asked = asked;
+    }
+    world_finish(&w, &outcomes[0]);
+    assert_int_equal(offers(), 0);
+    assert_int_equal(w.seen[w.seen_count - 1].op, OP_UPDATE);
+    world_deinit(&w);
+    return &outcomes[0];
+}
+
+static void a_strict_put_skips_the_offer_while_the_ring_changes(void **state)
+{
+    const struct outcome *done = strict_put_in_a_ring_change(KV_OK, 3);
+    assert_true(done->status == KV_OK && !done->unordered && done->acked == 2 && done->stamp.hlc);
+    done = strict_put_in_a_ring_change(KV_E_UNAVAILABLE, 3);
+    assert_true(done->status == KV_E_UNAVAILABLE && !done->unknown);
+    assert_int_equal(strict_put_in_a_ring_change(KV_E_OVERLOADED, 3)->status, KV_E_OVERLOADED);
+    assert_int_equal(strict_put_in_a_ring_change(KV_E_BUSY, 3)->status, KV_E_TIMEOUT);
+    done = strict_put_in_a_ring_change(ANSWER_NOTHING, 0);
+    assert_true(done->status == KV_E_TIMEOUT && done->unknown);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(callers_share_one_put_after_a_confirmation),
         cmocka_unit_test(the_wait_for_a_missing_caller_is_short),
         cmocka_unit_test(no_put_waits_without_a_confirmation),
+        cmocka_unit_test(a_strict_put_skips_the_offer_while_the_ring_changes),
         cmocka_unit_test(an_answer_to_the_offer_is_no_confirmation),
         cmocka_unit_test(a_put_is_confirmed_although_other_nodes_have_refused_it),
     };

@@ -58,6 +58,7 @@ struct fake_node {
     bool say_applied;      /* ... and a put takes effect all the same */
     uint8_t verdict;       /* Its verdict on every put. */
     bool in_minority;      /* It stores puts on fallback nodes, and refuses conditional writes. */
+    bool ring_changes;     /* It advises strict puts to skip the offer. */
     bool no_ring;
     bool joins;          /* Its WELCOME names neither a member nor a hub. */
     uint32_t answers_as; /* The node that has taken over its address, or 0. */

@@ -4,6 +4,8 @@
 #include "base/mutant.h"
 #include "server/node/internal.h"
 
+#define RING_SPREAD_US UINT64_C(1000000)
+
 static bool may_be_forgotten(const struct node *n, uint64_t token, struct stamp put)
 {
     const struct verdicts *all = &n->verdicts;
@@ -136,11 +138,22 @@ static bool stays_replica(const struct node *n, uint32_t partition)
     return stays;
 }
 
+bool verdicts_are_unsteady(const struct node *n, uint64_t token)
+{
+    struct ring_slot slots[REPLICAS_MAX];
+    bool unsteady = n->now.mono_us < n->verdicts.steady_us;
+    for (uint32_t i = ring_slots(n->ring, ring_partition(n->ring, token), slots); i-- > 0;)
+        unsteady |= slots[i].from != slots[i].to;
+    return unsteady && support_allows(&n->support, FEATURES_ORDERING);
+}
+
 int verdicts_ring_set(struct node *n)
 {
     struct verdicts *all = &n->verdicts;
     const struct ring_value *ring = &n->ring->value;
-    if (!all->tenures)
+    if (all->tenures)
+        all->steady_us = n->now.mono_us + RING_SPREAD_US;
+    else
         all->tenures = calloc(ring->partitions, sizeof *all->tenures);
     if (!all->tenures)
         return KV_E_NO_MEMORY;

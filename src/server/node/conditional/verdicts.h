@@ -27,6 +27,7 @@ struct tenure {
 struct verdicts {
     struct tenure *tenures; /* One for each partition. */
     uint32_t homes;         /* The number of replicas in the last ring. */
+    uint64_t steady_us;     /* From then on, the other members have adopted the last ring too. */
     struct recent in_order, rejected;
     struct recent read;   /* The puts that a read has found in order. */
     uint64_t restart_hlc; /* The previous process may have rejected earlier puts for the sake of a round. */
@@ -62,6 +63,9 @@ bool verdicts_reject_read(struct node *n, uint64_t token, const struct row *row)
 
 /* The client of a put does not rely on its offer. Rejects the put from now on, unless a read may rely on it instead. */
 bool verdicts_withdraw(struct node *n, uint64_t token, struct stamp put);
+
+/* Whether a ring change may make the replicas forget their verdicts on a put of this key that is offered next. */
+bool verdicts_are_unsteady(const struct node *n, uint64_t token);
 
 void verdicts_start(struct node *n);
 int verdicts_ring_set(struct node *n);

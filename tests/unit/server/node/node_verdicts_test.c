@@ -129,6 +129,31 @@ static void only_a_replica_of_the_same_quorum_vouches_for_earlier_puts(void **st
     assert_false(vouches_after(spec(2, RING_STABLE, 0, three), spec(9, RING_STABLE, 0, three)));
 }
 
+static bool is_unsteady_under(struct bench *b, struct ring_spec ring)
+{
+    struct ring *own = b->node->ring;
+    b->node->ring = rings_make(&ring);
+    bool unsteady = verdicts_are_unsteady(b->node, TOKEN);
+    ring_destroy(b->node->ring);
+    b->node->ring = own;
+    return unsteady;
+}
+
+static void verdicts_are_unsteady_around_a_change_of_the_replicas(void **state)
+{
+    struct bench b;
+    begin(&b);
+    assert_false(verdicts_are_unsteady(b.node, TOKEN));
+    assert_true(is_unsteady_under(&b, spec(3, RING_PENDING, ids_to(3), ids_to(2))));
+    assert_int_equal(verdicts_ring_set(b.node), KV_OK);
+    assert_true(verdicts_are_unsteady(b.node, TOKEN));
+    tick_at(&b, b.now.mono_us + 1000000);
+    assert_false(verdicts_are_unsteady(b.node, TOKEN));
+    b.node->support.level[FEATURES_ORDERING] = 0; /* An older member would not understand the round. */
+    assert_false(is_unsteady_under(&b, spec(3, RING_PENDING, ids_to(3), ids_to(2))));
+    bench_destroy(&b);
+}
+
 static void only_an_unread_put_can_be_withdrawn(void **state)
 {
     struct bench b;
@@ -166,6 +191,39 @@ static void a_refused_accept_leaves_its_deeds(void **state)
     assert_int_equal(fate_in(&b, &refused.row, (struct stamp){16, 1}), DEED_NONE);
     row_release(&accepted.row);
     row_release(&refused.row);
+    bench_destroy(&b);
+}
+
+static void an_accept_under_another_ring_leaves_its_deeds(void **state)
+{
+    struct bench b;
+    struct deed put = {.id = {15, 1}, .fate = DEED_DONE};
+    struct row row = guarded_row(visible_row("a", 20));
+    bench_member(&b, 3);
+    struct endpoint proposer = member(&b, 2);
+    struct message m = message_of(&b, MSG_WRITE);
+    m.write = (struct msg_write){.key = bytes_str("k"), .row = row_ref(&row), .deed_count = 1, .deeds = &put};
+    m.ring_epoch++;
+    say(&b, proposer, &m);
+    assert_int_equal(sent(&b, MSG_WRITE_ACK)->write_ack.status, KV_E_WRONG_RING);
+    assert_int_equal(fate_in(&b, &row, put.id), DEED_DONE);
+    row_release(&row);
+    bench_destroy(&b);
+}
+
+static void a_new_table_vouches_for_the_ballots_after_its_first_row(void **state)
+{
+    struct bench b;
+    struct msg_write accept = {.row = guarded_row(visible_row("a", 30)), .base = {20, 1}};
+    struct deed asked[] = {
+        {.id = {25, 1}}, {.id = {25, 1}, .first_ballot_hlc = 20}, {.id = {25, 1}, .first_ballot_hlc = 21}};
+    begin(&b);
+    deeds_note(b.node, TOKEN, &accept);
+    deeds_recall(b.node, TOKEN, &accept.row, asked, 3);
+    assert_int_equal(asked[0].fate, DEED_UNKNOWN);
+    assert_int_equal(asked[1].fate, DEED_UNKNOWN);
+    assert_int_equal(asked[2].fate, DEED_NONE);
+    row_release(&accept.row);
     bench_destroy(&b);
 }
 
@@ -303,6 +361,9 @@ int main(void)
         cmocka_unit_test(only_an_unread_put_can_be_withdrawn),
         cmocka_unit_test(only_a_newer_absorbed_put_supersedes_a_put),
         cmocka_unit_test(a_refused_accept_leaves_its_deeds),
+        cmocka_unit_test(an_accept_under_another_ring_leaves_its_deeds),
+        cmocka_unit_test(a_new_table_vouches_for_the_ballots_after_its_first_row),
+        cmocka_unit_test(verdicts_are_unsteady_around_a_change_of_the_replicas),
         cmocka_unit_test(repair_respects_the_promises_of_the_previous_process),
         cmocka_unit_test(a_late_row_is_stored_but_not_accepted),
         cmocka_unit_test(a_state_preempts_a_round_unless_the_key_is_locked),
