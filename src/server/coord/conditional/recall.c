@@ -90,7 +90,7 @@ static void hear(struct asker *a, const struct deed *deed, struct stamp row)
     a->of_row = row;
 }
 
-/* Several COMMITs of one lock share an id, and all of them get the answer. */
+/* The copies of a request share an id, as do several COMMITs of one lock, and all of them get the answer. */
 static void hear_deed(struct contest *c, const struct deed *deed, struct stamp row, uint32_t seat)
 {
     list_each (it, &c->waiting) {
@@ -102,7 +102,7 @@ static void hear_deed(struct contest *c, const struct deed *deed, struct stamp r
         a->unread |= deed->flags & DEED_UNREAD ? 1u << seat : 0;
         if (is_put(a) && quorum_is_vetoed_by(&c->seats.quorum, a->unread))
             a->change.update.condition = UPDATE_ALWAYS;
-        if (!is_lock_verb(a) && !is_put(a))
+        if (!is_lock_verb(a) && !is_put(a) && !c->repeats)
             return;
     }
 }

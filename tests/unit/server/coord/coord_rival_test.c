@@ -135,6 +135,23 @@ static void a_recalled_answer_is_not_given_up_for_an_undecided_row(void **state)
     assert_total("10");
 }
 
+/* The first copy has waited for a lock, so one prepare asks about both copies under the same id. */
+static void both_copies_of_a_request_hear_what_the_replicas_recall(void **state)
+{
+    const struct msg_request lock = {.update = {.what = UPDATE_LOCK},
+                                     .lock = {.txn = {1, 1}, .intent = LOCK_INTENT_PUT}};
+    struct msg_request request = add(10);
+    request.row.stamp = (struct stamp){cluster_step(c).hlc, 77};
+    ask(PROPOSER, lock, "x");
+    uint32_t first = ask(PROPOSER, request, "");
+    run_for_ms(c, 200);
+    request.flags = REQ_AGAIN;
+    uint32_t second = ask(PROPOSER, request, "");
+    assert_int_equal(reply_to(first)->status, KV_OK); /* The resolver aborts the lock. */
+    assert_int_equal(reply_to(second)->status, KV_OK);
+    assert_total("10");
+}
+
 /* Every mergeable write preempts an accept, so on a busy key the requests of such a batch would time out. */
 static void a_refusal_because_of_a_state_needs_no_accept(void **state)
 {
@@ -168,6 +185,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_last_replica_is_awaited_if_only_it_can_recall_a_request, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_recalled_answer_is_not_given_up_for_an_undecided_row, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(both_copies_of_a_request_hear_what_the_replicas_recall, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_refusal_because_of_a_state_needs_no_accept, set_up, tear_down),
     };
