@@ -432,8 +432,8 @@ struct row modify_answer(struct modify *c, struct stamp stamp, uint32_t last)
     c->answer = row_absent();
     if (!row.kind)
         return row_absent();
-    /* The client checks its condition against this version, even if the same batch has aborted the lock and written the key. */
-    if (c->update.what == UPDATE_LOCK && c->status == KV_OK && c->version == 0 && last > 0)
+    /* A value from before the batch has a version already, even if the batch replaces it. */
+    if (c->update.what != UPDATE_ABORT && c->version == 0 && last > 0)
         return row;
     row.stamp = c->update.what == UPDATE_ABORT ? c->lock.id : answer_stamp(c, stamp, last);
     return row;

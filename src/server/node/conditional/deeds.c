@@ -226,7 +226,7 @@ void deeds_recall(const struct node *n, uint64_t token, const struct row *row, s
         asked[i] = done ? k->deed : (struct deed){.id = id, .flags = asked[i].flags & DEED_UNREAD};
         asked[i].flags |= superseded ? DEED_SUPERSEDED : 0;
         asked[i].fate = done ? DEED_DONE : none ? DEED_NONE : DEED_UNKNOWN;
-        if (done && stamp_cmp(k->row, row->stamp) != 0)
+        if (done && stamp_cmp(k->row, row->stamp) != 0 && stamp_cmp(k->row, row_visible_stamp(row)) != 0)
             asked[i].flags &= (uint8_t)~DEED_LAST;
     }
 }

@@ -246,7 +246,7 @@ static void the_versions_of_a_batch_rise_to_that_of_its_row(void **state)
     struct stamp previous = there.stamp;
     for (int i = 0; i < 4; i++) {
         struct row answer = modify_answer(&m[i], ballot, base.version);
-        assert_true(stamp_cmp(answer.stamp, previous) > 0);
+        assert_true(i ? stamp_cmp(answer.stamp, previous) > 0 : stamp_cmp(answer.stamp, there.stamp) == 0);
         previous = answer.stamp;
         row_release(&answer);
         modify_deinit(&m[i]);

@@ -227,6 +227,34 @@ static void a_new_table_vouches_for_the_ballots_after_its_first_row(void **state
     bench_destroy(&b);
 }
 
+static bool is_last_in(struct bench *b, const struct row *row, struct stamp id)
+{
+    struct deed asked = {.id = id};
+    deeds_recall(b->node, TOKEN, row, &asked, 1);
+    assert_int_equal(asked.fate, DEED_DONE);
+    return asked.flags & DEED_LAST;
+}
+
+/* Otherwise the repeated request would report a version that the key never had. */
+static void a_request_stays_the_last_while_its_value_keeps_its_version(void **state)
+{
+    struct bench b;
+    struct deed deed = {.id = {15, 1}, .fate = DEED_DONE, .flags = DEED_LAST};
+    struct msg_write made = {.row = guarded_row(visible_row("a", 20)), .deed_count = 1, .deeds = &deed};
+    struct msg_write rewritten = {.row = guarded_row(unlocked_row("a", 20, 30)), .base = made.row.stamp};
+    struct msg_write replaced = {.row = guarded_row(visible_row("b", 40)), .base = rewritten.row.stamp};
+    begin(&b);
+    deeds_note(b.node, TOKEN, &made);
+    deeds_note(b.node, TOKEN, &rewritten);
+    assert_true(is_last_in(&b, &rewritten.row, deed.id));
+    deeds_note(b.node, TOKEN, &replaced);
+    assert_false(is_last_in(&b, &replaced.row, deed.id));
+    row_release(&made.row);
+    row_release(&rewritten.row);
+    row_release(&replaced.row);
+    bench_destroy(&b);
+}
+
 static bool is_superseded_in(struct bench *b, const struct row *row, uint64_t put_hlc)
 {
     struct deed asked = {.id = {put_hlc, 1}, .flags = DEED_PUT};
@@ -361,6 +389,7 @@ int main(void)
         cmocka_unit_test(only_an_unread_put_can_be_withdrawn),
         cmocka_unit_test(only_a_newer_absorbed_put_supersedes_a_put),
         cmocka_unit_test(a_refused_accept_leaves_its_deeds),
+        cmocka_unit_test(a_request_stays_the_last_while_its_value_keeps_its_version),
         cmocka_unit_test(an_accept_under_another_ring_leaves_its_deeds),
         cmocka_unit_test(a_new_table_vouches_for_the_ballots_after_its_first_row),
         cmocka_unit_test(verdicts_are_unsteady_around_a_change_of_the_replicas),
