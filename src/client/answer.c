@@ -319,6 +319,8 @@ static void deliver(struct client *c, uint64_t now_us, struct try *t, struct cli
 
 void client_answer(struct client *c, uint64_t now_us, struct client_node *p, const struct message *m)
 {
+    if (m->type == MSG_RING && m->id == 0 && !m->ring.value) /* Its header announces a new ring. */
+        return;
     if (m->id == CLIENT_PING_ID || (m->type == MSG_RING && m->id == 0)) {
         p->ping_out = p->ping_out && m->id != CLIENT_PING_ID;
         bool searching = c->locality.state == LOCALITY_SEARCHING;

@@ -389,6 +389,25 @@ void conns_ring_changed(struct node *n)
     map_each(&n->conns.map, close_if_no_member, n);
 }
 
+/* An idle client would keep a clock from before the switch, and replicas have no verdict on a put with such a timestamp.
+ * It would also keep sending to a member that is about to exit. The header tells it the time and the epoch. */
+static void announce_ring(uint64_t id, void *inbound, void *node)
+{
+    struct node *n = node;
+    const struct inbound *c = inbound;
+    if (c->member || c->guest || c->release < RELEASE_0_5 || outbox_room(n->out) < OUT_MAX / 2)
+        return;
+    if (adopt_leaving(n) && n->topology == TOPOLOGY_RING)
+        adopt_send(n, to_conn(id), 0);
+    else
+        outbox_send(n->out, to_conn(id), MSG_RING, 0);
+}
+
+void conns_announce_ring(struct node *n)
+{
+    map_each(&n->conns.map, announce_ring, n);
+}
+
 void conns_deinit(struct node *n)
 {
     map_deinit_freeing(&n->conns.map);

@@ -252,6 +252,7 @@ void conns_refuse(struct node *n, struct endpoint at, int status, const char *te
 void conns_closed(struct node *n, uint64_t id);
 void conns_answered(struct node *n, uint64_t id);
 void conns_ring_changed(struct node *n); /* closes those of members that are none any more */
+void conns_announce_ring(struct node *n);
 void conns_deinit(struct node *n);
 
 /* ---- adopt.c ---- */

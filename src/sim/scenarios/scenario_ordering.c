@@ -480,6 +480,51 @@ static void strict_put_races_a_new_factor(struct run *r)
 
 SCENARIO(strict_put_races_a_new_factor, 5, "strict puts race with increments while the factor changes");
 
+static void idle_client_after_a_switch(struct run *r)
+{
+    struct writer w = {.kv = sim_kv_create(sim_of(r))}, rival = {.kv = sim_kv_create(sim_of(r))};
+    shift_clock(r, 1, 300);
+    for (uint32_t node = 2; node <= 4; node++) {
+        begin_put(&w, node, "other", "0");
+        (void)await(r, &w);
+    }
+    rest(r, 3000);
+    set_factor(r, "", 4);
+    expect_phase(r, RING_SWITCH, 10000);
+    expect_phase(r, RING_STABLE, 10000);
+    rest(r, 50);
+    begin_put(&rival, 1, "k", "1");
+    expect(r, await(r, &rival) == KV_OK, "a put takes its timestamp from the fast clock");
+    begin_put(&w, 2, "k", "2");
+    expect(r, await(r, &w) == KV_OK && !w.unordered, "the idle client's put is ordered");
+    expect(r, reads(r, 3, KV_STRICT, "k", "2"), "the later put wins");
+    sim_kv_destroy(rival.kv);
+    sim_kv_destroy(w.kv);
+}
+
+SCENARIO(idle_client_after_a_switch, 5, "an idle client puts just after a ring change, with a slower clock");
+
+static bool has_exited(struct sim *s, void *node)
+{
+    return !sim_node(s, *(const uint32_t *)node);
+}
+
+static void addition_as_its_actor_leaves(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    rest(r, 3000);
+    places_of(r, "a", homes);
+    for (uint32_t i = 0; i < 20; i++)
+        add(r, &w, 1);
+    leave(r, homes[0]);
+    expect(r, sim_run_until(sim_of(r), has_exited, &homes[0], TIMEOUT_MAX_US), "the first replica exits");
+    add(r, &w, 1);
+    sim_kv_destroy(w.kv);
+}
+
+SCENARIO(addition_as_its_actor_leaves, 5, "an idle client adds to a counter just as its first replica exits");
+
 static void rejected_put_is_read(struct run *r)
 {
     uint32_t homes[PREFERENCE_MAX];

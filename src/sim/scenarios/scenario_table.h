@@ -104,6 +104,8 @@
     X(strict_put_is_superseded)      \
     X(read_put_loses_a_verdict)      \
     X(strict_put_races_a_new_factor) \
+    X(idle_client_after_a_switch)    \
+    X(addition_as_its_actor_leaves)  \
     X(put_outlasts_a_ring)           \
     X(races_without_a_verdict)       \
     X(cold_start_wrong_clock)        \

@@ -419,6 +419,7 @@ static void put_in_force(struct node *n, struct ring *next, struct blob *value)
         blob_unref(value);
         return;
     }
+    bool switches = next->value.phase == RING_SWITCH || (old && old->value.phase == RING_SWITCH);
     n->ring = next;
     n->self = self && !given_up(self) ? self->id : 0;
     int rc = set_value(n, value);
@@ -432,6 +433,8 @@ static void put_in_force(struct node *n, struct ring *next, struct blob *value)
     log_place(n);
     mark_member(n);
     conns_ring_changed(n);
+    if (switches)
+        conns_announce_ring(n);
     stores_ring_changed(n);
     addresses_ring_changed(n);
     change_ring_changed(n);
