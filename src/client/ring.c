@@ -58,7 +58,7 @@ void client_ring_heard(struct client *c, uint64_t now_us, struct client_node *p,
 static struct client_node *node_of(const struct client *c, uint32_t member)
 {
     struct client_node *p = map_get(&c->members, member);
-    for (uint32_t i = 0; i < c->node_count && (!p || p->member != member); i++)
+    for (uint32_t i = 0; i < c->node_count && (!p || p->member != member || p->state != NODE_READY); i++)
         if (c->nodes[i]->state == NODE_READY && c->nodes[i]->member == member)
             p = c->nodes[i];
     return p;

@@ -312,6 +312,24 @@ static void a_changing_ring_is_followed(void **state)
     }
 }
 
+/* An evicted member has come back at a new address, and the client has met it there before the ring lists it again. */
+static void a_returning_member_is_asked_where_it_is_connected(void **state)
+{
+    struct world w;
+    struct client_node *old_address;
+    world_init(&w, 5, 0, NULL);
+    world_warm_all(&w);
+    struct client_node *connected = map_get(&w.client->members, 2);
+    assert_int_equal(connected->state, NODE_READY);
+    assert_int_equal(client_node_add(w.client, &(struct addr){"127.0.0.1", 9}, &old_address), KV_OK);
+    old_address->member = 2;
+    assert_int_equal(map_set(&w.client->members, 2, old_address), KV_OK);
+    world_ring(&w);
+    hear_of_ring(&w);
+    assert_ptr_equal(map_get(&w.client->members, 2), connected);
+    world_deinit(&w);
+}
+
 /* Epoch after epoch under load, with the members that come and go: no request fails for it. */
 static void rings_change_under_load(void **state)
 {
@@ -523,6 +541,7 @@ int main(void)
         cmocka_unit_test(newer_ring_is_fetched_and_used),
         cmocka_unit_test(newer_ring_is_asked_for_at_a_random_time),
         cmocka_unit_test(a_changing_ring_is_followed),
+        cmocka_unit_test(a_returning_member_is_asked_where_it_is_connected),
         cmocka_unit_test(rings_change_under_load),
         cmocka_unit_test(vanished_node_costs_nothing),
         cmocka_unit_test(stopped_node_is_avoided_until_it_answers),
