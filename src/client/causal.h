@@ -41,6 +41,10 @@ bool client_causal_bound(const struct client_request *r);
 /* Whether the node that the write is bound to has failed for good. */
 bool client_causal_orphaned(const struct client_request *r);
 
+/* Whether `p` is about to leave the ring. It would refuse the write, or exit first and leave the outcome unknown. */
+bool client_causal_must_avoid(const struct client *c, const struct client_request *r,
+                              const struct client_node *p);
+
 /* Called before the write is sent to `p`. Returns false if the request has ended instead. */
 bool client_causal_sending(struct client *c, uint64_t now_us, struct client_request *r,
                            struct client_node *p);

@@ -228,6 +228,13 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t)
         client_request_fail(c, now_us, r);
         return;
     }
+    if (client_causal_must_avoid(c, r, p)) {
+        r->refusal = (struct refusal){.status = KV_E_WRONG_RING, .node = p};
+        client_try_end(t);
+        client_ring_want(c, now_us, p);
+        client_request_retry(c, now_us, r, REROUTE_US, ++r->again);
+        return;
+    }
     if (client_is_causal_write(r) && r->round == ROUND_FINAL && !client_causal_sending(c, now_us, r, p))
         return;
     if (r->done.op == CLIENT_CHANGE && release_known_before(p->release, RELEASE_0_4) &&
