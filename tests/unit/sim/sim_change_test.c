@@ -389,6 +389,26 @@ static void random_fault(struct chaos *c)
     c->up[node] = !c->up[node];
 }
 
+/* A member that was given up for a change exits when it hears of that. kvd then restarts by itself, and the queued
+ * changes may be waiting for it. */
+static void keep_running_until_rest(struct sim *s, uint32_t members)
+{
+    uint64_t end_us = sim_now_us(s) + 200 * SECOND_US;
+    uint32_t started;
+    do {
+        started = 0;
+        for (uint32_t i = 1; i <= members; i++) {
+            if (!sim_node(s, i)) {
+                sim_start(s, i);
+                started++;
+            }
+        }
+        sim_run(s, SECOND_US);
+        expect(s, sim_now_us(s) < end_us);
+    } while (started || !at_rest(s, &(struct rest){members}));
+    expect_rest(s, members);
+}
+
 /* Changes of weight and zone, six nodes of which one or two are down at any time, proposers that die with
  * half of the work done: whatever was asked for and taken is carried out, and no row is lost. */
 static void changes_survive_their_drivers(void **state)
@@ -402,13 +422,7 @@ static void changes_survive_their_drivers(void **state)
             random_change(&c);
             sim_run(c.s, prng_below(sim_prng(c.s), 3 * SECOND_US));
         }
-        /* One that was given up for a change leaves when it hears of that, and is started again. */
-        for (int round = 0; round < 2; round++) {
-            for (uint32_t i = 1; i <= 6; i++)
-                if (!sim_node(c.s, i))
-                    sim_start(c.s, i);
-            expect_rest(c.s, 6);
-        }
+        keep_running_until_rest(c.s, 6);
         const char *why;
         expect(c.s, sim_failed(c.s, &why) == 0);
         for (uint32_t i = 1; i <= 6; i++)
