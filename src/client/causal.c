@@ -164,7 +164,7 @@ bool client_causal_must_avoid(const struct client *c, const struct client_reques
     if (!client_is_causal_write(r) || r->round != ROUND_FINAL || client_causal_bound(r))
         return false;
     const struct member *m = ring_value_find(&c->ring_value, p->member);
-    return c->ring_value.phase == RING_SWITCH && m && m->weight == 0 && m->old_weight > 0;
+    return c->ring_value.phase == RING_SWITCH && m && ring_value_leaving(m);
 }
 
 bool client_causal_sending(struct client *c, uint64_t now_us, struct client_request *r, struct client_node *p)

@@ -128,6 +128,12 @@ const struct member *ring_value_find_name(const struct ring_value *v, const char
 const struct member *ring_value_find_store(const struct ring_value *v,
                                            uint64_t store_id); /* No member has store 0. */
 
+/* The change that is under way takes all of the member's share. */
+static inline bool ring_value_leaving(const struct member *m)
+{
+    return m->weight == 0 && m->old_weight > 0;
+}
+
 static inline bool ring_value_aside(const struct member *m)
 {
     return m->weight == 0 && m->old_weight == 0;

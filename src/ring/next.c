@@ -41,7 +41,7 @@ static bool given_up_is_past(const struct view *w, uint32_t partition)
 static bool leaves(const struct view *w, uint32_t member)
 {
     const struct member *m = &w->v->members[member];
-    return m->weight == 0 && m->old_weight > 0 && !m->dead;
+    return ring_value_leaving(m) && !m->dead;
 }
 
 /* A vote for a member that is down could cost the others their majority (liveness). */

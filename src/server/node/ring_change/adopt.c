@@ -27,7 +27,7 @@ uint64_t adopt_epoch(const struct node *n)
 bool adopt_leaving(const struct node *n)
 {
     const struct member *m = n->ring ? ring_value_find(&n->ring->value, n->self) : NULL;
-    return m && m->weight == 0 && m->old_weight > 0;
+    return m && ring_value_leaving(m);
 }
 
 bool adopt_stays(const struct node *n)

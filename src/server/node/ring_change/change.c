@@ -127,7 +127,7 @@ static bool awaits_drain(const struct node *n, const struct ring_word *words)
         return false;
     for (uint32_t i = 0; i < v->member_count; i++) {
         const struct member *m = &v->members[i];
-        bool leaves = m->weight == 0 && m->old_weight > 0 && !m->dead && words[i].alive;
+        bool leaves = ring_value_leaving(m) && !m->dead && words[i].alive;
         const struct peer *p = peers_find(n, m->id);
         /* Another message of the new epoch may precede the report that replaces the one from before the switch. */
         if (leaves && ((p && p->progress_epoch < v->epoch) || words[i].whole_epoch != v->source_epoch))
