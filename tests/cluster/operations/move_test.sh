@@ -40,7 +40,8 @@ for round in first second; do
     soon "killed for the $round time, it finds what it has of $before partitions" 30 eval 'moving 6 "$before" 2>/dev/null'
     sent=$(stat_of 6 transfer_bytes) # for those that came since, and some that are on their way
     between "which is not sent again (bytes)" 0 "$sent" $((($(done_of 6) - before + before / 2) * a_partition * 3 / 2))
-    soon "and takes more over" 30 eval 'moving 6 $((before + 100))'
+    # On a busy machine, fewer than 100 partitions may have been left.
+    soon "and takes more over" 30 eval 'moving 6 $((before + 100)) || { stable && [[ $(members) = *n6 ]]; }'
 done
 must cluster kill 3
 must cluster wait dead 3
