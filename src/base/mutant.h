@@ -147,6 +147,7 @@
     X(order_ignores_lock, "a put is in order beside a lock")                              \
     X(order_unreserved, "a put preempts a round")                                         \
     X(order_read_put_withdrawn, "a put is applied again after a read has returned it")    \
+    X(order_resize_ignored, "half of the replicas withdraw a put from before a resize")   \
     X(order_ring_erases_verdicts, "any ring change makes a replica forget its verdicts")  \
     X(order_plain_put_superseded, "a put yields to an earlier put with a faster clock")   \
     X(order_put_replaces_lock, "a put replaces a lock or a ballot")                       \

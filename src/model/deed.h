@@ -65,7 +65,10 @@ enum deed_flag {
         1 << 4, /* In an answer: no read has found the put in order at this replica, and none will. */
     DEED_SUPERSEDED =
         1 << 5, /* In an answer: the row, or one that it was made from, has absorbed a newer put. */
-    DEED_FLAGS = DEED_VALUE | DEED_LARGE | DEED_LAST | DEED_PUT | DEED_UNREAD | DEED_SUPERSEDED,
+    DEED_RESIZED =
+        1 << 6, /* With DEED_UNREAD: the key may have had one replica more or less when the put was read. */
+    DEED_FLAGS =
+        DEED_VALUE | DEED_LARGE | DEED_LAST | DEED_PUT | DEED_UNREAD | DEED_SUPERSEDED | DEED_RESIZED,
 };
 
 struct deed {

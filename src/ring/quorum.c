@@ -15,7 +15,7 @@ struct quorum quorum_among(uint32_t replicas, uint32_t size)
     return q;
 }
 
-static bool is_resizing(const struct ring *ring)
+bool quorum_is_resizing(const struct ring *ring)
 {
     const struct ring_pair *last = ring->twin_width ? &ring->pairs[ring->twin_width - 1] : NULL;
     return last && (last->from == RING_NOBODY || last->to == RING_NOBODY);
@@ -25,7 +25,8 @@ static bool is_resizing(const struct ring *ring)
 static bool replica_count_may_have_varied(const struct ring *ring)
 {
     const struct ring_value *v = &ring->value;
-    return v->datacenter_count > 0 || is_resizing(ring) || (v->epoch > 1 && v->member_count <= v->replicas);
+    return v->datacenter_count > 0 || quorum_is_resizing(ring) ||
+           (v->epoch > 1 && v->member_count <= v->replicas);
 }
 
 /* A majority of another number of replicas can be just half of the present ones: 3 of 5 become 3 of 6. The other half
@@ -40,7 +41,7 @@ struct quorum quorum_of_ring(const struct ring *ring, struct quorum_level level)
     q.sloppy = level.sloppy;
     if (replica_count_may_have_varied(ring) && (level.scope == SCOPE_GLOBAL || v->phase != RING_STABLE))
         q.cover = (uint8_t)majority_of(q.homes);
-    if (is_resizing(ring))
+    if (quorum_is_resizing(ring))
         q.veto = (uint8_t)majority_of(q.homes);
     return q;
 }

@@ -70,6 +70,9 @@ struct quorum quorum_of_ring(const struct ring *ring, struct quorum_level level)
 /* A write quorum for callers that have no ring. A `size` of 0 means a majority. */
 struct quorum quorum_among(uint32_t replicas, uint32_t size);
 
+/* Whether the change that is under way adds or removes a slot of every partition. */
+bool quorum_is_resizing(const struct ring *ring);
+
 /* A size that is a majority both before and after the change that is under way. */
 uint32_t quorum_lasting_majority(const struct ring_value *ring);
 

@@ -154,6 +154,9 @@ void request_place_again(struct coord *c, struct request *r, bool one_change)
     memcpy(old, r->targets, before.width * sizeof *old);
     memset(where, UINT8_MAX, sizeof where);
     request_place(c, r);
+    if (one_change &&
+        before.veto > r->quorum.veto) /* The verdicts that are kept were given for the larger veto. */
+        r->quorum.veto = before.veto;
     for (uint32_t i = 0; i < before.width; i++) {
         uint32_t p = request_position(r, old[i].peer->member);
         if (p == PLAN_NONE) {

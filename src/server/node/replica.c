@@ -198,7 +198,7 @@ static int write(struct node *n, struct endpoint from, struct message *m, bool c
     if (rc == KV_E_AGAIN && promise_holds_up(n, w))
         return held_keep(n, from, m, counts);
     if (rc == KV_E_AGAIN)
-        deeds_note_refused(n, key_token(w->key), w);
+        deeds_note(n, key_token(w->key), w);
     if (rc == KV_E_AGAIN && (w->flags & WRITE_HANDOFF))
         catchup_hint_held_back(n);
     if (rc == KV_OK && w->hint_count &&
@@ -306,8 +306,8 @@ static int read(struct node *n, struct endpoint from, const struct message *m, b
     if (op->asked)
         memcpy(op->asked, m->read.deeds, op->asked_count * sizeof *op->asked);
     for (struct deed *asked = op->asked; asked && asked < op->asked + op->asked_count; asked++)
-        if ((asked->flags & DEED_PUT) && verdicts_withdraw(n, op->token, asked->id))
-            asked->flags |= DEED_UNREAD;
+        if (asked->flags & DEED_PUT)
+            asked->flags |= verdicts_withdraw(n, op->token, asked->id);
     return KV_OK;
 }
 
@@ -534,7 +534,7 @@ void replica_message(struct node *n, struct endpoint from, struct message *m, bo
         if (rc == KV_OK)
             rc = write(n, from, m, counts);
         else if (rc == KV_E_WRONG_RING)
-            deeds_note_refused(n, key_token(m->write.key), &m->write);
+            deeds_note(n, key_token(m->write.key), &m->write);
         if (rc != KV_OK)
             ack(n, from, m->id, rc);
         break;

@@ -1,74 +1,13 @@
 /* Scenarios of ordered writes that need too many coincidences for the random workload. */
 #include "sim/world/internal.h"
 #include "sim/scenarios/scenario_table.h"
+#include "sim/scenarios/writer.h"
 
 #include <stdio.h>
 
-#define PATIENT_MS 30000u
-
-/* A client with one request at a time, which goes through a chosen node. */
-struct writer {
-    struct sim_kv *kv;
-    bool busy, unordered;
-    int status;
-    char value[8];
-    size_t siblings;
-};
-
-static void on_result(const struct kv_result *result, void *writer)
-{
-    struct writer *w = writer;
-    *w = (struct writer){.kv = w->kv, .unordered = result->unordered, .status = result->status};
-    if (result->value_len && result->value_len < sizeof w->value)
-        memcpy(w->value, result->value, result->value_len);
-}
-
 static void on_txn(const struct kv_txn_result *result, void *writer)
 {
-    on_result(&(struct kv_result){.status = result->status}, writer);
-}
-
-static bool is_idle(struct sim *s, void *writer)
-{
-    (void)s;
-    return !((const struct writer *)writer)->busy;
-}
-
-static int await(struct run *r, struct writer *w)
-{
-    return sim_run_until(sim_of(r), is_idle, w, TIMEOUT_MAX_US) ? w->status : KV_E_TIMEOUT;
-}
-
-static void submit(struct writer *w, uint32_t node, uint32_t flags, struct client_order order)
-{
-    char via[NAME_MAX_BYTES];
-    (void)snprintf(via, sizeof via, "n%u", node);
-    order.request = &(struct kv_request){.via = via, .flags = flags, .timeout_ms = PATIENT_MS};
-    order.callback.result = on_result;
-    order.arg = w;
-    w->busy = true;
-    KV_ASSERT(sim_kv_submit(w->kv, &order) == KV_OK);
-}
-
-static void begin_put(struct writer *w, uint32_t node, const char *key, const char *value)
-{
-    submit(w, node, 0,
-           (struct client_order){.op = CLIENT_PUT, .key = bytes_str(key), .value = bytes_str(value)});
-}
-
-static int update(struct run *r, struct writer *w, uint32_t node, struct kv_update change)
-{
-    submit(w, node, 0, (struct client_order){.op = CLIENT_UPDATE, .key = bytes_str("k"), .update = &change});
-    return await(r, w);
-}
-
-static bool reads(struct run *r, uint32_t node, uint32_t flags, const char *key, const char *value)
-{
-    struct writer w = {.kv = sim_kv_create(sim_of(r))};
-    submit(&w, node, flags, (struct client_order){.op = CLIENT_GET, .key = bytes_str(key)});
-    int status = await(r, &w);
-    sim_kv_destroy(w.kv);
-    return status == KV_OK && strcmp(w.value, value) == 0;
+    writer_on_result(&(struct kv_result){.status = result->status}, writer);
 }
 
 /* Changes the key until it keeps a majority without the nodes `down`. Returns one of its live replicas. */
@@ -100,12 +39,12 @@ static void commit_and_abandon(struct run *r, struct writer *w, const char *othe
     w->busy = true;
     sim_kv_stop_after(w->kv, KV_TXN_STEP_COMMITTED);
     KV_ASSERT(sim_kv_submit(w->kv, &order) == KV_OK);
-    (void)await(r, w);
+    (void)writer_await(r, w);
 }
 
 static void on_causal(const struct kv_causal_result *result, void *writer)
 {
-    on_result(&result->result, writer);
+    writer_on_result(&result->result, writer);
     ((struct writer *)writer)->siblings = result->value_count;
 }
 
@@ -115,7 +54,7 @@ static int causal(struct run *r, struct writer *w, uint32_t timeout_ms, struct k
         bytes_str("a"), &op, &(struct kv_request){.timeout_ms = timeout_ms}, on_causal, w);
     w->busy = true;
     KV_ASSERT(sim_kv_submit(w->kv, &order) == KV_OK);
-    return await(r, w);
+    return writer_await(r, w);
 }
 
 static void addition_after_unseen_put(struct run *r)
@@ -124,8 +63,9 @@ static void addition_after_unseen_put(struct run *r)
     struct writer w = {.kv = sim_kv_create(sim_of(r))};
     places_of(r, "a", homes);
     cut_one_way(r, homes[1], homes[0]);
-    begin_put(&w, homes[1], "a", "7");
-    expect(r, await(r, &w) == KV_OK && !w.unordered, "a put is ordered without the key's first replica");
+    writer_begin_put(&w, homes[1], "a", "7");
+    expect(r, writer_await(r, &w) == KV_OK && !w.unordered,
+           "a put is ordered without the key's first replica");
     expect(r,
            causal(r, &w, 0, (struct kv_causal_op){.action = KV_COUNTER_ADD, .amount = 1}) == KV_E_WRONG_TYPE,
            "that replica refuses to replace the value by a counter");
@@ -154,13 +94,13 @@ static void deleted_total_stays_deleted(struct run *r)
     delete_counter(r, &w);
     add(r, &w, 2);
     cut_one_way(r, homes[1], homes[0]);
-    submit(&w, homes[1], 0, (struct client_order){.op = CLIENT_DEL, .key = bytes_str("a")});
-    expect(r, await(r, &w) == KV_OK, "a plain delete succeeds without the first replica");
+    writer_submit(&w, homes[1], 0, (struct client_order){.op = CLIENT_DEL, .key = bytes_str("a")});
+    expect(r, writer_await(r, &w) == KV_OK, "a plain delete succeeds without the first replica");
     rest(r, 5);
     add(r, &w, 5);
     heal(r);
     rest(r, 15000);
-    expect(r, reads(r, 1, KV_STRICT, "a", "7"),
+    expect(r, is_read_as(r, 1, KV_STRICT, "a", "7"),
            "that replica's additions survive, except for the one that was deleted");
     sim_kv_destroy(w.kv);
 }
@@ -173,17 +113,18 @@ static void put_after_newer_state(struct run *r)
     struct writer w = {.kv = sim_kv_create(sim_of(r))}, other = {.kv = sim_kv_create(sim_of(r))};
     places_of(r, "a", homes);
     add(r, &w, 1);
-    begin_put(&other, homes[1], "b", "1");
-    expect(r, await(r, &other) == KV_OK, "a client learns the time");
+    writer_begin_put(&other, homes[1], "b", "1");
+    expect(r, writer_await(r, &other) == KV_OK, "a client learns the time");
     shift_clock(r, homes[0], 200);
     add(r, &w, 1);
     if (seed_of(r) % 2)
         delete_counter(r, &w);
     else
         add(r, &w, 1);
-    begin_put(&other, homes[1], "a", "v");
-    expect(r, await(r, &other) == KV_OK && !other.unordered, "a put with an earlier timestamp is ordered");
-    expect(r, reads(r, 1, 0, "a", "v"), "the put has replaced the counter");
+    writer_begin_put(&other, homes[1], "a", "v");
+    expect(r, writer_await(r, &other) == KV_OK && !other.unordered,
+           "a put with an earlier timestamp is ordered");
+    expect(r, is_read_as(r, 1, 0, "a", "v"), "the put has replaced the counter");
     sim_kv_destroy(other.kv);
     sim_kv_destroy(w.kv);
 }
@@ -194,17 +135,19 @@ static void put_beside_full_disks(struct run *r)
     uint32_t homes[PREFERENCE_MAX];
     struct writer w = {.kv = sim_kv_create(sim_of(r))};
     places_of(r, "k", homes);
-    expect(r, update(r, &w, homes[0], (struct kv_update){.what = KV_ADD, .number = 1}) == KV_OK,
+    expect(r, writer_update(r, &w, homes[0], (struct kv_update){.what = KV_ADD, .number = 1}) == KV_OK,
            "the key is created");
     rest(r, 10);
     fill_disk(r, homes[0], true);
     fill_disk(r, homes[1], true);
     slow_disk(r, homes[2], 5);
-    begin_put(&w, homes[0], "k", "50");
-    expect(r, await(r, &w) == KV_OK && w.unordered, "a put succeeds on one replica and a fallback node");
+    writer_begin_put(&w, homes[0], "k", "50");
+    expect(r, writer_await(r, &w) == KV_OK && w.unordered,
+           "a put succeeds on one replica and a fallback node");
     for (uint32_t node = 1; node <= 5; node++)
-        expect(r, reads(r, node, 0, "k", "50"), "a plain read sees the put");
-    expect(r, update(r, &w, homes[2], (struct kv_update){.what = KV_ADD, .number = 1}) == KV_E_OVERLOADED,
+        expect(r, is_read_as(r, node, 0, "k", "50"), "a plain read sees the put");
+    expect(r,
+           writer_update(r, &w, homes[2], (struct kv_update){.what = KV_ADD, .number = 1}) == KV_E_OVERLOADED,
            "an addition is refused");
     fill_disk(r, homes[0], false);
     fill_disk(r, homes[1], false);
@@ -226,7 +169,7 @@ static void state_beside_lock(struct run *r)
     expect(r, causal(r, &w, 100, put_two) == KV_OK,
            "a causal put that cannot wait is stored beside the commit record");
     rest(r, 15000);
-    expect(r, reads(r, 1, KV_STRICT, "c", "1"), "the transaction is applied");
+    expect(r, is_read_as(r, 1, KV_STRICT, "c", "1"), "the transaction is applied");
     expect(r, causal(r, &w, 0, (struct kv_causal_op){.action = KV_CAUSAL_GET}) == KV_OK && w.siblings == 2,
            "the transaction's value and the put are siblings");
     sim_kv_destroy(w.kv);
@@ -244,14 +187,15 @@ static void put_beside_lock(struct run *r)
     crash(r, homes[0]);
     crash(r, homes[1]);
     rest(r, RESERVATION_US / 1000 + 500);
-    begin_put(&w, survivor, key, "2");
-    expect(r, await(r, &w) == KV_OK && w.unordered, "a put of its other key succeeds, but is unordered");
-    expect(r, reads(r, survivor, 0, key, "2"), "a plain read sees the put");
+    writer_begin_put(&w, survivor, key, "2");
+    expect(r, writer_await(r, &w) == KV_OK && w.unordered,
+           "a put of its other key succeeds, but is unordered");
+    expect(r, is_read_as(r, survivor, 0, key, "2"), "a plain read sees the put");
     start(r, homes[0]);
     start(r, homes[1]);
     rest(r, 15000);
-    expect(r, reads(r, survivor, KV_STRICT, "a", "1"), "the transaction is applied");
-    expect(r, reads(r, survivor, KV_STRICT, key, "2"), "the put follows the transaction");
+    expect(r, is_read_as(r, survivor, KV_STRICT, "a", "1"), "the transaction is applied");
+    expect(r, is_read_as(r, survivor, KV_STRICT, key, "2"), "the put follows the transaction");
     sim_kv_destroy(w.kv);
 }
 
@@ -262,9 +206,9 @@ static void delete_of_unseen_put(struct run *r)
     places_of(r, "k", homes);
     split(r, 1u << homes[2] | 1u << homes[3]);
     clients_reach(r, UINT32_MAX);
-    begin_put(&w, homes[2], "k", "1");
-    expect(r, await(r, &w) == KV_OK && w.unordered, "a put on the minority's side is unordered");
-    expect(r, update(r, &w, homes[0], (struct kv_update){.what = KV_REMOVE}) == KV_E_NOT_FOUND,
+    writer_begin_put(&w, homes[2], "k", "1");
+    expect(r, writer_await(r, &w) == KV_OK && w.unordered, "a put on the minority's side is unordered");
+    expect(r, writer_update(r, &w, homes[0], (struct kv_update){.what = KV_REMOVE}) == KV_E_NOT_FOUND,
            "a later delete on the majority's side finds no key");
     heal(r);
     rest(r, 15000);
@@ -278,13 +222,13 @@ static void forgotten_verdicts(struct run *r)
     struct writer w = {.kv = sim_kv_create(sim_of(r))};
     rest(r, 1000);
     uint32_t count = places_of(r, "k", homes);
-    begin_put(&w, homes[4], "other", "0");
-    (void)await(r, &w);
+    writer_begin_put(&w, homes[4], "other", "0");
+    (void)writer_await(r, &w);
     say(r, "a put is chosen, read and replaced, but its answer is lost");
     cut_one_way(r, homes[4], 0);
-    begin_put(&w, homes[4], "k", "1");
+    writer_begin_put(&w, homes[4], "k", "1");
     rest(r, 200);
-    expect(r, reads(r, homes[0], KV_STRICT, "k", "1"), "the put is read");
+    expect(r, is_read_as(r, homes[0], KV_STRICT, "k", "1"), "the put is read");
     expect_put(r, "k", "2", true);
     say(r, "all nodes restart, and the client offers the put again");
     for (uint32_t i = 0; i < count; i++)
@@ -293,7 +237,7 @@ static void forgotten_verdicts(struct run *r)
     heal(r);
     for (uint32_t i = 0; i < count; i++)
         start(r, homes[i]);
-    (void)await(r, &w);
+    (void)writer_await(r, &w);
     rest(r, 3000);
     expect_value(r, "k", "2", true);
     sim_kv_destroy(w.kv);
@@ -305,15 +249,16 @@ static void put_behind_proposer(struct run *r)
     struct writer w = {.kv = sim_kv_create(sim_of(r))};
     const struct kv_update increment = {.what = KV_ADD, .number = 1};
     places_of(r, "k", homes);
-    expect(r, update(r, &w, homes[0], increment) == KV_OK, "the first replica increments the key");
+    expect(r, writer_update(r, &w, homes[0], increment) == KV_OK, "the first replica increments the key");
     rest(r, 50);
     say(r, "a put misses that replica, which could skip its next prepare");
     cut_one_way(r, homes[1], homes[0]);
-    begin_put(&w, homes[1], "k", "100");
-    expect(r, await(r, &w) == KV_OK && !w.unordered, "the put is ordered");
-    expect(r, update(r, &w, homes[0], increment) == KV_OK, "the first replica increments the key again");
+    writer_begin_put(&w, homes[1], "k", "100");
+    expect(r, writer_await(r, &w) == KV_OK && !w.unordered, "the put is ordered");
+    expect(r, writer_update(r, &w, homes[0], increment) == KV_OK,
+           "the first replica increments the key again");
     heal(r);
-    expect(r, reads(r, homes[0], KV_STRICT, "k", "101"), "the increment follows the put");
+    expect(r, is_read_as(r, homes[0], KV_STRICT, "k", "101"), "the increment follows the put");
     sim_kv_destroy(w.kv);
 }
 
@@ -323,20 +268,20 @@ static void read_put_loses_a_verdict(struct run *r)
     struct writer w = {.kv = sim_kv_create(sim_of(r))};
     rest(r, 1000);
     places_of(r, "k", homes);
-    begin_put(&w, homes[4], "other", "0");
-    (void)await(r, &w);
+    writer_begin_put(&w, homes[4], "other", "0");
+    (void)writer_await(r, &w);
     say(r, "two replicas choose a put, which is read and replaced before it reaches the third");
     cut_one_way(r, homes[0], homes[4]);
     cut_one_way(r, homes[1], homes[4]);
     cut_one_way(r, homes[4], homes[2]);
     cut_one_way(r, homes[4], homes[3]);
     cut(r, homes[0], homes[2]);
-    begin_put(&w, homes[4], "k", "1");
+    writer_begin_put(&w, homes[4], "k", "1");
     rest(r, 10);
-    expect(r, reads(r, homes[0], KV_STRICT, "k", "1"), "the put is read");
+    expect(r, is_read_as(r, homes[0], KV_STRICT, "k", "1"), "the put is read");
     struct writer rival = {.kv = sim_kv_create(sim_of(r))};
-    begin_put(&rival, homes[1], "k", "2");
-    expect(r, await(r, &rival) == KV_OK && !rival.unordered, "the put is replaced");
+    writer_begin_put(&rival, homes[1], "k", "2");
+    expect(r, writer_await(r, &rival) == KV_OK && !rival.unordered, "the put is replaced");
     rest(r, 10);
     power_cut(r, homes[0]);
     power_cut(r, homes[4]);
@@ -345,8 +290,8 @@ static void read_put_loses_a_verdict(struct run *r)
     start(r, homes[4]);
     rest(r, 2000);
     heal(r);
-    (void)await(r, &w);
-    expect(r, reads(r, homes[1], KV_STRICT, "k", "2"), "the put does not take effect again");
+    (void)writer_await(r, &w);
+    expect(r, is_read_as(r, homes[1], KV_STRICT, "k", "2"), "the put does not take effect again");
     sim_kv_destroy(rival.kv);
     sim_kv_destroy(w.kv);
 }
@@ -365,15 +310,15 @@ static void strict_put_is_superseded(struct run *r)
     struct writer w = {.kv = sim_kv_create(sim_of(r))}, rival = {.kv = sim_kv_create(sim_of(r))};
     rest(r, 1000);
     places_of(r, "k", homes);
-    submit(&w, homes[4], KV_STRICT,
-           (struct client_order){.op = CLIENT_PUT, .key = bytes_str("k"), .value = bytes_str("1")});
+    writer_submit(&w, homes[4], KV_STRICT,
+                  (struct client_order){.op = CLIENT_PUT, .key = bytes_str("k"), .value = bytes_str("1")});
     expect(r, sim_run_until(sim_of(r), is_stored, "k", TIMEOUT_MAX_US), "a strict put is stored");
     say(r, "its answer is lost, and a conditional write builds on a newer put");
     cut_one_way(r, homes[4], 0);
     rest(r, 200);
-    begin_put(&rival, homes[1], "k", "2");
-    expect(r, await(r, &rival) == KV_OK && !rival.unordered, "the put is replaced");
-    expect(r, update(r, &rival, homes[1], (struct kv_update){.what = KV_ADD, .number = 1}) == KV_OK,
+    writer_begin_put(&rival, homes[1], "k", "2");
+    expect(r, writer_await(r, &rival) == KV_OK && !rival.unordered, "the put is replaced");
+    expect(r, writer_update(r, &rival, homes[1], (struct kv_update){.what = KV_ADD, .number = 1}) == KV_OK,
            "the key is incremented");
     say(r, "two replicas forget their verdicts, and the client offers the put again");
     const uint32_t restarted[] = {homes[0], homes[2], homes[4]};
@@ -383,126 +328,13 @@ static void strict_put_is_superseded(struct run *r)
         start(r, restarted[i]);
     rest(r, 12000); /* The connection that holds the answer breaks. */
     heal(r);
-    expect(r, await(r, &w) == KV_OK, "the strict put succeeds");
-    expect(r, reads(r, homes[1], KV_STRICT, "k", "3"), "the put does not take effect again");
+    expect(r, writer_await(r, &w) == KV_OK, "the strict put succeeds");
+    expect(r, is_read_as(r, homes[1], KV_STRICT, "k", "3"), "the put does not take effect again");
     sim_kv_destroy(rival.kv);
     sim_kv_destroy(w.kv);
 }
 
 SCENARIO(strict_put_is_superseded, 5, "a strict put is confirmed after a round has absorbed a newer put");
-
-static void put_outlasts_a_ring(struct run *r)
-{
-    uint32_t homes[PREFERENCE_MAX];
-    struct writer w = {.kv = sim_kv_create(sim_of(r))}, rival = {.kv = sim_kv_create(sim_of(r))};
-    rest(r, 1000);
-    places_of(r, "k", homes);
-    begin_put(&w, homes[4], "other", "0");
-    (void)await(r, &w);
-    leave(r, homes[3]);
-    expect_phase(r, RING_PENDING, 5000);
-    link_of(r, 0, homes[4])->clogged = true;
-    begin_put(&w, homes[4], "k", "1");
-    expect_phase(r, RING_STABLE, 5000);
-    begin_put(&rival, homes[0], "k", "2");
-    expect(r, await(r, &rival) == KV_OK && w.busy, "another put overtakes the delayed put");
-    heal(r);
-    expect(r, await(r, &w) == KV_OK && !w.unordered, "the delayed put is ordered");
-    sim_kv_destroy(rival.kv);
-    sim_kv_destroy(w.kv);
-}
-
-SCENARIO(put_outlasts_a_ring, 5, "a put is overtaken by a ring change and by another put");
-
-/* The writers put one key at the same moment, each through its own node. Returns whether all puts were ordered. */
-static bool race(struct run *r, struct writer *writers, uint32_t count, uint32_t flags, uint32_t key_number)
-{
-    char key[16];
-    bool ordered = true;
-    (void)snprintf(key, sizeof key, "race-%u", key_number);
-    for (uint32_t i = 0; i < count; i++) {
-        char value[32];
-        (void)snprintf(value, sizeof value, "%u-%llu", i, (unsigned long long)sim_of(r)->now_us);
-        submit(&writers[i], 1 + i, flags,
-               (struct client_order){.op = CLIENT_PUT, .key = bytes_str(key), .value = bytes_str(value)});
-    }
-    for (uint32_t i = 0; i < count; i++)
-        ordered &= await(r, &writers[i]) == KV_OK && !writers[i].unordered;
-    return ordered;
-}
-
-static void races_without_a_verdict(struct run *r)
-{
-    struct writer writers[4];
-    bool ordered = true;
-    for (uint32_t i = 0; i < 4; i++)
-        writers[i] = (struct writer){.kv = sim_kv_create(sim_of(r))};
-    crash(r, 5);
-    expect_dead(r, 5, 20000);
-    for (uint32_t i = 0; i < 100; i++)
-        ordered &= race(r, writers, 2, 0, i);
-    expect(r, ordered, "two racing puts are ordered although a replica is dead");
-    lose(r, 5);
-    for (uint32_t i = 0; i < 300; i++)
-        ordered &= race(r, writers, 4, KV_STRICT, 100 + i / 3);
-    expect(r, ordered, "racing strict puts succeed while the ring changes");
-    for (uint32_t i = 0; i < 4; i++)
-        sim_kv_destroy(writers[i].kv);
-}
-
-SCENARIO(races_without_a_verdict, 5, "puts race while a replica is dead, and while it is removed");
-
-/* A round that begins between the two steps of the put hides it, and replicas forget their verdicts at the switch. */
-static void strict_put_races_a_new_factor(struct run *r)
-{
-    struct writer w = {.kv = sim_kv_create(sim_of(r))}, rival = {.kv = sim_kv_create(sim_of(r))};
-    uint32_t homes[PREFERENCE_MAX];
-    bool succeeded = true;
-    for (uint32_t change = 0; change < 6; change++) {
-        uint64_t epoch = epoch_of(r, 1);
-        set_factor(r, "", change % 2 ? 3 : 2);
-        for (uint32_t i = 0; epoch_of(r, 1) < epoch + 3 && i < 1000; i++) {
-            places_of(r, "k", homes);
-            submit(&w, homes[4], KV_STRICT,
-                   (struct client_order){.op = CLIENT_PUT, .key = bytes_str("k"), .value = bytes_str("1")});
-            rest(r, i % 8);
-            succeeded &=
-                update(r, &rival, homes[0], (struct kv_update){.what = KV_ADD, .number = 1}) == KV_OK;
-            succeeded &= await(r, &w) == KV_OK;
-        }
-        expect(r, epoch_of(r, 1) >= epoch + 3, "the replication factor changes");
-        rest(r, 1500);
-    }
-    expect(r, succeeded, "every request succeeds");
-    sim_kv_destroy(rival.kv);
-    sim_kv_destroy(w.kv);
-}
-
-SCENARIO(strict_put_races_a_new_factor, 5, "strict puts race with increments while the factor changes");
-
-static void idle_client_after_a_switch(struct run *r)
-{
-    struct writer w = {.kv = sim_kv_create(sim_of(r))}, rival = {.kv = sim_kv_create(sim_of(r))};
-    shift_clock(r, 1, 300);
-    for (uint32_t node = 2; node <= 4; node++) {
-        begin_put(&w, node, "other", "0");
-        (void)await(r, &w);
-    }
-    rest(r, 3000);
-    set_factor(r, "", 4);
-    expect_phase(r, RING_SWITCH, 10000);
-    expect_phase(r, RING_STABLE, 10000);
-    rest(r, 50);
-    begin_put(&rival, 1, "k", "1");
-    expect(r, await(r, &rival) == KV_OK, "a put takes its timestamp from the fast clock");
-    begin_put(&w, 2, "k", "2");
-    expect(r, await(r, &w) == KV_OK && !w.unordered, "the idle client's put is ordered");
-    expect(r, reads(r, 3, KV_STRICT, "k", "2"), "the later put wins");
-    sim_kv_destroy(rival.kv);
-    sim_kv_destroy(w.kv);
-}
-
-SCENARIO(idle_client_after_a_switch, 5, "an idle client puts just after a ring change, with a slower clock");
 
 static bool has_exited(struct sim *s, void *node)
 {
@@ -531,16 +363,16 @@ static void rejected_put_is_read(struct run *r)
     struct writer w = {.kv = sim_kv_create(sim_of(r))};
     rest(r, 3000);
     places_of(r, "k", homes);
-    expect(r, update(r, &w, homes[0], (struct kv_update){.what = KV_ADD, .number = 7}) == KV_OK,
+    expect(r, writer_update(r, &w, homes[0], (struct kv_update){.what = KV_ADD, .number = 7}) == KV_OK,
            "a round reserves the key");
     rest(r, 50);
-    begin_put(&w, homes[0], "k", "1");
+    writer_begin_put(&w, homes[0], "k", "1");
     sim_kv_pause(w.kv, 1000000);
     rest(r, 50);
-    bool was_read = reads(r, homes[1], KV_STRICT, "k", "1");
+    bool was_read = is_read_as(r, homes[1], KV_STRICT, "k", "1");
     expect_put(r, "k", "2", true);
-    expect(r, await(r, &w) == KV_OK, "the paused client's put succeeds");
-    expect(r, !was_read || reads(r, homes[1], KV_STRICT, "k", "2"),
+    expect(r, writer_await(r, &w) == KV_OK, "the paused client's put succeeds");
+    expect(r, !was_read || is_read_as(r, homes[1], KV_STRICT, "k", "2"),
            "the put does not take effect a second time");
     expect_put(r, "k", "3", true); /* The history checkers do not know the paused client's put. */
     sim_kv_destroy(w.kv);

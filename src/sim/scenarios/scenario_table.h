@@ -107,6 +107,9 @@
     X(idle_client_after_a_switch)    \
     X(addition_as_its_actor_leaves)  \
     X(put_outlasts_a_ring)           \
+    X(puts_across_ring_changes)      \
+    X(read_put_outlasts_a_replica)   \
+    X(nearby_rivals)                 \
     X(races_without_a_verdict)       \
     X(cold_start_wrong_clock)        \
     X(cluster_is_ahead)              \

@@ -70,6 +70,7 @@ struct asker {
     struct deed found;   /* what they said, */
     struct stamp of_row; /* ... of this row */
     position_set unread; /* The acceptors of that round that have answered with DEED_UNREAD. */
+    bool resized;        /* One of them has added DEED_RESIZED. */
     uint64_t least_hlc;  /* A repetition may only be applied under a ballot from this time on. */
     struct stamp unapplied_in;
     uint64_t first_ballot_hlc; /* See struct deed. It is 0 if the client has repeated the request. */

@@ -75,6 +75,7 @@ uint32_t recall_ask(struct contest *c, struct arena *arena, const struct deed **
             return 0;
         a->asked = c->serial;
         a->unread = 0;
+        a->resized = false;
         a->of_row = (struct stamp){0, 0};
         a->found = deeds[count++] = question_for(a);
     }
@@ -90,6 +91,14 @@ static void hear(struct asker *a, const struct deed *deed, struct stamp row)
     a->of_row = row;
 }
 
+/* A read needs a majority. Half of the replicas rule out a majority of their own number, but not one of a neighbouring number. */
+static bool is_surely_unread(const struct quorum *q, const struct asker *a)
+{
+    MUTANT(order_resize_ignored, return quorum_is_vetoed_by(q, a->unread));
+    return a->resized ? quorum_judge_majority(q, &(struct votes){.yes = a->unread}) == QUORUM_WON
+                      : quorum_is_vetoed_by(q, a->unread);
+}
+
 /* The copies of a request share an id, as do several COMMITs of one lock, and all of them get the answer. */
 static void hear_deed(struct contest *c, const struct deed *deed, struct stamp row, uint32_t seat)
 {
@@ -98,9 +107,10 @@ static void hear_deed(struct contest *c, const struct deed *deed, struct stamp r
         if (a->asked != c->serial || stamp_cmp(deed_id(a), deed->id) != 0)
             continue;
         hear(a, deed, row);
-        /* A read needs a majority, so it makes no difference whether this put was chosen. */
         a->unread |= deed->flags & DEED_UNREAD ? 1u << seat : 0;
-        if (is_put(a) && quorum_is_vetoed_by(&c->seats.quorum, a->unread))
+        a->resized |= (deed->flags & DEED_RESIZED) != 0;
+        if (is_put(a) && is_surely_unread(&c->seats.quorum,
+                                          a)) /* It then makes no difference whether the put was chosen. */
             a->change.update.condition = UPDATE_ALWAYS;
         if (!is_lock_verb(a) && !is_put(a) && !c->repeats)
             return;

@@ -1,6 +1,6 @@
 /* See deeds.h. The updates of a key are a chain: each row is made from the one before it, its base, and a home that
  * accepts them one after the other knows every request in the newest. Where a link is missing it begins anew, and
- * vouches only for requests younger than that. */
+ * vouches only for requests younger than that. An accept that does not continue the chain waits in forks.h first. */
 #include "base/mutant.h"
 #include "model/lock.h"
 #include "server/node/internal.h"
@@ -145,29 +145,27 @@ static uint32_t position_of(const struct chain *c, struct stamp row)
 }
 
 /* Makes the accepted row the successor of its base. The chain begins anew if it lacks that base. */
-static void extend(struct deeds *all, struct chain *c, const struct msg_write *w)
+static void extend(struct deeds *all, struct chain *c, const struct accept *accept)
 {
-    uint32_t at = position_of(c, w->base), kept = c->row_count - at;
-    cut(all, c, kept ? w->base : (struct stamp){0, 0});
+    uint32_t at = position_of(c, accept->base), kept = c->row_count - at;
+    cut(all, c, kept ? accept->base : (struct stamp){0, 0});
     if (kept) {
         kept = kept < CHAIN_ROWS ? kept : CHAIN_ROWS - 1;
         memmove(c->rows + 1, c->rows + at, kept * sizeof *c->rows);
     } else {
-        c->rows[++kept] = w->base;
-        c->since = slack_above(w->base, w->base_put);
-        c->puts_since = w->base.hlc;
+        c->rows[++kept] = accept->base;
+        c->since = slack_above(accept->base, accept->base_put);
+        c->puts_since = accept->base.hlc;
     }
-    c->rows[0] = w->row.stamp;
+    c->rows[0] = accept->row;
     c->row_count = kept + 1;
 }
 
-void deeds_note(struct node *n, uint64_t token, const struct msg_write *w)
+/* `c` is NULL if the key has no chain. */
+static void append(struct deeds *all, uint64_t token, struct chain *c, const struct accept *accept)
 {
-    struct deeds *all = &n->deeds;
-    struct chain *c = map_get(&all->keys, token);
-    bool was_empty = c && c->by_use.next,
-         stays = was_empty || row_is_wrapped(&w->row) || row_is_guarded(&w->row);
-    if (!(w->row.flags & ROW_UPDATED) || w->flags || (!c && !w->deed_count && !stays))
+    bool was_empty = c && c->by_use.next, stays = was_empty || accept->keeps_chain;
+    if (!c && !accept->deed_count && !stays)
         return;
     if (was_empty)
         unlist_empty(all, c);
@@ -175,9 +173,9 @@ void deeds_note(struct node *n, uint64_t token, const struct msg_write *w)
         list_init(&all->by_age);
     if (!c && !(c = new_chain(all, token)))
         return;
-    extend(all, c, w);
-    for (uint32_t i = 0; i < w->deed_count; i++)
-        keep(all, c, &w->deeds[i]);
+    extend(all, c, accept);
+    for (uint32_t i = 0; i < accept->deed_count; i++)
+        keep(all, c, &accept->deeds[i]);
     if (stays && list_empty(&c->deeds))
         keep_empty(all, c);
     else
@@ -186,21 +184,92 @@ void deeds_note(struct node *n, uint64_t token, const struct msg_write *w)
         drop_oldest(all);
 }
 
-void deeds_note_refused(struct node *n, uint64_t token, const struct msg_write *w)
+static void append_settled(void *deeds, uint64_t token, const struct accept *accept)
 {
+    struct deeds *all = deeds;
+    append(all, token, map_get(&all->keys, token), accept);
+}
+
+void deeds_note(struct node *n, uint64_t token, const struct msg_write *w)
+{
+    struct deeds *all = &n->deeds;
+    if (!(w->row.flags & ROW_UPDATED) || w->flags)
+        return;
+    struct chain *c = map_get(&all->keys, token);
+    struct accept accept = {.row = w->row.stamp,
+                            .base = w->base,
+                            .base_put = w->base_put,
+                            .keeps_chain = row_is_wrapped(&w->row) || row_is_guarded(&w->row),
+                            .deed_count = w->deed_count,
+                            .deeds = w->deeds};
+    /* A proposer of release 0.2 names neither base nor requests, so its accept can only end the chain. */
+    bool is_blank = stamp_is_zero(w->base) && !w->deed_count && !accept.keeps_chain;
+    if (is_blank || (!forks_holds(&all->forks, token) && (!c || position_of(c, w->base) == 0)))
+        append(all, token, c, &accept);
+    else
+        forks_add(&all->forks, token, &accept, append_settled, all);
+}
+
+/* What the replica knows about the rows from which one row descends. */
+struct descent {
+    struct ancestry recent;
+    struct stamp root;         /* The newest of those rows that is not in `recent`. */
+    const struct chain *chain; /* It is NULL unless it has the root. */
+    uint64_t since, puts_since;
+};
+
+static void trace_descent(const struct node *n, uint64_t token, const struct row *row, struct descent *d)
+{
+    bool guarded = support_allows(&n->support, FEATURES_ORDERING);
+    struct stamp ballot = guarded ? row_ballot(row_view_of(row)) : row->stamp;
+    forks_trace(&n->deeds.forks, token, ballot, &d->recent);
+    const struct accept *oldest = d->recent.count ? d->recent.accepts[d->recent.count - 1] : NULL;
+    bool root_is_put = oldest ? oldest->base_put : !(row->flags & ROW_ROUND_FLAGS);
     const struct chain *c = map_get(&n->deeds.keys, token);
-    if (!c || position_of(c, w->base) == 0)
-        deeds_note(n, token, w);
+    d->root = oldest ? oldest->base : ballot;
+    d->chain = c && position_of(c, d->root) < c->row_count ? c : NULL;
+    d->since = d->chain ? c->since : slack_above(d->root, root_is_put);
+    d->puts_since = d->chain ? c->puts_since : d->root.hlc;
+}
+
+/* Later accepts may repeat a deed, so the oldest one counts. `made_in` gets its row. */
+static const struct deed *find_deed(const struct deeds *all, const struct descent *d, struct stamp id,
+                                    struct stamp *made_in)
+{
+    const struct kept *k = d->chain ? map_get(&all->all, key_of(id)) : NULL;
+    if (k && k->chain == d->chain && stamp_cmp(k->deed.id, id) == 0 && stamp_cmp(k->row, d->root) <= 0) {
+        *made_in = k->row;
+        return &k->deed;
+    }
+    for (uint32_t i = d->recent.count; i-- > 0;) {
+        const struct accept *accept = d->recent.accepts[i];
+        *made_in = accept->row;
+        for (uint32_t j = 0; j < accept->deed_count; j++)
+            if (stamp_cmp(accept->deeds[j].id, id) == 0)
+                return &accept->deeds[j];
+    }
+    return NULL;
+}
+
+static bool is_newer_put(const struct deed *deed, struct stamp put)
+{
+    return (deed->flags & DEED_PUT) && stamp_cmp(deed->id, put) > 0;
 }
 
 /* Only a row with a ballot above the put can have absorbed a newer one. */
-static bool has_absorbed_newer(const struct chain *c, struct stamp ballot, struct stamp put)
+static bool has_absorbed_newer(const struct descent *d, struct stamp put)
 {
-    for (const struct list *it = c->deeds.prev; it != &c->deeds; it = it->prev) {
+    for (uint32_t i = 0; i < d->recent.count; i++)
+        for (uint32_t j = 0; j < d->recent.accepts[i]->deed_count; j++)
+            if (is_newer_put(&d->recent.accepts[i]->deeds[j], put))
+                return true;
+    if (!d->chain)
+        return false;
+    for (const struct list *it = d->chain->deeds.prev; it != &d->chain->deeds; it = it->prev) {
         const struct kept *k = container_of(it, struct kept, of_chain);
         if (k->row.hlc < put.hlc)
             break;
-        if ((k->deed.flags & DEED_PUT) && stamp_cmp(k->deed.id, put) > 0 && stamp_cmp(k->row, ballot) <= 0)
+        if (is_newer_put(&k->deed, put) && stamp_cmp(k->row, d->root) <= 0)
             return true;
     }
     return false;
@@ -209,30 +278,28 @@ static bool has_absorbed_newer(const struct chain *c, struct stamp ballot, struc
 void deeds_recall(const struct node *n, uint64_t token, const struct row *row, struct deed *asked,
                   uint32_t count)
 {
-    const struct chain *c = map_get(&n->deeds.keys, token);
-    bool guarded = support_allows(&n->support, FEATURES_ORDERING);
-    struct stamp ballot = guarded ? row_ballot(row_view_of(row)) : row->stamp;
-    bool known = c && position_of(c, ballot) < c->row_count;
-    uint64_t since = known ? c->since : slack_above(ballot, !(row->flags & ROW_ROUND_FLAGS));
-    uint64_t puts_since = known ? c->puts_since : ballot.hlc;
+    if (!count)
+        return;
+    struct descent d;
+    trace_descent(n, token, row, &d);
     for (uint32_t i = 0; i < count; i++) {
-        struct stamp id = asked[i].id;
-        const struct kept *k = known ? map_get(&n->deeds.all, key_of(id)) : NULL;
-        bool done = k && k->chain == c && stamp_cmp(k->deed.id, id) == 0 && stamp_cmp(k->row, ballot) <= 0;
-        MUTANT(update_unrecalled, done = false);
-        bool none = id.hlc > (asked[i].flags & DEED_PUT ? puts_since : since) ||
-                    asked[i].first_ballot_hlc > puts_since;
-        bool superseded = known && !done && (asked[i].flags & DEED_PUT) && has_absorbed_newer(c, ballot, id);
-        asked[i] = done ? k->deed : (struct deed){.id = id, .flags = asked[i].flags & DEED_UNREAD};
-        asked[i].flags |= superseded ? DEED_SUPERSEDED : 0;
+        struct stamp id = asked[i].id, made_in;
+        bool is_put = asked[i].flags & DEED_PUT;
+        const struct deed *done = find_deed(&n->deeds, &d, id, &made_in);
+        MUTANT(update_unrecalled, done = NULL);
+        bool none = id.hlc > (is_put ? d.puts_since : d.since) || asked[i].first_ballot_hlc > d.puts_since;
+        asked[i] =
+            done ? *done : (struct deed){.id = id, .flags = asked[i].flags & (DEED_UNREAD | DEED_RESIZED)};
+        asked[i].flags |= !done && is_put && has_absorbed_newer(&d, id) ? DEED_SUPERSEDED : 0;
         asked[i].fate = done ? DEED_DONE : none ? DEED_NONE : DEED_UNKNOWN;
-        if (done && stamp_cmp(k->row, row->stamp) != 0 && stamp_cmp(k->row, row_visible_stamp(row)) != 0)
+        if (done && stamp_cmp(made_in, row->stamp) != 0 && stamp_cmp(made_in, row_visible_stamp(row)) != 0)
             asked[i].flags &= (uint8_t)~DEED_LAST;
     }
 }
 
 void deeds_deinit(struct node *n)
 {
+    forks_deinit(&n->deeds.forks);
     while (n->deeds.count)
         drop_oldest(&n->deeds);
     while (n->deeds.empty_count)

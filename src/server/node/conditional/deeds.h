@@ -14,6 +14,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "model/message.h"
+#include "server/node/conditional/forks.h"
 
 #define DEEDS_KEPT        32768u
 #define EMPTY_CHAINS_KEPT 8192u /* Keys whose recent rows contain only steps of transactions. */
@@ -27,13 +28,11 @@ struct deeds {
     uint32_t count;
     struct list empty; /* The chains without deeds, least recently written first. */
     uint32_t empty_count;
+    struct forks forks;
 };
 
-/* A row is given to the store. */
+/* Notes a write if it is an accept. A refused accept counts too, because a later round may adopt its row. */
 void deeds_note(struct node *n, uint64_t token, const struct msg_write *w);
-
-/* The replica has refused an accept. A later round may still adopt its row, which then arrives without the deeds. */
-void deeds_note_refused(struct node *n, uint64_t token, const struct msg_write *w);
 
 /* Fills in what became of the requests `asked`, as seen from this row of the key. */
 void deeds_recall(const struct node *n, uint64_t token, const struct row *row, struct deed *asked,

@@ -69,10 +69,7 @@ bool forward_request(struct node *n, struct endpoint client, const struct messag
 {
     MUTANT(rivals_duel, return false);
     struct msg_request q = m->request;
-    /* During a ring change all strict puts need rounds, and a duel of many proposers can leave an outcome unknown. */
-    bool is_strict_put = q.update.what == UPDATE_PUT && (q.flags & REQ_STRICT);
-    bool wanted =
-        n->topology != TOPOLOGY_CENTRAL && (is_strict_put || timing_farthest_us(n) >= SLOW_NETWORK_US);
+    bool wanted = n->topology != TOPOLOGY_CENTRAL && timing_farthest_us(n) >= SLOW_NETWORK_US;
     uint32_t home = wanted ? first_live_home(n, key_token(q.key)) : 0;
     if (!home || n->forwarding.count == FORWARD_MAX)
         return false;

@@ -2,8 +2,7 @@
  *
  * libkv sends such requests to that home, so that a single node proposes. But a client can choose another coordinator
  * (--via), or be confined to its own data centre. On a fast network the rival proposers soon sort themselves out. On a
- * slow one they preempt each other for longer than a request may take, so there a node forwards every such request. The
- * round of a strict put is forwarded on any network.
+ * slow one they preempt each other for longer than a request may take, so there a node forwards every such request.
  *
  * Forwarding is only a longer path from the client to a coordinator: the request keeps its id, and a lost answer
  * is reported as an unknown outcome. A home may be cut off from the majority while this node is not. This node then

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/mutant.h"
+#include "ring/quorum.h"
 #include "server/node/internal.h"
 
 #define RING_SPREAD_US UINT64_C(1000000)
@@ -11,6 +12,12 @@ static bool may_be_forgotten(const struct node *n, uint64_t token, struct stamp 
     const struct verdicts *all = &n->verdicts;
     return !all->tenures || put.hlc <= all->in_order.forgotten_hlc ||
            put.hlc <= all->tenures[ring_partition(n->ring, token)].since_hlc;
+}
+
+/* A verdict settles an offer only if all earlier quorums for the put had the present size. */
+static bool is_in_doubt(const struct node *n, uint64_t token, struct stamp put)
+{
+    return may_be_forgotten(n, token, put) || put.hlc <= n->verdicts.resized_hlc;
 }
 
 /* Returns the earlier verdict on the put if there is one, and otherwise remembers this verdict. A put that is too old
@@ -23,7 +30,7 @@ static enum put_verdict settle(struct node *n, uint64_t token, struct stamp put,
                                                                                            : verdict;
     if (put.hlc <= all->restart_hlc || recent_has(&all->rejected, token, put))
         return PUT_REJECTED;
-    if (verdict == PUT_IN_ORDER && may_be_forgotten(n, token, put))
+    if (verdict == PUT_IN_ORDER && is_in_doubt(n, token, put))
         return verdict;
     if (recent_has(&all->in_order, token, put))
         return PUT_IN_ORDER;
@@ -88,7 +95,7 @@ enum put_verdict verdicts_conclude(struct node *n, uint64_t token, struct stamp 
     if (offer->repairs && verdict == PUT_IN_ORDER)
         note_read(n, token, put);
     if (offer->repairs || verdict == PUT_UNJUDGED ||
-        (!may_be_forgotten(n, token, put) && !replica_too_old(n, put.hlc)))
+        (!is_in_doubt(n, token, put) && !replica_too_old(n, put.hlc)))
         return verdict;
     return recent_has(&n->verdicts.in_order, token, put) ? PUT_IN_ORDER : PUT_UNKNOWN;
 }
@@ -106,15 +113,15 @@ bool verdicts_reject_read(struct node *n, uint64_t token, const struct row *row)
     return false;
 }
 
-bool verdicts_withdraw(struct node *n, uint64_t token, struct stamp put)
+uint8_t verdicts_withdraw(struct node *n, uint64_t token, struct stamp put)
 {
     struct verdicts *all = &n->verdicts;
     bool read = put.hlc <= all->read.forgotten_hlc || recent_has(&all->read, token, put);
     MUTANT(order_read_put_withdrawn, read = false);
     if (read || may_be_forgotten(n, token, put) || replica_too_old(n, put.hlc))
-        return false;
+        return 0;
     recent_add(&all->rejected, token, put);
-    return true;
+    return put.hlc <= all->resized_hlc ? DEED_UNREAD | DEED_RESIZED : DEED_UNREAD;
 }
 
 void verdicts_start(struct node *n)
@@ -125,17 +132,36 @@ void verdicts_start(struct node *n)
     reservations_cover_all(n);
 }
 
-/* Until the switch, a replica that is being added or removed leaves the quorums as they were. */
-static bool stays_replica(const struct node *n, uint32_t partition)
+enum slot_role {
+    NO_SLOT,
+    SOLE_HOLDER, /* The slot may be one that the change adds or removes. */
+    PREDECESSOR,
+    SUCCESSOR,
+};
+
+static enum slot_role role_in(const struct node *n, uint32_t partition)
 {
     struct ring_slot slots[REPLICAS_MAX];
-    bool stays = false;
-    for (uint32_t i = ring_slots(n->ring, partition, slots); i-- > 0;) {
-        if ((!slots[i].from || !slots[i].to) && n->ring->value.phase == RING_SWITCH)
-            return false;
-        stays |= slots[i].from == n->self && (slots[i].to == n->self || !slots[i].to);
+    for (uint32_t i = n->self ? ring_slots(n->ring, partition, slots) : 0; i-- > 0;) {
+        if (slots[i].to == n->self)
+            return !slots[i].from || slots[i].from == n->self ? SOLE_HOLDER : SUCCESSOR;
+        if (slots[i].from == n->self)
+            return slots[i].to ? PREDECESSOR : SOLE_HOLDER;
     }
-    return stays;
+    return NO_SLOT;
+}
+
+/* A slot that moves counts only with both of its nodes, so each of them speaks for it. A successor's tenure begins with
+ * verdicts_taken_over. */
+static bool keeps_tenure(const struct ring_value *ring, enum slot_role role)
+{
+    switch (role) {
+    case SOLE_HOLDER: return true;
+    case PREDECESSOR: return !ring->undo;
+    case SUCCESSOR: return !ring->undo && ring->phase == RING_SWITCH;
+    case NO_SLOT: break;
+    }
+    return false;
 }
 
 bool verdicts_are_unsteady(const struct node *n, uint64_t token)
@@ -145,6 +171,21 @@ bool verdicts_are_unsteady(const struct node *n, uint64_t token)
     for (uint32_t i = ring_slots(n->ring, ring_partition(n->ring, token), slots); i-- > 0;)
         unsteady |= slots[i].from != slots[i].to;
     return unsteady && support_allows(&n->support, FEATURES_ORDERING);
+}
+
+/* A tenure lasts only through consecutive rings. Majorities overlap if their sizes differ by one step, but not by two. */
+static void renew_tenure(const struct node *n, uint32_t partition, bool is_step, uint64_t now_hlc)
+{
+    const struct verdicts *all = &n->verdicts;
+    const struct ring_value *ring = &n->ring->value;
+    struct tenure *tenure = &all->tenures[partition];
+    enum slot_role role = role_in(n, partition);
+    bool lasts = tenure->epoch && tenure->epoch + 1 == ring->epoch &&
+                 (all->homes == n->ring->homes || is_step) && keeps_tenure(ring, role);
+    MUTANT(order_ring_erases_verdicts, lasts = false);
+    tenure->epoch = lasts || role == SOLE_HOLDER ? ring->epoch : 0;
+    if (!lasts || is_step)
+        tenure->since_hlc = hlc_merge(tenure->since_hlc, lasts ? all->resized_hlc : now_hlc);
 }
 
 int verdicts_ring_set(struct node *n)
@@ -158,16 +199,26 @@ int verdicts_ring_set(struct node *n)
     if (!all->tenures)
         return KV_E_NO_MEMORY;
     uint64_t now_hlc = hlc_now(n);
-    for (uint32_t partition = 0; partition < ring->partitions; partition++) {
-        struct tenure *tenure = &all->tenures[partition];
-        bool stayed = tenure->epoch && tenure->epoch + 1 == ring->epoch && all->homes == n->ring->homes;
-        MUTANT(order_ring_erases_verdicts, stayed = false);
-        tenure->epoch = stays_replica(n, partition) ? ring->epoch : 0;
-        if (!stayed || !tenure->epoch)
-            tenure->since_hlc = hlc_merge(tenure->since_hlc, now_hlc);
-    }
+    bool is_switching = ring->phase == RING_SWITCH && quorum_is_resizing(n->ring);
+    bool is_step = is_switching && (all->homes + 1 == n->ring->homes || all->homes == n->ring->homes + 1);
+    for (uint32_t partition = 0; partition < ring->partitions; partition++)
+        renew_tenure(n, partition, is_step, now_hlc);
+    if (is_switching || all->was_switching)
+        all->resized_hlc = hlc_merge(all->resized_hlc, now_hlc);
+    all->was_switching = is_switching;
     all->homes = n->ring->homes;
     return KV_OK;
+}
+
+void verdicts_taken_over(struct node *n)
+{
+    const struct ring_value *ring = &n->ring->value;
+    uint64_t now_hlc = hlc_now(n);
+    for (uint32_t partition = 0; n->verdicts.tenures && partition < ring->partitions; partition++) {
+        struct tenure *tenure = &n->verdicts.tenures[partition];
+        if (role_in(n, partition) == SUCCESSOR && !tenure->epoch)
+            *tenure = (struct tenure){hlc_merge(tenure->since_hlc, now_hlc), ring->epoch};
+    }
 }
 
 void verdicts_deinit(struct node *n)

@@ -2,8 +2,8 @@
  * on a put stands, whether an offer, a read or the arrival of the row has caused it. Part of internal.h.
  *
  * Verdicts are kept in memory. A replica that may lack one answers an offer with PUT_UNKNOWN: after a
- * restart, after RECENT_MAX later puts, and for the puts from before a ring change that moves this replica
- * or changes the replication factor. A restart also loses the reservations. A replica that has ever given
+ * restart, after RECENT_MAX later puts, and for the puts from before it took over the partition or the
+ * number of replicas changed. A restart also loses the reservations. A replica that has ever given
  * a promise therefore reserves all keys when it starts, and rejects the recent puts of its previous
  * process. */
 #ifndef NODE_CONDITIONAL_VERDICTS_H
@@ -18,7 +18,7 @@
 struct node;
 
 /* Earlier puts of a partition may have been judged by this node's previous process, by the replica whose place it has taken, or by
- * a quorum of another size. */
+ * a quorum whose size differed by more than one. */
 struct tenure {
     uint64_t since_hlc;
     uint64_t epoch; /* The last ring in which this node kept its place in the quorum, or 0. */
@@ -27,6 +27,8 @@ struct tenure {
 struct verdicts {
     struct tenure *tenures; /* One for each partition. */
     uint32_t homes;         /* The number of replicas in the last ring. */
+    bool was_switching;     /* The last ring was the SWITCH phase of a change in that number. */
+    uint64_t resized_hlc;   /* Earlier puts may have been judged by a quorum of another size. */
     uint64_t steady_us;     /* From then on, the other members have adopted the last ring too. */
     struct recent in_order, rejected;
     struct recent read;   /* The puts that a read has found in order. */
@@ -61,14 +63,20 @@ enum put_verdict verdicts_conclude(struct node *n, uint64_t token, struct stamp 
 /* Whether a row that was read shows a put that is not in order. */
 bool verdicts_reject_read(struct node *n, uint64_t token, const struct row *row);
 
-/* The client of a put does not rely on its offer. Rejects the put from now on, unless a read may rely on it instead. */
-bool verdicts_withdraw(struct node *n, uint64_t token, struct stamp put);
+/* The client of a put does not rely on its offer. Rejects the put from now on, unless a read may rely on it instead.
+ * Returns the flags for the answer (enum deed_flag), which are 0 in that case. */
+uint8_t verdicts_withdraw(struct node *n, uint64_t token, struct stamp put);
 
 /* Whether a ring change may make the replicas forget their verdicts on a put of this key that is offered next. */
 bool verdicts_are_unsteady(const struct node *n, uint64_t token);
 
 void verdicts_start(struct node *n);
 int verdicts_ring_set(struct node *n);
+
+/* This node has streamed all partitions that it gains. Their old replicas have thus adopted the change, and count for no
+ * later put, and no read of one, without this node. */
+void verdicts_taken_over(struct node *n);
+
 void verdicts_deinit(struct node *n);
 
 #endif

@@ -206,6 +206,7 @@ void gains_noted(struct node *n, const struct event *in)
     }
     g->whole = g->source_epoch;
     g->log_us = UINT64_MAX;
+    verdicts_taken_over(n);
     outbox_log(n->out, LOG_INFO, "event=takeover_whole source_epoch=%llu partitions=%u bytes=%llu ms=%llu",
                (unsigned long long)g->source_epoch, g->total, (unsigned long long)gains_progress(n).bytes,
                (unsigned long long)(n->now.mono_us - g->began_us) / 1000);

@@ -183,6 +183,23 @@ static void what_a_home_holds_is_not_forgotten(void **state)
     world_destroy(w);
 }
 
+/* The replica that has left may have chosen the put together with the one that found it in order. */
+static void a_verdict_is_counted_against_the_quorum_that_it_was_given_for(void **state)
+{
+    struct world *w = world_create_on(3, 3, 1);
+    struct ring_spec shrinking = {.phase = RING_PENDING, .before = ids_to(3), .after = ids_to(2)};
+    world_change(w, &shrinking);
+    world_put(w, REQ_OFFER, 0, 5, "value");
+    world_judge(w, 1, PUT_REJECTED);
+    shrinking.phase = RING_SWITCH;
+    world_change(w, &shrinking);
+    world_change(w, &(struct ring_spec){.phase = RING_STABLE, .after = ids_to(2)});
+    world_judge(w, 2, PUT_IN_ORDER);
+    assert_int_equal(world_answer(w)->verdict, PUT_UNKNOWN);
+    world_lose(w, 3);
+    world_destroy(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -190,6 +207,7 @@ int main(void)
         cmocka_unit_test(an_answered_put_cares_for_new_homes),
         cmocka_unit_test(an_acknowledgement_does_not_outlive_its_role),
         cmocka_unit_test(nothing_is_known_after_another_change),
+        cmocka_unit_test(a_verdict_is_counted_against_the_quorum_that_it_was_given_for),
         cmocka_unit_test(rings_of_one_change_may_be_missed),
         cmocka_unit_test(answers_of_read_homes_stay_good),
         cmocka_unit_test(the_answer_of_a_fallback_is_no_homes),

@@ -294,6 +294,14 @@ void world_ack_id(struct world *w, uint32_t member, uint64_t id, int status)
     answer_it(w, member, &m);
 }
 
+void world_judge(struct world *w, uint32_t member, enum put_verdict verdict)
+{
+    struct message m = {
+        .type = MSG_WRITE_ACK, .id = world_letter(w, member)->message.id, .write_ack = {.verdict = verdict}};
+    world_lose(w, member);
+    answer_it(w, member, &m);
+}
+
 void world_reply_id(struct world *w, uint32_t member, uint64_t id, int status, const struct row *row)
 {
     struct message m = {.type = MSG_READ_REPLY,

@@ -106,6 +106,7 @@ uint32_t world_letters(const struct world *w, uint32_t member, enum message_type
 
 /* Answers the oldest letter to `member`, which must be of that type. */
 void world_ack(struct world *w, uint32_t member, int status);
+void world_judge(struct world *w, uint32_t member, enum put_verdict verdict);
 void world_reply(struct world *w, uint32_t member, int status, const struct row *row);
 
 /* The same for a letter that is not in the tray any more: an answer that comes twice, or late. */

@@ -91,28 +91,42 @@ static void a_forgotten_verdict_is_unknown(void **state)
     bench_destroy(&b);
 }
 
-/* Node 1 adopts the rings in turn. Returns whether it can still vouch for a put from before the last ring. */
-static bool vouches_after(struct ring_spec first, struct ring_spec second)
+#define TAKEOVER ((struct ring_spec){0})
+#define PUT      ((struct ring_spec){.epoch = UINT64_MAX})
+
+/* Node 1 lives through rings, the end of its TAKEOVER and the timestamp of a PUT. Returns its answer to the put's withdrawal. */
+static uint8_t withdrawal_after(const struct ring_spec *events, size_t count)
 {
     struct bench b;
+    struct stamp put = {0};
     begin(&b);
-    struct ring *own = b.node->ring, *rings[] = {rings_make(&first), rings_make(&second)};
+    struct ring *own = b.node->ring, *ring = NULL;
     free(b.node->verdicts.tenures); /* These rings have another number of partitions. */
     b.node->verdicts.tenures = NULL;
-    b.node->ring = rings[0];
-    assert_int_equal(verdicts_ring_set(b.node), KV_OK);
+    for (const struct ring_spec *e = events; e < events + count; e++) {
+        b.node->ring = own;
+        tick_at(&b, b.now.mono_us + 1000);
+        b.node->ring = ring;
+        if (e->epoch == PUT.epoch) {
+            put = (struct stamp){hlc_now(b.node), 1};
+        } else if (e->epoch == TAKEOVER.epoch) {
+            verdicts_taken_over(b.node);
+        } else {
+            ring_destroy(ring);
+            b.node->ring = ring = rings_make(e);
+            assert_int_equal(verdicts_ring_set(b.node), KV_OK);
+        }
+    }
+    uint8_t flags = verdicts_withdraw(b.node, TOKEN, put);
     b.node->ring = own;
-    tick_at(&b, b.now.mono_us + 1000);
-    struct stamp put = {hlc_now(b.node), 1};
-    b.node->ring = rings[1];
-    assert_int_equal(verdicts_ring_set(b.node), KV_OK);
-    bool vouches = verdicts_withdraw(b.node, TOKEN, put);
-    b.node->ring = own;
-    ring_destroy(rings[0]);
-    ring_destroy(rings[1]);
+    ring_destroy(ring);
     bench_destroy(&b);
-    return vouches;
+    return flags;
 }
+
+#define WITHDRAWAL_AFTER(...)                           \
+    withdrawal_after((struct ring_spec[]){__VA_ARGS__}, \
+                     sizeof((struct ring_spec[]){__VA_ARGS__}) / sizeof(struct ring_spec))
 
 static struct ring_spec spec(uint64_t epoch, enum ring_phase phase, uint32_t before, uint32_t after)
 {
@@ -120,13 +134,72 @@ static struct ring_spec spec(uint64_t epoch, enum ring_phase phase, uint32_t bef
         .epoch = epoch, .replicas = 3, .phase = phase, .before = before, .after = after, .since = 3};
 }
 
-static void only_a_replica_of_the_same_quorum_vouches_for_earlier_puts(void **state)
+static void a_replica_vouches_for_earlier_puts_across_one_resize(void **state)
 {
-    uint32_t three = ids_to(3), two = ids_to(2), others = ids_to(4) & ~id_bit(1);
-    assert_true(vouches_after(spec(2, RING_STABLE, 0, three), spec(3, RING_PENDING, three, two)));
-    assert_false(vouches_after(spec(3, RING_PENDING, three, two), spec(4, RING_SWITCH, three, two)));
-    assert_false(vouches_after(spec(3, RING_PENDING, others, three), spec(4, RING_SWITCH, others, three)));
-    assert_false(vouches_after(spec(2, RING_STABLE, 0, three), spec(9, RING_STABLE, 0, three)));
+    uint32_t three = ids_to(3), two = ids_to(2), one = ids_to(1);
+    struct ring_spec first = spec(2, RING_STABLE, 0, three), pending = spec(3, RING_PENDING, three, two);
+    struct ring_spec switched = spec(4, RING_SWITCH, three, two), second = spec(5, RING_STABLE, 0, two);
+    assert_int_equal(WITHDRAWAL_AFTER(first, PUT, pending), DEED_UNREAD);
+    assert_int_equal(WITHDRAWAL_AFTER(first, PUT, pending, switched, second), DEED_UNREAD | DEED_RESIZED);
+    assert_int_equal(WITHDRAWAL_AFTER(first, pending, switched, PUT, second), DEED_UNREAD | DEED_RESIZED);
+    assert_int_equal(WITHDRAWAL_AFTER(first, pending, switched, second, PUT), DEED_UNREAD);
+    assert_int_equal(WITHDRAWAL_AFTER(first, PUT, pending, switched, second, spec(6, RING_PENDING, two, one),
+                                      spec(7, RING_SWITCH, two, one)),
+                     0);
+    assert_int_equal(WITHDRAWAL_AFTER(first, PUT, spec(9, RING_STABLE, 0, three)), 0);
+}
+
+static void a_successor_vouches_for_the_puts_after_its_takeover(void **state)
+{
+    uint32_t three = ids_to(3), others = ids_to(4) & ~id_bit(1);
+    struct ring_spec pending = spec(3, RING_PENDING, others, three),
+                     switched = spec(4, RING_SWITCH, others, three);
+    struct ring_spec stable = spec(5, RING_STABLE, 0, three);
+    assert_int_equal(WITHDRAWAL_AFTER(pending, PUT, switched), 0);
+    assert_int_equal(WITHDRAWAL_AFTER(pending, PUT, TAKEOVER, switched), 0);
+    assert_int_equal(WITHDRAWAL_AFTER(pending, TAKEOVER, PUT, switched, stable), DEED_UNREAD);
+    assert_int_equal(WITHDRAWAL_AFTER(pending, TAKEOVER, PUT, spec(4, RING_PENDING, others, three)), 0);
+}
+
+static void a_predecessor_vouches_until_its_slot_has_moved(void **state)
+{
+    uint32_t three = ids_to(3), others = ids_to(4) & ~id_bit(1);
+    struct ring_spec first = spec(2, RING_STABLE, 0, three), pending = spec(3, RING_PENDING, three, others);
+    struct ring_spec switched = spec(4, RING_SWITCH, three, others);
+    assert_int_equal(WITHDRAWAL_AFTER(first, PUT, pending, switched), DEED_UNREAD);
+    assert_int_equal(WITHDRAWAL_AFTER(first, PUT, pending, switched, spec(5, RING_STABLE, 0, others)), 0);
+}
+
+/* Returns whether the node advises a strict put with this W to skip its offer. */
+static bool advises_round(uint8_t w)
+{
+    struct bench b;
+    bench_member(&b, 3);
+    peer_up(&b, 2);
+    peer_up(&b, 3);
+    b.node->support.level[FEATURES_ORDERING] = SUPPORT_IN_USE;
+    assert_int_equal(verdicts_ring_set(b.node), KV_OK);
+    struct endpoint from = client(&b);
+    struct message m = message_of(&b, MSG_REQUEST);
+    m.request = (struct msg_request){.op = OP_STAMP,
+                                     .flags = REQ_STRICT | REQ_OFFER,
+                                     .r = 1,
+                                     .w = w,
+                                     .timeout_us = 1000000,
+                                     .key = bytes_str("k")};
+    say(&b, from, &m);
+    struct event read = {.type = EV_STORE_READ,
+                         .read = {.op = effect(&b, EF_STORE_READ)->op, .row = row_absent()}};
+    step(&b, &read);
+    bool advises = sent(&b, MSG_RESPONSE)->response.verdict == PUT_UNKNOWN;
+    bench_destroy(&b);
+    return advises;
+}
+
+static void a_put_that_needs_more_than_a_majority_is_always_offered(void **state)
+{
+    assert_true(advises_round(2));
+    assert_false(advises_round(3));
 }
 
 static bool is_unsteady_under(struct bench *b, struct ring_spec ring)
@@ -166,118 +239,6 @@ static void only_an_unread_put_can_be_withdrawn(void **state)
     assert_true(verdicts_withdraw(b.node, TOKEN, second.stamp));
     assert_true(verdicts_reject_read(b.node, TOKEN, &second));
     row_release(&second);
-    bench_destroy(&b);
-}
-
-static uint8_t fate_in(struct bench *b, const struct row *row, struct stamp put)
-{
-    struct deed asked = {.id = put, .flags = DEED_PUT};
-    deeds_recall(b->node, TOKEN, row, &asked, 1);
-    return asked.fate;
-}
-
-static void a_refused_accept_leaves_its_deeds(void **state)
-{
-    struct bench b;
-    struct deed put = {.id = {15, 1}, .fate = DEED_DONE};
-    struct msg_write accepted = {.row = guarded_row(visible_row("a", 20))};
-    struct msg_write refused = {
-        .row = guarded_row(visible_row("b", 30)), .base = accepted.row.stamp, .deed_count = 1, .deeds = &put};
-    begin(&b);
-    deeds_note(b.node, TOKEN, &accepted);
-    deeds_note_refused(b.node, TOKEN, &refused);
-    assert_int_equal(fate_in(&b, &accepted.row, put.id), DEED_NONE);
-    assert_int_equal(fate_in(&b, &refused.row, put.id), DEED_DONE);
-    assert_int_equal(fate_in(&b, &refused.row, (struct stamp){16, 1}), DEED_NONE);
-    row_release(&accepted.row);
-    row_release(&refused.row);
-    bench_destroy(&b);
-}
-
-static void an_accept_under_another_ring_leaves_its_deeds(void **state)
-{
-    struct bench b;
-    struct deed put = {.id = {15, 1}, .fate = DEED_DONE};
-    struct row row = guarded_row(visible_row("a", 20));
-    bench_member(&b, 3);
-    struct endpoint proposer = member(&b, 2);
-    struct message m = message_of(&b, MSG_WRITE);
-    m.write = (struct msg_write){.key = bytes_str("k"), .row = row_ref(&row), .deed_count = 1, .deeds = &put};
-    m.ring_epoch++;
-    say(&b, proposer, &m);
-    assert_int_equal(sent(&b, MSG_WRITE_ACK)->write_ack.status, KV_E_WRONG_RING);
-    assert_int_equal(fate_in(&b, &row, put.id), DEED_DONE);
-    row_release(&row);
-    bench_destroy(&b);
-}
-
-static void a_new_table_vouches_for_the_ballots_after_its_first_row(void **state)
-{
-    struct bench b;
-    struct msg_write accept = {.row = guarded_row(visible_row("a", 30)), .base = {20, 1}};
-    struct deed asked[] = {
-        {.id = {25, 1}}, {.id = {25, 1}, .first_ballot_hlc = 20}, {.id = {25, 1}, .first_ballot_hlc = 21}};
-    begin(&b);
-    deeds_note(b.node, TOKEN, &accept);
-    deeds_recall(b.node, TOKEN, &accept.row, asked, 3);
-    assert_int_equal(asked[0].fate, DEED_UNKNOWN);
-    assert_int_equal(asked[1].fate, DEED_UNKNOWN);
-    assert_int_equal(asked[2].fate, DEED_NONE);
-    row_release(&accept.row);
-    bench_destroy(&b);
-}
-
-static bool is_last_in(struct bench *b, const struct row *row, struct stamp id)
-{
-    struct deed asked = {.id = id};
-    deeds_recall(b->node, TOKEN, row, &asked, 1);
-    assert_int_equal(asked.fate, DEED_DONE);
-    return asked.flags & DEED_LAST;
-}
-
-/* Otherwise the repeated request would report a version that the key never had. */
-static void a_request_stays_the_last_while_its_value_keeps_its_version(void **state)
-{
-    struct bench b;
-    struct deed deed = {.id = {15, 1}, .fate = DEED_DONE, .flags = DEED_LAST};
-    struct msg_write made = {.row = guarded_row(visible_row("a", 20)), .deed_count = 1, .deeds = &deed};
-    struct msg_write rewritten = {.row = guarded_row(unlocked_row("a", 20, 30)), .base = made.row.stamp};
-    struct msg_write replaced = {.row = guarded_row(visible_row("b", 40)), .base = rewritten.row.stamp};
-    begin(&b);
-    deeds_note(b.node, TOKEN, &made);
-    deeds_note(b.node, TOKEN, &rewritten);
-    assert_true(is_last_in(&b, &rewritten.row, deed.id));
-    deeds_note(b.node, TOKEN, &replaced);
-    assert_false(is_last_in(&b, &replaced.row, deed.id));
-    row_release(&made.row);
-    row_release(&rewritten.row);
-    row_release(&replaced.row);
-    bench_destroy(&b);
-}
-
-static bool is_superseded_in(struct bench *b, const struct row *row, uint64_t put_hlc)
-{
-    struct deed asked = {.id = {put_hlc, 1}, .flags = DEED_PUT};
-    deeds_recall(b->node, TOKEN, row, &asked, 1);
-    return asked.flags & DEED_SUPERSEDED;
-}
-
-static void only_a_newer_absorbed_put_supersedes_a_put(void **state)
-{
-    struct bench b;
-    struct deed deeds[] = {{.id = {15, 1}, .fate = DEED_DONE, .flags = DEED_PUT},
-                           {.id = {18, 1}, .fate = DEED_DONE}};
-    struct msg_write first = {.row = guarded_row(visible_row("a", 10))};
-    struct msg_write second = {
-        .row = guarded_row(visible_row("b", 30)), .base = first.row.stamp, .deed_count = 2, .deeds = deeds};
-    begin(&b);
-    deeds_note(b.node, TOKEN, &first);
-    deeds_note(b.node, TOKEN, &second);
-    assert_true(is_superseded_in(&b, &second.row, 14));
-    assert_false(is_superseded_in(&b, &second.row, 16));
-    assert_false(is_superseded_in(&b, &first.row, 14));
-    row_release(&first.row);
-    row_release(&second.row);
     bench_destroy(&b);
 }
 
@@ -385,13 +346,11 @@ int main(void)
         cmocka_unit_test(the_first_verdict_stands),
         cmocka_unit_test(a_rival_cannot_end_a_reservation),
         cmocka_unit_test(a_forgotten_verdict_is_unknown),
-        cmocka_unit_test(only_a_replica_of_the_same_quorum_vouches_for_earlier_puts),
+        cmocka_unit_test(a_replica_vouches_for_earlier_puts_across_one_resize),
+        cmocka_unit_test(a_successor_vouches_for_the_puts_after_its_takeover),
+        cmocka_unit_test(a_predecessor_vouches_until_its_slot_has_moved),
+        cmocka_unit_test(a_put_that_needs_more_than_a_majority_is_always_offered),
         cmocka_unit_test(only_an_unread_put_can_be_withdrawn),
-        cmocka_unit_test(only_a_newer_absorbed_put_supersedes_a_put),
-        cmocka_unit_test(a_refused_accept_leaves_its_deeds),
-        cmocka_unit_test(a_request_stays_the_last_while_its_value_keeps_its_version),
-        cmocka_unit_test(an_accept_under_another_ring_leaves_its_deeds),
-        cmocka_unit_test(a_new_table_vouches_for_the_ballots_after_its_first_row),
         cmocka_unit_test(verdicts_are_unsteady_around_a_change_of_the_replicas),
         cmocka_unit_test(repair_respects_the_promises_of_the_previous_process),
         cmocka_unit_test(a_late_row_is_stored_but_not_accepted),
