@@ -152,6 +152,8 @@ run_one() {
         failed=$((failed + 1)) why="$cases of $planned cases ran"
     elif [ "$skipped" != 0 ] && ! may_skip "$name" <<<"$(skips_of "$log")"; then
         failed=$((failed + 1)) why="a skip is not in $ALLOWED_SKIPS"
+    elif grep -aqE '^[^# ]+: line [0-9]+: .*: command not found$' "$log"; then
+        failed=$((failed + 1)) why="a command was not found" # It may be a misspelt check, which would never fail.
     elif [ "$cases" = 0 ] && [[ $name == *_test ]]; then
         failed=1 why="no case ran"
     elif [ "$cases" = 0 ]; then
