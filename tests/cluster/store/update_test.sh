@@ -54,6 +54,18 @@ sum() {
     done
     echo "$total"
 }
+# Every node proposes for the same key, so their rounds preempt each other.
+rivals=()
+for i in 1 2 3 4 5; do
+    start_job kvbench --timeout "$DEADLINE_MS" --via "n$i" --workload add --records 1 --key-prefix duel --clients 1 --ops 200 --json >"$TMP/duel$i.json"
+    rivals+=("$job")
+done
+wait "${rivals[@]}"
+for i in 1 2 3 4 5; do
+    equals "no addition through n$i ends with an unknown outcome" 0 "$(failures_of "$(cat "$TMP/duel$i.json")")"
+done
+exits "every addition of the five rivals counts once" 0 '^1000$' kvcli --strict get sum-duel0
+
 start_job kvbench --workload add --records $COUNTERS --distribution uniform --key-prefix key --clients 20 --duration 600 --json >"$TMP/add.json" 2>"$TMP/add.err"
 added() { [ "$(sum || echo 0)" -ge "$1" ]; }
 sum_now() { now=$(sum); }
