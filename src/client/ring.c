@@ -33,7 +33,9 @@ void client_ring_want(struct client *c, uint64_t now_us, struct client_node *p)
     if (now_us < c->ring_due_us || (c->ring_asked_us && now_us - c->ring_asked_us < CLIENT_RING_RETRY_US))
         return;
     if (c->hub)
-        p = c->hub; /* no other node sends it */
+        p = c->hub;                                                  /* no other node sends it */
+    if (c->hub && c->hub->state == NODE_IDLE && c->ring_value.epoch) /* Its WELCOME leads here again. */
+        client_node_want(c, now_us, c->hub);
     if (!p)
         p = client_any_ready(c);
     if (!p || p->state != NODE_READY || p->ping_out)

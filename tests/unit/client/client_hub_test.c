@@ -148,6 +148,27 @@ static void with_its_list_a_client_goes_on_without_it(void **state)
     world_deinit(&w);
 }
 
+/* No request needs the hub here, so nothing else would dial it. */
+static void a_newer_ring_is_fetched_from_a_hub_that_is_not_connected(void **state)
+{
+    struct world w;
+    struct outcome o;
+    hub_init(&w, TOPOLOGY_DIRECTORY, 5, 0);
+    world_warm_all(&w);
+    world_run(&w, CLIENT_IDLE_US + SECOND);
+    world_break(&w, HUB);
+    world_run(&w, SECOND);
+    assert_int_equal(w.client->hub->state, NODE_IDLE);
+    world_ring(&w);
+    for (uint32_t i = 0; i < 3; i++) {
+        world_get(&w, "k", &(struct kv_request){.via = "n1"}, &o);
+        world_finish(&w, &o);
+        world_run(&w, SECOND);
+    }
+    assert_int_equal(w.client->ring_value.epoch, w.ring.epoch);
+    world_deinit(&w);
+}
+
 static void without_a_list_it_is_shut_out(void **state)
 {
     struct world w;
@@ -240,6 +261,7 @@ int main(void)
         cmocka_unit_test(a_hub_that_refuses_is_not_called_away),
         cmocka_unit_test(directory_is_asked_once_and_homes_from_then_on),
         cmocka_unit_test(with_its_list_a_client_goes_on_without_it),
+        cmocka_unit_test(a_newer_ring_is_fetched_from_a_hub_that_is_not_connected),
         cmocka_unit_test(without_a_list_it_is_shut_out),
         cmocka_unit_test(who_is_asked_by_name_says_where_the_hub_is),
         cmocka_unit_test(a_joining_node_does_not_hide_the_hub),
