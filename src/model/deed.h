@@ -58,7 +58,7 @@ enum deed_fate {
 
 enum deed_flag {
     DEED_VALUE = 1 << 0, /* the answer has a value, */
-    DEED_LARGE = 1 << 1, /* ... too large to be kept, */
+    DEED_LARGE = 1 << 1, /* ... too large to be kept, so `value` may be its hash, */
     DEED_LAST = 1 << 2,  /* ... and is the row itself */
     DEED_PUT = 1 << 3,   /* The id is that of a put, which only higher ballots can contain. */
     DEED_UNREAD =

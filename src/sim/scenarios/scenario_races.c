@@ -201,15 +201,27 @@ static void read_put_outlasts_a_replica(struct run *r)
 SCENARIO(read_put_outlasts_a_replica, NODES,
          "a put is read and replaced, and is offered again under a lower factor");
 
-enum rival_request { RIVAL_ADD, RIVAL_REMOVE, RIVAL_PUT, RIVAL_STRICT_PUT, RIVAL_STRICT_GET, RIVAL_REQUESTS };
+enum rival_request {
+    RIVAL_ADD,
+    RIVAL_APPEND,
+    RIVAL_REMOVE,
+    RIVAL_PUT,
+    RIVAL_STRICT_PUT,
+    RIVAL_STRICT_GET,
+    RIVAL_REQUESTS
+};
 
+/* A few appends make the value, and thus the answers, too large for the replicas to recall. */
 static void submit_rival(struct writer *w, uint32_t node, const char *key, enum rival_request request)
 {
-    struct kv_update change = {.what = request == RIVAL_ADD ? KV_ADD : KV_REMOVE, .number = 1};
+    static const struct kv_update CHANGES[] = {[RIVAL_ADD] = {.what = KV_ADD, .number = 1},
+                                               [RIVAL_APPEND] = {.what = KV_APPEND},
+                                               [RIVAL_REMOVE] = {.what = KV_REMOVE, .before = true}};
     struct client_order order = {.op = CLIENT_GET, .key = bytes_str(key)};
-    if (request == RIVAL_ADD || request == RIVAL_REMOVE) {
+    if (request <= RIVAL_REMOVE) {
         order.op = CLIENT_UPDATE;
-        order.update = &change;
+        order.update = &CHANGES[request];
+        order.value = bytes_str(request == RIVAL_APPEND ? "0000000000" : "");
     } else if (request != RIVAL_STRICT_GET) {
         order.op = CLIENT_PUT;
         order.value = bytes_str("1");
@@ -219,7 +231,9 @@ static void submit_rival(struct writer *w, uint32_t node, const char *key, enum 
 
 static void expect_rival_served(struct run *r, const struct writer *w)
 {
-    expect(r, !w->busy && (w->status == KV_OK || w->status == KV_E_NOT_FOUND) && !w->unordered,
+    expect(r,
+           !w->busy && w->status != KV_E_TIMEOUT && w->status != KV_E_UNAVAILABLE &&
+               w->status != KV_E_OVERLOADED && !w->unordered,
            "no request fails, is unordered or ends with an unknown outcome");
 }
 

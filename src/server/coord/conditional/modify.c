@@ -5,6 +5,7 @@
 
 #include "base/absence.h"
 #include "base/collection_magic.h"
+#include "base/hash.h"
 #include "base/mutant.h"
 #include "server/coord/conditional/modify_lock.h"
 #include "kv_error.h"
@@ -32,7 +33,45 @@ void modify_deinit(struct modify *c)
 {
     row_release(&c->row);
     row_release(&c->answer);
+    for (uint32_t i = 0; i < c->shelved_count && i < SHELVED_ANSWERS; i++)
+        row_release(&c->shelved[i]);
     blob_unref(c->primary);
+}
+
+/* A deed holds only short, raw values. */
+static bool is_large(const struct row *answer)
+{
+    return blob_bytes(answer->payload).len > DEED_VALUE_BYTES || (answer->flags & ROW_LZ4);
+}
+
+static uint64_t hash_of(const struct row *answer)
+{
+    return hash64_seeded(blob_bytes(answer->payload), answer->flags & ROW_LZ4);
+}
+
+/* The accept of an earlier attempt may still be decided, and its deed can only identify a large answer. */
+static void shelve_answer(struct modify *c)
+{
+    if (!is_large(&c->answer)) {
+        row_release(&c->answer);
+        return;
+    }
+    struct row *place = &c->shelved[c->shelved_count++ % SHELVED_ANSWERS];
+    row_release(place);
+    *place = c->answer;
+    c->answer = row_absent();
+}
+
+static bool unshelve_answer(struct modify *c, const struct deed *deed)
+{
+    for (uint32_t i = 0; i < c->shelved_count && i < SHELVED_ANSWERS && deed->len == sizeof(uint64_t); i++) {
+        if (hash_of(&c->shelved[i]) == be64_get(deed->value)) {
+            c->answer = row_ref(&c->shelved[i]);
+            c->answer.expires_hlc = deed->expires_hlc;
+            return true;
+        }
+    }
+    return false;
 }
 
 struct modify_base modify_begin(const struct row *newest, uint64_t hlc, uint32_t value_max_bytes)
@@ -307,7 +346,7 @@ void modify_apply(struct modify *c, struct modify_base *base)
     c->found_plain = base->version == 0 && !(base->row.flags & ROW_UPDATED);
     struct row before = base->there ? row_ref(&base->row) : row_absent();
     uint32_t version = base->version;
-    row_release(&c->answer); /* of an attempt that did nothing */
+    shelve_answer(c);
     if (is_wrong_type(base, c))
         c->status = KV_E_WRONG_TYPE;
     else
@@ -350,16 +389,19 @@ struct deed modify_deed(const struct modify *c, struct stamp id, uint32_t last)
     struct bytes value = blob_bytes(c->answer.payload);
     struct deed d = {.id = id, .fate = DEED_DONE, .status = c->status, .expires_hlc = c->answer.expires_hlc};
     d.flags = (uint8_t)((c->answer.kind ? DEED_VALUE : 0) | (c->version == last ? DEED_LAST : 0));
-    if (value.len > DEED_VALUE_BYTES || c->answer.flags & ROW_LZ4) /* A deed holds only raw values. */
+    if (is_large(&c->answer)) {
         d.flags |= DEED_LARGE;
-    else if (value.len)
+        d.len = sizeof(uint64_t);
+        be64_put(d.value, hash_of(&c->answer));
+    } else if (value.len) {
         memcpy(d.value, value.data, d.len = (uint8_t)value.len);
+    }
     return d;
 }
 
 bool modify_recall(struct modify *c, const struct deed *deed, const struct row *newest)
 {
-    row_release(&c->answer);
+    shelve_answer(c);
     c->status = deed->status;
     c->found_dead = false;
     if (!(deed->flags & DEED_VALUE))
@@ -375,10 +417,12 @@ bool modify_recall(struct modify *c, const struct deed *deed, const struct row *
         return true;
     }
     c->version = UINT32_MAX;
+    if (deed->flags & DEED_LARGE)
+        return unshelve_answer(c, deed);
     c->answer = (struct row){.kind = ROW_REGISTER, .raw_size = deed->len, .expires_hlc = deed->expires_hlc};
     if (deed->len)
         c->answer.payload = blob_copy(bytes_of(deed->value, deed->len));
-    return !(deed->flags & DEED_LARGE) && (!deed->len || c->answer.payload);
+    return !deed->len || c->answer.payload;
 }
 
 /* Gives the visible row the form and the version that it has inside a wrapped row. */

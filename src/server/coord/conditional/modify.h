@@ -26,6 +26,8 @@ struct modify_base {
     bool rewrites; /* The row has to be written even if `version` is 0. */
 };
 
+#define SHELVED_ANSWERS 3u
+
 struct modify {
     struct update update;
     struct row row;   /* of SET and APPEND */
@@ -38,6 +40,9 @@ struct modify {
     uint32_t version;  /* of the answer */
     bool found_dead;   /* The answer is absent, but there is a tombstone or an expired row. */
     bool found_plain;  /* No conditional write made the version that the change found. */
+
+    struct row shelved[SHELVED_ANSWERS]; /* The latest large answers of earlier attempts. */
+    uint32_t shelved_count;
 
     struct lock_request lock; /* Its primary key is in `primary`. */
     struct blob *primary;

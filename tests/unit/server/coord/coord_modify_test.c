@@ -211,6 +211,37 @@ static void what_was_put_packed_is_appended_to(void **state)
     row_release(&there);
 }
 
+static struct deed append_to(struct modify *m, const char *value)
+{
+    struct row there = row_of(value);
+    struct modify_base base = modify_begin(&there, NOW, 100);
+    modify_apply(m, &base);
+    struct row then = end_of(&base);
+    row_release(&then);
+    row_release(&there);
+    return modify_deed(m, (struct stamp){NOW, 7}, base.version + 1);
+}
+
+static void only_its_own_proposer_recalls_a_large_answer(void **state)
+{
+    struct row tail = row_of("!"), newest = row_of("later");
+    struct modify own, other;
+    modify_init(&own, &(struct update){.what = UPDATE_APPEND}, &tail);
+    modify_init(&other, &(struct update){.what = UPDATE_APPEND}, &tail);
+    struct deed first = append_to(&own, "the value in the first attempt");
+    struct deed second = append_to(&own, "the value in the second attempt");
+    assert_true(modify_recall(&own, &first, &newest));
+    assert_true(bytes_eq(blob_bytes(own.answer.payload), bytes_str("the value in the first attempt!")));
+    assert_true(modify_recall(&own, &second, &newest));
+    assert_true(bytes_eq(blob_bytes(own.answer.payload), bytes_str("the value in the second attempt!")));
+    (void)append_to(&other, "the value at another proposer");
+    assert_false(modify_recall(&other, &first, &newest));
+    modify_deinit(&own);
+    modify_deinit(&other);
+    row_release(&newest);
+    row_release(&tail);
+}
+
 static void a_compressed_answer_is_not_recalled_as_raw_bytes(void **state)
 {
     char text[600];
@@ -224,6 +255,10 @@ static void a_compressed_answer_is_not_recalled_as_raw_bytes(void **state)
     modify_apply(&m, &base);
     struct deed deed = modify_deed(&m, (struct stamp){NOW, 9}, base.version);
     struct row then = end_of(&base);
+    assert_true(modify_recall(&m, &deed, &then));
+    assert_true((m.answer.flags & ROW_LZ4) && m.answer.raw_size == sizeof text);
+    modify_deinit(&m);
+    modify_init(&m, &(struct update){.what = UPDATE_SET, .before = true}, &next); /* at another proposer */
     assert_false(modify_recall(&m, &deed, &then));
     modify_deinit(&m);
     row_release(&then);
@@ -306,6 +341,7 @@ int main(void)
         cmocka_unit_test(a_read_of_the_state_returns_the_tombstone),
         cmocka_unit_test(a_time_to_live_is_kept_or_given),
         cmocka_unit_test(what_was_put_packed_is_appended_to),
+        cmocka_unit_test(only_its_own_proposer_recalls_a_large_answer),
         cmocka_unit_test(a_compressed_answer_is_not_recalled_as_raw_bytes),
         cmocka_unit_test(the_versions_of_a_batch_rise_to_that_of_its_row),
     };
