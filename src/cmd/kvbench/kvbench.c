@@ -66,7 +66,10 @@ static const struct argp_option OPTIONS[] = {
      0},
     {"unique", KEY_UNIQUE, 0, 0,
      "Only put, and use a new key each time, so that no overwrite hides a lost write", 0},
-    {"key-prefix", KEY_PREFIX, "TEXT", 0, "Prefix of every key (default: user)", 0},
+    {"key-prefix", KEY_PREFIX, "TEXT", 0,
+     "Prefix of the keys; the workloads add, causal and counter put sum-, causal- or counter- before it "
+     "(default: user)",
+     0},
     {"seed", KEY_SEED, "S", 0, "Random seed; the same seed gives the same operations (default: 1)", 0},
     {0, 0, 0, 0, "Load and duration:", 2},
     {"clients", KEY_CLIENTS, "N", 0, "Number of clients, each with its own connections (default: 50)", 0},
