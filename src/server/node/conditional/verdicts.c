@@ -14,10 +14,12 @@ static bool may_be_forgotten(const struct node *n, uint64_t token, struct stamp 
            put.hlc <= all->tenures[ring_partition(n->ring, token)].since_hlc;
 }
 
-/* A verdict settles an offer only if all earlier quorums for the put had the present size. */
+/* A verdict settles an offer only if all earlier quorums for the put had the present size, and no other node has given
+ * promises for this slot since the put's timestamp. */
 static bool is_in_doubt(const struct node *n, uint64_t token, struct stamp put)
 {
-    return may_be_forgotten(n, token, put) || put.hlc <= n->verdicts.resized_hlc;
+    return may_be_forgotten(n, token, put) || put.hlc <= n->verdicts.resized_hlc ||
+           put.hlc <= n->verdicts.tenures[ring_partition(n->ring, token)].shared_hlc;
 }
 
 /* Returns the earlier verdict on the put if there is one, and otherwise remembers this verdict. A put that is too old
@@ -184,6 +186,10 @@ static void renew_tenure(const struct node *n, uint32_t partition, bool is_step,
                  (all->homes == n->ring->homes || is_step) && keeps_tenure(ring, role);
     MUTANT(order_ring_erases_verdicts, lasts = false);
     tenure->epoch = lasts || role == SOLE_HOLDER ? ring->epoch : 0;
+    bool is_shared = role == PREDECESSOR || role == SUCCESSOR;
+    if (is_shared || tenure->is_shared)
+        tenure->shared_hlc = hlc_merge(tenure->shared_hlc, now_hlc);
+    tenure->is_shared = is_shared;
     if (!lasts || is_step)
         tenure->since_hlc = hlc_merge(tenure->since_hlc, lasts ? all->resized_hlc : now_hlc);
 }
@@ -216,8 +222,10 @@ void verdicts_taken_over(struct node *n)
     uint64_t now_hlc = hlc_now(n);
     for (uint32_t partition = 0; n->verdicts.tenures && partition < ring->partitions; partition++) {
         struct tenure *tenure = &n->verdicts.tenures[partition];
-        if (role_in(n, partition) == SUCCESSOR && !tenure->epoch)
-            *tenure = (struct tenure){hlc_merge(tenure->since_hlc, now_hlc), ring->epoch};
+        if (role_in(n, partition) != SUCCESSOR || tenure->epoch)
+            continue;
+        tenure->since_hlc = hlc_merge(tenure->since_hlc, now_hlc);
+        tenure->epoch = ring->epoch;
     }
 }
 

@@ -22,6 +22,9 @@ struct node;
 struct tenure {
     uint64_t since_hlc;
     uint64_t epoch; /* The last ring in which this node kept its place in the quorum, or 0. */
+    bool is_shared; /* The slot was moving in the last ring. */
+    uint64_t
+        shared_hlc; /* The slot's other node may have promised a round that it need not see earlier puts. */
 };
 
 struct verdicts {

@@ -94,6 +94,8 @@ static void a_forgotten_verdict_is_unknown(void **state)
 #define TAKEOVER ((struct ring_spec){0})
 #define PUT      ((struct ring_spec){.epoch = UINT64_MAX})
 
+static enum put_verdict offer_verdict; /* What withdrawal_after would have answered to an offer of the put. */
+
 /* Node 1 lives through rings, the end of its TAKEOVER and the timestamp of a PUT. Returns its answer to the put's withdrawal. */
 static uint8_t withdrawal_after(const struct ring_spec *events, size_t count)
 {
@@ -117,6 +119,7 @@ static uint8_t withdrawal_after(const struct ring_spec *events, size_t count)
             assert_int_equal(verdicts_ring_set(b.node), KV_OK);
         }
     }
+    offer_verdict = verdicts_conclude(b.node, TOKEN, put, &(struct offer){.ack.verdict = PUT_IN_ORDER});
     uint8_t flags = verdicts_withdraw(b.node, TOKEN, put);
     b.node->ring = own;
     ring_destroy(ring);
@@ -141,6 +144,7 @@ static void a_replica_vouches_for_earlier_puts_across_one_resize(void **state)
     struct ring_spec switched = spec(4, RING_SWITCH, three, two), second = spec(5, RING_STABLE, 0, two);
     assert_int_equal(WITHDRAWAL_AFTER(first, PUT, pending), DEED_UNREAD);
     assert_int_equal(WITHDRAWAL_AFTER(first, PUT, pending, switched, second), DEED_UNREAD | DEED_RESIZED);
+    assert_int_equal(offer_verdict, PUT_UNKNOWN);
     assert_int_equal(WITHDRAWAL_AFTER(first, pending, switched, PUT, second), DEED_UNREAD | DEED_RESIZED);
     assert_int_equal(WITHDRAWAL_AFTER(first, pending, switched, second, PUT), DEED_UNREAD);
     assert_int_equal(WITHDRAWAL_AFTER(first, PUT, pending, switched, second, spec(6, RING_PENDING, two, one),
@@ -158,6 +162,9 @@ static void a_successor_vouches_for_the_puts_after_its_takeover(void **state)
     assert_int_equal(WITHDRAWAL_AFTER(pending, PUT, switched), 0);
     assert_int_equal(WITHDRAWAL_AFTER(pending, PUT, TAKEOVER, switched), 0);
     assert_int_equal(WITHDRAWAL_AFTER(pending, TAKEOVER, PUT, switched, stable), DEED_UNREAD);
+    assert_int_equal(offer_verdict, PUT_UNKNOWN); /* The successor lacks the promises of its predecessor. */
+    assert_int_equal(WITHDRAWAL_AFTER(pending, TAKEOVER, switched, stable, PUT), DEED_UNREAD);
+    assert_int_equal(offer_verdict, PUT_IN_ORDER);
     assert_int_equal(WITHDRAWAL_AFTER(pending, TAKEOVER, PUT, spec(4, RING_PENDING, others, three)), 0);
 }
 
