@@ -178,6 +178,7 @@ struct peers {
 struct peer *peers_find(const struct node *n, uint32_t member);
 void peers_recall(const struct node *n);   /* tells n->updates who does */
 bool peers_are_most(const struct node *n); /* the reachable ones and this node, of all that are not evicted */
+bool peers_most_answer(const struct node *n); /* The same, without those that have left a ping unanswered. */
 const char *peers_name(const struct node *n, uint32_t member);
 int peers_set(struct node *n); /* from the ring, or the founders before it. KV_E_NO_MEMORY */
 void peers_connected(struct node *n, uint32_t member);

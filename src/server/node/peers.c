@@ -40,17 +40,28 @@ void peers_recall(const struct node *n)
         updates_recall(n->updates, recall == n->peers.count, forget > 0);
 }
 
-bool peers_are_most(const struct node *n)
+static bool are_most(const struct node *n, bool counts_silent)
 {
     uint32_t reached = 1, all = 1;
     for (uint32_t i = 0; i < n->peers.count; i++) {
-        const struct member *m = ring_value_find(&n->ring->value, n->peers.items[i].id);
+        const struct peer *p = &n->peers.items[i];
+        const struct member *m = ring_value_find(&n->ring->value, p->id);
         if (m && (ring_value_aside(m) || ring_value_factor(&n->ring->value, m->datacenter, true) == 0))
             continue;
-        reached += n->peers.items[i].reachable;
+        reached += p->reachable && (counts_silent || !coord_peer_is_down(n->coord, n->now, p->id));
         all++;
     }
     return quorum_is_majority(reached, all);
+}
+
+bool peers_are_most(const struct node *n)
+{
+    return are_most(n, true);
+}
+
+bool peers_most_answer(const struct node *n)
+{
+    return are_most(n, false);
 }
 
 const char *peers_name(const struct node *n, uint32_t member)
@@ -70,10 +81,12 @@ static void update_reachable(struct node *n, struct peer *p)
 {
     bool dead = !membership_alive(n, p->id);
     bool reachable = p->up && !dead;
-    if (!dead)
+    if (!dead) {
         p->dead_since_us = 0;
-    else if (!p->dead_since_us)
+    } else if (!p->dead_since_us) {
         p->dead_since_us = n->now.mono_us;
+        aside_member_died(n);
+    }
     if (reachable == p->reachable)
         return;
     p->reachable = reachable;

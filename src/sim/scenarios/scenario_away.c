@@ -108,6 +108,22 @@ static void three_stay(struct run *r)
 }
 SCENARIO(three_stay, 4, "members die one after another; three stay");
 
+/* Each half declares the members of the other dead one by one, and the first can be overdue while the rest are only suspected. */
+static void halves_evict_nobody(struct run *r)
+{
+    rest(r, 3000);
+    uint64_t epoch = epoch_of(r, 1);
+    for (uint32_t i = 0; i < 5; i++) {
+        split(r, 0x1e);
+        rest(r, 6000);
+        heal(r);
+        rest(r, 4000);
+    }
+    expect(r, epoch_of(r, 1) == epoch, "no eviction is decided when the network partition ends");
+}
+SCENARIO(halves_evict_nobody, 8,
+         "the network splits into equal halves for longer than the delay of an eviction");
+
 /* The cap on a member's share makes an eviction move partitions between the other members too. */
 static uint32_t node_that_gains_and_loses(struct run *r)
 {

@@ -190,6 +190,7 @@
     X(two_homes_stay, 10, 600)          \
     X(zone_is_evicted, 5, 600)          \
     X(zone_fails, 5, 600)               \
+    X(halves_evict_nobody, 1, 600)      \
     X(three_stay, 10, 600)              \
     X(death_in_eviction, 10, 600)       \
     X(away_for_too_long, 10, 40)        \

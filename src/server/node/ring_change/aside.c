@@ -12,6 +12,7 @@
 #include "base/backoff.h"
 #include "base/hash.h"
 #include "base/mutant.h"
+#include "base/number.h"
 #include "server/node/internal.h"
 
 #define LOOK_US     UINT64_C(1000000)
@@ -291,12 +292,23 @@ int aside_ring_set(struct node *n)
     return KV_OK;
 }
 
+/* A node that is cut off declares the others dead one by one, and the first could be overdue while most still count as alive.
+ * The pings reveal the network partition by the next look. */
+void aside_member_died(struct node *n)
+{
+    if (n->aside.after_us == UINT64_MAX || !n->coord)
+        return;
+    for (uint32_t i = 0; i < n->peers.count && outbox_room(n->out) > OUT_MAX / 2; i++)
+        (void)coord_peer_awaited(n->coord, n->now, n->peers.items[i].id);
+    n->aside.look_us = min_u64(n->aside.look_us, n->now.mono_us);
+}
+
 void aside_tick(struct node *n)
 {
     struct aside *a = &n->aside;
     if (aside_deadline_us(n) > n->now.mono_us)
         return;
-    if (n->now.mono_us > a->look_us + ASLEEP_US || !peers_are_most(n))
+    if (n->now.mono_us > a->look_us + ASLEEP_US || !peers_most_answer(n))
         a->awake_us = n->now.mono_us;
     a->look_us = n->now.mono_us + LOOK_US;
     if (a->stage == ASIDE_WAITS)

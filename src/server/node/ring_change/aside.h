@@ -53,6 +53,7 @@ struct aside {
 void aside_config(struct node *n, const struct node_config *config);
 int aside_restore(struct node *n, struct bytes returns); /* KV_E_CORRUPT */
 int aside_ring_set(struct node *n);                      /* after heal */
+void aside_member_died(struct node *n);
 void aside_tick(struct node *n);
 uint64_t aside_deadline_us(const struct node *n);
 
