@@ -322,7 +322,7 @@ done_testing() {
     exit $((FAILED > 0))
 }
 
-# What the loop of every node is doing: one that gives no answer is spinning (R), stopped (T) or waiting, for a disk (D) or
+# What the threads of every node are doing: a loop that gives no answer is spinning (R), stopped (T) or waiting, for a disk (D) or
 # another thread (S).
 loops() {
     local dir node pid
@@ -332,7 +332,7 @@ loops() {
             grep -qsF "$node/data" "/proc/$pid/cmdline" || continue
             echo "$node: $(awk '/^State/ { print $2 }' "/proc/$pid/status") in $(cat "/proc/$pid/wchan"), ran," \
                 "waited (ns), turns: $(cat "/proc/$pid/schedstat")"
-            ! command -v gdb >/dev/null || timeout 20 gdb -p "$pid" -batch -ex 'bt 12' 2>/dev/null |
+            ! command -v gdb >/dev/null || timeout 20 gdb -p "$pid" -batch -ex 'thread apply all -ascending bt 12' 2>/dev/null |
                 sed -n 's/^#[0-9]*  *\(0x[0-9a-f]* in \)*/    /p' | cut -c1-120
         done
     done
