@@ -110,6 +110,12 @@ static uint64_t backlog_of(struct store *s, enum family family)
                    debt_bytes / (DEBT_MAX_BYTES / SHARE_FULL));
 }
 
+bool compaction_allows_flush(struct store *s, enum family family)
+{
+    uint64_t buffers = integer_property(s, family, "rocksdb.num-immutable-mem-table");
+    return buffers + new_tables(s, family) < NEW_TABLES_CRITICAL;
+}
+
 /* On a disk that is nearly full, writes wait for the space that compaction frees. */
 static void report_backlog(struct store *s)
 {

@@ -27,7 +27,7 @@ void reclaim_flush(struct store *s)
     rocksdb_flushoptions_set_wait(options, 0);
     for (int f = 0; f < FAMILY_COUNT; f++) {
         char *error = NULL; /* no room even for that: the next write is told */
-        if (s->families[f])
+        if (s->families[f] && compaction_allows_flush(s, f))
             rocksdb_flush_cf(s->db, options, s->families[f], &error);
         rocksdb_free(error);
     }

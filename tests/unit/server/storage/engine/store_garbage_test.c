@@ -118,12 +118,31 @@ static void the_census_finds_dead_rows(void **state)
     store_close(s);
 }
 
+/* On a full disk, compactions can lack room until the engine is opened anew, which is the job of the thread that flushes. */
+static void reclaiming_does_not_wait_for_a_compaction(void **state)
+{
+    struct store *s = open_ok(*state);
+    rocksdb_env_t *env = rocksdb_create_default_env();
+    rocksdb_env_set_background_threads(env, 0);
+    alarm(300); /* The defect is a hang. */
+    for (uint32_t i = 0; i < 40; i++) {
+        delete_numbered(s, i, i + 1);
+        assert_int_equal(journal_end(s), KV_OK);
+        assert_int_equal(store_recover(s), KV_OK);
+    }
+    alarm(0);
+    rocksdb_env_set_background_threads(env, 1);
+    rocksdb_env_destroy(env);
+    store_close(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
 #define CASE(f) cmocka_unit_test_setup_teardown(f, scratch_setup, scratch_teardown)
         CASE(deleted_small_rows_are_compacted),
         CASE(a_few_large_rows_count_by_their_size),
+        CASE(reclaiming_does_not_wait_for_a_compaction),
         CASE(a_small_share_is_left_alone),
         CASE(the_census_finds_dead_rows),
     };
