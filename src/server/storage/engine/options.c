@@ -68,6 +68,10 @@ static rocksdb_options_t *family_options(rocksdb_cache_t *cache, size_t buffer_b
     rocksdb_options_set_max_write_buffer_number(o, WRITE_BUFFERS_MAX);
     rocksdb_options_set_level_compaction_dynamic_level_bytes(o, 1);
 
+    /* A full level 0 may slow writes down, but must not stop them. On a full disk, only the writing thread can make room for the
+     * compaction that it would wait for. */
+    rocksdb_options_set_level0_stop_writes_trigger(o, INT32_MAX);
+
     /* Payloads worth it are lz4 already; what remains is tokens, stamps and short values, where compressing
      * blocks saves little and a cold read pays. */
     rocksdb_options_set_compression(o, rocksdb_no_compression);
@@ -93,12 +97,11 @@ static size_t staggered(const struct store_options *options, size_t bytes)
 }
 
 /* A compaction of level 0 rewrites the whole level below it, because tokens are random. Waiting for twice the default number of
- * tables halves that work. The limits at which RocksDB slows and stops writes keep their distance from the trigger. */
+ * tables halves that work. The limit at which RocksDB slows writes keeps its distance from the trigger. */
 static void compact_less_often(rocksdb_options_t *o)
 {
     rocksdb_options_set_level0_file_num_compaction_trigger(o, LEVEL0_TRIGGER);
     rocksdb_options_set_level0_slowdown_writes_trigger(o, LEVEL0_TRIGGER + 16);
-    rocksdb_options_set_level0_stop_writes_trigger(o, LEVEL0_TRIGGER + 32);
 }
 
 void engine_options_create(struct store *s, const struct store_options *options)

@@ -136,6 +136,32 @@ static void reclaiming_does_not_wait_for_a_compaction(void **state)
     store_close(s);
 }
 
+/* Every reopening adds a table to level 0, also if no compaction has had room since the last one. */
+static void a_write_does_not_wait_for_a_compaction(void **state)
+{
+    struct store *s = open_ok(*state);
+    rocksdb_flushoptions_t *flush = rocksdb_flushoptions_create();
+    assert_int_equal(family_set_compacting(s, FAMILY_DATA, false), KV_OK);
+    for (uint32_t i = 0; i < 45; i++) {
+        char *error = NULL;
+        delete_numbered(s, i, i + 1);
+        assert_int_equal(journal_end(s), KV_OK);
+        rocksdb_flush_cf(s->db, flush, s->families[FAMILY_DATA], &error);
+        assert_null(error);
+    }
+    rocksdb_flushoptions_destroy(flush);
+    rocksdb_env_t *env = rocksdb_create_default_env();
+    rocksdb_env_set_background_threads(env, 0);
+    assert_int_equal(family_set_compacting(s, FAMILY_DATA, true), KV_OK);
+    alarm(300); /* The defect is a hang. */
+    delete_numbered(s, 0, 1);
+    assert_int_equal(journal_end(s), KV_OK);
+    alarm(0);
+    rocksdb_env_set_background_threads(env, 1);
+    rocksdb_env_destroy(env);
+    store_close(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -143,6 +169,7 @@ int main(void)
         CASE(deleted_small_rows_are_compacted),
         CASE(a_few_large_rows_count_by_their_size),
         CASE(reclaiming_does_not_wait_for_a_compaction),
+        CASE(a_write_does_not_wait_for_a_compaction),
         CASE(a_small_share_is_left_alone),
         CASE(the_census_finds_dead_rows),
     };
