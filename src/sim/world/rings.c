@@ -1,5 +1,6 @@
 #include "sim/world/rings.h"
 
+#include "model/guarded.h"
 #include "ring/recover.h"
 #include "sim/world/internal.h"
 
@@ -80,11 +81,32 @@ static void note_retired(struct sim *s, const struct ring_value *v)
     }
 }
 
-static void report_abandoned_row(struct bytes key, const struct row *row, void *arg)
+struct abandonment {
+    const struct sim *sim;
+    const struct ring_value *remaining;
+};
+
+static bool survives(const struct abandonment *a, struct bytes key, struct stamp put)
 {
-    const struct sim *s = arg;
-    (void)row;
-    s->config.torn(key, s->config.lost_arg);
+    for (uint32_t i = 1; i <= a->sim->config.nodes; i++) {
+        const struct process *p = &a->sim->processes[i];
+        const struct row *copy =
+            ring_value_find_name(a->remaining, p->setup.name) ? sim_store_row(p->store, key) : NULL;
+        if (copy && stamp_cmp(row_visible_stamp(copy), put) >= 0)
+            return true;
+    }
+    return false;
+}
+
+/* A site that is cut off accepts sloppy writes by itself, so all disks of such a write may be given up. */
+static void report_abandoned_row(struct bytes key, const struct row *row, void *abandonment)
+{
+    const struct abandonment *a = abandonment;
+    const struct sim_config *config = &a->sim->config;
+    struct stamp put = row_unabsorbed_put(row_view_of(row));
+    config->torn(key, config->lost_arg);
+    if (config->lost && !stamp_is_zero(put) && !survives(a, key, put))
+        config->lost(key, false, config->lost_arg);
 }
 
 /* With `datacenter retire --dead`, the operator gives up the disks of the members that could not hand over their rows. */
@@ -95,7 +117,7 @@ static void note_abandoned(struct sim *s, const struct ring_value *last, const s
         const struct member *m = ring_value_find_name(last, s->processes[i].setup.name);
         const struct ring_change *retirement = m ? ring_value_retirement(last, m->datacenter) : NULL;
         if (retirement && retirement->dead && m->dead && !ring_value_find(v, m->id))
-            sim_store_each(s->processes[i].store, report_abandoned_row, s);
+            sim_store_each(s->processes[i].store, report_abandoned_row, &(struct abandonment){s, v});
     }
 }
 
