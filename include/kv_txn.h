@@ -18,7 +18,7 @@
  * and deletes (kv.h), and with strict gets. Every member of the
  * cluster must run 0.4.0 or later. docs/reference/transactions.md has the details.
  *
- * Time. The default timeout is 5 s, plus 1 s per MiB of values, and longer on a slow network. A transaction
+ * Time. The default timeout is 5 s, plus 1 s per MiB of values, plus 80 round trips. A transaction
  * that has all its locks may overrun the timeout to finish, by up to 0.5 s for each of its last four steps.
  * A transaction that fails gets up to 0.5 s to unlock.
  *

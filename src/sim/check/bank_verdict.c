@@ -4,7 +4,9 @@
 #include "sim/workloads/ordering.h"
 #include "sim/run_internal.h"
 
-#define OPERATION_MAX_US  UINT64_C(60000000) /* The default timeout of a transaction on the slowest network. */
+/* A transaction's default timeout is 5 s and 80 round trips, and libkv takes a round trip for at most a second. The last steps
+ * may overrun that by 2 s. */
+#define OPERATION_MAX_US  UINT64_C(87000000)
 #define UNLOCKED_LIMIT_US EQUAL_LIMIT_US
 #define CLOCK_SLACK_US    UINT64_C(1000000)
 
