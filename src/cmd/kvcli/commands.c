@@ -338,7 +338,8 @@ const struct cli_command CLI_COMMANDS[] = {
     {.name = "fault",
      .arguments = "list | clear | drop | delay MS | duplicate |\n    slow-disk MS | skew MS",
      .summary = "Inject network, disk and clock faults.",
-     .help = "The nodes must have been started with --lab. A fault lasts until kvcli fault clear.",
+     .help = "The nodes must have been started with --lab. A fault lasts until kvcli fault clear, or until "
+             "the node restarts.",
      .least = 1,
      .most = 2,
      .options = OPT_FROM | OPT_TO | OPT_PERCENT,

@@ -115,8 +115,9 @@ static void print_overview(const struct cli_command *c)
 {
     if (c->section)
         printf("\n%s:\n", c->section);
-    bool has_subcommands = strstr(c->arguments, " | ") != NULL;
-    const char *arguments = has_subcommands ? "SUBCOMMAND ..." : c->arguments;
+    const char *arguments = c->arguments;
+    if (strstr(arguments, " | "))
+        arguments = arguments[0] >= 'a' && arguments[0] <= 'z' ? "SUBCOMMAND ..." : "...";
     if (strncmp(arguments, "[--", 3) == 0) /* the line of options shows it */
         arguments = "";
     print_wrapped(printf("  %s %s", c->name, arguments), SUMMARY_COLUMN, c->summary);

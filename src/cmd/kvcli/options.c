@@ -107,8 +107,9 @@ const struct argp_option CLI_OPTIONS[] = {
     {"read-quorum", 'r', "N", 0, "Wait for N replicas to answer a read (R). The default is a majority.", 0},
     {"write-quorum", 'w', "N", 0, "Wait for N replicas to store a write (W). The default is a majority.", 0},
     {"strict", KEY_STRICT, 0, 0,
-     "Use a strict quorum, in which fallback nodes do not count. With majorities, reads and writes are then "
-     "linearizable.",
+     "Use a strict quorum, in which fallback nodes do not count. With majorities, reads and writes of plain "
+     "keys "
+     "are then linearizable.",
      0},
 
     /* After --strict, because line_sort takes the abbreviation --s for the first option that matches. */
