@@ -64,6 +64,7 @@
     X(no_promise, "a replica accepts conditional writes below what it has promised")                      \
     X(streak_overtaken, "a node goes on with one round though another has come between")                  \
     X(promise_forgotten, "a replica forgets its promises when it is restarted")                           \
+    X(repair_ignores_old_promise, "rows that are repaired pass a promise after a minute")                 \
     X(repair_ignores_promise, "rows that are repaired pass a promise")                                    \
     X(fallback_for_slow_home,                                                                             \
       "a fallback counts toward a quorum in the place of a replica that is only slow")                    \
@@ -148,6 +149,7 @@
     X(order_unreserved, "a put preempts a round")                                         \
     X(order_read_put_withdrawn, "a put is applied again after a read has returned it")    \
     X(order_resize_ignored, "half of the replicas withdraw a put from before a resize")   \
+    X(order_read_ignores_move, "a read trusts a replica without its verdicts")            \
     X(order_ring_erases_verdicts, "any ring change makes a replica forget its verdicts")  \
     X(order_plain_put_superseded, "a put yields to an earlier put with a faster clock")   \
     X(order_put_replaces_lock, "a put replaces a lock or a ballot")                       \

@@ -145,6 +145,13 @@ static void settle_state(struct target *g)
         (void)target_lost(g);
 }
 
+/* What one node of a moving slot has said, or is about to say, is only half of the slot's verdict on a row. */
+static bool loses_partner(const struct request *r, const struct quorum *before, uint32_t was, uint32_t is)
+{
+    return is_holder(&r->quorum, is) && quorum_slot_of(before, was) != position_bit(was) &&
+           quorum_slot_of(&r->quorum, is) == position_bit(is);
+}
+
 void request_place_again(struct coord *c, struct request *r, bool one_change)
 {
     struct target old[POSITIONS_MAX];
@@ -169,6 +176,8 @@ void request_place_again(struct coord *c, struct request *r, bool one_change)
         else
             begin_anew(r, &r->targets[p], &old[i],
                        one_change && is_holder(&before, i) && is_holder(&r->quorum, p));
+        if (request_offers(r) && loses_partner(r, &before, i, p))
+            r->targets[p].verdict = PUT_UNKNOWN;
     }
     for (uint32_t p = 0; p < r->quorum.width; p++) {
         struct target *g = &r->targets[p];

@@ -189,6 +189,7 @@ static const struct part parts[] = {
     {links_create, links_ring_set, links_peer_set, links_tick, links_deadline_us, links_check, links_deinit},
     {NULL, audit_ring_set, audit_peer_set, audit_tick, audit_deadline_us, NULL, NULL},
     {NULL, NULL, NULL, health_tick, NULL, NULL, NULL},
+    {NULL, NULL, NULL, promises_tick, NULL, NULL, NULL},
     {NULL, NULL, NULL, doubts_tick, NULL, NULL, NULL},
     {NULL, aside_ring_set, NULL, aside_tick, aside_deadline_us, NULL, NULL},
     {NULL, gains_ring_set, NULL, gains_tick, gains_deadline_us, NULL, gains_deinit},

@@ -220,10 +220,8 @@ static void forgotten_verdicts(struct run *r)
 {
     uint32_t homes[PREFERENCE_MAX];
     struct writer w = {.kv = sim_kv_create(sim_of(r))};
-    rest(r, 1000);
     uint32_t count = places_of(r, "k", homes);
-    writer_begin_put(&w, homes[4], "other", "0");
-    (void)writer_await(r, &w);
+    writer_connect(r, &w, homes[4]);
     say(r, "a put is chosen, read and replaced, but its answer is lost");
     cut_one_way(r, homes[4], 0);
     writer_begin_put(&w, homes[4], "k", "1");
@@ -266,10 +264,8 @@ static void read_put_loses_a_verdict(struct run *r)
 {
     uint32_t homes[PREFERENCE_MAX];
     struct writer w = {.kv = sim_kv_create(sim_of(r))};
-    rest(r, 1000);
     places_of(r, "k", homes);
-    writer_begin_put(&w, homes[4], "other", "0");
-    (void)writer_await(r, &w);
+    writer_connect(r, &w, homes[4]);
     say(r, "two replicas choose a put, which is read and replaced before it reaches the third");
     cut_one_way(r, homes[0], homes[4]);
     cut_one_way(r, homes[1], homes[4]);

@@ -12,10 +12,8 @@ static void put_outlasts_a_ring(struct run *r)
 {
     uint32_t homes[PREFERENCE_MAX];
     struct writer w = {.kv = sim_kv_create(sim_of(r))}, rival = {.kv = sim_kv_create(sim_of(r))};
-    rest(r, 1000);
     places_of(r, "k", homes);
-    writer_begin_put(&w, homes[4], "other", "0");
-    (void)writer_await(r, &w);
+    writer_connect(r, &w, homes[4]);
     leave(r, homes[3]);
     expect_phase(r, RING_PENDING, 5000);
     link_of(r, 0, homes[4])->clogged = true;
@@ -168,10 +166,8 @@ static void read_put_outlasts_a_replica(struct run *r)
 {
     uint32_t homes[PREFERENCE_MAX];
     struct writer w = {.kv = sim_kv_create(sim_of(r))};
-    rest(r, 1000);
     places_of(r, "k", homes);
-    writer_begin_put(&w, homes[4], "other", "0");
-    (void)writer_await(r, &w);
+    writer_connect(r, &w, homes[4]);
     say(r, "a put misses the first replica and is read and replaced, but its answer is lost");
     cut_one_way(r, homes[4], 0);
     cut_one_way(r, homes[4], homes[0]);
@@ -200,6 +196,40 @@ static void read_put_outlasts_a_replica(struct run *r)
 
 SCENARIO(read_put_outlasts_a_replica, NODES,
          "a put is read and replaced, and is offered again under a lower factor");
+
+/* A successor streams the rows of its predecessor, but not the verdicts. */
+static void rejected_put_outlasts_a_move(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))}, rival = {.kv = sim_kv_create(sim_of(r))};
+    places_of(r, "k", homes);
+    writer_connect(r, &w, homes[4]);
+    say(r, "a round reserves the key on two replicas, which then reject a put");
+    cut(r, homes[1], homes[0]);
+    expect(r, writer_update(r, &rival, homes[1], (struct kv_update){.what = KV_ADD, .number = 7}) == KV_OK,
+           "the round succeeds");
+    writer_begin_put(&w, homes[4], "k", "1");
+    rest(r, 1);
+    link_of(r, 0, homes[4])->clogged = true;
+    rest(r, 100);
+    expect(r, w.busy, "the put's confirmation is delayed");
+    link_of(r, homes[1], homes[0])->cut = link_of(r, homes[0], homes[1])->cut = false;
+    leave(r, homes[2]);
+    expect_members(r, NODES - 1, 15000);
+    say(r, "the put is read without the other replica that has rejected it");
+    cut(r, homes[1], homes[0]);
+    expect(r, is_read_as(r, homes[0], KV_STRICT, "k", "1"), "the put is read");
+    writer_begin_put(&rival, homes[0], "k", "2");
+    expect(r, writer_await(r, &rival) == KV_OK && !rival.unordered && w.busy, "the put is replaced");
+    heal(r);
+    (void)writer_await(r, &w);
+    expect(r, is_read_as(r, homes[0], KV_STRICT, "k", "2"), "the put does not take effect again");
+    sim_kv_destroy(rival.kv);
+    sim_kv_destroy(w.kv);
+}
+
+SCENARIO(rejected_put_outlasts_a_move, NODES,
+         "a rejected put is read and replaced after a move, before its confirmation arrives");
 
 enum rival_request {
     RIVAL_ADD,

@@ -109,6 +109,8 @@
     X(put_outlasts_a_ring)           \
     X(puts_across_ring_changes)      \
     X(read_put_outlasts_a_replica)   \
+    X(old_promise_meets_repair)      \
+    X(rejected_put_outlasts_a_move)  \
     X(nearby_rivals)                 \
     X(races_without_a_verdict)       \
     X(cold_start_wrong_clock)        \

@@ -130,6 +130,50 @@ static void undecided_row_repaired(struct run *r)
 SCENARIO(undecided_row_repaired, 5,
          "repair copies an undecided Paxos value to a replica that promised to reject it");
 
+/* The proposer gets the promise of the third replica, accepts its own row, and loses power before anybody else has that row. */
+static void accept_alone(struct run *r, const struct duel *d, uint32_t home, const char *mark)
+{
+    late(r, d->homes[2], d->homes[home]);
+    append(r, d, home, mark);
+    rest(r, LATE_MS / 2);
+    split(r, 1u << d->homes[home] | 1u);
+    link_of(r, d->homes[2], d->homes[home])->cut = false;
+    rest(r, 2 * LATE_MS);
+    power_cut(r, d->homes[home]);
+    rest(r, BROKEN_MS);
+    heal(r);
+}
+
+static void old_promise_meets_repair(struct run *r)
+{
+    struct duel d = begin(r);
+    struct sim *s = sim_of(r);
+    power_cut(r, d.homes[1]);
+    expect_dead(r, d.homes[1], 20000);
+    accept_alone(r, &d, 0, "one");
+    start(r, d.homes[1]);
+    rest(r, 10000);
+    accept_alone(r, &d, 1, "two");
+    rest(r, ROW_AGE_MAX_MS);
+    say(r, "repair brings the first row to n%u, which promised the second round", d.homes[2]);
+    start(r, d.homes[0]);
+    rest(r, 10000);
+    (void)sim_wait(s, sim_get(s, d.client, d.homes[2], "list", NULL));
+    rest(r, 1000);
+    const struct sim_reply *seen =
+        sim_wait(s, sim_get(s, d.client, d.homes[2], "list", &(struct sim_options){.strict = true}));
+    expect(r, seen->status == KV_OK && strstr((const char *)seen->value.data, "one"),
+           "the first row is read");
+    start(r, d.homes[1]);
+    rest(r, 10000);
+    expect_in_the_end(r, &d, "one");
+    expect(r, sim_look_expects_late_rows(sim_node(s, d.homes[2])), "the replica waits for anti-entropy");
+    rest(r, 4 * SIM_REPAIR_ROUND_US / 1000);
+    expect(r, !sim_look_expects_late_rows(sim_node(s, d.homes[2])), "the replica trusts its rows again");
+}
+SCENARIO(old_promise_meets_repair, 5,
+         "two rounds end on one replica each, and the older row is repaired and read minutes later");
+
 static void old_put_meets_round(struct run *r)
 {
     struct sim *s = sim_of(r);

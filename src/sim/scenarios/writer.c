@@ -40,6 +40,13 @@ void writer_begin_put(struct writer *w, uint32_t node, const char *key, const ch
                   (struct client_order){.op = CLIENT_PUT, .key = bytes_str(key), .value = bytes_str(value)});
 }
 
+void writer_connect(struct run *r, struct writer *w, uint32_t node)
+{
+    rest(r, 1000);
+    writer_begin_put(w, node, "other", "0");
+    (void)writer_await(r, w);
+}
+
 int writer_update(struct run *r, struct writer *w, uint32_t node, struct kv_update change)
 {
     writer_submit(w, node, 0,

@@ -21,6 +21,9 @@ void writer_on_result(const struct kv_result *result, void *writer);
 void writer_submit(struct writer *w, uint32_t node, uint32_t flags, struct client_order order);
 void writer_begin_put(struct writer *w, uint32_t node, const char *key, const char *value);
 
+/* Waits for the cluster's start, and connects the writer to the node through a put of another key. */
+void writer_connect(struct run *r, struct writer *w, uint32_t node);
+
 /* Runs the simulation until the request has ended, and returns its status. */
 int writer_await(struct run *r, struct writer *w);
 

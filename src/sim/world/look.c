@@ -115,6 +115,11 @@ const char *sim_look_leftover(const struct node *n, uint64_t *amount)
     return NULL;
 }
 
+bool sim_look_expects_late_rows(const struct node *n)
+{
+    return promises_expect_late_rows(n);
+}
+
 uint64_t sim_look_rounds(const struct node *n)
 {
     struct update_counters u = updates_counters(n->updates);

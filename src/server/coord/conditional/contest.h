@@ -84,7 +84,8 @@ struct seats {
     position_set failed; /* These are unreachable or have refused, but may have the row all the same. */
     position_set denied; /* These failed acceptors will never accept the row. */
     position_set full;
-    struct stamp held[REPLICAS_MAX]; /* Zero if the acceptor has rejected the put that it holds. */
+    position_set rejecting; /* These acceptors do not vouch for the row that they hold. */
+    struct stamp held[REPLICAS_MAX];
 };
 
 /* The lock that requests last had to wait for. */

@@ -74,7 +74,8 @@ void seats_hear_promise(struct updates *u, struct contest *c, uint32_t member, c
     set_position(&s->yes, p, promised);
     set_position(&s->failed, p, !promised);
     set_position(&s->full, p, r->full);
-    s->held[p] = r->rejected ? (struct stamp){0} : r->row.stamp;
+    set_position(&s->rejecting, p, r->rejected);
+    s->held[p] = r->row.stamp;
 }
 
 void seats_hear_ack(struct contest *c, uint32_t member, int status)
@@ -103,10 +104,11 @@ static enum batch_effect effect_of(const struct contest *c)
 struct prepared seats_summarize(const struct updates *u, const struct contest *c, position_set awaited)
 {
     const struct seats *s = &c->seats;
-    struct votes agreeing = {.pending = awaited};
+    position_set holding = 0;
     for (uint32_t p = 0; p < s->quorum.homes; p++)
         if (stamp_cmp(s->held[p], c->newest.stamp) == 0)
-            agreeing.yes |= s->yes & position_bit(p);
+            holding |= s->yes & position_bit(p);
+    struct votes agreeing = {.yes = holding & ~s->rejecting, .pending = awaited};
     return (struct prepared){
         .effect = effect_of(c),
         .agreement = quorum_judge(&s->quorum, &agreeing),
@@ -115,7 +117,7 @@ struct prepared seats_summarize(const struct updates *u, const struct contest *c
         .has_room = (c->result.flags & ROW_TOMBSTONE) || quorum_is_won_by(&s->quorum, s->asked & ~s->full),
         .any_full = s->full,
         .stable = u->ring->value.phase == RING_STABLE,
-        .restorable = !c->open_accepts && c->accept != ACCEPT_RESTORE &&
+        .restorable = !c->open_accepts && c->accept != ACCEPT_RESTORE && !(holding & s->rejecting) &&
                       (!u->guarded || !(row_is_put(&c->newest) || row_is_overlaid(&c->newest))),
     };
 }

@@ -5,9 +5,10 @@
 
 #include <stdlib.h>
 
-#define PROMISES 65536u
-#define BARE_MAX (1u << 20)
-#define AHEAD_MS UINT64_C(2000) /* `until` is written for so long; renewed when half of it is left */
+#define PROMISES    65536u
+#define BARE_MAX    (1u << 20)
+#define LATE_ROUNDS 3u             /* See promises_tick. */
+#define AHEAD_MS    UINT64_C(2000) /* `until` is written for so long; renewed when half of it is left */
 
 static struct promise *slot(const struct node *n, uint64_t token)
 {
@@ -94,16 +95,27 @@ static void ballots_deinit(struct ballots *all)
     map_deinit(&all->by_token);
 }
 
-static int bare_keep(const struct node *n, struct ballots *all, uint64_t token, struct stamp stamp)
+static struct stamp higher(struct stamp a, struct stamp b)
+{
+    return stamp_cmp(a, b) > 0 ? a : b;
+}
+
+static void lapse_old_promises(struct node *n)
+{
+    struct promises *all = &n->promises;
+    while (map_count(&all->bare.by_token)) {
+        struct bare *oldest = container_of(all->bare.by_age.next, struct bare, link);
+        if (!is_over(n, oldest->stamp))
+            break;
+        all->lapsed = higher(all->lapsed, oldest->stamp);
+        bare_drop(&all->bare, oldest);
+    }
+}
+
+static int bare_keep(struct ballots *all, uint64_t token, struct stamp stamp)
 {
     if (!map_count(&all->by_token))
         list_init(&all->by_age);
-    while (!list_empty(&all->by_age)) {
-        struct bare *oldest = container_of(all->by_age.next, struct bare, link);
-        if (!is_over(n, oldest->stamp))
-            break;
-        bare_drop(all, oldest);
-    }
     struct bare *b = map_get(&all->by_token, token);
     if (!b) {
         b = map_count(&all->by_token) < BARE_MAX ? calloc(1, sizeof *b) : NULL;
@@ -168,7 +180,8 @@ int promise_give(struct node *n, uint64_t token, struct stamp stamp)
     struct promise *p = slot(n, token);
     if (is_refused(n, token, stamp) || stamp.hlc > all->until || p->writing)
         return KV_E_AGAIN;
-    int rc = bare_keep(n, &all->bare, token, stamp);
+    lapse_old_promises(n);
+    int rc = bare_keep(&all->bare, token, stamp);
     if (rc)
         return rc;
     hlc_heard(n, stamp.hlc);
@@ -191,55 +204,112 @@ bool promise_covers_put(const struct node *n, uint64_t token, struct stamp put)
     return (b && stamp_cmp(put, b->stamp) < 0) || stamp_cmp(put, n->promises.before) <= 0;
 }
 
-/* The higher of the key's promise and the one for all keys, if it is in force and above the ballot; otherwise zero. */
-static struct stamp promise_above(const struct node *n, const struct ballots *by_key, struct stamp for_all,
-                                  uint64_t token, struct stamp ballot)
+/* The higher of the key's promise and the one for all keys. */
+static struct stamp promise_in(const struct ballots *by_key, struct stamp for_all, uint64_t token)
 {
     const struct bare *b = map_get(&by_key->by_token, token);
-    struct stamp promise = b && stamp_cmp(b->stamp, for_all) > 0 ? b->stamp : for_all;
-    return stamp_cmp(ballot, promise) < 0 && !is_over(n, promise) ? promise : (struct stamp){0};
+    return b ? higher(b->stamp, for_all) : for_all;
 }
 
-static struct stamp promise_against(const struct node *n, uint64_t token, const struct row *row)
+/* Whether the promise is above the ballot, and its round may still send an accept. */
+static bool is_in_force(const struct node *n, struct stamp promise, struct stamp ballot)
 {
+    return stamp_cmp(ballot, promise) < 0 && !is_over(n, promise);
+}
+
+static bool meets_promise(const struct node *n, uint64_t token, const struct row *row)
+{
+    MUTANT(repair_ignores_promise, return false);
+    return is_in_force(n, promise_in(&n->promises.bare, n->promises.before, token), row->stamp);
+}
+
+/* An upper bound on the key's promises, of any age, whose rounds have left no row here. */
+static struct stamp highest_promise(const struct node *n, uint64_t token)
+{
+    const struct promises *all = &n->promises;
+    struct stamp lapsed = all->lapsed;
     MUTANT(repair_ignores_promise, return (struct stamp){0});
-    return promise_above(n, &n->promises.bare, n->promises.before, token, row->stamp);
+    if (all->table && stamp_cmp(latest(slot(n, token), token), lapsed) < 0)
+        lapsed = latest(slot(n, token), token);
+    struct stamp promise = promise_in(&all->bare, higher(all->before, lapsed), token);
+    MUTANT(repair_ignores_old_promise, if (is_over(n, promise)) return (struct stamp){0});
+    return promise;
+}
+
+/* ---- late rows ---- */
+
+static uint64_t repair_rounds(const struct node *n)
+{
+    return n->entropy ? entropy_counters(n->entropy).rounds : 0;
+}
+
+static void expect_late_rows(struct node *n, struct stamp promise)
+{
+    n->promises.late_hlc = hlc_merge(n->promises.late_hlc, promise.hlc);
+    n->promises.unsettled_round = repair_rounds(n);
 }
 
 static void keep_late(struct node *n, uint64_t token, struct stamp promise)
 {
     struct promises *all = &n->promises;
-    if (bare_keep(n, &all->late, token, promise) != KV_OK && stamp_cmp(promise, all->all_late) > 0)
-        all->all_late = promise;
+    if (bare_keep(&all->late, token, promise) != KV_OK)
+        all->all_late = higher(all->all_late, promise);
 }
 
 void promise_meets_old_put(struct node *n, uint64_t token, struct stamp put)
 {
-    struct promises *all = &n->promises;
-    struct stamp promise = promise_above(n, &all->bare, all->before, token, put);
+    struct stamp promise = promise_in(&n->promises.bare, n->promises.before, token);
     MUTANT(order_old_put_not_late, return);
-    if (stamp_is_zero(promise))
+    if (!is_in_force(n, promise, put))
         return;
     keep_late(n, token, promise);
-    all->late_hlc = hlc_merge(all->late_hlc, promise.hlc);
+    expect_late_rows(n, promise);
     doubts_tick(n); /* A put is never held back, so the record goes to the store ahead of it. */
 }
 
 static bool admit_repair(struct node *n, uint64_t token, const struct row *row)
 {
-    struct promises *all = &n->promises;
     if (!(row->flags & ROW_UPDATED))
         return true;
-    struct stamp promise = promise_against(n, token, row);
-    if (stamp_is_zero(promise))
-        return true;
     if (!support_allows(&n->support, FEATURES_ORDERING))
-        return false;
-    all->late_hlc = hlc_merge(all->late_hlc, promise.hlc);
+        return !meets_promise(n, token, row);
+    struct stamp promise = highest_promise(n, token);
+    if (stamp_cmp(row->stamp, promise) >= 0)
+        return true;
+    expect_late_rows(n, promise);
     if (!doubts_durable(n, DOUBT_LATE_ROWS))
         return false;
     keep_late(n, token, promise);
     return true;
+}
+
+static bool can_compare_with_all(const struct node *n)
+{
+    for (uint32_t i = 0; i < n->peers.count; i++) {
+        const struct member *m = ring_value_find(&n->ring->value, n->peers.items[i].id);
+        if (m && !ring_value_aside(m) && !n->peers.items[i].reachable)
+            return false;
+    }
+    return n->ring->value.phase == RING_STABLE && !n->replica.full;
+}
+
+/* Every pair of replicas meets once in a round of anti-entropy, and the rounds of the members are not aligned. The round in
+ * progress and two whole rounds therefore bring here any row that a promised Paxos round has left on another replica. */
+void promises_tick(struct node *n)
+{
+    struct promises *all = &n->promises;
+    if (!promises_expect_late_rows(n) || !n->entropy)
+        return;
+    uint64_t failures = entropy_counters(n->entropy).sessions_failed;
+    if (!replica_too_old(n, all->late_hlc) || failures != all->failed_sessions || !can_compare_with_all(n))
+        all->unsettled_round = repair_rounds(n);
+    all->failed_sessions = failures;
+    if (repair_rounds(n) < all->unsettled_round + LATE_ROUNDS)
+        return;
+    ballots_deinit(&all->late);
+    all->late = (struct ballots){0};
+    all->all_late = (struct stamp){0};
+    all->late_hlc = 0;
 }
 
 bool promise_admit(struct node *n, const struct msg_write *w)
@@ -254,7 +324,7 @@ bool promise_admit(struct node *n, const struct msg_write *w)
     if (w->flags & WRITE_BACK) { /* The reader counts the acknowledgement towards its majority. */
         const struct bare *b = map_get(&all->bare.by_token, token);
         bool by_its_holder = b && !stamp_is_zero(w->base) && stamp_cmp(b->stamp, w->base) == 0;
-        return by_its_holder || stamp_is_zero(promise_against(n, token, &w->row));
+        return by_its_holder || (!meets_promise(n, token, &w->row) && admit_repair(n, token, &w->row));
     }
     MUTANT(no_promise, return true);
     bool before = !is_over(n, all->before) && stamp_cmp(stamp, all->before) <= 0;
@@ -262,20 +332,24 @@ bool promise_admit(struct node *n, const struct msg_write *w)
            (!all->table || stamp_cmp(stamp, latest(slot(n, token), token)) >= 0);
 }
 
-bool promise_finds_late(const struct node *n, uint64_t token, struct stamp stamp)
+bool promise_finds_late(const struct node *n, uint64_t token, struct stamp put)
 {
-    return promises_expect_late_rows(n) && !stamp_is_zero(stamp) &&
-           !stamp_is_zero(promise_above(n, &n->promises.late, n->promises.all_late, token, stamp));
+    return promises_expect_late_rows(n) &&
+           is_in_force(n, promise_in(&n->promises.late, n->promises.all_late, token), put);
 }
 
 bool promise_rejects_read(const struct node *n, uint64_t token, const struct row *row)
 {
-    return promises_expect_late_rows(n) && promise_finds_late(n, token, row_ballot(row_view_of(row)));
+    if (!promises_expect_late_rows(n))
+        return false;
+    struct stamp ballot = row_ballot(row_view_of(row));
+    return !stamp_is_zero(ballot) &&
+           stamp_cmp(ballot, promise_in(&n->promises.late, n->promises.all_late, token)) < 0;
 }
 
 bool promises_expect_late_rows(const struct node *n)
 {
-    return n->promises.late_hlc && !replica_too_old(n, n->promises.late_hlc);
+    return n->promises.late_hlc != 0;
 }
 
 /* A row of the key comes in, with or without a promise. */
@@ -339,7 +413,7 @@ bool promises_hold(struct node *n, const struct blob *pack)
 {
     struct bytes rest = blob_bytes(pack);
     struct packed_row p;
-    bool has_promised = n->promises.table || !is_over(n, n->promises.before);
+    bool has_promised = n->promises.table || !stamp_is_zero(n->promises.before);
     while (has_promised && rest.len && pack_take(&rest, &p) == KV_OK)
         if (!admit_repair(n, key_token(p.key), &p.row))
             return true;

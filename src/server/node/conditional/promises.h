@@ -3,12 +3,12 @@
  *
  * A row that hinted handoff or anti-entropy brings below a promise is *late*. The replica stores it, but has not accepted it in
  * the sense of Paxos: the promised round may yet replace the row without having seen it. Reads therefore report the row as
- * rejected while the promise lasts, so it never counts towards the majority that makes a row decided.
+ * rejected, so it does not count towards the majority that makes a row decided. That round may have left its own row on a replica
+ * that is down, so the age of the promise does not matter. A row stays late until anti-entropy has compared all replicas.
  *
- * A late row from read repair is refused, because the reader would count the acknowledgement towards its
- * majority. A restart forgets which rows are late, so the replica records on disk that it has such rows
- * before it stores the first. After a restart with that record, it reports all earlier rows of rounds as
- * rejected until its old promises have expired. */
+ * While the promised round may still run, a late row from read repair is refused, because the reader would count the
+ * acknowledgement towards its majority. A restart forgets which rows are late, so the replica records on disk that it has such
+ * rows before it stores the first. After a restart with that record, all earlier rows of rounds count as late. */
 #ifndef NODE_PROMISES_H
 #define NODE_PROMISES_H
 
@@ -26,7 +26,7 @@ struct promise {
     uint32_t writing;   /* rows of these keys on their way to the disk */
 };
 
-/* A ballot for each of some keys, until no round can use that ballot any more. */
+/* A ballot for each of some keys. */
 struct ballots {
     struct map by_token;
     struct list by_age; /* Valid only while the map has entries. */
@@ -40,9 +40,13 @@ struct promises {
     struct stamp before;   /* of an earlier life: for all keys */
     struct map packs;      /* blobs of rows, on their way to the disk: by operation */
     struct ballots bare;   /* promised, and no row as new as that is here */
+    struct stamp lapsed;   /* The highest promise that has left `bare` because of its age. */
     struct ballots late;   /* The promises that late rows have passed. */
     struct stamp all_late; /* The same for all keys, if `late` was full or has been lost in a restart. */
-    uint64_t late_hlc;     /* The highest promise that a late row has met. */
+    uint64_t late_hlc;     /* The highest promise that a late row has met, or 0. */
+    uint64_t
+        unsettled_round; /* The last round of anti-entropy that may have missed a row of a promised round. */
+    uint64_t failed_sessions; /* The counter of anti-entropy at the last tick. */
 };
 
 int promises_restore(struct node *n, struct bytes noted); /* KV_E_CORRUPT */
@@ -64,8 +68,9 @@ bool promise_admit(struct node *n, const struct msg_write *w);
 /* A put that is too old for a verdict is recorded as late if it arrives below a promise. */
 void promise_meets_old_put(struct node *n, uint64_t token, struct stamp put);
 
-/* Whether the ballot or put, or the stored row, may be late. */
-bool promise_finds_late(const struct node *n, uint64_t token, struct stamp stamp);
+/* Whether the put, or the ballot of the stored row, may be late. A put is late only while the promised round may still run,
+ * because a put that was not chosen is unordered. */
+bool promise_finds_late(const struct node *n, uint64_t token, struct stamp put);
 bool promise_rejects_read(const struct node *n, uint64_t token, const struct row *row);
 bool promises_expect_late_rows(const struct node *n);
 
@@ -88,6 +93,7 @@ bool promises_hold(struct node *n, const struct blob *pack);
 /* The others. NULL: there are none, or no memory. Partitions of those that are held back are compared again soon. */
 struct blob *promises_pass(struct node *n, const struct blob *pack);
 
+void promises_tick(struct node *n);
 void promises_noted(struct node *n, int status);
 void promises_deinit(struct node *n);
 

@@ -7,19 +7,48 @@
 
 #define RING_SPREAD_US UINT64_C(1000000)
 
+static const struct tenure *tenure_of(const struct node *n, uint64_t token)
+{
+    return &n->verdicts.tenures[ring_partition(n->ring, token)];
+}
+
 static bool may_be_forgotten(const struct node *n, uint64_t token, struct stamp put)
 {
     const struct verdicts *all = &n->verdicts;
     return !all->tenures || put.hlc <= all->in_order.forgotten_hlc ||
-           put.hlc <= all->tenures[ring_partition(n->ring, token)].since_hlc;
+           put.hlc <= tenure_of(n, token)->since_hlc;
 }
 
-/* A verdict settles an offer only if all earlier quorums for the put had the present size, and no other node has given
- * promises for this slot since the put's timestamp. */
+/* Whether a rejection or a promise that this process does not know of may rule out the put or ballot. The slot's other node may
+ * have given it, or a slot that a resize has removed. */
+static bool may_be_refused(const struct node *n, uint64_t token, struct stamp stamp)
+{
+    const struct verdicts *all = &n->verdicts;
+    if (!all->tenures)
+        return true;
+    const struct tenure *tenure = tenure_of(n, token);
+    bool has_lapsed =
+        tenure->since_hlc > all->first_ring_hlc; /* `restart_hlc` allows for the previous process. */
+    return stamp.hlc <= all->rejected.forgotten_hlc || stamp.hlc <= all->resized_hlc ||
+           stamp.hlc <= tenure->shared_hlc || (has_lapsed && stamp.hlc <= tenure->since_hlc);
+}
+
 static bool is_in_doubt(const struct node *n, uint64_t token, struct stamp put)
 {
-    return may_be_forgotten(n, token, put) || put.hlc <= n->verdicts.resized_hlc ||
-           put.hlc <= n->verdicts.tenures[ring_partition(n->ring, token)].shared_hlc;
+    return may_be_forgotten(n, token, put) || may_be_refused(n, token, put);
+}
+
+/* A read must leave such a row to a round, as long as a confirmation or a rival's accept can still arrive. */
+static bool is_unsafe_to_read(const struct node *n, uint64_t token, struct stamp stamp)
+{
+    MUTANT(order_read_ignores_move, return false);
+    return !replica_too_old(n, stamp.hlc) && may_be_refused(n, token, stamp);
+}
+
+/* A verdict from the time of a move is only half of its slot's verdict. */
+static bool was_in_order(const struct node *n, uint64_t token, struct stamp put)
+{
+    return recent_has(&n->verdicts.in_order, token, put) && put.hlc > tenure_of(n, token)->shared_hlc;
 }
 
 /* Returns the earlier verdict on the put if there is one, and otherwise remembers this verdict. A put that is too old
@@ -67,7 +96,8 @@ bool verdicts_arrive(struct node *n, uint64_t token, struct row_view row)
     struct stamp put = row_unabsorbed_put(row);
     if (stamp_is_zero(put) || !support_allows(&n->support, FEATURES_ORDERING))
         return false;
-    bool reserved = reservation_meets_put(n, token);
+    bool reserved = reservation_meets_put(n, token) ||
+                    (n->verdicts.tenures && n->now.mono_us < tenure_of(n, token)->reserved_until_us);
     MUTANT(order_unreserved, reserved = false);
     bool promised = reserved || promise_covers_put(n, token, put);
     MUTANT(order_ignores_promise, promised = false);
@@ -94,22 +124,28 @@ enum put_verdict verdicts_conclude(struct node *n, uint64_t token, struct stamp 
                                    const struct offer *offer)
 {
     enum put_verdict verdict = settle(n, token, put, offer->ack.verdict);
+    if (offer->repairs && verdict == PUT_IN_ORDER && is_unsafe_to_read(n, token, put))
+        return PUT_UNKNOWN;
     if (offer->repairs && verdict == PUT_IN_ORDER)
         note_read(n, token, put);
     if (offer->repairs || verdict == PUT_UNJUDGED ||
         (!is_in_doubt(n, token, put) && !replica_too_old(n, put.hlc)))
         return verdict;
-    return recent_has(&n->verdicts.in_order, token, put) ? PUT_IN_ORDER : PUT_UNKNOWN;
+    return was_in_order(n, token, put) ? PUT_IN_ORDER : PUT_UNKNOWN;
 }
 
 bool verdicts_reject_read(struct node *n, uint64_t token, const struct row *row)
 {
-    struct stamp put = row_unabsorbed_put(row_view_of(row));
+    struct row_view view = row_view_of(row);
+    struct stamp put = row_unabsorbed_put(view);
     MUTANT(order_read_ignores_verdict, return false);
-    if (stamp_is_zero(put) || !support_allows(&n->support, FEATURES_ORDERING))
+    if (!support_allows(&n->support, FEATURES_ORDERING))
         return false;
+    if (stamp_is_zero(put))
+        return !stamp_is_zero(row_ballot(view)) && is_unsafe_to_read(n, token, row_ballot(view));
     enum put_verdict verdict = verdict_by_row(row, put);
-    if (settle(n, token, put, verdict) == PUT_REJECTED || verdict == PUT_REJECTED)
+    if (settle(n, token, put, verdict) == PUT_REJECTED || verdict == PUT_REJECTED ||
+        is_unsafe_to_read(n, token, put))
         return true;
     note_read(n, token, put);
     return false;
@@ -189,6 +225,8 @@ static void renew_tenure(const struct node *n, uint32_t partition, bool is_step,
     bool is_shared = role == PREDECESSOR || role == SUCCESSOR;
     if (is_shared || tenure->is_shared)
         tenure->shared_hlc = hlc_merge(tenure->shared_hlc, now_hlc);
+    if (tenure->is_shared && !is_shared)
+        tenure->reserved_until_us = n->now.mono_us + RESERVATION_US;
     tenure->is_shared = is_shared;
     if (!lasts || is_step)
         tenure->since_hlc = hlc_merge(tenure->since_hlc, lasts ? all->resized_hlc : now_hlc);
@@ -198,13 +236,15 @@ int verdicts_ring_set(struct node *n)
 {
     struct verdicts *all = &n->verdicts;
     const struct ring_value *ring = &n->ring->value;
-    if (all->tenures)
+    uint64_t now_hlc = hlc_now(n);
+    if (all->tenures) {
         all->steady_us = n->now.mono_us + RING_SPREAD_US;
-    else
+    } else {
         all->tenures = calloc(ring->partitions, sizeof *all->tenures);
+        all->first_ring_hlc = now_hlc;
+    }
     if (!all->tenures)
         return KV_E_NO_MEMORY;
-    uint64_t now_hlc = hlc_now(n);
     bool is_switching = ring->phase == RING_SWITCH && quorum_is_resizing(n->ring);
     bool is_step = is_switching && (all->homes + 1 == n->ring->homes || all->homes == n->ring->homes + 1);
     for (uint32_t partition = 0; partition < ring->partitions; partition++)

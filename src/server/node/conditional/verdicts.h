@@ -23,16 +23,18 @@ struct tenure {
     uint64_t since_hlc;
     uint64_t epoch; /* The last ring in which this node kept its place in the quorum, or 0. */
     bool is_shared; /* The slot was moving in the last ring. */
-    uint64_t
-        shared_hlc; /* The slot's other node may have promised a round that it need not see earlier puts. */
+    /* The slot's other node may have rejected earlier puts, or promised a round that it need not see them. */
+    uint64_t shared_hlc;
+    uint64_t reserved_until_us; /* The reservations of that node may last until then. */
 };
 
 struct verdicts {
-    struct tenure *tenures; /* One for each partition. */
-    uint32_t homes;         /* The number of replicas in the last ring. */
-    bool was_switching;     /* The last ring was the SWITCH phase of a change in that number. */
-    uint64_t resized_hlc;   /* Earlier puts may have been judged by a quorum of another size. */
-    uint64_t steady_us;     /* From then on, the other members have adopted the last ring too. */
+    struct tenure *tenures;  /* One for each partition. */
+    uint64_t first_ring_hlc; /* When this process adopted its first ring. */
+    uint32_t homes;          /* The number of replicas in the last ring. */
+    bool was_switching;      /* The last ring was the SWITCH phase of a change in that number. */
+    uint64_t resized_hlc;    /* Earlier puts may have been judged by a quorum of another size. */
+    uint64_t steady_us;      /* From then on, the other members have adopted the last ring too. */
     struct recent in_order, rejected;
     struct recent read;   /* The puts that a read has found in order. */
     uint64_t restart_hlc; /* The previous process may have rejected earlier puts for the sake of a round. */
@@ -63,7 +65,7 @@ enum put_verdict verdict_by_row(const struct row *stored, struct stamp put);
 enum put_verdict verdicts_conclude(struct node *n, uint64_t token, struct stamp put,
                                    const struct offer *offer);
 
-/* Whether a row that was read shows a put that is not in order. */
+/* Whether a row that was read shows a put that is not in order, or is too recent for this replica to vouch for it. */
 bool verdicts_reject_read(struct node *n, uint64_t token, const struct row *row);
 
 /* The client of a put does not rely on its offer. Rejects the put from now on, unless a read may rely on it instead.

@@ -183,6 +183,22 @@ static void what_a_home_holds_is_not_forgotten(void **state)
     world_destroy(w);
 }
 
+/* The old replica of the slot has rejected the put, and its rejection leaves with it. */
+static void half_a_slot_does_not_order_a_put(void **state)
+{
+    struct world *w = joining_pending();
+    uint32_t predecessor = read_home(w), successor = twin(w), first = steady(w, 0), second = steady(w, 1);
+    world_put(w, REQ_OFFER, 0, 5, "value");
+    world_judge(w, first, PUT_IN_ORDER);
+    world_judge(w, successor, PUT_IN_ORDER);
+    world_judge(w, predecessor, PUT_REJECTED);
+    go_on(w, RING_SWITCH);
+    world_change(w, &(struct ring_spec){.phase = RING_STABLE, .after = joining.after});
+    world_judge(w, second, PUT_REJECTED);
+    assert_int_equal(world_answer(w)->verdict, PUT_UNKNOWN);
+    world_destroy(w);
+}
+
 /* The replica that has left may have chosen the put together with the one that found it in order. */
 static void a_verdict_is_counted_against_the_quorum_that_it_was_given_for(void **state)
 {
@@ -207,6 +223,7 @@ int main(void)
         cmocka_unit_test(an_answered_put_cares_for_new_homes),
         cmocka_unit_test(an_acknowledgement_does_not_outlive_its_role),
         cmocka_unit_test(nothing_is_known_after_another_change),
+        cmocka_unit_test(half_a_slot_does_not_order_a_put),
         cmocka_unit_test(a_verdict_is_counted_against_the_quorum_that_it_was_given_for),
         cmocka_unit_test(rings_of_one_change_may_be_missed),
         cmocka_unit_test(answers_of_read_homes_stay_good),

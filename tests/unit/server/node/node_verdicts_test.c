@@ -93,14 +93,20 @@ static void a_forgotten_verdict_is_unknown(void **state)
 
 #define TAKEOVER ((struct ring_spec){0})
 #define PUT      ((struct ring_spec){.epoch = UINT64_MAX})
+#define OFFER    ((struct ring_spec){.epoch = UINT64_MAX - 1})
 
-static enum put_verdict offer_verdict; /* What withdrawal_after would have answered to an offer of the put. */
+/* What the node of withdrawal_after would have answered to an offer of the put, to its read repair, and to a read of a round's
+ * row of the same age; and whether the key was reserved. */
+static enum put_verdict offer_verdict, repair_verdict;
+static bool rejects_ballot, is_reserved;
 
-/* Node 1 lives through rings, the end of its TAKEOVER and the timestamp of a PUT. Returns its answer to the put's withdrawal. */
+/* Node 1 lives through rings, the end of its TAKEOVER, the timestamp of a PUT and its OFFER. Returns its answer to the put's
+ * withdrawal. */
 static uint8_t withdrawal_after(const struct ring_spec *events, size_t count)
 {
     struct bench b;
     struct stamp put = {0};
+    struct offer offer = {.ack.verdict = PUT_IN_ORDER};
     begin(&b);
     struct ring *own = b.node->ring, *ring = NULL;
     free(b.node->verdicts.tenures); /* These rings have another number of partitions. */
@@ -111,6 +117,8 @@ static uint8_t withdrawal_after(const struct ring_spec *events, size_t count)
         b.node->ring = ring;
         if (e->epoch == PUT.epoch) {
             put = (struct stamp){hlc_now(b.node), 1};
+        } else if (e->epoch == OFFER.epoch) {
+            assert_int_equal(verdicts_conclude(b.node, TOKEN, put, &offer), PUT_IN_ORDER);
         } else if (e->epoch == TAKEOVER.epoch) {
             verdicts_taken_over(b.node);
         } else {
@@ -119,8 +127,15 @@ static uint8_t withdrawal_after(const struct ring_spec *events, size_t count)
             assert_int_equal(verdicts_ring_set(b.node), KV_OK);
         }
     }
-    offer_verdict = verdicts_conclude(b.node, TOKEN, put, &(struct offer){.ack.verdict = PUT_IN_ORDER});
+    struct row round = guarded_row(visible_row("v", put.hlc)), later = visible_row("w", put.hlc + 1);
+    offer_verdict = verdicts_conclude(b.node, TOKEN, put, &offer);
+    offer.repairs = true;
+    repair_verdict = verdicts_conclude(b.node, TOKEN, (struct stamp){put.hlc, 2}, &offer);
+    rejects_ballot = verdicts_reject_read(b.node, TOKEN, &round);
+    is_reserved = verdicts_arrive(b.node, TOKEN, row_view_of(&later));
     uint8_t flags = verdicts_withdraw(b.node, TOKEN, put);
+    row_release(&round);
+    row_release(&later);
     b.node->ring = own;
     ring_destroy(ring);
     bench_destroy(&b);
@@ -166,6 +181,53 @@ static void a_successor_vouches_for_the_puts_after_its_takeover(void **state)
     assert_int_equal(WITHDRAWAL_AFTER(pending, TAKEOVER, switched, stable, PUT), DEED_UNREAD);
     assert_int_equal(offer_verdict, PUT_IN_ORDER);
     assert_int_equal(WITHDRAWAL_AFTER(pending, TAKEOVER, PUT, spec(4, RING_PENDING, others, three)), 0);
+}
+
+static void a_successor_allows_for_what_its_predecessor_has_refused(void **state)
+{
+    uint32_t three = ids_to(3), others = ids_to(4) & ~id_bit(1);
+    struct ring_spec pending = spec(3, RING_PENDING, others, three),
+                     switched = spec(4, RING_SWITCH, others, three);
+    struct ring_spec stable = spec(5, RING_STABLE, 0, three);
+    (void)WITHDRAWAL_AFTER(pending, TAKEOVER, switched, PUT, OFFER, stable);
+    assert_int_equal(offer_verdict, PUT_UNKNOWN);
+    assert_int_equal(repair_verdict, PUT_UNKNOWN);
+    assert_true(rejects_ballot);
+    assert_true(is_reserved);
+    (void)WITHDRAWAL_AFTER(stable, PUT, OFFER, spec(6, RING_STABLE, 0, three));
+    assert_int_equal(offer_verdict, PUT_IN_ORDER);
+    assert_int_equal(repair_verdict, PUT_IN_ORDER);
+    assert_false(rejects_ballot);
+    assert_false(is_reserved);
+    (void)WITHDRAWAL_AFTER(spec(2, RING_STABLE, 0, three), PUT, spec(9, RING_STABLE, 0, three));
+    assert_true(rejects_ballot); /* The slot may have moved in the rings that the node has missed. */
+}
+
+/* A round needs disk space, and a node with a full disk must serve reads after a restart too. */
+static void a_start_leaves_no_read_to_a_round(void **state)
+{
+    struct bench b;
+    begin(&b);
+    struct row row = visible_row("v", hlc_from_ms(WALL_MS - 1000));
+    assert_false(verdicts_reject_read(b.node, TOKEN, &row));
+    row_release(&row);
+    bench_destroy(&b);
+}
+
+static void a_forgotten_rejection_keeps_a_put_from_being_read(void **state)
+{
+    struct bench b;
+    struct row row = visible_row("v", SOON_HLC);
+    begin(&b);
+    assert_int_equal(verdicts_withdraw(b.node, TOKEN, row.stamp), DEED_UNREAD);
+    for (uint64_t i = 1; i <= UINT64_C(2) * RECENT_MAX; i++)
+        recent_add(&b.node->verdicts.rejected, i, (struct stamp){SOON_HLC + i, 1});
+    assert_true(verdicts_reject_read(b.node, TOKEN, &row));
+    assert_int_equal(offer(&b, SOON_HLC, row_absent()), PUT_UNKNOWN);
+    tick_at(&b, b.now.mono_us + UINT64_C(2000) * ROW_AGE_MAX_MS);
+    assert_false(verdicts_reject_read(b.node, TOKEN, &row));
+    row_release(&row);
+    bench_destroy(&b);
 }
 
 static void a_predecessor_vouches_until_its_slot_has_moved(void **state)
@@ -340,7 +402,7 @@ static void a_late_row_is_stored_but_not_accepted(void **state)
     assert_int_equal(promises_restore(b.node, bytes_of(bound, 8)), KV_OK);
     assert_true(read_is_rejected(&b, "k", &late));
     tick_at(&b, b.now.mono_us + UINT64_C(2000) * ROW_AGE_MAX_MS);
-    assert_false(promise_rejects_read(b.node, TOKEN, &late));
+    assert_true(promise_rejects_read(b.node, TOKEN, &late)); /* The other replicas are not reachable. */
     row_release(&late);
     row_release(&next);
     bench_destroy(&b);
@@ -355,6 +417,9 @@ int main(void)
         cmocka_unit_test(a_forgotten_verdict_is_unknown),
         cmocka_unit_test(a_replica_vouches_for_earlier_puts_across_one_resize),
         cmocka_unit_test(a_successor_vouches_for_the_puts_after_its_takeover),
+        cmocka_unit_test(a_successor_allows_for_what_its_predecessor_has_refused),
+        cmocka_unit_test(a_start_leaves_no_read_to_a_round),
+        cmocka_unit_test(a_forgotten_rejection_keeps_a_put_from_being_read),
         cmocka_unit_test(a_predecessor_vouches_until_its_slot_has_moved),
         cmocka_unit_test(a_put_that_needs_more_than_a_majority_is_always_offered),
         cmocka_unit_test(only_an_unread_put_can_be_withdrawn),
