@@ -143,7 +143,7 @@ void loads_destroy(struct run *r)
     if (r->mergeable) {
         out->ops += mergeable_counts(r->mergeable).done;
         out->ops_ok += mergeable_counts(r->mergeable).ok;
-        out->ops_wrong_type = mergeable_counts(r->mergeable).wrong_type;
+        out->ops_refused += mergeable_counts(r->mergeable).wrong_type;
         out->ops_judged += mergeable_counts(r->mergeable).judged;
     }
     workload_destroy(r->workload);
@@ -151,6 +151,7 @@ void loads_destroy(struct run *r)
     if (r->sessions) {
         out->ops += sessions_counts(r->sessions).done;
         out->ops_ok += sessions_counts(r->sessions).ok;
+        out->ops_refused += sessions_counts(r->sessions).retired;
     }
     out->ops += bank_counts(r->bank).done;
     out->ops_ok += bank_counts(r->bank).ok;

@@ -79,8 +79,8 @@ struct run_result {
     uint32_t nodes;
     uint64_t classes; /* chosen */
     uint64_t ops, ops_ok;
-    uint64_t
-        ops_wrong_type;  /* Those of `ops` that were refused because the workload mixes types on purpose. */
+    /* Those of `ops` that had to be refused, because the workload mixes types or keeps clients in a retired site. */
+    uint64_t ops_refused;
     uint64_t ops_judged; /* Those of `ops` whose result a checker could have found wrong. */
     uint64_t judged;     /* keys and gets that the checkers had something to say about */
     struct tally tally;

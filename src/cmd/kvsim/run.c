@@ -262,10 +262,10 @@ static void print_result(const struct options *o, const struct run_config *c, co
         printf("}\n");
         return;
     }
-    char refused[64] = "";
-    if (r->ops_wrong_type)
-        (void)snprintf(refused, sizeof refused, " and %llu refused as intended (wrong_type)",
-                       (unsigned long long)r->ops_wrong_type);
+    char refused[96] = "";
+    if (r->ops_refused)
+        (void)snprintf(refused, sizeof refused, " and %llu refused as intended (wrong type or retired site)",
+                       (unsigned long long)r->ops_refused);
     if (r->invariant || !o->quiet)
         printf(
             "seed %llu%s%s: %s%s, %u nodes, %.1f virtual s, %llu of %llu requests ok%s, settled in %.1f s, "

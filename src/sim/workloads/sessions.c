@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "client/session/session.h"
 #include "sim/run_internal.h"
@@ -94,6 +95,7 @@ static void record(struct pending_act *p, const struct kv_result *r)
     w->acts = sim_must(realloc(w->acts, (size_t)(w->counts.done + 1) * sizeof *w->acts));
     w->acts[w->counts.done++] = *a;
     w->counts.ok += a->outcome >= SESSION_OK;
+    w->counts.retired += r->status == KV_E_INVALID && strstr(r->message, "has been retired");
     w->counts.pending--;
     p->user->pending--;
     list_remove(&p->link);

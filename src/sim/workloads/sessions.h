@@ -24,6 +24,7 @@ void sessions_lost(struct sessions *w, struct bytes key);
 struct sessions_counts {
     uint32_t pending;
     uint64_t done, ok;
+    uint64_t retired; /* The requests that were refused because the site of their client had been retired. */
 };
 struct sessions_counts sessions_counts(const struct sessions *w);
 
