@@ -196,6 +196,28 @@ static bool new_home_lost(const struct view *w)
     return false;
 }
 
+/* A member that has been given up stays out until the change ends, even if it is running again. A change that then waits for
+ * a second member would keep both from their partitions. An undo does not help after a SWITCH, because the first member would
+ * lose its store (see settle in ring/step.c). It also must not bring back a member that the change is there to take out. */
+static bool excludes_while_it_waits(const struct view *w)
+{
+    bool excludes = false, waits = false;
+    for (uint32_t i = 0; i < w->v->member_count; i++) {
+        const struct member *m = &w->v->members[i];
+        if (m->dead && m->old_weight && !m->weight)
+            return false;
+        excludes = excludes || (m->dead && m->weight);
+        waits = waits || (view_moves(w, i, RING_LOSES) && view_dead_for(w, i, RING_UNDO_US));
+    }
+    return excludes && !w->v->switched && (waits || view_missing_source(w, RING_UNDO_US));
+}
+
+static bool old_home_lost(const struct view *w)
+{
+    return excludes_while_it_waits(w) ||
+           (w->v->queue[0].kind == RING_REPLICATION && view_missing_source(w, RING_UNDO_US));
+}
+
 /* Too few of a partition's homes after the change may still be at SWITCH to answer for it, or none moves. A
  * member without a store lost it before this change, and no node has adopted a ring under its id since. One that an
  * operator has written off is stopped. */
@@ -309,7 +331,7 @@ static int next_of_pending(const struct view *w, enum ring_step *step, struct ri
         *step = RING_GIVE_UP;
         return give_up(w, lost, out);
     }
-    if (w->v->undo || new_home_lost(w) || is_back(w) || view_missing_source(w, RING_UNDO_US)) {
+    if (w->v->undo || new_home_lost(w) || is_back(w) || old_home_lost(w)) {
         if (!may_undo(w))
             return KV_OK;
         *step = RING_UNDO;

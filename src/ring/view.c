@@ -123,7 +123,7 @@ uint32_t view_missing_source(const struct view *w, uint64_t dead_us)
 {
     uint32_t missing = 0;
     bool any = false;
-    for (uint32_t i = 0; i < w->v->member_count && w->v->queue[0].kind == RING_REPLICATION; i++)
+    for (uint32_t i = 0; i < w->v->member_count; i++)
         any = any || stays_missing(w, i, dead_us);
     for (uint32_t at = 0; any && !missing && at < w->v->partitions * w->ring->twin_width; at++) {
         uint16_t to = w->ring->pairs[at].to;

@@ -56,6 +56,24 @@ static void given_up_with_hints(struct run *r)
     expect(r, !keeps_hint(r, at[3], at[0]), "the hint is delivered");
 }
 
+static void second_source_dies(struct run *r)
+{
+    load(r, 0);
+    expect_put(r, "key", "before", true);
+    uint32_t joiner = join(r);
+    expect_phase(r, RING_PENDING, 30000);
+    uint32_t excluded = displaced(r), dead = excluded % 5 + 1;
+    crash(r, excluded);
+    expect(r, sim_run_until(r->sim, is_given_up, &excluded, 60 * SECOND_US), "the join goes on without it");
+    crash(r, dead);
+    expect_phase(r, RING_STABLE, CHANGE_MS);
+    crash(r, joiner);
+    start(r, excluded);
+    rest(r, 10000);
+    expect_value(r, "key", "before", true);
+    start(r, dead);
+}
+
 static void hints_for_expired_member(struct run *r)
 {
     uint32_t at[PREFERENCE_MAX];
@@ -205,6 +223,7 @@ static void paused_twice(struct run *r)
 }
 
 SCENARIO(given_up_with_hints, 5, "a node with hints restarts while a ring change has given it up");
+SCENARIO(second_source_dies, 5, "a join has excluded one source, and is undone when a second one stays dead");
 SCENARIO(hints_for_expired_member, 5, "hints wait for an evicted node that may no longer return");
 SCENARIO(undone_joiner_returns, 3, "a node whose join was undone is refused, and joins with an empty store");
 SCENARIO(stop_outlasts_faults, 3,

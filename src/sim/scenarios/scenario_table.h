@@ -124,6 +124,7 @@
     X(reader_loses_lock)             \
     X(rejected_put_is_read)          \
     X(given_up_with_hints)           \
+    X(second_source_dies)            \
     X(undone_joiner_returns)         \
     X(stop_outlasts_faults)          \
     X(last_founder_wiped)            \

@@ -335,6 +335,26 @@ static void who_was_given_up_and_stays_keeps_its_store(void **state)
     bench_end(&b);
 }
 
+/* An excluded member can return only after the change, so the change must not wait for a second member without end. */
+static void a_change_that_excludes_one_member_does_not_wait_for_another(void **state)
+{
+    for (uint32_t second = 2; second <= 4; second++) {
+        struct bench b = bench_of(4);
+        ask(&b, join("n5", 50));
+        assert_step(&b, RING_BEGIN);
+        b.partial[5] = true;
+        b.dead_us[1] = RING_GIVE_UP_US;
+        assert_step(&b, RING_GIVE_UP);
+        b.dead_us[second] = RING_UNDO_US - 1;
+        assert_step(&b, RING_WAIT);
+        b.dead_us[second] = RING_UNDO_US;
+        assert_step(&b, RING_UNDO);
+        assert_true(member(&b, 1)->store_id == 1 && !member(&b, 1)->dead);
+        assert_null(member(&b, 5));
+        bench_end(&b);
+    }
+}
+
 /* ---- homes after that die -------------------------------------------------------------------- */
 
 static void a_new_home_that_dies_undoes_the_change(void **state)
@@ -498,6 +518,7 @@ int main(void)
         cmocka_unit_test(around_one_given_up_the_others_must_be_past_it),
         cmocka_unit_test(nobody_is_given_up_who_is_needed),
         cmocka_unit_test(who_was_given_up_and_stays_keeps_its_store),
+        cmocka_unit_test(a_change_that_excludes_one_member_does_not_wait_for_another),
         cmocka_unit_test(a_new_home_that_dies_undoes_the_change),
         cmocka_unit_test(weights_and_zones_are_undone),
         cmocka_unit_test(undoing_a_switch_waits_for_its_readers),
