@@ -224,6 +224,8 @@ static int write(struct node *n, struct endpoint from, struct message *m, bool c
     struct effect *e = node_write_row(n, op_id(&n->replica, op), w->key, &w->row);
     e->write.hint_count = op->hint_count;
     memcpy(e->write.hints, op->hints, sizeof e->write.hints);
+    if (op->hint_count == 0)
+        drop_wrote(n->drop, n->now, op->token);
     return KV_OK;
 }
 

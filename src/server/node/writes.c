@@ -32,6 +32,7 @@ void write_pack(void *node, uint64_t op, struct blob *pack)
         support_use_row(n, &p.row);
         (void)verdicts_arrive(n, key_token(p.key), (struct row_view){p.row, p.payload});
         purge_wrote(n->purge, step_of(n), p.key, &p.row);
+        drop_wrote(n->drop, n->now, key_token(p.key));
         lock_log_note(n, p.key, &p.row, p.payload);
         lock_sweep_note(n, p.key, &p.row, p.payload);
         if (hlc > newest && clock_accepts(&n->clock, n->now.wall_ms, hlc))

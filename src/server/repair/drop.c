@@ -23,6 +23,7 @@ struct drop {
     uint8_t state; /* enum drop_state */
     uint8_t *held; /* a bit per partition */
     bool spares;   /* some are counted as held for now */
+    bool again;    /* A row has arrived that this pass may have missed. */
     uint32_t partitions;
     uint32_t run, run_end; /* partitions of the run at hand */
     uint64_t serial;       /* of the operation that is waited for */
@@ -90,6 +91,14 @@ static void rest(struct drop *d, uint64_t until_us)
     d->wake_us = until_us;
 }
 
+static void pass_begin(struct drop *d, uint64_t at_us)
+{
+    d->again = false;
+    d->rows_before = d->rows;
+    if (run_begin(d, 0))
+        rest(d, at_us);
+}
+
 /* For a planted bug. */
 static bool will_be_home(const struct ring *ring, uint32_t partition, uint32_t member)
 {
@@ -143,13 +152,21 @@ int drop_ring_set(struct drop *d, struct now now, const struct ring *ring)
         if (home || spared)
             d->held[i / 8] |= (uint8_t)(1u << i % 8);
     }
-    d->rows_before = d->rows;
     uint64_t delay_us = DROP_DELAY_US;
     MUTANT(aside_drops, delay_us = 0);
     MUTANT(drop_early, delay_us = 0);
-    if (run_begin(d, 0))
-        rest(d, now.mono_us + delay_us);
+    pass_begin(d, now.mono_us + delay_us);
     return KV_OK;
+}
+
+void drop_wrote(struct drop *d, struct now now, uint64_t token)
+{
+    if (!d->held || holds(d, token_partition(token, d->partitions)))
+        return;
+    if (d->state == DROP_NONE)
+        pass_begin(d, now.mono_us + DROP_DELAY_US);
+    else
+        d->again = true;
 }
 
 /* ---- pages */
@@ -173,7 +190,7 @@ static void page_ask(struct drop *d, uint64_t now_us, struct outbox *out)
     e->rows.gaps = true;
 }
 
-static void pass_end(struct drop *d, struct outbox *out)
+static void pass_end(struct drop *d, uint64_t now_us, struct outbox *out)
 {
     if (d->rows > d->rows_before)
         outbox_log(out, LOG_INFO,
@@ -181,13 +198,15 @@ static void pass_end(struct drop *d, struct outbox *out)
                    "replicates\"",
                    (unsigned long long)(d->rows - d->rows_before));
     stop(d);
+    if (d->again)
+        pass_begin(d, now_us + DROP_DELAY_US);
 }
 
 /* The page at hand is done with. Runs without rows follow each other at once. */
 static void page_over(struct drop *d, uint64_t now_us, bool empty, struct outbox *out)
 {
     if (d->last && !run_begin(d, d->run_end)) {
-        pass_end(d, out);
+        pass_end(d, now_us, out);
         return;
     }
     if (!d->last) {

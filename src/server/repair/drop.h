@@ -33,6 +33,10 @@ void drop_spares(struct drop *d, bool (*whole)(void *arg, uint32_t member), void
  * A ring was adopted, or a home is whole now, or no more: it begins anew. KV_E_NO_MEMORY: nothing is dropped. */
 int drop_ring_set(struct drop *d, struct now now, const struct ring *ring);
 
+/* A row without a hint is on its way into the store. If this node does not hold its partition, another pass follows: the row
+ * may be a late copy for a temporary replica, and would otherwise block the garbage collection of its key. */
+void drop_wrote(struct drop *d, struct now now, uint64_t token);
+
 /* EV_STORE_PAGE and EV_STORE_WRITTEN of ID_DROP's operations; late ones are ignored. */
 void drop_page(struct drop *d, struct now now, const struct event *in, struct outbox *out);
 void drop_written(struct drop *d, struct now now, const struct event *in, struct outbox *out);

@@ -61,7 +61,7 @@ int takeover_want(struct entropy *e, struct now now, uint32_t partition, const s
     return KV_OK;
 }
 
-/* A session that is under way with it goes on, and what it brings does no harm. */
+/* A session that is under way with it goes on. What it brings is dropped if it is not needed (drop.h). */
 void takeover_cancel(struct entropy *e, uint32_t partition)
 {
     struct takeovers *all = &e->takeovers;

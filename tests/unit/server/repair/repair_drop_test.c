@@ -340,6 +340,37 @@ static void what_is_spared_goes_when_its_homes_are_whole(void **state)
     cellar_destroy(c);
 }
 
+/* Puts back the first row that was dropped, which every pass reads first. */
+static struct kept *arrive_late(struct cellar *c)
+{
+    struct kept *k = c->rows;
+    while (is_held(c, k) || k->hinted)
+        k++;
+    assert_true(stamp_is_zero(k->stamp));
+    k->stamp = (struct stamp){9999, 1};
+    drop_wrote(c->drop, c->now, k->token);
+    return k;
+}
+
+static void a_row_that_arrives_late_goes_too(void **state)
+{
+    struct cellar *c = cellar_create();
+    tick(c);
+    answer_page(c, KV_OK);
+    answer_delete(c, KV_OK);
+    struct kept *k = arrive_late(c); /* during a pass */
+    run(c);
+    assert_true(stamp_is_zero(k->stamp));
+    arrive_late(c); /* after a pass */
+    run(c);
+    assert_true(stamp_is_zero(k->stamp));
+    while (!is_held(c, k))
+        k++;
+    drop_wrote(c->drop, c->now, k->token);
+    assert_false(drop_active(c->drop));
+    cellar_destroy(c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -351,6 +382,7 @@ int main(void)
         cmocka_unit_test(a_run_that_cannot_be_read_is_passed_over),
         cmocka_unit_test(who_holds_everything_drops_nothing),
         cmocka_unit_test(what_is_spared_goes_when_its_homes_are_whole),
+        cmocka_unit_test(a_row_that_arrives_late_goes_too),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
