@@ -1,6 +1,7 @@
 #include "sim/world/operator.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "sim/world/internal.h"
 #include "sim/world/rings.h"
@@ -143,7 +144,22 @@ uint32_t operator_waiting(const struct ring_operator *o)
     return count;
 }
 
+/* An undone replacement leaves the machine's earlier store in the ring, and only that machine will replace it. */
+static bool has_predecessor(const struct sim *s, uint32_t node, uint64_t store_id)
+{
+    const struct ring *ring = sim_ring(s);
+    const char *name = s->processes[node].setup.name;
+    for (uint32_t i = 0; ring && i < ring->value.member_count; i++) {
+        const struct member *m = &ring->value.members[i];
+        if (!m->dead && m->store_id && m->store_id != store_id && strcmp(m->name, name) == 0)
+            return true;
+    }
+    return false;
+}
+
 bool operator_dismissed(const struct ring_operator *o, uint32_t node)
 {
-    return o->sim->processes[node].retired || o->dismissed[node] == sim_store_id(sim_store(o->sim, node));
+    uint64_t store_id = sim_store_id(sim_store(o->sim, node));
+    return o->sim->processes[node].retired ||
+           (o->dismissed[node] == store_id && !has_predecessor(o->sim, node, store_id));
 }

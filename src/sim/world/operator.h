@@ -29,7 +29,8 @@ void operator_forget(struct ring_operator *o);
 uint32_t operator_waiting(const struct ring_operator *o);
 
 /* Whether a change that takes `node` out of the ring was ever asked for, while it had the store it has now:
- * one that came back with another is a new member of that name, which was not told to leave. */
+ * one that came back with another is a new member of that name, which was not told to leave. The
+ * request also lapses if the node was replacing a member, and that replacement is undone. */
 bool operator_dismissed(const struct ring_operator *o, uint32_t node);
 
 #endif
