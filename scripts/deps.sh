@@ -8,7 +8,7 @@ usage() {
     cat <<'TEXT'
 usage: scripts/deps.sh [--test] [--test-all] [--deb] [--teaching] [--lint | --web | --contrast | --container |
                        --dns-servers | --prometheus | --kubernetes | --playground | --queues | --costs | --site |
-                       --debootstrap | --peers] [--user] [--list]
+                       --debootstrap | --peers | --regions] [--user] [--list]
 
 Installs the missing Debian packages that are needed to build and run Gureum. The script prints the missing packages and
 each command before it runs the command. It uses sudo unless you are root.
@@ -29,6 +29,7 @@ exits with status 0 if nothing is missing.
                which the benchmarks do not use
   --site       install only MkDocs and its theme, for `make site`
   --queues     install only Celery, Sidekiq and Laravel, for the test of job queues in `make test-long`
+  --regions    install only the virtual wires that delay packets, for the test of distant regions in `make test-long`
   --debootstrap
                install only debootstrap, for the test on a minimal Debian in `make test-long`
   --dns-servers
@@ -150,6 +151,7 @@ for word; do
     --peers) packages=("${PEER_PACKAGES[@]}") ;;
     --site) packages=(mkdocs mkdocs-material) ;;
     --queues) packages=("${QUEUE_PACKAGES[@]}") ;;
+    --regions) packages=(vde-switch vde-wirefilter) ;;
     --debootstrap) packages=(debootstrap debian-archive-keyring) ;;
     --dns-servers) packages=("${DNS_SERVER_PACKAGES[@]}"); user=yes private=build/dns-servers ;;
     --prometheus) packages=(prometheus); user=yes private=build/prometheus ;;

@@ -54,7 +54,7 @@ install_for() { # PART
     gateways) groups=(web queues) ;;
     browser | checks) groups=(web playground site) ;;
     container) groups=(deb container) ;;
-    cluster) groups=(deb web dns-servers prometheus kubernetes contrast) ;;
+    cluster) groups=(deb web dns-servers prometheus kubernetes contrast regions) ;;
     esac
     scripts/deps.sh --test-all || return
     for group in "${groups[@]}"; do scripts/deps.sh "--$group" || echo "the tests that need deps.sh --$group are skipped"; done

@@ -4,7 +4,7 @@
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 for program in vde_switch wirefilter python3; do
-    command -v "$program" >/dev/null || { skip "three regions" "there is no $program (packages vde-switch, vde-wirefilter)"; done_testing; }
+    command -v "$program" >/dev/null || { skip "three regions" "there is no $program (scripts/deps.sh --regions installs it)"; done_testing; }
 done
 # shellcheck source-path=SCRIPTDIR source=../nets.sh
 . "$(dirname "$0")/../nets.sh"
