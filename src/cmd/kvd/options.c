@@ -150,7 +150,7 @@ static const struct argp_option OPTIONS[] = {
      0},
     {"value-max", KEY_VALUE_MAX, "MIB", 0, "Largest value accepted, 1 to 64 MiB (default: 8)", 0},
     {"memory", KEY_CACHE, "MIB", 0,
-     "Memory for caching data (default: adapts to half of the memory that the machine has to spare)", 0},
+     "Memory for caching data (default: adapts so that half of the machine's memory stays free)", 0},
     {"block-cache", KEY_CACHE, NULL, OPTION_ALIAS, NULL, 0},
     {"table-size", KEY_TABLE, "KIB", 0,
      "Size of RocksDB's table files; small files let a test imitate a large store (default: 65536)", 0},
