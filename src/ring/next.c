@@ -201,15 +201,21 @@ static bool new_home_lost(const struct view *w)
  * lose its store (see settle in ring/step.c). It also must not bring back a member that the change is there to take out. */
 static bool excludes_while_it_waits(const struct view *w)
 {
-    bool excludes = false, waits = false;
+    bool excludes = false;
+    uint64_t patience_us = RING_UNDO_US;
     for (uint32_t i = 0; i < w->v->member_count; i++) {
         const struct member *m = &w->v->members[i];
         if (m->dead && m->old_weight && !m->weight)
             return false;
-        excludes = excludes || (m->dead && m->weight);
-        waits = waits || (view_moves(w, i, RING_LOSES) && view_dead_for(w, i, RING_UNDO_US));
+        excludes = excludes || view_is_excluded(w, i);
+        patience_us = view_waits_outside(w, i) ? RING_BLOCKING_US : patience_us;
     }
-    return excludes && !w->v->switched && (waits || view_missing_source(w, RING_UNDO_US));
+    if (!excludes || w->v->switched)
+        return false;
+    for (uint32_t i = 0; i < w->v->member_count; i++)
+        if (view_moves(w, i, RING_LOSES) && view_dead_for(w, i, patience_us) && !view_can_do_without(w, i))
+            return true;
+    return view_missing_source(w, patience_us);
 }
 
 static bool old_home_lost(const struct view *w)

@@ -33,6 +33,18 @@ static inline bool view_moves(const struct view *w, uint32_t member, uint8_t how
     return (w->movers[member] & how) && !w->v->members[member].dead;
 }
 
+/* A member that the change has given up, but does not take out of the ring. It is refused until the change ends. */
+static inline bool view_is_excluded(const struct view *w, uint32_t member)
+{
+    return w->v->phase != RING_STABLE && w->v->members[member].dead && w->v->members[member].weight;
+}
+
+/* An excluded member never counts as alive. It has run since if it knows the ring that excludes it. */
+static inline bool view_waits_outside(const struct view *w, uint32_t member)
+{
+    return view_is_excluded(w, member) && w->words[member]->epoch >= w->v->source_epoch;
+}
+
 bool view_datacenter_is_down(const struct view *w, uint32_t datacenter);
 bool view_retires_without(const struct view *w, uint32_t member);
 bool view_can_do_without(const struct view *w, uint32_t member);

@@ -66,9 +66,11 @@ static void second_source_dies(struct run *r)
     crash(r, excluded);
     expect(r, sim_run_until(r->sim, is_given_up, &excluded, 60 * SECOND_US), "the join goes on without it");
     crash(r, dead);
-    expect_phase(r, RING_STABLE, CHANGE_MS);
-    crash(r, joiner);
     start(r, excluded);
+    expect_exit(r, excluded); /* It learns of its exclusion, and kvd then restarts by itself. */
+    start(r, excluded);
+    expect_phase(r, RING_STABLE, 25000);
+    crash(r, joiner);
     rest(r, 10000);
     expect_value(r, "key", "before", true);
     start(r, dead);
@@ -223,7 +225,7 @@ static void paused_twice(struct run *r)
 }
 
 SCENARIO(given_up_with_hints, 5, "a node with hints restarts while a ring change has given it up");
-SCENARIO(second_source_dies, 5, "a join has excluded one source, and is undone when a second one stays dead");
+SCENARIO(second_source_dies, 5, "a join has excluded one old replica, and is undone when a second one dies");
 SCENARIO(hints_for_expired_member, 5, "hints wait for an evicted node that may no longer return");
 SCENARIO(undone_joiner_returns, 3, "a node whose join was undone is refused, and joins with an empty store");
 SCENARIO(stop_outlasts_faults, 3,

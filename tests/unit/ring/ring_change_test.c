@@ -338,16 +338,20 @@ static void who_was_given_up_and_stays_keeps_its_store(void **state)
 /* An excluded member can return only after the change, so the change must not wait for a second member without end. */
 static void a_change_that_excludes_one_member_does_not_wait_for_another(void **state)
 {
-    for (uint32_t second = 2; second <= 4; second++) {
+    for (uint32_t i = 0; i < 6; i++) {
+        uint32_t second = 2 + i % 3;
+        bool first_is_back = i >= 3;
+        uint64_t patience_us = first_is_back ? RING_BLOCKING_US : RING_UNDO_US;
         struct bench b = bench_of(4);
         ask(&b, join("n5", 50));
         assert_step(&b, RING_BEGIN);
         b.partial[5] = true;
         b.dead_us[1] = RING_GIVE_UP_US;
         assert_step(&b, RING_GIVE_UP);
-        b.dead_us[second] = RING_UNDO_US - 1;
+        b.behind[1] = value(&b)->epoch - !first_is_back;
+        b.dead_us[second] = patience_us - 1;
         assert_step(&b, RING_WAIT);
-        b.dead_us[second] = RING_UNDO_US;
+        b.dead_us[second] = patience_us;
         assert_step(&b, RING_UNDO);
         assert_true(member(&b, 1)->store_id == 1 && !member(&b, 1)->dead);
         assert_null(member(&b, 5));
