@@ -5,6 +5,7 @@
 
 #include "report/datacenters.h"
 #include "report/health_datacenters.h"
+#include "report/words.h"
 #include "app/human.h"
 #include "model/condition.h"
 #include "ring/recover.h"
@@ -67,7 +68,12 @@ static bool is_down(const struct kv_status *s, uint32_t index, uint32_t bit)
 /* The members of an unreachable data centre are not named, since one clause covers them all. */
 static bool is_down_alone(const struct kv_status *s, uint32_t index, uint32_t bit)
 {
-    return is_down(s, index, bit) && !datacenters_lost_with(s, index);
+    return is_down(s, index, bit) && !datacenters_lost_with(s, index) && !ring_excludes(&s->members[index]);
+}
+
+static bool is_excluded_alone(const struct kv_status *s, uint32_t index, uint32_t bit)
+{
+    return is_down(s, index, bit) && !datacenters_lost_with(s, index) && ring_excludes(&s->members[index]);
 }
 
 static bool is_evicted(const struct kv_status *s, uint32_t index, uint32_t bit)
@@ -135,8 +141,12 @@ static bool put_clause(const struct kv_status *s, member_test test, const struct
 static bool put_down(const struct kv_status *s, const char *lead, struct buf *out)
 {
     static const struct health_problem DOWN = {.one = "is down", .many = "are down"};
-    bool lost = datacenters_put_lost(s, lead, out);
-    return put_clause(s, is_down_alone, &DOWN, lost ? "; " : lead, out) || lost;
+    static const struct health_problem EXCLUDED = {
+        .one = "was unreachable, and is excluded until the ring change ends",
+        .many = "were unreachable, and are excluded until the ring change ends"};
+    bool any = datacenters_put_lost(s, lead, out);
+    any |= put_clause(s, is_down_alone, &DOWN, any ? "; " : lead, out);
+    return put_clause(s, is_excluded_alone, &EXCLUDED, any ? "; " : lead, out) || any;
 }
 
 static bool put_problems(const struct kv_status *s, uint32_t which, const char *lead, const char *between,

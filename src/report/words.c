@@ -20,6 +20,16 @@ const char *ring_word(const struct kv_member *m)
     return WORDS[m->ring];
 }
 
+bool ring_excludes(const struct kv_member *m)
+{
+    return m->ring == KV_RING_REMOVED && m->weight > 0;
+}
+
+const char *ring_text(const struct kv_member *m)
+{
+    return ring_excludes(m) ? "excluded" : ring_word(m);
+}
+
 const char *phase_word(uint8_t phase)
 {
     static const char *const WORDS[] = {"stable", "pending", "switch"};

@@ -25,15 +25,19 @@ static bool is_all_down(const struct view *w, uint32_t datacenter)
     return true;
 }
 
+static bool needs_operator(const struct view *w, uint32_t member)
+{
+    return is_missed(w, member) && !view_is_abandoned(w, member) && !view_waits_outside(w, member);
+}
+
 static void advise_ordinary_change(const struct view *w, struct ring_advice *out)
 {
     for (uint32_t i = 0; i < w->v->member_count && out->datacenter == DATACENTER_NONE; i++)
-        if (is_missed(w, i) && !view_is_abandoned(w, i) && is_all_down(w, w->v->members[i].datacenter))
+        if (needs_operator(w, i) && is_all_down(w, w->v->members[i].datacenter))
             out->datacenter = w->v->members[i].datacenter;
     bool retires = out->datacenter != DATACENTER_NONE;
     for (uint32_t i = 0; i < w->v->member_count; i++)
-        if (is_missed(w, i) && !view_is_abandoned(w, i) &&
-            (!retires || w->v->members[i].datacenter == out->datacenter))
+        if (needs_operator(w, i) && (!retires || w->v->members[i].datacenter == out->datacenter))
             out->members[out->count++] = (uint16_t)i;
     out->command = retires ? ADVISE_RETIRE : out->count ? ADVISE_REMOVE : ADVISE_NOTHING;
 }

@@ -214,6 +214,22 @@ static void one_of_two_removals_is_cancelled(void **state)
     bench_end(&b);
 }
 
+static void an_excluded_member_that_runs_again_needs_no_operator(void **state)
+{
+    (void)state;
+    struct bench b = bench_of(4);
+    ask(&b, join("n5", 50));
+    assert_step(&b, RING_BEGIN);
+    b.partial[5] = true;
+    b.dead_us[1] = RING_GIVE_UP_US;
+    assert_step(&b, RING_GIVE_UP);
+    b.behind[1] = value(&b)->epoch - 1;
+    assert_advice_has(&b, "node remove n1");
+    b.behind[1] = value(&b)->epoch;
+    assert_int_equal(advice_of(&b).command, ADVISE_NOTHING);
+    bench_end(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -227,6 +243,7 @@ int main(void)
         cmocka_unit_test(a_member_that_returns_outlasts_its_dead_replacement),
         cmocka_unit_test(a_member_leaves_only_after_the_dead_are_removed),
         cmocka_unit_test(one_of_two_removals_is_cancelled),
+        cmocka_unit_test(an_excluded_member_that_runs_again_needs_no_operator),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -71,8 +71,8 @@ static void print_status(const struct kv_status *s)
            "share", "rtt us");
     end_row(s->datacenters, UINT32_MAX, false);
     for (const struct kv_member *m = NULL; (m = next_by_name(s->members, s->count, m)) != NULL;) {
-        printf("%-8s %-21s %-6s %-7s %-7s %10u %5.1f%% ", m->name, m->address, *m->zone ? m->zone : "-",
-               state_text(m->state), ring_word(m), m->partitions, 100 * m->share);
+        printf("%-8s %-21s %-6s %-7s %-8s%10u %5.1f%% ", m->name, m->address, *m->zone ? m->zone : "-",
+               state_text(m->state), ring_text(m), m->partitions, 100 * m->share);
         if (m->rtt_us)
             printf("%7u", m->rtt_us);
         else

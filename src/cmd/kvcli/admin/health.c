@@ -222,6 +222,14 @@ int cmd_health(struct cli *cli)
         return EXIT_USAGE;
     struct report r = {.cli = cli, .exit = EXIT_REFUSED};
     gather(&r, kv, cli->via);
+    /* A node that is waiting to be admitted reaches no member, although the network is fine. */
+    const struct survey_member *insider = cli->via ? NULL : survey_insider(&r.survey);
+    if (insider) {
+        struct report first = r;
+        r = (struct report){.cli = cli, .exit = EXIT_REFUSED};
+        gather(&r, kv, insider->address);
+        report_deinit(&first);
+    }
     const struct survey_member *disowner = survey_disowner(&r.survey);
     int exit = disowner ? report_without(cli, r.survey.witness, disowner) : print_report(&r);
     report_deinit(&r);

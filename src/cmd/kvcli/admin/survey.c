@@ -124,3 +124,11 @@ const struct survey_member *survey_disowner(const struct survey *v)
             return &v->members[i];
     return NULL;
 }
+
+const struct survey_member *survey_insider(const struct survey *v)
+{
+    for (uint32_t i = 0; i < v->count && !v->witness_id; i++)
+        if (v->members[i].finding == SURVEY_CUT_OFF)
+            return &v->members[i];
+    return NULL;
+}

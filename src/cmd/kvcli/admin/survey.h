@@ -47,4 +47,7 @@ bool survey_partition(const struct survey *v, struct buf *out);
 /* Returns a member whose newer ring no longer contains the witness, or NULL. */
 const struct survey_member *survey_disowner(const struct survey *v);
 
+/* If the witness is no member, returns a member that runs but that the witness does not reach; otherwise NULL. */
+const struct survey_member *survey_insider(const struct survey *v);
+
 #endif

@@ -312,7 +312,8 @@ static void leave(struct node *n, const struct ring *old, const struct ring *nex
         n, KV_E_NOT_MEMBER,
         arena_printf(&n->out->arena,
                      "this data directory is out of the ring since epoch %llu: its member has left, or was "
-                     "removed or replaced. To join again, start with an empty data directory and --join",
+                     "removed or replaced, or its join was undone. To join again, start with an empty data "
+                     "directory and --join",
                      (unsigned long long)next->value.epoch));
 }
 

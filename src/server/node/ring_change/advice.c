@@ -13,7 +13,9 @@ void advice_find(const struct node *n, struct ring_advice *out)
         const struct peer *p = peers_find(n, m->id);
         /* A node that is outside the ring, or that no member has welcomed, detects no failures, so only its connections count. */
         bool alive = n->self && n->peers.introduced ? membership_alive(n, m->id) : p && (p->up || p->guest);
-        words[i] = (struct ring_word){.member = m->id, .alive = alive || m->store_id == n->store_id};
+        words[i] = (struct ring_word){.member = m->id,
+                                      .epoch = stores_epoch(n, m->store_id),
+                                      .alive = alive || m->store_id == n->store_id};
     }
     ring_advise(n->ring, words, v->member_count, out);
     out->from_snapshots = snapshot_waiting(n) && !ring_value_recovers(v);

@@ -241,7 +241,7 @@ static void say_if_stuck(struct node *n)
     if (waiting)
         outbox_log(n->out, LOG_WARN,
                    "event=takeover_waits partitions=%u first=%u text=\"streaming waits: too few replicas of "
-                   "these partitions are reachable and run 0.3.0 or later\"",
+                   "these partitions are reachable; one that runs a release before 0.3.0 does not count\"",
                    waiting, first);
 }
 

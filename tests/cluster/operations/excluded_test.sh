@@ -1,0 +1,31 @@
+#!/usr/bin/env bash
+# A join excludes one member, which then runs again, and a second member dies for good.
+# modes: none
+# shellcheck source-path=SCRIPTDIR source=../lib.sh
+. "$(dirname "$0")/../lib.sh"
+
+EXPECTED_ERRORS='five/n[26]/log.*(is out of the ring|is excluded)'
+# The joiner's share of these values takes over a minute to stream.
+python3 -c 'import os
+for i in range(20000): print(f"item/{i}\t{os.urandom(4096).hex()}")' >"$TMP/items.tsv"
+
+status_has() { grep -qE "$1" <<<"$(kvcli --via n1 status)"; }
+health_has() { grep -qE "$1" <<<"$(kvcli --via n1 health 2>&1)"; }
+waits_outside() { health_has 'n2 was unreachable, and is excluded' && ! health_has 'node remove'; }
+
+up five
+must kvcli load "$TMP/items.tsv"
+KVD_ARGS_n6='--transfer-rate 1' must cluster add --no-wait
+soon "the join begins" 30 status_has '^n6 .* joining'
+must cluster kill 2
+soon "the join excludes the dead member" 60 status_has '^n2 .* excluded'
+soon "health advises starting it" 10 health_has 'Start n2'
+must cluster start 2
+soon "health stops advising that once it runs" 30 waits_outside
+exits "the excluded node does not report a network partition" 5 'n2 was unreachable, and is excluded' kvcli -n "$(addr_of 2)" health
+
+must cluster kill 4
+soon "the join is undone, and the excluded member returns" 60 status_has '^n2 .* alive +normal'
+soon "the joiner says why it exits" 30 grep -q 'its join was undone' "$(log_of 6)"
+soon_exits "every key has a majority" 0 '^20000 equal' kvcli check --strict "$TMP/items.tsv"
+done_testing
