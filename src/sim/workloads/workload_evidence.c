@@ -24,6 +24,15 @@ void workload_lost(struct workload *w, struct bytes key, bool wiped)
         loss->void_ns = s->now_us * 1000;
 }
 
+/* The number of disks that a write is known to have reached. */
+static uint32_t quorum_of(const struct workload *w, const struct act *op)
+{
+    uint32_t homes = sim_ring(w->sim)->homes;
+    homes = op->least_homes < homes ? op->least_homes : homes;
+    uint32_t quorum = op->quorum ? op->quorum : majority_of(homes);
+    return quorum < homes ? quorum : homes;
+}
+
 uint32_t workload_owed(const struct workload *w, uint32_t key, struct stamp *version)
 {
     uint32_t quorum = 0;
@@ -32,10 +41,7 @@ uint32_t workload_owed(const struct workload *w, uint32_t key, struct stamp *ver
         const struct act *op = w->ops[i];
         if (op->seen.key == key && op->seen.kind != HISTORY_GET && stamp_cmp(op->stamp, *version) > 0) {
             *version = op->stamp;
-            uint32_t homes = sim_ring(w->sim)->homes;
-            homes = op->least_homes < homes ? op->least_homes : homes;
-            quorum = op->quorum ? op->quorum : majority_of(homes);
-            quorum = quorum < homes ? quorum : homes;
+            quorum = quorum_of(w, op);
         }
     }
     uint32_t lost = w->losses[key].rows + w->losses[key].disks;
@@ -47,11 +53,23 @@ uint64_t workload_clock_error_ns(const struct workload *w)
     return (uint64_t)(w->sim->skew_max_ms - w->sim->skew_min_ms + CLOCK_SLACK_MS) * 1000000;
 }
 
-/* Only the loss of a site wipes several disks before repair can refill one of them. */
-static bool may_have_lost_a_quorum(const struct workload *w, const struct loss *loss)
+static bool has_write_on_at_most(const struct workload *w, uint32_t key, uint32_t disks)
 {
+    for (uint32_t i = 0; i < w->count; i++) {
+        const struct act *op = w->ops[i];
+        if (op->seen.key == key && op->seen.kind != HISTORY_GET && quorum_of(w, op) <= disks)
+            return true;
+    }
+    return false;
+}
+
+/* Only the loss of a site wipes several disks before repair can refill one of them. */
+static bool may_have_lost_a_quorum(const struct workload *w, uint32_t key)
+{
+    const struct loss *loss = &w->losses[key];
     return loss->rows + (loss->disks > 0) > 1 ||
-           (w->sim->tally.counts[TALLY_SITE_LOST] && loss->void_ns && loss->disks > 1);
+           (w->sim->tally.counts[TALLY_SITE_LOST] && loss->void_ns && loss->disks > 1 &&
+            has_write_on_at_most(w, key, loss->disks + loss->rows));
 }
 
 /* An operation that has not ended, or that had not when its key became void, may still have any effect. */
@@ -60,8 +78,7 @@ void workload_history(const struct workload *w, bool kept, struct history *out)
     history_init(out, (size_t)w->count + 1);
     for (uint32_t i = 0; i < w->count; i++) {
         struct history_op op = w->ops[i]->seen;
-        const struct loss *loss = &w->losses[op.key];
-        if (kept ? may_have_lost_a_quorum(w, loss) : workload_is_void(w, op.key, op.start_ns))
+        if (kept ? may_have_lost_a_quorum(w, op.key) : workload_is_void(w, op.key, op.start_ns))
             continue;
         if (!w->ops[i]->done || (!kept && workload_is_void(w, op.key, op.end_ns))) {
             op.outcome = HISTORY_UNKNOWN;
