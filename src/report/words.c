@@ -20,9 +20,10 @@ const char *ring_word(const struct kv_member *m)
     return WORDS[m->ring];
 }
 
+/* A status counts the partitions that a member will have after the change, but shows the old weight of one that goes. */
 bool ring_excludes(const struct kv_member *m)
 {
-    return m->ring == KV_RING_REMOVED && m->weight > 0;
+    return m->ring == KV_RING_REMOVED && m->partitions > 0;
 }
 
 const char *ring_text(const struct kv_member *m)

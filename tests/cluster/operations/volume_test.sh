@@ -74,6 +74,7 @@ soon "one start on the volume brings the member back with its data" 30 has_id 6
 
 lose_replacement 8
 must within 30 is_joining 8 dead
+exits "status does not promise that the replaced member returns" 0 'n3 .* dead +removed' kvcli --via n1 status
 exits "one command removes a member and its dead replacement" 0 '^remove n3: done' kvcli --via n1 node remove n3
 rm -r "$DATA"
 must cluster start 3
