@@ -43,11 +43,10 @@ struct ring_word {
 #define RING_LEAST 3u
 
 /* Times after which a driver gives a member up. */
-#define RING_GIVE_UP_US UINT64_C(20000000) /* a displaced home that is dead */
-#define RING_UNDO_US    UINT64_C(60000000) /* a new home that is dead */
-#define RING_BLOCKING_US \
-    UINT64_C(10000000) /* a dead member that, with the change, costs a partition its majority */
-#define RING_CONFIRM_US UINT64_C(1000000) /* a dead member that an operator has written off */
+#define RING_GIVE_UP_US  UINT64_C(20000000) /* a displaced home that is dead */
+#define RING_UNDO_US     UINT64_C(60000000) /* a new home that is dead */
+#define RING_BLOCKING_US UINT64_C(10000000) /* a dead member, if an undo would restore a majority */
+#define RING_CONFIRM_US  UINT64_C(1000000)  /* a dead member that an operator has written off */
 
 enum ring_step {
     RING_WAIT,  /* nothing to be done now: a condition is not met */
