@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A join excludes one member, which then runs again, and a second member dies for good.
-# modes: none
+# modes: release
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
