@@ -128,4 +128,16 @@ static inline struct bench pending_join(void)
     return b;
 }
 
+/* The joiner n5 is still streaming. */
+static inline struct bench join_that_excludes_n1(void)
+{
+    struct bench b = bench_of(4);
+    ask(&b, join("n5", 50));
+    assert_step(&b, RING_BEGIN);
+    b.partial[5] = true;
+    b.dead_us[1] = RING_GIVE_UP_US;
+    assert_step(&b, RING_GIVE_UP);
+    return b;
+}
+
 #endif

@@ -342,12 +342,7 @@ static void a_change_that_excludes_one_member_does_not_wait_for_another(void **s
         uint32_t second = 2 + i % 3;
         bool first_is_back = i >= 3;
         uint64_t patience_us = first_is_back ? RING_BLOCKING_US : RING_UNDO_US;
-        struct bench b = bench_of(4);
-        ask(&b, join("n5", 50));
-        assert_step(&b, RING_BEGIN);
-        b.partial[5] = true;
-        b.dead_us[1] = RING_GIVE_UP_US;
-        assert_step(&b, RING_GIVE_UP);
+        struct bench b = join_that_excludes_n1();
         b.behind[1] = value(&b)->epoch - !first_is_back;
         b.dead_us[second] = patience_us - 1;
         assert_step(&b, RING_WAIT);
@@ -357,6 +352,22 @@ static void a_change_that_excludes_one_member_does_not_wait_for_another(void **s
         assert_null(member(&b, 5));
         bench_end(&b);
     }
+}
+
+/* An undo would now cost the excluded member its store. */
+static void after_a_switch_the_second_member_is_waited_for(void **state)
+{
+    struct bench b = bench_of(4);
+    ask(&b, join("n5", 50));
+    assert_step(&b, RING_BEGIN);
+    assert_step(&b, RING_TO_SWITCH);
+    b.behind[1] = value(&b)->epoch - 1;
+    b.dead_us[1] = RING_GIVE_UP_US;
+    assert_step(&b, RING_GIVE_UP);
+    b.partial[5] = true;
+    b.dead_us[2] = RING_UNDO_US;
+    assert_step(&b, RING_WAIT);
+    bench_end(&b);
 }
 
 /* ---- homes after that die -------------------------------------------------------------------- */
@@ -523,6 +534,7 @@ int main(void)
         cmocka_unit_test(nobody_is_given_up_who_is_needed),
         cmocka_unit_test(who_was_given_up_and_stays_keeps_its_store),
         cmocka_unit_test(a_change_that_excludes_one_member_does_not_wait_for_another),
+        cmocka_unit_test(after_a_switch_the_second_member_is_waited_for),
         cmocka_unit_test(a_new_home_that_dies_undoes_the_change),
         cmocka_unit_test(weights_and_zones_are_undone),
         cmocka_unit_test(undoing_a_switch_waits_for_its_readers),

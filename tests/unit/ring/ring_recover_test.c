@@ -217,12 +217,7 @@ static void one_of_two_removals_is_cancelled(void **state)
 static void an_excluded_member_that_runs_again_needs_no_operator(void **state)
 {
     (void)state;
-    struct bench b = bench_of(4);
-    ask(&b, join("n5", 50));
-    assert_step(&b, RING_BEGIN);
-    b.partial[5] = true;
-    b.dead_us[1] = RING_GIVE_UP_US;
-    assert_step(&b, RING_GIVE_UP);
+    struct bench b = join_that_excludes_n1();
     b.behind[1] = value(&b)->epoch - 1;
     assert_advice_has(&b, "node remove n1");
     b.behind[1] = value(&b)->epoch;
