@@ -73,9 +73,10 @@ CMOCKA_LIBS  := $(call pkg-libs,cmocka,-lcmocka)
 JEMALLOC_LIBS := $(call pkg-libs,jemalloc,-ljemalloc)
 
 # ---- flags ----------------------------------------------------------------------------------------------------
+# CPPFLAGS, CFLAGS, LDFLAGS and LDLIBS belong to the user, so the flags that the build needs are in BASE_ variables.
 
 WARNINGS := -Wall -Wextra -Wshadow -Wconversion $(if $(filter 1,$(WERROR)),-Werror)
-CPPFLAGS += -D_GNU_SOURCE -Isrc -Iinclude -Itests $(DEPS_CPPFLAGS) $(sort $(call pkg-cflags,libuv libprotobuf-c liblz4))
+BASE_CPPFLAGS := -D_GNU_SOURCE -Isrc -Iinclude -Itests $(DEPS_CPPFLAGS) $(sort $(call pkg-cflags,libuv libprotobuf-c liblz4))
 EDIT_CPPFLAGS := $(call pkg-cflags,libedit)
 LUA_CPPFLAGS  := $(call pkg-cflags,$(LUA))
 # -fPIC: libkv.a goes into plugins and shared libraries, too.
@@ -89,13 +90,16 @@ BASE_CFLAGS += $(if $(filter debug,$(MODE)),-g,-g1)
 
 ifeq ($(MODE),release)
 BASE_CFLAGS += -O2 -fstack-protector-strong
-CPPFLAGS    += -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2
+BASE_CPPFLAGS += $(if $(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
 KVD_MALLOC  := $(JEMALLOC_LIBS)
 else ifeq ($(MODE),debug)
 BASE_CFLAGS += -O0
 KVD_MALLOC  := $(JEMALLOC_LIBS)
 else ifeq ($(MODE),mutants)
 BASE_CFLAGS += -O2 -DMUTANTS
+else ifeq ($(MODE),coverage)
+BASE_CFLAGS += -O1 -fno-inline --coverage
+BASE_LDFLAGS := --coverage
 else ifeq ($(MODE),asan)
 SANITIZE := -fsanitize=address,undefined -fno-sanitize-recover=all
 BASE_CFLAGS += -O1
@@ -106,10 +110,10 @@ else ifeq ($(MODE),fuzz)
 SANITIZE := -fsanitize=address,undefined -fno-sanitize-recover=all
 BASE_CFLAGS += -O1 -fsanitize=fuzzer-no-link
 else
-$(error MODE is one of debug, release, asan, tsan (fuzz and mutants are for their targets), not '$(MODE)')
+$(error MODE is one of debug, release, asan, tsan (coverage, fuzz and mutants are for their targets), not '$(MODE)')
 endif
 BASE_CFLAGS += $(SANITIZE)
-LDFLAGS += $(SANITIZE) $(DEPS_LDFLAGS)
+BASE_LDFLAGS += $(SANITIZE) $(DEPS_LDFLAGS)
 
 # Every test of cmocka is handed a state, and few have one.
 $(OBJ)/tests/%.o: WARNINGS += -Wno-unused-parameter
@@ -181,19 +185,19 @@ LIBKVKEYS := $(OUT)/libkvkeys.a
 # is the same without kvsim and kvbench, so that `cluster.sh up` need not wait for those.
 
 $(OUT)/kvd:     $(call main-obj,kvd) $(LIBAPP) $(LIBUV) $(LIBTLS) $(LIBSTORE) $(LIBWIRE) $(LIBCORE)
-$(OUT)/kvd:     LDLIBS := $(ROCKSDB_LIBS) $(UV_LIBS) $(WIRE_LIBS) $(CONFUSE_LIBS) $(TLS_LIBS) $(KVD_MALLOC)
+$(OUT)/kvd:     BASE_LDLIBS := $(ROCKSDB_LIBS) $(UV_LIBS) $(WIRE_LIBS) $(CONFUSE_LIBS) $(TLS_LIBS) $(KVD_MALLOC)
 $(OUT)/kvcli:   $(call main-obj,kvcli) $(LIBAPP) $(LIBTLS) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
-$(OUT)/kvcli:   LDLIBS := $(UV_LIBS) $(WIRE_LIBS) $(CLI_LIBS) $(TLS_LIBS)
+$(OUT)/kvcli:   BASE_LDLIBS := $(UV_LIBS) $(WIRE_LIBS) $(CLI_LIBS) $(TLS_LIBS)
 # kvbench judges what it recorded by the simulator's checkers.
 $(OUT)/kvbench: $(call main-obj,kvbench) $(call obj-of,$(CHECK_SRC)) $(LIBCMD) $(LIBTLS) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
-$(OUT)/kvbench: LDLIBS := $(UV_LIBS) $(WIRE_LIBS) $(CLI_LIBS) $(TLS_LIBS)
+$(OUT)/kvbench: BASE_LDLIBS := $(UV_LIBS) $(WIRE_LIBS) $(CLI_LIBS) $(TLS_LIBS)
 $(OUT)/kvsim:   $(call main-obj,kvsim) $(LIBCMD) $(LIBSIM) $(LIBPURE) $(LIBWIRE) $(LIBCORE)
-$(OUT)/kvsim:   LDLIBS := $(WIRE_LIBS)
+$(OUT)/kvsim:   BASE_LDLIBS := $(WIRE_LIBS)
 
 $(OUT)/kvdns:   $(call main-obj,kvdns) $(LIBAPP) $(LIBTLS) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
-$(OUT)/kvdns:   LDLIBS := $(UV_LIBS) $(HTTP_LIBS) $(WIRE_LIBS) $(CONFUSE_LIBS) $(TLS_LIBS) $(KVD_MALLOC)
+$(OUT)/kvdns:   BASE_LDLIBS := $(UV_LIBS) $(HTTP_LIBS) $(WIRE_LIBS) $(CONFUSE_LIBS) $(TLS_LIBS) $(KVD_MALLOC)
 $(OUT)/kvgate:  $(call main-obj,kvgate) $(LIBGATE) $(LIBAPP) $(LIBTLS) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
-$(OUT)/kvgate:  LDLIBS := $(UV_LIBS) $(WIRE_LIBS) $(CLI_LIBS) $(CONFUSE_LIBS) $(HTTP_LIBS) $(LUA_LIBS) $(TLS_LIBS) $(KVD_MALLOC)
+$(OUT)/kvgate:  BASE_LDLIBS := $(UV_LIBS) $(WIRE_LIBS) $(CLI_LIBS) $(CONFUSE_LIBS) $(HTTP_LIBS) $(LUA_LIBS) $(TLS_LIBS) $(KVD_MALLOC)
 
 # tests/unit/ mirrors src/. A unit test links by the GROUP that its name begins with, and with GROUP_support.c if there is one.
 TEST_DIR := $(OUT)/tests/unit
@@ -210,25 +214,25 @@ CLIENT_TESTS := $(call tests-of,client)
 SHELL_TESTS  := $(filter-out $(PURE_TESTS) $(WIRE_TESTS) $(STORE_TESTS) $(SIM_TESTS) $(CLIENT_TESTS),$(TESTS))
 
 $(PURE_TESTS):   $(LIBCORE)
-$(PURE_TESTS):   LDLIBS := $(LZ4_LIBS)
+$(PURE_TESTS):   BASE_LDLIBS := $(LZ4_LIBS)
 $(WIRE_TESTS):   $(LIBWIRE) $(LIBCORE)
-$(WIRE_TESTS):   LDLIBS := $(WIRE_LIBS)
+$(WIRE_TESTS):   BASE_LDLIBS := $(WIRE_LIBS)
 # What parts say to each other in these goes through the codec (tests/unit/tray.h).
 TRAY_TESTS := $(call tests-of,swim hub paxos repair)
 $(TRAY_TESTS): $(LIBWIRE)
-$(TRAY_TESTS): LDLIBS := $(WIRE_LIBS)
+$(TRAY_TESTS): BASE_LDLIBS := $(WIRE_LIBS)
 $(STORE_TESTS):  $(LIBSTORE) $(LIBCORE)
-$(STORE_TESTS):  LDLIBS := $(ROCKSDB_LIBS) $(LZ4_LIBS) -lpthread
+$(STORE_TESTS):  BASE_LDLIBS := $(ROCKSDB_LIBS) $(LZ4_LIBS) -lpthread
 $(SIM_TESTS):    $(LIBSIM) $(LIBPURE) $(LIBWIRE) $(LIBCORE)
-$(SIM_TESTS):    LDLIBS := $(WIRE_LIBS)
+$(SIM_TESTS):    BASE_LDLIBS := $(WIRE_LIBS)
 $(TEST_DIR)/sim_explain_test: $(LIBCMD)
 $(CLIENT_TESTS): $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
-$(CLIENT_TESTS): LDLIBS := $(UV_LIBS) $(WIRE_LIBS)
+$(CLIENT_TESTS): BASE_LDLIBS := $(UV_LIBS) $(WIRE_LIBS)
 $(SHELL_TESTS):  $(call obj-of,$(CHECK_SRC)) $(LIBGATE) $(LIBCMD) $(LIBUV) $(LIBTLS) $(LIBSTORE) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
 $(TEST_DIR)/uv_twin_test: $(LIBSIM) $(LIBPURE)
-$(SHELL_TESTS):  LDLIBS := $(ROCKSDB_LIBS) $(UV_LIBS) $(WIRE_LIBS) $(CONFUSE_LIBS) $(CLI_LIBS) $(HTTP_LIBS) $(LUA_LIBS) $(LDNS_LIBS) $(TLS_LIBS)
+$(SHELL_TESTS):  BASE_LDLIBS := $(ROCKSDB_LIBS) $(UV_LIBS) $(WIRE_LIBS) $(CONFUSE_LIBS) $(CLI_LIBS) $(HTTP_LIBS) $(LUA_LIBS) $(LDNS_LIBS) $(TLS_LIBS)
 # A test named *_oom_test has the allocator in between: tests/unit/oom.h makes the n-th allocation fail.
-$(filter %_oom_test,$(TESTS)): LDFLAGS += -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc
+$(filter %_oom_test,$(TESTS)): BASE_LDFLAGS += -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc
 $(foreach s,$(filter %_support.c,$(UNIT_SRC)),$(eval \
   $(call tests-of,$(patsubst %_support.c,%,$(notdir $(s)))): $(OBJ)/$(s:.c=.o)))
 
@@ -236,70 +240,95 @@ $(foreach s,$(filter %_support.c,$(UNIT_SRC)),$(eval \
 TOOLS := $(patsubst %.c,$(OUT)/%,$(sort $(wildcard tests/cluster/*.c tests/sim/*.c)))
 $(OUT)/tests/cluster/transfers: $(LIBCLIENT)
 $(TOOLS): $(LIBWIRE) $(LIBCORE)
-$(TOOLS): LDLIBS := $(UV_LIBS) $(WIRE_LIBS)
+$(TOOLS): BASE_LDLIBS := $(UV_LIBS) $(WIRE_LIBS)
 $(OUT)/tests/cluster/rows: $(LIBSTORE)
-$(OUT)/tests/cluster/rows: LDLIBS := $(ROCKSDB_LIBS) $(WIRE_LIBS) -lpthread
+$(OUT)/tests/cluster/rows: BASE_LDLIBS := $(ROCKSDB_LIBS) $(WIRE_LIBS) -lpthread
 $(OUT)/tests/cluster/turn: $(LIBKVKEYS)
-$(OUT)/tests/cluster/turn: LDLIBS := $(UV_LIBS) $(WIRE_LIBS) $(TLS_LIBS)
-$(OUT)/tests/cluster/dns_compare: LDLIBS := $(LDNS_LIBS)
+$(OUT)/tests/cluster/turn: BASE_LDLIBS := $(UV_LIBS) $(WIRE_LIBS) $(TLS_LIBS)
+$(OUT)/tests/cluster/dns_compare: BASE_LDLIBS := $(LDNS_LIBS)
 FUZZ_DIR := $(OUT)/tests/fuzz
-FUZZERS  := $(patsubst tests/fuzz/%.c,$(FUZZ_DIR)/%,$(sort $(wildcard tests/fuzz/*.c)))
+FUZZERS  := $(patsubst tests/fuzz/%.c,$(FUZZ_DIR)/%,$(sort $(wildcard tests/fuzz/*_fuzz.c)))
 $(FUZZERS): $(LIBPURE) $(LIBGATE) $(LIBCMD) $(LIBTLS) $(LIBWIRE) $(LIBCORE)
-$(FUZZERS): LDLIBS := $(WIRE_LIBS) $(TLS_LIBS)
+$(FUZZERS): BASE_LDLIBS := $(WIRE_LIBS) $(TLS_LIBS)
+# Outside the fuzz build, a harness replays its corpus.
+$(FUZZERS): $(if $(filter fuzz,$(MODE)),,$(OBJ)/tests/fuzz/replay.o)
 # The command table refers to every handler of the gateway.
 $(FUZZ_DIR)/types_fuzz: $(LIBCLIENT)
-$(FUZZ_DIR)/types_fuzz: LDLIBS += $(UV_LIBS) $(CLI_LIBS) $(CONFUSE_LIBS) $(HTTP_LIBS) $(LUA_LIBS)
+$(FUZZ_DIR)/types_fuzz: BASE_LDLIBS += $(UV_LIBS) $(CLI_LIBS) $(CONFUSE_LIBS) $(HTTP_LIBS) $(LUA_LIBS)
 
 # ---- rules ----------------------------------------------------------------------------------------------------
 
 say = @printf '  %-5s %s\n' $(1) $(2)
+LINK = $(CC) $(BASE_LDFLAGS) $(CFLAGS) $(LDFLAGS)
 # Prerequisites to link: objects first, then archives as one group (wire and client need core, core needs nothing).
-link = $(CC) $(LDFLAGS) -o $@ $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(1) $(LDLIBS) -lm
+link = $(LINK) -o $@ $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(1) $(BASE_LDLIBS) $(LDLIBS) -lm
 
 # Only src/wire/*.c and one of its tests see the generated headers; a use anywhere else does not compile.
 PROTO_USERS := $(call obj-of,$(WIRE_SRC) tests/unit/wire/wire_onepass_test.c)
-$(PROTO_USERS): CPPFLAGS += -I$(GEN)
+$(PROTO_USERS): BASE_CPPFLAGS += -I$(GEN)
 $(PROTO_USERS): | $(GEN_HDR)
-$(call obj-of,$(CMD_SRC)): CPPFLAGS += $(EDIT_CPPFLAGS)
-$(call obj-of,$(GATE_SRC) tests/unit/gate/gate_lua_test.c): CPPFLAGS += $(LUA_CPPFLAGS)
-$(call obj-of,src/server/storage/engine/format.c): CPPFLAGS += -DENGINE_VERSION='"$(ROCKSDB_VERSION)"'
+$(call obj-of,$(CMD_SRC)): BASE_CPPFLAGS += $(EDIT_CPPFLAGS)
+$(call obj-of,$(GATE_SRC) tests/unit/gate/gate_lua_test.c): BASE_CPPFLAGS += $(LUA_CPPFLAGS)
+$(call obj-of,src/server/storage/engine/format.c): BASE_CPPFLAGS += -DENGINE_VERSION='"$(ROCKSDB_VERSION)"'
 
 # The page's files are built into the gate.
 $(OBJ)/src/gate/lab/http_page.o: $(wildcard src/gate/lab/page/*)
 $(OBJ)/src/gate/http/http_openapi.o: src/gate/http/openapi.json
 
-$(OBJ)/%.o: %.c Makefile
+$(OBJ)/%.o: %.c Makefile $(OUT)/compile.flags
 	@mkdir -p $(@D)
 	$(call say,CC,$<)
-	$(Q)$(CC) $(BASE_CFLAGS) $(WARNINGS) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
+	$(Q)$(CC) $(BASE_CFLAGS) $(WARNINGS) $(BASE_CPPFLAGS) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
 
-$(GEN)/%.o: $(GEN)/%.c
+$(GEN)/%.o: $(GEN)/%.c $(OUT)/compile.flags
 	$(call say,CC,$<)
-	$(Q)$(CC) $(BASE_CFLAGS) $(CPPFLAGS) -I$(GEN) $(CFLAGS) -w -MMD -MP -c -o $@ $<
+	$(Q)$(CC) $(BASE_CFLAGS) $(BASE_CPPFLAGS) -I$(GEN) $(CPPFLAGS) $(CFLAGS) -w -MMD -MP -c -o $@ $<
 
-$(GEN)/%.pb-c.c $(GEN)/%.pb-c.h &: proto/%.proto
+$(GEN)/%.pb-c.c $(GEN)/%.pb-c.h &: proto/%.proto | $(OUT)/compile.flags
 	@mkdir -p $(@D)
 	$(call say,PROTO,$<)
 	$(Q)protoc-c --proto_path=proto --c_out=$(GEN) $<
 
 # A fresh archive each time (`q` never replaces, so two folders may have files of one name); made anew too when a
 # source file was removed, which no timestamp tells.
-$(ALL_LIBS): $(OUT)/sources.list
+$(ALL_LIBS): $(OUT)/sources.list $(OUT)/link.flags
 	$(call say,AR,$@)
 	$(Q)rm -f $@ && $(AR) qcsD $@ $(filter %.o,$^)
 
+# objcopy cannot hide the names in GCC's intermediate code, so with -flto the partial link must produce machine code.
+PARTIAL_LTO = $(if $(filter -flto%,$(CFLAGS)),$(filter -flto%,$(CFLAGS)) \
+              $(if $(findstring clang,$(shell $(CC) --version)),,-flinker-output=nolto-rel))
 $(LIBKVKEYS): $(LIBTLS)
 $(LIBKV) $(LIBKVKEYS): $(OUT)/%.a: $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
 	$(call say,AR,$@)
-	$(Q)$(CC) -r -nostdlib -o $(OBJ)/$*.o -Wl,--whole-archive $(filter $(LIBCLIENT) $(LIBTLS),$^) -Wl,--no-whole-archive \
+	$(Q)$(CC) $(PARTIAL_LTO) -r -nostdlib -o $(OBJ)/$*.o -Wl,--whole-archive $(filter $(LIBCLIENT) $(LIBTLS),$^) -Wl,--no-whole-archive \
 	    -Wl,--start-group $(LIBWIRE) $(LIBCORE) -Wl,--end-group
 	$(Q)$(OBJCOPY) --localize-hidden $(OBJ)/$*.o
 	$(Q)rm -f $@ && $(AR) qcsD $@ $(OBJ)/$*.o
 
 ALL_SRC := $(sort $(CORE_SRC) $(WIRE_SRC) $(STORE_SRC) $(UV_SRC) $(SIM_SRC) $(CLIENT_SRC) $(CMD_SRC) $(GATE_SRC) $(TLS_SRC) $(STREAM_SRC) $(PROTO))
-$(OUT)/sources.list: FORCE
-	@mkdir -p $(@D)
-	@printf '%s\n' $(ALL_SRC) | cmp -s - $@ || printf '%s\n' $(ALL_SRC) > $@
+COMPILE_FLAGS := $(CC) $(CPPFLAGS) $(CFLAGS)
+LINK_FLAGS    := $(LDFLAGS) $(LDLIBS)
+
+# $(call record,FILE,VARIABLE): FILE is rewritten whenever the variable changes, so a target can depend on the value.
+define record
+ifneq ($$(strip $$(file <$(1))),$$(strip $$($(2))))
+$(1): FORCE
+endif
+$(1):
+	@mkdir -p $$(@D)
+	@printf '%s\n' '$$(subst ','\'',$$($(2)))' > $$@
+endef
+$(eval $(call record,$(OUT)/sources.list,ALL_SRC))
+$(eval $(call record,$(OUT)/compile.flags,COMPILE_FLAGS))
+$(eval $(call record,$(OUT)/link.flags,LINK_FLAGS))
+
+# A complete build first looks for missing packages. A single program, such as kvsim, needs only some of them.
+ifneq ($(filter all install,$(or $(MAKECMDGOALS),all)),)
+ifeq ($(wildcard $(OUT)/kvd),)
+$(OUT)/compile.flags: | check-deps
+endif
+endif
 
 $(PROGRAMS):
 	$(call say,LD,$@)
@@ -318,7 +347,7 @@ $(TOOLS): $(OUT)/%: $(OBJ)/%.o
 $(FUZZERS): $(FUZZ_DIR)/%: $(OBJ)/tests/fuzz/%.o
 	@mkdir -p $(@D)
 	$(call say,LD,$@)
-	$(Q)$(call link,-fsanitize=fuzzer)
+	$(Q)$(call link,$(if $(filter fuzz,$(MODE)),-fsanitize=fuzzer))
 
 # `gureum` is cluster.sh, which finds the rest of itself by its link.
 $(OUT)/gureum: scripts/cluster.sh
@@ -326,7 +355,7 @@ $(OUT)/gureum: scripts/cluster.sh
 
 # ---- targets --------------------------------------------------------------------------------------------------
 
-.PHONY: all cluster-programs libs tests tools test test-all deps clean help FORCE
+.PHONY: all cluster-programs libs tests tools test check test-all deps check-deps clean help FORCE
 
 all: libs $(PROGRAMS) $(OUT)/gureum ## build the programs and libkv.a in build/MODE/ (MODE=release, debug, asan or tsan)
 
@@ -342,6 +371,8 @@ test: ## install missing packages, build, and run the unit tests, the simulation
 	@scripts/deps.sh --test
 	@scripts/run-tests.sh --build $(BUILD) test
 
+check: test ## the same as make test
+
 test-all: ## run the remaining tests: all cluster tests, unit tests with sanitizers, fuzzers and source checks
 	@scripts/deps.sh --test-all
 	@scripts/deps.sh --deb || echo "the test of the Debian packages is skipped"
@@ -356,11 +387,14 @@ test-all: ## run the remaining tests: all cluster tests, unit tests with sanitiz
 deps: ## install the packages that the build needs
 	@scripts/deps.sh
 
+check-deps:
+	@scripts/deps.sh --check
+
 clean: ## remove all build output
 	rm -rf $(BUILD)
 
 help: ## print this list
-	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(filter-out %.d,$(MAKEFILE_LIST)) | expand -t 16
+	@sed -n 's/^\([a-z_.-]*\):.*## /\1\t/p' $(filter-out %.d,$(MAKEFILE_LIST)) | expand -t 23
 
 include scripts/check/develop.mk
 include scripts/packaging/install.mk

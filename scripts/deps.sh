@@ -8,7 +8,8 @@ usage() {
     cat <<'TEXT'
 usage: scripts/deps.sh [--test] [--test-all] [--deb] [--teaching] [--lint | --web | --contrast | --container |
                        --dns-servers | --prometheus | --kubernetes | --playground | --queues | --costs | --site |
-                       --debootstrap | --peers | --regions] [--user] [--list]
+                       --debootstrap | --peers | --regions | --coverage] [--user] [--list]
+       scripts/deps.sh --check
 
 Installs the missing Debian packages that are needed to build and run Gureum. The script prints the missing packages and
 each command before it runs the command. It uses sudo unless you are root.
@@ -25,6 +26,7 @@ exits with status 0 if nothing is missing.
   --contrast   install only the plotting tool for `scripts/cluster.sh contrast`
   --container  install only the container tools for the test of scripts/Containerfile
   --costs      install only valgrind, for `make costs`
+  --coverage   install only gcovr, for `make coverage`
   --peers      install only Redis, etcd and Go, for `make benchmarks`. Debian starts both servers as system services,
                which the benchmarks do not use
   --site       install only MkDocs and its theme, for `make site`
@@ -42,6 +44,7 @@ exits with status 0 if nothing is missing.
                build/sources, for `make playground`. With --user, the toolchain must be installed already
   --user       work without root: download the missing packages and their dependencies, and unpack them in the
                project's .deps/ directory, where the Makefile finds them. Nothing outside the project changes
+  --check      install nothing; if `make` lacks a compiler or library, name the packages and exit with status 1
   --list       print the package names and exit
   --help       print this help
 
@@ -51,12 +54,17 @@ examples:
 TEXT
 }
 
-BUILD_PACKAGES=(
+COMPILE_PACKAGES=(
     gcc libc6-dev make pkg-config
     librocksdb-dev libuv1-dev libprotobuf-c-dev protobuf-c-compiler liblz4-dev libxxhash-dev uthash-dev
-    libcmocka-dev libedit-dev libjansson-dev libconfuse-dev libjemalloc-dev libmicrohttpd-dev
+    libedit-dev libjansson-dev libconfuse-dev libjemalloc-dev libmicrohttpd-dev
     liblua5.1-0-dev lua-cjson-dev lua-bitop-dev # scripts of Redis clients
-    libssl-dev openssl # openssl: scripts/keys.sh
+    libssl-dev
+)
+BUILD_PACKAGES=(
+    "${COMPILE_PACKAGES[@]}"
+    libcmocka-dev
+    openssl # scripts/keys.sh
     util-linux procps iproute2 # setsid, flock, ps and ss: scripts/cluster.sh
 )
 TEST_PACKAGES=(
@@ -135,7 +143,7 @@ unpack_similarity_tester() (
 )
 
 packages=("${BUILD_PACKAGES[@]}")
-user=no list=no web=no sources=()
+user=no list=no check=no web=no sources=()
 private= # The directory of servers that are unpacked instead of installed.
 for word; do
     case $word in
@@ -148,6 +156,7 @@ for word; do
     --contrast) packages=("${CONTRAST_PACKAGES[@]}") ;;
     --container) packages=("${CONTAINER_PACKAGES[@]}") ;;
     --costs) packages=(valgrind) ;;
+    --coverage) packages=(gcovr) ;;
     --peers) packages=("${PEER_PACKAGES[@]}") ;;
     --site) packages=(mkdocs mkdocs-material) ;;
     --queues) packages=("${QUEUE_PACKAGES[@]}") ;;
@@ -158,6 +167,7 @@ for word; do
     --kubernetes) install_kubernetes; exit ;;
     --playground) packages+=("${PLAYGROUND_PACKAGES[@]}"); sources=(lz4 protobuf-c) ;;
     --user) user=yes ;;
+    --check) packages=("${COMPILE_PACKAGES[@]}"); check=yes ;;
     --list) list=yes ;;
     --help | -h) usage; exit 0 ;;
     *) usage >&2; echo "deps.sh: unknown option '$word'" >&2; exit 2 ;;
@@ -179,7 +189,8 @@ DEPS=${private:-.deps}
 UNPACKED=$DEPS/packages # one name a line: what --user has put there
 
 has() { command -v "$1" >/dev/null; }
-has_header() { echo "#include <$1>" | "${CC:-gcc}" -E -x c - >/dev/null 2>&1; }
+read -ra compiler <<<"${CC:-gcc} ${CPPFLAGS:-} ${CFLAGS:-}"
+has_header() { echo "#include <$1>" | "${compiler[@]}" -E -x c - >/dev/null 2>&1; }
 has_library() { pkg-config --exists "$1" 2>/dev/null || has_header "$2"; }
 has_lua_module() { compgen -G "/usr/lib*/lua/5.1/$1.so" >/dev/null || [ -e "/usr/local/lib/lua/5.1/$1.so" ]; }
 has_module() { python3 -c "import $1" 2>/dev/null; }
@@ -187,7 +198,7 @@ has_module() { python3 -c "import $1" 2>/dev/null; }
 # Other systems have other package names, so this looks for the files that the Debian package would provide.
 is_provided() {
     case $1 in
-    gcc) has "${CC:-gcc}" ;;
+    gcc) has "${compiler[0]}" ;;
     libc6-dev) has_header argp.h ;;
     librocksdb-dev) has_library rocksdb rocksdb/c.h ;;
     libuv1-dev) has_library libuv uv.h ;;
@@ -202,8 +213,8 @@ is_provided() {
     libjemalloc-dev) has_library jemalloc jemalloc/jemalloc.h ;;
     libmicrohttpd-dev) has_library libmicrohttpd microhttpd.h ;;
     liblua5.1-0-dev) pkg-config --exists lua5.1 2>/dev/null || pkg-config --exists lua-5.1 2>/dev/null ;;
-    lua-cjson-dev) has_lua_module cjson || pkg-config --exists lua5.1-cjson ;;
-    lua-bitop-dev) has_lua_module bit || pkg-config --exists lua5.1-bitop ;;
+    lua-cjson-dev) has_lua_module cjson || pkg-config --exists lua5.1-cjson 2>/dev/null ;;
+    lua-bitop-dev) has_lua_module bit || pkg-config --exists lua5.1-bitop 2>/dev/null ;;
     libssl-dev) has_library openssl openssl/ssl.h ;;
     libldns-dev) has_library ldns ldns/ldns.h ;;
     protobuf-c-compiler) has protoc-c ;;
@@ -278,6 +289,19 @@ is_there() {
 }
 
 missing=()
+if [ "$check" = yes ]; then
+    # A library that the user has built is as good as its package.
+    for package in "${packages[@]}"; do
+        is_there "$package" || is_provided "$package" || missing+=("$package")
+    done
+    [ ${#missing[@]} -gt 0 ] || exit 0
+    {
+        echo "The build needs packages that are not installed: ${missing[*]}"
+        echo "Install them with scripts/deps.sh, or without root with scripts/deps.sh --user, then run make again."
+    } >&2
+    exit 1
+fi
+
 for package in "${packages[@]}"; do
     if [ "$package" = similarity-tester ] && grep -qsE '^(1[3-9]|[a-z]+/sid)' /etc/debian_version && grep -qx ID=debian /etc/os-release; then
         unpack_similarity_tester

@@ -37,7 +37,7 @@ no_cluster() {
 build_on_first_use() {
     local program
     for program; do
-        ! make -s -C "$TOP" -q -o FORCE "build/release/$program" || continue
+        ! make -s -C "$TOP" -q "build/release/$program" || continue
         install "$TOP/scripts/cluster/first-use.sh" "$BIN/$program"
         touch -d 2000-01-01 "$BIN/$program"
     done

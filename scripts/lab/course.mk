@@ -27,10 +27,10 @@ START_OBJ := $(call obj-of,$(COURSE_DIR)/start.c)
 STUDENT_CFLAGS := -std=gnu11 -O1 -g -fPIC -fno-omit-frame-pointer -Wall -Wextra -Werror=implicit-function-declaration \
     -Werror=return-type -fdiagnostics-color=never -D_GNU_SOURCE $(DEPS_CPPFLAGS)
 
-$(SANITIZED_OBJ)/%.o: %.c Makefile scripts/lab/course.mk | $(GEN_HDR)
+$(SANITIZED_OBJ)/%.o: %.c Makefile scripts/lab/course.mk $(OUT)/compile.flags | $(GEN_HDR)
 	@mkdir -p $(@D)
 	$(call say,CC,$<)
-	$(Q)$(CC) $(BASE_CFLAGS) -O1 $(COURSE_SANITIZE) $(WARNINGS) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
+	$(Q)$(CC) $(BASE_CFLAGS) -O1 $(COURSE_SANITIZE) $(WARNINGS) $(BASE_CPPFLAGS) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
 
 course-setting = @echo 'course $(1) $(2)'
 archive-group = -Wl,--start-group $(1) -Wl,--end-group
@@ -40,7 +40,7 @@ archive-group = -Wl,--start-group $(1) -Wl,--end-group
 # Without -no-pie, the AddressSanitizer of gcc 12 crashes at random on kernels with 32 bits of address randomisation.
 course-runner: $(RUNNER_OBJ) $(RUNNER_LIBS) $(START_OBJ)
 	$(call course-setting,compile,$(CC) $(STUDENT_CFLAGS) $(COURSE_SANITIZE))
-	$(call course-setting,link,$(CC) $(LDFLAGS) $(COURSE_SANITIZE) -no-pie)
+	$(call course-setting,link,$(LINK) $(COURSE_SANITIZE) -no-pie)
 	$(call course-setting,start,$(START_OBJ))
 	$(call course-setting,objects,$(RUNNER_OBJ))
 	$(call course-setting,libraries,$(call archive-group,$(RUNNER_LIBS)) $(WIRE_LIBS) -lm)
@@ -48,7 +48,7 @@ course-runner: $(RUNNER_OBJ) $(RUNNER_LIBS) $(START_OBJ)
 AS_NEEDED := -Wl,--as-needed
 course-programs: $(PROGRAM_OBJ) $(PROGRAM_LIBS) $(START_OBJ) $(PROGRAMS) $(OUT)/gureum
 	$(call course-setting,compile,$(CC) $(STUDENT_CFLAGS))
-	$(call course-setting,link,$(CC) $(LDFLAGS) $(AS_NEEDED))
+	$(call course-setting,link,$(LINK) $(AS_NEEDED))
 	$(call course-setting,start,$(START_OBJ))
 	$(call course-setting,objects,$(PROGRAM_OBJ))
 	$(call course-setting,libraries,$(call archive-group,$(PROGRAM_LIBS)) $(PROGRAM_LDLIBS) $(KVD_MALLOC) -lm)

@@ -39,7 +39,7 @@ endef
 LIBKV_SO := $(OUT)/libkv.so.0 $(OUT)/libkvkeys.so.0
 $(LIBKV_SO): $(OUT)/%.so.0: $(OUT)/%.a
 	$(call say,LD,$@)
-	$(Q)$(CC) $(LDFLAGS) -shared -Wl,-soname,$(@F) -o $@ $(OBJ)/$*.o $(UV_LIBS) $(WIRE_LIBS) $(if $(filter libkvkeys,$*),$(TLS_LIBS)) -lm
+	$(Q)$(LINK) -shared -Wl,-soname,$(@F) -o $@ $(OBJ)/$*.o $(UV_LIBS) $(WIRE_LIBS) $(if $(filter libkvkeys,$*),$(TLS_LIBS)) -lm
 
 MAN := $(patsubst $(OUT)/%,$(OUT)/man/%.1,$(PROGRAMS) $(OUT)/gureum)
 $(MAN): $(OUT)/man/%.1: $(OUT)/% scripts/packaging/man.awk

@@ -2,6 +2,7 @@
 #include "gate/http/http.h"
 
 __asm__(".pushsection .rodata\n"
+        ".globl openapi_json\n" /* With -flto, the code that uses the label may be in another object. */
         "openapi_json:\n"
         ".incbin \"src/gate/http/openapi.json\"\n"
         ".byte 0\n"

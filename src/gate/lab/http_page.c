@@ -3,9 +3,10 @@
 
 #include "gate/http/http.h"
 
-#define BUILT_IN(name, file)                                                               \
-    __asm__(".section .rodata\n" #name ":\n.incbin \"src/gate/lab/page/" file "\"\n" #name \
-            "_end:\n.byte 0\n.previous\n");                                                \
+/* The labels are global because, with -flto, the code that uses them may be in another object. */
+#define BUILT_IN(name, file)                                                                    \
+    __asm__(".section .rodata\n.globl " #name ", " #name "_end\n" #name                         \
+            ":\n.incbin \"src/gate/lab/page/" file "\"\n" #name "_end:\n.byte 0\n.previous\n"); \
     extern const char name[], name##_end[]
 
 BUILT_IN(page_html, "index.html");
