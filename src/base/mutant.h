@@ -71,6 +71,12 @@
     X(slow_update_resent, "libkv resends a slow conditional write to another coordinator")                \
     X(rivals_duel, "rival coordinators on a slow network go on preempting each other")                    \
     X(lone_clock_trusted, "a node that starts alone trusts its own wall clock")                           \
+    X(sleep_unnoticed, "a node that has slept keeps its streaks and rounds")                              \
+    X(sleep_keeps_time, "a node that has slept does not ask for the time")                                \
+    X(sleep_serves_early, "a node that has slept serves requests before it knows the time")               \
+    X(sleep_welcomes_early, "a node that has slept gives a new client its old time")                      \
+    X(sleep_proposes_early, "a node that has slept begins a round before it knows the time")              \
+    X(sleep_client_keeps_time, "a client that has slept goes on with its old time")                       \
     X(scan_one_home, "a scan is complete with one replica of each partition")                             \
     X(scan_full_ends, "a page of a scan that is full says that it is the last")                           \
     X(given_up_forgets_hints, "a node that starts while it is given up forgets its hints")                \

@@ -361,7 +361,8 @@ uint32_t client_pending(const struct client *c)
 
 uint64_t client_time_ms(const struct client *c, uint64_t now_us)
 {
-    return client_clock_known(&c->clock) ? hlc_to_ms(client_clock_peek(&c->clock, now_us)) : 0;
+    bool known = client_clock_known(&c->clock) && c->clock.sleep != SLEEP_UNMEASURED;
+    return known ? hlc_to_ms(client_clock_peek(&c->clock, now_us)) : 0;
 }
 
 uint64_t client_origin(const struct client *c)

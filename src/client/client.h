@@ -30,6 +30,7 @@
 #include "kv_session.h"
 #include "kv_txn.h"
 #include "kv_update.h"
+#include "model/clock.h"
 #include "model/message.h"
 
 /* A try that is not answered for this long is hedged: the node's usual time (mean + 4 deviations, as RFC 6298
@@ -260,6 +261,10 @@ void client_heard(struct client *c, uint64_t now_us, uint32_t node);
 
 /* client_deadline_us has come. */
 void client_tick(struct client *c, uint64_t now_us);
+
+/* Takes the machine's clocks before any other call of that moment. If the machine has slept, the handle replaces its
+ * connections, whose handshakes bring the time, and returns true. */
+bool client_notice_sleep(struct client *c, struct now now);
 
 /* The program has not run its loop for so long: no node was late meanwhile, and no request's time has passed.
  * To be called before client_tick. */

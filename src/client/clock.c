@@ -75,6 +75,9 @@ static bool supersedes(struct clock_sample sample, const struct time_source *s)
 void client_clock_sample(struct client_clock *c, uint32_t source, struct clock_sample sample,
                          const struct clock_report *report)
 {
+    if (c->sleep != SLEEP_NONE)
+        c->count = 0;
+    c->sleep = SLEEP_NONE;
     if (report->unconfirmed && c->count && !c->unconfirmed)
         return;
     if (c->unconfirmed && !report->unconfirmed)
@@ -105,6 +108,20 @@ void client_clock_adjust(struct client_clock *c, uint32_t source, struct clock_s
     s->sample.round_trip_us = sample.round_trip_us;
     s->sample.transit_us = sample.transit_us;
     s->checked_us = sample.at_us;
+}
+
+bool client_clock_notice_sleep(struct client_clock *c, struct now now)
+{
+    uint64_t boot_ms = sleep_watch_read(&c->boot, now.mono_us, now.boot_ms);
+    uint64_t jump_ms = sleep_watch_read(&c->wall, now.mono_us, now.wall_ms);
+    if (!boot_ms && !jump_ms)
+        return false;
+    for (uint32_t i = 0; i < c->count; i++)
+        c->sources[i].sample.ms += boot_ms;
+    bool measured = jump_ms <= boot_ms + SLEEP_UNNOTICED_MAX_MS && c->sleep != SLEEP_UNMEASURED;
+    c->sleep = measured ? SLEEP_MEASURED : SLEEP_UNMEASURED;
+    c->unconfirmed = true;
+    return true;
 }
 
 void client_clock_keep(struct client_clock *c, bool (*keep)(uint32_t source, void *arg), void *arg)
@@ -146,7 +163,7 @@ uint64_t client_clock_lead_ms(const struct client_clock *c, uint64_t hlc, uint64
 
 uint64_t client_clock_mint(struct client_clock *c, uint64_t now_us)
 {
-    KV_ASSERT(client_clock_known(c));
+    KV_ASSERT(client_clock_known(c) && c->sleep == SLEEP_NONE);
     c->hlc = hlc_next(c->hlc, wall_ms(c, now_us));
     return c->hlc;
 }

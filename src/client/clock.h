@@ -1,6 +1,6 @@
 /* The client's idea of the cluster's clock, from which its writes get their stamps
  * (docs/internals/requests.md). It is made of the clocks that nodes advertise and of this machine's
- * monotonic clock; this machine's wall clock never enters.
+ * monotonic clock; this machine's wall clock serves only to notice a sleep.
  *
  *     mint = max(largest hlc seen or minted + 1, the cluster's wall clock carried forward << 16)
  *
@@ -13,6 +13,7 @@
 #ifndef CLIENT_CLOCK_H
 #define CLIENT_CLOCK_H
 
+#include "base/sleep.h"
 #include "model/clock.h"
 #include "model/limits.h"
 
@@ -35,13 +36,25 @@ struct time_source {
     uint64_t checked_us; /* When the sample was taken or last adjusted. */
 };
 
+/* After a sleep, the next sample replaces all sources. */
+enum client_sleep {
+    SLEEP_NONE,
+    SLEEP_MEASURED,   /* The sources were carried across the sleep by the boot clock. */
+    SLEEP_UNMEASURED, /* Only the wall clock has jumped, so the sources may be late by any amount. */
+};
+
 struct client_clock {
     uint64_t hlc; /* largest minted or seen */
     uint32_t count;
     uint32_t next;    /* the source to be replaced next */
     bool unconfirmed; /* all sources had just started, and their time may be late */
     struct time_source sources[CLIENT_CLOCK_SOURCES];
+    enum client_sleep sleep;
+    struct sleep_watch boot, wall;
 };
+
+/* Returns true if the machine has slept since the previous call. */
+bool client_clock_notice_sleep(struct client_clock *c, struct now now);
 
 /* Node `source` reports the time `wall_ms`. An unconfirmed time is used only until a confirmed one is known. */
 void client_clock_report(struct client_clock *c, uint32_t source, uint64_t wall_ms,

@@ -166,24 +166,34 @@ static void give_back_tries(struct client *c, uint64_t now_us, struct client_nod
         client_try_lost(c, now_us, container_of(link, struct try, link));
 }
 
+static void give_back_work(struct client *c, uint64_t now_us, struct client_node *p)
+{
+    give_back_tries(c, now_us, p);
+    client_homes_lost(c, now_us, p);
+    client_follow_lost(c, p);
+}
+
+static void forget_connection(struct client_node *p)
+{
+    p->silent = false;
+    p->ping_out = false;
+    p->in_flight = 0;
+    p->quickest_us = 0;
+}
+
 static void fail(struct client *c, uint64_t now_us, struct client_node *p, const char *reason)
 {
     if (!c->closed && (p->state == NODE_READY || p->failures == 0))
         client_log(c, "node=%s event=lost reason=\"%s\"", client_node_name(p), reason ? reason : "");
     set_state(c, p, NODE_WAITING);
     p->failures++;
-    p->silent = false;
-    p->ping_out = false;
-    p->in_flight = 0;
-    p->quickest_us = 0;
+    forget_connection(p);
     (void)snprintf(p->reason, sizeof p->reason, "%s", reason ? reason : "connection lost");
     uint64_t pause_us = backoff_delay(CLIENT_REDIAL_MIN_US, p->failures - 1, CLIENT_REDIAL_MAX_US);
     set_timer(c, p, now_us + backoff_jitter(&c->prng, pause_us));
     client_lineage_review(c, now_us);
     client_address_lost(c, now_us, p);
-    give_back_tries(c, now_us, p);
-    client_homes_lost(c, now_us, p);
-    client_follow_lost(c, p);
+    give_back_work(c, now_us, p);
 }
 
 void client_node_drop(struct client *c, uint64_t now_us, struct client_node *p, const char *reason)
@@ -207,6 +217,24 @@ void client_node_renew(struct client *c, uint64_t now_us, struct client_node *p)
     p->renewed_us = now_us;
     client_node_drop(c, now_us, p, "it refused a timestamp; its clock may have changed");
     dial(c, now_us, p);
+}
+
+/* All connections close before any request moves, or the request would leave on another old connection. */
+void client_nodes_reconnect(struct client *c, uint64_t now_us)
+{
+    bool was_ready[CLIENT_NODES_MAX] = {false};
+    for (uint32_t i = 0; i < c->node_count; i++) {
+        struct client_node *p = c->nodes[i];
+        was_ready[i] = p->state == NODE_READY;
+        if (p->state != NODE_GREETED && p->state != NODE_READY)
+            continue;
+        client_effect_add(c, CLIENT_CLOSE, p->slot);
+        forget_connection(p);
+        dial(c, now_us, p);
+    }
+    for (uint32_t i = 0; i < c->node_count; i++)
+        if (was_ready[i])
+            give_back_work(c, now_us, c->nodes[i]);
 }
 
 void client_node_silent(struct client *c, uint64_t now_us, struct client_node *p)

@@ -410,6 +410,7 @@ uint64_t client_node_load(const struct client_node *p);
 bool client_node_room(const struct client_node *p);
 void client_node_asked(struct client_node *p, uint64_t now_us);
 const char *client_node_name(const struct client_node *p);
+void client_nodes_reconnect(struct client *c, uint64_t now_us);
 void client_node_tick(struct client *c, uint64_t now_us, struct client_node *p);
 void client_node_stood_still(struct client *c, uint64_t now_us, struct client_node *p);
 void client_node_welcome(struct client *c, uint64_t now_us, struct client_node *p, const struct message *m);

@@ -1,4 +1,5 @@
 /* See time_sync.h. */
+#include "base/mutant.h"
 #include "client/state.h"
 
 #define SAMPLE_EVERY_US UINT64_C(5000000)
@@ -107,4 +108,17 @@ void client_time_refresh(struct client *c, uint64_t now_us)
         if (now_us >= p->time.sampled_us + SAMPLE_EVERY_US)
             ask(c, now_us, p);
     }
+}
+
+/* Whatever the old connections still deliver may predate the sleep, and so may the time that it reports. */
+bool client_notice_sleep(struct client *c, struct now now)
+{
+    MUTANT(sleep_client_keeps_time, return false);
+    if (c->closed || !client_clock_notice_sleep(&c->clock, now))
+        return false;
+    client_log(
+        c, "event=clock_jumped text=\"the machine has slept, or its clock was set forward; reconnecting\"");
+    client_nodes_reconnect(c, now.mono_us);
+    client_follow_slept(c);
+    return true;
 }

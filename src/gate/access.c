@@ -56,7 +56,7 @@ static void log_expiry(struct gate *g)
 {
     char text[TLS_ERROR_MAX];
     g->access.expiry_logged_ms = uv_now(g->loop);
-    if (g->keys && tls_keys_end_soon(g->keys, (int64_t)(gate_now_ms() / 1000), text))
+    if (g->keys && tls_keys_end_soon(g->keys, (int64_t)(gate_wall_ms() / 1000), text))
         log_line(&g->log, LOG_WARN, "event=keys_end text=\"%s\"", text);
 }
 

@@ -5,9 +5,25 @@
 #include <string.h>
 #include <sys/time.h>
 
+#include "base/number.h"
 #include "kv_error.h"
 
-uint64_t gate_now_ms(void)
+/* libkv supplies the millisecond, and the monotonic clock the rest. A script's worker has no handle, only the offset. */
+uint64_t gate_now_us(struct gate *g)
+{
+    uint64_t least_us = kv_time_ms(g->kv) * 1000, mono_us = uv_hrtime() / 1000;
+    if (least_us)
+        g->clock_offset_us =
+            min_u64(max_u64(mono_us + g->clock_offset_us, least_us), least_us + 999) - mono_us;
+    return mono_us + g->clock_offset_us;
+}
+
+uint64_t gate_now_ms(struct gate *g)
+{
+    return gate_now_us(g) / 1000;
+}
+
+uint64_t gate_wall_ms(void)
 {
     struct timeval now;
     gettimeofday(&now, NULL);

@@ -87,9 +87,10 @@ struct gate {
     struct peers *peers; /* NULL without a Redis listener. */
     uv_idle_t awake;
     uint64_t begun_us;
-    size_t waiting_bytes; /* what options.memory_mib limits */
-    size_t watch_bytes;   /* The part of waiting_bytes that watches use; see watch_budget.h. */
-    char own_node[256];   /* the first of options.nodes */
+    uint64_t clock_offset_us; /* The cluster's time minus the monotonic clock; 0: no node has answered yet. */
+    size_t waiting_bytes;     /* what options.memory_mib limits */
+    size_t watch_bytes;       /* The part of waiting_bytes that watches use; see watch_budget.h. */
+    char own_node[256];       /* the first of options.nodes */
 };
 
 /* Returns a positive number if version `a` is newer, and 0 if the versions are equal. */
@@ -100,8 +101,13 @@ static inline int gate_stamp_cmp(struct kv_stamp a, struct kv_stamp b)
     return (a.origin > b.origin) - (a.origin < b.origin);
 }
 
-/* Milliseconds since 1970. */
-uint64_t gate_now_ms(void);
+/* The cluster's time in milliseconds since 1970, by which everything expires. Every reply of a node is preceded by the time.
+ * Before the first reply after a start or a sleep, the result may be late, so nothing expires early. */
+uint64_t gate_now_ms(struct gate *g);
+uint64_t gate_now_us(struct gate *g);
+
+/* This machine's wall clock, for certificates and labels. */
+uint64_t gate_wall_ms(void);
 
 static inline bool gate_uses_local_quorums(const struct gate_options *o)
 {

@@ -15,7 +15,8 @@
 /* What time it is, handed to pure code with every step. */
 struct now {
     uint64_t mono_us; /* monotonic: for deadlines and durations */
-    uint64_t wall_ms; /* wall clock since 1970: only ever for the hybrid clock */
+    uint64_t wall_ms; /* wall clock since 1970: for the hybrid clock, and to notice a sleep */
+    uint64_t boot_ms; /* A monotonic clock that goes on during a suspend. It serves only to notice a sleep. */
 };
 
 #define HLC_COUNTER_BITS 16
@@ -59,7 +60,7 @@ struct clock_report {
     uint64_t system_ms;  /* its machine's wall clock, which may be wrong */
     uint64_t cluster_ms; /* the time that it goes by */
     uint64_t ahead_ms;   /* how far cluster_ms is ahead of the wall clocks */
-    bool unconfirmed;    /* it has compared clocks with no other member since it started */
+    bool unconfirmed;    /* it has compared clocks with no other member since it started or slept */
 };
 
 /* The time that a node showed `passed_us` after it showed `ms`, when it was ahead by `ahead_ms`. */

@@ -149,6 +149,7 @@ struct step {
     uint64_t hlc;  /* now on the cluster's clock: what expires before it is dead */
     uint64_t said; /* ... or its durable floor, when that is lower: it never goes back */
     struct outbox *out;
+    bool lacks_time; /* The machine has slept, and `hlc` is late until the peers have answered. */
 };
 
 int outbox_init(struct outbox *out);

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/base64.h"
-#include "app/os_clock.h"
 #include "report/datacenters.h"
 #include "report/health.h"
 #include "report/health_datacenters.h"
@@ -83,13 +82,13 @@ int json_append_bytes(const json_t *from, struct buf *out)
     return json_base64(json_string_value(json_object_get(from, "base64")), out);
 }
 
-json_t *json_value(struct bytes value)
+json_t *json_value(struct bytes value, uint64_t now_ms)
 {
     struct json_text writer;
     struct buf text = {0};
     if (collection_kind_of(value) == COLLECTION_NONE)
         return json_bytes(value.data, value.len);
-    int rc = json_text_begin(&writer, value, os_clock_us(CLOCK_REALTIME) / 1000, &text);
+    int rc = json_text_begin(&writer, value, now_ms, &text);
     while (rc == KV_OK && writer.state != JSON_TEXT_DONE)
         rc = json_text_continue(&writer, &text);
     return parse_text(&text, rc);
@@ -120,13 +119,13 @@ bool stamp_parse(const char *text, struct kv_stamp *out)
     return true;
 }
 
-json_t *json_result(struct bytes key, const struct kv_result *r, bool with_value)
+json_t *json_result(struct bytes key, const struct kv_result *r, bool with_value, uint64_t now_ms)
 {
     char stamp[40];
     json_t *o =
         json_pack("{s:s, s:o}", "status", kv_error_word(r->status), "key", json_bytes(key.data, key.len));
     if (with_value)
-        json_object_set_new(o, "value", json_value(bytes_of(r->value, r->value_len)));
+        json_object_set_new(o, "value", json_value(bytes_of(r->value, r->value_len), now_ms));
     json_object_set_new(o, "coordinator", json_string(r->coordinator));
     json_object_set_new(o, "asked", json_integer(r->asked));
     json_object_set_new(o, "acked", json_integer(r->acked));
@@ -272,7 +271,7 @@ json_t *json_entry(const struct kv_scan_entry *e)
     return o;
 }
 
-json_t *json_event(const struct kv_event *e)
+json_t *json_event(const struct kv_event *e, uint64_t now_ms)
 {
     char stamp[40];
     json_t *o = json_pack("{s:s}", "event", event_word(e->kind));
@@ -282,7 +281,7 @@ json_t *json_event(const struct kv_event *e)
         return o;
     json_object_set_new(o, "key", json_bytes(e->key, e->key_len));
     if (e->kind == KV_EVENT_PUT)
-        json_object_set_new(o, "value", json_value(bytes_of(e->value, e->value_len)));
+        json_object_set_new(o, "value", json_value(bytes_of(e->value, e->value_len), now_ms));
     json_object_set_new(o, "stamp", json_string(stamp_text(e->stamp, stamp)));
     if (e->ttl_ms)
         json_object_set_new(o, "ttl_ms", json_integer((json_int_t)e->ttl_ms));

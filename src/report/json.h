@@ -16,13 +16,14 @@ int json_append_bytes(const json_t *from, struct buf *out);
 int json_base64(const char *text, struct buf *out);
 
 /* A value as people want to see it: a string as above, a collection as {"name": "value"}, ["element"] or [["member",
- * score]]. A hash with names that are no text: [[name, value]]. */
-json_t *json_value(struct bytes value);
+ * score]]. A hash with names that are no text: [[name, value]]. Fields that have expired by the cluster's time
+ * `now_ms` are left out. */
+json_t *json_value(struct bytes value, uint64_t now_ms);
 void json_print(json_t *object); /* one line on standard output; takes the reference */
 
-json_t *json_result(struct bytes key, const struct kv_result *r, bool with_value);
+json_t *json_result(struct bytes key, const struct kv_result *r, bool with_value, uint64_t now_ms);
 json_t *json_entry(const struct kv_scan_entry *e);
-json_t *json_event(const struct kv_event *e);
+json_t *json_event(const struct kv_event *e, uint64_t now_ms);
 json_t *json_status(const struct kv_status *s);
 json_t *json_health(const struct kv_status *s); /* of the same answer */
 json_t *json_ring(const struct kv_ring *r);

@@ -352,7 +352,7 @@ finish() {
         [ "$ENDED" = yes ] || loops 2>/dev/null | sed "s|^$TMP/||; s|^|#   |"
         for DIR in "${CLUSTERS[@]}"; do
             grep -Hv level=info "$DIR"/n*/log 2>/dev/null | tail -n 20 | sed "s|^$TMP/|#   |"
-            [ ! -f "$DIR/cluster.conf" ] || (eval "$(cluster env)" && timeout 10 kvcli watch --once 2>&1) | sed 's/^/#   /'
+            [ ! -f "$DIR/cluster.conf" ] || (eval "$(cluster env)" && [ -n "${KV_NODES:-}" ] && timeout 10 kvcli watch --once 2>&1) | sed 's/^/#   /'
         done
     fi
     for DIR in "${CLUSTERS[@]}"; do

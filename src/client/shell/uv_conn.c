@@ -125,7 +125,7 @@ static int deliver(struct kv_conn *c)
     input_reset(&c->in, KEEP_BYTES);
     if (rc)
         return rc;
-    client_message(kv->core, kv_now_us(), c->node, &m);
+    client_message(kv->core, kv_awake_us(kv), c->node, &m);
     message_release(&m);
     kv_effects(kv);
     return KV_OK;

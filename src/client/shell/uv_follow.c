@@ -17,7 +17,7 @@ int kv_follow(struct kv *kv, const void *prefix, size_t prefix_len, uint32_t fla
     struct client_following following = {bytes_of(prefix, prefix_len), flags, told, arg};
     if (kv_check_prefix(kv, "watch", following.prefix) != KV_OK)
         return KV_E_NOT_PERMITTED;
-    int rc = client_follow(kv->core, kv_now_us(), &following, out);
+    int rc = client_follow(kv->core, kv_awake_us(kv), &following, out);
     if (rc)
         return kv_refuse(rc, kv_error_text(rc));
     uv_ref((uv_handle_t *)&kv->prepare);
@@ -37,7 +37,7 @@ uint64_t kv_follow_lag_ms(struct kv *kv, const struct kv_follower *follower)
 {
     if (!kv || !follower || kv_inherited(kv))
         return KV_LAG_UNKNOWN;
-    return client_follow_lag_ms(kv->core, kv_now_us(), follower);
+    return client_follow_lag_ms(kv->core, kv_awake_us((struct kv *)kv), follower);
 }
 
 size_t kv_follow_memory(const struct kv_follower *follower)

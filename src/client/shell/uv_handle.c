@@ -50,11 +50,6 @@ size_t kv_value_limit(const struct kv *kv)
     return kv ? client_value_limit(kv->core) : 0;
 }
 
-uint64_t kv_now_us(void)
-{
-    return uv_hrtime() / 1000;
-}
-
 void kv_log_line(struct kv *kv, const char *format, ...)
 {
     char line[256];
@@ -207,7 +202,7 @@ static void on_timer(uv_timer_t *timer)
         return;
     forgive(kv);
     kv->timer_us = UINT64_MAX;
-    client_tick(kv->core, kv_now_us());
+    client_tick(kv->core, kv_awake_us(kv));
     kv_effects(kv);
 }
 
@@ -440,7 +435,7 @@ int kv_submit(struct kv *kv, const struct client_order *order)
         return KV_E_NOT_PERMITTED;
     struct client_order in_session = *order;
     in_session.session = kv->session;
-    int rc = client_submit(kv->core, kv_now_us(), &in_session);
+    int rc = client_submit(kv->core, kv_awake_us(kv), &in_session);
     if (rc)
         return kv_refuse(rc, client_refusal(kv->core));
     kv->outstanding++;
@@ -578,11 +573,6 @@ int kv_repair(struct kv *kv, const struct kv_request *request, kv_repair_fn done
 uint64_t kv_origin(const struct kv *kv)
 {
     return kv ? client_origin(kv->core) : 0;
-}
-
-uint64_t kv_time_ms(const struct kv *kv)
-{
-    return kv ? client_time_ms(kv->core, kv_now_us()) : 0;
 }
 
 uint32_t kv_pending(const struct kv *kv)

@@ -31,8 +31,9 @@ struct kv {
     uv_prepare_t prepare;       /* keeps the loop alive while requests are pending */
     uv_idle_t idle;             /* keeps it from sleeping while finished requests are to be told */
     uv_timer_t timer;
-    uv_check_t check;       /* looks when the loop last listened to its sockets */
-    uint64_t listened_us;   /* then */
+    uv_check_t check;     /* looks when the loop last listened to its sockets */
+    uint64_t listened_us; /* then */
+    uint64_t clocks_read_us;
     uint64_t timer_us;      /* what it is set to; UINT64_MAX: nothing */
     uint32_t open_handles;  /* of prepare, idle, timer and check */
     uint32_t conn_count;    /* connections not freed yet */
@@ -62,6 +63,7 @@ struct kv {
 };
 
 uint64_t kv_now_us(void);
+uint64_t kv_awake_us(struct kv *kv);        /* The same, after the core has learned of any sleep. */
 void kv_effects(struct kv *kv);             /* carries out what the core wants */
 int kv_refuse(int status, const char *why); /* remembers it for kv_reason, and returns the status */
 /* Refuses a scan or watch that the handle's certificate does not permit. Nodes before 0.4.0 would answer it by closing

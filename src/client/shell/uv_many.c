@@ -156,6 +156,8 @@ static int rewrite_hash(struct one_of *one, const struct kv_result *r)
     if (!expiry_summarize(value, 0, &fields))
         return KV_E_NOT_FOUND;
     uint64_t base_ms = m->request.flags & KV_UNTIL ? 0 : kv_time_ms(m->kv);
+    if (!base_ms && !(m->request.flags & KV_UNTIL))
+        return KV_E_UNAVAILABLE; /* The machine has slept since the hash was read. */
     uint64_t key_ms = m->update.ttl_ms ? base_ms + m->update.ttl_ms : EXPIRY_NEVER;
     bool shorten = fields.last_ms < key_ms;
     if (!shorten && fields.key_ms == EXPIRY_OF_ROW)

@@ -42,6 +42,16 @@ uint64_t client_follow_hlc(const struct client *c)
     return client_clock_peek(&c->clock, c->follow.now_us);
 }
 
+void client_follow_slept(struct client *c)
+{
+    list_each (it, &c->follow.followers) {
+        struct kv_follower *f = container_of(it, struct kv_follower, link);
+        f->says = f->says == SAID_READY ? SAID_CUT_OFF : f->says;
+        f->unsettled = true;
+    }
+    client_follow_look(c);
+}
+
 /* ---- begin and end ---- */
 
 void client_follow_init(struct client *c)
@@ -244,7 +254,9 @@ void client_follow_tick(struct client *c, uint64_t now_us)
         f->look = false;
         client_follow_feeds(c, f);
         client_follow_ask(c, f);
-        known_tick(&f->known, client_follow_hlc(c));
+        /* The program must hear that it is cut off before it hears of keys that may have been renewed during a sleep. */
+        if (c->clock.sleep == SLEEP_NONE || f->says == f->said)
+            known_tick(&f->known, client_follow_hlc(c));
         client_follow_expiry(c, f);
         judge(c, f);
     }

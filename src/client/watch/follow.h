@@ -129,6 +129,9 @@ void client_follow_look_at(struct client *c, struct kv_follower *f); /* what con
 void client_follow_due(struct client *c, uint64_t at_us);
 void client_follow_tick(struct client *c, uint64_t now_us);
 uint64_t client_follow_hlc(const struct client *c);
+
+/* The machine has slept. Every watch that was complete reports at once that it is cut off. */
+void client_follow_slept(struct client *c);
 void client_follow_expiry(struct client *c,
                           const struct kv_follower *f); /* wakes when the next key expires */
 

@@ -1,5 +1,6 @@
 /* Connects the mirror of the zones (dns/mirror/mirror.h) to the cluster: it passes on the events of a watch, and carries out the
  * mirror's requests. */
+#include "base/sleep.h"
 #include "dns/server/source.h"
 
 #include <stdlib.h>
@@ -22,7 +23,22 @@ struct source {
     uv_timer_t tick;
     uint64_t cut_off_ms; /* since when changes may be missing; 0: none are */
     uint64_t current_ms; /* When the zones last had every change. */
+    struct sleep_watch cluster_clock;
+    uint64_t slept_ms;
 };
+
+static uint64_t elapsed_ms(struct source *source)
+{
+    uint64_t mono_us = uv_hrtime() / 1000, cluster_ms = kv_time_ms(source->server->kv);
+    if (cluster_ms)
+        source->slept_ms += sleep_watch_read(&source->cluster_clock, mono_us, cluster_ms);
+    return mono_us / 1000 + source->slept_ms;
+}
+
+uint64_t source_elapsed_ms(const struct server *s)
+{
+    return elapsed_ms(s->source);
+}
 
 static void fail(struct server *s, int rc)
 {
@@ -134,7 +150,7 @@ static void begin_reload(struct source *source, const char *reason)
     kv_unfollow(s->kv, source->follower);
     dns_mirror_reset(source->mirror);
     if (!source->cut_off_ms)
-        source->cut_off_ms = uv_now(s->loop);
+        source->cut_off_ms = elapsed_ms(source);
     int rc = watch(source);
     if (rc != KV_OK)
         fail(s, rc);
@@ -157,7 +173,7 @@ static void on_event(const struct kv_event *e, void *arg)
     struct source *source = arg;
     struct server *s = source->server;
     struct bytes key = bytes_of(e->key, e->key_len);
-    dns_mirror_set_time(source->mirror, uv_now(s->loop));
+    dns_mirror_set_time(source->mirror, elapsed_ms(source));
     switch (e->kind) {
     case KV_EVENT_PUT:
         if (dns_key_parse(key).kind == DNS_KEY_QUESTION)
@@ -170,7 +186,7 @@ static void on_event(const struct kv_event *e, void *arg)
     case KV_EVENT_EXPIRED: dns_mirror_expired(source->mirror, key, version_of(e->stamp)); break;
     case KV_EVENT_READY:
         source->cut_off_ms = s->zones.silent_s = 0;
-        source->current_ms = uv_now(s->loop);
+        source->current_ms = elapsed_ms(source);
         dns_mirror_ready(source->mirror);
         break;
     case KV_EVENT_RESET: begin_reload(source, e->message); break;
@@ -179,7 +195,7 @@ static void on_event(const struct kv_event *e, void *arg)
                  "event=cut_off text=\"%s; this server lets no lease expire until it has caught up\"",
                  e->message);
         if (!source->cut_off_ms)
-            source->cut_off_ms = uv_now(s->loop);
+            source->cut_off_ms = elapsed_ms(source);
         dns_mirror_cut_off(source->mirror);
         break;
     }
@@ -189,7 +205,7 @@ static void on_tick(uv_timer_t *timer)
 {
     struct source *source = timer->data;
     struct server *s = source->server;
-    uint64_t now = uv_now(timer->loop);
+    uint64_t now = elapsed_ms(source);
     uint64_t lag = source->cut_off_ms ? KV_LAG_UNKNOWN : kv_follow_lag_ms(s->kv, source->follower);
     if (lag < now - source->current_ms)
         source->current_ms = now - lag;
@@ -200,7 +216,7 @@ static void on_tick(uv_timer_t *timer)
 
 uint64_t source_age_ms(const struct server *s)
 {
-    return uv_now(s->loop) - s->source->current_ms;
+    return source_elapsed_ms(s) - s->source->current_ms;
 }
 
 bool source_is_unsettled(const struct server *s, const struct dns_zone *zone)
@@ -228,8 +244,8 @@ int source_open(struct server *s, struct source **out)
         return KV_E_NO_MEMORY;
     struct dns_mirror_io io = {.submit = submit, .changed = on_changed, .report = on_report, .arg = source};
     source->server = s;
-    source->cut_off_ms = source->current_ms = uv_now(s->loop);
-    source->mirror = dns_mirror_create(&s->zones, &io, seed, uv_now(s->loop));
+    source->cut_off_ms = source->current_ms = elapsed_ms(source);
+    source->mirror = dns_mirror_create(&s->zones, &io, seed, elapsed_ms(source));
     if (!source->mirror) {
         free(source);
         return KV_E_NO_MEMORY;

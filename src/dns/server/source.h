@@ -8,6 +8,9 @@
  * start if it never did. The age stays below about two seconds while the cluster is healthy. */
 uint64_t source_age_ms(const struct server *s);
 
+/* A monotonic clock that also counts this machine's sleep, as far as the cluster's time shows it. */
+uint64_t source_elapsed_ms(const struct server *s);
+
 /* See dns_mirror_is_unsettled. `zone` is NULL for a zone that the server does not have. */
 bool source_is_unsettled(const struct server *s, const struct dns_zone *zone);
 

@@ -14,7 +14,7 @@
 #define HEAD_TAGS     32u            /* the newest, of which the last one's part follows */
 #define TRIES_MAX     20u /* when others replace it first, or what they did is not known here yet */
 #define AGAIN_MS      100u
-#define HEAD_FRESH_NS UINT64_C(8000000000) /* less than the time between two compactions */
+#define HEAD_FRESH_MS 8000u /* less than the time between two compactions */
 #define ANSWER_BYTES  (DNS_UDP_LEAST + TSIG_ROOM)
 
 struct update {
@@ -30,7 +30,7 @@ struct update {
     void *arg;
     struct buf part, key, head_key, head;
     struct kv_stamp stamp; /* of the head that was seen; zero: there was none */
-    uint64_t head_asked_ns;
+    uint64_t head_asked_ms;
     unsigned tries;
     uv_timer_t again;
 };
@@ -111,7 +111,8 @@ static int make_part(struct update *u)
     if (rc == KV_OK && getrandom(&origin, sizeof origin, 0) != sizeof origin)
         rc = KV_E_IO;
     if (rc == KV_OK) {
-        struct dns_tag tag = dns_zone_next_tag(u->zone, server_now_ms(), origin);
+        uint64_t cluster_ms = kv_time_ms(u->server->kv); /* A tag with a wrong time costs only a read. */
+        struct dns_tag tag = dns_zone_next_tag(u->zone, cluster_ms ? cluster_ms : server_now_ms(), origin);
         buf_clear(&u->part);
         buf_clear(&u->key);
         rc = dns_change_write(&change, tag, &u->part);
@@ -183,7 +184,7 @@ static int write_head(struct update *u, struct bytes before)
  * again would bring back records that were removed since. */
 static bool head_is_fresh(const struct update *u)
 {
-    return uv_hrtime() - u->head_asked_ns < HEAD_FRESH_NS;
+    return source_elapsed_ms(u->server) - u->head_asked_ms < HEAD_FRESH_MS;
 }
 
 static void on_head_replaced(const struct kv_result *r, void *arg)
@@ -229,7 +230,7 @@ static void on_head_read(const struct kv_result *r, void *arg)
 static void replace_head(struct update *u)
 {
     static const struct kv_update READ = {.what = KV_READ};
-    u->head_asked_ns = uv_hrtime();
+    u->head_asked_ms = source_elapsed_ms(u->server);
     if (kv_update(u->server->kv, u->head_key.data, u->head_key.len, &READ, NULL, on_head_read, u) != KV_OK)
         finish(u, DNS_SERVFAIL);
 }

@@ -175,8 +175,8 @@ static bool begin_value(struct stream *s, struct bytes value)
         return false;
     all->copied_bytes += s->value.copy.cap;
     return buf_append(&s->out, bytes_str(",\"value\":")) == KV_OK &&
-           json_text_begin(&s->value.text, large ? buf_bytes(&s->value.copy) : value, gate_now_ms(),
-                           &s->out) == KV_OK &&
+           json_text_begin(&s->value.text, large ? buf_bytes(&s->value.copy) : value,
+                           gate_now_ms(s->all->gate), &s->out) == KV_OK &&
            continue_value(s, large ? 0 : SIZE_MAX);
 }
 
@@ -184,7 +184,7 @@ static bool begin_value(struct stream *s, struct bytes value)
 static bool append_change(struct stream *s, const struct feed_change *c)
 {
     char stamp[40], ttl[40] = "";
-    uint64_t now_ms = uv_now(s->all->gate->loop);
+    uint64_t now_ms = gate_now_ms(s->all->gate);
     if (c->ends_ms)
         (void)snprintf(ttl, sizeof ttl, ",\"ttl_ms\":%" PRIu64,
                        c->ends_ms > now_ms ? c->ends_ms - now_ms : 1);
@@ -217,7 +217,7 @@ static bool append_status(struct stream *s)
     s->reported = f->state;
     s->beat = false;
     if (changed)
-        return append_event(s, json_event(&e));
+        return append_event(s, json_event(&e, 0));
     return !beat || (append_id(s) == KV_OK && buf_append(&s->out, bytes_str(":\n\n")) == KV_OK);
 }
 

@@ -189,7 +189,7 @@ static void begin_entry(struct values *v, struct slot *slot)
         return;
     }
     check_memory(v, buf_printf(&v->out, ",\"value\":"));
-    check_memory(v, json_text_begin(&v->text, buf_bytes(&slot->value), gate_now_ms(), &v->out));
+    check_memory(v, json_text_begin(&v->text, buf_bytes(&slot->value), gate_now_ms(v->gate), &v->out));
     slot->state = SLOT_WRITING;
 }
 

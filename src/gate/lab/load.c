@@ -62,7 +62,7 @@ struct ride {
 
 static struct second *this_second(struct load *l)
 {
-    uint64_t now = gate_now_ms() / 1000;
+    uint64_t now = gate_wall_ms() / 1000;
     struct second *s = &l->seconds[now % SECONDS];
     if (s->at != now)
         *s = (struct second){.at = now};
@@ -137,7 +137,7 @@ static struct kv *client(struct load *l, uint32_t side)
 /* Larger than all before, also than those that other gates have put. */
 static uint64_t next_number(struct load *l)
 {
-    uint64_t now = gate_now_ms() * 1000;
+    uint64_t now = gate_wall_ms() * 1000;
     l->number = now > l->number ? now : l->number + 1;
     return l->number;
 }
@@ -279,7 +279,7 @@ void load_use_local_quorums(struct load *l, bool local)
 
 json_t *load_json(const struct load *l)
 {
-    uint64_t now = gate_now_ms() / 1000;
+    uint64_t now = gate_wall_ms() / 1000;
     json_t *seconds = json_array();
     for (uint64_t at = now - SECONDS + 1; at < now; at++) {
         const struct second *s = &l->seconds[at % SECONDS];
@@ -308,7 +308,7 @@ struct load *load_make(struct gate *g, const char *nodes, const char *dir)
     struct load *l = calloc(1, sizeof *l);
     if (!l)
         return NULL;
-    *l = (struct load){.gate = g, .nodes = nodes, .dir = dir, .dice = gate_now_ms()};
+    *l = (struct load){.gate = g, .nodes = nodes, .dir = dir, .dice = gate_wall_ms()};
     uv_timer_init(g->loop, &l->timer);
     l->timer.data = l;
     uv_unref((uv_handle_t *)&l->timer);

@@ -123,7 +123,7 @@ bool announce_register(const struct gate *g, struct registration *self)
 {
     const struct gate_options *o = g->o;
     *self = (struct registration){
-        .started_ms = gate_now_ms(),
+        .started_ms = gate_wall_ms(),
         .node_hash = hash64(bytes_str(g->own_node)),
         .tls = g->keys != NULL,
         .redis_port = o->announce.redis_port ? o->announce.redis_port : port_of(o->redis),

@@ -385,7 +385,7 @@ struct writing {
 
 /* An update is sent, and has its answer. `until`: as KV_UNTIL. */
 struct writing known_writing(struct redis *redis, struct bytes key, const struct kv_update *u);
-void known_written(struct writing w, const struct kv_result *r, bool until);
+void known_written(struct gate *g, struct writing w, const struct kv_result *r, bool until);
 
 /* As if it had been read. False: it is not known. */
 bool known_value(const struct redis *redis, struct bytes key, bool until, struct arena *arena,

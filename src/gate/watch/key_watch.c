@@ -56,9 +56,18 @@ static bool can_advance(const struct key_watches *all)
            all->reads < READS_MAX;
 }
 
+/* Translates the next expiry from the cluster's time into the loop's. */
+static uint64_t next_expiry(struct key_watches *all, uint64_t loop_ms)
+{
+    uint64_t at_ms = heap_deadline(&all->expiries), now_ms = gate_now_ms(all->gate);
+    if (at_ms == UINT64_MAX)
+        return UINT64_MAX;
+    return loop_ms + (at_ms > now_ms ? at_ms - now_ms : 0);
+}
+
 static void schedule(struct key_watches *all)
 {
-    uint64_t now = uv_now(all->gate->loop), due = can_advance(all) ? now : heap_deadline(&all->expiries);
+    uint64_t now = uv_now(all->gate->loop), due = can_advance(all) ? now : next_expiry(all, now);
     if (!list_empty(&all->failed) && all->retry_ms < due)
         due = all->retry_ms;
     if (due != UINT64_MAX)
@@ -81,7 +90,7 @@ static void apply(struct key_watch *w, enum kv_event_kind kind, struct kv_stamp 
     w->state = put ? KEY_PRESENT : KEY_ABSENT;
     heap_remove(&all->expiries, &w->expiry);
     if (put && ttl_ms) /* join_shared has reserved the room. */
-        (void)heap_set(&all->expiries, &w->expiry, uv_now(all->gate->loop) + ttl_ms);
+        (void)heap_set(&all->expiries, &w->expiry, gate_now_ms(all->gate) + ttl_ms);
     if (reports)
         emit(w, kind);
 }
@@ -122,7 +131,7 @@ static void fail_read(struct key_watch *w)
 static void take_result(struct key_watch *w, const struct kv_result *r)
 {
     bool overtaken = gate_stamp_cmp(w->stamp, w->stamp_at_read) != 0;
-    bool expired = heap_contains(&w->expiry) && w->expiry.at <= uv_now(w->all->gate->loop);
+    bool expired = heap_contains(&w->expiry) && w->expiry.at <= gate_now_ms(w->all->gate);
     int order = gate_stamp_cmp(r->stamp, w->stamp);
     if (r->status == KV_OK && (order > 0 || (order < 0 && !overtaken)))
         apply(w, KV_EVENT_PUT, r->stamp, r->ttl_ms);
@@ -170,12 +179,12 @@ static void advance(struct key_watches *all)
 static void on_timer(uv_timer_t *timer)
 {
     struct key_watches *all = timer->data;
-    uint64_t now = uv_now(timer->loop);
+    uint64_t now = gate_now_ms(all->gate);
     for (uint32_t steps = 0; steps < STEPS_PER_TURN && heap_deadline(&all->expiries) <= now; steps++) {
         struct key_watch *w = container_of(heap_first(&all->expiries), struct key_watch, expiry);
         apply(w, KV_EVENT_EXPIRED, w->stamp, 0);
     }
-    if (all->retry_ms <= now)
+    if (all->retry_ms <= uv_now(timer->loop))
         list_splice(&all->unread, &all->failed);
     advance(all);
 }

@@ -122,7 +122,7 @@ static size_t measure(struct shared_watch *w)
 
 static bool add_to_feed(struct shared_watch *w, const struct kv_event *e)
 {
-    if (feed_add(&w->feed, e, uv_now(w->pool->gate->loop)) != KV_OK)
+    if (feed_add(&w->feed, e, gate_now_ms(w->pool->gate)) != KV_OK)
         return false;
     if (measure(w) == 0)
         return true;

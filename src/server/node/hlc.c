@@ -12,6 +12,7 @@
  *    knows, and lets its own lead that by at most CLOCK_WARN_MS. One wrong clock never moves that median ahead.
  * 2. A node that has met no peer since its start cannot tell a long outage from a clock that is ahead. It goes on
  *    from its floor by the monotonic clock. That time is late, which is harmless: a clock can step forward.
+ *    The same holds for a node that has met no peer since its machine slept (wake.h).
  * 3. The cluster time never goes back, because new writes would lose against old ones and rows would outlive their
  *    TTL. When the wall clocks are behind it, it runs slower than they do until they have caught up.
  * 4. A node takes over the cluster time of a peer that is ahead. That peer may have stamped rows already, and only
@@ -57,7 +58,7 @@ static void compare_clocks(struct node *n)
     uint32_t count = 0;
     offsets[count++] = offset_ms(n, n->hlc.wall_ms);
     for (uint32_t i = 0; i < n->peers.count && count < MEMBERS_MAX; i++)
-        if (n->peers.items[i].offset_known)
+        if (wake_counts_clock(n, &n->peers.items[i]))
             offsets[count++] = n->peers.items[i].wall_offset_ms;
     n->hlc.witnesses = count - 1;
     qsort(offsets, count, sizeof offsets[0], compare_i64);
@@ -68,7 +69,13 @@ static void compare_clocks(struct node *n)
 static void measure_lead(struct node *n)
 {
     n->hlc.ahead_ms = n->hlc.witnesses ? offset_ms(n, n->hlc.wall_ms) - n->hlc.median_ms : 0;
-    if (n->hlc.ahead_ms > (int64_t)CLOCK_WARN_MS && log_may(n, &n->hlc.warn))
+}
+
+/* After a sleep, the wall clock seems ahead until the peers have answered. */
+static void warn_of_lead(struct node *n)
+{
+    if (n->hlc.ahead_ms > (int64_t)CLOCK_WARN_MS && n->hlc.wake.state == WAKE_OVER &&
+        log_may(n, &n->hlc.warn))
         outbox_log(n->out, LOG_WARN,
                    "event=clock_ahead ms=%lld text=\"the wall clock of this machine is ahead of the other "
                    "nodes' clocks; check NTP\"",
@@ -114,6 +121,12 @@ static void take_wall(struct node *n)
     n->hlc.cluster_ahead_ms = n->now.wall_ms > wall_ms ? n->now.wall_ms - wall_ms : 0;
 }
 
+void hlc_review(struct node *n)
+{
+    hlc_look(n);
+    take_wall(n);
+}
+
 /* The lead that rule 1 allows a peer's own wall clock does not spread. A late report is still a lower bound. */
 static void follow_peer(struct node *n, const struct clock_report *theirs)
 {
@@ -135,11 +148,12 @@ void hlc_compare(struct node *n, struct peer *p, const struct message *m)
     MUTANT(old_time_believed, round_trip_us = 0);
     if (wall_ms > most_ms || theirs->cluster_ms > most_ms)
         return;
-    if (round_trip_us <= CLOCK_ROUND_TRIP_US) {
+    if (round_trip_us <= CLOCK_ROUND_TRIP_US && id_serial(m->id) >= n->hlc.wake.woke_us) {
         p->wall_offset_ms = offset_ms(n, wall_ms);
         p->offset_known = true;
-        hlc_look(n);
-        take_wall(n);
+        p->offset_asked_us = id_serial(m->id);
+        hlc_review(n);
+        wake_hear(n, theirs);
     }
     follow_peer(n, theirs);
 }
@@ -150,7 +164,7 @@ struct clock_report hlc_report(const struct node *n)
         .system_ms = n->hlc.wall_ms,
         .cluster_ms = n->now.wall_ms,
         .ahead_ms = n->hlc.cluster_ahead_ms,
-        .unconfirmed = !is_confirmed(n),
+        .unconfirmed = !is_confirmed(n) || wake_lacks_time(n),
     };
 }
 
@@ -252,6 +266,16 @@ static void send_time(uint64_t id, void *inbound, void *node)
     conns_tell_time(n, id, 0);
 }
 
+bool hlc_defer_welcome(struct node *n, struct inbound *c)
+{
+    MUTANT(sleep_welcomes_early, return false);
+    if (c->member || !n->hlc.news.steps || !wake_lacks_time(n))
+        return false;
+    c->clock_steps = 0;
+    n->hlc.news.unsent = true;
+    return true;
+}
+
 static void announce(struct node *n)
 {
     struct clock_news *news = &n->hlc.news;
@@ -286,13 +310,15 @@ static void warn_if_ahead(struct node *n)
 
 void hlc_end(struct node *n)
 {
+    warn_of_lead(n);
     if (!n->hlc.begun) {
         if (!may_begin(n))
             return;
         n->hlc.begun = true;
         take_wall(n); /* the peers may have been heard in this very step */
     }
-    announce(n);
+    if (!wake_lacks_time(n))
+        announce(n);
     warn_if_ahead(n);
     clock_receive(&n->clock, hlc_said(n));
     if (n->hlc.writing)

@@ -4,11 +4,13 @@
 
 #include "base/log.h"
 #include "model/message.h"
+#include "server/node/wake.h"
 
 #define CLOCK_AHEAD_WARN_MS 5000u /* a cluster time that is further ahead of the wall clocks is reported */
 
 struct node;
 struct peer;
+struct inbound;
 
 /* What the connected clients were last sent. They carry that time forward by themselves, so a step of the
  * cluster time has to be sent to them. */
@@ -38,11 +40,18 @@ struct hlc_state {
     uint32_t witnesses; /* peers whose wall clocks are in the median */
     uint64_t refused;   /* clocks of members and clients that were too far ahead */
     struct clock_news news;
+    struct wake wake;
     struct log_limit warn;
     uint64_t ahead_said_us; /* when event=cluster_time_ahead was last logged; 0: never */
 };
 
 void hlc_begin(struct node *n, struct now now);
+
+/* Derives the cluster time again, because other wall clocks count now. */
+void hlc_review(struct node *n);
+
+/* Returns true if a new client's WELCOME must wait until the node knows the time. hlc_end then sends it. */
+bool hlc_defer_welcome(struct node *n, struct inbound *c);
 
 /* Learns a peer's clocks from its WELCOME. */
 void hlc_compare(struct node *n, struct peer *p, const struct message *m);

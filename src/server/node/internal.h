@@ -144,6 +144,7 @@ struct peer {
     bool owes;              /* it keeps rows for this node, or has not said yet that it does not */
     bool offset_known;      /* wall_offset_ms was learned */
     int64_t wall_offset_ms; /* its wall clock minus our monotonic one */
+    uint64_t offset_asked_us;
     uint64_t store_id;      /* of the process that welcomed us */
     uint64_t generation;    /* of it */
     struct addr advertised; /* where others reach it, as it says itself; port 0: not known */

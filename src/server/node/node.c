@@ -178,7 +178,11 @@ void node_exit(struct node *n, int status, const char *text)
 
 const struct step *step_of(struct node *n)
 {
-    n->step = (struct step){.now = n->now, .hlc = hlc_now(n), .said = hlc_said(n), .out = n->out};
+    n->step = (struct step){.now = n->now,
+                            .hlc = hlc_now(n),
+                            .said = hlc_said(n),
+                            .out = n->out,
+                            .lacks_time = wake_lacks_time(n)};
     return &n->step;
 }
 
@@ -364,6 +368,7 @@ void node_step(struct node *n, struct now now, const struct event *in, struct ou
     n->looped = 0;
     uint64_t idle_us = now.mono_us - n->now.mono_us;
     hlc_begin(n, now);
+    idle_us += wake_begin(n, now);
     catchup_idled(n, idle_us);
     dispatch(n, in);
     /* Each may cause the other: what membership found out makes coordinators send, and so on. */
@@ -381,7 +386,7 @@ uint64_t node_deadline_us(const struct node *n)
 {
     if (n->exited || !n->started)
         return UINT64_MAX;
-    return min_u64(parts_deadline_us(n), min_u64(n->hlc.due_us, n->stop_us));
+    return min_u64(min_u64(parts_deadline_us(n), wake_deadline_us(n)), min_u64(n->hlc.due_us, n->stop_us));
 }
 
 void node_check(const struct node *n)

@@ -41,6 +41,8 @@ static int admit(const struct node *n, const struct inbound *c, const struct mes
         return KV_E_AGAIN; /* The client may have learned before this node that the join has succeeded. */
     if (!node_serving(n) || !hlc_settled(n) || n->stopping)
         return KV_E_UNAVAILABLE;
+    if (wake_lacks_time(n) && !MUTANT_IS_AWAKE(sleep_serves_early))
+        return KV_E_AGAIN;
     if (c->requests > CONN_REQUESTS_MAX)
         return KV_E_OVERLOADED;
     if (requests_bytes(n) + message_weight(m) > INFLIGHT_MAX_BYTES || crowds_out_local_requests(n, m))

@@ -21,7 +21,11 @@ struct now shell_now(const struct shell *s)
     uv_timeval64_t t = {0};
     uv_gettimeofday(&t);
     int64_t wall_ms = t.tv_sec * 1000 + t.tv_usec / 1000 + s->options.clock_skew_ms + s->faults.skew_ms;
-    return (struct now){.mono_us = shell_now_us(), .wall_ms = wall_ms > 0 ? (uint64_t)wall_ms : 0};
+    struct timespec boot = {0};
+    (void)clock_gettime(CLOCK_BOOTTIME, &boot);
+    return (struct now){.mono_us = shell_now_us(),
+                        .wall_ms = wall_ms > 0 ? (uint64_t)wall_ms : 0,
+                        .boot_ms = (uint64_t)boot.tv_sec * 1000 + (uint64_t)boot.tv_nsec / 1000000};
 }
 
 void shell_log(struct shell *s, enum log_level level, const char *format, ...)

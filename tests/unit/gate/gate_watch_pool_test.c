@@ -33,6 +33,11 @@ size_t kv_follow_memory(const struct kv_follower *follower)
     return watch_bytes;
 }
 
+uint64_t kv_time_ms(const struct kv *kv)
+{
+    return 0;
+}
+
 const char *kv_permitted_prefix(const struct kv *kv)
 {
     return "";

@@ -78,7 +78,7 @@ int cli_finish(struct cli *cli, const struct kv_result *r, bool with_value)
     if (r->status != KV_OK)
         return cli_fail(cli, r);
     if (cli->json)
-        json_print(json_result(buf_bytes(&cli->key), r, with_value));
+        json_print(json_result(buf_bytes(&cli->key), r, with_value, kv_time_ms(cli->kv)));
     return EXIT_OK;
 }
 
@@ -150,7 +150,7 @@ int cmd_del(struct cli *cli)
 void cli_print_single_value(const struct cli *cli, struct bytes value)
 {
     if (collection_kind_of(value) != COLLECTION_NONE) {
-        json_print(json_value(value));
+        json_print(json_value(value, kv_time_ms(cli->kv)));
         return;
     }
     fwrite(value.data, 1, value.len, stdout);

@@ -183,17 +183,17 @@ static int append_json(json_t *o, struct buf *out)
     return rc;
 }
 
-static int append_entry(const struct entry *e, bool json, struct buf *out)
+static int append_entry(const struct entry *e, bool json, uint64_t cluster_ms, struct buf *out)
 {
     struct bytes value = value_of(e);
     if (json)
-        return append_json(
-            json_pack("{s:o, s:o}", "key", json_bytes(e->bytes, e->key_len), "value", json_value(value)),
-            out);
+        return append_json(json_pack("{s:o, s:o}", "key", json_bytes(e->bytes, e->key_len), "value",
+                                     json_value(value, cluster_ms)),
+                           out);
     if (key_print(key_of(e), false, out) != KV_OK || buf_append_byte(out, '\t') != KV_OK)
         return KV_E_NO_MEMORY;
     return collection_kind_of(value) == COLLECTION_NONE ? key_print_value(value, out)
-                                                        : append_json(json_value(value), out);
+                                                        : append_json(json_value(value, cluster_ms), out);
 }
 
 static int by_key(const void *a, const void *b)
@@ -201,7 +201,7 @@ static int by_key(const void *a, const void *b)
     return bytes_cmp(key_of(*(const struct entry *const *)a), key_of(*(const struct entry *const *)b));
 }
 
-int listing_render(struct listing *l, bool json, struct buf *out)
+int listing_render(struct listing *l, bool json, uint64_t cluster_ms, struct buf *out)
 {
     const struct entry **sorted = calloc(l->count + 1, sizeof(struct entry *));
     if (!sorted)
@@ -213,7 +213,7 @@ int listing_render(struct listing *l, bool json, struct buf *out)
     int rc = KV_OK;
     buf_clear(out);
     for (size_t i = 0; i < count && rc == KV_OK; i++) {
-        rc = append_entry(sorted[i], json, out);
+        rc = append_entry(sorted[i], json, cluster_ms, out);
         if (rc == KV_OK)
             rc = buf_append_byte(out, '\n');
     }

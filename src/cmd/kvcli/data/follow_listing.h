@@ -52,6 +52,6 @@ bool listing_next_check(struct listing *l, uint64_t now_ms, struct bytes *key);
 bool listing_checked(struct listing *l, struct bytes key, uint64_t asked_ms, int status, uint64_t now_ms);
 
 /* Replaces `out` with one line per key, sorted by key: KEY<TAB>VALUE, or a JSON object. Returns KV_OK or KV_E_NO_MEMORY. */
-int listing_render(struct listing *l, bool json, struct buf *out);
+int listing_render(struct listing *l, bool json, uint64_t cluster_ms, struct buf *out);
 
 #endif

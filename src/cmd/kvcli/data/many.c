@@ -22,11 +22,11 @@ struct many {
 };
 
 /* A string as keys are printed, a collection as JSON: each is one line. */
-static int append_value(struct bytes value, struct buf *out)
+static int append_value(struct bytes value, uint64_t now_ms, struct buf *out)
 {
     if (collection_kind_of(value) == COLLECTION_NONE)
         return key_print_value(value, out);
-    json_t *o = json_value(value);
+    json_t *o = json_value(value, now_ms);
     char *json = json_dumps(o, JSON_COMPACT);
     int rc = json ? buf_append(out, bytes_str(json)) : KV_E_NO_MEMORY;
     free(json);
@@ -42,9 +42,9 @@ void cli_print_value(struct cli *cli, const struct kv_key *key, const struct kv_
     if (kind_is_mergeable(r->kind))
         cli_list_mergeable(cli, bytes, exit);
     else if (cli->json)
-        json_print(json_result(bytes, r, true));
+        json_print(json_result(bytes, r, true, kv_time_ms(cli->kv)));
     else if (key_print(bytes, false, text) == KV_OK && buf_append_byte(text, '\t') == KV_OK &&
-             append_value(bytes_of(r->value, r->value_len), text) == KV_OK &&
+             append_value(bytes_of(r->value, r->value_len), kv_time_ms(cli->kv), text) == KV_OK &&
              buf_append_byte(text, '\n') == KV_OK)
         fwrite(text->data, 1, text->len, stdout);
 }

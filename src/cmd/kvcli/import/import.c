@@ -262,12 +262,22 @@ static struct import_keys group_at(struct import_keys page, size_t first)
     return group;
 }
 
+/* After a sleep of this machine, a node must report the time again. */
+static uint64_t ttl_base_ms(struct import *im)
+{
+    uint64_t now_ms = cli_cluster_ms(im->cli);
+    if (now_ms == 0)
+        source_fail(&im->source, cli_exit_of(KV_E_NO_NODE),
+                    "no node of the cluster answers; 'kvcli status' shows why");
+    return now_ms;
+}
+
 static void copy_group(struct import *im, struct import_keys group)
 {
     fetch_probes(&im->source, group);
-    fetch_values(&im->source, group, kv_time_ms(im->cli->kv));
+    fetch_values(&im->source, group, ttl_base_ms(im));
     if (im->field_ttls)
-        fetch_field_ttls(&im->source, group, kv_time_ms(im->cli->kv));
+        fetch_field_ttls(&im->source, group, ttl_base_ms(im));
     if (goes_on(im))
         store(im, group);
     for (size_t i = 0; i < group.count; i++)

@@ -56,21 +56,23 @@ struct writing known_writing(struct redis *redis, struct bytes key, const struct
     return kept ? (struct writing){k, k->serial} : (struct writing){0};
 }
 
-void known_written(struct writing w, const struct kv_result *r, bool until)
+void known_written(struct gate *g, struct writing w, const struct kv_result *r, bool until)
 {
     struct last_value *k = w.known;
     if (r->status != KV_OK || !k || k->serial != w.serial)
         return;
     k->stamp = r->stamp;
-    k->ends_ms = r->ttl_ms && !until ? gate_now_ms() + r->ttl_ms : r->ttl_ms;
+    k->ends_ms = r->ttl_ms && !until ? gate_now_ms(g) + r->ttl_ms : r->ttl_ms;
 }
 
 bool known_value(const struct redis *redis, struct bytes key, bool until, struct arena *arena,
                  struct kv_result *out)
 {
     const struct last_value *k = redis->known ? slot(redis, key) : NULL;
-    uint64_t now_ms = gate_now_ms();
-    if (!k || !k->stamp.hlc || !bytes_eq(buf_bytes(&k->key), key) || (k->ends_ms && k->ends_ms <= now_ms))
+    uint64_t now_ms =
+        kv_time_ms(redis->gate->kv); /* Without the time, the command must read, which brings it. */
+    if (!now_ms || !k || !k->stamp.hlc || !bytes_eq(buf_bytes(&k->key), key) ||
+        (k->ends_ms && k->ends_ms <= now_ms))
         return false;
     struct bytes value = arena_copy(arena, buf_bytes(&k->value));
     if (value.len != k->value.len)

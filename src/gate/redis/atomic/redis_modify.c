@@ -36,7 +36,7 @@ static const struct kv_update read_it = {.what = KV_READ};
 static void write_row(struct command *c, struct kv_update *u, struct bytes old_value, struct key_expiry old)
 {
     struct buf storage = {0};
-    if (c->cell || key_expiry_write(u, c->until, old_value, old, gate_now_ms(), &storage) == KV_OK)
+    if (c->cell || key_expiry_write(u, c->until, old_value, old, gate_now_ms(c->gate), &storage) == KV_OK)
         ask(c, u);
     else
         command_overloaded(c, "out of memory; nothing was changed");
@@ -50,12 +50,12 @@ static void try_again(struct command *c, struct modify *m, const struct kv_resul
     struct kv_stamp stamp = r->stamp;
     struct kv_result absent;
     if (!c->cell)
-        r = key_expiry_hide_empty(r, gate_now_ms(), &absent);
+        r = key_expiry_hide_empty(r, gate_now_ms(c->gate), &absent);
     struct modified now = {.value = bytes_of(r->value, r->value_len),
                            .there = stored && r != &absent,
                            .stamp = stored ? stamp : (struct kv_stamp){0},
                            .ttl_ms = r->ttl_ms};
-    struct key_expiry expiry = key_expiry_read(now.value, r->ttl_ms, c->until, gate_now_ms());
+    struct key_expiry expiry = key_expiry_read(now.value, r->ttl_ms, c->until, gate_now_ms(c->gate));
     if (!c->cell)
         now.ttl_ms = expiry.ttl_ms;
     struct kv_update to = {.what = KV_SET};

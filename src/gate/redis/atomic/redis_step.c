@@ -17,6 +17,7 @@
 
 /* An update whose value may be known afterwards. */
 struct written {
+    struct gate *gate;
     struct writing writing;
     bool until;
     kv_result_fn done;
@@ -26,7 +27,7 @@ struct written {
 static void on_written(const struct kv_result *r, void *arg)
 {
     const struct written *w = arg;
-    known_written(w->writing, r, w->until);
+    known_written(w->gate, w->writing, r, w->until);
     w->done(r, w->arg);
 }
 
@@ -35,14 +36,14 @@ int command_update(struct command *c, struct bytes key, const struct kv_update *
 {
     struct kv_request request = command_request(c);
     if (c->cell)
-        return cell_update(step_use(step_of(c->cell), key), u, c->until, gate_now_ms(), done, arg);
+        return cell_update(step_use(step_of(c->cell), key), u, c->until, gate_now_ms(c->gate), done, arg);
     if (u->what == KV_APPEND || command_has(c, CMD_CHECKS_TYPE))
         request.flags |= KV_CHECK_TYPE;
     if (u->what == KV_SET) {
         struct written *w = arena_alloc(&c->arena, sizeof *w);
         if (!w)
             return KV_E_NO_MEMORY;
-        *w = (struct written){known_writing(c->conn->redis, key, u), c->until, done, arg};
+        *w = (struct written){c->gate, known_writing(c->conn->redis, key, u), c->until, done, arg};
         done = on_written;
         arg = w;
     }
@@ -69,7 +70,7 @@ static void on_read(const struct kv_result *r, void *arg)
 {
     struct command *c = arg;
     struct kv_result absent;
-    r = key_expiry_hide_empty(r, gate_now_ms(), &absent);
+    r = key_expiry_hide_empty(r, gate_now_ms(c->gate), &absent);
     command_count_lookup(c, r->status);
     c->on_read(r, c);
 }
@@ -86,7 +87,7 @@ static int get_for_scan(struct command *c, struct bytes key, kv_result_fn done, 
     struct kv_request request = command_request(c);
     struct step_cell *own = step_find(step_of(c->cell), key);
     if (own && own->cell.now.changed)
-        return cell_update(&own->cell, &read, false, gate_now_ms(), done, arg);
+        return cell_update(&own->cell, &read, false, gate_now_ms(c->gate), done, arg);
     if (!c->gate->kv)
         return KV_E_CLOSED;
     return crdt_covers(c->gate, key) ? crdt_get(c, key, done, arg)
@@ -292,7 +293,7 @@ bool command_may_retry(const struct command *c, uint32_t conflicts)
 
 bool command_retry_if_empty(struct command *c, const struct kv_result *r)
 {
-    if (c->cell || !key_expiry_is_empty(r, gate_now_ms()))
+    if (c->cell || !key_expiry_is_empty(r, gate_now_ms(c->gate)))
         return false;
     if (c->place.line)
         round_start(c);

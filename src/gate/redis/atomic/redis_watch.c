@@ -48,7 +48,7 @@ static bool has_stayed_absent(const struct watched_key *watched, struct kv_stamp
 {
     uint64_t id = absence_id(version.hlc, version.origin);
     return id ? id == absence_id(watched->stamp.hlc, watched->stamp.origin)
-              : now_ms - watched->checked_ms < TOMBSTONE_MIN_MS;
+              : now_ms < watched->checked_ms + TOMBSTONE_MIN_MS;
 }
 
 /* ---- between WATCH and EXEC ---- */
@@ -71,10 +71,10 @@ static void on_refreshed(const struct kv_result *r, void *arg)
 void watch_refresh(struct redis_conn *conn)
 {
     struct watches *watches = &conn->multi.watches;
-    uint64_t now_ms = uv_now(conn->gate->loop);
+    uint64_t now_ms = gate_now_ms(conn->gate);
     for (uint32_t i = 0; i < watches->count; i++) {
         struct watched_key *watched = &watches->at[i];
-        if (watched->state != WATCH_ABSENT || watched->refresh || now_ms - watched->checked_ms < REFRESH_MS)
+        if (watched->state != WATCH_ABSENT || watched->refresh || now_ms < watched->checked_ms + REFRESH_MS)
             continue;
         struct refresh *refresh = malloc(sizeof *refresh);
         if (!refresh)
@@ -102,7 +102,7 @@ bool watch_is_broken(const struct command *c)
     const struct watches *watches = &c->conn->multi.watches;
     for (uint32_t i = 0; i < watches->count; i++)
         if (has_changed(&watches->at[i], step_find(step_of(c->cell), buf_bytes(&watches->at[i].key)),
-                        uv_now(c->gate->loop)))
+                        gate_now_ms(c->gate)))
             return true;
     return false;
 }
@@ -154,11 +154,13 @@ static void on_version(const struct kv_result *r, void *arg)
     int status = r->status == KV_E_NOT_FOUND ? KV_OK : r->status;
     if (status == KV_OK && check->index < watches->count) {
         struct watched_key *watched = &watches->at[check->index];
+        uint64_t now_ms = gate_now_ms(check->command->gate);
         watched->stamp = r->stamp;
+        watched->checked_ms = now_ms - r->us / 1000;
         if (r->status == KV_E_NOT_FOUND)
             watched->state = WATCH_ABSENT;
         else
-            watched->state = key_expiry_is_empty(r, gate_now_ms()) ? WATCH_EMPTY : WATCH_PRESENT;
+            watched->state = key_expiry_is_empty(r, now_ms) ? WATCH_EMPTY : WATCH_PRESENT;
     }
     end_read(check->command, status, r->message);
 }
@@ -180,7 +182,7 @@ static bool add_watch(struct command *c, struct bytes key)
         return false;
     watches->at = at;
     struct watched_key *added = &at[watches->count++];
-    *added = (struct watched_key){.state = WATCH_PENDING, .checked_ms = uv_now(c->gate->loop)};
+    *added = (struct watched_key){.state = WATCH_PENDING};
     return buf_set(&added->key, key) == KV_OK &&
            charge_set(&watches->charge, c->conn, watches->charge.bytes + sizeof *added + key.len);
 }

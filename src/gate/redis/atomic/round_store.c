@@ -64,7 +64,7 @@ static bool fill_cell(struct round *round, uint32_t i, const struct kv_result *r
 {
     struct step *step = &round->step;
     struct step_cell *cell = &step->cells[i];
-    uint64_t now_ms = gate_now_ms(), ttl_ms = r->ttl_ms;
+    uint64_t now_ms = gate_now_ms(round->redis->gate), ttl_ms = r->ttl_ms;
     if (until && ttl_ms)
         ttl_ms = ttl_ms > now_ms ? ttl_ms - now_ms : 1;
     round->keys[i].stable_ms = key_expiry_next(bytes_of(r->value, r->value_len), ttl_ms, now_ms);
@@ -76,10 +76,10 @@ static bool fill_cell(struct round *round, uint32_t i, const struct kv_result *r
            cell_init(&cell->cell, key_at(round, i), r, until, now_ms) == KV_OK;
 }
 
-/* The TTL of a read is a time on the cluster's clock, which may differ from the gateway's. */
+/* The TTL of a read is a time on the cluster's clock. */
 static bool fill_from_read(struct round *round, uint32_t i, struct kv_result read)
 {
-    uint64_t until_ms = read.ttl_ms, now_ms = kv_time_ms(round->redis->gate->kv);
+    uint64_t until_ms = read.ttl_ms, now_ms = gate_now_ms(round->redis->gate);
     read.ttl_ms = until_ms > now_ms ? until_ms - now_ms : until_ms != 0;
     bool filled = fill_cell(round, i, &read, false);
     struct cell *cell = &round->step.cells[i].cell;
@@ -313,7 +313,7 @@ static struct own *begin_own_change(struct round *round, struct bytes key, bool 
 static void on_written(const struct kv_result *r, void *arg)
 {
     struct round *round = arg;
-    known_written(round->writing, r, round->until);
+    known_written(round->redis->gate, round->writing, r, round->until);
     round->acked = r->status == KV_OK ? r->acked : 0;
     if (is_answer(r->status)) /* KV_E_NOT_FOUND has written a tombstone. */
         round_succeed(round);
@@ -329,7 +329,7 @@ static void write_one(struct round *round, struct step_cell *cell)
     struct step *step = &round->step;
     struct bytes key = cell->cell.key;
     struct kv_update u;
-    if (cell_result(&cell->cell, &u, &round->until, gate_now_ms()) != KV_OK ||
+    if (cell_result(&cell->cell, &u, &round->until, gate_now_ms(round->redis->gate)) != KV_OK ||
         !charge_set(&step->charge, round->first->conn, u.value_len + step->outbox.len)) {
         round_fail(round, KV_E_OVERLOADED, false, ROUND_NO_MEMORY);
         return;
@@ -449,7 +449,7 @@ static bool write_of(const struct round *round, struct cell *cell, struct kv_txn
         out->ttl_ms = cell->now.only_buried ? KV_KEEP_ABSENCE : 0;
         return true;
     }
-    int rc = cell_result(cell, &u, &out->until, gate_now_ms());
+    int rc = cell_result(cell, &u, &out->until, gate_now_ms(round->redis->gate));
     out->value = u.value;
     out->value_len = u.value_len;
     out->ttl_ms = u.ttl_ms;

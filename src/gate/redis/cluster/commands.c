@@ -114,7 +114,7 @@ static void cluster_nodes(struct command *c)
         const struct peer *peer = &cluster->gateways[i];
         ok = buf_printf(text, "%s %s:%u@%u %smaster - 0 %llu %u connected", peer->id, peer->host,
                         peer->cluster_port, peer->redis_port, peer->self ? "myself," : "",
-                        (unsigned long long)gate_now_ms(), i + 1) == KV_OK;
+                        (unsigned long long)gate_wall_ms(), i + 1) == KV_OK;
         for (struct slot_range range = {0}; ok && slot_map_next(&cluster->map, &range);)
             ok = range.owner != i || buf_printf(text, " %u-%u", range.first, range.end - 1) == KV_OK;
         ok = ok && buf_printf(text, "\n") == KV_OK;

@@ -96,7 +96,7 @@ void run_multi_pop(struct command *c)
 void run_xread(struct command *c)
 {
     struct xread_options o;
-    if (c->cell || xread_parse(c->argv, c->argc, gate_now_ms(), &o) || o.block_ms < 0)
+    if (c->cell || xread_parse(c->argv, c->argc, gate_now_ms(c->gate), &o) || o.block_ms < 0)
         run_type_several(c);
     else
         wait_start(c, NULL, o.block_ms ? uv_now(c->gate->loop) + (uint64_t)o.block_ms : 0);

@@ -34,16 +34,16 @@ static bool is_duration(enum ttl_unit unit)
     return unit == TTL_S || unit == TTL_MS;
 }
 
-static bool overflows(int64_t number, enum ttl_unit unit)
+static bool overflows(const struct command *c, int64_t number, enum ttl_unit unit)
 {
-    int64_t base_ms = is_duration(unit) ? (int64_t)gate_now_ms() : 0;
+    int64_t base_ms = is_duration(unit) ? (int64_t)gate_now_ms(c->gate) : 0;
     return number > (INT64_MAX - base_ms) / ms_per(unit) || number < INT64_MIN / ms_per(unit);
 }
 
 bool command_ttl_fits(struct command *c, uint32_t i, enum ttl_unit unit)
 {
     int64_t number;
-    if (!word_integer(c->argv[i], &number) || overflows(number, unit) ||
+    if (!word_integer(c->argv[i], &number) || overflows(c, number, unit) ||
         number <= (is_duration(unit) ? TTL_MAX_MS : UNTIL_MAX_MS) / ms_per(unit))
         return true;
     command_unsupported(c, "a TTL is limited to 4,459 years, and an expiry time to the year 10889; "
@@ -53,11 +53,11 @@ bool command_ttl_fits(struct command *c, uint32_t i, enum ttl_unit unit)
 
 bool command_ttl(struct command *c, uint32_t i, enum ttl_unit unit, uint64_t *ttl_ms)
 {
-    int64_t number, now = (int64_t)gate_now_ms();
+    int64_t number, now = (int64_t)gate_now_ms(c->gate);
     bool from_now = is_duration(unit), past_too = command_has(c, CMD_EXPIRES);
     if (!command_number(c, i, &number) || !command_ttl_fits(c, i, unit))
         return false;
-    if ((number <= 0 && !past_too) || overflows(number, unit)) {
+    if ((number <= 0 && !past_too) || overflows(c, number, unit)) {
         command_error(c, "ERR invalid expire time in '%s' command", c->info->name);
         return false;
     }
@@ -72,7 +72,8 @@ static uint64_t key_ttl_of(const struct command *c, const struct kv_result *r)
 {
     if (c->cell)
         return r->ttl_ms;
-    return key_expiry_read(bytes_of(r->value, r->value_len), r->ttl_ms, c->until, gate_now_ms()).ttl_ms;
+    return key_expiry_read(bytes_of(r->value, r->value_len), r->ttl_ms, c->until, gate_now_ms(c->gate))
+        .ttl_ms;
 }
 
 static void on_ttl(const struct kv_result *r, void *arg)

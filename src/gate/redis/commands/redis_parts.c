@@ -219,7 +219,7 @@ static void on_part(const struct kv_result *r, void *arg)
     struct kv_result absent;
     struct kv_stamp stamp = r->stamp;
     if (!c->cell && !p->changes)
-        r = key_expiry_hide_empty(r, gate_now_ms(), &absent);
+        r = key_expiry_hide_empty(r, gate_now_ms(c->gate), &absent);
     if (!c->cell && p->pass == PASS_FIRST)
         command_count_lookup(c, r->status);
     if (p->pass == PASS_VALIDATING && (r->status != part->status || gate_stamp_cmp(stamp, part->stamp) != 0))

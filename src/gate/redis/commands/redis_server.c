@@ -1,7 +1,6 @@
 /* Commands about the connection, the gate and its cluster. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/time.h>
 
 #include "gate/redis/pubsub/pubsub.h"
 #include "gate/redis/redis.h"
@@ -287,20 +286,6 @@ void run_consistency(struct command *c)
 }
 
 /* ---- the gate ---- */
-
-void run_time(struct command *c)
-{
-    struct timeval now;
-    char text[24];
-    gettimeofday(&now, NULL);
-    struct reply *reply = command_reply(c);
-    reply_array(reply, 2);
-    (void)snprintf(text, sizeof text, "%lld", (long long)now.tv_sec);
-    reply_text(reply, text);
-    (void)snprintf(text, sizeof text, "%lld", (long long)now.tv_usec);
-    reply_text(reply, text);
-    command_done(c);
-}
 
 /* A write is answered when so many have it on disk, so there is nothing to wait for: the first is what Redis
  * calls the master, the others its replicas. */

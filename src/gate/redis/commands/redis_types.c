@@ -26,7 +26,7 @@ static struct type_call make_call(struct command *c, struct reply *reply, struct
                                                  : (struct bytes){NULL, 0},
                               .reply = reply,
                               .random = &c->conn->redis->random,
-                              .now_ms = c->cell ? c->cell->now_ms : gate_now_ms(),
+                              .now_ms = c->cell ? c->cell->now_ms : gate_now_ms(c->gate),
                               .items = {.arena = arena, .limit_bytes = limit_bytes(c)}};
 }
 

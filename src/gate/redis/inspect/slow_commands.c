@@ -49,7 +49,7 @@ void slow_commands_end(const struct command *c, uint64_t duration_us)
     if (!log->ring && !(log->ring = calloc(SLOW_COMMANDS_MAX, sizeof *log->ring)))
         return;
     struct slow_command *entry = &log->ring[log->next_id++ % SLOW_COMMANDS_MAX];
-    *entry = (struct slow_command){.ended_s = gate_now_ms() / 1000,
+    *entry = (struct slow_command){.ended_s = gate_wall_ms() / 1000,
                                    .duration_us = duration_us,
                                    .excerpt = c->excerpt,
                                    .address = c->conn->session.address};

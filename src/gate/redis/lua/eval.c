@@ -228,7 +228,9 @@ static bool begin_eval(struct script_job *job, struct script_header *header, str
     if (!write_request(e, FIRST_KEY, body))
         return false;
     size_t loan_start = body->len;
-    if (!loan_put(body, (struct loan_terms){rights_of(e), c->database, c->gate->o->collection_max_mib},
+    if (!loan_put(body,
+                  (struct loan_terms){rights_of(e), c->database, c->gate->o->collection_max_mib,
+                                      c->gate->clock_offset_us},
                   step_of(c->cell)) ||
         !command_charge(c, body->len - loan_start)) {
         command_overloaded(c, NO_MEMORY);

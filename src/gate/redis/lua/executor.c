@@ -51,6 +51,7 @@ bool executor_begin(struct executor *e, struct bytes loan)
     if (!loan_take(loan, &e->terms, &e->step, &e->keys))
         return false;
     e->options.collection_max_mib = (uint32_t)e->terms.collection_max_mib;
+    e->gate.clock_offset_us = e->terms.clock_offset_us;
     e->script.database = e->terms.database;
     e->step.refusal = REFUSAL_NONE;
     (void)charge_set(&e->step.charge, &e->conn, 0);

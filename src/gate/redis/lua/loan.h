@@ -15,6 +15,7 @@ struct loan_terms {
     enum loan_rights rights; /* With LOAN_NONE, the values stay in the gateway. */
     uint32_t database;
     uint64_t collection_max_mib; /* This width leaves no padding in the message. */
+    uint64_t clock_offset_us;    /* As in struct gate. */
 };
 
 /* The gateway appends a loan of the visible cells to a message. Returns false if memory is short. */

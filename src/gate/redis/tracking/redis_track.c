@@ -192,7 +192,7 @@ static void expect_expiry(struct redis *redis, struct bytes key, uint64_t ttl_ms
         return;
     for (struct bytes next; all->deadlines.bytes > most && deadlines_due(&all->deadlines, UINT64_MAX, &next);)
         broadcast_expiry(all, next);
-    if (deadlines_add(&all->deadlines, key, uv_now(redis->gate->loop) + ttl_ms) != KV_OK)
+    if (deadlines_add(&all->deadlines, key, gate_now_ms(redis->gate) + ttl_ms) != KV_OK)
         broadcast_expiry(all, key);
 }
 
@@ -242,7 +242,7 @@ void track_ends(const struct command *c, struct bytes key, uint64_t ttl_ms)
 {
     expect_expiry(c->conn->redis, key, ttl_ms);
     struct noted *n = c->reads && ttl_ms ? find(c->conn, key) : NULL;
-    uint64_t at_ms = uv_now(c->gate->loop) + ttl_ms;
+    uint64_t at_ms = gate_now_ms(c->gate) + ttl_ms;
     /* The client may still cache a hash field that expires earlier. */
     if (n && (!heap_contains(&n->ends) || at_ms < n->ends.at))
         (void)heap_set(&c->conn->redis->track.ending, &n->ends, at_ms);
@@ -273,7 +273,8 @@ void track_got(const struct command *c, struct bytes key, const struct kv_result
     if (n)
         n->changes++;
     else
-        track_ends(c, key, key_expiry_next(bytes_of(r->value, r->value_len), r->ttl_ms, gate_now_ms()));
+        track_ends(c, key,
+                   key_expiry_next(bytes_of(r->value, r->value_len), r->ttl_ms, gate_now_ms(c->gate)));
 }
 
 /* With BCAST a client is told of every change, so its keys are remembered only while they have a time to live. */
@@ -365,8 +366,9 @@ static void on_event(struct watch_member *m, const struct kv_event *e)
         key_changed(redis, key, e->stamp);
         deadlines_remove(&redis->track.deadlines, key);
         if (e->kind == KV_EVENT_PUT && track_is_broadcast(redis, key))
-            expect_expiry(redis, key,
-                          key_expiry_next(bytes_of(e->value, e->value_len), e->ttl_ms, gate_now_ms()));
+            expect_expiry(
+                redis, key,
+                key_expiry_next(bytes_of(e->value, e->value_len), e->ttl_ms, gate_now_ms(redis->gate)));
         return;
     }
     log_state(redis, e);
@@ -375,7 +377,7 @@ static void on_event(struct watch_member *m, const struct kv_event *e)
 
 void track_tick(struct redis *redis)
 {
-    uint64_t now = uv_now(redis->gate->loop);
+    uint64_t now = gate_now_ms(redis->gate);
     for (struct heap_node *first; (first = heap_first(&redis->track.ending)) && first->at <= now;)
         changed(container_of(first, struct noted, ends), false);
     if (list_empty(&redis->track.conns))

@@ -292,4 +292,7 @@ void recall_carry_over(struct contest *c, struct stamp decided);
 /* For DECIDE: the requests that are in the result. */
 uint32_t recall_tell(const struct contest *c, struct arena *arena, const struct deed **out);
 
+/* Returns true, and pauses the contest, if no round may begin because the node has slept (contest_sleep.c). */
+bool contest_awaits_time(struct updates *u, const struct step *at, struct contest *c);
+
 #endif

@@ -74,4 +74,5 @@ void streaks_deinit(struct streaks *all)
         buf_deinit(&all->all[i].key);
     }
     free(all->all);
+    all->all = NULL;
 }

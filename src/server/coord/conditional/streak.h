@@ -50,6 +50,8 @@ void streak_keep(struct streaks *all, uint64_t token, struct bytes key, uint64_t
 /* The row is the caller's, and the streak not kept any more. `ballot` is zero: there is none that can go on. */
 struct row streak_take(struct streaks *all, uint64_t token, struct bytes key, uint64_t epoch, uint64_t hlc,
                        struct stamp *ballot);
+
+/* Drops all streaks. The table can be used again. */
 void streaks_deinit(struct streaks *all);
 
 #endif

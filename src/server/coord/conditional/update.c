@@ -95,6 +95,8 @@ static void pause(struct updates *u, const struct step *at, struct contest *c)
 static void prepare(struct updates *u, const struct step *at, struct contest *c)
 {
     const struct deed *deeds;
+    if (contest_awaits_time(u, at, c))
+        return;
     if (!u->ring || !seats_take(u, c)) {
         update_fail_all(u, at, c, &c->waiting, KV_E_UNAVAILABLE);
         if (c->count)

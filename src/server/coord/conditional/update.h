@@ -40,6 +40,9 @@ void updates_destroy(struct updates *u);
 /* Borrowed until the next call has returned. */
 void updates_ring_set(struct updates *u, const struct step *at, const struct ring *ring);
 
+/* The machine has slept, so the replicas' reservations may have run out. Every key needs a new prepare. */
+void updates_wake(struct updates *u, const struct step *at);
+
 /* This node's member id, to which the resolver addresses the answers of its own requests. */
 void updates_self(struct updates *u, uint32_t member);
 

@@ -51,7 +51,7 @@ static void bytes_stay_as_they_are(void **state)
         assert_int_equal(collection_write(&out, cases[i].kind, cases[i].items, cases[i].count), KV_OK);
         assert_int_equal(out.len, cases[i].bytes.len);
         assert_memory_equal(out.data, cases[i].bytes.data, out.len);
-        json_t *json = json_value(buf_bytes(&out));
+        json_t *json = json_value(buf_bytes(&out), 0);
         char *text = json_dumps(json, JSON_COMPACT | JSON_REAL_PRECISION(3));
         assert_string_equal(text, cases[i].json);
         free(text);

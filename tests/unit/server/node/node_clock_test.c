@@ -25,6 +25,50 @@ static void a_small_lead_is_ones_own(void **state)
     bench_destroy(&b);
 }
 
+/* The peer answers a question that was asked just now. It has slept too, so only its wall clock counts. */
+static void report_wall(struct bench *b, uint32_t peer, uint64_t wall_ms)
+{
+    struct message m = message_of(b, MSG_WELCOME);
+    m.id = id_make(ID_PEERS, b->now.mono_us);
+    m.hlc = 0;
+    m.welcome =
+        (struct msg_welcome){.cluster = "test",
+                             .name = "peer",
+                             .member_id = peer,
+                             .store_id = SELF_STORE(peer),
+                             .generation = 1,
+                             .clock = {.system_ms = wall_ms, .cluster_ms = WALL_MS, .unconfirmed = true}};
+    say(b, to_peer(peer), &m);
+}
+
+static void most_clocks_must_confirm_a_sleep(void **state)
+{
+    struct bench b;
+    member_of_five(&b);
+    shown_after_jump(&b, 600000);
+    report_wall(&b, 2, b.now.wall_ms);
+    assert_true(wake_lacks_time(b.node) && b.node->now.wall_ms < WALL_MS + 60000);
+    report_wall(&b, 3, b.now.wall_ms);
+    assert_false(wake_lacks_time(b.node));
+    assert_int_equal(b.node->now.wall_ms, b.now.wall_ms);
+    bench_destroy(&b);
+}
+
+static void a_node_that_wakes_alone_asks_again_and_then_goes_on(void **state)
+{
+    struct bench b;
+    member_of_five(&b);
+    b.now.boot_ms += 600000;
+    tick_at(&b, b.now.mono_us + 1000);
+    tick_at(&b, wake_deadline_us(b.node));
+    assert_true(wake_lacks_time(b.node));
+    assert_non_null(sent_to(&b, MSG_HELLO, to_peer(2)));
+    tick_at(&b, b.now.mono_us + 5000000);
+    assert_false(wake_lacks_time(b.node));
+    assert_true(hlc_report(b.node).unconfirmed);
+    bench_destroy(&b);
+}
+
 /* Whoever learned the time here would mint stamps that all others refuse. */
 static void a_clock_far_ahead_is_held_back(void **state)
 {
@@ -32,6 +76,9 @@ static void a_clock_far_ahead_is_held_back(void **state)
     member_of_five(&b);
     assert_int_equal(shown_after_jump(&b, 600000), CLOCK_WARN_MS);
     assert_int_equal(b.node->hlc.ahead_ms, 600000);
+    report_wall(&b, 2, b.now.wall_ms - 600000);
+    tick_at(&b, wake_deadline_us(b.node));
+    assert_non_null(strstr(effect(&b, EF_LOG)->log.text, "event=clock_ahead"));
     assert_int_equal(effect(&b, EF_LOG)->log.level, LOG_WARN);
     uint64_t before = hlc_now(b.node);
     shown_after_jump(&b, -600000);
@@ -108,6 +155,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_small_lead_is_ones_own),
+        cmocka_unit_test(most_clocks_must_confirm_a_sleep),
+        cmocka_unit_test(a_node_that_wakes_alone_asks_again_and_then_goes_on),
         cmocka_unit_test(a_clock_far_ahead_is_held_back),
         cmocka_unit_test(a_clock_behind_is_pulled_along),
         cmocka_unit_test(one_peer_holds_a_clock_back),

@@ -16,7 +16,7 @@ static int build(struct hub **out, uint32_t *added)
     int rc = hub_create(&config, out);
     for (uint32_t i = 2; i < 42 && rc == KV_OK; i++) {
         struct addr addr = star_addr(i);
-        rc = hub_add(*out, (struct now){1000, 0}, i, &addr);
+        rc = hub_add(*out, (struct now){.mono_us = 1000}, i, &addr);
         *added += rc == KV_OK;
     }
     return rc;

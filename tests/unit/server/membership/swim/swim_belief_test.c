@@ -25,7 +25,7 @@ static int setup(void **state)
     config.addr = net_addr(SELF);
     assert_int_equal(swim_create(&config, &s), 0);
     assert_int_equal(outbox_init(&out), 0);
-    now = (struct now){SECOND_US, 0};
+    now = (struct now){.mono_us = SECOND_US};
     swim_tick(s, now, &out);
     for (uint32_t i = 2; i <= MEMBERS; i++) {
         struct addr addr = net_addr(i);

@@ -24,7 +24,7 @@ static int build(struct swim **out, uint32_t *added)
     int rc = swim_create(&config, out);
     for (uint32_t i = 2; i < 2 + MEMBERS && rc == 0; i++) {
         struct addr addr = net_addr(i);
-        rc = swim_add(*out, (struct now){1000, 0}, i, &addr, i % 2);
+        rc = swim_add(*out, (struct now){.mono_us = 1000}, i, &addr, i % 2);
         *added += rc == 0;
     }
     return rc;
@@ -50,7 +50,7 @@ static void test_every_allocation(void **state)
         swim_check(s);
         assert_int_equal(s->live.count + s->absent.count, added);
         struct addr addr = net_addr(2 + added);
-        assert_int_equal(swim_add(s, (struct now){1000, 0}, 2 + added, &addr, false), 0);
+        assert_int_equal(swim_add(s, (struct now){.mono_us = 1000}, 2 + added, &addr, false), 0);
         swim_check(s);
         swim_destroy(s);
     }

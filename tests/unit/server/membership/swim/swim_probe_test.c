@@ -24,7 +24,7 @@ static void start(uint32_t members, bool alive)
     config.addr = net_addr(SELF);
     assert_int_equal(swim_create(&config, &s), 0);
     assert_int_equal(outbox_init(&out), 0);
-    now = (struct now){SECOND_US, 0};
+    now = (struct now){.mono_us = SECOND_US};
     for (uint32_t i = 2; i <= members; i++) {
         struct addr addr = net_addr(i);
         assert_int_equal(swim_add(s, now, i, &addr, alive), 0);

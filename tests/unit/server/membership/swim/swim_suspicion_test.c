@@ -53,7 +53,7 @@ static struct swim *ten(void)
     assert_int_equal(swim_create(&config, &s), 0);
     for (uint32_t i = 2; i <= 10; i++) {
         struct addr addr = net_addr(i);
-        assert_int_equal(swim_add(s, (struct now){1000, 0}, i, &addr, true), 0);
+        assert_int_equal(swim_add(s, (struct now){.mono_us = 1000}, i, &addr, true), 0);
     }
     return s;
 }
