@@ -22,7 +22,6 @@
     X(clock_back, "the clock's floor is forgotten over a restart")                                        \
     X(retry_new_stamp, "a retry of a put mints a new timestamp")                                          \
     X(no_stamp_round, "a strict put skips its version round and its confirmation")                        \
-    X(timeout_is_failure, "a put that timed out is said to have done nothing")                            \
     X(wrong_store, "a wiped store is taken for the member that it was")                                   \
     X(stale_incarnation, "gossip of an older incarnation is believed")                                    \
     X(no_refutation, "a suspect says nothing")                                                            \
@@ -61,6 +60,7 @@
     X(update_not_copied, "a conditional write reaches neither temporary replicas nor hints")              \
     X(health_trusts_all, "health counts every node that is up as a complete replica")                     \
     X(health_ignores_lost_hints, "health counts the survivors of a failure before their audit")           \
+    X(stand_in_bypassed, "health counts a temporary replica that a write has bypassed")                   \
     X(no_promise, "a replica accepts conditional writes below what it has promised")                      \
     X(streak_overtaken, "a node goes on with one round though another has come between")                  \
     X(promise_forgotten, "a replica forgets its promises when it is restarted")                           \

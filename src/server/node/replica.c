@@ -211,6 +211,7 @@ static int write(struct node *n, struct endpoint from, struct message *m, bool c
         return rc;
     MUTANT(ack_before_sync, ack(n, from, m->id, KV_OK));
     take_hints(n, w, op);
+    standin_note_write(n, m);
     op->counts = counts;
     note_write(n, w, op);
     if (w->offer && row_is_put(&w->row) && support_allows(&n->support, FEATURES_ORDERING)) {

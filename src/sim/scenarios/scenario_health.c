@@ -128,3 +128,49 @@ static void only_temporary_replicas(struct run *r)
            "three temporary replicas count as two");
 }
 SCENARIO(only_temporary_replicas, 7, "a partition whose replicas are all down is never fully replicated");
+
+/* An odd seed cuts one replica off, and an even seed two. */
+static void client_bypasses_stand_in(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, "key", at);
+    for (uint32_t i = 0; i < 20; i++) /* libkv coordinates once it has connected to all replicas. */
+        expect_put(r, "key", "old", false);
+    uint32_t dead = 1u << at[2] | (seed_of(r) % 2 ? 0 : 1u << at[1]);
+    split(r, dead);
+    clients_reach(r, UINT32_MAX);
+    rest(r, 2 * (uint64_t)GRACE_MS);
+    expect_healthy(r, at[0]);
+    expect_put(r, "key", "new", false);
+    rest(r, 10);
+    struct stamp stamp = sim_store_row(sim_store(sim_of(r), at[2]), bytes_str("key"))->stamp;
+    expect(r, !holds(r, at[3], stamp), "the put bypasses the temporary replica");
+    for (uint32_t i = 0; i < 2; i++) {
+        rest(r, 1000);
+        expect(r, sim_look_least_copies(sim_node(sim_of(r), at[3])) == 3 - (uint32_t)__builtin_popcount(dead),
+               "health counts no temporary replica before the audit");
+    }
+    expect_healthy(r, at[0]);
+    expect(r, holds(r, at[3], stamp), "the temporary replica has the put when health counts it again");
+}
+SCENARIO(client_bypasses_stand_in, 5, "a client writes to replicas that the other nodes have declared dead");
+
+static void node_bypasses_stand_in(struct run *r)
+{
+    struct sim *s = sim_of(r);
+    uint32_t at[PREFERENCE_MAX];
+    char key[] = "a";
+    /* If the hub were a replica, the coordinator would miss it and place a hint. */
+    while (places_of(r, key, at) && (at[0] == SIM_HUB || at[1] == SIM_HUB || at[2] == SIM_HUB))
+        key[0]++;
+    cut(r, SIM_HUB, at[0]);
+    rest(r, 2 * (uint64_t)GRACE_MS);
+    expect_healthy(r, SIM_HUB);
+    (void)acknowledged(r, sim_append(s, sim_client(s), at[0], key, "mark", NULL));
+    rest(r, GRACE_MS);
+    expect_healthy(r, SIM_HUB);
+    expect(r, sim_store_row(sim_store(s, at[3]), bytes_str(key)) != NULL,
+           "the temporary replica has the write");
+}
+SCENARIO(node_bypasses_stand_in, 7,
+         "directory: a replica that the hub has declared dead coordinates a write");

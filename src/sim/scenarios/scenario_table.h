@@ -83,6 +83,7 @@
     X(old_put_meets_round)           \
     X(session_waits_for_lock)        \
     X(update_reaches_stand_in)       \
+    X(client_bypasses_stand_in)      \
     X(full_disk_is_reported)         \
     X(hint_dies_with_node)           \
     X(only_temporary_replicas)       \
@@ -179,10 +180,11 @@
     X(metadata_stays_bounded)
 
 /* Those of a topology with a hub. */
-#define HUB_SCENARIO_TABLE(X)                    \
-    X(hub_coordinates_no_more, TOPOLOGY_CENTRAL) \
-    X(hub_moves, TOPOLOGY_CENTRAL)               \
-    X(bound_hub_restart, TOPOLOGY_DIRECTORY)     \
+#define HUB_SCENARIO_TABLE(X)                     \
+    X(hub_coordinates_no_more, TOPOLOGY_CENTRAL)  \
+    X(hub_moves, TOPOLOGY_CENTRAL)                \
+    X(node_bypasses_stand_in, TOPOLOGY_DIRECTORY) \
+    X(bound_hub_restart, TOPOLOGY_DIRECTORY)      \
     X(hub_tells_no_more, TOPOLOGY_DIRECTORY)
 
 /* Those in which members that are away are set aside: after how many seconds, and for how many they may come back with

@@ -170,7 +170,7 @@ void audit_tick(struct node *n)
     if (n->now.mono_us < a->look_us)
         return;
     /* Everybody audits when a dead member returns, so only writes that living members have missed are announced. */
-    if (coord_take_missed(n->coord, is_alive, n)) {
+    if (coord_take_missed(n->coord, is_alive, n) || standin_take_bypassed(n)) {
         a->missed_writes++;
         audit_request(n);
     }

@@ -10,6 +10,8 @@
  *
  * Copies are dropped by server/repair/drop.h, and only when all homes of their partition can be reached and lack nothing:
  * until then they may be the last. */
+#include "base/mutant.h"
+#include "model/majority.h"
 #include "server/node/internal.h"
 
 #include <stdlib.h>
@@ -330,6 +332,48 @@ uint64_t standin_deadline_us(const struct node *n)
     if (!n->entropy || n->stopping)
         return UINT64_MAX;
     return s->away && s->again_us < s->look_us ? s->again_us : s->look_us;
+}
+
+/* ---- writes that bypass a temporary replica */
+
+/* Unlike is_away, this holds from the member's death on, because another node may begin to stand in sooner than this one. */
+static bool is_dead(const struct node *n, uint32_t member)
+{
+    return away_from_us(n, peers_find(n, member)) != UINT64_MAX;
+}
+
+void standin_note_write(struct node *n, const struct message *m)
+{
+    MUTANT(stand_in_bypassed, return);
+    bool all_present = !n->standin.away && n->standin.look_us == UINT64_MAX;
+    if (all_present || (m->from && !is_dead(n, m->from)))
+        return;
+    uint32_t list[PREFERENCE_MAX], living = 0;
+    uint32_t listed = ring_preference(n->ring, ring_partition(n->ring, key_token(m->write.key)), list);
+    bool vacant[DATACENTERS_MAX] = {0}, bypasses = false;
+    /* A client's local put reaches the other data centres through the relay, which uses their temporary replicas. */
+    bool global = m->from || m->write.offer;
+    for (uint32_t i = 0; i < n->ring->homes; i++) {
+        if (!is_dead(n, list[i]))
+            living++;
+        else if (global || links_is_local(n, list[i]))
+            vacant[ring_datacenter_of(n->ring, list[i])] = true;
+    }
+    for (uint32_t i = n->ring->homes; i < listed; i++)
+        bypasses |= vacant[ring_datacenter_of(n->ring, list[i])] && !is_dead(n, list[i]);
+    n->standin.bypassed |= bypasses;
+    /* During an audit, health would otherwise assume that a quorum of the counted disks has the write. */
+    if (bypasses && living < majority_of(n->ring->homes))
+        n->health.lone_write_us = n->now.mono_us;
+}
+
+bool standin_take_bypassed(struct node *n)
+{
+    struct standin *s = &n->standin;
+    if (!s->away || !s->bypassed)
+        return false;
+    s->bypassed = false;
+    return true;
 }
 
 /* ---- what is told */

@@ -16,6 +16,7 @@ struct standin {
     uint8_t *stale;    /* A bit for each complete copy that standin_refresh has not yet compared. */
     uint32_t count, whole_count;
     uint64_t began_us;
+    bool bypassed; /* A write may have gone to a dead replica instead of its temporary replica. */
 };
 
 int standin_config(struct node *n, uint64_t after_us); /* KV_E_NO_MEMORY */
@@ -35,6 +36,13 @@ uint64_t standin_done_for(const struct node *n);
 /* Compares the complete temporary replicas with their sources again. KV_E_NO_MEMORY. */
 int standin_refresh(struct node *n);
 bool standin_refreshed(const struct node *n);
+
+/* A client may still reach a replica that the members have declared dead, and so does that replica itself when it coordinates.
+ * Their writes need no hint, so they bypass the temporary replica. Every MSG_WRITE is shown to this function. */
+void standin_note_write(struct node *n, const struct message *m);
+
+/* Whether a temporary replica may have been bypassed since the last call, so that the members must audit. */
+bool standin_take_bypassed(struct node *n);
 
 /* How many `complete` members hold the partition, temporary replicas included. */
 uint32_t standin_copies(const struct node *n, uint32_t partition,
