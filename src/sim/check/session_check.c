@@ -19,6 +19,19 @@ static bool may_precede(const struct session_act *write, const struct session_ac
     return write->key == read->key && write->outcome != SESSION_REFUSED && write->start_us <= read->end_us;
 }
 
+/* Finds the oldest version from `*stamp` on that the write may have had. A write whose confirmation has failed does not learn
+ * its last version. */
+static bool find_version(const struct session_act *write, struct stamp *stamp)
+{
+    bool confirmed = !stamp_is_zero(write->offered);
+    bool open = confirmed && (write->unordered || write->outcome == SESSION_UNKNOWN);
+    struct stamp first =
+        confirmed && stamp_cmp(write->offered, write->stamp) < 0 ? write->offered : write->stamp;
+    if (stamp_cmp(first, *stamp) > 0)
+        *stamp = first;
+    return open || stamp_cmp(*stamp, write->stamp) <= 0;
+}
+
 /* Finds the oldest version from `*stamp` on that can make the key read as absent. */
 static bool explain_absence(struct history_view h, const struct session_act *read, struct stamp *stamp)
 {
@@ -28,9 +41,10 @@ static bool explain_absence(struct history_view h, const struct session_act *rea
             continue;
         if (a->verb == SESSION_UPDATE)
             return true;
-        if ((a->verb == SESSION_DELETE || a->verb == SESSION_PUT_TTL) && stamp_cmp(a->stamp, *stamp) >= 0 &&
-            stamp_cmp(a->stamp, oldest) < 0)
-            oldest = a->stamp;
+        struct stamp version = *stamp;
+        if ((a->verb == SESSION_DELETE || a->verb == SESSION_PUT_TTL) && find_version(a, &version) &&
+            stamp_cmp(version, oldest) < 0)
+            oldest = version;
     }
     *stamp = oldest;
     return oldest.hlc != UINT64_MAX;

@@ -28,6 +28,10 @@ struct session_act {
     struct stamp stamp; /* of the plain row that was read or written */
     uint64_t elements;  /* read, added or removed */
     uint32_t party;     /* The handle, as sim/world/observer.h numbers it. */
+    /* The first version of a write that had to be confirmed; otherwise zero. Each confirming round may give the write a higher
+     * version, and a plain read may see any of them. */
+    struct stamp offered;
+    bool unordered;
 };
 
 struct session_violation {

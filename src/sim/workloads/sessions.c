@@ -83,6 +83,7 @@ static void record(struct pending_act *p, const struct kv_result *r)
     const struct key *key = &w->keys[a->key];
     a->end_us = w->sim->now_us;
     a->stamp = (struct stamp){r->stamp.hlc, r->stamp.origin};
+    a->unordered = r->unordered;
     a->outcome = r->status == KV_OK            ? SESSION_OK
                  : r->status == KV_E_NOT_FOUND ? SESSION_NOT_FOUND
                  : r->unknown                  ? SESSION_UNKNOWN
@@ -116,6 +117,25 @@ static void on_mergeable(const struct kv_causal_result *r, void *arg)
             p->act.elements |= UINT64_C(1) << *(const uint8_t *)r->values[i].data;
     }
     record(p, &r->result);
+}
+
+/* A result has only the last version of a write. The message does not name its session, so the offered version is noted for
+ * every pending write of that key and verb. */
+static void note_confirmation(const struct message *m, void *sessions)
+{
+    struct sessions *w = sessions;
+    const struct msg_request *q = &m->request;
+    if (q->op != OP_UPDATE || q->update.what != UPDATE_PUT)
+        return;
+    enum session_verb verb = q->row.flags & ROW_TOMBSTONE ? SESSION_DELETE
+                             : q->row.expires_hlc         ? SESSION_PUT_TTL
+                                                          : SESSION_PUT;
+    list_each (it, &w->pending) {
+        struct session_act *a = &container_of(it, struct pending_act, link)->act;
+        if (a->verb == verb && bytes_eq(q->key, buf_bytes(&w->keys[a->key].name)) &&
+            (stamp_is_zero(a->offered) || stamp_cmp(q->row.stamp, a->offered) < 0))
+            a->offered = q->row.stamp;
+    }
 }
 
 /* Requests. */
@@ -301,8 +321,10 @@ struct sessions *sessions_create(struct sim *s, uint32_t ops, uint64_t us, uint3
     w->gap_us = ops ? us * USERS / ops : 0;
     list_init(&w->pending);
     name_keys(w);
-    for (uint32_t i = 0; i < HANDLES; i++)
+    for (uint32_t i = 0; i < HANDLES; i++) {
         w->handles[i] = sim_kv_create(s);
+        sim_kv_tap(w->handles[i], note_confirmation, w);
+    }
     for (struct user *u = w->users; u < w->users + USERS; u++) {
         *u = (struct user){.all = w, .timer = {.fire = fire_user, .embedded = true}};
         KV_ASSERT(session_open(bytes_str(KV_SESSION_NEW), &u->session) == KV_OK);
