@@ -54,6 +54,7 @@
     X(direct_any_answer, "a client takes answers that differ for agreement")                              \
     X(direct_stamps, "a replica takes any timestamp from a client, and believes it is new")               \
     X(late_home_forgotten, "no hint is kept for a replica that is late after the answer")                 \
+    X(moved_node_not_sought, "a request fails before libkv has asked where the lost node lives now")      \
     X(update_minority, "a conditional write is decided by one replica")                                   \
     X(update_blind, "a conditional write that failed is made again, whatever came between")               \
     X(update_unrecalled, "a conditional write that comes again is made again")                            \

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/mutant.h"
 #include "client/state.h"
 
 /* While a member is away, and ever more rarely the longer that lasts. */
@@ -72,6 +73,33 @@ void client_address_lost(struct client *c, uint64_t now_us, const struct client_
     if (p->failures == 1 || !c->lost_us)
         c->lost_us = c->seek_us = now_us;
     client_address_look(c, now_us);
+}
+
+static bool is_dialling(const struct client *c)
+{
+    for (uint32_t i = 0; i < c->node_count; i++)
+        if (c->nodes[i]->state == NODE_DIALLING || c->nodes[i]->state == NODE_GREETED)
+            return true;
+    return false;
+}
+
+/* A node that is really down should fail a request promptly, so the request waits only for one answer and one connection. */
+bool client_address_await(struct client *c, uint64_t now_us, const struct client_request *r)
+{
+    struct client_node *p = client_any_ready(c);
+    MUTANT(moved_node_not_sought, return false);
+    if (!c->ever_ready || r->unanswered ||
+        (r->refusal.status != KV_OK && r->refusal.status != KV_E_NOT_COORDINATOR))
+        return false;
+    if (!p)
+        return is_dialling(c);
+    uint64_t patience_us = CLIENT_PING_US + 2 * (uint64_t)p->round_trip_us;
+    if (!client_lost_hub(c))
+        return (c->hub ? c->hub : p)->ping_out && now_us < c->lost_us + patience_us;
+    if (p->time.sampled_us + OFTEN_US < r->began_us)
+        client_time_greet(c, now_us, p);
+    return (p->time.awaited && now_us < p->time.asked_us + patience_us && p->time.sampled_us < r->began_us) ||
+           client_route_connecting(c, r);
 }
 
 /* A configured host name gets a new slot, because it is the only way back to a cluster whose members have all moved. */

@@ -17,6 +17,7 @@
 
 #define RETRY_US     UINT64_C(10000)
 #define RETRY_MAX_US UINT64_C(200000)
+#define SEEK_US      UINT64_C(1000) /* A nearby node reports a new address within this time. */
 
 /* ---- states ---- */
 
@@ -134,9 +135,14 @@ static void settle(struct client *c, uint64_t now_us, struct client_request *r)
             c->locality.allow_remote && client_spans_datacenters(c) && client_request_tried(r);
         r->hedge_us = may_leave_later && !r->via ? now_us + CLIENT_HEDGE_MAX_US : UINT64_MAX;
         wait_on(c, r);
-    } else if (r->sends >= CLIENT_SENDS_MAX || is_unavailable(c, r) || r->invalid > 0 || !hopeful(c, r) ||
+    } else if (r->sends >= CLIENT_SENDS_MAX || is_unavailable(c, r) || r->invalid > 0 ||
                client_causal_orphaned(r)) {
         client_request_fail(c, now_us, r);
+    } else if (!hopeful(c, r)) {
+        if (client_address_await(c, now_us, r))
+            client_request_retry(c, now_us, r, SEEK_US, r->again++);
+        else
+            client_request_fail(c, now_us, r);
     } else if (r->via_node ? r->via_node->state == NODE_READY : c->ready_count > 0) {
         client_request_retry(c, now_us, r, RETRY_US, ++r->again);
     } else {

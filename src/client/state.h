@@ -422,6 +422,9 @@ void client_address_lost(struct client *c, uint64_t now_us, const struct client_
 void client_address_take_hub(struct client *c, uint64_t now_us, const struct msg_welcome *w);
 void client_address_move(struct client *c, struct client_node *p, const struct addr *to);
 void client_address_look(struct client *c, uint64_t now_us); /* whether it is time to ask where others live */
+
+/* The node that the request needs cannot be reached. Returns true while another node may yet report a new address. */
+bool client_address_await(struct client *c, uint64_t now_us, const struct client_request *r);
 void client_address_take(struct client *c, uint64_t now_us, const struct msg_status *m);
 
 /* ring.c */

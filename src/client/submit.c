@@ -428,6 +428,8 @@ int client_request_launch(struct client *c, uint64_t now_us, struct client_reque
     if (rc)
         return rc;
     take_slot(c, r);
+    if (now_us - c->last_submit_us >= CLIENT_IDLE_US)
+        c->lost_us = 0; /* The search for lost nodes has rested, so the next failure begins it anew. */
     c->last_submit_us = now_us;
     client_time_refresh(c, now_us);
     if (c->ring_stale)

@@ -70,7 +70,7 @@ struct run {
     struct faults *faults;
     struct plan_player *player;    /* NULL: the run follows no plan. */
     struct workload_answer answer; /* to the scenario's latest request */
-    uint64_t healed_us, retried_us;
+    uint64_t healed_us;
     uint64_t revive_us; /* a node that has ended by itself is started again, not before */
 };
 

@@ -101,12 +101,10 @@ void run_verify_ring(struct run *r)
 bool run_was_disturbed(struct run *r, uint64_t since_us)
 {
     run_verify_ring(r);
-    /* An idle client looks for a node's new address only when a request has failed. */
-    bool reconnects = since_us <= r->healed_us + RECONNECT_US || (r->sim->moves && since_us != r->retried_us);
+    bool reconnects = since_us <= r->healed_us + RECONNECT_US;
     if (run_failed(r) || (!reconnects && r->sim->rings.changed_us < since_us))
         return false;
     sim_run(r->sim, RECONNECT_US);
-    r->retried_us = r->sim->now_us;
     return true;
 }
 

@@ -14,6 +14,7 @@
     X(homes_stand_still)             \
     X(all_lose_power)                \
     X(moved_one_by_one)              \
+    X(idle_client_finds_node)        \
     X(all_move_at_once)              \
     X(all_behind_one_name)           \
     X(split_brain_heals)             \
@@ -183,6 +184,7 @@
 #define HUB_SCENARIO_TABLE(X)                     \
     X(hub_coordinates_no_more, TOPOLOGY_CENTRAL)  \
     X(hub_moves, TOPOLOGY_CENTRAL)                \
+    X(idle_client_finds_hub, TOPOLOGY_CENTRAL)    \
     X(node_bypasses_stand_in, TOPOLOGY_DIRECTORY) \
     X(bound_hub_restart, TOPOLOGY_DIRECTORY)      \
     X(hub_tells_no_more, TOPOLOGY_DIRECTORY)
