@@ -113,7 +113,12 @@ static uint64_t backlog_of(struct store *s, enum family family)
 bool compaction_allows_flush(struct store *s, enum family family)
 {
     uint64_t buffers = integer_property(s, family, "rocksdb.num-immutable-mem-table");
-    return buffers + new_tables(s, family) < NEW_TABLES_CRITICAL;
+    uint64_t debt_bytes = integer_property(s, family, "rocksdb.estimate-pending-compaction-bytes");
+    /* The margin allows for the debt of the flushes that end before RocksDB makes its own check. */
+    uint64_t most_bytes =
+        rocksdb_options_get_soft_pending_compaction_bytes_limit(s->family_options[family]) / 2;
+    return buffers < WAITING_BUFFERS_MAX && buffers + new_tables(s, family) < NEW_TABLES_CRITICAL &&
+           debt_bytes < most_bytes;
 }
 
 /* On a disk that is nearly full, writes wait for the space that compaction frees. */

@@ -413,8 +413,8 @@ int family_pass(struct store *s, enum family family, const atomic_bool *stop, pa
 /* Lets the background scheduler pace the flushes and compactions of a family with these options. */
 void compaction_pace(struct store *s, rocksdb_options_t *options);
 
-/* False if level 0 has so many tables that RocksDB would make the caller of a flush wait for a compaction. On a full disk that
- * compaction may never come. */
+/* False if RocksDB would make the caller of a flush wait, because of full write buffers, tables in level 0 or compaction debt.
+ * On a full disk that wait may never end, so every flush must ask first. */
 bool compaction_allows_flush(struct store *s, enum family family);
 
 /* Whether compaction can wait any longer: when the engine was opened; before so much of rows is written. */

@@ -62,10 +62,12 @@ static void set_eager(struct store *s, bool eager)
 /* Tombstones may still wait in the sorter and the write buffer. Flushing every family also releases the old logs. */
 static void begin_flush(struct store *s)
 {
-    s->garbage.bytes = 0;
     store_begin_compacting(s);
     if (journal_end(s) != KV_OK) /* The next write reports the failure. */
         return;
+    if (!compaction_allows_flush(s, FAMILY_DATA)) /* The next step tries again. */
+        return;
+    s->garbage.bytes = 0;
     reclaim_flush(s);
     enter(&s->garbage, GARBAGE_FLUSHING);
 }

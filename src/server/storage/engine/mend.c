@@ -178,15 +178,6 @@ static int copy_step(struct store *s)
 
 /* ---- the end: the copy is on disk, then it is named as the family, then the old one is dropped */
 
-static int copy_flush(struct store *s)
-{
-    char *error = NULL;
-    rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
-    rocksdb_flush_cf(s->db, options, s->mend.copy, &error);
-    rocksdb_flushoptions_destroy(options);
-    return engine_status(error);
-}
-
 static int batch_gaps(struct store *s, const struct gaps *gaps)
 {
     struct buf encoded = {0};
@@ -198,19 +189,17 @@ static int batch_gaps(struct store *s, const struct gaps *gaps)
     return status;
 }
 
+/* The synced commit makes the copy durable too, because its rows precede that commit in the write-ahead log. */
 static int copy_end(struct store *s)
 {
     struct mend *m = &s->mend;
-    int status = copy_flush(s);
-    if (status != KV_OK)
-        return status;
     struct gaps gaps = s->gaps;
     for (uint32_t i = 0; i < m->gaps.count; i++) {
         gaps_add(&gaps, m->gaps.runs[i]);
         tree_mark_run(s, m->gaps.runs[i]);
     }
     families_batch_next(s, m->family);
-    status = batch_gaps(s, &gaps);
+    int status = batch_gaps(s, &gaps);
     if (status == KV_OK)
         status = engine_commit(s, true);
     else

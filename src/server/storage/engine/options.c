@@ -68,9 +68,10 @@ static rocksdb_options_t *family_options(rocksdb_cache_t *cache, size_t buffer_b
     rocksdb_options_set_max_write_buffer_number(o, WRITE_BUFFERS_MAX);
     rocksdb_options_set_level_compaction_dynamic_level_bytes(o, 1);
 
-    /* A full level 0 may slow writes down, but must not stop them. On a full disk, only the writing thread can make room for the
-     * compaction that it would wait for. */
+    /* A full level 0 or compaction debt may slow writes down, but must not stop them. On a full disk, only the writing thread can
+     * make room for the compaction that it would wait for. */
     rocksdb_options_set_level0_stop_writes_trigger(o, INT32_MAX);
+    rocksdb_options_set_hard_pending_compaction_bytes_limit(o, 0);
 
     /* Payloads worth it are lz4 already; what remains is tokens, stamps and short values, where compressing
      * blocks saves little and a cold read pays. */

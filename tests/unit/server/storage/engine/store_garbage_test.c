@@ -162,6 +162,46 @@ static void a_write_does_not_wait_for_a_compaction(void **state)
     store_close(s);
 }
 
+/* The caller has stopped some of RocksDB's threads, so a flush that waits for them hangs. */
+static void flush_repeatedly(struct store *s, rocksdb_env_t *env)
+{
+    alarm(300);
+    for (uint32_t i = 0; i < 12; i++) {
+        delete_numbered(s, i, i + 1);
+        assert_int_equal(journal_end(s), KV_OK);
+        reclaim_flush(s);
+        for (uint64_t buffers = 1; buffers && rocksdb_env_get_high_priority_background_threads(env);
+             usleep(1000))
+            rocksdb_property_int_cf(s->db, s->families[FAMILY_DATA], "rocksdb.num-immutable-mem-table",
+                                    &buffers);
+    }
+    alarm(0);
+    assert_false(compaction_allows_flush(s, FAMILY_DATA));
+    rocksdb_env_set_background_threads(env, 1);
+    rocksdb_env_set_high_priority_background_threads(env, 1);
+    rocksdb_env_destroy(env);
+    store_close(s);
+}
+
+static void reclaiming_does_not_wait_for_earlier_flushes(void **state)
+{
+    struct store *s = open_ok(*state);
+    rocksdb_env_t *env = rocksdb_create_default_env();
+    rocksdb_env_set_background_threads(env, 0);
+    rocksdb_env_set_high_priority_background_threads(env, 0);
+    flush_repeatedly(s, env);
+}
+
+static void reclaiming_does_not_wait_for_compaction_debt(void **state)
+{
+    struct store *s = open_ok(*state);
+    rocksdb_options_set_soft_pending_compaction_bytes_limit(s->family_options[FAMILY_DATA], 1000);
+    assert_int_equal(engine_reopen(s), KV_OK);
+    rocksdb_env_t *env = rocksdb_create_default_env();
+    rocksdb_env_set_background_threads(env, 0);
+    flush_repeatedly(s, env);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -169,6 +209,8 @@ int main(void)
         CASE(deleted_small_rows_are_compacted),
         CASE(a_few_large_rows_count_by_their_size),
         CASE(reclaiming_does_not_wait_for_a_compaction),
+        CASE(reclaiming_does_not_wait_for_earlier_flushes),
+        CASE(reclaiming_does_not_wait_for_compaction_debt),
         CASE(a_write_does_not_wait_for_a_compaction),
         CASE(a_small_share_is_left_alone),
         CASE(the_census_finds_dead_rows),

@@ -408,6 +408,28 @@ static void a_damaged_hint_waits(void **state)
     store_close(s);
 }
 
+/* On a full disk, a compaction may never come. The copy has more tables in level 0 than a flush would tolerate. */
+static void mending_does_not_wait_for_a_compaction(void **state)
+{
+    struct store *s = damaged_store(*state);
+    uint64_t count;
+    assert_int_equal(store_count_rows(s, NULL, &count), KV_E_CORRUPT);
+    rocksdb_options_set_level0_slowdown_writes_trigger(s->family_options[FAMILY_DATA], 4);
+    rocksdb_env_t *env = rocksdb_create_default_env();
+    rocksdb_env_set_background_threads(env, 0);
+    alarm(300);
+    struct store_mended mended = mend(s, NULL);
+    alarm(0);
+    rocksdb_env_set_background_threads(env, 1);
+    rocksdb_env_destroy(env);
+    store_close(s);
+    s = open_small(*state);
+    assert_int_equal(store_count_rows(s, NULL, &count), KV_OK);
+    assert_int_equal(count, mended.rows);
+    assert_in_range(count, ROWS - 100, ROWS - 1);
+    store_close(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -415,6 +437,7 @@ int main(void)
         CASE(no_walk_ends_early_in_silence),
         CASE(what_can_be_read_is_kept),
         CASE(writes_go_on_meanwhile),
+        CASE(mending_does_not_wait_for_a_compaction),
         CASE(an_interrupted_mending_begins_anew),
         CASE(a_missing_table_is_mended),
         CASE(a_compaction_that_meets_damage_stops_no_writes),
