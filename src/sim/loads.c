@@ -93,9 +93,8 @@ static void begin_drawn(struct run *r)
         r->bank = bank_create(r->sim, r->config->ops, us, r->calm);
     if (r->loads & LOAD_BIT(SESSIONS))
         r->sessions = sessions_create(r->sim, loads_side_ops(r), us, r->features);
-    /* A cluster that is still forming refuses local requests, although nothing has failed. */
     if (r->loads & LOAD_BIT(LOCAL))
-        r->sites_load = sites_load_create(r->sim, us, !r->early && !(r->result->classes & ~FAULT_OF_SITES));
+        r->sites_load = sites_load_create(r->sim, us, !(r->result->classes & ~FAULT_OF_SITES));
 }
 
 void loads_begin(struct run *r, uint64_t us)

@@ -40,8 +40,12 @@ enum ordering_outcome {
     ORDERING_SLOPPY_READ,   /* Any other plain read. */
 };
 
+/* What a request may do to its keys, whatever its outcome. Each value includes those before it. */
+enum ordering_change { ORDERING_READS, ORDERING_WRITES, ORDERING_LOCKS };
+
 struct ordering_op {
     enum ordering_outcome outcome;
+    enum ordering_change change;
     struct serial_op serial; /* Its `outcome` is not used. */
     const char *verb, *manner;
     uint32_t client, party;

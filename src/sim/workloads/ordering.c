@@ -207,7 +207,7 @@ static void fire_look(struct sim *s, struct sim_timer *t)
 {
     struct ordering *o = container_of(t, struct ordering, look);
     for (uint32_t i = 0; i < BANK_CLIENTS; i++)
-        reach_look(&o->clients[i].reach, s, o->bank->clients[i].place);
+        ordering_look(&o->bank->clients[i]);
     if (o->bank->faulty)
         sim_schedule(s, t, s->now_us + REACH_LOOK_US);
 }

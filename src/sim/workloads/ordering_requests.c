@@ -84,6 +84,15 @@ static enum write draw_write(const struct bank_client *c, enum write last)
     return write == WRITE_PUT_TTL && !uses(c, FEATURE_BIT(TTL)) ? WRITE_PUT : write;
 }
 
+/* Under contention, a transaction also locks the keys that it only reads. */
+static enum ordering_change change_of(const struct client_order *order)
+{
+    if (order->op == CLIENT_GET || order->op == CLIENT_SCAN ||
+        (order->update && order->update->what == KV_READ))
+        return ORDERING_READS;
+    return order->op == CLIENT_TXN ? ORDERING_LOCKS : ORDERING_WRITES;
+}
+
 static void submit(struct ordering_call *call, struct client_order order, struct kv_request request)
 {
     struct bank_client *c = call->client;
@@ -97,6 +106,7 @@ static void submit(struct ordering_call *call, struct client_order order, struct
         request.flags |= KV_PATIENT | KV_TXN_PUBLISH;
     order.request = &request;
     order.arg = call;
+    ordering_op_of(call)->change = change_of(&order);
     if (order.op != CLIENT_TXN && order.op != CLIENT_SCAN)
         order.session = ordering_client_of(c)->session;
     ordering_trace(call, "begins");

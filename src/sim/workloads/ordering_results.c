@@ -130,38 +130,66 @@ static void bound_deletes(const struct sim *s, struct ordering_op *op)
 
 /* Marks. */
 
-static enum reach_extent reach_of(const struct ordering_call *call)
+void ordering_look(struct bank_client *c)
 {
-    struct sim *s = sim_of(call);
-    struct reach *reach = &ordering_client_of(call->client)->reach;
-    if (s->served.watching)
-        return REACH_COMPLETE;
-    if (call->hindered)
-        return REACH_UNCERTAIN;
-    reach_look(reach, s, call->client->place);
-    return reach_since(reach, s, ordering_key(first_key(call)), ordering_op_of(call)->serial.start_us);
+    struct ordering_client *own = ordering_client_of(c);
+    reach_look(&own->reach, c->bank->sim, c->place);
+    for (uint32_t key = 0; key < ORDERING_KEYS; key++)
+        reach_look_key(&own->reach, c->bank->sim, ordering_key(key), &own->replicas[key]);
 }
 
-/* A lock may be out of reach of a resolver. If a replica is silent, any concurrent write can leave the order in doubt. */
-static bool has_rival(const struct ordering_call *call, enum reach_extent reach)
+static enum reach_extent reach_of(const struct ordering_call *call)
+{
+    const struct ordering_client *own = ordering_client_of(call->client);
+    if (sim_of(call)->served.watching)
+        return REACH_COMPLETE;
+    ordering_look(call->client);
+    return reach_since(&own->reach, &own->replicas[first_key(call)], ordering_op_of(call)->serial.start_us);
+}
+
+/* A read whose time is up returns what it has, and that may include the answer of a fallback node for a dead replica. */
+static bool must_be_fresh(const struct ordering_call *call)
+{
+    return call->quorum == ORDERING_DEFAULT &&
+           reach_of(call) >= (call->hindered ? REACH_COMPLETE : REACH_MAJORITY);
+}
+
+/* A put needs more than a read: both replicas of a slot that moves, and a proposer that survives its confirmation. */
+static enum reach_extent reach_of_put(const struct ordering_call *call)
+{
+    enum reach_extent reach = reach_of(call);
+    bool stable =
+        ordering_op_of(call)->serial.start_us >= ordering_client_of(call->client)->reach.stable_from_us;
+    return sim_of(call)->served.watching || (stable && !call->hindered) ? reach : REACH_UNCERTAIN;
+}
+
+/* Whether another request that makes at least such a `change` to the put's key was under way during the put. */
+static bool has_rival(const struct ordering_call *call, enum ordering_change change)
 {
     const struct ordering *o = call->client->bank->ordering;
     const struct ordering_op *put = ordering_op_of(call);
+    for (const struct ordering_op *op = o->ops; op < o->ops + o->count; op++) {
+        bool unfinished = op->outcome == ORDERING_UNKNOWN || op->outcome == ORDERING_NOT_APPLIED;
+        uint64_t end_us = op->serial.end_us ? op->serial.end_us : op->serial.start_us;
+        bool overlaps = end_us + (unfinished ? RIVAL_US : 0) >= put->serial.start_us;
+        if (op != put && op->keys & put->keys && op->change >= change && overlaps)
+            return true;
+    }
+    return false;
+}
+
+/* A node refuses a request that waits for a lock shortly before the request's deadline. */
+static bool is_locked_out(const struct ordering_call *call)
+{
     struct sim *s = sim_of(call);
+    if (s->now_us < ordering_op_of(call)->serial.start_us + TIMEOUT_DEFAULT_US / 2)
+        return false;
     for (uint32_t i = 1; i <= s->config.nodes; i++) {
         const struct row *row = sim_store_row(sim_store(s, i), ordering_key(first_key(call)));
         if (row && row_is_locked(row))
             return true;
     }
-    for (const struct ordering_op *op = o->ops; op < o->ops + o->count; op++) {
-        uint64_t end_us = op->serial.end_us ? op->serial.end_us : op->serial.start_us;
-        bool unfinished = op->outcome == ORDERING_UNKNOWN || op->outcome == ORDERING_NOT_APPLIED;
-        bool overlaps = end_us + (unfinished ? RIVAL_US : 0) >= put->serial.start_us;
-        if (op != put && op->keys & put->keys && overlaps &&
-            (reach != REACH_COMPLETE || op->keys != put->keys))
-            return true;
-    }
-    return false;
+    return has_rival(call, ORDERING_LOCKS);
 }
 
 /* The put's clock was so far behind that the nodes refuse its confirmation as too old. */
@@ -200,7 +228,7 @@ static void verify_acknowledgements(const struct ordering_call *call, const stru
         return;
     if (acks.nodes < quorum && quorum > 1)
         violated(call, "marked", key, "is unordered, and fewer than W nodes have acknowledged it");
-    if (acks.chosen_at && reach_of(call) != REACH_UNCERTAIN)
+    if (acks.chosen_at && reach_of_put(call) != REACH_UNCERTAIN)
         violated(call, "marked", key, "is unordered although a majority has acknowledged it as in order");
 }
 
@@ -215,11 +243,12 @@ static void verify_mark(const struct ordering_call *call, const struct kv_result
     } else if (call->quorum == ORDERING_STRICT) {
         violated(call, "marked", key, "is strict, but is reported as unordered");
     } else if (call->quorum == ORDERING_DEFAULT) {
-        enum reach_extent reach = reach_of(call);
-        if (s->served.watching && !(ring_has_changed(call) && has_rival(call, REACH_MAJORITY)))
+        enum reach_extent reach = reach_of_put(call);
+        bool races = has_rival(call, ORDERING_WRITES);
+        if (s->served.watching && !(races && ring_has_changed(call)))
             violated(call, "marked", key, "is unordered although there was no fault");
-        else if (!s->served.watching && reach != REACH_UNCERTAIN && !has_rival(call, reach) &&
-                 !is_outdated(call, r))
+        else if (!s->served.watching && reach != REACH_UNCERTAIN && !(races && reach == REACH_MAJORITY) &&
+                 !is_locked_out(call) && !is_outdated(call, r))
             violated(call, "marked", key, "is unordered although a majority of the replicas was reachable");
     }
 }
@@ -267,9 +296,7 @@ void ordering_on_get(const struct kv_result *r, void *arg)
         if (call->quorum == ORDERING_STRICT)
             op.outcome = ORDERING_ORDERED;
         else
-            op.outcome = call->quorum != ORDERING_DEFAULT || reach_of(call) == REACH_UNCERTAIN
-                             ? ORDERING_SLOPPY_READ
-                             : ORDERING_MAJORITY_READ;
+            op.outcome = must_be_fresh(call) ? ORDERING_MAJORITY_READ : ORDERING_SLOPPY_READ;
     }
     end_call(call, &op, r->message);
 }

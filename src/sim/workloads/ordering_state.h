@@ -43,6 +43,7 @@ struct ordering_client {
     uint32_t pending;
     struct ordering_sight sights[ORDERING_KEYS];
     struct reach reach;
+    struct reach_key replicas[ORDERING_KEYS];
     struct kv_session *session;          /* NULL: the client uses none. */
     uint64_t session_hlc[ORDERING_KEYS]; /* The newest versions that the session has read or written. */
 };
@@ -90,6 +91,9 @@ void ordering_claim(struct ordering_call *call, const struct kv_stamp *lock_ids)
 
 /* ordering_results.c */
 void ordering_trace(const struct ordering_call *call, const char *message);
+
+/* Updates what the client can reach. */
+void ordering_look(struct bank_client *c);
 void ordering_on_put(const struct kv_result *r, void *arg);
 void ordering_on_get(const struct kv_result *r, void *arg);
 void ordering_on_page(const struct kv_scan_page *page, void *arg);

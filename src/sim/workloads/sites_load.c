@@ -8,6 +8,7 @@
 #include "model/majority.h"
 #include "sim/world/internal.h"
 #include "sim/world/kv.h"
+#include "sim/world/look.h"
 #include "sim/plan.h"
 #include "sim/world/rings.h"
 #include "sim/world/sites.h"
@@ -43,6 +44,7 @@ struct sites_load {
     struct sim_timer timer;
     struct sim_kv *clients[SITES_COUNT];
     bool calm;
+    uint64_t served_from_us; /* UINT64_MAX while the cluster is forming. */
     uint64_t gap_us, until_us;
     uint32_t key_count, request_count, pending;
     struct near_key keys[KEYS_MAX];
@@ -211,7 +213,8 @@ static void judge_local(struct sites_load *l, const struct near_request *request
                  request->key->name, site, disks, needed);
     bool fast = s->config.delay_max_us <= FAST_MAX_US && s->config.disk_max_us <= FAST_MAX_US;
     bool waited = fast && r->us >= 2 * s->config.site_delay_us;
-    if (l->calm && (waited || (r->status != KV_OK && r->status != KV_E_NOT_FOUND)))
+    if (l->calm && request->began_us >= l->served_from_us &&
+        (waited || (r->status != KV_OK && r->status != KV_E_NOT_FOUND)))
         violated(l, "local", request->key,
                  "a local %s of %s in %s ended as %s after %u us, although nothing failed there",
                  request->puts ? "put" : "get", request->key->name, site, kv_error_word(r->status), r->us);
@@ -246,9 +249,20 @@ static void on_result(const struct kv_result *r, void *arg)
 
 /* ---- requests ---- */
 
+/* A cluster that is still forming refuses local requests, although nothing has failed. */
+static bool has_formed(struct sim *s)
+{
+    for (uint32_t i = 1; i <= s->config.founders; i++)
+        if (sim_member(s, i) && !(sim_node(s, i) && sim_look_ready(sim_node(s, i), 1000000 + s->now_us)))
+            return false;
+    return sim_ring(s) != NULL;
+}
+
 static void submit(struct sites_load *l, uint32_t site)
 {
     struct sim *s = l->sim;
+    if (l->served_from_us == UINT64_MAX && has_formed(s))
+        l->served_from_us = s->now_us + CLIENT_REDIAL_MAX_US;
     struct near_request *request = &l->requests[l->request_count++];
     bool puts = l->key_count < KEYS_MAX && (l->key_count == 0 || prng_below(&s->prng, 5) < 2);
     struct near_key *key = &l->keys[puts ? l->key_count++ : prng_below(&s->prng, l->key_count)];
@@ -306,6 +320,7 @@ struct sites_load *sites_load_create(struct sim *s, uint64_t us, bool calm)
     struct sites_load *l = sim_must(calloc(1, sizeof *l));
     l->sim = s;
     l->calm = calm;
+    l->served_from_us = has_formed(s) ? 0 : UINT64_MAX;
     l->gap_us = us / REQUESTS + 1;
     l->until_us = s->now_us + us;
     l->timer = (struct sim_timer){.fire = fire, .embedded = true};
