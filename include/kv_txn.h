@@ -105,7 +105,7 @@ enum kv_txn_outcome {
     /* Nothing is written, nor will be. `status` gives the reason, for example KV_E_UNAVAILABLE, KV_E_UNSUPPORTED (a member
      * runs an older release) or KV_E_WRONG_TYPE (a key is a causal key, a counter or a set of kv_causal.h). */
     KV_TXN_NOT_APPLIED,
-    KV_TXN_UNKNOWN, /* KV_E_TIMEOUT. Either all writes take effect or none does; a consistent read shows which. */
+    KV_TXN_UNKNOWN, /* KV_E_TIMEOUT. Either all writes take effect or none does. kv_update.h explains how to learn which. */
 };
 
 struct kv_txn_result {

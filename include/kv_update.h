@@ -16,7 +16,12 @@
  * KV_E_WRONG_TYPE: the key is a causal key, a counter or a set (kv_causal.h), and the update builds on its value, tests its
  * version or asks for `before`.
  * An update whose node dies is sent to another one, and is applied once. KV_E_TIMEOUT: that could not be made sure of in
- * time; it may have been applied, once at most, and a get tells. KV_E_UNAVAILABLE: nothing was done. */
+ * time; it may have been applied, or may still be, once at most. KV_E_UNAVAILABLE: nothing was done.
+ *
+ * After KV_E_TIMEOUT, not even a strict get proves that the write has failed. Use KV_IF_STAMP, and repeat the write until it returns
+ * KV_OK or KV_E_CONDITION. docs/guarantees.md, "After a timeout", covers absent keys and writes without a condition.
+ *
+ * A plain get may show an update that is then refused. A strict get never does. */
 #ifndef KV_UPDATE_H
 #define KV_UPDATE_H
 

@@ -22,6 +22,7 @@
     X(clock_back, "the clock's floor is forgotten over a restart")                                        \
     X(retry_new_stamp, "a retry of a put mints a new timestamp")                                          \
     X(no_stamp_round, "a strict put skips its version round and its confirmation")                        \
+    X(timeout_is_failure, "a put that timed out is said to have done nothing")                            \
     X(wrong_store, "a wiped store is taken for the member that it was")                                   \
     X(stale_incarnation, "gossip of an older incarnation is believed")                                    \
     X(no_refutation, "a suspect says nothing")                                                            \

@@ -48,7 +48,8 @@ const char *const run_invariant_texts[] = {
     "after all faults have ended, long version vectors are pruned, in runs with a short grace period",
     "a session never gets an older version than it has read or written, and can read again after all faults",
     "transactions, conditional writes, ordered puts and strict gets are strictly serializable",
-    "a plain get, a scan or a watcher never sees a lock, or a write of a transaction that has not committed",
+    "a plain get, a scan or a watcher never sees a lock, or an uncommitted write of a transaction on several "
+    "keys",
     "after all faults have ended, the nodes remove all locks, and every client can commit a transaction",
     "a plain read that can reach a majority returns the latest ordered write or a newer one",
     "an ordered put is on a majority of the replicas, and a put is unordered only for a reason",

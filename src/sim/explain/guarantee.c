@@ -47,7 +47,7 @@ static const struct guarantee guarantees[] = {
     {"serial", "Transactions are not strictly serializable",
      "All transactions must appear to run one at a time, each at some moment between its start and its end."},
     {"isolated", "An unfinished transaction was visible",
-     "A plain read must never return a lock, or a write of a transaction that has not committed."},
+     "A plain read must never return a lock, or an uncommitted write of a transaction on several keys."},
     {"unlocked", "A key stayed locked",
      "After all faults have ended, the nodes must remove abandoned locks, and every client must be able to "
      "commit."},

@@ -89,6 +89,9 @@
     X(hint_dies_with_node)           \
     X(only_temporary_replicas)       \
     X(update_comes_again)            \
+    X(refused_write_is_read)         \
+    X(timeout_is_fenced)             \
+    X(timeout_is_repeated)           \
     X(slow_replica_is_read)          \
     X(far_conditional_writes)        \
     X(rival_coordinators)            \

@@ -1,0 +1,100 @@
+#!/usr/bin/env bash
+# Conditional writes that only their proposer has accepted. A strict read never shows such a write if it is then refused, and the
+# recipes of docs/guarantees.md, "After a timeout", settle its outcome.
+# shellcheck source=tests/cluster/lib.sh
+. "$(dirname "$0")/../lib.sh"
+
+at() { kvcli -n "$(addr_of "$1")" --via "$(addr_of "$1")" "${@:2}"; }
+mute() { printf "fault drop --from n$1 --to n%s\n" "${@:2}" | kvcli >/dev/null; }
+unmute() { printf 'fault clear --to n%s\n' "$@" | kvcli >/dev/null; }
+redis() { redis-cli -p "$(redis_port 2)" "$@"; }
+post() { curl -s -o /dev/null -w '%{http_code}' "127.0.0.1:$(http_port 2)/txn" -d "$1"; }
+has_accepted() { [ "$(at 1 get "$1" --local)" = "$2" ]; }
+
+# Sets $keys to so many unused keys whose replicas are n1, n2 and n3.
+serial=0
+choose_keys() {
+    keys=()
+    while [ ${#keys[@]} -lt "$1" ]; do
+        serial=$((serial + 1))
+        [[ $(kvcli where "k$serial" | grep '^homes') == *n4* ]] || keys+=("k$serial")
+    done
+}
+
+# For two seconds after a round, n1 skips the next prepare, and so accepts a write that nobody else hears of. A slow machine can
+# miss that period, so the callers try again.
+prepare_rounds() {
+    local key
+    for key in "${keys[@]}"; do at 1 expire "$key" 9000; done
+}
+
+stage_rivals() {
+    unmute 1 2 3 4
+    choose_keys 1
+    prepare_rounds
+    mute 1 2 3
+    start_job at 1 txn if "${keys[0]}" absent put "${keys[0]}" first
+    for _ in {1..50}; do has_accepted "${keys[0]}" first && return; done
+    return 1
+}
+
+# The first three keys have the value 100, and the other three are absent.
+stage_timeouts() {
+    local i adders=()
+    unmute 1 2 3 4
+    cluster wait alive 1
+    choose_keys 6
+    for i in 0 1 2; do at 1 add "${keys[i]}" 100 || return; done
+    prepare_rounds
+    mute 1 2 3 4
+    for i in {0..5}; do
+        start_job at 1 --timeout 150 add "${keys[i]}" 1
+        adders+=("$job")
+    done
+    for i in {0..5}; do
+        wait "${adders[i]}"
+        [ $? = 4 ] && has_accepted "${keys[i]}" $((i < 3 ? 101 : 1)) || return
+    done
+}
+
+up undecided --nodes 4
+
+within 30 stage_rivals || die "n1 alone accepts a write"
+key=${keys[0]}
+mute 2 1
+run at 2 expire "$key" 9 # The promise of this round keeps read repair from spreading the first write.
+mute 3 4                 # The reader's majority must include n1.
+soon_exits "a strict read returns the undecided write" 0 '^first$' at 4 get "$key" --strict
+soon_exits "the read has decided that write, so its rival is refused" 5 'is first' at 2 txn if "$key" absent put "$key" second
+unmute 1 2 3 4
+wait "$job"
+matches "the write that was read succeeds or times out" '^[04]$' $?
+
+within 30 stage_timeouts || die "six additions time out, and n1 alone has them"
+must cluster kill 1
+unmute 2 3 4
+soon "kvcli fences a value" 30 kvcli txn if "${keys[0]}" = 100 put "${keys[0]}" 100
+soon "kvcli fences an absent key" 30 kvcli txn if "${keys[3]}" absent del "${keys[3]}"
+printf -v body '{"conditions":[{"key":"%s","value":"100"}],"writes":[{"key":"%s","value":"100"}]}' "${keys[1]}" "${keys[1]}"
+soon_exits "HTTP fences a value" 0 200 post "$body"
+printf -v body '{"conditions":[{"key":"%s","exists":false}],"writes":[{"key":"%s","delete":true}]}' "${keys[4]}" "${keys[4]}"
+soon_exits "HTTP fences an absent key" 0 200 post "$body"
+soon_exits "Redis fences a value" 0 '^OK$' redis SET "${keys[2]}" 100 IFEQ 100 KEEPTTL
+soon_exits "Redis fences an absent key" 0 '^1$' \
+    redis EVAL "return redis.call('SET', KEYS[1], '', 'NX') and redis.call('DEL', KEYS[1])" 1 "${keys[5]}"
+must cluster start 1
+must cluster kill 3 # Every majority now includes n1.
+for i in 0 1 2; do
+    soon_exits "value $i is unchanged after n1 has returned" 0 '^100$' at 1 get "${keys[i]}" --strict
+    soon_exits "absent key $i is still absent" 1 '' at 1 get "${keys[i + 3]}" --strict
+done
+
+exits "a transaction with a receipt times out after its commit" 4 abandoned \
+    kvcli txn --crash-after commit if done/1 absent put done/1 1 put paid 10
+soon_exits "its repetition finds the receipt" 5 done/1 kvcli txn if done/1 absent put done/1 1 put paid 10
+soon_exits "a repetition over HTTP does too" 0 412 \
+    post '{"conditions":[{"key":"done/1","exists":false}],"writes":[{"key":"done/1","value":"1"},{"key":"paid","value":"10"}]}'
+soon_exits "a Redis script is repeated until it finds its receipt" 0 '^$' \
+    redis EVAL "return redis.call('SET', KEYS[1], 1, 'NX') and redis.call('INCR', KEYS[2])" 2 done/2 paid
+equals "each write was applied once" 11 "$(kvcli get paid --strict)"
+done_testing
