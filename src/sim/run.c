@@ -86,7 +86,7 @@ static bool is_ready(struct sim *s, void *arg)
 {
     const struct run *r = arg;
     for (uint32_t i = 1; i <= r->founders; i++)
-        if (!sim_node(s, i) || !sim_look_ready(sim_node(s, i), 1000000 + s->now_us))
+        if (!sim_node(s, i) || !sim_look_ready(sim_node(s, i), sim_mono_us(s, i)))
             return false;
     return run_settled(s, arg);
 }

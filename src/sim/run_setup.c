@@ -10,6 +10,7 @@
 
 #define LOSSY_BANK_EVERY 8u /* One bank run in this many may lose acknowledged commits. */
 #define SITES_EVERY      3u /* One swarm run in this many has data centres. */
+#define SLEEPS_EVERY     3u /* One run in this many may have machines that sleep, or clocks with a wrong rate. */
 
 /* Some classes, not all at once: a cluster in which everything fails shows little. */
 static uint64_t choose_classes(struct prng *prng, uint64_t from)
@@ -60,11 +61,21 @@ bool run_has_datacenters(const struct run_config *config)
     return !config->scenario && (config->datacenters || named || drawn);
 }
 
+/* The course and the manual quote seeds of the plain workload, which therefore has these faults only if they are named. */
+static bool has_machine_faults(const struct run_config *config)
+{
+    struct prng prng;
+    prng_init(&prng, config->seed ^ UINT64_C(0x51ee9));
+    return config->classes != FAULT_ALL ||
+           (config->workload != WORKLOAD_PLAIN && prng_below(&prng, SLEEPS_EVERY) == 0);
+}
+
 /* Unless the user names them, only swarm runs have the faults that strike a whole cluster. */
 static uint64_t allowed_classes(const struct run_config *config)
 {
     bool is_preset = config->classes == FAULT_ALL && config->workload != WORKLOAD_SWARM;
-    return config->classes & ~FAULT_OF_SITES & ~(is_preset ? FAULT_BIT(DEATH) | FAULT_BIT(SNAPSHOTS) : 0);
+    return config->classes & ~FAULT_OF_SITES & ~(has_machine_faults(config) ? 0 : FAULT_OF_MACHINES) &
+           ~(is_preset ? FAULT_BIT(DEATH) | FAULT_BIT(SNAPSHOTS) : 0);
 }
 
 static void choose_faults(struct run *r, struct prng *prng, bool datacenters)

@@ -29,6 +29,10 @@
     X(ZONE_OUTAGE, "zone_outages", "processes killed together with their zone")                \
     X(STOP, "stops", "processes stopped gracefully")                                           \
     X(PAUSE, "pauses", "processes paused")                                                     \
+    X(SLEEP, "sleeps", "sleeps of a node's machine")                                           \
+    X(CLIENT_SLEEP, "client_sleeps", "sleeps of a machine with clients")                       \
+    X(CLUSTER_SLEEP, "cluster_sleeps", "sleeps of the whole cluster")                          \
+    X(CLOCK_RATE, "clock_rates", "monotonic clocks that ran too fast or slow")                 \
     X(RESTART, "restarts", "processes started again")                                          \
     X(MOVED, "moved", "processes started at another address")                                  \
     X(HEDGE, "hedges", "reads hedged")                                                         \

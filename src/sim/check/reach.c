@@ -31,7 +31,7 @@ static bool is_new(const struct reach *reach, const struct sim *s, uint32_t node
 static bool reaches_side(const struct reach *reach, struct sim *s, uint32_t node)
 {
     const struct node *n = sim_node(s, node);
-    if (!is_new(reach, s, node) && !sim_look_ready(n, 1000000 + s->now_us))
+    if (!is_new(reach, s, node) && !sim_look_ready(n, sim_mono_us(s, node)))
         return false;
     for (uint32_t peer = 1; peer <= s->config.nodes; peer++) {
         if (peer == node || !(reach->side >> peer & 1))

@@ -42,7 +42,7 @@ bool run_settled(struct sim *s, void *run)
     const struct run *r = run;
     uint32_t viewer, member;
     for (uint32_t i = 1; i <= r->nodes; i++)
-        if (is_member(r, i) && !sim_look_ready(sim_node(s, i), 1000000 + s->now_us))
+        if (is_member(r, i) && !sim_look_ready(sim_node(s, i), sim_mono_us(s, i)))
             return false;
     return sim_ring(s) && !misjudged(r, &viewer, &member);
 }

@@ -157,6 +157,10 @@ static const char *const fault_phrases[FAULT_CLASSES] = {
     [FAULT_RETIRE] = "is in a data centre that is asked to retire",
     [FAULT_DEATH] = "is destroyed, alone or with its site, and stays in the ring",
     [FAULT_SNAPSHOTS] = "all nodes are going to restart from snapshots, and run",
+    [FAULT_SLEEP] = "sleeps",
+    [FAULT_CLIENT_SLEEP] = "a third of the clients sleep",
+    [FAULT_CLUSTER_SLEEP] = "all nodes sleep",
+    [FAULT_RATE] = "has a monotonic clock with a wrong rate",
 };
 
 static void describe_crash_time(const struct plan_step *step, const struct journal *journal, struct buf *out)
@@ -175,7 +179,8 @@ static void describe_fault(const struct plan *plan, const struct plan_step *step
                            const struct journal *journal, struct buf *out)
 {
     enum fault_class fault = step->fault;
-    if (fault == FAULT_PARTITION || fault == FAULT_RING || fault == FAULT_JOIN || fault == FAULT_SNAPSHOTS) {
+    if (fault == FAULT_PARTITION || fault == FAULT_RING || fault == FAULT_JOIN || fault == FAULT_SNAPSHOTS ||
+        fault == FAULT_CLIENT_SLEEP || fault == FAULT_CLUSTER_SLEEP) {
         text_printf(out, "%s", fault_phrases[fault]);
     } else if (fault <= FAULT_CLOG && fault != FAULT_PARTIAL) {
         text_printf(out, "%s ", fault_phrases[fault]);

@@ -120,6 +120,9 @@
     X(races_without_a_verdict)       \
     X(cold_start_wrong_clock)        \
     X(cluster_is_ahead)              \
+    X(proposer_sleeps)               \
+    X(cluster_sleeps)                \
+    X(round_outlasts_sleep)          \
     X(all_clocks_step)               \
     X(slow_home_is_updated)          \
     X(one_replica_answers)           \

@@ -253,7 +253,7 @@ static void on_result(const struct kv_result *r, void *arg)
 static bool has_formed(struct sim *s)
 {
     for (uint32_t i = 1; i <= s->config.founders; i++)
-        if (sim_member(s, i) && !(sim_node(s, i) && sim_look_ready(sim_node(s, i), 1000000 + s->now_us)))
+        if (sim_member(s, i) && !(sim_node(s, i) && sim_look_ready(sim_node(s, i), sim_mono_us(s, i))))
             return false;
     return sim_ring(s) != NULL;
 }

@@ -138,6 +138,7 @@ struct sim_setup *sim_setup(struct sim *s, uint32_t node);
 
 /* How far the wall clock of a node is ahead of virtual time. */
 int64_t sim_clock_offset_ms(const struct sim *s, uint32_t node);
+uint64_t sim_mono_us(const struct sim *s, uint32_t node);
 
 /* A name that stands for all nodes, as a service's does: one that runs answers, whichever. */
 #define SIM_ANYBODY ((struct addr){"anybody", 1})

@@ -17,14 +17,20 @@
 #define AT_NEW_RINGS                                                                             \
     (FAULT_BIT(CRASH) | FAULT_BIT(POWER) | FAULT_BIT(STOP) | FAULT_BIT(PAUSE) | FAULT_BIT(CUT) | \
      FAULT_BIT(ONE_WAY) | FAULT_BIT(PARTITION) | FAULT_BIT(PARTIAL) | FAULT_BIT(CLOG) |          \
-     FAULT_BIT(SLOW_DISK))
+     FAULT_BIT(SLOW_DISK) | FAULT_BIT(SLEEP))
 
 /* ---- beginning ---- */
 
 static bool is_process_fault(enum fault_class c)
 {
     return c == FAULT_CRASH || c == FAULT_POWER || c == FAULT_STOP || c == FAULT_PAUSE || c == FAULT_WIPE ||
-           c == FAULT_REFUSED_DISK || c == FAULT_RESTORE || c == FAULT_MOVE || c == FAULT_ZONE;
+           c == FAULT_REFUSED_DISK || c == FAULT_RESTORE || c == FAULT_MOVE || c == FAULT_ZONE ||
+           c == FAULT_SLEEP;
+}
+
+static bool is_machine_fault(enum fault_class c)
+{
+    return FAULT_OF_MACHINES >> c & 1;
 }
 
 /* Whether something has been done to the node's process that is not over. */
@@ -235,6 +241,8 @@ static void wind_up(struct faults *f, struct fault *one)
         sim_setup(f->sim, one->a)->drift_ppm = 0;
     if (one->class == FAULT_PAUSE)
         sim_resume(f->sim, one->a);
+    if (is_machine_fault(one->class))
+        machine_fault_end(f, one);
     if (one->class == FAULT_RESTORE)
         put_back(f, one->a);
     faults_shape(f);
@@ -286,13 +294,16 @@ static void begin(struct faults *f, struct fault one)
         (one.class == FAULT_DAMAGE &&
          (f->wiped || sim_unmended(f->sim) || !sim_ring(f->sim) || !sim_member(f->sim, one.a))))
         return;
-    if (one.class >= FAULT_FACTOR && !cluster_fault_begin(f, &one))
+    if (one.class >= FAULT_FACTOR && !is_machine_fault(one.class) && !cluster_fault_begin(f, &one))
         return;
     one.active = true;
     *place = one;
     sim_say(f->sim, one.a, "fault begins: %s (%u-%u, %lld) for %.3f s", fault_word(one.class), one.a, one.b,
             (long long)one.amount, (double)(one.until_us - sim_now_us(f->sim)) / 1e6);
-    strike(f, &one);
+    if (is_machine_fault(one.class))
+        machine_fault_begin(f, &one);
+    else
+        strike(f, &one);
     faults_shape(f);
     if (one.class == FAULT_REFUSED_DISK)
         (void)sim_start(f->sim, one.a); /* the service manager tries, and fails */
@@ -336,7 +347,7 @@ static int64_t draw_amount(struct sim *s, enum fault_class c)
     case FAULT_FACTOR: return (int64_t)sim_between(s, 0, 5);
     case FAULT_DEATH:
     case FAULT_SNAPSHOTS: return (int64_t)sim_between(s, 0, 1);
-    default: return 0;
+    default: return is_machine_fault(c) ? machine_fault_amount(s, c) : 0;
     }
 }
 
@@ -368,8 +379,11 @@ void faults_draw(struct faults *f, uint64_t classes)
     enum fault_class c;
     if (!enabled)
         return;
+    uint64_t range = enabled >> FAULT_SLEEP    ? FAULT_CLASSES
+                     : enabled >> FAULT_FACTOR ? FAULT_SLEEP
+                                               : FAULT_FACTOR;
     do
-        c = (enum fault_class)prng_below(&s->prng, enabled >> FAULT_FACTOR ? FAULT_CLASSES : FAULT_FACTOR);
+        c = (enum fault_class)prng_below(&s->prng, range);
     while (!(enabled >> c & 1u));
     struct fault one = {.class = c};
     bool link = c <= FAULT_CLOG;
@@ -519,4 +533,5 @@ void faults_heal(struct faults *f)
         sim_resume(f->sim, i);
         faults_revive(f, i);
     }
+    machine_faults_await_clients(f->sim);
 }

@@ -43,7 +43,11 @@
     X(FACTOR, "factor", "a data centre is given another replication factor", FACTOR)                       \
     X(RETIRE, "retire", "a data centre is retired", RETIRE)                                                \
     X(DEATH, "death", "a machine or a site is lost, and removed only at the end; once a run", ABANDONED)   \
-    X(SNAPSHOTS, "snapshots", "all nodes start from snapshots of their disks; once a run", SNAPSHOTS)
+    X(SNAPSHOTS, "snapshots", "all nodes start from snapshots of their disks; once a run", SNAPSHOTS)      \
+    X(SLEEP, "sleep", "a node's machine sleeps, and its monotonic clock stands still", SLEEP)              \
+    X(CLIENT_SLEEP, "client_sleep", "a machine with a third of the clients sleeps", CLIENT_SLEEP)          \
+    X(CLUSTER_SLEEP, "all_sleep", "all nodes sleep at once, and some or all clients", CLUSTER_SLEEP)       \
+    X(RATE, "rate", "a monotonic clock is up to 5 % too fast or slow", CLOCK_RATE)
 
 enum fault_class {
 #define FAULT_ENUM(name, word, text, shows) FAULT_##name,
@@ -54,6 +58,8 @@ enum fault_class {
 #define FAULT_BIT(name) (UINT64_C(1) << FAULT_##name)
 #define FAULT_ALL       ((UINT64_C(1) << FAULT_CLASSES) - 1)
 
+#define FAULT_OF_MACHINES \
+    (FAULT_BIT(SLEEP) | FAULT_BIT(CLIENT_SLEEP) | FAULT_BIT(CLUSTER_SLEEP) | FAULT_BIT(RATE))
 #define FAULT_OF_SITES (FAULT_BIT(FACTOR) | FAULT_BIT(RETIRE))
 #define FAULT_LOSSY                                                                                    \
     (FAULT_BIT(WIPE) | FAULT_BIT(REMOVE) | FAULT_BIT(RESTORE) | FAULT_BIT(DAMAGE) | FAULT_BIT(POWER) | \

@@ -48,8 +48,16 @@ void faults_shape(struct faults *f);
 /* Whether the data centre of `node` has more staying members than replicas. */
 bool faults_can_spare(const struct faults *f, uint32_t node);
 
-/* The classes from FAULT_FACTOR on, which concern a whole site or cluster. Returns false if the fault does not apply. */
+/* The classes from FAULT_FACTOR to FAULT_SNAPSHOTS, which concern a whole site or cluster. Returns false if the fault does not apply. */
 bool cluster_fault_begin(struct faults *f, const struct fault *one);
 void cluster_fault_restart(struct faults *f); /* Ends FAULT_SNAPSHOTS. */
+
+/* The classes of FAULT_OF_MACHINES. The amount of a sleep is 1 if only the wall clock shows it, and 0 otherwise. */
+int64_t machine_fault_amount(struct sim *s, enum fault_class c);
+void machine_fault_begin(struct faults *f, const struct fault *one);
+void machine_fault_end(struct faults *f, const struct fault *one);
+
+/* A sleeping client's events are already scheduled for the end of the sleep, so that sleep cannot be cut short. */
+void machine_faults_await_clients(struct sim *s);
 
 #endif

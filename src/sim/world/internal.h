@@ -18,6 +18,7 @@
 #include "sim/check/health.h"
 #include "sim/world/kv.h"
 #include "sim/world/look.h"
+#include "sim/world/machine_clock.h"
 #include "sim/world/observe.h"
 #include "sim/check/served.h"
 #include "sim/world/overload.h"
@@ -112,6 +113,7 @@ struct dial {
 struct process {
     uint32_t index;
     struct sim_setup setup;
+    struct machine_clock clock;
     struct sim_store *store;
     struct node *node; /* NULL: not running */
     uint64_t serial;   /* of the process */
@@ -237,6 +239,7 @@ struct sim {
     struct caller clients[SIM_CLIENTS_MAX + 1];
     uint32_t client_count;
     uint32_t kv_count;
+    struct machine_clock client_machines[SIM_CLIENT_MACHINES];
     struct observation *observation; /* NULL: the run has no observer. */
     struct list calls;
     uint64_t next_call;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/number.h"
 #include "model/majority.h"
 #include "sim/world/internal.h"
 #include "sim/check/retired.h"
@@ -24,6 +25,7 @@ struct sim_kv {
     void (*sent)(const struct message *m, void *arg);
     void *sent_arg;
     uint64_t paused_until_us;
+    const struct machine_clock *clock;
 };
 
 struct dialling {
@@ -37,6 +39,19 @@ struct dialling {
 
 static void pump(struct sim_kv *kv);
 
+static uint64_t mono_us(const struct sim_kv *kv)
+{
+    return machine_clock_mono_us(kv->clock, kv->sim->now_us);
+}
+
+/* As kv_awake_us. A workload that submits a request during a sleep wakes the machine for that moment. */
+static uint64_t awake_us(struct sim_kv *kv)
+{
+    struct now now = machine_clock_read(kv->clock, kv->sim->now_us, SIM_WALL_MS + kv->sim->now_us / 1000);
+    (void)client_notice_sleep(kv->core, now);
+    return now.mono_us;
+}
+
 static void fire_dial(struct sim *s, struct sim_timer *t)
 {
     list_remove(&((struct dialling *)t)->link);
@@ -47,11 +62,11 @@ static void fire_dial(struct sim *s, struct sim_timer *t)
         return;
     struct process *to = process_at(s, &d.addr);
     if (!to || net_stalls(s, kv->place, to->index) || net_stalls(s, to->index, kv->place)) {
-        client_lost(kv->core, s->now_us, d.slot, "refused");
+        client_lost(kv->core, mono_us(kv), d.slot, "refused");
     } else {
         kv->conns[d.slot] = net_connect(
             s, (struct end){.kv = kv, .party = kv->party, .place = kv->place, .member = d.slot}, to->index);
-        client_connected(kv->core, s->now_us, d.slot);
+        client_connected(kv->core, mono_us(kv), d.slot);
     }
     pump(kv);
 }
@@ -148,23 +163,25 @@ static void pump(struct sim_kv *kv)
     if (deadline_us == UINT64_MAX)
         sim_cancel(kv->sim, &kv->tick);
     else
-        sim_schedule(kv->sim, &kv->tick, deadline_us > kv->sim->now_us ? deadline_us : kv->sim->now_us + 1);
+        sim_schedule(kv->sim, &kv->tick, machine_clock_due_us(kv->clock, kv->sim->now_us, deadline_us));
 }
 
 static bool waits_for_resume(struct sim_kv *kv, struct sim_timer *t)
 {
-    if (kv->sim->now_us >= kv->paused_until_us)
+    uint64_t until_us = max_u64(kv->paused_until_us, kv->clock->wakes_us);
+    if (kv->sim->now_us >= until_us)
         return false;
-    sim_schedule(kv->sim, t, kv->paused_until_us);
+    sim_schedule(kv->sim, t, until_us);
     return true;
 }
 
 static void fire_tick(struct sim *s, struct sim_timer *t)
 {
+    (void)s;
     struct sim_kv *kv = container_of(t, struct sim_kv, tick);
     if (waits_for_resume(kv, t))
         return;
-    client_tick(kv->core, s->now_us);
+    client_tick(kv->core, awake_us(kv));
     pump(kv);
 }
 
@@ -187,19 +204,21 @@ bool sim_kv_defers(struct sim *s, struct sim_kv *kv, struct sim_timer *t, enum m
 
 void sim_kv_message(struct sim *s, struct sim_conn *c, struct message *m)
 {
+    (void)s;
     struct sim_kv *kv = c->ends[0].kv;
-    client_message(kv->core, s->now_us, c->ends[0].member, m);
+    client_message(kv->core, awake_us(kv), c->ends[0].member, m);
     pump(kv);
 }
 
 void sim_kv_conn_lost(struct sim *s, struct sim_conn *c)
 {
+    (void)s;
     struct sim_kv *kv = c->ends[0].kv;
     uint32_t slot = c->ends[0].member;
     if (kv->conns[slot] != c)
         return;
     kv->conns[slot] = NULL;
-    client_lost(kv->core, s->now_us, slot, "closed by the node");
+    client_lost(kv->core, mono_us(kv), slot, "closed by the node");
     pump(kv);
 }
 
@@ -214,6 +233,7 @@ struct sim_kv *sim_kv_create(struct sim *s)
     if (s->processes[1].setup.told.port)
         (void)snprintf(nodes + len, sizeof nodes - len, ",%s:%u", SIM_ANYBODY.host, SIM_ANYBODY.port);
     kv->sim = s;
+    kv->clock = &s->client_machines[s->kv_count % SIM_CLIENT_MACHINES];
     kv->party = SIM_PARTY_CLIENT + s->kv_count++;
     list_init(&kv->diallings);
     list_init(&kv->cores.ready);
@@ -232,7 +252,7 @@ void sim_kv_destroy(struct sim_kv *kv)
     if (!kv)
         return;
     sim_cancel(kv->sim, &kv->tick);
-    client_shutdown(kv->core, kv->sim->now_us);
+    client_shutdown(kv->core, mono_us(kv));
     carry_out(kv);
     while ((done = client_next_done(kv->core)))
         client_done_release(kv->core, done);
@@ -257,13 +277,13 @@ void sim_kv_tell(struct sim_kv *kv, uint32_t node)
 {
     char text[ADDR_TEXT_MAX];
     addr_format(&sim_setup(kv->sim, node)->addr, text);
-    KV_ASSERT(client_add_nodes(kv->core, kv->sim->now_us, text) == KV_OK);
+    KV_ASSERT(client_add_nodes(kv->core, mono_us(kv), text) == KV_OK);
     pump(kv);
 }
 
 int sim_kv_submit(struct sim_kv *kv, const struct client_order *order)
 {
-    int rc = client_submit(kv->core, kv->sim->now_us, order);
+    int rc = client_submit(kv->core, awake_us(kv), order);
     coverage_note(&kv->sim->coverage, features_of(order), kv->sim->active_faults);
     if (rc == KV_OK)
         observe(kv->sim, (struct sim_event){.type = SIM_OPERATION_BEGAN, .party = kv->party, .order = order});
@@ -274,7 +294,7 @@ int sim_kv_submit(struct sim_kv *kv, const struct client_order *order)
 void sim_kv_follow(struct sim_kv *kv, const struct client_following *following)
 {
     struct kv_follower *follower;
-    KV_ASSERT(client_follow(kv->core, kv->sim->now_us, following, &follower) == KV_OK);
+    KV_ASSERT(client_follow(kv->core, awake_us(kv), following, &follower) == KV_OK);
     pump(kv);
 }
 

@@ -33,6 +33,7 @@ bool process_defers(struct sim *s, uint32_t node, struct sim_timer *t, uint64_t 
 static void fire_backlog(struct sim *s, struct process *p)
 {
     p->paused = false;
+    machine_clock_set_state(&p->clock, s->now_us, MACHINE_AWAKE);
     list_each_safe (it, &p->backlog) {
         list_remove(it);
         sim_schedule(s, container_of(it, struct sim_timer, waiting), s->now_us);
@@ -100,6 +101,7 @@ void process_init(struct sim *s, uint32_t index)
 {
     struct process *p = &s->processes[index];
     p->index = index;
+    p->clock.mono_us = 1000000;
     list_init(&p->backlog);
     list_init(&p->cores.ready);
     p->cores.cores = 1;
@@ -351,7 +353,7 @@ void process_step(struct sim *s, struct process *p, const struct event *e)
     KV_ASSERT(p->node && !s->stepping && !p->paused);
     s->stepping = true;
     sim_note(s, p->index, e->type);
-    struct now now = {.mono_us = 1000000 + s->now_us, .wall_ms = wall_ms(s, p)};
+    struct now now = machine_clock_read(&p->clock, s->now_us, wall_ms(s, p));
     node_step(p->node, now, e, &s->out);
     if (p->steps++ % (s->config.check_steps ? s->config.check_steps : SIM_CHECK_STEPS) == 0)
         node_check(p->node);
@@ -371,7 +373,7 @@ void process_step(struct sim *s, struct process *p, const struct event *e)
     if (deadline_us == UINT64_MAX)
         sim_cancel(s, &p->tick);
     else
-        sim_schedule(s, &p->tick, deadline_us > now.mono_us ? deadline_us - 1000000 : s->now_us + 1);
+        sim_schedule(s, &p->tick, machine_clock_due_us(&p->clock, s->now_us, deadline_us));
 }
 
 /* ---- start and end ---- */

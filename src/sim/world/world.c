@@ -106,6 +106,11 @@ int64_t sim_clock_offset_ms(const struct sim *s, uint32_t node)
     return setup->skew_ms + since_us / 1000 * setup->drift_ppm / 1000000;
 }
 
+uint64_t sim_mono_us(const struct sim *s, uint32_t node)
+{
+    return machine_clock_mono_us(&s->processes[node].clock, s->now_us);
+}
+
 struct prng *sim_prng(struct sim *s)
 {
     return &s->prng;
