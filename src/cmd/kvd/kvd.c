@@ -130,6 +130,8 @@ static int make_node(const struct kvd_options *o, const struct boot *boot, const
                                             : ASIDE_AFTER_US,
         .return_within_us = o->return_within_us,
         .purge_interval_us = o->purge_interval_us,
+        .row_age_max_ms = o->row_age_max_ms,
+        .held_percent = o->held_percent,
         .store_id = boot->store_id,
         .generation = boot->generation,
         .hlc_floor = boot->hlc_floor,

@@ -16,6 +16,8 @@ enum {
     KEY_OPEN,
     KEY_LAB,
     KEY_LAB_LINKS,
+    KEY_LAB_GRACE,
+    KEY_LAB_HOLD,
     KEY_SKEW,
     KEY_VALUE_MAX,
     KEY_CACHE,
@@ -164,6 +166,14 @@ static const struct argp_option OPTIONS[] = {
     {"lab-links", KEY_LAB_LINKS, "FILE", 0,
      "Emulate the links to other data centres; needs --lab. Each line of FILE is 'NAME MS', a one-way delay, "
      "or 'NAME cut'. The name * covers all others. Changes to FILE apply at once",
+     0},
+    {"lab-grace", KEY_LAB_GRACE, "SECONDS", 0,
+     "Shorten the grace period of garbage collection, after which a delayed write is refused. It must be the "
+     "same on all nodes; needs --lab (default: 60)",
+     0},
+    {"lab-hold", KEY_LAB_HOLD, "PERCENT", 0,
+     "Do not stream this share of the ring to this node, so that a ring change stays unfinished until the "
+     "node restarts without the option; needs --lab",
      0},
     {"slow-motion", KEY_SLOW_MOTION, "TIMES", 0,
      "Slow down failure detection by this factor, the same on all nodes; needs --lab (default: 1)", 0},
@@ -334,6 +344,10 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_OPEN: o->accept_open = true; break;
     case KEY_LAB: o->lab = true; break;
     case KEY_LAB_LINKS: snprintf(o->lab_links, sizeof o->lab_links, "%s", arg); break;
+    case KEY_LAB_GRACE:
+        o->row_age_max_ms = (uint32_t)flag_number(state, "--lab-grace", arg, 5, ROW_AGE_MAX_MS / 1000) * 1000;
+        break;
+    case KEY_LAB_HOLD: o->held_percent = (uint32_t)flag_number(state, "--lab-hold", arg, 0, 100); break;
     case KEY_SLOW_MOTION:
         o->slow_motion = (uint32_t)flag_number(state, "--slow-motion", arg, 1, SLOW_MOTION_MAX);
         break;
@@ -406,6 +420,10 @@ static void check(const struct kvd_options *o)
         usage("--clock-skew needs --lab");
     if (o->lab_links[0] && !o->lab)
         usage("--lab-links needs --lab");
+    if (o->row_age_max_ms && !o->lab)
+        usage("--lab-grace needs --lab");
+    if (o->held_percent && !o->lab)
+        usage("--lab-hold needs --lab");
     if (o->slow_motion > 1 && !o->lab)
         usage("--slow-motion needs --lab");
 }

@@ -109,6 +109,7 @@ int node_create(const struct node_config *config, struct node **out, char error[
     aside_config(n, config);
     n->purge_interval_us = config->purge_interval_us;
     n->transfer_rate_bytes = config->transfer_rate_bytes;
+    n->held_percent = config->held_percent;
     n->row_age_max_ms = config->row_age_max_ms ? config->row_age_max_ms : ROW_AGE_MAX_MS;
     n->hints_max_bytes = config->hints_max_bytes ? config->hints_max_bytes : HINTS_MAX_BYTES;
     rc = datacenters_config(n, config, error);

@@ -73,6 +73,7 @@ struct node_config {
     /* A row that was read, or whose request began, longer ago than this is refused, and a purge waits for as
      * long: the same on all nodes. 0: ROW_AGE_MAX_MS */
     uint32_t row_age_max_ms;
+    uint32_t held_percent;    /* A lab fault: ring changes never stream this share of the partitions here. */
     uint64_t repair_round_us; /* homes compare everything within this; 0: the default; UINT64_MAX: never */
     uint64_t scrub_us;        /* all rows are read from the disk within this; 0: ENTROPY_SCRUB_US */
     uint64_t

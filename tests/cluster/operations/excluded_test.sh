@@ -5,9 +5,7 @@
 . "$(dirname "$0")/../lib.sh"
 
 EXPECTED_ERRORS='five/n[26]/log.*(is out of the ring|is excluded)'
-# The joiner's share of these values takes over a minute to stream.
-python3 -c 'import os
-for i in range(20000): print(f"item/{i}\t{os.urandom(4096).hex()}")' >"$TMP/items.tsv"
+seq 20000 | sed 's|.*|item/&\t&|' >"$TMP/items.tsv"
 
 status_has() { grep -qE "$1" <<<"$(kvcli --via n1 status)"; }
 health_has() { grep -qE "$1" <<<"$(kvcli --via n1 health 2>&1)"; }
@@ -15,7 +13,7 @@ waits_outside() { health_has 'n2 was unreachable, and is excluded' && ! health_h
 
 up five
 must kvcli load "$TMP/items.tsv"
-KVD_ARGS_n6='--transfer-rate 1' must cluster add --no-wait
+KVD_ARGS_n6='--lab-hold 50' must cluster add --no-wait
 soon "the join begins" 30 status_has '^n6 .* joining'
 must cluster kill 2
 soon "the join excludes the dead member" 60 status_has '^n2 .* excluded'

@@ -6,13 +6,11 @@
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
-# At this pace a share takes some ten seconds.
-export KVD_ARGS='--transfer-rate 1'
-
 done_of() { stat_of "$1" transfer_partitions_done; }
 moving() { [ "$(done_of "$1")" -ge "$2" ]; }
 stable() { kvcli --json status | grep -q '"phase":"stable","queue":\[\]'; }
 members() { kvcli ring --tsv | cut -f1 | paste -sd' '; }
+restart() { must cluster stop "$1"; must cluster start "$1"; }
 # sum_of COUNTER NODE...
 sum_of() {
     local name=$1 i
@@ -24,28 +22,30 @@ up moves --nodes 5
 # kvbench succeeds even if a busy machine has refused some puts.
 loaded() { [ "$(failures_of "$(kvbench --timeout "$DEADLINE_MS" --load --records 20000 --value-size 1000 --clients 8 --pipeline 16 --json)")" = 0 ]; }
 soon "every record is acknowledged" 60 loaded
-start_job kvbench --workload a --records 20000 --value-size 1000 --clients 8 --rate 200 --duration 300 --json --history "$TMP/a.jsonl" >"$TMP/a.json"
+start_job kvbench --workload a --records 20000 --value-size 1000 --clients 8 --rate 200 --duration 900 --json --history "$TMP/a.jsonl" >"$TMP/a.json"
 load=$job
 
 # ---- a sixth joins, and is killed midway ----
 
-start_job cluster add >"$TMP/add" 2>&1
+# Each life of n6 may stream another quarter of the ring, which has over 400 of its partitions. The rate limit lets the kills
+# meet pages that are in flight, and the hold keeps the join unfinished however late the kills come.
+KVD_ARGS='--transfer-rate 1 --lab-hold 75' must cluster add --no-wait
 soon "n6 takes partitions over" 30 eval 'use moves; moving 6 200'
 a_partition=$(($(stat_of 6 transfer_bytes) / $(done_of 6)))
-for round in first second; do
+for held in 50 25; do
     before=$(done_of 6)
     must cluster kill 6
-    # The command also waits for the gateway, and on a busy machine the transfer could end meanwhile.
-    start_job cluster start 6 >"$TMP/start" 2>&1
-    soon "killed for the $round time, it finds what it has of $before partitions" 30 eval 'moving 6 "$before" 2>/dev/null'
+    KVD_ARGS="--transfer-rate 1 --lab-hold $held" must cluster start 6
+    soon "after a kill, it finds what it has of $before partitions" 30 moving 6 "$before"
     sent=$(stat_of 6 transfer_bytes) # for those that came since, and some that are on their way
     between "which is not sent again (bytes)" 0 "$sent" $((($(done_of 6) - before + before / 2) * a_partition * 3 / 2))
-    # On a busy machine, fewer than 100 partitions may have been left.
-    soon "and takes more over" 30 eval 'moving 6 $((before + 100)) || { stable && [[ $(members) = *n6 ]]; }'
+    soon "and takes more over" 30 moving 6 $((before + 100))
 done
 must cluster kill 3
 must cluster wait dead 3
 must cluster start 3
+exits "the join is still held" 0 '"phase":"pending"' kvcli --via n1 --json status
+restart 6
 soon "after a source was away, too, it joins" 90 eval 'stable && [ "$(members)" = "n1 n2 n3 n4 n5 n6" ]'
 soon "with its share of the rows" 30 eval '[ "$(stat_of 6 rows)" -ge 8500 ]' # they are counted now and then
 taken=$(stat_of 6 transfer_bytes)
@@ -53,9 +53,11 @@ between "the last life took a part of them over (bytes)" 1 "$taken" 9500000
 
 # ---- one leaves, and dies before it has given all ----
 
+KVD_ARGS='--lab-hold 50' restart 1
 exits "n2 is to leave" 0 'leave n2: queued' kvcli node leave n2 --no-wait
 soon "others take over from it" 30 eval 'moving 1 30'
 must cluster kill 2
+restart 1
 soon "it is given up, and the others read what it had from each other" 90 eval 'stable && [ "$(members)" = "n1 n3 n4 n5 n6" ]'
 equals "nothing is missing for that" 0 "$(sum_of transfer_partitions_lost 1 3 4 5 6)"
 kill -TERM "$load"

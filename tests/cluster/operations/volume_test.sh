@@ -54,14 +54,11 @@ mv "$DATA/CURRENT" "$DATA/late-0"
 KVD_ARGS="--join $(addr_of 1)" must cluster start 3
 soon "a node that crashed while it moved its store finishes the move" 60 has_id 6
 
-# The large values keep the replacement busy until it is killed.
-for i in $(seq 40); do printf 'large/%s\t%s\n' "$i" "$(head -c 300000 /dev/urandom | base64 -w0)"; done >"$TMP/large.tsv"
-must kvcli load "$TMP/large.tsv"
 is_joining() { [ "$(kvcli --via n1 status --tsv | awk -F'\t' -v id="$1" '$2 == id { print $5, $6 }')" = "$2 joining" ]; }
 lose_replacement() { # ID
     must cluster stop 3
     mv "$DATA" "$TMP/disk"
-    KVD_ARGS='--transfer-rate 1' must cluster start 3
+    KVD_ARGS='--lab-hold 50' must cluster start 3
     within 30 is_joining "$1" alive || die "the replacement begins"
     must cluster kill 3
 }

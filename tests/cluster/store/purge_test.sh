@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Ten thousand keys are deleted while one of their homes is away; it comes back: nothing returns. Then the tombstones
-# themselves go, from all stores. Nothing goes before a minute of waiting. KV_LONG=1 keeps the default intervals.
-# waits
+# themselves go, from all stores. KV_LONG=1 keeps the default intervals.
+# long
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
-[ -n "${KV_LONG:-}" ] || export KVD_ARGS='--purge-interval 1 --repair-interval 20'
+[ -n "${KV_LONG:-}" ] || export KVD_ARGS='--purge-interval 1 --repair-interval 20 --lab-grace 10'
 
 KEYS=10000 COLLECTED_S=120
 [ -z "${KV_LONG:-}" ] || COLLECTED_S=1260
@@ -28,7 +28,7 @@ must cluster wait alive 2
 soon "their homes have all met" 30 no_hints
 run kvcli check "$TMP/gone.tsv"
 matches "nothing returns" " 0 equal, 0 different or failed, $KEYS missing" " $out$err"
-# Two rounds of anti-entropy, and a minute.
+# Two rounds of anti-entropy, and the grace period.
 soon "then the tombstones are gone from all stores, and nothing else is" "$COLLECTED_S" rows_are 3000
 between "by purging (rows)" $((3 * KEYS)) "$(purged)" $((3 * KEYS + 300))
 run kvcli check "$TMP/gone.tsv"

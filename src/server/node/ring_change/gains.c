@@ -170,7 +170,8 @@ static void want_all(struct node *n)
     struct gains *g = &n->gains;
     /* Most sources then have nothing new, and a digest of every row would cross the link for each of them. */
     bool frugal = ring_value_has_datacenters(&n->ring->value);
-    for (uint32_t p = 0; p < n->partitions; p++) {
+    uint32_t streamed = n->partitions * (100 - n->held_percent) / 100;
+    for (uint32_t p = 0; p < streamed; p++) {
         struct takeover t = {.urgency = URGENCY, .filled = g->begun_before, .frugal = frugal};
         if (is_done(g, p) || damaged_repairs(n, p) || !ring_takes_over(n->ring, p, n->self, &t.from))
             continue;
