@@ -159,13 +159,22 @@ start_failed() {
     die "$1 did not start$cause; see $2"
 }
 
+# listener_inodes PORT: ss is preferred, because each read of /proc/net/tcp walks the kernel's table of all connections.
+listener_inodes() {
+    local sockets word
+    if sockets=$(ss -Hlnte "sport = :$1" 2>/dev/null); then
+        while read -rd ' ' word; do [[ $word != ino:* ]] || echo "${word#ino:}"; done <<<"$sockets "
+    else
+        grep -hs ":$(printf %04X "$1") 0*:0000 0A " /proc/net/tcp /proc/net/tcp6 | awk '{ print $10 }'
+    fi
+}
+
 # listens PORT: process $PID listens there. A listener of another process does not count, since ours is then about to fail.
 # No connection is made, because the server would log it.
 listens() {
-    local port inode
+    local inode
     [ -r /proc/net/tcp ] || return 0
-    printf -v port %04X "$1"
-    for inode in $(grep -hs ":$port 0*:0000 0A " /proc/net/tcp /proc/net/tcp6 | awk '{ print $10 }'); do
+    for inode in $(listener_inodes "$1"); do
         [ -r "/proc/$PID/fd" ] || return 0
         [ -z "$(find "/proc/$PID/fd" -lname "socket:\[$inode\]" -print -quit 2>/dev/null)" ] || return 0
     done
