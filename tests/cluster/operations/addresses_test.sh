@@ -63,10 +63,15 @@ told_is() { [ "$(told "$1")" = "$2" ]; }
 end TERM 4 5
 for i in 4 5; do move "$i" 4; done
 launch 4 --listen 0.0.0.0:7600
-launch 5 --listen 0.0.0.0:7600 --advertise "five.example:7600"
+ip -n "$NET-5" addr add 10.213.9.5/16 dev eth0
+launch 5 --listen 0.0.0.0:7600 --advertise 10.213.9.5:7600
 soon "nodes that listen on all addresses are found" 20 all_meet
 soon "by the one that leads to the others" 20 told_is 4 "$(at 4)"
-soon "or by what they say" 20 told_is 5 five.example:7600
+soon "or by what they say" 20 told_is 5 10.213.9.5:7600
+# This name does not resolve, so the other nodes soon declare n5 dead.
+end TERM 5
+launch 5 --listen 0.0.0.0:7600 --advertise five.example:7600
+soon "which may be a name" 20 told_is 5 five.example:7600
 end TERM 5
 launch 5
 
