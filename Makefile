@@ -373,15 +373,7 @@ test: ## install missing packages, build, and run the unit tests, the simulation
 
 check: test ## the same as make test
 
-test-all: ## run the remaining tests: all cluster tests, unit tests with sanitizers, fuzzers and source checks
-	@scripts/deps.sh --test-all
-	@scripts/deps.sh --deb || echo "the test of the Debian packages is skipped"
-	@scripts/deps.sh --web || echo "tests that need a browser are skipped"
-	@scripts/deps.sh --playground || echo "the test of the playground is skipped"
-	@scripts/deps.sh --site || echo "the test of the manual's web site is skipped"
-	@scripts/deps.sh --dns-servers || echo "the tests with BIND and Knot DNS are skipped"
-	@scripts/deps.sh --prometheus || echo "the test of the alert rules is skipped"
-	@scripts/deps.sh --kubernetes || echo "the validation of the Kubernetes objects is skipped"
+test-all: ## run all that CI runs: source checks, sanitizers, simulations and cluster tests
 	@scripts/run-tests.sh --build $(BUILD) all
 
 deps: ## install the packages that the build needs

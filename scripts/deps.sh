@@ -80,6 +80,7 @@ TEST_ALL_PACKAGES=(
     "${TEACHING_PACKAGES[@]}"
     g++ # applications in C++
     python3-channels-redis # Django Channels, a user of Pub/Sub
+    python3-celery # a job queue
     python3-dnspython # dynamic updates and zone transfers
     python3-django-redis python3-flask-limiter php-cli php-redis # more clients of the gateway
     bind9-utils # named-compilezone, to compare zone files with; it has no service

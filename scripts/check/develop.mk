@@ -7,12 +7,16 @@ TIDY_CHECKS  ?= clang-analyzer-*,bugprone-*,performance-*,-bugprone-easily-swapp
 unless-help = $(if $(filter --help,$(ARGS)),,$(1))
 
 C_FILES = $(sort $(shell find src include tests -name '*.[ch]'))
+GOLD := $(shell command -v ld.gold)
 CLANG_FORMAT := $(or $(shell command -v clang-format-14),clang-format)
 
 .PHONY: test-long unit cluster-test sim soak mutants tsan-test fuzz fuzzers bench bench-peers benchmarks lint lint-files tidy fmt fmt-check
 
 test-long: ## run the tests that take hours; PART=NAME runs one part, and PART=--help lists the parts
 	@BUILD=$(BUILD) scripts/check/test-long.sh $(PART)
+
+# There are hundreds of unit tests, and gold links each in less than half the time of the default linker.
+$(TESTS): BASE_LDFLAGS += $(if $(GOLD),-fuse-ld=gold)
 
 unit: $(foreach t,$(TESTS),$(if $(T),$(if $(findstring $(T),$(notdir $(t))),$(t)),$(t))) ## build and run the unit tests in MODE; T=WORD selects tests by name
 	@scripts/run-tests.sh --build $(BUILD) --mode $(MODE) --match '$(T)' unit
@@ -25,6 +29,10 @@ sim: $(OUT)/kvsim ## simulate 1,000 clusters, one per seed; SIM="--seeds 50 --no
 
 soak: $(OUT)/kvsim ## run simulations until one fails or you interrupt them
 	@$(OUT)/kvsim --seed $(or $(SEED),$(shell date +%s)000) --forever --nodes 0 --seconds 62 --quiet $(SIM)
+
+.PHONY: coverage
+coverage: ## report the lines that the unit tests, the simulations and some cluster tests run; T=WORD selects tests by name
+	@scripts/check/coverage.sh $(BUILD) '$(T)'
 
 .PHONY: chaos
 $(OUT)/tests/cluster/chaos_check: $(LIBSIM) $(LIBPURE)

@@ -5,7 +5,7 @@ cd "$(dirname "$0")/../.."
 
 usage() {
     cat <<'TEXT'
-usage: scripts/check/test-long.sh [PART...]
+usage: scripts/check/test-long.sh [PART...] | --list
 
 Runs the named parts, or all parts, and then lists those that failed. $BUILD is the build directory (default build).
 Each part takes less than an hour on two cores.
@@ -13,14 +13,17 @@ Each part takes less than an hour on two cores.
   data        repair, eviction, ring changes, transactions and garbage collection, with more data and faults
   gateways    failover, Sentinel, watches, job queues, DNS and malformed input
   upgrades    rolling upgrades from the older releases
+  benchmarks  every benchmark at its smallest size, and the recorded costs
+  packaging   the Makefile, `make install`, the Debian packages and the Kubernetes objects
   browser     the web pages, the playground and the manual's site
   course      the exercises, the assignments and every page of the manual
   container   the container image, the systemd units, Compose and Kubernetes
   debian      the README's commands in a minimal Debian 13, as root and as a user; this part needs root
   cluster     all other cluster tests, in the release build
-  sanitizers  all rounds of the unit tests, kvcli and generated Redis commands with ASan, and `make tsan-test`
+  sanitizers  all rounds of the unit tests, kvcli, ring changes and generated Redis commands with ASan, and `make tsan-test`
   checks      the source checks, with shellcheck following every sourced file
   fuzz        each DNS fuzzer for 24 minutes and each other fuzzer for 8, four at a time
+  fresh       10,000 seeds of the swarm workload that depend on the current time
   sim-NAME    tests/sim/NAME_test.sh with all its seeds; NAME is one of:
 TEXT
     basename -s _test.sh tests/sim/*_test.sh | xargs -n 7 echo "             "
@@ -32,14 +35,16 @@ export KV_LONG=1 KV_HOSTILE=100000
 # Patterns for the NAME in tests/cluster/*/NAME_test.sh.
 declare -A CLUSTER_TESTS=(
     [data]='purge|bank|backup_bank|return|aside|last_node|grow|replication|local_quorum|sites|mergeable_repair|txn_readers|ordering'
-    [gateways]='failover*|sentinel|follow|queues|hostile|careless|redis_*|dns_cut|dns_zonefile'
+    [gateways]='failover|sentinel|follow|queues|hostile|careless|redis_*|dns_cut|dns_zonefile'
     [upgrades]='*upgrade'
+    [benchmarks]='*bench*|costs*'
+    [packaging]='build|install|package|kubernetes'
     [browser]='page|playground|site'
     [course]='labs*|assignment*|grader*|readme|kvsim_explain'
     [container]=container
     [debian]=debian
 )
-PARTS=(data gateways upgrades browser course container debian cluster sanitizers checks fuzz)
+PARTS=(data gateways upgrades benchmarks packaging browser course container debian cluster sanitizers checks fuzz fresh)
 for script in tests/sim/*_test.sh; do PARTS+=("sim-$(basename "$script" _test.sh)"); done
 
 build() { env -u MAKEFLAGS -u MAKELEVEL make -s -j"$(nproc)" BUILD="$BUILD" "$@"; }
@@ -49,12 +54,14 @@ run_cluster() { build all tools && run_tests --match "cluster/*/@($1)_test" clus
 install_for() { # PART
     local group groups=()
     case $1 in
-    sim-*) scripts/deps.sh; return ;;
+    sim-* | fresh) scripts/deps.sh; return ;;
     debian) scripts/deps.sh && scripts/deps.sh --debootstrap; return ;;
     gateways) groups=(web queues) ;;
     browser | checks) groups=(web playground site) ;;
     container) groups=(deb container) ;;
-    cluster) groups=(deb web dns-servers prometheus kubernetes contrast regions) ;;
+    benchmarks) groups=(web) ;;
+    packaging) groups=(deb kubernetes) ;;
+    cluster) groups=(web dns-servers prometheus contrast regions) ;;
     esac
     scripts/deps.sh --test-all || return
     for group in "${groups[@]}"; do scripts/deps.sh "--$group" || echo "the tests that need deps.sh --$group are skipped"; done
@@ -64,7 +71,7 @@ run_part() {
     local release
     case $1 in
     upgrades)
-        for release in f693ebd 3e7f7cb; do KV_RELEASE=$release run_cluster upgrade || return; done
+        for release in bbbcb717 f693ebd 3e7f7cb; do KV_RELEASE=$release run_cluster upgrade || return; done
         KV_RELEASE=28698f5 run_cluster "${CLUSTER_TESTS[upgrades]}"
         ;;
     # Several of these tests need the planted bugs, and two makes in one directory would overwrite each other's libraries.
@@ -73,16 +80,18 @@ run_part() {
     cluster) run_cluster "!($(IFS='|'; echo "${CLUSTER_TESTS[*]}"))" ;;
     sanitizers)
         build MODE=asan all tests && run_tests --mode asan unit &&
-            run_tests --mode asan --match '@(cli|redis_generated)' cluster && build tsan-test
+            run_tests --mode asan --match '@(cli|redis_generated|replication_test)' cluster && build tsan-test
         ;;
-    checks) build libs && run_tests checks ;;
+    checks) run_tests checks ;;
     fuzz) FUZZ_SECONDS=480 run_tests fuzz ;;
+    fresh) KV_SEED=$(date +%s)0000 run_part sim-swarm_seeds ;;
     sim-*) build "$BUILD/release/kvsim" && run_tests --match "sim/${1#sim-}_test" sim ;;
     *) run_cluster "${CLUSTER_TESTS[$1]}" ;;
     esac
 }
 
 [[ ${1:-} != @(-h|--help) ]] || { usage; exit; }
+[ "${1:-}" != --list ] || { printf '%s\n' "${PARTS[@]}"; exit; }
 [ $# -gt 0 ] || set -- "${PARTS[@]}"
 for part; do
     [[ " ${PARTS[*]} " == *" $part "* ]] || { echo "test-long.sh: unknown part '$part'; the parts are: ${PARTS[*]}" >&2; exit 2; }

@@ -8,7 +8,7 @@
 #   KV_TMP=DIR        where the clusters' data is ($TMPDIR, /tmp)
 #   KV_PATIENCE=F     how often as long anything may take as on a machine that does nothing else (4)
 #
-# The machine may be slow, or busy with other tests. So a test waits for a condition (`soon`, `soon_exits`, `within`,
+# The machine may be slow, or busy with other tests. So a test waits for a condition (`soon`, `soon_exits`, `await`,
 # `more`, `cluster wait`) and never for a time to pass, each request has $DEADLINE_MS where the test does not say
 # otherwise, and no verdict depends on how long something took: `make bench` measures.
 set -u -o pipefail
@@ -151,8 +151,7 @@ mono_ns() { local up; read -r up _ </proc/uptime; echo "${up/./}0000000"; }
 # within SECONDS COMMAND...: the command succeeds before they are over, on a machine that does nothing else. It always gets
 # the time of several requests. The time it took is in $took_ms.
 within() {
-    local limit_ms=$((($1 > 30 ? $1 : 30) * 1000 * PATIENCE)) begin pause_s=0.05
-    [ "$1" -lt 120 ] || pause_s=1 # Polling for minutes would take a processor from the other tests.
+    local limit_ms=$((($1 > 30 ? $1 : 30) * 1000 * PATIENCE)) begin pause_ms
     begin=$(now_ms)
     shift
     while :; do
@@ -162,7 +161,9 @@ within() {
         fi
         took_ms=$(($(now_ms) - begin))
         [ "$took_ms" -lt "$limit_ms" ] || return 1
-        sleep $pause_s
+        # The pause grows with the wait, because fast polling takes the processors from the nodes.
+        printf -v pause_ms %03d $((took_ms < 7000 ? 50 + took_ms / 10 : 750))
+        sleep "0.$pause_ms"
     done
 }
 
@@ -176,6 +177,9 @@ soon() {
         not_ok "$text" "not after $took_ms ms: $*" "$("$@" 2>&1 | tail -n 10)"
     fi
 }
+
+# await SECONDS COMMAND...: the same as a precondition, without which the test ends.
+await() { within "$@" || die "a condition comes true" "not after $took_ms ms: ${*:2}" "$("${@:2}" 2>&1 | tail -n 10)"; }
 
 lines_of() { cat "$1" 2>/dev/null | wc -l; }
 has_lines() { [ "$(lines_of "$1")" -ge "$2" ]; }

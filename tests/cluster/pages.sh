@@ -122,7 +122,7 @@ leave_running() {
     eval "TERM=xterm $1" >"$out" 2>&1 </dev/null &
     set +m
     BUSY+=($!) BUSY_OUT=$out BUSY_END+=("$end")
-    within 60 test -s "$out"
+    await 60 test -s "$out"
 }
 
 # The pages' ports are those of a cluster whose first is 7601.

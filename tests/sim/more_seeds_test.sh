@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Simulated clusters from their seeds: 100 of five nodes, some of them twice and alike;
-# and the same trace from debug, release and sanitizer builds.
+# and the same trace from the release and sanitizer builds. KV_LONG=1 adds the debug build.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 KVSIM=${KV_BIN:?}/kvsim
@@ -19,7 +19,7 @@ same_in() {
     diff <(lines_of "$KV_BIN") <(lines_of "$BUILD/$mode")
 }
 
-echo 1..11
+echo "1..$((${KV_LONG:+1} + 10))"
 case_of "100 seeds, every class of faults" "$KVSIM" --seeds 100 --quiet
 case_of "30 seeds give the same run twice" "$KVSIM" --seed 201 --seeds 30 --twice --quiet
 case_of "30 more seeds give the same run twice" "$KVSIM" --seed 10010 --seeds 30 --twice --quiet
@@ -30,4 +30,4 @@ case_of "20 seeds where a hub coordinates" "$KVSIM" --seed 4000 --seeds 20 --nod
 case_of "20 seeds where a hub keeps the list" "$KVSIM" --seed 5000 --seeds 20 --nodes 0 --topology directory --quiet
 case_of "no faults, no surprises" "$KVSIM" --seed 3000 --seeds 10 --faults none --quiet
 case_of "the same runs in the sanitizer build" same_in asan
-case_of "the same runs in the debug build" same_in debug
+[ -z "${KV_LONG:-}" ] || case_of "the same runs in the debug build" same_in debug

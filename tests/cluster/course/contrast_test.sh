@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The experiment of `cluster.sh contrast`, at its shortest: one topology, one fault. All files are there, the figures
 # follow from the raw data, and nothing is left running.
-# modes: release
+# modes: none
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 

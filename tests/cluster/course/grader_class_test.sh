@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # A teacher grades a class with faulty files and awkward names. KV_LONG=1 fills the class up to 30 submissions.
+# modes: none
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # The grader turns every fault of a student's file into a result, and keeps the student's work.
+# Without KV_LONG=1, the test grades only the starting file and a correct one.
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
@@ -29,6 +30,8 @@ exits "an empty secret is refused" 2 'empty' grade --secret ''
 sed -i 's/REPLICAS_MAX 7/REPLICAS_MAX 1/' assignments/quorum.h
 exits "a BOM, CRLF, an edited header and a function named like one of Gureum do no harm" 0 'passed' \
     grade --only write_then_read
+[ -n "${KV_LONG:-}" ] || done_testing
+
 iconv -t UTF-16 "$SOLUTION" >$FILE
 exits "UTF-16 is explained" 1 'Save the file as UTF-8' grade
 echo 'int broken(' >$FILE

@@ -100,7 +100,7 @@ interrupt() {
     rm -f "$TMP/batch"
     "$KVSIM" "${TINY[@]}" "${@:2}" >"$TMP/batch" &
     local pid=$!
-    within 30 grep -q '^seed' "$TMP/batch"
+    within 30 grep -q '^seed' "$TMP/batch" || { kill -KILL "$pid"; echo "no seed has ended"; return 1; }
     kill "-$1" "$pid"
     wait "$pid"
 }

@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # The page of the gate, in a real browser, as a class uses it; and with a hub, where one kill takes everything down.
-# long: begins first
-# modes: none
+# Without KV_LONG=1, the test only opens both pages, looks up a key, and checks that other sites are kept out.
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
@@ -28,34 +27,32 @@ tour_case() { tap node "$TMP/tour.mjs" "$browser" "$1" "$2"; }
 echo 'MemAvailable: 100000 kB' >"$TMP/meminfo"
 export KV_MEMINFO=$TMP/meminfo
 up page
-first_page little lesson
-[ -z "${KV_LONG:-}" ] || first_page pictures viewers
-for case in placement tour ${KV_LONG:+phoneTour}; do tour_case "$(sed -n 's/^In a browser: //p' "$TMP/page.up")" "$case"; done
-in_browser findKey oddInput belowPath
-[ -z "${KV_LONG:-}" ] || in_browser pictures seeItHold cutIt byKeyboard byFinger
-in_browser strangers
+first_page little
+in_browser findKey strangers
 matches "the gate ends what browsers say to its Redis port" 'event=client_closed' "$(cat "$DIR/n1/gate.log")"
-in_browser deaths ${KV_LONG:+grow}
+[ -n "${KV_LONG:-}" ] || done_testing
+
+first_page lesson pictures viewers
+for case in placement tour phoneTour; do tour_case "$(sed -n 's/^In a browser: //p' "$TMP/page.up")" "$case"; done
+in_browser oddInput belowPath pictures seeItHold cutIt byKeyboard byFinger deaths grow
 must cluster clean
 equals "the second cluster ends with the first" '' "$(pgrep -f -- "--data $DIR/")"
 KVD_ARGS_n1='--zone rack' KVD_ARGS_n2='--zone rack' up central --topology central
 tour_case "http://localhost:$(http_port 1)/" zones
 in_browser hub
 KVD_ARGS_n1='--zone rack' must cluster start 1
-if [ -n "${KV_LONG:-}" ]; then
-    must cluster clean
-    up sites --datacenters eu:3,us:3 --latency 60
-    tap node "$TMP/sites.mjs" "$browser" "$(sed -n 's/^In a browser: //p' "$TMP/sites.up")" link
-    must cluster clean
-    KV_MEMINFO=/proc/meminfo up grown --nodes 2 --replicas 2
-    must cluster add --datacenter us --nodes 2
-    eval "$(cluster env)"
-    port=$(($(http_port 1) + 8))
-    must kvcli datacenter add us=2
-    must cluster partition default/us
-    tap node "$TMP/sites.mjs" "$browser" "$(sed -n 's/^In a browser: //p' "$TMP/grown.up")" cut
-    start_job "$KV_BIN/kvgate" --http="$port" --nodes "$(addr_of 3)" --datacenter us --local-quorum 2>"$TMP/local-gate.log"
-    soon "a gateway with local quorums starts" 30 curl -fsS -o /dev/null "http://localhost:$port/healthz"
-    tap node "$TMP/sites.mjs" "$browser" "http://localhost:$port/" cut
-fi
+must cluster clean
+up sites --datacenters eu:3,us:3 --latency 60
+tap node "$TMP/sites.mjs" "$browser" "$(sed -n 's/^In a browser: //p' "$TMP/sites.up")" link
+must cluster clean
+KV_MEMINFO=/proc/meminfo up grown --nodes 2 --replicas 2
+must cluster add --datacenter us --nodes 2
+eval "$(cluster env)"
+port=$(($(http_port 1) + 8))
+must kvcli datacenter add us=2
+must cluster partition default/us
+tap node "$TMP/sites.mjs" "$browser" "$(sed -n 's/^In a browser: //p' "$TMP/grown.up")" cut
+start_job "$KV_BIN/kvgate" --http="$port" --nodes "$(addr_of 3)" --datacenter us --local-quorum 2>"$TMP/local-gate.log"
+soon "a gateway with local quorums starts" 30 curl -fsS -o /dev/null "http://localhost:$port/healthz"
+tap node "$TMP/sites.mjs" "$browser" "http://localhost:$port/" cut
 done_testing

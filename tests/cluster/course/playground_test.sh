@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The simulator in a real browser: the page, and the equality of its traces with those of the native build.
 # KV_LONG=1 compares 100 seeds and every scenario instead of 6 seeds. KV_PICTURES=DIR saves screenshots.
+# modes: none
 # long
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"

@@ -158,7 +158,7 @@ must content "$ONE" # The server now has a checkpoint with that serial, which th
 must update "$ONE" 'add second.example.lab 60 A 192.0.2.1'
 soon "when that side is ahead, they get its content and no mixture" 30 agree "$ONE" 'left.*second' right
 equals "a client that received that serial from this server gets a difference" 4 "$(soa_records "$ONE" "$base")"
-within 10 is_late "$written_ms"
+await 10 is_late "$written_ms"
 must cluster heal
 soon "after the network partition, they have the changes of both sides" 60 agree "$ONE" 'left.*right.*second'
 soon "as has the other primary" 60 agree "$THREE" 'left.*right.*second'

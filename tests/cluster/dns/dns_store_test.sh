@@ -67,7 +67,7 @@ update_soa() {
     printf '%s\n' "server 127.0.0.1 ${PORTS[0]}" "zone example.lab" \
         "add example.lab 60 SOA ns.example.lab. root.example.lab. $1 3600 600 604800 60" send | nsupdate
 }
-within 10 all_have_serial example.lab 6
+await 10 all_have_serial example.lab 6
 must update_soa 100
 soon "an update sets the serial exactly" 10 all_have_serial example.lab 100
 must update_soa 50
@@ -96,7 +96,7 @@ within 10 has_keys dns//.will.example.lab 1 || die "only the new lease has a wil
 must beat 60 3
 lease_is_over() { [ "$(now_ms)" -gt $((beaten + 3000)) ]; }
 beaten=$(now_ms)
-restart_all within 10 lease_is_over
+restart_all await 10 lease_is_over
 soon "a lease that expires during a restart raises the serial" 30 all_have_serial example.lab 106
 soon "a restarted server serves the restored zone" 10 all_answer www.old.lab 192.0.2.134
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # kvdns and kvcli of 0.3.0 work beside today's on one zone, whichever server compacts it, until kvcli dns upgrade.
-# waits
+# modes: none
 # shellcheck disable=SC2317 # functions are called by name
 # shellcheck disable=SC2154 # lib.sh sets job
 # shellcheck source-path=SCRIPTDIR source=../lib.sh

@@ -122,7 +122,7 @@ kept_alive() { ss -Htno state established "sport = :$PORT" | grep -q 'timer:(kee
 soon "the kernel asks silent clients whether they are there" 5 kept_alive
 exec 7<&-
 start_job kvgate --http $((PORT + 50)) --redis $((PORT + 51)) --idle 1 --nodes "$KV_NODES" 2>"$TMP/idle.log"
-within 10 status_of "http://localhost:$((PORT + 50))/healthz"
+await 10 status_of "http://localhost:$((PORT + 50))/healthz"
 for port in $((PORT + 50)) $((PORT + 51)); do
     exec 7<>"/dev/tcp/127.0.0.1/$port"
     exits "who says nothing for so long has to go ($((port - PORT)))" 1 '^$' timeout $((10 * PATIENCE)) bash -c 'read -r line <&7'

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # `make benchmarks` measures, saves its results and writes both pages. The sizes are tiny, so the figures mean nothing.
-# modes: release
+# modes: none
 # long
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"

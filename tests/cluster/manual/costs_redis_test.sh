@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # No Redis command costs more instructions than the manual says. A starved server splits its batches, which adds
 # instructions, so no other test may run meanwhile.
+# modes: none
 # alone
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# No operation of libkv costs more than the manual says, and `make costs` notices when one does.
+# No operation of libkv costs more than the manual says. With KV_LONG=1, `make costs` must notice when one does.
 # long
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
@@ -11,6 +11,8 @@ if [[ $out = *'not compared'* ]]; then
     skip "the instructions" "they were not recorded for this compiler on $(uname -m)"
     done_testing
 fi
+
+[ -n "${KV_LONG:-}" ] || done_testing
 
 # This page records one message less for a put, and ten elevenths of the instructions that a get has just taken.
 get_instructions=$(awk -F' *[|] *' '$2 == "get" { gsub(",", ""); print int($6 / 1.1) }' <<<"$out")

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # The failover benchmark runs and prints its tables. KV_LONG=1 adds the parts that kill servers.
+# modes: none
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 

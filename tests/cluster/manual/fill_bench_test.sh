@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A new data centre with three replicas is filled with about one copy of the data across the link.
-# modes: release
+# modes: none
 # shellcheck disable=SC2154 # lib.sh sets out
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"

@@ -15,6 +15,7 @@ equals "failures_of finds none in a good report" 0 "$(failures_of '{"phase":"run
 rejects "a missing report is not free of failures" equals '' 0 "$(failures_of '')"
 rejects "nor is a run without operations" equals '' 0 "$(failures_of '{"phase":"run","ops":0,"failures":{}}')"
 rejects "the total of no counters is not 0" equals '' 0 "$(add_up </dev/null)"
+PATIENCE=0 rejects "await fails if its condition never holds" await 1 false
 accepts "tap passes a case on" tap echo 'ok - fine'
 rejects "tap requires a case" tap true
 rejects "tap sees a numbered failure" tap printf 'ok - fine\nnot ok 2 - wrong\n'
@@ -39,13 +40,14 @@ rejects "which it must then have" page 'echo a  # exit status 1' a
 
 # ---- run-tests.sh ----
 
-mkdir -p "$TMP/tree"/{scripts,tests/sim,build/release}
+mkdir -p "$TMP/tree"/{scripts/check,tests/{sim,unit},build/release}
 cp "$TOP/scripts/run-tests.sh" "$TMP/tree/scripts/"
+cp "$TOP/scripts/check/results.sh" "$TMP/tree/scripts/check/"
 printf '# A comment.\n\n^sim/planted_test: .*# SKIP allowed\n' >"$TMP/tree/tests/allowed-skips.txt"
 runner() { # CI LINE...: runs a test that prints these lines.
     printf '%s\n' '#!/bin/sh' 'cat <<END' "${@:2}" END >"$TMP/tree/tests/sim/planted_test.sh"
     chmod +x "$TMP/tree/tests/sim/planted_test.sh"
-    CI=$1 "$TMP/tree/scripts/run-tests.sh" sim
+    CI=$1 "$TMP/tree/scripts/run-tests.sh" sim ${NEXT_GROUP:+"$NEXT_GROUP"}
 }
 exits "a test without cases fails" 1 'no case ran' runner ''
 exits "a misspelt check fails" 1 'a command was not found' runner '' 'ok 1 - a' 'a_test.sh: line 7: equal: command not found'
@@ -57,6 +59,14 @@ for group in '' 'tests: '; do
     exits "cmocka's summary is counted${group:+ with a group name}" 0 '2 passed, 0 failed, 1 skipped' runner '' "${summary[@]}"
     exits "and its skip fails in CI" 1 '2 passed, 1 failed' runner true "${summary[@]}"
 done
+
+install /dev/stdin "$TMP/tree/tests/unit/lint_test.sh" <<<$'#!/bin/sh\necho "ok 1 - later"'
+NEXT_GROUP=lint exits "a run of several stages ends with its times and totals" 0 \
+    'the slowest tests.*planted_test.*the stages.* sim.* lint.*2 passed, 0 failed$' runner '' 'ok 1 - a'
+NEXT_GROUP=lint exits "a failed stage ends the run" 1 'the failed tests.*not ok 1 - a.0 passed, 1 failed$' runner '' 'not ok 1 - a'
+KV_RESULTS=$TMP/results must runner '' 'ok 1 - a'
+KV_RESULTS=$TMP/results NEXT_GROUP=lint exits "a continued run repeats nothing, and counts everything" 0 '2 passed, 0 failed$' \
+    runner '' 'not ok 1 - repeated'
 
 exits "test-long.sh names its parts" 2 'the parts are: data .* sim-' "$TOP/scripts/check/test-long.sh" nonsense
 done_testing

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # The benchmark of causal puts and counter additions runs, and none of its operations fails.
+# modes: none
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The manual's generated lists match the programs, and its web site builds without a dead link.
+# The manual's generated lists match the programs. With KV_LONG=1, its web site builds without a dead link.
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
@@ -16,6 +16,7 @@ exits "an outdated list fails the check" 1 'evict-after.*GETDEL.*hints_waiting.*
 must generate --pages "$pages"
 check "the generator restores the lists" diff -r "$pages" "$TOP/docs/reference"
 
+[ -n "${KV_LONG:-}" ] || done_testing
 build=${KV_BIN%/*}
 if ! command -v mkdocs >/dev/null || [ ! -d "$TOP/build/sources/protobuf-c" ]; then
     skip "the web site" "scripts/deps.sh --site and scripts/deps.sh --playground install what it needs"

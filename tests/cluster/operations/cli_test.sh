@@ -113,6 +113,9 @@ exits "kvd with a wrong address" 2 "--listen 'here' is not of the form HOST:PORT
 exits "kvd with wrong founders" 2 "'n1' is not of the form NAME=HOST:PORT" kvd --initial n1
 exits "kvd with nobody to join" 2 '--join: the list is empty' kvd --join ,
 exits "kvd with a wrong address to join" 2 "--join: 'there' is not of the form HOST:PORT" kvd --join there
+for option in --lab-grace --lab-hold; do
+    exits "kvd $option outside a lab" 2 "$option needs --lab" kvd --name n1 --data "$TMP/unused" --listen 127.0.0.1:1 "$option" 10
+done
 exits "kvd with a wrong rate" 2 "--transfer-rate '0': expected a number from 1 to" kvd --transfer-rate 0
 exits "kvd with a wrong name" 2 "--name 'a b'" kvd --name 'a b'
 exits "kvd with a wrong sync" 2 "--sync 'maybe': expected always, interval or none" kvd --sync maybe
@@ -280,7 +283,7 @@ catches() { [ "$(cat "/proc/$job/comm")" = kvbench ] && in_mask SigCgt; }
 in_mask() { (($(sed -n "s/^$1:[[:space:]]*/16#/p" "/proc/$job/status") & 1 << ($(kill -l INT) - 1))); }
 interrupt() {
     kill -INT "$job"
-    within 30 eval '! in_mask ShdPnd'
+    await 30 eval '! in_mask ShdPnd'
 }
 bench --key-prefix stopped-
 soon "kvbench loads" 30 kvcli get stopped-0

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # What `make install` and `make dist` leave: programs that run, a library that an application links with nothing but
 # the three libraries it names, a unit that names the right program, and the same tarball each time.
-# modes: release
+# modes: none
 # shellcheck disable=SC2154 # lib.sh sets out
 . "$(dirname "$0")/../lib.sh"
 

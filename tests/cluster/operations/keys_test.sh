@@ -61,7 +61,7 @@ exits "a counter is a write, too" 6 'not_permitted' as reader add app/n 1
 exits "a read in its turn among them is none" 0 '^one$' "$KV_BIN/tests/cluster/turn" "$KV_NODES" "$KEYS/reader" app/1
 exits "no certificate" 6 'requires a TLS certificate' kvcli get app/1
 exits "that of another authority" 7 'self-signed certificate|unknown ca|certificate' env KV_KEYS="$TMP/other/admin" timeout 60 kvcli get app/1
-within 10 eval '! as late get app/1 >/dev/null 2>&1'
+await 10 eval '! as late get app/1 >/dev/null 2>&1'
 exits "one that has expired" 7 'rejected our certificate as expired' as late get app/1
 soon "which the node says, too" 10 grep -q 'event=not_let_in .*text="this cluster requires a TLS certificate' "$DIR"/n*/log
 chmod 644 "$KEYS/reader/key.pem"

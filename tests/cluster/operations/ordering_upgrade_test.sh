@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Nodes and clients of 0.4.0 work beside today's. Writes become ordered with the last upgraded member, and the first
 # conditional write after that keeps 0.4.0 out.
+# modes: none
 # shellcheck disable=SC2154 # lib.sh sets out, err and status
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"

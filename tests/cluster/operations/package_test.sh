@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Who installs Gureum, from a package or from the sources, starts five nodes with what is there then: from a folder of its
 # own, with no sources beside it.
-# modes: release
+# modes: none
 # long
 # shellcheck disable=SC2154 # lib.sh sets out
 # shellcheck source-path=SCRIPTDIR source=../lib.sh

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The replication factor is raised and lowered, and a data centre is added and retired, under load and with a node killed in
 # each change. With KV_LONG=1 each change has two steps, there is more data, Redis clients run too, and tombstones are collected.
-# modes: asan
+# modes: release
 # long
 # shellcheck disable=SC2154 # lib.sh sets out, err, status and job
 # shellcheck source-path=SCRIPTDIR source=../lib.sh

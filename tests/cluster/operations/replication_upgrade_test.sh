@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A node of 0.3.0 holds up data centres and changes of the factor. The clients of 0.3.0 then keep working through such changes.
-# modes: release
+# modes: none
 # long
 # shellcheck disable=SC2154 # lib.sh sets out, err, status and job
 # shellcheck source-path=SCRIPTDIR source=../lib.sh

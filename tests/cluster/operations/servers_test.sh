@@ -122,7 +122,7 @@ release
 
 # Not even the reserve is left.
 for pid in "$gate" "$dns"; do
-    within 10 sleeps "$pid"
+    await 10 sleeps "$pid"
     for ((free = 0; free < FILES; free++)); do [ -L "/proc/$pid/fd/$free" ] || break; done
     must prlimit --pid "$pid" --nofile=$free:$FILES
 done

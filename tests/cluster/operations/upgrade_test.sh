@@ -9,7 +9,7 @@
 # shellcheck source-path=SCRIPTDIR source=../release.sh
 . "$(dirname "$0")/../release.sh"
 
-RELEASE=${KV_RELEASE:-bbbcb717} # make test-long also upgrades from 0.3.0, 0.2.0 and 0.1.0
+RELEASE=${KV_RELEASE:-previous} # make test-long also upgrades from each older release.
 use_release "from the release to today" "$RELEASE" kvd kvcli
 old() { "$OLD/kvcli" --timeout "$DEADLINE_MS" "$@"; }
 new() { kvcli --timeout "$DEADLINE_MS" "$@"; }
@@ -61,7 +61,7 @@ for i in 1 2 3 4 5 6; do
     exits "n$i: the old kvcli reads what the new one wrote" 0 "^while n$i was away\$" old --via "n$i" get "new$i"
     exits "n$i: and the other way round" 0 "^while n$i was away\$" new --via "n$((i % 6 + 1))" get "old$i"
     soon "n$i gets its hints" 20 no_hints
-    if [ "$RELEASE" = bbbcb717 ]; then
+    if [[ $RELEASE = @(previous|bbbcb717) ]]; then
         equals "n$i: conditional writes of both releases count once" "$((2 * i))" "$(old add count 1 >/dev/null && new add count 1)"
         continue
     fi
@@ -105,7 +105,7 @@ done
 old dump key >"$TMP/old.dump"
 exits "an old dump can be loaded" 0 '^999 loaded, 0 failed' new load "$TMP/old.dump"
 
-git -C "$TOP" show "$RELEASE:include/kv.h" | sed -n '/^ \* \[example\]/,/^ \* \[example end\]/s/^ \*     //p' |
+sed -n '/^ \* \[example\]/,/^ \* \[example end\]/s/^ \*     //p' "$OLD/../../include/kv.h" |
     sed "s/127\.0\.0\.1:7601,127\.0\.0\.1:7602/$KV_NODES/; s/timeout_ms = 1000/timeout_ms = $DEADLINE_MS/" >"$TMP/example.c"
 check "the example of its manual compiles" "${CC:-gcc}" -std=gnu11 -Wall -Werror -I"$TOP/include" -o "$TMP/example" "$TMP/example.c" \
     -L"$KV_BIN" -lkv -luv -lprotobuf-c -llz4 -lm

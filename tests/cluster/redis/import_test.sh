@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # kvcli import against real Redis servers: every type and TTL, keys that cannot be copied, a source that changes or fails,
 # logins, TLS and Redis Cluster. KV_REDIS_SERVER=PATH names another server; Redis 7.4 adds the TTLs of hash fields.
-# modes: none
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Celery, Sidekiq and Laravel's queue, with their default settings, lose no job while nodes are killed or when the queue is full.
-# modes: none
+# Without KV_LONG=1, only Celery runs, and only while nodes are killed.
 #
 # Each application in tests/gate/queues connects to $GATEWAY_PORT and takes one argument:
 #   work      runs the framework's own worker. Each job appends its number to $DONE_FILE.
@@ -93,11 +93,12 @@ framework() { # NAME COMMAND...
     local backlog
     backlog=$(sed -n "s/^| $1 [0-9.]* | .* | \([0-9,]*\) |$/\1/p" "$TOP/docs/reference/redis.md" | tr -d ,)
     while_nodes_are_killed "$@"
-    with_full_queue "$1" "$backlog" "${@:2}"
+    [ -z "${KV_LONG:-}" ] || with_full_queue "$1" "$backlog" "${@:2}"
 }
 
 missing="scripts/deps.sh --queues installs it"
 if python=$(python_with celery redis); then framework Celery "$python" "$APPS/celery_app.py"; else skip Celery "$missing"; fi
+[ -n "${KV_LONG:-}" ] || done_testing
 if command -v sidekiq >/dev/null; then framework Sidekiq ruby "$APPS/sidekiq_app.rb"; else skip Sidekiq "$missing"; fi
 if php -r 'exit((int)!(extension_loaded("redis") && stream_resolve_include_path("Illuminate/autoload.php")));' 2>/dev/null; then
     framework Laravel php "$APPS/laravel_app.php"

@@ -86,7 +86,7 @@ equals "and may clear it" "OK OK 0" "$(printf 'select 1\nflushdb\ndbsize\n' | re
 equals "but no other" "NOPERM NOPERM NOPERM" "$(printf 'get other\nflushdb\nflushall\n' | redis carl | cut -d' ' -f1 | xargs)"
 equals "a certificate of another authority is refused" "" "$(redis "$TMP/other/stranger" get other)"
 soon "which the gate says" 10 grep -q 'event=not_let_in' "$DIR/n1/gate.log"
-within 10 eval '[ "$(redis "$KEYS/late" get other)" != mine ]'
+await 10 eval '[ "$(redis "$KEYS/late" get other)" != mine ]'
 equals "and so is one that has expired" "" "$(redis "$KEYS/late" get other)"
 
 # WHO  PUT app/1, PUT other, GET other, list all, pause a node: HTTP's status

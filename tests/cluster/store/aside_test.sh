@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A member that is away for long is set aside: strict requests work again for all keys, also when another one dies. Back, it
 # is a member again by itself, and no key is missing, nor is one that was deleted meanwhile there again.
-# waits
+# long
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 

@@ -59,7 +59,7 @@ matches "nothing is lost" '^20000 equal' "$out$err"
 
 quiet() { [ "$(stat_of 2 entropy_repair_left)" = 0 ]; }
 for _ in {1..5}; do # a write that the kill has cut off was never acknowledged: without it nothing is missing
-    within 30 quiet
+    await 30 quiet
     must cluster kill 2
     read -r _ file < <(longest_log 2)
     size=$(LC_ALL=C sed '$ s/\x00*$//' "$file" | wc -c)

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Full disks, and nobody to make room but those who use the store: deletes go on, and what they free can be
 # written again. Three nodes on one disk, and on one each, with every way to sync.
-# waits
+# long
 if [ -z "${KV_UNSHARED:-}" ]; then
     why=$(unshare -rm mount -t tmpfs none /mnt 2>&1) || {
         echo "ok 1 - deletes on full disks # SKIP no private mounts here: ${why//$'\n'/ }"

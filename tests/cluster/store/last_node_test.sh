@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Four of five nodes are killed, each as soon as `kvcli health` says that one more may die, while puts go on: the last
 # node has every key. Started again, the others get what they missed without a command.
-# waits
+# long
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 need_words

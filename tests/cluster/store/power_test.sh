@@ -46,7 +46,7 @@ for round in 1 2 3 4; do
     rm -f "$KV_HANG_SYNCS"
     kill -TERM "$load"
     wait "$load"
-    within 10 gone
+    await 10 gone
     lost+=$("$KV_BIN/tests/cluster/power" "$round" "$DIR"/n{1,2,3,4,5}/data)$'\n'
     exits "round $round: all five start" 0 '' started 1 2 3 4 5
     run kvbench check --skew-ms "$SKEW_MS" "$TMP/$round.jsonl"

@@ -45,7 +45,7 @@ check "and the node goes on" kvcli --via n3 get early/1
 for i in 1 2 3 4; do
     pid=$(pid_of "$i")
     kill -STOP "$pid"
-    within 10 grep -q '^State:.T' "/proc/$pid/status"
+    await 10 grep -q '^State:.T' "/proc/$pid/status"
     cp -a --sparse=always "$(data_of "$i")" "$TMP/snapshot$i"
     kill -CONT "$pid"
     must kvcli add counter 1

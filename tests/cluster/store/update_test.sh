@@ -69,7 +69,7 @@ exits "every addition of the five rivals counts once" 0 '^1000$' kvcli --strict 
 start_job kvbench --workload add --records $COUNTERS --distribution uniform --key-prefix key --clients 20 --duration 600 --json >"$TMP/add.json" 2>"$TMP/add.err"
 added() { [ "$(sum || echo 0)" -ge "$1" ]; }
 sum_now() { now=$(sum); }
-grown() { within 60 sum_now; soon "$1: additions go on" 60 added $((now + 500)); }
+grown() { await 60 sum_now; soon "$1: additions go on" 60 added $((now + 500)); }
 soon "they are added to" 60 added 500
 while_nodes_fail grown
 must cluster add
@@ -78,7 +78,7 @@ kill -TERM "$job"
 wait "$job"
 result=$(cat "$TMP/add.json")
 note "$result"
-within 60 sum_now
+await 60 sum_now
 ops=${result#*'"phase":"run","ops":'} ops=${ops%%,*}
 failed=$(failures_of "$result")
 between "the counters have all that was acknowledged, and of the others none twice" $((ops - failed)) "$now" "$ops"

@@ -1,0 +1,96 @@
+#!/usr/bin/env bash
+# The benchmarks of scripts/ run, each at its smallest, three at a time. Their figures mean nothing here.
+# modes: none
+# long
+# shellcheck source-path=SCRIPTDIR source=../lib.sh
+. "$(dirname "$0")/../lib.sh"
+cd "$TOP" || exit
+
+# Redis is there by the name of its other program (redis_server in lib.sh).
+mkdir "$TMP/path"
+! command -v redis-check-rdb >/dev/null || ln -s "$(command -v redis-check-rdb)" "$TMP/path/redis-server"
+
+NAMES=() PIDS=() STATUS=()
+# The shell forgets a job's exit status when its pid is reused, which takes less than a minute on a busy machine.
+reap() {
+    local i
+    for i in "${!PIDS[@]}"; do
+        [ -n "${STATUS[i]:-}" ] || kill -0 "${PIDS[i]}" 2>/dev/null || { STATUS[i]=0 && wait "${PIDS[i]}"; } || STATUS[i]=$?
+    done
+}
+# begin NAME SCRIPT ARG...: in the background, with a folder of its own.
+begin() {
+    while [ "$(jobs -rp | wc -l)" -ge 3 ]; do sleep 0.2; done # More clusters would starve the other tests.
+    reap
+    PATH=$PATH:$TMP/path scripts/"$2" "$KV_BIN" --dir "$TMP/$1" "${@:3}" >"$TMP/$1.out" 2>"$TMP/$1.err" &
+    NAMES+=("$1") PIDS+=($!) JOBS+=($!)
+}
+# Also when the test is stopped in between.
+tear_down() { find "$TMP" -name cluster.conf -printf '%h\n' | while IFS= read -r DIR; do cluster clean >/dev/null 2>&1; done; }
+SMALL=(--rounds 1 --seconds 1 --records 100)
+begin bench bench.sh "${SMALL[@]}" --only '^put 1$'
+begin json bench.sh "${SMALL[@]}" --only '^get 50 R=1$' --json --sync none
+begin gossip bench.sh "${SMALL[@]}" --gossip --only n2
+begin entropy bench.sh "${SMALL[@]}" --entropy --only default
+begin keys bench.sh "${SMALL[@]}" --keys --only '^put 50$'
+begin copies bench.sh "${SMALL[@]}" --copies --heavy
+begin peers bench-peers.sh "${SMALL[@]}" --rounds 2 --only '^(put 50 handles|set 50 by the gate) vs redis$' # the stores take turns
+begin latency bench-peers.sh "${SMALL[@]}" --only '^latency|redis batch$'
+begin datacenters bench/bench-datacenters.sh "${SMALL[@]}" --rate 100 --latency 5 --sync none
+begin ordering bench/bench-ordering.sh "${SMALL[@]}" --records 2000 --seconds 0.3 --baseline "$KV_BIN"
+begin growth growth-check.sh --nodes 3 --seconds 1 --records 100 --limit 1000000
+begin cold bench.sh "${SMALL[@]}" --cold --records 1000
+cold=$!
+
+# The cold bench starts its nodes a second time. Fails if another cluster could take their ports in between.
+ports_stay_held() (
+    . scripts/cluster/ports.sh
+    starts() { grep -cs event=starting "$TMP/cold/n1/log"; }
+    while kill -0 "$cold" 2>/dev/null && [ "$(starts)" != 2 ]; do
+        BASE=$(sed -n 's/^BASE=//p' "$TMP/cold/cluster.conf" 2>/dev/null)
+        [ -z "$BASE" ] || ! (hold_range --nonblock && all_free 1 && [ "$(starts)" = 1 ]) || return 1
+        sleep 0.1
+    done
+)
+check "nodes that a bench restarts keep their ports" ports_stay_held
+
+declare -A SAYS=(
+    [bench]='put 1 +[1-9]'
+    [json]='"name":"get 50 R=1","rounds":1,"ops_per_s":..median":[1-9]'
+    [gossip]='until all do .*, 1 kills +[1-9].*called dead'
+    [entropy]='put 50, default +[1-9]'
+    [keys]='put 50: with keys over without +[0-9]'
+    [copies]='again +[0-9.]+ s.*p99 of each read'
+    [healing]='after the kill, [0-9]+ s +[0-9].*after the return.*re-replication, under load: [0-9]'
+    [careless]='4,000 channels +[0-9]+ [1-9].*limited certificate +[0-9]+ [1-9]'
+    [cold]='get R=2 +[1-9].*R=2: reads of the store a get +[0-9]'
+    [peers]='ours: put 50 handles vs redis .*ratio .*ours: set 50 by the gate vs redis .*ratio '
+    [latency]='redis batch .*ratio .*5000 puts .*p99.9 +ours [0-9.]+ ms .*theirs .*YCSB A .*p99.9 +ours [0-9.]+ ms '
+    [datacenters]='put link down +[1-9].*across the link: [1-9]'
+    [ordering]='Paxos rounds per request.*put +[1-9].*set +[1-9].*hot +[1-9].*mset +[1-9].*mget +[1-9]'
+    [growth]='3 put x16 +[1-9].*3 get x1 +[1-9]'
+)
+judge() {
+    local i=$1 name=${NAMES[$1]} status
+    until reap && [ -n "${STATUS[i]:-}" ]; do sleep 0.1; done
+    status=${STATUS[i]}
+    if grep -q 'redis-server is not installed' "$TMP/$name.err"; then
+        skip "$name" "no Redis here"
+    elif [ "$status" = 0 ] && [[ $(<"$TMP/$name.out") =~ ${SAYS[$name]} ]]; then
+        ok "$name"
+    else
+        not_ok "$name" "exit $status, wanted: ${SAYS[$name]}" "$(cat "$TMP/$name.err" "$TMP/$name.out")"
+    fi
+}
+for i in "${!NAMES[@]}"; do judge "$i"; done
+# This benchmark fails if a request of 8 MB times out, so it cannot share the processors with other clusters.
+begin careless bench.sh "${SMALL[@]}" --careless --only '^SUBSCRIBE|limited certificate'
+judge $((${#NAMES[@]} - 1))
+# The healing benchmark restarts copies of a deleted cluster on the same ports, so no other cluster may start meanwhile.
+KVD_ARGS='--copies-after 1' begin healing bench/bench-healing.py --seconds 1 --records 1000 --rate 100 --only load --plot "$TMP/healing.svg"
+judge $((${#NAMES[@]} - 1))
+matches "a few rows are not taken for a measure of the disk" 'most gets came from memory' "$(<"$TMP/cold.err")"
+matches "the healing benchmark draws its plot" 'node returns.*<polyline.*p99.*</svg>' "$(<"$TMP/healing.svg")"
+equals "no cluster is left" '' "$(find "$TMP" -name cluster.conf)"
+
+done_testing
