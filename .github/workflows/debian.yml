@@ -1,0 +1,36 @@
+# Runs one command on Debian 12, whose compiler and formatter the checks expect.
+name: Run on Debian
+
+on:
+  workflow_call:
+    inputs:
+      name:
+        description: The name under which the logs of a failed run are kept
+        type: string
+        required: true
+      command:
+        type: string
+        required: true
+
+jobs:
+  run:
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    container:
+      image: node:20-bookworm
+      # The tests create network namespaces and mounts, keep their data in /dev/shm, and need killed daemons to be reaped.
+      options: --privileged --init --shm-size 4g
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # The upgrade tests build released commits.
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: ${{ inputs.command }}
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs-${{ inputs.name }}
+          path: |
+            build/*/log/
+            build/fuzz/*_fuzz-*
