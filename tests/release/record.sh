@@ -2,6 +2,10 @@
 # Records the data directory of a release in nodes/VERSION.tar.gz, for tests/cluster/operations/released_data_test.sh.
 #
 # usage: tests/release/record.sh VERSION COMMIT
+
+# RocksDB writes the host's name into every table.
+[ "$(hostname)" = localhost ] || exec unshare -ru sh -c 'hostname localhost && exec "$@"' - "$0" "$@"
+
 # shellcheck source-path=SCRIPTDIR source=../cluster/lib.sh
 . "$(dirname "$0")/../cluster/lib.sh"
 # shellcheck source-path=SCRIPTDIR source=../cluster/release.sh
@@ -43,7 +47,6 @@ fi
 old dump plain/ >"$DIR/n1/plain.tsv" || die "the release lists its keys"
 must old_cluster kill 1
 
-rm -f "$DIR"/n1/data/LOG* # RocksDB's text log names the recording machine.
 check "the data is recorded" tar -czf "$TOP/tests/release/nodes/$VERSION.tar.gz" -C "$DIR/n1" \
     --sparse --sort=name --owner=0 --group=0 --numeric-owner --mtime=@0 data plain.tsv
 done_testing
