@@ -582,8 +582,7 @@ void kv_disconnect(struct kv *kv);
 
 uint64_t kv_origin(const struct kv *kv);  /* of its stamps: random, its own */
 uint32_t kv_pending(const struct kv *kv); /* requests whose callbacks have not returned */
-/* The cluster's clock, in ms since 1970; 0 until a node is reached. It is 0 again from a forward jump of this
- * machine's wall clock until a node has answered, because the machine may have slept. */
+/* The cluster's clock, in ms since 1970; 0 until a node is reached, also after the wall clock jumps ahead. */
 uint64_t kv_time_ms(const struct kv *kv);
 
 #ifdef __GNUC__

@@ -46,6 +46,12 @@ sleep_for_an_hour() { # NAME WALL_SECONDS BOOT_SECONDS
     between "$1: the lock has its whole TTL" $((now + 298)) "$(redis 1 expiretime lock)" $((now + 400))
     between "$1: a field has its whole TTL" $((now + 298)) "$(redis 2 hexpiretime "$1" fields 1 new)" $((now + 400))
 }
+
+reported() { [[ $(tr -d '\n' <"$TMP/events") =~ $1 ]]; }
+must redis 1 set watched v ex 300
+start_job env SLEEP_FILE="$TMP/laptop.clocks" LD_PRELOAD="$TMP/sleep.so" kvcli --json follow watched >"$TMP/events" 2>/dev/null
+soon "a watch is ready" 30 reported ready
 sleep_for_an_hour suspend 3600 3600
+soon "the watch reports the gap before the expiry, and recovers" 30 reported 'ready.*cut_off.*expired.*ready'
 sleep_for_an_hour hypervisor 7200 3600
 done_testing
