@@ -69,10 +69,11 @@ bool known_value(const struct redis *redis, struct bytes key, bool until, struct
                  struct kv_result *out)
 {
     const struct last_value *k = redis->known ? slot(redis, key) : NULL;
-    uint64_t now_ms =
-        kv_time_ms(redis->gate->kv); /* Without the time, the command must read, which brings it. */
-    if (!now_ms || !k || !k->stamp.hlc || !bytes_eq(buf_bytes(&k->key), key) ||
-        (k->ends_ms && k->ends_ms <= now_ms))
+    if (!k || !k->stamp.hlc || !bytes_eq(buf_bytes(&k->key), key))
+        return false;
+    /* Without the time, the command must read, which brings it. */
+    uint64_t now_ms = kv_time_ms(redis->gate->kv);
+    if (!now_ms || (k->ends_ms && k->ends_ms <= now_ms))
         return false;
     struct bytes value = arena_copy(arena, buf_bytes(&k->value));
     if (value.len != k->value.len)

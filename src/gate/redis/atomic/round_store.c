@@ -60,11 +60,11 @@ static void empty_cells(struct round *round)
 }
 
 /* Returns false if memory has run out. */
-static bool fill_cell(struct round *round, uint32_t i, const struct kv_result *r, bool until)
+static bool fill_cell(struct round *round, uint32_t i, const struct kv_result *r, bool until, uint64_t now_ms)
 {
     struct step *step = &round->step;
     struct step_cell *cell = &step->cells[i];
-    uint64_t now_ms = gate_now_ms(round->redis->gate), ttl_ms = r->ttl_ms;
+    uint64_t ttl_ms = r->ttl_ms;
     if (until && ttl_ms)
         ttl_ms = ttl_ms > now_ms ? ttl_ms - now_ms : 1;
     round->keys[i].stable_ms = key_expiry_next(bytes_of(r->value, r->value_len), ttl_ms, now_ms);
@@ -81,7 +81,7 @@ static bool fill_from_read(struct round *round, uint32_t i, struct kv_result rea
 {
     uint64_t until_ms = read.ttl_ms, now_ms = gate_now_ms(round->redis->gate);
     read.ttl_ms = until_ms > now_ms ? until_ms - now_ms : until_ms != 0;
-    bool filled = fill_cell(round, i, &read, false);
+    bool filled = fill_cell(round, i, &read, false, now_ms);
     struct cell *cell = &round->step.cells[i].cell;
     cell->stored_until_ms = cell->stored_expiry.row_is_short ? cell->stored_expiry.at_ms : until_ms;
     return filled;
@@ -91,7 +91,7 @@ static void begin_with_value(struct round *round, const struct kv_result *r, boo
                              enum round_source source)
 {
     empty_cells(round);
-    if (fill_cell(round, 0, r, until))
+    if (fill_cell(round, 0, r, until, gate_now_ms(round->redis->gate)))
         round_begin_attempt(round, source);
     else
         round_fail(round, KV_E_OVERLOADED, false, ROUND_NO_MEMORY);

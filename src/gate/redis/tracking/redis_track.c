@@ -242,9 +242,11 @@ void track_ends(const struct command *c, struct bytes key, uint64_t ttl_ms)
 {
     expect_expiry(c->conn->redis, key, ttl_ms);
     struct noted *n = c->reads && ttl_ms ? find(c->conn, key) : NULL;
+    if (!n)
+        return;
     uint64_t at_ms = gate_now_ms(c->gate) + ttl_ms;
     /* The client may still cache a hash field that expires earlier. */
-    if (n && (!heap_contains(&n->ends) || at_ms < n->ends.at))
+    if (!heap_contains(&n->ends) || at_ms < n->ends.at)
         (void)heap_set(&c->conn->redis->track.ending, &n->ends, at_ms);
 }
 
