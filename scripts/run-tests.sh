@@ -77,7 +77,7 @@ FUZZ_SECONDS=${FUZZ_SECONDS:-8}
 FUZZ_JOBS=4    # each has its time, whatever it gets done in it
 SMALL_JOBS=3   # checks, simulations and unit tests: some wait for a disk
 CLUSTER_JOBS=6 # Many cluster tests mostly wait, so fewer would leave one of two processors idle.
-# Each of these takes over 10 s, so `test` leaves them to `all`.
+# Each of these takes over 10 s, so `test` leaves them to `offline`, and only `make test-long` runs them with ASan.
 SLOW_UNIT_TESTS='^(store_(full|journal|mend|power)|uv_(twin|rows)|cmd_check|sim_(form|change|purge)|client_random)_test$'
 
 RESULTS=${KV_RESULTS:-$(mktemp -d)}
@@ -176,7 +176,7 @@ run_unit() {
     [ "$MODE" != tsan ] || prefix=(setarch -R) # its shadow memory and address randomisation collide on some kernels
     for ((i = ${#tests[@]} - 1; i >= 0; i--)); do
         name=${tests[i]##*/}
-        [[ $group != test || ! $name =~ $SLOW_UNIT_TESTS ]] || continue
+        [[ $group/$MODE != @(test/*|offline/asan) || ! $name =~ $SLOW_UNIT_TESTS ]] || continue
         # What is left of a test whose source is gone is no test.
         if [ -x "${tests[i]}" ] && wanted "$name" && [ -n "$(find tests/unit -name "$name.c")" ]; then
             in_slots $SMALL_JOBS run_one "$name" "${prefix[@]}" "${tests[i]}"

@@ -20,7 +20,7 @@ Each part takes less than an hour on two cores.
   container   the container image, the systemd units, Compose and Kubernetes
   debian      the README's commands in a minimal Debian 13, as root and as a user; this part needs root
   cluster     all other cluster tests, in the release build
-  sanitizers  all rounds of the unit tests, kvcli, ring changes and generated Redis commands with ASan, and `make tsan-test`
+  sanitizers  all rounds of the unit tests and the heavier cluster tests with ASan, and `make tsan-test`
   checks      the source checks, with shellcheck following every sourced file
   fuzz        each DNS fuzzer for 24 minutes and each other fuzzer for 8, four at a time
   fresh       10,000 seeds of the swarm workload that depend on the current time
@@ -40,10 +40,11 @@ declare -A CLUSTER_TESTS=(
     [benchmarks]='*bench*|costs*'
     [packaging]='build|install|package|kubernetes'
     [browser]='page|playground|site'
-    [course]='labs*|assignment*|grader*|readme|kvsim_explain'
+    [course]='labs*|assignment*|grader*|readme|gate_page|kvsim_explain'
     [container]=container
     [debian]=debian
 )
+SANITIZED='cli*|redis|redis_generated|replication|keys|http_values|large'
 PARTS=(data gateways upgrades benchmarks packaging browser course container debian cluster sanitizers checks fuzz fresh)
 for script in tests/sim/*_test.sh; do PARTS+=("sim-$(basename "$script" _test.sh)"); done
 
@@ -80,7 +81,7 @@ run_part() {
     cluster) run_cluster "!($(IFS='|'; echo "${CLUSTER_TESTS[*]}"))" ;;
     sanitizers)
         build MODE=asan all tests && run_tests --mode asan unit &&
-            run_tests --mode asan --match '@(cli|redis_generated|replication_test)' cluster && build tsan-test
+            run_tests --mode asan --match "/@($SANITIZED)_test" cluster && build tsan-test
         ;;
     checks) run_tests checks ;;
     fuzz) FUZZ_SECONDS=480 run_tests fuzz ;;

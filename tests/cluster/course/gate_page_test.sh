@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # The pages of docs/reference/, followed as typed. site_test.sh compares their lists of options and commands with the programs.
+# modes: none
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 # shellcheck source-path=SCRIPTDIR source=../pages.sh

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The starter repository is complete, gives nothing away, and states the marking scheme that the grader applies.
 # KV_LONG=1 builds it from nothing, and grades every reference solution in it.
+# modes: none
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 

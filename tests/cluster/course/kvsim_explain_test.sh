@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # kvsim --explain on planted bugs: the page names the cause, stays small, and its command replays the failure.
-# modes: release
+# modes: none
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 

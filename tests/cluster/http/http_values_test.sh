@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # HTTP responses with many or large values, in a gateway with little memory.
-# modes: release asan
+# modes: release
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Who may do what where only holders of a key get in; what can be heard on the line; and how a cluster under load gets its
 # keys, and other ones, without a stop.
-# modes: asan
+# modes: release
+# long
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 

@@ -4,6 +4,7 @@
 #
 # KV_LONG=1 uses five nodes, pauses and stops each of them too, and adds go-redis and Jedis; tests/gate/failover/writers.sh says
 # where those come from. KV_LIBRARIES selects the libraries.
+# long
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 # shellcheck source-path=SCRIPTDIR source=../../gate/failover/writers.sh

@@ -10,7 +10,8 @@
 . "$(dirname "$0")/../lib.sh"
 
 APPS=$TOP/tests/gate/queues
-JOBS_PER_STEP=100
+JOBS_PER_STEP=30
+[ -z "${KV_LONG:-}" ] || JOBS_PER_STEP=100
 up queues
 GATEWAY_PORT=$(redis_port 1)
 export GATEWAY_PORT DONE_FILE=$TMP/done

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Redis clients as they are, against the gates of five nodes of which two are dead: what they ask when they connect, what
 # people do with them, and the answers of Redis itself beside ours. Each key has five copies, so that a majority is left.
-# modes: release asan
+# modes: release
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
