@@ -70,7 +70,8 @@ static void on_read(const struct kv_result *r, void *arg)
 {
     struct command *c = arg;
     struct kv_result absent;
-    r = key_expiry_hide_empty(r, gate_now_ms(c->gate), &absent);
+    if (collection_kind_of(bytes_of(r->value, r->value_len)) != COLLECTION_NONE)
+        r = key_expiry_hide_empty(r, gate_now_ms(c->gate), &absent);
     command_count_lookup(c, r->status);
     c->on_read(r, c);
 }
