@@ -335,7 +335,13 @@ group_offline() {
     replay_corpus
 }
 
-group_alone() { run_cluster alone; }
+# The chaos test takes the load average for overload, and that average remembers the previous stage for a while.
+group_alone() {
+    local load deadline=$((SECONDS + 60))
+    while read -r load _ </proc/loadavg && [ "${load%.*}" -ge "$(nproc)" ] && [ $SECONDS -lt $deadline ]; do sleep 1; done
+    run_cluster alone
+}
+
 group_together() { run_cluster together; }
 group_lint() { MODE=checks run_one lint_test tests/unit/lint_test.sh; }
 group_checks() { run_checks; }

@@ -28,11 +28,10 @@ LAST_WORDS='^assert\.o (stderr|fprintf|__fprintf_chk)$'
 
 failed=0
 
-defined=$(mktemp)
-trap 'rm -f "$defined"' EXIT
-nm --defined-only --format=posix "$library" | awk 'NF > 1 { print $1 }' | sort -u >"$defined"
+declare -A defined
+while read -r symbol; do defined[$symbol]=yes; done < <(nm --defined-only --format=posix "$library" | awk 'NF > 1 { print $1 }')
 while read -r member symbol; do
-    if ! [[ $symbol =~ $ALLOWED || "$member $symbol" =~ $LAST_WORDS ]] && ! grep -qxF "$symbol" "$defined"; then
+    if ! [[ -n ${defined[$symbol]:-} || $symbol =~ $ALLOWED || "$member $symbol" =~ $LAST_WORDS ]]; then
         echo "$library: $member calls $symbol"
         failed=1
     fi

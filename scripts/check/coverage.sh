@@ -23,7 +23,8 @@ CLUSTERS='/@(smoke|gate|cli|activity|lab|keys|sites|session|follow|txn_readers|d
 
 scripts/deps.sh --test
 scripts/deps.sh --coverage
-env -u MAKEFLAGS -u MAKELEVEL make -s -j"$(nproc)" MODE=coverage BUILD="$build" all tests
+# Without inlining, GCC takes a pointer to a buffer that is filled later for a read of that buffer, and warns.
+env -u MAKEFLAGS -u MAKELEVEL make -s -j"$(nproc)" MODE=coverage WERROR=0 BUILD="$build" all tests
 find "$out" -name '*.gcda' -delete
 
 # A failed test fails the script, but the report is still written.

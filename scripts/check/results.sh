@@ -44,12 +44,12 @@ count_cases() {
         }' "$1"
 }
 
-# failure_of LOG: the failed cases with what they say, or else the end of the log.
+# failure_of LOG: the failed cases with what they say, or else the end of the log without make's progress.
 failure_of() {
     if grep -q '^not ok [0-9]' "$1"; then
         awk '/^(not )?ok [0-9]/ { shown = /^not/ } shown' "$1" | head -n "$SHOWN_LINES"
     else
-        tail -n "$SHOWN_LINES" "$1"
+        sed -E '/^  (CC|AR|LD) /d' "$1" | tail -n "$SHOWN_LINES"
     fi
 }
 

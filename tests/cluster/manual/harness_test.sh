@@ -21,6 +21,9 @@ rejects "tap requires a case" tap true
 rejects "tap sees a numbered failure" tap printf 'ok - fine\nnot ok 2 - wrong\n'
 rejects "tap sees a last line without a newline" tap printf 'ok - fine\nnot ok - wrong'
 
+equals "no test ignores the result of within at its top level" '' \
+    "$(grep -hE '^within ' "$TOP"/tests/cluster/*/*_test.sh | grep -vE '\|\||&&|\\$')"
+
 # ---- pages.sh ----
 
 KV_BASE_PORT=20000

@@ -4,6 +4,7 @@
 # large store. Gets are answered from memory and compaction may never come to a table, so it takes a scrub to be sure
 # that the damage is met.
 # modes: release
+# long
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 # shellcheck disable=SC2034

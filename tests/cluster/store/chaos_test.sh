@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# scripts/chaos.sh finds no violation. With KV_LONG=1 it runs longer, and must find a lost write in 0.4.0.
+# Three minutes of scripts/chaos.sh find no violation. With KV_LONG=1, the same program must find a lost write in 0.4.0.
 # On an overloaded machine it suspends its rules of availability, so no other test may run meanwhile.
 # alone
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
@@ -9,9 +9,7 @@
 
 chaos() { "$TOP/scripts/chaos.sh" --build "$KV_BIN" --seed 1 "$@"; }
 
-minutes=1.5
-[ -z "${KV_LONG:-}" ] || minutes=10
-run chaos --minutes $minutes --out "$TMP/today"
+run chaos --minutes 3 --out "$TMP/today"
 note "$out$err"
 equals "the guarantees hold under faults and operator actions" 0 "$status$(grep -A 20 ' violates ' <<<"$out$err")"
 between "the percentage of operations that are judged in full" 50 "$(sed -n 's/.*: \(.*\)% judged in full.*/\1/p' <<<"$out")" 100

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Two of five nodes miss many puts and return, two others stand still and go on, all five are restarted in turn: no get
 # ever says that a key is missing.
+# long
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 # shellcheck source-path=SCRIPTDIR source=../compare.sh

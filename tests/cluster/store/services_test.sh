@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The registry of services in docs/operating/service-discovery.md, as it stands there: a load balancer knows which of 40
 # services live, while nodes are killed and across an outage of the whole cluster.
+# long
 # shellcheck disable=SC2317 # functions are called by name
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"

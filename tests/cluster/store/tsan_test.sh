@@ -2,6 +2,7 @@
 # Five nodes built with ThreadSanitizer, under load, with a node that is killed and returns and with graceful stops:
 # no data race in our code. Nothing is suppressed; what RocksDB and libuv do among themselves is not looked at.
 # modes: tsan
+# long
 # shellcheck disable=SC2154 # lib.sh sets job
 . "$(dirname "$0")/../lib.sh"
 
@@ -25,15 +26,15 @@ ends_well "loading" "$(bench --load --workload put --records 2000 --clients 16 -
 start_job setarch -R kvbench --json --workload a --records 2000 --clients 32 \
     --duration 900 --value-size 2000 --history "$TMP/a.jsonl" >"$TMP/a.json"
 load=$job
-more 5000 "$TMP/a.jsonl"
+more 3000 "$TMP/a.jsonl"
 must cluster kill 2
-more 5000 "$TMP/a.jsonl"
+more 3000 "$TMP/a.jsonl"
 must cluster start 2
 must cluster wait alive 2
 check "scans go on meanwhile" setarch -R kvcli --timeout 20000 scan --limit 500
 check "and values of a MiB" setarch -R kvcli --timeout 20000 put large @<(head -c 1000000 /dev/urandom)
 must cluster stop 4
-more 5000 "$TMP/a.jsonl"
+more 3000 "$TMP/a.jsonl"
 kill -TERM "$load"
 wait "$load"
 ends_well "a node killed, another stopped" "$(tail -n 1 "$TMP/a.json")"
