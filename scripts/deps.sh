@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 usage() {
     cat <<'TEXT'
 usage: scripts/deps.sh [--test] [--test-all] [--deb] [--teaching] [--lint | --web | --contrast | --container |
-                       --dns-servers | --prometheus | --kubernetes | --playground | --queues | --costs | --site |
+                       --dns-servers | --prometheus | --kubernetes | --playground | --queues | --costs | --site | --spec |
                        --debootstrap | --peers | --regions | --coverage] [--user] [--list]
        scripts/deps.sh --check
 
@@ -25,6 +25,7 @@ exits with status 0 if nothing is missing.
   --web        install only a browser and, if npm is available, the npm modules of the gateway tests (in build/node)
   --contrast   install only the plotting tool for `scripts/cluster.sh contrast`
   --container  install only the container tools for the test of scripts/Containerfile
+  --spec       install only the model checker Rumur, for `make spec`
   --costs      install only valgrind, for `make costs`
   --coverage   install only gcovr, for `make coverage`
   --peers      install only Redis, etcd and Go, for `make benchmarks`. Debian starts both servers as system services,
@@ -87,6 +88,7 @@ TEST_ALL_PACKAGES=(
     protobuf-compiler python3-protobuf python3-lz4 # a client of the wire protocol
     python3-jsonschema # checks responses against the OpenAPI description
     haproxy # a load balancer that follows a registry of services
+    rumur # checks the models of consensus
     tmux # a terminal for the dashboard
     valgrind # counts instructions
     shellcheck clang-format clang libclang-rt-dev
@@ -156,6 +158,7 @@ for word; do
     --web) packages=("${WEB_PACKAGES[@]}"); web=yes ;;
     --contrast) packages=("${CONTRAST_PACKAGES[@]}") ;;
     --container) packages=("${CONTAINER_PACKAGES[@]}") ;;
+    --spec) packages=(gcc libc6-dev rumur) ;;
     --costs) packages=(valgrind) ;;
     --coverage) packages=(gcovr) ;;
     --peers) packages=("${PEER_PACKAGES[@]}") ;;

@@ -17,7 +17,7 @@ The group `all` is `make test-all`. It consists of these stages:
   build     every build that the later stages use
   test      the group of `make test`: the release build, the reference check, the unit tests except the slowest,
             and the simulator and cluster tests that have the line `# make test`
-  offline   the simulations, the unit tests in the release and asan builds, and the fuzz corpus in the asan build
+  offline   `make spec`, the simulations, the unit tests in the release and asan builds, and the fuzz corpus in the asan build
   alone     the cluster tests that have the line `# alone`, one after the other
   together  the other cluster tests, several in parallel
 
@@ -329,6 +329,7 @@ group_test() {
 }
 
 group_offline() {
+    MODE=checks run_one spec make spec &
     run_sim release
     run_unit release
     run_unit asan

@@ -40,6 +40,11 @@ $(OUT)/tests/cluster/chaos_check: $(LIBSIM) $(LIBPURE)
 chaos: $(call unless-help,all $(OUT)/tests/cluster/chaos_check) ## check the guarantees on real nodes under random faults for MINUTES (3); takes SEED, and ARGS=--help
 	@scripts/chaos.sh --build $(OUT) $(if $(MINUTES),--minutes $(MINUTES)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
+.PHONY: spec
+spec: ## check the models of consensus exhaustively, within small bounds; takes ARGS=--help
+	@$(call unless-help,scripts/deps.sh --spec)
+	@tests/spec/check.sh $(ARGS)
+
 .PHONY: costs
 $(OUT)/tests/sim/costs: $(LIBSIM) $(LIBPURE)
 

@@ -23,6 +23,7 @@ Each part takes less than an hour on two cores.
   sanitizers  all rounds of the unit tests and the heavier cluster tests with ASan, and `make tsan-test`
   checks      the source checks, with shellcheck following every sourced file
   fuzz        each DNS fuzzer for 24 minutes and each other fuzzer for 8, four at a time
+  spec        the models of consensus with their larger bounds
   fresh       10,000 seeds of the swarm workload that depend on the current time
   sim-NAME    tests/sim/NAME_test.sh with all its seeds; NAME is one of:
 TEXT
@@ -45,7 +46,7 @@ declare -A CLUSTER_TESTS=(
     [debian]=debian
 )
 SANITIZED='cli*|redis|redis_generated|replication|keys|http_values|large'
-PARTS=(data gateways upgrades benchmarks packaging browser course container debian cluster sanitizers checks fuzz fresh)
+PARTS=(data gateways upgrades benchmarks packaging browser course container debian cluster sanitizers checks fuzz spec fresh)
 for script in tests/sim/*_test.sh; do PARTS+=("sim-$(basename "$script" _test.sh)"); done
 
 build() { env -u MAKEFLAGS -u MAKELEVEL make -s -j"$(nproc)" BUILD="$BUILD" "$@"; }
@@ -55,7 +56,7 @@ run_cluster() { build all tools && run_tests --match "cluster/*/@($1)_test" clus
 install_for() { # PART
     local group groups=()
     case $1 in
-    sim-* | fresh) scripts/deps.sh; return ;;
+    sim-* | spec | fresh) scripts/deps.sh; return ;;
     debian) scripts/deps.sh && scripts/deps.sh --debootstrap; return ;;
     gateways) groups=(web queues) ;;
     browser | checks) groups=(web playground site) ;;
@@ -85,6 +86,7 @@ run_part() {
         ;;
     checks) run_tests checks ;;
     fuzz) FUZZ_SECONDS=480 run_tests fuzz ;;
+    spec) build spec ARGS=long ;;
     fresh) KV_SEED=$(date +%s)0000 run_part sim-swarm_seeds ;;
     sim-*) build "$BUILD/release/kvsim" && run_tests --match "sim/${1#sim-}_test" sim ;;
     *) run_cluster "${CLUSTER_TESTS[$1]}" ;;

@@ -57,6 +57,7 @@ nav:
       - docs/internals/multi-key.md
       - docs/internals/cluster.md
       - docs/internals/gateway.md
+      - docs/internals/specification.md
       - docs/internals/testing.md
       - docs/contributing.md
   - Course:

@@ -1,0 +1,97 @@
+#!/usr/bin/env bash
+# Checks the Murphi models of this folder with Rumur, and prints the results as TAP.
+set -euo pipefail
+cd "$(dirname "$0")"
+MANUAL=../../docs/internals/specification.md
+
+usage() {
+    cat <<'TEXT'
+usage: tests/spec/check.sh [quick | long | MODEL [CONSTANT=VALUE...]]
+
+Checks the models of consensus exhaustively. docs/internals/specification.md describes them.
+
+  quick   run the small bounds of tests/spec/checks.txt, with and without single rules (default)
+  long    run the larger bounds, and the rules whose violation takes longer to find
+  MODEL   run ring_floor or ordered_writes once, and print the steps of a violation
+
+A run with a BUG passes if it finds a history that is not linearizable.
+
+examples:
+  make spec
+  make spec ARGS='ring_floor BUG=floor_lapses'
+  make spec ARGS='ordered_writes ROUNDS=2'
+TEXT
+}
+
+refuse() {
+    echo "check.sh: $1" >&2
+    exit 2
+}
+
+# explore DIR MODEL CONSTANT=VALUE...: leaves the checker's output in DIR/out, and succeeds if the outcome is the expected one.
+explore() {
+    local dir=$1 model=$2 setting optimise=-O2 expected='No error found'
+    mkdir "$dir"
+    cp "$model.m" "$dir/model.m"
+    for setting in "${@:3}"; do
+        if [[ ! $setting =~ ^[A-Z]+=[a-z_0-9]+$ ]] || ! grep -qE "^  ${setting%=*}: [a-z0-9]+;" "$model.m"; then
+            refuse "'$setting' sets no constant of tests/spec/$model.m"
+        fi
+        sed -i -E "s/^(  ${setting%=*}): [a-z_0-9]+;/\1: ${setting#*=};/" "$dir/model.m"
+        # A violation is found sooner than an optimised checker is compiled.
+        [[ $setting != BUG=* || $setting = BUG=none ]] || optimise=-Og expected='not linearizable'
+    done
+    {
+        rumur --quiet --threads 1 --deadlock-detection off --value-type int16_t --pack-state off --colour off \
+            --scalarset-schedules "$SCHEDULES" --output "$dir/model.c" "$dir/model.m" &&
+            cc -std=c11 $optimise -DNDEBUG -o "$dir/model" "$dir/model.c" -lpthread && "$dir/model"
+    } >"$dir/out" 2>&1 || true
+    grep -q "$expected" "$dir/out"
+}
+
+steps() { grep -E '^Rule |error|Assertion|invariant' "$1/out" | sed 's/^/# /'; }
+
+# check NUMBER MODEL CONSTANT=VALUE...
+check() {
+    local dir=$WORK/$1 verdict=ok began=$SECONDS
+    explore "$dir" "${@:2}" || verdict='not ok'
+    echo "$verdict $1 - ${*:2} ($(grep -oE '[0-9]+ states,' "$dir/out" || echo 'no result,') $((SECONDS - began)) s)"
+    [[ $verdict = ok && $SCHEDULES = off ]] || steps "$dir" || true
+    [ "$verdict" != ok ] || touch "$dir.passed"
+}
+
+# check_names NUMBER: every rule of a model has a run here, a row in the manual and a planted bug, all under one name.
+check_names() {
+    local rule missing=''
+    while read -r rule; do
+        grep -qw "BUG=$rule" checks.txt && grep -q "^| \`$rule\` |" $MANUAL && grep -q "^$rule " ../sim/planted_bugs.txt ||
+            missing+=" $rule"
+    done < <(sed -n '/^  Bug: enum/,/}/s/^    \([a-z]*_[a-z_]*\),\?$/\1/p' ./*.m)
+    echo "${missing:+not }ok $1 - each rule has one name in the model, the manual and a planted bug${missing:+:$missing}"
+    [ -n "$missing" ] || touch "$WORK/$1.passed"
+}
+
+SCHEDULES=off # Without them the checker is faster, but a trace does not name the nodes consistently.
+case ${1:-quick} in
+--help | -h) usage; exit 0 ;;
+quick | long) mapfile -t runs < <(sed -n "s/^${1:-quick} //p" checks.txt) ;;
+*)
+    [ -f "$1.m" ] || refuse "there is no model '$1'; see --help"
+    runs=("$*") SCHEDULES=on
+    ;;
+esac
+command -v rumur >/dev/null || refuse "rumur is not installed; run scripts/deps.sh --spec"
+WORK=$(mktemp -d)
+trap 'rm -rf "$WORK"' EXIT
+
+count=0
+[ "${1:-quick}" != quick ] || check_names $((++count))
+for run in "${runs[@]}"; do
+    while [ "$(jobs -rp | wc -l)" -ge "$(nproc)" ]; do wait -n || true; done
+    count=$((count + 1))
+    read -ra words <<<"$run"
+    check $count "${words[@]}" &
+done
+wait
+echo "1..$count"
+[ "$(find "$WORK" -name '*.passed' | wc -l)" = $count ]
