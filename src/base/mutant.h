@@ -66,6 +66,17 @@
     X(no_promise, "a replica accepts conditional writes below what it has promised")                      \
     X(streak_overtaken, "a node goes on with one round though another has come between")                  \
     X(promise_forgotten, "a replica forgets its promises when it is restarted")                           \
+    X(promise_evicted, "a promise that leaves its table is forgotten")                                    \
+    X(promise_table_refuses, "a full table of promises refuses the rounds of other keys")                 \
+    X(promise_not_passed_on, "a new replica streams rows without the promises of its sources")            \
+    X(promise_skips_successor, "only one node of a moving slot is asked for a promise")                   \
+    X(rejection_forgotten, "a replica vouches for the rows that it rejected before a restart")            \
+    X(rejection_evicted, "a rejection that leaves its table is forgotten")                                \
+    X(floor_lapses, "the floor of a partition ends after a minute")                                       \
+    X(verdict_evicted, "a put whose verdict has left its table passes for unread")                        \
+    X(deed_evicted, "a request that has left the deduplication table passes for new")                     \
+    X(accept_without_deeds, "a proposer without memory sends an accept without its requests")             \
+    X(restart_unreserved, "a restart ends the reservations of a replica")                                 \
     X(repair_ignores_old_promise, "rows that are repaired pass a promise after a minute")                 \
     X(repair_ignores_promise, "rows that are repaired pass a promise")                                    \
     X(fallback_for_slow_home,                                                                             \
@@ -85,7 +96,6 @@
     X(hints_wait_for_expired, "hints wait for an evicted member that may no longer return")               \
     X(founder_ignores_caller, "a wiped founder asks only the other founders for the ring")                \
     X(rejoin_at_old_addresses, "a node that returns too late looks for members at their first addresses") \
-    X(promise_holds_all_rows, "a promise holds back all rows that a repair sends with its row")           \
     X(old_time_believed, "a paused node believes the time in an answer that has waited")                  \
     X(follower_keeps_lost_delete, "a watcher never gives up a delete that the cluster has lost")          \
     X(follower_skips_search, "a watcher gives up a write that is still on its way to the replicas")       \

@@ -173,12 +173,13 @@ static void ask_all(struct client *c, uint64_t now_us, struct client_request *r)
         return;
     }
     uint32_t values = r->round == ROUND_FINAL;
+    bool is_plain = !values || !(r->flags & KV_STRICT);
     if (values)
-        ask(c, now_us, r, 0, 1, MSG_READ)->read =
-            (struct msg_read){.key = key, .wants_state = r->done.is_causal, .local_quorum = local};
+        ask(c, now_us, r, 0, 1, MSG_READ)->read = (struct msg_read){
+            .key = key, .wants_state = r->done.is_causal, .plain = is_plain, .local_quorum = local};
     if (values < count)
         ask(c, now_us, r, values, count, MSG_READ)->read =
-            (struct msg_read){.key = key, .stamp_only = true, .local_quorum = local};
+            (struct msg_read){.key = key, .stamp_only = true, .plain = is_plain, .local_quorum = local};
 }
 
 bool client_coordinate(struct client *c, uint64_t now_us, struct client_request *r)

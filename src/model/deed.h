@@ -35,6 +35,9 @@ static inline bool update_ends_lock(uint8_t what)
     return what == UPDATE_COMMIT || what == UPDATE_ABORT || what == UPDATE_RELEASE;
 }
 
+/* The `number` of an UPDATE_READ with which a member asks for updates_sweep. Release 0.5.0 takes it for a read. */
+#define UPDATE_READ_REWRITES 1
+
 #define UPDATE_TTL_KEEP UINT64_MAX /* as the row there has it */
 
 struct update {
@@ -84,6 +87,12 @@ struct deed {
     };
     uint8_t value[DEED_VALUE_BYTES];
 };
+
+/* A question has DEED_UNREAD already if the put was never offered, or if too many replicas have rejected it. */
+static inline bool deed_asks_withdrawal(const struct deed *question)
+{
+    return (question->flags & (DEED_PUT | DEED_UNREAD)) == DEED_PUT;
+}
 
 /* A request that comes again is in rows whose stamps are at least so much above its id. */
 #define DEED_SLACK_HLC (UINT64_C(20) << 16) /* 20 ms */

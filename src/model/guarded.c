@@ -129,6 +129,13 @@ struct stamp row_unabsorbed_put(struct row_view row)
     return row_is_put(&shown) ? shown.stamp : (struct stamp){0};
 }
 
+struct stamp row_position(struct row_view row)
+{
+    if (row_is_overlaid(&row.head))
+        return stamp_max(row_ballot(row), row_unabsorbed_put(row));
+    return row_is_mergeable(&row.head) ? (struct stamp){0} : row.head.stamp;
+}
+
 bool row_shows_state(struct row_view row)
 {
     struct row visible = row_visible_header(&row.head, row.payload);

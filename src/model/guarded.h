@@ -40,6 +40,9 @@ struct stamp row_ballot(struct row_view row);
 /* The stamp of the put that the row shows and that no round has absorbed, or zero. */
 struct stamp row_unabsorbed_put(struct row_view row);
 
+/* The place of the row in the order of its key: the higher of its ballot and its unabsorbed put. */
+struct stamp row_position(struct row_view row);
+
 /* Whether the row is a mergeable state, or wraps one. A wrapped row must have its payload. */
 bool row_shows_state(struct row_view row);
 

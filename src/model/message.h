@@ -295,6 +295,7 @@ struct msg_read {
     struct bytes key;
     uint8_t stamp_only;   /* leave the payload out */
     bool wants_state;     /* A client asks for the row as it is stored. Members always get that. */
+    bool plain;           /* The reader does not need the replica to vouch for the row. */
     struct stamp promise; /* not zero: from now on accept no update of the key below it */
     uint32_t deed_count;
     const struct deed *deeds; /* whether these are in the row: by id */
@@ -310,9 +311,8 @@ struct msg_read_reply {
     uint32_t deed_count;
     const struct deed *deeds; /* that were asked for */
     struct replica_time time;
-    bool rejected; /* To a member: the row shows a put that is not in order here. */
-    bool
-        locked; /* To a client: the row is locked or its put is rejected, so a node must coordinate the read. */
+    bool rejected;       /* To a member: the replica does not vouch for the row. */
+    bool locked;         /* To a client: the row is locked or rejected, so a node must coordinate the read. */
     struct stamp ballot; /* To a client: the outer stamp, if the stored row is wrapped. */
     bool guarded;        /* With `ballot`: a write meets the version of the value, and not the outer stamp. */
 };
@@ -398,6 +398,7 @@ struct msg_leaves {
     uint8_t lacks;  /* rows that the sender missed are still on their way to it */
     uint32_t count;
     const struct partition_leaves *partitions;
+    uint64_t promised_hlc; /* To a node that streams: the sender's highest promise under earlier rings. */
 };
 
 struct partition_leaf_set {
@@ -435,7 +436,8 @@ struct msg_compared {
     struct bytes wants; /* a bit for each digest whose row is missed; zeros at the end left out */
     uint32_t count;
     const struct compare_conflict *conflicts;
-    struct blob *pack; /* rows (model/pack.h); NULL: none */
+    struct blob *pack;     /* rows (model/pack.h); NULL: none */
+    uint64_t promised_hlc; /* As in msg_leaves. */
 };
 
 struct msg_merge {

@@ -34,6 +34,11 @@ static inline int stamp_cmp(struct stamp a, struct stamp b)
     return (a.origin > b.origin) - (a.origin < b.origin);
 }
 
+static inline struct stamp stamp_max(struct stamp a, struct stamp b)
+{
+    return stamp_cmp(a, b) > 0 ? a : b;
+}
+
 static inline bool stamp_is_zero(struct stamp s)
 {
     return s.hlc == 0 && s.origin == 0;

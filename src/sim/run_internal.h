@@ -18,8 +18,7 @@
 #define SETTLE_LIMIT_US UINT64_C(60000000)  /* after healing: until all nodes see all others */
 #define RING_LIMIT_US   UINT64_C(600000000) /* … until all changes of the ring are made, or undone */
 #define REVIVE_US       UINT64_C(1000000)   /* … between two starts of a node that ends by itself */
-/* A promise to an update may hold its rows back for so long, and others that come with them: a minute from its stamp,
- * which a clock that ran ahead had set. */
+/* The allowance for repair: the age limit of a row, and the minute by which a clock may have jumped. */
 #define HELD_US         UINT64_C(130000000)
 #define HINTS_LIMIT_US  (HELD_US + UINT64_C(10000000)) /* … until all hints are handed over */
 #define MENDED_LIMIT_US (HELD_US + UINT64_C(60000000))

@@ -8,9 +8,10 @@
 /* The causal workload has few keys. With few partitions, damage and ring changes still hit them. */
 #define CAUSAL_PARTITIONS 16u
 
-#define LOSSY_BANK_EVERY 8u /* One bank run in this many may lose acknowledged commits. */
-#define SITES_EVERY      3u /* One swarm run in this many has data centres. */
-#define SLEEPS_EVERY     3u /* One run in this many may have machines that sleep, or clocks with a wrong rate. */
+#define LOSSY_BANK_EVERY  8u /* One bank run in this many may lose acknowledged commits. */
+#define SITES_EVERY       3u /* One swarm run in this many has data centres. */
+#define SLEEPS_EVERY      3u /* One run in this many may have machines that sleep, or clocks with a wrong rate. */
+#define TINY_TABLES_EVERY 3u /* One swarm run in this many has tables of 2 to 16 entries. */
 
 /* Some classes, not all at once: a cluster in which everything fails shows little. */
 static uint64_t choose_classes(struct prng *prng, uint64_t from)
@@ -70,12 +71,12 @@ static bool has_machine_faults(const struct run_config *config)
            (config->workload != WORKLOAD_PLAIN && prng_below(&prng, SLEEPS_EVERY) == 0);
 }
 
-/* Unless the user names them, only swarm runs have the faults that strike a whole cluster. */
+/* Unless the user names them, only swarm runs have lone accepts and the faults that strike a whole cluster. */
 static uint64_t allowed_classes(const struct run_config *config)
 {
     bool is_preset = config->classes == FAULT_ALL && config->workload != WORKLOAD_SWARM;
     return config->classes & ~FAULT_OF_SITES & ~(has_machine_faults(config) ? 0 : FAULT_OF_MACHINES) &
-           ~(is_preset ? FAULT_BIT(DEATH) | FAULT_BIT(SNAPSHOTS) : 0);
+           ~(is_preset ? FAULT_BIT(LONE_ACCEPT) | FAULT_BIT(DEATH) | FAULT_BIT(SNAPSHOTS) : 0);
 }
 
 static void choose_faults(struct run *r, struct prng *prng, bool datacenters)
@@ -118,10 +119,21 @@ static void add_reordering_faults(struct run *r, struct prng *prng)
             r->config->classes & (FAULT_BIT(OFFSET) | FAULT_BIT(PARTITION)) & prng_u64(prng);
 }
 
+/* A full table may refuse requests, so runs without faults keep the usual sizes. */
+static void choose_tables(const struct run *r, struct sim_config *world)
+{
+    struct prng prng;
+    prng_init(&prng, r->config->seed ^ UINT64_C(0x7ab1e));
+    if ((r->result->classes & ~FAULT_OF_SITES) && prng_below(&prng, TINY_TABLES_EVERY) == 0)
+        world->table_max = 2u << prng_below(&prng, 4);
+}
+
 static void describe_run(const struct run *r, uint32_t clients)
 {
     sim_say(r->sim, 0, "seed %llu: %u nodes, %u clients, sync %d", (unsigned long long)r->config->seed,
             r->founders, clients, r->sim->config.sync);
+    if (r->sim->config.table_max)
+        sim_say(r->sim, 0, "the tables of consensus have %u entries", r->sim->config.table_max);
     for (uint32_t c = 0; c < FAULT_CLASSES; c++)
         if (r->result->classes >> c & 1u)
             sim_say(r->sim, 0, "enabled: %s", fault_word((enum fault_class)c));
@@ -209,6 +221,8 @@ void run_set_up(struct run *r)
     }
     if (r->loads & (LOAD_BIT(BANK) | LOAD_BIT(ORDERING)) && !config->scenario)
         spare_commits(r, &world);
+    if (config->workload == WORKLOAD_SWARM)
+        choose_tables(r, &world);
     scenario_set_timers(config->scenario, &world);
     r->witness.unique = !config->scenario;
     r->sim = sim_create(&world);

@@ -42,6 +42,7 @@ static void leaves_encode(struct encoder *e, const struct message *m)
     Gureum__Leaves body = GUREUM__LEAVES__INIT;
     body.status = leaves->status;
     body.lacks = leaves->lacks;
+    body.promised_hlc = leaves->promised_hlc;
     wire_put_body(e, &body);
     if (!wire_put_list(e, leaves->count, COMPARE_PARTITIONS_MAX))
         return;
@@ -78,6 +79,7 @@ static void leaves_decode(struct decoder *d, const void *body, struct message *m
         partitions[i] = one_partition(d, b->partitions[i]);
     m->leaves = (struct msg_leaves){
         .status = wire_take_status(d, b->status),
+        .promised_hlc = b->promised_hlc,
         .lacks = b->lacks != 0,
         .count = partitions ? (uint32_t)b->n_partitions : 0,
         .partitions = partitions,
@@ -136,6 +138,7 @@ static void compared_encode(struct encoder *e, const struct message *m)
     body.done = compared->done;
     body.next = cursor_encode(e, &compared->next, &next);
     body.began_hlc = compared->began_hlc;
+    body.promised_hlc = compared->promised_hlc;
     body.wants = wire_bytes(compared->wants);
     body.payload_size = (uint32_t)blob_bytes(compared->pack).len;
     wire_put_body(e, &body);
@@ -175,6 +178,7 @@ static void compared_decode(struct decoder *d, const void *body, struct message 
         .done = b->done != 0,
         .next = wire_take_cursor(d, b->next),
         .began_hlc = b->began_hlc,
+        .promised_hlc = b->promised_hlc,
         .wants = take_wants(d, b->wants),
         .count = conflicts ? (uint32_t)b->n_conflicts : 0,
         .conflicts = conflicts,

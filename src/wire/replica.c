@@ -118,6 +118,7 @@ static void read_encode(struct encoder *e, const struct message *m)
     body.stamp_only = m->read.stamp_only;
     body.wants_state = m->read.wants_state;
     body.local_quorum = m->read.local_quorum;
+    body.plain = m->read.plain;
     body.promise_hlc = m->read.promise.hlc;
     body.promise_origin = m->read.promise.origin;
     wire_put_body(e, &body);
@@ -132,6 +133,7 @@ static void read_decode(struct decoder *d, const void *body, struct message *m)
         .stamp_only = b->stamp_only != 0,
         .wants_state = b->wants_state != 0,
         .local_quorum = b->local_quorum != 0,
+        .plain = b->plain != 0,
         .promise = {b->promise_hlc, b->promise_origin},
         .deed_count = (uint32_t)b->n_deeds,
         .deeds = take_deeds(d, b->deeds, b->n_deeds),

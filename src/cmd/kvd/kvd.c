@@ -131,6 +131,7 @@ static int make_node(const struct kvd_options *o, const struct boot *boot, const
         .return_within_us = o->return_within_us,
         .purge_interval_us = o->purge_interval_us,
         .row_age_max_ms = o->row_age_max_ms,
+        .table_max = o->table_max,
         .held_percent = o->held_percent,
         .store_id = boot->store_id,
         .generation = boot->generation,
@@ -147,6 +148,7 @@ static int make_node(const struct kvd_options *o, const struct boot *boot, const
         .returns = buf_bytes(&boot->returns),
         .snapshot = buf_bytes(&boot->snapshot),
         .support = buf_bytes(&boot->support),
+        .floors = buf_bytes(&boot->floors),
         .doubts = buf_bytes(&boot->doubts),
         .locks = buf_bytes(&boot->locks),
     };

@@ -18,6 +18,7 @@ enum {
     KEY_LAB_LINKS,
     KEY_LAB_GRACE,
     KEY_LAB_HOLD,
+    KEY_LAB_TABLES,
     KEY_SKEW,
     KEY_VALUE_MAX,
     KEY_CACHE,
@@ -170,6 +171,10 @@ static const struct argp_option OPTIONS[] = {
     {"lab-grace", KEY_LAB_GRACE, "SECONDS", 0,
      "Shorten the grace period of garbage collection, after which a delayed write is refused. It must be the "
      "same on all nodes; needs --lab (default: 60)",
+     0},
+    {"lab-tables", KEY_LAB_TABLES, "ENTRIES", 0,
+     "Shrink the tables of promises, verdicts and deduplication, so that a few requests fill them; needs "
+     "--lab",
      0},
     {"lab-hold", KEY_LAB_HOLD, "PERCENT", 0,
      "Do not stream this share of the ring to this node, so that a ring change stays unfinished until the "
@@ -347,6 +352,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_LAB_GRACE:
         o->row_age_max_ms = (uint32_t)flag_number(state, "--lab-grace", arg, 5, ROW_AGE_MAX_MS / 1000) * 1000;
         break;
+    case KEY_LAB_TABLES: o->table_max = (uint32_t)flag_number(state, "--lab-tables", arg, 2, 65536); break;
     case KEY_LAB_HOLD: o->held_percent = (uint32_t)flag_number(state, "--lab-hold", arg, 0, 100); break;
     case KEY_SLOW_MOTION:
         o->slow_motion = (uint32_t)flag_number(state, "--slow-motion", arg, 1, SLOW_MOTION_MAX);
@@ -422,6 +428,8 @@ static void check(const struct kvd_options *o)
         usage("--lab-links needs --lab");
     if (o->row_age_max_ms && !o->lab)
         usage("--lab-grace needs --lab");
+    if (o->table_max && !o->lab)
+        usage("--lab-tables needs --lab");
     if (o->held_percent && !o->lab)
         usage("--lab-hold needs --lab");
     if (o->slow_motion > 1 && !o->lab)

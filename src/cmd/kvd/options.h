@@ -40,7 +40,7 @@ struct kvd_options {
     char keys[4096]; /* their folder; "": none */
     bool accept_open;
     uint32_t row_age_max_ms; /* 0: the default */
-    uint32_t held_percent;
+    uint32_t held_percent, table_max;
     bool lab;
     char lab_links[4096]; /* The path of the file; empty if there is none. */
     uint32_t slow_motion; /* membership's times are so many times as long; 1 */

@@ -65,6 +65,16 @@ static position_set sure(const struct request *r)
     return ok;
 }
 
+/* If a replica does not vouch for its row, a strict read asks another replica, which costs less than a round. */
+static position_set conclusive(const struct request *r)
+{
+    position_set ok = sure(r);
+    for (uint32_t p = 0; request_strict(r) && r->op == OP_GET && p < r->quorum.width; p++)
+        if (r->targets[p].verdict == PUT_REJECTED)
+            ok &= ~position_bit(p);
+    return ok;
+}
+
 /* Homes that have not answered: a fallback that is sent the row keeps hints for them. */
 static position_set homes_missing(const struct request *r)
 {
@@ -274,15 +284,16 @@ static void hand_over(struct coord *c, const struct step *t, struct request *r)
     request_end(c, r);
 }
 
-/* Only a round can wait for a lock, whose transaction may have committed, or order a put that a replica has rejected. */
+/* Only a round can wait for a lock, whose transaction may have committed, or decide a row for which no majority vouches. */
 static bool needs_round(const struct coord *c, const struct request *r)
 {
-    bool rejected = false;
+    position_set doubting = 0, vouching = 0;
     if (r->op != OP_GET || !request_strict(r) || !c->config.settle)
         return false;
     for (uint32_t p = 0; p < r->quorum.width; p++)
-        rejected |= r->targets[p].verdict > PUT_IN_ORDER && holds_newest(r, &r->targets[p]);
-    return rejected || row_is_locked(&r->row);
+        if (holds_newest(r, &r->targets[p]))
+            *(r->targets[p].verdict > PUT_IN_ORDER ? &doubting : &vouching) |= position_bit(p);
+    return (doubting && !quorum_settles(&r->quorum, vouching)) || row_is_locked(&r->row);
 }
 
 /* A replica that has promised a later ballot refuses the row of an earlier round, although nothing has failed. */
@@ -343,7 +354,7 @@ static void ask(struct coord *c, const struct step *t, struct request *r)
     distances(c, r, distance);
     for (;;) {
         /* Here the prompt reads count as answered, so the quorum is pending only if it depends on a slow read. */
-        struct votes hoped = {.yes = sure(r)};
+        struct votes hoped = {.yes = conclusive(r)};
         for (uint32_t p = 0; p < r->quorum.width; p++) {
             if (reading(&r->targets[p]) && !(hoped.yes & position_bit(p)))
                 *(slow(&r->targets[p], now_us) ? &hoped.pending : &hoped.yes) |= position_bit(p);
@@ -429,7 +440,7 @@ static bool another_may_answer(const struct request *r, const struct votes *vote
 {
     if (request_needs_majority(r) && quorum_judge_majority(&r->quorum, votes) == QUORUM_PENDING)
         return true;
-    for (uint32_t p = 0; p < r->quorum.listed && !quorum_is_won_by(&r->quorum, sure(r)); p++) {
+    for (uint32_t p = 0; p < r->quorum.listed && !quorum_is_won_by(&r->quorum, conclusive(r)); p++) {
         const struct target *g = &r->targets[p];
         if (g->state == TARGET_HELD || (reading(g) && !silent(g, now_us)))
             return true;

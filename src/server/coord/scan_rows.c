@@ -133,7 +133,8 @@ static bool read_versions(struct scan_rows *rows, struct outbox *out, size_t fir
         const struct scan_row *row = &rows->at[i];
         if (i > first && !differ(rows, i - 1, i))
             continue;
-        outbox_send(out, to_peer(row->member), MSG_READ, first_id + rows->read_count)->read.key = key;
+        outbox_send(out, to_peer(row->member), MSG_READ, first_id + rows->read_count)->read =
+            (struct msg_read){.key = key, .plain = true};
         rows->reads[rows->read_count++] = (struct state_read){.first = first, .listed = row->header.stamp};
         rows->awaited++;
         *bytes += row->header.raw_size;

@@ -71,6 +71,7 @@ void target_read(struct coord *c, const struct step *t, struct request *r, uint3
     g->writing = false;
     m->read.key = key;
     m->read.stamp_only = r->op == OP_STAMP;
+    m->read.plain = r->op == OP_STAMP || !request_strict(r);
     m->read.local_quorum = r->reach == REACH_LOCAL;
     c->counters.hedges += hedge;
 }

@@ -66,6 +66,7 @@
 #include "server/node/ring_change/gains.h"
 #include "server/node/recovery/comparing.h"
 #include "server/node/recovery/damaged.h"
+#include "server/node/conditional/floors.h"
 #include "server/node/conditional/forward.h"
 #include "server/node/conditional/held.h"
 #include "server/node/recovery/doubts.h"
@@ -74,8 +75,12 @@
 #include "server/node/conditional/lock_log.h"
 #include "server/node/conditional/lock_sweep.h"
 #include "server/node/conditional/promises.h"
+#include "server/node/conditional/rejections.h"
 #include "server/node/conditional/reservations.h"
+#include "server/node/conditional/rewrites.h"
+#include "server/node/conditional/tenures.h"
 #include "server/node/conditional/verdicts.h"
+#include "server/node/replica.h"
 #include "server/node/roster.h"
 #include "server/node/hlc.h"
 #include "server/node/node.h"
@@ -115,6 +120,7 @@ enum node_op {
     OP_WHOLE,
     OP_PROMISES,
     OP_DOUBTS,
+    OP_FLOORS,
     OP_GAINS,
     OP_SNAPSHOT,
     OP_SUPPORT,
@@ -392,56 +398,6 @@ void ask_look(struct node *n);    /* answers those that are decided or late */
 uint64_t ask_deadline_us(const struct node *n);
 const char *ask_text(struct node *n, const struct ring_change *c); /* in the arena */
 
-/* ---- replica.c ---- */
-
-struct replica_op {
-    enum message_type type; /* MSG_WRITE, MSG_READ, MSG_RANGE, MSG_REQUEST (get --local); MSG_NONE: free */
-    struct endpoint from;
-    uint64_t id; /* of the message to be answered */
-    uint64_t began_us;
-    uint64_t epoch;     /* of the ring in force then */
-    uint32_t serial;    /* changes with each use: a stale completion is noticed */
-    uint32_t bytes;     /* booked */
-    uint32_t next_free; /* index + 1 */
-    uint64_t token;     /* WRITE that counts with the promises: of the key, */
-    struct stamp stamp; /* and of the row */
-    bool promised;      /* it does; READ: one was given */
-    struct deed *asked; /* READ: what is to be recalled; NULL: nothing */
-    uint32_t asked_count;
-    struct offer offer;
-    bool stamp_only;
-    bool deletes;     /* may go well on a full disk */
-    bool counts;      /* as a client's request */
-    bool wants_state; /* A client's read is not flattened. */
-    bool local;       /* READ, RANGE: for a local quorum. */
-    uint8_t hint_count;
-    uint32_t hints[HOLDERS_MAX];
-};
-
-struct replica {
-    struct replica_op *ops;
-    uint32_t cap;
-    uint32_t first_free; /* index + 1; 0: none */
-    uint32_t active;
-    uint64_t bytes;
-    uint64_t began_us; /* the newest one */
-    uint32_t hinting;  /* active ones that write a hint */
-    bool full;         /* the disk was, at the last write */
-    uint64_t durable;  /* sequence of the store at the last write */
-    uint64_t rows_written, reads, pages, stale, wrong_ring, refused;
-};
-
-/* WRITE, READ, RANGE. `counts`: it stands for a client's request in the counters. */
-void replica_message(struct node *n, struct endpoint from, struct message *m, bool counts);
-void replica_local_get(struct node *n, struct endpoint from, const struct message *m);
-void replica_written(struct node *n, const struct event *in);
-void replica_read(struct node *n, const struct event *in);
-void replica_page(struct node *n, const struct event *in);
-bool replica_too_old(const struct node *n, uint64_t began_hlc);
-void replica_note_disk(struct node *n, int status);
-void replica_check(const struct node *n);
-void replica_deinit(struct node *n);
-
 /* ---- writes.c ---- */
 /* Adds the effect that writes a row; all rows of a pack, of which the effect takes a reference. */
 struct effect *node_write_row(struct node *n, uint64_t op, struct bytes key, const struct row *row);
@@ -508,6 +464,10 @@ struct node {
     struct deeds deeds;
     struct reservations reservations;
     struct verdicts verdicts;
+    struct tenures tenures;
+    struct rejections rejections;
+    struct floors floors;
+    struct rewrites rewrites;
     struct lock_log lock_log;
     struct lock_sweep lock_sweep;
     struct actors actors;
@@ -546,7 +506,7 @@ struct node {
     struct prune *prune;
     struct purge *purge;
     uint64_t purge_interval_us; /* 0: the default */
-    uint32_t row_age_max_ms, held_percent;
+    uint32_t row_age_max_ms, held_percent, table_max; /* See struct node_config. */
     uint64_t transfer_rate_bytes; /* 0: the default */
     bool scheduled;
     uint64_t hints_max_bytes;
@@ -582,5 +542,10 @@ const struct step *step_of(struct node *n);                /* of the step that i
 /* Ends the process; `text` is static or in the outbox's arena. */
 void node_exit(struct node *n, int status, const char *text);
 bool log_may(struct node *n, struct log_limit *limit);
+
+static inline uint32_t table_limit(const struct node *n, uint32_t usual)
+{
+    return n->table_max && n->table_max < usual ? n->table_max : usual;
+}
 
 #endif

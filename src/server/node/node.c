@@ -84,6 +84,8 @@ static int restore_words(struct node *n, const struct node_config *config, char 
     if (rc == KV_OK)
         rc = promises_restore(n, config->promises);
     if (rc == KV_OK)
+        rc = floors_restore(n, config->floors);
+    if (rc == KV_OK)
         rc = aside_restore(n, config->returns);
     if (rc == KV_OK)
         rc = snapshot_restore(n, config->snapshot);
@@ -111,6 +113,7 @@ int node_create(const struct node_config *config, struct node **out, char error[
     n->transfer_rate_bytes = config->transfer_rate_bytes;
     n->held_percent = config->held_percent;
     n->row_age_max_ms = config->row_age_max_ms ? config->row_age_max_ms : ROW_AGE_MAX_MS;
+    n->table_max = config->table_max;
     n->hints_max_bytes = config->hints_max_bytes ? config->hints_max_bytes : HINTS_MAX_BYTES;
     rc = datacenters_config(n, config, error);
     if (rc == KV_OK)
@@ -231,7 +234,7 @@ bool node_serving(const struct node *n)
 
 static void start(struct node *n)
 {
-    verdicts_start(n);
+    reservations_start(n);
     KV_ASSERT(!n->started);
     n->started = true;
     char text[ADDR_TEXT_MAX];
@@ -260,6 +263,7 @@ void node_written(struct node *n, const struct event *in)
     case OP_ADDRESSES: addresses_written(n, in->written.status); break;
     case OP_PROMISES: promises_noted(n, in->written.status); break;
     case OP_DOUBTS: doubts_written(n, in->written.status); break;
+    case OP_FLOORS: floors_written(n, in->written.status); break;
     case OP_WHOLE: damaged_whole_written(n, in); break;
     case OP_GAINS: gains_noted(n, in); break;
     case OP_SUPPORT: support_written(n, in->written.status); break;
@@ -284,8 +288,10 @@ static void exit_when_done(struct node *n)
                 (!n->scans || scans_active(n->scans) == 0) &&
                 (!n->updates || updates_active(n->updates) == 0) && n->forwarding.count == 0 &&
                 n->actors.pending == 0 && !links_busy(n);
-    if (idle || n->now.mono_us >= n->stop_us)
-        node_exit(n, 0, "stopped");
+    if (!idle && n->now.mono_us < n->stop_us)
+        return;
+    floors_close(n);
+    node_exit(n, 0, "stopped");
 }
 
 static void dispatch(struct node *n, const struct event *in)

@@ -31,6 +31,7 @@
 #define META_SUPPORT    "support"    /* 1 byte for each gate: enum support_level (support.h) */
 #define META_LOCKS      "locks"  /* Exists once the store has had a locked row (conditional/lock_sweep.h). */
 #define META_DOUBTS     "doubts" /* struct doubt_record (recovery/doubts.h) */
+#define META_FLOORS     "floors" /* The floors of the partitions (conditional/floors.h). */
 #define META_LABEL      "label"  /* the last label of --from-snapshots that was applied (shell) */
 
 enum snapshot_stage {
@@ -74,6 +75,7 @@ struct node_config {
      * long: the same on all nodes. 0: ROW_AGE_MAX_MS */
     uint32_t row_age_max_ms;
     uint32_t held_percent;    /* A lab fault: ring changes never stream this share of the partitions here. */
+    uint32_t table_max;       /* A lab fault: unless it is 0, it limits the tables of consensus. */
     uint64_t repair_round_us; /* homes compare everything within this; 0: the default; UINT64_MAX: never */
     uint64_t scrub_us;        /* all rows are read from the disk within this; 0: ENTROPY_SCRUB_US */
     uint64_t
@@ -112,6 +114,7 @@ struct node_config {
     struct bytes returns;   /* META_RETURNS; empty: none */
     struct bytes snapshot;  /* META_SNAPSHOT; empty: none */
     struct bytes doubts;    /* META_DOUBTS; empty: none */
+    struct bytes floors;    /* META_FLOORS; empty: none */
     struct bytes locks;     /* META_LOCKS; empty: none */
     struct bytes support;   /* META_SUPPORT; empty: none */
 };

@@ -95,6 +95,7 @@ static int create_updates(struct node *n)
     int rc = updates_create(n->coord, prng_u64(&n->prng), n->value_max_bytes, &n->updates);
     if (rc != KV_OK)
         return rc;
+    updates_limit(n->updates, 8 * table_limit(n, CONTESTS_MAX / 8)); /* A small transaction must still fit. */
     updates_self(n->updates, n->self);
     updates_last(n->updates, promise_is_last, n);
     return KV_OK;
@@ -189,7 +190,6 @@ static const struct part parts[] = {
     {links_create, links_ring_set, links_peer_set, links_tick, links_deadline_us, links_check, links_deinit},
     {NULL, audit_ring_set, audit_peer_set, audit_tick, audit_deadline_us, NULL, NULL},
     {NULL, NULL, NULL, health_tick, NULL, NULL, NULL},
-    {NULL, NULL, NULL, promises_tick, NULL, NULL, NULL},
     {NULL, NULL, NULL, doubts_tick, NULL, NULL, NULL},
     {NULL, aside_ring_set, NULL, aside_tick, aside_deadline_us, NULL, NULL},
     {NULL, gains_ring_set, NULL, gains_tick, gains_deadline_us, NULL, gains_deinit},
@@ -200,7 +200,10 @@ static const struct part parts[] = {
     {NULL, NULL, NULL, NULL, NULL, NULL, held_deinit},
     {NULL, NULL, NULL, NULL, NULL, NULL, deeds_deinit},
     {NULL, NULL, NULL, NULL, NULL, NULL, reservations_deinit},
-    {NULL, verdicts_ring_set, NULL, NULL, NULL, NULL, verdicts_deinit},
+    {NULL, NULL, NULL, NULL, NULL, NULL, verdicts_deinit},
+    {NULL, NULL, NULL, NULL, NULL, rejections_check, rejections_deinit},
+    {NULL, tenures_ring_set, NULL, NULL, NULL, NULL, tenures_deinit},
+    {NULL, floors_ring_set, NULL, floors_tick, NULL, NULL, floors_deinit},
     {NULL, NULL, NULL, NULL, NULL, follow_check, follow_deinit},
     {NULL, NULL, NULL, NULL, NULL, NULL, conns_deinit},
     {NULL, NULL, NULL, form_tick, form_deadline_us, NULL, form_deinit},

@@ -59,6 +59,7 @@ static int begin(struct node *n, struct endpoint from, const struct message *m, 
                               .began_us = n->now.mono_us,
                               .epoch = adopt_epoch(n),
                               .serial = op->serial + 1,
+                              .key = op->key,
                               .bytes = (uint32_t)bytes};
     r->active++;
     r->began_us = n->now.mono_us;
@@ -74,6 +75,7 @@ static void end(struct replica *r, struct replica_op *op)
     r->bytes -= op->bytes;
     free(op->asked);
     op->asked = NULL;
+    op->key.len = 0;
     op->type = MSG_NONE;
     op->next_free = r->first_free;
     r->first_free = (uint32_t)(op - r->ops) + 1;
@@ -153,11 +155,15 @@ static bool takes_hints(const struct node *n, uint64_t bytes)
 static void note_write(struct node *n, const struct msg_write *w, struct replica_op *op)
 {
     op->token = key_token(w->key);
-    op->stamp = w->row.stamp;
+    op->stamp = row_position(row_view_of(&w->row));
     deeds_note(n, op->token, w);
+    struct admission admission = {0};
     if ((w->row.flags & ROW_UPDATED) && !w->flags)
         (w->ends_reservation ? reservation_end : reservation_begin)(n, op->token, op->stamp);
-    op->promised = !verdicts_arrive(n, op->token, row_view_of(&w->row)) && n->promises.table;
+    else
+        admission = verdicts_arrive(n, op->token, row_view_of(&w->row));
+    op->rejected = admission.rejected;
+    op->promised = !admission.yields && n->promises.table;
     if (op->promised)
         promise_writing(n, op->token, &w->row);
 }
@@ -175,7 +181,8 @@ static void acknowledge(struct node *n, struct replica_op *op)
 {
     struct msg_write_ack result = op->offer.ack;
     bool judged = op->offer.phase != OFFER_NONE && result.status == KV_OK;
-    result.verdict = judged ? (uint8_t)verdicts_conclude(n, op->token, op->stamp, &op->offer) : PUT_UNJUDGED;
+    result.verdict =
+        judged ? (uint8_t)verdicts_conclude(n, op->token, &op->offer, op->began_us) : PUT_UNJUDGED;
     result.status = status_now(n, op, result.status);
     n->asked.puts_ok += op->counts && result.status == KV_OK;
     outbox_send(n->out, op->from, MSG_WRITE_ACK, op->id)->write_ack = result;
@@ -253,6 +260,10 @@ void replica_written(struct node *n, const struct event *in)
     int status = in->written.status;
     if (op->promised)
         promise_written(n, op->token, op->stamp, status);
+    if (status == KV_OK)
+        rejection_settle(n, op->token, op->stamp);
+    else if (op->rejected && !in->written.unsure)
+        rejection_revoke(n, op->token, op->stamp, op->began_us);
     if (status != KV_OK || !op->deletes)
         replica_note_disk(n, status);
     if (status == KV_OK) {
@@ -293,7 +304,7 @@ static int read(struct node *n, struct endpoint from, const struct message *m, b
         return KV_E_CORRUPT;
     if (promise) /* This comes first, because a stream of puts would keep the promise waiting. */
         reservation_begin(n, key_token(m->read.key), m->read.promise);
-    if (promise && promise_waits(n, key_token(m->read.key), m->read.promise))
+    if (promise && held_prepare_waits(n, &m->read))
         return held_keep(n, from, m, counts);
     int rc = promise ? promise_give(n, key_token(m->read.key), m->read.promise) : KV_OK;
     if (rc == KV_OK)
@@ -304,12 +315,15 @@ static int read(struct node *n, struct endpoint from, const struct message *m, b
     op->promised = promise;
     op->local = m->read.local_quorum;
     op->token = key_token(m->read.key);
+    op->strict = !m->read.plain && !op->local;
+    if (op->strict && !promise)
+        (void)buf_set(&op->key, m->read.key);
     op->asked = m->read.deed_count ? calloc(m->read.deed_count, sizeof *op->asked) : NULL;
     op->asked_count = op->asked ? m->read.deed_count : 0;
     if (op->asked)
         memcpy(op->asked, m->read.deeds, op->asked_count * sizeof *op->asked);
     for (struct deed *asked = op->asked; asked && asked < op->asked + op->asked_count; asked++)
-        if (asked->flags & DEED_PUT)
+        if (deed_asks_withdrawal(asked))
             asked->flags |= verdicts_withdraw(n, op->token, asked->id);
     return KV_OK;
 }
@@ -406,8 +420,9 @@ static void answer_read(struct node *n, struct replica_op *op, const struct even
     struct replica *r = &n->replica;
     struct row row = row_ref(&in->read.row);
     int status = in->read.status;
-    bool rejected = op->type == MSG_READ && status == KV_OK &&
-                    (verdicts_reject_read(n, op->token, &row) || promise_rejects_read(n, op->token, &row));
+    bool rejected = op->strict && status == KV_OK && !verdicts_vouch(n, op->token, &row, op->began_us);
+    if (rejected && op->key.len)
+        rewrite_ask(n, buf_bytes(&op->key), &row);
     bool for_client = op->type != MSG_READ || is_client(n, op->from);
     bool locked = for_client && (rejected || row_is_locked(&row));
     if (for_client && row_shows_state(row_view_of(&row)) && row_unwrap(&row) != KV_OK)
@@ -447,9 +462,11 @@ static void answer_read(struct node *n, struct replica_op *op, const struct even
 void replica_read(struct node *n, const struct event *in)
 {
     struct replica_op *op = completed(&n->replica, in->read.op);
+    if (in->read.status == KV_OK && (op->strict || op->type == MSG_WRITE))
+        rejection_settle(n, op->token, row_position(row_view_of(&in->read.row)));
     if (op->type == MSG_WRITE) {
-        op->offer.ack.verdict =
-            in->read.status == KV_OK ? (uint8_t)verdict_by_row(&in->read.row, op->stamp) : PUT_UNKNOWN;
+        if (in->read.status == KV_OK)
+            op->offer.claim = claim_of_put(&in->read.row, op->stamp);
         advance(n, op, OFFER_READ);
     } else {
         answer_read(n, op, in);
@@ -575,7 +592,9 @@ void replica_check(const struct node *n)
 
 void replica_deinit(struct node *n)
 {
-    for (uint32_t i = 0; i < n->replica.cap; i++)
+    for (uint32_t i = 0; i < n->replica.cap; i++) {
         free(n->replica.ops[i].asked);
+        buf_deinit(&n->replica.ops[i].key);
+    }
     free(n->replica.ops);
 }

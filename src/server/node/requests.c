@@ -138,7 +138,7 @@ static void show_life_to_released_client(struct node *n, const struct inbound *c
 /* Whether a strict put should go to its proposer instead of being offered. A round cannot wait for more than a majority. */
 static bool advises_round(const struct node *n, const struct msg_request *q)
 {
-    return q->w <= majority_of(n->ring->homes) && verdicts_are_unsteady(n, key_token(q->key));
+    return q->w <= majority_of(n->ring->homes) && tenure_is_unsteady(n, key_token(q->key));
 }
 
 static void request(struct node *n, struct inbound *c, struct message *m)
@@ -162,6 +162,10 @@ static void request(struct node *n, struct inbound *c, struct message *m)
     if (q->flags & REQ_LOCAL) {
         n->asked.local_gets++;
         replica_local_get(n, from, m);
+    } else if (c->member && q->op == OP_UPDATE && q->update.what == UPDATE_READ &&
+               q->update.number == UPDATE_READ_REWRITES) {
+        outbox_send(n->out, from, MSG_RESPONSE, m->id)->response.status = KV_OK;
+        rewrite_begin(n, q->key);
     } else if (q->op == OP_UPDATE) {
         show_life_to_released_client(n, c);
         if (q->update.what == UPDATE_LOCK)

@@ -27,10 +27,13 @@ void write_pack(void *node, uint64_t op, struct blob *pack)
     struct bytes rest = blob_bytes(pack);
     struct packed_row p;
     uint64_t newest = 0;
+    bool may_be_overlooked = promise_pack(n, op, pack) != KV_OK;
     while (rest.len && pack_take(&rest, &p) == KV_OK) {
         uint64_t hlc = p.row.stamp.hlc;
         support_use_row(n, &p.row);
-        (void)verdicts_arrive(n, key_token(p.key), (struct row_view){p.row, p.payload});
+        struct row_view row = {p.row, p.payload};
+        if (!verdicts_arrive(n, key_token(p.key), row).rejected && may_be_overlooked)
+            rejection_add(n, key_token(p.key), row_position(row));
         purge_wrote(n->purge, step_of(n), p.key, &p.row);
         drop_wrote(n->drop, n->now, key_token(p.key));
         lock_log_note(n, p.key, &p.row, p.payload);
@@ -40,8 +43,6 @@ void write_pack(void *node, uint64_t op, struct blob *pack)
     }
     if (newest)
         hlc_heard(n, newest);
-    if (id_owner(op) != ID_TAKEOVER) /* a new home is not asked for promises that count alone */
-        promise_pack(n, op, pack);
     follow_pack(n, op, pack);
     struct effect *e = outbox_add(n->out, EF_STORE_MERGE);
     e->op = op;

@@ -156,6 +156,11 @@ void entropy_peer_set(struct entropy *e, struct now now, uint32_t member, bool r
     }
 }
 
+void entropy_promised_set(struct entropy *e, uint64_t hlc)
+{
+    e->promised_hlc = hlc;
+}
+
 void entropy_yield_set(struct entropy *e, bool foreground)
 {
     e->foreground = foreground;

@@ -91,6 +91,9 @@ void entropy_peer_set(struct entropy *e, struct now now, uint32_t member, bool r
 /* Whether this node has foreground requests: comparing at once then pauses as long as it works. */
 void entropy_yield_set(struct entropy *e, bool foreground);
 
+/* Sets the highest Paxos promise that this node passes on to the nodes that stream from it. */
+void entropy_promised_set(struct entropy *e, uint64_t hlc);
+
 /* A peer's ROOTS, COMPARE or MERGE. `lacks`: rows that this node missed are still on their way to it, so that it cannot
  * give back what the peer has lost. */
 void entropy_question(struct entropy *e, const struct step *at, struct endpoint from, const struct message *m,

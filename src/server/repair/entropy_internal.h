@@ -246,6 +246,7 @@ struct entropy {
     uint32_t next_again;       /* The partition with which the next SLICE_AGAIN begins. */
     uint32_t crosschecks_left; /* Slices. */
     bool aside;                /* this node is set aside */
+    uint64_t promised_hlc;
     bool foreground;
     bool defers_remote;
     uint64_t serial;

@@ -93,6 +93,7 @@ static void send_leaves(struct entropy *e, struct serve *v, const struct step *t
     struct message *m = outbox_send(t->out, v->to, MSG_LEAVES, v->id);
     m->leaves =
         (struct msg_leaves){.status = KV_OK, .lacks = v->lacks, .count = v->differ, .partitions = list};
+    m->leaves.promised_hlc = v->gives ? e->promised_hlc : 0;
     entropy_sent(e, v->gives, m, 0, t->now.mono_us);
     serve_drop(v);
 }
@@ -218,6 +219,7 @@ static void send_compared(struct entropy *e, struct serve *v, const struct step 
         .count = v->conflict_count,
         .conflicts = (const struct compare_conflict *)(const void *)list.data,
         .pack = pack,
+        .promised_hlc = v->gives ? e->promised_hlc : 0,
     };
     entropy_sent(e, v->gives, m, v->parcel.rows, t->now.mono_us);
     serve_drop(v);

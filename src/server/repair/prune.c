@@ -199,7 +199,7 @@ static void ask(struct prune *p, const struct step *t, struct slot *s, enum prun
             send_row(t, s, m->id, key);
         else
             outbox_send(t->out, to_peer(m->id), MSG_READ, s->id)->read =
-                (struct msg_read){.key = key, .stamp_only = !replica};
+                (struct msg_read){.key = key, .stamp_only = !replica, .plain = true};
     }
 }
 

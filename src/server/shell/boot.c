@@ -95,6 +95,8 @@ int boot_load(struct store *store, const char *cluster, struct boot *out, char e
         rc = get_optional(store, META_LOCKS, &out->locks);
     if (rc == KV_OK)
         rc = get_optional(store, META_DOUBTS, &out->doubts);
+    if (rc == KV_OK)
+        rc = get_optional(store, META_FLOORS, &out->floors);
     out->sequence = store_sequence(store); /* the generation was synced, and all before it with it */
     if (rc == KV_E_FULL)
         snprintf(error, 256,
@@ -150,6 +152,7 @@ void boot_deinit(struct boot *b)
     buf_deinit(&b->support);
     buf_deinit(&b->locks);
     buf_deinit(&b->doubts);
+    buf_deinit(&b->floors);
     buf_deinit(&b->ring);
     buf_deinit(&b->accepted);
     buf_deinit(&b->transfer);

@@ -20,6 +20,7 @@ struct boot {
     struct buf promises;  /* META_PROMISES, or empty */
     struct buf returns;   /* META_RETURNS, or empty */
     struct buf snapshot;  /* META_SNAPSHOT, or empty */
+    struct buf floors;    /* META_FLOORS, or empty */
     struct buf doubts;    /* META_DOUBTS, or empty */
     struct buf locks;     /* META_LOCKS, or empty */
     struct buf support;   /* META_SUPPORT, or empty */

@@ -152,6 +152,7 @@ static const char *const fault_phrases[FAULT_CLASSES] = {
     [FAULT_RESTORE] = "is backed up for a later restore, and runs",
     [FAULT_MOVE] = "crashes, moves to another address and is down",
     [FAULT_DAMAGE] = "loses rows to disk damage",
+    [FAULT_LONE_ACCEPT] = "crashes at its next accept, and is at risk or down",
     [FAULT_ZONE] = "and the rest of its zone crash and are down",
     [FAULT_FACTOR] = "is in a data centre that is asked to change its replication factor",
     [FAULT_RETIRE] = "is in a data centre that is asked to retire",

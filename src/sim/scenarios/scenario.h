@@ -32,7 +32,7 @@ struct away_limits {
 };
 struct away_limits scenario_away_limits(const struct scenario *scenario);
 
-/* Gives `world` the default timers of kvd, if the scenario needs them. */
+/* Gives `world` the default timers of kvd, or tiny tables, if the scenario needs them. */
 void scenario_set_timers(const struct scenario *scenario, struct sim_config *world);
 
 /* ---- what a script may say: nodes are 1.., times in milliseconds ---- */

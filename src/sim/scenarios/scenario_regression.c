@@ -176,7 +176,7 @@ static void repair_meets_promise(struct run *r)
     damage(r, restarted, neighbour);
     expect(r, sim_wait(r->sim, sim_repair(r->sim, client, other))->status == KV_OK, "a repair begins");
     expect_rows(r, neighbour, 3, 1500);
-    expect_rows(r, "list", 3, 7000);
+    expect_rows(r, "list", 3, 1500);
 }
 
 /* A strict put reads and writes under one id, and a slow replica answers both late, possibly under another ring. */
@@ -232,7 +232,7 @@ SCENARIO(stop_outlasts_faults, 3,
          "a ring change waits for nodes that are still stopping when the faults end");
 SCENARIO(last_founder_wiped, 2, "a founder loses its disk after all other founders have left");
 SCENARIO(all_moved_before_return, 4, "a node returns too late, and no member has its original address");
-SCENARIO(repair_meets_promise, 3, "a Paxos promise delays the repair of one row by seconds, and of no other");
+SCENARIO(repair_meets_promise, 3, "a Paxos promise does not delay the repair of a row");
 SCENARIO(slow_replica_in_change, 3, "a replica answers reads and writes late while the ring changes");
 SCENARIO(rollback_to_old_ring, 5,
          "a partitioned node is rolled back to the ring that an evicted node still has");

@@ -143,8 +143,21 @@
     X(watched_round_superseded)      \
     X(watched_doubt_ends)            \
     X(watched_on_both_sides)         \
+    X(promise_outlasts_a_move)       \
+    X(accept_without_memory)         \
+    X(put_after_restarts)            \
+    X(reads_after_a_join)            \
+    TINY_TABLES_SCENARIO_TABLE(X)    \
     KVD_TIMERS_SCENARIO_TABLE(X)     \
     MERGEABLE_SCENARIO_TABLE(X)
+
+/* In these, each table of consensus has SCENARIO_TABLE_MAX entries. */
+#define SCENARIO_TABLE_MAX 4u
+#define TINY_TABLES_SCENARIO_TABLE(X) \
+    X(lone_accepts)                   \
+    X(promise_table_fills)            \
+    X(deed_table_fills)               \
+    X(verdict_table_fills)
 
 /* These run with the default timers of kvd. All other runs shorten the timers of repair. */
 #define KVD_TIMERS_SCENARIO_TABLE(X) \
@@ -212,6 +225,7 @@
     X(rollback_to_old_ring, 20, 600)    \
     X(evicted_outlives_delete, 10, 600) \
     X(watched_holder_evicted, 10, 600)  \
+    X(lone_accept_is_evicted, 150, 600) \
     X(away_for_days, 600, 259200)
 
 #define SCENARIO_DECLARE(name, ...) extern const struct scenario scenario_##name;

@@ -5,7 +5,6 @@
 
 #include "kv_error.h"
 #include "sim/world/internal.h"
-#include "sim/world/look.h"
 #include "sim/scenarios/scenario_table.h"
 
 #define SLOW_MS 200u
@@ -167,9 +166,6 @@ static void old_promise_meets_repair(struct run *r)
     start(r, d.homes[1]);
     rest(r, 10000);
     expect_in_the_end(r, &d, "one");
-    expect(r, sim_look_expects_late_rows(sim_node(s, d.homes[2])), "the replica waits for anti-entropy");
-    rest(r, 4 * SIM_REPAIR_ROUND_US / 1000);
-    expect(r, !sim_look_expects_late_rows(sim_node(s, d.homes[2])), "the replica trusts its rows again");
 }
 SCENARIO(old_promise_meets_repair, 5,
          "two rounds end on one replica each, and the older row is repaired and read minutes later");

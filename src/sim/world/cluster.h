@@ -62,6 +62,7 @@ struct sim_config {
     enum topology topology;   /* with a hub it is node SIM_HUB */
     uint64_t purge_us;        /* from a delete to the first look for it; 0: SIM_PURGE_US */
     uint32_t row_age_max_ms;  /* older rows are refused, and a purge waits for as long; 0: ROW_AGE_MAX_MS */
+    uint32_t table_max;       /* As in struct node_config. */
     uint64_t hints_max_bytes; /* 0: HINTS_MAX_BYTES */
     uint64_t repair_round_us; /* of anti-entropy. 0: SIM_REPAIR_ROUND_US; UINT64_MAX: only when asked */
     uint64_t standin_us;      /* Re-replication begins after this time. 0: SIM_STANDIN_US */
@@ -132,6 +133,7 @@ struct sim_setup {
     int64_t drift_ppm; /* it also runs this much too fast, since drift_us */
     uint64_t drift_us;
     uint64_t disk_extra_us; /* a storage operation takes up to this much longer */
+    bool strands_accept; /* See sim_strands. */
     bool disk_refuses;      /* the store does not open */
 };
 struct sim_setup *sim_setup(struct sim *s, uint32_t node);
@@ -153,6 +155,8 @@ void sim_kill(struct sim *s, uint32_t node); /* SIGKILL: of what was not finishe
 void sim_power_cut(struct sim *s, uint32_t node); /* and what was not synced is lost, the newest first */
 /* Soon: while its next write is on its way to the disk, or after `us` without one. */
 void sim_doom(struct sim *s, uint32_t node, bool power, uint64_t us);
+/* Whether this message of the node is lost through FAULT_LONE_ACCEPT. The node then crashes. */
+bool sim_strands(struct sim *s, uint32_t node, const struct message *m);
 void sim_spare(struct sim *s, uint32_t node); /* it goes on after all */
 void sim_stop(struct sim *s, uint32_t node);  /* SIGTERM */
 void sim_pause(struct sim *s, uint32_t node); /* SIGSTOP: what comes meanwhile waits */

@@ -25,7 +25,7 @@ static bool is_process_fault(enum fault_class c)
 {
     return c == FAULT_CRASH || c == FAULT_POWER || c == FAULT_STOP || c == FAULT_PAUSE || c == FAULT_WIPE ||
            c == FAULT_REFUSED_DISK || c == FAULT_RESTORE || c == FAULT_MOVE || c == FAULT_ZONE ||
-           c == FAULT_SLEEP;
+           c == FAULT_SLEEP || c == FAULT_LONE_ACCEPT;
 }
 
 static bool is_machine_fault(enum fault_class c)
@@ -294,7 +294,7 @@ static void begin(struct faults *f, struct fault one)
         (one.class == FAULT_DAMAGE &&
          (f->wiped || sim_unmended(f->sim) || !sim_ring(f->sim) || !sim_member(f->sim, one.a))))
         return;
-    if (one.class >= FAULT_FACTOR && !is_machine_fault(one.class) && !cluster_fault_begin(f, &one))
+    if (one.class >= FAULT_FACTOR && one.class <= FAULT_SNAPSHOTS && !cluster_fault_begin(f, &one))
         return;
     one.active = true;
     *place = one;
@@ -354,6 +354,8 @@ static int64_t draw_amount(struct sim *s, enum fault_class c)
 /* A node that is cut off from some only is still reached through the others, so the cut may last long. */
 static uint64_t draw_duration_us(struct sim *s, enum fault_class c)
 {
+    if (c == FAULT_LONE_ACCEPT) /* No doubt about the row may depend on its age. */
+        return s->config.row_age_max_ms * UINT64_C(1000) + sim_between(s, 1000000, 8000000);
     uint64_t away_us = s->config.aside_us ? 3 * s->config.aside_us + s->config.return_us : 0;
     bool is_short = prng_below(&s->prng, 3) && c != FAULT_PARTIAL;
     if (away_us && (is_process_fault(c) || c == FAULT_PARTITION) && prng_below(&s->prng, 2))
@@ -379,7 +381,7 @@ void faults_draw(struct faults *f, uint64_t classes)
     enum fault_class c;
     if (!enabled)
         return;
-    uint64_t range = enabled >> FAULT_SLEEP    ? FAULT_CLASSES
+    uint64_t range = enabled >> FAULT_LONE_ACCEPT ? FAULT_CLASSES : enabled >> FAULT_SLEEP    ? FAULT_LONE_ACCEPT
                      : enabled >> FAULT_FACTOR ? FAULT_SLEEP
                                                : FAULT_FACTOR;
     do

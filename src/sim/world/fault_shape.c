@@ -65,6 +65,7 @@ static void shape_node(struct faults *f, const struct fault *one)
     case FAULT_SLOW_DISK: setup->disk_extra_us = (uint64_t)one->amount; break;
     case FAULT_FULL_DISK: sim_store_full(sim_store(f->sim, one->a), true); break;
     case FAULT_REFUSED_DISK: setup->disk_refuses = true; break;
+    case FAULT_LONE_ACCEPT: setup->strands_accept = true; break;
     case FAULT_OFFSET: setup->skew_ms += one->amount; break;
     case FAULT_DRIFT: setup->drift_ppm = one->amount; break;
     default: break;
@@ -80,7 +81,7 @@ void faults_shape(struct faults *f)
         struct sim_setup *setup = sim_setup(f->sim, i);
         setup->skew_ms = f->jumped_ms[i];
         setup->disk_extra_us = 0;
-        setup->disk_refuses = false;
+        setup->disk_refuses = setup->strands_accept = false;
         sim_store_full(sim_store(f->sim, i), false);
     }
     for (uint32_t i = 0; i < ACTIVE_MAX; i++) {
@@ -93,4 +94,15 @@ void faults_shape(struct faults *f)
         else
             shape_node(f, one);
     }
+}
+
+bool sim_strands(struct sim *s, uint32_t node, const struct message *m)
+{
+    if (!sim_setup(s, node)->strands_accept || m->type != MSG_WRITE || m->write.flags || !(m->write.row.flags & ROW_UPDATED))
+        return false;
+    if (!heap_contains(&s->processes[node].doom.at)) {
+        s->tally.counts[TALLY_LONE_ACCEPT]++;
+        sim_doom(s, node, false, FAULT_CRASH_DELAY_US);
+    }
+    return true;
 }

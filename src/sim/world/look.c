@@ -1,5 +1,6 @@
 #include "sim/world/look.h"
 
+#include "server/coord/conditional/contest.h"
 #include "server/node/internal.h"
 
 static uint64_t sum(const uint64_t outcomes[8], enum coord_outcome which)
@@ -115,9 +116,14 @@ const char *sim_look_leftover(const struct node *n, uint64_t *amount)
     return NULL;
 }
 
-bool sim_look_expects_late_rows(const struct node *n)
+void sim_advance_ballots(struct node *n, uint64_t hlc)
 {
-    return promises_expect_late_rows(n);
+    n->updates->last_hlc = hlc_merge(n->updates->last_hlc, hlc);
+}
+
+uint64_t sim_look_rewrites(const struct node *n)
+{
+    return n->rewrites.asked;
 }
 
 uint64_t sim_look_rounds(const struct node *n)

@@ -24,8 +24,11 @@ int64_t sim_look_lead_ms(const struct node *n);
 /* The Paxos rounds that the node has begun for keys. */
 uint64_t sim_look_rounds(const struct node *n);
 
-/* Whether the node may hold rows that have passed one of its promises. */
-bool sim_look_expects_late_rows(const struct node *n);
+/* The node's next ballots will be above this clock value. */
+void sim_advance_ballots(struct node *n, uint64_t hlc);
+
+/* The background rewrites that the node has asked for. */
+uint64_t sim_look_rewrites(const struct node *n);
 
 /* The node's hybrid clock. */
 uint64_t sim_look_hlc(const struct node *n);

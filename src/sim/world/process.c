@@ -280,7 +280,7 @@ static void carry_out(struct sim *s, struct process *p, struct effect *e)
     case EF_ACCEPT: break;
     case EF_SEND:
         c = conn_of(s, p, e->send.to, &end);
-        if (c)
+        if (c && !sim_strands(s, p->index, &e->send.message))
             net_send(s, c, end, &e->send.message);
         break;
     case EF_DATAGRAM: net_datagram(s, p->index, &e->datagram.to, &e->datagram.message); break;
@@ -455,6 +455,7 @@ int sim_start(struct sim *s, uint32_t node)
         .standin_after_us = s->config.standin_us ? s->config.standin_us : SIM_STANDIN_US,
         .aside_after_us = s->config.aside_us,
         .return_within_us = s->config.return_us,
+        .table_max = s->config.table_max,
         .row_age_max_ms = s->config.row_age_max_ms,
         .hints_max_bytes = s->config.hints_max_bytes,
         .founders = s->founders,
@@ -480,6 +481,7 @@ int sim_start(struct sim *s, uint32_t node)
         .returns = sim_store_meta(p->store, META_RETURNS),
         .snapshot = sim_store_meta(p->store, META_SNAPSHOT),
         .support = sim_store_meta(p->store, META_SUPPORT),
+        .floors = sim_store_meta(p->store, META_FLOORS),
         .doubts = sim_store_meta(p->store, META_DOUBTS),
         .locks = sim_store_meta(p->store, META_LOCKS),
     };

@@ -6,6 +6,17 @@
 #include "base/assert.h"
 #include "kv_error.h"
 
+void updates_limit(struct updates *u, uint32_t keys)
+{
+    KV_ASSERT(keys > 0 && keys <= CONTESTS_MAX);
+    u->contests_max = keys;
+}
+
+bool updates_have_spare_room(const struct updates *u)
+{
+    return u->active < u->contests_max / 4;
+}
+
 struct contest *contest_find(const struct updates *u, uint64_t token, struct bytes key)
 {
     struct contest *c = u->by_token[token % CONTEST_SLOTS];

@@ -33,9 +33,9 @@ enum phase {
 enum accept_kind {
     ACCEPT_NONE,
     ACCEPT_PREPARED,
-    ACCEPT_FINAL,   /* After a prepare. It ends the reservation of the key, and with it the streak. */
-    ACCEPT_SINGLE,  /* Without a prepare (streak.h). */
-    ACCEPT_RESTORE, /* The newest row under its own stamp. */
+    ACCEPT_FINAL,  /* After a prepare. It ends the reservation of the key, and with it the streak. */
+    ACCEPT_SINGLE, /* Without a prepare (streak.h). */
+    ACCEPT_RESTORE, /* The newest row under its own stamp. Only unguarded rows need this to keep their version. */
 };
 
 /* A request that has left WAIT_NEVER is counted in `waiting_by_conn`. */
@@ -76,7 +76,8 @@ struct asker {
     uint64_t first_ballot_hlc; /* See struct deed. It is 0 if the client has repeated the request. */
 };
 
-/* The acceptors of a round, by their positions in its quorum. A prepare counts as a read, and an accept as a write. */
+/* The acceptors of a round, by their positions in its quorum. A slot that moves needs both of its nodes for a promise too,
+ * so its new replica knows every promise that streaming has not passed on. */
 struct seats {
     struct quorum quorum;
     uint32_t members[POSITIONS_MAX];
@@ -139,6 +140,7 @@ struct updates {
     struct prng prng;
     uint64_t origin, last_hlc;
     uint32_t value_max_bytes;
+    uint32_t contests_max;
     bool recalls; /* every member does, */
     bool forgets; /* ... or one is known not to */
     bool guarded; /* See updates_guard. */
@@ -218,7 +220,7 @@ void seats_hear_ack(struct contest *c, uint32_t member, int status);
 struct prepared seats_summarize(const struct updates *u, const struct contest *c, position_set awaited);
 
 /* Begins a phase of the round, in which all of its acceptors are pending. */
-void seats_begin(struct seats *s, enum quorum_access access);
+void seats_begin(struct seats *s);
 
 /* An acceptor is no longer pending once the other end of its moving slot has failed. */
 struct votes seats_votes(const struct seats *s);
@@ -289,8 +291,8 @@ enum recall recall_judge(const struct updates *u, const struct contest *c, struc
 void recall_note_unapplied(const struct contest *c, struct asker *a);
 void recall_carry_over(struct contest *c, struct stamp decided);
 
-/* For DECIDE: the requests that are in the result. */
-uint32_t recall_tell(const struct contest *c, struct arena *arena, const struct deed **out);
+/* For DECIDE: the requests that are in the result. Returns KV_E_NO_MEMORY, and the accept must not be sent then. */
+int recall_tell(const struct contest *c, struct arena *arena, struct msg_write *accept);
 
 /* Returns true, and pauses the contest, if no round may begin because the node has slept (contest_sleep.c). */
 bool contest_awaits_time(struct updates *u, const struct step *at, struct contest *c);

@@ -14,6 +14,7 @@
 #include "server/coord/conditional/contest.h"
 
 #include "base/arena.h"
+#include "base/assert.h"
 #include "base/mutant.h"
 #include "server/coord/conditional/modify_lock.h"
 #include "kv_error.h"
@@ -21,6 +22,11 @@
 static bool is_put(const struct asker *a)
 {
     return a->change.update.what == UPDATE_PUT;
+}
+
+static bool may_be_chosen(const struct asker *a)
+{
+    return is_put(a) && a->change.update.condition != UPDATE_ALWAYS;
 }
 
 static bool is_late(const struct asker *a, struct stamp row)
@@ -57,7 +63,9 @@ static bool needs_asking(const struct contest *c, const struct asker *a)
 static struct deed question_for(const struct asker *a)
 {
     return (struct deed){.id = deed_id(a),
-                         .flags = is_put(a) ? DEED_PUT : 0,
+                         .flags = may_be_chosen(a) ? DEED_PUT
+                                  : is_put(a)      ? DEED_PUT | DEED_UNREAD
+                                                   : 0,
                          .first_ballot_hlc = a->again && !is_lock_verb(a) ? a->first_ballot_hlc : 0};
 }
 
@@ -107,7 +115,7 @@ static void hear_deed(struct contest *c, const struct deed *deed, struct stamp r
         if (a->asked != c->serial || stamp_cmp(deed_id(a), deed->id) != 0)
             continue;
         hear(a, deed, row);
-        a->unread |= deed->flags & DEED_UNREAD ? 1u << seat : 0;
+        a->unread |= deed->flags & DEED_UNREAD ? quorum_unit(&c->seats.quorum, seat) : 0;
         a->resized |= (deed->flags & DEED_RESIZED) != 0;
         if (is_put(a) && is_surely_unread(&c->seats.quorum,
                                           a)) /* It then makes no difference whether the put was chosen. */
@@ -127,11 +135,6 @@ void recall_heard(struct contest *c, const struct msg_read_reply *r, struct stam
 static bool is_known(const struct asker *a, struct stamp ballot)
 {
     return a->found.fate != DEED_UNKNOWN && stamp_cmp(a->of_row, ballot) == 0;
-}
-
-static bool may_be_chosen(const struct asker *a)
-{
-    return is_put(a) && a->change.update.condition != UPDATE_ALWAYS;
 }
 
 bool recall_is_open(const struct updates *u, const struct contest *c)
@@ -249,19 +252,23 @@ static void tell(const struct contest *c, const struct asker *a, struct deed *de
     }
 }
 
-uint32_t recall_tell(const struct contest *c, struct arena *arena, const struct deed **out)
+int recall_tell(const struct contest *c, struct arena *arena, struct msg_write *accept)
 {
-    struct deed *deeds = list_empty(&c->batch) ? NULL : arena_alloc(arena, DEEDS_MAX * sizeof *deeds);
-    uint32_t count = 0;
-    *out = deeds;
+    struct deed *deeds = arena_alloc(arena, DEEDS_MAX * sizeof *deeds);
+    accept->base = c->base.ballot;
+    accept->base_put = c->base.put;
+    MUTANT(accept_without_deeds, if (!deeds) return KV_OK);
     if (!deeds)
-        return 0;
+        return KV_E_NO_MEMORY;
+    accept->deeds = deeds;
     list_each (it, &c->batch)
-        tell(c, container_of(it, struct asker, link), deeds, &count);
+        tell(c, container_of(it, struct asker, link), deeds, &accept->deed_count);
     list_each (it, &c->gone)
-        tell(c, container_of(it, struct asker, link), deeds, &count);
-    MUTANT(order_put_applied_twice, return count);
+        tell(c, container_of(it, struct asker, link), deeds, &accept->deed_count);
+    MUTANT(order_put_applied_twice, return KV_OK);
     if (!stamp_is_zero(c->base.absorbed))
-        deeds[count++] = (struct deed){.id = c->base.absorbed, .fate = DEED_DONE, .flags = DEED_PUT};
-    return count;
+        deeds[accept->deed_count++] =
+            (struct deed){.id = c->base.absorbed, .fate = DEED_DONE, .flags = DEED_PUT};
+    KV_ASSERT(accept->deed_count <= DEEDS_MAX);
+    return KV_OK;
 }

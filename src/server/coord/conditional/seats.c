@@ -7,12 +7,12 @@
 
 #define ISOLATED_PATIENCE_US UINT64_C(2000)
 
-void seats_begin(struct seats *s, enum quorum_access access)
+void seats_begin(struct seats *s)
 {
-    s->quorum.access = access;
+    s->quorum.access = QUORUM_WRITE;
     s->asked = s->yes = s->failed = s->denied = 0;
     for (uint32_t p = 0; p < s->quorum.homes; p++)
-        s->asked |= access == QUORUM_WRITE ? quorum_unit(&s->quorum, p) : position_bit(p);
+        s->asked |= quorum_unit(&s->quorum, p);
 }
 
 bool seats_take(struct updates *u, struct contest *c)
@@ -22,12 +22,12 @@ bool seats_take(struct updates *u, struct contest *c)
     position_set reachable = 0;
     *s = (struct seats){.quorum =
                             quorum_place(u->ring, ring_partition(u->ring, c->token), STRICT_READ, indexes)};
-    seats_begin(s, QUORUM_READ);
+    seats_begin(s);
     c->epoch = u->ring->value.epoch;
     c->round_trip_us = 0;
     for (uint32_t p = 0; p < s->quorum.width; p++) {
         s->members[p] = u->ring->value.members[indexes[p]].id;
-        if (p >= s->quorum.homes || !coord_peer_reachable(u->coord, s->members[p]))
+        if (!(s->asked & position_bit(p)) || !coord_peer_reachable(u->coord, s->members[p]))
             continue;
         reachable |= position_bit(p);
         uint32_t round_trip_us = coord_peer_round_trip_us(u->coord, s->members[p]);
@@ -66,7 +66,11 @@ void seats_hear_promise(struct updates *u, struct contest *c, uint32_t member, c
     uint32_t p = open_seat(s, member);
     if (p == POSITIONS_MAX)
         return;
-    KV_ASSERT(s->quorum.access == QUORUM_READ && p < s->quorum.homes);
+    if (p >= s->quorum.homes) { /* The other node of a moving slot only promises. */
+        set_position(&s->yes, p, r->status == KV_OK && r->promised);
+        set_position(&s->failed, p, r->status != KV_OK || !r->promised);
+        return;
+    }
     u->guarded |= row_is_guarded(&r->row); /* This node may be the last to learn of the upgrade. */
     bool promised = r->status == KV_OK && r->promised && row_merge(&c->newest, &r->row, NULL) == KV_OK;
     if (promised)
@@ -84,7 +88,6 @@ void seats_hear_ack(struct contest *c, uint32_t member, int status)
     uint32_t p = open_seat(s, member);
     if (p == POSITIONS_MAX)
         return;
-    KV_ASSERT(s->quorum.access == QUORUM_WRITE);
     set_position(&s->yes, p, status == KV_OK);
     set_position(&s->failed, p, status != KV_OK);
     set_position(&s->denied, p, status == KV_E_AGAIN || status == KV_E_OVERLOADED || status == KV_E_FULL);
@@ -108,7 +111,9 @@ struct prepared seats_summarize(const struct updates *u, const struct contest *c
     for (uint32_t p = 0; p < s->quorum.homes; p++)
         if (stamp_cmp(s->held[p], c->newest.stamp) == 0)
             holding |= s->yes & position_bit(p);
-    struct votes agreeing = {.yes = holding & ~s->rejecting, .pending = awaited};
+    /* A rewrite ends a doubt for good, whereas every later read would have to wait for the slowest replica again. */
+    bool prefers_rewrite = (holding & s->rejecting) && !s->full;
+    struct votes agreeing = {.yes = holding & ~s->rejecting, .pending = prefers_rewrite ? 0 : awaited};
     return (struct prepared){
         .effect = effect_of(c),
         .agreement = quorum_judge(&s->quorum, &agreeing),
@@ -117,8 +122,8 @@ struct prepared seats_summarize(const struct updates *u, const struct contest *c
         .has_room = (c->result.flags & ROW_TOMBSTONE) || quorum_is_won_by(&s->quorum, s->asked & ~s->full),
         .any_full = s->full,
         .stable = u->ring->value.phase == RING_STABLE,
-        .restorable = !c->open_accepts && c->accept != ACCEPT_RESTORE && !(holding & s->rejecting) &&
-                      (!u->guarded || !(row_is_put(&c->newest) || row_is_overlaid(&c->newest))),
+        .restorable =
+            !u->guarded && !c->open_accepts && c->accept != ACCEPT_RESTORE && !(holding & s->rejecting),
     };
 }
 

@@ -76,7 +76,8 @@ void stragglers_await(struct stragglers *all, struct coord *coord, const struct 
     };
     position_set holders = positions_below(s->quorum.width) & ~quorum_fallbacks(&s->quorum);
     for (uint32_t p = 0; p < s->quorum.width; p++) {
-        if ((s->yes & position_bit(p)) && (wrote || stamp_cmp(s->held[p], row->stamp) == 0))
+        if ((s->yes & position_bit(p)) &&
+            (wrote || (p < s->quorum.homes && stamp_cmp(s->held[p], row->stamp) == 0)))
             round.backfill.stored[round.backfill.stored_count++] = s->members[p];
         else if (holders & position_bit(p))
             round.awaited[round.awaited_count++] = s->members[p];

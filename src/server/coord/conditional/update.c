@@ -26,6 +26,7 @@ int updates_create(struct coord *coord, uint64_t seed, uint32_t value_max_bytes,
     if (!u)
         return KV_E_NO_MEMORY;
     u->coord = coord;
+    u->contests_max = CONTESTS_MAX;
     u->value_max_bytes = value_max_bytes;
     prng_init(&u->prng, seed);
     u->origin = prng_u64(&u->prng) >> 1 | 1; /* streaks grow upwards */
@@ -119,6 +120,10 @@ static void prepare(struct updates *u, const struct step *at, struct contest *c)
         if (m)
             m->read =
                 (struct msg_read){.key = key, .promise = c->ballot, .deed_count = deed_count, .deeds = deeds};
+        uint32_t twin = c->seats.quorum.twin[p];
+        MUTANT(promise_skips_successor, c->seats.yes |= twin ? position_bit(twin) : 0; continue);
+        if (twin && (m = send(u, c, at, twin, MSG_READ, &key)))
+            m->read = (struct msg_read){.key = key, .stamp_only = true, .plain = true, .promise = c->ballot};
     }
     await_answers(u, at, c);
 }
@@ -135,26 +140,27 @@ static void write_to(const struct updates *u, struct contest *c, const struct st
     m->write.row = row_ref(&c->result);
 }
 
-static bool is_lone_put(const struct contest *c)
+/* No conditional write is likely to follow such a batch, so a reservation would only slow the key's puts down. */
+static bool ends_reservation(const struct contest *c)
 {
-    return c->count == 1 && container_of(c->batch.next, struct asker, link)->change.update.what == UPDATE_PUT;
+    uint8_t verb = container_of(c->batch.next, struct asker, link)->change.update.what;
+    return c->count == 1 && (verb == UPDATE_PUT || verb == UPDATE_SWEEP);
 }
 
 static void decide(struct updates *u, const struct step *at, struct contest *c, enum accept_kind kind)
 {
+    struct msg_write w = {.began_hlc = c->ballot.hlc, .ends_reservation = kind == ACCEPT_FINAL};
+    if (!u->forgets && recall_tell(c, &at->out->arena, &w) != KV_OK) {
+        pause(u, at, c);
+        return;
+    }
     c->result.stamp = c->ballot;
     c->result.flags |= u->guarded ? ROW_ROUND_FLAGS : ROW_UPDATED;
     c->tried[c->tried_count++ % TRIES_MAX] = c->ballot;
     c->open_accepts++;
     c->accept = kind;
     c->phase = PHASE_DECIDE;
-    struct msg_write w = {.began_hlc = c->ballot.hlc, .ends_reservation = kind == ACCEPT_FINAL};
-    if (!u->forgets) {
-        w.base = c->base.ballot;
-        w.base_put = c->base.put;
-        w.deed_count = recall_tell(c, &at->out->arena, &w.deeds);
-    }
-    seats_begin(&c->seats, QUORUM_WRITE);
+    seats_begin(&c->seats);
     for (uint32_t p = 0; p < c->seats.quorum.homes; p++) {
         write_to(u, c, at, p, &w);
         if (c->seats.quorum.twin[p])
@@ -171,7 +177,7 @@ static void restore(struct updates *u, const struct step *at, struct contest *c)
     c->accept = ACCEPT_RESTORE;
     c->phase = PHASE_DECIDE;
     KV_ASSERT(!quorum_moves(&c->seats.quorum));
-    seats_begin(&c->seats, QUORUM_WRITE);
+    seats_begin(&c->seats);
     for (uint32_t p = 0; p < c->seats.quorum.homes; p++) {
         if (stamp_cmp(c->seats.held[p], c->newest.stamp) == 0)
             c->seats.yes |= position_bit(p);
@@ -331,7 +337,7 @@ static void prepared(struct updates *u, const struct step *at, struct contest *c
         if (u->guarded && !c->writes && row_rewrap(&c->result) != KV_OK)
             pause(u, at, c);
         else
-            decide(u, at, c, is_lone_put(c) ? ACCEPT_FINAL : ACCEPT_PREPARED);
+            decide(u, at, c, ends_reservation(c) ? ACCEPT_FINAL : ACCEPT_PREPARED);
         break;
     }
 }
@@ -345,7 +351,7 @@ static struct contest *contest_with_room(struct updates *u, const struct msg_req
     struct contest *c = contest_find(u, token, q->key);
     if (c)
         return c->count < CONTEST_MAX + (ends_lock ? CONTEST_RESERVE_MAX : 0) ? c : NULL;
-    return u->active < CONTESTS_MAX || ends_lock ? contest_begin(u, token, q->key) : NULL;
+    return u->active < u->contests_max || ends_lock ? contest_begin(u, token, q->key) : NULL;
 }
 
 static struct asker *asker_create(const struct step *at, struct endpoint from, const struct message *m,

@@ -20,7 +20,7 @@
  * The steps of transactions are such requests too (model/lock.h). Other requests wait while a key is locked: waiters.c.
  *
  * A round belongs to one ring, and begins anew under the next. Of a slot that moves both homes have to
- * accept. */
+ * promise and accept. */
 #ifndef COORD_UPDATE_H
 #define COORD_UPDATE_H
 
@@ -36,6 +36,12 @@ struct updates;
 /* `coord` knows which members can be reached. `seed`: of pauses, and of the stamps' origin. */
 int updates_create(struct coord *coord, uint64_t seed, uint32_t value_max_bytes, struct updates **out);
 void updates_destroy(struct updates *u);
+
+/* Lowers CONTESTS_MAX. */
+void updates_limit(struct updates *u, uint32_t keys);
+
+/* Whether so few keys have rounds that background work cannot crowd out requests. */
+bool updates_have_spare_room(const struct updates *u);
 
 /* Borrowed until the next call has returned. */
 void updates_ring_set(struct updates *u, const struct step *at, const struct ring *ring);

@@ -2,6 +2,7 @@
  * accepts them one after the other knows every request in the newest. Where a link is missing it begins anew, and
  * vouches only for requests younger than that. An accept that does not continue the chain waits in forks.h first. */
 #include "base/mutant.h"
+#include "base/number.h"
 #include "model/lock.h"
 #include "server/node/internal.h"
 
@@ -69,7 +70,7 @@ static void keep_empty(struct deeds *all, struct chain *c)
     if (!all->empty.next)
         list_init(&all->empty);
     list_push_back(&all->empty, &c->by_use);
-    if (++all->empty_count > EMPTY_CHAINS_KEPT)
+    if (++all->empty_count > min_u32(all->limit, EMPTY_CHAINS_KEPT))
         drop_oldest_empty(all);
 }
 
@@ -78,6 +79,7 @@ static void drop_oldest(struct deeds *all)
 {
     struct kept *k = container_of(all->by_age.next, struct kept, by_age);
     struct chain *c = k->chain;
+    MUTANT(deed_evicted, forget(all, k); tidy(all, c); return);
     c->since = hlc_merge(c->since, k->deed.id.hlc);
     c->puts_since = hlc_merge(c->puts_since, k->deed.id.hlc);
     forget(all, k);
@@ -180,7 +182,7 @@ static void append(struct deeds *all, uint64_t token, struct chain *c, const str
         keep_empty(all, c);
     else
         tidy(all, c);
-    while (all->count > DEEDS_KEPT)
+    while (all->count > all->limit)
         drop_oldest(all);
 }
 
@@ -195,6 +197,7 @@ void deeds_note(struct node *n, uint64_t token, const struct msg_write *w)
     struct deeds *all = &n->deeds;
     if (!(w->row.flags & ROW_UPDATED) || w->flags)
         return;
+    all->limit = table_limit(n, DEEDS_KEPT);
     struct chain *c = map_get(&all->keys, token);
     struct accept accept = {.row = w->row.stamp,
                             .base = w->base,

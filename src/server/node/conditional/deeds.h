@@ -25,7 +25,7 @@ struct deeds {
     struct map keys;    /* by token: what is known of the row there */
     struct map all;     /* by the request's id */
     struct list by_age; /* the same */
-    uint32_t count;
+    uint32_t count, limit;
     struct list empty; /* The chains without deeds, least recently written first. */
     uint32_t empty_count;
     struct forks forks;

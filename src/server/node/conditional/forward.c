@@ -18,8 +18,7 @@ struct forwarded {
     uint8_t keys[]; /* The request's key, and then the primary key of its lock. */
 };
 
-/* Returns 0 if that home is this node, or runs a release that takes no requests from members. */
-static uint32_t first_live_home(struct node *n, uint64_t token)
+uint32_t forward_first_home(struct node *n, uint64_t token)
 {
     uint32_t homes[REPLICAS_MAX];
     uint32_t count = ring_homes(n->ring, ring_partition(n->ring, token), homes);
@@ -70,9 +69,11 @@ bool forward_request(struct node *n, struct endpoint client, const struct messag
     MUTANT(rivals_duel, return false);
     struct msg_request q = m->request;
     bool wanted = n->topology != TOPOLOGY_CENTRAL && timing_farthest_us(n) >= SLOW_NETWORK_US;
-    uint32_t home = wanted ? first_live_home(n, key_token(q.key)) : 0;
-    if (!home || n->forwarding.count == FORWARD_MAX)
+    uint32_t home = wanted ? forward_first_home(n, key_token(q.key)) : 0;
+    if (!home || n->forwarding.count >= table_limit(n, FORWARD_MAX))
         return false;
+    if (q.update.what == UPDATE_READ) /* A client's read must not pass for UPDATE_READ_REWRITES. */
+        q.update.number = 0;
     q.key = arena_copy(&n->out->arena, q.key);
     q.lock.primary = arena_copy(&n->out->arena, q.lock.primary);
     bool copied = q.key.len && q.lock.primary.len == m->request.lock.primary.len;

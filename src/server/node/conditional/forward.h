@@ -37,4 +37,7 @@ void forward_tick(struct node *n);
 uint64_t forward_deadline_us(const struct node *n);
 void forward_deinit(struct node *n);
 
+/* The key's first live replica. Returns 0 if that is this node, or runs a release that takes no requests from members. */
+uint32_t forward_first_home(struct node *n, uint64_t token);
+
 #endif

@@ -42,7 +42,7 @@ int held_keep(struct node *n, struct endpoint from, const struct message *m, boo
     bool writes = m->type == MSG_WRITE;
     struct bytes key = writes ? m->write.key : m->read.key;
     uint64_t bytes = writes ? blob_bytes(m->write.row.payload).len : 0;
-    if (n->held.count == HELD_MAX || n->held.bytes + bytes > HELD_MAX_BYTES)
+    if (n->held.count >= table_limit(n, HELD_MAX) || n->held.bytes + bytes > HELD_MAX_BYTES)
         return KV_E_AGAIN;
     struct held_message *h = writes ? copy(key, m->write.deeds, m->write.deed_count)
                                     : copy(key, m->read.deeds, m->read.deed_count);
@@ -69,10 +69,18 @@ int held_keep(struct node *n, struct endpoint from, const struct message *m, boo
     return KV_OK;
 }
 
+bool held_prepare_waits(struct node *n, const struct msg_read *prepare)
+{
+    bool withdraws = false;
+    for (uint32_t i = 0; i < prepare->deed_count; i++)
+        withdraws |= deed_asks_withdrawal(&prepare->deeds[i]);
+    bool opening = withdraws && floors_opening(n);
+    return promise_waits(n, key_token(prepare->key), prepare->promise) || opening;
+}
+
 static bool waits(struct node *n, const struct message *m)
 {
-    return m->type == MSG_WRITE ? promise_holds_up(n, &m->write)
-                                : promise_waits(n, key_token(m->read.key), m->read.promise);
+    return m->type == MSG_WRITE ? promise_holds_up(n, &m->write) : held_prepare_waits(n, &m->read);
 }
 
 void held_go_on(struct node *n)

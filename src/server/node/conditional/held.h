@@ -20,6 +20,9 @@ struct held {
     uint64_t bytes;
 };
 
+/* Begins the disk writes without which the promise, or the withdrawal of a put, would not outlast a crash. */
+bool held_prepare_waits(struct node *n, const struct msg_read *prepare);
+
 /* KV_E_AGAIN: there are too many; KV_E_NO_MEMORY. */
 int held_keep(struct node *n, struct endpoint from, const struct message *m, bool counts);
 

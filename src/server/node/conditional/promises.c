@@ -1,18 +1,19 @@
 #include "base/mutant.h"
+#include "base/number.h"
 #include "model/guarded.h"
 #include "model/pack.h"
 #include "server/node/internal.h"
 
 #include <stdlib.h>
 
-#define PROMISES    65536u
-#define BARE_MAX    (1u << 20)
-#define LATE_ROUNDS 3u             /* See promises_tick. */
-#define AHEAD_MS    UINT64_C(2000) /* `until` is written for so long; renewed when half of it is left */
+#define PROMISES 65536u
+#define BARE_MAX (1u << 20)
+#define AHEAD_MS UINT64_C(2000) /* `until` is written for so long; renewed when half of it is left */
 
 static struct promise *slot(const struct node *n, uint64_t token)
 {
-    return &n->promises.table[token * UINT64_C(0x9e3779b97f4a7c15) >> 48];
+    return &n->promises
+                .table[(token * UINT64_C(0x9e3779b97f4a7c15) >> 48) * table_limit(n, PROMISES) / PROMISES];
 }
 _Static_assert(PROMISES == 1u << (64 - 48), "the hash has as many bits");
 
@@ -23,8 +24,10 @@ static struct stamp latest(const struct promise *p, uint64_t token)
 }
 
 /* From here on `latest` is exact for this key, which may be another one. */
-static void take_slot(struct promise *p, uint64_t token, struct stamp stamp)
+static void take_slot(struct node *n, uint64_t token, struct stamp stamp)
 {
+    struct promise *p = slot(n, token);
+    n->promises.highest_hlc = hlc_merge(n->promises.highest_hlc, min_u64(stamp.hlc, n->promises.until));
     p->token = token;
     p->own = stamp;
     if (stamp_cmp(stamp, p->stamp) > 0)
@@ -44,10 +47,7 @@ int promises_restore(struct node *n, struct bytes noted)
     if (noted.len)
         n->promises.before = (struct stamp){be64_get(noted.data), UINT64_MAX};
     MUTANT(promise_forgotten, n->promises.before = (struct stamp){0});
-    if (n->doubts.inherited.doubts & DOUBT_LATE_ROWS) {
-        n->promises.all_late = n->promises.before;
-        n->promises.late_hlc = n->promises.before.hlc;
-    }
+    n->promises.highest_hlc = n->promises.before.hlc;
     return KV_OK;
 }
 
@@ -81,55 +81,43 @@ struct bare {
     struct stamp stamp;
 };
 
-static void bare_drop(struct ballots *all, struct bare *b)
+static void bare_drop(struct promises *all, struct bare *b)
 {
-    map_remove(&all->by_token, b->token);
+    map_remove(&all->bare, b->token);
     list_remove(&b->link);
     free(b);
 }
 
-static void ballots_deinit(struct ballots *all)
-{
-    while (map_count(&all->by_token))
-        bare_drop(all, container_of(all->by_age.next, struct bare, link));
-    map_deinit(&all->by_token);
-}
-
-static struct stamp higher(struct stamp a, struct stamp b)
-{
-    return stamp_cmp(a, b) > 0 ? a : b;
-}
-
-static void lapse_old_promises(struct node *n)
+/* An entry only makes `lapsed` more exact, so the oldest entries can leave at any time. */
+static void bare_make_room(struct node *n)
 {
     struct promises *all = &n->promises;
-    while (map_count(&all->bare.by_token)) {
-        struct bare *oldest = container_of(all->bare.by_age.next, struct bare, link);
-        if (!is_over(n, oldest->stamp))
-            break;
-        all->lapsed = higher(all->lapsed, oldest->stamp);
-        bare_drop(&all->bare, oldest);
+    while (map_count(&all->bare)) {
+        struct bare *oldest = container_of(all->bare_by_age.next, struct bare, link);
+        if (map_count(&all->bare) < table_limit(n, BARE_MAX) && !is_over(n, oldest->stamp))
+            return;
+        MUTANT(promise_table_refuses, if (!is_over(n, oldest->stamp)) return);
+        MUTANT(promise_evicted, oldest->stamp = all->lapsed);
+        all->lapsed = stamp_max(all->lapsed, oldest->stamp);
+        bare_drop(all, oldest);
     }
+    list_init(&all->bare_by_age);
 }
 
-static int bare_keep(struct ballots *all, uint64_t token, struct stamp stamp)
+static void bare_keep(struct node *n, uint64_t token, struct stamp stamp)
 {
-    if (!map_count(&all->by_token))
-        list_init(&all->by_age);
-    struct bare *b = map_get(&all->by_token, token);
-    if (!b) {
-        b = map_count(&all->by_token) < BARE_MAX ? calloc(1, sizeof *b) : NULL;
-        if (!b || map_set(&all->by_token, token, b) != KV_OK) {
-            free(b);
-            return KV_E_OVERLOADED;
-        }
+    struct promises *all = &n->promises;
+    bare_make_room(n);
+    struct bare *b = map_get(&all->bare, token);
+    if (!b && (!(b = calloc(1, sizeof *b)) || map_set(&all->bare, token, b) != KV_OK)) {
+        free(b);
+        all->lapsed = stamp_max(all->lapsed, stamp);
+        return;
     }
     list_remove(&b->link);
-    list_push_back(&all->by_age, &b->link);
+    list_push_back(&all->bare_by_age, &b->link);
     b->token = token;
-    if (stamp_cmp(stamp, b->stamp) > 0)
-        b->stamp = stamp;
-    return KV_OK;
+    b->stamp = stamp_max(b->stamp, stamp);
 }
 
 static bool begin(struct promises *all)
@@ -138,12 +126,22 @@ static bool begin(struct promises *all)
     return all->table;
 }
 
+/* The replica behaves as if it had promised this ballot for the key. */
+static struct stamp fence(const struct node *n, uint64_t token)
+{
+    return stamp_max(n->promises.before, floor_of(n, token));
+}
+
 /* It will never be given. */
 static bool is_refused(const struct node *n, uint64_t token, struct stamp stamp)
 {
-    const struct promises *all = &n->promises;
-    return (!is_over(n, all->before) && stamp_cmp(stamp, all->before) <= 0) ||
-           stamp_cmp(stamp, latest(slot(n, token), token)) <= 0;
+    return stamp_cmp(stamp, stamp_max(fence(n, token), latest(slot(n, token), token))) <= 0;
+}
+
+static bool is_preempted(const struct node *n, uint64_t token, struct stamp ballot)
+{
+    return stamp_cmp(ballot, fence(n, token)) <= 0 ||
+           (n->promises.table && stamp_cmp(ballot, latest(slot(n, token), token)) < 0);
 }
 
 bool promise_waits(struct node *n, uint64_t token, struct stamp stamp)
@@ -165,8 +163,7 @@ bool promise_holds_up(struct node *n, const struct msg_write *w)
     bool by_update = w->row.flags & ROW_UPDATED && !(w->flags & (WRITE_HANDOFF | WRITE_BACK));
     if (!by_update || stamp.hlc <= all->until || all->unnoted || (!all->table && !begin(all)))
         return false;
-    if ((!is_over(n, all->before) && stamp_cmp(stamp, all->before) <= 0) ||
-        stamp_cmp(stamp, latest(slot(n, key_token(w->key)), key_token(w->key))) < 0)
+    if (is_preempted(n, key_token(w->key), stamp))
         return false;
     note(n, stamp.hlc + hlc_from_ms(AHEAD_MS));
     return all->asked != 0;
@@ -180,13 +177,11 @@ int promise_give(struct node *n, uint64_t token, struct stamp stamp)
     struct promise *p = slot(n, token);
     if (is_refused(n, token, stamp) || stamp.hlc > all->until || p->writing)
         return KV_E_AGAIN;
-    lapse_old_promises(n);
-    int rc = bare_keep(&all->bare, token, stamp);
-    if (rc)
-        return rc;
+    bare_keep(n, token, stamp);
+    MUTANT(promise_table_refuses, if (map_count(&all->bare) > table_limit(n, BARE_MAX)) return KV_E_OVERLOADED);
     hlc_heard(n, stamp.hlc);
     MUTANT(streak_overtaken, if (p->token == token) return KV_OK);
-    take_slot(p, token, stamp);
+    take_slot(n, token, stamp);
     return KV_OK;
 }
 
@@ -198,158 +193,59 @@ bool promise_is_last(void *node, uint64_t token, struct stamp stamp)
            (!support_allows(&n->support, FEATURES_ORDERING) || reservation_allows_streak(n, token));
 }
 
-bool promise_covers_put(const struct node *n, uint64_t token, struct stamp put)
+uint64_t promises_highest_hlc(const struct node *n)
 {
-    const struct bare *b = map_get(&n->promises.bare.by_token, token);
-    return (b && stamp_cmp(put, b->stamp) < 0) || stamp_cmp(put, n->promises.before) <= 0;
-}
-
-/* The higher of the key's promise and the one for all keys. */
-static struct stamp promise_in(const struct ballots *by_key, struct stamp for_all, uint64_t token)
-{
-    const struct bare *b = map_get(&by_key->by_token, token);
-    return b ? higher(b->stamp, for_all) : for_all;
-}
-
-/* Whether the promise is above the ballot, and its round may still send an accept. */
-static bool is_in_force(const struct node *n, struct stamp promise, struct stamp ballot)
-{
-    return stamp_cmp(ballot, promise) < 0 && !is_over(n, promise);
-}
-
-static bool meets_promise(const struct node *n, uint64_t token, const struct row *row)
-{
-    MUTANT(repair_ignores_promise, return false);
-    return is_in_force(n, promise_in(&n->promises.bare, n->promises.before, token), row->stamp);
+    return hlc_merge(n->promises.highest_hlc, n->floors.highest_hlc);
 }
 
 /* An upper bound on the key's promises, of any age, whose rounds have left no row here. */
-static struct stamp highest_promise(const struct node *n, uint64_t token)
+static struct stamp bare_promise(const struct node *n, uint64_t token)
 {
     const struct promises *all = &n->promises;
-    struct stamp lapsed = all->lapsed;
-    MUTANT(repair_ignores_promise, return (struct stamp){0});
-    if (all->table && stamp_cmp(latest(slot(n, token), token), lapsed) < 0)
-        lapsed = latest(slot(n, token), token);
-    struct stamp promise = promise_in(&all->bare, higher(all->before, lapsed), token);
-    MUTANT(repair_ignores_old_promise, if (is_over(n, promise)) return (struct stamp){0});
-    return promise;
+    if (!all->table)
+        return all->before;
+    const struct bare *b = map_get(&all->bare, token);
+    struct stamp slotted = latest(slot(n, token), token), unlisted = all->lapsed;
+    if (gaps_has(&n->damaged.gaps, token)) /* The row that has ended a promise may be lost. */
+        unlisted = (struct stamp){all->highest_hlc, UINT64_MAX};
+    struct stamp promise = stamp_max(all->before, stamp_cmp(slotted, unlisted) < 0 ? slotted : unlisted);
+    return b ? stamp_max(promise, b->stamp) : promise;
 }
 
-/* ---- late rows ---- */
-
-static uint64_t repair_rounds(const struct node *n)
+bool promise_is_above(const struct node *n, uint64_t token, struct stamp position)
 {
-    return n->entropy ? entropy_counters(n->entropy).rounds : 0;
+    MUTANT(repair_ignores_old_promise, if (is_over(n, bare_promise(n, token))) return false);
+    return stamp_cmp(position, bare_promise(n, token)) < 0;
 }
 
-static void expect_late_rows(struct node *n, struct stamp promise)
+/* Whether a round that may still send its accept has been promised that it need not see this row. */
+static bool meets_promise(const struct node *n, uint64_t token, const struct row *row)
 {
-    n->promises.late_hlc = hlc_merge(n->promises.late_hlc, promise.hlc);
-    n->promises.unsettled_round = repair_rounds(n);
+    struct stamp promise = bare_promise(n, token);
+    MUTANT(repair_ignores_promise, return false);
+    return (row->flags & ROW_UPDATED) && stamp_cmp(row->stamp, promise) < 0 && !is_over(n, promise);
 }
 
-static void keep_late(struct node *n, uint64_t token, struct stamp promise)
+/* A member of release 0.4.0 or older would count a rejected row. */
+static bool admit_repair(const struct node *n, uint64_t token, const struct row *row)
 {
-    struct promises *all = &n->promises;
-    if (bare_keep(&all->late, token, promise) != KV_OK)
-        all->all_late = higher(all->all_late, promise);
+    return support_allows(&n->support, FEATURES_ORDERING) || !meets_promise(n, token, row);
 }
 
-void promise_meets_old_put(struct node *n, uint64_t token, struct stamp put)
+bool promise_admit(const struct node *n, const struct msg_write *w)
 {
-    struct stamp promise = promise_in(&n->promises.bare, n->promises.before, token);
-    MUTANT(order_old_put_not_late, return);
-    if (!is_in_force(n, promise, put))
-        return;
-    keep_late(n, token, promise);
-    expect_late_rows(n, promise);
-    doubts_tick(n); /* A put is never held back, so the record goes to the store ahead of it. */
-}
-
-static bool admit_repair(struct node *n, uint64_t token, const struct row *row)
-{
-    if (!(row->flags & ROW_UPDATED))
-        return true;
-    if (!support_allows(&n->support, FEATURES_ORDERING))
-        return !meets_promise(n, token, row);
-    struct stamp promise = highest_promise(n, token);
-    if (stamp_cmp(row->stamp, promise) >= 0)
-        return true;
-    expect_late_rows(n, promise);
-    if (!doubts_durable(n, DOUBT_LATE_ROWS))
-        return false;
-    keep_late(n, token, promise);
-    return true;
-}
-
-static bool can_compare_with_all(const struct node *n)
-{
-    for (uint32_t i = 0; i < n->peers.count; i++) {
-        const struct member *m = ring_value_find(&n->ring->value, n->peers.items[i].id);
-        if (m && !ring_value_aside(m) && !n->peers.items[i].reachable)
-            return false;
-    }
-    return n->ring->value.phase == RING_STABLE && !n->replica.full;
-}
-
-/* Every pair of replicas meets once in a round of anti-entropy, and the rounds of the members are not aligned. The round in
- * progress and two whole rounds therefore bring here any row that a promised Paxos round has left on another replica. */
-void promises_tick(struct node *n)
-{
-    struct promises *all = &n->promises;
-    if (!promises_expect_late_rows(n) || !n->entropy)
-        return;
-    uint64_t failures = entropy_counters(n->entropy).sessions_failed;
-    if (!replica_too_old(n, all->late_hlc) || failures != all->failed_sessions || !can_compare_with_all(n))
-        all->unsettled_round = repair_rounds(n);
-    all->failed_sessions = failures;
-    if (repair_rounds(n) < all->unsettled_round + LATE_ROUNDS)
-        return;
-    ballots_deinit(&all->late);
-    all->late = (struct ballots){0};
-    all->all_late = (struct stamp){0};
-    all->late_hlc = 0;
-}
-
-bool promise_admit(struct node *n, const struct msg_write *w)
-{
-    const struct promises *all = &n->promises;
-    struct stamp stamp = w->row.stamp;
     if (!(w->row.flags & ROW_UPDATED))
         return true;
     uint64_t token = key_token(w->key);
     if (w->flags & WRITE_HANDOFF)
         return admit_repair(n, token, &w->row);
     if (w->flags & WRITE_BACK) { /* The reader counts the acknowledgement towards its majority. */
-        const struct bare *b = map_get(&all->bare.by_token, token);
+        const struct bare *b = map_get(&n->promises.bare, token);
         bool by_its_holder = b && !stamp_is_zero(w->base) && stamp_cmp(b->stamp, w->base) == 0;
-        return by_its_holder || (!meets_promise(n, token, &w->row) && admit_repair(n, token, &w->row));
+        return by_its_holder || !meets_promise(n, token, &w->row);
     }
     MUTANT(no_promise, return true);
-    bool before = !is_over(n, all->before) && stamp_cmp(stamp, all->before) <= 0;
-    return !before && stamp.hlc <= all->until &&
-           (!all->table || stamp_cmp(stamp, latest(slot(n, token), token)) >= 0);
-}
-
-bool promise_finds_late(const struct node *n, uint64_t token, struct stamp put)
-{
-    return promises_expect_late_rows(n) &&
-           is_in_force(n, promise_in(&n->promises.late, n->promises.all_late, token), put);
-}
-
-bool promise_rejects_read(const struct node *n, uint64_t token, const struct row *row)
-{
-    if (!promises_expect_late_rows(n))
-        return false;
-    struct stamp ballot = row_ballot(row_view_of(row));
-    return !stamp_is_zero(ballot) &&
-           stamp_cmp(ballot, promise_in(&n->promises.late, n->promises.all_late, token)) < 0;
-}
-
-bool promises_expect_late_rows(const struct node *n)
-{
-    return n->promises.late_hlc != 0;
+    return w->row.stamp.hlc <= n->promises.until && !is_preempted(n, token, w->row.stamp);
 }
 
 /* A row of the key comes in, with or without a promise. */
@@ -366,17 +262,17 @@ void promise_writing(struct node *n, uint64_t token, const struct row *row)
     struct promise *p = slot(n, token);
     p->writing++;
     if (row->flags & ROW_UPDATED && stamp_cmp(row->stamp, latest(p, token)) >= 0)
-        take_slot(p, token, row->stamp);
+        take_slot(n, token, row->stamp);
     else
         pass(p, token, row->stamp);
 }
 
-void promise_written(struct node *n, uint64_t token, struct stamp stamp, int status)
+void promise_written(struct node *n, uint64_t token, struct stamp position, int status)
 {
-    struct bare *b = map_get(&n->promises.bare.by_token, token);
+    struct bare *b = map_get(&n->promises.bare, token);
     slot(n, token)->writing--;
-    if (b && status == KV_OK && stamp_cmp(stamp, b->stamp) >= 0)
-        bare_drop(&n->promises.bare, b);
+    if (b && status == KV_OK && stamp_cmp(position, b->stamp) >= 0)
+        bare_drop(&n->promises, b);
 }
 
 static void count_pack(struct node *n, const struct blob *pack, bool begins)
@@ -394,11 +290,14 @@ static void count_pack(struct node *n, const struct blob *pack, bool begins)
     }
 }
 
-/* Without memory a row may be overlooked that is just coming. */
-void promise_pack(struct node *n, uint64_t op, struct blob *pack)
+int promise_pack(struct node *n, uint64_t op, struct blob *pack)
 {
-    if (n->promises.table && map_set(&n->promises.packs, op, pack) == KV_OK)
+    if (!n->promises.table)
+        return KV_OK;
+    int rc = map_set(&n->promises.packs, op, pack);
+    if (rc == KV_OK)
         count_pack(n, blob_ref(pack), true);
+    return rc;
 }
 
 void promise_pack_written(struct node *n, uint64_t op)
@@ -413,8 +312,7 @@ bool promises_hold(struct node *n, const struct blob *pack)
 {
     struct bytes rest = blob_bytes(pack);
     struct packed_row p;
-    bool has_promised = n->promises.table || !stamp_is_zero(n->promises.before);
-    while (has_promised && rest.len && pack_take(&rest, &p) == KV_OK)
+    while (!support_allows(&n->support, FEATURES_ORDERING) && rest.len && pack_take(&rest, &p) == KV_OK)
         if (!admit_repair(n, key_token(p.key), &p.row))
             return true;
     return false;
@@ -437,7 +335,6 @@ struct blob *promises_pass(struct node *n, const struct blob *pack)
         memcpy(allowed->data + len, row, (size_t)(rest.data - row));
         len += (size_t)(rest.data - row);
     }
-    MUTANT(promise_holds_all_rows, len = 0);
     struct blob *out = allowed ? blob_copy(bytes_of(allowed->data, len)) : NULL;
     blob_unref(allowed);
     return out;
@@ -452,8 +349,7 @@ static void drop_pack(uint64_t op, void *pack, void *arg)
 
 void promises_deinit(struct node *n)
 {
-    ballots_deinit(&n->promises.bare);
-    ballots_deinit(&n->promises.late);
+    map_deinit_freeing(&n->promises.bare);
     free(n->promises.table);
     map_each(&n->promises.packs, drop_pack, NULL);
     map_deinit(&n->promises.packs);

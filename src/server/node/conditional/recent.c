@@ -33,10 +33,10 @@ static bool resize(struct recent_generation *g, uint32_t cap)
     return true;
 }
 
-void recent_add(struct recent *set, uint64_t token, struct stamp put)
+void recent_add(struct recent *set, uint32_t limit, uint64_t token, struct stamp put)
 {
     struct recent_generation *g = &set->young;
-    if (g->count == RECENT_MAX) {
+    if (g->count >= limit) {
         set->forgotten_hlc = hlc_merge(set->forgotten_hlc, set->old.newest_hlc);
         free(set->old.digests);
         set->old = *g;

@@ -1,4 +1,4 @@
-/* A set that remembers at least the latest RECENT_MAX puts that were added to it. It has two generations, and drops the
+/* A set that remembers at least the latest `limit` puts that were added to it. It has two generations, and drops the
  * older one as a whole. */
 #ifndef NODE_CONDITIONAL_RECENT_H
 #define NODE_CONDITIONAL_RECENT_H
@@ -18,7 +18,7 @@ struct recent {
     uint64_t forgotten_hlc; /* No put with a later timestamp has been dropped. */
 };
 
-void recent_add(struct recent *set, uint64_t token, struct stamp put);
+void recent_add(struct recent *set, uint32_t limit, uint64_t token, struct stamp put);
 bool recent_has(const struct recent *set, uint64_t token, struct stamp put);
 void recent_deinit(struct recent *set);
 

@@ -1,4 +1,5 @@
 /* See reservations.h. */
+#include "base/mutant.h"
 #include "server/node/internal.h"
 
 #include <stdlib.h>
@@ -36,9 +37,17 @@ static bool same_proposer(struct stamp a, struct stamp b)
     return a.origin >> 32 == b.origin >> 32;
 }
 
-void reservations_cover_all(struct node *n)
+/* Stands for the reservations that a restart or a lack of memory has lost. */
+static void cover_all(struct node *n)
 {
     n->reservations.all_until_us = n->now.mono_us + RESERVATION_US;
+}
+
+void reservations_start(struct node *n)
+{
+    MUTANT(restart_unreserved, return);
+    if (!stamp_is_zero(n->promises.before))
+        cover_all(n);
 }
 
 void reservation_begin(struct node *n, uint64_t token, struct stamp ballot)
@@ -50,7 +59,7 @@ void reservation_begin(struct node *n, uint64_t token, struct stamp ballot)
         r = calloc(1, sizeof *r);
         if (!r || map_set(&all->by_token, token, r) != KV_OK) {
             free(r);
-            reservations_cover_all(n);
+            cover_all(n);
             return;
         }
     }

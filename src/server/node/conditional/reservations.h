@@ -2,9 +2,9 @@
  * preempt the round (docs/internals/requests.md#reservations). The rate of rounds bounds the table. Part
  * of internal.h.
  *
- * An accept renews the reservation, which covers the proposer's one-round path. A round that confirms only
- * a single put ends its reservation and that path instead, so that the key's puts take one round trip
- * again when contention ends. */
+ * An accept renews the reservation, which covers the proposer's one-round path. A round that only confirms
+ * a single put, or rewrites the row, ends its reservation and that path instead, so that the key's puts take
+ * one round trip again when contention ends. */
 #ifndef NODE_CONDITIONAL_RESERVATIONS_H
 #define NODE_CONDITIONAL_RESERVATIONS_H
 
@@ -20,8 +20,8 @@ struct reservations {
     uint64_t all_until_us;
 };
 
-/* Stands for the reservations that a restart or a lack of memory has lost. */
-void reservations_cover_all(struct node *n);
+/* A replica that has ever given a promise reserves all keys when it starts. */
+void reservations_start(struct node *n);
 void reservation_begin(struct node *n, uint64_t token, struct stamp ballot);
 /* The reservation stays if another proposer or a higher ballot needs it. */
 void reservation_end(struct node *n, uint64_t token, struct stamp ballot);

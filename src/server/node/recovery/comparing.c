@@ -33,6 +33,8 @@ void comparing_deinit(struct node *n)
 
 int comparing_ring_set(struct node *n)
 {
+    /* A promise under this ring also goes to the new replica of a slot that moves. */
+    entropy_promised_set(n->entropy, promises_highest_hlc(n));
     return entropy_ring_set(n->entropy, n->now, n->ring);
 }
 
@@ -68,6 +70,8 @@ void comparing_answer(struct node *n, const struct message *m)
     if (!n->entropy || n->stopping)
         return;
     bool takes = id_owner(m->id) == ID_TAKEOVER; /* once, and so whole */
+    if (takes && m->type != MSG_MERGED && n->ring->value.phase != RING_STABLE)
+        floors_inherit(n, m->type == MSG_LEAVES ? m->leaves.promised_hlc : m->compared.promised_hlc);
     if (m->type != MSG_COMPARED || takes || !promises_hold(n, m->compared.pack)) {
         entropy_answer(n->entropy, step_of(n), m->from, m);
         return;

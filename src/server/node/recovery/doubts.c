@@ -36,8 +36,6 @@ void doubts_tick(struct node *n)
         n->now.mono_us < d->retry_us || outbox_room(n->out) < OUT_MAX / 2)
         return;
     struct doubt_record current = {.behind_since_s = behind_since_s(n)};
-    if (promises_expect_late_rows(n))
-        current.doubts |= DOUBT_LATE_ROWS;
     if (n->health.lone_write_us)
         current.doubts |= DOUBT_LONE_WRITES;
     uint8_t *value = is_stored(d, current) ? NULL : arena_alloc(&n->out->arena, RECORD_BYTES);
@@ -62,9 +60,4 @@ void doubts_written(struct node *n, int status)
     d->stored.doubts &= d->written.doubts; /* The write may have reached the disk all the same. */
     d->written = d->stored;
     d->retry_us = n->now.mono_us + META_RETRY_US;
-}
-
-bool doubts_durable(const struct node *n, enum doubt doubt)
-{
-    return n->doubts.stored.doubts & n->doubts.written.doubts & doubt;
 }

@@ -6,7 +6,7 @@
 #include "server/node/node.h"
 
 enum doubt {
-    DOUBT_LATE_ROWS = 1 << 0,   /* Repair may have brought a row below a promise (promises.h). */
+    /* Release 0.5.0 uses bit 0 for what the floors now record. */
     DOUBT_LONE_WRITES = 1 << 1, /* A write may be on a single disk (health.h). */
 };
 
@@ -26,8 +26,5 @@ struct doubts {
 void doubts_restore(struct node *n, struct bytes stored);
 void doubts_tick(struct node *n);
 void doubts_written(struct node *n, int status);
-
-/* Whether the next process would inherit the doubt. */
-bool doubts_durable(const struct node *n, enum doubt doubt);
 
 #endif

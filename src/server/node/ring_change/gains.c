@@ -197,7 +197,8 @@ void gains_noted(struct node *n, const struct event *in)
     struct gains *g = &n->gains;
     if (id_serial(in->written.op) >> OP_BITS != g->serial)
         return;
-    if (in->written.status != KV_OK) {
+    /* The promises of the sources were written before this note, and must be as durable as their rows. */
+    if (in->written.status != KV_OK || n->floors.retry_us) {
         g->note_us = n->now.mono_us + META_RETRY_US;
         return;
     }
@@ -207,7 +208,7 @@ void gains_noted(struct node *n, const struct event *in)
     }
     g->whole = g->source_epoch;
     g->log_us = UINT64_MAX;
-    verdicts_taken_over(n);
+    tenures_taken_over(n);
     outbox_log(n->out, LOG_INFO, "event=takeover_whole source_epoch=%llu partitions=%u bytes=%llu ms=%llu",
                (unsigned long long)g->source_epoch, g->total, (unsigned long long)gains_progress(n).bytes,
                (unsigned long long)(n->now.mono_us - g->began_us) / 1000);

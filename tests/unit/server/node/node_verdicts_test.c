@@ -16,6 +16,20 @@ static void begin(struct bench *b)
     b->node->support.level[FEATURES_ORDERING] = SUPPORT_IN_USE;
 }
 
+/* The rejections of the test are durable at once. */
+static void begin_open(struct bench *b)
+{
+    begin(b);
+    b->node->floors.record = FLOORS_OPEN;
+    b->node->floors.close_us = UINT64_MAX;
+    b->node->promises.until = hlc_add_ms(SOON_HLC, 1000);
+}
+
+static bool vouches(struct bench *b, const struct row *row)
+{
+    return verdicts_vouch(b->node, TOKEN, row, b->now.mono_us);
+}
+
 /* Offers a put to a replica whose store holds `stored`. The write completes before the read. */
 static enum put_verdict offer(struct bench *b, uint64_t hlc, struct row stored)
 {
@@ -37,7 +51,7 @@ static enum put_verdict offer(struct bench *b, uint64_t hlc, struct row stored)
 static void a_newer_row_or_a_lock_rejects_a_put(void **state)
 {
     struct bench b;
-    begin(&b);
+    begin_open(&b);
     assert_int_equal(offer(&b, SOON_HLC, visible_row("old", 5)), PUT_IN_ORDER);
     assert_int_equal(offer(&b, SOON_HLC + 1, visible_row("new", SOON_HLC + 2)), PUT_REJECTED);
     assert_int_equal(offer(&b, SOON_HLC + 3, guarded_row(unlocked_row("old", 5, SOON_HLC + 4))),
@@ -49,14 +63,14 @@ static void a_newer_row_or_a_lock_rejects_a_put(void **state)
 static void the_first_verdict_stands(void **state)
 {
     struct bench b;
-    begin(&b);
+    begin_open(&b);
     assert_int_equal(offer(&b, SOON_HLC, row_absent()), PUT_IN_ORDER);
     reservation_begin(b.node, TOKEN, (struct stamp){10, 1});
     assert_int_equal(offer(&b, SOON_HLC + 1, row_absent()), PUT_REJECTED);
     assert_int_equal(offer(&b, SOON_HLC, visible_row("v", SOON_HLC + 1)), PUT_IN_ORDER);
     reservation_end(b.node, TOKEN, (struct stamp){10, 1});
     struct row rejected = visible_row("v", SOON_HLC + 1);
-    assert_true(verdicts_reject_read(b.node, TOKEN, &rejected));
+    assert_false(vouches(&b, &rejected));
     assert_int_equal(offer(&b, SOON_HLC + 1, rejected), PUT_REJECTED);
     assert_int_equal(offer(&b, SOON_HLC + 2, row_absent()), PUT_IN_ORDER);
     bench_destroy(&b);
@@ -66,7 +80,7 @@ static void a_rival_cannot_end_a_reservation(void **state)
 {
     struct bench b;
     const struct stamp rival = {11, UINT64_C(1) << 60};
-    begin(&b);
+    begin_open(&b);
     reservation_begin(b.node, TOKEN, (struct stamp){10, 1});
     reservation_begin(b.node, TOKEN, rival);
     reservation_end(b.node, TOKEN, rival);
@@ -81,11 +95,11 @@ static void a_rival_cannot_end_a_reservation(void **state)
 static void a_forgotten_verdict_is_unknown(void **state)
 {
     struct bench b;
-    begin(&b);
+    begin_open(&b);
     assert_int_equal(offer(&b, SOON_HLC, row_absent()), PUT_IN_ORDER);
     for (uint64_t i = 1; i <= UINT64_C(2) * RECENT_MAX; i++) {
         assert_true(recent_has(&b.node->verdicts.in_order, TOKEN, (struct stamp){SOON_HLC, 1}));
-        recent_add(&b.node->verdicts.in_order, i, (struct stamp){SOON_HLC + i, 1});
+        recent_add(&b.node->verdicts.in_order, RECENT_MAX, i, (struct stamp){SOON_HLC + i, 1});
     }
     assert_int_equal(offer(&b, SOON_HLC, visible_row("new", SOON_HLC + 1)), PUT_UNKNOWN);
     bench_destroy(&b);
@@ -100,39 +114,51 @@ static void a_forgotten_verdict_is_unknown(void **state)
 static enum put_verdict offer_verdict, repair_verdict;
 static bool rejects_ballot, is_reserved;
 
+static void adopt(struct bench *b)
+{
+    b->node->out = &b->out;
+    b->node->partitions = b->node->ring->value.partitions;
+    assert_int_equal(tenures_ring_set(b->node), KV_OK);
+    assert_int_equal(floors_ring_set(b->node), KV_OK);
+    if (b->node->floors.writes)
+        floors_written(b->node, KV_OK);
+}
+
 /* Node 1 lives through rings, the end of its TAKEOVER, the timestamp of a PUT and its OFFER. Returns its answer to the put's
  * withdrawal. */
 static uint8_t withdrawal_after(const struct ring_spec *events, size_t count)
 {
     struct bench b;
     struct stamp put = {0};
-    struct offer offer = {.ack.verdict = PUT_IN_ORDER};
-    begin(&b);
+    struct offer offer = {0};
+    begin_open(&b);
     struct ring *own = b.node->ring, *ring = NULL;
-    free(b.node->verdicts.tenures); /* These rings have another number of partitions. */
-    b.node->verdicts.tenures = NULL;
+    tenures_deinit(b.node); /* These rings have another number of partitions. */
+    floors_deinit(b.node);
+    b.node->tenures = (struct tenures){0};
+    b.node->floors.hlc = NULL;
+    b.node->floors.epoch = events[0].epoch;
     for (const struct ring_spec *e = events; e < events + count; e++) {
-        b.node->ring = own;
-        tick_at(&b, b.now.mono_us + 1000);
-        b.node->ring = ring;
+        b.node->now.wall_ms = hlc_to_ms(hlc_now(b.node)) + 1;
         if (e->epoch == PUT.epoch) {
-            put = (struct stamp){hlc_now(b.node), 1};
+            offer.claim.position = put = (struct stamp){hlc_now(b.node), 1};
         } else if (e->epoch == OFFER.epoch) {
-            assert_int_equal(verdicts_conclude(b.node, TOKEN, put, &offer), PUT_IN_ORDER);
+            assert_int_equal(verdicts_conclude(b.node, TOKEN, &offer, b.now.mono_us), PUT_IN_ORDER);
         } else if (e->epoch == TAKEOVER.epoch) {
-            verdicts_taken_over(b.node);
+            tenures_taken_over(b.node);
         } else {
             ring_destroy(ring);
             b.node->ring = ring = rings_make(e);
-            assert_int_equal(verdicts_ring_set(b.node), KV_OK);
+            adopt(&b);
         }
     }
     struct row round = guarded_row(visible_row("v", put.hlc)), later = visible_row("w", put.hlc + 1);
-    offer_verdict = verdicts_conclude(b.node, TOKEN, put, &offer);
+    offer_verdict = verdicts_conclude(b.node, TOKEN, &offer, b.now.mono_us);
     offer.repairs = true;
-    repair_verdict = verdicts_conclude(b.node, TOKEN, (struct stamp){put.hlc, 2}, &offer);
-    rejects_ballot = verdicts_reject_read(b.node, TOKEN, &round);
-    is_reserved = verdicts_arrive(b.node, TOKEN, row_view_of(&later));
+    offer.claim.position.origin++;
+    repair_verdict = verdicts_conclude(b.node, TOKEN, &offer, b.now.mono_us);
+    rejects_ballot = !vouches(&b, &round);
+    is_reserved = verdicts_arrive(b.node, TOKEN, row_view_of(&later)).yields;
     uint8_t flags = verdicts_withdraw(b.node, TOKEN, put);
     row_release(&round);
     row_release(&later);
@@ -207,9 +233,9 @@ static void a_successor_allows_for_what_its_predecessor_has_refused(void **state
 static void a_start_leaves_no_read_to_a_round(void **state)
 {
     struct bench b;
-    begin(&b);
+    begin_open(&b);
     struct row row = visible_row("v", hlc_from_ms(WALL_MS - 1000));
-    assert_false(verdicts_reject_read(b.node, TOKEN, &row));
+    assert_true(vouches(&b, &row));
     row_release(&row);
     bench_destroy(&b);
 }
@@ -218,14 +244,14 @@ static void a_forgotten_rejection_keeps_a_put_from_being_read(void **state)
 {
     struct bench b;
     struct row row = visible_row("v", SOON_HLC);
-    begin(&b);
+    begin_open(&b);
     assert_int_equal(verdicts_withdraw(b.node, TOKEN, row.stamp), DEED_UNREAD);
-    for (uint64_t i = 1; i <= UINT64_C(2) * RECENT_MAX; i++)
-        recent_add(&b.node->verdicts.rejected, i, (struct stamp){SOON_HLC + i, 1});
-    assert_true(verdicts_reject_read(b.node, TOKEN, &row));
+    for (uint64_t i = 1; i <= REJECTIONS_MAX; i++)
+        rejection_add(b.node, i, (struct stamp){SOON_HLC + i, 1});
+    assert_false(vouches(&b, &row));
     assert_int_equal(offer(&b, SOON_HLC, row_absent()), PUT_UNKNOWN);
     tick_at(&b, b.now.mono_us + UINT64_C(2000) * ROW_AGE_MAX_MS);
-    assert_false(verdicts_reject_read(b.node, TOKEN, &row));
+    assert_false(vouches(&b, &row));
     row_release(&row);
     bench_destroy(&b);
 }
@@ -247,7 +273,7 @@ static bool advises_round(uint8_t w)
     peer_up(&b, 2);
     peer_up(&b, 3);
     b.node->support.level[FEATURES_ORDERING] = SUPPORT_IN_USE;
-    assert_int_equal(verdicts_ring_set(b.node), KV_OK);
+    assert_int_equal(tenures_ring_set(b.node), KV_OK);
     struct endpoint from = client(&b);
     struct message m = message_of(&b, MSG_REQUEST);
     m.request = (struct msg_request){.op = OP_STAMP,
@@ -275,7 +301,7 @@ static bool is_unsteady_under(struct bench *b, struct ring_spec ring)
 {
     struct ring *own = b->node->ring;
     b->node->ring = rings_make(&ring);
-    bool unsteady = verdicts_are_unsteady(b->node, TOKEN);
+    bool unsteady = tenure_is_unsteady(b->node, TOKEN);
     ring_destroy(b->node->ring);
     b->node->ring = own;
     return unsteady;
@@ -284,13 +310,13 @@ static bool is_unsteady_under(struct bench *b, struct ring_spec ring)
 static void verdicts_are_unsteady_around_a_change_of_the_replicas(void **state)
 {
     struct bench b;
-    begin(&b);
-    assert_false(verdicts_are_unsteady(b.node, TOKEN));
+    begin_open(&b);
+    assert_false(tenure_is_unsteady(b.node, TOKEN));
     assert_true(is_unsteady_under(&b, spec(3, RING_PENDING, ids_to(3), ids_to(2))));
-    assert_int_equal(verdicts_ring_set(b.node), KV_OK);
-    assert_true(verdicts_are_unsteady(b.node, TOKEN));
+    assert_int_equal(tenures_ring_set(b.node), KV_OK);
+    assert_true(tenure_is_unsteady(b.node, TOKEN));
     tick_at(&b, b.now.mono_us + 1000000);
-    assert_false(verdicts_are_unsteady(b.node, TOKEN));
+    assert_false(tenure_is_unsteady(b.node, TOKEN));
     b.node->support.level[FEATURES_ORDERING] = 0; /* An older member would not understand the round. */
     assert_false(is_unsteady_under(&b, spec(3, RING_PENDING, ids_to(3), ids_to(2))));
     bench_destroy(&b);
@@ -300,13 +326,13 @@ static void only_an_unread_put_can_be_withdrawn(void **state)
 {
     struct bench b;
     struct row first = visible_row("v", SOON_HLC), second = visible_row("v", SOON_HLC + 1);
-    begin(&b);
+    begin_open(&b);
     assert_int_equal(offer(&b, SOON_HLC, row_absent()), PUT_IN_ORDER);
-    assert_false(verdicts_reject_read(b.node, TOKEN, &first));
+    assert_true(vouches(&b, &first));
     assert_false(verdicts_withdraw(b.node, TOKEN, first.stamp));
     assert_int_equal(offer(&b, SOON_HLC + 1, first), PUT_IN_ORDER);
     assert_true(verdicts_withdraw(b.node, TOKEN, second.stamp));
-    assert_true(verdicts_reject_read(b.node, TOKEN, &second));
+    assert_false(vouches(&b, &second));
     row_release(&second);
     bench_destroy(&b);
 }
@@ -315,13 +341,13 @@ static void a_state_preempts_a_round_unless_the_key_is_locked(void **state)
 {
     struct bench b;
     struct row_view counter = {.head = {.kind = ROW_COUNTER, .stamp = {SOON_HLC, 1}}};
-    begin(&b);
+    begin_open(&b);
     reservation_begin(b.node, TOKEN, (struct stamp){10, 1});
-    assert_false(verdicts_arrive(b.node, TOKEN, counter));
+    assert_false(verdicts_arrive(b.node, TOKEN, counter).yields);
     struct row locked = guarded_row(locked_row(NULL, 0, 10));
     b.node->lock_sweep.mark = LOCK_MARK_STORED;
     lock_sweep_note(b.node, bytes_str("k"), &locked, blob_bytes(locked.payload));
-    assert_true(verdicts_arrive(b.node, TOKEN, counter));
+    assert_true(verdicts_arrive(b.node, TOKEN, counter).yields);
     row_release(&locked);
     bench_destroy(&b);
 }
@@ -331,80 +357,13 @@ static void repair_respects_the_promises_of_the_previous_process(void **state)
     struct bench b;
     struct page_entry undecided = {.key = bytes_str("k"), .row = guarded_row(visible_row("v", SOON_HLC))};
     struct blob *pack = pack_rows(&undecided, 1);
-    begin(&b);
+    begin_open(&b);
+    b.node->support.level[FEATURES_ORDERING] = SUPPORT_NONE;
     assert_false(promises_hold(b.node, pack));
     b.node->promises.before = (struct stamp){SOON_HLC + 1, UINT64_MAX};
     assert_true(promises_hold(b.node, pack));
     blob_unref(pack);
     row_release(&undecided.row);
-    bench_destroy(&b);
-}
-
-static struct endpoint upgraded_member(struct bench *b)
-{
-    struct endpoint at = to_conn(++b->next_conn);
-    struct message m = member_hello(b, 2);
-    m.hello.support = m.hello.ordering = SUPPORT_IN_USE;
-    say(b, at, &m);
-    return at;
-}
-
-static bool stores(struct bench *b, const struct row *row, uint8_t flags)
-{
-    struct endpoint from = upgraded_member(b);
-    struct message m = write_of(b, "k", "v");
-    row_release(&m.write.row);
-    m.write.row = row_ref(row);
-    m.write.flags = flags;
-    say(b, from, &m);
-    return effect(b, EF_STORE_WRITE) != NULL;
-}
-
-static bool read_is_rejected(struct bench *b, const char *key, const struct row *stored)
-{
-    struct endpoint from = upgraded_member(b);
-    struct message m = message_of(b, MSG_READ);
-    m.read.key = bytes_str(key);
-    say(b, from, &m);
-    step(b, &(struct event){.type = EV_STORE_READ,
-                            .read = {.op = effect(b, EF_STORE_READ)->op, .row = *stored}});
-    return sent(b, MSG_READ_REPLY)->read_reply.rejected;
-}
-
-static void a_late_row_is_stored_but_not_accepted(void **state)
-{
-    struct bench b;
-    struct row late = guarded_row(visible_row("v", SOON_HLC)),
-               next = guarded_row(visible_row("w", SOON_HLC + 2));
-    uint8_t bound[8], record[8];
-    be64_put(bound, SOON_HLC + 1);
-    begin(&b);
-    assert_int_equal(promises_restore(b.node, bytes_of(bound, 8)), KV_OK);
-    assert_false(stores(&b, &late, WRITE_HANDOFF));
-    if (!meta_write(&b, META_DOUBTS))
-        tick_at(&b, b.now.mono_us + 1);
-    uint64_t op = meta_write(&b, META_DOUBTS)->op;
-    memcpy(record, meta_write(&b, META_DOUBTS)->meta.value.data, sizeof record);
-    assert_false(stores(&b, &late, WRITE_HANDOFF));
-    written(&b, op, KV_OK);
-    assert_false(stores(&b, &late, WRITE_BACK));
-    assert_true(stores(&b, &late, WRITE_HANDOFF));
-    assert_true(read_is_rejected(&b, "k", &late));
-    assert_false(read_is_rejected(&b, "k", &next));
-    assert_false(read_is_rejected(&b, "other", &late));
-    b.node->support.level[FEATURES_ORDERING] = SUPPORT_NONE;
-    assert_false(promise_admit(
-        b.node, &(struct msg_write){.key = bytes_str("k"), .row = late, .flags = WRITE_HANDOFF}));
-    bench_destroy(&b);
-
-    begin(&b);
-    doubts_restore(b.node, bytes_of(record, sizeof record));
-    assert_int_equal(promises_restore(b.node, bytes_of(bound, 8)), KV_OK);
-    assert_true(read_is_rejected(&b, "k", &late));
-    tick_at(&b, b.now.mono_us + UINT64_C(2000) * ROW_AGE_MAX_MS);
-    assert_true(promise_rejects_read(b.node, TOKEN, &late)); /* The other replicas are not reachable. */
-    row_release(&late);
-    row_release(&next);
     bench_destroy(&b);
 }
 
@@ -425,7 +384,6 @@ int main(void)
         cmocka_unit_test(only_an_unread_put_can_be_withdrawn),
         cmocka_unit_test(verdicts_are_unsteady_around_a_change_of_the_replicas),
         cmocka_unit_test(repair_respects_the_promises_of_the_previous_process),
-        cmocka_unit_test(a_late_row_is_stored_but_not_accepted),
         cmocka_unit_test(a_state_preempts_a_round_unless_the_key_is_locked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
