@@ -39,7 +39,10 @@ else
 fi
 
 mkdir -p "$out/html"
-gcovr --root . --filter src/ --html-details "$out/html/index.html" --csv "$out/lines.csv" "$out/obj/src"
+# Threads race on the counters, because atomic ones would slow the simulations. A count can therefore be negative, which
+# gcovr takes for a parse error.
+gcovr --root . --filter src/ --gcov-ignore-parse-errors \
+    --html-details "$out/html/index.html" --csv "$out/lines.csv" "$out/obj/src"
 awk -F, 'NR > 1 && $2 { printf "%3d %%  %4d of %4d lines  %s\n", 100 * $3 / $2, $3, $2, $1 }' "$out/lines.csv" | sort -rn
 echo "$out/html/index.html shows every line."
 exit $status
