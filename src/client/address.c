@@ -84,13 +84,19 @@ static bool is_dialling(const struct client *c)
 }
 
 /* A node that is really down should fail a request promptly, so the request waits only for one answer and one connection. */
-bool client_address_await(struct client *c, uint64_t now_us, const struct client_request *r)
+bool client_address_await(struct client *c, uint64_t now_us, struct client_request *r)
 {
     struct client_node *p = client_any_ready(c);
     MUTANT(moved_node_not_sought, return false);
     if (!c->ever_ready || r->unanswered ||
         (r->refusal.status != KV_OK && r->refusal.status != KV_E_NOT_COORDINATOR))
         return false;
+    struct client_node *moved = r->via_node ? map_get(&c->members, r->via_node->member) : NULL;
+    if (moved && moved != r->via_node &&
+        moved->member == r->via_node->member) { /* Its new address had a slot already. */
+        r->via_node = moved;
+        return true;
+    }
     if (!p)
         return is_dialling(c);
     uint64_t patience_us = CLIENT_PING_US + 2 * (uint64_t)p->round_trip_us;
@@ -127,9 +133,9 @@ static void take(struct client *c, uint64_t now_us, const struct status_member *
         return;
     if (!there && known) {
         there = p;
-        if (p->state == NODE_DIALLING || p->state == NODE_GREETED)
-            client_node_drop(c, now_us, p, "its address changed");
         client_address_move(c, p, &s->addr);
+        if (p->state == NODE_DIALLING || p->state == NODE_GREETED)
+            client_node_redial(c, now_us, p);
     } else if (!there && client_node_add(c, &s->addr, &there) != KV_OK) {
         return;
     }

@@ -219,6 +219,13 @@ void client_node_renew(struct client *c, uint64_t now_us, struct client_node *p)
     dial(c, now_us, p);
 }
 
+void client_node_redial(struct client *c, uint64_t now_us, struct client_node *p)
+{
+    client_effect_add(c, CLIENT_CLOSE, p->slot);
+    forget_connection(p);
+    dial(c, now_us, p);
+}
+
 /* All connections close before any request moves, or the request would leave on another old connection. */
 void client_nodes_reconnect(struct client *c, uint64_t now_us)
 {
@@ -226,11 +233,8 @@ void client_nodes_reconnect(struct client *c, uint64_t now_us)
     for (uint32_t i = 0; i < c->node_count; i++) {
         struct client_node *p = c->nodes[i];
         was_ready[i] = p->state == NODE_READY;
-        if (p->state != NODE_GREETED && p->state != NODE_READY)
-            continue;
-        client_effect_add(c, CLIENT_CLOSE, p->slot);
-        forget_connection(p);
-        dial(c, now_us, p);
+        if (p->state == NODE_GREETED || p->state == NODE_READY)
+            client_node_redial(c, now_us, p);
     }
     for (uint32_t i = 0; i < c->node_count; i++)
         if (was_ready[i])

@@ -410,6 +410,7 @@ uint64_t client_node_load(const struct client_node *p);
 bool client_node_room(const struct client_node *p);
 void client_node_asked(struct client_node *p, uint64_t now_us);
 const char *client_node_name(const struct client_node *p);
+void client_node_redial(struct client *c, uint64_t now_us, struct client_node *p); /* Queued tries stay. */
 void client_nodes_reconnect(struct client *c, uint64_t now_us);
 void client_node_tick(struct client *c, uint64_t now_us, struct client_node *p);
 void client_node_stood_still(struct client *c, uint64_t now_us, struct client_node *p);
@@ -424,7 +425,7 @@ void client_address_move(struct client *c, struct client_node *p, const struct a
 void client_address_look(struct client *c, uint64_t now_us); /* whether it is time to ask where others live */
 
 /* The node that the request needs cannot be reached. Returns true while another node may yet report a new address. */
-bool client_address_await(struct client *c, uint64_t now_us, const struct client_request *r);
+bool client_address_await(struct client *c, uint64_t now_us, struct client_request *r);
 void client_address_take(struct client *c, uint64_t now_us, const struct msg_status *m);
 
 /* ring.c */
