@@ -53,6 +53,9 @@ void served_judge(struct sim *s, const struct client_done *done)
     if (status != KV_E_TIMEOUT && status != KV_E_UNAVAILABLE && status != KV_E_NO_NODE &&
         status != KV_E_OVERLOADED)
         return;
+    if (status == KV_E_TIMEOUT && done->op == CLIENT_UPDATE &&
+        s->rings.changed_us + done->result.us >= s->now_us)
+        return; /* Each new ring ends the open rounds, and the guarantees allow the timeout that can follow. */
     (void)snprintf(s->served.failure, sizeof s->served.failure,
                    "at %.3f ms a %s ended as %s, although there was no fault: %s", (double)s->now_us / 1e3,
                    names[done->op], kv_error_word(status),

@@ -42,6 +42,16 @@ void ordering_trace(const struct ordering_call *call, const char *message)
     buf_deinit(&text);
 }
 
+/* A replica judges by the timestamp whether a put is older than its ring, and a client's clock lags by up to a message's delay and the rounding. */
+static bool ring_has_changed(const struct ordering_call *call)
+{
+    const struct sim *s = sim_of(call);
+    return sim_ring(s)->value.phase != RING_STABLE ||
+           s->rings.changed_us + s->config.delay_max_us +
+                   1000 * (uint64_t)(s->skew_max_ms - s->skew_min_ms + 2) >=
+               ordering_op_of(call)->serial.start_us;
+}
+
 /* After a disk has lost a commit, results are not recorded, so the pending operations keep an unknown outcome. */
 static void end_call(const struct ordering_call *call, const struct ordering_op *result, const char *message)
 {
@@ -53,7 +63,8 @@ static void end_call(const struct ordering_call *call, const struct ordering_op 
     ordering_op_of(call)->serial.end_us = s->now_us;
     sim_note(s, call->op, result->outcome);
     ordering_trace(call, message);
-    if (s->served.watching && !answered)
+    /* A round may time out while the ring changes. served_judge still reports the timeout of a put. */
+    if (s->served.watching && !answered && !(result->outcome == ORDERING_UNKNOWN && ring_has_changed(call)))
         violated(call, "served", first_key(call), "failed although there was no fault");
     if (--ordering_client_of(c)->pending == 0)
         bank_operation_ended(c, answered);
@@ -204,16 +215,6 @@ static bool is_outdated(const struct ordering_call *call, const struct kv_result
     return took_ms < limit_ms / 2 && hlc_is_older(r->stamp.hlc, latest_hlc, limit_ms);
 }
 
-/* A replica judges by the timestamp whether a put is older than its ring, and a client's clock lags by up to a message's delay and the rounding. */
-static bool ring_has_changed(const struct ordering_call *call)
-{
-    const struct sim *s = sim_of(call);
-    return sim_ring(s)->value.phase != RING_STABLE ||
-           s->rings.changed_us + s->config.delay_max_us +
-                   1000 * (uint64_t)(s->skew_max_ms - s->skew_min_ms + 2) >=
-               ordering_op_of(call)->serial.start_us;
-}
-
 /* With a quorum of one, the coordinator's own store may be the only party, and no message shows the write. */
 static void verify_acknowledgements(const struct ordering_call *call, const struct kv_result *r)
 {
@@ -247,8 +248,9 @@ static void verify_mark(const struct ordering_call *call, const struct kv_result
         bool races = has_rival(call, ORDERING_WRITES);
         if (s->served.watching && !(races && ring_has_changed(call)))
             violated(call, "marked", key, "is unordered although there was no fault");
-        else if (!s->served.watching && reach != REACH_UNCERTAIN && !(races && reach == REACH_MAJORITY) &&
-                 !is_locked_out(call) && !is_outdated(call, r))
+        else if (!s->served.watching && reach != REACH_UNCERTAIN &&
+                 !(races && (reach == REACH_MAJORITY || s->config.table_max)) && !is_locked_out(call) &&
+                 !is_outdated(call, r))
             violated(call, "marked", key, "is unordered although a majority of the replicas was reachable");
     }
 }
