@@ -10,10 +10,11 @@
 #define BARE_MAX (1u << 20)
 #define AHEAD_MS UINT64_C(2000) /* `until` is written for so long; renewed when half of it is left */
 
+/* The rounds of keys that share a slot preempt each other, so even a tiny table has more slots than a node has rounds. */
 static struct promise *slot(const struct node *n, uint64_t token)
 {
-    return &n->promises
-                .table[(token * UINT64_C(0x9e3779b97f4a7c15) >> 48) * table_limit(n, PROMISES) / PROMISES];
+    uint64_t slots = UINT64_C(16) * table_limit(n, PROMISES / 16);
+    return &n->promises.table[(token * UINT64_C(0x9e3779b97f4a7c15) >> 48) * slots / PROMISES];
 }
 _Static_assert(PROMISES == 1u << (64 - 48), "the hash has as many bits");
 
