@@ -31,6 +31,8 @@ enum kv_gateway_flag {
     /* KV_REMOVE fails with KV_E_WRONG_TYPE on a mergeable key, and KV_APPEND fails with KV_E_INVALID on a value that begins like a
      * collection. Older nodes ignore the flag. */
     KV_CHECK_TYPE = 1 << 21,
+    /* An R or W of 0 means a majority under the current ring, whatever the handle's defaults are. Since 0.6.0. */
+    KV_MAJORITY = 1 << 22,
 };
 
 /* As the `ttl_ms` of a transaction's delete: if the key is already absent, its new tombstone is no change for Redis's WATCH. */

@@ -370,8 +370,8 @@ static int fill(struct client *c, uint64_t now_us, const struct client_order *o,
         r->flags |= KV_LOCAL_QUORUM;
     if (client_is_update(r)) /* it has rounds of its own, which a node makes */
         r->flags = (r->flags & ~(uint32_t)KV_STRICT) | KV_THROUGH_NODE;
-    r->r = q->r ? q->r : c->r;
-    r->w = q->w ? q->w : c->w;
+    r->r = q->r || (q->flags & KV_MAJORITY) ? q->r : c->r;
+    r->w = q->w || (q->flags & KV_MAJORITY) ? q->w : c->w;
     r->ttl_ms = client_is_update(r) ? 0 : q->ttl_ms;
     r->after_token = o->after.token;
     r->limit = o->limit;

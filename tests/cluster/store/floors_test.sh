@@ -68,4 +68,10 @@ between "they have had rows rewritten" 1 $(($(work) - before)) $((20 * KEYS))
 equals "rounds that write nothing overflow the table of promises" 1000 \
     "$(seq -f 'EXPIRE absent-%g 60' 1000 | redis-cli -p "$(redis_port 1)" | grep -cx 0)"
 equals "another key can be incremented at once" 1 "$(redis-cli -p "$(redis_port 1)" incr other)"
+
+must kvcli replication set 4
+must kvcli replication set 3
+must cluster kill 4
+equals "an MGET right after a change of the factor needs only the new majority" 20 \
+    "$({ echo GUREUM.CONSISTENCY STRICT; echo MGET row-{1..20}; } | redis-cli -p "$(redis_port 1)" | grep -cx value)"
 done_testing

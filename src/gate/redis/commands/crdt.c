@@ -247,8 +247,8 @@ int crdt_delete(struct command *c, struct bytes key, kv_result_fn done, void *ar
 int crdt_delete_by_majority(struct command *c, struct bytes key, kv_result_fn done, void *arg)
 {
     struct kv_request request = command_request(c);
-    request.r = request.w = (uint8_t)c->gate->majority;
-    request.flags |= KV_GLOBAL_QUORUM;
+    request.r = request.w = 0;
+    request.flags |= (uint32_t)KV_GLOBAL_QUORUM | KV_MAJORITY;
     return start_delete(c, key, request, done, arg);
 }
 
