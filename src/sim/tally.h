@@ -33,7 +33,7 @@
     X(CLIENT_SLEEP, "client_sleeps", "sleeps of a machine with clients")                       \
     X(CLUSTER_SLEEP, "cluster_sleeps", "sleeps of the whole cluster")                          \
     X(CLOCK_RATE, "clock_rates", "monotonic clocks that ran too fast or slow")                 \
-    X(LONE_ACCEPT, "lone_accepts", "proposers killed before their accept had left") \
+    X(LONE_ACCEPT, "lone_accepts", "proposers killed before their accept had left")            \
     X(RESTART, "restarts", "processes started again")                                          \
     X(MOVED, "moved", "processes started at another address")                                  \
     X(HEDGE, "hedges", "reads hedged")                                                         \

@@ -505,9 +505,9 @@ struct node {
     struct gateways gateways;
     struct prune *prune;
     struct purge *purge;
-    uint64_t purge_interval_us; /* 0: the default */
+    uint64_t purge_interval_us;                       /* 0: the default */
     uint32_t row_age_max_ms, held_percent, table_max; /* See struct node_config. */
-    uint64_t transfer_rate_bytes; /* 0: the default */
+    uint64_t transfer_rate_bytes;                     /* 0: the default */
     bool scheduled;
     uint64_t hints_max_bytes;
     bool started;

@@ -133,7 +133,7 @@ struct sim_setup {
     int64_t drift_ppm; /* it also runs this much too fast, since drift_us */
     uint64_t drift_us;
     uint64_t disk_extra_us; /* a storage operation takes up to this much longer */
-    bool strands_accept; /* See sim_strands. */
+    bool strands_accept;    /* See sim_strands. */
     bool disk_refuses;      /* the store does not open */
 };
 struct sim_setup *sim_setup(struct sim *s, uint32_t node);

@@ -381,9 +381,10 @@ void faults_draw(struct faults *f, uint64_t classes)
     enum fault_class c;
     if (!enabled)
         return;
-    uint64_t range = enabled >> FAULT_LONE_ACCEPT ? FAULT_CLASSES : enabled >> FAULT_SLEEP    ? FAULT_LONE_ACCEPT
-                     : enabled >> FAULT_FACTOR ? FAULT_SLEEP
-                                               : FAULT_FACTOR;
+    uint64_t range = enabled >> FAULT_LONE_ACCEPT ? FAULT_CLASSES
+                     : enabled >> FAULT_SLEEP     ? FAULT_LONE_ACCEPT
+                     : enabled >> FAULT_FACTOR    ? FAULT_SLEEP
+                                                  : FAULT_FACTOR;
     do
         c = (enum fault_class)prng_below(&s->prng, range);
     while (!(enabled >> c & 1u));

@@ -98,7 +98,8 @@ void faults_shape(struct faults *f)
 
 bool sim_strands(struct sim *s, uint32_t node, const struct message *m)
 {
-    if (!sim_setup(s, node)->strands_accept || m->type != MSG_WRITE || m->write.flags || !(m->write.row.flags & ROW_UPDATED))
+    if (!sim_setup(s, node)->strands_accept || m->type != MSG_WRITE || m->write.flags ||
+        !(m->write.row.flags & ROW_UPDATED))
         return false;
     if (!heap_contains(&s->processes[node].doom.at)) {
         s->tally.counts[TALLY_LONE_ACCEPT]++;
