@@ -329,7 +329,7 @@ group_test() {
 }
 
 group_offline() {
-    MODE=checks run_one spec make spec &
+    MODE=checks run_one spec tests/spec/check.sh &
     run_sim release
     run_unit release
     run_unit asan

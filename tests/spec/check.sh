@@ -14,6 +14,7 @@ Checks the models of consensus exhaustively. docs/internals/specification.md des
   long    run the larger bounds, and the rules whose violation takes longer to find
   MODEL   run ring_floor or ordered_writes once, and print the steps of a violation
 
+The top of tests/spec/MODEL.m lists the constants and the bugs.
 A run with a BUG passes if it finds a history that is not linearizable.
 
 examples:
@@ -28,15 +29,26 @@ refuse() {
     exit 2
 }
 
+bugs_of() { sed -n '/^  Bug: enum/,/}/s/^    \([a-z]*_[a-z_]*\),\?$/\1/p' "$@"; }
+
+check_setting() { # MODEL CONSTANT=VALUE
+    local name=${2%%=*} value=${2#*=} constants
+    constants=$(sed -nE 's/^  ([A-Z]+): [a-z0-9]+;.*/\1/p' "$1.m" | xargs)
+    [[ " $constants " = *" $name "* ]] || refuse "$1 has no constant '$name'; its constants are: $constants"
+    if [ "$name" = BUG ]; then
+        [[ " none $(bugs_of "$1.m" | xargs) " = *" $value "* ]] || refuse "$1 has no bug '$value'; its bugs are: $(bugs_of "$1.m" | xargs)"
+    else
+        [[ $value =~ ^([0-9]|true|false)$ ]] || refuse "$name needs a digit, true or false, not '$value'"
+    fi
+}
+
 # explore DIR MODEL CONSTANT=VALUE...: leaves the checker's output in DIR/out, and succeeds if the outcome is the expected one.
 explore() {
     local dir=$1 model=$2 setting optimise=-O2 expected='No error found'
     mkdir "$dir"
     cp "$model.m" "$dir/model.m"
     for setting in "${@:3}"; do
-        if [[ ! $setting =~ ^[A-Z]+=[a-z_0-9]+$ ]] || ! grep -qE "^  ${setting%=*}: [a-z0-9]+;" "$model.m"; then
-            refuse "'$setting' sets no constant of tests/spec/$model.m"
-        fi
+        check_setting "$model" "$setting"
         sed -i -E "s/^(  ${setting%=*}): [a-z_0-9]+;/\1: ${setting#*=};/" "$dir/model.m"
         # A violation is found sooner than an optimised checker is compiled.
         [[ $setting != BUG=* || $setting = BUG=none ]] || optimise=-Og expected='not linearizable'
@@ -66,7 +78,7 @@ check_names() {
     while read -r rule; do
         grep -qw "BUG=$rule" checks.txt && grep -q "^| \`$rule\` |" $MANUAL && grep -q "^$rule " ../sim/planted_bugs.txt ||
             missing+=" $rule"
-    done < <(sed -n '/^  Bug: enum/,/}/s/^    \([a-z]*_[a-z_]*\),\?$/\1/p' ./*.m)
+    done < <(bugs_of ./*.m)
     echo "${missing:+not }ok $1 - each rule has one name in the model, the manual and a planted bug${missing:+:$missing}"
     [ -n "$missing" ] || touch "$WORK/$1.passed"
 }
