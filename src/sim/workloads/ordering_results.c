@@ -255,16 +255,29 @@ static void verify_mark(const struct ordering_call *call, const struct kv_result
     }
 }
 
+/* A plain read can show a conditional write that then loses its round. A put that has failed still reports its version. */
+static bool may_lose(const struct ordering_call *call, uint32_t writer)
+{
+    if (!writer || writer == SERIAL_ABSENT)
+        return false;
+    const struct ordering_op *op = &call->client->bank->ordering->ops[writer - 1];
+    return (op->outcome == ORDERING_UNKNOWN || op->outcome == ORDERING_NOT_APPLIED) &&
+           stamp_is_zero(op->written[first_key(call)]);
+}
+
 /* A batch of conditional writes reports origins that no row has, so only the clock part of a version counts. */
-static void verify_session(const struct ordering_call *call, const struct kv_result *r)
+static void verify_session(const struct ordering_call *call, const struct kv_result *r, uint32_t plainly_read)
 {
     struct ordering_client *own = ordering_client_of(call->client);
     uint32_t key = first_key(call);
     if (!own->session || r->status != KV_OK || !r->stamp.hlc || call->client->bank->ordering->losses[key])
         return;
+    struct ordering_sight *last = &own->session_sights[key];
+    if (!may_lose(call, last->writer))
+        own->session_hlc[key] = last->stamp.hlc;
     if (r->stamp.hlc < own->session_hlc[key])
         violated(call, "session", key, "has an older version than its session had seen");
-    own->session_hlc[key] = r->stamp.hlc;
+    *last = (struct ordering_sight){.writer = plainly_read, .stamp = r->stamp};
 }
 
 /* Callbacks. */
@@ -281,7 +294,7 @@ void ordering_on_put(const struct kv_result *r, void *arg)
         op.spare_copies = r->needed ? r->needed - 1U : 0;
         verify_mark(call, r);
         verify_acknowledgements(call, r);
-        verify_session(call, r);
+        verify_session(call, r, 0);
         health_judge_acknowledged(sim_of(call)->health, ordering_key(key), op.written[key]);
     }
     end_call(call, &op, r->message);
@@ -294,7 +307,7 @@ void ordering_on_get(const struct kv_result *r, void *arg)
     op.outcome = ORDERING_NOT_APPLIED;
     if (r->status == KV_OK || r->status == KV_E_NOT_FOUND) {
         take_value(call, r, &op);
-        verify_session(call, r);
+        verify_session(call, r, call->quorum == ORDERING_STRICT ? 0 : op.serial.reads[first_key(call)]);
         if (call->quorum == ORDERING_STRICT)
             op.outcome = ORDERING_ORDERED;
         else

@@ -46,6 +46,7 @@ struct ordering_client {
     struct reach_key replicas[ORDERING_KEYS];
     struct kv_session *session;          /* NULL: the client uses none. */
     uint64_t session_hlc[ORDERING_KEYS]; /* The newest versions that the session has read or written. */
+    struct ordering_sight session_sights[ORDERING_KEYS]; /* The latest versions, which may not count yet. */
 };
 
 struct ordering {
