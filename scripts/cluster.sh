@@ -259,33 +259,10 @@ other_addrs() {
 
 # What is asked many times while others wait for their answers starts no programs: these read /proc themselves.
 
-# Sets PID to that of running node I. A pid file may outlive its process and name a stranger by now; what has ended and
-# was not waited for has no command line.
-find_pid() {
-    local word
-    PID=
-    {
-        read -r PID <"$DIR/n$1/pid" || return 1
-        while IFS= read -r -d '' word; do
-            [ "$word" != "$DIR/n$1/data" ] || return 0
-        done <"/proc/$PID/cmdline"
-    } 2>/dev/null
-    return 1
-}
+# Sets PID to that of running node I.
+find_pid() { find_process "$DIR/n$1/pid" "$DIR/n$1/data"; }
 
 pid_of() { find_pid "$1" && echo "$PID"; }
-
-# Sets STATE to the letter of process PID.
-find_state() {
-    { read -r STATE <"/proc/$PID/stat"; } 2>/dev/null || return 1
-    STATE=${STATE##*) }
-    STATE=${STATE%% *}
-}
-
-# Whether the process that was launched is there, be it kvd already or still on its way to become it.
-launched() {
-    { read -r PID <"$DIR/n$1/pid"; } 2>/dev/null && find_state && [ "$STATE" != Z ]
-}
 
 paused() { find_pid "$1" && find_state && [ "$STATE" = T ]; }
 
@@ -319,6 +296,8 @@ observers() {
 . "$TOP/scripts/cluster/cluster-gate.sh"
 # shellcheck source-path=SCRIPTDIR source=cluster/cluster-centre.sh
 . "$TOP/scripts/cluster/cluster-centre.sh"
+# shellcheck source-path=SCRIPTDIR source=cluster/cluster-process.sh
+. "$TOP/scripts/cluster/cluster-process.sh"
 # shellcheck source-path=SCRIPTDIR source=cluster/cluster-ring.sh
 . "$TOP/scripts/cluster/cluster-ring.sh"
 # shellcheck source-path=SCRIPTDIR source=cluster/cluster-sites.sh

@@ -13,16 +13,9 @@ http_port() { echo $((BASE + 300 + $1)); }
 
 # find_gate I [NAME]: sets PID to that of node I's gate, or DNS server, if it runs.
 find_gate() {
-    local word known
-    PID=
+    local known
     if [ "${2:-gate}" = gate ]; then known=--http=$(http_port "$1"); else known=--listen=$(dns_port "$1"); fi
-    {
-        read -r PID <"$DIR/n$1/${2:-gate}.pid" || return 1
-        while IFS= read -r -d '' word; do
-            [ "$word" != "$known" ] || return 0
-        done <"/proc/$PID/cmdline"
-    } 2>/dev/null
-    return 1
+    find_process "$DIR/n$1/${2:-gate}.pid" "$known"
 }
 
 # Earlier releases have no kvdns; and it has to follow keys, which a cluster with a central hub does not offer.
@@ -64,9 +57,8 @@ launch_page() {
     [ "$TOPOLOGY" != ring ] || [ -n "$SITES" ] || centre=(--lab-centre="$(centre_addrs)")
     mkdir -p "$DIR/n0"
     # shellcheck disable=SC2086
-    setsid nohup "$BIN/kvgate" --http="$(http_port 0)" --nodes "$(all_addrs)" --lab="$TOP/scripts/cluster.sh" --lab-dir="$DIR" \
-        "${centre[@]}" ${KVGATE_ARGS:-} >>"$DIR/n0/gate.log" 2>&1 </dev/null 9>&- &
-    echo $! >"$DIR/n0/gate.pid"
+    spawn "$DIR/n0/gate.pid" "$DIR/n0/gate.log" "$BIN/kvgate" --http="$(http_port 0)" --nodes "$(all_addrs)" --lab="$TOP/scripts/cluster.sh" --lab-dir="$DIR" \
+        "${centre[@]}" ${KVGATE_ARGS:-}
 }
 
 # cut_dns GROUP PERCENT: the DNS servers beside these nodes reach no others, or all again.
@@ -93,9 +85,8 @@ launch_dns() {
         [ -e "$DIR/founded" ] || touch "$DIR/upgrade-zones"
         [ ! -e "$DIR/upgrade-zones" ] || upgrade=(--upgrade-zones)
     fi
-    setsid nohup "$BIN/kvdns" --listen="$(dns_port "$i")" --nodes "$(addr "$i")${others:+,$others}" --lab-reach="$dir/reach" "${site[@]}" "${secrets[@]}" \
-        "${upgrade[@]}" >>"$dir/dns.log" 2>&1 </dev/null 8>&- 9>&- &
-    echo $! >"$dir/dns.pid"
+    spawn "$dir/dns.pid" "$dir/dns.log" "$BIN/kvdns" --listen="$(dns_port "$i")" --nodes "$(addr "$i")${others:+,$others}" --lab-reach="$dir/reach" "${site[@]}" "${secrets[@]}" \
+        "${upgrade[@]}"
 }
 
 launch_gate() {
@@ -108,9 +99,8 @@ launch_gate() {
     mapfile -t site < <(site_options "$i")
     others=$(other_addrs "$i")
     # shellcheck disable=SC2086 # for experiments, as KVD_ARGS
-    setsid nohup "$BIN/kvgate" --redis="$(redis_port "$i")" --http="$(http_port "$i")" "${optional_ports[@]}" "${site[@]}" \
-        --nodes "$(addr "$i")${others:+,$others}" --lab="$TOP/scripts/cluster.sh" --lab-dir="$DIR" "${secrets[@]}" ${KVGATE_ARGS:-} >>"$dir/gate.log" 2>&1 </dev/null 9>&- &
-    echo $! >"$dir/gate.pid"
+    spawn "$dir/gate.pid" "$dir/gate.log" "$BIN/kvgate" --redis="$(redis_port "$i")" --http="$(http_port "$i")" "${optional_ports[@]}" "${site[@]}" \
+        --nodes "$(addr "$i")${others:+,$others}" --lab="$TOP/scripts/cluster.sh" --lab-dir="$DIR" "${secrets[@]}" ${KVGATE_ARGS:-}
 }
 
 # server_ports I NAME: the ports of node I's gateway or DNS server. Gateway 0 serves only the web page.

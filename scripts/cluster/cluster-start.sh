@@ -154,9 +154,8 @@ launch() {
     write_links "$i"
     extra=KVD_ARGS_n$i # for experiments: KVD_ARGS goes to all nodes, KVD_ARGS_n2 to one
     # shellcheck disable=SC2086
-    setsid nohup "$BIN/kvd" --name "n$i" --data "$dir/data" --listen "$(addr "$i")" "${how[@]}" \
-        --replicas "$REPLICAS" --sync "$SYNC" --lab ${KVD_ARGS:-} ${!extra:-} >>"$dir/log" 2>&1 </dev/null 8>&- 9>&- &
-    echo $! >"$dir/pid"
+    spawn "$dir/pid" "$dir/log" "$BIN/kvd" --name "n$i" --data "$dir/data" --listen "$(addr "$i")" "${how[@]}" \
+        --replicas "$REPLICAS" --sync "$SYNC" --lab ${KVD_ARGS:-} ${!extra:-}
     launch_gate "$i"
 }
 
@@ -206,7 +205,7 @@ all_see_all() {
 
 # node_listens I: exits if the node's process has ended.
 node_listens() {
-    launched "$1" || start_failed "n$1" "$(node_dir "$1")/log" $((BASE + $1))
+    find_pid "$1" || start_failed "n$1" "$(node_dir "$1")/log" $((BASE + $1))
     WHY="n$1 does not listen on port $((BASE + $1))"
     listens $((BASE + $1))
 }
@@ -214,7 +213,7 @@ node_listens() {
 # has_departed I: the node's latest process ended because its data directory is out of the ring. A node whose directory has
 # been emptied since can join again.
 has_departed() {
-    ! launched "$1" && ! blank "$1" &&
+    ! find_pid "$1" && ! blank "$1" &&
         grep -E 'event\W+(starting|left)\b|is out of the ring since' "$(node_dir "$1")/log" 2>/dev/null | tail -n 1 | grep -qvw starting
 }
 
@@ -261,7 +260,7 @@ was_member() { grep -qE 'event\W+ring\b' "$(node_dir "$1")/log"; }
 all_up_or_die() {
     local i
     for i in $(nodes); do
-        if launched "$i"; then
+        if find_pid "$i"; then
             WHY="n$i does not listen on port $((BASE + i))"
             listens $((BASE + i)) && gates_listen "$i" || return 1
         elif has_departed "$i"; then

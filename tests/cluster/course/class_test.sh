@@ -7,7 +7,7 @@
 # ---- Ctrl-C in the middle of `up` ----
 
 # Programs of which the node named in $TMP/cut interrupts the script that starts it. Bash loses a SIGINT that arrives just as a
-# child ends, so the node repeats the signal, as a user would.
+# child ends, so the node repeats the signal, as a user would. With $TMP/hold, the process of n3 waits before it becomes kvd.
 mkdir "$TMP/bin"
 ln -s "$KV_BIN/kvcli" "$TMP/bin/kvcli"
 cat >"$TMP/bin/kvd" <<SH
@@ -15,6 +15,9 @@ cat >"$TMP/bin/kvd" <<SH
 if [ "\$2" = "\$(cat "$TMP/cut" 2>/dev/null)" ]; then
     while kill -INT \$PPID 2>/dev/null; do sleep 0.2; done
     exec rm "$TMP/cut"
+fi
+if [ "\$2" = n3 ] && mv "$TMP/hold" "$TMP/held" 2>/dev/null; then
+    ARGS="\$*" exec sh -c 'while [ -e "$TMP/held" ]; do sleep 0.1; done; exec "$KV_BIN/kvd" \$ARGS'
 fi
 exec "$KV_BIN/kvd" "\$@"
 SH
@@ -34,6 +37,16 @@ exits "up on all of it changes nothing" 0 '3 of 3 nodes\); nothing was changed' 
 must cluster kill 2
 exits "up starts what was killed" 0 '2 of 3 nodes\); starting the others.started n2' up_class
 matches "--slow: whom to suspect is asked as slowly in all lives" 'probe_interval_ms=2800.*probe_interval_ms=2800' "$(grep event=detection "$(log_of 2)")"
+
+must cluster kill 3
+touch "$TMP/hold"
+run up_class --timeout 1
+must within 10 test -e "$TMP/held"
+held=$(cat "$DIR/n3/pid")
+run up_class --timeout 1
+equals "a process that has not yet become kvd is not started a second time" "$held" "$(cat "$DIR/n3/pid")"
+rm "$TMP/held"
+must cluster wait alive 3
 
 # ---- it is another cluster that was asked for ----
 
