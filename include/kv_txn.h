@@ -1,4 +1,4 @@
-/* Transactions over up to 100 keys: compare-and-commit, and consistent reads. Since 0.4.0.
+/* Transactions over several keys: compare-and-commit, and consistent reads. Since 0.4.0.
  *
  * A transaction checks its conditions, reads keys and writes keys, all at one instant. This example reads two accounts,
  * and then moves money if neither account has changed:
@@ -18,15 +18,16 @@
  * and deletes (kv.h), and with strict gets. Every member of the
  * cluster must run 0.4.0 or later. docs/reference/transactions.md has the details.
  *
- * Time. The default timeout is 5 s, plus 1 s per MiB of values, plus 80 round trips. A transaction
- * that has all its locks may overrun the timeout to finish, by up to 0.5 s for each of its last four steps.
- * A transaction that fails gets up to 0.5 s to unlock.
+ * Time. The default timeout is 5 s, plus 1 s per MiB of values, plus 80 round trips. Above KV_TXN_KEYS_MAX keys, it grows with
+ * their number. A transaction that has all its locks may overrun the timeout to finish, by up to 0.5 s for each of its last
+ * four steps. A transaction that fails gets up to 0.5 s to unlock. A large transaction goes on applying or unlocking for as
+ * long as the nodes answer.
  *
  * Cost. A write of n keys sends 2n + 1 conditional writes, and a consistent read sends 2n. A read of one key
  * is one request. So is a write of one key that is not also read and has at most one condition on its
  * presence or version.
  *
- * Concurrency. A handle runs up to 256 transactions, with 1,024 keys in all, at a time. The others wait in
+ * Concurrency. A handle runs up to 256 transactions, with 1,024 requests in all, at a time. The others wait in
  * order, and their timeout begins with their turn. Transactions that run at the same time may take effect in
  * any order. kv_close abandons running transactions and leaves their locks to the nodes, whereas kv_finish
  * completes them. */
@@ -44,12 +45,31 @@ extern "C" {
 #pragma GCC visibility push(default)
 #endif
 
-#define KV_TXN_KEYS_MAX  100u        /* Distinct keys in one transaction. */
-#define KV_TXN_ITEMS_MAX 1000u       /* Length of each of the three lists in struct kv_txn. */
+/* The distinct keys of a transaction, and the length of each of its three lists. Since 0.6.0. */
+#define KV_TXN_LARGE_KEYS_MAX 10000u
+
+/* The written keys, and the size of the commit record that lists them; see kv_txn_writes_fit. Since 0.6.0. */
+#define KV_TXN_WRITES_MAX       5000u
+#define KV_TXN_RECORD_MAX_BYTES 407484u
+#define KV_TXN_RECORD_KEY_BYTES 20u /* What a key takes in the record besides its name. */
+
+/* A transaction within these limits works with any key names, and on every release since 0.4.0. */
+#define KV_TXN_KEYS_MAX  100u
+#define KV_TXN_ITEMS_MAX 1000u
+
 #define KV_TXN_MAX_BYTES (16u << 20) /* The values in all conditions and writes together. */
 
 /* The stored values of the keys in the reads and conditions. A transaction that fetches more ends with KV_E_TOO_LARGE. */
 #define KV_TXN_READ_MAX_BYTES (64u << 20)
+
+/* Whether a transaction may write `count` keys whose names have `name_bytes` in all. More than KV_TXN_KEYS_MAX writes end with
+ * KV_E_UNSUPPORTED until every member runs 0.6.0. */
+static inline bool kv_txn_writes_fit(size_t count, size_t name_bytes)
+{
+    return count <= KV_TXN_KEYS_MAX ||
+           (count <= KV_TXN_WRITES_MAX &&
+            name_bytes <= KV_TXN_RECORD_MAX_BYTES - count * KV_TXN_RECORD_KEY_BYTES);
+}
 
 enum kv_txn_test {
     KV_TXN_ABSENT = 1,
