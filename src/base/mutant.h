@@ -150,13 +150,14 @@
     X(lower_without_copy, "a replica is removed before the others have read it")
 
 /* Bugs of multi-key transactions. */
-#define MUTANT_TXN_TABLE(X)                                                                          \
-    X(txn_commit_ignores_id, "a commit succeeds although its primary lock is gone")                  \
-    X(txn_primary_released_early, "the primary lock is released together with the other locks")      \
-    X(txn_reads_before_locks, "a transaction reads its unlocked keys before it locks the others")    \
-    X(txn_single_read, "a read of several keys does not read them a second time")                    \
-    X(txn_reader_ignores_lock, "a linearizable read returns the old value of a locked key")          \
-    X(txn_resolver_applies_unrecorded, "a node applies a lock that the commit record does not list") \
+#define MUTANT_TXN_TABLE(X)                                                                                  \
+    X(txn_commit_ignores_id, "a commit succeeds although its primary lock is gone")                          \
+    X(txn_primary_released_early, "the primary lock is released together with the other locks")              \
+    X(txn_reads_before_locks, "a transaction reads its unlocked keys before it locks the others")            \
+    X(txn_single_read, "a read of several keys does not read them a second time")                            \
+    X(txn_reader_ignores_lock, "a linearizable read returns the old value of a locked key")                  \
+    X(txn_resolver_forgets_gaps, "a node removes a commit record although it could not apply all its locks") \
+    X(txn_resolver_applies_unrecorded, "a node applies a lock that the commit record does not list")         \
     X(txn_read_unvalidated, "a read that takes locks does not check that it kept them")
 
 /* Bugs in the ordering of puts, which `--workload ordering` finds. */

@@ -213,8 +213,8 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t)
         client_request_retry(c, now_us, r, REROUTE_US, 0);
         return;
     }
-    if (r->step && release_known_before(p->release, RELEASE_0_4) &&
-        r->round == ROUND_FINAL) { /* That node would close the connection. */
+    if (r->step && release_known_before(p->release, client_step_release(r->step)) &&
+        r->round == ROUND_FINAL) { /* That node would close the connection, or reject the commit record. */
         r->refusal = (struct refusal){.status = KV_E_UNSUPPORTED, .node = p};
         client_request_fail(c, now_us, r);
         return;

@@ -7,8 +7,14 @@
  *     | primary size | secondaries size | value size | primary | secondaries | value | */
 #include "model/lock.h"
 
+#include "base/backoff.h"
 #include "kv_error.h"
 #include "model/deed.h"
+
+/* A live client with few keys needs about four round trips between replicas from its first lock to its commit. */
+#define GRACE_US          UINT64_C(500000)
+#define GRACE_ROUND_TRIPS 8u
+#define GRACE_DOUBLINGS   6u
 
 enum lock_flag { LOCK_COMPRESSED = 1 << 0, LOCK_DISPLACED = 1 << 1 };
 
@@ -51,10 +57,24 @@ bool lock_secondary_take(struct bytes *list, struct lock_secondary *out)
 bool lock_secondaries_valid(struct bytes list)
 {
     struct lock_secondary secondary;
-    uint32_t count = 0;
-    while (count < LOCK_KEYS_MAX - 1 && lock_secondary_take(&list, &secondary))
-        count++;
+    while (list.len <= LOCK_SECONDARIES_MAX_BYTES && lock_secondary_take(&list, &secondary))
+        continue;
     return list.len == 0;
+}
+
+bool lock_secondaries_are_long(struct bytes list)
+{
+    struct lock_secondary secondary;
+    uint32_t count = 0;
+    while (count <= LOCK_SHORT_RECORD_MAX && lock_secondary_take(&list, &secondary))
+        count++;
+    return count > LOCK_SHORT_RECORD_MAX;
+}
+
+uint64_t lock_grace_us(const struct lock *lock, uint64_t round_trip_us)
+{
+    uint64_t first_us = GRACE_US + GRACE_ROUND_TRIPS * round_trip_us;
+    return backoff_delay(first_us, lock->retries, first_us << GRACE_DOUBLINGS);
 }
 
 static size_t lock_size(const struct lock *lock)

@@ -25,12 +25,14 @@
 #include "model/limits.h"
 #include "model/row.h"
 
-#define LOCK_KEYS_MAX     100u /* The keys of one transaction, including the primary. */
 #define LOCK_HEADER_BYTES 84u
 #define BALLOT_BYTES      16u
 
+/* Releases before 0.6.0 reject a commit record with more than LOCK_SHORT_RECORD_MAX entries. Such a long record has the same
+ * bound in bytes, so it fits into their rows and frames. */
+#define LOCK_SHORT_RECORD_MAX       99u
 #define LOCK_SECONDARY_HEADER_BYTES 20u
-#define LOCK_SECONDARIES_MAX_BYTES  ((LOCK_KEYS_MAX - 1) * (LOCK_SECONDARY_HEADER_BYTES + KEY_MAX_BYTES))
+#define LOCK_SECONDARIES_MAX_BYTES  (LOCK_SHORT_RECORD_MAX * (LOCK_SECONDARY_HEADER_BYTES + KEY_MAX_BYTES))
 
 /* The most that a wrapped row's payload holds besides the visible and the intended value. */
 #define WRAPPED_EXTRA_MAX_BYTES \
@@ -76,6 +78,9 @@ static inline bool lock_is_primary(const struct lock *lock)
 {
     return lock->primary.len == 0;
 }
+
+/* How long the nodes leave a lock to its client. `round_trip_us` is that between the key's replicas. */
+uint64_t lock_grace_us(const struct lock *lock, uint64_t round_trip_us);
 
 /* ---- Wrapped rows ---- */
 
@@ -140,6 +145,7 @@ int lock_secondary_append(struct buf *list, struct lock_secondary secondary);
 bool lock_secondary_take(struct bytes *list, struct lock_secondary *out);
 
 bool lock_secondaries_valid(struct bytes list);
+bool lock_secondaries_are_long(struct bytes list);
 
 /* ---- The verbs ----
  *
@@ -176,7 +182,7 @@ struct lock_request {
     struct bytes primary; /* Borrowed, like the key of the request. */
     uint32_t age_us; /* The time since the transaction first began. Older transactions get a lock first. */
     uint8_t intent;  /* enum lock_intent */
-    uint8_t retries; /* How often nodes have aborted this transaction. Each time doubles the grace period. */
+    uint8_t retries; /* How often the grace period doubles, for earlier aborts and for the number of keys. */
     bool waits;
     bool applies;
 };

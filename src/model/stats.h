@@ -118,6 +118,8 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
       "1 until all members are known to support mergeable keys, then 2, and 3 once such keys exist.") \
     X(ordering_support, GAUGE, n->support.level[FEATURES_ORDERING], \
       "1 until all members are known to support ordered writes, then 2, and 3 once older releases are refused.") \
+    X(large_support, GAUGE, n->support.level[FEATURES_LARGE], \
+      "As ordering_support, for transactions that write more than 100 keys.") \
     X(requests_in_flight, GAUGE, n->coord ? coord_in_flight(n->coord) : 0, \
       "Gets and puts being coordinated, including answered puts that are still replicating.") \
     X(requests_unanswered, GAUGE, n->coord ? coord_unanswered(n->coord) : 0, \

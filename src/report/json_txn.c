@@ -6,7 +6,7 @@
 #include "model/collection/collection.h"
 
 #define ITEM_NODES_MAX 8U /* The commas, brackets and braces of the largest item. */
-#define TEXT_NODES_MAX (3 * (KV_TXN_ITEMS_MAX + 1) * ITEM_NODES_MAX)
+#define TEXT_NODES_MAX (3 * (KV_TXN_LARGE_KEYS_MAX + 1) * ITEM_NODES_MAX)
 
 /* ---- The request ---- */
 
@@ -132,7 +132,7 @@ int json_txn_parse(struct bytes text, struct txn_draft *draft)
     if (has_too_many_nodes(text))
         return txn_draft_fail(draft, KV_E_TOO_LARGE,
                               "the body has too many items; a transaction may have at most %u keys",
-                              KV_TXN_KEYS_MAX);
+                              KV_TXN_LARGE_KEYS_MAX);
     json_error_t error;
     json_t *body = json_loadb(text.len ? (const char *)text.data : "", text.len,
                               JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, &error);

@@ -4,7 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#define ARENA_MAX_BYTES (2 * (KV_TXN_MAX_BYTES + (size_t)3 * KV_TXN_ITEMS_MAX * KV_KEY_MAX_BYTES))
+#define ARENA_MAX_BYTES (3 * (size_t)KV_TXN_MAX_BYTES) /* Keys, values and their alignment. */
 
 void txn_draft_init(struct txn_draft *draft)
 {
@@ -40,6 +40,10 @@ static int copy_key(struct txn_draft *draft, struct kv_key *key)
     if (key->len == 0 || key->len > KV_KEY_MAX_BYTES)
         return txn_draft_fail(draft, key->len ? KV_E_TOO_LARGE : KV_E_INVALID,
                               "a key must have 1 to %u bytes, not %zu", KV_KEY_MAX_BYTES, key->len);
+    draft->key_bytes += key->len;
+    if (draft->key_bytes > KV_TXN_MAX_BYTES)
+        return txn_draft_fail(draft, KV_E_TOO_LARGE, "the keys of a transaction may total at most %u MiB",
+                              KV_TXN_MAX_BYTES >> 20);
     return copy(draft, &key->data, key->len);
 }
 
@@ -54,10 +58,9 @@ static int copy_value(struct txn_draft *draft, const void **value, size_t len)
 
 static int append(struct txn_draft *draft, struct buf *list, struct bytes item, const char *items)
 {
-    if (list->len / item.len == KV_TXN_ITEMS_MAX)
-        return txn_draft_fail(draft, KV_E_TOO_LARGE,
-                              "a transaction may have at most %u %s, on at most %u keys", KV_TXN_ITEMS_MAX,
-                              items, KV_TXN_KEYS_MAX);
+    uint32_t most = list == &draft->writes ? KV_TXN_WRITES_MAX : KV_TXN_LARGE_KEYS_MAX;
+    if (list->len / item.len == most)
+        return txn_draft_fail(draft, KV_E_TOO_LARGE, "a transaction may have at most %u %s", most, items);
     int rc = buf_append(list, item);
     return rc ? txn_draft_fail(draft, rc, "%s", kv_error_text(rc)) : KV_OK;
 }

@@ -11,7 +11,7 @@
 struct txn_draft {
     struct arena arena;
     struct buf conditions, reads, writes; /* Arrays of the items of struct kv_txn. */
-    size_t value_bytes;
+    size_t key_bytes, value_bytes;
     char error[200]; /* Why the latest call failed. */
 };
 

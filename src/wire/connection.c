@@ -27,6 +27,7 @@ static void hello_encode(struct encoder *e, const struct message *m)
     body.sets_aside = hello->sets_aside;
     body.support = hello->support;
     body.ordering = hello->ordering;
+    body.large = hello->large;
     body.datacenter = wire_text(hello->datacenter);
     body.reads_datacenters = hello->reads_datacenters;
     wire_put_body(e, &body);
@@ -51,6 +52,7 @@ static void hello_decode(struct decoder *d, const void *body, struct message *m)
         .hub = wire_take_name(d, b->hub, WIRE_NAME_OR_EMPTY),
         .support = support_decode(b->support),
         .ordering = support_decode(b->ordering),
+        .large = support_decode(b->large),
         .sets_aside = b->sets_aside != 0,
         .datacenter = wire_take_name(d, b->datacenter, WIRE_NAME_OR_EMPTY),
         .reads_datacenters = b->reads_datacenters != 0,
@@ -95,6 +97,7 @@ static void welcome_encode(struct encoder *e, const struct message *m)
     body.sets_aside = welcome->sets_aside;
     body.support = welcome->support;
     body.ordering = welcome->ordering;
+    body.large = welcome->large;
     body.process = welcome->process;
     body.datacenter = wire_text(welcome->datacenter);
     body.problems = welcome->condition.problems;
@@ -137,6 +140,7 @@ static void welcome_decode(struct decoder *d, const void *body, struct message *
         .follows = b->follows != 0,
         .support = support_decode(b->support),
         .ordering = support_decode(b->ordering),
+        .large = support_decode(b->large),
         .process = b->process,
         .datacenter = wire_take_name(d, b->datacenter, WIRE_NAME_OR_EMPTY),
         .sets_aside = b->sets_aside != 0,

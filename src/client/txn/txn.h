@@ -2,7 +2,8 @@
  * protocol.
  *
  * The transaction runs in rounds. A round has at most one step for each key, and the next round begins when all steps
- * have ended. The state machine only chooses steps and interprets their answers; txn_runner.h turns them into requests.
+ * have ended. The state machine only chooses steps and interprets their answers; txn_runner.h turns them into requests,
+ * in the order of the keys and with at most `window` of them in flight.
  *
  *     the keys to lock:  LOCK -> TRY_LOCKS; after a busy key, BACK_OFF -> LOCK
  *     the other keys:    READ [-> READ -> READ]
@@ -42,7 +43,7 @@ struct txn_version {
     uint64_t expires_hlc;
 };
 
-/* The byte strings are borrowed from the step's request. */
+/* The runner keeps the value, and the message of a failure, until the next round. */
 struct txn_answer {
     int status;
     bool unknown; /* A step that failed may have taken effect. */
@@ -53,6 +54,11 @@ struct txn_answer {
     struct txn_version version;
     struct blob *value;
 };
+
+static inline bool txn_answer_is_good(const struct txn_answer *a)
+{
+    return a->status == KV_OK || a->status == KV_E_NOT_FOUND;
+}
 
 enum txn_hold { TXN_UNLOCKED, TXN_MAYBE_LOCKED, TXN_LOCKED };
 
@@ -66,7 +72,7 @@ enum txn_stability {
 
 struct txn_key {
     struct bytes key;
-    uint32_t condition_count;
+    struct txn_condition *conditions; /* A list, in the order of the request. */
     bool needs_value;     /* The key is read, or has conditions that its node cannot check alone. */
     bool needs_lock;      /* The key is written, or an earlier attempt has met contention. */
     struct update update; /* The condition that the node checks, and the TTL. */
@@ -109,8 +115,16 @@ enum txn_phase {
 /* See KV_TXN_PRELOCK and KV_TXN_CLAIM in kv_gateway.h. */
 enum txn_role { TXN_STANDALONE, TXN_PRELOCKS, TXN_CLAIMS };
 
+/* What the answers so far say about a round. The values ascend in severity. */
+enum txn_prospect {
+    TXN_ON_COURSE,
+    TXN_BLOCKED, /* A key is busy, so further locks would only be discarded again. */
+    TXN_DOOMED,
+};
+
 struct txn_condition {
-    uint32_t key; /* An index into `keys`. */
+    struct txn_condition *next; /* Of the same key. */
+    uint32_t key;               /* An index into `keys`. */
     enum kv_txn_test test;
     struct stamp stamp;
     struct bytes value;
@@ -135,11 +149,15 @@ struct txn {
     bool publishes; /* KV_TXN_PUBLISH */
     enum txn_role role;
     enum kv_txn_step stop_after;
+    uint32_t window_max;
 
     enum txn_phase phase;
-    uint32_t repeats;        /* The number of earlier rounds of this phase. */
-    struct stamp id;         /* Of this attempt. */
-    struct txn_key *primary; /* The first key that this attempt locks, or NULL. */
+    enum txn_prospect prospect;
+    uint32_t window;
+    uint32_t repeats;         /* The number of earlier rounds of this phase. */
+    struct stamp id;          /* Of this attempt. */
+    struct txn_key *primary;  /* The first key that this attempt locks, or NULL. */
+    uint32_t lock_free_count; /* The keys that this attempt only reads. */
     uint32_t attempts;
     uint8_t lost_locks; /* Attempts that a node has aborted. Nodes wait longer after each. */
     uint64_t round_began_us, previous_round_began_us;
@@ -171,6 +189,29 @@ void txn_deinit(struct txn *t);
 
 /* Interprets the answers of the round that has ended, and sets the verbs of the next round. Returns false at the end. */
 bool txn_advance(struct txn *t, const struct txn_moment *moment);
+
+/* txn_size.c */
+
+/* How often the time limits of a small transaction double for this one: 0 to 4. */
+uint32_t txn_scale(const struct txn *t);
+
+/* The field `retries` of the transaction's locks. */
+uint8_t txn_grace_doublings(const struct txn *t);
+
+/* Whether the commit record lists the lock on `key`. */
+bool txn_records(const struct txn *t, const struct txn_key *key);
+
+/* Whether this attempt needs a commit record that releases before 0.6.0 reject. */
+bool txn_needs_long_record(const struct txn *t);
+
+/* Sets the window for a round of `phase`. `t->phase` is still that of the previous round. */
+void txn_open_window(struct txn *t, enum txn_phase phase);
+
+/* Takes note of the answer for `key` while its round goes on. */
+void txn_step_ended(struct txn *t, const struct txn_key *key);
+
+/* Whether the unsent step for `key` has become useless. The runner then takes it out of the round. */
+bool txn_step_is_futile(const struct txn *t, const struct txn_key *key);
 
 /* txn_outcome.c */
 

@@ -38,6 +38,14 @@ void txn_fail(struct txn *t, const struct txn_key *key, int status, const char *
     bool retriable = status == KV_E_TIMEOUT || status == KV_E_BUSY;
     if (t->outcome && !t->retriable)
         return;
+    if (status == KV_E_UNSUPPORTED && txn_needs_long_record(t)) {
+        txn_decide(
+            t, KV_TXN_NOT_APPLIED, status,
+            "a transaction that locks more than %u keys needs 0.6.0 or later on every member of the cluster; "
+            "finish the upgrade first",
+            KV_TXN_KEYS_MAX);
+        return;
+    }
     if (status == KV_E_UNSUPPORTED) {
         txn_decide(
             t, KV_TXN_NOT_APPLIED, status,
@@ -73,9 +81,9 @@ static const char *objection(const struct txn_condition *c, const struct txn_key
 bool txn_conditions_hold(struct txn *t, const struct txn_key *key)
 {
     char text[TXN_KEY_TEXT_BYTES];
-    for (uint32_t i = 0; key->condition_count && i < t->condition_count; i++) {
-        const struct txn_condition *c = &t->conditions[i];
-        const char *why = &t->keys[c->key] == key ? objection(c, key) : NULL;
+    for (const struct txn_condition *c = key->conditions; c; c = c->next) {
+        uint32_t i = (uint32_t)(c - t->conditions);
+        const char *why = objection(c, key);
         if (!why)
             continue;
         if (t->outcome != KV_TXN_ABORTED || i < t->failed) {

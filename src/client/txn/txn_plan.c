@@ -1,6 +1,8 @@
 /* Checks a transaction's request, and copies it into a sorted table with one entry for each distinct key. */
 #include <stdio.h>
+#include <stdlib.h>
 
+#include "base/assert.h"
 #include "client/client.h"
 #include "client/txn/txn.h"
 #include "kv_gateway.h"
@@ -9,14 +11,23 @@
 
 #define REFUSE(status, ...) ((void)snprintf(why, why_size, __VA_ARGS__), (status))
 
-#define ARENA_MAX_BYTES (2 * (size_t)KV_TXN_MAX_BYTES)
+#define ARENA_MAX_BYTES (3 * (size_t)KV_TXN_MAX_BYTES) /* Keys, values and tables. */
 
-_Static_assert(KV_TXN_KEYS_MAX == LOCK_KEYS_MAX, "a commit record must have room for all keys");
+_Static_assert(KV_TXN_KEYS_MAX == LOCK_SHORT_RECORD_MAX + 1 &&
+                   KV_TXN_RECORD_MAX_BYTES == LOCK_SECONDARIES_MAX_BYTES &&
+                   KV_TXN_RECORD_KEY_BYTES == LOCK_SECONDARY_HEADER_BYTES,
+               "a commit record must have room for all writes");
 
-/* Distinct keys in byte order, borrowed from the request. */
-struct key_set {
-    struct bytes keys[KV_TXN_KEYS_MAX];
-    uint32_t count;
+/* A write, a condition or a read. The key is borrowed from the request. */
+struct item {
+    struct bytes key;
+    uint32_t number; /* As for item_key. */
+};
+
+/* The items in the byte order of their keys, and those of one key in the order of their numbers. */
+struct sorted_items {
+    struct item *all;
+    uint32_t count, key_count;
 };
 
 static uint32_t item_count(const struct kv_txn *request)
@@ -24,7 +35,7 @@ static uint32_t item_count(const struct kv_txn *request)
     return request->write_count + request->condition_count + request->read_count;
 }
 
-/* The writes come first, so that a key which is already in the set reveals a second write. */
+/* The writes come first, so a write that is not the first item of its key is a second write. */
 static struct bytes item_key(const struct kv_txn *request, uint32_t i)
 {
     uint32_t first_read = request->write_count + request->condition_count;
@@ -34,43 +45,73 @@ static struct bytes item_key(const struct kv_txn *request, uint32_t i)
     return bytes_of(key.data, key.len);
 }
 
-static uint32_t position(const struct key_set *set, struct bytes key)
+static int compare_items(const void *left, const void *right)
 {
-    uint32_t low = 0, high = set->count;
-    while (low < high) {
-        uint32_t middle = (low + high) / 2;
-        if (bytes_cmp(set->keys[middle], key) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    const struct item *a = left, *b = right;
+    int order = bytes_cmp(a->key, b->key);
+    return order ? order : (a->number > b->number) - (a->number < b->number);
 }
 
-static int collect_keys(const struct kv_txn *request, struct key_set *set, char *why, size_t why_size)
+static bool is_first_of_key(const struct sorted_items *items, uint32_t i)
 {
-    char text[TXN_KEY_TEXT_BYTES];
-    set->count = 0;
+    return i == 0 || !bytes_eq(items->all[i - 1].key, items->all[i].key);
+}
+
+/* The caller frees `out->all`. */
+static int sort_items(const struct kv_txn *request, struct sorted_items *out)
+{
+    *out = (struct sorted_items){.count = item_count(request)};
+    KV_ASSERT(out->count > 0);
+    out->all = malloc(out->count * sizeof *out->all);
+    if (!out->all)
+        return KV_E_NO_MEMORY;
+    for (uint32_t i = 0; i < out->count; i++)
+        out->all[i] = (struct item){item_key(request, i), i};
+    qsort(out->all, out->count, sizeof *out->all, compare_items);
+    for (uint32_t i = 0; i < out->count; i++)
+        out->key_count += is_first_of_key(out, i);
+    return KV_OK;
+}
+
+static int check_names(const struct kv_txn *request, char *why, size_t why_size)
+{
+    size_t total = 0, written = 0;
     for (uint32_t i = 0; i < item_count(request); i++) {
         struct bytes key = item_key(request, i);
         if (key.len == 0 || !key.data)
             return REFUSE(KV_E_INVALID, "a key of the transaction is empty; a key needs at least one byte");
         if (key.len > KEY_MAX_BYTES)
             return REFUSE(KV_E_TOO_LARGE, "a key has %zu bytes; the limit is %u", key.len, KEY_MAX_BYTES);
-        uint32_t at = position(set, key);
-        bool known = at < set->count && bytes_eq(set->keys[at], key);
-        if (known && i < request->write_count)
-            return REFUSE(KV_E_INVALID, "the transaction writes the key '%s' twice; keep one of the writes",
-                          txn_key_text(key, text));
-        if (known)
-            continue;
-        if (set->count == KV_TXN_KEYS_MAX)
-            return REFUSE(KV_E_TOO_LARGE, "the transaction has more than %u keys, which is the limit",
-                          KV_TXN_KEYS_MAX);
-        memmove(&set->keys[at + 1], &set->keys[at], (set->count++ - at) * sizeof *set->keys);
-        set->keys[at] = key;
+        total += key.len;
+        written += i < request->write_count ? key.len : 0;
     }
+    if (!kv_txn_writes_fit(request->write_count, written))
+        return REFUSE(KV_E_TOO_LARGE,
+                      "the names of the %u written keys have %zu bytes; for that many keys the limit is %u",
+                      request->write_count, written,
+                      KV_TXN_RECORD_MAX_BYTES - request->write_count * KV_TXN_RECORD_KEY_BYTES);
+    if (total > KV_TXN_MAX_BYTES)
+        return REFUSE(KV_E_TOO_LARGE, "the keys of the transaction have %zu bytes; the limit is %u (16 MiB)",
+                      total, KV_TXN_MAX_BYTES);
     return KV_OK;
+}
+
+static int check_distinct_keys(const struct kv_txn *request, char *why, size_t why_size)
+{
+    char text[TXN_KEY_TEXT_BYTES];
+    struct sorted_items items;
+    int rc = sort_items(request, &items);
+    if (rc != KV_OK)
+        return REFUSE(rc, "%s", kv_error_text(rc));
+    if (items.key_count > KV_TXN_LARGE_KEYS_MAX)
+        rc = REFUSE(KV_E_TOO_LARGE, "the transaction has %u keys; the limit is %u", items.key_count,
+                    KV_TXN_LARGE_KEYS_MAX);
+    for (uint32_t i = 0; rc == KV_OK && i < items.count; i++)
+        if (items.all[i].number < request->write_count && !is_first_of_key(&items, i))
+            rc = REFUSE(KV_E_INVALID, "the transaction writes the key '%s' twice; keep one of the writes",
+                        txn_key_text(items.all[i].key, text));
+    free(items.all);
+    return rc;
 }
 
 static struct bytes compared_value(const struct kv_txn_condition *c)
@@ -120,23 +161,23 @@ static int check_options(const struct kv_txn *request, char *why, size_t why_siz
 
 int txn_check(const struct kv_txn *request, char *why, size_t why_size)
 {
-    struct key_set set;
     if (!request)
         return REFUSE(KV_E_INVALID, "the transaction is NULL");
-    if (request->condition_count > KV_TXN_ITEMS_MAX || request->read_count > KV_TXN_ITEMS_MAX ||
-        request->write_count > KV_TXN_ITEMS_MAX)
-        return REFUSE(
-            KV_E_TOO_LARGE,
-            "the transaction has %u conditions, %u reads and %u writes; the limit is %u of each, on %u keys",
-            request->condition_count, request->read_count, request->write_count, KV_TXN_ITEMS_MAX,
-            KV_TXN_KEYS_MAX);
+    if (request->condition_count > KV_TXN_LARGE_KEYS_MAX || request->read_count > KV_TXN_LARGE_KEYS_MAX)
+        return REFUSE(KV_E_TOO_LARGE,
+                      "the transaction has %u conditions and %u reads; the limit is %u of each",
+                      request->condition_count, request->read_count, KV_TXN_LARGE_KEYS_MAX);
+    if (request->write_count > KV_TXN_WRITES_MAX)
+        return REFUSE(KV_E_TOO_LARGE, "the transaction writes %u keys; the limit is %u", request->write_count,
+                      KV_TXN_WRITES_MAX);
     if ((request->condition_count && !request->conditions) || (request->read_count && !request->reads) ||
         (request->write_count && !request->writes))
         return REFUSE(KV_E_INVALID, "a list of the transaction is NULL, but its count is not 0");
     if (item_count(request) == 0)
         return REFUSE(KV_E_INVALID, "the transaction is empty; it needs a condition, a read or a write");
     int rc = check_options(request, why, why_size);
-    rc = rc ? rc : collect_keys(request, &set, why, why_size);
+    rc = rc ? rc : check_names(request, why, why_size);
+    rc = rc ? rc : check_distinct_keys(request, why, why_size);
     return rc ? rc : check_values(request, why, why_size);
 }
 
@@ -180,18 +221,18 @@ static int copy_condition(struct txn *t, struct txn_condition *to, const struct 
     to->test = from->test;
     to->stamp = (struct stamp){from->stamp.hlc, from->stamp.origin};
     to->value = arena_copy(&t->arena, value);
-    if (key->condition_count++ == 0) {
+    if (to == key->conditions) {
         key->update.condition = AT_NODE[from->test];
         key->update.stamp = from->test == KV_TXN_VERSION ? to->stamp : (struct stamp){0};
     }
-    key->needs_value |= key->condition_count > 1 || from->test == KV_TXN_VALUE ||
+    key->needs_value |= to != key->conditions || from->test == KV_TXN_VALUE ||
                         from->test == KV_TXN_STILL_ABSENT || key->intent == LOCK_INTENT_READ;
     return value.len && !to->value.data ? KV_E_NO_MEMORY : KV_OK;
 }
 
-static int copy_keys(struct txn *t, const struct key_set *set)
+static int allocate_tables(struct txn *t, uint32_t key_count)
 {
-    t->keys = arena_alloc(&t->arena, set->count * sizeof *t->keys);
+    t->keys = arena_alloc(&t->arena, key_count * sizeof *t->keys);
     t->conditions = arena_alloc(&t->arena, (t->condition_count + 1) * sizeof *t->conditions);
     t->writes = arena_alloc(&t->arena, (t->write_count + t->read_count + 1) * sizeof *t->writes);
     t->entries = arena_alloc(&t->arena, (t->read_count + 1) * sizeof *t->entries);
@@ -199,36 +240,52 @@ static int copy_keys(struct txn *t, const struct key_set *set)
     if (!t->keys || !t->conditions || !t->writes || !t->entries || !t->versions)
         return KV_E_NO_MEMORY;
     t->reads = t->writes + t->write_count;
-    for (uint32_t i = 0; i < set->count; i++) {
-        t->keys[t->key_count++] = (struct txn_key){.key = arena_copy(&t->arena, set->keys[i])};
-        if (!t->keys[i].key.data)
-            return KV_E_NO_MEMORY;
+    return KV_OK;
+}
+
+/* Copies the distinct keys, and links each item to its key. */
+static int copy_keys(struct txn *t, const struct sorted_items *items)
+{
+    uint32_t first_read = t->write_count + t->condition_count;
+    struct txn_condition **tail = &t->keys->conditions;
+    for (uint32_t i = 0; i < items->count; i++) {
+        if (is_first_of_key(items, i)) {
+            struct txn_key *key = &t->keys[t->key_count++];
+            *key = (struct txn_key){.key = arena_copy(&t->arena, items->all[i].key)};
+            if (!key->key.data)
+                return KV_E_NO_MEMORY;
+            tail = &key->conditions;
+        }
+        uint32_t number = items->all[i].number, index = t->key_count - 1;
+        if (number < t->write_count) {
+            t->writes[number] = index;
+        } else if (number < first_read) {
+            *tail = &t->conditions[number - t->write_count];
+            **tail = (struct txn_condition){.key = index};
+            tail = &(*tail)->next;
+        } else {
+            t->reads[number - first_read] = index;
+            t->keys[index].needs_value = true;
+        }
     }
     return KV_OK;
 }
 
 int txn_init(struct txn *t, const struct kv_txn *request)
 {
-    struct key_set set;
+    struct sorted_items items;
     *t = (struct txn){.condition_count = request->condition_count,
                       .read_count = request->read_count,
                       .write_count = request->write_count};
     arena_init(&t->arena, ARENA_MAX_BYTES);
-    int rc = collect_keys(request, &set, t->message, sizeof t->message);
-    rc = rc ? rc : copy_keys(t, &set);
-    uint32_t item = 0;
-    for (uint32_t i = 0; rc == KV_OK && i < request->write_count; i++) {
-        t->writes[i] = position(&set, item_key(request, item++));
+    int rc = sort_items(request, &items);
+    rc = rc ? rc : allocate_tables(t, items.key_count);
+    rc = rc ? rc : copy_keys(t, &items);
+    free(items.all);
+    for (uint32_t i = 0; rc == KV_OK && i < request->write_count; i++)
         rc = copy_write(&t->keys[t->writes[i]], &request->writes[i]);
-    }
-    for (uint32_t i = 0; rc == KV_OK && i < request->condition_count; i++) {
-        t->conditions[i].key = position(&set, item_key(request, item++));
+    for (uint32_t i = 0; rc == KV_OK && i < request->condition_count; i++)
         rc = copy_condition(t, &t->conditions[i], &request->conditions[i]);
-    }
-    for (uint32_t i = 0; rc == KV_OK && i < request->read_count; i++) {
-        t->reads[i] = position(&set, item_key(request, item++));
-        t->keys[t->reads[i]].needs_value = true;
-    }
     return rc;
 }
 

@@ -1,5 +1,6 @@
 /* The phases of a transaction; see txn.h. */
 #include "base/mutant.h"
+#include "base/number.h"
 #include "client/txn/txn.h"
 
 #define READ_ROUNDS_MAX 3u
@@ -15,7 +16,8 @@
 
 /* A key without any version can be created, deleted and collected between two reads, which then look alike. That takes at
  * least the grace period of tombstones, so such reads count only if they are much closer together. */
-#define UNVERSIONED_SPAN_US UINT64_C(2000000)
+#define UNVERSIONED_SPAN_US     UINT64_C(2000000)
+#define UNVERSIONED_SPAN_MAX_US (ROW_AGE_MAX_MS * UINT64_C(1000) / 4) /* For the largest transactions. */
 
 #define REPEATS_BEFORE_PUBLISH 2u
 
@@ -23,6 +25,7 @@
 
 static void enter(struct txn *t, enum txn_phase phase)
 {
+    txn_open_window(t, phase);
     t->repeats = t->phase == phase ? t->repeats + 1 : 0;
     t->phase = phase;
     for (struct txn_key *key = t->keys; key < t->keys + t->key_count; key++)
@@ -74,14 +77,6 @@ static struct txn_key *next_to_lock(struct txn *t, struct txn_key *from)
     return NULL;
 }
 
-static uint32_t count_lock_free(const struct txn *t)
-{
-    uint32_t count = 0;
-    for (const struct txn_key *key = t->keys; key < t->keys + t->key_count; key++)
-        count += !key->needs_lock;
-    return count;
-}
-
 static void lock_next(struct txn *t)
 {
     enter(t, TXN_LOCK);
@@ -94,8 +89,10 @@ static void begin_attempt(struct txn *t, const struct txn_moment *moment)
     t->id.hlc |= t->role == TXN_PRELOCKS ? LOCK_TXN_PRELOCKS : 0;
     t->attempts++;
     t->outcome = 0;
+    t->lock_free_count = 0;
     for (struct txn_key *key = t->keys; key < t->keys + t->key_count; key++) {
         key->needs_lock |= t->role != TXN_STANDALONE;
+        t->lock_free_count += !key->needs_lock;
         key->hold = t->role == TXN_CLAIMS ? TXN_MAYBE_LOCKED : TXN_UNLOCKED;
         key->lock_id = (struct stamp){0};
         key->has_value = false;
@@ -124,7 +121,7 @@ static void read_lock_free(struct txn *t)
 static void begin(struct txn *t, const struct txn_moment *moment)
 {
     begin_attempt(t, moment);
-    MUTANT(txn_reads_before_locks, if (count_lock_free(t)) { read_lock_free(t); return; });
+    MUTANT(txn_reads_before_locks, if (t->lock_free_count) { read_lock_free(t); return; });
     if (!t->primary) {
         read_lock_free(t);
     } else if (t->key_count == 1 && !t->keys->needs_value && !t->stop_after && t->role == TXN_STANDALONE) {
@@ -170,15 +167,10 @@ static void count_replicas(struct txn *t, const struct txn_answer *a)
     t->acked = t->acked && t->acked < a->acked ? t->acked : a->acked;
 }
 
-static bool was_read(const struct txn_answer *a)
-{
-    return a->status == KV_OK || a->status == KV_E_NOT_FOUND;
-}
-
 static void after_settle(struct txn *t, const struct txn_moment *moment)
 {
     for (struct txn_key *key = t->keys; key < t->keys + t->key_count; key++)
-        if (!was_read(&key->answer))
+        if (!txn_answer_is_good(&key->answer))
             fail_step(t, key);
     if (t->outcome)
         enter(t, TXN_OVER);
@@ -190,7 +182,7 @@ static void after_write(struct txn *t)
 {
     struct txn_key *key = t->keys;
     const struct txn_answer *a = &key->answer;
-    if (was_read(a)) {
+    if (txn_answer_is_good(a)) {
         key->written = a->version.stamp;
         count_replicas(t, a);
         succeed(t);
@@ -210,7 +202,7 @@ static int write_commit_record(struct txn *t)
     struct buf list = {0};
     int rc = KV_OK;
     for (const struct txn_key *key = t->primary + 1; rc == KV_OK && key < t->keys + t->key_count; key++)
-        if (key->hold == TXN_LOCKED)
+        if (txn_records(t, key))
             rc = lock_secondary_append(&list, (struct lock_secondary){key->key, key->lock_id});
     blob_unref(t->commit_record);
     t->commit_record = rc == KV_OK ? blob_copy(buf_bytes(&list)) : NULL;
@@ -249,10 +241,11 @@ static enum txn_stability compare_reads(const struct txn *t, const struct txn_ke
     bool versioned = !stamp_is_zero(now->stamp);
     MUTANT(txn_single_read, return TXN_STABLE);
     if (t->repeats == 0)
-        return count_lock_free(t) == 1 ? TXN_STABLE : TXN_UNCONFIRMED;
+        return t->lock_free_count == 1 ? TXN_STABLE : TXN_UNCONFIRMED;
     if (stamp_cmp(key->seen.stamp, now->stamp) != 0)
         return versioned && now->plain ? TXN_UNCONFIRMED : TXN_CHANGED;
-    bool too_slow = !versioned && moment->now_us - t->previous_round_began_us >= UNVERSIONED_SPAN_US;
+    uint64_t span_us = min_u64(UNVERSIONED_SPAN_US << txn_scale(t), UNVERSIONED_SPAN_MAX_US);
+    bool too_slow = !versioned && moment->now_us - t->previous_round_began_us >= span_us;
     return too_slow || key->seen.found != now->found ? TXN_CHANGED : TXN_STABLE;
 }
 
@@ -264,7 +257,7 @@ static void take_read(struct txn *t, struct txn_key *key, const struct txn_momen
         key->conflicts = CONFLICTS_BEFORE_LOCK;
         return;
     }
-    if (!was_read(a) || a->mergeable) {
+    if (!txn_answer_is_good(a) || a->mergeable) {
         fail_step(t, key);
         return;
     }
@@ -350,7 +343,7 @@ static void after_locks(struct txn *t)
         if (key->verb)
             take_lock(t, key);
     struct txn_key *next = next_to_lock(t, t->keys);
-    bool reads = count_lock_free(t) > 0;
+    bool reads = t->lock_free_count > 0;
     MUTANT(txn_reads_before_locks, reads = false);
     if (t->outcome)
         discard_all(t);

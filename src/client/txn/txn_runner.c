@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "client/session/session_lookup.h"
 #include "client/state.h"
 #include "client/txn/txn.h"
@@ -16,11 +17,14 @@
  * as many of the transactions ahead of it. */
 #define ROUNDS 8u
 
+#define TIMEOUT_PER_KEY_US UINT64_C(2000) /* For each key beyond KV_TXN_KEYS_MAX. */
+
 struct txn_step {
     struct txn_run *run;
     struct txn_key *key;
-    struct client_request *finished; /* The key's answer borrows from this request until the next round. */
-    size_t value_bytes;              /* The size of the key's latest value that has arrived. */
+    struct client_request
+        *failed;        /* The key's answer borrows the message of this request until the next round. */
+    size_t value_bytes; /* The size of the key's latest value that has arrived. */
 };
 
 struct txn_run {
@@ -29,6 +33,7 @@ struct txn_run {
     struct client_request *carrier;
     struct kv_session *session;
     struct txn_step *steps; /* One for each key. */
+    uint32_t unsent;        /* The index of the first step that this round has not reached. */
     uint32_t pending;
     size_t value_bytes; /* The sum over `steps`. */
     uint64_t phase_deadline_us;
@@ -40,6 +45,7 @@ void client_txns_init(struct client_txns *txns)
     list_init(&txns->queued);
     list_init(&txns->running);
     list_init(&txns->answered);
+    txns->window = TXN_WINDOW;
 }
 
 /* Time. */
@@ -49,15 +55,23 @@ static bool has_default_timeout(const struct txn_run *run)
     return run->carrier->distance_us != UINT64_MAX;
 }
 
+static uint64_t default_timeout_us(const struct txn_run *run)
+{
+    uint64_t further_keys = max_u64(run->txn.key_count, KV_TXN_KEYS_MAX) - KV_TXN_KEYS_MAX;
+    return TIMEOUT_US + further_keys * TIMEOUT_PER_KEY_US +
+           ((uint64_t)run->carrier->weight_bytes * TIMEOUT_PER_MIB_US >> 20);
+}
+
 static uint64_t deadline_us(const struct client *c, const struct txn_run *run)
 {
     const struct client_request *r = run->carrier;
-    return r->admitted_us + r->timeout_us + (has_default_timeout(run) ? ROUNDS * client_distance_us(c) : 0);
+    uint64_t rounds = ROUNDS + run->txn.key_count / TXN_WINDOW;
+    return r->admitted_us + r->timeout_us + (has_default_timeout(run) ? rounds * client_distance_us(c) : 0);
 }
 
 static uint64_t grace_us(const struct txn_run *run)
 {
-    return min_u64(run->carrier->timeout_us / 4, GRACE_MAX_US);
+    return min_u64(run->carrier->timeout_us / 4, GRACE_MAX_US << txn_scale(&run->txn));
 }
 
 /* Giving up on a transaction that holds all its locks would leave the outcome unknown, so those phases may overrun the
@@ -136,7 +150,7 @@ void client_step_fill(const struct txn_step *step, uint64_t now_us, struct msg_r
         return;
     m->lock.intent = key->intent;
     m->lock.age_us = (uint32_t)min_u64(now_us - step->run->carrier->began_us, UINT32_MAX);
-    m->lock.retries = t->lost_locks;
+    m->lock.retries = txn_grace_doublings(t);
     if (key != t->primary) {
         m->lock.primary = t->primary->key;
         m->lock.id = t->primary->lock_id;
@@ -151,6 +165,13 @@ void client_step_answered(struct txn_step *step, const struct msg_response *m)
     a->mergeable = found && m->row.flattened_from && step->run->txn.phase == TXN_READ;
     a->version = (struct txn_version){
         found, m->plain_version, row_is_absent(&m->row) ? m->dead_stamp : m->row.stamp, m->row.expires_hlc};
+}
+
+/* The locks of a transaction that is refused must still be released, on whichever node. */
+enum release client_step_release(const struct txn_step *step)
+{
+    return step->key->verb <= TXN_STEP_COMMIT && txn_needs_long_record(&step->run->txn) ? RELEASE_0_6
+                                                                                        : RELEASE_0_4;
 }
 
 bool client_step_is_urgent(const struct txn_step *step)
@@ -220,18 +241,25 @@ static void limit_values(struct client_request *r)
                              .message = "the stored values of its keys exceed the limit of 64 MiB"};
 }
 
-static void take_answer(struct client_request *r)
+static void take_answer(struct client *c, struct client_request *r)
 {
-    struct txn_answer *a = &r->step->key->answer;
+    struct txn_step *step = r->step;
+    struct txn_answer *a = &step->key->answer;
     const struct kv_result *result = &r->done.result;
     a->status = result->status;
     a->unknown = result->unknown;
     a->acked = result->acked;
     a->message = result->message;
-    a->value = r->value;
-    r->step->finished = r;
     if (r->value)
         limit_values(r);
+    a->value = r->value ? blob_ref(r->value) : NULL;
+    if (txn_answer_is_good(a)) {
+        a->message = "";
+        client_request_recycle(c, r);
+    } else {
+        step->failed = r;
+    }
+    txn_step_ended(&step->run->txn, step->key);
 }
 
 /* Rounds. */
@@ -239,10 +267,35 @@ static void take_answer(struct client_request *r)
 static void forget_answers(struct client *c, struct txn_run *run)
 {
     for (struct txn_step *step = run->steps; step < run->steps + run->txn.key_count; step++) {
-        if (step->finished)
-            client_request_recycle(c, step->finished);
-        step->finished = NULL;
+        if (step->failed)
+            client_request_recycle(c, step->failed);
+        step->failed = NULL;
+        blob_unref(step->key->answer.value);
         step->key->answer = (struct txn_answer){0};
+    }
+}
+
+/* Sends steps until the window is full. If `expired`, they fail instead. */
+static void fill_window(struct client *c, uint64_t now_us, struct txn_run *run, bool expired)
+{
+    struct txn *t = &run->txn;
+    for (; run->unsent < t->key_count; run->unsent++) {
+        struct txn_key *key = &t->keys[run->unsent];
+        if (txn_step_is_futile(t, key))
+            key->verb = TXN_NO_STEP;
+        if (key->verb == TXN_NO_STEP)
+            continue;
+        if (run->pending >= t->window)
+            return;
+        int rc = expired ? KV_E_TIMEOUT : send_step(c, now_us, &run->steps[run->unsent]);
+        if (rc == KV_OK) {
+            run->pending++;
+            continue;
+        }
+        key->answer = (struct txn_answer){.status = rc,
+                                          .message = expired ? "the timeout passed before this key's turn"
+                                                             : kv_error_text(rc)};
+        txn_step_ended(t, key);
     }
 }
 
@@ -250,15 +303,22 @@ static void send_round(struct client *c, uint64_t now_us, struct txn_run *run)
 {
     if (run->txn.repeats == 0 || run->txn.phase < TXN_COMMIT)
         run->phase_deadline_us = phase_deadline_us(c, now_us, run);
-    for (struct txn_step *step = run->steps; step < run->steps + run->txn.key_count; step++) {
-        if (step->key->verb == TXN_NO_STEP)
-            continue;
-        int rc = send_step(c, now_us, step);
-        if (rc == KV_OK)
-            run->pending++;
-        else
-            step->key->answer = (struct txn_answer){.status = rc, .message = kv_error_text(rc)};
+    run->unsent = 0;
+    fill_window(c, now_us, run, false);
+}
+
+/* After a success, the next steps of a long round get as much time as those of a new round would. */
+static void continue_round(struct client *c, uint64_t now_us, struct txn_run *run,
+                           const struct txn_key *answered)
+{
+    if (run->unsent == run->txn.key_count)
+        return;
+    if (txn_answer_is_good(&answered->answer)) {
+        if (now_us < run->patient_until_us && run->txn.phase != TXN_DISCARD)
+            run->carrier->admitted_us = now_us;
+        run->phase_deadline_us = max_u64(run->phase_deadline_us, phase_deadline_us(c, now_us, run));
     }
+    fill_window(c, now_us, run, now_us >= run->phase_deadline_us);
 }
 
 static void leave_session(struct txn_run *run)
@@ -325,7 +385,7 @@ static void advance(struct client *c, uint64_t now_us, struct txn_run *run)
         forget_answers(c, run);
         if (!goes_on) {
             c->txns.running_count--;
-            c->txns.running_keys -= run->txn.key_count;
+            c->txns.running_steps -= run->txn.window_max;
             deliver(c, now_us, run);
             return;
         }
@@ -341,7 +401,7 @@ static void admit(struct client *c, uint64_t now_us)
     while (!list_empty(&txns->queued) && txns->running_count < TXN_RUNNING_MAX) {
         struct txn_run *run = container_of(txns->queued.next, struct txn_run, link);
         struct client_request *r = run->carrier;
-        if (txns->running_keys + run->txn.key_count > TXN_RUNNING_KEYS_MAX)
+        if (txns->running_steps + run->txn.window_max > TXN_RUNNING_STEPS_MAX)
             return;
         uint64_t progress_us = client_window_of(c, true)->progress_us;
         if (now_us >= (r->began_us > progress_us ? r->began_us : progress_us) + r->timeout_us) {
@@ -354,7 +414,7 @@ static void admit(struct client *c, uint64_t now_us)
         list_remove(&run->link);
         list_push_back(&txns->running, &run->link);
         txns->running_count++;
-        txns->running_keys += run->txn.key_count;
+        txns->running_steps += run->txn.window_max;
         r->admitted_us = now_us;
         run->patient_until_us = r->flags & KV_PATIENT ? now_us + CLIENT_PATIENCE_US : 0;
         advance(c, now_us, run);
@@ -367,8 +427,10 @@ void client_txns_continue(struct client *c, uint64_t now_us)
     while ((link = list_pop_front(&c->txns.answered))) {
         struct client_request *r = container_of(link, struct client_request, link);
         struct txn_run *run = r->step->run;
-        take_answer(r);
+        const struct txn_key *key = r->step->key;
+        take_answer(c, r);
         run->pending--;
+        continue_round(c, now_us, run, key);
         advance(c, now_us, run);
         admit(c, now_us);
     }
@@ -402,6 +464,7 @@ int client_txn_submit(struct client *c, uint64_t now_us, const struct client_ord
     if (request->flags & (KV_TXN_PRELOCK | KV_TXN_CLAIM))
         run->txn.role = request->flags & KV_TXN_CLAIM || run->txn.write_count ? TXN_CLAIMS : TXN_PRELOCKS;
     run->txn.publishes = request->flags & KV_TXN_PUBLISH;
+    run->txn.window_max = (uint32_t)min_u64(run->txn.key_count, txns->window);
     run->txn.stop_after = txns->stop_after;
     run->txn.in_session = order->session != NULL;
     run->session = session_ref(order->session);
@@ -410,7 +473,7 @@ int client_txn_submit(struct client *c, uint64_t now_us, const struct client_ord
         run->session->client = c;
     }
     if (has_default_timeout(run))
-        request->timeout_us = TIMEOUT_US + ((uint64_t)request->weight_bytes * TIMEOUT_PER_MIB_US >> 20);
+        request->timeout_us = default_timeout_us(run);
     list_push_back(&txns->queued, &run->link);
     txns->count++;
     txns->bytes += request->weight_bytes;
@@ -423,13 +486,21 @@ void client_txn_stop_after(struct client *c, enum kv_txn_step step)
     c->txns.stop_after = step;
 }
 
+void client_txn_narrow(struct client *c, uint32_t window)
+{
+    KV_ASSERT(window > 0 && window <= TXN_WINDOW);
+    c->txns.window = window;
+}
+
 void client_txn_free(struct txn_run *run)
 {
     if (!run)
         return;
-    for (uint32_t i = 0; run->steps && i < run->txn.key_count; i++)
-        if (run->steps[i].finished)
-            client_request_destroy(run->steps[i].finished);
+    for (uint32_t i = 0; run->steps && i < run->txn.key_count; i++) {
+        if (run->steps[i].failed)
+            client_request_destroy(run->steps[i].failed);
+        blob_unref(run->steps[i].key->answer.value);
+    }
     leave_session(run);
     txn_deinit(&run->txn);
     free(run);

@@ -1,15 +1,16 @@
 /* Runs the transactions of a handle: admits them in order, sends their steps as conditional writes, and keeps their time.
  *
  * Steps bypass the handle's window of requests, because the requests in the window may be waiting for the very locks that
- * the steps would release. The number of running transactions is limited instead. */
+ * the steps would release. Each transaction has a window of its own instead, and the sum of those windows is limited. */
 #ifndef CLIENT_TXN_RUNNER_H
 #define CLIENT_TXN_RUNNER_H
 
 #include "base/list.h"
 #include "client/client.h"
 
-#define TXN_RUNNING_MAX      256u
-#define TXN_RUNNING_KEYS_MAX 1024u
+#define TXN_RUNNING_MAX       256u
+#define TXN_RUNNING_STEPS_MAX 1024u
+#define TXN_WINDOW            256u
 
 struct client_request;
 struct txn_run;
@@ -18,7 +19,8 @@ struct txn_step;
 struct client_txns {
     struct list queued, running; /* Of struct txn_run. */
     struct list answered;        /* The finished requests of steps. */
-    uint32_t count, running_count, running_keys;
+    uint32_t count, running_count, running_steps;
+    uint32_t window; /* TXN_WINDOW, unless the simulator has narrowed it. */
     size_t bytes;
     uint64_t last_id;
     enum kv_txn_step stop_after;
@@ -31,6 +33,9 @@ void client_txns_deinit(struct client *c);
 int client_txn_submit(struct client *c, uint64_t now_us, const struct client_order *order,
                       struct client_request *request);
 
+/* Gives later transactions a smaller window, so that a simulation needs few keys to fill it. */
+void client_txn_narrow(struct client *c, uint32_t window);
+
 /* Frees the transaction of a request whose result is no longer needed. NULL is ignored. */
 void client_txn_free(struct txn_run *run);
 
@@ -42,6 +47,9 @@ void client_txns_stood_still(struct client *c, uint64_t for_us);
 void client_step_begin(struct client *c, uint64_t now_us, struct client_request *r);
 void client_step_fill(const struct txn_step *step, uint64_t now_us, struct msg_request *m);
 void client_step_answered(struct txn_step *step, const struct msg_response *m);
+
+/* The oldest release that can take part in the step's transaction. */
+enum release client_step_release(const struct txn_step *step);
 
 /* Whether the step is part of a transaction that holds locks, and is answered without waiting for other locks. */
 bool client_step_is_urgent(const struct txn_step *step);

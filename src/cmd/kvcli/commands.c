@@ -54,7 +54,7 @@ const struct cli_command CLI_COMMANDS[] = {
      .run = cmd_add},
     {.name = "txn",
      .arguments = "CLAUSE... | @FILE | -",
-     .summary = "Run a transaction on up to 100 keys.",
+     .summary = "Run a transaction on up to 10,000 keys.",
      .help = "All clauses take effect at one instant, or none does. Conditions and reads see the state "
              "before the writes.\n"
              "  if KEY = VALUE | if KEY stamp STAMP | if KEY present | if KEY absent\n"

@@ -302,6 +302,7 @@ void peers_say_hello(struct node *n, struct peer *p)
         .sets_aside = true,
         .support = n->support.level[FEATURES_MERGEABLE],
         .ordering = n->support.level[FEATURES_ORDERING],
+        .large = n->support.level[FEATURES_LARGE],
         .datacenter = links_own_name(n),
     };
 }
@@ -375,7 +376,7 @@ static void learn_copies(struct node *n, struct peer *p, const struct msg_welcom
 {
     bool was_behind = p->behind;
     p->behind = w->behind;
-    support_heard(n, p, p->release, w->support, w->ordering);
+    support_heard(n, p, p->release, (const uint8_t[]){w->support, w->ordering, w->large});
     p->done_for = w->done_for;
     health_heard(n, p, w);
     if (was_behind != p->behind && p->reachable)

@@ -85,7 +85,7 @@ static int check_row(struct node *n, const struct row *row)
 
 /* ---- REQUEST ---- */
 
-/* A request that ends a lock is never refused for the feature gate, because the lock exists already. */
+/* A lock that exists must be able to end, so of the requests that end one, only a long COMMIT depends on a feature gate. */
 static int check_verb(const struct node *n, const struct msg_request *q)
 {
     uint8_t verb = q->update.what;
@@ -93,6 +93,9 @@ static int check_verb(const struct node *n, const struct msg_request *q)
         return support_allows(&n->support, FEATURES_ORDERING) ? KV_OK : KV_E_UNSUPPORTED;
     if (update_is_lock_verb(verb) && !lock_request_valid(&q->lock, verb, q->key, &q->row))
         return KV_E_INVALID;
+    if (verb == UPDATE_COMMIT && !support_allows(&n->support, FEATURES_LARGE) &&
+        lock_secondaries_are_long(blob_bytes(q->row.payload)))
+        return KV_E_UNSUPPORTED;
     bool gated = !stamp_is_zero(q->lock.txn) && !update_ends_lock(verb);
     return gated && !support_allows(&n->support, FEATURES_MERGEABLE) ? KV_E_UNSUPPORTED : KV_OK;
 }

@@ -6,10 +6,12 @@
     "this cluster uses features that older releases cannot read, so every node needs Gureum " release \
     " or later"
 
-static const enum release ADDED_IN[FEATURES_COUNT] = {RELEASE_0_4, RELEASE_0_5};
+static const enum release ADDED_IN[FEATURES_COUNT] = {RELEASE_0_4, RELEASE_0_5, RELEASE_0_6};
 
 static const char *refusal_text(const struct node *n)
 {
+    if (n->support.level[FEATURES_LARGE] == SUPPORT_IN_USE)
+        return REFUSAL_TEXT("0.6.0");
     return n->support.level[FEATURES_ORDERING] == SUPPORT_IN_USE ? REFUSAL_TEXT("0.5.0")
                                                                  : REFUSAL_TEXT("0.4.0");
 }
@@ -76,12 +78,22 @@ void support_use(struct node *n, enum features features)
     publish(n);
 }
 
-void support_use_row(struct node *n, const struct row *row)
+static bool has_long_record(const struct row *row, struct bytes payload)
+{
+    struct wrapped wrapped;
+    return row_is_locked(row) && payload.len / LOCK_SECONDARY_HEADER_BYTES > LOCK_SHORT_RECORD_MAX &&
+           wrapped_decode(row, payload, &wrapped) == KV_OK &&
+           lock_secondaries_are_long(wrapped.lock.secondaries);
+}
+
+void support_use_row(struct node *n, const struct row *row, struct bytes payload)
 {
     if (row_is_mergeable(row) || row_is_wrapped(row))
         support_use(n, FEATURES_MERGEABLE);
     if (row_is_guarded(row))
         support_use(n, FEATURES_ORDERING);
+    if (has_long_record(row, payload))
+        support_use(n, FEATURES_LARGE);
 }
 
 /* `vouched`: a peer knows that all members are upgraded, which covers those that this node has not met. */
@@ -108,9 +120,8 @@ int support_ring_set(struct node *n)
     return KV_OK;
 }
 
-void support_heard(struct node *n, struct peer *p, enum release release, uint8_t mergeable, uint8_t ordering)
+void support_heard(struct node *n, struct peer *p, enum release release, const uint8_t theirs[FEATURES_COUNT])
 {
-    const uint8_t theirs[FEATURES_COUNT] = {mergeable, ordering};
     KV_ASSERT(release != RELEASE_UNKNOWN);
     p->announced = release;
     for (enum features f = 0; f < FEATURES_COUNT; f++) {

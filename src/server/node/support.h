@@ -15,6 +15,7 @@ struct peer;
 enum features {
     FEATURES_MERGEABLE, /* 0.4.0: mergeable rows, the rows of transactions, and rings with data centres. */
     FEATURES_ORDERING,  /* 0.5.0: verdicts on puts, and guarded rows. */
+    FEATURES_LARGE,     /* 0.6.0: long commit records. */
     FEATURES_COUNT,
 };
 
@@ -35,12 +36,13 @@ void support_written(struct node *n, int status);
 
 /* Why a node of this release must be kept out of the cluster, or NULL. */
 const char *support_excludes(const struct node *n, enum release release);
-void support_heard(struct node *n, struct peer *p, enum release release, uint8_t mergeable, uint8_t ordering);
+void support_heard(struct node *n, struct peer *p, enum release release,
+                   const uint8_t theirs[FEATURES_COUNT]);
 /* Logs that an excluded peer has answered, and disconnects from it. */
 void support_disconnect(struct node *n, struct peer *p);
 
 /* Records that this node is about to create or store something that an older release cannot read. */
 void support_use(struct node *n, enum features features);
-void support_use_row(struct node *n, const struct row *row);
+void support_use_row(struct node *n, const struct row *row, struct bytes payload);
 
 #endif

@@ -154,6 +154,9 @@
 /* In these, each table of consensus has SCENARIO_TABLE_MAX entries. */
 #define SCENARIO_TABLE_MAX 4u
 #define TINY_TABLES_SCENARIO_TABLE(X) \
+    X(large_txn_loses_client)         \
+    X(large_txn_loses_resolvers)      \
+    X(large_txn_lacks_majorities)     \
     X(lone_accepts)                   \
     X(promise_table_fills)            \
     X(deed_table_fills)               \

@@ -5,6 +5,7 @@
 
 #include "base/number.h"
 #include "model/majority.h"
+#include "client/txn/txn_runner.h"
 #include "sim/world/internal.h"
 #include "sim/check/retired.h"
 
@@ -243,6 +244,8 @@ struct sim_kv *sim_kv_create(struct sim *s)
     kv->tick = (struct sim_timer){.fire = fire_tick, .embedded = true};
     struct kv_options options = {.nodes = nodes};
     KV_ASSERT(client_create(&options, prng_u64(&s->prng), &kv->core, NULL, 0) == KV_OK);
+    if (s->config.table_max)
+        client_txn_narrow(kv->core, s->config.table_max / 4 + 1);
     return kv;
 }
 

@@ -46,6 +46,8 @@ redis_without_transactions() {
     wait "$gateway"
 }
 
+write_101() { seq -f 'put wide/%.0f 1' 101 | new txn -; }
+
 # On a slow machine, a node is down for 20 s and is left out of the join. It then restarts itself once.
 EXPECTED_ERRORS='event=exit status=not_member .* excluded from the current ring change'
 export KVD_ARGS='--replace-after 3600'
@@ -62,6 +64,7 @@ for i in 1 2 3 4 5 6; do
     exits "n$i: and the other way round" 0 "^while n$i was away\$" new --via "n$((i % 6 + 1))" get "old$i"
     soon "n$i gets its hints" 20 no_hints
     if [[ $RELEASE = @(previous|bbbcb717) ]]; then
+        [ "$i" != 3 ] || exits "101 writes in a transaction wait for the upgrade" 6 'needs 0.6.0 or later on every member' write_101
         equals "n$i: conditional writes of both releases count once" "$((2 * i))" "$(old add count 1 >/dev/null && new add count 1)"
         continue
     fi
@@ -80,6 +83,8 @@ for i in 1 2 3 4 5 6; do
 done
 soon "the join ends when all are of today" 60 phase_is stable
 equals "with n6" 6 "$(new ring --tsv | wc -l)"
+equals "a refused transaction has written nothing" '' "$(new scan wide/)"
+soon "101 writes in a transaction work after the upgrade" 30 write_101
 more 100 "$TMP/a.jsonl"
 kill -TERM "$load"
 wait "$load"

@@ -46,7 +46,7 @@ exits "the clauses may be in a file" 0 '^$' kvcli txn "@$TMP/clauses"
 equals "with any bytes" "x-y" "$(kvcli get 'two words' | tr '\0' -)"
 exits "a value may be negative" 0 '^$' kvcli txn put c -5 put d -6
 exits "a hundred keys fit" 0 '^$' kvcli txn - < <(printf 'put many/%s 1\n' {1..100})
-exits "one more does not" 6 '100' kvcli txn - < <(printf 'del many/%s\n' {0..100})
+exits "5,001 writes do not" 6 'at most 5000 writes' kvcli txn - < <(printf 'del many/%s\n' {0..5000})
 # shellcheck disable=SC2046 # Each clause is two words.
 exits "a command line takes as many clauses as a transaction" 0 'not found: 100$' kvcli txn $(printf 'get %s ' {1..100})
 exits "so does a line at the prompt" 0 'not found: 100$' kvcli <<<"txn $(printf 'get %s ' {1..100})"

@@ -75,16 +75,27 @@ static void a_request_beyond_a_limit_is_refused(void **state)
 {
     static char names[KV_KEY_MAX_BYTES + 1];
     struct world *w = *state;
-    struct kv_key reads[KV_TXN_KEYS_MAX + 1];
-    struct kv_txn_write writes[KV_TXN_KEYS_MAX];
-    for (uint32_t i = 0; i <= KV_TXN_KEYS_MAX; i++)
-        reads[i] = (struct kv_key){names, i + 1};
-    for (uint32_t i = 0; i < KV_TXN_KEYS_MAX; i++)
-        writes[i] = (struct kv_txn_write){.key = reads[i], .value = names, .value_len = 1u << 20};
-    expect_refusal(w, &(struct kv_txn){.reads = reads, .read_count = KV_TXN_KEYS_MAX + 1}, KV_E_TOO_LARGE,
-                   "more than 100 keys");
+    static uint32_t numbers[KV_TXN_LARGE_KEYS_MAX];
+    static struct kv_key reads[KV_TXN_LARGE_KEYS_MAX];
+    static struct kv_txn_write writes[KV_TXN_WRITES_MAX + 1];
+    struct kv_txn widest = {
+        .reads = reads, .read_count = KV_TXN_LARGE_KEYS_MAX, .writes = writes, .write_count = 1};
+    for (uint32_t i = 0; i < KV_TXN_LARGE_KEYS_MAX; i++) {
+        numbers[i] = i;
+        reads[i] = (struct kv_key){&numbers[i], sizeof *numbers};
+    }
+    for (uint32_t i = 0; i < 1000; i++)
+        writes[i] = (struct kv_txn_write){.key = {names, i + 1}, .value = names, .value_len = 1u << 20};
+    expect_refusal(w, &widest, KV_E_TOO_LARGE, "has 10001 keys; the limit is 10000");
+    for (uint32_t i = 0; i < KV_TXN_LARGE_KEYS_MAX; i++)
+        reads[i] = (struct kv_key){names, 2000};
+    expect_refusal(w, &widest, KV_E_TOO_LARGE, "the keys of the transaction have 20000001 bytes");
+    expect_refusal(w, &(struct kv_txn){.writes = writes, .write_count = KV_TXN_WRITES_MAX + 1},
+                   KV_E_TOO_LARGE, "writes 5001 keys; the limit is 5000");
+    expect_refusal(w, &(struct kv_txn){.writes = writes, .write_count = 1000}, KV_E_TOO_LARGE,
+                   "have 500500 bytes; for that many keys the limit is 387484");
     expect_refusal(w, &(struct kv_txn){.reads = reads, .read_count = UINT32_MAX}, KV_E_TOO_LARGE,
-                   "1000 of each");
+                   "10000 of each");
     expect_refusal(w, &(struct kv_txn){.reads = &(struct kv_key){names, sizeof names}, .read_count = 1},
                    KV_E_TOO_LARGE, "a key has 4097 bytes");
     expect_refusal(w, &(struct kv_txn){.writes = writes, .write_count = KV_TXN_KEYS_MAX}, KV_E_TOO_LARGE,

@@ -86,10 +86,12 @@ static void damaged_payloads_are_refused_or_stay_within_bounds(void **state)
 static void a_commit_record_is_limited(void **state)
 {
     struct buf record = {0};
-    for (uint32_t count = 1; count <= LOCK_KEYS_MAX; count++) {
-        struct lock_secondary secondary = {bytes_str("key"), {count, 1}};
+    static const char name[500];
+    for (uint32_t count = 1; record.len <= LOCK_SECONDARIES_MAX_BYTES; count++) {
+        struct lock_secondary secondary = {bytes_of(name, sizeof name), {count, 1}};
         assert_int_equal(lock_secondary_append(&record, secondary), KV_OK);
-        assert_int_equal(lock_secondaries_valid(buf_bytes(&record)), count < LOCK_KEYS_MAX);
+        assert_int_equal(lock_secondaries_valid(buf_bytes(&record)), record.len <= 407484);
+        assert_int_equal(lock_secondaries_are_long(buf_bytes(&record)), count >= 100);
         assert_false(lock_secondaries_valid(bytes_of(record.data, record.len - 1)));
     }
     buf_deinit(&record);

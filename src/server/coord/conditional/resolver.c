@@ -2,7 +2,9 @@
 
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "base/mutant.h"
+#include "base/number.h"
 #include "server/coord/conditional/contest.h"
 #include "server/coord/coord.h"
 #include "kv_error.h"
@@ -15,16 +17,34 @@
 
 #define SWEEP_TIMEOUT_US 5000000u
 
+/* A window of a long record keeps the other coordinators busy, so they get this much longer for each of its locks. */
+#define WINDOW_PATIENCE_US UINT64_C(5000)
+
+/* After a failure, a long record is kept for this time, so that the waiters do not fetch it and walk through it without pause. */
+#define LINGER_US UINT64_C(2000000)
+
+/* A window takes at most this fraction of a node's contests. */
+#define WINDOW_DIVISOR     8u
+#define STAGE_REQUESTS_MAX (CONTESTS_MAX / WINDOW_DIVISOR + 1)
+
 /* The id of a request is the serial of its stage, followed by its index within the stage. */
-#define INDEX_BITS 7u
-_Static_assert(LOCK_KEYS_MAX <= 1u << INDEX_BITS, "every request of a stage has an index");
+#define INDEX_BITS 8u
+_Static_assert(STAGE_REQUESTS_MAX <= 1u << INDEX_BITS, "every request of a stage has an index");
 
 enum stage {
-    STAGE_ABORT,             /* Aborts the transaction unless it has committed. */
-    STAGE_APPLY_SECONDARIES, /* Applies every lock in the commit record. */
+    STAGE_FOLLOW, /* Waits for the ABORT of another resolution, which may bring the commit record. */
+    STAGE_ABORT,  /* Aborts the transaction unless it has committed. */
+    STAGE_APPLY_SECONDARIES, /* Applies the next window of the commit record. */
     STAGE_APPLY_PRIMARY,
     STAGE_APPLY_OWN, /* Applies only the lock that was met, because another resolution applies the rest. */
     STAGE_DISCARD_OWN,
+    STAGE_FAILED,
+};
+
+/* The progress through a commit record. */
+struct walk {
+    struct bytes rest, after_window; /* The entries from the current window on, and those behind it. */
+    bool has_gaps;                   /* A window has failed, so the primary lock must stay. */
 };
 
 struct resolution {
@@ -33,13 +53,14 @@ struct resolution {
         primary;     /* The lock that was met, and its primary lock. They may be the same. */
     uint64_t holder; /* The origin of the client. */
     struct blob *record;
+    struct walk walk;
     enum stage stage;
     uint64_t serial; /* Zero while the stage's requests have not been sent. */
     uint64_t due_us;
     uint64_t round_trip_us;
     bool local; /* Another coordinator has failed, so this node coordinates the remaining requests. */
-    bool answered[LOCK_KEYS_MAX];
-    uint32_t sent, unanswered;
+    bool answered[STAGE_REQUESTS_MAX];
+    uint32_t sent, unanswered, failed;
     uint8_t keys[];
 };
 
@@ -71,6 +92,43 @@ static void schedule(struct resolver *r, const struct step *at, struct resolutio
     job->due_us = r->due_us = at->now.mono_us;
 }
 
+static bool is_sibling(const struct resolution *a, const struct resolution *b)
+{
+    return a != b && stamp_cmp(a->primary.id, b->primary.id) == 0 && bytes_eq(a->primary.key, b->primary.key);
+}
+
+static bool has_sibling_in(const struct resolver *r, const struct resolution *job, enum stage stage)
+{
+    list_each (it, &r->resolutions) {
+        const struct resolution *other = container_of(it, struct resolution, link);
+        if (other->stage == stage && is_sibling(job, other))
+            return true;
+    }
+    return false;
+}
+
+static struct blob *record_of_sibling(const struct resolver *r, const struct resolution *job)
+{
+    list_each (it, &r->resolutions) {
+        const struct resolution *other = container_of(it, struct resolution, link);
+        if (other->record && is_sibling(job, other))
+            return other->record;
+    }
+    return NULL;
+}
+
+static void wake_followers(struct resolver *r, const struct step *at, const struct resolution *job,
+                           enum stage stage)
+{
+    list_each (it, &r->resolutions) {
+        struct resolution *other = container_of(it, struct resolution, link);
+        if (other->stage == STAGE_FOLLOW && is_sibling(job, other)) {
+            other->local = job->local;
+            schedule(r, at, other, stage);
+        }
+    }
+}
+
 void resolver_start(struct resolver *r, const struct step *at, const struct contest *c,
                     const struct lock *lock)
 {
@@ -93,7 +151,10 @@ void resolver_start(struct resolver *r, const struct step *at, const struct cont
     }
     list_push_front(&r->resolutions, &job->link);
     r->count++;
-    schedule(r, at, job, STAGE_ABORT);
+    job->stage = STAGE_FOLLOW;
+    job->due_us = UINT64_MAX;
+    if (!has_sibling_in(r, job, STAGE_ABORT))
+        schedule(r, at, job, STAGE_ABORT);
 }
 
 /* Clients use the first live replica, so that is where the key's waiters are. */
@@ -140,51 +201,6 @@ static void send_request(struct updates *u, const struct step *at, struct resolu
         outbox_send(at->out, to_peer(coordinator), MSG_REQUEST, m.id)->request = m.request;
 }
 
-static void send_stage(struct updates *u, const struct step *at, struct resolution *job)
-{
-    job->serial = ++u->resolver.serial;
-    job->sent = job->unanswered = 0;
-    job->due_us = UINT64_MAX;
-    if (job->stage != STAGE_APPLY_SECONDARIES) {
-        bool at_primary = job->stage == STAGE_ABORT || job->stage == STAGE_APPLY_PRIMARY;
-        send_request(u, at, job, at_primary ? job->primary : job->own);
-        return;
-    }
-    struct bytes record = blob_bytes(job->record);
-    struct lock_secondary secondary;
-    while (lock_secondary_take(&record, &secondary))
-        send_request(u, at, job, secondary);
-}
-
-static void give_up(struct updates *u, struct resolution *job)
-{
-    struct contest *c = contest_find(u, key_token(job->own.key), job->own.key);
-    if (c && stamp_cmp(c->blocker.id, job->own.id) == 0)
-        c->blocker.stuck = true;
-    drop(&u->resolver, job);
-}
-
-void resolver_tick(struct updates *u, const struct step *at)
-{
-    struct resolver *r = &u->resolver;
-    if (r->due_us > at->now.mono_us)
-        return;
-    r->due_us = UINT64_MAX;
-    list_each_safe (it, &r->resolutions) {
-        struct resolution *job = container_of(it, struct resolution, link);
-        if (job->due_us <= at->now.mono_us && outbox_room(at->out) > OUT_MAX / 2) {
-            bool has_failed = job->serial != 0;
-            if (has_failed && job->local) {
-                give_up(u, job);
-                continue;
-            }
-            job->local |= has_failed;
-            send_stage(u, at, job);
-        }
-        r->due_us = job->due_us < r->due_us ? job->due_us : r->due_us;
-    }
-}
-
 static bool met_primary(const struct resolution *job)
 {
     return stamp_cmp(job->own.id, job->primary.id) == 0;
@@ -199,49 +215,141 @@ static bool is_recorded(struct bytes record, struct stamp id)
     return false;
 }
 
-static bool is_being_applied(const struct resolver *r, struct stamp primary_id)
+/* The lock that was met has waiters, so it does not wait for its turn in the record. */
+static void send_window(struct updates *u, const struct step *at, struct resolution *job)
 {
-    list_each (it, &r->resolutions) {
-        const struct resolution *job = container_of(it, struct resolution, link);
-        if (job->stage == STAGE_APPLY_SECONDARIES && stamp_cmp(job->primary.id, primary_id) == 0)
-            return true;
-    }
-    return false;
+    uint64_t window = max_u64(u->contests_max / WINDOW_DIVISOR, 1);
+    struct walk *walk = &job->walk;
+    struct lock_secondary secondary;
+    walk->after_window = walk->rest;
+    while (job->sent < window && lock_secondary_take(&walk->after_window, &secondary))
+        send_request(u, at, job, secondary);
+    if (walk->after_window.len && !met_primary(job))
+        send_request(u, at, job, job->own);
+    if (lock_secondaries_are_long(blob_bytes(job->record)))
+        job->due_us += job->sent * WINDOW_PATIENCE_US;
 }
 
-/* A lock that the record does not list was taken by a late duplicate of a LOCK, and is no part of the transaction. */
+static void send_stage(struct updates *u, const struct step *at, struct resolution *job)
+{
+    bool at_primary = job->stage == STAGE_ABORT || job->stage == STAGE_APPLY_PRIMARY;
+    KV_ASSERT(job->stage != STAGE_FOLLOW && job->stage != STAGE_FAILED);
+    job->serial = ++u->resolver.serial;
+    job->sent = job->unanswered = job->failed = 0;
+    job->due_us = UINT64_MAX;
+    if (job->stage == STAGE_APPLY_SECONDARIES)
+        send_window(u, at, job);
+    else
+        send_request(u, at, job, at_primary ? job->primary : job->own);
+}
+
+static void mark_stuck(struct updates *u, const struct resolution *job)
+{
+    struct contest *c = contest_find(u, key_token(job->own.key), job->own.key);
+    if (c && stamp_cmp(c->blocker.id, job->own.id) == 0)
+        c->blocker.stuck = true;
+}
+
+static void end_window(struct resolver *r, const struct step *at, struct resolution *job)
+{
+    job->walk.rest = job->walk.after_window;
+    MUTANT(txn_resolver_forgets_gaps, job->walk.has_gaps = false);
+    if (job->walk.rest.len) {
+        job->local = false;
+        schedule(r, at, job, STAGE_APPLY_SECONDARIES);
+    } else if (!job->walk.has_gaps) {
+        schedule(r, at, job, STAGE_APPLY_PRIMARY);
+    } else {
+        schedule(r, at, job, STAGE_FAILED);
+        job->due_us += lock_secondaries_are_long(blob_bytes(job->record)) ? LINGER_US : 0;
+    }
+}
+
+/* One key without a majority must not keep the keys behind it locked, so a walk goes on after a failure. */
+static void fail_stage(struct updates *u, const struct step *at, struct resolution *job)
+{
+    struct resolver *r = &u->resolver;
+    if (job->stage == STAGE_APPLY_SECONDARIES) {
+        mark_stuck(u, job);
+        job->walk.has_gaps = true;
+        end_window(r, at, job);
+        return;
+    }
+    if (job->stage == STAGE_ABORT)
+        wake_followers(r, at, job, STAGE_FAILED);
+    schedule(r, at, job, STAGE_FAILED);
+}
+
+/* A lock that the record does not list is a read lock, or was taken by a late duplicate of a LOCK. */
 static enum stage stage_after_commit(const struct resolver *r, const struct resolution *job)
 {
-    if (!met_primary(job) && !is_recorded(blob_bytes(job->record), job->own.id)) {
+    if (met_primary(job))
+        return job->record ? STAGE_APPLY_SECONDARIES : STAGE_APPLY_PRIMARY;
+    if (!is_recorded(blob_bytes(job->record), job->own.id)) {
         MUTANT(txn_resolver_applies_unrecorded, return STAGE_APPLY_OWN);
         return STAGE_DISCARD_OWN;
     }
-    if (!met_primary(job) && is_being_applied(r, job->primary.id))
-        return STAGE_APPLY_OWN;
-    return job->record ? STAGE_APPLY_SECONDARIES : STAGE_APPLY_PRIMARY;
+    bool is_walked = has_sibling_in(r, job, STAGE_APPLY_SECONDARIES) ||
+                     has_sibling_in(r, job, STAGE_APPLY_PRIMARY) || has_sibling_in(r, job, STAGE_FAILED);
+    return is_walked ? STAGE_APPLY_OWN : STAGE_APPLY_SECONDARIES;
 }
 
-/* If the primary lock is gone, either the transaction was aborted or all its recorded locks are already applied. */
-static void abort_answered(struct updates *u, const struct step *at, struct resolution *job,
-                           const struct msg_response *response)
+/* If the primary lock is gone, either the transaction was aborted or all its recorded locks are already applied. The followers
+ * then send their own ABORT, because their locks may be younger than this answer. */
+static void learn_outcome(struct updates *u, const struct step *at, struct resolution *job,
+                          enum lock_state state, struct blob *record)
 {
     struct resolver *r = &u->resolver;
     /* If another node removes the lock, no batch of this node notices that its holder is dead. */
     struct contest *c = contest_find(u, key_token(job->own.key), job->own.key);
     if (c)
         waiters_dismiss_client(u, at, c, job->holder);
-    u->counters.resolved_aborts += response->lock.state == LOCK_ABORTED;
-    if (response->lock.state != LOCK_COMMITTED) {
+    wake_followers(r, at, job, STAGE_ABORT);
+    u->counters.resolved_aborts += state == LOCK_ABORTED;
+    if (state != LOCK_COMMITTED) {
         if (met_primary(job))
             drop(r, job);
         else
             schedule(r, at, job, STAGE_DISCARD_OWN);
-    } else if (lock_secondaries_valid(blob_bytes(response->row.payload))) {
-        job->record = response->row.payload ? blob_ref(response->row.payload) : NULL;
+    } else if (lock_secondaries_valid(blob_bytes(record))) {
+        job->record = record ? blob_ref(record) : NULL;
+        job->walk.rest = blob_bytes(record);
         schedule(r, at, job, stage_after_commit(r, job));
     } else {
         drop(r, job);
     }
+}
+
+static void continue_resolution(struct updates *u, const struct step *at, struct resolution *job)
+{
+    struct blob *record = job->stage == STAGE_ABORT ? record_of_sibling(&u->resolver, job) : NULL;
+    bool has_failed = job->serial != 0;
+    if (record) {
+        learn_outcome(u, at, job, LOCK_COMMITTED, record);
+    } else if (job->stage == STAGE_FAILED) {
+        mark_stuck(u, job);
+        drop(&u->resolver, job);
+    } else if (has_failed && job->local) {
+        fail_stage(u, at, job);
+    } else {
+        job->local |= has_failed;
+        send_stage(u, at, job);
+    }
+}
+
+void resolver_tick(struct updates *u, const struct step *at)
+{
+    struct resolver *r = &u->resolver;
+    if (r->due_us > at->now.mono_us)
+        return;
+    list_each_safe (it, &r->resolutions) {
+        struct resolution *job = container_of(it, struct resolution, link);
+        if (job->due_us <= at->now.mono_us && outbox_room(at->out) > OUT_MAX / 2)
+            continue_resolution(u, at, job);
+    }
+    r->due_us = UINT64_MAX;
+    list_each (it, &r->resolutions)
+        r->due_us = min_u64(r->due_us, container_of(it, struct resolution, link)->due_us);
 }
 
 static struct resolution *resolution_of(const struct resolver *r, uint64_t serial)
@@ -264,17 +372,17 @@ void updates_resolver_answer(struct updates *u, const struct step *at, const str
     /* A faulty client can name a lock of the wrong kind. Such a request will never succeed, and must not block the key. */
     int status = m->response.status;
     bool is_final = (status == KV_E_CONDITION || status == KV_E_INVALID) && m->response.asked;
-    if (status != KV_OK && !is_final) {
-        job->due_us = r->due_us = at->now.mono_us; /* The stage fails as if it had timed out. */
-        return;
-    }
+    job->failed += status != KV_OK && !is_final;
     job->answered[index] = true;
-    if (--job->unanswered)
+    /* A failure ends a stage at once, unless further windows would pile up on its unanswered requests. */
+    if (--job->unanswered && (!job->failed || job->walk.after_window.len))
         return;
-    if (job->stage == STAGE_ABORT) {
-        abort_answered(u, at, job, &m->response);
+    if (job->failed) {
+        job->due_us = r->due_us = at->now.mono_us; /* The stage fails as if it had timed out. */
+    } else if (job->stage == STAGE_ABORT) {
+        learn_outcome(u, at, job, m->response.lock.state, m->response.row.payload);
     } else if (job->stage == STAGE_APPLY_SECONDARIES) {
-        schedule(r, at, job, STAGE_APPLY_PRIMARY);
+        end_window(r, at, job);
     } else {
         u->counters.resolved_commits += m->response.lock.state == LOCK_COMMITTED;
         drop(r, job);

@@ -4,6 +4,9 @@
  * the transaction has committed. For a committed transaction, it then applies the locks in the commit record, and the
  * primary lock last. In every other case it discards the lock that it was started for.
  *
+ * A long commit record is applied one window of locks at a time. A node's resolutions of one transaction share the record, and
+ * only one of them walks through it.
+ *
  * Each request is safe at any time, so several resolvers and the client may run at once. A resolution that fails is
  * dropped, and the next waiter or sweep that meets the lock starts another. */
 #ifndef COORD_RESOLVER_H

@@ -8,17 +8,11 @@
  * add up their delays. */
 #include <stdlib.h>
 
-#include "base/backoff.h"
 #include "server/coord/conditional/contest.h"
 #include "kv_error.h"
 
 #define POLL_US          UINT64_C(50000)
 #define POLL_ROUND_TRIPS 4u
-
-/* A live client needs about four round trips between replicas from its first lock to its commit. */
-#define GRACE_US          UINT64_C(500000)
-#define GRACE_ROUND_TRIPS 8u
-#define GRACE_DOUBLINGS   3u
 
 #define REPLY_MARGIN_US UINT64_C(100000)
 
@@ -57,8 +51,7 @@ static bool is_overdue(struct contest *c, const struct step *at, const struct lo
 {
     if (stamp_cmp(c->blocker.id, lock->id) != 0)
         c->blocker = (struct blocker){.id = lock->id, .seen_us = at->now.mono_us};
-    uint64_t first_us = GRACE_US + GRACE_ROUND_TRIPS * c->round_trip_us;
-    uint64_t grace_us = backoff_delay(first_us, lock->retries, first_us << GRACE_DOUBLINGS);
+    uint64_t grace_us = lock_grace_us(lock, c->round_trip_us);
     return at->now.mono_us - c->blocker.seen_us >= grace_us ||
            (at->hlc > lock->acquired_hlc && at->hlc - lock->acquired_hlc >= hlc_from_ms(grace_us / 1000));
 }

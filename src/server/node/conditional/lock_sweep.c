@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/number.h"
 #include "server/node/internal.h"
 
 #define NOT_IN_BATCH UINT32_MAX
@@ -94,9 +95,9 @@ static bool is_hint(const struct node *n, const struct stored_lock *lock)
     return !n->ring || rank_among_replicas(n, key_of(lock)) >= n->ring->homes;
 }
 
-static void schedule(struct node *n, struct stored_lock *lock)
+static void schedule(struct node *n, struct stored_lock *lock, uint64_t after_us)
 {
-    uint64_t wait_us = LOCK_SWEEP_AFTER_US + rank_among_replicas(n, key_of(lock)) * LOCK_SWEEP_STAGGER_US;
+    uint64_t wait_us = after_us + rank_among_replicas(n, key_of(lock)) * LOCK_SWEEP_STAGGER_US;
     leave_batch(&n->lock_sweep, lock);
     int rc = heap_set(&n->lock_sweep.timers, &lock->timer, n->now.mono_us + wait_us);
     KV_ASSERT(rc == KV_OK); /* add() has reserved the room. */
@@ -150,7 +151,7 @@ void lock_sweep_note(struct node *n, struct bytes key, const struct row *row, st
     lock->guarded = row_is_guarded(row);
     lock->acquired_hlc = decoded ? wrapped.lock.acquired_hlc : row->stamp.hlc;
     lock->unconfirmed = decoded && hlc_is_older(row->stamp.hlc, hlc_now(n), LOCK_SWEEP_AFTER_US / 1000);
-    schedule(n, lock);
+    schedule(n, lock, max_u64(LOCK_SWEEP_AFTER_US, decoded ? lock_grace_us(&wrapped.lock, 0) : 0));
 }
 
 bool lock_sweep_has(const struct lock_sweep *sweep, uint64_t token)
@@ -193,12 +194,16 @@ struct lock_census lock_sweep_census(const struct node *n)
 static void look_up(struct node *n)
 {
     struct lock_sweep *sweep = &n->lock_sweep;
+    if (n->updates && !updates_have_spare_room(n->updates)) {
+        sweep->paused_until_us = n->now.mono_us + LOCK_SWEEP_PAUSE_US;
+        return;
+    }
     struct bytes *keys = arena_alloc(&n->out->arena, LOCK_SWEEP_BATCH * sizeof *keys);
     while (sweep->batch_count < LOCK_SWEEP_BATCH && heap_deadline(&sweep->timers) <= n->now.mono_us) {
         struct stored_lock *lock = container_of(heap_first(&sweep->timers), struct stored_lock, timer);
         struct bytes key = arena_copy(&n->out->arena, key_of(lock));
         if (!keys || !key.len) {
-            schedule(n, lock);
+            schedule(n, lock, LOCK_SWEEP_AFTER_US);
             continue;
         }
         heap_remove(&sweep->timers, &lock->timer);
@@ -226,7 +231,7 @@ static void looked_up(struct node *n, const struct event *in)
             continue;
         }
         lock->unconfirmed = lock->unconfirmed && !answered;
-        schedule(n, lock);
+        schedule(n, lock, LOCK_SWEEP_AFTER_US);
         if (n->stopping || !node_serving(n) || is_hint(n, lock) || outbox_room(n->out) < OUT_MAX / 2)
             continue;
         sweep->swept++;
@@ -308,7 +313,8 @@ uint64_t lock_sweep_deadline_us(const struct node *n)
     const struct lock_sweep *sweep = &n->lock_sweep;
     if (!n->self || n->stopping)
         return UINT64_MAX;
-    uint64_t look_up_us = sweep->batch_count ? UINT64_MAX : heap_deadline(&sweep->timers);
+    uint64_t look_up_us =
+        sweep->batch_count ? UINT64_MAX : max_u64(heap_deadline(&sweep->timers), sweep->paused_until_us);
     uint64_t search_us = sweep->search.state == LOCK_SEARCH_DUE ? sweep->search.due_us : UINT64_MAX;
     return look_up_us < search_us ? look_up_us : search_us;
 }

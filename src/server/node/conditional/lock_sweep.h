@@ -3,7 +3,7 @@
  * A node notes each locked row that it writes, and forgets it when a later row of the key arrives. A lock that is still
  * noted after LOCK_SWEEP_AFTER_US is looked up in the store, because the row may have lost to a newer one or have been
  * handed to another node. Each replica waits longer than the one before it in the preference list, so normally only the
- * first one acts.
+ * first one acts. A large transaction leaves thousands of locks, so the sweep pauses while the proposer is busy.
  *
  * The first locked row sets a persistent mark. Only a node with that mark searches its store for locks after a restart. */
 #ifndef NODE_CONDITIONAL_LOCK_SWEEP_H
@@ -17,6 +17,7 @@
 
 #define LOCK_SWEEP_AFTER_US   UINT64_C(5000000) /* Also the time between two attempts on one lock. */
 #define LOCK_SWEEP_STAGGER_US UINT64_C(2000000)
+#define LOCK_SWEEP_PAUSE_US   UINT64_C(20000)
 #define LOCK_SWEEP_BATCH      64u
 
 struct node;
@@ -41,6 +42,7 @@ struct lock_sweep {
     /* The locks that are being looked up. An entry becomes NULL if its key is written meanwhile. */
     struct stored_lock *batch[LOCK_SWEEP_BATCH];
     uint32_t batch_count;
+    uint64_t paused_until_us;
     enum lock_mark mark;
     struct lock_search search;
     uint64_t swept; /* How often a lock was passed to the resolver. */

@@ -1,0 +1,72 @@
+#!/usr/bin/env bash
+# Transactions of the largest size: 10,000 keys, of which 5,000 are written, with names that fill the commit record.
+# modes: release
+# shellcheck disable=SC2154 # lib.sh sets out, err and status
+# shellcheck disable=SC2317 # The helpers of lib.sh call the functions.
+# shellcheck source-path=SCRIPTDIR source=../lib.sh
+. "$(dirname "$0")/../lib.sh"
+# shellcheck source-path=SCRIPTDIR source=../release.sh
+. "$(dirname "$0")/../release.sh"
+
+up spare --nodes 1 --replicas 1 --sync none
+up large --nodes 5 --sync none
+WRITTEN=w/%059.0f
+FIRST=$(seq -f $WRITTEN 1 1) LAST=$(seq -f $WRITTEN 5000 5000)
+
+# largest VALUE [OPTION...]
+largest() { { seq -f "put $WRITTEN $1" 5000 && seq -f 'if r/%.0f absent' 5000; } | kvcli --timeout 60000 txn "${@:2}" -; }
+tally() { kvcli dump w/ | cut -f2 | sort | uniq -c | xargs; }
+no_locks() { [ "$(for i in 1 2 3 4 5; do stat_of $i locks_held; done | add_up)" = 0 ]; }
+restored() (
+    use spare
+    kvcli restore --replace "$TMP/$1" >/dev/null && tally
+)
+
+soon "transactions are available" 30 kvcli txn put a 1 put b 1
+exits "a name that is one byte longer is refused" 6 'for that many keys the limit is 307484' \
+    kvcli txn - < <(seq -f "put ${WRITTEN}x 1" 5000)
+exits "so is one more key" 6 'has 10001 keys; the limit is 10000' kvcli txn - < <(seq -f 'get r/%.0f' 10000 && echo put a 2)
+matches "HTTP takes a large transaction" '"outcome":"committed"' \
+    "$(curl -sS "localhost:$(http_port 1)/txn" --data-binary @- <<<"{\"writes\":[$(seq -s, -f '{"key":"h/%.0f","value":"1"}' 1100)]}")"
+
+neighbour() { until [ -e "$TMP/stop" ]; do kvcli add neighbour 1 2>&1 || echo failed; sleep 0.2; done; }
+start_job neighbour >"$TMP/neighbour"
+neighbour_job=$job
+exits "the largest transaction commits" 0 '^$' largest 1
+equals "with all its writes" "5000 1" "$(tally)"
+
+exits "a client dies before its commit" 4 abandoned largest 2 --crash-after locks
+soon "the nodes remove its locks" 60 no_locks
+equals "and write nothing" "5000 1" "$(tally)"
+
+exits "a client dies after its commit" 4 abandoned largest 3 --crash-after commit
+must cluster kill 2
+soon_exits "a rival sees the write, although a node has died too" 0 '^3$' kvcli --timeout 60000 get --strict "$LAST"
+must cluster start 2
+soon "the nodes finish the transaction" 60 no_locks
+equals "with all its writes" "5000 3" "$(tally)"
+touch "$TMP/stop"
+wait "$neighbour_job"
+equals "requests on another key have succeeded throughout" '' "$(grep -v '^[0-9]*$' "$TMP/neighbour")"
+
+# ---- backups ----
+
+use_release "backups beside a large transaction" previous kvcli
+
+# The abandoned locks hold both backups in their last step, with the lock logs open, while the large transaction commits.
+hold_backups() { run kvcli txn --crash-after locks - < <(echo put held 1 && seq -f 'if r/%.0f absent' 4001); }
+must cluster wait alive 2
+hold_backups
+start_job kvcli --json backup "$TMP/new" >"$TMP/new.json" 2>&1
+new=$job
+start_job "$OLD/kvcli" --json --timeout "$DEADLINE_MS" backup "$TMP/old" >"$TMP/old.json" 2>&1
+exits "it commits beside two backups" 4 abandoned largest 4 --crash-after writes
+exits "a released client reads the key that has the commit record" 0 '^[34]$' "$OLD/kvcli" --timeout "$DEADLINE_MS" get "$FIRST"
+wait "$new" "$job"
+matches "today's backup is consistent" '"consistent":true' "$(cat "$TMP/new.json")"
+matches "and has all of the transaction or none" '^5000 [34]$' "$(restored new)"
+note "$(cat "$TMP/old.json")"
+matches "a released backup claims no consistency that it lacks" '^("consistent":false|5000 [34])$' \
+    "$(grep -o '"consistent":false' "$TMP/old.json" || restored old)"
+
+done_testing
