@@ -44,20 +44,21 @@ static void on_ring(const struct kv_ring *r, void *arg)
     }
 }
 
-static const char *name_of(const struct fault_run *f, uint32_t id)
-{
-    for (uint32_t i = 0; i < f->count; i++)
-        if (f->ids[i] == id)
-            return f->names[i];
-    return "any";
-}
-
+/* A replacement comes after the dead member whose name it shares. */
 static uint32_t id_of(const struct fault_run *f, const char *name)
 {
-    for (uint32_t i = 0; i < f->count; i++)
+    for (uint32_t i = f->count; i-- > 0;)
         if (strcmp(f->names[i], name) == 0)
             return f->ids[i];
     return 0;
+}
+
+static const char *name_of(const struct fault_run *f, uint32_t id)
+{
+    for (uint32_t i = 0; i < f->count; i++)
+        if (f->ids[i] == id && id_of(f, f->names[i]) == id)
+            return f->names[i];
+    return id ? "a former member" : "any";
 }
 
 static void print_rule(const struct fault_run *f, const struct kv_fault *rule)

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/list.h"
+#include "client/datacenters.h"
 #include "cmd/kvcli/admin/change_run.h"
 #include "cmd/kvcli/suggest.h"
 #include "report/datacenters.h"
@@ -26,9 +27,10 @@ struct factors {
 struct factor_run {
     struct change_run run;
     struct kv_datacenter_change change;
-    struct replication wanted; /* For KV_SET_REPLICATION. */
-    struct factors first;      /* Before the request. */
-    struct factors last;       /* At the latest look. */
+    struct replication wanted;     /* For KV_SET_REPLICATION. */
+    struct factors first;          /* Before the request. */
+    struct factors last;           /* At the latest look. */
+    char name[NAME_MAX_BYTES + 1]; /* Holds `change.name` if the user typed a former name. */
 
     char no_majority
         [384]; /* The advice if too few members could be reached for a retirement; otherwise empty. */
@@ -109,7 +111,10 @@ static void print_list(const struct kv_datacenters *all)
     printf("%-12s %7s %8s %6s  %s\n", "datacenter", "members", "replicas", "target", "state");
     for (uint32_t i = 0; i < all->count; i++) {
         const struct kv_datacenter *d = &all->list[i];
-        printf("%-12s %7u %8u %6u  %s\n", d->name, d->members, d->replicas, d->target, state_of(d));
+        printf("%-12s %7u %8u %6u  %s", d->name, d->members, d->replicas, d->target, state_of(d));
+        if (*client_datacenter_former_name(all, i))
+            printf(" (formerly %s)", client_datacenter_former_name(all, i));
+        putchar('\n');
     }
 }
 
@@ -321,13 +326,32 @@ static void on_answer(const struct kv_changed *changed, void *arg)
     change_run_answered(changed, &r->run);
 }
 
+/* A renaming that is repeated keeps its words, because the nodes recognise it by them. */
+static void replace_former_name(struct factor_run *r, const char *former, const char *name)
+{
+    for (uint32_t i = 0; i < r->wanted.count; i++)
+        if (strcmp(r->wanted.factors[i].name, former) == 0)
+            (void)snprintf(r->wanted.factors[i].name, sizeof r->wanted.factors[i].name, "%s", name);
+    bool repeated = r->change.new_name && strcmp(r->change.new_name, name) == 0;
+    if (r->change.name && strcmp(r->change.name, former) == 0 && !repeated) {
+        (void)snprintf(r->name, sizeof r->name, "%s", name);
+        r->change.name = r->name;
+    }
+}
+
 static void on_first_ring(const struct kv_ring *ring, void *arg)
 {
     struct factor_run *r = arg;
-    if (ring->status == KV_OK)
-        r->first = factors_of(ring->datacenters);
-    else
+    if (ring->status != KV_OK) {
         r->run.exit = cli_fail_status(r->run.cli, ring->status, ring->message);
+        return;
+    }
+    r->first = factors_of(ring->datacenters);
+    for (uint32_t i = 0; i < ring->datacenters->count; i++) {
+        const char *former = client_datacenter_former_name(ring->datacenters, i);
+        if (*former && !datacenter_named(ring->datacenters, former))
+            replace_former_name(r, former, ring->datacenters->list[i].name);
+    }
 }
 
 /* Reads the present factors. */
