@@ -22,7 +22,8 @@ Cluster:
                 cluster is ready; in a source tree, build first
   down          stop the cluster gracefully and keep its data
   clean         stop the cluster and delete its data
-  status        show each node's pid, address, state, partitions and keys
+  status        show each node's pid, address, state, partitions and keys,
+                the health of the data, and the command to type next
   logs I        follow the log of node I
   env           print the cluster's shell variables: PATH, KV_NODES, KV_CLUSTER,
                 KV_DNS (node I serves DNS on port KV_DNS + I) and, with TLS,
@@ -57,9 +58,10 @@ Scaling:
                 add a node, or N nodes; --no-wait returns before rebalancing
                 has finished. A new NAME creates an empty data centre. If the
                 cluster had none, its gateways use all nodes until they restart
-  remove I [--dead] [--force]
-                remove a node from the ring and stop it. Use --dead if the node
-                is down, and --force to go below the replication factor
+  remove I... [--dead] [--force]
+                remove nodes from the ring and stop them. Use --dead if they
+                are down or paused, and name all dead nodes at once. Use
+                --force to go below the replication factor
 
 TLS:
   certs         create certificates and gateway users (see certs --help);
@@ -89,7 +91,8 @@ Options of up:
   --slow               detect failures $SLOW_MOTION times more slowly, for demonstrations
   --base-port P|auto   node I listens on port P + I (default: \$KV_BASE_PORT or
                        7600); auto searches for free ports in steps of 400
-  --bin DIR            use the programs in DIR, do not build (default: \$KV_BIN)
+  --bin DIR            use the programs in DIR, do not build (default: \$KV_BIN,
+                       or else the cluster's previous DIR; '' forgets that)
 
 Options of every command:
   --dir DIR            directory for data, logs and pids (default: .cluster)
@@ -113,6 +116,7 @@ EOF
 die() { printf '%s: %s\n' "$NAME" "$*" >&2; exit 1; }
 wrong() { printf '%s: %s\nTry: %s --help\n' "$NAME" "$*" "$ME" >&2; exit 2; }
 say() { printf '%s\n' "$*"; }
+names() { echo "${@/#/n}"; }
 
 # include/kv.h defines the version. An installation may lack the headers, so there kvd reports it.
 version() {
@@ -213,15 +217,19 @@ DEPARTED= # Nodes that have left through kvcli and are not in GONE yet. It is fo
 CUT= # "1,2/3,4,5": how the network is partitioned
 SITES= # The data centre of each node, in the order of the node numbers; empty in a cluster without data centres.
 CUT_SITES= # "eu/us", if CUT separates whole data centres.
+KEEP_BIN= # yes if the user chose BIN, so that the next `up` does not build.
 GATES=yes # no: it is beside another one, whose page shows it
 CLUSTER=gureum # its name, which clients and nodes check
 
+# Other commands and the web page may read the file at any moment.
 conf_save() {
+    local new=$DIR/cluster.conf.$$
     mkdir -p "$DIR"
-    printf 'NODES=%s\nFOUNDERS=%s\nGONE=%q\nREPLICAS=%s\nTOPOLOGY=%s\nSYNC=%s\nSLOW=%s\nSECURE=%s\nBASE=%s\nBIN=%q\nCUT=%q\nGATES=%s\nCLUSTER=%s\n' \
-        "$NODES" "${FOUNDERS:=$NODES}" "$GONE" "$REPLICAS" "$TOPOLOGY" "$SYNC" "$SLOW" "$SECURE" "$BASE" "$BIN" "$CUT" "$GATES" "$CLUSTER" >"$DIR/cluster.conf"
+    printf 'NODES=%s\nFOUNDERS=%s\nGONE=%q\nREPLICAS=%s\nTOPOLOGY=%s\nSYNC=%s\nSLOW=%s\nSECURE=%s\nBASE=%s\nBIN=%q\nCUT=%q\nGATES=%s\nCLUSTER=%s\nKEEP_BIN=%s\n' \
+        "$NODES" "${FOUNDERS:=$NODES}" "$GONE" "$REPLICAS" "$TOPOLOGY" "$SYNC" "$SLOW" "$SECURE" "$BASE" "$BIN" "$CUT" "$GATES" "$CLUSTER" "$KEEP_BIN" >"$new"
     [ -z "$SITES" ] || printf 'LATENCY=%s\nCUT_SITES=%q\nLOCAL_QUORUM=%s\nSITES=%q\n' \
-        "$LATENCY" "$CUT_SITES" "$LOCAL_QUORUM" "$SITES" >>"$DIR/cluster.conf"
+        "$LATENCY" "$CUT_SITES" "$LOCAL_QUORUM" "$SITES" >>"$new"
+    mv "$new" "$DIR/cluster.conf"
 }
 
 conf_load() {
@@ -262,8 +270,7 @@ other_addrs() {
 # Sets PID to that of running node I.
 find_pid() { find_process "$DIR/n$1/pid" "$DIR/n$1/data"; }
 
-pid_of() { find_pid "$1" && echo "$PID"; }
-
+awake() { find_pid "$1" && [ "$STATE" != T ]; }
 paused() { find_pid "$1" && find_state && [ "$STATE" = T ]; }
 
 running() {
@@ -271,20 +278,24 @@ running() {
     for i in $(nodes); do ! find_pid "$i" || echo "$i"; done
 }
 
-kvcli() {
-    set -- "$BIN/kvcli" ${REQUEST_MS:+--timeout="$REQUEST_MS"} "$@"
-    if [ "$SECURE" = yes ]; then KV_TLS_DIR=$DIR/keys/admin KV_KEYS=$DIR/keys/admin "$@"; else "$@"; fi
+exec_kvcli() {
+    [ "$SECURE" != yes ] || export KV_TLS_DIR=$DIR/keys/admin KV_KEYS=$DIR/keys/admin
+    exec "$BIN/kvcli" ${REQUEST_MS:+--timeout="$REQUEST_MS"} "$@"
 }
+kvcli() (exec_kvcli "$@")
 
 # ask I WORDS...: kvcli, of this node alone. What waits for a condition asks again.
-ask() { kvcli --timeout "${ASK_MS:-1000}" -n "$(addr "$1")" --via "$(addr "$1")" "${@:2}" 2>/dev/null; }
+ask() {
+    local at=127.0.0.1:$((BASE + $1))
+    kvcli --timeout "${ASK_MS:-1000}" -n "$at" --via "$at" "${@:2}" 2>/dev/null
+}
 
 # The running nodes that report on others: all of them in a ring, else the hub. A paused one says nothing.
 observers() {
     local i
     for i in $(nodes); do
         [ "$TOPOLOGY" = ring ] || [ "$i" = "$HUB" ] || continue
-        ! find_pid "$i" || ! find_state || [ "$STATE" = T ] || echo "$i"
+        ! awake "$i" || echo "$i"
     done
 }
 
@@ -302,53 +313,14 @@ observers() {
 . "$TOP/scripts/cluster/cluster-ring.sh"
 # shellcheck source-path=SCRIPTDIR source=cluster/cluster-sites.sh
 . "$TOP/scripts/cluster/cluster-sites.sh"
+# shellcheck source-path=SCRIPTDIR source=cluster/cluster-view.sh
+. "$TOP/scripts/cluster/cluster-view.sh"
+# shellcheck source-path=SCRIPTDIR source=cluster/cluster-network.sh
+. "$TOP/scripts/cluster/cluster-network.sh"
+# shellcheck source-path=SCRIPTDIR source=cluster/cluster-status.sh
+. "$TOP/scripts/cluster/cluster-status.sh"
 
 # ---- the rest ----
-
-# Keys that a node holds; "~" in front: it has written some since it counted them, or deletes what has moved away.
-keys_of() {
-    ask "$1" stats --tsv | awk -F'\t' '
-        $1 == "rows" { rows = $2 } $1 ~ /^rows_(uncounted|dropping)$/ { new += $2 } END { if (rows != "") print (new ? "~" : "") rows }'
-}
-
-cmd_status() {
-    local i pid state ring row table change health by='' about='' ASK_MS=$REQUEST_MS
-    table='' change='' health=''
-    for i in $(observers); do
-        table=$(ask "$i" status --tsv) || continue
-        by=$i
-        health=$(ask "$i" health 2>/dev/null || true)
-        change=$(ask "$i" status | grep -E '^(the ring changes|waits: |n[0-9]+ has taken over)' || true)
-        break
-    done
-    printf '%-6s %-8s %-18s %-10s %10s %10s%s\n' node pid address state partitions keys "${SITES:+  data centre}"
-    for i in $(nodes); do
-        row=$(awk -F'\t' -v n="n$i" '$1==n' <<<"$table" | tail -n 1)
-        state=$(cut -f5 <<<"$row")
-        ring=$(cut -f6 <<<"$row")
-        [ "$state" != alive ] || [ "${ring:-normal}" = normal ] || state=$ring
-        [ "$state" != left ] || state=stopped
-        keys=
-        if pid=$(pid_of "$i"); then
-            if paused "$i"; then state="paused"; else keys=$(keys_of "$i") || keys=; fi
-        else
-            pid=-
-            [ -n "$state" ] || state=down
-        fi
-        [[ $keys != "~"* ]] || about=yes
-        [ -n "$state" ] || [ -n "$(observers)" ] || state=unknown
-        printf '%-6s %-8s %-18s %-10s %10s %10s%s\n' "n$i" "$pid" "$(addr "$i")" "${state:-starting}" \
-            "$(cut -f7 <<<"$row")" "${keys:--}" "${SITES:+  $(site_of "$i")}"
-    done
-    [ -z "$health" ] || say "$health"
-    [ -z "$about" ] || say "~ marks a key count that is a few seconds old"
-    [ -z "$change" ] || say "$change"
-    [ "$SECURE" != open ] || say "TLS is optional: connections without a certificate are accepted until '$(line secure)' completes"
-    [ "$TOPOLOGY" = ring ] || say "topology $TOPOLOGY; the hub is n$HUB$([ -n "$(observers)" ] || echo ", which is down, so failures are not detected")"
-    [[ $(sites) != *' '* ]] || say "the delay between data centres is $LATENCY ms each way"
-    [ -z "$CUT" ] || say "the network is partitioned: $(cut_text)${by:+; states are shown as n$by sees them}"
-    [ -n "$(running)" ] || say "no node is running; start them with: $(line up)"
-}
 
 # signal NAME I...: to those that run; sets DONE to their names.
 signal() {
@@ -356,8 +328,7 @@ signal() {
     DONE=
     shift
     for i in "$@"; do
-        if find_pid "$i"; then
-            kill "-$sig" "$PID"
+        if find_pid "$i" && kill "-$sig" "$PID" 2>/dev/null; then
             signal_gates "$sig" "$i"
             DONE+="${DONE:+ }n$i"
         else
@@ -388,8 +359,10 @@ cmd_stop() {
     told stopped
 }
 
-cmd_start() {
-    local i started=() present=()
+# start_nodes I...: sets REFUSED to the nodes that turn out to have left the cluster.
+start_nodes() {
+    local i started=() present=() members=()
+    REFUSED=()
     keys_for "$@" || die "no node was started, because the certificates could not be created"
     for i in "$@"; do
         if paused "$i"; then
@@ -405,27 +378,32 @@ cmd_start() {
     restart_servers "${present[@]}"
     [ ${#started[@]} -gt 0 ] || return 0
     sleep 0.05
-    wait_until "the nodes to start" serving "${started[@]}"
-    [ -e "$DIR/founded" ] || [ "$(running | wc -l)" -lt "$(node_count)" ] || found
-    [ -z "$CUT" ] || cut_network "$CUT" 100
-    say "started$(printf ' n%s' "${started[@]}")"
+    wait_for_cluster "the nodes to start" serving "${started[@]}"
+    update_rules "${started[@]}"
+    [ -e "$DIR/founded" ] || [ -n "$CUT" ] || [ "$(running | wc -l)" -lt "$(node_count)" ] || found
+    for i in "${started[@]}"; do
+        if has_departed "$i"; then REFUSED+=("$i"); else members+=("$i"); fi
+    done
+    signal_gates TERM "${REFUSED[@]}"
+    [ ${#members[@]} = 0 ] || say "started $(names "${members[@]}")"
+}
+
+cmd_start() {
+    start_nodes "$@"
+    [ ${#REFUSED[@]} = 0 ] || die "$(names "${REFUSED[@]}") did not start, having left the cluster; '$(line add)' starts a new node"
 }
 
 cmd_wait() {
     local state=${ARGS[0]:-} i list
-    case $state in
-    alive) pattern=alive ;;
-    dead) pattern='dead|left' ;;
-    *) wrong "wait needs a state and nodes, for example: wait dead 2 3" ;;
-    esac
+    [[ $state = alive || $state = dead ]] || wrong "wait needs a state and nodes, for example: wait dead 2 3"
     [ ${#ARGS[@]} -ge 2 ] || wrong "wait $state needs at least one node, such as 2 or n2"
-    list=$(named_nodes "${ARGS[@]:1}") || exit 2
+    list=$(distinct_nodes "${ARGS[@]:1}") || exit 2
     for i in $list; do
         if [[ " $DEPARTED " == *" $i "* ]]; then
             [ "$state" = dead ] || die "n$i has left the cluster; '$(line add)' starts a new node"
             continue
         fi
-        wait_until "all nodes to see n$i as $state" seen_as "$i" "$pattern"
+        wait_for_cluster "all nodes to see n$i as $state" seen_as "$i" "$state"
     done
 }
 
@@ -433,13 +411,19 @@ cmd_wait() {
 with_nodes() {
     local f=$1 list
     [ ${#ARGS[@]} -gt 0 ] || wrong "$COMMAND needs at least one node, such as 2 or n2"
-    list=$(named_nodes "${ARGS[@]}") || exit 2
+    list=$(distinct_nodes "${ARGS[@]}") || exit 2
     # shellcheck disable=SC2086 # The list holds only numbers.
     "$f" $list
 }
 
+none_awake() {
+    local i
+    for i; do ! awake "$i" || return 1; done
+}
+
 cmd_pause() {
     signal STOP "$@"
+    wait_until "the nodes to freeze" none_awake "$@"
     told paused
 }
 
@@ -449,23 +433,36 @@ cmd_resume() {
         if find_pid "$i" && ! paused "$i"; then say "n$i is not paused"; else list+=("$i"); fi
     done
     signal CONT "${list[@]}"
+    signal_gates CONT "$@" # An interrupted command may have left a server paused without its node.
+    update_rules "${list[@]}"
     told resumed
+}
+
+# `secure` may have been interrupted in its second round.
+accepts_plain_text() {
+    local i
+    [ "$SECURE" = yes ] || return 0
+    for i in $(running); do ! { find_pid "$i" && grep -qszxF -e --accept-open "/proc/$PID/cmdline"; } || return 0; done
+    return 1
 }
 
 # Twice around: while some nodes have keys and others have none, those that have take both.
 cmd_secure() {
-    local i list
-    [ "$SECURE" != yes ] || die "this cluster already requires TLS"
+    local i list rounds=(open yes)
+    accepts_plain_text || die "this cluster already requires TLS"
+    [ "$SECURE" != yes ] || rounds=(yes) OPEN=''
+    [ -z "$CUT" ] || die "a rolling restart needs the whole network; first run: $(line heal)"
     mapfile -t list < <(running)
     [ ${#list[@]} = "$(node_count)" ] || die "all nodes must be running; start them with: $(line up)"
+    for i in "${list[@]}"; do ! paused "$i" || die "n$i is paused; resume it with: $(line resume "$i")"; done
     SECURE=open keys_for "${list[@]}" || die "nothing was changed, because the certificates could not be created"
-    for SECURE in open yes; do
+    for SECURE in "${rounds[@]}"; do
         [ "$SECURE" = open ] || end_gates TERM
         conf_save
         for i in "${list[@]}"; do
             cmd_stop "$i" >/dev/null
             cmd_start "$i" >/dev/null
-            wait_until "all nodes to see n$i as alive" seen_as "$i" alive
+            wait_for_cluster "all nodes to see n$i as alive" seen_as "$i" alive
             say "n$i $([ "$SECURE" = open ] && echo accepts || echo requires) TLS"
         done
         [ -z "$OPEN" ] || { say "clients can now use TLS: export KV_TLS_DIR=$(printf %q "$DIR/keys/admin")"$'\n'"when all of them do, require it with: $(line secure)"; return; }
@@ -477,12 +474,11 @@ cmd_down() {
     local list
     end_centre
     mapfile -t list < <(running)
-    [ ${#list[@]} -gt 0 ] || end_gates TERM
-    [ ${#list[@]} -gt 0 ] || { say "no node is running"; return; }
     cmd_stop "${list[@]}" >/dev/null
     end_gates TERM
     CUT='' CUT_SITES='' # the orders are gone with the processes
     conf_save
+    [ ${#list[@]} -gt 0 ] || { say "no node is running"; return; }
     say "stopped ${#list[@]} node$([ ${#list[@]} -eq 1 ] || echo s); data is kept in ${DIR#"$PWD"/}"
 }
 
@@ -495,6 +491,7 @@ cmd_clean() {
     end_gates KILL
     for ((i = 1; i <= NODES; i++)); do rm -rf "$(node_dir "$i")"; done
     rm -rf "$DIR/keys" "$DIR/n0"
+    rm -f "$DIR"/cluster.conf.[0-9]*
     rm -f "$DIR/cluster.conf" "$DIR/founded" "$DIR/upgrade-zones" "$DIR/centre.lock"
     rmdir "$DIR" 2>/dev/null || say "$DIR was not removed, because it contains other files"
     say "deleted"
@@ -502,8 +499,14 @@ cmd_clean() {
 
 # Ctrl-C would else end just the program that is asked at that moment.
 interrupted() {
-    printf '\n%s: interrupted; running nodes were not stopped\n' "$NAME" >&2
-    [ "$COMMAND" != up ] || [ ! -f "$DIR/cluster.conf" ] || printf "run '%s' again to start the rest\n" "$(line up)" >&2
+    local remains="running nodes were not stopped"
+    case $COMMAND in
+    up) [ ! -f "$DIR/cluster.conf" ] || remains+=$'\n'"run '$(line up)' again to start the rest" ;;
+    add | remove) remains+=$'\n'"a ring change that has begun continues; '$(line status)' shows it" ;;
+    partition | heal) remains="some links may be cut; repeat the command, or run: $(line heal)" ;;
+    kill | stop | start | pause | resume | down | secure) remains="$COMMAND may have reached only some nodes; repeat the command to finish it" ;;
+    esac
+    printf '\n%s: interrupted; %s\n' "$NAME" "$remains" >&2
     exit 130
 }
 
@@ -533,6 +536,9 @@ trap interrupted INT
 [ "$COMMAND" = up ] || for i in datacenters local-quorum; do [ -z "${GIVEN[$i]+given}" ] || wrong "--$i applies only to up"; done
 [ "$COMMAND" = up ] || [ -z "${GIVEN[latency]:-}" ] || wrong "--latency applies only to up; change it later with: $(line latency "$LATENCY")"
 [ "$COMMAND" = add ] || [ -z "${GIVEN[datacenter]+given}" ] || wrong "--datacenter applies only to add; up takes --datacenters eu:3,us:3"
+[ "$COMMAND" = up ] || for i in nodes replicas topology sync; do
+    [[ -z ${GIVEN[$i]:-} || $COMMAND/$i = add/nodes ]] || say "warning: $COMMAND ignores --$i, which is an option of up" >&2
+done
 case $COMMAND in
 up | down | clean | status | heal | secure | centre) [ ${#ARGS[@]} -eq 0 ] || wrong "$COMMAND takes no arguments, but got '${ARGS[0]}'" ;;
 esac
@@ -540,7 +546,7 @@ case $COMMAND in
 up) cmd_up ;;
 status | env | secure) conf_load; DIR=$(readlink -f "$DIR"); refresh_members; "cmd_$COMMAND" ;;
 down | clean | centre) conf_load; DIR=$(readlink -f "$DIR"); "cmd_$COMMAND" ;;
-kill | stop | start | pause | resume) conf_load; DIR=$(readlink -f "$DIR"); [[ ${ARGS[*]} =~ ^[n0-9\ ]*$ ]] || refresh_members; with_nodes "cmd_$COMMAND" ;;
+kill | stop | start | pause | resume) conf_load; DIR=$(readlink -f "$DIR"); [[ ${ARGS[*]} =~ ^[n0-9,\ ]*$ ]] || refresh_members; with_nodes "cmd_$COMMAND" ;;
 wait | partition | heal | latency | add | remove) conf_load; DIR=$(readlink -f "$DIR"); refresh_members; "cmd_$COMMAND" ;;
 logs)
     conf_load

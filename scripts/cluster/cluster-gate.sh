@@ -61,12 +61,13 @@ launch_page() {
         "${centre[@]}" ${KVGATE_ARGS:-}
 }
 
-# cut_dns GROUP PERCENT: the DNS servers beside these nodes reach no others, or all again.
+# cut_dns GROUP: the DNS servers beside these nodes reach no others.
 cut_dns() {
     local i all=''
     for i in ${1//,/ }; do all+=${all:+,}$(addr "$i"); done
     for i in ${1//,/ }; do
-        if [ "$2" = 0 ]; then rm -f "$DIR/n$i/reach"; else echo "$all" >"$DIR/n$i/reach.new" && mv "$DIR/n$i/reach.new" "$DIR/n$i/reach"; fi
+        mkdir -p "$DIR/n$i"
+        echo "$all" >"$DIR/n$i/reach.new" && mv "$DIR/n$i/reach.new" "$DIR/n$i/reach"
     done
 }
 
@@ -227,5 +228,6 @@ end_gates() {
     local all
     mapfile -t all < <(seq "${2:-0}" "$NODES")
     signal_gates "$1" "${all[@]}"
+    [ "$1" = KILL ] || signal_gates CONT "${all[@]}"
     wait_until "the gateways to stop" gates_gone "${all[@]}"
 }

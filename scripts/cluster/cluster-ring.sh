@@ -1,95 +1,68 @@
 # shellcheck shell=bash
-# The part of cluster.sh that cuts its network and changes its ring; sourced by it.
+# The part of cluster.sh that adds and removes nodes; sourced by it.
 
-# ---- the network ----
+# ---- following a ring change ----
 
-# cut_network GROUPS PERCENT: each node drops so much of what comes from other groups. Faults are in the nodes, so
-# that it needs no root; the orders come from outside and are not cut.
-cut_network() {
-    local a b group=() orders='' part n=0 senders
-    for part in ${1//\// }; do
-        n=$((n + 1))
-        for a in ${part//,/ }; do group[a]=$n; done
-        cut_dns "$part" "$2"
-    done
-    # The nodes read cuts between data centres from their link files.
-    [ -z "$CUT_SITES" ] || return 0
-    # The running nodes also hold rules against nodes that have stopped since the partition began.
-    if [ "$2" = 0 ]; then senders=$(nodes); else senders=$(running); fi
-    for a in $senders; do
-        for b in $(running); do
-            [ "${group[a]:-0}" = "${group[b]:-0}" ] || orders+="fault drop --percent $2 --from n$a --to n$b"$'\n'
-        done
-    done
-    kvcli -n "$(all_addrs)" <<<"$orders" || die "some nodes did not apply the network faults; all nodes must be running, with --lab"
-}
-
-cmd_partition() {
-    local part i seen=' ' groups=() group list sites
-    [ ${#ARGS[@]} -eq 1 ] || wrong "partition needs groups of nodes, such as 1,2/3,4,5"
-    for part in ${ARGS[0]//\// }; do
-        group=
-        # shellcheck disable=SC2086 # The commas become separators.
-        list=$(named_nodes ${part//,/ }) || exit 2
-        for i in $list; do
-            [[ $seen != *" $i "* ]] || wrong "partition: n$i is named twice"
-            seen+="$i "
-            group+="${group:+,}$i"
-        done
-        [ -z "$group" ] || groups+=("$group")
-    done
-    group=
-    for i in $(nodes); do [[ $seen == *" $i "* ]] || group+="${group:+,}$i"; done
-    [ -z "$group" ] || groups+=("$group")
-    [ ${#groups[@]} -ge 2 ] || wrong "partition '${ARGS[0]}': expected at least two groups, such as 1,2/3,4,5"
-    [ -z "$CUT" ] || cut_network "$CUT" 0
-    sites=$(site_groups "${ARGS[0]}")
-    CUT=$(IFS=/; echo "${groups[*]}") CUT_SITES=$sites
-    apply_links
-    cut_network "$CUT" 100
-    conf_save
-    say "the network is partitioned: $(cut_text)"
-}
-
-cmd_heal() {
-    [ -n "$CUT" ] || { say "the network is not partitioned"; return; }
-    cut_network "$CUT" 0
-    CUT='' CUT_SITES=''
-    apply_links
-    conf_save
-    say "the network partition is healed"
-}
-
-# ---- the ring ----
-
-# Shows how far the ring's change is, in one line that is rewritten on a terminal, until a condition holds. Without
-# any progress it gives up after the time-out.
+# follow_until SHOW CONDITION...: waits for the condition, and passes each new line of progress to the function SHOW. Fails after
+# TIMEOUT seconds without progress. A change that falls back and repeats a step makes no progress.
 follow_until() {
-    local what=$1 line last='' deadline=$((SECONDS + TIMEOUT))
+    local show=$1 progress deadline=$((SECONDS + TIMEOUT)) looked=$SECONDS
+    local -A reached=()
     shift
     until "$@"; do
-        line=$(kvcli --timeout 1000 -n "$(all_addrs)" status 2>/dev/null |
-            grep -E '^(the ring changes|n[0-9]+ has taken over)' | tail -n 1 | cut -c1-78 || true)
-        if [ "$line" != "$last" ]; then
-            deadline=$((SECONDS + TIMEOUT))
-            if [ -t 1 ]; then printf '\r%s\033[K' "$line"; elif [ -n "$line" ]; then say "$line"; fi
+        if [ $SECONDS != "$looked" ]; then
+            [ -n "$WITNESS" ] && awake "$WITNESS" || best_view || true
+            progress=$([ -z "$WITNESS" ] || ring_progress "$WITNESS")
+            if [ -n "$progress" ] && [ -z "${reached[$progress]:-}" ]; then
+                reached[$progress]=yes deadline=$((SECONDS + TIMEOUT))
+                "$show" "${progress##*$'\n'}"
+            fi
+            [ $SECONDS -le $deadline ] || { "$show" ''; return 1; }
+            looked=$SECONDS
         fi
-        last=$line
-        [ $SECONDS -lt $deadline ] || die "$what made no progress for $TIMEOUT s; see '$(line status)'"
         sleep 0.3
     done
-    [ ! -t 1 ] || printf '\r\033[K'
+    "$show" ''
 }
 
-# Node I is a member like any other, in every running node's eyes.
+# On a terminal, one line is rewritten.
+show_progress() { if [ -t 1 ]; then printf '\r%s\033[K' "${1:0:78}"; elif [ -n "$1" ]; then say "$1"; fi; }
+
+has_ended() { ! kill -0 "$1" 2>/dev/null; }
+
+# change_ring WHAT WORDS...: has kvcli request and show a change. kvcli itself would wait for as long as the change is blocked.
+change_ring() {
+    local what=$1 via=() follower
+    shift
+    [ -z "$CUT" ] || via=(--via "$(addr "$WITNESS")")
+    KV_NODES=$(addr "$WITNESS") exec_kvcli "${via[@]}" "$@" &
+    follower=$!
+    # shellcheck disable=SC2064 # The variable is local.
+    trap "kill $follower 2>/dev/null || true" EXIT
+    if ! follow_until : has_ended "$follower"; then
+        kill "$follower" 2>/dev/null || true
+        trap - EXIT
+        [ ! -t 2 ] || echo >&2
+        stuck "$what made no progress for $TIMEOUT s; the cluster keeps trying, and may undo a change that stays blocked$UNTOUCHED"
+    fi
+    trap - EXIT
+    wait "$follower" || stuck "$what did not finish$UNTOUCHED"
+}
+
+# ---- adding ----
+
+# Node I is a member like any other, in the eyes of every member that it can reach.
 joined() {
-    node_listens "$1" || return 1
-    local j
-    [ -n "$(observers)" ] || return 1
+    local j WITNESS=''
+    ! has_departed "$1" || stuck "the cluster has undone the join of n$1"
+    find_pid "$1" || node_listens "$1"
     for j in $(observers); do
-        ask "$j" status --tsv |
-            awk -F'\t' -v n="n$1" '$1==n && $5=="alive" && $6=="normal" { found = 1 } END { exit !found }' || return 1
+        ! apart "$1" "$j" || continue
+        view_of "$j" || return 1
+        witness_is_member || [ "$j" = "$1" ] || continue
+        [ "${SEEN[$1]:-}/${ROLE[$1]:-}" = alive/normal ] || return 1
     done
+    [ -n "$WITNESS" ]
 }
 
 cmd_add() {
@@ -97,13 +70,17 @@ cmd_add() {
     [ ${#ARGS[@]} -eq 0 ] || wrong "add takes no arguments, but got '${ARGS[0]}'; the new node gets the next free number"
     [ -n "$(running)" ] || die "no node is running; start them with: $(line up)"
     [ -n "$(observers)" ] || [ "$TOPOLOGY" = ring ] || die "the hub, n$HUB, is down; no node can join without it"
+    [ -n "$(observers)" ] || stuck "no node was added, because every running node is paused"
     [ "$NODES" -lt 99 ] || die "all 99 node numbers of this cluster have been used"
     [ $((NODES + count)) -le 99 ] || die "cannot add $count nodes: only $((99 - NODES)) of the 99 node numbers are left"
     site=$(site_to_join) || exit
     [ -z "$site" ] || is_site "$site" || is_new=yes
     for ((i = 0; i < count; i++)); do add_node "$site"; done
     [ -z "$NO_WAIT" ] || return 0
-    for ((i = first; i <= NODES; i++)); do follow_until "the join of n$i" joined "$i"; done
+    for ((i = first; i <= NODES; i++)); do
+        follow_until show_progress joined "$i" ||
+            stuck "the join of n$i made no progress for $TIMEOUT s; n$i keeps running, and keeps trying to join"
+    done
     cmd_status
     [ -z "$is_new" ] || say "$site holds no replicas yet; fill it with: kvcli datacenter add $site=$((count < 3 ? count : 3))"
 }
@@ -130,52 +107,153 @@ add_node() {
     wait_until "n$i to start" gates_listen "$i"
 }
 
+# ---- removing ----
+
 # few_nodes COUNT: whether so many hold fewer copies of each key than were asked for; what that means is in $FEW.
 few_nodes() {
     [ "$1" -lt "$REPLICAS" ] || return 1
     FEW="$1 node$([ "$1" -eq 1 ] || echo s) can hold only $1 replica$([ "$1" -eq 1 ] || echo s) of each key, not $REPLICAS"
 }
 
-# It leaves by itself while it runs, and is given up when it is dead.
-leave_ring() {
-    local i=$1 word=leave site
+UNTOUCHED= # For an error message: the nodes whose removal has not been requested yet.
+
+# check_process I: only a node that runs can hand over its data.
+check_process() {
     if [ -n "$DEAD" ]; then
-        word=remove
-        ! find_pid "$i" || die "n$i is running; omit --dead to remove it gracefully"
-        wait_until "all nodes to see n$i as dead" seen_as "$i" 'dead|left'
+        ! awake "$1" || die "n$1 is running; omit --dead to remove it gracefully"
+    elif paused "$1"; then
+        die "n$1 is paused, so it cannot hand over its data; use --dead to kill and remove it, or first run: $(line resume "$1")"
     else
-        find_pid "$i" || die "n$i is not running; use --dead to remove it and re-replicate its data"
+        find_pid "$1" || die "n$1 is not running; use --dead to remove it and re-replicate its data"
     fi
-    site=$(site_of "$i")
-    [ -z "$SITES" ] || [ "$(nodes_in "$site")" != "$i" ] || [ "$(factor_of "$site")" = 0 ] ||
-        die "n$i is the last node of $site; retire the data centre with: $(line remove "$site")"
-    [ -n "$FORCE" ] || ! REPLICAS=$(factor_of "$site") few_nodes $(($(nodes_in "$site" | wc -l) - 1)) ||
-        die "without n$i, ${SITES:+in $site }$FEW; use --force to remove it anyway"
-    kvcli -n "$(other_addrs "$i")" node "$word" "n$i" || die "n$i is still a member"
 }
 
-# It ends by itself when it has left, and its gate with it.
+is_going() { is_queued leave "$1" || is_queued remove "$1"; }
+
+# check_remaining I...: enough members stay in each data centre, also after the changes that are queued.
+check_remaining() {
+    local site i going staying factor
+    for site in $(sites); do
+        going=() staying=0
+        for i in $(nodes_in "$site"); do
+            [ -n "${IN_RING[i]:-}" ] && ! is_going "$i" || continue
+            if [[ " $* " == *" $i "* ]]; then going+=("$i"); else staying=$((staying + 1)); fi
+        done
+        [ ${#going[@]} -gt 0 ] || continue
+        factor=$(factor_of "$site")
+        [ -z "$SITES" ] || [ "$staying" -gt 0 ] || [ "$factor" = 0 ] ||
+            die "without $(names "${going[@]}"), $site would have no node; retire the data centre with: $(line remove "$site" ${DEAD:+--dead})"
+        [ -n "$FORCE" ] || ! REPLICAS=$factor few_nodes "$staying" ||
+            die "without $(names "${going[@]}"), ${SITES:+in $site }$FEW; use --force to go ahead anyway"
+    done
+}
+
+# A node exits by itself when it has left, but its gateway and DNS server do not.
 left() {
     find_pid "$1" || signal_gates TERM "$1"
     gone "$1"
 }
 
-cmd_remove() {
-    local i ring
-    [ ${#ARGS[@]} -eq 1 ] || wrong "remove needs one node, such as 2 or n2"
-    if [ -n "$SITES" ] && is_site "${ARGS[0]}"; then
-        retire_site "${ARGS[0]}"
-        return
-    fi
-    i=$(named_nodes "${ARGS[0]}") || exit 2
-    ring=$(kvcli -n "$(other_addrs "$i")" ring --tsv) || die "no other node answers"
-    if cut -f1 <<<"$ring" | grep -qx "n$i"; then
-        leave_ring "$i"
+# dismiss I: ends the processes of a node that is not in the ring.
+dismiss() {
+    cmd_stop "$1" >/dev/null
+    record_departure "$1"
+}
+
+# remove_outsider I: the witness's ring lacks the node.
+remove_outsider() {
+    if has_departed "$1" || was_removed "$1"; then
+        say "n$1 has already left the ring"
+    elif member_epoch "$1" >/dev/null; then
+        stuck "n$1 was not removed, because no member that answers knows of its join yet"
+    elif is_queued join "$1"; then
+        stuck "n$1 was not removed, because its join is waiting for another ring change; repeat the command after that change"
     else
-        say "n$i has already left the ring"
+        cmd_stop "$1" >/dev/null
+        best_view && [ -z "${IN_RING[$1]:-}" ] && ! is_queued join "$1" ||
+            stuck "n$1 was stopped, but may have been admitted just before; remove it with: $(line remove "$1" --dead)"
+        say "n$1 had not joined the ring, so no data moves"
     fi
-    wait_until "n$i to exit" left "$i"
-    GONE="${GONE:+$GONE }$i"
-    conf_save
+    dismiss "$1"
+}
+
+# give_up I...: makes sure that the nodes are dead, and that the members know it.
+give_up() {
+    local i
+    for i; do ! paused "$i" || cmd_kill "$i"; done
+    for i; do wait_for_cluster "all nodes to see n$i as dead" seen_as "$i" dead; done
+    best_view "$@" || stuck "nothing was removed, because no other member answers"
+}
+
+# The removal of one dead member would wait for the others, so they go in one ring change.
+remove_dead() {
+    local i
+    give_up "$@"
+    change_ring "the removal of $(names "$@")" node remove "${@/#/n}"
+    for i; do dismiss "$i"; done
+}
+
+remove_gracefully() {
+    local i
+    for i; do
+        ! apart "$i" "$WITNESS" || stuck "nothing was removed, because n$i cannot hand over its data across the network partition"
+    done
+    for i; do
+        shift
+        UNTOUCHED=${1:+"; the removal of $(names "$@") was not begun"}
+        # The members may not have noticed yet that the node is back.
+        [ -n "$CUT" ] || is_going "$i" || wait_for_cluster "all nodes to see n$i as alive before it leaves" seen_as "$i" alive
+        best_view "$i" || stuck "n$i was not removed, because no other member answers$UNTOUCHED"
+        was_removed "$i" || change_ring "the removal of n$i" node leave "n$i"
+        wait_until "n$i to exit" left "$i"
+        record_departure "$i"
+    done
+}
+
+remove_nodes() {
+    local i members=() outsiders=()
+    # shellcheck disable=SC2034 # ask reads ASK_MS.
+    local ASK_MS=$REQUEST_MS
+    [ -n "$(GONE="$GONE $*" nodes)" ] || die "no node would be left; '$(line clean)' deletes the cluster"
+    [[ $TOPOLOGY = ring || " $* " != *" $HUB "* ]] || die "n$HUB is the hub: no other node can take its place"
+    best_view "$@" || stuck "nothing was removed, because no other member answers"
+    for i; do
+        if [ -n "${IN_RING[i]:-}" ] && ! has_departed "$i"; then members+=("$i"); else outsiders+=("$i"); fi
+    done
+    for i in "${members[@]}"; do check_process "$i"; done
+    check_remaining "${members[@]}"
+    for i in "${outsiders[@]}"; do remove_outsider "$i"; done
+    [ ${#members[@]} -gt 0 ] || return 0
+    if [ -n "$DEAD" ]; then remove_dead "${members[@]}"; else remove_gracefully "${members[@]}"; fi
+}
+
+retire_site() {
+    local i list members=() down=()
+    mapfile -t list < <(nodes_in "$1")
+    [ "$(sites)" != "$1" ] || die "$1 is the only data centre; '$(line clean)' deletes the cluster"
+    ASK_MS=$REQUEST_MS best_view "${list[@]}" || stuck "$1 was not retired, because no node outside $1 answers"
+    for i in "${list[@]}"; do
+        [ -z "${IN_RING[i]:-}" ] || members+=("$i")
+        awake "$i" || down+=("$i")
+    done
+    if [ ${#members[@]} = 0 ]; then
+        say "$1 has already left the cluster"
+    else
+        [ -z "$DEAD" ] || [ ${#down[@]} = 0 ] || { give_up "${down[@]}" && best_view "${list[@]}"; } || stuck "$1 was not retired"
+        change_ring "the retirement of $1" datacenter retire "$1" ${DEAD:+--dead}
+    fi
+    for i in "${list[@]}"; do dismiss "$i"; done
+}
+
+cmd_remove() {
+    local word list retired=() named=()
+    [ ${#ARGS[@]} -gt 0 ] || wrong "remove needs one node or more, such as 2 or n2"
+    for word in "${ARGS[@]}"; do
+        if [ -n "$SITES" ] && is_site "$word"; then retired+=("$word"); else named+=("$word"); fi
+    done
+    list=$(distinct_nodes "${named[@]}") || exit 2
+    # shellcheck disable=SC2086 # The list holds only numbers.
+    [ -z "$list" ] || remove_nodes $list
+    for word in "${retired[@]}"; do retire_site "$word"; done
     cmd_status
 }

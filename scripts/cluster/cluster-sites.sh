@@ -50,6 +50,18 @@ named_nodes() {
     done
 }
 
+# distinct_nodes WORD...: the same, with each node once. A word may be a list such as 2,4.
+distinct_nodes() {
+    local i list words seen=' '
+    IFS=', ' read -ra words <<<"$*"
+    [ $# = 0 ] || [ ${#words[@]} -gt 0 ] || words=('')
+    list=$(named_nodes "${words[@]}") || exit 2
+    for i in $list; do
+        [[ $seen == *" $i "* ]] || echo "$i"
+        seen+="$i "
+    done
+}
+
 # check_site_name OPTION NAME
 check_site_name() {
     [[ $2 =~ ^[A-Za-z][A-Za-z0-9_-]{0,30}$ ]] ||
@@ -57,26 +69,44 @@ check_site_name() {
     ! [[ $2 =~ ^n[0-9]+$ ]] || wrong "$1: '$2' looks like the name of a node; choose another name"
 }
 
+# renamed TEXT OLD NEW: replaces a name in a text such as eu,us/ap.
+renamed() {
+    if [[ $1 =~ ^(.*[,/])?"$2"([,/].*)?$ ]]; then echo "${BASH_REMATCH[1]}$3${BASH_REMATCH[2]}"; else echo "$1"; fi
+}
+
+# accept_former_names I: replaces the former names of data centres on the command line, as node I knows them.
+accept_former_names() {
+    local name former k
+    [[ ${ARGS[*]}${GIVEN[datacenter]:-} == *[A-Za-z]* ]] || return 0
+    while read -r name former; do
+        for k in "${!ARGS[@]}"; do ARGS[k]=$(renamed "${ARGS[k]}" "$former" "$name"); done
+        [ "${GIVEN[datacenter]:-}" != "$former" ] || GIVEN[datacenter]=$name
+    done < <(ask "$1" datacenter list | sed -n 's/ .*(formerly \(.*\))$/ \1/p')
+}
+
 # kvcli can rename a data centre, so the names are taken from the ring if a node answers.
 refresh_sites() {
     local i table all=() name
-    [ -n "$SITES${GIVEN[datacenter]:-}" ] && [ -z "$CUT_SITES" ] || return 0
-    i=$(observers | sed -n 1p)
-    [ -n "$i" ] && table=$(ask "$i" ring --tsv | awk -F'\t' '$NF ~ /^[A-Za-z]/ { print $1, $NF }') || return 0
+    [ -n "$SITES${GIVEN[datacenter]:-}" ] && best_view || return 0
+    accept_former_names "$WITNESS"
+    table=$(ask "$WITNESS" ring --tsv | awk -F'\t' '$NF ~ /^[A-Za-z]/ { print $1, $NF }') || return 0
     for ((i = 1; i <= NODES; i++)); do all+=("$(site_of "$i")"); done
     while read -r i name; do
-        ! [[ $i =~ ^n[0-9]+$ ]] || [ "${i#n}" -gt "$NODES" ] || all[${i#n} - 1]=$name
+        [[ $i =~ ^n[0-9]+$ ]] && [ "${i#n}" -le "$NODES" ] && [ "${all[${i#n} - 1]}" != "$name" ] || continue
+        CUT_SITES=$(renamed "$CUT_SITES" "${all[${i#n} - 1]}" "$name")
+        all[${i#n} - 1]=$name
     done <<<"$table"
     [ -n "$table" ] && [ "${all[*]}" != "$SITES" ] || return 0
     SITES=${all[*]}
     conf_save
-    apply_links
+    # A node beyond a cut knows only the former names, which the other nodes still accept.
+    [ -n "$CUT_SITES" ] || apply_links
 }
 
 # factor_of DATACENTER: the replication factor, which kvcli may have changed since the cluster was founded.
 factor_of() {
     local factor
-    factor=$(kvcli -n "$(all_addrs)" datacenter list 2>/dev/null | awk -v name="$1" -v only="${SITES:-yes}" \
+    factor=$(ask "${WITNESS:-1}" datacenter list | awk -v name="$1" -v only="${SITES:-yes}" \
         'NR > 1 && ($1 == name || only == "yes") { print $4; exit }') || true
     [ -n "$factor" ] || [[ $REPLICAS == *=* ]] || factor=$REPLICAS
     echo "${factor:-0}"
@@ -202,25 +232,7 @@ assign_site() {
         CUT=$(sed -E "s#(^|[,/])$first([,/]|\$)#\\1$first,$1\\2#" <<<"$CUT")
     fi
     SITES="${all[*]} $2"
-    [ -z "$CUT_SITES" ] || { mkdir -p "$(node_dir "$1")" && cut_network "$CUT" 100; }
-}
-
-retire_site() {
-    local i others='' table
-    for i in $(nodes); do [ "$(site_of "$i")" = "$1" ] || others+="${others:+,}$(addr "$i")"; done
-    [ -n "$others" ] || die "$1 is the only data centre; '$(line clean)' deletes the cluster"
-    table=$(kvcli -n "$others" datacenter list) || die "no node outside $1 answers"
-    if grep -q "^$1 " <(tail -n +2 <<<"$table"); then
-        kvcli -n "$others" datacenter retire "$1" || die "$1 was not retired"
-    else
-        say "$1 has already left the cluster"
-    fi
-    for i in $(nodes_in "$1"); do
-        wait_until "n$i to exit" left "$i"
-        GONE="${GONE:+$GONE }$i"
-    done
-    conf_save
-    cmd_status
+    [ -z "$CUT_SITES" ] || write_network_files
 }
 
 # ---- links ----

@@ -44,9 +44,10 @@ build_on_first_use() {
 }
 
 build() {
+    KEEP_BIN=${BIN:+yes}
     BIN=${BIN:-$INSTALLED}
     if [ -n "$BIN" ]; then
-        { [ -x "$BIN/kvd" ] && [ -x "$BIN/kvcli" ]; } || die "no kvd and kvcli in $BIN"
+        { [ -x "$BIN/kvd" ] && [ -x "$BIN/kvcli" ]; } || die "no kvd and kvcli in $BIN; name their directory with --bin, or use --bin '' for the default"
         BIN=$(readlink -f "$BIN")
         return
     fi
@@ -140,7 +141,12 @@ launch() {
     dir=$(readlink -f "$DIR")/n$i
     mkdir -p "$dir/data"
     how=(--initial "$(initial)")
-    if [ "$i" -gt "$FOUNDERS" ] || { [ -e "$DIR/founded" ] && blank "$i"; }; then
+    if [ -e "$DIR/founded" ] && blank "$i" && member_epoch "$i" >/dev/null; then
+        say "warning: the data of n$i is gone, so it rejoins empty; writes that no other node has are lost" >&2
+    fi
+    # The node may be stopped before it is admitted, and its directory is then no longer empty.
+    [ ! -e "$DIR/founded" ] || ! blank "$i" || : >"$dir/rejoins"
+    if [ "$i" -gt "$FOUNDERS" ] || [ -e "$dir/rejoins" ]; then
         how=(--join "$(other_addrs "$i")")
     fi
     [ "$CLUSTER" = gureum ] || how+=(--cluster "$CLUSTER")
@@ -165,31 +171,13 @@ wait_until() {
     shift
     deadline=$((SECONDS + TIMEOUT))
     until "$@"; do
-        [ $SECONDS -lt $deadline ] || die "timed out after $TIMEOUT s waiting for $what${WHY:+: $WHY}"
-        sleep 0.1
+        [ $SECONDS -lt $deadline ] || "${ON_TIMEOUT:-die}" "timed out after $TIMEOUT s waiting for $what${WHY:+: $WHY}"
+        if [ $((deadline - SECONDS)) -lt $((TIMEOUT - 3)) ]; then sleep 0.3; else sleep 0.1; fi
     done
 }
 
-# together I J: the network is not cut between them.
-together() {
-    local part
-    for part in ${CUT//\// }; do
-        [[ ,$part, != *,$1,* ]] || [[ ,$part, == *,$2,* ]] || return 1
-    done
-}
-
-# Every node that reports on others sees node I in a state that matches the pattern. None reports on the hub.
-seen_as() {
-    local i=$1 pattern=$2 j state
-    [ "$TOPOLOGY" = ring ] || [ "$i" = "$HUB" ] || [ -n "$(observers)" ] || return 1
-    for j in $(observers); do
-        [ "$j" = "$i" ] && [ "$pattern" != alive ] && continue
-        [ -n "$CUT" ] && [ "$pattern" != alive ] && find_pid "$i" && together "$i" "$j" && continue
-        state=$(ask "$j" status --tsv | awk -F'\t' -v n="n$i" '$1==n && (!s || $6=="normal"){s=$5} END{print s}')
-        WHY="n$j $([ -n "$state" ] && echo "reports $state" || echo "does not answer")"
-        [[ $state =~ ^($pattern)$ ]] || return 1
-    done
-}
+# The same for a condition that depends on other nodes.
+wait_for_cluster() { ON_TIMEOUT=stuck wait_until "$@"; }
 
 all_see_all() {
     local i seen count
@@ -209,53 +197,6 @@ node_listens() {
     WHY="n$1 does not listen on port $((BASE + $1))"
     listens $((BASE + $1))
 }
-
-# has_departed I: the node's latest process ended because its data directory is out of the ring. A node whose directory has
-# been emptied since can join again.
-has_departed() {
-    ! find_pid "$1" && ! blank "$1" &&
-        grep -E 'event\W+(starting|left)\b|is out of the ring since' "$(node_dir "$1")/log" 2>/dev/null | tail -n 1 | grep -qvw starting
-}
-
-# kvcli can remove nodes and retire data centres without this script.
-forget_node() {
-    signal_gates TERM "$1"
-    GONE="${GONE:+$GONE }$1"
-    conf_save
-    say "n$1 has left the cluster, so it is not started again"
-}
-
-# A node that was removed while it was down has no record of that, so the ring decides if a node answers.
-departed_nodes() {
-    local i members='' stopped=()
-    [ -e "$DIR/founded" ] || return 0
-    for i in $(nodes); do find_pid "$i" || blank "$i" || stopped+=("$i"); done
-    [ ${#stopped[@]} -gt 0 ] || return 0
-    i=$(observers | sed -n 1p)
-    [ -z "$i" ] || members=$(ask "$i" status --tsv | awk -F'\t' '$6 != "left" { print $1 }') || members=''
-    for i in "${stopped[@]}"; do
-        if has_departed "$i" || { [ -n "$members" ] && ! grep -qx "n$i" <<<"$members" && was_member "$i"; }; then
-            echo "$i"
-        fi
-    done
-}
-
-forget_departed() {
-    local i
-    for i in $(departed_nodes); do forget_node "$i"; done
-}
-
-# Takes the members and their data centres from the cluster, because kvcli can change both. Only `up` and `remove` record a
-# departure, so a report from a node with an old ring has no lasting effect.
-refresh_members() {
-    local i
-    refresh_sites
-    for i in $(departed_nodes); do
-        [[ $COMMAND = remove && ${ARGS[0]:-} = "$(site_of "$i")" ]] || DEPARTED+=" $i"
-    done
-}
-
-was_member() { grep -qE 'event\W+ring\b' "$(node_dir "$1")/log"; }
 
 all_up_or_die() {
     local i
@@ -277,7 +218,12 @@ all_up_or_die() {
 serving() {
     local i
     for i in "$@"; do
-        node_listens "$i" && gates_listen "$i" || return 1
+        if ! find_pid "$i"; then
+            ! has_departed "$i" || continue
+            node_listens "$i"
+        fi
+        WHY="n$i does not listen on port $((BASE + i))"
+        listens $((BASE + i)) && gates_listen "$i" || return 1
         WHY="n$i does not serve requests yet"
         ask "$i" stats --tsv >/dev/null || return 1
         takes_requests "$i" || joining "$i" || return 1
@@ -311,6 +257,9 @@ must_fit() {
     sites_must_fit
     [[ $copies == *=* ]] || copies=${copies:+$((10#$copies))}
     [ -z "$SITES" ] || [ -z "$copies" ] || copies=$(founding_factors "$copies") || exit 2
+    # kvcli may have changed the factor since the cluster was founded.
+    local REPLICAS=$REPLICAS
+    [ -n "$SITES" ] || [ "${copies:-$REPLICAS}" = "$REPLICAS" ] || ! best_view || REPLICAS=$(factor_of default)
     [ "$((10#${nodes:-$(node_count)}))/${copies:-$REPLICAS}" = "$(node_count)/$REPLICAS" ] ||
         die "$DIR holds a cluster of $(node_count) nodes, $REPLICAS replicas; '$(line clean)' deletes it"
 }
@@ -323,12 +272,23 @@ choose_other_base() {
     BASE=$asked
 }
 
-# A change of the ring needs more than half of its members.
-enough_data() {
-    local i lost=()
-    for i in $(nodes); do ! blank "$i" || lost+=("n$i"); done
-    [ $((2 * ${#lost[@]})) -lt "$(node_count)" ] ||
-        die "the data of ${lost[*]} is missing, and rejoining needs a majority of nodes with their data; '$(line clean)' deletes the cluster"
+# A node that has lost its data rejoins by a ring change, which needs a majority of the members. If that majority is in doubt,
+# the other nodes start first, because only their ring tells who is still a member.
+check_lost_data() {
+    local i empty=() intact=() lost=()
+    [ -e "$DIR/founded" ] || return 0
+    for i in $(nodes); do
+        if blank "$i"; then empty+=("$i"); elif ! find_pid "$i"; then intact+=("$i"); fi
+    done
+    [ $((2 * ${#empty[@]})) -ge "$(node_count)" ] || return 0
+    [ ${#empty[@]} -lt "$(node_count)" ] || die "the data of every node is missing; '$(line clean)' deletes the cluster"
+    start_nodes "${intact[@]}"
+    ASK_MS=$REQUEST_MS best_view || return 0
+    for i in "${empty[@]}"; do [ -z "${IN_RING[i]:-}" ] || lost+=("$i"); done
+    [ "$TOPOLOGY" != ring ] || [ $((2 * ${#lost[@]})) -lt ${#IN_RING[@]} ] ||
+        die "the data of $(names "${lost[@]}") is missing, and rejoining needs a majority of the members.
+The other nodes are running. A forced recovery keeps their keys, and '$(line up)' then adds the empty nodes.
+next: To see what would be lost, run: eval \"\$($(line env))\" && kvcli recover --plan"
 }
 
 # up_running COUNT: some nodes run, for `up` was interrupted or others were killed. It starts those that do not.
@@ -344,21 +304,22 @@ up_running() {
     [ -z "${GIVEN[bin]:-}" ] || [ "${GIVEN[bin]}" -ef "$BIN" ] ||
         say "warning: --bin is ignored, because the cluster is running the programs in $BIN; run '$(line down)' first" >&2
     [ -z "${GIVEN[latency]:-}" ] || [ $((10#${GIVEN[latency]})) = "$LATENCY" ] || change_latency "${GIVEN[latency]}"
+    check_lost_data
     for i in $(nodes); do if find_pid "$i"; then present+=("$i"); else missing+=("$i"); fi; done
     if [ ${#missing[@]} -gt 0 ]; then
         say "a cluster is running in ${DIR#"$PWD"/} already ($1 of $of nodes); starting the others"
-        cmd_start "${missing[@]}"
+        start_nodes "${missing[@]}"
+        forget_departed
     fi
     restart_servers "${present[@]}" 0
     [ -e "$DIR/founded" ] || found
     [ ${#missing[@]} -gt 0 ] || [ -n "$RESTARTED" ] ||
         say "a cluster is running in ${DIR#"$PWD"/} already ($1 of $of nodes); nothing was changed"
-    for i in $(nodes); do ! paused "$i" || say "n$i is paused; resume it with: $(line resume "$i")"; done
     cmd_status
 }
 
 found() {
-    wait_until "the cluster to form" all_up_or_die
+    wait_for_cluster "the cluster to form" all_up_or_die
     touch "$DIR/founded"
 }
 
@@ -370,20 +331,20 @@ cmd_up() {
         local kept_bin=$BIN kept_sync=$SYNC
         conf_load
         DIR=$(readlink -f "$DIR")
-        must_fit
         forget_departed
+        must_fit
         had=$(running | wc -l)
         if [ "$had" -gt 0 ]; then
             [ -z "$asked_secure" ] || [ "$SECURE" = yes ] || die "this cluster is running without TLS; '$(line secure)' enables TLS without downtime"
             up_running "$had"
             return
         fi
-        BIN=$kept_bin SYNC=$kept_sync SLOW=$ASKED_SLOW SECURE=${asked_secure:-$SECURE}
+        [[ -n $KEEP_BIN && -z $kept_bin${GIVEN[bin]+given} ]] || BIN=$kept_bin
+        SYNC=$kept_sync SLOW=$ASKED_SLOW SECURE=${asked_secure:-$SECURE}
         LATENCY=$((10#${GIVEN[latency]:-$LATENCY})) LOCAL_QUORUM=${GIVEN[local-quorum]:-$LOCAL_QUORUM}
         # Servers that outlived their nodes hold our ports, and may have been started without TLS.
         if [ -n "$SECURE" ]; then end_gates KILL; else end_gates KILL 1; fi
         choose_other_base
-        [ ! -e "$DIR/founded" ] || enough_data
     else
         plan_sites
         # people who share a machine: their ports may pass from one to another
@@ -401,14 +362,15 @@ cmd_up() {
     conf_save
     check_disk
     local i
-    for i in $(nodes); do launch "$i"; done
+    check_lost_data
+    for i in $(nodes); do find_pid "$i" || launch "$i"; done
     launch_page
     sleep 0.05
     found
     wait_until "the web page" gates_listen 0
     cmd_status
     for i in kvgate kvdns; do [ -x "$BIN/$i" ] || say "note: $i was not started, because it is not in $BIN"; done
-    [ -n "$SITES" ] || ! few_nodes "$(node_count)" || say "note: $FEW"
+    [ -n "$SITES" ] || ! REPLICAS=$(factor_of default) few_nodes "$(node_count)" || say "note: $FEW"
     ! has_gates || [ "$NODES" -le "$CLUSTER_MODE_NODES_MAX" ] || say "note: $NO_CLUSTER_MODE"
     cat <<EOT
 
@@ -417,17 +379,19 @@ Try:
   kvcli put greeting 'hello, cloud' && kvcli get greeting
   kvcli where greeting
 EOT
-    [ ! -x "$BIN/kvgate" ] || say "  redis-cli -p $(redis_port 1)$(redis_secrets) get greeting"
-    local victim=1
-    [ "$TOPOLOGY" != central ] || victim=2 # n1 is the hub, without which nothing is answered
+    local all
+    mapfile -t all < <(nodes)
+    [ ! -x "$BIN/kvgate" ] || say "  redis-cli -p $(redis_port "${all[0]}")$(redis_secrets) get greeting"
+    local victim=${all[0]}
+    [ "$TOPOLOGY" != central ] || victim=${all[1]:-} # n1 is the hub, without which nothing is answered
     if [ -n "$SITES" ]; then
         suggest_partition
     elif [ "$(node_count)" -ge 3 ] && [ "$REPLICAS" -ge 2 ]; then
-        say "  $(line kill $victim) && kvcli get greeting"
+        say "  $(line kill "$victim") && kvcli get greeting"
     fi
     [ ! -x "$BIN/kvgate" ] || [ "$SECURE" = yes ] || say "In a browser: http://localhost:$(http_port 0)/"
     [ ! -x "$BIN/kvgate" ] || [ "$SECURE" != yes ] ||
-        say "In a browser: https://localhost:$(http_port 1)/ (user admin; the password is in $DIR/keys/password)"
+        say "In a browser: https://localhost:$(http_port "${all[0]}")/ (user admin; the password is in $DIR/keys/password)"
 }
 
 redis_secrets() {

@@ -445,12 +445,25 @@ exits "pause" 0 '' cluster pause 2
 exits "a node that does not answer is not reached" 7 'no_node' kvcli --timeout 300 --via n2 get k
 exits "status calls it paused" 0 'n2 +[0-9]+ +127[^ ]+ +paused' cluster status
 exits "through the others it goes on" 0 '' kvcli put k v2
+exits "remove names both ways for a paused node" 1 'n2 is paused.*use --dead.* resume 2' cluster remove 2
+exits "a paused node does not block a partition" 0 'partitioned: 2 . 1,3.*n2 is paused' cluster partition 2
 exits "resume" 0 '' cluster resume 2
+equals "which applies the partition" 2 "$(kvcli fault list --to n2 | grep -c drop)"
+must kvcli fault clear --to n1
+exits "status checks the partition against the nodes" 0 'the partition is incomplete: n1 can hear' cluster status
+must cluster pause 2
+must cluster heal
+must cluster resume 2
+equals "a node that was paused during heal loses its rules too" '' "$(kvcli fault list)"
+must kvcli fault drop --from n1 --to n3
+exits "heal finds a cut that the script did not order" 0 'is healed' cluster heal
+must cluster wait alive 1 2 3
 soon "then it answers again" 5 kvcli --timeout 500 --via n2 get k
 exits "kill" 0 '' cluster kill 2 n3
 exits "kill of the dead" 0 'n2 is not running' cluster kill 2
 exits "wait dead" 0 '' cluster wait dead 2 3
 exits "status shows them so" 0 'n2 +- +127[^ ]+ +dead .*n3 +- +127[^ ]+ +dead' cluster status
+exits "with the next steps" 0 'next: .* start 2 3 .*next: .*kvcli recover --plan' cluster status
 exits "too few nodes: exit 3" 3 '^kvcli: unavailable: 1 of 2 needed nodes can be reached: n1; n[23] and n[23] cannot; nothing was tried' kvcli put k v
 exits "as JSON" 3 '^\{"status":"unavailable","key":"k",.*"asked":0,"acked":0,"needed":2,.*"message":"[^"]+","reachable":1\}$' kvcli --json put k v
 exits "kvbench: none of many is a failure, with what most met" 3 '^run: 20 operations.*none of 20 operations succeeded; 20 ended in unavailable: ' \
@@ -468,6 +481,10 @@ exits "what failed can be loaded then" 0 '^40 loaded, 0 failed' kvcli load --for
 
 exits "down" 0 'stopped 3 nodes; data is kept in' cluster down
 exits "down again" 0 'no node is running' cluster down
+exits "no node is alive then" 1 'n1 is not running' cluster wait alive 1 --timeout 1
+rm -r "$DIR"/n[23]/data
+KV_BIN='' exits "up advises a recovery if most disks are lost" 1 'data of n2 n3 is missing.*kvcli recover --plan' cluster up
+exits "which it has prepared" 0 'Survivors: n1' kvcli recover --plan
 exits "clean" 0 'deleted' cluster clean
 check "then nothing is left" test ! -e "$DIR/n1"
 

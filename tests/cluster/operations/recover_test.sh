@@ -29,6 +29,8 @@ soon "and says what only their disks hold" 10 health_says 'next: Writes that onl
 exits "a list with a live node is refused" 6 "'n3' is not a dead member" kvcli node remove n4 n3
 LOSS='warning: writes that only .*n4, n5 acknowledged'
 exits "the removal of one warns of the loss" 0 "$LOSS" kvcli node remove n4 --no-wait
+soon_exits "cluster.sh stops waiting for it, and names the obstacle" 1 'made no progress.*next: .* remove .*5 --dead' \
+    cluster remove 4 --dead --timeout 2
 soon_exits "a removal that waits can be cancelled" 0 '^remove n4: cancelled' kvcli node cancel n4
 exits "both are removed, with the same warning" 0 "^remove n4 n5: done.*$LOSS" kvcli node remove n4,n5
 is_back "three of five"

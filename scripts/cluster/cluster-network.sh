@@ -1,0 +1,146 @@
+# shellcheck shell=bash
+# The part of cluster.sh that partitions and heals the network; sourced by it.
+#
+# Each node drops the messages from the other groups, so a partition needs no root. CUT is the partition that was ordered, and
+# the nodes' fault rules are the one in force. A node loses its rules when it ends, and takes no orders while it is paused, so
+# `start` and `resume` bring the rules up to date. The file nI/old-rules marks a node that may have rules of an earlier partition.
+
+# apart I J: CUT separates the nodes. A node that was added later belongs to no group, and reaches all of them.
+apart() {
+    local part all=,${CUT//\//,},
+    [[ $all == *,$1,* && $all == *,$2,* ]] || return 1
+    for part in ${CUT//\// }; do
+        [[ ,$part, != *,$1,* || ,$part, != *,$2,* ]] || return 1
+    done
+}
+
+# order_faults I: runs the kvcli commands on standard input for node I. In a central cluster, only the hub supplies the ring.
+order_faults() {
+    local at=127.0.0.1:$((BASE + $1))
+    if [ "$TOPOLOGY" = central ]; then kvcli -n "$at"; else kvcli -n "$at" --via "$at"; fi 2>/dev/null
+}
+
+takes_orders() { awake "$1" && { [ "$TOPOLOGY" != central ] || awake "$HUB"; }; }
+
+# compare_rules I: sets MISSING to the members that node I hears in spite of CUT, and SURPLUS to the members that it drops without
+# such a reason. Cuts between data centres are in the link files, and need no rules.
+compare_rules() {
+    local answer name
+    MISSING=() SURPLUS=()
+    answer=$(order_faults "$1" <<<"ring --tsv"$'\n'"fault list --to n$1") ||
+        { view_of "$1" && ! witness_is_member; return; } # Rules apply only between members.
+    while IFS=$'\t' read -r name _; do
+        [[ $name =~ ^n[0-9]+$ ]] || continue
+        if [ -z "$CUT_SITES" ] && apart "$1" "${name#n}"; then
+            [[ $answer$'\n' == *"drop 100 % of messages from $name"$'\n'* ]] || MISSING+=("$name")
+        else
+            [[ $answer$'\n' != *"drop 100 % of messages from $name"$'\n'* ]] || SURPLUS+=("$name")
+        fi
+    done <<<"$answer"
+}
+
+# rules_updated I: the rules that the user has set with kvcli stay, unless the node is marked.
+# shellcheck disable=SC2034 # wait_until reads WHY.
+rules_updated() {
+    local name orders='' mark=$DIR/n$1/old-rules WITNESS
+    takes_orders "$1" || return 0
+    WHY="n$1 does not answer. Repeat the command, or run: $HEAL"
+    compare_rules "$1" || return 1
+    for name in "${MISSING[@]}"; do orders+="fault drop --percent 100 --from $name --to n$1"$'\n'; done
+    [ ! -e "$mark" ] || for name in "${SURPLUS[@]}"; do orders+="fault drop --percent 0 --from $name --to n$1"$'\n'; done
+    [ -z "$orders" ] || order_faults "$1" <<<"$orders" || return 1
+    [ -z "$orders" ] || RULES_CHANGED=yes
+    [ ! -e "$mark" ] || rm -f "$mark"
+}
+
+# update_rules [I...]: updates the rules of all nodes, beginning with these.
+# shellcheck disable=SC2120 # cluster.sh names nodes.
+update_rules() {
+    local i updated=' ' HEAL=''
+    for i in "$@" $(running); do
+        [[ $updated != *" $i "* ]] && [[ -e $DIR/n$i/old-rules || (-n $CUT && -z $CUT_SITES) ]] || continue
+        HEAL=${HEAL:-$(line heal)}
+        wait_until "all nodes to change their network rules" rules_updated "$i"
+        updated+="$i "
+    done
+}
+
+mark_old_rules() {
+    local i
+    for i in $(running); do : >"$DIR/n$i/old-rules"; done
+}
+
+# The links between data centres and the reach of the DNS servers are files, which also apply to paused processes.
+write_network_files() {
+    local part
+    [ -n "$CUT" ] || rm -f "$DIR"/n*/reach
+    for part in ${CUT//\// }; do cut_dns "$part"; done
+    apply_links
+}
+
+note_late_nodes() {
+    local i
+    if [ "$TOPOLOGY" = central ] && ! awake "$HUB"; then
+        say "note: the nodes apply this change when the hub, n$HUB, is back"
+    else
+        for i in $(running); do ! paused "$i" || say "note: n$i is paused, and applies this change when you resume it"; done
+    fi
+}
+
+# Reports the partition that is in force, and sets DROPS if nodes drop messages without one.
+print_network() {
+    local i leaky=() dropping=() bridges=()
+    [ -z "$CUT" ] || say "the network is partitioned: $(cut_text)${WITNESS:+; states are shown as n$WITNESS sees them}"
+    for i in $(running); do
+        [[ -z $CUT || ,${CUT//\//,}, == *,$i,* ]] || bridges+=("$i")
+        takes_orders "$i" && compare_rules "$i" || continue
+        [ ${#MISSING[@]} = 0 ] || leaky+=("$i")
+        [ ${#SURPLUS[@]} = 0 ] || dropping+=("$i")
+    done
+    [ ${#bridges[@]} = 0 ] || say "$(names "${bridges[@]}") joined later, and can reach every group"
+    [ ${#leaky[@]} = 0 ] || say "the partition is incomplete: $(names "${leaky[@]}") can hear other groups until you order it again"
+    [ ${#dropping[@]} = 0 ] || say "fault rules cut links to $(names "${dropping[@]}"); 'kvcli fault list' shows them"
+    # shellcheck disable=SC2034 # print_next_steps reads DROPS.
+    DROPS=${dropping[*]}
+}
+
+cmd_partition() {
+    local part i seen=' ' groups=() group list sites
+    [ ${#ARGS[@]} -eq 1 ] || wrong "partition needs groups of nodes, such as 1,2/3,4,5"
+    for part in ${ARGS[0]//\// }; do
+        group=
+        # shellcheck disable=SC2086 # The commas become separators.
+        list=$(named_nodes ${part//,/ }) || exit 2
+        for i in $list; do
+            [[ $seen != *" $i "* ]] || wrong "partition: n$i is named twice"
+            seen+="$i "
+            group+="${group:+,}$i"
+        done
+        [ -z "$group" ] || groups+=("$group")
+    done
+    group=
+    for i in $(nodes); do [[ $seen == *" $i "* ]] || group+="${group:+,}$i"; done
+    [ -z "$group" ] || groups+=("$group")
+    [ ${#groups[@]} -ge 2 ] || wrong "partition '${ARGS[0]}': expected at least two groups, such as 1,2/3,4,5"
+    [ -n "$(running)" ] || die "no node is running; start them with: $(line up)"
+    sites=$(site_groups "${ARGS[0]}")
+    [ -z "$CUT" ] || mark_old_rules
+    CUT=$(IFS=/; echo "${groups[*]}") CUT_SITES=$sites
+    conf_save # This comes first, so that `status` reports a partition that was interrupted.
+    write_network_files
+    update_rules
+    say "the network is partitioned: $(cut_text)"
+    [ -n "$CUT_SITES" ] || note_late_nodes
+}
+
+cmd_heal() {
+    local ordered=$CUT between_sites=$CUT_SITES RULES_CHANGED=''
+    mark_old_rules
+    CUT='' CUT_SITES=''
+    write_network_files
+    update_rules
+    conf_save
+    [ -n "$ordered$RULES_CHANGED" ] || { say "the network is not partitioned"; return; }
+    say "the network partition is healed"
+    [ -n "$between_sites" ] || note_late_nodes
+}

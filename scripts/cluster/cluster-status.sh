@@ -1,0 +1,104 @@
+# shellcheck shell=bash
+# The part of cluster.sh that reports the state of the cluster and the next step; sourced by it.
+
+# Keys that a node holds; "~" in front: it has written some since it counted them, or deletes what has moved away.
+keys_of() {
+    ask "$1" stats --tsv | awk -F'\t' '
+        $1 == "rows" { rows = $2 } $1 ~ /^rows_(uncounted|dropping)$/ { new += $2 } END { if (rows != "") print (new ? "~" : "") rows }'
+}
+
+# state_of I: what the witness believes, unless the process shows otherwise.
+state_of() {
+    local state=${SEEN[$1]:-} role=${ROLE[$1]:-normal}
+    if paused "$1"; then
+        state=paused
+    elif ! find_pid "$1"; then
+        [ "${state:-alive}" != alive ] || state=down
+    elif [ -z "$state" ]; then
+        state=unknown
+    elif [ "$role" = excluded ] || [[ $state = alive && $role != normal ]]; then
+        state=${role/waiting/joining}
+    fi
+    echo "${state/left/stopped}"
+}
+
+print_table() {
+    local i pid keys about=''
+    printf '%-6s %-8s %-18s %-10s %10s %10s%s\n' node pid address state partitions keys "${SITES:+  data centre}"
+    for i in $(nodes); do
+        pid=- keys=''
+        ! find_pid "$i" || pid=$PID
+        ! awake "$i" || keys=$(keys_of "$i") || keys=''
+        [[ $keys != "~"* ]] || about=yes
+        printf '%-6s %-8s %-18s %-10s %10s %10s%s\n' "n$i" "$pid" "$(addr "$i")" "$(state_of "$i")" \
+            "${PARTITIONS[i]:--}" "${keys:--}" "${SITES:+  $(site_of "$i")}"
+    done
+    [ -z "$about" ] || ESTIMATED=yes
+}
+
+# ring_progress I: the unfinished ring changes, as node I sees them.
+ring_progress() { ask "$1" status | grep -E '^(the ring changes|waits: |n[0-9]+ has taken over)' || true; }
+
+# Prints the witness's report, and sets ADVICE to its next step, in this script's commands where it has one. Fails unless the
+# cluster is healthy.
+print_health() {
+    local at report text status=0 dead
+    at=$(addr "$WITNESS")
+    report=$(KV_NODES=$at kvcli --via "$at" health 2>&1) || status=$?
+    while IFS= read -r text; do
+        text=${text// --via $at/}
+        if [[ $text == 'next: '* ]]; then ADVICE=${text#next: }; elif [[ $text != 'kvcli: '* ]]; then say "$text"; fi
+    done <<<"$report"
+    if [[ $ADVICE =~ ^(.*)'kvcli node remove'((\ n[0-9]+)+)$ ]]; then
+        dead=${BASH_REMATCH[2]// n/ }
+        ADVICE=${BASH_REMATCH[1]}$(line "remove$dead" --dead)
+    elif [[ $ADVICE =~ ^(.*)'kvd --name NAME '(.*( --datacenter [^ ]+))? ]]; then
+        ADVICE=${BASH_REMATCH[1]}$(line "add${BASH_REMATCH[3]}")
+    fi
+    return "$status"
+}
+
+# The nodes cannot tell a paused or cut-off member from a lost one, so their advice is shown only if neither is the cause.
+print_next_steps() {
+    local i frozen=() stopped=()
+    [ -n "$(running)" ] || { say "no node is running; start them with: $(line up)"; return; }
+    for i in $(nodes); do
+        if paused "$i"; then frozen+=("$i"); elif ! find_pid "$i"; then stopped+=("$i"); fi
+    done
+    [ ${#frozen[@]} = 0 ] || say "next: To unfreeze $(names "${frozen[@]}"), run: $(line resume "${frozen[@]}")"
+    [ -z "$CUT$DROPS" ] || say "next: To repair the network, run: $(line heal)"
+    [ ${#stopped[@]} = 0 ] || say "next: To start $(names "${stopped[@]}"), run: $(line start "${stopped[@]}")"
+    [ -z "$ADVICE" ] || [ -n "$CUT$DROPS${frozen[*]}" ] || say "next: $ADVICE"
+}
+
+# The lines below the table. The caller has chosen the witness.
+print_condition() {
+    local ADVICE='' DROPS='' healthy=''
+    [ -z "$WITNESS" ] || ! print_health || healthy=yes
+    [ -z "${ESTIMATED:-}" ] || say "~ marks a key count that is a few seconds old"
+    [ -z "$WITNESS" ] || [ -z "$QUEUE" ] || ring_progress "$WITNESS"
+    [ -z "$SECURE" ] || ! accepts_plain_text ||
+        say "TLS is optional: connections without a certificate are accepted until '$(line secure)' completes"
+    [ "$TOPOLOGY" = ring ] || say "topology $TOPOLOGY; the hub is n$HUB$(awake "$HUB" || echo ", which is down, so failures are not detected")"
+    [[ $(sites) != *' '* ]] || say "the delay between data centres is $LATENCY ms each way"
+    [[ -z $CUT && -n $healthy ]] || print_network
+    print_next_steps
+}
+
+cmd_status() {
+    # shellcheck disable=SC2034 # ask reads ASK_MS.
+    local ASK_MS=$REQUEST_MS ESTIMATED=''
+    best_view || true
+    print_table
+    print_condition
+}
+
+# stuck MESSAGE: fails, and shows what is in the way.
+stuck() {
+    exec >&2
+    say "$NAME: $*"
+    DEPARTED+=" $(departed_nodes | xargs)"
+    best_view || true
+    print_condition
+    exit 1
+}
