@@ -203,6 +203,27 @@ bool mesh_is_connecting(const struct peers *p)
     return false;
 }
 
+bool mesh_lacks_link(const struct peers *p, const struct member *m)
+{
+    return !m->link && m->peer.state == PEER_LIVE && !view_hears(&p->view, m->slot);
+}
+
+/* A link is also missing for a moment when a gateway starts or stops, which deserves no warning. */
+static void log_missing_link(struct peers *p, struct member *m)
+{
+    if (!mesh_lacks_link(p, m))
+        m->lacks_link_since_ms = 0;
+    else if (m->lacks_link_since_ms == 0)
+        m->lacks_link_since_ms = p->view.clock_ms;
+    else if (p->view.clock_ms - m->lacks_link_since_ms > view_timeout_ms(&p->view) &&
+             log_allowed(now_ms(p) * 1000, &m->missing_log.last_us, &m->missing_log.suppressed))
+        log_line(&p->gate->log, LOG_WARN,
+                 "event=peer_link_missing host=%s port=%u text=\"only other gateways reach this gateway, and "
+                 "published messages %s; check the firewall\"",
+                 m->peer.host, m->peer.redis_port,
+                 m->detour.state == DETOUR_OPEN ? "take a detour through one of them" : "do not reach it");
+}
+
 void mesh_tick(struct peers *p)
 {
     links_tick(&p->links);
@@ -219,6 +240,8 @@ void mesh_tick(struct peers *p)
         else if (m->link && !view_hears(&p->view, m->slot) &&
                  now_ms(p) - m->linked_ms > view_timeout_ms(&p->view))
             link_close(m->link, "the peer is silent");
+        detour_tick(p, m);
+        log_missing_link(p, m);
         if (!m->link && now_ms(p) - m->noticed_ms > FORGET_MS)
             remove_member(p, m);
         else
@@ -278,6 +301,7 @@ static void on_established(struct link *l, const struct registration *r)
     }
     abandon(&m->link, "another link replaces this one");
     m->link = l;
+    m->detour.state = DETOUR_CLOSED;
     m->linked_ms = now_ms(p);
     m->peer.who = who ? *who : (struct identity){0};
     link_set_owner(l, m);

@@ -3,6 +3,7 @@
 #ifndef GATE_PEERS_MESH_H
 #define GATE_PEERS_MESH_H
 
+#include "gate/peers/detour.h"
 #include "gate/peers/discovery.h"
 #include "gate/peers/lab_cuts.h"
 #include "gate/peers/link.h"
@@ -26,7 +27,10 @@ struct member {
     uint64_t linked_ms;
     uint64_t noticed_ms; /* When the gateway was last reachable or listed in a directory. */
     struct redial redial;
-    struct log_limit duplicate_log;
+    struct detour detour; /* It is closed while there is a link. */
+    uint32_t detour_attempts;
+    uint64_t lacks_link_since_ms; /* By the view's clock; 0 unless mesh_lacks_link holds. */
+    struct log_limit duplicate_log, missing_log;
 };
 
 enum peers_phase { PEERS_ALONE, PEERS_RUNNING, PEERS_CLOSED };
@@ -63,6 +67,8 @@ void mesh_found(struct peers *p, const struct registration *r);
 void mesh_tick(struct peers *p);
 /* Whether a first attempt to reach some gateway is still in progress. */
 bool mesh_is_connecting(const struct peers *p);
+/* Whether `m` is live only by the report of a third gateway. */
+bool mesh_lacks_link(const struct peers *p, const struct member *m);
 /* Logs that two running gateways announce `m`'s host with this port. */
 void mesh_report_duplicate(struct peers *p, struct member *m, uint16_t port);
 struct member *mesh_find(const struct peers *p, const char *id);
@@ -73,5 +79,9 @@ struct member *mesh_find(const struct peers *p, const char *id);
 void peers_refresh(struct peers *p);
 void peers_link_established(struct peers *p, struct member *m);
 void peers_frame_received(struct peers *p, struct member *m, struct frame frame);
+void peers_deliver(struct peers *p, struct member *from, struct frame message);
+/* Works like peers_send, but takes no detour. */
+int peers_send_frame(struct peers *p, struct member *m, uint8_t type, const struct bytes *parts,
+                     uint32_t part_count);
 
 #endif

@@ -18,9 +18,12 @@ static int write_states(const struct peers *p, struct buf *out)
 int peers_write_metrics(const struct peers *p, struct buf *out)
 {
     const struct peers_counters *c = peers_counters(p);
-    uint64_t links = 0;
-    for (uint32_t i = 0; i < peers_count(p); i++)
-        links += peers_at(p, i)->linked;
+    uint64_t links = 0, missing = 0;
+    for (uint32_t i = 0; i < peers_count(p); i++) {
+        const struct peer *peer = peers_at(p, i);
+        links += peer->direct;
+        missing += !peer->self && !peer->direct && peer->state == PEER_LIVE;
+    }
     const struct {
         const char *name, *type, *help;
         uint64_t value;
@@ -30,6 +33,8 @@ int peers_write_metrics(const struct peers *p, struct buf *out)
         {"gureum_gate_master_changes_total", "counter", "Times that this gateway named another master.",
          c->master_changes},
         {"gureum_gate_peer_links", "gauge", "Links to other gateways.", links},
+        {"gureum_gate_peer_links_missing", "gauge", "Live gateways to which this gateway has no link.",
+         missing},
         {"gureum_gate_peer_links_lost_total", "counter", "Links to other gateways that broke.",
          c->links_lost},
         {"gureum_gate_peer_links_rejected_total", "counter",

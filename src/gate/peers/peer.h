@@ -30,6 +30,7 @@ struct peer {
     bool remote;     /* It belongs to another data centre, so no client waits for it. */
     bool demoted;    /* It is isolated while a substitute is not, so it gets no clients. */
     bool linked;     /* Messages can be sent to it. False for `self`. */
+    bool direct;     /* It is linked without a detour through a third gateway. */
 };
 
 bool peer_shares_cluster_address(const struct peer *a, const struct peer *b);

@@ -145,12 +145,14 @@ static void publish_member(struct peers *p, struct member *m)
     }
     if (peer->state == PEER_UNREACHABLE && seen->state != PEER_UNREACHABLE)
         check_cluster_address(p, m);
-    if (peer->linked != (m->link != NULL) || peer->substitute != seen->substitute)
+    bool direct = m->link != NULL, linked = direct || m->detour.state == DETOUR_OPEN;
+    if (peer->linked != linked || peer->direct != direct || peer->substitute != seen->substitute)
         p->news |= VIEW_CHANGED;
     peer->state = seen->state;
     peer->demoted = seen->demoted;
     peer->substitute = seen->substitute;
-    peer->linked = m->link != NULL;
+    peer->linked = linked;
+    peer->direct = direct;
     if (m->slot == p->view.master && m != p->master) {
         p->master = m;
         p->counters.master_changes++;
@@ -215,6 +217,16 @@ void peers_link_established(struct peers *p, struct member *m)
 
 /* ---- Messages ---- */
 
+void peers_deliver(struct peers *p, struct member *from, struct frame message)
+{
+    p->counters.messages_received++;
+    list_each (it, &p->observers) {
+        struct peers_observer *o = container_of(it, struct peers_observer, link);
+        if (o->received)
+            o->received(o, &from->peer, (enum peer_message)message.type, message.body);
+    }
+}
+
 void peers_frame_received(struct peers *p, struct member *m, struct frame frame)
 {
     if (frame.type == FRAME_HEARTBEAT) {
@@ -225,20 +237,21 @@ void peers_frame_received(struct peers *p, struct member *m, struct frame frame)
         }
         view_heartbeat_received(&p->view, m->slot, &heartbeat);
         peers_refresh(p);
+    } else if (frame.type == FRAME_DETOUR) {
+        detour_frame_received(p, m, frame.body);
     } else if (frame.type >= FRAME_FIRST_MESSAGE) {
-        p->counters.messages_received++;
-        list_each (it, &p->observers) {
-            struct peers_observer *o = container_of(it, struct peers_observer, link);
-            if (o->received)
-                o->received(o, &m->peer, (enum peer_message)frame.type, frame.body);
-        }
+        peers_deliver(p, m, frame);
     }
 }
 
 size_t peers_queued_bytes(const struct peers *p, const struct peer *to)
 {
     const struct member *m = container_of(to, struct member, peer);
-    return p->phase == PEERS_RUNNING && m->link ? link_queued_bytes(m->link) : 0;
+    if (p->phase != PEERS_RUNNING)
+        return 0;
+    if (m->detour.state == DETOUR_OPEN)
+        return m->detour.sent - m->detour.acknowledged;
+    return m->link ? link_queued_bytes(m->link) : 0;
 }
 
 static bool has_room(const struct peers *p, const struct link *l, size_t bytes)
@@ -249,10 +262,10 @@ static bool has_room(const struct peers *p, const struct link *l, size_t bytes)
     return queued <= QUEUE_SMALL_BYTES || links_queued_bytes(&p->links) + bytes <= PEERS_QUEUES_MAX_BYTES;
 }
 
-int peers_send(struct peers *p, const struct peer *to, enum peer_message type, const struct bytes *parts,
-               uint32_t part_count)
+int peers_send_frame(struct peers *p, struct member *m, uint8_t type, const struct bytes *parts,
+                     uint32_t part_count)
 {
-    struct link *l = p->phase == PEERS_RUNNING ? container_of(to, struct member, peer)->link : NULL;
+    struct link *l = p->phase == PEERS_RUNNING ? m->link : NULL;
     size_t bytes = 0;
     for (uint32_t i = 0; i < part_count; i++)
         bytes += parts[i].len;
@@ -263,12 +276,20 @@ int peers_send(struct peers *p, const struct peer *to, enum peer_message type, c
     if (!has_room(p, l, bytes)) {
         p->counters.links_overflowed++;
         log_rated(&p->gate->log, &p->rejection_rate, uv_now(p->gate->loop) * 1000, LOG_WARN,
-                  "event=peer_overflow host=%s port=%u bytes=%zu", to->host, to->redis_port,
+                  "event=peer_overflow host=%s port=%u bytes=%zu", m->peer.host, m->peer.redis_port,
                   link_queued_bytes(l));
         link_close(l, "the peer does not keep up with the messages");
         return KV_E_OVERLOADED;
     }
-    int rc = link_send(l, (uint8_t)type, parts, part_count);
+    return link_send(l, type, parts, part_count);
+}
+
+int peers_send(struct peers *p, const struct peer *to, enum peer_message type, const struct bytes *parts,
+               uint32_t part_count)
+{
+    struct member *m = container_of(to, struct member, peer);
+    int rc = m->detour.state == DETOUR_OPEN ? detour_send(p, m, (uint8_t)type, parts, part_count)
+                                            : peers_send_frame(p, m, (uint8_t)type, parts, part_count);
     p->counters.messages_sent += rc == KV_OK;
     return rc;
 }

@@ -14,6 +14,7 @@
 #define PEERS_MESSAGE_MAX_BYTES (16u << 20)
 #define PEERS_QUEUE_MAX_BYTES   (32u << 20)  /* Unsent bytes of one link. */
 #define PEERS_QUEUES_MAX_BYTES  (256u << 20) /* Unsent bytes of all links. */
+#define PEERS_PARTS_MAX         3u           /* Of one message. */
 
 struct gate;
 struct peers;
@@ -77,7 +78,8 @@ enum peer_message {
 };
 
 /* Queues the concatenation of `parts` for one gateway. Messages arrive in order and at most once. A message that was queued
- * is lost only if its link breaks, and the next link is then reported to `linked` on both sides.
+ * is lost only if its link breaks, and the next link is then reported to `linked` on both sides. A detour
+ * (detour.h) counts as a link.
  *
  * Returns KV_E_UNAVAILABLE if there is no link to `to`, KV_E_TOO_LARGE above PEERS_MESSAGE_MAX_BYTES, and KV_E_OVERLOADED
  * if the link's queue is full, which also resets the link. Nothing is queued in these cases. */
@@ -91,7 +93,7 @@ size_t peers_queued_bytes(const struct peers *p, const struct peer *to);
 
 /* Embed an observer in your state. Each callback may be NULL, and may send messages. */
 struct peers_observer {
-    /* A gateway was added or removed, its `state`, `demoted` or `linked` changed, or the master changed. */
+    /* A gateway was added or removed, its `state`, `demoted`, `linked` or `direct` changed, or the master changed. */
     void (*changed)(struct peers_observer *o);
     /* A new link to `peer` is up, possibly in place of an earlier one. State that the peer needs must be sent again. */
     void (*linked)(struct peers_observer *o, const struct peer *peer);

@@ -151,3 +151,19 @@ bool heartbeat_decode(struct bytes in, struct heartbeat *out)
             return false;
     return true;
 }
+
+struct bytes detour_header_encode(const struct detour_header *h, uint8_t out[DETOUR_HEADER_BYTES])
+{
+    const uint64_t numbers[] = {h->from, h->to, h->number, h->sent, h->received};
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+        be64_put(out + i * sizeof *numbers, numbers[i]);
+    out[sizeof numbers] = h->type;
+    return bytes_of(out, DETOUR_HEADER_BYTES);
+}
+
+bool detour_header_take(struct bytes *in, struct detour_header *out)
+{
+    return bytes_take_be64(in, &out->from) == KV_OK && bytes_take_be64(in, &out->to) == KV_OK &&
+           bytes_take_be64(in, &out->number) == KV_OK && bytes_take_be64(in, &out->sent) == KV_OK &&
+           bytes_take_be64(in, &out->received) == KV_OK && bytes_take_byte(in, &out->type) == KV_OK;
+}

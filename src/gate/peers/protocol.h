@@ -24,6 +24,7 @@ enum frame_type {
     FRAME_RESPONSE = 2,  /* From the acceptor: its nonce and its proof. */
     FRAME_HELLO = 3,     /* From the dialler: its proof and its registration. */
     FRAME_HEARTBEAT = 4,
+    FRAME_DETOUR = 5,         /* A struct detour_header and a message; see detour.h. */
     FRAME_FIRST_MESSAGE = 16, /* From here on, the values of enum peer_message. */
 };
 
@@ -85,5 +86,19 @@ struct heartbeat {
 
 int heartbeat_encode(const struct heartbeat *h, struct buf *out);
 bool heartbeat_decode(struct bytes in, struct heartbeat *out);
+
+#define DETOUR_HEADER_BYTES 41u
+
+enum detour_type { DETOUR_REQUEST, DETOUR_REPORT };
+
+struct detour_header {
+    uint64_t from, to; /* Instances. */
+    uint64_t number;
+    uint64_t sent, received; /* Bytes of messages, before this frame. */
+    uint8_t type;            /* An enum detour_type, or an enum peer_message. */
+};
+
+struct bytes detour_header_encode(const struct detour_header *h, uint8_t out[DETOUR_HEADER_BYTES]);
+bool detour_header_take(struct bytes *in, struct detour_header *out);
 
 #endif

@@ -82,6 +82,12 @@ bool view_hears(const struct view *v, uint32_t slot)
     return slot == VIEW_SELF || v->clock_ms < v->members[slot].heard_until_ms;
 }
 
+bool view_vouches(const struct view *v, uint32_t witness, uint32_t slot)
+{
+    return v->members[witness].substitute && view_hears(v, witness) &&
+           has_bit(v->members[witness].hears, slot);
+}
+
 /* Time in which this gateway did not run is no evidence against the others. After a stall they have probably closed their
  * links, so they get a full timeout in which to come back. */
 void view_advance(struct view *v, uint64_t now_ms)

@@ -96,6 +96,8 @@ void view_make_heartbeat(const struct view *v, struct heartbeat *out);
  * run, itself included. */
 bool view_is_stranded(const struct view *v);
 bool view_hears(const struct view *v, uint32_t slot);
+/* Whether `witness` is a substitute that is heard here, and that hears the member in `slot`. */
+bool view_vouches(const struct view *v, uint32_t witness, uint32_t slot);
 
 /* The interval grows with the number of gateways, which bounds the rate of each gateway's heartbeats. */
 uint32_t view_interval_ms(const struct view *v);

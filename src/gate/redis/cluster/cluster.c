@@ -179,7 +179,7 @@ static bool refuses_listing(struct command *c)
 static bool has_lost_owner(const struct cluster *cluster, struct bytes name)
 {
     const struct peer *owner = &cluster->gateways[slot_map_owner(&cluster->map, slot_of(name))];
-    return cluster->role == CLUSTER_OWNER && !owner->self && !owner->linked;
+    return cluster->role == CLUSTER_OWNER && !owner->self && !owner->direct;
 }
 
 bool cluster_redirects(struct command *c)

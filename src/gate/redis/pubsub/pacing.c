@@ -177,6 +177,7 @@ void pacer_send(struct pacer *p, const struct channel_message *m, struct pace *p
         p->dropped++;
     for (uint32_t i = 0; i < peers_count(peers); i++) {
         const struct peer *to = peers_at(peers, i);
+        p->dropped += !to->self && !to->linked && to->state == PEER_LIVE && !has_cursor(p, to);
         if (!to->linked || has_cursor(p, to) || offer(p, to, m))
             continue;
         queued = queued ? queued : enqueue(p, m);
