@@ -86,6 +86,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A Redis collection has passed half of its limit. The log of {{ $labels.instance }} names the key."
+      - alert: GureumCommandsRefused
+        # Client libraries probe for unknown commands, and do without them.
+        expr: increase(gureum_gate_refusals_total{reason!="unknown"}[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has refused Redis commands as {{ $labels.reason }}. Its log has the details."
+      - alert: GureumGatewayLinkMissing
+        expr: gureum_gate_peer_links_missing > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach a gateway that other gateways reach."
       - alert: GureumCertificateExpiring
         expr: min by (job, instance) ({__name__=~"gureum_(node|gate)_keys_end_seconds"}) - time() < 30 * 86400
         labels: {severity: warning}

@@ -16,6 +16,9 @@ static const struct {
     [AUDIT_ACCESS_ENDED] = {"access_ended", LOG_INFO},
     [AUDIT_FLUSHED] = {"flushed", LOG_INFO},
     [AUDIT_ADMIN] = {"admin_action", LOG_INFO},
+    [AUDIT_OVERLOADED] = {"refused_overloaded", LOG_WARN},
+    [AUDIT_UNSUPPORTED] = {"refused_unsupported", LOG_WARN},
+    [AUDIT_UNKNOWN] = {"refused_unknown", LOG_INFO}, /* Client libraries probe for newer commands. */
 };
 
 struct audit_address audit_address(const struct sockaddr *address)

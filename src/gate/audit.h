@@ -1,4 +1,4 @@
-/* The audit log of a gateway: failed logins, denied requests, flushes and administrative actions. Every line names the
+/* The audit log of a gateway: failed logins, denied and refused requests, flushes and administrative actions. Every line names the
  * user and the client's address. Each kind of event has its own rate limit, so that a flood of one kind hides no other. */
 #ifndef GATE_AUDIT_H
 #define GATE_AUDIT_H
@@ -19,6 +19,9 @@ enum audit_event {
     AUDIT_ACCESS_ENDED, /* a connection was closed because its credentials are no longer valid */
     AUDIT_FLUSHED,
     AUDIT_ADMIN,
+    AUDIT_OVERLOADED,
+    AUDIT_UNSUPPORTED,
+    AUDIT_UNKNOWN,
     AUDIT_EVENTS,
 };
 

@@ -10,7 +10,7 @@
 #include "kv_error.h"
 
 /* Upper ends of the buckets, the last has none: from a cached read to a disk that stands still. */
-static const uint64_t ENDS_US[METRICS_BUCKETS - 1] = {
+const uint64_t METRICS_ENDS_US[METRICS_BUCKETS - 1] = {
     50, 100, 200, 500, 1000, 2000, 5000, 10000, 20000, 50000, 100000, 200000, 500000, 1000000, 5000000};
 
 struct metrics_call *metrics_call(struct metrics *m, const char *door, const char *name)
@@ -32,7 +32,7 @@ void metrics_add(struct metrics *m, struct metrics_call *call, uint64_t us, bool
     m->errors += error;
     if (!call)
         return;
-    while (bucket < METRICS_BUCKETS - 1 && us > ENDS_US[bucket])
+    while (bucket < METRICS_BUCKETS - 1 && us > METRICS_ENDS_US[bucket])
         bucket++;
     call->buckets[bucket]++;
     call->count++;
@@ -62,7 +62,7 @@ static int write_histogram(const struct metrics_call *call, struct buf *out)
         SAY("gureum_gate_request_duration_seconds_bucket{door=\"%s\",request=\"%s\",le=\"", call->door,
             call->name);
         if (b < METRICS_BUCKETS - 1)
-            SAY("%g\"} %" PRIu64 "\n", (double)ENDS_US[b] / 1e6, sum);
+            SAY("%g\"} %" PRIu64 "\n", (double)METRICS_ENDS_US[b] / 1e6, sum);
         else
             SAY("+Inf\"} %" PRIu64 "\n", sum);
     }
@@ -102,6 +102,8 @@ int metrics_write(const struct gate *g, struct buf *out)
                         (double)m->large_collection_writes);
     if (g->redis)
         rc = rc ? rc : atomicity_write_metrics(&g->redis->fallbacks, out);
+    if (g->redis)
+        rc = rc ? rc : errors_write_metrics(&g->redis->errors, out);
     if (g->peers)
         rc = rc ? rc : peers_write_metrics(g->peers, out);
     if (g->redis)

@@ -7,12 +7,16 @@
 #define METRICS_BUCKETS   16u
 #define METRICS_CALLS_MAX 320u
 
+extern const uint64_t METRICS_ENDS_US[METRICS_BUCKETS - 1];
+
 /* One kind of request: a Redis command, or a route of HTTP. */
 struct metrics_call {
     const char *door; /* "redis" or "http" */
     const char *name;
     uint64_t count, errors;
-    uint64_t us;                       /* all together */
+    uint64_t rejected; /* The errors of Redis commands that were not allowed to run. */
+    uint64_t released; /* Commands that `count` has twice: when MULTI queued them, and when they ran. */
+    uint64_t us;       /* all together */
     uint64_t buckets[METRICS_BUCKETS]; /* by time */
 };
 

@@ -174,3 +174,29 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: gureum, instance: a}
             exp_annotations: {summary: A Redis collection has passed half of its limit. The log of a names the key.}
+
+  - name: one refusal raises an alert, unless the command is unknown
+    interval: 1m
+    input_series:
+      - {series: 'gureum_gate_refusals_total{job="gureum", instance="a", reason="unsupported"}', values: 0x4 1x20}
+      - {series: 'gureum_gate_refusals_total{job="gureum", instance="a", reason="unknown"}', values: 0+5x25}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: GureumCommandsRefused}
+      - {eval_time: 20m, alertname: GureumCommandsRefused}
+      - eval_time: 6m
+        alertname: GureumCommandsRefused
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gureum, instance: a, reason: unsupported}
+            exp_annotations: {summary: a has refused Redis commands as unsupported. Its log has the details.}
+
+  - name: a link between gateways raises an alert only if it stays missing
+    interval: 1m
+    input_series:
+      - {series: 'gureum_gate_peer_links_missing{job="gureum", instance="a"}', values: 0 1 0 1x10}
+    alert_rule_test:
+      - {eval_time: 7m, alertname: GureumGatewayLinkMissing}
+      - eval_time: 9m
+        alertname: GureumGatewayLinkMissing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gureum, instance: a}
+            exp_annotations: {summary: a cannot reach a gateway that other gateways reach.}

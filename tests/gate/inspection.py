@@ -1,6 +1,9 @@
 """The commands and options of a gateway's operator. Usage: inspection.py PORT PORT_WITH_RAISED_LIMITS GATEWAY_LOG"""
+import collections
 import re
 import sys
+import time
+import urllib.request
 
 from resp_client import Redis, equals, soon
 
@@ -115,5 +118,74 @@ def test_limits(client):
     equals("which raises the limit", [size] * 120, [len(value) for value in Redis(RAISED)("MGET", *["large"] * 120)])
 
 
-for case in test_monitor, test_slowlog, test_sizes_and_hits, test_config, test_limits:
+def info(client, sections):
+    """Returns the numbers of INFO, with names such as used_cpu_sys and cmdstat_get.calls."""
+    numbers = collections.Counter()
+    for name, value in re.findall(r"^(\S+):(.*)\r$", client("INFO", sections), re.M):
+        for field, number in re.findall(r"(?:(\w+)=)?([\d.]+)", value):
+            numbers[f"{name}.{field}" if field else name] = float(number)
+    return numbers
+
+
+def test_statistics(client):
+    sections = "commandstats errorstats stats cpu"
+    before = info(client, sections)
+    for line in ["SET text " + "x" * 50000, "GET text", "GET text", "LLEN text", "LLEN", "LLEN none",
+                 "MULTI", "ECHO a", "DBSIZE", "EXEC", "MULTI", "DECR down", "EXEC",
+                 "EVAL \"return {err='MINE oh'}\" 0", "EVAL \"return {err='a:b=1 c'}\" 0"]:
+        client(line)
+    grown = info(client, sections) - before
+    expected = {"cmdstat_get.calls": 2, "cmdstat_llen.calls": 2, "cmdstat_llen.failed_calls": 1,
+                "cmdstat_llen.rejected_calls": 1, "cmdstat_echo.calls": 1, "cmdstat_decr.calls": 1,
+                "errorstat_WRONGTYPE.count": 1, "errorstat_MINE.count": 1, "errorstat_ERR.count": 2}
+    equals("INFO counts commands and errors", expected, {name: grown[name] for name in expected})
+    equals("and bytes and CPU time", (1, 2, True),
+           (grown["total_net_input_bytes"] // 50000, grown["total_net_output_bytes"] // 50000,
+            grown["used_cpu_sys"] + grown["used_cpu_user"] > 0))
+    equals("commandstats is not a default section", [False, False, True],
+           ["cmdstat_" in client("INFO", word) for word in ("", "default", "all")])
+    name, (_, calls, _, buckets) = client("LATENCY HISTOGRAM DECR nothing")
+    equals("LATENCY has a histogram for each command", ("decr", 1, 1), (name, calls, buckets[-1]))
+    for i in range(130):
+        client(f"EVAL \"return {{err=ARGV[1]}}\" 0 'CODE{i} text'")
+    client("HELLO 9")
+    equals("scripts cannot crowd out the gateway's error codes", True, "errorstat_NOPROTO" in client("INFO"))
+
+
+def refusals():
+    with urllib.request.urlopen(f"http://127.0.0.1:{PORT + 200}/metrics") as page:
+        found = re.findall(r'refusals_total{reason="(\w+)"} (\d+)', page.read().decode())
+    return collections.Counter({reason: int(count) for reason, count in found})
+
+
+def test_refusals(client):
+    def check(reason, text, *lines):
+        before = refusals()
+        for line in lines:
+            client(line)
+        equals(f"{'; '.join(lines)} is counted as {reason}, and logged", ({reason: 1}, True),
+               (refusals() - before, soon(lambda: logged(text))))
+    client("SADD few a")
+    check("unsupported", 'text="UNSUPPORTED GEOADD:', "GEOADD places 1 2 a")
+    check("unsupported", 'text="UNSUPPORTED GEOPOS:', "MULTI", "GEOPOS places a", "EXEC")
+    check("unsupported", 'command=eval text="UNSUPPORTED geodist:', "EVAL \"redis.pcall('geodist')\" 0")
+    check("overloaded", 'command=srandmember text="OVERLOADED', "SRANDMEMBER few -999999")
+    check("overloaded", 'command=exec text="OVERLOADED a negative', "MULTI", "SRANDMEMBER few -999999", "EXEC")
+    check("overloaded", 'command=eval text="OVERLOADED a negative',
+          "EVAL \"redis.pcall('srandmember', KEYS[1], -999999)\" 1 few")
+    check("unknown", 'command="JSON.SET"', "JSON.SET secret")
+    check("unknown", 'command="client|a?b??"', r'CLIENT "a\"b\n\x00"')
+    client("EVAL \"redis.pcall('bf.add')\" 0")
+    equals("a script's unknown command is logged, and no argument is", (True, False),
+           (soon(lambda: logged('command="bf.add"')), logged("secret")))
+    before, begun = refusals(), time.monotonic()
+    for line in ["GET few", "EVAL \"return {err='UNSUPPORTED currency'}\" 0", "LATENCY LATEST"] + ["SWAPDB 0 1"] * 1000:
+        client(line)
+    with open(LOG) as log:
+        lines = log.read().count("SWAPDB")
+    equals("only refusals are counted, and their log lines are limited", ({"unsupported": 1000}, True),
+           (refusals() - before, lines <= 101 + 10 * (time.monotonic() - begun)))
+
+
+for case in test_monitor, test_slowlog, test_sizes_and_hits, test_config, test_limits, test_statistics, test_refusals:
     case(Redis(PORT))

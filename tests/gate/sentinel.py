@@ -135,6 +135,10 @@ def test_commands():
               "num-other-sentinels": "2", "runid": ask(named, "SENTINEL", "MYID")}
     equals("MASTER has the fields that clients read", wanted, {name: fields(details).get(name) for name in wanted})
     equals("MASTERS lists that master", [str(named)], [fields(one)["port"] for one in client("SENTINEL", "MASTERS")])
+    for line, newer in [("MASTER gureum", "PRIMARY gureum"), ("MASTERS", "PRIMARIES"),
+                        ("GET-MASTER-ADDR-BY-NAME gureum", "GET-PRIMARY-ADDR-BY-NAME gureum")]:
+        equals(f"Valkey's {newer} is a synonym", True,
+               soon(lambda: client("SENTINEL", line) == client("SENTINEL", newer)))
     equals("there are no replicas", [[], []], [client("SENTINEL", word, "gureum") for word in ("REPLICAS", "slaves")])
     equals("every gateway is a master by ROLE", [["master", 0, []]] * 3, [ask(port, "ROLE") for port in PORTS])
     equals("ids are unique", 3, len({ask(port, "SENTINEL", "MYID") for port in PORTS}))
@@ -281,6 +285,18 @@ def redirected_to(asked):
     return [port for port in PORTS if str(port + 50) in endings]
 
 
+def check_messages(text, sender, receiver):
+    """The messages exceed the bytes that a detour may have unacknowledged."""
+    channel = f"cable-{time.monotonic_ns()}"
+    publisher, subscriber = connect(sender), connect(receiver)
+    subscriber("SUBSCRIBE", channel)
+    equals(f"{text}, a subscriber is counted", True, soon(lambda: publisher("PUBSUB NUMSUB", channel)[1] == 1))
+    messages = [f"{i}-" + "x" * 10000 for i in range(200)]
+    for message in messages:
+        publisher("PUBLISH", channel, message)
+    equals("and gets each message once, in order", True, messages == [subscriber()[-1] for _ in messages])
+
+
 def test_cut_cable():
     named = agree("before a cable is cut, the gateways agree", PORTS)
     other = without(named)[0]
@@ -290,8 +306,14 @@ def test_cut_cable():
     equals("a gateway redirects only over its remaining link", True,
            soon(lambda: redirected_to(other) == without(named)[1:]))
     equals("the master stays", named, agree("the third gateway vouches for both", PORTS))
+    check_messages("without a link", named, other)
+    check_messages("in the other direction", other, named)
+    equals("the missing link is logged and counted", (True, 1),
+           (soon(lambda: logged(f"{DIR}/n{node_of(other)}/gate.log", f"peer_link_missing host=127.0.0.1 port={named}")),
+            metric(other, "gureum_gate_peer_links_missing")))
     subprocess.run(rule + ["0"], check=True, capture_output=True)
     equals("the link returns", True, soon(lambda: metric(other, "gureum_gate_peer_links") == 2))
+    check_messages("over the new link", named, other)
 
 
 def test_extra_gateways():

@@ -59,7 +59,32 @@ def test_broadcast_expiry():
     equals("BCAST reports the expiry of keys that other connections have read or written", True, soon(all_expired))
 
 
+def test_expiry_of_older_keys():
+    """The keys are written before their prefixes are tracked, and are never read through this gateway."""
+    keys, ttl_s = {"old:a:1", "old:b:2"}, 2
+
+    def reports_expiry():  # On a busy machine, the keys can expire before the gateway has found them.
+        nonlocal ttl_s
+        tracker, writer, seen = Redis(PORT), Redis(PORT + 1), set()
+        due = time.monotonic() + ttl_s
+        for database, key in enumerate(keys):
+            writer("SELECT", database)
+            writer("SET", key, 1, "PX", ttl_s * 1000 + 100)
+        time.sleep(0.3)  # Otherwise the last replica's write could reveal the TTL.
+        tracker("HELLO 3")
+        tracker("CLIENT TRACKING ON BCAST PREFIX old:a: PREFIX old:b:")
+        while not seen >= keys and time.monotonic() < due + ttl_s:
+            found = invalidated(tracker)
+            seen.update(found if time.monotonic() > due else ())
+            time.sleep(0.05)
+        tracker("CLIENT TRACKING OFF")
+        ttl_s *= 2
+        return seen >= keys
+    equals("BCAST reports the expiry of older keys, in every database", True, soon(reports_expiry))
+
+
 def main():
+    test_expiry_of_older_keys()  # The gateway's watch starts with this client.
     client, writer = Redis(PORT), Redis(PORT)
     client("HELLO", 3)
     client("CLIENT", "TRACKING", "ON")
@@ -71,6 +96,7 @@ def main():
            soon(lambda: seen.update(invalidated(client)) or seen >= set(KEYS[::2])))
     equals("the new values stay cached too", True, soon(lambda: not read_all(client)))
     test_broadcast_expiry()
+    test_expiry_of_older_keys()
 
     subprocess.run([SCRIPT, "kill", "2", "3", "4", "--dir", DIR], stdout=subprocess.DEVNULL, check=True)
     equals("a read that no replica answered is invalidated, and logged", True,

@@ -10,7 +10,7 @@
  *     lua/        EVAL and SCRIPT
  *     pubsub/     subscriptions, keyspace notifications and PUBLISH
  *     tracking/   CLIENT TRACKING
- *     inspect/    MONITOR, SLOWLOG and CONFIG
+ *     inspect/    MONITOR, SLOWLOG, CONFIG, and the statistics of commands and errors
  *     cluster/    Cluster mode and Sentinel
  */
 #ifndef GATE_REDIS_H
@@ -24,11 +24,13 @@
 #include "gate/redis/conn/backlog.h"
 #include "gate/redis/tracking/broadcast.h"
 #include "gate/redis/tracking/deadlines.h"
+#include "gate/redis/tracking/expiry_scan.h"
 #include "gate/redis/atomic/cell.h"
 #include "gate/gate.h"
 #include "gate/redis/command_info.h"
 #include "gate/redis/conn/redis_access.h"
 #include "gate/redis/atomic/multi.h"
+#include "gate/redis/inspect/errors.h"
 #include "gate/redis/inspect/excerpt.h"
 #include "gate/redis/inspect/monitor.h"
 #include "gate/redis/inspect/slow_commands.h"
@@ -90,6 +92,7 @@ struct tracks {
     struct broadcasts broadcasts;
     struct deadlines deadlines;
     size_t deadlines_counted; /* Their share of --memory. */
+    struct expiry_scan scan;
     struct heap ending;
     struct watch_member watch; /* It has joined while any connection tracks keys. */
     bool suspended;            /* event=tracking_suspended was logged, and its end was not yet. */
@@ -212,6 +215,7 @@ struct redis {
     struct tracks track;
     struct monitors monitors;
     struct slow_commands slow_commands;
+    struct errors errors;
     struct anonymous_pool anonymous;
     struct prng random;
     struct cluster *cluster; /* NULL without --redis-cluster. */

@@ -26,7 +26,7 @@ static const struct {
      " hgetdel hgetex hsetex msetex digest "},
     {"Redis administration commands are not supported. Manage the cluster with kvcli and gureum",
      " save bgsave bgrewriteaof lastsave replicaof slaveof failover psync sync replconf role shutdown debug "
-     "latency module acl lolwut "},
+     "module acl lolwut "},
 };
 
 /* Subcommands that Redis has, and that the gateway lacks or supports only without their options. */
@@ -34,6 +34,7 @@ static const char MISSING_SUBCOMMANDS[] =
     " client|help client|kill client|list client|no-evict client|no-touch client|pause client|reply "
     "client|unblock client|unpause command|getkeysandflags command|help command|list "
     "memory|doctor memory|help memory|malloc-stats memory|purge memory|stats slowlog|help "
+    "latency|doctor latency|graph latency|help latency|histogram latency|history latency|reset "
     "object|freq object|help object|idletime object|refcount script|debug script|help script|kill "
     "cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|count-failure-reports "
     "cluster|countkeysinslot cluster|delslots cluster|delslotsrange cluster|failover cluster|flushslots "
@@ -97,6 +98,7 @@ void refuse_command(struct command *c)
             return;
         }
     }
+    errors_record_unknown(c);
     command_error(c, "ERR unknown command '%.*s', with args beginning with: %s", len, name,
                   quote_arguments(c));
 }
@@ -107,12 +109,14 @@ void refuse_subcommand(struct command *c, const char *supported)
     int len = quoted_len(c->argv[1], QUOTED_MAX_BYTES);
     const char *name = (const char *)c->argv[1].data;
     (void)snprintf(full_name, sizeof full_name, "%s|%.*s", c->info->name, len, name);
-    if (is_listed(MISSING_SUBCOMMANDS, bytes_str(full_name)))
+    if (is_listed(MISSING_SUBCOMMANDS, bytes_str(full_name))) {
         command_unsupported(c, "'%s' is not supported, or not with these arguments. Supported: %s.",
                             full_name, supported);
-    else
-        command_error(c, "ERR unknown subcommand or wrong number of arguments for '%.*s'. Supported: %s.",
-                      len, name, supported);
+        return;
+    }
+    errors_record_unknown(c);
+    command_error(c, "ERR unknown subcommand or wrong number of arguments for '%.*s'. Supported: %s.", len,
+                  name, supported);
 }
 
 void refuse_large_value(struct command *c)

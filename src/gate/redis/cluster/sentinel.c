@@ -215,6 +215,10 @@ static const struct subcommand {
      "GET-MASTER-ADDR-BY-NAME <service>: the host and port of the gateway that clients should use"},
     {"master", true, reply_master, "MASTER <service>: details of that gateway"},
     {"masters", false, reply_masters, "MASTERS: a list that contains those details"},
+    {"get-primary-addr-by-name", true, reply_master_address,
+     "GET-PRIMARY-ADDR-BY-NAME <service>: the same as GET-MASTER-ADDR-BY-NAME"},
+    {"primary", true, reply_master, "PRIMARY <service>: the same as MASTER"},
+    {"primaries", false, reply_masters, "PRIMARIES: the same as MASTERS"},
     {"sentinels", true, reply_sentinels, "SENTINELS <service>: the other gateways that are reachable"},
     {"replicas", true, reply_replicas,
      "REPLICAS <service>: an empty list, because every gateway accepts writes"},
@@ -263,6 +267,7 @@ void run_sentinel(struct command *c)
         command_unsupported(
             c, "the master changes only when its gateway fails or stops; send that gateway SIGTERM");
     } else if (!sub) {
+        errors_record_unknown(c);
         command_error(c, "ERR unknown subcommand '%.*s'. Try SENTINEL HELP.", quoted_length(c->argv[1]),
                       c->argv[1].data);
     } else if (c->argc != 2u + sub->takes_service) {

@@ -1,10 +1,12 @@
 /* INFO. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "app/human.h"
 #include "gate/redis/cluster/sentinel.h"
+#include "gate/redis/inspect/command_stats.h"
 #include "gate/redis/redis.h"
 #include "gate/word.h"
 
@@ -71,6 +73,30 @@ static void say_stats(const struct redis_conn *conn, struct buf *out)
                      (unsigned long long)m->connections_refused, (unsigned long long)m->errors);
     (void)buf_printf(out, "evicted_keys:0\r\nkeyspace_hits:%llu\r\nkeyspace_misses:%llu\r\n",
                      (unsigned long long)m->hits, (unsigned long long)m->misses);
+    const struct streams *net = &conn->redis->streams;
+    (void)buf_printf(out,
+                     "total_net_input_bytes:%llu\r\ntotal_net_output_bytes:%llu\r\n"
+                     "total_reads_processed:%llu\r\ntotal_writes_processed:%llu\r\n",
+                     (unsigned long long)net->bytes_in, (unsigned long long)net->bytes_out,
+                     (unsigned long long)net->reads, (unsigned long long)net->writes);
+}
+
+static void say_usage(int who, const char *suffix, struct buf *out)
+{
+    struct rusage usage = {0};
+    (void)getrusage(who, &usage);
+    (void)buf_printf(out, "used_cpu_sys%s:%lld.%06ld\r\nused_cpu_user%s:%lld.%06ld\r\n", suffix,
+                     (long long)usage.ru_stime.tv_sec, (long)usage.ru_stime.tv_usec, suffix,
+                     (long long)usage.ru_utime.tv_sec, (long)usage.ru_utime.tv_usec);
+}
+
+static void say_cpu(const struct redis_conn *conn, struct buf *out)
+{
+    (void)conn;
+    (void)buf_printf(out, "# CPU\r\n");
+    say_usage(RUSAGE_SELF, "", out);
+    say_usage(RUSAGE_CHILDREN, "_children", out);
+    say_usage(RUSAGE_THREAD, "_main_thread", out);
 }
 
 static void say_replication(const struct redis_conn *conn, struct buf *out)
@@ -121,6 +147,9 @@ static const struct {
     {"memory", say_memory, say_memory_policy, ON_DATA_PORTS},
     {"stats", say_stats, NULL, ON_ALL_PORTS},
     {"replication", say_replication, say_replication, ON_DATA_PORTS},
+    {"cpu", say_cpu, NULL, ON_ALL_PORTS},
+    {"commandstats", command_stats_write_info, NULL, ON_DATA_PORTS},
+    {"errorstats", errors_write_info, NULL, ON_DATA_PORTS},
     {"cluster", say_cluster, say_cluster, ON_DATA_PORTS},
     {"keyspace", say_keyspace, NULL, ON_DATA_PORTS},
     {"sentinel", sentinel_write_info, sentinel_write_info, ON_SENTINEL_PORT},
@@ -128,10 +157,11 @@ static const struct {
 
 static bool is_asked_for(const struct command *c, const char *section)
 {
-    bool found = c->argc == 1;
+    bool by_default = strcmp(section, "commandstats") != 0; /* As in Redis. */
+    bool found = c->argc == 1 && by_default;
     for (uint32_t i = 1; i < c->argc && !found; i++)
         found = word_is(c->argv[i], section) || word_is(c->argv[i], "all") ||
-                word_is(c->argv[i], "default") || word_is(c->argv[i], "everything");
+                (by_default && word_is(c->argv[i], "default")) || word_is(c->argv[i], "everything");
     return found;
 }
 

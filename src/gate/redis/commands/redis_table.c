@@ -14,6 +14,7 @@
 #include "gate/redis/atomic/precheck.h"
 #include "gate/redis/cluster/cluster.h"
 #include "gate/redis/commands/crdt.h"
+#include "gate/redis/inspect/command_stats.h"
 #include "gate/redis/pubsub/pubsub.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/refusal.h"
@@ -195,6 +196,8 @@ static const struct command_info TABLE[] = {
     {"keys", "Lists matching keys, up to a limit", GROUP_GENERIC, 2, 0, 0, 0, ACCESS_ALL, run_keys,
      .flags = CMD_READONLY | CMD_NO_STEP | CMD_LISTS_KEYS | CMD_MATCH_WORD,
      .tips = "request_policy:all_shards"},
+    {"latency", "Reports how long this gateway's commands take", GROUP_SERVER, -2, 0, 0, 0, ACCESS_NONE,
+     run_latency, .flags = ANY | CMD_CONNECTION},
     {"lcs", "Finds the longest common subsequence", GROUP_STRING, -3, 1, 2, 1, ACCESS_ALL, run_type_several,
      type_lcs, .flags = CMD_READONLY | CMD_SPLITS | CMD_COMBINES},
     {"lindex", "Reads an element by index", GROUP_LIST, 3, 1, 1, 1, ACCESS_READ, run_type_read, type_lindex,

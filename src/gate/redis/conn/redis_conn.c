@@ -400,7 +400,7 @@ static void turn_away(struct redis *redis, uv_stream_t *listener)
     static const char why[] = "-ERR max number of clients reached\r\n";
     uv_tcp_t *tcp = malloc(sizeof *tcp);
     uv_buf_t b = uv_buf_init((char *)why, sizeof why - 1);
-    redis->gate->metrics.connections_refused++;
+    errors_record_connection(redis);
     if (!tcp)
         return;
     uv_tcp_init(redis->gate->loop, tcp);

@@ -124,8 +124,13 @@ void command_done(struct command *c)
         return;
     }
     line_leave(c);
-    if (c->failed)
+    struct metrics_call *call = c->info ? metrics_call(&c->gate->metrics, "redis", c->info->name) : NULL;
+    if (c->released && call)
+        call->released++;
+    if (c->failed) {
+        errors_record(c, call);
         exec_adapt_error(c);
+    }
     if (c->waiter)
         wait_over(c);
     size_t reply_bytes = c->reply.to->len - c->reply_from, value_bytes = c->scratch.len / VALUES_PER_REPLY;
@@ -142,8 +147,7 @@ void command_done(struct command *c)
     }
     uint64_t duration_us = uv_hrtime() / 1000 - c->begun_us;
     slow_commands_end(c, duration_us);
-    metrics_add(&c->gate->metrics, c->info ? metrics_call(&c->gate->metrics, "redis", c->info->name) : NULL,
-                duration_us, c->failed);
+    metrics_add(&c->gate->metrics, call, duration_us, c->failed);
     redis_advance(conn);
 }
 

@@ -30,6 +30,15 @@ void broadcast_destroy(struct broadcast *b)
     free(b);
 }
 
+/* A prefix needs no scan if a scanned prefix covers it. */
+static enum prefix_state first_state(const struct broadcasts *all, struct bytes prefix)
+{
+    for (struct prefix_entry *it = NULL; (it = prefix_index_match(&all->index, prefix, it));)
+        if (container_of(it, struct broadcast_prefix, entry)->state == PREFIX_SCANNED)
+            return PREFIX_SCANNED;
+    return PREFIX_NEW;
+}
+
 int broadcast_add(struct broadcast *b, struct bytes prefix)
 {
     if (prefix.len > KV_KEY_MAX_BYTES)
@@ -40,7 +49,8 @@ int broadcast_add(struct broadcast *b, struct bytes prefix)
     struct broadcast_prefix *p = malloc(sizeof *p + prefix.len);
     if (!p)
         return KV_E_NO_MEMORY;
-    *p = (struct broadcast_prefix){.entry.prefix = bytes_of(p->text, prefix.len), .broadcast = b};
+    *p = (struct broadcast_prefix){
+        .entry.prefix = bytes_of(p->text, prefix.len), .broadcast = b, .state = first_state(b->all, prefix)};
     if (prefix.len)
         memcpy(p->text, prefix.data, prefix.len);
     if (prefix_index_add(&b->all->index, &p->entry) != KV_OK) {
@@ -71,6 +81,19 @@ bool broadcast_matches(const struct broadcast *b, struct bytes key)
         if (broadcast_of(it) == b)
             return true;
     return false;
+}
+
+bool broadcast_move(struct broadcast *b, enum prefix_state from, enum prefix_state to)
+{
+    bool moved = false;
+    list_each (it, &b->prefixes) {
+        struct broadcast_prefix *p = container_of(it, struct broadcast_prefix, link);
+        if (p->state == from) {
+            p->state = to;
+            moved = true;
+        }
+    }
+    return moved;
 }
 
 void broadcasts_visit(struct broadcasts *all, struct bytes key, void (*visit)(void *owner, void *arg),

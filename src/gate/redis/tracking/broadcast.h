@@ -22,10 +22,14 @@ struct broadcast {
     uint64_t visited;
 };
 
+/* Whether the expiry times of the keys under a prefix are known; see expiry_scan.h. */
+enum prefix_state { PREFIX_NEW, PREFIX_SCANNING, PREFIX_SCANNED };
+
 struct broadcast_prefix {
     struct prefix_entry entry;
     struct list link;
     struct broadcast *broadcast;
+    enum prefix_state state;
     uint8_t text[];
 };
 
@@ -37,6 +41,9 @@ void broadcast_destroy(struct broadcast *b);     /* Accepts NULL. */
 int broadcast_add(struct broadcast *b, struct bytes prefix);
 void broadcast_truncate(struct broadcast *b, uint32_t count); /* Keeps the oldest `count` prefixes. */
 bool broadcast_matches(const struct broadcast *b, struct bytes key);
+
+/* Changes the state of the prefixes that are in the state `from`. Returns whether there were any. */
+bool broadcast_move(struct broadcast *b, enum prefix_state from, enum prefix_state to);
 
 /* Calls `visit` once for each client that has a prefix of `key`, even if its prefixes overlap. */
 void broadcasts_visit(struct broadcasts *all, struct bytes key, void (*visit)(void *owner, void *arg),

@@ -29,6 +29,11 @@ static struct deadline *find(const struct deadlines *all, struct bytes key)
     return NULL;
 }
 
+bool deadlines_contain(const struct deadlines *all, struct bytes key)
+{
+    return find(all, key) != NULL;
+}
+
 int deadlines_add(struct deadlines *all, struct bytes key, uint64_t at_ms)
 {
     struct deadline *d = find(all, key);

@@ -17,6 +17,7 @@ struct deadlines {
 /* A key that is present keeps the earlier time. Returns KV_OK or KV_E_NO_MEMORY. */
 int deadlines_add(struct deadlines *all, struct bytes key, uint64_t at_ms);
 void deadlines_remove(struct deadlines *all, struct bytes key); /* Accepts an absent key. */
+bool deadlines_contain(const struct deadlines *all, struct bytes key);
 void deadlines_clear(struct deadlines *all);
 
 /* Finds the earliest key, if it is due by `now_ms`. The key's bytes are valid until it is removed. */

@@ -77,6 +77,11 @@ static void tell(struct redis_conn *conn, struct bytes stored)
         redis_touch(to);
 }
 
+void track_invalidate_all(struct redis_conn *conn)
+{
+    tell(conn, (struct bytes){NULL, 0});
+}
+
 /* ---- keys that clients may keep ---- */
 
 static struct bytes key_of(const struct noted *n)
@@ -182,12 +187,17 @@ static void broadcast_expiry(struct tracks *all, struct bytes key)
     deadlines_remove(&all->deadlines, key);
 }
 
+size_t track_deadlines_max_bytes(const struct gate *g)
+{
+    return ((size_t)g->o->memory_mib << 20) / DEADLINES_SHARE;
+}
+
 /* A pool reads on other connections than the one that tracks, so every read and every write counts. If memory is short, the
  * keys that would expire next are invalidated early. */
 static void expect_expiry(struct redis *redis, struct bytes key, uint64_t ttl_ms)
 {
     struct tracks *all = &redis->track;
-    size_t most = ((size_t)redis->gate->o->memory_mib << 20) / DEADLINES_SHARE;
+    size_t most = track_deadlines_max_bytes(redis->gate);
     if (ttl_ms == 0 || !track_is_broadcast(redis, key))
         return;
     for (struct bytes next; all->deadlines.bytes > most && deadlines_due(&all->deadlines, UINT64_MAX, &next);)
@@ -342,7 +352,7 @@ static void all_changed(struct redis *redis)
     list_each (it, &redis->track.conns) {
         struct redis_conn *conn = container_of(it, struct redis_conn, track.link);
         if (conn->track.all || !list_empty(&conn->track.keys))
-            tell(conn, (struct bytes){NULL, 0});
+            track_invalidate_all(conn);
         list_each_safe (key, &conn->track.keys)
             changed(container_of(key, struct noted, link), true);
     }
@@ -375,6 +385,8 @@ static void on_event(struct watch_member *m, const struct kv_event *e)
     }
     log_state(redis, e);
     all_changed(redis);
+    if (e->kind == KV_EVENT_READY)
+        expiry_scan_reset(redis);
 }
 
 void track_tick(struct redis *redis)
@@ -387,6 +399,7 @@ void track_tick(struct redis *redis)
     for (struct bytes key; deadlines_due(&redis->track.deadlines, now, &key);)
         broadcast_expiry(&redis->track, key);
     watch_charge(redis->gate, &redis->track.deadlines_counted, redis->track.deadlines.bytes);
+    expiry_scan_tick(redis);
 }
 
 /* ---- connections ---- */
@@ -464,7 +477,7 @@ void tracks_deinit(struct redis *redis)
 void track_restart(struct redis_conn *conn, const struct track *t)
 {
     if (conn->track.on)
-        tell(conn, (struct bytes){NULL, 0});
+        track_invalidate_all(conn);
     track_stop(conn);
     conn->track = *t;
     list_init(&conn->track.keys);

@@ -1,4 +1,4 @@
-/* What redis_track.c, which sends the invalidations, offers to the commands in redis_track_client.c. */
+/* What redis_track.c, which sends the invalidations, offers to the other files of this directory. */
 #ifndef GATE_REDIS_TRACK_H
 #define GATE_REDIS_TRACK_H
 
@@ -15,5 +15,7 @@ void track_stop(struct redis_conn *conn);
 int track_update_watch(struct redis *redis);
 
 void track_free_prefixes(struct gate *g, struct broadcast *b); /* Accepts NULL. */
+void track_invalidate_all(struct redis_conn *conn);
+size_t track_deadlines_max_bytes(const struct gate *g);
 
 #endif

@@ -142,6 +142,8 @@ static void turn_on(struct command *c)
     if (t.to)
         t.to->track.target = true;
     if (track_update_watch(conn->redis) == KV_OK) {
+        if (t.all)
+            expiry_scan_request(conn->redis);
         command_ok(c);
         return;
     }
