@@ -245,6 +245,14 @@ bool row_lock(const struct row *row, struct lock *out)
     return true;
 }
 
+bool row_has_long_record(const struct row *row, struct bytes payload)
+{
+    struct wrapped wrapped;
+    return row_is_locked(row) && payload.len / LOCK_SECONDARY_HEADER_BYTES > LOCK_SHORT_RECORD_MAX &&
+           wrapped_decode(row, payload, &wrapped) == KV_OK &&
+           lock_secondaries_are_long(wrapped.lock.secondaries);
+}
+
 struct stamp row_visible_stamp(const struct row *row)
 {
     struct row visible;

@@ -129,6 +129,8 @@ int row_unwrap(struct row *row);
 /* Returns false if the row has no lock. The lock borrows from the row's payload. */
 bool row_lock(const struct row *row, struct lock *out);
 
+bool row_has_long_record(const struct row *row, struct bytes payload);
+
 /* The version that clients see. The row must have its payload. */
 struct stamp row_visible_stamp(const struct row *row);
 

@@ -78,21 +78,13 @@ void support_use(struct node *n, enum features features)
     publish(n);
 }
 
-static bool has_long_record(const struct row *row, struct bytes payload)
-{
-    struct wrapped wrapped;
-    return row_is_locked(row) && payload.len / LOCK_SECONDARY_HEADER_BYTES > LOCK_SHORT_RECORD_MAX &&
-           wrapped_decode(row, payload, &wrapped) == KV_OK &&
-           lock_secondaries_are_long(wrapped.lock.secondaries);
-}
-
 void support_use_row(struct node *n, const struct row *row, struct bytes payload)
 {
     if (row_is_mergeable(row) || row_is_wrapped(row))
         support_use(n, FEATURES_MERGEABLE);
     if (row_is_guarded(row))
         support_use(n, FEATURES_ORDERING);
-    if (has_long_record(row, payload))
+    if (row_has_long_record(row, payload))
         support_use(n, FEATURES_LARGE);
 }
 

@@ -51,7 +51,7 @@ equals "requests on another key have succeeded throughout" '' "$(grep -v '^[0-9]
 
 # ---- backups ----
 
-use_release "backups beside a large transaction" previous kvcli
+use_release "backups beside a large transaction" previous kvd kvcli
 
 # The abandoned locks hold both backups in their last step, with the lock logs open, while the large transaction commits.
 hold_backups() { run kvcli txn --crash-after locks - < <(echo put held 1 && seq -f 'if r/%.0f absent' 4001); }
@@ -68,5 +68,11 @@ matches "and has all of the transaction or none" '^5000 [34]$' "$(restored new)"
 note "$(cat "$TMP/old.json")"
 matches "a released backup claims no consistency that it lacks" '^("consistent":false|5000 [34])$' \
     "$(grep -o '"consistent":false' "$TMP/old.json" || restored old)"
+
+node=$(kvcli where "$FIRST" | grep -Po '\bn\K[1-5]\b' | head -n 1)
+must cluster stop "$node"
+exits "a released kvd refuses a store that has had a long commit record" 1 'needs-release-0.6.0' \
+    timeout 60 "$OLD/kvd" --name "n$node" --data "$DIR/n$node/data" --listen "$(addr_of "$node")"
+check "and today's opens it" cluster start "$node"
 
 done_testing

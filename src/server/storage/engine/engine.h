@@ -105,7 +105,7 @@ struct reclaim {
     uint32_t rest, resting; /* rounds without a question: after the last ones, and of them still to come */
 };
 
-enum fence { FENCE_NONE, FENCE_MERGEABLE, FENCE_GUARDED };
+enum fence { FENCE_NONE, FENCE_MERGEABLE, FENCE_GUARDED, FENCE_LARGE };
 
 struct store {
     rocksdb_t *db; /* NULL: closed in order to be opened anew, which failed; then `refused` is set too */

@@ -8,6 +8,7 @@ const char *fence_law(enum fence fence)
     switch (fence) {
     case FENCE_MERGEABLE: return "gureum.row.needs-release-0.4.0";
     case FENCE_GUARDED: return "gureum.row.needs-release-0.5.0";
+    case FENCE_LARGE: return "gureum.row.needs-release-0.6.0";
     case FENCE_NONE: break;
     }
     return family_law(FAMILY_DATA);
@@ -15,20 +16,27 @@ const char *fence_law(enum fence fence)
 
 enum fence fence_of_law(const char *law)
 {
-    enum fence fence = FENCE_GUARDED;
+    enum fence fence = FENCE_LARGE;
     while (fence != FENCE_NONE && strcmp(law, fence_law(fence)) != 0)
         fence--;
     return fence;
 }
 
+static enum fence fence_of_row(const struct row *row)
+{
+    if (row_is_locked(row) && row_has_long_record(row, blob_bytes(row->payload)))
+        return FENCE_LARGE;
+    if (row_is_guarded(row))
+        return FENCE_GUARDED;
+    return row_is_mergeable(row) || row_is_wrapped(row) ? FENCE_MERGEABLE : FENCE_NONE;
+}
+
 int fence_for_rows(struct store *s, const struct store_put *puts, size_t count)
 {
     enum fence before = atomic_load(&s->fence), needed = before;
-    for (size_t i = 0; i < count && needed != FENCE_GUARDED; i++) {
-        if (row_is_guarded(&puts[i].row))
-            needed = FENCE_GUARDED;
-        else if (row_is_mergeable(&puts[i].row) || row_is_wrapped(&puts[i].row))
-            needed = FENCE_MERGEABLE;
+    for (size_t i = 0; i < count; i++) {
+        enum fence fence = fence_of_row(&puts[i].row);
+        needed = fence > needed ? fence : needed;
     }
     if (needed == before)
         return KV_OK;
