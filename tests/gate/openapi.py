@@ -76,7 +76,7 @@ def implemented_routes():
     with open(f"{TOP}/src/gate/http/http_route.c") as file:
         source = file.read()
     common = re.search(r'#define REQUEST "(.*)"', source)[1]
-    for method, path, takes in re.findall(r'{"([A-Z]+)", "(/[^"]*)", \w+,\s*"[^"]*",\s*([^}]*)}', source):
+    for method, path, takes in re.findall(r'{"([A-Z]+)", "(/[^"]*)", PERMIT_\w+, \w+,\s*"[^"]*",\s*([^}]*)}', source):
         yield method, path, " ".join(sorted(re.findall(r"[a-z_]+", takes.replace("REQUEST", common))))
 
 

@@ -276,7 +276,7 @@ static void refuse_large(struct http_request *q)
 static enum MHD_Result take_body(struct http_request *q, const char *data, size_t *size)
 {
     size_t before = q->body.cap;
-    if (q->response || http_is_public(q->route)) { /* the body is dropped */
+    if (q->response || q->route->permission == PERMIT_PUBLIC) { /* the body is dropped */
     } else if (q->body.len + *size > (size_t)q->gate->o->request_max_mib << 20) {
         refuse_large(q);
     } else if (buf_append(&q->body, bytes_of(data, *size)) != KV_OK ||

@@ -39,6 +39,7 @@
 
 #include "base/list.h"
 #include "gate/gate.h"
+#include "gate/http/permission.h"
 #include "kv_update.h"
 
 /* The message of a get that found nothing, while too few homes have said so. */
@@ -51,6 +52,7 @@ struct http_request;
 struct http_route {
     const char *method; /* GET serves HEAD too */
     const char *path;   /* with a slash at its end something follows: http_request.rest */
+    enum http_permission permission;
     void (*run)(struct http_request *q);
     const char *name; /* in metrics */
     const char

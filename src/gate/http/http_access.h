@@ -11,9 +11,6 @@ void http_admit(struct http_request *q);
 /* Runs the route of an admitted request whose body is complete. */
 void http_run(struct http_request *q);
 
-/* Whether anyone may use the route without a password. */
-bool http_is_public(const struct http_route *route);
-
 /* Logs that the request was refused for lack of rights. */
 void http_audit_denial(struct http_request *q);
 

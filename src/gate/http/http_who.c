@@ -3,52 +3,19 @@
 
 #include "base/base64.h"
 #include "gate/http/http_access.h"
-#include "gate/http/http_mergeable.h"
 #include "gate/http/http_slots.h"
 #include "gate/http/session_header.h"
 #include "gate/word.h"
 
-bool http_is_public(const struct http_route *route)
-{
-    return route->run == http_health || route->run == http_ready;
-}
-
-static bool is_administrative(const struct http_route *r)
-{
-    return strcmp(r->method, "POST") == 0 && r->run != http_get_many && r->run != http_txn;
-}
-
-/* These routes count the keys and requests of all users. */
-static bool reports_on_others(const struct http_route *r)
-{
-    return r->run == http_metrics || r->run == http_stats || r->run == http_view || r->run == http_load;
-}
-
-/* The page's orders, and its load, are for those who may change the cluster. */
 static bool may(struct http_request *q, bool has_body)
 {
-    const struct http_route *r = q->route;
-    const struct identity *who = &q->who;
-    bool writes = strcmp(r->method, "GET") != 0;
     struct buf prefix = {0};
-    if (r->run == http_get_many || r->run == http_txn)
-        return who->role >= IDENTITY_READER; /* each key is looked at there, */
-    if (r->run == http_renew && has_body)
-        return who->role >= IDENTITY_WRITER; /* and there */
-    if (is_administrative(r) || r->run == http_lab)
-        return who->role >= IDENTITY_ADMIN && !*who->prefix;
-    if (reports_on_others(r))
-        return who->role >= IDENTITY_READER && !*who->prefix;
-    if (r->run == http_list || r->run == http_follow || r->run == http_renew) {
-        bool inside = http_argument(q, "prefix", &prefix) || !*who->prefix;
-        inside &= bytes_starts_with(buf_bytes(&prefix), bytes_str(who->prefix));
-        buf_deinit(&prefix);
-        return inside && who->role >= (writes ? IDENTITY_WRITER : IDENTITY_READER);
-    }
-    if (r->run == http_get || r->run == http_put || r->run == http_delete || r->run == http_copies ||
-        r->run == http_counter || r->run == http_set)
-        return identity_may(who, writes, buf_bytes(&q->rest));
-    return who->role >= IDENTITY_READER;
+    if (!http_argument(q, "prefix", &prefix))
+        buf_clear(&prefix);
+    struct http_target target = {buf_bytes(&q->rest), buf_bytes(&prefix), has_body};
+    bool permitted = http_permits(q->route->permission, &q->who, target);
+    buf_deinit(&prefix);
+    return permitted;
 }
 
 static void refuse(struct http_request *q, unsigned status, const char *why)
@@ -106,7 +73,7 @@ void http_admit(struct http_request *q)
 {
     const char *header = http_request_header(q, MHD_HTTP_HEADER_AUTHORIZATION);
     struct buf text = {0};
-    if (!gate_asks_who(q->gate) || http_is_public(q->route)) {
+    if (!gate_asks_who(q->gate) || q->route->permission == PERMIT_PUBLIC) {
         q->session.state = SESSION_ADMITTED;
         return;
     }
@@ -151,8 +118,7 @@ void http_run(struct http_request *q)
     /* The rights for /renew depend on whether a body came, which the headers of a chunked request do not tell. */
     if (q->session.credential && !authorise(q, q->body.len > 0))
         return;
-    /* The web page polls /beside while it is open. */
-    if (is_administrative(q->route) && q->route->run != http_beside)
+    if (q->route->permission == PERMIT_ADMIN_ACTION)
         audit_action(q);
     http_run_in_session(q);
 }

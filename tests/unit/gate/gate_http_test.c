@@ -7,6 +7,7 @@
 
 #include "gate/gate.h"
 #include "gate/http/http_tag.h"
+#include "gate/http/permission.h"
 
 static void sums_have_all_their_digits(void **state)
 {
@@ -57,11 +58,52 @@ static void a_condition_names_values(void **state)
     assert_string_equal(tag_write(first, tag), "\"0000000000000001-0000000000000002\"");
 }
 
+/* Returns the initials of the permitted users. Those in lower case have the prefix app/. */
+static const char *permitted(enum http_permission permission, const char *key, const char *prefix,
+                             bool has_body)
+{
+    static const struct identity USERS[] = {
+        {IDENTITY_NONE, "N", "", false},       {IDENTITY_READER, "R", "", false},
+        {IDENTITY_WRITER, "W", "", false},     {IDENTITY_ADMIN, "A", "", false},
+        {IDENTITY_READER, "r", "app/", false}, {IDENTITY_WRITER, "w", "app/", false},
+        {IDENTITY_ADMIN, "a", "app/", false},
+    };
+    static char initials[8];
+    struct http_target target = {bytes_str(key), bytes_str(prefix), has_body};
+    size_t count = 0;
+    for (size_t i = 0; i < sizeof USERS / sizeof *USERS; i++)
+        if (http_permits(permission, &USERS[i], target))
+            initials[count++] = USERS[i].name[0];
+    initials[count] = 0;
+    return initials;
+}
+
+static void a_route_admits_only_the_users_that_it_declares(void **state)
+{
+    assert_string_equal(permitted(0, "app/1", "app/", true), "");
+    assert_string_equal(permitted(PERMIT_PUBLIC, "", "", false), "NRWArwa");
+    assert_string_equal(permitted(PERMIT_ANY_USER, "", "", false), "RWArwa");
+    assert_string_equal(permitted(PERMIT_READ_KEY, "app/1", "", false), "RWArwa");
+    assert_string_equal(permitted(PERMIT_READ_KEY, "other", "app/", true), "RWA");
+    assert_string_equal(permitted(PERMIT_WRITE_KEY, "app/1", "", true), "WAwa");
+    assert_string_equal(permitted(PERMIT_WRITE_KEY, "other", "app/", true), "WA");
+    assert_string_equal(permitted(PERMIT_READ_PREFIX, "", "app/x", false), "RWArwa");
+    assert_string_equal(permitted(PERMIT_READ_PREFIX, "app/1", "app", true), "RWA");
+    assert_string_equal(permitted(PERMIT_BODY_KEYS, "", "", true), "RWArwa");
+    assert_string_equal(permitted(PERMIT_WRITE_MANY, "", "", true), "WAwa");
+    assert_string_equal(permitted(PERMIT_WRITE_MANY, "", "app/", false), "WAwa");
+    assert_string_equal(permitted(PERMIT_WRITE_MANY, "", "", false), "WA");
+    assert_string_equal(permitted(PERMIT_READ_ALL, "app/1", "app/", true), "RWA");
+    assert_string_equal(permitted(PERMIT_ADMIN, "app/1", "app/", true), "A");
+    assert_string_equal(permitted(PERMIT_ADMIN_ACTION, "app/1", "app/", true), "A");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(sums_have_all_their_digits),
         cmocka_unit_test(a_condition_names_values),
+        cmocka_unit_test(a_route_admits_only_the_users_that_it_declares),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
