@@ -110,6 +110,7 @@ spec:
                 trap 'exit 0' TERM
                 sleep infinity & wait
               fi
+              rm -f /data/caught-up
               founders= addresses=
               for i in 0 1 2 3 4; do
                 founders=$founders,gureum-$i=gureum-$i.gureum:7600
@@ -134,8 +135,20 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 300
+          # The disruption budget counts ready pods. A restarted node is therefore not ready until the members have caught up,
+          # and a departed node, which holds no replicas, is ready. While a member is down, its own pod uses up the budget.
           readinessProbe:
-            exec: {command: [kvcli, stats, "127.0.0.1:7600"]}
+            exec:
+              command:
+                - sh
+                - -c
+                - |
+                  if [ -e /data/store/DEPARTED ]; then exit 0; fi
+                  stats=$(kvcli stats --tsv 127.0.0.1:7600) || exit 1
+                  none() { echo "$stats" | grep -qx "members_$1.0"; }
+                  if [ -e /data/caught-up ] || ! none down; then exit 0; fi
+                  none catching_up || exit 1
+                  touch /data/caught-up || true
             timeoutSeconds: 5
           livenessProbe:
             exec: {command: [sh, -c, "test -e /data/store/DEPARTED || kvcli stats 127.0.0.1:7600"]}
@@ -188,7 +201,9 @@ spec:
           livenessProbe:
             tcpSocket: {port: http}
           resources:
-            requests: {cpu: 100m, memory: 256Mi}
+            # A machine that lacks memory first evicts pods that exceed their request, whatever the disruption budget says.
+            # This request covers --memory, the buffers and 2,900 connections. Raise it if you run large scripts.
+            requests: {cpu: 100m, memory: 1Gi}
             # The sum of docs/limits.md, in MiB: 256 of --memory, 400 of buffers, 1,792 for scripts, 512 for messages to other
             # gateways, and 2,500 for 20,000 connections. Lower --connections if you lower the limit.
             limits: {memory: 5500Mi}

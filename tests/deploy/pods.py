@@ -17,7 +17,7 @@ FIELDS = {"metadata.name": name, "metadata.namespace": "default"}
 
 def probe_command(probe, ports):
     if "exec" in probe:
-        return shlex.join(probe["exec"]["command"])
+        return shlex.join(word.strip().replace("\n", "; ") for word in probe["exec"]["command"])
     target = probe.get("httpGet") or probe["tcpSocket"]
     connect = f"exec 3<>/dev/tcp/127.0.0.1/{ports[target['port']]}"
     if "tcpSocket" in probe:

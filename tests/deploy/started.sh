@@ -73,7 +73,7 @@ test_kubernetes() { # PYTHON
     must pod exec gureum-0-node kvcli node leave gureum-5
     idles() { pod logs gureum-5-node 2>&1 | grep 'is no longer a member'; }
     soon "Kubernetes: the pod of a node that has left idles" 60 idles
-    equals "Kubernetes: it has started and is alive, but is not ready" 'yes no yes' "$(pod_of 5 probes | grep '^gureum-5-node' |
+    equals "Kubernetes: it passes its probes, and so blocks no drain" 'yes yes yes' "$(pod_of 5 probes | grep '^gureum-5-node' |
         while read -r container probe; do pod exec "$container" bash -c "$probe" &>/dev/null && echo yes || echo no; done | xargs)"
     must pod stop --time 60 gureum-5-node
     equals "Kubernetes: it stops cleanly" 0 "$(pod inspect -f '{{.State.ExitCode}}' gureum-5-node)"
