@@ -36,6 +36,10 @@ const char *kv_permitted_prefix(const struct kv *kv);
  * off, until kv_use_keys loads another certificate. An expired certificate does not count. Since 0.4.0. */
 bool kv_certificate_revoked(const struct kv *kv);
 
+/* Like kv_certificate_revoked, but also true if a node has rejected the certificate as expired and the local clock agrees.
+ * Since 0.6.0. */
+bool kv_certificate_rejected(const struct kv *kv);
+
 #ifdef __GNUC__
 #pragma GCC visibility pop
 #endif

@@ -3,6 +3,7 @@
 
 #include "client/shell/uv_handle.h"
 #include "kv_keys.h"
+#include "net/tls/expiry.h"
 #include "net/tls/tls.h"
 
 static void write_log(enum log_level level, const char *text, void *arg)
@@ -49,4 +50,9 @@ const char *kv_permitted_prefix(const struct kv *kv)
 bool kv_certificate_revoked(const struct kv *kv)
 {
     return kv && kv->keys && tls_own_is_rejected(kv->keys);
+}
+
+bool kv_certificate_rejected(const struct kv *kv)
+{
+    return kv && kv->keys && (tls_own_is_rejected(kv->keys) || tls_own_has_expired(kv->keys));
 }

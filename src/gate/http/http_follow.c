@@ -390,7 +390,7 @@ static const char *refusal_text(int status)
 void http_follow(struct http_request *q)
 {
     struct followers *all = http_followers(q->http);
-    if (kv_certificate_revoked(q->gate->kv)) {
+    if (kv_certificate_rejected(q->gate->kv)) {
         http_fail(q, KV_E_NOT_PERMITTED, WATCH_REVOKED, NULL);
         return;
     }

@@ -14,7 +14,7 @@
 
 #define WATCH_TOO_LARGE \
     "the keys under this prefix exceed the gateway's memory limit; watch a longer prefix or raise --memory"
-#define WATCH_REVOKED "the gateway's certificate is revoked; its operator must install a new certificate"
+#define WATCH_REVOKED "the gateway's certificate is revoked or expired; its operator must renew it"
 
 /* Returns the prefix to watch on behalf of `wanted`, given the `count` prefixes that are already watched, none of which
  * covers it. The result is a prefix of `wanted`, and at least as long as `permitted`, with which `wanted` must begin. */

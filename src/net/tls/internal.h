@@ -38,14 +38,17 @@ struct tls_keys {
     SSL_CTX *context;
     struct map authorities; /* The CAs of `context`: a set of digests, as in tls_chain.root. */
     struct identity own;
-    int64_t end_s;        /* when the first of its certificates ends, */
-    const char *end_file; /* and where that one is */
+    int64_t end_s;         /* when the first of its certificates ends, */
+    const char *end_file;  /* and where that one is */
+    int64_t refused_end_s; /* The end_s of credentials that a node has rejected as expired, or 0. */
 };
 
 struct tls {
     SSL *ssl;
     struct tls_keys *keys;
     struct tls_chain chain;
+    int64_t
+        peer_end_s; /* When the peer's certificate expires. It is 0 for a node, and for a peer without a certificate. */
     char claimed_name[IDENTITY_NAME_MAX + 1];
     struct bytes came; /* while OpenSSL is called: what it has not taken yet, */
     struct buf *out;   /* and where it puts what has to be sent */
@@ -70,6 +73,9 @@ bool tls_chain_read(STACK_OF(X509) * certificates, struct tls_chain *out);
 bool tls_chain_lacks_authority(const struct tls_keys *k, const struct tls_chain *chain);
 /* Replaces k->authorities by the CAs of `context`. False: memory ran out, and nothing has changed. */
 bool tls_authorities_read(struct tls_keys *k, SSL_CTX *context);
+
+/* When the certificate expires, in seconds since 1970. */
+int64_t tls_certificate_end_s(const X509 *cert);
 
 /* As logs write it; "?" for what is no time. */
 const char *tls_time_text(const ASN1_TIME *t, char out[TLS_TIME_BYTES]);

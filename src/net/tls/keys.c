@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "kv_error.h"
+#include "net/tls/expiry.h"
 #include "net/tls/internal.h"
 #include "net/tls/readers.h"
 
@@ -55,7 +56,7 @@ int tls_read_identity(X509 *cert, struct identity *out)
 
 /* ---- until when they are good ---- */
 
-static int64_t end_of(const X509 *cert)
+int64_t tls_certificate_end_s(const X509 *cert)
 {
     struct tm tm;
     return ASN1_TIME_to_tm(X509_get0_notAfter(cert), &tm) == 1 ? (int64_t)timegm(&tm) : 0;
@@ -68,8 +69,8 @@ static int64_t end_of_authority(SSL_CTX *c, X509 *cert)
     STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(SSL_CTX_get_cert_store(c));
     for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
         X509 *one = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, i));
-        if (one && X509_check_issued(one, cert) == X509_V_OK && end_of(one) > end_s)
-            end_s = end_of(one);
+        if (one && X509_check_issued(one, cert) == X509_V_OK && tls_certificate_end_s(one) > end_s)
+            end_s = tls_certificate_end_s(one);
     }
     return end_s;
 }
@@ -78,12 +79,12 @@ static void find_end(struct tls_keys *k, SSL_CTX *c)
 {
     STACK_OF(X509) *chain = NULL;
     X509 *last = SSL_CTX_get0_certificate(c);
-    k->end_s = end_of(last);
+    k->end_s = tls_certificate_end_s(last);
     k->end_file = "cert.pem";
     SSL_CTX_get0_chain_certs(c, &chain);
     for (int i = 0; i < sk_X509_num(chain); i++) {
         last = sk_X509_value(chain, i);
-        k->end_s = end_of(last) < k->end_s ? end_of(last) : k->end_s;
+        k->end_s = tls_certificate_end_s(last) < k->end_s ? tls_certificate_end_s(last) : k->end_s;
     }
     int64_t authority_s = end_of_authority(c, last);
     if (authority_s && authority_s < k->end_s) {
@@ -95,6 +96,11 @@ static void find_end(struct tls_keys *k, SSL_CTX *c)
 int64_t tls_keys_end_s(const struct tls_keys *k)
 {
     return k->end_s;
+}
+
+bool tls_own_has_expired(const struct tls_keys *k)
+{
+    return k->refused_end_s == k->end_s && time(NULL) >= k->end_s;
 }
 
 bool tls_keys_end_soon(const struct tls_keys *k, int64_t now_s, char text[TLS_ERROR_MAX])

@@ -186,13 +186,29 @@ static bool read_files(struct tls_keys *k, char error[TLS_ERROR_MAX])
     return ok;
 }
 
+static bool is_list_required(void)
+{
+    const char *value = getenv("KV_TLS_REQUIRE_CRL");
+    return value && *value && strcmp(value, "0") != 0;
+}
+
 int tls_revocations_load(struct tls_keys *k, char error[TLS_ERROR_MAX])
 {
     struct crl_file *files = k->revocations.files;
     const char *shared = getenv("KV_TLS_CRL");
     (void)snprintf(files[0].path, sizeof files[0].path, "%s/crl.pem", k->dir);
     (void)snprintf(files[1].path, sizeof files[1].path, "%s", shared ? shared : "");
-    return read_files(k, error) ? KV_OK : KV_E_INVALID;
+    if (!read_files(k, error))
+        return KV_E_INVALID;
+    /* If $KV_TLS_CRL is set, a list in the TLS directory may be as old as the certificate. */
+    const struct crl_file *maintained = &files[files[1].path[0] ? 1 : 0];
+    if (maintained->seen.st_mode || !is_list_required())
+        return KV_OK;
+    (void)snprintf(
+        error, TLS_ERROR_MAX,
+        "the required revocation list %.180s does not exist; install the file that 'gureum certs crl' writes",
+        maintained->path);
+    return KV_E_INVALID;
 }
 
 /* ---- changes ---- */

@@ -1,6 +1,6 @@
 /* Certificate revocation. The lists are read from crl.pem in the TLS directory, and from the file that $KV_TLS_CRL names.
- * Either file may be absent. A process never forgets a revocation, so a damaged, outdated or deleted file cannot let a
- * revoked certificate back in.
+ * Without $KV_TLS_REQUIRE_CRL, either file may be absent. A process never forgets a revocation, so a damaged, outdated or
+ * deleted file cannot let a revoked certificate back in.
  *
  * Each connection and each datagram key records its peer's chain. When further certificates are revoked,
  * nodes and gateways drop the connections and keys that match. tls_send and tls_receive check too, which

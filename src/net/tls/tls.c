@@ -68,9 +68,13 @@ static int check_revocation(struct tls *t, X509_STORE_CTX *c)
     return X509_V_OK;
 }
 
-/* The peer may have been revoked since its handshake. */
+/* The peer's certificate may have expired or been revoked since the handshake. */
 static bool refuses_peer(struct tls *t)
 {
+    if (t->peer_end_s && time(NULL) >= t->peer_end_s) {
+        (void)snprintf(t->why, sizeof t->why, "the peer's certificate has expired");
+        return true;
+    }
     tls_revocations_use(t->keys);
     if (!tls_peer_is_revoked(t))
         return false;
@@ -121,6 +125,10 @@ static int failed(struct tls *t)
     int code = ERR_GET_REASON(ERR_peek_last_error());
     if (code == SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED)
         tls_note_own_revoked(t);
+    /* If only this node's clock is past the expiry, the other nodes still accept the certificate. */
+    if (code == SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED && t->peer.role == IDENTITY_MEMBER &&
+        time(NULL) >= t->keys->end_s)
+        t->keys->refused_end_s = t->keys->end_s;
     if (SSL_get_verify_result(t->ssl) != X509_V_OK && t->why[0])
         ERR_clear_error();
     else if (code == SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED)
@@ -204,6 +212,9 @@ static int shake(struct tls *t)
         snprintf(t->why, sizeof t->why, "the peer's certificate has no Gureum member or client role");
         return KV_E_NOT_PERMITTED;
     }
+    /* The nodes' certificates tend to expire together, and closing their connections would stop the whole cluster. */
+    if (cert && t->peer.role != IDENTITY_MEMBER)
+        t->peer_end_s = tls_certificate_end_s(cert);
     t->ready = true;
     return KV_OK;
 }

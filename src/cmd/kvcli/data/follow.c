@@ -53,17 +53,17 @@ static void on_stop(int times, void *arg)
     end(arg);
 }
 
-/* A revocation is permanent, so the watch can go on only if the directory holds a new certificate by now. */
-static bool is_revoked(struct following *f)
+/* Revocation and expiry are permanent, so the watch can go on only if the directory holds a new certificate by now. */
+static bool is_rejected(struct following *f)
 {
-    return kv_certificate_revoked(f->kv) &&
-           (kv_use_keys(f->kv, keys_dir()) != KV_OK || kv_certificate_revoked(f->kv));
+    return kv_certificate_rejected(f->kv) &&
+           (kv_use_keys(f->kv, keys_dir()) != KV_OK || kv_certificate_rejected(f->kv));
 }
 
 static void on_look(uv_timer_t *timer)
 {
     struct pollfd out = {.fd = STDOUT_FILENO};
-    if (is_revoked(timer->data))
+    if (is_rejected(timer->data))
         fail(timer->data, KV_E_NOT_PERMITTED);
     else if (poll(&out, 1, 0) == 1 && (out.revents & (POLLERR | POLLHUP)))
         end(timer->data);
@@ -73,7 +73,7 @@ static void on_look(uv_timer_t *timer)
 static void on_exec_time(uv_timer_t *timer)
 {
     struct following *f = timer->data;
-    if (is_revoked(f)) {
+    if (is_rejected(f)) {
         fail(f, KV_E_NOT_PERMITTED);
         return;
     }
@@ -155,7 +155,7 @@ static int run(struct following *f, uv_loop_t *loop)
     uv_run(loop, UV_RUN_DEFAULT);
     if (f->status == KV_E_NOT_PERMITTED)
         return cli_fail_status(f->cli, f->status,
-                               "the TLS certificate is revoked; install a new certificate");
+                               "the TLS certificate is revoked or has expired; install a new certificate");
     rc = rc == KV_OK ? f->status : rc;
     return rc == KV_OK ? EXIT_OK : cli_fail_status(f->cli, rc, *why ? why : kv_error_text(rc));
 }
