@@ -96,7 +96,7 @@ json_t *json_value(struct bytes value, uint64_t now_ms)
 
 void json_print(json_t *object)
 {
-    char *text = json_dumps(object, JSON_COMPACT);
+    char *text = json_dumps(object, JSON_COMPACT | JSON_ENCODE_ANY);
     if (text)
         puts(text);
     free(text);

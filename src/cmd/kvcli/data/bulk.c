@@ -17,7 +17,9 @@
 #include "app/progress_line.h"
 #include "cmd/kvcli/data/records.h"
 #include "cmd/kvcli/backup/restore_state.h"
+#include "cmd/kvcli/backup/saved_state.h"
 #include "app/human.h"
+#include "report/json_causal.h"
 
 #define BULK_WINDOW       512u        /* requests in flight */
 #define BULK_WINDOW_BYTES (32u << 20) /* and their values */
@@ -134,9 +136,9 @@ static void on_put(const struct kv_result *r, void *arg)
     item_done(it);
 }
 
-static void on_get(const struct kv_result *r, void *arg)
+/* `difference` is NULL if the key, provided that it was found, equals the record. */
+static void finish_check(struct item *it, const struct kv_result *r, const char *difference)
 {
-    struct item *it = arg;
     struct bulk *b = it->bulk;
     if (r->status == KV_E_NOT_FOUND) {
         complain(b, it->number, item_key(it),
@@ -145,12 +147,53 @@ static void on_get(const struct kv_result *r, void *arg)
         b->missing++;
     } else if (r->status != KV_OK) {
         record_failed(b, it->number, item_key(it), item_raw(it), r->message);
-    } else if (!bytes_eq(bytes_of(r->value, r->value_len), item_value(it))) {
-        record_failed(b, it->number, item_key(it), item_raw(it), "the stored value differs");
+    } else if (difference) {
+        record_failed(b, it->number, item_key(it), item_raw(it), difference);
     } else {
         b->done++;
     }
     item_done(it);
+}
+
+static const char VALUE_DIFFERS[] = "the stored value differs",
+                  TYPE_DIFFERS[] = "the stored key has another type";
+
+static void on_get(const struct kv_result *r, void *arg)
+{
+    finish_check(arg, r, bytes_eq(bytes_of(r->value, r->value_len), item_value(arg)) ? NULL : VALUE_DIFFERS);
+}
+
+static void on_get_plain(const struct kv_causal_result *r, void *arg)
+{
+    if (kind_is_mergeable(r->kind))
+        finish_check(arg, &r->result, TYPE_DIFFERS);
+    else
+        on_get(&r->result, arg);
+}
+
+static void on_get_state(const struct kv_causal_result *r, void *arg)
+{
+    struct saved_state saved;
+    const char *difference = NULL;
+    int rc = saved_state_init(&saved, item_value(arg));
+    if (rc != KV_OK)
+        difference = kv_error_text(rc);
+    else if (r->kind != saved.kind)
+        difference = TYPE_DIFFERS;
+    else if (!saved_state_equals(&saved, r))
+        difference = r->kind == KV_KIND_CAUSAL ? "the stored siblings differ" : VALUE_DIFFERS;
+    saved_state_deinit(&saved);
+    finish_check(arg, &r->result, difference);
+}
+
+static int begin_check(struct item *it, const struct kv_request *request)
+{
+    static const struct kv_causal_op GET = {.action = KV_CAUSAL_GET};
+    const struct bulk *b = it->bulk;
+    if (!b->records.state.len && !b->records.typed)
+        return kv_get(b->kv, it->data, it->key_len, request, on_get, it);
+    return kv_causal(b->kv, it->data, it->key_len, &GET, request,
+                     b->records.state.len ? on_get_state : on_get_plain, it);
 }
 
 static bool bulk_is_load(const struct bulk *b)
@@ -201,7 +244,7 @@ static void bulk_send(struct bulk *b)
     struct records *from = &b->records;
     bool is_state = from->state.len && bulk_is_load(b);
     struct bytes key = buf_bytes(&from->lines.key),
-                 value = buf_bytes(is_state ? &from->state : &from->lines.value);
+                 value = buf_bytes(from->state.len ? &from->state : &from->lines.value);
     struct bytes raw = b->failed ? buf_bytes(&from->raw) : bytes_of(NULL, 0);
     struct kv_request request = b->request;
     /* A state takes several requests, so the handle cannot keep it in order with other records of its key. */
@@ -238,7 +281,7 @@ static void bulk_send(struct bulk *b)
     }
     int rc = bulk_is_load(b)
                  ? kv_put(b->kv, it->data, key.len, it->data + key.len, value.len, &request, on_put, it)
-                 : kv_get(b->kv, it->data, key.len, &request, on_get, it);
+                 : begin_check(it, &request);
     if (rc == KV_OK)
         return;
     record_failed(b, it->number, key, raw, kv_error_text(rc));
@@ -287,6 +330,10 @@ static void report_format(const struct bulk *b)
                 "kvcli: %s: line %llu is a header row, and only the rows below it were read; --format tsv "
                 "reads every row as data\n",
                 path, (unsigned long long)r->tsv.header_line);
+    if (r->surplus_line)
+        fprintf(stderr, "kvcli: warning: %s has further %s, first in line %llu; only %s were read\n", path,
+                r->format == FORMAT_JSON ? "fields" : "columns", (unsigned long long)r->surplus_line,
+                r->format == FORMAT_JSON ? "key, value, and expires_ms or else ttl_ms" : "key and value");
     if (r->assumed)
         fprintf(stderr,
                 "kvcli: %s was read as a dump of version 0.1.0; if it is plain text, use --format tsv\n",

@@ -158,6 +158,8 @@ static int data_row(struct records *r)
         return rc;
     if (row.others > 0 && !r->csv.titled)
         return problem(r, "more than two columns; add a header row that names the columns key and value");
+    if (row.others > 0)
+        records_note_surplus(r);
     return row.key && row.value ? 1
                                 : problem(r, row.key ? "the row has no value column" : "the key is empty");
 }

@@ -149,7 +149,12 @@ int cmd_del(struct cli *cli)
 
 void cli_print_single_value(const struct cli *cli, struct bytes value)
 {
-    if (collection_kind_of(value) != COLLECTION_NONE) {
+    enum collection_kind kind = collection_open(value, &(struct collection){0});
+    if (kind == COLLECTION_UNKNOWN)
+        fputs("kvcli: warning: the value is a damaged collection, or one of a later release; its bytes are "
+              "printed as JSON\n",
+              stderr);
+    if (kind != COLLECTION_NONE) {
         json_print(json_value(value, kv_time_ms(cli->kv)));
         return;
     }

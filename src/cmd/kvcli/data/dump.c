@@ -14,10 +14,10 @@ static void print_json(const struct sweep_row *row, bool typed)
                           json_bytes(row->value.data, row->value.len));
     if (row->expires_ms)
         json_object_set_new(o, "expires_ms", json_integer((json_int_t)row->expires_ms));
-    if (typed && row->state.len) {
+    if (typed)
         json_object_set_new(o, "type", json_string(kind_word(row->kind)));
+    if (typed && row->state.len)
         json_object_set_new(o, "mergeable_state", json_bytes(row->state.data, row->state.len));
-    }
     json_print(o);
 }
 

@@ -176,7 +176,7 @@ void listing_confirm(struct listing *l, uint64_t now_ms, uint64_t lag_ms)
 /* Takes the reference to `o`. */
 static int append_json(json_t *o, struct buf *out)
 {
-    char *text = o ? json_dumps(o, JSON_COMPACT) : NULL;
+    char *text = o ? json_dumps(o, JSON_COMPACT | JSON_ENCODE_ANY) : NULL;
     int rc = text ? buf_append(out, bytes_str(text)) : KV_E_NO_MEMORY;
     free(text);
     json_decref(o);

@@ -2,8 +2,9 @@
  * as programs save them. */
 #include <jansson.h>
 
+#include "cmd/kvcli/backup/saved_state.h"
 #include "cmd/kvcli/data/records.h"
-#include "report/json.h"
+#include "report/json_causal.h"
 #include "kv_error.h"
 
 static int json_to_bytes(const json_t *from, struct buf *out)
@@ -38,6 +39,60 @@ bool json_whole(struct bytes line)
     return whole;
 }
 
+/* ---- the fields of dump --types ---- */
+
+static bool names_kind(const json_t *type, enum kv_kind kind)
+{
+    return json_is_string(type) && strcmp(json_string_value(type), kind_word(kind)) == 0;
+}
+
+/* Only the state is stored, so an edit of the other fields would be lost. */
+static int check_state(struct records *r, const json_t *type)
+{
+    struct saved_state saved;
+    struct row plain = row_absent();
+    int rc = saved_state_init(&saved, buf_bytes(&r->state));
+    rc = rc ? rc : causal_flatten(saved_state_row(buf_bytes(&r->state)), &plain);
+    if (rc != KV_OK)
+        rc = rc == KV_E_NO_MEMORY ? rc : malformed(r, "the saved state is damaged");
+    else if (type && !names_kind(type, saved.kind))
+        rc = malformed(
+            r, "\"type\" disagrees with \"mergeable_state\"; to store a plain value, remove both fields");
+    else if (!bytes_eq(blob_bytes(plain.payload), buf_bytes(&r->lines.value)))
+        rc = malformed(r, "\"value\" disagrees with \"mergeable_state\"; load the unedited line, and then "
+                          "change the key with kvcli counter, set or put --causal");
+    row_release(&plain);
+    saved_state_deinit(&saved);
+    return rc;
+}
+
+/* In the files of other programs, "type" may mean anything, so an unknown word is only a surplus field. */
+static int read_type(struct records *r, const json_t *o)
+{
+    const json_t *state = json_object_get(o, "mergeable_state"), *type = json_object_get(o, "type");
+    r->typed = type && (state || names_kind(type, KV_KIND_PLAIN));
+    if (state && (json_to_bytes(state, &r->state) != KV_OK || r->state.len == 0))
+        return malformed(r, "\"mergeable_state\" must be as kvcli dump --types printed it");
+    if (state)
+        return check_state(r, type);
+    if (names_kind(type, KV_KIND_CAUSAL) || names_kind(type, KV_KIND_COUNTER) ||
+        names_kind(type, KV_KIND_SET))
+        return malformed(
+            r, "this \"type\" needs the \"mergeable_state\" of kvcli dump --types; create the key with kvcli "
+               "counter, set or put --causal, or remove \"type\" to store a plain value");
+    return KV_OK;
+}
+
+/* ---- one object ---- */
+
+/* The output of get and scan has a "stamp", and its further fields only describe the request. */
+static bool has_surplus(const struct records *r, const json_t *o)
+{
+    bool has_time = json_object_get(o, "expires_ms") || json_object_get(o, "ttl_ms");
+    size_t fields_read = 2u + has_time + r->typed + (r->state.len > 0);
+    return json_object_size(o) > fields_read && !json_object_get(o, "stamp");
+}
+
 static int key_and_value(struct records *r, const json_t *o)
 {
     if (!json_object_get(o, "key") && json_is_false(json_object_get(o, "complete"))) {
@@ -50,10 +105,10 @@ static int key_and_value(struct records *r, const json_t *o)
         return malformed(r, "\"value\" must be a string or {\"base64\": ...}");
     if (read_time(o, r) != KV_OK)
         return malformed(r, "\"expires_ms\" and \"ttl_ms\" must be whole numbers of milliseconds");
-    const json_t *state = json_object_get(o, "mergeable_state");
-    if (state && (json_to_bytes(state, &r->state) != KV_OK || r->state.len == 0))
-        return malformed(r, "\"mergeable_state\" must be as kvcli dump --types printed it");
-    return 1;
+    int rc = read_type(r, o);
+    if (rc == KV_OK && has_surplus(r, o))
+        records_note_surplus(r);
+    return rc ? rc : 1;
 }
 
 /* The object that r->raw is. */
@@ -71,6 +126,7 @@ static int object(struct records *r)
     r->exports.undecoded |= r->guessing && format == FORMAT_JSON && json_object_get(o, "flags");
     r->lines.expires_ms = r->ttl_ms = 0;
     buf_clear(&r->state);
+    r->typed = false;
     int rc = !json_is_object(o)        ? malformed(r, "expected a JSON object")
              : format == FORMAT_CONSUL ? exports_consul(r, o)
              : format == FORMAT_ETCD   ? exports_etcd(r, o)

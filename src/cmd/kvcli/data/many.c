@@ -27,7 +27,7 @@ static int append_value(struct bytes value, uint64_t now_ms, struct buf *out)
     if (collection_kind_of(value) == COLLECTION_NONE)
         return key_print_value(value, out);
     json_t *o = json_value(value, now_ms);
-    char *json = json_dumps(o, JSON_COMPACT);
+    char *json = json_dumps(o, JSON_COMPACT | JSON_ENCODE_ANY);
     int rc = json ? buf_append(out, bytes_str(json)) : KV_E_NO_MEMORY;
     free(json);
     json_decref(o);

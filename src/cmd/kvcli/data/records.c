@@ -140,6 +140,8 @@ static int text_record(struct records *r, struct bytes line)
         if (rc != KV_OK || r->format == FORMAT_DUMP)
             return rc ? rc : dump_record(r, line);
     }
+    if (r->tsv.columns.count > 2)
+        records_note_surplus(r);
     rc = buf_set(&r->lines.key, key);
     rc = rc ? rc : buf_set(&r->lines.value, value);
     return rc ? rc : 1;
@@ -278,6 +280,12 @@ void records_deinit(struct records *r)
     json_deinit(&r->json);
     exports_deinit(&r->exports);
     buf_deinit(&r->tsv.header);
+}
+
+void records_note_surplus(struct records *r)
+{
+    if (!r->surplus_line && !r->looking)
+        r->surplus_line = r->number;
 }
 
 int records_head(const struct records *r, struct buf *out)

@@ -85,12 +85,14 @@ bool records_format(const char *word, enum record_format *out);
 struct records {
     struct lines lines; /* its key, value and expires_ms are the record's */
     enum record_format format;
-    uint64_t ttl_ms;   /* of a record that gives a duration instead of expires_ms; 0: none */
-    struct buf state;  /* The state of a mergeable key from dump --types; otherwise empty. */
-    uint64_t number;   /* of the record's first line */
-    struct buf raw;    /* the record as it stands in the file, in UTF-8 */
-    char problem[300]; /* why a record, or the rest of the file, cannot be read */
-    bool assumed;      /* to be a dump of version 0.1, which nothing says for certain */
+    uint64_t ttl_ms;       /* of a record that gives a duration instead of expires_ms; 0: none */
+    struct buf state;      /* The state of a mergeable key from dump --types; otherwise empty. */
+    bool typed;            /* The record names its type. Without a state, that type is plain. */
+    uint64_t surplus_line; /* The first line with a field or column that is not read, or 0. */
+    uint64_t number;       /* of the record's first line */
+    struct buf raw;        /* the record as it stands in the file, in UTF-8 */
+    char problem[300];     /* why a record, or the rest of the file, cannot be read */
+    bool assumed;          /* to be a dump of version 0.1, which nothing says for certain */
     struct csv csv;
     struct tsv tsv;
     struct exports exports;
@@ -115,6 +117,9 @@ void records_deinit(struct records *r);
 /* 1: a record; 0: the end; KV_E_MALFORMED: this is none, go on; KV_E_INVALID: refused from here on; KV_E_IO.
  */
 int records_next(struct records *r);
+
+/* The current record has a field or column that is not read. */
+void records_note_surplus(struct records *r);
 
 /* What must stand in front of r->raw, so that it is read in the same way from another file. */
 int records_head(const struct records *r, struct buf *out);
