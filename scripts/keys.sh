@@ -5,7 +5,7 @@ ME=${KEYS_NAME:-$0}
 
 usage() {
     cat <<EOT
-Usage: $ME init|node|client|user|revoke|list [OPTIONS]
+Usage: $ME init|node|client|user|revoke|crl|list [OPTIONS]
 Creates the TLS certificates that --tls-dir and \$KV_TLS_DIR refer to.
 
 Commands:
@@ -24,6 +24,8 @@ Commands:
                 revocation list DIR/crl.pem
   revoke --serial HEX
                 revoke only the certificate with this serial number
+  crl           write DIR/crl.pem, even if no certificate is revoked, for
+                servers that have --require-crl
   list          list the certificates and their expiry dates
 
 If a gateway will use the certificate, give as HOST each name or IP address by
@@ -62,7 +64,9 @@ EOT
 
 die() { printf '%s: %s\n' "$ME" "$*" >&2; exit 1; }
 wrong() { printf '%s: %s\nTry: %s --help\n' "$ME" "$*" "$ME" >&2; exit 2; }
+warn() { printf '%s: warning: %s\n' "$ME" "$*" >&2; }
 
+declare -A GIVEN=()
 DIR=keys DAYS=365 ROLE='' PREFIX='' REMOVE='' SERIAL='' WORDS=()
 while [ $# -gt 0 ]; do
     case $1 in
@@ -70,6 +74,8 @@ while [ $# -gt 0 ]; do
     --remove) REMOVE=yes ;;
     --dir | --days | --role | --prefix | --serial)
         [ $# -ge 2 ] || wrong "$1 needs a value"
+        [[ $1 = --dir || ${GIVEN[$1]-$2} = "$2" ]] || warn "$1 is repeated, so '${GIVEN[$1]}' is ignored; give it only once"
+        GIVEN[$1]=$2
         case $1 in --dir) DIR=$2 ;; --days) DAYS=$2 ;; --role) ROLE=$2 ;; --prefix) PREFIX=$2 ;; --serial) SERIAL=$2 ;; esac
         [[ $1 != --prefix || -n $2 ]] || wrong "--prefix must not be empty; is a variable unset? To allow all keys, leave the option out"
         [[ $1 != --dir || -n $2 ]] || wrong "--dir must not be empty; is a variable unset?"
@@ -85,6 +91,8 @@ done
 [ "${WORDS[0]:-user}" = user ] || command -v openssl >/dev/null || die "openssl is not installed, and is needed to create certificates"
 [[ -z $REMOVE || ${WORDS[0]:-} = user ]] || wrong "--remove applies only to user; to withdraw a certificate, use: $ME revoke NAME"
 [[ -z $SERIAL || ${WORDS[0]:-} = revoke ]] || wrong "--serial applies only to revoke"
+[[ -z $ROLE$PREFIX || ! ${WORDS[0]:-} =~ ^(init|node|crl|list)$ ]] || warn "--role and --prefix are ignored; they apply only to client and user"
+[[ -z ${GIVEN[--days]:-} || ${WORDS[0]:-} != user ]] || warn "--days is ignored, because a password does not expire"
 umask 077
 
 # Without a lock, a concurrent command could write back a user or drop a revocation.
@@ -177,13 +185,14 @@ install_list() {
     mv "$2/crl.pem.new" "$2/crl.pem"
 }
 
-# revoke SERIAL...: authority.revoked is an OpenSSL CA database of all revocations, from which each list is made anew.
+# revoke [SERIAL...]: authority.revoked is an OpenSSL CA database of all revocations, from which each list is made anew.
 revoke() {
     local serial cert
     [ -e "$DIR/authority.revoked" ] || [ ! -e "$DIR/crl.pem" ] ||
         die "$DIR/authority.revoked is missing, so a new list would omit the earlier revocations; restore that file"
     begin
     export NEW
+    : >"$NEW/revoked"
     ! [ -e "$DIR/authority.revoked" ] || cp "$DIR/authority.revoked" "$NEW/revoked"
     for serial; do
         is_revoked "$serial" ||
@@ -208,7 +217,7 @@ EOT
     for cert in "$DIR"/*/cert.pem; do
         [ ! -e "$cert" ] || install_list "$NEW/list" "${cert%/*}"
     done
-    printf 'revoked the certificate with serial %s\n' "$@"
+    [ $# = 0 ] || printf 'revoked the certificate with serial %s\n' "$@"
     echo "copy $DIR/crl.pem to every node, gateway and client"
 }
 
@@ -313,7 +322,7 @@ client | user)
         exit
     fi
     [[ $ROLE != admin || -z $PREFIX ]] ||
-        echo "$ME: warning: the prefix limits only keys; this admin can still change the ring, start repairs and inject faults" >&2
+        warn "the prefix limits only keys; this admin can still change the ring, start repairs and inject faults"
     make "${WORDS[1]}" "gureum:client:$ROLE:$PREFIX" ${WORDS[2]:+localhost 127.0.0.1} "${WORDS[@]:2}"
     ;;
 revoke)
@@ -326,7 +335,7 @@ revoke)
         [ $((${#SERIAL} % 2)) = 0 ] || SERIAL=0$SERIAL
         for cert in "$DIR"/*/cert.pem; do record "$(basename "${cert%/*}")"; done
         grep -qs "^$SERIAL " "$DIR/authority.issued" ||
-            echo "$ME: warning: $DIR has no record of serial $SERIAL; compare it with: openssl x509 -noout -serial -in cert.pem" >&2
+            warn "$DIR has no record of serial $SERIAL; compare it with: openssl x509 -noout -serial -in cert.pem"
         revoke "$SERIAL"
         exit
     fi
@@ -335,6 +344,12 @@ revoke)
     mapfile -t serials < <(awk -v name="${WORDS[1]}" '$2 "" == name "" { print $1 }' "$DIR/authority.issued" 2>/dev/null)
     [ ${#serials[@]} -gt 0 ] || die "the CA in $DIR has no record of a certificate for '${WORDS[1]}'; see: $ME list"
     revoke "${serials[@]}"
+    ;;
+crl)
+    [ ${#WORDS[@]} -eq 1 ] || wrong "crl takes no arguments, but got '${WORDS[1]}'"
+    need_authority
+    lock
+    revoke
     ;;
 list)
     for cert in "$DIR"/*/cert.pem; do

@@ -8,7 +8,9 @@
 
 #include "base/assert.h"
 #include "app/config_text.h"
+#include "app/events.h"
 #include "app/file.h"
+#include "app/repeats.h"
 #include "kv_error.h"
 
 #define SETTINGS_MAX 64u
@@ -16,6 +18,7 @@
 /* One setting of the file, and the flag that it stands for. */
 struct setting {
     const char *flag;
+    int key;
     bool takes_value;
     char name[64]; /* the flag's, with '_' for '-' */
 };
@@ -24,7 +27,11 @@ struct settings {
     const char *program;
     struct setting all[SETTINGS_MAX];
     size_t count;
+    struct repeats repeats;
+    char warning[200]; /* From config_text. */
 };
+
+static struct settings *being_read; /* libconfuse passes no argument to its callbacks. */
 
 static _Noreturn void usage(const char *program, const char *text)
 {
@@ -34,17 +41,17 @@ static _Noreturn void usage(const char *program, const char *text)
 
 static void list_settings(const struct argp_option *options, struct settings *s)
 {
-    bool takes_value = false;
+    const struct argp_option *original = options;
     for (const struct argp_option *o = options; o->name || o->doc; o++) {
         if (!o->name) /* the heading of a group of options */
             continue;
         KV_ASSERT(s->count + 1 < SETTINGS_MAX);
         if (!(o->flags & OPTION_ALIAS)) /* which takes what the one before it does */
-            takes_value = o->arg != NULL;
+            original = o;
         if (o->key == CONFIG_KEY)
             continue;
         struct setting *one = &s->all[s->count++];
-        *one = (struct setting){.flag = o->name, .takes_value = takes_value};
+        *one = (struct setting){.flag = o->name, .key = original->key, .takes_value = original->arg != NULL};
         snprintf(one->name, sizeof one->name, "%s", o->name);
         for (char *p = one->name; *p; p++)
             if (*p == '-')
@@ -52,8 +59,18 @@ static void list_settings(const struct argp_option *options, struct settings *s)
     }
 }
 
+static int on_assignment(cfg_t *cfg, cfg_opt_t *option)
+{
+    const struct setting *one = &being_read->all[option - cfg->opts];
+    const char *value = one->takes_value              ? cfg_opt_getnstr(option, 0)
+                        : cfg_opt_getnbool(option, 0) ? "true"
+                                                      : "false";
+    repeats_note(&being_read->repeats, one->key, value);
+    return 0;
+}
+
 /* Settings as the flags they stand for. Returns how many. */
-static int write_words(const struct settings *s, cfg_t *cfg, char **words)
+static int write_words(struct settings *s, cfg_t *cfg, char **words)
 {
     int n = 0;
     for (size_t i = 0; i < s->count; i++) {
@@ -61,6 +78,8 @@ static int write_words(const struct settings *s, cfg_t *cfg, char **words)
         const char *text = one->takes_value ? cfg_getstr(cfg, one->name) : NULL;
         if (!text && (one->takes_value || !cfg_getbool(cfg, one->name)))
             continue;
+        if (text) /* Among the names of one option, the last in the table wins, not the last in the file. */
+            repeats_note(&s->repeats, one->key, text);
         if (asprintf(&words[n], "--%s%s%s", one->flag, text ? "=" : "", text ? text : "") < 0)
             usage(s->program, "out of memory");
         n++;
@@ -76,10 +95,10 @@ static _Noreturn void refuse(const struct settings *s, const char *path, const c
 }
 
 /* The file as libconfuse reads it. */
-static FILE *open_config(const struct settings *s, const char *path, struct buf *content)
+static FILE *open_config(struct settings *s, const char *path, struct buf *content)
 {
     const char *names[SETTINGS_MAX + 1] = {NULL};
-    char why[200];
+    char why[sizeof s->warning] = "";
     FILE *f = file_open(path);
     for (size_t i = 0; i < s->count; i++)
         names[i] = s->all[i].name;
@@ -88,6 +107,7 @@ static FILE *open_config(const struct settings *s, const char *path, struct buf 
         fprintf(stderr, "%s:%s\n", path, why);
         refuse(s, path, "is not understood");
     }
+    memcpy(s->warning, why, sizeof why);
     if (rc == KV_OK)
         fclose(f);
     f = rc == KV_OK && buf_append_byte(content, '\n') == KV_OK ? fmemopen(content->data, content->len, "r")
@@ -99,7 +119,7 @@ static FILE *open_config(const struct settings *s, const char *path, struct buf 
     return f;
 }
 
-static void read_config(const struct settings *s, const char *path, const struct argp *parser, void *input)
+static void read_config(struct settings *s, const char *path, const struct argp *parser, void *input)
 {
     cfg_opt_t table[SETTINGS_MAX], end = CFG_END();
     char *words[SETTINGS_MAX + 1] = {(char *)s->program};
@@ -113,7 +133,11 @@ static void read_config(const struct settings *s, const char *path, const struct
     cfg_t *cfg = cfg_init(table, CFGF_NONE);
     FILE *f = open_config(s, path, &content);
     cfg->filename = strdup(path);
+    for (size_t i = 0; i < s->count; i++)
+        cfg_set_validate_func(cfg, s->all[i].name, on_assignment);
+    being_read = s;
     int rc = cfg_parse_fp(cfg, f); /* prints line and reason of a mistake itself */
+    being_read = NULL;
     fclose(f);
     buf_deinit(&content);
     if (rc != CFG_SUCCESS)
@@ -132,16 +156,27 @@ static error_t find_config(int key, char *arg, struct argp_state *state)
     return key == ARGP_KEY_ARG || key > 0 ? 0 : ARGP_ERR_UNKNOWN;
 }
 
+void config_warn(const char *text)
+{
+    log_line(&(struct log){.write = events_write}, LOG_WARN, "event=setting_suspect text=\"%s\"", text);
+}
+
 void config_parse(const char *program, int argc, char **argv, const struct argp *parser, void *input)
 {
     const char *path = NULL;
     struct argp finder = *parser;
     finder.parser = find_config;
     argp_parse(&finder, argc, argv, ARGP_NO_ERRS | ARGP_NO_HELP | ARGP_SILENT, NULL, &path);
+    struct settings s = {.program = program, .repeats = {.options = parser->options, .file = path}};
     if (path) {
-        struct settings s = {.program = program};
         list_settings(parser->options, &s);
         read_config(&s, path, parser, input);
     }
     argp_parse(parser, argc, argv, 0, NULL, input);
+    if (s.warning[0])
+        config_warn(s.warning);
+    repeats_report(&s.repeats, NULL, config_warn);
+    struct repeats line = {.options = parser->options};
+    repeats_note_line(&line, argc, argv);
+    repeats_report(&line, NULL, config_warn);
 }

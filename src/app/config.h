@@ -12,4 +12,7 @@
  * Leaves with exit status 2 when something is wrong. */
 void config_parse(const char *program, int argc, char **argv, const struct argp *parser, void *input);
 
+/* Logs that a setting probably does not do what its author meant. Call it after config_parse, which sets the log's format. */
+void config_warn(const char *text);
+
 #endif

@@ -123,9 +123,10 @@ static int write_value(const char *name, struct bytes value, struct buf *out)
 
 /* What one line leaves to the next. */
 struct place {
-    char open;           /* as open_after */
-    const char *waiting; /* the setting whose value must be there */
-    uint64_t line;       /* where that began */
+    char open;             /* as open_after */
+    const char *waiting;   /* the setting whose value must be there */
+    uint64_t line;         /* where that began */
+    const char *truncated; /* A setting whose value runs into a comment without a space, as in a//b. */
 };
 
 static int config_line(struct place *p, uint64_t number, struct bytes line, const char *const names[],
@@ -138,6 +139,8 @@ static int config_line(struct place *p, uint64_t number, struct bytes line, cons
     if (text.len > 0 && !is_comment(text))
         p->waiting = NULL;
     if (name && is_plain(&value, names)) {
+        if (value.len > 0 && is_comment(skip(text, (size_t)(value.data - text.data) + value.len)))
+            p->truncated = name;
         if (value.len > 0)
             return write_value(name, unquoted(value), out);
         p->waiting = name;
@@ -172,6 +175,11 @@ int config_text(FILE *file, const char *const names[], struct buf *out, char *wh
     else if (p.open && rc == KV_OK)
         snprintf(why, size, "%llu: a %s is never closed", (unsigned long long)p.line,
                  p.open == '*' ? "comment" : "quote");
+    else if (p.truncated)
+        snprintf(why, size,
+                 "# or // starts a comment in the value of %s; put the value in quotes, or a space before "
+                 "the comment",
+                 p.truncated);
     text_deinit(&text);
     return rc == KV_OK && (p.waiting || p.open) ? KV_E_MALFORMED : rc;
 }

@@ -42,6 +42,12 @@ const char *flag_tls_dir(struct argp_state *state, const char *arg)
     return arg;
 }
 
+void flag_require_crl(void)
+{
+    if (setenv("KV_TLS_REQUIRE_CRL", "1", 1) != 0)
+        exit(1);
+}
+
 char *flag_keep(const char *arg)
 {
     char *copy = strdup(arg);

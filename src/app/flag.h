@@ -18,6 +18,10 @@ void flag_log_format(struct argp_state *state, const char *arg);
 /* Refuses an empty --tls-dir, which would turn TLS off. */
 const char *flag_tls_dir(struct argp_state *state, const char *arg);
 
+/* Applies --require-crl to every TLS directory that the process loads, including that of libkv. */
+void flag_require_crl(void);
+#define FLAG_REQUIRE_CRL_HELP "With TLS, do not start without crl.pem"
+
 /* A copy for good: words of a settings file do not last. */
 char *flag_keep(const char *arg);
 

@@ -24,6 +24,12 @@ static void log_failed_reload(struct gate *g, const char *error)
              "event=keys_kept text=\"reload failed, so the previous credentials stay in use: %s\"", error);
 }
 
+static void log_users_warning(struct gate *g, const char *warning)
+{
+    if (*warning)
+        log_line(&g->log, LOG_WARN, "event=user_repeated file=\"%s\" text=\"%s\"", g->o->users, warning);
+}
+
 static bool reload_users(struct gate *g)
 {
     char error[USERS_ERROR_MAX];
@@ -32,6 +38,7 @@ static bool reload_users(struct gate *g)
         return false;
     }
     log_line(&g->log, LOG_INFO, "event=users_read file=\"%s\"", g->o->users);
+    log_users_warning(g, error);
     logins_forget_failures(g->access.logins);
     close_invalid_sessions(g);
     return true;
@@ -90,7 +97,7 @@ static void on_poll(uv_timer_t *timer)
         (void)reload_users(g);
     if (g->keys && tls_revocations_poll(g->keys, &g->log))
         close_invalid_sessions(g);
-    if (g->redis && kv_certificate_revoked(g->kv))
+    if (g->redis && kv_certificate_rejected(g->kv))
         redis_end_subscriptions(g->redis);
     if (uv_now(g->loop) - g->access.expiry_logged_ms >= DAY_MS)
         log_expiry(g);
@@ -113,12 +120,16 @@ int access_start(struct gate *g)
     int rc = g->o->keys ? tls_keys_load(g->o->keys, &g->keys, error) : KV_OK;
     if (rc == KV_OK && g->o->users)
         rc = users_load(g->o->users, &g->users, error);
-    if (rc == KV_OK && g->users && !(a->logins = logins_create(g->loop, g->users)))
+    if (rc == KV_OK && g->users && !(a->logins = logins_create(g->loop, g->users))) {
+        (void)snprintf(error, sizeof error, "out of memory");
         rc = KV_E_NO_MEMORY;
+    }
     if (rc != KV_OK) {
         log_line(&g->log, LOG_ERROR, "event=start_failed reason=\"%s\"", error);
         return rc;
     }
+    if (g->users)
+        log_users_warning(g, error);
     if (g->keys) {
         keys_set(g->o->keys);
         tls_revocations_report(g->keys, &g->log);

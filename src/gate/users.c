@@ -92,6 +92,19 @@ static int index_entries(const struct users *u, struct table *t)
     return rc;
 }
 
+static void describe_repeats(const struct users *u, char warning[USERS_ERROR_MAX])
+{
+    warning[0] = 0;
+    for (uint32_t i = 0; i < u->table.count && !warning[0]; i++) {
+        const struct user *entry = &u->table.all[i];
+        if (!users_still_valid(u, entry->who.name, entry->credential))
+            (void)snprintf(warning, USERS_ERROR_MAX,
+                           "user %s has several lines, and only the first counts; a user has one role, "
+                           "prefix and password, so keep one line, or run 'gureum certs user %s'",
+                           entry->who.name, entry->who.name);
+    }
+}
+
 int users_reload(struct users *u, char error[USERS_ERROR_MAX])
 {
     struct table t = {0};
@@ -106,6 +119,7 @@ int users_reload(struct users *u, char error[USERS_ERROR_MAX])
     if (rc == KV_OK) {
         table_deinit(&u->table);
         u->table = t;
+        describe_repeats(u, error);
         return KV_OK;
     }
     if (bad_line)

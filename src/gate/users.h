@@ -24,7 +24,7 @@ struct user {
 
 struct users;
 
-/* KV_E_INVALID: `error` names the line. */
+/* KV_E_INVALID: `error` names the line. After success, both functions leave a warning or "" in `error`. */
 int users_load(const char *path, struct users **out, char error[USERS_ERROR_MAX]);
 /* After a failure, the previous entries stay in force. */
 int users_reload(struct users *u, char error[USERS_ERROR_MAX]);

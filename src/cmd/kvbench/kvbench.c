@@ -12,6 +12,7 @@
 #include "app/locality.h"
 #include "app/output.h"
 #include "app/stop.h"
+#include "app/repeats.h"
 #include "app/version.h"
 
 enum {
@@ -327,6 +328,7 @@ int main(int argc, char **argv)
     argp_program_version = GUREUM_VERSION_TEXT("kvbench");
     argp_err_exit_status = 2;
     argp_parse(&PARSER, argc, argv, 0, NULL, &o);
+    repeats_check_line(OPTIONS, option_takes_list, argc, argv);
     const char *env = getenv("KV_NODES");
     if (!o.nodes && env && *env)
         o.nodes = env;

@@ -172,7 +172,8 @@ const struct cli_command CLI_COMMANDS[] = {
     {.name = "check",
      .arguments = "FILE",
      .summary = "Compare a file with the stored values.",
-     .help = "check reads the same formats as load. It exits with 1 if a key is missing or differs.",
+     .help = "check reads the same formats as load. It exits with 1 if a key is missing or differs. "
+             "For the output of dump --types, it also compares types and siblings.",
      .least = 1,
      .most = 1,
      .options = OPT_FORMAT | OPT_ENCODING | OPT_QUORUM,
@@ -183,12 +184,14 @@ const struct cli_command CLI_COMMANDS[] = {
      .help =
          "The backup holds values, TTLs and checksums. Clients may write and nodes may fail while it runs. "
          "Each transaction is saved entirely or not at all, unless a warning says otherwise. "
+         "With --require-consistent, such a backup starts again if that can help, and otherwise exits with "
+         "3. "
          "To resume an interrupted backup, run the same command again. If too many nodes are down, backup "
          "waits up to 60 s for them or for re-replication. Then it saves the keys that it can read and exits "
          "with 3.",
      .least = 1,
      .most = 1,
-     .options = OPT_NO_WAIT,
+     .options = OPT_REQUIRE_CONSISTENT | OPT_NO_WAIT,
      .run = cmd_backup},
     {.name = "restore",
      .arguments = "DIR",
@@ -198,7 +201,7 @@ const struct cli_command CLI_COMMANDS[] = {
              "counters and sets are merged with the existing ones.",
      .least = 1,
      .most = 1,
-     .options = OPT_PREFIX | OPT_REPLACE | OPT_PARTIAL | OPT_NO_WAIT | OPT_QUORUM,
+     .options = OPT_PREFIX | OPT_REPLACE | OPT_PARTIAL | OPT_REQUIRE_CONSISTENT | OPT_NO_WAIT | OPT_QUORUM,
      .run = cmd_restore},
 
     {.section = "Monitoring",

@@ -63,6 +63,8 @@
 #define OPT_CRDT_PREFIX    OPT_BIT(51)
 #define OPT_COLLECTION_MAX OPT_BIT(52)
 
+#define OPT_REQUIRE_CONSISTENT OPT_BIT(58)
+
 /* What the options of a line ask for. */
 enum cli_line { LINE_RUN, LINE_HELP, LINE_INVALID };
 

@@ -6,6 +6,7 @@
 #include "app/flag.h"
 #include "app/keys.h"
 #include "app/locality.h"
+#include "app/repeats.h"
 #include "cmd/kvcli/kvcli.h"
 #include "cmd/kvcli/line.h"
 #include "cmd/kvcli/data/mergeable.h"
@@ -56,9 +57,9 @@ const struct argp_option CLI_OPTIONS[] = {
     {"values", KEY(OPT_VALUES), 0, 0, "Print each value too, as KEY<TAB>VALUE or in the JSON.", 0},
     {"prefix", KEY(OPT_PREFIX), "PREFIX", 0,
      "Act on every key that begins with PREFIX, which must not be empty.", 0},
-    {"crdt-prefix", KEY(OPT_CRDT_PREFIX), "PREFIX", 0,
-     "Store the keys that begin with PREFIX as counters and sets that merge. Repeat it for each "
-     "--crdt-prefix of the gateways.",
+    {"crdt-prefix", KEY(OPT_CRDT_PREFIX), "PREFIX", OPTION_REPEATABLE,
+     "Store the keys that begin with PREFIX as counters and sets that merge. Give the gateways' "
+     "prefixes, with commas between them or by repeating the option.",
      0},
     {"collection-max", KEY(OPT_COLLECTION_MAX), "MIB", 0,
      "Copy collections up to this size, which should equal the gateways' --collection-max. The default is 1.",
@@ -71,6 +72,8 @@ const struct argp_option CLI_OPTIONS[] = {
     {"encoding", KEY(OPT_ENCODING), "NAME", 0,
      "Convert the file from this encoding (see iconv -l); none reads raw bytes.", 0},
     {"replace", KEY(OPT_REPLACE), 0, 0, "Overwrite existing keys with the backup's values.", 0},
+    {"require-consistent", KEY(OPT_REQUIRE_CONSISTENT), 0, 0,
+     "Fail if the backup may hold only part of a transaction.", 0},
     {"types", KEY(OPT_TYPES), 0, 0, "Print JSON that keeps causal keys, counters and sets.", 0},
     {"partial", KEY(OPT_PARTIAL), 0, 0, "Accept an unfinished or incomplete backup.", 0},
     {"from", KEY(OPT_FROM), "NODE", 0, "Affect only messages from this node.", 0},
@@ -261,6 +264,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY(OPT_DEAD):
     case KEY(OPT_PLAN):
     case KEY(OPT_REPLACE):
+    case KEY(OPT_REQUIRE_CONSISTENT):
     case KEY(OPT_TYPES):
     case KEY(OPT_PARTIAL):
     case KEY(OPT_NO_WAIT): break;
@@ -300,6 +304,12 @@ static struct line_need need_of(const char *command, const char *next)
     return (struct line_need){value ? c->most : c->least + member, c->most};
 }
 
+/* A shell alias may set the other options, such as --timeout, and a command then overrides them on purpose. */
+static bool is_meant_once(const struct argp_option *o)
+{
+    return (cli_option_of(o) & ~OPT_QUORUM) || o->key == 'n' || o->key == KEY_VIA || o->key == KEY_SESSION;
+}
+
 int cli_parse(struct cli *cli, int argc, char **argv)
 {
     bool unclear;
@@ -309,6 +319,8 @@ int cli_parse(struct cli *cli, int argc, char **argv)
         return cli_fail_status(cli, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
     int count = line_sort(CLI_OPTIONS, need_of, argc, argv, sorted, &unclear);
     int rc = argp_parse(&PARSER, count, sorted, cli->interactive ? ARGP_NO_EXIT : 0, NULL, cli);
+    if (rc == 0)
+        repeats_check_line(CLI_OPTIONS, is_meant_once, count, sorted);
     free(sorted);
     if (rc == 0 && unclear)
         return cli_usage(

@@ -13,6 +13,7 @@
 enum {
     KEY_TRUST = 0x100,
     KEY_KEYS,
+    KEY_REQUIRE_CRL,
     KEY_OPEN,
     KEY_LAB,
     KEY_LAB_LINKS,
@@ -107,6 +108,7 @@ static const struct argp_option OPTIONS[] = {
     {"tls-dir", KEY_KEYS, "DIR", 0,
      "Require mutual TLS, with authority.pem, cert.pem and key.pem from DIR. 'gureum certs' creates them", 0},
     {"keys", KEY_KEYS, NULL, OPTION_ALIAS, NULL, 0},
+    {"require-crl", KEY_REQUIRE_CRL, NULL, 0, FLAG_REQUIRE_CRL_HELP, 0},
     {"accept-open", KEY_OPEN, NULL, 0,
      "With --tls-dir, also accept connections without TLS, while a running cluster is switched to TLS", 0},
     {"trust-network", KEY_TRUST, NULL, 0,
@@ -345,6 +347,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_TABLE: o->table_kib = (uint32_t)flag_number(state, "--table-size", arg, 4, 1 << 20); break;
     case KEY_SCHEDULING: parse_scheduling(state, arg, &o->batch_scheduling); break;
     case KEY_TRUST: o->trust_network = true; break;
+    case KEY_REQUIRE_CRL: flag_require_crl(); break;
     case KEY_KEYS: snprintf(o->keys, sizeof o->keys, "%s", flag_tls_dir(state, arg)); break;
     case KEY_OPEN: o->accept_open = true; break;
     case KEY_LAB: o->lab = true; break;

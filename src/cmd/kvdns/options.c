@@ -14,6 +14,7 @@
 enum {
     KEY_CLUSTER = 0x100,
     KEY_KEYS,
+    KEY_REQUIRE_CRL,
     KEY_CONNECTIONS,
     KEY_SECONDARY,
     KEY_SIGN,
@@ -35,6 +36,7 @@ static const struct argp_option OPTIONS[] = {
     {"tls-dir", KEY_KEYS, "DIR", 0,
      "Connect to the nodes with the TLS certificate in DIR (default: $KV_TLS_DIR)", 0},
     {"keys", 0, NULL, OPTION_ALIAS, NULL, 0},
+    {"require-crl", KEY_REQUIRE_CRL, NULL, 0, FLAG_REQUIRE_CRL_HELP, 0},
     LOCALITY_OPTIONS,
     {"secondary", KEY_SECONDARY, "HOST:PORT[/KEY],...", 0,
      "Secondary servers, which receive NOTIFY and may transfer zones (AXFR, IXFR). Without TLS, clients on "
@@ -69,6 +71,7 @@ static const struct argp_option OPTIONS[] = {
      "Read options from FILE, as lines of 'name = value' with _ instead of - in the name. The command line "
      "takes precedence",
      0},
+    {"r", KEY_RATE, "N", OPTION_HIDDEN, NULL, 0}, /* This abbreviation was unambiguous in 0.5.0. */
     {0},
 };
 
@@ -120,6 +123,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case 'l': add_addresses(state, arg, o); break;
     case 'n': o->nodes = flag_keep(arg); break;
     case KEY_CLUSTER: o->cluster = flag_keep(arg); break;
+    case KEY_REQUIRE_CRL: flag_require_crl(); break;
     case KEY_KEYS:
         keys_set(flag_tls_dir(state, arg));
         o->secure = true;

@@ -8,6 +8,7 @@
 #include "app/config.h"
 #include "app/flag.h"
 #include "app/locality.h"
+#include "app/repeats.h"
 #include "app/version.h"
 #include "gate/peers/protocol.h"
 #include "gate/redis/glob.h"
@@ -34,6 +35,7 @@ enum {
     KEY_LAB,
     KEY_TIMEOUT,
     KEY_KEYS,
+    KEY_REQUIRE_CRL,
     KEY_USERS,
     KEY_NEW_USER,
     KEY_LAB_DIR,
@@ -68,7 +70,7 @@ static const struct argp_option OPTIONS[] = {
      "Also listen as a Redis Sentinel at this address (default HOST: loopback); requires --redis", 0},
     {"sentinel-name", KEY_SENTINEL_NAME, "NAME", 0,
      "Service name that Sentinel clients ask for, such as mymaster (default: gureum)", 0},
-    {"crdt-prefix", KEY_CRDT_PREFIX, "PREFIX,...", 0,
+    {"crdt-prefix", KEY_CRDT_PREFIX, "PREFIX,...", OPTION_REPEATABLE,
      "Store Redis keys that begin with a PREFIX as counters and sets that merge (CRDTs), so that INCRBY, "
      "SADD and SREM work on both sides of a network partition. The option may be repeated, for up to 64 "
      "prefixes",
@@ -94,11 +96,12 @@ static const struct argp_option OPTIONS[] = {
     LOCALITY_OPTIONS,
     {"timeout", KEY_TIMEOUT, "MS", 0,
      "Timeout of a request to the cluster (default: 2000, plus 1000 per MiB of value)", 0},
-    {"host", KEY_HOST, "NAME,...", 0,
+    {"host", KEY_HOST, "NAME,...", OPTION_REPEATABLE,
      "Names besides localhost and IP addresses to accept in the HTTP Host header", 0},
     {"tls-dir", KEY_KEYS, "DIR", 0,
      "Use TLS for clients and nodes, with the certificate in DIR (see 'gureum certs')", 0},
     {"keys", 0, NULL, OPTION_ALIAS, NULL, 0},
+    {"require-crl", KEY_REQUIRE_CRL, NULL, 0, FLAG_REQUIRE_CRL_HELP, 0},
     {"users", KEY_USERS, "FILE", 0, "Require a password of a user in FILE (see 'gureum certs user')", 0},
     {"new-user", KEY_NEW_USER, "NAME:ROLE:PREFIX", 0,
      "Read a password from standard input, print a line for the --users file, and exit", 0},
@@ -145,6 +148,9 @@ static const struct argp_option OPTIONS[] = {
      "Read options from FILE, as lines of 'name = value' with _ instead of - in the name. The command line "
      "takes precedence",
      0},
+    /* These abbreviations were unambiguous in 0.5.0. */
+    {"req", KEY_REQUEST, "MIB", OPTION_HIDDEN, NULL, 0},
+    {"requ", KEY_REQUEST, "MIB", OPTION_HIDDEN, NULL, 0},
     {0},
 };
 
@@ -273,6 +279,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         break;
     case KEY_LOG_SLOW: o->slow_ms = (uint32_t)flag_number(state, "--log-slow", arg, 0, 600000); break;
     case KEY_TIMEOUT: o->timeout_ms = (uint32_t)flag_number(state, "--timeout", arg, 1, 600000); break;
+    case KEY_REQUIRE_CRL: flag_require_crl(); break;
     case KEY_KEYS: o->keys = flag_keep(flag_tls_dir(state, arg)); break;
     case KEY_USERS: o->users = flag_keep(arg); break;
     case KEY_NEW_USER: print_user(state, arg); break;
@@ -326,6 +333,35 @@ static bool is_loopback(const char *text)
     return address_parse(text, &at) == KV_OK && address_is_loopback((struct sockaddr *)&at);
 }
 
+static void warn_of_item(const char *flag, const char *item, const char *problem)
+{
+    char text[512];
+    (void)snprintf(text, sizeof text, "%s '%.200s' %s", flag, item, problem);
+    config_warn(text);
+}
+
+/* A key may contain any byte, so the items of a list are taken literally, even if they look like mistakes. */
+static void check_lists(const struct gate_options *o)
+{
+    static const char SPACE[] = "includes the space; write the list without spaces, as in 'a,b'";
+    for (uint32_t i = 0; i < o->crdt_prefix_count; i++) {
+        struct bytes prefix = o->crdt_prefixes[i];
+        uint8_t last = prefix.data[prefix.len - 1];
+        if (isspace(prefix.data[0]) || isspace(last))
+            warn_of_item("--crdt-prefix", (const char *)prefix.data, SPACE);
+        else if (last == '*')
+            warn_of_item("--crdt-prefix", (const char *)prefix.data,
+                         "is not a pattern; write it without the *");
+    }
+    for (uint32_t i = 0; i < o->host_count; i++) {
+        if (strpbrk(o->hosts[i], " \t\n"))
+            warn_of_item("--host", o->hosts[i], SPACE);
+        else if (strpbrk(o->hosts[i], ":/*"))
+            warn_of_item("--host", o->hosts[i],
+                         "has no effect; write the name without a scheme, port or wildcard");
+    }
+}
+
 void gate_options_parse(int argc, char **argv, struct gate_options *out)
 {
     *out = (struct gate_options){.sentinel_name = "gureum",
@@ -340,6 +376,7 @@ void gate_options_parse(int argc, char **argv, struct gate_options *out)
     argp_program_version = GUREUM_VERSION_TEXT("kvgate");
     argp_err_exit_status = 2;
     config_parse("kvgate", argc, argv, &PARSER, out);
+    check_lists(out);
     out->locality = locality_settings();
     if (!out->redis &&
         (out->redis_cluster || out->sentinel || out->announce.host || out->announce.redis_port))

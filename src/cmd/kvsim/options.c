@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "app/repeats.h"
+
 struct taking {
     kvsim_take *take;
     void *to;
@@ -54,6 +56,7 @@ void kvsim_options(const char *name, const struct argp_option *options, const ch
     argv[0] = copy;
     argp_err_exit_status = 2;
     (void)argp_parse(&argp, argc, argv, 0, NULL, &t);
+    repeats_check_line(options, option_takes_list, argc, argv);
 }
 
 bool take_part(const char **text, char end_char, uint64_t min, uint64_t max, uint64_t *out)

@@ -113,6 +113,9 @@ void access_warn(const struct server *s)
     const struct dns_access *access = s->access;
     for (const struct tsig_key *key = access->keys.active; key; key = key->next) {
         struct bytes name = bytes_of(key->name, key->name_len);
+        if (tsig_keys_find(&access->keys, name) != key)
+            warn_of_key(s, name, "repeated_key",
+                        "only the first TSIG key with this name counts; give each TSIG key its own name");
         if (strcmp(key->algorithm->digest, "md5") == 0)
             warn_of_key(s, name, "weak_key",
                         "hmac-md5 is deprecated; replace the key with an hmac-sha256 key");

@@ -40,6 +40,7 @@ equals "Ctrl-C ends a backup" 130 "$?"
 matches "which says how to go on" 'not finished: interrupted. [0-9]+ keys are saved; run the same command' "$(cat "$TMP/backup.err")"
 if [ -e "$backup/part-000001" ]; then
     exits "what is there is no whole backup" 2 'is not finished; kvcli backup resumes' kvcli restore "$backup"
+    exits "and cannot become a consistent one" 2 'cannot become consistent' kvcli backup --require-consistent "$backup"
 fi
 must kvcli fault clear
 must cluster kill 2 4 # two are the homes of some keys: it has to wait for those

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Clients without a login cannot take a gateway's connections. A revoked certificate ends watches; an expired one does not.
+# Clients without a login cannot take a gateway's connections. A revoked or expired certificate ends watches.
 # modes: asan
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
@@ -58,10 +58,48 @@ must kvcli --tls-dir "$KEYS/admin" put news/2 two
 soon "it continues if the certificate was replaced before the revocation" 20 grep -q news/2 "$TMP/rotated"
 kill "$job"
 
-expired "$KEYS" late
-refused_as_expired() { [[ $(kvcli --tls-dir "$KEYS/late" --timeout 1000 get news/1 2>&1) == *rejected*expired* ]]; }
-within 20 refused_as_expired || die "the certificate expires"
+# ---- certificates that expire while they are in use ----
+
+expires_at() { # NAME TIME
+    local own=$KEYS/$1
+    : >"$TMP/issued"
+    printf '%s\n' '[brief]' "database=$TMP/issued" rand_serial=yes copy_extensions=copy policy=any '[any]' commonName=supplied >"$TMP/ca.conf"
+    openssl x509 -x509toreq -in "$own/cert.pem" -signkey "$own/key.pem" -copy_extensions copy -out "$TMP/request" &&
+        openssl ca -config "$TMP/ca.conf" -name brief -batch -notext -md sha256 -in "$TMP/request" -outdir "$TMP" \
+            -cert "$KEYS/authority.pem" -keyfile "$KEYS/authority.key" -enddate "$2" -out "$own/cert.pem"
+}
+# The checks also hold on a machine so busy that the certificate expires before the first connection.
+must expires_at late "$(date -u -d '+3 seconds' +%Y%m%d%H%M%SZ)"
+start_job env KV_TLS_DIR="$KEYS/late" kvgate --redis $((redis + 2)) --http "$http" 2>"$TMP/late-gateway.log"
+gateway=$job
 start_job kvcli --tls-dir "$KEYS/late" follow news/ >"$TMP/late" 2>&1
-soon "an expired certificate is only a warning" 20 grep -q 'may be out of date.*expired' "$TMP/late"
-check "and the watch keeps running" kill "$job"
+late=$job
+start_job redis-cli -p "$(redis_port 1)" --tls --cacert "$KEYS/authority.pem" --cert "$KEYS/late/cert.pem" \
+    --key "$KEYS/late/key.pem" subscribe channel >"$TMP/subscriber" 2>&1
+subscriber=$job
+ends_revoked "kvcli follow ends when its certificate expires" "$late" "$TMP/late"
+must redis-cli -p "$(redis_port 1)" --user admin --pass "$(cat "$KEYS/password")" publish channel secret
+soon "so does a subscriber's connection" 20 has_ended "$subscriber"
+equals "without a further message" 0 "$(grep -c secret "$TMP/subscriber")"
+follow() { curl -s -m 1 "127.0.0.1:$http/follow?prefix=news/"; }
+soon_exits "an expired gateway refuses watches" 0 'not_permitted.*expired' follow
+must certs client late --role write
+kill -HUP "$gateway"
+soon_exits "until its certificate is renewed" 28 news/2 follow
+kill "$gateway"
+
+# ---- --require-crl ----
+
+must "$TOP/scripts/keys.sh" init --dir "$TMP/ca"
+must "$TOP/scripts/keys.sh" node n1 --dir "$TMP/ca"
+for server in "kvd --name n1 --data $TMP/unused --listen 127.0.0.1:$redis --initial n1=127.0.0.1:$redis" \
+    "kvgate --redis $redis" "kvdns --listen $redis"; do
+    # shellcheck disable=SC2086 # $server is a command with its options.
+    exits "${server%% *} does not start without a required list" 1 'required revocation list .*n1/crl.pem' \
+        timeout 60 $server --tls-dir "$TMP/ca/n1" --require-crl
+done
+exits "an older list does not replace the one of KV_TLS_CRL" 1 'required revocation list .*absent.pem' \
+    env KV_TLS_CRL="$TMP/absent.pem" timeout 60 kvgate --redis "$redis" --tls-dir "$KEYS/admin" --require-crl
+must certs crl
+exits "certs crl keeps the revocations" 0 "$serial" openssl crl -in "$KEYS/crl.pem" -noout -text
 done_testing

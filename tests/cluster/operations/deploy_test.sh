@@ -37,7 +37,7 @@ start_service() { # UNIT@NAME, on $machine
         install -m 400 "$machine${path//%i/$name}" "$credentials/$id" || return
     done < <(sed -n 's/^LoadCredential=//p' "$unit")
     start_job env -i CONFIGURATION_DIRECTORY="$machine/etc/gureum" CREDENTIALS_DIRECTORY="$credentials" \
-        STATE_DIRECTORY="$machine/var/lib/private/gureum/$name" \
+        STATE_DIRECTORY="$machine/var/lib/private/gureum/$name" KV_TLS_CRL="$machine$(sed -n 's/^Environment=KV_TLS_CRL=//p' "$unit")" \
         bash -c "exec $(sed -n "s|%i|$name|g; s|^ExecStart=@BINDIR@|$KV_BIN|p" "$unit")" >>"$TMP/$name.log" 2>&1
     SERVICES[$1]=$job
 }

@@ -39,7 +39,7 @@ must redis sadd s:cart milk eggs
 must kvcli import "$url"
 for before in "plain keys" "an earlier import"; do
     exits "--crdt-prefix replaces $before, and lists what cannot merge" 6 '^3 imported, 2 failed.*n:brief: .*TTL.*n:text: .*integer' \
-        kvcli import "$url" --crdt-prefix n: --crdt-prefix s:
+        kvcli import "$url" --crdt-prefix other:,n: --crdt-prefix s:
     equals "the counters and sets accept changes" "42 0 1" "$(gate incr n:views) $(gate get n:zero) $(gate sadd s:cart milk tea)"
 done
 

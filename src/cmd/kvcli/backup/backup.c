@@ -26,6 +26,8 @@
 #define RESTARTS_MAX  2u
 #define RESTART_MS    60000u /* A backup that has run for longer is too expensive to repeat. */
 
+#define REQUIRED_RESTARTS_MAX 5u /* With --require-consistent, however long the backup has run. */
+
 struct backup {
     struct cli *cli;
     const char *path;
@@ -86,6 +88,11 @@ static const char *date(uint64_t ms, char out[32])
     return out;
 }
 
+static bool must_be_consistent(const struct backup *b)
+{
+    return b->cli->given & OPT_REQUIRE_CONSISTENT;
+}
+
 /* Finds where an interrupted one ended. EXIT_OK, or another status after a message. */
 static int resume(struct backup *b)
 {
@@ -115,6 +122,13 @@ static int resume(struct backup *b)
         fprintf(stderr, "kvcli: %s already holds %s backup from %s; name another directory\n", b->path,
                 b->part.coverage == COVERAGE_GAPS ? "an incomplete" : "a finished",
                 date(b->part.begun_ms, text));
+        return EXIT_USAGE;
+    }
+    if (must_be_consistent(b)) {
+        fprintf(stderr,
+                "kvcli: %s holds an interrupted backup, which cannot become consistent; name another "
+                "directory, or resume it without --require-consistent\n",
+                b->path);
         return EXIT_USAGE;
     }
     fprintf(stderr, "kvcli: resuming the backup from %s, which has %llu %s\n", date(b->part.begun_ms, text),
@@ -259,11 +273,20 @@ static int copy(struct backup *b, struct sweep *s, struct kv *kv)
     }
     if (rc != KV_OK) {
         const char *why = rc == KV_E_CLOSED ? "interrupted" : *s->message ? s->message : kv_error_text(rc);
-        fprintf(stderr, "kvcli: not finished: %s. %llu %s saved; run the same command to resume\n", why,
-                (unsigned long long)b->part.keys, human_word(b->part.keys, "key is", "keys are"));
+        fprintf(stderr, "kvcli: not finished: %s. %llu %s saved; %s\n", why, (unsigned long long)b->part.keys,
+                human_word(b->part.keys, "key is", "keys are"),
+                must_be_consistent(b) ? "take a new backup in another directory"
+                                      : "run the same command to resume");
         return cli_exit_of(rc);
     }
     return EXIT_OK;
+}
+
+static bool can_afford_restart(const struct backup *b, uint32_t restarts, uint64_t begun_ms)
+{
+    if (must_be_consistent(b))
+        return restarts < REQUIRED_RESTARTS_MAX;
+    return restarts < RESTARTS_MAX && cli_now_ms() - begun_ms < RESTART_MS;
 }
 
 /* Whether failures have spoiled the copy, and a new one can be consistent. If so, its transactions are being followed. */
@@ -301,9 +324,7 @@ static int take(struct backup *b, struct sweep *s, struct kv *kv)
     else
         backup_txn_begin(&b->txn, b->cli, b->spool);
     int status = copy(b, s, kv);
-    for (uint32_t i = 0;
-         i < RESTARTS_MAX && status == EXIT_OK && cli_now_ms() - begun_ms < RESTART_MS && may_restart(b, s);
-         i++)
+    for (uint32_t i = 0; status == EXIT_OK && can_afford_restart(b, i, begun_ms) && may_restart(b, s); i++)
         status = restart(b, s, kv);
     if (status != EXIT_OK)
         return status;
@@ -311,7 +332,13 @@ static int take(struct backup *b, struct sweep *s, struct kv *kv)
         return EXIT_REFUSED;
     note_local_scope(b, kv);
     backup_warn_if_inconsistent(b->txn.consistency);
-    return report_coverage(b, s);
+    status = report_coverage(b, s);
+    if (status != EXIT_OK || b->txn.consistency == CONSISTENT || !must_be_consistent(b))
+        return status;
+    fprintf(stderr,
+            "kvcli: %s is saved, but fails --require-consistent; remove the cause, and take another backup\n",
+            b->path);
+    return EXIT_UNAVAILABLE;
 }
 
 static void summary(const struct backup *b, int status, double seconds)

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "app/output.h"
 #include "app/stop.h"
 #include "cmd/kvcli/backup/archive.h"
 #include "cmd/kvcli/backup/backup.h"
@@ -28,6 +29,7 @@ struct item {
     struct restore *restore;
     struct archive_row row;
     enum fate fate;
+    bool differs; /* The latest read found another value. */
 };
 
 struct restore {
@@ -38,6 +40,7 @@ struct restore {
     struct archive_part part;
     uint64_t count[FATES]; /* FATE_OPEN: given up */
     uint64_t unordered;    /* The puts that no majority has ordered. */
+    uint64_t differing;    /* The plain keys that were kept although the backup has another value. */
     enum consistency consistency;
     int why; /* the last request that failed did */
     char message[200];
@@ -78,6 +81,11 @@ static void on_put(const struct kv_result *result, void *arg)
         it->fate = FATE_RESTORED;
     else
         failed(it, result->status, result->message);
+}
+
+static void compare(struct item *it, const struct kv_result *found)
+{
+    it->differs = !bytes_eq(bytes_of(found->value, found->value_len), it->row.value);
 }
 
 static void on_unproven(struct item *it);
@@ -130,6 +138,7 @@ static void put(struct item *it)
 static void on_created(const struct kv_result *result, void *arg)
 {
     struct item *it = arg;
+    compare(it, result);
     if (result->status == KV_E_CONDITION || result->status == KV_E_WRONG_TYPE)
         it->fate = FATE_KEPT;
     else if (result->status == KV_E_UNAVAILABLE)
@@ -175,6 +184,7 @@ static void on_unproven(struct item *it)
 static void on_get(const struct kv_result *result, void *arg)
 {
     struct item *it = arg;
+    compare(it, result);
     if (result->status == KV_OK)
         it->fate = FATE_KEPT;
     else if (result->status != KV_E_NOT_FOUND)
@@ -198,6 +208,8 @@ static void get(struct item *it, uint32_t flags, kv_result_fn done)
 static void on_confirmed(const struct kv_result *result, void *arg)
 {
     struct item *it = arg;
+    if (result->status == KV_OK)
+        compare(it, result);
     if (result->status == KV_E_NOT_FOUND)
         get(it, 0, on_get);
     else
@@ -207,6 +219,7 @@ static void on_confirmed(const struct kv_result *result, void *arg)
 /* A plain get shows the old value of a key that a committed transaction has deleted but still locks. */
 static void on_first_get(const struct kv_result *result, void *arg)
 {
+    compare(arg, result);
     if (result->status == KV_OK)
         get(arg, KV_STRICT, on_confirmed);
     else
@@ -295,8 +308,10 @@ static int restore_part(struct restore *r, uint32_t last)
     int rc = KV_OK;
     while (rc == KV_OK && (n = take(r)) > 0) {
         rc = stop_signal() ? KV_E_CLOSED : settle(r, n);
-        for (uint32_t i = 0; i < n; i++) /* those that failed are counted */
+        for (uint32_t i = 0; i < n; i++) { /* those that failed are counted */
             r->count[r->items[i].fate] += r->items[i].fate != FATE_FAILED;
+            r->differing += r->items[i].fate == FATE_KEPT && r->items[i].differs;
+        }
         double part = 1 - (double)r->part.left.len / (double)(r->part.file.len + 1);
         uint64_t done = r->count[FATE_RESTORED] + r->count[FATE_KEPT] + r->count[FATE_EXPIRED];
         cli_progress_draw(&r->progress, (r->part.number - 1 + part) / last, done, "keys");
@@ -390,6 +405,20 @@ static uint32_t look(struct restore *r)
     return 0;
 }
 
+static void report_kept(const struct restore *r)
+{
+    (void)output_flush(); /* The summary comes first. */
+    if (r->differing && r->count[FATE_RESTORED])
+        fprintf(stderr,
+                "kvcli: warning: %llu present %s from the backup, so a transaction may be only partly "
+                "restored; --replace overwrites such keys\n",
+                (unsigned long long)r->differing, human_word(r->differing, "key differs", "keys differ"));
+    else if (r->count[FATE_KEPT] && !(r->cli->given & OPT_REPLACE) && !r->cli->json && isatty(STDERR_FILENO))
+        fputs("kvcli: note: keys that were present keep their values, even if the backup differs; "
+              "--replace overwrites them\n",
+              stderr);
+}
+
 static int report(const struct restore *r, int rc, uint32_t lost, double seconds)
 {
     const uint64_t *n = r->count;
@@ -415,21 +444,19 @@ static int report(const struct restore *r, int rc, uint32_t lost, double seconds
         status = EXIT_NOT_FOUND;
     }
     if (r->cli->json)
-        json_print(json_pack("{s:s, s:I, s:I, s:I, s:I, s:i, s:f, s:I, s:I, s:b}", "status",
+        json_print(json_pack("{s:s, s:I, s:I, s:I, s:I, s:i, s:f, s:I, s:I, s:I, s:b}", "status",
                              status == EXIT_OK ? "ok" : "failed", "restored", (json_int_t)n[FATE_RESTORED],
                              "kept", (json_int_t)n[FATE_KEPT], "expired", (json_int_t)n[FATE_EXPIRED],
                              "failed", (json_int_t)n[FATE_FAILED], "parts_lost", (int)lost, "seconds",
                              seconds, "skipped", (json_int_t)n[FATE_OPEN], "unordered",
-                             (json_int_t)r->unordered, "consistent", r->consistency == CONSISTENT && !lost));
+                             (json_int_t)r->unordered, "differing", (json_int_t)r->differing, "consistent",
+                             r->consistency == CONSISTENT && !lost));
     else
         printf("%llu restored, %llu already present, %llu expired, %llu failed, %.1f s, %.0f/s\n",
                (unsigned long long)n[FATE_RESTORED], (unsigned long long)n[FATE_KEPT],
                (unsigned long long)n[FATE_EXPIRED], (unsigned long long)n[FATE_FAILED], seconds,
                (double)(n[FATE_RESTORED] + n[FATE_KEPT]) / (seconds + 1e-9));
-    if (n[FATE_KEPT] && !(r->cli->given & OPT_REPLACE) && !r->cli->json && isatty(STDERR_FILENO))
-        fputs("kvcli: note: keys that were present keep their values, even if the backup differs; "
-              "--replace overwrites them\n",
-              stderr);
+    report_kept(r);
     return status;
 }
 
@@ -452,7 +479,9 @@ int cmd_restore(struct cli *cli)
     }
     status = EXIT_USAGE;
     uint32_t last = look(&r), lost = 0;
-    if (last > 0) {
+    if (last > 0 && r.consistency != CONSISTENT && (cli->given & OPT_REQUIRE_CONSISTENT)) {
+        fprintf(stderr, "kvcli: %s fails --require-consistent, so nothing was restored\n", r.path);
+    } else if (last > 0) {
         r.progress.shown = isatty(STDERR_FILENO) && !cli->json;
         uint64_t begun = cli_now_ms();
         stop_hold();

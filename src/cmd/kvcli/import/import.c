@@ -79,10 +79,21 @@ static void on_put(const struct kv_result *r, void *arg)
     send_puts(put.writer);
 }
 
+/* Commas separate the prefixes, as in the gateway's option. */
+static bool starts_with_any(struct bytes name, const char *prefixes)
+{
+    for (size_t len; *prefixes; prefixes += len + (prefixes[len] == ',')) {
+        len = strcspn(prefixes, ",");
+        if (len > 0 && bytes_starts_with(name, bytes_of(prefixes, len)))
+            return true;
+    }
+    return false;
+}
+
 static bool has_crdt_prefix(const struct cli *cli, const struct import_key *key)
 {
     for (uint32_t i = 0; i < cli->crdt_prefix_count; i++)
-        if (bytes_starts_with(buf_bytes(&key->name), bytes_str(cli->crdt_prefixes[i])))
+        if (starts_with_any(buf_bytes(&key->name), cli->crdt_prefixes[i]))
             return true;
     return false;
 }
