@@ -100,6 +100,14 @@ int metrics_write(const struct gate *g, struct buf *out)
             : write_one(out, "large_collection_writes_total", "counter",
                         "Attempts to write a collection that has passed half of its limit.",
                         (double)m->large_collection_writes);
+    rc = rc ? rc
+            : write_one(out, "commits_total", "counter",
+                        "Commits of values that the gateway has computed for one or more Redis commands.",
+                        (double)m->commits);
+    rc = rc ? rc
+            : write_one(out, "shared_transactions_total", "counter",
+                        "Commits that have written several keys for several Redis commands.",
+                        (double)m->shared_transactions);
     if (g->redis)
         rc = rc ? rc : atomicity_write_metrics(&g->redis->fallbacks, out);
     if (g->redis)

@@ -30,6 +30,7 @@ struct metrics {
     uint64_t hits, misses; /* Keys that read-only Redis commands have found, and have not found. */
     uint64_t unordered_writes;
     uint64_t large_collection_writes;
+    uint64_t commits, shared_transactions;
 };
 
 /* The place of a kind of request; the names are kept as they are given, so they must last. */

@@ -236,17 +236,27 @@ def absent_deletes(client, subscriber):
 
 
 def refusals(client):
-    keys, large = [f"many:{i}" for i in range(101)], "x" * 600000
+    keys, large = [f"many:{i}" for i in range(10001)], "x" * 600000
     increments, sets = [("INCR", key) for key in keys], [("SET", key, 7) for key in keys]
     pairs = [item for key in keys for item in (key, 1)]
-    equals("101 keys are refused", ["UNSUPPORTED"] * 5, [word(reply) for reply in [
-        client.all("MULTI", *increments, "EXEC")[-2], client.eval("return 1", keys), client("MSETNX", *pairs),
-        client("SUNIONSTORE", *keys), client.all(("WATCH", *keys), "UNWATCH")[0]]])
-    equals("100 keys are accepted", [1] * 100, client.multi(*increments[:100]))
-    equals("plain writes and reads have no limit", ["OK"] * 101 + ["7"], client.multi(*sets, ("GET", keys[0])))
-    equals("except on a strict connection or after WATCH", ["EXECABORT"] * 2,
+    equals("10,001 keys are refused", ["QUEUED"] + ["UNSUPPORTED"] * 4, [word(reply) for reply in [
+        *client.all("MULTI", *increments, "EXEC")[-3:-1],
+        *client.all(("MSETNX", *pairs), ("SUNIONSTORE", *keys), ("WATCH", *keys), "UNWATCH")[:3]]])
+    equals("150 keys can be watched and written", ["OK", [1] * 150],
+           [client("WATCH", *keys[:150]), client.multi(*increments[:150])])
+    equals("plain writes and reads work beyond 100 keys", ["OK"] * 101 + ["7"],
+           client.multi(*sets[:101], ("GET", keys[0])))
+    equals("they have the limit on a strict connection or after WATCH", ["EXECABORT"] * 2,
            [word(client.all(before, "MULTI", *sets, "EXEC", "GUREUM.CONSISTENCY SLOPPY")[-2])
             for before in ("GUREUM.CONSISTENCY STRICT", "WATCH w")])
+    names = [f"{i:04000}" for i in range(110)]
+    reply = client.multi(*(("INCR", name) for name in names))
+    equals("the first write that does not fit the commit record discards the transaction", ["UNSUPPORTED", True, 0],
+           [word(reply), "(command 102;" in reply, client("EXISTS", names[0])])
+    data = ["", "x" * 9000, "@db1/x"]
+    equals("an element of KEYS is checked only when it is used as a key", [3, 10001] + ["UNSUPPORTED"] * 3,
+           [client.eval("return #KEYS", data), client.eval("return #KEYS", keys),
+            *(word(client.eval("return redis.call('GET', KEYS[1])", [key])) for key in data)])
     equals("DBSIZE is refused in an atomic transaction", ["UNSUPPORTED", "EXECABORT"],
            [word(reply) for reply in client.all("MULTI", "INCR r0", "DBSIZE", "EXEC")[2:]])
 

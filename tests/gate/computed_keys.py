@@ -11,6 +11,7 @@ from atomic import Client, together, word
 from resp_client import equals, soon
 
 FILL = "for i = 1, ARGV[2] do redis.call('INCR', ARGV[1] .. i) end return 1"
+LONG = "n" * 4000  # The commit record has room for 101 such names.
 ADD_JOB = """local id = redis.call('INCR', ARGV[1] .. 'id')
 redis.call('INCR', ARGV[1] .. id)
 return id"""
@@ -26,11 +27,11 @@ return found"""
 
 
 def limits(client):
-    equals("a script may discover 100 keys one by one", [1, "1"],
-           [client.eval(FILL, [], "many", 100), client("GET many100")])
-    equals("the next key is refused, and declared keys count", ["UNSUPPORTED"] * 3 + ["1"],
-           [word(client.eval(FILL, [], "many", 101)), word(client.eval(FILL, ["declared"], "many", 100)),
-            word(client.multi("INCR many1", "INCR other", ("EVAL", FILL, 0, "many", 100))), client("GET many1")])
+    equals("a script may discover 150 keys one by one", [1, "1"],
+           [client.eval(FILL, [], "many", 150), client("GET many150")])
+    equals("a write beyond the limit is refused, and declared keys count", ["UNSUPPORTED"] * 2 + [0],
+           [word(client.eval(FILL, [], LONG, 102)),
+            word(client.multi(("INCR", LONG), ("EVAL", FILL, 0, LONG, 101))), client("EXISTS", LONG, LONG + "1")])
     equals("an error undoes the writes of computed keys", ["ERR", "1"],
            [word(client.eval("redis.call('INCR', 'many1') error('stop')", [])), client("GET many1")])
     equals("a MULTI of scripts without declared keys is atomic", ["UNSUPPORTED", "1"],
@@ -41,7 +42,7 @@ def limits(client):
 
 
 def shared_limit(port):
-    replies, _ = together([lambda i=i: Client(port).eval(FILL, ["shared"], f"own{i}:", 60) for i in range(3)])
+    replies, _ = together([lambda i=i: Client(port).eval(FILL, ["shared"], f"{i}{LONG}", 60) for i in range(3)])
     equals("scripts that wait for the same key each have the whole limit", [1] * 3, replies)
 
 

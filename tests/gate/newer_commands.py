@@ -255,7 +255,8 @@ def sort_lookups():
     check("SORT reads 100 keys of its database", ["7"], ask("SORT ids BY weight* LIMIT 0 1"))
     ask("RPUSH ids" + " 8" * 20000)
     check("also for a list that is sorted on a thread", ["-1"], ask("SORT ids BY weight* LIMIT 0 1 GET weight*"))
-    check("and refuses more", True, "limited to 100 keys" in ask("RPUSH ids 99", "SORT ids BY weight*"))
+    check("and refuses more than a transaction takes", True,
+          "limited to 10000 keys" in ask("RPUSH ids " + " ".join(map(str, range(99, 10000))), "SORT ids BY weight*"))
     check("with advice that suits SORT", True, "sorted set" in ask("SORT ids BY weight*"))
     check("GET reads only the keys of the page", ["-1"], ask("SORT ids LIMIT 7 1 GET weight*"))
     check("a pattern reaches no other database", [None], ask("SELECT 0", "RPUSH ids 7", "SORT ids GET @db2/weight*"))

@@ -21,7 +21,9 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "gate/redis/atomic/atomicity.h"
+#include "gate/redis/atomic/known.h"
 #include "gate/redis/conn/backlog.h"
+#include "gate/redis/conn/pipeline.h"
 #include "gate/redis/tracking/broadcast.h"
 #include "gate/redis/tracking/deadlines.h"
 #include "gate/redis/tracking/expiry_scan.h"
@@ -107,7 +109,8 @@ struct redis_conn {
     struct list dirty;    /* has output */
     struct list commands; /* struct command, oldest first */
     uint32_t command_count;
-    uint32_t window; /* how many there may be: fewer when answers are large */
+    struct list followers; /* The commands that wait as in conn/pipeline.h, by place.link. */
+    uint32_t window;       /* how many there may be: fewer when answers are large */
     struct resp resp;
     struct buf in; /* from in_at on, what no command has taken yet */
     size_t in_at;
@@ -174,7 +177,8 @@ struct command {
     struct task *resume; /* of a part that ends later: step.h */
     struct in_line place;
     struct charge charge;
-    bool follows; /* It is pipelined behind another command on its key. */
+    enum start start;
+    struct multi *multi; /* The transaction of an EXEC after multi_detach; otherwise NULL. */
     enum command_form form;
     bool released;            /* It is a member of a transaction on several keys, which EXEC has released. */
     kv_result_fn on_read;     /* The callback of command_get, when its argument is the command. */
@@ -206,8 +210,9 @@ struct redis {
     struct type_jobs type_jobs;
     struct map lines; /* by their keys' hashes: redis_share.c */
     uint64_t next_ticket;
-    struct scripts *scripts;  /* lua/eval.c */
-    struct last_value *known; /* redis_known.c; NULL: nothing yet */
+    uint64_t small_rounds_until_ms; /* atomic/round_join.c */
+    struct scripts *scripts;        /* lua/eval.c */
+    struct last_value *known;       /* redis_known.c; NULL: nothing yet */
     size_t known_bytes;
     struct key_watches *key_watches;
     struct notifier *notifier; /* redis_notify.c */
@@ -242,6 +247,10 @@ void redis_destroy(struct redis *r);
 
 /* Lets a connection's commands begin and its answers go, as far as they may. */
 void redis_advance(struct redis_conn *conn);
+void redis_advance_later(struct redis_conn *conn);
+
+/* Whether the client and the other gateways keep up with the connection's output and `held_bytes` more. */
+bool redis_output_has_room(const struct redis_conn *conn, size_t held_bytes);
 
 /* Begins no further command until the caller defers the task that this adds to `tasks`. */
 void redis_pause(struct redis_conn *conn, struct list *tasks);
@@ -381,21 +390,6 @@ void command_wrong_type(struct command *c);
  * `to`. Returns the first byte, or NULL after an answer. */
 uint8_t *command_edit(struct command *c, size_t from, size_t len, struct kv_update *to);
 
-/* ---- redis_known.c ---- */
-struct writing {
-    struct last_value *known; /* NULL: of no use */
-    uint32_t serial;
-};
-
-/* An update is sent, and has its answer. `until`: as KV_UNTIL. */
-struct writing known_writing(struct redis *redis, struct bytes key, const struct kv_update *u);
-void known_written(struct gate *g, struct writing w, const struct kv_result *r, bool until);
-
-/* As if it had been read. False: it is not known. */
-bool known_value(const struct redis *redis, struct bytes key, bool until, struct arena *arena,
-                 struct kv_result *out);
-void known_forget(struct redis *redis);
-
 /* ---- redis_parts.c ---- */
 
 /* Reads so many keys, which stay where they are until the end, and at most so many bytes of each value. The values
@@ -416,6 +410,10 @@ struct stream_cursor *wait_cursor(const struct redis_conn *conn);   /* NULL unle
 void waits_note_step(struct redis *redis, const struct step *step); /* The step's changes are stored. */
 /* Whether the connection's next command has to let blocked clients go first. The connection is advanced later. */
 bool waits_hold_back(struct redis_conn *conn, const struct command_info *info, bool follows);
+bool waits_hold_back_keys(struct redis_conn *conn, const struct command_info *info,
+                          const struct key_set *keys, bool follows);
+/* Whether a follower that has just run in the step should have let blocked clients go first. */
+bool waits_are_overtaken(const struct step *step, const struct command *c);
 void waits_start(struct redis *redis);
 void waits_tick(struct redis *redis); /* once a second */
 void waits_stop(struct redis *redis); /* before kv_close */

@@ -77,6 +77,11 @@ size_t collection_counted_bytes(struct bytes value)
                : (size_t)COLLECTION_HEADER_BYTES + be32_get(value.data + 12);
 }
 
+uint32_t collection_count(struct bytes value)
+{
+    return collection_kind_of(value) == COLLECTION_NONE ? 0 : be32_get(value.data + 8);
+}
+
 bool collection_take_string(struct bytes *in, struct bytes *out)
 {
     uint8_t first;

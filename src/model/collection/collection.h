@@ -75,6 +75,7 @@ size_t collection_bytes(struct bytes value);
 
 /* Returns the size that counts towards the limit, or 0 for a string. The header is enough. */
 size_t collection_counted_bytes(struct bytes value);
+uint32_t collection_count(struct bytes value); /* The same for the number of items. */
 
 /* Read and write a single string of the format. */
 bool collection_take_string(struct bytes *in, struct bytes *out);

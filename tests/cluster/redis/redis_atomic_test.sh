@@ -12,6 +12,7 @@ rounds=10
 [ -z "${KV_LONG:-}" ] || rounds=300
 tap python3 "$TOP/tests/gate/atomic.py" "$port" "$(redis_port 2)" "$rounds"
 tap python3 "$TOP/tests/gate/computed_keys.py" "$port" "$(redis_port 2)" "$rounds"
+tap python3 "$TOP/tests/gate/shared_rounds.py" "$port" "$(redis_port 2)" "$(http_port 1)" "$rounds"
 
 # A read of a hot key cannot starve, but it would if it kept sharing its round with a write to its other key.
 locks() { echo $(($(stat_of 1 locks_acquired) + $(stat_of 2 locks_acquired) + $(stat_of 3 locks_acquired))); }
@@ -37,6 +38,9 @@ ask() { redis-cli -p "$port" <<<"$(printf '%s\n' 'gureum.consistency r 1 w 1' "$
 sets_both() { [ "$(ask multi 'set p 1' 'set q 2' exec)" = OK ]; }
 soon "plain writes in MULTI need no majority" 10 sets_both
 matches "other transactions do" '^(UNAVAILABLE|TIMEOUT) ' "$(ask multi 'incr p' 'incr q' exec)"
+for command in 'select 0' 'info server' 'wait 0 0'; do
+    matches "so does one that reads, even with $command" '^(UNAVAILABLE|TIMEOUT) ' "$(ask multi "$command" 'get p' 'set q 3' exec)"
+done
 matches "a script cannot catch the failed read of a computed key" '^(UNAVAILABLE|TIMEOUT) ' \
     "$(ask "eval \"pcall(redis.pcall, 'incr', 'q') return 1\" 0")"
 equals "they have written nothing" 2 "$(ask 'get q')"

@@ -25,8 +25,12 @@ equals "by default, nothing falls back" "OK 2 0" \
     "$(ask "$prefer" 'mset a 1 b 2') $(ask "$prefer" 'del a b') $(fallbacks '')"
 
 for command in "mset $(echo k{1..101}\ 1)" "mget $(echo k{1..101})" "del $(echo k{1..101})"; do
-    matches "with require, ${command%% *} of 101 keys is refused" '^UNSUPPORTED .*100 keys.*split it' "$(ask "$require" "$command")"
     matches "by default it works, even if strict" '^(OK|1|101)$' "$(ask "$prefer" 'gureum.consistency strict' "$command")"
+done
+before=$(locks)
+equals "with require, MSET of 101 keys is a transaction" "OK 1" "$(ask "$require" "mset $(echo k{1..101}\ 1)") $(($(locks) - before > 100))"
+for command in "mset $(echo k{1..10001}\ 1)" "mget $(echo k{1..10001})" "del $(echo k{1..10001})"; do
+    matches "and ${command%% *} of 10,001 keys is refused" '^UNSUPPORTED .*10000 keys.*split it' "$(ask "$require" "$command")"
 done
 equals "each fallback is counted" 3 "$(fallbacks limit)"
 check "the first is logged" grep -q 'event=not_atomic command=mset reason=limit' "$DIR/n1/gate.log"

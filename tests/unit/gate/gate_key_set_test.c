@@ -21,19 +21,22 @@ static void the_order_does_not_depend_on_the_command(void **state)
 {
     struct key_set up = {0}, down = {0};
     struct arena arena;
-    arena_init(&arena, 1u << 20);
-    for (uint32_t i = 0; i < KV_TXN_KEYS_MAX; i++)
+    arena_init(&arena, 4u << 20);
+    for (uint32_t i = 0; i < KV_TXN_LARGE_KEYS_MAX; i++)
         assert_true(add(&up, &arena, i) && add(&up, &arena, i / 2) &&
-                    add(&down, &arena, KV_TXN_KEYS_MAX - 1 - i));
-    assert_int_equal(up.count, KV_TXN_KEYS_MAX);
+                    add(&down, &arena, KV_TXN_LARGE_KEYS_MAX - 1 - i));
+    assert_int_equal(up.count, KV_TXN_LARGE_KEYS_MAX);
+    key_set_sort(&up);
+    key_set_sort(&down);
+    assert_true(key_set_includes(&up, &down));
     for (uint32_t i = 0; i < up.count; i++) {
         assert_true(bytes_eq(up.at[i].key, down.at[i].key));
         assert_true(i == 0 || up.at[i - 1].hash <= up.at[i].hash);
     }
     assert_false(up.overflowed);
-    assert_true(add(&up, &arena, KV_TXN_KEYS_MAX));
+    assert_true(add(&up, &arena, KV_TXN_LARGE_KEYS_MAX));
     assert_true(up.overflowed);
-    assert_int_equal(up.count, KV_TXN_KEYS_MAX);
+    assert_int_equal(up.count, KV_TXN_LARGE_KEYS_MAX);
     arena_deinit(&arena);
 }
 

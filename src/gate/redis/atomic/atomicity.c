@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "gate/redis/redis.h"
+#include "kv_txn.h"
 
 static const struct {
     const char *label, *text;
@@ -12,15 +13,17 @@ static const struct {
     [FALLBACK_UNAVAILABLE] =
         {"unavailable", "a key lacks a majority of its replicas, or has a lock that cannot be resolved"},
     [FALLBACK_OVERLOADED] = {"overloaded", "the gateway or a node has no room for the transaction"},
-    [FALLBACK_LIMIT] = {"limit", "an atomic operation is limited to 100 keys and 16 MiB; split it"},
+    [FALLBACK_LIMIT] = {"limit", "it has more than 100 keys or 16 MiB; split it, or use --atomicity require"},
     [FALLBACK_MERGEABLE] = {"mergeable", "a key is a causal key, or a counter or set that merges"},
     [FALLBACK_UPGRADE] = {"upgrade", "a node is older than 0.5.0; finish the upgrade"},
 };
 
 static const char *reason_text(const struct command *c, enum fallback_reason reason)
 {
-    if (reason == FALLBACK_LIMIT && command_has(c, CMD_EXEC) && c->conn->multi.scope == MULTI_CLUSTER)
+    if (reason == FALLBACK_LIMIT && command_has(c, CMD_EXEC) && multi_of(c)->scope == MULTI_CLUSTER)
         return "the transaction contains SCRIPT or a command on all keys; send that command outside MULTI";
+    if (reason == FALLBACK_LIMIT && c->gate->o->atomicity == ATOMICITY_REQUIRE)
+        return "an atomic operation is limited to 10000 keys; split it";
     return REASONS[reason].text;
 }
 
@@ -37,10 +40,9 @@ static void record(const struct command *c, enum fallback_reason reason)
     limit->suppressed = 0;
 }
 
-static bool can_split(const struct command *c)
+bool atomicity_can_split(const struct command *c)
 {
-    return command_has(c, CMD_EXEC) ? multi_can_split(&c->conn->multi)
-                                    : command_has(c, CMD_SPLITS) && !c->waiter;
+    return command_has(c, CMD_EXEC) ? multi_can_split(multi_of(c)) : command_has(c, CMD_SPLITS) && !c->waiter;
 }
 
 /* The other commands that can be split work key by key only where no transaction could ever run them. */
@@ -48,7 +50,7 @@ static bool prefers_availability(const struct command *c)
 {
     if (c->conn->strict || c->gate->o->atomicity == ATOMICITY_REQUIRE || command_has(c, CMD_STORES))
         return false;
-    return !command_has(c, CMD_EXEC) || multi_prefers_availability(&c->conn->multi);
+    return !command_has(c, CMD_EXEC) || multi_prefers_availability(multi_of(c));
 }
 
 static bool is_below_majority(const struct gate *g, uint8_t quorum)
@@ -78,8 +80,19 @@ static bool has_other_quorum(const struct command *c)
 static bool is_unsafe_during_upgrade(const struct command *c)
 {
     if (c->gate->o->atomicity == ATOMICITY_REQUIRE)
-        return can_split(c);
+        return atomicity_can_split(c);
     return prefers_availability(c) && !command_has(c, CMD_COMBINES);
+}
+
+static bool is_strict_exec(const struct command *c)
+{
+    return command_has(c, CMD_EXEC) && c->conn->strict;
+}
+
+uint32_t atomicity_keys_max(const struct command *c)
+{
+    return c->gate->o->atomicity == ATOMICITY_REQUIRE || is_strict_exec(c) ? KV_TXN_LARGE_KEYS_MAX
+                                                                           : KV_TXN_KEYS_MAX;
 }
 
 enum atomicity_choice atomicity_choose(struct command *c, enum fallback_reason obstacle)
@@ -104,9 +117,9 @@ enum atomicity_choice atomicity_choose(struct command *c, enum fallback_reason o
 
 static enum fallback_reason reason_of(const struct command *c, int status)
 {
-    bool strict_exec = command_has(c, CMD_EXEC) && c->conn->strict;
+    bool strict_exec = is_strict_exec(c);
     switch (status) {
-    case KV_E_UNSUPPORTED: return FALLBACK_UPGRADE;
+    case KV_E_UNSUPPORTED: return c->place.keys.count > KV_TXN_KEYS_MAX ? FALLBACK_NONE : FALLBACK_UPGRADE;
     case KV_E_WRONG_TYPE: return strict_exec ? FALLBACK_NONE : FALLBACK_MERGEABLE;
     case KV_E_TOO_LARGE: return strict_exec ? FALLBACK_NONE : FALLBACK_LIMIT;
     case KV_E_CLOSED:
@@ -120,7 +133,7 @@ static enum fallback_reason reason_of(const struct command *c, int status)
 
 bool atomicity_fall_back(struct command *c, int status)
 {
-    enum fallback_reason reason = can_split(c) ? reason_of(c, status) : FALLBACK_NONE;
+    enum fallback_reason reason = atomicity_can_split(c) ? reason_of(c, status) : FALLBACK_NONE;
     if (reason == FALLBACK_NONE || c->gate->o->atomicity == ATOMICITY_REQUIRE || !c->gate->kv)
         return false;
     record(c, reason);

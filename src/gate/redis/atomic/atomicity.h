@@ -38,6 +38,13 @@ enum atomicity_choice {
     CHOICE_REFUSED, /* The command has been answered. */
 };
 
+/* The number of keys up to which a command that has both forms is atomic. A large transaction is several times slower than
+ * separate requests, so it is used only where the command would otherwise be refused. */
+uint32_t atomicity_keys_max(const struct command *c);
+
+/* Whether the command has both forms. */
+bool atomicity_can_split(const struct command *c);
+
 /* Chooses the form before any request is sent. `obstacle` is what the caller knows to rule out a transaction. */
 enum atomicity_choice atomicity_choose(struct command *c, enum fallback_reason obstacle);
 

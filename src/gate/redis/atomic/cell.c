@@ -100,6 +100,7 @@ void cell_save(struct cell *cell)
     arena_deinit(&cell->saved_arena);
     cell->now.shared = cell->now.value.len;
     cell->saved = cell->now;
+    cell->saved_version = cell->version;
     cell->saved.items = items_snapshot(&cell->now.items);
 }
 

@@ -34,7 +34,7 @@ struct cell {
     struct cell_state now, saved;
     struct arena arena;
     struct arena saved_arena; /* The arena of `saved` after `now` has moved to a new one; otherwise empty. */
-    uint64_t version;
+    uint64_t version, saved_version;
     uint64_t now_ms; /* When the value was read. No hash field expires while commands run on the cell. */
     struct key_expiry stored_expiry;
     uint64_t

@@ -21,7 +21,7 @@ enum watch_state {
 
 struct watched_key {
     enum watch_state state;
-    struct buf key;
+    struct bytes key;
     struct kv_stamp stamp;
     uint64_t checked_ms;     /* When the latest read that found this version was sent. */
     struct refresh *refresh; /* The read in flight that will renew `checked_ms`, or NULL. */
@@ -29,7 +29,9 @@ struct watched_key {
 
 struct watches {
     struct watched_key *at;
-    uint32_t count;
+    uint32_t count, room;
+    struct key_set keys;
+    struct arena arena; /* For `keys`. */
     bool
         failed; /* A pipelining client may not have seen the error, so the transaction must not run unguarded. */
     struct charge charge;
@@ -81,9 +83,10 @@ struct multi {
         unstarted; /* Released commands that have not begun. A gateway that is stopping still runs them. */
     struct bytes released; /* Those of them that are in the first chunk; `data` is NULL before the release. */
     struct multi_chunk *first, *last;
-    size_t bytes;        /* Of all chunks. */
-    struct key_set keys; /* Including the watched keys. */
-    struct arena arena;  /* For `keys`. */
+    size_t bytes;         /* Of all chunks. */
+    struct key_set keys;  /* Including the watched keys. */
+    struct arena arena;   /* For `keys`. */
+    struct charge charge; /* For the arena. */
     struct watches watches;
 };
 
@@ -93,6 +96,14 @@ bool multi_is_pinned(const struct multi *m);
 /* Whether the queued commands may run one by one at all, and whether they do so rather than fail without a majority. */
 bool multi_can_split(const struct multi *m);
 bool multi_prefers_availability(const struct multi *m);
+
+bool multi_combines(const struct multi *m); /* Whether the transaction may share a round. */
+
+/* A transaction that needs nothing more of its connection moves into its EXEC, so that the connection can queue the next one.
+ * multi_detach returns false after an answer. */
+bool multi_can_detach(const struct multi *m);
+bool multi_detach(struct command *exec);
+struct multi *multi_of(const struct command *exec);
 
 /* Runs the connection's queued commands as the part `c`. */
 void exec_on_cell(struct command *c);

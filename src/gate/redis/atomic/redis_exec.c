@@ -32,8 +32,8 @@ static void free_exec(struct exec *e)
 static struct command *discard(struct exec *e)
 {
     struct command *c = e->command;
-    if (c->conn->multi
-            .script) /* The savepoint is that of the last script, and the round has no other member. */
+    if (multi_of(c)
+            ->script) /* The savepoint is that of the last script, and the round has no other member. */
         step_discard(step_of(c->cell));
     else
         step_rollback(step_of(c->cell));
@@ -125,7 +125,7 @@ static void run_commands_in_slice(struct task *task)
         }
         e->begun++;
         part_init(&e->part, c, c->cell, e->argv, e->parser.count);
-        e->part.database = c->conn->multi.database;
+        e->part.database = multi_of(c)->database;
         if (command_has(&e->part, CMD_EVAL)) /* A script that fails undoes only its own changes. */
             step_save(step_of(c->cell));
         if (!part_run(&e->part, run_command, task))
@@ -135,7 +135,7 @@ static void run_commands_in_slice(struct task *task)
 
 void exec_on_cell(struct command *c)
 {
-    struct multi *m = &c->conn->multi;
+    struct multi *m = multi_of(c);
     m->database = c->database;
     if (watch_is_broken(c)) {
         abort_for_watch(c);
@@ -162,7 +162,7 @@ static bool may_be_phpredis(const struct command *exec)
 
 void exec_adapt_error(struct command *c)
 {
-    const struct multi *m = &c->conn->multi;
+    const struct multi *m = multi_of(c);
     struct reply *reply = &c->reply;
     if (!c->info || !command_has(c, CMD_EXEC) || m->next != MULTI_FORGET || m->count == 0 || reply->failed ||
         !may_be_phpredis(c))

@@ -1,6 +1,4 @@
-/* Values that this gate wrote last. A change that depends on what is there is worked out on such a value, and written if
- * that is there still: one round with the key's homes. If something else is, they say so with what it is, which costs no
- * more than to ask first. No client is answered from here alone. */
+/* See known.h. */
 #include <stdlib.h>
 
 #include "base/hash.h"
@@ -10,11 +8,16 @@
 #define KNOWN_MAX_BYTES (16u << 10)
 #define KNOWN_BYTES     (32u << 20) /* of all */
 
+/* A transaction saves a whole round trip only if it knows all its keys, so it also keeps larger values. */
+#define COMMITTED_MAX_BYTES (1u << 20)
+
 struct last_value {
     struct buf key, value;
-    struct kv_stamp stamp; /* 0: it is not there yet, or not known */
-    uint64_t ends_ms;      /* 0: never */
-    uint32_t serial;       /* of the write */
+    enum known state;
+    bool there, contested;
+    struct kv_stamp stamp;
+    uint64_t ends_ms; /* 0: never */
+    uint32_t serial;  /* of the write */
 };
 
 static struct last_value *slot(const struct redis *redis, struct bytes key)
@@ -28,63 +31,124 @@ static void forget_values(struct redis *redis)
         struct last_value *k = &redis->known[i];
         buf_deinit(&k->key);
         buf_deinit(&k->value);
-        k->stamp = (struct kv_stamp){0};
+        k->state = KNOWN_NOTHING;
         k->serial++;
     }
     redis->known_bytes = 0;
 }
 
-struct writing known_writing(struct redis *redis, struct bytes key, const struct kv_update *u)
+static struct last_value *find(const struct redis *redis, struct bytes key)
 {
-    if (u->what != KV_SET)
-        return (struct writing){0}; /* what is known may be old from now on, and is not found then */
+    struct last_value *k = redis->known ? slot(redis, key) : NULL;
+    return k && bytes_eq(buf_bytes(&k->key), key) ? k : NULL;
+}
+
+void known_drop(struct redis *redis, struct bytes key)
+{
+    struct last_value *k = find(redis, key);
+    if (!k)
+        return;
+    k->state = KNOWN_NOTHING;
+    k->serial++;
+}
+
+static struct writing keep(struct redis *redis, struct bytes key, const struct kv_result *r,
+                           size_t most_bytes)
+{
+    if (r->value_len > most_bytes) {
+        known_drop(redis, key);
+        return (struct writing){0};
+    }
     if (!redis->known && !(redis->known = calloc(KNOWN_MAX, sizeof *redis->known)))
         return (struct writing){0};
     struct last_value *k = slot(redis, key);
     size_t had = k->key.cap + k->value.cap;
-    k->stamp = (struct kv_stamp){0};
+    k->state = KNOWN_NOTHING;
     k->serial++;
-    if (u->before || u->value_len > KNOWN_MAX_BYTES)
-        return (struct writing){0};
+    k->contested = k->contested && bytes_eq(buf_bytes(&k->key), key);
+    k->there = r->status == KV_OK;
+    k->ends_ms = k->there ? r->ttl_ms : 0;
     bool kept =
-        buf_set(&k->key, key) == KV_OK && buf_set(&k->value, bytes_of(u->value, u->value_len)) == KV_OK;
+        buf_set(&k->key, key) == KV_OK && buf_set(&k->value, bytes_of(r->value, r->value_len)) == KV_OK;
     redis->known_bytes += k->key.cap + k->value.cap - had;
-    if (redis->known_bytes > KNOWN_BYTES) { /* there is no room more: all go */
+    if (redis->known_bytes > KNOWN_BYTES) {
         forget_values(redis);
         kept = false;
     }
     return kept ? (struct writing){k, k->serial} : (struct writing){0};
 }
 
+struct writing known_writing(struct redis *redis, struct bytes key, const struct kv_update *u)
+{
+    if (u->what == KV_SET && !u->before)
+        return keep(redis, key, &(struct kv_result){.value = u->value, .value_len = u->value_len},
+                    KNOWN_MAX_BYTES);
+    known_drop(redis, key);
+    return (struct writing){0};
+}
+
 void known_written(struct gate *g, struct writing w, const struct kv_result *r, bool until)
 {
     struct last_value *k = w.known;
-    if (r->status != KV_OK || !k || k->serial != w.serial)
+    if (r->status != KV_OK || !r->stamp.hlc || !k || k->serial != w.serial)
         return;
+    bool estimated = r->ttl_ms && !until;
+    k->state = estimated ? KNOWN_WITH_ESTIMATED_EXPIRY : KNOWN_EXACTLY;
     k->stamp = r->stamp;
-    k->ends_ms = r->ttl_ms && !until ? gate_now_ms(g) + r->ttl_ms : r->ttl_ms;
+    k->ends_ms = estimated ? gate_now_ms(g) + r->ttl_ms : r->ttl_ms;
 }
 
-bool known_value(const struct redis *redis, struct bytes key, bool until, struct arena *arena,
-                 struct kv_result *out)
+struct writing known_committing(struct redis *redis, struct bytes key, const struct kv_result *state)
 {
-    const struct last_value *k = redis->known ? slot(redis, key) : NULL;
-    if (!k || !k->stamp.hlc || !bytes_eq(buf_bytes(&k->key), key))
-        return false;
+    return keep(redis, key, state, COMMITTED_MAX_BYTES);
+}
+
+void known_committed(struct writing w, struct kv_stamp version)
+{
+    struct last_value *k = w.known;
+    if (!k || k->serial != w.serial || (k->there && !version.hlc))
+        return;
+    k->state = KNOWN_EXACTLY;
+    k->stamp = version;
+}
+
+void known_read(struct redis *redis, struct bytes key, const struct kv_result *r)
+{
+    struct last_value *k = find(redis, key);
+    if (k && k->state != KNOWN_NOTHING)
+        k->contested = r->status == KV_OK ? gate_stamp_cmp(k->stamp, r->stamp) != 0 : k->there && !k->ends_ms;
+    known_committed(keep(redis, key, r, KNOWN_MAX_BYTES), r->stamp);
+}
+
+void known_contest(struct redis *redis, struct bytes key)
+{
+    struct last_value *k = find(redis, key);
+    if (k)
+        k->contested = true;
+}
+
+bool known_is_contested(const struct redis *redis, struct bytes key)
+{
+    const struct last_value *k = find(redis, key);
+    return k && k->contested;
+}
+
+enum known known_value(const struct redis *redis, struct bytes key, struct kv_result *out)
+{
+    const struct last_value *k = find(redis, key);
+    if (!k || k->state == KNOWN_NOTHING)
+        return KNOWN_NOTHING;
     /* Without the time, the command must read, which brings it. */
     uint64_t now_ms = kv_time_ms(redis->gate->kv);
     if (!now_ms || (k->ends_ms && k->ends_ms <= now_ms))
-        return false;
-    struct bytes value = arena_copy(arena, buf_bytes(&k->value));
-    if (value.len != k->value.len)
-        return false;
-    *out = (struct kv_result){.status = KV_OK,
-                              .value = value.data,
-                              .value_len = value.len,
+        return KNOWN_NOTHING;
+    *out = (struct kv_result){.status = k->there ? KV_OK : KV_E_NOT_FOUND,
+                              .value = k->value.data,
+                              .value_len = k->value.len,
                               .stamp = k->stamp,
-                              .ttl_ms = k->ends_ms && !until ? k->ends_ms - now_ms : k->ends_ms,
+                              .ttl_ms = k->ends_ms,
                               .message = ""};
-    return true;
+    return k->state;
 }
 
 void known_forget(struct redis *redis)

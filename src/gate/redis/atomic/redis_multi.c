@@ -29,6 +29,7 @@ static void forget(struct multi *m)
     while (m->first)
         free_first_chunk(m);
     arena_deinit(&m->arena);
+    charge_clear(&m->charge);
     *m = (struct multi){.watches = m->watches, .unstarted = m->unstarted};
 }
 
@@ -56,7 +57,7 @@ void run_multi(struct command *c)
     m->database = c->database;
     arena_init(&m->arena, COMMAND_ARENA_BYTES);
     for (uint32_t i = 0; i < m->watches.count; i++)
-        m->watches.failed |= !key_set_add(&m->keys, &m->arena, buf_bytes(&m->watches.at[i].key));
+        m->watches.failed |= !key_set_add(&m->keys, &m->arena, m->watches.at[i].key);
     command_ok(c);
 }
 
@@ -114,13 +115,13 @@ static bool must_be_atomic(const struct multi *m)
 
 bool multi_can_split(const struct multi *m)
 {
-    return !must_be_atomic(m) && (m->keys.count > 1 || m->scope != MULTI_KEYS);
+    return !must_be_atomic(m) && (m->keys.count > 1 || m->scope == MULTI_CLUSTER);
 }
 
 bool multi_prefers_availability(const struct multi *m)
 {
     return multi_can_split(m) && m->script != MULTI_SCRIPT_WRITES &&
-           (m->need == MULTI_PLAIN_WRITES || m->scope != MULTI_KEYS);
+           (m->need == MULTI_PLAIN_WRITES || m->scope == MULTI_CLUSTER);
 }
 
 static struct multi_chunk *chunk_with_room(struct multi *m)
@@ -179,11 +180,12 @@ bool multi_waits(struct command *c)
         !precheck_command(c))
         return true;
     note_command(m, c);
+    (void)charge_set(&m->charge, c->conn, m->arena.used_bytes);
     if (m->keys.overflowed && (must_be_atomic(m) || c->conn->strict)) {
         command_unsupported(c,
                             "%s: an atomic transaction is limited to %u keys; split it. In redis-py, use "
                             "pipeline(transaction=False) if you need no atomicity",
-                            c->info->name, KV_TXN_KEYS_MAX);
+                            c->info->name, KV_TXN_LARGE_KEYS_MAX);
     } else if (m->scope == MULTI_CLUSTER && must_be_atomic(m)) {
         command_unsupported(c,
                             "%s: an atomic transaction cannot contain SCRIPT or a command on "
@@ -227,13 +229,41 @@ void multi_advance(struct multi *m)
         forget(m);
 }
 
+/* A watch must not see the uncommitted changes of others, and a script replaces the round's only savepoint. */
+bool multi_combines(const struct multi *m)
+{
+    return m->watches.count == 0 && !m->script && m->count <= SHARING_COMMANDS_MAX;
+}
+
+bool multi_can_detach(const struct multi *m)
+{
+    return m->on && !m->broken && !m->watches.failed && multi_combines(m) && m->need == MULTI_ATOMICITY &&
+           m->scope == MULTI_KEYS;
+}
+
+bool multi_detach(struct command *exec)
+{
+    struct multi *m = &exec->conn->multi;
+    m->on = false;
+    m->next = MULTI_FORGET;
+    exec->multi = command_state(exec, sizeof *m);
+    if (!exec->multi)
+        return false;
+    *exec->multi = *m;
+    *m = (struct multi){0};
+    return true;
+}
+
+struct multi *multi_of(const struct command *exec)
+{
+    return exec->multi ? exec->multi : &exec->conn->multi;
+}
+
 static void run_as_step(struct command *c)
 {
-    struct multi *m = &c->conn->multi;
-    /* A watch must not see the uncommitted changes of others, and a script replaces the round's only savepoint. */
-    bool combines = m->watches.count == 0 && !m->script && m->count <= SHARING_COMMANDS_MAX;
+    const struct multi *m = multi_of(c);
     if (command_keep(c))
-        step_run(c, &m->keys, combines);
+        step_run(c, &m->keys, multi_combines(m));
 }
 
 static void abort_as_redis_does(struct command *c)
@@ -250,8 +280,8 @@ static enum atomicity_choice choose_form(struct command *c)
     /* No client could tell the forms apart. */
     if (m->keys.count == 0 && ((!m->writes && !m->script) || m->count == 1))
         return CHOICE_KEY_BY_KEY;
-    return atomicity_choose(c,
-                            m->scope == MULTI_CLUSTER || m->keys.overflowed ? FALLBACK_LIMIT : FALLBACK_NONE);
+    bool too_large = m->keys.overflowed || m->keys.count > atomicity_keys_max(c);
+    return atomicity_choose(c, m->scope == MULTI_CLUSTER || too_large ? FALLBACK_LIMIT : FALLBACK_NONE);
 }
 
 /* The queue and the watches stay until EXEC has ended. No other command of the connection begins before that. */
@@ -277,10 +307,14 @@ void run_exec(struct command *c)
     struct multi *m = &c->conn->multi;
     if (c->cell)
         exec_on_cell(c);
+    else if (c->multi)
+        run_as_step(c);
     else if (!m->on)
         command_error(c, "ERR EXEC without MULTI");
     else if (m->broken)
         abort_as_redis_does(c);
-    else
+    else if (!multi_can_detach(m))
         execute(c);
+    else if (multi_detach(c))
+        run_as_step(c);
 }

@@ -3,32 +3,25 @@
 #include <stdlib.h>
 
 #include "gate/redis/atomic/round.h"
-#include "kv_txn.h"
 
 #define NATIVE_CONFLICTS_MAX 3u /* For commands that the nodes can apply without a compare-and-set. */
 
-/* A round takes no further commands after it has reached one of these. */
-#define MEMBERS_MAX     1024u
-#define REPLY_MAX_BYTES (1u << 20)
-#define GATHER_MAX_MS   20u
-
-static struct command *member_of(struct list *link)
-{
-    return container_of(link, struct command, place.link);
-}
-
 /* ---- the end ---- */
+
+static void release_lines(struct round *round, uint32_t begin)
+{
+    for (uint32_t i = begin; i < round->step.count; i++) {
+        const struct round_key *key = round_key_at(round, i);
+        if (key->line && !key->borrows_line)
+            line_release(key->line);
+    }
+}
 
 static void free_round(struct round *round)
 {
-    step_free_values(&round->step);
-    charge_clear(&round->step.charge);
-    buf_deinit(&round->step.outbox);
-    buf_deinit(&round->step.trace.lines);
-    arena_deinit(&round->fetch.names);
-    for (uint32_t i = 0; i < round->step.count; i++)
-        if (round->keys[i].line)
-            line_release(round->keys[i].line);
+    release_lines(round, 0);
+    step_deinit(&round->step);
+    arena_deinit(&round->arena);
     free(round);
 }
 
@@ -38,8 +31,10 @@ static struct command *take_member(struct round *round)
     charge_clear(&round->step.charge);
     if (list_empty(&round->members))
         return NULL;
-    struct command *c = member_of(list_pop_front(&round->members));
-    c->place.line = NULL;
+    struct command *c = round_member_of(list_pop_front(&round->members));
+    c->place.round = NULL;
+    if (c->place.turns == 0) /* The command has no turn that its end could release. */
+        c->place.line = NULL;
     return c;
 }
 
@@ -50,8 +45,18 @@ static void drop_reply(struct command *c)
     (void)command_charge(c, 0);
 }
 
+static void count_commit(const struct round *round)
+{
+    struct metrics *metrics = &round->redis->gate->metrics;
+    if (round->step.size.writes == 0)
+        return;
+    metrics->commits++;
+    metrics->shared_transactions += round_is_shared(round) && round->step.size.writes > 1;
+}
+
 void round_succeed(struct round *round)
 {
+    count_commit(round);
     monitor_flush(round->redis, &round->step.trace);
     publish_committed(&round->step);
     waits_note_step(round->redis, &round->step);
@@ -70,7 +75,7 @@ void round_succeed(struct round *round)
         if (round->acked)
             command_wrote(c, &(struct kv_result){.acked = round->acked});
         c->failed = c->scratch.len && c->scratch.data[0] == '-';
-        if (command_has(c, CMD_EXEC) && !c->failed)
+        if (command_has(c, CMD_EXEC) && !c->multi && !c->failed)
             c->conn->database = c->conn->multi.database;
         reply->failed |= !step_move_reply(reply->to, &c->scratch);
         command_done(c);
@@ -82,19 +87,19 @@ void round_succeed(struct round *round)
 static void dissolve(struct round *round)
 {
     list_each (it, &round->members) {
-        member_of(it)->place.combines = false;
-        drop_reply(member_of(it));
+        round_member_of(it)->place.combines = false;
+        drop_reply(round_member_of(it));
     }
-    line_put_back(&round->members);
+    round_put_back(&round->members);
     free_round(round);
 }
 
 static void keep_only_first(struct round *round)
 {
     list_each (it, &round->members)
-        drop_reply(member_of(it));
+        drop_reply(round_member_of(it));
     list_remove(&round->first->place.link);
-    line_put_back(&round->members);
+    round_put_back(&round->members);
     list_push_back(&round->members, &round->first->place.link);
 }
 
@@ -109,7 +114,7 @@ static void requeue(struct round *round, struct key_set keys)
 
 static bool has_computed_keys(const struct round *round)
 {
-    return round->fetch.end || round->first->place.conflicts;
+    return round->fetch.first_end || round->first->place.conflicts;
 }
 
 /* A write that was refused as a whole may be allowed to each member. One with an unknown outcome must not be repeated. */
@@ -117,7 +122,7 @@ void round_fail(struct round *round, int status, bool unknown, const char *messa
 {
     if (unknown)
         monitor_flush(round->redis, &round->step.trace);
-    if (!unknown && round->members.next != round->members.prev) {
+    if (!unknown && round_is_shared(round)) {
         dissolve(round);
         return;
     }
@@ -125,8 +130,8 @@ void round_fail(struct round *round, int status, bool unknown, const char *messa
         drop_reply(c);
         /* Key by key, EXEC would lose the additions between its read and its write. Writes of computed keys
  * may not be repeatable. */
-        bool inexact =
-            command_has(c, CMD_EXEC) && (step_builds_on_mergeable(&round->step) || has_computed_keys(round));
+        bool inexact = !unknown && command_has(c, CMD_EXEC) &&
+                       (step_builds_on_mergeable(&round->step) || has_computed_keys(round));
         if (unknown || inexact || !atomicity_fall_back(c, status))
             command_fail_status(c, status, unknown, message);
     }
@@ -135,59 +140,29 @@ void round_fail(struct round *round, int status, bool unknown, const char *messa
 
 /* ---- running the members ---- */
 
-/* A read of several keys always succeeds by itself. With another command's write it becomes a commit, which needs all those
- * keys to stay unchanged, and which a hot key would starve. */
-static bool retries_read_alone(const struct round *round)
+void round_show_key(struct step_cell *cell, const struct command *member)
 {
-    if (round->conflicts == 0 || round->member_count > 1 || round->step.count == 1)
-        return false;
-    for (uint32_t i = 0; i < round->step.count; i++)
-        if (round->step.cells[i].cell.now.changed)
-            return false;
-    return true;
-}
-
-static struct command *next_member(struct round *round)
-{
-    if (retries_read_alone(round))
-        return NULL;
-    if (round->member_count == MEMBERS_MAX || round->reply_bytes >= REPLY_MAX_BYTES ||
-        uv_now(round->redis->gate->loop) - round->begun_ms >= GATHER_MAX_MS)
-        return NULL;
-    /* A round that changes nothing takes effect at its read. A command that arrived during the read could then miss a write
-     * that had completed before it began. A cached value is always confirmed by a later request. */
-    uint64_t limit = round->source == ROUND_CACHED ? UINT64_MAX : round->ticket_limit;
-    for (uint32_t i = 0; i < round->step.count; i++) {
-        struct command *c = round->keys[i].line ? line_take(round->keys[i].line, round->first, limit) : NULL;
-        if (c) {
-            list_push_back(&round->members, &c->place.link);
-            return c;
-        }
-    }
-    return NULL;
+    step_show(cell);
+    track_ends(member, cell->cell.key, round_key_of(cell)->stable_ms);
 }
 
 /* A member gets the keys of other members only through part_fetch, after its permissions have been checked. */
 static void show_keys(struct round *round, const struct command *c)
 {
-    for (uint32_t i = 0; i < round->step.count; i++) {
-        struct step_cell *cell = &round->step.cells[i];
-        const struct key_set *held = &round->first->place.keys;
-        cell->visible = i < held->count &&
-                        (held->count == 1 ||
-                         key_set_includes(&c->place.keys, &(struct key_set){.at = &held->at[i], .count = 1}));
-        if (cell->visible)
-            track_ends(c, cell->cell.key, round->keys[i].stable_ms);
-    }
+    const struct key_set *keys = &c->place.keys;
+    step_hide_all(&round->step);
+    for (uint32_t i = 0; i < keys->count && keys->at[i].key.data; i++)
+        round_show_key(step_find(&round->step, keys->at[i].key), c);
 }
 
 static bool start_member(struct round *round, struct command *c)
 {
-    round->member_count++;
+    round->step.shared = c != round->first;
+    round->step.over_limit = false;
     round->step.trace.member_start = monitor_position(&round->step.trace);
     show_keys(round, c);
     step_save(&round->step);
-    part_init(&round->part, c, &round->step.cells[0].cell, c->argv, c->argc);
+    part_init(&round->part, c, &round->step.cells[0]->cell, c->argv, c->argc);
     (void)part_select_cell(&round->part);
     return part_run(&round->part, c->info->run, &round->task);
 }
@@ -198,22 +173,24 @@ static void undo_member(struct round *round)
     struct step *step = &round->step;
     monitor_rewind(&step->trace, step->trace.member_start);
     step_rollback(step);
-    step_compact(step);
     step_save(step);
     (void)charge_set(&step->charge, step->charge.conn, step_bytes(step));
 }
 
 static void finish_member(struct round *round)
 {
-    struct command *c = member_of(round->members.prev);
+    struct command *c = round_member_of(round->members.prev);
     c->error_has_scope = round->part.error_has_scope;
     c->refusal = part_finish(&round->part, &c->scratch) ? REFUSAL_NONE : round->step.refusal;
+    round->step.refusal = REFUSAL_NONE;
+    if (round_must_postpone(round, c))
+        round->fate = MEMBER_POSTPONED;
+    if (c->refusal || round->fate != MEMBER_STAYS)
+        undo_member(round);
     if (c->refusal) {
         struct reply reply = {.to = &c->scratch};
-        undo_member(round);
         reply_refuse(&reply, c->refusal, "%s", round->step.refusal_text);
         c->conn->closed |= reply.failed;
-        round->step.refusal = REFUSAL_NONE;
     }
     round->reply_bytes += c->scratch.len;
     if (c == round->first) /* Decoding the value must not use up the time of those who could share it. */
@@ -221,42 +198,82 @@ static void finish_member(struct round *round)
     (void)command_charge(c, 0);
 }
 
-static void postpone_last_member(struct round *round)
-{
-    struct list *last = round->members.prev, postponed;
-    monitor_rewind(&round->step.trace, round->step.trace.member_start);
-    drop_reply(member_of(last));
-    list_remove(last);
-    list_init(&postponed);
-    list_push_back(&postponed, last);
-    line_put_back(&postponed);
-    round->reads.status = KV_OK;
-}
-
-/* Returns false if the last member has not got its keys, which ends the attempt. */
-static bool attempt_continues(struct round *round)
-{
-    switch (round->fetch.outcome) {
-    case FETCH_CONTINUES: return true;
-    case FETCH_POSTPONED:
-        postpone_last_member(round);
-        round_commit(round);
-        break;
-    case FETCH_REQUEUED: (void)round_may_retry(round); break;
-    case FETCH_FAILED: round_fail(round, round->reads.status, false, round->reads.message); break;
-    }
-    return false;
-}
-
 /* A command that stores a result only reads its sources, so its refusal does not mean that they are full. */
 static bool has_refused_change(const struct round *round)
 {
     list_each (it, &round->members) {
-        const struct command *c = member_of(it);
+        const struct command *c = round_member_of(it);
         if (c->refusal && !command_only_reads(c) && !command_has(c, CMD_STORES) && c->info->last != KEYS_SORT)
             return true;
     }
     return false;
+}
+
+static void end_attempt(struct round *round)
+{
+    round_put_back(&round->joiners);
+    fullness_check(round->redis, &round->step, has_refused_change(round));
+    round_commit(round);
+}
+
+static void postpone_last_member(struct round *round)
+{
+    struct list *last = round->members.prev;
+    drop_reply(round_member_of(last));
+    list_remove(last);
+    list_push_front(&round->joiners, last);
+    end_attempt(round);
+}
+
+/* Returns false if the last member cannot stay, which ends the attempt. */
+static bool attempt_continues(struct round *round)
+{
+    switch (round->fate) {
+    case MEMBER_STAYS: return true;
+    case MEMBER_POSTPONED: postpone_last_member(round); break;
+    case MEMBER_REQUEUED: (void)round_may_retry(round); break;
+    case MEMBER_FAILED: round_fail(round, round->reads.status, false, round->reads.message); break;
+    }
+    return false;
+}
+
+/* A joiner whose key is unavailable gets a round of its own, and the other joiners share a later one. */
+static void on_joiners_read(struct round *round)
+{
+    if (round->reads.status != KV_OK) {
+        list_each (it, &round->joiners) {
+            struct in_line *place = &round_member_of(it)->place;
+            place->combines = !key_set_has(&place->keys, round->reads.failed);
+        }
+        end_attempt(round);
+        return;
+    }
+    if (!round_is_shared(round)) /* On a slow network, these reads would use up the time for sharing. */
+        round->begun_ms = uv_now(round->redis->gate->loop);
+    task_defer(&round->redis->tasks, &round->task);
+}
+
+/* Returns NULL if the attempt has ended, or waits for the keys of its joiners. */
+static struct command *next_member(struct round *round)
+{
+    uint32_t filled = round->step.count;
+    if (round->member_count == 0) {
+        round->member_count = 1;
+        return round->first;
+    }
+    bool full = round_is_full(round);
+    if (!full && list_empty(&round->joiners))
+        round_gather(round);
+    if (full || list_empty(&round->joiners)) {
+        end_attempt(round);
+        return NULL;
+    }
+    if (round->step.count > filled) {
+        round_read_keys(round, filled, on_joiners_read);
+        return NULL;
+    }
+    list_push_back(&round->members, list_pop_front(&round->joiners));
+    return round_member_of(round->members.prev);
 }
 
 static void run_members(struct task *task)
@@ -271,26 +288,36 @@ static void run_members(struct task *task)
             task_defer(&round->redis->tasks, task);
             return;
         }
-        bool begun = round->member_count > 0;
-        struct command *c = begun ? next_member(round) : round->first;
-        if (begun && !c)
-            break;
-        if (!start_member(round, c))
+        struct command *c = next_member(round);
+        if (!c || !start_member(round, c))
             return;
     }
-    fullness_check(round->redis, &round->step, has_refused_change(round));
-    round_commit(round);
 }
 
-/* A new attempt takes its members from the line again, since its limits may admit more or fewer of them. */
-void round_begin_attempt(struct round *round, enum round_source source)
+/* ---- attempts ---- */
+
+/* A new attempt takes its members from the lines again, since its limits may admit more or fewer of them. */
+void round_reset(struct round *round)
 {
     keep_only_first(round);
-    round->source = source;
+    release_lines(round, round->first_count);
+    step_reset(&round->step, round->first_count);
+    (void)charge_set(&round->step.charge, round->first->conn, 0);
+    arena_reset(&round->arena);
+    for (uint32_t i = 0; i < round->first_count; i++)
+        round->first_keys[i].prelock = (struct kv_stamp){0};
+    round->prelock_count = 0;
+    round->uses_cache = false;
+    round->fetch = (struct round_fetch){0};
+    round->fate = MEMBER_STAYS;
     round->member_count = 0;
     round->reply_bytes = 0;
     monitor_rewind(&round->step.trace, 0);
     round->step.hits = round->step.misses = 0;
+}
+
+void round_begin_attempt(struct round *round)
+{
     task_defer(&round->redis->tasks, &round->task);
 }
 
@@ -298,7 +325,7 @@ void round_begin_attempt(struct round *round, enum round_source source)
 static bool all_native(const struct round *round)
 {
     list_each (it, &round->members) {
-        const struct command_info *info = member_of(it)->info;
+        const struct command_info *info = round_member_of(it)->info;
         if (info->access != ACCESS_READ && !(info->flags & CMD_NATIVE))
             return false;
     }
@@ -313,7 +340,7 @@ bool round_may_retry(struct round *round)
         round_fail(round, KV_E_OVERLOADED, false,
                    round->step.count == 1 ? "too many concurrent writes to this key; nothing was changed"
                                           : "too many concurrent writes to these keys; nothing was changed");
-    else if (round->fetch.outcome == FETCH_REQUEUED)
+    else if (round->fate == MEMBER_REQUEUED)
         requeue(round, round->fetch.next_keys);
     else if (round->fetch.first_end)
         requeue(round, round_expected_keys(round, (struct bytes){0}));
@@ -322,33 +349,52 @@ bool round_may_retry(struct round *round)
     return false;
 }
 
-void round_init_key(struct round *round, uint32_t i, struct bytes name, struct line *line)
+struct round_key *round_add_key(struct round *round, struct bytes name)
 {
-    round->keys[i] = (struct round_key){.round = round, .name = name, .line = line};
-    round->step.cells[i] = (struct step_cell){.step = &round->step};
+    struct round_key *key = arena_alloc(&round->arena, sizeof *key + name.len);
+    if (!key)
+        return NULL;
+    *key = (struct round_key){0};
+    memcpy(key + 1, name.data, name.len);
+    return step_add(&round->step, &key->state, bytes_of(key + 1, name.len)) ? key : NULL;
 }
 
-/* Cells cannot move, so a round that may fetch keys has room for all of them from the start. */
+/* Returns NULL if memory has run out. */
+static struct round *create_round(struct command *first)
+{
+    const struct key_set *keys = &first->place.keys;
+    struct round *round = calloc(1, sizeof *round + keys->count * sizeof *round->first_keys);
+    if (!round)
+        return NULL;
+    round->redis = first->conn->redis;
+    round->first = first;
+    round->first_count = keys->count;
+    round->conflicts = first->place.conflicts;
+    round->task.run = run_members;
+    list_init(&round->members);
+    list_init(&round->joiners);
+    arena_init(&round->arena, COMMAND_ARENA_BYTES);
+    step_init(&round->step);
+    for (uint32_t i = 0; i < keys->count; i++) {
+        if (!step_add(&round->step, &round->first_keys[i].state, keys->at[i].key)) {
+            free_round(round);
+            return NULL;
+        }
+    }
+    return round;
+}
+
 void round_start(struct command *first)
 {
-    uint32_t count = first->place.keys.count;
-    bool may_fetch = command_has(first, CMD_EVAL | CMD_EXEC) || first->info->last == KEYS_SORT;
-    uint32_t room = may_fetch ? KV_TXN_KEYS_MAX : count;
-    struct round *round = malloc(sizeof *round + room * (sizeof *round->keys + sizeof(struct step_cell)));
+    struct round *round = create_round(first);
     if (!round) {
         command_overloaded(first, "out of memory; nothing was done");
         return;
     }
-    *round = (struct round){.redis = first->conn->redis,
-                            .first = first,
-                            .room = room,
-                            .conflicts = first->place.conflicts,
-                            .task = {.run = run_members},
-                            .step = {.cells = (struct step_cell *)(round->keys + room), .count = count}};
-    for (uint32_t i = 0; i < count; i++)
-        round_init_key(round, i, first->place.keys.at[i].key, line_of_key(first, i));
+    for (uint32_t i = 0; i < round->first_count; i++)
+        round->first_keys[i].line = line_of_key(first, i);
     first->place.turns = 0; /* They are the round's from here on. */
-    list_init(&round->members);
+    first->place.round = round;
     list_push_back(&round->members, &first->place.link);
     round_load(round);
 }

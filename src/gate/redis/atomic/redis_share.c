@@ -16,14 +16,14 @@ struct line {
     bool prelocked;
 };
 
-static struct command *front(const struct line *line)
+struct command *line_front(const struct line *line)
 {
     return list_empty(&line->waiting) ? NULL : container_of(line->waiting.next, struct command, place.link);
 }
 
 static bool next_can_join(const struct line *line, const struct command *first)
 {
-    const struct command *next = front(line);
+    const struct command *next = line_front(line);
     return next && first->place.combines && next->place.combines &&
            key_set_includes(&first->place.keys, &next->place.keys);
 }
@@ -34,14 +34,6 @@ struct line *line_of_key(const struct command *c, uint32_t i)
     if (i == 0)
         return c->place.line;
     return keys[i].hash == keys[i - 1].hash ? NULL : map_get(&c->conn->redis->lines, keys[i].hash);
-}
-
-struct command *line_take(struct line *line, const struct command *first, uint64_t limit)
-{
-    struct command *c = next_can_join(line, first) && front(line)->place.ticket < limit ? front(line) : NULL;
-    if (c)
-        list_remove(&c->place.link);
-    return c;
 }
 
 void line_take_dependents(struct line *line, const struct key_set *keys, uint64_t limit, struct list *out)
@@ -58,13 +50,9 @@ void line_take_dependents(struct line *line, const struct key_set *keys, uint64_
     }
 }
 
-void line_put_back(struct list *commands)
+void line_put_back(struct command *c)
 {
-    while (!list_empty(commands)) {
-        struct in_line *place = container_of(commands->prev, struct in_line, link);
-        list_remove(&place->link);
-        list_push_front(&place->line->waiting, &place->link);
-    }
+    list_push_front(&line_of_key(c, c->place.turns)->waiting, &c->place.link);
 }
 
 void line_mark_prelocked(struct line *line)
@@ -81,7 +69,7 @@ enum line_state line_state_of(const struct redis *redis, uint64_t hash)
 void line_release(struct line *line)
 {
     line->prelocked = false;
-    if (front(line)) {
+    if (line_front(line)) {
         task_defer(&line->redis->tasks, &line->task);
         return;
     }
@@ -118,6 +106,11 @@ static struct line *create_line(struct redis *redis, struct bytes key, uint64_t 
     return line;
 }
 
+struct line *line_take_if_free(struct redis *redis, struct hashed_key key)
+{
+    return map_get(&redis->lines, key.hash) ? NULL : create_line(redis, key.key, key.hash);
+}
+
 /* At the back of each further line, a command would hold its turns for ever longer, and the delays would multiply. */
 static void wait_by_age(struct line *line, struct in_line *place)
 {
@@ -151,7 +144,7 @@ static bool take_further_turns(struct command *c)
 static void give_turn(struct task *task)
 {
     struct line *line = container_of(task, struct line, task);
-    struct command *c = front(line);
+    struct command *c = line_front(line);
     list_remove(&c->place.link);
     if (!take_further_turns(c))
         return;
@@ -199,6 +192,7 @@ bool line_enter(struct command *c, struct bytes key, enum turn_kind kind, bool c
 static void enter_lines(struct command *c, const struct key_set *keys)
 {
     c->place.keys = keys->count ? *keys : (struct key_set){.at = &c->place.only_key, .count = 1};
+    key_set_sort(&c->place.keys);
     (void)enter_first_line(c);
 }
 
@@ -222,14 +216,17 @@ static bool needs_expiry_time(const struct command *c)
            (!command_has(c, CMD_EXPIRES) || c->argc > 3);
 }
 
+bool command_combines(const struct command *c)
+{
+    bool cached = c->reads != NULL; /* Client-side caching needs to know which replicas answered. */
+    return step_admits(c) && !needs_expiry_time(c) && !cached;
+}
+
 bool line_follows(struct command *c)
 {
-    if (!c->follows)
+    if (c->start != START_IN_LINE)
         return false;
-    if (command_keep(c)) {
-        struct bytes key = c->argv[c->info->first];
-        bool cached = c->reads != NULL; /* Client-side caching needs to know which replicas answered. */
-        (void)line_enter(c, key, TURN_RUN, step_admits(c) && !needs_expiry_time(c) && !cached);
-    }
+    if (command_keep(c))
+        (void)line_enter(c, c->argv[c->info->first], TURN_RUN, command_combines(c));
     return true;
 }

@@ -7,7 +7,9 @@
 #include "gate/redis/lua/eval.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/commands/transfer.h"
+#include "kv_keys.h"
 #include "kv_txn.h"
+#include "model/collection/database.h"
 
 #define PUTS_PER_REPLY \
     4u /* Writes wait for a disk, so a connection may have more of their bytes in flight. */
@@ -46,6 +48,8 @@ int command_update(struct command *c, struct bytes key, const struct kv_update *
         *w = (struct written){c->gate, known_writing(c->conn->redis, key, u), c->until, done, arg};
         done = on_written;
         arg = w;
+    } else if (u->what != KV_READ) {
+        known_drop(c->conn->redis, key);
     }
     struct own *own = u->what == KV_READ ? NULL : own_begins(c, key, u->what == KV_REMOVE, &done, &arg);
     return own_sent(own, kv_update(c->gate->kv, key.data, key.len, u, &request, done, arg));
@@ -128,6 +132,7 @@ int command_put(struct command *c, struct bytes key, struct bytes value, uint64_
     if (c->cell || c->conn->strict)
         return command_update(c, key, &set, done, arg);
     request.ttl_ms = ttl_ms;
+    known_drop(c->conn->redis, key);
     reads_note_size(c->gate, key, value.len);
     c->value_weight = value.len / PUTS_PER_REPLY;
     struct own *own = own_begins(c, key, false, &done, &arg);
@@ -139,7 +144,7 @@ int command_put(struct command *c, struct bytes key, struct bytes value, uint64_
 bool command_only_reads(const struct command *c)
 {
     if (command_has(c, CMD_EXEC))
-        return !c->conn->multi.writes && !c->conn->multi.watches.count;
+        return !multi_of(c)->writes && !multi_of(c)->watches.count;
     return c->info->first && command_has(c, CMD_READONLY);
 }
 
@@ -165,7 +170,9 @@ bool part_in_script(const struct command *c)
 
 bool part_may_wait(struct command *part)
 {
-    if (step_of(part->cell)->caller != CALLER_SCRIPT)
+    struct step *step = step_of(part->cell);
+    step->waits += step->caller == CALLER_WAITING_SCRIPT;
+    if (step->caller != CALLER_SCRIPT)
         return true;
     command_refuse(part, REFUSAL_MUST_WAIT, "%s has to wait for the nodes", part->info->name);
     return false;
@@ -175,11 +182,9 @@ bool part_select_cell(struct command *part)
 {
     struct step *step = step_of(part->cell);
     uint32_t first = command_first_key(part), end = command_key_end(part);
-    for (uint32_t i = first; i < end; i = command_next_key(part, i)) {
-        const struct step_cell *cell = step_find(step, part->argv[i]);
-        if (!cell || !cell->visible)
+    for (uint32_t i = first; i < end; i = command_next_key(part, i))
+        if (!step_is_visible(step_find(step, part->argv[i])))
             return false;
-    }
     step->dependency = command_has(part, CMD_PRESENCE) ? DEPENDS_ON_PRESENCE
                        : command_overwrites(part)      ? DEPENDS_ON_NOTHING
                                                        : DEPENDS_ON_VALUE;
@@ -208,7 +213,7 @@ void step_refuse_key_count(struct command *c)
                                                       "weights in a sorted set, or fetch the keys with MGET"
                                                     : "split it";
     command_unsupported(c, "%s: an atomic operation is limited to %u keys; %s. Nothing was done",
-                        c->info->name, KV_TXN_KEYS_MAX, advice);
+                        c->info->name, KV_TXN_LARGE_KEYS_MAX, advice);
 }
 
 static bool add_key(struct command *c, struct key_set *keys, struct arena *arena, struct bytes key)
@@ -219,15 +224,29 @@ static bool add_key(struct command *c, struct key_set *keys, struct arena *arena
     return false;
 }
 
-bool step_add_keys(struct command *c, struct key_set *keys, struct arena *arena)
+/* Programs also pass data in KEYS. An element that the round cannot read is therefore left out, and is checked as a computed key
+ * if the script uses it. */
+static bool add_declared_keys(struct command *c, struct key_set *keys, struct arena *arena)
 {
     const struct bytes *declared;
-    struct bytes key;
-    for (uint32_t i = 0, count = script_keys(c, &declared); i < count && !keys->overflowed; i++) {
-        key = declared[i];
-        if (!command_place(c, &key) || !add_key(c, keys, arena, key))
+    uint8_t storage[KV_KEY_MAX_BYTES];
+    uint32_t count = script_keys(c, &declared);
+    if (count == 0 || count > KV_TXN_LARGE_KEYS_MAX)
+        return true;
+    struct bytes permitted = bytes_str(kv_permitted_prefix(c->gate->kv));
+    for (uint32_t i = 0; i < count; i++) {
+        struct bytes key = database_key(c->database, declared[i], storage, sizeof storage);
+        if (key.len && bytes_starts_with(key, permitted) && !add_key(c, keys, arena, key))
             return false;
     }
+    return true;
+}
+
+bool step_add_keys(struct command *c, struct key_set *keys, struct arena *arena)
+{
+    struct bytes key;
+    if (!add_declared_keys(c, keys, arena))
+        return false;
     uint32_t end = command_key_end(c);
     for (uint32_t i = command_first_key(c); i < end; i = command_next_key(c, i))
         if (!add_key(c, keys, arena, c->argv[i]))
@@ -260,15 +279,17 @@ bool step_try_change_all(struct command *c)
     struct key_set keys = {0};
     if (c->cell || c->argc == 2)
         return false;
-    if (!step_add_keys(c, &keys, &c->arena))
-        return true;
+    uint32_t most = atomicity_keys_max(c), end = command_key_end(c);
+    for (uint32_t i = command_first_key(c); i < end && keys.count <= most; i = command_next_key(c, i))
+        if (!add_key(c, &keys, &c->arena, c->argv[i]))
+            return true;
     if (keys.count == 1 &&
         !command_has(c, CMD_STORES)) { /* One write has the effect of all repetitions of the key. */
         c->argv[2] = c->argv[c->argc - 1];
         c->argc = 1 + (uint32_t)c->info->step;
         return false;
     }
-    enum fallback_reason obstacle = keys.overflowed ? FALLBACK_LIMIT : FALLBACK_NONE;
+    enum fallback_reason obstacle = keys.overflowed || keys.count > most ? FALLBACK_LIMIT : FALLBACK_NONE;
     for (uint32_t i = 0; i < keys.count; i++)
         if (crdt_covers(c->gate, keys.at[i].key))
             obstacle = FALLBACK_MERGEABLE;
@@ -313,6 +334,7 @@ void part_init(struct command *part, const struct command *c, struct cell *cell,
                              .argv = argv,
                              .argc = argc,
                              .cell = cell,
+                             .multi = c->multi,
                              .begun_us = c->begun_us};
     arena_init(&part->arena, COMMAND_ARENA_BYTES);
 }
@@ -368,6 +390,30 @@ static struct bytes refusal_text_of(const struct command *part)
     return bytes_of(part->own.data + start, part->own.len - start - strlen("\r\n"));
 }
 
+static void check_size(struct step *step)
+{
+    char text[192];
+    bool charged = charge_set(&step->charge, step->charge.conn, step_bytes(step));
+    if (!kv_txn_writes_fit(step->size.writes, step->size.written_name_bytes)) {
+        (void)snprintf(text, sizeof text,
+                       "an atomic operation is limited to %u written keys, and to %u bytes for their names "
+                       "with %u more for each; "
+                       "split it. Nothing was changed",
+                       KV_TXN_WRITES_MAX, KV_TXN_RECORD_MAX_BYTES, KV_TXN_RECORD_KEY_BYTES);
+        refuse(step, REFUSAL_UNSUPPORTED, bytes_str(text));
+    } else if (step->count > 1 && step->size.value_bytes > (size_t)STEP_VALUES_MAX_MIB << 20) {
+        refuse(step, REFUSAL_OVERLOADED,
+               bytes_str("the values of an atomic operation on several keys are limited to "
+                         "64 MiB; nothing was changed"));
+    } else if (!charged) {
+        refuse(step, REFUSAL_OVERLOADED,
+               bytes_str("the gateway has reached its --memory limit; nothing was changed"));
+    } else {
+        return;
+    }
+    step->over_limit = true;
+}
+
 bool part_finish(struct command *part, struct buf *answers)
 {
     struct step *step = step_of(part->cell);
@@ -377,15 +423,8 @@ bool part_finish(struct command *part, struct buf *answers)
         refuse(step, REFUSAL_OVERLOADED, bytes_str("out of memory; nothing was changed"));
     else if (part->reply.refusal)
         refuse(step, part->reply.refusal, refusal_text_of(part));
-    if (step->count > 1 && step_value_bytes(step) > (size_t)STEP_VALUES_MAX_MIB << 20)
-        refuse(step, REFUSAL_OVERLOADED,
-               bytes_str("the values of an atomic operation on several keys are limited to "
-                         "64 MiB; nothing was changed"));
-    if (!step->refusal)
-        step_compact(step);
-    if (!charge_set(&step->charge, step->charge.conn, step_bytes(step)))
-        refuse(step, REFUSAL_OVERLOADED,
-               bytes_str("the gateway has reached its --memory limit; nothing was changed"));
+    step_settle(step);
+    check_size(step);
     if (!step->refusal && !step_move_reply(answers, &part->own))
         refuse(step, REFUSAL_OVERLOADED, bytes_str("out of memory; nothing was changed"));
     arena_deinit(&part->arena);

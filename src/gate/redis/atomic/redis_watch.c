@@ -14,7 +14,8 @@
 /* The nodes keep a tombstone for at least a minute. After that, its absence proves nothing. */
 #define TOMBSTONE_MIN_MS 60000u
 
-#define REFRESH_MS 20000u
+#define REFRESH_MS           20000u
+#define REFRESHES_PER_SECOND (KV_TXN_LARGE_KEYS_MAX * 1000 / REFRESH_MS)
 
 /* A read that may outlive its watch and its connection. */
 struct refresh {
@@ -25,11 +26,10 @@ struct refresh {
 
 void watch_forget(struct watches *watches)
 {
-    for (uint32_t i = 0; i < watches->count; i++) {
+    for (uint32_t i = 0; i < watches->count; i++)
         if (watches->at[i].refresh)
             watches->at[i].refresh->watches = NULL;
-        buf_deinit(&watches->at[i].key);
-    }
+    arena_deinit(&watches->arena);
     free(watches->at);
     charge_clear(&watches->charge);
     *watches = (struct watches){0};
@@ -72,13 +72,14 @@ void watch_refresh(struct redis_conn *conn)
 {
     struct watches *watches = &conn->multi.watches;
     uint64_t now_ms = gate_now_ms(conn->gate);
-    for (uint32_t i = 0; i < watches->count; i++) {
+    for (uint32_t i = 0, sent = 0; i < watches->count && sent < REFRESHES_PER_SECOND; i++) {
         struct watched_key *watched = &watches->at[i];
         if (watched->state != WATCH_ABSENT || watched->refresh || now_ms < watched->checked_ms + REFRESH_MS)
             continue;
         struct refresh *refresh = malloc(sizeof *refresh);
         if (!refresh)
             return;
+        sent++;
         *refresh = (struct refresh){watches, i, now_ms};
         if (read_version(conn->gate, watched, on_refreshed, refresh) == KV_OK)
             watched->refresh = refresh;
@@ -99,9 +100,9 @@ static bool has_changed(const struct watched_key *watched, const struct step_cel
 
 bool watch_is_broken(const struct command *c)
 {
-    const struct watches *watches = &c->conn->multi.watches;
+    const struct watches *watches = &multi_of(c)->watches;
     for (uint32_t i = 0; i < watches->count; i++)
-        if (has_changed(&watches->at[i], step_find(step_of(c->cell), buf_bytes(&watches->at[i].key)),
+        if (has_changed(&watches->at[i], step_find(step_of(c->cell), watches->at[i].key),
                         gate_now_ms(c->gate)))
             return true;
     return false;
@@ -109,13 +110,12 @@ bool watch_is_broken(const struct command *c)
 
 void watch_guard_commit(const struct command *c)
 {
-    const struct watches *watches = &c->conn->multi.watches;
+    const struct watches *watches = &multi_of(c)->watches;
     for (uint32_t i = 0; i < watches->count; i++)
-        step_cell_of(step_use(step_of(c->cell), buf_bytes(&watches->at[i].key)))->dependency =
-            DEPENDS_ON_HISTORY;
+        step_cell_of(step_use(step_of(c->cell), watches->at[i].key))->dependency = DEPENDS_ON_HISTORY;
 }
 
-/* ---- WATCH: the reads of all keys are in flight at once ---- */
+/* ---- WATCH ---- */
 
 struct check {
     struct command *command;
@@ -123,21 +123,37 @@ struct check {
 };
 
 struct batch {
-    uint32_t pending;
-    int status; /* Of the first read that has failed. */
+    uint32_t next, pending; /* `next` is the index of a watched key. */
+    int status;             /* Of the first read that has failed. */
     char message[256];
-    struct check checks[];
 };
 
-static void end_read(struct command *c, int status, const char *message)
+static void on_version(const struct kv_result *r, void *arg);
+
+static void note_status(struct batch *batch, int status, const char *message)
+{
+    if (batch->status != KV_OK || status == KV_OK)
+        return;
+    batch->status = status;
+    (void)snprintf(batch->message, sizeof batch->message, "%s", message);
+}
+
+static void read_versions(struct command *c)
 {
     struct batch *batch = c->state;
     struct watches *watches = &c->conn->multi.watches;
-    if (batch->status == KV_OK && status != KV_OK) {
-        batch->status = status;
-        (void)snprintf(batch->message, sizeof batch->message, "%s", message);
+    while (batch->status == KV_OK && batch->next < watches->count && batch->pending < STEP_READS_MAX) {
+        struct check *check = arena_alloc(&c->arena, sizeof *check);
+        if (!check) {
+            note_status(batch, KV_E_NO_MEMORY, "out of memory");
+            break;
+        }
+        *check = (struct check){c, batch->next++};
+        int rc = read_version(c->gate, &watches->at[check->index], on_version, check);
+        batch->pending += rc == KV_OK;
+        note_status(batch, rc, kv_reason());
     }
-    if (--batch->pending)
+    if (batch->pending)
         return;
     watches->failed |= batch->status != KV_OK && watches->count > 0;
     if (batch->status == KV_OK)
@@ -162,29 +178,34 @@ static void on_version(const struct kv_result *r, void *arg)
         else
             watched->state = key_expiry_is_empty(r, now_ms) ? WATCH_EMPTY : WATCH_PRESENT;
     }
-    end_read(check->command, status, r->message);
-}
-
-static bool is_watched(const struct watches *watches, struct bytes key)
-{
-    for (uint32_t i = 0; i < watches->count; i++)
-        if (bytes_eq(buf_bytes(&watches->at[i].key), key))
-            return true;
-    return false;
+    struct batch *batch = check->command->state;
+    batch->pending--;
+    note_status(batch, status, r->message);
+    read_versions(check->command);
 }
 
 /* Returns false if memory has run out. */
 static bool add_watch(struct command *c, struct bytes key)
 {
     struct watches *watches = &c->conn->multi.watches;
-    struct watched_key *at = realloc(watches->at, (watches->count + 1) * sizeof *at);
-    if (!at)
+    if (watches->room == 0)
+        arena_init(&watches->arena, COMMAND_ARENA_BYTES);
+    if (watches->count == watches->room) {
+        uint32_t room = 2 * watches->room + 1;
+        struct watched_key *at = realloc(watches->at, room * sizeof *at);
+        if (!at)
+            return false;
+        watches->at = at;
+        watches->room = room;
+    }
+    if (!key_set_add(&watches->keys, &watches->arena, key))
         return false;
-    watches->at = at;
-    struct watched_key *added = &at[watches->count++];
-    *added = (struct watched_key){.state = WATCH_PENDING};
-    return buf_set(&added->key, key) == KV_OK &&
-           charge_set(&watches->charge, c->conn, watches->charge.bytes + sizeof *added + key.len);
+    if (watches->keys.count > watches->count) {
+        struct bytes copy = watches->keys.at[watches->count].key;
+        watches->at[watches->count++] = (struct watched_key){.state = WATCH_PENDING, .key = copy};
+    }
+    return charge_set(&watches->charge, c->conn,
+                      watches->arena.used_bytes + watches->room * sizeof *watches->at);
 }
 
 /* Returns false after an answer, upon which run_command marks the watches as failed. */
@@ -192,14 +213,12 @@ static bool add_watches(struct command *c)
 {
     const struct watches *watches = &c->conn->multi.watches;
     for (uint32_t i = 1; i < c->argc; i++) {
-        if (is_watched(watches, c->argv[i]))
-            continue;
-        if (watches->count == KV_TXN_KEYS_MAX) {
-            step_refuse_key_count(c);
-            return false;
-        }
         if (!add_watch(c, c->argv[i])) {
             command_overloaded(c, "out of memory");
+            return false;
+        }
+        if (watches->keys.overflowed) {
+            step_refuse_key_count(c);
             return false;
         }
     }
@@ -214,18 +233,11 @@ void run_watch(struct command *c)
         command_error(c, "ERR WATCH inside MULTI is not allowed");
         return;
     }
-    struct batch *batch =
-        add_watches(c) ? command_state(c, sizeof *batch + watches->count * sizeof *batch->checks) : NULL;
+    struct batch *batch = add_watches(c) ? command_state(c, sizeof *batch) : NULL;
     if (!batch)
         return;
-    batch->pending = 1 + watches->count - first_new;
-    for (uint32_t i = first_new; i < watches->count; i++) {
-        batch->checks[i] = (struct check){c, i};
-        int rc = read_version(c->gate, &watches->at[i], on_version, &batch->checks[i]);
-        if (rc != KV_OK)
-            end_read(c, rc, kv_reason());
-    }
-    end_read(c, KV_OK, "");
+    batch->next = first_new;
+    read_versions(c);
 }
 
 void run_unwatch(struct command *c)

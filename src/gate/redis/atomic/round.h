@@ -1,5 +1,11 @@
-/* What the files of a round share: redis_round.c runs the commands, round_store.c reads and writes their keys, and round_fetch.c
- * adds the keys that they compute. */
+/* What the files of a round share:
+ *
+ *     redis_round.c   runs the members, and replies to them
+ *     round_join.c    chooses the members, and adds the keys that they declare
+ *     round_fetch.c   adds the keys that they compute
+ *     round_read.c    fills the cells
+ *     round_store.c   commits the result
+ */
 #ifndef GATE_REDIS_ROUND_H
 #define GATE_REDIS_ROUND_H
 
@@ -9,95 +15,154 @@
 
 /* Where the values of an attempt came from, and so what an attempt that changes nothing has proved. */
 enum round_source {
-    ROUND_CACHED, /* redis_known.c. Only a later request can confirm the value. */
+    ROUND_CACHED, /* At least one value is from redis_known.c. Only a later request can confirm it. */
     ROUND_READ,   /* One linearizable read for each key. The keys may never have had these values together. */
-    ROUND_SNAPSHOT,  /* A consistent read of all keys. */
-    ROUND_PRELOCKED, /* The keys are prelocked, and only a transaction on all of them ends the prelock. */
+    ROUND_SNAPSHOT,  /* A consistent read of the first member's keys. */
+    ROUND_PRELOCKED, /* Keys are prelocked, and only a transaction on all of them ends the prelock. */
 };
 
-/* The round's state for the cell with the same index. */
 struct round_key {
-    struct round *round;
-    struct bytes name;
-    struct line *line;     /* NULL: the key was fetched, or shares the line of the previous key. */
+    struct step_cell state;
+    struct line *line;     /* The round takes members from this line. NULL: the round lacks the key's turn. */
+    bool borrows_line;     /* The turn belongs to a member, which keeps it when it leaves the round. */
+    bool wants_lock;       /* An earlier attempt has written the key, or has failed at its condition. */
     uint64_t stable_ms;    /* The time until the value or one of its fields expires; 0: never. */
     kv_result_fn own_done; /* Reports a transaction's write to redis_own.c; usually NULL. */
     void *own_arg;
-    struct kv_stamp prelock; /* The id of the lock, if the source is ROUND_PRELOCKED. */
+    struct writing writing;
+    struct kv_stamp prelock; /* The id of the lock, or zero. */
 };
 
-/* The first error among the reads that are in flight. */
+struct round;
+
+/* The reads of the last cells, and their first error. */
 struct round_reads {
-    uint32_t pending;
+    uint32_t next, pending;
+    void (*then)(struct round *round);
     int status;
-    uint32_t key; /* The index of the key whose read has failed. */
+    struct hashed_key failed;
     char message[256];
 };
 
-/* What becomes of the running member after it has asked for keys. */
-enum fetch_outcome {
-    FETCH_CONTINUES,
-    FETCH_POSTPONED, /* It goes back to its line, and the round commits the earlier members. */
-    FETCH_REQUEUED,  /* It starts again in the lines of `next_keys`. */
-    FETCH_FAILED,    /* It fails with the error of the reads. */
+/* What becomes of the running member. */
+enum member_fate {
+    MEMBER_STAYS,
+    MEMBER_POSTPONED, /* It goes back to where it waited, and the round commits the earlier members. */
+    MEMBER_REQUEUED,  /* It starts again in the lines of `next_keys`. */
+    MEMBER_FAILED,    /* It fails with the error of the reads. */
 };
 
-/* The keys that the current attempt has fetched. They have the last cells. */
+/* The keys that the members of the current attempt compute. */
 struct round_fetch {
-    uint32_t count;
     uint32_t first_end; /* The end of the cells that the first member has fetched; 0: it has fetched none. */
-    struct arena names;
-    struct command *part; /* It waits for the cells from `begin` to `end`. NULL: no fetch is in flight. */
-    uint32_t begin, end;
-    enum fetch_outcome outcome;
+    struct command *part; /* It waits for the cells from `begin` on. */
+    uint32_t begin;
     struct key_set next_keys;
 };
 
 struct round {
     struct redis *redis;
-    struct command *first; /* The round has the keys of this command. */
+    struct command *first; /* Each attempt begins with the keys of this command. */
+    uint32_t first_count;  /* The number of those keys. */
     struct list members;   /* struct command, by place.link. Each has its reply in `scratch`. */
-    uint32_t room;         /* For keys and their cells. */
+    struct list joiners;   /* The commands that will run next. The round has their declared keys. */
     uint32_t conflicts;
-    bool lock_free; /* The nodes have refused to lock these keys. */
+    bool lock_free;  /* The nodes have refused to lock these keys. */
+    bool uses_cache; /* The current attempt takes values from redis_known.c. */
     struct task task;
 
     /* The requests in flight. */
     uint64_t ticket_limit; /* The commands below it were waiting when the requests were sent. */
     struct round_reads reads;
-    struct writing writing;
-    bool until;    /* The form of the TTL in a write of one key. */
+    struct round_key *written; /* By a write of one key. */
+    bool until;                /* The form of the TTL in that write. */
     uint8_t acked; /* The replicas that have acknowledged the last request, for WAIT; 0: unknown. */
 
     /* The current attempt. */
     struct step step;
+    struct arena arena; /* The keys that the attempt adds, and the lists of its requests. */
     enum round_source source;
+    uint32_t prelock_count;
     struct round_fetch fetch;
     struct command part; /* The last member, while it runs. */
-    uint32_t member_count;
+    enum member_fate fate;
+    uint32_t member_count; /* Including the joiners. */
     size_t reply_bytes;
     uint64_t begun_ms;
 
-    struct round_key keys[]; /* The cells follow. */
+    struct round_key first_keys[];
 };
 
-/* ---- round_store.c: each of these leads to one call of the functions below, perhaps at once ---- */
+static inline struct round_key *round_key_of(struct step_cell *cell)
+{
+    return container_of(cell, struct round_key, state);
+}
 
-void round_load(struct round *round);   /* Fills the cells for the first attempt. */
+static inline struct round_key *round_key_at(const struct round *round, uint32_t i)
+{
+    return round_key_of(round->step.cells[i]);
+}
+
+static inline struct command *round_member_of(struct list *link)
+{
+    return container_of(link, struct command, place.link);
+}
+
+static inline bool round_is_shared(const struct round *round)
+{
+    return round->members.next != round->members.prev;
+}
+
+/* ---- round_read.c ---- */
+
+/* These four fill the cells for a new attempt, and call round_begin_attempt or round_fail, perhaps at once. */
+void round_load(struct round *round);
+void round_read_each_key(struct round *round);
+void round_read_snapshot(struct round *round);
+/* After a conflict. `current` is the result of a failed compare-and-set, or NULL. */
+void round_retry(struct round *round, const struct kv_result *current);
+
+bool round_retry_without_locks(struct round *round, int status); /* False: that would not help. */
+
+/* Fills the cells from `begin` on, and calls `then`, perhaps at once. */
+void round_read_keys(struct round *round, uint32_t begin, void (*then)(struct round *round));
+
+bool round_begin_requests(struct round *round); /* Returns false if the round has ended. */
+struct kv_request round_request(const struct round *round, bool until);
+
+/* Whether the round keeps its values in redis_known.c, and may begin with values from there. */
+bool round_caches(const struct round *round);
+
+/* ---- round_store.c ---- */
+
 void round_commit(struct round *round); /* Stores or validates what the members have done. */
-void round_read_keys(struct round *round, uint32_t begin, uint32_t end);
+
+/* ---- round_join.c ---- */
+
+void round_gather(struct round *round); /* Takes joiners, and adds an empty cell for each new key. */
+bool round_is_full(const struct round *round);
+void round_put_back(struct list *commands);
+
+/* Whether members other than the first may add keys to an attempt that allows fewer than so many conflicts. */
+bool round_may_grow(const struct round *round, uint32_t conflicts_max);
+
+/* Whether the member that has just run would have behaved differently in a round of its own. */
+bool round_must_postpone(const struct round *round, const struct command *c);
+
+/* The nodes have refused the round's commit as too new, so rounds stay small for a while. */
+void round_note_old_member(struct round *round);
 
 /* ---- round_fetch.c ---- */
-
-void round_fetched(struct round *round); /* The reads of a fetch have ended. */
 
 /* The keys that the first member will probably use in its next attempt. They include `next`, unless that is empty. */
 struct key_set round_expected_keys(struct round *round, struct bytes next);
 
 /* ---- redis_round.c ---- */
 
-void round_init_key(struct round *round, uint32_t i, struct bytes name, struct line *line);
-void round_begin_attempt(struct round *round, enum round_source source); /* The cells are filled. */
+struct round_key *round_add_key(struct round *round, struct bytes name); /* NULL: out of memory */
+void round_show_key(struct step_cell *cell, const struct command *member);
+void round_reset(struct round *round); /* Leaves only the first member, and empty cells for its keys. */
+void round_begin_attempt(struct round *round); /* The cells are filled. */
 void round_succeed(struct round *round);
 void round_fail(struct round *round, int status, bool unknown, const char *message);
 

@@ -16,27 +16,34 @@
 struct command;
 struct line;
 struct redis;
+struct round;
 
 /* After this many conflicts, a change prelocks its keys, so that faster writers have to wait. A retry on one key is much
  * cheaper than a prelock, and a retry on several keys is not. */
 #define STEP_CONFLICTS_ONE_KEY      16u
 #define STEP_CONFLICTS_SEVERAL_KEYS 2u
 
+/* A command has this many linearizable reads in flight, so that other requests find room in libkv and at the nodes. */
+#define STEP_READS_MAX 128u
+
 /* What a command does if it has the key's turn to itself. */
 enum turn_kind {
     TURN_MODIFY, /* It goes on with modify_go. */
     TURN_RUN,    /* It begins; it has waited only to keep the order of a pipeline. */
     TURN_STEP,   /* It needs a round. */
+    TURN_FOLLOW, /* It is in no line yet; see gate/redis/conn/pipeline.h. */
 };
 
 /* A command's place in a line. A command on several keys waits for their lines one after another, in the order of `keys`, and
  * keeps the turns that it has got. That order is the same for all commands, so they cannot deadlock. */
 struct in_line {
     struct list link;
-    struct line *line; /* The first key's. NULL: the command neither waits nor has the turn. */
+    struct line *line;         /* The first key's. NULL: the command neither waits nor has the turn. */
+    const struct round *round; /* The round that has taken the command, or NULL. */
     struct key_set keys;
     struct key_set declared;    /* The other `keys` are those that an earlier attempt has fetched. */
     uint32_t conflicts;         /* Of the rounds that it has led before line_reenter. */
+    uint32_t prelocks;          /* Of all rounds that it has led. */
     struct hashed_key only_key; /* The storage of `keys` for a command on one key. */
     uint32_t turns;             /* The number of leading keys whose turn the command has. */
     uint64_t ticket;            /* Counts the commands that entered any line before it. */
@@ -118,12 +125,15 @@ enum line_state line_state_of(const struct redis *redis, uint64_t hash);
 /* Puts a pipelined command in line behind the connection's earlier commands on its key. False: it is to run now. */
 bool line_follows(struct command *c);
 
-/* For rounds: finds the line of key `i` of a command that has its turn, or NULL if that is also the previous key's line; takes
- * the next command if it can join `first` and has a ticket below `limit`; puts commands back at the front of their lines; ends
- * the round's turn. */
+bool command_combines(const struct command *c); /* Whether a pipelined command may share a round. */
+
+/* The line of key `i` of a command that has its turn, or NULL if that is also the previous key's line. */
 struct line *line_of_key(const struct command *c, uint32_t i);
-struct command *line_take(struct line *line, const struct command *first, uint64_t limit);
-void line_put_back(struct list *commands);
+
+struct line *line_take_if_free(struct redis *redis,
+                               struct hashed_key key); /* NULL: the caller gets no turn. */
+struct command *line_front(const struct line *line);   /* NULL: no command waits. */
+void line_put_back(struct command *c);                 /* To the front of the line in which it has waited. */
 void line_release(struct line *line);
 
 /* For a round that has the line's turn: moves to `out` the commands with a ticket below `limit` that need a majority for all of

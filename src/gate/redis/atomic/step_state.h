@@ -1,13 +1,18 @@
-/* The working state of a step (step.h): a cell for each key, and what the step's commands share. */
+/* The working state of a step (step.h): a cell for each key, and what the step's commands share.
+ *
+ * A step can have thousands of cells and as many commands. It therefore lists the cells that are in use, and a command costs
+ * nothing for the other cells. */
 #ifndef GATE_REDIS_STEP_STATE_H
 #define GATE_REDIS_STEP_STATE_H
 
+#include "base/map.h"
 #include "gate/redis/atomic/cell.h"
 #include "gate/redis/inspect/monitor.h"
 #include "gate/redis/conn/reply.h"
 #include "gate/redis/conn/task.h"
 
 #define STEP_VALUES_MAX_MIB 64u /* The values of all cells together, if there are several. */
+#define STEP_FIRST_CELLS    8u  /* These need no allocation, and are not in the index. */
 
 /* What the commit has to check about a key. Each level includes the ones before it. */
 enum dependency {
@@ -18,6 +23,12 @@ enum dependency {
     DEPENDS_ON_HISTORY, /* The key is watched, so it must not even be created and deleted again. */
 };
 
+struct step_size {
+    size_t memory_bytes;
+    size_t value_bytes; /* The size that the values would have in the store. */
+    size_t writes, written_name_bytes;
+};
+
 /* Every cell that commands see is part of this. */
 struct step_cell {
     struct cell cell;
@@ -26,8 +37,10 @@ struct step_cell {
     struct kv_stamp absent_stamp; /* The version of the tombstone or the expired value, or zero. */
     enum dependency
         dependency; /* It remains if a command is rolled back, since the reply may depend on the key. */
-    bool visible;   /* The running member of the round has named or fetched the key. */
     bool mergeable; /* The value that was read is that of a causal key, a counter or a set. */
+    struct map_link same_hash;
+    struct list visible, unsaved, unsettled; /* The links in the step's lists of these names. */
+    struct step_size counted;                /* Its share of the step's size. */
 };
 
 /* Who has called the current command. */
@@ -38,8 +51,17 @@ enum step_caller {
 };
 
 struct step {
-    struct step_cell *cells;
-    uint32_t count; /* At least 1. A script without keys has a cell without a key. */
+    struct step_cell **cells, *first_cells[STEP_FIRST_CELLS];
+    uint32_t count, room; /* A script without declared keys begins with a cell that has no key. */
+    struct map index;
+    struct list visible;   /* The running member of the round has named or fetched these keys. */
+    struct list unsaved;   /* These cells may differ from their savepoints. */
+    struct list unsettled; /* These cells may differ from what `size` has counted. */
+    uint32_t visible_count;
+    struct step_size size;
+    bool shared;     /* Other members of the round have run on the cells. */
+    bool over_limit; /* The running member was refused because of `size`. */
+    uint32_t waits;  /* Counts the commands of scripts that were allowed to wait for the nodes. */
     enum step_caller caller;
     bool resp2;                 /* The calling script wants the reply in RESP2. */
     enum dependency dependency; /* Of the current command, on each key that it uses. */
@@ -68,6 +90,22 @@ static inline void step_cell_depend(struct step_cell *cell, enum dependency depe
         cell->dependency = dependency;
 }
 
+static inline bool step_is_visible(const struct step_cell *cell)
+{
+    return cell && list_linked(&cell->visible);
+}
+
+void step_init(struct step *step); /* The step is zeroed, and must not move afterwards. */
+void step_deinit(struct step *step);
+
+/* Adds an empty cell for a new key. The caller owns the memory of both. Returns false if memory has run out. */
+bool step_add(struct step *step, struct step_cell *cell, struct bytes key);
+
+void step_reset(struct step *step, uint32_t count); /* Frees all values, and keeps the first `count` cells. */
+
+void step_show(struct step_cell *cell);
+void step_hide_all(struct step *step);
+
 struct step_cell *step_find(const struct step *step, struct bytes key); /* NULL: the step lacks the key. */
 
 /* Returns the cell of a key and marks it as used, or returns NULL if the key is not visible. */
@@ -77,10 +115,11 @@ struct cell *step_use(struct step *step, struct bytes key);
 void step_save(struct step *step);
 void step_rollback(struct step *step);
 void step_discard(struct step *step);
-void step_compact(struct step *step);
-size_t step_bytes(const struct step *step);
 
-size_t step_value_bytes(const struct step *step); /* The size that the values would have in the store. */
+void step_touch(struct step_cell *cell); /* Announces a change of a cell that step_use has not returned. */
+void step_count(struct step_cell *cell); /* Updates the step's size, for a cell that has just been filled. */
+void step_settle(struct step *step); /* Compacts and counts the cells that were used since the last call. */
+size_t step_bytes(const struct step *step);
 void step_free_values(struct step *step);
 
 /* Whether the commands have both read and changed a mergeable key, which no write can do exactly. */

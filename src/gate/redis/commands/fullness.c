@@ -51,7 +51,7 @@ void fullness_check(struct redis *redis, const struct step *step, bool refused)
 {
     size_t limit_bytes = effective_limit_bytes(redis->gate);
     for (uint32_t i = 0; i < step->count; i++) {
-        const struct cell *cell = &step->cells[i].cell;
+        const struct cell *cell = &step->cells[i]->cell;
         size_t bytes = collection_counted_bytes(cell->now.value);
         if ((cell->now.changed || refused) && bytes > limit_bytes / 2)
             warn(redis, cell, bytes, limit_bytes);

@@ -13,7 +13,6 @@
 #include "gate/redis/redis.h"
 #include "gate/redis/atomic/step.h"
 #include "gate/word.h"
-#include "kv_txn.h"
 
 #define FIRST_READS      32u /* Reads in flight before any value's size is known. */
 #define READS_MAX        1024u
@@ -187,7 +186,7 @@ static void resume(struct task *task)
 static size_t cell_read_limit(const struct command *c)
 {
     const struct step *step = step_of(c->cell);
-    return CELL_READ_BYTES + (step->count > 1 || c->info->group == GROUP_BITMAP ? step_value_bytes(step) : 0);
+    return CELL_READ_BYTES + (step->count > 1 || c->info->group == GROUP_BITMAP ? step->size.value_bytes : 0);
 }
 
 /* A reply needs as much memory again as the values, so both are charged. */
@@ -258,7 +257,7 @@ static bool prepare_reads(struct command *c, uint32_t count)
 {
     if (c->cell || count < 2 || !command_only_reads(c))
         return true;
-    enum fallback_reason obstacle = count > KV_TXN_KEYS_MAX ? FALLBACK_LIMIT : FALLBACK_NONE;
+    enum fallback_reason obstacle = count > atomicity_keys_max(c) ? FALLBACK_LIMIT : FALLBACK_NONE;
     for (uint32_t i = 0, first = command_first_key(c); i < count && obstacle == FALLBACK_NONE; i++)
         if (crdt_covers(c->gate, c->argv[first + i]))
             obstacle = FALLBACK_MERGEABLE;

@@ -539,9 +539,8 @@ void run_command(struct command *c)
         command_unsupported(c, "a string cannot begin with these bytes, which are reserved for hashes, "
                                "lists and sets");
     else if (!notify_refuses(c) && !crdt_refuses(c) && !multi_waits(c) && command_place_keys(c) &&
-             command_allowed(c) && command_patterns_fit(c) && (!c->cell || part_enter(c)) && track_reads(c) &&
-             !crdt_runs(c) && !line_follows(c))
-        info->run(c);
+             command_allowed(c) && command_patterns_fit(c) && (!c->cell || part_enter(c)) && track_reads(c))
+        pipeline_run(c);
     if (info)
         track_passed(c);
     m->broken |= queues && c->failed;

@@ -114,7 +114,7 @@ static void set_looks_due(struct place *place, uint32_t looks)
 void waits_note_step(struct redis *redis, const struct step *step)
 {
     for (uint32_t i = 0; i < step->count; i++) {
-        const struct cell *cell = &step->cells[i].cell;
+        const struct cell *cell = &step->cells[i]->cell;
         struct waited *key = cell->now.changed && cell->now.there ? find(redis, cell->key) : NULL;
         if (!key || !has_waiters(key))
             continue;
@@ -139,14 +139,18 @@ static struct waited *find_in_database(const struct redis_conn *conn, struct byt
     return find(conn->redis, database_key(conn->database, name, key, sizeof key));
 }
 
+/* Pushes take nothing from a blocked pop, so they go on sharing rounds. */
+static bool is_push(const struct command_info *info)
+{
+    return info->access == ACCESS_CHANGE && (info->flags & CMD_DENYOOM);
+}
+
 static bool holds_back(struct waited *key, struct redis_conn *conn, const struct command_info *info,
                        bool follows)
 {
     if (!key)
         return false;
-    /* Pushes take nothing from a blocked pop, so they go on sharing rounds. */
-    bool yields_to_pops =
-        !list_empty(&key->places) && !(info->access == ACCESS_CHANGE && (info->flags & CMD_DENYOOM));
+    bool yields_to_pops = !list_empty(&key->places) && !is_push(info);
     bool yields_to_readers = !list_empty(&key->readers) && !(info->flags & CMD_READONLY);
     if ((yields_to_pops && key->serving) || (yields_to_readers && key->readers_due)) {
         redis_pause(conn, &key->held);
@@ -156,13 +160,51 @@ static bool holds_back(struct waited *key, struct redis_conn *conn, const struct
     return (yields_to_pops || yields_to_readers) && follows && conn->command_count;
 }
 
+bool waits_hold_back_keys(struct redis_conn *conn, const struct command_info *info,
+                          const struct key_set *keys, bool follows)
+{
+    for (uint32_t i = 0; !list_empty(&conn->redis->waited) && i < keys->count; i++)
+        if (holds_back(find(conn->redis, keys->at[i].key), conn, info, follows))
+            return true;
+    return false;
+}
+
+/* A blocked command of the follower's own connection has been served earlier in the step. */
+static bool others_wait(const struct waited *key, const struct redis_conn *conn)
+{
+    list_each (it, &key->places)
+        if (container_of(it, struct place, link)->waiter != conn->waiter)
+            return true;
+    return !list_empty(&key->readers);
+}
+
+/* A script or transaction counts as a push unless it has changed the key without adding an element. */
+static bool takes_from(const struct command *c, const struct cell *cell)
+{
+    if (!command_has(c, CMD_EVAL | CMD_EXEC))
+        return !is_push(c->info) || c->info->group == GROUP_STREAM;
+    return cell->version != cell->saved_version &&
+           collection_count(cell->now.value) <= collection_count(cell->saved.value);
+}
+
+bool waits_are_overtaken(const struct step *step, const struct command *c)
+{
+    list_each (it, &step->unsaved) {
+        const struct cell *cell = &container_of(it, struct step_cell, unsaved)->cell;
+        const struct waited *key = cell->saved.there ? find(c->conn->redis, cell->key) : NULL;
+        if (key && (cell->saved.changed || key->serving || key->readers_due) && others_wait(key, c->conn) &&
+            takes_from(c, cell))
+            return true;
+    }
+    return false;
+}
+
 bool waits_hold_back(struct redis_conn *conn, const struct command_info *info, bool follows)
 {
     if (list_empty(&conn->redis->waited) || !info || !command_arity_fits(info, conn->resp.count))
         return false;
-    for (uint32_t i = 0; (info->flags & CMD_EXEC) && i < conn->multi.keys.count; i++)
-        if (holds_back(find(conn->redis, conn->multi.keys.at[i].key), conn, info, follows))
-            return true;
+    if (info->flags & CMD_EXEC)
+        return waits_hold_back_keys(conn, info, &conn->multi.keys, follows);
     struct key_spec spec = key_spec_in(info, conn->argv, conn->resp.count);
     for (int64_t i = 0, count = key_spec_count(spec, conn->argv, conn->resp.count); i < count; i++)
         if (holds_back(find_in_database(conn, conn->argv[key_spec_index(spec, i)]), conn, info, follows))

@@ -44,7 +44,7 @@ static bool add_uncommitted(struct walk *w)
     const struct command *c = w->arg;
     const struct step *step = c->cell ? step_of(c->cell) : NULL;
     for (uint32_t i = 0; step && i < step->count; i++) {
-        const struct cell *cell = &step->cells[i].cell;
+        const struct cell *cell = &step->cells[i]->cell;
         if (cell->now.changed && !walk_amend(w, cell->key, cell->now.there)) {
             end_failed(w, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
             return false;

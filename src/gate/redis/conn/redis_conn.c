@@ -70,6 +70,8 @@ static void close_conn(struct redis_conn *conn)
     monitor_stop(conn);
     notify_forget(conn);
     track_forget(conn);
+    if (pipeline_next_follower(conn)) /* It may be waiting for the client to read. */
+        redis_advance_later(conn);
 }
 
 /* ---- limits ---- */
@@ -443,6 +445,7 @@ static void on_connection(uv_stream_t *listener, int status)
     conn->window = REDIS_WINDOW_FIRST;
     conn->begun_ms = conn->heard_ms = uv_now(redis->gate->loop);
     list_init(&conn->commands);
+    list_init(&conn->followers);
     list_push_back(&redis->conns, &conn->link);
     redis->conn_count++;
     redis->gate->metrics.connections++;

@@ -44,6 +44,8 @@ static void release(struct command *c)
     list_remove(&c->link);
     c->conn->command_count--;
     charge_clear(&c->charge);
+    if (c->multi)
+        multi_deinit(c->multi);
     arena_deinit(&c->arena);
     buf_deinit(&c->own);
     buf_deinit(&c->scratch);
@@ -270,19 +272,10 @@ static void send_answers(struct redis_conn *conn)
     }
 }
 
-/* Whether `c` may be on its way beside an earlier command. */
-static bool may_pass(const struct command *earlier, enum access access, uint64_t key_hash)
+bool redis_output_has_room(const struct redis_conn *conn, size_t held_bytes)
 {
-    if (earlier->done)
-        return true;
-    if (earlier->access == ACCESS_WALL)
-        return false;
-    if (access == ACCESS_NONE || earlier->access == ACCESS_NONE)
-        return true;
-    if (access >= ACCESS_ALL || earlier->access == ACCESS_ALL)
-        return false;
-    return key_hash != earlier->key_hash ||
-           (access == earlier->access && (access == ACCESS_READ || access == ACCESS_PUT));
+    return !pace_waits(&conn->pace) &&
+           stream_queued(&conn->stream) + output_size(&conn->backlog.plain) + held_bytes < REDIS_OUTPUT_BYTES;
 }
 
 /* While memory is short, a connection has one command at a time. */
@@ -291,38 +284,8 @@ static bool has_room(const struct redis_conn *conn)
     const struct gate *g = conn->gate;
     bool crowded =
         conn->turn.charged_bytes >= CHARGED_MAX_BYTES || g->waiting_bytes > (size_t)g->o->memory_mib << 20;
-    return !pace_waits(&conn->pace) && conn->command_count < conn->window &&
-           !(crowded && conn->command_count) &&
-           stream_queued(&conn->stream) + output_size(&conn->backlog.plain) + conn->held_bytes <
-               REDIS_OUTPUT_BYTES;
-}
-
-enum start {
-    START_LATER,
-    START_NOW,
-    START_IN_LINE, /* Behind the connection's earlier commands on the key, with which it may share a round. */
-};
-
-/* A key's line keeps the order, so a command need not wait for commands that are in the line. A change that has had to wait
- * for its key goes into the line too, which lets the rest of the pipeline follow it. */
-static enum start when_to_start(struct redis_conn *conn, enum access access, uint64_t key_hash)
-{
-    enum start start = conn->turn.waited_for_key && access == ACCESS_CHANGE ? START_IN_LINE : START_NOW;
-    if (!has_room(conn))
-        return START_LATER;
-    list_each (it, &conn->commands) {
-        const struct command *earlier = container_of(it, struct command, link);
-        if (may_pass(earlier, access, key_hash))
-            continue;
-        if (earlier->access >= ACCESS_ALL || (access != ACCESS_CHANGE && access != ACCESS_READ))
-            return START_LATER;
-        if (!earlier->place.line) {
-            conn->turn.waited_for_key = true;
-            return START_LATER;
-        }
-        start = START_IN_LINE;
-    }
-    return start;
+    return conn->command_count < conn->window && !(crowded && conn->command_count) &&
+           redis_output_has_room(conn, conn->held_bytes);
 }
 
 /* The commands of a released transaction come before the client's further input. */
@@ -401,8 +364,8 @@ static bool begin(struct redis_conn *conn)
     enum access access = access_of(conn, info);
     bool has_key = info && info->first && conn->resp.count > (uint32_t)info->first;
     uint64_t hash = has_key ? hash64(conn->argv[info->first]) : 0;
-    enum start start = when_to_start(conn, access, hash);
-    if (start == START_LATER || waits_hold_back(conn, info, start == START_IN_LINE))
+    enum start start = has_room(conn) ? pipeline_when_to_start(conn, info, access, hash) : START_LATER;
+    if (start == START_LATER)
         return false;
     struct command *c = make_command(conn);
     if (!c) {
@@ -414,7 +377,7 @@ static bool begin(struct redis_conn *conn)
     c->key_hash = hash;
     c->argv = conn->argv;
     c->argc = conn->resp.count;
-    c->follows = start == START_IN_LINE && has_key;
+    c->start = start == START_IN_LINE && !has_key ? START_NOW : start;
     conn->last = info;
     conn->turn.waited_for_key = false;
     c->released = conn->multi.unstarted > 0;
@@ -445,23 +408,20 @@ static void complain(struct redis_conn *conn, const char *format, const char *de
     command_error(c, "%s", text);
 }
 
-/* It is being asked who it is: what may follow, and how much of it, depends on that. */
-static bool is_asked_who(const struct redis_conn *conn)
-{
-    const struct command *last = container_of(conn->commands.prev, struct command, link);
-    return !list_empty(&conn->commands) && last->access == ACCESS_WALL && !last->done;
-}
-
 /* Reads on and begins what may begin. False: nothing more can be done now. */
 static bool go_on(struct redis_conn *conn)
 {
     size_t used, limit = (size_t)conn->gate->o->request_max_mib << 20;
     char detail[80];
+    if (pipeline_start_follower(conn))
+        return true;
+    if (list_linked(&conn->turn.task.link)) /* A follower has paused the connection. */
+        return false;
     if (conn->closed || ((conn->closing || conn->redis->stopping) && !conn->multi.unstarted))
         return false;
     if (conn->taken)
         return begin(conn);
-    if (is_asked_who(conn))
+    if (pipeline_is_blocked(conn))
         return false;
     multi_advance(&conn->multi);
     if (input_of(conn)->len == 0) {
@@ -502,6 +462,12 @@ static void resume(struct task *task)
     redis_advance(conn);
 }
 
+void redis_advance_later(struct redis_conn *conn)
+{
+    conn->turn.task.run = resume;
+    task_defer(&conn->redis->tasks, &conn->turn.task);
+}
+
 void redis_pause(struct redis_conn *conn, struct list *tasks)
 {
     conn->turn.task.run = resume;
@@ -524,15 +490,13 @@ bool redis_turn_is_over(const struct redis_conn *conn)
 /* Begins commands until the connection has to wait or has used up its time. */
 static void take_turn(struct redis_conn *conn)
 {
-    struct conn_turn *turn = &conn->turn;
     for (uint64_t since_us = uv_hrtime() / 1000; go_on(conn);) {
         send_answers(conn);
         uint64_t now_us = uv_hrtime() / 1000;
         redis_turn_spend(conn, now_us - since_us);
         since_us = now_us;
         if (redis_turn_is_over(conn)) {
-            turn->task.run = resume;
-            task_defer(&conn->redis->tasks, &turn->task);
+            redis_advance_later(conn);
             return;
         }
     }
@@ -541,7 +505,7 @@ static void take_turn(struct redis_conn *conn)
 static void drop_if_abandoned(struct redis_conn *conn)
 {
     uv_os_fd_t fd;
-    if (conn->rest.len && !conn->closed && !conn->multi.unstarted &&
+    if ((conn->rest.len || pipeline_next_follower(conn)) && !conn->closed && !conn->multi.unstarted &&
         uv_fileno((uv_handle_t *)&conn->stream.tcp, &fd) == 0 &&
         stall_outlasted_client(&conn->gate->stall, fd))
         redis_disconnect(
@@ -560,7 +524,7 @@ void redis_advance(struct redis_conn *conn)
     if (joined && !list_linked(&conn->turn.task.link))
         take_turn(conn);
     send_answers(conn);
-    conn->waits = !joined || conn->taken || is_asked_who(conn) || list_linked(&conn->turn.task.link);
+    conn->waits = !joined || conn->taken || pipeline_is_blocked(conn) || list_linked(&conn->turn.task.link);
     conn->turning = false;
     redis_touch(conn);
 }

@@ -20,6 +20,12 @@
 /* A short script has few commands, so round trips cost it less than copying a string that is larger than this. */
 #define SMALL_STRING_BYTES (64u << 10)
 
+/* The same for a collection in a shared round. A loan would encode and decode it for each script. */
+#define SMALL_COLLECTION_BYTES (4u << 10)
+
+/* Each script of a large MULTI would borrow the keys of all others, which takes quadratic time. */
+#define UNDECLARED_LOANS_MAX 100u
+
 /* Waiting takes no CPU time, so a script that scans for ever needs another limit. */
 #define SCANNING_MAX_S 10u
 
@@ -30,11 +36,12 @@ struct scripts {
     struct script_cache sources;
     struct script_pool *pool;
     struct script_sharing sharing;
+    struct lane_history waited; /* The scripts whose last run has needed LANE_WAITING. They begin there. */
 };
 
 struct scripts *scripts_new(struct gate *gate)
 {
-    struct scripts *scripts = malloc(sizeof *scripts);
+    struct scripts *scripts = calloc(1, sizeof *scripts);
     if (!scripts || !(scripts->pool = script_pool_new(gate))) {
         free(scripts);
         return NULL;
@@ -100,7 +107,10 @@ struct eval {
     struct bytes source; /* data NULL: the script is in the cache, and is looked up when a worker is free */
     uint32_t key_count;
     bool read_only;
-    size_t trace_start; /* Each run of the script replaces the lines for MONITOR from here on. */
+    enum loan_rights rights;
+    bool expected_to_wait; /* It has begun in LANE_WAITING. */
+    uint32_t waits_before; /* The step's count when the run began. */
+    size_t trace_start;    /* Each run of the script replaces the lines for MONITOR from here on. */
     struct waiting_call waiting;
 };
 
@@ -189,10 +199,22 @@ static void submit(struct eval *e)
 {
     const struct redis_conn *conn = e->command->conn;
     e->job.identity = hash64(bytes_str(e->digest.hex)) + conn->id;
-    script_pool_submit(conn->redis->scripts->pool, &e->job);
+    struct scripts *scripts = conn->redis->scripts;
+    e->expected_to_wait = e->job.call && lane_first(&scripts->waited, e->job.identity) > 0;
+    if (e->expected_to_wait)
+        script_pool_submit_waiting(scripts->pool, &e->job);
+    else
+        script_pool_submit(scripts->pool, &e->job);
 }
 
 /* ---- EVAL ---- */
+
+static bool is_costly_to_lend(const struct step *step, const struct cell *cell)
+{
+    if (collection_kind_of(cell->now.value) == COLLECTION_NONE)
+        return cell->now.value.len > SMALL_STRING_BYTES;
+    return step->shared && collection_counted_bytes(cell->now.value) > SMALL_COLLECTION_BYTES;
+}
 
 /* One command may use several keys, so the worker gets either all values or none. */
 static enum loan_rights rights_of(const struct eval *e)
@@ -200,17 +222,14 @@ static enum loan_rights rights_of(const struct eval *e)
     const struct command *c = e->command;
     const struct step *step = step_of(c->cell);
     bool open = !gate_asks_who(c->gate), writes = !e->read_only;
-    if (e->job.lane == LANE_WAITING)
+    if (e->job.lane == LANE_WAITING || step->visible_count == 0 ||
+        step->visible_count > e->key_count + UNDECLARED_LOANS_MAX)
         return LOAN_NONE;
     if (c->conn->redis->monitors.count && e->job.lane == 0) /* MONITOR sees only what the gateway runs. */
         return LOAN_NONE;
-    for (uint32_t i = 0; i < step->count; i++) {
-        const struct cell *cell = &step->cells[i].cell;
-        if (!step->cells[i].visible)
-            continue;
-        bool large = cell->now.value.len > SMALL_STRING_BYTES &&
-                     collection_kind_of(cell->now.value) == COLLECTION_NONE;
-        if (!cell->key.data || (large && e->job.lane == 0) ||
+    list_each (it, &step->visible) {
+        const struct cell *cell = &container_of(it, struct step_cell, visible)->cell;
+        if ((e->job.lane == 0 && is_costly_to_lend(step, cell)) ||
             !(open || identity_may(&c->conn->who, false, cell->key)))
             return LOAN_NONE;
         writes &= open || identity_may(&c->conn->who, true, cell->key);
@@ -228,8 +247,10 @@ static bool begin_eval(struct script_job *job, struct script_header *header, str
     if (!write_request(e, FIRST_KEY, body))
         return false;
     size_t loan_start = body->len;
+    e->rights = rights_of(e);
+    e->waits_before = step_of(c->cell)->waits;
     if (!loan_put(body,
-                  (struct loan_terms){rights_of(e), c->database, c->gate->o->collection_max_mib,
+                  (struct loan_terms){e->rights, c->database, c->gate->o->collection_max_mib,
                                       c->gate->clock_offset_us},
                   step_of(c->cell)) ||
         !command_charge(c, body->len - loan_start)) {
@@ -314,11 +335,18 @@ static void end_eval(struct script_job *job, enum script_outcome outcome, struct
         script_pool_submit_waiting(c->conn->redis->scripts->pool, job);
         return;
     }
+    bool waited = step->waits != e->waits_before;
+    lane_record(&c->conn->redis->scripts->waited, job->identity, waited);
+    if (e->expected_to_wait && !waited && job->refusal == REFUSAL_OVERLOADED && !step->refusal) {
+        step_rollback(step); /* With a loan, the script may stay within its CPU time. */
+        submit(e);
+        return;
+    }
     if (e->source.data && (outcome == SCRIPT_RETURNED || outcome == SCRIPT_RAISED))
         (void)script_cache_put(cache_of(c), &e->digest,
                                e->source); /* On failure, EVALSHA answers NOSCRIPT. */
     if (outcome != SCRIPT_RETURNED)
-        loan_abandon(step);
+        loan_abandon(step, e->rights);
     if (reply.len && (!value.len || loan_take_changes(value, step)))
         forward_reply(c, job->refusal, reply);
     else /* If the gateway has refused one of the commands, the step answers with that refusal instead. */

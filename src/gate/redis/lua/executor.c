@@ -6,7 +6,6 @@
 #include "gate/redis/lua/loan.h"
 #include "gate/redis/lua/protocol.h"
 #include "gate/redis/redis.h"
-#include "kv_txn.h"
 
 #define KEPT_REPLY_BYTES (64u << 10)
 
@@ -17,9 +16,8 @@ struct executor {
     struct redis_conn conn;
     struct command script; /* the caller of each command */
     struct step step;
-    struct step_cell cells[KV_TXN_KEYS_MAX];
     struct loan_terms terms;
-    struct arena keys;
+    struct arena cells;
     struct buf reply;
     struct bytes argv[SCRIPT_WORDS_MAX];
 };
@@ -38,20 +36,19 @@ struct executor *executor_new(void)
     e->redis.gate = e->conn.gate = e->script.gate = &e->gate;
     e->conn.redis = &e->redis;
     e->script.conn = &e->conn;
-    e->step.cells = e->cells;
-    e->script.cell = &e->cells[0].cell;
-    arena_init(&e->keys, SIZE_MAX / 2);
+    step_init(&e->step);
+    arena_init(&e->cells, SIZE_MAX / 2);
     list_init(&e->conn.commands);
     return e;
 }
 
 bool executor_begin(struct executor *e, struct bytes loan)
 {
-    arena_reset(&e->keys);
-    if (!loan_take(loan, &e->terms, &e->step, &e->keys))
+    if (!loan_take(loan, &e->terms, &e->step, &e->cells))
         return false;
     e->options.collection_max_mib = (uint32_t)e->terms.collection_max_mib;
     e->gate.clock_offset_us = e->terms.clock_offset_us;
+    e->script.cell = &e->step.cells[0]->cell;
     e->script.database = e->terms.database;
     e->step.refusal = REFUSAL_NONE;
     (void)charge_set(&e->step.charge, &e->conn, 0);
@@ -60,14 +57,8 @@ bool executor_begin(struct executor *e, struct bytes loan)
 
 static bool is_lent(const struct executor *e, struct bytes name)
 {
-    struct bytes prefix = database_prefix(e->terms.database);
-    for (uint32_t i = 0; i < e->step.count; i++) {
-        struct bytes key = e->cells[i].cell.key;
-        if (bytes_starts_with(key, prefix) &&
-            bytes_eq(name, bytes_of(key.data + prefix.len, key.len - prefix.len)))
-            return true;
-    }
-    return false;
+    uint8_t key[KV_KEY_MAX_BYTES];
+    return step_find(&e->step, database_key(e->terms.database, name, key, sizeof key)) != NULL;
 }
 
 /* Every command that could be denied is left to the gateway, which knows the user and writes the audit log. */
@@ -117,7 +108,8 @@ bool executor_put_changes(struct executor *e, struct buf *body)
 
 void executor_end(struct executor *e)
 {
-    step_free_values(&e->step);
+    step_reset(&e->step, 0);
+    arena_reset(&e->cells);
     if (e->reply.cap > KEPT_REPLY_BYTES)
         buf_deinit(&e->reply);
 }

@@ -1,7 +1,6 @@
 #include "gate/redis/lua/loan.h"
 
 #include "gate/redis/lua/protocol.h"
-#include "kv_txn.h"
 
 /* If the terms grant any rights, each key follows as a word, and then its value. */
 struct loan_header {
@@ -67,40 +66,54 @@ static bool take_value(struct bytes *from, struct cell *cell)
     return true;
 }
 
+static struct step_cell *visible_cell(struct list *link)
+{
+    return container_of(link, struct step_cell, visible);
+}
+
 bool loan_put(struct buf *body, struct loan_terms terms, struct step *step)
 {
-    struct loan_header header = {terms, step->cells[0].cell.now_ms};
-    bool ok = buf_append(body, bytes_of(&header, sizeof header)) == KV_OK;
-    for (uint32_t i = 0; ok && terms.rights != LOAN_NONE && i < step->count; i++) {
-        struct cell *cell = &step->cells[i].cell;
-        ok = !step->cells[i].visible || (script_word_put(body, cell->key) == KV_OK && put_value(body, cell));
+    struct loan_header header = {terms, step->cells[0]->cell.now_ms};
+    if (buf_append(body, bytes_of(&header, sizeof header)) != KV_OK)
+        return false;
+    if (terms.rights == LOAN_NONE)
+        return true;
+    list_each (it, &step->visible) {
+        struct step_cell *lent = visible_cell(it);
+        step_touch(lent);
+        if (script_word_put(body, lent->cell.key) != KV_OK || !put_value(body, &lent->cell))
+            return false;
     }
-    return ok;
+    return true;
 }
 
-static struct cell *add_cell(struct step *step, struct bytes key, uint64_t now_ms)
+/* Returns NULL if memory is short. */
+static struct step_cell *add_cell(struct step *step, struct arena *arena, struct bytes key, uint64_t now_ms)
 {
     static const struct kv_result absent = {.status = KV_E_NOT_FOUND};
-    struct step_cell *added = &step->cells[step->count++];
-    *added = (struct step_cell){.step = step, .visible = true};
-    (void)cell_init(&added->cell, key, &absent, false, now_ms); /* Without a value, this needs no memory. */
-    return &added->cell;
+    struct step_cell *added = arena_alloc(arena, sizeof *added);
+    struct bytes copy = arena_copy(arena, key);
+    if (!added || copy.len != key.len || !step_add(step, added, copy))
+        return NULL;
+    (void)cell_init(&added->cell, copy, &absent, false, now_ms); /* Without a value, this needs no memory. */
+    return added;
 }
 
-bool loan_take(struct bytes loan, struct loan_terms *terms, struct step *step, struct arena *keys)
+bool loan_take(struct bytes loan, struct loan_terms *terms, struct step *step, struct arena *arena)
 {
     struct loan_header header;
     if (!take_struct(&loan, &header, sizeof header))
         return false;
     *terms = header.terms;
-    step->count = 0;
     if (terms->rights == LOAN_NONE)
-        (void)add_cell(step, (struct bytes){0}, header.now_ms);
-    for (struct bytes key; step->count < KV_TXN_KEYS_MAX && script_word_take(&loan, &key);) {
-        struct cell *cell = add_cell(step, arena_copy(keys, key), header.now_ms);
-        if (!cell->key.data || !take_value(&loan, cell))
+        (void)add_cell(step, arena, (struct bytes){0}, header.now_ms);
+    for (struct bytes key; script_word_take(&loan, &key);) {
+        struct step_cell *lent = add_cell(step, arena, key, header.now_ms);
+        if (!lent || !take_value(&loan, &lent->cell))
             return false;
-        cell->now.changed = false;
+        lent->cell.now.changed = false;
+        step_show(lent);
+        step_count(lent);
     }
     return loan.len == 0 && step->count > 0;
 }
@@ -114,8 +127,8 @@ static enum cell_report report_of(const struct step_cell *lent)
 
 bool loan_put_changes(struct buf *body, struct step *step)
 {
-    for (uint32_t i = 0; i < step->count && step->cells[i].cell.key.data; i++) {
-        struct step_cell *lent = &step->cells[i];
+    list_each (it, &step->visible) {
+        struct step_cell *lent = visible_cell(it);
         uint8_t report = (uint8_t)report_of(lent);
         if (buf_append(body, bytes_of(&report, sizeof report)) != KV_OK ||
             (report >= CELL_CHANGED && !put_value(body, &lent->cell)))
@@ -126,25 +139,27 @@ bool loan_put_changes(struct buf *body, struct step *step)
 
 bool loan_take_changes(struct bytes changes, struct step *step)
 {
-    for (uint32_t i = 0; i < step->count; i++) {
-        struct step_cell *lent = &step->cells[i];
+    list_each (it, &step->visible) {
+        struct step_cell *lent = visible_cell(it);
         uint8_t report = CELL_UNUSED;
-        if (lent->visible && !take_struct(&changes, &report, sizeof report))
+        if (!take_struct(&changes, &report, sizeof report))
             return false;
         if (report == CELL_CHANGED_UNREAD && lent->mergeable)
             step_cell_depend(lent, DEPENDS_ON_PRESENCE);
         else if (report != CELL_UNUSED)
             step_cell_depend(lent, DEPENDS_ON_VALUE);
+        step_touch(lent);
         if (report >= CELL_CHANGED && !take_value(&changes, &lent->cell))
             return false;
     }
     return true;
 }
 
-void loan_abandon(struct step *step)
+void loan_abandon(struct step *step, enum loan_rights rights)
 {
     step_rollback(step);
-    for (uint32_t i = 0; i < step->count; i++)
-        if (step->cells[i].visible)
-            step_cell_depend(&step->cells[i], DEPENDS_ON_VALUE);
+    if (rights == LOAN_NONE)
+        return;
+    list_each (it, &step->visible)
+        step_cell_depend(visible_cell(it), DEPENDS_ON_VALUE);
 }

@@ -21,16 +21,16 @@ struct loan_terms {
 /* The gateway appends a loan of the visible cells to a message. Returns false if memory is short. */
 bool loan_put(struct buf *body, struct loan_terms terms, struct step *step);
 
-/* The worker fills a step, which has room for KV_TXN_KEYS_MAX cells, from a loan. The cells' keys lie in `keys`. Returns false
+/* The worker fills an empty step from a loan. The cells and their keys lie in `arena`. Returns false
  * if memory is short or the loan is malformed. */
-bool loan_take(struct bytes loan, struct loan_terms *terms, struct step *step, struct arena *keys);
+bool loan_take(struct bytes loan, struct loan_terms *terms, struct step *step, struct arena *arena);
 
 /* The way back: the worker appends which keys the script has used and how it has changed them, and the gateway applies that
  * to its own cells. */
 bool loan_put_changes(struct buf *body, struct step *step);
 bool loan_take_changes(struct bytes changes, struct step *step);
 
-/* Undoes a script that has not returned. Its error may still depend on any of its keys. */
-void loan_abandon(struct step *step);
+/* Undoes a script that has not returned. Its error may still depend on any key that was lent. */
+void loan_abandon(struct step *step, enum loan_rights rights);
 
 #endif

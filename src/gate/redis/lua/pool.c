@@ -11,8 +11,8 @@
 #include "gate/redis/lua/lanes.h"
 
 #define READ_BYTES           (64u << 10)
-#define KEPT_BYTES           (256u << 10)                       /* A larger buffer is freed after use. */
-#define ATTACHMENT_MAX_BYTES (KV_VALUE_MAX_BYTES + (64u << 10)) /* The values and their headers. */
+#define KEPT_BYTES           (256u << 10)                      /* A larger buffer is freed after use. */
+#define ATTACHMENT_MAX_BYTES (KV_VALUE_MAX_BYTES + (1u << 20)) /* The values and their headers. */
 #define WORKER_COUNT         ((size_t)LANE_COUNT * LANE_WORKERS_MAX)
 
 #define STOPPING "CLOSING the gateway is stopping; the script changed nothing"

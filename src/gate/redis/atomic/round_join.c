@@ -1,0 +1,174 @@
+/* Which commands share a round. A command joins from the front of a line whose turn the round has, or as the follower of a
+ * member (gate/redis/conn/pipeline.h). The round then has the union of its members' keys.
+ *
+ * A command joins only if each of its new keys has a free line, or a line whose turn the command has already. The round thus
+ * never waits for a line, and cannot deadlock. */
+#include "gate/redis/atomic/round.h"
+#include "kv_txn.h"
+
+/* A round takes no further commands after it has reached one of these. The commit of several keys costs more, so it is worth
+ * a longer delay of the first member. */
+#define MEMBERS_MAX         1024u
+#define REPLY_MAX_BYTES     (1u << 20)
+#define GATHER_MAX_MS       20u
+#define UNION_GATHER_MAX_MS 100u
+
+/* Beyond these, only the first member adds keys. Declared keys leave room for those that the joiners will compute. */
+#define UNION_KEYS_MAX    1024u
+#define DECLARED_KEYS_MAX 256u
+#define UNION_MAX_BYTES   (KV_TXN_MAX_BYTES / 2)
+
+#define SMALL_ROUNDS_MS 60000u
+
+void round_note_old_member(struct round *round)
+{
+    round->redis->small_rounds_until_ms = uv_now(round->redis->gate->loop) + SMALL_ROUNDS_MS;
+}
+
+static bool stays_small(const struct round *round)
+{
+    return uv_now(round->redis->gate->loop) < round->redis->small_rounds_until_ms;
+}
+
+bool round_is_full(const struct round *round)
+{
+    bool contended = round->conflicts > 0 && round->source != ROUND_PRELOCKED;
+    uint32_t most_ms = round->step.count == 1 || contended ? GATHER_MAX_MS : UNION_GATHER_MAX_MS;
+    return round->reply_bytes >= REPLY_MAX_BYTES ||
+           uv_now(round->redis->gate->loop) - round->begun_ms >= most_ms;
+}
+
+/* Only the first member's keys are ever prelocked, so a hot key of another member could starve the round. */
+bool round_may_grow(const struct round *round, uint32_t conflicts_max)
+{
+    if (round->source == ROUND_PRELOCKED ? round->first->place.prelocks > 1
+                                         : round->conflicts >= conflicts_max)
+        return false;
+    return round->step.count < UNION_KEYS_MAX && round->step.size.value_bytes < UNION_MAX_BYTES;
+}
+
+/* A read of several keys always succeeds by itself. With another command's write it becomes a commit, which needs all those
+ * keys to stay unchanged, and which a hot key would starve. */
+static bool retries_read_alone(const struct round *round)
+{
+    return round->conflicts > 0 && round->member_count == 1 && round->step.count > 1 &&
+           round->step.size.writes == 0;
+}
+
+/* A round that changes nothing takes effect at its read. A command that arrived during the read could then miss a write that had
+ * completed before it began. In every other round, a later request confirms the values. */
+static bool is_in_time(const struct round *round, const struct command *c)
+{
+    return c->place.ticket < round->ticket_limit || round->source == ROUND_CACHED ||
+           round->step.size.writes > 0;
+}
+
+/* A round on one key may know only the TTL of that key, whereas RENAME and COPY keep the exact expiry time. */
+static bool lacks_expiry_time(const struct round *round)
+{
+    const struct cell *cell = &round->step.cells[0]->cell;
+    return cell->stored_expiry.ttl_ms && !cell->stored_until_ms;
+}
+
+static bool may_add_keys(const struct round *round)
+{
+    return round_may_grow(round, STEP_CONFLICTS_SEVERAL_KEYS) && !round->lock_free &&
+           !round->redis->gate->upgrading && !lacks_expiry_time(round);
+}
+
+static bool can_join(const struct round *round, const struct command *c)
+{
+    const struct key_set *keys = &c->place.keys;
+    uint32_t added = 0;
+    if (!c->place.combines || round->member_count == MEMBERS_MAX || !is_in_time(round, c))
+        return false;
+    for (uint32_t i = 0; i < keys->count; i++) {
+        if (step_find(&round->step, keys->at[i].key))
+            continue;
+        if (!may_add_keys(round) || round->step.count + ++added > DECLARED_KEYS_MAX ||
+            (i >= c->place.turns && line_state_of(round->redis, keys->at[i].hash) != LINE_FREE))
+            return false;
+    }
+    return added < keys->count;
+}
+
+static bool add_keys(struct round *round, const struct command *c)
+{
+    const struct key_set *keys = &c->place.keys;
+    for (uint32_t i = 0; i < keys->count; i++)
+        if (!step_find(&round->step, keys->at[i].key) && !round_add_key(round, keys->at[i].key))
+            return false;
+    return true;
+}
+
+static void take_lines(struct round *round, const struct command *c)
+{
+    const struct key_set *keys = &c->place.keys;
+    for (uint32_t i = 0; i < keys->count; i++) {
+        struct round_key *key = round_key_of(step_find(&round->step, keys->at[i].key));
+        if (key->line)
+            continue;
+        key->borrows_line = i < c->place.turns;
+        key->line = key->borrows_line ? line_of_key(c, i) : line_take_if_free(round->redis, keys->at[i]);
+    }
+}
+
+static bool join(struct round *round, struct command *c)
+{
+    if (!c || !can_join(round, c) || !add_keys(round, c))
+        return false;
+    take_lines(round, c);
+    list_remove(&c->place.link);
+    list_push_back(&round->joiners, &c->place.link);
+    c->place.round = round;
+    round->member_count++;
+    return true;
+}
+
+static bool is_about_to_block(const struct command *c)
+{
+    return command_has(c, CMD_BLOCKING) && wait_found_nothing(c);
+}
+
+/* The lines come first, so that one long pipeline cannot keep other clients out. */
+void round_gather(struct round *round)
+{
+    if (!round->first->place.combines || retries_read_alone(round))
+        return;
+    for (uint32_t i = 0; i < round->step.count; i++) {
+        const struct line *line = round_key_at(round, i)->line;
+        while (line && join(round, line_front(line)))
+            continue;
+    }
+    list_each (it, &round->members) {
+        const struct command *member = round_member_of(it);
+        if (!pipeline_continues_after(member) || is_about_to_block(member))
+            continue;
+        while (join(round, pipeline_next_follower(member->conn)))
+            continue;
+    }
+}
+
+bool round_must_postpone(const struct round *round, const struct command *c)
+{
+    const struct step *step = &round->step;
+    if (c == round->first)
+        return false;
+    if (step->count > step->visible_count &&
+        (step->over_limit || (stays_small(round) && step->size.writes > KV_TXN_KEYS_MAX)))
+        return true;
+    return c->place.kind == TURN_FOLLOW && (is_about_to_block(c) || waits_are_overtaken(step, c));
+}
+
+void round_put_back(struct list *commands)
+{
+    while (!list_empty(commands)) {
+        struct command *c = round_member_of(commands->prev);
+        list_remove(&c->place.link);
+        c->place.round = NULL;
+        if (c->place.kind == TURN_FOLLOW)
+            list_push_front(&c->conn->followers, &c->place.link);
+        else
+            line_put_back(c);
+    }
+}

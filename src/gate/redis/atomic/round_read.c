@@ -1,0 +1,373 @@
+/* Fills a round's cells: from the values that the gateway knows, with a read of each key, with a snapshot, or with a prelock.
+ *
+ * A round retries without a pause. A conflict on one key returns the current value, so that retry needs no read. A round that
+ * keeps losing conflicts prelocks its keys. Older nodes cannot claim a prelock, so the gateway takes none during an upgrade. */
+#include <stdio.h>
+
+#include "base/hash.h"
+#include "gate/redis/commands/crdt.h"
+#include "gate/redis/atomic/round.h"
+#include "kv_txn.h"
+
+#define REQUEUES_PER_PRELOCK 4u
+
+#define STOPPING "the gateway is stopping; nothing was done"
+
+bool round_begin_requests(struct round *round)
+{
+    round->ticket_limit = round->redis->next_ticket;
+    if (round->redis->gate->kv)
+        return true;
+    round_fail(round, KV_E_CLOSED, false, STOPPING);
+    return false;
+}
+
+struct kv_request round_request(const struct round *round, bool until)
+{
+    struct kv_request request = command_request(round->first);
+    request.flags = (request.flags & ~(uint32_t)KV_UNTIL) | (until ? KV_UNTIL : 0);
+    return request;
+}
+
+/* ---- cells ---- */
+
+/* Returns false if memory has run out. */
+static bool fill_cell(struct round *round, struct round_key *key, const struct kv_result *r, bool until,
+                      uint64_t now_ms)
+{
+    struct step *step = &round->step;
+    struct step_cell *cell = &key->state;
+    uint64_t ttl_ms = r->ttl_ms;
+    if (until && ttl_ms)
+        ttl_ms = ttl_ms > now_ms ? ttl_ms - now_ms : 1;
+    key->stable_ms = key_expiry_next(bytes_of(r->value, r->value_len), ttl_ms, now_ms);
+    cell->stamp = r->stamp.hlc && r->status != KV_E_NOT_FOUND ? r->stamp : (struct kv_stamp){0};
+    cell->absent_stamp = r->status == KV_E_NOT_FOUND ? r->stamp : (struct kv_stamp){0};
+    cell->dependency = DEPENDS_UNUSED;
+    cell->mergeable = crdt_is_mergeable(r);
+    if (!charge_set(&step->charge, round->first->conn, step_bytes(step) + r->value_len) ||
+        cell_init(&cell->cell, cell->cell.key, r, until, now_ms) != KV_OK)
+        return false;
+    step_count(cell);
+    return true;
+}
+
+/* The TTL of a read is a time on the cluster's clock. */
+static bool fill_from_read(struct round *round, struct round_key *key, struct kv_result read)
+{
+    uint64_t until_ms = read.ttl_ms, now_ms = gate_now_ms(round->redis->gate);
+    read.ttl_ms = until_ms > now_ms ? until_ms - now_ms : until_ms != 0;
+    bool filled = fill_cell(round, key, &read, false, now_ms);
+    struct cell *cell = &key->state.cell;
+    cell->stored_until_ms = cell->stored_expiry.row_is_short ? cell->stored_expiry.at_ms : until_ms;
+    return filled;
+}
+
+static void begin_if_filled(struct round *round, bool filled)
+{
+    if (filled)
+        round_begin_attempt(round);
+    else
+        round_fail(round, KV_E_OVERLOADED, false, ROUND_NO_MEMORY);
+}
+
+/* ---- a read of each key ---- */
+
+/* A command that can work key by key needs its reads, which show early that it has to fall back. */
+bool round_caches(const struct round *round)
+{
+    return round->first->place.combines && !atomicity_can_split(round->first) &&
+           !round->redis->gate->upgrading;
+}
+
+/* Fails the round, and the commands that were already waiting for these keys when the read was sent. Those commands would
+ * otherwise repeat the read one after another, and each would hold its other keys' turns for a whole timeout. */
+static void fail_read(struct round *round, const struct key_set *keys, int status, const char *message)
+{
+    bool unavailable = status == KV_E_UNAVAILABLE || status == KV_E_BUSY || status == KV_E_TIMEOUT;
+    struct list dependents, *link;
+    list_init(&dependents);
+    for (uint32_t i = 0; unavailable && i < round->first_count; i++)
+        if (round->first_keys[i].line)
+            line_take_dependents(round->first_keys[i].line, keys, round->ticket_limit, &dependents);
+    while ((link = list_pop_front(&dependents))) {
+        struct command *c = container_of(link, struct command, place.link);
+        if (!atomicity_fall_back(c, status))
+            command_fail_status(c, status, false, message);
+    }
+    round_fail(round, status, false, message);
+}
+
+static void note_failure(struct round_reads *reads, struct bytes key, int status, const char *message)
+{
+    if (reads->status != KV_OK)
+        return;
+    reads->failed = (struct hashed_key){key, hash64(key)};
+    reads->status = status;
+    (void)snprintf(reads->message, sizeof reads->message, "%s", message);
+}
+
+static void continue_reads(struct round *round);
+
+static void on_read(const struct kv_result *r, void *arg)
+{
+    struct round_key *key = arg;
+    struct round *round = container_of(key->state.step, struct round, step);
+    struct bytes name = key->state.cell.key;
+    round->acked = r->status == KV_OK ? r->acked : 0;
+    if (r->status != KV_OK && r->status != KV_E_NOT_FOUND)
+        note_failure(&round->reads, name, r->status, r->message);
+    else if (round->reads.status == KV_OK && !fill_from_read(round, key, *r))
+        note_failure(&round->reads, name, KV_E_OVERLOADED, ROUND_NO_MEMORY);
+    else if (round->step.count > 1 && round_caches(round) && !crdt_is_mergeable(r))
+        known_read(round->redis, name, r);
+    round->reads.pending--;
+    continue_reads(round);
+}
+
+static void read_key(struct round *round, struct round_key *key)
+{
+    static const struct kv_update read = {.what = KV_READ};
+    struct bytes name = key->state.cell.key;
+    struct kv *kv = round->redis->gate->kv;
+    struct kv_result known;
+    if (!kv) {
+        note_failure(&round->reads, name, KV_E_CLOSED, STOPPING);
+    } else if (round->uses_cache && round->step.count > 1 &&
+               known_value(round->redis, name, &known) == KNOWN_EXACTLY &&
+               !known_is_contested(round->redis, name)) {
+        round->source = ROUND_CACHED;
+        if (!fill_from_read(round, key, known))
+            note_failure(&round->reads, name, KV_E_OVERLOADED, ROUND_NO_MEMORY);
+    } else {
+        struct kv_request request = round_request(round, true);
+        request.flags |= KV_ABSENT_VERSION;
+        int rc = kv_update(kv, name.data, name.len, &read, &request, on_read, key);
+        if (rc == KV_OK)
+            round->reads.pending++;
+        else
+            note_failure(&round->reads, name, rc, kv_reason());
+    }
+}
+
+/* Whether the snapshot or the prelock brings the value of one of the first member's keys. */
+static bool is_read_together(const struct round *round, uint32_t i)
+{
+    return i < round->first_count && (round->source == ROUND_SNAPSHOT ||
+                                      (round->source == ROUND_PRELOCKED && round->first_keys[i].wants_lock));
+}
+
+static void continue_reads(struct round *round)
+{
+    struct round_reads *reads = &round->reads;
+    for (; reads->next < round->step.count && reads->status == KV_OK && reads->pending < STEP_READS_MAX;
+         reads->next++)
+        if (!is_read_together(round, reads->next))
+            read_key(round, round_key_at(round, reads->next));
+    if (reads->pending == 0)
+        reads->then(round);
+}
+
+void round_read_keys(struct round *round, uint32_t begin, void (*then)(struct round *round))
+{
+    round->reads.next = begin;
+    round->reads.status = KV_OK;
+    round->reads.then = then;
+    continue_reads(round);
+}
+
+static void read_together(struct round *round);
+
+static void on_first_keys_read(struct round *round)
+{
+    struct round_reads *reads = &round->reads;
+    if (reads->status != KV_OK)
+        fail_read(round, &(struct key_set){.at = &reads->failed, .count = 1}, reads->status, reads->message);
+    else if (round->source == ROUND_SNAPSHOT || round->source == ROUND_PRELOCKED)
+        read_together(round);
+    else
+        round_begin_attempt(round);
+}
+
+static void read_first_keys(struct round *round, enum round_source source)
+{
+    round->source = source;
+    if (round_begin_requests(round))
+        round_read_keys(round, 0, on_first_keys_read);
+}
+
+/* These reads are cheaper than a snapshot, and a commit validates them anyway. */
+void round_read_each_key(struct round *round)
+{
+    round_reset(round);
+    read_first_keys(round, ROUND_READ);
+}
+
+/* ---- snapshots and prelocks ---- */
+
+void round_read_snapshot(struct round *round)
+{
+    round_reset(round);
+    read_first_keys(round, ROUND_SNAPSHOT);
+}
+
+/* Locks are refused for mergeable keys and by old members, but the round may get by with a compare-and-set. */
+bool round_retry_without_locks(struct round *round, int status)
+{
+    if (round->lock_free || (status != KV_E_UNSUPPORTED && status != KV_E_WRONG_TYPE))
+        return false;
+    round->lock_free = true;
+    round_read_each_key(round);
+    return true;
+}
+
+static void on_read_together(const struct kv_txn_result *r, void *arg)
+{
+    struct round *round = arg;
+    bool filled = true;
+    if (round->source == ROUND_PRELOCKED && round_retry_without_locks(round, r->status))
+        return;
+    if (r->status != KV_OK) {
+        /* KV_E_TOO_LARGE would make the commands run one by one, which is meant only for large writes. */
+        int status = r->status == KV_E_TOO_LARGE ? KV_E_OVERLOADED : r->status;
+        fail_read(round, &round->first->place.keys, status, r->message);
+        return;
+    }
+    for (uint32_t i = 0; filled && i < r->read_count; i++) {
+        const struct kv_txn_entry *entry = &r->reads[i];
+        struct round_key *key =
+            round_key_of(step_find(&round->step, bytes_of(entry->key.data, entry->key.len)));
+        if (round->source == ROUND_PRELOCKED)
+            key->prelock = r->versions[round->prelock_count++];
+        filled = fill_from_read(round, key,
+                                (struct kv_result){.status = entry->found ? KV_OK : KV_E_NOT_FOUND,
+                                                   .value = entry->value,
+                                                   .value_len = entry->value_len,
+                                                   .stamp = entry->stamp,
+                                                   .ttl_ms = entry->expires_ms});
+    }
+    begin_if_filled(round, filled);
+}
+
+static void read_together(struct round *round)
+{
+    bool prelocks = round->source == ROUND_PRELOCKED;
+    struct kv_key *keys = arena_alloc(&round->arena, round->first_count * sizeof *keys);
+    struct kv_txn txn = {.reads = keys};
+    struct kv_request request = {.flags = KV_PATIENT | (prelocks ? KV_TXN_PRELOCK : 0)};
+    if (!keys) {
+        round_fail(round, KV_E_OVERLOADED, false, ROUND_NO_MEMORY);
+        return;
+    }
+    if (!round_begin_requests(round))
+        return;
+    for (uint32_t i = 0; i < round->first_count; i++) {
+        const struct round_key *key = &round->first_keys[i];
+        if (!is_read_together(round, i))
+            continue;
+        keys[txn.read_count++] = (struct kv_key){key->state.cell.key.data, key->state.cell.key.len};
+        if (prelocks && key->line)
+            line_mark_prelocked(key->line);
+    }
+    int rc = kv_txn(round->redis->gate->kv, &txn, &request, on_read_together, round);
+    if (rc != KV_OK)
+        round_fail(round, rc, false, kv_reason());
+}
+
+/* A small command locks all its keys. A large one locks the written and the contended keys, as far as they fit. */
+static void prelock(struct round *round)
+{
+    size_t count = 0, name_bytes = 0;
+    round_reset(round);
+    for (struct round_key *key = round->first_keys; key < round->first_keys + round->first_count; key++) {
+        struct bytes name = key->state.cell.key;
+        bool wanted = round->first_count <= KV_TXN_KEYS_MAX || key->wants_lock ||
+                      known_is_contested(round->redis, name);
+        key->wants_lock = wanted && kv_txn_writes_fit(count + 1, name_bytes + name.len);
+        count += key->wants_lock;
+        name_bytes += key->wants_lock ? name.len : 0;
+    }
+    round->first->place.prelocks++;
+    read_first_keys(round, count ? ROUND_PRELOCKED : ROUND_READ);
+}
+
+/* ---- the choice ---- */
+
+static bool can_prelock(const struct round *round)
+{
+    return !round->lock_free && !round->redis->gate->upgrading;
+}
+
+/* A command that keeps fetching new keys may find one locked by a transaction that waits for its prelock. Both then wait until the
+ * nodes remove a lock, so this is the last resort against starvation. */
+static bool should_begin_prelocked(const struct round *round)
+{
+    return can_prelock(round) && round->conflicts >= STEP_CONFLICTS_ONE_KEY &&
+           round->conflicts % REQUEUES_PER_PRELOCK == 0;
+}
+
+/* A round that is too slow to keep a prelock only delays others with it, so it prelocks ever more rarely. */
+static bool should_prelock(const struct round *round)
+{
+    uint32_t least = round->first_count == 1 ? STEP_CONFLICTS_ONE_KEY : STEP_CONFLICTS_SEVERAL_KEYS;
+    return can_prelock(round) && round->conflicts >= least && __builtin_popcount(round->conflicts) == 1;
+}
+
+void round_retry(struct round *round, const struct kv_result *current)
+{
+    if (!round_may_retry(round))
+        return;
+    if (should_prelock(round)) {
+        prelock(round);
+    } else if (current && round->step.count == 1) {
+        round_reset(round);
+        round->source = ROUND_READ;
+        begin_if_filled(round, fill_cell(round, round->first_keys, current, round->until,
+                                         gate_now_ms(round->redis->gate)));
+    } else {
+        round_read_each_key(round);
+    }
+}
+
+/* A failed transaction costs much more than the reads, and a client that writes one of the keys probably writes others too. */
+static bool should_use_cache(const struct round *round)
+{
+    for (uint32_t i = 0; i < round->first_count; i++)
+        if (known_is_contested(round->redis, round->first_keys[i].state.cell.key))
+            return false;
+    return round->conflicts == 0 && round_caches(round);
+}
+
+/* A failed compare-and-set costs no more than a read, so a round on one key tries any value that the gateway knows. */
+static bool begin_with_known_value(struct round *round)
+{
+    struct round_key *key = round->first_keys;
+    struct kv_result value;
+    enum known known = known_value(round->redis, key->state.cell.key, &value);
+    if (known == KNOWN_NOTHING)
+        return false;
+    round->source = ROUND_CACHED;
+    bool filled = fill_from_read(round, key, value);
+    if (known != KNOWN_EXACTLY)
+        key->state.cell.stored_until_ms = 0;
+    begin_if_filled(round, filled);
+    return true;
+}
+
+void round_load(struct round *round)
+{
+    struct command *first = round->first;
+    bool several = round->first_count > 1;
+    round->uses_cache = should_use_cache(round);
+    if (!round->first_keys[0].state.cell.key.data) {
+        round->source = ROUND_SNAPSHOT;
+        begin_if_filled(
+            round, fill_from_read(round, round->first_keys, (struct kv_result){.status = KV_E_NOT_FOUND}));
+    } else if (should_begin_prelocked(round)) {
+        prelock(round);
+    } else if (several && command_only_reads(first)) {
+        round_read_snapshot(round);
+    } else if (several || !first->place.combines || !begin_with_known_value(round)) {
+        read_first_keys(round, ROUND_READ);
+    }
+}
