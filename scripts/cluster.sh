@@ -380,7 +380,7 @@ start_nodes() {
     sleep 0.05
     wait_for_cluster "the nodes to start" serving "${started[@]}"
     update_rules "${started[@]}"
-    [ -e "$DIR/founded" ] || [ -n "$CUT" ] || [ "$(running | wc -l)" -lt "$(node_count)" ] || found
+    [ -e "$DIR/founded" ] || [ -n "$CUT" ] || [ "$(running)" != "$(nodes)" ] || found
     for i in "${started[@]}"; do
         if has_departed "$i"; then REFUSED+=("$i"); else members+=("$i"); fi
     done
@@ -506,7 +506,7 @@ interrupted() {
     partition | heal) remains="some links may be cut; repeat the command, or run: $(line heal)" ;;
     kill | stop | start | pause | resume | down | secure) remains="$COMMAND may have reached only some nodes; repeat the command to finish it" ;;
     esac
-    printf '\n%s: interrupted; %s\n' "$NAME" "$remains" >&2
+    printf '\n%s: interrupted; %s\n' "$NAME" "$remains" >&"$ERRORS"
     exit 130
 }
 
@@ -526,6 +526,7 @@ TYPED="$*"
 [ -z "${KV_BASE_PORT:-}" ] || { set_option --base-port "$KV_BASE_PORT" && unset 'GIVEN[base-port]'; }
 [ -z "${KV_TIMEOUT:-}" ] || set_option --timeout "$KV_TIMEOUT"
 parse "$@"
+exec {ERRORS}>&2 # Ctrl-C may arrive while a function has redirected the standard error.
 trap interrupted INT
 [ -z "$DEAD" ] || [ "$COMMAND" = remove ] || wrong "--dead applies only to remove"
 [ -z "$FORCE" ] || [[ $COMMAND = remove || $COMMAND = centre ]] || wrong "--force applies only to remove and centre"

@@ -23,7 +23,7 @@ order_faults() {
 takes_orders() { awake "$1" && { [ "$TOPOLOGY" != central ] || awake "$HUB"; }; }
 
 # compare_rules I: sets MISSING to the members that node I hears in spite of CUT, and SURPLUS to the members that it drops without
-# such a reason. Cuts between data centres are in the link files, and need no rules.
+# such a reason. Cuts between data centres are in the link files, and need no rules, although the nodes list them as such.
 compare_rules() {
     local answer name
     MISSING=() SURPLUS=()
@@ -31,8 +31,8 @@ compare_rules() {
         { view_of "$1" && ! witness_is_member; return; } # Rules apply only between members.
     while IFS=$'\t' read -r name _; do
         [[ $name =~ ^n[0-9]+$ ]] || continue
-        if [ -z "$CUT_SITES" ] && apart "$1" "${name#n}"; then
-            [[ $answer$'\n' == *"drop 100 % of messages from $name"$'\n'* ]] || MISSING+=("$name")
+        if apart "$1" "${name#n}"; then
+            [[ -n $CUT_SITES || $answer$'\n' == *"drop 100 % of messages from $name"$'\n'* ]] || MISSING+=("$name")
         else
             [[ $answer$'\n' != *"drop 100 % of messages from $name"$'\n'* ]] || SURPLUS+=("$name")
         fi

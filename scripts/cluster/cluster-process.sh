@@ -35,7 +35,7 @@ spawn() {
     local file=$1 log=$2 PID pending=''
     shift 2
     trap 'pending=yes' INT
-    setsid nohup "$@" >>"$log" 2>&1 </dev/null 8>&- 9>&- &
+    setsid nohup "$@" >>"$log" 2>&1 </dev/null 8>&- 9>&- {ERRORS}>&- &
     PID=$!
     ! find_state || echo "$BORN" >"$file.born"
     echo "$PID" >"$file"

@@ -260,7 +260,8 @@ must_fit() {
     # kvcli may have changed the factor since the cluster was founded.
     local REPLICAS=$REPLICAS
     [ -n "$SITES" ] || [ "${copies:-$REPLICAS}" = "$REPLICAS" ] || ! best_view || REPLICAS=$(factor_of default)
-    [ "$((10#${nodes:-$(node_count)}))/${copies:-$REPLICAS}" = "$(node_count)/$REPLICAS" ] ||
+    nodes=${nodes:-$(node_count)}
+    [ "$((10#$nodes))/${copies:-$REPLICAS}" = "$(node_count)/$REPLICAS" ] ||
         die "$DIR holds a cluster of $(node_count) nodes, $REPLICAS replicas; '$(line clean)' deletes it"
 }
 
@@ -275,13 +276,14 @@ choose_other_base() {
 # A node that has lost its data rejoins by a ring change, which needs a majority of the members. If that majority is in doubt,
 # the other nodes start first, because only their ring tells who is still a member.
 check_lost_data() {
-    local i empty=() intact=() lost=()
+    local i count empty=() intact=() lost=()
     [ -e "$DIR/founded" ] || return 0
     for i in $(nodes); do
         if blank "$i"; then empty+=("$i"); elif ! find_pid "$i"; then intact+=("$i"); fi
     done
-    [ $((2 * ${#empty[@]})) -ge "$(node_count)" ] || return 0
-    [ ${#empty[@]} -lt "$(node_count)" ] || die "the data of every node is missing; '$(line clean)' deletes the cluster"
+    count=$(node_count)
+    [ $((2 * ${#empty[@]})) -ge "$count" ] || return 0
+    [ ${#empty[@]} -lt "$count" ] || die "the data of every node is missing; '$(line clean)' deletes the cluster"
     start_nodes "${intact[@]}"
     ASK_MS=$REQUEST_MS best_view || return 0
     for i in "${empty[@]}"; do [ -z "${IN_RING[i]:-}" ] || lost+=("$i"); done
@@ -386,7 +388,7 @@ EOT
     [ "$TOPOLOGY" != central ] || victim=${all[1]:-} # n1 is the hub, without which nothing is answered
     if [ -n "$SITES" ]; then
         suggest_partition
-    elif [ "$(node_count)" -ge 3 ] && [ "$REPLICAS" -ge 2 ]; then
+    elif [ ${#all[@]} -ge 3 ] && [ "$REPLICAS" -ge 2 ]; then
         say "  $(line kill "$victim") && kvcli get greeting"
     fi
     [ ! -x "$BIN/kvgate" ] || [ "$SECURE" = yes ] || say "In a browser: http://localhost:$(http_port 0)/"

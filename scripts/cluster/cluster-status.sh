@@ -23,17 +23,16 @@ state_of() {
 }
 
 print_table() {
-    local i pid keys about=''
+    local i pid keys
     printf '%-6s %-8s %-18s %-10s %10s %10s%s\n' node pid address state partitions keys "${SITES:+  data centre}"
     for i in $(nodes); do
         pid=- keys=''
         ! find_pid "$i" || pid=$PID
         ! awake "$i" || keys=$(keys_of "$i") || keys=''
-        [[ $keys != "~"* ]] || about=yes
+        [[ $keys != "~"* ]] || ESTIMATED=yes
         printf '%-6s %-8s %-18s %-10s %10s %10s%s\n' "n$i" "$pid" "$(addr "$i")" "$(state_of "$i")" \
             "${PARTITIONS[i]:--}" "${keys:--}" "${SITES:+  $(site_of "$i")}"
     done
-    [ -z "$about" ] || ESTIMATED=yes
 }
 
 # ring_progress I: the unfinished ring changes, as node I sees them.
@@ -69,12 +68,25 @@ print_next_steps() {
     [ -z "$CUT$DROPS" ] || say "next: To repair the network, run: $(line heal)"
     [ ${#stopped[@]} = 0 ] || say "next: To start $(names "${stopped[@]}"), run: $(line start "${stopped[@]}")"
     [ -z "$ADVICE" ] || [ -n "$CUT$DROPS${frozen[*]}" ] || say "next: $ADVICE"
+    [ -n "$WITNESS$CUT${frozen[*]}${stopped[*]}" ] ||
+        say "next: No member answers; '$(line logs "$i")' may show why. If all data is lost, '$(line clean)' deletes the cluster"
+}
+
+# The cluster reports such a node as down, although its process runs.
+print_empty_nodes() {
+    local i
+    for i in "${!IN_RING[@]}"; do
+        [ "${ROLE[i]}" != waiting ] || say "n$i runs without its data, and counts as down until the cluster admits it again"
+    done
 }
 
 # The lines below the table. The caller has chosen the witness.
 print_condition() {
     local ADVICE='' DROPS='' healthy=''
+    # A hub that has lost its data is no member, but knows how to recover.
+    [ "$TOPOLOGY" = ring ] || ! awake "$HUB" || WITNESS=$HUB
     [ -z "$WITNESS" ] || ! print_health || healthy=yes
+    print_empty_nodes
     [ -z "${ESTIMATED:-}" ] || say "~ marks a key count that is a few seconds old"
     [ -z "$WITNESS" ] || [ -z "$QUEUE" ] || ring_progress "$WITNESS"
     [ -z "$SECURE" ] || ! accepts_plain_text ||

@@ -50,6 +50,7 @@ crosses_the_link "a client in eu is delayed by a node in us" 390 --datacenter eu
 must cluster latency 20
 
 must cluster partition eu/us
+exits "status reports the cut, and no other fault" 0 'partitioned: eu . us; [a-z0-9 ]*.next: [^:]*: .* heal' cluster status
 exits "a client does not reach the other data centre" 7 no_node kvcli --datacenter us -n "$(addr_of 1)" --timeout 300 status
 check "each side accepts local writes" in_eu --local-quorum put key eu
 check "also through its gateway" curl -fsS -X PUT -d us "http://localhost:$(http_port 4)/kv/key"
