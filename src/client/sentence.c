@@ -178,7 +178,7 @@ const char *client_sentence(struct client *c, struct client_request *r, int stat
                                   r->counted)
                    : arena_printf(&r->arena, "no answer in time: %s", r->counted);
     if (status == KV_E_OVERLOADED && r->counted)
-        return arena_printf(&r->arena, "the disk of %s is full; deletes still work and free space",
+        return arena_printf(&r->arena, "no disk space is left on %s; deletes still work and free space",
                             r->counted);
     bool connection = status == KV_E_NO_NODE || status == KV_E_WRONG_CLUSTER || status == KV_E_VERSION;
     const char *why = connection ? reasons(c, r, status) : "";

@@ -79,8 +79,9 @@ struct event {
             struct message *message;
             uint32_t bytes; /* payload size as received: bounds what may be answered to a stranger */
         } datagram;
-        uint32_t peer; /* EV_PEER_* */
-        uint64_t conn; /* EV_CONN_CLOSED */
+        bool disk_full; /* EV_TICK */
+        uint32_t peer;  /* EV_PEER_* */
+        uint64_t conn;  /* EV_CONN_CLOSED */
         struct {
             uint64_t op;
             int status;        /* KV_OK, KV_E_FULL; anything else ended the process before this event */

@@ -298,7 +298,11 @@ static void dispatch(struct node *n, const struct event *in)
 {
     switch (in->type) {
     case EV_START: start(n); break;
-    case EV_TICK: parts_tick(n); break;
+    case EV_TICK:
+        if (in->disk_full && n->self) /* A node that gets no writes has no other way to notice. */
+            replica_note_disk(n, KV_E_FULL);
+        parts_tick(n);
+        break;
     case EV_MESSAGE:
         if (in->message.from.conn)
             message_inbound(n, in->message.from, in->message.message);

@@ -178,8 +178,9 @@ void shell_refuse_frame(struct shell *s, struct conn *c, int rc)
 
 static void on_tick(void *context)
 {
-    struct event e = {.type = EV_TICK};
-    shell_step(context, &e);
+    struct shell *s = context;
+    struct event e = {.type = EV_TICK, .disk_full = storage_full(s->storage)};
+    shell_step(s, &e);
 }
 
 static void on_again(uv_idle_t *idle)

@@ -60,7 +60,7 @@ half_again() { # what could not be put yet is tried again
 }
 
 full_and_empty() { # NAME DISK...
-    local i deleted=0 written=0 name=$1 number=1 unknown=0 full='overloaded: the disk of n[123].* is full'
+    local i deleted=0 written=0 name=$1 number=1 unknown=0 full='overloaded: no disk space is left on n[123]'
     shift
     local disks=("$@")
     must kvcli put number 1

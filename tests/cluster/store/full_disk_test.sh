@@ -36,6 +36,13 @@ gets_go_on() {
 }
 same_process() { equals "and nobody was restarted" "$pids" "$(cat "$DIR"/n?/pid | tr '\n' ' ')"; }
 
+# ---- filled while the node gets no writes ----
+
+head -c $((128 << 20)) /dev/zero >"$DIR/n2/data/foreign" 2>/dev/null
+soon_exits "a quiet node notices that another program has filled its disk" 5 'n2 has a full disk' kvcli health
+rm "$DIR/n2/data/foreign"
+soon "and that the space is free again" 60 test_not_full
+
 # ---- filled by puts ----
 
 filled=0
@@ -50,7 +57,7 @@ matches "the put that finds the disks full is refused, or its outcome unknown" '
 between "the disks get full, after so many values of 1 MB" 20 "$filled" 200
 # Nodes find out one after the other, by a write that fails, and a disk at its limit may yet have room for one more: then
 # the outcome of that put is unknown.
-soon_exits "a put on full disks is refused with exit 6" 6 "overloaded: the disk of n" kvcli put again "@$TMP/megabyte"
+soon_exits "a put on full disks is refused with exit 6" 6 "overloaded: no disk space is left on n" kvcli put again "@$TMP/megabyte"
 soon_exits "as JSON too" 6 '"status":"overloaded"' kvcli --json put again "@$TMP/megabyte"
 several_know() { kvcli put again "@$TMP/megabyte"; [ "$(full_disks)" -ge 2 ]; }
 soon "several nodes know that their disks are full" 20 several_know

@@ -213,6 +213,12 @@ static int reserve_check(struct store *s, uint64_t bytes, bool deletes)
     return s->scarce && (!deletes || free_bytes < SPACE_DELETES_BYTES + bytes) ? KV_E_FULL : KV_OK;
 }
 
+bool store_has_room(struct store *s)
+{
+    s->unwatched_bytes = SPACE_LOOK_BYTES;
+    return reserve_check(s, 0, false) == KV_OK;
+}
+
 int store_recover(struct store *s)
 {
     if (s->refused || reclaim_step(s)) {
@@ -225,8 +231,7 @@ int store_recover(struct store *s)
         if (status != KV_OK)
             return status;
     }
-    s->unwatched_bytes = SPACE_LOOK_BYTES;
-    return reserve_check(s, 0, false);
+    return store_has_room(s) ? KV_OK : KV_E_FULL;
 }
 
 bool store_scarce(const struct store *s)

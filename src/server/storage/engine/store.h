@@ -241,6 +241,9 @@ uint64_t store_sequence(struct store *s);
  * free. */
 bool store_scarce(const struct store *s);
 
+/* Whether a put would find room now. Writes check that only now and then. Call it from the thread that writes. */
+bool store_has_room(struct store *s);
+
 /* Whether store_open met a damaged journal table. Any rows that were lost with it show as a gap (store_gaps). */
 bool store_journal_was_damaged(const struct store *s);
 

@@ -21,17 +21,13 @@ static void wait_until(struct storage *s, uint64_t until_us)
 /* Until there is something to write, or it is time to sync or to look for space. */
 static void wait_for_work(struct storage *s)
 {
-    uint64_t until_us = UINT64_MAX, unsynced_us = s->unsynced_since_us;
-    if (s->full)
-        until_us = mono_us() + STORAGE_RECOVER_US;
+    uint64_t until_us = mono_us() + (s->full ? STORAGE_RECOVER_US : STORAGE_SPACE_US);
+    uint64_t unsynced_us = s->unsynced_since_us;
     if (store_damaged(s->store) && s->mend_us < until_us)
         until_us = s->mend_us;
     if (unsynced_us && unsynced_us + STORAGE_INTERVAL_US < until_us)
         until_us = unsynced_us + STORAGE_INTERVAL_US;
-    if (until_us == UINT64_MAX)
-        pthread_cond_wait(&s->work, &s->lock);
-    else
-        wait_until(s, until_us);
+    wait_until(s, until_us);
 }
 
 /* A slow disk, until the fault is taken back. */
@@ -253,7 +249,7 @@ static void start_writing(struct storage *s)
     s->published = s->writes;
     s->inline_busy = false;
     if (s->full || (s->unsynced_since_us && !was_timed))
-        pthread_cond_signal(&s->work); /* so that it waits with a time-out from now on */
+        pthread_cond_signal(&s->work); /* so that it waits with a shorter time-out from now on */
     pthread_mutex_unlock(&s->lock);
 }
 

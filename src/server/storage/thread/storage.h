@@ -31,6 +31,7 @@ enum sync_mode { SYNC_ALWAYS, SYNC_INTERVAL, SYNC_NONE };
 #define STORAGE_INLINE_LONE      4u /* turns with one write, before that is taken for a lone client's */
 #define STORAGE_WARM_US          UINT64_C(100) /* reads that take less come from memory, not from a disk */
 #define STORAGE_SLOW_US          UINT64_C(1000000) /* a batch of writes that takes longer is logged as slow */
+#define STORAGE_SPACE_US         UINT64_C(2000000) /* Free space is checked this often, even without writes. */
 #define STORAGE_RECOVER_US       UINT64_C(500000)  /* a full disk is tried again this often */
 #define STORAGE_COLD_MAX         16u /* jobs in the pool: its threads are never idle with these */
 #define STORAGE_BACKGROUND_MAX   2u  /* of them such as no client waits for, so that threads are left */

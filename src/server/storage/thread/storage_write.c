@@ -317,6 +317,10 @@ void count_slow(struct storage *s, uint64_t begun_us)
 
 void try_recover(struct storage *s)
 {
+    if (!s->full && mono_us() - s->tried_us >= STORAGE_SPACE_US) { /* Another program may fill the disk. */
+        s->tried_us = mono_us();
+        s->full = !store_has_room(s->store);
+    }
     if (!s->full || mono_us() - s->tried_us < STORAGE_RECOVER_US)
         return;
     int rc = store_recover(s->store);
