@@ -118,6 +118,7 @@ static int make_node(const struct kvd_options *o, const struct boot *boot, const
         .founder_count = may_found(o, boot) ? o->founder_count : 0,
         .join = o->join,
         .join_count = o->join_count,
+        .no_replace = o->no_replace,
         .transfer_rate_bytes = o->transfer_rate_bytes,
         .scheduled = true,
         .repair_round_us = o->repair_round_us,

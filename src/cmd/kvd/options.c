@@ -42,6 +42,7 @@ enum {
     KEY_SLOW_MOTION,
     KEY_ADVERTISE,
     KEY_SNAPSHOTS,
+    KEY_NO_REPLACE,
     KEY_DATACENTER,
 };
 
@@ -76,6 +77,10 @@ static const struct argp_option OPTIONS[] = {
     {"join", 'j', "HOST:PORT,...", 0,
      "Join the cluster that has nodes at these addresses. With an empty data directory, this node replaces a "
      "dead member of the same name",
+     0},
+    {"no-replace", KEY_NO_REPLACE, NULL, 0,
+     "Exit instead of replacing a member of the same name, so that --join cannot mistake an unmounted volume "
+     "for a lost disk",
      0},
     {"cluster", KEY_CLUSTER, "NAME", 0,
      "Name of the cluster; nodes of different clusters refuse each other (default: gureum)", 0},
@@ -310,6 +315,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         break;
     case 'i': parse_founders(state, arg, o); break;
     case 'j': parse_join(state, arg, o); break;
+    case KEY_NO_REPLACE: o->no_replace = true; break;
     case KEY_SNAPSHOTS: copy_name(state, "--from-snapshots", arg, o->snapshots); break;
     case KEY_CLUSTER: copy_name(state, "--cluster", arg, o->cluster); break;
     case KEY_REPLICAS: parse_replicas(state, arg, &o->replication); break;

@@ -335,6 +335,7 @@ void stores_deinit(struct node *n);
 struct join {
     struct addr *addrs; /* --join */
     uint32_t count;
+    bool no_replace;
     uint64_t due_us;      /* when a member is asked, or told, again; UINT64_MAX: never */
     uint32_t next;        /* of those that are asked */
     struct addr hub_addr; /* where the hub is, as one that it is not has said; port 0: none has */

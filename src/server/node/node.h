@@ -98,6 +98,7 @@ struct node_config {
     /* --join: where members are asked to let this node into their ring; one of it looks for them there. */
     const struct addr *join;
     uint32_t join_count;
+    bool no_replace; /* The node does not take the place of a member that has its name. */
     /* What the store remembers. */
     uint64_t store_id;
     uint64_t generation;

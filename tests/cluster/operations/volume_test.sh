@@ -20,10 +20,11 @@ has_id() {
     done
 }
 placement() { kvcli --json ring | grep -o '{[^{]*"n3"[^}]*}' | grep -oE '"(zone|weight)":[^,}]*' | xargs; }
-# n3_on DATA ADDRESS: runs in the foreground, and is expected to exit by itself.
-n3_on() { timeout $((30 * PATIENCE)) kvd --name n3 --data "$1" --listen "$2" --join "$(addr_of 1)" --lab; }
+# n3_on DATA ADDRESS [OPTION...]: runs in the foreground, and is expected to exit by itself.
+n3_on() { timeout $((30 * PATIENCE)) kvd --name n3 --data "$1" --listen "$2" --join "$(addr_of 1)" --lab "${@:3}"; }
 
 must cluster stop 3
+exits "--no-replace keeps the member" 1 'Is the volume mounted.*without --no-replace' n3_on "$TMP/unmounted" "$(addr_of 3)" --no-replace
 mv "$DATA" "$TMP/disk"
 KVD_ARGS='--weight 2' must cluster start 3
 soon "the start on the mount point replaces the member" 60 has_id 4

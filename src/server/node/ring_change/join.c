@@ -12,6 +12,7 @@
 
 int join_init(struct node *n, const struct node_config *config, char error[256])
 {
+    n->join.no_replace = config->no_replace;
     if (config->join_count == 0)
         return KV_OK;
     if (config->join_count > MEMBERS_MAX) {
@@ -62,7 +63,7 @@ static const struct member *displaced_unasked(const struct node *n)
     const struct member *m = ring_value_find_name(v, n->name);
     if (!m || m->store_id == 0 || m->store_id == n->store_id || ring_value_too_late(m))
         return NULL;
-    if (n->join.count && !has_only_replicas(n, m))
+    if (n->join.count && !n->join.no_replace && !has_only_replicas(n, m))
         return NULL;
     for (uint32_t i = 0; i < v->queue_count; i++) {
         const struct ring_change *c = &v->queue[i];
@@ -76,12 +77,14 @@ static const struct member *displaced_unasked(const struct node *n)
 /* The node exits rather than waits, so that a service manager starts it again on the volume once that is mounted. */
 static void refuse_to_displace(struct node *n, const struct member *m)
 {
+    const char *way =
+        n->join.no_replace ? "start with --join and without --no-replace, or " : "start with --join, or ";
     node_exit(
         n, KV_E_NOT_MEMBER,
         arena_printf(&n->out->arena,
                      "%s is a member, but this data directory does not hold its data. Is the volume mounted? "
                      "If the data is lost, %srun 'kvcli node remove %s' first",
-                     n->name, has_only_replicas(n, m) ? "" : "start with --join, or ", n->name));
+                     n->name, has_only_replicas(n, m) ? "" : way, n->name));
 }
 
 /* kvcli changes a zone or a weight in the ring only, so a replacement takes from there what its own settings leave open. */
