@@ -28,9 +28,10 @@ shares_add_up() {
 }
 
 [ -n "${KV_LONG:-}" ] && seeds=5000 || seeds=80
-echo 1..9
+echo 1..10
 case_of "$seeds seeds" prints '^[34][0-9]{2} of [0-9]+ pairs' --seeds "$seeds"
 case_of "the summary names the pairs that never met" prints "^the feature '[a-z_]+' never met: " --seeds 2
+case_of "the summary states the result" prints '^result: all invariants held$' --seeds 2 --ops 10 --faults none
 case_of "the shares of the outcomes add up" shares_add_up
 case_of "without faults, each request is ok or refused as intended" accounts_for_all_requests
 case_of "a seed with data centres reports that it overrides --nodes" prints 'nodes 3 does not apply' --nodes 3 --ops 10

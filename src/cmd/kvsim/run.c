@@ -427,6 +427,33 @@ static void print_ordering_shares(FILE *f, const struct tally *tally)
     fprintf(f, "%.1f %% not recorded after a loss of data\n", 100.0 * (double)exempt / (double)all);
 }
 
+/* A row whose text begins with "..." is a part of the row above, so it is 0 whenever that row is left out. */
+static void print_tally(FILE *f, const struct tally *tally)
+{
+    static const char *const HEADINGS[TALLY_COUNT] = {
+        [TALLY_DELAYED] = "Network faults",
+        [TALLY_DISK_SLOW] = "Disk faults",
+        [TALLY_CLOCK_OFFSET] = "Clock and process faults",
+        [TALLY_HEDGE] = "Requests",
+        [TALLY_SUSPICION] = "Failure detection",
+        [TALLY_RING] = "Ring changes and recovery",
+        [TALLY_PURGED] = "Garbage collection",
+        [TALLY_TXN_COMMIT] = "Workloads",
+    };
+    const char *heading = NULL;
+    for (uint32_t i = 0; i < TALLY_COUNT; i++) {
+        heading = HEADINGS[i] ? HEADINGS[i] : heading;
+        if (!tally->counts[i])
+            continue;
+        if (heading)
+            fprintf(f, "\n%s\n", heading);
+        heading = NULL;
+        fprintf(f, "%12llu %-17s %s\n", (unsigned long long)tally->counts[i], tally_word((enum tally_item)i),
+                tally_text((enum tally_item)i));
+    }
+    fprintf(f, "\n");
+}
+
 static void print_faults(FILE *f, uint64_t classes)
 {
     for (uint32_t c = 0; classes >> c; c++)
@@ -467,9 +494,7 @@ static bool print_sum(const struct options *o, const struct sum *sum, double too
         fprintf(f, "the checkers judged the results of %.1f %% of the requests\n",
                 100.0 * (double)sum->ops_judged / (double)sum->ops);
     print_ordering_shares(f, &sum->tally);
-    for (uint32_t i = 0; i < TALLY_COUNT; i++)
-        fprintf(f, "%12llu %-16s %s\n", (unsigned long long)sum->tally.counts[i],
-                tally_word((enum tally_item)i), tally_text((enum tally_item)i));
+    print_tally(f, &sum->tally);
     for (uint32_t c = 0; c < FAULT_CLASSES; c++) {
         bool wanted = (c < FAULT_FACTOR ? o->classes : sum->classes) >> c & 1u && !o->scenario &&
                       !o->all_scenarios && sum->runs >= RUNS_FOR_ALL_FAULTS;
@@ -483,6 +508,11 @@ static bool print_sum(const struct options *o, const struct sum *sum, double too
     }
     if (o->workload == WORKLOAD_SWARM && o->classes)
         print_unmet_pairs(f, &sum->coverage, o->classes);
+    if (sum->failed)
+        fprintf(f, "result: an invariant was violated in %llu of the runs\n",
+                (unsigned long long)sum->failed);
+    else
+        fprintf(f, "result: all invariants held%s\n", fired ? "" : ", but an enabled fault was not tested");
     return fired;
 }
 
