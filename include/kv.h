@@ -354,9 +354,8 @@ int kv_scan(struct kv *kv, const void *prefix, size_t prefix_len, struct kv_curs
 
 enum kv_member_state { KV_ALIVE = 0, KV_SUSPECT = 1, KV_DEAD = 2, KV_LEFT = 3 };
 
-/* What a node is to the ring. A dead node remains a member at first. Data moves when an operator changes
- * the ring, and also after a failure: other nodes re-replicate the data of a node that stays down (kvd
- * --copies-after), and later evict that node (kvd --evict-after). */
+/* What a node is to the ring. A dead node remains a member at first. If it stays down, the other nodes
+ * re-replicate its data (kvd --copies-after), and later evict it (kvd --evict-after). */
 enum kv_ring_state {
     KV_RING_NONE = 0, /* no member (yet) */
     KV_RING_NORMAL = 1,
@@ -422,6 +421,7 @@ struct kv_status {
     const struct kv_datacenters *datacenters; /* Since 0.4.0. See kv_datacenter.h. */
     bool orders_writes;                       /* Since 0.5.0. Every member runs 0.5.0 or later. */
     const char *advice;                       /* Since 0.5.0. What an operator can do next, or "". */
+    uint32_t advice_code; /* Since 0.6.0. See Status in gureum.proto; 0 from older nodes. */
 };
 
 struct kv_ring {

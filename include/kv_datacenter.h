@@ -39,6 +39,8 @@ struct kv_datacenters {
     /* The name of each member's data centre, or "" if it is not known. The order is that of `members`; in kv_where, that
      * of `homes` followed by `fallbacks`. */
     const char *const *of_members;
+    const char *const
+        *former_names; /* Since 0.6.0. For each of `list`, its name before the last renaming, or "". */
 };
 
 enum kv_datacenter_change_kind {

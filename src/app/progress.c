@@ -22,6 +22,8 @@ void progress_look(struct progress *p, uint64_t now_us, uint64_t done, uint64_t 
     if (!same)
         *p = (struct progress){0};
     p->at_us = now_us;
+    if (!same || done > was.done)
+        p->advanced_us = now_us;
     p->done = done;
     p->total = total;
     p->bytes = bytes;
@@ -33,9 +35,16 @@ void progress_look(struct progress *p, uint64_t now_us, uint64_t done, uint64_t 
     p->rated_s += seconds;
 }
 
+bool progress_stalls(const struct progress *p)
+{
+    return (double)(p->at_us - p->advanced_us) / 1e6 >= SMOOTH_S;
+}
+
 double progress_left_s(const struct progress *p)
 {
     if (p->done >= p->total)
         return p->total ? 0 : -1;
+    if (progress_stalls(p))
+        return -1;
     return p->rated_s >= 1 && p->done_per_s > 0 ? (double)(p->total - p->done) / p->done_per_s : -1;
 }

@@ -312,4 +312,7 @@ const char *client_node_label(const struct client *c, uint32_t node);
 /* The invariants. Asserts. */
 void client_check(const struct client *c);
 
+/* The newest ring that the client has fetched. Its epoch is 0 if there is none. */
+const struct ring_value *client_ring_value(const struct client *c);
+
 #endif

@@ -3,13 +3,12 @@
 
 #include <string.h>
 
-#include "base/list.h"
-
 struct listing {
     struct kv_datacenters result;
     struct kv_datacenter list[DATACENTERS_MAX];
     char names[DATACENTERS_MAX][NAME_MAX_BYTES + 1];
-    char former_names[DATACENTERS_MAX][NAME_MAX_BYTES + 1];
+    char former_texts[DATACENTERS_MAX][NAME_MAX_BYTES + 1];
+    const char *former_names[DATACENTERS_MAX];
     const char *of_members[];
 };
 
@@ -19,10 +18,11 @@ static struct listing *list_all(struct arena *arena, const struct status_datacen
     struct listing *out = arena_alloc(arena, sizeof *out + members * sizeof out->of_members[0]);
     if (!out)
         return NULL;
-    out->result = (struct kv_datacenters){count, out->list, out->of_members};
+    out->result = (struct kv_datacenters){count, out->list, out->of_members, out->former_names};
     for (uint32_t i = 0; i < count; i++) {
         memcpy(out->names[i], all[i].name, strlen(all[i].name) + 1);
-        out->former_names[i][0] = '\0';
+        const char *former = all[i].former_name ? all[i].former_name : "";
+        out->former_names[i] = memcpy(out->former_texts[i], former, strlen(former) + 1);
         out->list[i] = (struct kv_datacenter){
             .name = out->names[i],
             .members = all[i].members,
@@ -58,14 +58,7 @@ const struct kv_datacenters *client_datacenters_of_ring(struct arena *arena, con
     for (uint32_t i = 0; out && i < count; i++)
         out->of_members[i] =
             out->names[members ? ring_datacenter_of(ring, members[i]) : ring->value.members[i].datacenter];
-    for (uint32_t i = 0; out && i < ring->value.datacenter_count; i++)
-        memcpy(out->former_names[i], ring->value.datacenters[i].former_name, sizeof out->former_names[i]);
     return out ? &out->result : NULL;
-}
-
-const char *client_datacenter_former_name(const struct kv_datacenters *all, uint32_t index)
-{
-    return container_of(all, const struct listing, result)->former_names[index];
 }
 
 static bool copy_name(const char *name, char out[NAME_MAX_BYTES + 1])

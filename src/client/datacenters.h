@@ -14,9 +14,6 @@ const struct kv_datacenters *client_datacenters_of_status(struct arena *arena,
 const struct kv_datacenters *client_datacenters_of_ring(struct arena *arena, const struct ring *ring,
                                                         const uint32_t *members, uint32_t count);
 
-/* The name that data centre `index` had before its latest renaming, or "". Only the listing of a ring has former names. */
-const char *client_datacenter_former_name(const struct kv_datacenters *all, uint32_t index);
-
 /* Fills the kind, the names and the factors of a zeroed `out`. Returns false if they are invalid. */
 bool client_datacenter_change(const struct kv_datacenter_change *change, struct ring_change *out);
 

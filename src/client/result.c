@@ -211,6 +211,7 @@ static int keep_copies(struct client_request *r, const struct client_node *p, co
     out->problems = problems;
     out->note = keep(r, m->note ? m->note : "");
     out->advice = keep(r, m->advice ? m->advice : "");
+    out->advice_code = m->advice_code;
     out->copies_due = m->copies_due;
     out->copies_made = m->copies_made;
     out->copies_ms = m->copies_ms;

@@ -140,3 +140,8 @@ const char *client_member_name(const struct client *c, uint32_t member, struct a
     const struct client_node *p = map_get(&c->members, member);
     return p ? client_node_name(p) : arena_printf(arena, "#%u", member);
 }
+
+const struct ring_value *client_ring_value(const struct client *c)
+{
+    return &c->ring_value;
+}

@@ -58,6 +58,7 @@ struct status_datacenter {
     bool serves_locally;
     bool retiring;
     struct datacenter_health health;
+    const char *former_name; /* NULL or empty unless it has been renamed. */
 };
 
 struct msg_status_get {
@@ -84,6 +85,7 @@ struct msg_status {
     bool orders_writes; /* Every member runs 0.5.0 or later. */
     const char *note;   /* Why a member that is down is not evicted; NULL or empty if nothing prevents it. */
     const char *advice; /* What an operator can do next; NULL or empty if nothing is needed. */
+    uint32_t advice_code; /* See ring_advice_encode. */
     uint32_t count;
     const struct status_member *members;
     uint32_t gateway_count;

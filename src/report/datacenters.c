@@ -23,6 +23,16 @@ const struct kv_datacenter *datacenter_named(const struct kv_datacenters *all, c
     return NULL;
 }
 
+const char *datacenter_present_name(const struct kv_datacenters *all, const char *name)
+{
+    if (!all || !*name || datacenter_named(all, name))
+        return name;
+    for (uint32_t i = 0; i < all->count; i++)
+        if (strcmp(all->former_names[i], name) == 0)
+            return all->list[i].name;
+    return name;
+}
+
 json_t *datacenters_json(const struct kv_datacenters *all)
 {
     json_t *list = json_array();

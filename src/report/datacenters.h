@@ -15,6 +15,9 @@ const char *datacenter_of_member(const struct kv_datacenters *all, uint32_t inde
 /* Returns NULL if there is none of that name. */
 const struct kv_datacenter *datacenter_named(const struct kv_datacenters *all, const char *name);
 
+/* Returns the present name of the data centre that was called `name` before its last renaming, and otherwise `name`. */
+const char *datacenter_present_name(const struct kv_datacenters *all, const char *name);
+
 json_t *datacenters_json(const struct kv_datacenters *all);
 
 #endif

@@ -5,11 +5,20 @@
 #include "app/human.h"
 #include "base/assert.h"
 #include "base/number.h"
+#include "model/condition.h"
 #include "report/datacenters.h"
 #include "report/health_datacenters.h"
 #include "ring/quorum.h"
 
 /* ---- Members ---- */
+
+const struct kv_member *member_find(const struct kv_status *s, uint32_t id, const char *name)
+{
+    for (uint32_t i = 0; i < s->count; i++)
+        if (s->members[i].in_ring && (id ? s->members[i].id == id : strcmp(s->members[i].name, name) == 0))
+            return &s->members[i];
+    return NULL;
+}
 
 uint32_t health_problems_of(const struct kv_status *s, uint32_t index)
 {
@@ -102,6 +111,32 @@ static bool counts_unconfirmed(const struct kv_status *s)
     return false;
 }
 
+/* The most replicas that the running members of a data centre, or of the cluster, can hold of a partition. */
+static uint32_t room_in(const struct kv_status *s, const char *datacenter, uint32_t replicas)
+{
+    uint32_t up = 0;
+    for (uint32_t i = 0; i < s->count; i++)
+        up += quorums_usable(s, i, PROBLEMS_INCOMPLETE) &&
+              (!datacenter || strcmp(datacenter_of_member(s->datacenters, i), datacenter) == 0);
+    return min_u32(up, replicas);
+}
+
+/* A node counts only what it can vouch for. After a failure it also caps all counts, which shows when no partition has
+ * as many replicas as there is room for. */
+static bool counts_are_bounds(const struct kv_status *s)
+{
+    for (uint32_t i = 0; i < s->count; i++)
+        if ((health_problems_of(s, i) & (PROBLEMS_INCOMPLETE | KV_PROBLEM_VERIFYING)) &&
+            !datacenters_lost_with(s, i))
+            return true;
+    uint32_t most = s->copy_count - 1, room = datacenters_count(s) ? 0 : room_in(s, NULL, most);
+    for (uint32_t i = 0; i < datacenters_count(s); i++)
+        room += room_in(s, s->datacenters->list[i].name, s->datacenters->list[i].replicas);
+    while (most > 0 && s->copies[most] == 0)
+        most--;
+    return most < room || s->copies_made < s->copies_due;
+}
+
 struct data_health health_evaluate(const struct kv_status *s)
 {
     struct data_health h = {.state = DATA_UNKNOWN, .strands_writes = may_strand_writes(s)};
@@ -115,6 +150,7 @@ struct data_health health_evaluate(const struct kv_status *s)
     h.blocks_majority = down + h.majority > h.replicas;
     while (h.fewest < h.replicas && s->copies[h.fewest] == 0)
         h.fewest++;
+    h.is_lower_bound = counts_are_bounds(s);
     uint32_t overdue = datacenters_overdue_replicas(s), held = overdue < h.fewest ? overdue : h.fewest;
     h.counted_margin = held ? held - 1 : 0;
     h.margin = counts_unconfirmed(s) ? 0 : h.counted_margin;
@@ -131,6 +167,17 @@ struct data_health health_evaluate(const struct kv_status *s)
 }
 
 /* ---- Requests ---- */
+
+int quorums_strict_margin(const struct kv_status *s)
+{
+    KV_ASSERT(s->copy_count >= 2);
+    uint32_t replicas = s->copy_count - 1;
+    int margin = (int)(replicas - majority_of(replicas));
+    for (uint32_t i = 0; i < s->count; i++)
+        margin -= s->members[i].in_ring && s->members[i].ring != KV_RING_ASIDE &&
+                  !quorums_usable(s, i, KV_PROBLEM_SUSPECTED | KV_PROBLEM_UNREACHABLE | KV_PROBLEM_DISK_FULL);
+    return margin;
+}
 
 uint32_t quorums_missing(const struct kv_ring *ring, const uint32_t *usable, uint32_t count, uint32_t needed)
 {

@@ -9,6 +9,9 @@
 
 /* ---- Members ---- */
 
+/* Returns the member of the ring that has this id, or the first with this name if `id` is 0; otherwise NULL. */
+const struct kv_member *member_find(const struct kv_status *s, uint32_t id, const char *name);
+
 uint32_t health_problems_of(const struct kv_status *s, uint32_t index);
 uint32_t health_own_problems(const struct kv_status *s); /* The problems of the node that answered. */
 bool health_is_absent(const struct kv_member *m);        /* Dead or stopped. */
@@ -44,6 +47,7 @@ struct data_health {
     uint32_t fewest;         /* The replicas of the partition that has the fewest. */
     uint32_t margin;         /* So many nodes may die, whichever they are, without the loss of a key. */
     uint32_t counted_margin; /* The same, if the counts of old releases could be trusted. */
+    bool is_lower_bound;     /* Partitions may have more replicas than the node has counted. */
     bool strands_writes;     /* The silent replicas could have formed a write quorum. */
     bool blocks_majority;    /* The members that are down could be half of a partition's replicas. */
 };
@@ -64,6 +68,10 @@ struct demand {
 
 /* Unless the result is READY_FOR_BOTH, the reason is appended to `why`, which may be NULL. */
 enum readiness quorums_readiness(const struct kv_status *s, struct demand demand, struct buf *why);
+
+/* How many more nodes can fail, whichever they are, while every key keeps a majority of its replicas. The result is negative
+ * if some key may lack its majority already. The status must have counts of replicas. */
+int quorums_strict_margin(const struct kv_status *s);
 
 /* The number of partitions in which the `count` members whose ids are in `usable` form no strict quorum of the size
  * `needed`, where 0 means a majority. */

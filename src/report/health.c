@@ -138,12 +138,13 @@ static bool put_clause(const struct kv_status *s, member_test test, const struct
     return count > 0;
 }
 
+static const struct health_problem EXCLUDED = {
+    .one = "was unreachable, and is excluded until the ring change ends",
+    .many = "were unreachable, and are excluded until the ring change ends"};
+
 static bool put_down(const struct kv_status *s, const char *lead, struct buf *out)
 {
     static const struct health_problem DOWN = {.one = "is down", .many = "are down"};
-    static const struct health_problem EXCLUDED = {
-        .one = "was unreachable, and is excluded until the ring change ends",
-        .many = "were unreachable, and are excluded until the ring change ends"};
     bool any = datacenters_put_lost(s, lead, out);
     any |= put_clause(s, is_down_alone, &DOWN, any ? "; " : lead, out);
     return put_clause(s, is_excluded_alone, &EXCLUDED, any ? "; " : lead, out) || any;
@@ -168,6 +169,8 @@ void health_problem_lines(const struct kv_status *s, struct buf *out)
 {
     if (put_problems(s, UINT32_MAX, "", "\n", out))
         buf_printf(out, "\n");
+    if (put_clause(s, is_excluded_alone, &EXCLUDED, "", out))
+        buf_printf(out, "; an excluded member counts as dead even if it is running\n");
 }
 
 bool health_warns(const struct kv_status *s)
@@ -196,7 +199,7 @@ bool health_stranded_writes(const struct kv_status *s, const char *lead, struct 
 /* ---- counts ---- */
 
 /* "1954 of 4096 partitions have 2 replicas, 38 have 1". */
-static void put_missing(const struct kv_status *s, struct buf *out)
+static void put_missing(const struct kv_status *s, bool is_bound, struct buf *out)
 {
     bool first = true;
     uint32_t total = 0;
@@ -206,11 +209,14 @@ static void put_missing(const struct kv_status *s, struct buf *out)
         if (s->copies[i] == 0)
             continue;
         const char *verb = human_word(s->copies[i], "has", "have");
-        if (first)
-            buf_printf(out, "%u of %u partitions %s %u %s", s->copies[i], total, verb, i,
+        const char *bound = is_bound && i > 0 ? "at least " : "";
+        if (*bound && s->copies[i] == total)
+            buf_printf(out, "every partition has at least %u %s", i, human_word(i, "replica", "replicas"));
+        else if (first)
+            buf_printf(out, "%u of %u partitions %s %s%u %s", s->copies[i], total, verb, bound, i,
                        human_word(i, "replica", "replicas"));
         else
-            buf_printf(out, ", %u %s %u", s->copies[i], verb, i);
+            buf_printf(out, ", %u %s %s%u", s->copies[i], verb, bound, i);
         first = false;
     }
 }
@@ -245,9 +251,11 @@ static void put_margin(const struct kv_status *s, uint32_t margin, struct buf *o
         buf_printf(out, ". The stored data survives the loss of %u more %s", margin,
                    human_word(margin, "node", "nodes"));
     else if (margin > 1)
-        buf_printf(out, ". %u more nodes may die", margin);
+        buf_printf(out, ". %u more nodes may die without loss of data", margin);
     else
-        buf_printf(out, ". %s", margin ? "One more node may die" : "No more nodes may die");
+        buf_printf(out, ". %s",
+                   margin ? "One more node may die without loss of data"
+                          : "No more nodes may die without risk to the data");
 }
 
 /* ---- the sentence ---- */
@@ -290,35 +298,26 @@ static void put_whole(const struct kv_status *s, struct data_health h, struct bu
         buf_printf(out, ". Strict and conditional requests may fail, because temporary replicas do not vote");
 }
 
-static void put_less(const struct kv_status *s, uint32_t least, uint32_t margin, struct buf *out)
+static void put_less(const struct kv_status *s, struct data_health h, struct buf *out)
 {
     size_t start = out->len;
     bool down = put_down(s, "", out);
     down |= datacenters_put_overdue(s, down ? "; " : "", out);
     bool incomplete = put_problems(s, CAUSES, down ? "; " : "", "; ", out);
-    /* During an audit, a count that is the same for all partitions is only a lower bound, so it is left out. */
-    bool is_bound = least > 0 && any_member(s, has_problem_alone, KV_PROBLEM_VERIFYING);
-    for (uint32_t i = least + 1; i < s->copy_count; i++)
-        is_bound &= s->copies[i] == 0;
-    if (is_bound) {
-        if (!incomplete)
-            put_problems(s, KV_PROBLEM_VERIFYING, down ? "; " : "", "; ", out);
-        put_progress(s, out);
-        put_margin(s, margin, out);
-        return;
-    }
     /* The rows of a member that is up are not lost, although the member does not count as a replica. */
-    if (least == 0 && incomplete) {
+    if (h.fewest == 0 && incomplete) {
         put_margin(s, 0, out);
         return;
     }
-    buf_printf(out, "%s", out->len > start ? ": " : "");
-    put_missing(s, out);
+    if (!incomplete)
+        put_problems(s, KV_PROBLEM_VERIFYING, down ? "; " : "", "; ", out);
+    buf_printf(out, "%s: ", out->len > start ? "" : "the nodes are checking their replicas");
+    put_missing(s, h.is_lower_bound, out);
     put_progress(s, out);
-    if (least == 0)
+    if (h.fewest == 0)
         buf_printf(out, ". Some keys cannot be read until more nodes are back");
     else
-        put_margin(s, margin, out);
+        put_margin(s, h.counted_margin, out);
 }
 
 void health_held(const struct kv_status *s, struct buf *out)
@@ -380,6 +379,24 @@ static void put_failing_requests(const struct kv_status *s, struct buf *out)
     buf_deinit(&why);
 }
 
+void health_requests_line(const struct kv_status *s, struct buf *out)
+{
+    struct data_health h = health_evaluate(s);
+    if (h.replicas < 2 || h.state == DATA_RESTORING || datacenters_count(s))
+        return;
+    int margin = quorums_strict_margin(s);
+    buf_printf(out,
+               "\nplain requests need any %u nodes; strict and conditional requests need %u of a key's "
+               "replicas, and ",
+               h.majority, h.majority);
+    if (margin > 0)
+        buf_printf(out, "tolerate %d more %s", margin, human_word((uint64_t)margin, "failure", "failures"));
+    else
+        buf_printf(out, "can fail %s", margin == 0 ? "if one more node dies" : "now");
+    if (s->hub && *s->hub)
+        buf_printf(out, "; clients also depend on the hub, %s", s->hub);
+}
+
 bool health_text(const struct kv_status *s, struct buf *out)
 {
     struct data_health h = health_evaluate(s);
@@ -393,7 +410,7 @@ bool health_text(const struct kv_status *s, struct buf *out)
         return false;
     }
     if (h.state == DATA_DEGRADED)
-        put_less(s, h.fewest, h.counted_margin, out);
+        put_less(s, h, out);
     else
         put_whole(s, h, out);
     if (s->older_count && any_member(s, is_down, 0)) {

@@ -8,6 +8,10 @@
 /* Appends it to `out`. Whether every key has all its copies; false as well when the node did not say. */
 bool health_text(const struct kv_status *s, struct buf *out);
 
+/* Appends a newline and the failures that requests tolerate, since health_text counts only those that the data survives.
+ * With several data centres, datacenters_put_lines does that instead. */
+void health_requests_line(const struct kv_status *s, struct buf *out);
+
 /* The problems that a member can have, ended by a row whose bit is 0. */
 struct health_problem {
     uint32_t bit;           /* Of enum kv_problem. */

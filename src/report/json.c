@@ -162,6 +162,8 @@ static json_t *member_json(const struct kv_member *m, const char *datacenter, bo
                                             "partitions_total", (int)m->partitions_total, "moved_bytes",
                                             (json_int_t)m->moved_bytes));
     json_object_set_new(o, "datacenter", json_string(datacenter));
+    if (ring_excludes(m))
+        json_object_set_new(o, "excluded", json_true());
     return o;
 }
 

@@ -250,6 +250,7 @@ static void name_member(struct watch_view *v, uint32_t slot, const struct kv_mem
         n->id = m->id;
     (void)snprintf(n->address, sizeof n->address, "%s", m->address);
     n->ring = ring_word(m);
+    n->excluded = ring_excludes(m);
     n->partitions = m->partitions;
     n->share = m->share;
     n->taken = m->partitions_done;

@@ -39,6 +39,7 @@ struct watch_node {
     char address[80];
     char datacenter[NAME_MAX_BYTES + 1]; /* Empty unless the cluster has several. */
     const char *ring;                    /* static: "normal", ... */
+    bool excluded;                       /* See ring_excludes. */
     uint32_t partitions;
     uint32_t taken, gains; /* while the ring changes: partitions taken over, of those it gains */
     double share;

@@ -31,6 +31,8 @@ static json_t *node_json(const struct watch_view *v, uint32_t slot)
         json_object_update_new(o, json_pack("{s:f, s:f, s:f}", "ops_per_s", n->ok_per_s + n->failed_per_s,
                                             "failures_per_s", n->failed_per_s, "gossip_bytes_per_s",
                                             n->gossip_per_s));
+    if (n->excluded)
+        json_object_set_new(o, "excluded", json_true());
     if (*n->datacenter)
         json_object_set_new(o, "datacenter", json_string(n->datacenter));
     if (n->gains)

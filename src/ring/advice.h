@@ -5,6 +5,7 @@
 
 #include "ring/change.h"
 
+/* The order is part of the protocol. */
 enum ring_advice_command { ADVISE_NOTHING, ADVISE_REMOVE, ADVISE_RETIRE, ADVISE_RECOVER };
 
 struct ring_advice {

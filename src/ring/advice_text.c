@@ -3,11 +3,7 @@
 
 #include <string.h>
 
-#define NAMED_MAX  8U
-#define UNFINISHED "' is unfinished, and members are down. "
-#define REMOVE     ADVICE_RUN "node remove "
-#define RETIRE     ADVICE_RUN "datacenter retire "
-#define RECOVER    "recover --plan"
+#define NAMED_MAX 8U
 
 struct names {
     uint32_t count;
@@ -44,7 +40,7 @@ void ring_advice_write(const struct ring_value *v, const struct ring_advice *adv
     struct names names = {0};
     find_names(v, advice, &names);
     if (unfinished)
-        (void)buf_printf(out, "'%s" UNFINISHED, unfinished);
+        (void)buf_printf(out, "'%s' is unfinished, and members are down. ", unfinished);
     (void)buf_printf(out, "Start ");
     put_names(&names, NAMED_MAX, ", ", out);
     (void)buf_printf(out, "%s, or repair the network. ",
@@ -56,31 +52,41 @@ void ring_advice_write(const struct ring_value *v, const struct ring_advice *adv
     (void)buf_printf(out, "If %s %s lost for good, ", names.count == 1 ? names.list[0] : "these members",
                      names.count == 1 ? "is" : "are");
     if (advice->command == ADVISE_REMOVE) {
-        (void)buf_printf(out, REMOVE);
+        (void)buf_printf(out, ADVICE_RUN "node remove ");
         put_names(&names, RING_QUEUE_MAX, " ", out);
     } else if (advice->command == ADVISE_RETIRE) {
-        (void)buf_printf(out, RETIRE "%s --dead", ring_value_datacenter_name(v, advice->datacenter));
+        (void)buf_printf(out, ADVICE_RUN "datacenter retire %s --dead",
+                         ring_value_datacenter_name(v, advice->datacenter));
     } else {
-        (void)buf_printf(out, ADVICE_RUN RECOVER);
+        (void)buf_printf(out, ADVICE_RUN "recover --plan");
     }
 }
 
 void ring_advice_write_blank_hub(const char *address, struct buf *out)
 {
     (void)buf_printf(
-        out, "The hub has no data. If its disk is lost for good, " ADVICE_RUN "--nodes %s " RECOVER, address);
+        out, "The hub has no data. If its disk is lost for good, " ADVICE_RUN "--nodes %s recover --plan",
+        address);
 }
 
-enum ring_advice_command ring_advice_command_in(const char *text)
+uint32_t ring_advice_encode(enum ring_advice_command command)
 {
-    if (strstr(text, REMOVE))
+    return (uint32_t)command + 1;
+}
+
+/* These are the words of 0.5.0, whose kvcli also looks for them in the sentences above. */
+static enum ring_advice_command command_in_released_text(const char *text)
+{
+    if (strstr(text, "run: kvcli node remove "))
         return ADVISE_REMOVE;
-    if (strstr(text, RETIRE))
+    if (strstr(text, "run: kvcli datacenter retire "))
         return ADVISE_RETIRE;
-    return strstr(text, RECOVER) ? ADVISE_RECOVER : ADVISE_NOTHING;
+    return strstr(text, "recover --plan") ? ADVISE_RECOVER : ADVISE_NOTHING;
 }
 
-bool ring_advice_names_change(const char *text)
+enum ring_advice_command ring_advice_decode(uint32_t code, const char *text)
 {
-    return strstr(text, UNFINISHED) != NULL;
+    if (code == 0)
+        return command_in_released_text(text);
+    return code <= ring_advice_encode(ADVISE_RECOVER) ? (enum ring_advice_command)(code - 1) : ADVISE_NOTHING;
 }

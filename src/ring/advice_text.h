@@ -1,4 +1,4 @@
-/* Advice travels from a node to kvcli as a sentence. This file both writes and reads that sentence, so that the two agree. */
+/* Advice travels from a node to kvcli as a sentence for the operator, and as a code for the program. */
 #ifndef RING_ADVICE_TEXT_H
 #define RING_ADVICE_TEXT_H
 
@@ -15,10 +15,10 @@ void ring_advice_write(const struct ring_value *v, const struct ring_advice *adv
 /* Appends the advice of a hub that runs at `address` with an empty data directory. */
 void ring_advice_write_blank_hub(const char *address, struct buf *out);
 
-/* Returns the command with which the text gives up members, or ADVISE_NOTHING. */
-enum ring_advice_command ring_advice_command_in(const char *text);
+/* Returns Status.advice_code, which is never 0. */
+uint32_t ring_advice_encode(enum ring_advice_command command);
 
-/* Whether the text is about a ring change that may be waiting for members that are down. */
-bool ring_advice_names_change(const char *text);
+/* Returns the command with which a status gives up members. The text counts only if the node has sent no code. */
+enum ring_advice_command ring_advice_decode(uint32_t code, const char *text);
 
 #endif

@@ -253,61 +253,65 @@ static int plan_pass(struct ring **ring, uint32_t *moved)
     return status;
 }
 
-static int plan(const struct ring_value *from, const struct ring_change *c, struct ring_plan *out)
+/* Replaces a STABLE ring by the one after the change. What the ring has in its queue is ignored. */
+static int plan_change(struct ring **ring, struct ring_change c, uint32_t *moved, char error[ERROR_BYTES])
 {
-    struct ring_value asked = {0};
-    struct ring *before = NULL, *after = NULL;
-    uint32_t moved = 0;
-    int status = ring_step_ask(from, c, &asked); /* as if it were its turn */
+    struct ring_value from = (*ring)->value, asked = {0};
+    struct ring *next = NULL;
+    bool known;
+    from.queue_count = 0;
+    if (c.kind == RING_JOIN && c.store_id == 0)
+        c.store_id = UINT64_MAX;
+    int status = ring_change_check(&from, &c, &known, error);
+    if (status != KV_OK || known)
+        return status;
+    status = ring_step_ask(&from, &c, &asked); /* as if it were its turn */
     if (status == KV_OK)
-        status = ring_create(&asked, &before);
-    if (status == KV_OK)
-        status = ring_create_after(&asked, before, &after);
-    for (bool more = true; status == KV_OK && more;) {
-        status = plan_pass(&after, &moved);
-        more = ring_factor_unfinished(&after->value, &asked.queue[0]);
-    }
+        status = ring_create_after(&asked, *ring, &next);
     if (status == KV_OK) {
-        compare(before, after, out);
-        out->moved = moved;
+        ring_destroy(*ring);
+        *ring = next;
     }
-    ring_destroy(before);
-    ring_destroy(after);
+    for (bool more = true; status == KV_OK && more;) {
+        status = plan_pass(ring, moved);
+        more = ring_factor_unfinished(&(*ring)->value, &asked.queue[0]);
+    }
     ring_value_deinit(&asked);
     return status;
 }
 
-/* As it is: what is asked for is known already. */
-static int plan_nothing(const struct ring_value *from, struct ring_plan *out)
+int ring_change_plan_all(const struct ring_value *v, const struct ring_change *changes, uint32_t count,
+                         struct ring_plan *out, char error[ERROR_BYTES])
 {
-    struct ring *r;
-    int status = ring_create(from, &r);
+    struct ring_value from;
+    struct ring *before = NULL, *after = NULL;
+    uint32_t moved = 0;
+    *out = (struct ring_plan){0};
+    error[0] = '\0';
+    int status = ring_step_settled(v, &from);
+    if (status != KV_OK)
+        return status;
+    status = ring_create(&from, &before);
     if (status == KV_OK)
-        compare(r, r, out);
-    ring_destroy(r);
+        status = ring_create_after(&from, before, &after);
+    for (uint32_t i = 0; status == KV_OK && i < count; i++)
+        status = plan_change(&after, changes[i], &moved, error);
+    if (status == KV_OK)
+        compare(before, after, out);
+    if (status == KV_OK && count && changes[0].kind != RING_REMOVE)
+        out->moved = moved;
+    if (status == KV_E_INVALID && error[0] == '\0')
+        refuse(error, "the change cannot be applied to the current ring");
+    ring_destroy(before);
+    ring_destroy(after);
+    ring_value_deinit(&from);
     return status;
 }
 
 int ring_change_plan(const struct ring_value *v, const struct ring_change *c, struct ring_plan *out,
                      char error[ERROR_BYTES])
 {
-    *out = (struct ring_plan){0};
-    error[0] = '\0';
-    struct ring_change planned = *c;
-    if (c->kind == RING_JOIN && c->store_id == 0)
-        planned.store_id = UINT64_MAX;
-    struct ring_value from;
-    int status = ring_step_settled(v, &from);
-    if (status != KV_OK)
-        return status;
-    bool known;
-    status = ring_change_check(&from, &planned, &known, error);
-    if (status == KV_OK)
-        status = known ? plan_nothing(&from, out) : plan(&from, &planned, out);
-    if (status == KV_E_INVALID && error[0] == '\0')
-        refuse(error, "the change cannot be applied to the current ring");
-    ring_value_deinit(&from);
-    return status;
+    return ring_change_plan_all(v, c, 1, out, error);
 }
 
 /* ---- words ----------------------------------------------------------------------------------- */

@@ -93,6 +93,9 @@ enum ring_step {
 int ring_change_next(const struct ring *ring, const struct ring_word *words, uint32_t count,
                      enum ring_step *step, struct ring_value *out);
 
+/* Returns the reason for a RING_BACK, or for a RING_UNDO that the ring has not asked for, as a clause. */
+const char *ring_change_undo_reason(const struct ring *ring, const struct ring_word *words, uint32_t count);
+
 /* Why the nodes do not evict a member, or do not take an evicted member back. */
 enum ring_obstacle_kind {
     RING_NO_OBSTACLE,
@@ -124,6 +127,10 @@ struct ring_plan {
 /* KV_E_INVALID with a sentence, KV_E_NO_MEMORY. A JOIN needs no store_id here: the node need not exist. */
 int ring_change_plan(const struct ring_value *v, const struct ring_change *c, struct ring_plan *out,
                      char error[128]);
+
+/* The same for several changes, one after the other. Removals are made together, so only their net movement counts. */
+int ring_change_plan_all(const struct ring_value *v, const struct ring_change *changes, uint32_t count,
+                         struct ring_plan *out, char error[128]);
 
 /* The name of a kind ("join") and a step. */
 const char *ring_change_kind_name(uint8_t kind);

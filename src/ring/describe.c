@@ -8,6 +8,7 @@ uint32_t ring_describe_datacenters(const struct ring *r, struct status_datacente
     for (uint32_t i = 0; i < count; i++)
         out[i] = (struct status_datacenter){
             .name = ring_value_datacenter_name(v, i),
+            .former_name = v->datacenter_count ? v->datacenters[i].former_name : "",
             .members = ring_value_datacenter_size(v, i, false),
             .replicas = (uint8_t)ring_value_factor(v, i, v->phase == RING_PENDING),
             .target = (uint8_t)ring_value_target(v, i),

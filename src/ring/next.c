@@ -387,3 +387,15 @@ int ring_change_next(const struct ring *ring, const struct ring_word *words, uin
         *step = RING_WAIT;
     return status;
 }
+
+const char *ring_change_undo_reason(const struct ring *ring, const struct ring_word *words, uint32_t count)
+{
+    struct view w;
+    view_init(&w, ring, words, count);
+    if (w.v->phase == RING_PENDING && must_yield(&w))
+        return "the change is postponed until the members that are down have been removed";
+    if (new_home_lost(&w))
+        return "a member that receives partitions stayed down";
+    return is_back(&w) ? "the member that was being evicted is back"
+                       : "a member that hands partitions over stayed down";
+}

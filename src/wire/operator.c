@@ -85,6 +85,7 @@ static Gureum__StatusDatacenter datacenter_encode(const struct status_datacenter
 {
     Gureum__StatusDatacenter item = GUREUM__STATUS_DATACENTER__INIT;
     item.name = wire_text(from->name);
+    item.former_name = wire_text(from->former_name ? from->former_name : "");
     item.members = from->members;
     item.replicas = from->replicas;
     item.target = from->target;
@@ -104,6 +105,7 @@ static void datacenters_decode(struct decoder *d, const Gureum__Status *b, struc
         const Gureum__StatusDatacenter *item = b->datacenters[i];
         list[status->datacenter_count++] = (struct status_datacenter){
             .name = wire_take_name(d, item->name, WIRE_NAME),
+            .former_name = wire_take_name(d, item->former_name, WIRE_NAME_OR_EMPTY),
             .members = item->members,
             .replicas = wire_take_u8(d, item->replicas, REPLICAS_MAX),
             .target = wire_take_u8(d, item->target, REPLICAS_MAX),
@@ -157,6 +159,7 @@ static void status_encode(struct encoder *e, const struct message *m)
     body.orders_writes = status->orders_writes;
     body.note = wire_text(status->note ? status->note : "");
     body.advice = wire_text(status->advice ? status->advice : "");
+    body.advice_code = status->advice_code;
     body.copies = (uint32_t *)status->copies; /* only read */
     wire_put_body(e, &body);
     if (wire_put_list(e, status->count, WIRE_STATUS_MEMBERS_MAX))
@@ -198,6 +201,7 @@ static void status_decode(struct decoder *d, const void *body, struct message *m
         .orders_writes = b->orders_writes != 0,
         .note = wire_take_text(d, b->note, WIRE_TEXT_MAX_BYTES),
         .advice = wire_take_text(d, b->advice, MEMBER_LIST_MAX_BYTES),
+        .advice_code = b->advice_code,
     };
     struct bytes *gateways = wire_take_list(d, b->n_gateways, GATEWAYS_MAX, sizeof *gateways);
     for (size_t i = 0; gateways && i < b->n_gateways; i++)

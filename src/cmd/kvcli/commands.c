@@ -243,23 +243,24 @@ const struct cli_command CLI_COMMANDS[] = {
      .most = 1,
      .run = cmd_where},
     {.name = "stats",
-     .arguments = "[NODE]",
+     .arguments = "[NODE...]",
      .summary = "Print a node's metrics, or the busiest keys.",
      .help = "With --hot and no NODE, the requests of all nodes are added up. The rates are estimates for "
              "the last 30 "
-             "to 60 seconds. The default limit is 20 keys.",
-     .most = 1,
+             "to 60 seconds. The default limit is 20 keys. With --tsv and several nodes, each metric follows "
+             "the name of its node.",
+     .most = CLI_ARGS_ANY,
      .options = OPT_TSV | OPT_HOT | OPT_LIMIT,
      .run = cmd_stats},
     {.name = "slowlog",
-     .arguments = "[NODE]",
+     .arguments = "[NODE...]",
      .summary = "Print the latest slow requests.",
      .help = "Each line splits a request's time into queue, network, disk and other, in milliseconds. A node "
              "keeps "
              "the last 128 requests that reached its --log-slow threshold. Without NODE, all nodes are "
              "asked. The "
              "default limit is 20 requests.",
-     .most = 1,
+     .most = CLI_ARGS_ANY,
      .options = OPT_LIMIT,
      .run = cmd_slowlog},
     {.name = "explain",
@@ -272,8 +273,9 @@ const struct cli_command CLI_COMMANDS[] = {
 
     {.section = "Administration",
      .name = "node",
-     .arguments = "list | leave NAME | remove NAME... | replace NAME |\n"
-                  "    weight NAME W | zone NAME ZONE | cancel NAME | add NAME --plan",
+     .arguments = "list | leave NAME... | remove NAME... |\n"
+                  "    replace NAME... | cancel NAME... | add NAME --plan |\n"
+                  "    weight NAME... W | zone NAME... ZONE",
      .summary = "Change the members of the ring.",
      .help = "  list     lists the nodes, as status does\n"
              "  leave    streams a live node's data to the others, then removes it\n"
@@ -331,11 +333,11 @@ const struct cli_command CLI_COMMANDS[] = {
      .options = OPT_PLAN | OPT_NO_WAIT | OPT_DEAD,
      .run = cmd_recover},
     {.name = "repair",
-     .arguments = "[NODE]",
+     .arguments = "[NODE...]",
      .summary = "Run anti-entropy repair now.",
      .help =
          "The node compares all its data with the other replicas. Without NODE, every node does so in turn.",
-     .most = 1,
+     .most = CLI_ARGS_ANY,
      .options = OPT_NO_WAIT,
      .run = cmd_repair},
     {.name = "fault",

@@ -79,9 +79,7 @@ static const struct argp_option OPTIONS[] = {
      "dead member of the same name",
      0},
     {"no-replace", KEY_NO_REPLACE, NULL, 0,
-     "Exit instead of replacing a member of the same name, so that --join cannot mistake an unmounted volume "
-     "for a lost disk",
-     0},
+     "Exit instead of replacing a member of the same name, as after a failed mount", 0},
     {"cluster", KEY_CLUSTER, "NAME", 0,
      "Name of the cluster; nodes of different clusters refuse each other (default: gureum)", 0},
     {"replicas", KEY_REPLICAS, "N|NAME=N,...", 0,

@@ -261,6 +261,13 @@ static void say_if_alone(struct node *n)
     if (n->peers.count == 0 || n->stopping)
         return;
     n->addresses.alone_us = n->now.mono_us + ALONE_AGAIN_US;
+    const struct member *self = n->ring ? ring_value_find_store(&n->ring->value, n->store_id) : NULL;
+    if (self && ring_value_expelled(self)) {
+        outbox_log(
+            n->out, LOG_WARN,
+            "event=excluded text=\"the other nodes refuse this node until the current ring change ends\"");
+        return;
+    }
     outbox_log(n->out, LOG_WARN,
                "event=alone tried=%u first=%s text=\"no other node answers; if their addresses have changed, "
                "give one of the new addresses with --join\"",

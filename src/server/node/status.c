@@ -181,7 +181,7 @@ static void count_copies(const struct node *n, struct msg_status *s)
         return;
     s->copy_count = n->ring->homes + 1;
     health_count_copies(n, s->copies);
-    s->copies_due = n->standin.count;
+    s->copies_due = n->standin.count - n->standin.orphan_count;
     s->copies_made = n->standin.whole_count;
     s->copies_ms = (n->now.mono_us - n->standin.began_us) / 1000;
 }
@@ -205,7 +205,7 @@ void status_send(struct node *n, struct endpoint to, const struct message *reque
     };
     m->status.queue = list_queue(n, &m->status.queue_count);
     m->status.orders_writes = support_allows(&n->support, FEATURES_ORDERING);
-    m->status.advice = advice_text(n);
+    advice_report(n, &m->status);
     count_copies(n, &m->status);
     datacenters_report(n, &m->status);
     if (request->status_get.gateway.len)

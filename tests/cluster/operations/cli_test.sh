@@ -65,7 +65,7 @@ wrong "node without a word" 'node: an argument is missing.*Usage' node
 wrong "node with a word that is none" "unknown command 'node fly'.*Usage" node fly n1
 wrong "node leave of nobody" 'node leave takes: NAME' node leave
 wrong "node list with a name" 'node list takes: no arguments' node list n1
-wrong "node weight without one" 'node weight takes: NAME W' node weight n1
+wrong "node weight without one" 'node weight takes: NAME... W' node weight n1
 wrong "node weight that is none" "'17' is not a number from 1 to 16" node weight n1 17
 wrong "node leave does not take" 'node leave does not take --weight' node leave n1 --weight 2
 wrong "node add without --plan says how a node joins" 'kvd --name n9 --data DIR .*--join' node add n9

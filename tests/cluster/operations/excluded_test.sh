@@ -21,9 +21,14 @@ soon "health advises starting it" 10 health_has 'Start n2'
 must cluster start 2
 soon "health stops advising that once it runs" 30 waits_outside
 exits "the excluded node does not report a network partition" 5 'n2 was unreachable, and is excluded' kvcli -n "$(addr_of 2)" health
+exits "it cannot be removed while it runs" 6 'n2 is running, and is excluded' kvcli --via n1 node remove n2
+exits "JSON marks it beside the released word" 0 '"ring":"removed"[^}]*"excluded":true' kvcli --via n1 --json status
+soon_exits "the dashboard calls it excluded" 0 'excluded +[0-9.]+%' kvcli top --once
 
 must cluster kill 4
 soon "the join is undone, and the excluded member returns" 60 status_has '^n2 .* alive +normal'
+check "a log gives the reason" grep -q 'event=change_undone change="join n6.* down=n4 .*stayed down' "$DIR"/n?/log
+equals "the excluded node has not blamed the addresses" '' "$(grep event=alone "$(log_of 2)")"
 soon "the joiner says why it exits" 30 grep -q 'its join was undone' "$(log_of 6)"
 soon_exits "every key has a majority" 0 '^20000 equal' kvcli check --strict "$TMP/items.tsv"
 done_testing

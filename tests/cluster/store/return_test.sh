@@ -15,7 +15,7 @@ must cluster wait dead 2 4
 advises_removal() { run kvcli health; [[ $err == *'node remove'* ]]; } # A suspicion defers the advice.
 await 30 advises_removal # The keys may have new copies by now.
 matches "health says who is away, and what may still happen" \
-    '^n2, n4 are down(.*\. (No more nodes|One more node) may die|; re-replication is complete, .* any 2 nodes may die, .*)next: .*kvcli node remove n2 n4$' "$out$err"
+    '^n2, n4 are down(.*\. (No more nodes|One more node) may die without .*|; re-replication is complete, .* any 2 nodes may die, .*)next: .*kvcli node remove n2 n4$' "$out$err"
 must kvcli load "$TMP/keys.tsv"
 start_job comparing kvcli
 more 1 "$TMP/rounds"

@@ -57,12 +57,23 @@ static void another_transfer_begins_anew(void **state)
     assert_true(p.done_per_s == 0);
 }
 
+static void a_stalled_transfer_has_no_estimate(void **state)
+{
+    struct progress p = {0};
+    for (uint64_t s = 1; s <= 40; s++) {
+        progress_look(&p, s * SECOND, s < 5 ? 10 * s : 50, 100, s);
+        assert_true(progress_left_s(&p) < 20);
+    }
+    assert_true(progress_stalls(&p) && progress_left_s(&p) < 0);
+    progress_look(&p, 41 * SECOND, 60, 100, 41);
+    assert_true(!progress_stalls(&p) && progress_left_s(&p) > 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_even_pace_is_found),
-        cmocka_unit_test(a_new_pace_is_followed),
-        cmocka_unit_test(too_little_time_says_nothing),
+        cmocka_unit_test(an_even_pace_is_found),        cmocka_unit_test(a_new_pace_is_followed),
+        cmocka_unit_test(too_little_time_says_nothing), cmocka_unit_test(a_stalled_transfer_has_no_estimate),
         cmocka_unit_test(another_transfer_begins_anew),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -59,15 +59,13 @@ static void copies_were_made_for_the_absent(void **state)
 
 static void a_quorum_that_is_down_may_hold_writes(void **state)
 {
-    says(
-        3, (uint32_t[]){0, 0, 0, 64}, 3, 0, true,
-        "n2, n3 are down; re-replication is complete, and every key has 3 replicas: any 2 nodes may die, but "
-        "some writes may exist only on the nodes that are down. Strict and conditional requests may fail, "
-        "because temporary replicas do not vote");
-    says(
-        5, (uint32_t[]){0, 0, 0, 0, 0, 64}, 3, 0, true,
-        "n2, n3 are down; re-replication is complete, and every key has 5 replicas: any 4 nodes may die, and "
-        "nothing is lost");
+    says(3, (uint32_t[]){0, 0, 0, 64}, 3, 0, true,
+         "n2, n3 are down; re-replication is complete, and every key has 3 replicas: any 2 nodes may die, "
+         "but some writes may exist only on the nodes that are down. Strict and conditional requests may "
+         "fail, because temporary replicas do not vote");
+    says(5, (uint32_t[]){0, 0, 0, 0, 0, 64}, 3, 0, true,
+         "n2, n3 are down; re-replication is complete, and every key has 5 replicas: any 4 nodes may die, "
+         "and nothing is lost");
 }
 
 static void a_replacement_is_told_from_its_member(void **state)
@@ -92,16 +90,16 @@ static void copies_that_are_made_now(void **state)
     struct buf out = {0};
     assert_false(health_text(&s, &out));
     assert_int_equal(buf_append_byte(&out, 0), 0);
-    assert_string_equal(
-        (const char *)out.data,
-        "n2 is down: 60 of 64 partitions have 2 replicas; re-replication is 0 % done. One more node may die");
+    assert_string_equal((const char *)out.data,
+                        "n2 is down: 60 of 64 partitions have at least 2 replicas; re-replication is 0 % "
+                        "done. One more node may die without loss of data");
     s.copies_made = 19;
     buf_clear(&out);
     assert_false(health_text(&s, &out));
     assert_int_equal(buf_append_byte(&out, 0), 0);
-    assert_string_equal((const char *)out.data, "n2 is down: 60 of 64 partitions have 2 replicas; "
-                                                "re-replication is 38 % done, about 13 s left. One more node "
-                                                "may die");
+    assert_string_equal((const char *)out.data,
+                        "n2 is down: 60 of 64 partitions have at least 2 replicas; re-replication is 38 % "
+                        "done, about 13 s left. One more node may die without loss of data");
     buf_deinit(&out);
 }
 
@@ -117,37 +115,41 @@ static void a_lower_bound_is_not_shown_as_a_count(void **state)
                           .copies_due = 50};
     struct buf out = {0};
     assert_false(health_text(&s, &out));
-    assert_string_equal(
-        (const char *)out.data,
-        "n2 is down; n1 is verifying replicas; re-replication is 0 % done. No more nodes may die");
+    assert_string_equal((const char *)out.data,
+                        "n2 is down; n1 is verifying replicas: every partition has at least 1 replica; "
+                        "re-replication is 0 % done. No more nodes may die without risk to the data");
     problems[0] |= KV_PROBLEM_CATCHING_UP;
     s.copies_due = 0;
     buf_clear(&out);
     assert_false(health_text(&s, &out));
     assert_string_equal((const char *)out.data,
-                        "n2 is down; n1 is catching up on missed writes. No more nodes may die");
+                        "n2 is down; n1 is catching up on missed writes: every partition has at least 1 "
+                        "replica. No more nodes may die without risk to the data");
     buf_deinit(&out);
 }
 
 static void the_partition_with_the_fewest_copies_decides(void **state)
 {
     says(3, (uint32_t[]){0, 0, 60, 4}, 2, 0, false,
-         "n2 is down: 60 of 64 partitions have 2 replicas. One more node may die");
+         "n2 is down: 60 of 64 partitions have 2 replicas. One more node may die without loss of data");
     says(3, (uint32_t[]){0, 1, 59, 4}, 3, 0, false,
-         "n2, n3 are down: 59 of 64 partitions have 2 replicas, 1 has 1. No more nodes may die");
+         "n2, n3 are down: 59 of 64 partitions have 2 replicas, 1 has 1. No more nodes may die without risk "
+         "to the data");
     says(3, (uint32_t[]){2, 0, 0, 62}, 3, 0, false,
          "n2, n3 are down: 2 of 64 partitions have 0 replicas. Some keys cannot be read until more nodes are "
          "back");
     says(5, (uint32_t[]){0, 0, 0, 0, 4, 60}, 2, 0, false,
-         "n2 is down: 4 of 64 partitions have 4 replicas. 3 more nodes may die");
+         "n2 is down: 4 of 64 partitions have 4 replicas. 3 more nodes may die without loss of data");
 }
 
 static void who_catches_up_has_no_whole_copies(void **state)
 {
     says(3, (uint32_t[]){0, 0, 60, 4}, 1, 1, false,
-         "n1 is catching up on missed writes: 60 of 64 partitions have 2 replicas. One more node may die");
+         "n1 is catching up on missed writes: 60 of 64 partitions have at least 2 replicas. One more node "
+         "may die without loss of data");
     says(3, (uint32_t[]){4, 0, 60, 0}, 4, 2, false,
-         "n2, n3 are down; n1, n4 are catching up on missed writes. No more nodes may die");
+         "n2, n3 are down; n1, n4 are catching up on missed writes. No more nodes may die without risk to "
+         "the data");
 }
 
 static void older_members_keep_others_from_being_set_aside(void **state)
@@ -183,16 +185,16 @@ static void expect_text(uint32_t problem, const uint32_t copies[4], bool whole, 
 
 static void problems_of_members_that_are_up_are_named(void **state)
 {
-    expect_text(
-        KV_PROBLEM_DISK_FULL | KV_PROBLEM_DAMAGED | KV_PROBLEM_VERIFYING, (uint32_t[]){0, 0, 60, 4}, false,
-        "n1 has a full disk; n1 is repairing damaged partitions: 60 of 64 partitions have 2 replicas. One "
-        "more node may die");
+    expect_text(KV_PROBLEM_DISK_FULL | KV_PROBLEM_DAMAGED | KV_PROBLEM_VERIFYING, (uint32_t[]){0, 0, 60, 4},
+                false,
+                "n1 has a full disk; n1 is repairing damaged partitions: 60 of 64 partitions have at least 2 "
+                "replicas. One more node may die without loss of data");
     expect_text(KV_PROBLEM_VERIFYING, (uint32_t[]){0, 0, 64, 0}, false,
-                "n1 is verifying replicas. One more node may die");
-    expect_text(
-        KV_PROBLEM_CLOCK_SKEW, (uint32_t[]){0, 0, 0, 64}, true,
-        "every key has 3 replicas: any 2 nodes may die, and nothing is lost. Warning: n1 has a clock that "
-        "differs from the others");
+                "n1 is verifying replicas: every partition has at least 2 replicas. One more node may die "
+                "without loss of data");
+    expect_text(KV_PROBLEM_CLOCK_SKEW, (uint32_t[]){0, 0, 0, 64}, true,
+                "every key has 3 replicas: any 2 nodes may die, and nothing is lost. Warning: n1 has a clock "
+                "that differs from the others");
 }
 
 /* The first `count` of n1, n4, n2 and n3, with the given problems, as n1 reports them. */
@@ -245,11 +247,36 @@ static void a_start_from_snapshots_names_the_missing_member(void **state)
 
 static void failing_requests_are_reported(void **state)
 {
+    expect_report(3, (uint32_t[]){0, KV_PROBLEM_SUSPECTED | KV_PROBLEM_UNREACHABLE, 0},
+                  (uint32_t[]){0, 64, 0, 0}, false, 0,
+                  "n2 is down; n4 is suspected to be down: every partition has at least 1 replica. No more "
+                  "nodes may die without risk to the data. Requests with the default quorums fail: reads "
+                  "need 2 nodes, and n1 reaches only 1");
+}
+
+static void a_capped_count_is_a_bound_even_without_a_reported_problem(void **state)
+{
+    expect_report(2, NULL, (uint32_t[]){0, 64, 0, 0}, false, 0,
+                  "the nodes are checking their replicas: every partition has at least 1 replica. No more "
+                  "nodes may die without risk to the data");
     expect_report(
-        3, (uint32_t[]){0, KV_PROBLEM_SUSPECTED | KV_PROBLEM_UNREACHABLE, 0}, (uint32_t[]){0, 64, 0, 0},
-        false, 0,
-        "n2 is down; n4 is suspected to be down: 64 of 64 partitions have 1 replica. No more nodes may die. "
-        "Requests with the default quorums fail: reads need 2 nodes, and n1 reaches only 1");
+        3, NULL, (uint32_t[]){0, 64, 0, 0}, false, 0,
+        "n2 is down: every partition has at least 1 replica. No more nodes may die without risk to the data");
+}
+
+static void requests_tolerate_fewer_failures_than_the_data(void **state)
+{
+    static const char *const ENDS[] = {"tolerate 1 more failure", "can fail if one more node dies",
+                                       "can fail now"};
+    for (uint32_t down = 0; down < 3; down++) {
+        struct kv_status s = {
+            .count = 1 + down, .members = ALL, .copy_count = 4, .copies = (uint32_t[]){0, 0, 0, 64}};
+        struct buf out = {0};
+        health_requests_line(&s, &out);
+        assert_int_equal(health_evaluate(&s).margin, 2);
+        assert_non_null(strstr((const char *)out.data, ENDS[down]));
+        buf_deinit(&out);
+    }
 }
 
 static void a_node_that_does_not_know_says_so(void **state)
@@ -277,6 +304,8 @@ int main(void)
         cmocka_unit_test(an_old_member_voids_the_guarantee),
         cmocka_unit_test(a_start_from_snapshots_names_the_missing_member),
         cmocka_unit_test(failing_requests_are_reported),
+        cmocka_unit_test(a_capped_count_is_a_bound_even_without_a_reported_problem),
+        cmocka_unit_test(requests_tolerate_fewer_failures_than_the_data),
         cmocka_unit_test(a_node_that_does_not_know_says_so),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

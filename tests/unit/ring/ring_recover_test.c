@@ -27,24 +27,21 @@ static void assert_advice_has(const struct bench *b, const char *part)
     buf_deinit(&text);
 }
 
-static void kvcli_reads_the_advice_that_a_node_writes(void **state)
+static void the_text_of_advice_counts_only_without_a_code(void **state)
 {
     (void)state;
-    static const enum ring_advice_command COMMANDS[] = {ADVISE_REMOVE, ADVISE_RETIRE, ADVISE_RECOVER};
-    struct bench b = bench_of(3);
-    struct buf text = {0};
-    for (uint32_t i = 0; i < 6; i++) {
-        struct ring_advice advice = {.command = COMMANDS[i / 2], .count = 1};
-        ring_advice_write(value(&b), &advice, i % 2 ? "recover" : NULL, &text);
-        assert_int_equal(ring_advice_command_in((const char *)text.data), advice.command);
-        assert_int_equal(ring_advice_names_change((const char *)text.data), i % 2);
-        buf_clear(&text);
+    static const char *const RELEASED[] = {
+        [ADVISE_NOTHING] = "n2 is leaving. To keep it, run: kvcli node cancel n2",
+        [ADVISE_REMOVE] = "If n2 is lost for good, run: kvcli node remove n2",
+        [ADVISE_RETIRE] = "If n2 is lost for good, run: kvcli datacenter retire us --dead",
+        [ADVISE_RECOVER] = "If its disk is lost for good, run: kvcli --nodes 127.0.0.1:1 recover --plan",
+    };
+    for (enum ring_advice_command c = ADVISE_NOTHING; c <= ADVISE_RECOVER; c++) {
+        assert_int_equal(ring_advice_decode(0, RELEASED[c]), c);
+        assert_int_equal(ring_advice_decode(ring_advice_encode(c), RELEASED[ADVISE_REMOVE]), c);
     }
-    ring_advice_write_blank_hub("127.0.0.1:1", &text);
-    assert_int_equal(ring_advice_command_in((const char *)text.data), ADVISE_RECOVER);
-    assert_int_equal(ring_advice_command_in(""), ADVISE_NOTHING);
-    buf_deinit(&text);
-    bench_end(&b);
+    assert_int_equal(ring_advice_encode(ADVISE_RECOVER), 4);
+    assert_int_equal(ring_advice_decode(99, RELEASED[ADVISE_REMOVE]), ADVISE_NOTHING);
 }
 
 static void the_advice_ends_the_wait_of_an_undo(void **state)
@@ -228,7 +225,7 @@ static void an_excluded_member_that_runs_again_needs_no_operator(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(kvcli_reads_the_advice_that_a_node_writes),
+        cmocka_unit_test(the_text_of_advice_counts_only_without_a_code),
         cmocka_unit_test(the_advice_ends_the_wait_of_an_undo),
         cmocka_unit_test(an_undo_does_not_wait_for_removed_members_that_were_given_up),
         cmocka_unit_test(the_advice_depends_on_the_majority),

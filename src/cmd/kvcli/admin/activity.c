@@ -76,15 +76,18 @@ int activity_collect(struct cli *cli, const char *feature, activity_visit *visit
 {
     struct collection_run run = {.cli = cli, .feature = feature, .visit = visit, .arg = arg};
     struct question only = {.run = &run};
-    const char *node = cli->argc > 1 ? cli->argv[1] : cli->via;
     *answered = 0;
-    if (node && !*node)
-        return cli_usage(cli, "the node name is empty; name a node, or leave it out to ask all nodes");
+    for (int i = 1; i < cli->argc; i++)
+        if (!*cli->argv[i])
+            return cli_usage(cli, "the node name is empty; name a node, or leave it out to ask all nodes");
     struct kv *kv = cli_kv(cli);
     if (!kv)
         return EXIT_USAGE;
-    if (node) {
-        ask(kv, &only, node);
+    if (cli->argc > 1) {
+        for (int i = 1; i < cli->argc; i++)
+            ask(kv, &only, cli->argv[i]);
+    } else if (cli->via) {
+        ask(kv, &only, cli->via);
     } else {
         struct kv_request request = cli_request(cli);
         int rc = kv_ring(kv, &request, on_ring, &run);

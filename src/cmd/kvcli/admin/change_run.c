@@ -10,6 +10,7 @@
 #include "client/shell/uv_handle.h"
 #include "cmd/kvcli/suggest.h"
 #include "app/human.h"
+#include "report/health.h"
 
 #define LOOK_MS     300u               /* between looks at a change that is made */
 #define PATIENCE_MS 1000u              /* for one look */
@@ -27,17 +28,28 @@ static bool is_entry(const struct change_run *r, const char *entry)
     return strncmp(entry, words, len) == 0 && (entry[len] == 0 || entry[len] == ' ');
 }
 
-/* The nodes give advice whenever a member is down, but it matters here only if it names a change that waits. */
+/* The nodes give advice whenever a member is down, but it matters here only if it gives members up. */
 static void show_advice(struct change_run *r, const struct kv_status *s)
 {
     uint64_t hash = hash64(bytes_str(s->advice));
     if (hash != r->advice_hash)
         r->advice_us = kv_now_us() + ADVICE_US;
     r->advice_hash = hash;
-    if (r->over || !ring_advice_names_change(s->advice) || kv_now_us() < r->advice_us)
+    if (r->over || ring_advice_decode(s->advice_code, s->advice) == ADVISE_NOTHING ||
+        kv_now_us() < r->advice_us)
         return;
     r->advice_us = UINT64_MAX;
     suggest_print(r->cli, isatty(STDERR_FILENO) ? "\r\033[Kkvcli: note: " : "kvcli: note: ", s->advice);
+}
+
+static void find_awaited(struct change_run *r, const struct kv_status *s)
+{
+    struct buf names = {0};
+    for (uint32_t i = 0; i < s->count; i++)
+        if (health_is_down(&s->members[i]) && s->members[i].ring != KV_RING_REMOVED)
+            health_list_label(s->members[i].name, &names);
+    (void)snprintf(r->awaited, sizeof r->awaited, "%s", names.len ? (const char *)names.data : "");
+    buf_deinit(&names);
 }
 
 static void on_look(const struct kv_status *s, void *arg)
@@ -54,6 +66,10 @@ static void on_look(const struct kv_status *s, void *arg)
         if (is_entry(r, s->queue[r->before]))
             break;
     r->over = r->before == s->queue_count;
+    if (!r->over)
+        find_awaited(r, s);
+    if (s->queue_count && strcmp(r->first, s->queue[0]) != 0)
+        r->earlier_bytes = r->moved_bytes;
     (void)snprintf(r->first, sizeof r->first, "%s", s->queue_count ? s->queue[0] : "");
     r->made = r->judge(r, s) && r->over;
     show_advice(r, s);
@@ -63,6 +79,7 @@ static void on_look(const struct kv_status *s, void *arg)
         bytes += s->members[i].moved_bytes;
     }
     progress_look(&r->progress, r->heard_us, done, total, bytes);
+    bytes += r->earlier_bytes;
     r->moved_bytes = bytes > r->moved_bytes ? bytes : r->moved_bytes;
 }
 
@@ -88,6 +105,11 @@ static void describe(const struct change_run *r, char *out, size_t size)
                        phase_word(r->phase), p->done, p->total, r->unit ? r->unit : "partitions",
                        human_percent(p->done, p->total, percent), human_bytes((double)p->bytes, bytes), pace);
     }
+    size_t used = strlen(out);
+    if (r->heard && progress_stalls(p) && r->awaited[0])
+        (void)snprintf(out + used, size - used, ", waiting with %s down", r->awaited);
+    else if (r->heard && progress_stalls(p) && r->before == 0)
+        (void)snprintf(out + used, size - used, ", no recent progress; see 'kvcli health'");
 }
 
 static void show_json(const struct change_run *r)
@@ -101,6 +123,8 @@ static void show_json(const struct change_run *r)
         json_object_set_new(o, "seconds_left", json_real(progress_left_s(p)));
     if (r->steps_left)
         json_object_set_new(o, "steps_left", json_integer(r->steps_left));
+    if (progress_stalls(p))
+        json_object_set_new(o, "stalled", json_true());
     json_print(o);
     fflush(stdout);
 }
@@ -184,8 +208,10 @@ static int follow(struct change_run *r)
         return r->report(r);
     if (interrupted)
         return say_interrupted(r);
-    return cli_fail_status(r->cli, KV_E_TIMEOUT,
-                           "no node answers any more; the change continues when the nodes are back");
+    return cli_fail_status(
+        r->cli, KV_E_TIMEOUT,
+        r->answered ? "the node that answers has not heard of the change for 30 s; see 'kvcli health'"
+                    : "no node answers any more; the change continues when the nodes are back");
 }
 
 /* ---- asking for it ---- */
@@ -217,12 +243,17 @@ void change_run_answered(const struct kv_changed *c, void *arg)
         printf("%s: queued in epoch %" PRIu64 "; 'kvcli top' shows its progress\n", r->words, c->epoch);
 }
 
-int change_run_finish(struct change_run *r, int submitted)
+bool change_run_await(struct change_run *r, int submitted)
 {
     if (submitted != KV_OK)
-        return cli_fail_status(r->cli, submitted, kv_reason());
+        r->exit = cli_fail_status(r->cli, submitted, kv_reason());
     kv_wait(r->kv);
-    if (r->exit != EXIT_OK || (r->cli->given & (OPT_PLAN | OPT_NO_WAIT)))
+    return r->exit == EXIT_OK;
+}
+
+int change_run_finish(struct change_run *r, int submitted)
+{
+    if (!change_run_await(r, submitted) || (r->cli->given & (OPT_PLAN | OPT_NO_WAIT)))
         return r->exit;
     return follow(r);
 }

@@ -29,15 +29,20 @@ struct change_run {
     uint32_t before; /* Changes that come first. */
     char first[288]; /* The entry at the head of the queue. */
     uint32_t steps_left;
-    char detail[128]; /* Printed before the phase. */
+    char detail[128];  /* Printed before the phase. */
+    char awaited[128]; /* The members that were down, and not given up, when the change was last seen. */
     uint8_t phase;
     struct progress progress;
-    uint64_t moved_bytes; /* Kept here because the nodes stop reporting it when the change is over. */
+    uint64_t moved_bytes;   /* Kept here because the nodes stop reporting it when the change is over. */
+    uint64_t earlier_bytes; /* The part of it that earlier entries of the queue have moved. */
     uint64_t heard_us, line_us;
     uint64_t advice_hash, advice_us; /* The latest advice, and when it is to be shown. */
     bool answered;                   /* A node has answered, though perhaps under an older ring. */
     char line[768];                  /* The last line that was shown. */
 };
+
+/* Waits for a request whose call has returned `submitted`. Returns whether `exit` is still EXIT_OK. */
+bool change_run_await(struct change_run *r, int submitted);
 
 /* The callback for kv_change and kv_datacenter_change; `arg` is the run. */
 void change_run_answered(const struct kv_changed *c, void *arg);

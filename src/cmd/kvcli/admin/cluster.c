@@ -201,8 +201,11 @@ static void on_stats(const struct kv_stats *s, void *arg)
     bool tsv = v->cli->given & OPT_TSV;
     if (!tsv)
         printf("counters of %s\n", s->node);
-    for (uint32_t i = 0; i < s->count; i++)
+    for (uint32_t i = 0; i < s->count; i++) {
+        if (tsv && v->cli->argc > 2)
+            printf("%s\t", s->node);
         printf(tsv ? "%s\t%" PRIu64 "\n" : "%-28s %16" PRIu64 "\n", s->stats[i].name, s->stats[i].value);
+    }
 }
 
 /* Sends off, waits, and gives the exit status. */
@@ -249,12 +252,19 @@ int cmd_stats(struct cli *cli)
         return cmd_hot_keys(cli);
     if (cli->given & OPT_LIMIT)
         return cli_usage(cli, "stats takes --limit only with --hot");
-    if (cli->argc > 1 && !*cli->argv[1])
-        return cli_usage(cli, "the node name is empty; name a node, or leave it out");
+    for (int i = 1; i < cli->argc; i++)
+        if (!*cli->argv[i])
+            return cli_usage(cli, "the node name is empty; name a node, or leave it out");
     struct view v = {.cli = cli};
     struct kv *kv = cli_kv(cli);
     struct kv_request request = cli_request(cli);
-    if (cli->argc > 1)
-        request.via = cli->argv[1];
-    return kv ? finish(&v, kv, kv_stats(kv, &request, on_stats, &v)) : EXIT_USAGE;
+    if (!kv)
+        return EXIT_USAGE;
+    if (cli->argc == 1)
+        return finish(&v, kv, kv_stats(kv, &request, on_stats, &v));
+    for (int i = 1; i < cli->argc; i++) {
+        request.via = cli->argv[i];
+        v.exit = finish(&v, kv, kv_stats(kv, &request, on_stats, &v));
+    }
+    return v.exit;
 }

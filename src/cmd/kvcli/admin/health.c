@@ -14,6 +14,7 @@ struct report {
     struct survey survey;
     struct buf text;
     struct buf datacenters; /* The lines after the first. */
+    struct buf requests;    /* The same without data centres. */
     struct buf unordering;  /* The names of the members whose release cannot order writes. */
     struct buf advice;
     char adviser[NAME_MAX_BYTES + 1]; /* In a mixed cluster, a member that is new enough to give advice. */
@@ -39,6 +40,8 @@ static void take_status(struct report *r, const struct kv_status *s)
     r->exit = health_text(s, &r->text) ? EXIT_OK : EXIT_CONDITION;
     buf_clear(&r->datacenters);
     datacenters_put_lines(s, &r->datacenters);
+    buf_clear(&r->requests);
+    health_requests_line(s, &r->requests);
     json_decref(r->json);
     r->json = json_health(s);
     take_advice(r, s);
@@ -141,6 +144,7 @@ static void add_partition(struct report *r)
             json_array_append_new(cut_off, json_string(r->survey.members[i].name));
     if (json_array_size(cut_off) > 0) {
         buf_clear(&r->text);
+        buf_clear(&r->requests);
         survey_partition(&r->survey, &r->text);
         buf_clear(&r->advice); /* The members that seem down are running. */
         r->exit = EXIT_CONDITION;
@@ -155,6 +159,7 @@ static void report_deinit(struct report *r)
     json_decref(r->json);
     buf_deinit(&r->text);
     buf_deinit(&r->datacenters);
+    buf_deinit(&r->requests);
     buf_deinit(&r->unordering);
     buf_deinit(&r->advice);
     survey_deinit(&r->survey);
@@ -187,8 +192,9 @@ static int print_report(const struct report *r)
         json_print(json_incref(r->json));
         return r->exit;
     }
-    printf("%.*s%.*s\n", (int)r->text.len, (const char *)r->text.data, (int)r->datacenters.len,
-           r->datacenters.len ? (const char *)r->datacenters.data : "");
+    const struct buf *more = r->requests.len ? &r->requests : &r->datacenters;
+    printf("%.*s%.*s\n", (int)r->text.len, (const char *)r->text.data, (int)more->len,
+           more->len ? (const char *)more->data : "");
     suggest_print(r->cli, "next: ", advice);
     if (r->unordering.len)
         fprintf(stderr,

@@ -38,7 +38,9 @@ struct inquiry {
 static bool names_member(const char *word, const struct kv_status *s, uint32_t index)
 {
     return strcmp(word, s->members[index].name) == 0 ||
-           (datacenters_count(s) && *word && strcmp(word, datacenter_of_member(s->datacenters, index)) == 0);
+           (datacenters_count(s) && *word &&
+            strcmp(datacenter_present_name(s->datacenters, word),
+                   datacenter_of_member(s->datacenters, index)) == 0);
 }
 
 static bool is_stopped(const struct cli *cli, const struct kv_status *s, uint32_t index)

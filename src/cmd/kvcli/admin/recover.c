@@ -20,7 +20,7 @@
 #define ROUNDS_MAX 5U
 
 struct candidate {
-    char name[NAME_MAX_BYTES + 1], datacenter[NAME_MAX_BYTES + 1];
+    char name[NAME_MAX_BYTES + 1], datacenter[NAME_MAX_BYTES + 1], former_datacenter[NAME_MAX_BYTES + 1];
     char address[ADDR_TEXT_MAX];
     enum { ROLE_SURVIVOR, ROLE_LOST, ROLE_OUTSIDER } role;
     enum { ANSWER_NONE, ANSWER_OLD_RELEASE, ANSWER_BLANK, ANSWER_OBJECTS, ANSWER_PLAN } answer;
@@ -75,7 +75,7 @@ static void on_status(const struct kv_status *s, void *arg)
         return;
     }
     r->epoch = s->epoch;
-    enum ring_advice_command advised = ring_advice_command_in(s->advice);
+    enum ring_advice_command advised = ring_advice_decode(s->advice_code, s->advice);
     r->need = advised == ADVISE_REMOVE || advised == ADVISE_RETIRE ? NEED_NONE : NEED_USUAL;
     if (s->queue_count && strcmp(s->queue[0], "recover") == 0)
         r->need = NEED_AGAIN;
@@ -91,6 +91,10 @@ static void on_status(const struct kv_status *s, void *arg)
         (void)snprintf(it->name, sizeof it->name, "%s", m->name);
         (void)snprintf(it->address, sizeof it->address, "%s", m->address);
         (void)snprintf(it->datacenter, sizeof it->datacenter, "%s", datacenter_of_member(s->datacenters, i));
+        const struct kv_datacenter *d = datacenter_named(s->datacenters, it->datacenter);
+        if (d)
+            (void)snprintf(it->former_datacenter, sizeof it->former_datacenter, "%s",
+                           s->datacenters->former_names[d - s->datacenters->list]);
         if (m->id == s->seen_by_id && strcmp(m->name, s->seen_by) == 0)
             r->proposer = it;
     }
@@ -181,7 +185,8 @@ static bool mark_lost(struct recovery *r, const char *word)
     bool found = false;
     for (uint32_t i = 0; i < r->count; i++) {
         struct candidate *it = &r->nodes[i];
-        if (it->role == ROLE_OUTSIDER || (strcmp(it->name, word) != 0 && strcmp(it->datacenter, word) != 0))
+        if (it->role == ROLE_OUTSIDER || (strcmp(it->name, word) != 0 && strcmp(it->datacenter, word) != 0 &&
+                                          strcmp(it->former_datacenter, word) != 0))
             continue;
         it->role = ROLE_LOST;
         found = true;
@@ -280,8 +285,8 @@ static void print_plan(const struct recovery *r)
     else if (!plan->lost)
         printf("Every write that a majority acknowledged has survived.\n");
     if (plan->lost)
-        printf("%u of %u partitions have no replica left. Their keys are lost, unless a survivor has a "
-               "temporary replica.\n",
+        printf("%u of %u partitions have no replica left. Their keys are lost, except for any that a "
+               "survivor holds as a hint or in an unconfirmed temporary replica.\n",
                plan->lost, plan->total);
     if (r->has_datacenters)
         printf("Local-quorum writes that had reached only the lost members are lost.\n");

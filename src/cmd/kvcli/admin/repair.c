@@ -13,6 +13,7 @@
 #define LOOK_MS     200u /* between looks at the counters */
 #define PATIENCE_MS 1000u
 #define SILENCE_MAX 30u /* looks without an answer: given up */
+#define LINE_LOOKS  50u /* Without a terminal, the progress is printed after every so many looks. */
 #define MISSED_MAX  8u  /* kinds of failures that a node tells apart */
 
 struct missed {
@@ -126,13 +127,16 @@ static void on_begun(const struct kv_repair_begun *b, void *arg)
         fail(run, b->status, b->message);
 }
 
-static void show_left(const struct repair_run *run)
+static void show_left(const struct repair_run *run, uint32_t looks)
 {
     char percent[HUMAN_MAX];
     uint64_t left = run->now.left < run->partitions ? run->now.left : run->partitions;
     if (isatty(STDERR_FILENO) && !run->cli->json)
         fprintf(stderr, "\r%s: %s compared\033[K", run->node,
                 human_percent(run->partitions - left, run->partitions, percent));
+    else if (!run->cli->json && looks % LINE_LOOKS == 0)
+        fprintf(stderr, "%s: waiting for the comparison of %" PRIu64 " of %u partitions\n", run->node, left,
+                run->partitions);
 }
 
 static const char *name_of(const struct repair_run *run, uint64_t id)
@@ -213,13 +217,13 @@ static void say_done(struct repair_run *run)
 static void follow(struct repair_run *run)
 {
     const struct timespec pause = {0, LOOK_MS * 1000000L};
-    uint32_t silent = 0;
+    uint32_t silent = 0, looks = 0;
     bool same = true; /* generation of the node: after a restart it knows nothing of the order */
     do {
         look(run);
         silent = run->now.heard ? 0 : silent + 1;
         same = !run->now.heard || !run->before.heard || run->now.generation == run->before.generation;
-        show_left(run);
+        show_left(run, ++looks);
         if (!same || (run->now.heard && run->now.left == 0))
             break;
         nanosleep(&pause, NULL);
@@ -254,12 +258,13 @@ static void repair_one(struct repair_run *run, const char *node)
         follow(run);
 }
 
-/* Every node, or one. A node that fails does not keep the others from it. */
+/* Every node, or the named ones. A node that fails does not keep the others from it. */
 int cmd_repair(struct cli *cli)
 {
     static struct repair_run run;
-    if (cli->argc > 1 && !*cli->argv[1])
-        return cli_usage(cli, "the node name is empty; name a node, or leave it out to repair all nodes");
+    for (int i = 1; i < cli->argc; i++)
+        if (!*cli->argv[i])
+            return cli_usage(cli, "the node name is empty; name a node, or leave it out to repair all nodes");
     run = (struct repair_run){.cli = cli, .kv = cli_kv(cli)};
     if (!run.kv)
         return EXIT_USAGE;
@@ -268,14 +273,13 @@ int cmd_repair(struct cli *cli)
     if (rc != KV_OK)
         return cli_fail_status(cli, rc, kv_reason());
     kv_wait(run.kv);
-    if (run.exit == EXIT_OK && cli->argc > 1)
-        repair_one(&run, cli->argv[1]);
-    if (cli->argc > 1)
+    if (run.exit != EXIT_OK)
         return run.exit;
     int exit = run.exit;
-    for (uint32_t i = 0; i < run.count; i++) {
+    uint32_t named = (uint32_t)cli->argc - 1;
+    for (uint32_t i = 0; i < (named ? named : run.count); i++) {
         run.exit = EXIT_OK;
-        repair_one(&run, run.names[i]);
+        repair_one(&run, named ? cli->argv[i + 1] : run.names[i]);
         exit = exit ? exit : run.exit;
     }
     return exit;

@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "base/list.h"
-#include "client/datacenters.h"
 #include "cmd/kvcli/admin/change_run.h"
 #include "cmd/kvcli/suggest.h"
 #include "report/datacenters.h"
@@ -28,9 +27,9 @@ struct factor_run {
     struct change_run run;
     struct kv_datacenter_change change;
     struct replication wanted;     /* For KV_SET_REPLICATION. */
+    char name[NAME_MAX_BYTES + 1]; /* The present name of the data centre that change.name referred to. */
     struct factors first;          /* Before the request. */
     struct factors last;           /* At the latest look. */
-    char name[NAME_MAX_BYTES + 1]; /* Holds `change.name` if the user typed a former name. */
 
     char no_majority
         [384]; /* The advice if too few members could be reached for a retirement; otherwise empty. */
@@ -112,8 +111,8 @@ static void print_list(const struct kv_datacenters *all)
     for (uint32_t i = 0; i < all->count; i++) {
         const struct kv_datacenter *d = &all->list[i];
         printf("%-12s %7u %8u %6u  %s", d->name, d->members, d->replicas, d->target, state_of(d));
-        if (*client_datacenter_former_name(all, i))
-            printf(" (formerly %s)", client_datacenter_former_name(all, i));
+        if (*all->former_names[i])
+            printf(" (formerly %s)", all->former_names[i]);
         putchar('\n');
     }
 }
@@ -219,13 +218,13 @@ static bool is_made(struct change_run *run, const struct kv_status *s)
 static int report(const struct change_run *run)
 {
     const struct factor_run *r = container_of(run, const struct factor_run, run);
-    char factors[REPLICATION_TEXT_BYTES], text[768];
+    char factors[REPLICATION_TEXT_BYTES], text[1024];
     format(&r->last.current, r->last.named, factors);
     if (!run->made) {
-        (void)snprintf(
-            text, sizeof text,
-            "%s was overridden by another command or cancelled by the nodes; the replication factor is %s",
-            run->words, factors);
+        (void)snprintf(text, sizeof text,
+                       "%s was overridden by another command or cancelled by the nodes%s%s; the replication "
+                       "factor is %s",
+                       run->words, run->awaited[0] ? " after a wait for " : "", run->awaited, factors);
         return cli_fail_status(run->cli, KV_E_UNAVAILABLE, text);
     }
     if (run->cli->json)
@@ -326,15 +325,19 @@ static void on_answer(const struct kv_changed *changed, void *arg)
     change_run_answered(changed, &r->run);
 }
 
-/* A renaming that is repeated keeps its words, because the nodes recognise it by them. */
-static void replace_former_name(struct factor_run *r, const char *former, const char *name)
+static void use_present_names(struct factor_run *r, const struct kv_datacenters *all)
 {
-    for (uint32_t i = 0; i < r->wanted.count; i++)
-        if (strcmp(r->wanted.factors[i].name, former) == 0)
-            (void)snprintf(r->wanted.factors[i].name, sizeof r->wanted.factors[i].name, "%s", name);
-    bool repeated = r->change.new_name && strcmp(r->change.new_name, name) == 0;
-    if (r->change.name && strcmp(r->change.name, former) == 0 && !repeated) {
-        (void)snprintf(r->name, sizeof r->name, "%s", name);
+    struct replication typed = r->wanted;
+    r->wanted = (struct replication){0};
+    for (uint32_t i = 0; i < typed.count; i++) {
+        const char *name = datacenter_present_name(all, typed.factors[i].name);
+        if (replication_find(&r->wanted, name))
+            r->run.exit =
+                cli_usage(r->run.cli, "data centre %s is named twice, once by its former name", name);
+        (void)replication_set(&r->wanted, name, typed.factors[i].replicas);
+    }
+    if (r->change.name) {
+        (void)snprintf(r->name, sizeof r->name, "%s", datacenter_present_name(all, r->change.name));
         r->change.name = r->name;
     }
 }
@@ -347,11 +350,7 @@ static void on_first_ring(const struct kv_ring *ring, void *arg)
         return;
     }
     r->first = factors_of(ring->datacenters);
-    for (uint32_t i = 0; i < ring->datacenters->count; i++) {
-        const char *former = client_datacenter_former_name(ring->datacenters, i);
-        if (*former && !datacenter_named(ring->datacenters, former))
-            replace_former_name(r, former, ring->datacenters->list[i].name);
-    }
+    use_present_names(r, ring->datacenters);
 }
 
 /* Reads the present factors. */
@@ -527,7 +526,8 @@ static int rename_datacenter(struct cli *cli)
     int exit = begin(cli, &r);
     if (exit != EXIT_OK)
         return exit;
-    (void)snprintf(r.run.words, sizeof r.run.words, "rename %s %s", r.change.name, r.change.new_name);
+    (void)snprintf(r.run.words, sizeof r.run.words, "rename %s %s", cli->argv[2], r.change.new_name);
+    r.run.entry = "rename";
     return request(&r);
 }
 

@@ -306,11 +306,12 @@ static enum style ring_style(const char *word)
 
 static void draw_ring_word(struct canvas *c, const struct watch_node *n)
 {
-    put(c, ring_style(n->ring), " %-7s", strcmp(n->ring, "aside") == 0 ? "evicted" : n->ring);
+    const char *word = n->excluded ? "excluded" : strcmp(n->ring, "aside") == 0 ? "evicted" : n->ring;
+    put(c, ring_style(word), " %-8s", word);
     if (n->gains && n->gains > n->taken) /* its share is what it will be: show how far it is */
-        put(c, WARN, " %5.1f%%", 100.0 * n->taken / n->gains);
+        put(c, WARN, "%5.1f%%", 100.0 * n->taken / n->gains);
     else
-        put(c, PLAIN, " %5.1f%%", 100 * n->share);
+        put(c, PLAIN, "%5.1f%%", 100 * n->share);
 }
 
 /* "~76442": some were written since they were counted. */

@@ -14,8 +14,8 @@ static const struct {
      "dead; stopped (it shut down cleanly); unknown (no node reports it)."},
     {"seen by",
      "Each column is one node's view: . alive, s suspect, D dead, o stopped, ? no report, - itself."},
-    {"ring", "Its membership: normal, joining, leaving, left, or evicted (after a long outage; other nodes "
-             "hold its replicas)."},
+    {"ring", "Its membership: normal, joining, leaving, left, removed, excluded (until a change ends), or "
+             "evicted (after a long outage)."},
     {"share", "Its part of all replicas, or its progress while it streams data."},
     {"ops/s", "Gets and puts that it coordinates per second; fail/s counts failures."},
     {"hints", "Writes that it keeps for unreachable nodes (hinted handoff)."},

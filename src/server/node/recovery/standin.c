@@ -19,6 +19,7 @@
 #define LOOK_US   UINT64_C(1000000)
 #define AGAIN_US  UINT64_C(20000000) /* copies are compared again */
 #define MAP_BYTES (RING_PARTITIONS_MAX / 8)
+#define MAPS      4U
 
 static bool bit(const uint8_t *map, uint32_t i)
 {
@@ -35,9 +36,10 @@ int standin_config(struct node *n, uint64_t after_us)
     struct standin *s = &n->standin;
     s->after_us = after_us ? after_us : STANDIN_AFTER_US;
     s->look_us = UINT64_MAX;
-    s->seats = calloc(3, MAP_BYTES);
+    s->seats = calloc(MAPS, MAP_BYTES);
     s->whole = s->seats ? s->seats + MAP_BYTES : NULL;
     s->stale = s->seats ? s->whole + MAP_BYTES : NULL;
+    s->orphans = s->seats ? s->stale + MAP_BYTES : NULL;
     return s->seats ? KV_OK : KV_E_NO_MEMORY;
 }
 
@@ -133,6 +135,20 @@ static bool has_seat(const struct node *n, uint32_t partition, uint32_t *missing
     return false;
 }
 
+static bool all_homes_away(const struct node *n, uint32_t partition)
+{
+    uint32_t homes[REPLICAS_MAX], count = ring_homes(n->ring, partition, homes);
+    for (uint32_t i = 0; i < count; i++)
+        if (!is_away(n, homes[i]))
+            return false;
+    return true;
+}
+
+static bool lacks_only_orphans(const struct standin *s)
+{
+    return s->whole_count + s->orphan_count == s->count;
+}
+
 /* All homes that are there are read, for each may have what the others have missed; where there is none, one of
  * those that stood in for them. Homes in other data centres are read only if this one has none left. */
 static struct ring_sources sources(const struct node *n, uint32_t partition)
@@ -162,6 +178,8 @@ static int take(struct node *n, uint32_t partition, uint32_t missing)
     int rc = t.from.count ? takeover_want(n->entropy, n->now, partition, &t) : KV_OK;
     bit_set(s->seats, partition, rc == KV_OK);
     s->count += rc == KV_OK;
+    bit_set(s->orphans, partition, rc == KV_OK && all_homes_away(n, partition));
+    s->orphan_count += bit(s->orphans, partition);
     return rc;
 }
 
@@ -183,7 +201,7 @@ static void compare_again(struct node *n)
     s->again_us = n->now.mono_us + AGAIN_US;
     if (!standin_refreshed(n))
         return; /* Starting over would keep a long refresh from ever finishing. */
-    for (uint32_t p = 0; s->count && s->whole_count == s->count && p < n->partitions; p++) {
+    for (uint32_t p = 0; s->count && lacks_only_orphans(s) && p < n->partitions; p++) {
         struct takeover t = {.from = sources(n, p), .urgency = 1, .filled = true};
         if (bit(s->whole, p) && t.from.count && takeover_want(n->entropy, n->now, p, &t) != KV_OK)
             return;
@@ -219,7 +237,8 @@ bool standin_refreshed(const struct node *n)
 static void seat_all(struct node *n)
 {
     struct standin *s = &n->standin;
-    s->count = s->whole_count = 0;
+    memset(s->orphans, 0, MAP_BYTES);
+    s->count = s->whole_count = s->orphan_count = 0;
     s->began_us = n->now.mono_us;
     s->again_us = n->now.mono_us + AGAIN_US;
     for (uint32_t p = 0; p < n->partitions; p++) {
@@ -278,8 +297,8 @@ void standin_look(struct node *n)
 int standin_ring_set(struct node *n)
 {
     struct standin *s = &n->standin;
-    memset(s->seats, 0, 3 * MAP_BYTES);
-    s->count = s->whole_count = 0;
+    memset(s->seats, 0, MAPS * MAP_BYTES);
+    s->count = s->whole_count = s->orphan_count = 0;
     s->away = 0;
     if (n->ring->value.phase != RING_STABLE)
         s->look_us = UINT64_MAX;
@@ -306,6 +325,8 @@ static void take_in(struct node *n)
     uint32_t partition, before = s->whole_count;
     while (takeover_whole(n->entropy, &partition)) {
         s->whole_count += !bit(s->whole, partition);
+        s->orphan_count -= bit(s->orphans, partition);
+        bit_set(s->orphans, partition, false);
         bit_set(s->whole, partition, true);
         bit_set(s->stale, partition, false);
         entropy_stands_in(n->entropy, partition, true);
@@ -378,10 +399,32 @@ bool standin_take_bypassed(struct node *n)
 
 /* ---- what is told */
 
+static uint64_t done_but_for_orphans(const struct standin *s)
+{
+    return s->away ? ~s->away : 0;
+}
+
 uint64_t standin_done_for(const struct node *n)
 {
     const struct standin *s = &n->standin;
-    return s->whole_count == s->count ? s->away : 0;
+    if (s->whole_count == s->count)
+        return s->away;
+    return lacks_only_orphans(s) ? done_but_for_orphans(s) : 0;
+}
+
+bool standin_holds(const struct node *n, uint32_t partition)
+{
+    return bit(n->standin.whole, partition);
+}
+
+/* Whether a member that has a seat for the partition is known to have copied it. */
+static bool has_copied(const struct node *n, uint32_t member, uint32_t partition)
+{
+    const struct peer *p = peers_find(n, member);
+    uint64_t done_for = member == n->self ? standin_done_for(n) : p && p->reachable ? p->done_for : 0;
+    if (done_for != done_but_for_orphans(&n->standin))
+        return done_for == n->standin.away;
+    return member == n->self ? standin_holds(n, partition) : !all_homes_away(n, partition);
 }
 
 uint32_t standin_copies(const struct node *n, uint32_t partition,
@@ -394,10 +437,7 @@ uint32_t standin_copies(const struct node *n, uint32_t partition,
     /* A sloppy write reaches the temporary replicas through a home. With no home left, a fallback may hold a write that
      * the others lack, so the partition never counts as fully replicated. */
     uint32_t most = copies || n->ring->homes == 1 ? n->ring->homes : n->ring->homes - 1;
-    for (uint32_t i = n->standin.away ? seated(n, partition, members) : 0; i-- > 0;) {
-        const struct peer *p = peers_find(n, members[i]);
-        uint64_t done_for = members[i] == n->self ? standin_done_for(n) : p && p->reachable ? p->done_for : 0;
-        copies += done_for == n->standin.away && complete(arg, members[i]);
-    }
+    for (uint32_t i = n->standin.away ? seated(n, partition, members) : 0; i-- > 0;)
+        copies += has_copied(n, members[i], partition) && complete(arg, members[i]);
     return copies < most ? copies : most;
 }

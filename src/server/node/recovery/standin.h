@@ -14,7 +14,9 @@ struct standin {
     uint8_t *seats;    /* a bit for each partition that a copy is made of, */
     uint8_t *whole;    /* and for each of which one is here */
     uint8_t *stale;    /* A bit for each complete copy that standin_refresh has not yet compared. */
-    uint32_t count, whole_count;
+    uint8_t *
+        orphans; /* A bit for each incomplete copy whose homes are all down, and which may never be completed. */
+    uint32_t count, whole_count, orphan_count;
     uint64_t began_us;
     bool bypassed; /* A write may have gone to a dead replica instead of its temporary replica. */
 };
@@ -30,7 +32,8 @@ void standin_deinit(struct node *n);
 /* A member has caught up, or is behind again: copies that were made for it are dropped only when it has all. */
 void standin_look(struct node *n);
 
-/* Of which members all copies are here that this node has to make: a hash of their ids; 0: not of all. */
+/* Of which members all copies are here that this node has to make: a hash of their ids; 0: not of all.
+ * If only orphans are missing, the hash is a different one, which nodes before 0.6.0 take to mean "not of all". */
 uint64_t standin_done_for(const struct node *n);
 
 /* Compares the complete temporary replicas with their sources again. KV_E_NO_MEMORY. */
@@ -47,5 +50,8 @@ bool standin_take_bypassed(struct node *n);
 /* How many `complete` members hold the partition, temporary replicas included. */
 uint32_t standin_copies(const struct node *n, uint32_t partition,
                         bool (*complete)(const void *arg, uint32_t member), const void *arg);
+
+/* Whether this node has a complete temporary replica of the partition. */
+bool standin_holds(const struct node *n, uint32_t partition);
 
 #endif

@@ -38,23 +38,24 @@ static const char *way_back(struct node *n)
     return NULL;
 }
 
-const char *advice_text(struct node *n)
+void advice_report(struct node *n, struct msg_status *status)
 {
     struct ring_advice advice;
     struct buf text = {0};
     char address[ADDR_TEXT_MAX];
+    status->advice_code = ring_advice_encode(ADVISE_NOTHING);
     if (!n->ring || (!n->adopt.member && !centre_is_here(n)))
-        return NULL;
+        return;
     const struct ring_value *v = &n->ring->value;
     advice_find(n, &advice);
-    if (!n->self && centre_is_here(n))
+    if (!n->self && centre_is_here(n)) {
+        advice.command = ADVISE_RECOVER;
         ring_advice_write_blank_hub(addr_format(&n->addr, address), &text);
-    else if (advice.command != ADVISE_NOTHING)
+    } else if (advice.command != ADVISE_NOTHING) {
         ring_advice_write(v, &advice, v->queue_count ? ask_text(n, &v->queue[0]) : NULL, &text);
-    else
-        return way_back(n);
-    const char *kept =
-        text.len ? arena_printf(&n->out->arena, "%.*s", (int)text.len, (const char *)text.data) : NULL;
+    }
+    status->advice_code = ring_advice_encode(advice.command);
+    status->advice =
+        text.len ? arena_printf(&n->out->arena, "%.*s", (int)text.len, (const char *)text.data) : way_back(n);
     buf_deinit(&text);
-    return kept;
 }

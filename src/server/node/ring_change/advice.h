@@ -4,12 +4,13 @@
 
 #include "ring/advice.h"
 
+struct msg_status;
 struct node;
 
 /* The node must have a ring. */
 void advice_find(const struct node *n, struct ring_advice *out);
 
-/* Returns sentences in the outbox's arena, or NULL. */
-const char *advice_text(struct node *n);
+/* Sets the advice and its code. The sentences are in the outbox's arena. */
+void advice_report(struct node *n, struct msg_status *status);
 
 #endif

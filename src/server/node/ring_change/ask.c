@@ -98,13 +98,22 @@ static int check_life(const struct node *n, const struct ring_change *c, char er
         snprintf(error, TEXT_MAX, "%s is already a live member, with a different data directory", m->name);
         return KV_E_DUPLICATE_ID;
     }
+    if (c->kind == RING_REMOVE && alive && node_serving(n) &&
+        (health_problems(n, m->id) & (PROBLEM_SUSPECTED | PROBLEM_UNREACHABLE))) {
+        snprintf(
+            error, TEXT_MAX,
+            "%s is not responding, but still counts as alive: repeat the command once it is reported dead",
+            m->name);
+        return KV_E_INVALID;
+    }
     if (c->kind == RING_REMOVE && alive) {
         snprintf(error, TEXT_MAX, "%s is alive: use 'kvcli node leave', or wait until it is reported dead",
                  m->name);
         return KV_E_INVALID;
     }
     if (c->kind == RING_LEAVE && !alive) {
-        snprintf(error, TEXT_MAX, "%s is down and cannot hand over its data: use 'kvcli node remove'",
+        snprintf(error, TEXT_MAX,
+                 "%s is down and cannot hand over its data: start or resume it, or use 'kvcli node remove'",
                  m->name);
         return KV_E_INVALID;
     }

@@ -136,6 +136,18 @@ static bool awaits_drain(const struct node *n, const struct ring_word *words)
     return false;
 }
 
+static void log_undo(struct node *n, const struct ring_word *words)
+{
+    const struct ring_value *v = &n->ring->value;
+    const char *down = "";
+    for (uint32_t i = 0; i < v->member_count; i++)
+        if (!words[i].alive && !v->members[i].dead && !ring_value_aside(&v->members[i]))
+            down = arena_printf(&n->out->arena, "%s%s%s", down, *down ? "," : "", v->members[i].name);
+    outbox_log(n->out, LOG_WARN, "event=change_undone change=\"%s\" down=%s text=\"%s\"",
+               ask_text(n, &v->queue[0]), *down ? down : "-",
+               ring_change_undo_reason(n->ring, words, v->member_count));
+}
+
 /* The step that is next, once this node's time for it has come. */
 static void propose_step(struct node *n)
 {
@@ -155,8 +167,11 @@ static void propose_step(struct node *n)
     }
     if (step == RING_WAIT)
         return;
-    if (c->step_us <= n->now.mono_us && !awaits_drain(n, words))
+    if (c->step_us <= n->now.mono_us && !awaits_drain(n, words)) {
+        if (step == RING_BACK || (step == RING_UNDO && !n->ring->value.undo))
+            log_undo(n, words);
         (void)change_propose(n, &next, ring_step_name(step)); /* what fails is tried again */
+    }
     ring_value_deinit(&next);
 }
 

@@ -37,6 +37,18 @@ static void count_lock(struct bytes key, const uint64_t *primary_token, void *ar
         plan->keys.len = before;
 }
 
+static bool survives(const void *arg, uint32_t member)
+{
+    const struct plan_of_recovery *plan = arg;
+    return !plan->lost[ring_value_find(&plan->ring->value, member) - plan->ring->value.members];
+}
+
+static bool has_temporary_replica(const struct node *n, const struct plan_of_recovery *plan,
+                                  uint32_t partition)
+{
+    return n->standin.away && (standin_holds(n, partition) || standin_copies(n, partition, survives, plan));
+}
+
 static void describe_losses(struct node *n, const char *names, struct msg_change_reply *reply)
 {
     const struct ring_value *v = &n->ring->value;
@@ -46,6 +58,8 @@ static void describe_losses(struct node *n, const char *names, struct msg_change
     reply->total = v->partitions;
     for (uint32_t p = 0; p < v->partitions; p++) {
         enum ring_fate fate = ring_recover_fate(n->ring, plan.lost, p);
+        if (fate == RING_FATE_LOST && has_temporary_replica(n, &plan, p))
+            fate = RING_FATE_STALE;
         reply->lost += fate == RING_FATE_LOST;
         reply->stale += fate == RING_FATE_STALE;
     }
