@@ -8,7 +8,7 @@ usage() {
     cat <<'TEXT'
 usage: scripts/deps.sh [--test] [--test-all] [--deb] [--teaching] [--lint | --web | --contrast | --container |
                        --dns-servers | --prometheus | --kubernetes | --playground | --queues | --costs | --site | --spec |
-                       --debootstrap | --peers | --regions | --coverage] [--user] [--list]
+                       --debootstrap | --peers | --regions | --coverage | --applications] [--user] [--list]
        scripts/deps.sh --check
 
 Installs the missing Debian packages that are needed to build and run Gureum. The script prints the missing packages and
@@ -39,6 +39,9 @@ exits with status 0 if nothing is missing.
                only unpack BIND and Knot DNS in build/dns-servers, for the tests of secondary servers. This needs no
                root, and starts no service
   --prometheus only unpack Prometheus in build/prometheus, in the same way, for the test of the alert rules
+  --applications
+               only unpack rspamd, Symfony's cache and redis_exporter in build/applications, in the same way, for the
+               test of applications in `make test-long`
   --kubernetes only install a Kubernetes API server in build/kubernetes, which validates scripts/deploy/kubernetes.yaml.
                Debian has none, so this needs micromamba, and uses the channel conda-forge
   --playground also install the WebAssembly toolchain, and unpack the Debian sources of lz4 and protobuf-c in
@@ -111,6 +114,11 @@ CONTRAST_PACKAGES=(
 QUEUE_PACKAGES=(
     python3-celery python3-redis ruby-sidekiq php-cli php-redis php-laravel-framework
 )
+APPLICATION_PACKAGES=(
+    rspamd prometheus-redis-exporter # never installed, because that would start them as services
+    # Symfony finds these by relative paths, so they must be unpacked even if the system has them.
+    php-symfony-cache php-symfony-{cache,deprecation,service}-contracts php-symfony-var-exporter php-psr-{cache,container,log}
+)
 PEER_PACKAGES=(
     redis-server redis-tools etcd-server etcd-client
     golang-go golang-etcd-server-dev # scripts/bench/etcd-load.go
@@ -168,6 +176,7 @@ for word; do
     --debootstrap) packages=(debootstrap debian-archive-keyring) ;;
     --dns-servers) packages=("${DNS_SERVER_PACKAGES[@]}"); user=yes private=build/dns-servers ;;
     --prometheus) packages=(prometheus); user=yes private=build/prometheus ;;
+    --applications) packages=("${APPLICATION_PACKAGES[@]}"); user=yes private=build/applications ;;
     --kubernetes) install_kubernetes; exit ;;
     --playground) packages+=("${PLAYGROUND_PACKAGES[@]}"); sources=(lz4 protobuf-c) ;;
     --user) user=yes ;;
@@ -243,6 +252,7 @@ is_provided() {
     php-cli) has php ;;
     php-redis) php -r 'exit((int)!extension_loaded("redis"));' 2>/dev/null ;;
     php-laravel-framework) php -r 'exit((int)!stream_resolve_include_path("Illuminate/autoload.php"));' 2>/dev/null ;;
+    php-symfony-* | php-psr-*) php -r 'exit((int)!stream_resolve_include_path("Symfony/Component/Cache/autoload.php"));' 2>/dev/null ;;
     ruby-sidekiq) has sidekiq ;;
     libclang-rt-dev) has clang ;; # run-tests.sh skips the fuzzers if clang lacks libFuzzer
     wasi-libc | libclang-rt-dev-wasm32) echo 'int main(void) {}' | clang --target=wasm32-wasi -x c -o /dev/null - 2>/dev/null ;;

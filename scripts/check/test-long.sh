@@ -12,6 +12,7 @@ Each part takes less than an hour on two cores.
 
   data        repair, eviction, ring changes, transactions and garbage collection, with more data and faults
   gateways    failover, Sentinel, watches, job queues, DNS and malformed input
+  libraries   rspamd, Symfony, Django Channels, three job queues and redis_exporter, at ordinary sizes
   upgrades    rolling upgrades from the older releases
   benchmarks  every benchmark at its smallest size, and the recorded costs
   packaging   the Makefile, `make install`, the Debian packages and the Kubernetes objects
@@ -37,6 +38,7 @@ export KV_LONG=1 KV_HOSTILE=100000
 declare -A CLUSTER_TESTS=(
     [data]='purge|bank|backup_bank|return|aside|last_node|grow|replication|local_quorum|sites|mergeable_repair|txn_readers|ordering'
     [gateways]='failover|sentinel|follow|queues|hostile|careless|redis_*|dns_cut|dns_zonefile'
+    [libraries]=applications
     [upgrades]='*upgrade'
     [benchmarks]='*bench*|costs*'
     [packaging]='build|install|package|kubernetes'
@@ -46,7 +48,7 @@ declare -A CLUSTER_TESTS=(
     [debian]=debian
 )
 SANITIZED='cli*|redis|redis_generated|replication|keys|http_values|large'
-PARTS=(data gateways upgrades benchmarks packaging browser course container debian cluster sanitizers checks fuzz spec fresh)
+PARTS=(data gateways libraries upgrades benchmarks packaging browser course container debian cluster sanitizers checks fuzz spec fresh)
 for script in tests/sim/*_test.sh; do PARTS+=("sim-$(basename "$script" _test.sh)"); done
 
 build() { env -u MAKEFLAGS -u MAKELEVEL make -s -j"$(nproc)" BUILD="$BUILD" "$@"; }
@@ -59,6 +61,7 @@ install_for() { # PART
     sim-* | spec | fresh) scripts/deps.sh; return ;;
     debian) scripts/deps.sh && scripts/deps.sh --debootstrap; return ;;
     gateways) groups=(web queues) ;;
+    libraries) groups=(web applications) ;;
     browser | checks) groups=(web playground site) ;;
     container) groups=(deb container) ;;
     benchmarks) groups=(web) ;;
