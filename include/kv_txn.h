@@ -28,7 +28,8 @@
  * presence or version.
  *
  * Concurrency. A handle runs up to 256 transactions, with 1,024 requests in all, at a time. The others wait in
- * order, and their timeout begins with their turn. Transactions that run at the same time may take effect in
+ * order (the large ones in a queue of their own), and their timeout begins with their turn.
+ * Transactions that run at the same time may take effect in
  * any order. kv_close abandons running transactions and leaves their locks to the nodes, whereas kv_finish
  * completes them. */
 #ifndef KV_TXN_H

@@ -75,7 +75,7 @@ static int sort_items(const struct kv_txn *request, struct sorted_items *out)
 
 static int check_names(const struct kv_txn *request, char *why, size_t why_size)
 {
-    size_t total = 0, written = 0;
+    size_t total = 0;
     for (uint32_t i = 0; i < item_count(request); i++) {
         struct bytes key = item_key(request, i);
         if (key.len == 0 || !key.data)
@@ -83,17 +83,24 @@ static int check_names(const struct kv_txn *request, char *why, size_t why_size)
         if (key.len > KEY_MAX_BYTES)
             return REFUSE(KV_E_TOO_LARGE, "a key has %zu bytes; the limit is %u", key.len, KEY_MAX_BYTES);
         total += key.len;
-        written += i < request->write_count ? key.len : 0;
     }
-    if (!kv_txn_writes_fit(request->write_count, written))
-        return REFUSE(KV_E_TOO_LARGE,
-                      "the names of the %u written keys have %zu bytes; for that many keys the limit is %u",
-                      request->write_count, written,
-                      KV_TXN_RECORD_MAX_BYTES - request->write_count * KV_TXN_RECORD_KEY_BYTES);
     if (total > KV_TXN_MAX_BYTES)
         return REFUSE(KV_E_TOO_LARGE, "the keys of the transaction have %zu bytes; the limit is %u (16 MiB)",
                       total, KV_TXN_MAX_BYTES);
     return KV_OK;
+}
+
+/* A key that is only read may become the primary, so the record of a large transaction needs room for every write. */
+static int check_record(const struct kv_txn *request, char *why, size_t why_size)
+{
+    size_t bytes = 0, most = KV_TXN_RECORD_MAX_BYTES - (size_t)request->write_count * KV_TXN_RECORD_KEY_BYTES;
+    for (uint32_t i = 0; i < request->write_count; i++)
+        bytes += request->writes[i].key.len;
+    if (bytes <= most)
+        return KV_OK;
+    return REFUSE(KV_E_TOO_LARGE,
+                  "the names of the %u written keys have %zu bytes; for that many keys the limit is %zu",
+                  request->write_count, bytes, most);
 }
 
 static int check_distinct_keys(const struct kv_txn *request, char *why, size_t why_size)
@@ -106,6 +113,8 @@ static int check_distinct_keys(const struct kv_txn *request, char *why, size_t w
     if (items.key_count > KV_TXN_LARGE_KEYS_MAX)
         rc = REFUSE(KV_E_TOO_LARGE, "the transaction has %u keys; the limit is %u", items.key_count,
                     KV_TXN_LARGE_KEYS_MAX);
+    else if (items.key_count > KV_TXN_KEYS_MAX)
+        rc = check_record(request, why, why_size);
     for (uint32_t i = 0; rc == KV_OK && i < items.count; i++)
         if (items.all[i].number < request->write_count && !is_first_of_key(&items, i))
             rc = REFUSE(KV_E_INVALID, "the transaction writes the key '%s' twice; keep one of the writes",

@@ -43,9 +43,15 @@ struct txn_run {
 void client_txns_init(struct client_txns *txns)
 {
     list_init(&txns->queued);
+    list_init(&txns->queued_large);
     list_init(&txns->running);
     list_init(&txns->answered);
     txns->window = TXN_WINDOW;
+}
+
+static uint32_t large_steps(const struct txn_run *run)
+{
+    return txn_scale(&run->txn) ? run->txn.window_max : 0;
 }
 
 /* Time. */
@@ -386,6 +392,7 @@ static void advance(struct client *c, uint64_t now_us, struct txn_run *run)
         if (!goes_on) {
             c->txns.running_count--;
             c->txns.running_steps -= run->txn.window_max;
+            c->txns.large_steps -= large_steps(run);
             deliver(c, now_us, run);
             return;
         }
@@ -394,12 +401,22 @@ static void advance(struct client *c, uint64_t now_us, struct txn_run *run)
     }
 }
 
+static struct txn_run *next_in_turn(const struct client_txns *txns)
+{
+    if (!list_empty(&txns->queued_large)) {
+        struct txn_run *run = container_of(txns->queued_large.next, struct txn_run, link);
+        if (txns->large_steps + large_steps(run) <= TXN_LARGE_STEPS_MAX)
+            return run;
+    }
+    return list_empty(&txns->queued) ? NULL : container_of(txns->queued.next, struct txn_run, link);
+}
+
 /* As in the window of requests, a transaction's time begins with its turn, unless the cluster has stopped answering. */
 static void admit(struct client *c, uint64_t now_us)
 {
     struct client_txns *txns = &c->txns;
-    while (!list_empty(&txns->queued) && txns->running_count < TXN_RUNNING_MAX) {
-        struct txn_run *run = container_of(txns->queued.next, struct txn_run, link);
+    struct txn_run *run;
+    while (txns->running_count < TXN_RUNNING_MAX && (run = next_in_turn(txns))) {
         struct client_request *r = run->carrier;
         if (txns->running_steps + run->txn.window_max > TXN_RUNNING_STEPS_MAX)
             return;
@@ -415,6 +432,7 @@ static void admit(struct client *c, uint64_t now_us)
         list_push_back(&txns->running, &run->link);
         txns->running_count++;
         txns->running_steps += run->txn.window_max;
+        txns->large_steps += large_steps(run);
         r->admitted_us = now_us;
         run->patient_until_us = r->flags & KV_PATIENT ? now_us + CLIENT_PATIENCE_US : 0;
         advance(c, now_us, run);
@@ -474,7 +492,7 @@ int client_txn_submit(struct client *c, uint64_t now_us, const struct client_ord
     }
     if (has_default_timeout(run))
         request->timeout_us = default_timeout_us(run);
-    list_push_back(&txns->queued, &run->link);
+    list_push_back(large_steps(run) ? &txns->queued_large : &txns->queued, &run->link);
     txns->count++;
     txns->bytes += request->weight_bytes;
     admit(c, now_us);
@@ -511,6 +529,7 @@ void client_txns_deinit(struct client *c)
     struct list *link;
     while ((link = list_pop_front(&c->txns.answered)))
         client_request_destroy(container_of(link, struct client_request, link));
-    while ((link = list_pop_front(&c->txns.queued)) || (link = list_pop_front(&c->txns.running)))
+    while ((link = list_pop_front(&c->txns.queued)) || (link = list_pop_front(&c->txns.queued_large)) ||
+           (link = list_pop_front(&c->txns.running)))
         client_request_destroy(container_of(link, struct txn_run, link)->carrier);
 }

@@ -12,14 +12,17 @@
 #define TXN_RUNNING_STEPS_MAX 1024u
 #define TXN_WINDOW            256u
 
+/* Large transactions leave one window to the small ones, which would otherwise wait for seconds behind them. */
+#define TXN_LARGE_STEPS_MAX (TXN_RUNNING_STEPS_MAX - TXN_WINDOW)
+
 struct client_request;
 struct txn_run;
 struct txn_step;
 
 struct client_txns {
-    struct list queued, running; /* Of struct txn_run. */
-    struct list answered;        /* The finished requests of steps. */
-    uint32_t count, running_count, running_steps;
+    struct list queued, queued_large, running; /* Of struct txn_run. */
+    struct list answered;                      /* The finished requests of steps. */
+    uint32_t count, running_count, running_steps, large_steps;
     uint32_t window; /* TXN_WINDOW, unless the simulator has narrowed it. */
     size_t bytes;
     uint64_t last_id;

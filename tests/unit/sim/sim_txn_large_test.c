@@ -80,6 +80,21 @@ static void a_timeout_in_the_middle_leaves_no_lock(void **state)
     assert_in_range(locks_held(u->sim), 0, 3);
 }
 
+static void small_transactions_pass_large_ones_that_wait(void **state)
+{
+    struct user *u = *state, small = {.sim = u->sim, .kv = u->kv};
+    sim_kv_stop_after(u->kv, KV_TXN_STEP_PRIMARY_LOCKED);
+    run(u, &WRITE_ALL);
+    sim_kv_stop_after(u->kv, KV_TXN_STEP_NONE);
+    u->failed = 0;
+    for (uint32_t i = 0; i < 5; i++)
+        begin(u, TXN(.writes = writes, .write_count = TXN_WINDOW));
+    assert_string_equal(snapshot(&small), "1,2,-");
+    assert_int_equal(u->pending, 5);
+    await(u);
+    assert_int_equal(u->failed, 0);
+}
+
 static uint32_t most_contests;
 
 static bool is_resolved(struct sim *s, void *unused)
@@ -171,6 +186,7 @@ int main(void)
         TXN_TEST(a_rival_leaves_a_slow_client_its_locks),
         TXN_TEST(busy_keys_waste_a_bounded_share_of_the_steps),
         TXN_TEST(a_timeout_in_the_middle_leaves_no_lock),
+        TXN_TEST(small_transactions_pass_large_ones_that_wait),
         TXN_TEST(the_nodes_resolve_it_with_room_to_spare),
         TXN_TEST(read_locks_stay_out_of_the_record),
         TXN_TEST(a_long_record_waits_for_the_upgrade),

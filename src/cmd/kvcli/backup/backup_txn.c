@@ -8,7 +8,7 @@
 
 #define POLL_MS       250u
 #define READS_MAX     128u   /* Strict reads in flight. */
-#define PATIENCE_MS   15000u /* While no read succeeds. It exceeds the first grace period of any lock. */
+#define PATIENCE_MS   40000u /* While no read succeeds. It exceeds the longest grace period of a lock. */
 #define ROUNDS_MAX    10000u
 #define RETRY_WAIT_US 200000u
 

@@ -21,7 +21,7 @@
 #define WINDOW_PATIENCE_US UINT64_C(5000)
 
 /* After a failure, a long record is kept for this time, so that the waiters do not fetch it and walk through it without pause. */
-#define LINGER_US UINT64_C(2000000)
+#define LINGER_US UINT64_C(5000000)
 
 /* A window takes at most this fraction of a node's contests. */
 #define WINDOW_DIVISOR     8u
@@ -41,6 +41,8 @@ enum stage {
     STAGE_FAILED,
 };
 
+enum answer { ANSWER_AWAITED, ANSWER_FAILED, ANSWER_FINAL };
+
 /* The progress through a commit record. */
 struct walk {
     struct bytes rest, after_window; /* The entries from the current window on, and those behind it. */
@@ -59,7 +61,7 @@ struct resolution {
     uint64_t due_us;
     uint64_t round_trip_us;
     bool local; /* Another coordinator has failed, so this node coordinates the remaining requests. */
-    bool answered[STAGE_REQUESTS_MAX];
+    uint8_t answers[STAGE_REQUESTS_MAX]; /* enum answer */
     uint32_t sent, unanswered, failed;
     uint8_t keys[];
 };
@@ -89,6 +91,7 @@ static void schedule(struct resolver *r, const struct step *at, struct resolutio
 {
     job->stage = stage;
     job->serial = 0;
+    memset(job->answers, ANSWER_AWAITED, sizeof job->answers);
     job->due_us = r->due_us = at->now.mono_us;
 }
 
@@ -181,15 +184,18 @@ static struct msg_request request_of(const struct updates *u, const struct step 
 static void send_request(struct updates *u, const struct step *at, struct resolution *job,
                          struct lock_secondary target)
 {
+    uint32_t index = job->sent++;
+    if (job->answers[index] == ANSWER_FINAL) /* The stage is being repeated for other keys. */
+        return;
     uint32_t coordinator = job->local ? u->self : coordinator_of(u, target.key);
     uint64_t patience_us = coordinator == u->self ? LOCAL_PATIENCE_US : REMOTE_PATIENCE_US;
     patience_us += STAGE_ROUND_TRIPS * job->round_trip_us;
-    struct message m = {.type = MSG_REQUEST, .id = id_make(ID_UPDATE, job->serial << INDEX_BITS | job->sent)};
+    struct message m = {.type = MSG_REQUEST, .id = id_make(ID_UPDATE, job->serial << INDEX_BITS | index)};
     m.request = request_of(u, at, job->stage == STAGE_ABORT ? UPDATE_ABORT : UPDATE_RELEASE,
                            arena_copy(&at->out->arena, target.key), LOCAL_PATIENCE_US + patience_us);
     m.request.lock.id = target.id;
     m.request.lock.applies = job->stage != STAGE_ABORT && job->stage != STAGE_DISCARD_OWN;
-    job->answered[job->sent++] = false;
+    job->answers[index] = ANSWER_AWAITED;
     job->unanswered++;
     if (at->now.mono_us + patience_us < job->due_us)
         job->due_us = at->now.mono_us + patience_us;
@@ -227,7 +233,7 @@ static void send_window(struct updates *u, const struct step *at, struct resolut
     if (walk->after_window.len && !met_primary(job))
         send_request(u, at, job, job->own);
     if (lock_secondaries_are_long(blob_bytes(job->record)))
-        job->due_us += job->sent * WINDOW_PATIENCE_US;
+        job->due_us += job->unanswered * WINDOW_PATIENCE_US;
 }
 
 static void send_stage(struct updates *u, const struct step *at, struct resolution *job)
@@ -241,6 +247,7 @@ static void send_stage(struct updates *u, const struct step *at, struct resoluti
         send_window(u, at, job);
     else
         send_request(u, at, job, at_primary ? job->primary : job->own);
+    KV_ASSERT(job->unanswered > 0);
 }
 
 static void mark_stuck(struct updates *u, const struct resolution *job)
@@ -312,7 +319,7 @@ static void learn_outcome(struct updates *u, const struct step *at, struct resol
         else
             schedule(r, at, job, STAGE_DISCARD_OWN);
     } else if (lock_secondaries_valid(blob_bytes(record))) {
-        job->record = record ? blob_ref(record) : NULL;
+        job->record = blob_bytes(record).len ? blob_ref(record) : NULL;
         job->walk.rest = blob_bytes(record);
         schedule(r, at, job, stage_after_commit(r, job));
     } else {
@@ -367,13 +374,13 @@ void updates_resolver_answer(struct updates *u, const struct step *at, const str
     struct resolver *r = &u->resolver;
     struct resolution *job = resolution_of(r, id_serial(m->id) >> INDEX_BITS);
     uint32_t index = (uint32_t)(m->id & ((1u << INDEX_BITS) - 1));
-    if (!job || index >= job->sent || job->answered[index])
+    if (!job || index >= job->sent || job->answers[index] != ANSWER_AWAITED)
         return;
     /* A faulty client can name a lock of the wrong kind. Such a request will never succeed, and must not block the key. */
     int status = m->response.status;
     bool is_final = (status == KV_E_CONDITION || status == KV_E_INVALID) && m->response.asked;
-    job->failed += status != KV_OK && !is_final;
-    job->answered[index] = true;
+    job->answers[index] = status == KV_OK || is_final ? ANSWER_FINAL : ANSWER_FAILED;
+    job->failed += job->answers[index] == ANSWER_FAILED;
     /* A failure ends a stage at once, unless further windows would pile up on its unanswered requests. */
     if (--job->unanswered && (!job->failed || job->walk.after_window.len))
         return;

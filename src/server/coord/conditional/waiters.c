@@ -88,10 +88,12 @@ void waiters_deinit(struct updates *u)
     map_deinit_freeing(&u->waiting_by_conn);
 }
 
-/* A read outside a transaction has no `waits` field, and always waits. */
-static bool may_wait(const struct modify *change)
+/* A read outside a transaction has no `waits` field, and always waits. A sweep comes again anyway. */
+static bool may_wait(const struct contest *c, const struct modify *change)
 {
     uint8_t verb = change->update.what;
+    if (verb == UPDATE_SWEEP)
+        return !c->blocker.stuck;
     bool chooses = verb == UPDATE_LOCK || (verb == UPDATE_READ && !stamp_is_zero(change->lock.txn));
     return !chooses || change->lock.waits;
 }
@@ -101,7 +103,7 @@ void waiter_block(struct updates *u, const struct step *at, struct contest *c, s
 {
     if (is_overdue(c, at, lock))
         resolver_start(&u->resolver, at, c, lock);
-    if (!may_wait(&a->change)) {
+    if (!may_wait(c, &a->change)) {
         update_refuse(u, at, c, a, KV_E_BUSY);
         return;
     }

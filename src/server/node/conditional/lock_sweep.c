@@ -194,10 +194,11 @@ struct lock_census lock_sweep_census(const struct node *n)
 static void look_up(struct node *n)
 {
     struct lock_sweep *sweep = &n->lock_sweep;
-    if (n->updates && !updates_have_spare_room(n->updates)) {
+    if (n->now.mono_us < sweep->yields_until_us && n->updates && !updates_have_spare_room(n->updates)) {
         sweep->paused_until_us = n->now.mono_us + LOCK_SWEEP_PAUSE_US;
         return;
     }
+    sweep->yields_until_us = n->now.mono_us + LOCK_SWEEP_YIELD_US;
     struct bytes *keys = arena_alloc(&n->out->arena, LOCK_SWEEP_BATCH * sizeof *keys);
     while (sweep->batch_count < LOCK_SWEEP_BATCH && heap_deadline(&sweep->timers) <= n->now.mono_us) {
         struct stored_lock *lock = container_of(heap_first(&sweep->timers), struct stored_lock, timer);

@@ -18,6 +18,7 @@
 #define LOCK_SWEEP_AFTER_US   UINT64_C(5000000) /* Also the time between two attempts on one lock. */
 #define LOCK_SWEEP_STAGGER_US UINT64_C(2000000)
 #define LOCK_SWEEP_PAUSE_US   UINT64_C(20000)
+#define LOCK_SWEEP_YIELD_US   UINT64_C(1000000) /* Even a busy node sweeps one batch in this time. */
 #define LOCK_SWEEP_BATCH      64u
 
 struct node;
@@ -42,7 +43,7 @@ struct lock_sweep {
     /* The locks that are being looked up. An entry becomes NULL if its key is written meanwhile. */
     struct stored_lock *batch[LOCK_SWEEP_BATCH];
     uint32_t batch_count;
-    uint64_t paused_until_us;
+    uint64_t paused_until_us, yields_until_us;
     enum lock_mark mark;
     struct lock_search search;
     uint64_t swept; /* How often a lock was passed to the resolver. */
