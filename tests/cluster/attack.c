@@ -103,9 +103,18 @@ static void some_frame(struct buf *out)
     switch (m.type) {
     case MSG_HELLO: {
         struct addr a = {.host = "127.0.0.1", .port = 9};
-        m.hello = (struct msg_hello){
-            ROLE_MEMBER, cluster_name, "n2", 2, prng_u64(&prng), 1, a, 1, TOPOLOGY_RING, "", true, 0,
-            0,           "",           false};
+        m.hello = (struct msg_hello){.role = ROLE_MEMBER,
+                                     .cluster = cluster_name,
+                                     .name = "n2",
+                                     .member_id = 2,
+                                     .store_id = prng_u64(&prng),
+                                     .generation = 1,
+                                     .addr = a,
+                                     .sequence = 1,
+                                     .topology = TOPOLOGY_RING,
+                                     .hub = "",
+                                     .sets_aside = true,
+                                     .datacenter = ""};
         break;
     }
     case MSG_REQUEST:

@@ -47,7 +47,7 @@ bool publish_allowed(struct command *c)
         deny(c, "prefix", PUBSUB_OUTSIDE_PREFIX);
     else if (!c->gate->kv)
         command_error(c, "CLOSING the gateway is stopping");
-    else if (kv_certificate_revoked(c->gate->kv))
+    else if (kv_certificate_rejected(c->gate->kv))
         command_error(c, "NOPERM not_permitted: " WATCH_REVOKED);
     else if (!relay_may_publish(c->conn->redis->pubsub->relay, m.channel))
         deny(c, "gateway_certificate",

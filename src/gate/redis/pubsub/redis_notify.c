@@ -516,7 +516,7 @@ void run_subscribe(struct command *c)
     for (uint32_t i = 1; kind_of(c) == CHANNEL_PATTERN && i < c->argc; i++)
         if (!command_pattern_fits(c, c->argv[i]))
             return;
-    const char *why = kv_certificate_revoked(c->gate->kv) ? REVOKED : check_command(c);
+    const char *why = kv_certificate_rejected(c->gate->kv) ? REVOKED : check_command(c);
     if (why) {
         command_error(c, "%s", why);
         return;
