@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # Unmodified applications with their default settings do their jobs at ordinary sizes, also while a node is killed.
+# rspamd waits only briefly for a reply, so no other test may run meanwhile.
 # modes: none
+# alone
 #
 # Each program in tests/gate/applications connects to $GATEWAY_PORT and prints TAP. In the middle of its work, it starts
 # $KILL_NODE without waiting for it. KV_APPLICATIONS='bull symfony' runs only those applications.
