@@ -38,6 +38,17 @@ print_table() {
 # ring_progress I: the unfinished ring changes, as node I sees them.
 ring_progress() { ask "$1" status | grep -E '^(the ring changes|waits: |n[0-9]+ has taken over)' || true; }
 
+# say_wrapped TEXT: fits a line into 80 columns.
+say_wrapped() {
+    local rest=$1 head
+    while head=${rest:0:81} && [[ ${#rest} -gt 80 && ${head:3} == *' '* ]]; do
+        head=${head% *}
+        say "$head"
+        rest=" ${rest:${#head}}"
+    done
+    say "$rest"
+}
+
 # Prints the witness's report, and sets ADVICE to its next step, in this script's commands where it has one. Fails unless the
 # cluster is healthy.
 print_health() {
@@ -46,7 +57,7 @@ print_health() {
     report=$(KV_NODES=$at kvcli --via "$at" health 2>&1) || status=$?
     while IFS= read -r text; do
         text=${text// --via $at/}
-        if [[ $text == 'next: '* ]]; then ADVICE=${text#next: }; elif [[ $text != 'kvcli: '* ]]; then say "$text"; fi
+        if [[ $text == 'next: '* ]]; then ADVICE=${text#next: }; elif [[ $text != 'kvcli: '* ]]; then say_wrapped "$text"; fi
     done <<<"$report"
     if [[ $ADVICE =~ ^(.*)'kvcli node remove'((\ n[0-9]+)+)$ ]]; then
         dead=${BASH_REMATCH[2]// n/ }
