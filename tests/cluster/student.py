@@ -206,6 +206,7 @@ def settled_status(lab):
     def truthful():
         code, status = lab.type(lab.line("status"))
         require(code == 0, "status failed")
+        status = status.replace("\n  ", " ")
         try:
             for check in check_nodes, check_network, check_replicas:
                 check(lab, status)
