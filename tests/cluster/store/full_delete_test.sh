@@ -42,7 +42,6 @@ taken() {
     done
 }
 update_refused() { # COMMAND...; the first may take its whole time, while the engines give some room back
-    taken
     refused # the nodes notice
     run kvcli --timeout "$DEADLINE_MS" "${@/#fresh/fresh$RANDOM}"
     case "$1 $status" in
@@ -51,7 +50,10 @@ update_refused() { # COMMAND...; the first may take its whole time, while the en
     esac
     [ "$status" = 6 ] && [[ $err =~ $full ]]
 }
-refused() { run kvcli put again "@$TMP/value" && [ "$status" = 6 ] && [[ $err =~ $full ]]; }
+refused() {
+    taken
+    run kvcli put again "@$TMP/value" && [ "$status" = 6 ] && [[ $err =~ $full ]]
+}
 half_again() { # what could not be put yet is tried again
     while [ "$written" -lt $((filled / 2)) ]; do
         kvcli --timeout "$DEADLINE_MS" put "more/$written" "@$TMP/value" || return
