@@ -48,6 +48,7 @@ class Op:
     seen: dict[str, int] = field(default_factory=dict)  # The timestamps of versions, where the interface has them.
     written: dict[str, int] = field(default_factory=dict)
     key_by_key: bool = False
+    shared_commits: int = 0  # Of the pipeline that this operation begins.
     error: str = ""
 
     def keys(self) -> list[str]:

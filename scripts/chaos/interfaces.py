@@ -10,7 +10,7 @@ import select
 import ssl
 import subprocess
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Optional
 
 import wire
@@ -36,6 +36,7 @@ class Request:
     other: str = KEYS[1]
     token: str = ""
     guess: str = ABSENT
+    followers: list["Request"] = field(default_factory=list)  # The rest of a pipeline.
 
     def names(self) -> tuple[str, str, list[str]]:
         return self.history.name(self.key), self.history.name(self.other), [self.history.name(key) for key in KEYS]
@@ -153,7 +154,8 @@ class Gateway:
     each command that may be one. It sends one request at a time, so an increase belongs to that command.
     """
     VERBS = [("redis", verb) for verb in ("SET", "SET", "SET", "GET", "GET", "GETSET", "GETDEL", "GETEX", "APPEND",
-                                          "MSET", "MGET", "DEL", "MULTI", "WATCH", "EVAL", "EVAL computed", "EVAL_RO")]
+                                          "MSET", "MGET", "DEL", "MULTI", "WATCH", "EVAL", "EVAL computed", "EVAL_RO",
+                                          "pipeline")]
     VERBS += [("http", verb) for verb in ("PUT", "PUT", "GET", "GET", "DELETE", "txn if", "txn move", "txn read")]
     MAY_FALL_BACK = ("MSET", "MGET", "DEL")
     # A transaction that loses a majority after its commit counts as an unordered write, but must stay serializable.
@@ -188,10 +190,14 @@ class Gateway:
         if response.status != 200:
             raise ConnectionError(f"/metrics has status {response.status}")
         return [sum(map(int, re.findall(rf"\ngureum_gate_{name}_total\S* (\d+)", text)))
-                for name in ("unordered_writes", "not_atomic")]
+                for name in ("unordered_writes", "not_atomic", "shared_transactions")]
 
     def call(self, *words: object) -> Any:
-        reply = self.redis.call(*words)
+        self.redis.send(*words)
+        return self.read()
+
+    def read(self) -> Any:
+        reply = self.redis.read()
         for item in reply if isinstance(reply, list) else [reply]:
             if isinstance(item, wire.Refusal):
                 raise Rejected(item, item.startswith(("TIMEOUT", "FAILED", "CLOSING")))
@@ -272,7 +278,7 @@ class Gateway:
         try:
             attempt(self.command, r)
             before, self.counted = self.counted, self.counters()
-            unordered, fell_back = (new > old for new, old in zip(self.counted, before))
+            unordered, fell_back, _ = (new > old for new, old in zip(self.counted, before))
         finally:
             op.key_by_key = fell_back and op.verb in self.MAY_FALL_BACK
             if op.key_by_key and op.verb == "DEL":
@@ -284,8 +290,39 @@ class Gateway:
             elif op.outcome is Outcome.ORDERED and unordered and (op.key_by_key or op.verb == "SET"):
                 op.outcome = Outcome.UNORDERED
 
+    def pipeline(self, first: Request) -> None:
+        """Sends three commands that can share a commit. They have one key in common, and each has a key of its own."""
+        second, third = first.followers
+        (a, common, _), (_, b, _), (_, c, _) = first.names(), second.names(), third.names()
+        commands = [("EVAL", SWAP, 2, a, common, first.token),
+                    ("MULTI",), ("GETSET", common, second.token), ("GETSET", b, second.token), ("EXEC",),
+                    ("EVAL", READ_AND_SWAP, 1, common, common, c, third.token)]
+
+        def take_reply(r: Request) -> Outcome:
+            for _ in range(3 if r is second else 0):
+                self.redis.read()  # If MULTI or a queued command is refused, so is EXEC.
+            r.op.reads = {k: ABSENT if v is None else v.decode() for k, v in zip(r.key + r.other, self.read())}
+            return Outcome.ORDERED
+
+        for r in first, second, third:
+            r.op.writes = dict.fromkeys(r.other if r is third else r.key + r.other, r.token)
+        first.history.ops.extend([second.op, third.op])
+        try:
+            self.redis.socket.sendall(b"".join(wire.encode(*words) for words in commands))
+            for r in first, second, third:
+                attempt(take_reply, r)
+        except OSError as error:
+            for op in first.op, second.op, third.op:
+                if op.outcome is Outcome.UNKNOWN and not op.error:
+                    op.end, op.error = now(), f"connection lost: {error}"
+            raise
+        before, self.counted = self.counted, self.counters()
+        first.op.shared_commits = self.counted[2] - before[2]
+
     def perform(self, r: Request) -> None:
-        if r.op.client.startswith("http"):
+        if r.followers:
+            self.pipeline(r)
+        elif r.op.client.startswith("http"):
             attempt(self.transact if r.op.verb.startswith("txn") else self.single, r)
             self.counted[0] += r.op.outcome is Outcome.UNORDERED
         elif r.op.verb in self.COUNTED:

@@ -33,6 +33,7 @@ LEGEND = """How to read the operations:
   @1a2b...  The timestamp of the version, in hexadecimal. Only HTTP and libkv report it.
   txn move  A transaction that reads two keys, writes a new value to the first, and deletes the second.
   txn if    A transaction that writes two keys if the first has an expected value. txn read reads all four keys.
+  pipeline  A script, a MULTI and a script that are sent together. Each reads two keys, and writes one or both.
   >         In a history file, this marks the operations that are the evidence of the violation."""
 
 
@@ -76,7 +77,9 @@ def suspensions(rounds: list[Round]) -> str:
 
 
 def summary(rounds: list[Round], only: list[str]) -> list[str]:
-    return [f"{shares(rounds)}.", *coverage(rounds, only), suspensions(rounds)]
+    shared = sum(op.shared_commits for history in rounds for op in history.ops)
+    return [f"{shares(rounds)}.", f"Commits that pipelined commands shared: {shared}.", *coverage(rounds, only),
+            suspensions(rounds)]
 
 
 def wrap(line: str, indent: int = 2) -> str:

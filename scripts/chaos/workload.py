@@ -6,6 +6,7 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
+from dataclasses import replace
 from http.client import HTTPException
 from typing import Optional, Union
 
@@ -70,7 +71,11 @@ class Workload:
                 recent = (op.writes.get(key, NEW_TTL) for op in history.ops[:-20:-1])
                 guess = next((value for value in recent if value != NEW_TTL), ABSENT)
                 op = Op(f"{interface} {client.number}", verb, now())
-                client.perform(Request(history, op, key, other, f"{next(self.tokens)}.", guess))
+                request = Request(history, op, key, other, f"{next(self.tokens)}.", guess)
+                if verb == "pipeline":
+                    request.followers = [Request(history, replace(op), other, third, f"{next(self.tokens)}.")
+                                         for third in KEYS if third not in (key, other)]
+                client.perform(request)
             if len(history.ops) > ROUND_OPS:
                 beat_s = SLOW_BEAT_S
 
