@@ -244,6 +244,10 @@ def a_prefix_hides_everything_else(admin):
            [app.word("EVAL", run, 0, *line.split()) for line in (
                "GET secret/0", "COPY secret/0 app/new", "MOVE app/0 1", "KEYS *", "SCAN 0")] +
            [app("EVAL", run, 0, "EXISTS", "app/none")])
+    count = "local n = redis.call('INCR', KEYS[1]) redis.call('GET', ARGV[1]) return n"
+    app.socket.sendall(b"".join(encode("EVAL", count, 1, "app/shared", key) for key in ("app/a", "secret/0", "app/b")))
+    equals("a script without the right drops out of a shared round", [1, "NOPERM", 2, 1],
+           [app(), app.word(), app(), app("DEL", "app/shared")])
     equals("the number of keys is not taken for a key", 0, app("ZUNIONSTORE", "app/new", 1, "app/none"))
     equals("REDIRECT does not tell another user's connection from none",
            app("CLIENT", "TRACKING", "on", "REDIRECT", 999999),

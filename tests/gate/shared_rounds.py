@@ -98,6 +98,16 @@ def stale_values(client, other):
         seen.append(client.eval(read, keys[:2], keys[2]))
     equals("a value that the gateway remembers never hides another gateway's write",
            [["7", "1", None], ["1", "7", None], ["1", "1", "7"]], seen)
+    for verb, absent, present in ("GET", None, "7"), ("INCR", 1, 8), ("DEL", 0, 1):
+        other(f"SET {verb}:9 7")
+        equals(f"{verb} in a script finds a key although all similar keys were absent", [absent] * 9 + [present],
+               [client.eval(f"return redis.call('{verb}', ARGV[1])", [], f"{verb}:{i}") for i in range(10)])
+    lease = "redis.call('INCR', KEYS[1]) redis.call('SET', ARGV[1], 1, 'EX', 5000)"
+    client.all(*(("EVAL", lease, 1, "leases", f"lease:{i}") for i in range(4)))
+    deadline = other("PEXPIRETIME lease:3")
+    client("RENAME lease:3 lease:4")
+    equals("it remembers the exact expiry time", [deadline, 5],
+           [other("PEXPIRETIME lease:4"), round(other("TTL lease:4") / 1000)])
 
 
 def two_gateways(ports, rounds):

@@ -21,6 +21,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "gate/redis/atomic/atomicity.h"
+#include "gate/redis/atomic/forecast.h"
 #include "gate/redis/atomic/known.h"
 #include "gate/redis/conn/backlog.h"
 #include "gate/redis/conn/pipeline.h"
@@ -214,6 +215,7 @@ struct redis {
     struct scripts *scripts;        /* lua/eval.c */
     struct last_value *known;       /* redis_known.c; NULL: nothing yet */
     size_t known_bytes;
+    struct forecasts forecasts;
     struct key_watches *key_watches;
     struct notifier *notifier; /* redis_notify.c */
     struct pubsub *pubsub;

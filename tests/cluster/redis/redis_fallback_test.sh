@@ -46,7 +46,7 @@ key_on() {
     done
     echo "$1$i"
 }
-held=$(key_on y 2)
+held=$(key_on y 2) live=$(key_on live 2) lost=$(key_on lost 1)
 run kvcli txn --crash-after locks put "$(key_on x 1)" 1 put "$held" 1
 
 # With two nodes left, some of these keys have one replica.
@@ -61,6 +61,11 @@ matches "but not on a strict connection" '^(UNAVAILABLE|TIMEOUT) ' \
     "$(ask "$prefer" 'gureum.consistency strict' "mget $(echo m{1..30})")"
 equals "with W = 1, DEL needs no majority" "30 0" \
     "$(ask "$prefer" 'gureum.consistency w 1' "del $(echo m{1..30})") $(ask "$off" "exists $(echo m{1..30})")"
+
+count="eval redis.call([[incr]],ARGV[1])return(redis.call([[incr]],KEYS[1]))"
+errors=$(printf '%s\n' "1 $live $live" "2 $live $lost $lost" "1 $live $live" "1 $live $lost" "1 $live $live" |
+    sed "s/^/$count /" | redis-cli -p "$prefer" --pipe --pipe-timeout 0 2>&1 | grep -cE '^(UNAVAILABLE|TIMEOUT) ')
+equals "scripts with an unavailable key drop out of a shared round, and the others commit" "2 6" "$errors $(ask "$prefer" "get $live")"
 
 soon_exits "a strict get explains a lock that cannot be resolved" 3 'kept the key locked' "$KV_BIN/kvcli" --strict get "$held"
 start_job kvgate --redis $((off + 1)) 2>"$TMP/default.log"

@@ -15,7 +15,7 @@
 
 /* Where the values of an attempt came from, and so what an attempt that changes nothing has proved. */
 enum round_source {
-    ROUND_CACHED, /* At least one value is from redis_known.c. Only a later request can confirm it. */
+    ROUND_CACHED, /* At least one value is from known.h or forecast.h. Only a later request can confirm it. */
     ROUND_READ,   /* One linearizable read for each key. The keys may never have had these values together. */
     ROUND_SNAPSHOT,  /* A consistent read of the first member's keys. */
     ROUND_PRELOCKED, /* Keys are prelocked, and only a transaction on all of them ends the prelock. */
@@ -30,6 +30,7 @@ struct round_key {
     kv_result_fn own_done; /* Reports a transaction's write to redis_own.c; usually NULL. */
     void *own_arg;
     struct writing writing;
+    uint64_t site;           /* Of a key that a script has computed (forecast.h); otherwise 0. */
     struct kv_stamp prelock; /* The id of the lock, or zero. */
 };
 

@@ -8,6 +8,7 @@
 #include "kv_txn.h"
 
 #define CONFLICTS_BEFORE_ABSENT_KEYS 4u
+#define FORECAST_SCRIPT_MAX_BYTES    (64u << 10) /* The source is hashed for each key. */
 
 static struct command *running_member(const struct round *round)
 {
@@ -66,6 +67,16 @@ static void on_fetched(struct round *round)
     part->info->run(part);
 }
 
+/* Returns false if memory has run out. */
+static bool add_computed_key(struct round *round, const struct command *part, struct bytes name)
+{
+    struct command *member = running_member(round);
+    struct round_key *key = track_note_read(member, name) ? round_add_key(round, name) : NULL;
+    if (key && command_has(member, CMD_EVAL) && member->argv[1].len <= FORECAST_SCRIPT_MAX_BYTES)
+        key->site = forecast_site(member->argv[1], part->info->name, name);
+    return key != NULL;
+}
+
 static void read_missing(struct round *round, struct command *part, const struct key_set *keys)
 {
     struct round_fetch *fetch = &round->fetch;
@@ -75,8 +86,7 @@ static void read_missing(struct round *round, struct command *part, const struct
     fetch->begin = round->step.count;
     for (uint32_t i = 0; i < keys->count; i++) {
         struct bytes key = keys->at[i].key;
-        if (!step_find(&round->step, key) &&
-            !(track_note_read(running_member(round), key) && round_add_key(round, key))) {
+        if (!step_find(&round->step, key) && !add_computed_key(round, part, key)) {
             round->reads = (struct round_reads){.status = KV_E_OVERLOADED, .message = ROUND_NO_MEMORY};
             on_fetched(round);
             return;

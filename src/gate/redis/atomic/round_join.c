@@ -15,7 +15,7 @@
 
 /* Beyond these, only the first member adds keys. Declared keys leave room for those that the joiners will compute. */
 #define UNION_KEYS_MAX    1024u
-#define DECLARED_KEYS_MAX 256u
+#define DECLARED_KEYS_MAX 512u
 #define UNION_MAX_BYTES   (KV_TXN_MAX_BYTES / 2)
 
 #define SMALL_ROUNDS_MS 60000u

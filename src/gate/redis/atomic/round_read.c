@@ -121,8 +121,24 @@ static void on_read(const struct kv_result *r, void *arg)
         note_failure(&round->reads, name, KV_E_OVERLOADED, ROUND_NO_MEMORY);
     else if (round->step.count > 1 && round_caches(round) && !crdt_is_mergeable(r))
         known_read(round->redis, name, r);
+    if (key->site)
+        forecast_learn(&round->redis->forecasts, key->site, r->status != KV_E_NOT_FOUND);
     round->reads.pending--;
     continue_reads(round);
+}
+
+static bool assume_value(const struct round *round, const struct round_key *key, struct kv_result *out)
+{
+    struct bytes name = key->state.cell.key;
+    if (!round->uses_cache || round->step.count == 1 || known_is_contested(round->redis, name))
+        return false;
+    enum known known = known_value(round->redis, name, out);
+    if (known != KNOWN_NOTHING)
+        return known == KNOWN_EXACTLY;
+    *out = (struct kv_result){.status = KV_E_NOT_FOUND};
+    /* Without the cluster's time, the round needs a read, which brings it. */
+    return key->site && forecast_is_absent(&round->redis->forecasts, key->site) &&
+           kv_time_ms(round->redis->gate->kv);
 }
 
 static void read_key(struct round *round, struct round_key *key)
@@ -133,9 +149,7 @@ static void read_key(struct round *round, struct round_key *key)
     struct kv_result known;
     if (!kv) {
         note_failure(&round->reads, name, KV_E_CLOSED, STOPPING);
-    } else if (round->uses_cache && round->step.count > 1 &&
-               known_value(round->redis, name, &known) == KNOWN_EXACTLY &&
-               !known_is_contested(round->redis, name)) {
+    } else if (assume_value(round, key, &known)) {
         round->source = ROUND_CACHED;
         if (!fill_from_read(round, key, known))
             note_failure(&round->reads, name, KV_E_OVERLOADED, ROUND_NO_MEMORY);

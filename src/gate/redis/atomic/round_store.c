@@ -11,6 +11,9 @@
 
 #define REQUEST_KEY_BYTES 1024u /* About what libkv needs for each key of a transaction, besides its name. */
 
+#define LONG_TTL_MIN_MS 10000u
+#define LONG_TTL_MAX_MS UINT32_MAX
+
 /* ---- writing one key ---- */
 
 /* NOLOOP suppresses a client's own changes, so it cannot apply to a write that has other clients' changes too. */
@@ -207,7 +210,18 @@ static bool write_of(const struct round *round, struct cell *cell, struct kv_txn
     return rc == KV_OK;
 }
 
-/* The nodes turn a relative TTL into an expiry time, which a transaction does not return. */
+/* The nodes turn a relative TTL into an expiry time that they do not return, so the next round would have to read the key. Where
+ * the way to the nodes is a negligible part of the TTL, a shared round chooses that time itself. */
+static void fix_expiry_time(const struct round *round, struct kv_txn_write *w)
+{
+    if (!round->uses_cache || !round_is_shared(round) || w->until || w->ttl_ms < LONG_TTL_MIN_MS ||
+        w->ttl_ms > LONG_TTL_MAX_MS)
+        return;
+    uint64_t now_ms = kv_time_ms(round->redis->gate->kv);
+    w->ttl_ms += now_ms;
+    w->until = now_ms != 0;
+}
+
 static struct writing cache_write(struct round *round, const struct cell *cell, const struct kv_txn_write *w)
 {
     struct kv_result state = {
@@ -251,6 +265,7 @@ static bool describe_transaction(struct round *round, struct kv_txn *txn)
         struct kv_txn_write *write = &writes[txn->write_count++];
         if (!write_of(round, cell, write))
             return false;
+        fix_expiry_time(round, write);
         key->writing = cache_write(round, cell, write);
         bytes += write->value_len;
     }

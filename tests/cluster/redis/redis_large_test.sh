@@ -1,0 +1,11 @@
+#!/usr/bin/env bash
+# Redis transactions and scripts of the largest size.
+# modes: none
+# shellcheck source-path=SCRIPTDIR source=../lib.sh
+. "$(dirname "$0")/../lib.sh"
+
+up redis_large --nodes 3 --sync none
+tap python3 "$TOP/tests/gate/large_transactions.py" "$(redis_port 1)" "$(redis_port 2)"
+between "the gateway's peak memory in MiB stays below --memory" 1 \
+    "$(awk '/VmHWM/ { print int($2 / 1024) }' "/proc/$(<"$DIR/n1/gate.pid")/status")" 256
+done_testing
