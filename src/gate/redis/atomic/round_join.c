@@ -7,11 +7,12 @@
 #include "kv_txn.h"
 
 /* A round takes no further commands after it has reached one of these. The commit of several keys costs more, so it is worth
- * a longer delay of the first member. */
-#define MEMBERS_MAX         1024u
-#define REPLY_MAX_BYTES     (1u << 20)
-#define GATHER_MAX_MS       20u
-#define UNION_GATHER_MAX_MS 100u
+ * a longer delay of the first member, especially if no conflict is expected. */
+#define MEMBERS_MAX               1024u
+#define REPLY_MAX_BYTES           (1u << 20)
+#define GATHER_MAX_MS             20u
+#define UNION_GATHER_MAX_MS       100u
+#define UNCONTESTED_GATHER_MAX_MS 250u
 
 /* Beyond these, only the first member adds keys. Declared keys leave room for those that the joiners will compute. */
 #define UNION_KEYS_MAX    1024u
@@ -33,7 +34,9 @@ static bool stays_small(const struct round *round)
 bool round_is_full(const struct round *round)
 {
     bool contended = round->conflicts > 0 && round->source != ROUND_PRELOCKED;
-    uint32_t most_ms = round->step.count == 1 || contended ? GATHER_MAX_MS : UNION_GATHER_MAX_MS;
+    uint32_t most_ms = round->step.count == 1 || contended ? GATHER_MAX_MS
+                       : round->uses_cache                 ? UNCONTESTED_GATHER_MAX_MS
+                                                           : UNION_GATHER_MAX_MS;
     return round->reply_bytes >= REPLY_MAX_BYTES ||
            uv_now(round->redis->gate->loop) - round->begun_ms >= most_ms;
 }

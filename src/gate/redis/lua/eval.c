@@ -200,7 +200,7 @@ static void submit(struct eval *e)
     const struct redis_conn *conn = e->command->conn;
     e->job.identity = hash64(bytes_str(e->digest.hex)) + conn->id;
     struct scripts *scripts = conn->redis->scripts;
-    e->expected_to_wait = e->job.call && lane_first(&scripts->waited, e->job.identity) > 0;
+    e->expected_to_wait = e->job.call && lane_remembers(&scripts->waited, e->job.identity);
     if (e->expected_to_wait)
         script_pool_submit_waiting(scripts->pool, &e->job);
     else

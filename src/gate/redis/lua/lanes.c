@@ -20,9 +20,14 @@ static size_t slot_of(const struct lane_history *history, uint64_t identity)
     return identity % (sizeof history->slow / sizeof *history->slow);
 }
 
+bool lane_remembers(const struct lane_history *history, uint64_t identity)
+{
+    return history->slow[slot_of(history, identity)] == identity;
+}
+
 uint32_t lane_first(const struct lane_history *history, uint64_t identity)
 {
-    return history->slow[slot_of(history, identity)] == identity ? 1 : 0;
+    return lane_remembers(history, identity) ? 1 : 0;
 }
 
 void lane_record(struct lane_history *history, uint64_t identity, bool slow)

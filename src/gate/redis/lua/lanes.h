@@ -4,7 +4,7 @@
  * lane, so a slow script occupies a worker of the first lane only briefly.
  *
  * A script that has to wait for the nodes, because it computes a key or scans, starts again in a lane for such scripts. That lane
- * has more workers, since they are mostly idle.
+ * has more workers, since they are mostly idle. The next run of that script on the same connection begins there.
  *
  * In that lane, the values stay in the gateway, and the worker pauses for each read. A script thus restarts
  * once, however many keys it discovers. In the other lanes, a script is restarted instead of paused,
@@ -36,6 +36,7 @@ struct lane_history {
 };
 
 /* `identity` is a hash of the script and its connection. */
+bool lane_remembers(const struct lane_history *history, uint64_t identity);
 uint32_t lane_first(const struct lane_history *history, uint64_t identity);
 void lane_record(struct lane_history *history, uint64_t identity, bool slow);
 
