@@ -158,7 +158,7 @@ bool round_must_postpone(const struct round *round, const struct command *c)
     if (c == round->first)
         return false;
     if (step->count > step->visible_count &&
-        (step->over_limit || (stays_small(round) && step->size.writes > KV_TXN_KEYS_MAX)))
+        (step->over_limit || (stays_small(round) && step->size.writes >= KV_TXN_KEYS_MAX)))
         return true;
     return c->place.kind == TURN_FOLLOW && (is_about_to_block(c) || waits_are_overtaken(step, c));
 }
