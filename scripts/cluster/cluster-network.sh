@@ -24,12 +24,14 @@ takes_orders() { awake "$1" && { [ "$TOPOLOGY" != central ] || awake "$HUB"; }; 
 
 # compare_rules I: sets MISSING to the members that node I hears in spite of CUT, and SURPLUS to the members that it drops without
 # such a reason. Cuts between data centres are in the link files, and need no rules, although the nodes list them as such.
+# FORMER gets the dropped senders that have left the ring. Such a node may still run, and cannot learn that it has left.
 compare_rules() {
     local answer name
-    MISSING=() SURPLUS=()
+    MISSING=() SURPLUS=() FORMER=()
     answer=$(order_faults "$1" <<<"ring --tsv"$'\n'"fault list --to n$1") ||
         { view_of "$1" && ! witness_is_member; return; } # Rules apply only between members.
     while IFS=$'\t' read -r name _; do
+        [[ $name != *'drop 100 % of messages from former-member:'* ]] || FORMER+=("${name##* }")
         [[ $name =~ ^n[0-9]+$ ]] || continue
         if apart "$1" "${name#n}"; then
             [[ -n $CUT_SITES || $answer$'\n' == *"drop 100 % of messages from $name"$'\n'* ]] || MISSING+=("$name")
@@ -47,7 +49,7 @@ rules_updated() {
     WHY="n$1 does not answer. Repeat the command, or run: $HEAL"
     compare_rules "$1" || return 1
     for name in "${MISSING[@]}"; do orders+="fault drop --percent 100 --from $name --to n$1"$'\n'; done
-    [ ! -e "$mark" ] || for name in "${SURPLUS[@]}"; do orders+="fault drop --percent 0 --from $name --to n$1"$'\n'; done
+    [ ! -e "$mark" ] || for name in "${SURPLUS[@]}" "${FORMER[@]}"; do orders+="fault drop --percent 0 --from $name --to n$1"$'\n'; done
     [ -z "$orders" ] || order_faults "$1" <<<"$orders" || return 1
     [ -z "$orders" ] || RULES_CHANGED=yes
     [ ! -e "$mark" ] || rm -f "$mark"

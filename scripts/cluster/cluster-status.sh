@@ -15,7 +15,7 @@ state_of() {
     elif ! find_pid "$1"; then
         [ "${state:-alive}" != alive ] || state=down
     elif [ -z "$state" ]; then
-        state=unknown
+        if was_removed "$1"; then state=removed; else state=unknown; fi
     elif [ "$role" = excluded ] || [[ $state = alive && $role != normal ]]; then
         state=${role/waiting/joining}
     fi
@@ -70,14 +70,15 @@ print_health() {
 
 # The nodes cannot tell a paused or cut-off member from a lost one, so their advice is shown only if neither is the cause.
 print_next_steps() {
-    local i frozen=() stopped=()
+    local i frozen=() stopped=() removed=()
     [ -n "$(running)" ] || { say "no node is running; start them with: $(line up)"; return; }
     for i in $(nodes); do
-        if paused "$i"; then frozen+=("$i"); elif ! find_pid "$i"; then stopped+=("$i"); fi
+        if paused "$i"; then frozen+=("$i"); elif ! find_pid "$i"; then stopped+=("$i"); elif was_removed "$i"; then removed+=("$i"); fi
     done
     [ ${#frozen[@]} = 0 ] || say "next: To unfreeze $(names "${frozen[@]}"), run: $(line resume "${frozen[@]}")"
     [ -z "$CUT$DROPS" ] || say "next: To repair the network, run: $(line heal)"
     [ ${#stopped[@]} = 0 ] || say "next: To start $(names "${stopped[@]}"), run: $(line start "${stopped[@]}")"
+    [ ${#removed[@]} = 0 ] || say "next: To stop the nodes that have left the ring, run: $(line remove "${removed[@]}")"
     [ -z "$ADVICE" ] || [ -n "$CUT$DROPS${frozen[*]}" ] || say "next: $ADVICE"
     [ -n "$WITNESS$CUT${frozen[*]}${stopped[*]}" ] ||
         say "next: No member answers; '$(line logs "$i")' may show why. If all data is lost, '$(line clean)' deletes the cluster"

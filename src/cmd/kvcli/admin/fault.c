@@ -5,7 +5,9 @@
 
 #include "cmd/kvcli/kvcli.h"
 
-#define NODES_MAX 128u
+#define NODES_MAX     128u
+#define FORMER_MEMBER "former-member:"
+#define SENDER_BYTES  32
 
 struct fault_run {
     struct cli *cli;
@@ -53,31 +55,42 @@ static uint32_t id_of(const struct fault_run *f, const char *name)
     return 0;
 }
 
-static const char *name_of(const struct fault_run *f, uint32_t id)
+/* A rule outlives the member that it concerns, and then names that member by its id. */
+static const char *name_of(const struct fault_run *f, uint32_t id, char text[SENDER_BYTES])
 {
     for (uint32_t i = 0; i < f->count; i++)
         if (f->ids[i] == id && id_of(f, f->names[i]) == id)
             return f->names[i];
-    return id ? "a former member" : "any";
+    (void)snprintf(text, SENDER_BYTES, FORMER_MEMBER "%u", id);
+    return id ? text : "any";
+}
+
+/* The inverse of name_of. Returns 0 for an unknown name. */
+static uint32_t sender_named(const struct fault_run *f, const char *name)
+{
+    if (strncmp(name, FORMER_MEMBER, strlen(FORMER_MEMBER)) != 0)
+        return id_of(f, name);
+    char *end;
+    unsigned long id = strtoul(name + strlen(FORMER_MEMBER), &end, 10);
+    return *end || id > UINT32_MAX ? 0 : (uint32_t)id;
 }
 
 static void print_rule(const struct fault_run *f, const struct kv_fault *rule)
 {
-    const char *word = "?";
+    char text[SENDER_BYTES];
+    const char *word = "?", *sender = name_of(f, rule->from, text);
     for (size_t i = 0; i < sizeof KINDS / sizeof *KINDS; i++)
         if (KINDS[i].kind == rule->kind)
             word = KINDS[i].word;
     if (f->cli->json)
-        json_print(json_pack("{s:s, s:s, s:s, s:i, s:i}", "node", f->node, "fault", word, "from",
-                             name_of(f, rule->from), "percent", (int)rule->percent, "amount",
-                             (int)rule->amount));
+        json_print(json_pack("{s:s, s:s, s:s, s:i, s:i}", "node", f->node, "fault", word, "from", sender,
+                             "percent", (int)rule->percent, "amount", (int)rule->amount));
     else if (rule->kind == KV_FAULT_DISK || rule->kind == KV_FAULT_SKEW)
         printf("%s: %s %d ms\n", f->node, word, rule->amount);
     else if (rule->kind == KV_FAULT_DELAY)
-        printf("%s: delay %d ms, %u %% of messages from %s\n", f->node, rule->amount, rule->percent,
-               name_of(f, rule->from));
+        printf("%s: delay %d ms, %u %% of messages from %s\n", f->node, rule->amount, rule->percent, sender);
     else
-        printf("%s: %s %u %% of messages from %s\n", f->node, word, rule->percent, name_of(f, rule->from));
+        printf("%s: %s %u %% of messages from %s\n", f->node, word, rule->percent, sender);
 }
 
 static void on_fault(const struct kv_faults *r, void *arg)
@@ -144,7 +157,7 @@ int cmd_fault(struct cli *cli)
     kv_wait(kv);
     if (f.exit != EXIT_OK)
         return f.exit;
-    if (cli->from && (f.order.from = id_of(&f, cli->from)) == 0)
+    if (cli->from && (f.order.from = sender_named(&f, cli->from)) == 0)
         return cli_usage(cli, "--from '%s': no node has this name", cli->from);
     if (cli->to && id_of(&f, cli->to) == 0)
         return cli_usage(cli, "--to '%s': no node has this name", cli->to);
