@@ -39,6 +39,11 @@ def contention(ports):
         [lambda rival=Client(ports[1]): rival("INCR hot")])
     equals("large scripts that write or read a hot key commit, and lose no increment",
            [[[1, 1, 1]], str(len(counted) + 2)], [replies, client("GET hot")])
+    replies, _ = together(
+        [lambda: [client.eval(COUNT + "redis.call('GET', KEYS[2]) redis.call('INCR', KEYS[1]) return 1",
+                              ["hot", "warm", *KEYS[:200]]) for _ in range(3)]],
+        [lambda key=key, rival=Client(ports[1]): rival("INCR", key) for key in ("hot", "warm")])
+    equals("so do those that write one hot key and read another", [[1, 1, 1]], replies)
 
 
 def main():

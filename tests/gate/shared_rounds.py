@@ -110,6 +110,29 @@ def stale_values(client, other):
            [other("PEXPIRETIME lease:4"), round(other("TTL lease:4") / 1000)])
 
 
+def beside_mergeable_key(client, http_port):
+    urllib.request.urlopen(urllib.request.Request(
+        f"http://127.0.0.1:{http_port}/counter/merging", b'{"add":5}', {"Content-Type": "application/json"},
+        method="PATCH")).close()
+    equals("a script reads a mergeable key, whatever the gateway remembers of its other key", ["5"] * 4,
+           [client.eval("return redis.call('GET', KEYS[1])", ["merging", "unused"]) for _ in range(4)])
+
+
+def tracking_from_transaction(port):
+    client, listener = Client(port), Client(port)
+    redirect = listener("CLIENT ID")
+    listener("SUBSCRIBE __redis__:invalidate")
+    client.all("MULTI", "INCR tracked:a", f"CLIENT TRACKING ON REDIRECT {redirect}", "EXEC", "GET tracked:b")
+    client("SET tracked:b 1")
+
+    def is_invalidated():
+        listener.send("PING")
+        messages = list(iter(listener, ["pong", ""]))
+        return any(keys is None or "tracked:b" in keys for _, _, keys in messages)
+
+    equals("tracking that a transaction has turned on covers the next pipelined read", True, soon(is_invalidated))
+
+
 def two_gateways(ports, rounds):
     added, _ = together([lambda port=port, n=n: Client(port).all(*(job("both", f"{n}:{i}") for i in range(rounds)))
                          for n, port in enumerate(ports * 2)])
@@ -127,6 +150,8 @@ def main():
     drop_outs(client)
     blocking(client, Client(ports[0]))
     stale_values(client, Client(ports[1]))
+    beside_mergeable_key(client, http_port)
+    tracking_from_transaction(ports[0])
     two_gateways(ports, rounds)
 
 

@@ -47,7 +47,7 @@ enum multi_need {
 /* What the queued commands concern. Each level includes the ones before it. */
 enum multi_scope {
     MULTI_KEYS,
-    MULTI_CONNECTION, /* SELECT, INFO or WAIT. */
+    MULTI_CONNECTION, /* A command such as SELECT, CLIENT, INFO or WAIT. */
     MULTI_CLUSTER,    /* A command that cannot run in a step, such as DBSIZE. */
 };
 

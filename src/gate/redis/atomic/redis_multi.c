@@ -102,6 +102,8 @@ static void note_command(struct multi *m, const struct command *c)
     enum multi_scope scope = command_has(c, CMD_CONNECTION) ? MULTI_CONNECTION
                              : step_admits(c)               ? MULTI_KEYS
                                                             : MULTI_CLUSTER;
+    if (scope == MULTI_KEYS && c->info->group == GROUP_CONNECTION)
+        scope = MULTI_CONNECTION;
     m->scope = scope > m->scope ? scope : m->scope;
     int64_t number;
     if (command_has(c, CMD_SELECT) && word_integer(c->argv[1], &number) && number >= 0 && number < DATABASES)
@@ -183,7 +185,8 @@ bool multi_waits(struct command *c)
     (void)charge_set(&m->charge, c->conn, m->arena.used_bytes);
     if (m->keys.overflowed && (must_be_atomic(m) || c->conn->strict)) {
         command_unsupported(c,
-                            "%s: an atomic transaction is limited to %u keys; split it. In redis-py, use "
+                            "%s: an atomic transaction is limited to %u keys, including the watched ones; "
+                            "split it. In redis-py, use "
                             "pipeline(transaction=False) if you need no atomicity",
                             c->info->name, KV_TXN_LARGE_KEYS_MAX);
     } else if (m->scope == MULTI_CLUSTER && must_be_atomic(m)) {

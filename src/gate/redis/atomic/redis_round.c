@@ -225,6 +225,15 @@ static void postpone_last_member(struct round *round)
     end_attempt(round);
 }
 
+/* An outdated value may have led the command to a key that it does not need. */
+static void fail_fetch(struct round *round)
+{
+    if (round->source == ROUND_CACHED)
+        round_read_each_key(round);
+    else
+        round_fail(round, round->reads.status, false, round->reads.message);
+}
+
 /* Returns false if the last member cannot stay, which ends the attempt. */
 static bool attempt_continues(struct round *round)
 {
@@ -232,7 +241,7 @@ static bool attempt_continues(struct round *round)
     case MEMBER_STAYS: return true;
     case MEMBER_POSTPONED: postpone_last_member(round); break;
     case MEMBER_REQUEUED: (void)round_may_retry(round); break;
-    case MEMBER_FAILED: round_fail(round, round->reads.status, false, round->reads.message); break;
+    case MEMBER_FAILED: fail_fetch(round); break;
     }
     return false;
 }

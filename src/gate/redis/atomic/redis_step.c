@@ -395,11 +395,15 @@ static void check_size(struct step *step)
     char text[192];
     bool charged = charge_set(&step->charge, step->charge.conn, step_bytes(step));
     if (!kv_txn_writes_fit(step->size.writes, step->size.written_name_bytes)) {
-        (void)snprintf(text, sizeof text,
-                       "an atomic operation is limited to %u written keys, and to %u bytes for their names "
-                       "with %u more for each; "
-                       "split it. Nothing was changed",
-                       KV_TXN_WRITES_MAX, KV_TXN_RECORD_MAX_BYTES, KV_TXN_RECORD_KEY_BYTES);
+        if (step->size.writes > KV_TXN_WRITES_MAX)
+            (void)snprintf(text, sizeof text,
+                           "an atomic operation is limited to %u written keys; split it. Nothing was changed",
+                           KV_TXN_WRITES_MAX);
+        else
+            (void)snprintf(text, sizeof text,
+                           "the names of the written keys exceed the limit of %u bytes, where each counts %u "
+                           "more than its length; split the operation. Nothing was changed",
+                           KV_TXN_RECORD_MAX_BYTES, KV_TXN_RECORD_KEY_BYTES);
         refuse(step, REFUSAL_UNSUPPORTED, bytes_str(text));
     } else if (step->count > 1 && step->size.value_bytes > (size_t)STEP_VALUES_MAX_MIB << 20) {
         refuse(step, REFUSAL_OVERLOADED,

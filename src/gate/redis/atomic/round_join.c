@@ -59,11 +59,12 @@ static bool retries_read_alone(const struct round *round)
 }
 
 /* A round that changes nothing takes effect at its read. A command that arrived during the read could then miss a write that had
- * completed before it began. In every other round, a later request confirms the values. */
+ * completed before it began. So could a follower, whose connection's earlier write may have completed during the read.
+ * In every other round, a later request confirms the values. */
 static bool is_in_time(const struct round *round, const struct command *c)
 {
-    return c->place.ticket < round->ticket_limit || round->source == ROUND_CACHED ||
-           round->step.size.writes > 0;
+    bool preceded_read = c->place.kind != TURN_FOLLOW && c->place.ticket < round->ticket_limit;
+    return preceded_read || round->source == ROUND_CACHED || round->step.size.writes > 0;
 }
 
 /* A round on one key may know only the TTL of that key, whereas RENAME and COPY keep the exact expiry time. */

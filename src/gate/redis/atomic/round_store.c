@@ -153,14 +153,15 @@ static bool claims_by_id(const struct round *round)
     return round->prelock_count == round->step.count;
 }
 
-/* Locks on the keys that a large command only reads would cost more than the prelock has saved. */
+/* Locks on the keys that a large command only reads would cost more than the prelock has saved. However, without a claim, the
+ * check of a prelocked key that is not written would wait for the round's own prelock. */
 static bool is_worth_locking(const struct round *round, const struct kv_txn *txn)
 {
-    size_t name_bytes = 0;
-    for (uint32_t i = 0; i < txn->condition_count; i++)
-        name_bytes += txn->conditions[i].key.len;
+    for (uint32_t i = 0; i < round->first_count; i++)
+        if (round->first_keys[i].prelock.hlc && !round->first_keys[i].state.cell.now.changed)
+            return true;
     return txn->condition_count <= txn->write_count + round->prelock_count + KV_TXN_KEYS_MAX &&
-           txn->write_count > KV_TXN_KEYS_MAX && kv_txn_writes_fit(txn->condition_count, name_bytes);
+           txn->write_count > KV_TXN_KEYS_MAX;
 }
 
 /* A claim locks every key that it names. Only the nodes check its conditions, and they do not know KV_TXN_STILL_ABSENT. */
@@ -306,9 +307,11 @@ void round_commit(struct round *round)
 {
     struct step_cell *changed = NULL;
     uint32_t used = 0;
+    bool uses_mergeable = false;
     for (uint32_t i = 0; i < round->step.count; i++) {
         struct step_cell *cell = round->step.cells[i];
         used += cell->dependency != DEPENDS_UNUSED;
+        uses_mergeable |= cell->mergeable && cell->dependency != DEPENDS_UNUSED;
         changed = cell->cell.now.changed ? cell : changed;
     }
     /* A compare-and-set cannot require the version of a tombstone. */
@@ -318,6 +321,11 @@ void round_commit(struct round *round)
     bool has_grown = round->step.count > round->first_count;
     bool cached = round->source == ROUND_CACHED && used > 0;
     bool needs_conditions = changed ? used > 1 : (used > 1 && has_grown) || (cached && round->step.count > 1);
+    if (cached &&
+        uses_mergeable) { /* No transaction can confirm the cached values that have led to this key. */
+        round_read_each_key(round);
+        return;
+    }
     if (step_builds_on_mergeable(&round->step))
         round_fail(round, KV_E_WRONG_TYPE, false, FAILURE_MERGEABLE);
     else if (round->source == ROUND_PRELOCKED || guards_absence || needs_conditions)

@@ -51,12 +51,12 @@ void errors_write_info(const struct redis_conn *conn, struct buf *out)
                          errors->codes[i].count);
 }
 
-/* Redis counts a command that was not allowed to run as rejected, and not as failed. */
+/* Redis counts a command that was not allowed to run as rejected, and not as failed. A command that meets a limit may have
+ * run for a long time, so it counts as a failed call. */
 static bool is_rejection(struct bytes text)
 {
-    static const char *const BEGINNINGS[] = {
-        "OVERLOADED ", "UNSUPPORTED ", "NOAUTH ",  "NOPERM ",
-        "MOVED ",      "CLUSTERDOWN ", "LOADING ", "ERR wrong number of arguments"};
+    static const char *const BEGINNINGS[] = {"NOAUTH ",      "NOPERM ",  "MOVED ",
+                                             "CLUSTERDOWN ", "LOADING ", "ERR wrong number of arguments"};
     for (size_t i = 0; i < sizeof BEGINNINGS / sizeof *BEGINNINGS; i++)
         if (bytes_starts_with(text, bytes_str(BEGINNINGS[i])))
             return true;
