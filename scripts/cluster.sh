@@ -237,6 +237,7 @@ conf_load() {
     # shellcheck disable=SC1091
     . "$DIR/cluster.conf"
     FOUNDERS=${FOUNDERS:-$NODES}
+    restore_pid_files
 }
 
 # The numbers of all nodes that have not left.
@@ -502,7 +503,7 @@ interrupted() {
     local remains="running nodes were not stopped"
     case $COMMAND in
     up) [ ! -f "$DIR/cluster.conf" ] || remains+=$'\n'"run '$(line up)' again to start the rest" ;;
-    add | remove) remains+=$'\n'"a ring change that has begun continues; '$(line status)' shows it" ;;
+    add | remove) remains+=$'\n'"a ring change that has begun continues; '$(line status)' shows it$UNTOUCHED" ;;
     partition | heal) remains="some links may be cut; repeat the command, or run: $(line heal)" ;;
     kill | stop | start | pause | resume | down | secure) remains="$COMMAND may have reached only some nodes; repeat the command to finish it" ;;
     esac

@@ -42,3 +42,54 @@ spawn() {
     trap interrupted INT
     [ -z "$pending" ] || interrupted
 }
+
+# ---- processes whose pid files were deleted ----
+
+# Prints the pid of each process that `spawn` has started for this cluster, and the name of its pid file below DIR.
+scan_processes() {
+    local top file process fields word name port
+    top=$(readlink -m "$DIR")
+    while read -r file; do
+        process=${file%/cmdline} name='' port=0
+        # In a container, the same path is another directory.
+        [[ -O $process && $process/ns/mnt -ef /proc/self/ns/mnt ]] && read -ra fields <"$process/stat" || continue
+        [ "${fields[0]}" = "${fields[5]}" ] || continue # The process does not lead a session.
+        while IFS= read -r -d '' word; do
+            word=${fields[1]}$word
+            ! [[ $word =~ ^"(kvd)$top/"((centre/)?n[0-9]+)/data$ ]] || name=${BASH_REMATCH[1]}/pid
+            ! [[ $word =~ ^"(kvdns)--lab-reach=$top/"(n[0-9]+)/reach$ ]] || name=${BASH_REMATCH[1]}/dns.pid
+            ! [[ $word =~ ^"(kvgate)--http="([0-9]+)$ ]] || port=${BASH_REMATCH[1]}
+            [ "$word" != "(kvgate)--lab-dir=$top" ] || name=n$((port - $(BASE=${BASE/auto/0} http_port 0)))/gate.pid
+        done <"$file" || continue
+        [ -z "$name" ] || echo "${fields[0]} $name"
+    done < <(grep -lsF -e "$top" /proc/[0-9]*/cmdline)
+} 2>/dev/null
+
+lacks_pid_files() {
+    local i
+    for ((i = 1; i <= NODES; i++)); do [[ -e $DIR/n$i/pid || " $GONE " == *" $i "* ]] || return 0; done
+    [[ ! -e $DIR/n0/gate.pid && -z $SECURE ]] && has_gates
+}
+
+restore_pid_files() {
+    local pid name
+    lacks_pid_files || return 0
+    while read -r pid name; do
+        [ -e "$DIR/$name" ] || { mkdir -p "$DIR/${name%/*}" && echo "$pid" >"$DIR/$name"; }
+    done < <(scan_processes)
+}
+
+all_ended() {
+    local PID
+    for PID; do ! find_state || [ "$STATE" = Z ] || return 1; done
+}
+
+# Ends the processes of a cluster whose directory was deleted. Fails if there are none.
+end_orphans() {
+    local pids
+    mapfile -t pids < <(scan_processes | cut -d' ' -f1)
+    [ ${#pids[@]} -gt 0 ] && [ ! -f "$DIR/cluster.conf" ] || return 1
+    kill -KILL "${pids[@]}" 2>/dev/null || true
+    wait_until "the processes to exit" all_ended "${pids[@]}"
+    say "the cluster in $DIR was deleted while it was running; its processes have now been stopped"
+}

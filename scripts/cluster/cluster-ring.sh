@@ -97,6 +97,7 @@ add_node() {
     [ -z "$1" ] || assign_site "$i" "$1"
     NODES=$i
     mkdir -p "$(node_dir "$i")"
+    : >>"$(node_dir "$i")/log" # See lost_data.
     conf_save
     apply_links
     launch "$i"
@@ -116,6 +117,9 @@ few_nodes() {
 }
 
 UNTOUCHED= # For an error message: the nodes whose removal has not been requested yet.
+RETIRING=() # The data centres that this command has yet to retire.
+
+set_untouched() { UNTOUCHED=${1:+"; the removal of $* was not begun"}; }
 
 # check_process I: only a node that runs can hand over its data.
 check_process() {
@@ -189,6 +193,7 @@ give_up() {
 remove_dead() {
     local i
     give_up "$@"
+    set_untouched "${RETIRING[@]}"
     change_ring "the removal of $(names "$@")" node remove "${@/#/n}"
     for i; do dismiss "$i"; done
 }
@@ -199,11 +204,12 @@ remove_gracefully() {
         ! apart "$i" "$WITNESS" || stuck "nothing was removed, because n$i cannot hand over its data across the network partition"
     done
     for i; do
+        set_untouched "${@/#/n}" "${RETIRING[@]}"
         shift
-        UNTOUCHED=${1:+"; the removal of $(names "$@") was not begun"}
         # The members may not have noticed yet that the node is back.
         [ -n "$CUT" ] || is_going "$i" || wait_for_cluster "all nodes to see n$i as alive before it leaves" seen_as "$i" alive
         best_view "$i" || stuck "n$i was not removed, because no other member answers$UNTOUCHED"
+        set_untouched "${@/#/n}" "${RETIRING[@]}"
         was_removed "$i" || change_ring "the removal of n$i" node leave "n$i"
         wait_until "n$i to exit" left "$i"
         record_departure "$i"
@@ -222,6 +228,7 @@ remove_nodes() {
     done
     for i in "${members[@]}"; do check_process "$i"; done
     check_remaining "${members[@]}"
+    set_untouched "${members[@]/#/n}" "${RETIRING[@]}"
     for i in "${outsiders[@]}"; do remove_outsider "$i"; done
     [ ${#members[@]} -gt 0 ] || return 0
     if [ -n "$DEAD" ]; then remove_dead "${members[@]}"; else remove_gracefully "${members[@]}"; fi
@@ -246,14 +253,20 @@ retire_site() {
 }
 
 cmd_remove() {
-    local word list retired=() named=()
+    local word list named=()
     [ ${#ARGS[@]} -gt 0 ] || wrong "remove needs one node or more, such as 2 or n2"
     for word in "${ARGS[@]}"; do
-        if [ -n "$SITES" ] && is_site "$word"; then retired+=("$word"); else named+=("$word"); fi
+        if [ -n "$SITES" ] && is_site "$word"; then RETIRING+=("$word"); else named+=("$word"); fi
     done
     list=$(distinct_nodes "${named[@]}") || exit 2
+    set_untouched "${ARGS[@]}"
     # shellcheck disable=SC2086 # The list holds only numbers.
     [ -z "$list" ] || remove_nodes $list
-    for word in "${retired[@]}"; do retire_site "$word"; done
+    for word in "${RETIRING[@]}"; do
+        RETIRING=("${RETIRING[@]:1}")
+        set_untouched "${RETIRING[@]}"
+        retire_site "$word"
+    done
+    UNTOUCHED=''
     cmd_status
 }

@@ -24,6 +24,8 @@ running_clusters() {
 # Where no cluster is, the one that is meant usually runs in another folder.
 no_cluster() {
     local found=
+    if [[ $COMMAND = clean || $COMMAND = down ]] && end_orphans; then exit 0; fi
+    [ -z "$(scan_processes)" ] || die "the cluster in $DIR was deleted, but its processes are still running; stop them with: $(line clean)"
     [ -n "${GIVEN[dir]:-}" ] || found=$(running_clusters | head -n 3)
     [ -n "$found" ] || die "no cluster in $DIR; start one with: $(line up)"
     die "no cluster in $DIR, but one is running in another directory. To use it, run:"$'\n'"$(
@@ -118,6 +120,9 @@ check_disk() {
 
 blank() { [ -z "$(ls -A "$(node_dir "$1")/data" 2>/dev/null)" ]; }
 
+# lost_data I: a node has a log from the moment it is added, so a missing log means that its whole directory was deleted.
+lost_data() { blank "$1" && { [ ! -e "$DIR/n$1/log" ] || member_epoch "$1" >/dev/null; }; }
+
 # A user of the gates, with a random password.
 make_user() {
     (umask 077 && head -c 12 /dev/urandom | base64 | tr '+/' '-_' >"$DIR/keys/password") &&
@@ -141,7 +146,7 @@ launch() {
     dir=$(readlink -f "$DIR")/n$i
     mkdir -p "$dir/data"
     how=(--initial "$(initial)")
-    if [ -e "$DIR/founded" ] && blank "$i" && member_epoch "$i" >/dev/null; then
+    if [ -e "$DIR/founded" ] && lost_data "$i"; then
         say "warning: the data of n$i is gone, so it rejoins empty; writes that no other node has are lost" >&2
     fi
     # The node may be stopped before it is admitted, and its directory is then no longer empty.
@@ -349,6 +354,7 @@ cmd_up() {
         choose_other_base
     else
         plan_sites
+        end_orphans || true
         # people who share a machine: their ports may pass from one to another
         [ -z "${KV_BASE_PORT:-}" ] || CLUSTER=gureum-$(id -un | tr -c 'A-Za-z0-9\n' _)
     fi

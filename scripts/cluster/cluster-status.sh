@@ -49,10 +49,16 @@ say_wrapped() {
     say "$rest"
 }
 
+# The nodes that run and ask to be admitted.
+newcomers() {
+    local i
+    for i in $(running); do [ -n "${IN_RING[i]:-}" ] || was_removed "$i" || echo "$i"; done
+}
+
 # Prints the witness's report, and sets ADVICE to its next step, in this script's commands where it has one. Fails unless the
 # cluster is healthy.
 print_health() {
-    local at report text status=0 dead
+    local at report text status=0 dead coming
     at=$(addr "$WITNESS")
     report=$(KV_NODES=$at kvcli --via "$at" health 2>&1) || status=$?
     while IFS= read -r text; do
@@ -64,22 +70,60 @@ print_health() {
         ADVICE=${BASH_REMATCH[1]}$(line "remove$dead" --dead)
     elif [[ $ADVICE =~ ^(.*)'kvd --name NAME '(.*( --datacenter [^ ]+))? ]]; then
         ADVICE=${BASH_REMATCH[1]}$(line "add${BASH_REMATCH[3]}")
+        mapfile -t coming < <(newcomers)
+        [ ${#coming[@]} = 0 ] || ADVICE="Wait for the cluster to admit $(names "${coming[@]}")"
     fi
     return "$status"
 }
 
+# The members assume that a node that is down still has its disk.
+print_advice() {
+    local i empty=()
+    for i in "${!IN_RING[@]}"; do
+        if [ "${ROLE[i]}" = waiting ] || { [ "$i" -le "$NODES" ] && ! find_pid "$i" && blank "$i"; }; then empty+=("$i"); fi
+    done
+    if [[ ${#empty[@]} -gt 0 && $ADVICE == *'Start '*'lost for good, run: '* ]]; then
+        say "next: The data of $(names "${empty[@]}") is gone. To give up the members that count as down, run: ${ADVICE##*run: }"
+    else
+        say "next: $ADVICE"
+    fi
+}
+
+# Such a node serves from its open files, so the cluster notices nothing. The nodes are refilled one at a time, because together
+# they may hold every replica of a key.
+print_deleted_data() {
+    local i deleted=()
+    for i in $(running); do
+        if [[ ! -d $DIR/n$i/data || ${SEEN[i]:-}/${ROLE[i]:-} = alive/normal ]] && blank "$i"; then deleted+=("$i"); fi
+    done
+    [ ${#deleted[@]} -gt 0 ] || return 0
+    say_wrapped "warning: the data of $(names "${deleted[@]}") was deleted from the disk; those replicas last only while the processes run"
+    i=${deleted[0]}
+    say "next: To restart n$i empty and refill it from the other nodes, run: $(line kill "$i") && $(line start "$i")"
+}
+
 # The nodes cannot tell a paused or cut-off member from a lost one, so their advice is shown only if neither is the cause.
 print_next_steps() {
-    local i frozen=() stopped=() removed=()
+    local i frozen=() stopped=() removed=() needed=()
     [ -n "$(running)" ] || { say "no node is running; start them with: $(line up)"; return; }
     for i in $(nodes); do
-        if paused "$i"; then frozen+=("$i"); elif ! find_pid "$i"; then stopped+=("$i"); elif was_removed "$i"; then removed+=("$i"); fi
+        if paused "$i"; then
+            frozen+=("$i")
+        elif find_pid "$i"; then
+            ! was_removed "$i" || removed+=("$i")
+        elif is_going "$i"; then
+            [[ $ADVICE != *"Start"*" n$i"[,\ ]* ]] || needed+=("$i")
+        elif ! has_departed "$i"; then
+            stopped+=("$i")
+        fi
     done
+    # Any other step may complete the removal of a node, which then cannot start.
+    [ -n "$CUT$DROPS${frozen[*]}${stopped[*]}" ] || stopped=("${needed[@]}")
     [ ${#frozen[@]} = 0 ] || say "next: To unfreeze $(names "${frozen[@]}"), run: $(line resume "${frozen[@]}")"
     [ -z "$CUT$DROPS" ] || say "next: To repair the network, run: $(line heal)"
     [ ${#stopped[@]} = 0 ] || say "next: To start $(names "${stopped[@]}"), run: $(line start "${stopped[@]}")"
     [ ${#removed[@]} = 0 ] || say "next: To stop the nodes that have left the ring, run: $(line remove "${removed[@]}")"
-    [ -z "$ADVICE" ] || [ -n "$CUT$DROPS${frozen[*]}" ] || say "next: $ADVICE"
+    [ -z "$ADVICE" ] || [ -n "$CUT$DROPS${frozen[*]}" ] || print_advice
     [ -n "$WITNESS$CUT${frozen[*]}${stopped[*]}" ] ||
         say "next: No member answers; '$(line logs "$i")' may show why. If all data is lost, '$(line clean)' deletes the cluster"
 }
@@ -106,14 +150,18 @@ print_condition() {
     [ "$TOPOLOGY" = ring ] || say "topology $TOPOLOGY; the hub is n$HUB$(awake "$HUB" || echo ", which is down, so failures are not detected")"
     [[ $(sites) != *' '* ]] || say "the delay between data centres is $LATENCY ms each way"
     [[ -z $CUT && -n $healthy ]] || print_network
+    print_deleted_data
     print_next_steps
 }
 
 cmd_status() {
     # shellcheck disable=SC2034 # ask reads ASK_MS.
     local ASK_MS=$REQUEST_MS ESTIMATED=''
+    # A queued removal may have ended while another command waited.
+    [ "$COMMAND" = status ] || DEPARTED+=" $(departed_nodes | xargs)"
     best_view || true
     print_table
+    ! [[ ${ROLE[*]} =~ joining|leaving ]] || say "the table shows the partitions that each node will hold after the ring change"
     print_condition
 }
 

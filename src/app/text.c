@@ -212,6 +212,7 @@ int text_next(struct text *t, struct bytes *line)
     if (rc != 1)
         return rc;
     t->number++;
+    t->lacks_newline = !t->split && line->len > 0 && line->data[line->len - 1] != '\n';
     if (line->len > 0 && line->data[line->len - 1] == '\n')
         line->len--;
     bool cr = line->len > 0 && line->data[line->len - 1] == '\r';

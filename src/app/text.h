@@ -16,6 +16,7 @@ struct text {
     uint64_t number;      /* of the line read last, from 1 */
     uint64_t bytes;       /* read so far */
     bool windows;         /* begins with a byte-order mark, or its first line ends in CR LF */
+    bool lacks_newline;   /* The file ends within the line read last. Converted text is not checked. */
     /* Private. */
     iconv_t converter;
     char *chunk; /* of getline */

@@ -291,7 +291,8 @@ static void put_whole(const struct kv_status *s, struct data_health h, struct bu
     bool recovered = s->epoch >= RING_GENERATION_EPOCHS;
     buf_printf(out, "every key has %u replicas: any %u %s may die, %s", full, full - 1,
                human_word(full - 1, "node", "nodes"),
-               h.strands_writes ? "but some writes may exist only on the nodes that are down"
+               h.strands_writes ? "and the data on the running nodes survives. A write that reached only "
+                                  "nodes that are down is missing until one of them returns"
                : recovered      ? "and the data that is stored now survives"
                                 : "and nothing is lost");
     if (h.blocks_majority)

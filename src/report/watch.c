@@ -135,7 +135,7 @@ void watch_round_end(struct watch_view *v)
 static void list_cut_off(const struct watch_view *v, const struct kv_status *s, struct buf *names)
 {
     uint32_t witness = watch_find(v, s->seen_by_id, s->seen_by);
-    for (uint32_t i = 0; witness < WATCH_NODES_MAX && i < s->count; i++) {
+    for (uint32_t i = 0; s->seen_by_id && witness < WATCH_NODES_MAX && i < s->count; i++) {
         const struct kv_member *m = &s->members[i];
         uint32_t slot = watch_find(v, m->id, m->name);
         char label[HEALTH_LABEL_BYTES];
@@ -218,6 +218,7 @@ static void take_facts(struct watch_view *v, uint64_t now_us, const struct kv_st
 {
     uint64_t done = 0, total = 0, bytes = 0;
     v->facts_round = v->round;
+    v->seen_by_member = s->seen_by_id != 0;
     v->epoch = s->epoch;
     v->ring_hash = s->ring_hash;
     v->phase = s->phase;
@@ -244,7 +245,7 @@ static void name_member(struct watch_view *v, uint32_t slot, const struct kv_mem
     struct watch_node *n = &v->nodes[slot];
     n->named_round = v->round;
     n->named_epoch = epoch > n->named_epoch ? epoch : n->named_epoch;
-    if (!newest)
+    if (!newest && *n->address)
         return;
     if (m->id)
         n->id = m->id;
@@ -268,7 +269,10 @@ static bool is_listed_with_id(const struct kv_status *s, uint32_t index)
 
 void watch_heard_status(struct watch_view *v, uint64_t now_us, const struct kv_status *s)
 {
-    bool newest = v->facts_round != v->round || s->epoch >= v->epoch;
+    /* A node that has not been admitted takes every member for dead. */
+    bool is_member = s->seen_by_id != 0;
+    bool newest =
+        v->facts_round != v->round || (is_member == v->seen_by_member ? s->epoch >= v->epoch : is_member);
     v->heard_round = v->round;
     if (newest)
         take_facts(v, now_us, s);
@@ -294,7 +298,7 @@ void watch_heard_status(struct watch_view *v, uint64_t now_us, const struct kv_s
     v->nodes[observer].heard_round = v->round;
     memset(v->nodes[observer].sees, WATCH_UNKNOWN, WATCH_NODES_MAX);
     for (uint32_t i = 0; i < count; i++)
-        if (slots[i] < WATCH_NODES_MAX)
+        if (slots[i] < WATCH_NODES_MAX && (is_member || slots[i] == observer))
             v->nodes[observer].sees[slots[i]] = s->members[i].state;
 }
 
@@ -372,6 +376,15 @@ uint8_t watch_word(const struct watch_view *v, uint32_t observer, uint32_t slot)
     return fresh(v, v->nodes[observer].heard_round) ? v->nodes[observer].sees[slot] : WATCH_UNKNOWN;
 }
 
+/* Whether this node and another one both answer, and report each other as dead. */
+static bool is_cut_off(const struct watch_view *v, uint32_t slot)
+{
+    for (uint32_t i = 0; i < v->node_count; i++)
+        if (watch_word(v, v->order[i], slot) == KV_DEAD && watch_word(v, slot, v->order[i]) == KV_DEAD)
+            return true;
+    return false;
+}
+
 static uint8_t most_reported(const struct watch_view *v, uint32_t slot, bool own_datacenter)
 {
     uint32_t votes[4] = {0}, most = 0;
@@ -382,6 +395,8 @@ static uint8_t most_reported(const struct watch_view *v, uint32_t slot, bool own
             (!own_datacenter || strcmp(v->nodes[v->order[i]].datacenter, v->nodes[slot].datacenter) == 0))
             votes[word]++;
     }
+    if (votes[KV_ALIVE] && votes[KV_ALIVE] == votes[KV_DEAD] && is_cut_off(v, slot))
+        return KV_ALIVE;
     for (uint8_t i = 0; i < 4; i++) {
         if (votes[i] && votes[i] >= most) {
             most = votes[i];

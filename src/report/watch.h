@@ -81,6 +81,7 @@ struct watch_view {
     /* From the answer with the newest ring. */
     char cluster[64];
     char seen_by[64];
+    bool seen_by_member;
     uint64_t facts_round;
     uint64_t epoch;
     uint64_t ring_hash;
@@ -119,8 +120,8 @@ void watch_heard_nobody(struct watch_view *v, const char *why);
  * WATCH_NODES_MAX: none. */
 uint32_t watch_find(const struct watch_view *v, uint32_t id, const char *name);
 
-/* What most nodes that answered in this round say of it, itself included; the worse of equals. WATCH_UNKNOWN:
- * no node says anything. */
+/* What most nodes that answered in this round say of it, itself included; the worse of equals, except that both halves
+ * of an evenly split cluster are alive. WATCH_UNKNOWN: no node says anything. */
 uint8_t watch_state(const struct watch_view *v, uint32_t slot);
 
 /* A report of this round: how `observer` sees `slot`. */

@@ -245,8 +245,9 @@ def lose_disks(lab, nodes):
                if node <= 5 and not (lab.dir / f"n{node}/rejoins").exists()}
     for node in set(nodes) - set(lab.processes()):
         if any((lab.dir / f"n{other}/data").exists() for other in members - {node}):
-            lab.record(f"$ rm -r n{node}/data")
-            shutil.rmtree(lab.dir / f"n{node}/data", ignore_errors=True)
+            lost = f"n{node}" if node % 2 else f"n{node}/data"
+            lab.record(f"$ rm -r {lost}")
+            shutil.rmtree(lab.dir / lost, ignore_errors=True)
 
 
 def play(lab, draw, count):

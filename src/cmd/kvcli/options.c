@@ -76,7 +76,10 @@ const struct argp_option CLI_OPTIONS[] = {
      "Fail if the backup may hold only part of a transaction.", 0},
     {"types", KEY(OPT_TYPES), 0, 0, "Print JSON that keeps causal keys, counters and sets.", 0},
     {"partial", KEY(OPT_PARTIAL), 0, 0, "Accept an unfinished or incomplete backup.", 0},
-    {"from", KEY(OPT_FROM), "NODE", 0, "Affect only messages from this node.", 0},
+    {"from", KEY(OPT_FROM), "NODE", 0,
+     "Affect only messages from this node. For a node that has left the ring, use former-member:ID, as "
+     "'fault list' shows it.",
+     0},
     {"from-now", KEY(OPT_FROM_NOW), 0, 0, "Skip the existing keys and print only later changes.", 0},
     {"exec", KEY(OPT_EXEC), "CMD", 0,
      "Run the shell command CMD at the start and whenever keys or values have changed, with the complete "

@@ -25,5 +25,22 @@ must cluster heal
 soon "after heal, the node learns that it has left" 30 test -e "$DIR/n3/data/DEPARTED"
 must cluster down
 
+up deleted --nodes 3
+processes() { pgrep -fc -- "(--data |--lab-reach=|--lab-dir=)$DIR"; }
+exits "load warns of a dump that was cut short" 0 '^1 loaded.*line 1 is incomplete' kvcli load <(printf 'key\tval')
+pid=$(pid_of 3)
+must cluster pause 3
+rm -r "${DIR:?}/n3"
+exits "status finds a node whose directory was deleted" 0 "n3 +$pid .*data of n3 was deleted.* kill 3 .* start 3" cluster status
+exits "and so does kill" 0 '^killed n2 n3$' cluster kill 2 3
+rm -r "${DIR:?}/n2"
+exits "start warns of the loss" 0 'data of n2 is gone.*data of n3 is gone' cluster start 2 3
+soon_exits "status does not count on the lost disks" 0 'next: The data of n2 n3 is gone[^:]*: kvcli recover --plan' cluster status
+soon_exits "a node that is not admitted reports no partition" 5 '^n2 .* not a member yet.*next: ' kvcli --via "$(addr_of 2)" health
+await 10 rm -r "$DIR"
+exits "status notices the processes of a deleted cluster" 1 'still running; stop them with: .* clean' cluster status
+exits "clean stops them" 0 'have now been stopped' cluster clean
+equals "and none is left" 0 "$(processes)"
+
 tap env -u KV_BIN python3 "$TOP/tests/cluster/student.py" "$TOP/scripts/cluster.sh" "$TMP/bin" "$TMP" 25 "${seeds[@]}"
 done_testing

@@ -17,7 +17,7 @@ exits "so is an empty name" 2 "no node named ''" kvcli health --ok-to-stop ''
 soon_exits "the gateway is ready" 0 '^ready.200$' readyz 1
 
 must cluster partition 1,2/3,4,5
-soon_exits "health reports a network partition" 5 '^the network is partitioned: n3 cannot reach n1, n2, which are running$' \
+soon_exits "health reports a network partition" 5 '^the network is partitioned: n3 cannot reach n1, n2, which are runningnext: Repair the network[^:]*$' \
     kvcli --via n3 health
 soon_exits "on the other side too" 5 '"whole": ?false.*"cut_off": ?\["n3", ?"n4", ?"n5"\]' kvcli --via n1 --json health
 rereplicated() { [[ $(kvcli --via n3 --json status) =~ \"copies\":\ ?\[0,\ ?0,\ ?0, ]]; }

@@ -61,7 +61,8 @@ static void a_quorum_that_is_down_may_hold_writes(void **state)
 {
     says(3, (uint32_t[]){0, 0, 0, 64}, 3, 0, true,
          "n2, n3 are down; re-replication is complete, and every key has 3 replicas: any 2 nodes may die, "
-         "but some writes may exist only on the nodes that are down. Strict and conditional requests may "
+         "and the data on the running nodes survives. A write that reached only nodes that are down is "
+         "missing until one of them returns. Strict and conditional requests may "
          "fail, because temporary replicas do not vote");
     says(5, (uint32_t[]){0, 0, 0, 0, 0, 64}, 3, 0, true,
          "n2, n3 are down; re-replication is complete, and every key has 5 replicas: any 4 nodes may die, "

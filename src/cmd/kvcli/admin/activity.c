@@ -7,7 +7,8 @@ struct collection_run {
     const char *feature;
     activity_visit *visit;
     void *arg;
-    struct buf members; /* Of struct question. */
+    struct buf members;   /* Of struct question. */
+    struct buf reporters; /* The names of the nodes that have answered, each with its NUL. */
     uint32_t answered;
     int exit;
 };
@@ -23,11 +24,23 @@ static void fail(struct collection_run *run, int status, const char *message)
     run->exit = run->exit ? run->exit : exit;
 }
 
+/* The command may name a node twice, or by both its name and its address. */
+static bool has_reported(const struct collection_run *run, const char *node)
+{
+    const char *names = (const char *)run->reporters.data;
+    for (size_t at = 0; at < run->reporters.len; at += strlen(names + at) + 1)
+        if (strcmp(names + at, node) == 0)
+            return true;
+    return false;
+}
+
 static void on_report(const struct kv_activity_report *report, void *arg)
 {
     const struct question *q = arg;
     struct collection_run *run = q->run;
     char message[512];
+    if (report->status == KV_OK && has_reported(run, report->node))
+        return;
     if (report->status != KV_OK && !*q->name) {
         fail(run, report->status, report->message);
     } else if (report->status != KV_OK) {
@@ -38,7 +51,8 @@ static void on_report(const struct kv_activity_report *report, void *arg)
                        "%s runs a release before 0.4.0, which has no %s; upgrade the node", report->node,
                        run->feature);
         fail(run, KV_E_VERSION, message);
-    } else if (run->visit(report, run->arg)) {
+    } else if (buf_append(&run->reporters, bytes_of(report->node, strlen(report->node) + 1)) == KV_OK &&
+               run->visit(report, run->arg)) {
         run->answered++;
     } else {
         fail(run, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
@@ -100,6 +114,7 @@ int activity_collect(struct cli *cli, const char *feature, activity_visit *visit
         ask(kv, &members[i], members[i].name);
     kv_wait(kv);
     buf_deinit(&run.members);
+    buf_deinit(&run.reporters);
     *answered = run.answered;
     return run.exit;
 }

@@ -23,7 +23,7 @@ static void print_change(const struct kv_status *s)
     if (s->phase != KV_STABLE)
         printf("the ring changes (%s): %s\n", phase_word(s->phase), s->queue_count ? s->queue[0] : "?");
     for (uint32_t i = s->phase != KV_STABLE; i < s->queue_count; i++)
-        printf("waits: %s\n", s->queue[i]);
+        printf("waits: %s (this ring change is queued and has not begun)\n", s->queue[i]);
     if (s->older_count) {
         struct buf held = {0};
         health_held(s, &held);

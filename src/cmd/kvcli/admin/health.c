@@ -139,7 +139,11 @@ static void add_missing_advice(struct report *r, struct kv *kv)
 static void add_partition(struct report *r)
 {
     json_t *cut_off = json_array();
-    for (uint32_t i = 0; i < r->survey.count; i++)
+    /* A node that is waiting to be admitted reaches no member, even if the network is fine. */
+    const struct survey_member *insider = survey_insider(&r->survey);
+    if (insider && !r->advice.len)
+        (void)buf_printf(&r->advice, "To ask a member, " ADVICE_RUN "--nodes %s health", insider->address);
+    for (uint32_t i = 0; !insider && i < r->survey.count; i++)
         if (r->survey.members[i].finding == SURVEY_CUT_OFF)
             json_array_append_new(cut_off, json_string(r->survey.members[i].name));
     if (json_array_size(cut_off) > 0) {
@@ -147,6 +151,7 @@ static void add_partition(struct report *r)
         buf_clear(&r->requests);
         survey_partition(&r->survey, &r->text);
         buf_clear(&r->advice); /* The members that seem down are running. */
+        (void)buf_printf(&r->advice, "Repair the network. Do not remove the members that are cut off.");
         r->exit = EXIT_CONDITION;
         json_object_update_new(r->json, json_pack("{s:b, s:i, s:s%}", "whole", 0, "may_die", 0, "text",
                                                   r->text.data, r->text.len));
@@ -228,7 +233,6 @@ int cmd_health(struct cli *cli)
         return EXIT_USAGE;
     struct report r = {.cli = cli, .exit = EXIT_REFUSED};
     gather(&r, kv, cli->via);
-    /* A node that is waiting to be admitted reaches no member, although the network is fine. */
     const struct survey_member *insider = cli->via ? NULL : survey_insider(&r.survey);
     if (insider) {
         struct report first = r;

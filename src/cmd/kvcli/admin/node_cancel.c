@@ -6,6 +6,7 @@
 #include "base/list.h"
 #include "cmd/kvcli/admin/change_run.h"
 #include "model/limits.h"
+#include "report/datacenters.h"
 #include "report/evaluate.h"
 
 #define HOW_TO_REVERSE                                                                                 \
@@ -19,11 +20,20 @@ struct cancellation {
     uint32_t member;
 };
 
+static const char *alternative(const struct cancellation *c, const struct kv_status *s)
+{
+    if (!c->member && !datacenter_named(s->datacenters, c->name))
+        return ", because it is not a member; if it is waiting to be admitted, stop its process";
+    return datacenters_are_named(s->datacenters)
+               ? "; to keep a data centre, use 'kvcli replication set NAME=N'"
+               : "";
+}
+
 static void find_cancelled(const struct kv_status *s, void *arg)
 {
     struct cancellation *c = arg;
     const char *wanted = c->name;
-    char kind[16], name[NAME_MAX_BYTES + 1], text[160];
+    char kind[16], name[NAME_MAX_BYTES + 1], text[256];
     for (uint32_t i = 0; s->status == KV_OK && i < s->count;
          i++) /* A replacement comes after its namesake. */
         if (s->members[i].in_ring && strcmp(s->members[i].name, wanted) == 0)
@@ -32,10 +42,8 @@ static void find_cancelled(const struct kv_status *s, void *arg)
         if (sscanf(s->queue[i], "%15s %31s", kind, name) == 2 && strcmp(name, wanted) == 0 &&
             strcmp(kind, "set_aside") != 0)
             (void)snprintf(c->entry, sizeof c->entry, "%s", s->queue[i]);
-    (void)snprintf(
-        text, sizeof text,
-        "there is no change of %s to cancel; to keep a data centre, use 'kvcli replication set NAME=N'",
-        wanted);
+    (void)snprintf(text, sizeof text, "there is no change of %s to cancel%s", wanted,
+                   s->status == KV_OK ? alternative(c, s) : "");
     if (s->status != KV_OK)
         c->run.exit = cli_fail_status(c->run.cli, s->status, s->message);
     else if (!s->orders_writes)

@@ -11,6 +11,7 @@
 #include "cmd/kvcli/suggest.h"
 #include "cmd/kvcli/admin/no_status.h"
 #include "report/datacenters.h"
+#include "report/evaluate.h"
 #include "app/human.h"
 #include "report/json.h"
 #include "model/addr.h"
@@ -22,6 +23,7 @@
 struct candidate {
     char name[NAME_MAX_BYTES + 1], datacenter[NAME_MAX_BYTES + 1], former_datacenter[NAME_MAX_BYTES + 1];
     char address[ADDR_TEXT_MAX];
+    bool reported_down;
     enum { ROLE_SURVIVOR, ROLE_LOST, ROLE_OUTSIDER } role;
     enum { ANSWER_NONE, ANSWER_OLD_RELEASE, ANSWER_BLANK, ANSWER_OBJECTS, ANSWER_PLAN } answer;
     struct kv_changed plan; /* Its pointers are not valid. */
@@ -88,6 +90,7 @@ static void on_status(const struct kv_status *s, void *arg)
             continue;
         struct candidate *it = &r->nodes[r->count++];
         it->role = m->in_ring ? ROLE_SURVIVOR : ROLE_OUTSIDER;
+        it->reported_down = health_is_absent(m);
         (void)snprintf(it->name, sizeof it->name, "%s", m->name);
         (void)snprintf(it->address, sizeof it->address, "%s", m->address);
         (void)snprintf(it->datacenter, sizeof it->datacenter, "%s", datacenter_of_member(s->datacenters, i));
@@ -206,6 +209,9 @@ static int choose_lost(struct recovery *r)
         struct candidate *it = &r->nodes[i];
         if (cli->argc == 1 && it->role == ROLE_SURVIVOR && !is_running(r, it))
             it->role = ROLE_LOST;
+        /* The node's advice counts on the vote of a member whose death it has not noticed yet. */
+        if (it->role == ROLE_LOST && !it->reported_down && r->need == NEED_NONE)
+            r->need = NEED_USUAL;
         if (it->role == ROLE_LOST && buf_printf(&r->lost, "%s%s", r->lost.len ? "," : "", it->name) != KV_OK)
             return refuse(r, KV_E_NO_MEMORY, "", kv_error_text(KV_E_NO_MEMORY));
     }

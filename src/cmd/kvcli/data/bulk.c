@@ -334,6 +334,11 @@ static void report_format(const struct bulk *b)
         fprintf(stderr, "kvcli: warning: %s has further %s, first in line %llu; only %s were read\n", path,
                 r->format == FORMAT_JSON ? "fields" : "columns", (unsigned long long)r->surplus_line,
                 r->format == FORMAT_JSON ? "key, value, and expires_ms or else ttl_ms" : "key and value");
+    if (r->lines.text.lacks_newline && r->format <= FORMAT_TSV && !b->refused && !stop_signal())
+        fprintf(stderr,
+                "kvcli: warning: %s does not end with a newline; if the file was cut short, the value in "
+                "line %llu is incomplete\n",
+                path, (unsigned long long)r->lines.text.number);
     if (r->assumed)
         fprintf(stderr,
                 "kvcli: %s was read as a dump of version 0.1.0; if it is plain text, use --format tsv\n",

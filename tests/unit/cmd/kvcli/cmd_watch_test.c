@@ -98,6 +98,21 @@ static const char *draw(uint32_t width, uint32_t height, bool color, bool utf8)
     return (const char *)page.data;
 }
 
+static void an_even_split_and_a_newcomer_show_no_deaths(void **state)
+{
+    const struct kv_member members[] = {
+        {.id = 1, .name = "n1", .address = "127.0.0.1:1", .state = KV_DEAD, .in_ring = true},
+        {.name = "n5", .address = "127.0.0.1:5", .state = KV_ALIVE}};
+    const struct kv_status newcomer = {
+        .cluster = "clouds", .seen_by = "n5", .epoch = 1, .count = 2, .members = members};
+    watch_round_begin(&view);
+    for (uint32_t id = 1; id <= 4; id++)
+        says(id, id <= 2 ? "aadd" : "ddaa", 1);
+    watch_heard_status(&view, now_us, &newcomer);
+    assert_int_equal(watch_total(&view, 1).states[KV_ALIVE], 5);
+    assert_string_equal(view.seen_by, "n4");
+}
+
 static void most_of_them_decide(void **state)
 {
     watch_round_begin(&view);
@@ -471,6 +486,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(most_of_them_decide, setup),
+        cmocka_unit_test_setup(an_even_split_and_a_newcomer_show_no_deaths, setup),
         cmocka_unit_test_setup(a_lone_node_speaks_for_itself, setup),
         cmocka_unit_test_setup(who_falls_silent_has_no_word, setup),
         cmocka_unit_test_setup(before_the_first_answer_it_says_what_to_do, setup),
