@@ -78,7 +78,7 @@ for body in '' '{}' '{"condition":[],"reads":["a"]}' '{"reads":["a"],"reads":["b
     '{"writes":[{"key":"a","value":"1","tll":1}]}' '{"writes":[{"key":"a","value":"1","ttl":0}]}'; do
     exits "HTTP refuses '$body'" 0 '"outcome":"not_applied".*400$' post "$body"
 done
-exits "a body with too many items is refused" 0 'too many items.*413$' post @- < <(printf '[%.0s' {1..30000})
+exits "a body with too many items is refused" 0 'too many items.*413$' post @- < <(printf '[%.0s' {1..300000})
 
 # ---- collections ----
 
