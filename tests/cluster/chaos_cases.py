@@ -138,7 +138,7 @@ evidence("a value that returns", write("a1", UNKNOWN, error="timeout " * 30), re
 
 class ScriptedGateway(Gateway):
     def __init__(self, reply, counters):
-        self.counted, self.reply, self.counters = [0, 0], reply, lambda: counters
+        self.counted, self.reply, self.counters = [0, 0, 0], reply, lambda: [*counters, 0]
 
     def call(self, *words):
         if isinstance(self.reply, Exception):
