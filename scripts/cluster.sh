@@ -251,18 +251,14 @@ node_dir() { echo "$DIR/n$1"; }
 addr() { echo "127.0.0.1:$((BASE + $1))"; }
 initial() {
     local list='' i
-    for ((i = 1; i <= FOUNDERS; i++)); do list+="${list:+,}n$i=$(addr "$i")"; done
+    for ((i = 1; i <= FOUNDERS; i++)); do list+="${list:+,}n$i=127.0.0.1:$((BASE + i))"; done
     echo "$list"
 }
-all_addrs() {
-    local list='' i
-    for i in $(nodes); do list+="${list:+,}$(addr "$i")"; done
-    echo "$list"
-}
+all_addrs() { other_addrs 0; }
 # Those of all but node I.
 other_addrs() {
     local list='' i
-    for i in $(nodes); do [ "$i" = "$1" ] || list+="${list:+,}$(addr "$i")"; done
+    for i in $(nodes); do [ "$i" = "$1" ] || list+="${list:+,}127.0.0.1:$((BASE + i))"; done
     echo "$list"
 }
 

@@ -13,9 +13,15 @@ http_port() { echo $((BASE + 300 + $1)); }
 
 # find_gate I [NAME]: sets PID to that of node I's gate, or DNS server, if it runs.
 find_gate() {
-    local known
-    if [ "${2:-gate}" = gate ]; then known=--http=$(http_port "$1"); else known=--listen=$(dns_port "$1"); fi
+    local known=--http=$((BASE + 300 + $1))
+    [ "${2:-gate}" = gate ] || known=--listen=$((BASE + 200 + $1))
     find_process "$DIR/n$1/${2:-gate}.pid" "$known"
+}
+
+# has_option PROGRAM NAME: the programs may be those of an earlier release.
+declare -A HAS_OPTION=()
+has_option() {
+    [ -n "${HAS_OPTION["$1 $2"]:-}" ] || { grep -qF "$2" "$BIN/$1" && HAS_OPTION["$1 $2"]=yes; }
 }
 
 # Earlier releases have no kvdns; and it has to follow keys, which a cluster with a central hub does not offer.
@@ -28,12 +34,12 @@ NO_CLUSTER_MODE="the gateways open no Redis Cluster ports and no Sentinel ports,
 
 # The gateways of releases before 0.4.0 have no Cluster mode.
 has_cluster_mode() {
-    [ "$NODES" -le "$CLUSTER_MODE_NODES_MAX" ] && has_gates && grep -qF announce-cluster-port "$BIN/kvgate"
+    [ "$NODES" -le "$CLUSTER_MODE_NODES_MAX" ] && has_gates && has_option kvgate announce-cluster-port
 }
 
 # has_sentinel_port I: n51 and later nodes need these ports too, and the centralised cluster has those after n40's. Releases
 # before 0.5.0 have no Sentinel port.
-has_sentinel_port() { [ "$1" -le 40 ] && has_cluster_mode && grep -qF announce-sentinel-port "$BIN/kvgate"; }
+has_sentinel_port() { [ "$1" -le 40 ] && has_cluster_mode && has_option kvgate announce-sentinel-port; }
 
 # close_cluster_ports: restarts the gateways that have a Cluster port, one at a time and without their optional ports.
 close_cluster_ports() {
@@ -82,7 +88,7 @@ launch_dns() {
     [ -n "$CUT" ] || rm -f "$dir/reach"
     mapfile -t site < <(site_options "$i")
     # A cluster that an older release has founded may still have programs of 0.3.0.
-    if grep -qF upgrade-zones "$BIN/kvdns"; then
+    if has_option kvdns upgrade-zones; then
         [ -e "$DIR/founded" ] || touch "$DIR/upgrade-zones"
         [ ! -e "$DIR/upgrade-zones" ] || upgrade=(--upgrade-zones)
     fi
@@ -150,26 +156,27 @@ start_failed() {
     die "$1 did not start$cause; see $2"
 }
 
-# listener_inodes PORT: ss is preferred, because each read of /proc/net/tcp walks the kernel's table of all connections.
-listener_inodes() {
-    local sockets word
-    if sockets=$(ss -Hlnte "sport = :$1" 2>/dev/null); then
-        while read -rd ' ' word; do [[ $word != ino:* ]] || echo "${word#ino:}"; done <<<"$sockets "
-    else
-        grep -hs ":$(printf %04X "$1") 0*:0000 0A " /proc/net/tcp /proc/net/tcp6 | awk '{ print $10 }'
-    fi
+# listening_ports SOCKETS: prints the ports on which these sockets listen. SOCKETS has each inode in brackets, or is "all".
+# ss is preferred, because each read of /proc/net/tcp walks the kernel's table of all connections.
+listening_ports() {
+    local program='function report(port, inode, prefix) {
+        sub(/.*:/, prefix, port)
+        if (own == "all" || index(own, "[" inode "]")) print port
+    }
+    $1 == "LISTEN" && match($0, /ino:[0-9]+/) { report($4, substr($0, RSTART + 4, RLENGTH - 4), "") }
+    $4 == "0A" { report($2, $10, "0x") }'
+    { ss -Hlnte || cat /proc/net/tcp /proc/net/tcp6; } 2>/dev/null | awk -v own="$1" "$program"
 }
 
 # listens PORT: process $PID listens there. A listener of another process does not count, since ours is then about to fail.
-# No connection is made, because the server would log it.
+# No connection is made, because the server would log it. One look records all ports of the process.
+declare -A LISTENS=()
 listens() {
-    local inode
-    [ -r /proc/net/tcp ] || return 0
-    for inode in $(listener_inodes "$1"); do
-        [ -r "/proc/$PID/fd" ] || return 0
-        [ -z "$(find "/proc/$PID/fd" -lname "socket:\[$inode\]" -print -quit 2>/dev/null)" ] || return 0
-    done
-    return 1
+    local own port
+    [[ -r /proc/net/tcp && -z ${LISTENS[$PID:$1]:-} ]] || return 0
+    own=$(find "/proc/$PID/fd" -lname 'socket:*' -printf %l 2>/dev/null) || [ -r "/proc/$PID/fd" ] || own=all
+    for port in $(listening_ports "$own"); do LISTENS[$PID:$((port))]=yes; done
+    [ -n "${LISTENS[$PID:$1]:-}" ]
 }
 
 # gates_listen I...: every server beside these nodes listens on its ports. Exits if a server has ended.
@@ -182,6 +189,7 @@ gates_listen() {
             { read -r PID <"$DIR/n$i/$name.pid" && find_state && [ "$STATE" != Z ]; } 2>/dev/null ||
                 start_failed "$(server_title "$i" "$name")" "$DIR/n$i/$name.log" "${ports[@]}"
             for port in "${ports[@]}"; do
+                [ -z "${LISTENS[$PID:$port]:-}" ] || continue
                 # A gateway that an earlier release started lacks the optional ports.
                 [[ $port != "$(redis_cluster_port "$i")" && $port != "$(sentinel_port "$i")" ]] ||
                     grep -qsF "=$port" "/proc/$PID/cmdline" || continue

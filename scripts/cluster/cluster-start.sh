@@ -75,10 +75,11 @@ ports_of() {
 # check_ports [I...]: these nodes' and their gates', else all.
 # shellcheck disable=SC2120 # cluster-ring.sh names one
 check_ports() {
-    local i port who
+    local i port who taken
+    taken=$(ss -Hlntu 2>/dev/null) || taken=unknown # One listing spares a process for each port.
     for i in ${1:-0 $(nodes)}; do
         for port in $(ports_of "$i"); do
-            if who=$(holder "$port"); then
+            if [[ $taken == unknown || $taken == *":$port "* ]] && who=$(holder "$port"); then
                 printf 'port %s is held by %s' "$port" "$who"
                 return 1
             fi
@@ -118,7 +119,10 @@ check_disk() {
     say "disk: $kind, $(((end - begin) / 20000)) us for a synced write"
 }
 
-blank() { [ -z "$(ls -A "$(node_dir "$1")/data" 2>/dev/null)" ]; }
+blank() {
+    local file
+    for file in "$DIR/n$1"/data/{*,.[!.]*}; do [ ! -e "$file" ] || return 1; done
+}
 
 # lost_data I: a node has a log from the moment it is added, so a missing log means that its whole directory was deleted.
 lost_data() { blank "$1" && { [ ! -e "$DIR/n$1/log" ] || member_epoch "$1" >/dev/null; }; }
@@ -161,7 +165,7 @@ launch() {
     [ -z "$SLOW" ] || how+=(--slow-motion "$SLOW_MOTION")
     [ "$(site_of "$i")" = default ] || how+=(--datacenter "$(site_of "$i")")
     # Every node gets the option, since any cluster may gain a data centre. Releases before 0.4.0 do not have it.
-    ! grep -qF lab-links "$BIN/kvd" || how+=(--lab-links "$dir/links")
+    ! has_option kvd lab-links || how+=(--lab-links "$dir/links")
     write_links "$i"
     extra=KVD_ARGS_n$i # for experiments: KVD_ARGS goes to all nodes, KVD_ARGS_n2 to one
     # shellcheck disable=SC2086
