@@ -390,6 +390,15 @@ cmd_start() {
     [ ${#REFUSED[@]} = 0 ] || die "$(names "${REFUSED[@]}") did not start, having left the cluster; '$(line add)' starts a new node"
 }
 
+# announce_wait I: the node will not come alive by itself, but another terminal may bring it back.
+announce_wait() {
+    if paused "$1"; then
+        say "note: n$1 is paused; waiting up to $TIMEOUT s for '$(line resume "$1")'"
+    elif ! find_pid "$1" && ! ask "$1" stats --tsv >/dev/null; then
+        say "note: n$1 is not running; waiting up to $TIMEOUT s for '$(line start "$1")'"
+    fi
+}
+
 cmd_wait() {
     local state=${ARGS[0]:-} i list
     [[ $state = alive || $state = dead ]] || wrong "wait needs a state and nodes, for example: wait dead 2 3"
@@ -400,6 +409,7 @@ cmd_wait() {
             [ "$state" = dead ] || die "n$i has left the cluster; '$(line add)' starts a new node"
             continue
         fi
+        [ "$state" = dead ] || announce_wait "$i" >&2
         wait_for_cluster "all nodes to see n$i as $state" seen_as "$i" "$state"
     done
 }

@@ -134,6 +134,14 @@ check_process() {
 
 is_going() { is_queued leave "$1" || is_queued remove "$1"; }
 
+# check_removable I...: --force does not help if the cluster needs a forced recovery from the death of these members.
+check_removable() {
+    local i
+    for i; do wait_for_cluster "all nodes to see n$i as dead" seen_as "$i" dead; done
+    ! best_view "$@" || [[ $(ask "$WITNESS" health --json) != *' recover --plan'* ]] ||
+        stuck "nothing was removed, because too many members are down; bring some back, or see 'kvcli recover --plan'"
+}
+
 # check_remaining I...: enough members stay in each data centre, also after the changes that are queued.
 check_remaining() {
     local site i going staying factor
@@ -147,8 +155,9 @@ check_remaining() {
         factor=$(factor_of "$site")
         [ -z "$SITES" ] || [ "$staying" -gt 0 ] || [ "$factor" = 0 ] ||
             die "without $(names "${going[@]}"), $site would have no node; retire the data centre with: $(line remove "$site" ${DEAD:+--dead})"
-        [ -n "$FORCE" ] || ! REPLICAS=$factor few_nodes "$staying" ||
-            die "without $(names "${going[@]}"), ${SITES:+in $site }$FEW; use --force to go ahead anyway"
+        { [ -z "$FORCE" ] && REPLICAS=$factor few_nodes "$staying"; } || continue
+        [ -z "$DEAD" ] || check_removable "$@"
+        die "without $(names "${going[@]}"), ${SITES:+in $site }$FEW; use --force to go ahead anyway"
     done
 }
 
@@ -198,10 +207,17 @@ remove_dead() {
     for i; do dismiss "$i"; done
 }
 
+# cut_off I: the witness may be on the node's side, and not have noticed the partition yet, so the sides are counted too.
+cut_off() {
+    local j beyond=0
+    for j in "${!IN_RING[@]}"; do ! { apart "$1" "$j" && awake "$j"; } || beyond=$((beyond + 1)); done
+    apart "$1" "$WITNESS" || [[ $TOPOLOGY = ring && $((2 * beyond)) -ge ${#IN_RING[@]} ]]
+}
+
 remove_gracefully() {
     local i
     for i; do
-        ! apart "$i" "$WITNESS" || stuck "nothing was removed, because n$i cannot hand over its data across the network partition"
+        ! cut_off "$i" || stuck "nothing was removed, because n$i cannot hand over its data across the network partition"
     done
     for i; do
         set_untouched "${@/#/n}" "${RETIRING[@]}"
@@ -209,6 +225,7 @@ remove_gracefully() {
         # The members may not have noticed yet that the node is back.
         [ -n "$CUT" ] || is_going "$i" || wait_for_cluster "all nodes to see n$i as alive before it leaves" seen_as "$i" alive
         best_view "$i" || stuck "n$i was not removed, because no other member answers$UNTOUCHED"
+        ! apart "$i" "$WITNESS" || stuck "n$i cannot hand over its data across the network partition$UNTOUCHED"
         set_untouched "${@/#/n}" "${RETIRING[@]}"
         was_removed "$i" || change_ring "the removal of n$i" node leave "n$i"
         wait_until "n$i to exit" left "$i"

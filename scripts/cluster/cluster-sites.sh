@@ -76,11 +76,13 @@ renamed() {
 
 # accept_former_names I: replaces the former names of data centres on the command line, as node I knows them.
 accept_former_names() {
-    local name former k
+    local name former k before
     [[ ${ARGS[*]}${GIVEN[datacenter]:-} == *[A-Za-z]* ]] || return 0
     while read -r name former; do
+        before="${ARGS[*]} ${GIVEN[datacenter]:-}"
         for k in "${!ARGS[@]}"; do ARGS[k]=$(renamed "${ARGS[k]}" "$former" "$name"); done
         [ "${GIVEN[datacenter]:-}" != "$former" ] || GIVEN[datacenter]=$name
+        [ "$before" = "${ARGS[*]} ${GIVEN[datacenter]:-}" ] || say "note: the data centre $former is now called $name" >&2
     done < <(ask "$1" datacenter list | sed -n 's/ .*(formerly \(.*\))$/ \1/p')
 }
 

@@ -76,14 +76,19 @@ print_health() {
     return "$status"
 }
 
-# The members assume that a node that is down still has its disk.
+# print_advice [I...]: the previous line has advised starting these nodes. The members assume that a node that is down still
+# has its disk.
 print_advice() {
-    local i empty=()
+    local i empty=() lead=To purpose='give up the members that count as down'
+    [ $# = 0 ] || lead='Alternatively, to'
+    [[ $ADVICE != *' recover --plan' ]] || purpose='see what a forced recovery would keep'
     for i in "${!IN_RING[@]}"; do
         if [ "${ROLE[i]}" = waiting ] || { [ "$i" -le "$NODES" ] && ! find_pid "$i" && blank "$i"; }; then empty+=("$i"); fi
     done
     if [[ ${#empty[@]} -gt 0 && $ADVICE == *'Start '*'lost for good, run: '* ]]; then
-        say "next: The data of $(names "${empty[@]}") is gone. To give up the members that count as down, run: ${ADVICE##*run: }"
+        say "next: The data of $(names "${empty[@]}") is gone. $lead $purpose, run: ${ADVICE##*run: }"
+    elif [[ $# -gt 0 && $ADVICE =~ ^(.*)'Start '([n0-9, ]+)', or repair the network. If '(n[0-9]+|these members)(.*)$ ]]; then
+        say "next: ${BASH_REMATCH[1]}Alternatively, if ${BASH_REMATCH[2]}${BASH_REMATCH[4]}"
     else
         say "next: $ADVICE"
     fi
@@ -102,30 +107,39 @@ print_deleted_data() {
     say "next: To restart n$i empty and refill it from the other nodes, run: $(line kill "$i") && $(line start "$i")"
 }
 
+# print_step PURPOSE WORDS...: STEP_LEAD shows that a later step is no alternative to the first.
+print_step() {
+    say "next: $STEP_LEAD $1, run: $(line "${@:2}")"
+    STEP_LEAD='Then, to'
+}
+
 # The nodes cannot tell a paused or cut-off member from a lost one, so their advice is shown only if neither is the cause.
 print_next_steps() {
-    local i frozen=() stopped=() removed=() needed=()
+    local i frozen=() stopped=() removed=() needed=() orphaned=() STEP_LEAD=To
     [ -n "$(running)" ] || { say "no node is running; start them with: $(line up)"; return; }
     for i in $(nodes); do
-        if paused "$i"; then
-            frozen+=("$i")
-        elif find_pid "$i"; then
-            ! was_removed "$i" || removed+=("$i")
+        if find_pid "$i"; then
+            if was_removed "$i"; then removed+=("$i"); elif paused "$i"; then frozen+=("$i"); fi
+        elif [[ -n ${IN_RING[i]:-} && $ADVICE == *' recover --plan' ]] && blank "$i"; then
+            continue # The cluster could not admit the empty node.
         elif is_going "$i"; then
             [[ $ADVICE != *"Start"*" n$i"[,\ ]* ]] || needed+=("$i")
         elif ! has_departed "$i"; then
             stopped+=("$i")
         fi
     done
+    for ((i = 1; i <= NODES; i++)); do [[ " $DEPARTED " != *" $i "* ]] || gates_gone "$i" || orphaned+=("$i"); done
     # Any other step may complete the removal of a node, which then cannot start.
     [ -n "$CUT$DROPS${frozen[*]}${stopped[*]}" ] || stopped=("${needed[@]}")
-    [ ${#frozen[@]} = 0 ] || say "next: To unfreeze $(names "${frozen[@]}"), run: $(line resume "${frozen[@]}")"
-    [ -z "$CUT$DROPS" ] || say "next: To repair the network, run: $(line heal)"
-    [ ${#stopped[@]} = 0 ] || say "next: To start $(names "${stopped[@]}"), run: $(line start "${stopped[@]}")"
-    [ ${#removed[@]} = 0 ] || say "next: To stop the nodes that have left the ring, run: $(line remove "${removed[@]}")"
-    [ -z "$ADVICE" ] || [ -n "$CUT$DROPS${frozen[*]}" ] || print_advice
+    [ ${#frozen[@]} = 0 ] || print_step "unfreeze $(names "${frozen[@]}")" resume "${frozen[@]}"
+    [ -z "$CUT$DROPS" ] || print_step "repair the network" heal
+    [ ${#stopped[@]} = 0 ] || print_step "start $(names "${stopped[@]}")" start "${stopped[@]}"
+    [ ${#removed[@]} = 0 ] || print_step "stop the nodes that have left the ring" remove "${removed[@]}"
+    [ ${#orphaned[@]} = 0 ] ||
+        print_step "stop the gateways and DNS servers of the nodes that have left the ring" remove "${orphaned[@]}"
+    [ -z "$ADVICE" ] || [ -n "$CUT$DROPS${frozen[*]}" ] || print_advice "${stopped[@]}"
     [ -n "$WITNESS$CUT${frozen[*]}${stopped[*]}" ] ||
-        say "next: No member answers; '$(line logs "$i")' may show why. If all data is lost, '$(line clean)' deletes the cluster"
+        say "next: No member answers; '$(line logs "$(nodes | tail -n 1)")' may show why. If all data is lost, '$(line clean)' deletes the cluster"
 }
 
 # The cluster reports such a node as down, although its process runs.

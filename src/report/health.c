@@ -240,7 +240,7 @@ static void put_old_releases(const struct kv_status *s, const char *lead, struct
     buf_printf(out, ", so some writes may have fewer replicas");
 }
 
-static void put_margin(const struct kv_status *s, uint32_t margin, struct buf *out)
+static void put_margin(const struct kv_status *s, uint32_t margin, bool is_bound, struct buf *out)
 {
     if (health_is_mixed(s)) {
         put_old_releases(s, margin ? ". " : ". No more nodes may die; ", out);
@@ -248,10 +248,11 @@ static void put_margin(const struct kv_status *s, uint32_t margin, struct buf *o
     }
     /* With data centres, the next lines count the failures that requests tolerate, so this one must name its subject. */
     if (margin && datacenters_count(s))
-        buf_printf(out, ". The stored data survives the loss of %u more %s", margin,
-                   human_word(margin, "node", "nodes"));
+        buf_printf(out, ". The stored data survives the loss of %s%u more %s", is_bound ? "at least " : "",
+                   margin, human_word(margin, "node", "nodes"));
     else if (margin > 1)
-        buf_printf(out, ". %u more nodes may die without loss of data", margin);
+        buf_printf(out, ". %s%u more nodes may die without loss of data", is_bound ? "At least " : "",
+                   margin);
     else
         buf_printf(out, ". %s",
                    margin ? "One more node may die without loss of data"
@@ -275,7 +276,7 @@ static void put_whole(const struct kv_status *s, struct data_health h, struct bu
     }
     if (datacenters_put_overdue(s, "", out)) {
         put_down(s, "; ", out);
-        put_margin(s, h.margin, out);
+        put_margin(s, h.margin, false, out);
         return;
     }
     if (put_down(s, "", out))
@@ -307,7 +308,7 @@ static void put_less(const struct kv_status *s, struct data_health h, struct buf
     bool incomplete = put_problems(s, CAUSES, down ? "; " : "", "; ", out);
     /* The rows of a member that is up are not lost, although the member does not count as a replica. */
     if (h.fewest == 0 && incomplete) {
-        put_margin(s, 0, out);
+        put_margin(s, 0, true, out);
         return;
     }
     if (!incomplete)
@@ -318,7 +319,7 @@ static void put_less(const struct kv_status *s, struct data_health h, struct buf
     if (h.fewest == 0)
         buf_printf(out, ". Some keys cannot be read until more nodes are back");
     else
-        put_margin(s, h.counted_margin, out);
+        put_margin(s, h.counted_margin, h.is_lower_bound, out);
 }
 
 void health_held(const struct kv_status *s, struct buf *out)

@@ -159,6 +159,35 @@ static void put_upkeep(const struct kv_status *s, struct buf *out)
     }
 }
 
+/* A node that has lost its data asks to join under its old name, and so has a second row. */
+static bool asked_to_rejoin(const struct kv_status *s, const struct kv_member *member)
+{
+    for (uint32_t i = 0; i < s->count; i++) {
+        const struct kv_member *m = &s->members[i];
+        if (!m->in_ring && !m->id && !health_is_absent(m) && strcmp(m->name, member->name) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether some members have lost their data, and no others are down. */
+static bool put_empty_members(const struct kv_status *s, struct buf *out)
+{
+    uint32_t down = 0, empty = 0;
+    for (uint32_t i = 0; i < s->count; i++) {
+        if (!health_is_down(&s->members[i]))
+            continue;
+        down++;
+        if (asked_to_rejoin(s, &s->members[i]))
+            (void)buf_printf(out, "%s%s", empty++ ? ", " : "", s->members[i].name);
+    }
+    if (empty)
+        (void)buf_printf(
+            out, " %s data. ",
+            human_word(empty, "has asked to rejoin without its", "have asked to rejoin without their"));
+    return empty && empty == down;
+}
+
 bool suggest_next(const struct kv_status *s, struct buf *out)
 {
     bool any_down = false, any_silent = false;
@@ -177,6 +206,13 @@ bool suggest_next(const struct kv_status *s, struct buf *out)
     /* Silence precedes a suspicion, but lasts if only one link has failed, so it must not hide the advice. */
     if (any_silent && *s->advice)
         (void)buf_printf(out, "A member is not responding, so check again in a few seconds before you act. ");
+    if (*s->advice && s->seen_by_id && put_empty_members(s, out) &&
+        ring_advice_decode(s->advice_code, s->advice) == ADVISE_RECOVER) {
+        (void)buf_printf(out,
+                         "Too few members are up to admit a node. Start from the original data directories "
+                         "if they still exist. If they are lost for good, " ADVICE_RUN "recover --plan");
+        return true;
+    }
     size_t start = out->len;
     if (health_stranded_writes(s, "Writes ", out))
         (void)buf_printf(out, ".");

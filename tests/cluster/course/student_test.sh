@@ -19,8 +19,13 @@ ln -s "$KV_BIN"/{kvd,kvcli} "$TMP/bin"
 up behind --bin "$TMP/bin" --nodes 3
 must cluster partition 3
 must cluster wait dead 3
+exits "a node behind a partition cannot leave" 1 'across the network partition.*next: .* heal' cluster remove 3 --force
 await 30 kvcli --via n1 node remove n3
 soon_exits "status knows a node that was removed behind a partition" 0 'n3 +[0-9]+ +[0-9.:]+ +removed' cluster status
+must cluster pause 3
+soon_exits "and does not advise resuming it" 0 'next: To repair the network.*next: Then, to stop the nodes .* remove 3' cluster status
+exits "wait says what it waits for" 1 'note: n3 is paused; waiting' cluster wait alive 3 --timeout 1
+must cluster resume 3
 must cluster heal
 soon "after heal, the node learns that it has left" 30 test -e "$DIR/n3/data/DEPARTED"
 must cluster down
@@ -34,8 +39,11 @@ rm -r "${DIR:?}/n3"
 exits "status finds a node whose directory was deleted" 0 "n3 +$pid .*data of n3 was deleted.* kill 3 .* start 3" cluster status
 exits "and so does kill" 0 '^killed n2 n3$' cluster kill 2 3
 rm -r "${DIR:?}/n2"
+soon_exits "remove does not advise --force in vain" 1 'too many members are down.*next: .*recover --plan' cluster remove 2 3 --dead
+equals "nor a start that cannot help" '' "$(grep 'To start' <<<"$err")"
 exits "start warns of the loss" 0 'data of n2 is gone.*data of n3 is gone' cluster start 2 3
 soon_exits "status does not count on the lost disks" 0 'next: The data of n2 n3 is gone[^:]*: kvcli recover --plan' cluster status
+soon_exits "nor does health" 5 'n2, n3 have asked to rejoin without their data.*recover --plan' kvcli --via "$(addr_of 1)" health
 soon_exits "a node that is not admitted reports no partition" 5 '^n2 .* not a member yet.*next: ' kvcli --via "$(addr_of 2)" health
 await 10 rm -r "$DIR"
 exits "status notices the processes of a deleted cluster" 1 'still running; stop them with: .* clean' cluster status

@@ -75,7 +75,7 @@ exits "which can be repeated" 0 'done' kvcli datacenter rename default eu
 must cluster add --datacenter us --nodes 2
 use sites
 exits "kvcli accepts the former name" 0 '^replication eu=2 would' kvcli replication set default=2 --plan
-exits "and so does cluster.sh" 0 'KV_DATACENTER=eu' cluster env default
+exits "and so does cluster.sh" 0 'KV_DATACENTER=eu.*default is now called eu' cluster env default
 exits "new nodes hold nothing" 0 'us +2 +0 +0 +empty' kvcli datacenter list
 exits "status shows their data centre" 0 'n6 [^
 ]* us' kvcli status

@@ -106,6 +106,7 @@ must cluster add
 use grown
 exits "a node that leaves by kvcli's word" 0 'leave n6: done' kvcli node leave n6
 soon "ends" 10 eval '! kill -0 "$(pid_of 6)"'
+soon_exits "status notices the servers that it left behind" 0 'stop the gateways and DNS servers .* remove 6' cluster status
 exits "cluster.sh is told with remove" 0 'n6 has already left the ring' cluster remove 6
 use grown
 

@@ -117,9 +117,12 @@ static void an_audit_is_not_blamed_on_a_failure(void **state)
     problems[0] = KV_PROBLEM_VERIFYING;
     copies[NODES] = 0;
     copies[NODES - 2] = 64;
-    reports(false, "n1 is verifying replicas: every partition has at least 4 replicas. The stored data");
+    reports(false, "n1 is verifying replicas: every partition has at least 4 replicas. The stored data "
+                   "survives the loss of at least 3 more nodes");
     datacenters.count = 1;
-    reports(false, "n1 is verifying replicas: every partition has at least 4 replicas. 3 more nodes may die");
+    reports(
+        false,
+        "n1 is verifying replicas: every partition has at least 4 replicas. At least 3 more nodes may die");
 }
 
 static void a_change_of_the_factor_is_shown(void **state)

@@ -44,7 +44,8 @@ struct recovery {
     } need; /* Whether a ring change would do, or a recovery is unfinished. */
     uint64_t epoch;
     uint32_t queued;
-    struct buf lost; /* The names, separated by commas. */
+    uint32_t waiting; /* The nodes that have asked to join. */
+    struct buf lost;  /* The names, separated by commas. */
 };
 
 static int refuse(struct recovery *r, int status, const char *name, const char *why)
@@ -70,7 +71,7 @@ static void on_status(const struct kv_status *s, void *arg)
     free(r->nodes);
     r->nodes = calloc(s->count + 1, sizeof *r->nodes);
     r->proposer = NULL;
-    r->count = 0;
+    r->count = r->waiting = 0;
     if (s->status != KV_OK || !r->nodes) {
         r->run.exit = r->nodes ? no_status_fail(&r->failure, r->run.cli, s)
                                : cli_fail_status(r->run.cli, KV_E_NO_MEMORY, s->message);
@@ -86,6 +87,7 @@ static void on_status(const struct kv_status *s, void *arg)
     r->has_datacenters = s->datacenters->count > 1;
     for (uint32_t i = 0; i < s->count; i++) {
         const struct kv_member *m = &s->members[i];
+        r->waiting += s->seen_by_id && !m->id && !health_is_absent(m);
         if (is_replaced(s, i))
             continue;
         struct candidate *it = &r->nodes[r->count++];
@@ -307,8 +309,8 @@ static void print_plan(const struct recovery *r)
     if (r->queued)
         printf("A recovery cancels the queued changes that 'kvcli status' lists.\n");
     if (r->need == NEED_NONE)
-        printf("A majority is alive, so the command that 'kvcli health' names would do, and without an "
-               "outage.\n");
+        printf("A majority is alive, so no forced recovery is needed. 'kvcli health' shows how to "
+               "remove the lost members without an outage.\n");
 }
 
 static void print_command(const struct recovery *r)
@@ -344,7 +346,10 @@ static int report(const struct change_run *run)
     else
         printf("recover: done; the cluster refuses the old data directories of %s\n",
                (const char *)r->lost.data);
-    if (!run->cli->json && r->lacks_members)
+    if (!run->cli->json && r->lacks_members && r->waiting)
+        printf("Nodes that are still waiting now join by themselves; 'kvcli health' then shows whether more "
+               "are needed.\n");
+    else if (!run->cli->json && r->lacks_members)
         printf(
             "Too few members remain for the replication factor; 'kvcli health' shows how to add a node.\n");
     if (!run->cli->json && (r->proposer->plan.lost || r->need == NEED_AGAIN))
