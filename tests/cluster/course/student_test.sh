@@ -5,7 +5,8 @@
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
-EXPECTED_ERRORS='event=takeover_loss|is out of the ring'
+# A node that stays paused or cut off during a ring change is excluded from it, and then restarts itself.
+EXPECTED_ERRORS='event=takeover_loss|is out of the ring|event=exit status=not_member .* excluded from the current ring change'
 seeds=(1)
 [ -z "${KV_LONG:-}" ] || seeds=({1..30})
 [ -z "${KV_SEEDS:-}" ] || read -ra seeds <<<"$KV_SEEDS"
