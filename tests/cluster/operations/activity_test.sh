@@ -35,7 +35,7 @@ between "the lines are limited to one per second" 0 $(($(grep -c event=slow_requ
 equals "a node keeps its latest 128 entries" 128 "$(kvcli --json slowlog n2 --limit 1000 | wc -l)"
 must kvcli fault clear
 
-must kvcli fault delay 150 --from n1
+must kvcli fault delay 200 --from n1 # Its timer counts from the event loop's last reading of the clock, so it can end early.
 must kvcli --via n1 -r 3 get app/disk
 check "a delayed message counts as network time" slow n1 'key == "app/disk" and op == "get" and network_us >= 150000 and waited_for'
 must kvcli fault clear
