@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Redis transactions and scripts of the largest size.
-# modes: none
+# modes: release
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
