@@ -29,17 +29,17 @@ equals "the node in it goes on" value "$(kvcli put in-use value && kvcli --via n
 # ---- a flipped bit, half a record ----
 
 longest_log() { find "$DIR/n$1/data" -name '*.log' -size +0 -printf '%s %p\n' | sort -n | tail -n 1; }
-# Only a later write proves that a record was synced, and the load's last batch may be longer than 100,000 bytes.
-for i in {1..20}; do must kvcli -w 3 put "later$i" write; done
+# Only a later write proves that a record was synced, and hints or repair may end the log with a batch of any size. So the bit
+# is in a value that n2 has acknowledged before another. The end of a block can split only one of the value's two words.
+for i in {1..100}; do [[ $(kvcli --json where "synced$i") =~ \"homes\":\[[^]]*\"n2\" ]] && break; done
+for value in 'VICTIM VICTIM' later; do await 30 kvcli --strict -w 3 put "synced$i" "$value"; done
 must cluster kill 2 3 4
-read -r _ file < <(longest_log 2)
-size=$(LC_ALL=C sed '$ s/\x00*$//' "$file" | wc -c) # without the zeros ahead of it
-between "there is a log to damage (bytes)" 200000 "$size" 100000000
-at=$((size - 100000))
+IFS=: read -r file at _ < <(LC_ALL=C grep -Habo VICTIM "$DIR"/n2/data/*.log)
+check "the log holds the acknowledged value" test -n "$at" || exit
 byte=$(od -An -tu1 -j "$at" -N 1 "$file" | tr -d ' ')
 cp "$file" "$TMP/undamaged"
 printf '%b' "\\x$(printf %02x $((byte ^ 4)))" | dd of="$file" bs=1 seek="$at" conv=notrunc status=none
-exits "a bit flipped 100,000 bytes before the end of the log: refused, with the reason" 1 \
+exits "a bit flipped in a synced record of the log: refused, with the reason" 1 \
     'event=start_failed status=corrupt reason=.*(damage|corrupt|checksum)' kvd_again 2
 note "$(grep -o 'reason=.*' <<<"$out$err")"
 exits "cluster.sh says so too" 1 'n2 did not start' cluster start 2
