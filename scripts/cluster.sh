@@ -325,7 +325,7 @@ signal() {
     DONE=
     shift
     for i in "$@"; do
-        if find_pid "$i" && kill "-$sig" "$PID" 2>/dev/null; then
+        if find_pid "$i" && send_signal "$sig"; then
             signal_gates "$sig" "$i"
             DONE+="${DONE:+ }n$i"
         else
@@ -350,7 +350,6 @@ cmd_kill() {
 }
 
 cmd_stop() {
-    signal CONT "$@" >/dev/null # a paused node could not end
     signal TERM "$@"
     wait_until "the nodes to stop" gone "$@"
     told stopped
@@ -424,8 +423,11 @@ with_nodes() {
 }
 
 none_awake() {
-    local i
-    for i; do ! awake "$i" || return 1; done
+    local i name
+    for i; do
+        ! awake "$i" || return 1
+        for name in "${BESIDE[@]}"; do ! find_pid "$i" || ! find_gate "$i" "$name" || [ "$STATE" = T ] || return 1; done
+    done
 }
 
 cmd_pause() {

@@ -46,7 +46,7 @@ close_cluster_ports() {
     local i
     for i in $(running); do
         { find_gate "$i" && grep -qF -e --redis-cluster= "/proc/$PID/cmdline"; } || continue
-        kill -TERM "$PID" && kill -CONT "$PID"
+        send_signal TERM
         wait_until "$(server_title "$i" gate) to stop" gate_gone "$i"
         CLUSTER_MODE_NODES_MAX=0 launch_gate "$i"
         wait_until "$(server_title "$i" gate)" gates_listen "$i"
@@ -220,7 +220,7 @@ signal_gates() {
     local sig=$1 i name
     shift
     for i; do
-        for name in "${BESIDE[@]}"; do ! find_gate "$i" "$name" || kill "-$sig" "$PID" 2>/dev/null || true; done
+        for name in "${BESIDE[@]}"; do ! find_gate "$i" "$name" || send_signal "$sig" || true; done
     done
 }
 
@@ -236,6 +236,5 @@ end_gates() {
     local all
     mapfile -t all < <(seq "${2:-0}" "$NODES")
     signal_gates "$1" "${all[@]}"
-    [ "$1" = KILL ] || signal_gates CONT "${all[@]}"
     wait_until "the gateways to stop" gates_gone "${all[@]}"
 }

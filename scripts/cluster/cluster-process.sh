@@ -29,6 +29,13 @@ find_process() {
     return 1
 }
 
+# send_signal NAME: signals the process that find_process has found. A paused process is resumed so that it can end. No other
+# process gets that SIGCONT: it would cancel the SIGSTOP that LeakSanitizer waits for at exit, and the process would hang.
+send_signal() {
+    [ "$1/$STATE" != TERM/T ] || kill -CONT "$PID"
+    kill "-$1" "$PID"
+} 2>/dev/null
+
 # spawn FILE LOG COMMAND...: starts a process in a session of its own. Ctrl-C waits until the pid file is written, because no
 # later command could find the process without it.
 spawn() {

@@ -315,9 +315,11 @@ bad_log_lines() {
 }
 
 done_testing() {
-    local bad
+    local bad output
     for DIR in "${CLUSTERS[@]}"; do
-        [ ! -f "$DIR/cluster.conf" ] || cluster down >/dev/null 2>&1 || not_ok "the nodes stop when told to" "$(tail -qn 2 "$DIR"/n*/log)"
+        [ -f "$DIR/cluster.conf" ] && ! output=$(cluster down 2>&1) || continue
+        not_ok "the nodes stop when told to" "$output"
+        note "$(loops 2>/dev/null; tail -n 2 "$DIR"/n*/*log)"
     done
     bad=$(bad_log_lines || true)
     if [ -z "$bad" ]; then ok "no node failed an assertion, leaked or logged an error"; else not_ok "no node failed an assertion, leaked or logged an error" "$bad"; fi
@@ -326,16 +328,16 @@ done_testing() {
     exit $((FAILED > 0))
 }
 
-# What the threads of every node are doing: a loop that gives no answer is spinning (R), stopped (T) or waiting, for a disk (D) or
+# What the threads of every server are doing: a loop that gives no answer is spinning (R), stopped (T) or waiting, for a disk (D) or
 # another thread (S).
 loops() {
-    local dir node pid
+    local dir file pid
     for dir in "${CLUSTERS[@]}"; do
-        for node in "$dir"/n*; do
-            pid=$(cat "$node/pid")
-            grep -qsF "$node/data" "/proc/$pid/cmdline" || continue
-            echo "$node: $(awk '/^State/ { print $2 }' "/proc/$pid/status") in $(cat "/proc/$pid/wchan"), ran," \
-                "waited (ns), turns: $(cat "/proc/$pid/schedstat")"
+        for file in "$dir"/n*/pid "$dir"/n*/*.pid; do
+            pid=$(cat "$file")
+            grep -qsF "$dir" "/proc/$pid/cmdline" || continue
+            echo "$file: $(awk '/^(State|TracerPid)/ { printf "%s %s, ", $1, $2 }' "/proc/$pid/status")in $(cat "/proc/$pid/wchan")," \
+                "ran, waited (ns), turns: $(cat "/proc/$pid/schedstat")"
             ! command -v gdb >/dev/null || timeout 20 gdb -p "$pid" -batch -ex 'thread apply all -ascending bt 12' 2>/dev/null |
                 sed -n 's/^#[0-9]*  *\(0x[0-9a-f]* in \)*/    /p' | cut -c1-120
         done
