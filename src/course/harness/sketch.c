@@ -17,6 +17,7 @@ static struct {
     uint64_t events, now_us;
     bool omits_undelivered;
     struct remarks remarks;
+    struct buf table; /* HTML, without the closing tag */
 } sketch;
 
 void sketch_enable(void)
@@ -29,6 +30,7 @@ void sketch_enable(void)
 void sketch_clear(void)
 {
     sketch.events = 0;
+    sketch.table.len = 0;
     sketch.omits_undelivered = false;
     if (!sketch.journal)
         return;
@@ -138,6 +140,32 @@ void sketch_omit_undelivered(void)
     sketch.omits_undelivered = true;
 }
 
+static void add_to_table(const char *tags, const char *text)
+{
+    text_printf(&sketch.table, "%s", tags);
+    html_text(text, &sketch.table);
+}
+
+void sketch_row(const char *heading, uint32_t lanes, const char *title)
+{
+    KV_ASSERT(lanes <= SKETCH_LANES_MAX);
+    if (!sketch.journal)
+        return;
+    if (!sketch.table.len) {
+        add_to_table("<h2>", heading);
+        add_to_table("</h2><table style='border-spacing:18px 2px;text-align:left'><tr><th>", "");
+        for (uint32_t lane = 1; lane <= lanes; lane++)
+            add_to_table("<th>", sketch.journal->client_names[lane]);
+    }
+    add_to_table("\n<tr><th>", title);
+}
+
+void sketch_cell(const char *text)
+{
+    if (sketch.journal)
+        add_to_table("<td>", text);
+}
+
 /* A remark wraps its text, which a label does not. */
 static void add_remark(const char *before, const char *text, size_t len)
 {
@@ -178,6 +206,8 @@ void sketch_write(const char *failure, struct buf *out)
         e->flags |= ENTRY_SHOWN;
         selection.arrows += e->type == SIM_MESSAGE_SENT;
     }
+    if (sketch.table.len)
+        text_printf(out, "%.*s</table>\n", (int)sketch.table.len, (const char *)sketch.table.data);
     text_printf(out,
                 "<h2>Sequence diagram</h2><p>Time runs down. A message leaves at its dot and arrives at its "
                 "arrowhead; %s.</p>\n",

@@ -47,6 +47,10 @@ void sketch_omit_undelivered(void);
 void sketch_note(uint32_t lane, enum sketch_note kind, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
+/* A table above the diagram has a column for each of the first `lanes` lanes. Its first row sets the heading. */
+void sketch_row(const char *heading, uint32_t lanes, const char *title);
+void sketch_cell(const char *text);
+
 /* ---- For the runner */
 
 void sketch_enable(void);

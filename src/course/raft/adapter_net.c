@@ -98,8 +98,9 @@ void env_send(int to, const void *data, size_t size, const char *label, ...)
 void route_release(struct route *route)
 {
     route->hold_until_us = 0;
-    while (!list_empty(&route->held)) {
+    for (bool first = true; !list_empty(&route->held); first = false) {
         struct sim_timer *timer = container_of(list_pop_front(&route->held), struct sim_timer, waiting);
+        timeline_release(container_of(timer, struct packet, timer)->mark, first || list_empty(&route->held));
         timer->fire = deliver;
         sim_schedule(testbed.sim, timer, testbed.sim->now_us);
     }

@@ -98,6 +98,18 @@ static void late_votes(struct script *s, struct prng *dice)
     STEP(s, EXPECT_LEADER, ALL);
 }
 
+/* n1 never learns that n2 has replaced it. Its heartbeats must not keep the others from replacing n2 in turn. */
+static void stale_heartbeats(struct script *s, struct prng *dice)
+{
+    (void)dice;
+    STEP(s, ELECT, N1, .peers = ALL);
+    wait_ms(s, SPREAD_MS);
+    STEP(s, ELECT, N2, .peers = N3 | N4 | N5);
+    wait_ms(s, SPREAD_MS);
+    STEP(s, EXPECT_SUCCESSOR, N3 | N4 | N5, .peers = N1);
+    STEP(s, EXPECT_LEADER, ALL);
+}
+
 /* ---- Part 2: replication */
 
 static void puts_and_gets(struct script *s, struct prng *dice)
@@ -157,6 +169,29 @@ static void stale_candidate(struct script *s, struct prng *dice)
     STEP(s, AWAIT_APPLY, N2);
     STEP(s, ELECT, N1, .peers = N3);
     STEP(s, EXPECT_SERVICE, N1 | N3);
+}
+
+/* n3 lacks a committed entry and cannot win, but always times out before n2 does. */
+static void hopeless_candidate(struct script *s, struct prng *dice)
+{
+    (void)dice;
+    s->nodes = 3;
+    establish(s, N1, N2);
+    STEP(s, EXPECT_CAMPAIGN, N2 | N3, .peers = N2);
+    STEP(s, EXPECT_SERVICE, N2 | N3);
+}
+
+/* n3 replaces only the first of the entries that n2 has from n1. If n2 keeps the others, its log still ends like that of
+ * n1, and n1 gets its vote. */
+static void conflicting_tail(struct script *s, struct prng *dice)
+{
+    establish(s, N1, ALL);
+    STEP(s, ISOLATE, N3 | N4 | N5);
+    write_at(s, N1, 2, between(dice, 6, 12));
+    STEP(s, ELECT, N3, .peers = N4 | N5);
+    establish(s, N3, N2 | N4);
+    STEP(s, ELECT, N1, .peers = N2 | N5);
+    STEP(s, EXPECT_SERVICE, N1 | N2 | N5);
 }
 
 /* Old messages of the leader reach n2 after newer ones. n2 is then the only survivor that has the newer entries. */
@@ -341,12 +376,9 @@ static void recovery_check(script_writer *write, uint32_t variations)
 #define TAIL_HINT                                                                                    \
     "A message proves only that the logs match up to its last entry. A follower commits no further " \
     "than that entry, even if its log is longer and the leader has committed more (figure 2)."
-#define RESTRICTION_HINT                                                                               \
-    "Vote only for a candidate whose log is at least as up to date as your own. Compare the terms of " \
-    "the last entries first, and the lengths only if those terms are equal (section 5.4.1)."
-#define TRUNCATION_HINT                                                                           \
-    "A late message must not shorten the log. Remove entries only from the first one whose term " \
-    "conflicts (figure 2)."
+#define CONFLICT_HINT                                                                                   \
+    "When an entry conflicts with the leader's, remove that entry and all that follow it. Overwriting " \
+    "is not enough: the log must then end with the last entry of the message (figure 2)."
 #define RETURN_HINT                                                                              \
     "A node can lead several terms, with a different log in each. Reset matchIndex after every " \
     "election, and ignore replies of older terms (figure 2)."
@@ -356,28 +388,31 @@ static void recovery_check(script_writer *write, uint32_t variations)
     "follower commit no further than the last entry of the message."
 
 /* stage, name, function, script, variations, hint */
-#define CHECKS(X)                                                                           \
-    X(ELECTION, first_leader, script_check, first_leader, 6, GENERAL_HINT)                  \
-    X(ELECTION, leader_fails, script_check, leader_fails, 6, GENERAL_HINT)                  \
-    X(ELECTION, minority, script_check, minority, 18, GENERAL_HINT)                         \
-    X(ELECTION, rival_candidates, script_check, rival_candidates, 18, GENERAL_HINT)         \
-    X(ELECTION, late_votes, script_check, late_votes, 6, GENERAL_HINT)                      \
-    X(ELECTION, random_elections, script_check, script_random_elections, 12, GENERAL_HINT)  \
-    X(REPLICATION, puts_and_gets, script_check, puts_and_gets, 6, MATCHING_HINT)            \
-    X(REPLICATION, logs_diverge, script_check, logs_diverge, 30, MATCHING_HINT)             \
-    X(REPLICATION, stale_tail, script_check, stale_tail, 12, TAIL_HINT)                     \
-    X(REPLICATION, stale_candidate, script_check, stale_candidate, 18, RESTRICTION_HINT)    \
-    X(REPLICATION, late_entries, script_check, late_entries, 6, TRUNCATION_HINT)            \
-    X(REPLICATION, deposed_leader, script_check, deposed_leader, 36, GENERAL_HINT)          \
-    X(REPLICATION, new_leader_reads, script_check, new_leader_reads, 24, GENERAL_HINT)      \
-    X(REPLICATION, figure_8, script_check, figure_8, 36, GENERAL_HINT)                      \
-    X(REPLICATION, leader_returns, script_check, leader_returns, 24, RETURN_HINT)           \
-    X(REPLICATION, random_requests, script_check, script_random_requests, 30, GENERAL_HINT) \
-    X(RECOVERY, all_restart, recovery_check, all_restart, 6, GENERAL_HINT)                  \
-    X(RECOVERY, vote_survives, recovery_check, vote_survives, 90, GENERAL_HINT)             \
-    X(RECOVERY, vote_in_known_term, recovery_check, vote_in_known_term, 18, GENERAL_HINT)   \
-    X(RECOVERY, entry_survives, recovery_check, entry_survives, 36, GENERAL_HINT)           \
-    X(RECOVERY, replaced_entries, recovery_check, replaced_entries, 9, GENERAL_HINT)        \
+#define CHECKS(X)                                                                             \
+    X(ELECTION, first_leader, script_check, first_leader, 6, GENERAL_HINT)                    \
+    X(ELECTION, leader_fails, script_check, leader_fails, 6, GENERAL_HINT)                    \
+    X(ELECTION, minority, script_check, minority, 18, GENERAL_HINT)                           \
+    X(ELECTION, rival_candidates, script_check, rival_candidates, 18, GENERAL_HINT)           \
+    X(ELECTION, late_votes, script_check, late_votes, 6, GENERAL_HINT)                        \
+    X(ELECTION, stale_heartbeats, script_check, stale_heartbeats, 3, GENERAL_HINT)            \
+    X(ELECTION, random_elections, script_check, script_random_elections, 12, GENERAL_HINT)    \
+    X(REPLICATION, puts_and_gets, script_check, puts_and_gets, 6, MATCHING_HINT)              \
+    X(REPLICATION, logs_diverge, script_check, logs_diverge, 30, MATCHING_HINT)               \
+    X(REPLICATION, stale_tail, script_check, stale_tail, 12, TAIL_HINT)                       \
+    X(REPLICATION, stale_candidate, script_check, stale_candidate, 18, RESTRICTION_HINT)      \
+    X(REPLICATION, hopeless_candidate, script_check, hopeless_candidate, 3, RESTRICTION_HINT) \
+    X(REPLICATION, conflicting_tail, script_check, conflicting_tail, 6, CONFLICT_HINT)        \
+    X(REPLICATION, late_entries, script_check, late_entries, 6, TRUNCATION_HINT)              \
+    X(REPLICATION, deposed_leader, script_check, deposed_leader, 36, GENERAL_HINT)            \
+    X(REPLICATION, new_leader_reads, script_check, new_leader_reads, 24, GENERAL_HINT)        \
+    X(REPLICATION, figure_8, script_check, figure_8, 36, GENERAL_HINT)                        \
+    X(REPLICATION, leader_returns, script_check, leader_returns, 24, RETURN_HINT)             \
+    X(REPLICATION, random_requests, script_check, script_random_requests, 30, GENERAL_HINT)   \
+    X(RECOVERY, all_restart, recovery_check, all_restart, 6, GENERAL_HINT)                    \
+    X(RECOVERY, vote_survives, recovery_check, vote_survives, 90, GENERAL_HINT)               \
+    X(RECOVERY, vote_in_known_term, recovery_check, vote_in_known_term, 18, GENERAL_HINT)     \
+    X(RECOVERY, entry_survives, recovery_check, entry_survives, 36, GENERAL_HINT)             \
+    X(RECOVERY, replaced_entries, recovery_check, replaced_entries, 9, GENERAL_HINT)          \
     X(RECOVERY, random_crashes, recovery_check, script_random_crashes, 30, GENERAL_HINT)
 
 #define DEFINE_RUN(part, id, function, script, variations, text) \

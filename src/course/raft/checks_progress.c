@@ -14,6 +14,9 @@
 #define ANSWER_MS           2000u
 #define RETRY_MS            500u
 #define DUPLICATE_PERCENT   30u /* A duplicated vote must not turn a minority into a majority. */
+#define SLOW_PERCENT \
+    10u /* On such a clock, the shortest election timeout outlasts the longest one of a rival. */
+#define SLOW_SECONDS 5u /* on that clock */
 
 /* Returns the group's only leader if all nodes of the group are in its term, and otherwise NULL. */
 static struct host *leader_of(uint32_t group)
@@ -101,9 +104,83 @@ static void expect_calm(uint32_t group)
                    IDLE_MESSAGES_PER_S);
 }
 
+/* A group, and the node that a step singles out. */
+struct contest {
+    uint32_t group;
+    const struct host *host;
+    uint64_t term; /* the highest one when the step began */
+};
+
+static bool is_outranked(const struct contest *contest)
+{
+    hosts_each (member, contest->group) {
+        if (member->status.term <= contest->host->status.term)
+            return false;
+    }
+    return true;
+}
+
+/* A current leader or a candidate may rightly keep the group from electing, so the demand ends in those cases. */
+static bool is_succession_over(const void *arg)
+{
+    const struct contest *contest = arg;
+    return leader_of(contest->group) || !contest->host->status.is_leader || !is_outranked(contest);
+}
+
+static void expect_successor(uint32_t group, const struct host *deposed)
+{
+    uint64_t term = judge.highest_term;
+    hosts_each (host, ALL) {
+        testbed.routes[deposed->id][host->id].cut = false;
+        testbed.routes[host->id][deposed->id].cut = true;
+    }
+    if (!testbed_run(is_succession_over, &(struct contest){group, deposed, term}, PROGRESS_MS))
+        judge_fail(
+            testbed.hosts[__builtin_ctz(group)].status.term > term ? NO_LEADER : NO_TIMEOUT,
+            "For %u s, the group has elected no leader, while n%u sent heartbeats of the old term %" PRIu64
+            ".",
+            PROGRESS_SECONDS, deposed->id, deposed->status.term);
+}
+
+/* Only an election of its own takes a node beyond the terms of all nodes that it can hear. */
+static bool has_campaigned_or_leader(const void *arg)
+{
+    const struct contest *contest = arg;
+    hosts_each (rival, contest->group & ~NODE(contest->host->id)) {
+        if (rival->status.term >= contest->host->status.term)
+            return leader_of(contest->group);
+    }
+    return contest->host->status.term > contest->term;
+}
+
+static void expect_campaign(uint32_t group, struct host *slow)
+{
+    host_set_speed(slow, SLOW_PERCENT);
+    if (!testbed_run(has_campaigned_or_leader, &(struct contest){group, slow, judge.highest_term},
+                     SLOW_SECONDS * UINT64_C(1000) * FULL_SPEED / SLOW_PERCENT))
+        judge_fail(NO_TIMEOUT, "For %u s on its own clock, n%u has had no leader, but has begun no election.",
+                   SLOW_SECONDS, slow->id);
+}
+
 static bool is_answered(const void *call)
 {
     return ((const struct call *)call)->state != CALL_PENDING;
+}
+
+static uint32_t count_hosts_beyond(uint64_t index)
+{
+    uint32_t count = 0;
+    hosts_each (host, ALL)
+        count += host->applied > index;
+    return count;
+}
+
+/* Code that has applied entries before has another mistake than code that never does. */
+static enum violation suspect_of_silence(const struct host *leader, const struct call *call)
+{
+    if (call->index || call->state == CALL_REFUSED || !count_hosts_beyond(0))
+        return NO_SERVICE;
+    return count_hosts_beyond(leader->applied) ? LEADER_BEHIND : REPLICATION_STALLS;
 }
 
 /* Sends new requests to the leader until one of them succeeds. Returns NULL after a violation. */
@@ -116,7 +193,7 @@ static const struct call *expect_success(uint32_t group, enum raft_operation ope
         if (call->state == CALL_SUCCEEDED)
             return call;
         if (testbed.sim->now_us >= deadline_us)
-            judge_fail(NO_SERVICE,
+            judge_fail(suspect_of_silence(leader, call),
                        "For %u s, no request has succeeded. The last one was %s, which the leader n%u %s.",
                        PROGRESS_SECONDS, judge_describe(call->request.id).text, leader->id,
                        call->state == CALL_REFUSED ? "refused" : "did not answer");
@@ -153,21 +230,24 @@ static void expect_service(uint32_t group)
             expect_success(group, RAFT_PUT, 0);
         if (!testbed_run(has_caught_up, &goal, PROGRESS_MS))
             judge_fail(
-                NODE_BEHIND,
+                count_hosts_beyond(0) > 1 ? REPLICATION_STALLS : NODE_BEHIND,
                 "%u s after %s was acknowledged, n%u has not applied it. Its last applied index is %" PRIu64
                 ".",
                 PROGRESS_SECONDS, judge_describe(put->request.id).text, host->id, host->applied);
     }
 }
 
-void script_expect(enum verb verb, uint32_t group)
+void script_expect(const struct script_step *step)
 {
+    uint32_t group = step->who;
     bool is_majority = 2 * (uint32_t)__builtin_popcount(group) > testbed.nodes;
-    KV_ASSERT(is_majority == (verb != EXPECT_NO_LEADER));
-    switch (verb) {
+    KV_ASSERT(is_majority == (step->verb != EXPECT_NO_LEADER));
+    switch (step->verb) {
     case EXPECT_LEADER: expect_leader(group); break;
     case EXPECT_NO_LEADER: expect_no_leader(group); break;
     case EXPECT_CALM: expect_calm(group); break;
+    case EXPECT_SUCCESSOR: expect_successor(group, &testbed.hosts[__builtin_ctz(step->peers)]); break;
+    case EXPECT_CAMPAIGN: expect_campaign(group, &testbed.hosts[__builtin_ctz(step->peers)]); break;
     default: expect_service(group);
     }
 }

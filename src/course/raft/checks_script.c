@@ -178,8 +178,10 @@ static bool perform(const struct script_step *step, uint32_t slow_percent)
     case EXPECT_NO_LEADER:
     case EXPECT_CALM:
     case EXPECT_SERVICE:
+    case EXPECT_SUCCESSOR:
+    case EXPECT_CAMPAIGN:
         end_faults(step->who);
-        script_expect(step->verb, step->who);
+        script_expect(step);
         break;
     default: hosts_each (host, step->who) perform_at(step, host);
     }

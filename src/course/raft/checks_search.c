@@ -75,8 +75,13 @@ static const struct {
         {NULL,
          "Set an election timer in raft_start(), and keep it running on every follower and candidate, also "
          "after a leader steps down. Draw a new random timeout each time. A node adopts any higher term that "
-         "it "
-         "sees, and raft_status() reports that term (section 5.2).",
+         "it sees, and raft_status() reports that term (section 5.2).",
+         NULL},
+    [NO_TIMEOUT] =
+        {NULL,
+         "A follower resets its election timer only when it grants a vote, or hears from the leader of its "
+         "current term. A request that it rejects must leave the timer running, even if that request "
+         "raises its term (figure 2).",
          NULL},
     [UNSTABLE_LEADER] =
         {NULL,
@@ -86,14 +91,25 @@ static const struct {
     [NO_SERVICE] =
         {NULL,
          "The leader must resend entries until a majority stores them, go back in its log when a follower "
-         "rejects them, and call env_reply() once the entry is applied (section 5.3). A leader can also be "
-         "stuck because it was elected without a committed entry (section 5.4.1).",
+         "rejects them, and call env_reply() once the entry is applied (section 5.3).",
          NULL},
     [NODE_BEHIND] =
         {NULL,
          "Followers call env_applied() too, and learn the commit index from heartbeats. When a follower "
          "rejects entries, go back in the log and resend at once (section 5.3).",
          NULL},
+    [LEADER_BEHIND] = {NULL,
+                       "The leader has not applied an entry that is committed, and may have been elected "
+                       "without it. " RESTRICTION_HINT
+                       " Otherwise, check that a leader goes back in its log after a rejection.",
+                       LOG_ON_DISK},
+    [REPLICATION_STALLS] =
+        {NULL,
+         "Replication began and then stalled, so the leader is probably wrong about a follower's "
+         "log. " TRUNCATION_HINT
+         " Reject messages of older terms. Take matchIndex from the last entry of the "
+         "acknowledged message, not from the length of either log. After a rejection, go back and resend.",
+         LOG_ON_DISK},
     [TOO_MANY_MESSAGES] =
         {NULL,
          "If every reply causes another message, each heartbeat begins an exchange that never ends. "

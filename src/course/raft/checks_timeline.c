@@ -11,6 +11,8 @@
 #define BATCH_ROWS_MAX 4u
 #define STEP_ROWS_MAX  32u
 #define STEP_ROWS_MIN  2u
+#define LOG_ROWS_MAX   12u
+#define LOG_PREFIX     "log" /* of a note in which the student's code describes its log */
 
 enum mark_type { MARK_STEP, MARK_NOTE, MARK_CALL, MARK_SEND, MARK_DELIVERY };
 enum rank { RANK_NOISE, RANK_DETAIL, RANK_LANDMARK };
@@ -20,9 +22,9 @@ struct mark {
     enum rank rank; /* A message has its rank in the MARK_SEND. */
     enum sketch_note note;
     uint32_t lane, peer;
-    uint32_t cause;   /* the position of the MARK_SEND that this mark delivers or replies to */
+    uint32_t cause;   /* the position of the MARK_SEND that this mark delivers, replies to or results from */
     uint32_t omitted; /* MARK_STEP: the number of its events that found no room */
-    uint64_t at_us, term, index, request_id, sketch_id;
+    uint64_t at_us, term, index, request_id, applied_id, sketch_id;
     bool shown;
     char text[128];
 };
@@ -65,6 +67,19 @@ __attribute__((format(printf, 2, 3))) static void add(struct mark mark, const ch
 static struct mark note_of(uint32_t node, enum sketch_note kind, enum rank rank)
 {
     return (struct mark){.type = MARK_NOTE, .rank = rank, .note = kind, .lane = node};
+}
+
+static void promote(uint32_t position, enum rank rank)
+{
+    if (position != NO_MARK && mark_at(position)->rank < rank)
+        mark_at(position)->rank = rank;
+}
+
+/* Returns the MARK_SEND of the message that a node is handling, or NO_MARK. */
+static uint32_t current_cause(void)
+{
+    uint32_t start = timeline.event_start;
+    return start < timeline.count && mark_at(start)->type == MARK_DELIVERY ? mark_at(start)->cause : NO_MARK;
 }
 
 /* ---- Recording */
@@ -112,6 +127,8 @@ void timeline_applied(uint32_t node, uint64_t index, uint64_t request_id)
         return;
     struct mark mark = note_of(node, SKETCH_STATE, RANK_DETAIL);
     mark.index = index;
+    mark.applied_id = request_id;
+    mark.cause = current_cause();
     add(mark, "applies %" PRIu64 ": %s", index, judge_describe(request_id).text);
 }
 
@@ -151,11 +168,24 @@ uint32_t timeline_copy(uint32_t sent)
     return position;
 }
 
+void timeline_release(uint32_t sent, bool is_landmark)
+{
+    if (!is_recording())
+        return;
+    struct mark held = *mark_at(sent);
+    snprintf(mark_at(sent)->text, sizeof held.text, "delayed %.100s", held.text);
+    promote(sent, is_landmark ? RANK_LANDMARK : RANK_NOISE);
+}
+
 void timeline_deliver(uint32_t sent)
 {
     timeline.event_start = timeline.count;
-    if (is_recording())
-        add((struct mark){.type = MARK_DELIVERY, .cause = sent}, "%s", "");
+    if (!is_recording())
+        return;
+    add((struct mark){.type = MARK_DELIVERY, .cause = sent}, "%s", "");
+    /* A node that wrongly accepts a message of an older term may show no effect at once. */
+    if (mark_at(sent)->term < testbed.hosts[mark_at(sent)->peer].status.term)
+        promote(sent, RANK_DETAIL);
 }
 
 /* One message can commit dozens of entries, whose rows would crowd that message out. */
@@ -170,12 +200,11 @@ static void abridge_batch(uint32_t start)
 /* A request and its reply are shown together if either of them has had an effect. */
 void timeline_end_event(void)
 {
-    uint32_t start = timeline.event_start;
+    uint32_t start = timeline.event_start, cause = current_cause();
     if (start == timeline.count)
         return;
     timeline.event_start = timeline.count;
     abridge_batch(start);
-    uint32_t cause = mark_at(start)->type == MARK_DELIVERY ? mark_at(start)->cause : NO_MARK;
     bool has_effect = false;
     for (uint32_t i = start; i < timeline.count; i++)
         has_effect = has_effect || mark_at(i)->rank > RANK_NOISE;
@@ -189,16 +218,18 @@ void timeline_end_event(void)
     }
     if (!has_effect || cause == NO_MARK)
         return;
-    mark_at(cause)->rank = RANK_DETAIL;
-    if (mark_at(cause)->cause != NO_MARK)
-        mark_at(mark_at(cause)->cause)->rank = RANK_DETAIL;
+    promote(cause, RANK_DETAIL);
+    promote(mark_at(cause)->cause, RANK_DETAIL);
 }
 
 void timeline_highlight_index(uint64_t index)
 {
-    for (uint32_t i = 0; i < timeline.count; i++)
-        if (mark_at(i)->index == index)
-            mark_at(i)->rank = RANK_LANDMARK;
+    for (uint32_t i = 0; i < timeline.count; i++) {
+        if (mark_at(i)->index == index) {
+            promote(i, RANK_LANDMARK);
+            promote(mark_at(i)->cause, RANK_LANDMARK);
+        }
+    }
 }
 
 void timeline_highlight_call(const struct call *call)
@@ -251,8 +282,59 @@ static void draw(struct mark *mark)
     }
 }
 
+static bool describes_log(const struct mark *mark)
+{
+    return mark->type == MARK_NOTE && strncmp(mark->text, LOG_PREFIX, strlen(LOG_PREFIX)) == 0;
+}
+
+/* Each step shows the log with which it leaves each node. */
+static void highlight_logs(void)
+{
+    uint32_t seen = 0;
+    for (uint32_t i = timeline.count; i-- > 0;) {
+        struct mark *mark = mark_at(i);
+        if (mark->type == MARK_STEP)
+            seen = 0;
+        if (describes_log(mark)) {
+            mark->rank = seen & NODE(mark->lane) ? RANK_NOISE : RANK_LANDMARK;
+            seen |= NODE(mark->lane);
+        }
+    }
+}
+
+/* The index 0 stands for the nodes' own descriptions. A row without contents is left out. */
+static void tabulate_index(uint64_t index)
+{
+    const struct mark *last[RAFT_NODES_MAX + 1] = {0}, *any = NULL;
+    for (uint32_t i = 0; i < timeline.count; i++)
+        if (index ? mark_at(i)->index == index : describes_log(mark_at(i)))
+            any = last[mark_at(i)->lane] = mark_at(i);
+    if (!any)
+        return;
+    char title[32] = "last note";
+    if (index)
+        snprintf(title, sizeof title, "index %" PRIu64, index);
+    sketch_row("The nodes' logs, as far as they were applied", testbed.nodes, title);
+    for (uint32_t id = 1; id <= testbed.nodes; id++)
+        sketch_cell(!last[id] ? "" : index ? judge_describe(last[id]->applied_id).text : last[id]->text);
+}
+
+/* The table surrounds the entry that was applied last, which is where two logs conflict if any do. */
+static void tabulate_logs(void)
+{
+    uint64_t centre = 0;
+    for (uint32_t i = 0; i < timeline.count; i++)
+        centre = mark_at(i)->index ? mark_at(i)->index : centre;
+    uint64_t first = centre > LOG_ROWS_MAX / 2 ? centre - LOG_ROWS_MAX / 2 : 1;
+    for (uint64_t index = first; index < first + LOG_ROWS_MAX; index++)
+        tabulate_index(index);
+    tabulate_index(0);
+}
+
 void timeline_sketch(enum timeline_view view)
 {
+    highlight_logs();
+    tabulate_logs();
     enum rank lowest = view == VIEW_EFFECTS ? RANK_DETAIL : RANK_NOISE;
     uint32_t quota = STEP_ROWS_MAX;
     while (choose(lowest, quota) > ROWS_MAX && quota > STEP_ROWS_MIN)

@@ -42,6 +42,8 @@ static const char *pattern_of(const struct script_step *step)
     case EXPECT_NO_LEADER: return "Run $w$g, with duplicated messages, and expect no new leader there.";
     case EXPECT_CALM: return "Run $w$g, and expect the leader to stay.";
     case EXPECT_SERVICE: return "Run $w$g. Expect a put of k0 and a get of every key to succeed.";
+    case EXPECT_SUCCESSOR: return "Run $w$g, with one-way links from $p, and expect one leader.";
+    case EXPECT_CAMPAIGN: return "Run $w$g, with a slow clock on $p. Expect a leader, or $p as a candidate.";
     }
     return "";
 }

@@ -49,6 +49,8 @@ enum verb {
     EXPECT_NO_LEADER, /* `who` must be a minority. */
     EXPECT_CALM,
     EXPECT_SERVICE,
+    EXPECT_SUCCESSOR, /* The node `peers`, a deposed leader, still reaches `who`, but hears no reply. */
+    EXPECT_CAMPAIGN, /* The node `peers`, one of `who`, has a slow clock. It must time out, unless another node wins. */
 };
 
 struct script_step {
@@ -78,7 +80,7 @@ enum play_mode { PLAY_QUIETLY, PLAY_NARRATED };
 uint32_t script_play(const struct script *script, enum play_mode mode);
 
 /* Carries out an EXPECT_ step, once the faults have ended. */
-void script_expect(enum verb verb, uint32_t group);
+void script_expect(const struct script_step *step);
 
 /* Appends a sentence about a step whose sets contain only nodes. */
 void script_describe(const struct script_step *step, struct buf *out);
@@ -88,6 +90,14 @@ typedef void script_writer(struct script *script, struct prng *dice);
 
 /* Plays so many variations. The first one that fails is shrunk and drawn, and fails the check. */
 void script_check(script_writer *write, uint32_t variations);
+
+/* Both a scenario and the evidence of a run can point to these rules. */
+#define RESTRICTION_HINT                                                                               \
+    "Vote only for a candidate whose log is at least as up to date as your own. Compare the terms of " \
+    "the last entries first, and the lengths only if those terms are equal (section 5.4.1)."
+#define TRUNCATION_HINT                                                                           \
+    "A late message must not shorten the log. Remove entries only from the first one whose term " \
+    "conflicts (figure 2)."
 
 /* Fails the check with the judge's violation. */
 _Noreturn void script_fail(void);

@@ -32,6 +32,10 @@ uint32_t timeline_copy(uint32_t sent);
 void timeline_deliver(uint32_t sent);
 void timeline_end_event(void);
 
+/* Labels a held message as delayed. Such a message can do harm that shows only much later, so the first and the last one
+ * of each link are landmarks. */
+void timeline_release(uint32_t sent, bool is_landmark);
+
 /* These two turn the evidence of a violation into landmarks. */
 void timeline_highlight_index(uint64_t index);
 void timeline_highlight_call(const struct call *call);

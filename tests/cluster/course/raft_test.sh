@@ -48,6 +48,7 @@ catches() {
 for design in "${designs[@]}"; do
     write_design "$design" NONE
     accepts "the design '$design'"
+    catches "$design" KEEPS_TAIL conflicting_tail 'all that follow it'
     catches "$design" FORGETS_VOTE vote_survives 'forgets its vote in a crash'
     catches "$design" COMMITS_OLD_TERM figure_8 'figure 8 of the paper'
     catches "$design" READS_LOCALLY deposed_leader 'does not know that it is deposed'
@@ -55,6 +56,13 @@ done
 page=$(cat "$TMP/raft-failure.html")
 matches "the diagram shows the stale answer" '<svg.*get k1 \(id [0-9]+\): [0-9]+' "$page"
 matches "the student's labels stay text" 'append &#60;t[0-9]+&#62;' "$page"
+
+sed 's/r->role != LEADER || m->term != r->ballot.term/r->role != LEADER/
+     s/^ *r->last = index + count - 1;/& env_note("log <%d>", r->last);/' "$SOLUTION" >"$FILE"
+grade --only leader_returns
+page=$(cat "$TMP/raft-failure.html")
+matches "the diagram shows a stale reply that had no effect at once" '<svg.*delayed appended' "$page"
+matches "a table shows the logs" 'index 1<td>.*put k.*last note<td>log &#60;' "$page"
 
 sed 's/^ *save_ballot(r, m->term, from);//' "$SOLUTION" >"$FILE"
 grade --only random_elections

@@ -27,6 +27,7 @@ enum mistake {
     READS_LOCALLY,
     TRUSTS_OLD_ACKS,
     READS_EARLY,
+    KEEPS_TAIL,
     COMMITS_OLD_TERM
 };
 
@@ -87,7 +88,9 @@ static void journal(const struct raft *r, int index)
 
 static void store(struct raft *r, int index, struct entry entry)
 {
-    r->log[r->last = index] = entry;
+    r->log[index] = entry;
+    if (index > r->last || options.mistake != KEEPS_TAIL)
+        r->last = index;
     journal(r, index);
 }
 
