@@ -18,7 +18,7 @@ cd "${1:-$(dirname "$0")/../..}"
 MAX_LINES=600
 MAX_FILES=52
 NODE_PARTS="server/membership/* server/ring_paxos server/coord server/repair"
-PURE="base model model/* ring $NODE_PARTS server/node server/storage/cache server/storage/scheduler dns/zone dns/mirror"
+PURE="base model model/* collection ring $NODE_PARTS server/node server/storage/cache server/storage/scheduler dns/zone dns/mirror"
 PROGRAM="base model include app report" # What every program may use.
 
 # Layer -> the layers whose headers it may include, besides its own. A file belongs to the innermost folder that is listed.
@@ -29,6 +29,7 @@ declare -A MAY=(
     [base]=""
     [model]="base"
     [model/collection]="base"
+    [collection]="base model/collection"
     [ring]="base model"
     [wire]="base model"
     [net/tls]="base"
@@ -48,7 +49,7 @@ declare -A MAY=(
     [client/shell]="base model model/collection ring wire include net/* client"
     [app]="base model include"
     [report]="base model model/collection ring include app"
-    [gate]="base model/collection net/* include app report"
+    [gate]="base model/collection collection net/* include app report"
     [dns/zone]="base"
     [dns/mirror]="base dns/zone"
     [dns/zonefile]="base app dns/zone"

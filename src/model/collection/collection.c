@@ -15,7 +15,7 @@ enum collection_kind collection_kind_of(struct bytes value)
 {
     if (value.len < COLLECTION_HEADER_BYTES || !bytes_starts_with(value, MAGIC))
         return COLLECTION_NONE;
-    switch (value.data[MAGIC.len]) {
+    switch (value.data[MAGIC.len] & ~COLLECTION_ROOT_BIT) {
     case EXPIRY_KIND_BYTE:
     case 'h': return COLLECTION_HASH;
     case 'l': return COLLECTION_LIST;
@@ -48,7 +48,7 @@ enum collection_kind collection_open(struct bytes value, struct collection *out)
     if (out->kind == COLLECTION_NONE || out->kind == COLLECTION_UNKNOWN)
         return out->kind;
     uint32_t count = be32_get(value.data + 8), size = be32_get(value.data + 12);
-    if (count == 0 || count > size || size > value.len - COLLECTION_HEADER_BYTES)
+    if (collection_is_root(value) || count == 0 || count > size || size > value.len - COLLECTION_HEADER_BYTES)
         return out->kind = COLLECTION_UNKNOWN;
     if (value.data[MAGIC.len] == EXPIRY_KIND_BYTE) {
         size_t expiries_at = (size_t)COLLECTION_HEADER_BYTES + size + EXPIRY_BYTES;
@@ -84,14 +84,15 @@ uint32_t collection_count(struct bytes value)
 
 bool collection_take_string(struct bytes *in, struct bytes *out)
 {
-    uint8_t first;
-    uint32_t len;
-    if (bytes_take_byte(in, &first) != KV_OK)
+    size_t head = in->len && in->data[0] == LONG ? 5 : 1;
+    if (in->len < head)
         return false;
-    len = first;
-    if (first == LONG && (bytes_take_be32(in, &len) != KV_OK || len < LONG))
+    size_t len = head == 1 ? in->data[0] : be32_get(in->data + 1);
+    if (len > in->len - head || (head > 1 && len < LONG))
         return false;
-    return bytes_take(in, len, out) == KV_OK;
+    *out = bytes_of(in->data + head, len);
+    *in = bytes_of(out->data + len, in->len - head - len);
+    return true;
 }
 
 static bool take_score(struct bytes *in, double *out)
@@ -113,17 +114,22 @@ int collection_compare(enum collection_kind kind, const struct collection_item *
     return bytes_cmp(a->name, b->name);
 }
 
-static bool take_item(struct collection *c, struct collection_item *out)
+bool collection_take_item(struct bytes *in, enum collection_kind kind, struct collection_item *out)
 {
     *out = (struct collection_item){0};
+    return (kind != COLLECTION_SORTED || take_score(in, &out->score)) &&
+           collection_take_string(in, &out->name) &&
+           (!collection_has_values(kind) || collection_take_string(in, &out->value)) &&
+           (kind != COLLECTION_STREAM || (out->name.len ? out->name : out->value).len == STREAM_ID_BYTES);
+}
+
+static bool take_item(struct collection *c, struct collection_item *out)
+{
+    bool ok = collection_take_item(&c->in, c->kind, out);
     if (c->expiries.len)
         (void)bytes_take_be64(&c->expiries, &out->expires_ms);
-    bool ok = (c->kind != COLLECTION_SORTED || take_score(&c->in, &out->score)) &&
-              collection_take_string(&c->in, &out->name) &&
-              (!collection_has_values(c->kind) || collection_take_string(&c->in, &out->value));
     if (ok && c->kind == COLLECTION_STREAM)
-        ok = c->begun ? out->name.len == STREAM_ID_BYTES
-                      : out->name.len == 0 && out->value.len == STREAM_ID_BYTES;
+        ok = c->begun == (out->name.len > 0);
     if (ok && c->begun && c->kind != COLLECTION_LIST)
         ok = collection_compare(c->kind, &c->last, out) < 0;
     c->last = *out;

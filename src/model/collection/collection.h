@@ -15,6 +15,7 @@
  * Bytes behind them are none of it: nodes append to any value (KV_APPEND), and must not do harm.
  *
  * A hash whose fields have TTLs has the kind H, which expiry.h describes. A stream has the kind x; see stream.h.
+ * A large collection is stored as a root and pages instead (collection/root.h). A root has the same header.
  *
  * Values that begin with these seven bytes are never strings. One whose kind is unknown is of a later release. */
 #ifndef COLLECTION_COLLECTION_H
@@ -67,7 +68,7 @@ enum collection_kind collection_kind_of(struct bytes value);
 /* As Redis calls it. */
 const char *collection_name(enum collection_kind kind);
 
-/* COLLECTION_UNKNOWN: it cannot be read. */
+/* COLLECTION_UNKNOWN: it cannot be read, or it is a root. */
 enum collection_kind collection_open(struct bytes value, struct collection *out);
 
 /* Of the collection alone, without what may be behind it. 0: it cannot be read. */
@@ -80,6 +81,9 @@ uint32_t collection_count(struct bytes value); /* The same for the number of ite
 /* Read and write a single string of the format. */
 bool collection_take_string(struct bytes *in, struct bytes *out);
 int collection_append_string(struct buf *to, struct bytes string);
+
+/* Reads what collection_put_item has written. */
+bool collection_take_item(struct bytes *in, enum collection_kind kind, struct collection_item *out);
 
 /* The next item, which lies in the value. False: there is none, or c->broken. */
 bool collection_next(struct collection *c, struct collection_item *out);

@@ -1,5 +1,8 @@
 #include "model/collection/expiry.h"
 
+#include "base/collection_magic.h"
+#include "base/number.h"
+
 #define KIND_OFFSET 7u
 #define SIZE_OFFSET 12u
 
@@ -11,9 +14,22 @@ void expiry_skip_expired(struct collection *c, uint64_t now_ms)
     c->left -= c->expired;
 }
 
+static bool summarize_root(struct bytes root, uint64_t now_ms, struct expiry_summary *out)
+{
+    if (root.len < EXPIRY_ROOT_END || be64_get(root.data + EXPIRY_ROOT_FIRST_AT) == EXPIRY_NEVER)
+        return false;
+    out->key_ms = be64_get(root.data + COLLECTION_HEADER_BYTES);
+    out->last_ms = be64_get(root.data + EXPIRY_ROOT_LAST_AT);
+    out->next_ms = out->last_ms <= now_ms ? EXPIRY_NEVER
+                                          : max_u64(be64_get(root.data + EXPIRY_ROOT_FIRST_AT), now_ms + 1);
+    return true;
+}
+
 bool expiry_summarize(struct bytes value, uint64_t now_ms, struct expiry_summary *out)
 {
     struct collection c;
+    if (collection_is_root(value))
+        return summarize_root(value, now_ms, out);
     if (collection_open(value, &c) != COLLECTION_HASH || c.expiries.len == 0)
         return false;
     *out =
@@ -36,5 +52,6 @@ int expiry_begin_table(struct buf *to, size_t start)
 
 void expiry_set_key(uint8_t *hash, uint64_t key_ms)
 {
-    be64_put(hash + COLLECTION_HEADER_BYTES + be32_get(hash + SIZE_OFFSET), key_ms);
+    size_t items_bytes = hash[KIND_OFFSET] & COLLECTION_ROOT_BIT ? 0 : be32_get(hash + SIZE_OFFSET);
+    be64_put(hash + COLLECTION_HEADER_BYTES + items_bytes, key_ms);
 }

@@ -19,6 +19,11 @@
 #define EXPIRY_OF_ROW    UINT64_C(0) /* the row's TTL is the one that the client gave to the key */
 #define EXPIRY_NEVER     UINT64_MAX
 
+/* A root has no table. The key expiry follows its header, and then come the first and the last expiry of its fields. */
+#define EXPIRY_ROOT_FIRST_AT (COLLECTION_HEADER_BYTES + EXPIRY_BYTES)
+#define EXPIRY_ROOT_LAST_AT  (EXPIRY_ROOT_FIRST_AT + EXPIRY_BYTES)
+#define EXPIRY_ROOT_END      (EXPIRY_ROOT_LAST_AT + EXPIRY_BYTES)
+
 struct expiry_summary {
     uint64_t key_ms;  /* the key expiry: a time, EXPIRY_NEVER or EXPIRY_OF_ROW */
     uint64_t next_ms; /* when the next field expires after `now_ms`, or EXPIRY_NEVER */
@@ -34,7 +39,8 @@ static inline bool expiry_has_passed(uint64_t expires_ms, uint64_t now_ms)
 /* Makes a collection that has just been opened omit its expired fields. Afterwards c->left may be 0. */
 void expiry_skip_expired(struct collection *c, uint64_t now_ms);
 
-/* Returns false if the value is not a hash with an expiry table. */
+/* Returns false if the value is not a hash whose fields have TTLs. A root that still holds an expired field does not tell when the
+ * next one expires, so `next_ms` is then the next millisecond. */
 bool expiry_summarize(struct bytes value, uint64_t now_ms, struct expiry_summary *out);
 
 /* Begins the table of the hash that starts at offset `start` of `to` and has just been written. The caller then appends

@@ -10,7 +10,7 @@
 
 #include "base/arena.h"
 #include "gate/redis/key_expiry.h"
-#include "gate/redis/types/items.h"
+#include "collection/items.h"
 #include "kv_update.h"
 
 /* Everything that a rollback restores. */

@@ -71,19 +71,31 @@ static void draw_any(struct type_call *t, const struct draw *d)
         say(t, d, items_at(&t->items, (uint32_t)prng_below(t->random, t->items.count)));
 }
 
-/* A partial Fisher-Yates shuffle of the places. A slot holds its distance from the identity, so calloc initialises it. */
+/* A bit for each place is cheap even in a large collection. Drawing all n places takes n ln n attempts. */
+const uint32_t *type_draw_places(struct type_call *t, uint32_t count)
+{
+    uint32_t all = t->items.count, *places = type_allocate(t, count * sizeof *places);
+    uint8_t *drawn = count > 1 ? calloc(all / 8 + 1, 1) : NULL;
+    t->items.failed |= count > 1 && !drawn;
+    for (uint32_t i = 0; i < count && !t->items.failed;) {
+        uint32_t place = (uint32_t)prng_below(t->random, all);
+        if (drawn && (drawn[place / 8] >> place % 8 & 1))
+            continue;
+        if (drawn)
+            drawn[place / 8] |= (uint8_t)(1 << place % 8);
+        places[i++] = place;
+    }
+    free(drawn);
+    return t->items.failed ? NULL : places;
+}
+
 static void draw_distinct(struct type_call *t, const struct draw *d)
 {
-    uint32_t all = t->items.count, count = d->count < all ? (uint32_t)d->count : all;
-    uint32_t *moved = calloc((size_t)all + 1, sizeof *moved);
-    t->items.failed |= !moved;
+    uint32_t count = d->count < t->items.count ? (uint32_t)d->count : t->items.count;
+    const uint32_t *places = type_draw_places(t, count);
     begin(t, d, count);
-    for (uint32_t i = 0; moved && i < count; i++) {
-        uint32_t slot = i + (uint32_t)prng_below(t->random, all - i);
-        say(t, d, items_at(&t->items, slot ^ moved[slot]));
-        moved[slot] = i ^ moved[i] ^ slot;
-    }
-    free(moved);
+    for (uint32_t i = 0; places && i < count; i++)
+        say(t, d, items_at(&t->items, places[i]));
 }
 
 void type_draw(struct type_call *t)
@@ -91,6 +103,7 @@ void type_draw(struct type_call *t)
     struct draw d = {0};
     if (!parse(t, &d) || !type_open(t, type_kind(t)))
         return;
+    items_expire(&t->items, UINT32_MAX);
     uint32_t all = t->items.count;
     if (!d.several && all == 0) {
         reply_null(t->reply);

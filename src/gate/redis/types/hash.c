@@ -5,10 +5,10 @@
 #include "gate/redis/types/type.h"
 #include "gate/word.h"
 
-static void put(struct type_call *t, struct bytes name, struct bytes value)
+static bool put(struct type_call *t, struct bytes name, struct bytes value)
 {
-    items_put(&t->items, (struct collection_item){.name = name, .value = value});
     t->changed = true;
+    return items_put(&t->items, (struct collection_item){.name = name, .value = value});
 }
 
 /* Unlike HSET, an increment keeps the field's TTL. */
@@ -27,13 +27,13 @@ void type_hset(struct type_call *t)
     }
     if (!type_open(t, COLLECTION_HASH))
         return;
-    uint32_t before = t->items.count;
+    uint32_t added = 0;
     for (uint32_t i = 2; i < t->count; i += 2)
-        put(t, t->words[i], t->words[i + 1]);
+        added += put(t, t->words[i], t->words[i + 1]);
     if (t->info->variant & VAR_REPLY_OK)
         reply_simple(t->reply, "OK");
     else
-        reply_integer(t->reply, t->items.count - before);
+        reply_integer(t->reply, added);
 }
 
 void type_hsetnx(struct type_call *t)
@@ -81,6 +81,7 @@ void type_hgetall(struct type_call *t)
     bool names = !(t->info->variant & VAR_NO_NAMES), values = !(t->info->variant & VAR_NO_VALUES);
     if (!type_open(t, COLLECTION_HASH))
         return;
+    items_expire(&t->items, UINT32_MAX);
     if (names && values)
         reply_map(t->reply, t->items.count);
     else

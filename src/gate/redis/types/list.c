@@ -122,6 +122,20 @@ void type_lset(struct type_call *t)
     reply_simple(t->reply, "OK");
 }
 
+/* Whether a search that has passed `seen` items goes on. After a miss it looks a few times as far, so the pages that it asks for
+ * are in proportion to those that it needs, and so is the work of all reruns. `horizon` begins as 0. */
+static bool searches_on(const struct items *items, uint32_t seen, uint64_t *horizon)
+{
+    if (*horizon == 0 && items_lack_pages(items))
+        *horizon = 4 * (uint64_t)seen + 1;
+    return !items->failed && (*horizon == 0 || seen < *horizon);
+}
+
+static bool is_at(struct items *items, uint32_t place, struct bytes element)
+{
+    return bytes_eq(items_at(items, place)->name, element) && !items_lack_pages(items);
+}
+
 void type_linsert(struct type_call *t)
 {
     bool after = word_is(t->words[2], "after");
@@ -132,7 +146,9 @@ void type_linsert(struct type_call *t)
     }
     if (!type_open(t, COLLECTION_LIST))
         return;
-    while (place < t->items.count && !bytes_eq(items_at(&t->items, place)->name, t->words[3]))
+    uint64_t horizon = 0;
+    while (place < t->items.count && searches_on(&t->items, place, &horizon) &&
+           !is_at(&t->items, place, t->words[3]))
         place++;
     if (place == t->items.count) {
         reply_integer(t->reply, t->value.there ? -1 : 0);
@@ -152,10 +168,13 @@ void type_lrem(struct type_call *t)
         return;
     bool back = wanted < 0;
     uint64_t most = wanted ? (back ? -(uint64_t)wanted : (uint64_t)wanted) : UINT64_MAX;
-    for (uint32_t kept = 0; kept < t->items.count && removed < most && !t->items.failed; kept++) {
+    uint64_t horizon = wanted ? 0 : UINT64_MAX;
+    for (uint32_t kept = 0;
+         kept < t->items.count && removed < most && searches_on(&t->items, kept + removed, &horizon);
+         kept++) {
         uint32_t all = t->items.count, run = 0;
         while (kept + run < all && removed + run < most &&
-               bytes_eq(items_at(&t->items, back ? all - 1 - kept - run : kept + run)->name, t->words[3]))
+               is_at(&t->items, back ? all - 1 - kept - run : kept + run, t->words[3]))
             run++;
         items_delete(&t->items, back ? all - kept - run : kept, run);
         removed += run;
@@ -210,9 +229,11 @@ void type_lpos(struct type_call *t)
     uint64_t skip = (back ? -(uint64_t)s.rank : (uint64_t)s.rank) - 1;
     struct buf places = {0};
     struct reply matches = {.to = &places};
-    for (uint32_t i = 0; i < most && (s.count == 0 || found < s.count); i++) {
+    uint64_t horizon = 0;
+    for (uint32_t i = 0; i < most && (s.count == 0 || found < s.count) && searches_on(&t->items, i, &horizon);
+         i++) {
         uint32_t place = back ? all - 1 - i : i;
-        if (!bytes_eq(items_at(&t->items, place)->name, t->words[2]))
+        if (!is_at(&t->items, place, t->words[2]))
             continue;
         if (skip) {
             skip--;

@@ -61,40 +61,29 @@ static bool read_bound(struct type_call *t, enum by by, struct bytes word, struc
 
 /* ---- which items are in it ---- */
 
-/* Whether an item lies behind the lower end, or before the upper one. */
-static bool behind(const struct range *r, const struct collection_item *item)
+/* Whether a name lies below a bound, or with `or_at` also at it. */
+static bool is_below(struct bytes name, const struct bound *b, bool or_at)
 {
-    const struct bound *b = &r->from;
-    if (r->by == BY_SCORE)
-        return b->excluded ? item->score > b->score : item->score >= b->score;
-    int c = b->infinite ? -b->infinite : bytes_cmp(item->name, b->name);
-    return b->excluded ? c > 0 : c >= 0;
+    return (b->infinite ? -b->infinite : bytes_cmp(name, b->name)) < or_at;
 }
 
-static bool before(const struct range *r, const struct collection_item *item)
+/* Skips the items from `place` on that lie below a bound, or with `or_at` also at it. Names are in order only among equal scores,
+ * so a range by name over different scores takes a linear search. */
+static uint32_t skip_items(struct items *items, enum by by, const struct bound *b, bool or_at, uint32_t place)
 {
-    const struct bound *b = &r->to;
-    if (r->by == BY_SCORE)
-        return b->excluded ? item->score < b->score : item->score <= b->score;
-    int c = b->infinite ? -b->infinite : bytes_cmp(item->name, b->name);
-    return b->excluded ? c < 0 : c <= 0;
-}
-
-/* Skips the items from `place` on that are below the range, or with `inside` those that are in it. Names are in order only
- * among equal scores; a range by name over different scores therefore takes a linear search. */
-static uint32_t skip_items(struct items *items, const struct range *r, uint32_t place, bool inside)
-{
-    uint32_t end = items->count;
-    bool ordered =
-        r->by == BY_SCORE || end == 0 || items_at(items, 0)->score == items_at(items, end - 1)->score;
-    while (place < end) {
-        uint32_t probe = ordered ? place + (end - place) / 2 : place;
-        const struct collection_item *item = items_at(items, probe);
-        if (inside ? before(r, item) : !behind(r, item))
-            place = probe + 1;
-        else
-            end = probe;
+    if (items->count == 0 || b->infinite > 0 || (or_at && b->score == INFINITY))
+        return items->count;
+    if (by == BY_SCORE) {
+        struct collection_item lowest = {.score = or_at ? nextafter(b->score, INFINITY) : b->score};
+        return (uint32_t)max_u64(place, items_place(items, &lowest));
     }
+    struct collection_item lowest = {.name = b->name, .score = items_at(items, 0)->score};
+    bool ordered = lowest.score == items_at(items, items->count - 1)->score;
+    if (ordered && !b->infinite)
+        place = (uint32_t)max_u64(place, items_place(items, &lowest));
+    uint32_t end = ordered || items_lack_pages(items) ? min_u32(place + 1, items->count) : items->count;
+    while (place < end && (is_below(items_at(items, place)->name, b, or_at) || items_lack_pages(items)))
+        place++;
     return place;
 }
 
@@ -110,8 +99,10 @@ static void find(struct items *items, const struct range *r, uint32_t *first, ui
             *first = all - 1 - last;
         return;
     }
-    *first = skip_items(items, r, 0, false);
-    *count = skip_items(items, r, *first, true) - *first;
+    *first = skip_items(items, r->by, &r->from, r->from.excluded, 0);
+    *count = skip_items(items, r->by, &r->to, !r->to.excluded, *first) - *first;
+    if (items_lack_pages(items)) /* The ends are guesses, and the pages between them may not be needed. */
+        *count = 0;
 }
 
 /* ---- ZCOUNT, ZLEXCOUNT ---- */
@@ -202,8 +193,11 @@ void type_zrange(struct type_call *t)
         cut(&r, &first, &count);
     first = count ? first : 0;
     if (t->stores) {
-        items_delete(&t->items, first + count, t->items.count - first - count);
-        items_delete(&t->items, 0, first);
+        struct items part = items_view(&t->items);
+        for (uint32_t i = 0; i < count; i++)
+            items_insert(&part, i, *items_at(&t->items, first + i));
+        part.failed |= t->items.failed;
+        t->items = part;
     } else if (removes) {
         items_delete(&t->items, first, count);
     } else {

@@ -47,10 +47,14 @@ void type_spop(struct type_call *t)
         reply_set(t->reply, count);
     else if (all == 0)
         reply_null(t->reply);
-    for (uint32_t i = 0; i < count; i++) {
-        uint32_t place = (uint32_t)prng_below(t->random, t->items.count);
-        reply_bytes(t->reply, items_at(&t->items, place)->name);
-        items_delete(&t->items, place, 1);
+    /* All members are drawn before one is removed, so a run that misses a page draws the same ones. */
+    const uint32_t *places = type_draw_places(t, count);
+    struct bytes *members = places ? type_allocate(t, count * sizeof *members) : NULL;
+    for (uint32_t i = 0; members && i < count; i++)
+        members[i] = items_at(&t->items, places[i])->name;
+    for (uint32_t i = 0; members && i < count && !items_lack_pages(&t->items); i++) {
+        reply_bytes(t->reply, members[i]);
+        (void)items_remove(&t->items, members[i]);
     }
     t->changed = count > 0;
 }

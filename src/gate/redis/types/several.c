@@ -5,8 +5,6 @@
 #include "gate/redis/types/type.h"
 #include "gate/word.h"
 
-#define SUMS_MAX_BYTES (32u << 20) /* Enough for 400,000 members. */
-
 enum how { UNION, INTER, DIFF };
 enum aggregate { SUM, MIN, MAX };
 
@@ -55,7 +53,7 @@ static bool read_key(struct type_call *t, const struct combining *s, const struc
     struct type_call one = *t;
     enum collection_kind kind = collection_kind_of(value->bytes);
     one.value = *value;
-    one.items = (struct items){.arena = t->items.arena};
+    one.items = (struct items){.arena = t->items.arena, .pages = t->items.pages};
     if (!type_open(&one, s->sorted && kind == COLLECTION_SORTED ? COLLECTION_SORTED : COLLECTION_SET))
         return false;
     *in = one.items;
@@ -144,12 +142,12 @@ static void unite(struct items *out, const struct combining *s)
         }
 }
 
-/* The scores are summed in the order of the names and sorted afterwards, which needs no hash index. */
+/* The scores are summed in the order of the names and sorted afterwards, which needs no index. */
 static void unite_by_score(struct items *out, const struct combining *s)
 {
     struct arena arena;
-    arena_init(&arena, max_u64(SUMS_MAX_BYTES, 8 * out->limit_bytes));
-    struct items by_name = {.arena = &arena, .kind = COLLECTION_SET, .is_view = true};
+    arena_init(&arena, out->arena->limit_bytes - out->arena->used_bytes);
+    struct items by_name = {.arena = &arena, .pages = out->pages, .kind = COLLECTION_SET, .is_view = true};
     unite(&by_name, s);
     out->failed |= by_name.failed;
     for (uint32_t i = 0; i < by_name.count && !out->failed; i++)
@@ -210,7 +208,6 @@ static bool combine(struct type_call *t, struct combining *s)
     if (s->sorted && !parse_options(t, s))
         return false;
     t->items.kind = s->sorted ? COLLECTION_SORTED : COLLECTION_SET;
-    t->items.seed = prng_u64(t->random);
     t->items.is_view = true;
     if (t->items.failed)
         return true;

@@ -109,7 +109,7 @@ static bool collect(struct type_call *t, struct sort *s)
     for (uint32_t i = 0; s->elements && i < s->count; i++) {
         struct element *e = &s->elements[i];
         *e = (struct element){.name = items_at(&t->items, i)->name, .place = i};
-        if (!s->unsorted)
+        if (!s->unsorted && !items_lack_pages(&t->items))
             e->weight = resolve(t, s->by, e->name);
         numeric = numeric && (s->alpha || parse_weight(e->weight.bytes, &e->score));
     }
@@ -141,8 +141,11 @@ static void deliver(struct type_call *t, const struct sort *s)
     uint32_t first = s->offset < 0 ? 0 : (uint32_t)min_u64((uint64_t)s->offset, s->count);
     uint64_t total = min_u64(s->count - first, s->limit < 0 ? UINT64_MAX : (uint64_t)s->limit) * s->get_count;
     if (t->stores) {
-        items_delete(&t->items, 0, t->items.count);
-        t->items.kind = COLLECTION_LIST;
+        t->items = (struct items){.arena = t->items.arena,
+                                  .pages = t->items.pages,
+                                  .limit_bytes = t->items.limit_bytes,
+                                  .kind = COLLECTION_LIST,
+                                  .failed = t->items.failed};
         t->changed = true;
         reply_integer(t->reply, (int64_t)total);
     } else {
@@ -166,7 +169,8 @@ void type_sort(struct type_call *t)
     enum collection_kind kind = collection_kind_of(t->value.bytes);
     if (kind != COLLECTION_SET && kind != COLLECTION_SORTED)
         kind = COLLECTION_LIST;
-    if (!parse(t, &s) || !type_open(t, kind) || !collect(t, &s) || t->lacks_keys)
+    if (!parse(t, &s) || !type_open(t, kind) || !collect(t, &s) || t->lacks_keys ||
+        items_lack_pages(&t->items))
         return;
     qsort_r(s.elements, s.count, sizeof *s.elements, compare, &s);
     deliver(t, &s);

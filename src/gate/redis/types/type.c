@@ -1,7 +1,9 @@
 #include "gate/redis/types/type.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/assert.h"
@@ -35,17 +37,12 @@ void *type_allocate(struct type_call *t, size_t size)
     return memory ? memset(memory, 0, size) : NULL;
 }
 
-bool type_open(struct type_call *t, enum collection_kind kind)
+static bool decode(struct type_call *t, enum collection_kind kind)
 {
-    if (!type_is(t, kind))
-        return false;
-    if (t->items.count)
-        return true; /* An earlier command of the same step has decoded the value. */
-    t->items.seed = prng_u64(t->random);
     t->items.now_ms = t->now_ms;
     int rc = t->value.there ? items_read(&t->items, t->value.bytes) : KV_OK;
     if (rc != KV_OK)
-        t->items = (struct items){.arena = t->items.arena, .kind = kind};
+        t->items = (struct items){.arena = t->items.arena, .pages = t->items.pages, .kind = kind};
     if (rc == KV_E_CORRUPT)
         reply_error(t->reply, "FAILED the stored %s is corrupt", collection_name(kind));
     else if (rc != KV_OK)
@@ -53,14 +50,26 @@ bool type_open(struct type_call *t, enum collection_kind kind)
     return rc == KV_OK;
 }
 
+bool type_open(struct type_call *t, enum collection_kind kind)
+{
+    /* An earlier command of the same step may have decoded the value. */
+    if (!type_is(t, kind) || (t->items.count == 0 && !decode(t, kind)))
+        return false;
+    /* A write removes more expired fields than it can add. */
+    if (t->info->flags & CMD_WRITE)
+        items_expire(&t->items, t->count);
+    return true;
+}
+
 void type_size_of(struct type_call *t)
 {
     struct collection c;
     (void)collection_open(t->value.bytes, &c);
     bool stream = type_kind(t) == COLLECTION_STREAM; /* Its first item is not an entry. */
-    if (t->items.count || c.expiries.len) { /* The header's count is outdated, or includes expired fields. */
+    /* The header's count may be outdated, or include expired fields. */
+    if (t->items.count || c.expiries.len || collection_is_root(t->value.bytes)) {
         if (type_open(t, type_kind(t)))
-            reply_integer(t->reply, t->items.count - stream);
+            reply_integer(t->reply, t->items.count - items_count_expired(&t->items) - stream);
     } else if (type_is(t, type_kind(t))) {
         reply_integer(t->reply, t->value.there && c.left ? c.left - stream : 0);
     }
@@ -138,14 +147,13 @@ void type_remove(struct type_call *t)
     reply_integer(t->reply, removed);
 }
 
-static bool parse_scan(struct type_call *t, struct bytes *pattern, bool *names_only)
+static bool parse_scan(struct type_call *t, struct bytes *pattern, int64_t *count, bool *names_only)
 {
     for (uint32_t i = 3; i < t->count; i += 2) {
-        int64_t count;
         if (i + 1 < t->count && word_is(t->words[i], "count")) {
-            if (!type_number(t, i + 1, &count))
+            if (!type_number(t, i + 1, count))
                 return false;
-            if (count >= 1)
+            if (*count >= 1)
                 continue;
         } else if (i + 1 < t->count && word_is(t->words[i], "match")) {
             *pattern = t->words[i + 1];
@@ -161,7 +169,9 @@ static bool parse_scan(struct type_call *t, struct bytes *pattern, bool *names_o
     return true;
 }
 
-/* HSCAN, SSCAN, ZSCAN: all of it at once, as Redis does with small ones. */
+#define SCAN_DEFAULT_COUNT 10
+
+/* HSCAN, SSCAN, ZSCAN */
 void type_scan(struct type_call *t)
 {
     enum collection_kind kind = type_kind(t);
@@ -171,12 +181,13 @@ void type_scan(struct type_call *t)
     if (t->words[2].len < sizeof cursor)
         memcpy(cursor, t->words[2].data, t->words[2].len);
     errno = 0;
-    (void)strtoul(cursor, &end, 10);
+    uint64_t from = strtoull(cursor, &end, 10);
+    int64_t count = SCAN_DEFAULT_COUNT;
     if ((!cursor[0] && t->words[2].len) || word_is_space((uint8_t)cursor[0]) || *end || errno == ERANGE) {
         reply_error(t->reply, "ERR invalid cursor");
         return;
     }
-    if (!type_open(t, kind) || (t->value.there && !parse_scan(t, &pattern, &names_only)))
+    if (!type_open(t, kind) || (t->value.there && !parse_scan(t, &pattern, &count, &names_only)))
         return;
     struct glob *glob = glob_compile(pattern);
     if (!glob) {
@@ -184,14 +195,16 @@ void type_scan(struct type_call *t)
         reply_refuse(t->reply, error.refusal, "%s", error.text);
         return;
     }
-    struct items found = {.arena = t->items.arena, .kind = kind, .is_view = true};
-    for (uint32_t i = 0; i < t->items.count; i++)
-        if (glob_test(glob, items_at(&t->items, i)->name))
-            items_insert(&found, found.count, *items_at(&t->items, i));
+    struct items found = items_view(&t->items);
+    found.kind = COLLECTION_LIST;
+    (void)snprintf(cursor, sizeof cursor, "%" PRIu64, items_scan(&t->items, from, (uint64_t)count, &found));
+    for (uint32_t i = found.count; i-- > 0;)
+        if (!glob_test(glob, items_at(&found, i)->name))
+            items_delete(&found, i, 1);
     free(glob);
     t->items.failed |= found.failed;
     reply_array(t->reply, 2);
-    reply_text(t->reply, "0");
+    reply_text(t->reply, cursor);
     reply_array(t->reply, names_only ? found.count : 2 * (size_t)found.count);
     for (uint32_t i = 0; i < found.count; i++) {
         const struct collection_item *item = items_at(&found, i);
@@ -234,7 +247,12 @@ const char *type_encoding(struct bytes value)
 {
     struct collection c;
     int64_t number;
-    switch (collection_open(value, &c)) {
+    enum collection_kind kind = collection_open(value, &c);
+    if (collection_is_root(value)) { /* A paged collection counts as large. */
+        kind = collection_kind_of(value);
+        c.left = UINT32_MAX;
+    }
+    switch (kind) {
     case COLLECTION_NONE:
         return word_integer(value, &number) ? "int" : value.len <= SMALL_STRING_BYTES ? "embstr" : "raw";
     case COLLECTION_LIST: return "quicklist";

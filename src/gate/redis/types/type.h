@@ -8,7 +8,9 @@
  *     draw.c           random members
  *     several.c        SINTER, ZUNION and their kin
  *     move.c           LMOVE and SMOVE
- *     items.c          a collection in memory
+ *
+ * A command that misses a page (collection/page.h) runs to its end on placeholders. The caller discards the reply and the items,
+ * and calls it again with `random` in the same state.
  */
 #ifndef GATE_TYPES_TYPE_H
 #define GATE_TYPES_TYPE_H
@@ -16,7 +18,7 @@
 #include "base/prng.h"
 #include "gate/redis/command_info.h"
 #include "gate/redis/conn/reply.h"
-#include "gate/redis/types/items.h"
+#include "collection/items.h"
 
 /* A key's value, as it was read. */
 struct type_value {
@@ -47,7 +49,7 @@ struct type_call {
     /* What it leaves behind: */
     bool lacks_keys;     /* `lookup` has yet to fetch a key, so the reply and the items are void. */
     bool changed;        /* the items are the new value; without any, the key goes */
-    struct items items;  /* the caller sets the arena */
+    struct items items;  /* The caller sets the arena and the page source. */
     struct bytes string; /* The new value of a HyperLogLog, in that arena; otherwise empty. */
 };
 
@@ -76,6 +78,9 @@ bool type_double(struct type_call *t, uint32_t i, double *out);
 
 /* Returns zeroed memory, or NULL after marking the items as failed, which the caller of the command reports. */
 void *type_allocate(struct type_call *t, size_t size);
+
+/* Returns `count` different places in random order, or NULL as type_allocate does. */
+const uint32_t *type_draw_places(struct type_call *t, uint32_t count);
 
 void type_syntax(struct type_call *t);
 void type_arity(struct type_call *t);
