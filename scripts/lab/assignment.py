@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import configparser
+import enum
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -11,6 +12,24 @@ DEFAULT_WEIGHT = 5
 
 class LabError(Exception):
     """A problem with the command or the machine, as opposed to a fault in the student's code."""
+
+
+class CompileError(Exception):
+    """The student's file does not compile, link or load. The argument is the text to show."""
+
+
+class Language(enum.Enum):
+    C = ".c"
+    PYTHON = ".py"
+
+    @staticmethod
+    def of(source: Path) -> Language:
+        return Language.PYTHON if source.suffix.lower() == ".py" else Language.C
+
+    @property
+    def time_factor(self) -> int:
+        """Multiplies the limits on CPU time."""
+        return 10 if self is Language.PYTHON else 1
 
 
 @dataclass(frozen=True)
@@ -27,6 +46,19 @@ class Assignment:
     @property
     def folder(self) -> Path:
         return TOP / "src" / "course" / self.name
+
+    def folder_of(self, language: Language) -> Path:
+        return self.folder if language is Language.C else self.folder / language.name.lower()
+
+    def file(self, stem: str, language: Language) -> Path:
+        return self.folder_of(language) / f"{stem}{language.value}"
+
+    @property
+    def languages(self) -> list[Language]:
+        return [language for language in Language if self.file("start", language).exists()]
+
+    def interface(self, language: Language) -> Path:
+        return self.header if language is Language.C else self.file(f"{self.name}_api", language)
 
     @property
     def header(self) -> Path:
@@ -78,11 +110,14 @@ def _create(path: Path, text: str) -> bool:
 
 
 def write_starting_files(assignment: Assignment, source: Path) -> Path:
-    """Writes the starting file and a copy of the header, and overwrites neither. Returns the header's path."""
-    header = source.with_name(assignment.header.name)
-    text = assignment.start.read_text(encoding="utf-8")
+    """Writes the starting file and a copy of the interface, and overwrites neither. Returns the path of that copy."""
+    language = Language.of(source)
+    if language not in assignment.languages:
+        raise LabError(f"{assignment.name} can be solved only in C")
+    header = source.with_name(assignment.interface(language).name)
+    text = assignment.file("start", language).read_text(encoding="utf-8")
     source.parent.mkdir(parents=True, exist_ok=True)
     if not _create(source, text.replace(f'"course/{assignment.name}/{header.name}"', f'"{header.name}"')):
         raise LabError(f"{source} already exists and was left as it is; to start again, move that file away first")
-    _create(header, assignment.header.read_text(encoding="utf-8"))
+    _create(header, assignment.interface(language).read_text(encoding="utf-8"))
     return header

@@ -13,6 +13,9 @@ from assignment import TOP
 # No assignment needs these functions, but a check's result can be forged with them. They also serve for debugging.
 SYSTEM_ACCESS = re.compile(r"(?:__)?(?:f?open|f[dr]e?open|openat|creat|p?writev?|v?dprintf|rename|symlink|syscall|"
                            r"v?fork|system|popen|exec[lv]p?e?|posix_spawnp?|socket|dlv?sym|dlopen|mprotect)(?:64)?")
+# Python has no symbols to inspect, so this pattern does apply to the text. A match only adds a note for the teacher.
+PYTHON_SYSTEM_ACCESS = re.compile(r"(?a)(?<![\w.])(open|exec|__import__|"
+                                  r"(?:os|pathlib|subprocess|socket|ctypes|importlib)\.\w{1,40})\(")
 
 
 def system_directories(verbose_output: str) -> list[Path]:

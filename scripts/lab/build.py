@@ -14,23 +14,24 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import boundary
-from assignment import TOP, Assignment, LabError
+import interpreter
+from assignment import TOP, Assignment, CompileError, LabError, Language
 from limits import OUTPUT_KEPT_BYTES, Workload
+from runner import Runner
 from sandbox import Sandbox, read_untrusted
+from verdict import printable
 
 COMPILE_CPU_SECONDS = 20
+LOAD_CPU_SECONDS = 5
 DIAGNOSTIC_LINES = 40
 SOURCE_BYTES_MAX = 1 << 20
-
-
-class CompileError(Exception):
-    """The student's file does not compile or link. The argument is the text to show."""
 
 
 @dataclass(frozen=True)
 class Compiled:
     warnings: str
     system_access: list[str]
+    link_arguments: list[str]
 
 
 def _run_tool(command: list[str]) -> subprocess.CompletedProcess[str]:
@@ -53,6 +54,10 @@ def _tool_output(command: list[str], advice: str = "") -> str:
 def _defined_symbols(objects: list[str]) -> set[str]:
     listing = _tool_output(["readelf", "--syms", "--wide", *objects])  # On an archive, nm can take ten times as long.
     return set(re.findall(r"(?m) (?:GLOBAL|WEAK) .* (?:\d+|COM) (\S+)$", listing))
+
+
+def _wrap_options(symbols: set[str]) -> list[str]:
+    return sorted(f"-Wl,--wrap={symbol.removeprefix('__wrap_')}" for symbol in symbols if symbol.startswith("__wrap_"))
 
 
 def _shorten(diagnostics: str) -> str:
@@ -90,8 +95,7 @@ class Toolchain:
         self.settings = {words[1]: words[2:] for words in lines}
         self._interface = _defined_symbols(self.settings["start"])
         course = _defined_symbols(self.settings["objects"])
-        self._wraps = sorted(f"-Wl,--wrap={symbol.removeprefix('__wrap_')}"
-                             for symbol in course if symbol.startswith("__wrap_"))
+        self._wraps = _wrap_options(course)
         self._archives = [word for word in self.settings["libraries"] if word.endswith(".a")]
         provided = course & boundary.declared_functions(assignment.header.read_text("utf-8"))
         self._private = (course | _defined_symbols(self._archives)) - provided
@@ -146,7 +150,25 @@ class Toolchain:
             except CompileError as error:
                 raise CompileError(with_known_paths(str(error))) from None
 
-    def compile(self, source: Path, result: Path) -> Compiled:
+    def _load_python(self, source: Path, work: Path) -> Compiled:
+        """Loading the file once also leaves the bridge's bytecode in the folder, which speeds up every check."""
+        if Language.PYTHON not in self.assignment.languages:
+            raise CompileError(f"{source} is a Python file, but {self.assignment.name} can be solved only in C.")
+        text, folder = _read_source(source), work / interpreter.FOLDER
+        program, report = interpreter.stage(self.assignment, text, str(source), folder), folder / "report"
+        outcome = self.sandbox.run([str(program), str(report)], Workload.CHECK, LOAD_CPU_SECONDS,
+                                   readable=interpreter.INSTALLATION, writable=folder, variables={})
+        if outcome.exceeded:
+            raise CompileError(f"Loading {source} exceeded a limit. Look for an endless loop outside your functions.")
+        if outcome.status != 0:
+            raise CompileError(f"Python ended while it was loading {source}.\n{_shorten(outcome.tail)}")
+        if error := read_untrusted(report):
+            raise CompileError(printable(_shorten(error).splitlines()))
+        bridge = self.settings["bridge"]
+        return Compiled("", sorted(set(boundary.PYTHON_SYSTEM_ACCESS.findall(text.decode(errors="replace")))),
+                        [*bridge, *_wrap_options(_defined_symbols(bridge))])
+
+    def _compile_c(self, source: Path, result: Path) -> Compiled:
         header = self.assignment.header.name
         warnings = _shorten(self._compile_alone(source, result))
         # The student's helper functions must not replace functions of Gureum that happen to have the same names.
@@ -162,10 +184,23 @@ class Toolchain:
         if foreign:
             raise CompileError(f"{source} uses {', '.join(foreign)} of Gureum or its grader. Your code may call only "
                                f"the functions of {header} and of the C library.")
-        return Compiled(warnings, boundary.system_access(imported))
+        return Compiled(warnings, boundary.system_access(imported), [str(result)])
+
+    def compile(self, source: Path, work: Path) -> Compiled:
+        """The programs must then be linked into the same folder."""
+        if Language.of(source) is Language.PYTHON:
+            return self._load_python(source, work)
+        return self._compile_c(source, work / "student.o")
 
     def link(self, objects: list[str], result: Path) -> None:
-        """In a sandbox, the objects must be in the folder of the result."""
+        """In a sandbox, the student's object must be in the folder of the result."""
         self._run([*self.settings["link"], "-o", str(result), *objects, *self.settings["objects"], *self._wraps,
                    *self.settings["libraries"]],
-                  [TOP / path for path in (*self.settings["objects"], *self._archives)], result.parent)
+                  [TOP / path for path in (*self.settings["objects"], *self.settings["bridge"], *self._archives)],
+                  result.parent)
+
+    def build_runner(self, source: Path, work: Path, student: str) -> tuple[Runner, Compiled]:
+        compiled = self.compile(source, work)
+        self.link(compiled.link_arguments, work / "runner")
+        needed = [] if Language.of(source) is Language.C else [work / interpreter.FOLDER, *interpreter.INSTALLATION]
+        return Runner(work / "runner", needed, source, student, self.sandbox), compiled

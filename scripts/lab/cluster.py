@@ -16,12 +16,11 @@ CLUSTER_SCRIPT = TOP / "scripts" / "cluster.sh"
 
 def _link_programs(assignment: Assignment, toolchain: Toolchain, source: Path, folder: Path) -> None:
     """Fills the folder with all programs. Those that contain none of the student's code are symbolic links."""
-    student = folder / "student.o"
-    toolchain.compile(source, student)
+    student = toolchain.compile(source, folder).link_arguments
     mains = {Path(path).stem: path for path in toolchain.settings["main-objects"]}
     for program in (TOP / path for path in toolchain.settings["programs"]):
         if program.name in assignment.programs:
-            toolchain.link([mains[program.name], str(student)], folder / program.name)
+            toolchain.link([mains[program.name], *student], folder / program.name)
         else:
             (folder / program.name).symlink_to(program)
 

@@ -24,6 +24,9 @@ PROGRAM_LDLIBS := $(ROCKSDB_LIBS) $(UV_LIBS) $(WIRE_LIBS) $(CLI_LIBS) $(CONFUSE_
 # The starting file defines exactly the functions that the student must provide.
 START_OBJ := $(call obj-of,$(COURSE_DIR)/start.c)
 
+# These objects take the place of the student's object if the solution is in another language.
+BRIDGE_OBJ := $(if $(wildcard $(COURSE_DIR)/bridge.c),$(call obj-of,$(COURSE_DIR)/bridge.c $(wildcard src/course/bridge/*.c)))
+
 STUDENT_CFLAGS := -std=gnu11 -O1 -g -fPIC -fno-omit-frame-pointer -Wall -Wextra -Werror=implicit-function-declaration \
     -Werror=return-type -fdiagnostics-color=never -D_GNU_SOURCE $(DEPS_CPPFLAGS)
 
@@ -38,18 +41,20 @@ archive-group = -Wl,--start-group $(1) -Wl,--end-group
 .PHONY: course-runner course-programs
 
 # Without -no-pie, the AddressSanitizer of gcc 12 crashes at random on kernels with 32 bits of address randomisation.
-course-runner: $(RUNNER_OBJ) $(RUNNER_LIBS) $(START_OBJ)
+course-runner: $(RUNNER_OBJ) $(RUNNER_LIBS) $(START_OBJ) $(BRIDGE_OBJ)
 	$(call course-setting,compile,$(CC) $(STUDENT_CFLAGS) $(COURSE_SANITIZE))
 	$(call course-setting,link,$(LINK) $(COURSE_SANITIZE) -no-pie)
 	$(call course-setting,start,$(START_OBJ))
+	$(call course-setting,bridge,$(BRIDGE_OBJ))
 	$(call course-setting,objects,$(RUNNER_OBJ))
 	$(call course-setting,libraries,$(call archive-group,$(RUNNER_LIBS)) $(WIRE_LIBS) -lm)
 
 AS_NEEDED := -Wl,--as-needed
-course-programs: $(PROGRAM_OBJ) $(PROGRAM_LIBS) $(START_OBJ) $(PROGRAMS) $(OUT)/gureum
+course-programs: $(PROGRAM_OBJ) $(PROGRAM_LIBS) $(START_OBJ) $(BRIDGE_OBJ) $(PROGRAMS) $(OUT)/gureum
 	$(call course-setting,compile,$(CC) $(STUDENT_CFLAGS))
 	$(call course-setting,link,$(LINK) $(AS_NEEDED))
 	$(call course-setting,start,$(START_OBJ))
+	$(call course-setting,bridge,$(BRIDGE_OBJ))
 	$(call course-setting,objects,$(PROGRAM_OBJ))
 	$(call course-setting,libraries,$(call archive-group,$(PROGRAM_LIBS)) $(PROGRAM_LDLIBS) $(KVD_MALLOC) -lm)
 	$(call course-setting,main-objects,$(call obj-of,$(MAIN_SRC)))

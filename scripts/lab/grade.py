@@ -1,4 +1,4 @@
-"""Grades one file: runs the stages in order, and adds up the points."""
+"""Grades one file: runs the stages in order, and adds up the points. It imports nothing that starts a process."""
 from __future__ import annotations
 
 import enum
@@ -7,13 +7,16 @@ import math
 import re
 import tempfile
 import unicodedata
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Callable
+from typing import TYPE_CHECKING, Callable
 
-from assignment import LabError
-from build import CompileError, Toolchain
-from runner import Check, Runner, Stage, Verdict
+from assignment import CompileError, LabError, Language
+from verdict import Check, Stage, Verdict
+
+if TYPE_CHECKING:
+    from build import Toolchain
+    from runner import Runner
 
 WEIGHTS = {Stage.UNIT: 40, Stage.SCENARIOS: 30, Stage.SEEDS: 20, Stage.BUDGET: 10,
            Stage.ELECTION: 30, Stage.REPLICATION: 40, Stage.RECOVERY: 30}
@@ -228,24 +231,27 @@ class _Grading:
         grade.why_no_diagram = "" if grade.diagrams else f"There is no diagram: {reason}."
 
 
+def run_checks(runner: Runner, options: Options, grade: Grade, on_stage: Callable[[StageResult], None]) -> None:
+    """Fills in the grade. It needs only the runner's methods checks(), run() and draw()."""
+    grade.stages = _plan(runner.checks(), options)
+    grading = _Grading(runner, options, grade)
+    for stage in grade.stages:
+        for result in stage.checks:
+            grading.run_check(stage, result)
+        on_stage(stage)
+    if options.diagrams:
+        grading.draw_failures()
+
+
 def grade_file(toolchain: Toolchain, source: Path, options: Options,
                on_stage: Callable[[StageResult], None] = lambda stage: None) -> Grade:
+    student = ticket(options.student, options.secret)
+    options = replace(options, time_factor=options.time_factor * Language.of(source).time_factor)
     with tempfile.TemporaryDirectory(prefix="gureum-grade-") as name:
-        work = Path(name).resolve()
         try:
-            compiled = toolchain.compile(source, work / "student.o")
-            toolchain.link([str(work / "student.o")], work / "runner")
+            runner, compiled = toolchain.build_runner(source, Path(name).resolve(), student)
         except CompileError as error:
             return Grade(compile_error=str(error), why_no_diagram="There is no diagram: no check has run.")
-        grade = Grade(warnings=compiled.warnings, system_access=compiled.system_access,
-                      ticket=ticket(options.student, options.secret))
-        runner = Runner(work / "runner", source, grade.ticket, toolchain.sandbox)
-        grade.stages = _plan(runner.checks(), options)
-        grading = _Grading(runner, options, grade)
-        for stage in grade.stages:
-            for result in stage.checks:
-                grading.run_check(stage, result)
-            on_stage(stage)
-        if options.diagrams:
-            grading.draw_failures()
+        grade = Grade(warnings=compiled.warnings, system_access=compiled.system_access, ticket=student)
+        run_checks(runner, options, grade, on_stage)
     return grade

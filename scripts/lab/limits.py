@@ -70,14 +70,15 @@ def _watch(pid: int, cpu_seconds: int, blocked_seconds: float) -> tuple[Limit | 
     """
     asleep_seconds, used, pause = 0.0, 0.0, POLL_SECONDS / 8
     while not os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT):
-        asleep, used, resident = True, 0.0, 0
+        asleep, used_before, used, resident = True, used, 0.0, 0
         for fields in _family(pid):
             asleep = asleep and fields[0] not in (b"R", b"D")
             used += sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")
             resident += int(fields[21]) * resource.getpagesize()
             if resident > MEMORY_MB << 20:
                 return Limit.MEMORY, used
-        asleep_seconds += pause if asleep else 0
+        # Two processes that take turns can both seem asleep, because their states are read one after the other.
+        asleep_seconds += pause if asleep and used == used_before else 0
         if asleep_seconds > blocked_seconds:
             return Limit.BLOCKED, used
         if used > cpu_seconds + 1:

@@ -13,8 +13,9 @@ import textwrap
 from pathlib import Path
 from typing import Callable
 
-from assignment import Assignment, LabError, all_assignments, find_assignment, write_starting_files
-from build import CompileError, Toolchain
+from assignment import (Assignment, CompileError, LabError, Language, all_assignments, find_assignment,
+                        write_starting_files)
+from build import Toolchain
 from classroom import grade_class, write_near_copies, write_results
 from cluster import CLUSTER_SCRIPT, start_cluster
 from export import export
@@ -28,6 +29,7 @@ from verify import verify
 COMMAND = os.environ.get("LAB_COMMAND", "scripts/lab.sh")
 EXAMPLES = """examples:
   scripts/lab.sh start quorum          write assignments/quorum.c and quorum.h
+  scripts/lab.sh start quorum --python write assignments/quorum.py instead
   scripts/lab.sh grade quorum          grade that file
   scripts/lab.sh run quorum            start five real nodes on that file
   scripts/lab.sh plot raft             plot the availability of your capstone
@@ -52,18 +54,28 @@ def _shown(path: Path) -> str:
 
 
 def _source_path(args: argparse.Namespace) -> Path:
-    return Path(args.file or f"assignments/{args.name}.c")
+    if args.file:
+        if args.language not in (None, Language.of(Path(args.file))):
+            raise LabError(f"--{args.language.name.lower()} needs a {args.language.value} file, not '{args.file}'")
+        return Path(args.file)
+    paths = [Path(f"assignments/{args.name}{language.value}") for language in Language
+             if args.language in (None, language)]
+    existing = [path for path in paths if path.exists()]
+    if len(existing) > 1:
+        raise LabError(f"both {existing[0]} and {existing[1]} exist; add --c or --python")
+    return (existing or paths)[0]
 
 
 def _command_line(command: str, args: argparse.Namespace, *more: str) -> str:
     file = ["--file", args.file] if args.file else []
-    return shlex.join([COMMAND, command, args.name, *file, *more])
+    language = [f"--{args.language.name.lower()}"] if args.language else []
+    return shlex.join([COMMAND, command, args.name, *language, *file, *more])
 
 
 def _existing_source(args: argparse.Namespace) -> Path:
     source = _source_path(args)
     if source.is_dir():
-        raise LabError(f"{source} is a directory; --file takes a C file")
+        raise LabError(f"{source} is a directory; --file takes a C or Python file")
     if not source.is_file():
         raise LabError(f"there is no file {source}; create it with: {_command_line('start', args)}")
     return source
@@ -72,14 +84,14 @@ def _existing_source(args: argparse.Namespace) -> Path:
 def list_command(args: argparse.Namespace) -> int:
     for assignment in all_assignments():
         print(f"{assignment.name:<8}{assignment.title}")
-    print(f"\nBegin with: {shlex.quote(COMMAND)} start NAME")
+    print(f"\nBegin with: {shlex.quote(COMMAND)} start NAME [--python]")
     return 0
 
 
 def start_command(args: argparse.Namespace) -> int:
     assignment, source = find_assignment(args.name), _source_path(args)
-    if source.suffix != ".c":
-        raise LabError(f"--file must end in .c, which '{source}' does not")
+    if source.suffix not in (language.value for language in Language):
+        raise LabError(f"--file must end in .c or .py, which '{source}' does not")
     header = write_starting_files(assignment, source)
     student = ["--student", "YOUR_ID"] if assignment.needs_student else []
     print(f"Read the handout:    {_shown(assignment.handout)}\n"
@@ -183,18 +195,22 @@ def plot_command(args: argparse.Namespace) -> int:
 def _verify_assignment(assignment: Assignment, args: argparse.Namespace) -> bool:
     options = Options(student=args.student or "student", secret=args.secret, time_factor=args.time_factor,
                       one_seed=args.quick)
-    sound = True
-    for claim, evidence in verify(assignment, Toolchain(assignment, args.build, "course-runner"), options):
-        print(f"{'FAIL' if evidence else 'ok':<6}{assignment.name}: {claim}", flush=True)
-        if evidence:
-            print(textwrap.indent(evidence, " " * 6))
-            sound = False
+    sound, toolchain = True, Toolchain(assignment, args.build, "course-runner")
+    for language in (language for language in assignment.languages if args.language in (None, language)):
+        title = assignment.name if language is Language.C else f"{assignment.name} in {language.name.title()}"
+        for claim, evidence in verify(assignment, language, toolchain, options):
+            print(f"{'FAIL' if evidence else 'ok':<6}{title}: {claim}", flush=True)
+            if evidence:
+                print(textwrap.indent(evidence, " " * 6))
+                sound = False
     return sound
 
 
 def verify_command(args: argparse.Namespace) -> int:
     assignments = [find_assignment(name) for name in args.names] or all_assignments()
     for assignment in assignments:
+        if args.names and args.language not in (None, *assignment.languages):
+            raise LabError(f"{assignment.name} can be solved only in C")
         if not assignment.solution.exists():
             raise LabError(f"{assignment.name} has no reference solution here; run verify in the teacher's repository")
     return 0 if all([_verify_assignment(assignment, args) for assignment in assignments]) else 1
@@ -310,9 +326,14 @@ def _add_class_arguments(command: argparse.ArgumentParser) -> None:
 
 
 def _parser() -> argparse.ArgumentParser:
-    file = argparse.ArgumentParser(add_help=False)
+    languages = argparse.ArgumentParser(add_help=False)
+    choice = languages.add_mutually_exclusive_group()
+    for language in Language:
+        choice.add_argument(f"--{language.name.lower()}", dest="language", action="store_const", const=language,
+                            help=f"use the {language.name.title()} version of the assignment")
+    file = argparse.ArgumentParser(add_help=False, parents=[languages])
     file.add_argument("name", metavar="NAME", help="the assignment")
-    file.add_argument("--file", type=_nonempty, help="the student's C file (default: assignments/NAME.c)")
+    file.add_argument("--file", type=_nonempty, help="the student's file (default: assignments/NAME.c or NAME.py)")
     build = argparse.ArgumentParser(add_help=False)
     build.add_argument("--build", metavar="DIR", type=_nonempty, default="build",
                        help="the build directory, relative to the repository (default: build)")
@@ -336,7 +357,7 @@ def _parser() -> argparse.ArgumentParser:
         return command
 
     add("list", list_command, "list the assignments")
-    add("start", start_command, "write the starting file and its header; never overwrites a file", file)
+    add("start", start_command, "write the starting file and its interface; never overwrites a file", file)
     grade = add("grade", grade_command, "run the checks on your file and print the score", file, student, grading,
                 build)
     grade.add_argument("--json", action="store_true", help="print the result as one line of JSON")
@@ -354,7 +375,7 @@ def _parser() -> argparse.ArgumentParser:
                       help="the seed of the three simulations (default: 1)")
     plot.epilog = "example: scripts/lab.sh plot raft --seed 2 --out second.svg"
     check = add("verify", verify_command, "for teachers: test the reference solutions and the typical mistakes",
-                student, grading, build)
+                languages, student, grading, build)
     check.add_argument("names", metavar="NAME", nargs="*", help="the assignments (default: all)")
     check.add_argument("--quick", action="store_true", help="give the reference solution one seed per check")
     starter = add("export", export_command, "for teachers: write a starter repository without solutions or answers")

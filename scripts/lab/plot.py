@@ -12,7 +12,7 @@ from pathlib import Path
 
 from assignment import LabError
 from build import Toolchain
-from runner import Runner, Stage
+from verdict import Stage
 
 CPU_SECONDS = 60
 TITLES = {"raft": "Your elected leader", "hub": "Gureum with a hub (n1)", "peers": "Gureum's peers"}
@@ -61,10 +61,7 @@ class Availability:
 
 def measure(toolchain: Toolchain, source: Path, seed: int) -> Availability:
     with tempfile.TemporaryDirectory(prefix="gureum-plot-") as name:
-        work = Path(name).resolve()
-        toolchain.compile(source, work / "student.o")
-        toolchain.link([str(work / "student.o")], work / "runner")
-        runner = Runner(work / "runner", source, "", toolchain.sandbox)
+        runner, _ = toolchain.build_runner(source, Path(name).resolve(), "")
         check = next((check for check in runner.checks() if check.stage == Stage.MEASUREMENT), None)
         if not check:
             raise LabError(f"{toolchain.assignment.name} has nothing to plot; only raft has")

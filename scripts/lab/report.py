@@ -5,7 +5,7 @@ import textwrap
 from pathlib import Path
 
 from grade import PASS_SCORE, UNSAFE_SCORE_MAX, CheckResult, Grade, StageResult
-from runner import Stage
+from verdict import Stage
 
 TITLES = {Stage.UNIT: "Unit cases", Stage.SCENARIOS: "Scenarios", Stage.SEEDS: "Random seeds", Stage.BUDGET: "Budget",
           Stage.ELECTION: "Election", Stage.REPLICATION: "Replication", Stage.RECOVERY: "Crash recovery"}

@@ -6,11 +6,11 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Iterator
 
-from assignment import Assignment, LabError
+from assignment import Assignment, LabError, Language
 from build import Toolchain
 from grade import Grade, Options, Stop, grade_file
 
-MISTAKES_MIN = 5
+MISTAKES_MIN = {Language.C: 5, Language.PYTHON: 3}
 
 
 @dataclass
@@ -34,8 +34,9 @@ class Mistake:
             stripped = [line.strip() for line in lines]
             starts = [i for i in range(len(lines)) if stripped[i:i + len(edit.old)] == edit.old]
             if len(starts) != 1:
-                raise LabError(f"mistake {self.name}: '{edit.old[0]}' matches solution.c {len(starts)} times, not once")
-            lines[starts[0]:starts[0] + len(edit.old)] = edit.new
+                raise LabError(f"mistake {self.name}: '{edit.old[0]}' occurs {len(starts)} times, not once")
+            indent = lines[starts[0]].partition(edit.old[0])[0]
+            lines[starts[0]:starts[0] + len(edit.old)] = [indent + line.removeprefix(" ") for line in edit.new]
         return "\n".join(lines) + "\n"
 
 
@@ -98,23 +99,24 @@ def _verify_mistake(mistake: Mistake, source: Path, toolchain: Toolchain,
                _wrong_class(grade, mistake.unsafe) if grade.failures else _first_failure(grade))
 
 
-def verify(assignment: Assignment, toolchain: Toolchain, options: Options) -> Iterator[tuple[str, str]]:
+def verify(assignment: Assignment, language: Language, toolchain: Toolchain,
+           options: Options) -> Iterator[tuple[str, str]]:
     """Yields each claim about the assignment, and the evidence against the claim or ""."""
-    solution = assignment.solution
+    solution = assignment.file("solution", language)
     grade = grade_file(toolchain, solution, options)
     yield (f"the reference solution scores 100 ({grade.cpu_seconds:.1f} s of CPU time)",
            grade.warnings if grade.complete else _first_failure(grade))
-    grade = grade_file(toolchain, assignment.start, options)
+    grade = grade_file(toolchain, assignment.file("start", language), options)
     passed = [result.check.name for stage in grade.stages for result in stage.checks if result.passed]
     yield ("the starting file compiles without warnings and scores 0",
            grade.compile_error or grade.warnings or (f"it passes {', '.join(passed)}" if passed else ""))
     yield "the starting file does not violate safety", _wrong_class(grade, unsafe=False)
     yield "the handout exists", "" if assignment.handout.exists() else f"{assignment.handout} is missing"
-    mistakes = read_mistakes(assignment.folder / "mistakes.txt")
-    yield (f"there are at least {MISTAKES_MIN} typical mistakes",
-           "" if len(mistakes) >= MISTAKES_MIN else f"there are {len(mistakes)}")
+    mistakes = read_mistakes(assignment.folder_of(language) / "mistakes.txt")
+    yield (f"there are at least {MISTAKES_MIN[language]} typical mistakes",
+           "" if len(mistakes) >= MISTAKES_MIN[language] else f"there are {len(mistakes)}")
     with tempfile.TemporaryDirectory(prefix="gureum-verify-") as work:
         for mistake in mistakes:
-            source = Path(work) / f"{assignment.name}.c"
+            source = Path(work) / f"{assignment.name}{language.value}"
             source.write_text(mistake.apply(solution.read_text(encoding="utf-8")), encoding="utf-8")
             yield from _verify_mistake(mistake, source, toolchain, options)

@@ -24,6 +24,13 @@ void student_error(const char *rule, const char *format, ...)
     abort();
 }
 
+void student_crash(const char *kind, const char *message)
+{
+    (void)kind;
+    fprintf(stderr, "error in the assignment's code: %s\n", message);
+    abort();
+}
+
 /* A real program draws no diagram. */
 void student_works_on_key(struct bytes key)
 {

@@ -167,6 +167,13 @@ void student_error(const char *rule, const char *format, ...)
     check_fail("%s.", message);
 }
 
+void student_crash(const char *kind, const char *message)
+{
+    trial_end_by_contract(message, runner.subject);
+    record(kind, "%s", message);
+    exit(EXIT_FAILURE);
+}
+
 uint64_t check_seed(void)
 {
     return runner.seed;

@@ -1,0 +1,160 @@
+"""Answers the requests of src/course/bridge/bridge.c with a student's Python file.
+
+This module uses no process, thread or signal, so any host can run it. The assignment's folder `python` must be in
+sys.path, and every run of a check needs a new Session. docs/course/internals.md describes the protocol.
+"""
+from __future__ import annotations
+
+import builtins
+import contextlib
+import importlib
+import importlib.util
+import io
+import json
+import os
+import sys
+import traceback
+from types import FrameType, FunctionType, ModuleType
+from typing import Any, Callable, Iterable, NoReturn, get_type_hints
+
+from bridge_values import Convert, RuleError, brief, decoder, encoder
+
+Handler = Callable[..., list[Any]]  # takes the values of a request, and returns those of the reply
+NoneType = type(None)
+
+RETURNED, CRASHED, ENDLESS = range(3)
+FRAMES_SHOWN = 5
+UNREPEATABLE_MODULES = ("datetime", "random", "secrets", "time", "uuid")
+
+_to_json = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
+_from_json = json.JSONDecoder().raw_decode
+
+
+class _Unrepeatable:
+    """Stands in for a module that reads the real clock or real randomness. Importing it is harmless; a call fails."""
+    __all__ = ()
+
+    def __init__(self, name: str, rule: str) -> None:
+        self._name, self._rule = name, rule
+
+    def __getattr__(self, name: str) -> _Unrepeatable:
+        return _Unrepeatable(f"{self._name}.{name}", self._rule)
+
+    def __call__(self, *arguments: object, **keywords: object) -> NoReturn:
+        raise RuleError(f"Your code is not deterministic, because it calls {self._name}(). {self._rule}")
+
+
+class Glue:
+    """Connects the requests to the student's functions. A module NAME_glue can define a subclass of the same name."""
+    RULE = "A result may depend only on the arguments. Keep no state in global variables."
+    REPEATED_CALLS = 200
+
+    def __init__(self, api: ModuleType, student: ModuleType) -> None:
+        self.api, self.student = api, student
+
+    def decoder(self, kind: Any) -> Convert:
+        return decoder(kind)
+
+    def handlers(self, start: ModuleType) -> dict[str, Handler]:
+        """The starting file declares the functions and their types, so the student's annotations do not matter."""
+        declared = {name: value for name, value in vars(start).items()
+                    if isinstance(value, FunctionType) and value.__module__ == start.__name__}
+        self.require(self.student, declared)
+        return {name: self._handler(name, get_type_hints(function)) for name, function in declared.items()}
+
+    @staticmethod
+    def require(owner: object, names: Iterable[str]) -> None:
+        if missing := [name for name in names if not callable(getattr(owner, name, None))]:
+            raise RuleError(f"The file does not define {', '.join(missing)}. Keep the names of the starting file.")
+
+    def _handler(self, name: str, types: dict[str, Any]) -> Handler:
+        function, result_type = getattr(self.student, name), types.pop("return")
+        decoders = [self.decoder(kind) for kind in types.values()]
+        encode_result = encode_first = None
+        if result_type is not NoneType:
+            encode_result = encoder(result_type, f"The result of {name}()")
+        if name in getattr(self.api, "MUTATORS", ()):
+            encode_first = encoder(next(iter(types.values())), f"The first argument of {name}()")
+
+        def handle(*values: Any) -> list[Any]:
+            arguments = [decode(value) for decode, value in zip(decoders, values)]
+            result = function(*arguments)
+            reply = [encode_first(arguments[0])] if encode_first else []
+            if encode_result:
+                reply.append(encode_result(result))
+            elif result is not None and result != arguments[0]:
+                raise RuleError(f"{name}() must change its first argument in place, but it returned {brief(result)}.")
+            return reply
+
+        return handle
+
+
+class Session:
+    """`filename` appears in messages. `error` explains why the file is rejected, or is ""."""
+
+    def __init__(self, assignment: str, source: str, filename: str) -> None:
+        self._lines, self._filename = source.split("\n"), filename
+        self.calls, self.error = 0, ""
+        api, own_glue = importlib.import_module(f"{assignment}_api"), f"{assignment}_glue"
+        glue: type[Glue] = importlib.import_module(own_glue).Glue if importlib.util.find_spec(own_glue) else Glue
+        self._rule, self._repeated_calls = glue.RULE, glue.REPEATED_CALLS
+        with open(os.path.join(os.path.dirname(str(api.__file__)), "start.py"), encoding="utf-8") as file:
+            start = self._load("start", file.read(), file.name)
+        try:
+            student = self._load("student", source, filename)
+            self._handlers, self._twins = (glue(api, student).handlers(start) for _ in range(2))
+        except BaseException as error:  # The student's code may also call exit().
+            self.error = self._explain(error)
+
+    def _load(self, name: str, source: str, filename: str) -> ModuleType:
+        def import_module(module: str, *rest: Any, **keywords: Any) -> object:
+            if module in UNREPEATABLE_MODULES:
+                return _Unrepeatable(module, self._rule)
+            return __import__(module, *rest, **keywords)
+
+        loaded = sys.modules[name] = ModuleType(name)  # dataclasses and pickle look a class up through its module.
+        vars(loaded)["__builtins__"] = {**vars(builtins), "__import__": import_module, "exit": sys.exit}
+        exec(compile(source, filename, "exec", dont_inherit=True), vars(loaded))
+        return loaded
+
+    def handle(self, line: str) -> str:
+        """Returns the reply to one request, without a line feed."""
+        if self.error:
+            return failure(CRASHED, self.error)
+        name, *values = _from_json(line)[0]
+        self.calls += 1
+        try:
+            reply = self._handlers[name](*values)
+            if self.calls <= self._repeated_calls and not self._repeats(name, values, reply):
+                raise RuleError(f"Your code is not deterministic: {name}() ran twice with the same input, and acted "
+                                f"differently. {self._rule}")
+            return _to_json([RETURNED, *reply])
+        except BaseException as error:
+            return failure(CRASHED, self._explain(error))
+
+    def _repeats(self, name: str, values: list[Any], reply: list[Any]) -> bool:
+        """The twin shares only the student's module, so it diverges if the code keeps state there."""
+        with contextlib.redirect_stdout(io.StringIO()), contextlib.redirect_stderr(io.StringIO()):
+            try:
+                return self._twins[name](*values) == reply
+            except Exception:
+                return False
+
+    def locate(self, frames: Iterable[tuple[FrameType, int]]) -> str:
+        """Describes the student's frames, each on a new line. The innermost frame must come first."""
+        own = [(frame.f_code.co_name, number or frame.f_code.co_firstlineno) for frame, number in frames
+               if frame.f_code.co_filename == self._filename]
+        return "".join(f"\n  in {name} at {self._filename}:{number}: {self._lines[number - 1].strip()}"
+                       for name, number in list(dict.fromkeys(own))[:FRAMES_SHOWN])
+
+    def _explain(self, error: BaseException) -> str:
+        if isinstance(error, SyntaxError) and error.filename == self._filename:
+            return f"{self._filename}:{error.lineno}: {type(error).__name__}: {error.msg}\n{error.text or ''}".rstrip()
+        text = str(error) if isinstance(error, RuleError) else f"{type(error).__name__}: {error}".removesuffix(": ")
+        if isinstance(error, ModuleNotFoundError):
+            text += ". Your file may import only its assignment's interface and the standard library."
+        return text[:1000] + self.locate(reversed(list(traceback.walk_tb(error.__traceback__))))
+
+
+def failure(status: int, message: str) -> str:
+    return _to_json([status, message.encode(errors="replace").hex()])
