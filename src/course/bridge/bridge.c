@@ -7,15 +7,17 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "course/bridge/cache.h"
 #include "course/harness/student.h"
 #include "kv_error.h"
 
-enum reply_status { REPLY_RETURNED, REPLY_CRASHED, REPLY_ENDLESS };
+enum reply_status { REPLY_RETURNED, REPLY_REUSABLE, REPLY_CRASHED, REPLY_ENDLESS };
 
 static _Thread_local struct {
     const char *function;
     struct buf request, reply;
     char *next; /* the unread part of `reply` */
+    struct reply_cache cache;
 } call;
 
 static uint64_t load(const void *place, size_t size)
@@ -240,13 +242,17 @@ size_t bridge_call(const char *function, const struct bridge_argument *arguments
     put_end("]\n");
 
     buf_clear(&call.reply);
-    bridge_exchange(buf_bytes(&call.request), &call.reply);
+    bool is_cached = reply_cache_find(&call.cache, buf_bytes(&call.request), &call.reply);
+    if (!is_cached)
+        bridge_exchange(buf_bytes(&call.request), &call.reply);
     KV_ASSERT(buf_append_byte(&call.reply, '\0') == KV_OK);
     call.next = (char *)call.reply.data;
 
     take_char('[');
     uint64_t status = bridge_take_number("status", REPLY_ENDLESS);
-    if (status != REPLY_RETURNED)
+    if (status == REPLY_REUSABLE && !is_cached)
+        reply_cache_add(&call.cache, buf_bytes(&call.request), buf_bytes(&call.reply));
+    if (status >= REPLY_CRASHED)
         student_crash(status == REPLY_CRASHED ? "crash" : "cpu_limit",
                       (const char *)bridge_take_bytes().data);
     size_t count = 0;

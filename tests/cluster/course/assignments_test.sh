@@ -32,7 +32,7 @@ for manifest in "$TOP"/src/course/*/assignment.ini; do
     name=$(basename "$(dirname "$manifest")")
     if [ -n "${KV_LONG:-}" ]; then
         verify "$name: the grader tells right from wrong" "$name"
-        verify "$name: it does so with secret seeds" "$name" --secret 'a secret'
+        verify "$name: it does so with secret seeds" "$name" --c --secret 'a secret'
     else
         verify "$name: the grader tells right from wrong" "$name" --quick
     fi
@@ -40,6 +40,10 @@ for manifest in "$TOP"/src/course/*/assignment.ini; do
         exits "$name: it has no real nodes" 2 'only in the simulator' lab run "$name" --file "$TOP/src/course/$name/start.c"
         continue
     fi
+
+    start_nodes "$name" "$TOP/src/course/$name/python/solution.py"
+    soon_exits "$name: a strict put succeeds in Python" 0 '' student_kvcli put key first --strict
+    soon_exits "$name: a strict get returns it in Python" 0 '^first$' student_kvcli get key --strict
 
     start_nodes "$name" "$TOP/src/course/$name/solution.c"
     soon_exits "$name: a strict put succeeds" 0 '' student_kvcli put key value --strict

@@ -42,6 +42,11 @@ for manifest in "$TOP"/src/course/*/assignment.ini; do
     exits "$name: the repository builds and grades on its own" 0 'Score: 100' \
         scripts/lab.sh grade "$name" --student s1 --time-factor "$PATIENCE"
 done
+if [ -n "${KV_LONG:-}" ]; then
+    check "a student can start in Python" scripts/lab.sh start merkle --python
+    cp "$TOP/src/course/merkle/python/solution.py" assignments/merkle.py
+    exits "the repository grades Python on its own" 0 'Score: 100' scripts/lab.sh grade merkle --python
+fi
 check "make finds every source of the grader and the nodes" \
     make -n -f scripts/lab/course.mk ASSIGNMENT=quorum course-runner course-programs
 done_testing

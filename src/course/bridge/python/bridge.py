@@ -22,7 +22,7 @@ from bridge_values import Convert, RuleError, brief, decoder, encoder
 Handler = Callable[..., list[Any]]  # takes the values of a request, and returns those of the reply
 NoneType = type(None)
 
-RETURNED, CRASHED, ENDLESS = range(3)
+RETURNED, REUSABLE, CRASHED, ENDLESS = range(4)
 FRAMES_SHOWN = 5
 UNREPEATABLE_MODULES = ("datetime", "random", "secrets", "time", "uuid")
 
@@ -94,12 +94,13 @@ class Session:
 
     def __init__(self, assignment: str, source: str, filename: str) -> None:
         self._lines, self._filename = source.split("\n"), filename
-        self.calls, self.error = 0, ""
+        self.calls, self.error, self._printed = 0, "", False
         api, own_glue = importlib.import_module(f"{assignment}_api"), f"{assignment}_glue"
         glue: type[Glue] = importlib.import_module(own_glue).Glue if importlib.util.find_spec(own_glue) else Glue
         self._rule, self._repeated_calls = glue.RULE, glue.REPEATED_CALLS
         with open(os.path.join(os.path.dirname(str(api.__file__)), "start.py"), encoding="utf-8") as file:
             start = self._load("start", file.read(), file.name)
+        self._pure = vars(start).keys()  # The requests that a glue adds, such as the events of Raft, have state.
         try:
             student = self._load("student", source, filename)
             self._handlers, self._twins = (glue(api, student).handlers(start) for _ in range(2))
@@ -113,22 +114,28 @@ class Session:
             return __import__(module, *rest, **keywords)
 
         loaded = sys.modules[name] = ModuleType(name)  # dataclasses and pickle look a class up through its module.
-        vars(loaded)["__builtins__"] = {**vars(builtins), "__import__": import_module, "exit": sys.exit}
+        vars(loaded)["__builtins__"] = {**vars(builtins), "__import__": import_module, "exit": sys.exit,
+                                        "print": self._print}
         exec(compile(source, filename, "exec", dont_inherit=True), vars(loaded))
         return loaded
+
+    def _print(self, *values: object, **options: Any) -> None:
+        self._printed = True
+        print(*values, **options)
 
     def handle(self, line: str) -> str:
         """Returns the reply to one request, without a line feed."""
         if self.error:
             return failure(CRASHED, self.error)
         name, *values = _from_json(line)[0]
-        self.calls += 1
+        self.calls, self._printed = self.calls + 1, False
         try:
             reply = self._handlers[name](*values)
             if self.calls <= self._repeated_calls and not self._repeats(name, values, reply):
                 raise RuleError(f"Your code is not deterministic: {name}() ran twice with the same input, and acted "
                                 f"differently. {self._rule}")
-            return _to_json([RETURNED, *reply])
+            reusable = name in self._pure and not self._printed and self.calls > self._repeated_calls
+            return _to_json([REUSABLE if reusable else RETURNED, *reply])
         except BaseException as error:
             return failure(CRASHED, self._explain(error))
 
