@@ -103,7 +103,7 @@ check() {
 check_python() {
     [ ${#python_files[@]} = 0 ] || check flake8 flake8 --isolated --max-line-length=$PYTHON_COLUMNS "${python_files[@]}"
     for file in "${typed_files[@]}"; do
-        check "mypy $file" mypy --strict --ignore-missing-imports --follow-imports=silent --cache-dir="$mypy_cache" "$file"
+        MYPYPATH=src/course/bridge/python check "mypy $file" mypy --strict --ignore-missing-imports --follow-imports=silent --cache-dir="$mypy_cache" "$file"
     done
 }
 check_python &

@@ -103,23 +103,27 @@ static void put_list(const struct bridge_field *field, const uint8_t *base)
     uint64_t count =
         field->count_size ? load(base + field->count_offset, field->count_size) : field->capacity;
     put_char('[');
-    for (size_t i = 0; i < count && i < field->capacity; i++) {
-        if (field->shape == BRIDGE_LIST)
-            put_element(field, base + field->offset + i * field->element_size);
-        else if (base[field->offset + i])
-            put_number(i);
-    }
+    for (size_t i = 0; i < count && i < field->capacity; i++)
+        put_element(field, base + field->offset + i * field->element_size);
+    put_end("],");
+}
+
+static void put_set(const uint8_t *flags, size_t count)
+{
+    put_char('[');
+    for (const uint8_t *at = flags; (at = memchr(at, true, count - (size_t)(at - flags))); at++)
+        put_number((uint64_t)(at - flags));
     put_end("],");
 }
 
 static void put_field(const struct bridge_field *field, const uint8_t *base)
 {
-    if (field->shape == BRIDGE_ONE)
-        put_element(field, base + field->offset);
-    else if (field->shape == BRIDGE_BYTES)
-        put_bytes(base, field->capacity);
-    else
-        put_list(field, base);
+    switch (field->shape) {
+    case BRIDGE_ONE: put_element(field, base + field->offset); break;
+    case BRIDGE_LIST: put_list(field, base); break;
+    case BRIDGE_SET: put_set(base + field->offset, field->capacity); break;
+    case BRIDGE_BYTES: put_bytes(base, field->capacity); break;
+    }
 }
 
 /* ---- The reply */

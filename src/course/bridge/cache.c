@@ -7,8 +7,8 @@
 #include "base/hash.h"
 #include "kv_error.h"
 
-#define SLOTS     65536u
-#define BYTES_MAX (4u << 20)
+#define SLOTS     (1u << 18)
+#define BYTES_MAX (16u << 20)
 
 struct cached_reply {
     size_t offset, request_size, reply_size;

@@ -1,4 +1,7 @@
-"""Converts between the JSON values of the protocol and the Python types of an assignment, as its annotations direct."""
+"""Converts between the JSON values of the protocol and the Python types of an assignment, as its annotations direct.
+
+Grading converts millions of records. The converter of a dataclass is therefore compiled to a single expression.
+"""
 from __future__ import annotations
 
 import dataclasses
@@ -7,6 +10,8 @@ import functools
 from typing import Any, Callable, NoReturn, get_args, get_origin, get_type_hints
 
 Convert = Callable[[Any], Any]
+
+RECORDS_SHARED = 256
 
 
 class RuleError(Exception):
@@ -23,19 +28,26 @@ def _members(kind: Any) -> dict[str, Any]:
     return get_type_hints(kind)
 
 
+def _compile(expression: str, **names: object) -> Convert:
+    function: Convert = eval(f"lambda value: {expression}", names)
+    return function
+
+
 def decoder(kind: Any) -> Convert:
     if kind in (int, bool):
         return int if kind is int else bool
     container: Any = get_origin(kind)
     if container:
         item = decoder(get_args(kind)[0])
-        return (lambda values: container(values)) if item is int else lambda values: container(map(item, values))
+        return _compile("make(value)" if item is int else "make(map(item, value))", make=container, item=item)
     if issubclass(kind, enum.Enum):
         return {member.value: member for member in kind}.__getitem__
     members = [decoder(member) for member in _members(kind).values()]
-    if all(decode is int for decode in members):
-        return lambda values: kind(*values)
-    return lambda values: kind(*[decode(value) for decode, value in zip(members, values)])
+    if kind.__dataclass_params__.frozen and all(decode is int for decode in members):
+        create = functools.lru_cache(RECORDS_SHARED)(kind)
+        return lambda values: create(*values)
+    arguments = (f"value[{i}]" if decode is int else f"members[{i}](value[{i}])" for i, decode in enumerate(members))
+    return _compile(f"kind({', '.join(arguments)})", kind=kind, members=members)
 
 
 def encoder(kind: Any, what: str) -> Convert:
@@ -51,18 +63,20 @@ def encoder(kind: Any, what: str) -> Convert:
         item = encoder(get_args(kind)[0], f"Each item of {what[0].lower()}{what[1:]}")
         return lambda values: list(map(item, values)) if isinstance(values, (list, tuple, set)) else refuse(values)
     if not dataclasses.is_dataclass(kind):
-        return lambda value: value.value if isinstance(value, kind) else refuse(value)
+        return lambda value: value._value_ if isinstance(value, kind) else refuse(value)
     return _record_encoder(kind, refuse)
 
 
 def _record_encoder(kind: Any, refuse: Convert) -> Convert:
     members = {name: encoder(member, f"The field {kind.__name__}.{name}") for name, member in _members(kind).items()}
 
-    def encode_record(value: object) -> list[Any]:
+    def refuse_record(value: object) -> NoReturn:
         fields = vars(value) if isinstance(value, kind) else refuse(value)
-        if len(fields) > len(members):
-            raise RuleError(f"{kind.__name__} has no field `{min(fields.keys() - members)}`, and a new field would be "
-                            f"lost after the call. The fields are: {', '.join(members)}.")
-        return [encode(fields[name]) for name, encode in members.items()]
+        raise RuleError(f"{kind.__name__} has no field `{min(fields.keys() - members)}`, and a new field would be lost "
+                        f"after the call. The fields are: {', '.join(members)}.")
 
-    return encode_record
+    items = ((f"value.{name} if type(value.{name}) is int else " if member is int else "") + f"_{name}(value.{name})"
+             for name, member in _members(kind).items())
+    is_valid = f"isinstance(value, kind) and len(value.__dict__) <= {len(members)}"
+    return _compile(f"[{', '.join(items)}] if {is_valid} else refuse(value)", kind=kind, refuse=refuse_record,
+                    **{f"_{name}": encode for name, encode in members.items()})
