@@ -182,13 +182,30 @@
     X(order_delete_leaves_nothing, "a delete of an absent key writes no tombstone")       \
     X(order_puts_overtake, "a client sends a put before its previous put of the key has ended")
 
+/* Each of these bugs breaks one rule of collection/pager/pager.h. */
+#define MUTANT_PAGE_TABLE(X)                                                              \
+    X(page_majority, "a page counts as stored when one node has it")                      \
+    X(page_fresh, "two writers of one version choose the same page ids")                  \
+    X(page_one_attempt, "pages are offered again under another version")                  \
+    X(page_ticket, "a write without a version needs no ticket")                           \
+    X(page_owner, "a copy of a collection shares the pages of the original")              \
+    X(page_unknown, "a ticket counts as revoked after a timeout")                         \
+    X(page_guard, "the collector takes old pages for garbage although their guard holds") \
+    X(page_order, "the collector reads the root before the tickets")                      \
+    X(page_strict, "the collector reads from one replica")                                \
+    X(page_locks, "the collector reads the root without waiting for its lock")            \
+    X(page_bury, "the collector believes that a root has expired")                        \
+    X(page_whole_walk, "the collector passes over an inner page that is missing")         \
+    X(page_missing, "a read takes a missing page for an empty one")                       \
+    X(page_closure, "a restarted read combines a new root with the pages that it has")
+
 #ifdef MUTANTS
 enum mutant {
     MUTANT_none,
 #define MUTANT_ENUM(name, text) MUTANT_##name,
     MUTANT_TABLE(MUTANT_ENUM) MUTANT_HUB_TABLE(MUTANT_ENUM) MUTANT_CAUSAL_TABLE(MUTANT_ENUM)
         MUTANT_SESSION_TABLE(MUTANT_ENUM) MUTANT_DATACENTER_TABLE(MUTANT_ENUM) MUTANT_TXN_TABLE(MUTANT_ENUM)
-            MUTANT_ORDER_TABLE(MUTANT_ENUM)
+            MUTANT_ORDER_TABLE(MUTANT_ENUM) MUTANT_PAGE_TABLE(MUTANT_ENUM)
 #undef MUTANT_ENUM
 };
 extern enum mutant mutant_awake;
