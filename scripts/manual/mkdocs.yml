@@ -65,9 +65,7 @@ nav:
       - docs/course/teaching.md
       - docs/course/labs.md
       - docs/course/handout.md
-      - docs/course/answers.md
       - docs/course/playground.md
-      - docs/course/internals.md
       - Assignments:
           - docs/course/assignments/README.md
           - docs/course/assignments/ring.md

@@ -1,5 +1,6 @@
 #!/usr/bin/env -S python3 -B
 """Builds the manual as a static web site with search, and with the playground inside it.
+The site is for students too, so it lacks the answers to the exercises and the solutions of the assignments.
 
 The exit status is 1 if a link is dead, or if a page is missing from the navigation in scripts/manual/mkdocs.yml."""
 
@@ -21,6 +22,9 @@ EXAMPLES = """examples:
 CONFIG = Path(__file__).resolve().with_name("mkdocs.yml")
 LINK = re.compile(r"(?<=\]\()[^)\s]+(?=\))")
 FENCE_OR_ITEM = re.compile(r"(?m)^```[\s\S]*?^```$|^(?P<marker>\d+\. |- ).*\n(?P<rest>(?:\n?  .*\n)*)")
+WHOLE_LINK = re.compile(r"\[([^][]+)\]\(([^)\s#]+)[^)\s]*\)")
+WITHHELD = re.compile(r"docs/course/.*(answers|internals).*|src/course/.*(solution|mistakes).*|tests/cluster/course/.*")
+NOT_EXPORTED = "docs/contributing.md"  # by scripts/lab/export.py
 LOCAL_PLAYGROUND = "http://localhost:8000/"  # The course's pages assume `make playground` and its own web server.
 
 
@@ -33,10 +37,15 @@ def indent_item(block: re.Match[str]) -> str:
 
 def stage(tree: Path, playground: Path, source: Path) -> None:
     """Keeps the repository's layout, so that links between pages need no change."""
-    shutil.copytree(tree / "docs", source / "docs")
+    shutil.copytree(tree / "docs", source / "docs", ignore=lambda folder, names: [
+        name for name in names if WITHHELD.fullmatch(os.path.relpath(Path(folder, name), tree))])
     shutil.copy(tree / "README.md", source)
     shutil.copy(CONFIG.with_name("site.css"), source)
     for page in list(source.rglob("*.md")):
+        def withhold(link: re.Match[str]) -> str:
+            is_withheld = WITHHELD.fullmatch(os.path.relpath(page.parent / link[2], source))
+            return f"{link[1]} (in the full Gureum repository)" if is_withheld else link[0]
+
         def relink(link: re.Match[str]) -> str:
             if link[0].startswith(LOCAL_PLAYGROUND):
                 start = os.path.relpath(source / "playground/index.html", page.parent)
@@ -50,7 +59,7 @@ def stage(tree: Path, playground: Path, source: Path) -> None:
             return f"{urlsplit(link[0]).path}.txt"
 
         text = FENCE_OR_ITEM.sub(indent_item, page.read_text(encoding="utf-8"))
-        page.write_text(LINK.sub(relink, text), encoding="utf-8")
+        page.write_text(LINK.sub(relink, WHOLE_LINK.sub(withhold, text)), encoding="utf-8")
     shutil.copytree(playground, source / "playground")
 
 
@@ -82,7 +91,8 @@ def dead_links(site: Path) -> list[str]:
 def unlisted_pages(tree: Path) -> list[str]:
     listed = set(re.findall(r"docs/\S+\.md", CONFIG.read_text(encoding="utf-8")))
     pages = {str(path.relative_to(tree)) for path in tree.glob("docs/**/*.md")}
-    return [f"{page} is missing from the navigation in {CONFIG}" for page in sorted(pages - listed)]
+    return [f"{page} is missing from the navigation in {CONFIG}" for page in sorted(pages - listed)
+            if not WITHHELD.fullmatch(page)]
 
 
 def main() -> int:
@@ -100,8 +110,10 @@ def main() -> int:
         raise RuntimeError("MkDocs is not installed; run scripts/deps.sh --site")
     with tempfile.TemporaryDirectory(prefix="gureum-site-") as name:
         stage(options.tree, options.playground, Path(name, "source"))
-        subprocess.run(["mkdocs", "build", "--quiet", "--config-file", shutil.copy(CONFIG, name), "--site-dir", site],
-                       check=True)
+        config, text = Path(name, CONFIG.name), CONFIG.read_text(encoding="utf-8")
+        config.write_text(text if (options.tree / NOT_EXPORTED).exists() else text.replace(f"- {NOT_EXPORTED}", ""),
+                          encoding="utf-8")
+        subprocess.run(["mkdocs", "build", "--quiet", "--config-file", config, "--site-dir", site], check=True)
     problems = unlisted_pages(options.tree) + dead_links(site)
     for problem in problems:
         print(problem, file=sys.stderr)

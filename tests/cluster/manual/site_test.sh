@@ -31,6 +31,10 @@ equals "no block of code or table has become a paragraph" '' "$(grep -rE '<code>
 check "its search knows the pages" grep -q 'Can an acknowledged write be lost' "$TMP/site/search/search_index.json"
 check "the syllabus links to the site's own playground" grep -q '\./playground/index.html#example=' "$TMP/site/docs/course/syllabus.html"
 check "which has the simulator" test -s "$TMP/site/playground/kvsim.wasm"
+equals "it has no answers or solutions, even in its search" '' \
+    "$(find "$TMP/site" -name 'answers*' -o -name 'solution*' -o -name 'mistakes*'; grep -rl 'course/answers\.html' "$TMP/site")"
+must "$TOP/scripts/lab.sh" export "$TMP/starter"
+check "the students' repository builds its site" "$TMP/starter/scripts/manual/publish.py" "$build/playground" "$TMP/starter/site"
 exits "an existing directory is not overwritten" 2 'already exists' publish "$TMP/site"
 
 printf '\n[A](guarantees.md#no-such-section) [B](no-such-page.md)\n' >>"$TMP/tree/docs/limits.md"
