@@ -6,6 +6,7 @@ The grader stays outside with the secret, so it must distrust every file that su
 from __future__ import annotations
 
 import enum
+import functools
 import os
 import shutil
 import signal
@@ -15,7 +16,7 @@ from pathlib import Path
 from typing import Sequence
 
 from assignment import TOP
-from limits import Outcome, Workload, run_limited
+from limits import OUTPUT_MB, Outcome, Workload, run_limited
 
 # The whole of /usr would be too much, because the repository or the submissions may be in /usr/src.
 SYSTEM_PATHS = [*(f"{prefix}/{name}" for prefix in ("", "/usr", "/usr/local")
@@ -30,15 +31,23 @@ def find_program(name: str) -> str | None:
     return shutil.which(name) or shutil.which(name, path=f"{UNPACKED_PROGRAMS}:{TOP}/build/similarity/usr/bin")
 
 
+@functools.cache
+def _temporary_folder() -> tuple[str, ...]:
+    """A tmpfs takes memory that belongs to no process. An old bubblewrap cannot limit it, so /tmp is then read-only."""
+    usage = subprocess.run([find_program("bwrap") or "bwrap", "--help"], capture_output=True, check=False).stdout
+    return ("--size", str(OUTPUT_MB << 20), "--tmpfs", "/tmp") if b"--size" in usage else ("--dir", "/tmp")
+
+
 def _confined(command: list[str], readable: Sequence[Path], writable: Sequence[Path]) -> list[str]:
     words = [find_program("bwrap") or "bwrap", "--unshare-all", "--die-with-parent", "--cap-drop", "ALL",
-             "--proc", "/proc", "--dev", "/dev", "--tmpfs", "/tmp", "--dir", str(TOP), "--chdir", str(TOP)]
+             "--proc", "/proc", "--dev", "/dev", *_temporary_folder(), "--dir", str(TOP), "--chdir", str(TOP)]
     for option, paths in (("--ro-bind-try", SYSTEM_PATHS), ("--ro-bind", readable), ("--bind", writable)):
         for path in paths:
             words += [option, str(path), str(path)]
     # Bubblewrap does not wait for its own init process, which loses the CPU time. The command cannot be process 1
     # either, because that process ignores the signals of the limits. timeout(1) without a limit only waits.
-    return [*words, "--remount-ro", "/", "--as-pid-1", "timeout", "--foreground", "0", *command]
+    return [*words, "--remount-ro", "/dev", "--remount-ro", "/",
+            "--as-pid-1", "timeout", "--foreground", "0", *command]
 
 
 def why_unavailable() -> str:
@@ -67,8 +76,8 @@ class Sandbox(enum.Enum):
     def run(self, command: list[str], workload: Workload, cpu_seconds: int, *, readable: Sequence[Path],
             writable: Path, variables: dict[str, str]) -> Outcome:
         if self is Sandbox.NONE:
-            return run_limited(command, workload, cpu_seconds, {**os.environ, **variables})
+            return run_limited(command, workload, cpu_seconds, {**os.environ, **variables}, writable)
         outcome = run_limited(_confined(command, readable, [writable]), workload, cpu_seconds,
-                              {**ENVIRONMENT, **variables})
+                              {**ENVIRONMENT, "TMPDIR": str(writable), **variables}, writable)
         fatal_signal = outcome.status - 128  # Bubblewrap reports a signal as a shell does.
         return replace(outcome, status=-fatal_signal) if 0 < fatal_signal < signal.SIGRTMIN else outcome
