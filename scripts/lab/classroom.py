@@ -11,15 +11,57 @@ from pathlib import Path
 
 import gradebook
 import similar
-from assignment import Assignment, LabError
+from archives import Unreadable, disk_file, list_archive, list_folder
+from assignment import Assignment, LabError, all_assignments
 from build import Toolchain
+from download import Download
 from grade import Grade, Options, Stop, grade_file
 from gradebook import Grades, Weights
 from roster import Roster
 from runner import StartError
 from sandbox import find_program
+from submission import Chooser, Submission
 
 DIAGRAMS_PER_SUBMISSION = 3
+
+
+@dataclass(frozen=True)
+class Classroom:
+    roster: Roster
+    submissions: dict[str, Submission]  # by student
+    strays: list[str]                   # notes on the files that belong to no student
+
+    def files(self, assignment: str, out: Path) -> dict[str, Path]:
+        """Each student's report has a copy of the graded file beside it."""
+        return {student: _folder(student, out) / f"{assignment}{source.suffix}"
+                for student, submission in self.submissions.items() if (source := submission.sources.get(assignment))}
+
+
+def _folder(student: str, out: Path) -> Path:
+    return out / "reports" / gradebook.folder_name(student)
+
+
+def read_rosters(paths: list[Path], id_column: str | None, encoding: str | None) -> Roster:
+    roster = Roster()
+    for path in paths:
+        try:
+            roster.read(path.read_bytes(), id_column, encoding)
+        except LabError as error:
+            raise LabError(f"cannot use the roster {path}: {error}") from None
+    return roster
+
+
+def read_class(path: Path, roster: Roster, chosen: list[str], encoding: str | None) -> Classroom:
+    starts = {a.name: [start.read_bytes() for start in a.folder.glob("start.*")] for a in all_assignments()}
+    download, chooser, place = Download(roster, list(starts), encoding), Chooser(starts, chosen), (path.resolve().name,)
+    try:
+        files = list(list_folder(path)) if path.is_dir() else list_archive(disk_file(path, place), download.budget)
+    except Unreadable as error:
+        raise LabError(f"cannot read {path} as a zip or tar file: {error}") from None
+    owners = download.owners(list(download.uploads(files, place)))
+    submissions = {student: chooser.choose(owner) for student, owner in owners.items()}
+    strays = submissions.pop("", Submission()).notes
+    return Classroom(roster, submissions, strays)
 
 
 @dataclass(frozen=True)
@@ -44,12 +86,16 @@ def _try_starting_file(toolchain: Toolchain) -> None:
                        f"graded:\n{grade.compile_error}")
 
 
-def grade_class(roster: Roster, toolchains: list[Toolchain], options: Options, processes: int) -> dict[str, Grades]:
+def grade_class(room: Classroom, toolchains: list[Toolchain], options: Options, processes: int,
+                out: Path) -> dict[str, Grades]:
     for toolchain in toolchains:
         _try_starting_file(toolchain)
     jobs = [_Job(toolchain, source, replace(options, student=student, diagrams=DIAGRAMS_PER_SUBMISSION))
-            for toolchain in toolchains for student, source in roster.submissions_of(toolchain.assignment.name).items()]
-    students: dict[str, Grades] = {student: {} for student in roster.files}
+            for toolchain in toolchains for student, source in room.files(toolchain.assignment.name, out).items()]
+    for job in jobs:
+        job.source.parent.mkdir(parents=True, exist_ok=True)
+        job.source.write_bytes(room.submissions[job.options.student].sources[job.toolchain.assignment.name].text)
+    students: dict[str, Grades] = {student: {} for student in room.submissions}
     began = time.monotonic()
     # After Ctrl-C, the pool sends SIGTERM to each worker. The inherited handler lets the worker end its check.
     with multiprocessing.get_context("fork").Pool(processes, signal.signal, (signal.SIGINT, signal.SIG_IGN)) as pool:
@@ -68,10 +114,13 @@ def _write(path: Path, text: str) -> None:
     path.write_bytes(text.encode(errors="replace"))
 
 
-def write_results(students: dict[str, Grades], weights: Weights, out: Path) -> None:
-    _write(out / "gradebook.csv", gradebook.gradebook_csv(students, weights))
+def write_results(room: Classroom, students: dict[str, Grades], weights: Weights, out: Path) -> None:
+    choices = {student: submission.notes for student, submission in room.submissions.items()}
+    _write(out / "gradebook.csv", gradebook.gradebook_csv(students, weights, room.roster, {**choices, "": room.strays}))
+    if room.roster.students:
+        _write(out / "import.csv", gradebook.import_csv(students, weights, room.roster))
     for student, grades in students.items():
-        folder = out / "reports" / student
+        folder = _folder(student, out)
         _write(folder / "report.html", gradebook.report_html(student, grades, weights))
         for name in weights:
             _write(folder / name / "results.json", json.dumps(gradebook.gradescope_json(grades.get(name)), indent=2))
@@ -80,13 +129,13 @@ def write_results(students: dict[str, Grades], weights: Weights, out: Path) -> N
                 _write(folder / name / f"{check}.html", gradebook.inert_page(page))
 
 
-def write_near_copies(roster: Roster, assignments: list[Assignment], path: Path) -> str:
+def write_near_copies(room: Classroom, assignments: list[Assignment], out: Path) -> str:
     """Returns a summary."""
-    program = find_program(similar.PROGRAM)
+    program, path = find_program(similar.PROGRAM), out / "similar.csv"
     if not program:
         return f"not searched for, because {similar.PROGRAM} is missing; scripts/deps.sh --teaching installs it"
     pairs = [pair for assignment in assignments
-             for pair in similar.near_copies(program, assignment, roster.submissions_of(assignment.name))]
+             for pair in similar.near_copies(program, assignment, room.files(assignment.name, out))]
     _write(path, gradebook.similar_csv(pairs))
     absent = "" if all(a.solution.exists() for a in assignments) else "; this repository has no reference solutions"
     return f"{path} ({len(pairs)} {'pair' if len(pairs) == 1 else 'pairs'}{absent})"

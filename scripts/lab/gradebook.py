@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import csv
+import hashlib
 import html
 import io
 import itertools
@@ -11,8 +12,10 @@ from typing import Iterable, Sequence
 
 from grade import Grade
 from report import TITLES, check_text, remarks, stage_text
+from roster import Roster
 from similar import NearCopy
 
+FOLDER_BYTES_MAX = 200
 MISSING = "No file was submitted."
 PAGE_START = ("<!DOCTYPE html>\n<meta charset='utf-8'>\n"
               "<meta http-equiv='Content-Security-Policy' content=\"default-src 'none'; style-src 'unsafe-inline'\">\n")
@@ -37,6 +40,19 @@ def _csv(rows: Iterable[Sequence[object]]) -> str:
     return "\ufeff" + text.getvalue()  # Without the byte order mark, Excel does not read the file as UTF-8.
 
 
+def _plain_csv(rows: Iterable[Sequence[object]]) -> str:
+    """A program reads this form, so only a formula gets an apostrophe."""
+    text = io.StringIO()
+    csv.writer(text).writerows([re.sub("^(?=[-=+@])", "'", str(cell)) for cell in row] for row in rows)
+    return text.getvalue()
+
+
+def folder_name(student: str) -> str:
+    """An id comes from a roster or from an archive, so it can be any text."""
+    name = re.sub(r"^\.|[/\0]", "_", student).encode()[:FOLDER_BYTES_MAX].decode(errors="ignore")
+    return name if name == student else f"{name}-{hashlib.sha256(student.encode()).hexdigest()[:8]}"
+
+
 def total(grades: Grades, weights: Weights) -> float:
     return round(sum(weights[name] * grade.score for name, grade in grades.items()) / sum(weights.values()), 1)
 
@@ -49,16 +65,42 @@ def notes(grade: Grade | None) -> list[str]:
         return ["rejected"]
     kinds = {result.verdict.kind for result in grade.failures if result.verdict} - {"wrong_result"}
     return [*(["violates safety"] if grade.violations else []), *sorted(kind.replace("_", " ") for kind in kinds),
-            *(f"calls {function}()" for function in grade.system_access)]
+            *(f"calls {function}()" for function in grade.system_access),
+            *([f"ticket {grade.ticket} chose {grade.variant}"] if grade.variant and not grade.complete else [])]
 
 
-def gradebook_csv(students: dict[str, Grades], weights: Weights) -> str:
+def gradebook_csv(students: dict[str, Grades], weights: Weights, roster: Roster, choices: dict[str, list[str]]) -> str:
+    """`choices` has the notes on each student's uploads, and under "" those on the files of no student."""
     rows: list[list[object]] = [["student", *weights, "total", "notes"]]
     for student, grades in students.items():
         noted = (f"{name}: {', '.join(found)}" for name in weights if (found := notes(grades.get(name))))
         rows.append([_text_cell(student), *(grades[name].score if name in grades else 0 for name in weights),
-                     total(grades, weights), "; ".join(noted)])
+                     total(grades, weights), "; ".join([*noted, *choices[student]])])
+    if choices.get(""):
+        rows.append(["", *("" for _ in weights), "", "; ".join(choices[""])])
+    if roster.students:
+        names = (roster.students[student].name if student in roster.students else "" for student in students)
+        for row, name in zip(rows, ["name", *names, ""]):
+            row.insert(1, name and _text_cell(name))
     return _csv(rows)
+
+
+def import_csv(students: dict[str, Grades], weights: Weights, roster: Roster) -> str:
+    """A platform needs its ids unchanged, and takes every other column for an assignment.
+
+    Students without a file are left out, so that the import of a late submission changes no other student's marks.
+    """
+    rows: list[list[object]] = [[*roster.headings, *weights]]
+    if roster.is_canvas:
+        rows.append(["Points Possible", *("" for _ in roster.headings[1:]), *(100 for _ in weights)])
+    rows += [[*student.identity, *(grades[name].score if name in grades else "" for name in weights)]
+             for student in roster.students.values() if (grades := students[student.id])]
+    return _plain_csv(rows)
+
+
+def tickets_csv(roster: Roster, tickets: list[str]) -> str:
+    rows = ((student.id, student.name, ticket) for student, ticket in zip(roster.students.values(), tickets))
+    return _plain_csv([["student", "name", "ticket"], *rows])
 
 
 def similar_csv(pairs: list[NearCopy]) -> str:

@@ -16,13 +16,14 @@ from typing import Callable
 from assignment import (Assignment, CompileError, LabError, Language, all_assignments, find_assignment,
                         write_starting_files)
 from build import Toolchain
-from classroom import grade_class, write_near_copies, write_results
+from classroom import grade_class, read_class, read_rosters, write_near_copies, write_results
 from cluster import CLUSTER_SCRIPT, start_cluster
 from export import export
 from grade import Grade, Options, grade_file, ticket
+from gradebook import tickets_csv
 from plot import MeasurementError, availability_svg, availability_text, measure
 from report import grade_json, remarks, stage_text
-from roster import read_roster
+from roster import Roster
 from sandbox import Sandbox, why_unavailable
 from verify import verify
 
@@ -42,7 +43,7 @@ and docs/course/teaching.md for teachers.
 Exit status: 0 success (for grade: full marks), 1 the student's code failed,
 2 usage error, or the grader could not work."""
 CLASS_EXAMPLES = """examples:
-  scripts/lab.sh class ../submissions --secret autumn --out ../results
+  scripts/lab.sh class submissions.zip --roster grades.csv --secret autumn --out ../results
   scripts/lab.sh class ../week9 ring paxos --weight paxos=20 --out ../marks
 
 Exit status: 0 the class was graded, whatever its scores; 2 it was not."""
@@ -231,7 +232,20 @@ def export_command(args: argparse.Namespace) -> int:
     return 0
 
 
+def _roster(args: argparse.Namespace) -> Roster:
+    if args.id_column and not args.roster:
+        raise LabError("--id-column names a column of the roster; add --roster FILE.csv")
+    roster = read_rosters(args.roster, args.id_column, args.encoding)
+    for warning in roster.warnings:
+        _warn(warning)
+    return roster
+
+
 def tickets_command(args: argparse.Namespace) -> int:
+    if bool(args.students) == bool(args.roster):
+        raise LabError("name either the students' ids or a --roster")
+    if (roster := _roster(args)).students:
+        print(tickets_csv(roster, [ticket(student, args.secret) for student in roster.students]), end="")
     for student in args.students:
         print(ticket(student, args.secret))
     return 0
@@ -264,26 +278,34 @@ def _class_weights(assignments: list[Assignment], args: argparse.Namespace) -> d
 
 def class_command(args: argparse.Namespace) -> int:
     chosen, known = [find_assignment(name) for name in dict.fromkeys(args.names)], all_assignments()
-    roster = read_roster(Path(args.directory), [a.name for a in chosen], [a.name for a in known])
-    for warning in roster.warnings:
-        _warn(warning)
-    assignments = chosen or [assignment for assignment in known if roster.submissions_of(assignment.name)]
-    if not roster.files or not assignments:
-        raise LabError(f"{args.directory} contains no submission; the files must be named STUDENT/NAME.c")
+    room = read_class(Path(args.directory), _roster(args), [a.name for a in chosen], args.encoding)
+    for note in (*room.strays, *(f"{student}: {note}" for student, s in room.submissions.items() for note in s.notes)):
+        _warn(note)
+    assignments = chosen or [assignment for assignment in known if room.files(assignment.name, Path(args.out))]
+    if not room.submissions or not assignments:
+        raise LabError(f"{args.directory} contains no submission of a known assignment; if the files have other "
+                       "names, name exactly one assignment after it")
     if Path(args.out).resolve().is_relative_to(Path(args.directory).resolve()):
         raise LabError(f"--out must be outside {args.directory}, where every folder counts as a student")
     weights, sandbox, out = _class_weights(assignments, args), _class_sandbox(args), _empty_directory(args.out)
     if not args.secret:
         _warn("without --secret, the seeds are those that the students know")
+    if not args.roster and any(assignment.needs_student for assignment in assignments):
+        _warn(f"without --roster, ids such as '{min(room.submissions)}' choose the bugs of hunt; the marks are right "
+              "only if the tickets have the same ids")
     toolchains = []
     for assignment in assignments:
         print(f"Preparing {assignment.name} (weight {weights[assignment.name]:g}), submitted by "
-              f"{len(roster.submissions_of(assignment.name))} of {len(roster.files)}.", file=sys.stderr)
+              f"{len(room.files(assignment.name, out))} of {len(room.submissions)}.", file=sys.stderr)
         toolchains.append(Toolchain(assignment, args.build, "course-runner", sandbox))
     options = Options(secret=args.secret, time_factor=args.time_factor)
-    write_results(grade_class(roster, toolchains, options, args.jobs), weights, out)
+    write_results(room, grade_class(room, toolchains, options, args.jobs, out), weights, out)
     print(f"Gradebook:   {out / 'gradebook.csv'}\nReports:     {out / 'reports'}")
-    print(f"Near copies: {write_near_copies(roster, assignments, out / 'similar.csv')}")
+    if args.roster:
+        unknown = len(room.submissions) - len(room.roster.students)
+        print(f"To import:   {out / 'import.csv'}"
+              + (f" (it lacks {unknown} of the gradebook's rows, which match no single student)" if unknown else ""))
+    print(f"Near copies: {write_near_copies(room, assignments, out)}")
     return 0
 
 
@@ -308,11 +330,29 @@ def _nonempty(text: str) -> str:
     return text
 
 
+def _encoding(text: str) -> str:
+    try:
+        "a".encode(text)
+    except LookupError:
+        raise argparse.ArgumentTypeError(f"'{text}' is not an encoding, such as cp1252 or cp949") from None
+    return text
+
+
+def _add_roster_arguments(command: argparse.ArgumentParser) -> None:
+    command.add_argument("--roster", metavar="FILE.csv", type=Path, action="append", default=[],
+                         help="the list of students, from your platform or a spreadsheet; can be repeated")
+    command.add_argument("--id-column", metavar="HEADING", type=_nonempty,
+                         help="the roster's column of ids (default: a heading such as ID or Email address)")
+    command.add_argument("--encoding", metavar="NAME", type=_encoding,
+                         help="the encoding of a roster or a file name that is not Unicode, such as cp949")
+
+
 def _add_class_arguments(command: argparse.ArgumentParser) -> None:
     command.epilog, command.formatter_class = CLASS_EXAMPLES, argparse.RawDescriptionHelpFormatter
     command.add_argument("directory", metavar="SUBMISSIONS", type=_nonempty,
-                         help="a directory with the files STUDENT/NAME.c or STUDENT/assignments/NAME.c; "
-                              "for a single assignment, also STUDENT.c")
+                         help="a download of Canvas, Moodle or GitHub Classroom, as a zip file or a directory; "
+                              "or a directory with several downloads, or with a folder for each student")
+    _add_roster_arguments(command)
     command.add_argument("names", metavar="NAME", nargs="*", default=[],
                          help="the assignments (default: those that any student has submitted)")
     command.add_argument("--out", metavar="DIR", type=_nonempty, required=True,
@@ -382,9 +422,10 @@ def _parser() -> argparse.ArgumentParser:
     starter.add_argument("directory", metavar="DIR", type=_nonempty, help="a new or empty directory")
     starter.epilog = "example: scripts/lab.sh export ../starter"
     tickets = add("tickets", tickets_command, "for teachers: print the ticket that gives each student a bug to hunt")
-    tickets.add_argument("students", metavar="ID", type=_nonempty, nargs="+", help="the students' ids")
+    tickets.add_argument("students", metavar="ID", type=_nonempty, nargs="*", help="the students' ids")
+    _add_roster_arguments(tickets)
     tickets.add_argument("--secret", metavar="TEXT", type=_nonempty, required=True, help="the secret for grading")
-    tickets.epilog = "example: scripts/lab.sh tickets --secret autumn s1001 s1002"
+    tickets.epilog = "example: scripts/lab.sh tickets --secret autumn --roster grades.csv"
     _add_class_arguments(add("class", class_command, "for teachers: grade all submissions in a sandbox",
                              grading, build))
     return parser

@@ -1,66 +1,164 @@
-"""Finds the students and their files in a directory of submissions."""
+"""The list of a class, from CSV as Canvas, Moodle, GitHub Classroom and spreadsheets save it."""
 from __future__ import annotations
 
+import codecs
+import csv
+import io
+import itertools
+import re
 import unicodedata
 from dataclasses import dataclass, field
-from pathlib import Path
 
 from assignment import LabError
 
+# Patterns for headings after squash(). The first one that a roster has chooses the column of ids.
+ID_HEADINGS = ("student(id|number|no)|sid", "id", "(roster)?identifier", "e?mail(add?resse?)?", "idnumber",
+               "(sis|canvas)?userid", "username|(sis)?login(id)?|netid", "github(username)?")
+NAME_HEADINGS = ("student|(full|student)?name", "(first|given)name", "(last|family|sur)name")
+CANVAS_HEADINGS = ("Student", "LastName", "FirstName", "ID", "SIS User ID", "SIS Login ID", "Integration ID",
+                   "Root Account", "Section")
+TITLE_ROWS_MAX = 20
+
+
+def squash(text: str) -> str:
+    """Platforms drop the case, the spaces and the punctuation of a name, and macOS decomposes its letters."""
+    return re.sub(r"[\W_]", "", unicodedata.normalize("NFKC", text).casefold())
+
+
+def _id_key(text: str) -> str:
+    """A spreadsheet drops the leading zeros of a number."""
+    return text.lstrip("0") if text.isdigit() else unicodedata.normalize("NFC", text).casefold()
+
 
 @dataclass
+class Student:
+    id: str
+    name: str
+    identity: list[str]  # the cells under Roster.headings
+    numbers: set[str] = field(default_factory=set)  # Canvas's user id, or Moodle's participant numbers
+
+
+def _decode(data: bytes, encoding: str | None, warnings: list[str]) -> str:
+    if data.startswith((b"PK\3\4", b"\xd0\xcf\x11\xe0")):
+        raise LabError("it is a workbook or an archive; save the sheet as CSV")
+    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        return data.decode("utf-16")
+    try:
+        return data.decode("utf-8-sig")
+    except UnicodeError:
+        if encoding:
+            return data.decode(encoding)
+        if re.search(rb"[\x80-\xff]{3}", data):  # Western names do not have so many accents in a row.
+            raise
+    warnings.append("the roster is not UTF-8, and was read as cp1252; --encoding chooses another encoding")
+    return data.decode("cp1252")
+
+
+def _columns(header: list[str], *patterns: str) -> list[int]:
+    return [i for pattern in patterns for i, heading in enumerate(header) if re.fullmatch(pattern, squash(heading))]
+
+
+def _canvas_columns(header: list[str]) -> dict[str, int]:
+    """Returns the columns that Canvas needs back, in its order, or nothing if the header is not Canvas's."""
+    found = {heading: i for heading in CANVAS_HEADINGS for i in _columns(header, squash(heading))[:1]}
+    is_canvas = found.keys() >= {"ID", "SIS Login ID", "Section"} or header[:3] == ["Student", "ID", "Section"]
+    return found if is_canvas else {}
+
+
+def _clean(cell: str) -> str:
+    """Exports write a number as '007, ="007" or 7.0."""
+    return re.sub(r"""^'|^="(.*)"$|^(\d+)\.0$""", r"\1\2", re.sub(r"[\s\0-\x1f]+", " ", cell).strip())
+
+
+def _table(text: str, patterns: tuple[str, ...]) -> tuple[list[str], dict[int, list[str]]]:
+    """Finds the delimiter and the header. Returns the header, and the later rows by the numbers of their lines."""
+    tables = []
+    for delimiter in ",;\t|":
+        reader = csv.reader(io.StringIO(text, newline=""), delimiter=delimiter, skipinitialspace=True)
+        rows = (list(map(_clean, row)) for row in reader)
+        header = next((row for row in itertools.islice(rows, TITLE_ROWS_MAX) if _columns(row, *patterns)), None)
+        if header:
+            tables.append((header, {reader.line_num: row + [""] * (len(header) - len(row))
+                                    for row in rows if any(row) and row != header}))
+    if not tables:
+        raise LabError(f"no heading names the students' ids; the file begins with {text[:80]!r}. Add a heading "
+                       "such as ID, or name an existing one with --id-column")
+    return max(tables, key=lambda table: len(table[0]))
+
+
+def _participant(cell: str) -> str:
+    """Moodle's grading worksheet begins with "Participant 17" in some language. Each assignment has other numbers."""
+    match = re.fullmatch(r"\D+(?: |/in)(\d+)", cell)
+    return match[1] if match else ""
+
+
+def _spellings(row: list[str], name: str) -> set[str]:
+    """Headings can be in any language, so any cell or two adjacent cells may be the name, beginning with any word."""
+    texts = (text.split() for text in (name, *row, *map(" ".join, zip(row, row[1:]))))
+    keys = {squash("".join(words[i:] + words[:i])) for words in texts if len(words) < 10 for i in range(len(words))}
+    return {key for key in keys if key and not key.isdigit()}
+
+
 class Roster:
-    files: dict[str, dict[str, Path]] = field(default_factory=dict)  # by student, and then by assignment
-    warnings: list[str] = field(default_factory=list)
+    def __init__(self) -> None:
+        self.students: dict[str, Student] = {}
+        self.headings: list[str] = []  # the columns by which the platform recognises a student
+        self.warnings: list[str] = []
+        self._by_id: dict[str, set[str]] = {}
+        self._by_name: dict[str, set[str]] = {}
 
-    def add(self, name: str, files: dict[str, Path]) -> None:
-        # macOS decomposes the letters of a file name, but the id must equal the one that the student has typed.
-        student = unicodedata.normalize("NFC", name)
-        if any(unicodedata.category(letter) in ("Cc", "Cs") for letter in student):
-            raise LabError(f"the name {name!a} is not UTF-8, or contains a control character; rename the submission")
-        if student in self.files:
-            raise LabError(f"there are two submissions of the student '{student}'; remove one")
-        self.files[student] = files
+    @property
+    def is_canvas(self) -> bool:
+        return len(self.headings) > 1
 
-    def submissions_of(self, assignment: str) -> dict[str, Path]:
-        return {student: files[assignment] for student, files in self.files.items() if assignment in files}
+    def with_id(self, text: str) -> set[str]:
+        """Any of a student's ids will do, such as a login or an address."""
+        return {text} if text in self.students else self._by_id.get(_id_key(text), set())
 
+    def with_name(self, text: str) -> set[str]:
+        return self._by_name.get(squash(text), set())
 
-def _visible(folder: Path) -> list[Path]:
-    return sorted(path for path in folder.iterdir() if not path.name.startswith((".", "__MACOSX")))
+    def read(self, data: bytes, id_column: str | None = None, encoding: str | None = None) -> None:
+        """A further file adds students, or further names and numbers of the same students."""
+        patterns = (re.escape(squash(id_column)),) if id_column else ID_HEADINGS
+        try:
+            header, rows = _table(unicodedata.normalize("NFC", _decode(data, encoding, self.warnings)), patterns)
+        except UnicodeError:
+            raise LabError("its encoding is unknown; save it as CSV UTF-8, or add an option such as --encoding cp949") \
+                from None
+        except csv.Error as error:
+            raise LabError(f"it is not CSV: {error}") from None
+        canvas = _canvas_columns(header)
+        if canvas:  # Rows such as "Points Possible" have no ID.
+            rows = {line: row for line, row in rows.items() if row[canvas["ID"]] and "Student, Test" not in row}
+        filled = [i for i in _columns(header, *patterns) if any(row[i] for row in rows.values())]
+        if not filled:
+            raise LabError("it lists no student with an id")
+        column = min(filled, key=lambda i: all(_participant(row[i]) for row in rows.values()))
+        identity = canvas or {header[column]: column}
+        self.headings = self.headings or list(identity)
+        if len(identity) != len(self.headings):
+            raise LabError("an export of Canvas cannot be combined with another kind; add a column to the export")
+        names = _columns(header, NAME_HEADINGS[0])[:1] or _columns(header, *NAME_HEADINGS[1:])
+        ids, seen = [column, *_columns(header, *ID_HEADINGS)], dict[str, str]()
+        for line, row in rows.items():
+            name = " ".join(row[i] for i in names).strip()
+            student = Student(row[column], name, [row[i] for i in identity.values()])
+            if not student.id:
+                self.warnings.append(f"line {line} of the roster is skipped, because its {header[column]} is empty")
+                continue
+            if any(row[len(header):]):
+                raise LabError(f"line {line} has more cells than the header; put a name with a comma in quotes")
+            if re.fullmatch(r"\d[.,]\d+E\+\d+", student.id):
+                raise LabError(f"a spreadsheet has rounded the id {student.id} in line {line}; export the list again")
+            if seen.setdefault(student.id, student.name) != student.name:
+                raise LabError(f"line {line} gives the id {student.id} to a second student")
+            student = self.students.setdefault(student.id, student)
+            student.numbers.add(row[canvas["ID"]] if canvas else _participant(row[0]))
+            self._index(student, [row[i] for i in ids if row[i]], _spellings(row, name))
 
-
-def _files_of(folder: Path, known: list[str], warnings: list[str]) -> dict[str, Path]:
-    files: dict[str, Path] = {}
-    places = [place for place in (folder / "assignments", folder) if place.is_dir()]
-    for path in (path for place in places for path in _visible(place) if path.suffix.lower() == ".c"):
-        name = path.stem.lower()
-        if path.is_symlink() or path.parent.is_symlink() or not path.is_file():
-            warnings.append(f"{path} is ignored, because it is a symbolic link or not a regular file")
-        elif name not in known:
-            warnings.append(f"{path} is ignored, because no assignment has that name")
-        elif files.setdefault(name, path) != path:
-            warnings.append(f"{path} is ignored in favour of {files[name]}")
-    if not files:
-        warnings.append(f"{folder} contains no NAME.c and no assignments/NAME.c")
-    return files
-
-
-def read_roster(directory: Path, chosen: list[str], known: list[str]) -> Roster:
-    """`chosen` are the assignments on the command line. A file STUDENT.c can belong only to a single one."""
-    if not directory.is_dir():
-        raise LabError(f"{directory} is not a directory; name the directory that has a folder for each student")
-    roster = Roster()
-    for path in _visible(directory):
-        if path.is_symlink():
-            roster.warnings.append(f"{path} is ignored, because it is a symbolic link")
-        elif path.is_dir():
-            roster.add(path.name, _files_of(path, known, roster.warnings))
-        elif path.suffix.lower() != ".c" or not path.is_file():
-            roster.warnings.append(f"{path} is ignored, because it is neither a student's folder nor a C file")
-        elif len(chosen) == 1:
-            roster.add(path.stem, {chosen[0]: path})
-        else:
-            raise LabError(f"the assignment of {path} is unknown; name exactly one assignment after the directory, "
-                           "or move the file to STUDENT/NAME.c")
-    return roster
+    def _index(self, student: Student, ids: list[str], names: set[str]) -> None:
+        for text in (*ids, *(text.partition("@")[0] for text in ids)):
+            self._by_id.setdefault(_id_key(text), set()).add(student.id)
+        for name in names:
+            self._by_name.setdefault(name, set()).add(student.id)

@@ -47,7 +47,7 @@ if ! bwrap --unshare-all --ro-bind / / --proc /proc true 2>/dev/null || ! PATH=$
     done_testing
 fi
 
-exits "the class is graded, with progress" 0 'link/quorum.c is ignored.*\[8/[0-9]+, ' \
+exits "the class is graded, with progress" 0 'link: skipped quorum.c.*\[8/[0-9]+, ' \
     class class quorum ring --weight ring=30 --secret autumn --out results
 note "${err##*$'\n'}"
 equals "CRLF does no harm, and the total is weighted" '100,0,25.0,"ring: missing"' "$(row '학생 1')"
@@ -61,7 +61,7 @@ matches "an include of the solution is rejected, and zeros stay" '^0,.*quorum: r
 matches "a link to the solution is no submission" '^0,.*quorum: missing' "$(row link)"
 check "the report explains a rejection" grep -q 'may include only quorum.h' results/reports/007/report.html
 matches "the report names the line of a crash, and escapes the student's text" \
-    'for &lt;b&gt;crash.*Quorum.c:6.*&lt;script&gt;' "$(cat 'results/reports/<b>crash/report.html')"
+    'for &lt;b&gt;crash.*quorum.c:6.*&lt;script&gt;' "$(cat 'results/reports/<b>crash/report.html')"
 diagram=$(grep -oE 'quorum/\w+\.html' results/reports/unsafe/report.html | sed -n 1p)
 matches "the report links to a diagram that runs no script" "default-src 'none'.*<svg" "$(cat "results/reports/unsafe/$diagram")"
 check "a failed cluster run is drawn although several unit cases fail" test -s results/reports/unsafe/quorum/new_then_old.html
@@ -93,10 +93,35 @@ starting_with "struct sockaddr_in to = {AF_INET, htons($(cat port)), {htonl(INAD
         !connect(socket(AF_INET, SOCK_STREAM, 0), (struct sockaddr *)&to, sizeof to));
     exit(0);" >flat/curious.c
 export TEACHER=private
-exits "STUDENT.c needs the name of its assignment" 2 'name exactly one' class flat --out open
+mkdir unknown
+echo 'int x;' >unknown/s1.c
+exits "an unrecognisable STUDENT.c needs the name of its assignment" 2 'name exactly one' class unknown --out open
 exits "--no-sandbox warns" 0 'without a sandbox' class flat quorum --secret autumn --out open --no-sandbox
 check "without the sandbox, code reaches the solution, other files, variables, the secret and the listener" \
     grep -q 'reached 11111' open/reports/curious/report.html
 exits "such calls are noted" 0 'calls fopen.., calls socket' class flat quorum --secret autumn --out closed
 check "in the sandbox, it reaches none of them" grep -q 'reached 00000' closed/reports/curious/report.html
+
+check "the sandbox limits the files that code can write" env PYTHONPATH="$TOP/scripts/lab" python3 -Bc '
+import pathlib, tempfile, limits, sandbox
+def run(script):
+    with tempfile.TemporaryDirectory() as folder:
+        return sandbox.Sandbox.BUBBLEWRAP.run(["sh", "-ec", script], limits.Workload.CHECK, 5, readable=[],
+                                              writable=pathlib.Path(folder), variables={})
+assert run("echo >/dev/null; echo >$TMPDIR/a").status == 0
+for folder in "/tmp", "/dev", "/dev/shm":
+    assert run(f"for i in 1 2; do head -c 20M /dev/zero >{folder}/$i; done").status > 0, folder
+assert run("cd $TMPDIR; touch $(seq 300); sleep 9").exceeded is limits.Limit.OUTPUT'
+
+# The manual's recipe for Gradescope runs here, with this repository as the starter.
+mkdir -p autograder/{source,submission,results}
+ln -s "$TOP" autograder/source/starter
+ln -s "$PWD/autograder" "$TMP/autograder"
+sed -n '/^# run_autograder/,/^```/p' "$TOP/docs/course/teaching.md" |
+    sed "\$d; s|/tmp/|/autograder/tmp-|g; s|/autograder|$TMP&|g; s|--no-sandbox|& --build $BUILD|" >run_autograder
+cp "$SOLUTION" autograder/submission/quorum.c
+run sh -e run_autograder
+equals "Gradescope gets the score" 100 "$(jq .score autograder/results/results.json)"
+run sh -e run_autograder # The folders of the first run are in its way.
+matches "a failure of the grader still leaves a result" 'grader failed' "$(jq .output autograder/results/results.json)"
 done_testing

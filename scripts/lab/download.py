@@ -1,0 +1,197 @@
+"""Divides a learning platform's download into uploads, and finds the student of each upload."""
+from __future__ import annotations
+
+import contextlib
+import enum
+import os
+import re
+import unicodedata
+from collections import defaultdict
+from dataclasses import dataclass, field, replace
+from typing import Iterator
+
+from archives import ARCHIVE_SUFFIX, DEPTH_MAX, Budget, File, Unreadable, list_archive
+from roster import Roster
+
+SOURCE_SUFFIX = re.compile(r"(?i)\.(c|py)(\.txt)?$")
+CANVAS = re.compile(r"(?s)(?P<name>[^ .]*?)(?P<late>_LATE|_late)?_(?P<number>\d+)_"
+                    r"(?:(?P<serial>\d{1,20})_|(?=(?:text|link)\.html$))(?P<file>.+)")
+MOODLE = re.compile(r"(?s)(?P<name>.+?)_(?P<number>\d+)_assignsubmission_[a-z]+_?(?P<file>.*)")
+DOWNLOAD = re.compile(r"(?i)(?:(?P<slug>.+)-|.+[ _])?submissions(?: ?\(\d+\))?")
+LEGACY_ENCODINGS = ("cp850", "cp1252", "cp949", "cp932", "gbk", "cp950", "cp866", "cp1251", "cp852", "cp1250", "cp857")
+
+
+class Platform(enum.Enum):
+    CANVAS = enum.auto()
+    MOODLE = enum.auto()
+    FOLDERS = enum.auto()  # A folder, an archive or a source file has the student's name, as in GitHub Classroom.
+    NONE = enum.auto()     # The file belongs to a student only if the roster says so.
+
+
+@dataclass(frozen=True)
+class Upload:
+    platform: Platform
+    name: str
+    files: list[File]
+    place: tuple[str, ...]  # the folder or archive that contains the upload
+    number: str = ""        # the platform's number for the student
+    serial: int = 0         # Canvas numbers the files in the order of their arrival.
+    late: bool = False
+
+
+@dataclass
+class Owner:
+    uploads: list[Upload] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
+
+
+def printable(text: str) -> str:
+    return "".join("?" if unicodedata.category(letter) in ("Cc", "Cs") else letter for letter in text)
+
+
+def _stem(name: str) -> str:
+    return SOURCE_SUFFIX.sub("", ARCHIVE_SUFFIX.sub("", name))
+
+
+def _below(files: list[File]) -> list[File]:
+    return [replace(file, path=file.path[1:]) for file in files if len(file.path) > 1]
+
+
+def _entries(files: list[File]) -> dict[str, list[File]]:
+    entries = defaultdict(list)
+    for file in files:
+        entries[file.path[0]].append(file)
+    return dict(sorted(entries.items()))
+
+
+class Download:
+    def __init__(self, roster: Roster, assignments: list[str], encoding: str | None = None) -> None:
+        self._roster, self._assignments = roster, assignments
+        self._encodings = (encoding, *LEGACY_ENCODINGS) if encoding else LEGACY_ENCODINGS
+        self.budget = Budget(megabytes=1024, files=1_000_000)
+
+    def _platform_upload(self, entry: str, files: list[File], place: tuple[str, ...]) -> Upload | None:
+        inner = _below(files)
+        if match := MOODLE.fullmatch(entry):
+            files = inner or [replace(file, path=(match["file"],)) for file in files]
+            return Upload(Platform.MOODLE, match["name"], files, place, match["number"])
+        if not inner and (match := CANVAS.fullmatch(entry)) and match["name"].lower() not in self._assignments:
+            return Upload(Platform.CANVAS, match["name"], [replace(file, path=(match["file"],)) for file in files],
+                          place, match["number"], int(match["serial"] or 0), bool(match["late"]))
+        return None
+
+    def _holds_students(self, name: str, files: list[File], is_wrapper: bool) -> bool:
+        entries = _entries(files)
+        if DOWNLOAD.fullmatch(name):
+            return True
+        if 2 * sum(bool(self._platform_upload(*entry, ())) for entry in entries.items()) > len(entries):
+            return True
+        shared = os.path.commonprefix(list(entries))
+        listed = {student for entry in entries
+                  for student in self._roster.with_id(self._folder_name(_stem(entry), (name,), shared))}
+        if len(listed) > max(1, len(entries) // 2):
+            return True
+        has_work = any(_stem(entry).lower() in self._assignments for entry in filter(SOURCE_SUFFIX.search, entries))
+        has_work = has_work or "assignments" in entries
+        return (is_wrapper or name.lower() in self._assignments) and not has_work  # A student may be called Hunt.
+
+    def _inner_download(self, entry: str, files: list[File], is_wrapper: bool) -> list[File]:
+        """Returns the files of a folder or an archive that is itself a download, such as that of one assignment."""
+        inner, budget = _below(files), replace(self.budget)
+        if not inner and files[0].is_archive:
+            with contextlib.suppress(Unreadable):  # The problem is noted when the archive is read as an upload.
+                inner = list_archive(files[0], budget)
+        if not self._holds_students(_stem(entry), inner, is_wrapper):
+            return []
+        self.budget = budget
+        return inner
+
+    def _folder_name(self, name: str, place: tuple[str, ...], shared: str) -> str:
+        """GitHub Classroom clones into SLUG-submissions/SLUG-LOGIN. A slug and a login can both contain hyphens."""
+        download = DOWNLOAD.fullmatch(_stem(place[-1]))
+        if download and download["slug"] and name.startswith(f"{download['slug']}-"):
+            logins = [name[len(download["slug"]) + 1:] or name]
+        else:
+            logins = [name, *(name[hyphen.end():] for hyphen in re.finditer("-", shared) if name.startswith(shared))]
+        logins += [re.sub("-(main|master)$", "", login) for login in logins]
+        return next(filter(self._roster.with_id, logins), logins[0])
+
+    def uploads(self, files: list[File], place: tuple[str, ...]) -> Iterator[Upload]:
+        entries = _entries(files)
+        packed = [entry for entry, own in entries.items() if len(own[0].path) > 1 or own[0].is_archive]
+        shared = os.path.commonprefix(packed)
+        is_wrapper = len(entries) == 1 and bool(ARCHIVE_SUFFIX.search(place[-1]))
+        for entry, own in entries.items():
+            # The names inside a known student's folder must not make its files count for another student.
+            name = self._folder_name(entry if len(own[0].path) > 1 else _stem(entry), place, shared)
+            is_known = self._roster.with_id(name) and not (name.isdigit() and name != _stem(entry))  # not week-2.zip
+            may_nest = len(place) <= DEPTH_MAX and not is_known
+            if upload := self._platform_upload(entry, own, place):
+                yield upload
+            elif may_nest and (inner := self._inner_download(entry, own, is_wrapper)):
+                yield from self.uploads(inner, (*place, entry))
+            elif inner := _below(own):
+                yield Upload(Platform.FOLDERS, name, inner, place)
+            elif _stem(entry) != entry:
+                yield Upload(Platform.FOLDERS, name, own, place)
+            else:
+                yield Upload(Platform.NONE, os.path.splitext(entry)[0], own, place)
+
+    def _decoded(self, name: str) -> tuple[str, str]:
+        """Also returns the legacy encoding, if any. The roster decides among the encodings."""
+        data, readings = name.encode(errors="surrogateescape"), []
+        with contextlib.suppress(UnicodeError):
+            return printable(unicodedata.normalize("NFC", data.decode())), ""
+        for encoding in self._encodings:
+            with contextlib.suppress(UnicodeError):
+                readings.append((printable(data.decode(encoding)), encoding))
+        return max(readings, key=lambda reading: bool(self._roster.with_name(reading[0])))
+
+    def _matches(self, upload: Upload, name: str, has_namesake: bool) -> tuple[set[str], bool]:
+        """Returns the students whom the upload may belong to, and whether that is certain."""
+        roster = self._roster
+        if not upload.number:
+            found = roster.with_id(name) or roster.with_name(name)
+            return found, len(found) == 1
+        found = roster.with_name(name)
+        if upload.platform is Platform.CANVAS:
+            numbered = roster.with_id(upload.number)
+            if roster.is_canvas:
+                found = numbered = {key for key, student in roster.students.items() if upload.number in student.numbers}
+            elif found:  # The ids of another list may equal Canvas's numbers by chance.
+                numbered = numbered & found
+        else:
+            numbered = {student for student in found if upload.number in roster.students[student].numbers}
+        return numbered or found, len(numbered) == 1 or (len(found) == 1 and not has_namesake)
+
+    def owners(self, uploads: list[Upload]) -> dict[str, Owner]:
+        """Maps ids to uploads. A doubtful upload gets a row of its own, and "" has the files that belong to nobody."""
+        owners = defaultdict(Owner, {student: Owner() for student in self._roster.students})
+        accounts = defaultdict(set)
+        for upload in uploads:
+            accounts[upload.place, upload.name].add(upload.number)
+        namesakes = {name for (_, name), numbers in accounts.items() if len(numbers - {""}) > 1}
+        for upload in uploads:
+            name, encoding = self._decoded(upload.name)
+            found, is_certain = self._matches(upload, name, upload.name in namesakes)
+            numbered = f"{name} ({upload.number})" if upload.number else name
+            if is_certain:
+                student = min(found)
+            elif upload.platform is Platform.NONE:
+                student = ""
+            elif self._roster.students:
+                student = numbered
+                owners[student].notes.append("ambiguous name" if found else "not in the roster")
+                for other in found:
+                    owners[other].notes.append(f"may be the author of the row {student}")
+            elif upload.platform is Platform.CANVAS:
+                student = upload.number
+            elif upload.name in namesakes:
+                student = numbered
+                owners[student].notes.append("ambiguous name")
+            else:
+                student = name
+            owners[student].uploads.append(upload)
+            if encoding:
+                owners[student].notes.append(f"name read as {encoding}")
+        return dict(owners)

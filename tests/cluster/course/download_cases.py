@@ -1,0 +1,190 @@
+"""The cases of downloads_test.sh. They write into the current directory."""
+import io
+import tarfile
+import zipfile
+from pathlib import Path
+
+import archives
+import gradebook
+import similar
+from assignment import TOP, LabError
+from classroom import read_class
+from grade import Grade
+from roster import Roster
+
+START = (TOP / "src/course/raft/start.c").read_text()
+CANVAS = """Student,ID,SIS User ID,SIS Login ID,Section,Quiz (9),Current Score
+,,,,,Manual Posting,
+    Points Possible,,,,,10.00,(read only)
+"One, Student",1001,007,s1,A,1002,
+"=Two, Student",1002,008,s2,A,,
+"Three, Student",1003,009,s3,A,,
+"Student, Test",1999,,f00,A,,
+"""
+MOODLE = '"First name","Last name","ID number","Email address"\nÉlève,Un,,a@x.test\n일,학생,,b@x.test\n'
+WORKSHEET = ('Identifier,"Full name","Email address"\n'
+             '"Participant {}",Same Name,a@x.test\n"Participant {}",Same Name,b@x.test')
+GITHUB = '"identifier","github_username","github_id","name"\n"s1","one","5",""\n"s2","no-one","6",""\n"s3","","",""\n'
+
+
+def equals(text, expected, actual):
+    print(f"ok - {text}" if expected == actual else f"not ok - {text}: expected {expected!a}, got {actual!a}")
+
+
+def zipped(files):
+    data = io.BytesIO()
+    with zipfile.ZipFile(data, "w") as archive:
+        for name, contents in files.items():
+            archive.writestr(zipfile.ZipInfo(name) if isinstance(name, str) else name, contents, zipfile.ZIP_DEFLATED)
+    return data.getvalue()
+
+
+def tarred(name, contents, kind=tarfile.REGTYPE):
+    data, member = io.BytesIO(), tarfile.TarInfo(name)
+    member.size, member.type = len(contents), kind
+    with tarfile.open(fileobj=data, mode="w:gz") as archive:
+        archive.addfile(member, io.BytesIO(contents))
+    return data.getvalue()
+
+
+def roster_of(*texts, **options):
+    roster = Roster()
+    for text in texts:
+        roster.read(text.encode() if isinstance(text, str) else text, **options)
+    return roster
+
+
+def read(files, *rosters):
+    Path("download.zip").write_bytes(zipped(files) if isinstance(files, dict) else files)
+    return read_class(Path("download.zip"), roster_of(*rosters), [], None)
+
+
+def texts(room):
+    return {student: " ".join(sorted(source.text.decode() for source in submission.sources.values()))
+            for student, submission in room.submissions.items()}
+
+
+def upload(files):
+    room = read({f"one_1_{serial}_{name}": contents for serial, (name, contents) in enumerate(files.items(), 9)})
+    return texts(room)["1"], "; ".join(room.submissions["1"].notes)
+
+
+def test_canvas():
+    files = {"submissions.zip": zipped({"onestudent_1001_9_raft.c": "old", "twostudent_1002_text.html": "",
+                                        "threestudent_77_5_raft.c": "namesake"}),
+             "later.zip": zipped({"onestudent_LATE_1001_10_raft-1.py": "new", "onestudent_1001_3_ring.c": "ring"}),
+             "notes.txt": ""}
+    room = read(files, CANVAS)
+    equals("Canvas: one row for each student across downloads",
+           {"1001": "new ring", "1002": "", "1003": "", "threestudent (77)": "namesake"}, texts(room))
+    equals("Canvas: the number is the id without a roster", {"1001", "1002", "77"}, set(texts(read(files))))
+    equals("Canvas: a spreadsheet's roster matches by name", "new ring",
+           texts(read(files, "ID,Name\ns1,Student One\n1001,Other"))["s1"])
+    grades = {student: {"raft": Grade()} if student != "1003" else {} for student in room.submissions}
+    equals("Canvas: the import has its columns, unchanged ids and no formula",
+           ["Student,ID,SIS User ID,SIS Login ID,Section,raft", "Points Possible,,,,,100",
+            '"One, Student",1001,007,s1,A,100', '"\'=Two, Student",1002,008,s2,A,100'],
+           gradebook.import_csv(grades, {"raft": 1}, room.roster).splitlines())
+    notes = {"": room.strays, **{student: submission.notes for student, submission in room.submissions.items()}}
+    book = gradebook.gradebook_csv(grades, {"raft": 1}, room.roster, notes)
+    for note in "chose raft-1.py over raft.c; raft: late", "skipped text.html", "not in the roster", "skipped notes":
+        equals(f"the gradebook notes: {note}", True, note in book)
+
+
+def test_moodle():
+    files = {"DS-1.zip": zipped({"E\u0301le\u0300ve Un_11_assignsubmission_file/src/raft.c": "a",
+                                 "학생일_12_assignsubmission_file_/raft.py": "b"}),
+             "DS-2.zip": zipped({"Élève Un_12_assignsubmission_file_ring.c": "c"})}
+    equals("Moodle: numbers differ between assignments", {"a@x.test": "a c", "b@x.test": "b"},
+           texts(read(files, MOODLE)))
+    equals("Moodle: the name is the id without a roster", {"Élève Un": "a c", "학생일": "b"}, texts(read(files)))
+    files = {f"Same Name_{number}_assignsubmission_file/raft.c": str(number) for number in (1, 2)}
+    apart = {"Same Name (1)": "1", "Same Name (2)": "2"}
+    equals("namesakes are not merged", apart, texts(read(files)))
+    equals("nor if the roster has only one of them", {"s": "", **apart}, texts(read(files, "ID,Name\ns,Same Name")))
+    equals("worksheets tell them apart", {"a@x.test": "2", "b@x.test": "1"},
+           texts(read(files, WORKSHEET.format(8, 9), WORKSHEET.format(2, 1))))
+    for name, encoding, student in (("학생일", "cp949", "b"), ("Élève Un", "cp437", "a"), ("Élève Un", "utf-8", "a")):
+        raw = name.encode(encoding)
+        data = zipped({f"{'Q' * len(raw)}_1_assignsubmission_file/raft.c": "x"}).replace(b"Q" * len(raw), raw)
+        equals(f"a name in unmarked {encoding} is matched", "x", texts(read(data, MOODLE))[f"{student}@x.test"])
+
+
+def test_folders():
+    clone = {"scripts/lab.sh": "", "src/model/ring.c": "ours", "src/course/raft/start.c": START, "README.md": ""}
+    for folder in "lab-1-submissions/lab-1-", "lab-1-", "lab-1-2026/":
+        room = read({f"{folder}{login}/{name}": text for login in ("one", "no-one", "some-one")
+                     for name, text in {**clone, "assignments/raft.c": login}.items()}, GITHUB)
+        equals(f"GitHub: {folder}LOGIN", (["one", "no-one", "", "some-one"], []),
+               (list(texts(room).values()), room.submissions["s1"].notes))
+    equals("folders can name students or assignments", {"hunt": "a", "s1": "b c"},
+           texts(read({"hunt/ring.c": "a", "raft/s1.c": "b", "s1.zip": zipped({"ring.py": "c"})})))
+    equals("a roster tells a folder of students from a student's folder", {"s1": "a", "s2": "b", "s3": "c"},
+           texts(read({"week/one/ring.c": "a", "week/no-one/ring.c": "b", "s3/one_5_1_raft.c": "c"}, GITHUB)))
+    equals("a single student is no wrapper", {"s1": "a"}, texts(read({"s1/ring.c": "a"})))
+    equals("no id leaves the folder of reports", [], [name for name in map(
+        gradebook.folder_name, ("..", "/a", "가" * 300)) if name[0] == "." or "/" in name or len(name.encode()) > 255])
+
+
+def test_choices():
+    older, newer = (zipfile.ZipInfo(f"{year}/raft.c", (year, 1, 1, 0, 0, 0)) for year in (2020, 2021))
+    for text, files in {
+        "an untouched starting file": {"raft.py": "x", "raft.c": START.replace("\n", "\r\n")},
+        "an empty file": {"raft.c": "x", "raft-1.c": ""},
+        "a test or a backup": {"raft.py": "x", "test_raft.py": "y", "raft_old.py": "y"},
+        "an earlier copy": {"a.zip": zipped({"raft (2).c": "y", "Raft (10).C": "x", "__MACOSX/raft (11).c": "y"})},
+        "an older file": {"a.zip": zipped({older: "y", newer: "x"})},
+    }.items():
+        equals(f"the work is preferred to {text}", "x", upload(files)[0])
+    equals("the functions reveal the assignment", "raft: chose main.c", upload({"main.c": START + "int x;"})[1])
+
+
+def test_archives():
+    equals("archives nest", ("x", ""), upload({"a.tar-1.gz": tarred("b.zip", zipped({"c\\raft.c": "x"}))}))
+    equals("a path only names a file", (("x", ""), []),
+           (upload({"a.zip": zipped({"../raft.c": "x"})}), [*Path().glob("raft.c"), *Path("..").glob("raft.c")]))
+    deep = whole = zipped({"raft.c": "x" * 99})
+    for _ in range(3):
+        deep = zipped({"a.zip": deep})
+    for reason, data in {"nested": deep, "damaged": whole[:50], "empty": zipped({}),
+                         "a link": tarred("raft.c", b"", tarfile.SYMTYPE)}.items():
+        text, note = upload({"a.zip": data})
+        equals(f"an unusable archive is noted: {reason}", ("", True), (text, reason in note))
+    damaged = (data[:i] + b"\xff" + data[i + 1:] for data in (whole, tarred("raft.c", b"x")) for i in range(len(data)))
+    room = read({f"s_{i}_1_a.zip": data for i, data in enumerate(damaged)})
+    equals("any damage leaves a file or a note", True, all(s.sources or s.notes for s in room.submissions.values()))
+    for limit, data in (("1 MB", tarred("a", bytes(2 << 20))), ("1 MB", zipped({"b.zip": bytes(2 << 20)})),
+                        ("2 files", zipped(dict.fromkeys("abc", "")))):
+        files = archives.expand([archives.File(("a.zip",), lambda: io.BytesIO(data))], archives.Budget(1, 2))
+        equals(f"unpacking stops at {limit}", [f"the limit of {limit} is exceeded"], [file.problem for file in files])
+
+
+def test_rosters():
+    plain = "Name,Student ID\nÉlève Un,007\n"
+    for form, data in {"UTF-16 with tabs": plain.replace(",", "\t").encode("utf-16"), "cp1252": plain.encode("cp1252"),
+                       "a title": "\ufeffsep=;\rClass list\r;\r" + plain.replace(",", " ; ").replace("\n", "\r"),
+                       "protected zeros": plain.replace("007", '="007"'), "a repeated part": plain * 2}.items():
+        equals(f"a roster with {form}", [("007", "Élève Un")],
+               [(s.id, s.name) for s in roster_of(data).students.values()])
+    edited = roster_of("section,id,sis login id,student\nA,1001.0,s1,One")
+    equals("an edited export of Canvas is restored", ["One", "1001", "s1", "A"], edited.students["1001"].identity)
+    korean = "학번,이름\n1,학생일\n".encode("cp949")
+    equals("options name a column and an encoding", {"1"},
+           roster_of(korean, id_column="학번", encoding="cp949").with_name("학생일"))
+    for advice, data in {"--encoding": korean, "--id-column": "a,b\n1,2", "as CSV": zipped({"a": ""}),
+                         "no student": "ID",
+                         "line 3": plain + "Other,007", "rounded": "ID\n2.02E+11", "quotes": plain + "A, B,8"}.items():
+        try:
+            message = str(roster_of(data).students)
+        except LabError as error:
+            message = str(error)
+        equals(f"a bad roster is refused with '{advice}'", True, advice in message)
+
+
+def test_similarity():
+    equals("comments, docstrings and layout hide no copy in Python", similar.python_as_c("def f(a):\n return a // 2\n"),
+           similar.python_as_c('def f(\n  a):  # it\'s mine\n    """Halves."""\n\n    return a//2\n'))
+
+
+for test in test_canvas, test_moodle, test_folders, test_choices, test_archives, test_rosters, test_similarity:
+    test()
