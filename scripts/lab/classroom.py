@@ -12,7 +12,7 @@ from pathlib import Path
 import gradebook
 import similar
 from archives import Unreadable, disk_file, list_archive, list_folder
-from assignment import Assignment, LabError, all_assignments
+from assignment import Assignment, LabError, Language, all_assignments
 from build import Toolchain
 from download import Download
 from grade import Grade, Options, Stop, grade_file
@@ -52,7 +52,7 @@ def read_rosters(paths: list[Path], id_column: str | None, encoding: str | None)
 
 
 def read_class(path: Path, roster: Roster, chosen: list[str], encoding: str | None) -> Classroom:
-    starts = {a.name: [start.read_bytes() for start in a.folder.glob("start.*")] for a in all_assignments()}
+    starts = {a.name: [a.file("start", language).read_bytes() for language in a.languages] for a in all_assignments()}
     download, chooser, place = Download(roster, list(starts), encoding), Chooser(starts, chosen), (path.resolve().name,)
     try:
         files = list(list_folder(path)) if path.is_dir() else list_archive(disk_file(path, place), download.budget)
@@ -78,18 +78,19 @@ def _grade(job: _Job) -> tuple[_Job, Grade]:
         return job, Grade(compile_error=str(error))
 
 
-def _try_starting_file(toolchain: Toolchain) -> None:
+def _try_starting_file(toolchain: Toolchain, start: Path) -> None:
     """A fault of the machine must stop the grader, instead of giving the whole class 0 points."""
-    grade = grade_file(toolchain, toolchain.assignment.start, Options(student="student", stop=Stop.AT_FAILURE))
+    grade = grade_file(toolchain, start, Options(student="student", stop=Stop.AT_FAILURE))
     if grade.compile_error:
-        raise LabError(f"even the starting file of {toolchain.assignment.name} does not compile, so nobody was "
-                       f"graded:\n{grade.compile_error}")
+        raise LabError(f"even the starting file {start} is rejected, so nobody was graded:\n{grade.compile_error}")
 
 
 def grade_class(room: Classroom, toolchains: list[Toolchain], options: Options, processes: int,
                 out: Path) -> dict[str, Grades]:
     for toolchain in toolchains:
-        _try_starting_file(toolchain)
+        assignment = toolchain.assignment
+        for language in set(map(Language.of, room.files(assignment.name, out).values())) & set(assignment.languages):
+            _try_starting_file(toolchain, assignment.file("start", language))
     jobs = [_Job(toolchain, source, replace(options, student=student, diagrams=DIAGRAMS_PER_SUBMISSION))
             for toolchain in toolchains for student, source in room.files(toolchain.assignment.name, out).items()]
     for job in jobs:

@@ -11,7 +11,7 @@ import tokenize
 from dataclasses import dataclass
 from pathlib import Path
 
-from assignment import Assignment, LabError
+from assignment import Assignment, LabError, Language
 from build import SOURCE_BYTES_MAX
 
 PROGRAM = "sim_c"
@@ -60,10 +60,10 @@ def _shares(program: str, files: list[Path]) -> dict[tuple[int, int], int]:
             for i, percent, j in re.findall(r"(?m)^(\d+) consists for (\d+) % of (\d+) material", done.stdout)}
 
 
-def _pairs(program: str, assignment: Assignment, submissions: dict[str, Path], suffix: str) -> list[NearCopy]:
-    students = [student for student, path in submissions.items() if path.suffix == suffix]
-    solution, start = assignment.folder / f"solution{suffix}", assignment.folder / f"start{suffix}"
-    if not start.exists():
+def _pairs(program: str, assignment: Assignment, submissions: dict[str, Path], language: Language) -> list[NearCopy]:
+    students = [student for student, path in submissions.items() if Language.of(path) is language]
+    solution, start = assignment.file("solution", language), assignment.file("start", language)
+    if not students:
         return []
     files = [*(submissions[student] for student in students), *([solution] if solution.exists() else [])]
     shares = _shares(program, [*files, start])
@@ -81,6 +81,5 @@ def _pairs(program: str, assignment: Assignment, submissions: dict[str, Path], s
 
 def near_copies(program: str, assignment: Assignment, submissions: dict[str, Path]) -> list[NearCopy]:
     """Compares the files of each language among themselves."""
-    suffixes = sorted({path.suffix for path in submissions.values()})
-    pairs = (pair for suffix in suffixes for pair in _pairs(program, assignment, submissions, suffix))
+    pairs = (pair for language in assignment.languages for pair in _pairs(program, assignment, submissions, language))
     return sorted((pair for pair in pairs if pair.percent >= NEAR_COPY_PERCENT), key=lambda pair: -pair.percent)

@@ -13,6 +13,7 @@ from export import EXPORTED
 NAMES_PER_NOTE = 3
 NAME_LENGTH_MAX = 100
 COPY_NUMBER = r"(?:-(\d{1,3})| ?\((\d{1,3})\))*"  # Canvas and browsers add these to a repeated name.
+INTERFACE = re.compile(rf"\.h$|_api{COPY_NUMBER}\.py$")
 DEFINITION = re.compile(rb"(?m)^(?:class (\w+)|(?!static)(?:\w+[ *]+){0,4}(\w+) ?\()")
 
 Starts = dict[str, list[bytes]]  # the starting files of every assignment, in all languages
@@ -60,7 +61,7 @@ def _own_files(files: list[File]) -> Iterator[File]:
     roots = {file.path[:-2] for file in files if file.path[-2:] == ("scripts", "lab.sh")}
     for file in files:
         inner = next((file.path[i:] for i in range(len(file.path)) if file.path[:i] in roots), None)
-        if not inner or (inner[0] not in (*EXPORTED, "build", "tests")
+        if not inner or (inner[0] not in (*EXPORTED, "build", "tests") and not INTERFACE.search(inner[-1])
                          and (file.problem or SOURCE_SUFFIX.search(inner[-1]))):
             yield file
 
@@ -86,6 +87,8 @@ class Chooser:
 
     def _source(self, upload: Upload, file: File, budget: Budget) -> Source:
         suffix = SOURCE_SUFFIX.search(file.path[-1])
+        if INTERFACE.search(file.path[-1]):
+            raise Unreadable("the grader has its own interface")
         if file.problem or not suffix:
             raise Unreadable(file.problem or "not C, Python, zip or tar")
         text = read(file, budget, SOURCE_BYTES_MAX + 1)  # The grader rejects a longer file, and explains why.

@@ -7,7 +7,7 @@ from pathlib import Path
 import archives
 import gradebook
 import similar
-from assignment import TOP, LabError
+from assignment import TOP, LabError, all_assignments
 from classroom import read_class
 from grade import Grade
 from roster import Roster
@@ -136,7 +136,13 @@ def test_choices():
         "an older file": {"a.zip": zipped({older: "y", newer: "x"})},
     }.items():
         equals(f"the work is preferred to {text}", "x", upload(files)[0])
-    equals("the functions reveal the assignment", "raft: chose main.c", upload({"main.c": START + "int x;"})[1])
+    solutions = {f"{a.name}-{language.name}": a.file("solution", language)
+                 for a in all_assignments() for language in a.languages}
+    room = read({f"{student}/main{path.suffix}": path.read_bytes() for student, path in solutions.items()})
+    equals("the functions reveal every assignment", set(solutions), {
+        student for student, submission in room.submissions.items() for name, source in submission.sources.items()
+        if student.startswith(name) and source.rank.has_functions})
+    equals("an interface is no submission", "", upload({"raft_api.py": "x"})[0])
 
 
 def test_archives():
