@@ -202,8 +202,7 @@ struct kv_options {
 
 /* Never blocks and connects to nothing yet: that is done when the first request comes. The loop must outlive
  * the handle. SIGPIPE is set to be ignored if the program does not handle it: a node that goes away must not
- * end the program. KV_E_INVALID: an option that makes no sense, as an address that is none; KV_E_NO_MEMORY.
- */
+ * end the program. KV_E_INVALID: an invalid option, such as a malformed address; KV_E_NO_MEMORY. */
 int kv_open(struct uv_loop_s *loop, const struct kv_options *options, struct kv **out);
 
 /* More nodes to look for, as in the options. A handle learns by itself where the nodes are that it knows,
@@ -422,6 +421,7 @@ struct kv_status {
     bool orders_writes;                       /* Since 0.5.0. Every member runs 0.5.0 or later. */
     const char *advice;                       /* Since 0.5.0. What an operator can do next, or "". */
     uint32_t advice_code; /* Since 0.6.0. See Status in gureum.proto; 0 from older nodes. */
+    bool supports_pages;  /* Since 0.6.0. Every member can store paged collections. */
 };
 
 struct kv_ring {

@@ -86,7 +86,10 @@ struct kv_event {
     size_t value_len;
     struct kv_stamp stamp; /* The version of the put, of the delete, or of the value that expired. */
     uint64_t ttl_ms;       /* The remaining TTL of a put; 0 if the key does not expire. */
-    const char *message;   /* The reason for KV_EVENT_CUT_OFF or KV_EVENT_RESET; otherwise "". */
+    const char *message;   /* The reason for KV_EVENT_CUT_OFF, KV_EVENT_RESET or `status`; otherwise "". */
+    /* Since 0.6.0. An error if a put's value is a Redis collection that cannot be returned, such as KV_E_TOO_LARGE or
+     * KV_E_CORRUPT. `value` is then only the collection's header, which no write accepts. */
+    int status;
 };
 
 typedef void (*kv_event_fn)(const struct kv_event *event, void *arg);

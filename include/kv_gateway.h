@@ -33,6 +33,13 @@ enum kv_gateway_flag {
     KV_CHECK_TYPE = 1 << 21,
     /* An R or W of 0 means a majority under the current ring, whatever the handle's defaults are. Since 0.6.0. */
     KV_MAJORITY = 1 << 22,
+    /* A paged collection is returned as its root, and the request may write roots and pages. kv_follow takes this flag too.
+     * Such writes fail with KV_E_UNSUPPORTED until kv_status reports `supports_pages`. Since 0.6.0. */
+    KV_PAGED = 1 << 23,
+    /* kv_scan lists the keys of pages, and no others. Since 0.6.0. */
+    KV_SCAN_PAGES = 1 << 24,
+    /* The same for the one collection whose key is given as the prefix. Only its partition is read. Since 0.6.0. */
+    KV_SCAN_PAGES_OF_KEY = 1 << 25,
 };
 
 /* As the `ttl_ms` of a transaction's delete: if the key is already absent, its new tombstone is no change for Redis's WATCH. */

@@ -201,7 +201,8 @@ static const char *wrong_type(struct client_request *r)
     static const char *const NAMES[] = {"a value of another kind", "a plain value", "a causal value",
                                         "a counter", "a set"};
     if (r->done.causal.kind == KV_KIND_PLAIN && r->causal.operation.kind == ROW_CAUSAL)
-        return "the key's plain value cannot become a sibling, because it has a TTL or exceeds 128 KiB; "
+        return "the key's plain value cannot become a sibling, because it has a TTL or exceeds 128 KiB, or "
+               "is a paged collection; "
                "delete it first";
     return arena_printf(&r->arena, "the key holds %s, not %s", NAMES[r->done.causal.kind],
                         NAMES[client_kind_of(&(struct row){.kind = r->causal.operation.kind})]);

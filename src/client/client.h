@@ -140,7 +140,8 @@ struct client_order {
     union client_callback callback;
     void *arg;
     const struct kv_txn *txn;
-    bool is_step; /* Of a transaction. A full handle accepts it, so that locks can be released. */
+    bool is_step;   /* Of a transaction. A full handle accepts it, so that locks can be released. */
+    bool assembles; /* The shell replaces a root in the result by its collection (paged.h). */
 };
 
 /* The order for a read or a write of kv_causal.h. It borrows its arguments. */
@@ -163,6 +164,7 @@ struct client_cause {
 struct client_done {
     enum client_op op;
     bool is_causal; /* The order came from client_causal_order, so `causal` and its callback apply. */
+    bool assembles; /* As in the order, until the root has been replaced. */
     union client_callback callback;
     void *arg;
     union {

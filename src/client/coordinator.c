@@ -20,6 +20,7 @@
  * different rings it is not known whether every later majority meets them. */
 #include "base/assert.h"
 #include "base/mutant.h"
+#include "client/paged.h"
 #include "client/state.h"
 #include "model/rank.h"
 
@@ -53,7 +54,8 @@ static bool fit(const struct client_node *p, uint64_t now_us, const struct clien
         return false;
     uint64_t since_us = p->heard_us > p->asked_us ? p->heard_us : p->asked_us;
     bool late = p->in_flight && now_us > since_us + client_node_hedge_us(p, 0);
-    return !late && list_empty(&p->queued) && r->row.raw_size <= p->value_max_bytes;
+    return !late && list_empty(&p->queued) && r->row.raw_size <= p->value_max_bytes &&
+           !client_paged_must_avoid(r, p);
 }
 
 static uint32_t distance(const struct client_node *p)

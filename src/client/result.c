@@ -216,6 +216,7 @@ static int keep_copies(struct client_request *r, const struct client_node *p, co
     out->copies_made = m->copies_made;
     out->copies_ms = m->copies_ms;
     out->orders_writes = m->orders_writes;
+    out->supports_pages = m->supports_pages;
     return KV_OK;
 }
 

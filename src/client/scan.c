@@ -22,6 +22,14 @@ static struct kv_scan_entry entry_of(struct client *c, const struct client_reque
     };
 }
 
+/* An older node ignores the request for pages, and a prefix also matches the pages of longer keys. */
+static bool is_wanted(const struct client_request *r, struct bytes key)
+{
+    if ((r->flags & KV_SCAN_PAGES_OF_KEY) && key.len != blob_bytes(r->key).len + PAGE_SUFFIX_BYTES)
+        return false;
+    return !(r->flags & (KV_SCAN_PAGES | KV_SCAN_PAGES_OF_KEY)) || collection_is_page_key(key);
+}
+
 int client_result_scan(struct client *c, struct client_request *r, const struct client_node *p,
                        const struct msg_scan_page *m, uint64_t now_us)
 {
@@ -33,6 +41,8 @@ int client_result_scan(struct client *c, struct client_request *r, const struct 
     for (uint32_t i = 0; i < m->count; i++) {
         const struct row *row = &m->entries[i].row;
         struct bytes key = m->entries[i].key;
+        if (!is_wanted(r, key))
+            continue;
         if (!keep(r, &key))
             return KV_E_NO_MEMORY;
         if (row->under_lock)

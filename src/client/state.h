@@ -210,6 +210,10 @@ struct client_request {
     struct msg_change *change; /* in the arena */
     struct update update;
     struct causal_request causal;
+    struct {
+        struct kv_session *session;
+        uint32_t restarts;
+    } paged;  /* What paged.c needs to repeat the request. */
     bool via; /* one node only */
     char via_name[NAME_MAX_BYTES + 1];
     struct client_node *via_node; /* NULL: its name is not known yet */

@@ -7,6 +7,7 @@
 #include "base/mutant.h"
 #include "base/assert.h"
 #include "client/datacenters.h"
+#include "client/paged.h"
 #include "client/state.h"
 #include "client/txn/txn.h"
 #include "kv_gateway.h"
@@ -154,6 +155,7 @@ static int check(struct client *c, uint64_t now_us, const struct client_order *o
         return KV_OK;
     int rc = o->op == CLIENT_TXN ? txn_check(o->txn, c->refusal, sizeof c->refusal) : KV_OK;
     rc = rc ? rc : check_arguments(c, o);
+    rc = rc ? rc : client_paged_check(c, o);
     if (rc == KV_OK && o->request)
         rc = check_options(c, now_us, o->request);
     if (rc)

@@ -2,6 +2,7 @@
  * not waited for any more. */
 #include "base/mutant.h"
 #include "base/assert.h"
+#include "client/paged.h"
 #include "client/state.h"
 
 #define REROUTE_US UINT64_C(1000)
@@ -219,6 +220,11 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t)
         client_request_fail(c, now_us, r);
         return;
     }
+    if (client_paged_must_avoid(r, p)) {
+        r->refusal = (struct refusal){.status = KV_E_UNSUPPORTED, .node = p};
+        client_request_fail(c, now_us, r);
+        return;
+    }
     if (r->row.raw_size > p->value_max_bytes && r->update.what != UPDATE_COMMIT) {
         r->refusal = (struct refusal){.status = KV_E_TOO_LARGE, .node = p};
         client_request_finish(c, now_us, r, KV_E_TOO_LARGE);
@@ -260,6 +266,8 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t)
             .locked_keys = r->flags & CLIENT_SCAN_LOCKED_KEYS,
             .lock_log = r->flags & CLIENT_SCAN_LOCK_LOG,
             .lock_images = r->flags & CLIENT_SCAN_LOCK_IMAGES,
+            .pages = r->flags & (KV_SCAN_PAGES | KV_SCAN_PAGES_OF_KEY),
+            .one_partition = r->flags & KV_SCAN_PAGES_OF_KEY,
         };
     else if (m->type == MSG_STATUS_GET)
         m->status_get.gateway = blob_bytes(r->key);

@@ -41,10 +41,11 @@ static inline bool update_ends_lock(uint8_t what)
 #define UPDATE_TTL_KEEP UINT64_MAX /* as the row there has it */
 
 struct update {
-    uint8_t condition;   /* enum update_condition */
-    uint8_t what;        /* enum update_what */
-    uint8_t before;      /* answer what was there, not what is */
-    uint8_t checks_type; /* See KV_CHECK_TYPE. */
+    uint8_t condition;             /* enum update_condition */
+    uint8_t what;                  /* enum update_what */
+    uint8_t before;                /* answer what was there, not what is */
+    uint8_t checks_type;           /* See KV_CHECK_TYPE. */
+    uint32_t collection_max_bytes; /* See Update in gureum.proto. */
     struct stamp stamp;
     int64_t number;
     uint64_t ttl_ms; /* 0: for ever; UPDATE_TTL_KEEP. ADD and APPEND leave it as it is */

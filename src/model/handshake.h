@@ -24,7 +24,7 @@ struct msg_hello {
     uint8_t sets_aside;     /* it understands rings with members that are set aside; 0.2.0 and older do not */
     uint8_t support;        /* enum support_level, for the features of 0.4.0 */
     uint8_t ordering;       /* enum support_level, for ordered writes */
-    uint8_t large;          /* enum support_level, for large transactions */
+    uint8_t large;          /* enum support_level, for large transactions and collections */
     const char *datacenter; /* The data centre that a client has named; NULL or empty if it has named none. */
     bool reads_datacenters; /* The sender decodes rings that have data centres. */
 };
@@ -61,7 +61,7 @@ struct msg_welcome {
     struct condition condition;
     uint8_t support;        /* enum support_level, for the features of 0.4.0 */
     uint8_t ordering;       /* enum support_level, for ordered writes */
-    uint8_t large;          /* enum support_level, for large transactions */
+    uint8_t large;          /* enum support_level, for large transactions and collections */
     uint64_t process;       /* A random id of the sender's process; 0 before 0.4.0. */
     const char *datacenter; /* The sender's data centre; NULL or empty before 0.4.0. */
 };
@@ -74,7 +74,7 @@ enum release {
     RELEASE_0_3, /* It added eviction, today's streaming, and conditional writes that are safe to repeat. */
     RELEASE_0_4, /* It added mergeable keys, transactions, data centres, forwarding and clock reports. */
     RELEASE_0_5, /* It added ordered writes, forced recovery, and a client's repeated HELLO. */
-    RELEASE_0_6, /* It added large transactions. */
+    RELEASE_0_6, /* It added large transactions and paged collections. */
 };
 
 static inline enum release release_of_welcome(const struct msg_welcome *w)
@@ -84,7 +84,7 @@ static inline enum release release_of_welcome(const struct msg_welcome *w)
     return w->ordering ? RELEASE_0_5 : w->support ? RELEASE_0_4 : w->sets_aside ? RELEASE_0_3 : RELEASE_0_2;
 }
 
-/* A client sets at most `reads_datacenters`, so its release may be later than the result. */
+/* A client before 0.4.0 sets none of these fields, so its release may be later than the result. */
 static inline enum release release_of_hello(const struct msg_hello *h)
 {
     if (h->ordering)

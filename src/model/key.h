@@ -3,6 +3,7 @@
 #ifndef MODEL_KEY_H
 #define MODEL_KEY_H
 
+#include "base/collection_magic.h"
 #include "base/hash.h"
 #include "model/limits.h"
 
@@ -38,6 +39,15 @@ static inline uint64_t leaf_first_token(uint32_t partition, uint32_t leaf, uint3
 static inline bool key_ok(struct bytes key)
 {
     return key.len >= 1 && key.len <= KEY_MAX_BYTES;
+}
+
+/* Repair sees all keys. Scans and watches see either the users' keys or the pages of collections. */
+enum key_class { KEYS_ALL, KEYS_OF_USERS, KEYS_OF_PAGES };
+
+static inline bool key_matches(struct bytes key, struct bytes prefix, enum key_class wanted)
+{
+    return bytes_starts_with(key, prefix) &&
+           (wanted == KEYS_ALL || collection_is_page_key(key) == (wanted == KEYS_OF_PAGES));
 }
 
 /* Where a scan is: behind this key in token order. token 0 and no key: the beginning. */

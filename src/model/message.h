@@ -213,6 +213,7 @@ struct msg_scan {
     bool local_quorum;          /* As REQ_LOCAL_QUORUM. */
     bool locked_keys;           /* Locked keys are marked, and listed even if they are dead. */
     bool lock_log, lock_images; /* See server/node/conditional/lock_log.h. */
+    bool pages, one_partition;  /* See Scan in gureum.proto. */
 };
 
 struct scan_entry {
@@ -322,6 +323,8 @@ struct msg_range {
     struct bytes prefix;
     uint32_t limit;    /* rows at most; those without the prefix do not count, but in 0.2.0 and older */
     bool local_quorum; /* As in msg_read. */
+    bool pages;
+    uint64_t until_token; /* Unless it is 0, the range ends before this token. */
 };
 
 struct msg_range_page {

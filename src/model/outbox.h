@@ -76,6 +76,8 @@ struct effect {
             struct cursor after;
             struct bytes prefix;
             uint32_t limit; /* rows at most; STORE_LOOK_MAX are looked at */
+            enum key_class keys;
+            uint64_t until_token; /* As in `rows`. */
         } range;
         struct {
             uint32_t member;
@@ -93,8 +95,9 @@ struct effect {
             bool fallback; /* This node is no replica of the key. See model/handoff.h. */
         } hint_done;
         struct {
-            struct cursor after;  /* {first token, no key}: from the first row of a run on */
-            struct bytes prefix;  /* only keys that begin so */
+            struct cursor after; /* {first token, no key}: from the first row of a run on */
+            struct bytes prefix; /* only keys that begin so */
+            enum key_class keys;
             uint64_t until_token; /* the run ends before it; 0: at the end of all tokens */
             uint32_t limit;       /* rows at most; 0: SCAN_PAGE_MAX; STORE_LOOK_MAX are looked at */
             uint32_t limit_bytes; /* of keys and payloads: the row that reaches it is the page's last;
@@ -102,7 +105,8 @@ struct effect {
             bool headers;         /* no payloads wanted */
             bool gaps;            /* also where rows were lost: to compare. Else the page ends before a gap,
                                    * and one that would begin there is KV_E_CORRUPT */
-            bool listing; /* only `after` and `prefix` are set, and rows in memory do as well as the disk's */
+            bool
+                listing; /* only `after`, `prefix` and `keys` are set; rows in memory do as well as the disk's */
         } rows;
         struct {
             uint32_t count; /* 1..STORE_KEYS_MAX, each key once */

@@ -82,9 +82,10 @@ struct msg_status {
      * been at it. */
     uint32_t copies_due, copies_made;
     uint64_t copies_ms;
-    bool orders_writes; /* Every member runs 0.5.0 or later. */
-    const char *note;   /* Why a member that is down is not evicted; NULL or empty if nothing prevents it. */
-    const char *advice; /* What an operator can do next; NULL or empty if nothing is needed. */
+    bool orders_writes;  /* Every member runs 0.5.0 or later. */
+    bool supports_pages; /* Every member runs 0.6.0 or later. */
+    const char *note;    /* Why a member that is down is not evicted; NULL or empty if nothing prevents it. */
+    const char *advice;  /* What an operator can do next; NULL or empty if nothing is needed. */
     uint32_t advice_code; /* See ring_advice_encode. */
     uint32_t count;
     const struct status_member *members;

@@ -157,6 +157,7 @@ static void status_encode(struct encoder *e, const struct message *m)
     body.copies_made = status->copies_made;
     body.copies_ms = status->copies_ms;
     body.orders_writes = status->orders_writes;
+    body.supports_pages = status->supports_pages;
     body.note = wire_text(status->note ? status->note : "");
     body.advice = wire_text(status->advice ? status->advice : "");
     body.advice_code = status->advice_code;
@@ -199,6 +200,7 @@ static void status_decode(struct decoder *d, const void *body, struct message *m
         .copies_made = b->copies_made,
         .copies_ms = b->copies_ms,
         .orders_writes = b->orders_writes != 0,
+        .supports_pages = b->supports_pages != 0,
         .note = wire_take_text(d, b->note, WIRE_TEXT_MAX_BYTES),
         .advice = wire_take_text(d, b->advice, MEMBER_LIST_MAX_BYTES),
         .advice_code = b->advice_code,

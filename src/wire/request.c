@@ -14,6 +14,7 @@ static Gureum__Update update_encode(const struct update *u)
     body.what = u->what;
     body.before = u->before;
     body.checks_type = u->checks_type;
+    body.collection_max_bytes = u->collection_max_bytes;
     body.hlc = u->stamp.hlc;
     body.origin = u->stamp.origin;
     body.number = u->number;
@@ -32,6 +33,7 @@ static struct update update_decode(struct decoder *d, const Gureum__Update *b)
         .what = wire_take_u8(d, b->what, UPDATE_PUT),
         .before = b->before != 0,
         .checks_type = b->checks_type != 0,
+        .collection_max_bytes = b->collection_max_bytes,
         .stamp = {b->hlc, b->origin},
         .number = b->number,
         .ttl_ms = b->ttl_ms,

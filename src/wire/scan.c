@@ -44,6 +44,8 @@ static void scan_encode(struct encoder *e, const struct message *m)
     body.locked_keys = scan->locked_keys;
     body.lock_log = scan->lock_log;
     body.lock_images = scan->lock_images;
+    body.pages = scan->pages;
+    body.one_partition = scan->one_partition;
     wire_put_body(e, &body);
 }
 
@@ -60,6 +62,8 @@ static void scan_decode(struct decoder *d, const void *body, struct message *m)
         .locked_keys = b->locked_keys != 0,
         .lock_log = b->lock_log != 0,
         .lock_images = b->lock_images != 0,
+        .pages = b->pages != 0,
+        .one_partition = b->one_partition != 0,
     };
 }
 
@@ -130,6 +134,8 @@ static void range_encode(struct encoder *e, const struct message *m)
     body.prefix = wire_key(e, range->prefix);
     body.limit = range->limit;
     body.local_quorum = range->local_quorum;
+    body.pages = range->pages;
+    body.until_token = range->until_token;
     wire_put_body(e, &body);
 }
 
@@ -141,6 +147,8 @@ static void range_decode(struct decoder *d, const void *body, struct message *m)
         .prefix = wire_take_prefix(d, b->prefix),
         .limit = b->limit,
         .local_quorum = b->local_quorum != 0,
+        .pages = b->pages != 0,
+        .until_token = b->until_token,
     };
 }
 

@@ -60,6 +60,8 @@ struct kv {
     bool closed;                  /* and nothing is left but its memory */
     bool running;                 /* blocking.c runs the loop, and frees it if need be */
     struct kv_blocking *blocking; /* NULL: the loop is the caller's */
+    struct list assemblies;       /* The collections that wait for their turn in uv_paged.c. */
+    uint32_t assemblies_running;
 };
 
 uint64_t kv_now_us(void);

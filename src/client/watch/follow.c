@@ -69,7 +69,7 @@ int client_follow(struct client *c, uint64_t now_us, const struct client_followi
     if (o->prefix.len > KEY_MAX_BYTES)
         return KV_E_TOO_LARGE;
     if (!o->told || (o->prefix.len && !o->prefix.data) ||
-        (o->flags & ~(uint32_t)(KV_FROM_NOW | KV_ONE_KEY | KV_EVERY_COPY | KV_REPORT_RESET)))
+        (o->flags & ~(uint32_t)(KV_FROM_NOW | KV_ONE_KEY | KV_EVERY_COPY | KV_REPORT_RESET | KV_PAGED)))
         return KV_E_INVALID;
     struct kv_follower *f = calloc(1, sizeof *f);
     if (!f || buf_set(&f->prefix, o->prefix) != KV_OK) {

@@ -80,8 +80,9 @@ struct kv_follower {
     uint32_t number;
     uint32_t flags;
     bool ended;
-    bool look;  /* who tells it of what has to be looked at again */
-    bool split; /* The watcher reaches both sides of a network partition, so every node reports its rows. */
+    bool paused; /* The shell is reading the pages of the last event (client/paged.h). */
+    bool look;   /* who tells it of what has to be looked at again */
+    bool split;  /* The watcher reaches both sides of a network partition, so every node reports its rows. */
     struct buf prefix;
     kv_event_fn told;
     void *arg;

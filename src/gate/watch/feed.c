@@ -108,6 +108,7 @@ static struct feed_change *make_change(const struct kv_event *e, uint64_t now_ms
         return NULL;
     *c = (struct feed_change){.token = hash64(bytes_of(e->key, e->key_len)),
                               .kind = e->kind,
+                              .status = e->status,
                               .stamp = e->stamp,
                               .at_ms = now_ms,
                               .ends_ms = e->ttl_ms ? now_ms + e->ttl_ms : 0,

@@ -17,6 +17,7 @@ struct feed_change {
     struct map_link same; /* token */
     uint64_t token, serial;
     enum kv_event_kind kind;
+    int status; /* As in struct kv_event. */
     struct kv_stamp stamp;
     uint64_t at_ms, ends_ms; /* by the gate's clock; when its time to live passes, 0: never */
     uint32_t key_len, value_len;

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "gate/watch/watch_budget.h"
+#include "kv_gateway.h"
 
 #define OVERSIZED_MAX 16U     /* Prefixes that are remembered as too large, */
 #define OVERSIZED_MS  300000U /* and for how long, so that clients that reconnect do not list them again. */
@@ -169,7 +170,9 @@ static int start_watch(struct shared_watch *w)
     KV_ASSERT(!w->follower && w->counted == 0);
     w->state = WATCH_STARTING;
     feed_init(&w->feed, w->kind == WATCH_FEED ? ++w->pool->last_feed_id : 0);
-    return kv_follow(w->pool->gate->kv, w->prefix, w->prefix_len, FLAGS[w->kind], on_event, w, &w->follower);
+    /* Only feeds serve HTTP clients. The Redis side reads the pages that it needs itself. */
+    uint32_t flags = FLAGS[w->kind] | (w->kind == WATCH_FEED ? 0 : (uint32_t)KV_PAGED);
+    return kv_follow(w->pool->gate->kv, w->prefix, w->prefix_len, flags, on_event, w, &w->follower);
 }
 
 static void on_event(const struct kv_event *e, void *arg)

@@ -4,6 +4,7 @@
 #include "base/mutant.h"
 #include "kv_error.h"
 #include "model/guarded.h"
+#include "model/paged.h"
 #include "model/value.h"
 
 /* Writes of different kinds are ordered by time. At the same time, a plain write is the latest, and otherwise the kind
@@ -28,6 +29,8 @@ static int keep_as_sibling(struct row_view row, struct causal_state *s)
     }
     const struct row *head = &row.head;
     if ((head->flags & ROW_TOMBSTONE) || head->expires_hlc || head->raw_size > CAUSAL_PLAIN_SIBLING_MAX_BYTES)
+        return KV_OK;
+    if (row_paged_bytes(head, row.payload)) /* Nothing would keep the pages of a sibling. */
         return KV_OK;
     if (head->flags & ROW_LZ4) {
         struct row packed = *head;

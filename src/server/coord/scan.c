@@ -48,11 +48,11 @@ struct scan {
     uint64_t began_us, deadline_us;
     uint64_t retry_us; /* when those that are held are asked again; UINT64_MAX: there are none */
     uint32_t limit;    /* rows to return */
-    bool strict_complete, local_quorum, locked_keys;
+    bool strict_complete, local_quorum, locked_keys, pages;
     uint32_t scope; /* Of the members that were asked. */
     bool outdated;  /* the ring has changed: the page is begun anew with the next tick */
     struct buf after_key, prefix;
-    uint64_t after_token;
+    uint64_t after_token, until_token;
     struct asked *asked;
     uint32_t asked_count, waiting;
     struct scan_rows rows;
@@ -213,6 +213,8 @@ static void ask(struct scans *all, struct scan *s, struct outbox *out)
         m->range.prefix = prefix;
         m->range.limit = rows_of_each(all->ring, s);
         m->range.local_quorum = s->scope != SCOPE_GLOBAL;
+        m->range.pages = s->pages;
+        m->range.until_token = s->until_token;
     }
 }
 
@@ -252,7 +254,7 @@ static bool complete(const struct scans *all, const struct scan *s)
                       s->asked[a].state == ASKED_ANSWERED;
         caught_up[i] = answered[i] && !s->asked[a].behind;
     }
-    uint32_t last = s->front_end ? v->partitions - 1 : ring_partition(ring, s->front_token);
+    uint32_t last = ring_partition(ring, s->front_end ? s->until_token - 1 : s->front_token);
     struct quorum read =
         quorum_of_ring(ring, (struct quorum_level){.access = QUORUM_READ, .scope = s->scope});
     bool won = true, proven = true;
@@ -417,7 +419,8 @@ static struct scan *slot_take(struct scans *all)
     return NULL;
 }
 
-static int scan_begin(struct scan *s, uint64_t now_us, struct endpoint from, const struct message *m)
+static int scan_begin(struct scan *s, const struct ring *ring, uint64_t now_us, struct endpoint from,
+                      const struct message *m)
 {
     const struct msg_scan *q = &m->scan;
     uint64_t timeout_us = q->timeout_us ? q->timeout_us : TIMEOUT_DEFAULT_US;
@@ -431,8 +434,18 @@ static int scan_begin(struct scan *s, uint64_t now_us, struct endpoint from, con
     s->strict_complete = q->strict_complete;
     s->local_quorum = q->local_quorum;
     s->locked_keys = q->locked_keys;
-    s->after_token = q->after.token;
-    if (buf_set(&s->after_key, q->after.key) || buf_set(&s->prefix, q->prefix) || page_begin(s))
+    s->pages = q->pages;
+    struct cursor after = q->after;
+    if (q->one_partition) {
+        uint32_t partition = ring_partition(ring, key_token(q->prefix));
+        s->until_token = partition_first_token(partition + 1, ring->value.partitions);
+        if (ring_partition(ring, after.token) > partition)
+            return KV_E_INVALID;
+        if (ring_partition(ring, after.token) < partition)
+            after = (struct cursor){.token = partition_first_token(partition, ring->value.partitions)};
+    }
+    s->after_token = after.token;
+    if (buf_set(&s->after_key, after.key) || buf_set(&s->prefix, q->prefix) || page_begin(s))
         return KV_E_OVERLOADED;
     return KV_OK;
 }
@@ -442,7 +455,7 @@ void scans_request(struct scans *s, const struct step *at, struct endpoint from,
     struct scan *scan = slot_take(s);
     int status = !s->ring ? KV_E_UNAVAILABLE : scan ? KV_OK : KV_E_OVERLOADED;
     if (status == KV_OK) {
-        status = scan_begin(scan, at->now.mono_us, from, m);
+        status = scan_begin(scan, s->ring, at->now.mono_us, from, m);
         if (status == KV_OK)
             status = ask_everybody(s, scan, at->out);
         if (status != KV_OK)

@@ -15,7 +15,7 @@ static bool has_bit(const struct buf *bits, uint32_t at)
 static bool wants(const struct node *n, const struct feed *f, uint64_t token, struct bytes key)
 {
     return has_bit(&f->partitions, ring_partition(n->ring, token)) &&
-           bytes_starts_with(key, buf_bytes(&f->prefix));
+           key_matches(key, buf_bytes(&f->prefix), KEYS_OF_USERS);
 }
 
 /* ---- feeds ---- */
@@ -183,6 +183,7 @@ static void list(struct node *n, struct feed *f, struct cursor after)
     e->rows.listing = true;
     e->rows.after = after;
     e->rows.prefix = buf_bytes(&f->prefix);
+    e->rows.keys = KEYS_OF_USERS;
 }
 
 void follow_message(struct node *n, uint64_t conn, const struct message *m)

@@ -5,6 +5,7 @@
 #include "base/mutant.h"
 #include "base/number.h"
 #include "server/node/internal.h"
+#include "server/node/paged.h"
 #include "server/node/ring_change/meeting.h"
 
 #include <stdio.h>
@@ -366,6 +367,7 @@ static void finish(struct node *n)
         if (e->send.to.conn && (answer || type == MSG_SCAN_PAGE)) {
             conns_answered(n, e->send.to.conn);
             meeting_invite_retry(n, e->send.to.conn, &e->send.message);
+            paged_withhold_root(n, e->send.to.conn, &e->send.message);
         }
     }
 }

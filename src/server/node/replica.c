@@ -494,6 +494,8 @@ static int range(struct node *n, struct endpoint from, const struct message *m)
     e->op = op_id(&n->replica, op);
     e->range.after = q->after;
     e->range.prefix = q->prefix;
+    e->range.keys = q->pages ? KEYS_OF_PAGES : KEYS_OF_USERS;
+    e->range.until_token = q->until_token;
     e->range.limit = q->limit == 0 || q->limit > SCAN_PAGE_MAX ? SCAN_PAGE_MAX : q->limit;
     return KV_OK;
 }
@@ -520,9 +522,7 @@ void replica_page(struct node *n, const struct event *in)
         entries[count].row.flags &= (uint8_t)~ROW_GUARDED;
         entries[count++].row.payload = NULL; /* a page of keys: values are fetched one by one */
     }
-    struct message *m = outbox_send(n->out, op->from, MSG_RANGE_PAGE, op->id);
-    m->range_page = (struct msg_range_page){
-        .status = KV_OK,
+    outbox_send(n->out, op->from, MSG_RANGE_PAGE, op->id)->range_page = (struct msg_range_page){
         .done = in->page.done,
         .behind = catchup_behind_for(n, op->local),
         .next = in->page.next,

@@ -6,6 +6,7 @@
 
 #include "model/value.h"
 #include "ring/quorum.h"
+#include "server/node/paged.h"
 
 /* With a longer round trip, the two rounds of Paxos come close to the 20 ms that a released client waits at least. */
 #define DISTANT_US 5000u
@@ -151,6 +152,8 @@ static void request(struct node *n, struct inbound *c, struct message *m)
     int rc = admit(n, c, m);
     if (rc == KV_OK)
         rc = check_request(n, q);
+    if (rc == KV_OK)
+        rc = paged_check_request(n, c, q);
     if (rc != KV_OK) {
         refuse_request(n, from, m, rc);
         return;
@@ -221,7 +224,8 @@ static int check_rows(struct node *n, struct inbound *c, struct message *m, int 
         return KV_E_INVALID;
     m->write.began_hlc = m->write.row.stamp.hlc;
     MUTANT(direct_stamps, m->write.began_hlc = hlc_now(n); return KV_OK);
-    return check_row(n, &m->write.row);
+    rc = check_row(n, &m->write.row);
+    return rc == KV_OK ? paged_check_write(n, c, key, &m->write.row) : rc;
 }
 
 static void refuse_rows(struct node *n, struct endpoint to, const struct message *m, int status)

@@ -205,6 +205,7 @@ void status_send(struct node *n, struct endpoint to, const struct message *reque
     };
     m->status.queue = list_queue(n, &m->status.queue_count);
     m->status.orders_writes = support_allows(&n->support, FEATURES_ORDERING);
+    m->status.supports_pages = support_allows(&n->support, FEATURES_LARGE);
     advice_report(n, &m->status);
     count_copies(n, &m->status);
     datacenters_report(n, &m->status);

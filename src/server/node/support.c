@@ -1,5 +1,6 @@
 /* See support.h. */
 #include "base/assert.h"
+#include "model/paged.h"
 #include "server/node/internal.h"
 
 #define REFUSAL_TEXT(release)                                                                         \
@@ -78,13 +79,13 @@ void support_use(struct node *n, enum features features)
     publish(n);
 }
 
-void support_use_row(struct node *n, const struct row *row, struct bytes payload)
+void support_use_row(struct node *n, struct bytes key, const struct row *row, struct bytes payload)
 {
     if (row_is_mergeable(row) || row_is_wrapped(row))
         support_use(n, FEATURES_MERGEABLE);
     if (row_is_guarded(row))
         support_use(n, FEATURES_ORDERING);
-    if (row_has_long_record(row, payload))
+    if (row_needs_large_support(key, row, payload))
         support_use(n, FEATURES_LARGE);
 }
 

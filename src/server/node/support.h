@@ -15,7 +15,7 @@ struct peer;
 enum features {
     FEATURES_MERGEABLE, /* 0.4.0: mergeable rows, the rows of transactions, and rings with data centres. */
     FEATURES_ORDERING,  /* 0.5.0: verdicts on puts, and guarded rows. */
-    FEATURES_LARGE,     /* 0.6.0: long commit records. */
+    FEATURES_LARGE,     /* 0.6.0: long commit records and paged collections. */
     FEATURES_COUNT,
 };
 
@@ -43,6 +43,6 @@ void support_disconnect(struct node *n, struct peer *p);
 
 /* Records that this node is about to create or store something that an older release cannot read. */
 void support_use(struct node *n, enum features features);
-void support_use_row(struct node *n, const struct row *row, struct bytes payload);
+void support_use_row(struct node *n, struct bytes key, const struct row *row, struct bytes payload);
 
 #endif

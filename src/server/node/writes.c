@@ -9,7 +9,7 @@
 struct effect *node_write_row(struct node *n, uint64_t op, struct bytes key, const struct row *row)
 {
     hlc_heard(n, row->stamp.hlc);
-    support_use_row(n, row, blob_bytes(row->payload));
+    support_use_row(n, key, row, blob_bytes(row->payload));
     purge_wrote(n->purge, step_of(n), key, row);
     follow_write(n, op, key, row);
     lock_log_note(n, key, row, blob_bytes(row->payload));
@@ -30,7 +30,7 @@ void write_pack(void *node, uint64_t op, struct blob *pack)
     bool may_be_overlooked = promise_pack(n, op, pack) != KV_OK;
     while (rest.len && pack_take(&rest, &p) == KV_OK) {
         uint64_t hlc = p.row.stamp.hlc;
-        support_use_row(n, &p.row, p.payload);
+        support_use_row(n, p.key, &p.row, p.payload);
         struct row_view row = {p.row, p.payload};
         if (!verdicts_arrive(n, key_token(p.key), row).rejected && may_be_overlooked)
             rejection_add(n, key_token(p.key), row_position(row));

@@ -117,6 +117,10 @@ static void count_key(struct shell *s, const struct message *m, uint64_t now_us)
     const struct ring_value *ring = node_ring_value(s->node);
     uint32_t replicas = ring ? ring->replicas : 1;
     const struct msg_request *q = &m->request;
+    if (collection_is_page_key(m->type == MSG_READ    ? m->read.key
+                               : m->type == MSG_WRITE ? m->write.key
+                                                      : q->key))
+        return;
     if (m->type == MSG_READ)
         hotkeys_add(hot, now_us, m->read.key, false, HOTKEYS_REQUEST);
     else if (m->type == MSG_WRITE)

@@ -28,6 +28,8 @@ static uint32_t take_us(uint32_t *left_us, uint32_t wanted_us)
 
 static void copy_key(struct slow_key *to, struct bytes key)
 {
+    if (collection_is_page_key(key)) /* The log names the collection instead. */
+        key.len -= PAGE_SUFFIX_BYTES;
     to->size = (uint32_t)key.len;
     if (key.len)
         memcpy(to->data, key.data, slow_key_bytes(to).len);

@@ -39,14 +39,15 @@ static void read_range(const struct sim_store *st, const struct effect *e, uint3
                        struct page_entry *entries, struct event *out)
 {
     size_t i = table_behind(&st->rows, 0, &e->range.after), bytes = 0;
-    uint64_t gap = bound(st, &e->range.after, UINT64_MAX, out);
+    uint64_t last = e->range.until_token - 1, gap = bound(st, &e->range.after, last, out);
     out->page.next = e->range.after;
     for (uint32_t passed = 0; out->page.count < limit && passed < PASSED_MAX && bytes < SCAN_PAGE_MAX_BYTES &&
-                              i < st->rows.count && (!gap || st->rows.records[i].at.token < gap);
+                              i < st->rows.count && st->rows.records[i].at.token <= last &&
+                              (!gap || st->rows.records[i].at.token < gap);
          i++) {
         const struct record *r = &st->rows.records[i];
         out->page.next = record_cursor(r);
-        if (!bytes_starts_with(r->at.key, e->range.prefix)) {
+        if (!key_matches(r->at.key, e->range.prefix, e->range.keys)) {
             passed++;
             continue;
         }
@@ -54,7 +55,7 @@ static void read_range(const struct sim_store *st, const struct effect *e, uint3
         entries[out->page.count++] = (struct page_entry){
             .key = r->at.key, .row = row_visible_header(&r->row, blob_bytes(r->row.payload))};
     }
-    out->page.done = i == st->rows.count && !gap;
+    out->page.done = (i == st->rows.count || st->rows.records[i].at.token > last) && !gap;
 }
 
 static void read_hints(const struct sim_store *st, const struct effect *e, uint32_t limit,
@@ -94,7 +95,7 @@ static void read_rows(const struct sim_store *st, const struct effect *e, uint32
          i++) {
         const struct record *r = &st->rows.records[i];
         out->page.next = record_cursor(r);
-        if (!bytes_starts_with(r->at.key, e->rows.prefix)) {
+        if (!key_matches(r->at.key, e->rows.prefix, e->rows.keys)) {
             passed++;
             continue;
         }

@@ -12,6 +12,7 @@
 #include "model/causal/flatten.h"
 #include "model/guarded.h"
 #include "model/limits.h"
+#include "model/paged.h"
 #include "model/value.h"
 
 #define NUMBER_MAX_BYTES 20u /* of a 64-bit integer, with its sign */
@@ -165,6 +166,10 @@ static int append(struct modify_base *base, const struct row *tail, bool checks_
         memcpy(whole->data + old_size, more->data, tail->raw_size);
     blob_unref(old);
     blob_unref(more);
+    if (collection_is_root(blob_bytes(whole))) {
+        blob_unref(whole);
+        return KV_E_TOO_LARGE;
+    }
     return rc ? rc : replace(base, whole, old_size + tail->raw_size, base->there ? base->row.expires_hlc : 0);
 }
 
@@ -225,6 +230,12 @@ static bool is_wrong_type(const struct modify_base *base, const struct modify *c
                (u->before || u->checks_type || u->condition == UPDATE_IF_STAMP);
     return u->what != UPDATE_SET || u->condition == UPDATE_IF_STAMP ||
            (u->before && modify_condition_holds(base, u));
+}
+
+bool modify_is_unreadable(const struct modify *c, const struct row *row)
+{
+    uint32_t limit = c->update.collection_max_bytes;
+    return limit && row_paged_bytes(row, blob_bytes(row->payload)) > limit;
 }
 
 static bool reads_state(const struct modify *c)
@@ -349,6 +360,8 @@ void modify_apply(struct modify *c, struct modify_base *base)
     shelve_answer(c);
     if (is_wrong_type(base, c))
         c->status = KV_E_WRONG_TYPE;
+    else if (c->update.before && modify_is_unreadable(c, &before))
+        c->status = KV_E_TOO_LARGE;
     else
         c->status = modify_condition_holds(base, &c->update) ? change(base, c) : KV_E_CONDITION;
     if (c->status == KV_OK && c->update.what != UPDATE_READ) {

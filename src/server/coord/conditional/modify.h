@@ -58,6 +58,9 @@ void modify_deinit(struct modify *c);
 struct modify_base modify_begin(const struct row *newest, uint64_t hlc, uint32_t value_max_bytes);
 void modify_apply(struct modify *c, struct modify_base *base);
 
+/* Whether the row is the root of a collection that is too large for the client. */
+bool modify_is_unreadable(const struct modify *c, const struct row *row);
+
 /* Whether the put that `c` confirms has its place in the order under its own timestamp, as far as the row shows. */
 bool modify_includes_put(const struct modify_base *base, const struct modify *c);
 bool modify_condition_holds(const struct modify_base *base, const struct update *u);

@@ -87,6 +87,8 @@ static int acquire(struct modify *c, struct modify_base *base)
     if (!is_repetition(&c->lock, &base->lock)) {
         if (base->there && row_is_mergeable(&base->row))
             return KV_E_WRONG_TYPE;
+        if (base->there && modify_is_unreadable(c, &base->row))
+            return KV_E_TOO_LARGE;
         if (!modify_condition_holds(base, &c->update))
             return KV_E_CONDITION;
         /* The ballot is unique, and no other ballot lies within STREAK_STEP above it. */

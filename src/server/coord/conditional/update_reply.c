@@ -81,7 +81,9 @@ static void reply_result(struct updates *u, const struct step *at, struct contes
 {
     struct modify *change = &a->change;
     struct row row = modify_answer(change, stamp, c->changes);
-    if (a->omits_value && change->status != KV_E_CONDITION && change->update.what != UPDATE_ABORT) {
+    bool omits_value = a->omits_value || (change->update.what == UPDATE_EXPIRE && change->status == KV_OK &&
+                                          modify_is_unreadable(change, &row));
+    if (omits_value && change->status != KV_E_CONDITION && change->update.what != UPDATE_ABORT) {
         blob_unref(row.payload);
         row.payload = NULL;
     }

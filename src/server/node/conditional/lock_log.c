@@ -1,6 +1,9 @@
 /* See lock_log.h. */
 #include "server/node/internal.h"
 
+#include "model/paged.h"
+#include "server/node/paged.h"
+
 static void trim(struct lock_log *log)
 {
     size_t kept = LOCK_LOG_MAX_BYTES / 2, dropped = log->bytes.len - kept;
@@ -20,6 +23,8 @@ void lock_log_note(struct node *n, struct bytes key, const struct row *row, stru
         return;
     /* A displaced lock shows a later put instead of the row on which it was granted. */
     bool has_image = !wrapped.lock.displaced && !row_is_overlaid(row);
+    if (log->omits_roots && row_paged_bytes(&wrapped.visible, wrapped.visible_payload))
+        has_image = false;
     if (wrapped.lock.state != LOCK_COMMITTED && !(has_image && n->now.mono_us < log->images_end_us))
         return;
     if (log->bytes.len > LOCK_LOG_MAX_BYTES)
@@ -59,6 +64,7 @@ void lock_log_read(struct node *n, struct endpoint from, const struct message *m
 {
     struct msg_scan_page *reply = &outbox_send(n->out, from, MSG_SCAN_PAGE, m->id)->scan_page;
     reply->status = fill_page(n, &m->scan, &reply->lock_log);
+    n->lock_log.omits_roots |= reply->status == KV_OK && paged_is_hidden_from(conns_find(n, from.conn));
 }
 
 uint64_t lock_log_deadline_us(const struct node *n)

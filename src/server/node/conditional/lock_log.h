@@ -19,6 +19,8 @@ struct lock_log {
     uint64_t images_end_us;  /* Images are large, so they are logged only on request. */
     uint64_t highest_hlc;    /* It covers the locks whose ballots the node's clock has refused to follow. */
     uint64_t first_position; /* The position of the first of `bytes`. */
+    bool
+        omits_roots; /* An older backup reads the log, and would save the image of a root without its pages. */
     struct buf bytes;
 };
 

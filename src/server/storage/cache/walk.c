@@ -47,7 +47,7 @@ static int find(const struct segment *g, const struct rows_page *page, struct bu
     buf_clear(out);
     for (uint32_t i = 0; i < g->cap && status == KV_OK; i++) {
         struct blob *held = row_at(g, i);
-        if (!held || !bytes_starts_with(held_key(held), page->prefix))
+        if (!held || !key_matches(held_key(held), page->prefix, page->keys))
             continue;
         struct match m = {key_token(held_key(held)), held, *segment_marks(g, i)};
         if (is_behind(&m, &page->after) && m.token <= page->until_token - 1)

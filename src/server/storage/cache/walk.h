@@ -16,6 +16,7 @@ uint32_t rows_lacking(const struct rows *t, struct token_run run);
 struct rows_page {
     struct cursor after;
     struct bytes prefix;
+    enum key_class keys;
     uint64_t until_token; /* The page ends before this token. 0: no end. */
     uint32_t limit;       /* entries at most */
     uint32_t limit_bytes; /* The row that reaches this size is the last. 0: ROWS_PAGE_MAX_BYTES. */

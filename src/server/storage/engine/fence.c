@@ -3,6 +3,8 @@
  * written. */
 #include "server/storage/engine/engine.h"
 
+#include "model/paged.h"
+
 const char *fence_law(enum fence fence)
 {
     switch (fence) {
@@ -22,9 +24,9 @@ enum fence fence_of_law(const char *law)
     return fence;
 }
 
-static enum fence fence_of_row(const struct row *row)
+static enum fence fence_of_row(struct bytes key, const struct row *row)
 {
-    if (row_is_locked(row) && row_has_long_record(row, blob_bytes(row->payload)))
+    if (row_needs_large_support(key, row, blob_bytes(row->payload)))
         return FENCE_LARGE;
     if (row_is_guarded(row))
         return FENCE_GUARDED;
@@ -35,7 +37,7 @@ int fence_for_rows(struct store *s, const struct store_put *puts, size_t count)
 {
     enum fence before = atomic_load(&s->fence), needed = before;
     for (size_t i = 0; i < count; i++) {
-        enum fence fence = fence_of_row(&puts[i].row);
+        enum fence fence = fence_of_row(puts[i].key, &puts[i].row);
         needed = fence > needed ? fence : needed;
     }
     if (needed == before)

@@ -37,7 +37,7 @@ static int page_take(struct page *p, const struct walk *w)
     data_key(&p->last, at.token, at.key);
     p->looked_at++;
     p->read_bytes += value.len;
-    if (!bytes_starts_with(at.key, p->run.prefix))
+    if (!key_matches(at.key, p->run.prefix, p->run.keys))
         return KV_OK;
     p->key_bytes += at.key.len;
     p->row_bytes += value.len;
@@ -130,13 +130,11 @@ static int read_page(struct page *p, struct store *s, struct page_entry **entrie
     return KV_OK;
 }
 
-int store_range(struct store *s, struct cursor after, struct bytes prefix, uint32_t limit,
-                struct arena *arena, struct page_entry **entries, uint32_t *count, struct cursor *next,
-                bool *done)
+int store_range(struct store *s, const struct store_run *run, struct arena *arena,
+                struct page_entry **entries, uint32_t *count, struct cursor *next, bool *done)
 {
-    struct page page = {.run = {.after = after, .prefix = prefix, .limit = limit, .headers = true},
-                        .unwraps = true,
-                        .arena = arena};
+    struct page page = {.run = *run, .unwraps = true, .arena = arena};
+    page.run.headers = true;
     return read_page(&page, s, entries, count, next, done);
 }
 

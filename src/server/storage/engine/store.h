@@ -95,25 +95,25 @@ enum store_tier {
  * newer one (store_gaps). */
 int store_read(struct store *s, struct bytes key, enum store_tier tier, bool stamp_only, struct row *out);
 
-/* A page of rows in token order behind `after`: those with `prefix`, header only, at most `limit` and
- * SCAN_PAGE_MAX_BYTES of keys, of STORE_LOOK_MAX looked at (fewer when values are large). Keys and entries live
- * in `arena`, which needs room for `limit` entries and SCAN_PAGE_MAX_BYTES + KEY_MAX_BYTES of keys, else
- * KV_E_NO_MEMORY. `*next` is the last key looked at. */
-int store_range(struct store *s, struct cursor after, struct bytes prefix, uint32_t limit,
-                struct arena *arena, struct page_entry **entries, uint32_t *count, struct cursor *next,
-                bool *done);
-
 /* A run of rows, and how much of it is one page: EF_STORE_ROWS says what each means. A page ends before a
  * gap, and one that would begin in it is KV_E_CORRUPT. */
 struct store_run {
     struct cursor after;
     struct bytes prefix;
+    enum key_class keys;
     uint64_t until_token;
     uint32_t limit;
     uint32_t limit_bytes;
     bool headers;
     bool gaps;
 };
+
+/* A page of rows in token order behind `after`: those with `prefix`, header only, at most `limit` and
+ * SCAN_PAGE_MAX_BYTES of keys, of STORE_LOOK_MAX looked at (fewer when values are large). Keys and entries live
+ * in `arena`, which needs room for `limit` entries and SCAN_PAGE_MAX_BYTES + KEY_MAX_BYTES of keys, else
+ * KV_E_NO_MEMORY. `*next` is the last key looked at. */
+int store_range(struct store *s, const struct store_run *run, struct arena *arena,
+                struct page_entry **entries, uint32_t *count, struct cursor *next, bool *done);
 
 /* A page of such a run: like store_range, but with payloads unless `headers` (the caller releases the rows),
  * and then bounded by `limit_bytes` of keys and encoded rows too, though never empty for that. After an error

@@ -137,6 +137,14 @@ static int fill_page(struct storage_job *job, struct cursor after, uint32_t limi
     return job_copy_key(job, after.key, &job->run.after.key);
 }
 
+static int fill_filter(struct storage_job *job, struct bytes prefix, enum key_class keys)
+{
+    int rc = buf_set(&job->prefix, prefix);
+    job->run.prefix = buf_bytes(&job->prefix);
+    job->run.keys = keys;
+    return rc;
+}
+
 static int fill_read(struct storage_job *job, const struct effect *e)
 {
     int rc;
@@ -144,7 +152,8 @@ static int fill_read(struct storage_job *job, const struct effect *e)
     case EF_STORE_READ: job->flag = e->read.stamp_only; return job_copy_key(job, e->read.key, &job->put.key);
     case EF_STORE_RANGE:
         rc = fill_page(job, e->range.after, e->range.limit);
-        return rc == KV_OK ? buf_set(&job->prefix, e->range.prefix) : rc;
+        job->run.until_token = e->range.until_token;
+        return rc == KV_OK ? fill_filter(job, e->range.prefix, e->range.keys) : rc;
     case EF_STORE_HINTS: job->member = e->hints.member; return fill_page(job, e->hints.after, e->hints.limit);
     case EF_STORE_ROWS:
         rc = fill_page(job, e->rows.after, e->rows.limit);
@@ -153,9 +162,7 @@ static int fill_read(struct storage_job *job, const struct effect *e)
         job->run.headers = e->rows.headers;
         job->run.gaps = e->rows.gaps;
         job->flag = e->rows.listing;
-        rc = rc == KV_OK ? buf_set(&job->prefix, e->rows.prefix) : rc;
-        job->run.prefix = buf_bytes(&job->prefix);
-        return rc;
+        return rc == KV_OK ? fill_filter(job, e->rows.prefix, e->rows.keys) : rc;
     case EF_STORE_TOTALS: return fill_totals(job);
     default: KV_ASSERT(e->type == EF_STORE_TREE); return fill_tree(job, e);
     }

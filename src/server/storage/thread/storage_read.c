@@ -32,8 +32,7 @@ static void read_page(struct storage_job *job)
     struct cursor next = {0};
     int rc;
     if (job->type == EF_STORE_RANGE)
-        rc = store_range(store, run->after, buf_bytes(&job->prefix), run->limit, &job->arena, &entries,
-                         &count, &next, &done);
+        rc = store_range(store, run, &job->arena, &entries, &count, &next, &done);
     else if (job->type == EF_STORE_HINTS)
         rc = store_hints(store, job->member, run->after, run->limit, &job->arena, &entries, &count, &next,
                          &done);

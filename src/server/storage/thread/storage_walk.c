@@ -68,6 +68,7 @@ bool walk_page(struct storage *s, struct storage_job *job)
 {
     struct rows_page page = {.after = job->run.after,
                              .prefix = buf_bytes(&job->prefix),
+                             .keys = job->run.keys,
                              .limit = job->run.limit ? job->run.limit : SCAN_PAGE_MAX,
                              .until_token = job->run.until_token,
                              .limit_bytes = job->run.limit_bytes,

@@ -143,7 +143,7 @@ static void a_damaged_block_is_reported(void **state)
     bool done;
     arena_init(&arena, 4 << 20);
     assert_int_equal(
-        store_range(s, (struct cursor){0}, bytes_str(""), 1000, &arena, &entries, &count, &next, &done),
+        store_range(s, &(struct store_run){.limit = 1000}, &arena, &entries, &count, &next, &done),
         KV_E_CORRUPT);
     assert_int_equal(count, 0);
     assert_false(done);

@@ -41,9 +41,11 @@ static void scan_all(struct scan *scan)
         struct page_entry *entries;
         struct cursor next;
         uint32_t count;
-        assert_int_equal(store_range(scan->store, after, scan->prefix, scan->limit, &arena, &entries, &count,
-                                     &next, &done),
-                         KV_OK);
+        assert_int_equal(
+            store_range(scan->store,
+                        &(struct store_run){.after = after, .prefix = scan->prefix, .limit = scan->limit},
+                        &arena, &entries, &count, &next, &done),
+            KV_OK);
         assert_true(count <= scan->limit);
         for (uint32_t i = 0; i < count; i++)
             look_at(scan, &entries[i]);
@@ -137,26 +139,34 @@ static void a_page_begins_behind_its_cursor(void **state)
     uint32_t count;
     bool done;
     arena_init(&arena, ARENA_BYTES);
-    assert_int_equal(store_range(s, empty, bytes_str(""), 10, &arena, &entries, &count, &next, &done), KV_OK);
+    assert_int_equal(store_range(s, &(struct store_run){.after = empty, .limit = 10}, &arena, &entries,
+                                 &count, &next, &done),
+                     KV_OK);
     assert_int_equal(count, 0);
     assert_true(done);
 
     struct bytes key = bytes_of("a\0", 2);
     assert_int_equal(put(s, key, row_text(1, "v"), false), KV_OK);
     struct cursor before = {key_token(key), bytes_of("a", 1)};
-    assert_int_equal(store_range(s, before, bytes_str(""), 10, &arena, &entries, &count, &next, &done),
+    assert_int_equal(store_range(s, &(struct store_run){.after = before, .limit = 10}, &arena, &entries,
+                                 &count, &next, &done),
                      KV_OK);
     assert_int_equal(count, 1);
     struct cursor at = {key_token(key), key};
-    assert_int_equal(store_range(s, at, bytes_str(""), 10, &arena, &entries, &count, &next, &done), KV_OK);
+    assert_int_equal(
+        store_range(s, &(struct store_run){.after = at, .limit = 10}, &arena, &entries, &count, &next, &done),
+        KV_OK);
     assert_int_equal(count, 0);
     assert_true(done);
     struct cursor token_only = {key_token(key), bytes_str("")};
-    assert_int_equal(store_range(s, token_only, bytes_str(""), 10, &arena, &entries, &count, &next, &done),
+    assert_int_equal(store_range(s, &(struct store_run){.after = token_only, .limit = 10}, &arena, &entries,
+                                 &count, &next, &done),
                      KV_OK);
     assert_int_equal(count, 1);
     struct cursor last = {UINT64_MAX, bytes_str("x")};
-    assert_int_equal(store_range(s, last, bytes_str(""), 10, &arena, &entries, &count, &next, &done), KV_OK);
+    assert_int_equal(store_range(s, &(struct store_run){.after = last, .limit = 10}, &arena, &entries, &count,
+                                 &next, &done),
+                     KV_OK);
     assert_int_equal(count, 0);
     assert_true(done);
     arena_deinit(&arena);
@@ -173,7 +183,8 @@ static void a_small_arena_is_an_error(void **state)
     uint32_t count;
     bool done;
     arena_init(&arena, 100 * sizeof *entries + 256);
-    assert_int_equal(store_range(s, from, bytes_str(""), 100, &arena, &entries, &count, &next, &done),
+    assert_int_equal(store_range(s, &(struct store_run){.after = from, .limit = 100}, &arena, &entries,
+                                 &count, &next, &done),
                      KV_E_NO_MEMORY);
     assert_int_equal(count, 0);
     assert_null(next.key.data);

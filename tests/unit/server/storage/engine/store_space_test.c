@@ -370,8 +370,8 @@ static void *read_all_the_time(void *arg)
         struct cursor next;
         uint32_t count;
         bool done;
-        KV_ASSERT(store_range(r->store, (struct cursor){0}, bytes_str("key-"), 1000, &arena, &entries, &count,
-                              &next, &done) == KV_OK);
+        KV_ASSERT(store_range(r->store, &(struct store_run){.prefix = bytes_str("key-"), .limit = 1000},
+                              &arena, &entries, &count, &next, &done) == KV_OK);
         KV_ASSERT(count == ROWS);
         arena_reset(&arena);
     }

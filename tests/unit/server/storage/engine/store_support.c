@@ -202,8 +202,9 @@ static void true_hashes(struct store *s, uint64_t hashes[Q][TREE_LEAVES])
         struct page_entry *entries;
         struct cursor next;
         uint32_t count;
-        assert_int_equal(store_range(s, after, bytes_str(""), 0, &arena, &entries, &count, &next, &done),
-                         KV_OK);
+        assert_int_equal(
+            store_range(s, &(struct store_run){.after = after}, &arena, &entries, &count, &next, &done),
+            KV_OK);
         for (uint32_t i = 0; i < count; i++) {
             uint64_t token = key_token(entries[i].key);
             hashes[token_partition(token, Q)][token_leaf(token, Q)] +=

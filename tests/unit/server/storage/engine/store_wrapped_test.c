@@ -12,9 +12,9 @@ static struct row scanned(struct store *s)
     uint32_t count;
     bool done;
     arena_init(&arena, 1 << 20);
-    assert_int_equal(
-        store_range(s, (struct cursor){0}, bytes_str("k"), 10, &arena, &entries, &count, &next, &done),
-        KV_OK);
+    assert_int_equal(store_range(s, &(struct store_run){.prefix = bytes_str("k"), .limit = 10}, &arena,
+                                 &entries, &count, &next, &done),
+                     KV_OK);
     assert_int_equal(count, 1);
     struct row header = entries[0].row;
     arena_deinit(&arena);

@@ -1,0 +1,18 @@
+/* Recognises the rows of paged collections (base/collection_magic.h). */
+#ifndef MODEL_PAGED_H
+#define MODEL_PAGED_H
+
+#include "model/row.h"
+
+/* Returns the size of the whole collection if the row's visible value is a root, and otherwise 0. */
+uint64_t row_paged_bytes(const struct row *row, struct bytes payload);
+
+static inline bool row_is_root(const struct row *row)
+{
+    return row->payload && row_paged_bytes(row, blob_bytes(row->payload)) > 0;
+}
+
+/* Whether a node before 0.6.0 would reject the row, or show it to clients that must not see it. */
+bool row_needs_large_support(struct bytes key, const struct row *row, struct bytes payload);
+
+#endif
