@@ -208,7 +208,7 @@ int root_salvage(struct bytes value, struct page_source *pages, struct buf *to)
     return end(&c, rc, value, to);
 }
 
-static bool belongs_inline(struct bytes value, struct paging_policy policy)
+bool root_belongs_inline(struct bytes value, struct paging_policy policy)
 {
     return collection_counted_bytes(value) <= policy.inline_max_bytes / (collection_is_root(value) ? 2 : 1);
 }
@@ -217,8 +217,8 @@ bool root_needs_flush(struct bytes value, struct bytes key, struct paging_policy
 {
     struct root_header header;
     if (root_parse(value, &header))
-        return header.is_draft || !bytes_eq(header.key, key) || belongs_inline(value, policy);
-    return !belongs_inline(value, policy) && collection_bytes(value) > 0;
+        return header.is_draft || !bytes_eq(header.key, key) || root_belongs_inline(value, policy);
+    return !root_belongs_inline(value, policy) && collection_bytes(value) > 0;
 }
 
 static int flush(struct items *items, struct page_sink *sink)
@@ -236,7 +236,7 @@ int root_flush(struct bytes value, struct bytes key, struct paging_policy policy
                struct page_sink *sink, struct buf *to)
 {
     KV_ASSERT(policy.page_bytes >= PAGE_MIN_BYTES);
-    if (belongs_inline(value, policy))
+    if (root_belongs_inline(value, policy))
         return root_assemble(value, pages, to);
     struct conversion c;
     int rc = begin(&c, value, pages);

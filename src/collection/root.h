@@ -18,6 +18,9 @@ struct paging_policy {
 /* Returns the key whose pages a root refers to, or nothing for any other value. */
 struct bytes root_key(struct bytes value);
 
+/* Whether root_flush returns the inline form, and so emits no page. */
+bool root_belongs_inline(struct bytes value, struct paging_policy policy);
+
 /* Returns false if a value of any type can be stored under `key` as it is. */
 bool root_needs_flush(struct bytes value, struct bytes key, struct paging_policy policy);
 

@@ -1,0 +1,113 @@
+#include "collection/pager/view.h"
+
+#include <stdlib.h>
+
+#include "collection/pager/state.h"
+
+static int want(struct page_view *view, struct bytes key, const struct page_id *id)
+{
+    if (!bytes_eq(view->last_key, key))
+        view->last_key = arena_copy(&view->keys, key);
+    struct page_record *record = view->last_key.len ? page_set_note(&view->pages, key, id) : NULL;
+    if (!record)
+        return KV_E_NO_MEMORY;
+    record->key = view->last_key;
+    list_push_back(&view->wanted, &record->queued);
+    return KV_OK;
+}
+
+static struct bytes find(struct page_source *source, struct bytes key, const struct page_id *id,
+                         enum page_need need, struct arena *arena)
+{
+    struct page_view *view = container_of(source, struct page_view, source);
+    const struct page_record *record = page_set_find(&view->pages, key, id);
+    bool is_kept = record && record->page;
+    struct bytes page =
+        is_kept ? arena_copy(arena, blob_bytes(record->page)) : cache_find(view->task.pager, key, id, arena);
+    if (page.len || need == PAGE_OPTIONAL || (record && list_linked(&record->queued)))
+        return page;
+    int rc =
+        is_kept ? KV_E_TOO_LARGE : want(view, key, id); /* A kept page is missed only if the arena is full. */
+    if (rc != KV_OK)
+        source->status = rc;
+    return page;
+}
+
+void view_init(struct page_view *view, struct pager *pager, size_t limit_bytes)
+{
+    *view = (struct page_view){.task.pager = pager, .source.find = find, .limit_bytes = limit_bytes};
+    page_set_init(&view->pages);
+    list_init(&view->wanted);
+    arena_init(&view->keys, SIZE_MAX / 2);
+}
+
+void view_deinit(struct page_view *view)
+{
+    task_cancel(&view->task);
+    page_set_clear(&view->pages);
+    arena_deinit(&view->keys);
+}
+
+struct page_view *page_view_create(struct pager *pager, size_t limit_bytes)
+{
+    struct page_view *view = malloc(sizeof *view);
+    if (view)
+        view_init(view, pager, limit_bytes);
+    return view;
+}
+
+void page_view_destroy(struct page_view *view)
+{
+    if (view)
+        view_deinit(view);
+    free(view);
+}
+
+struct page_source *page_view_source(struct page_view *view)
+{
+    return &view->source;
+}
+
+size_t page_view_bytes(const struct page_view *view)
+{
+    return view->pages.bytes;
+}
+
+static void on_page(struct task *task, struct reply reply)
+{
+    struct page_view *view = container_of(task, struct page_view, task);
+    struct page_record *record = reply.item;
+    struct bytes page = reply_value(reply);
+    if (page.len == 0) {
+        page_queue_clear(&view->wanted);
+        diagnosis_begin(task, record->key, &record->id);
+    } else if (view->pages.bytes + page.len > view->limit_bytes) {
+        page_queue_clear(&view->wanted);
+        task_fail(task, KV_E_TOO_LARGE,
+                  "the command needs more than %zu bytes of a collection at once; work on smaller ranges",
+                  view->limit_bytes);
+    } else {
+        task_check(task, page_set_keep(&view->pages, record, page));
+        cache_add(task->pager, record->key, &record->id, page);
+    }
+}
+
+bool view_advance(struct page_view *view)
+{
+    struct task *task = &view->task;
+    view->source.status = KV_OK;
+    for (struct page_record *record; task_has_room(task) && (record = page_queue_pop(&view->wanted));)
+        task_fetch_page(task, record->key, &record->id, on_page, record);
+    return task->status == KV_OK && task->pending == 0;
+}
+
+static void fetch(struct task *task)
+{
+    if (view_advance(container_of(task, struct page_view, task)))
+        task->step = NULL;
+}
+
+int page_view_fetch(struct page_view *view, pager_done_fn done, void *arg)
+{
+    return task_start(&view->task, fetch, done, arg);
+}
