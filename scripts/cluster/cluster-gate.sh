@@ -21,7 +21,7 @@ find_gate() {
 # has_option PROGRAM NAME: the programs may be those of an earlier release.
 declare -A HAS_OPTION=()
 has_option() {
-    [ -n "${HAS_OPTION["$1 $2"]:-}" ] || { grep -qF "$2" "$BIN/$1" && HAS_OPTION["$1 $2"]=yes; }
+    [ -n "${HAS_OPTION["$1 $2"]:-}" ] || { LC_ALL=C grep -qF "$2" "$BIN/$1" && HAS_OPTION["$1 $2"]=yes; }
 }
 
 # Earlier releases have no kvdns; and it has to follow keys, which a cluster with a central hub does not offer.

@@ -11,6 +11,7 @@ find_state() {
     { read -r boot </proc/sys/kernel/random/boot_id; } 2>/dev/null || true
     read -r -a fields <<<"${STATE##*) }"
     STATE=${fields[0]}
+    [[ $STATE != Z || ${fields[17]} -le 1 ]] || STATE=R # Its ports and locks are free only when its last thread has ended.
     BORN="$PID ${fields[19]} $boot"
 }
 

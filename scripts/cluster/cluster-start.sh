@@ -176,12 +176,12 @@ launch() {
 
 # Waits until CONDITION (a function with arguments) holds. It may leave the reason why it does not in $WHY.
 wait_until() {
-    local what=$1 deadline WHY=''
+    local what=$1 deadline WHY='' tenths=1
     shift
     deadline=$((SECONDS + TIMEOUT))
     until "$@"; do
         [ $SECONDS -lt $deadline ] || "${ON_TIMEOUT:-die}" "timed out after $TIMEOUT s waiting for $what${WHY:+: $WHY}"
-        if [ $((deadline - SECONDS)) -lt $((TIMEOUT - 3)) ]; then sleep 0.3; else sleep 0.1; fi
+        sleep "0.$((tenths < 3 ? tenths++ : tenths))"
     done
 }
 
