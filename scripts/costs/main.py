@@ -11,6 +11,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from collections.abc import Callable
 from pathlib import Path
 
 import callgrind
@@ -26,15 +27,15 @@ COMPILER = re.compile(r"(?<=are those of )\w+ \d+ on \w+")
 ROUNDS = 6
 
 
-def measure_operations(programs: Path, directory: Path) -> Table:
+def measure_operations(programs: Path, directory: Path, profiled: bool = True) -> Table:
     profile = directory / "costs"
     command = callgrind.command(profile, "--zero-before=measured_operations", "--dump-after=measured_operations")
     command += callgrind.ignoring("observe_view", "node_deadline_us")  # The simulator calls these after every event.
-    output = subprocess.check_output([*command, str(programs / "tests/sim/costs")], text=True)
+    output = subprocess.check_output([*(command if profiled else []), str(programs / "tests/sim/costs")], text=True)
     table = Table("Operation", ["Messages", "Round trips", "Synced writes", "Instructions"], {})
     for number, line in enumerate(output.splitlines(), 1):
         name, operations, *counts = line.split("\t")
-        instructions = sum(callgrind.instructions(Path(f"{profile}.{number}")).values())
+        instructions = sum(callgrind.instructions(Path(f"{profile}.{number}")).values()) if profiled else 0
         table.rows[name] = [*map(float, counts), instructions / int(operations)]
     return table
 
@@ -44,7 +45,7 @@ def measure_commands(programs: Path, directory: Path) -> Table:
                  servers.measure(programs, directory, ROUNDS))
 
 
-PARTS = {"operations": measure_operations, "commands": measure_commands}
+PARTS: dict[str, Callable[[Path, Path], Table]] = {"operations": measure_operations, "commands": measure_commands}
 
 
 def compiler_of(program: Path) -> str:
@@ -60,6 +61,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("programs", type=Path, metavar="BIN", help="the directory of a release build")
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--only", choices=PARTS, help="measure only libkv's operations or only Redis commands")
+    choice.add_argument("--quick", action="store_true", help="check libkv's operations, except their instructions")
     choice.add_argument("--record", action="store_true", help="write the results into the page")
     parser.add_argument("--page", type=Path, default=PAGE, help="the recorded tables (default: docs/benchmarks.md)")
     parser.add_argument("--profiles", type=Path, metavar="DIR", help="copy the profiles there, for callgrind_annotate")
@@ -68,9 +70,11 @@ def parse_options() -> argparse.Namespace:
 
 def main() -> int:
     options = parse_options()
+    page = options.page.read_text()
+    if options.quick:
+        return report(list(measure_operations(options.programs, Path(), profiled=False).regressions(page, False)))
     if not shutil.which("valgrind"):
         raise RuntimeError("valgrind is not installed; run scripts/deps.sh --costs")
-    page = options.page.read_text()
     compiler = compiler_of(options.programs / "kvd")
     tables = []
     with tempfile.TemporaryDirectory() as directory:
@@ -89,7 +93,10 @@ def main() -> int:
     same_compiler = COMPILER.findall(page) == [compiler]
     if not same_compiler:
         print(f"The instructions are not compared, because they were not recorded with {compiler}.")
-    regressions = [line for table in tables for line in table.regressions(page, same_compiler)]
+    return report([line for table in tables for line in table.regressions(page, same_compiler)])
+
+
+def report(regressions: list[str]) -> int:
     verdict = "If that is intended, run: make costs ARGS=--record" if regressions else "No cost has risen."
     print(*regressions, verdict, sep="\n")
     return 1 if regressions else 0

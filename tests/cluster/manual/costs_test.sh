@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# No operation of libkv costs more than the manual says. With KV_LONG=1, `make costs` must notice when one does.
-# long
+# No operation of libkv costs more than the manual says. With KV_LONG=1, valgrind counts the instructions too, and `make costs` must
+# notice a rise.
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
 costs() { TMPDIR=$TMP "$TOP/scripts/costs/main.py" "$KV_BIN" "$@"; }
 
-exits "no operation of libkv costs more than recorded" 0 'No cost has risen' costs --only operations
+exits "no operation of libkv costs more than recorded" 0 'No cost has risen' costs "$(sized --quick --only=operations)"
 if [[ $out = *'not compared'* ]]; then
     skip "the instructions" "they were not recorded for this compiler on $(uname -m)"
     done_testing
