@@ -6,6 +6,7 @@
 #   KV_WORDS=FILE     the word list                              KV_SERVICES=FILE  /etc/services
 #   KV_KEEP=1         keep the data and the logs, and say where they are
 #   KV_TMP=DIR        where the clusters' data is ($TMPDIR, /tmp)
+#   KV_PLAIN_CLI=FILE a kvcli without sanitizers, which starts five times faster, for the polling of cluster.sh
 #   KV_PATIENCE=F     how often as long anything may take as on a machine that does nothing else (4)
 #
 # The machine may be slow, or busy with other tests. So a test waits for a condition (`soon`, `soon_exits`, `await`,
@@ -93,7 +94,7 @@ between() {
 run() {
     status=0
     "$@" >"$TMP/out" 2>"$TMP/err" || status=$?
-    out=$(tr -d '\0' <"$TMP/out") err=$(tr -d '\0' <"$TMP/err")
+    { out=$(<"$TMP/out") err=$(<"$TMP/err"); } 2>/dev/null # Bash warns when it drops a NUL.
 }
 
 # exits TEXT STATUS PATTERN COMMAND...: it exits so, and says something that matches.
@@ -151,18 +152,17 @@ mono_ns() { local up; read -r up _ </proc/uptime; echo "${up/./}0000000"; }
 # within SECONDS COMMAND...: the command succeeds before they are over, on a machine that does nothing else. It always gets
 # the time of several requests. The time it took is in $took_ms.
 within() {
-    local limit_ms=$((($1 > 30 ? $1 : 30) * 1000 * PATIENCE)) begin pause_ms
-    begin=$(now_ms)
+    local limit_ms=$((($1 > 30 ? $1 : 30) * 1000 * PATIENCE)) begin_us=${EPOCHREALTIME/[.,]/} pause_ms
     shift
     while :; do
         if "$@" >/dev/null 2>&1; then
-            took_ms=$(($(now_ms) - begin))
+            took_ms=$(((${EPOCHREALTIME/[.,]/} - begin_us) / 1000))
             return 0
         fi
-        took_ms=$(($(now_ms) - begin))
+        took_ms=$(((${EPOCHREALTIME/[.,]/} - begin_us) / 1000))
         [ "$took_ms" -lt "$limit_ms" ] || return 1
         # The pause grows with the wait, because fast polling takes the processors from the nodes.
-        printf -v pause_ms %03d $((took_ms < 7000 ? 50 + took_ms / 10 : 750))
+        printf -v pause_ms %03d $((took_ms < 3250 ? 100 + took_ms / 5 : 750))
         sleep "0.$pause_ms"
     done
 }
@@ -181,7 +181,7 @@ soon() {
 # await SECONDS COMMAND...: the same as a precondition, without which the test ends.
 await() { within "$@" || die "a condition comes true" "not after $took_ms ms: ${*:2}" "$("${@:2}" 2>&1 | tail -n 10)"; }
 
-lines_of() { cat "$1" 2>/dev/null | wc -l; }
+lines_of() { wc -l 2>/dev/null <"$1" || echo 0; }
 has_lines() { [ "$(lines_of "$1")" -ge "$2" ]; }
 
 # more COUNT FILE: waits until so many more operations are in the history that a load writes.
@@ -191,13 +191,26 @@ more() {
 
 # ---- clusters ----
 
+# cluster_programs NAME...: later clusters have only these servers.
+CLUSTER_BIN=
+cluster_programs() {
+    local cli=$KV_BIN/kvcli
+    [ "$KV_MODE" = release ] || cli=${KV_PLAIN_CLI:-$cli}
+    CLUSTER_BIN=$(mktemp -d "$TMP/programs.XXXXXX")
+    ln -s "${@/#/$KV_BIN/}" "$cli" "$CLUSTER_BIN"
+}
+[[ $KV_MODE = release || -z ${KV_PLAIN_CLI:-} ]] || cluster_programs kvd kvgate kvdns
+
+# A test that uses no gateway and no DNS server runs those beside its nodes only with KV_LONG=1.
+nodes_only() { [ -n "${KV_LONG:-}" ] || cluster_programs kvd; }
+
 # up NAME [OPTION...]: starts a cluster of that name, and makes it the one that everything speaks to.
 up() {
     local name=$1
     shift
     use "$name"
     CLUSTERS+=("$DIR")
-    cluster up --bin "$KV_BIN" --base-port auto "$@" >"$TMP/$name.up" 2>&1 ||
+    cluster up --bin "${CLUSTER_BIN:-$KV_BIN}" --base-port auto "$@" >"$TMP/$name.up" 2>&1 ||
         die "a cluster starts" "$(cat "$TMP/$name.up")" "$(tail -n 3 "$DIR"/n*/log)"
     use "$name"
 }
@@ -217,7 +230,7 @@ must() {
 
 pid_of() { cat "$DIR/n$1/pid"; }
 log_of() { echo "$DIR/n$1/log"; }
-addr_of() { cut -d, -f"$1" <<<"$KV_NODES"; }
+addr_of() { local all; IFS=, read -ra all <<<"$KV_NODES"; echo "${all[$1 - 1]:-}"; }
 
 # The doors of node I's gate.
 redis_port() { local at; at=$(addr_of "$1"); echo $((${at##*:} + 100)); }
@@ -295,6 +308,9 @@ failures_of() {
 add_up() { awk '{ n += $1 } END { print NR ? n : "nothing was reported" }'; }
 
 # ---- input ----
+
+# sized SHORT LONG: prints the second with KV_LONG=1, and otherwise the first.
+sized() { if [ -z "${KV_LONG:-}" ]; then echo "$1"; else echo "$2"; fi; }
 
 # The word list as `word<TAB>line number and the word reversed`.
 words_tsv() { paste <(cat "$KV_WORDS") <(rev "$KV_WORDS" | awk '{ print NR " " $0 }'); }

@@ -117,8 +117,8 @@ def only_worker(client):
     wait_for(lambda: not kill_workers())
     client.call("PING")  # The gateway has closed the dead workers by the time it answers.
     client.call("EVAL", "return 1", 0)
-    [pid] = workers()
-    return pid
+    pids = workers()  # On a busy machine, even that script can move on to a second worker.
+    return pids[0] if len(pids) == 1 else only_worker(client)
 
 
 def limits(client):

@@ -166,7 +166,7 @@ def test_sentinel_port():
     client("PSUBSCRIBE *")
     listener = connect(FIRST)
     listener("SUBSCRIBE __keyevent@0__:expired")
-    ask(FIRST, "SET brief 1 PX 500")
+    ask(FIRST, "SET brief 1 PX 3000")
     listener()
     equals("its subscribers get neither notifications nor messages", (0, ["pong", ""]),
            (ask(FIRST, "PUBLISH news hello"), client("PING")))

@@ -60,6 +60,7 @@ async function limiter(name, allows) {
         const through = (await Promise.all(asked)).filter(Boolean).length;
         worst = Math.max(worst, through);
         full += through === LIMIT;
+        await sleep(300);
     }
     return [`${name}: ${full} of ${rounds} users came through ${LIMIT} times, none more often; ${errors} errors`, worst === LIMIT && full > 5];
 }

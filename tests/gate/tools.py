@@ -66,7 +66,7 @@ class Work:
                 self.step(port)
             except ERRORS:
                 self.errors += 1
-                time.sleep(0.02)
+            time.sleep(0.02)
 
 
 owners, worst, held = [], 0, 0
@@ -112,6 +112,7 @@ def cache(port):
     here.set_many(pages, 60)
     wrong += there.get_many(pages) != pages
     batches += 1
+    time.sleep(0.2)
 
 
 users, through, counted = 0, {}, threading.Lock()

@@ -47,7 +47,7 @@ def behave(options: argparse.Namespace, login: bool, parent: Pipe) -> None:
     conn = connect(options, login)
     parent.send(None)
     try:
-        while not outcome.problem and not parent.poll(PAUSE_S):
+        while not outcome.problem and not (outcome.gets and parent.poll(PAUSE_S)):
             begun = time.monotonic()
             reply = conn.call("GET", KEY)
             outcome.longest_ms = max(outcome.longest_ms, (time.monotonic() - begun) * 1000)

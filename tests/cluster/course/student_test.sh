@@ -51,5 +51,5 @@ exits "status notices the processes of a deleted cluster" 1 'still running; stop
 exits "clean stops them" 0 'have now been stopped' cluster clean
 equals "and none is left" 0 "$(processes)"
 
-tap env -u KV_BIN python3 "$TOP/tests/cluster/student.py" "$TOP/scripts/cluster.sh" "$TMP/bin" "$TMP" 25 "${seeds[@]}"
+tap env -u KV_BIN python3 "$TOP/tests/cluster/student.py" "$TOP/scripts/cluster.sh" "$TMP/bin" "$TMP" "$(sized 8 25)" "${seeds[@]}"
 done_testing

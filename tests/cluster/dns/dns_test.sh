@@ -65,6 +65,7 @@ equals "nsupdate changes names at any server" "" "$(update "$(dns_port 4)" '' 'a
 equals "and sees it there at once" '"first" ' "$(ask 4 mine.example.lab TXT)"
 equals "one of those who want a name gets it" "update failed: YXDOMAIN" \
     "$( (for i in 1 2 3; do update "$(dns_port "$i")" '' 'prereq nxdomain one.example.lab' "add one.example.lab 5 TXT $i" & done; wait) | sort -u)"
+await 10 eval '[ -n "$(ask 1 one.example.lab TXT)" ]' # The winner may have used another server.
 soon "and nobody else" 10 all_say "$(ask 1 one.example.lab TXT)" one.example.lab TXT 2 3 4 5
 
 # ---- a cut ----

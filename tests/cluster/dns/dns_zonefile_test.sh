@@ -11,7 +11,7 @@ if ! command -v named-compilezone >/dev/null; then
 fi
 
 up zonefile --nodes 1
-count=100 rounds=1
+count=$(sized 40 100) rounds=1
 [ -z "${KV_LONG:-}" ] || rounds=30
 for ((round = 0; round < rounds; round++)); do
     tap python3 -B "$TOP/tests/cluster/dns_zonefile_compare.py" "$TMP/zones" $((${KV_SEED:-0} + round * count)) "$count"

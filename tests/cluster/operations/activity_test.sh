@@ -3,6 +3,7 @@
 # key. Both show a key only to those who may read it. A busy machine only adds time, so the cases check lower bounds.
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
+nodes_only
 
 # slow NODE CONDITION: the node's log has an entry for which this Python expression is true.
 slow() {
@@ -14,7 +15,7 @@ up activity --nodes 3 --secure
 export KV_TLS_DIR=$DIR/keys/admin
 ODD=$'odd\n\e[2J\xff'
 
-must kvcli fault slow-disk 150 --to n2
+must kvcli fault slow-disk 200 --to n2
 must kvcli --via n1 -w 3 put app/disk value
 soon "a coordinator reports the disk time of the replica that it waited for" 5 \
     slow n1 'key == "app/disk" and op == "put" and disk_us >= 150000 and us == queue_us + network_us + disk_us + other_us'

@@ -5,6 +5,7 @@
 # modes: release
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
+nodes_only
 KEYS=${KV_BACKUP_KEYS:-6000}
 
 up five --nodes 5 --sync none
@@ -24,6 +25,7 @@ write_on() {
         generation $n | kvcli load - >/dev/null 2>&1
         kvcli put "made/$n" x 2>/dev/null
         kvcli del "made/$((n - 2))" 2>/dev/null
+        sleep 0.1
     done
 }
 start_job write_on

@@ -230,15 +230,15 @@ exits "then it is not there" 1 'not found' kvcli get greeting
 
 # JSON.
 must kvcli put k v
-exits "JSON of put" 0 "^\{\"status\":\"ok\",\"key\":\"k\",\"coordinator\":\"n[1-3]\",\"asked\":3,\"acked\":[23],\"needed\":2,\"hinted\":0,\"stamp\":\"$stamp\",\"us\":[0-9]+\}$" \
+soon_exits "JSON of put" 0 "^\{\"status\":\"ok\",\"key\":\"k\",\"coordinator\":\"n[1-3]\",\"asked\":3,\"acked\":[23],\"needed\":2,\"hinted\":0,\"stamp\":\"$stamp\",\"us\":[0-9]+\}$" \
     kvcli --json put k v
-exits "JSON of get" 0 "^\{\"status\":\"ok\",\"key\":\"k\",\"value\":\"v\",\"coordinator\":\"n[1-3]\",\"asked\":[23],\"acked\":2,\"needed\":2,\"hinted\":0,\"stamp\":\"$stamp\",\"us\":[0-9]+\}$" \
+soon_exits "JSON of get" 0 "^\{\"status\":\"ok\",\"key\":\"k\",\"value\":\"v\",\"coordinator\":\"n[1-3]\",\"asked\":[23],\"acked\":2,\"needed\":2,\"hinted\":0,\"stamp\":\"$stamp\",\"us\":[0-9]+\}$" \
     kvcli --json get k
 exits "JSON of what is not there" 1 '^\{"status":"not_found","key":"none",.*"proven":true,.*\}$' kvcli --json get none
 printf '\377\000' | kvcli put binary -
 exits "JSON of bytes that are no UTF-8" 0 '"value":\{"base64":"/wA="\}' kvcli --json get binary
 exits "JSON of a TTL" 0 '"ttl_ms":[0-9]+' bash -c 'kvcli put brief v --ttl 100 && kvcli --json get brief'
-exits "JSON of status" 0 '^\{"cluster":"gureum","seen_by":"n2","topology":"ring","hub":"","ring_hash":"[0-9a-f]{16}","members":\[\{"name":"n1","id":"1","addr":"127.0.0.1:[0-9]+","zone":"","state":"alive","ring":"normal","partitions":4096,"share":0\.33' \
+soon_exits "JSON of status" 0 '^\{"cluster":"gureum","seen_by":"n2","topology":"ring","hub":"","ring_hash":"[0-9a-f]{16}","members":\[\{"name":"n1","id":"1","addr":"127.0.0.1:[0-9]+","zone":"","state":"alive","ring":"normal","partitions":4096,"share":0\.33' \
     kvcli --json --via n2 status
 exits "and of the ring's change" 0 '"epoch":1,"phase":"stable","queue":\[\],"health":\{' kvcli --json --via n2 status
 exits "JSON of ring" 0 '^\{"ring_hash":"[0-9a-f]{16}",.*"partitions":4096,"replicas":3,"max_over_mean":1\.0,"members":\[\{"name":"n1"' kvcli --json ring
@@ -247,9 +247,9 @@ exits "JSON of stats" 0 '^\{"node":"n3",.*"hints_waiting":0' kvcli --json stats 
 exits "JSON of explain" 0 '"trace":\[\{"at_us":[0-9]+,"by":"client","node":"n[1-3]","text":"client sends the request to n[1-3]","kind":"send"\},.*"text":"decides: ok"' kvcli --json explain get k
 
 # For people.
-exits "status" 0 'cluster gureum, seen by n[1-3].*n3 +127.0.0.1:[0-9]+ .* alive +normal' kvcli status
-exits "node list" 0 'cluster gureum, seen by n[1-3].*n3 +127.0.0.1:[0-9]+ .* alive +normal' kvcli node list
-exits "node list --tsv" 0 $'n1\t1\t127.0.0.1:[0-9]+\t\talive\tnormal\t4096\t0.3333\t0\t0\t0' kvcli node list --tsv
+soon_exits "status" 0 'cluster gureum, seen by n[1-3].*n3 +127.0.0.1:[0-9]+ .* alive +normal' kvcli status
+soon_exits "node list" 0 'cluster gureum, seen by n[1-3].*n3 +127.0.0.1:[0-9]+ .* alive +normal' kvcli node list
+soon_exits "node list --tsv" 0 $'n1\t1\t127.0.0.1:[0-9]+\t\talive\tnormal\t4096\t0.3333\t0\t0\t0' kvcli node list --tsv
 exits "node leave of who is no member" 6 'invalid: no member of the ring is named n9' kvcli node leave n9
 exits "node remove of a living member is refused" 6 'n2 .*(alive|lives)' kvcli node remove n2
 exits "node replace of a living member too" 6 'n2 is alive; only a dead member can be replaced' kvcli node replace n2
@@ -438,8 +438,8 @@ equals "SIGTERM ends it with 0" 0 "$?"
 # ---- nodes that are away ----
 
 must kvcli fault slow-disk 3000 --to n2
-exits "a time-out: exit 4" 4 'timeout: .*; the outcome is unknown' kvcli --timeout 1200 -w 3 put k v
-exits "as JSON" 4 '^\{"status":"timeout","key":"k",.*"acked":[0-2],"needed":3,.*"message":"' kvcli --json --timeout 1200 -w 3 put k v
+soon_exits "a time-out: exit 4" 4 'timeout: .*; the outcome is unknown' kvcli --timeout 1200 -w 3 put k v
+soon_exits "as JSON" 4 '^\{"status":"timeout","key":"k",.*"acked":[0-2],"needed":3,.*"message":"' kvcli --json --timeout 1200 -w 3 put k v
 must kvcli fault clear
 exits "pause" 0 '' cluster pause 2
 exits "a node that does not answer is not reached" 7 'no_node' kvcli --timeout 300 --via n2 get k

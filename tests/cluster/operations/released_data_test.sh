@@ -3,6 +3,7 @@
 # tests/release/record.sh makes the archives.
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
+nodes_only
 
 ARCHIVES=$TOP/tests/release/nodes
 since() { printf '%s\n' "$1" "$version" | sort -VC; }

@@ -27,10 +27,10 @@ check "OpenSSL accepts the list" openssl crl -in "$KEYS/crl.pem" -CAfile "$KEYS/
 matches "list marks the certificate" 'app .*\(revoked\)' "$(certs list | grep '^app')"
 kill -HUP "$(pid_of 1)" # the other nodes notice the file by themselves
 soon "all nodes read the list" 20 all_log 'event=crl_read revoked=2'
-check "the client's connections are closed" grep -q 'event=access_ended host=127.0.0.1 user="app"' "$DIR"/n*/log
+soon "the client's connections are closed" 10 grep -q 'event=access_ended host=127.0.0.1 user="app"' "$DIR"/n*/log
 must kvcli put news/2 two
-exits "the certificate is refused, with the reason" 7 'revoked' kvcli --tls-dir "$TMP/stolen" --timeout 1000 get news/1
-check "the refusal is logged with the name" grep -q 'event=not_let_in host=127.0.0.1 user="app"' "$DIR"/n*/log
+soon_exits "the certificate is refused, with the reason" 7 'revoked' kvcli --tls-dir "$TMP/stolen" --timeout 1000 get news/1
+soon "the refusal is logged with the name" 10 grep -q 'event=not_let_in host=127.0.0.1 user="app"' "$DIR"/n*/log
 equals "the watcher saw nothing after the revocation" 0 "$(grep -c news/2 "$TMP/watched")"
 must certs client app --role write
 check "a new certificate of the same name works" kvcli --tls-dir "$KEYS/app" put news/3 three
@@ -56,7 +56,7 @@ check "and so is a denied one" grep -q 'event=not_permitted host=127.0.0.1 user=
 # A node. First only one client has the list, in the file that the systemd units name.
 cp -a "$KEYS" "$TMP/ca"
 must "$TOP/scripts/keys.sh" revoke --dir "$TMP/ca" --serial "$(openssl x509 -in "$KEYS/n3/cert.pem" -noout -serial | cut -d= -f2 | tr A-F a-f)"
-exits "a client does not trust a revoked node" 7 "certificate is revoked" \
+soon_exits "a client does not trust a revoked node" 7 "certificate is revoked" \
     env KV_TLS_CRL="$TMP/ca/crl.pem" kvcli --nodes "$(addr_of 3)" --timeout 1000 stats
 cp "$TMP/ca/crl.pem" "$KEYS/n1/"
 cp "$TMP/ca/crl.pem" "$KEYS/n2/"

@@ -2,6 +2,7 @@
 # What kvcli reports when several nodes die, and its commands that take several nodes.
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
+nodes_only
 
 export KVD_ARGS="--copies-after 1"
 lose() { must cluster kill "$@" && must cluster wait dead "$@"; }

@@ -3,6 +3,7 @@
 # modes: release
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
+nodes_only
 EXPECTED_ERRORS='event=exit status=not_member'
 
 up volume --nodes 3

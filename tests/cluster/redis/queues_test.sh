@@ -54,7 +54,7 @@ paced_numbers() {
             seq "$next" $((next + JOBS_PER_STEP - 1)) || return
             next=$((next + JOBS_PER_STEP))
         else
-            sleep 0.02
+            sleep 0.2
         fi
     done
 }

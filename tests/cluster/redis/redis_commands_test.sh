@@ -27,7 +27,7 @@ done
 
 # ---- field TTLs and blocking pops ----
 
-tap python3 "$TOP/tests/gate/newer_commands.py" "$port" "$(http_port 1)" "$KV_BIN/kvcli"
+tap python3 "$TOP/tests/gate/newer_commands.py" "$port" "$(http_port 1)" kvcli
 
 # ---- the limit of a collection ----
 
@@ -38,7 +38,7 @@ equals "a larger list is counted" "2 1" "$(push "$port" 100000 rpush jobs) $(war
 soon "and its key is logged" 10 grep -q 'event=collection_large key="jobs" type=list' "$DIR/n1/gate.log"
 matches "the refusal names the option" '^OVERLOADED .*1 MiB.*--collection-max' "$(push "$port" 900000 rpush jobs)"
 roomy=$(($(http_port 1) + 50))
-start_job "$KV_BIN/kvgate" --redis "$roomy" --collection-max 3 2>"$TMP/roomy.log"
+start_job "$KV_BIN/kvgate" --redis "$roomy" --timeout "$DEADLINE_MS" --collection-max 3 2>"$TMP/roomy.log"
 within 30 redis-cli -p "$roomy" ping || die "a second gateway starts" "$(<"$TMP/roomy.log")"
 equals "--collection-max raises the limit" 3 "$(push "$roomy" 900000 rpush jobs)"
 equals "also for scripts" 4 "$(push "$roomy" 900000 eval "return redis.call('rpush', KEYS[1], ARGV[1])" 1 jobs)"

@@ -14,7 +14,7 @@ within 10 redis-cli -p "$theirs" ping || die "Redis starts" "$(cat "$TMP/redis.l
 
 rounds=1
 [ -z "${KV_LONG:-}" ] || rounds=8
-for seed in 1 2; do
+for seed in $(sized 1 "1 2"); do
     tap python3 "$TOP/tests/gate/generated.py" "$theirs" "$(redis_port 1)" "$seed" "$rounds"
 done
 

@@ -60,12 +60,13 @@ equals "redis-cli --scan passes each key once" "$count" "$(redis-cli -p "$port" 
 exits "--bigkeys" 0 "Sampled $count keys" timeout $((60 * PATIENCE)) redis-cli -p "$port" --bigkeys
 
 need_words
-LC_ALL=C awk '{ printf "*3\r\n$3\r\nSET\r\n$%d\r\n%s\r\n$%d\r\n%d\r\n", length($0), $0, length(NR), NR }' "$KV_WORDS" >"$TMP/words.resp"
-awk '{ print $0 "\t" NR }' "$KV_WORDS" >"$TMP/words.tsv"
-words=$(lines_of "$KV_WORDS")
+head -n "$(sized 12000 -0)" "$KV_WORDS" >"$TMP/words"
+LC_ALL=C awk '{ printf "*3\r\n$3\r\nSET\r\n$%d\r\n%s\r\n$%d\r\n%d\r\n", length($0), $0, length(NR), NR }' "$TMP/words" >"$TMP/words.resp"
+awk '{ print $0 "\t" NR }' "$TMP/words" >"$TMP/words.tsv"
+words=$(lines_of "$TMP/words")
 exits "--pipe writes the word list" 0 "errors: 0, replies: $words" timeout $((60 * PATIENCE)) redis-cli -p "$port" --pipe <"$TMP/words.resp"
 exits "kvcli finds all of it" 0 "^$words equal" kvcli check "$TMP/words.tsv"
-exits "DBSIZE counts it" 0 "^1[0-9]{5}" redis-cli -p "$port" dbsize
+equals "DBSIZE counts it" $((count + words)) "$(redis-cli -p "$port" dbsize)"
 exits "KEYS names SCAN instead" 0 'OVERLOADED more than 10000 keys match; SCAN' redis-cli -p "$port" keys '*'
 exits "-3" 0 '^1$' redis-cli -3 -p "$port" get A
 

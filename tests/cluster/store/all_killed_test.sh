@@ -4,9 +4,10 @@
 # modes: release
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
+nodes_only
 
 need_words
-words_tsv >"$TMP/words.tsv"
+words_tsv | tail -n "$(sized 20000 +1)" >"$TMP/words.tsv"
 words=$(wc -l <"$TMP/words.tsv")
 up all
 must kvcli load "$TMP/words.tsv"

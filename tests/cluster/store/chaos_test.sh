@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Three minutes of scripts/chaos.sh find no violation. With KV_LONG=1, the same program must find a lost write in 0.4.0.
-# On an overloaded machine it suspends its rules of availability, so no other test may run meanwhile.
+# On an overloaded machine it suspends its rules of availability, so other tests get only the idle time.
 # alone
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"

@@ -4,8 +4,9 @@
 # modes: release
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
+nodes_only
 
-ROUNDS=1500
+ROUNDS=$(sized 500 1500) CLIENTS=$(sized 50 150)
 skews=(-400 -400 -400 400 400) # what lies furthest apart, and the median at one end
 for i in 1 2 3 4 5; do export "KVD_ARGS_n$i=--clock-skew ${skews[i - 1]}"; done
 up clocks
@@ -37,11 +38,11 @@ alone() { # FLAGS...: a client that speaks to one node only, so that it knows th
     kvcli -n "$node" --via "$node" --strict "$@"
 }
 wrong=0
-for ((i = 1; i <= 150; i++)); do
+for ((i = 1; i <= CLIENTS; i++)); do
     must alone put shared "s$i"
     [ "$(alone get shared)" = "s$i" ] || wrong=$((wrong + 1))
 done
-equals "another client reads the put of the one before it, 150 times" 0 "$wrong"
+equals "another client reads the put of the one before it, $CLIENTS times" 0 "$wrong"
 equals "sloppy puts of one client keep their order through all nodes" 500 "$(
     for ((i = 1; i <= 500; i++)); do echo "--via n$((1 + i % 5)) put order $i"; done | kvcli
     kvcli --strict get order

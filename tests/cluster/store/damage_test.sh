@@ -5,6 +5,7 @@
 # modes: release
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
+nodes_only
 EXPECTED_ERRORS='event=(start_failed|hints_unreadable)'
 
 up damage
@@ -70,6 +71,7 @@ done
 is_whole() { grep -q 'event=rows_back' "$(log_of 2)" && [ "$(stat_of 2 partitions_damaged)" = 0 ]; }
 check "the last page of the log is garbled: the node starts, and says that it may lack rows" grep 'event=rows_lost' "$(log_of 2)"
 soon "until it has them from the others" 40 is_whole
+await 30 no_hints
 run kvcli repair n2
 matches "it misses nothing then" 'rows received 0,' "$out$err"
 

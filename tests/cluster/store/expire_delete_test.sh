@@ -4,6 +4,7 @@
 # modes: asan
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
+nodes_only
 
 up ttl
 
@@ -23,14 +24,15 @@ look() { # at all of them: $all found by n1, $own on the disks of their homes
 }
 left=0
 for ((ttl = 5; left <= 0; ttl *= 2)); do # until it is longer than a look takes here
+    begun_ms=$(now_ms) # The first key may expire that much earlier than the last.
     must kvcli load --ttl "$ttl" "$TMP/ttl.tsv"
     put_ms=$(now_ms)
     look
-    left=$((put_ms + ttl * 1000 - $(now_ms)))
+    left=$((begun_ms - SKEW_MS + ttl * 1000 - $(now_ms)))
 done
 equals "all are there before their time" 50 "$all"
 between "on the disks of their homes" 100 "$own" 150
-sleep "$(awk -v ms="$left" 'BEGIN { print ms / 1000 + 0.9 }' </dev/null)"
+sleep "$(awk -v ms=$((left + SKEW_MS + put_ms - begun_ms)) 'BEGIN { print ms / 1000 + 0.9 }' </dev/null)"
 for i in 1 2 3 4 5; do
     equals "n$i finds none of them within a second of their time" "0 0" "$(found "n$i") $(found "n$i" --local)"
 done

@@ -76,7 +76,7 @@ fi
 
 # ---- while nodes fail ----
 
-minutes=0 as=() changes=(--workload a --records 500 --clients 8) same=(knows_all "$TMP/all" '')
+minutes=0 as=() changes=(--workload a --records 500 --clients 8 --rate 600) same=(knows_all "$TMP/all" '')
 [ -z "${KV_LONG:-}" ] || minutes=10 as=(--json) changes=(--records 20000 --clients 50 --rate 5000 --value-size 8 --workload put) same=(knows_versions "$TMP/all")
 start_job kvcli follow "${as[@]}" >"$TMP/all" 2>"$TMP/all.err"
 start_job kvbench "${changes[@]}" --duration 3600 --json >/dev/null 2>&1
@@ -86,6 +86,7 @@ churn() {
     for ((i = 0; ; i++)); do
         kvcli put "item/$((i % 20))" "$i" --ttl $((i % 3 + 1))
         kvcli del "item/$((i * 7 % 20))"
+        sleep 0.1
     done 2>/dev/null
 }
 start_job churn >/dev/null

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Full disks, and nobody to make room but those who use the store: deletes go on, and what they free can be
-# written again. Three nodes on one disk, and on one each, with every way to sync.
+# written again. Three nodes on one disk, and on one each, with every way to sync. KV_LONG=1 runs all six combinations.
 # long
 if [ -z "${KV_UNSHARED:-}" ]; then
     why=$(unshare -rm mount -t tmpfs none /mnt 2>&1) || {
@@ -12,6 +12,7 @@ if [ -z "${KV_UNSHARED:-}" ]; then
 fi
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
+nodes_only
 
 EXPECTED_ERRORS='event=disk_full'
 MOUNTS=()
@@ -84,10 +85,12 @@ full_and_empty() { # NAME DISK...
     rm -rf "$DIR"/n?/data/*
 }
 
-for sync in always interval none; do
+for sync in $(sized "always none" "always interval none"); do
     mounted "$TMP/one-$sync" 300m
     up "one-$sync" --nodes 3 --sync "$sync"
     full_and_empty "one disk, --sync $sync" "$TMP/one-$sync"
+done
+for sync in $(sized interval "always interval none"); do
     for i in 1 2 3; do mounted "$TMP/each-$sync/n$i/data" 90m; done
     up "each-$sync" --nodes 3 --sync "$sync"
     full_and_empty "a disk each, --sync $sync" "$TMP/each-$sync"/n?/data

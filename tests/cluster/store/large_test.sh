@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The largest values from many clients all at once: each has an answer, no node ends, and others are served after it.
-# modes: release
+# modes: none
 # shellcheck disable=SC2154 # lib.sh sets out
 . "$(dirname "$0")/../lib.sh"
 

@@ -4,6 +4,7 @@
 # long
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
+nodes_only
 need_words
 
 up last
@@ -19,6 +20,7 @@ putting() {
     for ((i = 0; ; i++)); do
         kvcli --timeout "$DEADLINE_MS" -w "$(cat "$TMP/w")" put "meanwhile/$i" "$i" && printf 'meanwhile/%d\t%d\n' "$i" "$i" >>"$TMP/put"
         [ ! -e "$TMP/over" ] || return 0
+        sleep 0.05
     done
 }
 

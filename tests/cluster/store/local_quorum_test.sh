@@ -5,6 +5,7 @@
 # shellcheck disable=SC2317 # Functions are called by name.
 # shellcheck source=tests/cluster/lib.sh
 . "$(dirname "$0")/../lib.sh"
+nodes_only
 
 EU=(1 2 3) US=(4 5 6)
 
@@ -51,7 +52,8 @@ equals "each side reads its own write" "from-eu from-us" "$(in_site eu kvcli get
 check "a counter is added to in eu" in_site eu kvcli --via n2 counter add visits 2
 check "and in us" in_site us kvcli counter add visits 3
 check "a scan is complete" has_keys us direct/ 1000
-run in_site eu kvcli --timeout 500 --strict get both
+reaches_a_node() { run in_site eu kvcli --timeout 500 --strict get both; [ "$status" != 7 ]; }
+await 30 reaches_a_node
 matches "a strict get fails" '^[34]$' "$status"
 check "the lag is reported" test "$(stat_of 2 datacenter_us_lag_ms)" -gt 0
 

@@ -4,6 +4,7 @@
 # help. With KV_LONG=1 the test also waits until the deleted keys are collected.
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
+nodes_only
 
 rows=$KV_BIN/tests/cluster/rows
 [ -x "$rows" ] || die "there is a tool for a store's rows" "no $rows; make tests"

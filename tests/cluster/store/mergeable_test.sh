@@ -117,6 +117,7 @@ backups() {
 
     must cluster down
     KVGATE_ARGS='--crdt-prefix crdt: --timeout 1000' up empty --nodes 1
+    await 30 kvcli counter add available 0
     must kvcli counter add b/n 5
     check "a backup is restored into another cluster" kvcli restore "$TMP/backup"
     equals "where it merges with the keys that exist" "${saved/n=10/n=15}" "$(saved_keys)"
@@ -138,6 +139,7 @@ unknown_outcome() {
 }
 
 KVGATE_ARGS+=' --crdt-prefix crdt: --crdt-prefix views:,cart:' up mergeable
+await 30 kvcli counter add available 0
 causal_keys
 counters_and_sets
 must kvcli put --causal -w 3 twins a

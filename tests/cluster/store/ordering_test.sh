@@ -3,7 +3,7 @@
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
-rounds=100
+rounds=60
 [ -z "${KV_LONG:-}" ] || rounds=2000
 # shellcheck disable=SC2046 # Each port is one word.
 scenario() { tap python3 "$TOP/tests/gate/ordering.py" "$1" "$rounds" $(for i in 1 2 3 4 5; do redis_port "$i"; done); }

@@ -3,6 +3,7 @@
 # Also settings that an existing cluster ignores, and SIGHUP without certificates.
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
+nodes_only
 EXPECTED_ERRORS='event=stale_store|event=exit status=(stale_store|not_member)'
 
 up recovery --nodes 4

@@ -6,6 +6,7 @@
 # modes: release
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
+nodes_only
 
 rows=$KV_BIN/tests/cluster/rows
 [ -x "$rows" ] || die "there is a tool for a store's rows" "no $rows; make tests"
@@ -25,7 +26,9 @@ must kvbench --timeout "$DEADLINE_MS" --load --records $KEYS --value-size 500 --
 
 # ---- nothing to repair ----
 
-soon "every node compares all it holds within a round" $((3 * INTERVAL)) rounds_are 2
+await 30 no_hints
+# The round that is under way may have passed a partition before the load reached it.
+soon "every node compares all it holds within a round" $((3 * INTERVAL)) rounds_are $(($(rounds) + 2))
 before=$(sum_of entropy_bytes_sent) from=$(sum_of entropy_rounds)
 compared=$(sum_of entropy_partitions_compared) sent=$(sum_of entropy_rows_sent)
 soon "rounds follow each other" $((4 * INTERVAL)) eval '[ $(($(sum_of entropy_rounds) - from)) -ge 10 ]'

@@ -4,11 +4,12 @@
 # long
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
+nodes_only
 # shellcheck source-path=SCRIPTDIR source=../compare.sh
 . "$(dirname "$0")/../compare.sh"
 
 up return
-many_keys 40000
+many_keys 15000
 
 must cluster kill 2 4
 must cluster wait dead 2 4

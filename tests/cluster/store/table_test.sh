@@ -3,6 +3,7 @@
 # dead.
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
+nodes_only
 
 export KVD_ARGS='--copies-after 0' # as if all died at once
 
@@ -73,7 +74,7 @@ exits "also as JSON" 3 '"status":"unavailable".*"needed":2.*"message":.*"reachab
 # All that was put comes together again.
 must cluster start 2 3 4 5
 must cluster wait alive 2 3 4 5
-soon "all keys put under one, two and three dead are there when all are back" 10 \
-    kvcli check <(cat "$TMP"/old?-.tsv "$TMP"/sloppy[123]-.tsv)
+cat "$TMP"/old?-.tsv "$TMP"/sloppy[123]-.tsv >"$TMP/all.tsv"
+soon "all keys put under one, two and three dead are there when all are back" 10 kvcli check "$TMP/all.tsv"
 
 done_testing

@@ -23,18 +23,18 @@ ends_well() { # TEXT JSON
 up tsan --secure
 export KV_KEYS=$DIR/keys/admin
 ends_well "loading" "$(bench --load --workload put --records 2000 --clients 16 --ops 1000 --value-size 2000 | tail -n 1)"
-start_job setarch -R kvbench --json --workload a --records 2000 --clients 32 \
+start_job setarch -R kvbench --json --workload a --records 2000 --clients 32 --rate "$(sized 300 100000)" \
     --duration 900 --value-size 2000 --history "$TMP/a.jsonl" >"$TMP/a.json"
 load=$job
-more 3000 "$TMP/a.jsonl"
+more "$(sized 1000 3000)" "$TMP/a.jsonl"
 must cluster kill 2
-more 3000 "$TMP/a.jsonl"
+more "$(sized 1000 3000)" "$TMP/a.jsonl"
 must cluster start 2
 must cluster wait alive 2
 check "scans go on meanwhile" setarch -R kvcli --timeout 20000 scan --limit 500
 check "and values of a MiB" setarch -R kvcli --timeout 20000 put large @<(head -c 1000000 /dev/urandom)
 must cluster stop 4
-more 3000 "$TMP/a.jsonl"
+more "$(sized 1000 3000)" "$TMP/a.jsonl"
 kill -TERM "$load"
 wait "$load"
 ends_well "a node killed, another stopped" "$(tail -n 1 "$TMP/a.json")"

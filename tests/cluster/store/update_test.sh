@@ -3,6 +3,7 @@
 # a lock whose owner dies.
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
+nodes_only
 
 COUNTERS=10
 
@@ -66,7 +67,7 @@ for i in 1 2 3 4 5; do
 done
 exits "every addition of the five rivals counts once" 0 '^1000$' kvcli --strict get sum-duel0
 
-start_job kvbench --workload add --records $COUNTERS --distribution uniform --key-prefix key --clients 20 --duration 600 --json >"$TMP/add.json" 2>"$TMP/add.err"
+start_job kvbench --workload add --records $COUNTERS --distribution uniform --key-prefix key --clients 20 --rate "$(sized 500 100000)" --duration 600 --json >"$TMP/add.json" 2>"$TMP/add.err"
 added() { [ "$(sum || echo 0)" -ge "$1" ]; }
 sum_now() { now=$(sum); }
 grown() { await 60 sum_now; soon "$1: additions go on" 60 added $((now + 500)); }

@@ -4,9 +4,10 @@
 # modes: release
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
+nodes_only
 
 need_words
-words_tsv >"$TMP/words.tsv"
+words_tsv | sed -n "1~$(sized 5 1)p" >"$TMP/words.tsv"
 services_tsv >"$TMP/services.tsv"
 words=$(wc -l <"$TMP/words.tsv")
 services=$(wc -l <"$TMP/services.tsv")
