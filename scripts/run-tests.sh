@@ -17,8 +17,8 @@ The group `all` is `make test-all`. It consists of these stages:
   build     every build that the later stages use
   test      the group of `make test`: the release build, the reference check, the unit tests except the slowest,
             and the simulator and cluster tests that have the line `# make test`
-  offline   `make spec`, the simulations, the unit tests in the release and asan builds, and the fuzz corpus in the asan build
-  alone     the cluster tests that have the line `# alone`, one after the other
+  offline   `make spec`, the short simulations, the unit tests in the release and asan builds, and the fuzz corpus in the asan build
+  alone     the cluster tests that have the line `# alone`, one after the other; the long simulations get the idle time
   together  the other cluster tests, several in parallel
 
 The other groups are:
@@ -41,7 +41,7 @@ A script in tests/sim or tests/cluster can have these comment lines:
   # make test               `make test` runs the script
   # modes: release asan     `all` runs the cluster test in these builds (default release); `none` leaves it to `make test-long`
   # long                    the script starts before the others
-  # alone                   no other test runs beside this cluster test, because the load would change its result
+  # alone                   no other test competes with this cluster test, because the load would change its result
 
 Clusters keep their data in /dev/shm if 2 GiB are free there; set $KV_TMP to use another directory.
 
@@ -76,7 +76,10 @@ done
 FUZZ_SECONDS=${FUZZ_SECONDS:-8}
 FUZZ_JOBS=4    # each has its time, whatever it gets done in it
 SMALL_JOBS=3   # checks, simulations and unit tests: some wait for a disk
+IDLE_JOBS=2    # long simulations
 CLUSTER_JOBS=6 # Many cluster tests mostly wait, so fewer would leave one of two processors idle.
+# With huge pages, compilers and analysers spend less of their short lives in page faults.
+COMPILER_MALLOC=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=16777216
 # Each of these takes over 10 s, so `test` leaves them to `offline`, and only `make test-long` runs them with ASan.
 SLOW_UNIT_TESTS='^(store_(full|journal|mend|power)|uv_(twin|rows)|cmd_check|sim_(form|change|purge)|client_random)_test$'
 
@@ -228,9 +231,9 @@ replay_corpus() {
 
 name_of() { local name=${1#tests/}; echo "${name%.sh}"; }
 
-run_script() { # MODE FILE
+run_script() { # MODE FILE [WRAPPER]
     local MODE=$1
-    KV_BIN=$(realpath -m "$BUILD/$MODE") KV_MODE=$MODE run_one "$(name_of "$2")" "$2"
+    KV_BIN=$(realpath -m "$BUILD/$MODE") KV_MODE=$MODE run_one "$(name_of "$2")" "${@:3}" "$2"
 }
 
 # selected FILE...: prints the scripts that the group runs, the long ones first.
@@ -272,7 +275,17 @@ run_lanes() {
 # Side by side; the caller waits for them.
 run_sim() {
     local script
-    for script in $(selected tests/sim/*_test.sh); do in_slots $SMALL_JOBS run_script "$1" "$script"; done
+    for script in $(selected tests/sim/*_test.sh); do
+        [ "$group" = offline ] && marked "$script" long || in_slots $SMALL_JOBS run_script "$1" "$script"
+    done
+}
+
+run_long_sim_when_idle() {
+    local script
+    for script in $(selected tests/sim/*_test.sh); do
+        ! marked "$script" long || in_slots $IDLE_JOBS run_script release "$script" scripts/check/when-idle.sh
+    done
+    wait
 }
 
 # modes_of FILE: prints the builds in which `all` runs a cluster test.
@@ -305,16 +318,27 @@ group_packages() {
 
 group_sources() {
     local MODE=checks
-    run_one analysers make BUILD="$BUILD" lint-files &
+    GLIBC_TUNABLES=$COMPILER_MALLOC run_one analysers make BUILD="$BUILD" lint-files &
     group_lint &
     group_checks
 }
 
+# Most files have no planted bug, not even in a header, so the planted-bug build takes their objects from the release build.
+reuse_release_objects() (
+    make -s MODE=mutants BUILD="$BUILD" "$BUILD/mutants/compile.flags"
+    planted=$(grep -rl MUTANT src | grep -vx src/base/mutant.h)
+    cd "$BUILD/release" || return
+    mapfile -t rules < <(grep -rLF --include='*.d' "$planted" obj/src)
+    cp -u --parents "${rules[@]}" "${rules[@]/%.d/.o}" ../mutants
+    sed -i '1s|release/obj/|mutants/obj/|' "${rules[@]/#/../mutants/}"
+)
+
 group_build() {
+    local -x GLIBC_TUNABLES=$COMPILER_MALLOC
     run_build release all tests &&
         run_build asan all tests fuzzers &&
         run_build tsan "$BUILD"/tsan/{kvd,kvcli,kvbench} &&
-        run_build mutants "$BUILD/mutants/kvsim" || return 0
+        { reuse_release_objects; run_build mutants "$BUILD/mutants/kvsim"; } || return 0
     MODE=previous run_one build scripts/check/build-release.sh "$BUILD" previous kvd kvcli
     MODE=checks run_one purity scripts/check/check-purity.sh "$BUILD/release/libcore.a"
 }
@@ -339,11 +363,12 @@ group_offline() {
 # The chaos test takes the load average for overload, and that average remembers the previous stage for a while.
 group_alone() {
     local load deadline=$((SECONDS + 60))
-    while read -r load _ </proc/loadavg && [ "${load%.*}" -ge "$(nproc)" ] && [ $SECONDS -lt $deadline ]; do sleep 1; done
+    run_long_sim_when_idle &
+    while read -r load _ </proc/loadavg && ((${load%.*} >= $(nproc) + IDLE_JOBS && SECONDS < deadline)); do sleep 1; done
     run_cluster alone
 }
 
-group_together() { run_cluster together; }
+group_together() { KV_PLAIN_CLI=$(realpath "$BUILD/release/kvcli") run_cluster together; }
 group_lint() { MODE=checks run_one lint_test tests/unit/lint_test.sh; }
 group_checks() { run_checks; }
 group_unit() { run_unit "$MODE"; }

@@ -76,8 +76,18 @@ def parse() -> argparse.Namespace:
     return options
 
 
+def idle_load() -> int:
+    """Counts the running processes that yield to all others. The load average includes them."""
+    count = 0
+    for entry in Path("/proc").iterdir():
+        with suppress(OSError):
+            if entry.name.isdigit() and os.sched_getscheduler(int(entry.name)) == os.SCHED_IDLE:
+                count += b") R " in (entry / "stat").read_bytes()
+    return count
+
+
 def is_overloaded() -> bool:
-    return os.getloadavg()[0] > len(os.sched_getaffinity(0))
+    return os.getloadavg()[0] - idle_load() > len(os.sched_getaffinity(0))
 
 
 def progress(text: str) -> None:

@@ -155,13 +155,16 @@ check_system_header() {
 }
 
 check_includes() {
-    local line file rest number text layer at
+    local line file rest number text layer at before
+    local -A permitted=() # A folder repeats most of its includes many times.
     while IFS= read -r line; do
         file=${line%%:*}
         rest=${line#*:}
         number=${rest%%:*}
         text=${rest#*:}
         at=$file:$number
+        [ -z "${permitted["${file%/*} $text"]:-}" ] || [[ $file == include/* ]] || continue
+        before=$breaches
         find_layer "$file"
         if [ -z "$layer" ]; then
             breach "$at: the folder ${file%/*}/ is not in the table of scripts/check/check-includes.sh"
@@ -172,15 +175,15 @@ check_includes() {
         else
             breach "$at: an include this check cannot read"
         fi
+        [ "$breaches" != "$before" ] || permitted["${file%/*} $text"]=yes
     done < <(grep -rnE '^[[:space:]]*#[[:space:]]*include' --include='*.[ch]' src include || true)
 }
 
 check_length() {
     local file lines
-    while IFS= read -r file; do
-        lines=$(wc -l <"$file")
+    while IFS=: read -r file lines; do
         [ "$lines" -le "$MAX_LINES" ] || breach "$file:$MAX_LINES: $lines lines; split it by concept ($MAX_LINES at most)"
-    done < <(find src include tests -name '*.[ch]' | sort)
+    done < <(grep -rc '' --include='*.[ch]' src include tests | sort)
 }
 
 check_folder_sizes() {

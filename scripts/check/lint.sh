@@ -30,6 +30,8 @@ TIDY_CHECKS=(
     -bugprone-easily-swappable-parameters -bugprone-assignment-in-if-condition -bugprone-reserved-identifier
     -bugprone-implicit-widening-of-multiplication-result -bugprone-branch-clone -bugprone-sizeof-expression
     -clang-analyzer-security.insecureAPI.DeprecatedOrUnsafeBufferHandling -clang-analyzer-optin.performance.Padding
+    # These are for other languages and platforms. They find nothing in our C, but take a sixth of the time.
+    '-clang-analyzer-'{'*osx','*cplusplus',webkit,fuchsia,nullability,optin.mpi}'.*'
     # These came after version 14. They report container_of, allocations without a cast, increments that && sequences,
     # enums that hold flags, and dirfd, which cannot fail for an open directory.
     -bugprone-casting-through-void -bugprone-multi-level-implicit-pointer-conversion -bugprone-inc-dec-in-conditions

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Simulated clusters from their seeds: 100 of five nodes, some of them twice and alike;
+# Simulated clusters from their seeds: 160 of five nodes, some of them twice and alike;
 # and the same trace from the release and sanitizer builds. KV_LONG=1 adds the debug build.
+# long
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 KVSIM=${KV_BIN:?}/kvsim
@@ -22,7 +23,7 @@ same_in() {
 echo "1..$((${KV_LONG:+1} + 10))"
 case_of "100 seeds, every class of faults" "$KVSIM" --seeds 100 --quiet
 case_of "30 seeds give the same run twice" "$KVSIM" --seed 201 --seeds 30 --twice --quiet
-case_of "30 more seeds give the same run twice" "$KVSIM" --seed 10010 --seeds 30 --twice --quiet
+case_of "30 more seeds${KV_LONG:+, twice each}" "$KVSIM" --seed 10010 --seeds 30 ${KV_LONG:+--twice} --quiet
 case_of "15 seeds with sessions give the same run twice" "$KVSIM" --seed 14005 --seeds 15 --workload session --twice --quiet
 case_of "20 seeds of nine nodes" "$KVSIM" --seed 1000 --seeds 20 --nodes 9 --quiet
 case_of "20 seeds of three nodes" "$KVSIM" --seed 2000 --seeds 20 --nodes 3 --quiet

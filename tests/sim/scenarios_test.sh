@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Every named scenario, with a few seeds each.
+# long
 set -euo pipefail
 KVSIM=${KV_BIN:?}/kvsim
 LOG=$(mktemp)

@@ -44,7 +44,7 @@ check_setting() { # MODEL CONSTANT=VALUE
 
 # explore DIR MODEL CONSTANT=VALUE...: leaves the checker's output in DIR/out, and succeeds if the outcome is the expected one.
 explore() {
-    local dir=$1 model=$2 setting optimise=-O2 expected='No error found'
+    local dir=$1 model=$2 setting optimise=-O1 expected='No error found'
     mkdir "$dir"
     cp "$model.m" "$dir/model.m"
     for setting in "${@:3}"; do
