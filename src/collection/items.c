@@ -6,7 +6,7 @@
 #include "collection/tree.h"
 #include "kv_error.h"
 #include "model/collection/expiry.h"
-#include "model/collection/stream.h"
+#include "model/collection/stream_record.h"
 
 #define LINEAR_SEARCHES 64U  /* After this many searches, an index is cheaper. */
 #define SCANNED_AT_ONCE 128U /* Redis ignores COUNT up to this size. */
@@ -358,6 +358,9 @@ static int write_inline(struct items *items, struct buf *to)
         place += span.count;
     }
     to->len = (size_t)(at - to->data);
+    if (items->kind == COLLECTION_STREAM && items->count &&
+        stream_is_record(items_at(items, items->count - 1)))
+        to->data[start + COLLECTION_MAGIC_BYTES] = STREAM_RECORDS_KIND_BYTE;
     return expires ? write_expiries(items, to, start) : KV_OK;
 }
 

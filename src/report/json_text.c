@@ -7,7 +7,7 @@
 #include "app/utf8.h"
 #include "base/base64.h"
 #include "model/collection/expiry.h"
-#include "model/collection/stream.h"
+#include "model/collection/stream_record.h"
 #include "kv_error.h"
 
 #define PIECE_BYTES ((size_t)3 * 4096) /* base64 can be split only at multiples of three */
@@ -125,7 +125,8 @@ int json_text_continue(struct json_text *text, struct buf *out)
     struct collection_item item;
     if (text->state == JSON_TEXT_STRING || text->state == JSON_TEXT_BASE64)
         return continue_bytes(text, out);
-    if (!collection_next(&text->items, &item)) {
+    if (!collection_next(&text->items, &item) ||
+        (text->items.kind == COLLECTION_STREAM && stream_is_record(&item))) {
         const char *end = text->state == JSON_TEXT_OBJECT ? "}" : "]";
         text->state = JSON_TEXT_DONE;
         return append_text(out, end);

@@ -126,13 +126,14 @@ def check_key_positions():
     known = {info[0]: info for info in theirs("COMMAND")}
     different = [info[0] for info in ours("COMMAND")
                  if info[0] in known and positions(info) != positions(known[info[0]])]
-    # Redis describes MEMORY and OBJECT by their subcommands.
-    equals("COMMAND has the key positions of Redis", ["memory", "object"], different)
+    # Redis describes these commands by their subcommands.
+    equals("COMMAND has the key positions of Redis", ["memory", "object", "xgroup", "xinfo"], different)
     commands = ["GET a", "GET a b", "PING a", "NONSENSE a", "MSET a 1 b 2", "BLPOP a b 0", "BITOP AND a b c",
                 "EVAL s 0", "EVAL s 2 a b c", "EVAL s 3 a", "ZUNION 2 a b WITHSCORES", "ZUNION 3 a", "ZUNION x a",
                 "BLMPOP 0 2 a b LEFT", "OBJECT ENCODING a", "ZUNIONSTORE a 2 b c WEIGHTS 1 2",
                 "ZUNIONSTORE a 2 b", "BLMOVE a b LEFT LEFT 0", "COPY a b DB 1", "XREAD COUNT 1 STREAMS a b 0 0",
-                "XREAD STREAMS a b 0", "SORT a BY store STORE b STORE c", "SORT_RO a", "PFMERGE a b", "LCS a b LEN"]
+                "XREAD STREAMS a b 0", "SORT a BY store STORE b STORE c", "SORT_RO a", "PFMERGE a b", "LCS a b LEN",
+                "XREADGROUP GROUP streams streams NOACK STREAMS a b > >", "XGROUP CREATE a g $", "XINFO GROUPS a"]
     equals("and so has COMMAND GETKEYS",
            *([client("COMMAND GETKEYS", line) for line in commands] for client in (theirs, ours)))
 

@@ -26,6 +26,7 @@ REFUSALS = [
     (".*", "UNSUPPORTED a key must have"),
     ("SETRANGE|SETBIT|BITFIELD", "UNSUPPORTED string exceeds maximum allowed size"),
     ("P?EXPIRE(AT)?|P?SETEX|SET|GETEX", "UNSUPPORTED a TTL is limited"),
+    ("XGROUP|XREADGROUP|X(AUTO)?CLAIM", "UNSUPPORTED the name of a group or consumer is limited"),
     ("LCS", "UNSUPPORTED LCS is limited"),
     ("[SZ]RANDMEMBER|HRANDFIELD", "OVERLOADED (a negative count is limited|the reply would)"),
 ]
@@ -47,6 +48,9 @@ REFUSAL = re.compile("(UNSUPPORTED|OVERLOADED|UNAVAILABLE|TIMEOUT|FAILED) ")
 # Options that are newer than Redis 7.0, with the version that has them.
 NEWER_OPTIONS = {"SETINFO": (7, 2), "NOVALUES": (7, 4), "IFEQ": (8, 4)}
 UNORDERED = {"SMEMBERS": 1, "SINTER": 1, "SUNION": 1, "SDIFF": 1, "HKEYS": 1, "HVALS": 1, "KEYS": 1, "HGETALL": 2}
+# Fields of XINFO. The gateway has no radix tree, and follows Redis 7.4, which has added or corrected the others.
+INTERNAL_FIELDS = {b"radix-tree-keys", b"radix-tree-nodes"}
+NEWER_FIELDS = {b"inactive", b"active-time", b"entries-read", b"lag"}
 RANDOM = {"SRANDMEMBER", "HRANDFIELD", "ZRANDMEMBER"}
 READ_ALL = {b"string": ["GET"], b"hash": ["HGETALL"], b"list": ["LRANGE", "0", "-1"], b"set": ["SMEMBERS"],
             b"zset": ["ZRANGE", "0", "-1", "WITHSCORES"], b"stream": ["XRANGE", "-", "+"]}  # fmt: skip
@@ -127,6 +131,8 @@ def changed_after_7_0(run, words):
 
 def may_be_refused(words):
     """Whether a command has an argument that is beyond one of the gateway's limits."""
+    if words[0].startswith("X"):
+        return words[0] != "XADD" and any(len(word) > 4096 for word in words)
     limited = any(re.fullmatch(names, words[0]) for names, _ in REFUSALS[1:])
     return words[0] == "LCS" or (limited and any(abs(integer(w.lstrip("#")) or 0) > 10**5 for w in words[2:]))
 
@@ -146,6 +152,28 @@ def same_page(words, theirs, ours):
     )
     is_whole = (words[2], theirs[0][1]) == ("0", b"0")
     return ours[0] == ("$", b"0") and (page == whole if is_whole else page <= whole)
+
+
+def without_fields(reply, names):
+    kind, items = reply
+    if not isinstance(items, list):
+        return reply
+    dropped = {i + step for i, item in enumerate(items) if item[0] == "$" and item[1] in names for step in (0, 1)}
+    return kind, [without_fields(item, names) for i, item in enumerate(items) if i not in dropped]
+
+
+def same_but_times(theirs, ours, is_time=False):
+    """Compares replies of XINFO or XPENDING. In a pending entry, the last element but one is a time."""
+    if theirs[0] == ours[0] == ":" and is_time:
+        a, b = int(theirs[1]), int(ours[1])
+        return abs(a - b) < 500000 and (a < 0) == (b < 0)
+    if theirs[0] != ours[0] or not isinstance(ours[1], list) or len(theirs[1]) != len(ours[1]):
+        return theirs == ours
+    items = ours[1]
+    times = {i + 1 for i, item in enumerate(items) if item[1] in (b"idle", b"inactive", b"seen-time", b"active-time")}
+    if [kind for kind, _ in items[-2:]] == [":", ":"]:
+        times = {len(items) - 2}
+    return all(same_but_times(a, b, i in times) for i, (a, b) in enumerate(zip(theirs[1], items)))
 
 
 def shape(reply):
@@ -181,7 +209,7 @@ class Comparison:
     def is_comparable(self, run, words):
         if self.version > (7, 0) and changed_after_7_0(run, words):
             return False
-        if words[0] == "XREAD" and "BLOCK" in words and run is run_script:
+        if words[0].startswith("XREAD") and "BLOCK" in words and run is run_script:
             return self.version >= (7, 2)
         if words[0].startswith("SORT") and ("*" in "".join(words) or ("BY" in words and words[-2] != "STORE")):
             return False  # Redis returns an unsorted set in the order of its hash table.
@@ -203,6 +231,9 @@ class Comparison:
             return theirs[1][:80].rstrip() == ours[1][:80].rstrip()
         if name.startswith("SORT") and ours[0] == "$":  # For ALPHA, Redis ignores the bytes from a NUL on.
             return theirs[1].rstrip(b"\0") == ours[1].rstrip(b"\0")
+        if name in ("XINFO", "XPENDING"):
+            ignored = INTERNAL_FIELDS | (NEWER_FIELDS if self.version < (7, 4) else set())
+            return same_but_times(without_fields(theirs, ignored), without_fields(ours, ignored))
         if name in RANDOM:
             return shape(theirs) == shape(ours)
         if ours[0] == ":":
@@ -241,6 +272,8 @@ class Comparison:
                     if SLOW.match(error):
                         print(f"# {len(commands)} commands were not compared: {error}")
                     return
+            elif self.version < (7, 2) and "smaller than current max_deleted_entry_id" in error:
+                continue  # XSETID has this check from Redis 7.2 on.
             elif words[0] == "SPOP" and (reply[0] == "$" or (reply[0] in "*~" and reply[1])):
                 # Redis would pop other members, so it removes those that the gateway has popped.
                 members = [reply[1]] if reply[0] == "$" else [member for _, member in reply[1]]
@@ -250,9 +283,18 @@ class Comparison:
                     # Redis's SORT fails on an errno that an earlier command has left. Parsing a score resets it.
                     accepted.append((["ZADD", "absent", "XX", "0", "member"], (":", b"0")))
                 accepted.append((words, reply))
+                if self.version < (7, 2) and not error:
+                    accepted += [(creation, None) for creation in self.implied_creations(words)]
         for (words, ours), theirs in zip(accepted, run(self.redis, [words for words, _ in accepted], keys)):
-            if not self.same(words, theirs, ours):
+            if ours and not self.same(words, theirs, ours):
                 self.differences[run].append((words, theirs, ours))
+
+    def implied_creations(self, words):
+        """From Redis 7.2 on, a command creates its consumer even if it finds no entry."""
+        if words[0] not in ("XREADGROUP", "XCLAIM", "XAUTOCLAIM"):
+            return []
+        at = words.index("GROUP") + 1 if words[0] == "XREADGROUP" else 2
+        return [["XGROUP", "CREATECONSUMER", words[i], *words[at:at + 2]] for i in self.grammar.key_positions(words)]
 
     def compare_data(self, run):
         keys = [key for _, key in self.redis.ask("KEYS *")[1]]
@@ -260,6 +302,8 @@ class Comparison:
         for key, (_, kind) in zip(keys, pipeline(self.redis, [["TYPE", key] for key in keys])):
             name, *arguments = ["PFCOUNT"] if key.startswith(b"hll") else READ_ALL[kind]
             reads += [[name, key, *arguments], ["PEXPIRETIME", key]]
+            if key.startswith(b"group"):
+                reads.append(["XINFO", "STREAM", key, "FULL", "COUNT", "0"])
         for words, theirs, ours in zip(reads, pipeline(self.redis, reads), self.run_gate(run_plain, reads, None)):
             if not self.same(words, theirs, ours):
                 self.differences[run].append((words, theirs, ours))

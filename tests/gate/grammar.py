@@ -45,7 +45,20 @@ TEMPLATES = {
     "stream": """
         XADD k d {f v}|XADD k a {f v}|XADD k [NOMKSTREAM] [MAXLEN n] a {f v}|XADD k MINID [=] d a f v|XDEL k {d}|XLEN k
         XRANGE k r r [COUNT n]|XREVRANGE k r r [COUNT n]|XTRIM k MAXLEN [=] n [LIMIT n]|XTRIM k MINID d
-        XREAD [COUNT n] STREAMS k d|XREAD [COUNT n] [BLOCK 1] STREAMS k k d d|XREAD STREAMS k k $ d""",
+        XREAD [COUNT n] STREAMS k d|XREAD [COUNT n] [BLOCK 1] STREAMS k k d d|XREAD STREAMS k k $ d
+        XGROUP CREATE k p d [MKSTREAM]|XREADGROUP GROUP p q STREAMS k k > u|XACK k p {d}|XPENDING k p|XCLAIM k p q 0 d
+        XAUTOCLAIM k p q 0 r|XINFO CONSUMERS k p""",
+    # The gateway counts a stream's entries from its first group on, so only XGROUP creates these streams.
+    "group": """
+        XADD k NOMKSTREAM a {f v}|XADD k NOMKSTREAM j f v|XADD k NOMKSTREAM 3-* f v|XADD k NOMKSTREAM MAXLEN 7 3-* f v
+        XDEL k j|XTRIM k MINID j|XLEN k|XREVRANGE k r r [COUNT n]|XREAD STREAMS k j|XGROUP CREATE k p 0 MKSTREAM
+        XGROUP CREATE k p $ [MKSTREAM] [ENTRIESREAD n]|XGROUP SETID k p r [ENTRIESREAD n]|XGROUP DESTROY k f
+        XGROUP CREATECONSUMER k p q|XGROUP DELCONSUMER k p f|XREADGROUP GROUP p q [COUNT n] STREAMS k >
+        XREADGROUP GROUP p q [NOACK] [BLOCK 1] STREAMS k u|XREADGROUP [COUNT n] GROUP p q STREAMS k k u u|XACK k p {j}
+        XPENDING k p|XPENDING k p [IDLE m] r r n [q]|XPENDING k p [IDLE m] - + 7 [q]|XINFO GROUPS k|XINFO CONSUMERS k p
+        XCLAIM k p q m {j} [IDLE 9000000] [RETRYCOUNT n] [FORCE] [JUSTID]|XCLAIM k p q m {j} [TIME n] [LASTID j]
+        XAUTOCLAIM k p q m r [COUNT n] [JUSTID]|XINFO STREAM k|XINFO STREAM k FULL [COUNT n]
+        XSETID k j [ENTRIESADDED n] [MAXDELETEDID d]""",
     # Equal HyperLogLogs can differ in their bytes, so no command on strings uses these keys.
     "hll": "PFADD k [f]|PFADD k {v} {n} {s}|PFCOUNT {k}|PFMERGE {k}",
     # A range of names is defined only if all scores are equal, so these sets have their own keys and ZADD.
@@ -73,7 +86,7 @@ TEMPLATES = {
         PUBSUB CHANNELS [g]|PUBSUB SHARDCHANNELS [g]|PUBSUB NUMSUB {f}|PUBSUB SHARDNUMSUB {f}|PUBSUB NUMPAT""",
 }
 TEMPLATES = {group: re.split(r"\s*[|\n]\s*", text.strip()) for group, text in TEMPLATES.items()}
-MIXED_GROUPS, SEPARATE_GROUPS = ["string", "hash", "list", "set", "zset", "stream"], ["lex", "hll"]
+MIXED_GROUPS, SEPARATE_GROUPS = ["string", "hash", "list", "set", "zset", "stream"], ["lex", "hll", "group"]
 DATA_GROUPS = MIXED_GROUPS + SEPARATE_GROUPS
 
 NAMES = ["a", "b", "c", "d", "10", "-3", "", "long" * 80, "\0", "é"]
@@ -83,6 +96,11 @@ ARGUMENTS = {
     "d": IDS,
     "a": ["0-*", "2-*", "3-*", "3-*"],
     "r": IDS + ["-", "+"] * 4 + ["(0-0", "(2", "(3-1", "(-"],
+    "j": [f"3-{i}" for i in range(10)],
+    "u": [">", ">", ">", "0", "0", "3-2"],
+    "p": ["a", "a", "a", "ab", ""],
+    "q": ["a", "ab", "", "long" * 80],
+    "m": ["0", "0", "-1", "5000000"],
     "y": ["abc", "cab", "bca", "aab"],
     "f": NAMES,
     "v": NAMES + ["1", "3.5", "x y"],
@@ -135,7 +153,8 @@ class Grammar:
         return sorted({self.key(group) for _ in range(3)})
 
     def template(self, group):
-        return self.random.choice(TEMPLATES["key" if self.random.random() < 0.1 else group])
+        share = 0.03 if group == "group" else 0.1  # Pending entries need a key that lives long.
+        return self.random.choice(TEMPLATES["key" if self.random.random() < share else group])
 
     def command(self, group, template, keys=None):
         """Half of the commands follow the template. With `keys`, the command uses no other keys."""
@@ -143,7 +162,7 @@ class Grammar:
         text = re.sub(r"\[(.*?)\]", lambda part: r.choice(["", part[1]]), template)
         text = re.sub(r"\{(.*?)\}", lambda part: " ".join([part[1]] * r.randint(1, 3)), text)
         words = [self.key(group) if w == "k" else r.choice(ARGUMENTS.get(w, [w])) for w in text.split()]
-        while r.random() < 0.5 and (group, words[0]) != ("lex", "ZADD"):
+        while r.random() < 0.5 and (group, words[0]) not in (("lex", "ZADD"), ("group", "XADD")):
             self.mutate(words)
         if keys:
             for i in self.key_positions(words):
@@ -172,7 +191,7 @@ class Grammar:
         return len(words) == arity or len(words) >= -arity > 0
 
     def key_positions(self, words):
-        if words[0] == "XREAD":
+        if words[0].startswith("XREAD"):
             first = words.index("STREAMS") + 1 if "STREAMS" in words else len(words)
             return range(first, (first + len(words)) // 2)
         if words[0] == "SORT":
@@ -187,6 +206,9 @@ class Grammar:
 
     def spread_times(self, words):
         """Moves valid times far ahead, and 1,000 s or more apart, so that no reply depends on the machine's speed."""
+        idle_at_4 = words[0].endswith("CLAIM") or (words[0] == "XPENDING" and words[3:4] == ["IDLE"])
+        if idle_at_4 and len(words) > 4 and 0 < (integer(words[4]) or 0) < 2**40:
+            words[4] = "5000000"
         command = TIME_AT_2.fullmatch(words[0])
         for i in range(2, len(words)):
             if command and i == 2:

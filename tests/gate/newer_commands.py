@@ -232,7 +232,48 @@ def streams():
     check("dump and load keep the entries and the last ID", [[first], "2-1"],
           [ask("XRANGE log - +"), ask("XADD log 2-* c 3")])
     check("a reader waits for an ID above its own", [["log", [["2-1", ["c", "3"]]]]], plain(ahead.answer()))
-    check("consumer groups are refused", True, "consumer groups" in ask("SELECT 0", "XACK log group 1"))
+    ask("SELECT 0")
+
+
+def groups():
+    def entry(number):
+        return [["bus", [[f"{number}-0", ["n", str(number)]]]]]
+
+    def consumer(names, keys="bus >"):
+        return block(f"XREADGROUP GROUP {names} BLOCK 0 STREAMS {keys}", 1)
+
+    ask("SELECT 1", "XADD bus 1 n 1", "XINFO STREAM bus", "XACK bus work 1")
+    kind = stored("@db1/bus")[7:8]
+    ask("XGROUP CREATE bus work $", "XGROUP CREATE bus audit $", "XGROUP CREATE quiet work $ MKSTREAM")
+    check("only a stream with groups has the new format", [b"x", b"X"], [kind, stored("@db1/bus")[7:8]])
+    first, second, auditor = consumer("work a"), consumer("work b", "quiet bus > >"), consumer("audit a")
+    version = json.loads(kvcli("--json", "get", "@db1/bus"))["stamp"]
+    ask("XREADGROUP GROUP work a BLOCK 20 STREAMS bus >", "XREADGROUP GROUP work a STREAMS bus 0",
+        "XAUTOCLAIM bus work a 0 0")
+    check("consumers that find nothing write nothing", version, json.loads(kvcli("--json", "get", "@db1/bus"))["stamp"])
+    check("but they exist", ["a", "b"], [fields[1] for fields in ask("XINFO CONSUMERS bus work")])
+    ask("XADD bus 2 n 2")
+    check("an entry wakes one consumer of each group", [entry(2)] * 2, [plain(c.answer()) for c in (first, auditor)])
+    pipeline(["XADD bus 3 n 3", "XREADGROUP GROUP work rival STREAMS bus >"])
+    check("a blocked consumer precedes a new one", entry(3), plain(second.answer()))
+    check("kvcli get prints only the entries", ask("XRANGE bus - +"), json.loads(kvcli("get", "@db1/bus")))
+    check("XREAD + returns the last entry before the groups", entry(3), ask("XREAD STREAMS bus +"))
+    state = ask("XINFO STREAM bus FULL")
+    for options in [], ["--json"]:
+        dump = kvcli(*options, "dump", "@db1/bus")
+        ask("DEL bus")
+        kvcli("load", "-", stdin=dump)
+        check(" ".join(["dump", *options, "and load keep the groups"]), state, ask("XINFO STREAM bus FULL"))
+    waiting = consumer("work c")
+    ask("XGROUP SETID bus work 2")
+    check("XGROUP SETID wakes a consumer", entry(3), plain(waiting.answer()))
+    for removal, error in ("XGROUP DESTROY bus g", "NOGROUP"), ("DEL bus", "NOGROUP"), ("PEXPIRE bus 50", "NOGROUP"), (
+            "SET bus 1", "WRONGTYPE"):
+        ask("XGROUP CREATE bus g $ MKSTREAM")
+        waiting = consumer("g a")
+        ask(removal)
+        check(f"{removal} ends a consumer's wait", error, plain(waiting.answer()).split()[0])
+    ask("SELECT 0")
 
 
 def waiters_precede_removals():
@@ -277,6 +318,7 @@ tracking()
 blocking()
 waiters_go_first()
 streams()
+groups()
 waiters_precede_removals()
 sort_lookups()
 lcs_limit()

@@ -58,6 +58,11 @@ def fill(port):
                   ("SET", "a", 2)])
     conn.require([("XADD", "events", "*", word(), word(), "n", i) for i in range(300)]
                  + [("XADD", "drained", "MAXLEN", 0, "7-7", "a", 1), ("SADD", "wide", *range(50000))])
+    conn.require([("XADD", "bus", i, "n", i) for i in range(1, 2501)] + [
+        ("XGROUP", "CREATE", "bus", "work", 0), ("XGROUP", "CREATE", "bus", "", "$"),
+        ("XGROUP", "CREATE", "silent", b"two words\0", "$", "MKSTREAM"), ("XGROUP", "CREATECONSUMER", "bus", "", "new"),
+        ("XREADGROUP", "GROUP", "work", "first", "COUNT", 2100, "STREAMS", "bus", ">"), ("XACK", "bus", "work", 5),
+        ("XCLAIM", "bus", "work", "", 0, 7, 1500, "IDLE", 2000 * HOUR_S), ("XDEL", "bus", 9)])
     if has_field_ttls(conn):
         for key, key_hours, fields in (("some", 0, "a"), ("all", 0, "ab"), ("key later", 9, "ab"),
                                        ("key sooner", 1, "ab")):
@@ -67,7 +72,7 @@ def fill(port):
 
 def refused(port):
     Redis(int(port)).require([
-        ("XGROUP", "CREATE", "stream", "workers", "$", "MKSTREAM"),
+        ("XGROUP", "CREATE", "stream", "g" * 4097, "$", "MKSTREAM"),
         ("SET", "", 1), ("SET", "k" * 4097, 1), ("SET", "@db3/x", 1),
         ("SET", "dns//x", 1),
         ("SET", "magic", b"\0gureumh" + bytes(20)), ("SET", "string", b"x" * (9 << 20)),
@@ -93,6 +98,15 @@ def normalize(kind, value):
     return set(value) if kind == b"set" else value
 
 
+def read_groups(conn, key):
+    """Returns what every version of Redis reports of the groups, with idle times in hours."""
+    groups = conn.call("XINFO", "GROUPS", key)
+    return groups and [conn.call("XINFO", "STREAM", key)[6:], groups] + [
+        (consumer[:4], [(entry, round(idle / 1000 / HOUR_S), count)
+                        for entry, _, idle, count in conn.call("XPENDING", key, group[1], "-", "+", 9999, consumer[1])])
+        for group in groups for consumer in conn.call("XINFO", "CONSUMERS", key, group[1])]
+
+
 def read_all(port):
     """Returns the type, the value and the expiry times of every key, by database and name."""
     conn, found = Redis(int(port)), {}
@@ -106,6 +120,8 @@ def read_all(port):
         field_ttls = has_field_ttls(conn)
         for key, kind, value, at in zip(keys, kinds, values, times):
             fields = conn.call("HPEXPIRETIME", key, "FIELDS", 2, "a", "b") if kind == b"hash" and field_ttls else []
+            if kind == b"stream":
+                value = value, read_groups(conn, key)
             found[database, key] = kind, normalize(kind, value), [at] + [at for at in fields if at > 0]
     return found
 

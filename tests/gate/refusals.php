@@ -37,7 +37,7 @@ $refusals = [
     ['UNSUPPORTED', 'SWAPDB', '0', '1'],
     ['UNSUPPORTED', 'SUNIONSTORE', 'php:a', ...range(1, 10000)],
     ['UNSUPPORTED', 'EVAL', "for i = 1, 102 do redis.call('rpush', ('k'):rep(4000) .. i, 1) end", '1', 'php:a'],
-    ['UNSUPPORTED', 'XGROUP', 'CREATE', 'php:a', 'group', '$', 'MKSTREAM'],
+    ['UNSUPPORTED', 'GEOADD', 'php:a', '0', '0', 'place'],
     ['NOPERM', 'PUBLISH', '+switch-master', 'message'],
     ['UNSUPPORTED', 'CLIENT', 'PAUSE', '1'],
     ['UNSUPPORTED', 'CONFIG', 'SET', 'maxmemory', '1'],

@@ -127,6 +127,13 @@ enum access {
 struct command;
 struct type_call;
 
+struct subcommand_info {
+    const char *name; /* NULL ends a table. */
+    int arity;
+    void (*work)(struct type_call *t); /* NULL for HELP. */
+    const char *arguments;
+};
+
 struct command_info {
     const char *name, *summary;
     enum command_group group;
@@ -139,6 +146,7 @@ struct command_info {
     uint32_t variant;
     bool (*precheck)(struct command *c); /* Optional; see atomic/precheck.h. */
     const char *tips; /* How a cluster client distributes a command without keys, or NULL. */
+    const struct subcommand_info *subcommands; /* Optional; see commands/subcommand.h. */
 };
 
 const struct command_info *command_find(struct bytes name); /* Returns NULL for an unknown name. */

@@ -509,6 +509,7 @@ void run_type_read(struct command *c);
 void run_type_change(struct command *c);
 void run_type_several(struct command *c);
 void run_type_store(struct command *c);
+void run_type_change_all(struct command *c);
 void run_type_move(struct command *c);
 void run_blocking_move(struct command *c);
 void run_blocking(struct command *c);

@@ -14,16 +14,13 @@ static const struct {
 } MISSING[] = {
     {"functions are not supported; send the code as a script with EVAL", " fcall fcall_ro function "},
     {"databases cannot be swapped atomically. Use MOVE for single keys", " swapdb "},
-    {"consumer groups are not supported. Read a stream with XREAD, or share work through a list with BLMOVE",
-     " xack xautoclaim xclaim xgroup xpending xreadgroup "},
-    {"streams support only XADD, XDEL, XLEN, XRANGE, XREAD, XREVRANGE and XTRIM", " x* "},
     {"HyperLogLogs support only PFADD, PFCOUNT and PFMERGE", " pf* "},
     {"geospatial indexes are not supported. Use a hash for coordinates", " geo* "},
     {"Redis's serialisation format is not supported. Use kvcli dump or kvcli backup to export data",
      " dump restore restore-asking migrate "},
     {"a write is on disk when it is acknowledged; WAIT returns the number of other replicas", " waitaof "},
     {"this command is newer than Redis " REDIS_VERSION "; use a transaction or a script",
-     " hgetdel hgetex hsetex msetex digest "},
+     " hgetdel hgetex hsetex msetex digest xackdel xdelex "},
     {"Redis administration commands are not supported. Manage the cluster with kvcli and gureum",
      " save bgsave bgrewriteaof lastsave replicaof slaveof failover psync sync replconf role shutdown debug "
      "module acl lolwut "},

@@ -4,7 +4,7 @@
 
 #include "base/collection_magic.h"
 #include "model/collection/expiry.h"
-#include "model/collection/stream.h"
+#include "model/collection/stream_record.h"
 #include "kv_error.h"
 
 #define LONG 255u /* the length follows in four bytes */
@@ -21,6 +21,7 @@ enum collection_kind collection_kind_of(struct bytes value)
     case 'l': return COLLECTION_LIST;
     case 's': return COLLECTION_SET;
     case 'z': return COLLECTION_SORTED;
+    case STREAM_RECORDS_KIND_BYTE:
     case 'x': return COLLECTION_STREAM;
     default: return COLLECTION_UNKNOWN;
     }
@@ -120,7 +121,8 @@ bool collection_take_item(struct bytes *in, enum collection_kind kind, struct co
     return (kind != COLLECTION_SORTED || take_score(in, &out->score)) &&
            collection_take_string(in, &out->name) &&
            (!collection_has_values(kind) || collection_take_string(in, &out->value)) &&
-           (kind != COLLECTION_STREAM || (out->name.len ? out->name : out->value).len == STREAM_ID_BYTES);
+           (kind != COLLECTION_STREAM || (out->name.len ? out->name : out->value).len == STREAM_ID_BYTES ||
+            stream_record_decode(out, &(struct stream_record){0}));
 }
 
 static bool take_item(struct collection *c, struct collection_item *out)

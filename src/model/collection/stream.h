@@ -4,7 +4,7 @@
  *
  * The first item is not an entry. It holds the highest ID that was ever added, so a stream outlives its entries and never
  * repeats an ID. An ID is stored as two big-endian numbers of 8 bytes, which makes the order of the names that of the IDs.
- * An entry's fields and their values alternate, as strings of collection.h. */
+ * An entry's fields and their values alternate, as strings of collection.h. Consumer groups follow the entries (stream_record.h). */
 #ifndef COLLECTION_STREAM_H
 #define COLLECTION_STREAM_H
 

@@ -60,7 +60,7 @@ equals "and the list is whole" 15 "$(gate llen l)"
 reset
 must helper refused "$source"
 exits "keys that cannot be copied make the import fail" 6 '^1 imported, 13 failed' kvcli import "$url"
-for expected in 'stream: .*consumer groups' "\\$'': a key must have" 'kkk\.\.\.: .*has 4097' '@db3/x: .*reserved' 'dns//x: .*DNS' \
+for expected in 'stream: .*name of a group' "\\$'': a key must have" 'kkk\.\.\.: .*has 4097' '@db3/x: .*reserved' 'dns//x: .*DNS' \
     'magic: .*reserved' 'string: too large.* 8 MiB' 'huge: too large.* 8 MiB' 'eternal: .*year 10889' \
     'hash: too large' 'list: too large' "two.nlines': too large" '16: high: only'; do
     check "the list has /$expected/" grep -qE "$expected" <<<"$err"

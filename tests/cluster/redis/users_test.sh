@@ -79,7 +79,11 @@ must redis bert rpush app/names other
 equals "the prefix also confines SORT and XREAD" "other NOPERM NOPERM NOPERM" "$(printf '%s\n' 'sort app/names by app/*' \
     'sort app/names alpha get *' 'sort app/names alpha store other' 'xread count 1 streams app/log other 0 0' |
     redis bert | cut -d' ' -f1 | xargs)"
-must redis bert del app/names
+equals "and consumer groups" "OK NOPERM NOPERM NOPERM" "$(printf '%s\n' 'xgroup create app/log streams $ mkstream' 'xinfo stream other' \
+    'xgroup destroy other app/g' 'xreadgroup group streams app/c noack streams app/log other > >' | redis bert | cut -d' ' -f1 | xargs)"
+equals "a read-only user inspects a group, but takes no entries" "0 NOPERM" \
+    "$(printf '%s\n' 'xpending app/log streams' 'xreadgroup group streams c streams app/log >' | redis anna | cut -d' ' -f1 | xargs)"
+must redis bert del app/names app/log
 equals "an admin may flush scripts" "OK 0" "$(redis admin script flush) $(redis anna script exists "$digest")"
 equals "one has a database to itself" "OK one" "$(printf 'select 1\nset a one\nget a\n' | redis carl | tail -n +2 | xargs)"
 equals "and may clear it" "OK OK 0" "$(printf 'select 1\nflushdb\ndbsize\n' | redis carl | xargs)"

@@ -373,8 +373,8 @@ static void read_stream_info(struct source *s, struct import_key *key, struct dr
             add_last_id(d, key, read_stored_id(s, d));
         else if (!bytes_eq(name, bytes_str("groups")))
             (void)skip_reply(s);
-        else if (expect(s, key, RESP_INTEGER, &groups) && groups.number > 0)
-            import_key_fail(key, "the stream has consumer groups, which are not supported");
+        else if (expect(s, key, RESP_INTEGER, &groups))
+            key->has_groups = groups.number > 0;
     }
 }
 

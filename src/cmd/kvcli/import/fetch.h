@@ -31,6 +31,7 @@ struct import_key {
     uint64_t items;
     struct import_probe probe;
     struct buf value;
+    bool has_groups;     /* The stream has consumer groups. */
     uint64_t expires_ms; /* By the cluster's clock; 0: never. */
     char reason[256];
 };
@@ -64,5 +65,8 @@ bool source_has_field_ttls(struct source *s);
 
 /* Adds the TTLs of fields to the hashes in IMPORT_FETCHED. */
 void fetch_field_ttls(struct source *s, struct import_keys keys, uint64_t now_ms);
+
+/* Adds the consumer groups to the streams in IMPORT_FETCHED. */
+void fetch_groups(struct source *s, struct import_keys keys, uint64_t now_ms);
 
 #endif

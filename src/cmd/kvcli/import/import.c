@@ -287,6 +287,7 @@ static void copy_group(struct import *im, struct import_keys group)
 {
     fetch_probes(&im->source, group);
     fetch_values(&im->source, group, ttl_base_ms(im));
+    fetch_groups(&im->source, group, ttl_base_ms(im));
     if (im->field_ttls)
         fetch_field_ttls(&im->source, group, ttl_base_ms(im));
     if (goes_on(im))

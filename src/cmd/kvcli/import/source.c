@@ -220,6 +220,7 @@ static enum source_error classify(const char *text)
                   {"MASTERDOWN *", SOURCE_NOT_READY},
                   {"NOAUTH*", SOURCE_NEEDS_PASSWORD},
                   {"WRONGTYPE*", SOURCE_WRONG_TYPE},
+                  {"NOGROUP *", SOURCE_NO_SUCH_GROUP},
                   {"*no such key*", SOURCE_NO_SUCH_KEY},
                   {"*unknown command*", SOURCE_UNKNOWN_COMMAND},
                   {"*without any password*", SOURCE_HAS_NO_PASSWORD},

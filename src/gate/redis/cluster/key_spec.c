@@ -26,12 +26,12 @@ struct key_spec key_spec_of(const struct command_info *info)
     return (struct key_spec){KEY_SPEC_NONE, 0, 0, 0};
 }
 
-/* Every option before STREAMS has one argument. The range is empty without a key and an ID. */
+/* A group or a consumer may be spelled like STREAMS. The range is empty without a key and an ID. */
 static struct key_spec find_streams(const struct bytes *argv, int argc)
 {
     int first = 2;
     while (first < argc && !word_is(argv[first - 1], "streams"))
-        first += 2;
+        first += word_is(argv[first - 1], "group") ? 3 : word_is(argv[first - 1], "noack") ? 1 : 2;
     if (argc - first < 2)
         return (struct key_spec){KEY_SPEC_RANGE, 1, 0, 1};
     return (struct key_spec){KEY_SPEC_RANGE, first, first + (argc - first) / 2 - 1, 1};

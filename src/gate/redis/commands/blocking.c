@@ -93,11 +93,17 @@ void run_multi_pop(struct command *c)
         pop_first(c, options, ends_ms);
 }
 
+/* XREAD, XREADGROUP */
 void run_xread(struct command *c)
 {
     struct xread_options o;
-    if (c->cell || xread_parse(c->argv, c->argc, gate_now_ms(c->gate), &o) || o.block_ms < 0)
-        run_type_several(c);
-    else
+    const char *error = xread_parse(c->info, c->argv, c->argc, gate_now_ms(c->gate), &o);
+    if (error)
+        command_error(c, "ERR %s", error);
+    else if (!c->cell && o.block_ms >= 0)
         wait_start(c, NULL, o.block_ms ? uv_now(c->gate->loop) + (uint64_t)o.block_ms : 0);
+    else if (o.group_at)
+        run_type_change_all(c);
+    else
+        run_type_several(c);
 }

@@ -95,7 +95,7 @@ static void reply_key_spec(struct reply *reply, const struct command_info *info,
         reply_method(reply, "begin_search", "keyword", 2);
         reply_text(reply, "keyword");
         reply_text(reply, "STREAMS");
-        reply_field(reply, "startfrom", 1);
+        reply_field(reply, "startfrom", (info->flags & CMD_WRITE) ? 4 : 1); /* GROUP has two arguments. */
         reply_range(reply, -1, 1, 2);
     } else if (spec.kind == KEY_SPEC_COUNTED) {
         reply_method(reply, "begin_search", "index", 1);

@@ -19,9 +19,10 @@
 #include "gate/redis/redis.h"
 #include "gate/redis/refusal.h"
 #include "gate/redis/cluster/sentinel.h"
+#include "gate/redis/commands/subcommand.h"
 #include "gate/redis/commands/transfer.h"
 #include "gate/redis/types/multi_pop.h"
-#include "gate/redis/types/stream.h"
+#include "gate/redis/types/stream_group.h"
 
 #define PUBSUB   (CMD_PUBSUB | CMD_LOADING | CMD_STALE | CMD_FAST)
 #define ANY      (CMD_LOADING | CMD_STALE | CMD_FAST)
@@ -384,18 +385,34 @@ static const struct command_info TABLE[] = {
      run_wait, .flags = CMD_NOSCRIPT | CMD_CONNECTION},
     {"watch", "Aborts the next transaction if a key changes", GROUP_TRANSACTIONS, -2, 1, -1, 1, ACCESS_ALL,
      run_watch, .flags = READ | CONTROL | CMD_NO_QUEUE | CMD_BEFORE_MULTI | CMD_WATCH},
+    {"xack", "Acknowledges pending entries", GROUP_STREAM, -4, 1, 1, 1, ACCESS_CHANGE, run_type_change,
+     type_xack, .flags = CMD_WRITE | CMD_FAST},
     {"xadd", "Appends an entry", GROUP_STREAM, -5, 1, 1, 1, ACCESS_CHANGE, run_type_change, type_xadd,
      .flags = QUICK},
+    {"xautoclaim", "Finds and claims idle pending entries", GROUP_STREAM, -6, 1, 1, 1, ACCESS_CHANGE,
+     run_type_change, type_xautoclaim, .flags = CMD_WRITE},
+    {"xclaim", "Claims pending entries", GROUP_STREAM, -6, 1, 1, 1, ACCESS_CHANGE, run_type_change,
+     type_xclaim, .flags = CMD_WRITE | CMD_FAST},
     {"xdel", "Removes entries", GROUP_STREAM, -3, 1, 1, 1, ACCESS_CHANGE, run_type_change, type_xdel,
      .flags = CMD_WRITE | CMD_FAST},
-    {"xlen", "Counts the entries", GROUP_STREAM, 2, 1, 1, 1, ACCESS_READ, run_type_read, type_size_of,
+    {"xgroup", "Manages consumer groups", GROUP_STREAM, -2, 2, 2, 1, ACCESS_CHANGE, run_subcommand,
+     type_subcommand, .flags = CMD_WRITE, .subcommands = XGROUP_SUBCOMMANDS},
+    {"xinfo", "Describes a stream or its groups", GROUP_STREAM, -2, 2, 2, 1, ACCESS_READ, run_subcommand,
+     type_subcommand, .flags = CMD_READONLY, .subcommands = XINFO_SUBCOMMANDS},
+    {"xlen", "Counts the entries", GROUP_STREAM, 2, 1, 1, 1, ACCESS_READ, run_type_read, type_xlen,
      .flags = READ},
+    {"xpending", "Lists unacknowledged entries", GROUP_STREAM, -3, 1, 1, 1, ACCESS_READ, run_type_read,
+     type_xpending, .flags = CMD_READONLY},
     {"xrange", "Lists entries between two IDs", GROUP_STREAM, -4, 1, 1, 1, ACCESS_READ, run_type_read,
      type_xrange, .flags = CMD_READONLY},
     {"xread", "Lists entries after an ID, or waits for one", GROUP_STREAM, -4, 2, KEYS_STREAMS, 1, ACCESS_ALL,
      run_xread, type_xread, .flags = CMD_READONLY | CMD_SPLITS | CMD_COMBINES | CMD_BLOCKING},
+    {"xreadgroup", "Delivers entries to a consumer, or waits for one", GROUP_STREAM, -7, 2, KEYS_STREAMS, 1,
+     ACCESS_ALL, run_xread, type_xreadgroup, .flags = CMD_WRITE | CMD_BLOCKING},
     {"xrevrange", "Lists entries between two IDs, backwards", GROUP_STREAM, -4, 1, 1, 1, ACCESS_READ,
      run_type_read, type_xrange, .flags = CMD_READONLY, .variant = VAR_REVERSE},
+    {"xsetid", "Sets the last ID", GROUP_STREAM, -3, 1, 1, 1, ACCESS_CHANGE, run_type_change, type_xsetid,
+     .flags = QUICK},
     {"xtrim", "Removes the oldest entries", GROUP_STREAM, -4, 1, 1, 1, ACCESS_CHANGE, run_type_change,
      type_xtrim, .flags = CMD_WRITE},
     {"zadd", "Adds members, or changes their scores", GROUP_SORTED_SET, -4, 1, 1, 1, ACCESS_CHANGE,
@@ -526,6 +543,8 @@ void run_command(struct command *c)
         command_error(c, "ERR Wrong number of args calling Redis command from script");
     else if (!fits)
         command_error(c, "ERR wrong number of arguments for '%s' command", info->name);
+    else if (info->subcommands && !subcommand_fits(c))
+        fits = false;
     else if (part_in_script(c) && command_has(c, CMD_NOSCRIPT))
         command_error(c, "ERR This Redis command is not allowed from script");
     else if (!admit(c))

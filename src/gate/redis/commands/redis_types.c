@@ -93,6 +93,9 @@ static int keep_items(struct type_job *job)
     int rc = cell_keep_items(c->cell, &t->items, t->changed);
     if (rc == KV_OK && t->target && t->target != t)
         rc = cell_keep_items(step_use(step_of(c->cell), c->argv[2]), &t->target->items, t->target->changed);
+    for (uint32_t i = 1, first = command_first_key(c); rc == KV_OK && t->calls && i < t->other_count; i++)
+        rc = cell_keep_items(step_use(step_of(c->cell), c->argv[first + i]), &t->calls[i]->items,
+                             t->calls[i]->changed);
     return rc;
 }
 
@@ -208,7 +211,7 @@ void run_type_read(struct command *c)
     if (c->cell)
         run_on_cell(c);
     else if (command_keep(c))
-        command_sent(c, command_get(c, c->argv[1], on_read, c));
+        command_sent(c, command_get(c, c->argv[c->info->first], on_read, c));
 }
 
 /* Returns the number of keys that a command on several collections reads, and the index of the first. */
@@ -281,6 +284,48 @@ void run_type_move(struct command *c)
         move_on_cells(c);
     else /* The reply does not depend on the destination, so polling an empty source takes no transaction. */
         run_on_cell(c);
+}
+
+/* Gives each different key a call with its cell. Returns false if memory runs out. */
+static bool lend_cells(struct command *c, struct type_call *t)
+{
+    uint32_t first;
+    struct map by_cell;
+    map_init(&by_cell);
+    t->other_count = find_sources(c, &first);
+    t->calls = (struct type_call **)arena_alloc(&c->arena, t->other_count * sizeof *t->calls);
+    const struct type_call blank = *t;
+    bool ok = t->calls != NULL;
+    for (uint32_t i = 0; ok && i < t->other_count; i++) {
+        struct cell *cell = step_use(step_of(c->cell), c->argv[first + i]);
+        t->calls[i] = map_get(&by_cell, (uintptr_t)cell);
+        if (t->calls[i])
+            continue;
+        t->calls[i] = i ? arena_alloc(&c->arena, sizeof *t) : t;
+        ok = t->calls[i] && map_set(&by_cell, (uintptr_t)cell, t->calls[i]) == KV_OK;
+        if (ok) {
+            *t->calls[i] = blank;
+            lend_cell(t->calls[i], cell);
+        }
+    }
+    map_deinit(&by_cell);
+    return ok;
+}
+
+void run_type_change_all(struct command *c)
+{
+    if (!c->cell) {
+        step_change_all(c);
+        return;
+    }
+    struct type_job *job = make_job(c);
+    if (!job)
+        return;
+    job->call.cursor = wait_cursor(c->conn);
+    if (lend_cells(c, &job->call))
+        start_job(job, type_job_is_heavy(job));
+    else
+        command_overloaded(c, "out of memory");
 }
 
 /* ---- SORT ---- */

@@ -5,7 +5,8 @@
  * changes: who begins to wait looks once more after that, and again when the key is followed by then.
  *
  * XREAD takes nothing away, so a change wakes all its readers, and they share one round. After a write through this
- * gateway, further writes wait for that round, because they could remove the new entry. */
+ * gateway, further writes wait for that round, because they could remove the new entry. XREADGROUP waits as XREAD
+ * does, since an entry is for every group. */
 #include "gate/redis/commands/redis_wait.h"
 
 #include <stdlib.h>
@@ -273,7 +274,9 @@ static void told(const struct kv_event *e, void *arg)
     struct waited *key = arg;
     if (e->kind == KV_EVENT_READY || e->kind == KV_EVENT_CUT_OFF)
         key->followed = e->kind == KV_EVENT_READY;
-    if (e->kind == KV_EVENT_PUT || e->kind == KV_EVENT_READY)
+    bool ends_groups =
+        (e->kind == KV_EVENT_DELETED || e->kind == KV_EVENT_EXPIRED) && !list_empty(&key->readers);
+    if (e->kind == KV_EVENT_PUT || e->kind == KV_EVENT_READY || ends_groups)
         mark(key);
 }
 
@@ -449,7 +452,7 @@ static struct waiter *make_waiter(struct command *c, const struct bytes *options
     w->count = (c->info->variant & VAR_MOVE) ? 1 : command_key_end(c) - command_first_key(c);
     w->words = arena_alloc(&w->arena, (runs_whole(c) ? c->argc : POP_WORDS_MAX) * sizeof *w->words);
     w->word_count = w->words ? wait_first_words(c, options, w->words) : 0;
-    bool reads = command_has(c, CMD_READONLY);
+    bool reads = c->info->group == GROUP_STREAM;
     w->cursor =
         reads ? arena_alloc(&w->arena, sizeof *w->cursor + w->count * sizeof *w->cursor->after) : NULL;
     if (w->cursor)

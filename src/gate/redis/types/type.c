@@ -65,13 +65,12 @@ void type_size_of(struct type_call *t)
 {
     struct collection c;
     (void)collection_open(t->value.bytes, &c);
-    bool stream = type_kind(t) == COLLECTION_STREAM; /* Its first item is not an entry. */
     /* The header's count may be outdated, or include expired fields. */
     if (t->items.count || c.expiries.len || collection_is_root(t->value.bytes)) {
         if (type_open(t, type_kind(t)))
-            reply_integer(t->reply, t->items.count - items_count_expired(&t->items) - stream);
+            reply_integer(t->reply, t->items.count - items_count_expired(&t->items));
     } else if (type_is(t, type_kind(t))) {
-        reply_integer(t->reply, t->value.there && c.left ? c.left - stream : 0);
+        reply_integer(t->reply, t->value.there ? c.left : 0);
     }
 }
 

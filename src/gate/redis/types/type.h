@@ -40,7 +40,9 @@ struct type_call {
         stores; /* The command leaves its result in `items` for the caller to store. With CMD_STORES, `words` starts at the destination. */
     struct type_call
         *target; /* The destination of a move, which is this call itself if the keys are the same. */
-    struct stream_cursor *cursor; /* Of an XREAD that may block. */
+    struct type_call *
+        *calls; /* For XREADGROUP: `other_count` calls, one for each key. Equal keys share a call. */
+    struct stream_cursor *cursor; /* Of an XREAD or XREADGROUP that may block. */
     /* For the patterns of SORT: reads a string, or a field of a hash unless `field` is empty. */
     struct type_value (*lookup)(struct type_call *t, struct bytes key, struct bytes field);
     struct reply *reply;
