@@ -24,7 +24,7 @@ def stage(assignment: Assignment, text: bytes, shown_name: str, folder: Path) ->
     (folder / "submission").write_bytes(text)
     # The hash seed fixes the order of a set of strings. -S hides the installed packages, which a teacher may lack.
     script = ('#!/bin/sh\nhere=${0%/*}\n'
-              f'exec env -i PYTHONHASHSEED=0 {shlex.quote(str(EXECUTABLE))} -S -X utf8 "$here/bridge_process.py" '
+              f'exec env -i PYTHONHASHSEED=0 {shlex.quote(str(EXECUTABLE))} -Su -X utf8 "$here/bridge_process.py" '
               f'{assignment.name} "$here/submission" {shlex.quote(shown_name)} "$@" </dev/null\n')
     program = folder / "run"
     program.write_bytes(script.encode(errors="replace"))

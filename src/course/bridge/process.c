@@ -1,6 +1,7 @@
-/* The bridge's transport to a child process: the program student/run beside this executable, with a socket as its
- * descriptor 3. The child starts at the first call, and must exit when the socket closes. */
+/* The bridge's transport to a child process: the program student/run beside this executable. The child starts at the first
+ * call, and must exit when its requests end. */
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <pthread.h>
 #include <signal.h>
@@ -16,21 +17,25 @@
 #include "course/harness/student.h"
 #include "kv_error.h"
 
-#define PROGRAM      "/student/run"
-#define CHILD_SOCKET 3
-#define READ_BYTES   65536
+#define PROGRAM     "/student/run"
+#define REQUESTS_FD 3
+#define REPLIES_FD  4
+#define READ_BYTES  65536
 
 static struct {
     pthread_mutex_t lock; /* A real node calls the solution from several threads. */
     pid_t pid;            /* 0 if no child is running */
-    int socket;
+    int requests;         /* a socket, to which a write can fail without SIGPIPE */
+    int replies;          /* a pipe, because one socket for both directions causes needless wake-ups */
 } child = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 /* Each simulation for a diagram runs in a fork, which needs a solution of its own. */
 static void disconnect(void)
 {
-    if (child.pid)
-        close(child.socket);
+    if (child.pid) {
+        close(child.requests);
+        close(child.replies);
+    }
     child.pid = 0;
 }
 
@@ -71,25 +76,28 @@ __attribute__((constructor)) static void register_handlers(void)
 static bool start_child(void)
 {
     char path[PATH_MAX + sizeof PROGRAM] = "";
-    int ends[2];
+    int requests[2], replies[2];
     if (readlink("/proc/self/exe", path, PATH_MAX) <= 0 ||
-        socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
+        socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, requests) != 0 || pipe2(replies, O_CLOEXEC) != 0)
         return false;
     memcpy(strrchr(path, '/'), PROGRAM, sizeof PROGRAM);
     posix_spawn_file_actions_t actions;
     KV_ASSERT(posix_spawn_file_actions_init(&actions) == 0 &&
-              posix_spawn_file_actions_adddup2(&actions, ends[1], CHILD_SOCKET) == 0);
+              posix_spawn_file_actions_adddup2(&actions, requests[0], REQUESTS_FD) == 0 &&
+              posix_spawn_file_actions_adddup2(&actions, replies[1], REPLIES_FD) == 0);
     int error = posix_spawn(&child.pid, path, &actions, NULL, (char *[]){path, NULL}, (char *[]){NULL});
     posix_spawn_file_actions_destroy(&actions);
-    close(ends[1]);
-    child.socket = ends[0];
+    close(requests[0]);
+    close(replies[1]);
+    child.requests = requests[1];
+    child.replies = replies[0];
     return !error;
 }
 
 static bool send_line(struct bytes line)
 {
     for (size_t sent = 0; sent < line.len;) {
-        ssize_t count = send(child.socket, line.data + sent, line.len - sent, MSG_NOSIGNAL);
+        ssize_t count = send(child.requests, line.data + sent, line.len - sent, MSG_NOSIGNAL);
         if (count > 0)
             sent += (size_t)count;
         else if (errno != EINTR)
@@ -102,7 +110,7 @@ static bool receive_line(struct buf *line)
 {
     while (!line->len || line->data[line->len - 1] != '\n') {
         KV_ASSERT(buf_reserve(line, READ_BYTES) == KV_OK);
-        ssize_t count = read(child.socket, line->data + line->len, READ_BYTES);
+        ssize_t count = read(child.replies, line->data + line->len, READ_BYTES);
         if (count > 0)
             line->len += (size_t)count;
         else if (count == 0 || errno != EINTR)

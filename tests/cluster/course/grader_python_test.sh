@@ -66,6 +66,18 @@ same_failure raft vote_survives 's/save_ballot(r, m->term, from)/r->ballot.voted
 exits "files in both languages need a choice" 2 'add --c or --python' grade
 exits "a Python Raft is plotted" 0 'The plot is in' \
     "$LAB" plot raft --build "$BUILD" --file "$COURSE/raft/python/solution.py" --out plot.svg
+
+if PYTHONPATH=$TOP/scripts/lab python3 -Bc 'import sandbox; exit(bool(sandbox.why_unavailable()))'; then
+    mkdir -p class/{right,reads}
+    cp "$COURSE/merkle/python/solution.py" class/right/merkle.py
+    cp "$COURSE/merkle/python/merkle_api.py" class/right/
+    echo "exec(open('$PWD/class/right/merkle.py').read())" >class/reads/merkle.py
+    check "class grades Python" "$LAB" class class merkle --secret autumn --out results --build "$BUILD"
+    check "Gradescope gets full marks from the sandbox" grep -q '^  "score": 100' results/reports/right/merkle/results.json
+    check "the sandbox hides another student's file" grep -q FileNotFoundError results/reports/reads/report.html
+else
+    skip "class grades Python" "bubblewrap does not work here"
+fi
 check "marks and hints need no processes" env PYTHONPATH="$TOP/scripts/lab" python3 -BSc '
 import sys, grade, report
 assert "subprocess" not in sys.modules'

@@ -26,8 +26,12 @@ RETURNED, REUSABLE, CRASHED, ENDLESS = range(4)
 FRAMES_SHOWN = 5
 UNREPEATABLE_MODULES = ("datetime", "random", "secrets", "time", "uuid")
 
-_to_json = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
 _from_json = json.JSONDecoder().raw_decode
+
+
+def _to_json(values: list[Any]) -> str:
+    """A reply has only lists, ints and strings of hexadecimal digits. For those, repr() is twice as fast as json."""
+    return repr(values).replace("'", '"')
 
 
 class _Unrepeatable:

@@ -15,15 +15,14 @@ from types import FrameType
 
 from bridge import ENDLESS, Session, failure
 
-SOCKET = 3
+REQUESTS, REPLIES = 3, 4
 CALL_CPU_SECONDS = 2
 
 
 def _send(line: str) -> None:
-    sys.stdout.flush()
     data = f"{line}\n".encode()
     while data:
-        data = data[os.write(SOCKET, data):]
+        data = data[os.write(REPLIES, data):]
 
 
 def _stop_endless_calls(session: Session) -> None:
@@ -34,7 +33,7 @@ def _stop_endless_calls(session: Session) -> None:
         calls, seconds = session.calls, seconds + 1 if calls == session.calls else 0
         if seconds == CALL_CPU_SECONDS:  # An exception would not do, because the student's loop might catch it.
             message = f"One call was stopped after {seconds} s of CPU time. Look for an endless loop."
-            os.write(SOCKET, f"{failure(ENDLESS, message + session.locate(traceback.walk_stack(frame)))}\n".encode())
+            _send(failure(ENDLESS, message + session.locate(traceback.walk_stack(frame))))
             os._exit(1)
 
     signal.signal(signal.SIGPROF, on_second)
@@ -47,7 +46,7 @@ def main(assignment: str, source: str, shown_name: str, report: str = "") -> Non
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)
     signal.signal(signal.SIGXFSZ, signal.SIG_DFL)
     assert isinstance(sys.stdout, io.TextIOWrapper)
-    sys.stdout.reconfigure(line_buffering=True, errors="backslashreplace")
+    sys.stdout.reconfigure(errors="backslashreplace")
     with open(source, encoding="utf-8", errors="replace") as file:
         session = Session(assignment, file.read(), shown_name)
     if report:
@@ -55,7 +54,7 @@ def main(assignment: str, source: str, shown_name: str, report: str = "") -> Non
             file.write(session.error)
         return
     _stop_endless_calls(session)
-    with open(SOCKET, "rb") as requests:
+    with open(REQUESTS, "rb") as requests:
         for line in requests:
             _send(session.handle(line.decode()))
 
