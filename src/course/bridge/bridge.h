@@ -29,10 +29,11 @@ struct bridge_field {
 
 #define NUMBER NULL
 
-#define MEMBER_SIZE(tag, m) sizeof(((struct tag *)0)->m)
+#define MEMBER_SIZE(tag, m)  sizeof(((struct tag *)0)->m)
+#define ELEMENT_SIZE(tag, m) sizeof(*((struct tag *)0)->m)
 #define MEMBER_ARRAY(tag, m, form, type)                                               \
     .name = #m, .shape = (form), .members = (type), .offset = offsetof(struct tag, m), \
-    .element_size = MEMBER_SIZE(tag, m[0]), .capacity = MEMBER_SIZE(tag, m) / MEMBER_SIZE(tag, m[0])
+    .element_size = ELEMENT_SIZE(tag, m), .capacity = MEMBER_SIZE(tag, m) / ELEMENT_SIZE(tag, m)
 
 /* clang-format off */
 #define FIELD(tag, m, type) \
