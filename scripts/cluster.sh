@@ -501,7 +501,7 @@ cmd_clean() {
     for ((i = 1; i <= NODES; i++)); do rm -rf "$(node_dir "$i")"; done
     rm -rf "$DIR/keys" "$DIR/n0"
     rm -f "$DIR"/cluster.conf.[0-9]*
-    rm -f "$DIR/cluster.conf" "$DIR/founded" "$DIR/upgrade-zones" "$DIR/centre.lock"
+    rm -f "$DIR/cluster.conf" "$DIR/founded" "$DIR/upgrade-zones" "$DIR/page-collections" "$DIR/centre.lock"
     rmdir "$DIR" 2>/dev/null || say "$DIR was not removed, because it contains other files"
     say "deleted"
 }

@@ -11,7 +11,7 @@ import textwrap
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
 from typing import Optional
 
@@ -19,6 +19,7 @@ import faults
 import report
 from cluster import SCRIPT, Cluster, Failure
 from history import KEYS, Round, Violation, check, now
+from jobs import TINY_PAGES, Jobs
 from workload import Workload
 
 STATIC_KEYS = 500  # They are written once, and every ring change and backup must preserve them.
@@ -48,6 +49,7 @@ def parse() -> argparse.Namespace:
     add("--rate", type=float, default=40, metavar="N", help="send at most N operations per second (default: 40)")
     add("--only", type=lambda text: text.split(","), default=[], metavar="LIST",
         help="use only these faults and actions")
+    add("--pages", action="store_true", help="also run a job queue in collections with pages of a few elements")
     add("--build", type=Path, default=SCRIPT.parent.parent / "build/release", metavar="DIR",
         help="the build that has the checker (default: build/release)")
     add("--bin", type=Path, metavar="DIR", help="the programs to test (default: those of --build)")
@@ -127,6 +129,8 @@ class Run:
         self.options = options
         self.cluster = Cluster(options.out / "cluster", options.bin, options.base_port)
         self.workload = Workload(self.cluster, options.seed, options.rate)
+        self.jobs = Jobs(self.cluster)
+        self.cluster.gateway_options = TINY_PAGES if options.pages else ""
         self.static = options.out / "static.tsv"
         self.rounds: list[Round] = []
         self.last_judged: Optional[Round] = None
@@ -156,7 +160,8 @@ class Run:
             history.replicas[key] = {int(name[1:]) for name in place["homes"]}
         draw = random.Random(f"{self.options.seed} {history.number}")
         history.overloaded = is_overloaded()
-        with self.workload.running(history):
+        jobs = self.jobs.running(f"{self.options.seed} {history.number}") if self.options.pages else nullcontext()
+        with jobs, self.workload.running(history):
             faults.play(faults.Scene(self.cluster, history, draw), fault, action)
         history.overloaded |= is_overloaded()
         self.workload.read_all(history)
@@ -177,6 +182,8 @@ class Run:
             history.audit = self.workload.read_all(history)
             self.judge(history)
         self.cluster.kvcli("check", self.static)
+        if self.options.pages:
+            progress(f"the queue has all {len(self.jobs.acknowledged)} acknowledged jobs")
 
     def abort(self, failure: Failure) -> None:
         history = self.rounds[-1]

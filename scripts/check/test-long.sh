@@ -12,6 +12,7 @@ Each part takes less than an hour on two cores.
 
   data        repair, eviction, ring changes, transactions and garbage collection, with more data and faults
   gateways    failover, Sentinel, watches, job queues, DNS and malformed input
+  pages       the Redis tests and the chaos test, with pages of a few elements
   libraries   rspamd, Symfony, Django Channels, three job queues and redis_exporter, at ordinary sizes
   upgrades    rolling upgrades from the older releases
   benchmarks  every benchmark at its smallest size, and the recorded costs
@@ -48,7 +49,7 @@ declare -A CLUSTER_TESTS=(
     [debian]=debian
 )
 SANITIZED='cli*|redis|redis_generated|replication|keys|http_values|large'
-PARTS=(data gateways libraries upgrades benchmarks packaging browser course container debian cluster sanitizers checks fuzz spec fresh)
+PARTS=(data gateways pages libraries upgrades benchmarks packaging browser course container debian cluster sanitizers checks fuzz spec fresh)
 for script in tests/sim/*_test.sh; do PARTS+=("sim-$(basename "$script" _test.sh)"); done
 
 build() { env -u MAKEFLAGS -u MAKELEVEL make -s -j"$(nproc)" BUILD="$BUILD" "$@"; }
@@ -60,7 +61,7 @@ install_for() { # PART
     case $1 in
     sim-* | spec | fresh) scripts/deps.sh; return ;;
     debian) scripts/deps.sh && scripts/deps.sh --debootstrap; return ;;
-    gateways) groups=(web queues) ;;
+    gateways | pages) groups=(web queues) ;;
     libraries) groups=(web applications) ;;
     browser | checks) groups=(web playground site) ;;
     container) groups=(deb container) ;;
@@ -81,6 +82,7 @@ run_part() {
         ;;
     # Several of these tests need the planted bugs, and two makes in one directory would overwrite each other's libraries.
     course) build MODE=mutants "$BUILD/mutants/kvsim" && run_cluster "${CLUSTER_TESTS[course]}" ;;
+    pages) KV_LONG='' KV_TINY_PAGES=1 run_cluster 'redis_generated|redis_commands|redis_atomic|lua|queues|chaos' ;;
     debian) KV_DEBIAN_AS=root run_cluster debian && KV_DEBIAN_AS=user run_cluster debian ;;
     cluster) run_cluster "!($(IFS='|'; echo "${CLUSTER_TESTS[*]}"))" ;;
     sanitizers)

@@ -98,16 +98,21 @@ launch_dns() {
 
 launch_gate() {
     launch_dns "$1"
-    local i=$1 dir=$DIR/n$1 others secrets=() optional_ports=() site
+    local i=$1 dir=$DIR/n$1 others secrets=() optional_ports=() paging=() site
     has_gates && ! find_gate "$i" || return 0
     ! has_cluster_mode || optional_ports=(--redis-cluster="$(redis_cluster_port "$i")")
     ! has_sentinel_port "$i" || optional_ports+=(--sentinel="$(sentinel_port "$i")")
     [ "$SECURE" != yes ] || secrets=(--keys="$DIR/keys/n$i" --users="$DIR/keys/users")
     mapfile -t site < <(site_options "$i")
     others=$(other_addrs "$i")
+    # A cluster that an older release has founded may still have programs that cannot read pages.
+    if has_option kvgate page-collections; then
+        [ -e "$DIR/founded" ] || touch "$DIR/page-collections"
+        [ ! -e "$DIR/page-collections" ] || paging=(--page-collections)
+    fi
     # shellcheck disable=SC2086 # for experiments, as KVD_ARGS
     spawn "$dir/gate.pid" "$dir/gate.log" "$BIN/kvgate" --redis="$(redis_port "$i")" --http="$(http_port "$i")" "${optional_ports[@]}" "${site[@]}" \
-        --nodes "$(addr "$i")${others:+,$others}" --lab="$TOP/scripts/cluster.sh" --lab-dir="$DIR" "${secrets[@]}" ${KVGATE_ARGS:-}
+        --nodes "$(addr "$i")${others:+,$others}" --lab="$TOP/scripts/cluster.sh" --lab-dir="$DIR" "${secrets[@]}" "${paging[@]}" ${KVGATE_ARGS:-}
 }
 
 # server_ports I NAME: the ports of node I's gateway or DNS server. Gateway 0 serves only the web page.

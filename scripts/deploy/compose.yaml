@@ -17,7 +17,7 @@ x-node: &node
 
 x-gateway: &gateway
   image: ${GUREUM_IMAGE:-gureum}
-  entrypoint: ["kvgate", "--trust-network"]
+  entrypoint: ["kvgate", "--trust-network", "--page-collections"]
   restart: unless-stopped
   stop_grace_period: 15s
 

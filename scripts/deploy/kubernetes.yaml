@@ -172,6 +172,7 @@ spec:
             - --redis-cluster=0.0.0.0:6380
             - --sentinel=0.0.0.0:26379
             - --http=0.0.0.0:8080
+            - --page-collections
             - --announce=$(POD).gureum
             - --host=gureum-gateway,gureum-gateway.$(NAMESPACE),gureum-gateway.$(NAMESPACE).svc
             - --host=gureum-gateway.$(NAMESPACE).svc.cluster.local,$(POD).gureum,$(POD).gureum.$(NAMESPACE).svc
@@ -202,11 +203,11 @@ spec:
             tcpSocket: {port: http}
           resources:
             # A machine that lacks memory first evicts pods that exceed their request, whatever the disruption budget says.
-            # This request covers --memory, the buffers and 2,900 connections. Raise it if you run large scripts.
+            # This request covers --memory, the page cache, the buffers and 1,900 connections. Raise it if you run large scripts.
             requests: {cpu: 100m, memory: 1Gi}
-            # The sum of docs/limits.md, in MiB: 256 of --memory, 400 of buffers, 1,792 for scripts, 512 for messages to other
-            # gateways, and 2,500 for 20,000 connections. Lower --connections if you lower the limit.
-            limits: {memory: 5500Mi}
+            # The sum of docs/limits.md, in MiB: 384 of --memory and the page cache, 400 of buffers, 1,792 for scripts, 512 for
+            # messages to other gateways, and 2,500 for 20,000 connections. Lower --connections if you lower the limit.
+            limits: {memory: 5600Mi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

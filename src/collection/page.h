@@ -25,6 +25,7 @@ struct page_source {
     struct bytes (*find)(struct page_source *source, struct bytes key, const struct page_id *id,
                          enum page_need need, struct arena *arena);
     int status; /* The tree sets KV_E_AGAIN after a miss, and KV_E_CORRUPT. `find` may set another error, which then stays. */
+    size_t missed_bytes; /* The tree adds the size of each required leaf that it misses. */
 };
 
 struct page_sink {

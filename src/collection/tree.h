@@ -40,6 +40,7 @@ struct tree_ref {
     struct bytes patch;       /* For a dirty child that is not loaded, this is its encoding. */
     uint8_t *patch_end;       /* The patch may grow in place from here, by `patch_room` bytes. */
     size_t patch_room;
+    bool was_missed;
 };
 
 /* A node is never empty. */

@@ -121,6 +121,14 @@ static void report(struct items *items, int status)
         items->pages->status = status;
 }
 
+static void report_miss(struct items *items, struct tree_ref *ref, bool is_leaf)
+{
+    report(items, KV_E_AGAIN);
+    if (items->pages && is_leaf && !ref->was_missed)
+        items->pages->missed_bytes += ref->size.bytes;
+    ref->was_missed = true;
+}
+
 /* A snapshot that shares the parent gets the child too, so a rerun does not load it again. */
 struct tree_node *tree_load(const struct tree *t, struct tree_node *parent, uint32_t i, enum page_need need)
 {
@@ -134,7 +142,7 @@ struct tree_node *tree_load(const struct tree *t, struct tree_node *parent, uint
         page = items->pages->find(items->pages, items->root->key, ref->id, need, items->arena);
     if (ref->id && page.len == 0) {
         if (need == PAGE_REQUIRED)
-            report(items, KV_E_AGAIN);
+            report_miss(items, ref, parent->height == 1);
         return NULL;
     }
     struct tree_node *node = decode(t, page);

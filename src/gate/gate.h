@@ -15,9 +15,10 @@
 #include "kv_locality.h"
 #include "net/tls/tls.h"
 
-#define GATE_HOSTS_MAX         16u
-#define GATE_CRDT_PREFIXES_MAX 64u
-#define GATE_SERVICE_MAX_BYTES 128u
+#define GATE_HOSTS_MAX          16u
+#define GATE_CRDT_PREFIXES_MAX  64u
+#define GATE_DEFAULT_TIMEOUT_MS 2000u /* As in libkv. */
+#define GATE_SERVICE_MAX_BYTES  128u
 
 /* Overrides for the address that other gateways and redirected clients use. NULL or 0 means the listener's. */
 struct gate_announce {
@@ -26,6 +27,8 @@ struct gate_announce {
 };
 
 enum gate_atomicity { ATOMICITY_PREFER, ATOMICITY_REQUIRE, ATOMICITY_OFF }; /* See atomicity.h. */
+
+enum page_support { PAGES_UNKNOWN, PAGES_UNSUPPORTED, PAGES_SUPPORTED };
 
 struct gate_options {
     const char *nodes; /* the first is the one whose counters /metrics has */
@@ -49,6 +52,9 @@ struct gate_options {
     uint32_t script_max_mib;  /* Of a script with its arguments. */
     uint32_t request_max_mib; /* of one command or body */
     uint32_t collection_max_mib;
+    bool page_collections;
+    uint32_t lab_page_bytes, lab_page_cache_bytes; /* 0: the default */
+    int32_t lab_page_grace_ms;                     /* -1: the default */
     uint32_t memory_mib;        /* of requests that are not whole and answers that are not read, together */
     uint32_t read_max_mib;      /* Of the values that one Redis command reads. */
     uint32_t pattern_max_bytes; /* From a pattern's first wildcard on. */
@@ -81,6 +87,7 @@ struct gate {
     struct stall stall;
     uint32_t majority; /* Of a key's replicas, by the latest status of a node; 0: not known yet. */
     bool upgrading; /* By that status, a member may be older than 0.5.0, so a put can still replace a lock. */
+    enum page_support page_support;
     struct redis *redis;
     struct http *http;
     struct watch_pool *watches;
@@ -108,6 +115,11 @@ uint64_t gate_now_us(struct gate *g);
 
 /* This machine's wall clock, for certificates and labels. */
 uint64_t gate_wall_ms(void);
+
+static inline uint32_t gate_timeout_ms(const struct gate_options *o)
+{
+    return o->timeout_ms ? o->timeout_ms : GATE_DEFAULT_TIMEOUT_MS;
+}
 
 static inline bool gate_uses_local_quorums(const struct gate_options *o)
 {

@@ -73,6 +73,26 @@ static int write_histogram(const struct metrics_call *call, struct buf *out)
     return rc;
 }
 
+static int write_pager(struct pager_stats s, struct buf *out)
+{
+    const struct {
+        const char *name, *type, *help;
+        uint64_t value;
+    } all[] = {
+        {"page_cache_bytes", "gauge", "Bytes of cached pages of large collections.", s.cache_bytes},
+        {"pages_read_total", "counter", "Pages fetched from the nodes.", s.pages_read},
+        {"pages_written_total", "counter", "Pages stored.", s.pages_written},
+        {"pages_deleted_total", "counter", "Pages deleted as garbage.", s.pages_deleted},
+        {"pages_lost_total", "counter", "Operations that have met a lost page.", s.pages_lost},
+        {"page_restarts_total", "counter", "Operations that started again because a page had been replaced.",
+         s.restarts},
+    };
+    int rc = KV_OK;
+    for (size_t i = 0; rc == KV_OK && i < sizeof all / sizeof *all; i++)
+        rc = write_one(out, all[i].name, all[i].type, all[i].help, (double)all[i].value);
+    return rc;
+}
+
 int metrics_write(const struct gate *g, struct buf *out)
 {
     const struct metrics *m = &g->metrics;
@@ -108,6 +128,8 @@ int metrics_write(const struct gate *g, struct buf *out)
             : write_one(out, "shared_transactions_total", "counter",
                         "Commits that have written several keys for several Redis commands.",
                         (double)m->shared_transactions);
+    if (g->redis)
+        rc = rc ? rc : write_pager(pager_stats(g->redis->paging.pager), out);
     if (g->redis)
         rc = rc ? rc : atomicity_write_metrics(&g->redis->fallbacks, out);
     if (g->redis)

@@ -28,7 +28,9 @@ if ! [ -x "$KV_BIN/kvd" ] || ! [ -x "$KV_BIN/kvcli" ] || ! [ -x "$KV_BIN/kvbench
     exit 1
 fi
 DEADLINE_MS=$((5000 * PATIENCE)) # of a request that must succeed
-export KVGATE_ARGS="--timeout $DEADLINE_MS" KV_TIMEOUT=$((30 * PATIENCE)) # the latter is for cluster.sh
+# Pages of a few elements, hardly any cache, and no grace period. KV_TINY_PAGES=1 gives them to the gateways of any test.
+TINY_PAGES='--lab-page-bytes 64 --lab-page-cache 2000 --lab-page-grace 0'
+export KVGATE_ARGS="--timeout $DEADLINE_MS${KV_TINY_PAGES:+ $TINY_PAGES}" KV_TIMEOUT=$((30 * PATIENCE)) # the latter is for cluster.sh
 # A client's clock is behind by as long as the answer took that told it the time: on a busy machine, many milliseconds.
 # shellcheck disable=SC2034
 SKEW_MS=$((50 * PATIENCE))

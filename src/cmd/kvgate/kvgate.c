@@ -183,6 +183,10 @@ static int run(const struct gate_options *o)
         log_line(&g->log, LOG_ERROR, "event=start_failed reason=\"%s\"", kv_reason());
         return 1;
     }
+    if (g->redis && !paging_start(g->redis)) {
+        log_line(&g->log, LOG_ERROR, "event=start_failed reason=\"out of memory\"");
+        return 1;
+    }
     look_up_datacenter(g);
     if (g->peers) {
         sentinel_start(&sentinel, g->redis);

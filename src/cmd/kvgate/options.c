@@ -12,6 +12,7 @@
 #include "app/version.h"
 #include "gate/peers/protocol.h"
 #include "gate/redis/glob.h"
+#include "gate/redis/paging.h"
 #include "kv_error.h"
 
 enum {
@@ -49,6 +50,10 @@ enum {
     KEY_SENTINEL_NAME,
     KEY_CRDT_PREFIX,
     KEY_ATOMICITY,
+    KEY_PAGE_COLLECTIONS,
+    KEY_LAB_PAGE_BYTES,
+    KEY_LAB_PAGE_CACHE,
+    KEY_LAB_PAGE_GRACE,
 };
 
 static const struct argp_option OPTIONS[] = {
@@ -116,17 +121,19 @@ static const struct argp_option OPTIONS[] = {
      0},
     {"request-max", KEY_REQUEST, "MIB", 0, "Maximum size of a Redis command or HTTP body (default: 64)", 0},
     {"collection-max", KEY_COLLECTION, "MIB", 0,
-     "Maximum size of a Redis hash, list, set, sorted set or stream, up to the nodes' --value-max. Each "
-     "change rewrites the whole collection (default: 1)",
+     "Maximum size of a Redis hash, list, set, sorted set or stream, up to 1024 (default: 1024)", 0},
+    {"page-collections", KEY_PAGE_COLLECTIONS, NULL, 0,
+     "Store Redis collections in pages from 16 KiB instead of 1 MiB, which is faster. Programs older than "
+     "0.6.0 cannot read a paged collection",
      0},
     {"memory", KEY_MEMORY, "MIB", 0,
      "Memory limit for the requests, replies and watches of all clients. Beyond it, the client that holds "
-     "the most is disconnected (default: 256)",
+     "the most is disconnected. The page cache takes up to half as much again (default: 256)",
      0},
     {"idle", KEY_IDLE, "SECONDS", 0,
      "Close connections that are idle for this long; 0 means never (default: 0 for Redis, 120 for HTTP)", 0},
     {"read-max", KEY_READ_MAX, "MIB", 0,
-     "Maximum size of the values that one MGET or similar command reads, 64 to 1024. If you set it, --memory "
+     "Maximum size of the values or pages that one Redis command reads, 64 to 1024. If you set it, --memory "
      "must be more than twice as large (default: 64)",
      0},
     {"pattern-max", KEY_PATTERN_MAX, "BYTES", 0,
@@ -141,6 +148,11 @@ static const struct argp_option OPTIONS[] = {
     {"lab-dir", KEY_LAB_DIR, "DIR", 0, "Directory of the cluster that --lab controls", 0},
     {"lab-centre", KEY_LAB_CENTRE, "HOST:PORT,...", 0,
      "Nodes of the centralised cluster that the web page may start for comparison", 0},
+    {"lab-page-bytes", KEY_LAB_PAGE_BYTES, "BYTES", 0,
+     "For tests: page size of collections; implies --page-collections", 0},
+    {"lab-page-cache", KEY_LAB_PAGE_CACHE, "BYTES", 0, "For tests: size of the page cache", 0},
+    {"lab-page-grace", KEY_LAB_PAGE_GRACE, "MS", 0,
+     "For tests: delete replaced pages after MS, and search for them often", 0},
     {"log", KEY_LOG, "debug|info|warn|error", 0, "Minimum level of the log on standard error (default: info)",
      0},
     {"log-format", KEY_LOG_FORMAT, "text|json", 0, FLAG_LOG_FORMAT_HELP, 0},
@@ -151,6 +163,8 @@ static const struct argp_option OPTIONS[] = {
     /* These abbreviations were unambiguous in 0.5.0. */
     {"req", KEY_REQUEST, "MIB", OPTION_HIDDEN, NULL, 0},
     {"requ", KEY_REQUEST, "MIB", OPTION_HIDDEN, NULL, 0},
+    {"pa", KEY_PATTERN_MAX, "BYTES", OPTION_HIDDEN, NULL, 0},
+    {"p", KEY_PATTERN_MAX, "BYTES", OPTION_HIDDEN, NULL, 0},
     {0},
 };
 
@@ -229,6 +243,29 @@ static _Noreturn void print_user(struct argp_state *state, const char *arg)
     exit(users_print_line(name, role + 1, prefix + 1));
 }
 
+static error_t parse_lab(int key, char *arg, struct argp_state *state)
+{
+    struct gate_options *o = state->input;
+    switch (key) {
+    case KEY_LAB: o->lab = flag_keep(arg); break;
+    case KEY_LAB_DIR: o->lab_dir = flag_keep(arg); break;
+    case KEY_LAB_CENTRE: o->lab_centre = flag_keep(arg); break;
+    case KEY_LAB_PAGE_BYTES:
+        o->lab_page_bytes =
+            (uint32_t)flag_number(state, "--lab-page-bytes", arg, PAGE_MIN_BYTES, PAGE_DEFAULT_BYTES);
+        o->page_collections = true;
+        break;
+    case KEY_LAB_PAGE_CACHE:
+        o->lab_page_cache_bytes = (uint32_t)flag_number(state, "--lab-page-cache", arg, 1, INT32_MAX);
+        break;
+    case KEY_LAB_PAGE_GRACE:
+        o->lab_page_grace_ms = (int32_t)flag_number(state, "--lab-page-grace", arg, 0, 600000);
+        break;
+    default: return locality_parse(key, arg, state);
+    }
+    return 0;
+}
+
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
     struct gate_options *o = state->input;
@@ -266,8 +303,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_REQUEST: o->request_max_mib = (uint32_t)flag_number(state, "--request-max", arg, 1, 1024); break;
     case KEY_COLLECTION:
         o->collection_max_mib =
-            (uint32_t)flag_number(state, "--collection-max", arg, 1, KV_VALUE_MAX_BYTES >> 20);
+            (uint32_t)flag_number(state, "--collection-max", arg, 1, PAGER_COLLECTION_MAX_BYTES >> 20);
         break;
+    case KEY_PAGE_COLLECTIONS: o->page_collections = true; break;
     case KEY_MEMORY: o->memory_mib = (uint32_t)flag_number(state, "--memory", arg, 1, 1 << 20); break;
     case KEY_IDLE:
         o->idle_s = (uint32_t)flag_number(state, "--idle", arg, 0, 86400 * 365);
@@ -283,14 +321,11 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_KEYS: o->keys = flag_keep(flag_tls_dir(state, arg)); break;
     case KEY_USERS: o->users = flag_keep(arg); break;
     case KEY_NEW_USER: print_user(state, arg); break;
-    case KEY_LAB: o->lab = flag_keep(arg); break;
-    case KEY_LAB_DIR: o->lab_dir = flag_keep(arg); break;
-    case KEY_LAB_CENTRE: o->lab_centre = flag_keep(arg); break;
     case KEY_LOG: o->log_level = flag_log_level(state, arg); break;
     case KEY_LOG_FORMAT: flag_log_format(state, arg); break;
     case CONFIG_KEY: break;
     case ARGP_KEY_ARG: argp_error(state, "unexpected argument '%s'", arg); break;
-    default: return locality_parse(key, arg, state);
+    default: return parse_lab(key, arg, state);
     }
     return 0;
 }
@@ -370,7 +405,8 @@ void gate_options_parse(int argc, char **argv, struct gate_options *out)
                                  .connections_max = 10000,
                                  .script_max_mib = 16,
                                  .request_max_mib = 64,
-                                 .collection_max_mib = 1,
+                                 .collection_max_mib = PAGER_COLLECTION_MAX_BYTES >> 20,
+                                 .lab_page_grace_ms = -1,
                                  .memory_mib = 256,
                                  .log_level = LOG_INFO};
     argp_program_version = GUREUM_VERSION_TEXT("kvgate");

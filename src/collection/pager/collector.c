@@ -106,7 +106,7 @@ static void read_tickets(struct task *task);
 
 static void walk_tree(struct task *task)
 {
-    if (!walk_advance(&sweep_of(task)->walk))
+    if (!page_walk_advance(&sweep_of(task)->walk))
         return;
     task->step = separate_garbage;
     MUTANT(page_order, task->step = read_tickets);
@@ -161,7 +161,7 @@ static void on_root(struct task *task, struct reply reply)
         task_fail(task, KV_E_STALE, "the key has changed while its pages were collected; try again");
     } else {
         s->root_bytes = collection_is_root(value) ? collection_counted_bytes(value) : 0;
-        walk_begin(&s->walk, value);
+        page_walk_begin(&s->walk, value);
         task->step = walk_tree;
     }
 }
@@ -302,7 +302,7 @@ void sweep_destroy(struct sweep *s)
     if (!s)
         return;
     task_cancel(&s->task);
-    walk_deinit(&s->walk);
+    page_walk_deinit(&s->walk);
     page_set_clear(&s->reached);
     buf_deinit(&s->key);
     buf_deinit(&s->candidates);

@@ -100,7 +100,7 @@ static void flush(struct task *task)
 {
     struct page_commit *c = commit_of(task);
     struct commit_sink sink = {{take_page}, c};
-    if (!view_advance(&c->view))
+    if (!page_view_advance(&c->view))
         return;
     struct bytes value = c->renamed.len ? buf_bytes(&c->renamed) : c->change.value;
     buf_clear(&c->output);
@@ -145,7 +145,7 @@ static void copy_page(struct walk *walk, struct page_record *original, struct by
 static void copy_pages(struct task *task)
 {
     struct page_commit *c = commit_of(task);
-    if (!walk_advance(&c->walk))
+    if (!page_walk_advance(&c->walk))
         return;
     c->unfinished_walks--;
     task->step = flush;
@@ -156,7 +156,7 @@ static void begin_copy(struct task *task)
     struct page_commit *c = commit_of(task);
     MUTANT(page_owner, task->step = flush; return);
     c->unfinished_walks++;
-    walk_begin(&c->walk, c->change.value);
+    page_walk_begin(&c->walk, c->change.value);
     if (task_check(task, root_change_key(c->change.value, c->change.key, &c->renamed)))
         task_check(task, root_each_child(buf_bytes(&c->renamed), rename_child, c));
     task->step = copy_pages;
@@ -247,15 +247,15 @@ void commit_init(struct page_commit *c, struct pager *pager)
                                        .wants = may_lack_copies,
                                        .visit = copy_page,
                                        .uses_cache = true}};
-    view_init(&c->view, pager, PAGER_COLLECTION_MAX_BYTES);
+    page_view_init(&c->view, pager, PAGER_COLLECTION_MAX_BYTES);
     page_set_init(&c->unwritten);
     page_set_init(&c->originals);
 }
 
 void commit_deinit(struct page_commit *c)
 {
-    view_deinit(&c->view);
-    walk_deinit(&c->walk);
+    page_view_deinit(&c->view);
+    page_walk_deinit(&c->walk);
     page_set_clear(&c->unwritten);
     page_set_clear(&c->originals);
     buf_deinit(&c->key);

@@ -42,9 +42,9 @@ struct page_view {
     size_t limit_bytes;
 };
 
-void view_init(struct page_view *view, struct pager *pager, size_t limit_bytes);
-void view_deinit(struct page_view *view);
-bool view_advance(
+void page_view_init(struct page_view *view, struct pager *pager, size_t limit_bytes);
+void page_view_deinit(struct page_view *view);
+bool page_view_advance(
     struct page_view *view); /* Fetches the wanted pages in the view's task. True: all have arrived. */
 
 /* ---- commit.c ---- */

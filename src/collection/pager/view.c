@@ -33,7 +33,7 @@ static struct bytes find(struct page_source *source, struct bytes key, const str
     return page;
 }
 
-void view_init(struct page_view *view, struct pager *pager, size_t limit_bytes)
+void page_view_init(struct page_view *view, struct pager *pager, size_t limit_bytes)
 {
     *view = (struct page_view){.task.pager = pager, .source.find = find, .limit_bytes = limit_bytes};
     page_set_init(&view->pages);
@@ -41,7 +41,7 @@ void view_init(struct page_view *view, struct pager *pager, size_t limit_bytes)
     arena_init(&view->keys, SIZE_MAX / 2);
 }
 
-void view_deinit(struct page_view *view)
+void page_view_deinit(struct page_view *view)
 {
     task_cancel(&view->task);
     page_set_clear(&view->pages);
@@ -52,14 +52,14 @@ struct page_view *page_view_create(struct pager *pager, size_t limit_bytes)
 {
     struct page_view *view = malloc(sizeof *view);
     if (view)
-        view_init(view, pager, limit_bytes);
+        page_view_init(view, pager, limit_bytes);
     return view;
 }
 
 void page_view_destroy(struct page_view *view)
 {
     if (view)
-        view_deinit(view);
+        page_view_deinit(view);
     free(view);
 }
 
@@ -92,7 +92,7 @@ static void on_page(struct task *task, struct reply reply)
     }
 }
 
-bool view_advance(struct page_view *view)
+bool page_view_advance(struct page_view *view)
 {
     struct task *task = &view->task;
     view->source.status = KV_OK;
@@ -103,7 +103,7 @@ bool view_advance(struct page_view *view)
 
 static void fetch(struct task *task)
 {
-    if (view_advance(container_of(task, struct page_view, task)))
+    if (page_view_advance(container_of(task, struct page_view, task)))
         task->step = NULL;
 }
 

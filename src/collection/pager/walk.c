@@ -20,16 +20,16 @@ static int reach(const struct page_id *id, bool is_leaf, void *arg)
     return KV_OK;
 }
 
-void walk_deinit(struct walk *walk)
+void page_walk_deinit(struct walk *walk)
 {
     if (list_linked(&walk->queue))
         page_queue_clear(&walk->queue);
     buf_deinit(&walk->key);
 }
 
-void walk_begin(struct walk *walk, struct bytes root)
+void page_walk_begin(struct walk *walk, struct bytes root)
 {
-    walk_deinit(walk);
+    page_walk_deinit(walk);
     list_init(&walk->queue);
     walk->pages->walks++;
     walk->task->walk = walk;
@@ -52,7 +52,7 @@ static void on_page(struct task *task, struct reply reply)
     enter(walk, record, reply_value(reply));
 }
 
-bool walk_advance(struct walk *walk)
+bool page_walk_advance(struct walk *walk)
 {
     struct task *task = walk->task;
     struct arena arena;
@@ -101,7 +101,7 @@ static void check_page(struct walk *walk, struct page_record *record, struct byt
 
 static void search(struct task *task)
 {
-    if (!walk_advance(&task->diagnosis->walk))
+    if (!page_walk_advance(&task->diagnosis->walk))
         return;
     task->pager->stats.restarts++;
     task_fail(task, KV_E_STALE, "the collection has changed while its pages were read; try again");
@@ -109,7 +109,7 @@ static void search(struct task *task)
 
 static void on_root(struct task *task, struct reply reply)
 {
-    walk_begin(&task->diagnosis->walk, reply_value(reply));
+    page_walk_begin(&task->diagnosis->walk, reply_value(reply));
 }
 
 static void read_root(struct task *task)
@@ -141,7 +141,7 @@ void diagnosis_destroy(struct diagnosis *d)
 {
     if (!d)
         return;
-    walk_deinit(&d->walk);
+    page_walk_deinit(&d->walk);
     page_set_clear(&d->pages);
     buf_deinit(&d->key);
     free(d);

@@ -18,9 +18,10 @@ struct walk {
     struct list queue;
 };
 
-void walk_begin(struct walk *walk, struct bytes root);
-bool walk_advance(struct walk *walk); /* True: the walk is complete, and the task has no request pending. */
-void walk_deinit(struct walk *walk);
+void page_walk_begin(struct walk *walk, struct bytes root);
+bool page_walk_advance(
+    struct walk *walk); /* True: the walk is complete, and the task has no request pending. */
+void page_walk_deinit(struct walk *walk);
 
 /* Takes over a task that has missed a page, and fails it: with KV_E_CORRUPT if the page is lost, and otherwise with KV_E_STALE. */
 void diagnosis_begin(struct task *task, struct bytes key, const struct page_id *id);

@@ -84,7 +84,7 @@ static void read_root(struct task *task);
 static void read_pages(struct task *task)
 {
     struct reader *r = reader_of(task);
-    if (!walk_advance(&r->walk))
+    if (!page_walk_advance(&r->walk))
         return;
     drop_old_pages(r->walk.pages);
     task->pager->stats.restarts += r->doubtful_pages > 0;
@@ -107,7 +107,7 @@ static void begin_walk(struct task *task)
                   "the collection changes faster than it can be read; %u attempts have failed",
                   PAGER_READ_ATTEMPTS);
     } else {
-        walk_begin(&r->walk, root);
+        page_walk_begin(&r->walk, root);
         task->step = read_pages;
         MUTANT(page_closure, if (r->attempts > 1) task->step = assemble);
     }
@@ -132,7 +132,7 @@ static void read_root(struct task *task)
 
 static void destroy(struct reader *r)
 {
-    walk_deinit(&r->walk);
+    page_walk_deinit(&r->walk);
     page_set_clear(&r->own_pages);
     buf_deinit(&r->key);
     buf_deinit(&r->root);

@@ -221,8 +221,10 @@ static void on_probed(const struct kv_status *status, void *arg)
     if (status->copy_count > 1)
         d->gate->majority = health_evaluate(status).majority;
     enum readiness readiness = gate_readiness(d->gate, status, NULL);
-    if (readiness == READY_FOR_BOTH) /* A cluster that is still forming does not know its releases. */
+    if (readiness == READY_FOR_BOTH) { /* A cluster that is still forming does not know its releases. */
         d->gate->upgrading = !status->orders_writes;
+        d->gate->page_support = status->supports_pages ? PAGES_SUPPORTED : PAGES_UNSUPPORTED;
+    }
     if (readiness == READY_FOR_BOTH && d->gate->o->strict)
         gate_check_strict(d->gate, status, REQUEST_TIMEOUT_MS, on_strict_checked, d);
     else

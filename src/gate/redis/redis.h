@@ -37,6 +37,7 @@
 #include "gate/redis/inspect/excerpt.h"
 #include "gate/redis/inspect/monitor.h"
 #include "gate/redis/inspect/slow_commands.h"
+#include "gate/redis/paging.h"
 #include "gate/redis/pubsub/pacing.h"
 #include "gate/redis/pubsub/publish.h"
 #include "gate/redis/conn/reply.h"
@@ -209,6 +210,7 @@ struct redis {
     struct log_limit shed_log, config_log;
     struct tasks tasks;
     struct type_jobs type_jobs;
+    struct paging paging;
     struct map lines; /* by their keys' hashes: redis_share.c */
     uint64_t next_ticket;
     uint64_t small_rounds_until_ms; /* atomic/round_join.c */
@@ -400,8 +402,7 @@ void command_get_all(struct command *c, const struct bytes *keys, uint32_t count
                      void (*then)(struct command *c, const struct type_value *values));
 
 /* ---- redis_wait.c ---- */
-bool wait_passes_over(const struct command *c, const struct modified *now); /* the key has nothing to pop */
-bool wait_found_nothing(const struct command *c); /* A round has run a blocking move or XREAD in vain. */
+bool wait_found_nothing(const struct command *c); /* A round has run a blocking command in vain. */
 bool wait_is_blocked(const struct redis_conn *conn);
 uint32_t waits_blocked(const struct redis *redis); /* counts the blocked clients */
 void wait_for_more(struct command *c);             /* its key has nothing */

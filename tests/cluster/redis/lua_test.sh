@@ -14,7 +14,8 @@ start_gateway() {
     rm -f "$TMP/kvgate"
     cp "$KV_BIN/kvgate" "$TMP/kvgate"
     # Linux shares the processors by session. In the session of all tests, a worker with low priority could starve.
-    start_job setsid env TEST_SECRET=1 "$TMP/kvgate" --redis "$port" --nodes "$KV_NODES" --timeout "$DEADLINE_MS" "$@" 2>>"$TMP/gateway.log"
+    # shellcheck disable=SC2086 # The options are separate words.
+    start_job setsid env TEST_SECRET=1 "$TMP/kvgate" --redis "$port" --nodes "$KV_NODES" $KVGATE_ARGS "$@" 2>>"$TMP/gateway.log"
     gateway=$job
     within 30 redis-cli -p "$port" get key || die "the gateway starts" "$(cat "$TMP/gateway.log")"
     rm "$TMP/kvgate"

@@ -6,6 +6,7 @@
 
 command -v redis-cli >/dev/null || { skip "Redis clients" "redis-tools are not installed"; done_testing; }
 
+KVGATE_ARGS+=' --collection-max 1'
 up redis_atomic --nodes 3 --sync none
 port=$(redis_port 1)
 rounds=10

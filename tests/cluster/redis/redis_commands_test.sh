@@ -7,6 +7,7 @@
 
 command -v redis-cli >/dev/null || { skip "Redis commands" "redis-tools are not installed"; done_testing; }
 
+KVGATE_ARGS+=' --collection-max 1'
 up redis_commands --nodes 1 --replicas 1 --sync none
 port=$(redis_port 1)
 ask() { redis-cli -p "$port" "$@"; }
@@ -53,12 +54,14 @@ for i in {1..20}; do must push "$port" 530000 rpush "many$i" && must ask rpush "
 logged_once() { [ "$(grep -c 'event=collection_large key="many' "$DIR/n1/gate.log")" = 20 ]; }
 soon "each of 20 large keys is logged once" 5 logged_once
 
-capped=$((roomy + 1))
-start_job "$KV_BIN/kvgate" --redis "$capped" --timeout "$DEADLINE_MS" --collection-max 32 2>"$TMP/capped.log"
-soon "a limit above the nodes' --value-max is reported" 10 grep -q event=collection_max_capped "$TMP/capped.log"
-must push "$capped" 4300000 rpush huge
-soon "and the warning comes at half of the nodes' limit" 5 grep -q 'key="huge" .*limit=8388608 .*--value-max' "$TMP/capped.log"
-exits "--read-max must fit into --memory" 2 'more than twice' "$KV_BIN/kvgate" --redis "$capped" --read-max 128
+plain=$((roomy + 1))
+start_job "$KV_BIN/kvgate" --redis "$plain" --timeout "$DEADLINE_MS" 2>"$TMP/plain.log"
+within 30 redis-cli -p "$plain" ping || die "a gateway without options starts" "$(<"$TMP/plain.log")"
+equals "the default limit is 1 GiB" $((1 << 30)) "$(redis-cli -p "$plain" config get gureum-collection-max | tail -n 1)"
+must push "$plain" 4300000 rpush huge
+equals "a list may exceed the nodes' --value-max" 2 "$(push "$plain" 4300000 rpush huge)"
+matches "an element may not" '^OVERLOADED .*--value-max' "$(push "$plain" 9000000 rpush huge)"
+exits "--read-max must fit into --memory" 2 'more than twice' "$KV_BIN/kvgate" --redis "$plain" --read-max 128
 
 # ---- MONITOR, SLOWLOG, CONFIG, and limits that an operator raises ----
 

@@ -7,6 +7,7 @@
 
 command -v redis-cli >/dev/null || { skip "Redis clients" "redis-tools are not installed"; done_testing; }
 
+KVGATE_ARGS+=' --collection-max 1'
 up redis --replicas 5
 must cluster kill 2 4
 port=$(redis_port 1)

@@ -6,6 +6,7 @@
 
 command -v redis-cli >/dev/null || { skip "Redis clients" "redis-tools are not installed"; done_testing; }
 
+KVGATE_ARGS+=' --collection-max 1'
 up batch --nodes 3
 port=$(redis_port 1)
 theirs=$(($(http_port 3) + 50))

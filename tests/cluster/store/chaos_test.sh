@@ -9,7 +9,7 @@
 
 chaos() { "$TOP/scripts/chaos.sh" --build "$KV_BIN" --seed 1 "$@"; }
 
-run chaos --minutes 3 --out "$TMP/today"
+run chaos --minutes 3 ${KV_TINY_PAGES:+--pages} --out "$TMP/today"
 note "$out$err"
 equals "the guarantees hold under faults and operator actions" 0 "$status$(grep -A 20 ' violates ' <<<"$out$err")"
 between "the percentage of operations that are judged in full" 50 "$(sed -n 's/.*: \(.*\)% judged in full.*/\1/p' <<<"$out")" 100

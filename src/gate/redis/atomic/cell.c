@@ -2,9 +2,12 @@
 
 #include <stdio.h>
 
+#include "base/number.h"
 #include "gate/word.h"
 
 #define GARBAGE_MIN_BYTES (256u << 10) /* Less garbage than this is not worth a compaction. */
+#define LOADED_MAX_BYTES \
+    (8u << 20) /* Further loaded pages count as garbage, since they can be loaded again. */
 
 static void forget_value(struct cell_state *state, struct bytes value)
 {
@@ -38,7 +41,7 @@ int cell_init(struct cell *cell, struct bytes key, const struct kv_result *read,
                           .now_ms = now_ms,
                           .stored_expiry = expiry,
                           .now = {.there = there, .ttl_ms = expiry.ttl_ms, .until = until, .same_ttl = true}};
-    arena_init(&cell->arena, SIZE_MAX / 2);
+    arena_init(&cell->arena, CELL_ARENA_BYTES);
     int rc = there ? replace(cell, bytes_of(read->value, read->value_len)) : KV_OK;
     cell->saved = cell->now;
     return rc;
@@ -71,6 +74,11 @@ int cell_encode(struct cell *cell)
     if (copy.data)
         cell->now.value = copy;
     return rc == KV_OK && !copy.data ? KV_E_NO_MEMORY : rc;
+}
+
+int cell_recode(struct cell *cell, struct bytes value)
+{
+    return replace(cell, value);
 }
 
 int cell_result(struct cell *cell, struct kv_update *out, bool *until, uint64_t now_ms)
@@ -123,6 +131,8 @@ void cell_compact(struct cell *cell)
 {
     struct cell_state *now = &cell->now;
     size_t needed = now->value.len + now->room + items_footprint(&now->items);
+    if (now->items.root)
+        needed = min_u64(needed, cell->compacted_bytes + LOADED_MAX_BYTES);
     if (cell->arena.used_bytes <= 2 * needed + GARBAGE_MIN_BYTES || cell_encode(cell) != KV_OK)
         return;
     struct arena fresh;
@@ -135,6 +145,7 @@ void cell_compact(struct cell *cell)
     else
         cell->saved_arena = cell->arena;
     cell->arena = fresh;
+    cell->compacted_bytes = copy.len;
     forget_value(now, copy);
 }
 
@@ -219,6 +230,7 @@ int cell_keep_items(struct cell *cell, const struct items *items, bool changed)
     }
     if (items->count)
         cell->now.items = *items;
+    cell->now.items.pages = NULL; /* The source belongs to the command. */
     if (changed)
         note_change(cell, items->count > 0);
     return KV_OK;
@@ -264,6 +276,8 @@ static int append(struct cell *cell, struct bytes tail)
     uint8_t *value = cell_edit(cell, len, len + tail.len);
     if (value && tail.len)
         memcpy(value + len, tail.data, tail.len);
+    if (collection_is_root(cell->now.value)) /* The nodes refuse this too. */
+        return KV_E_TOO_LARGE;
     return value ? KV_OK : KV_E_NO_MEMORY;
 }
 

@@ -13,6 +13,8 @@
 #include "collection/items.h"
 #include "kv_update.h"
 
+#define CELL_ARENA_BYTES (SIZE_MAX / 2) /* The step counts the memory of its cells after each command. */
+
 /* Everything that a rollback restores. */
 struct cell_state {
     bool there;
@@ -34,6 +36,7 @@ struct cell {
     struct cell_state now, saved;
     struct arena arena;
     struct arena saved_arena; /* The arena of `saved` after `now` has moved to a new one; otherwise empty. */
+    size_t compacted_bytes;   /* The size of the value after the last compaction. */
     uint64_t version, saved_version;
     uint64_t now_ms; /* When the value was read. No hash field expires while commands run on the cell. */
     struct key_expiry stored_expiry;
@@ -44,6 +47,11 @@ struct cell {
 static inline bool cell_is_intact(const struct cell *cell)
 {
     return !cell->now.changed || cell->now.only_buried;
+}
+
+static inline bool cell_is_paged(const struct cell *cell)
+{
+    return cell->now.items.root || collection_is_root(cell->now.value);
 }
 
 /* Copies what was read. `until` is the form of the result's TTL. The cell needs cell_deinit even after KV_E_NO_MEMORY. */
@@ -67,6 +75,8 @@ void cell_compact(struct cell *cell);
 int cell_update(struct cell *cell, const struct kv_update *u, bool until, uint64_t now_ms, kv_result_fn done,
                 void *arg);
 int cell_encode(struct cell *cell);
+int cell_recode(struct cell *cell,
+                struct bytes value); /* Replaces a collection by another form of the same items. */
 
 int cell_copy(struct cell *to, struct cell *from); /* Copies an existing value with its TTL. */
 void cell_remove(struct cell *cell);

@@ -8,7 +8,8 @@
 #define KNOWN_MAX_BYTES (16u << 10)
 #define KNOWN_BYTES     (32u << 20) /* of all */
 
-/* A transaction saves a whole round trip only if it knows all its keys, so it also keeps larger values. */
+/* A transaction saves a whole round trip only if it knows all its keys, so it also keeps larger values. So does a paged
+ * collection, whose root can be somewhat larger than a page. */
 #define COMMITTED_MAX_BYTES (1u << 20)
 
 struct last_value {
@@ -55,7 +56,8 @@ void known_drop(struct redis *redis, struct bytes key)
 static struct writing keep(struct redis *redis, struct bytes key, const struct kv_result *r,
                            size_t most_bytes)
 {
-    if (r->value_len > most_bytes) {
+    if (r->value_len >
+        (collection_is_root(bytes_of(r->value, r->value_len)) ? COMMITTED_MAX_BYTES : most_bytes)) {
         known_drop(redis, key);
         return (struct writing){0};
     }

@@ -20,6 +20,7 @@ static void release_lines(struct round *round, uint32_t begin)
 static void free_round(struct round *round)
 {
     release_lines(round, 0);
+    round_free_pages(round);
     step_deinit(&round->step);
     arena_deinit(&round->arena);
     free(round);
@@ -57,6 +58,7 @@ static void count_commit(const struct round *round)
 void round_succeed(struct round *round)
 {
     count_commit(round);
+    round_report_roots(round);
     monitor_flush(round->redis, &round->step.trace);
     publish_committed(&round->step);
     waits_note_step(round->redis, &round->step);
@@ -241,6 +243,7 @@ static bool attempt_continues(struct round *round)
     case MEMBER_STAYS: return true;
     case MEMBER_POSTPONED: postpone_last_member(round); break;
     case MEMBER_REQUEUED: (void)round_may_retry(round); break;
+    case MEMBER_STALE: round_retry(round, NULL); break;
     case MEMBER_FAILED: fail_fetch(round); break;
     }
     return false;
@@ -343,7 +346,7 @@ static bool all_native(const struct round *round)
 
 bool round_may_retry(struct round *round)
 {
-    if (++round->conflicts >= NATIVE_CONFLICTS_MAX && all_native(round))
+    if (++round->conflicts >= NATIVE_CONFLICTS_MAX && round->fate != MEMBER_STALE && all_native(round))
         dissolve(round);
     else if (!command_may_retry(round->first, round->conflicts))
         round_fail(round, KV_E_OVERLOADED, false,
@@ -382,6 +385,7 @@ static struct round *create_round(struct command *first)
     round->task.run = run_members;
     list_init(&round->members);
     list_init(&round->joiners);
+    list_init(&round->paged_writes);
     arena_init(&round->arena, COMMAND_ARENA_BYTES);
     step_init(&round->step);
     for (uint32_t i = 0; i < keys->count; i++) {

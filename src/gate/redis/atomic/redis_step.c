@@ -14,8 +14,7 @@
 #define PUTS_PER_REPLY \
     4u /* Writes wait for a disk, so a connection may have more of their bytes in flight. */
 
-#define ATTEMPTS_MIN       64u /* A slow network or a long wait in line must not use up a command's attempts. */
-#define DEFAULT_TIMEOUT_MS 2000u /* As in libkv. */
+#define ATTEMPTS_MIN 64u /* A slow network or a long wait in line must not use up a command's attempts. */
 
 /* An update whose value may be known afterwards. */
 struct written {
@@ -33,10 +32,23 @@ static void on_written(const struct kv_result *r, void *arg)
     w->done(r, w->arg);
 }
 
+/* The gateway may write roots, so it must not let a client pass one off as a string. */
+static bool forges_root(const struct command *c, const struct kv_update *u)
+{
+    return u->what == KV_SET && collection_is_root(bytes_of(u->value, u->value_len)) &&
+           c->info->group != GROUP_GENERIC;
+}
+
 int command_update(struct command *c, struct bytes key, const struct kv_update *u, kv_result_fn done,
                    void *arg)
 {
     struct kv_request request = command_request(c);
+    if (forges_root(c, u)) {
+        done(&(struct kv_result){.status = KV_E_UNSUPPORTED,
+                                 .message = "a string must not begin like the root of a large collection"},
+             arg);
+        return KV_OK;
+    }
     if (c->cell)
         return cell_update(step_use(step_of(c->cell), key), u, c->until, gate_now_ms(c->gate), done, arg);
     if (u->what == KV_APPEND || command_has(c, CMD_CHECKS_TYPE))
@@ -129,7 +141,7 @@ int command_put(struct command *c, struct bytes key, struct bytes value, uint64_
 {
     struct kv_update set = {.what = KV_SET, .value = value.data, .value_len = value.len, .ttl_ms = ttl_ms};
     struct kv_request request = command_request(c);
-    if (c->cell || c->conn->strict)
+    if (c->cell || c->conn->strict || forges_root(c, &set))
         return command_update(c, key, &set, done, arg);
     request.ttl_ms = ttl_ms;
     known_drop(c->conn->redis, key);
@@ -309,18 +321,25 @@ void step_change(struct command *c)
 
 bool command_may_retry(const struct command *c, uint32_t conflicts)
 {
-    uint32_t timeout_ms = c->gate->o->timeout_ms ? c->gate->o->timeout_ms : DEFAULT_TIMEOUT_MS;
-    return conflicts < ATTEMPTS_MIN || (uv_hrtime() / 1000 - c->begun_us) / 1000 < timeout_ms;
+    return conflicts < ATTEMPTS_MIN ||
+           (uv_hrtime() / 1000 - c->begun_us) / 1000 < gate_timeout_ms(c->gate->o);
+}
+
+void step_take_over(struct command *c)
+{
+    if (c->place.line)
+        round_start(c);
+    else if (command_has(c, CMD_COMBINES))
+        step_change_all(c);
+    else
+        (void)line_enter(c, c->argv[c->info->first], TURN_STEP, false);
 }
 
 bool command_retry_if_empty(struct command *c, const struct kv_result *r)
 {
     if (c->cell || !key_expiry_is_empty(r, gate_now_ms(c->gate)))
         return false;
-    if (c->place.line)
-        round_start(c);
-    else
-        (void)line_enter(c, c->argv[c->info->first], TURN_STEP, false);
+    step_take_over(c);
     return true;
 }
 

@@ -38,7 +38,7 @@ void watch_forget(struct watches *watches)
 static int read_version(struct gate *g, const struct watched_key *watched, kv_result_fn done, void *arg)
 {
     static const struct kv_update read = {.what = KV_READ};
-    static const struct kv_request request = {.flags = KV_ABSENT_VERSION | KV_PATIENT};
+    static const struct kv_request request = {.flags = KV_ABSENT_VERSION | KV_PATIENT | KV_PAGED};
     return g->kv ? kv_update(g->kv, watched->key.data, watched->key.len, &read, &request, done, arg)
                  : KV_E_CLOSED;
 }

@@ -4,14 +4,17 @@
  *     round_join.c    chooses the members, and adds the keys that they declare
  *     round_fetch.c   adds the keys that they compute
  *     round_read.c    fills the cells
+ *     round_pages.c   stores the new pages of large collections
  *     round_store.c   commits the result
  */
 #ifndef GATE_REDIS_ROUND_H
 #define GATE_REDIS_ROUND_H
 
 #include "gate/redis/redis.h"
+#include "kv_txn.h"
 
 #define ROUND_NO_MEMORY "the gateway has reached its --memory limit; nothing was changed"
+#define ROUND_STOPPING  "the gateway is stopping; nothing was done"
 
 /* Where the values of an attempt came from, and so what an attempt that changes nothing has proved. */
 enum round_source {
@@ -32,17 +35,19 @@ struct round_key {
     struct writing writing;
     uint64_t site;           /* Of a key that a script has computed (forecast.h); otherwise 0. */
     struct kv_stamp prelock; /* The id of the lock, or zero. */
+    bool was_root;
+    size_t inline_bytes; /* The size of the inline collection that was read, or 0. */
 };
 
 struct round;
 
-/* The reads of the last cells, and their first error. */
+/* The reads of the last cells or the commits of their pages, and their first error. */
 struct round_reads {
     uint32_t next, pending;
     void (*then)(struct round *round);
     int status;
     struct hashed_key failed;
-    char message[256];
+    char message[400];
 };
 
 /* What becomes of the running member. */
@@ -51,6 +56,7 @@ enum member_fate {
     MEMBER_POSTPONED, /* It goes back to where it waited, and the round commits the earlier members. */
     MEMBER_REQUEUED,  /* It starts again in the lines of `next_keys`. */
     MEMBER_FAILED,    /* It fails with the error of the reads. */
+    MEMBER_STALE,     /* It has met a collected page, so its roots are outdated. */
 };
 
 /* The keys that the members of the current attempt compute. */
@@ -71,6 +77,7 @@ struct round {
     bool lock_free;  /* The nodes have refused to lock these keys. */
     bool uses_cache; /* The current attempt takes values from redis_known.c. */
     struct task task;
+    struct list paged_writes; /* They outlast an attempt; see round_pages.c. */
 
     /* The requests in flight. */
     uint64_t ticket_limit; /* The commands below it were waiting when the requests were sent. */
@@ -83,7 +90,7 @@ struct round {
     struct step step;
     struct arena arena; /* The keys that the attempt adds, and the lists of its requests. */
     enum round_source source;
-    uint32_t prelock_count;
+    uint32_t prelock_count, ticket_count;
     struct round_fetch fetch;
     struct command part; /* The last member, while it runs. */
     enum member_fate fate;
@@ -128,11 +135,25 @@ bool round_retry_without_locks(struct round *round, int status); /* False: that 
 /* Fills the cells from `begin` on, and calls `then`, perhaps at once. */
 void round_read_keys(struct round *round, uint32_t begin, void (*then)(struct round *round));
 
+void round_note_failure(struct round_reads *reads, struct bytes key, int status, const char *message);
+
 bool round_begin_requests(struct round *round); /* Returns false if the round has ended. */
 struct kv_request round_request(const struct round *round, bool until);
 
 /* Whether the round keeps its values in redis_known.c, and may begin with values from there. */
 bool round_caches(const struct round *round);
+
+/* ---- round_pages.c ---- */
+
+/* Gives each changed collection the form in which it is stored. Calls `then`, round_retry or round_fail, perhaps at once. */
+void round_store_pages(struct round *round, void (*then)(struct round *round));
+
+/* Fills in `ticket_count` conditions and as many writes, which the commit must include. */
+void round_describe_tickets(const struct round *round, struct kv_txn_condition *conditions,
+                            struct kv_txn_write *writes);
+
+void round_report_roots(const struct round *round); /* Tells the collector what the round has stored. */
+void round_free_pages(struct round *round);
 
 /* ---- round_store.c ---- */
 

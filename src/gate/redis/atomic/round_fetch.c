@@ -67,6 +67,18 @@ static void on_fetched(struct round *round)
     part->info->run(part);
 }
 
+void part_fail_pages(struct command *part, int status, const char *message)
+{
+    struct round *round = container_of(step_of(part->cell), struct round, step);
+    list_each (it, &round->step.visible)
+        known_drop(round->redis, container_of(it, struct step_cell, visible)->cell.key);
+    if (status != KV_E_STALE)
+        running_member(round)->place.combines = false;
+    round->reads.status = KV_OK;
+    round_note_failure(&round->reads, part->cell->key, status, message);
+    interrupt(round, part, status == KV_E_STALE ? MEMBER_STALE : MEMBER_FAILED);
+}
+
 /* Returns false if memory has run out. */
 static bool add_computed_key(struct round *round, const struct command *part, struct bytes name)
 {

@@ -11,14 +11,12 @@
 
 #define REQUEUES_PER_PRELOCK 4u
 
-#define STOPPING "the gateway is stopping; nothing was done"
-
 bool round_begin_requests(struct round *round)
 {
     round->ticket_limit = round->redis->next_ticket;
     if (round->redis->gate->kv)
         return true;
-    round_fail(round, KV_E_CLOSED, false, STOPPING);
+    round_fail(round, KV_E_CLOSED, false, ROUND_STOPPING);
     return false;
 }
 
@@ -44,6 +42,8 @@ static bool fill_cell(struct round *round, struct round_key *key, const struct k
     cell->stamp = r->stamp.hlc && r->status != KV_E_NOT_FOUND ? r->stamp : (struct kv_stamp){0};
     cell->absent_stamp = r->status == KV_E_NOT_FOUND ? r->stamp : (struct kv_stamp){0};
     cell->dependency = DEPENDS_UNUSED;
+    key->was_root = collection_is_root(bytes_of(r->value, r->value_len));
+    key->inline_bytes = key->was_root ? 0 : collection_counted_bytes(bytes_of(r->value, r->value_len));
     cell->mergeable = crdt_is_mergeable(r);
     if (!charge_set(&step->charge, round->first->conn, step_bytes(step) + r->value_len) ||
         cell_init(&cell->cell, cell->cell.key, r, until, now_ms) != KV_OK)
@@ -98,7 +98,7 @@ static void fail_read(struct round *round, const struct key_set *keys, int statu
     round_fail(round, status, false, message);
 }
 
-static void note_failure(struct round_reads *reads, struct bytes key, int status, const char *message)
+void round_note_failure(struct round_reads *reads, struct bytes key, int status, const char *message)
 {
     if (reads->status != KV_OK)
         return;
@@ -116,9 +116,9 @@ static void on_read(const struct kv_result *r, void *arg)
     struct bytes name = key->state.cell.key;
     round->acked = r->status == KV_OK ? r->acked : 0;
     if (r->status != KV_OK && r->status != KV_E_NOT_FOUND)
-        note_failure(&round->reads, name, r->status, r->message);
+        round_note_failure(&round->reads, name, r->status, r->message);
     else if (round->reads.status == KV_OK && !fill_from_read(round, key, *r))
-        note_failure(&round->reads, name, KV_E_OVERLOADED, ROUND_NO_MEMORY);
+        round_note_failure(&round->reads, name, KV_E_OVERLOADED, ROUND_NO_MEMORY);
     else if (round->step.count > 1 && round_caches(round) && !crdt_is_mergeable(r))
         known_read(round->redis, name, r);
     if (key->site)
@@ -148,11 +148,11 @@ static void read_key(struct round *round, struct round_key *key)
     struct kv *kv = round->redis->gate->kv;
     struct kv_result known;
     if (!kv) {
-        note_failure(&round->reads, name, KV_E_CLOSED, STOPPING);
+        round_note_failure(&round->reads, name, KV_E_CLOSED, ROUND_STOPPING);
     } else if (assume_value(round, key, &known)) {
         round->source = ROUND_CACHED;
         if (!fill_from_read(round, key, known))
-            note_failure(&round->reads, name, KV_E_OVERLOADED, ROUND_NO_MEMORY);
+            round_note_failure(&round->reads, name, KV_E_OVERLOADED, ROUND_NO_MEMORY);
     } else {
         struct kv_request request = round_request(round, true);
         request.flags |= KV_ABSENT_VERSION;
@@ -160,7 +160,7 @@ static void read_key(struct round *round, struct round_key *key)
         if (rc == KV_OK)
             round->reads.pending++;
         else
-            note_failure(&round->reads, name, rc, kv_reason());
+            round_note_failure(&round->reads, name, rc, kv_reason());
     }
 }
 
@@ -268,7 +268,7 @@ static void read_together(struct round *round)
     bool prelocks = round->source == ROUND_PRELOCKED;
     struct kv_key *keys = arena_alloc(&round->arena, round->first_count * sizeof *keys);
     struct kv_txn txn = {.reads = keys};
-    struct kv_request request = {.flags = KV_PATIENT | (prelocks ? KV_TXN_PRELOCK : 0)};
+    struct kv_request request = {.flags = KV_PATIENT | KV_PAGED | (prelocks ? KV_TXN_PRELOCK : 0)};
     if (!keys) {
         round_fail(round, KV_E_OVERLOADED, false, ROUND_NO_MEMORY);
         return;

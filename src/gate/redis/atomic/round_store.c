@@ -115,7 +115,10 @@ static void end_writes(struct round *round, const struct kv_txn_result *r)
 
 static void note_conflict(struct round *round, struct bytes key)
 {
-    round_key_of(step_find(&round->step, key))->wants_lock = true;
+    struct step_cell *cell = step_find(&round->step, key);
+    if (!cell) /* The collector has revoked a ticket. */
+        return;
+    round_key_of(cell)->wants_lock = true;
     known_contest(round->redis, key);
 }
 
@@ -150,7 +153,7 @@ static void on_committed(const struct kv_txn_result *r, void *arg)
  * transaction replaces the prelock instead, and still passes the writers that wait. */
 static bool claims_by_id(const struct round *round)
 {
-    return round->prelock_count == round->step.count;
+    return round->prelock_count == round->step.count + round->ticket_count;
 }
 
 /* Locks on the keys that a large command only reads would cost more than the prelock has saved. However, without a claim, the
@@ -249,8 +252,9 @@ static bool needs_condition(const struct round *round, const struct round_key *k
 static bool describe_transaction(struct round *round, struct kv_txn *txn)
 {
     struct step *step = &round->step;
-    struct kv_txn_condition *conditions = arena_alloc(&round->arena, step->count * sizeof *conditions);
-    struct kv_txn_write *writes = arena_alloc(&round->arena, step->count * sizeof *writes);
+    size_t count = step->count + round->ticket_count;
+    struct kv_txn_condition *conditions = arena_alloc(&round->arena, count * sizeof *conditions);
+    struct kv_txn_write *writes = arena_alloc(&round->arena, count * sizeof *writes);
     size_t bytes = step->outbox.len;
     if (!conditions || !writes)
         return false;
@@ -270,6 +274,9 @@ static bool describe_transaction(struct round *round, struct kv_txn *txn)
         key->writing = cache_write(round, cell, write);
         bytes += write->value_len;
     }
+    round_describe_tickets(round, conditions + txn->condition_count, writes + txn->write_count);
+    txn->condition_count += round->ticket_count;
+    txn->write_count += round->ticket_count;
     return charge_set(&step->charge, round->first->conn, bytes);
 }
 
@@ -291,7 +298,8 @@ static void write_transaction(struct round *round)
     }
     if (!round_begin_requests(round))
         return;
-    struct kv_request request = {.flags = KV_PATIENT | (can_claim(round, &txn) ? KV_TXN_CLAIM : 0)};
+    struct kv_request request = {.flags =
+                                     KV_PATIENT | KV_PAGED | (can_claim(round, &txn) ? KV_TXN_CLAIM : 0)};
     if (!has_strict_member(round) && !round->redis->gate->upgrading)
         request.flags |= KV_TXN_PUBLISH;
     int rc = kv_txn(round->redis->gate->kv, &txn, &request, on_committed, round);
@@ -303,7 +311,7 @@ static void write_transaction(struct round *round)
     step_free_values(step);
 }
 
-void round_commit(struct round *round)
+static void commit_keys(struct round *round)
 {
     struct step_cell *changed = NULL;
     uint32_t used = 0;
@@ -328,7 +336,7 @@ void round_commit(struct round *round)
     }
     if (step_builds_on_mergeable(&round->step))
         round_fail(round, KV_E_WRONG_TYPE, false, FAILURE_MERGEABLE);
-    else if (round->source == ROUND_PRELOCKED || guards_absence || needs_conditions)
+    else if (round->source == ROUND_PRELOCKED || guards_absence || needs_conditions || round->ticket_count)
         write_transaction(round);
     else if (changed)
         write_one(round, changed);
@@ -338,4 +346,9 @@ void round_commit(struct round *round)
         round_read_snapshot(round);
     else
         round_succeed(round);
+}
+
+void round_commit(struct round *round)
+{
+    round_store_pages(round, commit_keys);
 }

@@ -61,6 +61,9 @@ void step_run(struct command *c, const struct key_set *keys, bool combines);
 void step_change(struct command *c);
 void step_change_all(struct command *c);
 
+/* The same for a command that has begun outside a round, and has kept its arguments. */
+void step_take_over(struct command *c);
+
 /* For MSET, DEL and BITOP, which can also work key by key. Returns false if the command is to do so. */
 bool step_try_change_all(struct command *c);
 
@@ -148,6 +151,9 @@ void round_start(struct command *first); /* The command has the turn in the line
 /* Makes stored keys visible to a part that has changed nothing yet. The caller has checked the user's permissions. Returns false
  * after an answer, or if keys have to be read; the part's handler is then called again. */
 bool part_fetch(struct command *part, const struct key_set *keys);
+
+/* Ends a part whose pages cannot be fetched. After KV_E_STALE, the round starts again from the current roots. */
+void part_fail_pages(struct command *part, int status, const char *message);
 
 /* ---- redis_modify.c ---- */
 void modify_go(struct command *c);

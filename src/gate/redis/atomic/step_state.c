@@ -136,16 +136,24 @@ bool step_builds_on_mergeable(const struct step *step)
 
 /* ---- sizes ---- */
 
+/* The size of a changed root is known only when it is encoded. */
+static size_t stored_bytes(const struct cell_state *state)
+{
+    if (state->items.root)
+        return state->value.len > COLLECTION_HEADER_BYTES ? state->value.len : PAGE_DEFAULT_BYTES;
+    return state->items.count ? COLLECTION_HEADER_BYTES + state->items.bytes : state->value.len;
+}
+
 void step_count(struct step_cell *cell)
 {
     const struct cell_state *now = &cell->cell.now;
     size_t used = cell_bytes(&cell->cell);
     struct step_size *total = &cell->step->size, before = cell->counted;
-    cell->counted = (struct step_size){
-        .memory_bytes = sizeof *cell + cell->cell.key.len + (used ? used + CHUNK_MIN_BYTES : 0),
-        .value_bytes = now->items.count ? COLLECTION_HEADER_BYTES + now->items.bytes : now->value.len,
-        .writes = now->changed,
-        .written_name_bytes = now->changed ? cell->cell.key.len : 0};
+    cell->counted = (struct step_size){.memory_bytes = sizeof *cell + cell->cell.key.len +
+                                                       (used ? used + CHUNK_MIN_BYTES : 0),
+                                       .value_bytes = stored_bytes(now),
+                                       .writes = now->changed,
+                                       .written_name_bytes = now->changed ? cell->cell.key.len : 0};
     total->memory_bytes += cell->counted.memory_bytes - before.memory_bytes;
     total->value_bytes += cell->counted.value_bytes - before.value_bytes;
     total->writes += cell->counted.writes - before.writes;

@@ -3,6 +3,7 @@
 
 #include "gate/redis/commands/redis_wait.h"
 #include "gate/redis/redis.h"
+#include "gate/redis/types/multi_pop.h"
 #include "gate/redis/types/stream.h"
 #include "gate/word.h"
 
@@ -26,17 +27,35 @@ static bool parse_timeout(struct command *c, struct bytes word, uint64_t *ends_m
     return false;
 }
 
-/* A transaction or script never blocks. */
+static enum collection_kind popped_kind(const struct command *c)
+{
+    return c->info->group == GROUP_LIST ? COLLECTION_LIST : COLLECTION_SORTED;
+}
+
+/* As in Redis, a key of another type is an error only before the command blocks. Returns true after an answer. */
+static bool passes_over(struct command *c)
+{
+    if (!wait_is_blocked(c->conn) || collection_kind_of(c->cell->now.value) == popped_kind(c))
+        return false;
+    reply_null(command_reply(c));
+    command_done(c);
+    return true;
+}
+
+/* A part never blocks. If it finds nothing for a waiting command, the round lets that command wait. */
 static void pop_in_cell(struct command *c, const struct bytes *options)
 {
-    struct bytes *words = command_state(c, POP_WORDS_MAX * sizeof *words);
+    struct bytes *words = command_state(c, (2 + MULTI_POP_OPTIONS) * sizeof *words);
     uint32_t key = (uint32_t)c->info->first, end = command_key_end(c);
-    if (!words)
+    if (!words || passes_over(c))
         return;
     while (!c->cell->now.there && key + 1 < end)
         c->cell = step_use(step_of(c->cell), c->argv[++key]);
-    c->argc = wait_first_words(c, options, words);
+    words[0] = bytes_str(c->info->name);
     words[1] = c->argv[key];
+    if (options)
+        memcpy(words + 2, options, MULTI_POP_OPTIONS * sizeof *options);
+    c->argc = options ? 2 + MULTI_POP_OPTIONS : 2;
     c->argv = words;
     run_type_change(c);
 }
@@ -50,7 +69,7 @@ static void pop_first(struct command *c, const struct bytes *options, uint64_t e
     else if (command_key_end(c) - command_first_key(c) > KEYS_MAX)
         command_overloaded(c, "a command can pop from at most %u keys", KEYS_MAX);
     else
-        wait_start(c, options, ends_ms);
+        wait_start(c, ends_ms);
 }
 
 /* BLPOP, BRPOP, BZPOPMIN, BZPOPMAX */
@@ -72,10 +91,7 @@ void run_blocking_move(struct command *c)
         return;
     } else if (!c->cell) {
         pop_first(c, NULL, ends_ms);
-    } else if (wait_is_blocked(c->conn) && collection_kind_of(c->cell->now.value) != COLLECTION_LIST) {
-        reply_null(command_reply(c)); /* As in wait_passes_over. */
-        command_done(c);
-    } else {
+    } else if (!passes_over(c)) {
         run_type_move(c);
     }
 }
@@ -86,7 +102,7 @@ void run_multi_pop(struct command *c)
     struct bytes options[MULTI_POP_OPTIONS];
     uint64_t ends_ms = 0;
     uint32_t count_at = (uint32_t)c->info->first - 1;
-    const char *error = multi_pop_parse(wait_popped_kind(c), c->argv + count_at, c->argc - count_at, options);
+    const char *error = multi_pop_parse(popped_kind(c), c->argv + count_at, c->argc - count_at, options);
     if (error)
         command_error(c, "%s", error);
     else if (count_at == 1 || parse_timeout(c, c->argv[1], &ends_ms))
@@ -101,7 +117,7 @@ void run_xread(struct command *c)
     if (error)
         command_error(c, "ERR %s", error);
     else if (!c->cell && o.block_ms >= 0)
-        wait_start(c, NULL, o.block_ms ? uv_now(c->gate->loop) + (uint64_t)o.block_ms : 0);
+        wait_start(c, o.block_ms ? uv_now(c->gate->loop) + (uint64_t)o.block_ms : 0);
     else if (o.group_at)
         run_type_change_all(c);
     else

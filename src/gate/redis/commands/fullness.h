@@ -8,6 +8,7 @@
 
 #define FULLNESS_LOGS 1000u /* The most keys that are logged in a minute. */
 
+struct gate;
 struct redis;
 struct step;
 
@@ -16,13 +17,12 @@ struct fullness {
         uint64_t key_hash, quiet_until_ms;
     } logs[FULLNESS_LOGS]; /* A ring of the latest warnings. */
     uint32_t oldest;
-    size_t limit_bytes; /* As of the last tick. */
 };
 
 /* Examines the changed cells of a step. After a refused write the others count too, because a full collection stays unchanged. */
 void fullness_check(struct redis *redis, const struct step *step, bool refused);
 
-/* Warns if --collection-max exceeds the nodes' limit, which is known only after a node has been reached. */
-void fullness_tick(struct redis *redis);
+const char *
+fullness_remedy(const struct gate *gate); /* Returns what a user can do besides shrinking the collection. */
 
 #endif

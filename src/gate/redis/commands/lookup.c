@@ -17,7 +17,9 @@ static struct type_value read_field(struct type_call *t, struct cell *cell, stru
         t->items.failed = true;
         return ABSENT;
     }
+    hash.pages = t->items.pages;
     const struct collection_item *item = items_find(&hash, field);
+    t->items.failed |= hash.failed;
     return item ? (struct type_value){true, item->value} : ABSENT;
 }
 

@@ -49,6 +49,13 @@ bool command_place(struct command *c, struct bytes *key)
     return command_place_in(c, c->database, key);
 }
 
+/* The prefix of a database could be the collection's key, so the suffix is enough. */
+static bool looks_like_page(struct bytes name)
+{
+    return name.len >= PAGE_SUFFIX_BYTES &&
+           memcmp(name.data + name.len - PAGE_SUFFIX_BYTES, PAGE_MARKER, PAGE_MARKER_BYTES) == 0;
+}
+
 bool command_place_in(struct command *c, uint32_t database, struct bytes *key)
 {
     struct bytes own = database_prefix(database);
@@ -62,6 +69,10 @@ bool command_place_in(struct command *c, uint32_t database, struct bytes *key)
     if (own.len + key->len == 0 || own.len + key->len > KV_KEY_MAX_BYTES) {
         command_unsupported(c, "a key must have 1 to %zu bytes, and this one has %zu",
                             KV_KEY_MAX_BYTES - own.len, key->len);
+        return false;
+    }
+    if (looks_like_page(*key)) {
+        command_unsupported(c, "this key is reserved for a page of a large collection; choose another name");
         return false;
     }
     if (own.len == 0)

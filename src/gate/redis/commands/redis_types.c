@@ -6,19 +6,9 @@
 #include "gate/redis/refusal.h"
 #include "gate/word.h"
 
-/* The memory and the reply of one command grow with --collection-max, by these factors. */
-#define WORK_FACTOR  64u
-#define REPLY_FACTOR 8u
-
-static size_t limit_bytes(const struct command *c)
-{
-    return max_u64((size_t)c->gate->o->collection_max_mib << 20, COLLECTION_MAX_BYTES);
-}
-
 static struct type_call make_call(struct command *c, struct reply *reply, struct arena *arena)
 {
     size_t own = !command_has(c, CMD_COMBINES) ? database_prefix(c->database).len : 0;
-    arena_init(arena, WORK_FACTOR * limit_bytes(c));
     return (struct type_call){.info = c->info,
                               .words = c->argv,
                               .count = c->argc,
@@ -27,27 +17,28 @@ static struct type_call make_call(struct command *c, struct reply *reply, struct
                               .reply = reply,
                               .random = &c->conn->redis->random,
                               .now_ms = c->cell ? c->cell->now_ms : gate_now_ms(c->gate),
-                              .items = {.arena = arena, .limit_bytes = limit_bytes(c)}};
+                              .items = {.arena = arena, .limit_bytes = paging_limit_bytes(c->gate)}};
 }
 
 /* Replaces what was written from `from` on by an error, if the command has exceeded a limit. `rc` is of its items. */
-static bool check_limits(const struct command *c, struct type_call *t, size_t from, int rc)
+static void check_limits(const struct command *c, struct type_call *t, size_t from, int rc)
 {
     struct reply *reply = t->reply;
     if (rc == KV_OK && !reply->failed)
-        return true;
+        return;
     reply->to->len = from;
     reply->failed = false;
-    if (rc == KV_E_TOO_LARGE)
+    if (rc == KV_E_TOO_LARGE && t->stores && items_status(&t->items) == KV_OK)
+        reply_refuse(reply, REFUSAL_OVERLOADED, "a stored result is limited to %u MiB; nothing was changed",
+                     (unsigned)(KV_VALUE_MAX_BYTES >> 20));
+    else if (rc == KV_E_TOO_LARGE)
         reply_refuse(
-            reply, REFUSAL_OVERLOADED,
-            "a %s is limited to %zu MiB; nothing was changed. Shrink it, or raise kvgate --collection-max",
-            collection_name(t->items.kind), limit_bytes(c) >> 20);
+            reply, REFUSAL_OVERLOADED, "a %s is limited to %zu MiB; nothing was changed. Shrink it, or %s",
+            collection_name(t->items.kind), paging_limit_bytes(c->gate) >> 20, fullness_remedy(c->gate));
     else if (rc == KV_OK)
         reply_refuse(reply, REFUSAL_OVERLOADED, "the reply would be too large");
     else
         reply_refuse(reply, REFUSAL_OVERLOADED, "out of memory; nothing was changed");
-    return false;
 }
 
 static void note_status(const struct kv_result *r, void *arg)
@@ -60,7 +51,7 @@ static int store_items(struct command *c, struct items *items)
 {
     struct buf encoded = {0};
     items->is_view = false;
-    items->limit_bytes = limit_bytes(c); /* Reading an oversized source has raised it. */
+    items->limit_bytes = paging_limit_bytes(c->gate); /* Reading an oversized source has raised it. */
     int rc = items->count ? items_write(items, &encoded) : items_status(items);
     struct kv_update u = {
         .what = items->count ? KV_SET : KV_REMOVE, .value = encoded.data, .value_len = encoded.len};
@@ -88,14 +79,9 @@ static int keep_items(struct type_job *job)
         return store_string(c, t->string);
     if (t->stores && t->changed)
         return store_items(c, &t->items);
-    if (t->items.arena == &job->arena)
-        return items_status(&t->items);
-    int rc = cell_keep_items(c->cell, &t->items, t->changed);
-    if (rc == KV_OK && t->target && t->target != t)
-        rc = cell_keep_items(step_use(step_of(c->cell), c->argv[2]), &t->target->items, t->target->changed);
-    for (uint32_t i = 1, first = command_first_key(c); rc == KV_OK && t->calls && i < t->other_count; i++)
-        rc = cell_keep_items(step_use(step_of(c->cell), c->argv[first + i]), &t->calls[i]->items,
-                             t->calls[i]->changed);
+    int rc = items_status(&t->items);
+    for (const struct type_loan *loan = &job->loan; rc == KV_OK && loan && loan->cell; loan = loan->next)
+        rc = cell_keep_items(loan->cell, &loan->call->items, loan->call->changed);
     return rc;
 }
 
@@ -105,7 +91,7 @@ static void end_job(struct type_job *job)
     struct type_call *t = &job->call;
     bool aside = job->reply.to == &c->scratch;
     size_t from = aside ? 0 : c->reply_from;
-    (void)check_limits(c, t, from, keep_items(job));
+    check_limits(c, t, from, keep_items(job));
     c->failed = job->reply.to->len > from && job->reply.to->data[from] == '-';
     arena_deinit(&job->arena);
     if (aside)
@@ -115,37 +101,18 @@ static void end_job(struct type_job *job)
     command_done(c);
 }
 
-/* Returns NULL after an answer. */
+/* The arguments of a script's command last only until that command waits. Returns NULL after an answer. */
 static struct type_job *make_job(struct command *c)
 {
+    if (c->cell && step_of(c->cell)->caller == CALLER_WAITING_SCRIPT && !command_keep(c))
+        return NULL;
     struct type_job *job = command_state(c, sizeof *job);
     if (job) {
-        *job = (struct type_job){.command = c, .reply = *command_reply(c), .then = end_job};
+        job->command = c;
+        job->then = end_job;
         job->call = make_call(c, &job->reply, &job->arena);
     }
     return job;
-}
-
-/* A heavy job writes its reply aside, since the connection's output belongs to the loop. */
-static void start_job(struct type_job *job, bool heavy)
-{
-    if (heavy)
-        job->reply.to = &job->command->scratch;
-    size_t least_bytes = job->call.others ? TYPE_UNION_MAX_BYTES : TYPE_ANSWER_MAX_BYTES;
-    job->reply.limit = job->reply.to->len + max_u64(least_bytes, REPLY_FACTOR * limit_bytes(job->command));
-    if (heavy)
-        type_job_submit(job);
-    else
-        type_job_run(job);
-}
-
-/* A part works on the cell's decoded items, so its cost does not depend on the size of the collection. */
-static void lend_cell(struct type_call *t, struct cell *cell)
-{
-    t->value = (struct type_value){cell->now.there, cell->now.value};
-    size_t limit = t->items.limit_bytes;
-    t->items = cell_items(cell);
-    t->items.limit_bytes = max_u64(limit, t->items.limit_bytes);
 }
 
 static void run_on_cell(struct command *c)
@@ -153,36 +120,20 @@ static void run_on_cell(struct command *c)
     struct type_job *job = make_job(c);
     if (!job)
         return;
-    lend_cell(&job->call, c->cell);
-    start_job(job, type_job_is_heavy(job));
-}
-
-/* Values that were read are valid only during the callback, so a heavy job needs copies. Returns NULL if they would take more
- * than their share of --memory. The job then runs on the loop, which also keeps further values from being received. */
-static const struct type_value *keep_values(struct command *c, const struct type_value *values,
-                                            uint32_t count)
-{
-    size_t bytes = 0, share = ((size_t)c->gate->o->memory_mib << 20) / 2;
-    for (uint32_t i = 0; i < count; i++)
-        bytes += values[i].bytes.len;
-    bool fits = c->conn->turn.charged_bytes + bytes <= share && command_charge(c, bytes);
-    struct type_value *kept = fits ? arena_alloc(&c->arena, count * sizeof *kept) : NULL;
-    for (uint32_t i = 0; kept && i < count; i++) {
-        kept[i] = (struct type_value){values[i].there, arena_copy(&c->arena, values[i].bytes)};
-        if (kept[i].bytes.len != values[i].bytes.len)
-            kept = NULL;
-    }
-    return kept;
+    (void)type_job_lend(job, &job->call, c->cell);
+    type_job_start(job);
 }
 
 /* For the few commands that need their cells' collections in the stored form. False after an answer. */
 static bool encode_cells(struct command *c, uint32_t first, uint32_t end)
 {
     for (uint32_t i = first; c->cell && i < end; i++) {
-        if (cell_encode(step_use(step_of(c->cell), c->argv[i])) != KV_OK) {
+        struct cell *cell = step_use(step_of(c->cell), c->argv[i]);
+        if (cell_encode(cell) != KV_OK) {
             command_overloaded(c, "out of memory");
             return false;
         }
+        step_count(step_cell_of(cell));
     }
     return true;
 }
@@ -200,10 +151,7 @@ static void on_read(const struct kv_result *r, void *arg)
     if (!job)
         return;
     job->call.value = (struct type_value){r->status == KV_OK, bytes_of(r->value, r->value_len)};
-    const struct type_value *kept = type_job_is_heavy(job) ? keep_values(c, &job->call.value, 1) : NULL;
-    if (kept)
-        job->call.value = *kept;
-    start_job(job, kept != NULL);
+    type_job_start(job);
 }
 
 void run_type_read(struct command *c)
@@ -240,7 +188,7 @@ static void on_all(struct command *c, const struct type_value *values)
         t->count--;
         t->value = values ? values[0] : t->value; /* ZRANGESTORE reads its source as ZRANGE does. */
     }
-    start_job(job, values && type_job_is_heavy(job));
+    type_job_start(job);
 }
 
 void run_type_several(struct command *c)
@@ -252,7 +200,15 @@ void run_type_several(struct command *c)
         command_get_all(c, c->argv + first, count, SIZE_MAX, on_all);
 }
 
-/* ---- changing several keys ---- */
+/* ---- changing ---- */
+
+void run_type_change(struct command *c)
+{
+    if (c->cell)
+        run_on_cell(c);
+    else
+        step_change(c);
+}
 
 void run_type_store(struct command *c)
 {
@@ -270,10 +226,11 @@ static void move_on_cells(struct command *c)
     if (!job)
         return;
     *target = job->call;
-    lend_cell(&job->call, c->cell);
-    lend_cell(target, to);
     job->call.target = to == c->cell ? &job->call : target;
-    start_job(job, type_job_is_heavy(job));
+    if (type_job_lend(job, &job->call, c->cell) && (to == c->cell || type_job_lend(job, target, to)))
+        type_job_start(job);
+    else
+        command_overloaded(c, "out of memory");
 }
 
 void run_type_move(struct command *c)
@@ -287,8 +244,9 @@ void run_type_move(struct command *c)
 }
 
 /* Gives each different key a call with its cell. Returns false if memory runs out. */
-static bool lend_cells(struct command *c, struct type_call *t)
+static bool lend_cells(struct command *c, struct type_job *job)
 {
+    struct type_call *t = &job->call;
     uint32_t first;
     struct map by_cell;
     map_init(&by_cell);
@@ -305,7 +263,7 @@ static bool lend_cells(struct command *c, struct type_call *t)
         ok = t->calls[i] && map_set(&by_cell, (uintptr_t)cell, t->calls[i]) == KV_OK;
         if (ok) {
             *t->calls[i] = blank;
-            lend_cell(t->calls[i], cell);
+            ok = type_job_lend(job, t->calls[i], cell);
         }
     }
     map_deinit(&by_cell);
@@ -322,8 +280,8 @@ void run_type_change_all(struct command *c)
     if (!job)
         return;
     job->call.cursor = wait_cursor(c->conn);
-    if (lend_cells(c, &job->call))
-        start_job(job, type_job_is_heavy(job));
+    if (lend_cells(c, job))
+        type_job_start(job);
     else
         command_overloaded(c, "out of memory");
 }
@@ -352,7 +310,7 @@ static void sort_on_cells(struct command *c, bool stores)
     job->call.lookup = lookup_in_step;
     job->call.value = (struct type_value){c->cell->now.there, c->cell->now.value};
     job->call.stores = stores;
-    start_job(job, type_job_is_heavy(job));
+    type_job_start(job);
 }
 
 void run_sort(struct command *c)
@@ -364,72 +322,6 @@ void run_sort(struct command *c)
         step_change_all(c);
     else
         run_type_read(c);
-}
-
-/* ---- changing: in a round, except for a pop that may have to wait ---- */
-
-/* c->scratch has the answer, and behind it the new value. */
-struct changing {
-    size_t answer_len;
-};
-
-static void answer(struct command *c)
-{
-    const struct changing *s = c->state;
-    struct reply *reply = command_reply(c);
-    reply->failed |= buf_append(reply->to, bytes_of(c->scratch.data, s->answer_len)) != KV_OK;
-    c->failed = s->answer_len && c->scratch.data[0] == '-';
-    command_done(c);
-}
-
-/* Says in `to` what the items are to become. */
-static int take_items(struct command *c, struct type_call *t, struct kv_update *to)
-{
-    size_t from = c->scratch.len;
-    if (t->items.count == 0 && !t->items.failed) {
-        *to = (struct kv_update){.what = KV_REMOVE};
-        return KV_OK;
-    }
-    int rc = items_write(&t->items, &c->scratch);
-    *to = (struct kv_update){.what = KV_SET,
-                             .value = c->scratch.data + from,
-                             .value_len = c->scratch.len - from,
-                             .ttl_ms = KV_TTL_KEEP};
-    return rc;
-}
-
-static bool work_out(struct command *c, const struct modified *now, struct kv_update *to)
-{
-    if (c->waiter && wait_passes_over(c, now)) {
-        wait_for_more(c);
-        return false;
-    }
-    struct changing *s = c->state;
-    struct reply reply = {.to = &c->scratch, .resp3 = c->conn->resp3};
-    struct arena arena;
-    struct type_call t = make_call(c, &reply, &arena);
-    t.value = (struct type_value){now->there, now->value};
-    buf_clear(&c->scratch);
-    c->info->work(&t);
-    s->answer_len = c->scratch.len;
-    bool changed =
-        check_limits(c, &t, 0, t.changed ? take_items(c, &t, to) : items_status(&t.items)) && t.changed;
-    arena_deinit(&arena);
-    if (changed)
-        return true;
-    s->answer_len = c->scratch.len;
-    answer(c);
-    return false;
-}
-
-void run_type_change(struct command *c)
-{
-    if (c->cell)
-        run_on_cell(c);
-    else if (!c->waiter)
-        step_change(c);
-    else if (command_state(c, sizeof(struct changing)))
-        modify_run(c, work_out, answer);
 }
 
 /* ---- TYPE, OBJECT, MEMORY ---- */
@@ -480,7 +372,9 @@ static void on_memory(const struct kv_result *r, void *arg)
 {
     struct command *c = arg;
     if (r->status == KV_OK) {
-        command_integer(c, (int64_t)(c->argv[2].len + r->value_len));
+        struct bytes value = bytes_of(r->value, r->value_len);
+        size_t bytes = collection_is_root(value) ? collection_counted_bytes(value) : value.len;
+        command_integer(c, (int64_t)(c->argv[2].len + bytes));
     } else if (r->status == KV_E_NOT_FOUND) {
         reply_null(command_reply(c));
         command_done(c);

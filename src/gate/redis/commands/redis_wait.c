@@ -50,7 +50,7 @@ struct waiter {
     struct heap_node ends;
     struct arena arena;
     struct bytes *keys;
-    struct bytes *words;          /* A whole move or XREAD, or else the name, one key and the options. */
+    struct bytes *words;          /* A whole move or XREAD, or a pop with one of its keys. */
     struct stream_cursor *cursor; /* Only for XREAD. */
     uint32_t word_count;
     struct place *places; /* NULL: it has not begun to wait */
@@ -232,8 +232,8 @@ static void look(struct waiter *w)
     if (runs_whole(c)) {
         step_change_all(c);
     } else {
-        w->words[1] = w->keys[w->at];
-        run_type_change(c);
+        w->words[c->info->first] = w->keys[w->at];
+        step_change(c);
     }
 }
 
@@ -322,17 +322,6 @@ static bool begin_to_wait(struct waiter *w)
     return places != NULL;
 }
 
-enum collection_kind wait_popped_kind(const struct command *c)
-{
-    return c->info->group == GROUP_LIST ? COLLECTION_LIST : COLLECTION_SORTED;
-}
-
-bool wait_passes_over(const struct command *c, const struct modified *now)
-{
-    /* As in Redis, a key of another type is an error only before the command blocks. */
-    return !now->there || (c->waiter->places && collection_kind_of(now->value) != wait_popped_kind(c));
-}
-
 bool wait_found_nothing(const struct command *c)
 {
     struct bytes reply = buf_bytes(&c->scratch);
@@ -417,18 +406,15 @@ void wait_leave(struct redis_conn *conn)
 
 /* ---- the start of a wait ---- */
 
-uint32_t wait_first_words(const struct command *c, const struct bytes *options, struct bytes *words)
+/* A pop tries its keys one by one, which needs no transaction. Returns the number of words. */
+static uint32_t copy_command(const struct command *c, struct bytes *words)
 {
-    if (runs_whole(c)) {
-        memcpy(words, c->argv, c->argc * sizeof *words);
-        return c->argc;
-    }
-    words[0] = bytes_str(c->info->name);
-    words[1] = c->argv[c->info->first];
-    if (!options)
-        return 2;
-    memcpy(words + 2, options, MULTI_POP_OPTIONS * sizeof *options);
-    return 2 + MULTI_POP_OPTIONS;
+    uint32_t kept = runs_whole(c) ? 0 : command_first_key(c) + 1, rest = kept ? command_key_end(c) : 0;
+    memcpy(words, c->argv, kept * sizeof *words);
+    memcpy(words + kept, c->argv + rest, (c->argc - rest) * sizeof *words);
+    if (c->info->last == KEYS_COUNTED)
+        words[c->info->first - 1] = bytes_str("1");
+    return kept + c->argc - rest;
 }
 
 static bool keep_words(struct arena *arena, const struct bytes *from, uint32_t count, struct bytes *to)
@@ -442,7 +428,7 @@ static bool keep_words(struct arena *arena, const struct bytes *from, uint32_t c
     return true;
 }
 
-static struct waiter *make_waiter(struct command *c, const struct bytes *options)
+static struct waiter *make_waiter(struct command *c)
 {
     struct waiter *w = calloc(1, sizeof *w);
     if (!w)
@@ -450,8 +436,8 @@ static struct waiter *make_waiter(struct command *c, const struct bytes *options
     arena_init(&w->arena, COMMAND_ARENA_BYTES);
     w->command = c;
     w->count = (c->info->variant & VAR_MOVE) ? 1 : command_key_end(c) - command_first_key(c);
-    w->words = arena_alloc(&w->arena, (runs_whole(c) ? c->argc : POP_WORDS_MAX) * sizeof *w->words);
-    w->word_count = w->words ? wait_first_words(c, options, w->words) : 0;
+    w->words = arena_alloc(&w->arena, c->argc * sizeof *w->words);
+    w->word_count = w->words ? copy_command(c, w->words) : 0;
     bool reads = c->info->group == GROUP_STREAM;
     w->cursor =
         reads ? arena_alloc(&w->arena, sizeof *w->cursor + w->count * sizeof *w->cursor->after) : NULL;
@@ -467,10 +453,10 @@ static struct waiter *make_waiter(struct command *c, const struct bytes *options
     return NULL;
 }
 
-void wait_start(struct command *c, const struct bytes *options, uint64_t ends_ms)
+void wait_start(struct command *c, uint64_t ends_ms)
 {
     struct redis *redis = c->conn->redis;
-    struct waiter *w = make_waiter(c, options);
+    struct waiter *w = make_waiter(c);
     if (!w || (ends_ms && heap_set(&redis->waits, &w->ends, ends_ms) != KV_OK)) {
         if (w)
             arena_deinit(&w->arena);

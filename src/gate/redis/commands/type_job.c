@@ -1,81 +1,20 @@
 #include "gate/redis/commands/type_job.h"
 
+#include "base/number.h"
+#include "collection/pager/view.h"
 #include "gate/redis/redis.h"
 
-/* Each of these takes a few milliseconds at most. */
-#define LIGHT_ARGUMENTS   1024u
-#define LIGHT_ITEMS       16384u
-#define LIGHT_SKETCHES    64u
-#define LIGHT_LCS_PAIRS   (1u << 19)
-#define LIGHT_SCAN_BYTES  (32u << 10)
-#define LIGHT_REPLY_BYTES (2u << 20)
+/* The memory and the reply of one command grow with the limit of an inline collection, by these factors. */
+#define WORK_FACTOR  64u
+#define REPLY_FACTOR 8u
 
-/* A connection that has used up its turn hands over even collections of this size. */
-#define TRIVIAL_ITEMS 256u
+/* With pages, they grow with --read-max. */
+#define PAGED_WORK_FACTOR  4u
+#define PAGED_REPLY_FACTOR 2u
 
-/* A draw, SORT or HMGET can repeat an item any number of times, and a pattern is matched against every byte. */
-static bool is_slow_on_few_items(const struct type_call *t)
-{
-    size_t bytes = t->items.count ? t->items.bytes : t->value.bytes.len;
-    if (t->info->group == GROUP_HYPERLOGLOG)
-        return t->other_count > LIGHT_SKETCHES;
-    if (t->info->group == GROUP_STRING)
-        return t->others[0].bytes.len * t->others[1].bytes.len > LIGHT_LCS_PAIRS;
-    if (t->info->last == KEYS_SORT || (t->info->group == GROUP_HASH && (t->info->variant & VAR_MANY)))
-        return bytes * t->count > LIGHT_REPLY_BYTES;
-    if (t->info->flags & CMD_MATCH_OPTION)
-        return bytes > LIGHT_SCAN_BYTES;
-    return t->count > 2 && t->words[2].len && t->words[2].data[0] == '-' && (t->info->variant & VAR_RANDOM);
-}
+static void end_run(struct type_job *job);
 
-static uint32_t stored_items(struct type_value value)
-{
-    struct collection c = {0};
-    if (value.there)
-        (void)collection_open(value.bytes, &c);
-    return c.left;
-}
-
-static size_t items_of_others(const struct type_call *t)
-{
-    size_t count = 0;
-    for (uint32_t i = 0; i < t->other_count; i++)
-        count += stored_items(t->others[i]);
-    return count;
-}
-
-static size_t items_to_decode(const struct type_call *t)
-{
-    return t->items.count ? 0 : stored_items(t->value);
-}
-
-bool type_job_is_heavy(const struct type_job *job)
-{
-    const struct command *c = job->command;
-    const struct type_call *t = &job->call;
-    if (part_in_script(c) || uv_is_closing((uv_handle_t *)&c->conn->redis->tasks.idle))
-        return false; /* A script's calls are synchronous; and after the loop has ended, nothing could report back. */
-    if (t->count > LIGHT_ARGUMENTS || is_slow_on_few_items(t))
-        return true;
-    if (t->target)
-        return items_to_decode(t) + items_to_decode(t->target) >= LIGHT_ITEMS;
-    bool decoded = t->items.count > 0;
-    size_t items = t->others ? items_of_others(t) : decoded ? t->items.count : stored_items(t->value);
-    if (items < (!c->cell && redis_turn_is_over(c->conn) ? TRIVIAL_ITEMS : LIGHT_ITEMS))
-        return false;
-    bool pops_many = t->count > 2 && (t->info->variant & VAR_POP);
-    return !decoded || pops_many || !command_has(c, CMD_FAST);
-}
-
-void type_job_run(struct type_job *job)
-{
-    struct command *c = job->command;
-    uint64_t begun_ns = c->cell ? 0 : uv_hrtime();
-    job->call.info->work(&job->call);
-    if (!c->cell)
-        redis_turn_spend(c->conn, (uv_hrtime() - begun_ns) / 1000);
-    job->then(job);
-}
+/* ---- the thread ---- */
 
 static void run_on_thread(uv_work_t *work)
 {
@@ -114,21 +53,266 @@ static void on_ran(uv_work_t *work, int status)
     struct type_job *job = jobs->running, *next = take_next(jobs, conn);
     (void)status;
     start(jobs, next);
-    job->then(job);
+    end_run(job);
 }
 
-void type_job_submit(struct type_job *job)
+static void submit(struct type_job *job)
 {
-    struct redis *redis = job->command->conn->redis;
-    struct type_jobs *jobs = &redis->type_jobs;
-    prng_init(&job->random, prng_u64(&redis->random));
-    job->call.random = &job->random;
-    if (job->call.target)
-        job->call.target->random = &job->random;
+    struct type_jobs *jobs = &job->command->conn->redis->type_jobs;
     if (jobs->running) {
         list_push_back(&jobs->waiting, &job->link);
         return;
     }
     list_init(&jobs->waiting);
     start(jobs, job);
+}
+
+/* ---- one run ---- */
+
+static size_t read_max_bytes(const struct type_job *job)
+{
+    return (size_t)job->command->gate->o->read_max_mib << 20;
+}
+
+static size_t memory_bytes(const struct type_job *job)
+{
+    return (size_t)job->command->gate->o->memory_mib << 20;
+}
+
+static void set_limits(struct type_job *job)
+{
+    size_t inline_bytes = paging_inline_limit_bytes(job->command->gate),
+           work_bytes = WORK_FACTOR * inline_bytes;
+    size_t reply_bytes =
+        max_u64(job->call.others ? TYPE_UNION_MAX_BYTES : TYPE_ANSWER_MAX_BYTES, REPLY_FACTOR * inline_bytes);
+    if (job->is_paged) {
+        work_bytes = max_u64(work_bytes, min_u64(PAGED_WORK_FACTOR * read_max_bytes(job), memory_bytes(job)));
+        reply_bytes =
+            max_u64(reply_bytes, min_u64(PAGED_REPLY_FACTOR * read_max_bytes(job), memory_bytes(job) / 2));
+        for (struct type_loan *loan = &job->loan; loan && loan->cell; loan = loan->next)
+            loan->cell->arena.limit_bytes = loan->cell->arena.used_bytes + work_bytes;
+    }
+    arena_init(&job->arena, work_bytes);
+    job->reply.limit = job->reply.to->len + reply_bytes;
+}
+
+/* A heavy job writes its reply aside, since the connection's output belongs to the loop. */
+static void run(struct type_job *job)
+{
+    struct command *c = job->command;
+    job->reply = *command_reply(c);
+    if (job->is_heavy)
+        job->reply.to = &c->scratch;
+    set_limits(job);
+    if (job->call.random == &job->random)
+        prng_init(&job->random, job->seed);
+    if (job->is_heavy) {
+        submit(job);
+        return;
+    }
+    uint64_t begun_ns = c->cell ? 0 : uv_hrtime();
+    job->call.info->work(&job->call);
+    if (!c->cell)
+        redis_turn_spend(c->conn, (uv_hrtime() - begun_ns) / 1000);
+    end_run(job);
+}
+
+/* ---- pages ---- */
+
+static struct page_source *source_of(const struct type_job *job)
+{
+    return job->view ? page_view_source(job->view) : job->command->conn->redis->paging.lender;
+}
+
+static void close_pages(struct type_job *job)
+{
+    page_view_destroy(job->view);
+    job->view = NULL;
+    charge_clear(&job->charge);
+    for (struct type_loan *loan = &job->loan; loan; loan = loan->next) {
+        loan->call->items.pages = NULL;
+        if (loan->cell)
+            loan->cell->arena.limit_bytes = CELL_ARENA_BYTES;
+    }
+}
+
+/* A read whose root is outdated continues as a round, which gets the current root and can make writers wait. */
+static void give_up(struct type_job *job, int status, const char *message)
+{
+    struct command *c = job->command;
+    message = arena_printf(&c->arena, "%s", message); /* It may belong to the view. */
+    close_pages(job);
+    if (status == KV_E_TOO_LARGE)
+        command_overloaded(c,
+                           "%s would read more than %u MiB of a large collection; nothing was changed. Use "
+                           "smaller ranges or a cursor, or raise kvgate --read-max",
+                           c->info->name, c->gate->o->read_max_mib);
+    else if (status == KV_E_NO_MEMORY)
+        command_overloaded(c, "the gateway has reached its --memory limit; nothing was changed");
+    else if (c->cell)
+        part_fail_pages(c, status, message);
+    else if (status == KV_E_STALE)
+        step_take_over(c);
+    else
+        command_fail_status(c, status, false, message);
+}
+
+static void on_fetched(int status, const char *message, void *arg)
+{
+    struct type_job *job = arg;
+    if (status != KV_OK) {
+        give_up(job, status, message);
+        return;
+    }
+    for (struct type_loan *loan = &job->loan; loan; loan = loan->next) {
+        loan->before->items.resident_bytes = loan->cell ? loan->call->items.resident_bytes : 0;
+        *loan->call = *loan->before;
+    }
+    run(job);
+}
+
+/* The parents of the missing leaves know their sizes, so a command is refused before it has fetched too much. */
+static int fetch(struct type_job *job)
+{
+    struct command *c = job->command;
+    struct page_source *source = source_of(job);
+    size_t bytes = page_view_bytes(job->view) + source->missed_bytes;
+    source->missed_bytes = 0;
+    if (bytes > read_max_bytes(job))
+        return KV_E_TOO_LARGE;
+    if (!charge_set(&job->charge, c->conn, bytes))
+        return KV_E_NO_MEMORY;
+    return c->gate->kv ? page_view_fetch(job->view, on_fetched, job) : KV_E_CLOSED;
+}
+
+static void discard_run(struct type_job *job)
+{
+    struct command *c = job->command;
+    if (job->is_heavy)
+        buf_deinit(&c->scratch);
+    else
+        job->reply.to->len = c->reply_from;
+    arena_deinit(&job->arena);
+}
+
+static void end_run(struct type_job *job)
+{
+    struct command *c = job->command;
+    int status = job->loan.before ? source_of(job)->status : KV_OK;
+    if (status == KV_OK) {
+        if (job->loan.before)
+            close_pages(job);
+        job->then(job);
+        return;
+    }
+    discard_run(job);
+    if (c->cell && !part_may_wait(c)) {
+        close_pages(job);
+        return;
+    }
+    if (status == KV_E_AGAIN)
+        status = fetch(job);
+    if (status != KV_OK)
+        give_up(job, status,
+                status == KV_E_CORRUPT ? "a page of this collection is corrupt; run 'kvcli collections check'"
+                                       : kv_error_text(status));
+}
+
+/* If the snapshot has the decoded root, it also keeps the pages that each run loads. The command reports a corrupt root itself. */
+static void decode_root(struct type_call *t)
+{
+    struct items items = t->items;
+    items.kind = collection_kind_of(t->value.bytes);
+    items.now_ms = t->now_ms;
+    if (items.count == 0 && collection_is_root(t->value.bytes) && items_read(&items, t->value.bytes) == KV_OK)
+        t->items = items;
+}
+
+/* Returns false if memory has run out. */
+static bool open_pages(struct type_job *job)
+{
+    struct command *c = job->command;
+    struct paging *paging = &c->conn->redis->paging;
+    if (paging->pager)
+        job->view = page_view_create(paging->pager, read_max_bytes(job));
+    struct page_source *source = source_of(job);
+    if (!source)
+        return false;
+    source->status = KV_OK;
+    for (struct type_loan *loan = &job->loan; loan; loan = loan->next) {
+        loan->before = arena_alloc(&c->arena, sizeof *loan->before);
+        if (!loan->before)
+            return false;
+        if (loan->cell)
+            decode_root(loan->call);
+        loan->call->items.pages = source;
+        *loan->before = *loan->call;
+        loan->before->items = items_snapshot(&loan->call->items);
+    }
+    return true;
+}
+
+/* ---- the start ---- */
+
+bool type_job_lend(struct type_job *job, struct type_call *call, struct cell *cell)
+{
+    struct type_loan *loan = &job->loan;
+    if (call != &job->call) {
+        loan = arena_alloc(&job->command->arena, sizeof *loan);
+        if (!loan)
+            return false;
+        *loan = (struct type_loan){.next = job->loan.next, .call = call};
+        job->loan.next = loan;
+    }
+    size_t limit_bytes = call->items.limit_bytes;
+    loan->cell = cell;
+    call->value = (struct type_value){cell->now.there, cell->now.value};
+    call->items = cell_items(cell);
+    call->items.limit_bytes = max_u64(limit_bytes, call->items.limit_bytes);
+    job->is_paged |= cell_is_paged(cell);
+    return true;
+}
+
+static bool reads_root(const struct type_call *t)
+{
+    for (uint32_t i = 0; t->others && i < t->other_count; i++)
+        if (collection_is_root(t->others[i].bytes))
+            return true;
+    return collection_is_root(t->value.bytes);
+}
+
+/* Returns false if the copy would take more than its share of --memory. An inline collection is then decoded on the loop, which
+ * also keeps further values from being received. */
+static bool keep_value(struct type_job *job)
+{
+    struct command *c = job->command;
+    struct bytes *value = &job->call.value.bytes;
+    if (c->cell || value->len == 0)
+        return true;
+    bool fits =
+        c->conn->turn.charged_bytes + value->len <= memory_bytes(job) / 2 && command_charge(c, value->len);
+    struct bytes copy = fits || job->is_paged ? arena_copy(&c->arena, *value) : (struct bytes){0};
+    if (copy.data)
+        *value = copy;
+    return copy.data != NULL;
+}
+
+void type_job_start(struct type_job *job)
+{
+    struct command *c = job->command;
+    job->loan.call = &job->call;
+    job->is_paged = job->is_paged || reads_root(&job->call);
+    job->is_heavy = type_job_is_heavy(job) && (job->is_paged || keep_value(job));
+    if (job->is_heavy && c->cell && !part_may_wait(c))
+        return;
+    bool may_miss = job->is_paged || job->call.lookup;
+    if (may_miss || job->is_heavy) {
+        job->seed = prng_u64(job->call.random);
+        for (struct type_loan *loan = &job->loan; loan; loan = loan->next)
+            loan->call->random = &job->random;
+    }
+    if (!may_miss || (keep_value(job) && open_pages(job)))
+        run(job);
+    else
+        give_up(job, KV_E_NO_MEMORY, "");
 }

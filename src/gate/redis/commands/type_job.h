@@ -1,23 +1,40 @@
 /* Runs one command of types/. A command that may take milliseconds runs on a thread of libuv's pool, so that the loop goes on
  * serving other clients. The functions of types/ are pure, and a job shares no memory with the loop while it runs. Only one
- * job runs at a time, which bounds the memory for decoding. */
+ * job runs at a time, which bounds the memory for decoding.
+ *
+ * A command that misses pages of a large collection runs again from the same state, after the job has fetched them. */
 #ifndef GATE_REDIS_TYPE_JOB_H
 #define GATE_REDIS_TYPE_JOB_H
 
 #include <uv.h>
 
 #include "base/list.h"
+#include "gate/redis/conn/task.h"
 #include "gate/redis/types/type.h"
 
+struct cell;
 struct command;
+
+/* A call of a job, and the cell whose items it has. */
+struct type_loan {
+    struct type_loan *next;
+    struct type_call *call;
+    struct cell *cell;        /* NULL: the items are in the job's arena. */
+    struct type_call *before; /* Each run of a paged job begins from this copy. */
+};
 
 struct type_job {
     struct list link;
     struct command *command;
     struct type_call call;
+    struct type_loan loan; /* That of `call`, followed by those of the other keys. */
     struct reply reply;
     struct arena arena; /* For the items, unless they belong to a cell. */
     struct prng random;
+    uint64_t seed;
+    bool is_paged, is_heavy;
+    struct page_view *view;
+    struct charge charge; /* For the view. */
     void (*then)(struct type_job *job);
 };
 
@@ -27,13 +44,14 @@ struct type_jobs {
     struct list waiting;
 };
 
-/* Estimates whether the call would hold up the loop. */
-bool type_job_is_heavy(const struct type_job *job);
+/* Gives a call the cell's decoded items, so that its cost does not depend on the size of the collection. Returns false if memory
+ * has run out, which cannot happen for job->call. */
+bool type_job_lend(struct type_job *job, struct type_call *call, struct cell *cell);
 
-/* Runs the call at once, and then job->then. */
-void type_job_run(struct type_job *job);
+/* Runs the call, and then job->then, which frees the arena. If pages cannot be fetched, the job ends or restarts the command
+ * itself instead. Outside a step, the call's `value` need only be valid until this function returns. */
+void type_job_start(struct type_job *job);
 
-/* The same on the thread. The job and everything that its call refers to must stay valid until job->then. */
-void type_job_submit(struct type_job *job);
+bool type_job_is_heavy(const struct type_job *job); /* type_cost.c */
 
 #endif

@@ -468,7 +468,6 @@ static void on_timer(uv_timer_t *timer)
     struct redis *redis = timer->data;
     uint64_t now = uv_now(redis->gate->loop), idle_ms = redis->gate->o->idle_s * UINT64_C(1000);
     waits_tick(redis);
-    fullness_tick(redis);
     track_tick(redis);
     list_each (it, &redis->conns)
         watch_refresh(container_of(it, struct redis_conn, link));
@@ -580,6 +579,7 @@ void redis_destroy(struct redis *r)
         free(container_of(it, struct command, link));
     streams_deinit(&r->streams);
     scripts_free(r->scripts);
+    paging_destroy(&r->paging);
     known_forget(r);
     waits_destroy(r);
     tracks_deinit(r);

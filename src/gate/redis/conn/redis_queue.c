@@ -160,10 +160,10 @@ struct kv_request command_request(const struct command *c)
     const struct redis_conn *conn = c->conn;
     if (c->form == FORM_VALIDATED)
         return (struct kv_request){.r = conn->r > c->gate->majority ? conn->r : 0,
-                                   .flags =
-                                       (uint32_t)KV_STRICT | KV_MAJORITY | KV_ABSENT_VERSION | KV_PATIENT};
+                                   .flags = (uint32_t)KV_STRICT | KV_MAJORITY | KV_ABSENT_VERSION |
+                                            KV_PATIENT | KV_PAGED};
     uint32_t flags = (conn->strict ? KV_STRICT : KV_SLOPPY) | (c->until ? KV_UNTIL : 0);
-    return (struct kv_request){.r = conn->r, .w = conn->w, .flags = flags | KV_PATIENT};
+    return (struct kv_request){.r = conn->r, .w = conn->w, .flags = flags | KV_PATIENT | KV_PAGED};
 }
 
 void command_sent(struct command *c, int rc)

@@ -250,7 +250,8 @@ static bool begin_eval(struct script_job *job, struct script_header *header, str
     e->rights = rights_of(e);
     e->waits_before = step_of(c->cell)->waits;
     if (!loan_put(body,
-                  (struct loan_terms){e->rights, c->database, c->gate->o->collection_max_mib,
+                  (struct loan_terms){e->rights, c->database, (uint16_t)c->gate->o->collection_max_mib,
+                                      (uint16_t)c->gate->o->read_max_mib, c->gate->page_support,
                                       c->gate->clock_offset_us},
                   step_of(c->cell)) ||
         !command_charge(c, body->len - loan_start)) {
@@ -304,6 +305,13 @@ static enum script_call call_command(struct script_job *job, struct bytes *argv,
     else if (!step_begin_call(&call->part, resp3, &call->resume))
         return CALL_PENDING;
     return collect_reply(job, to);
+}
+
+static void lend_page(struct script_job *job, struct bytes key, const struct page_id *id, struct buf *to)
+{
+    struct command *c = eval_of(job)->command;
+    if (step_is_visible(step_find(step_of(c->cell), key)))
+        paging_lend(&c->conn->redis->paging, key, id, to);
 }
 
 /* A pending command uses the cells, so it has to end before its script. Returns false if it has not ended yet. */
@@ -390,11 +398,14 @@ uint32_t script_keys(const struct command *c, const struct bytes **keys)
 /* A client's command starts a step. The step reads the keys and calls this function again with cells, once per attempt. */
 void run_eval(struct command *c)
 {
-    struct eval eval = {
-        .job = {.begin = begin_eval, .call = call_command, .collect = collect_reply, .end = end_eval},
-        .waiting = {.resume = {.run = on_call_ended}},
-        .command = c,
-        .read_only = command_has(c, CMD_READONLY)};
+    struct eval eval = {.job = {.begin = begin_eval,
+                                .call = call_command,
+                                .lend_page = lend_page,
+                                .collect = collect_reply,
+                                .end = end_eval},
+                        .waiting = {.resume = {.run = on_call_ended}},
+                        .command = c,
+                        .read_only = command_has(c, CMD_READONLY)};
     struct bytes cached;
     bool by_digest = c->info->variant & VAR_DIGEST;
     if (by_digest && c->argv[1].len != SCRIPT_DIGEST_LEN) { /* Redis checks this before the number of keys. */

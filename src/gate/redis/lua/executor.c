@@ -22,7 +22,7 @@ struct executor {
     struct bytes argv[SCRIPT_WORDS_MAX];
 };
 
-struct executor *executor_new(void)
+struct executor *executor_new(struct page_source *lender)
 {
     struct executor *e = calloc(1, sizeof *e);
     uint64_t seed;
@@ -32,6 +32,7 @@ struct executor *executor_new(void)
     }
     prng_init(&e->redis.random, seed);
     e->options.memory_mib = UINT32_MAX; /* The gateway applies --memory when it takes the value back. */
+    e->redis.paging.lender = lender;
     e->gate.o = &e->options;
     e->redis.gate = e->conn.gate = e->script.gate = &e->gate;
     e->conn.redis = &e->redis;
@@ -46,7 +47,9 @@ bool executor_begin(struct executor *e, struct bytes loan)
 {
     if (!loan_take(loan, &e->terms, &e->step, &e->cells))
         return false;
-    e->options.collection_max_mib = (uint32_t)e->terms.collection_max_mib;
+    e->options.collection_max_mib = e->terms.collection_max_mib;
+    e->options.read_max_mib = e->terms.read_max_mib;
+    e->gate.page_support = e->terms.page_support;
     e->gate.clock_offset_us = e->terms.clock_offset_us;
     e->script.cell = &e->step.cells[0]->cell;
     e->script.database = e->terms.database;

@@ -5,6 +5,7 @@
 #ifndef GATE_LUA_EXECUTOR_H
 #define GATE_LUA_EXECUTOR_H
 
+#include "collection/page.h"
 #include "gate/redis/conn/reply.h"
 
 struct executor;
@@ -15,7 +16,7 @@ enum executor_verdict {
     EXECUTOR_FOREIGN, /* The loan does not cover the command, so the gateway has to answer it. */
 };
 
-struct executor *executor_new(void); /* NULL: out of memory */
+struct executor *executor_new(struct page_source *lender); /* NULL: out of memory */
 
 /* Returns false if memory is short or the loan is malformed. The bytes of `loan` are not needed afterwards. */
 bool executor_begin(struct executor *e, struct bytes loan);

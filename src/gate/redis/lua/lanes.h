@@ -3,7 +3,7 @@
  * Each lane has workers of its own and a budget of CPU time. A script that exceeds the budget starts again in the next
  * lane, so a slow script occupies a worker of the first lane only briefly.
  *
- * A script that has to wait for the nodes, because it computes a key or scans, starts again in a lane for such scripts. That lane
+ * A script that has to wait for the nodes, because it computes a key, lacks a page or scans, starts again in a lane for such scripts. That lane
  * has more workers, since they are mostly idle. The next run of that script on the same connection begins there.
  *
  * In that lane, the values stay in the gateway, and the worker pauses for each read. A script thus restarts

@@ -6,6 +6,7 @@
 #define GATE_LUA_LOAN_H
 
 #include "base/buf.h"
+#include "gate/gate.h"
 #include "gate/redis/atomic/step_state.h"
 
 /* The commands on the keys that a worker may run. The worker sends all others to the gateway. */
@@ -14,8 +15,9 @@ enum loan_rights { LOAN_NONE, LOAN_READ, LOAN_WRITE };
 struct loan_terms {
     enum loan_rights rights; /* With LOAN_NONE, the values stay in the gateway. */
     uint32_t database;
-    uint64_t collection_max_mib; /* This width leaves no padding in the message. */
-    uint64_t clock_offset_us;    /* As in struct gate. */
+    uint16_t collection_max_mib, read_max_mib; /* This width leaves no padding in the message. */
+    enum page_support page_support;
+    uint64_t clock_offset_us; /* As in struct gate. */
 };
 
 /* The gateway appends a loan of the visible cells to a message. Returns false if memory is short. */

@@ -241,6 +241,16 @@ static bool serve_call(struct worker *w, struct script_header call, struct bytes
     return answer_call(w, result, os_clock_us(CLOCK_THREAD_CPUTIME_ID) - start_us);
 }
 
+static bool serve_page(struct worker *w, struct bytes request)
+{
+    struct script_pool *pool = w->pool;
+    struct bytes id;
+    if (bytes_take(&request, PAGE_ID_BYTES, &id) != KV_OK || !w->job->lend_page || !begin_message(pool))
+        return false;
+    w->job->lend_page(w->job, request, (const struct page_id *)id.data, &pool->output);
+    return answer_call(w, CALL_REPLIED, 0);
+}
+
 void script_pool_resume(struct script_pool *pool, struct script_job *job)
 {
     for (struct worker *w = pool->workers; w < pool->workers + WORKER_COUNT; w++)
@@ -284,6 +294,8 @@ static bool take_message(struct worker *w)
     buf_clear(&w->input);
     if (header.type == SCRIPT_CALL)
         return serve_call(w, header, body);
+    if (header.type == SCRIPT_PAGE)
+        return serve_page(w, body);
     if (header.type != SCRIPT_RESULT || header.number > SCRIPT_INTERRUPTED ||
         header.refusal > REFUSAL_MUST_WAIT)
         return false;

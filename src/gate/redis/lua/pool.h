@@ -6,6 +6,7 @@
 #define GATE_LUA_POOL_H
 
 #include "base/list.h"
+#include "collection/page.h"
 #include "gate/gate.h"
 #include "gate/redis/conn/reply.h"
 #include "gate/redis/lua/protocol.h"
@@ -27,6 +28,8 @@ struct script_job {
     /* Runs a command of the script and appends its reply. NULL for COMPILE. */
     enum script_call (*call)(struct script_job *job, struct bytes *argv, uint32_t argc, bool resp3,
                              struct buf *reply);
+    /* Appends a page if it is at hand. NULL for COMPILE. */
+    void (*lend_page)(struct script_job *job, struct bytes key, const struct page_id *id, struct buf *to);
     /* Appends the reply of the command that was pending. */
     enum script_call (*collect)(struct script_job *job, struct buf *reply);
     /* `reply` is the script's result or error in RESP, and `value` is empty unless a script with a loan has returned (loan.h).

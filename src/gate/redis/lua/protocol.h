@@ -4,6 +4,8 @@
  *     RUN or COMPILE    -->
  *                       <--     CALL        for each command that the loan does not cover
  *     REPLY or ABORT    -->
+ *                       <--     PAGE        for each page of a lent collection that a command needs
+ *     REPLY             -->
  *                       <--     RESULT
  *
  * A worker that cannot stop its script in an orderly way exits instead, and its exit status names the limit. Both sides are the same executable,
@@ -37,9 +39,10 @@ enum script_message_type {
     SCRIPT_RUN, /* words: digest, source, keys, arguments. `number` counts the keys. A loan is attached. */
     SCRIPT_COMPILE, /* words: digest, source */
     SCRIPT_CALL,    /* words: a command */
-    SCRIPT_REPLY,   /* RESP. `number` is the CPU time that the command took, in microseconds. */
-    SCRIPT_ABORT,   /* The gateway refused the command, and the script must not continue. */
-    SCRIPT_RESULT,  /* RESP. `number` is an enum script_outcome. The changes are attached. */
+    SCRIPT_PAGE, /* A page's id and its collection's key. The reply is the page, or empty if it is not cached. */
+    SCRIPT_REPLY,  /* RESP. `number` is the CPU time that the command took, in microseconds. */
+    SCRIPT_ABORT,  /* The gateway refused the command, and the script must not continue. */
+    SCRIPT_RESULT, /* RESP. `number` is an enum script_outcome. The changes are attached. */
 };
 
 enum script_outcome {

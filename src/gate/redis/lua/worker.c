@@ -12,7 +12,7 @@
 #include "gate/redis/lua/executor.h"
 #include "gate/redis/lua/interpreter.h"
 #include "gate/redis/lua/watchdog.h"
-#include "kv_error.h"
+#include "kv.h"
 
 #define BUFFER_BYTES (64u << 10) /* A buffer that has grown beyond this size is freed after the script. */
 
@@ -79,6 +79,20 @@ static struct bytes call_gateway(const struct script_host *host, struct bytes wo
     struct bytes reply = receive_message(&header);
     watchdog_charge(header.number);
     return header.type == SCRIPT_REPLY ? reply : (struct bytes){0};
+}
+
+/* After one miss, the script starts again in the gateway, so further pages are of no use. */
+static struct bytes borrow_page(struct page_source *source, struct bytes key, const struct page_id *id,
+                                enum page_need need, struct arena *arena)
+{
+    uint8_t request[PAGE_ID_BYTES + KV_KEY_MAX_BYTES];
+    struct script_header header = {.type = SCRIPT_PAGE};
+    (void)need;
+    if (source->status != KV_OK || key.len > KV_KEY_MAX_BYTES)
+        return (struct bytes){0};
+    (void)bytes_put(bytes_put(request, bytes_of(id, PAGE_ID_BYTES)), key);
+    send_message(header, bytes_of(request, PAGE_ID_BYTES + key.len));
+    return arena_copy(arena, receive_message(&header));
 }
 
 static void exempt_value(void)
@@ -172,7 +186,8 @@ void script_worker_main(char **argv)
 {
     size_t message_bytes = strtoul(argv[2], NULL, 10) << 20;
     prepare_process();
-    executor = executor_new();
+    static struct page_source lender = {.find = borrow_page};
+    executor = executor_new(&lender);
     if (!executor || !interpreter_init(&interpreter, message_bytes, call_command, exit_out_of_memory) ||
         !watchdog_start(SCRIPT_MEMORY_FACTOR * message_bytes, interrupt_script))
         _exit(WORKER_EXIT_BROKEN);

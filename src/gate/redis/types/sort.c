@@ -106,10 +106,13 @@ static bool collect(struct type_call *t, struct sort *s)
     bool numeric = true;
     s->count = t->items.count;
     s->elements = type_allocate(t, s->count * sizeof *s->elements);
+    for (uint32_t i = 0; s->elements && i < s->count; i++)
+        s->elements[i] = (struct element){.name = items_at(&t->items, i)->name, .place = i};
+    if (items_lack_pages(&t->items))
+        return false;
     for (uint32_t i = 0; s->elements && i < s->count; i++) {
         struct element *e = &s->elements[i];
-        *e = (struct element){.name = items_at(&t->items, i)->name, .place = i};
-        if (!s->unsorted && !items_lack_pages(&t->items))
+        if (!s->unsorted)
             e->weight = resolve(t, s->by, e->name);
         numeric = numeric && (s->alpha || parse_weight(e->weight.bytes, &e->score));
     }
