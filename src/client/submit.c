@@ -226,6 +226,8 @@ static void release_content(struct client_request *r)
         client_causal_release(&r->causal);
     client_txn_free(r->txn);
     r->txn = NULL;
+    session_unref(r->paged.session);
+    r->paged.session = NULL;
     arena_deinit(&r->arena);
     r->key = r->after_key = r->value = NULL;
 }
@@ -365,6 +367,8 @@ static int fill(struct client *c, uint64_t now_us, const struct client_order *o,
     r->done.op = o->op;
     r->done.callback = o->callback;
     r->done.arg = o->arg;
+    r->done.assembles = o->assembles;
+    r->paged.session = session_ref(o->session);
     r->flags = q->flags;
     if (c->strict && !(q->flags & KV_SLOPPY))
         r->flags |= KV_STRICT;

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "client/paged.h"
 #include "client/state.h"
+#include "client/value_limit.h"
 
 #define REROUTE_US UINT64_C(1000)
 
@@ -139,6 +140,8 @@ static void fill_request(const struct client *c, const struct client_request *r,
     if (client_is_write(r) && !stamp)
         m->row = r->row;
     m->update = r->update;
+    if (r->done.assembles && !r->step && r->update.before)
+        m->update.collection_max_bytes = client_value_limit(c);
     if (put_stage_is_round(r->put_stage))
         m->update.number = (int64_t)hlc_add_ms(client_clock_peek(&c->clock, now_us), m->timeout_us / 1000);
     m->operation = r->causal.operation;

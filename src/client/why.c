@@ -1,6 +1,7 @@
 /* Explains why an accepted request has failed. submit.c explains why a call is refused. */
 #include "base/failure.h"
 #include "client/state.h"
+#include "model/paged.h"
 
 /* Whatever becomes of it, nothing has changed. */
 static bool is_question(const struct client_request *r)
@@ -41,6 +42,9 @@ const char *client_end_why(struct client *c, struct client_request *r, int statu
     if (status == KV_E_TOO_LARGE && last && r->row.raw_size > last->value_max_bytes)
         return arena_printf(&r->arena, "the value has %u bytes; %s accepts at most %u (kvd --value-max)",
                             r->row.raw_size, client_node_name(last), last->value_max_bytes);
+    if (status == KV_E_UNSUPPORTED && (collection_is_page_key(blob_bytes(r->key)) || row_is_root(&r->row)))
+        return "large collections need 0.6.0 or later on every member of the cluster; finish the upgrade "
+               "first";
     if (status == KV_E_INVALID && client_is_update(r) && r->refusal.status == KV_OK)
         return r->update.what == UPDATE_ADD
                    ? "the value is not an integer, or the result overflows 64 bits; nothing was changed"

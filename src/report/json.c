@@ -282,7 +282,9 @@ json_t *json_event(const struct kv_event *e, uint64_t now_ms)
     if (!e->key_len)
         return o;
     json_object_set_new(o, "key", json_bytes(e->key, e->key_len));
-    if (e->kind == KV_EVENT_PUT)
+    if (e->status != KV_OK)
+        json_object_set_new(o, "status", json_string(kv_error_word(e->status)));
+    else if (e->kind == KV_EVENT_PUT)
         json_object_set_new(o, "value", json_value(bytes_of(e->value, e->value_len), now_ms));
     json_object_set_new(o, "stamp", json_string(stamp_text(e->stamp, stamp)));
     if (e->ttl_ms)

@@ -5,6 +5,7 @@
 
 #include "report/json.h"
 #include "kv_causal.h"
+#include "kv_gateway.h"
 
 static inline bool kind_is_mergeable(enum kv_kind kind)
 {
@@ -22,7 +23,7 @@ static inline enum kv_causal_action kind_delete_action(enum kv_kind mergeable)
  * needs no more nodes than the delete, and waits for no lock. */
 static inline struct kv_request delete_type_read(struct kv_request request)
 {
-    request.flags = (request.flags & ~(uint32_t)(KV_STRICT | KV_EXPLAIN)) | KV_SLOPPY;
+    request.flags = (request.flags & ~(uint32_t)(KV_STRICT | KV_EXPLAIN)) | KV_SLOPPY | KV_PAGED;
     request.r = request.w;
     return request;
 }

@@ -53,7 +53,8 @@ bool kv_tell_events(struct kv *kv)
         if (!e)
             return false;
         kv->telling = true;
-        e->told(&e->event, e->arg);
+        if (!collection_is_root(bytes_of(e->event.value, e->event.value_len)) || !kv_assemble_event(kv, e))
+            e->told(&e->event, e->arg);
         kv->telling = false;
         client_event_release(kv->core);
         if (kv_now_us() > end_us)

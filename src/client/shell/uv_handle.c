@@ -1,5 +1,6 @@
 /* The public calls, and the turn of the loop: see uv_handle.h. */
 #include "client/shell/uv_handle.h"
+#include "client/paged.h"
 #include "client/value_limit.h"
 #include "kv_gateway.h"
 #include "kv_session.h"
@@ -146,6 +147,10 @@ static bool tell(struct kv *kv)
         struct client_done *d = client_next_done(kv->core);
         if (!d)
             return false;
+        if (client_done_has_root(d)) {
+            kv_assemble_result(kv, d);
+            continue;
+        }
         kv->telling = true;
         call_back(d);
         kv->telling = false;
@@ -390,6 +395,7 @@ int kv_open(struct uv_loop_s *loop, const struct kv_options *options, struct kv 
     ignore_sigpipe();
     arena_init(&kv->arena, WIRE_ARENA_MAX_BYTES);
     list_init(&kv->dirty);
+    list_init(&kv->assemblies);
     kv->loop = loop;
     kv->log = options->log;
     kv->log_arg = options->log_arg;
@@ -435,6 +441,7 @@ int kv_submit(struct kv *kv, const struct client_order *order)
         return KV_E_NOT_PERMITTED;
     struct client_order in_session = *order;
     in_session.session = kv->session;
+    in_session.assembles = !order->request || !(order->request->flags & KV_PAGED);
     int rc = client_submit(kv->core, kv_awake_us(kv), &in_session);
     if (rc)
         return kv_refuse(rc, client_refusal(kv->core));

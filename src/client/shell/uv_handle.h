@@ -88,6 +88,10 @@ void kv_conn_reach(struct kv *kv, uint32_t node); /* whether it is cut off may h
 /* uv_follow.c: tells followers what there is to tell. Returns whether more waits for the next turn. */
 bool kv_tell_events(struct kv *kv);
 
+/* uv_paged.c: these take over a result or an event whose value is a root. False: the watch wants the root itself. */
+void kv_assemble_result(struct kv *kv, struct client_done *d);
+bool kv_assemble_event(struct kv *kv, const struct client_event *e);
+
 /* uv_fork.c */
 uint32_t kv_forks(void);
 bool kv_inherited(const struct kv *kv); /* from a parent process, whose it is */

@@ -31,6 +31,8 @@ struct many {
     struct kv_key *keys;
     const struct kv_result **results;
     uint32_t count, left;
+    uint32_t end;       /* The keys from here on are left to the next page. */
+    size_t paged_bytes; /* The size of the paged collections that this page has read. */
     struct kv_many out;
     char message[400];
 };
@@ -74,7 +76,7 @@ static bool make_room(struct many *m, uint32_t count)
     m->ones = calloc(count + 1, sizeof *m->ones);
     m->keys = calloc(count + 1, sizeof *m->keys);
     m->results = calloc(count + 1, sizeof *m->results);
-    m->count = m->ones && m->keys && m->results ? count : 0;
+    m->end = m->count = m->ones && m->keys && m->results ? count : 0;
     return m->count == count;
 }
 
@@ -107,7 +109,12 @@ static void finish(struct many *m)
     struct kv_many *out = &m->out;
     if (out->status == KV_OK) /* else the page has said why */
         out->message = "ok";
-    for (uint32_t i = 0; i < m->count; i++) {
+    if (m->page && m->end > 0 && m->end < m->page->scan.count) {
+        const struct kv_key *last = &m->keys[m->end - 1];
+        out->next = (struct kv_cursor){key_token(bytes_of(last->data, last->len)), last->data, last->len};
+        out->done = false;
+    }
+    for (uint32_t i = 0; i < m->end; i++) {
         const struct one *one = &m->ones[i];
         const struct kv_result *r = one->answer ? &one->answer->result : &one->refused;
         if (r->status != KV_OK && r->status != KV_E_NOT_FOUND)
@@ -139,11 +146,22 @@ struct one_of {
 
 static void on_one(const struct kv_result *r, void *arg);
 
+/* A renewal needs no pages, and a scan must learn the size of a collection before it reads them. */
+static struct kv_request first_request(const struct many *m, const struct kv_key *key)
+{
+    struct kv_request request = m->request;
+    if ((m->page || m->update.what != KV_READ) && key->data &&
+        !collection_is_page_key(bytes_of(key->data, key->len)))
+        request.flags |= KV_PAGED;
+    return request;
+}
+
 static int send_update(struct one_of *one, const struct kv_update *update)
 {
     struct many *m = one->many;
     one->rewrites = update->what == KV_SET;
-    return kv_update(m->kv, m->keys[one->at].data, m->keys[one->at].len, update, &m->request, on_one, one);
+    struct kv_request request = first_request(m, &m->keys[one->at]);
+    return kv_update(m->kv, m->keys[one->at].data, m->keys[one->at].len, update, &request, on_one, one);
 }
 
 /* The nodes have renewed the row without looking at its value. A Redis hash whose fields expire must also record the new TTL,
@@ -178,10 +196,30 @@ static int rewrite_hash(struct one_of *one, const struct kv_result *r)
     return rc;
 }
 
+static bool is_unwanted_root(const struct many *m, const struct kv_result *r)
+{
+    return !(m->request.flags & KV_PAGED) && r->kind == KV_KIND_PLAIN &&
+           collection_is_root(bytes_of(r->value, r->value_len));
+}
+
+static int read_collection(struct one_of *one, struct bytes root)
+{
+    struct many *m = one->many;
+    if (one->at > 0 && one->at < m->end && m->paged_bytes >= KV_MANY_MAX_BYTES)
+        m->end = one->at;
+    if (one->at >= m->end)
+        return KV_E_NOT_FOUND;
+    if (collection_counted_bytes(root) <= kv_value_limit(m->kv))
+        m->paged_bytes += collection_counted_bytes(root);
+    return kv_get(m->kv, m->keys[one->at].data, m->keys[one->at].len, &m->request, on_one, one);
+}
+
 /* Sends the key's next request, or returns KV_E_NOT_FOUND if `r` is its result. */
 static int follow_up(struct one_of *one, const struct kv_result *r)
 {
     const struct kv_update *update = &one->many->update;
+    if (update->what == KV_READ && is_unwanted_root(one->many, r))
+        return read_collection(one, bytes_of(r->value, r->value_len));
     if (one->rewrites && r->status == KV_E_CONDITION)
         return ++one->conflicts < RENEWAL_CONFLICTS_MAX ? send_update(one, update) : KV_E_OVERLOADED;
     bool renewed = update->what == KV_EXPIRE && update->ttl_ms != KV_TTL_KEEP && r->status == KV_OK;
@@ -201,6 +239,8 @@ static void on_one(const struct kv_result *r, void *arg)
     int rc = follow_up(one, r);
     if (rc == KV_OK)
         return;
+    if (is_unwanted_root(m, r))
+        done->result.value_len = 0;
     if (rc == KV_E_NOT_FOUND)
         m->kv->keep = m->ones[one->at].answer = done;
     else
@@ -219,7 +259,8 @@ static int send_one(struct many *m, uint32_t at)
     if (!one)
         return KV_E_NO_MEMORY;
     *one = (struct one_of){.many = m, .at = at};
-    int rc = m->update.what == KV_READ ? kv_get(m->kv, key->data, key->len, &m->request, on_one, one)
+    struct kv_request request = first_request(m, key);
+    int rc = m->update.what == KV_READ ? kv_get(m->kv, key->data, key->len, &request, on_one, one)
                                        : send_update(one, &m->update);
     if (rc != KV_OK)
         free(one);
@@ -319,12 +360,6 @@ static void on_page(const struct kv_scan_page *page, void *arg)
     } else {
         for (uint32_t i = 0; i < count; i++)
             m->keys[i] = (struct kv_key){page->entries[i].key, page->entries[i].key_len};
-        if (count < page->count) {
-            const struct kv_key *last = &m->keys[count - 1];
-            m->out.next =
-                (struct kv_cursor){key_token(bytes_of(last->data, last->len)), last->data, last->len};
-            m->out.done = false;
-        }
         (void)send_all(m);
     }
     if (m->left == 0)

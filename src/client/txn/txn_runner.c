@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "client/paged.h"
 #include "client/session/session_lookup.h"
 #include "client/state.h"
 #include "client/txn/txn.h"
@@ -180,6 +181,18 @@ enum release client_step_release(const struct txn_step *step)
                                                                                         : RELEASE_0_4;
 }
 
+bool client_step_needs_value(const struct txn_step *step)
+{
+    const struct txn *t = &step->run->txn;
+    for (const struct txn_condition *c = step->key->conditions; c; c = c->next)
+        if (c->test == KV_TXN_VALUE)
+            return true;
+    for (uint32_t i = 0; i < t->read_count; i++)
+        if (&t->keys[t->reads[i]] == step->key)
+            return true;
+    return false;
+}
+
 bool client_step_is_urgent(const struct txn_step *step)
 {
     return step && (never_waits(step->key->verb) || step->key->verb >= TXN_STEP_COMMIT);
@@ -217,6 +230,7 @@ static int send_step(struct client *c, uint64_t now_us, struct txn_step *step)
         return rc;
     describe_step(&run->txn, step->key, r);
     r->step = step;
+    r->done.assembles = carrier->done.assembles;
     r->weight_bytes += blob_bytes(r->row.payload).len;
     r->distance_us = has_default_timeout(run) ? 0 : UINT64_MAX;
     r->via = carrier->via;
@@ -335,6 +349,18 @@ static void leave_session(struct txn_run *run)
     run->session = NULL;
 }
 
+/* A condition on the version needs no value, but an aborted transaction would have to return one. */
+static void withhold_root(struct txn *t)
+{
+    char text[TXN_KEY_TEXT_BYTES];
+    const struct txn_key *key = t->outcome == KV_TXN_ABORTED ? &t->keys[t->conditions[t->failed].key] : NULL;
+    if (key && collection_is_root(blob_bytes(key->value)))
+        txn_decide(t, KV_TXN_NOT_APPLIED, KV_E_TOO_LARGE,
+                   "a condition does not hold, and the key '%s' is a large collection that cannot be "
+                   "returned; nothing was changed",
+                   txn_key_text(key->key, text));
+}
+
 static void deliver(struct client *c, uint64_t now_us, struct txn_run *run)
 {
     struct client_request *r = run->carrier;
@@ -345,6 +371,8 @@ static void deliver(struct client *c, uint64_t now_us, struct txn_run *run)
         session_token_saw_time(&run->session->token, now_hlc);
     }
     leave_session(run);
+    if (r->done.assembles)
+        withhold_root(&run->txn);
     txn_result(&run->txn, now_hlc, &r->done.txn);
     r->done.txn.us = (uint32_t)(now_us - r->began_us);
     list_remove(&run->link);
@@ -444,6 +472,10 @@ void client_txns_continue(struct client *c, uint64_t now_us)
     struct list *link;
     while ((link = list_pop_front(&c->txns.answered))) {
         struct client_request *r = container_of(link, struct client_request, link);
+        if (client_done_has_root(&r->done)) {
+            list_push_back(&c->done, link);
+            continue;
+        }
         struct txn_run *run = r->step->run;
         const struct txn_key *key = r->step->key;
         take_answer(c, r);

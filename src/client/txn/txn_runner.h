@@ -56,5 +56,6 @@ enum release client_step_release(const struct txn_step *step);
 
 /* Whether the step is part of a transaction that holds locks, and is answered without waiting for other locks. */
 bool client_step_is_urgent(const struct txn_step *step);
+bool client_step_needs_value(const struct txn_step *step);
 
 #endif

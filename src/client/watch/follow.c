@@ -5,7 +5,9 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "client/paged.h"
 #include "client/state.h"
+#include "model/paged.h"
 #include "model/value.h"
 
 bool client_follows(const struct client *c)
@@ -180,9 +182,20 @@ static bool is_whole(const struct client *c, const struct kv_follower *f)
     return true;
 }
 
+/* A busy collection changes again while its pages are read, which must not keep the watch from ever catching up. */
+static bool has_backlog(const struct kv_follower *f)
+{
+    for (const struct list *it = f->known.news.next; it != &f->known.news; it = it->next) {
+        const struct known_key *e = container_of(it, struct known_key, link);
+        if (!e->assembled || !e->live || !row_paged_bytes(&e->row, e->payload))
+            return true;
+    }
+    return f->pause == PAUSE_FIRST;
+}
+
 uint64_t client_follow_lag_ms(const struct client *c, uint64_t now_us, const struct kv_follower *f)
 {
-    if (f->ended || !list_empty(&f->known.news) || !is_whole(c, f))
+    if (f->ended || has_backlog(f) || !is_whole(c, f))
         return KV_LAG_UNKNOWN;
     uint64_t heard_us = now_us;
     for (uint32_t i = 0; i < f->feed_count; i++)
@@ -342,7 +355,7 @@ static const char *why(struct client *c, const struct kv_follower *f)
 /* Only when nothing else is to be told: what is said then is true of all that was told. */
 static bool fill_word(struct client *c, struct kv_follower *f)
 {
-    if (f->says == f->said)
+    if (f->says == f->said || has_backlog(f))
         return false;
     f->said = f->says;
     bool ready = f->said == SAID_READY;
@@ -378,12 +391,12 @@ const struct client_event *client_next_event(struct client *c)
     KV_ASSERT(!c->follow.teller);
     list_each (it, &c->follow.followers) {
         struct kv_follower *f = container_of(it, struct kv_follower, link);
-        if (f->ended)
+        if (f->ended || f->pause != PAUSE_NONE)
             continue;
         struct known_key *e = known_next(&f->known);
-        if (fill_reset(c, f))
+        if (fill_reset(c, f) || fill_word(c, f))
             e = NULL;
-        else if (!e && !fill_word(c, f))
+        else if (!e)
             continue;
         c->follow.teller = f;
         c->follow.event.told = f->told;
@@ -393,4 +406,45 @@ const struct client_event *client_next_event(struct client *c)
         return &c->follow.event;
     }
     return NULL;
+}
+
+uint32_t client_event_pause(struct client *c)
+{
+    struct kv_follower *f = c->follow.teller;
+    if (f->flags & KV_PAGED)
+        return 0;
+    f->pause = c->follow.told->assembled ? PAUSE_AGAIN : PAUSE_FIRST;
+    c->follow.told->assembled = true;
+    return f->number;
+}
+
+static void report_later(struct client *c, struct kv_follower *f, struct bytes key)
+{
+    struct known_key *e = known_find(&f->known, key);
+    if (!e)
+        return;
+    e->assembled = false;
+    if (!e->live || (e->unsent && e != c->follow.told)) /* The key's next event is waiting already. */
+        return;
+    e->absent = true; /* The same version then counts as a change. */
+    f->says = f->said;
+    f->doubt_us = c->follow.now_us + FOLLOW_DOUBT_US;
+    client_follow_doubt(c, f, key);
+    client_follow_due(c, 0);
+}
+
+bool client_event_resume(struct client *c, uint64_t now_us, uint32_t watch, const struct kv_event *event)
+{
+    bool final = event->status == KV_OK || event->status == KV_E_TOO_LARGE || event->status == KV_E_CORRUPT;
+    c->follow.now_us = now_us;
+    list_each (it, &c->follow.followers) {
+        struct kv_follower *f = container_of(it, struct kv_follower, link);
+        if (f->number != watch || f->ended || c->closed)
+            continue;
+        f->pause = PAUSE_NONE;
+        if (final || f->known.forgets)
+            return true;
+        report_later(c, f, bytes_of(event->key, event->key_len));
+    }
+    return false;
 }

@@ -75,14 +75,17 @@ enum follow_word { SAID_NOTHING, SAID_READY, SAID_CUT_OFF, SAID_FULL };
 /* The program is notified once per recovery, before the first event that undoes a reported version. */
 enum follow_reset { RESET_NONE, RESET_DUE, RESET_REPORTED };
 
+/* The shell is reading the pages of the last event (client/paged.h), for a key that is new or already `assembled`. */
+enum follow_pause { PAUSE_NONE, PAUSE_FIRST, PAUSE_AGAIN };
+
 struct kv_follower {
     struct list link;
     uint32_t number;
     uint32_t flags;
     bool ended;
-    bool paused; /* The shell is reading the pages of the last event (client/paged.h). */
-    bool look;   /* who tells it of what has to be looked at again */
-    bool split;  /* The watcher reaches both sides of a network partition, so every node reports its rows. */
+    enum follow_pause pause;
+    bool look;  /* who tells it of what has to be looked at again */
+    bool split; /* The watcher reaches both sides of a network partition, so every node reports its rows. */
     struct buf prefix;
     kv_event_fn told;
     void *arg;

@@ -189,6 +189,7 @@ int known_take(struct known *k, const struct known_row *r, uint64_t hlc)
         return KV_OK;
     e->round = k->round;
     e->disputed = false;
+    e->assembled &= !r->relisted;
     if (newer > 0 || !r->got)
         e->outbid = r->got && !r->rewinds && stamp_cmp(r->row.stamp, e->ballot) < 0;
     if (newer == 0 && !e->absent)

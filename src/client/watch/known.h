@@ -46,6 +46,7 @@ struct known_key {
     bool unsent;         /* `row` holds a put that has not been reported. */
     bool missed;         /* The key's end is to be reported although no put was. */
     bool outbid;         /* A round with a higher ballot has missed this version, and may supersede it. */
+    bool assembled;      /* The key was reported as a paged collection since it was last listed. */
     uint32_t key_len;
     uint8_t key[];
 };

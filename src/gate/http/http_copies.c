@@ -3,6 +3,7 @@
 
 #include "report/json_causal.h"
 #include "gate/http/http.h"
+#include "kv_gateway.h"
 
 #define PATIENCE_MS 500u
 
@@ -47,7 +48,8 @@ static void on_copy(const struct kv_causal_result *read, void *arg)
 
 static void ask(struct copies *c, const char *name, bool home)
 {
-    struct kv_request request = {.flags = KV_LOCAL, .via = name, .timeout_ms = PATIENCE_MS};
+    struct kv_request request = {
+        .flags = (uint32_t)KV_LOCAL | KV_PAGED, .via = name, .timeout_ms = PATIENCE_MS};
     struct bytes key = buf_bytes(&c->q->rest);
     json_t *node = json_pack("{s:s, s:b, s:s}", "node", name, "home", home, "status", "unavailable");
     struct question *question = calloc(1, sizeof *question);

@@ -194,6 +194,9 @@ static bool append_change(struct stream *s, const struct feed_change *c)
         buf_printf(&s->out, "data: {\"event\":\"%s\",\"key\":", event_word(c->kind)) != KV_OK ||
         json_text_bytes(&s->out, bytes_of(c->bytes, c->key_len)) != KV_OK)
         return false;
+    if (c->status != KV_OK)
+        return buf_printf(&s->out, ",\"status\":\"%s\"%s", kv_error_word(c->status), s->value.ending) ==
+               KV_OK;
     if (c->kind == KV_EVENT_PUT)
         return begin_value(s, bytes_of(c->bytes + c->key_len, c->value_len));
     return buf_append(&s->out, bytes_str(s->value.ending)) == KV_OK;

@@ -7,8 +7,10 @@
 #include "report/json_causal.h"
 #include "report/trace.h"
 #include "app/utf8.h"
+#include "base/collection_magic.h"
 #include "gate/http/http_mergeable.h"
 #include "gate/http/http_tag.h"
+#include "kv_gateway.h"
 
 #define TTL_MAX_S    (UINT64_C(3600) * 24 * 365 * 100)
 #define LIST_DEFAULT 100u
@@ -244,6 +246,9 @@ static void write_key(struct http_request *q, struct kv_update u, const struct k
     } else if (q->match.len || q->none_match.len) {
         q->update = u;
         q->request = request;
+        /* A failed condition needs only the version of a collection. Without the flag, libkv refuses roots and pages. */
+        if (!collection_is_page_key(key) && !collection_is_root(bytes_of(u.value, u.value_len)))
+            q->request.flags |= KV_PAGED;
         update_if(q);
     } else if (u.what == KV_REMOVE && !found) {
         request = delete_type_read(request);

@@ -130,6 +130,12 @@ static void keep_value(struct values *v, struct slot *slot, const struct kv_resu
     slot->kind = r->kind;
 }
 
+/* Such a collection must not keep a listing from showing the other keys. */
+static bool is_unreadable(int status)
+{
+    return status == KV_E_TOO_LARGE || status == KV_E_CORRUPT;
+}
+
 static void on_value(const struct kv_result *r, void *arg)
 {
     struct slot *slot = arg;
@@ -149,7 +155,7 @@ static void on_value(const struct kv_result *r, void *arg)
     else if (v->listing && r->status == KV_E_NOT_FOUND)
         v->listing->complete &=
             r->proven; /* the scan saw the key, so a replica that is down may still have it */
-    else if (v->listing || r->status == KV_E_NO_MEMORY)
+    else if ((v->listing && !is_unreadable(r->status)) || r->status == KV_E_NO_MEMORY)
         fail(v, r->status, r->message);
     advance(v);
 }
@@ -235,7 +241,8 @@ static bool write_piece(struct values *v)
         end_response(v);
     else if (slot->state == SLOT_UNREAD || slot->state == SLOT_READING)
         return false;
-    else if (slot->state == SLOT_READY && (slot->status == KV_OK || !v->listing))
+    else if (slot->state == SLOT_READY &&
+             (slot->status == KV_OK || is_unreadable(slot->status) || !v->listing))
         begin_entry(v, slot);
     if (slot->state == SLOT_WRITING && !v->failure) {
         check_memory(v, json_text_continue(&v->text, &v->out));

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "report/health.h"
+#include "kv_gateway.h"
 #include "kv_update.h"
 
 #define READS_MAX 16u
@@ -13,7 +14,7 @@
 #define WARN_MS   60000u
 
 /* --timeout does not apply: a disk that takes longer than this delays renewals, however patient the watcher is. */
-static const struct kv_request REQUEST = {.timeout_ms = 2000};
+static const struct kv_request REQUEST = {.flags = KV_PAGED, .timeout_ms = 2000};
 
 struct check {
     struct checker *checker;

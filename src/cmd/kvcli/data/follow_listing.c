@@ -22,6 +22,7 @@ struct entry {
     struct list expired; /* Linked while the expiry waits for confirmation. */
     uint64_t ttl_ms, expired_ms;
     enum verdict verdict;
+    int status;         /* As in struct kv_event. */
     uint64_t asked_ms;  /* When the check in flight began; 0 if none is in flight. */
     uint64_t check_ms;  /* When the next check is due. */
     uint64_t failed_ms; /* When a check last failed; 0 if none has. */
@@ -78,7 +79,8 @@ static int add(struct listing *l, const struct kv_event *put)
     struct entry *e = malloc(sizeof *e + put->key_len + put->value_len);
     if (!e)
         return KV_E_NO_MEMORY;
-    *e = (struct entry){.ttl_ms = put->ttl_ms, .key_len = put->key_len, .value_len = put->value_len};
+    *e = (struct entry){
+        .ttl_ms = put->ttl_ms, .status = put->status, .key_len = put->key_len, .value_len = put->value_len};
     memcpy(e->bytes, put->key, put->key_len);
     memcpy(e->bytes + put->key_len, put->value, put->value_len);
     if (map_push(&l->by_hash, hash64(key_of(e)), &e->same) != KV_OK) {
@@ -186,12 +188,18 @@ static int append_json(json_t *o, struct buf *out)
 static int append_entry(const struct entry *e, bool json, uint64_t cluster_ms, struct buf *out)
 {
     struct bytes value = value_of(e);
+    if (json && e->status != KV_OK)
+        return append_json(json_pack("{s:o, s:s}", "key", json_bytes(e->bytes, e->key_len), "status",
+                                     kv_error_word(e->status)),
+                           out);
     if (json)
         return append_json(json_pack("{s:o, s:o}", "key", json_bytes(e->bytes, e->key_len), "value",
                                      json_value(value, cluster_ms)),
                            out);
     if (key_print(key_of(e), false, out) != KV_OK || buf_append_byte(out, '\t') != KV_OK)
         return KV_E_NO_MEMORY;
+    if (e->status != KV_OK)
+        return append_json(json_pack("{s:s}", "status", kv_error_word(e->status)), out);
     return collection_kind_of(value) == COLLECTION_NONE ? key_print_value(value, out)
                                                         : append_json(json_value(value, cluster_ms), out);
 }

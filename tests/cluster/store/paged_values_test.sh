@@ -1,0 +1,74 @@
+#!/usr/bin/env bash
+# Paged collections as libkv, HTTP and the previous release see them.
+# modes: asan
+# shellcheck disable=SC2154 # lib.sh sets out, err and status
+# shellcheck disable=SC2317 # The helpers of lib.sh call the functions.
+# shellcheck source-path=SCRIPTDIR source=../lib.sh
+. "$(dirname "$0")/../lib.sh"
+# shellcheck source-path=SCRIPTDIR source=../release.sh
+. "$(dirname "$0")/../release.sh"
+
+VALUES=$KV_BIN/tests/cluster/paged_values
+use_release "paged collections as values" previous kvd kvcli
+KVD_ARGS='--value-max 1' up paged --nodes 3 --sync none
+
+support_is() { for node in "${@:2}"; do [ "$(stat_of "$node" large_support)" = "$1" ] || return; done; }
+restart_with "$OLD" 3
+await 30 support_is 1 1 2
+soon_exits "no page is stored while a member runs the previous release" 1 unsupported "$VALUES" store
+check "so the upgrade can still be rolled back" support_is 1 1 2
+restart_with "$KV_BIN" 3
+await 30 support_is 2 1 2 3
+await 30 kvcli health
+tap "$VALUES"
+run kvcli --json stats --hot --limit 100
+equals "no page is a hot key" '0 0' "$status $(grep -c '"key_size":[0-9][0-9]' <<<"$out")"
+
+# ---- HTTP ----
+
+http() { curl -sS "localhost:$(http_port 1)$1" "${@:2}"; }
+await 30 http /kv/c/list -f -o "$TMP/list"
+must http /kv/copy -f -X PUT --data-binary "@$TMP/list"
+equals "HTTP copies a collection by its bytes" "$(seq -f %030.0f 0 99)" "$(kvcli get copy | grep -oE '[0-9]{30}')"
+matches "a larger one has a clear error" 'read it with Redis commands.*413$' "$(http /kv/c/huge -w '%{http_code}')"
+matches "a condition on it fails as usual" '412$' "$(http /kv/c/huge -X PUT -H 'If-None-Match: *' -d x -w '%{http_code}')"
+matches "all can be renewed" '"renewed":4' "$(http '/renew?prefix=c/&ttl=3600' -X PUT)"
+
+ENTRIES='c/hole status corrupt c/huge status too_large c/list value [ c/plain value text'
+entries() { grep -oE 'c/[a-z]+","[a-z]+":(\[|"[a-z_]+)' | tr -s '",:' ' ' | sort -u | xargs; }
+equals "a listing has a value or a status for each key" "$ENTRIES" "$(http '/kv?prefix=c/&values=1' | entries)"
+start_job curl -sSN "localhost:$(http_port 1)/follow?prefix=c/" >"$TMP/events"
+await 30 grep -q '"ready"' "$TMP/events"
+kill "$job"
+equals "so has a watch" "$ENTRIES" "$(entries <"$TMP/events")"
+
+# ---- the previous release ----
+
+old() { "$OLD/kvcli" --timeout "$DEADLINE_MS" "$@"; }
+refused() { exits "a released kvcli is refused: ${*//$TMP/}" 6 'size limit' old "$@"; }
+refused get c/list
+refused get --strict c/list
+refused get --session "$TMP/session" c/list
+refused scan --values c/
+refused txn get c/list
+refused txn get c/list del c/list
+refused put root - < <(printf '\0gureum\354%08000d' 0)
+refused del "\$'c/list\\x00gureum/$(printf %029d 0)'"
+exits "its dump fails" 6 'size limit' old dump c/
+exits "its backup is incomplete" 3 'size limit.*incomplete' old backup --no-wait "$TMP/backup"
+equals "it lists the keys" 'c/hole c/huge c/list c/plain' "$(old scan c/ | sort | xargs)"
+start_job "$OLD/kvcli" follow c/ >"$TMP/old.events"
+await 30 has_lines "$TMP/old.events" 4
+check "it sets a TTL" old expire c/list 100
+equals "which leaves the collection whole" "$(kvcli get copy)" "$(kvcli get c/list)"
+must "$VALUES" store
+check "it replaces and deletes collections" old txn put c/hole x del c/huge
+soon "its watch goes on" 30 grep -q 'deleted c/huge' "$TMP/old.events"
+kill "$job"
+equals "and shows no page" '' "$(grep -v '^[a-z]* c/[a-z]*$' "$TMP/old.events")"
+
+must cluster stop 3
+exits "a released kvd refuses a store with pages" 1 'needs-release-0.6.0' \
+    timeout 60 "$OLD/kvd" --name n3 --data "$DIR/n3/data" --listen "$(addr_of 3)"
+
+done_testing
