@@ -31,7 +31,7 @@ exits with status 0 if nothing is missing.
   --peers      install only Redis, etcd and Go, for `make benchmarks`. Debian starts both servers as system services,
                which the benchmarks do not use
   --site       install only MkDocs and its theme, for `make site`
-  --queues     install only Celery, Sidekiq and Laravel, for the test of job queues in `make test-long`
+  --queues     install only Celery, Sidekiq, Laravel and Messenger, for the test of job queues in `make test-long`
   --regions    install only the virtual wires that delay packets, for the test of distant regions in `make test-long`
   --debootstrap
                install only debootstrap, for the test on a minimal Debian in `make test-long`
@@ -112,7 +112,7 @@ CONTRAST_PACKAGES=(
     gnuplot-nox # plots
 )
 QUEUE_PACKAGES=(
-    python3-celery python3-redis ruby-sidekiq php-cli php-redis php-laravel-framework
+    python3-celery python3-redis ruby-sidekiq php-cli php-redis php-laravel-framework php-symfony-{,redis-}messenger
 )
 APPLICATION_PACKAGES=(
     rspamd prometheus-redis-exporter # never installed, because that would start them as services

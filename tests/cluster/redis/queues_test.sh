@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Celery, Sidekiq and Laravel's queue, with their default settings, lose no job while nodes are killed or when the queue is full.
-# Without KV_LONG=1, only Celery runs, and only while nodes are killed.
+# Job queues with their default settings lose no job while nodes are killed, even with a backlog of $KV_BACKLOG jobs (50,000).
+# Without KV_LONG=1, only Celery runs, and without a backlog. KV_QUEUES='Sidekiq BullMQ' runs only those frameworks.
 #
 # Each application in tests/gate/queues connects to $GATEWAY_PORT and takes one argument:
 #   work      runs the framework's own worker. Each job appends its number to $DONE_FILE.
@@ -14,7 +14,7 @@ JOBS_PER_STEP=30
 [ -z "${KV_LONG:-}" ] || JOBS_PER_STEP=100
 up queues
 GATEWAY_PORT=$(redis_port 1)
-export GATEWAY_PORT DONE_FILE=$TMP/done
+export GATEWAY_PORT DONE_FILE=$TMP/done NODE_PATH=$TOP/build/node/node_modules
 STOP_FILE=$TMP/stop
 
 # The signal that `finish` sends would leave the child processes of Celery's worker running.
@@ -38,7 +38,7 @@ stop_worker() {
     worker=
 }
 
-each_job_ran_once() { diff "$TMP/accepted" <(sort -n "$DONE_FILE"); }
+each_job_ran_once() { diff <(sort -n "$TMP/accepted") <(sort -n "$DONE_FILE"); }
 errors_of_worker() { grep -E 'UNSUPPORTED|CROSSSLOT|OVERLOADED|UNAVAILABLE|TIMEOUT|ERR|CRITICAL|Error|Exception' "$TMP/worker.log"; }
 
 jobs_run() {
@@ -46,7 +46,7 @@ jobs_run() {
         die "the jobs keep running" "$(tail "$TMP/producer.log" "$TMP/worker.log")"
 }
 
-# Prints the numbers of jobs until $STOP_FILE exists. The producer is faster than the worker, and must not fill the queue.
+# Prints the numbers of jobs until $STOP_FILE exists. The producer is faster than the worker, so it waits for it.
 paced_numbers() {
     local next=0
     until [ -e "$STOP_FILE" ] || [ ! -d "$TMP" ]; do
@@ -79,31 +79,44 @@ while_nodes_are_killed() { # NAME COMMAND...
     equals "the worker of $name logs no error" '' "$(errors_of_worker)"
 }
 
-with_full_queue() { # NAME BACKLOG COMMAND...
-    local name=$1 backlog=$2
-    shift 2
-    produce "seq 100000" "$@"
-    matches "$name raises an error when the queue is full" 'OVERLOADED .*1 MiB' "$(<"$TMP/producer.log")"
-    between "$name has the backlog that the manual states" "$backlog" "$(lines_of "$TMP/accepted")" $((backlog * 11 / 10))
+with_backlog() { # NAME COMMAND...
+    local name=$1 backlog=${KV_BACKLOG:-50000} begun=$SECONDS tenth
+    shift
+    produce "seq $backlog" "$@"
+    equals "$name accepts $backlog jobs ($((SECONDS - begun)) s)" "$backlog" "$(lines_of "$TMP/accepted")$(tail "$TMP/producer.log")"
+    begun=$SECONDS
     start_worker "$@"
-    soon "$name runs each job of the full queue once" 120 each_job_ran_once
+    for tenth in {1..10}; do
+        within 120 has_lines "$DONE_FILE" $((backlog * tenth / 10)) || die "the jobs keep running" "$(tail "$TMP/worker.log")"
+        # Any three nodes include a replica of the queue.
+        case $tenth in
+        1 | 4 | 7) must cluster kill $((2 + tenth / 3)) ;;
+        2 | 5 | 8) must cluster start $((2 + tenth / 3)) ;;
+        esac
+    done
     stop_worker
+    check "$name runs each job of the backlog once while nodes are killed ($((SECONDS - begun)) s)" each_job_ran_once
+    equals "the worker of $name logs no error" '' "$(errors_of_worker)"
 }
 
-framework() { # NAME COMMAND...
-    local backlog
-    backlog=$(sed -n "s/^| $1 [0-9.]* | .* | \([0-9,]*\) |$/\1/p" "$TOP/docs/reference/redis.md" | tr -d ,)
-    while_nodes_are_killed "$@"
-    [ -z "${KV_LONG:-}" ] || with_full_queue "$1" "$backlog" "${@:2}"
+php_has() { php -r 'exit((int)!(extension_loaded("redis") && stream_resolve_include_path("$argv[1]/autoload.php")));' "$1" 2>/dev/null; }
+
+# find_application NAME: sets $application to its command, or fails.
+find_application() {
+    local python
+    case $1 in
+    Celery) python=$(python_with celery redis) && application=("$python" "$APPS/celery_app.py") ;;
+    Sidekiq) command -v sidekiq >/dev/null && application=(ruby "$APPS/sidekiq_app.rb") ;;
+    Laravel) php_has Illuminate && application=(php "$APPS/laravel_app.php") ;;
+    Messenger) php_has Symfony/Component/Messenger && application=(php "$APPS/messenger_app.php") ;;
+    BullMQ) [ -e "$NODE_PATH/bullmq" ] && application=(node "$APPS/bullmq_app.mjs") ;;
+    *) die "KV_QUEUES names known frameworks" "unknown: $1" ;;
+    esac
 }
 
-missing="scripts/deps.sh --queues installs it"
-if python=$(python_with celery redis); then framework Celery "$python" "$APPS/celery_app.py"; else skip Celery "$missing"; fi
-[ -n "${KV_LONG:-}" ] || done_testing
-if command -v sidekiq >/dev/null; then framework Sidekiq ruby "$APPS/sidekiq_app.rb"; else skip Sidekiq "$missing"; fi
-if php -r 'exit((int)!(extension_loaded("redis") && stream_resolve_include_path("Illuminate/autoload.php")));' 2>/dev/null; then
-    framework Laravel php "$APPS/laravel_app.php"
-else
-    skip Laravel "$missing"
-fi
+for framework in ${KV_QUEUES:-Celery ${KV_LONG:+Sidekiq Laravel Messenger BullMQ}}; do
+    find_application "$framework" || { skip "$framework" "scripts/deps.sh --queues and --web install it"; continue; }
+    while_nodes_are_killed "$framework" "${application[@]}"
+    [ -z "${KV_LONG:-}" ] || with_backlog "$framework" "${application[@]}"
+done
 done_testing
