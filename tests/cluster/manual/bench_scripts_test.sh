@@ -38,6 +38,7 @@ begin peers bench-peers.sh "${SMALL[@]}" --rounds 2 --only '^(put 50 handles|set
 begin latency bench-peers.sh "${SMALL[@]}" --only '^latency|redis batch$'
 begin datacenters bench/bench-datacenters.sh "${SMALL[@]}" --rate 100 --latency 5 --sync none
 begin ordering bench/bench-ordering.sh "${SMALL[@]}" --records 2000 --seconds 0.3 --baseline "$KV_BIN"
+begin collections bench/bench-collections.sh --elements 30000 --commands 100 --requests 500
 begin growth growth-check.sh --nodes 3 --seconds 1 --records 100 --limit 1000000
 begin cold bench.sh "${SMALL[@]}" --cold --records 1000
 cold=$!
@@ -68,6 +69,7 @@ declare -A SAYS=(
     [latency]='redis batch .*ratio .*5000 puts .*p99.9 +ours [0-9.]+ ms .*theirs .*YCSB A .*p99.9 +ours [0-9.]+ ms '
     [datacenters]='put link down +[1-9].*across the link: [1-9]'
     [ordering]='Paxos rounds per request.*put +[1-9].*set +[1-9].*hot +[1-9].*mset +[1-9].*mget +[1-9]'
+    [collections]='RPUSH +[1-9].*ZRANK +[1-9].*XADD +[1-9].*LRANGE_600 +[1-9]'
     [growth]='3 put x16 +[1-9].*3 get x1 +[1-9]'
 )
 judge() {
