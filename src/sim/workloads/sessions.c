@@ -14,11 +14,11 @@
 #define AT_A_TIME    3u  /* requests of one user */
 #define ELEMENTS_MAX 50u /* of one key; a counter has 53 bits */
 
-enum key_class { KEY_PLAIN, KEY_UPDATED, KEY_CAUSAL, KEY_COUNTER, KEY_SET };
+enum key_type { KEY_PLAIN, KEY_UPDATED, KEY_CAUSAL, KEY_COUNTER, KEY_SET };
 
 static const struct family {
     const char *name;
-    enum key_class kind;
+    enum key_type kind;
     uint32_t count, bytes;
     uint32_t weight; /* its share of the requests */
 } FAMILIES[] = {
