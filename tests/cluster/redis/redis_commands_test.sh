@@ -70,6 +70,24 @@ start_job "$KV_BIN/kvgate" --redis "$raised" --timeout "$DEADLINE_MS" --read-max
 within 10 redis-cli -p "$raised" ping || die "a gateway with raised limits starts" "$(cat "$TMP/raised.log")"
 tap python3 -B "$TOP/tests/gate/inspection.py" "$port" "$raised" "$DIR/n1/gate.log"
 
+# ---- a consumer group across gateways, and in a backup ----
+
+must ask flushall
+must ask xgroup create bus work 0 mkstream
+consumers=()
+for at in "$port" "$raised"; do
+    timeout 120 redis-cli -p "$at" -r 50 xreadgroup group work "at$at" count 1 block 0 streams bus '>' >"$TMP/taken.$at" &
+    consumers+=($!)
+done
+must ask -r 100 xadd bus '1-*' field value
+wait "${consumers[@]}"
+equals "consumers at two gateways get each entry once" "$(seq 0 99)" "$(sed -n 's/^1-//p' "$TMP"/taken.* | sort -n)"
+state=$(ask xinfo stream bus full count 0)
+must kvcli backup "$TMP/backup"
+must ask del bus
+must kvcli restore "$TMP/backup" --replace
+equals "a backup restores the group" "$state" "$(ask xinfo stream bus full count 0)"
+
 # ---- refusals ----
 
 if command -v php >/dev/null && php -r 'exit(extension_loaded("redis") ? 0 : 1);'; then
