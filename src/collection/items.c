@@ -305,10 +305,13 @@ static int read_inline(struct items *items, struct bytes value)
         return KV_E_CORRUPT;
     expiry_skip_expired(&c, items->now_ms);
     struct tree tree = tree_of(items, TREE_MAIN);
-    struct tree_size size = {0};
+    bool omits_fields = c.expired > 0;
+    struct tree_size size = {.bytes = omits_fields ? 0 : c.in.len};
     struct collection_item *all = tree_allocate(&tree, c.left * sizeof *all);
     while (all && collection_next(&c, &all[size.items]))
-        size.bytes += collection_item_bytes(items->kind, &all[size.items++]);
+        size.items++;
+    for (uint32_t i = 0; omits_fields && i < size.items; i++)
+        size.bytes += collection_item_bytes(items->kind, &all[i]);
     tree_fill(&tree, all, size);
     settle(items);
     return c.broken ? KV_E_CORRUPT : items->failed ? KV_E_NO_MEMORY : KV_OK;

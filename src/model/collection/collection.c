@@ -83,7 +83,7 @@ uint32_t collection_count(struct bytes value)
     return collection_kind_of(value) == COLLECTION_NONE ? 0 : be32_get(value.data + 8);
 }
 
-bool collection_take_string(struct bytes *in, struct bytes *out)
+static inline bool take_string(struct bytes *in, struct bytes *out)
 {
     size_t head = in->len && in->data[0] == LONG ? 5 : 1;
     if (in->len < head)
@@ -94,6 +94,11 @@ bool collection_take_string(struct bytes *in, struct bytes *out)
     *out = bytes_of(in->data + head, len);
     *in = bytes_of(out->data + len, in->len - head - len);
     return true;
+}
+
+bool collection_take_string(struct bytes *in, struct bytes *out)
+{
+    return take_string(in, out);
 }
 
 static bool take_score(struct bytes *in, double *out)
@@ -118,9 +123,8 @@ int collection_compare(enum collection_kind kind, const struct collection_item *
 bool collection_take_item(struct bytes *in, enum collection_kind kind, struct collection_item *out)
 {
     *out = (struct collection_item){0};
-    return (kind != COLLECTION_SORTED || take_score(in, &out->score)) &&
-           collection_take_string(in, &out->name) &&
-           (!collection_has_values(kind) || collection_take_string(in, &out->value)) &&
+    return (kind != COLLECTION_SORTED || take_score(in, &out->score)) && take_string(in, &out->name) &&
+           (!collection_has_values(kind) || take_string(in, &out->value)) &&
            (kind != COLLECTION_STREAM || (out->name.len ? out->name : out->value).len == STREAM_ID_BYTES ||
             stream_record_decode(out, &(struct stream_record){0}));
 }
@@ -162,7 +166,7 @@ static size_t string_bytes(struct bytes s)
     return s.len + (s.len < LONG ? 1 : 5);
 }
 
-static uint8_t *put_string(uint8_t *to, struct bytes s)
+static inline uint8_t *put_string(uint8_t *to, struct bytes s)
 {
     *to++ = (uint8_t)(s.len < LONG ? s.len : LONG);
     if (s.len >= LONG) {

@@ -94,8 +94,27 @@ void reply_score(struct reply *r, double number)
     reply_text(r, print_double(number, text));
 }
 
+/* A range has thousands of short strings, so their frames are written in place. Returns false if the string is not short, or if the
+ * buffer lacks room. */
+static bool put_short_string(struct reply *r, struct bytes bytes)
+{
+    size_t end = r->to->len + bytes.len + sizeof "$99\r\n\r\n";
+    if (bytes.len > 99 || r->failed || end > r->to->cap || (r->limit && end > r->limit))
+        return false;
+    uint8_t *at = r->to->data + r->to->len;
+    *at++ = '$';
+    if (bytes.len > 9)
+        *at++ = (uint8_t)('0' + bytes.len / 10);
+    *at++ = (uint8_t)('0' + bytes.len % 10);
+    at = bytes_put(bytes_put(bytes_put(at, bytes_of("\r\n", 2)), bytes), bytes_of("\r\n", 2));
+    r->to->len = (size_t)(at - r->to->data);
+    return true;
+}
+
 void reply_bytes(struct reply *r, struct bytes bytes)
 {
+    if (put_short_string(r, bytes))
+        return;
     put_number(r, '$', (int64_t)bytes.len);
     put(r, bytes);
     put(r, bytes_of("\r\n", 2));
