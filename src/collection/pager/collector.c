@@ -200,6 +200,16 @@ static void on_ticket(struct task *task, struct reply reply)
         task_request(task, revoke, &ticket, on_revoked, first);
 }
 
+/* Such a pass need not read the root, nor bury a key that is just being created. */
+static bool has_only_valid_tickets(const struct sweep *s)
+{
+    for (size_t i = 0; i < candidate_count(s); i = group_end(s, i))
+        if (guard_kind_of(&candidate_at(s, i)->id) == GUARD_VERSION ||
+            candidate_at(s, i)->guard == GUARD_ENDED)
+            return false;
+    return true;
+}
+
 static void read_tickets(struct task *task)
 {
     struct sweep *s = sweep_of(task);
@@ -211,7 +221,7 @@ static void read_tickets(struct task *task)
     }
     if (task->pending)
         return;
-    task->step = read_root;
+    task->step = has_only_valid_tickets(s) ? separate_garbage : read_root;
     MUTANT(page_order, task->step = separate_garbage);
 }
 

@@ -1,0 +1,240 @@
+/* One linearizable node behind the pager's port. A request takes effect at once, and its answer takes a virtual millisecond. */
+#ifndef TESTS_FAKE_STORE_H
+#define TESTS_FAKE_STORE_H
+
+#include <stdlib.h>
+
+#include "base/absence.h"
+#include "base/assert.h"
+#include "base/hash.h"
+#include "base/list.h"
+#include "base/map.h"
+#include "collection/pager/pager.h"
+#include "collection/pager/port.h"
+#include "kv_gateway.h"
+#include "model/clock.h"
+
+#define FAKE_SCAN_ROWS 100U
+
+struct fake_row {
+    struct list link;
+    struct buf key, value;
+    struct kv_stamp stamp;
+    uint64_t ttl_ms;
+    bool live;
+};
+
+struct fake_answer {
+    struct list link;
+    uint64_t due_ms;
+    void (*wake)(void *arg);
+    struct pager_order order;
+    struct kv_result result;
+    struct kv_scan_page page;
+    uint32_t failed;
+    struct buf bytes; /* A value, or the entries of a scan. */
+};
+
+static struct fake_store {
+    struct map by_hash;
+    struct list rows, answers;
+    uint64_t now_ms, hlc;
+    uint32_t requests[PAGER_SCAN + 1], listings, strict_puts, in_flight, most_in_flight;
+    uint32_t refusals; /* So many requests for pages end with `refusal`. */
+    int refusal;
+    bool is_sloppy; /* Puts are unordered. */
+} store;
+
+static inline void must(int status)
+{
+    KV_ASSERT(status == KV_OK);
+}
+
+static inline struct fake_row *row_of(struct bytes key)
+{
+    struct fake_row *row = map_get(&store.by_hash, hash64(key));
+    if (!row) {
+        row = calloc(1, sizeof *row);
+        KV_ASSERT(row);
+        must(buf_set(&row->key, key));
+        must(map_set(&store.by_hash, hash64(key), row));
+        list_push_back(&store.rows, &row->link);
+    }
+    return row;
+}
+
+static inline struct kv_stamp next_stamp(void)
+{
+    store.hlc = hlc_next(store.hlc, store.now_ms);
+    return (struct kv_stamp){store.hlc, 1};
+}
+
+static inline void row_set(struct fake_row *row, bool live, struct bytes value)
+{
+    buf_deinit(&row->value);
+    must(buf_set(&row->value, value));
+    row->live = live;
+    row->stamp = next_stamp();
+}
+
+static inline bool row_is_page(const struct fake_row *row)
+{
+    return row->live && collection_is_page_key(buf_bytes(&row->key));
+}
+
+static inline int fake_update(struct fake_row *row, const struct kv_update *u)
+{
+    struct fake_row old = *row;
+    if ((u->condition == KV_IF_ABSENT && row->live) ||
+        (u->condition == KV_IF_STAMP && row->stamp.hlc != u->stamp.hlc))
+        return KV_E_CONDITION;
+    row->live = u->what != KV_REMOVE;
+    row->stamp = next_stamp();
+    if (row->live || old.live)
+        return KV_OK;
+    row->stamp.origin = absence_id(row->stamp.hlc, absence_id(old.stamp.hlc, old.stamp.origin));
+    return KV_E_NOT_FOUND;
+}
+
+static inline int fake_txn(struct fake_answer *a, const struct kv_txn *txn)
+{
+    for (; a->failed < txn->condition_count; a->failed++) {
+        const struct kv_txn_condition *c = &txn->conditions[a->failed];
+        const struct fake_row *row = row_of(bytes_of(c->key.data, c->key.len));
+        if (row->live == (c->test == KV_TXN_ABSENT) ||
+            (c->test == KV_TXN_VERSION && row->stamp.hlc != c->stamp.hlc))
+            return KV_E_CONDITION;
+    }
+    for (uint32_t i = txn->write_count; i-- > 0;) {
+        const struct kv_txn_write *w = &txn->writes[i];
+        struct fake_row *row = row_of(bytes_of(w->key.data, w->key.len));
+        row_set(row, !w->remove, bytes_of(w->value, w->value_len));
+        row->ttl_ms = w->ttl_ms == KV_TTL_KEEP ? row->ttl_ms : w->ttl_ms;
+        a->result.stamp = row->stamp;
+    }
+    return KV_OK;
+}
+
+static inline void fake_scan(struct fake_answer *a, const struct pager_order *o)
+{
+    struct list *it =
+        o->after.key_len ? row_of(bytes_of(o->after.key, o->after.key_len))->link.next : store.rows.next;
+    store.listings += (o->request.flags & KV_SCAN_PAGES_OF_KEY) && !o->after.key_len;
+    for (; it != &store.rows && a->page.count < FAKE_SCAN_ROWS; it = it->next) {
+        const struct fake_row *row = container_of(it, struct fake_row, link);
+        struct kv_scan_entry entry = {.key = row->key.data, .key_len = row->key.len, .stamp = row->stamp};
+        a->page.next = (struct kv_cursor){.key = entry.key, .key_len = entry.key_len};
+        if (row_is_page(row) && bytes_starts_with(buf_bytes(&row->key), o->key)) {
+            must(buf_append(&a->bytes, bytes_of(&entry, sizeof entry)));
+            a->page.count++;
+        }
+    }
+    a->page.entries = (const void *)a->bytes.data;
+    a->page.done = it == &store.rows;
+}
+
+static inline int fake_request(struct fake_answer *a, const struct pager_order *o)
+{
+    struct fake_row *row = row_of(o->key);
+    int status = o->op == PAGER_GET && !row->live ? KV_E_NOT_FOUND : KV_OK;
+    if (store.refusals && collection_is_page_key(o->key)) {
+        store.refusals--;
+        return store.refusal;
+    }
+    if (o->op == PAGER_UPDATE)
+        status = fake_update(row, &o->update);
+    else if (o->op != PAGER_GET)
+        row_set(row, o->op == PAGER_PUT, o->value);
+    else
+        must(buf_set(&a->bytes, buf_bytes(&row->value)));
+    store.strict_puts += o->op == PAGER_PUT && (o->request.flags & KV_STRICT);
+    a->result = (struct kv_result){.message = "",
+                                   .value = a->bytes.data,
+                                   .value_len = a->bytes.len,
+                                   .stamp = row->stamp,
+                                   .ttl_ms = row->ttl_ms,
+                                   .unordered = store.is_sloppy};
+    return status;
+}
+
+static inline struct fake_answer *answer_after(uint32_t ms)
+{
+    struct fake_answer *a = malloc(sizeof *a);
+    KV_ASSERT(a);
+    *a = (struct fake_answer){
+        .due_ms = store.now_ms + ms, .result.message = "", .page = {.complete = true, .us = 1000}};
+    list_push_back(&store.answers, &a->link);
+    return a;
+}
+
+static inline int fake_submit(void *context, const struct pager_order *order)
+{
+    struct fake_answer *a = answer_after(1);
+    a->order = *order;
+    store.requests[order->op]++;
+    store.most_in_flight += ++store.in_flight > store.most_in_flight;
+    if (order->op == PAGER_SCAN)
+        fake_scan(a, order);
+    else
+        a->result.status = order->op == PAGER_TXN ? fake_txn(a, order->txn) : fake_request(a, order);
+    return KV_OK;
+}
+
+static inline int fake_sleep(void *context, uint32_t ms, void (*wake)(void *arg), void *arg)
+{
+    struct fake_answer *a = answer_after(ms);
+    a->wake = wake;
+    a->order.arg = arg;
+    return KV_OK;
+}
+
+static inline uint64_t fake_time_ms(void *context)
+{
+    return store.now_ms;
+}
+
+static inline void store_advance(void)
+{
+    store.now_ms++;
+    list_each_safe (it, &store.answers) {
+        struct fake_answer *a = container_of(it, struct fake_answer, link);
+        if (a->due_ms > store.now_ms)
+            continue;
+        list_remove(it);
+        store.in_flight -= !a->wake;
+        if (a->wake)
+            a->wake(a->order.arg);
+        else if (a->order.op == PAGER_SCAN)
+            a->order.on_scan(&a->page, a->order.arg);
+        else if (a->order.op == PAGER_TXN)
+            a->order.on_txn(&(struct kv_txn_result){.status = a->result.status,
+                                                    .message = "",
+                                                    .versions = &a->result.stamp,
+                                                    .failed = a->failed},
+                            a->order.arg);
+        else
+            a->order.on_result(&a->result, a->order.arg);
+        buf_deinit(&a->bytes);
+        free(a);
+    }
+}
+
+static inline void store_open(void)
+{
+    store = (struct fake_store){.now_ms = UINT64_C(1700000000000)};
+    list_init(&store.rows);
+    list_init(&store.answers);
+}
+
+static inline void store_close(void)
+{
+    while (!list_empty(&store.answers))
+        store_advance();
+    list_each (it, &store.rows) {
+        buf_deinit(&container_of(it, struct fake_row, link)->key);
+        buf_deinit(&container_of(it, struct fake_row, link)->value);
+    }
+    map_deinit_freeing(&store.by_hash);
+}
+
+#endif
