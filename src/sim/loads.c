@@ -18,6 +18,7 @@ static const struct {
     [WORKLOAD_SESSION] = {"session", LOAD_BIT(SESSIONS), {600, 25}},
     [WORKLOAD_BANK] = {"bank", LOAD_BIT(BANK) | LOAD_BIT(WATCHERS), {600, 25}},
     [WORKLOAD_ORDERING] = {"ordering", LOAD_BIT(ORDERING), {400, 16}},
+    [WORKLOAD_PAGED] = {"paged", 0, {60, 6}},
     [WORKLOAD_SWARM] = {"swarm", LOAD_BIT(ORDERING), {300, 16}},
     [WORKLOAD_RECOVERY] = {"recovery", LOAD_BIT(REGISTERS) | LOAD_BIT(MERGEABLE) | LOAD_BIT(BANK), {100, 10}},
 };
@@ -100,6 +101,8 @@ static void begin_drawn(struct run *r)
 void loads_begin(struct run *r, uint64_t us)
 {
     begin_drawn(r);
+    if (r->config->workload == WORKLOAD_PAGED)
+        r->paged = paged_create(r, us);
     uint32_t random = r->config->plan ? 0 : r->loads;
     if (random & LOAD_BIT(MERGEABLE))
         mergeable_begin(run_mergeable(r), loads_side_ops(r), us);
@@ -119,6 +122,7 @@ void loads_end(struct run *r)
 {
     workload_look(r->workload);
     workload_end(r->workload);
+    paged_end(r->paged);
     if (r->mergeable)
         mergeable_end(r->mergeable);
     if (r->sessions)
@@ -137,8 +141,9 @@ uint32_t loads_pending(const struct run *r)
 void loads_destroy(struct run *r)
 {
     struct run_result *out = r->result;
-    out->ops = workload_done(r->workload);
-    out->ops_ok = workload_ok(r->workload);
+    paged_destroy(r->paged);
+    out->ops += workload_done(r->workload);
+    out->ops_ok += workload_ok(r->workload);
     out->ops_judged += workload_judged(r->workload);
     if (r->mergeable) {
         out->ops += mergeable_counts(r->mergeable).done;

@@ -9,11 +9,11 @@
 #define FORM_LIMIT_US UINT64_C(60000000)
 
 const char *const run_invariants[] = {
-    "formed",  "alive",    "members",   "ring",     "converged", "placed",  "settled",  "crossed", "purged",
-    "risen",   "stamped",  "bounded",   "clock",    "durable",   "own",     "linear",   "absent",  "scanned",
-    "updated", "followed", "served",    "health",   "siblings",  "counted", "add_wins", "dots",    "pruned",
-    "session", "serial",   "isolated",  "unlocked", "fresh",     "marked",  "merged",   "kept",    "local",
-    "filled",  "usable",   "recovered", "scenario", NULL};
+    "formed",  "alive",    "members",   "ring",     "converged", "placed",   "settled",  "crossed", "purged",
+    "risen",   "stamped",  "bounded",   "clock",    "durable",   "own",      "linear",   "absent",  "scanned",
+    "updated", "followed", "served",    "health",   "siblings",  "counted",  "add_wins", "dots",    "pruned",
+    "session", "serial",   "isolated",  "unlocked", "fresh",     "marked",   "merged",   "kept",    "local",
+    "filled",  "usable",   "recovered", "whole",    "reclaimed", "scenario", NULL};
 const char *const run_invariant_texts[] = {
     "the founders agree on a ring within a minute",
     "no node exits without a reason",
@@ -61,6 +61,8 @@ const char *const run_invariant_texts[] = {
     "health settles",
     "after the loss of any nodes, the advice of health leads to a healthy cluster that has every surviving "
     "committed version",
+    "a paged collection holds what was written, and its pages are on a majority and not collected",
+    "after all faults have ended, the pages and tickets that no collection uses are deleted",
     "the expectations of a scenario hold",
     NULL,
 };

@@ -20,6 +20,7 @@
  *     siblings, counted, add_wins, dots, pruned: of mergeable keys, in verify_mergeable.c
  *     session    read-your-writes and monotonic reads, in session_check.h
  *     local, filled: of data centres, in sites_load.h
+ *     whole, reclaimed: of paged collections, in paged.h
  *     usable     keys and health recover after the faults, in verify_usable.c
  *     recovered  the advice of health ends a disaster, in disaster.c
  *
@@ -38,6 +39,7 @@ enum run_workload {
     WORKLOAD_SESSION,  /* sim/workloads/sessions.h */
     WORKLOAD_BANK,     /* sim/workloads/bank.h */
     WORKLOAD_ORDERING, /* sim/workloads/ordering.h */
+    WORKLOAD_PAGED,    /* sim/workloads/paged.h */
     WORKLOAD_SWARM,    /* Each seed draws its features, its settings and some of the other workloads. */
     WORKLOAD_RECOVERY, /* sim/workloads/disaster.c */
     WORKLOAD_COUNT

@@ -6,6 +6,7 @@
 #include "sim/workloads/followed.h"
 #include "sim/world/internal.h"
 #include "sim/workloads/mergeable.h"
+#include "sim/workloads/paged.h"
 #include "sim/world/operator.h"
 #include "sim/plan.h"
 #include "sim/world/rings.h"
@@ -61,6 +62,7 @@ struct run {
     struct witness witness;
     struct workload *workload;
     struct bank *bank;           /* NULL in a run with another workload. */
+    struct paged *paged;         /* The same. */
     struct mergeable *mergeable; /* NULL until run_mergeable is called */
     struct followed *followed;   /* NULL: a scenario, or a topology without followers */
     struct sessions *sessions;   /* NULL: another workload */

@@ -34,7 +34,8 @@ static enum sim_sync choose_sync(struct prng *prng)
 /* The loss of a commit ends the judged history. A few runs keep such faults, because locks must be removed even then. */
 static void spare_commits(struct run *r, struct sim_config *world)
 {
-    if (r->config->classes != FAULT_ALL || r->config->seed % LOSSY_BANK_EVERY == 0)
+    if (r->config->workload != WORKLOAD_PAGED &&
+        (r->config->classes != FAULT_ALL || r->config->seed % LOSSY_BANK_EVERY == 0))
         return;
     r->result->classes &= ~FAULT_BIT(RESTORE);
     if (r->result->classes & FAULT_BIT(POWER))
@@ -71,12 +72,14 @@ static bool has_machine_faults(const struct run_config *config)
            (config->workload != WORKLOAD_PLAIN && prng_below(&prng, SLEEPS_EVERY) == 0);
 }
 
-/* Unless the user names them, only swarm runs have lone accepts and the faults that strike a whole cluster. */
+/* Unless the user names them, only swarm runs have the faults that strike a whole cluster. Paged runs also have lone accepts. */
 static uint64_t allowed_classes(const struct run_config *config)
 {
     bool is_preset = config->classes == FAULT_ALL && config->workload != WORKLOAD_SWARM;
+    uint64_t rare = FAULT_BIT(DEATH) | FAULT_BIT(SNAPSHOTS) |
+                    (config->workload == WORKLOAD_PAGED ? 0 : FAULT_BIT(LONE_ACCEPT));
     return config->classes & ~FAULT_OF_SITES & ~(has_machine_faults(config) ? 0 : FAULT_OF_MACHINES) &
-           ~(is_preset ? FAULT_BIT(LONE_ACCEPT) | FAULT_BIT(DEATH) | FAULT_BIT(SNAPSHOTS) : 0);
+           ~(is_preset ? rare : 0);
 }
 
 static void choose_faults(struct run *r, struct prng *prng, bool datacenters)
@@ -219,7 +222,8 @@ void run_set_up(struct run *r)
         if (!datacenters)
             choose_factor(r, &world, &prng);
     }
-    if (r->loads & (LOAD_BIT(BANK) | LOAD_BIT(ORDERING)) && !config->scenario)
+    if ((r->loads & (LOAD_BIT(BANK) | LOAD_BIT(ORDERING)) || config->workload == WORKLOAD_PAGED) &&
+        !config->scenario)
         spare_commits(r, &world);
     if (config->workload == WORKLOAD_SWARM)
         choose_tables(r, &world);

@@ -73,6 +73,9 @@
     X(PURGED, "purged", "tombstones and expired rows garbage-collected")                       \
     X(PURGE_SPARED, "purges_spared", "tombstones kept since a node had another version")       \
     X(PRUNED, "pruned", "version vectors pruned")                                              \
+    X(PAGE_WRITTEN, "pages_written", "pages of collections stored")                            \
+    X(PAGE_DELETED, "pages_deleted", "deletions of pages")                                     \
+    X(PAGE_MISSED, "pages_missed", "operations that met a collected page")                     \
     X(TXN_COMMIT, "txn_commits", "transactions committed")                                     \
     X(TXN_RESTART, "txn_restarts", "transactions that libkv had to start again")               \
     X(TXN_DUPLICATE, "txn_duplicates", "steps of transactions delivered again later")          \

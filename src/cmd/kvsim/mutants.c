@@ -31,13 +31,23 @@ static bool print_help(int argc, char **argv)
 #define SCENARIO_SEEDS_MAX 10u
 
 /* The runs in which a bug can show. */
-enum habitat { PLAIN_RUNS, HUB_RUNS, CAUSAL_RUNS, SESSION_RUNS, BANK_RUNS, DATACENTER_RUNS, ORDERING_RUNS };
+enum habitat {
+    PLAIN_RUNS,
+    HUB_RUNS,
+    CAUSAL_RUNS,
+    SESSION_RUNS,
+    BANK_RUNS,
+    DATACENTER_RUNS,
+    ORDERING_RUNS,
+    PAGED_RUNS
+};
 
 #define PLAIN_ROW(name, text)      {#name, text, PLAIN_RUNS},
 #define HUB_ROW(name, text)        {#name, text, HUB_RUNS},
 #define CAUSAL_ROW(name, text)     {#name, text, CAUSAL_RUNS},
 #define SESSION_ROW(name, text)    {#name, text, SESSION_RUNS},
 #define ORDER_ROW(name, text)      {#name, text, ORDERING_RUNS},
+#define PAGE_ROW(name, text)       {#name, text, PAGED_RUNS},
 #define TXN_ROW(name, text)        {#name, text, BANK_RUNS},
 #define DATACENTER_ROW(name, text) {#name, text, DATACENTER_RUNS},
 
@@ -47,7 +57,7 @@ static const struct {
 } mutants[] = {{"none", "control without a bug: no invariant may fail", PLAIN_RUNS},
                MUTANT_TABLE(PLAIN_ROW) MUTANT_HUB_TABLE(HUB_ROW) MUTANT_CAUSAL_TABLE(CAUSAL_ROW)
                    MUTANT_SESSION_TABLE(SESSION_ROW) MUTANT_DATACENTER_TABLE(DATACENTER_ROW)
-                       MUTANT_TXN_TABLE(TXN_ROW) MUTANT_ORDER_TABLE(ORDER_ROW)};
+                       MUTANT_TXN_TABLE(TXN_ROW) MUTANT_ORDER_TABLE(ORDER_ROW) MUTANT_PAGE_TABLE(PAGE_ROW)};
 
 /* What a child, which may end by an assertion, leaves behind. */
 struct finding {
@@ -70,6 +80,7 @@ static bool hunt(struct finding *f, uint64_t seeds, enum habitat habitat, const 
                                  : habitat == SESSION_RUNS  ? WORKLOAD_SESSION
                                  : habitat == BANK_RUNS     ? WORKLOAD_BANK
                                  : habitat == ORDERING_RUNS ? WORKLOAD_ORDERING
+                                 : habitat == PAGED_RUNS    ? WORKLOAD_PAGED
                                                             : WORKLOAD_PLAIN;
     snprintf(f->scenario, sizeof f->scenario, "%s", scenario ? scenario->name : "");
     for (f->seed = 1; f->seed <= seeds; f->seed++) {
@@ -112,7 +123,8 @@ static void try_mutant(uint32_t number, struct finding *f, uint64_t seeds)
             _exit(1);
         /* The control covers all workloads. */
         if (number != 0 || !(hunt(f, seeds, CAUSAL_RUNS, NULL) || hunt(f, seeds, SESSION_RUNS, NULL) ||
-                             hunt(f, seeds, BANK_RUNS, NULL) || hunt(f, seeds, ORDERING_RUNS, NULL)))
+                             hunt(f, seeds, BANK_RUNS, NULL) || hunt(f, seeds, ORDERING_RUNS, NULL) ||
+                             hunt(f, seeds, PAGED_RUNS, NULL)))
             hunt_all(f, seeds, mutants[number].habitat);
         _exit(0);
     }

@@ -51,6 +51,11 @@ static const struct guarantee guarantees[] = {
     {"unlocked", "A key stayed locked",
      "After all faults have ended, the nodes must remove abandoned locks, and every client must be able to "
      "commit."},
+    {"whole", "A collection has lost a page",
+     "Every page that the root of a collection reaches must be on a majority of the replicas, and hold what "
+     "was written."},
+    {"reclaimed", "Unused pages were left behind",
+     "After all faults have ended, the collector must delete every page and ticket that no collection uses."},
     {"converged", "Eventual consistency is violated",
      "After all faults have ended, hinted handoff and anti-entropy must make all replicas of a key equal."},
     {"placed", "A write did not reach its replicas",

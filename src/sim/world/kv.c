@@ -338,6 +338,11 @@ void sim_kv_stop_after(struct sim_kv *kv, enum kv_txn_step step)
     client_txn_stop_after(kv->core, step);
 }
 
+uint64_t sim_kv_time_ms(const struct sim_kv *kv)
+{
+    return client_time_ms(kv->core, mono_us(kv));
+}
+
 uint32_t sim_kv_pending(const struct sim_kv *kv)
 {
     return client_pending(kv->core);

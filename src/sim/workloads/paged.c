@@ -1,0 +1,185 @@
+/* The clients of the paged workload. */
+#include "sim/workloads/paged.h"
+
+#include <stdlib.h>
+
+#include "collection/pager/collector.h"
+#include "sim/workloads/paged_state.h"
+
+#define TICKING_CLIENTS  2U
+#define CRASH_EVERY      12U                 /* operations */
+#define RECLAIM_LIMIT_US UINT64_C(200000000) /* A page can come from a clock that was a minute ahead. */
+
+static void start_client(struct paged_client *c)
+{
+    struct paged *p = c->paged;
+    struct sim *s = p->sim;
+    struct pager_port port = paged_port(c);
+    struct pager_config config = {.patience_ms = 1000, .scan_ms = 1500, .partitions = s->config.partitions};
+    config.cache_bytes = paged_one_in(p, 2) ? 0 : (size_t)sim_between(s, 1000, 20000);
+    config.abandon_ms = (uint32_t)sim_between(s, 0, paged_one_in(p, 2) ? 200 : 3000);
+    c->kv = sim_kv_create(s);
+    c->pager = sim_must(pager_create(&port, &config, prng_u64(&s->prng)));
+    if (c < p->clients + TICKING_CLIENTS)
+        sim_schedule(s, &c->tick, s->now_us + 1);
+}
+
+/* The client's operation ends with KV_E_CLOSED. */
+static void stop_client(struct paged_client *c)
+{
+    struct sim *s = c->paged->sim;
+    if (!c->kv)
+        return;
+    struct pager_stats stats = pager_stats(c->pager);
+    s->tally.counts[TALLY_PAGE_WRITTEN] += stats.pages_written;
+    s->tally.counts[TALLY_PAGE_DELETED] += stats.pages_deleted;
+    s->tally.counts[TALLY_PAGE_MISSED] += stats.restarts;
+    pager_destroy(c->pager);
+    sim_kv_destroy(c->kv);
+    c->kv = NULL;
+    paged_close_calls(c);
+    KV_ASSERT(c->verb == PAGED_IDLE);
+    sim_cancel(s, &c->tick);
+}
+
+static void fire_crash(struct sim *s, struct sim_timer *t)
+{
+    struct paged_client *c = container_of(t, struct paged_client, crash);
+    s->tally.counts[TALLY_CLIENT_CRASH]++;
+    stop_client(c);
+    start_client(c);
+}
+
+static void fire_tick(struct sim *s, struct sim_timer *t)
+{
+    pager_tick(container_of(t, struct paged_client, tick)->pager, s->now_us / 1000);
+    sim_schedule(s, t, s->now_us + UINT64_C(1000) * PAGER_TICK_MS);
+}
+
+static void fire_next(struct sim *s, struct sim_timer *t)
+{
+    static const enum paged_verb MIX[] = {PAGED_CHANGE,  PAGED_CHANGE,  PAGED_CHANGE,  PAGED_CHANGE,
+                                          PAGED_CHANGE,  PAGED_CHANGE,  PAGED_CHANGE,  PAGED_COLLECT,
+                                          PAGED_COLLECT, PAGED_COLLECT, PAGED_COLLECT, PAGED_BACKUP,
+                                          PAGED_BACKUP,  PAGED_EXPIRE,  PAGED_EXPIRE,  PAGED_RESTORE,
+                                          PAGED_RESTORE, PAGED_COPY,    PAGED_RENAME,  PAGED_OVERWRITE};
+    struct paged_client *c = container_of(t, struct paged_client, next);
+    struct paged *p = c->paged;
+    if (p->left == 0)
+        return;
+    p->left--;
+    if (p->faulty && paged_one_in(p, CRASH_EVERY))
+        sim_schedule(s, &c->crash, s->now_us + sim_between(s, 1, 20 * s->config.delay_max_us));
+    enum paged_verb verb = MIX[sim_between(s, 0, sizeof MIX / sizeof *MIX - 1)];
+    paged_begin(c, verb, paged_one_in(p, 4));
+}
+
+void paged_operation_ended(struct paged_client *c, int status)
+{
+    struct paged *p = c->paged;
+    struct run_result *result = p->run->result;
+    bool ok = status == KV_OK || status == KV_E_NOT_FOUND;
+    sim_say(p->sim, 0, "paged client %u: %s", (unsigned)(c - p->clients) + 1, kv_error_word(status));
+    if (status == KV_E_CORRUPT)
+        run_violated(p->run, "whole", "a client has found that a page is lost or damaged");
+    result->ops++;
+    result->ops_ok += ok;
+    result->ops_judged += ok;
+    page_view_destroy(c->view);
+    page_commit_destroy(c->commit);
+    c->verb = PAGED_IDLE;
+    sim_cancel(p->sim, &c->crash);
+    sim_schedule(p->sim, &c->next, p->sim->now_us + sim_between(p->sim, 1, p->gap_us + 1));
+}
+
+struct paged *paged_create(struct run *r, uint64_t us)
+{
+    struct paged *p = sim_must(malloc(sizeof *p));
+    *p = (struct paged){.run = r,
+                        .sim = r->sim,
+                        .left = r->config->ops,
+                        .gap_us = us * PAGED_CLIENTS / (r->config->ops + 1),
+                        .faulty = !r->calm};
+    p->kind = paged_one_in(p, 4) ? COLLECTION_SORTED : COLLECTION_HASH;
+    p->policy.page_bytes = (uint32_t)sim_between(p->sim, PAGE_MIN_BYTES, UINT64_C(2) * PAGE_MIN_BYTES);
+    p->policy.inline_max_bytes = (size_t)sim_between(p->sim, PAGE_MIN_BYTES, UINT64_C(3) * PAGE_MIN_BYTES);
+    page_set_init(&p->pages);
+    r->witness.unique = false; /* Pages can have equal bytes. */
+    for (struct paged_client *c = p->clients; c < p->clients + PAGED_CLIENTS; c++) {
+        *c = (struct paged_client){.paged = p,
+                                   .next = {.fire = fire_next, .embedded = true},
+                                   .tick = {.fire = fire_tick, .embedded = true},
+                                   .crash = {.fire = fire_crash, .embedded = true}};
+        list_init(&c->calls);
+        start_client(c);
+        sim_schedule(p->sim, &c->next, p->sim->now_us + 1);
+    }
+    return p;
+}
+
+void paged_end(struct paged *p)
+{
+    for (uint32_t i = 0; p && i < PAGED_CLIENTS; i++) {
+        p->left = 0;
+        p->faulty = false;
+        stop_client(&p->clients[i]);
+        sim_cancel(p->sim, &p->clients[i].next);
+    }
+}
+
+void paged_destroy(struct paged *p)
+{
+    if (!p)
+        return;
+    paged_end(p);
+    for (struct paged_client *c = p->clients; c < p->clients + PAGED_CLIENTS; c++) {
+        buf_deinit(&c->value);
+        for (uint32_t i = 0; i < PAGED_KEYS; i++)
+            buf_deinit(&c->rows[i].value);
+    }
+    map_deinit_freeing(&p->contents);
+    map_deinit_freeing(&p->deletions);
+    page_set_clear(&p->pages);
+    free(p);
+}
+
+static bool is_idle(struct sim *s, void *client)
+{
+    (void)s;
+    return ((const struct paged_client *)client)->verb == PAGED_IDLE;
+}
+
+/* Returns whether the client has read all collections. */
+static bool audit(struct paged_client *c)
+{
+    struct run *r = c->paged->run;
+    uint64_t ok_before = r->result->ops_ok;
+    for (uint32_t i = 0; i < PAGED_KEYS && !run_failed(r); i++) {
+        paged_begin(c, PAGED_BACKUP, i);
+        if (!sim_run_until(r->sim, is_idle, c, SETTLE_LIMIT_US))
+            run_violated(r, "bounded", "the read of a collection has not ended");
+    }
+    return r->result->ops_ok == ok_before + PAGED_KEYS;
+}
+
+void run_verify_paged(struct run *r)
+{
+    struct paged *p = r->paged;
+    if (!p)
+        return;
+    struct paged_client *c = p->clients;
+    uint64_t end_us = r->sim->now_us + RECLAIM_LIMIT_US;
+    start_client(c);
+    while (!run_failed(r)) {
+        sim_run(r->sim, PAGED_TTL_MAX_MS * UINT64_C(1000));
+        bool is_readable = audit(c);
+        uint32_t garbage = paged_count_garbage(p, c->rows);
+        if (is_readable && garbage == 0)
+            break;
+        if (r->sim->now_us > end_us && !is_readable)
+            run_violated(r, "usable", "a collection cannot be read after all faults have ended");
+        else if (r->sim->now_us > end_us)
+            run_violated(r, "reclaimed", "%u rows of unused pages and tickets are left", garbage);
+    }
+    paged_end(p);
+}
