@@ -1,5 +1,6 @@
 /* Estimates whether a job would hold up the loop. */
 #include "gate/redis/redis.h"
+#include "gate/redis/types/stream.h"
 #include "gate/word.h"
 
 /* Each of these takes a few milliseconds at most. */
@@ -99,7 +100,7 @@ static uint64_t items_reached(const struct type_call *t, uint32_t all)
     if (info->work == type_lrange || info->work == type_zrange)
         return items_in_range(t, all);
     if ((info->flags & CMD_FAST) || t->target || info->work == type_lindex || info->work == type_lset ||
-        info->work == type_ltrim)
+        info->work == type_ltrim || info->work == type_xtrim)
         return (uint64_t)t->count * (info->group == GROUP_LIST ? 1 : LEAF_ITEMS);
     uint32_t count_at = info->group == GROUP_STREAM ? find_option(t, "count") : 0;
     return count_at ? count_in(t, count_at + 1) : all;

@@ -239,6 +239,8 @@ static bool open_pages(struct type_job *job)
     if (!source)
         return false;
     source->status = KV_OK;
+    /* A snapshot makes each change copy its path. A script that cannot wait needs none, because it starts again as a whole. */
+    bool may_run_again = !c->cell || step_of(c->cell)->caller != CALLER_SCRIPT;
     for (struct type_loan *loan = &job->loan; loan; loan = loan->next) {
         loan->before = arena_alloc(&c->arena, sizeof *loan->before);
         if (!loan->before)
@@ -247,7 +249,8 @@ static bool open_pages(struct type_job *job)
             decode_root(loan->call);
         loan->call->items.pages = source;
         *loan->before = *loan->call;
-        loan->before->items = items_snapshot(&loan->call->items);
+        if (may_run_again)
+            loan->before->items = items_snapshot(&loan->call->items);
     }
     return true;
 }
