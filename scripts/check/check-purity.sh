@@ -20,7 +20,7 @@ malloc|calloc|realloc|free|qsort|qsort_r|bsearch|abort
 sscanf|__isoc99_sscanf|v?snprintf|__v?snprintf_chk|__(mem|str|stp)[a-z]+_chk|__stack_chk_fail|_GLOBAL_OFFSET_TABLE_
 __ctype_b_loc|__ctype_tolower_loc|tolower|toupper|__errno_location
 __[a-z]+[dst]i[234]|log|log2|log10|log1p|exp|exp2|pow|sqrt|ceil|floor|round|lround|fmod
-LZ4_compress_default|LZ4_decompress_safe'
+LZ4_compress_default|LZ4_decompress_safe(_partial)?'
 ALLOWED="^($(tr '\n' '|' <<<"$ALLOWED" | sed 's/|$//'))\$"
 
 # The last words of a failed assertion (base/assert.c) are the one thing ever written.

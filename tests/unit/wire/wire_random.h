@@ -135,15 +135,18 @@ static void random_scan(struct maker *k, struct message *m)
     struct bytes prefix = any_bytes(p, k->arena, 0, k->key_max);
     switch (m->type) {
     case MSG_SCAN:
-        m->scan = (struct msg_scan){cursor,       prefix,       any_u32(p),   any_u8(p, 1), any_u32(p),
-                                    any_u8(p, 1), any_u8(p, 1), any_u8(p, 1), any_u8(p, 1)};
+        m->scan = (struct msg_scan){cursor,       prefix,       any_u32(p),   any_u8(p, 1),
+                                    any_u32(p),   any_u8(p, 1), any_u8(p, 1), any_u8(p, 1),
+                                    any_u8(p, 1), any_u8(p, 1), any_u8(p, 1)};
         break;
     case MSG_SCAN_PAGE:
         m->scan_page = (struct msg_scan_page){
             .status = any_status(p), .done = any_u8(p, 1), .complete = any_u8(p, 1), .next = cursor};
         m->scan_page.entries = random_entries(k, &m->scan_page.count);
         break;
-    case MSG_RANGE: m->range = (struct msg_range){cursor, prefix, any_u32(p), any_u8(p, 1)}; break;
+    case MSG_RANGE:
+        m->range = (struct msg_range){cursor, prefix, any_u32(p), any_u8(p, 1), any_u8(p, 1), any_u64(p)};
+        break;
     default:
         m->range_page = (struct msg_range_page){
             .status = any_status(p), .done = any_u8(p, 1), .behind = any_u8(p, 1), .next = cursor};

@@ -180,7 +180,8 @@ static void say_request(struct buf *out, const struct message *m)
         SAY(out, {"condition", m->request.update.condition}, {"what", m->request.update.what},
             {"before", m->request.update.before}, {"of", m->request.update.stamp.hlc},
             {"by", m->request.update.stamp.origin}, {"number", (uint64_t)m->request.update.number},
-            {"ttl_ms", m->request.update.ttl_ms});
+            {"ttl_ms", m->request.update.ttl_ms},
+            {"collection_max_bytes", m->request.update.collection_max_bytes});
         if (m->request.op == OP_CAUSAL)
             SAY(out, {"kind", m->request.operation.kind}, {"verb", m->request.operation.verb},
                 {"context_len", m->request.operation.context_len},
@@ -230,7 +231,8 @@ static void say_scan(struct buf *out, const struct message *m)
         say_cursor(out, &m->scan.after);
         say_bytes(out, "prefix", m->scan.prefix);
         SAY(out, {"limit", m->scan.limit}, {"strict_complete", m->scan.strict_complete},
-            {"timeout_us", m->scan.timeout_us});
+            {"timeout_us", m->scan.timeout_us}, {"pages", m->scan.pages},
+            {"one_partition", m->scan.one_partition});
         break;
     case MSG_SCAN_PAGE:
         say_status(out, m->scan_page.status);
@@ -241,7 +243,7 @@ static void say_scan(struct buf *out, const struct message *m)
     case MSG_RANGE:
         say_cursor(out, &m->range.after);
         say_bytes(out, "prefix", m->range.prefix);
-        say_u64(out, "limit", m->range.limit);
+        SAY(out, {"limit", m->range.limit}, {"pages", m->range.pages}, {"until_token", m->range.until_token});
         break;
     case MSG_RANGE_PAGE:
         say_status(out, m->range_page.status);

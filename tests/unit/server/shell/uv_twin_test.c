@@ -263,7 +263,7 @@ static void scan(void)
     uint32_t limit = 1 + below(100), member = 1 + below(MEMBERS);
     bool headers = below(2);
     struct effect kinds[] = {
-        {.type = EF_STORE_RANGE, .range = {after, prefix, limit}},
+        {.type = EF_STORE_RANGE, .range = {.after = after, .prefix = prefix, .limit = limit}},
         {.type = EF_STORE_HINTS, .hints = {member, after, limit}},
         {.type = EF_STORE_ROWS, .rows = {.after = after, .prefix = prefix, .listing = true}},
         {.type = EF_STORE_ROWS, .rows = {.after = after, .limit = limit, .headers = headers}},

@@ -4,7 +4,7 @@
 #include "server/storage/engine/engine.h"
 #include "unit/wrapped.h"
 
-static struct row scanned(struct store *s)
+static struct row scanned(struct store *s, enum key_class keys)
 {
     struct arena arena;
     struct page_entry *entries;
@@ -12,8 +12,8 @@ static struct row scanned(struct store *s)
     uint32_t count;
     bool done;
     arena_init(&arena, 1 << 20);
-    assert_int_equal(store_range(s, &(struct store_run){.prefix = bytes_str("k"), .limit = 10}, &arena,
-                                 &entries, &count, &next, &done),
+    assert_int_equal(store_range(s, &(struct store_run){.prefix = bytes_str("k"), .keys = keys, .limit = 10},
+                                 &arena, &entries, &count, &next, &done),
                      KV_OK);
     assert_int_equal(count, 1);
     struct row header = entries[0].row;
@@ -29,13 +29,25 @@ static void a_locked_row_fences_the_store_and_scans_as_its_visible_row(void **st
     assert_int_equal(dir_fence(s->dir), FENCE_MERGEABLE);
     assert_int_equal(put(s, bytes_str("k"), row_text(7, "late"), true), KV_OK);
     flush_rows(s);
-    struct row header = scanned(s);
+    struct row header = scanned(s, KEYS_ALL);
     assert_true(header.flags == 0 && header.stamp.hlc == 5 && header.raw_size == 3);
     assert_int_equal(store_read(s, bytes_str("k"), STORE_ANY, true, &header), KV_OK);
     assert_true(row_is_locked(&header) && header.stamp.hlc == 10);
     assert_int_equal(put(s, bytes_str("k"), unlocked_row(NULL, 0, 11), true), KV_OK);
-    header = scanned(s);
+    header = scanned(s, KEYS_ALL);
     assert_true(row_is_absent(&header));
+    store_close(s);
+}
+
+static void a_page_fences_the_store_and_is_listed_apart(void **state)
+{
+    static const uint8_t PAGE[1 + PAGE_SUFFIX_BYTES] = "k" PAGE_MARKER;
+    struct store *s = open_ok(*state);
+    assert_int_equal(put(s, bytes_str("k"), row_text(1, "value"), true), KV_OK);
+    assert_int_equal(put(s, bytes_of(PAGE, sizeof PAGE), row_text(2, "page"), true), KV_OK);
+    assert_int_equal(dir_fence(s->dir), FENCE_LARGE);
+    assert_int_equal(scanned(s, KEYS_OF_USERS).stamp.hlc, 1);
+    assert_int_equal(scanned(s, KEYS_OF_PAGES).stamp.hlc, 2);
     store_close(s);
 }
 
@@ -58,7 +70,7 @@ static void no_put_replaces_a_guarded_lock(void **state)
         assert_int_equal(store_read(s, bytes_str("k"), STORE_ANY, true, &row), KV_OK);
         assert_true(row_is_locked(&row));
         assert_int_equal(row_ballot(row_view_of(&row)).hlc, ballot);
-        assert_int_equal(scanned(s).stamp.hlc, ballot + 2);
+        assert_int_equal(scanned(s, KEYS_ALL).stamp.hlc, ballot + 2);
         row_release(&row);
     }
     assert_int_equal(dir_fence(s->dir), FENCE_GUARDED);
@@ -69,6 +81,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(no_put_replaces_a_guarded_lock, scratch_setup, scratch_teardown),
+        cmocka_unit_test_setup_teardown(a_page_fences_the_store_and_is_listed_apart, scratch_setup,
+                                        scratch_teardown),
         cmocka_unit_test_setup_teardown(a_locked_row_fences_the_store_and_scans_as_its_visible_row,
                                         scratch_setup, scratch_teardown),
     };
