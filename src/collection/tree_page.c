@@ -117,7 +117,7 @@ static void report(struct items *items, int status)
 {
     if (!items->pages)
         items->failed = true;
-    else if (!items->failed && (items->pages->status == KV_OK || items->pages->status == KV_E_AGAIN))
+    else if (items->pages->status == KV_OK || items->pages->status == KV_E_AGAIN)
         items->pages->status = status;
 }
 
@@ -148,7 +148,7 @@ struct tree_node *tree_load(const struct tree *t, struct tree_node *parent, uint
     struct tree_node *node = decode(t, page);
     if (!node || node->height + 1 != parent->height || (ref->id && !apply_patch(t, node, ref->patch)) ||
         node->size.items != ref->size.items || node->size.bytes != ref->size.bytes) {
-        report(items, KV_E_CORRUPT);
+        report(items, items->failed ? KV_E_NO_MEMORY : KV_E_CORRUPT);
         return NULL;
     }
     node->generation = parent->generation;

@@ -17,6 +17,7 @@ struct assembly {
     struct kv *kv;
     struct pager *pager;
     struct bytes key, root;
+    uint64_t queued_us;
     struct client_done *done; /* If it is NULL, the remaining fields apply. */
     uint32_t watch;
     struct client_event event;
@@ -66,16 +67,26 @@ static void on_read(struct pager_result *result, void *arg)
     start_waiting(kv);
 }
 
+static uint32_t patience_left_ms(const struct assembly *a)
+{
+    if (!a->done)
+        return EVENT_PATIENCE_MS;
+    uint32_t timeout_ms = client_done_timeout_ms(a->done);
+    return timeout_ms - (uint32_t)min_u64(timeout_ms, (kv_now_us() - a->queued_us) / 1000);
+}
+
 static void start_waiting(struct kv *kv)
 {
     while (kv->assemblies_running < RUNNING_MAX && !list_empty(&kv->assemblies)) {
         struct assembly *a = container_of(list_pop_front(&kv->assemblies), struct assembly, link);
         struct pager_read read = {.key = a->key, .root = a->root, .mode = PAGER_READ_EXACT};
         struct pager_config config = pager_defaults();
-        config.patience_ms = a->done ? client_done_timeout_ms(a->done) : EVENT_PATIENCE_MS;
+        config.patience_ms = patience_left_ms(a);
         a->pager = uv_pager_create(kv, &config);
         kv->assemblies_running++;
-        int rc = a->pager ? pager_read(a->pager, &read, on_read, a) : KV_E_NO_MEMORY;
+        int rc = config.patience_ms == 0 ? KV_E_TIMEOUT : a->pager ? KV_OK : KV_E_NO_MEMORY;
+        if (rc == KV_OK)
+            rc = pager_read(a->pager, &read, on_read, a);
         if (rc != KV_OK)
             finish(a, (struct assembled){.status = rc, .message = kv_error_text(rc)});
     }
@@ -101,6 +112,7 @@ static void enqueue(const struct assembly *borrowed)
         return;
     }
     *a = *borrowed;
+    a->queued_us = kv_now_us();
     a->key.data = memcpy(a + 1, a->key.data, a->key.len);
     a->root.data = memcpy((uint8_t *)(a + 1) + a->key.len, a->root.data, a->root.len);
     list_push_back(&kv->assemblies, &a->link);

@@ -407,6 +407,15 @@ static void a_lost_page_is_a_hole_only_for_the_salvage(void **state)
     }
 }
 
+/* A command on several collections asks only their common page source whether its result is void. */
+static void a_load_without_memory_voids_the_page_source(void **state)
+{
+    fill(COLLECTION_SET, PAGE_DEFAULT_BYTES, 3000);
+    subject.arena.limit_bytes = subject.arena.used_bytes;
+    (void)items_at(&subject.items, 0);
+    assert_int_equal(store.source.status, KV_E_NO_MEMORY);
+}
+
 /* Returns the status of reading, changing and flushing the whole collection. */
 static int use_value(void)
 {
@@ -459,6 +468,7 @@ int main(void)
         cmocka_unit_test(trimming_a_list_loads_only_its_new_ends),
         cmocka_unit_test(a_scan_finds_each_lasting_member_once),
         cmocka_unit_test(a_lost_page_is_a_hole_only_for_the_salvage),
+        cmocka_unit_test(a_load_without_memory_voids_the_page_source),
         cmocka_unit_test(damaged_bytes_are_refused_or_harmless),
     };
     return cmocka_run_group_tests(tests, NULL, tear_down);

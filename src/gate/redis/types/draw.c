@@ -5,8 +5,11 @@
 
 #include "gate/redis/types/type.h"
 #include "gate/word.h"
+#include "kv_error.h"
+#include "model/collection/expiry.h"
 
 #define DRAWS_MAX 100000u /* For a negative count, which the size of the collection does not limit. */
+#define SKIPS_MAX 32U
 
 struct draw {
     int64_t count;
@@ -58,6 +61,17 @@ static void begin(struct type_call *t, const struct draw *d, uint64_t count)
     reply_array(t->reply, d->values && !t->reply->resp3 ? 2 * count : count);
 }
 
+static uint32_t draw_place(struct type_call *t)
+{
+    for (uint32_t attempt = 0; attempt < 64 * SKIPS_MAX && !t->items.failed; attempt++) {
+        uint32_t place = (uint32_t)prng_below(t->random, t->items.count);
+        if (!t->items.root || !expiry_has_passed(items_at(&t->items, place)->expires_ms, t->items.now_ms))
+            return place;
+    }
+    t->items.failed = true; /* Only a corrupt index can hide so many expired fields. */
+    return 0;
+}
+
 /* Each may come again. */
 static void draw_any(struct type_call *t, const struct draw *d)
 {
@@ -68,7 +82,7 @@ static void draw_any(struct type_call *t, const struct draw *d)
     }
     begin(t, d, count);
     for (uint64_t i = 0; i < count && !t->reply->failed; i++)
-        say(t, d, items_at(&t->items, (uint32_t)prng_below(t->random, t->items.count)));
+        say(t, d, items_at(&t->items, draw_place(t)));
 }
 
 /* A bit for each place is cheap even in a large collection. Drawing all n places takes n ln n attempts. */
@@ -77,8 +91,9 @@ const uint32_t *type_draw_places(struct type_call *t, uint32_t count)
     uint32_t all = t->items.count, *places = type_allocate(t, count * sizeof *places);
     uint8_t *drawn = count > 1 ? calloc(all / 8 + 1, 1) : NULL;
     t->items.failed |= count > 1 && !drawn;
-    for (uint32_t i = 0; i < count && !t->items.failed;) {
-        uint32_t place = (uint32_t)prng_below(t->random, all);
+    for (uint64_t i = 0, attempts = 0; i < count && !t->items.failed; attempts++) {
+        t->items.failed = attempts > 64 * (uint64_t)all;
+        uint32_t place = draw_place(t);
         if (drawn && (drawn[place / 8] >> place % 8 & 1))
             continue;
         if (drawn)
@@ -103,12 +118,17 @@ void type_draw(struct type_call *t)
     struct draw d = {0};
     if (!parse(t, &d) || !type_open(t, type_kind(t)))
         return;
-    items_expire(&t->items, UINT32_MAX);
+    /* A few draws skip the expired fields of a paged hash, unless nearly all fields have expired. */
+    uint32_t live = t->items.count - items_count_expired(&t->items);
+    if (live <= t->items.count / SKIPS_MAX || d.count > live / 2 || llabs(d.count) > SKIPS_MAX)
+        items_expire(&t->items, UINT32_MAX);
+    if (items_status(&t->items) != KV_OK)
+        return;
     uint32_t all = t->items.count;
     if (!d.several && all == 0) {
         reply_null(t->reply);
     } else if (!d.several) {
-        say(t, &d, items_at(&t->items, (uint32_t)prng_below(t->random, all)));
+        say(t, &d, items_at(&t->items, draw_place(t)));
     } else if (d.count < 0) {
         draw_any(t, &d);
     } else {

@@ -122,13 +122,18 @@ void type_lset(struct type_call *t)
     reply_simple(t->reply, "OK");
 }
 
+#define LOOK_AHEAD_MAX_BYTES (4U << 20)
+
 /* Whether a search that has passed `seen` items goes on. After a miss it looks a few times as far, so the pages that it asks for
- * are in proportion to those that it needs, and so is the work of all reruns. `horizon` begins as 0. */
+ * are in proportion to those that it needs, and so is the work of all reruns. `horizon` begins as 0, or as UINT64_MAX if the
+ * search needs every item. */
 static bool searches_on(const struct items *items, uint32_t seen, uint64_t *horizon)
 {
     if (*horizon == 0 && items_lack_pages(items))
         *horizon = 4 * (uint64_t)seen + 1;
-    return !items->failed && (*horizon == 0 || seen < *horizon);
+    bool has_enough = *horizon && *horizon != UINT64_MAX &&
+                      (seen >= *horizon || items->pages->missed_bytes > LOOK_AHEAD_MAX_BYTES);
+    return !items->failed && !has_enough;
 }
 
 static bool is_at(struct items *items, uint32_t place, struct bytes element)
