@@ -55,6 +55,7 @@ nav:
       - docs/internals/architecture.md
       - docs/internals/requests.md
       - docs/internals/multi-key.md
+      - docs/internals/collections.md
       - docs/internals/cluster.md
       - docs/internals/gateway.md
       - docs/internals/specification.md
