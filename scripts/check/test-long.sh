@@ -37,7 +37,7 @@ export KV_LONG=1 KV_HOSTILE=100000
 
 # Patterns for the NAME in tests/cluster/*/NAME_test.sh.
 declare -A CLUSTER_TESTS=(
-    [data]='purge|bank|backup_bank|return|aside|last_node|grow|replication|local_quorum|sites|mergeable_repair|txn_readers|ordering'
+    [data]='purge|bank|backup_bank|backup_paged|return|aside|last_node|grow|replication|local_quorum|sites|mergeable_repair|txn_readers|ordering'
     [gateways]='failover|sentinel|follow|queues|hostile|careless|redis_*|dns_cut|dns_zonefile'
     [libraries]=applications
     [upgrades]='*upgrade'

@@ -7,6 +7,7 @@ usage: redis_import.py fill REDIS_PORT              stores keys of every type, i
        redis_import.py proxy PORT REDIS_PORT FAULT  forwards to Redis, and causes FAULT during the import
 
 FAULT is `change` (keys change between two commands), `duplicates` (SCAN repeats a page), `close`, `garbage`,
+`pieces` (scans repeat elements, and whole reads fail), `pops` (a list rotates before each read),
 `loading`, or `outage` (the command that follows FAULT runs before the first value is read).
 """
 import os
@@ -64,6 +65,7 @@ def fill(port):
         ("XREADGROUP", "GROUP", "work", "first", "COUNT", 2100, "STREAMS", "bus", ">"), ("XACK", "bus", "work", 5),
         ("XCLAIM", "bus", "work", "", 0, 7, 1500, "IDLE", 2000 * HOUR_S), ("XDEL", "bus", 9)])
     if has_field_ttls(conn):
+        conn.require([("HSET", "broad", "a", 1, "b", 2, *range(30000)), ("HEXPIRE", "broad", HOUR_S, "FIELDS", 1, "b")])
         for key, key_hours, fields in (("some", 0, "a"), ("all", 0, "ab"), ("key later", 9, "ab"),
                                        ("key sooner", 1, "ab")):
             conn.require([("HSET", key, "a", 1, "b", 2)] + [("EXPIRE", key, key_hours * HOUR_S)] * (key_hours > 0)
@@ -172,6 +174,12 @@ def proxy(port, redis_port, fault, *command):
                 if words[0] == b"SCAN" and words[1] == b"999999":
                     words[1] = b"0"
                 reply = redis.call(*words)
+                if fault == "pieces" and words[0] in (b"HSCAN", b"SSCAN", b"ZSCAN"):
+                    reply[1] += reply[1][:2]
+                if fault == "pieces" and len(encode_reply(reply)) > 3 << 20:
+                    reply = Refusal("OOM the reply is too large")
+                if fault == "pops" and words[0] == b"LRANGE":
+                    redis.call("LMOVE", words[1], words[1], "LEFT", "RIGHT")
                 if words[0] == b"GET" and fault == "loading":
                     reply = Refusal("LOADING the data set")
                 if words[0] == b"SCAN" and repeat:

@@ -332,6 +332,20 @@ const struct cli_command CLI_COMMANDS[] = {
      .most = CLI_ARGS_ANY,
      .options = OPT_PLAN | OPT_NO_WAIT | OPT_DEAD,
      .run = cmd_recover},
+    {.name = "collections",
+     .arguments = "check [PREFIX] | salvage KEY...",
+     .summary = "Find and drop lost pages of Redis collections.",
+     .help =
+         "A large collection is stored in pages. After a forced recovery or the loss of several disks, some "
+         "pages may be gone, and the commands that need them fail.\n"
+         "  check    lists the damaged collections, and then exits with 5\n"
+         "  salvage  rewrites a collection without its lost elements, for good\n"
+         "For example:\n"
+         "  kvcli collections check queue:\n"
+         "  kvcli collections salvage queue:default",
+     .least = 1,
+     .most = CLI_ARGS_ANY,
+     .run = cmd_collections},
     {.name = "repair",
      .arguments = "[NODE...]",
      .summary = "Run anti-entropy repair now.",

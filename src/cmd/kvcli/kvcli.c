@@ -16,6 +16,7 @@
 #include "cmd/kvcli/key.h"
 #include "cmd/kvcli/data/session.h"
 #include "app/version.h"
+#include "collection/pager/pager.h"
 #include "kv_locality.h"
 #include "model/limits.h"
 
@@ -201,11 +202,13 @@ int cli_run_line(struct cli *cli, int argc, char **argv)
     int exit = cli_parse(cli, argc, argv);
     if (exit == EXIT_OK)
         exit = run_parsed(cli);
+    pager_destroy(cli->pager);
+    cli->pager = NULL;
     free(cli->argv);
     return exit;
 }
 
-static void exit_without_memory(void)
+void cli_exit_without_memory(void)
 {
     fputs("kvcli: out of memory; the output is incomplete\n", stderr);
     exit(EXIT_REFUSED);
@@ -215,7 +218,7 @@ int main(int argc, char **argv)
 {
     struct cli cli = {.percent = 100};
     output_guard("kvcli", EXIT_REFUSED);
-    json_watch_memory(exit_without_memory);
+    json_watch_memory(cli_exit_without_memory);
     argp_program_version = GUREUM_VERSION_TEXT("kvcli");
     argp_err_exit_status = EXIT_USAGE;
     int status = cli_run_line(&cli, argc, argv);

@@ -86,7 +86,8 @@ struct cli {
     bool interactive;
     /* One command's. */
     enum cli_line line;
-    uint64_t given; /* OPT_ bits */
+    struct pager *pager; /* See paged_pager. */
+    uint64_t given;      /* OPT_ bits */
     uint64_t ttl_ms;
     uint32_t limit;
     const char *cursor;
@@ -146,6 +147,7 @@ int cli_usage_nodes(const struct cli *cli);
 struct kv_request cli_request(const struct cli *cli);
 
 int cli_exit_of(int status);
+_Noreturn void cli_exit_without_memory(void);
 
 /* Reads a word that stands for a key (key.h) into cli->key. False when it cannot be one: says why, and
  * which exit status that is. */
@@ -183,6 +185,7 @@ int cmd_dump(struct cli *cli);
 int cmd_check(struct cli *cli);
 int cmd_backup(struct cli *cli);
 int cmd_restore(struct cli *cli);
+int cmd_collections(struct cli *cli);
 int cmd_status(struct cli *cli);
 int cmd_health(struct cli *cli);
 int cmd_ok_to_stop(struct cli *cli);

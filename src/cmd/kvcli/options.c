@@ -8,6 +8,7 @@
 #include "app/locality.h"
 #include "app/repeats.h"
 #include "cmd/kvcli/kvcli.h"
+#include "collection/pager/pager.h"
 #include "cmd/kvcli/line.h"
 #include "cmd/kvcli/data/mergeable.h"
 
@@ -62,7 +63,8 @@ const struct argp_option CLI_OPTIONS[] = {
      "prefixes, with commas between them or by repeating the option.",
      0},
     {"collection-max", KEY(OPT_COLLECTION_MAX), "MIB", 0,
-     "Copy collections up to this size, which should equal the gateways' --collection-max. The default is 1.",
+     "Copy collections up to this size, which should equal the gateways' --collection-max. The default is "
+     "1024.",
      0},
     {"null", '0', 0, 0, "End each key with a NUL byte, for xargs -0.", 0},
     {"tsv", KEY(OPT_TSV), 0, 0, "Print tab-separated fields, for scripts.", 0},
@@ -245,8 +247,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         c->crdt_prefixes[c->crdt_prefix_count++] = nonempty(state, "--crdt-prefix", arg);
         break;
     case KEY(OPT_COLLECTION_MAX):
-        c->collection_max_bytes = (size_t)number(state, "--collection-max", arg, 1, KV_VALUE_MAX_BYTES >> 20)
-                                  << 20;
+        c->collection_max_bytes =
+            (size_t)number(state, "--collection-max", arg, 1, PAGER_COLLECTION_MAX_BYTES >> 20) << 20;
         break;
     case KEY(OPT_EXEC): c->exec = nonempty(state, "--exec", arg); break;
     case KEY(OPT_INTERVAL): c->interval_ms = (uint32_t)number(state, "--interval", arg, 0, 3600000); break;

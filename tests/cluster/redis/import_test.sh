@@ -50,7 +50,7 @@ sent_mib() { redis info stats | awk -F: '/^total_net_output_bytes/ { print int($
 for limit in -memory:25 +memory:0; do
     must redis acl setuser default "${limit%:*}"
     must redis config resetstat
-    exits "collections of 30 MB are refused (${limit%:*})" 6 '^0 imported, 3 failed.*--collection-max' kvcli import "$url"
+    exits "collections of 30 MB are refused (${limit%:*})" 6 '^0 imported, 3 failed.*--collection-max' kvcli import "$url" --collection-max 1
     between "without being read whole (MiB)" 0 "$(sent_mib)" "${limit#*:}"
 done
 must redis ltrim l 0 14
@@ -59,13 +59,13 @@ equals "and the list is whole" 15 "$(gate llen l)"
 
 reset
 must helper refused "$source"
-exits "keys that cannot be copied make the import fail" 6 '^1 imported, 13 failed' kvcli import "$url"
+exits "keys that cannot be copied make the import fail" 6 '^1 imported, 13 failed' kvcli import "$url" --collection-max 1
 for expected in 'stream: .*name of a group' "\\$'': a key must have" 'kkk\.\.\.: .*has 4097' '@db3/x: .*reserved' 'dns//x: .*DNS' \
     'magic: .*reserved' 'string: too large.* 8 MiB' 'huge: too large.* 8 MiB' 'eternal: .*year 10889' \
     'hash: too large' 'list: too large' "two.nlines': too large" '16: high: only'; do
     check "the list has /$expected/" grep -qE "$expected" <<<"$err"
 done
-exits "--json lists them too" 6 '"database":16,"key":"high".*"imported":1,"failed":13.*"complete":true' kvcli --json import "$url"
+exits "--json lists them too" 6 '"database":16,"key":"high".*"imported":1,"failed":13.*"complete":true' kvcli --json import "$url" --collection-max 1
 
 through_proxy() { # FAULT TEXT STATUS PATTERN
     take_port
@@ -74,6 +74,18 @@ through_proxy() { # FAULT TEXT STATUS PATTERN
     exits "$2" "$3" "$4" kvcli import "redis://127.0.0.1:$port/0"
     kill "$job"
 }
+reset
+must redis eval "for i = 1, 400 do local v = i .. string.rep('x', 9000)
+    redis.call('hset', 'h', i, v) redis.call('rpush', 'l', v) redis.call('xadd', 'x', '*', 'f', v)
+    redis.call('sadd', 's', v) redis.call('zadd', 'z', -i, v) end" 0
+must kvcli import "$url" --collection-max 8
+kvcli dump >"$TMP/whole.dump"
+through_proxy pieces "large collections are read in pieces, which may repeat elements" 0 '^5 imported, 0 failed'
+exits "they are stored in pages" 0 '5 whole' kvcli collections check
+exits "and equal those that were read at once" 0 '^5 equal' kvcli check "$TMP/whole.dump"
+must redis del h s x z
+through_proxy pops "a list whose elements move is refused" 6 '^0 imported, 1 failed.*l: it keeps changing'
+
 reset
 must redis mset deleted 1 expired 1 retyped 1 kept 1
 must redis sadd emptied 1
@@ -167,6 +179,10 @@ must redis mset a 1 b 2 c 3
 take_port
 start_job python3 "$TOP/tests/gate/redis_import.py" proxy "$port" "$source" outage "$TOP/scripts/cluster.sh" down --dir "$DIR" 2>/dev/null
 within 10 redis-cli -p "$port" ping || die "the proxy starts"
+# No other test may start a cluster on these ports while kvcli still writes to them.
+# shellcheck source-path=SCRIPTDIR source=../../../scripts/cluster/ports.sh
+. "$TOP/scripts/cluster/ports.sh"
+BASE=$((gateway - 101)) hold_range
 run kvcli import "redis://127.0.0.1:$port/0"
 check "an outage of the cluster fails the import" test "$status" -ne 0
 equals "with one message, and not one for each key" "1 1" "$(grep -c 'incomplete: writes to the cluster' <<<"$err") $(wc -l <<<"$err")"

@@ -354,6 +354,9 @@ static int report(const struct change_run *run)
             "Too few members remain for the replication factor; 'kvcli health' shows how to add a node.\n");
     if (!run->cli->json && (r->proposer->plan.lost || r->need == NEED_AGAIN))
         printf("'kvcli restore' fills in lost keys from a backup.\n");
+    if (!run->cli->json)
+        printf("'kvcli collections check' finds large Redis collections that have lost pages, and "
+               "'kvcli collections salvage' keeps the rest of them.\n");
     return EXIT_OK;
 }
 

@@ -17,7 +17,8 @@
 #define DRAFT         "part.tmp"
 #define KIND_SHIFT    24
 #define NAME_BYTES    32
-#define FILE_MAX      (1u << 30) /* a page of values above a part that is nearly full, and one large value */
+#define FILE_MAX      UINT32_MAX /* A part that is nearly full may get a collection of the largest size. */
+#define PAGED_LIST    UINT32_MAX
 #define CHECKSUM_SIZE 8u
 #define TRAILER_SIZE  2u
 
@@ -26,15 +27,18 @@ void archive_part_deinit(struct archive_part *p)
     buf_deinit(&p->from.key);
     buf_deinit(&p->to.key);
     buf_deinit(&p->rows);
+    buf_deinit(&p->paged_offsets);
     buf_deinit(&p->file);
 }
 
 int archive_add(struct archive_part *p, const struct archive_row *row)
 {
     int rc = buf_reserve(&p->rows, 16 + row->key.len + row->value.len);
+    if (rc == KV_OK && row->kind == ARCHIVE_PAGED)
+        rc = buf_append_be32(&p->paged_offsets, (uint32_t)p->rows.len);
     if (rc != KV_OK)
         return rc;
-    buf_append_be32(&p->rows, (uint32_t)row->kind << KIND_SHIFT | (uint32_t)row->key.len);
+    buf_append_be32(&p->rows, (uint32_t)(row->kind == ARCHIVE_STATE) << KIND_SHIFT | (uint32_t)row->key.len);
     buf_append_be32(&p->rows, (uint32_t)row->value.len);
     buf_append_be64(&p->rows, row->expires_ms);
     buf_append(&p->rows, row->key);
@@ -57,7 +61,7 @@ static void put_place(struct buf *out, const struct archive_place *p)
 static int put_part(struct buf *out, const struct archive_part *p)
 {
     buf_clear(out);
-    int rc = buf_reserve(out, 128 + p->from.key.len + p->to.key.len + p->rows.len);
+    int rc = buf_reserve(out, 128 + p->from.key.len + p->to.key.len + p->rows.len + p->paged_offsets.len);
     if (rc != KV_OK)
         return rc;
     buf_append(out, bytes_str(p->has_states ? MAGIC_STATES : MAGIC_PLAIN));
@@ -72,6 +76,9 @@ static int put_part(struct buf *out, const struct archive_part *p)
     if (p->coverage != COVERAGE_ALL) {
         buf_append_byte(out, (uint8_t)p->coverage);
         buf_append_byte(out, p->last);
+    } else if (p->paged_offsets.len) {
+        buf_append_be32(out, PAGED_LIST);
+        buf_append(out, buf_bytes(&p->paged_offsets));
     }
     return buf_append_be64(out, hash64(buf_bytes(out)));
 }
@@ -120,7 +127,7 @@ int archive_write(int dir, struct archive_part *p)
     p->number++;
     p->count = 0;
     p->has_states = false;
-    p->rows.len = 0;
+    p->rows.len = p->paged_offsets.len = 0;
     p->from.token = p->to.token;
     return buf_set(&p->from.key, buf_bytes(&p->to.key));
 }
@@ -157,6 +164,18 @@ static int take_place(struct bytes *in, struct archive_place *out)
     return rc ? rc : buf_set(&out->key, key);
 }
 
+/* Writes the kind into each listed row, where archive_next finds it. */
+static void take_paged_list(struct archive_part *p, struct bytes list)
+{
+    uint8_t *rows = p->file.data + (p->left.data - p->file.data);
+    uint32_t mark, offset;
+    if (bytes_take_be32(&list, &mark) != KV_OK || mark != PAGED_LIST)
+        return;
+    p->left.len -= sizeof mark + list.len;
+    while (bytes_take_be32(&list, &offset) == KV_OK && offset < p->left.len)
+        rows[offset] = ARCHIVE_PAGED;
+}
+
 static void take_trailer(struct archive_part *p)
 {
     struct archive_part end = {.left = p->left};
@@ -164,6 +183,7 @@ static void take_trailer(struct archive_part *p)
     for (uint32_t i = 0; i < p->count && archive_next(&end, &row);)
         i++;
     p->coverage = COVERAGE_ALL;
+    take_paged_list(p, end.left);
     if (end.left.len != TRAILER_SIZE)
         return;
     p->coverage = end.left.data[0] == COVERAGE_LIVE_NODES ? COVERAGE_LIVE_NODES : COVERAGE_GAPS;
@@ -239,7 +259,7 @@ bool archive_next(struct archive_part *p, struct archive_row *row)
     if (bytes_take_be32(&p->left, &kind_and_key_len) != KV_OK)
         return false;
     uint32_t key_len = kind_and_key_len & ((1u << KIND_SHIFT) - 1);
-    row->kind = kind_and_key_len >> KIND_SHIFT ? ARCHIVE_STATE : ARCHIVE_PLAIN;
+    row->kind = (enum archive_kind)(kind_and_key_len >> KIND_SHIFT);
     return bytes_take_be32(&p->left, &value_len) == KV_OK &&
            bytes_take_be64(&p->left, &row->expires_ms) == KV_OK &&
            bytes_take(&p->left, key_len, &row->key) == KV_OK &&

@@ -13,6 +13,9 @@
  *     only if the backup so far may lack keys: coverage u8 (enum coverage) | last u8
  *       Release 0.3.0 ignores these two bytes. With COVERAGE_GAPS, `last` in the first line is always 0, so that
  *       0.3.0 also asks for --partial.
+ *     otherwise, only if the part has ARCHIVE_PAGED rows: ff ff ff ff | the offset u32 of each such row within the rows
+ *       These rows have the kind 0. Releases before 0.6.0 ignore the list, so they restore a collection inline, or refuse it by
+ *       name if it does not fit into a value. A collection is always one row, so no release can restore a part of it.
  *     checksum u64: XXH3 of everything before
  *
  * Keys that transactions created during the backup follow all others. Numbers are big-endian. */
@@ -47,12 +50,14 @@ enum consistency {
     INCONSISTENT_MIXED = 5,
     INCONSISTENT_LOST_TRACK = 6,
     INCONSISTENT_TOO_BUSY = 7,
+    INCONSISTENT_OUTRUN = 8,
 };
 
 /* The numbers are stored. */
 enum archive_kind {
     ARCHIVE_PLAIN = 0,
     ARCHIVE_STATE = 1, /* The value is the whole state of a causal key, a counter or a set. */
+    ARCHIVE_PAGED = 2, /* The value is the inline form of a collection that was stored in pages. */
 };
 
 struct archive_row {
@@ -70,7 +75,7 @@ struct archive_part {
     struct archive_place from, to;
     uint32_t count;
     bool has_states; /* Of a part that is being written. */
-    struct buf rows;
+    struct buf rows, paged_offsets;
     /* Of a part that was read. */
     struct buf file;
     struct bytes left; /* rows not taken yet */

@@ -35,6 +35,7 @@ struct backup {
     struct archive_part part;
     struct backup_txn txn;
     struct cli_progress progress;
+    struct walks walks;
     uint64_t bytes, keys_before;
     uint64_t unreadable; /* keys whose values could not be read */
 };
@@ -67,6 +68,7 @@ static const char *reason_of(enum consistency consistency)
         return "too many nodes failed, joined or dropped their lock logs while it ran";
     case INCONSISTENT_TOO_BUSY:
         return "the transactions that ran meanwhile exceeded its memory or disk space";
+    case INCONSISTENT_OUTRUN: return "a large collection changed faster than it could be read";
     default: return "it is unfinished, or was taken by a release before 0.5.0";
     }
 }
@@ -148,7 +150,8 @@ static int add_page(struct backup *b, const struct sweep *s)
             b->unreadable++;
             continue;
         }
-        struct archive_row saved = {row->key, row->value, row->expires_ms, ARCHIVE_PLAIN};
+        struct archive_row saved = {row->key, row->value, row->expires_ms,
+                                    row->is_paged ? ARCHIVE_PAGED : ARCHIVE_PLAIN};
         if (row->state.len)
             saved = (struct archive_row){.key = row->key, .value = row->state, .kind = ARCHIVE_STATE};
         int rc = archive_add(&b->part, &saved);
@@ -224,13 +227,20 @@ static void on_locked(struct bytes key, void *arg)
         cut_note_locked(&txn->cut, key);
 }
 
+static void on_turn(void *arg)
+{
+    backup_txn_follow(arg);
+}
+
 static int begin_sweep(struct backup *b, struct sweep *s)
 {
     sweep_deinit(s);
+    b->walks = (struct walks){.cli = b->cli, .progress = &b->progress, .on_turn = on_turn, .arg = &b->txn};
     *s = (struct sweep){.cli = b->cli,
                         .patience_ms = PATIENCE_MS,
                         .waits = !(b->cli->given & OPT_NO_WAIT),
                         .needs_all_sides = true,
+                        .walks = &b->walks,
                         .on_locked = on_locked,
                         .arg = &b->txn,
                         .token = b->part.from.token,
@@ -260,7 +270,7 @@ static int copy(struct backup *b, struct sweep *s, struct kv *kv)
         backup_txn_follow(&b->txn);
     }
     if (rc == KV_OK && written == KV_OK) {
-        backup_txn_resolve(&b->txn);
+        backup_txn_resolve(&b->txn, &b->walks);
         rc = stop_signal() ? KV_E_CLOSED : KV_OK;
     }
     cli_progress_clear(&b->progress);

@@ -5,6 +5,7 @@
 
 #include "report/json_causal.h"
 #include "app/stop.h"
+#include "base/assert.h"
 
 #define POLL_MS       250u
 #define READS_MAX     128u   /* Strict reads in flight. */
@@ -69,7 +70,7 @@ static bool read_batch(struct backup_txn *t)
     static const struct kv_causal_op GET = {.action = KV_CAUSAL_GET};
     const struct cli *cli = t->logs.cli;
     struct kv_request request = {
-        .flags = KV_STRICT | KV_UNTIL, .timeout_ms = cli->timeout_ms, .via = cli->via};
+        .flags = KV_STRICT | KV_UNTIL | KV_PAGED, .timeout_ms = cli->timeout_ms, .via = cli->via};
     struct reread reads[READS_MAX], *end = reads;
     bool any = false;
     for (; end < reads + READS_MAX && t->cut.stale; end++) {
@@ -102,8 +103,9 @@ static void read_stale_keys(struct backup_txn *t)
     }
 }
 
-void backup_txn_resolve(struct backup_txn *t)
+void backup_txn_resolve(struct backup_txn *t, struct walks *walks)
 {
+    struct cut_roots roots = {.cut = &t->cut, .walks = walks};
     t->logs.wants_images = true;
     poll_logs(t);
     t->cut.horizon_hlc = t->logs.highest_hlc;
@@ -113,7 +115,11 @@ void backup_txn_resolve(struct backup_txn *t)
         cut_confirm(&t->cut);
         poll_logs(t);
         cut_settle(&t->cut);
+        enum consistency walked = t->consistency == CONSISTENT ? cut_roots_assemble(&roots) : CONSISTENT;
+        if (walked != CONSISTENT)
+            t->consistency = walked;
     }
+    cut_roots_deinit(&roots);
     if (t->consistency == CONSISTENT && t->cut.stale)
         t->consistency = INCONSISTENT_TOO_BUSY;
 }
@@ -130,6 +136,7 @@ struct correction {
 static int add_final_row(struct correction *c, struct cut_key *key)
 {
     struct archive_row row;
+    KV_ASSERT(!cut_has_root(key));
     int rc = key->state == CUT_KEY_READ ? cut_row(c->cut, key, &row) : KV_E_NOT_FOUND;
     key->state = CUT_KEY_SAVED;
     if (rc != KV_OK)

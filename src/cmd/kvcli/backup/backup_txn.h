@@ -4,6 +4,7 @@
 #ifndef CMD_KVCLI_BACKUP_TXN_H
 #define CMD_KVCLI_BACKUP_TXN_H
 
+#include "cmd/kvcli/backup/cut_roots.h"
 #include "cmd/kvcli/backup/lock_logs.h"
 
 struct backup_txn {
@@ -17,11 +18,11 @@ struct backup_txn {
 void backup_txn_begin(struct backup_txn *t, struct cli *cli, int spool);
 void backup_txn_deinit(struct backup_txn *t);
 
-/* Must be called between the pages of the sweep, so that the nodes' logs do not overflow. */
+/* Must be called between the pages of the sweep and during walks, so that the nodes' logs do not overflow. */
 void backup_txn_follow(struct backup_txn *t);
 
 /* Completes the cut after the sweep. It returns early after Ctrl-C. */
-void backup_txn_resolve(struct backup_txn *t);
+void backup_txn_resolve(struct backup_txn *t, struct walks *walks);
 
 /* Corrects the parts before `next`, which are the whole sweep, and marks the backup as finished. `next` then describes the
  * new end, and `*bytes` includes the corrections. Fails like archive_read and archive_write. */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/collection_magic.h"
 #include "kv_error.h"
 #include "model/clock.h"
 #include "model/key.h"
@@ -94,7 +95,8 @@ struct cut_key *cut_take_stale(struct cut *c)
 
 static struct cut_value spool_value(struct cut *c, const struct archive_row *row)
 {
-    struct cut_value value = {true, row->kind, row->value.len, c->spool_bytes, row->expires_ms};
+    bool is_root = row->kind == ARCHIVE_PLAIN && collection_is_root(row->value);
+    struct cut_value value = {true, is_root, row->kind, row->value.len, c->spool_bytes, row->expires_ms};
     if (value.len && pwrite(c->spool, row->value.data, value.len, (off_t)value.offset) != (ssize_t)value.len)
         c->status = KV_E_IO;
     c->spool_bytes += value.len;
@@ -109,7 +111,8 @@ void cut_note_read(struct cut *c, struct cut_key *key, const struct archive_row 
 int cut_row(struct cut *c, const struct cut_key *key, struct archive_row *out)
 {
     const struct cut_value *v = key->image ? key->image : &key->read;
-    if (!v->exists)
+    /* Transactions also lock the tickets of the pager, which are no data. */
+    if (!v->exists || collection_is_page_key(bytes_of(key->bytes, key->len)))
         return KV_E_NOT_FOUND;
     if (buf_reserve(&c->value, v->len) != KV_OK)
         return KV_E_NO_MEMORY;
@@ -151,9 +154,9 @@ static void note_image(struct cut *c, const struct lock_record *record)
     *image = (struct image){find_or_add(c, record->lock.key), record->lock.id, spool_image(c, record->body)};
 }
 
-static const struct cut_value *find_image(const struct cut *c, const struct cut_key *k, struct stamp lock)
+static struct cut_value *find_image(const struct cut *c, const struct cut_key *k, struct stamp lock)
 {
-    const struct image *image = map_get(&c->images, row_digest(bytes_of(k->bytes, k->len), lock));
+    struct image *image = map_get(&c->images, row_digest(bytes_of(k->bytes, k->len), lock));
     return image && image->key == k && stamp_cmp(image->lock, lock) == 0 ? &image->value : NULL;
 }
 
@@ -247,6 +250,30 @@ void cut_settle(struct cut *c)
         if (!k->image) /* A transaction that cannot be undone can always be included. */
             include(c, k, k->first_excluded);
     }
+}
+
+/* ---- roots ---- */
+
+bool cut_has_root(const struct cut_key *key)
+{
+    return key->state == CUT_KEY_READ && (key->image ? key->image : &key->read)->is_root;
+}
+
+void cut_note_assembled(struct cut *c, struct cut_key *key, struct bytes value)
+{
+    struct cut_value *v = key->image ? key->image : &key->read;
+    *v = spool_value(
+        c, &(struct archive_row){.value = value, .expires_ms = v->expires_ms, .kind = ARCHIVE_PAGED});
+}
+
+/* The next image is hardly younger, so the cut would never catch up with the collector by including one transaction. */
+void cut_note_collected(struct cut *c, struct cut_key *key)
+{
+    const struct late_lock *locks = (const void *)c->late_locks.data;
+    for (size_t i = 0; i < c->late_locks.len / sizeof *locks; i++)
+        if (locks[i].key == key)
+            include(c, key, locks[i].id);
+    make_stale(c, key);
 }
 
 void cut_init(struct cut *c, int spool)

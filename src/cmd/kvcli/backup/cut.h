@@ -4,7 +4,8 @@
  * The caller passes all locked keys and log records of the sweep, and sets `horizon_hlc`. While any key is stale, it then
  *   1. reads the stale keys strictly;
  *   2. reads the logs to their end, and calls cut_confirm;
- *   3. reads the logs to their end again, and calls cut_settle.
+ *   3. reads the logs to their end again, and calls cut_settle;
+ *   4. walks the roots that the cut has chosen (cut_roots.h).
  *
  * The cut never needs a transaction's outcome. If a commit record reached only a minority and the
  * transaction aborted, both the reads and the images show the old values. Including a further transaction
@@ -21,7 +22,7 @@
 
 /* The bytes of a value are in the spool file. */
 struct cut_value {
-    bool exists;
+    bool exists, is_root;
     enum archive_kind kind;
     size_t len;
     uint64_t offset, expires_ms;
@@ -40,7 +41,7 @@ struct cut_key {
     enum cut_key_state state;
     struct stamp last_included, first_excluded; /* Ids of locks on this key, or zero. */
     struct cut_value read;
-    const struct cut_value *image; /* It replaces `read`, which may show an excluded transaction. */
+    struct cut_value *image; /* It replaces `read`, which may show an excluded transaction. */
     size_t len;
     uint8_t bytes[];
 };
@@ -72,6 +73,12 @@ void cut_note_read(struct cut *c, struct cut_key *key, const struct archive_row 
 
 void cut_confirm(struct cut *c);
 void cut_settle(struct cut *c);
+
+/* If the final row of a key is a root, the caller reports either its inline form, or that its pages are gone. The latter makes the
+ * key stale. */
+bool cut_has_root(const struct cut_key *key);
+void cut_note_assembled(struct cut *c, struct cut_key *key, struct bytes value);
+void cut_note_collected(struct cut *c, struct cut_key *key);
 
 struct cut_key *cut_find(const struct cut *c, struct bytes key);
 

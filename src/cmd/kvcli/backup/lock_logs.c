@@ -54,6 +54,7 @@ static void on_page(const struct kv_scan_page *reply, void *arg)
     struct node_log *log = arg;
     struct lock_logs *all = log->all;
     const struct lock_log_page *page = &client_scan_page_of(reply)->lock_log;
+    all->asking--;
     if (reply->status != KV_OK)
         return;
     bool continues = log->id ? page->id == log->id && page->from == log->position : page->id != 0;
@@ -81,7 +82,8 @@ static void ask(struct node_log *log)
                                  .timeout_ms = log->state == LOG_SILENT ? cli->timeout_ms : 0,
                                  .via = log->name};
     log->state = log->id ? LOG_SILENT : LOG_BROKEN; /* The answer corrects this. */
-    (void)kv_scan(cli->kv, "", 0, (struct kv_cursor){.token = log->position}, 1, &request, on_page, log);
+    log->all->asking += kv_scan(cli->kv, "", 0, (struct kv_cursor){.token = log->position}, 1, &request,
+                                on_page, log) == KV_OK;
 }
 
 static void ask_all(struct lock_logs *logs, enum log_state state)
@@ -91,7 +93,8 @@ static void ask_all(struct lock_logs *logs, enum log_state state)
         if (logs->nodes[i].state == state)
             ask(&logs->nodes[i]);
     }
-    kv_wait(logs->cli->kv);
+    while (logs->asking > 0) /* kv_wait would also wait for the walk of a large collection. */
+        (void)uv_run(logs->cli->kv->loop, UV_RUN_ONCE);
 }
 
 /* ---- whether the logs suffice ---- */

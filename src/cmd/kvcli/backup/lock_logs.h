@@ -18,6 +18,7 @@ struct lock_logs {
     /* Private. */
     struct node_log *nodes;
     uint32_t node_count, ring_count;
+    uint32_t asking;                         /* The requests in flight. */
     struct ring *rings[LOCK_LOGS_RINGS_MAX]; /* The rings since the logs were opened. */
     uint64_t epoch;                          /* The highest that a node has reported. */
     enum consistency opening;

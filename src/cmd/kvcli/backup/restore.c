@@ -14,6 +14,7 @@
 #include "app/progress_line.h"
 #include "cmd/kvcli/backup/restore_dns.h"
 #include "cmd/kvcli/backup/restore_state.h"
+#include "cmd/kvcli/paged/paged.h"
 #include "app/human.h"
 #include "kv_update.h"
 
@@ -25,11 +26,14 @@
 
 enum fate { FATE_OPEN, FATE_RESTORED, FATE_KEPT, FATE_EXPIRED, FATE_FAILED, FATES };
 
+/* How the value that the latest read found compares with the backup. Only a walk can decide LIKENESS_SAME_SIZE. */
+enum likeness { LIKENESS_EQUAL, LIKENESS_DIFFERENT, LIKENESS_SAME_SIZE };
+
 struct item {
     struct restore *restore;
     struct archive_row row;
     enum fate fate;
-    bool differs; /* The latest read found another value. */
+    enum likeness likeness;
 };
 
 struct restore {
@@ -85,7 +89,30 @@ static void on_put(const struct kv_result *result, void *arg)
 
 static void compare(struct item *it, const struct kv_result *found)
 {
-    it->differs = !bytes_eq(bytes_of(found->value, found->value_len), it->row.value);
+    struct bytes stored = bytes_of(found->value, found->value_len);
+    it->likeness = bytes_eq(stored, it->row.value) ? LIKENESS_EQUAL : LIKENESS_DIFFERENT;
+    if (paged_may_equal(stored, it->row.value))
+        it->likeness = LIKENESS_SAME_SIZE;
+}
+
+static void on_walked(struct pager_result *result, void *arg)
+{
+    compare(arg, &(struct kv_result){.value = result->value.data, .value_len = result->value.len});
+}
+
+static void compare_collections(struct restore *r, uint32_t count)
+{
+    struct walks walks = {.cli = r->cli, .progress = &r->progress};
+    for (struct item *it = r->items; it < r->items + count; it++)
+        if (it->fate == FATE_KEPT && it->likeness == LIKENESS_SAME_SIZE)
+            walks_add(&walks, &(struct pager_read){.key = it->row.key, .limit_bytes = it->row.value.len},
+                      on_walked, it);
+    walks_finish(&walks);
+}
+
+static bool wants_pages(const struct item *it)
+{
+    return paged_is_wanted(it->restore->cli, it->row.value, it->row.kind == ARCHIVE_PAGED);
 }
 
 static void on_unproven(struct item *it);
@@ -128,8 +155,10 @@ static void put(struct item *it)
         return;
     request.flags |= KV_UNTIL;
     request.ttl_ms = row->expires_ms;
-    int rc = kv_put(it->restore->kv, row->key.data, row->key.len, row->value.data, row->value.len, &request,
-                    on_put, it);
+    int rc = wants_pages(it)
+                 ? paged_store(it->restore->cli, row->key, row->value, KV_ALWAYS, &request, on_put, it)
+                 : kv_put(it->restore->kv, row->key.data, row->key.len, row->value.data, row->value.len,
+                          &request, on_put, it);
     if (rc != KV_OK)
         failed(it, rc, kv_error_text(rc));
 }
@@ -141,7 +170,7 @@ static void on_created(const struct kv_result *result, void *arg)
     compare(it, result);
     if (result->status == KV_E_CONDITION || result->status == KV_E_WRONG_TYPE)
         it->fate = FATE_KEPT;
-    else if (result->status == KV_E_UNAVAILABLE)
+    else if (result->status == KV_E_UNAVAILABLE && paged_fits_value(it->restore->cli, it->row.value))
         put(it);
     else
         on_put(result, it);
@@ -159,7 +188,10 @@ static void create(struct item *it)
     if (skip_if_expired(it))
         return;
     request.flags |= KV_UNTIL;
-    int rc = kv_update(it->restore->kv, row->key.data, row->key.len, &update, &request, on_created, it);
+    request.ttl_ms = row->expires_ms;
+    int rc = wants_pages(it)
+                 ? paged_store(it->restore->cli, row->key, row->value, KV_IF_ABSENT, &request, on_created, it)
+                 : kv_update(it->restore->kv, row->key.data, row->key.len, &update, &request, on_created, it);
     if (rc != KV_OK)
         failed(it, rc, kv_error_text(rc));
 }
@@ -198,7 +230,7 @@ static void on_get(const struct kv_result *result, void *arg)
 static void get(struct item *it, uint32_t flags, kv_result_fn done)
 {
     struct kv_request request = cli_request(it->restore->cli);
-    request.flags |= flags;
+    request.flags |= flags | KV_PAGED;
     int rc = kv_get(it->restore->kv, it->row.key.data, it->row.key.len, &request, done, it);
     if (rc != KV_OK)
         failed(it, rc, kv_error_text(rc));
@@ -286,7 +318,7 @@ static int settle(struct restore *r, uint32_t count)
             else if (r->items[i].fate == FATE_OPEN)
                 failed(&r->items[i], KV_E_NO_NODE, kv_error_text(KV_E_NO_NODE));
         }
-        kv_wait(r->kv);
+        paged_wait(r->cli, &r->progress);
         for (uint32_t i = 0; i < count; i++)
             open += r->items[i].fate == FATE_OPEN;
         if (open < before)
@@ -308,9 +340,11 @@ static int restore_part(struct restore *r, uint32_t last)
     int rc = KV_OK;
     while (rc == KV_OK && (n = take(r)) > 0) {
         rc = stop_signal() ? KV_E_CLOSED : settle(r, n);
+        if (rc == KV_OK)
+            compare_collections(r, n);
         for (uint32_t i = 0; i < n; i++) { /* those that failed are counted */
             r->count[r->items[i].fate] += r->items[i].fate != FATE_FAILED;
-            r->differing += r->items[i].fate == FATE_KEPT && r->items[i].differs;
+            r->differing += r->items[i].fate == FATE_KEPT && r->items[i].likeness == LIKENESS_DIFFERENT;
         }
         double part = 1 - (double)r->part.left.len / (double)(r->part.file.len + 1);
         uint64_t done = r->count[FATE_RESTORED] + r->count[FATE_KEPT] + r->count[FATE_EXPIRED];
@@ -399,7 +433,7 @@ static uint32_t look(struct restore *r)
         return last;
     }
     fprintf(stderr, "kvcli: %s %s. --partial restores the %llu %s that it has\n", r->path,
-            r->part.last ? "is incomplete, because too many nodes were down"
+            r->part.last ? "is incomplete, because too many nodes were down or a collection was unreadable"
                          : "is not finished; kvcli backup resumes it",
             (unsigned long long)r->part.keys, human_word(r->part.keys, "key", "keys"));
     return 0;

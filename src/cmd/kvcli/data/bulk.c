@@ -18,6 +18,7 @@
 #include "cmd/kvcli/data/records.h"
 #include "cmd/kvcli/backup/restore_state.h"
 #include "cmd/kvcli/backup/saved_state.h"
+#include "cmd/kvcli/paged/paged.h"
 #include "app/human.h"
 #include "report/json_causal.h"
 
@@ -30,10 +31,11 @@ struct bulk {
     struct kv *kv;
     const char *verb; /* "loaded" */
     struct records records;
-    bool reading;              /* there is more in the file */
-    bool pumping;              /* A state can fail inside bulk_pump, which must not recurse then. */
-    bool postponed;            /* The current record waits for an earlier one of its key. */
-    struct list states, plain; /* The items in flight. */
+    struct pieces pieces;
+    bool reading;               /* there is more in the file */
+    bool pumping;               /* A state can fail inside bulk_pump, which must not recurse then. */
+    bool postponed;             /* The current record waits for earlier ones. */
+    struct list lengthy, plain; /* The items in flight: those that take several requests, and the others. */
     FILE *failed;
     bool failed_begun;
     uint64_t size;                        /* of the file; 0: unknown */
@@ -158,9 +160,24 @@ static void finish_check(struct item *it, const struct kv_result *r, const char 
 static const char VALUE_DIFFERS[] = "the stored value differs",
                   TYPE_DIFFERS[] = "the stored key has another type";
 
+static void on_walked(struct pager_result *r, void *arg)
+{
+    finish_check(arg, &(struct kv_result){.status = r->status, .message = r->message, .proven = true},
+                 bytes_eq(buf_bytes(&r->value), item_value(arg)) ? NULL : VALUE_DIFFERS);
+}
+
 static void on_get(const struct kv_result *r, void *arg)
 {
-    finish_check(arg, r, bytes_eq(bytes_of(r->value, r->value_len), item_value(arg)) ? NULL : VALUE_DIFFERS);
+    struct item *it = arg;
+    struct bytes stored = bytes_of(r->value, r->value_len);
+    struct pager_read read = {.key = item_key(it), .root = stored};
+    int rc = KV_OK;
+    if (r->status == KV_OK && !kind_is_mergeable(r->kind) && paged_may_equal(stored, item_value(it)))
+        rc = pager_read(paged_pager(it->bulk->cli), &read, on_walked, it);
+    else
+        finish_check(it, r, bytes_eq(stored, item_value(it)) ? NULL : VALUE_DIFFERS);
+    if (rc != KV_OK)
+        finish_check(it, r, kv_error_text(rc));
 }
 
 static void on_get_plain(const struct kv_causal_result *r, void *arg)
@@ -186,10 +203,11 @@ static void on_get_state(const struct kv_causal_result *r, void *arg)
     finish_check(arg, &r->result, difference);
 }
 
-static int begin_check(struct item *it, const struct kv_request *request)
+static int begin_check(struct item *it, struct kv_request *request)
 {
     static const struct kv_causal_op GET = {.action = KV_CAUSAL_GET};
     const struct bulk *b = it->bulk;
+    request->flags |= KV_PAGED;
     if (!b->records.state.len && !b->records.typed)
         return kv_get(b->kv, it->data, it->key_len, request, on_get, it);
     return kv_causal(b->kv, it->data, it->key_len, &GET, request,
@@ -239,16 +257,15 @@ static bool has_key(struct list *items, struct bytes key)
     return false;
 }
 
-static void bulk_send(struct bulk *b)
+static void send_value(struct bulk *b, uint64_t line, struct bytes value, struct bytes raw)
 {
     struct records *from = &b->records;
     bool is_state = from->state.len && bulk_is_load(b);
-    struct bytes key = buf_bytes(&from->lines.key),
-                 value = buf_bytes(from->state.len ? &from->state : &from->lines.value);
-    struct bytes raw = b->failed ? buf_bytes(&from->raw) : bytes_of(NULL, 0);
+    bool is_paged = bulk_is_load(b) && paged_is_wanted(b->cli, value, from->was_paged || from->piece.total);
+    struct bytes key = buf_bytes(&from->lines.key);
     struct kv_request request = b->request;
-    /* A state takes several requests, so the handle cannot keep it in order with other records of its key. */
-    b->postponed = has_key(&b->states, key) || (is_state && has_key(&b->plain, key));
+    /* The handle cannot keep a lengthy record in order with other records of its key. */
+    b->postponed = has_key(&b->lengthy, key) || ((is_state || is_paged) && has_key(&b->plain, key));
     if (b->postponed)
         return;
     if (!apply_ttl(b, &request)) {
@@ -257,35 +274,73 @@ static void bulk_send(struct bulk *b)
         return;
     }
     if (is_state && request.ttl_ms) {
-        record_failed(b, from->number, key, raw, "a causal key, counter or set cannot have a TTL");
+        record_failed(b, line, key, raw, "a causal key, counter or set cannot have a TTL");
         return;
     }
     struct item *it = malloc(sizeof *it + key.len + value.len + raw.len);
     if (!it) {
-        record_failed(b, from->number, key, raw, kv_error_text(KV_E_NO_MEMORY));
+        record_failed(b, line, key, raw, kv_error_text(KV_E_NO_MEMORY));
         return;
     }
     *it = (struct item){
-        .bulk = b, .number = from->number, .key_len = key.len, .value_len = value.len, .raw_len = raw.len};
+        .bulk = b, .number = line, .key_len = key.len, .value_len = value.len, .raw_len = raw.len};
     memcpy(it->data, key.data, key.len);
     if (value.len)
         memcpy(it->data + key.len, value.data, value.len);
     if (raw.len)
         memcpy(it->data + key.len + value.len, raw.data, raw.len);
-    list_push_back(is_state ? &b->states : &b->plain, &it->link);
+    list_push_back(is_state || is_paged ? &b->lengthy : &b->plain, &it->link);
     b->in_flight++;
     b->in_flight_bytes += value.len + raw.len;
     if (is_state) {
         load_state(it);
         return;
     }
-    int rc = bulk_is_load(b)
+    int rc = is_paged ? paged_store(b->cli, key, item_value(it), KV_ALWAYS, &request, on_put, it)
+             : bulk_is_load(b)
                  ? kv_put(b->kv, it->data, key.len, it->data + key.len, value.len, &request, on_put, it)
                  : begin_check(it, &request);
     if (rc == KV_OK)
         return;
     record_failed(b, it->number, key, raw, kv_error_text(rc));
     item_done(it);
+}
+
+static void drop_pieces(struct bulk *b)
+{
+    const struct pieces *p = &b->pieces;
+    if (p->state != PIECES_NONE && !stop_signal())
+        record_failed(b, p->first_line, buf_bytes(&p->key), buf_bytes(&p->raw),
+                      "pieces of this collection are missing or out of order, so none of them was used");
+    pieces_deinit(&b->pieces);
+}
+
+/* Reading all pieces takes long, so the requests in flight must end first. */
+static void take_piece(struct bulk *b)
+{
+    struct pieces *p = &b->pieces;
+    b->postponed = b->in_flight > 0;
+    if (b->postponed)
+        return;
+    if (pieces_add(p, &b->records, b->failed != NULL) != KV_OK)
+        cli_exit_without_memory();
+    draw_progress(b);
+    if (p->state != PIECES_WHOLE)
+        return;
+    send_value(b, p->first_line, buf_bytes(&p->value), buf_bytes(&p->raw));
+    pieces_deinit(p);
+}
+
+static void bulk_send(struct bulk *b)
+{
+    const struct records *from = &b->records;
+    if (b->pieces.state != PIECES_NONE && !pieces_continue_with(&b->pieces, from))
+        drop_pieces(b);
+    if (from->piece.total)
+        take_piece(b);
+    else
+        send_value(b, from->number, buf_bytes(from->state.len ? &from->state : &from->lines.value),
+                   b->failed ? buf_bytes(&from->raw) : bytes_of(NULL, 0));
 }
 
 /* Keeps the window full; after Ctrl-C what is in it ends. */
@@ -472,11 +527,12 @@ static int bulk_run(struct cli *cli, const char *verb)
             stop_hold();
         b.progress.shown = isatty(STDERR_FILENO) && b.size > 0 && !cli->json;
         b.reading = true;
-        list_init(&b.states);
+        list_init(&b.lengthy);
         list_init(&b.plain);
         bulk_pump(&b);
         while (b.in_flight > 0)
-            kv_wait(b.kv);
+            paged_wait(cli, &b.progress);
+        drop_pieces(&b);
         cli_progress_clear(&b.progress);
         summary(&b);
         status = bulk_status(&b);

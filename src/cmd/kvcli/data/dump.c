@@ -1,17 +1,32 @@
 /* dump: every key, value and time to live, as load reads them. */
 #include <string.h>
+#include <unistd.h>
 
 #include "report/json_causal.h"
 #include "app/lines.h"
 #include "app/output.h"
 #include "app/stop.h"
+#include "base/number.h"
+#include "cmd/kvcli/data/pieces.h"
 #include "cmd/kvcli/data/sweep.h"
 #include "app/human.h"
 
-static void print_json(const struct sweep_row *row, bool typed)
+/* load stores smaller collections inline in any case. */
+static bool needs_paged_mark(const struct sweep_row *row, struct piece_place piece)
 {
-    json_t *o = json_pack("{s:o, s:o}", "key", json_bytes(row->key.data, row->key.len), "value",
-                          json_bytes(row->value.data, row->value.len));
+    return row->is_paged && !piece.total && row->value.len > COLLECTION_MAX_BYTES;
+}
+
+static void print_json(const struct sweep_row *row, struct bytes value, struct piece_place piece, bool typed)
+{
+    json_t *o = json_pack("{s:o, s:o}", "key", json_bytes(row->key.data, row->key.len),
+                          piece.total ? "piece" : "value", json_bytes(value.data, value.len));
+    if (piece.total) {
+        json_object_set_new(o, "offset", json_integer((json_int_t)piece.offset));
+        json_object_set_new(o, "total", json_integer((json_int_t)piece.total));
+    }
+    if (needs_paged_mark(row, piece))
+        json_object_set_new(o, "paged", json_true());
     if (row->expires_ms)
         json_object_set_new(o, "expires_ms", json_integer((json_int_t)row->expires_ms));
     if (typed)
@@ -21,29 +36,52 @@ static void print_json(const struct sweep_row *row, bool typed)
     json_print(o);
 }
 
+static int print_line(const struct sweep_row *row, struct bytes value, struct piece_place piece, bool *marked,
+                      struct buf *text)
+{
+    buf_clear(text);
+    int rc = needs_paged_mark(row, piece) ? buf_printf(text, PAGED_MARK "\n") : KV_OK;
+    rc = rc ? rc : lines_write(row->key, value, row->expires_ms, marked, text);
+    if (rc == KV_OK && piece.total)
+        rc = piece_append_column(piece, text);
+    if (rc == KV_OK)
+        fwrite(text->data, 1, text->len, stdout);
+    return rc;
+}
+
+static int print_row(const struct cli *cli, const struct sweep_row *row, bool *marked, struct buf *text)
+{
+    struct piece_place piece = {.total =
+                                    row->is_paged && !paged_fits_value(cli, row->value) ? row->value.len : 0};
+    int rc = KV_OK;
+    do {
+        struct bytes value = row->value;
+        if (piece.total)
+            value = bytes_of(value.data + piece.offset, min_u64(PIECE_BYTES, piece.total - piece.offset));
+        if (cli->json)
+            print_json(row, value, piece, cli->given & OPT_TYPES);
+        else
+            rc = print_line(row, value, piece, marked, text);
+        piece.offset += value.len;
+    } while (rc == KV_OK && piece.offset < piece.total);
+    return rc;
+}
+
 /* Returns how many of a page have no value. */
 static uint64_t print_page(const struct sweep *s, bool *marked, struct buf *text)
 {
     uint64_t failed = 0;
-    for (uint32_t i = 0; i < s->count; i++) {
-        const struct sweep_row *row = &s->rows[i];
-        buf_clear(text);
-        if (row->status != KV_OK)
-            failed++;
-        else if (s->cli->json)
-            print_json(row, s->cli->given & OPT_TYPES);
-        else if (lines_write(row->key, row->value, row->expires_ms, marked, text) == KV_OK)
-            fwrite(text->data, 1, text->len, stdout);
-        else
-            failed++;
-    }
+    for (uint32_t i = 0; i < s->count; i++)
+        failed += s->rows[i].status != KV_OK || print_row(s->cli, &s->rows[i], marked, text) != KV_OK;
     return failed;
 }
 
 int cmd_dump(struct cli *cli)
 {
     static struct sweep s; /* its rows are many */
-    s = (struct sweep){.cli = cli};
+    struct cli_progress progress = {.shown = isatty(STDERR_FILENO) && !cli->json};
+    struct walks walks = {.cli = cli, .progress = &progress};
+    s = (struct sweep){.cli = cli, .walks = &walks};
     struct kv *kv = cli_kv(cli);
     if (!kv || cli_prefix(cli) != KV_OK)
         return EXIT_USAGE;
@@ -55,6 +93,7 @@ int cmd_dump(struct cli *cli)
     stop_hold();
     while (!s.done && !stop_signal() && output_flush()) {
         int rc = sweep_next(&s, kv);
+        cli_progress_clear(&progress);
         if (rc != KV_OK) {
             status = rc;
             if (rc != KV_E_CLOSED)

@@ -89,8 +89,21 @@ static int read_type(struct records *r, const json_t *o)
 static bool has_surplus(const struct records *r, const json_t *o)
 {
     bool has_time = json_object_get(o, "expires_ms") || json_object_get(o, "ttl_ms");
-    size_t fields_read = 2u + has_time + r->typed + (r->state.len > 0);
+    size_t fields_read =
+        2u + has_time + r->typed + (r->state.len > 0) + r->was_paged + (r->piece.total ? 2 : 0);
     return json_object_size(o) > fields_read && !json_object_get(o, "stamp");
+}
+
+/* Returns the field that has the value, or a piece of it (pieces.h). */
+static const json_t *find_value(struct records *r, const json_t *o)
+{
+    const json_t *value = json_object_get(o, "value"), *offset = json_object_get(o, "offset");
+    json_int_t total = json_integer_value(json_object_get(o, "total"));
+    r->was_paged = json_is_true(json_object_get(o, "paged"));
+    if (value || !json_is_integer(offset) || total <= 0)
+        return value;
+    r->piece = (struct piece_place){(uint64_t)json_integer_value(offset), (uint64_t)total};
+    return json_object_get(o, "piece");
 }
 
 static int key_and_value(struct records *r, const json_t *o)
@@ -101,7 +114,7 @@ static int key_and_value(struct records *r, const json_t *o)
     }
     if (json_to_bytes(json_object_get(o, "key"), &r->lines.key) != KV_OK || r->lines.key.len == 0)
         return malformed(r, "\"key\" must be a non-empty string or {\"base64\": ...}");
-    if (json_to_bytes(json_object_get(o, "value"), &r->lines.value) != KV_OK)
+    if (json_to_bytes(find_value(r, o), &r->lines.value) != KV_OK)
         return malformed(r, "\"value\" must be a string or {\"base64\": ...}");
     if (read_time(o, r) != KV_OK)
         return malformed(r, "\"expires_ms\" and \"ttl_ms\" must be whole numbers of milliseconds");

@@ -5,6 +5,7 @@
 #include "base/number.h"
 #include "cmd/kvcli/key.h"
 #include "cmd/kvcli/data/mergeable.h"
+#include "cmd/kvcli/paged/print.h"
 #include "model/collection/collection.h"
 #include "kv_many.h"
 
@@ -14,7 +15,7 @@
 struct many {
     struct cli *cli;
     bool values; /* are printed */
-    struct buf text, after_key;
+    struct buf text, after_key, large_keys;
     struct kv_cursor after;
     uint64_t succeeded, failed;
     bool done, incomplete;
@@ -75,7 +76,9 @@ static void on_keys(const struct kv_many *many, void *arg)
     for (uint32_t i = 0; i < many->count; i++) {
         const struct kv_key *key = &many->keys[i];
         m->succeeded += many->results[i]->status == KV_OK;
-        if (many->results[i]->status != KV_OK)
+        if (many->results[i]->status == KV_E_TOO_LARGE && m->values && !(m->cli->given & OPT_LOCAL))
+            paged_note_key(&m->large_keys, bytes_of(key->data, key->len));
+        else if (many->results[i]->status != KV_OK)
             report_key(m, bytes_of(key->data, key->len), many->results[i]);
         else if (m->values)
             cli_print_value(m->cli, key, many->results[i], &m->text, &m->exit);
@@ -96,6 +99,7 @@ static int ask_batch(struct many *m, struct kv *kv, char *const *words, uint32_t
         rc = m->values ? kv_get_many(kv, keys, count, &request, on_keys, m)
                        : kv_renew(kv, keys, count, m->cli->ttl_ms, &request, on_keys, m);
     kv_wait(kv);
+    fail(m, paged_print_noted(m->cli, &m->large_keys));
     for (uint32_t i = 0; i < count; i++)
         buf_deinit(&parsed[i]);
     return rc;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cmd/kvcli/key.h"
+#include "cmd/kvcli/paged/print.h"
 
 /* ---- output ---- */
 
@@ -97,6 +98,8 @@ int cli_run_causal(struct cli *cli, const struct kv_causal_op *op)
     struct kv_causal_result r;
     kv_causal_wait(kv, cli->key.data, cli->key.len, op, &request, &r);
     cli_print_attempts(cli, &r.result);
+    if (r.result.status == KV_E_TOO_LARGE && op->action == KV_CAUSAL_GET && !(cli->given & OPT_LOCAL))
+        return paged_print(cli, buf_bytes(&cli->key), PRINT_VALUE);
     if (r.result.status != KV_OK)
         return cli_fail(cli, &r.result);
     if (op->action == KV_CAUSAL_GET || op->action == KV_COUNTER_GET || op->action == KV_SET_MEMBERS)

@@ -90,6 +90,9 @@ static void judge_record(struct records *r, struct bytes key, struct bytes value
 
 static int dump_record(struct records *r, struct bytes line)
 {
+    r->was_paged |= bytes_eq(line, bytes_str(PAGED_MARK));
+    if (r->lines.marked)
+        r->piece = piece_take_column(&line);
     int rc = lines_parse(&r->lines, line);
     if (rc == KV_E_MALFORMED)
         PROBLEM(r, "expected KEY<TAB>VALUE as dump writes it; a field is missing, or an escape is invalid");
@@ -194,6 +197,8 @@ int records_next(struct records *r)
 {
     struct bytes line;
     int rc;
+    r->piece = (struct piece_place){0};
+    r->was_paged = false;
     do {
         if ((rc = waiting(r, false)) != 0)
             return rc;

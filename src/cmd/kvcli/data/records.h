@@ -8,6 +8,7 @@
 
 #include "app/lines.h"
 #include "cmd/kvcli/data/judge.h"
+#include "cmd/kvcli/data/pieces.h"
 
 /* FORMAT_TEXT: tab-separated, by default. */
 enum record_format {
@@ -85,9 +86,11 @@ bool records_format(const char *word, enum record_format *out);
 struct records {
     struct lines lines; /* its key, value and expires_ms are the record's */
     enum record_format format;
-    uint64_t ttl_ms;       /* of a record that gives a duration instead of expires_ms; 0: none */
-    struct buf state;      /* The state of a mergeable key from dump --types; otherwise empty. */
-    bool typed;            /* The record names its type. Without a state, that type is plain. */
+    uint64_t ttl_ms;  /* of a record that gives a duration instead of expires_ms; 0: none */
+    struct buf state; /* The state of a mergeable key from dump --types; otherwise empty. */
+    bool typed;       /* The record names its type. Without a state, that type is plain. */
+    struct piece_place piece;
+    bool was_paged;        /* The value is a collection that was stored in pages. */
     uint64_t surplus_line; /* The first line with a field or column that is not read, or 0. */
     uint64_t number;       /* of the record's first line */
     struct buf raw;        /* the record as it stands in the file, in UTF-8 */

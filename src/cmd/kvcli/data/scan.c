@@ -7,6 +7,7 @@
 #include "app/cursor.h"
 #include "app/output.h"
 #include "cmd/kvcli/key.h"
+#include "cmd/kvcli/paged/print.h"
 #include "kv_many.h"
 
 #define SCAN_PAGE 1000u
@@ -14,7 +15,7 @@
 struct scan {
     struct cli *cli;
     struct kv_cursor after;
-    struct buf key, text;
+    struct buf key, text, large_keys;
     uint32_t left; /* still wanted; UINT32_MAX: all */
     bool done, incomplete;
     int status;
@@ -39,11 +40,20 @@ static void on_page(const struct kv_scan_page *page, void *arg);
 static void on_values(const struct kv_many *page, void *arg)
 {
     struct scan *s = arg;
-    for (uint32_t i = 0; i < page->count; i++)
-        if (page->results[i]->status == KV_OK)
-            cli_print_value(s->cli, &page->keys[i], page->results[i], &s->text, &s->exit);
-    on_page(&(struct kv_scan_page){.status = page->status,
-                                   .message = page->message,
+    struct kv_result failure = {.status =
+                                    page->count && page->status == KV_E_TOO_LARGE ? KV_OK : page->status,
+                                .message = page->message};
+    for (uint32_t i = 0; i < page->count; i++) {
+        const struct kv_result *r = page->results[i];
+        if (r->status == KV_OK)
+            cli_print_value(s->cli, &page->keys[i], r, &s->text, &s->exit);
+        else if (r->status == KV_E_TOO_LARGE)
+            paged_note_key(&s->large_keys, bytes_of(page->keys[i].data, page->keys[i].len));
+        else if (r->status != KV_E_NOT_FOUND && failure.status == KV_OK)
+            failure = *r;
+    }
+    on_page(&(struct kv_scan_page){.status = failure.status,
+                                   .message = failure.message,
                                    .done = page->done,
                                    .complete = page->complete,
                                    .next = page->next,
@@ -115,6 +125,9 @@ int cmd_scan(struct cli *cli)
             break;
         }
         kv_wait(kv);
+        int exit = paged_print_noted(cli, &s.large_keys);
+        if (exit != EXIT_NOT_FOUND && exit > s.exit)
+            s.exit = exit;
     }
     if (s.status == KV_OK && output_flush())
         report_end(&s);

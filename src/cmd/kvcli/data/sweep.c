@@ -22,6 +22,19 @@ static int fail(struct sweep *s, int status, const char *message)
     return status;
 }
 
+static int end_page_at(struct sweep *s, struct bytes last_key)
+{
+    s->next_done = false;
+    s->next_token = key_token(last_key);
+    return buf_set(&s->next, last_key);
+}
+
+static void clear_rows(struct sweep *s)
+{
+    for (; s->count > 0; s->count--)
+        buf_deinit(&s->rows[s->count - 1].assembled);
+}
+
 static void on_page(const struct kv_scan_page *page, void *arg)
 {
     struct sweep *s = arg;
@@ -42,10 +55,7 @@ static void on_page(const struct kv_scan_page *page, void *arg)
     for (uint32_t i = 0; i < page->count && s->status == KV_OK; i++) {
         const struct kv_scan_entry *e = &page->entries[i];
         if (i == SWEEP_ROWS_MAX || (i > 0 && size + e->value_len > PAGE_BYTES)) {
-            const struct kv_scan_entry *last = e - 1;
-            s->next_done = false;
-            s->next_token = key_token(bytes_of(last->key, last->key_len));
-            s->status = buf_set(&s->next, bytes_of(last->key, last->key_len));
+            s->status = end_page_at(s, bytes_of(e[-1].key, e[-1].key_len));
             break;
         }
         s->rows[s->count++] = (struct sweep_row){.sweep = s,
@@ -125,8 +135,8 @@ static int read_page(struct sweep *s, struct kv *kv, uint32_t *left)
     struct kv_request get = cli_request(s->cli);
     struct kv_cursor after = {s->token, s->after.data, s->after.len};
     scan.flags = s->on_locked ? CLIENT_SCAN_LOCKED_KEYS : 0;
-    get.flags |= KV_UNTIL;
-    s->count = 0;
+    get.flags |= KV_UNTIL | KV_PAGED;
+    clear_rows(s);
     s->bytes.len = 0;
     *left = 0;
     int rc = kv_scan(kv, s->cli->key.data, s->cli->key.len, after, SWEEP_ROWS_MAX, &scan, on_page, s);
@@ -213,6 +223,81 @@ static int attempt(struct sweep *s, struct kv *kv, uint32_t *left)
     return KV_OK;
 }
 
+/* ---- paged collections ---- */
+
+/* Another attempt cannot mend these failures, so the sweep does not wait. */
+static bool is_hopeless(const struct sweep_row *row)
+{
+    return row->is_paged &&
+           (row->status == KV_E_CORRUPT || row->status == KV_E_STALE || row->status == KV_E_NO_MEMORY);
+}
+
+static void on_assembled(struct pager_result *r, void *arg)
+{
+    struct sweep_row *row = arg;
+    row->is_paged = true;
+    row->gone = r->status == KV_E_NOT_FOUND;
+    if (r->status == KV_OK && collection_bytes(buf_bytes(&r->value)) > 0) {
+        row->assembled = r->value;
+        r->value = (struct buf){0};
+        row->value = buf_bytes(&row->assembled);
+        row->expires_ms = r->expires_ms;
+    } else if (r->status == KV_OK) { /* Only a new attempt would read the state of a mergeable key. */
+        row->status = fail(row->sweep, KV_E_BUSY, "a collection was replaced while it was read");
+    } else if (!row->gone) {
+        row->status = fail(row->sweep, r->status, r->message);
+    }
+    if (is_hopeless(row)) {
+        cli_progress_clear(row->sweep->walks->progress);
+        paged_report(row->key, r->message);
+    }
+}
+
+/* The scan knows only the size of a root, so the page may have to end earlier. The next page reads the remaining roots again,
+ * which also keeps them fresh. */
+static int walk_roots(struct sweep *s)
+{
+    size_t bytes = 0;
+    int rc = KV_OK;
+    for (uint32_t i = 0; i < s->count; i++) {
+        struct sweep_row *row = &s->rows[i];
+        if (!sweep_has_root(row))
+            continue;
+        if (bytes > 0 && bytes + collection_counted_bytes(row->value) > WALKS_BYTES) {
+            s->count = i;
+            rc = end_page_at(s, row[-1].key);
+            break;
+        }
+        bytes += collection_counted_bytes(row->value);
+        struct pager_read read = {.key = row->key, .root = row->value, .expires_ms = row->expires_ms};
+        walks_add(s->walks, &read, on_assembled, row);
+    }
+    walks_finish(s->walks);
+    return bytes > 0 && stop_signal() ? KV_E_CLOSED : rc;
+}
+
+/* Adds the collections that a later attempt may read to `*left`, and those that none will read to `*lost`. */
+static int assemble(struct sweep *s, uint32_t *left, uint32_t *lost)
+{
+    uint32_t kept = 0;
+    int rc = walk_roots(s);
+    for (const struct sweep_row *row = s->rows; row < s->rows + s->count; row++) {
+        if (row->is_paged && row->status != KV_OK)
+            ++*(is_hopeless(row) ? lost : left);
+        if (!row->gone)
+            s->rows[kept++] = *row;
+    }
+    s->count = kept;
+    return rc;
+}
+
+/* ---- attempts ---- */
+
+static bool is_acceptable(const struct sweep *s, uint32_t left, uint64_t waited_ms)
+{
+    return s->waits ? left == 0 && s->page_coverage != COVERAGE_GAPS : left == 0 || waited_ms >= BRIEF_MS;
+}
+
 static void accept_page(struct sweep *s, enum coverage coverage)
 {
     struct buf behind = s->after;
@@ -241,12 +326,13 @@ int sweep_next(struct sweep *s, struct kv *kv)
 {
     uint64_t begun = cli_now_ms();
     for (;;) {
-        uint32_t left = 0;
+        uint32_t left = 0, lost = 0;
         int rc = attempt(s, kv, &left);
         uint64_t waited_ms = cli_now_ms() - begun;
-        enum coverage coverage = left > 0 ? COVERAGE_GAPS : s->page_coverage;
-        if (rc == KV_OK && (s->waits ? coverage != COVERAGE_GAPS : left == 0 || waited_ms >= BRIEF_MS)) {
-            accept_page(s, coverage);
+        if (rc == KV_OK && s->walks && is_acceptable(s, left, waited_ms))
+            rc = assemble(s, &left, &lost);
+        if (rc == KV_OK && is_acceptable(s, left, waited_ms)) {
+            accept_page(s, left + lost > 0 ? COVERAGE_GAPS : s->page_coverage);
             return KV_OK;
         }
         if (stop_signal())
@@ -275,6 +361,7 @@ void sweep_warn_of_outage(const struct sweep *s, const char *result)
 
 void sweep_deinit(struct sweep *s)
 {
+    clear_rows(s);
     buf_deinit(&s->after);
     buf_deinit(&s->next);
     buf_deinit(&s->bytes);

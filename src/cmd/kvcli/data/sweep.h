@@ -7,6 +7,7 @@
 
 #include "cmd/kvcli/backup/archive.h"
 #include "cmd/kvcli/backup/outage.h"
+#include "cmd/kvcli/paged/paged.h"
 #include "kv_causal.h"
 
 #define SWEEP_ROWS_MAX 1000u
@@ -17,9 +18,11 @@ struct sweep_row {
     enum kv_kind kind;
     struct bytes
         state; /* The whole state of a mergeable key, whose `value` is its plain view. Otherwise it is empty. */
-    int status; /* KV_OK, or why there is no value */
-    /* Private. */
+    int status;    /* KV_OK, or why there is no value */
+    bool is_paged; /* `value` is the inline form of a collection that is stored in pages. */
     struct sweep *sweep;
+    /* Private. */
+    struct buf assembled;
     struct kv_stamp seen; /* by the scan */
     size_t key_at, key_len, value_at, value_len, state_len;
     bool gone;
@@ -27,6 +30,7 @@ struct sweep_row {
 
 struct sweep {
     struct cli *cli;
+    struct walks *walks;  /* If it is NULL, the value of a paged collection is its root. */
     uint32_t patience_ms; /* for one page, while `waits` */
     bool waits;           /* for nodes that are down; cleared when patience has run out once */
     bool needs_all_sides; /* During a network partition, even a complete scan counts as having gaps. */
@@ -55,6 +59,11 @@ struct sweep {
     struct buf next, bytes;
     bool next_done;
 };
+
+static inline bool sweep_has_root(const struct sweep_row *row)
+{
+    return row->status == KV_OK && !row->state.len && collection_is_root(row->value);
+}
 
 /* The next page; rows that were deleted meanwhile are left out. KV_OK; KV_E_CLOSED: Ctrl-C (app/stop.h);
  * or why it failed: s->message, and the page can be asked for again. */

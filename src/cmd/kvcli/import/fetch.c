@@ -6,13 +6,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "app/stop.h"
 #include "base/arena.h"
 #include "base/number.h"
-#include "model/collection/expiry.h"
-#include "kv.h"
+#include "cmd/kvcli/kvcli.h"
+#include "collection/pager/pager.h"
 
 #define EXPIRY_MAX_MS ((UINT64_C(1) << 48) - 1) /* The latest time that libkv accepts. */
-#define TTL_MISSING   (-2)                      /* From PTTL and HPTTL, if there is no such key or field. */
 
 /* Bounds on how a collection's memory in Redis relates to its contents. */
 #define MEMORY_PER_BYTE_MAX 4u
@@ -20,7 +20,9 @@
 #define MEMORY_SLACK_BYTES  (16u << 20) /* A collection that has shrunk may keep its large hash table. */
 #define COMPRESSION_MAX     64u         /* Only lists and streams are compressed. */
 
-#define PIECE_ITEMS_MAX 256u
+#define PIECE_ITEMS_MAX       256u
+#define LARGE_PIECE_ITEMS_MAX 1024u
+#define LARGE_PIECE_BYTES     (512u << 10) /* After a larger piece, the next one has fewer items. */
 
 static const struct redis_type {
     const char *name;
@@ -70,13 +72,21 @@ static void fail_long_string(struct import_key *key, int64_t bytes, size_t max_b
 
 static void fail_large_collection(struct import_key *key, size_t max_bytes)
 {
-    import_key_fail(key, "too large: a %s is limited to %zu MiB; split it, or raise --collection-max",
-                    type_of(key)->name, max_bytes >> 20);
+    import_key_fail(key, "too large: a %s is limited to %zu MiB; split it%s", type_of(key)->name,
+                    max_bytes >> 20,
+                    max_bytes < PAGER_COLLECTION_MAX_BYTES ? ", or raise --collection-max" : "");
 }
 
-/* Reads the head of a reply about `key`. If its type is not the expected one, this updates the key's state and returns
- * false. */
-static bool expect(struct source *s, struct import_key *key, enum resp_type type, struct source_reply *head)
+/* The collection is known to have more than `bytes`. */
+static void note_size_above(struct import_key *key, size_t bytes, struct import_keys limits)
+{
+    if (bytes >= limits.collection_max_bytes)
+        fail_large_collection(key, limits.collection_max_bytes);
+    else if (bytes >= limits.inline_max_bytes)
+        key->state = IMPORT_LARGE;
+}
+
+bool import_expect(struct source *s, struct import_key *key, enum resp_type type, struct source_reply *head)
 {
     *head = source_read(s);
     if (head->type == type)
@@ -97,7 +107,7 @@ static bool expect(struct source *s, struct import_key *key, enum resp_type type
 static void read_type(struct source *s, struct import_key *key)
 {
     struct source_reply reply;
-    if (!expect(s, key, RESP_STATUS, &reply))
+    if (!import_expect(s, key, RESP_STATUS, &reply))
         return;
     for (size_t i = 0; i < sizeof TYPES / sizeof *TYPES; i++) {
         if (strcmp(reply.text, TYPES[i].name) == 0) {
@@ -115,20 +125,22 @@ static void read_type(struct source *s, struct import_key *key)
 static void read_size(struct source *s, struct import_key *key, struct import_keys limits)
 {
     struct source_reply length;
-    bool is_string = key->kind == COLLECTION_NONE, known = expect(s, key, RESP_INTEGER, &length);
+    bool is_string = key->kind == COLLECTION_NONE, known = import_expect(s, key, RESP_INTEGER, &length);
     size_t item_bytes = is_string ? 1 : collection_item_bytes(key->kind, &(struct collection_item){0});
     if (known && is_string && (uint64_t)length.number > limits.string_max_bytes)
         fail_long_string(key, length.number, limits.string_max_bytes);
-    else if (known && !is_string && (uint64_t)length.number > limits.collection_max_bytes / item_bytes)
-        fail_large_collection(key, limits.collection_max_bytes);
+    else if (known && !is_string)
+        note_size_above(key, min_u64((uint64_t)length.number, UINT32_MAX) * item_bytes, limits);
     key->estimate = key->items = (size_t)length.number;
     if (!is_string && key->state == IMPORT_MEASURED)
         key->state = IMPORT_DOUBTFUL;
 }
 
 /* A server may deny MEMORY USAGE, which leaves the key doubtful. */
-static void read_memory(struct source *s, struct import_key *key, size_t max_bytes)
+static void read_memory(struct source *s, struct import_key *key, struct import_keys limits)
 {
+    size_t max_bytes = limits.inline_max_bytes,
+           overhead = MEMORY_PER_ITEM_MAX * key->items + MEMORY_SLACK_BYTES;
     struct source_reply usage = source_read(s);
     source_skip(s, &usage);
     key->probe = (struct import_probe){0};
@@ -136,9 +148,8 @@ static void read_memory(struct source *s, struct import_key *key, size_t max_byt
     if (usage.type != RESP_INTEGER)
         return;
     bool compressible = key->kind == COLLECTION_LIST || key->kind == COLLECTION_STREAM;
-    if (key->estimate >
-        MEMORY_PER_BYTE_MAX * max_bytes + MEMORY_PER_ITEM_MAX * key->items + MEMORY_SLACK_BYTES)
-        fail_large_collection(key, max_bytes);
+    if (key->estimate > MEMORY_PER_BYTE_MAX * max_bytes + overhead)
+        note_size_above(key, (key->estimate - overhead) / MEMORY_PER_BYTE_MAX, limits);
     else if (key->estimate <= max_bytes / (compressible ? COMPRESSION_MAX : 1))
         key->state = IMPORT_MEASURED;
 }
@@ -157,7 +168,7 @@ void fetch_sizes(struct source *s, struct import_keys keys)
     for (struct import_key *key = NULL; (key = import_keys_next(keys, IMPORT_DOUBTFUL, key));)
         source_send(s, "MEMORY USAGE", buf_bytes(&key->name), "SAMPLES 0");
     for (struct import_key *key = NULL; (key = import_keys_next(keys, IMPORT_DOUBTFUL, key));)
-        read_memory(s, key, keys.collection_max_bytes);
+        read_memory(s, key, keys);
 }
 
 /* ---- pieces ---- */
@@ -226,15 +237,15 @@ static bool count_piece(struct source *s, const struct source_reply *head, struc
     return was_highest_id || head->number < items;
 }
 
-static void read_piece(struct source *s, struct import_key *key, uint32_t items, size_t max_bytes)
+static void read_piece(struct source *s, struct import_key *key, uint32_t items, struct import_keys limits)
 {
     struct source_reply head;
-    if (!expect(s, key, RESP_ARRAY, &head))
+    if (!import_expect(s, key, RESP_ARRAY, &head))
         return;
     bool last = count_piece(s, &head, key, items);
     /* A scan may repeat items, and a score takes up to three times its stored size as text. */
-    if (key->probe.bytes > 3 * max_bytes)
-        fail_large_collection(key, max_bytes);
+    if (key->probe.bytes > 3 * limits.inline_max_bytes)
+        note_size_above(key, key->probe.bytes / 3, limits);
     else if (last)
         key->state = IMPORT_MEASURED;
 }
@@ -246,7 +257,7 @@ void fetch_probes(struct source *s, struct import_keys keys)
         for (struct import_key *key = NULL; (key = import_keys_next(keys, IMPORT_DOUBTFUL, key));)
             ask_for_piece(s, key, items);
         for (struct import_key *key = NULL; (key = import_keys_next(keys, IMPORT_DOUBTFUL, key));)
-            read_piece(s, key, items, keys.collection_max_bytes);
+            read_piece(s, key, items, keys);
     }
 }
 
@@ -255,7 +266,7 @@ void fetch_probes(struct source *s, struct import_keys keys)
 static void read_string(struct source *s, struct import_key *key, size_t max_bytes)
 {
     struct source_reply head;
-    if (!expect(s, key, RESP_STRING, &head))
+    if (!import_expect(s, key, RESP_STRING, &head))
         return;
     if ((uint64_t)head.number > max_bytes) {
         source_skip(s, &head);
@@ -365,7 +376,7 @@ static void add_last_id(struct draft *d, struct import_key *key, struct bytes id
 static void read_stream_info(struct source *s, struct import_key *key, struct draft *d)
 {
     struct source_reply head, groups;
-    if (!expect(s, key, RESP_ARRAY, &head))
+    if (!import_expect(s, key, RESP_ARRAY, &head))
         return;
     for (int64_t i = 0; i < head.number / 2 && source_is_ok(s); i++) {
         struct bytes name = read_word(s, d);
@@ -373,7 +384,7 @@ static void read_stream_info(struct source *s, struct import_key *key, struct dr
             add_last_id(d, key, read_stored_id(s, d));
         else if (!bytes_eq(name, bytes_str("groups")))
             (void)skip_reply(s);
-        else if (expect(s, key, RESP_INTEGER, &groups))
+        else if (import_expect(s, key, RESP_INTEGER, &groups))
             key->has_groups = groups.number > 0;
     }
 }
@@ -400,33 +411,38 @@ static int encode(struct draft *d, struct import_key *key)
     return KV_OK;
 }
 
+static void read_items(struct source *s, enum collection_kind kind, int64_t words, struct draft *d)
+{
+    int64_t count = words / (kind == COLLECTION_HASH || kind == COLLECTION_SORTED ? 2 : 1);
+    for (int64_t i = 0; i < count && source_is_ok(s); i++)
+        add_item(d, kind, read_item(s, kind, d));
+}
+
+/* Turns the draft into the key's value, and frees it. */
+static void finish_draft(struct source *s, struct import_key *key, struct draft *d)
+{
+    if (key->kind == COLLECTION_STREAM)
+        read_stream_info(s, key, d);
+    if (key->state == IMPORT_MEASURED && source_is_ok(s))
+        key->state = d->bytes > 0 ? IMPORT_FETCHED : IMPORT_VANISHED;
+    int rc = d->status || key->state != IMPORT_FETCHED ? d->status : encode(d, key);
+    if (rc == KV_E_TOO_LARGE)
+        fail_large_collection(key, d->max_bytes);
+    else if (rc != KV_OK)
+        import_key_fail(key, "%s", kv_error_text(rc));
+    arena_deinit(&d->arena);
+    buf_deinit(&d->items);
+    buf_deinit(&d->word);
+}
+
 static void read_collection(struct source *s, struct import_key *key, size_t max_bytes)
 {
     struct source_reply head;
     struct draft d = {.max_bytes = max_bytes};
     arena_init(&d.arena, SIZE_MAX / 2);
-    int64_t words = expect(s, key, RESP_ARRAY, &head) ? head.number : 0;
-    int64_t count = words / (key->kind == COLLECTION_HASH || key->kind == COLLECTION_SORTED ? 2 : 1);
-    for (int64_t i = 0; i < count && source_is_ok(s); i++)
-        add_item(&d, key->kind, read_item(s, key->kind, &d));
-    if (key->kind == COLLECTION_STREAM)
-        read_stream_info(s, key, &d);
-    if (key->state == IMPORT_MEASURED && source_is_ok(s))
-        key->state = d.bytes > 0 ? IMPORT_FETCHED : IMPORT_VANISHED;
-    int rc = d.status || key->state != IMPORT_FETCHED ? d.status : encode(&d, key);
-    if (rc == KV_E_TOO_LARGE)
-        fail_large_collection(key, max_bytes);
-    else if (rc != KV_OK)
-        import_key_fail(key, "%s", kv_error_text(rc));
-    arena_deinit(&d.arena);
-    buf_deinit(&d.items);
-    buf_deinit(&d.word);
-}
-
-/* Relative TTLs stay correct when the clocks of Redis and the cluster differ. */
-static uint64_t expiry_of(int64_t ttl_ms, uint64_t now_ms)
-{
-    return ttl_ms < 0 ? 0 : now_ms + (uint64_t)ttl_ms;
+    if (import_expect(s, key, RESP_ARRAY, &head))
+        read_items(s, key->kind, head.number, &d);
+    finish_draft(s, key, &d);
 }
 
 static void read_ttl(struct source *s, struct import_key *key, uint64_t now_ms)
@@ -434,9 +450,9 @@ static void read_ttl(struct source *s, struct import_key *key, uint64_t now_ms)
     struct source_reply reply;
     if (key->state != IMPORT_FETCHED) {
         (void)skip_reply(s);
-    } else if (expect(s, key, RESP_INTEGER, &reply)) {
+    } else if (import_expect(s, key, RESP_INTEGER, &reply)) {
         key->state = reply.number == TTL_MISSING ? IMPORT_VANISHED : IMPORT_FETCHED;
-        key->expires_ms = expiry_of(reply.number, now_ms);
+        key->expires_ms = import_expiry(reply.number, now_ms);
         if (key->expires_ms > EXPIRY_MAX_MS)
             import_key_fail(key, "an expiry time is limited to the year 10889; shorten the TTL in Redis, or "
                                  "remove it with PERSIST");
@@ -462,76 +478,80 @@ void fetch_values(struct source *s, struct import_keys keys, uint64_t now_ms)
     }
 }
 
-/* ---- the TTLs of hash fields ---- */
+/* ---- large collections ---- */
 
-/* Without arguments the command fails in any case, but the error shows whether the server knows it. */
-bool source_has_field_ttls(struct source *s)
+static struct bytes last_name(const struct draft *d)
 {
-    return source_call(s, "HPTTL").error != SOURCE_UNKNOWN_COMMAND;
+    return ((const struct collection_item *)(const void *)(d->items.data + d->items.len))[-1].name;
 }
 
-static void ask_for_field_ttls(struct source *s, const struct import_key *key)
+/* A pop at the head of a list would make the next piece skip an element. Each piece therefore begins with the last element of
+ * the previous one. Returns whether the piece was the last. */
+static bool take_piece(struct source *s, struct import_key *key, uint32_t items, struct draft *d)
 {
-    struct collection fields;
-    char count[16];
-    (void)collection_open(buf_bytes(&key->value), &fields);
-    (void)snprintf(count, sizeof count, "%u", fields.left);
-    const struct bytes words[] = {bytes_str("HPTTL"), buf_bytes(&key->name), bytes_str("FIELDS"),
-                                  bytes_str(count)};
-    source_begin(s, sizeof words / sizeof *words + fields.left);
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-        source_word(s, words[i]);
-    for (struct collection_item field; collection_next(&fields, &field);)
-        source_word(s, field.name);
-}
-
-/* If all fields expire before the key, the row must expire with the last field; see model/collection/expiry.h. */
-static int attach_expiries(struct import_key *key, struct bytes table, uint64_t now_ms)
-{
-    struct expiry_summary fields;
-    int rc = expiry_begin_table(&key->value, 0);
-    rc = rc ? rc : buf_append(&key->value, table);
-    if (rc != KV_OK || !expiry_summarize(buf_bytes(&key->value), now_ms, &fields))
-        return rc ? rc : KV_E_MALFORMED;
-    uint64_t key_ms = key->expires_ms ? key->expires_ms : EXPIRY_NEVER;
-    if (fields.last_ms < key_ms) {
-        expiry_set_key(key->value.data, key_ms);
-        key->expires_ms = fields.last_ms;
+    struct import_probe *p = &key->probe;
+    struct source_reply head;
+    if (!import_expect(s, key, RESP_ARRAY, &head))
+        return true;
+    if (key->kind != COLLECTION_LIST && key->kind != COLLECTION_STREAM) {
+        p->cursor = read_id(s).ms;
+        read_items(s, key->kind, read_array_length(s), d);
+        return p->cursor == 0;
     }
-    return KV_OK;
+    bool overlaps = key->kind == COLLECTION_LIST && p->cursor > 0;
+    if (overlaps && (head.number == 0 || !bytes_eq(read_word(s, d), last_name(d))))
+        key->state = IMPORT_LISTED;
+    read_items(s, key->kind, head.number - overlaps, d);
+    if (head.number < items || d->status != KV_OK || !source_is_ok(s) || key->state != IMPORT_LARGE)
+        return true;
+    p->cursor += items - 1;
+    if (key->kind == COLLECTION_LIST)
+        return false;
+    p->next_id = stream_id_decode(last_name(d));
+    return ++p->next_id.sequence == 0 && ++p->next_id.ms == 0;
 }
 
-/* A field that has vanished since HGETALL is stored as expired. */
-static void read_field_ttls(struct source *s, struct import_key *key, uint64_t now_ms)
+/* A scan may return an item twice, even with different scores. */
+static void drop_repeated(struct draft *d, enum collection_kind kind)
 {
-    struct source_reply head, ttl;
-    struct buf table = {0};
-    bool any = false;
-    int rc = KV_OK;
-    if (!expect(s, key, RESP_ARRAY, &head))
+    struct collection_item *items = (struct collection_item *)(void *)d->items.data;
+    size_t count = d->items.len / sizeof *items, kept = 1;
+    if (count == 0 || kind == COLLECTION_LIST || kind == COLLECTION_STREAM)
         return;
-    if (head.number == 0)
-        key->state = IMPORT_VANISHED;
-    for (int64_t i = 0; i < head.number && expect(s, key, RESP_INTEGER, &ttl); i++) {
-        uint64_t expires_ms = ttl.number == TTL_MISSING ? 1 : expiry_of(ttl.number, now_ms);
-        any |= expires_ms != 0;
-        rc = rc ? rc : buf_append_be64(&table, expires_ms);
+    qsort_r(items, count, sizeof *items, compare_items, &(enum collection_kind){COLLECTION_SET});
+    for (size_t i = 1; i < count; i++) {
+        if (bytes_eq(items[i].name, items[kept - 1].name))
+            d->bytes -= collection_item_bytes(kind, &items[--kept]);
+        items[kept++] = items[i];
     }
-    if (rc == KV_OK && any && source_is_ok(s))
-        rc = attach_expiries(key, buf_bytes(&table), now_ms);
-    if (rc != KV_OK)
-        import_key_fail(key, "cannot store the TTLs of its fields: %s", kv_error_text(rc));
-    buf_deinit(&table);
+    d->items.len = kept * sizeof *items;
 }
 
-void fetch_field_ttls(struct source *s, struct import_keys keys, uint64_t now_ms)
+/* PTTL is sent after the slow work on the draft, so that the TTL is exact. */
+void fetch_large(struct source *s, struct import_key *key, size_t max_bytes, uint64_t now_ms,
+                 struct cli_progress *progress)
 {
-    for (struct import_key *key = NULL; (key = import_keys_next(keys, IMPORT_FETCHED, key));) {
-        if (key->kind == COLLECTION_HASH)
-            ask_for_field_ttls(s, key);
+    uint64_t begun_ms = cli_now_ms();
+    struct draft d = {.max_bytes = max_bytes};
+    bool last = false;
+    arena_init(&d.arena, SIZE_MAX / 2);
+    key->probe = (struct import_probe){0};
+    for (uint32_t items = 2; !last && d.status == KV_OK && source_is_ok(s) && !stop_signal();) {
+        size_t before = d.bytes;
+        ask_for_piece(s, key, items);
+        last = take_piece(s, key, items, &d);
+        items = d.bytes - before > LARGE_PIECE_BYTES ? (uint32_t)max_u64(items / 2, 2)
+                                                     : min_u32(2 * items, LARGE_PIECE_ITEMS_MAX);
+        cli_progress_count(progress, d.items.len / sizeof(struct collection_item),
+                           "elements of a large collection");
     }
-    for (struct import_key *key = NULL; (key = import_keys_next(keys, IMPORT_FETCHED, key));) {
-        if (key->kind == COLLECTION_HASH)
-            read_field_ttls(s, key, now_ms);
+    if (last && key->state == IMPORT_LARGE) {
+        key->state = IMPORT_MEASURED;
+        drop_repeated(&d, key->kind);
     }
+    if (key->kind == COLLECTION_STREAM)
+        source_send(s, "XINFO STREAM", buf_bytes(&key->name), "");
+    finish_draft(s, key, &d);
+    source_send(s, "PTTL", buf_bytes(&key->name), "");
+    read_ttl(s, key, now_ms + cli_now_ms() - begun_ms);
 }

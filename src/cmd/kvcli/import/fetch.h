@@ -3,6 +3,7 @@
 #ifndef CMD_KVCLI_IMPORT_FETCH_H
 #define CMD_KVCLI_IMPORT_FETCH_H
 
+#include "app/progress_line.h"
 #include "cmd/kvcli/import/source.h"
 #include "model/collection/stream.h"
 
@@ -10,6 +11,7 @@ enum import_state {
     IMPORT_LISTED,   /* Only the name is known. */
     IMPORT_DOUBTFUL, /* `kind` and `estimate` are known, but the value may be too large to read at once. */
     IMPORT_MEASURED, /* The value is small enough for that. */
+    IMPORT_LARGE,    /* The collection must be read in pieces. */
     IMPORT_FETCHED,  /* `value` and `expires_ms` are ready to be stored. */
     IMPORT_STORED,
     IMPORT_VANISHED, /* The key was deleted or has expired since it was listed. */
@@ -41,6 +43,8 @@ struct import_keys {
     size_t count;
     size_t string_max_bytes; /* The cluster's limit on values. */
     size_t collection_max_bytes;
+    size_t
+        inline_max_bytes; /* A larger collection is stored in pages, and a much larger one is read in pieces. */
 };
 
 /* Returns the first key in `state` after `previous`, which may be NULL, or NULL if there is none. */
@@ -49,16 +53,32 @@ struct import_key *import_keys_next(struct import_keys keys, enum import_state s
 
 void import_key_fail(struct import_key *key, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
+/* Reads the head of a reply about `key`. If its type is not the expected one, this updates the key's state and returns false. */
+bool import_expect(struct source *s, struct import_key *key, enum resp_type type, struct source_reply *head);
+
+#define TTL_MISSING (-2) /* From PTTL and HPTTL, if there is no such key or field. */
+
+/* Relative TTLs stay correct when the clocks of Redis and the cluster differ. */
+static inline uint64_t import_expiry(int64_t ttl_ms, uint64_t now_ms)
+{
+    return ttl_ms < 0 ? 0 : now_ms + (uint64_t)ttl_ms;
+}
+
 /* Advances the keys in IMPORT_LISTED. It reads no values, so a huge collection costs Redis nothing. */
 void fetch_sizes(struct source *s, struct import_keys keys);
 
 /* Advances the keys in IMPORT_DOUBTFUL. Redis builds a whole reply in memory, and evicts keys to make room for it. These
- * collections are therefore read in pieces until they end or prove too large. The pieces are only counted, because together
+ * collections are therefore read in pieces until they end or prove large. The pieces are only counted, because together
  * they need not be a value that the key ever had. */
 void fetch_probes(struct source *s, struct import_keys keys);
 
 /* Advances the keys in IMPORT_MEASURED. A key whose type has changed returns to IMPORT_LISTED. TTLs are added to `now_ms`. */
 void fetch_values(struct source *s, struct import_keys keys, uint64_t now_ms);
+
+/* Does the same for one key in IMPORT_LARGE. The value has every element that the key had throughout. A list whose elements have
+ * moved meanwhile returns to IMPORT_LISTED. */
+void fetch_large(struct source *s, struct import_key *key, size_t max_bytes, uint64_t now_ms,
+                 struct cli_progress *progress);
 
 /* Whether the server has TTLs on hash fields, as Redis has from 7.4 on. */
 bool source_has_field_ttls(struct source *s);

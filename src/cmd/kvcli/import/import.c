@@ -8,17 +8,19 @@
 #include "cmd/kvcli/import/import_crdt.h"
 #include "cmd/kvcli/import/plan.h"
 #include "cmd/kvcli/key.h"
-#include "cmd/kvcli/kvcli.h"
+#include "cmd/kvcli/paged/paged.h"
 #include "app/progress_line.h"
 #include "app/human.h"
 #include "app/stop.h"
+#include "base/number.h"
 #include "model/collection/database.h"
 #include "kv_update.h"
 
-#define SCAN_ARGUMENTS    "COUNT 2000"
-#define GROUP_BYTES       (16u << 20)
-#define PUTS_IN_FLIGHT    512u
-#define ATTEMPTS          3u /* For a key that changes its type, or whose write fails for a reason that may pass. */
+#define SCAN_ARGUMENTS "COUNT 2000"
+#define GROUP_BYTES    (16u << 20)
+#define PUTS_IN_FLIGHT 512u
+#define ATTEMPTS \
+    3u /* For a key that changes while it is read, or whose write fails for a reason that may pass. */
 #define SOURCE_TIMEOUT_MS 10000u
 #define SHOWN_KEY_BYTES   200u
 
@@ -122,9 +124,12 @@ static void send_put(struct writer *w, struct import_key *key)
         return;
     }
     *put = (struct put){w, key};
-    int rc = merges ? import_crdt_store(im->cli->kv, buf_bytes(&im->text), key, &request, on_put, put)
-                    : kv_put(im->cli->kv, im->text.data, im->text.len, key->value.data, key->value.len,
-                             &request, on_put, put);
+    struct bytes value = buf_bytes(&key->value);
+    bool pages = paged_is_wanted(im->cli, value, collection_counted_bytes(value) > w->keys.inline_max_bytes);
+    int rc = merges  ? import_crdt_store(im->cli->kv, buf_bytes(&im->text), key, &request, on_put, put)
+             : pages ? paged_store(im->cli, buf_bytes(&im->text), value, KV_ALWAYS, &request, on_put, put)
+                     : kv_put(im->cli->kv, im->text.data, im->text.len, key->value.data, key->value.len,
+                              &request, on_put, put);
     if (rc == KV_OK) {
         w->in_flight++;
         return;
@@ -151,7 +156,7 @@ static void store(struct import *im, struct import_keys keys)
         w.outage = KV_OK;
         send_puts(&w);
         while (w.in_flight)
-            kv_wait(im->cli->kv);
+            paged_wait(im->cli, &im->progress);
     }
     const struct import_key *left = import_keys_next(keys, IMPORT_FETCHED, NULL);
     if (!left || stop_signal())
@@ -263,7 +268,9 @@ static void check_name(uint32_t database, struct import_key *key)
 /* Returns the keys from `first` on whose values fit into GROUP_BYTES, but at least one key. */
 static struct import_keys group_at(struct import_keys page, size_t first)
 {
-    struct import_keys group = {page.at + first, 0, page.string_max_bytes, page.collection_max_bytes};
+    struct import_keys group = page;
+    group.at += first;
+    group.count = 0;
     for (size_t bytes = 0; first + group.count < page.count; group.count++) {
         const struct import_key *key = &group.at[group.count];
         bytes += key->state == IMPORT_MEASURED || key->state == IMPORT_DOUBTFUL ? key->estimate : 0;
@@ -283,10 +290,8 @@ static uint64_t ttl_base_ms(struct import *im)
     return now_ms;
 }
 
-static void copy_group(struct import *im, struct import_keys group)
+static void complete_and_store(struct import *im, struct import_keys group)
 {
-    fetch_probes(&im->source, group);
-    fetch_values(&im->source, group, ttl_base_ms(im));
     fetch_groups(&im->source, group, ttl_base_ms(im));
     if (im->field_ttls)
         fetch_field_ttls(&im->source, group, ttl_base_ms(im));
@@ -294,6 +299,20 @@ static void copy_group(struct import *im, struct import_keys group)
         store(im, group);
     for (size_t i = 0; i < group.count; i++)
         buf_deinit(&group.at[i].value);
+}
+
+/* The size of a large collection is not known beforehand, so each one forms a group of its own. */
+static void copy_group(struct import *im, struct import_keys group)
+{
+    struct import_keys one = group;
+    fetch_probes(&im->source, group);
+    fetch_values(&im->source, group, ttl_base_ms(im));
+    complete_and_store(im, group);
+    one.count = 1;
+    for (one.at = NULL; goes_on(im) && (one.at = import_keys_next(group, IMPORT_LARGE, one.at));) {
+        fetch_large(&im->source, one.at, group.collection_max_bytes, ttl_base_ms(im), &im->progress);
+        complete_and_store(im, one);
+    }
 }
 
 static void copy_page(struct import *im, struct import_keys page)
@@ -308,7 +327,7 @@ static void copy_page(struct import *im, struct import_keys page)
         }
     }
     for (struct import_key *key = NULL; goes_on(im) && (key = import_keys_next(page, IMPORT_LISTED, key));)
-        import_key_fail(key, "its type keeps changing");
+        import_key_fail(key, "it keeps changing while it is read; stop its writers");
     count_outcomes(im, page);
     uint64_t done = im->imported + im->failed + im->vanished;
     cli_progress_draw(&im->progress, done < im->plan.keys ? (double)done / (double)im->plan.keys : 1, done,
@@ -343,7 +362,11 @@ static struct import_keys scan(struct import *im, struct buf *cursor)
     size_t limit = kv_value_limit(im->cli->kv);
     struct import_keys page = {.string_max_bytes = limit ? limit : KV_VALUE_MAX_BYTES};
     page.collection_max_bytes =
-        im->cli->collection_max_bytes ? im->cli->collection_max_bytes : COLLECTION_MAX_BYTES;
+        im->cli->collection_max_bytes ? im->cli->collection_max_bytes : PAGER_COLLECTION_MAX_BYTES;
+    /* Older gateways can have such a limit, and they cannot read pages. */
+    page.inline_max_bytes = page.collection_max_bytes <= KV_VALUE_MAX_BYTES
+                                ? min_u64(page.collection_max_bytes, page.string_max_bytes)
+                                : COLLECTION_MAX_BYTES;
     char command[64];
     (void)snprintf(command, sizeof command, "SCAN %.*s MATCH", (int)cursor->len, (const char *)cursor->data);
     source_send(s, command, buf_bytes(&im->pattern), SCAN_ARGUMENTS);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "kv_gateway.h"
 #include "report/json_causal.h"
 
 struct job {
@@ -51,6 +52,7 @@ static void finish_unless_sent(struct job *job, int rc)
 
 static int submit(struct job *job, struct kv_causal_op op, kv_causal_fn then)
 {
+    job->request.flags |= KV_PAGED; /* The pages of a collection that is being replaced are of no interest. */
     return kv_causal(job->kv, job->name, job->name_len, &op, &job->request, then, job);
 }
 

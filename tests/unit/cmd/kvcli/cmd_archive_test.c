@@ -97,6 +97,33 @@ static void test_only_parts_with_states_have_the_new_format(void **state)
     archive_part_deinit(&read);
 }
 
+/* An older release would take any other kind for a state, and finds the coverage only if nothing else follows the rows. */
+static void test_paged_rows_look_plain_to_older_releases(void **state)
+{
+    const struct archive_row rows[] = {
+        ROWS[1], {bytes_str("queue"), bytes_str("items"), 5, ARCHIVE_PAGED}, ROWS[0]};
+    for (enum coverage coverage = COVERAGE_ALL; coverage <= COVERAGE_GAPS; coverage++) {
+        struct archive_part written = {.number = 9, .coverage = coverage}, read = {0};
+        struct archive_row row;
+        for (size_t i = 0; i < 3; i++) {
+            size_t kind_at = written.rows.len;
+            assert_int_equal(archive_add(&written, &rows[i]), KV_OK);
+            assert_int_equal(written.rows.data[kind_at], ARCHIVE_PLAIN);
+        }
+        assert_int_equal(archive_write(dir, &written), KV_OK);
+        assert_int_equal(archive_read(dir, 9, &read), KV_OK);
+        assert_int_equal(unlinkat(dir, "part-000009", 0), 0);
+        assert_int_equal(read.coverage, coverage);
+        for (size_t i = 0; i < 3; i++) {
+            assert_true(archive_next(&read, &row) && bytes_eq(row.value, rows[i].value));
+            assert_int_equal(row.kind, coverage == COVERAGE_ALL ? rows[i].kind : ARCHIVE_PLAIN);
+        }
+        assert_int_equal(read.left.len, 0);
+        archive_part_deinit(&written);
+        archive_part_deinit(&read);
+    }
+}
+
 /* Every byte in turn, and every length. */
 static void test_damage(void **state)
 {
@@ -128,6 +155,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_comes_back),
         cmocka_unit_test(test_only_parts_with_states_have_the_new_format),
+        cmocka_unit_test(test_paged_rows_look_plain_to_older_releases),
         cmocka_unit_test(test_damage),
     };
     return cmocka_run_group_tests(tests, setup, teardown);

@@ -1,5 +1,5 @@
 /* The cut of a backup, against a model of transfers whose steps interleave at random with those of the backup. Records arrive
- * late and repeatedly, images get lost, and a transaction may abort although a replica has logged its commit record. */
+ * late and repeatedly, images get lost, pages are collected, and a transaction may abort although a replica has logged its commit record. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "base/collection_magic.h"
 #include "base/prng.h"
 #include "cmd/kvcli/backup/cut.h"
 #include "kv_error.h"
@@ -162,6 +163,9 @@ static void resolve(struct model *m)
         cut_confirm(&m->cut);
         poll_logs(m);
         cut_settle(&m->cut);
+        for (struct cut_key *key = m->cut.keys; key; key = key->next)
+            if (key->state == CUT_KEY_READ && prng_below(&m->prng, 100) == 0)
+                cut_note_collected(&m->cut, key);
     }
 }
 
@@ -207,6 +211,30 @@ static void test_total_is_kept(void **state)
     fclose(spool);
 }
 
+static void test_roots_are_replaced_and_tickets_omitted(void **state)
+{
+    static const char ROOT[] = COLLECTION_MAGIC "\xec", TICKET[1 + PAGE_SUFFIX_BYTES] = "k" PAGE_MARKER;
+    FILE *spool = tmpfile();
+    struct cut cut;
+    struct archive_row row = {.value = bytes_of(ROOT, sizeof ROOT), .expires_ms = 7};
+    cut_init(&cut, fileno(spool));
+    cut_note_locked(&cut, bytes_str("k"));
+    struct cut_key *key = cut_take_stale(&cut);
+    cut_note_read(&cut, key, &row);
+    assert_true(cut_has_root(key));
+    cut_note_assembled(&cut, key, bytes_str("items"));
+    assert_false(cut_has_root(key));
+    assert_int_equal(cut_row(&cut, key, &row), KV_OK);
+    assert_true(bytes_eq(row.value, bytes_str("items")) && row.expires_ms == 7 && row.kind == ARCHIVE_PAGED);
+
+    cut_note_locked(&cut, bytes_of(TICKET, sizeof TICKET));
+    key = cut_take_stale(&cut);
+    cut_note_read(&cut, key, &(struct archive_row){0});
+    assert_int_equal(cut_row(&cut, key, &row), KV_E_NOT_FOUND);
+    cut_deinit(&cut);
+    fclose(spool);
+}
+
 static void test_partial_and_unknown_records(void **state)
 {
     struct buf log = {0};
@@ -222,6 +250,7 @@ static void test_partial_and_unknown_records(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_total_is_kept),
+                                       cmocka_unit_test(test_roots_are_replaced_and_tickets_omitted),
                                        cmocka_unit_test(test_partial_and_unknown_records)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -261,6 +261,40 @@ static void test_old_dump(void **state)
     buf_deinit(&mixed);
 }
 
+/* Returns the state after all lines, which are pieces of the value "abcde". */
+static enum pieces_state join(const char *text)
+{
+    FILE *f = file_of(bytes_str(text));
+    struct records r;
+    struct pieces p = {0};
+    assert_int_equal(records_init(&r, f, "f", FORMAT_TEXT, NULL), KV_OK);
+    while (records_next(&r) == 1 && r.piece.total && (p.state == PIECES_NONE || pieces_continue_with(&p, &r)))
+        assert_int_equal(pieces_add(&p, &r, true), KV_OK);
+    enum pieces_state result = p.state;
+    assert_true(result != PIECES_WHOLE || bytes_eq(buf_bytes(&p.value), bytes_str("abcde")));
+    pieces_deinit(&p);
+    records_deinit(&r);
+    fclose(f);
+    return result;
+}
+
+#define FIRST_PIECE LINES_MARK "\nk\tab\t99\tpiece 0/5\n"
+
+static void test_pieces(void **state)
+{
+    assert_int_equal(join(FIRST_PIECE "k\tcde\t99\tpiece 2/5\n"), PIECES_WHOLE);
+    assert_int_equal(join("{\"key\":\"k\",\"piece\":\"ab\",\"offset\":0,\"total\":5}\n"
+                          "{\"key\":\"k\",\"piece\":\"cde\",\"offset\":2,\"total\":5}\n"),
+                     PIECES_WHOLE);
+    assert_int_equal(join(FIRST_PIECE "other\tcde\tpiece 2/5\n"), PIECES_PARTIAL);
+    assert_int_equal(join(FIRST_PIECE "k\tcde\tpiece 2/6\n"), PIECES_PARTIAL);
+    assert_int_equal(join(FIRST_PIECE "k\tcdef\tpiece 2/5\n"), PIECES_BROKEN);
+    assert_int_equal(join(FIRST_PIECE "k\tde\tpiece 3/5\nk\tcde\tpiece 2/5\n"), PIECES_BROKEN);
+    is(read_all(file_of(BYTES(LINES_MARK "\nk\tpiece 0/5\nk\ta\tpiece 0/0\nk\ta\tpiece 0/\n")), "f",
+                FORMAT_TEXT, NULL),
+       "k=piece 0/5|!3|!4|");
+}
+
 static int teardown(void **state)
 {
     buf_deinit(&out);
@@ -270,10 +304,8 @@ static int teardown(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_found_out),
-        cmocka_unit_test(test_named),
-        cmocka_unit_test(test_titles),
-        cmocka_unit_test(test_old_dump),
+        cmocka_unit_test(test_found_out), cmocka_unit_test(test_named),  cmocka_unit_test(test_titles),
+        cmocka_unit_test(test_old_dump),  cmocka_unit_test(test_pieces),
     };
     return cmocka_run_group_tests(tests, NULL, teardown);
 }

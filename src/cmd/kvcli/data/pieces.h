@@ -1,0 +1,52 @@
+/* A dump divides a collection that does not fit into a value into pieces of its inline form, on consecutive lines:
+ *
+ *     KEY <TAB> BYTES [<TAB> EXPIRES] <TAB> piece OFFSET/TOTAL
+ *     {"key": KEY, "piece": BYTES, "offset": OFFSET, "total": TOTAL, "expires_ms": EXPIRES}
+ *
+ * Releases before 0.6.0 reject each of these lines, so they cannot store a part of a collection. */
+#ifndef CMD_KVCLI_PIECES_H
+#define CMD_KVCLI_PIECES_H
+
+#include "app/lines.h"
+
+#define PIECE_BYTES (1U << 20)
+
+/* This line precedes a collection that fits into a value, but was paged. Older releases take it for a repeated mark. */
+#define PAGED_MARK LINES_MARK ": the next collection is paged"
+
+struct piece_place {
+    uint64_t offset;
+    uint64_t total; /* 0: the record is not a piece. */
+};
+
+/* Adds the last column to the line that lines_write has just written. */
+int piece_append_column(struct piece_place place, struct buf *line);
+
+/* Removes that column from a line, if the line has one. */
+struct piece_place piece_take_column(struct bytes *line);
+
+enum pieces_state {
+    PIECES_NONE,
+    PIECES_PARTIAL,
+    PIECES_BROKEN, /* A piece is missing, repeated or out of order. */
+    PIECES_WHOLE,
+};
+
+/* The pieces of one collection that have been read so far. */
+struct pieces {
+    enum pieces_state state;
+    uint64_t total, first_line;
+    struct buf key, value;
+    struct buf raw; /* The lines, if the caller wants to keep them. */
+};
+
+struct records;
+
+/* Returns whether the current record is a further piece of this collection. */
+bool pieces_continue_with(const struct pieces *p, const struct records *from);
+
+/* Adds the current record, which begins or continues the collection. Returns KV_OK or KV_E_NO_MEMORY. */
+int pieces_add(struct pieces *p, const struct records *from, bool keeps_raw);
+void pieces_deinit(struct pieces *p);
+
+#endif
