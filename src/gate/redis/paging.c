@@ -25,7 +25,9 @@ static void unlock(void *mutex)
 static void on_tick(uv_timer_t *timer)
 {
     struct redis *redis = container_of(timer, struct redis, paging.timer);
-    if (redis->gate->kv && !redis->stopping && redis->gate->page_support == PAGES_SUPPORTED)
+    const struct gate *gate = redis->gate;
+    bool may_delete = !gate->keys || tls_keys_own(gate->keys)->role != IDENTITY_READER;
+    if (gate->kv && may_delete && !redis->stopping && gate->page_support == PAGES_SUPPORTED)
         pager_tick(redis->paging.pager, uv_now(timer->loop));
 }
 

@@ -5,7 +5,9 @@
 #include "collection/pager/commit.h"
 #include "gate/redis/atomic/round.h"
 
-#define COMMITS_MAX 16U /* A round has so many in flight. */
+#define COMMITS_MAX         16U /* A round has so many in flight. */
+#define COMMIT_COPIES       2U  /* A commit holds its value, and the pages that it makes of the value. */
+#define CHEAP_RETRIES_BYTES (16U << 20)
 
 /* The write of a key whose old or new value is a root. All attempts share its commit, so the copy of a busy collection
  * catches up instead of starting again. */
@@ -15,6 +17,7 @@ struct paged_write {
     struct page_commit *commit; /* NULL until an attempt needs one. */
     struct cell *cell;          /* NULL: the current attempt does not write the key. */
     struct page_ticket ticket;
+    size_t committed_bytes; /* The values of all attempts. */
     struct bytes key;
     uint8_t header[COLLECTION_HEADER_BYTES]; /* Of the new root, or zeros. */
 };
@@ -82,6 +85,22 @@ static void on_committed(int status, const char *message, void *arg)
     continue_commits(round);
 }
 
+/* Each attempt writes all pages of a computed collection again, so a large one gets no minimum number of attempts. Returns false
+ * after it has noted a failure. */
+static bool admit_commit(struct paged_write *w, size_t bytes)
+{
+    struct round *round = w->round;
+    struct charge *charge = &round->step.charge;
+    if (w->committed_bytes > CHEAP_RETRIES_BYTES && round->conflicts > STEP_CONFLICTS_SEVERAL_KEYS &&
+        !command_may_retry(round->first, UINT32_MAX))
+        round_note_failure(&round->reads, w->key, KV_E_OVERLOADED,
+                           "too many concurrent writes for so large a change; nothing was changed");
+    else if (!charge_set(charge, round->first->conn, charge->bytes + COMMIT_COPIES * bytes))
+        round_note_failure(&round->reads, w->key, KV_E_OVERLOADED, ROUND_NO_MEMORY);
+    w->committed_bytes += bytes;
+    return round->reads.status == KV_OK;
+}
+
 static int begin_commit(struct round *round, struct round_key *key)
 {
     struct gate *gate = round->redis->gate;
@@ -102,6 +121,8 @@ static int begin_commit(struct round *round, struct round_key *key)
         accept_value(w);
         return KV_OK;
     }
+    if (!admit_commit(w, change.value.len))
+        return KV_OK;
     if (!w->commit)
         w->commit = page_commit_create(round->redis->paging.pager);
     rc = w->commit ? page_commit_run(w->commit, &change, on_committed, w) : KV_E_NO_MEMORY;

@@ -59,11 +59,11 @@ static size_t items_to_decode(const struct type_call *t)
 
 /* ---- paged collections, of which a command loads only what it needs ---- */
 
-/* A negative count means either repetitions or no limit. */
+/* A count that is not positive can mean repetitions or no limit. */
 static uint64_t count_in(const struct type_call *t, uint32_t i)
 {
     int64_t count;
-    return i < t->count && word_integer(t->words[i], &count) && count >= 0
+    return i < t->count && word_integer(t->words[i], &count) && count > 0
                ? min_u64((uint64_t)count, UINT32_MAX)
                : UINT32_MAX;
 }
@@ -83,8 +83,8 @@ static uint64_t items_in_range(const struct type_call *t, uint32_t all)
     uint32_t first, last, limit_at = find_option(t, "limit");
     if (limit_at)
         return count_in(t, limit_at + 2);
-    if ((t->info->variant & (VAR_BY_SCORE | VAR_BY_LEX)) || find_option(t, "byscore") ||
-        !word_integer(t->words[2], &from) || !word_integer(t->words[3], &to))
+    if ((t->info->variant & VAR_BY_SCORE) || find_option(t, "byscore") || !word_integer(t->words[2], &from) ||
+        !word_integer(t->words[3], &to))
         return all;
     return type_range(from, to, all, &first, &last) ? last - first + 1 : 0;
 }
@@ -93,12 +93,16 @@ static uint64_t items_in_range(const struct type_call *t, uint32_t all)
 static uint64_t items_reached(const struct type_call *t, uint32_t all)
 {
     const struct command_info *info = t->info;
+    /* These may have to pass any number of members with other scores, or of expired fields. */
+    if ((info->variant & VAR_BY_LEX) || ((info->variant & VAR_BY_OPTION) && find_option(t, "bylex")) ||
+        (info->group == GROUP_HASH && (info->variant & VAR_RANDOM)))
+        return all;
     if (info->variant & (VAR_POP | VAR_RANDOM)) {
         uint64_t count = t->count == 2 ? 1 : count_in(t, info->last == KEYS_COUNTED ? 3 : 2);
         return info->group == GROUP_LIST ? count : count * LEAF_ITEMS;
     }
     if (info->work == type_lrange || info->work == type_zrange)
-        return items_in_range(t, all);
+        return items_in_range(t, all) * (info->variant & VAR_REMOVE ? LEAF_ITEMS : 1);
     if ((info->flags & CMD_FAST) || t->target || info->work == type_lindex || info->work == type_lset ||
         info->work == type_ltrim || info->work == type_xtrim)
         return (uint64_t)t->count * (info->group == GROUP_LIST ? 1 : LEAF_ITEMS);

@@ -79,21 +79,20 @@ static size_t memory_bytes(const struct type_job *job)
     return (size_t)job->command->gate->o->memory_mib << 20;
 }
 
-static void set_limits(struct type_job *job)
+static size_t work_limit_bytes(const struct type_job *job)
 {
-    size_t inline_bytes = paging_inline_limit_bytes(job->command->gate),
-           work_bytes = WORK_FACTOR * inline_bytes;
-    size_t reply_bytes =
-        max_u64(job->call.others ? TYPE_UNION_MAX_BYTES : TYPE_ANSWER_MAX_BYTES, REPLY_FACTOR * inline_bytes);
-    if (job->is_paged) {
-        work_bytes = max_u64(work_bytes, min_u64(PAGED_WORK_FACTOR * read_max_bytes(job), memory_bytes(job)));
-        reply_bytes =
-            max_u64(reply_bytes, min_u64(PAGED_REPLY_FACTOR * read_max_bytes(job), memory_bytes(job) / 2));
-        for (struct type_loan *loan = &job->loan; loan && loan->cell; loan = loan->next)
-            loan->cell->arena.limit_bytes = loan->cell->arena.used_bytes + work_bytes;
-    }
-    arena_init(&job->arena, work_bytes);
-    job->reply.limit = job->reply.to->len + reply_bytes;
+    size_t paged_bytes =
+        job->is_paged ? min_u64(PAGED_WORK_FACTOR * read_max_bytes(job), memory_bytes(job)) : 0;
+    return max_u64(WORK_FACTOR * paging_inline_limit_bytes(job->command->gate), paged_bytes);
+}
+
+static size_t reply_limit_bytes(const struct type_job *job)
+{
+    size_t least_bytes = job->call.others ? TYPE_UNION_MAX_BYTES : TYPE_ANSWER_MAX_BYTES;
+    size_t paged_bytes =
+        job->is_paged ? min_u64(PAGED_REPLY_FACTOR * read_max_bytes(job), memory_bytes(job) / 2) : 0;
+    return max_u64(REPLY_FACTOR * paging_inline_limit_bytes(job->command->gate),
+                   max_u64(least_bytes, paged_bytes));
 }
 
 /* A heavy job writes its reply aside, since the connection's output belongs to the loop. */
@@ -103,7 +102,8 @@ static void run(struct type_job *job)
     job->reply = *command_reply(c);
     if (job->is_heavy)
         job->reply.to = &c->scratch;
-    set_limits(job);
+    job->reply.limit = job->reply.to->len + reply_limit_bytes(job);
+    arena_init(&job->arena, work_limit_bytes(job));
     if (job->call.random == &job->random)
         prng_init(&job->random, job->seed);
     if (job->is_heavy) {
@@ -171,6 +171,15 @@ static void on_fetched(int status, const char *message, void *arg)
     run(job);
 }
 
+/* The step counts what the runs have added to its cells only when the command ends. */
+static size_t cell_growth_bytes(const struct type_job *job)
+{
+    size_t bytes = 0;
+    for (const struct type_loan *loan = &job->loan; loan && loan->cell; loan = loan->next)
+        bytes += work_limit_bytes(job) - (loan->cell->arena.limit_bytes - loan->cell->arena.used_bytes);
+    return bytes;
+}
+
 /* The parents of the missing leaves know their sizes, so a command is refused before it has fetched too much. */
 static int fetch(struct type_job *job)
 {
@@ -180,7 +189,7 @@ static int fetch(struct type_job *job)
     source->missed_bytes = 0;
     if (bytes > read_max_bytes(job))
         return KV_E_TOO_LARGE;
-    if (!charge_set(&job->charge, c->conn, bytes))
+    if (!charge_set(&job->charge, c->conn, bytes + cell_growth_bytes(job)))
         return KV_E_NO_MEMORY;
     return c->gate->kv ? page_view_fetch(job->view, on_fetched, job) : KV_E_CLOSED;
 }
@@ -245,8 +254,10 @@ static bool open_pages(struct type_job *job)
         loan->before = arena_alloc(&c->arena, sizeof *loan->before);
         if (!loan->before)
             return false;
-        if (loan->cell)
+        if (loan->cell) {
+            loan->cell->arena.limit_bytes = loan->cell->arena.used_bytes + work_limit_bytes(job);
             decode_root(loan->call);
+        }
         loan->call->items.pages = source;
         *loan->before = *loan->call;
         if (may_run_again)
