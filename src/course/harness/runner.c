@@ -8,7 +8,6 @@
  * nothing, because the student's code can call exit(). A failure that violates safety also has the record
  * "unsafe", whose text names the property. */
 #include <inttypes.h>
-#include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,6 +20,7 @@
 #include "sim/explain/page.h"
 #include "sim/explain/trial.h"
 #include "course/harness/check.h"
+#include "course/harness/escape.h"
 #include "course/harness/safety.h"
 #include "course/harness/steps.h"
 #include "course/harness/student.h"
@@ -39,7 +39,7 @@ static struct {
     const char *student, *diagram_path;
     const struct check *check;
     const char *hint, *violated; /* of the coming failure; either may be NULL */
-    jmp_buf *trial;              /* NULL outside check_try() */
+    bool on_trial;               /* inside check_try() */
     struct bytes key;
     const struct bytes *subject; /* for trial_end_by_contract() */
     uint64_t messages[MESSAGE_TYPES];
@@ -87,8 +87,8 @@ static void draw_sketch(const char *message)
 void check_fail(const char *format, ...)
 {
     static char message[FAILURE_BYTES];
-    if (runner.trial)
-        longjmp(*runner.trial, 1);
+    if (runner.on_trial)
+        escape();
     va_list args;
     va_start(args, format);
     vsnprintf(message, sizeof message, format, args);
@@ -121,7 +121,7 @@ void check_unsafe(const char *property)
 
 static enum check_verdict end_trial(enum check_verdict verdict)
 {
-    runner.trial = NULL;
+    runner.on_trial = false;
     runner.hint = runner.violated = NULL;
     check_steps_mute(false);
     check_steps_clear();
@@ -130,13 +130,11 @@ static enum check_verdict end_trial(enum check_verdict verdict)
 
 enum check_verdict check_try(void (*part)(void *arg), void *arg)
 {
-    static jmp_buf failure;
-    KV_ASSERT(!runner.trial);
-    runner.trial = &failure;
+    KV_ASSERT(!runner.on_trial);
+    runner.on_trial = true;
     check_steps_mute(true);
-    if (setjmp(failure))
+    if (escape_catch(part, arg))
         return end_trial(runner.violated ? CHECK_VIOLATES_SAFETY : CHECK_FAILS);
-    part(arg);
     return end_trial(CHECK_PASSES);
 }
 

@@ -70,10 +70,11 @@ static struct row row_of(const struct request *r, struct version version)
     return stamp_is_zero(stamp) ? row_absent() : r->row;
 }
 
-/* A new request begins in this slot. */
+/* A request without targets is new in its slot. Unlike GNU ld, LLVM's linkers also wrap the call in request_place_again(). */
 void __wrap_request_place(struct coord *c, struct request *r)
 {
-    forget_rows(r);
+    if (!r->quorum.width)
+        forget_rows(r);
     __real_request_place(c, r);
 }
 

@@ -1,7 +1,6 @@
 #include "sim/explain/explain.h"
 
 #include <errno.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -124,21 +123,6 @@ static bool can_write(const char *path)
     if (file)
         return fclose(file) == 0 && unlink(path) == 0;
     return errno == EEXIST && (access(path, W_OK) == 0 || errno == ENOENT);
-}
-
-/* The path may name a device or a link, so the page is written in place while interrupts wait. */
-bool kvsim_write_page(const char *path, const struct buf *page)
-{
-    sigset_t interrupts, before;
-    sigemptyset(&interrupts);
-    sigaddset(&interrupts, SIGINT);
-    sigaddset(&interrupts, SIGTERM);
-    sigprocmask(SIG_BLOCK, &interrupts, &before);
-    FILE *file = fopen(path, "w");
-    bool written = file && fwrite(page->data, 1, page->len, file) == page->len;
-    written = file && fclose(file) == 0 && written;
-    sigprocmask(SIG_SETMASK, &before, NULL);
-    return written;
 }
 
 int kvsim_explain(const struct run_config *config, const struct explain_options *options)

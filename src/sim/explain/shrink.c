@@ -3,11 +3,10 @@
 #include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/times.h>
-#include <unistd.h>
 
 #include "app/human.h"
 #include "sim/describe.h"
+#include "sim/explain/system.h"
 #include "sim/world/internal.h"
 
 #define AFTERMATH_US      UINT64_C(3000000) /* how long faults may go on after the last step */
@@ -27,18 +26,9 @@ struct shrinker {
 
 typedef bool step_filter(const struct plan_step *step, const struct focus *focus);
 
-/* The effort is measured in CPU time, so that a busy machine gets the same result as an idle one. */
-static uint64_t spent_ms(void)
-{
-    struct tms spent;
-    (void)times(&spent);
-    clock_t ticks = spent.tms_utime + spent.tms_stime + spent.tms_cutime + spent.tms_cstime;
-    return (uint64_t)ticks * 1000 / (uint64_t)sysconf(_SC_CLK_TCK);
-}
-
 static bool has_time(const struct shrinker *s)
 {
-    return spent_ms() < s->deadline_ms;
+    return system_spent_ms() < s->deadline_ms;
 }
 
 void shrink_describe_size(const struct plan *plan, struct buf *out)
@@ -54,9 +44,9 @@ void shrink_describe_size(const struct plan *plan, struct buf *out)
 
 static void report_progress(struct shrinker *s)
 {
-    if (spent_ms() < s->progress_ms)
+    if (system_spent_ms() < s->progress_ms)
         return;
-    s->progress_ms = spent_ms() + PROGRESS_EVERY_MS;
+    s->progress_ms = system_spent_ms() + PROGRESS_EVERY_MS;
     struct buf size = {0};
     shrink_describe_size(&s->best->plan, &size);
     (void)fprintf(stderr, "shrinking: %s after %u runs\n", (const char *)size.data, s->best->runs);
@@ -66,7 +56,7 @@ static void report_progress(struct shrinker *s)
 /* Runs the candidate, and makes it the best plan if it fails in the same way. */
 static bool try_candidate(struct shrinker *s, uint64_t timing)
 {
-    uint64_t began_ms = spent_ms();
+    uint64_t began_ms = system_spent_ms();
     if (began_ms >= s->deadline_ms)
         return false;
     struct outcome outcome;
@@ -251,8 +241,8 @@ void shrink(const struct run_config *config, const struct plan *original, const 
         return;
     struct shrinker s = {.config = *config, .best = out, .candidate = copy_plan(original)};
     s.config.plan = &s.candidate;
-    s.deadline_ms = spent_ms() + UINT64_C(1000) * seconds;
-    s.progress_ms = spent_ms() + PROGRESS_EVERY_MS;
+    s.deadline_ms = system_spent_ms() + UINT64_C(1000) * seconds;
+    s.progress_ms = system_spent_ms() + PROGRESS_EVERY_MS;
     out->end = config->plan ? SHRINK_OUT_OF_TIME : SHRINK_NOT_REPRODUCED;
     if (config->plan || reproduce(&s))
         minimise(&s);
