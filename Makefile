@@ -391,5 +391,6 @@ help: ## print this list
 include scripts/check/develop.mk
 include scripts/packaging/install.mk
 include src/course/playground/playground.mk
+include src/course/editor/editor.mk
 
 -include $(shell find $(OUT) -name '*.d' 2>/dev/null)

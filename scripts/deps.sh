@@ -30,7 +30,7 @@ exits with status 0 if nothing is missing.
   --coverage   install only gcovr, for `make coverage`
   --peers      install only Redis, etcd and Go, for `make benchmarks`. Debian starts both servers as system services,
                which the benchmarks do not use
-  --site       install only MkDocs and its theme, for `make site`
+  --site       install only MkDocs, its theme, LLVM's archiver and npm, for `make site`
   --queues     install only Celery, Sidekiq, Laravel and Messenger, for the test of job queues in `make test-long`
   --regions    install only the virtual wires that delay packets, for the test of distant regions in `make test-long`
   --debootstrap
@@ -170,7 +170,7 @@ for word; do
     --costs) packages=(valgrind) ;;
     --coverage) packages=(gcovr) ;;
     --peers) packages=("${PEER_PACKAGES[@]}") ;;
-    --site) packages=(mkdocs mkdocs-material) ;;
+    --site) packages=(mkdocs mkdocs-material llvm); command -v npm >/dev/null || packages+=(npm) ;;
     --queues) packages=("${QUEUE_PACKAGES[@]}") ;;
     --regions) packages=(vde-switch vde-wirefilter) ;;
     --debootstrap) packages=(debootstrap debian-archive-keyring) ;;
@@ -233,6 +233,7 @@ is_provided() {
     protobuf-c-compiler) has protoc-c ;;
     util-linux) has setsid && has flock ;;
     procps) has ps ;;
+    llvm) has llvm-ar ;;
     iproute2) has ss ;;
     wamerican) [ -r /usr/share/dict/american-english ] || [ -r /usr/share/dict/words ] ;;
     netbase) [ -r /etc/services ] ;;

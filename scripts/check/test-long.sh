@@ -17,7 +17,7 @@ Each part takes less than an hour on two cores.
   upgrades    rolling upgrades from the older releases
   benchmarks  every benchmark at its smallest size, and the recorded costs
   packaging   the Makefile, `make install`, the Debian packages and the Kubernetes objects
-  browser     the web pages, the playground and the manual's site
+  browser     the web pages, the playground, the assignments' editor and the manual's site
   course      the exercises, the assignments and every page of the manual
   container   the container image, the systemd units, Compose and Kubernetes
   debian      the README's commands in a minimal Debian 13, as root and as a user; this part needs root
@@ -43,7 +43,7 @@ declare -A CLUSTER_TESTS=(
     [upgrades]='*upgrade'
     [benchmarks]='*bench*|costs*'
     [packaging]='build|install|package|kubernetes'
-    [browser]='page|playground|site'
+    [browser]='page|playground|editor|site'
     [course]='labs*|assignment*|grader*|readme|gate_page|kvsim_explain'
     [container]=container
     [debian]=debian

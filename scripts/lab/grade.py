@@ -9,14 +9,13 @@ import tempfile
 import unicodedata
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Callable
+from typing import TYPE_CHECKING, Callable, Protocol
 
 from assignment import CompileError, LabError, Language
 from verdict import Check, Stage, Verdict
 
 if TYPE_CHECKING:
     from build import Toolchain
-    from runner import Runner
 
 WEIGHTS = {Stage.UNIT: 40, Stage.SCENARIOS: 30, Stage.SEEDS: 20, Stage.BUDGET: 10,
            Stage.ELECTION: 30, Stage.REPLICATION: 40, Stage.RECOVERY: 30}
@@ -27,6 +26,24 @@ SIMULATION_CPU_SECONDS = 15
 DIAGRAM_CPU_SECONDS = 15
 TOTAL_CPU_SECONDS = 40
 LIMITS_PER_STAGE = 3  # Each check that exceeds a limit is slow, and more of them would tell the student nothing new.
+
+
+class Effort(Protocol):
+    @property
+    def cpu_seconds(self) -> float: ...
+
+    @property
+    def exceeded(self) -> object: ...
+
+
+class Runner(Protocol):
+    """runner.py runs the checks as processes, and browser.py runs them as WebAssembly."""
+
+    def checks(self) -> list[Check]: ...
+
+    def run(self, check: Check, seed: int, cpu_seconds: int) -> Verdict: ...
+
+    def draw(self, check: Check, seed: int, cpu_seconds: int) -> tuple[str, Effort]: ...
 
 
 class Stop(enum.Enum):
@@ -232,7 +249,7 @@ class _Grading:
 
 
 def run_checks(runner: Runner, options: Options, grade: Grade, on_stage: Callable[[StageResult], None]) -> None:
-    """Fills in the grade. It needs only the runner's methods checks(), run() and draw()."""
+    """Fills in the grade."""
     grade.stages = _plan(runner.checks(), options)
     grading = _Grading(runner, options, grade)
     for stage in grade.stages:

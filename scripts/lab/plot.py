@@ -9,10 +9,13 @@ import re
 import tempfile
 from dataclasses import dataclass
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from assignment import LabError
-from build import Toolchain
-from verdict import Stage
+from verdict import Stage, Verdict
+
+if TYPE_CHECKING:
+    from build import Toolchain
 
 CPU_SECONDS = 60
 TITLES = {"raft": "Your elected leader", "hub": "Gureum with a hub (n1)", "peers": "Gureum's peers"}
@@ -65,7 +68,10 @@ def measure(toolchain: Toolchain, source: Path, seed: int) -> Availability:
         check = next((check for check in runner.checks() if check.stage == Stage.MEASUREMENT), None)
         if not check:
             raise LabError(f"{toolchain.assignment.name} has nothing to plot; only raft has")
-        verdict = runner.run(check, seed, CPU_SECONDS)
+        return read_availability(runner.run(check, seed, CPU_SECONDS))
+
+
+def read_availability(verdict: Verdict) -> Availability:
     if not verdict.passed:
         raise MeasurementError(verdict.message)
     notes = [line.split(" ", 3) for line in verdict.message.splitlines()]

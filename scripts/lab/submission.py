@@ -52,8 +52,8 @@ def _definitions(text: bytes) -> set[bytes]:
 
 
 def _essence(text: bytes) -> list[bytes]:
-    """`start` rewrites the #include of a starting file, and editors change its line ends."""
-    return re.sub(rb"#include.*|^\xef\xbb\xbf", b"", text).split()
+    """`start` rewrites a starting file's #include, the web page drops its `noqa`, and editors change line ends."""
+    return re.sub(rb"#(include| noqa).*|^\xef\xbb\xbf", b"", text).split()
 
 
 def _own_files(files: list[File]) -> Iterator[File]:

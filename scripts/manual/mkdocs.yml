@@ -69,6 +69,7 @@ nav:
       - docs/course/playground.md
       - Assignments:
           - docs/course/assignments/README.md
+          - docs/course/assignments/browser.md
           - docs/course/assignments/ring.md
           - docs/course/assignments/clocks.md
           - docs/course/assignments/quorum.md
@@ -78,4 +79,5 @@ nav:
           - docs/course/assignments/paxos.md
           - docs/course/assignments/hunt.md
           - docs/course/assignments/raft.md
+  - Assignment editor: editor/index.html
   - Playground: playground/index.html

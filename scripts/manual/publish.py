@@ -1,5 +1,5 @@
 #!/usr/bin/env -S python3 -B
-"""Builds the manual as a static web site with search, and with the playground inside it.
+"""Builds the manual as a static web site with search, and with the playground and the assignments' editor inside it.
 The site is for students too, so it lacks the answers to the exercises and the solutions of the assignments.
 
 The exit status is 1 if a link is dead, or if a page is missing from the navigation in scripts/manual/mkdocs.yml."""
@@ -25,7 +25,8 @@ FENCE_OR_ITEM = re.compile(r"(?m)^```[\s\S]*?^```$|^(?P<marker>\d+\. |- ).*\n(?P
 WHOLE_LINK = re.compile(r"\[([^][]+)\]\(([^)\s#]+)[^)\s]*\)")
 WITHHELD = re.compile(r"docs/course/.*(answers|internals).*|src/course/.*(solution|mistakes).*|tests/cluster/course/.*")
 NOT_EXPORTED = "docs/contributing.md"  # by scripts/lab/export.py
-LOCAL_PLAYGROUND = "http://localhost:8000/"  # The course's pages assume `make playground` and its own web server.
+# The course's pages assume a local web server, for `make site` or for `make playground`.
+LOCAL_PAGES = {"http://localhost:8000/editor/": "editor", "http://localhost:8000/": "playground"}
 
 
 def indent_item(block: re.Match[str]) -> str:
@@ -33,6 +34,16 @@ def indent_item(block: re.Match[str]) -> str:
     if not block["rest"]:
         return block[0]
     return block[0].removesuffix(block["rest"]) + textwrap.indent(block["rest"], " " * (4 - len(block["marker"])))
+
+
+def add_editor(editor: Path, source: Path) -> None:
+    """Also puts a button below the title of each page that leads to the editor."""
+    shutil.copytree(editor, source / "editor")
+    queries = {"README": "", "browser": "", **{runner.stem: f"?{runner.stem}" for runner in editor.glob("*.wasm")}}
+    for name, query in queries.items():
+        page = source / f"docs/course/assignments/{name}.md"
+        button = f'<a class="md-button" href="../../../editor/index.html{query}">Solve in your browser</a>'
+        page.write_text(page.read_text(encoding="utf-8").replace("\n", f"\n\n{button}\n", 1), encoding="utf-8")
 
 
 def stage(tree: Path, playground: Path, source: Path) -> None:
@@ -47,9 +58,9 @@ def stage(tree: Path, playground: Path, source: Path) -> None:
             return f"{link[1]} (in the full Gureum repository)" if is_withheld else link[0]
 
         def relink(link: re.Match[str]) -> str:
-            if link[0].startswith(LOCAL_PLAYGROUND):
-                start = os.path.relpath(source / "playground/index.html", page.parent)
-                return start + link[0].removeprefix(LOCAL_PLAYGROUND)
+            for address, folder in LOCAL_PAGES.items():
+                if link[0].startswith(address):
+                    return os.path.relpath(source / folder / "index.html", page.parent) + link[0].removeprefix(address)
             path = os.path.relpath(page.parent / urlsplit(link[0]).path, source)
             if path.startswith("docs/") or path.endswith(".md") or not (tree / path).is_file():
                 return link[0]
@@ -61,6 +72,7 @@ def stage(tree: Path, playground: Path, source: Path) -> None:
         text = FENCE_OR_ITEM.sub(indent_item, page.read_text(encoding="utf-8"))
         page.write_text(LINK.sub(relink, WHOLE_LINK.sub(withhold, text)), encoding="utf-8")
     shutil.copytree(playground, source / "playground")
+    add_editor(playground.resolve().with_name("editor"), source)
 
 
 class Page(HTMLParser):
@@ -77,7 +89,8 @@ class Page(HTMLParser):
 
 def dead_links(site: Path) -> list[str]:
     """MkDocs does not check sections. The fragment of a link to the playground is a setting, and no section."""
-    pages = {path: Page(path) for path in (site / "index.html", *site.glob("docs/**/*.html"))}
+    pages = {path: Page(path) for path in (site / "index.html", site / "editor/index.html",
+                                           *site.glob("docs/**/*.html"))}
     dead = []
     for path, page in pages.items():
         for link in (url for url in map(urlsplit, sorted(page.links)) if not url.scheme):
@@ -98,7 +111,8 @@ def unlisted_pages(tree: Path) -> list[str]:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, epilog=EXAMPLES,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("playground", type=Path, metavar="PLAYGROUND", help="the result of make playground")
+    parser.add_argument("playground", type=Path, metavar="PLAYGROUND",
+                        help="the result of make playground; the result of make editor-files must be beside it")
     parser.add_argument("site", type=Path, metavar="SITE", help="a new directory for the site")
     parser.add_argument("--tree", type=Path, default=CONFIG.parents[2], metavar="DIR",
                         help="the directory with README.md and docs/ (default: this repository)")

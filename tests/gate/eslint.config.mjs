@@ -29,4 +29,10 @@ export default [{
         globals: Object.fromEntries(['TextDecoder', 'TextEncoder', 'WebAssembly', 'cancelAnimationFrame', 'clearTimeout', 'performance',
             'requestAnimationFrame', 'window'].map((name) => [name, 'readonly'])),
     },
+}, {
+    files: ['src/course/editor/page/*.js', 'tests/gate/editor.mjs'],
+    languageOptions: {
+        globals: Object.fromEntries(['Blob', 'DOMParser', 'TextDecoder', 'TextEncoder', 'WebAssembly', 'Worker', 'clearInterval', 'localStorage',
+            'performance', 'self', 'setInterval', 'window'].map((name) => [name, 'readonly'])),
+    },
 }];

@@ -18,12 +18,12 @@ check "the generator restores the lists" diff -r "$pages" "$TOP/docs/reference"
 
 [ -n "${KV_LONG:-}" ] || done_testing
 build=${KV_BIN%/*}
-if ! command -v mkdocs >/dev/null || [ ! -d "$TOP/build/sources/protobuf-c" ]; then
+if ! hash mkdocs npm llvm-ar 2>/dev/null || [ ! -d "$TOP/build/sources/protobuf-c" ]; then
     skip "the web site" "scripts/deps.sh --site and scripts/deps.sh --playground install what it needs"
     done_testing
 fi
 # playground_test.sh builds the same files.
-must flock "$build/playground.lock" env -u MAKEFLAGS -u MAKELEVEL make -s -j2 -C "$TOP" BUILD="${build#"$TOP"/}" playground-files
+must flock "$build/playground.lock" env -u MAKEFLAGS -u MAKELEVEL make -s -j2 -C "$TOP" BUILD="${build#"$TOP"/}" playground-files editor-files
 publish() { "$TOP/scripts/manual/publish.py" "$build/playground" "$@"; }
 run publish "$TMP/site"
 equals "the site has no dead link" 0 "$status$err"

@@ -1,0 +1,186 @@
+// The assignments' editor. tests/cluster/course/editor_test.sh passes the site's folder as the URL, and puts the inputs beside this file.
+import { Buffer } from 'node:buffer';
+import { once } from 'node:events';
+import { readFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import { extname } from 'node:path';
+import { PATIENCE_MS, browser, check, folder, run, url } from './browser.mjs';
+
+const PREFIX = '/~teacher/course/';
+const TYPES = { '.html': 'text/html', '.js': 'text/javascript', '.css': 'text/css' }; // An old server knows no more.
+const MARKUP = '</text></svg><img id=injected src=x>';
+
+const server = createServer(async (request, response) => {
+    const path = new URL(request.url, 'http://localhost').pathname;
+    const body = await readFile(`${url}/${path.slice(PREFIX.length)}`).catch(() => null);
+    response.writeHead(body ? 200 : 404, { 'Content-Type': TYPES[extname(path)] ?? 'application/octet-stream' }).end(body);
+}).listen(0, '127.0.0.1');
+await once(server, 'listening');
+const site = `http://127.0.0.1:${server.address().port}${PREFIX}`;
+
+const context = await browser.newContext({ viewport: { width: 1366, height: 768 } });
+const page = await context.newPage();
+let accepting = true;
+page.setDefaultTimeout(PATIENCE_MS);
+page.on('dialog', (dialog) => (accepting ? dialog.accept() : dialog.dismiss()));
+page.on('pageerror', (error) => check('the page throws no exception', error.message, ''));
+context.on('request', (request) => {
+    if (!request.url().startsWith(site) && !request.url().startsWith('blob:')) check('requests stay within the site', request.url(), site);
+});
+
+const input = (name) => readFile(new URL(name, import.meta.url), 'utf8');
+const idle = () => page.locator('#run:enabled').waitFor({ timeout: 10 * PATIENCE_MS });
+const checkNamed = (name) => page.locator('.check', { has: page.getByText(name, { exact: true }) });
+
+async function shows(claim, selector, wanted) {
+    const text = await page.locator(selector).first().textContent();
+    check(claim, text.includes(wanted) || text);
+}
+
+async function visit(name) {
+    await page.goto(`${site}editor/index.html?${name}`);
+    await idle();
+}
+
+async function open(source) {
+    await page.setInputFiles('#file', { name: 'mine.py', mimeType: 'text/plain', buffer: Buffer.from(source) });
+    await page.waitForFunction(() => !document.getElementById('file').value);
+}
+
+async function begin(source, part) {
+    await open(source);
+    await page.selectOption('#part', part);
+    await page.click('#run');
+}
+
+const grade = (source, part = '') => begin(source, part).then(idle);
+
+async function downloaded(button = '#download') {
+    const [file] = await Promise.all([page.waitForEvent('download'), page.click(button)]);
+    return [file.suggestedFilename(), await readFile(await file.path(), 'utf8')];
+}
+
+async function press(name, action) {
+    await checkNamed(name).evaluate((view) => { view.open = true; });
+    await checkNamed(name).getByText(action).click();
+    await idle();
+}
+
+async function picture(name, colorScheme = 'light') {
+    if (!folder) return;
+    await page.emulateMedia({ colorScheme });
+    await page.screenshot({ path: `${folder}/editor-${name}.png` });
+}
+
+async function diagram(name) {
+    await press(name, 'Show diagram');
+    check(`${name} has a diagram`, await page.textContent('#problem'), '');
+    const frame = page.frameLocator('iframe');
+    const text = await frame.getByRole('img', { name: 'Sequence diagram' }).textContent();
+    check('which has no element of the student, and no rights',
+        [await frame.locator('#injected').count(), await page.getAttribute('iframe', 'sandbox')], [0, '']);
+    await picture(name);
+    await page.click('#close-picture');
+    return text;
+}
+
+async function cpuSeconds() {
+    const { processInfo } = await (await browser.newBrowserCDPSession()).send('SystemInfo.getProcessInfo');
+    return processInfo.reduce((sum, { cpuTime }) => sum + cpuTime, 0);
+}
+
+await run({
+    async page() {
+        const solution = await input('solution.py');
+        await visit('quorum');
+        await shows('the page shows the handout', '#handout article', 'Milestones');
+        await shows('and the names of Python', '#help article', 'Outcome.WAIT');
+        const [, start] = await downloaded();
+        await page.focus('#code .cm-content');
+        await page.keyboard.insertText('# Größe\n');
+        await visit('quorum');
+        const edited = ['quorum.py', `# Größe\n${start}`];
+        check('an edit survives a reload, and downloads', await downloaded(), edited);
+        accepting = false;
+        await page.click('#reset');
+        await open('\0binary');
+        await shows('a binary file is refused', '#problem', 'not text');
+        check('that and a cancelled reset change nothing', await downloaded(), edited);
+        accepting = true;
+        await page.click('#reset');
+        check('a reset gives the starting file', (await downloaded())[1], start);
+        await page.click('#reset');
+        await visit('quorum');
+        await page.click('#restore');
+        check('two resets and a reload lose no work', await downloaded(), edited);
+
+        await grade(`${solution}\nprint(${JSON.stringify(MARKUP)})\n`, 'unit');
+        check('one part runs alone', await page.locator('#stages section').count(), 1);
+        await shows('printed markup stays text', '.printed', MARKUP);
+        await grade(`${solution}\nread = coordinate_read\ncoordinate_read = lambda request, _: read(request, False)\n`, 'scenarios');
+        await shows('a read without repair is unsafe', '#remarks', 'violation of safety');
+        await picture('unsafe');
+        await diagram('new_then_old');
+    },
+
+    async faults() {
+        const solution = await input('solution.py');
+        const writing = (body) => `${solution}\ndef coordinate_write(request):\n    ${body}\n`;
+        const place = `quorum.py:${solution.split('\n').length + 2}`;
+        const repeat = (body) => open(writing(body)).then(() => press('write_fails_early', 'Run only'));
+        await visit('quorum');
+        await grade('def f(:\n');
+        await shows('a syntax error has its line', '#remarks', 'quorum.py:1: SyntaxError');
+        await grade('while True: pass\n');
+        await shows('a loop outside the functions is stopped', '#remarks', 'endless loop outside');
+        await grade(writing('1 / 0'), 'unit');
+        await page.getByText(place).first().click();
+        await shows('an exception leads to its line', '#code .cm-activeLine', '1 / 0');
+        await repeat('while True: pass');
+        await shows('an endless loop is stopped and located', '#results', `endless loop.\n  in coordinate_write at ${place}`);
+        await repeat('while True: print("again")');
+        await shows('so is a loop that prints', '#results', 'endless loop');
+        await repeat('coordinate_write(request)');
+        await shows('and an endless recursion', '#results', 'RecursionError');
+        const stubborn = 'import itertools; sum(itertools.repeat(0))';
+        await repeat(stubborn);
+        await shows('the watchdog ends what cannot be interrupted', '#problem', 'endless loop');
+        await begin(writing(stubborn), 'unit');
+        await page.waitForSelector('.mark.running');
+        await page.click('#stop');
+        await shows('Stop ends a run', '#status', 'Stopped');
+        await grade(solution, 'unit');
+        check('and the next run works', await page.getAttribute('#score', 'class'), 'passed');
+    },
+
+    async raft() {
+        await visit('raft');
+        await page.selectOption('#part', 'election');
+        await picture('handout');
+        const [, start] = await downloaded();
+        await grade(start.replace('self.nodes = nodes', `env.send(node_id % nodes + 1, b"x", "${MARKUP}")`), 'election');
+        await picture('results', 'dark');
+        check("a message's label stays text", (await diagram('first_leader')).includes(MARKUP));
+        await grade(await input('raft-solution.py'), 'plot');
+        const [name, plot] = await downloaded('#save-picture');
+        check('the plot downloads', [name, plot.includes('Your elected leader')], ['raft-availability.svg', true]);
+        await picture('plot');
+    },
+
+    async marks() {
+        const name = process.env.KV_ASSIGNMENT;
+        await visit(name);
+        for (const { title, source, score, stages } of JSON.parse(await input(`${name}.json`))) {
+            const before = await cpuSeconds();
+            await grade(source);
+            console.log(`# ${name}, ${title}: ${Math.round(await cpuSeconds() - before)} s of CPU time`);
+            check(`${name}, ${title}: the score is ${score} in both graders, with equal points`,
+                [score === 100, ...await page.locator('#score, #problem, #stages h2 span').allTextContents()],
+                [title === 'reference', `Score: ${score} of 100`, '', ...stages.map((stage) => `${stage.points} of ${stage.max_points} points`)]);
+            const shown = await page.locator('.check').allTextContents();
+            check('and with equal verdicts, messages and hints', stages.flatMap((stage) => stage.checks).flatMap((result, i) => (
+                [result.name, result.unsafe ?? result.status, result.message, result.hint ?? '']
+                    .filter((text) => !shown[i]?.includes(text)).map((text) => [text, shown[i]]))), []);
+        }
+    },
+});
