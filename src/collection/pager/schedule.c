@@ -96,12 +96,15 @@ static bool make_room(struct schedule *s)
 {
     if (map_count(&s->by_hash) < TRACKED_MAX)
         return true;
-    struct tracked *t = container_of(list_pop_front(&s->keys), struct tracked, link);
+    struct tracked *t = container_of(s->keys.next, struct tracked, link);
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): `forget` unlinks what it frees. */
+    if (!t->sweep && (t->need == NEED_NOTHING || t->failures > 0)) {
+        forget(t);
+        return true;
+    }
+    list_remove(&t->link);
     list_push_back(&s->keys, &t->link);
-    if (t->sweep || (t->need != NEED_NOTHING && t->failures == 0))
-        return false;
-    forget(t);
-    return true;
+    return false;
 }
 
 /* Returns NULL if the key has to wait for a later scan. */

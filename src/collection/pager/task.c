@@ -113,8 +113,9 @@ static void deliver(struct request *r, struct reply reply, const char *message)
     bool is_answer =
         reply.status == KV_OK || reply.status == KV_E_NOT_FOUND || reply.status == KV_E_CONDITION;
     stop_sharing(r);
-    for (struct list *link; (link = list_pop_front(&r->waiters));) {
-        struct waiter *w = container_of(link, struct waiter, in_request);
+    while (!list_empty(&r->waiters)) { /* A callback may cancel any other waiter. */
+        struct waiter *w = container_of(r->waiters.next, struct waiter, in_request);
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): remove_waiter unlinks what it frees. */
         struct task *task = w->task;
         task_reply_fn handle = w->handle;
         reply.item = w->item;
