@@ -45,7 +45,8 @@ class Jobs:
         elif choice < 0.98:
             gateway.call("EVAL", FINISH, 3, "jobs:waiting", "jobs:index", "jobs:done")
         else:
-            gateway.multi(("COPY", "jobs:waiting", "jobs:copy", "REPLACE"), ("SORT", "jobs:waiting", "STORE", "jobs:sorted"))
+            gateway.multi(("COPY", "jobs:waiting", "jobs:copy", "REPLACE"),
+                          ("SORT", "jobs:waiting", "STORE", "jobs:sorted"))
 
     def drive(self, draw: random.Random, stop: threading.Event) -> None:
         while not stop.wait(PAUSE_S):
@@ -61,8 +62,8 @@ class Jobs:
             try:
                 with closing(Gateway(self.cluster, self.cluster.members[0])) as gateway:
                     replies.extend(gateway.multi(
-                        ("SORT", "jobs:waiting"), ("SORT", "jobs:index"), ("HKEYS", "jobs:done"), ("HVALS", "jobs:done"),
-                        ("SORT", "jobs:copy"), ("LRANGE", "jobs:sorted", "0", "-1")))
+                        ("SORT", "jobs:waiting"), ("SORT", "jobs:index"), ("HKEYS", "jobs:done"),
+                        ("HVALS", "jobs:done"), ("SORT", "jobs:copy"), ("LRANGE", "jobs:sorted", "0", "-1")))
             except ERRORS as error:
                 raise Failure(f"the job queue cannot be read: {error}") from None
         retry(read)

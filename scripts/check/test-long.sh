@@ -48,7 +48,7 @@ declare -A CLUSTER_TESTS=(
     [container]=container
     [debian]=debian
 )
-SANITIZED='cli*|redis|redis_generated|replication|keys|http_values|large'
+SANITIZED='cli*|redis|redis_generated|redis_paged|replication|keys|http_values|large'
 PARTS=(data gateways pages libraries upgrades benchmarks packaging browser course container debian cluster sanitizers checks fuzz spec fresh)
 for script in tests/sim/*_test.sh; do PARTS+=("sim-$(basename "$script" _test.sh)"); done
 

@@ -32,6 +32,8 @@ if command -v redis-cli >/dev/null; then
         [ "$(redis-cli -p "$(redis_port 1)" mset a 1 b 2)" = OK ] && grep -q 'not_atomic .*reason=upgrade' "$DIR/n1/gate.log"
     }
     soon "the gateway runs MSET key by key" 30 mset_falls_back
+    push() { head -c 600000 /dev/zero | redis-cli -p "$(redis_port 1)" -x rpush jobs; }
+    matches "a collection keeps the old limit" '^1 OVERLOADED .*1 MiB.*upgrade all nodes' "$(push) $(push)"
 fi
 exits "a refused cancellation names the next step" 6 'Upgrade the members' kvcli node cancel n2
 must cluster stop 2

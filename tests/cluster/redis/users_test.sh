@@ -43,6 +43,10 @@ http() {
 }
 first_word() { head -1 | cut -d' ' -f1; }
 
+must redis bert rpush app/paged {10001..25000}
+equals "a prefix covers the pages of its collections, and no copy outside it" "OK 20001 NOPERM 1" \
+    "$(redis bert rename app/paged app/moved) $(redis anna lindex app/moved 10000) $(redis bert copy app/moved out | first_word) $(redis bert del app/moved)"
+
 redis admin set other mine >/dev/null
 # WHO  SET app/1, SET other, GET other, KEYS *, FLUSHDB-like orders: the first word of the answer
 while read -r who put outside get all; do

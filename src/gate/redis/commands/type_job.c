@@ -157,6 +157,15 @@ static void give_up(struct type_job *job, int status, const char *message)
         command_fail_status(c, status, false, message);
 }
 
+static void restore_calls(struct type_loan *loan)
+{
+    do {
+        loan->before->items.resident_bytes = loan->cell ? loan->call->items.resident_bytes : 0;
+        *loan->call = *loan->before;
+        loan = loan->next;
+    } while (loan);
+}
+
 static void on_fetched(int status, const char *message, void *arg)
 {
     struct type_job *job = arg;
@@ -164,10 +173,7 @@ static void on_fetched(int status, const char *message, void *arg)
         give_up(job, status, message);
         return;
     }
-    for (struct type_loan *loan = &job->loan; loan; loan = loan->next) {
-        loan->before->items.resident_bytes = loan->cell ? loan->call->items.resident_bytes : 0;
-        *loan->call = *loan->before;
-    }
+    restore_calls(&job->loan);
     run(job);
 }
 
