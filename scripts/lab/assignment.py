@@ -41,6 +41,7 @@ class Assignment:
     mode: str                  # the MODE of the Makefile whose archives the runner links
     programs: tuple[str, ...]  # the programs that `run` links with the student's code
     needs_student: bool
+    needs_all_functions: bool  # The functions share a struct of the student's design, so no stub can replace one.
     example: str               # a command that makes real nodes call the student's code
 
     @property
@@ -85,6 +86,7 @@ def _load(path: Path) -> Assignment:
     return Assignment(name=path.parent.name, title=section["title"], order=int(section["order"]),
                       weight=section.getfloat("weight", DEFAULT_WEIGHT),
                       mode=section.get("mode", "release"), programs=tuple(section.get("programs", "kvd").split()),
+                      needs_all_functions=section.get("functions") == "all",
                       needs_student=section.get("student") == "required", example=section.get("example", ""))
 
 

@@ -137,23 +137,24 @@ class Grader:
         self._post("parts", titles={stage.name.lower(): TITLES[stage] for stage in stages if stage in TITLES},
                    has_plot=Stage.MEASUREMENT in stages)
 
-    def _open(self, source: str) -> str:
-        """Returns why the source is rejected, or ""."""
+    def _open(self, source: str) -> Grade:
+        """Returns a grade without checks, which may reject the source."""
         self._source = source
         for suffix in ("api", "glue"):  # An earlier version of the student's file may have changed these modules.
             sys.modules.pop(f"{self._assignment}_{suffix}", None)
         with self._new_run():
-            error: str = self._load().error
+            session = self._load()
         if self._endless:
-            return "Loading the file did not end. Look for an endless loop outside your functions."
-        return printable(error.splitlines())
+            return Grade(compile_error="Loading the file did not end. Look for an endless loop outside your functions.")
+        return Grade(compile_error=printable(session.error.splitlines()), missing=sorted(session.missing))
 
     def grade(self, source: str, part: str, only: str) -> None:
         """`part` names a stage, and `only` names a check. Both are "" for the whole assignment."""
-        self._grade, self._printed = Grade(compile_error=self._open(source)), {}
+        self._grade, self._printed = self._open(source), {}
         self._chosen = [check for check in self._all if part in ("", check.stage.name.lower())]
         if not self._grade.compile_error:
-            run_checks(self, Options(only=only or None, time_factor=TIME_FACTOR), self._grade, lambda stage: None)
+            options = Options(only=only or None, time_factor=TIME_FACTOR, language=Language.PYTHON)
+            run_checks(self, options, self._grade, lambda stage: None)
         self._post_grade()
 
     def diagram(self, source: str, name: str, seed: int) -> None:

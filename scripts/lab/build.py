@@ -32,6 +32,7 @@ class Compiled:
     warnings: str
     system_access: list[str]
     link_arguments: list[str]
+    missing: list[str]  # the functions that the starting file's stubs replace
 
 
 def _run_tool(command: list[str]) -> subprocess.CompletedProcess[str]:
@@ -61,17 +62,25 @@ def _wrap_options(symbols: set[str]) -> list[str]:
 
 
 def _shorten(diagnostics: str) -> str:
-    return "\n".join(line[:300] for line in diagnostics.splitlines()[:DIAGNOSTIC_LINES])
+    """The compiler quotes the original file, which has null bytes if it is UTF-16."""
+    return "\n".join(line[:300] for line in diagnostics.replace("\0", "").splitlines()[:DIAGNOSTIC_LINES])
+
+
+def without_bom(text: bytes) -> bytes:
+    """Converts a text with a byte order mark to plain UTF-8. An oversized text stays oversized."""
+    for encoding in ("utf-32-le", "utf-32-be", "utf-16-le", "utf-16-be"):
+        if text.startswith("\ufeff".encode(encoding)) and len(text) <= SOURCE_BYTES_MAX:
+            return text.decode(encoding, "replace")[1:].encode()
+    return text.removeprefix(codecs.BOM_UTF8) if len(text) <= SOURCE_BYTES_MAX else text
 
 
 def _read_source(source: Path) -> bytes:
     with source.open("rb") as file:
-        text = file.read(SOURCE_BYTES_MAX + 1)
+        text = without_bom(file.read(SOURCE_BYTES_MAX + 1))
     if len(text) > SOURCE_BYTES_MAX:
         raise CompileError(f"{source} is larger than the limit of {SOURCE_BYTES_MAX >> 20} MB.")
-    if text.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) or b"\0" in text[:2]:
-        raise CompileError(f"{source} is encoded in UTF-16. Save the file as UTF-8.")
-    text = text.removeprefix(codecs.BOM_UTF8)
+    if b"\0" in text[:2]:
+        raise CompileError(f"{source} seems to be UTF-16 without a byte order mark. Save the file as UTF-8.")
     if not text.strip():
         raise CompileError(f"{source} is empty.")
     return text
@@ -162,11 +171,13 @@ class Toolchain:
             raise CompileError(f"Loading {source} exceeded a limit. Look for an endless loop outside your functions.")
         if outcome.status != 0:
             raise CompileError(f"Python ended while it was loading {source}.\n{_shorten(outcome.tail)}")
-        if error := read_untrusted(report):
+        missing, _, error = read_untrusted(report).partition("\n")
+        if error:
             raise CompileError(printable(_shorten(error).splitlines()))
         bridge = self.settings["bridge"]
         return Compiled("", sorted(set(boundary.PYTHON_SYSTEM_ACCESS.findall(text.decode(errors="replace")))),
-                        [*bridge, *_wrap_options(_defined_symbols(bridge))])
+                        [*bridge, *_wrap_options(_defined_symbols(bridge))],
+                        sorted(self._interface.intersection(missing.split())))
 
     def _compile_c(self, source: Path, result: Path) -> Compiled:
         header = self.assignment.header.name
@@ -176,15 +187,19 @@ class Toolchain:
                   result.parent)
         symbols = self._global_symbols(result)
         missing = {name for name in self._interface if symbols.get(name) not in ("T", "W")}
-        if missing:
-            raise CompileError(f"{source} does not define {', '.join(sorted(missing))}. Every function of {header} "
-                               "must be present, and must not be static.")
+        if missing == self._interface or (missing and self.assignment.needs_all_functions):
+            raise CompileError(f"{source} does not define {', '.join(sorted(missing))}. Keep the names of {header}.")
         imported = symbols.keys() - self._interface
         foreign = boundary.foreign_symbols(imported, self._private)
         if foreign:
             raise CompileError(f"{source} uses {', '.join(foreign)} of Gureum or its grader. Your code may call only "
                                f"the functions of {header} and of the C library.")
-        return Compiled(warnings, boundary.system_access(imported), [str(result)])
+        objects = [str(result)]
+        if missing:
+            objects.append(str(result.with_name("stubs.o")))
+            start = TOP / self.settings["start"][0]
+            self._run(["objcopy", "--weaken", str(start), objects[-1]], [start], result.parent)
+        return Compiled(warnings, boundary.system_access(imported), objects, sorted(missing))
 
     def compile(self, source: Path, work: Path) -> Compiled:
         """The programs must then be linked into the same folder."""

@@ -20,9 +20,10 @@ from gradebook import Grades, Weights
 from roster import Roster
 from runner import StartError
 from sandbox import find_program
-from submission import Chooser, Submission
+from submission import Chooser, Submission, drop_stray_assignments, listed
 
 DIAGRAMS_PER_SUBMISSION = 3
+OMITTED_SHOWN = 10
 
 
 @dataclass(frozen=True)
@@ -30,6 +31,22 @@ class Classroom:
     roster: Roster
     submissions: dict[str, Submission]  # by student
     strays: list[str]                   # notes on the files that belong to no student
+    dropped: list[str]                  # the assignments that too few students have worked on
+
+    def turnout(self, assignment: str) -> str:
+        students = self.roster.students.keys() or self.submissions.keys()
+        authors = {student for student, submission in self.submissions.items() if assignment in submission.sources}
+        unmatched = len(authors - students)
+        return (f"submitted by {len(authors) - unmatched} of {len(students)}"
+                + (f", plus {unmatched} not matched to the roster" if unmatched else ""))
+
+    def import_remarks(self, assignments: list[str]) -> list[str]:
+        omitted = {"no file was graded": [s for s in self.roster.students if not self.submissions[s].sources],
+                   "no single student matches": [s for s in self.submissions if s not in self.roster.students]}
+        return [*(f"{name} is the column '{column.heading}', out of {column.points:g}"
+                  for name, column in self.roster.columns(assignments).items()),
+                *(f"omitted, because {reason}: {listed(list(map(self.roster.label, students)), OMITTED_SHOWN)}"
+                  for reason, students in omitted.items() if students)]
 
     def files(self, assignment: str, out: Path) -> dict[str, Path]:
         """Each student's report has a copy of the graded file beside it."""
@@ -61,7 +78,7 @@ def read_class(path: Path, roster: Roster, chosen: list[str], encoding: str | No
     owners = download.owners(list(download.uploads(files, place)))
     submissions = {student: chooser.choose(owner) for student, owner in owners.items()}
     strays = submissions.pop("", Submission()).notes
-    return Classroom(roster, submissions, strays)
+    return Classroom(roster, submissions, strays, [] if chosen else drop_stray_assignments(list(submissions.values())))
 
 
 @dataclass(frozen=True)
@@ -103,8 +120,8 @@ def grade_class(room: Classroom, toolchains: list[Toolchain], options: Options, 
         for done, (job, grade) in enumerate(pool.imap_unordered(_grade, jobs), 1):
             student, name, notes = job.options.student, job.toolchain.assignment.name, gradebook.notes(grade)
             students[student][name] = grade
-            print(f"[{done}/{len(jobs)}, {time.monotonic() - began:.0f} s] {student}, {name}: {grade.score}"
-                  + (f" ({', '.join(notes)})" if notes else ""), file=sys.stderr)
+            print(f"[{done}/{len(jobs)}, {time.monotonic() - began:.0f} s] {room.roster.label(student)}, {name}: "
+                  f"{grade.score}" + (f" ({', '.join(notes)})" if notes else ""), file=sys.stderr)
         pool.close()
         pool.join()
     return students
@@ -121,10 +138,11 @@ def write_results(room: Classroom, students: dict[str, Grades], weights: Weights
     if room.roster.students:
         _write(out / "import.csv", gradebook.import_csv(students, weights, room.roster))
     for student, grades in students.items():
-        folder = _folder(student, out)
-        _write(folder / "report.html", gradebook.report_html(student, grades, weights))
+        folder, skipped = _folder(student, out), room.submissions[student].skipped
+        _write(folder / "report.html", gradebook.report_html(room.roster.label(student), grades, weights, skipped))
         for name in weights:
-            _write(folder / name / "results.json", json.dumps(gradebook.gradescope_json(grades.get(name)), indent=2))
+            _write(folder / name / "results.json",
+                   json.dumps(gradebook.gradescope_json(grades.get(name), skipped), indent=2))
         for name, grade in grades.items():
             for check, page in grade.diagrams.items():
                 _write(folder / name / f"{check}.html", gradebook.inert_page(page))
@@ -137,6 +155,6 @@ def write_near_copies(room: Classroom, assignments: list[Assignment], out: Path)
         return f"not searched for, because {similar.PROGRAM} is missing; scripts/deps.sh --teaching installs it"
     pairs = [pair for assignment in assignments
              for pair in similar.near_copies(program, assignment, room.files(assignment.name, out))]
-    _write(path, gradebook.similar_csv(pairs))
+    _write(path, gradebook.similar_csv(pairs, room.roster))
     absent = "" if all(a.solution.exists() for a in assignments) else "; this repository has no reference solutions"
     return f"{path} ({len(pairs)} {'pair' if len(pairs) == 1 else 'pairs'}{absent})"

@@ -37,6 +37,7 @@ class Upload:
     number: str = ""        # the platform's number for the student
     serial: int = 0         # Canvas numbers the files in the order of their arrival.
     late: bool = False
+    note: str = ""
 
 
 @dataclass
@@ -114,6 +115,9 @@ class Download:
         else:
             logins = [name, *(name[hyphen.end():] for hyphen in re.finditer("-", shared) if name.startswith(shared))]
         logins += [re.sub("-(main|master)$", "", login) for login in logins]
+        # GitHub appends a number if the repository's name is taken.
+        logins += [re.sub(r"(?<=.)-\d\d?$", "", login) for login in logins
+                   if not name.startswith(login) and re.search("[A-Za-z]", login)]
         return next(filter(self._roster.with_id, logins), logins[0])
 
     def uploads(self, files: list[File], place: tuple[str, ...]) -> Iterator[Upload]:
@@ -126,14 +130,16 @@ class Download:
             name = self._folder_name(entry if len(own[0].path) > 1 else _stem(entry), place, shared)
             is_known = self._roster.with_id(name) and not (name.isdigit() and name != _stem(entry))  # not week-2.zip
             may_nest = len(place) <= DEPTH_MAX and not is_known
+            is_numbered = re.search(rf"-{re.escape(name)}-\d+(-main|-master)?$", _stem(entry))
+            note = f"took {printable(entry)} for a repository of {printable(name)}" if is_numbered else ""
             if upload := self._platform_upload(entry, own, place):
                 yield upload
             elif may_nest and (inner := self._inner_download(entry, own, is_wrapper)):
                 yield from self.uploads(inner, (*place, entry))
             elif inner := _below(own):
-                yield Upload(Platform.FOLDERS, name, inner, place)
+                yield Upload(Platform.FOLDERS, name, inner, place, note=note)
             elif _stem(entry) != entry:
-                yield Upload(Platform.FOLDERS, name, own, place)
+                yield Upload(Platform.FOLDERS, name, own, place, note=note)
             else:
                 yield Upload(Platform.NONE, os.path.splitext(entry)[0], own, place)
 
@@ -175,23 +181,31 @@ class Download:
             name, encoding = self._decoded(upload.name)
             found, is_certain = self._matches(upload, name, upload.name in namesakes)
             numbered = f"{name} ({upload.number})" if upload.number else name
+            is_moodle = upload.platform is Platform.MOODLE
+            ambiguous = "ambiguous name" + (" (pass Moodle's grading worksheet as a --roster)" if is_moodle else "")
             if is_certain:
                 student = min(found)
+                if is_moodle:
+                    listed = self._roster.students[student]
+                    listed.name = listed.name or name  # The roster's headings may be in an unknown language.
+                    upload = replace(upload, late=upload.number in listed.late)
             elif upload.platform is Platform.NONE:
                 student = ""
             elif self._roster.students:
                 student = numbered
-                owners[student].notes.append("ambiguous name" if found else "not in the roster")
+                owners[student].notes.append(ambiguous if found else "not in the roster")
                 for other in found:
                     owners[other].notes.append(f"may be the author of the row {student}")
             elif upload.platform is Platform.CANVAS:
                 student = upload.number
             elif upload.name in namesakes:
                 student = numbered
-                owners[student].notes.append("ambiguous name")
+                owners[student].notes.append(ambiguous)
             else:
                 student = name
             owners[student].uploads.append(upload)
+            if upload.note:
+                owners[student].notes.append(upload.note)
             if encoding:
                 owners[student].notes.append(f"name read as {encoding}")
         return dict(owners)

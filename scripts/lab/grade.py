@@ -25,6 +25,7 @@ UNIT_CPU_SECONDS = 2
 SIMULATION_CPU_SECONDS = 15
 DIAGRAM_CPU_SECONDS = 15
 TOTAL_CPU_SECONDS = 40
+ONLY_FOR_C = " In C, "  # begins the part of a hint that does not apply to other languages
 LIMITS_PER_STAGE = 3  # Each check that exceeds a limit is slow, and more of them would tell the student nothing new.
 
 
@@ -62,6 +63,7 @@ class Options:
     time_factor: int = 1
     one_seed: bool = False
     stop: Stop = Stop.NEVER
+    language: Language = Language.C
 
 
 @dataclass
@@ -106,6 +108,7 @@ class Grade:
     warnings: str = ""
     stages: list[StageResult] = field(default_factory=list)
     system_access: list[str] = field(default_factory=list)
+    missing: list[str] = field(default_factory=list)  # the functions that the starting file's stubs replace
     diagrams: dict[str, str] = field(default_factory=dict)  # HTML pages, by the name of the check
     why_no_diagram: str = ""
     ticket: str = ""
@@ -212,7 +215,8 @@ class _Grading:
         failed_units = [result.check.name for result in self._grade.failures if result.check.stage == Stage.UNIT]
         if not verdict.hint and check.stage != Stage.UNIT and failed_units:
             return f"Make the unit case {failed_units[0]} pass first. This failure may have the same cause."
-        return verdict.hint or check.hint
+        hint = verdict.hint or check.hint
+        return hint if self._options.language is Language.C else hint.partition(ONLY_FOR_C)[0]
 
     def run_check(self, stage: StageResult, result: CheckResult) -> None:
         limit = (UNIT_CPU_SECONDS if stage.stage == Stage.UNIT else SIMULATION_CPU_SECONDS) * self._options.time_factor
@@ -263,12 +267,14 @@ def run_checks(runner: Runner, options: Options, grade: Grade, on_stage: Callabl
 def grade_file(toolchain: Toolchain, source: Path, options: Options,
                on_stage: Callable[[StageResult], None] = lambda stage: None) -> Grade:
     student = ticket(options.student, options.secret)
-    options = replace(options, time_factor=options.time_factor * Language.of(source).time_factor)
+    language = Language.of(source)
+    options = replace(options, language=language, time_factor=options.time_factor * language.time_factor)
     with tempfile.TemporaryDirectory(prefix="gureum-grade-") as name:
         try:
             runner, compiled = toolchain.build_runner(source, Path(name).resolve(), student)
         except CompileError as error:
             return Grade(compile_error=str(error), why_no_diagram="There is no diagram: no check has run.")
-        grade = Grade(warnings=compiled.warnings, system_access=compiled.system_access, ticket=student)
+        grade = Grade(warnings=compiled.warnings, system_access=compiled.system_access, ticket=student,
+                      missing=compiled.missing)
         run_checks(runner, options, grade, on_stage)
     return grade

@@ -16,7 +16,6 @@ from roster import Roster
 from similar import NearCopy
 
 FOLDER_BYTES_MAX = 200
-MISSING = "No file was submitted."
 PAGE_START = ("<!DOCTYPE html>\n<meta charset='utf-8'>\n"
               "<meta http-equiv='Content-Security-Policy' content=\"default-src 'none'; style-src 'unsafe-inline'\">\n")
 STYLE = ("body { font: 16px/1.5 system-ui, sans-serif; max-width: 58rem; margin: 2rem auto; padding: 0 1rem } "
@@ -31,7 +30,7 @@ def _text_cell(text: str) -> str:
     """A spreadsheet would evaluate =1+1, drop the zeros of 007, and read MARCH1 as a date, even in quotes."""
     converted = r"(?i)true|false|(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*[-/ .]?\d{1,4}"
     survives = (text[:1].isalpha() and not re.fullmatch(converted, text)) or re.fullmatch(r"[1-9][0-9]{0,10}", text)
-    return text if survives else f"'{text}"
+    return text if survives or not text else f"'{text}"
 
 
 def _csv(rows: Iterable[Sequence[object]]) -> str:
@@ -65,6 +64,7 @@ def notes(grade: Grade | None) -> list[str]:
         return ["rejected"]
     kinds = {result.verdict.kind for result in grade.failures if result.verdict} - {"wrong_result"}
     return [*(["violates safety"] if grade.violations else []), *sorted(kind.replace("_", " ") for kind in kinds),
+            *(f"lacks {function}()" for function in grade.missing),
             *(f"calls {function}()" for function in grade.system_access),
             *([f"ticket {grade.ticket} chose {grade.variant}"] if grade.variant and not grade.complete else [])]
 
@@ -79,9 +79,8 @@ def gradebook_csv(students: dict[str, Grades], weights: Weights, roster: Roster,
     if choices.get(""):
         rows.append(["", *("" for _ in weights), "", "; ".join(choices[""])])
     if roster.students:
-        names = (roster.students[student].name if student in roster.students else "" for student in students)
-        for row, name in zip(rows, ["name", *names, ""]):
-            row.insert(1, name and _text_cell(name))
+        for row, name in zip(rows, ["name", *map(roster.name_of, students), ""]):
+            row.insert(1, _text_cell(name))
     return _csv(rows)
 
 
@@ -90,10 +89,13 @@ def import_csv(students: dict[str, Grades], weights: Weights, roster: Roster) ->
 
     Students without a file are left out, so that the import of a late submission changes no other student's marks.
     """
-    rows: list[list[object]] = [[*roster.headings, *weights]]
+    columns = roster.columns(list(weights))
+    rows: list[list[object]] = [[*roster.headings, *(column.heading for column in columns.values())]]
     if roster.is_canvas:
-        rows.append(["Points Possible", *("" for _ in roster.headings[1:]), *(100 for _ in weights)])
-    rows += [[*student.identity, *(grades[name].score if name in grades else "" for name in weights)]
+        rows.append(["Points Possible", *("" for _ in roster.headings[1:]),
+                     *(f"{column.points:g}" for column in columns.values())])
+    rows += [[*student.identity, *(f"{round(grades[name].score * column.points / 100, 2):g}" if name in grades else ""
+                                   for name, column in columns.items())]
              for student in roster.students.values() if (grades := students[student.id])]
     return _plain_csv(rows)
 
@@ -103,11 +105,12 @@ def tickets_csv(roster: Roster, tickets: list[str]) -> str:
     return _plain_csv([["student", "name", "ticket"], *rows])
 
 
-def similar_csv(pairs: list[NearCopy]) -> str:
-    return _csv([["assignment", "student", "resembles", "percent"],
-                 *([pair.assignment, _text_cell(pair.student),
-                    _text_cell(pair.other) if pair.other else "the reference solution", pair.percent]
-                   for pair in pairs)])
+def similar_csv(pairs: list[NearCopy], roster: Roster) -> str:
+    rows: list[list[object]] = [["assignment", "student", "resembles", "percent", "student name", "resembles name"]]
+    rows += [[pair.assignment, _text_cell(pair.student), _text_cell(pair.other or "the reference solution"),
+              pair.percent, *(_text_cell(roster.name_of(student)) for student in (pair.student, pair.other or ""))]
+             for pair in pairs]
+    return _csv(row if roster.students else row[:-2] for row in rows)
 
 
 def inert_page(page: str) -> str:
@@ -122,16 +125,22 @@ def _remarks(grade: Grade) -> list[str]:
             f"To repeat a run, add --student={shlex.quote(grade.ticket)} to the command.", *remarks(grade)]
 
 
-def _section(name: str, grade: Grade | None) -> str:
+def _why_missing(skipped: list[str]) -> str:
+    if not skipped:
+        return "No file was submitted."
+    return f"No C or Python file was found for this assignment. The grader skipped {'; '.join(skipped)}."
+
+
+def _section(name: str, grade: Grade | None, skipped: list[str]) -> str:
     if not grade:
-        return f"<h2 id='{name}'>{name}: 0 of 100</h2>\n<p>{MISSING}</p>"
+        return f"<h2 id='{name}'>{name}: 0 of 100</h2>\n<p>{html.escape(_why_missing(skipped))}</p>"
     text = "\n\n".join([*_remarks(grade), *(stage_text(stage, len(stage.checks)) for stage in grade.stages)])
     links = [f"<a href='{name}/{check}.html'>{check}</a>" for check in grade.diagrams]  # See CHECK_RECORD.
     diagrams = f"Diagrams of failed runs: {', '.join(links)}" if links else html.escape(grade.why_no_diagram)
     return f"<h2 id='{name}'>{name}: {grade.score} of 100</h2>\n<p>{diagrams}</p>\n<pre>{html.escape(text)}</pre>"
 
 
-def report_html(student: str, grades: Grades, weights: Weights) -> str:
+def report_html(student: str, grades: Grades, weights: Weights, skipped: list[str]) -> str:
     title = html.escape(f"Report for {student}")
     rows = (f"<tr><td><a href='#{name}'>{name}</a><td>{grades[name].score if name in grades else 0}<td>{weight:g}"
             for name, weight in weights.items())
@@ -140,7 +149,7 @@ def report_html(student: str, grades: Grades, weights: Weights) -> str:
         f"<style>{STYLE}</style>\n<h1>{title}</h1>\n<table>\n<tr><th>Assignment<th>Score<th>Weight", *rows,
         f"<tr><th>Weighted mean<th>{total(grades, weights):g}<td>\n</table>",
         "<p>To repeat a failed run, use <code>scripts/lab.sh grade NAME --only CHECK --seed SEED</code>.</p>",
-        *(_section(name, grades.get(name)) for name in weights), ""])
+        *(_section(name, grades.get(name), skipped) for name in weights), ""])
 
 
 def _rounded_shares(shares: list[float]) -> list[float]:
@@ -149,10 +158,10 @@ def _rounded_shares(shares: list[float]) -> list[float]:
     return [(after - before) / 100 for before, after in zip(sums, sums[1:])]
 
 
-def gradescope_json(grade: Grade | None) -> dict[str, object]:
+def gradescope_json(grade: Grade | None, skipped: list[str]) -> dict[str, object]:
     """Gradescope prefers the overall score to the sum of the tests, so the cap for a violation of safety applies."""
     if not grade:
-        return {"score": 0, "output": MISSING, "output_format": "text", "tests": []}
+        return {"score": 0, "output": _why_missing(skipped), "output_format": "text", "tests": []}
     results = [result for stage in grade.stages for result in stage.checks]
     shares = _rounded_shares([stage.max_points / len(stage.checks) for stage in grade.stages for _ in stage.checks])
     tests = [{"name": f"{TITLES[result.check.stage]}: {result.check.name}",

@@ -32,6 +32,7 @@ class Limit(enum.Enum):
     CPU = enum.auto()
     MEMORY = enum.auto()
     OUTPUT = enum.auto()
+    FOLDER = enum.auto()
     BLOCKED = enum.auto()
 
 
@@ -94,7 +95,7 @@ def _watch(pid: int, cpu_seconds: int, blocked_seconds: float, folder: Path) -> 
             if memory > MEMORY_MB << 20:
                 return Limit.MEMORY, used
         if _is_overfull(folder):
-            return Limit.OUTPUT, used
+            return Limit.FOLDER, used
         # Two processes that take turns can both seem asleep, because their states are read one after the other.
         asleep_seconds += pause if asleep and used == used_before else 0
         if asleep_seconds > blocked_seconds:

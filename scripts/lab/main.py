@@ -111,7 +111,9 @@ def _print_summary(grade: Grade, args: argparse.Namespace, diagram: Path) -> Non
     if grade.why_no_diagram and (args.diagram or grade.failures):
         print(grade.why_no_diagram + (f" The file {diagram} is from an earlier run." if diagram.exists() else ""))
     if args.only:
-        print(f"The check {args.only} {'passed' if grade.complete else 'failed'}.")
+        result = "passed" if grade.complete else "failed"
+        print("No check ran, because the file is rejected." if grade.compile_error else
+              f"The check {args.only} {result}.")
         return
     for first in grade.failures[:1]:
         student = ["--student", ticket(args.student, args.secret)] if args.student else []
@@ -279,7 +281,8 @@ def _class_weights(assignments: list[Assignment], args: argparse.Namespace) -> d
 def class_command(args: argparse.Namespace) -> int:
     chosen, known = [find_assignment(name) for name in dict.fromkeys(args.names)], all_assignments()
     room = read_class(Path(args.directory), _roster(args), [a.name for a in chosen], args.encoding)
-    for note in (*room.strays, *(f"{student}: {note}" for student, s in room.submissions.items() for note in s.notes)):
+    for note in (*room.strays, *(f"{room.roster.label(student)}: {note}"
+                                 for student, submission in room.submissions.items() for note in submission.warnings)):
         _warn(note)
     assignments = chosen or [assignment for assignment in known if room.files(assignment.name, Path(args.out))]
     if not room.submissions or not assignments:
@@ -295,16 +298,17 @@ def class_command(args: argparse.Namespace) -> int:
               "only if the tickets have the same ids")
     toolchains = []
     for assignment in assignments:
-        print(f"Preparing {assignment.name} (weight {weights[assignment.name]:g}), submitted by "
-              f"{len(room.files(assignment.name, out))} of {len(room.submissions)}.", file=sys.stderr)
+        print(f"Preparing {assignment.name} (weight {weights[assignment.name]:g}), {room.turnout(assignment.name)}.",
+              file=sys.stderr)
         toolchains.append(Toolchain(assignment, args.build, "course-runner", sandbox))
     options = Options(secret=args.secret, time_factor=args.time_factor)
     write_results(room, grade_class(room, toolchains, options, args.jobs, out), weights, out)
     print(f"Gradebook:   {out / 'gradebook.csv'}\nReports:     {out / 'reports'}")
     if args.roster:
-        unknown = len(room.submissions) - len(room.roster.students)
-        print(f"To import:   {out / 'import.csv'}"
-              + (f" (it lacks {unknown} of the gradebook's rows, which match no single student)" if unknown else ""))
+        print(f"To import:   {out / 'import.csv'}", *room.import_remarks(list(weights)), sep="\n" + " " * 13)
+    if room.dropped:
+        print(f"Not graded:  {', '.join(room.dropped)}, which few or no students have worked on; to choose the "
+              "assignments, name them after the download")
     print(f"Near copies: {write_near_copies(room, assignments, out)}")
     return 0
 

@@ -49,6 +49,9 @@ def remarks(grade: Grade) -> list[str]:
     if grade.compile_error:
         return [f"The file is rejected:\n{textwrap.indent(grade.compile_error, '  ')}"]
     paragraphs = []
+    if grade.missing:
+        paragraphs.append(f"The file does not define {', '.join(grade.missing)}. "
+                          "The stubs of the starting file ran instead.")
     if grade.warnings:
         paragraphs.append(f"Compiler warnings (they cost no points):\n{textwrap.indent(grade.warnings, '  ')}")
     for first in grade.violations[:1]:

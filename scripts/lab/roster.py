@@ -14,7 +14,10 @@ from assignment import LabError
 # Patterns for headings after squash(). The first one that a roster has chooses the column of ids.
 ID_HEADINGS = ("student(id|number|no)|sid", "id", "(roster)?identifier", "e?mail(add?resse?)?", "idnumber",
                "(sis|canvas)?userid", "username|(sis)?login(id)?|netid", "github(username)?")
-NAME_HEADINGS = ("student|(full|student)?name", "(first|given)name", "(last|family|sur)name")
+NAME_HEADINGS = ("student|(full|student|vollständiger)?name|nomcomplet|nom(br)?ecompleto|성명",
+                 "(first|given|vor)name|prénom|nom(br)?e|성",
+                 "(last|family|sur|nach)name|nom(defamille)?|apellidos?|(cog|sobre)nome|이름")
+LATE_STATUS = re.compile(r"\d.*\b(late|spät|verspätet|retard)\b")
 CANVAS_HEADINGS = ("Student", "LastName", "FirstName", "ID", "SIS User ID", "SIS Login ID", "Integration ID",
                    "Root Account", "Section")
 TITLE_ROWS_MAX = 20
@@ -36,6 +39,14 @@ class Student:
     name: str
     identity: list[str]  # the cells under Roster.headings
     numbers: set[str] = field(default_factory=set)  # Canvas's user id, or Moodle's participant numbers
+    late: set[str] = field(default_factory=set)     # the participant numbers that a worksheet marks as late
+
+
+@dataclass(frozen=True)
+class Column:
+    """An assignment in the platform's gradebook."""
+    heading: str
+    points: float = 100
 
 
 def _decode(data: bytes, encoding: str | None, warnings: list[str]) -> str:
@@ -92,6 +103,15 @@ def _participant(cell: str) -> str:
     return match[1] if match else ""
 
 
+def _points(cell: str) -> float:
+    return float(cell.replace(",", ".")) if re.fullmatch(r"\d+([.,]\d\d?)?", cell) else 0
+
+
+def _canvas_assignments(header: list[str], rows: list[list[str]]) -> set[Column]:
+    return {Column(heading, _points(cell)) for row in rows if "Points Possible" in row
+            for heading, cell in zip(header, row) if re.search(r"\(\d+\)$", heading) and _points(cell)}
+
+
 def _spellings(row: list[str], name: str) -> set[str]:
     """Headings can be in any language, so any cell or two adjacent cells may be the name, beginning with any word."""
     texts = (text.split() for text in (name, *row, *map(" ".join, zip(row, row[1:]))))
@@ -104,12 +124,32 @@ class Roster:
         self.students: dict[str, Student] = {}
         self.headings: list[str] = []  # the columns by which the platform recognises a student
         self.warnings: list[str] = []
+        self._assignments: set[Column] = set()  # of Canvas
+        self._maximums: set[float] = set()      # of Moodle's worksheets
         self._by_id: dict[str, set[str]] = {}
         self._by_name: dict[str, set[str]] = {}
 
     @property
     def is_canvas(self) -> bool:
         return len(self.headings) > 1
+
+    def name_of(self, student: str) -> str:
+        return self.students[student].name if student in self.students else ""
+
+    def label(self, student: str) -> str:
+        name = self.name_of(student)
+        return student if name in ("", student) else f"{student} ({name})"
+
+    def columns(self, assignments: list[str]) -> dict[str, Column]:
+        """An import overwrites marks, so an existing column is used only if it alone names the assignment."""
+        if len(assignments) == len(self._maximums) == 1:
+            return {assignments[0]: Column(assignments[0], min(self._maximums) or 100)}
+        columns = {}
+        for name in assignments:
+            found = [column for column in self._assignments
+                     if set(re.findall("[a-z]+", column.heading.lower())).intersection(assignments) == {name}]
+            columns[name] = found[0] if len(found) == 1 else Column(name)
+        return columns
 
     def with_id(self, text: str) -> set[str]:
         """Any of a student's ids will do, such as a login or an address."""
@@ -130,6 +170,7 @@ class Roster:
             raise LabError(f"it is not CSV: {error}") from None
         canvas = _canvas_columns(header)
         if canvas:  # Rows such as "Points Possible" have no ID.
+            self._assignments |= _canvas_assignments(header, list(rows.values()))
             rows = {line: row for line, row in rows.items() if row[canvas["ID"]] and "Student, Test" not in row}
         filled = [i for i in _columns(header, *patterns) if any(row[i] for row in rows.values())]
         if not filled:
@@ -140,6 +181,9 @@ class Roster:
         if len(identity) != len(self.headings):
             raise LabError("an export of Canvas cannot be combined with another kind; add a column to the export")
         names = _columns(header, NAME_HEADINGS[0])[:1] or _columns(header, *NAME_HEADINGS[1:])
+        statuses, logins = _columns(header, "statu[st]"), _columns(header, "github(username)?")
+        self._maximums |= {_points(row[i]) for i in _columns(header, "maximumgrade|bestwertung|notemaximale")
+                           for row in rows.values()}
         ids, seen = [column, *_columns(header, *ID_HEADINGS)], dict[str, str]()
         for line, row in rows.items():
             name = " ".join(row[i] for i in names).strip()
@@ -155,6 +199,8 @@ class Roster:
                 raise LabError(f"line {line} gives the id {student.id} to a second student")
             student = self.students.setdefault(student.id, student)
             student.numbers.add(row[canvas["ID"]] if canvas else _participant(row[0]))
+            student.late.update(_participant(row[0]) for i in statuses if LATE_STATUS.search(row[i]))
+            student.name = student.name or name or " ".join(row[i] for i in logins)
             self._index(student, [row[i] for i in ids if row[i]], _spellings(row, name))
 
     def _index(self, student: Student, ids: list[str], names: set[str]) -> None:

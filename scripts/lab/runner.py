@@ -7,7 +7,7 @@ import tempfile
 from pathlib import Path
 
 from assignment import LabError
-from limits import MEMORY_MB, OUTPUT_MB, Limit, Outcome, Workload
+from limits import FILES_MAX, FOLDER_MB, MEMORY_MB, OUTPUT_MB, Limit, Outcome, Workload
 from sandbox import Sandbox, read_untrusted
 from verdict import Check, Records, Verdict, parse_checks, parse_records, parse_verdict
 
@@ -28,6 +28,8 @@ def _limit_message(limit: Limit, cpu_seconds: int) -> str:
         Limit.CPU: f"The check was stopped after {cpu_seconds} s of CPU time. Look for an endless loop.",
         Limit.MEMORY: f"The check used more than {MEMORY_MB} MB of memory. Look for a loop that allocates, or a leak.",
         Limit.OUTPUT: f"The check printed more than {OUTPUT_MB} MB. Look for an endless loop, or print less.",
+        Limit.FOLDER: f"The check created more than {FILES_MAX} files, or {FOLDER_MB} MB of files. "
+                      "No assignment needs files.",
         Limit.BLOCKED: "The check was stopped because it slept or waited. Your functions must return without waiting.",
     }[limit]
 
@@ -64,7 +66,8 @@ class Runner:
     def run(self, check: Check, seed: int, cpu_seconds: int) -> Verdict:
         outcome, records, _ = self._start([str(check.index), str(seed), self._student], cpu_seconds)
         if outcome.exceeded:
-            ending = f"{outcome.exceeded.name.lower()}_limit", _limit_message(outcome.exceeded, cpu_seconds)
+            kind = Limit.OUTPUT if outcome.exceeded is Limit.FOLDER else outcome.exceeded
+            ending = f"{kind.name.lower()}_limit", _limit_message(outcome.exceeded, cpu_seconds)
         else:
             ending = self._explain_crash(outcome)
         own_output = re.split(r"(?m)^(?:={20,}|AddressSanitizer:DEADLYSIGNAL|.*: runtime error: .*)$", outcome.tail)[0]

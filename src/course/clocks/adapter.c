@@ -43,7 +43,7 @@ uint64_t hlc_next(uint64_t hlc, uint64_t wall_ms)
     uint64_t issued = pack(hybrid_tick(&clock, wall_ms), "hybrid_tick");
     if (issued != pack(clock, "hybrid_tick"))
         student_error("The next tick must start from the timestamp that this tick has returned.",
-                      "hybrid_tick must store the timestamp that it returns in *clock");
+                      "hybrid_tick must store the timestamp that it returns in the clock");
     if (issued == 0)
         student_error("A tick must return a timestamp that is higher than the clock was before.",
                       "hybrid_tick returned {0, 0} at the physical time %" PRIu64, wall_ms);

@@ -86,9 +86,9 @@ static void expect_tick(struct timestamp before, uint64_t physical_ms, struct ti
                  TIME_OF(before), physical_ms, TIME_OF(expected), TIME_OF(actual));
     if (is_earlier(clock, expected)) /* The next tick can repeat the timestamp. */
         check_unsafe("monotonic clocks");
-    CHECK_HINTED(same_time(clock, expected), "Store the new timestamp in *clock before you return it.",
-                 "hybrid_tick returned " TIME ": expected the same in *clock, got " TIME, TIME_OF(expected),
-                 TIME_OF(clock));
+    CHECK_HINTED(same_time(clock, expected), "Store the new timestamp in the clock before you return it.",
+                 "hybrid_tick returned " TIME ": expected the same in the clock, got " TIME,
+                 TIME_OF(expected), TIME_OF(clock));
 }
 
 static void time_advances(void)
@@ -395,7 +395,8 @@ static void messages_per_put(void)
 
 const struct check assignment_checks[] = {
     {STAGE_UNIT, "order",
-     "Compare ms first, then the counter. The difference of two times does not fit an int.", .run = order},
+     "Compare ms first, then the counter. In C, the difference of two times does not fit an int.",
+     .run = order},
     {STAGE_UNIT, "current_time", "The current time is the later of the clock and {physical_ms, 0}.",
      .run = current_time},
     {STAGE_UNIT, "time_advances",
@@ -410,7 +411,8 @@ const struct check assignment_checks[] = {
      "tick.",
      .run = receive},
     {STAGE_UNIT, "maximum_offset",
-     "Refuse only timestamps from the future. An unsigned subtraction wraps around for one from the past.",
+     "Refuse only timestamps from the future. In C, an unsigned subtraction wraps around for one from the "
+     "past.",
      .run = maximum_offset},
     {STAGE_UNIT, "clock_is_ahead", "Also accept a timestamp that is at most 1 ms ahead of your own clock.",
      .run = clock_is_ahead},

@@ -50,7 +50,7 @@ uint64_t tree_differing_leaves(const uint64_t mine[TREE_LEAVES], const uint64_t 
     size_t count = merkle_diff_leaves(
         own, TREE_LEAVES, &(struct remote_tree){.hashes = peer, .leaf_count = TREE_LEAVES}, leaves);
     if (count > TREE_LEAVES)
-        student_error("Return the number of leaves that differ, and report each of them once.",
+        student_error("Report each leaf that differs once. In C, return their number.",
                       "merkle_diff_leaves returned %zu for a tree with %u leaves", count, TREE_LEAVES);
     for (size_t i = 0; i < count; i++) {
         if (leaves[i] >= TREE_LEAVES)
@@ -173,7 +173,7 @@ void digest_set_judge(struct digest_set *set, const struct page_entry *entries, 
     KV_ASSERT(differences);
     size_t found = merkle_diff_rows(local.rows, local.count, remote.rows, remote.count, differences);
     if (found > room)
-        student_error("Return the number of differences, and report each key at most once.",
+        student_error("Report each key at most once. In C, return the number of differences.",
                       "merkle_diff_rows returned %zu for lists of %zu and %zu rows", found, local.count,
                       remote.count);
     for (size_t i = 0; i < found; i++)

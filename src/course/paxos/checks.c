@@ -113,8 +113,8 @@ static void messages_of_rivals(void)
 /* The proposer's unit cases choose most hints according to the failure. A hint in this table is for a wrong value. */
 const struct check assignment_checks[] = {
     {STAGE_UNIT, "ballots_are_ordered",
-     "The round decides; between equal rounds, the node id decides. A difference of two fields may not fit "
-     "in an int.",
+     "The round decides; between equal rounds, the node id decides. In C, a difference of two fields may "
+     "not fit in an int.",
      .run = ballots_are_ordered},
     {STAGE_UNIT, "acceptor_promises",
      "An acceptor remembers the highest ballot it has promised, and rejects lower ones.",

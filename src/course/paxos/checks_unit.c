@@ -103,7 +103,7 @@ void acceptor_promises(void)
     struct paxos_acceptor a = {0};
     expect_promise(send_prepare(&a, ballot(1, 2)), none, PAXOS_NO_VALUE);
     expect_promise(send_prepare(&a, ballot(3, 2)), none, PAXOS_NO_VALUE);
-    CHECK(same_ballot(a.promised, ballot(3, 2)), "acceptor->promised is " BALLOT "; expected (3,2).",
+    CHECK(same_ballot(a.promised, ballot(3, 2)), "acceptor.promised is " BALLOT "; expected (3,2).",
           BALLOT_ARGS(a.promised));
     expect_reject(send_prepare(&a, ballot(2, 5)), ballot(3, 2));
     expect_reject(send_prepare(&a, ballot(3, 1)), ballot(3, 2));

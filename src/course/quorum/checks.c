@@ -225,8 +225,8 @@ const struct check assignment_checks[] = {
     {STAGE_UNIT, "write_survives_a_failure", .run = write_survives_a_failure},
     {STAGE_UNIT, "write_fails_early", .run = write_fails_early},
     {STAGE_UNIT, "versions_are_ordered",
-     "The timestamp decides, and then the higher writer id. A difference of two fields does not fit in an "
-     "int.",
+     "The timestamp decides, and then the higher writer id. In C, a difference of two fields does not "
+     "fit in an int.",
      .run = versions_are_ordered},
     {STAGE_UNIT, "read_waits_for_quorum", .run = read_waits_for_quorum},
     {STAGE_UNIT, "read_counts_a_burst", .run = read_counts_a_burst},

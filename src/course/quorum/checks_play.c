@@ -81,9 +81,8 @@ static const char *hint_for_result(const struct play *p, struct version got)
         return "Among the replies, the newest version wins. Between equal timestamps, that is the one with "
                "the higher writer id.";
     if (is_older(got, newest_reply(&p->table)) && compare_versions(got, newest_reply(&p->table)) >= 0)
-        return "Your compare_versions() does not rank these two versions correctly. Compare the fields with "
-               "< "
-               "and >, because their difference does not fit in an int.";
+        return "Your compare_versions() does not rank these two versions correctly. In C, compare the "
+               "fields with < and >, because their difference does not fit in an int.";
     return "A read quorum may share only one replica with the last write quorum, so the newest version wins. "
            "A late reply "
            "can bring a newer version: find the newest one in every call.";
@@ -144,7 +143,7 @@ static const char *hint_for_outcome(const struct play *p, enum quorum_outcome ex
     if (p->operation == OPERATION_READ)
         return "If `linearizable` is false, succeed at R replies, even if a replica that has replied is DOWN "
                "now. Do read repair only if `linearizable` is true, and do not wait for all replicas.";
-    return "Succeed once request->quorum replicas have `replied` set, even if some are DOWN now; do not wait "
+    return "Succeed once `quorum` replicas have `replied` set, even if some are DOWN now; do not wait "
            "for all replicas.";
 }
 

@@ -115,7 +115,7 @@ static const struct {
          "If every reply causes another message, each heartbeat begins an exchange that never ends. "
          "Send again only if the reply has changed what the follower needs.",
          NULL},
-    [BROKEN_CONTRACT] = {NULL, "raft.h states the rules of each env_ function.", NULL},
+    [BROKEN_CONTRACT] = {NULL, "The interface states the rules of each function of env.", NULL},
 };
 
 /* Where the evidence suggests no cause, the hint in the table of checks applies, which knows the scenario. */
@@ -190,10 +190,11 @@ static _Noreturn void report(struct script *script)
     check_unsafe(EXPLANATIONS[violation].property); /* It counts even if it does not repeat. */
     shrink_script(script);
     script_play(script, PLAY_NARRATED);
-    CHECK_HINTED(
-        judge.violation == violation,
-        "Keep all state in struct raft, initialise all of it, and take time and randomness only from raft.h.",
-        "%s\nA repetition of that run ended differently, so your code is not deterministic.", evidence);
+    CHECK_HINTED(judge.violation == violation,
+                 "Keep no global state, and take time and randomness only from env. In C, initialise all of "
+                 "struct raft.",
+                 "%s\nA repetition of that run ended differently, so your code is not deterministic.",
+                 evidence);
     timeline_sketch(EXPLANATIONS[violation].property ? VIEW_EFFECTS : VIEW_ALL_MESSAGES);
     script_fail();
 }

@@ -45,7 +45,7 @@ static struct virtual_node *build(const struct ring_value *value, struct physica
         return NULL;
     size_t count = build_ring(nodes, value->member_count, RING_POINTS, points);
     if (count != expected)
-        student_error("Return the number of virtual nodes that you have written.",
+        student_error("Produce weight * per_weight virtual nodes for each node. In C, return their number.",
                       "build_ring returned %zu for %u nodes with %zu virtual nodes in total", count,
                       value->member_count, expected);
     for (size_t i = 0; i < count; i++)

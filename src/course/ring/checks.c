@@ -399,7 +399,8 @@ const struct check assignment_checks[] = {
      .run = virtual_nodes},
     {STAGE_UNIT, "weights", "A node has weight * per_weight virtual nodes.", .run = weights},
     {STAGE_UNIT, "sorted_ring",
-     "Sort by position. The difference of two 64-bit positions does not fit the int that qsort expects.",
+     "Sort by position. In C, the difference of two 64-bit positions does not fit the int that qsort "
+     "expects.",
      .run = sorted_ring},
     {STAGE_UNIT, "successor", "The successor is the first virtual node at or after the token.",
      .run = successor},

@@ -13,6 +13,8 @@ from grade import Grade
 from roster import Roster
 
 START = (TOP / "src/course/raft/start.c").read_text()
+RING = (TOP / "src/course/ring/python/solution.py").read_text()
+OLD, NEW, HALF = RING + "# old", RING + "# new", RING.partition("def walk_ring")[0]
 CANVAS = """Student,ID,SIS User ID,SIS Login ID,Section,Quiz (9),Current Score
 ,,,,,Manual Posting,
     Points Possible,,,,,10.00,(read only)
@@ -145,6 +147,63 @@ def test_choices():
     equals("an interface is no submission", "", upload({"raft_api.py": "x"})[0])
 
 
+def dated(name, year):
+    return zipfile.ZipInfo(name, (year, 1, 1, 0, 0, 0))
+
+
+def test_resubmissions():
+    for name in "hw1_final.py", "ring-3f2a9c1e-7b1d.py", "ring_v2.py":
+        equals(f"a later {name} wins in Canvas", True, upload({"ring.py": OLD, name: NEW})[0] == NEW)
+        room = read({f"{year}.zip": zipped({dated(f"A_1_assignsubmission_file/{file}", year): text})
+                     for year, file, text in ((2020, "ring.py", OLD), (2021, name, NEW))})
+        equals(f"a later {name} wins in Moodle", True, texts(room) == {"A": NEW})
+    equals("a later backup loses", True, upload({"ring.py": NEW, "ring_old.py": OLD})[0] == NEW)
+    equals("a later file without the stubs wins", True, upload({"ring.py": OLD, "hw.py": HALF})[0] == HALF)
+    for best, other in (("ring.py", "old/ring.py"), ("ring.py", "x/ring.py"), ("src/ring.py", "backup/ring.py"),
+                        ("ring_v2.py", "ring.py")):
+        files = {"a.zip": zipped({dated(best, 2020): NEW, dated(other, 2021): OLD})}
+        equals(f"{best} beats a newer {other}", True, upload(files)[0] == NEW)
+    for encoding in "utf-16-le", "utf-16-be", "utf-32-le":
+        equals(f"{encoding} is recognised", True, upload({"hw.py": f"\ufeff{NEW}".encode(encoding)})[0] == NEW)
+    room = read({f"hw-1-submissions/hw-1-{login}/ring.c": login for login in ("a-1", "b-1", "c-1")},
+                "identifier,github_username\ns1,a\ns2,b\ns3,b-1")
+    equals("GitHub's suffix is dropped unless it is part of a login",
+           {"s1": "a-1", "s2": "", "s3": "b-1", "c-1": "c-1"}, texts(room))
+    equals("that guess is noted", ["took hw-1-a-1 for a repository of a"], room.submissions["s1"].warnings)
+    equals("a stranger is counted apart", "submitted by 2 of 3, plus 1 not matched to the roster", room.turnout("ring"))
+
+
+def test_strays():
+    for text, count, dropped, warns in ((START, 4, ["raft"], False), ("x", 1, ["raft"], True), ("x", 2, [], False)):
+        room = read({**{f"s{i}/ring.c": "x" for i in range(4)}, **{f"s{i}/raft.c": text for i in range(count)}})
+        equals(f"{count} of 4 students add another assignment", (dropped, not dropped, warns),
+               (room.dropped, bool(room.files("raft", Path())), bool(room.submissions["s0"].warnings)))
+
+
+def test_messages():
+    room = read({"a_1001_1_ring.py": "x", "a_1001_2_ring_api.py": "", "b_1003_3_<b>.pdf": ""},
+                CANVAS.replace("Quiz", "Lab 1: Ring"))
+    equals("only a doubtful mark causes a warning", [0, 0, 1], [len(s.warnings) for s in room.submissions.values()])
+    equals("a report names the skipped file", True,
+           "skipped &lt;b&gt;.pdf" in gradebook.report_html("", {}, {"ring": 1}, room.submissions["1003"].skipped))
+    rows = gradebook.import_csv({"1001": {"ring": Grade()}, "1002": {}, "1003": {}}, {"ring": 1}, room.roster)
+    equals("the import has Canvas's column and points", ["Lab 1: Ring (9)", "10", "10"],
+           [row.rpartition(",")[2] for row in rows.splitlines()])
+    twice = roster_of(CANVAS.replace("Quiz", "Ring"), CANVAS.replace("Quiz", "Ring quiz"))
+    equals("a doubtful column is not overwritten", "ring", twice.columns(["ring"])["ring"].heading)
+    equals("omitted students are named", True, "1003 (Three, Student)" in room.import_remarks(["ring"])[1])
+    equals("near copies have names", '"ring","1001","1002",90,"One, Student","\'=Two, Student"',
+           gradebook.similar_csv([similar.NearCopy("ring", "1001", "1002", 90)], room.roster).splitlines()[1])
+    files = {"A B_7_assignsubmission_file/ring.c": "x"}
+    room = read(files, "Identifier;Full name;Email;Status;Maximum Grade\nParticipant 7;A B;a;Sent - 2 days late;20,00")
+    equals("a worksheet has lateness and points", (["ring: late"], 20),
+           (room.submissions["a"].notes, room.roster.columns(["ring"])["ring"].points))
+    equals("German headings give names", "A B", roster_of("Vorname,Nachname,ID\nA,B,a").name_of("a"))
+    equals("otherwise the download does", "A B", read(files, "Imię,Nazwisko,ID\nA,B,a").roster.name_of("a"))
+    equals("namesakes need the worksheet", True,
+           "worksheet" in read(files, "Name,ID\nA B,a\nA B,b").submissions["A B (7)"].warnings[0])
+
+
 def test_archives():
     equals("archives nest", ("x", ""), upload({"a.tar-1.gz": tarred("b.zip", zipped({"c\\raft.c": "x"}))}))
     equals("a path only names a file", (("x", ""), []),
@@ -192,5 +251,6 @@ def test_similarity():
            similar.python_as_c('def f(\n  a):  # it\'s mine\n    """Halves."""\n\n    return a//2\n'))
 
 
-for test in test_canvas, test_moodle, test_folders, test_choices, test_archives, test_rosters, test_similarity:
+for test in (test_canvas, test_moodle, test_folders, test_choices, test_resubmissions, test_strays, test_messages,
+             test_archives, test_rosters, test_similarity):
     test()

@@ -111,7 +111,7 @@ def run(script):
 assert run("echo >/dev/null; echo >$TMPDIR/a").status == 0
 for folder in "/tmp", "/dev", "/dev/shm":
     assert run(f"for i in 1 2; do head -c 20M /dev/zero >{folder}/$i; done").status > 0, folder
-assert run("cd $TMPDIR; touch $(seq 300); sleep 9").exceeded is limits.Limit.OUTPUT'
+assert run("cd $TMPDIR; touch $(seq 300); sleep 9").exceeded is limits.Limit.FOLDER'
 
 # The manual's recipe for Gradescope runs here, with this repository as the starter.
 mkdir -p autograder/{source,submission,results}

@@ -43,6 +43,11 @@ echo 'import solution' >$FILE
 exits "only the standard library can be imported" 1 'standard library.*Score: 0 of' grade
 echo 'unrelated = 1' >$FILE
 exits "missing functions are named" 1 'does not define coordinate_write, compare_versions' grade
+sed '/^def coordinate_read/,$d' "$SOLUTION" | iconv -t UTF-16 >$FILE
+exits "a part of a solution is graded, also in UTF-16" 0 'does not define coordinate_read.*passed' grade --only versions_are_ordered
+cp "$COURSE/quorum/python/start.py" $FILE
+run grade --only versions_are_ordered --json
+matches "a hint omits its advice for C" 'writer id\.$' "$(json 'grade["stages"][0]["checks"][0]["hint"]')"
 
 sed 's/^    return collect_replies(request, Send.WRITE)/    return {}[7]/' "$SOLUTION" >$FILE
 run grade --only write_then_read

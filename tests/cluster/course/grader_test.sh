@@ -32,8 +32,10 @@ exits "a BOM, CRLF, an edited header and a function named like one of Gureum do 
     grade --only write_then_read
 [ -n "${KV_LONG:-}" ] || done_testing
 
-iconv -t UTF-16 "$SOLUTION" >$FILE
-exits "UTF-16 is explained" 1 'Save the file as UTF-8' grade
+iconv -t UTF-16LE "$SOLUTION" >$FILE
+exits "UTF-16 without a BOM is explained" 1 'Save the file as UTF-8.*No check ran' grade --only versions_are_ordered
+sed '/^[a-z].* coordinate_read(/,/^}/d' "$SOLUTION" | iconv -t UTF-16 >$FILE
+exits "a part of a solution is graded, also in UTF-16" 0 'does not define coordinate_read.*passed' grade --only versions_are_ordered
 echo 'int broken(' >$FILE
 exits "a compile error is a result" 1 'quorum.c:1:.*Score: 0 of' grade
 echo '#error 한글' >$FILE

@@ -55,6 +55,7 @@ class Glue:
 
     def __init__(self, api: ModuleType, student: ModuleType) -> None:
         self.api, self.student = api, student
+        self.missing: list[str] = []
 
     def decoder(self, kind: Any) -> Convert:
         return decoder(kind)
@@ -63,6 +64,9 @@ class Glue:
         """The starting file declares the functions and their types, so the student's annotations do not matter."""
         declared = {name: value for name, value in vars(start).items()
                     if isinstance(value, FunctionType) and value.__module__ == start.__name__}
+        self.missing = [name for name in declared if not hasattr(self.student, name)]
+        if len(self.missing) < len(declared):
+            vars(self.student).update({name: declared[name] for name in self.missing})
         self.require(self.student, declared)
         return {name: self._handler(name, get_type_hints(function)) for name, function in declared.items()}
 
@@ -99,6 +103,7 @@ class Session:
     def __init__(self, assignment: str, source: str, filename: str) -> None:
         self._lines, self._filename = source.split("\n"), filename
         self.calls, self.error, self._printed = 0, "", False
+        self.missing: list[str] = []  # the functions that the starting file's stubs replace
         api, own_glue = importlib.import_module(f"{assignment}_api"), f"{assignment}_glue"
         glue: type[Glue] = importlib.import_module(own_glue).Glue if importlib.util.find_spec(own_glue) else Glue
         self._rule, self._repeated_calls = glue.RULE, glue.REPEATED_CALLS
@@ -107,7 +112,9 @@ class Session:
         self._pure = vars(start).keys()  # The requests that a glue adds, such as the events of Raft, have state.
         try:
             student = self._load("student", source, filename)
-            self._handlers, self._twins = (glue(api, student).handlers(start) for _ in range(2))
+            first, twin = glue(api, student), glue(api, student)
+            self._handlers, self._twins = first.handlers(start), twin.handlers(start)
+            self.missing = first.missing
         except BaseException as error:  # The student's code may also call exit().
             self.error = self._explain(error)
 

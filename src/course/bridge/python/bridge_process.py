@@ -2,7 +2,8 @@
 
     bridge_process.py ASSIGNMENT SOURCE SHOWN_NAME [REPORT]
 
-With REPORT, it only loads the source, and writes to that file why the source is rejected, if it is.
+With REPORT, it only loads the source, and writes to that file a line with the missing functions, and then why the
+source is rejected, if it is.
 """
 from __future__ import annotations
 
@@ -51,7 +52,7 @@ def main(assignment: str, source: str, shown_name: str, report: str = "") -> Non
         session = Session(assignment, file.read(), shown_name)
     if report:
         with open(report, "w", encoding="utf-8", errors="replace") as file:
-            file.write(session.error)
+            file.write(f"{' '.join(session.missing)}\n{session.error}")
         return
     _stop_endless_calls(session)
     with open(REQUESTS, "rb") as requests:
