@@ -80,7 +80,7 @@ struct items_span tree_span(const struct tree *t, uint32_t place)
         while (place - span.first >= node->refs[i].size.items)
             span.first += node->refs[i++].size.items;
         span.count = node->refs[i].size.items;
-        node = tree_load(t, node, i, PAGE_REQUIRED);
+        node = tree_child(t, node, i, PAGE_REQUIRED);
     }
     span.at = node ? node->items : NULL;
     return span;
@@ -113,7 +113,7 @@ const struct collection_item *tree_search(const struct tree *t, struct tree_key 
         uint32_t child = child_for(node, key);
         for (uint32_t i = 0; i < child; i++)
             first += node->refs[i].size.items;
-        node = tree_load(t, node, child, PAGE_REQUIRED);
+        node = tree_child(t, node, child, PAGE_REQUIRED);
     }
     uint32_t low = 0, high = node ? node->count : 0;
     while (low < high) {

@@ -116,7 +116,7 @@ bool tree_replay(const struct tree *t, struct tree_node *node, struct tree_edit 
 /* ---- tree_page.c ---- */
 
 /* Returns child `i`, or NULL after a miss or an error. */
-struct tree_node *tree_load(const struct tree *t, struct tree_node *parent, uint32_t i, enum page_need need);
+struct tree_node *tree_child(const struct tree *t, struct tree_node *parent, uint32_t i, enum page_need need);
 void tree_extend_patch(const struct tree *t, struct tree_ref *ref, const struct tree_edit *edit);
 void tree_mark_dirty(struct tree_ref *ref);
 

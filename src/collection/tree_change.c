@@ -77,7 +77,7 @@ static struct tree_node *own(const struct tree *t, struct tree_node **link)
 static struct tree_node *own_child(const struct tree *t, struct tree_node *parent, uint32_t i,
                                    enum page_need need)
 {
-    return tree_load(t, parent, i, need) ? own(t, &parent->refs[i].node) : NULL;
+    return tree_child(t, parent, i, need) ? own(t, &parent->refs[i].node) : NULL;
 }
 
 /* ---- splits and merges ---- */
@@ -202,7 +202,7 @@ static void adjust_height(const struct tree *t, enum fill fill)
         *t->top = top;
         split(t, top, 0, fill);
     }
-    while ((*t->top)->height && (*t->top)->count == 1 && tree_load(t, *t->top, 0, PAGE_OPTIONAL))
+    while ((*t->top)->height && (*t->top)->count == 1 && tree_child(t, *t->top, 0, PAGE_OPTIONAL))
         *t->top = (*t->top)->refs[0].node;
 }
 

@@ -130,7 +130,7 @@ static void report_miss(struct items *items, struct tree_ref *ref, bool is_leaf)
 }
 
 /* A snapshot that shares the parent gets the child too, so a rerun does not load it again. */
-struct tree_node *tree_load(const struct tree *t, struct tree_node *parent, uint32_t i, enum page_need need)
+struct tree_node *tree_child(const struct tree *t, struct tree_node *parent, uint32_t i, enum page_need need)
 {
     struct tree_ref *ref = &parent->refs[i];
     struct items *items = t->owner;
@@ -314,14 +314,14 @@ static void plan_flush(const struct tree *t, struct tree_node *node)
     if (!node || node->height == 0)
         return;
     for (uint32_t i = child_to_flush(t, node); i < node->count; i = child_to_flush(t, node)) {
-        if (tree_load(t, node, i, PAGE_REQUIRED))
+        if (tree_child(t, node, i, PAGE_REQUIRED))
             tree_mark_dirty(&node->refs[i]);
         else /* The plan is void, and only looks for further misses. */
             node->refs[i].patch.len = 0;
     }
     for (uint32_t i = 0; i < node->count; i++)
         if (!node->refs[i].id)
-            plan_flush(t, tree_load(t, node, i, PAGE_REQUIRED));
+            plan_flush(t, tree_child(t, node, i, PAGE_REQUIRED));
 }
 
 void tree_plan_flush(const struct tree *t)
