@@ -200,7 +200,7 @@ def mset(t: Target) -> None:
 @client("commands with very many arguments")
 def many_arguments(t: Target) -> None:
     names = [f"none/{i}" for i in t.times(1_000_000, 20_000)]
-    heads = ["MGET"], ["SADD", "too-large"], ["HMGET", "hash"], ["CONFIG", "GET"]
+    heads = ["MGET"], ["SADD", "huge-set"], ["HMGET", "hash"], ["CONFIG", "GET"]
     t.run_each([encode(*head, *names) for head in heads])
 
 

@@ -8,7 +8,7 @@
 pubsub() { tap python3 "$TOP/tests/gate/pubsub.py" "$@"; }
 cluster_port() { echo $(($(redis_port "$1") + 50)); }
 
-up open --nodes 3
+KVGATE_ARGS="$KVGATE_ARGS --collection-max 1" up open --nodes 3
 pubsub commands "$(redis_port 1)" "$(redis_port 2)"
 pubsub bursts "$(redis_port 1)" "$(redis_port 2)" "$(http_port 1)"
 pubsub counts "$(redis_port 1)" "$(redis_port 2)" "$(cluster_port 1)" "$(cluster_port 2)"

@@ -24,7 +24,7 @@ static void check_permission(const struct command_info *info)
     IMPLIES(info->first && (info->access == ACCESS_PUT || info->access == ACCESS_CHANGE), use == CMD_WRITE);
     IMPLIES(info->flags & (CMD_DENYOOM | CMD_STORES | CMD_OVERWRITES | CMD_IDEMPOTENT | CMD_MERGES),
             use == CMD_WRITE);
-    IMPLIES(info->flags & CMD_BLOCKING, use == (info->group == GROUP_STREAM ? CMD_READONLY : CMD_WRITE));
+    IMPLIES(info->flags & CMD_BLOCKING, use == (strcmp(info->name, "xread") == 0 ? CMD_READONLY : CMD_WRITE));
     IMPLIES(info->flags & (CMD_NO_AUTH | CMD_STATELESS | CMD_CONNECTION), use == 0);
 }
 

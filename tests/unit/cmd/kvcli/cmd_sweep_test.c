@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "cmd/kvcli/data/sweep.h"
+#include "cmd/kvcli/paged/paged.h"
 #include "kv_causal.h"
 #include "model/key.h"
 
@@ -67,6 +68,19 @@ struct outage outage_ask(const struct cli *cli, struct kv *kv, const char *via, 
 {
     assert_string_equal(via, "n1");
     return (struct outage){.rereplicated = rereplicated, .partitioned = partitioned};
+}
+
+/* This store has no paged collections. */
+void walks_add(struct walks *w, const struct pager_read *read, pager_result_fn done, void *arg)
+{
+    fail();
+}
+
+void walks_finish(struct walks *w) {}
+
+void paged_report(struct bytes key, const char *message)
+{
+    fail();
 }
 
 void kv_wait(struct kv *kv)
