@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <cmocka.h>
 
 #include "collection/root.h"
@@ -22,6 +23,7 @@ static struct {
     uint8_t presence[PAGES_MAX];
     uint32_t count, fetched, round_trips;
     uint64_t now_ms;
+    size_t limit_bytes;
 } store;
 
 static struct subject {
@@ -78,6 +80,7 @@ static void begin(uint32_t page_bytes)
     store.source = (struct page_source){.find = find_page};
     store.count = 0;
     store.now_ms = 1000;
+    store.limit_bytes = 1U << 30;
     paged.policy = (struct paging_policy){page_bytes, page_bytes};
 }
 
@@ -93,7 +96,7 @@ static void flush(void)
     buf_deinit(&draft);
 }
 
-static void run(struct subject *s, const char *line)
+static int try_run(struct subject *s, const char *line)
 {
     struct bytes words[WORDS_MAX] = {0};
     uint32_t count = 0;
@@ -107,23 +110,31 @@ static void run(struct subject *s, const char *line)
     arena_init(&arena, SIZE_MAX / 2);
     do {
         buf_clear(&s->reply);
-        t = (struct type_call){.info = command_find(words[0]),
-                               .words = words,
-                               .count = count,
-                               .value = {s->value.len > 0, arena_copy(&arena, buf_bytes(&s->value))},
-                               .others = &t.value,
-                               .calls = &self,
-                               .other_count = 1,
-                               .reply = &reply,
-                               .now_ms = store.now_ms,
-                               .items = {.arena = &arena, .pages = &store.source, .limit_bytes = 1U << 30}};
+        t = (struct type_call){
+            .info = command_find(words[0]),
+            .words = words,
+            .count = count,
+            .value = {s->value.len > 0, arena_copy(&arena, buf_bytes(&s->value))},
+            .others = &t.value,
+            .calls = &self,
+            .other_count = 1,
+            .reply = &reply,
+            .now_ms = store.now_ms,
+            .items = {.arena = &arena, .pages = &store.source, .limit_bytes = store.limit_bytes}};
         t.info->work(&t);
     } while (fetch());
-    if (t.changed) {
+    int rc = items_status(&t.items);
+    if (rc == KV_OK && t.changed) {
         buf_clear(&s->value);
         assert_int_equal(items_write(&t.items, &s->value), KV_OK);
     }
     arena_deinit(&arena);
+    return rc;
+}
+
+static void run(struct subject *s, const char *line)
+{
+    assert_int_equal(try_run(s, line), KV_OK);
 }
 
 static void evict(struct prng *random, uint64_t one_in)
@@ -259,6 +270,27 @@ static void a_cold_command_fetches_few_pages(void **state)
     }
 }
 
+static void a_full_stream_can_be_drained(void **state)
+{
+    static char line[COLLECTION_MAX_BYTES];
+    begin(PAGE_DEFAULT_BYTES);
+    store.limit_bytes = COLLECTION_MAX_BYTES;
+    fill(100);
+    for (int width = COLLECTION_MAX_BYTES / 2; width > 0; width /= 2) {
+        snprintf(line, sizeof line, "xadd k * f %0*d", width, 0);
+        while (try_run(&paged, line) == KV_OK)
+            flush();
+    }
+    assert_true(collection_counted_bytes(buf_bytes(&paged.value)) > COLLECTION_MAX_BYTES / 100 * 96);
+    run(&paged, "xgroup create k g 0");
+    run(&paged, "xreadgroup group g c count 100 streams k >");
+    run(&paged, "xclaim k g another 0 1");
+    run(&paged, "xack k g 1");
+    assert_memory_equal(paged.reply.data, ":1", 2);
+    assert_int_equal(try_run(&paged, "xadd k * f v"), KV_E_TOO_LARGE);
+    run(&paged, "xadd k minid 2 * f v"); /* The stream does not grow. */
+}
+
 static void a_damaged_record_is_rejected(void **state)
 {
     struct stream_record_storage storage;
@@ -277,6 +309,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(misses_and_lost_pages_change_no_reply),
         cmocka_unit_test(a_cold_command_fetches_few_pages),
+        cmocka_unit_test(a_full_stream_can_be_drained),
         cmocka_unit_test(a_damaged_record_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, tear_down);

@@ -9,6 +9,8 @@
 #define NODE_BYTES         4096u
 #define DEFAULT_TRIM_LIMIT 10000
 
+#define GROUPS_SHARE 32U /* XADD leaves this fraction of the size limit free. */
+
 /* ---- XADD, XTRIM, XDEL and XSETID ---- */
 
 struct change {
@@ -121,8 +123,18 @@ static bool complete_id(struct type_call *t, struct change *c)
            stream_fail(t, "The ID specified in XADD is equal or smaller than the target stream top item");
 }
 
+/* Consumers must add records to drain a full stream. If their room does not fit, counting it makes items_status refuse the change. */
+static void keep_room_for_groups(struct items *stream)
+{
+    size_t limit_bytes = max_u64(stream->limit_bytes, COLLECTION_MAX_BYTES);
+    size_t needed_bytes = stream->bytes + limit_bytes / GROUPS_SHARE;
+    if (needed_bytes > limit_bytes)
+        stream->bytes = needed_bytes;
+}
+
 static void append_entry(struct type_call *t, const struct change *c)
 {
+    size_t before_bytes = t->items.bytes;
     uint8_t storage[STREAM_ID_BYTES];
     struct stream_record counters = {.kind = STREAM_COUNTERS};
     struct bytes id = stream_id_encode(c->id, storage);
@@ -138,6 +150,8 @@ static void append_entry(struct type_call *t, const struct change *c)
     }
     if (!t->items.failed)
         (void)trim(&t->items, c);
+    if (t->items.bytes > before_bytes)
+        keep_room_for_groups(&t->items);
     t->changed = true;
     stream_reply_id(t->reply, c->id);
 }
