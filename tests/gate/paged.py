@@ -127,8 +127,14 @@ def limits(plain):
     equals("a collection can outgrow --memory", (160, piece), (lengths[-1], plain("LINDEX large 20")))
     equals("a command that needs all of it is refused alone", [161, "OVERLOADED", "last"],
            [word(reply) for reply in plain.all("RPUSH large last", "LREM large 0 last", "RPOP large")])
-    # A repeated commit may have left a copy of that page.
-    soon(lambda: tool("lose_page", "large") or plain("LINDEX large", lost) != piece * 2)
+
+    def lose_page():
+        for i in range(30, 130):  # These reads displace the page if the previous attempt has cached it.
+            plain("LINDEX large", i)
+        tool("lose_page", "large")
+        return plain("LINDEX large", lost) != piece * 2
+
+    soon(lose_page)  # A repeated commit may have left a copy of that page.
     error = plain("LINDEX large", lost)[:500]
     equals("a lost page is an error that names the remedy", ("FAILED", True),
            (word(error), "kvcli collections" in error))

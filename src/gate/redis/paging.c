@@ -39,7 +39,8 @@ static struct pager_config config_of(const struct gate_options *o)
     config.patience_ms = gate_timeout_ms(o);
     if (o->lab_page_grace_ms >= 0) {
         config.grace_ms = (uint32_t)o->lab_page_grace_ms;
-        config.scan_ms = config.abandon_ms = config.grace_ms + LAB_SCAN_MS;
+        config.scan_ms = config.grace_ms + LAB_SCAN_MS;
+        config.abandon_ms = (uint32_t)max_u64(config.scan_ms, config.patience_ms);
     }
     return config;
 }
