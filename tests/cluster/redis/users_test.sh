@@ -149,8 +149,8 @@ host = kv.example.org
 keys = \${CREDENTIALS_DIRECTORY}/web
 users = \${CREDENTIALS_DIRECTORY}/users
 EOT
-{ echo '# saved by an editor' && sed 's/.*/ & /' "$KEYS/users"; } | tr '\n' '\r' | iconv -f UTF-8 -t UTF-16 >"$TMP/users"
-cp "$TMP/users" "$KEYS/users.new" && mv "$KEYS/users.new" "$KEYS/users"
+{ echo '# saved by an editor' && sed 's/.*/ & /' "$KEYS/users"; } | tr '\n' '\r' | iconv -f UTF-8 -t UTF-16 >"$KEYS/users.new"
+must mv "$KEYS/users.new" "$KEYS/users"
 start_job env CREDENTIALS_DIRECTORY="$KEYS" kvgate --config "$TMP/web.conf" 2>"$TMP/web.log"
 web() { curl -s --cacert "$AUTHORITY" --resolve "kv.example.org:$port:127.0.0.1" -u "bert:über" "$1://kv.example.org:$port/kv/app%2Fweb" "${@:2}"; }
 soon "curl accepts the certificate of a client with host names" 10 web https -f -X PUT -d here
