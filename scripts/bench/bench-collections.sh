@@ -125,7 +125,7 @@ measure_type() {
         cold=$(sample "$command" "$type" $((COMMANDS / 10)) "$ELEMENTS" | cost $gateway)
         gateway=$((gateway + 1))
         awk -v command="$command" '{ printf "%-7s %9.0f %9.0f %6.2f %6.2f %9.1f %9.1f %6s\n", command, $1, $3, $3 / $1, $5 / $1,
-            $2 / 1000, $4 / 1000, ($2 < 1000 ? "-" : sprintf("%.2f", $4 / $2)) }' <<<"$small $large $cold"
+            $2 / 1000, $4 / 1000, (command ~ /HGET|ZRANK/ || !$2 ? "-" : sprintf("%.2f", $4 / $2)) }' <<<"$small $large $cold"
     done
 }
 
