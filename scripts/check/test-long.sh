@@ -11,7 +11,8 @@ Runs the named parts, or all parts, and then lists those that failed. $BUILD is 
 Each part takes less than an hour on two cores.
 
   data        repair, eviction, ring changes, transactions and garbage collection, with more data and faults
-  gateways    failover, Sentinel, watches, job queues, DNS and malformed input
+  gateways    failover, Sentinel, watches, DNS and malformed input
+  queues      five job queues, each with a backlog of 50,000 jobs
   pages       the Redis tests and the chaos test, with pages of a few elements
   libraries   rspamd, Symfony, Django Channels, three job queues and redis_exporter, at ordinary sizes
   upgrades    rolling upgrades from the older releases
@@ -38,7 +39,8 @@ export KV_LONG=1 KV_HOSTILE=100000
 # Patterns for the NAME in tests/cluster/*/NAME_test.sh.
 declare -A CLUSTER_TESTS=(
     [data]='purge|bank|backup_bank|backup_paged|return|aside|last_node|grow|replication|local_quorum|sites|mergeable_repair|txn_readers|ordering'
-    [gateways]='failover|sentinel|follow|queues|hostile|careless|redis_*|dns_cut|dns_zonefile'
+    [gateways]='failover|sentinel|follow|hostile|careless|redis_*|dns_cut|dns_zonefile'
+    [queues]=queues
     [libraries]=applications
     [upgrades]='*upgrade'
     [benchmarks]='*bench*|costs*'
@@ -49,7 +51,7 @@ declare -A CLUSTER_TESTS=(
     [debian]=debian
 )
 SANITIZED='cli*|redis|redis_generated|redis_paged|replication|keys|http_values|large'
-PARTS=(data gateways pages libraries upgrades benchmarks packaging browser course container debian cluster sanitizers checks fuzz spec fresh)
+PARTS=(data gateways queues pages libraries upgrades benchmarks packaging browser course container debian cluster sanitizers checks fuzz spec fresh)
 for script in tests/sim/*_test.sh; do PARTS+=("sim-$(basename "$script" _test.sh)"); done
 
 build() { env -u MAKEFLAGS -u MAKELEVEL make -s -j"$(nproc)" BUILD="$BUILD" "$@"; }
@@ -61,7 +63,7 @@ install_for() { # PART
     case $1 in
     sim-* | spec | fresh) scripts/deps.sh; return ;;
     debian) scripts/deps.sh && scripts/deps.sh --debootstrap; return ;;
-    gateways | pages) groups=(web queues) ;;
+    gateways | queues | pages) groups=(web queues) ;;
     libraries) groups=(web applications) ;;
     browser | checks) groups=(web playground site) ;;
     container) groups=(deb container) ;;
