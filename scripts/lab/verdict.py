@@ -55,7 +55,8 @@ class Verdict:
 
 
 def printable(lines: list[str]) -> str:
-    return "\n".join(re.sub(r"[\x00-\x08\x0b-\x1f\x7f]", "?", line[:400]) for line in lines)
+    shortened = (line if len(line) <= 400 else f"{line[:400]}... (the line is cut)" for line in lines)
+    return "\n".join(re.sub(r"[\x00-\x08\x0b-\x1f\x7f]", "?", line) for line in shortened)
 
 
 def parse_records(text: str) -> Records:

@@ -80,6 +80,11 @@ async function diagram(name) {
     check('which has no element of the student, and no rights',
         [await frame.locator('#injected').count(), await page.getAttribute('iframe', 'sandbox')], [0, '']);
     await picture(name);
+    const link = frame.locator('a[href^="#"]').first();
+    if (await link.count()) {
+        await link.click();
+        check('and whose links lead to their targets', `#${await frame.locator(':target').getAttribute('id')}`, await link.getAttribute('href'));
+    }
     await page.click('#close-picture');
     return text;
 }

@@ -64,7 +64,9 @@ async function perform(activity, command, onMessage) {
 // The runner escapes the student's strings. In addition, the frame is sandboxed, so it can run no script.
 function showPicture(title, filename, type, picture) {
     const src = URL.createObjectURL(new Blob([picture.page], { type }));
-    byId('frame').replaceChildren(element('iframe', { sandbox: '', title, src }));
+    // A sandboxed frame may not navigate to a blob, not even for a link within the page.
+    const content = type === 'text/html' ? { srcdoc: `<base href="about:srcdoc">${picture.page}` } : { src };
+    byId('frame').replaceChildren(element('iframe', { sandbox: '', title, ...content }));
     setText(byId('picture-title'), title);
     setText(byId('caption'), picture.caption ?? '');
     byId('save-picture').onclick = () => download(filename, picture.page);
@@ -100,7 +102,8 @@ async function grade(part, only) {
         byId('progress').value = (names.indexOf(result.running) + 0.5) / names.length;
         setStatus(`${names.indexOf(result.running) + 1} of ${names.length}: ${result.running}`);
     });
-    if (!byId('problem').textContent && !byId('results').scrollTop) document.querySelector('.check[open]')?.scrollIntoView({ block: 'nearest' });
+    const hasNotice = byId('problem').textContent || byId('remarks').textContent;
+    if (!hasNotice && !byId('results').scrollTop) document.querySelector('.check[open]')?.scrollIntoView({ block: 'nearest' });
 }
 
 function showParts({ titles, has_plot: hasPlot }) {

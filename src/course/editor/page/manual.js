@@ -29,8 +29,8 @@ function withoutIds(article) {
 export async function handout(name) {
     const article = await readArticle(name);
     [...article.querySelectorAll('pre')].find((block) => block.textContent.includes('lab.sh start'))?.replaceWith(
-        note('On this page you need no commands. Write Python in the editor, and press Run. The handout and the hints use the names of C; '
-            + 'the tab Help translates them.'));
+        note('On this page you need no commands. Write Python in the editor, and press Run. The handout and the hints use names from '
+            + 'the C version of this assignment. The Help tab lists their Python equivalents.'));
     section(article, 'on-real-nodes')[0]?.after(note('This experiment needs Gureum on Linux. It earns no points from the grader.'));
     section(article, 'the-last-step-availability')[0]?.after(note('On this page, choose "Availability plot" beside the button Run.'));
     return withoutIds(article);

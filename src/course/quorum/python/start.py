@@ -36,6 +36,6 @@ def coordinate_read(request: Request, linearizable: bool) -> Step:
     Milestone 3. If `linearizable` is true, succeed only when R replicas have replied and the table shows the newest
     version on more than half of the n replicas. Until then, send that version to the READY replicas that have replied
     with an older one. This repair must begin once R replicas have replied. During repair, fail as soon as fewer than a
-    majority have the version or can still get it. Any replica that is not DOWN can, even if it has not replied yet.
+    majority have the version or can still get it. A replica can still get it unless it is DOWN.
     """
     return Step(Outcome.WAIT)
