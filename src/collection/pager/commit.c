@@ -215,6 +215,7 @@ void commit_first_step(struct task *task)
     const struct page_change *change = &c->change;
     size_t bytes = collection_counted_bytes(change->value);
     page_set_clear(&c->view.pages);
+    c->view.counted_bytes = 0;
     page_set_clear(&c->unwritten);
     buf_clear(&c->renamed);
     c->guard = (struct page_id){0};

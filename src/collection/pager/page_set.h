@@ -18,6 +18,7 @@ struct page_record {
     uint32_t walk;     /* The latest walk that has reached the page. */
     enum page_state state;
     bool is_leaf;
+    bool is_counted; /* Towards the limit of a view. */
     struct page_id id;
     union {
         struct page_id copy;     /* In a commit. */

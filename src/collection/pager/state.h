@@ -39,7 +39,7 @@ struct page_view {
     struct list wanted;
     struct arena keys;
     struct bytes last_key;
-    size_t limit_bytes;
+    size_t counted_bytes, limit_bytes;
 };
 
 void page_view_init(struct page_view *view, struct pager *pager, size_t limit_bytes);

@@ -16,21 +16,39 @@ static int want(struct page_view *view, struct bytes key, const struct page_id *
     return KV_OK;
 }
 
+/* Each required page counts once, whether it is cached or fetched, so a warm gateway refuses what a cold one refuses. */
+static int count_page(struct page_view *view, struct page_record *record, struct bytes page)
+{
+    if (!record)
+        return KV_E_NO_MEMORY;
+    view->counted_bytes += record->is_counted ? 0 : page.len;
+    record->is_counted = true;
+    return view->counted_bytes > view->limit_bytes ? KV_E_TOO_LARGE : KV_OK;
+}
+
 static struct bytes find(struct page_source *source, struct bytes key, const struct page_id *id,
                          enum page_need need, struct arena *arena)
 {
     struct page_view *view = container_of(source, struct page_view, source);
+    if (view->counted_bytes > view->limit_bytes) {
+        source->status = KV_E_TOO_LARGE;
+        return (struct bytes){0};
+    }
     const struct page_record *record = page_set_find(&view->pages, key, id);
     bool is_kept = record && record->page;
     struct bytes page =
         is_kept ? arena_copy(arena, blob_bytes(record->page)) : cache_find(view->task.pager, key, id, arena);
-    if (page.len || need == PAGE_OPTIONAL || (record && list_linked(&record->queued)))
+    if (need == PAGE_OPTIONAL || (record && list_linked(&record->queued)))
         return page;
-    int rc =
-        is_kept ? KV_E_TOO_LARGE : want(view, key, id); /* A kept page is missed only if the arena is full. */
-    if (rc != KV_OK)
-        source->status = rc;
-    return page;
+    int rc;
+    if (page.len)
+        rc = count_page(view, page_set_note(&view->pages, key, id), page);
+    else /* A kept page is missed only if the arena is full. */
+        rc = is_kept ? KV_E_TOO_LARGE : want(view, key, id);
+    if (rc == KV_OK)
+        return page;
+    source->status = rc;
+    return (struct bytes){0};
 }
 
 void page_view_init(struct page_view *view, struct pager *pager, size_t limit_bytes)
@@ -81,7 +99,7 @@ static void on_page(struct task *task, struct reply reply)
     if (page.len == 0) {
         page_queue_clear(&view->wanted);
         diagnosis_begin(task, record->key, &record->id);
-    } else if (view->pages.bytes + page.len > view->limit_bytes) {
+    } else if (count_page(view, record, page) != KV_OK) {
         page_queue_clear(&view->wanted);
         task_fail(task, KV_E_TOO_LARGE,
                   "the command needs more than %zu bytes of a collection at once; work on smaller ranges",

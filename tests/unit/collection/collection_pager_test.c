@@ -191,7 +191,7 @@ static int read_through_view(struct bytes root, size_t limit_bytes)
 {
     struct page_view *view = page_view_create(pager, limit_bytes);
     int rc = KV_OK;
-    while (rc == KV_OK && try_view(view, root) == KV_E_AGAIN)
+    while (rc == KV_OK && (rc = try_view(view, root)) == KV_E_AGAIN)
         rc = AWAIT(page_view_fetch, view, on_done);
     page_view_destroy(view);
     return rc;
@@ -282,9 +282,11 @@ static void a_view_needs_no_cache_and_both_are_bounded(void **state)
     assert_true(bytes_eq(buf_bytes(&result.value), buf_bytes(&list)));
     assert_in_range(pager_stats(pager).cache_bytes, 1, 4096);
     assert_int_equal(read_through_view(stored(KEY), 10000), KV_E_TOO_LARGE);
+    must(read_through_view(stored(KEY), list.len * 3 / 2)); /* A rerun counts no page again. */
     restart(1 << 20);
     must(write_list(KEY, 10000));
-    must(read_through_view(stored(KEY), 0));
+    must(read_through_view(stored(KEY), SIZE_MAX));
+    assert_int_equal(read_through_view(stored(KEY), 10000), KV_E_TOO_LARGE);
     assert_int_equal(pager_stats(pager).pages_read, 0);
 }
 

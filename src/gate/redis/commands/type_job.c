@@ -144,8 +144,8 @@ static void give_up(struct type_job *job, int status, const char *message)
     close_pages(job);
     if (status == KV_E_TOO_LARGE)
         command_overloaded(c,
-                           "%s would read more than %u MiB of a large collection; nothing was changed. Use "
-                           "smaller ranges or a cursor, or raise kvgate --read-max",
+                           "%s would read more than %u MiB of a large collection; nothing was changed. Raise "
+                           "kvgate --read-max, or use a command that reads fewer elements",
                            c->info->name, c->gate->o->read_max_mib);
     else if (status == KV_E_NO_MEMORY)
         command_overloaded(c, "the gateway has reached its --memory limit; nothing was changed");
@@ -192,9 +192,9 @@ static int fetch(struct type_job *job)
     struct command *c = job->command;
     struct page_source *source = source_of(job);
     size_t bytes = page_view_bytes(job->view) + source->missed_bytes;
-    source->missed_bytes = 0;
-    if (bytes > read_max_bytes(job))
+    if (source->missed_bytes > read_max_bytes(job))
         return KV_E_TOO_LARGE;
+    source->missed_bytes = 0;
     if (!charge_set(&job->charge, c->conn, bytes + cell_growth_bytes(job)))
         return KV_E_NO_MEMORY;
     return c->gate->kv ? page_view_fetch(job->view, on_fetched, job) : KV_E_CLOSED;

@@ -81,6 +81,11 @@ static struct bytes call_gateway(const struct script_host *host, struct bytes wo
     return header.type == SCRIPT_REPLY ? reply : (struct bytes){0};
 }
 
+/* A command that needs more runs in the gateway, which applies --read-max. This is below the lowest value of that option. */
+#define BORROWED_MAX_BYTES (32U << 20)
+
+static size_t borrowed_bytes; /* By the current command. */
+
 /* After one miss, the script starts again in the gateway, so further pages are of no use. */
 static struct bytes borrow_page(struct page_source *source, struct bytes key, const struct page_id *id,
                                 enum page_need need, struct arena *arena)
@@ -92,7 +97,9 @@ static struct bytes borrow_page(struct page_source *source, struct bytes key, co
         return (struct bytes){0};
     (void)bytes_put(bytes_put(request, bytes_of(id, PAGE_ID_BYTES)), key);
     send_message(header, bytes_of(request, PAGE_ID_BYTES + key.len));
-    return arena_copy(arena, receive_message(&header));
+    struct bytes page = receive_message(&header);
+    borrowed_bytes += page.len;
+    return borrowed_bytes > BORROWED_MAX_BYTES ? (struct bytes){0} : arena_copy(arena, page);
 }
 
 static void exempt_value(void)
@@ -106,6 +113,7 @@ static struct bytes call_command(struct script_host *host, struct bytes words)
     if (words.len > host->message_bytes)
         _exit(WORKER_EXIT_MESSAGE);
     watchdog_exempt(SIZE_MAX); /* Commands have memory limits of their own. */
+    borrowed_bytes = 0;
     enum executor_verdict verdict = executor_call(executor, words, host->resp3, &reply, &host->error);
     exempt_value();
     if (verdict == EXECUTOR_FOREIGN)

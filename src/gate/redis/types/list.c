@@ -1,4 +1,5 @@
 /* Lists. */
+#include "base/number.h"
 #include "gate/redis/types/type.h"
 #include "gate/word.h"
 #include "kv_error.h"
@@ -130,7 +131,9 @@ void type_lset(struct type_call *t)
 static bool searches_on(const struct items *items, uint32_t seen, uint64_t *horizon)
 {
     if (*horizon == 0 && items_lack_pages(items))
-        *horizon = 4 * (uint64_t)seen + 1;
+        *horizon =
+            seen + 1 +
+            min_u64(3 * (uint64_t)seen, (uint64_t)LOOK_AHEAD_MAX_BYTES * items->count / (items->bytes + 1));
     bool has_enough = *horizon && *horizon != UINT64_MAX &&
                       (seen >= *horizon || items->pages->missed_bytes > LOOK_AHEAD_MAX_BYTES);
     return !items->failed && !has_enough;
