@@ -291,6 +291,25 @@ static void a_full_stream_can_be_drained(void **state)
     run(&paged, "xadd k minid 2 * f v"); /* The stream does not grow. */
 }
 
+static void expect_idle(const char *line, uint64_t after_ms, const char *idle)
+{
+    store.now_ms += after_ms;
+    run(&flat, line);
+    run(&flat, "xinfo consumers k g");
+    assert_non_null(memmem(flat.reply.data, flat.reply.len, idle, strlen(idle)));
+}
+
+static void a_polling_consumer_is_not_idle(void **state)
+{
+    begin(PAGE_DEFAULT_BYTES);
+    run(&flat, "xgroup create k g 0 mkstream");
+    run(&flat, "xgroup createconsumer k g c");
+    expect_idle("xreadgroup group g c streams k >", 9999, "idle\r\n:9999\r");
+    expect_idle("xgroup createconsumer k g c", 1, "idle\r\n:10000\r");
+    expect_idle("xreadgroup group g c streams k >", 0, "idle\r\n:0\r");
+    expect_idle("xautoclaim k g c 0 0", 10000, "idle\r\n:0\r");
+}
+
 static void a_damaged_record_is_rejected(void **state)
 {
     struct stream_record_storage storage;
@@ -310,6 +329,7 @@ int main(void)
         cmocka_unit_test(misses_and_lost_pages_change_no_reply),
         cmocka_unit_test(a_cold_command_fetches_few_pages),
         cmocka_unit_test(a_full_stream_can_be_drained),
+        cmocka_unit_test(a_polling_consumer_is_not_idle),
         cmocka_unit_test(a_damaged_record_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, tear_down);

@@ -54,12 +54,15 @@ static void store(struct type_call *t, const struct stream_record *record)
     t->changed = true;
 }
 
-/* Creates the consumer if necessary. Its times change only if the command writes anyway. */
+#define SEEN_REFRESH_MS 10000
+
+/* Creates the consumer if necessary. A poll that finds nothing rarely updates its times, because that takes a write. */
 static void note_consumer(struct type_call *t, struct bytes group, struct bytes name, bool is_active)
 {
     struct stream_record consumer = {
         .kind = STREAM_CONSUMER, .group = group, .consumer = name, .active_ms = STREAM_UNKNOWN};
-    if (stream_load(&t->items, &consumer) && !t->changed)
+    if (stream_load(&t->items, &consumer) && !t->changed &&
+        consumer.time_ms > group_idle_since(t, SEEN_REFRESH_MS))
         return;
     consumer.time_ms = (int64_t)t->now_ms;
     consumer.active_ms = is_active ? consumer.time_ms : consumer.active_ms;
@@ -184,7 +187,9 @@ static void create_consumer(struct type_call *t)
     struct stream_record group;
     if (!open_for_xgroup(t, false) || !group_of_subcommand(t, &group) || !name_fits(t, t->words[4]))
         return;
-    note_consumer(t, group.group, t->words[4], false);
+    struct stream_record consumer = {.kind = STREAM_CONSUMER, .group = group.group, .consumer = t->words[4]};
+    if (!stream_load(&t->items, &consumer))
+        note_consumer(t, group.group, t->words[4], false);
     reply_integer(t->reply, t->changed);
 }
 
