@@ -176,6 +176,7 @@ cmd_status() {
     best_view || true
     print_table
     ! [[ ${ROLE[*]} =~ joining|leaving ]] || say "the table shows the partitions that each node will hold after the ring change"
+    [[ $COMMAND != status || -z $WITNESS ]] || say "the key counts include the pages of large collections, and tombstones"
     print_condition
 }
 

@@ -28,8 +28,9 @@ const struct cli_command CLI_COMMANDS[] = {
      .arguments = "KEY...",
      .summary = "Print the value of a key.",
      .help =
-         "A value is printed byte for byte; Redis hashes, lists and sets are printed as JSON. With several "
-         "keys, each line is KEY<TAB>VALUE. If a causal key has several siblings, get prints one per line, "
+         "A value is printed byte for byte; Redis hashes, lists, sets, sorted sets and streams are printed "
+         "as JSON. With several keys, each line is KEY<TAB>VALUE. If a causal key has several siblings, get "
+         "prints one per line, "
          "and their context on standard error.",
      .least = 1,
      .most = CLI_ARGS_ANY,
@@ -116,7 +117,8 @@ const struct cli_command CLI_COMMANDS[] = {
      .arguments = "[PREFIX]",
      .summary = "List keys.",
      .help = "Keys come in token (hash) order. If too many nodes are down to list every key, scan prints the "
-             "keys that it can read and exits with 3.",
+             "keys that it can read and exits with 3. With --json, the size of a large Redis collection "
+             "excludes the pages that hold its elements.",
      .most = 1,
      .options = OPT_LIMIT | OPT_CURSOR | OPT_NULL | OPT_VALUES,
      .run = cmd_scan},

@@ -23,6 +23,7 @@ await 30 kvcli health
 tap "$VALUES"
 run kvcli --json stats --hot --limit 100
 equals "no page is a hot key" '0 0' "$status $(grep -c '"key_size":[0-9][0-9]' <<<"$out")"
+exits "the status explains its count of keys" 0 'include the pages' cluster status
 
 # ---- HTTP ----
 
@@ -32,6 +33,7 @@ must http /kv/copy -f -X PUT --data-binary "@$TMP/list"
 equals "HTTP copies a collection by its bytes" "$(seq -f %030.0f 0 99)" "$(kvcli get copy | grep -oE '[0-9]{30}')"
 matches "a larger one has a clear error" 'read it with Redis commands.*413$' "$(http /kv/c/huge -w '%{http_code}')"
 matches "a condition on it fails as usual" '412$' "$(http /kv/c/huge -X PUT -H 'If-None-Match: *' -d x -w '%{http_code}')"
+exits "also in kvcli" 5 condition kvcli put c/huge x --if-absent
 matches "all can be renewed" '"renewed":4' "$(http '/renew?prefix=c/&ttl=3600' -X PUT)"
 
 ENTRIES='c/hole status corrupt c/huge status too_large c/list value [ c/plain value text'

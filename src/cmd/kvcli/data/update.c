@@ -3,7 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/collection_magic.h"
 #include "cmd/kvcli/kvcli.h"
+#include "kv_gateway.h"
 #include "kv_many.h"
 #include "kv_update.h"
 
@@ -23,6 +25,10 @@ static int ask(struct cli *cli, const struct kv_update *update, struct kv_result
     if (!kv)
         return EXIT_USAGE;
     struct kv_request request = cli_request(cli);
+    /* A failed condition needs only the version of a collection. Without the flag, libkv refuses roots and pages. */
+    if (cli_has_condition(cli) && !collection_is_page_key(buf_bytes(&cli->key)) &&
+        !collection_is_root(bytes_of(update->value, update->value_len)))
+        request.flags |= KV_PAGED;
     kv_update_wait(kv, cli->key.data, cli->key.len, update, &request, r);
     return cli_finish(cli, r, update->what == KV_ADD);
 }
