@@ -82,8 +82,8 @@ while_nodes_are_killed() { # NAME COMMAND...
 with_backlog() { # NAME COMMAND...
     local name=$1 backlog=${KV_BACKLOG:-50000} begun=$SECONDS tenth
     shift
-    produce "seq $backlog" "$@"
-    equals "$name accepts $backlog jobs ($((SECONDS - begun)) s)" "$backlog" "$(lines_of "$TMP/accepted")$(tail "$TMP/producer.log")"
+    produce "seq $backlog" "$@" || die "$name accepts every job" "$(tail "$TMP/producer.log")"
+    equals "$name accepts $backlog jobs ($((SECONDS - begun)) s)" "$backlog" "$(lines_of "$TMP/accepted")"
     begun=$SECONDS
     start_worker "$@"
     for tenth in {1..10}; do
