@@ -165,7 +165,7 @@ equals("every fault occurs before any is repeated", set(faults.FAULTS), set(draw
 def run_without_nodes(only, judge=lambda *_: None):
     """Runs main() with a mock cluster, and a clock on which every round exceeds --minutes."""
     with tempfile.TemporaryDirectory() as out, contextlib.redirect_stdout(io.StringIO()) as printed:
-        options = mock.Mock(out=Path(out), seed=7, minutes=0.1, only=only)
+        options = mock.Mock(out=Path(out), seed=7, minutes=0.1, only=only, pages=False)
         cluster = mock.MagicMock(members=[1, 2, 3, 4, 5], directory=Path(out, "cluster"))
         with mock.patch("time.sleep"), mock.patch("os.write"), mock.patch.multiple(
                 main, parse=lambda: options, Cluster=lambda *_: cluster, Workload=mock.MagicMock(), check=judge,
