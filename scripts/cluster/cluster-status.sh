@@ -4,7 +4,8 @@
 # Keys that a node holds; "~" in front: it has written some since it counted them, or deletes what has moved away.
 keys_of() {
     ask "$1" stats --tsv | awk -F'\t' '
-        $1 == "rows" { rows = $2 } $1 ~ /^rows_(uncounted|dropping)$/ { new += $2 } END { if (rows != "") print (new ? "~" : "") rows }'
+        $1 == "rows" { rows = $2 } $1 == "page_rows" { pages = $2 } $1 ~ /^rows_(uncounted|dropping)$/ { new += $2 }
+        END { if (rows != "") print (new ? "~" : "") (rows - pages) }'
 }
 
 # state_of I: what the witness believes, unless the process shows otherwise.
@@ -176,7 +177,6 @@ cmd_status() {
     best_view || true
     print_table
     ! [[ ${ROLE[*]} =~ joining|leaving ]] || say "the table shows the partitions that each node will hold after the ring change"
-    [[ $COMMAND != status || -z $WITNESS ]] || say "the key counts include the pages of large collections, and tombstones"
     print_condition
 }
 

@@ -7,6 +7,7 @@
 struct census {
     uint64_t at_hlc; /* Rows that have expired by this time count as dead. */
     uint64_t rows;
+    uint64_t pages; /* Only a census of the store counts the pages of collections. */
     uint64_t dead;
     uint64_t oldest_death_hlc; /* 0 if no row is dead. */
     uint64_t next_expiry_hlc;  /* 0 if no live row expires. */

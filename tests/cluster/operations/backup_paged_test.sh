@@ -33,6 +33,7 @@ more 2 "$TMP/steps"
 kill "$job"
 use spare
 soon_exits "it is restored" 0 ' 0 failed' kvcli restore "$TMP/large"
+soon_exits "the status table counts no page" 0 'n1 [^[:cntrl:]]* 3( |[[:cntrl:]])' cluster status
 step=$(stored_step)
 between "both collections are as one transaction left them" "$first" "$step" "$(lines_of "$TMP/steps")"
 exits "a second restore finds them equal" 0 '"kept":3,.*"differing":0' kvcli --json restore "$TMP/large"

@@ -26,6 +26,7 @@ static void count_out(struct rows *t, const struct segment *g)
     t->bytes -= g->bytes;
     t->value_bytes -= g->value_bytes;
     t->count -= g->count;
+    t->pages -= g->pages;
     t->complete -= g->complete;
     t->stripped -= g->stripped;
 }
@@ -35,6 +36,7 @@ static void count_in(struct rows *t, const struct segment *g)
     t->bytes += g->bytes;
     t->value_bytes += g->value_bytes;
     t->count += g->count;
+    t->pages += g->pages;
     t->complete += g->complete;
     t->stripped += g->stripped;
 }
@@ -399,6 +401,7 @@ static void adopt(struct rows *t, struct segment *g, struct segment *read)
         g->rows = read->rows;
         g->cap = read->cap;
         g->count = read->count;
+        g->pages = read->pages;
         g->bytes = read->bytes;
         g->value_bytes = read->value_bytes;
         g->stripped = read->stripped;

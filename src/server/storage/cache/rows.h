@@ -37,7 +37,7 @@ struct rows {
     size_t limit_bytes;
     bool limit_grows; /* soon: no values are left out of a load yet, which would have to be read again */
     size_t keys_need_bytes; /* at least, as was seen when they last did not fit */
-    uint64_t count;
+    uint64_t count, pages;
     uint32_t complete;                 /* segments */
     uint32_t stripped;                 /* likewise */
     uint32_t hand;                     /* the next one to give memory back */

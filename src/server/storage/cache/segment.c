@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/collection_magic.h"
 #include "kv_error.h"
 
 #define PLACES_MIN     8u
@@ -128,6 +129,7 @@ int segment_add(struct segment *g, uint64_t token, struct blob *row, uint32_t ma
     put(g, half_of(token) | marks, row);
     prefixes_add(&g->prefixes, held_key(row));
     g->count++;
+    g->pages += collection_is_page_key(held_key(row));
     count_in(g, row, marks);
     return KV_OK;
 }
@@ -144,6 +146,7 @@ void segment_replace(struct segment *g, uint32_t at, struct blob *row, uint32_t 
 /* An entry that is searched from a home at or before the gap must not be cut off by it (Knuth 6.4, algorithm R). */
 void segment_remove(struct segment *g, uint32_t at)
 {
+    g->pages -= collection_is_page_key(held_key(g->rows[at]));
     release(g, at);
     g->count--;
     for (uint32_t next = behind(g, at); g->rows[next]; next = behind(g, next)) {
@@ -208,7 +211,7 @@ void segment_clear(struct segment *g)
     }
     free(g->rows);
     g->rows = NULL;
-    g->cap = 0;
+    g->cap = g->pages = 0;
     g->bytes = g->value_bytes = 0;
     g->prefixes = (struct prefixes){{0}};
     g->complete = g->stripped = false;

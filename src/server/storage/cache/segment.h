@@ -10,6 +10,7 @@ struct segment {
     struct blob **rows; /* `cap` of them, and behind them the halves of their tokens; NULL: a free place */
     uint32_t cap;
     uint32_t count;
+    uint32_t pages;   /* This many of the rows are pages of collections. */
     uint32_t changes; /* counts writes: what was read before the last one may not be filled in (rows.h) */
     bool complete;    /* no other key of the run has a row */
     bool spoiled;     /* a row went while the segment was being read: that is not to be trusted */

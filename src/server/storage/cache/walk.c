@@ -103,6 +103,11 @@ uint32_t rows_lacking(const struct rows *t, struct token_run run)
     return SEGMENT_NONE;
 }
 
+static bool has_class(const struct segment *g, enum key_class keys)
+{
+    return keys == KEYS_ALL || (keys == KEYS_OF_PAGES ? g->pages > 0 : g->pages < g->count);
+}
+
 int rows_page(const struct rows *t, struct rows_page *page)
 {
     struct buf found = {0};
@@ -117,7 +122,7 @@ int rows_page(const struct rows *t, struct rows_page *page)
     while (status == KV_OK && has_room(&filling) && looked_at < ROWS_WALK_MAX && at < end &&
            t->segments[at].complete) {
         const struct segment *g = &t->segments[at++];
-        if (!prefixes_include(&g->prefixes, &wanted))
+        if (!has_class(g, page->keys) || !prefixes_include(&g->prefixes, &wanted))
             continue;
         looked_at += g->count;
         status = find(g, page, &found);

@@ -34,10 +34,12 @@ int family_pass(struct store *s, enum family family, const atomic_bool *stop, pa
 
 static bool count_one(const struct walk *w, void *arg)
 {
+    struct census *census = arg;
     struct row head;
     if (row_peek(walk_value(w), &head) != KV_OK)
         head = row_absent(); /* It still counts as a row. */
-    census_add(arg, &head);
+    census_add(census, &head);
+    census->pages += collection_is_page_key(walk_key(w));
     return true;
 }
 

@@ -62,6 +62,7 @@ void rowcount_poll(struct rowcount *r, uv_loop_t *loop, const struct storage_cou
     uint64_t now = uv_hrtime() / 1000, rows_written = written(c);
     if (in_memory(c)) {
         r->rows = c->rows_held; /* the estimate, should they cease to fit */
+        r->census.pages = c->pages_held;
         r->counted = false;
         return;
     }
@@ -80,6 +81,11 @@ void rowcount_poll(struct rowcount *r, uv_loop_t *loop, const struct storage_cou
 uint64_t rowcount_rows(const struct rowcount *r, const struct storage_counters *c)
 {
     return in_memory(c) ? c->rows_held : r->rows;
+}
+
+uint64_t rowcount_pages(const struct rowcount *r, const struct storage_counters *c)
+{
+    return in_memory(c) ? c->pages_held : r->census.pages;
 }
 
 uint64_t rowcount_behind(const struct rowcount *r, const struct storage_counters *c)

@@ -37,6 +37,7 @@ void rowcount_stop(struct rowcount *r);
 void rowcount_poll(struct rowcount *r, uv_loop_t *loop, const struct storage_counters *c);
 
 uint64_t rowcount_rows(const struct rowcount *r, const struct storage_counters *c);
+uint64_t rowcount_pages(const struct rowcount *r, const struct storage_counters *c);
 
 /* Rows written or deleted since that count began: by at most so many it is wrong. */
 uint64_t rowcount_behind(const struct rowcount *r, const struct storage_counters *c);

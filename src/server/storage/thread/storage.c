@@ -377,6 +377,7 @@ struct storage_counters storage_counters(struct storage *s)
     c.cached_reads = s->reads.cached_reads;
     c.row_cache_hits = s->reads.row_cache_hits;
     c.rows_held = s->rows.count;
+    c.pages_held = s->rows.pages;
     c.rows_bytes = s->rows.bytes;
     c.rows_whole = s->rows.complete * UINT64_C(100) / ROWS_SEGMENTS;
     c.rows_loading = s->loader.running;

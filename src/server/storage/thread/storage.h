@@ -82,9 +82,9 @@ struct storage_job {
 struct storage_counters {
     uint64_t batches, rows, rows_deleted, hints_done, tree_leaves, syncs, inline_writes, cached_reads,
         row_cache_hits, cold_reads, pages;
-    uint64_t rows_held, rows_bytes; /* in memory now */
-    uint64_t rows_whole;            /* percent of all tokens whose rows are all there */
-    bool rows_loading;              /* more are being read */
+    uint64_t rows_held, pages_held, rows_bytes; /* in memory now */
+    uint64_t rows_whole;                        /* percent of all tokens whose rows are all there */
+    bool rows_loading;                          /* more are being read */
     uint64_t last_sync_us;
     uint64_t mean_sync_us;              /* a moving average */
     uint64_t mended;                    /* rows that were copied out of damaged tables */
