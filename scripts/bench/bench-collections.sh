@@ -39,6 +39,7 @@ make_ready kvd kvcli kvgate
 declare -A COMMANDS_OF=([list]='RPUSH LPOP' [hash]='HSET HGET' [set]=SADD [zset]='ZADD ZRANK' [stream]=XADD)
 SMALL=1000
 PER_SMALL=200 # After this many commands, the next small collection takes over, so that none grows much.
+GRACE_S=11    # The collector waits this long, and would delete the garbage of one measurement during the next.
 REDIS_PIDS=()
 
 clean_up() {
@@ -94,7 +95,7 @@ spent() {
     awk 'NF == 3 { ns += $1 } $1 == "write_bytes:" { bytes += $2 } END { printf "%.0f %.0f\n", ns / 1000, bytes }' "${files[@]}"
 }
 
-is_idle() { echo "$(spent) $(sleep 1 && spent)" | awk '{ exit $3 - $1 > 60000 }'; }
+is_idle() { echo "$(spent) $(sleep 1 && spent)" | awk '{ exit $3 - $1 > 100000 }'; }
 
 # cost GATEWAY: prints what each of the commands on standard input has spent.
 cost() {
@@ -120,9 +121,10 @@ measure_type() {
     [[ $type == @(list|stream) ]] || generate "$add" "$type" $((ELEMENTS < 1000000 ? ELEMENTS / 10 : 100000)) 500 "$ELEMENTS" | send 1
     for key in $keys; do generate "$add" "$key" $SMALL 100 0; done | redis-cli -p $((NODE_BASE + 101)) --pipe >/dev/null
     for command in ${COMMANDS_OF[$type]}; do
+        sleep $GRACE_S
         large=$(sample "$command" "$type" "$COMMANDS" "$ELEMENTS" | cost 1)
-        small=$(for key in $keys; do sample "$command" "$key" $PER_SMALL $SMALL; done | cost 1)
         cold=$(sample "$command" "$type" $((COMMANDS / 10)) "$ELEMENTS" | cost $gateway)
+        small=$(for key in $keys; do sample "$command" "$key" $PER_SMALL $SMALL; done | cost 1)
         gateway=$((gateway + 1))
         awk -v command="$command" '{ printf "%-7s %9.0f %9.0f %6.2f %6.2f %9.1f %9.1f %6s\n", command, $1, $3, $3 / $1, $5 / $1,
             $2 / 1000, $4 / 1000, (command ~ /HGET|ZRANK/ || !$2 ? "-" : sprintf("%.2f", $4 / $2)) }' <<<"$small $large $cold"
@@ -143,8 +145,6 @@ compare_with_peer() {
     paste "$RESULTS/ours" "$RESULTS/theirs" | awk '{ printf "%-12s %9.0f %9.0f %6.2f\n", $1, $2, $4, $2 / $4 }'
 }
 
-# With a grace period, the garbage of one measurement would be deleted during a later one.
-[ "$ONLY" = peer ] || export KVGATE_ARGS="${KVGATE_ARGS:-} --lab-page-grace 500"
 nodes_up "$BIN" "$DIR"
 SOURCE=$((NODE_BASE + 351))
 start_redis $SOURCE

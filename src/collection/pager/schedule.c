@@ -23,7 +23,7 @@
 #define GARBAGE_SHARE     4U
 #define POLLS_PER_SCAN    3U  /* This and the next relate intervals to `scan_ms`. */
 #define SCANS_PER_AUDIT   20U /* A key that shows no new page is listed this rarely. */
-#define PAUSE_FACTOR      50U
+#define PAUSE_FACTOR      200U
 #define IDLE_PAUSE_FACTOR 500U /* While no key is known to have pages. */
 #define PAUSE_MAX_SCANS   4U   /* A request that a failure has delayed must not stop the scan for long. */
 
