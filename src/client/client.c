@@ -223,7 +223,10 @@ bool client_next_effect(struct client *c, struct client_effect *out)
 {
     if (c->effect_first == c->effect_count)
         return false;
-    *out = c->effects[c->effect_first++];
+    const struct client_effect *e = &c->effects[c->effect_first++];
+    memcpy(out, e,
+           e->type == CLIENT_SEND ? offsetof(struct client_effect, message) + message_size(e->message.type)
+                                  : sizeof *e);
     return true;
 }
 
@@ -231,13 +234,10 @@ struct message *client_send(struct client *c, const struct client_node *p, enum 
                             uint64_t id)
 {
     struct message *m = &client_effect_add(c, CLIENT_SEND, p->slot)->message;
-    *m = (struct message){
-        .type = type,
-        .id = id,
-        .cluster = c->cluster_hash,
-        .ring_epoch = c->ring_value.epoch,
-        .hlc = c->clock.hlc,
-    };
+    message_init(m, type, id);
+    m->cluster = c->cluster_hash;
+    m->ring_epoch = c->ring_value.epoch;
+    m->hlc = c->clock.hlc;
     return m;
 }
 

@@ -203,11 +203,7 @@ struct client_request {
     struct blob *key;
     struct row row; /* put: minted at the first sending, never again */
     uint64_t ttl_ms;
-    uint64_t after_token;
     struct blob *after_key;
-    uint32_t limit;
-    struct kv_fault fault;
-    struct msg_change *change; /* in the arena */
     struct update update;
     struct causal_request causal;
     struct {
@@ -251,9 +247,19 @@ struct client_request {
     struct kv_trace *trace; /* CLIENT_TRACE_MAX of them, with KV_EXPLAIN */
     struct blob *value;     /* what done.result.value points to */
     uint32_t tried_count;   /* nodes that this pass over the candidates has used */
-    uint32_t tried[CLIENT_SENDS_MAX +
-                   REPLICAS_MAX]; /* last: what is behind the count is not cleared for a new request */
+    /* The remaining fields are rarely used, and are not cleared for a new request. */
+    uint32_t tried[CLIENT_SENDS_MAX + REPLICAS_MAX];
+    union {
+        struct {
+            uint64_t after_token;
+            uint32_t limit;
+        } scan;
+        struct kv_fault fault;
+        struct msg_change *change; /* in the arena */
+    };
 };
+
+#define REQUEST_HOT_BYTES offsetof(struct client_request, tried)
 
 /* A place in client.slots, whose index travels in ids. It is a request's until that is done, and then the late
  * put's that it leaves behind. */

@@ -210,7 +210,7 @@ static struct client_request *take_request(struct client *c)
         return calloc(1, sizeof(struct client_request));
     c->spare_count--;
     struct client_request *r = container_of(link, struct client_request, link);
-    memset(r, 0, offsetof(struct client_request, tried));
+    memset(r, 0, REQUEST_HOT_BYTES);
     return r;
 }
 
@@ -379,9 +379,12 @@ static int fill(struct client *c, uint64_t now_us, const struct client_order *o,
     r->r = q->r || (q->flags & KV_MAJORITY) ? q->r : c->r;
     r->w = q->w || (q->flags & KV_MAJORITY) ? q->w : c->w;
     r->ttl_ms = client_is_update(r) ? 0 : q->ttl_ms;
-    r->after_token = o->after.token;
-    r->limit = o->limit;
-    r->fault = o->fault;
+    if (o->op == CLIENT_SCAN) {
+        r->scan.after_token = o->after.token;
+        r->scan.limit = o->limit;
+    } else if (o->op == CLIENT_FAULT) {
+        r->fault = o->fault;
+    }
     r->began_us = r->admitted_us = now_us;
     r->timeout_us = timeout_us(c, o);
     r->distance_us = c->timeout_us || (o->request && o->request->timeout_ms) ? UINT64_MAX : 0;

@@ -260,9 +260,9 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t)
         fill_request(c, r, now_us, &m->request);
     else if (m->type == MSG_SCAN)
         m->scan = (struct msg_scan){
-            .after = {r->after_token, blob_bytes(r->after_key)},
+            .after = {r->scan.after_token, blob_bytes(r->after_key)},
             .prefix = blob_bytes(r->key),
-            .limit = r->limit,
+            .limit = r->scan.limit,
             .strict_complete = (r->flags & KV_STRICT) != 0,
             .timeout_us = time_left_us(r, now_us),
             .local_quorum = client_wants_local_quorum(r),

@@ -38,6 +38,29 @@ static void release_blob(struct blob **blob)
     *blob = NULL;
 }
 
+size_t message_size(enum message_type type)
+{
+    union common_bodies {
+        struct msg_request request;
+        struct msg_response response;
+        struct msg_write write;
+        struct msg_write_ack write_ack;
+        struct msg_read read;
+        struct msg_read_reply read_reply;
+    };
+    bool is_common =
+        type == MSG_REQUEST || type == MSG_RESPONSE || (type >= MSG_WRITE && type <= MSG_READ_REPLY);
+    return is_common ? offsetof(struct message, request) + sizeof(union common_bodies)
+                     : sizeof(struct message);
+}
+
+void message_init(struct message *m, enum message_type type, uint64_t id)
+{
+    memset(m, 0, message_size(type));
+    m->type = type;
+    m->id = id;
+}
+
 void message_release(struct message *m)
 {
     switch (m->type) {

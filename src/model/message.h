@@ -533,6 +533,13 @@ struct message {
     };
 };
 
+/* The messages of requests use less than half of the struct, whose size comes from the addresses in rarer messages. Only
+ * this many bytes of a message are cleared and copied. */
+size_t message_size(enum message_type type);
+
+/* Zeroes the header and the body, except for the type and the id. */
+void message_init(struct message *m, enum message_type type, uint64_t id);
+
 /* Drops the references of rows and blobs; borrowed parts are left alone. */
 void message_release(struct message *m);
 

@@ -53,20 +53,30 @@ void outbox_deinit(struct outbox *out)
     *out = (struct outbox){0};
 }
 
-struct effect *outbox_add(struct outbox *out, enum effect_type type)
+static struct effect *add_cleared(struct outbox *out, enum effect_type type, size_t body_bytes)
 {
     KV_ASSERT(outbox_room(out) > 0);
     struct effect *e = &out->effects[out->count++];
-    *e = (struct effect){.type = type};
+    memset(e, 0, offsetof(struct effect, send) + body_bytes);
+    e->type = type;
     return e;
+}
+
+/* The common effects clear only their own part of the union. */
+struct effect *outbox_add(struct outbox *out, enum effect_type type)
+{
+    switch (type) {
+    case EF_STORE_READ: return add_cleared(out, type, sizeof out->effects->read);
+    case EF_STORE_WRITE: return add_cleared(out, type, sizeof out->effects->write);
+    default: return add_cleared(out, type, sizeof(struct effect) - offsetof(struct effect, send));
+    }
 }
 
 struct message *outbox_send(struct outbox *out, struct endpoint to, enum message_type type, uint64_t id)
 {
-    struct effect *e = outbox_add(out, EF_SEND);
+    struct effect *e = add_cleared(out, EF_SEND, 0);
     e->send.to = to;
-    e->send.message.type = type;
-    e->send.message.id = id;
+    message_init(&e->send.message, type, id);
     return &e->send.message;
 }
 

@@ -137,8 +137,10 @@ int wire_decode(const struct wire_header *h, struct bytes body, struct blob *pay
     KV_ASSERT(body.len == h->body_size && blob_bytes(payload).len == wire_payload_bytes(h));
     const struct codec *codec = codec_of(h->type);
     KV_ASSERT(codec);
-    *out = (struct message){
-        .type = h->type, .id = h->id, .cluster = h->cluster, .ring_epoch = h->ring_epoch, .hlc = h->hlc};
+    message_init(out, h->type, h->id);
+    out->cluster = h->cluster;
+    out->ring_epoch = h->ring_epoch;
+    out->hlc = h->hlc;
     struct decoder d = {.arena = arena,
                         .payload = blob_bytes(payload).len ? payload : NULL,
                         .value_max_bytes = value_max_bytes};

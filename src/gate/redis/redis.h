@@ -193,8 +193,10 @@ struct command {
     bool done, failed;
     bool until; /* its times to live are times, not spans: KV_UNTIL */
     uint64_t begun_us;
-    struct excerpt excerpt;
+    struct excerpt excerpt; /* It comes last, because its words need not be cleared. */
 };
+
+#define COMMAND_HOT_BYTES offsetof(struct command, excerpt.words)
 
 struct redis {
     struct gate *gate;

@@ -30,8 +30,11 @@ static struct command *make_command(struct redis_conn *conn)
     if (!c)
         return NULL;
     redis->spare_count -= link != NULL;
-    *c = (struct command){
-        .conn = conn, .gate = conn->gate, .database = conn->database, .begun_us = uv_hrtime() / 1000};
+    memset(c, 0, COMMAND_HOT_BYTES);
+    c->conn = conn;
+    c->gate = conn->gate;
+    c->database = conn->database;
+    c->begun_us = uv_hrtime() / 1000;
     arena_init(&c->arena, COMMAND_ARENA_BYTES);
     list_push_back(&conn->commands, &c->link);
     conn->command_count++;
