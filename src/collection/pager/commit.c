@@ -83,6 +83,22 @@ static void store_pages(struct task *task)
         task->step = c->then;
 }
 
+/* If the condition has failed, an earlier attempt of the same request has created the ticket. */
+static void on_ticket_created(struct task *task, struct reply reply)
+{
+    commit_of(task)->ticket_version = reply.result->stamp;
+}
+
+/* The ticket precedes its first page. It must not precede a long flush, because a collector revokes an idle ticket. */
+static void create_ticket(struct page_commit *c)
+{
+    struct pager_order create = {
+        .op = PAGER_UPDATE, .key = c->change.key, .update = {.condition = KV_IF_ABSENT, .what = KV_SET}};
+    MUTANT(page_ticket, return);
+    if (guard_kind_of(&c->guard) == GUARD_TICKET && is_zero(c->ticket_version))
+        task_request(&c->view.task, create, &c->ticket, on_ticket_created, NULL);
+}
+
 struct commit_sink {
     struct page_sink sink;
     struct page_commit *commit;
@@ -105,8 +121,10 @@ static void flush(struct task *task)
     struct bytes value = c->renamed.len ? buf_bytes(&c->renamed) : c->change.value;
     buf_clear(&c->output);
     int rc = root_flush(value, c->change.key, policy_of(&c->change), &c->view.source, &sink.sink, &c->output);
-    if (rc != KV_E_AGAIN && task_check(task, rc))
-        task->step = store_pages;
+    if (rc == KV_E_AGAIN || !task_check(task, rc))
+        return;
+    create_ticket(c);
+    task->step = store_pages;
 }
 
 /* ---- copying: a page gets its new id when its parent is copied, so the pages can be stored in any order ---- */
@@ -164,13 +182,7 @@ static void begin_copy(struct task *task)
 
 /* ---- the guard ---- */
 
-/* If the condition has failed, an earlier attempt of the same request has created the ticket. */
-static void on_ticket_created(struct task *task, struct reply reply)
-{
-    commit_of(task)->ticket_version = reply.result->stamp;
-}
-
-static void create_ticket(struct page_commit *c)
+static void choose_ticket(struct page_commit *c)
 {
     struct task *task = &c->view.task;
     uint8_t room[KV_KEY_MAX_BYTES];
@@ -178,18 +190,17 @@ static void create_ticket(struct page_commit *c)
     c->unfinished_walks = 0;
     c->ticket = guard_new_ticket(c->change.key, task->pager->config.partitions, &task->pager->prng);
     task_check(task, buf_set(&c->ticket_key, page_key_of(c->change.key, &c->ticket, room)));
-    MUTANT(page_ticket, buf_clear(&c->ticket_key); return);
-    struct pager_order create = {
-        .op = PAGER_UPDATE, .key = c->change.key, .update = {.condition = KV_IF_ABSENT, .what = KV_SET}};
-    task_request(task, create, &c->ticket, on_ticket_created, NULL);
+    MUTANT(page_ticket, buf_clear(&c->ticket_key));
 }
 
 static void use_ticket(struct task *task)
 {
     struct page_commit *c = commit_of(task);
     if (is_zero(c->ticket_version))
-        create_ticket(c);
+        choose_ticket(c);
     c->guard = c->ticket;
+    if (needs_copy(&c->change))
+        create_ticket(c);
     task->step = needs_copy(&c->change) ? begin_copy : flush;
 }
 

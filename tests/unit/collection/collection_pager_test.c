@@ -272,6 +272,21 @@ static void a_repeated_copy_stores_only_the_difference_while_its_ticket_holds(vo
     expect_list(target, 100, 10000);
 }
 
+/* Cutting a huge collection into pages can take so long that a collector would revoke an older ticket. */
+static void a_ticket_is_created_when_its_pages_are_ready(void **state)
+{
+    struct page_commit *commit = page_commit_create(pager);
+    struct page_change change = {.key = KEY, .value = numbers(0, 1000), .policy = policy};
+    must(page_commit_run(commit, &change, on_done, &awaited));
+    while (store.requests[PAGER_UPDATE] == 0)
+        pass_ms(1);
+    assert_true(collection_is_root(page_commit_value(commit)));
+    assert_int_equal(store.requests[PAGER_PUT], 0);
+    must(await(KV_OK, &awaited));
+    apply(commit, KEY);
+    expect_list(KEY, 0, 1000);
+}
+
 /* ---- reading ---- */
 
 static void a_view_needs_no_cache_and_both_are_bounded(void **state)
@@ -442,6 +457,7 @@ int main(void)
         TEST(an_unordered_page_is_written_again_strictly),
         TEST(a_failed_condition_leaves_no_page),
         TEST(a_long_key_stays_inline_or_is_refused),
+        TEST(a_ticket_is_created_when_its_pages_are_ready),
         TEST(a_repeated_copy_stores_only_the_difference_while_its_ticket_holds),
         TEST(a_view_needs_no_cache_and_both_are_bounded),
         TEST(views_share_requests_and_can_be_cancelled),
