@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/prefetch.h"
 #include "client/state.h"
 
 /* ---- opening ---- */
@@ -342,11 +343,26 @@ uint64_t client_deadline_us(const struct client *c)
 
 #define PAGE_MAX_BYTES (2 * ROWS_PAGE_MAX_BYTES) /* rows that nodes exchange come together, and are told so */
 
+/* The request after the next is fetched now, so that the next call can follow its pointers without waiting. */
+static void expect_done(const struct client *c)
+{
+    const struct list *next = c->done.next;
+    if (next == &c->done)
+        return;
+    const struct client_request *r = container_of(next, struct client_request, link);
+    prefetch(r->done.arg, 2 * CACHE_LINE_BYTES);
+    prefetch(r->value, 2 * CACHE_LINE_BYTES);
+    prefetch(r->key, CACHE_LINE_BYTES);
+    if (next->next != &c->done)
+        prefetch(container_of(next->next, struct client_request, link), REQUEST_HOT_BYTES);
+}
+
 struct client_done *client_next_done(struct client *c)
 {
     struct list *link;
     while ((link = list_pop_front(&c->done))) {
         struct client_done *done = &container_of(link, struct client_request, link)->done;
+        expect_done(c);
         if (!client_follow_got(c, done))
             return done;
         client_done_release(c, done);

@@ -254,6 +254,9 @@ void client_connected(struct client *c, uint64_t now_us, uint32_t node);
  * CLIENT_CLOSE. */
 void client_lost(struct client *c, uint64_t now_us, uint32_t node, const char *reason);
 
+/* A frame with this id will follow shortly. This only warms the processor's cache. */
+void client_expect(const struct client *c, uint64_t id);
+
 /* A whole frame. `m` is borrowed; the caller releases it. */
 void client_message(struct client *c, uint64_t now_us, uint32_t node, const struct message *m);
 

@@ -306,7 +306,7 @@ static void conclude_get(struct client *c, uint64_t now_us, struct client_reques
         give_up(c, now_us, r); /* the other homes have to be asked */
         return;
     }
-    bool dead = row_is_dead(row, client_clock_peek(&c->clock, now_us));
+    bool dead = row_is_dead(row, row->expires_hlc ? client_clock_peek(&c->clock, now_us) : 0);
     int status = dead ? KV_E_NOT_FOUND : KV_OK, rc = KV_OK;
     if (r->done.is_causal)
         rc = client_causal_result(c, r, row, &status);

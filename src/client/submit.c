@@ -6,6 +6,7 @@
 
 #include "base/mutant.h"
 #include "base/assert.h"
+#include "base/prefetch.h"
 #include "client/datacenters.h"
 #include "client/paged.h"
 #include "client/state.h"
@@ -208,7 +209,8 @@ static struct client_request *take_request(struct client *c)
     struct list *link = list_pop_front(&c->spare);
     if (!link)
         return calloc(1, sizeof(struct client_request));
-    c->spare_count--;
+    if (--c->spare_count)
+        prefetch(container_of(c->spare.next, struct client_request, link), REQUEST_HOT_BYTES);
     struct client_request *r = container_of(link, struct client_request, link);
     memset(r, 0, REQUEST_HOT_BYTES);
     return r;

@@ -2,6 +2,7 @@
  * not waited for any more. */
 #include "base/mutant.h"
 #include "base/assert.h"
+#include "base/prefetch.h"
 #include "client/paged.h"
 #include "client/state.h"
 #include "client/value_limit.h"
@@ -27,6 +28,15 @@ struct client_slot *client_id_slot(const struct client *c, uint64_t id)
     uint32_t slot = (uint32_t)(id >> ID_SLOT_SHIFT) & 0xffff;
     return slot < c->slot_count && c->slots[slot].generation == id >> ID_GENERATION_SHIFT ? &c->slots[slot]
                                                                                           : NULL;
+}
+
+void client_expect(const struct client *c, uint64_t id)
+{
+    const struct client_slot *slot = client_id_slot(c, id);
+    if (slot) {
+        prefetch(slot->request, REQUEST_HOT_BYTES);
+        prefetch(slot->late, sizeof *slot->late);
+    }
 }
 
 uint8_t client_id_number(uint64_t id)

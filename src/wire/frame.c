@@ -63,6 +63,16 @@ int wire_decode_header(const uint8_t bytes[WIRE_HEADER_BYTES], uint32_t frame_ma
     return bytes[AT_RESERVED] || bytes[AT_RESERVED + 1] ? KV_E_MALFORMED : KV_OK;
 }
 
+bool wire_skip_frame(struct bytes *in, uint64_t *id)
+{
+    if (in->len < WIRE_HEADER_BYTES || be32_get(in->data + AT_LENGTH) > in->len - LENGTH_BYTES)
+        return false;
+    size_t size = LENGTH_BYTES + (size_t)be32_get(in->data + AT_LENGTH);
+    *id = be64_get(in->data + AT_ID);
+    *in = bytes_of(in->data + size, in->len - size);
+    return true;
+}
+
 /* Body and payloads into `e`, behind the room left for the header at `start`. */
 static int encode_behind(struct encoder *e, const struct message *m, size_t start)
 {

@@ -65,6 +65,9 @@ struct wire_header {
  */
 int wire_decode_header(const uint8_t bytes[WIRE_HEADER_BYTES], uint32_t frame_max, struct wire_header *out);
 
+/* Steps over the frame at the front of `in` without checking it, and gives its id. Returns false if it is incomplete. */
+bool wire_skip_frame(struct bytes *in, uint64_t *id);
+
 /* Bytes of payload behind the body. */
 static inline uint32_t wire_payload_bytes(const struct wire_header *h)
 {

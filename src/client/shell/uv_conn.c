@@ -13,6 +13,7 @@
 
 #define DIRECT_MIN_BYTES (16u << 10) /* a rest of payload above this is received in place */
 #define KEEP_BYTES       (1u << 20)  /* an output buffer larger than this is given back when it is empty */
+#define FRAMES_AHEAD     2u
 
 enum conn_state { CONN_OPENING, CONN_OPEN, CONN_CLOSED };
 
@@ -125,7 +126,7 @@ static int deliver(struct kv_conn *c)
     input_reset(&c->in, KEEP_BYTES);
     if (rc)
         return rc;
-    client_message(kv->core, kv_awake_us(kv), c->node, &m);
+    client_message(kv->core, kv->received_us, c->node, &m);
     message_release(&m);
     kv_effects(kv);
     return KV_OK;
@@ -160,11 +161,23 @@ static bool heard(struct stream *stream, struct bytes came)
     return !conn_of(stream)->cut;
 }
 
+/* Tells the core about the frame that is FRAMES_AHEAD behind the current one. */
+static void look_ahead(const struct kv_conn *c, struct bytes in)
+{
+    uint64_t id = 0;
+    for (uint32_t i = 0; i <= FRAMES_AHEAD; i++)
+        if (c->in.header_have || !wire_skip_frame(&in, &id))
+            return;
+    client_expect(c->kv->core, id);
+}
+
 static int take_frames(struct kv_conn *c, struct bytes in)
 {
     int rc = KV_OK;
-    while (rc == KV_OK && in.len > 0 && c->state == CONN_OPEN)
+    while (rc == KV_OK && in.len > 0 && c->state == CONN_OPEN) {
+        look_ahead(c, in);
         rc = take_frame(c, &in);
+    }
     return rc;
 }
 
@@ -190,6 +203,7 @@ static void received(struct stream *stream, struct bytes plain)
     int rc = KV_OK;
     if (stream->sealed.len && !list_linked(&c->dirty))
         list_push_back(&kv->dirty, &c->dirty);
+    kv->received_us = kv_awake_us(kv);
     if (stream->tls || plain.data == kv->received)
         rc = take_frames(c, plain);
     else if (input_received(&c->in, plain.len) == INPUT_WHOLE)

@@ -73,6 +73,8 @@ void kv_effects(struct kv *kv)
         case CLIENT_SEND: kv_conn_send(kv, &e); break;
         case CLIENT_LOG: kv_log_line(kv, "%s", e.log); break;
         }
+        if (e.type != CLIENT_SEND) /* The core may have seen a later time meanwhile. */
+            kv->received_us = kv_now_us();
     }
 }
 

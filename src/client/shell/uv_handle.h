@@ -32,6 +32,7 @@ struct kv {
     uv_idle_t idle;             /* keeps it from sleeping while finished requests are to be told */
     uv_timer_t timer;
     uv_check_t check;     /* looks when the loop last listened to its sockets */
+    uint64_t received_us; /* The time for all frames of one read from a socket. */
     uint64_t listened_us; /* then */
     uint64_t clocks_read_us;
     uint64_t timer_us;      /* what it is set to; UINT64_MAX: nothing */

@@ -148,6 +148,7 @@ static void hold(struct conn *c, struct bytes in)
 
 static void consume(struct conn *c, struct bytes in)
 {
+    shell_begin_batch(c->shell);
     /* A frame that had to wait may need no more bytes than are here already; nor may one of header only. */
     while (c->state == CONN_OPEN && !c->close_when_flushed &&
            (in.len > 0 || (c->in.header_have == WIRE_HEADER_BYTES && !c->in.begun))) {
@@ -168,6 +169,8 @@ static void consume(struct conn *c, struct bytes in)
             shell_refuse_frame(c->shell, c, rc);
             return;
         }
+        if (!c->shell->ended && c->shell->turn_output_bytes < TURN_OUTPUT_MAX_BYTES)
+            storage_read_batch(c->shell->storage);
     }
 }
 
@@ -211,6 +214,7 @@ static void received(struct stream *stream, struct bytes plain)
             consume(c, plain);
         conn_read_update(c);
     } else if (input_received(&c->in, plain.len) == INPUT_WHOLE) {
+        shell_begin_batch(s);
         int rc = frame_end(c);
         if (rc != KV_OK)
             shell_refuse_frame(s, c, rc);

@@ -22,6 +22,7 @@
 #include "server/storage/thread/rowcount.h"
 #include "server/storage/thread/storage.h"
 
+#define BATCH_STEPS_MAX       64u
 #define TURN_EVENTS_MAX       1024u
 #define TURN_OUTPUT_MAX_BYTES (UINT64_C(4) << 20) /* then what there is to write is written first */
 #define TURN_ROUNDS_MAX       4u                  /* of writing and stepping: each may sync the disk */
@@ -107,6 +108,12 @@ struct complaint {
 #define COMPLAINTS_MAX     64u
 #define COMPLAINT_EVERY_US UINT64_C(60000000)
 
+/* The frames of one read from a socket, or the storage jobs that have finished together, share one reading of the clocks. */
+struct step_batch {
+    uint32_t steps_left;
+    struct now now;
+};
+
 struct shell {
     uv_loop_t *loop;
     struct shell_options options;
@@ -153,6 +160,7 @@ struct shell {
     uint64_t complaints_lost; /* there was no place for their hosts */
     struct log_rate admin_rate, revoked_rate;
     /* Time. */
+    struct step_batch batch;
     struct alarm tick; /* the node's deadline */
     uv_timer_t second;
     int64_t wall_ahead_ms;             /* wall - monotonic clock, a second ago */
@@ -190,6 +198,12 @@ struct now shell_now(const struct shell *s);
 
 /* Steps the node and carries out what it wants. */
 void shell_step(struct shell *s, const struct event *e);
+
+/* The next events have happened since the clocks were last read. */
+static inline void shell_begin_batch(struct shell *s)
+{
+    s->batch.steps_left = 0;
+}
 
 /* A whole frame on a connection. */
 void shell_message(struct shell *s, struct conn *c, struct message *m, struct bytes body);

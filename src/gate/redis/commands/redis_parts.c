@@ -217,7 +217,7 @@ static void on_part(const struct kv_result *r, void *arg)
     struct parts *p = c->state;
     struct kv_result absent;
     struct kv_stamp stamp = r->stamp;
-    if (!c->cell && !p->changes)
+    if (!c->cell && !p->changes && collection_kind_of(bytes_of(r->value, r->value_len)) != COLLECTION_NONE)
         r = key_expiry_hide_empty(r, gate_now_ms(c->gate), &absent);
     if (!c->cell && p->pass == PASS_FIRST)
         command_count_lookup(c, r->status);

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/prefetch.h"
 #include "gate/peers/peers.h"
 #include "gate/redis/cluster/cluster.h"
 #include "gate/redis/redis.h"
@@ -30,6 +31,8 @@ static struct command *make_command(struct redis_conn *conn)
     if (!c)
         return NULL;
     redis->spare_count -= link != NULL;
+    if (redis->spare_count)
+        prefetch(container_of(redis->spare.next, struct command, link), COMMAND_HOT_BYTES);
     memset(c, 0, COMMAND_HOT_BYTES);
     c->conn = conn;
     c->gate = conn->gate;

@@ -135,6 +135,7 @@ int storage_submit(struct storage *s, struct effect *effect)
         if (!can_wait)
             storage_loop_wanted(s);
         list_push_back(&s->postponed, &job->link);
+        s->batch_reads++;
     }
     return KV_OK;
 }
@@ -284,10 +285,26 @@ static void wake_to_mend(struct storage *s)
     s->mending = damaged;
 }
 
-uint32_t storage_flush(struct storage *s, uint32_t max)
+static uint32_t deliver_finished(struct storage *s, uint32_t max)
 {
     uint32_t count = 0;
-    bool more = true;
+    for (bool more = true; more && count < max && !list_empty(&s->finished); count++) {
+        more = background_deliver(s, container_of(list_pop_front(&s->finished), struct storage_job, link));
+        read_continue(s);
+    }
+    return count;
+}
+
+void storage_read_batch(struct storage *s)
+{
+    if (s->batch_reads < ROWS_EXPECTED)
+        return;
+    read_continue(s);
+    (void)deliver_finished(s, UINT32_MAX);
+}
+
+uint32_t storage_flush(struct storage *s, uint32_t max)
+{
     background_report(s);
     background_admit(s);
     read_continue(s);
@@ -295,11 +312,7 @@ uint32_t storage_flush(struct storage *s, uint32_t max)
     wake_to_mend(s);
     start_writing(s);
     rows_sweep(&s->rows);
-    while (more && count < max && !list_empty(&s->finished)) {
-        more = background_deliver(s, container_of(list_pop_front(&s->finished), struct storage_job, link));
-        count++;
-        read_continue(s);
-    }
+    uint32_t count = deliver_finished(s, max);
     background_report(s);
     return count;
 }

@@ -109,6 +109,10 @@ void storage_set_arrival(struct storage *s, uint64_t arrived_us);
  * most `max` times. Returns how often. */
 uint32_t storage_flush(struct storage *s, uint32_t max);
 
+/* Carries out the waiting reads if they fill a batch. A long pipeline then reuses the same few jobs, which stay in the
+ * processor's cache. */
+void storage_read_batch(struct storage *s);
+
 /* Something has come that would wait for a sync on the loop's thread, and so may more of its kind: a request to coordinate. */
 void storage_loop_wanted(struct storage *s);
 

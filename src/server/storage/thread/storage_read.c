@@ -244,6 +244,7 @@ static void start_read(struct storage *s, struct storage_job *job)
 /* Those of a turn together, so that the processor fetches their rows side by side. */
 void read_continue(struct storage *s)
 {
+    s->batch_reads = 0;
     for (uint32_t i = 0; !list_empty(&s->postponed) && s->read_bytes < STORAGE_READ_MAX_BYTES; i++) {
         if (i % ROWS_EXPECTED == 0)
             rows_foresee(&s->rows, s->postponed.next, &s->postponed);

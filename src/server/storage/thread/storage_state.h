@@ -37,6 +37,7 @@ struct storage {
     uint32_t spare_count;
     uint64_t arrived_us; /* See storage_set_arrival. */
     uint32_t gathered_count;
+    uint32_t batch_reads;   /* The reads that were submitted since `postponed` was last served. */
     uint32_t quiet_turns;   /* in which something was written, since storage_loop_wanted */
     uint32_t crowded_turns; /* with one write each that are yet to come before those are a lone client's */
     uint32_t pool_jobs;     /* in libuv's pool */
