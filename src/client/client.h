@@ -254,7 +254,7 @@ void client_connected(struct client *c, uint64_t now_us, uint32_t node);
  * CLIENT_CLOSE. */
 void client_lost(struct client *c, uint64_t now_us, uint32_t node, const char *reason);
 
-/* A frame with this id will follow shortly. This only warms the processor's cache. */
+/* A message with this id will follow shortly. This only warms the processor's cache. */
 void client_expect(const struct client *c, uint64_t id);
 
 /* A whole frame. `m` is borrowed; the caller releases it. */
@@ -310,6 +310,7 @@ uint64_t client_time_ms(const struct client *c, uint64_t now_us); /* see kv_time
 
 /* Largest frame that may come from a node: small until it is welcomed. */
 uint32_t client_frame_max_bytes(const struct client *c, uint32_t node);
+bool client_node_takes_batches(const struct client *c, uint32_t node);
 
 /* The node's name, or its address while it has none. */
 const char *client_node_label(const struct client *c, uint32_t node);

@@ -68,6 +68,12 @@ void wire_put_item(struct encoder *e, const void *item);
 /* The bytes that follow the body; NULL and empty blobs are left out. */
 void wire_put_payload(struct encoder *e, struct blob *payload);
 
+void wire_put_header(const struct message *m, uint8_t type, uint32_t body_size, uint32_t payload_bytes,
+                     uint8_t out[WIRE_HEADER_BYTES]);
+
+/* Whether the message has the header's cluster and ring epoch, and no earlier clock. */
+bool wire_header_suits(const uint8_t header[WIRE_HEADER_BYTES], const struct message *m);
+
 /* ---- decoding */
 
 struct decoder {
@@ -117,6 +123,10 @@ struct gossip *wire_take_gossip(struct decoder *d, Gureum__Gossip *const *items,
 
 /* Takes a reference of the frame's payload when the row names one. */
 struct row wire_take_row(struct decoder *d, const Gureum__Row *row, enum wire_row kind);
+void wire_check_row(struct decoder *d, const struct row *row, enum wire_row kind);
+
+/* Decodes one message of a batch, apart from the fields of the frame's header. */
+void wire_take_batched(struct decoder *d, struct bytes in, struct message *out);
 
 /* The frame's payload, of exactly `size` bytes; NULL for 0. The caller of wire_decode owns the reference. */
 struct blob *wire_take_payload(struct decoder *d, uint32_t size);

@@ -136,6 +136,16 @@ static int check_header(const struct row *row, uint32_t value_max_bytes)
     return row->raw_size > row_size_max(row, value_max_bytes) ? KV_E_TOO_LARGE : KV_OK;
 }
 
+void wire_check_row(struct decoder *d, const struct row *row, enum wire_row kind)
+{
+    if (kind == WIRE_ROW_WHOLE && row->flattened_from)
+        wire_fail(d, KV_E_MALFORMED);
+    bool whole = kind == WIRE_ROW_WHOLE || row->payload;
+    int status = whole ? row_check(row, d->value_max_bytes) : check_header(row, d->value_max_bytes);
+    if (status)
+        wire_fail(d, status == KV_E_TOO_LARGE ? KV_E_TOO_LARGE : KV_E_MALFORMED);
+}
+
 struct row wire_take_row(struct decoder *d, const Gureum__Row *row, enum wire_row kind)
 {
     if (!row) {
@@ -146,7 +156,7 @@ struct row wire_take_row(struct decoder *d, const Gureum__Row *row, enum wire_ro
     struct row out = {
         .kind = wire_take_u8(d, row->kind, UINT8_MAX),
         .flags = wire_take_u8(d, row->flags, UINT8_MAX),
-        .flattened_from = wire_take_u8(d, row->flattened_from, kind == WIRE_ROW_WHOLE ? 0 : UINT8_MAX),
+        .flattened_from = wire_take_u8(d, row->flattened_from, UINT8_MAX),
         .raw_size = row->raw_size,
         .stamp = {.hlc = row->hlc, .origin = row->origin},
         .expires_hlc = row->expires_hlc,
@@ -155,10 +165,7 @@ struct row wire_take_row(struct decoder *d, const Gureum__Row *row, enum wire_ro
         (void)wire_take_u32(d, row->payload_size, 0);
     else
         out.payload = wire_take_payload(d, row->payload_size);
-    bool whole = kind == WIRE_ROW_WHOLE || row->payload_size != 0;
-    int status = whole ? row_check(&out, d->value_max_bytes) : check_header(&out, d->value_max_bytes);
-    if (status)
-        wire_fail(d, status == KV_E_TOO_LARGE ? KV_E_TOO_LARGE : KV_E_MALFORMED);
+    wire_check_row(d, &out, kind);
     return out;
 }
 

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "kv_error.h"
 #include "model/pack.h"
+#include "wire/batch.h"
 #include "wire/onepass.h"
 
 /* Where the header's fields are. */
@@ -25,12 +26,12 @@ enum {
 
 #define USUAL_BODY_BYTES 208u /* onepass_pack needs the room beforehand. */
 
-static void header_write(const struct message *m, uint32_t body_size, uint32_t payload_bytes,
-                         uint8_t out[WIRE_HEADER_BYTES])
+void wire_put_header(const struct message *m, uint8_t type, uint32_t body_size, uint32_t payload_bytes,
+                     uint8_t out[WIRE_HEADER_BYTES])
 {
     be32_put(out + AT_LENGTH, COUNTED + body_size + payload_bytes);
     out[AT_VERSION] = PROTOCOL_VERSION;
-    out[AT_TYPE] = (uint8_t)m->type;
+    out[AT_TYPE] = type;
     out[AT_RESERVED] = 0;
     out[AT_RESERVED + 1] = 0;
     be64_put(out + AT_ID, m->id);
@@ -38,6 +39,12 @@ static void header_write(const struct message *m, uint32_t body_size, uint32_t p
     be64_put(out + AT_EPOCH, m->ring_epoch);
     be64_put(out + AT_HLC, m->hlc);
     be32_put(out + AT_BODY_SIZE, body_size);
+}
+
+bool wire_header_suits(const uint8_t header[WIRE_HEADER_BYTES], const struct message *m)
+{
+    return be64_get(header + AT_CLUSTER) == m->cluster && be64_get(header + AT_EPOCH) == m->ring_epoch &&
+           be64_get(header + AT_HLC) <= m->hlc;
 }
 
 int wire_decode_header(const uint8_t bytes[WIRE_HEADER_BYTES], uint32_t frame_max, struct wire_header *out)
@@ -56,21 +63,12 @@ int wire_decode_header(const uint8_t bytes[WIRE_HEADER_BYTES], uint32_t frame_ma
         return KV_E_VERSION;
     if (out->length > frame_max)
         return KV_E_TOO_LARGE;
-    if (out->length < COUNTED || !codec_of(out->type) || out->body_size > out->length - COUNTED)
+    bool is_known = out->type == WIRE_BATCH ? out->length <= BATCH_MAX_BYTES : codec_of(out->type) != NULL;
+    if (out->length < COUNTED || !is_known || out->body_size > out->length - COUNTED)
         return KV_E_MALFORMED;
     if (out->body_size > WIRE_BODY_MAX_BYTES)
         return KV_E_TOO_LARGE;
     return bytes[AT_RESERVED] || bytes[AT_RESERVED + 1] ? KV_E_MALFORMED : KV_OK;
-}
-
-bool wire_skip_frame(struct bytes *in, uint64_t *id)
-{
-    if (in->len < WIRE_HEADER_BYTES || be32_get(in->data + AT_LENGTH) > in->len - LENGTH_BYTES)
-        return false;
-    size_t size = LENGTH_BYTES + (size_t)be32_get(in->data + AT_LENGTH);
-    *id = be64_get(in->data + AT_ID);
-    *in = bytes_of(in->data + size, in->len - size);
-    return true;
 }
 
 /* Body and payloads into `e`, behind the room left for the header at `start`. */
@@ -89,7 +87,7 @@ static int encode_behind(struct encoder *e, const struct message *m, size_t star
         payload_bytes += e->frame->payloads[i]->len;
     if (payload_bytes > PACK_MAX_BYTES)
         return KV_E_TOO_LARGE;
-    header_write(m, (uint32_t)body_size, (uint32_t)payload_bytes, e->out->data + start);
+    wire_put_header(m, (uint8_t)m->type, (uint32_t)body_size, (uint32_t)payload_bytes, e->out->data + start);
     return KV_OK;
 }
 
@@ -144,17 +142,20 @@ static void decode_body(struct decoder *d, const struct codec *codec, struct byt
 int wire_decode(const struct wire_header *h, struct bytes body, struct blob *payload,
                 uint32_t value_max_bytes, struct arena *arena, struct message *out)
 {
-    KV_ASSERT(body.len == h->body_size && blob_bytes(payload).len == wire_payload_bytes(h));
-    const struct codec *codec = codec_of(h->type);
-    KV_ASSERT(codec);
-    message_init(out, h->type, h->id);
-    out->cluster = h->cluster;
-    out->ring_epoch = h->ring_epoch;
-    out->hlc = h->hlc;
+    KV_ASSERT(blob_bytes(payload).len == wire_payload_bytes(h));
     struct decoder d = {.arena = arena,
                         .payload = blob_bytes(payload).len ? payload : NULL,
                         .value_max_bytes = value_max_bytes};
-    decode_body(&d, codec, body, out);
+    if (h->type == WIRE_BATCH) {
+        wire_take_batched(&d, body, out);
+    } else {
+        KV_ASSERT(body.len == h->body_size && codec_of(h->type));
+        message_init(out, h->type, h->id);
+        decode_body(&d, codec_of(h->type), body, out);
+    }
+    out->cluster = h->cluster;
+    out->ring_epoch = h->ring_epoch;
+    out->hlc = h->hlc;
     if (d.error) {
         message_release(out);
         *out = (struct message){.type = MSG_NONE};

@@ -65,9 +65,6 @@ struct wire_header {
  */
 int wire_decode_header(const uint8_t bytes[WIRE_HEADER_BYTES], uint32_t frame_max, struct wire_header *out);
 
-/* Steps over the frame at the front of `in` without checking it, and gives its id. Returns false if it is incomplete. */
-bool wire_skip_frame(struct bytes *in, uint64_t *id);
-
 /* Bytes of payload behind the body. */
 static inline uint32_t wire_payload_bytes(const struct wire_header *h)
 {
@@ -79,6 +76,8 @@ static inline uint32_t wire_payload_bytes(const struct wire_header *h)
  * copies. Strings and lists of `out` live in `arena`; byte strings of the body are copied there too, so
  * `body` may be reused. On success message_release(out) is due; on error nothing is. KV_E_MALFORMED,
  * KV_E_TOO_LARGE, KV_E_NO_MEMORY. `value_max_bytes` bounds declared raw sizes.
+ *
+ * For a batch, `body` is one of its messages (batch.h).
  *
  * What `out` says is within the limits of its fields and of model/limits.h; texts hold no control characters;
  * a row is absent, or row_check holds for it, or (RESPONSE, READ_REPLY, pages) it has a raw_size and no

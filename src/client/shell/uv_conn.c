@@ -9,11 +9,11 @@
 
 #include "base/assert.h"
 #include "client/shell/uv_handle.h"
+#include "wire/batch.h"
 #include "wire/input.h"
 
 #define DIRECT_MIN_BYTES (16u << 10) /* a rest of payload above this is received in place */
 #define KEEP_BYTES       (1u << 20)  /* an output buffer larger than this is given back when it is empty */
-#define FRAMES_AHEAD     2u
 
 enum conn_state { CONN_OPENING, CONN_OPEN, CONN_CLOSED };
 
@@ -33,6 +33,7 @@ struct kv_conn {
     bool tcp_closed;
     struct list dirty;
     struct input in;
+    size_t open_batch_bytes; /* See batch_append. */
 };
 
 static struct kv_conn *conn_of(struct stream *stream)
@@ -117,19 +118,34 @@ void kv_conn_close(struct kv *kv, uint32_t node)
 
 /* ---- receiving ---- */
 
-static int deliver(struct kv_conn *c)
+static int deliver_message(struct kv_conn *c, struct bytes body)
 {
     struct kv *kv = c->kv;
     struct message m;
     arena_reset(&kv->arena);
-    int rc = wire_decode(&c->in.header, c->in.whole, c->in.payload, VALUE_MAX_CEILING_BYTES, &kv->arena, &m);
-    input_reset(&c->in, KEEP_BYTES);
+    int rc = wire_decode(&c->in.header, body, c->in.payload, VALUE_MAX_CEILING_BYTES, &kv->arena, &m);
     if (rc)
         return rc;
     client_message(kv->core, kv->received_us, c->node, &m);
     message_release(&m);
     kv_effects(kv);
     return KV_OK;
+}
+
+/* `ahead` runs two messages before `rest`, so that each request is in the processor's cache when its answer is handled. */
+static int deliver(struct kv_conn *c)
+{
+    struct bytes rest = c->in.whole, ahead = rest;
+    int rc = KV_OK;
+    (void)batch_next(&c->in.header, &ahead);
+    do {
+        (void)batch_next(&c->in.header, &ahead);
+        if (ahead.len)
+            client_expect(c->kv->core, batch_id(ahead));
+        rc = deliver_message(c, batch_next(&c->in.header, &rest));
+    } while (rc == KV_OK && rest.len && c->state == CONN_OPEN);
+    input_reset(&c->in, KEEP_BYTES);
+    return rc;
 }
 
 /* Takes what it can of one frame, and delivers it when it is whole. */
@@ -161,23 +177,11 @@ static bool heard(struct stream *stream, struct bytes came)
     return !conn_of(stream)->cut;
 }
 
-/* Tells the core about the frame that is FRAMES_AHEAD behind the current one. */
-static void look_ahead(const struct kv_conn *c, struct bytes in)
-{
-    uint64_t id = 0;
-    for (uint32_t i = 0; i <= FRAMES_AHEAD; i++)
-        if (c->in.header_have || !wire_skip_frame(&in, &id))
-            return;
-    client_expect(c->kv->core, id);
-}
-
 static int take_frames(struct kv_conn *c, struct bytes in)
 {
     int rc = KV_OK;
-    while (rc == KV_OK && in.len > 0 && c->state == CONN_OPEN) {
-        look_ahead(c, in);
+    while (rc == KV_OK && in.len > 0 && c->state == CONN_OPEN)
         rc = take_frame(c, &in);
-    }
     return rc;
 }
 
@@ -223,22 +227,26 @@ static void received(struct stream *stream, struct bytes plain)
 
 /* ---- sending ---- */
 
-/* It is encoded once, for however many. */
+static int queue_message(struct kv_conn *c, const struct message *m)
+{
+    struct output *out = &c->stream.out;
+    if (batch_takes(m) && client_node_takes_batches(c->kv->core, c->node))
+        return batch_append(m, &out->bytes, &c->open_batch_bytes);
+    struct wire_frame frame;
+    size_t head = out->bytes.len;
+    c->open_batch_bytes = 0;
+    int rc = wire_encode(m, &out->bytes, &frame);
+    return rc ? rc : output_add_payloads(out, head, frame.payloads, frame.payload_count);
+}
+
 void kv_conn_send(struct kv *kv, const struct client_effect *e)
 {
-    struct wire_frame frame;
-    buf_clear(&kv->frame);
-    int encoded = wire_encode(&e->message, &kv->frame, &frame);
     for (uint32_t i = 0; i <= e->more_count; i++) {
         uint32_t node = i ? e->more[i - 1] : e->node;
         struct kv_conn *c = node < kv->conn_cap ? kv->conns[node] : NULL;
         if (!c || c->state != CONN_OPEN)
             continue; /* it went down meanwhile, which the core hears or has heard */
-        struct output *out = &c->stream.out;
-        size_t head = out->bytes.len;
-        int rc = encoded ? encoded : buf_append(&out->bytes, buf_bytes(&kv->frame));
-        if (rc == KV_OK)
-            rc = output_add_payloads(out, head, frame.payloads, frame.payload_count);
+        int rc = queue_message(c, &e->message);
         if (rc)
             kv_log_line(kv, "node=%s event=not_sent error=%s", client_node_label(kv->core, node),
                         kv_error_word(rc));
@@ -250,6 +258,7 @@ void kv_conn_send(struct kv *kv, const struct client_effect *e)
 void kv_conn_flush(struct kv_conn *c)
 {
     list_remove(&c->dirty);
+    c->open_batch_bytes = 0;
     if (c->cut)
         stream_discard(&c->stream);
     int rc = c->cut || c->state == CONN_CLOSED ? 0 : stream_flush(&c->stream);

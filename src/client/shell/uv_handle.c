@@ -275,7 +275,6 @@ void kv_free(struct kv *kv)
         kv->streams.tls->keys_free(kv->keys);
     streams_deinit(&kv->streams);
     arena_deinit(&kv->arena);
-    buf_deinit(&kv->frame);
     free(kv->conns);
     free(kv->reach);
     free(kv->received);

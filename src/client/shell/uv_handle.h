@@ -46,7 +46,6 @@ struct kv {
     uint32_t reach_count;
     uint8_t *received;    /* KV_RECEIVE_BYTES */
     struct arena arena;   /* of one message */
-    struct buf frame;     /* of one that is sent */
     uint32_t outstanding; /* requests whose callback has not returned */
     uint32_t forks;       /* of the process, when it was opened */
     bool silent;          /* uv_fork.c */

@@ -28,6 +28,7 @@
 #include "model/event.h"
 #include "net/stream/stream.h"
 #include "server/shell/wan.h"
+#include "wire/batch.h"
 #include "wire/input.h"
 
 #define FRAME_SMALL_BYTES       4096u       /* times CLIENTS_MAX: 40 MiB at the very most */
@@ -84,11 +85,13 @@ struct conn {
     bool begun; /* the first bytes have told whether it speaks TLS */
     bool clear; /* counted in shell->counters.clear */
     /* Writing. */
-    uint64_t counted_bytes; /* that are queued, in shell->output_bytes */
-    uint32_t unanswered;    /* requests of a client */
-    uint32_t answer_bytes;  /* of its largest answer lately */
-    size_t unwritten_bytes; /* that libuv had, when it was last looked at, */
-    uint64_t unwritten_us;  /* and when that last changed */
+    bool takes_batches;      /* It is a client that has sent one. */
+    size_t open_batch_bytes; /* See batch_append. */
+    uint64_t counted_bytes;  /* that are queued, in shell->output_bytes */
+    uint32_t unanswered;     /* requests of a client */
+    uint32_t answer_bytes;   /* of its largest answer lately */
+    size_t unwritten_bytes;  /* that libuv had, when it was last looked at, */
+    uint64_t unwritten_us;   /* and when that last changed */
     /* Dialled only. */
     uv_connect_t connect_request;
 };

@@ -103,21 +103,35 @@ static int frame_begin(struct conn *c, struct bytes in)
     return input_begin(&c->in);
 }
 
-static int frame_end(struct conn *c)
+static int take_message(struct conn *c, struct bytes body)
 {
     struct shell *s = c->shell;
     struct message m;
     arena_reset(&s->receive_arena);
-    int rc = wire_decode(&c->in.header, c->in.whole, c->in.payload, s->options.value_max_bytes,
-                         &s->receive_arena, &m);
+    int rc =
+        wire_decode(&c->in.header, body, c->in.payload, s->options.value_max_bytes, &s->receive_arena, &m);
     if (rc != KV_OK)
         return rc;
     m.from = c->member;
     c->unanswered += m.type == MSG_REQUEST || m.type == MSG_SCAN;
-    shell_message(s, c, &m, c->in.whole);
+    shell_message(s, c, &m, body);
     message_release(&m);
-    frame_reset(c);
+    if (!s->ended && s->turn_output_bytes < TURN_OUTPUT_MAX_BYTES)
+        storage_read_batch(s->storage);
     return KV_OK;
+}
+
+static int frame_end(struct conn *c)
+{
+    const struct wire_header *h = &c->in.header;
+    struct bytes rest = c->in.whole;
+    int rc = KV_OK;
+    c->takes_batches |= h->type == WIRE_BATCH && c->accepted && !c->member;
+    do
+        rc = take_message(c, batch_next(h, &rest));
+    while (rc == KV_OK && rest.len && c->state == CONN_OPEN && !c->close_when_flushed);
+    frame_reset(c);
+    return rc;
 }
 
 /* One step of the machine over `in`. KV_E_AGAIN: it has to wait for memory. */
@@ -169,8 +183,6 @@ static void consume(struct conn *c, struct bytes in)
             shell_refuse_frame(c->shell, c, rc);
             return;
         }
-        if (!c->shell->ended && c->shell->turn_output_bytes < TURN_OUTPUT_MAX_BYTES)
-            storage_read_batch(c->shell->storage);
     }
 }
 

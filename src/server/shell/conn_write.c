@@ -120,6 +120,7 @@ void conn_send_delayed(struct conn *c, struct bytes frame)
 {
     if (c->state != CONN_OPEN || c->close_when_flushed)
         return;
+    c->open_batch_bytes = 0;
     if (buf_append(&c->stream.out.bytes, frame) != KV_OK) {
         conn_close(c);
         return;
@@ -143,6 +144,18 @@ static void send_over_link(struct conn *c, const struct message *m, struct verdi
     count_frame(c, m, bytes);
 }
 
+static int queue_message(struct conn *c, const struct message *m)
+{
+    struct output *out = &c->stream.out;
+    if (c->takes_batches && batch_takes(m))
+        return batch_append(m, &out->bytes, &c->open_batch_bytes);
+    struct wire_frame frame;
+    size_t head = out->bytes.len;
+    c->open_batch_bytes = 0;
+    int rc = wire_encode(m, &out->bytes, &frame);
+    return rc ? rc : output_add_payloads(out, head, frame.payloads, frame.payload_count);
+}
+
 void conn_send(struct conn *c, const struct message *m)
 {
     if (c->state != CONN_OPEN || c->close_when_flushed)
@@ -153,19 +166,15 @@ void conn_send(struct conn *c, const struct message *m)
         send_over_link(c, m, v);
         return;
     }
-    struct output *out = &c->stream.out;
-    struct wire_frame frame;
-    size_t before = output_size(out), head = out->bytes.len;
-    int rc = wire_encode(m, &out->bytes, &frame);
-    if (rc == KV_OK)
-        rc = output_add_payloads(out, head, frame.payloads, frame.payload_count);
+    size_t before = output_size(&c->stream.out);
+    int rc = queue_message(c, m);
     if (rc != KV_OK) {
         shell_log(c->shell, LOG_ERROR, "event=unsendable type=%s status=%s", message_name(m->type),
                   kv_error_word(rc));
         conn_close(c); /* half a frame must never be followed by another */
         return;
     }
-    size_t bytes = output_size(out) - before;
+    size_t bytes = output_size(&c->stream.out) - before;
     count_frame(c, m, bytes);
     c->shell->turn_output_bytes += bytes;
     frame_queued(c);
@@ -179,6 +188,7 @@ void conn_flush(struct conn *c)
     list_remove(&c->dirty);
     if (c->state != CONN_OPEN)
         return;
+    c->open_batch_bytes = 0;
     int rc = stream_flush(&c->stream);
     conn_write_count(c);
     if (rc != 0 || (c->close_when_flushed && conn_queued(c) == 0)) {

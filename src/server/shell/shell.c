@@ -126,10 +126,12 @@ static bool on_storage_done(struct storage_job *job, void *arg)
 
 void shell_message(struct shell *s, struct conn *c, struct message *m, struct bytes body)
 {
+    size_t header_bytes = body.data == c->in.whole.data ? WIRE_HEADER_BYTES : 0; /* A batch has only one. */
+    size_t bytes = header_bytes + body.len + wire_payload_bytes(&c->in.header);
     s->counters.frames_in++;
-    traffic_in(&s->counters, m->type, sizeof c->in.header.length + c->in.header.length);
+    traffic_in(&s->counters, m->type, bytes);
     if (c->member)
-        node_count_traffic(s->node, c->member, 0, sizeof c->in.header.length + c->in.header.length);
+        node_count_traffic(s->node, c->member, 0, bytes);
     struct verdict v = {0};
     if (s->faults.count)
         v = faults_judge(&s->faults, m->type == MSG_HELLO ? m->hello.member_id : c->member);

@@ -205,7 +205,7 @@ static inline void shell_begin_batch(struct shell *s)
     s->batch.steps_left = 0;
 }
 
-/* A whole frame on a connection. */
+/* A message of the frame that the connection has just received. */
 void shell_message(struct shell *s, struct conn *c, struct message *m, struct bytes body);
 void shell_refuse_frame(struct shell *s, struct conn *c, int rc);
 void shell_log(struct shell *s, enum log_level level, const char *format, ...)

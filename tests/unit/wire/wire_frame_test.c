@@ -10,6 +10,7 @@
 
 #include "kv_error.h"
 #include "unit/wire/wire_support.h"
+#include "wire/batch.h"
 
 #define FRAME_MAX 1000u
 
@@ -182,7 +183,8 @@ static void test_header_types(void **state)
         bool known = false;
         for (size_t i = 0; i < all_types_count; i++)
             known = known || all_types[i] == type;
-        assert_int_equal(header_error(40, 1, (uint8_t)type, 0), known ? KV_OK : KV_E_MALFORMED);
+        assert_int_equal(header_error(40, 1, (uint8_t)type, 0),
+                         known || type == WIRE_BATCH ? KV_OK : KV_E_MALFORMED);
         assert_int_equal(known, strcmp(message_name(type), "?") != 0 && type != MSG_NONE);
     }
 }
