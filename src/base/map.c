@@ -56,6 +56,16 @@ void *map_get(const struct map *m, uint64_t key)
     return entry ? entry->value : NULL;
 }
 
+/* uthash lets a chain reach ten entries, and in a large map each entry costs a cache miss. Without memory, the chains just
+ * stay longer. */
+static void keep_chains_short(UT_hash_table *table)
+{
+    int lacked_memory = 0;
+    if (table->num_items > table->num_buckets / 2)
+        HASH_EXPAND_BUCKETS(hh, table, lacked_memory);
+    (void)lacked_memory;
+}
+
 int map_set(struct map *m, uint64_t key, void *value)
 {
     KV_ASSERT(value != NULL);
@@ -74,6 +84,7 @@ int map_set(struct map *m, uint64_t key, void *value)
         free(entry);
         return KV_E_NO_MEMORY;
     }
+    keep_chains_short(entry->hh.tbl);
     return KV_OK;
 }
 

@@ -94,6 +94,8 @@ bool wan_is_cut(struct shell *s, uint32_t member)
 
 static void judge_frame(struct shell *s, struct conn *c, uint64_t *due_ms, struct verdict *v)
 {
+    if (c->wan.is_client && !c->wan.datacenter[0]) /* Such a client is behind no link. */
+        return;
     struct wan_link link = link_of(s, c);
     uint64_t now_ms = uv_now(s->loop);
     if (link.cut && !list_linked(&c->wan.severed))
