@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
+#include "base/prefetch.h"
 #include "gate/gate.h"
 
 #define LARGE_MIN_BYTES 16384u
@@ -10,6 +11,8 @@
 #define WINDOW_FIRST    8u
 #define WINDOW_MIN      2u
 #define WINDOW_IDLE_MS  10000u /* A window that has not been full for this long starts over. */
+
+#define CALLER_STATE_BYTES 512u /* About the size of a Redis command. */
 
 enum size_class { SIZE_UNKNOWN, SIZE_SMALL, SIZE_LARGE };
 
@@ -203,6 +206,7 @@ static void complete(struct read *r, const struct kv_result *result, const struc
                      size_t bytes)
 {
     struct reads *reads = &r->gate->reads;
+    prefetch(r->arg, CALLER_STATE_BYTES);
     reads->in_flight_bytes -= r->expected_bytes;
     if (r->size_class == SIZE_UNKNOWN) {
         adapt_window(r->gate, bytes);

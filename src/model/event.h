@@ -1,10 +1,11 @@
-/* What the shell tells the core, one event a step (docs/internals/architecture.md). Everything an event points to
+/* What the shell tells the core (docs/internals/architecture.md). Everything an event points to
  * is borrowed for the call, except that rows and blobs inside a message are released by the shell after the
  * step: the core takes its own reference of what it keeps. */
 #ifndef MODEL_EVENT_H
 #define MODEL_EVENT_H
 
 #include "model/gaps.h"
+#include "model/id.h"
 #include "model/message.h"
 
 enum event_type {
@@ -130,5 +131,16 @@ struct event {
         } gaps;
     };
 };
+
+/* Whether the event begins or completes a replica's read or write of one row. */
+static inline bool event_is_about_row(const struct event *e)
+{
+    switch (e->type) {
+    case EV_MESSAGE: return e->message.message->type == MSG_READ || e->message.message->type == MSG_WRITE;
+    case EV_STORE_READ: return id_owner(e->read.op) == ID_REPLICA;
+    case EV_STORE_WRITTEN: return id_owner(e->written.op) == ID_REPLICA;
+    default: return false;
+    }
+}
 
 #endif

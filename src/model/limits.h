@@ -28,6 +28,7 @@
 #define RECEIVE_MAX_BYTES  (48u << 20)  /* half-received frames of all connections together */
 #define CLIENTS_MAX        10000u
 #define HINTS_MAX_BYTES    (UINT64_C(1) << 30)
+#define STEP_EVENTS_MAX    32u                /* The reads and writes that may share one step. */
 #define OUT_MAX            8192u              /* effects of one step */
 #define FRAME_STALL_MAX_US UINT64_C(10000000) /* a connection that ends no frame in this time is closed */
 

@@ -540,6 +540,12 @@ size_t message_size(enum message_type type);
 /* Zeroes the header and the body, except for the type and the id. */
 void message_init(struct message *m, enum message_type type, uint64_t id);
 
+/* The key of a READ or a WRITE. */
+static inline struct bytes message_row_key(const struct message *m)
+{
+    return m->type == MSG_WRITE ? m->write.key : m->read.key;
+}
+
 /* Drops the references of rows and blobs; borrowed parts are left alone. */
 void message_release(struct message *m);
 

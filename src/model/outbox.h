@@ -35,7 +35,8 @@ enum effect_type {
 
 struct effect {
     enum effect_type type;
-    uint64_t op; /* store effects: given back with the completion */
+    uint32_t cause; /* The index of its event within the step. */
+    uint64_t op;    /* store effects: given back with the completion */
     union {
         struct {
             struct endpoint to;

@@ -79,6 +79,12 @@ void ring_destroy(struct ring *r);
  * written. */
 uint32_t ring_preference(const struct ring *r, uint32_t partition, uint32_t out[PREFERENCE_MAX]);
 
+/* The partition will be looked up shortly. This only warms the processor's cache. */
+static inline void ring_expect(const struct ring *r, uint32_t partition)
+{
+    __builtin_prefetch(r->table + (size_t)partition * r->width);
+}
+
 /* The read homes alone, which is what each request needs. */
 uint32_t ring_homes(const struct ring *r, uint32_t partition, uint32_t out[REPLICAS_MAX]);
 

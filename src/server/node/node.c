@@ -351,10 +351,12 @@ static void loop_back(struct node *n)
     }
 }
 
-static void finish(struct node *n)
+/* Completes the effects from `first` on, which the event with the index `cause` has added. */
+static void finish(struct node *n, uint32_t first, uint32_t cause)
 {
-    for (uint32_t i = 0; i < n->out->count; i++) {
+    for (uint32_t i = first; i < n->out->count; i++) {
         struct effect *e = &n->out->effects[i];
+        e->cause = cause;
         if (e->type == EF_DATAGRAM)
             fill_header(n, &e->datagram.message);
         if (e->type != EF_SEND) {
@@ -372,11 +374,35 @@ static void finish(struct node *n)
     }
 }
 
-void node_step(struct node *n, struct now now, const struct event *in, struct outbox *out)
+/* Whether the effects from `first` on only access the row or answer. Any other effect ends the step, so that the shell carries
+ * it out before the next event. */
+static bool are_routine(const struct outbox *out, uint32_t first)
 {
-    KV_ASSERT(out->count == 0 && (n->started || in->type == EV_START));
+    for (const struct effect *e = out->effects + first; e < out->effects + out->count; e++) {
+        enum message_type sent = e->type == EF_SEND && e->send.to.conn ? e->send.message.type : MSG_NONE;
+        bool accesses =
+            (e->type == EF_STORE_READ || e->type == EF_STORE_WRITE) && id_owner(e->op) == ID_REPLICA;
+        if (!accesses && sent != MSG_READ_REPLY && sent != MSG_WRITE_ACK)
+            return false;
+    }
+    return out->count <= 2 * STEP_EVENTS_MAX;
+}
+
+/* The ring's table has usually left the processor's cache since the last turn. */
+static void expect_keys(const struct node *n, const struct event *in, uint32_t count)
+{
+    for (uint32_t i = 1; n->ring && i < count && in[i].type == EV_MESSAGE && event_is_about_row(&in[i]); i++)
+        ring_expect(n->ring, ring_partition(n->ring, key_token(message_row_key(in[i].message.message))));
+}
+
+uint32_t node_step_many(struct node *n, struct now now, const struct event *in, uint32_t count,
+                        struct outbox *out)
+{
+    KV_ASSERT(count > 0 && out->count == 0 && (n->started || in->type == EV_START));
     if (n->exited)
-        return;
+        return 1;
+    count = event_is_about_row(in) ? min_u32(count, STEP_EVENTS_MAX) : 1;
+    expect_keys(n, in, count);
     n->out = out;
     n->looped = 0;
     uint64_t idle_us = now.mono_us - n->now.mono_us;
@@ -384,6 +410,13 @@ void node_step(struct node *n, struct now now, const struct event *in, struct ou
     idle_us += wake_begin(n, now);
     catchup_idled(n, idle_us);
     dispatch(n, in);
+    uint32_t taken = 1;
+    for (; taken < count && event_is_about_row(&in[taken]) && are_routine(out, n->looped); taken++) {
+        finish(n, n->looped, taken - 1);
+        n->looped = out->count;
+        dispatch(n, &in[taken]);
+    }
+    uint32_t finished = n->looped;
     /* Each may cause the other: what membership found out makes coordinators send, and so on. */
     do {
         loop_back(n);
@@ -391,8 +424,14 @@ void node_step(struct node *n, struct now now, const struct event *in, struct ou
     } while (n->looped < out->count);
     exit_when_done(n);
     hlc_end(n);
-    finish(n);
+    finish(n, finished, taken - 1);
     n->out = NULL;
+    return taken;
+}
+
+void node_step(struct node *n, struct now now, const struct event *in, struct outbox *out)
+{
+    (void)node_step_many(n, now, in, 1, out);
 }
 
 uint64_t node_deadline_us(const struct node *n)

@@ -133,6 +133,11 @@ int node_hint_total(struct node *n, uint32_t member, uint64_t count, uint64_t by
 /* One step. `in` is borrowed for this call; the effects in `out` stay valid until the next call. */
 void node_step(struct node *n, struct now now, const struct event *in, struct outbox *out);
 
+/* One step for the first of several events, and for as many of the following reads and writes as can share it. Returns their
+ * number, which is 1 to STEP_EVENTS_MAX. The effects are those of separate steps at the same time. */
+uint32_t node_step_many(struct node *n, struct now now, const struct event *in, uint32_t count,
+                        struct outbox *out);
+
 /* When it must be stepped with EV_TICK again (monotonic); UINT64_MAX: never. */
 uint64_t node_deadline_us(const struct node *n);
 

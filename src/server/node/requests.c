@@ -204,7 +204,7 @@ static int place_of(const struct node *n, struct bytes key)
  * whatever the client says. While the ring changes a slot may have two homes: nodes coordinate then. */
 static int check_rows(struct node *n, struct inbound *c, struct message *m, int *place)
 {
-    struct bytes key = m->type == MSG_WRITE ? m->write.key : m->read.key;
+    struct bytes key = message_row_key(m);
     int rc = n->topology == TOPOLOGY_CENTRAL ? KV_E_NOT_COORDINATOR : admit(n, c, m);
     if (rc != KV_OK)
         return rc;

@@ -16,9 +16,6 @@
 _Static_assert(ACTIVITY_KEY_BYTES >= IDENTITY_PREFIX_MAX, "a truncated key still shows who may read it");
 
 struct activity {
-    /* What the next step is about. */
-    const struct conn *conn;
-    const struct storage_job *job;
     /* When the last two polls began. Bytes that are read now arrived after the earlier of them. */
     uint64_t poll_us, previous_poll_us;
     uint64_t jiffy_us;
@@ -53,16 +50,6 @@ void activity_turn(struct activity *a)
     a->examined = NULL;
 }
 
-void activity_message(struct activity *a, const struct conn *c)
-{
-    a->conn = c;
-}
-
-void activity_job(struct activity *a, const struct storage_job *job)
-{
-    a->job = job;
-}
-
 uint64_t activity_slow_requests(const struct activity *a)
 {
     return a->slow.count;
@@ -87,23 +74,15 @@ static uint64_t arrival_us(struct activity *a, const struct conn *c, uint64_t no
     return a->examined_arrival_us;
 }
 
-static struct slow_cause take_cause(struct activity *a, uint64_t now_us, const struct event *e)
+static struct slow_cause cause_of(struct activity *a, uint64_t now_us, struct step_origin *origin)
 {
-    struct slow_cause cause = {.now_us = now_us, .arrived_us = now_us};
-    if (e->type == EV_MESSAGE)
-        cause.message = e->message.message;
-    if (a->conn)
-        cause.arrived_us = arrival_us(a, a->conn, now_us);
-    if (a->job && a->job->arrived_us) {
-        cause.is_job = true;
-        cause.arrived_us = a->job->arrived_us;
-        cause.disk_us = a->job->took_us < UINT32_MAX ? (uint32_t)a->job->took_us : UINT32_MAX;
-        if (a->job->type == EF_STORE_READ || a->job->type == EF_STORE_WRITE)
-            cause.key = a->job->put.key;
-    }
-    a->conn = NULL;
-    a->job = NULL;
-    return cause;
+    if (origin->conn)
+        origin->arrived_us = arrival_us(a, origin->conn, now_us);
+    return (struct slow_cause){.now_us = now_us,
+                               .arrived_us = origin->arrived_us ? origin->arrived_us : now_us,
+                               .is_job = origin->arrived_us && !origin->conn,
+                               .disk_us =
+                                   origin->disk_us < UINT32_MAX ? (uint32_t)origin->disk_us : UINT32_MAX};
 }
 
 /* A client that coordinates its own requests sends a write to all replicas, so each replica counts its share. Whatever R is,
@@ -161,17 +140,21 @@ static void log_slow(struct shell *s, const struct slow_entry *entry, uint64_t n
     a->lines_suppressed = 0;
 }
 
-void activity_step(struct shell *s, struct now now, const struct event *e)
+void activity_step(struct shell *s, struct now now, const struct event *events, uint32_t count,
+                   struct step_origin *origin)
 {
     struct activity *a = s->activity;
-    struct slow_cause cause = take_cause(a, now.mono_us, e);
-    storage_set_arrival(s->storage, cause.message ? cause.arrived_us : now.mono_us);
-    if (cause.message) {
+    struct slow_cause cause = cause_of(a, now.mono_us, origin);
+    storage_set_arrival(s->storage, events->type == EV_MESSAGE ? cause.arrived_us : now.mono_us);
+    for (const struct event *e = events; e < events + count && e->type == EV_MESSAGE; e++) {
+        cause.message = e->message.message;
         count_key(s, cause.message, now.mono_us);
         slowlog_received(&a->slow, e->message.from.conn, &cause);
     }
     for (uint32_t i = 0; i < s->out.count; i++) {
         struct effect *effect = &s->out.effects[i];
+        if (origin->keys)
+            cause.key = origin->keys[effect->cause];
         struct slow_entry *entry =
             effect->type == EF_SEND ? slowlog_sent(&a->slow, effect->send.to, &effect->send.message, &cause)
                                     : NULL;

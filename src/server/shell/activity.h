@@ -8,11 +8,19 @@
 #include "model/clock.h"
 
 struct activity;
+struct bytes;
 struct conn;
 struct event;
 struct message;
 struct shell;
-struct storage_job;
+
+/* Where the events of a step come from. */
+struct step_origin {
+    const struct conn *conn; /* They are messages that were just read from this connection. */
+    uint64_t arrived_us;     /* They are completions of the store, for requests that arrived at this time. */
+    uint64_t disk_us;
+    const struct bytes *keys; /* The key of each completion, or NULL. */
+};
 
 /* Returns NULL if there is no memory. A threshold of 0 disables the slow-request log. Release it with free. */
 struct activity *activity_create(uint32_t slow_threshold_ms);
@@ -20,12 +28,9 @@ struct activity *activity_create(uint32_t slow_threshold_ms);
 /* The event loop is about to poll. */
 void activity_turn(struct activity *a);
 
-/* The next step handles a message that was just read from this connection, or the completion of this job. */
-void activity_message(struct activity *a, const struct conn *c);
-void activity_job(struct activity *a, const struct storage_job *job);
-
-/* Examines a step's event and its effects, before the effects are carried out. */
-void activity_step(struct shell *s, struct now now, const struct event *e);
+/* Examines a step's events and its effects, before the effects are carried out. For messages, it sets `arrived_us`. */
+void activity_step(struct shell *s, struct now now, const struct event *events, uint32_t count,
+                   struct step_origin *origin);
 
 /* Replies to a STATS_GET that asks for the activity report. */
 void activity_reply(struct shell *s, struct conn *c, const struct message *m);

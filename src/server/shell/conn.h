@@ -103,6 +103,12 @@ static inline struct conn *conn_of(struct stream *stream)
     return container_of(stream, struct conn, stream);
 }
 
+/* Whether its messages still count. */
+static inline bool conn_is_heard(const struct conn *c)
+{
+    return c->state == CONN_OPEN && !c->close_when_flushed;
+}
+
 /* With a socket that is not connected yet. */
 void conn_init(struct conn *c, struct shell *shell);
 

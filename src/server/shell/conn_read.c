@@ -103,21 +103,30 @@ static int frame_begin(struct conn *c, struct bytes in)
     return input_begin(&c->in);
 }
 
+/* A read or write waits in the stepper's queue for those behind it. Any other message is stepped alone. */
 static int take_message(struct conn *c, struct bytes body)
 {
     struct shell *s = c->shell;
-    struct message m;
-    arena_reset(&s->receive_arena);
-    int rc =
-        wire_decode(&c->in.header, body, c->in.payload, s->options.value_max_bytes, &s->receive_arena, &m);
+    struct stepper *p = &s->stepper;
+    const struct wire_header *h = &c->in.header;
+    bool may_wait = (h->type == WIRE_BATCH || h->type == MSG_READ || h->type == MSG_WRITE) &&
+                    h->length <= FRAME_SMALL_BYTES;
+    if (!may_wait)
+        step_queued(s, c);
+    if (!conn_is_heard(c))
+        return KV_OK;
+    if (p->message_count == 0)
+        arena_reset(&s->receive_arena);
+    struct message *m = &p->messages[p->message_count];
+    int rc = wire_decode(h, body, c->in.payload, s->options.value_max_bytes, &s->receive_arena, m);
     if (rc != KV_OK)
         return rc;
-    m.from = c->member;
-    c->unanswered += m.type == MSG_REQUEST || m.type == MSG_SCAN;
-    shell_message(s, c, &m, body);
-    message_release(&m);
-    if (!s->ended && s->turn_output_bytes < TURN_OUTPUT_MAX_BYTES)
-        storage_read_batch(s->storage);
+    p->message_count++;
+    m->from = c->member;
+    c->unanswered += m->type == MSG_REQUEST || m->type == MSG_SCAN;
+    shell_message(s, c, m, body);
+    if (!may_wait || p->message_count == STEP_EVENTS_MAX || s->receive_arena.used_bytes > CONN_SCRATCH_BYTES)
+        step_queued(s, c);
     return KV_OK;
 }
 
@@ -129,7 +138,7 @@ static int frame_end(struct conn *c)
     c->takes_batches |= h->type == WIRE_BATCH && c->accepted && !c->member;
     do
         rc = take_message(c, batch_next(h, &rest));
-    while (rc == KV_OK && rest.len && c->state == CONN_OPEN && !c->close_when_flushed);
+    while (rc == KV_OK && rest.len && conn_is_heard(c));
     frame_reset(c);
     return rc;
 }
@@ -151,39 +160,46 @@ static int frame_step(struct conn *c, struct bytes *in)
 }
 
 /* Keeps `in` for conn_feed. */
-static void hold(struct conn *c, struct bytes in)
+static int hold(struct conn *c, struct bytes in)
 {
-    if (buf_set(&c->held, in) != KV_OK) {
-        shell_refuse_frame(c->shell, c, KV_E_NO_MEMORY);
-        return;
-    }
-    c->shell->held_bytes += in.len;
+    int rc = buf_set(&c->held, in);
+    c->shell->held_bytes += rc == KV_OK ? in.len : 0;
+    return rc;
 }
 
-static void consume(struct conn *c, struct bytes in)
+static int take_frames(struct conn *c, struct bytes in)
 {
-    shell_begin_batch(c->shell);
     /* A frame that had to wait may need no more bytes than are here already; nor may one of header only. */
-    while (c->state == CONN_OPEN && !c->close_when_flushed &&
-           (in.len > 0 || (c->in.header_have == WIRE_HEADER_BYTES && !c->in.begun))) {
+    while (conn_is_heard(c) && (in.len > 0 || (c->in.header_have == WIRE_HEADER_BYTES && !c->in.begun))) {
         if (c->in.header_have == 0 && conn_crowded(c)) {
             c->paused = true;
             list_remove(&c->pause);
             list_push_back(&c->shell->paused, &c->pause);
-            hold(c, in);
-            return;
+            return hold(c, in);
         }
         int rc = frame_step(c, &in);
         if (rc == KV_E_AGAIN) {
             list_push_back(&c->pool->waiting, &c->waiting);
-            hold(c, in);
-            return;
+            return hold(c, in);
         }
-        if (rc != KV_OK) {
-            shell_refuse_frame(c->shell, c, rc);
-            return;
-        }
+        if (rc != KV_OK)
+            return rc;
     }
+    return KV_OK;
+}
+
+/* The messages before a malformed one take effect. */
+static void end_input(struct conn *c, int rc)
+{
+    step_queued(c->shell, c);
+    if (rc != KV_OK && c->state == CONN_OPEN)
+        shell_refuse_frame(c->shell, c, rc);
+}
+
+static void consume(struct conn *c, struct bytes in)
+{
+    step_renew_time(&c->shell->stepper);
+    end_input(c, take_frames(c, in));
 }
 
 void conn_feed(struct conn *c)
@@ -226,10 +242,8 @@ static void received(struct stream *stream, struct bytes plain)
             consume(c, plain);
         conn_read_update(c);
     } else if (input_received(&c->in, plain.len) == INPUT_WHOLE) {
-        shell_begin_batch(s);
-        int rc = frame_end(c);
-        if (rc != KV_OK)
-            shell_refuse_frame(s, c, rc);
+        step_renew_time(&s->stepper);
+        end_input(c, frame_end(c));
     }
 }
 

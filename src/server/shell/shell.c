@@ -92,34 +92,10 @@ void shell_complain_about(struct shell *s, const struct conn *c, const char *eve
 
 /* ---- stepping ---- */
 
-static void step_in_batch(struct shell *s, const struct event *e)
-{
-    if (s->ended)
-        return;
-    KV_ASSERT(!s->stepping);
-    s->stepping = true;
-    if (s->batch.steps_left == 0)
-        s->batch = (struct step_batch){BATCH_STEPS_MAX, shell_now(s)};
-    s->batch.steps_left--;
-    node_step(s->node, s->batch.now, e, &s->out);
-    activity_step(s, s->batch.now, e);
-    effects_run(s);
-    s->stepping = false;
-}
-
-void shell_step(struct shell *s, const struct event *e)
-{
-    shell_begin_batch(s);
-    step_in_batch(s, e);
-}
-
 static bool on_storage_done(struct storage_job *job, void *arg)
 {
     struct shell *s = arg;
-    activity_job(s->activity, job);
-    if (job->type != EF_STORE_WRITE && (job->type != EF_STORE_READ || job->took_us))
-        shell_begin_batch(s); /* The job may have kept the loop waiting. */
-    step_in_batch(s, &job->event);
+    step_job(s, job);
     storage_job_release(job);
     return !s->ended && s->turn_output_bytes < TURN_OUTPUT_MAX_BYTES;
 }
@@ -149,14 +125,11 @@ void shell_message(struct shell *s, struct conn *c, struct message *m, struct by
     }
     if (m->type == MSG_REQUEST)
         storage_loop_wanted(s->storage);
-    struct event e = {.type = EV_MESSAGE, .message = {.from = c->self, .message = m}};
-    for (int i = 0; i < 1 + v.twice && c->state == CONN_OPEN; i++) {
-        if (v.delay_ms) {
+    for (int i = 0; i < 1 + v.twice; i++) {
+        if (v.delay_ms)
             delay_message(s, c, body, v.delay_ms);
-        } else {
-            activity_message(s->activity, c);
-            step_in_batch(s, &e);
-        }
+        else
+            step_queue_message(&s->stepper, c, m);
     }
 }
 
@@ -232,7 +205,7 @@ static void end_turn(struct shell *s)
 {
     uint32_t left = TURN_EVENTS_MAX, done = 1;
     for (uint32_t rounds = 0; done && rounds < TURN_ROUNDS_MAX && !s->ended; rounds++) {
-        shell_begin_batch(s);
+        step_renew_time(&s->stepper);
         done = storage_flush(s->storage, left);
         left -= done;
     }

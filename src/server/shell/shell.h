@@ -16,13 +16,13 @@
 #include "server/shell/alarm.h"
 #include "server/shell/conn.h"
 #include "server/shell/sealers.h"
+#include "server/shell/step.h"
 #include "server/shell/fault.h"
 #include "server/shell/names.h"
 #include "server/storage/thread/dead_rows.h"
 #include "server/storage/thread/rowcount.h"
 #include "server/storage/thread/storage.h"
 
-#define BATCH_STEPS_MAX       64u
 #define TURN_EVENTS_MAX       1024u
 #define TURN_OUTPUT_MAX_BYTES (UINT64_C(4) << 20) /* then what there is to write is written first */
 #define TURN_ROUNDS_MAX       4u                  /* of writing and stepping: each may sync the disk */
@@ -108,16 +108,11 @@ struct complaint {
 #define COMPLAINTS_MAX     64u
 #define COMPLAINT_EVERY_US UINT64_C(60000000)
 
-/* The frames of one read from a socket, or the storage jobs that have finished together, share one reading of the clocks. */
-struct step_batch {
-    uint32_t steps_left;
-    struct now now;
-};
-
 struct shell {
     uv_loop_t *loop;
     struct shell_options options;
     struct node *node;
+    struct stepper stepper;
     struct outbox out;
     struct storage *storage;
     struct faults faults;
@@ -160,7 +155,6 @@ struct shell {
     uint64_t complaints_lost; /* there was no place for their hosts */
     struct log_rate admin_rate, revoked_rate;
     /* Time. */
-    struct step_batch batch;
     struct alarm tick; /* the node's deadline */
     uv_timer_t second;
     int64_t wall_ahead_ms;             /* wall - monotonic clock, a second ago */
@@ -175,7 +169,6 @@ struct shell {
     struct list delayed; /* messages held back by a fault */
     uint32_t delayed_count;
     /* The end. */
-    bool stepping;
     bool stopping;
     bool ended;
     uint64_t stop_us;
@@ -199,13 +192,7 @@ struct now shell_now(const struct shell *s);
 /* Steps the node and carries out what it wants. */
 void shell_step(struct shell *s, const struct event *e);
 
-/* The next events have happened since the clocks were last read. */
-static inline void shell_begin_batch(struct shell *s)
-{
-    s->batch.steps_left = 0;
-}
-
-/* A message of the frame that the connection has just received. */
+/* Answers a message of the connection's current frame, drops it, or queues it for the node (step.h). */
 void shell_message(struct shell *s, struct conn *c, struct message *m, struct bytes body);
 void shell_refuse_frame(struct shell *s, struct conn *c, int rc);
 void shell_log(struct shell *s, enum log_level level, const char *format, ...)

@@ -68,7 +68,7 @@ void rows_fill(struct rows *t, struct bytes key, const struct row *row, uint32_t
 
 /* These keys are next, at most ROWS_EXPECTED: all their rows are fetched from memory at once, where one after the
  * other waits for its own, a quarter of what a put costs a busy node. */
-#define ROWS_EXPECTED 16u
+#define ROWS_EXPECTED STEP_EVENTS_MAX
 void rows_expect(const struct rows *t, const uint64_t *tokens, uint32_t count);
 
 /* A write is complete. */

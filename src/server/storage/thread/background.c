@@ -11,9 +11,11 @@
 
 /* ---- Foreground requests */
 
-static bool is_foreground(const struct storage_job *job)
+static uint32_t foreground_requests(const struct storage_job *job)
 {
-    return id_owner(job->op) == ID_REPLICA;
+    if (id_owner(job->op) != ID_REPLICA)
+        return 0;
+    return job->put_count ? job->put_count : 1;
 }
 
 /* A request that waits in its socket while the loop waits for a processor is not yet in flight. Without this delay, a node
@@ -96,7 +98,7 @@ bool background_submit(struct storage *s, struct storage_job *job, enum work_cla
 {
     struct background *b = &s->scheduling;
     job->schedule = (struct job_schedule){.work = work};
-    b->report.in_flight += is_foreground(job);
+    b->report.in_flight += foreground_requests(job);
     if (work == WORK_NONE || job_is_write(job))
         return false;
     job->schedule.queued_us = mono_us();
@@ -154,8 +156,8 @@ bool background_deliver(struct storage *s, struct storage_job *job)
 {
     struct background *b = &s->scheduling;
     enum work_class work = job->schedule.work;
-    b->report.in_flight -= is_foreground(job);
-    b->report.completed += is_foreground(job);
+    b->report.in_flight -= foreground_requests(job);
+    b->report.completed += foreground_requests(job);
     if (job->event.type == EV_STORE_WRITTEN)
         job->event.written.pause_us = 0;
     if (work == WORK_NONE)

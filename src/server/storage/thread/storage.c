@@ -123,6 +123,11 @@ void storage_loop_wanted(struct storage *s)
 
 int storage_submit(struct storage *s, struct effect *effect)
 {
+    if (s->gathered_count && job_add_put(container_of(s->gathered.prev, struct storage_job, link), effect)) {
+        s->gathered_count++;
+        s->scheduling.report.in_flight++;
+        return KV_OK;
+    }
     struct storage_job *job;
     enum work_class work = background_classify(s, effect);
     bool can_wait = effect->type == EF_STORE_READ && effect->read.with_write;
@@ -135,7 +140,6 @@ int storage_submit(struct storage *s, struct effect *effect)
         if (!can_wait)
             storage_loop_wanted(s);
         list_push_back(&s->postponed, &job->link);
-        s->batch_reads++;
     }
     return KV_OK;
 }
@@ -169,7 +173,7 @@ static bool is_small(const struct storage *s)
         const struct storage_job *job = container_of(it, struct storage_job, link);
         if (job->type == EF_STORE_DELETE || job->type == EF_STORE_HAS)
             return false; /* many keys, perhaps cold */
-        bytes += blob_bytes(job->put.row.payload).len + blob_bytes(job->pack).len;
+        bytes += job_payload_bytes(job);
     }
     return bytes <= STORAGE_INLINE_MAX_BYTES;
 }
@@ -285,26 +289,10 @@ static void wake_to_mend(struct storage *s)
     s->mending = damaged;
 }
 
-static uint32_t deliver_finished(struct storage *s, uint32_t max)
-{
-    uint32_t count = 0;
-    for (bool more = true; more && count < max && !list_empty(&s->finished); count++) {
-        more = background_deliver(s, container_of(list_pop_front(&s->finished), struct storage_job, link));
-        read_continue(s);
-    }
-    return count;
-}
-
-void storage_read_batch(struct storage *s)
-{
-    if (s->batch_reads < ROWS_EXPECTED)
-        return;
-    read_continue(s);
-    (void)deliver_finished(s, UINT32_MAX);
-}
-
 uint32_t storage_flush(struct storage *s, uint32_t max)
 {
+    uint32_t count = 0;
+    bool more = true;
     background_report(s);
     background_admit(s);
     read_continue(s);
@@ -312,7 +300,11 @@ uint32_t storage_flush(struct storage *s, uint32_t max)
     wake_to_mend(s);
     start_writing(s);
     rows_sweep(&s->rows);
-    uint32_t count = deliver_finished(s, max);
+    while (more && count < max && !list_empty(&s->finished)) {
+        more = background_deliver(s, container_of(list_pop_front(&s->finished), struct storage_job, link));
+        count++;
+        read_continue(s);
+    }
     background_report(s);
     return count;
 }

@@ -37,7 +37,9 @@ enum sync_mode { SYNC_ALWAYS, SYNC_INTERVAL, SYNC_NONE };
 #define STORAGE_BACKGROUND_MAX   2u  /* of them such as no client waits for, so that threads are left */
 #define STORAGE_READ_MAX_BYTES   (UINT64_C(32) << 20) /* of values read, not yet stepped; then others wait */
 #define STORAGE_SPARE_MAX        2048u                /* jobs kept for use again */
-#define JOB_KEY_INLINE_BYTES     256u
+#define STORAGE_SMALL_ROW_BYTES \
+    4096u /* A larger row gets its own job, to which the limits on memory apply. */
+#define JOB_KEY_INLINE_BYTES 256u
 
 struct storage;
 
@@ -47,6 +49,11 @@ struct storage_job {
     struct storage *storage;
     uint64_t op;
     struct blob *pack; /* of a merge */
+    /* EF_STORE_WRITE: the rows that have arrived together, and their operations. One row needs only `put` and `op`, and more
+     * rows live in the arena. */
+    struct store_put *puts;
+    uint64_t *ops;
+    uint32_t put_count;
     enum effect_type type;
     struct job_schedule schedule;
     uint64_t arrived_us; /* See storage_set_arrival. */
@@ -102,16 +109,21 @@ int storage_create(uv_loop_t *loop, struct store *store, enum sync_mode mode, st
  * with the next storage_flush. KV_E_NO_MEMORY. */
 int storage_submit(struct storage *s, struct effect *effect);
 
+struct cached_reads {
+    uint32_t count;
+    uint32_t causes[STEP_EVENTS_MAX];     /* Those of the effects. */
+    struct event events[STEP_EVENTS_MAX]; /* The caller releases their rows. */
+};
+
+/* Completes the replica's reads in the outbox whose rows are small and in memory. Their effects become EF_NONE. */
+void storage_read_cached(struct storage *s, struct outbox *out, struct cached_reads *reads);
+
 /* The jobs that are submitted from now on serve a request that reached the node at this time. */
 void storage_set_arrival(struct storage *s, uint64_t arrived_us);
 
 /* Hands what was gathered to the thread, or writes it here and now; calls `done` for what is finished, at
  * most `max` times. Returns how often. */
 uint32_t storage_flush(struct storage *s, uint32_t max);
-
-/* Carries out the waiting reads if they fill a batch. A long pipeline then reuses the same few jobs, which stay in the
- * processor's cache. */
-void storage_read_batch(struct storage *s);
 
 /* Something has come that would wait for a sync on the loop's thread, and so may more of its kind: a request to coordinate. */
 void storage_loop_wanted(struct storage *s);

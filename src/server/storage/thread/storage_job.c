@@ -39,7 +39,8 @@ void storage_job_release(struct storage_job *job)
         for (uint32_t i = 0; i < e->page.count; i++)
             blob_unref(e->page.entries[i].row.payload);
     }
-    row_release(&job->put.row);
+    while (job->put_count > 0)
+        row_release(&job->puts[--job->put_count].row);
     blob_unref(job->pack);
     job->pack = NULL;
     if (job->has_arena) {
@@ -50,7 +51,6 @@ void storage_job_release(struct storage_job *job)
     if (job->key_long.cap > 2 * KEY_MAX_BYTES)
         buf_deinit(&job->key_long);
     e->type = EV_START; /* none of a store: it holds nothing */
-    job->put.hint_count = 0;
     if (s->spare_count == STORAGE_SPARE_MAX) {
         job_free(job);
         return;
@@ -168,6 +168,58 @@ static int fill_read(struct storage_job *job, const struct effect *e)
     }
 }
 
+static void take_put(struct storage_job *job, struct effect *e, struct bytes key)
+{
+    struct store_put *put = &job->puts[job->put_count];
+    job->ops[job->put_count++] = e->op;
+    put->key = key;
+    put->row = e->write.row;
+    put->hint_count = e->write.hint_count;
+    memcpy(put->hints, e->write.hints, put->hint_count * sizeof *put->hints);
+    e->write.row = row_absent();
+    e->type = EF_NONE;
+}
+
+static bool move_puts_to_arena(struct storage_job *job)
+{
+    if (!job->has_arena)
+        arena_begin(job);
+    struct store_put *puts = arena_alloc(&job->arena, STEP_EVENTS_MAX * sizeof *puts);
+    uint64_t *ops = arena_alloc(&job->arena, STEP_EVENTS_MAX * sizeof *ops);
+    if (!puts || !ops)
+        return false;
+    puts[0] = job->put;
+    ops[0] = job->op;
+    job->puts = puts;
+    job->ops = ops;
+    return true;
+}
+
+/* The rows of a job get one answer. A full disk still takes deletes, so those do not share a job with puts. */
+bool job_add_put(struct storage_job *job, struct effect *e)
+{
+    if (e->type != EF_STORE_WRITE || job->put_count == 0 || job->put_count == STEP_EVENTS_MAX ||
+        id_owner(e->op) != ID_REPLICA || id_owner(job->op) != ID_REPLICA ||
+        job->arrived_us != job->storage->arrived_us ||
+        blob_bytes(e->write.row.payload).len > STORAGE_SMALL_ROW_BYTES ||
+        ((e->write.row.flags ^ job->puts->row.flags) & ROW_TOMBSTONE))
+        return false;
+    if (job->puts == &job->put && !move_puts_to_arena(job))
+        return false;
+    struct bytes key = arena_copy(&job->arena, e->write.key);
+    if (key.data)
+        take_put(job, e, key);
+    return key.data != NULL;
+}
+
+size_t job_payload_bytes(const struct storage_job *job)
+{
+    size_t bytes = blob_bytes(job->pack).len;
+    for (uint32_t i = 0; i < job->put_count; i++)
+        bytes += blob_bytes(job->puts[i].row.payload).len;
+    return bytes;
+}
+
 /* What the effect owns moves into the job, and only if all goes well. */
 static int fill_write(struct storage_job *job, struct effect *e)
 {
@@ -175,12 +227,10 @@ static int fill_write(struct storage_job *job, struct effect *e)
     switch (e->type) {
     case EF_STORE_WRITE:
         rc = job_copy_key(job, e->write.key, &job->put.key);
-        job->put.hint_count = e->write.hint_count;
-        memcpy(job->put.hints, e->write.hints, sizeof job->put.hints);
-        if (rc == KV_OK) {
-            job->put.row = e->write.row;
-            e->write.row = row_absent();
-        }
+        job->puts = &job->put;
+        job->ops = &job->op;
+        if (rc == KV_OK)
+            take_put(job, e, job->put.key);
         return rc;
     case EF_STORE_MERGE:
         job->pack = e->merge.pack;

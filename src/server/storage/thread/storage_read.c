@@ -196,14 +196,61 @@ static int read_from_store(struct storage *s, struct storage_job *job, struct ro
     return rc;
 }
 
+static bool read_from_memory(struct storage *s, struct bytes key, bool stamp_only, struct row *row)
+{
+    return rows_get(&s->rows, key, stamp_only, row) &&
+           (row->payload || !row_is_overlaid(row) || rows_get(&s->rows, key, false, row));
+}
+
+static void count_hits(struct storage *s, uint32_t hits)
+{
+    s->reads.row_cache_hits += hits;
+    s->reads.cached_reads += hits;
+}
+
+static bool complete_from_memory(struct storage *s, struct effect *e, struct event *done)
+{
+    if (!read_from_memory(s, e->read.key, e->read.stamp_only, &done->read.row) ||
+        blob_bytes(done->read.row.payload).len > STORAGE_SMALL_ROW_BYTES) {
+        row_release(&done->read.row);
+        return false;
+    }
+    done->type = EV_STORE_READ;
+    done->read.op = e->op;
+    done->read.status = KV_OK;
+    done->read.full = s->full;
+    if (!e->read.with_write)
+        storage_loop_wanted(s);
+    e->type = EF_NONE;
+    return true;
+}
+
+void storage_read_cached(struct storage *s, struct outbox *out, struct cached_reads *reads)
+{
+    struct effect *wanted[STEP_EVENTS_MAX];
+    uint64_t tokens[STEP_EVENTS_MAX] = {0};
+    uint32_t count = 0;
+    for (struct effect *e = out->effects; e < out->effects + out->count && count < STEP_EVENTS_MAX; e++) {
+        if (e->type == EF_STORE_READ && id_owner(e->op) == ID_REPLICA) {
+            wanted[count] = e;
+            tokens[count++] = key_token(e->read.key);
+        }
+    }
+    rows_expect(&s->rows, tokens, count);
+    reads->count = 0;
+    for (uint32_t i = 0; i < count; i++)
+        if (complete_from_memory(s, wanted[i], &reads->events[reads->count]))
+            reads->causes[reads->count++] = wanted[i]->cause;
+    count_hits(s, reads->count);
+    s->scheduling.report.completed += reads->count;
+}
+
 /* On the loop's thread. KV_E_AGAIN: that would take too long. */
 static int read_here(struct storage *s, struct storage_job *job, struct row *row)
 {
     struct bytes key = job->put.key;
-    if (rows_get(&s->rows, key, job->flag, row) &&
-        (row->payload || !row_is_overlaid(row) || rows_get(&s->rows, key, false, row))) {
-        s->reads.row_cache_hits++;
-        s->reads.cached_reads++;
+    if (read_from_memory(s, key, job->flag, row)) {
+        count_hits(s, 1);
         return KV_OK;
     }
     job->changes = rows_changes(&s->rows, key);
@@ -244,7 +291,6 @@ static void start_read(struct storage *s, struct storage_job *job)
 /* Those of a turn together, so that the processor fetches their rows side by side. */
 void read_continue(struct storage *s)
 {
-    s->batch_reads = 0;
     for (uint32_t i = 0; !list_empty(&s->postponed) && s->read_bytes < STORAGE_READ_MAX_BYTES; i++) {
         if (i % ROWS_EXPECTED == 0)
             rows_foresee(&s->rows, s->postponed.next, &s->postponed);

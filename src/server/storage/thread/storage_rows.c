@@ -15,6 +15,16 @@ static void forget_key(struct rows *rows, struct bytes key)
     rows_forget(rows, (struct token_run){key_token(key), key_token(key)});
 }
 
+static void follow_puts(struct rows *rows, const struct storage_job *job)
+{
+    uint64_t tokens[STEP_EVENTS_MAX] = {0};
+    for (uint32_t i = 0; i < job->put_count; i++)
+        tokens[i] = key_token(job->puts[i].key);
+    rows_expect(rows, tokens, job->put_count);
+    for (uint32_t i = 0; i < job->put_count; i++)
+        rows_written(rows, keyed_row_of(job->puts[i].key, &job->puts[i].row));
+}
+
 static void follow_pack(struct rows *rows, const struct blob *pack)
 {
     struct bytes rest = blob_bytes(pack);
@@ -36,6 +46,9 @@ static void follow_refused(struct rows *rows, const struct storage_job *job)
     struct packed_row row;
     switch (job->type) {
     case EF_STORE_WRITE:
+        for (uint32_t i = 0; i < job->put_count; i++)
+            forget_key(rows, job->puts[i].key);
+        break;
     case EF_STORE_HINT_DONE: forget_key(rows, job->put.key); break;
     case EF_STORE_MERGE:
         while (rest.len && pack_take(&rest, &row) == KV_OK)
@@ -72,7 +85,7 @@ void rows_follow(struct rows *rows, const struct storage_job *job)
         return;
     }
     switch (job->type) {
-    case EF_STORE_WRITE: rows_written(rows, keyed_row_of(job->put.key, &job->put.row)); break;
+    case EF_STORE_WRITE: follow_puts(rows, job); break;
     case EF_STORE_MERGE: follow_pack(rows, job->pack); break;
     case EF_STORE_DELETE:
         for (uint32_t i = 0; i < job->count; i++)

@@ -37,7 +37,6 @@ struct storage {
     uint32_t spare_count;
     uint64_t arrived_us; /* See storage_set_arrival. */
     uint32_t gathered_count;
-    uint32_t batch_reads;   /* The reads that were submitted since `postponed` was last served. */
     uint32_t quiet_turns;   /* in which something was written, since storage_loop_wanted */
     uint32_t crowded_turns; /* with one write each that are yet to come before those are a lone client's */
     uint32_t pool_jobs;     /* in libuv's pool */
@@ -115,7 +114,9 @@ struct storage_job *job_of_gaps(struct storage *s); /* NULL: no memory */
 /* storage_job.c: jobs. A new one is filled from an effect; on failure it is freed, and the effect is whole.
  */
 int job_create(struct storage *s, struct effect *effect, struct storage_job **out);
+bool job_add_put(struct storage_job *job, struct effect *effect); /* False: the effect needs its own job. */
 void job_free(struct storage_job *job);
+size_t job_payload_bytes(const struct storage_job *job);
 void jobs_set_took(struct list *jobs, uint64_t begun_us);
 void job_set_tree(struct storage_job *job, int status, bool gaps);
 void job_set_page(struct storage_job *job, int status, const struct page_entry *entries, uint32_t count,

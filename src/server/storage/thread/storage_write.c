@@ -148,6 +148,7 @@ struct batch {
     struct storage_job *jobs[STORAGE_BATCH_MAX];
     size_t count;
     size_t rows;
+    size_t puts;       /* The rows that are not in packs. */
     size_t bytes;      /* of payloads */
     size_t pack_bytes; /* of which in packs */
 };
@@ -164,9 +165,11 @@ static uint32_t count_rows(const struct blob *pack)
 
 static void batch_add(struct batch *b, struct storage_job *job)
 {
-    size_t bytes = blob_bytes(job->type == EF_STORE_MERGE ? job->pack : job->put.row.payload).len;
+    size_t bytes = job_payload_bytes(job);
     b->jobs[b->count++] = job;
-    b->rows += job->type == EF_STORE_MERGE ? count_rows(job->pack) : 1;
+    b->rows += job->type == EF_STORE_MERGE ? count_rows(job->pack) : job->put_count;
+    b->puts += job->put_count;
+    KV_ASSERT(b->puts <= STORAGE_BATCH_MAX);
     b->bytes += bytes;
     b->pack_bytes += job->type == EF_STORE_MERGE ? bytes : 0;
 }
@@ -196,7 +199,7 @@ static void release_unpacked(const struct batch *b, struct store_put *puts)
 {
     for (size_t i = 0; i < b->count; i++) {
         if (b->jobs[i]->type != EF_STORE_MERGE) {
-            puts++;
+            puts += b->jobs[i]->put_count;
             continue;
         }
         for (uint32_t k = count_rows(b->jobs[i]->pack); k > 0; k--)
@@ -212,6 +215,11 @@ static void charge_packs(const struct batch *b, uint64_t took_us)
             b->jobs[i]->schedule.cost_us += took_us * blob_bytes(b->jobs[i]->pack).len / b->pack_bytes;
 }
 
+static struct store_put *copy_puts(const struct storage_job *job, struct store_put *to)
+{
+    return mempcpy(to, job->puts, job->put_count * sizeof *to);
+}
+
 static int write_with_packs(struct storage *s, const struct batch *b)
 {
     uint64_t begun_us = mono_us();
@@ -220,7 +228,7 @@ static int write_with_packs(struct storage *s, const struct batch *b)
         if (b->jobs[i]->type == EF_STORE_MERGE)
             at = unpack(b->jobs[i]->pack, at);
         else
-            *at++ = b->jobs[i]->put;
+            at = copy_puts(b->jobs[i], at);
     }
     if (!at)
         storage_die("unpack", KV_E_NO_MEMORY);
@@ -233,15 +241,15 @@ static int write_with_packs(struct storage *s, const struct batch *b)
 
 static int write_without(struct storage *s, const struct batch *b)
 {
-    struct store_put puts[STORAGE_BATCH_MAX];
+    struct store_put puts[STORAGE_BATCH_MAX], *at = puts;
     for (size_t i = 0; i < b->count; i++)
-        puts[i] = b->jobs[i]->put;
-    return write_puts(s, puts, b->count);
+        at = copy_puts(b->jobs[i], at);
+    return write_puts(s, puts, (size_t)(at - puts));
 }
 
 static bool is_delete(const struct storage_job *job)
 {
-    return job->type == EF_STORE_WRITE && job->put.row.flags & ROW_TOMBSTONE;
+    return job->type == EF_STORE_WRITE && job->puts->row.flags & ROW_TOMBSTONE;
 }
 
 /* On a full disk deletes go on, and must not be refused for the company they were in. */
@@ -268,7 +276,7 @@ static void batch_write(struct storage *s, struct batch *b)
         set_written(s, b->jobs[i], rc);
     if (rc == KV_E_FULL)
         write_deletes(s, b);
-    b->count = b->rows = b->bytes = b->pack_bytes = 0;
+    b->count = b->rows = b->puts = b->bytes = b->pack_bytes = 0;
 }
 
 void write_all(struct storage *s, struct list *jobs)
@@ -277,6 +285,8 @@ void write_all(struct storage *s, struct list *jobs)
     list_each (it, jobs) {
         struct storage_job *job = container_of(it, struct storage_job, link);
         bool joins = job->type == EF_STORE_WRITE || job->type == EF_STORE_MERGE;
+        if (batch.puts + job->put_count > STORAGE_BATCH_MAX)
+            batch_write(s, &batch);
         if (joins)
             batch_add(&batch, job);
         if (!joins || batch_is_full(&batch))
