@@ -17,6 +17,7 @@ Valkey takes the place of Redis if valkey-server is in PATH.
   --puts N        age Gureum's store with N puts of random keys before the first round (default: 0)
   --restart       then restart Gureum's nodes, and wait before measuring
   --settle S      length of that wait (default: 10)
+  --baseline DIR  compare with the programs in DIR, such as an older release, instead of the other stores
   --save DIR      copy the results of every round to DIR, and stop if a write fails during the load
   --dir DIR       data directory of all stores (default: build/bench-peers)
 
@@ -58,13 +59,14 @@ To compare the slowest requests at a fixed rate:
 TEXT
 }
 
-ROUNDS=5 SECONDS_EACH=5 RECORDS=10000 PUTS=0 RESTART='' SETTLE=10 SAVE='' ONLY='' DIR=build/bench-peers BIN=''
+ROUNDS=5 SECONDS_EACH=5 RECORDS=10000 PUTS=0 RESTART='' SETTLE=10 SAVE='' BASELINE='' ONLY='' DIR=build/bench-peers BIN=''
 declare -A VALUES=([--rounds]=ROUNDS [--seconds]=SECONDS_EACH [--records]=RECORDS [--puts]=PUTS [--only]=ONLY [--dir]=DIR
-    [--settle]=SETTLE [--save]=SAVE) FLAGS=([--restart]=RESTART)
+    [--settle]=SETTLE [--save]=SAVE [--baseline]=BASELINE) FLAGS=([--restart]=RESTART)
 . scripts/bench/bench-lib.sh
 . scripts/cluster/ports.sh
 take_options "$@"
 [ ! -e "$DIR" ] || die "$DIR exists already"
+for program in ${BASELINE:+kvd kvcli kvbench kvgate}; do [ -x "$BASELINE/$program" ] || die "$BASELINE/$program is not built"; done
 make_ready kvd kvcli kvbench kvgate
 
 # Of the peers' servers (Redis Cluster's nodes talk to each other 10,000 ports above); our nodes look for their own.
@@ -73,7 +75,8 @@ free_range 55000 all_free {1..3} {11..16} {10011..10016} {21..23} {31..33} || di
 declare -A PIDS=() # of each peer, one string
 STARTED=() # pids of the peers' servers
 finish() {
-    scripts/cluster.sh clean --dir "$DIR/ours" >/dev/null 2>&1 || true
+    local cluster
+    for cluster in ours ${BASELINE:+baseline}; do scripts/cluster.sh clean --dir "$DIR/$cluster" >/dev/null 2>&1 || true; done
     [ ${#STARTED[@]} -eq 0 ] || kill "${STARTED[@]}" 2>/dev/null || true
     wait 2>/dev/null || true
     rm -rf "$DIR" "$RESULTS"
@@ -236,6 +239,8 @@ benchmark() {
         printf "{\"ops\":%d,\"ops_per_s\":%s,\"failures\":{\"any\":0},\"p50_us\":%d,\"p99_us\":%d}\n", ops, $4, $10 * 1000, $14 * 1000 }' <<<"$csv"
 }
 
+mget() { benchmark "$1" 1 MGET key:__rand_int__{,,,,,,,,,}; }
+
 # steps redis|gate WHAT KEYS: by scripts/bench/steps-load.py
 steps() {
     local port=$((BASE + 1)) waits=wait
@@ -276,6 +281,8 @@ get 50, one handle vs redis|redis --workload get|redis|--workload get --clients 
 get 50 handles vs redis|redis --workload get|redis|--workload get
 get 50 by the gate vs redis|redis --workload get|redis|gate --workload get
 redis-benchmark GET x16|benchmark redis 16 -t get|redis|benchmark gate 16 -t get
+redis-benchmark SET x16|benchmark redis 16 -t set|redis|benchmark gate 16 -t set
+redis-benchmark MGET|mget redis|redis|mget gate
 redis-benchmark GET|benchmark redis 1 -t get|redis|benchmark gate 1 -t get
 redis-benchmark SET|benchmark redis 1 -t set|redis|benchmark gate 1 -t set
 redis-benchmark INCR|benchmark redis 1 -t incr|redis|benchmark gate 1 -t incr
@@ -311,7 +318,7 @@ healing 'healing, 10 KB values' --records $(((RECORDS + 9) / 10)) --value-size 1
 [ ${#COMPARISONS[@]} -gt 0 ] || [ -z "$HEALED" ] || exit 0
 [ ${#COMPARISONS[@]} -gt 0 ] || die "no comparison's name matches '$ONLY'"
 
-compared_with() { printf '%s\n' "${COMPARISONS[@]}" | cut -d'|' -f3 | grep -qx "$1"; }
+compared_with() { [ -z "$BASELINE" ] && printf '%s\n' "${COMPARISONS[@]}" | cut -d'|' -f3 | grep -qx "$1"; }
 
 # without PEER WHY: it cannot run here.
 without() {
@@ -321,14 +328,26 @@ without() {
 
 progress() { [[ ! -t 2 && -z $SAVE ]] || echo "$*" >&2; }
 
-progress "loading $RECORDS keys"
-nodes_up "$BIN" "$DIR/ours"
+# load_nodes DIR RESULT: starts and fills a cluster of $BIN, and keeps its memory as RESULT.
+load_nodes() {
+    progress "loading $RECORDS keys"
+    nodes_up "$BIN" "$1"
+    fill --clients 1 --pipeline 800
+    # shellcheck disable=SC2086 # a list of process IDs
+    note_memory "$2" $NODE_PIDS
+    fill_padded --clients 1 --pipeline 800
+    [ "$PUTS" = 0 ] || prepare --clients 1 --pipeline 800 --duration 3600 --ops "$PUTS"
+}
+on_baseline() { BIN=$BASELINE NODE_BASE=$BASELINE_BASE KV_NODES=$BASELINE_NODES "$@"; }
+
+if [ -n "$BASELINE" ]; then
+    BIN=$BASELINE load_nodes "$DIR/baseline" 'memory vs redis'
+    [ -z "$RESTART" ] || nodes_restart "$BASELINE" "$DIR/baseline"
+    PIDS[baseline]="$NODE_PIDS $(cat "$DIR/baseline/n1/gate.pid")"
+    BASELINE_BASE=$NODE_BASE BASELINE_NODES=$KV_NODES
+fi
+load_nodes "$DIR/ours" 'ours: memory vs redis'
 GATE_PID=$(cat "$DIR/ours/n1/gate.pid")
-fill --clients 1 --pipeline 800
-# shellcheck disable=SC2086 # a list of process IDs
-note_memory 'ours: memory vs redis' $NODE_PIDS
-fill_padded --clients 1 --pipeline 800
-[ "$PUTS" = 0 ] || prepare --clients 1 --pipeline 800 --duration 3600 --ops "$PUTS"
 for peer in redis cluster; do
     if ! compared_with $peer; then
         continue
@@ -364,7 +383,8 @@ for ((round = 1; round <= ROUNDS; round++)); do
         IFS='|' read -r name command pids mine <<<"$c"
         [ -n "$command" ] || continue
         SEED=$((SEED + 1))
-        [[ $mine =~ ^(gate|steps|benchmark)\  ]] || mine="ours $mine"
+        [[ $mine =~ ^(gate|steps|benchmark|mget)\  ]] || mine="ours $mine"
+        [ -z "$BASELINE" ] || command="on_baseline $mine" pids=baseline
         my_timer=() peer_timer=()
         [[ $name != latency* ]] || my_timer=(timed "ours: $name") peer_timer=(timed "$name")
         for side in $((round % 2)) $(((round + 1) % 2)); do # the store that begins takes turns, too
@@ -398,6 +418,7 @@ latency_rows() {
 
 machine_line
 [ -z "${PIDS[redis]:-}${PIDS[cluster]:-}" ] || echo "redis is $REDIS $("$REDIS-server" --version | grep -oP 'v=\K\S+')"
+[ -z "$BASELINE" ] || echo "in every row, the other store is $BASELINE"
 table_head
 for c in "${COMPARISONS[@]}"; do
     name=${c%%|*}

@@ -35,7 +35,7 @@ begin entropy bench.sh "${SMALL[@]}" --entropy --only default
 begin keys bench.sh "${SMALL[@]}" --keys --only '^put 50$'
 begin copies bench.sh "${SMALL[@]}" --copies --heavy
 begin peers bench-peers.sh "${SMALL[@]}" --rounds 2 --only '^(put 50 handles|set 50 by the gate) vs redis$' # the stores take turns
-begin latency bench-peers.sh "${SMALL[@]}" --only '^latency|redis batch$'
+begin latency bench-peers.sh "${SMALL[@]}" --only '^latency|redis batch$|MGET' --baseline "$KV_BIN"
 begin datacenters bench/bench-datacenters.sh "${SMALL[@]}" --rate 100 --latency 5 --sync none
 begin ordering bench/bench-ordering.sh "${SMALL[@]}" --records 2000 --seconds 0.3 --baseline "$KV_BIN"
 begin collections bench/bench-collections.sh --elements 30000 --commands 100 --requests 500
