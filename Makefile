@@ -91,7 +91,8 @@ BASE_CFLAGS += $(if $(filter debug,$(MODE)),-g,-g1)
 ifeq ($(MODE),release)
 BASE_CFLAGS += -O2 -fstack-protector-strong
 # On x86, GCC clears and copies structs with `rep` instructions, which are slower than the C library for a few hundred bytes.
-BASE_CFLAGS += $(shell $(CC) -mstringop-strategy=libcall -E - </dev/null >/dev/null 2>&1 && echo -mstringop-strategy=libcall)
+STRING_CFLAGS := $(shell $(CC) -mstringop-strategy=libcall -E - </dev/null >/dev/null 2>&1 && echo -mstringop-strategy=libcall)
+BASE_CFLAGS += $(STRING_CFLAGS)
 BASE_CPPFLAGS += $(if $(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
 KVD_MALLOC  := $(JEMALLOC_LIBS)
 else ifeq ($(MODE),debug)

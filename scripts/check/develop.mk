@@ -103,7 +103,7 @@ tidy: $(GEN_HDR) ## run clang-tidy on all sources, including the files that lint
 # A dry run prints each file's real command, including the flags that only some files get.
 .PHONY: compile_commands.json
 compile_commands.json: $(GEN_HDR) ## write the compilation database for clangd and other tools
-	@$(MAKE) --dry-run --always-make $(call obj-of,$(filter %.c,$(C_FILES))) | \
+	@$(MAKE) --dry-run --always-make STRING_CFLAGS= $(call obj-of,$(filter %.c,$(C_FILES))) | \
 	    awk -v directory='$(CURDIR)' -f scripts/check/compile-commands.awk > $@
 
 fmt: ## format all C sources with clang-format 14

@@ -61,7 +61,7 @@ void *map_get(const struct map *m, uint64_t key)
 static void keep_chains_short(UT_hash_table *table)
 {
     int lacked_memory = 0;
-    if (table->num_items > table->num_buckets / 2)
+    if (table->num_items > table->num_buckets)
         HASH_EXPAND_BUCKETS(hh, table, lacked_memory);
     (void)lacked_memory;
 }

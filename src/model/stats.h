@@ -336,8 +336,8 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
       "Bytes of streaming, anti-entropy and garbage collection messages received.") \
     X(repair_bytes_out, COUNTER, repair->bytes_out, \
       "Bytes of streaming, anti-entropy and garbage collection messages sent.") \
-    X(frames_in, COUNTER, c->frames_in, "Protocol frames received.") \
-    X(frames_out, COUNTER, c->frames_out, "Protocol frames sent.") \
+    X(frames_in, COUNTER, c->frames_in, "Messages received over TCP.") \
+    X(frames_out, COUNTER, c->frames_out, "Messages sent over TCP.") \
     X(socket_reads, COUNTER, s->streams.reads, "Reads from TCP sockets.") \
     X(socket_writes, COUNTER, s->streams.writes, "Writes to TCP sockets.") \
     X(connections_in_the_clear, GAUGE, c->clear, \

@@ -174,7 +174,7 @@ int wire_decode_datagram(struct bytes datagram, struct arena *arena, struct mess
     int error = wire_decode_header(datagram.data, DATAGRAM_MAX_BYTES, &h);
     if (error)
         return error;
-    if (h.length != datagram.len - LENGTH_BYTES || wire_payload_bytes(&h) != 0)
+    if (h.length != datagram.len - LENGTH_BYTES || wire_payload_bytes(&h) != 0 || h.type == WIRE_BATCH)
         return KV_E_MALFORMED;
     return wire_decode(&h, bytes_of(datagram.data + WIRE_HEADER_BYTES, h.body_size), NULL, 0, arena, out);
 }

@@ -1,11 +1,12 @@
 """Runs protocol_client.py against a cluster, beside kvcli. Usage: protocol_cases.py TOP CLUSTER_DIR [TLS_DIR]"""
 import json
 import os
+import struct
 import subprocess
 import sys
 
 import gureum_pb2 as pb
-from protocol_client import Client, Connection, Failure, watch
+from protocol_client import HEADER, Client, Connection, Failure, watch
 
 TOP, CLUSTER_DIR = sys.argv[1:3]
 TLS_DIR = sys.argv[3] if len(sys.argv) > 3 else None
@@ -191,6 +192,33 @@ def failover(client):
            [before, client.get(b"p/after"), client.update(b"c/count", what=pb.UPDATE_ADD, number=1)[1]])
 
 
+def batch_statuses(node, messages):
+    """Sends one batch (wire/batch.h) under the first ring, and returns the status of each message."""
+    body = b"".join(struct.pack(">HBBQ", 12 + len(rest), kind, 0, i) + rest for i, (kind, rest) in enumerate(messages))
+    node.socket.sendall(HEADER.pack(40 + len(body), 1, 38, 0, 0, 0, 1, 0, len(body)) + body)
+    statuses = {}
+    while len(statuses) < len(messages):
+        length, _, kind, *_ = HEADER.unpack(node.read(HEADER.size))
+        answers = node.read(length - 40)
+        while kind == 38 and answers:
+            size, _, _, i, status = struct.unpack_from(">HBBQB", answers)
+            statuses[i], answers = pb.StatusCode.Name(-status).removeprefix("STATUS_"), answers[size:]
+    return [statuses[i] for i in sorted(statuses)]
+
+
+def batches(client):
+    def write(key, ahead_ms=0):
+        row = struct.pack(">BBBIQQQ", pb.ROW_REGISTER, 0, 0, 1, client.clock.next() + (ahead_ms << 16), 7, 0)
+        return pb.MSG_WRITE, struct.pack(">H", len(key)) + key + row + b"v"
+
+    node = Connection(ADDRESSES[0], client.clock, TLS_DIR)
+    messages = [write(b"app/a"), write(b"other"), write(b"app/b", 3_600_000), (pb.MSG_READ, b"other"),
+                (pb.MSG_READ, b"app/1"), write(b"app/c")]
+    equals("rights and errors apply to each key of a batch",
+           ["OK", "NOT_PERMITTED", "INVALID", "NOT_PERMITTED", "OK", "OK"] * 10, batch_statuses(node, messages * 10))
+    equals("only its accepted writes are stored", [b"v", None, b"v"], [client.get(b"app/%c" % c) for c in b"abc"])
+
+
 def tls(client):
     client.put(b"app/1", b"secret")
     equals("the client writes and reads over TLS", b"secret", client.get(b"app/1"))
@@ -212,6 +240,7 @@ def tls(client):
 
 if TLS_DIR:
     tls(Client(ADDRESSES, TLS_DIR))
+    batches(Client(ADDRESSES, TLS_DIR))
 else:
     enums()
     shared = Client(ADDRESSES[:1])

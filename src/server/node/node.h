@@ -134,7 +134,8 @@ int node_hint_total(struct node *n, uint32_t member, uint64_t count, uint64_t by
 void node_step(struct node *n, struct now now, const struct event *in, struct outbox *out);
 
 /* One step for the first of several events, and for as many of the following reads and writes as can share it. Returns their
- * number, which is 1 to STEP_EVENTS_MAX. The effects are those of separate steps at the same time. */
+ * number, which is 1 to STEP_EVENTS_MAX. Each event has the effects that it would have alone, except that the node
+ * looks after its clock only once. */
 uint32_t node_step_many(struct node *n, struct now now, const struct event *in, uint32_t count,
                         struct outbox *out);
 

@@ -52,7 +52,8 @@ void shell_step(struct shell *s, const struct event *e)
 
 /* ---- messages ---- */
 
-/* The reads that memory can answer complete in the very next step, and need no storage job. */
+/* The reads that memory can answer complete in the very next step, and need no storage job. They leave half of a turn's
+ * output to the jobs, which they would otherwise starve. */
 static uint32_t step_messages(struct shell *s, const struct conn *c, const struct event *events,
                               uint32_t count)
 {
@@ -61,7 +62,7 @@ static uint32_t step_messages(struct shell *s, const struct conn *c, const struc
     struct bytes keys[STEP_EVENTS_MAX];
     uint32_t taken = begin_step(s, events, count, &origin);
     reads.count = 0;
-    if (event_is_about_row(events))
+    if (event_is_about_row(events) && s->turn_output_bytes < TURN_OUTPUT_MAX_BYTES / 2)
         storage_read_cached(s->storage, &s->out, &reads);
     end_step(s);
     for (uint32_t i = 0; i < reads.count; i++)

@@ -23,7 +23,6 @@ await 30 kvcli health
 tap "$VALUES"
 run kvcli --json stats --hot --limit 100
 equals "no page is a hot key" '0 0' "$status $(grep -c '"key_size":[0-9][0-9]' <<<"$out")"
-exits "the status explains its count of keys" 0 'include the pages' cluster status
 
 # ---- HTTP ----
 

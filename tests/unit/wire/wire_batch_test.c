@@ -26,30 +26,46 @@ static int tear_down(void **state)
     return 0;
 }
 
+static bool coin(void)
+{
+    return prng_below(&prng, 2) != 0;
+}
+
+/* Two messages are equal if their ordinary frames are. */
+static void record(struct buf *all, const struct message *m)
+{
+    frame_build(m, &text);
+    assert_int_equal(buf_append(all, buf_bytes(&text)), KV_OK);
+}
+
 /* Returns a random message without the fields that only members use. */
 static struct message client_message(enum message_type type)
 {
     struct message m = random_message(&prng, &arena, type, SIZE_SMALL);
     m.cluster = m.ring_epoch = m.hlc = 1;
     if (type == MSG_READ) {
+        m.read.wants_state = coin();
+        m.read.plain = coin();
+        m.read.local_quorum = coin();
         m.read.promise = (struct stamp){0};
         m.read.deed_count = 0;
     } else if (type == MSG_WRITE) {
         m.write = (struct msg_write){.key = m.write.key,
                                      .row = m.write.row,
                                      .began_hlc = m.write.row.stamp.hlc,
-                                     .flags = m.write.flags & WRITE_RELAY,
-                                     .offer = m.write.offer};
+                                     .flags = coin() ? WRITE_RELAY : 0,
+                                     .offer = coin()};
     } else if (type == MSG_WRITE_ACK) {
-        m.write_ack = (struct msg_write_ack){.status = m.write_ack.status, .verdict = m.write_ack.verdict};
+        m.write_ack = (struct msg_write_ack){.status = m.write_ack.status,
+                                             .verdict = (uint8_t)prng_below(&prng, PUT_UNKNOWN + 1)};
     } else {
         struct msg_read_reply r = m.read_reply;
         m.read_reply = (struct msg_read_reply){.status = r.status,
                                                .row = r.row,
                                                .behind = r.behind,
-                                               .locked = r.locked,
-                                               .ballot = r.ballot,
-                                               .guarded = r.guarded};
+                                               .locked = coin(),
+                                               .ballot = {coin(), coin()},
+                                               .guarded = coin()};
     }
     return m;
 }
@@ -58,7 +74,7 @@ static void append(struct message m)
 {
     if (batch_takes(&m)) {
         assert_int_equal(batch_append(&m, &frames, &open_bytes), KV_OK);
-        assert_int_equal(buf_append(&sent, bytes_str(message_text(&m, &text))), KV_OK);
+        record(&sent, &m);
     }
     message_release(&m);
 }
@@ -72,7 +88,7 @@ static int decode_body(const struct wire_header *h, struct bytes body)
         rc = wire_decode(h, one, NULL, VALUE_MAX_TEST, &arena, &m);
         if (rc == KV_OK) {
             assert_int_equal(batch_id(one), m.id);
-            assert_int_equal(buf_append(&received, bytes_str(message_text(&m, &text))), KV_OK);
+            record(&received, &m);
             message_release(&m);
         }
     } while (rc == KV_OK && body.len);

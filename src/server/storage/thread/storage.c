@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/number.h"
 #include "kv_error.h"
 #include "server/storage/thread/memory.h"
 #include "server/storage/thread/storage_state.h"
@@ -301,8 +302,9 @@ uint32_t storage_flush(struct storage *s, uint32_t max)
     start_writing(s);
     rows_sweep(&s->rows);
     while (more && count < max && !list_empty(&s->finished)) {
-        more = background_deliver(s, container_of(list_pop_front(&s->finished), struct storage_job, link));
-        count++;
+        struct storage_job *job = container_of(list_pop_front(&s->finished), struct storage_job, link);
+        count += job->put_count ? min_u32(job->put_count, max - count) : 1;
+        more = background_deliver(s, job);
         read_continue(s);
     }
     background_report(s);

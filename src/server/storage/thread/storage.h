@@ -5,7 +5,8 @@
  * at once because the kernel has the pages; else, and pages of rows always, in libuv's pool, a few at a time,
  * so that values that were read and not yet stepped never fill the memory.
  *
- * A finished job is handed to `done` on the loop's thread, as the event to step the node with. References are
+ * A finished job is handed to `done` on the loop's thread, as the event to step the node with; the rows of one write job
+ * share that event's result. References are
  * counted on the loop's thread only: a job holds its row from submission until it is released there. */
 #ifndef UV_STORAGE_H
 #define UV_STORAGE_H
@@ -37,9 +38,8 @@ enum sync_mode { SYNC_ALWAYS, SYNC_INTERVAL, SYNC_NONE };
 #define STORAGE_BACKGROUND_MAX   2u  /* of them such as no client waits for, so that threads are left */
 #define STORAGE_READ_MAX_BYTES   (UINT64_C(32) << 20) /* of values read, not yet stepped; then others wait */
 #define STORAGE_SPARE_MAX        2048u                /* jobs kept for use again */
-#define STORAGE_SMALL_ROW_BYTES \
-    4096u /* A larger row gets its own job, to which the limits on memory apply. */
-#define JOB_KEY_INLINE_BYTES 256u
+#define STORAGE_SMALL_ROW_BYTES  4096u /* A larger row begins a new job, so that the limits on memory apply. */
+#define JOB_KEY_INLINE_BYTES     256u
 
 struct storage;
 
@@ -121,8 +121,8 @@ void storage_read_cached(struct storage *s, struct outbox *out, struct cached_re
 /* The jobs that are submitted from now on serve a request that reached the node at this time. */
 void storage_set_arrival(struct storage *s, uint64_t arrived_us);
 
-/* Hands what was gathered to the thread, or writes it here and now; calls `done` for what is finished, at
- * most `max` times. Returns how often. */
+/* Hands what was gathered to the thread, or writes it here and now; calls `done` for what is finished, until
+ * that makes `max` events. Returns their number, at most `max`. */
 uint32_t storage_flush(struct storage *s, uint32_t max);
 
 /* Something has come that would wait for a sync on the loop's thread, and so may more of its kind: a request to coordinate. */

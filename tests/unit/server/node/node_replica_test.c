@@ -29,6 +29,48 @@ static void writes_are_acknowledged_by_the_disk(void **state)
     bench_destroy(&b);
 }
 
+static uint32_t step_many(struct bench *b, const struct event *events, uint32_t count)
+{
+    outbox_reset(&b->out);
+    uint32_t taken = node_step_many(b->node, b->now, events, count, &b->out);
+    node_check(b->node);
+    return taken;
+}
+
+static void writes_share_a_step_until_one_has_another_effect(void **state)
+{
+    const char *const keys[] = {"a", "", "b", "of the next ring", "c"};
+    struct message m[5];
+    struct event events[5];
+    struct bench b;
+    bench_member(&b, 3);
+    struct endpoint at = member(&b, 2);
+    for (uint32_t i = 0; i < 5; i++) {
+        m[i] = write_of(&b, keys[i], "v");
+        m[i].id = i;
+        events[i] = (struct event){.type = EV_MESSAGE, .message = {at, &m[i]}};
+    }
+    m[3].ring_epoch++;
+    assert_int_equal(step_many(&b, events, 5), 4);
+    assert_non_null(sent(&b, MSG_RING_GET));
+    assert_int_equal(count_of(&b, EF_STORE_WRITE), 2);
+    const struct effect *e = b.out.effects;
+    assert_int_equal(e[1].send.message.write_ack.status, KV_E_INVALID);
+
+    events[0] = (struct event){.type = EV_STORE_WRITTEN, .written.op = e[0].op};
+    events[1] = (struct event){.type = EV_STORE_WRITTEN, .written.op = e[2].op};
+    events[2] = (struct event){.type = EV_TICK};
+    assert_int_equal(step_many(&b, events, 3), 2);
+    for (uint32_t i = 0; i < 2; i++) {
+        const struct message *ack = &e[i].send.message;
+        assert_true(e[i].cause == i && ack->id == 2 * i && ack->ring_epoch == 1);
+        assert_int_equal(ack->write_ack.status, KV_OK);
+    }
+    for (uint32_t i = 0; i < 5; i++)
+        message_release(&m[i]);
+    bench_destroy(&b);
+}
+
 static void bad_writes_are_refused(void **state)
 {
     struct bench b;
@@ -350,6 +392,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(writes_are_acknowledged_by_the_disk),
+        cmocka_unit_test(writes_share_a_step_until_one_has_another_effect),
         cmocka_unit_test(bad_writes_are_refused),
         cmocka_unit_test(stamps_are_not_judged),
         cmocka_unit_test(hints_are_kept_and_counted),

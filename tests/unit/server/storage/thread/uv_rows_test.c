@@ -507,6 +507,49 @@ static void test_deletes_are_not_refused_with_puts(void **state)
     row_release(&t.row);
 }
 
+/* Submits a replica's writes of the rows from `first` to `last`. */
+static void write_together(uint64_t first, uint64_t last, uint8_t flags)
+{
+    for (uint64_t i = first; i <= last; i++) {
+        char text[32];
+        struct effect e = {
+            .type = EF_STORE_WRITE, .op = id_make(ID_REPLICA, i), .write.key = key_of(i, text)};
+        e.write.row = (struct row){.kind = ROW_REGISTER, .flags = flags, .stamp = {i + 1, 1}};
+        assert_int_equal(storage_submit(t.storage, &e), KV_OK);
+    }
+}
+
+static void test_writes_share_jobs(void **state)
+{
+    enum { JOBS = 20, LAST = 1 + JOBS * STEP_EVENTS_MAX };
+    write_row(1, 100); /* Now the jobs do not add up to exactly STORAGE_BATCH_MAX rows. */
+    write_together(2, LAST, 0);
+    wait_for(1 + JOBS);
+    assert_int_equal(storage_counters(t.storage).rows, LAST);
+    for (uint64_t i = 1; i <= LAST; i++) {
+        read_row(i);
+        wait_for(t.count + 1);
+        assert_int_equal(t.row.stamp.hlc, i + 1);
+    }
+}
+
+static void test_deletes_share_no_job_with_puts(void **state)
+{
+    free_bytes = 10 << 20;
+    write_row(1, SPACE_LOOK_BYTES);
+    write_together(2, 3, 0);
+    write_together(4, 5, ROW_TOMBSTONE);
+    write_together(6, 7, 0);
+    wait_for(4);
+    free_bytes = UINT64_MAX / 2;
+    assert_memory_equal(t.status, ((int[]){KV_E_FULL, KV_E_FULL, KV_OK, KV_E_FULL}), 4 * sizeof(int));
+    for (uint64_t i = 2; i <= 7; i++) {
+        read_row(i);
+        wait_for(t.count + 1);
+        assert_int_equal(row_is_absent(&t.row), i != 4 && i != 5);
+    }
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -519,6 +562,8 @@ int main(int argc, char **argv)
                                         storage_teardown),
         cmocka_unit_test_setup_teardown(test_rows_that_do_not_fit_are_there, storage_setup, storage_teardown),
         cmocka_unit_test_setup_teardown(test_a_refused_write_is_not_known, storage_setup, storage_teardown),
+        cmocka_unit_test_setup_teardown(test_writes_share_jobs, storage_setup, storage_teardown),
+        cmocka_unit_test_setup_teardown(test_deletes_share_no_job_with_puts, storage_setup, storage_teardown),
         cmocka_unit_test_setup_teardown(test_deletes_are_not_refused_with_puts, storage_setup,
                                         storage_teardown),
     };
