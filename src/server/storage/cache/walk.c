@@ -108,6 +108,13 @@ static bool has_class(const struct segment *g, enum key_class keys)
     return keys == KEYS_ALL || (keys == KEYS_OF_PAGES ? g->pages > 0 : g->pages < g->count);
 }
 
+/* The pages of a collection crowd into a few segments. Sorting such a segment for each part of a listing would take quadratic
+ * time, so the store, which keeps its rows in order, lists them. */
+static bool is_crowded(const struct segment *g, enum key_class keys)
+{
+    return keys != KEYS_OF_USERS && g->pages > ROWS_WALK_MAX;
+}
+
 int rows_page(const struct rows *t, struct rows_page *page)
 {
     struct buf found = {0};
@@ -115,12 +122,13 @@ int rows_page(const struct rows *t, struct rows_page *page)
     struct prefixes wanted = prefixes_of(page->prefix);
     uint32_t looked_at = 0, at = rows_segment(page->after.token);
     uint32_t end = rows_segment(page->until_token - 1) + 1;
-    if (rows_lacking(t, (struct token_run){page->after.token, page->until_token - 1}) != SEGMENT_NONE)
+    if (rows_lacking(t, (struct token_run){page->after.token, page->until_token - 1}) != SEGMENT_NONE ||
+        is_crowded(&t->segments[at], page->keys))
         return KV_E_AGAIN;
     page->entries = arena_alloc(page->arena, page->limit * sizeof *page->entries);
     int status = page->entries ? KV_OK : KV_E_NO_MEMORY;
     while (status == KV_OK && has_room(&filling) && looked_at < ROWS_WALK_MAX && at < end &&
-           t->segments[at].complete) {
+           t->segments[at].complete && !is_crowded(&t->segments[at], page->keys)) {
         const struct segment *g = &t->segments[at++];
         if (!has_class(g, page->keys) || !prefixes_include(&g->prefixes, &wanted))
             continue;

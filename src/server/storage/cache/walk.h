@@ -29,7 +29,7 @@ struct rows_page {
     bool done;          /* nothing is behind it */
 };
 
-/* KV_E_AGAIN: not all of the next rows are in memory. KV_E_NO_MEMORY. */
+/* KV_E_AGAIN: not all of the next rows are in memory, or the store finds them faster. KV_E_NO_MEMORY. */
 int rows_page(const struct rows *t, struct rows_page *page);
 
 /* The leaves of a partition's hash tree. False: not all its rows are in memory, or they are too many for one call. */
