@@ -91,6 +91,13 @@ static int add(struct filling *f, const struct match *m)
     return KV_OK;
 }
 
+/* Pages do not count towards ROWS_WALK_MAX. The store would have to read a whole collection to hash its partition, and under
+ * steady writes it would never finish. */
+static uint32_t walk_weight(const struct segment *g)
+{
+    return g->count - g->pages;
+}
+
 /* All that one call looks at has to be there: a short page would cost more than it saves. */
 uint32_t rows_lacking(const struct rows *t, struct token_run run)
 {
@@ -98,7 +105,7 @@ uint32_t rows_lacking(const struct rows *t, struct token_run run)
     for (uint32_t at = rows_segment(run.first); at <= rows_segment(run.last) && rows < ROWS_WALK_MAX; at++) {
         if (!t->segments[at].complete)
             return at;
-        rows += t->segments[at].count;
+        rows += walk_weight(&t->segments[at]);
     }
     return SEGMENT_NONE;
 }
@@ -163,7 +170,7 @@ bool rows_hash(const struct rows *t, uint32_t partition, uint32_t partitions, ui
 {
     struct token_run run = partitions_run(partition, partition, partitions);
     uint32_t first = rows_segment(run.first), last = rows_segment(run.last), rows = 0;
-    for (uint32_t at = first; at <= last; rows += t->segments[at++].count)
+    for (uint32_t at = first; at <= last; rows += walk_weight(&t->segments[at++]))
         if (!t->segments[at].complete || rows >= ROWS_WALK_MAX)
             return false;
     memset(hashes, 0, TREE_LEAVES * sizeof *hashes);

@@ -303,7 +303,7 @@ static void test_pages_from_memory_are_those_of_the_disk(void **state)
         same_pages(&prng);
 }
 
-static void test_the_store_lists_a_huge_collection(void **state)
+static void test_a_huge_collection_is_listed_on_disk_and_hashed_in_memory(void **state)
 {
     enum { SEGMENT = 5 };
     struct rows rows;
@@ -326,6 +326,8 @@ static void test_the_store_lists_a_huge_collection(void **state)
     page.keys = KEYS_OF_USERS;
     assert_int_equal(rows_page(&rows, &page), KV_OK);
     assert_true(page.done && page.count == 0);
+    uint64_t hashes[TREE_LEAVES];
+    assert_true(rows_hash(&rows, 0, 1, hashes));
     arena_deinit(&arena);
     rows_deinit(&rows);
 }
@@ -589,7 +591,7 @@ int main(int argc, char **argv)
                                         storage_teardown),
         cmocka_unit_test_setup_teardown(test_rows_that_do_not_fit_are_there, storage_setup, storage_teardown),
         cmocka_unit_test_setup_teardown(test_a_refused_write_is_not_known, storage_setup, storage_teardown),
-        cmocka_unit_test(test_the_store_lists_a_huge_collection),
+        cmocka_unit_test(test_a_huge_collection_is_listed_on_disk_and_hashed_in_memory),
         cmocka_unit_test_setup_teardown(test_writes_share_jobs, storage_setup, storage_teardown),
         cmocka_unit_test_setup_teardown(test_deletes_share_no_job_with_puts, storage_setup, storage_teardown),
         cmocka_unit_test_setup_teardown(test_deletes_are_not_refused_with_puts, storage_setup,
