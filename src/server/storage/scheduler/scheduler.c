@@ -1,7 +1,7 @@
 /* The controller of the background share, and the accounts of the classes. See scheduler.h. */
 #include "server/storage/scheduler/scheduler.h"
 
-#define TOLERANCE_PERCENT 175u          /* Latency up to this percentage of the baseline is accepted, */
+#define TOLERANCE_PERCENT 140u          /* Latency up to this percentage of the baseline is accepted, */
 #define TOLERANCE_US      UINT64_C(100) /* plus this time, because a baseline of cached reads is almost 0. */
 #define INCREASE          5u
 #define DECREASE_PERCENT  75u
