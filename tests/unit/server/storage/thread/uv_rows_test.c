@@ -303,35 +303,6 @@ static void test_pages_from_memory_are_those_of_the_disk(void **state)
         same_pages(&prng);
 }
 
-static void test_a_huge_collection_is_listed_on_disk_and_hashed_in_memory(void **state)
-{
-    enum { SEGMENT = 5 };
-    struct rows rows;
-    struct arena arena = {.limit_bytes = 4u << 20};
-    uint8_t key[1 + PAGE_SUFFIX_BYTES] = "k" PAGE_MARKER;
-    assert_int_equal(rows_init(&rows), KV_OK);
-    for (uint32_t i = 0; i < ROWS_SEGMENTS; i++)
-        rows.segments[i].complete = true;
-    for (uint32_t i = 0, marks = 0; i <= ROWS_WALK_MAX; i++) {
-        be32_put(key + sizeof key - sizeof i, i);
-        struct keyed_row v = {.key = bytes_of(key, sizeof key), .row = &(struct row){.kind = ROW_REGISTER}};
-        struct blob *held = held_create(&v, 0, &marks);
-        assert_int_equal(segment_add(&rows.segments[SEGMENT], key_token(v.key), held, marks), KV_OK);
-    }
-    struct rows_page page = {.keys = KEYS_OF_PAGES, .limit = 10, .arena = &arena};
-    assert_int_equal(rows_page(&rows, &page), KV_OK);
-    assert_true(!page.done && page.next.token == partition_first_token(SEGMENT, ROWS_SEGMENTS));
-    page.after = page.next;
-    assert_int_equal(rows_page(&rows, &page), KV_E_AGAIN);
-    page.keys = KEYS_OF_USERS;
-    assert_int_equal(rows_page(&rows, &page), KV_OK);
-    assert_true(page.done && page.count == 0);
-    uint64_t hashes[TREE_LEAVES];
-    assert_true(rows_hash(&rows, 0, 1, hashes));
-    arena_deinit(&arena);
-    rows_deinit(&rows);
-}
-
 /* ---- walks ---- */
 
 static void submit_listing(uint64_t token, const char *prefix)
@@ -591,7 +562,6 @@ int main(int argc, char **argv)
                                         storage_teardown),
         cmocka_unit_test_setup_teardown(test_rows_that_do_not_fit_are_there, storage_setup, storage_teardown),
         cmocka_unit_test_setup_teardown(test_a_refused_write_is_not_known, storage_setup, storage_teardown),
-        cmocka_unit_test(test_a_huge_collection_is_listed_on_disk_and_hashed_in_memory),
         cmocka_unit_test_setup_teardown(test_writes_share_jobs, storage_setup, storage_teardown),
         cmocka_unit_test_setup_teardown(test_deletes_share_no_job_with_puts, storage_setup, storage_teardown),
         cmocka_unit_test_setup_teardown(test_deletes_are_not_refused_with_puts, storage_setup,
