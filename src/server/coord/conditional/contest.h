@@ -232,6 +232,12 @@ bool seats_take(struct updates *u, struct contest *c);
 /* Whether a majority has answered or may still answer. A new round would only wait for the same homes again. */
 bool seats_awaited(struct updates *u, const struct step *at, const struct contest *c);
 
+/* The slots whose replica seems alive, but has not agreed. */
+position_set seats_missing(struct updates *u, const struct step *at, const struct contest *c);
+
+/* How long a round waits for replicas that are alive. */
+uint64_t seats_round_limit_us(const struct contest *c);
+
 /* How long the round that is being sent waits before its answers are overdue. */
 uint64_t seats_patience_us(const struct updates *u, const struct step *at, const struct contest *c);
 
@@ -278,6 +284,15 @@ void recall_heard(struct contest *c, const struct msg_read_reply *r, struct stam
 
 /* Whether the acceptors that have answered cannot tell what became of some put or repeated request. */
 bool recall_is_open(const struct updates *u, const struct contest *c);
+
+enum withdrawal {
+    WITHDRAWAL_SETTLED, /* No put depends on a replica that can still withdraw it. */
+    WITHDRAWAL_PENDING, /* A put depends on replies to this prepare that are still expected. */
+    WITHDRAWAL_REFUSED, /* A put depends on a replica that has refused this prepare. */
+};
+
+/* A majority of promises decides a round, but a replaced put may need the withdrawals of the other replicas. */
+enum withdrawal recall_withdrawal(struct updates *u, const struct step *at, const struct contest *c);
 
 /* Whether the batch has a request whose answer the acceptors have recalled. */
 bool recall_has_answered(const struct contest *c);

@@ -100,11 +100,11 @@ static void hear(struct asker *a, const struct deed *deed, struct stamp row)
 }
 
 /* A read needs a majority. Half of the replicas rule out a majority of their own number, but not one of a neighbouring number. */
-static bool is_surely_unread(const struct quorum *q, const struct asker *a)
+static bool is_surely_unread(const struct quorum *q, const struct asker *a, position_set unread)
 {
-    MUTANT(order_resize_ignored, return quorum_is_vetoed_by(q, a->unread));
-    return a->resized ? quorum_judge_majority(q, &(struct votes){.yes = a->unread}) == QUORUM_WON
-                      : quorum_is_vetoed_by(q, a->unread);
+    MUTANT(order_resize_ignored, return quorum_is_vetoed_by(q, unread));
+    return a->resized ? quorum_judge_majority(q, &(struct votes){.yes = unread}) == QUORUM_WON
+                      : quorum_is_vetoed_by(q, unread);
 }
 
 /* The copies of a request share an id, as do several COMMITs of one lock, and all of them get the answer. */
@@ -117,8 +117,8 @@ static void hear_deed(struct contest *c, const struct deed *deed, struct stamp r
         hear(a, deed, row);
         a->unread |= deed->flags & DEED_UNREAD ? quorum_unit(&c->seats.quorum, seat) : 0;
         a->resized |= (deed->flags & DEED_RESIZED) != 0;
-        if (is_put(a) && is_surely_unread(&c->seats.quorum,
-                                          a)) /* It then makes no difference whether the put was chosen. */
+        /* If no read has returned the put, it makes no difference whether the put was chosen. */
+        if (is_put(a) && is_surely_unread(&c->seats.quorum, a, a->unread))
             a->change.update.condition = UPDATE_ALWAYS;
         if (!is_lock_verb(a) && !is_put(a) && !c->repeats)
             return;
@@ -147,6 +147,34 @@ bool recall_is_open(const struct updates *u, const struct contest *c)
             return true;
     }
     return false;
+}
+
+/* Whether the confirmation of a put succeeds without applying the put again. */
+static bool has_place(const struct updates *u, const struct contest *c, const struct asker *a)
+{
+    int order = stamp_cmp(row_unabsorbed_put(row_view_of(&c->newest)), a->stamp);
+    if (!row_is_locked(&c->newest) && (order == 0 || (order > 0 && a->change.strict)))
+        return true;
+    return is_known(a, contest_ballot_of(u, &c->newest)) &&
+           (a->found.fate == DEED_DONE || (a->change.strict && (a->found.flags & DEED_SUPERSEDED)));
+}
+
+enum withdrawal recall_withdrawal(struct updates *u, const struct step *at, const struct contest *c)
+{
+    enum withdrawal result = WITHDRAWAL_SETTLED;
+    if (at->now.mono_us >= c->sent_us + seats_round_limit_us(c))
+        return result;
+    list_each (it, &c->waiting) {
+        const struct asker *a = container_of(it, struct asker, link);
+        if (!may_be_chosen(a) || a->asked != c->serial || has_place(u, c, a))
+            continue;
+        position_set missing = seats_missing(u, at, c);
+        if (is_surely_unread(&c->seats.quorum, a, a->unread | (missing & ~c->seats.failed)))
+            return WITHDRAWAL_PENDING;
+        if (is_surely_unread(&c->seats.quorum, a, a->unread | missing))
+            result = WITHDRAWAL_REFUSED;
+    }
+    return result;
 }
 
 bool recall_has_answered(const struct contest *c)

@@ -7,6 +7,10 @@
 
 #define ISOLATED_PATIENCE_US UINT64_C(2000)
 
+/* A round is begun anew after this, even if its homes are alive: a home may have dropped the request, or its
+ * connection may have been replaced meanwhile. */
+#define ROUND_MAX_US UINT64_C(1200000)
+
 void seats_begin(struct seats *s)
 {
     s->quorum.access = QUORUM_WRITE;
@@ -135,6 +139,23 @@ bool seats_awaited(struct updates *u, const struct step *at, const struct contes
         if ((votes.pending & position_bit(p)) && !coord_peer_awaited(u->coord, at->now, s->members[p]))
             votes.pending &= ~position_bit(p);
     return quorum_judge(&s->quorum, &votes) != QUORUM_LOST;
+}
+
+/* A restart sends the row again. If the limit ignored the row's size, no round could finish on a slow link. */
+uint64_t seats_round_limit_us(const struct contest *c)
+{
+    const struct row *row = c->phase == PHASE_DECIDE ? &c->result : &c->newest;
+    return ROUND_MAX_US + 2 * c->round_trip_us + (blob_bytes(row->payload).len >> 20) * TIMEOUT_PER_MIB_US;
+}
+
+position_set seats_missing(struct updates *u, const struct step *at, const struct contest *c)
+{
+    const struct seats *s = &c->seats;
+    position_set missing = 0;
+    for (uint32_t p = 0; p < s->quorum.homes; p++)
+        if (!(s->yes & position_bit(p)) && coord_peer_awaited(u->coord, at->now, s->members[p]))
+            missing |= quorum_unit(&s->quorum, p);
+    return missing;
 }
 
 static bool lacks_majority(const struct updates *u, const struct step *at, const struct contest *c)

@@ -11,10 +11,8 @@
 #include "kv_error.h"
 #include "model/id.h"
 
-/* A round is begun anew after this, even if its homes are alive: a home may have dropped the request, or its
- * connection may have been replaced meanwhile. */
-#define ROUND_MAX_US UINT64_C(1200000)
 #define SILENCES_MAX 2u
+#define REFUSALS_MAX 4u             /* A replica with a damaged row refuses every prepare. */
 #define PAUSE_US     UINT64_C(1000) /* doubled with each round that failed */
 #define DENIAL_US    UINT64_C(5000) /* the last homes to refuse a row are waited for: then it is nowhere */
 #define PAUSE_MAX    7u
@@ -313,8 +311,13 @@ static void prepared(struct updates *u, const struct step *at, struct contest *c
         pause(u, at, c);
         return;
     }
-    if (awaited && recall_is_open(u, c)) {
+    enum withdrawal withdrawal = recall_withdrawal(u, at, c);
+    if (withdrawal == WITHDRAWAL_PENDING || (awaited && recall_is_open(u, c))) {
         linger(u, at, c);
+        return;
+    }
+    if (withdrawal == WITHDRAWAL_REFUSED && c->failures < REFUSALS_MAX) {
+        pause(u, at, c);
         return;
     }
     renew_batch(u, at, c);
@@ -438,6 +441,8 @@ void updates_answer(struct updates *u, const struct step *at, uint32_t member, c
     stragglers_answer(&u->stragglers, u->coord, at, member, m);
     if (!c || c->phase <= PHASE_PAUSE || reading == (c->phase == PHASE_DECIDE))
         return;
+    if (c->phase == PHASE_LINGER && !c->open_accepts)
+        contest_take_back(c); /* The batch will be judged again, and only waiting requests hear the reply. */
     if (reading)
         seats_hear_promise(u, c, member, &m->read_reply);
     else
@@ -453,18 +458,11 @@ void updates_answer(struct updates *u, const struct step *at, uint32_t member, c
         lose(u, at, c);
 }
 
-/* A restart sends the row again. If the limit ignored the row's size, no round could finish on a slow link. */
-static uint64_t round_limit_us(const struct contest *c)
-{
-    const struct row *row = c->phase == PHASE_DECIDE ? &c->result : &c->newest;
-    return ROUND_MAX_US + 2 * c->round_trip_us + (blob_bytes(row->payload).len >> 20) * TIMEOUT_PER_MIB_US;
-}
-
 /* This node may be cut off and not know it yet: what surely did nothing is sent to another one. */
 static void silence(struct updates *u, const struct step *at, struct contest *c)
 {
     bool awaited = seats_awaited(u, at, c), contested = seats_contested(u, c);
-    if (awaited && !contested && at->now.mono_us < c->sent_us + round_limit_us(c)) {
+    if (awaited && !contested && at->now.mono_us < c->sent_us + seats_round_limit_us(c)) {
         contest_wake(u, c, at->now.mono_us + LIVENESS_LOOK_US);
         return;
     }

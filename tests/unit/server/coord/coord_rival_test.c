@@ -174,6 +174,106 @@ static void a_refusal_because_of_a_state_needs_no_accept(void **state)
     assert_int_equal(c->accepts, accepts);
 }
 
+enum put_age { NEWER = 1, CONFIRMED, OLDER };
+
+static struct stamp stamp_of_put(enum put_age age)
+{
+    return (struct stamp){c->start_hlc - hlc_from_ms(age), 1};
+}
+
+/* The replicas hold these puts. The first replica has shown the confirmed put to a strict read, so both others must withdraw it. */
+static uint32_t confirm_put(enum put_age first, enum put_age second, enum put_age last)
+{
+    const enum put_age held[NODES] = {first, second, last};
+    for (uint32_t id = 1; id <= NODES; id++) {
+        c->nodes[id].withdraws = id != 1;
+        c->nodes[id].keys[KEY].row =
+            (struct row){.kind = ROW_REGISTER,
+                         .stamp = stamp_of_put(held[id - 1]),
+                         .raw_size = 1,
+                         .payload = blob_copy(bytes_str(held[id - 1] == CONFIRMED ? "7" : "1"))};
+    }
+    struct update confirmation = {.what = UPDATE_PUT, .condition = UPDATE_IF_PRESENT, .number = INT64_MAX};
+    return ask(PROPOSER, (struct msg_request){.update = confirmation, .row.stamp = stamp_of_put(CONFIRMED)},
+               "7");
+}
+
+static void run_without_last_replica(uint32_t ms)
+{
+    for (; ms > 0; ms--) {
+        for (uint32_t i = 0; i < c->queued;) {
+            if (c->queue[i].to == NODES)
+                i++;
+            else
+                deliver(c, i);
+        }
+        advance(c, MS);
+    }
+}
+
+static void assert_answered(uint32_t request, int status)
+{
+    assert_true(c->replied[request]);
+    assert_int_equal(c->replies[request].status, status);
+}
+
+static void assert_applied_anew(uint32_t request)
+{
+    assert_int_equal(reply_to(request)->status, KV_OK);
+    assert_total("7");
+}
+
+static void a_slow_replica_is_awaited_if_its_withdrawal_is_needed(void **state)
+{
+    uint32_t request = confirm_put(NEWER, NEWER, NEWER);
+    run_without_last_replica(200);
+    assert_applied_anew(request);
+}
+
+static void a_replica_that_refuses_the_prepare_is_asked_again_to_withdraw(void **state)
+{
+    uint32_t request = confirm_put(NEWER, NEWER, NEWER);
+    c->nodes[NODES].keys[KEY].promised = (struct stamp){hlc_add_ms(cluster_step(c).hlc, 1), 1};
+    assert_applied_anew(request);
+}
+
+static void a_withdrawal_counts_if_it_arrives_with_the_newer_put(void **state)
+{
+    uint32_t request = confirm_put(CONFIRMED, OLDER, NEWER);
+    run_without_last_replica(1);
+    assert_applied_anew(request);
+}
+
+static void the_wait_for_a_withdrawal_ends(void **state)
+{
+    uint32_t request = confirm_put(NEWER, NEWER, NEWER);
+    run_without_last_replica(1500);
+    assert_answered(request, KV_E_CONDITION);
+}
+
+static void a_replica_that_always_refuses_does_not_block_the_key(void **state)
+{
+    uint32_t request = confirm_put(NEWER, NEWER, NEWER);
+    c->nodes[NODES].keys[KEY].promised = (struct stamp){UINT64_MAX, 1};
+    run_for_ms(c, 100);
+    assert_answered(request, KV_E_CONDITION);
+}
+
+static void a_withdrawal_that_cannot_suffice_is_not_awaited(void **state)
+{
+    uint32_t request = confirm_put(NEWER, NEWER, NEWER);
+    c->nodes[2].withdraws = false;
+    run_without_last_replica(1);
+    assert_answered(request, KV_E_CONDITION);
+}
+
+static void the_newest_put_awaits_no_withdrawal(void **state)
+{
+    uint32_t request = confirm_put(CONFIRMED, CONFIRMED, CONFIRMED);
+    run_without_last_replica(1);
+    assert_answered(request, KV_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -189,6 +289,17 @@ int main(void)
         cmocka_unit_test_setup_teardown(both_copies_of_a_request_hear_what_the_replicas_recall, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_refusal_because_of_a_state_needs_no_accept, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_slow_replica_is_awaited_if_its_withdrawal_is_needed, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_replica_that_refuses_the_prepare_is_asked_again_to_withdraw, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_withdrawal_counts_if_it_arrives_with_the_newer_put, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(the_wait_for_a_withdrawal_ends, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_replica_that_always_refuses_does_not_block_the_key, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_withdrawal_that_cannot_suffice_is_not_awaited, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_newest_put_awaits_no_withdrawal, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -40,6 +40,7 @@ struct cluster {
         struct updates *updates;
         struct acceptor keys[KEYS];
         bool forgetful;
+        bool withdraws; /* The replica has shown no put to a strict read. */
     } nodes[NODES + 1];
     struct envelope queue[ENVELOPES_MAX];
     uint32_t queued;
@@ -214,6 +215,9 @@ static inline void serve_read(struct cluster *c, const struct envelope *e)
     for (uint32_t i = 0; i < read->deed_count; i++)
         deeds[i] = c->nodes[e->to].forgetful ? (struct deed){.id = read->deeds[i].id}
                                              : recall_deed(c, a->row.stamp, read->deeds[i]);
+    for (uint32_t i = 0; i < read->deed_count; i++)
+        if (c->nodes[e->to].withdraws && deed_asks_withdrawal(&read->deeds[i]))
+            deeds[i].flags |= DEED_UNREAD;
     struct message reply = {
         .type = MSG_READ_REPLY,
         .id = e->message.id,
