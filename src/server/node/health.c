@@ -132,6 +132,21 @@ static void look_at_lone_writes(struct node *n)
     n->health.lone_write_us = 0;
 }
 
+/* A member that seems dead may be taking writes with a quorum of one behind a network partition. Gossip can announce its
+ * return long before it answers this node, so the worst is assumed until its next report replaces the assumption. */
+static void doubt_dead_members(struct node *n)
+{
+    for (uint32_t i = 0; n->entropy_round_us && i < n->peers.count; i++) {
+        struct peer *p = &n->peers.items[i];
+        if (!p->dead_since_us || (p->up && !p->health.asked_us) || !ring_owned(n->ring, p->id))
+            continue;
+        if (n->ring->value.phase != RING_STABLE && !ring_value_find(&n->ring->value, p->id)->old_weight)
+            continue; /* A joining member also begins as dead. */
+        p->health.said.problems |= PROBLEM_VERIFYING;
+        p->health.said.lone_writes = 1;
+    }
+}
+
 static void announce_to(uint64_t conn, void *inbound, void *node)
 {
     if (((const struct inbound *)inbound)->member)
@@ -146,6 +161,7 @@ void health_tick(struct node *n)
     look_at_hints(n);
     probe_disk(n);
     look_at_lone_writes(n);
+    doubt_dead_members(n);
     struct condition now = health_condition(n);
     if (memcmp(&now, &h->announced, sizeof now) == 0 && h->done_for == standin_done_for(n))
         return;
@@ -254,12 +270,16 @@ static uint32_t take_census(const struct node *n, enum writes which, struct cens
     return seen;
 }
 
-static bool has_lone_writes(const struct node *n)
+/* Whether a write with a quorum of one awaits an audit. A live member's latest report counts even while it is unreachable. */
+static bool has_lone_writes(const struct node *n, bool verifying)
 {
-    for (uint32_t i = 0; i < n->peers.count; i++)
-        if (n->peers.items[i].reachable && n->peers.items[i].health.said.lone_writes)
+    for (uint32_t i = 0; i < n->peers.count; i++) {
+        const struct peer *p = &n->peers.items[i];
+        bool awaits_audit = (verifying && p->reachable) || (p->health.said.problems & PROBLEM_VERIFYING);
+        if (!p->dead_since_us && p->health.said.lone_writes && awaits_audit)
             return true;
-    return n->health.lone_write_us != 0;
+    }
+    return verifying && n->health.lone_write_us;
 }
 
 static void limit_copies(uint32_t copies[REPLICAS_MAX + 1], uint32_t most)
@@ -328,7 +348,7 @@ void health_count_copies(const struct node *n, uint32_t copies[REPLICAS_MAX + 1]
     /* With a larger factor, several replicas may lack such a row: only a write quorum is sure to have it. */
     if (homes > 3 && (seen & PROBLEM_VERIFYING))
         limit_copies(copies, least_quorum(n));
-    if ((seen & PROBLEM_VERIFYING) && has_lone_writes(n))
+    if (has_lone_writes(n, seen & PROBLEM_VERIFYING))
         limit_copies(copies, 1);
     allow_for_losses(n, copies);
 }

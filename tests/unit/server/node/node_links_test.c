@@ -398,6 +398,21 @@ static void health_allows_for_a_site_before_it_is_declared_dead(void **state)
     assert_int_equal(copies[1], b.node->partitions);
 }
 
+static void health_counts_one_replica_until_a_returning_member_reports(void **state)
+{
+    uint32_t copies[REPLICAS_MAX + 1];
+    start(3, 5);
+    tick_at(&b, b.now.mono_us + 1);
+    (void)member(&b, 6); /* The member is alive again, but this node has no connection to it yet. */
+    assert_true(membership_alive(b.node, 6));
+    finish_catching_up();
+    health_count_copies(b.node, copies);
+    assert_int_equal(copies[1], b.node->partitions);
+    peer_up(&b, 6);
+    health_count_copies(b.node, copies);
+    assert_int_equal(copies[0] + copies[1], 0);
+}
+
 static void lone_writes_survive_a_restart(void **state)
 {
     uint8_t record[8];
@@ -457,6 +472,7 @@ int main(void)
         cmocka_unit_test_teardown(a_write_that_a_second_replica_missed_is_audited, stop),
         cmocka_unit_test_teardown(health_counts_a_write_quorum_during_an_audit, stop),
         cmocka_unit_test_teardown(health_allows_for_a_site_before_it_is_declared_dead, stop),
+        cmocka_unit_test_teardown(health_counts_one_replica_until_a_returning_member_reports, stop),
         cmocka_unit_test_teardown(lone_writes_survive_a_restart, stop),
         cmocka_unit_test_teardown(a_renewed_batch_vetoes_earlier_rounds_of_garbage_collection, stop),
     };
