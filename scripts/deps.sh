@@ -121,7 +121,7 @@ APPLICATION_PACKAGES=(
 )
 PEER_PACKAGES=(
     redis-server redis-tools etcd-server etcd-client
-    golang-go golang-etcd-server-dev # scripts/bench/etcd-load.go
+    golang-go golang-etcd-server-dev # scripts/bench/driver/etcd-load.go
 )
 DNS_SERVER_PACKAGES=(
     bind9 knot # never installed, because that would start them on port 53

@@ -6,10 +6,6 @@
 . "$(dirname "$0")/../lib.sh"
 cd "$TOP" || exit
 
-# Redis is there by the name of its other program (redis_server in lib.sh).
-mkdir "$TMP/path"
-! command -v redis-check-rdb >/dev/null || ln -s "$(command -v redis-check-rdb)" "$TMP/path/redis-server"
-
 NAMES=() PIDS=() STATUS=()
 # The shell forgets a job's exit status when its pid is reused, which takes less than a minute on a busy machine.
 reap() {
@@ -22,7 +18,7 @@ reap() {
 begin() {
     while [ "$(jobs -rp | wc -l)" -ge 3 ]; do sleep 0.2; done # More clusters would starve the other tests.
     reap
-    PATH=$PATH:$TMP/path scripts/"$2" "$KV_BIN" --dir "$TMP/$1" "${@:3}" >"$TMP/$1.out" 2>"$TMP/$1.err" &
+    scripts/"$2" "$KV_BIN" "${@:3}" --dir "$TMP/$1" >"$TMP/$1.out" 2>"$TMP/$1.err" &
     NAMES+=("$1") PIDS+=($!) JOBS+=($!)
 }
 # Also when the test is stopped in between.
@@ -38,7 +34,11 @@ begin peers bench-peers.sh "${SMALL[@]}" --rounds 2 --only '^(put 50 handles|set
 begin latency bench-peers.sh "${SMALL[@]}" --only '^latency|redis batch$|MGET' --baseline "$KV_BIN"
 begin datacenters bench/bench-datacenters.sh "${SMALL[@]}" --rate 100 --latency 5 --sync none
 begin ordering bench/bench-ordering.sh "${SMALL[@]}" --records 2000 --seconds 0.3 --baseline "$KV_BIN"
-begin collections bench/bench-collections.sh --elements 30000 --commands 100 --requests 500
+begin collections bench.sh collections --elements 30000 --commands 100 --requests 500
+begin batches bench/bench-batches.sh --rounds 1
+begin scripts bench/bench-scripts.sh --baseline "$KV_BIN/kvgate" --rounds 1 --scripts 200
+begin heartbeat bench/dns-heartbeat.sh --beats 5
+begin zones bench/dns-large.sh --records 400
 begin growth growth-check.sh --nodes 3 --seconds 1 --records 100 --limit 1000000
 begin cold bench.sh "${SMALL[@]}" --cold --records 1000
 cold=$!
@@ -46,9 +46,9 @@ cold=$!
 # The cold bench starts its nodes a second time. Fails if another cluster could take their ports in between.
 ports_stay_held() (
     . scripts/cluster/ports.sh
-    starts() { grep -cs event=starting "$TMP/cold/n1/log"; }
+    starts() { grep -cs event=starting "$TMP"/cold/*/ours/n1/log; }
     while kill -0 "$cold" 2>/dev/null && [ "$(starts)" != 2 ]; do
-        BASE=$(sed -n 's/^BASE=//p' "$TMP/cold/cluster.conf" 2>/dev/null)
+        BASE=$(sed -n 's/^BASE=//p' "$TMP"/cold/*/ours/cluster.conf 2>/dev/null)
         [ -z "$BASE" ] || ! (hold_range --nonblock && all_free 1 && [ "$(starts)" = 1 ]) || return 1
         sleep 0.1
     done
@@ -62,21 +62,25 @@ declare -A SAYS=(
     [entropy]='put 50, default +[1-9]'
     [keys]='put 50: with keys over without +[0-9]'
     [copies]='again +[0-9.]+ s.*p99 of each read'
-    [healing]='after the kill, [0-9]+ s +[0-9].*after the return.*re-replication, under load: [0-9]'
+    [healing]='after the kill, [0-9]+ s +[0-9].*after the return.*re-replication, under load +[0-9]'
     [careless]='4,000 channels +[0-9]+ [1-9].*limited certificate +[0-9]+ [1-9]'
     [cold]='get R=2 +[1-9].*R=2: reads of the store a get +[0-9]'
     [peers]='ours: put 50 handles vs redis .*ratio .*ours: set 50 by the gate vs redis .*ratio '
-    [latency]='redis batch .*ratio .*5000 puts .*p99.9 +ours [0-9.]+ ms .*theirs .*YCSB A .*p99.9 +ours [0-9.]+ ms '
-    [datacenters]='put link down +[1-9].*across the link: [1-9]'
-    [ordering]='Paxos rounds per request.*put +[1-9].*set +[1-9].*hot +[1-9].*mset +[1-9].*mget +[1-9]'
+    [latency]='redis batch .*ratio .*5000 puts .*[0-9] x update_p999_us.*YCSB A .*[0-9] x read_p999_us.*MGET +[1-9]'
+    [datacenters]='link down +[1-9].*[0-9] x update_p99_us.*across the link +[1-9]'
+    [ordering]='put +[1-9].*paxos_rounds_per_op.*set +[1-9].*hot +[1-9].*mset +[1-9].*mget +[1-9]'
     [collections]='RPUSH +[1-9].*ZRANK +[1-9].*XADD +[1-9].*LRANGE_600 +[1-9]'
+    [batches]='RPUSH, 40,000 over 10,000 +[0-9].*SETBIT, pipeline over transaction +[0-9]'
+    [scripts]='ratio of clients 50, keys 10000 +[0-9]'
+    [heartbeat]='kvcli +[1-9].*kvdns +[0-9].*kvd +[1-9]'
+    [zones]='names: import +[1-9].*set: delete the zone +[1-9]'
     [growth]='3 put x16 +[1-9].*3 get x1 +[1-9]'
 )
 judge() {
     local i=$1 name=${NAMES[$1]} status
     until reap && [ -n "${STATUS[i]:-}" ]; do sleep 0.1; done
     status=${STATUS[i]}
-    if grep -q 'redis-server is not installed' "$TMP/$name.err"; then
+    if grep -q 'not installed: redis-server' "$TMP/$name.err"; then
         skip "$name" "no Redis here"
     elif [ "$status" = 0 ] && [[ $(<"$TMP/$name.out") =~ ${SAYS[$name]} ]]; then
         ok "$name"
@@ -88,7 +92,7 @@ for i in "${!NAMES[@]}"; do judge "$i"; done
 # This benchmark fails if a request of 8 MB times out, so it cannot share the processors with other clusters.
 begin careless bench.sh "${SMALL[@]}" --careless --only '^SUBSCRIBE|limited certificate'
 judge $((${#NAMES[@]} - 1))
-# The healing benchmark restarts copies of a deleted cluster on the same ports, so no other cluster may start meanwhile.
+# The healing benchmark waits for idle nodes, so it also runs alone.
 KVD_ARGS='--copies-after 1' begin healing bench/bench-healing.py --seconds 1 --records 1000 --rate 100 --only load --plot "$TMP/healing.svg"
 judge $((${#NAMES[@]} - 1))
 matches "a few rows are not taken for a measure of the disk" 'most gets came from memory' "$(<"$TMP/cold.err")"

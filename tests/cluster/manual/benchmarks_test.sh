@@ -5,14 +5,9 @@
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
-# Debian's redis-tools has the server under another name (redis_server in lib.sh).
-mkdir "$TMP/peers"
-! command -v redis-check-rdb >/dev/null || ln -s "$(command -v redis-check-rdb)" "$TMP/peers/redis-server"
-PATH=$PATH:$TMP/peers
-
 cp "$TOP/docs/benchmarks.md" "$TOP/README.md" "$TMP"
 benchmarks() {
-    "$TOP/scripts/bench/benchmarks.py" "$KV_BIN" --records 200 --seconds 0.2 --rounds 2 --results "$TMP/results.json" \
+    "$TOP/scripts/bench.sh" publish "$KV_BIN" --dir "$TMP" --records 200 --seconds 0.2 --rounds 2 --results "$TMP/results.json" \
         --page "$TMP/benchmarks.md" --readme "$TMP/README.md" "$@"
 }
 pages() { cat "$TMP/benchmarks.md" "$TMP/README.md"; }
@@ -23,10 +18,11 @@ exits "an unknown row is refused" 2 'no row matches' benchmarks --only nothing
 exits "a rewrite needs saved results" 2 'does not exist' benchmarks --rewrite
 mkdir "$TMP/no-peers"
 ln -s "$(python3 -c 'import sys; print(sys.executable)')" "$TMP/no-peers/python3"
+ln -s "$(type -P bash)" "$(type -P dirname)" "$(type -P readlink)" "$TMP/no-peers"
 without_peers() { PATH=$TMP/no-peers benchmarks "$@"; }
 exits "a missing peer is named" 1 'not installed: etcd.*deps.sh --peers' without_peers --only txn
 
-if ! command -v redis-server >/dev/null && ! command -v valkey-server >/dev/null; then
+if ! command -v redis-check-rdb >/dev/null && ! command -v valkey-server >/dev/null; then
     skip "the measurements" "no Redis here"
     done_testing
     exit
@@ -46,8 +42,18 @@ cp "$TOP/docs/benchmarks.md" "$TOP/README.md" "$TMP"
 must benchmarks --rewrite --partial
 equals "the saved results give the same pages" "$written" "$(pages)"
 
+python3 - "$TMP/results.json" <<'PYTHON'
+import json, sys
+results = json.load(open(sys.argv[1]))
+results["redis-hset"]["ours"] = [0.001]
+json.dump(results, open(sys.argv[1], "w"), indent=1)
+PYTHON
+must benchmarks --rewrite --partial
+matches "the README also has the worst row" 'HSET. \| 0 ' "$(<"$TMP/README.md")"
+
+written=$(pages)
 sed -i 's/"failed": 0/"failed": 1/; s/200 keys/300 keys/' "$TMP/results.json"
 exits "failed operations fail the run" 1 'some rows have failed operations' benchmarks --rewrite --partial
 equals "failed operations leave the pages unchanged" "$written" "$(pages)"
-equals "no data directory is left" '' "$(find "$TMP" -name 'benchmarks-*')"
+equals "no data directory is left" '' "$(find "$TMP" -name 'bench-*')"
 done_testing

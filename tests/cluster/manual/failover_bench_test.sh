@@ -8,10 +8,10 @@ command -v redis-cli >/dev/null || { skip "the failover benchmark" "redis-tools 
 
 bench() { "$TOP/scripts/bench/bench-failover.sh" --nodes 3 --dir "$TMP/bench" "$@" "$KV_BIN"; }
 
-exits "an unknown part is refused" 1 "--parts 'hot'" bench --parts hot
+exits "an unknown part is refused" 2 "--parts: .* 'hot'" bench --parts hot
 exits "the hot key is measured on both ports" 0 'plain ports +[0-9]+.*cluster ports +[0-9]+' bench --parts hot-key --seconds 1
 if [ -n "${KV_LONG:-}" ]; then
-    exits "the pauses are measured on Gureum and on Redis" 0 'redis-py, sentinel +[0-9.]+ +[0-9.]+ +0 +[0-9.]+ +[0-9.]+' \
+    exits "the pauses are measured on Gureum and on Redis" 0 'Gureum, redis-py, sentinel +[0-9.]+ [0-9.]+ 0 .*redis-py, sentinel +[0-9.]+ [0-9.]+' \
         bench --parts 'gureum redis' --libraries redis-py --redis-timeout 2000
 fi
 done_testing

@@ -4,6 +4,6 @@
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
-exits "the benchmark prints three measurements and the rewrites" 0 '(MGET +[1-9].*){3}[1-9][0-9]* background rewrites' \
-    "$TOP/scripts/bench/bench-join-reads.sh" "$KV_BIN" 10000
+exits "the benchmark prints three measurements and the rewrites" 0 '(join +[1-9][0-9.]* [1-9].*){3}background rewrites +[1-9]' \
+    "$TOP/scripts/bench.sh" join-reads "$KV_BIN" --records 10000 --dir "$TMP"
 done_testing

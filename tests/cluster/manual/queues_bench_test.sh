@@ -9,8 +9,11 @@
 [ -e "${KV_BIN%/*}/node/node_modules/bullmq" ] || { skip "job queues" "scripts/deps.sh --web installs them"; done_testing; }
 use_release "job queues" 303aa7f8 kvd kvcli kvgate
 
-exits "the benchmark prints its ratios" 0 'bull .*bullmq .*bee-queue .*MULTI: .* times as much.*script: .* times as much' \
-    "$TOP/scripts/bench/bench-queues.sh" --baseline "$OLD" --jobs 200 --at-a-time 50 --rounds 1 --dir "$TMP/bench" "$KV_BIN"
+exits "the benchmark prints its ratios" 0 'ratio of bull, .*ratio of bullmq, .*ratio of bee-queue, ' \
+    "$TOP/scripts/bench.sh" queues --baseline "$OLD" --jobs 200 --at-a-time 50 --rounds 1 --dir "$TMP/bench" "$KV_BIN"
 note "$out"
-equals "each queue needs less than one commit per job" 3 "$(awk '$2 == 50 && $NF < 1' <<<"$out" | wc -l)"
+equals "each queue needs less than one commit per job" 3 \
+    "$(awk '/^[^ ]/ { side = $1 } side == "ours:" && $1 == "commits_per_job" && $2 < 1' <<<"$out" | wc -l)"
+exits "the cost of large transactions is measured" 0 'MULTI +[1-9].*script +[1-9]' \
+    "$TOP/scripts/bench.sh" transactions --rounds 1 --dir "$TMP/bench" "$KV_BIN"
 done_testing

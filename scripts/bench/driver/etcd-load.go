@@ -1,13 +1,14 @@
-// Load on etcd, for bench-peers.sh, built against Debian's golang-etcd-server-dev; etcd has no C client. CLIENTS
+// Load on etcd, for scripts/bench.sh, built against Debian's golang-etcd-server-dev; etcd has no C client. CLIENTS
 // connections, PIPELINE operations of each in flight, for SECONDS, 100-byte values on RECORDS keys; prints what
 // `kvbench --json` would. With RATE it is what `kvbench follow` does: one connection puts so often, and the others watch
 // all keys, each PIPELINE times; or, where keys have so many PREFIXES, one of these each time.
-// With the WORKLOAD txn-put or txn-transfer, it runs the transactions of `kvbench txn`.
+// The WORKLOAD is put, get, compare-and-set, or txn-put or txn-transfer as in `kvbench txn`; fill writes every key once.
 package main
 
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math/rand"
 	"os"
@@ -60,6 +61,41 @@ func putOne(client *clientv3.Client, r *rand.Rand, records int) error {
 	return err
 }
 
+// Reads are linearizable by default.
+func getOne(client *clientv3.Client, r *rand.Rand, records int) error {
+	reply, err := client.Get(context.Background(), fmt.Sprintf("user%d", r.Intn(records)))
+	if err == nil && reply.Count != 1 {
+		return errors.New("the key is absent")
+	}
+	return err
+}
+
+// The expected value is known, so the operation is one request, like a conditional write of Gureum.
+func compareAndSet(client *clientv3.Client, r *rand.Rand, records int) error {
+	key := fmt.Sprintf("user%d", r.Intn(records))
+	reply, err := client.Txn(context.Background()).If(clientv3.Compare(clientv3.Value(key), "=", value)).
+		Then(clientv3.OpPut(key, value)).Commit()
+	if err == nil && !reply.Succeeded {
+		return errors.New("the comparison failed")
+	}
+	return err
+}
+
+func fill(client *clientv3.Client, records int) {
+	const putsMost = 128 // etcd's limit for one transaction
+	var puts []clientv3.Op
+	for i := 0; i < records; i++ {
+		puts = append(puts, clientv3.OpPut(fmt.Sprintf("user%d", i), value))
+		if len(puts) == putsMost || i == records-1 {
+			if _, err := client.Txn(context.Background()).Then(puts...).Commit(); err != nil {
+				panic(err)
+			}
+			puts = nil
+		}
+	}
+	fmt.Printf(`{"ops":%d,"failures":{}}`+"\n", records)
+}
+
 func twoKeys(r *rand.Rand, records int) (string, string) {
 	first := r.Intn(records)
 	return fmt.Sprintf("user%d", first), fmt.Sprintf("user%d", (first+1+r.Intn(records-1))%records)
@@ -94,7 +130,8 @@ func transfer(client *clientv3.Client, r *rand.Rand, records int) error {
 	return err
 }
 
-var workloads = map[string]operation{"txn-put": putTwo, "txn-transfer": transfer}
+var workloads = map[string]operation{
+	"put": putOne, "get": getOne, "compare-and-set": compareAndSet, "txn-put": putTwo, "txn-transfer": transfer}
 
 func load(endpoints []string, clients, pipeline int, length time.Duration, records int, operate operation) {
 	var wait sync.WaitGroup
@@ -123,7 +160,7 @@ func load(endpoints []string, clients, pipeline int, length time.Duration, recor
 				all = append(all, mine...)
 				failed += bad
 				lock.Unlock()
-			}(int64(c*pipeline + p))
+			}(begin.UnixNano() + int64(c*pipeline+p))
 		}
 	}
 	wait.Wait()
@@ -137,14 +174,14 @@ func load(endpoints []string, clients, pipeline int, length time.Duration, recor
 		len(all), float64(len(all))/took, failed, quantile(all, 0.5), quantile(all, 0.99))
 }
 
-func follow(endpoints []string, clients, pipeline, seconds, records, rate, prefixes int) {
+func follow(endpoints []string, clients, pipeline int, length time.Duration, records, rate, prefixes int) {
 	const waitMost = 5 * time.Second // for the last changes
 	var ready sync.WaitGroup
 	var lock sync.Mutex
 	var all []float64
 	var events, failed int64
 	begin := time.Now()
-	acked := make([]int64, rate*seconds) // since the beginning, in ns
+	acked := make([]int64, int(float64(rate)*length.Seconds())) // since the beginning, in ns
 	for c := 0; c < clients; c++ {
 		client := connect(endpoints, c)
 		for p := 0; p < pipeline; p++ {
@@ -198,16 +235,16 @@ func follow(endpoints []string, clients, pipeline, seconds, records, rate, prefi
 }
 
 func main() {
-	if len(os.Args) != 6 && len(os.Args) != 8 && (len(os.Args) != 7 || workloads[os.Args[6]] == nil) {
-		fmt.Fprintln(os.Stderr, "usage: etcd-load ENDPOINT,... CLIENTS PIPELINE SECONDS RECORDS [RATE PREFIXES | WORKLOAD]")
+	if len(os.Args) != 8 && (len(os.Args) != 7 || workloads[os.Args[6]] == nil && os.Args[6] != "fill") {
+		fmt.Fprintln(os.Stderr, "usage: etcd-load ENDPOINT,... CLIENTS PIPELINE SECONDS RECORDS (RATE PREFIXES | WORKLOAD)")
 		os.Exit(2)
 	}
 	endpoints := strings.Split(os.Args[1], ",")
 	if len(os.Args) == 8 {
-		follow(endpoints, number(2), number(3), number(4), number(5), number(6), number(7))
-	} else if len(os.Args) == 7 {
-		load(endpoints, number(2), number(3), duration(4), number(5), workloads[os.Args[6]])
+		follow(endpoints, number(2), number(3), duration(4), number(5), number(6), number(7))
+	} else if os.Args[6] == "fill" {
+		fill(connect(endpoints, 0), number(5))
 	} else {
-		load(endpoints, number(2), number(3), duration(4), number(5), putOne)
+		load(endpoints, number(2), number(3), duration(4), number(5), workloads[os.Args[6]])
 	}
 }

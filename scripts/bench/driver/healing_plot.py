@@ -1,4 +1,4 @@
-"""Draws latency over time as SVG, for bench-healing.py."""
+"""Draws latency over time as SVG, for healing.py."""
 
 import math
 from typing import NamedTuple

@@ -1,8 +1,10 @@
-"""Defines the rows that benchmarks.py measures, and formats their results as the tables of the manual."""
+"""Defines the rows that publish.py measures, and formats their results as the tables of the manual."""
 
 import re
 from statistics import median
 from typing import NamedTuple, TypedDict
+
+from report import ratios
 
 
 class Result(TypedDict):
@@ -12,14 +14,15 @@ class Result(TypedDict):
     ours: list[float]
     theirs: list[float]
     failed: int
+    client_cpu_percent: list[list[float]]  # Of Gureum's load generator, and of the peer's.
 
 
 class Row(NamedTuple):
     name: str
     table: str
     label: str
-    source: str  # A comparison of bench-peers.sh, or a phase of bench-healing.py.
-    column: int = 0  # In the result files of bench-lib.sh.
+    source: str  # A row of rows.py, or a phase of healing.py.
+    field: str = "ops_per_s"
     divisor: int = 1
     headline: bool = False
 
@@ -30,10 +33,12 @@ class Table(NamedTuple):
     decimals: int
     better: str
     ours: str = "Gureum"
+    shows_client: bool = False
 
 
 TABLES = {
     "throughput": Table("Operations", "per second", 0, "higher"),
+    "linearizable": Table("Linearizable operations, 50 in flight", "per second", 0, "higher", shows_client=True),
     "txn": Table("Transactions on two keys", "per second", 0, "higher"),
     "latency": Table("Latency at 5,000 puts per second", "ms", 1, "lower"),
     "healing": Table("p99 of Gureum", "ms", 1, "lower", ours="While healing"),
@@ -49,10 +54,19 @@ ROWS = [
     Row("gateway-get", "throughput", "kvbench `GET` through the gateway", "get 50 by the gate vs redis"),
     Row("redis-get-pipelined", "throughput", "redis-benchmark `GET`, `-P 16`", "redis-benchmark GET x16",
         headline=True),
+    Row("redis-set-pipelined", "throughput", "redis-benchmark `SET`, `-P 16`", "redis-benchmark SET x16"),
     Row("redis-get", "throughput", "redis-benchmark `GET`", "redis-benchmark GET", headline=True),
     Row("redis-set", "throughput", "redis-benchmark `SET`", "redis-benchmark SET", headline=True),
     Row("redis-incr", "throughput", "redis-benchmark `INCR`", "redis-benchmark INCR", headline=True),
     Row("redis-hset", "throughput", "redis-benchmark `HSET`", "redis-benchmark HSET"),
+    Row("redis-mget", "throughput", "`MGET` of ten random keys", "redis-benchmark MGET"),
+    Row("redis-mset", "throughput", "`MSET` of ten random keys", "redis-benchmark MSET", headline=True),
+    Row("large-list", "throughput", "`LRANGE` of 100 elements of a large list", "large list, LRANGE vs redis"),
+    Row("large-zset", "throughput", "`ZADD` to a large sorted set", "large sorted set, ZADD vs redis", headline=True),
+    Row("queue-jobs", "throughput", "BullMQ jobs, 50 at a time", "BullMQ jobs vs redis", headline=True),
+    Row("etcd-put", "linearizable", "put", "strict put 50 vs etcd"),
+    Row("etcd-get", "linearizable", "get", "strict get 50 vs etcd"),
+    Row("etcd-cas", "linearizable", "compare-and-set (in Gureum, an increment)", "compare-and-set 50 vs etcd"),
     Row("txn-put-1", "txn", "put, 1 in flight", "txn put 1 vs etcd"),
     Row("txn-put-50", "txn", "put, 50 in flight", "txn put 50 vs etcd"),
     Row("txn-put-500", "txn", "put, 500 in flight", "txn put 500 vs etcd"),
@@ -60,12 +74,12 @@ ROWS = [
     Row("txn-hot-put", "txn", "put, 16 in flight, contending for 10 keys", "txn put 16, 10 keys vs etcd"),
     Row("txn-hot-transfer", "txn", "transfer, 16 in flight, contending for 10 keys",
         "txn transfer 16, 10 keys vs etcd"),
-    Row("latency-p50", "latency", "p50", "latency, 5000 puts vs redis", column=3, divisor=1000),
-    Row("latency-p99", "latency", "p99", "latency, 5000 puts vs redis", column=4, divisor=1000),
+    Row("latency-p50", "latency", "p50", "latency, 5000 puts vs redis", field="p50_us", divisor=1000),
+    Row("latency-p99", "latency", "p99", "latency, 5000 puts vs redis", field="p99_us", divisor=1000),
     Row("healing-rebuild", "healing", "from a kill until the replicas are rebuilt", "after the kill"),
     Row("healing-return", "healing", "while the node returns", "after the return"),
-    Row("memory-node", "memory", "mean of one server", "memory vs redis", divisor=1024),
-    Row("memory-total", "memory", "sum of five nodes, or of three servers", "memory vs redis", column=1, divisor=1024),
+    Row("memory-node", "memory", "mean of one server", "memory vs redis", field="mean_mib"),
+    Row("memory-total", "memory", "sum of five nodes, or of three servers", "memory vs redis", field="total_mib"),
 ]
 BLOCK = re.compile(r"(<!-- benchmarks: begin[^\n]*-->\n).*?(<!-- benchmarks: end -->)", re.S)
 
@@ -81,11 +95,14 @@ def markdown(table: Table, rows: list[Row], results: dict[str, Result], with_ran
     lines = [f"| {table.subject} | {table.ours}, {table.unit} | {peer}, {table.unit} "
              f"| Ratio ({table.better} is better) |",
              "|---|--:|--:|--:|"]
+    if table.shows_client:
+        lines = [f"{lines[0]} Load generator's share of the CPU time, Gureum / {peer} |", f"{lines[1]}--:|"]
     for row in rows:
         ours, theirs = results[row.name]["ours"], results[row.name]["theirs"]
-        ratios = [a / b for a, b in zip(ours, theirs)]
         lines.append(f"| {row.label} | {figure(ours, table.decimals, with_ranges)} "
-                     f"| {figure(theirs, table.decimals, with_ranges)} | {figure(ratios, 2)} |")
+                     f"| {figure(theirs, table.decimals, with_ranges)} | {figure(ratios(ours, theirs), 2)} |")
+        if table.shows_client:
+            lines[-1] += " /".join(f" {median(side):.0f} %" for side in results[row.name]["client_cpu_percent"]) + " |"
     return "\n".join(lines)
 
 
@@ -107,7 +124,10 @@ def all_tables(results: dict[str, Result]) -> list[str]:
 
 
 def headline_table(results: dict[str, Result]) -> list[str]:
-    rows = [row for row in ROWS if row.headline and row.name in results]
+    """The table always includes the row in which Gureum does worst."""
+    ratio = {row: median(ratios(results[row.name]["ours"], results[row.name]["theirs"]))
+             for row in ROWS if row.table == "throughput" and row.name in results}
+    rows = [row for row in ratio if row.headline or ratio[row] == min(ratio.values())]
     return [markdown(TABLES["throughput"], rows, results, False), *runs(rows, results)] if rows else []
 
 

@@ -1,0 +1,115 @@
+"""Starts the stores that Gureum is compared with. They use the last 50 of the 400 ports of a Gureum cluster."""
+
+import os
+import re
+import shutil
+from contextlib import ExitStack, closing
+from pathlib import Path
+from typing import Any
+
+from cluster import Store, addresses
+from settings import Bench
+from system import HERE, TOP, background, progress, run, wait_for
+from wire import Http, Redis
+
+# Debian's redis-tools has the server under another name.
+SERVER = shutil.which("valkey-server") or shutil.which("redis-server") or shutil.which("redis-check-rdb")
+REDIS = "Valkey" if shutil.which("valkey-server") else "Redis"
+CLI, BENCHMARK = (shutil.which(f"valkey-{tool}") or f"redis-{tool}" for tool in ("cli", "benchmark"))
+DURABLE = "--appendonly yes --appendfsync always"
+GOPATH = [*filter(None, os.environ.get("GOPATH", "").split(":")), "/usr/share/gocode"]
+
+
+def title(peer: str) -> str:
+    return "etcd" if peer == "etcd" else REDIS
+
+
+def version(peer: str) -> str:
+    output = run("etcd" if peer == "etcd" else SERVER, "--version")
+    return " ".join([title(peer), *re.findall(r"\d+\.\d+\.\d+", output)[:1]])
+
+
+def missing(peer: str) -> str:
+    """Returns why the peer cannot run, or an empty string."""
+    names = [name for name in (["etcd", "go"] if peer == "etcd" else [SERVER or "redis-server", CLI, BENCHMARK])
+             if not shutil.which(name)]
+    if peer == "etcd" and not any(Path(root, "src/go.etcd.io/etcd/clientv3").is_dir() for root in GOPATH):
+        names.append("golang-etcd-server-dev")
+    return f"not installed: {', '.join(names)}; run scripts/deps.sh --peers" if names else ""
+
+
+def call(port: int, *words: object) -> Any:
+    with closing(Redis(port)) as connection:
+        return connection.call(*words)
+
+
+def wait_for_reply(ports: list[int], command: str, pattern: str) -> None:
+    wait_for(f"'{pattern}' in the reply to {command} on ports {ports}",
+             lambda: all(re.search(pattern, str(call(port, *command.split()))) for port in ports))
+
+
+class Peers:
+    """The servers stop when `stack` closes."""
+
+    def __init__(self, bench: Bench, base: int, stack: ExitStack) -> None:
+        self.work, self.base, self.stack = bench.work, base, stack
+        self.pids: dict[int, int] = {}  # By port.
+
+    def ports(self, offset: int, count: int) -> list[int]:
+        return [self.base + offset + i for i in range(count)]
+
+    def server(self, port: int, options: str = "", config: str = 'save ""\nrepl-diskless-sync-delay 0\n') -> int:
+        if problem := missing("redis"):
+            raise RuntimeError(problem)
+        file = self.work / f"{port}.conf"
+        file.write_text(config)
+        self.pids[port] = self.stack.enter_context(background(
+            self.work / f"redis-{port}/log", "redis-server", file, *options.split(), "--port", port,
+            "--bind", "127.0.0.1", executable=SERVER, env={**os.environ, "LC_ALL": "C"})).pid
+        wait_for_reply([port], "PING", "PONG")
+        return self.pids[port]
+
+    def redis(self, options: str = DURABLE) -> Store:
+        primary, *replicas = self.ports(351, 3)
+        pids = [self.server(primary, options)]
+        pids += [self.server(port, f"{options} --replicaof 127.0.0.1 {primary}") for port in replicas]
+        wait_for_reply([primary], "INFO replication", "state=online.*state=online")
+        return Store([primary], pids)
+
+    def sentinels(self, primary: int, timeout_ms: int) -> list[int]:
+        ports = self.ports(354, 3)
+        for port in ports:
+            self.server(port, "--sentinel", f"sentinel monitor gureum 127.0.0.1 {primary} 2\n" + "".join(
+                f"sentinel {name} gureum {timeout_ms}\n" for name in ("down-after-milliseconds", "failover-timeout")))
+        wait_for_reply(ports, "INFO sentinel", "slaves=2,sentinels=3")
+        return ports
+
+    def cluster(self, options: str = DURABLE) -> Store:
+        """The first three ports are those of the primaries."""
+        ports = self.ports(361, 6)
+        pids = [self.server(port, f"{options} --cluster-enabled yes --cluster-port {port + 10}") for port in ports]
+        run(CLI, "--cluster", "create", *addresses(ports).split(","), "--cluster-replicas", 1, "--cluster-yes")
+        wait_for_reply(ports, "CLUSTER INFO", "cluster_state:ok")
+        return Store(ports, pids)
+
+    def etcd(self) -> Store:
+        progress("building the load generator for etcd")
+        run("go", "build", "-o", self.work / "etcd-load", HERE / "etcd-load.go",
+            env={"GOCACHE": str(TOP / "build/go-cache"), **os.environ, "GO111MODULE": "off",
+                 "GOPATH": ":".join(GOPATH)})
+        store = Store(self.ports(381, 3), [])
+        members = ",".join(f"e{port}=http://127.0.0.1:{port + 10}" for port in store.ports)
+        for port in store.ports:
+            client, peer = f"http://127.0.0.1:{port}", f"http://127.0.0.1:{port + 10}"
+            store.servers.append(self.stack.enter_context(background(
+                self.work / f"etcd-{port}/log", "etcd", "--name", f"e{port}", "--log-level", "error",
+                "--listen-client-urls", client, "--advertise-client-urls", client, "--listen-peer-urls", peer,
+                "--initial-advertise-peer-urls", peer, "--initial-cluster", members)).pid)
+        wait_for("etcd", lambda: all("true" in http_get(port, "/health") for port in store.ports))
+        return store
+
+
+def http_get(port: int, path: str) -> str:
+    with closing(Http(port)) as connection:
+        connection.send("GET", path).status()
+        return str(connection.input.read(), "utf-8")
