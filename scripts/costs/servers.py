@@ -2,12 +2,16 @@
 
 import socket
 import subprocess
+import sys
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import callgrind
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "bench/careless"))
+from resp import encode  # noqa: E402
 
 PIPELINE = 50
 COMMANDS = 500
@@ -57,16 +61,11 @@ def two_free_ports() -> tuple[int, int]:
         return first.getsockname()[1], second.getsockname()[1]
 
 
-def encode(request: str) -> bytes:
-    words = request.split()
-    return (f"*{len(words)}\r\n" + "".join(f"${len(word)}\r\n{word}\r\n" for word in words)).encode()
-
-
 def run_load(port: int, name: str, keys: range) -> None:
     request, reply = LOADS[name]
     with socket.create_connection(("127.0.0.1", port), TIMEOUT_S) as connection, connection.makefile() as replies:
         for first in keys[::PIPELINE]:
-            connection.sendall(b"".join(encode(request.format(f"{first + i:06}")) for i in range(PIPELINE)))
+            connection.sendall(b"".join(encode(*request.format(f"{first + i:06}").split()) for i in range(PIPELINE)))
             for expected in reply.splitlines() * PIPELINE:
                 if (line := replies.readline().strip()) != expected:
                     raise RuntimeError(f"the gateway answered {name} with '{line}'")

@@ -16,6 +16,8 @@ import subprocess
 import sys
 import time
 
+from wire import encode
+
 SCRIPT, DIR, LOG = sys.argv[1], sys.argv[2], sys.argv[5]
 REDIS_PORT, HTTP_PORT = int(sys.argv[3]), int(sys.argv[4])
 PATIENCE_S = 30 * int(os.environ.get("KV_PATIENCE", "4"))
@@ -62,11 +64,6 @@ def tls_context(certificate=None):
 def connect(port, context=None, session=None):
     plain = socket.create_connection(("127.0.0.1", port), timeout=PATIENCE_S)
     return context.wrap_socket(plain, server_hostname="localhost", session=session) if context else plain
-
-
-def encode(*words):
-    words = [word if isinstance(word, bytes) else str(word).encode() for word in words]
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
 
 
 class Redis:

@@ -16,6 +16,7 @@ import threading
 
 from compare import Connection
 from grammar import DATA_GROUPS, TEMPLATES, Grammar, integer
+from wire import encode
 
 LARGE_BATCH = 10000
 SHOWN = 10
@@ -70,11 +71,8 @@ class TimedOut(Exception):
 
 
 def pipeline(connection, commands):
-    def encode(words):
-        words = [w if isinstance(w, bytes) else w.encode() for w in words]
-        return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in words)
-
-    sender = threading.Thread(target=connection.socket.sendall, args=(b"".join(map(encode, commands)),))
+    data = b"".join(encode(*words) for words in commands)
+    sender = threading.Thread(target=connection.socket.sendall, args=(data,))
     sender.start()
     replies = [connection.answer() for _ in commands]
     sender.join()

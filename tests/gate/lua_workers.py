@@ -16,6 +16,7 @@ import sys
 import time
 
 from compare import Connection
+from wire import encode
 
 PORT, GATEWAY = int(sys.argv[1]), int(sys.argv[2])
 TIME, MEMORY, SIZE = b"ms of CPU time", b"MiB of memory", b"exceeded 16 MiB"
@@ -43,8 +44,7 @@ class Client(Connection):
         super().__init__(PORT)
 
     def send(self, *words):
-        encoded = [word if isinstance(word, bytes) else str(word).encode() for word in words]
-        self.socket.sendall(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in encoded))
+        self.socket.sendall(encode(*words))
 
     def call(self, *words):
         self.send(*words)

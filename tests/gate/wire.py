@@ -6,14 +6,19 @@ usage: wire.py REDIS_PORT GATE_PORT [PASSWORD [AUTHORITY]]
 With a password both ask for one; with the certificate of an authority they speak TLS. Each case is said to both, up to the end of what a client has to say, and heard to the
 end of the connection; answers have to be the same, and so has what a GET finds afterwards. Prints TAP.
 """
+import os
 import socket
 import ssl
 import sys
 import time
 
+sys.dont_write_bytecode = True
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../scripts/bench/careless"))
+from resp import encode
+
 
 def command(*words):
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in (str(w).encode() for w in words))
+    return encode(*map(str, words))
 
 
 def say(port, data, listen=True):

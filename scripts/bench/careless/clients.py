@@ -10,7 +10,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Literal
 
-from wire import Connection, Http, Redis, Word, encode
+from resp import Word, encode
+from wire import Connection, Http, Redis
 
 MB = 1_000_000
 LARGE_VALUES = 32

@@ -3,19 +3,15 @@ import json
 import socket
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
-from typing import Any, Union
+from typing import Any
 
-Word = Union[bytes, str, int]
+from resp import Word, encode
+
 PATIENCE_S = 120
 
 
 class Refusal(str):
     """An error reply."""
-
-
-def encode(*words: Word) -> bytes:
-    parts = [word if isinstance(word, bytes) else str(word).encode() for word in words]
-    return b"*%d\r\n" % len(parts) + b"".join(b"$%d\r\n%b\r\n" % (len(part), part) for part in parts)
 
 
 class Connection:
