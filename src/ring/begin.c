@@ -104,7 +104,7 @@ static struct ring_obstacle mover_obstacle(const struct view *w)
         if (view_moves(w, i, RING_LOSES) && !view_can_do_without(w, i))
             return (struct ring_obstacle){RING_OLD_HOME_DOWN, w->v->members[i].id};
     }
-    down = w->v->queue[0].kind == RING_REPLICATION ? view_missing_source(w, 0) : 0;
+    down = ring_factor_is_target(&w->v->queue[0]) ? view_missing_source(w, 0) : 0;
     return (struct ring_obstacle){down ? RING_OLD_HOME_DOWN : RING_NO_OBSTACLE, down};
 }
 

@@ -13,7 +13,7 @@
 #include "kv_error.h"
 #include "ring/quorum.h"
 #include "ring/change.h"
-
+#include "ring/factor.h"
 #include "ring/view.h"
 
 /* ---- conditions ------------------------------------------------------------------------------ */
@@ -221,7 +221,7 @@ static bool excludes_while_it_waits(const struct view *w)
 static bool old_home_lost(const struct view *w)
 {
     return excludes_while_it_waits(w) ||
-           (w->v->queue[0].kind == RING_REPLICATION && view_missing_source(w, RING_UNDO_US));
+           (ring_factor_is_target(&w->v->queue[0]) && view_missing_source(w, RING_UNDO_US));
 }
 
 /* Too few of a partition's homes after the change may still be at SWITCH to answer for it, or none moves. A

@@ -100,10 +100,15 @@ uint32_t view_holds_up_leaver(const struct view *w)
     return 0;
 }
 
+static bool will_be_given_up(const struct view *w, uint32_t member)
+{
+    return !w->words[member]->alive && (view_is_abandoned(w, member) || view_retires_without(w, member));
+}
+
 static bool stays_missing(const struct view *w, uint32_t member, uint64_t dead_us)
 {
     return view_dead_for(w, member, dead_us) && !(w->movers[member] & RING_LOSES) &&
-           !view_is_abandoned(w, member) && !view_retires_without(w, member);
+           !will_be_given_up(w, member);
 }
 
 static uint32_t missing_among(const struct view *w, const struct ring_sources *from, uint64_t dead_us)
@@ -119,18 +124,38 @@ static uint32_t missing_among(const struct view *w, const struct ring_sources *f
     return quorum_has_streamed(from, usable) ? 0 : missing;
 }
 
+/* Anticipates ring_salvages, so that a change that was undone for its salvage does not begin again at once. */
+static bool will_salvage(const struct view *w, uint32_t partition)
+{
+    uint32_t homes = 0, left = 0;
+    for (uint32_t i = 0; i < w->ring->twin_width; i++) {
+        uint16_t from = w->ring->pairs[(size_t)partition * w->ring->twin_width + i].from;
+        homes += from != RING_NOBODY;
+        left += from != RING_NOBODY && !w->v->members[from].dead && !will_be_given_up(w, from);
+    }
+    return !quorum_is_majority(left, homes);
+}
+
 uint32_t view_missing_source(const struct view *w, uint64_t dead_us)
 {
-    uint32_t missing = 0;
+    uint32_t missing = 0, salvage_source = 0;
     bool any = false;
-    for (uint32_t i = 0; i < w->v->member_count; i++)
-        any = any || stays_missing(w, i, dead_us);
+    for (uint32_t i = 0; i < w->v->member_count; i++) {
+        const struct member *m = &w->v->members[i];
+        if (!stays_missing(w, i, dead_us))
+            continue;
+        any = true;
+        if (m->store_id && !m->dead && !ring_value_aside(m))
+            salvage_source = m->id;
+    }
     for (uint32_t at = 0; any && !missing && at < w->v->partitions * w->ring->twin_width; at++) {
+        uint32_t partition = at / w->ring->twin_width;
         uint16_t to = w->ring->pairs[at].to;
         struct ring_sources from;
         if (to != RING_NOBODY && w->words[to]->alive && w->words[to]->whole_epoch != w->v->source_epoch &&
-            ring_takes_over(w->ring, at / w->ring->twin_width, w->v->members[to].id, &from))
-            missing = missing_among(w, &from, dead_us);
+            ring_takes_over(w->ring, partition, w->v->members[to].id, &from))
+            missing = salvage_source && will_salvage(w, partition) ? salvage_source
+                                                                   : missing_among(w, &from, dead_us);
     }
     return missing;
 }

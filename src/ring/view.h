@@ -59,8 +59,8 @@ bool view_gains_vote(const struct view *w, uint32_t member);
  * Returns the id of such a replica that is down, or 0. */
 uint32_t view_holds_up_leaver(const struct view *w);
 
-/* Some takeovers stream from quorums, as those of a change of factor do. Returns the id of a member that such a quorum needs,
- * that has been dead for `dead_us`, and that no step will give up; or 0. */
+/* Some takeovers stream from quorums, as those of a change of factor do, and a salvage reads every member. Returns the id of a
+ * member that such a takeover needs, that has been dead for `dead_us`, and that no step will give up; or 0. */
 uint32_t view_missing_source(const struct view *w, uint64_t dead_us);
 
 /* The fewest live replicas that any partition has, among those that are read. */

@@ -28,7 +28,7 @@ shares_add_up() {
 }
 
 [ -n "${KV_LONG:-}" ] && seeds=5000 || seeds=80
-echo 1..12
+echo 1..13
 case_of "$seeds seeds" prints '^[34][0-9]{2} of [0-9]+ pairs' --seeds "$seeds"
 case_of "the summary names the pairs that never met" prints "^the feature '[a-z_]+' never met: " --seeds 2
 case_of "the summary states the result" prints '^result: all invariants held$' --seeds 2 --ops 10 --faults none
@@ -43,3 +43,5 @@ case_of "a delete that only one replica has shown to a strict read is ordered" \
     swarm --seed 952024 --ops 300 --seconds 16 --topology ring --faults all
 case_of "health allows for the writes of a member that is back but not yet connected" \
     swarm --seed 960078 --ops 300 --seconds 16 --topology ring --faults all
+case_of "a retirement is undone if its salvage needs a member that stays dead" \
+    swarm --seed 971193 --ops 300 --seconds 16 --topology ring --faults all

@@ -411,6 +411,29 @@ static void a_factor_is_not_raised_while_a_needed_source_is_down(void **state)
     bench_end(&b);
 }
 
+/* Without us, no partition has a majority. Member 9 is no replica, but the salvage reads it. */
+static void a_retirement_waits_in_the_queue_for_a_source_of_its_salvage(void **state)
+{
+    (void)state;
+    struct bench b = two_sites();
+    start_nodes(&b, "ap", 1);
+    set_dead(&b, 5, 8, LONG_AGO_US);
+    ask(&b, retire_dead("us"));
+    assert_step(&b, RING_BEGIN);
+    assert_step(&b, RING_GIVE_UP);
+    b.partial[1] = true;
+    b.dead_us[9] = RING_BLOCKING_US - 1;
+    assert_step(&b, RING_WAIT);
+    b.dead_us[9] = RING_UNDO_US;
+    assert_step(&b, RING_UNDO);
+    assert_step(&b, RING_WAIT);
+    b.partial[1] = false;
+    ask(&b, of_member(RING_REMOVE, 9));
+    settle(&b);
+    assert_int_equal(value(&b)->member_count, 4);
+    bench_end(&b);
+}
+
 static void a_site_keeps_its_last_member_when_the_successor_fails_to_join(void **state)
 {
     (void)state;
@@ -527,6 +550,7 @@ int main(void)
         cmocka_unit_test(a_retirement_does_not_wait_for_single_members),
         cmocka_unit_test(a_site_is_not_emptied_while_a_local_quorum_is_down),
         cmocka_unit_test(the_last_replica_of_a_site_that_is_down_is_not_dropped),
+        cmocka_unit_test(a_retirement_waits_in_the_queue_for_a_source_of_its_salvage),
         cmocka_unit_test(a_site_keeps_its_last_member_when_the_successor_fails_to_join),
         cmocka_unit_test(a_pass_waits_for_a_dead_member_and_resumes),
         cmocka_unit_test(replicas_move_between_sites_within_the_limit),
