@@ -116,6 +116,10 @@ END {
     say("d", "Availability in a network partition: two nodes without the hub / three nodes with it", sides(R), sides(C), sides(D),
         judged(known("cut.far.sloppy"), f["cut.far.sloppy", R] >= 80 && f["cut.near.sloppy", R] >= 80 && f["cut.far.sloppy", C] < 1, "holds: with sloppy quorums both sides of the ring work, but only the hub's side of central", "does not hold"),
         "holds if both sides of the ring answer 80 % of sloppy requests, and the side of central without the hub answers under 1 %")
+    say("d", "Keys for which both sides of the partition answered strict requests",
+        number(f["cut.both.strict", R]), number(f["cut.both.strict", C]), number(f["cut.both.strict", D]),
+        judged(known("cut.both.strict"), f["cut.both.strict", R] + f["cut.both.strict", C] + f["cut.both.strict", D] == 0, "none: only one side has a key's majority", "split brain"),
+        "must be 0 in every topology")
     say("e", "The ring scales without downtime: two nodes join and leave under load", change(R), change(C), change(D),
         judged(known("grow.seconds"), f["grow.available", R] >= 99.9 && f["shrink.available", R] >= 99.9 && f["grow.seconds", R] + f["shrink.seconds", R] > 0, "holds", "does not hold"),
         "holds if the ring answers at least 99.9 % during the changes, and both changes complete")

@@ -59,6 +59,18 @@ echo 'enum hub_list_phase { HUB_WHOLE };' >"$TMP/tree/src/server/membership/hub/
 plant
 equals "as many are not fewer" 'does not hold' "$(of_states 6)"
 
+# The network is cut from second 1 to second 5. The requests of its last two seconds succeed because it heals.
+mkdir "$TMP/planted/ring"
+printf '1000\tnetwork cut 2|3\n5000\tnetwork mended\n' >"$TMP/planted/ring/events.tsv"
+echo 'network cut 2|3,1000,5000,200,70,0,0,65' | tee "$TMP"/planted/ring/phases-{all,strict-far}.csv >/dev/null
+printf '1000,3000,100,70,0\n3000,5000,100,0,0\n' >"$TMP/planted/ring/buckets-strict-far.csv"
+requests() { printf '{"client":1,"op":"get","key":"%s","value":"v","start_ns":%d,"end_ns":%d,"status":"%s"}\n' "$@"; }
+requests both 2000 2001 ok both 3000 3001 ok late 2000 2001 ok refused 2000 2001 ok early 2000 2001 ok >"$TMP/planted/ring/strict-near.jsonl"
+requests both 2000 2001 ok late 4000 10001 ok refused 2000 2001 unavailable early 999 1001 ok >"$TMP/planted/ring/strict-far.jsonl"
+plant
+equals "a side's share leaves out the requests that can outlast the partition" 30 "$(counted cut.far.strict ring)"
+equals "a key counts as answered on both sides only within the partition" 1 "$(counted cut.both.strict ring)"
+
 # ---- plots: read without colour ----
 
 if command -v gnuplot >/dev/null; then
