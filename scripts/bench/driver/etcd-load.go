@@ -70,15 +70,24 @@ func getOne(client *clientv3.Client, r *rand.Rand, records int) error {
 	return err
 }
 
-// The expected value is known, so the operation is one request, like a conditional write of Gureum.
+// Like `kvbench --workload cas`, this reads a key, writes it if it has not changed, and starts again after a conflict.
 func compareAndSet(client *clientv3.Client, r *rand.Rand, records int) error {
 	key := fmt.Sprintf("user%d", r.Intn(records))
-	reply, err := client.Txn(context.Background()).If(clientv3.Compare(clientv3.Value(key), "=", value)).
-		Then(clientv3.OpPut(key, value)).Commit()
-	if err == nil && !reply.Succeeded {
-		return errors.New("the comparison failed")
+	for {
+		read, err := client.Get(context.Background(), key)
+		if err != nil {
+			return err
+		}
+		if read.Count != 1 {
+			return errors.New("the key is absent")
+		}
+		reply, err := client.Txn(context.Background()).
+			If(clientv3.Compare(clientv3.ModRevision(key), "=", read.Kvs[0].ModRevision)).
+			Then(clientv3.OpPut(key, value)).Commit()
+		if err != nil || reply.Succeeded {
+			return err
+		}
 	}
-	return err
 }
 
 func fill(client *clientv3.Client, records int) {

@@ -96,9 +96,14 @@ def summary(samples: list[Sample]) -> dict[str, float]:
     return {"p99_ms": percentile(samples, 0.99), "failed": sum(sample.failed for sample in samples)}
 
 
-def report_phases(bench: Bench, phases: dict[str, list[Sample]]) -> None:
+def plot_phases(phases: dict[str, list[Sample]]) -> str:
     quiet, killed, returned = phases.values()
-    quiet_ms = percentile(quiet, 0.99)
+    events = {"node killed": killed[0].due_ns, "node returns": returned[0].due_ns}
+    return plot(quiet + killed + returned, events, percentile(quiet, 0.99))
+
+
+def report_phases(bench: Bench, phases: dict[str, list[Sample]]) -> None:
+    quiet_ms = percentile(phases["quiet"], 0.99)
     for name, samples in phases.items():
         p50, p99, p999 = (percentile(samples, fraction) for fraction in (0.5, 0.99, 0.999))
         bench.report.fact(f"{name}, {len(samples) / bench.rate:.0f} s", "ms p50, p99, p99.9; p99 / quiet; failed",
@@ -106,8 +111,7 @@ def report_phases(bench: Bench, phases: dict[str, list[Sample]]) -> None:
     if bench.json_file:
         bench.json_file.write_text(json.dumps({name: summary(samples) for name, samples in phases.items()}))
     if bench.plot:
-        events = {"node killed": killed[0].due_ns, "node returns": returned[0].due_ns}
-        bench.plot.write_text(plot(quiet + killed + returned, events, quiet_ms))
+        bench.plot.write_text(plot_phases(phases))
 
 
 def healing(bench: Bench) -> None:

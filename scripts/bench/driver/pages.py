@@ -66,7 +66,7 @@ ROWS = [
     Row("queue-jobs", "throughput", "BullMQ jobs, 50 at a time", "BullMQ jobs vs redis", headline=True),
     Row("etcd-put", "linearizable", "put", "strict put 50 vs etcd"),
     Row("etcd-get", "linearizable", "get", "strict get 50 vs etcd"),
-    Row("etcd-cas", "linearizable", "compare-and-set (in Gureum, an increment)", "compare-and-set 50 vs etcd"),
+    Row("etcd-cas", "linearizable", "get and compare-and-set", "compare-and-set 50 vs etcd"),
     Row("txn-put-1", "txn", "put, 1 in flight", "txn put 1 vs etcd"),
     Row("txn-put-50", "txn", "put, 50 in flight", "txn put 50 vs etcd"),
     Row("txn-put-500", "txn", "put, 500 in flight", "txn put 500 vs etcd"),

@@ -9,7 +9,7 @@ import time
 from pathlib import Path
 
 from compare import measure_rows, obstacle, peer_of
-from healing import heal_under_load, summary
+from healing import heal_under_load, plot_phases, summary
 from pages import BLOCK, ROWS, Result, Row, all_tables, headline_table, replace_block
 from peers import title, version
 from report import column
@@ -46,6 +46,8 @@ def measure_healing(bench: Bench, rows: list[Row], about: str) -> dict[str, Resu
         progress(f"healing, round {number + 1} of {bench.healing_rounds}")
         phases, _ = heal_under_load(bench.but(seconds=math.ceil(2.5 * bench.seconds), rate=2000))
         rounds.append({name: summary(samples) for name, samples in phases.items()})
+    if bench.plot:
+        bench.plot.write_text(plot_phases(phases))
     return {row.name: Result(run=about, peer="Without failures", client_cpu_percent=[],
                              ours=[each[row.source]["p99_ms"] for each in rounds],
                              theirs=[each["quiet"]["p99_ms"] for each in rounds],

@@ -113,7 +113,7 @@ PEERS = {
     "put 50, one handle vs etcd": Row(one_client("put", 50), "etcd", Etcd(50, 1, "put")),
     "strict put 50 vs etcd": Row(one_client("put --strict", 50), "etcd", Etcd(5, 10, "put")),
     "strict get 50 vs etcd": Row(one_client("get --strict", 50), "etcd", Etcd(5, 10, "get")),
-    "compare-and-set 50 vs etcd": Row(one_client("add", 50), "etcd", Etcd(5, 10, "compare-and-set")),
+    "compare-and-set 50 vs etcd": Row(one_client("cas --strict", 50), "etcd", Etcd(5, 10, "compare-and-set")),
     "txn put 1 vs etcd": txn("put", 1, 1),
     "txn put 50 vs etcd": txn("put", 50, 5),
     "txn put 500 vs etcd": txn("put", 500, 5),

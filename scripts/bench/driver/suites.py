@@ -36,7 +36,7 @@ SUITES = {
                    restart=False, settle=10, baseline=None, json=False),
     "publish": Suite(publish, (row.name for row in pages.ROWS), rewrite=False, partial=False, records=1000000,
                      seconds=2, rounds=5, healing_rounds=5, results="build/benchmarks.json", page="docs/benchmarks.md",
-                     readme="README.md"),
+                     readme="README.md", plot=None),
     "tls": Suite(throughput.tls, rows.TLS, **COMMON),
     "cold": Suite(throughput.cold, **COMMON | dict(records=1500000, value_size=1000)),
     "entropy": Suite(throughput.entropy, throughput.ENTROPY, **COMMON | dict(seconds=10)),

@@ -53,9 +53,10 @@ enum {
 
 static const struct argp_option OPTIONS[] = {
     {0, 0, 0, 0, "Workload:", 1},
-    {"workload", KEY_WORKLOAD, "a|b|c|d|f|put|get|add|causal|counter", 0,
+    {"workload", KEY_WORKLOAD, "a|b|c|d|f|put|get|cas|add|causal|counter", 0,
      "YCSB workload a (50 % updates), b (5 % updates), c (reads only), d (read latest, 5 % inserts) or f (50 "
-     "% read-modify-write); or only put, get, add (increment by a conditional write), causal (put with the "
+     "% read-modify-write); or only put, get, cas (get and compare-and-set, repeated after a conflict), "
+     "add (increment by a conditional write), causal (put with the "
      "context of the key's last result) or counter (add to a CRDT counter)",
      0},
     {"load", KEY_LOAD, 0, 0, "Write every record once before the workload", 0},
@@ -293,10 +294,10 @@ static int run(const struct bench_options *o)
     if (!o->workload && !o->load)
         return usage("--workload or --load is needed");
     if (o->workload && workload_init(&probe, o->workload, DIST_UNIFORM, 2, false, 1) != KV_OK)
-        return usage("--workload must be a, b, c, d, f, put, get, add, causal or counter");
-    if (o->history && o->workload && probe.letter == '+')
-        return usage("--history records only puts and gets, and cannot be used with --workload add, causal "
-                     "or counter");
+        return usage("--workload must be a, b, c, d, f, put, get, cas, add, causal or counter");
+    if (o->history && o->workload && strchr("+=", probe.letter))
+        return usage("--history records only puts and gets, and cannot be used with --workload cas, add, "
+                     "causal or counter");
     if (o->redis && o->workload && !suits_redis(o->workload))
         return usage("--redis supports only the workloads put, get and a");
     if (!o->ops && o->warm_up_s >= o->duration_s)

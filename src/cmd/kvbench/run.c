@@ -67,6 +67,7 @@ struct task {
     bool second_half; /* of a read-modify-write */
     uint64_t number;  /* of the key */
     uint64_t due_ns, start_ns;
+    struct kv_update swap; /* The workload cas derives this condition from its read. */
     char key[KEY_TEXT_BYTES];
     char tag[HISTORY_TAG_MAX];
 };
@@ -116,6 +117,7 @@ static void record(struct task *t, const struct kv_result *res)
     history_write(r->history, &line);
 }
 
+static int send_get(struct task *t);
 static int send_put(struct task *t);
 
 static void on_done(const struct kv_result *res, void *arg)
@@ -127,7 +129,13 @@ static void on_done(const struct kv_result *res, void *arg)
     if (t->op == BENCH_MODIFY && !t->second_half && (res->status == KV_OK || res->status == KV_E_NOT_FOUND)) {
         t->second_half = true;
         t->start_ns = uv_hrtime();
+        t->swap.condition = res->status == KV_OK ? KV_IF_STAMP : KV_IF_ABSENT;
+        t->swap.stamp = res->stamp;
         if (send_put(t) == KV_OK)
+            return;
+    } else if (r->workload.letter == '=' && res->status == KV_E_CONDITION && !r->over) {
+        t->second_half = false;
+        if (send_get(t) == KV_OK)
             return;
     }
     c->in_flight--;
@@ -234,7 +242,17 @@ static int send_put(struct task *t)
         return kv_update(t->client->kv, t->key, strlen(t->key),
                          &(struct kv_update){.what = KV_ADD, .number = 1}, &request, on_done, t);
     size_t len = make_value(r, t);
-    return kv_put(t->client->kv, t->key, strlen(t->key), r->value, len, &request, on_done, t);
+    if (r->workload.letter != '=' || r->load_phase)
+        return kv_put(t->client->kv, t->key, strlen(t->key), r->value, len, &request, on_done, t);
+    t->swap.value = r->value;
+    t->swap.value_len = len;
+    return kv_update(t->client->kv, t->key, strlen(t->key), &t->swap, &request, on_done, t);
+}
+
+static int send_get(struct task *t)
+{
+    struct kv_request request = request_of(t->client->run->o);
+    return kv_get(t->client->kv, t->key, strlen(t->key), &request, on_done, t);
 }
 
 static void client_start(struct client *c, uint64_t due_ns)
@@ -248,13 +266,10 @@ static void client_start(struct client *c, uint64_t due_ns)
     if (!r->load_phase)
         t->op = workload_next(&r->workload, &number);
     t->number = number;
-    struct bytes key = key_of(r, number, t->key);
+    key_of(r, number, t->key);
     r->started++;
     c->in_flight++;
-    struct kv_request request = request_of(r->o);
-    int rc = t->op == BENCH_READ || t->op == BENCH_MODIFY
-                 ? kv_get(c->kv, key.data, key.len, &request, on_done, t)
-                 : send_put(t);
+    int rc = t->op == BENCH_READ || t->op == BENCH_MODIFY ? send_get(t) : send_put(t);
     if (rc != KV_OK) {
         struct kv_result failed = {.status = rc};
         bench_tally_add(&r->result->tally, bench_status_of(rc), 1, bytes_str(kv_error_text(rc)));

@@ -43,13 +43,14 @@ static uint64_t zipf_rank(const struct zipf *z, struct prng *prng)
 int workload_init(struct workload *w, const char *name, enum distribution d, uint64_t records, bool unique,
                   uint64_t seed)
 {
-    static const char *const NAMES[] = {"a", "b", "c", "d", "f", "put", "get", "+add", "+causal", "+counter"};
+    static const char *const NAMES[] = {"a",   "b",    "c",       "d",        "f",   "put",
+                                        "get", "+add", "+causal", "+counter", "=cas"};
     *w = (struct workload){.distribution = d, .records = records, .unique = unique};
     w->mergeable = strcmp(name, "causal") == 0    ? MERGEABLE_CAUSAL
                    : strcmp(name, "counter") == 0 ? MERGEABLE_COUNTER
                                                   : MERGEABLE_NONE;
     for (size_t i = 0; i < sizeof NAMES / sizeof *NAMES; i++)
-        if (strcmp(name, NAMES[i] + (*NAMES[i] == '+')) == 0)
+        if (strcmp(name, NAMES[i] + strspn(NAMES[i], "+=")) == 0)
             w->letter = NAMES[i][0];
     if (!w->letter || records == 0)
         return KV_E_INVALID;
@@ -85,6 +86,7 @@ enum bench_op workload_next(struct workload *w, uint64_t *key)
     case 'a': *key = choose_key(w); return percent < 50 ? BENCH_READ : BENCH_UPDATE;
     case 'b': *key = choose_key(w); return percent < 95 ? BENCH_READ : BENCH_UPDATE;
     case 'f': *key = choose_key(w); return percent < 50 ? BENCH_READ : BENCH_MODIFY;
+    case '=': *key = choose_key(w); return BENCH_MODIFY;
     case 'd':
         if (percent >= 95) {
             *key = w->records++;

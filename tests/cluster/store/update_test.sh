@@ -67,6 +67,10 @@ for i in 1 2 3 4 5; do
 done
 exits "every addition of the five rivals counts once" 0 '^1000$' kvcli --strict get sum-duel0
 
+run kvbench --timeout "$DEADLINE_MS" --workload cas --records 1 --key-prefix swap --clients 4 --ops 20 --json
+equals "kvbench repeats a compare-and-set after a conflict" 0 "$(failures_of "$out")"
+exits "the last compare-and-set has stored its value" 0 '^c[0-9]+-' kvcli --strict get swap0
+
 start_job kvbench --workload add --records $COUNTERS --distribution uniform --key-prefix key --clients 20 --rate "$(sized 500 100000)" --duration 600 --json >"$TMP/add.json" 2>"$TMP/add.err"
 added() { [ "$(sum || echo 0)" -ge "$1" ]; }
 sum_now() { now=$(sum); }
