@@ -79,12 +79,6 @@ static uint32_t count_members(const struct ring_value *v, struct form form)
     return count;
 }
 
-static void put_port(uint8_t *at, uint16_t port)
-{
-    at[0] = (uint8_t)(port >> 8);
-    at[1] = (uint8_t)port;
-}
-
 static uint8_t *put_text(uint8_t *at, const char *text)
 {
     size_t len = strlen(text);
@@ -154,7 +148,7 @@ static size_t encode_member(const struct member *m, struct form form, uint8_t ou
     be32_put(out + 12, m->weight);
     be32_put(out + 16, m->old_weight);
     out[20] = (uint8_t)((m->dead ? FLAG_DEAD : 0) | (aside ? FLAG_ASIDE : 0));
-    put_port(out + 21, m->addr.port);
+    be16_put(out + 21, m->addr.port);
     uint8_t *at = put_text(out + MEMBER_FIXED_BYTES, m->name);
     at = put_text(at, m->zone);
     at = put_text(at, m->old_zone);
@@ -176,7 +170,7 @@ static size_t encode_change(const struct ring_change *c, struct form form, uint8
     be32_put(out + 1, c->member);
     be64_put(out + 5, c->store_id);
     be32_put(out + 13, c->weight);
-    put_port(out + 17, factors ? 0 : c->addr.port);
+    be16_put(out + 17, factors ? 0 : c->addr.port);
     uint8_t *at = put_text(out + CHANGE_FIXED_BYTES, c->name);
     at = put_text(at, c->zone);
     at = put_text(at, factors ? "" : c->addr.host);

@@ -49,7 +49,6 @@ struct run {
     uint64_t begun_ns, end_ns;
     uint64_t started, finished, limit; /* operations */
     uint32_t next_client;
-    uint32_t open_handles;
     bool over;
     FILE *history;
     uint32_t id; /* of this run, so that its values differ from those of every other */

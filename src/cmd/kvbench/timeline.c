@@ -24,8 +24,7 @@ struct judge {
 
 static int by_end(const void *a, const void *b)
 {
-    uint64_t x = ((const struct acked *)a)->end_ns, y = ((const struct acked *)b)->end_ns;
-    return (x > y) - (x < y);
+    return u64_cmp(((const struct acked *)a)->end_ns, ((const struct acked *)b)->end_ns);
 }
 
 /* The latest begin of an acknowledged put that had ended before `ns`. False: there is none. */
@@ -107,8 +106,7 @@ static int judge_all(struct history *h, uint64_t skew_ns, struct timeline_op *op
 
 static int by_start(const void *a, const void *b)
 {
-    uint64_t x = ((const struct timeline_op *)a)->start_ns, y = ((const struct timeline_op *)b)->start_ns;
-    return (x > y) - (x < y);
+    return u64_cmp(((const struct timeline_op *)a)->start_ns, ((const struct timeline_op *)b)->start_ns);
 }
 
 static bool is_answered(enum timeline_verdict verdict)

@@ -8,7 +8,6 @@
 #include "kv_error.h"
 
 struct name {
-    struct names *names;
     struct addr addr;
     bool running;
     bool doubted; /* no node answered there: it must be looked up anew before it is used */
@@ -106,7 +105,6 @@ static struct name *name_add(struct names *n, const struct addr *addr)
         free(it);
         return NULL;
     }
-    it->names = n;
     it->addr = *addr;
     return it;
 }

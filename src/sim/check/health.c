@@ -33,7 +33,7 @@ struct health_judge {
 
 /* What one node reports, and which processes it takes to be down. */
 struct report {
-    uint32_t node, replicas, least;
+    uint32_t node, least;
     bool down[SIM_NODES_MAX + 1];
     uint32_t wiped; /* Members that it takes to be up, though their disks are gone. */
 };
@@ -69,7 +69,7 @@ static bool take_report(struct sim *s, uint32_t node, struct report *out)
     const struct ring *ring = node_ring(n);
     if (ring->homes != sim_ring(s)->homes && s->config.site_delay_us)
         return false; /* The node has not heard of the new replication factor yet. */
-    *out = (struct report){.node = node, .replicas = ring->homes, .least = sim_look_least_copies(n)};
+    *out = (struct report){.node = node, .least = sim_look_least_copies(n)};
     for (uint32_t i = 0; i < ring->value.member_count; i++) {
         uint32_t member = ring->value.members[i].id, process = sim_ring_process(s, ring, member);
         bool down = sim_look_sees(n, member) >= MEMBER_DEAD;

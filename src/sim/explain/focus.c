@@ -1,6 +1,5 @@
 #include "sim/explain/focus.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/map.h"

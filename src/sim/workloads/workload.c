@@ -144,8 +144,7 @@ static void on_result(const struct kv_result *r, void *arg)
     op->answer->status = r->status;
     op->answer->unknown = r->unknown;
     op->answer->proven = r->proven;
-    buf_clear(&op->answer->value);
-    KV_ASSERT(buf_append(&op->answer->value, bytes_of(r->value, r->value_len)) == KV_OK);
+    KV_ASSERT(buf_set(&op->answer->value, bytes_of(r->value, r->value_len)) == KV_OK);
     KV_ASSERT(buf_append_byte(&op->answer->value, 0) == KV_OK);
     op->answer->value.len--;
 }
@@ -346,8 +345,7 @@ static void on_page(const struct kv_scan_page *page, void *arg)
     }
     bool complete = page->status == KV_OK && page->complete;
     v->after_token = page->next.token;
-    buf_clear(&v->after);
-    KV_ASSERT(buf_append(&v->after, bytes_of(page->next.key, page->next.key_len)) == KV_OK);
+    KV_ASSERT(buf_set(&v->after, bytes_of(page->next.key, page->next.key_len)) == KV_OK);
     sim_note(w->sim, page->count, (uint64_t)(int64_t)page->status);
     if (!complete || page->done)
         sweep_end(v, complete);

@@ -25,7 +25,7 @@ struct missed {
 struct figures {
     bool heard;
     uint64_t generation;
-    uint64_t left, missed;
+    uint64_t left;
     uint64_t differed, rows_received, rows_sent, rows_young;
     uint32_t kinds; /* of what was missed */
     struct missed kind[MISSED_MAX];
@@ -93,7 +93,6 @@ static void on_stats(const struct kv_stats *s, void *arg)
         .heard = true,
         .generation = stat_of(s, "generation"),
         .left = stat_of(s, "entropy_repair_left"),
-        .missed = stat_of(s, "entropy_repair_missed"),
         .differed = stat_of(s, "entropy_partitions_differed"),
         .rows_received = stat_of(s, "entropy_rows_received"),
         .rows_sent = stat_of(s, "entropy_rows_sent"),
