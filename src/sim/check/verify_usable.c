@@ -15,12 +15,6 @@ static void on_probed(const struct kv_result *result, void *probe)
     *(struct probe *)probe = (struct probe){true, result->status};
 }
 
-static bool is_probed(struct sim *s, void *probe)
-{
-    (void)s;
-    return ((const struct probe *)probe)->done;
-}
-
 /* A read in a Paxos round needs all that a conditional write needs, but leaves the key's history alone. */
 static int probe_key(struct run *r, struct sim_kv *kv, struct bytes key)
 {
@@ -30,7 +24,8 @@ static int probe_key(struct run *r, struct sim_kv *kv, struct bytes key)
                                  .update = &(struct kv_update){.what = KV_READ},
                                  .callback.result = on_probed,
                                  .arg = &probe};
-    KV_ASSERT(sim_kv_submit(kv, &order) == KV_OK && sim_run_until(r->sim, is_probed, &probe, RING_LIMIT_US));
+    KV_ASSERT(sim_kv_submit(kv, &order) == KV_OK &&
+              sim_run_until(r->sim, sim_is_true, &probe.done, RING_LIMIT_US));
     return probe.status;
 }
 

@@ -88,17 +88,12 @@ void start(struct run *r, uint32_t node)
     (void)sim_start(r->sim, node);
 }
 
-static bool is_gone(struct sim *s, void *node)
-{
-    return !sim_node(s, *(uint32_t *)node);
-}
-
 void stop(struct run *r, uint32_t node)
 {
     say(r, "n%u is stopped", node);
     r->sim->tally.counts[TALLY_STOP]++;
     sim_stop(r->sim, node);
-    if (!sim_run_until(r->sim, is_gone, &node, 10000000))
+    if (!sim_run_until(r->sim, sim_has_exited, &node, 10000000))
         run_violated(r, "scenario", "n%u has not stopped after 10 s", node);
 }
 
@@ -161,6 +156,12 @@ void wipe(struct run *r, uint32_t node)
 struct sim_link *link_of(struct run *r, uint32_t from, uint32_t to)
 {
     return sim_link(r->sim, from, to);
+}
+
+void slow_link(struct run *r, uint32_t from, uint32_t to, uint64_t ms)
+{
+    struct sim_link *link = link_of(r, from, to);
+    link->delay_min_us = link->delay_max_us = ms * 1000;
 }
 
 void cut_one_way(struct run *r, uint32_t from, uint32_t to)

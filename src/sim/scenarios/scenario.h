@@ -8,6 +8,9 @@
 #include "sim/world/fault.h"
 #include "sim/workloads/workload.h"
 
+/* By then a held stream has broken, and its data is lost. */
+#define BROKEN_MS (SIM_HOLD_LIMIT_US / 1000 + 1000)
+
 struct run;
 
 struct scenario {
@@ -59,6 +62,7 @@ void split(struct run *r, uint32_t group); /* bit i: node i is on the other side
 void clients_reach(struct run *r, uint32_t group); /* these nodes, and no others */
 void heal(struct run *r);                          /* the network */
 struct sim_link *link_of(struct run *r, uint32_t from, uint32_t to);
+void slow_link(struct run *r, uint32_t from, uint32_t to, uint64_t ms);
 void shift_clock(struct run *r, uint32_t node, int64_t ms);
 void slow_disk(struct run *r, uint32_t node, uint64_t ms);
 void fill_disk(struct run *r, uint32_t node, bool full);
@@ -96,6 +100,11 @@ void expect_put(struct run *r, const char *key, const char *value, bool strict);
 void expect_value(struct run *r, const char *key, const char *value, bool strict);
 void expect_absent(struct run *r, const char *key);
 void expect(struct run *r, bool seen, const char *what);
+
+/* Calls expect_put or expect_value for SCENARIO_KEYS keys, named "PREFIX 0", "PREFIX 1" and so on. */
+#define SCENARIO_KEYS 24
+typedef void key_step(struct run *r, const char *key, const char *value, bool strict);
+void for_keys(struct run *r, key_step *step, const char *prefix, const char *value, bool strict);
 
 /* The time since `began_us` is within these bounds. */
 void expect_elapsed(struct run *r, const char *what, uint64_t began_us, uint64_t least_ms, uint64_t most_ms);

@@ -85,12 +85,6 @@ static void displaced_home_dies_in_switch(struct run *r)
 SCENARIO(displaced_home_dies_in_switch, 5,
          "an old replica crashes after reads have moved to the new replicas");
 
-static void make_far(struct run *r, uint32_t from, uint32_t to)
-{
-    struct sim_link *link = link_of(r, from, to);
-    link->delay_min_us = link->delay_max_us = FAR_MS * 1000;
-}
-
 /* A key of a partition that one of two nodes hands over, and of which the other remains a home. `nodes`: their bits. */
 static bool find_key_between(struct run *r, uint32_t nodes, char key[32])
 {
@@ -124,7 +118,7 @@ static void switch_half_known(struct run *r)
     for (uint32_t node = 1; node <= joiner; node++)
         for (uint32_t old = 2; old <= 3; old++)
             if (!(behind >> node & 1))
-                make_far(r, node, old);
+                slow_link(r, node, old, FAR_MS);
     expect_phase(r, RING_SWITCH, 60000);
     split(r, behind);
     expect(r, find_key_between(r, behind, key),
@@ -149,7 +143,7 @@ static void make_deaf(struct run *r, uint32_t nodes, uint32_t node)
 {
     for (uint32_t other = 1; other <= nodes; other++)
         if (other != node)
-            make_far(r, other, node);
+            slow_link(r, other, node, FAR_MS);
 }
 
 static uint32_t join_until_switch(struct run *r)
@@ -262,9 +256,9 @@ static void source_behind(struct run *r)
     char key[32];
     find_key_without(r, 2, key);
     expect_put(r, key, "before", true);
-    make_far(r, 1, 3);
-    make_far(r, 1, 4);
-    make_far(r, 2, 4);
+    slow_link(r, 1, 3, FAR_MS);
+    slow_link(r, 1, 4, FAR_MS);
+    slow_link(r, 2, 4, FAR_MS);
     leave(r, 4);
     expect_phase(r, RING_PENDING, 30000);
     uint64_t epoch = sim_ring(s)->value.epoch;

@@ -1,4 +1,6 @@
 /* The expectations that a scenario can state. */
+#include <stdio.h>
+
 #include "sim/describe.h"
 #include "sim/run_internal.h"
 
@@ -36,6 +38,15 @@ void expect_value(struct run *r, const char *key, const char *value, bool strict
     else if (strcmp(found, value) != 0)
         run_violated(r, "scenario", "a get of \"%s\" should return \"%s\", but it returned \"%s\"", key,
                      value, found);
+}
+
+void for_keys(struct run *r, key_step *step, const char *prefix, const char *value, bool strict)
+{
+    char key[32];
+    for (int i = 0; i < SCENARIO_KEYS; i++) {
+        (void)snprintf(key, sizeof key, "%s %d", prefix, i);
+        step(r, key, value, strict);
+    }
 }
 
 void expect_absent(struct run *r, const char *key)

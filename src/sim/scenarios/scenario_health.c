@@ -6,8 +6,6 @@
 
 #define GRACE_MS   5000u
 #define RECOVER_MS 60000u
-#define BROKEN_MS \
-    (SIM_HOLD_LIMIT_US / 1000 + 1000) /* By then a held stream has broken, and its data is lost. */
 
 static bool reports_healthy(struct sim *s, void *node)
 {

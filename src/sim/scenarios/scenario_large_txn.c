@@ -50,16 +50,11 @@ static void submit(struct large_txn *t, struct kv_txn txn)
     KV_ASSERT(sim_kv_submit(t->kv, &order) == KV_OK);
 }
 
-static bool is_idle(struct sim *s, void *txn)
-{
-    (void)s;
-    return !((const struct large_txn *)txn)->busy;
-}
-
 static bool has_sent_enough(struct sim *s, void *txn)
 {
     const struct large_txn *t = txn;
-    return is_idle(s, txn) || t->sent >= t->goal;
+    (void)s;
+    return !t->busy || t->sent >= t->goal;
 }
 
 /* Runs the transaction until its client has sent `steps` requests or has reached `stop`, and destroys that client. */
@@ -97,7 +92,7 @@ static uint32_t count_written(struct run *r, struct large_txn *t)
 {
     t->kv = sim_kv_create(sim_of(r));
     submit(t, (struct kv_txn){.reads = t->keys, .read_count = KEYS});
-    expect(r, sim_run_until(sim_of(r), is_idle, t, TIMEOUT_MAX_US) && t->status == KV_OK,
+    expect(r, sim_run_until(sim_of(r), sim_is_false, &t->busy, TIMEOUT_MAX_US) && t->status == KV_OK,
            "all keys can be read");
     sim_kv_destroy(t->kv);
     return t->found;

@@ -35,12 +35,6 @@ static void on_result(const struct kv_causal_result *result, void *arg)
     KV_ASSERT(buf_set(&reply->state, bytes_of(result->state.data, result->state.len)) == KV_OK);
 }
 
-static bool is_done(struct sim *s, void *reply)
-{
-    (void)s;
-    return ((const struct reply *)reply)->done;
-}
-
 /* `op` may point into `reply`. */
 static int call(struct run *r, struct sim_kv *kv, uint32_t via, const char *key, struct kv_causal_op op,
                 struct reply *reply)
@@ -49,7 +43,7 @@ static int call(struct run *r, struct sim_kv *kv, uint32_t via, const char *key,
     struct client_order order = client_causal_order(bytes_str(key), &op, &request, on_result, reply);
     reply->done = false;
     KV_ASSERT(sim_kv_submit(kv, &order) == KV_OK);
-    KV_ASSERT(sim_run_until(r->sim, is_done, reply, UINT64_C(600000000)));
+    KV_ASSERT(sim_run_until(r->sim, sim_is_true, &reply->done, UINT64_C(600000000)));
     return reply->status;
 }
 

@@ -7,8 +7,6 @@
 #include "sim/scenarios/scenario.h"
 #include "sim/scenarios/scenario_table.h"
 
-#define KEYS 24
-
 static uint64_t newest_epoch(struct run *r)
 {
     return sim_ring(r->sim)->value.epoch;
@@ -20,16 +18,6 @@ static void request(struct run *r, struct ring_change change)
     expect(r, sim_wait(r->sim, call)->status == KV_OK, "the request is accepted");
 }
 
-static void for_keys(struct run *r, void (*step)(struct run *, const char *, const char *, bool),
-                     const char *value, bool strict)
-{
-    char key[32];
-    for (int i = 0; i < KEYS; i++) {
-        (void)snprintf(key, sizeof key, "key %d", i);
-        step(r, key, value, strict);
-    }
-}
-
 static void destroy(struct run *r, uint32_t node)
 {
     crash(r, node);
@@ -38,7 +26,7 @@ static void destroy(struct run *r, uint32_t node)
 
 static void two_are_removed(struct run *r)
 {
-    for_keys(r, expect_put, "before", true);
+    for_keys(r, expect_put, "key", "before", true);
     rest(r, 1000);
     destroy(r, 4);
     destroy(r, 5);
@@ -49,7 +37,7 @@ static void two_are_removed(struct run *r)
     request(r, (struct ring_change){.kind = RING_REMOVE, .member = sim_member(r->sim, 5)});
     expect_members(r, 3, 5000);
     expect(r, newest_epoch(r) == 6, "one ring change removes both members");
-    for_keys(r, expect_value, "before", true);
+    for_keys(r, expect_value, "key", "before", true);
 }
 
 SCENARIO(two_are_removed, 5, "two of five nodes are lost, and one ring change removes both");
@@ -62,14 +50,14 @@ static void joiner_and_member_die(struct run *r)
     expect_phase(r, seed_of(r) % 2 ? RING_PENDING : RING_SWITCH, 60000);
     destroy(r, joiner);
     rest(r, 1000);
-    for_keys(r, expect_put, "sloppy", false);
+    for_keys(r, expect_put, "key", "sloppy", false);
     if (seed_of(r) % 2 == 0) { /* The join ends before the others notice the death. */
         lose(r, joiner);
         return;
     }
     expect_members(r, 3, 15000);
     rest(r, 1000);
-    for_keys(r, expect_put, "strict", true);
+    for_keys(r, expect_put, "key", "strict", true);
 }
 
 SCENARIO(joiner_and_member_die, 3, "one of three nodes is dead when a joiner dies; puts still succeed");
@@ -93,7 +81,7 @@ static void new_site_dies(struct run *r)
     rest(r, 10000);
     request(r, (struct ring_change){.kind = RING_RETIRE, .datacenter = "us", .dead = true});
     expect_members(r, 3, 10000);
-    for_keys(r, expect_put, "after", true);
+    for_keys(r, expect_put, "key", "after", true);
 }
 
 SCENARIO(new_site_dies, 3, "a data centre dies while it is filled; it gets no votes, and can be retired");
@@ -160,7 +148,7 @@ SCENARIO(even_factor_is_levelled, 5,
 static void lost_majority_returns(struct run *r)
 {
     uint32_t client = sim_client(r->sim);
-    for_keys(r, expect_put, "before", true);
+    for_keys(r, expect_put, "key", "before", true);
     rest(r, 1000);
     destroy(r, 3);
     rest(r, 10000);
@@ -171,14 +159,14 @@ static void lost_majority_returns(struct run *r)
     expect(r, sim_wait(r->sim, sim_recover(r->sim, client, 1, "n2,n3"))->status == KV_OK,
            "the recovery begins");
     expect_members(r, 1, 5000);
-    for_keys(r, expect_value, "before", true);
-    for_keys(r, expect_put, "after", true);
+    for_keys(r, expect_value, "key", "before", true);
+    for_keys(r, expect_put, "key", "after", true);
     start(r, 2);
     start(r, 3);
     rest(r, 5000);
     expect(r, !sim_node(r->sim, 2) && !sim_node(r->sim, 3),
            "the lost members exit, although they are a majority of their ring");
-    for_keys(r, expect_value, "after", true);
+    for_keys(r, expect_value, "key", "after", true);
 }
 
 SCENARIO(lost_majority_returns, 3,

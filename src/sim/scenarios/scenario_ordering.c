@@ -3,13 +3,6 @@
 #include "sim/scenarios/scenario_table.h"
 #include "sim/scenarios/writer.h"
 
-#include <stdio.h>
-
-static void on_txn(const struct kv_txn_result *result, void *writer)
-{
-    writer_on_result(&(struct kv_result){.status = result->status}, writer);
-}
-
 /* Changes the key until it keeps a majority without the nodes `down`. Returns one of its live replicas. */
 static uint32_t find_survivor(struct run *r, char key[3], const uint32_t down[2])
 {
@@ -32,13 +25,8 @@ static void commit_and_abandon(struct run *r, struct writer *w, const char *othe
 {
     struct kv_txn_write writes[] = {{.key = {"a", 1}, .value = "1", .value_len = 1},
                                     {.key = {other, strlen(other)}, .value = "1", .value_len = 1}};
-    struct client_order order = {.op = CLIENT_TXN,
-                                 .txn = &(struct kv_txn){.writes = writes, .write_count = 2},
-                                 .callback.txn = on_txn,
-                                 .arg = w};
-    w->busy = true;
     sim_kv_stop_after(w->kv, KV_TXN_STEP_COMMITTED);
-    KV_ASSERT(sim_kv_submit(w->kv, &order) == KV_OK);
+    writer_begin_txn(w, &(struct kv_txn){.writes = writes, .write_count = 2}, NULL);
     (void)writer_await(r, w);
 }
 
@@ -332,11 +320,6 @@ static void strict_put_is_superseded(struct run *r)
 
 SCENARIO(strict_put_is_superseded, 5, "a strict put is confirmed after a round has absorbed a newer put");
 
-static bool has_exited(struct sim *s, void *node)
-{
-    return !sim_node(s, *(const uint32_t *)node);
-}
-
 static void addition_as_its_actor_leaves(struct run *r)
 {
     uint32_t homes[PREFERENCE_MAX];
@@ -346,7 +329,7 @@ static void addition_as_its_actor_leaves(struct run *r)
     for (uint32_t i = 0; i < 20; i++)
         add(r, &w, 1);
     leave(r, homes[0]);
-    expect(r, sim_run_until(sim_of(r), has_exited, &homes[0], TIMEOUT_MAX_US), "the first replica exits");
+    expect(r, sim_run_until(sim_of(r), sim_has_exited, &homes[0], TIMEOUT_MAX_US), "the first replica exits");
     add(r, &w, 1);
     sim_kv_destroy(w.kv);
 }

@@ -1,21 +1,9 @@
 /* A scenario in which the background scheduler of every node is held at its minimum share. */
-#include <stdio.h>
-
 #include "sim/world/overload.h"
 #include "sim/scenarios/scenario_table.h"
 
 #define NODES     5u
-#define KEYS      24
 #define REPAIR_MS UINT64_C(120000)
-
-static void put_keys(struct run *r, const char *prefix)
-{
-    char key[32];
-    for (int i = 0; i < KEYS; i++) {
-        (void)snprintf(key, sizeof key, "%s %d", prefix, i);
-        expect_put(r, key, "value", false);
-    }
-}
 
 static bool was_paused(struct run *r, enum work_class work)
 {
@@ -39,7 +27,7 @@ static void repair_under_overload(struct run *r)
 {
     uint32_t at[PREFERENCE_MAX];
     places_of(r, "key", at);
-    put_keys(r, "early");
+    for_keys(r, expect_put, "early", "value", false);
     expect_put(r, "key", "value", true);
     expect_rows(r, "key", 3, 10000);
     say(r, "all nodes are overloaded, and their background work gets only its minimum share");
@@ -49,7 +37,7 @@ static void repair_under_overload(struct run *r)
     say(r, "the key is re-replicated; the disk of the dead node still counts");
     expect_rows(r, "key", 4, REPAIR_MS);
     expect(r, was_paused(r, WORK_STREAMING) && !was_paused(r, WORK_URGENT), "streaming is paced");
-    put_keys(r, "late");
+    for_keys(r, expect_put, "late", "value", false);
 
     crash(r, at[1]);
     say(r, "the key has one replica left, so its repair is urgent");

@@ -8,7 +8,6 @@
 #include <stdio.h>
 
 #define NODES 5u
-#define KEYS  24
 
 static void move_to_zone(struct run *r, uint32_t node, const char *zone)
 {
@@ -63,24 +62,6 @@ SCENARIO(zone_fails, NODES,
 
 /* ---- snapshots */
 
-static void put_keys(struct run *r, const char *prefix, const char *value)
-{
-    char key[32];
-    for (int i = 0; i < KEYS; i++) {
-        (void)snprintf(key, sizeof key, "%s %d", prefix, i);
-        expect_put(r, key, value, true);
-    }
-}
-
-static void expect_keys(struct run *r, const char *prefix, const char *value)
-{
-    char key[32];
-    for (int i = 0; i < KEYS; i++) {
-        (void)snprintf(key, sizeof key, "%s %d", prefix, i);
-        expect_value(r, key, value, true);
-    }
-}
-
 static void restore_all(struct run *r, struct sim_store *snapshots[NODES + 1])
 {
     say(r, "all disks are restored from their snapshots");
@@ -110,14 +91,14 @@ static void expect_recovered(struct run *r)
 static void snapshots_of_all_disks(struct run *r)
 {
     struct sim_store *snapshots[NODES + 1];
-    char late[KEYS][32];
+    char late[SCENARIO_KEYS][32];
     uint32_t at[PREFERENCE_MAX];
-    put_keys(r, "early", "value");
+    for_keys(r, expect_put, "early", "value", true);
     for (uint32_t i = 1; i < NODES; i++) {
         rest(r, 2000);
         snapshots[i] = sim_store_copy(sim_store(sim_of(r), i));
     }
-    for (int i = 0, n = 0; i < KEYS; n++) {
+    for (int i = 0, n = 0; i < SCENARIO_KEYS; n++) {
         (void)snprintf(late[i], sizeof late[i], "late %d", n);
         places_of(r, late[i], at);
         if (at[0] == NODES || at[1] == NODES || at[2] == NODES)
@@ -130,8 +111,8 @@ static void snapshots_of_all_disks(struct run *r)
         start(r, 1 + (uint32_t)((i + seed_of(r)) % NODES));
     expect_recovered(r);
     crash(r, NODES);
-    expect_keys(r, "early", "value");
-    for (int i = 0; i < KEYS; i++)
+    for_keys(r, expect_value, "early", "value", true);
+    for (int i = 0; i < SCENARIO_KEYS; i++)
         expect_value(r, late[i], "value", true);
 }
 SCENARIO(snapshots_of_all_disks, NODES, "all disks are restored from snapshots taken seconds apart");
@@ -178,7 +159,7 @@ static void snapshots_across_a_change(struct run *r)
 {
     struct sim *s = sim_of(r);
     struct sim_store *snapshots[NODES + 1];
-    put_keys(r, "early", "value");
+    for_keys(r, expect_put, "early", "value", true);
     rest(r, 2000);
     for (uint32_t i = 1; i < NODES; i++)
         snapshots[i] = sim_store_copy(sim_store(s, i));
@@ -199,7 +180,7 @@ static void snapshots_across_a_change(struct run *r)
     rest(r, 5000);
     expect_members(r, NODES, 120000);
     expect(r, epoch_of(r, 1) > newest, "the change follows the newest ring of any snapshot");
-    expect_keys(r, "early", "value");
+    for_keys(r, expect_value, "early", "value", true);
 }
 SCENARIO(snapshots_across_a_change, NODES,
          "all disks are restored, and only the last snapshot has the newest ring");

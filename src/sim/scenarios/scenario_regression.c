@@ -8,14 +8,9 @@
 #define CHANGE_MS 120000u
 #define SECOND_US UINT64_C(1000000)
 
-static bool has_exited(struct sim *s, void *node)
-{
-    return !sim_node(s, *(const uint32_t *)node);
-}
-
 static void expect_exit(struct run *r, uint32_t node)
 {
-    expect(r, sim_run_until(r->sim, has_exited, &node, 60 * SECOND_US), "the node exits");
+    expect(r, sim_run_until(r->sim, sim_has_exited, &node, 60 * SECOND_US), "the node exits");
 }
 
 static bool is_given_up(struct sim *s, void *member)

@@ -17,7 +17,7 @@ static void set_peer_delay(struct run *r, uint64_t ms)
 {
     for (uint32_t from = 1; from <= NODES; from++)
         for (uint32_t to = 1; to <= NODES; to++)
-            link_of(r, from, to)->delay_min_us = link_of(r, from, to)->delay_max_us = ms * 1000;
+            slow_link(r, from, to, ms);
 }
 
 /* The right time would end the streak too. But the only peer that the proposer reaches has slept as well, and has a wall

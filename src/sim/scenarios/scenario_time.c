@@ -8,11 +8,6 @@
 #define HOUR_MS INT64_C(3600000)
 #define DAY_MS  (24 * HOUR_MS)
 
-static void delay(struct run *r, uint32_t from, uint32_t to, uint64_t ms)
-{
-    link_of(r, from, to)->delay_min_us = link_of(r, from, to)->delay_max_us = ms * 1000;
-}
-
 /* These clients speak only to the node `via`, and so know no other clock. */
 static const struct sim_reply *put_via(struct run *r, uint32_t client, uint32_t via, const char *key,
                                        const char *value, struct sim_options options)
@@ -35,7 +30,7 @@ static void slow_replica_is_read(struct run *r)
            "a put works");
     say(r, "all that n%u sends takes 400 ms", at[0]);
     for (uint32_t node = 1; node <= NODES; node++)
-        delay(r, at[0], node, 400);
+        slow_link(r, at[0], node, 400);
     expect(r, put_via(r, client, at[0], "key", "new", (struct sim_options){.w = 1})->status == KV_OK,
            "W=1 works");
     expect(r, reads_via(r, client, at[1], "key", "new", (struct sim_options){.r = 3}), "R=3 meets W=1");
@@ -65,12 +60,6 @@ static void on_added(const struct kv_result *result, void *arg)
     *(struct addition *)arg = (struct addition){true, result->status, result->attempts};
 }
 
-static bool is_added(struct sim *s, void *arg)
-{
-    (void)s;
-    return ((const struct addition *)arg)->done;
-}
-
 /* Returns how many round trips between the nodes one conditional write took; 0: it failed, or was sent twice. */
 static uint64_t round_trips_to_add(struct run *r, struct sim_kv *kv, const char *key, uint64_t round_trip_ms)
 {
@@ -83,7 +72,7 @@ static uint64_t round_trips_to_add(struct run *r, struct sim_kv *kv, const char 
                                  .arg = &addition};
     uint64_t began_us = sim_now_us(r->sim);
     KV_ASSERT(sim_kv_submit(kv, &order) == KV_OK);
-    KV_ASSERT(sim_run_until(r->sim, is_added, &addition, SETTLE_LIMIT_US));
+    KV_ASSERT(sim_run_until(r->sim, sim_is_true, &addition.done, SETTLE_LIMIT_US));
     uint64_t took_ms = (sim_now_us(r->sim) - began_us) / 1000;
     return addition.status == KV_OK && addition.attempts == 1 ? took_ms / round_trip_ms : 0;
 }
@@ -98,7 +87,7 @@ static void far_conditional_writes(struct run *r)
         say(r, "the round trip between nodes becomes %llu ms", (unsigned long long)round_trip_ms);
         for (uint32_t from = 1; from <= NODES; from++)
             for (uint32_t to = 1; to <= NODES; to++)
-                delay(r, from, to, round_trip_ms / 2);
+                slow_link(r, from, to, round_trip_ms / 2);
         expect(r, round_trips_to_add(r, kv, key, round_trip_ms) == 2,
                "the first write takes two round trips");
         expect(r, round_trips_to_add(r, kv, key, round_trip_ms) == 1, "the next write takes one round trip");
@@ -136,7 +125,7 @@ static void slow_down(struct run *r, uint64_t one_way_ms)
 {
     for (uint32_t from = 1; from <= NODES; from++)
         for (uint32_t to = 1; to <= NODES; to++)
-            delay(r, from, to, one_way_ms);
+            slow_link(r, from, to, one_way_ms);
     rest(r, 10000);
 }
 
@@ -161,7 +150,7 @@ static void rival_coordinators(struct run *r)
         }
     }
     for (uint32_t i = 0; i < NODES; i++) {
-        KV_ASSERT(sim_run_until(r->sim, is_added, &rivals[i].addition, SETTLE_LIMIT_US));
+        KV_ASSERT(sim_run_until(r->sim, sim_is_true, &rivals[i].addition.done, SETTLE_LIMIT_US));
         sim_kv_destroy(rivals[i].kv);
     }
     say(r, "%u conditional writes succeeded and %u failed", added, failed);
@@ -172,7 +161,7 @@ SCENARIO(rival_coordinators, NODES,
 
 static void expect_added(struct run *r, struct rival *rival, const char *what)
 {
-    KV_ASSERT(sim_run_until(r->sim, is_added, &rival->addition, SETTLE_LIMIT_US));
+    KV_ASSERT(sim_run_until(r->sim, sim_is_true, &rival->addition.done, SETTLE_LIMIT_US));
     expect(r, rival->addition.status == KV_OK, what);
 }
 
@@ -186,8 +175,8 @@ static void forwarded_requests(struct run *r)
     rival_add(&rival);
     expect_added(r, &rival, "a forwarded write succeeds");
     say(r, "strict reads through n%u meet writes that only some replicas have accepted", at[3]);
-    delay(r, at[0], at[1], 60);
-    delay(r, at[0], at[2], 60);
+    slow_link(r, at[0], at[1], 60);
+    slow_link(r, at[0], at[2], 60);
     for (uint32_t ms = 0; ms < 200; ms += 10) {
         rival_add(&rival);
         rest(r, ms);

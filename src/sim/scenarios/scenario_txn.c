@@ -32,19 +32,13 @@ static void on_txn(const struct kv_txn_result *result, void *teller)
     t->value = result->read_count && result->reads->value_len ? *(const char *)result->reads->value : '-';
 }
 
-static bool is_done(struct sim *s, void *teller)
-{
-    (void)s;
-    return !((const struct teller *)teller)->busy;
-}
-
 static int transact(struct run *r, struct teller *t, struct kv_txn txn, enum kv_txn_step stop_after)
 {
     struct client_order order = {.op = CLIENT_TXN, .txn = &txn, .callback.txn = on_txn, .arg = t};
     t->busy = true;
     sim_kv_stop_after(t->kv, stop_after);
     KV_ASSERT(sim_kv_submit(t->kv, &order) == KV_OK);
-    return sim_run_until(sim_of(r), is_done, t, TIMEOUT_MAX_US) ? t->status : KV_E_TIMEOUT;
+    return sim_run_until(sim_of(r), sim_is_false, &t->busy, TIMEOUT_MAX_US) ? t->status : KV_E_TIMEOUT;
 }
 
 static bool is_unlocked(struct sim *s, void *key)
@@ -112,12 +106,6 @@ static void note_lock_request(const struct message *m, void *sent)
     *(bool *)sent |= m->request.update.what == UPDATE_LOCK;
 }
 
-static bool is_set(struct sim *s, void *flag)
-{
-    (void)s;
-    return *(const bool *)flag;
-}
-
 static void note_agreement(const struct kv_txn_result *result, void *agree)
 {
     *(bool *)agree = result->status == KV_OK && result->reads[0].value_len == result->reads[1].value_len;
@@ -154,7 +142,8 @@ static void reader_loses_lock(struct run *r)
     writes[0].value_len = writes[1].value_len = 2;
     expect(r, transact(r, &writer, both, KV_TXN_STEP_NONE) == KV_OK,
            "both keys are written while the reader is paused");
-    expect(r, sim_run_until(sim_of(r), is_set, &agree, 30000000), "the reader sees both writes or neither");
+    expect(r, sim_run_until(sim_of(r), sim_is_true, &agree, 30000000),
+           "the reader sees both writes or neither");
     sim_kv_destroy(reader);
     sim_kv_destroy(writer.kv);
 }

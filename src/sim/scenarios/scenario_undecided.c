@@ -2,24 +2,13 @@
 #include "sim/scenarios/scenario_table.h"
 #include "sim/scenarios/writer.h"
 
-#define BROKEN_MS \
-    (SIM_HOLD_LIMIT_US / 1000 + 1000) /* By then a held stream has broken, and its data is lost. */
-
 static const struct kv_txn_condition ABSENT = {.key = {"k", 1}, .test = KV_TXN_ABSENT};
-
-static void on_txn(const struct kv_txn_result *result, void *writer)
-{
-    writer_on_result(&(struct kv_result){.status = result->status}, writer);
-}
 
 static void begin_txn(struct run *r, struct writer *w, uint32_t node, uint32_t timeout_ms,
                       const struct kv_txn *txn)
 {
     struct kv_request request = {.via = sim_setup(sim_of(r), node)->name, .timeout_ms = timeout_ms};
-    struct client_order order = {
-        .op = CLIENT_TXN, .txn = txn, .request = &request, .callback.txn = on_txn, .arg = w};
-    w->busy = true;
-    KV_ASSERT(sim_kv_submit(w->kv, &order) == KV_OK);
+    writer_begin_txn(w, txn, &request);
 }
 
 /* A NULL value deletes the key. */

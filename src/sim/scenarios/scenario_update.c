@@ -7,12 +7,10 @@
 #include "sim/world/internal.h"
 #include "sim/scenarios/scenario_table.h"
 
-#define SLOW_MS 200u
-#define LATE_MS 100u
-#define BROKEN_MS \
-    (SIM_HOLD_LIMIT_US / 1000 + 1000) /* then a connection breaks, and what was held back is lost */
-#define PATIENCE_MS 600u              /* then the node, too, stops trying */
-#define OTHERS      8u                /* keys */
+#define SLOW_MS     200u
+#define LATE_MS     100u
+#define PATIENCE_MS 600u /* then the node, too, stops trying */
+#define OTHERS      8u   /* keys */
 
 struct duel {
     uint32_t client, homes[PREFERENCE_MAX];
@@ -94,8 +92,7 @@ SCENARIO(promiser_restarts, 5,
 
 static void late(struct run *r, uint32_t from, uint32_t to)
 {
-    struct sim_link *link = link_of(r, from, to);
-    link->delay_min_us = link->delay_max_us = LATE_MS * 1000;
+    slow_link(r, from, to, LATE_MS);
     say(r, "what n%u says to n%u takes %u ms", from, to, LATE_MS);
 }
 

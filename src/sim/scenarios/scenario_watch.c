@@ -379,12 +379,6 @@ static void note_request(const struct message *m, void *seen)
     *(bool *)seen = true;
 }
 
-static bool is_set(struct sim *s, void *flag)
-{
-    (void)s;
-    return *(const bool *)flag;
-}
-
 /* The watcher cannot confirm the key by a read, and then the watched replica reports the key after all. The watcher must be
  * ready as soon as its next search is due. A looser bound would let any attempt to reconnect make up for a missed wake-up. */
 static void watched_doubt_ends(struct run *r)
@@ -397,7 +391,7 @@ static void watched_doubt_ends(struct run *r)
     expect(r, !w.ready, "the watcher doubts the key");
     bool searches = false;
     sim_kv_tap(w.kv, note_request, &searches);
-    expect(r, sim_run_until(sim_of(r), is_set, &searches, SETTLED_US), "the watcher searches again");
+    expect(r, sim_run_until(sim_of(r), sim_is_true, &searches, SETTLED_US), "the watcher searches again");
     uint64_t searched_us = sim_now_us(sim_of(r));
     rest(r, 500);
     expect_put(r, KEY, "newer", true);

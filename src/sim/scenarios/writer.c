@@ -12,15 +12,9 @@ void writer_on_result(const struct kv_result *result, void *writer)
         memcpy(w->value, result->value, result->value_len);
 }
 
-static bool is_idle(struct sim *s, void *writer)
-{
-    (void)s;
-    return !((const struct writer *)writer)->busy;
-}
-
 int writer_await(struct run *r, struct writer *w)
 {
-    return sim_run_until(sim_of(r), is_idle, w, TIMEOUT_MAX_US) ? w->status : KV_E_TIMEOUT;
+    return sim_run_until(sim_of(r), sim_is_false, &w->busy, TIMEOUT_MAX_US) ? w->status : KV_E_TIMEOUT;
 }
 
 void writer_submit(struct writer *w, uint32_t node, uint32_t flags, struct client_order order)
@@ -38,6 +32,19 @@ void writer_begin_put(struct writer *w, uint32_t node, const char *key, const ch
 {
     writer_submit(w, node, 0,
                   (struct client_order){.op = CLIENT_PUT, .key = bytes_str(key), .value = bytes_str(value)});
+}
+
+static void on_txn(const struct kv_txn_result *result, void *writer)
+{
+    writer_on_result(&(struct kv_result){.status = result->status}, writer);
+}
+
+void writer_begin_txn(struct writer *w, const struct kv_txn *txn, const struct kv_request *request)
+{
+    struct client_order order = {
+        .op = CLIENT_TXN, .txn = txn, .request = request, .callback.txn = on_txn, .arg = w};
+    w->busy = true;
+    KV_ASSERT(sim_kv_submit(w->kv, &order) == KV_OK);
 }
 
 void writer_connect(struct run *r, struct writer *w, uint32_t node)

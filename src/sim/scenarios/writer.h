@@ -20,6 +20,7 @@ void writer_on_result(const struct kv_result *result, void *writer);
 
 void writer_submit(struct writer *w, uint32_t node, uint32_t flags, struct client_order order);
 void writer_begin_put(struct writer *w, uint32_t node, const char *key, const char *value);
+void writer_begin_txn(struct writer *w, const struct kv_txn *txn, const struct kv_request *request);
 
 /* Waits for the cluster's start, and connects the writer to the node through a put of another key. */
 void writer_connect(struct run *r, struct writer *w, uint32_t node);

@@ -336,17 +336,11 @@ void mergeable_perform(struct mergeable *m, const struct plan_step *step, struct
         race_with_transaction(workload_client(m->clients, handle_of(op)), step->key);
 }
 
-static bool is_done(struct sim *s, void *answer)
-{
-    (void)s;
-    return ((const struct mergeable_answer *)answer)->done;
-}
-
 struct mergeable_answer mergeable_await(struct mergeable *m, const struct plan_step *step)
 {
     struct mergeable_answer answer = {0};
     mergeable_perform(m, step, &answer);
-    KV_ASSERT(sim_run_until(m->sim, is_done, &answer, UINT64_C(600000000)));
+    KV_ASSERT(sim_run_until(m->sim, sim_is_true, &answer.done, UINT64_C(600000000)));
     return answer;
 }
 

@@ -365,15 +365,9 @@ const struct sim_reply *sim_reply(const struct sim_call *call)
     return &call->reply;
 }
 
-static bool is_done(struct sim *s, void *arg)
-{
-    (void)s;
-    return ((struct sim_call *)arg)->reply.done;
-}
-
 const struct sim_reply *sim_wait(struct sim *s, struct sim_call *call)
 {
-    KV_ASSERT(sim_run_until(s, is_done, call, UINT64_C(60000000)));
+    KV_ASSERT(sim_run_until(s, sim_is_true, &call->reply.done, UINT64_C(60000000)));
     return &call->reply;
 }
 

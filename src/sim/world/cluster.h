@@ -114,6 +114,11 @@ void sim_run(struct sim *s, uint64_t us);
 /* Until `done` says so, looked at after every event. False: it did not within `limit_us`. */
 bool sim_run_until(struct sim *s, bool (*done)(struct sim *s, void *arg), void *arg, uint64_t limit_us);
 
+/* Common conditions for sim_run_until. */
+bool sim_is_true(struct sim *s, void *flag); /* The argument points to a bool. */
+bool sim_is_false(struct sim *s, void *flag);
+bool sim_has_exited(struct sim *s, void *node); /* The argument points to a uint32_t. */
+
 /* ---- nodes ---- */
 
 /* How a node is started; set before sim_start, kept over restarts. */

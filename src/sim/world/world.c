@@ -166,14 +166,23 @@ bool sim_run_until(struct sim *s, bool (*done)(struct sim *s, void *arg), void *
     return true;
 }
 
-static bool never(struct sim *s, void *arg)
+bool sim_is_true(struct sim *s, void *flag)
 {
     (void)s;
-    (void)arg;
-    return false;
+    return *(const bool *)flag;
+}
+
+bool sim_is_false(struct sim *s, void *flag)
+{
+    return !sim_is_true(s, flag);
+}
+
+bool sim_has_exited(struct sim *s, void *node)
+{
+    return !sim_node(s, *(const uint32_t *)node);
 }
 
 void sim_run(struct sim *s, uint64_t us)
 {
-    (void)sim_run_until(s, never, NULL, us);
+    (void)sim_run_until(s, sim_is_true, &(bool){false}, us);
 }
