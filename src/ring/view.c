@@ -34,19 +34,20 @@ bool view_datacenter_is_down(const struct view *w, uint32_t datacenter)
     return w->v->datacenter_count > 1 && 2 * alive < members;
 }
 
-/* Any two nodes of a data centre may have acknowledged a write with a local quorum, since fallback nodes count. */
+/* Any two nodes of a data centre may have acknowledged a write with a local quorum, since fallback nodes count. With a factor
+ * of 1, so may a single node. The ring does not show whether that factor was higher before the data centre began to drain. */
 static bool may_hide_writes(const struct view *w, uint32_t datacenter)
 {
-    uint32_t down = 0;
+    uint32_t down = 0, harmless = ring_value_factor(w->v, datacenter, true) == 1 ? 0 : 1;
     for (uint32_t i = 0; i < w->v->member_count; i++) {
         const struct member *m = &w->v->members[i];
         down += m->datacenter == datacenter && m->store_id && !w->words[i]->alive && !ring_value_aside(m) &&
                 !view_is_abandoned(w, i);
     }
-    return (w->v->datacenter_count > 1 && down > 1) || view_datacenter_is_down(w, datacenter);
+    return (w->v->datacenter_count > 1 && down > harmless) || view_datacenter_is_down(w, datacenter);
 }
 
-/* A retirement does not wait for a single member. It waits for more, unless the data centre is declared dead. */
+/* A retirement waits for members that may hide writes, unless the data centre is declared dead. */
 bool view_retires_without(const struct view *w, uint32_t member)
 {
     uint32_t datacenter = w->v->members[member].datacenter;

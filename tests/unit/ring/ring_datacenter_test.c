@@ -365,6 +365,29 @@ static void a_site_is_not_emptied_while_a_local_quorum_is_down(void **state)
     }
 }
 
+static void one_member_is_a_local_quorum_of_a_site_with_factor_one(void **state)
+{
+    (void)state;
+    enum { RETURNS, IS_REMOVED, IS_DECLARED_DEAD, ENDINGS };
+    for (int i = 0; i < 2 * ENDINGS; i++) {
+        struct bench b = bench_of(4);
+        start_nodes(&b, "ap", 3);
+        ask(&b, factors("ap=1"));
+        run(&b);
+        ask(&b, i < ENDINGS ? of_datacenter(RING_RETIRE, "ap", "") : factors("ap=0"));
+        assert_step(&b, RING_BEGIN);
+        set_dead(&b, 5, 5, LONG_AGO_US);
+        assert_step(&b, RING_WAIT);
+        if (i % ENDINGS == RETURNS)
+            set_dead(&b, 5, 5, 0);
+        else
+            ask(&b, i % ENDINGS == IS_REMOVED ? of_member(RING_REMOVE, 5) : retire_dead("ap"));
+        settle(&b);
+        assert_int_equal(b.ring->homes, 3);
+        bench_end(&b);
+    }
+}
+
 static void the_last_replica_of_a_site_that_is_down_is_not_dropped(void **state)
 {
     (void)state;
@@ -549,6 +572,7 @@ int main(void)
         cmocka_unit_test(a_retirement_waits_for_a_site_that_goes_down),
         cmocka_unit_test(a_retirement_does_not_wait_for_single_members),
         cmocka_unit_test(a_site_is_not_emptied_while_a_local_quorum_is_down),
+        cmocka_unit_test(one_member_is_a_local_quorum_of_a_site_with_factor_one),
         cmocka_unit_test(the_last_replica_of_a_site_that_is_down_is_not_dropped),
         cmocka_unit_test(a_retirement_waits_in_the_queue_for_a_source_of_its_salvage),
         cmocka_unit_test(a_site_keeps_its_last_member_when_the_successor_fails_to_join),
