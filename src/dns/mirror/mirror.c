@@ -356,7 +356,7 @@ void dns_mirror_gone(struct dns_mirror *m, struct bytes key, struct dns_version 
     if (!e || e->presence == DNS_UNSAVED)
         return;
     /* A part that is in use stays until the base or the sum that replaces it has arrived. */
-    if (e->is_will || (e->use != DNS_APPLIED && !e->part.lease)) {
+    if (e->is_will || e->use != DNS_APPLIED) {
         dns_entry_destroy(e);
         return;
     }

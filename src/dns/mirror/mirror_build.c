@@ -67,9 +67,25 @@ static void apply(struct dns_entry *e)
         dns_leases_attend_named(t, &e->part);
 }
 
+/* A replica that is behind can report a lease whose end has been forgotten. A lease that is being served needs no read for
+ * each new base, because a base lists an ended lease before a later base forgets it. */
+static bool may_be_forgotten_lease(const struct dns_zone *z, const struct dns_entry *e)
+{
+    return e->part.lease && (e->presence == DNS_WATCHED || e->presence == DNS_UNLISTED) &&
+           (e->use != DNS_APPLIED || e->track->missed_base) && e->tag.time_ms < z->base.horizon_ms &&
+           !dns_zone_ordinal(z, e->tag);
+}
+
+/* Without a majority, the watch decides about a lease, since all old leases would otherwise vanish in an outage. */
+static bool confirms(const struct dns_outcome *read, const struct dns_entry *e)
+{
+    return e->part.lease ? read->status != KV_E_NOT_FOUND : read->status == KV_OK;
+}
+
 static enum dns_standing judge(const struct dns_zone *z, const struct dns_entry *e)
 {
-    enum dns_standing standing = dns_base_judge(z, &e->part);
+    enum dns_standing standing =
+        may_be_forgotten_lease(z, e) ? DNS_PART_DOUBTFUL : dns_base_judge(z, &e->part);
     if (standing == DNS_PART_DOUBTFUL && (e->presence == DNS_UNSAVED || e->verdict == DNS_FOUND))
         return DNS_PART_CURRENT;
     return standing;
@@ -81,7 +97,7 @@ static void on_part_read(const struct dns_request *request, const struct dns_out
     struct dns_entry *e = dns_entry_find(t->mirror, buf_bytes(&request->key));
     t->reads--;
     if (e && e->verdict == DNS_ASKING && e->presence != DNS_DELETED && request->epoch == t->epoch) {
-        e->verdict = outcome->status == KV_OK ? DNS_FOUND : DNS_UNDECIDED;
+        e->verdict = confirms(outcome, e) ? DNS_FOUND : DNS_UNDECIDED;
         if (e->verdict == DNS_FOUND && e->use == DNS_UNUSED && !t->stale)
             apply(e);
     }
@@ -165,7 +181,8 @@ static bool awaits_verdicts(struct dns_track *t, const struct dns_zone *fresh)
             e->verdict = DNS_ASKING;
             deleted = true;
         }
-        bool patient = e->use == DNS_APPLIED && t->mirror->now_ms - t->base_since_ms < PATIENCE_MS;
+        bool patient =
+            e->use == DNS_APPLIED && !e->part.lease && t->mirror->now_ms - t->base_since_ms < PATIENCE_MS;
         waits |= e->verdict != DNS_UNDECIDED || patient;
     }
     if (deleted)
@@ -209,6 +226,17 @@ static bool drop_spent_entries(struct dns_track *t, const struct dns_zone *fresh
     return lost;
 }
 
+static int apply_base(struct dns_track *t, struct dns_zone *fresh, const struct dns_base *base)
+{
+    const struct buf *spent = &t->compaction.spent;
+    uint64_t forgotten = t->zone->base.forgotten;
+    int rc = dns_base_apply(fresh, base);
+    for (size_t at = 0; at < spent->len; at += DNS_TAG_BYTES)
+        forgotten += !dns_zone_ordinal(fresh, dns_tag_get(spent->data + at));
+    t->missed_base = forgotten != fresh->base.forgotten;
+    return rc;
+}
+
 static void rebuild(struct dns_track *t)
 {
     struct dns_base base;
@@ -218,7 +246,7 @@ static void rebuild(struct dns_track *t)
         (void)dns_mirror_ok(t->mirror, KV_E_NO_MEMORY);
         return;
     }
-    if ((has_base && !dns_mirror_ok(t->mirror, dns_base_apply(fresh, &base))) || awaits_verdicts(t, fresh) ||
+    if ((has_base && !dns_mirror_ok(t->mirror, apply_base(t, fresh, &base))) || awaits_verdicts(t, fresh) ||
         !dns_mirror_ok(t->mirror, add_parts(t, fresh))) {
         dns_zone_destroy(fresh);
         return;

@@ -4,8 +4,7 @@
  *
  * A heartbeat reads the lease's copy in the heartbeat key, the will and the lease, and puts the lease
  * again. When a change removes the record, the servers overwrite the lease's key, which sends the next
- * heartbeat through the zone. A lease is not checked against the horizon (dns/zone/base.h), so a replica
- * that missed the end of a lease can show that lease to a server until the replica is repaired.
+ * heartbeat through the zone.
  *
  * An end is final, because bases and servers of 0.3.0 cannot take it back. A server that sees an ended
  * lease whose key still has time left therefore stores a sequel (lease.h) for the remaining time. All

@@ -90,6 +90,7 @@ struct dns_track {
     uint64_t epoch;         /* It grows whenever `base` changes. */
     uint64_t base_since_ms; /* When it last did. */
     bool stale;             /* `zone` has to be built again. */
+    bool missed_base;       /* `base` has forgotten tags that the base of `zone` does not list as spent. */
     uint32_t reads;         /* Reads about doubtful parts that are under way. */
     bool served;            /* Whether `served_serial` is set. */
     uint64_t served_serial; /* The latest serial that clients may have seen, as dns_serial_wide returns it. */

@@ -49,28 +49,6 @@ static void disturb(struct server *s)
     }
 }
 
-static void change(struct server *s)
-{
-    struct dns_draft draft = {0};
-    uint64_t what = draw(10);
-    if (what < 3) {
-        add(s, false);
-    } else if (what == 3) {
-        push(&world.leases, add(s, true));
-    } else if (what == 4 && world.leases.count > 0) {
-        expire(take(&world.leases, draw(world.leases.count)));
-    } else if (what == 5 && world.leases.count > 0) {
-        struct key *lease = world.leases.items[draw(world.leases.count)];
-        if (draw(2))
-            announce(lease, LEASE_S);
-        renew(lease);
-    } else {
-        for (int i = 0; i < 4 && world.record_count > 0; i++)
-            draft_remove(&draft, zone_of(s), (uint32_t)draw(world.record_count));
-        store(s, &draft);
-    }
-}
-
 static void storm(uint32_t seconds)
 {
     world.stormy = true;
@@ -181,25 +159,6 @@ static void find_copy(uint64_t id, void *key, void *copy)
         OK(buf_set(copy, buf_bytes(&row->value)));
 }
 
-static void add_and_compact(struct server *s)
-{
-    for (int i = 0; i < 50; i++)
-        add(s, false);
-    pass(20);
-}
-
-static void remove_all_and_forget(struct server *s)
-{
-    upgrade();
-    for (uint32_t id = 0; id < world.record_count; id++) {
-        struct dns_draft draft = {0};
-        draft_remove(&draft, zone_of(s), id);
-        store(s, &draft);
-    }
-    pass(90);
-    assert_true(zone_of(s)->base.forgotten >= world.record_count);
-}
-
 static void a_copy_from_a_paused_server_brings_nothing_back(void **state)
 {
     struct buf key = {0}, copy = {0};
@@ -229,6 +188,56 @@ static void a_key_is_deleted_by_a_majority_before_its_tag_is_forgotten(void **st
     assert_non_null(live_row(part));
     remove_all_and_forget(&world.servers[0]);
     assert_null(live_row(part));
+    end();
+}
+
+static void a_stale_replica_does_not_revive_a_forgotten_lease(void **state)
+{
+    enum { RUNS, RESTARTS, IS_PAUSED, CASES };
+    struct server *s = &world.servers[1];
+    for (seed = first_seed; seed < first_seed + CASES * runs; seed++) {
+        begin(seed, 2, 1);
+        struct key *lease = add(&world.servers[0], true);
+        struct row *stale = last_row(lease);
+        stale->expires_ms = world.now_ms + 3600000;
+        add_and_compact(&world.servers[0]);
+        s->away_until_ms = seed % CASES == IS_PAUSED ? UINT64_MAX : 0;
+        remove_all_and_forget(&world.servers[0]);
+        s->away_until_ms = 0;
+        if (seed % CASES == RESTARTS) {
+            stop(s);
+            start(s);
+        }
+        lease->reported[1] = UINT64_MAX;
+        dns_mirror_put(s->mirror, buf_bytes(&lease->name), buf_bytes(&stale->value),
+                       (struct dns_version){stale->version, 0}, ttl_of(stale));
+        for (int i = 0; i < 10; i++) {
+            pass(1);
+            assert_null(find(zone_of(s), 0));
+        }
+        end();
+    }
+}
+
+static void an_old_lease_is_served_with_or_without_a_majority(void **state)
+{
+    struct server *s = &world.servers[0];
+    struct dns_draft draft = {.lease = true};
+    const uint32_t id = RECORDS_MAX - 1;
+    begin(1, 1, 1);
+    draft_add(&draft, id);
+    beat(store(s, &draft), 3600);
+    add_and_compact(s);
+    remove_all_and_forget(s);
+    uint32_t serial = s->serial;
+    for (int i = 0; i < 10; i++) {
+        stop(s);
+        start(s);
+        world.lacks_majority = i % 2;
+        pass(1);
+        assert_non_null(find(zone_of(s), id));
+        assert_int_equal(s->serial, serial);
+    }
     end();
 }
 
@@ -560,6 +569,8 @@ int main(int argc, char **argv)
 {
     take_seeds(argc, argv, 10);
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_stale_replica_does_not_revive_a_forgotten_lease),
+        cmocka_unit_test(an_old_lease_is_served_with_or_without_a_majority),
         cmocka_unit_test(a_lease_that_expires_unnoticed_is_counted),
         cmocka_unit_test_teardown(a_renewal_wins_against_an_expiry_that_missed_it, tell_seed),
         cmocka_unit_test(every_renewal_of_an_ended_lease_counts),

@@ -96,6 +96,7 @@ static struct world {
     uint32_t server_count;
     uint64_t now_ms, clock;
     bool stormy; /* Otherwise nothing is late and nothing fails. */
+    bool lacks_majority;
     bool checks_content;
     enum fate fates[RECORDS_MAX];
     uint64_t settled_ms[RECORDS_MAX]; /* From then on, no part that names the record is in a hint. */
@@ -202,7 +203,7 @@ static void execute(struct call *c)
     struct bytes name = buf_bytes(&r->key), value = buf_bytes(&r->value);
     const struct row *row = live_row(map_get(&world.keys, hash64(name)));
     c->executed = true;
-    if (mishap(odds_of(c))) {
+    if (mishap(odds_of(c)) || (world.lacks_majority && r->kind != DNS_REQUEST_PUT)) {
         c->outcome.status = KV_E_UNAVAILABLE;
         return;
     }

@@ -111,6 +111,47 @@ static void upgrade(void)
     write_row(bytes_str(DNS_UPGRADED_KEY), &(struct bytes){0}, next_version(), 0);
 }
 
+static void change(struct server *s)
+{
+    struct dns_draft draft = {0};
+    uint64_t what = draw(10);
+    if (what < 3) {
+        add(s, false);
+    } else if (what == 3) {
+        push(&world.leases, add(s, true));
+    } else if (what == 4 && world.leases.count > 0) {
+        expire(take(&world.leases, draw(world.leases.count)));
+    } else if (what == 5 && world.leases.count > 0) {
+        struct key *lease = world.leases.items[draw(world.leases.count)];
+        if (draw(2))
+            announce(lease, LEASE_S);
+        renew(lease);
+    } else {
+        for (int i = 0; i < 4 && world.record_count > 0; i++)
+            draft_remove(&draft, zone_of(s), (uint32_t)draw(world.record_count));
+        store(s, &draft);
+    }
+}
+
+static void add_and_compact(struct server *s)
+{
+    for (int i = 0; i < 50; i++)
+        add(s, false);
+    pass(20);
+}
+
+static void remove_all_and_forget(struct server *s)
+{
+    upgrade();
+    for (uint32_t id = 0; id < world.record_count; id++) {
+        struct dns_draft draft = {0};
+        draft_remove(&draft, zone_of(s), id);
+        store(s, &draft);
+    }
+    pass(90);
+    assert_true(zone_of(s)->base.forgotten >= world.record_count);
+}
+
 /* Release 0.3.0 reads only the parts, and must find the whole zone in them. */
 static void read_as_old(uint64_t id, void *key, void *zones)
 {
