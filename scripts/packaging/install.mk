@@ -58,7 +58,7 @@ stage: all $(LIBKV_SO) $(MAN)
 	$(foreach d,$(INSTALL_DIRS),$(if $(filter /%,$($(d))),,$(error $(d)='$($(d))' is no full path)))
 	@rm -rf $(STAGE)
 	@$(call place,755,$(bindir),$(PROGRAMS))
-	@$(call place,755,$(datadir)/gureum/scripts,scripts/cluster.sh scripts/keys.sh)
+	@$(call place,755,$(datadir)/gureum/scripts,scripts/cluster.sh scripts/keys.sh scripts/packaging/refresh-credentials.sh)
 	@$(call place,644,$(datadir)/gureum/scripts/cluster,scripts/cluster/*.sh)
 	@$(call link-to,$(datadir)/gureum/scripts/cluster.sh,$(bindir)/gureum)
 	@$(call link-to,$(bindir),$(datadir)/gureum/bin)
@@ -75,7 +75,7 @@ stage: all $(LIBKV_SO) $(MAN)
 	@for f in LICENSE README.md $(sort $(shell find docs -type f)); do \
 	    install -D -m 644 $$f '$(STAGE)$(docdir)'/$$f || exit; done
 	@$(call place,644,$(unitdir),scripts/packaging/*.service)
-	@sed -i 's|@BINDIR@|$(bindir)|$(if $(filter /etc,$(sysconfdir)),,; s|/etc/gureum|$(sysconfdir)/gureum|; s|$${CONFIGURATION_DIRECTORY}|$(sysconfdir)/gureum|; /^ConfigurationDirectory=/d)' '$(STAGE)$(unitdir)'/gureum*.service
+	@sed -i 's|@BINDIR@|$(bindir)|; s|@DATADIR@|$(datadir)|$(if $(filter /etc,$(sysconfdir)),,; s|/etc/gureum|$(sysconfdir)/gureum|; s|$${CONFIGURATION_DIRECTORY}|$(sysconfdir)/gureum|; /^ConfigurationDirectory=/d)' '$(STAGE)$(unitdir)'/gureum*.service
 
 install: stage ## install the programs, libkv, headers, man pages, completion, systemd units and docs in prefix (/usr/local) under DESTDIR
 	@scripts/packaging/install.sh add $(STAGE) '$(DESTDIR)' '$(INSTALLED)'

@@ -45,17 +45,15 @@ signed_update() {
         on_machine nsupdate -k keys/names/tsig.keys
 }
 
-# Whether a reload renews the copies of the credentials depends on the version of systemd.
 test_new_password() {
     local pid
     pid=$(unit_property gureum-gate@web MainPID)
     must on_machine bash -ec 'cp -p keys/users old-users; gureum certs user new --role read <<<word; cp keys/users /etc/gureum/keys'
-    if on_machine systemctl reload gureum-gate@web; then
-        soon_exits "systemd: a successful reload has applied the new credentials" 0 '^hello$' gateway --user new --pass word get greeting
-    fi
+    must on_machine systemctl reload gureum-gate@web
+    soon_exits "systemd: a reload has applied the new credentials" 0 '^hello$' gateway --user new --pass word get greeting
     must on_machine sh -c 'mkdir "$0" && cat >"$0/stale.conf"' /etc/systemd/system/gureum-gate@.service.d \
         <<<$'[Service]\nLoadCredential=users:/srv/old-users'
-    must on_machine systemctl daemon-reload
+    must on_machine sh -c 'echo >>/etc/gureum/keys/users && systemctl daemon-reload'
     exits "systemd: a reload fails if a copy stays out of date" 1 '' on_machine systemctl reload gureum-gate@web
     soon "systemd: the journal names the remedy" 30 eval 'on_machine journalctl | grep "users has changed.*restart gureum-gate@web"'
     equals "systemd: the service has kept running" "$pid" "$(unit_property gureum-gate@web MainPID)"
