@@ -70,6 +70,14 @@ must kvcli put --causal t/causal new --context "$(kvcli --json get t/causal | se
 exits "check notices changed types and a lost sibling" 1 '^1 equal, 3 different.*siblings differ' kvcli check "$TMP/typed"
 must kvcli load "$TMP/typed"
 exits "and a load repairs them" 0 '^4 equal' kvcli check "$TMP/typed"
+for option in --strict --json; do
+    kvcli dump $option t/ >"$TMP/untyped" 2>/dev/null
+    exits "dump $option: load names the keys that lose their type" 0 '^4 loaded.*t/counter: .*plain value.* 3 keys .*dump --types' kvcli load "$TMP/untyped"
+    exits "and no others" 0 '^4 loaded[^:]*$' kvcli load "$TMP/untyped"
+    must kvcli load "$TMP/typed"
+done
+must kvcli load <(printf 't/plain\t%s\n' first last)
+equals "a record does not overtake one whose key is being read" last "$(kvcli get t/plain)"
 
 # ---- further fields ----
 

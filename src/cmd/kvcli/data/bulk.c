@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "base/list.h"
 #include "cmd/kvcli/import/url.h"
 #include "cmd/kvcli/kvcli.h"
@@ -41,6 +42,10 @@ struct bulk {
     uint64_t size;                        /* of the file; 0: unknown */
     uint64_t done, bad, missing, expired; /* records: all that are done with, and three kinds of them */
     uint64_t unordered;                   /* The puts that no majority has ordered. */
+    uint64_t flattened;                   /* The mergeable keys that a plain value has replaced. */
+    uint64_t last_token;                  /* UINT64_MAX once the file is known not to be a dump. */
+    uint64_t unread;                      /* The bad records whose key could not be read. */
+    int read_status;                      /* The failure of the last such read. */
     int refused;                          /* why the rest of the file was not read; KV_OK */
     uint32_t in_flight;
     uint64_t in_flight_bytes;
@@ -57,6 +62,8 @@ struct item {
     size_t key_len, value_len, raw_len;
     struct list link;
     struct archive_row state;
+    struct kv_request request;
+    bool flattens;
     uint8_t data[]; /* key, value, and what it was read from if that may be written to --failed */
 };
 
@@ -81,12 +88,12 @@ static void draw_progress(struct bulk *b)
     cli_progress_draw(&b->progress, part, b->done, "lines");
 }
 
-/* A record that came to nothing; its key is empty where none could be read. The first few are told of. */
-static void complain(struct bulk *b, uint64_t line, struct bytes key, const char *what)
+/* Reports a record, unless there were many `earlier` ones of its kind. The key is empty if none could be read. */
+static void complain(struct bulk *b, uint64_t earlier, uint64_t line, struct bytes key, const char *what)
 {
-    if (b->bad + b->missing > BULK_SHOWN_MAX)
+    if (earlier > BULK_SHOWN_MAX)
         return;
-    if (b->bad + b->missing == BULK_SHOWN_MAX) {
+    if (earlier == BULK_SHOWN_MAX) {
         fprintf(stderr, "kvcli: ... and more\n");
         return;
     }
@@ -101,7 +108,7 @@ static void complain(struct bulk *b, uint64_t line, struct bytes key, const char
 /* `raw`: as it stood in the file, for --failed. */
 static void record_failed(struct bulk *b, uint64_t line, struct bytes key, struct bytes raw, const char *what)
 {
-    complain(b, line, key, what);
+    complain(b, b->bad + b->missing, line, key, what);
     b->done++;
     b->bad++;
     if (!b->failed)
@@ -131,6 +138,9 @@ static void on_put(const struct kv_result *r, void *arg)
     struct item *it = arg;
     struct bulk *b = it->bulk;
     b->unordered += r->unordered;
+    if (r->status == KV_OK && it->flattens)
+        complain(b, b->flattened++, it->number, item_key(it),
+                 "a plain value has replaced this mergeable key");
     if (r->status == KV_OK)
         b->done++;
     else
@@ -138,16 +148,38 @@ static void on_put(const struct kv_result *r, void *arg)
     item_done(it);
 }
 
+/* The read only serves a warning, so its failure does not stop the put. */
+static void on_type_read(const struct kv_result *r, void *arg)
+{
+    struct item *it = arg;
+    it->flattens = r->status == KV_OK && kind_is_mergeable(r->kind);
+    int rc = kv_put(it->bulk->kv, it->data, it->key_len, item_value(it).data, it->value_len, &it->request,
+                    on_put, it);
+    if (rc != KV_OK)
+        on_put(&(struct kv_result){.status = rc, .message = kv_error_text(rc)}, it);
+}
+
+/* A dump without types may hold the plain views of mergeable keys. It is recognised by the token order of its keys, so that
+ * other files do not pay for a read of every key. */
+static bool may_be_flattened(struct bulk *b, struct bytes key)
+{
+    uint64_t token = hash64(key);
+    b->last_token = token > b->last_token && !b->records.typed ? token : UINT64_MAX;
+    return b->last_token != UINT64_MAX;
+}
+
 /* `difference` is NULL if the key, provided that it was found, equals the record. */
 static void finish_check(struct item *it, const struct kv_result *r, const char *difference)
 {
     struct bulk *b = it->bulk;
     if (r->status == KV_E_NOT_FOUND) {
-        complain(b, it->number, item_key(it),
+        complain(b, b->bad + b->missing, it->number, item_key(it),
                  r->proven ? "missing" : "missing (not proven, because too few replicas answered)");
         b->done++;
         b->missing++;
     } else if (r->status != KV_OK) {
+        b->unread++;
+        b->read_status = r->status;
         record_failed(b, it->number, item_key(it), item_raw(it), r->message);
     } else if (difference) {
         record_failed(b, it->number, item_key(it), item_raw(it), difference);
@@ -282,21 +314,29 @@ static void send_value(struct bulk *b, uint64_t line, struct bytes value, struct
         record_failed(b, line, key, raw, kv_error_text(KV_E_NO_MEMORY));
         return;
     }
-    *it = (struct item){
-        .bulk = b, .number = line, .key_len = key.len, .value_len = value.len, .raw_len = raw.len};
+    *it = (struct item){.bulk = b,
+                        .number = line,
+                        .key_len = key.len,
+                        .value_len = value.len,
+                        .raw_len = raw.len,
+                        .request = request};
     memcpy(it->data, key.data, key.len);
     if (value.len)
         memcpy(it->data + key.len, value.data, value.len);
     if (raw.len)
         memcpy(it->data + key.len + value.len, raw.data, raw.len);
-    list_push_back(is_state || is_paged ? &b->lengthy : &b->plain, &it->link);
+    bool reads_type = bulk_is_load(b) && may_be_flattened(b, key);
+    list_push_back(is_state || is_paged || reads_type ? &b->lengthy : &b->plain, &it->link);
     b->in_flight++;
     b->in_flight_bytes += value.len + raw.len;
     if (is_state) {
         load_state(it);
         return;
     }
-    int rc = is_paged ? paged_store(b->cli, key, item_value(it), KV_ALWAYS, &request, on_put, it)
+    struct kv_request type_read = delete_type_read(b->request);
+    type_read.ttl_ms = 0;
+    int rc = is_paged     ? paged_store(b->cli, key, item_value(it), KV_ALWAYS, &request, on_put, it)
+             : reads_type ? kv_get(b->kv, it->data, key.len, &type_read, on_type_read, it)
              : bulk_is_load(b)
                  ? kv_put(b->kv, it->data, key.len, it->data + key.len, value.len, &request, on_put, it)
                  : begin_check(it, &request);
@@ -377,18 +417,7 @@ static void report_format(const struct bulk *b)
 {
     const struct records *r = &b->records;
     const char *path = b->cli->argv[1];
-    if (r->csv.passed)
-        fprintf(stderr, "kvcli: %s was read from line %llu on, which names the columns\n", path,
-                (unsigned long long)r->csv.passed);
-    if (r->tsv.header_line)
-        fprintf(stderr,
-                "kvcli: %s: line %llu is a header row, and only the rows below it were read; --format tsv "
-                "reads every row as data\n",
-                path, (unsigned long long)r->tsv.header_line);
-    if (r->surplus_line)
-        fprintf(stderr, "kvcli: warning: %s has further %s, first in line %llu; only %s were read\n", path,
-                r->format == FORMAT_JSON ? "fields" : "columns", (unsigned long long)r->surplus_line,
-                r->format == FORMAT_JSON ? "key, value, and expires_ms or else ttl_ms" : "key and value");
+    records_report_skipped(r, path);
     if (r->lines.text.lacks_newline && r->format <= FORMAT_TSV && !b->refused && !stop_signal())
         fprintf(stderr,
                 "kvcli: warning: %s does not end with a newline; if the file was cut short, the value in "
@@ -427,6 +456,11 @@ static void summary(struct bulk *b)
         fprintf(stderr, "kvcli: %s: %s. The rest of the file was not read\n", b->cli->argv[1],
                 b->refused == KV_E_NO_MEMORY ? kv_error_text(b->refused) : b->records.problem);
     report_format(b);
+    if (b->flattened)
+        fprintf(stderr,
+                "kvcli: warning: %llu %s the type counter, set or causal; dump --types and kvcli backup keep "
+                "these types\n",
+                (unsigned long long)b->flattened, human_word(b->flattened, "key has lost", "keys have lost"));
     if (b->expired && !b->cli->json)
         fprintf(stderr, "kvcli: %llu expired %s skipped\n", (unsigned long long)b->expired,
                 human_word(b->expired, "key was", "keys were"));
@@ -506,8 +540,10 @@ static int bulk_status(const struct bulk *b)
 {
     if (b->refused)
         return b->refused == KV_E_INVALID ? EXIT_USAGE : EXIT_REFUSED;
-    if (b->missing || (b->bad && !bulk_is_load(b)))
+    if (b->missing || (b->bad > b->unread && !bulk_is_load(b)))
         return EXIT_NOT_FOUND;
+    if (b->unread)
+        return cli_exit_of(b->read_status);
     return b->bad ? EXIT_REFUSED : b->records.exports.truncated ? EXIT_UNAVAILABLE : EXIT_OK;
 }
 

@@ -293,6 +293,22 @@ void records_note_surplus(struct records *r)
         r->surplus_line = r->number;
 }
 
+void records_report_skipped(const struct records *r, const char *path)
+{
+    if (r->csv.passed)
+        fprintf(stderr, "kvcli: %s was read from line %llu on, which names the columns\n", path,
+                (unsigned long long)r->csv.passed);
+    if (r->tsv.header_line)
+        fprintf(stderr,
+                "kvcli: %s: line %llu is a header row, and only the rows below it were read; --format tsv "
+                "reads every row as data\n",
+                path, (unsigned long long)r->tsv.header_line);
+    if (r->surplus_line)
+        fprintf(stderr, "kvcli: warning: %s has further %s, first in line %llu; only %s were read\n", path,
+                r->format == FORMAT_JSON ? "fields" : "columns", (unsigned long long)r->surplus_line,
+                r->format == FORMAT_JSON ? "key, value, and expires_ms or else ttl_ms" : "key and value");
+}
+
 int records_head(const struct records *r, struct buf *out)
 {
     if (r->lines.marked)

@@ -117,6 +117,9 @@ int records_init(struct records *r, FILE *file, const char *name, enum record_fo
                  const char *encoding);
 void records_deinit(struct records *r);
 
+/* Prints which lines, columns and fields of the file were not read as data. */
+void records_report_skipped(const struct records *r, const char *path);
+
 /* 1: a record; 0: the end; KV_E_MALFORMED: this is none, go on; KV_E_INVALID: refused from here on; KV_E_IO.
  */
 int records_next(struct records *r);
