@@ -167,6 +167,21 @@ left() {
     gone "$1"
 }
 
+# note_removal I...: the ring change continues if this command is interrupted, so a later command may have to stop the servers.
+note_removal() {
+    local i
+    for i; do [ ! -d "$DIR/n$i" ] || : >"$DIR/n$i/removing"; done
+}
+
+finish_removals() {
+    local i
+    for i in $DEPARTED; do
+        [ -e "$DIR/n$i/removing" ] && ! gates_gone "$i" || continue
+        signal_gates TERM "$i"
+        wait_until "the gateway and DNS server of n$i to stop" gates_gone "$i"
+    done
+}
+
 # dismiss I: ends the processes of a node that is not in the ring.
 dismiss() {
     cmd_stop "$1" >/dev/null
@@ -203,6 +218,7 @@ remove_dead() {
     local i
     give_up "$@"
     set_untouched "${RETIRING[@]}"
+    note_removal "$@"
     change_ring "the removal of $(names "$@")" node remove "${@/#/n}"
     for i; do dismiss "$i"; done
 }
@@ -227,6 +243,7 @@ remove_gracefully() {
         best_view "$i" || stuck "n$i was not removed, because no other member answers$UNTOUCHED"
         ! apart "$i" "$WITNESS" || stuck "n$i cannot hand over its data across the network partition$UNTOUCHED"
         set_untouched "${@/#/n}" "${RETIRING[@]}"
+        note_removal "$i"
         was_removed "$i" || change_ring "the removal of n$i" node leave "n$i"
         wait_until "n$i to exit" left "$i"
         record_departure "$i"
@@ -264,6 +281,7 @@ retire_site() {
         say "$1 has already left the cluster"
     else
         [ -z "$DEAD" ] || [ ${#down[@]} = 0 ] || { give_up "${down[@]}" && best_view "${list[@]}"; } || stuck "$1 was not retired"
+        note_removal "${list[@]}"
         change_ring "the retirement of $1" datacenter retire "$1" ${DEAD:+--dead}
     fi
     for i in "${list[@]}"; do dismiss "$i"; done

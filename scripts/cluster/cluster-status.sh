@@ -86,7 +86,7 @@ print_advice() {
     for i in "${!IN_RING[@]}"; do
         if [ "${ROLE[i]}" = waiting ] || { [ "$i" -le "$NODES" ] && ! find_pid "$i" && blank "$i"; }; then empty+=("$i"); fi
     done
-    if [[ ${#empty[@]} -gt 0 && $ADVICE == *'Start '*'lost for good, run: '* ]]; then
+    if [[ ${#empty[@]} -gt 0 && $ADVICE =~ ('Start '.*'lost for good'|'count as down')', run: ' ]]; then
         say "next: The data of $(names "${empty[@]}") is gone. $lead $purpose, run: ${ADVICE##*run: }"
     elif [[ $# -gt 0 && $ADVICE =~ ^(.*)'Start '([n0-9, ]+)', or repair the network. If '(n[0-9]+|these members)(.*)$ ]]; then
         say "next: ${BASH_REMATCH[1]}Alternatively, if ${BASH_REMATCH[2]}${BASH_REMATCH[4]}"
@@ -174,6 +174,7 @@ cmd_status() {
     local ASK_MS=$REQUEST_MS ESTIMATED=''
     # A queued removal may have ended while another command waited.
     [ "$COMMAND" = status ] || DEPARTED+=" $(departed_nodes | xargs)"
+    finish_removals
     best_view || true
     print_table
     ! [[ ${ROLE[*]} =~ joining|leaving ]] || say "the table shows the partitions that each node will hold after the ring change"

@@ -149,4 +149,5 @@ refresh_members() {
     for i in $(departed_nodes); do
         [[ $COMMAND = remove && " ${ARGS[*]} " == *" $(site_of "$i") "* ]] || DEPARTED+=" $i"
     done
+    finish_removals
 }

@@ -170,22 +170,41 @@ static bool asked_to_rejoin(const struct kv_status *s, const struct kv_member *m
     return false;
 }
 
-/* Returns whether some members have lost their data, and no others are down. */
-static bool put_empty_members(const struct kv_status *s, struct buf *out)
+static uint32_t put_down(const struct kv_status *s, bool rejoining, const char *lead, struct buf *out)
 {
-    uint32_t down = 0, empty = 0;
-    for (uint32_t i = 0; i < s->count; i++) {
-        if (!health_is_down(&s->members[i]))
-            continue;
-        down++;
-        if (asked_to_rejoin(s, &s->members[i]))
-            (void)buf_printf(out, "%s%s", empty++ ? ", " : "", s->members[i].name);
-    }
-    if (empty)
-        (void)buf_printf(
-            out, " %s data. ",
-            human_word(empty, "has asked to rejoin without its", "have asked to rejoin without their"));
-    return empty && empty == down;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < s->count; i++)
+        if (health_is_down(&s->members[i]) && asked_to_rejoin(s, &s->members[i]) == rejoining)
+            (void)buf_printf(out, "%s%s", count++ ? ", " : lead, s->members[i].name);
+    return count;
+}
+
+/* The node advises starting every member that is down. If some of them are running without their data, this function
+ * writes other advice and returns true. */
+static bool put_advice_for_empty(const struct kv_status *s, struct buf *out)
+{
+    enum ring_advice_command kind = ring_advice_decode(s->advice_code, s->advice);
+    const char *command = strstr(s->advice, ADVICE_RUN);
+    uint32_t empty = command && kind != ADVISE_NOTHING ? put_down(s, true, "", out) : 0;
+    if (!empty)
+        return false;
+    (void)buf_printf(
+        out, " %s data. ",
+        human_word(empty, "has asked to rejoin without its", "have asked to rejoin without their"));
+    if (health_stranded_writes(s, "Writes ", out))
+        (void)buf_printf(out, ". ");
+    if (put_down(s, false, "Start ", out))
+        (void)buf_printf(out, "%s, or repair the network",
+                         strstr(s->advice, "--from-snapshots") ? " with --from-snapshots LABEL" : "");
+    else if (kind == ADVISE_RECOVER)
+        (void)buf_printf(out,
+                         "Too few members are up to admit a node. Start from the original data directories "
+                         "if they still exist");
+    else
+        (void)buf_printf(out, "Wait for the cluster to admit %s for the obstacle",
+                         human_word(empty, "it, or see its log", "them, or see their logs"));
+    (void)buf_printf(out, ". To give up the members that count as down, %s", command);
+    return true;
 }
 
 bool suggest_next(const struct kv_status *s, struct buf *out)
@@ -206,13 +225,8 @@ bool suggest_next(const struct kv_status *s, struct buf *out)
     /* Silence precedes a suspicion, but lasts if only one link has failed, so it must not hide the advice. */
     if (any_silent && *s->advice)
         (void)buf_printf(out, "A member is not responding, so check again in a few seconds before you act. ");
-    if (*s->advice && s->seen_by_id && put_empty_members(s, out) &&
-        ring_advice_decode(s->advice_code, s->advice) == ADVISE_RECOVER) {
-        (void)buf_printf(out,
-                         "Too few members are up to admit a node. Start from the original data directories "
-                         "if they still exist. If they are lost for good, " ADVICE_RUN "recover --plan");
+    if (s->seen_by_id && put_advice_for_empty(s, out))
         return true;
-    }
     size_t start = out->len;
     if (health_stranded_writes(s, "Writes ", out))
         (void)buf_printf(out, ".");

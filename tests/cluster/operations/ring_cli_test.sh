@@ -108,6 +108,22 @@ exits "a node that leaves by kvcli's word" 0 'leave n6: done' kvcli node leave n
 soon "ends" 10 eval '! kill -0 "$(pid_of 6)"'
 soon_exits "status notices the servers that it left behind" 0 'stop the gateways and DNS servers .* remove 6' cluster status
 exits "cluster.sh is told with remove" 0 'n6 has already left the ring' cluster remove 6
+
+# This kvcli ends the script as soon as the change is queued.
+mkdir "$TMP/bin"
+ln -s "$KV_BIN"/{kvd,kvgate,kvdns} "$TMP/bin"
+cat >"$TMP/bin/kvcli" <<SH
+#!/bin/sh
+case "\$*" in *'node leave'*) "$KV_BIN/kvcli" "\$@" --no-wait && kill \$PPID ;; *) exec "$KV_BIN/kvcli" "\$@" ;; esac
+SH
+chmod +x "$TMP/bin/kvcli"
+must cluster add
+sed -i "s|^BIN=.*|BIN=$TMP/bin|" "$DIR/cluster.conf"
+exits "a removal is interrupted" 143 '' cluster remove 7
+sed -i "s|^BIN=.*|BIN=$KV_BIN|" "$DIR/cluster.conf"
+soon "its node leaves all the same" 60 eval '! kill -0 "$(pid_of 7)"'
+must cluster status
+soon "and the next command stops the gateway" 10 grep -q event=stopped "$DIR/n7/gate.log"
 use grown
 
 # ---- an empty disk ----

@@ -69,6 +69,23 @@ static void evicted_and_missing_members_are_named(void **state)
     advice_is(&s, "");
 }
 
+static void a_member_that_runs_without_its_data_is_not_to_be_started(void **state)
+{
+    (void)state;
+    const struct kv_member members[] = {{.id = 2, .name = "n2", .in_ring = true, .state = KV_DEAD},
+                                        {.name = "n2"},
+                                        {.id = 3, .name = "n3", .in_ring = true, .state = KV_DEAD}};
+    struct kv_status s = {.seen_by_id = 1, .count = 2, .members = members};
+    s.advice = "Start n2, or repair the network. If n2 is lost for good, run: kvcli node remove n2";
+    advice_is(&s, "n2 has asked to rejoin without its data. Wait for the cluster to admit it, or see its log "
+                  "for the obstacle. To give up the members that count as down, run: kvcli node remove n2");
+    s.count = 3;
+    s.advice =
+        "Start n2, n3, or repair the network. If these members are lost for good, run: kvcli recover --plan";
+    advice_is(&s, "n2 has asked to rejoin without its data. Start n3, or repair the network. To give up the "
+                  "members that count as down, run: kvcli recover --plan");
+}
+
 static void a_suspicion_defers_the_advice(void **state)
 {
     (void)state;
@@ -111,6 +128,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(commands_get_the_connection_options),
         cmocka_unit_test(evicted_and_missing_members_are_named),
+        cmocka_unit_test(a_member_that_runs_without_its_data_is_not_to_be_started),
         cmocka_unit_test(a_suspicion_defers_the_advice),
         cmocka_unit_test(a_local_quorum_that_is_down_may_hold_writes),
     };
