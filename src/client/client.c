@@ -105,6 +105,7 @@ int client_create(const struct kv_options *options, uint64_t seed, struct client
     heap_init(&c->node_timers);
     heap_init(&c->request_timers);
     client_window_init(&c->window);
+    client_window_init(&c->bulk_window);
     client_window_init(&c->linearizable_window);
     list_init(&c->stranded);
     list_init(&c->done);
@@ -450,7 +451,7 @@ void client_check(const struct client *c)
         unused++;
     KV_ASSERT(pending == c->pending && pending <= KV_REQUESTS_MAX && bytes == c->pending_bytes);
     KV_ASSERT(late == c->late_count && unused + pending + late == c->slot_count);
-    KV_ASSERT(begun == c->window.begun + c->linearizable_window.begun);
+    KV_ASSERT(begun == c->window.begun + c->bulk_window.begun + c->linearizable_window.begun);
     for (uint32_t i = 0; i < c->node_count; i++) {
         const struct client_node *p = c->nodes[i];
         ready += p->state == NODE_READY;

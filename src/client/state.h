@@ -278,6 +278,7 @@ struct client_window {
     int32_t mean_share;   /* of their time that ended ones took */
     uint64_t narrowed_us; /* when the window last became smaller */
     uint64_t progress_us; /* when something was last answered */
+    size_t bulk_bytes;    /* Of the puts in flight, in `bulk_window`; otherwise 0. */
     bool admitting;
 };
 
@@ -324,7 +325,7 @@ struct client {
     uint32_t free_slot; /* the first; SLOT_NONE: none is free */
     uint32_t pending;
     size_t pending_bytes;
-    struct client_window window;
+    struct client_window window, bulk_window;
     struct client_window linearizable_window; /* Used only if local quorums are the default. */
     uint64_t last_submit_us;
     uint32_t hedge_tokens; /* in 1/CLIENT_HEDGE_EARN of a hedge */

@@ -15,6 +15,7 @@
 #include "model/value.h"
 
 #define CHANGE_TIMEOUT_US UINT64_C(10000000) /* several rounds of several disks, some of them slow */
+#define BULK_PUT_BYTES    (256u << 10)
 
 int client_refuse(struct client *c, int status, const char *format, ...)
 {
@@ -456,6 +457,9 @@ int client_request_launch(struct client *c, uint64_t now_us, struct client_reque
     if (r->via ? !r->via_node : needs_first_home && c->ring_value.epoch == 0)
         r->round = ROUND_RING;
     r->window = client_window_of(c, client_is_update(r) || (r->flags & KV_STRICT));
+    /* Only behind an offer do the key's later puts wait (put_queue.h). They could overtake any other put. */
+    if (r->weight_bytes >= BULK_PUT_BYTES && client_offers(r))
+        r->window = &c->bulk_window;
     if (r->step)
         client_step_begin(c, now_us, r);
     else if (!client_is_put(r) || !put_queue_holds(c, now_us, r))

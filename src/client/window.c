@@ -11,13 +11,18 @@
  * for the sake of the others when some keys' homes stand still.
  *
  * If local quorums are the default, strict requests and conditional writes have a window of their own. They would otherwise
- * fill the window while the link between data centres is slow or down, and local requests would wait behind them. */
+ * fill the window while the link between data centres is slow or down, and local requests would wait behind them.
+ *
+ * Large puts also have their own window, which limits their bytes. Otherwise a burst of them makes every replica seem silent, and
+ * the copies for fallback nodes and hedges then multiply the load. */
 #include "client/state.h"
 
 #define SHARE_ONE   1024 /* all of a request's time */
 #define SHARE_SLOW  (SHARE_ONE / 4)
 #define SHARE_QUICK (SHARE_ONE / 16)
 #define MEAN_OF     32
+
+#define BULK_WINDOW_BYTES (16u << 20)
 
 void client_window_init(struct client_window *w)
 {
@@ -35,11 +40,13 @@ static void fill(struct client *c, uint64_t now_us, struct client_window *w)
     if (w->admitting || c->closed)
         return; /* one that ends at once gives its turn to the next in the loop below */
     w->admitting = true;
-    while (w->begun < w->size && !list_empty(&w->waiting)) {
+    while (!list_empty(&w->waiting) && w->begun < w->size && w->bulk_bytes < BULK_WINDOW_BYTES) {
         struct client_request *r = container_of(list_pop_front(&w->waiting), struct client_request, link);
         r->admitted_us = now_us;
         r->deadline_us = now_us + r->timeout_us;
         w->begun++;
+        if (w == &c->bulk_window)
+            w->bulk_bytes += r->weight_bytes;
         client_request_begin(c, now_us, r);
     }
     w->admitting = false;
@@ -58,12 +65,15 @@ void client_window_fill(struct client *c, uint64_t now_us)
 {
     fill(c, now_us, &c->window);
     fill(c, now_us, &c->linearizable_window);
+    if (!list_empty(&c->bulk_window.waiting))
+        fill(c, now_us, &c->bulk_window);
 }
 
 bool client_window_may_come(struct client *c, uint64_t now_us, struct client_request *r)
 {
     const struct client_request *leader = put_queue_leader(c, r);
-    uint64_t until_us = r->window->progress_us + r->timeout_us;
+    uint64_t until_us =
+        max_u64(r->window->progress_us, leader ? leader->window->progress_us : 0) + r->timeout_us;
     /* A default timeout grows with the distance and for a confirmation. The puts behind such a leader share that time. */
     if (leader && (r->distance_us != UINT64_MAX || client_is_patient(r)) && leader->deadline_us >= until_us &&
         (leader->put_stage != PUT_STORING || leader->timeout_us > r->timeout_us))
@@ -100,5 +110,7 @@ void client_window_over(uint64_t now_us, const struct client_request *r, int sta
     if (r->step)
         return;
     w->begun--;
+    if (w->bulk_bytes)
+        w->bulk_bytes -= r->weight_bytes;
     adapt(w, now_us, r, status);
 }

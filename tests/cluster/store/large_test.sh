@@ -10,6 +10,7 @@ size=8388608
 run kvbench --workload put --records 50 --clients 50 --value-size "$size" --ops 50 --timeout 60000 --json
 note "50 clients put $size bytes at once: $out"
 equals "50 large puts at once: each has an answer" 50 "$(number_of "$out" ops)"
+equals "and none times out" 0 "$(number_of "$out" timeout)"
 soon "and small ones are served after it" 90 kvcli --timeout "$DEADLINE_MS" put after it
 for i in 1 2 3 4 5; do
     check "n$i runs" kill -0 "$(pid_of "$i")"

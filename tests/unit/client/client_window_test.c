@@ -3,6 +3,7 @@
 #include "unit/client/client_support.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/assert.h"
 
@@ -119,6 +120,32 @@ static void the_window_is_narrowed_by_the_many_and_not_by_the_few(void **state)
     world_deinit(&w);
 }
 
+static void large_puts_take_turns_and_delay_only_their_own_keys(void **state)
+{
+    static char value[(1 << 20) + 1];
+    const struct kv_request request = {.timeout_ms = 2000};
+    struct outcome later = {0}, other = {0};
+    struct world w;
+    char key[32];
+    world_init(&w, 5, 0, NULL);
+    world_warm_all(&w);
+    memset(value, 'v', sizeof value - 1);
+    for (uint32_t i = 0; i < 40; i++) {
+        snprintf(key, sizeof key, "key %u", i);
+        assert_int_equal(world_put(&w, key, value, &request, NULL), KV_OK);
+    }
+    assert_int_equal(w.client->window.begun + w.client->bulk_window.begun, 16);
+    assert_int_equal(world_put(&w, key, "small", &request, &later), KV_OK);
+    assert_int_equal(w.client->window.begun, 0);
+    assert_int_equal(world_put(&w, "other", "small", &request, &other), KV_OK);
+    assert_int_equal(w.client->window.begun, 1);
+    world_drain(&w);
+    assert_int_equal(w.statuses[0] + w.statuses[-KV_E_NOT_FOUND], w.done_count);
+    assert_true(other.us < later.us);
+    assert_int_equal(w.client->bulk_window.bulk_bytes, 0);
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -127,6 +154,7 @@ int main(void)
         cmocka_unit_test(who_is_not_there_is_told_of_at_once),
         cmocka_unit_test(closing_ends_those_who_wait),
         cmocka_unit_test(the_window_is_narrowed_by_the_many_and_not_by_the_few),
+        cmocka_unit_test(large_puts_take_turns_and_delay_only_their_own_keys),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
