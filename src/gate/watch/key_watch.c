@@ -95,6 +95,16 @@ static void apply(struct key_watch *w, enum kv_event_kind kind, struct kv_stamp 
         emit(w, kind);
 }
 
+static void read_again(struct key_watch *w)
+{
+    w->gaps_at_read = UINT64_MAX; /* A read that is in flight may have preceded the change. */
+    if (!list_linked(&w->link))
+        return;
+    list_remove(&w->link);
+    list_push_back(&w->all->unread, &w->link);
+    schedule(w->all);
+}
+
 static void on_shared_event(struct watch_member *m, const struct kv_event *e)
 {
     struct key_watches *all = container_of(m, struct key_watches, shared);
@@ -108,7 +118,13 @@ static void on_shared_event(struct watch_member *m, const struct kv_event *e)
     }
     for (struct map_link *it = map_get(&all->by_key, hash64(key)); it; it = it->next) {
         struct key_watch *w = container_of(it, struct key_watch, same_hash);
-        if (!bytes_eq(key_of(w), key) || gate_stamp_cmp(e->stamp, w->stamp) <= 0)
+        if (!bytes_eq(key_of(w), key))
+            continue;
+        int order = gate_stamp_cmp(e->stamp, w->stamp);
+        /* A merge can lower a version within its time. Only a read distinguishes that from a put that has lost. */
+        if (order < 0 && e->stamp.hlc == w->stamp.hlc)
+            read_again(w);
+        if (order <= 0)
             continue;
         apply(w, e->kind, e->stamp, e->ttl_ms);
         if (e->ttl_ms)

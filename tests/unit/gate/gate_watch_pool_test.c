@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "gate/watch/key_watch.h"
 #include "gate/watch/watch_pool.h"
 #include "kv_keys.h"
 
@@ -13,13 +14,15 @@ static struct gate gate;
 static kv_event_fn deliver;
 static int open_watches, notified;
 static size_t watch_bytes;
+static void *last_watch, *read_arg;
+static kv_result_fn read_done;
 
 int kv_follow(struct kv *kv, const void *prefix, size_t prefix_len, uint32_t flags, kv_event_fn told,
               void *arg, struct kv_follower **out)
 {
     deliver = told;
     open_watches++;
-    *out = arg;
+    *out = last_watch = arg;
     return KV_OK;
 }
 
@@ -41,6 +44,14 @@ uint64_t kv_time_ms(const struct kv *kv)
 const char *kv_permitted_prefix(const struct kv *kv)
 {
     return "";
+}
+
+int gate_get(struct gate *g, struct bytes key, const struct kv_request *request, size_t *largest,
+             kv_result_fn done, void *arg)
+{
+    read_done = done;
+    read_arg = arg;
+    return KV_OK;
 }
 
 static void count(struct watch_member *m, const struct kv_event *e)
@@ -108,6 +119,73 @@ static void an_oversized_feed_ends_and_is_remembered(void **state)
     assert_int_equal(join(&a, WATCH_FEED, "x"), KV_E_OVERLOADED);
 }
 
+static void count_changes(const struct kv_event *e, void *changes)
+{
+    *(int *)changes += e->kind <= KV_EVENT_EXPIRED;
+}
+
+static void end_pause(uv_timer_t *timer)
+{
+    uv_stop(timer->loop);
+}
+
+/* Gives the watches' timer its turn, and returns whether a read is in flight. */
+static bool is_reading(void)
+{
+    static uv_timer_t pause;
+    if (!pause.loop)
+        uv_timer_init(gate.loop, &pause);
+    uv_timer_start(&pause, end_pause, 2, 0);
+    uv_run(gate.loop, UV_RUN_DEFAULT);
+    return read_done != NULL;
+}
+
+static void answer_read(int status, struct kv_stamp stamp)
+{
+    assert_true(is_reading());
+    kv_result_fn done = read_done;
+    read_done = NULL;
+    done(&(struct kv_result){.status = status, .stamp = stamp, .proven = true}, read_arg);
+}
+
+static void report(enum kv_event_kind kind, struct kv_stamp stamp)
+{
+    deliver(&(struct kv_event){.kind = kind, .key = "k", .key_len = 1, .stamp = stamp, .message = ""},
+            last_watch);
+}
+
+static void a_shared_watch_reports_a_merge_that_lowers_the_version(void **state)
+{
+    static struct key_watches *all; /* Its timer stays in the loop. */
+    struct key_watch *watches[KEY_WATCHES_DEDICATED + 1];
+    int changes = 0;
+    watch_bytes = 0;
+    all = key_watches_create(&gate);
+    for (uint32_t i = 0; i <= KEY_WATCHES_DEDICATED; i++)
+        assert_int_equal(key_watch_start(all, bytes_str("k"), count_changes, &changes, &watches[i]), KV_OK);
+    report(KV_EVENT_READY, (struct kv_stamp){0});
+    answer_read(KV_OK, (struct kv_stamp){5, 9});
+
+    report(KV_EVENT_PUT, (struct kv_stamp){5, 9});
+    report(KV_EVENT_PUT, (struct kv_stamp){4, 9});
+    assert_false(is_reading());
+    report(KV_EVENT_PUT, (struct kv_stamp){5, 8}); /* A plain put that has lost. */
+    answer_read(KV_OK, (struct kv_stamp){5, 9});
+    assert_int_equal(changes, 0);
+
+    report(KV_EVENT_PUT, (struct kv_stamp){5, 7});
+    assert_true(is_reading());
+    report(KV_EVENT_PUT, (struct kv_stamp){5, 7}); /* This replica may have answered the read already. */
+    answer_read(KV_OK, (struct kv_stamp){5, 9});
+    answer_read(KV_OK, (struct kv_stamp){5, 7});
+    assert_int_equal(changes, 1);
+    report(KV_EVENT_DELETED, (struct kv_stamp){5, 6});
+    answer_read(KV_E_NOT_FOUND, (struct kv_stamp){0});
+    assert_int_equal(changes, 2);
+    for (uint32_t i = 0; i <= KEY_WATCHES_DEDICATED; i++)
+        key_watch_stop(watches[i]);
+}
+
 int main(void)
 {
     static const struct gate_options options = {.memory_mib = 1};
@@ -116,6 +194,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_kind_has_its_rule_for_sharing),
         cmocka_unit_test(an_oversized_feed_ends_and_is_remembered),
+        cmocka_unit_test(a_shared_watch_reports_a_merge_that_lowers_the_version),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
