@@ -276,6 +276,30 @@ def groups():
     ask("SELECT 0")
 
 
+def idle_consumers():
+    def crowd():
+        clients = [Connection(PORT) for _ in range(100)]
+        for number, client in enumerate(clients):
+            client.socket.sendall(f"XREADGROUP GROUP g c{number} COUNT 1 BLOCK 0 STREAMS crowd >\r\n".encode())
+        soon("100 consumers block", 100, blocked_clients)
+        return clients
+
+    def wakeups():
+        return int(ask("INFO").split("blocked_wakeups:")[1].split()[0])
+
+    ask("XGROUP CREATE crowd g $ MKSTREAM", *(f"XADD crowd {n} a b" for n in range(1, 21)),
+        "XREADGROUP GROUP g busy STREAMS crowd >")
+    clients, before = crowd(), wakeups()
+    ask(*(f"XACK crowd g {n}" for n in range(1, 21)))
+    check("XACK wakes only a few of them", True, 0 < wakeups() - before < 20 * 80)
+    pipeline(["MULTI", *(f"XADD crowd 21-{n} a b" for n in range(100)), "EXEC", "XTRIM crowd MAXLEN 0"])
+    check("one write serves them all before the next removes its entries", {f"21-{n}" for n in range(100)},
+          {plain(client.answer())[0][1][0][0] for client in clients})
+    clients = crowd()
+    kvcli("del", "crowd")
+    check("one event ends all their waits", {"NOGROUP"}, {plain(client.answer()).split()[0] for client in clients})
+
+
 def waiters_precede_removals():
     for removal in "DEL brief", "XTRIM brief MAXLEN 0", "XADD brief MAXLEN 1 2 c d", "MULTI\r\nDEL brief\r\nEXEC":
         ask("DEL brief")
@@ -319,6 +343,7 @@ blocking()
 waiters_go_first()
 streams()
 groups()
+idle_consumers()
 waiters_precede_removals()
 sort_lookups()
 lcs_limit()

@@ -237,6 +237,7 @@ struct redis {
     struct map waited_by_key;
     struct list changed_keys;
     struct heap waits; /* when they stop to */
+    uint64_t wakeups;  /* How often a blocked client was made to read again. */
     uv_timer_t wait_timer;
     uint8_t received[65536];
 };

@@ -69,7 +69,7 @@ static void pop_first(struct command *c, const struct bytes *options, uint64_t e
     else if (command_key_end(c) - command_first_key(c) > KEYS_MAX)
         command_overloaded(c, "a command can pop from at most %u keys", KEYS_MAX);
     else
-        wait_start(c, ends_ms);
+        wait_start(c, ends_ms, 0);
 }
 
 /* BLPOP, BRPOP, BZPOPMIN, BZPOPMAX */
@@ -117,9 +117,24 @@ void run_xread(struct command *c)
     if (error)
         command_error(c, "ERR %s", error);
     else if (!c->cell && o.block_ms >= 0)
-        wait_start(c, o.block_ms ? uv_now(c->gate->loop) + (uint64_t)o.block_ms : 0);
+        wait_start(c, o.block_ms ? uv_now(c->gate->loop) + (uint64_t)o.block_ms : 0, o.group_at);
     else if (o.group_at)
         run_type_change_all(c);
     else
         run_type_several(c);
+}
+
+bool wait_found_nothing(const struct command *c)
+{
+    struct bytes reply = buf_bytes(&c->scratch);
+    return bytes_eq(reply, bytes_str("$-1\r\n")) || bytes_eq(reply, bytes_str("*-1\r\n")) ||
+           bytes_eq(reply, bytes_str("_\r\n"));
+}
+
+uint32_t waits_blocked(const struct redis *redis)
+{
+    uint32_t count = 0;
+    list_each (it, &redis->conns)
+        count += wait_is_blocked(container_of(it, struct redis_conn, link));
+    return count;
 }

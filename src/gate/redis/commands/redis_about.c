@@ -31,6 +31,7 @@ static void say_clients(const struct redis_conn *conn, struct buf *out)
 {
     (void)buf_printf(out, "# Clients\r\nconnected_clients:%u\r\nmaxclients:%u\r\nblocked_clients:%u\r\n",
                      conn->redis->conn_count, conn->gate->o->connections_max, waits_blocked(conn->redis));
+    (void)buf_printf(out, "blocked_wakeups:%llu\r\n", (unsigned long long)conn->redis->wakeups);
 }
 
 static void say_memory(const struct redis_conn *conn, struct buf *out)

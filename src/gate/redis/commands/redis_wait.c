@@ -6,7 +6,8 @@
  *
  * XREAD takes nothing away, so a change wakes all its readers, and they share one round. After a write through this
  * gateway, further writes wait for that round, because they could remove the new entry. XREADGROUP waits as XREAD
- * does, since an entry is for every group. */
+ * does, since an entry is for every group. If one consumer finds nothing, so would the rest of its group. A change therefore wakes
+ * only the first few, and each consumer that leaves is replaced by the next. */
 #include "gate/redis/commands/redis_wait.h"
 
 #include <stdlib.h>
@@ -20,6 +21,8 @@
 
 #define LINGER_MS 10000u /* a key that nobody waits for is followed a while longer: workers come again */
 
+#define GROUP_READERS_MAX 16u /* The consumers of one group that a change wakes. They share a round. */
+
 /* A key that is waited for. */
 struct waited {
     struct list link; /* redis->waited */
@@ -28,6 +31,7 @@ struct waited {
     struct key_watch *watch;
     struct list places;   /* of those who wait, in the order in which they came */
     struct list readers;  /* The places of XREAD, which are not in `places`. */
+    struct list reserves; /* The places of the consumers beyond GROUP_READERS_MAX. */
     bool serving;         /* This gateway has written the key, and no waiter has found it empty since. */
     uint32_t readers_due; /* The readers that have yet to see the last write of this gateway. */
     struct list held;     /* The tasks of the connections that pause for `serving` or `readers_due`. */
@@ -43,6 +47,7 @@ struct place {
     struct waiter *waiter;
     struct waited *key;
     uint32_t looks_due; /* A reader counts in `readers_due` until it has finished this many looks. */
+    bool is_reserve;
 };
 
 struct waiter {
@@ -52,6 +57,7 @@ struct waiter {
     struct bytes *keys;
     struct bytes *words;          /* A whole move or XREAD, or a pop with one of its keys. */
     struct stream_cursor *cursor; /* Only for XREAD. */
+    const struct bytes *group;    /* Only for XREADGROUP. */
     uint32_t word_count;
     struct place *places; /* NULL: it has not begun to wait */
     uint32_t count, at;
@@ -299,9 +305,47 @@ static struct waited *find_or_watch(struct redis *redis, struct bytes name)
     }
     list_init(&key->places);
     list_init(&key->readers);
+    list_init(&key->reserves);
     list_init(&key->held);
     list_push_back(&redis->waited, &key->link);
     return key;
+}
+
+/* Returns the nth place of a consumer in the group of `w`, or NULL. */
+static struct place *find_in_group(struct list *places, const struct waiter *w, uint32_t n)
+{
+    if (!w->group)
+        return NULL;
+    list_each (it, places) {
+        struct place *place = container_of(it, struct place, link);
+        if (place->waiter->group && bytes_eq(*place->waiter->group, *w->group) && --n == 0)
+            return place;
+    }
+    return NULL;
+}
+
+static void take_place(struct place *place)
+{
+    struct waited *key = place->key;
+    struct list *line = place->waiter->cursor ? &key->readers : &key->places;
+    place->is_reserve = find_in_group(line, place->waiter, GROUP_READERS_MAX) != NULL;
+    list_push_back(place->is_reserve ? &key->reserves : line, &place->link);
+}
+
+/* Unless the consumer that leaves has found the stream empty, its successor has to look. */
+static void promote_reserve(const struct place *left)
+{
+    const struct waiter *w = left->waiter;
+    struct place *next = left->is_reserve ? NULL : find_in_group(&left->key->reserves, w, 1);
+    if (!next)
+        return;
+    next->is_reserve = false;
+    list_remove(&next->link);
+    list_push_back(&next->key->readers, &next->link);
+    if (left->looks_due)
+        set_looks_due(next, next->waiter->looks ? 2 : 1);
+    if (left->looks_due || w->looks || w->looks_again)
+        mark(next->key);
 }
 
 static bool begin_to_wait(struct waiter *w)
@@ -314,19 +358,12 @@ static bool begin_to_wait(struct waiter *w)
             w->places = places;
             return false;
         }
-        list_push_back(w->cursor ? &places[i].key->readers : &places[i].key->places, &places[i].link);
+        take_place(&places[i]);
     }
     w->places = places;
     if (w->cursor)
         w->cursor->blocked = true;
     return places != NULL;
-}
-
-bool wait_found_nothing(const struct command *c)
-{
-    struct bytes reply = buf_bytes(&c->scratch);
-    return bytes_eq(reply, bytes_str("$-1\r\n")) || bytes_eq(reply, bytes_str("*-1\r\n")) ||
-           bytes_eq(reply, bytes_str("_\r\n"));
 }
 
 struct stream_cursor *wait_cursor(const struct redis_conn *conn)
@@ -337,14 +374,6 @@ struct stream_cursor *wait_cursor(const struct redis_conn *conn)
 bool wait_is_blocked(const struct redis_conn *conn)
 {
     return conn->waiter && conn->waiter->places;
-}
-
-uint32_t waits_blocked(const struct redis *redis)
-{
-    uint32_t count = 0;
-    list_each (it, &redis->conns)
-        count += wait_is_blocked(container_of(it, struct redis_conn, link));
-    return count;
 }
 
 void wait_for_more(struct command *c)
@@ -383,6 +412,7 @@ void wait_over(struct command *c)
         if (!key)
             break;
         list_remove(&w->places[i].link);
+        promote_reserve(&w->places[i]);
         set_looks_due(&w->places[i], 0);
         key->idle_ms = uv_now(redis->gate->loop);
         if (!list_empty(&key->places))
@@ -453,7 +483,7 @@ static struct waiter *make_waiter(struct command *c)
     return NULL;
 }
 
-void wait_start(struct command *c, uint64_t ends_ms)
+void wait_start(struct command *c, uint64_t ends_ms, uint32_t group_at)
 {
     struct redis *redis = c->conn->redis;
     struct waiter *w = make_waiter(c);
@@ -464,6 +494,7 @@ void wait_start(struct command *c, uint64_t ends_ms)
         command_overloaded(c, "out of memory");
         return;
     }
+    w->group = group_at ? &w->words[group_at] : NULL;
     w->late = c->conn->ended || !command_has(c, CMD_BLOCKING);
     c->waiter = c->conn->waiter = w;
     arm(redis);
@@ -474,6 +505,7 @@ void wait_start(struct command *c, uint64_t ends_ms)
 
 static void wake_waiter(struct waiter *w)
 {
+    w->command->conn->redis->wakeups++;
     if (w->looks)
         w->looks_again = true;
     else
