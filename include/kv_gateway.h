@@ -40,6 +40,9 @@ enum kv_gateway_flag {
     KV_SCAN_PAGES = 1 << 24,
     /* The same for the one collection whose key is given as the prefix. Only its partition is read. Since 0.6.0. */
     KV_SCAN_PAGES_OF_KEY = 1 << 25,
+    /* For a get with KV_THROUGH_NODE: `stamp` is the version of the key's tombstone, and zero for any other row, even an expired
+     * one. The value is unspecified. Since 0.6.0. */
+    KV_TOMBSTONE_VERSION = 1 << 26,
 };
 
 /* As the `ttl_ms` of a transaction's delete: if the key is already absent, its new tombstone is no change for Redis's WATCH. */

@@ -142,6 +142,8 @@ void client_result_response(struct client *c, struct client_request *r, const st
     out->ttl_ms = own ? r->ttl_ms : told_ttl_ms(c, r, m->row.expires_hlc, now_us);
     if (m->status == KV_E_NOT_FOUND && (r->flags & KV_ABSENT_VERSION))
         out->stamp = public_stamp(m->dead_stamp);
+    if ((r->flags & KV_TOMBSTONE_VERSION) && !(m->row.flags & ROW_TOMBSTONE))
+        out->stamp = (struct kv_stamp){0};
     out->asked = m->asked;
     out->acked = m->acked;
     out->needed = m->needed;

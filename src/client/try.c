@@ -138,7 +138,7 @@ static void fill_request(const struct client *c, const struct client_request *r,
     bool again = client_causal_bound(r) || (r->done.op == CLIENT_UPDATE && r->fate == FATE_UNKNOWN);
     m->op = (uint8_t)request_op(r);
     bool offers = client_offers(r) && (m->op == OP_PUT || stamp);
-    m->wants_state = r->done.is_causal && m->op == OP_GET;
+    m->wants_state = (r->done.is_causal || (r->flags & KV_TOMBSTONE_VERSION)) && m->op == OP_GET;
     m->flags = (uint8_t)((r->flags & KV_STRICT ? REQ_STRICT : 0) | (r->flags & KV_EXPLAIN ? REQ_EXPLAIN : 0) |
                          (r->flags & KV_LOCAL ? REQ_LOCAL : 0) | (again ? REQ_AGAIN : 0) |
                          (client_is_patient(r) ? REQ_PATIENT : 0) |

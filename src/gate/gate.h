@@ -87,6 +87,7 @@ struct gate {
     struct stall stall;
     uint32_t majority; /* Of a key's replicas, by the latest status of a node; 0: not known yet. */
     bool upgrading; /* By that status, a member may be older than 0.5.0, so a put can still replace a lock. */
+    bool has_outage; /* By that status, a member is down or lacks writes. */
     enum page_support page_support;
     struct redis *redis;
     struct http *http;

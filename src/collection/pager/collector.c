@@ -4,7 +4,6 @@
 
 #include <stdlib.h>
 
-#include "base/absence.h"
 #include "base/mutant.h"
 #include "base/number.h"
 #include "collection/pager/state.h"
@@ -129,14 +128,6 @@ static void write_fence(struct task *task)
     task->step = read_root;
 }
 
-/* A read does not distinguish a tombstone from an expired value. But only a tombstone continues an absence (base/absence.h). */
-static bool is_tombstone(const struct sweep *s, struct kv_stamp version)
-{
-    MUTANT(page_bury, if (version.hlc) return true);
-    return s->fence == FENCE_BURIED && version.hlc > s->version.hlc &&
-           absence_id(version.hlc, version.origin) == absence_id(s->version.hlc, s->version.origin);
-}
-
 static bool has_abandoned_version(const struct sweep *s)
 {
     for (size_t i = 0; i < candidate_count(s); i++) {
@@ -148,22 +139,54 @@ static bool has_abandoned_version(const struct sweep *s)
     return false;
 }
 
-static void on_root(struct task *task, struct reply reply)
+static bool may_fence(const struct sweep *s)
+{
+    const struct pager *pager = s->task.pager;
+    return s->fence == FENCE_NONE && pager->port.time_ms(pager->port.context) >= pager->outage_end_ms;
+}
+
+enum finding { FOUND_VALUE, FOUND_TOMBSTONE, FOUND_NO_PROOF };
+
+static void judge_root(struct task *task, enum finding found, struct bytes value)
 {
     struct sweep *s = sweep_of(task);
-    struct bytes value = reply_value(reply);
-    bool is_proven = reply.status == KV_OK || is_tombstone(s, reply.result->stamp);
-    s->version = reply.result->stamp;
-    if (s->fence == FENCE_NONE && (!is_proven || has_abandoned_version(s))) {
-        s->fence = is_proven ? FENCE_TOUCHED : FENCE_BURIED;
+    if (may_fence(s) && (found == FOUND_NO_PROOF || has_abandoned_version(s))) {
+        s->fence = found == FOUND_VALUE ? FENCE_TOUCHED : FENCE_BURIED;
         task->step = write_fence;
-    } else if (!is_proven) {
-        task_fail(task, KV_E_STALE, "the key has changed while its pages were collected; try again");
+    } else if (found == FOUND_NO_PROOF) {
+        task_fail(task, KV_E_STALE, "no tombstone proves yet that the key is gone; try again");
     } else {
         s->root_bytes = collection_is_root(value) ? collection_counted_bytes(value) : 0;
         page_walk_begin(&s->walk, value);
         task->step = walk_tree;
     }
+}
+
+static void on_tombstone(struct task *task, struct reply reply)
+{
+    struct kv_stamp version = sweep_of(task)->version;
+    bool is_tombstone = version.hlc && version_eq(reply.result->stamp, version);
+    MUTANT(page_bury, is_tombstone = version.hlc != 0);
+    judge_root(task, is_tombstone ? FOUND_TOMBSTONE : FOUND_NO_PROOF, (struct bytes){0});
+}
+
+/* The read of the root does not distinguish a tombstone from an expired value. A tombstone needs no fence, which could beat an
+ * unordered put. */
+static void read_tombstone(struct task *task)
+{
+    struct pager_order get = {.op = PAGER_GET,
+                              .key = buf_bytes(&sweep_of(task)->key),
+                              .request.flags = KV_STRICT | KV_THROUGH_NODE | KV_TOMBSTONE_VERSION};
+    task_request(task, get, NULL, on_tombstone, NULL);
+}
+
+static void on_root(struct task *task, struct reply reply)
+{
+    sweep_of(task)->version = reply.result->stamp;
+    if (reply.status == KV_OK)
+        judge_root(task, FOUND_VALUE, reply_value(reply));
+    else
+        task->step = read_tombstone;
 }
 
 static struct pager_order order_read(const struct sweep *s)
@@ -288,6 +311,11 @@ static void list_pages(struct task *task)
 }
 
 /* ---- the interface ---- */
+
+void pager_note_outage(struct pager *pager)
+{
+    pager->outage_end_ms = pager->port.time_ms(pager->port.context) + pager->config.scan_ms;
+}
 
 struct sweep *sweep_create(struct pager *pager, struct bytes key)
 {

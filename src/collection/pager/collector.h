@@ -16,4 +16,8 @@ void pager_tick(struct pager *pager, uint64_t now_ms);
  * is cheap, and merely makes the space return sooner. */
 void pager_note_write(struct pager *pager, struct bytes key, struct bytes value);
 
+/* Reports that a member is down or lacks writes. An unordered put may then be waiting for its replicas, and would lose against a
+ * new version of its key. For the next `scan_ms`, the collector therefore leaves the garbage that needs such a version. */
+void pager_note_outage(struct pager *pager);
+
 #endif

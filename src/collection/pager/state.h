@@ -17,6 +17,7 @@ struct pager {
     struct page_set fetches;
     struct list tasks;
     struct schedule *schedule; /* NULL until the first tick. */
+    uint64_t outage_end_ms;    /* In the cluster's time. */
     bool is_closing;
 };
 

@@ -209,9 +209,20 @@ static void on_strict_checked(int status, bool served, void *arg)
         end_probe(arg, served, true);
 }
 
+static bool shows_outage(const struct kv_status *status)
+{
+    const uint32_t problems = KV_PROBLEM_CATCHING_UP | KV_PROBLEM_HINTS_PENDING | KV_PROBLEM_UNREACHABLE;
+    for (uint32_t i = 0; i < status->count; i++)
+        if (status->members[i].in_ring &&
+            (status->members[i].state != KV_ALIVE || (status->problems[i] & problems)))
+            return true;
+    return false;
+}
+
 static void on_probed(const struct kv_status *status, void *arg)
 {
     struct discovery *d = arg;
+    d->gate->has_outage = status->status != KV_OK || shows_outage(status);
     if (status->status != KV_OK) {
         end_probe(d, false, false);
         d->round.due_ms = 0; /* The nodes may have restarted with empty directories. */

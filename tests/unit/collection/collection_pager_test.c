@@ -448,6 +448,37 @@ static void the_pages_of_dead_writers_and_deleted_keys_go(void **state)
     assert_int_equal(store.requests[PAGER_GET] + store.requests[PAGER_UPDATE], 0);
 }
 
+/* A new version would beat an unordered put that has not reached the replicas. */
+static void a_deleted_key_keeps_its_version(void **state)
+{
+    must(write_list(KEY, 500));
+    shift(100);
+    row_set(row_of(KEY), false, (struct bytes){0});
+    uint64_t version = row_of(KEY)->stamp.hlc;
+    collect(KEY);
+    assert_int_equal(count_pages(), 0);
+    assert_int_equal(row_of(KEY)->stamp.hlc, version);
+}
+
+static void no_key_gets_a_new_version_during_an_outage(void **state)
+{
+    must(write_list(KEY, 500));
+    page_commit_destroy(prepare_shift(100, row_of(KEY)->stamp));
+    pass_ms(pager_defaults().abandon_ms);
+    uint64_t version = row_of(KEY)->stamp.hlc;
+    uint32_t pages = count_pages();
+    pager_note_outage(pager);
+    collect(KEY);
+    row_of(KEY)->live = false; /* The root expires. */
+    assert_int_equal(AWAIT(pager_collect, pager, KEY, on_done), KV_E_STALE);
+    assert_int_equal(row_of(KEY)->stamp.hlc, version);
+    assert_int_equal(count_pages(), pages);
+    pass_ms(pager_defaults().scan_ms);
+    collect(KEY);
+    assert_true(row_of(KEY)->stamp.hlc > version);
+    assert_int_equal(count_pages(), 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -467,6 +498,8 @@ int main(void)
         TEST(a_version_that_is_decided_later_still_guards_its_pages),
         TEST(a_queue_of_constant_length_takes_constant_space_and_few_listings),
         TEST(the_pages_of_dead_writers_and_deleted_keys_go),
+        TEST(a_deleted_key_keeps_its_version),
+        TEST(no_key_gets_a_new_version_during_an_outage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -90,6 +90,8 @@ static inline int fake_update(struct fake_row *row, const struct kv_update *u)
         return KV_E_CONDITION;
     row->live = u->what != KV_REMOVE;
     row->stamp = next_stamp();
+    if (!row->live)
+        buf_clear(&row->value);
     if (row->live || old.live)
         return KV_OK;
     row->stamp.origin = absence_id(row->stamp.hlc, absence_id(old.stamp.hlc, old.stamp.origin));
@@ -145,7 +147,7 @@ static inline int fake_request(struct fake_answer *a, const struct pager_order *
         status = fake_update(row, &o->update);
     else if (o->op != PAGER_GET)
         row_set(row, o->op == PAGER_PUT, o->value);
-    else
+    else if (row->live)
         must(buf_set(&a->bytes, buf_bytes(&row->value)));
     store.strict_puts += o->op == PAGER_PUT && (o->request.flags & KV_STRICT);
     a->result = (struct kv_result){.message = "",
@@ -154,6 +156,9 @@ static inline int fake_request(struct fake_answer *a, const struct pager_order *
                                    .stamp = row->stamp,
                                    .ttl_ms = row->ttl_ms,
                                    .unordered = store.is_sloppy};
+    /* An expired row is not live, but still has its value. */
+    if ((o->request.flags & KV_TOMBSTONE_VERSION) && (row->live || row->value.len))
+        a->result.stamp = (struct kv_stamp){0};
     return status;
 }
 
