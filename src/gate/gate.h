@@ -53,6 +53,7 @@ struct gate_options {
     uint32_t request_max_mib; /* of one command or body */
     uint32_t collection_max_mib;
     bool page_collections;
+    bool quiet_wildcards;                          /* See topic_is_quiet. */
     uint32_t lab_page_bytes, lab_page_cache_bytes; /* 0: the default */
     int32_t lab_page_grace_ms;                     /* -1: the default */
     uint32_t memory_mib;        /* of requests that are not whole and answers that are not read, together */

@@ -192,6 +192,27 @@ def test_service_name():
                [client()[-1], client()[-1]])
 
 
+def test_quiet_wildcards():
+    def quiet(port):
+        return gateway(port, "-w1", "--quiet-wildcards", f"--sentinel={port + 2}")
+
+    def listen(port, pattern):
+        client = connect(port)
+        client("PSUBSCRIBE", pattern)
+        return client
+    with quiet(EXTRA) as first, quiet(EXTRA + 1):
+        equals("gateways with --quiet-wildcards agree", True, soon(lambda: master(EXTRA + 1) == EXTRA))
+        broker, keys, events = (listen(EXTRA + 1, pattern) for pattern in ("*", "__key*:hushed", "[-+]sdown"))
+        sentinel = listen(EXTRA + 3, "*")
+        ask(FIRST, "SET hushed 1")
+        first.terminate()
+        first.wait()
+        equals("other patterns and the Sentinel port still receive events", ["__keyspace@0__:hushed", "+sdown", "+sdown"],
+               [client()[2] for client in (keys, events, sentinel)])
+        ask(EXTRA + 1, "PUBLISH news hello")
+        equals("the pattern * receives only published messages", ["pmessage", "*", "news", "hello"], broker())
+
+
 def test_failover(title, fail, repair):
     old = agree(f"before a master is {title}, the gateways agree", PORTS)
     identity = ask(old, "SENTINEL", "MYID")
@@ -449,6 +470,7 @@ if MODE == "plain":
     test_cut_cable()
     test_extra_gateways()
     test_service_name()
+    test_quiet_wildcards()
     test_duplicate_addresses()
     test_stranded()
     agree("after the pause, the gateways agree", PORTS)

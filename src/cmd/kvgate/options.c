@@ -50,6 +50,7 @@ enum {
     KEY_SENTINEL_NAME,
     KEY_CRDT_PREFIX,
     KEY_ATOMICITY,
+    KEY_QUIET_WILDCARDS,
     KEY_PAGE_COLLECTIONS,
     KEY_LAB_PAGE_BYTES,
     KEY_LAB_PAGE_CACHE,
@@ -93,6 +94,10 @@ static const struct argp_option OPTIONS[] = {
     {"replicas-write", 0, NULL, OPTION_ALIAS, NULL, 0},
     {"strict", KEY_STRICT, NULL, 0,
      "Use strict instead of sloppy quorums, so that requests for a key are linearizable", 0},
+    {"quiet-wildcards", KEY_QUIET_WILDCARDS, NULL, 0,
+     "Send no keyspace notifications or Sentinel events to a PSUBSCRIBE pattern that begins with *. The "
+     "port of --sentinel is not affected",
+     0},
     {"atomicity", KEY_ATOMICITY, "prefer|require|off", 0,
      "If MSET, MGET, DEL or a MULTI of such writes cannot be atomic, work key by key (prefer) or fail "
      "(require). With off, they work key by key, which is faster, except on strict connections "
@@ -306,6 +311,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
             (uint32_t)flag_number(state, "--collection-max", arg, 1, PAGER_COLLECTION_MAX_BYTES >> 20);
         break;
     case KEY_PAGE_COLLECTIONS: o->page_collections = true; break;
+    case KEY_QUIET_WILDCARDS: o->quiet_wildcards = true; break;
     case KEY_MEMORY: o->memory_mib = (uint32_t)flag_number(state, "--memory", arg, 1, 1 << 20); break;
     case KEY_IDLE:
         o->idle_s = (uint32_t)flag_number(state, "--idle", arg, 0, 86400 * 365);

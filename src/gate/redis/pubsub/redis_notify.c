@@ -317,6 +317,8 @@ void pubsub_announce(struct redis *redis, const char *channel, const char *text)
         list_each (it, &conn->subscriber->subscriptions) {
             const struct subscription *s = container_of(it, struct subscription, in_subscriber);
             if (!conn->closed && s->topic->kind != CHANNEL_SHARD &&
+                (conn->mode == MODE_SENTINEL ||
+                 !topic_is_quiet(conn->gate, s->topic->name, s->topic->kind)) &&
                 topic_carries(s->topic, bytes_str(channel)))
                 push_message(s, bytes_str(channel), bytes_str(text), NULL);
         }

@@ -30,6 +30,11 @@ static bool may_begin_with(struct bytes name, enum channel_kind kind, const char
     return kind == CHANNEL_PLAIN && name.len > HEAD_BYTES && bytes_starts_with(name, bytes_str(head));
 }
 
+bool topic_is_quiet(const struct gate *g, struct bytes name, enum channel_kind kind)
+{
+    return g->o->quiet_wildcards && kind == CHANNEL_PATTERN && bytes_starts_with(name, bytes_str("*"));
+}
+
 int topic_scope_of(struct bytes name, enum channel_kind kind, struct topic_scope *out)
 {
     struct bytes literal = bytes_of(name.data, kind == CHANNEL_PATTERN ? glob_prefix(name) : name.len);
@@ -219,7 +224,7 @@ int topic_open(struct topics *all, struct bytes name, enum channel_kind kind, st
     *out = topic_find(all, name, kind);
     if (*out)
         return KV_OK;
-    int rc = all->keys ? topic_scope_of(name, kind, &scope) : KV_OK;
+    int rc = all->keys && !topic_is_quiet(all->gate, name, kind) ? topic_scope_of(name, kind, &scope) : KV_OK;
     if (rc != KV_OK)
         return rc;
     struct bytes watched = bytes_of(scope.bytes, scope.len), permitted = watch_permitted_prefix(all->gate);

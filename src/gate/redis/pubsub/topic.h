@@ -50,6 +50,10 @@ struct topic_scope {
     uint8_t bytes[KV_KEY_MAX_BYTES];
 };
 
+/* Whether this pattern receives only what clients publish. A Redis server sends nothing else by default, so a message broker
+ * that subscribes to "*" decodes every payload as one of its own. */
+bool topic_is_quiet(const struct gate *g, struct bytes name, enum channel_kind kind);
+
 /* Returns KV_E_TOO_LARGE if the name holds a key that is too long. */
 int topic_scope_of(struct bytes name, enum channel_kind kind, struct topic_scope *out);
 
