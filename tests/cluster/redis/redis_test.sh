@@ -68,7 +68,9 @@ words=$(lines_of "$TMP/words")
 exits "--pipe writes the word list" 0 "errors: 0, replies: $words" timeout $((60 * PATIENCE)) redis-cli -p "$port" --pipe <"$TMP/words.resp"
 exits "kvcli finds all of it" 0 "^$words equal" kvcli check "$TMP/words.tsv"
 equals "DBSIZE counts it" $((count + words)) "$(redis-cli -p "$port" dbsize)"
-exits "KEYS names SCAN instead" 0 'OVERLOADED more than 10000 keys match; SCAN' redis-cli -p "$port" keys '*'
+equals "KEYS lists it" $((count + words)) "$(redis-cli -p "$port" keys '*' | wc -l)"
+exits "beyond a script's limit, KEYS names SCAN instead" 0 'OVERLOADED.* more than 10000 keys .* match; SCAN' \
+    redis-cli -p "$port" eval 'return #redis.call("keys", "*")' 0
 exits "-3" 0 '^1$' redis-cli -3 -p "$port" get A
 
 # ---- libraries ----

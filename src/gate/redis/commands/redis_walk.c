@@ -9,10 +9,11 @@
 #include "gate/redis/commands/walk.h"
 #include "gate/word.h"
 
-#define SCAN_COUNT     10u
-#define SCAN_COUNT_MAX 4096u
-#define RANDOM_KEYS    16u    /* to choose from */
-#define KEYS_MAX       10000u /* of an answer to KEYS */
+#define SCAN_COUNT      10u
+#define SCAN_COUNT_MAX  4096u
+#define RANDOM_KEYS     16u     /* to choose from */
+#define KEYS_MAX        250000u /* of an answer to KEYS */
+#define SCRIPT_KEYS_MAX 10000u  /* add_uncommitted searches the keys once for each change of the script. */
 
 static struct walk *make_walk(struct command *c, void (*end)(struct walk *w, int status, const char *message))
 {
@@ -213,7 +214,9 @@ static void end_keys(struct walk *w, int status, const char *message)
     struct command *c = w->arg;
     if (status == KV_E_TOO_LARGE) {
         walk_deinit(w);
-        command_overloaded(c, "more than %u keys match; SCAN lists them page by page", KEYS_MAX);
+        command_overloaded(c,
+                           "more than %" PRIu64 " keys or %u MiB of keys match; SCAN lists them page by page",
+                           w->wanted_most, WALK_KEYS_MAX_MIB);
     } else if (status != KV_OK) {
         end_failed(w, status, message);
     } else if (add_uncommitted(w)) {
@@ -229,7 +232,7 @@ void run_keys(struct command *c)
     if (!w)
         return;
     w->pattern = c->argv[1];
-    w->wanted_most = KEYS_MAX;
+    w->wanted_most = c->cell ? SCRIPT_KEYS_MAX : KEYS_MAX;
     walk_begin(w);
 }
 

@@ -120,7 +120,7 @@ static void on_page(const struct kv_scan_page *page, void *arg)
     free(pattern);
     uint64_t place = page->next.token >> WALK_PLACE_SHIFT;
     bool full = w->seen > w->most || (w->most != UINT64_MAX && uv_hrtime() / 1000 - w->begun_us > PAUSE_US);
-    if (w->wanted > w->wanted_most)
+    if (w->wanted > w->wanted_most || (w->most == UINT64_MAX && w->keys.len > WALK_KEYS_MAX_MIB << 20))
         w->end(w, KV_E_TOO_LARGE, "too many keys");
     else if (!page->done && !(full && place > w->place))
         ask(w, page->next);

@@ -11,6 +11,9 @@
 /* Some clients keep a cursor as a fraction, which is exact up to 53 bits. */
 #define WALK_PLACE_SHIFT 11u
 
+/* A walk that never pauses ends with KV_E_TOO_LARGE when its keys exceed this size. 10,000 of the longest keys fit. */
+#define WALK_KEYS_MAX_MIB 40u
+
 struct walk_size {
     uint64_t keys, expiring;
     double ttl_ms; /* of those that expire, together */
