@@ -174,8 +174,8 @@ const struct cli_command CLI_COMMANDS[] = {
     {.name = "check",
      .arguments = "FILE",
      .summary = "Compare a file with the stored values.",
-     .help = "check reads the same formats as load. It exits with 1 if a key is missing or differs. "
-             "Otherwise, if a key cannot be read, it exits as get would. "
+     .help = "check reads the same formats as load. It exits with 1 if a key is missing, differs or "
+             "cannot be read. "
              "For the output of dump --types, it also compares types and siblings.",
      .least = 1,
      .most = 1,

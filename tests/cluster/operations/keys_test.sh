@@ -70,7 +70,7 @@ exits "a key that others can read" 2 'key.pem is readable by other users .*chmod
 exits "a node with the key of another" 1 'was issued to member n2, not to member n1' kvd --name n1 --data "$TMP/x" --listen 127.0.0.1:1 --initial n1=127.0.0.1:1 --keys "$KEYS/n2"
 exits "a node with the key of a client" 1 'was issued to admin admin, not to member admin' kvd --name admin --data "$TMP/x" --listen 127.0.0.1:1 --initial admin=127.0.0.1:1 --keys "$KEYS/admin"
 
-exits "check does not take a forbidden key for a different one" 6 '^0 equal, 1 different or failed' as writer check <(printf 'other\t1\n')
+exits "check fails for a forbidden key" 1 '^0 equal, 1 different or failed' as writer check <(printf 'other\t1\n')
 while IFS= read -r prefix; do
     make_keys client exact --role write --prefix "$prefix"
     exits "'$prefix' is a prefix as it was typed" 0 '' as exact put "${prefix}1" one

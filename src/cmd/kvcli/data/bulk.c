@@ -44,8 +44,6 @@ struct bulk {
     uint64_t unordered;                   /* The puts that no majority has ordered. */
     uint64_t flattened;                   /* The mergeable keys that a plain value has replaced. */
     uint64_t last_token;                  /* UINT64_MAX once the file is known not to be a dump. */
-    uint64_t unread;                      /* The bad records whose key could not be read. */
-    int read_status;                      /* The failure of the last such read. */
     int refused;                          /* why the rest of the file was not read; KV_OK */
     uint32_t in_flight;
     uint64_t in_flight_bytes;
@@ -178,8 +176,6 @@ static void finish_check(struct item *it, const struct kv_result *r, const char 
         b->done++;
         b->missing++;
     } else if (r->status != KV_OK) {
-        b->unread++;
-        b->read_status = r->status;
         record_failed(b, it->number, item_key(it), item_raw(it), r->message);
     } else if (difference) {
         record_failed(b, it->number, item_key(it), item_raw(it), difference);
@@ -540,10 +536,8 @@ static int bulk_status(const struct bulk *b)
 {
     if (b->refused)
         return b->refused == KV_E_INVALID ? EXIT_USAGE : EXIT_REFUSED;
-    if (b->missing || (b->bad > b->unread && !bulk_is_load(b)))
+    if (b->missing || (b->bad && !bulk_is_load(b)))
         return EXIT_NOT_FOUND;
-    if (b->unread)
-        return cli_exit_of(b->read_status);
     return b->bad ? EXIT_REFUSED : b->records.exports.truncated ? EXIT_UNAVAILABLE : EXIT_OK;
 }
 
