@@ -348,7 +348,6 @@ static inline bool command_has(const struct command *c, uint64_t flags)
 void run_command(struct command *c);
 
 /* ---- redis_db.c ---- */
-bool command_place(struct command *c, struct bytes *key);
 bool command_place_in(struct command *c, uint32_t database, struct bytes *key);
 bool command_place_keys(struct command *c); /* from names in the connection's database to those in the store;
                                                false after an answer */

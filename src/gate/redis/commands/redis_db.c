@@ -44,11 +44,6 @@ uint32_t command_next_key(const struct command *c, uint32_t i)
     return i + (info->last == KEYS_STORED && i == (uint32_t)info->first ? 2 : (uint32_t)info->step);
 }
 
-bool command_place(struct command *c, struct bytes *key)
-{
-    return command_place_in(c, c->database, key);
-}
-
 /* The prefix of a database could be the collection's key, so the suffix is enough. */
 static bool looks_like_page(struct bytes name)
 {
