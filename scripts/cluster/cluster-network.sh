@@ -14,13 +14,13 @@ apart() {
     done
 }
 
-# order_faults I: runs the kvcli commands on standard input for node I. In a central cluster, only the hub supplies the ring.
+# order_faults I: runs the kvcli commands on standard input for node I. If there is a hub, only the hub supplies the ring.
 order_faults() {
     local at=127.0.0.1:$((BASE + $1))
-    if [ "$TOPOLOGY" = central ]; then kvcli -n "$at"; else kvcli -n "$at" --via "$at"; fi 2>/dev/null
+    if [ "$TOPOLOGY" != ring ]; then kvcli -n "$at"; else kvcli -n "$at" --via "$at"; fi 2>/dev/null
 }
 
-takes_orders() { awake "$1" && { [ "$TOPOLOGY" != central ] || awake "$HUB"; }; }
+takes_orders() { awake "$1" && { [ "$TOPOLOGY" = ring ] || awake "$HUB"; }; }
 
 # compare_rules I: sets MISSING to the members that node I hears in spite of CUT, and SURPLUS to the members that it drops without
 # such a reason. Cuts between data centres are in the link files, and need no rules, although the nodes list them as such.
@@ -82,7 +82,7 @@ write_network_files() {
 
 note_late_nodes() {
     local i
-    if [ "$TOPOLOGY" = central ] && ! awake "$HUB"; then
+    if [ "$TOPOLOGY" != ring ] && ! awake "$HUB"; then
         say "note: the nodes apply this change when the hub, n$HUB, is back"
     else
         for i in $(running); do ! paused "$i" || say "note: n$i is paused, and applies this change when you resume it"; done

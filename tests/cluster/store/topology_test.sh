@@ -81,6 +81,10 @@ check "directory: the hub notices that n3 is dead" cluster wait dead 3
 soon "the others hear it from the hub" 10 grep -q 'event=member_dead.*name=n3' "$(log_of 2)"
 must cluster start 3
 check "directory: and that it is back" cluster wait alive 3
+check "directory: the network can be partitioned" cluster partition 1,2/3
+check "directory: the hub then loses n3" cluster wait dead 3
+check "directory: the partition can be healed" cluster heal
+must cluster wait alive 3
 check "directory: a node joins by the hub" cluster add
 exits "the hub itself cannot leave" 6 'n1 is the hub' kvcli node leave n1
 
