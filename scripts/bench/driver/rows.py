@@ -28,6 +28,10 @@ def hset(keys: int, fields: int) -> Steps:
     return Steps([f"HSET hash{fields}:{{key}} field{{field}} {VALUE}"], keys, fields)
 
 
+def linearizable(workload: str, etcd_workload: str) -> Row:
+    return Row(Kvbench(f"--workload {workload} --strict --clients 5 --pipeline 10"), "etcd", Etcd(5, 10, etcd_workload))
+
+
 def txn(workload: str, in_flight: int, etcd_clients: int, keys: int = 0) -> Row:
     ours = f"txn --workload {workload} --clients 1 --pipeline {in_flight}" + (f" --records {keys}" if keys else "")
     return Row(Kvbench(ours), "etcd", Etcd(etcd_clients, in_flight // etcd_clients, f"txn-{workload}", keys))
@@ -111,9 +115,9 @@ PEERS = {
     "BullMQ jobs vs redis": Row(Jobs("bullmq", 50)),
     "told 9900, 10 a second vs redis": Row(Notifications(9900, 10)),
     "put 50, one handle vs etcd": Row(one_client("put", 50), "etcd", Etcd(50, 1, "put")),
-    "strict put 50 vs etcd": Row(one_client("put --strict", 50), "etcd", Etcd(5, 10, "put")),
-    "strict get 50 vs etcd": Row(one_client("get --strict", 50), "etcd", Etcd(5, 10, "get")),
-    "compare-and-set 50 vs etcd": Row(one_client("cas --strict", 50), "etcd", Etcd(5, 10, "compare-and-set")),
+    "strict put 50 vs etcd": linearizable("put", "put"),
+    "strict get 50 vs etcd": linearizable("get", "get"),
+    "compare-and-set 50 vs etcd": linearizable("cas", "compare-and-set"),
     "txn put 1 vs etcd": txn("put", 1, 1),
     "txn put 50 vs etcd": txn("put", 50, 5),
     "txn put 500 vs etcd": txn("put", 500, 5),
