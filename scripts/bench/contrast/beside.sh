@@ -24,6 +24,7 @@ has_topology() { "$BIN/kvsim" "$1" --help 2>/dev/null | grep -q -- --topology; }
 growth_of() {
     local t=$1 option=() n
     ! has_topology growth || option=(--topology "$t")
+    [ "$t" != ring ] || option+=(--seconds 0.2) # A whole second of 100 nodes has millions of operations.
     "$BIN/kvsim" growth "${option[@]}" --quiet-seconds 6 --json |
         sed "/\"topology\"/! s/^{/{\"topology\":\"$t\",/" >"$OUT/growth-$t.jsonl"
     has_topology members || return 0 # then the control of the runs above is what there is
