@@ -128,7 +128,8 @@ def headline_table(results: dict[str, Result]) -> list[str]:
     ratio = {row: median(ratios(results[row.name]["ours"], results[row.name]["theirs"]))
              for row in ROWS if row.table == "throughput" and row.name in results}
     rows = [row for row in ratio if row.headline or ratio[row] == min(ratio.values())]
-    return [markdown(TABLES["throughput"], rows, results, False), *runs(rows, results)] if rows else []
+    where = [re.sub(r"(?<=keys\.) .*", "", run) for run in runs(rows, results)]  # The rest concerns other tables too.
+    return [markdown(TABLES["throughput"], rows, results, False), *where] if rows else []
 
 
 def replace_block(page: str, paragraphs: list[str]) -> str:
