@@ -75,7 +75,7 @@ compiles() { # TEXT OUTPUT COMPILER ARG...
     check "$text" "$@" -Wall -Wextra -Werror -o "$TMP/$output"
 }
 
-declared=$(sed -nE '/^typedef/d; s/^KV_CALL\(//; s/^[a-z].*[ *](kv_[a-z_]+)\(.*/\1/p' "$ROOT"/include/*.h | sort)
+declared=$(sed -nE '/^(typedef|static inline)/d; s/^KV_CALL\(//; s/^[a-z].*[ *](kv_[a-z_]+)\(.*/\1/p' "$ROOT"/include/*.h | sort)
 shown() { nm --defined-only "$@" | awk 'NF == 3 { print $3 }' | sort; }
 equals "libkvkeys shows the names of its headers, and no others" "$declared" "$(shown -g "$ROOT/lib/libkvkeys.a")"
 equals "so does the shared library" "$declared" "$(shown -D "$ROOT/lib/libkvkeys.so.0")"
