@@ -395,7 +395,7 @@ EOT
     mapfile -t all < <(nodes)
     [ ! -x "$BIN/kvgate" ] || say "  redis-cli -p $(redis_port "${all[0]}")$(redis_secrets) get greeting"
     local victim=${all[0]}
-    [ "$TOPOLOGY" != central ] || victim=${all[1]:-} # n1 is the hub, without which nothing is answered
+    [ "$TOPOLOGY" = ring ] || victim=${all[1]:-} # n1 is the hub, which a new client needs
     if [ -n "$SITES" ]; then
         suggest_partition
     elif [ ${#all[@]} -ge 3 ] && [ "$REPLICAS" -ge 2 ]; then
