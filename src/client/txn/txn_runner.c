@@ -72,7 +72,7 @@ static uint64_t default_timeout_us(const struct txn_run *run)
 static uint64_t deadline_us(const struct client *c, const struct txn_run *run)
 {
     const struct client_request *r = run->carrier;
-    uint64_t rounds = ROUNDS + run->txn.key_count / TXN_WINDOW;
+    uint64_t rounds = ROUNDS + run->txn.key_count / c->txns.window;
     return r->admitted_us + r->timeout_us + (has_default_timeout(run) ? rounds * client_distance_us(c) : 0);
 }
 
