@@ -207,7 +207,7 @@ def test_quiet_wildcards():
         ask(FIRST, "SET hushed 1")
         first.terminate()
         first.wait()
-        equals("other patterns and the Sentinel port still receive events", ["__keyspace@0__:hushed", "+sdown", "+sdown"],
+        equals("other patterns and the Sentinel port still get events", ["__keyspace@0__:hushed", "+sdown", "+sdown"],
                [client()[2] for client in (keys, events, sentinel)])
         ask(EXTRA + 1, "PUBLISH news hello")
         equals("the pattern * receives only published messages", ["pmessage", "*", "news", "hello"], broker())
