@@ -39,7 +39,7 @@ stop_worker() {
 }
 
 each_job_ran_once() { diff <(sort -n "$TMP/accepted") <(sort -n "$DONE_FILE"); }
-errors_of_worker() { grep -E 'UNSUPPORTED|CROSSSLOT|OVERLOADED|UNAVAILABLE|TIMEOUT|ERR|CRITICAL|Error|Exception' "$TMP/worker.log"; }
+errors_of_worker() { grep -E 'UNSUPPORTED|CROSSSLOT|OVERLOADED|UNAVAILABLE|TIMEOUT|\<ERR\>|ERROR|CRITICAL|Error|Exception' "$TMP/worker.log"; }
 
 jobs_run() {
     within 60 has_lines "$DONE_FILE" $(($(lines_of "$DONE_FILE") + JOBS_PER_STEP)) ||
