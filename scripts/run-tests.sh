@@ -339,7 +339,7 @@ group_build() {
         run_build asan all tests fuzzers &&
         run_build tsan "$BUILD"/tsan/{kvd,kvcli,kvbench} &&
         { reuse_release_objects; run_build mutants "$BUILD/mutants/kvsim"; } || return 0
-    MODE=previous run_one build scripts/check/build-release.sh "$BUILD" previous kvd kvcli
+    MODE=previous run_one build scripts/check/build-release.sh "$BUILD" previous kvd kvcli kvgate kvdns kvbench libkv.a
     MODE=checks run_one purity scripts/check/check-purity.sh "$BUILD/release/libcore.a"
 }
 

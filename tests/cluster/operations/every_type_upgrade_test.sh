@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A cluster of 0.5.0 with every type of key is upgraded under load, by the steps of docs/operating/upgrade.md. The programs of
 # 0.5.0 then work against it, and their backup and dump restore into empty clusters.
-# modes: none
+# long
 # shellcheck disable=SC2317 # functions are called by name
 # shellcheck disable=SC2154 # lib.sh sets job, out and status
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
