@@ -136,6 +136,7 @@ struct contest {
 struct updates {
     struct coord *coord;
     const struct ring *ring;
+    uint64_t ring_set_us;
     uint32_t self;
     struct prng prng;
     uint64_t origin, last_hlc;

@@ -77,11 +77,18 @@ static struct message *send(const struct updates *u, struct contest *c, const st
     return NULL;
 }
 
+/* A replica raises its floors when it adopts a ring. If it does so later than this node, it refuses the ballots of the
+ * meantime although there is no rival. */
+static bool has_met_rival(const struct updates *u, const struct contest *c)
+{
+    return c->phase > PHASE_PAUSE && seats_contested(u, c) && c->sent_us >= u->ring_set_us + c->round_trip_us;
+}
+
 static void pause(struct updates *u, const struct step *at, struct contest *c)
 {
     bool skipped_prepare = c->phase == PHASE_DECIDE && c->accept == ACCEPT_SINGLE;
     uint64_t us = skipped_prepare ? 0 : backoff_delay(PAUSE_US, c->failures, PAUSE_US << PAUSE_MAX);
-    if (c->phase > PHASE_PAUSE && seats_contested(u, c)) {
+    if (has_met_rival(u, c)) {
         us += (c->failures ? 4 : 2) *
               c->round_trip_us; /* a rival needs two round trips, and there may be several */
     }
@@ -526,6 +533,7 @@ void updates_ring_set(struct updates *u, const struct step *at, const struct rin
         if (c->phase != PHASE_FREE && is_first_home(u, old, c) && !is_first_home(u, ring, c))
             redirect_waiters(u, at, c);
     }
+    u->ring_set_us = at->now.mono_us;
 }
 
 void updates_self(struct updates *u, uint32_t member)

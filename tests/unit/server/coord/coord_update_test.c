@@ -178,6 +178,35 @@ static void a_round_waits_longer_for_a_large_row(void **state)
     }
 }
 
+/* Returns the pause before the next round. */
+static uint64_t refuse_prepare(struct table *t, uint64_t round_trip_us)
+{
+    wait(t, updates_deadline_us(t->updates) - t->w->now.mono_us);
+    t->w->now.mono_us += round_trip_us;
+    struct step at = step_of(t);
+    struct message m = {.type = MSG_READ_REPLY, .id = t->id, .read_reply = {.status = KV_E_AGAIN}};
+    for (uint32_t position = 0; position < 2; position++)
+        updates_answer(t->updates, &at, AT(t->w, position), &m);
+    collect(t);
+    return updates_deadline_us(t->updates) - t->w->now.mono_us;
+}
+
+static void a_refusal_just_after_a_new_ring_is_not_taken_for_a_rival(void **state)
+{
+    const uint32_t round_trip_us = 150 * MS;
+    struct table t;
+    struct row absent = row_absent();
+    begin(&t);
+    wait(&t, 100 * MS);
+    for (uint32_t position = 0; position < 3; position++)
+        coord_peer_answered(t.w->coord, t.w->now, AT(t.w, position), round_trip_us);
+    struct step at = step_of(&t);
+    updates_ring_set(t.updates, &at, t.w->ring);
+    assert_in_range(refuse_prepare(&t, round_trip_us), 0, 10 * MS);
+    assert_in_range(refuse_prepare(&t, round_trip_us), 2 * round_trip_us, 7 * round_trip_us);
+    end(&t, &absent);
+}
+
 static void begin_in_doubt(struct table *t, struct row *row)
 {
     struct row absent = row_absent();
@@ -404,6 +433,7 @@ int main(void)
         cmocka_unit_test(a_home_that_lags_changes_no_version),
         cmocka_unit_test(a_home_that_is_silent_is_not_waited_for_long),
         cmocka_unit_test(a_round_waits_longer_for_a_large_row),
+        cmocka_unit_test(a_refusal_just_after_a_new_ring_is_not_taken_for_a_rival),
         cmocka_unit_test(a_row_in_doubt_keeps_its_version),
         cmocka_unit_test(older_homes_take_it_as_another_version),
         cmocka_unit_test(full_disks_refuse_at_once),
