@@ -586,9 +586,12 @@ void get_answered(struct coord *c, const struct step *t, struct request *r, uint
             target_refused(r, g, m->write_ack.status);
         if (m->write_ack.status != KV_OK)
             return;
-        note_held(r, g, g->written);
         if (m->write_ack.verdict > PUT_IN_ORDER)
             g->verdict = m->write_ack.verdict;
+        /* A replica with the ignored row rejects the read repair, and the round that follows would hide these bugs. */
+        MUTANT(resurrect_tombstone, if (stamp_is_zero(g->held)) g->verdict = PUT_IN_ORDER);
+        MUTANT(expiry_before_winner, if (stamp_is_zero(g->held)) g->verdict = PUT_IN_ORDER);
+        note_held(r, g, g->written);
         target_done(g, true);
     }
 }

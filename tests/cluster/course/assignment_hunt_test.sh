@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
 # The reference solution of hunt exposes every bug of the pool. `scripts/lab.sh verify` covers only one student id.
-# modes: none
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
