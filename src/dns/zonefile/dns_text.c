@@ -298,10 +298,11 @@ static bool inherit_ttl(struct dns_text *t, struct dns_scan *s, struct dns_part_
             return give_up(r);
         }
         r->ttl_rule = TTL_DEFAULT;
-        r->ttl = be32_get(out->data.data + out->data.len - 4);
-        if (r->ttl > DNS_TTL_MAX)
+        uint32_t minimum = be32_get(out->data.data + out->data.len - 4);
+        if (minimum > DNS_TTL_MAX)
             return dns_scan_fail(s, "without $TTL, the SOA minimum '%u' is the TTL and must be at most %d",
-                                 r->ttl, DNS_TTL_MAX);
+                                 minimum, DNS_TTL_MAX);
+        r->ttl = minimum;
         snprintf(t->warning, sizeof t->warning,
                  "there is no $TTL, so records without a TTL get the SOA minimum, %u seconds", r->ttl);
     }

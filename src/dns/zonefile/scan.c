@@ -151,7 +151,7 @@ bool dns_scan_period(struct dns_scan *s, struct bytes text, uint32_t max, uint32
         sum += count * unit_seconds(unit);
         valid = valid && unit_seconds(unit) > 0 && sum <= max;
     } while (valid && rest.len > 0);
-    *out = (uint32_t)sum;
+    *out = valid ? (uint32_t)sum : 0;
     return valid || dns_scan_reject(s, text, "is not a time from 0 to %u seconds, such as 300 or 1h30m", max);
 }
 
