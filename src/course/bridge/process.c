@@ -110,6 +110,7 @@ static bool receive_line(struct buf *line)
 {
     while (!line->len || line->data[line->len - 1] != '\n') {
         KV_ASSERT(buf_reserve(line, READ_BYTES) == KV_OK);
+        /* NOLINTNEXTLINE(clang-analyzer-unix.BlockInCriticalSection): the lock pairs a request with its reply. */
         ssize_t count = read(child.replies, line->data + line->len, READ_BYTES);
         if (count > 0)
             line->len += (size_t)count;
