@@ -72,11 +72,21 @@ static bool is_aside(const struct ring *ring, uint32_t member)
     return m && ring_value_aside(m) && !m->dead;
 }
 
+/* The partitions that an operator's order found engaged, and has not compared since. */
+static uint32_t postponed_for_order(const struct entropy *e)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; e->again_count && i < e->partition_count; i++)
+        count += e->partitions[i].owed != 0;
+    for (uint32_t i = 0; e->slice.state != SLICE_NONE && i < e->slice.count; i++)
+        count += e->slice.kind == SLICE_AGAIN && e->slice.trees[i].owed;
+    return count;
+}
+
 int entropy_ring_set(struct entropy *e, struct now now, const struct ring *ring)
 {
+    e->repair_wanted |= postponed_for_order(e) > 0; /* under the new one, once more */
     drop_all(e);
-    for (uint32_t i = 0; e->again_count && i < e->partition_count; i++)
-        e->repair_wanted |= e->partitions[i].again == AGAIN_WITH_ALL; /* under the new one, once more */
     free(e->partitions);
     e->partition_count = ring->value.partitions;
     e->partitions = calloc(e->partition_count, sizeof *e->partitions);
@@ -220,11 +230,13 @@ static bool may_answer(const struct entropy *e, uint32_t partition, uint32_t mem
     return !in_session(e, partition) && (!is_engaged(e, p, member, now_us) || p->engaged_with == member);
 }
 
-bool entropy_may_ask(const struct entropy *e, uint32_t partition, uint32_t member, uint64_t now_us)
+bool entropy_may_ask(const struct entropy *e, const struct tree *tree, uint32_t member, uint64_t now_us)
 {
-    const struct partition_state *p = &e->partitions[partition];
+    const struct partition_state *p = &e->partitions[tree->partition];
     bool first = p->engaged_with == member && e->config.self < member;
-    return !in_session(e, partition) && (!is_engaged(e, p, member, now_us) || first);
+    /* An order yields only once, because the peers' rounds can keep a busy partition engaged forever. */
+    bool overdue = tree->again != AGAIN_NO && tree_owed_to(e, tree, member);
+    return !in_session(e, tree->partition) && (!is_engaged(e, p, member, now_us) || first || overdue);
 }
 
 bool entropy_take_turn(struct entropy *e, uint32_t partition, uint32_t member, uint64_t now_us)
@@ -236,7 +248,9 @@ bool entropy_take_turn(struct entropy *e, uint32_t partition, uint32_t member, u
             p->next_member = member;
         return false;
     }
-    bool yields = next && next != member && p->engaged_with == member && p->engaged_until_us > now_us;
+    /* A member's turn outlasts the engagement, because that member asks again only after a pause. */
+    bool waits = next && next != member && p->engaged_until_us + ENTROPY_ENGAGED_US > now_us;
+    bool yields = waits && p->engaged_with == member;
     p->next_member = yields ? next : 0; /* It stays next until it has been answered. */
     entropy_engage(e, partition, yields ? next : member, now_us);
     return !yields;
@@ -344,10 +358,7 @@ struct entropy_counters entropy_counters(const struct entropy *e)
         c.repair_left += (uint64_t)e->crosschecks_left * (all / slices);
     if (e->repair_wanted)
         c.repair_left += all;
-    for (uint32_t i = 0; e->again_count && i < e->partition_count; i++)
-        c.repair_left += e->partitions[i].again == AGAIN_WITH_ALL;
-    for (uint32_t i = 0; e->slice.state != SLICE_NONE && i < e->slice.count; i++)
-        c.repair_left += e->slice.trees[i].again == AGAIN_WITH_ALL;
+    c.repair_left += postponed_for_order(e);
     return c;
 }
 
@@ -513,7 +524,9 @@ void entropy_check(const struct entropy *e)
         KV_ASSERT(!p->todo || (p->reachable && e->slice.state == SLICE_COMPARING));
         KV_ASSERT(!p->at_once || p->reachable);
     }
-    for (uint32_t i = 0; e->ring && i < e->partition_count; i++)
+    for (uint32_t i = 0; e->ring && i < e->partition_count; i++) {
         again += e->partitions[i].again != AGAIN_NO;
+        KV_ASSERT(!e->partitions[i].owed || e->partitions[i].again != AGAIN_NO);
+    }
     KV_ASSERT(!e->ring || again == e->again_count);
 }

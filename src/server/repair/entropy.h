@@ -39,7 +39,7 @@
  * Bounded: one slice at a time, ENTROPY_SESSIONS sessions begun here and ENTROPY_SERVES questions answered
  * here at once, ENTROPY_PAGE_BYTES of rows in a message, ENTROPY_RATE_BYTES a second.
  *
- * If two replicas have different rows of a key and either row is mergeable, the higher version need not
+ * If two replicas have different rows of a key and either row is mergeable or guarded, the higher version need not
  * include the other. The replicas then exchange both rows in one session. */
 #ifndef REPAIR_ENTROPY_H
 #define REPAIR_ENTROPY_H

@@ -50,10 +50,10 @@ struct partner {
 
 struct tree {
     uint32_t partition;
-    bool rehash;                  /* from all rows */
-    bool ordered;                 /* by an operator: what is missed is reported */
-    uint8_t again;                /* The enum again for which the partition is in this slice. */
-    bool spreads;                 /* As in struct partition_state. */
+    bool rehash;   /* from all rows */
+    uint8_t owed;  /* As in struct partition_state. A missed comparison with them is reported. */
+    uint8_t again; /* The enum again for which the partition is in this slice. */
+    bool spreads;  /* As in struct partition_state. */
     uint32_t pairs[REPLICAS_MAX]; /* peers to compare with, one after the other */
     uint32_t pair_count, pair_at;
     bool known;
@@ -105,13 +105,17 @@ struct pass {
  * one it has told the leaves to, for ENTROPY_ENGAGED_US after the last question. Others are answered `held`
  * and ask again later. */
 
-enum again { AGAIN_NO, AGAIN_IN_ROUND, AGAIN_FOR_HELD_ROW, AGAIN_WITH_ALL };
+/* Why a partition is compared again. Each reason involves the replicas of the previous one, and more. */
+enum again { AGAIN_NO, AGAIN_FOR_ORDER, AGAIN_IN_ROUND, AGAIN_FOR_HELD_ROW };
 
 struct partition_state {
     uint8_t held;   /* by purging: how often */
     bool stands_in; /* a whole copy of a partition that this node is no home of */
     uint8_t again;  /* enum again */
     bool spreads;   /* The next comparison is with all partners, and not only with those later in the list. */
+    /* The replicas that an operator's order has yet to compare, as bits of their positions. If an order asked all
+     * replicas again, concurrent orders could keep each other's partitions engaged forever. */
+    uint8_t owed;
     uint32_t
         next_member; /* Of those that the engagement has turned away, the one whose turn is next; 0: none. */
     uint32_t engaged_with;
@@ -151,8 +155,9 @@ enum fate { FATE_NONE, FATE_PUSH, FATE_FETCH, FATE_BOTH = FATE_PUSH | FATE_FETCH
 struct own_row {
     uint64_t token;
     struct stamp stamp;
-    uint8_t kind; /* enum row_kind */
-    uint8_t fate; /* enum fate */
+    uint8_t kind;  /* enum row_kind */
+    uint8_t flags; /* enum row_flag */
+    uint8_t fate;  /* enum fate */
 };
 
 struct session {
@@ -275,7 +280,7 @@ bool entropy_held(const struct entropy *e, uint32_t partition);
 /* Whether the member's question about rows of the partition is answered, or the member is asked: not while
  * another member is engaged with it, or this node in the other role. When two ask each other, the one with
  * the lower id goes on. */
-bool entropy_may_ask(const struct entropy *e, uint32_t partition, uint32_t member, uint64_t now_us);
+bool entropy_may_ask(const struct entropy *e, const struct tree *tree, uint32_t member, uint64_t now_us);
 /* Whether a new comparison of `member` is answered. Members take turns, because one that cannot store a row asks again and again. */
 bool entropy_take_turn(struct entropy *e, uint32_t partition, uint32_t member, uint64_t now_us);
 void entropy_engage(struct entropy *e, uint32_t partition, uint32_t member, uint64_t now_us);
@@ -314,7 +319,10 @@ void round_tick(struct entropy *e, const struct step *t);
 uint64_t round_deadline_us(const struct entropy *e);
 void round_tree(struct entropy *e, const struct event *in, const struct step *t);
 void round_drop(struct entropy *e); /* the slice at hand */
-void round_again(struct entropy *e, uint32_t partition, uint64_t now_us);
+void round_again(struct entropy *e, const struct tree *tree, uint32_t member, uint64_t now_us);
+
+/* The member's bit in `tree->owed`, or 0 if no order waits for that comparison. */
+uint8_t tree_owed_to(const struct entropy *e, const struct tree *tree, uint32_t member);
 void round_spread(struct entropy *e, uint32_t partition, uint64_t now_us);
 /* A session is over; what it has not compared, and why, is tried again or not. */
 void round_session_over(struct entropy *e, const struct step *t, uint32_t member, uint64_t left, int why);

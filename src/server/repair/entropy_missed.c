@@ -34,7 +34,7 @@ void missed_trees(struct entropy *e, uint64_t trees, uint32_t member, int status
 {
     for (; trees; trees &= trees - 1) {
         const struct tree *tree = &e->slice.trees[__builtin_ctzll(trees)];
-        if (tree->ordered)
+        if (tree_owed_to(e, tree, member))
             missed_add(e, tree->partition, member, status);
     }
 }

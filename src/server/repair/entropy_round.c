@@ -7,6 +7,9 @@
 #include "kv_error.h"
 
 #define SWEEP_PAUSE_US (ENTROPY_AGAIN_US / 4)
+#define ALL_REPLICAS   UINT8_MAX
+
+_Static_assert(REPLICAS_MAX <= 8, "`owed` has one bit for each replica");
 
 uint32_t round_slices(const struct entropy *e)
 {
@@ -20,7 +23,8 @@ uint32_t round_slices(const struct entropy *e)
 
 /* Each pair of homes meets once: the earlier begins. For an operator's order this node does, whatever its
  * place: only its own hashes are known to be right. So it does when it was away. */
-static bool pair_wanted(const struct entropy *e, const struct partner *p, bool earlier, uint8_t again)
+static bool pair_wanted(const struct entropy *e, const struct partner *p, bool earlier,
+                        const struct tree *tree)
 {
     if (!p || !p->reachable)
         return false;
@@ -29,7 +33,8 @@ static bool pair_wanted(const struct entropy *e, const struct partner *p, bool e
     case SLICE_OF_PASS: return p->at_once && (earlier || e->pass.repair || e->pass.catch_up);
     case SLICE_OF_LINKS: return p->at_once && earlier;
     case SLICE_OF_CROSSCHECK: return true;
-    case SLICE_AGAIN: return earlier || again != AGAIN_IN_ROUND;
+    case SLICE_AGAIN:
+        return tree_owed_to(e, tree, p->id) || tree->again >= (earlier ? AGAIN_IN_ROUND : AGAIN_FOR_HELD_ROW);
     }
     return false;
 }
@@ -53,7 +58,8 @@ static bool slice_covers(const struct entropy *e, const struct tree *tree, uint3
     case SLICE_OF_PASS: return !remote || only_catches_up(&e->pass);
     case SLICE_OF_LINKS: return remote && entropy_pair_crosses_once(e, tree->partition, member);
     case SLICE_OF_CROSSCHECK: return remote;
-    case SLICE_AGAIN: return tree->ordered || entropy_pair_crosses_once(e, tree->partition, member);
+    case SLICE_AGAIN:
+        return tree_owed_to(e, tree, member) || entropy_pair_crosses_once(e, tree->partition, member);
     }
     return false;
 }
@@ -76,14 +82,17 @@ static void slice_add(struct entropy *e, uint32_t partition, uint8_t again, bool
         self++;
     if (self == count)
         return;
-    tree.ordered = again == AGAIN_WITH_ALL || slice_is_ordered(e);
+    if (slice_is_ordered(e))
+        tree.owed = ALL_REPLICAS;
+    else if (again != AGAIN_NO)
+        tree.owed = e->partitions[partition].owed;
     bool one = e->slice.kind == SLICE_OF_PASS && only_catches_up(&e->pass);
     for (uint32_t i = 0; i < count; i++) {
         if (i == self || !slice_covers(e, &tree, homes[i]))
             continue;
-        if (pair_wanted(e, entropy_peer(e, homes[i]), self < i || spreads, again))
+        if (pair_wanted(e, entropy_peer(e, homes[i]), self < i || spreads, &tree))
             tree.pairs[tree.pair_count++] = homes[i];
-        else if (tree.ordered)
+        else if (tree_owed_to(e, &tree, homes[i]))
             missed_add(e, partition, homes[i], KV_E_UNAVAILABLE);
     }
     entropy_local_first(e, tree.pairs, tree.pair_count);
@@ -97,47 +106,49 @@ static void slice_add(struct entropy *e, uint32_t partition, uint8_t again, bool
 /* ---- partitions that were engaged */
 
 /* A partition that is marked later does not postpone the others. */
-static void mark_again(struct entropy *e, struct partition_state *p, uint64_t now_us)
+static void mark_again(struct entropy *e, struct partition_state *p, enum again why, uint64_t now_us)
 {
-    if (p->again != AGAIN_NO)
-        return;
-    p->again = AGAIN_IN_ROUND;
-    p->again_us = now_us + ENTROPY_AGAIN_US;
-    if (e->again_count++ == 0)
-        e->again_us = p->again_us;
+    if (p->again == AGAIN_NO) {
+        p->again_us = now_us + ENTROPY_AGAIN_US;
+        if (e->again_count++ == 0)
+            e->again_us = p->again_us;
+    }
+    if (why > p->again)
+        p->again = (uint8_t)why;
 }
 
 void round_spread(struct entropy *e, uint32_t partition, uint64_t now_us)
 {
-    mark_again(e, &e->partitions[partition], now_us);
+    mark_again(e, &e->partitions[partition], AGAIN_IN_ROUND, now_us);
     e->partitions[partition].spreads = true;
 }
 
-void round_again(struct entropy *e, uint32_t partition, uint64_t now_us)
+uint8_t tree_owed_to(const struct entropy *e, const struct tree *tree, uint32_t member)
 {
-    struct partition_state *p = &e->partitions[partition];
-    mark_again(e, p, now_us);
-    if (e->slice.state != SLICE_NONE && slice_is_ordered(e))
-        p->again = AGAIN_WITH_ALL;
-    for (uint32_t i = 0; e->slice.state != SLICE_NONE && e->slice.kind == SLICE_AGAIN && i < e->slice.count;
-         i++) {
-        const struct tree *tree = &e->slice.trees[i];
-        if (tree->partition != partition)
-            continue;
-        p->spreads |= tree->spreads;
-        if (p->again == AGAIN_IN_ROUND && tree->again == AGAIN_FOR_HELD_ROW)
-            p->again = AGAIN_FOR_HELD_ROW;
-    }
+    uint32_t homes[REPLICAS_MAX], count = entropy_homes(e, tree->partition, homes);
+    for (uint32_t i = 0; i < count; i++)
+        if (homes[i] == member)
+            return (uint8_t)(tree->owed & 1u << i);
+    return 0;
+}
+
+void round_again(struct entropy *e, const struct tree *tree, uint32_t member, uint64_t now_us)
+{
+    struct partition_state *p = &e->partitions[tree->partition];
+    enum again why = tree->owed ? AGAIN_FOR_ORDER : AGAIN_IN_ROUND;
+    mark_again(e, p, e->slice.kind == SLICE_AGAIN ? (enum again)tree->again : why, now_us);
+    p->owed |= tree_owed_to(e, tree, member);
+    p->spreads |= tree->spreads;
 }
 
 void entropy_again(struct entropy *e, struct now now, uint32_t partition)
 {
     if (!e->ring || partition >= e->partition_count)
         return;
-    round_again(e, partition, now.mono_us);
     /* The sender believes that the row has arrived, so this replica must ask even if it is later in the list. */
-    if (e->partitions[partition].again == AGAIN_IN_ROUND)
-        e->partitions[partition].again = AGAIN_FOR_HELD_ROW;
+    mark_again(e, &e->partitions[partition], AGAIN_FOR_HELD_ROW, now.mono_us);
+    if (e->slice.state != SLICE_NONE && slice_is_ordered(e))
+        e->partitions[partition].owed = ALL_REPLICAS;
     takeover_again(e, partition, now.mono_us);
 }
 
@@ -153,6 +164,7 @@ static void fill_again(struct entropy *e, uint64_t now_us)
         e->again_count--;
         slice_add(e, i, again, e->partitions[i].spreads);
         e->partitions[i].spreads = false;
+        e->partitions[i].owed = 0;
     }
     if (e->next_again < e->partition_count)
         return;
@@ -240,8 +252,8 @@ void round_tree(struct entropy *e, const struct event *in, const struct step *t)
         memcpy(tree->leaves, in->tree.hashes, sizeof tree->leaves);
         tree->root = tree_root(tree->leaves);
         e->counters.scrubbed += tree->rehash;
-    } else if (tree->ordered) {
-        tree->ordered = false; /* it is told once */
+    } else if (tree->owed) {
+        tree->owed = 0; /* it is told once */
         missed_add(e, tree->partition, e->config.self, in->tree.status);
     }
     tree->rehash = false;
@@ -254,11 +266,11 @@ static uint64_t not_engaged(struct entropy *e, uint32_t member, uint64_t trees, 
 {
     bool deferred = e->defers_remote && entropy_is_remote(e, member);
     for (uint64_t left = trees; left; left &= left - 1) {
-        uint32_t partition = e->slice.trees[__builtin_ctzll(left)].partition;
-        if (!deferred && !entropy_held(e, partition) && entropy_may_ask(e, partition, member, now_us))
+        const struct tree *tree = &e->slice.trees[__builtin_ctzll(left)];
+        if (!deferred && !entropy_held(e, tree->partition) && entropy_may_ask(e, tree, member, now_us))
             continue;
         trees &= ~(left & -left);
-        round_again(e, partition, now_us);
+        round_again(e, tree, member, now_us);
     }
     return trees;
 }

@@ -175,7 +175,7 @@ static bool was_compared(const struct session *s, const struct own_row *row)
 
 static struct row header_of(const struct own_row *own)
 {
-    return (struct row){.kind = own->kind, .stamp = own->stamp};
+    return (struct row){.kind = own->kind, .flags = own->flags, .stamp = own->stamp};
 }
 
 static void take_wants(struct entropy *e, struct session *s, struct bytes wants)

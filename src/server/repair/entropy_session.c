@@ -266,7 +266,7 @@ static int take_leaves(struct entropy *e, struct session *s, const struct msg_le
         if (tree == ENTROPY_SLICE_MAX)
             return KV_E_MALFORMED;
         /* A repair never yields here, because replicas that repair from each other in a cycle would yield for ever. */
-        bool now = s->wanted || entropy_may_ask(e, m->partitions[i].partition, s->member, now_us);
+        bool now = s->wanted || entropy_may_ask(e, &s->list[tree], s->member, now_us);
         *(m->partitions[i].held || !now ? &held : &differ) |= UINT64_C(1) << tree;
         sort_leaves(s, tree, &m->partitions[i]);
         s->pull[tree] = e->aside ? 0 : s->pull[tree];
@@ -281,7 +281,7 @@ static int take_leaves(struct entropy *e, struct session *s, const struct msg_le
         takeover_left(e, s, held, s->takes ? KV_E_CORRUPT : KV_E_AGAIN, now_us);
     s->trees = differ;
     for (; held && !s->wanted; held &= held - 1)
-        round_again(e, s->list[__builtin_ctzll(held)].partition, now_us);
+        round_again(e, &s->list[__builtin_ctzll(held)], s->member, now_us);
     return KV_OK;
 }
 
@@ -330,8 +330,8 @@ static int take_own(struct session *s, const struct event *in)
     struct bytes last = {NULL, 0};
     for (uint32_t i = 0; i < in->page.count; i++) {
         const struct page_entry *p = &in->page.entries[i];
-        s->own[s->own_count++] =
-            (struct own_row){.token = key_token(p->key), .stamp = p->row.stamp, .kind = p->row.kind};
+        s->own[s->own_count++] = (struct own_row){
+            .token = key_token(p->key), .stamp = p->row.stamp, .kind = p->row.kind, .flags = p->row.flags};
         last = p->key;
     }
     int rc = span_next(&s->span, in);

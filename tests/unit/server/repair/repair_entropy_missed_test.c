@@ -173,13 +173,83 @@ static void a_new_ring_forgets_no_order(void **state)
     lab_destroy(lab);
 }
 
+static void an_order_waits_for_a_partition_that_stays_held(void **state)
+{
+    struct lab *lab = settled_lab();
+    for (uint32_t i = 0; i < 1000; i++)
+        lab_put(lab, i, 1000 + i, 100, 3); /* The last replica of each key misses the write. */
+    for (uint32_t p = 0; p < PARTITIONS; p++)
+        entropy_hold(lab->nodes[1], p);
+    order(lab, 1);
+    lab_run(lab, 5 * ENTROPY_AGAIN_US);
+    assert_true(entropy_counters(lab->nodes[1]).repair_left >= ring_owned(lab->ring, 1));
+    for (uint32_t p = 0; p < PARTITIONS; p++)
+        entropy_release(lab->nodes[1], p);
+    finish(lab, 1);
+    expect_nothing_missed(lab, 1);
+    for (uint32_t i = 0; i < 1000; i++) {
+        char text[LAB_KEY_MAX];
+        const struct lab_row *own = lab_find(&lab->stores[1], lab_key(i, text));
+        for (uint32_t id = 2; own && id <= MEMBERS; id++) {
+            const struct lab_row *other = lab_find(&lab->stores[id], lab_key(i, text));
+            assert_true(!other || stamp_cmp(own->row.stamp, other->row.stamp) == 0);
+        }
+    }
+    lab_destroy(lab);
+}
+
+/* Rows of the future keep every partition different, as a write load does, so each comparison engages its peer. */
+static void order_all_while_differing(uint64_t round_us)
+{
+    for (uint32_t replicas = 2; replicas <= MEMBERS; replicas++) {
+        for (uint64_t gap_us = 0; gap_us < ENTROPY_AGAIN_US; gap_us += ENTROPY_AGAIN_US / 7) {
+            struct lab *lab = lab_create(MEMBERS, replicas, 16, gap_us);
+            lab->round_us = round_us;
+            for (uint32_t id = 1; id <= MEMBERS; id++) {
+                entropy_destroy(lab->nodes[id]);
+                lab_start(lab, id);
+            }
+            for (uint32_t i = 0; i < 200; i++)
+                lab_put(lab, i, hlc_from_ms(86400000), 10, 1u << i % replicas);
+            lab_connect(lab);
+            lab_run(lab, ENTROPY_RETURN_US);
+            for (uint32_t id = 1; id <= MEMBERS; id++) {
+                order(lab, id);
+                lab_run(lab, gap_us);
+            }
+            for (uint32_t id = 1; id <= MEMBERS; id++) {
+                finish(lab, id);
+                expect_nothing_missed(lab, id);
+            }
+            lab_destroy(lab);
+        }
+    }
+}
+
+static void concurrent_orders_end_while_the_replicas_keep_differing(void **state)
+{
+    order_all_while_differing(ENTROPY_ROUND_US);
+}
+
+static void frequent_rounds_do_not_starve_an_order(void **state)
+{
+    for (uint64_t seconds = 1; seconds <= 7; seconds += 3)
+        order_all_while_differing(seconds * 1000000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_peer_that_does_not_answer),    cmocka_unit_test(a_peer_that_cannot_be_reached),
-        cmocka_unit_test(a_peer_that_is_lost_meanwhile),  cmocka_unit_test(rows_that_cannot_be_read_here),
-        cmocka_unit_test(rows_that_cannot_be_read_there), cmocka_unit_test(what_was_not_ordered_is_not_told),
+        cmocka_unit_test(a_peer_that_does_not_answer),
+        cmocka_unit_test(a_peer_that_cannot_be_reached),
+        cmocka_unit_test(a_peer_that_is_lost_meanwhile),
+        cmocka_unit_test(rows_that_cannot_be_read_here),
+        cmocka_unit_test(rows_that_cannot_be_read_there),
+        cmocka_unit_test(what_was_not_ordered_is_not_told),
         cmocka_unit_test(a_new_ring_forgets_no_order),
+        cmocka_unit_test(an_order_waits_for_a_partition_that_stays_held),
+        cmocka_unit_test(concurrent_orders_end_while_the_replicas_keep_differing),
+        cmocka_unit_test(frequent_rounds_do_not_starve_an_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
