@@ -232,7 +232,7 @@ must() {
 
 pid_of() { cat "$DIR/n$1/pid"; }
 log_of() { echo "$DIR/n$1/log"; }
-addr_of() { local all; IFS=, read -ra all <<<"$KV_NODES"; echo "${all[$1 - 1]:-}"; }
+addr_of() { local addresses; IFS=, read -ra addresses <<<"$KV_NODES"; echo "${addresses[$1 - 1]:-}"; }
 
 # The doors of node I's gate.
 redis_port() { local at; at=$(addr_of "$1"); echo $((${at##*:} + 100)); }
