@@ -142,7 +142,7 @@ void entropy_peer_set(struct entropy *e, struct now now, uint32_t member, bool r
     if (!p || p->reachable == reachable)
         return;
     p->reachable = reachable;
-    p->at_once = false;
+    p->at_once = p->timed_out = false;
     missed_trees(e, p->todo, member, KV_E_UNAVAILABLE);
     p->todo = 0;
     p->due_us = reachable && e->config.round_us ? now.mono_us + ENTROPY_RETURN_US : UINT64_MAX;

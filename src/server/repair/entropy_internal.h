@@ -40,6 +40,7 @@ struct partner {
     uint8_t giving;    /* sessions that take over from it */
     uint64_t given_us; /* it is not asked by more of them before */
     bool at_once;      /* in the pass that is under way out of turn */
+    bool timed_out;    /* The rest of the pass skips this peer, or each slice would wait for it again. */
     uint64_t due_us;   /* all that is shared is to be compared from then on; UINT64_MAX: in its turn */
     uint64_t todo;     /* trees of the slice that are to be compared with it: a bit for each */
     uint32_t tries;    /* of this slice */
@@ -86,6 +87,7 @@ struct round {
     uint32_t next;   /* slice */
     uint64_t began_us;
     uint64_t due_us; /* of the next slice; UINT64_MAX: no rounds */
+    bool late;       /* The next slice was already due when the last one ended. */
 };
 
 /* Out of turn: with peers that are back, or for an operator. */

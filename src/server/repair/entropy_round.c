@@ -44,6 +44,11 @@ static bool slice_is_ordered(const struct entropy *e)
     return e->slice.kind == SLICE_OF_CROSSCHECK || (e->slice.kind == SLICE_OF_PASS && e->pass.repair);
 }
 
+static bool is_skipped(const struct entropy *e, const struct partner *p)
+{
+    return p && p->timed_out && e->slice.kind != SLICE_OF_ROUND && e->slice.kind != SLICE_AGAIN;
+}
+
 static bool only_catches_up(const struct pass *p)
 {
     return p->catch_up && !p->repair;
@@ -88,9 +93,10 @@ static void slice_add(struct entropy *e, uint32_t partition, uint8_t again, bool
         tree.owed = e->partitions[partition].owed;
     bool one = e->slice.kind == SLICE_OF_PASS && only_catches_up(&e->pass);
     for (uint32_t i = 0; i < count; i++) {
-        if (i == self || !slice_covers(e, &tree, homes[i]))
+        const struct partner *peer = entropy_peer(e, homes[i]);
+        if (i == self || !slice_covers(e, &tree, homes[i]) || (one && is_skipped(e, peer)))
             continue;
-        if (pair_wanted(e, entropy_peer(e, homes[i]), self < i || spreads, &tree))
+        if (pair_wanted(e, peer, self < i || spreads, &tree))
             tree.pairs[tree.pair_count++] = homes[i];
         else if (tree_owed_to(e, &tree, homes[i]))
             missed_add(e, partition, homes[i], KV_E_UNAVAILABLE);
@@ -289,6 +295,7 @@ static void try_again(struct entropy *e, struct partner *p, uint64_t trees, int 
     if (!p->reachable || ++p->tries >= ENTROPY_TRIES) {
         missed_trees(e, trees, p->id, why);
         e->audit_failed |= p->reachable;
+        p->timed_out |= why == KV_E_TIMEOUT;
         return;
     }
     p->todo = trees;
@@ -353,6 +360,10 @@ static void slice_compare(struct entropy *e, const struct step *t)
             missed_trees(e, UINT64_C(1) << i, tree->pairs[tree->pair_at], KV_E_UNAVAILABLE);
         if (!p || !p->reachable)
             continue;
+        if (is_skipped(e, p)) {
+            missed_trees(e, UINT64_C(1) << i, p->id, KV_E_TIMEOUT);
+            continue;
+        }
         p->todo |= UINT64_C(1) << i;
         p->tries = 0;
         p->retry_us = 0;
@@ -407,6 +418,7 @@ static void round_advance(struct entropy *e, uint64_t now_us)
         r->number++;
     }
     r->due_us = r->began_us + e->config.round_us * r->next / slices;
+    r->late = r->due_us <= now_us;
 }
 
 /* While clients wait, half of the time is theirs. */
@@ -447,6 +459,7 @@ static void pass_begin(struct entropy *e, uint64_t now_us)
         p->at_once = p->reachable && (pass->repair || pass->catch_up || due);
         if (p->at_once && (pass->repair || !pass->catch_up))
             p->due_us = UINT64_MAX;
+        p->timed_out &= !p->at_once;
         pass->active |= p->at_once;
     }
     if (pass->active && pass->repair) {
@@ -462,7 +475,14 @@ static bool crosscheck_due(const struct entropy *e)
     return e->crosschecks_left && !e->pass.active && !e->defers_remote;
 }
 
-/* What is due in its turn goes first: it is little. A pass takes turns with the partitions that are compared again. */
+/* The round pauses during an operator's order, which makes the same comparisons. */
+static uint64_t round_due_us(const struct entropy *e)
+{
+    return (e->pass.active && e->pass.repair) || crosscheck_due(e) ? UINT64_MAX : e->round.due_us;
+}
+
+/* The round goes first, because its slices are rare. A late round is always due, so it takes turns with the other work: one
+ * slice of the partitions that are compared again, and then one of the pass. */
 void round_tick(struct entropy *e, const struct step *t)
 {
     if (e->slice.state == SLICE_COMPARING)
@@ -471,10 +491,12 @@ void round_tick(struct entropy *e, const struct step *t)
         if (!e->pass.active)
             pass_begin(e, t->now.mono_us);
         bool pass_due = e->pass.active && e->pass.due_us <= t->now.mono_us;
-        if (e->round.due_us <= t->now.mono_us)
+        bool again_due = e->again_count && e->again_us <= t->now.mono_us;
+        bool pass_is_next = pass_due && e->slice.kind == SLICE_AGAIN;
+        bool others_are_next = pass_is_next || (e->slice.kind == SLICE_OF_ROUND && (pass_due || again_due));
+        if (round_due_us(e) <= t->now.mono_us && !(e->round.late && others_are_next))
             slice_begin(e, SLICE_OF_ROUND, t);
-        else if (e->again_count && e->again_us <= t->now.mono_us &&
-                 !(pass_due && e->slice.kind == SLICE_AGAIN))
+        else if (again_due && !pass_is_next)
             slice_begin(e, SLICE_AGAIN, t);
         else if (pass_due)
             slice_begin(e, e->pass.next < round_slices(e) ? SLICE_OF_PASS : SLICE_OF_LINKS, t);
@@ -507,7 +529,7 @@ uint64_t round_deadline_us(const struct entropy *e)
         return UINT64_MAX; /* the store always answers */
     if (crosscheck_due(e))
         return 0;
-    uint64_t at = min_u64(e->round.due_us, e->again_count ? e->again_us : UINT64_MAX);
+    uint64_t at = min_u64(round_due_us(e), e->again_count ? e->again_us : UINT64_MAX);
     if (e->pass.active)
         return min_u64(at, e->pass.due_us);
     for (uint32_t i = 0; i < e->peer_count; i++)

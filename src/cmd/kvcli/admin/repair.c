@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "app/human.h"
+#include "base/number.h"
 #include "cmd/kvcli/kvcli.h"
 
 #define NODES_MAX   1024u
@@ -41,6 +42,8 @@ struct repair_run {
     char name[32];    /* and as it is called */
     uint32_t partitions, peers;
     struct figures before, now;
+    uint64_t
+        most_left; /* The node's count includes other orders, and partitions of which it is no replica. */
     int exit;
 };
 
@@ -126,10 +129,12 @@ static void on_begun(const struct kv_repair_begun *b, void *arg)
         fail(run, b->status, b->message);
 }
 
-static void show_left(const struct repair_run *run, uint32_t looks)
+static void show_left(struct repair_run *run, uint32_t looks)
 {
     char percent[HUMAN_MAX];
-    uint64_t left = run->now.left < run->partitions ? run->now.left : run->partitions;
+    run->most_left = max_u64(run->most_left, run->now.left);
+    uint64_t left =
+        run->now.left ? (run->now.left * run->partitions + run->most_left - 1) / run->most_left : 0;
     if (isatty(STDERR_FILENO) && !run->cli->json)
         fprintf(stderr, "\r%s: %s compared\033[K", run->node,
                 human_percent(run->partitions - left, run->partitions, percent));
@@ -243,6 +248,7 @@ static void repair_one(struct repair_run *run, const char *node)
     run->node = node;
     look(run);
     run->before = run->now;
+    run->most_left = 0;
     int rc = kv_repair(run->kv, &request, on_begun, run);
     if (rc != KV_OK)
         run->exit = cli_fail_status(run->cli, rc, kv_reason());

@@ -237,6 +237,43 @@ static void frequent_rounds_do_not_starve_an_order(void **state)
         order_all_while_differing(seconds * 1000000);
 }
 
+static void an_order_waits_only_once_for_a_silent_peer(void **state)
+{
+    struct lab *lab = settled_lab();
+    lab->cut[2] = true;
+    order(lab, 1);
+    lab_run(lab, (ENTROPY_TRIES + 1) * ENTROPY_ANSWER_US);
+    assert_int_equal(entropy_counters(lab->nodes[1]).repair_left, 0);
+    expect_missed(lab, 2, KV_E_TIMEOUT);
+    lab_destroy(lab);
+}
+
+/* Each slice takes longer than a whole round should, so the round's next slice is always due. */
+static void late_rounds_leave_time_for_other_comparisons(void **state)
+{
+    struct lab *lab = lab_create(2, 2, PARTITIONS, 7);
+    lab->round_us = 1000;
+    entropy_destroy(lab->nodes[1]);
+    lab_start(lab, 1);
+    lab_connect(lab);
+    lab_run(lab, ENTROPY_RETURN_US);
+    for (uint32_t ordered = 0; ordered <= 1; ordered++) {
+        if (ordered)
+            order(lab, 1);
+        else
+            assert_true(entropy_catch_up(lab->nodes[1]));
+        for (uint32_t i = 0; !entropy_caught_up(lab->nodes[1]) || entropy_counters(lab->nodes[1]).repair_left;
+             i++) {
+            assert_in_range(i, 0, 10000);
+            lab->now.mono_us += 10000;
+            lab_tick(lab);
+            lab_step(lab);
+        }
+    }
+    expect_nothing_missed(lab, 1);
+    lab_destroy(lab);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -250,6 +287,8 @@ int main(void)
         cmocka_unit_test(an_order_waits_for_a_partition_that_stays_held),
         cmocka_unit_test(concurrent_orders_end_while_the_replicas_keep_differing),
         cmocka_unit_test(frequent_rounds_do_not_starve_an_order),
+        cmocka_unit_test(an_order_waits_only_once_for_a_silent_peer),
+        cmocka_unit_test(late_rounds_leave_time_for_other_comparisons),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
