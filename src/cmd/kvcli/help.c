@@ -42,7 +42,7 @@ static const char CLOSING[] = "\nExamples:\n"
                               "     incomplete export, or import lost its source.\n"
                               "  4  The request timed out. A write may or may not have taken effect.\n"
                               "  5  The condition does not hold, or health found a problem.\n"
-                              "  6  The request was refused, or another error occurred.\n"
+                              "  6  The request or a zone file was refused, or another error occurred.\n"
                               "  7  No node is reachable.\n";
 
 /* Moves from `column` to column `indent`, on a new line if two spaces do not fit in between. */

@@ -60,7 +60,7 @@ void dns_contents_fail(struct dns_contents *c, const struct dns_entry *at, const
 void dns_contents_warn(struct dns_contents *c, const struct dns_entry *at, const char *format, ...)
 {
     char text[DNS_NAME_TEXT_MAX + DNS_WHY_MAX];
-    if (c->warnings++ > SHOWN_MAX)
+    if (c->errors || c->warnings++ > SHOWN_MAX) /* A warning could be a mere consequence of an error. */
         return;
     va_list args;
     va_start(args, format);

@@ -30,4 +30,13 @@ exits "a signed zone is refused once" 6 'signed:4: the zone is signed.*1 line is
 advice=$(sed -n "s|.*then run: ||; s|ZONE FILE|-i none signed.test $TMP/signed|p" <<<"$err")
 exits "the command in that message imports it unsigned" 0 'signed.test: 2 records' bash -c "$advice"
 
+cat >"$TMP/bad-ttl" <<'ZONE'
+$TTL abc
+@ SOA ns admin 1 2 3 4 5
+www 9 A 127.0.0.1
+www A 127.0.0.2
+ZONE
+exits "an invalid default TTL is refused" 6 'bad-ttl:1: ' kvcli dns import "$TMP/bad-ttl" ttl.test
+equals "no warning follows from that error" "" "$(grep warning <<<"$err")"
+
 done_testing
