@@ -40,7 +40,7 @@ struct partner {
     uint8_t giving;    /* sessions that take over from it */
     uint64_t given_us; /* it is not asked by more of them before */
     bool at_once;      /* in the pass that is under way out of turn */
-    bool timed_out;    /* The rest of the pass skips this peer, or each slice would wait for it again. */
+    bool timed_out;    /* The peer is skipped until the pass ends, or each slice would wait for it. */
     uint64_t due_us;   /* all that is shared is to be compared from then on; UINT64_MAX: in its turn */
     uint64_t todo;     /* trees of the slice that are to be compared with it: a bit for each */
     uint32_t tries;    /* of this slice */

@@ -46,7 +46,8 @@ static bool slice_is_ordered(const struct entropy *e)
 
 static bool is_skipped(const struct entropy *e, const struct partner *p)
 {
-    return p && p->timed_out && e->slice.kind != SLICE_OF_ROUND && e->slice.kind != SLICE_AGAIN;
+    return p && p->timed_out && e->slice.kind != SLICE_AGAIN &&
+           (p->at_once || e->slice.kind == SLICE_OF_CROSSCHECK);
 }
 
 static bool only_catches_up(const struct pass *p)
@@ -478,7 +479,8 @@ static bool crosscheck_due(const struct entropy *e)
 /* The round pauses during an operator's order, which makes the same comparisons. */
 static uint64_t round_due_us(const struct entropy *e)
 {
-    return (e->pass.active && e->pass.repair) || crosscheck_due(e) ? UINT64_MAX : e->round.due_us;
+    bool ordered = e->pass.active && (e->pass.repair || e->repair_wanted);
+    return ordered || crosscheck_due(e) ? UINT64_MAX : e->round.due_us;
 }
 
 /* The round goes first, because its slices are rare. A late round is always due, so it takes turns with the other work: one

@@ -248,6 +248,31 @@ static void an_order_waits_only_once_for_a_silent_peer(void **state)
     lab_destroy(lab);
 }
 
+/* The silent peer makes the round late, and the order has to wait for the end of another pass. */
+static void a_silent_peer_does_not_stall_the_pass_before_an_order(void **state)
+{
+    for (uint32_t catches_up = 0; catches_up <= 1; catches_up++) {
+        struct lab *lab = lab_create(3, 3, 1024, 7);
+        lab_connect(lab);
+        lab_run(lab, 2 * ENTROPY_RETURN_US);
+        lab->cut[2] = true;
+        lab_run(lab, ENTROPY_ROUND_US);
+        if (catches_up) {
+            assert_true(entropy_catch_up(lab->nodes[1]));
+        } else {
+            lab_reach(lab, 3, false);
+            lab_reach(lab, 3, true);
+        }
+        uint64_t slice_us = (ENTROPY_TRIES + 1) * ENTROPY_ANSWER_US;
+        lab_run(lab, 2 * slice_us);
+        assert_true(entropy_caught_up(lab->nodes[1]));
+        order(lab, 1);
+        lab_run(lab, 2 * slice_us);
+        assert_int_equal(entropy_counters(lab->nodes[1]).repair_left, 0);
+        lab_destroy(lab);
+    }
+}
+
 /* Each slice takes longer than a whole round should, so the round's next slice is always due. */
 static void late_rounds_leave_time_for_other_comparisons(void **state)
 {
@@ -288,6 +313,7 @@ int main(void)
         cmocka_unit_test(concurrent_orders_end_while_the_replicas_keep_differing),
         cmocka_unit_test(frequent_rounds_do_not_starve_an_order),
         cmocka_unit_test(an_order_waits_only_once_for_a_silent_peer),
+        cmocka_unit_test(a_silent_peer_does_not_stall_the_pass_before_an_order),
         cmocka_unit_test(late_rounds_leave_time_for_other_comparisons),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
