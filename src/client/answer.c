@@ -111,6 +111,11 @@ static void refused(struct client *c, uint64_t now_us, struct client_request *r,
             client_request_retry(c, now_us, r, AGAIN_US, ++r->again);
             break;
         }
+        if (client_is_write(r) && client_clock_retract(&c->clock, r->row.stamp.hlc, now_us) &&
+            r->fate == FATE_UNDONE) {
+            stale(c, now_us, r);
+            break;
+        }
         last = !client_is_write(r) || r->round != ROUND_FINAL || ++r->invalid >= INVALID_MAX;
         elsewhere(c, now_us, r, last);
         if (!last)
@@ -175,7 +180,7 @@ static void on_response(struct client *c, uint64_t now_us, struct client_request
         return;
     }
     r->counted = client_full_disks(c, r, m);
-    client_clock_receive(&c->clock, m->row.stamp.hlc);
+    client_clock_receive(&c->clock, stamp_max(m->row.stamp, r->row.stamp).hlc);
     if (may_lack(r, m)) {
         r->doubted++;
         if (stamp_cmp(m->dead_stamp, r->deleted) > 0)

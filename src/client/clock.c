@@ -4,8 +4,10 @@
 #include <stddef.h>
 
 #include "base/assert.h"
+#include "base/number.h"
 
 #define DRIFT_ONE_IN 5000u /* Two clocks are assumed to drift apart by at most 200 ppm. */
+#define COUNTER_MAX  ((1u << HLC_COUNTER_BITS) - 1)
 
 static void insert_sorted(uint64_t *values, uint32_t count, uint64_t value)
 {
@@ -134,6 +136,27 @@ void client_clock_keep(struct client_clock *c, bool (*keep)(uint32_t source, voi
 void client_clock_receive(struct client_clock *c, uint64_t hlc)
 {
     c->hlc = hlc_merge(c->hlc, hlc);
+    c->seen = max_u64(c->seen, hlc);
+}
+
+static void range_extend(struct minted_range *range, struct minted_range by, uint64_t seen)
+{
+    if (range->last_ms <= hlc_to_ms(seen) || range->counters < by.counters)
+        range->counters = by.counters;
+    range->last_ms = max_u64(range->last_ms, by.last_ms);
+}
+
+bool client_clock_retract(struct client_clock *c, uint64_t hlc, uint64_t now_us)
+{
+    uint64_t limit = hlc_add_ms(hlc_read(c->seen, wall_ms(c, now_us)), HLC_RESERVE_MS + CLOCK_DRIFT_MAX_MS);
+    if (c->unconfirmed || hlc <= limit || c->unseen.counters > COUNTER_MAX / 2)
+        return false;
+    if (c->hlc > limit) {
+        range_extend(&c->retracted, c->unseen, c->seen);
+        c->unseen = (struct minted_range){0};
+        c->hlc = c->seen | COUNTER_MAX;
+    }
+    return true;
 }
 
 void client_clock_start_over(struct client_clock *c)
@@ -142,7 +165,7 @@ void client_clock_start_over(struct client_clock *c)
     for (uint32_t i = 0; i < c->count; i++)
         latest_us = c->sources[i].sample.at_us > latest_us ? c->sources[i].sample.at_us : latest_us;
     if (client_clock_lead_ms(c, c->hlc, latest_us) > ROW_AGE_MAX_MS)
-        c->hlc = 0;
+        c->hlc = c->seen = 0;
 }
 
 bool client_clock_known(const struct client_clock *c)
@@ -165,5 +188,9 @@ uint64_t client_clock_mint(struct client_clock *c, uint64_t now_us)
 {
     KV_ASSERT(client_clock_known(c) && c->sleep == SLEEP_NONE);
     c->hlc = hlc_next(c->hlc, wall_ms(c, now_us));
+    uint64_t ms = hlc_to_ms(c->hlc);
+    if (ms <= c->retracted.last_ms)
+        c->hlc = max_u64(c->hlc, hlc_from_ms(ms) + c->retracted.counters);
+    range_extend(&c->unseen, (struct minted_range){ms, (uint32_t)(c->hlc & COUNTER_MAX) + 1}, c->seen);
     return c->hlc;
 }

@@ -9,7 +9,7 @@
  * refuse them, and of two, the lower one is the safe one (a stamp that is too low is raised by what was
  * seen).
  *
- * Invariant: minted values strictly increase. */
+ * Invariant: minted values never repeat, and exceed all values seen. They increase, except after client_clock_retract. */
 #ifndef CLIENT_CLOCK_H
 #define CLIENT_CLOCK_H
 
@@ -43,8 +43,17 @@ enum client_sleep {
     SLEEP_UNMEASURED, /* Only the wall clock has jumped, so the sources may be late by any amount. */
 };
 
+/* Bounds on a set of minted values: none is later than `last_ms`, and their counters are below `counters`. */
+struct minted_range {
+    uint64_t last_ms;
+    uint32_t counters;
+};
+
 struct client_clock {
     uint64_t hlc; /* largest minted or seen */
+    uint64_t seen;
+    struct minted_range unseen;    /* The values that are in a later millisecond than `seen`. */
+    struct minted_range retracted; /* They may still be in flight, so they must not be minted again. */
     uint32_t count;
     uint32_t next;    /* the source to be replaced next */
     bool unconfirmed; /* all sources had just started, and their time may be late */
@@ -73,6 +82,11 @@ void client_clock_keep(struct client_clock *c, bool (*keep)(uint32_t source, voi
 
 /* An hlc that some node or row carried. */
 void client_clock_receive(struct client_clock *c, uint64_t hlc);
+
+/* A node has refused the timestamp `hlc`. Returns true if it is far ahead of all that the nodes have reported, and then sets the
+ * clock back. That happens when the cluster time is ahead of the wall clocks: it stands still while all nodes are down, but
+ * the client goes on minting. */
+bool client_clock_retract(struct client_clock *c, uint64_t hlc, uint64_t now_us);
 
 /* The cluster was replaced. Forgets a time that the nodes of the new cluster would refuse as too far ahead. */
 void client_clock_start_over(struct client_clock *c);

@@ -289,10 +289,12 @@ static void put_answered(struct client *c, uint64_t now_us, struct client_reques
     struct coordination *d = &r->coordination;
     int status = ack->status;
     verdict_votes_add(&d->verdicts, voter, status == KV_OK && client_offers(r) ? ack->verdict : PUT_UNJUDGED);
-    if (status == KV_OK)
+    if (status == KV_OK) {
         d->acked |= voter;
-    else if (status == KV_E_WRONG_RING)
+        client_clock_receive(&c->clock, r->row.stamp.hlc); /* A stored timestamp must not be retracted. */
+    } else if (status == KV_E_WRONG_RING) {
         client_request_doubt(r, FATE_UNKNOWN);
+    }
     judge_put(c, now_us, r, p);
 }
 

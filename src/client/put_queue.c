@@ -112,6 +112,8 @@ static void share_result(struct client *c, uint64_t now_us, const struct client_
     *result = leader->done.result;
     result->coordinator = arena_printf(&r->arena, "%s", result->coordinator);
     result->stamp = (struct kv_stamp){r->row.stamp.hlc, r->row.stamp.origin};
+    if (result->stamp.hlc > c->clock.hlc && leader->row.stamp.hlc) /* The clock has retracted it. */
+        result->stamp.hlc = leader->row.stamp.hlc - 1;
     result->ttl_ms = r->ttl_ms;
     r->fate = leader->fate;
     r->refusal = leader->refusal;

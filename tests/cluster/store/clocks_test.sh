@@ -111,4 +111,22 @@ between "the node counted it" $((refused + 1)) \
     "$(for i in 1 2 3 4 5; do stat_of "$i" stamps_refused; done | awk '{ n += $1 } END { print n }')" 1000000
 about_now "after it"
 
+# ---- a cluster time that is ahead stands still while all nodes are down ----
+
+use ahead
+coproc WRITER { kvcli --json 2>&1; }
+write() { # ARGUMENTS...: the same client makes each put
+    echo "put $*" >&"${WRITER[1]}"
+    read -r -t 60 out <&"${WRITER[0]}"
+}
+write outage before
+must cluster pause 1
+for i in 1 2; do write outage during --timeout 3000 --via n1; done
+must cluster kill 1
+must cluster start 1
+write outage after
+matches "a client that has minted timestamps during the outage writes at once" '"status":"ok"' "$out"
+equals "its put replaces the earlier one" after "$(kvcli get outage)"
+kill "$WRITER_PID"
+
 done_testing

@@ -77,6 +77,49 @@ static void remembers_a_bounded_number_of_nodes(void **state)
     assert_true(client_clock_peek(&c, 0) >= hlc_from_ms(WALL + 9 * CLIENT_CLOCK_SOURCES));
 }
 
+static void retracts_only_what_no_node_has_reported(void **state)
+{
+    struct client_clock c = {0};
+    uint64_t now_us = 60000000;
+    client_clock_set(&c, 0, WALL, 0);
+    uint64_t refused = client_clock_mint(&c, now_us);
+    assert_false(client_clock_retract(&c, refused, now_us));
+    client_clock_set(&c, 0, WALL, now_us); /* The cluster time has stood still. */
+
+    struct client_clock stored = c;
+    client_clock_receive(&stored, refused);
+    assert_false(client_clock_retract(&stored, refused, now_us));
+
+    uint64_t seen = hlc_from_ms(WALL + 400) + 7;
+    client_clock_receive(&c, seen);
+    assert_true(client_clock_retract(&c, refused, now_us));
+    uint64_t next = client_clock_mint(&c, now_us);
+    assert_in_range(next, seen + 1, hlc_from_ms(WALL + 402));
+    assert_true(client_clock_retract(&c, refused, now_us)); /* Another refusal arrives. */
+    assert_int_equal(client_clock_mint(&c, now_us), next + 1);
+}
+
+static void mints_no_retracted_value_again(void **state)
+{
+    enum { OUTAGES = 4, MINTS = 300 };
+    static uint64_t minted[OUTAGES * MINTS];
+    struct client_clock c = {0};
+    struct prng prng;
+    uint64_t now_us = 0;
+    prng_init(&prng, 1);
+    for (uint32_t i = 0; i < OUTAGES * MINTS; i++) {
+        if (i % MINTS == 0) {
+            client_clock_set(&c, 0, WALL, now_us);
+            client_clock_receive(&c, hlc_from_ms(WALL));
+            assert_true(i == 0 || client_clock_retract(&c, minted[i - 1], now_us));
+        }
+        now_us += prng_below(&prng, 2) * UINT64_C(100000);
+        minted[i] = client_clock_mint(&c, now_us);
+        for (uint32_t j = 0; j < i; j++)
+            assert_int_not_equal(minted[i], minted[j]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -85,6 +128,8 @@ int main(void)
         cmocka_unit_test(is_above_all_seen),
         cmocka_unit_test(takes_the_lower_median_of_the_nodes),
         cmocka_unit_test(remembers_a_bounded_number_of_nodes),
+        cmocka_unit_test(retracts_only_what_no_node_has_reported),
+        cmocka_unit_test(mints_no_retracted_value_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
