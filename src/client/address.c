@@ -148,11 +148,13 @@ static void take(struct client *c, uint64_t now_us, const struct status_member *
         client_node_want(c, now_us, there);
 }
 
+/* Only the hub reports where lost members are, and no request may have needed it yet. */
 void client_address_take_hub(struct client *c, uint64_t now_us, const struct msg_welcome *w)
 {
     struct client_node *there = NULL;
     if (client_lost_hub(c) && w->hub_addr.port && !addr_is_any(&w->hub_addr) &&
-        client_node_add(c, &w->hub_addr, &there) == KV_OK && there != c->hub)
+        client_node_add(c, &w->hub_addr, &there) == KV_OK &&
+        (there != c->hub || (there->state == NODE_IDLE && any_lost(c))))
         client_node_want(c, now_us, there); /* Its own WELCOME makes it the hub. */
 }
 
