@@ -278,14 +278,17 @@ $(call obj-of,src/server/storage/engine/format.c): BASE_CPPFLAGS += -DENGINE_VER
 $(OBJ)/src/gate/lab/http_page.o: $(wildcard src/gate/lab/page/*)
 $(OBJ)/src/gate/http/http_openapi.o: src/gate/http/openapi.json
 
+# A dependency file names its object through $(OUT), so that it applies whether BUILD is a relative or an absolute path.
+DEPEND = -MMD -MP -MT '$(patsubst $(OUT:./%=%)/%,$$(OUT)/%,$@)'
+
 $(OBJ)/%.o: %.c Makefile $(OUT)/compile.flags
 	@mkdir -p $(@D)
 	$(call say,CC,$<)
-	$(Q)$(CC) $(BASE_CFLAGS) $(WARNINGS) $(BASE_CPPFLAGS) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
+	$(Q)$(CC) $(BASE_CFLAGS) $(WARNINGS) $(BASE_CPPFLAGS) $(CPPFLAGS) $(CFLAGS) $(DEPEND) -c -o $@ $<
 
 $(GEN)/%.o: $(GEN)/%.c $(OUT)/compile.flags
 	$(call say,CC,$<)
-	$(Q)$(CC) $(BASE_CFLAGS) $(BASE_CPPFLAGS) -I$(GEN) $(CPPFLAGS) $(CFLAGS) -w -MMD -MP -c -o $@ $<
+	$(Q)$(CC) $(BASE_CFLAGS) $(BASE_CPPFLAGS) -I$(GEN) $(CPPFLAGS) $(CFLAGS) -w $(DEPEND) -c -o $@ $<
 
 $(GEN)/%.pb-c.c $(GEN)/%.pb-c.h &: proto/%.proto | $(OUT)/compile.flags
 	@mkdir -p $(@D)

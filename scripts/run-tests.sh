@@ -330,7 +330,6 @@ reuse_release_objects() (
     cd "$BUILD/release" || return
     mapfile -t rules < <(grep -rLF --include='*.d' "$planted" obj/src)
     cp -u --parents "${rules[@]}" "${rules[@]/%.d/.o}" ../mutants
-    sed -i '1s|release/obj/|mutants/obj/|' "${rules[@]/#/../mutants/}"
 )
 
 group_build() {

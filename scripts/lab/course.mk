@@ -33,7 +33,7 @@ STUDENT_CFLAGS := -std=gnu11 -O1 -g -fPIC -fno-omit-frame-pointer -Wall -Wextra 
 $(SANITIZED_OBJ)/%.o: %.c Makefile scripts/lab/course.mk $(OUT)/compile.flags | $(GEN_HDR)
 	@mkdir -p $(@D)
 	$(call say,CC,$<)
-	$(Q)$(CC) $(BASE_CFLAGS) -O1 $(COURSE_SANITIZE) $(WARNINGS) $(BASE_CPPFLAGS) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
+	$(Q)$(CC) $(BASE_CFLAGS) -O1 $(COURSE_SANITIZE) $(WARNINGS) $(BASE_CPPFLAGS) $(CPPFLAGS) $(CFLAGS) $(DEPEND) -c -o $@ $<
 
 course-setting = @echo 'course $(1) $(2)'
 archive-group = -Wl,--start-group $(1) -Wl,--end-group

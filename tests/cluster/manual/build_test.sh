@@ -27,6 +27,8 @@ exits "CPPFLAGS add to the flags of the build" 0 '-Isrc .*-DENGINE_VERSION.* -DX
 check "the same flags rebuild nothing" make -q "$QUOTED" $OBJECT
 exits "other CFLAGS rebuild an object" 0 ' -O1 .*format.c' make V=1 "$QUOTED" CFLAGS=-O1 $OBJECT
 exits "and so does their removal" 0 'CC .*format.c' make $OBJECT
+exits "a changed header rebuilds an object however BUILD is spelled" 0 'format.c' \
+    make -n -W include/kv_error.h BUILD="$PWD/build" "$PWD/$OBJECT"
 check "other LDFLAGS compile nothing" make -q LDFLAGS=-s $OBJECT
 must make build/release/libtls.a
 exits "but they link again" 1 '' make -q LDFLAGS=-s build/release/libtls.a
