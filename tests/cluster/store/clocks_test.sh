@@ -129,4 +129,23 @@ matches "a client that has minted timestamps during the outage writes at once" '
 equals "its put replaces the earlier one" after "$(kvcli get outage)"
 kill "$WRITER_PID"
 
+# ---- a gateway that has seen a later time than its node knows ----
+
+must cluster stop 1
+must cp -a "$DIR/n1/data" "$TMP/earlier"
+KVD_ARGS_n1='--clock-skew 1200000' must cluster start 1
+port=$(($(http_port 1) + 50))
+start_job "$KV_BIN/kvgate" --redis "$port" --http $((port + 1)) --nodes "$KV_NODES" 2>"$TMP/gate.log"
+incr() (
+    exec 7<>"/dev/tcp/127.0.0.1/$port"
+    printf 'INCR hits\r\n' >&7
+    timeout 60 head -n 1 <&7
+)
+soon_exits "the gateway counts" 0 '^:[0-9]' incr
+must cluster stop 1
+rm -r "$DIR/n1/data"
+must mv "$TMP/earlier" "$DIR/n1/data"
+must cluster start 1
+soon_exits "INCR blames the timestamp, and not the value" 0 'too far ahead' incr
+
 done_testing

@@ -325,6 +325,7 @@ static void on_sum(const struct kv_result *r, void *arg)
     struct command *c = arg;
     int64_t number;
     bool is_number = word_integer(value_of(r), &number);
+    bool saw_value = c->cell || r->asked; /* A node also refuses a timestamp as invalid. */
     if (r->status == KV_E_INVALID && command_retry_if_empty(c, r))
         return;
     command_wrote(c, r);
@@ -332,7 +333,7 @@ static void on_sum(const struct kv_result *r, void *arg)
         command_integer(c, number);
     else if (r->status == KV_E_INVALID && collection_kind_of(value_of(r)) != COLLECTION_NONE)
         command_wrong_type(c);
-    else if (r->status == KV_E_INVALID)
+    else if (r->status == KV_E_INVALID && saw_value)
         command_error(c, is_number ? "ERR increment or decrement would overflow"
                                    : "ERR value is not an integer or out of range");
     else
