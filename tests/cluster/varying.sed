@@ -34,7 +34,7 @@ s/incarnation=[0-9]+/incarnation=#/
 s/^(n[0-9]+) [0-9]+ (.* alive [0-9]+) ~?[0-9]+$/\1 # \2 #/
 
 # The partitions that a node shares with the others change as soon as the re-replication of a dead node begins.
-s/[0-9]+ (partitions compared with [0-9]+ nodes, but not all)/# \1/
+s/[0-9]+ (partitions only partly compared)/# \1/
 s/[0-9]+ (partitions were not compared with n[0-9]+, the first is) [0-9]+/# \1 #/
 
 # Every change to the node's code changes the simulator's traces.

@@ -204,16 +204,18 @@ static void say_done(struct repair_run *run)
             json_object_set_new(o, "missed", missed_json(run));
         json_print(o);
     } else {
-        printf("%s: %u partitions compared with %u %s%s, %" PRIu64 " differed;\n"
+        printf("%s: %u partitions %scompared with %u %s, %" PRIu64 " differed;\n"
                "    rows received %" PRIu64 ", sent %" PRIu64 "\n",
-               run->node, run->partitions, run->peers, human_word(run->peers, "node", "nodes"),
-               status == KV_OK ? "" : ", but not all of them", differed, received, sent);
+               run->node, run->partitions, status == KV_OK ? "" : "only partly ", run->peers,
+               human_word(run->peers, "node", "nodes"), differed, received, sent);
         if (young)
             printf("    rows deferred %" PRIu64 ": their timestamps are very recent or in the future;\n"
                    "    a later repair sends them\n",
                    young);
-        say_missed(run);
     }
+    (void)fflush(stdout); /* The next node may take minutes. */
+    if (!run->cli->json)
+        say_missed(run);
     run->exit = cli_exit_of(status);
 }
 
