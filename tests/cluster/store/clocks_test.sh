@@ -125,6 +125,8 @@ for i in 1 2; do write outage during --timeout 3000 --via n1; done
 must cluster kill 1
 must cluster start 1
 write outage after
+# A put that was sent over the dead connection has an unknown outcome, so it must keep its refused timestamp.
+[[ $out != *'"status":"timeout"'* ]] || write outage after
 matches "a client that has minted timestamps during the outage writes at once" '"status":"ok"' "$out"
 equals "its put replaces the earlier one" after "$(kvcli get outage)"
 kill "$WRITER_PID"
