@@ -9,7 +9,8 @@
  * store cannot vouch for what it acknowledged. Any other hole is where the synced part ended: everything from
  * there on is cut, so that what remains is a run of writes without gaps.
  *
- * Zeros at the end of a log are no hole: they are written ahead (ahead.c), and are cut off here.
+ * Zeros at the end of a log are no hole: they are written ahead (ahead.c), and are cut off here. A power cut can
+ * leave garbage in their place. That is no hole either if the next log continues with the expected sequence.
  *
  * 0.1.0 wrote no marks. Each of its writes counts as proof that all before it were synced; behind
  * a hole they are found from the next block on.
@@ -61,6 +62,7 @@ struct check {
     bool lost;    /* what was in the hole had been synced */
     bool garbled; /* no write that was cut off looks so */
     struct place hole;
+    struct place unused; /* Where garbage begins that has replaced no write. Log 0 means none. */
 };
 
 static void set_hole(struct check *c, uint64_t at)
@@ -84,6 +86,10 @@ static void judge(struct check *c)
     if (mark.first_log > (c->holed ? c->hole.log : c->last_log)) {
         c->holed = c->lost = c->garbled = false; /* the logs before are only left over */
         c->next = 0;
+    }
+    if (c->holed && !c->lost && marked && c->record_at == 0 && c->next && sequence == c->next) {
+        c->unused = c->hole;
+        c->holed = c->garbled = false;
     }
     if (!c->holed && marked && c->next && sequence != c->next) {
         set_hole(c, c->record_at);
@@ -358,8 +364,11 @@ static int check_logs(struct check *c, int dir, const struct logs *logs, char na
             return errno;
         c->block = (struct place){logs->numbers[i], 0};
         c->blank = false;
+        c->unused.log = 0;
         failed = check_log(c, fd);
         close(fd);
+        if (!failed && c->unused.log)
+            failed = cut(dir, &(struct logs){logs->numbers, i}, &c->unused, name);
     }
     return failed;
 }

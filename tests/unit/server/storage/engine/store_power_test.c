@@ -451,6 +451,23 @@ static void a_few_zeros_may_be_left_in_an_older_log(void **state)
     }
 }
 
+/* The engine began a new log just after the old one was extended, so the zeros were never synced. */
+static void garbage_may_replace_the_zeros_of_an_older_log(void **state)
+{
+    struct scene sc;
+    char path[PATH_BYTES];
+    scene_begin(&sc, *state, "t0");
+    log_path(sc.dir, sc.logs[0].log, path);
+    off_t end = sc.logs[0].bytes, size = end + (off_t)10 * PAGE_BYTES;
+    sc.ledger.synced = sc.ledger.written;
+    for (off_t page = end - end % PAGE_BYTES; page < size; page += PAGE_BYTES) {
+        scene_again(&sc);
+        assert_int_equal(truncate(path, size), 0);
+        lose(path, page, end, LOSS_GARBAGE);
+        assert_false(all_synced_is_there(&sc, "garbage", page));
+    }
+}
+
 /* ---- damage is something else */
 
 /* Each page that was synced, but for the last `rest` bytes: there are writes behind it that say so. */
@@ -566,6 +583,7 @@ int main(int argc, char **argv)
         CASE(a_write_that_was_never_acknowledged_may_be_lost_in_part),
         CASE(an_unsynced_end_may_begin_in_an_older_log),
         CASE(a_few_zeros_may_be_left_in_an_older_log),
+        CASE(garbage_may_replace_the_zeros_of_an_older_log),
         CASE(any_power_cut_keeps_what_was_synced),
         CASE(a_lost_page_of_what_was_synced_is_refused),
         CASE(a_garbled_end_leaves_the_store_in_doubt),
