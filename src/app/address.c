@@ -8,6 +8,7 @@
 #include <uv.h>
 
 #include "kv_error.h"
+#include "model/addr.h"
 
 int address_parse(const char *text, struct sockaddr_storage *out)
 {
@@ -36,6 +37,55 @@ bool address_is_loopback(const struct sockaddr *at)
         return IN6_IS_ADDR_LOOPBACK(&v6->sin6_addr) ||
                (IN6_IS_ADDR_V4MAPPED(&v6->sin6_addr) && v6->sin6_addr.s6_addr[12] == 127);
     return ntohl(((const struct sockaddr_in *)at)->sin_addr.s_addr) >> 24 == 127;
+}
+
+static bool is_ours(const struct addrinfo *a)
+{
+    int fd = socket(a->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    bool is = fd >= 0 && bind(fd, a->ai_addr, a->ai_addrlen) == 0;
+    if (fd >= 0)
+        (void)close(fd);
+    return is;
+}
+
+static const struct addrinfo *choose(const struct addrinfo *list, enum address_use use)
+{
+    const struct addrinfo *best = NULL;
+    for (const struct addrinfo *a = list; a && use == ADDRESS_TO_LISTEN; a = a->ai_next)
+        if (is_ours(a) && (!best || (address_is_loopback(best->ai_addr) && !address_is_loopback(a->ai_addr))))
+            best = a;
+    return best ? best : list;
+}
+
+const char *address_resolve(const char *text, enum address_use use, struct address_found *out)
+{
+    static const struct addrinfo HINTS = {.ai_socktype = SOCK_STREAM};
+    struct sockaddr_storage at = {0};
+    struct addrinfo *list = NULL;
+    struct addr named;
+    *out = (struct address_found){0};
+    if (strlen(text) < sizeof out->text && address_parse(text, &at) == KV_OK) {
+        (void)snprintf(out->text, sizeof out->text, "%s", text);
+        out->is_loopback = address_is_loopback((struct sockaddr *)&at);
+        return NULL;
+    }
+    /* The resolver would read a mistyped address such as 10.0.1 or 0 in the notation of inet_aton. */
+    if (addr_parse(text, &named) != KV_OK || strchr(named.host, ':') || inet_aton(named.host, NULL) ||
+        !named.host[strspn(named.host, "0123456789.")])
+        return "expected PORT or HOST:PORT";
+    int rc = getaddrinfo(named.host, NULL, &HINTS, &list);
+    if (rc != 0)
+        return rc == EAI_AGAIN ? "the host name cannot be looked up, because the resolver does not answer"
+                               : "there is no host of that name";
+    const struct addrinfo *chosen = choose(list, use);
+    memcpy(&at, chosen->ai_addr, chosen->ai_addrlen);
+    freeaddrinfo(list);
+    ((struct sockaddr_in *)&at)->sin_port =
+        htons(named.port); /* Both families have the port at this place. */
+    (void)address_text((struct sockaddr *)&at, out->text);
+    (void)snprintf(out->name, sizeof out->name, "%s", named.host);
+    out->is_loopback = address_is_loopback((struct sockaddr *)&at);
+    return NULL;
 }
 
 int address_listen(const struct sockaddr_storage *at)

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "app/config_text.h"
 #include "app/events.h"
+#include "app/flag.h"
 #include "app/file.h"
 #include "app/repeats.h"
 #include "kv_error.h"
@@ -161,6 +162,28 @@ void config_warn(const char *text)
     log_line(&(struct log){.write = events_write}, LOG_WARN, "event=setting_suspect text=\"%s\"", text);
 }
 
+/* It is logged after the parser has set the format of the log. */
+static char address_warning[512];
+
+char *config_address(struct argp_state *state, const char *flag, const char *arg, enum address_use use,
+                     const char **name)
+{
+    struct address_found found;
+    const char *problem = address_resolve(arg, use, &found);
+    if (problem)
+        argp_error(state, "%s '%s': %s", flag, arg, problem);
+    if (use == ADDRESS_TO_LISTEN && found.name[0] && found.is_loopback) {
+        (void)snprintf(
+            address_warning, sizeof address_warning,
+            "%s %.260s means the loopback address %s on this machine, so other machines cannot reach it; "
+            "correct /etc/hosts, or give an IP address",
+            flag, arg, found.text);
+    }
+    if (name)
+        *name = found.name[0] ? flag_keep(found.name) : NULL;
+    return flag_keep(found.text);
+}
+
 void config_parse(const char *program, int argc, char **argv, const struct argp *parser, void *input)
 {
     const char *path = NULL;
@@ -175,6 +198,8 @@ void config_parse(const char *program, int argc, char **argv, const struct argp 
     argp_parse(parser, argc, argv, 0, NULL, input);
     if (s.warning[0])
         config_warn(s.warning);
+    if (address_warning[0])
+        config_warn(address_warning);
     repeats_report(&s.repeats, NULL, config_warn);
     struct repeats line = {.options = parser->options};
     repeats_note_line(&line, argc, argv);

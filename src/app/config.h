@@ -6,6 +6,8 @@
 
 #include <argp.h>
 
+#include "app/address.h"
+
 #define CONFIG_KEY 'c' /* of --config in the parser's options; the parser ignores it */
 
 /* Gives the file's settings to the parser first, wherever --config stands on the line, and then the line.
@@ -14,5 +16,10 @@ void config_parse(const char *program, int argc, char **argv, const struct argp 
 
 /* Logs that a setting probably does not do what its author meant. Call it after config_parse, which sets the log's format. */
 void config_warn(const char *text);
+
+/* For a parser: returns [HOST:]PORT with the host name resolved, as address_parse takes it. The caller owns the text.
+ * config_parse warns if a listener's name means loopback. `name`, unless NULL, gets the host name, or NULL for an IP address. */
+char *config_address(struct argp_state *state, const char *flag, const char *arg, enum address_use use,
+                     const char **name);
 
 #endif

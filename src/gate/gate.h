@@ -40,6 +40,7 @@ struct gate_options {
     struct gate_announce announce;
     const char *hosts[GATE_HOSTS_MAX]; /* names that browsers may call it by, besides localhost */
     uint32_t host_count;
+    const char *http_name; /* The host name in --http, which browsers may use too; NULL if there is none. */
     struct bytes crdt_prefixes[GATE_CRDT_PREFIXES_MAX]; /* See gate/redis/commands/crdt.h. */
     uint32_t crdt_prefix_count;
     uint8_t r, w;

@@ -14,9 +14,9 @@
 #include "base/crc16.h"
 #include "base/list.h"
 #include "cmd/kvbench/kvbench.h"
+#include "app/address.h"
 #include "app/resp_reply.h"
 #include "app/stop.h"
-#include "model/addr.h"
 
 #define NODES_MAX    16u
 #define SLOTS        16384u
@@ -383,11 +383,13 @@ static int parse_nodes(struct redis *r)
     char *list = strdup(r->o->redis), *rest = list;
     int rc = list ? KV_OK : KV_E_NO_MEMORY;
     for (char *one; rc == KV_OK && (one = strsep(&rest, ",")) != NULL;) {
-        struct addr addr;
-        rc = r->node_count < NODES_MAX ? addr_parse(one, &addr) : KV_E_TOO_LARGE;
-        if (rc == KV_OK &&
-            uv_ip4_addr(addr.host, addr.port, (struct sockaddr_in *)&r->nodes[r->node_count++]))
+        struct address_found found;
+        if (r->node_count == NODES_MAX)
+            rc = KV_E_TOO_LARGE;
+        else if (!strchr(one, ':') || address_resolve(one, ADDRESS_TO_CONNECT, &found))
             rc = KV_E_INVALID;
+        else
+            rc = address_parse(found.text, &r->nodes[r->node_count++]);
     }
     free(list);
     return rc;

@@ -79,8 +79,9 @@ static void add_secondary(struct argp_state *state, char *text, struct dns_optio
 {
     const char *address = strsep(&text, "/");
     struct notify_key *key = &o->notify_keys[o->secondary_count];
-    if (address_parse(address, &o->secondaries[o->secondary_count++]) != KV_OK)
-        argp_error(state, "--secondary '%s': expected HOST:PORT, where HOST is an IP address", address);
+    char *numeric = config_address(state, "--secondary", address, ADDRESS_TO_CONNECT, NULL);
+    (void)address_parse(numeric, &o->secondaries[o->secondary_count++]);
+    free(numeric);
     key->name_len = text && *text ? dns_policy_name(bytes_str(text), key->name) : 0;
     if (text && !key->name_len)
         argp_error(state, "--secondary '%s/%s': expected the name of a TSIG key after the slash", address,
@@ -102,23 +103,20 @@ static void add_secondaries(struct argp_state *state, const char *arg, struct dn
 
 static void add_addresses(struct argp_state *state, const char *arg, struct dns_options *o)
 {
-    struct sockaddr_storage at;
-    char *rest = flag_keep(arg);
+    char *copy = flag_keep(arg), *rest = copy;
     o->listen_count = 0;
     for (char *one; (one = strsep(&rest, ",")) != NULL;) {
-        if (address_parse(one, &at) != KV_OK)
-            argp_error(state, "--listen '%s': expected PORT or HOST:PORT, where HOST is an IP address", one);
         if (o->listen_count == DNS_LISTEN_MAX)
             argp_error(state, "--listen accepts at most %u addresses", DNS_LISTEN_MAX);
         else
-            o->listen[o->listen_count++] = one;
+            o->listen[o->listen_count++] = config_address(state, "--listen", one, ADDRESS_TO_LISTEN, NULL);
     }
+    free(copy);
 }
 
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
     struct dns_options *o = state->input;
-    struct sockaddr_storage at;
     switch (key) {
     case 'l': add_addresses(state, arg, o); break;
     case 'n': o->nodes = flag_keep(arg); break;
@@ -134,11 +132,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_SECONDARY: add_secondaries(state, arg, o); break;
     case KEY_SIGN: o->update_keys = flag_keep(arg); break;
     case KEY_POLICY: o->update_policy = flag_keep(arg); break;
-    case KEY_METRICS:
-        if (address_parse(arg, &at) != KV_OK)
-            argp_error(state, "--metrics '%s': expected PORT or HOST:PORT, where HOST is an IP address", arg);
-        o->metrics = flag_keep(arg);
-        break;
+    case KEY_METRICS: o->metrics = config_address(state, "--metrics", arg, ADDRESS_TO_LISTEN, NULL); break;
     case KEY_UPGRADE: o->upgrade_zones = true; break;
     case KEY_LAB: o->lab_reach = flag_keep(arg); break;
     case KEY_RATE: o->rate = (uint32_t)flag_number(state, "--rate", arg, 0, 1000000); break;

@@ -175,10 +175,7 @@ static const struct argp_option OPTIONS[] = {
 
 static const char *address(struct argp_state *state, const char *what, const char *arg)
 {
-    struct sockaddr_storage at;
-    if (address_parse(arg, &at) != KV_OK)
-        argp_error(state, "%s '%s': expected PORT or HOST:PORT", what, arg);
-    return flag_keep(arg);
+    return config_address(state, what, arg, ADDRESS_TO_LISTEN, NULL);
 }
 
 static const char *announced_host(struct argp_state *state, const char *arg)
@@ -276,7 +273,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     struct gate_options *o = state->input;
     switch (key) {
     case KEY_REDIS: o->redis = address(state, "--redis", arg); break;
-    case KEY_HTTP: o->http = address(state, "--http", arg); break;
+    case KEY_HTTP: o->http = config_address(state, "--http", arg, ADDRESS_TO_LISTEN, &o->http_name); break;
     case KEY_REDIS_CLUSTER: o->redis_cluster = address(state, "--redis-cluster", arg); break;
     case KEY_ANNOUNCE: o->announce.host = announced_host(state, arg); break;
     case KEY_ANNOUNCE_PORT:

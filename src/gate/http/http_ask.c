@@ -115,8 +115,8 @@ static bool is_own_host(const struct gate_options *o, const char *host)
     port = strrchr(name, ':');
     if (port && !strchr(port, ']'))
         *port = 0;
-    if (strcasecmp(name, "localhost") == 0 || name[0] == '[' ||
-        uv_ip4_addr(name, 1, (struct sockaddr_in *)&at) == 0)
+    if (strcasecmp(name, "localhost") == 0 || (o->http_name && strcasecmp(name, o->http_name) == 0) ||
+        name[0] == '[' || uv_ip4_addr(name, 1, (struct sockaddr_in *)&at) == 0)
         return true;
     for (uint32_t i = 0; i < o->host_count; i++)
         if (strcasecmp(name, o->hosts[i]) == 0)
