@@ -26,6 +26,7 @@ __attribute__((visibility("default"))) const char *malloc_conf = "narenas:1,thp:
 
 #define DRAIN_MS    500u   /* Redis clients get this long to follow a redirection to another gateway. */
 #define STOP_MAX_MS 10000u /* then clients that still wait are cut off */
+#define STANDBY_MS  5000u
 
 /* What libkv says of nodes that fail. */
 static void log_node(const char *line, void *arg)
@@ -33,17 +34,26 @@ static void log_node(const char *line, void *arg)
     log_line(&((struct gate *)arg)->log, LOG_WARN, "event=node text=\"%s\"", line);
 }
 
-static void ignore_ring(const struct kv_ring *ring, void *arg)
+static void ignore_status(const struct kv_status *status, void *arg)
 {
-    (void)ring;
+    (void)status;
     (void)arg;
 }
 
-/* libkv logs an unknown data centre when it receives the ring. Without this request, that could be at the first client. */
-static void look_up_datacenter(struct gate *g)
+static void on_standby(uv_timer_t *timer)
 {
-    if (g->o->locality && g->o->locality->datacenter)
-        (void)kv_ring(g->kv, NULL, ignore_ring, NULL);
+    struct gate *g = timer->data;
+    if (g->kv)
+        (void)kv_status(g->kv, NULL, ignore_status, NULL);
+}
+
+/* libkv connects to a node only for a request. Without these requests, a gateway that has no clients would know only its
+ * seeds, and could not outlive them. A gateway with peers asks the nodes regularly in any case. */
+static void keep_members_known(struct gate *g, uv_timer_t *timer)
+{
+    uv_timer_init(g->loop, timer);
+    timer->data = g;
+    uv_timer_start(timer, on_standby, 0, STANDBY_MS);
 }
 
 /* ---- stopping: new clients are refused, what is in flight is answered ---- */
@@ -159,6 +169,7 @@ static int run(const struct gate_options *o)
 {
     static struct gate gate;
     static struct sentinel sentinel;
+    static uv_timer_t standby;
     struct gate *g = &gate;
     struct closing closing = {.gate = g};
     struct kv_options options = {.nodes = o->nodes,
@@ -187,10 +198,11 @@ static int run(const struct gate_options *o)
         log_line(&g->log, LOG_ERROR, "event=start_failed reason=\"out of memory\"");
         return 1;
     }
-    look_up_datacenter(g);
     if (g->peers) {
         sentinel_start(&sentinel, g->redis);
         peers_start(g->peers);
+    } else {
+        keep_members_known(g, &standby);
     }
     uv_timer_init(g->loop, &closing.timer);
     closing.timer.data = &closing;
