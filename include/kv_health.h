@@ -4,7 +4,8 @@
 
 #include <stdint.h>
 
-/* What can be wrong with a member that is up. A member with one of the first six problems does not count as a replica. */
+/* What can be wrong with a member that is up. A member with one of the first six problems, or with an expired certificate,
+ * does not count as a replica. */
 enum kv_problem {
     KV_PROBLEM_CATCHING_UP = 1 << 0, /* It was down or cut off, and is receiving the writes that it missed. */
     KV_PROBLEM_DISK_FULL = 1 << 1,   /* It refuses writes. */
@@ -19,6 +20,9 @@ enum kv_problem {
         1 << 9, /* It runs a release before 0.4.0, which reports few of these problems. */
     KV_PROBLEM_RESTORING =
         1 << 10, /* It started from a snapshot, and waits for all members. It is UNREACHABLE too. */
+    KV_PROBLEM_UDP_BLOCKED = 1 << 11, /* Since 0.7.0. Probes from some member reach it only over TCP. */
+    KV_PROBLEM_CERTIFICATE_EXPIRING = 1 << 12, /* Since 0.7.0. Its TLS certificate expires within 30 days. */
+    KV_PROBLEM_CERTIFICATE_EXPIRED = 1 << 13,  /* Since 0.7.0. It cannot make or accept new connections. */
 };
 
 /* One replica of a partition, by member ids. While the replica moves, a write needs both members. */

@@ -32,6 +32,7 @@ nav:
       - docs/operating/local-cluster.md
       - docs/operating/deploy.md
       - docs/operating/containers.md
+      - docs/operating/network.md
       - docs/operating/tls.md
       - docs/operating/monitoring.md
       - docs/operating/scaling.md

@@ -25,6 +25,7 @@
     X(timeout_is_failure, "a put that timed out is said to have done nothing")                            \
     X(wrong_store, "a wiped store is taken for the member that it was")                                   \
     X(stale_incarnation, "gossip of an older incarnation is believed")                                    \
+    X(no_tcp_probe, "a probe that UDP leaves unanswered is not repeated over TCP")                        \
     X(no_refutation, "a suspect says nothing")                                                            \
     X(request_never_ends, "an answered put is kept for ever")                                             \
     X(stale_epoch, "a replica takes requests of any ring")                                                \

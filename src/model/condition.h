@@ -19,12 +19,15 @@ enum problem {
     PROBLEM_CLOCK_AHEAD = 1 << 8,
     PROBLEM_OLD_RELEASE = 1 << 9,
     PROBLEM_RESTORING = 1 << 10,
+    PROBLEM_UDP_BLOCKED = 1 << 11,
+    PROBLEM_CERTIFICATE_EXPIRING = 1 << 12,
+    PROBLEM_CERTIFICATE_EXPIRED = 1 << 13,
 };
 
 /* A member with one of these problems does not count as a replica. */
 #define PROBLEMS_INCOMPLETE                                                                                  \
     (PROBLEM_CATCHING_UP | PROBLEM_DISK_FULL | PROBLEM_DAMAGED | PROBLEM_HINTS_PENDING | PROBLEM_SUSPECTED | \
-     PROBLEM_UNREACHABLE)
+     PROBLEM_UNREACHABLE | PROBLEM_CERTIFICATE_EXPIRED)
 
 #define CONDITION_OWED_MAX 8u
 

@@ -24,6 +24,7 @@ enum event_type {
     EV_STORE_TREE,     /* EF_STORE_TREE */
     EV_STORE_TOTALS,   /* EF_STORE_TOTALS */
     EV_STORE_GAPS,     /* unasked: the store has lost rows to damage, now or before a restart */
+    EV_CERTIFICATE,    /* The node's TLS certificate has aged, or has been renewed. */
     EV_STOP,           /* SIGTERM: take no more requests, finish those in flight, then EF_EXIT */
 };
 
@@ -79,10 +80,15 @@ struct event {
             struct addr from;
             struct message *message;
             uint32_t bytes; /* payload size as received: bounds what may be answered to a stranger */
+            /* The member that the message names has sent it, whatever `from` is: the datagram is authenticated, or comes
+             * from an address of that member's host name. */
+            bool verified;
         } datagram;
         bool disk_full; /* EV_TICK */
-        uint32_t peer;  /* EV_PEER_* */
-        uint64_t conn;  /* EV_CONN_CLOSED */
+        uint32_t
+            certificate; /* EV_CERTIFICATE: 0, PROBLEM_CERTIFICATE_EXPIRING or PROBLEM_CERTIFICATE_EXPIRED. */
+        uint32_t peer;   /* EV_PEER_* */
+        uint64_t conn;   /* EV_CONN_CLOSED */
         struct {
             uint64_t op;
             int status;        /* KV_OK, KV_E_FULL; anything else ended the process before this event */

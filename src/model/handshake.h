@@ -77,7 +77,7 @@ enum release {
     RELEASE_0_4, /* It added mergeable keys, transactions, data centres, forwarding and clock reports. */
     RELEASE_0_5, /* It added ordered writes, forced recovery, and a client's repeated HELLO. */
     RELEASE_0_6, /* It added large transactions and paged collections. */
-    RELEASE_0_7, /* It added the seals of locks. */
+    RELEASE_0_7, /* It added the seals of locks, and probes over TCP. */
 };
 
 static inline enum release release_of_welcome(const struct msg_welcome *w)

@@ -59,7 +59,7 @@ enum message_type {
     MSG_RANGE_PAGE = 35,
     MSG_RELAY = 36,   /* Local-quorum writes for another data centre (relay.h). The body is `merge`. */
     MSG_RELAYED = 37, /* Local quorums have stored the writes. The body is `merged`. */
-    /* Membership: the first four are datagrams, the push-pull travels over TCP. */
+    /* Membership: the first four are datagrams (but see server/node/probe_path.h), the push-pull travels over TCP. */
     MSG_PING = 50,
     MSG_PING_REQ = 51,
     MSG_ACK = 52,

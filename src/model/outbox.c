@@ -80,9 +80,11 @@ struct message *outbox_send(struct outbox *out, struct endpoint to, enum message
     return &e->send.message;
 }
 
-struct message *outbox_datagram(struct outbox *out, const struct addr *to, enum message_type type)
+struct message *outbox_datagram(struct outbox *out, uint32_t member, const struct addr *to,
+                                enum message_type type)
 {
     struct effect *e = outbox_add(out, EF_DATAGRAM);
+    e->datagram.member = member;
     e->datagram.to = *to;
     e->datagram.message.type = type;
     return &e->datagram.message;

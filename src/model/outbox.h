@@ -12,7 +12,7 @@
 enum effect_type {
     EF_NONE,        /* was consumed inside the node */
     EF_SEND,        /* a message to a peer or connection; dropped when that is gone */
-    EF_DATAGRAM,    /* a message to an address */
+    EF_DATAGRAM,    /* a message to a member at an address */
     EF_PEER,        /* keep a connection dialled to this member at this address; port 0: no longer */
     EF_ACCEPT,      /* this connection said a valid HELLO: lift the stranger's limits; `member` 0: a client */
     EF_CLOSE,       /* flush, then close this connection (also a dialled one: it is dialled again later) */
@@ -43,6 +43,7 @@ struct effect {
             struct message message;
         } send;
         struct {
+            uint32_t member;
             struct addr to;
             struct message message;
         } datagram;
@@ -177,7 +178,8 @@ struct effect *outbox_add(struct outbox *out, enum effect_type type);
 
 /* The message of a new EF_SEND, zeroed but for its type and id: fill in its body. */
 struct message *outbox_send(struct outbox *out, struct endpoint to, enum message_type type, uint64_t id);
-struct message *outbox_datagram(struct outbox *out, const struct addr *to, enum message_type type);
+struct message *outbox_datagram(struct outbox *out, uint32_t member, const struct addr *to,
+                                enum message_type type);
 
 /* A line cut at about 1 KiB. Dropped when there is no room: no log line is worth an effect. */
 void outbox_log(struct outbox *out, enum log_level level, const char *format, ...)

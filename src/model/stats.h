@@ -206,7 +206,11 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(members_clock_skew, GAUGE, members_with(n, PROBLEM_CLOCK_SKEW), \
       "Members whose wall clock differs from those of their peers.") \
     X(members_clock_ahead, GAUGE, members_with(n, PROBLEM_CLOCK_AHEAD), \
-      "Members that issue timestamps ahead of the real time.")
+      "Members that issue timestamps ahead of the real time.") \
+    X(members_udp_blocked, GAUGE, members_with(n, PROBLEM_UDP_BLOCKED), \
+      "Members that receive the probes of some member only over TCP.") \
+    X(probes_over_tcp, COUNTER, n->probe_paths.copies_sent, \
+      "Membership messages that were also sent over TCP, because UDP went unanswered.")
 
 /* Streaming and rebalancing. */
 #define STREAMING_STATS(X) \

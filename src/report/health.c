@@ -23,9 +23,14 @@ SAME_BIT(CLOCK_SKEW);
 SAME_BIT(CLOCK_AHEAD);
 SAME_BIT(OLD_RELEASE);
 SAME_BIT(RESTORING);
+SAME_BIT(UDP_BLOCKED);
+SAME_BIT(CERTIFICATE_EXPIRING);
+SAME_BIT(CERTIFICATE_EXPIRED);
 
-#define WARNINGS (KV_PROBLEM_CLOCK_SKEW | KV_PROBLEM_CLOCK_AHEAD)
-#define CAUSES   (PROBLEMS_INCOMPLETE | KV_PROBLEM_RESTORING)
+#define WARNINGS                                                               \
+    (KV_PROBLEM_CLOCK_SKEW | KV_PROBLEM_CLOCK_AHEAD | KV_PROBLEM_UDP_BLOCKED | \
+     KV_PROBLEM_CERTIFICATE_EXPIRING)
+#define CAUSES (PROBLEMS_INCOMPLETE | KV_PROBLEM_RESTORING)
 
 const struct health_problem HEALTH_PROBLEMS[] = {
     {KV_PROBLEM_SUSPECTED, "suspected", "is suspected to be down", "are suspected to be down"},
@@ -44,6 +49,15 @@ const struct health_problem HEALTH_PROBLEMS[] = {
     {KV_PROBLEM_OLD_RELEASE, "old_release", "runs a release before 0.4.0", "run a release before 0.4.0"},
     {KV_PROBLEM_RESTORING, "restoring", "is waiting for all members to start from snapshots or to recover",
      "are waiting for all members to start from snapshots or to recover"},
+    {KV_PROBLEM_UDP_BLOCKED, "udp_blocked",
+     "does not receive UDP from some members (allow UDP on the nodes' port)",
+     "do not receive UDP from some members (allow UDP on the nodes' port)"},
+    {KV_PROBLEM_CERTIFICATE_EXPIRING, "certificate_expiring",
+     "has a TLS certificate that expires within 30 days (renew it)",
+     "have TLS certificates that expire within 30 days (renew them)"},
+    {KV_PROBLEM_CERTIFICATE_EXPIRED, "certificate_expired",
+     "has an expired TLS certificate and accepts no new connections (renew it)",
+     "have expired TLS certificates and accept no new connections (renew them)"},
     {0},
 };
 
@@ -424,6 +438,8 @@ bool health_text(const struct kv_status *s, struct buf *out)
         buf_printf(out, ". %s", s->note);
     if (h.state == DATA_DEGRADED)
         put_failing_requests(s, out);
+    /* The counts stay full if the member whose certificate has expired holds no replicas. */
+    bool expired = h.state != DATA_DEGRADED && put_problems(s, KV_PROBLEM_CERTIFICATE_EXPIRED, "; ", "", out);
     put_problems(s, WARNINGS, ". Warning: ", "; ", out);
-    return h.state == DATA_WHOLE;
+    return h.state == DATA_WHOLE && !expired;
 }

@@ -4,11 +4,12 @@
  * Lengths are checked before anything is allocated.
  *
  * A closed connection stays allocated until libuv has called back for all its handles. */
-#include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "client/shell/uv_handle.h"
+#include "net/stream/dial.h"
 #include "wire/batch.h"
 #include "wire/input.h"
 
@@ -24,13 +25,8 @@ struct kv_conn {
     struct addr addr;
     struct stream stream;
     uv_connect_t connect;
-    uv_getaddrinfo_t lookup;
-    struct addrinfo *found; /* what its name stands for; NULL: a numeric address */
-    struct addrinfo *next;  /* is tried after this one */
-    bool again;             /* the socket is closed to be opened anew, for `next` */
-    bool cut;               /* what goes through it is lost (uv_reach.c) */
-    bool looking_up;
-    bool tcp_closed;
+    struct dial *dial; /* Only while a host name is being dialled. */
+    bool cut;          /* what goes through it is lost (uv_reach.c) */
     struct list dirty;
     struct input in;
     size_t open_batch_bytes; /* See batch_append. */
@@ -43,34 +39,14 @@ static struct kv_conn *conn_of(struct stream *stream)
 
 /* ---- the end of a connection ---- */
 
-static void free_when_over(struct kv_conn *c)
-{
-    struct kv *kv = c->kv;
-    if (!c->tcp_closed || c->looking_up)
-        return;
-    stream_deinit(&c->stream);
-    input_deinit(&c->in);
-    uv_freeaddrinfo(c->found);
-    free(c);
-    kv_conn_freed(kv);
-}
-
-static void try_next(struct kv_conn *c);
-
 static void on_tcp_closed(uv_handle_t *handle)
 {
     struct kv_conn *c = handle->data;
-    if (c->again && c->state != CONN_CLOSED) {
-        try_next(c);
-        return;
-    }
-    if (c->looking_up && kv_inherited(c->kv)) {
-        kv_conn_freed(
-            c->kv); /* the thread that looks it up is the parent's: `c` stays, in case it had just ended */
-        return;
-    }
-    c->tcp_closed = true;
-    free_when_over(c);
+    struct kv *kv = c->kv;
+    stream_deinit(&c->stream);
+    input_deinit(&c->in);
+    free(c);
+    kv_conn_freed(kv);
 }
 
 static void shut(struct kv_conn *c)
@@ -80,10 +56,9 @@ static void shut(struct kv_conn *c)
     c->state = CONN_CLOSED;
     c->kv->conns[c->node] = NULL;
     list_remove(&c->dirty);
-    if (c->looking_up)
-        uv_cancel((uv_req_t *)&c->lookup);
-    if (!c->again)
-        uv_close((uv_handle_t *)&c->stream.tcp, on_tcp_closed);
+    uv_close((uv_handle_t *)&c->stream.tcp, on_tcp_closed);
+    if (c->dial) /* libuv closes handles in reverse order, so the dial is freed before the connection. */
+        dial_cancel(c->dial);
 }
 
 /* It ended by itself: the core is told. */
@@ -297,26 +272,12 @@ void kv_conn_reach(struct kv *kv, uint32_t node)
 
 /* ---- connecting ---- */
 
-/* Its name may stand for another address, too. */
-static void not_there(struct kv_conn *c, int status)
+static void connected(struct kv_conn *c, int status)
 {
-    c->again = c->next != NULL;
-    if (c->again)
-        uv_close((uv_handle_t *)&c->stream.tcp, on_tcp_closed);
-    else
-        lost(c, uv_strerror(status));
-}
-
-static void on_connect(uv_connect_t *request, int status)
-{
-    struct kv_conn *c = request->data;
     if (c->state == CONN_CLOSED || c->cut)
         return;
-    if (status < 0) {
-        not_there(c, status);
-        return;
-    }
-    status = uv_tcp_nodelay(&c->stream.tcp, 1);
+    if (status == 0)
+        status = uv_tcp_nodelay(&c->stream.tcp, 1);
     if (status == 0)
         status = stream_read(&c->stream, true);
     if (status < 0) {
@@ -334,55 +295,31 @@ static void on_connect(uv_connect_t *request, int status)
         lost(c, "out of memory");
 }
 
-static void connect_to(struct kv_conn *c, const struct sockaddr *sa)
+static void on_connect(uv_connect_t *request, int status)
 {
-    c->connect.data = c;
-    int rc = uv_tcp_connect(&c->connect, &c->stream.tcp, sa, on_connect);
-    if (rc < 0)
-        not_there(c, rc);
+    connected(container_of(request, struct kv_conn, connect), status);
 }
 
-static void open_socket(struct kv_conn *c)
+static void on_dialled(int socket, void *arg)
 {
-    stream_init(&c->stream, &c->kv->streams, c->kv->loop);
-    uv_unref((uv_handle_t *)&c->stream.tcp); /* only requests keep the loop alive */
-    c->stream.tcp.data = c;
+    struct kv_conn *c = arg;
+    c->dial = NULL;
+    int status = socket < 0 ? socket : uv_tcp_open(&c->stream.tcp, socket);
+    if (socket >= 0 && status < 0)
+        (void)close(socket);
+    connected(c, status);
 }
 
-static void try_next(struct kv_conn *c)
+static void start_connecting(struct kv_conn *c)
 {
-    const struct sockaddr *to = c->next->ai_addr;
-    c->next = c->next->ai_next;
-    if (c->again)
-        open_socket(c);
-    c->again = false;
-    connect_to(c, to);
-}
-
-static void on_lookup(uv_getaddrinfo_t *request, int status, struct addrinfo *found)
-{
-    struct kv_conn *c = request->data;
-    c->looking_up = false;
-    c->found = c->next = found;
-    if (c->state == CONN_CLOSED)
-        free_when_over(c);
-    else if (status < 0)
-        lost(c, uv_strerror(status));
-    else
-        try_next(c);
-}
-
-static void look_up(struct kv_conn *c)
-{
-    char port[8];
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    (void)snprintf(port, sizeof port, "%u", c->addr.port);
-    c->lookup.data = c;
-    int rc = uv_getaddrinfo(c->kv->loop, &c->lookup, on_lookup, c->addr.host, port, &hints);
+    struct sockaddr_storage to;
+    int rc = 0;
+    if (names_numeric(c->addr.host, c->addr.port, &to))
+        rc = uv_tcp_connect(&c->connect, &c->stream.tcp, (struct sockaddr *)&to, on_connect);
+    else if (!(c->dial = dial_start(&c->kv->names, c->addr.host, c->addr.port, on_dialled, c)))
+        rc = UV_ENOMEM;
     if (rc < 0)
         lost(c, uv_strerror(rc));
-    else
-        c->looking_up = true;
 }
 
 static int reserve(struct kv *kv, uint32_t node)
@@ -403,7 +340,6 @@ static int reserve(struct kv *kv, uint32_t node)
 
 void kv_conn_dial(struct kv *kv, uint32_t node, const struct addr *addr)
 {
-    struct sockaddr_storage sa;
     kv_conn_close(kv, node);
     struct kv_conn *c = reserve(kv, node) == KV_OK ? calloc(1, sizeof *c) : NULL;
     if (!c) {
@@ -414,14 +350,11 @@ void kv_conn_dial(struct kv *kv, uint32_t node, const struct addr *addr)
     c->node = node;
     c->addr = *addr;
     c->cut = !kv_reaches(kv, addr);
-    open_socket(c);
+    stream_init(&c->stream, &kv->streams, kv->loop);
+    uv_unref((uv_handle_t *)&c->stream.tcp); /* only requests keep the loop alive */
+    c->stream.tcp.data = c;
     kv->conns[node] = c;
     kv->conn_count++;
-    if (c->cut)
-        return; /* no answer */
-    if (uv_ip4_addr(addr->host, addr->port, (struct sockaddr_in *)&sa) == 0 ||
-        uv_ip6_addr(addr->host, addr->port, (struct sockaddr_in6 *)&sa) == 0)
-        connect_to(c, (struct sockaddr *)&sa);
-    else
-        look_up(c);
+    if (!c->cut) /* Otherwise it gets no answer. */
+        start_connecting(c);
 }

@@ -44,6 +44,7 @@ void kv_fall_silent(struct kv *kv)
     (void)uv_loop_fork(kv->loop);
     for (uint32_t node = 0; node < kv->conn_cap; node++)
         kv_conn_close(kv, node);
+    kv_end_lookups(kv);
     uv_idle_stop(&kv->idle);
     uv_timer_stop(&kv->timer);
     uv_unref((uv_handle_t *)&kv->prepare);

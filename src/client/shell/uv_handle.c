@@ -274,6 +274,7 @@ void kv_free(struct kv *kv)
     if (kv->keys)
         kv->streams.tls->keys_free(kv->keys);
     streams_deinit(&kv->streams);
+    names_deinit(&kv->names);
     arena_deinit(&kv->arena);
     free(kv->conns);
     free(kv->reach);
@@ -309,10 +310,17 @@ static void on_handle_closed(uv_handle_t *handle)
     free_when_over(kv);
 }
 
+void kv_end_lookups(struct kv *kv)
+{
+    kv->names.poll.data = kv;
+    kv->open_handles += names_end(&kv->names, on_handle_closed);
+}
+
 static void finish_closing(struct kv *kv)
 {
     if (uv_is_closing((uv_handle_t *)&kv->prepare))
         return; /* by the parent process, before it forked */
+    kv_end_lookups(kv);
     uv_close((uv_handle_t *)&kv->prepare, on_handle_closed);
     uv_close((uv_handle_t *)&kv->idle, on_handle_closed);
     uv_close((uv_handle_t *)&kv->timer, on_handle_closed);
@@ -398,6 +406,7 @@ int kv_open(struct uv_loop_s *loop, const struct kv_options *options, struct kv 
     list_init(&kv->dirty);
     list_init(&kv->assemblies);
     kv->loop = loop;
+    names_init(&kv->names, loop);
     kv->log = options->log;
     kv->log_arg = options->log_arg;
     kv->timer_us = UINT64_MAX;

@@ -11,6 +11,7 @@
 
 #include "base/list.h"
 #include "client/client.h"
+#include "net/stream/names.h"
 #include "net/stream/stream.h"
 #include "wire/wire.h"
 
@@ -25,6 +26,7 @@ struct kv {
     struct tls_keys *keys;    /* NULL: everything is said in the clear */
     struct identity identity; /* From the certificate. Without one, the prefix is empty. */
     struct streams streams;
+    struct names names;
     uv_loop_t *loop;
     struct client *core;
     struct kv_session *session; /* of the next request; NULL: none */
@@ -36,7 +38,7 @@ struct kv {
     uint64_t listened_us; /* then */
     uint64_t clocks_read_us;
     uint64_t timer_us;      /* what it is set to; UINT64_MAX: nothing */
-    uint32_t open_handles;  /* of prepare, idle, timer and check */
+    uint32_t open_handles;  /* of prepare, idle, timer and check, and of `names` once they have ended */
     uint32_t conn_count;    /* connections not freed yet */
     struct kv_conn **conns; /* by node; NULL: none */
     uint32_t conn_cap;
@@ -72,6 +74,7 @@ int kv_refuse(int status, const char *why); /* remembers it for kv_reason, and r
  * the connection, which the handle's other requests share. */
 int kv_check_prefix(const struct kv *kv, const char *what, struct bytes prefix);
 int kv_submit(struct kv *kv, const struct client_order *order);
+void kv_end_lookups(struct kv *kv);
 void kv_free(struct kv *kv); /* one that is closed */
 void kv_log_line(struct kv *kv, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

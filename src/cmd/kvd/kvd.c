@@ -72,10 +72,40 @@ static uint32_t list_others(const struct kvd_options *o, const struct boot *boot
     return count;
 }
 
+static struct addr addr_towards_others(const struct kvd_options *o, const struct boot *boot)
+{
+    static struct addr others[2 * MEMBERS_MAX];
+    return own_addr(&o->listen, others, list_others(o, boot, others));
+}
+
+/* The name in --listen may mean loopback only on this machine. The node then also listens where the other members can reach
+ * it, but not on all addresses, since that could open it to a network that the operator has not meant. */
+static struct addr find_listen_also(const struct kvd_options *o, const struct boot *boot,
+                                    const struct log *log)
+{
+    char loopback[INET6_ADDRSTRLEN];
+    if (!own_name_is_loopback(&o->listen, loopback))
+        return (struct addr){0};
+    struct addr also = addr_towards_others(o, boot);
+    if (!addr_is_loopback(&also)) {
+        log_line(log, LOG_INFO,
+                 "event=name_is_loopback text=\"%s means the loopback address %s on this machine, so the "
+                 "node also listens on "
+                 "%s\"",
+                 o->listen.host, loopback, also.host);
+        return also;
+    }
+    log_line(log, LOG_WARN,
+             "event=name_is_loopback text=\"%s means the loopback address %s on this machine, so other "
+             "machines cannot reach "
+             "the node; correct /etc/hosts, or use --listen 0.0.0.0:%u --advertise %s:%u\"",
+             o->listen.host, loopback, o->listen.port, o->listen.host, o->listen.port);
+    return (struct addr){0};
+}
+
 /* Where others reach this node: what it listens on, unless that is all addresses. */
 static struct addr find_own_addr(const struct kvd_options *o, const struct boot *boot)
 {
-    static struct addr others[2 * MEMBERS_MAX];
     if (o->advertise.port)
         return o->advertise;
     if (!addr_is_any(&o->listen))
@@ -83,7 +113,7 @@ static struct addr find_own_addr(const struct kvd_options *o, const struct boot 
     for (uint32_t i = 0; i < o->founder_count && !o->join_count; i++) /* else it may have been there */
         if (strcmp(o->founders[i].name, o->name) == 0 && !addr_is_any(&o->founders[i].addr))
             return o->founders[i].addr;
-    return own_addr(uv_default_loop(), &o->listen, others, list_others(o, boot, others));
+    return addr_towards_others(o, boot);
 }
 
 /* A founder's settings keep --initial when --join is added, which then says where others are now. An empty store joins. */
@@ -209,12 +239,14 @@ static int load_keys(const struct kvd_options *o, const struct log *log, struct 
     return rc;
 }
 
-static int serve(const struct kvd_options *o, const struct addr *addr, const struct log *log,
-                 const struct file_budget *files, struct store *store, struct node *node)
+static int serve(const struct kvd_options *o, const struct boot *boot, const struct addr *addr,
+                 const struct log *log, const struct file_budget *files, struct store *store,
+                 struct node *node)
 {
     static struct shell shell; /* large, and one of its kind */
     struct shell_options options = {
         .listen = o->listen,
+        .listen_also = find_listen_also(o, boot, log),
         .value_max_bytes = o->value_max_bytes,
         .clients_max = files->clients,
         .connections_max = files->connections,
@@ -373,7 +405,7 @@ static int run(const struct kvd_options *o, const struct log *log, char **argv)
              boot.fresh ? "yes" : "no");
     log_detection(o, log);
     log_ignored_settings(o, log);
-    status = serve(o, &addr, log, &files, store, node);
+    status = serve(o, &boot, &addr, log, &files, store, node);
     if (node_stale(node))
         (void)boot_mark_stale(store); /* if that fails, the peers refuse the next start again */
     fate = node_fate(node);

@@ -241,7 +241,8 @@ void check_simulate(struct run_config config)
 
 struct message *__real_outbox_send(struct outbox *out, struct endpoint to, enum message_type type,
                                    uint64_t id);
-struct message *__real_outbox_datagram(struct outbox *out, const struct addr *to, enum message_type type);
+struct message *__real_outbox_datagram(struct outbox *out, uint32_t member, const struct addr *to,
+                                       enum message_type type);
 
 struct message *__wrap_outbox_send(struct outbox *out, struct endpoint to, enum message_type type,
                                    uint64_t id)
@@ -250,10 +251,11 @@ struct message *__wrap_outbox_send(struct outbox *out, struct endpoint to, enum 
     return __real_outbox_send(out, to, type, id);
 }
 
-struct message *__wrap_outbox_datagram(struct outbox *out, const struct addr *to, enum message_type type)
+struct message *__wrap_outbox_datagram(struct outbox *out, uint32_t member, const struct addr *to,
+                                       enum message_type type)
 {
     runner.messages[type]++;
-    return __real_outbox_datagram(out, to, type);
+    return __real_outbox_datagram(out, member, to, type);
 }
 
 uint64_t check_messages(enum message_type type)

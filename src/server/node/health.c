@@ -17,7 +17,9 @@
 
 static uint32_t own_problems(const struct node *n)
 {
-    uint32_t problems = 0;
+    uint32_t problems = n->health.certificate;
+    if (n->probe_paths.blocked)
+        problems |= PROBLEM_UDP_BLOCKED;
     if (n->catchup.behind) /* Not catchup_behind: the survivors in a minority do hold their replicas. */
         problems |= PROBLEM_CATCHING_UP;
     if (!node_serving(n)) /* It waits for the other nodes of a cluster that is restored from snapshots. */
@@ -158,6 +160,7 @@ void health_tick(struct node *n)
     struct health *h = &n->health;
     if (!n->self || !n->hints || n->stopping || outbox_room(n->out) < OUT_MAX / 2)
         return;
+    probe_path_judge(n);
     look_at_hints(n);
     probe_disk(n);
     look_at_lone_writes(n);
@@ -218,7 +221,8 @@ static uint32_t peer_problems(const struct node *n, const struct peer *p)
     if (!p->reachable || (p->health.asked_us && n->now.mono_us >= p->health.asked_us + SILENT_US))
         contact |= PROBLEM_UNREACHABLE;
     if (contact) /* The rest of the peer's latest report may be out of date. */
-        return contact | (p->health.said.problems & (PROBLEM_OLD_RELEASE | PROBLEM_DISK_FULL));
+        return contact | (p->health.said.problems &
+                          (PROBLEM_OLD_RELEASE | PROBLEM_DISK_FULL | PROBLEM_CERTIFICATE_EXPIRED));
     return p->health.said.problems | (p->behind ? (uint32_t)PROBLEM_CATCHING_UP : 0);
 }
 

@@ -24,6 +24,7 @@ struct health {
     uint64_t hints_looked_us, disk_probed_us;
     uint64_t
         lone_write_us; /* When the node last took a write with a quorum of one; 0 once all replicas have it. */
+    uint32_t certificate; /* As the last EV_CERTIFICATE said. */
     struct audit audit;
 };
 

@@ -10,6 +10,7 @@
  *     hlc.c        the hybrid logical clock           timing.c     round-trip times
  *     status.c     STATUS and STATS                   health.c     which members hold their share
  *     follow.c     watches                            gateways.c   the directory of gateways
+ *     probe_path.c probes over TCP when UDP fails
  *
  *   ring_change/
  *     form.c       cluster bootstrap                  join.c       joining a cluster
@@ -18,6 +19,7 @@
  *     aside.c      eviction and return                datacenters.c  the node's data centre and factors
  *     recover.c    forced recovery                    advice.c     what an operator should do next
  *     released.c   the ring as clients before 0.4.0 get it
+ *     waiting.c    why a joining node waits
  *
  *   conditional/
  *     promises.c   the CASPaxos acceptor's promises   deeds.c      the deduplication table
@@ -64,6 +66,7 @@
 #include "server/node/ring_change/datacenters.h"
 #include "server/node/ring_change/form.h"
 #include "server/node/ring_change/gains.h"
+#include "server/node/ring_change/waiting.h"
 #include "server/node/recovery/comparing.h"
 #include "server/node/recovery/damaged.h"
 #include "server/node/conditional/floors.h"
@@ -80,6 +83,7 @@
 #include "server/node/conditional/rewrites.h"
 #include "server/node/conditional/tenures.h"
 #include "server/node/conditional/verdicts.h"
+#include "server/node/probe_path.h"
 #include "server/node/replica.h"
 #include "server/node/roster.h"
 #include "server/node/hlc.h"
@@ -132,7 +136,7 @@ enum node_op {
 
 void message_inbound(struct node *n, struct endpoint from, struct message *m); /* of an accepted connection */
 void message_dialled(struct node *n, struct endpoint from, struct message *m); /* of one to a member */
-void message_datagram(struct node *n, const struct addr *from, struct message *m);
+void message_datagram(struct node *n, const struct event *in);
 void message_own(struct node *n, struct message *m); /* from this node to itself */
 
 /* ---- peers.c: one per member but this node (before there is a ring: per founder), in order of id ---- */
@@ -169,6 +173,7 @@ struct peer {
     uint64_t progress_epoch;      /* The epoch of its ring at that time. */
     struct peer_health health;
     struct peer_timing timing;
+    struct probe_path path;
     struct log_limit refused; /* it refused this node, or is another than expected */
 };
 
@@ -212,6 +217,9 @@ void membership_lost(struct node *n, uint32_t member);        /* our connection 
 bool membership_alive(const struct node *n, uint32_t member); /* or suspect */
 void membership_datagram(struct node *n, const struct addr *from, const struct message *m);
 void membership_message(struct node *n, struct endpoint from, const struct message *m); /* SYNC..., LIST... */
+void membership_copy(struct node *n, struct endpoint from,
+                     const struct message *m); /* A datagram's, over TCP. */
+void membership_leave(struct node *n);
 void membership_tick(struct node *n);
 uint64_t membership_deadline_us(const struct node *n);
 void membership_check(const struct node *n);
@@ -340,6 +348,7 @@ struct join {
     uint32_t next;        /* of those that are asked */
     struct addr hub_addr; /* where the hub is, as one that it is not has said; port 0: none has */
     struct log_limit refused;
+    struct waiting waiting;
 };
 
 int join_init(struct node *n, const struct node_config *config, char error[256]);
@@ -456,6 +465,7 @@ struct node {
     struct ring *ring; /* in force; NULL: none yet */
     /* The parts: there once this node is a member. */
     struct roster members;
+    struct probe_paths probe_paths;
     struct coord *coord;
     struct scans *scans;
     struct updates *updates;

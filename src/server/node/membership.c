@@ -54,21 +54,79 @@ static bool concerns_us(const struct node *n, const struct message *m)
     return roster_runs(&n->members) && hub == (n->members.hub != NULL) && !n->stopping;
 }
 
-void membership_datagram(struct node *n, const struct addr *from, const struct message *m)
+enum carrier { BY_DATAGRAM, BY_COPY };
+
+/* A report of a death may date from a network partition that has just ended: TCP delivers late, and when a link returns, the
+ * other side still calls the members of this data centre dead. */
+static bool may_be_outdated(const struct node *n, uint32_t teller, const struct gossip *g, enum carrier how)
 {
-    if (!concerns_us(n, m))
+    const struct peer *p = peers_find(n, g->member);
+    if (g->state != MEMBER_DEAD || !p || !p->reachable)
+        return false;
+    return how == BY_COPY || (!links_is_local(n, teller) && links_is_local(n, p->id));
+}
+
+/* Turns such reports into suspicions, which the members refute before any request avoids them. */
+static void temper_gossip(struct node *n, struct message *m, enum carrier how)
+{
+    struct gossip *gossip = arena_alloc(&n->out->arena, m->probe.count * sizeof *gossip);
+    if (!gossip)
         return;
-    struct message heard = links_temper_gossip(n, m);
+    for (uint32_t i = 0; i < m->probe.count; i++) {
+        gossip[i] = m->probe.gossip[i];
+        if (may_be_outdated(n, m->from, &gossip[i], how)) {
+            gossip[i].state = MEMBER_SUSPECT;
+            gossip[i].from = m->from;
+        }
+    }
+    m->probe.gossip = gossip;
+}
+
+static void take_datagram(struct node *n, const struct addr *from, const struct message *m, enum carrier how)
+{
+    struct message heard = *m;
+    if (n->members.swim && m->probe.count)
+        temper_gossip(n, &heard, how);
     roster_datagram(&n->members, n->now, from, &heard, n->out);
     log_denial(n);
 }
 
+void membership_datagram(struct node *n, const struct addr *from, const struct message *m)
+{
+    uint32_t first = n->out->count;
+    if (!concerns_us(n, m))
+        return;
+    probe_path_heard_datagram(n, m);
+    take_datagram(n, from, m, BY_DATAGRAM);
+    probe_path_copy(n, first, NULL, 0);
+}
+
+void membership_copy(struct node *n, struct endpoint from, const struct message *m)
+{
+    uint32_t first = n->out->count;
+    struct member_view view;
+    if (!concerns_us(n, m) || roster_lookup(&n->members, m->from, &view) != KV_OK)
+        return;
+    probe_path_heard_copy(n, m);
+    take_datagram(n, &view.addr, m, BY_COPY);
+    probe_path_copy(n, first, &from, m->from);
+}
+
 void membership_message(struct node *n, struct endpoint from, const struct message *m)
 {
+    uint32_t first = n->out->count;
     if (!concerns_us(n, m))
         return;
     roster_message(&n->members, n->now, from, m, n->out);
     log_denial(n);
+    probe_path_copy(n, first, NULL, 0);
+}
+
+void membership_leave(struct node *n)
+{
+    uint32_t first = n->out->count;
+    roster_leave(&n->members, n->now, n->out);
+    probe_path_copy(n, first, NULL, 0);
 }
 
 /* ---- time */
@@ -83,7 +141,9 @@ void membership_tick(struct node *n)
 {
     if (membership_deadline_us(n) > n->now.mono_us)
         return;
+    uint32_t first = n->out->count;
     roster_tick(&n->members, n->now, n->out);
+    probe_path_copy(n, first, NULL, 0);
     MUTANT(waits_to_be_told, return);
     if (n->members.swim && swim_was_unheard(n->members.swim))
         catchup_begin(n, false);

@@ -62,6 +62,15 @@ static void guest_message(struct node *n, struct inbound *c, const struct messag
     conns_refuse(n, to_conn(c->id), KV_E_NOT_PERMITTED, "a node that is not a member may only ask to join");
 }
 
+/* A member may send a copy of its own datagram on either connection. Any other message is misplaced by now. */
+static void copied_datagram(struct node *n, struct endpoint from, const struct message *m)
+{
+    if (message_datagram_from(m) == m->from)
+        membership_copy(n, from, m);
+    else
+        n->misplaced++;
+}
+
 /* On a connection that the member made: its questions. */
 static void member_message(struct node *n, struct endpoint from, struct message *m)
 {
@@ -86,7 +95,7 @@ static void member_message(struct node *n, struct endpoint from, struct message 
     case MSG_SYNC:
     case MSG_LIST_GET:
     case MSG_LIST: membership_message(n, from, m); break;
-    default: n->misplaced++; break;
+    default: copied_datagram(n, from, m); break;
     }
 }
 
@@ -157,7 +166,7 @@ static void answer_message(struct node *n, struct endpoint from, struct message 
     case MSG_RING: adopt_message(n, m); break;
     case MSG_FOUND: form_message(n, from, m->from, m); break;
     case MSG_RING_GET: adopt_send(n, from, m->id); break;
-    default: n->misplaced++; break;
+    default: copied_datagram(n, from, m); break;
     }
 }
 
@@ -238,9 +247,11 @@ void message_dialled(struct node *n, struct endpoint from, struct message *m)
 }
 
 /* Datagrams have no connection behind them: only membership sees them, and only those that come from the
- * member's known address move the clock or tell of a ring. */
-void message_datagram(struct node *n, const struct addr *from, struct message *m)
+ * member's known address move the clock or tell of a ring. That address may be a host name or a forwarded port, so it
+ * replaces the source of a datagram whose sender the shell has verified. */
+void message_datagram(struct node *n, const struct event *in)
 {
+    struct message *m = in->datagram.message;
     uint32_t member = message_datagram_from(m);
     if (n->stopping || m->cluster != n->cluster_hash || !member)
         return;
@@ -248,6 +259,7 @@ void message_datagram(struct node *n, const struct addr *from, struct message *m
     if (member == n->self || roster_lookup(&n->members, member, &view) != KV_OK)
         return;
     m->from = member;
+    const struct addr *from = in->datagram.verified && view.addr.port ? &view.addr : &in->datagram.from;
     if (addr_eq(&view.addr, from)) {
         hlc_heard(n, m->hlc);
         const struct peer *p = peers_find(n, member);

@@ -278,7 +278,7 @@ static void stop(struct node *n)
     n->stopping = true;
     n->stop_us = n->now.mono_us + STOP_GRACE_US;
     outbox_log(n->out, LOG_INFO, "event=stopping");
-    roster_leave(&n->members, n->now, n->out);
+    membership_leave(n);
 }
 
 static void exit_when_done(struct node *n)
@@ -310,7 +310,7 @@ static void dispatch(struct node *n, const struct event *in)
         else
             message_dialled(n, in->message.from, in->message.message);
         break;
-    case EV_DATAGRAM: message_datagram(n, &in->datagram.from, in->datagram.message); break;
+    case EV_DATAGRAM: message_datagram(n, in); break;
     case EV_PEER_CONNECTED: peers_connected(n, in->peer); break;
     case EV_PEER_LOST: peers_lost(n, in->peer); break;
     case EV_CONN_CLOSED: conns_closed(n, in->conn); break;
@@ -321,6 +321,7 @@ static void dispatch(struct node *n, const struct event *in)
     case EV_STORE_HAS:
     case EV_STORE_TOTALS:
     case EV_STORE_GAPS: parts_stored(n, in); break;
+    case EV_CERTIFICATE: n->health.certificate = in->certificate; break;
     case EV_STOP: stop(n); break;
     }
 }

@@ -208,6 +208,7 @@ static const struct part parts[] = {
     {NULL, NULL, NULL, NULL, NULL, NULL, conns_deinit},
     {NULL, NULL, NULL, form_tick, form_deadline_us, NULL, form_deinit},
     {NULL, NULL, NULL, join_tick, join_deadline_us, NULL, join_deinit},
+    {NULL, NULL, NULL, waiting_tick, NULL, NULL, NULL},
     {NULL, NULL, NULL, adopt_tick, adopt_deadline_us, adopt_check, adopt_deinit},
     {NULL, NULL, NULL, stores_tick, stores_deadline_us, NULL, stores_deinit},
     {NULL, NULL, NULL, addresses_tick, addresses_deadline_us, NULL, addresses_deinit},

@@ -15,7 +15,7 @@ struct delayed {
     enum delayed_kind kind;
     struct endpoint conn;
     uint64_t serial;
-    struct addr from;
+    struct udp_source from;
     struct wire_header header;
     struct blob *payload;
     struct buf bytes;
@@ -121,7 +121,7 @@ size_t delay_send(struct shell *s, struct conn *c, const struct message *m, uint
     return d->bytes.len;
 }
 
-void delay_datagram(struct shell *s, const struct addr *from, struct bytes datagram, uint32_t ms)
+void delay_datagram(struct shell *s, const struct udp_source *from, struct bytes datagram, uint32_t ms)
 {
     struct delayed *d = delayed_create(s, datagram);
     if (!d)

@@ -73,7 +73,7 @@ static void run_one(struct shell *s, struct effect *e)
     case EF_NONE: break;
     case EF_SEND: run_send(s, e); break;
     case EF_DATAGRAM:
-        udp_send(s, &e->datagram.to, &e->datagram.message);
+        udp_send(s, e->datagram.member, &e->datagram.to, &e->datagram.message);
         message_release(&e->datagram.message);
         e->type = EF_NONE;
         break;

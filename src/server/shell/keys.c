@@ -12,11 +12,31 @@ static void drop_revoked_peers(struct shell *s)
     sealers_forget_revoked(&s->seals, s->options.keys);
 }
 
+static uint32_t certificate_problem(const struct tls_keys *keys, int64_t now_s)
+{
+    char text[TLS_ERROR_MAX];
+    if (!keys || !tls_keys_end_soon(keys, now_s, text))
+        return 0;
+    return tls_keys_end_s(keys) > now_s ? PROBLEM_CERTIFICATE_EXPIRING : PROBLEM_CERTIFICATE_EXPIRED;
+}
+
+static void report_certificate(struct shell *s)
+{
+    struct event e = {.type = EV_CERTIFICATE,
+                      .certificate = certificate_problem(s->options.keys, time(NULL))};
+    if (e.certificate == s->certificate)
+        return;
+    s->certificate = e.certificate;
+    s->keys_said_us = 0;
+    shell_step(s, &e);
+}
+
 void keys_look(struct shell *s, uint64_t now_us)
 {
     char text[TLS_ERROR_MAX];
     if (s->options.keys && tls_revocations_poll(s->options.keys, &s->options.log))
         drop_revoked_peers(s);
+    report_certificate(s);
     if (!s->options.keys || (s->keys_said_us && now_us - s->keys_said_us < SAY_EVERY_US))
         return;
     s->keys_said_us = now_us;

@@ -13,10 +13,10 @@ static struct sealer *oldest(struct sealers *s)
     return old;
 }
 
-static struct sealer *place(struct sealers *s, const struct addr *to)
+static struct sealer *place(struct sealers *s, uint32_t to)
 {
     for (uint32_t i = 0; to && i < s->count; i++)
-        if (addr_eq(&s->all[i].to, to))
+        if (s->all[i].to == to)
             return &s->all[i];
     if (s->count == SEALERS_MAX)
         return oldest(s);
@@ -31,23 +31,21 @@ static struct sealer *place(struct sealers *s, const struct addr *to)
     return &s->all[s->count++];
 }
 
-int sealers_add(struct sealers *s, const struct addr *to, const uint8_t secret[TLS_SECRET_BYTES],
+int sealers_add(struct sealers *s, uint32_t to, const uint8_t secret[TLS_SECRET_BYTES],
                 const struct tls_chain *peer, uint64_t now_us)
 {
     struct sealer *one = place(s, to);
     if (!one)
         return KV_E_NO_MEMORY;
-    *one = (struct sealer){.used_us = now_us, .peer = *peer};
-    if (to)
-        one->to = *to;
+    *one = (struct sealer){.to = to, .used_us = now_us, .peer = *peer};
     seal_init(&one->seal, secret);
     return KV_OK;
 }
 
-struct seal *sealers_to(struct sealers *s, const struct addr *to, uint64_t now_us)
+struct seal *sealers_to(struct sealers *s, uint32_t to, uint64_t now_us)
 {
     for (uint32_t i = 0; i < s->count; i++) {
-        if (s->all[i].to.port == 0 || !addr_eq(&s->all[i].to, to))
+        if (to == 0 || s->all[i].to != to)
             continue;
         s->all[i].used_us = now_us;
         return &s->all[i].seal;
@@ -55,10 +53,10 @@ struct seal *sealers_to(struct sealers *s, const struct addr *to, uint64_t now_u
     return NULL;
 }
 
-void sealers_forget(struct sealers *s, const struct addr *to)
+void sealers_forget(struct sealers *s, uint32_t to)
 {
     uint32_t i = 0;
-    while (i < s->count && !addr_eq(&s->all[i].to, to))
+    while (i < s->count && s->all[i].to != to)
         i++;
     if (i < s->count)
         s->all[i] = s->all[--s->count];
@@ -74,7 +72,7 @@ void sealers_forget_revoked(struct sealers *s, const struct tls_keys *keys)
 struct seal *sealers_of(struct sealers *s, uint64_t id, uint64_t now_us)
 {
     for (uint32_t i = 0; id && i < s->count; i++) {
-        if (s->all[i].to.port != 0 || s->all[i].seal.id != id)
+        if (s->all[i].to != 0 || s->all[i].seal.id != id)
             continue;
         s->all[i].used_us = now_us;
         return &s->all[i].seal;

@@ -361,13 +361,13 @@ void shell_end(struct shell *s, int status)
         conn_flush(container_of(node, struct conn, dirty)); /* the last answers */
     rowcount_stop(&s->rows);
     storage_stop(s->storage);
-    names_end(&s->names);
+    (void)names_end(&s->names, NULL);
+    listeners_close(&s->listeners);
     tcp_close_all(s);
     delay_deinit(s);
-    uv_handle_t *const handles[] = {(uv_handle_t *)&s->udp,     (uv_handle_t *)&s->tick.timer,
-                                    (uv_handle_t *)&s->prepare, (uv_handle_t *)&s->again,
-                                    (uv_handle_t *)&s->sigterm, (uv_handle_t *)&s->sigint,
-                                    (uv_handle_t *)&s->sighup};
+    uv_handle_t *const handles[] = {(uv_handle_t *)&s->tick.timer, (uv_handle_t *)&s->prepare,
+                                    (uv_handle_t *)&s->again,      (uv_handle_t *)&s->sigterm,
+                                    (uv_handle_t *)&s->sigint,     (uv_handle_t *)&s->sighup};
     for (size_t i = 0; i < sizeof handles / sizeof *handles; i++)
         uv_close(handles[i], NULL);
     uv_timer_start(&s->second, on_leave, LEAVE_POLL_MS, LEAVE_POLL_MS);
@@ -399,9 +399,7 @@ int shell_start(struct shell *s, uv_loop_t *loop, const struct shell_options *op
     s->activity = activity_create(options->slow_request_ms);
     int rc = s->activity ? outbox_init(&s->out) : KV_E_NO_MEMORY;
     if (rc == KV_OK)
-        rc = tcp_listen(s, error);
-    if (rc == KV_OK)
-        rc = udp_listen(s, error);
+        rc = listeners_open(s, error);
     if (rc != KV_OK)
         return rc;
     rc = storage_create(loop, store, options->sync, on_storage_done, s, &s->storage);

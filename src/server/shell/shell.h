@@ -18,7 +18,7 @@
 #include "server/shell/sealers.h"
 #include "server/shell/step.h"
 #include "server/shell/fault.h"
-#include "server/shell/names.h"
+#include "server/shell/listeners.h"
 #include "server/storage/thread/dead_rows.h"
 #include "server/storage/thread/rowcount.h"
 #include "server/storage/thread/storage.h"
@@ -41,6 +41,7 @@
 
 struct shell_options {
     struct addr listen;
+    struct addr listen_also; /* A further numeric address; its port is 0 if there is none. */
     uint32_t value_max_bytes;
     uint32_t clients_max;
     uint32_t connections_max; /* accepted and dialled together (files.h); 0: no limit */
@@ -122,9 +123,7 @@ struct shell {
     struct dead_rows dead_rows;
     struct shell_counters counters;
     /* Sockets. */
-    struct sockaddr_storage bound; /* where both listen */
-    uv_tcp_t listener;
-    uv_udp_t udp;
+    struct listeners listeners;
     struct conn **conns; /* accepted, by the low half of their id */
     uint32_t conn_cap;
     uint32_t *conn_free; /* a stack of free places */
@@ -132,9 +131,8 @@ struct shell {
     uint64_t conn_serial;
     uint32_t accepted_count; /* all of them */
     uint32_t client_count;   /* those that said a client's HELLO */
-    bool accept_owed;
-    struct list strangers; /* no HELLO yet, the oldest first */
-    struct map peers;      /* member id -> struct dialled */
+    struct list strangers;   /* no HELLO yet, the oldest first */
+    struct map peers;        /* member id -> struct dialled */
     struct names names;
     struct list dirty;            /* have output */
     struct list paused;           /* Connections that are not read from until their answers have left. */
@@ -163,6 +161,7 @@ struct shell {
     uint64_t slow_us, slow_suppressed; /* log_allowed's */
     uint64_t descriptor_failures;      /* of the store, at the last check */
     uint64_t keys_said_us;             /* when it was last looked at until when they are good */
+    uint32_t certificate;              /* As the core was last told with EV_CERTIFICATE. */
     uv_prepare_t prepare;
     uv_idle_t again; /* runs only while a turn was cut short: keeps the loop from sleeping */
     uv_signal_t sigterm, sigint, sighup;
@@ -206,7 +205,7 @@ void shell_complain(struct shell *s, const char *host, const char *event, int rc
 void shell_complain_about(struct shell *s, const struct conn *c, const char *event, int rc, const char *text);
 
 /* tcp.c: accepting and dialling. */
-int tcp_listen(struct shell *s, char error[256]);
+void tcp_on_connection(uv_stream_t *listener, int status);
 void tcp_want_peer(struct shell *s, uint32_t member, const struct addr *addr);
 /* Its next attempt, when the time for that has come, goes to this address. */
 void tcp_try_next(struct shell *s, uint32_t member, const struct addr *addr);
@@ -222,12 +221,17 @@ void tcp_deinit(struct shell *s);
 const char *tcp_remote_host(const struct conn *c, char out[HOST_MAX_BYTES + 1]);
 
 /* udp.c */
-int udp_listen(struct shell *s, char error[256]);
-void udp_send(struct shell *s, const struct addr *to, const struct message *m);
+struct udp_source {
+    struct addr addr;
+    bool sealed; /* The datagram was authenticated with a member's key. */
+};
 
-/* A connection with a member gave both sides a secret: datagrams to `to` are sealed with it; NULL: those that come from
- * the other side. */
-void udp_key(struct shell *s, const struct addr *to, const uint8_t secret[TLS_SECRET_BYTES],
+int udp_start(uv_udp_t *udp); /* Returns libuv's error. */
+void udp_send(struct shell *s, uint32_t member, const struct addr *to, const struct message *m);
+
+/* A connection with a member gave both sides a secret: datagrams to that member are sealed with it; member 0: those that
+ * come from the other side. */
+void udp_key(struct shell *s, uint32_t member, const uint8_t secret[TLS_SECRET_BYTES],
              const struct tls_chain *peer);
 
 /* access.c: whether the one whose certificate it is may say this. A refusal is answered, and logged. */
@@ -243,11 +247,11 @@ void keys_look(struct shell *s, uint64_t now_us); /* once a second */
 
 /* delay.c: messages held back by a fault; each is delivered later as if it had just come. */
 void delay_message(struct shell *s, struct conn *c, struct bytes body, uint32_t ms);
-void delay_datagram(struct shell *s, const struct addr *from, struct bytes datagram, uint32_t ms);
+void delay_datagram(struct shell *s, const struct udp_source *from, struct bytes datagram, uint32_t ms);
 /* Holds back a message for a client. Returns the size of its frame; on failure it closes the connection. */
 size_t delay_send(struct shell *s, struct conn *c, const struct message *m, uint32_t ms);
 void delay_deinit(struct shell *s);
-void udp_deliver(struct shell *s, const struct addr *from, struct bytes datagram);
+void udp_deliver(struct shell *s, const struct udp_source *from, struct bytes datagram);
 
 /* effects.c */
 void effects_run(struct shell *s);

@@ -1,13 +1,17 @@
 /* Accepting clients and members, and dialling members: the connections, and the ids by which the core knows
    them. */
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/backoff.h"
 #include "kv_error.h"
 #include "server/shell/shell.h"
+
+/* A member's connection is closed when the other host has ignored this many packets in a row, and for this long. */
+#define UNACKNOWLEDGED_TRIES 4
+#define UNACKNOWLEDGED_MS    5000u
 
 /* ---- accepted connections: id = serial << 20 | place + 1, so an id never comes back ---- */
 
@@ -88,15 +92,15 @@ static bool make_room(struct shell *s)
     return true;
 }
 
-static void on_connection(uv_stream_t *listener, int status)
+void tcp_on_connection(uv_stream_t *listener, int status)
 {
-    struct shell *s = container_of((uv_tcp_t *)listener, struct shell, listener);
+    struct shell *s = listener->data;
     if (status < 0) {
         shell_complain(s, "-", "accept_failed", KV_E_OVERLOADED, uv_strerror(status));
         return;
     }
     struct conn *c = malloc(sizeof *c);
-    s->accept_owed = c == NULL; /* libuv is deaf until this one is accepted: tried again in a second */
+    container_of((uv_tcp_t *)listener, struct listener, tcp)->accept_owed = c == NULL;
     if (!c)
         return;
     conn_init(c, s);
@@ -138,48 +142,6 @@ struct conn *tcp_slowest_client(struct shell *s)
             most = c;
     }
     return most;
-}
-
-/* Whether this machine has the address. */
-static bool is_ours(const struct sockaddr_storage *a)
-{
-    struct sockaddr_storage any_port = *a;
-    if (a->ss_family == AF_INET)
-        ((struct sockaddr_in *)&any_port)->sin_port = 0;
-    else
-        ((struct sockaddr_in6 *)&any_port)->sin6_port = 0;
-    int fd = socket(a->ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    bool is = fd >= 0 && bind(fd, (struct sockaddr *)&any_port, sizeof any_port) == 0;
-    if (fd >= 0)
-        close(fd);
-    return is;
-}
-
-int tcp_listen(struct shell *s, char error[256])
-{
-    struct sockaddr_storage found[NAMES_ADDRS_MAX];
-    char text[ADDR_TEXT_MAX];
-    addr_format(&s->options.listen, text);
-    uint32_t count = names_resolve_now(s->loop, &s->options.listen, found);
-    if (count == 0) {
-        snprintf(error, 256, "cannot listen on %.200s: no such host", text);
-        return KV_E_INVALID;
-    }
-    s->bound = found[0];
-    for (uint32_t i = 0; i < count && count > 1; i++)
-        if (is_ours(&found[i])) {
-            s->bound = found[i];
-            break;
-        }
-    uv_tcp_init(s->loop, &s->listener);
-    int rc = uv_tcp_bind(&s->listener, (struct sockaddr *)&s->bound, 0);
-    if (rc == 0)
-        rc = uv_listen((uv_stream_t *)&s->listener, 1024, on_connection);
-    if (rc != 0) {
-        snprintf(error, 256, "cannot listen on %.200s: %s", text, uv_strerror(rc));
-        return rc == UV_EADDRINUSE ? KV_E_BUSY : KV_E_IO;
-    }
-    return KV_OK;
 }
 
 /* ---- dialled connections ---- */
@@ -244,21 +206,30 @@ static void peer_ready(struct dialled *p, struct conn *c)
     struct shell *s = p->shell;
     conn_accept(c, p->member);
     p->connected_us = shell_now_us();
-    names_found(&s->names, &p->addr, p->place);
+    names_rotate(&s->names, p->addr.host, p->addr.port, p->place);
     p->place = 0;
     struct event e = {.type = EV_PEER_CONNECTED, .peer = p->member};
     shell_step(s, &e);
+}
+
+/* A member that does not answer is also sought at the addresses of other nodes, whose keys must not replace its own. */
+static bool is_the_member(const struct shell *s, const struct dialled *p, const struct identity *who)
+{
+    const struct ring_value *ring = node_ring_value(s->node);
+    const struct member *m = ring ? ring_value_find(ring, p->member) : NULL;
+    return !m || strcmp(m->name, who->name) == 0;
 }
 
 void tcp_ready(struct shell *s, struct conn *c)
 {
     uint8_t secret[TLS_SECRET_BYTES];
     struct dialled *p = c->self.conn ? NULL : map_get(&s->peers, c->self.peer);
-    if (c->stream.tls && tls_secret(c->stream.tls, secret) == KV_OK &&
-        tls_peer(c->stream.tls)->role == IDENTITY_MEMBER)
-        udp_key(s, p ? &p->addr : NULL, secret, tls_peer_chain(c->stream.tls));
+    const struct identity *who = c->stream.tls ? tls_peer(c->stream.tls) : NULL;
+    if (who && who->role == IDENTITY_MEMBER && (!p || is_the_member(s, p, who)) &&
+        tls_secret(c->stream.tls, secret) == KV_OK)
+        udp_key(s, p ? p->member : 0, secret, tls_peer_chain(c->stream.tls));
     else if (p && !c->stream.tls)
-        sealers_forget(&s->seals, &p->addr); /* it may have started anew, without the key of before */
+        sealers_forget(&s->seals, p->member); /* it may have started anew, without the key of before */
     if (p && p->conn == c)
         peer_ready(p, c);
 }
@@ -267,8 +238,8 @@ void tcp_ready(struct shell *s, struct conn *c)
 static int peer_dial(struct dialled *p)
 {
     struct shell *s = p->shell;
-    struct sockaddr_storage a;
-    int rc = names_resolve(&s->names, &p->addr, p->place, &a);
+    struct names_answer known;
+    int rc = names_resolve(&s->names, p->addr.host, p->addr.port, &known);
     struct conn *c = rc == KV_OK ? malloc(sizeof *c) : NULL;
     if (!c) {
         peer_retry_later(p);
@@ -278,7 +249,8 @@ static int peer_dial(struct dialled *p)
     c->self = to_peer(p->member);
     p->conn = c;
     p->dialled_us = shell_now_us();
-    if (uv_tcp_connect(&c->connect_request, &c->stream.tcp, (struct sockaddr *)&a, on_connect) != 0)
+    const struct sockaddr *to = (const struct sockaddr *)&known.addrs[p->place % known.count];
+    if (uv_tcp_connect(&c->connect_request, &c->stream.tcp, to, on_connect) != 0)
         conn_close(c);
     return KV_OK;
 }
@@ -333,9 +305,12 @@ void tcp_try_next(struct shell *s, uint32_t member, const struct addr *addr)
 /* A name may mean several addresses: all are tried before the attempt has failed. */
 static bool try_other_address(struct dialled *p)
 {
-    if (!p->wanted || p->shell->ended || ++p->place >= names_count(&p->shell->names, &p->addr)) {
+    struct names *names = &p->shell->names;
+    struct names_answer known;
+    if (!p->wanted || p->shell->ended || !names_peek(names, p->addr.host, p->addr.port, &known) ||
+        ++p->place >= known.count) {
         p->place = 0;
-        names_doubt(&p->shell->names, &p->addr);
+        names_doubt(names, p->addr.host, p->addr.port);
         return false;
     }
     return peer_dial(p) == KV_OK;
@@ -384,10 +359,23 @@ void tcp_conn_gone(struct shell *s, struct conn *c)
         shell_step(s, &e);
 }
 
+/* A host that has changed its address sends no reset, and the kernel would retransmit for a quarter of an hour. A member that
+ * is only paused or slow still acknowledges packets, so its connection stays. */
+static bool leads_nowhere(const struct conn *c)
+{
+    struct tcp_info info;
+    socklen_t len = sizeof info;
+    uv_os_fd_t fd = -1;
+    return c->member && c->state == CONN_OPEN && uv_fileno((const uv_handle_t *)&c->stream.tcp, &fd) == 0 &&
+           getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0 &&
+           info.tcpi_retransmits + info.tcpi_probes >= UNACKNOWLEDGED_TRIES &&
+           info.tcpi_last_ack_recv >= UNACKNOWLEDGED_MS;
+}
+
 static void check_conn(struct shell *s, struct conn *c, uint64_t now_us)
 {
     stream_trim(&c->stream, CONN_IDLE_KEEP_BYTES);
-    if (!conn_stalled(c, now_us))
+    if (!conn_stalled(c, now_us) && !leads_nowhere(c))
         return;
     s->counters.stalled++;
     conn_close(c);
@@ -412,8 +400,9 @@ void tcp_check(struct shell *s)
         if (s->conns[i])
             check_conn(s, s->conns[i], now_us);
     map_each(&s->peers, check_peer, &now_us);
-    if (s->accept_owed)
-        on_connection((uv_stream_t *)&s->listener, 0);
+    for (uint32_t i = 0; i < s->listeners.count; i++)
+        if (s->listeners.all[i].accept_owed)
+            tcp_on_connection((uv_stream_t *)&s->listeners.all[i].tcp, 0);
 }
 
 static void close_if_revoked(struct conn *c)
@@ -455,7 +444,6 @@ void tcp_close_all(struct shell *s)
         if (s->conns[i])
             conn_close(s->conns[i]);
     map_each(&s->peers, close_peer, NULL);
-    uv_close((uv_handle_t *)&s->listener, NULL);
 }
 
 void tcp_deinit(struct shell *s)

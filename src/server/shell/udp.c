@@ -1,6 +1,4 @@
 /* Datagrams: membership only. Each is one frame, small enough never to be fragmented. */
-#include <stdio.h>
-
 #include "kv_error.h"
 #include "server/shell/shell.h"
 
@@ -17,21 +15,39 @@ static int from_sockaddr(const struct sockaddr *a, struct addr *out)
     return KV_OK;
 }
 
-void udp_deliver(struct shell *s, const struct addr *from, struct bytes datagram)
+/* Whether `from` is an address of the host name at which the member is dialled. */
+static bool comes_from(struct shell *s, uint32_t member, const struct addr *from)
+{
+    const struct dialled *p = map_get(&s->peers, member);
+    struct names_answer known;
+    struct addr one;
+    if (!p || !p->wanted || names_numeric(p->addr.host, p->addr.port, &known.addrs[0]) ||
+        !names_peek(&s->names, p->addr.host, p->addr.port, &known))
+        return false;
+    for (uint32_t i = 0; i < known.count; i++)
+        if (from_sockaddr((const struct sockaddr *)&known.addrs[i], &one) == KV_OK && addr_eq(&one, from))
+            return true;
+    return false;
+}
+
+void udp_deliver(struct shell *s, const struct udp_source *from, struct bytes datagram)
 {
     struct message m;
     arena_reset(&s->receive_arena);
     int rc = wire_decode_datagram(datagram, &s->receive_arena, &m);
     if (rc != KV_OK) {
         s->counters.malformed++;
-        shell_complain(s, from->host, "malformed_datagram", rc, kv_error_text(rc));
+        shell_complain(s, from->addr.host, "malformed_datagram", rc, kv_error_text(rc));
         return;
     }
     traffic_in(&s->counters, m.type, datagram.len);
     m.from = message_datagram_from(&m);
     if (m.from) {
         struct event e = {.type = EV_DATAGRAM,
-                          .datagram = {.from = *from, .message = &m, .bytes = (uint32_t)datagram.len}};
+                          .datagram = {.from = from->addr,
+                                       .message = &m,
+                                       .bytes = (uint32_t)datagram.len,
+                                       .verified = from->sealed || comes_from(s, m.from, &from->addr)}};
         shell_step(s, &e);
     }
     message_release(&m);
@@ -49,7 +65,7 @@ static uint32_t sender_of(struct shell *s, struct bytes datagram)
     return from;
 }
 
-static void receive(struct shell *s, const struct addr *from, struct bytes datagram)
+static void receive(struct shell *s, const struct udp_source *from, struct bytes datagram)
 {
     struct verdict v = {0};
     if (s->faults.count || s->wan.count) {
@@ -70,10 +86,10 @@ static void receive(struct shell *s, const struct addr *from, struct bytes datag
 
 /* ---- keys ---- */
 
-void udp_key(struct shell *s, const struct addr *to, const uint8_t secret[TLS_SECRET_BYTES],
+void udp_key(struct shell *s, uint32_t member, const uint8_t secret[TLS_SECRET_BYTES],
              const struct tls_chain *peer)
 {
-    (void)sealers_add(&s->seals, to, secret, peer,
+    (void)sealers_add(&s->seals, member, secret, peer,
                       shell_now_us()); /* without memory datagrams are lost, as they may be */
 }
 
@@ -95,16 +111,16 @@ static bool unseal(struct shell *s, struct bytes *datagram)
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
     (void)suggested;
-    struct shell *s = container_of((uv_udp_t *)handle, struct shell, udp);
+    struct shell *s = handle->data;
     *buf = uv_buf_init((char *)s->udp_scratch, sizeof s->udp_scratch);
 }
 
 static void on_receive(uv_udp_t *udp, ssize_t n, const uv_buf_t *buf, const struct sockaddr *from,
                        unsigned flags)
 {
-    struct shell *s = container_of(udp, struct shell, udp);
-    struct addr addr;
-    if (n <= 0 || !from || from_sockaddr(from, &addr) != KV_OK)
+    struct shell *s = udp->data;
+    struct udp_source source;
+    if (n <= 0 || !from || from_sockaddr(from, &source.addr) != KV_OK)
         return;
     s->counters.udp_packets_in++;
     s->counters.udp_bytes_in += (uint64_t)n;
@@ -113,36 +129,27 @@ static void on_receive(uv_udp_t *udp, ssize_t n, const uv_buf_t *buf, const stru
         return;
     }
     struct bytes datagram = bytes_of(buf->base, (size_t)n);
+    source.sealed = s->options.keys && datagram.data[0] == SEAL_BEGINS;
     if (unseal(s, &datagram))
-        receive(s, &addr, datagram);
+        receive(s, &source, datagram);
     else
         s->counters.malformed++;
 }
 
-int udp_listen(struct shell *s, char error[256])
+int udp_start(uv_udp_t *udp)
 {
-    char text[ADDR_TEXT_MAX];
-    int rc = uv_udp_init(s->loop, &s->udp);
-    if (rc == 0)
-        rc = uv_udp_bind(&s->udp, (struct sockaddr *)&s->bound, 0);
-    if (rc == 0)
-        rc = uv_udp_recv_start(&s->udp, on_alloc, on_receive);
-    if (rc != 0) {
-        snprintf(error, 256, "cannot listen on UDP address %.180s: %s", addr_format(&s->options.listen, text),
-                 uv_strerror(rc));
-        return rc == UV_EADDRINUSE ? KV_E_BUSY : KV_E_IO;
-    }
-    return KV_OK;
+    return uv_udp_recv_start(udp, on_alloc, on_receive);
 }
 
-void udp_send(struct shell *s, const struct addr *to, const struct message *m)
+void udp_send(struct shell *s, uint32_t member, const struct addr *to, const struct message *m)
 {
     struct wire_frame frame;
-    struct sockaddr_storage a;
+    struct names_answer known;
     buf_clear(&s->udp_out);
-    if (wire_encode(m, &s->udp_out, &frame) != KV_OK || names_resolve(&s->names, to, 0, &a) != KV_OK)
+    if (wire_encode(m, &s->udp_out, &frame) != KV_OK || !names_peek(&s->names, to->host, to->port, &known))
         return;
-    struct seal *seal = s->options.keys ? sealers_to(&s->seals, to, shell_now_us()) : NULL;
+    uv_udp_t *udp = listeners_sender(s, &known.addrs[0]);
+    struct seal *seal = s->options.keys ? sealers_to(&s->seals, member, shell_now_us()) : NULL;
     struct buf *out = &s->udp_out;
     if (s->options.keys && !seal && !s->options.open)
         return; /* it has not been called yet */
@@ -154,7 +161,7 @@ void udp_send(struct shell *s, const struct addr *to, const struct message *m)
     }
     uv_buf_t buf = uv_buf_init((char *)out->data, (unsigned)out->len);
     /* A full socket buffer loses the datagram, as the network may; so does a name not looked up yet. */
-    if (uv_udp_try_send(&s->udp, &buf, 1, (struct sockaddr *)&a) >= 0) {
+    if (udp && uv_udp_try_send(udp, &buf, 1, (struct sockaddr *)&known.addrs[0]) >= 0) {
         s->counters.udp_packets_out++;
         s->counters.udp_bytes_out += out->len;
         traffic_out(&s->counters, m->type, out->len);

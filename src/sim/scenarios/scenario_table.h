@@ -20,6 +20,9 @@
     X(split_brain_heals)             \
     X(cut_off_homes)                 \
     X(flaky_link)                    \
+    X(udp_is_blocked)                \
+    X(udp_is_blocked_one_way)        \
+    X(silent_members_are_detected)   \
     X(one_way_link)                  \
     X(restart_behind_a_cut)          \
     X(ring_of_neighbours)            \
@@ -218,6 +221,7 @@
     X(idle_client_finds_hub, TOPOLOGY_CENTRAL)    \
     X(node_bypasses_stand_in, TOPOLOGY_DIRECTORY) \
     X(bound_hub_restart, TOPOLOGY_DIRECTORY)      \
+    X(udp_is_blocked_at_hub, TOPOLOGY_DIRECTORY)  \
     X(hub_tells_no_more, TOPOLOGY_DIRECTORY)
 
 /* Those in which members that are away are set aside: after how many seconds, and for how many they may come back with

@@ -92,6 +92,11 @@ uint64_t sim_look_hints(const struct node *n, uint32_t member)
     return n->hints ? hints_waiting(n->hints, member) : 0;
 }
 
+uint32_t sim_look_problems(const struct node *n, uint32_t member)
+{
+    return health_problems(n, member);
+}
+
 uint32_t sim_look_least_copies(const struct node *n)
 {
     uint32_t copies[REPLICAS_MAX + 1], least = 0;

@@ -42,6 +42,9 @@ uint64_t sim_look_hints(const struct node *n, uint32_t member);
 /* The number of replicas that the node reports for the partition that has the fewest. */
 uint32_t sim_look_least_copies(const struct node *n);
 
+/* The problems that the node reports for a member: bits of enum problem. */
+uint32_t sim_look_problems(const struct node *n, uint32_t member);
+
 /* What a node without work keeps: nothing. The name of what it does keep, NULL: nothing. */
 const char *sim_look_leftover(const struct node *n, uint64_t *amount);
 

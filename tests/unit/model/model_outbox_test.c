@@ -32,7 +32,7 @@ static void effects_come_in_order_and_clean(void **state)
         assert_int_equal(m->probe.sequence, 0);
         m->probe.sequence = 99; /* must not be seen in the next round */
         struct addr to = {"10.0.0.1", 5};
-        m = outbox_datagram(out, &to, MSG_ACK);
+        m = outbox_datagram(out, 2, &to, MSG_ACK);
         assert_int_equal(m->type, MSG_ACK);
         assert_true(m->id == 0);
         struct effect *e = outbox_add(out, EF_EXIT);
@@ -56,7 +56,7 @@ static void reset_drops_what_effects_own(void **state)
     struct blob *b = blob_copy(bytes_str("value"));
     struct row r = {.kind = ROW_REGISTER, .stamp = {1, 1}, .payload = b};
     outbox_send(out, to_conn(1), MSG_WRITE, 1)->write.row = row_ref(&r);
-    outbox_datagram(out, &(struct addr){"h", 1}, MSG_RING)->ring.value = blob_ref(b);
+    outbox_datagram(out, 2, &(struct addr){"h", 1}, MSG_RING)->ring.value = blob_ref(b);
     outbox_add(out, EF_STORE_WRITE)->write.row = row_ref(&r);
     /* Taken over by the shell: it has the reference and says so. */
     struct effect *taken = outbox_add(out, EF_STORE_WRITE);

@@ -47,6 +47,27 @@ static void whole_data(void **state)
     says(1, (uint32_t[]){0, 64}, 1, 0, true, "every key has 1 replica: if a node dies, its keys are lost");
 }
 
+static void says_of_n1(uint32_t problem, uint32_t complete, bool whole, const char *text)
+{
+    uint32_t copies[4] = {0};
+    struct kv_status s = {
+        .count = 1, .members = ALL, .problems = &problem, .copy_count = 4, .copies = copies};
+    struct buf out = {0};
+    copies[complete] = 64;
+    assert_int_equal(health_text(&s, &out), whole);
+    assert_int_equal(buf_append_byte(&out, 0), 0);
+    assert_non_null(strstr((const char *)out.data, text));
+    buf_deinit(&out);
+}
+
+static void only_an_expired_certificate_fails(void **state)
+{
+    says_of_n1(KV_PROBLEM_UDP_BLOCKED, 3, true, "nothing is lost. Warning: n1 does not receive UDP");
+    says_of_n1(KV_PROBLEM_CERTIFICATE_EXPIRING, 3, true, "Warning: n1 has a TLS certificate that expires");
+    says_of_n1(KV_PROBLEM_CERTIFICATE_EXPIRED, 2, false, "n1 has an expired TLS certificate");
+    says_of_n1(KV_PROBLEM_CERTIFICATE_EXPIRED, 3, false, "n1 has an expired TLS certificate");
+}
+
 static void copies_were_made_for_the_absent(void **state)
 {
     says(2, (uint32_t[]){0, 0, 64}, 2, 0, true,
@@ -293,6 +314,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(whole_data),
+        cmocka_unit_test(only_an_expired_certificate_fails),
         cmocka_unit_test(copies_were_made_for_the_absent),
         cmocka_unit_test(a_quorum_that_is_down_may_hold_writes),
         cmocka_unit_test(a_replacement_is_told_from_its_member),

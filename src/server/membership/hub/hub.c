@@ -227,11 +227,12 @@ int hub_lookup(const struct hub *h, uint32_t member, struct member_view *out)
 
 /* ---- messages */
 
-bool hub_say(struct hub *h, enum message_type type, const struct addr *to, uint8_t flags, struct outbox *out)
+bool hub_say(struct hub *h, enum message_type type, uint32_t member, const struct addr *to, uint8_t flags,
+             struct outbox *out)
 {
     if (outbox_room(out) == 0)
         return false; /* lost, as datagrams are */
-    struct msg_heartbeat *beat = &outbox_datagram(out, to, type)->heartbeat;
+    struct msg_heartbeat *beat = &outbox_datagram(out, member, to, type)->heartbeat;
     *beat =
         (struct msg_heartbeat){.from = h->config.self, .generation = h->config.generation, .flags = flags};
     if (type == MSG_HEARTBEAT_ACK && h->phase == HUB_JUDGING)
@@ -291,7 +292,7 @@ void hub_leave(struct hub *h, struct now now, struct outbox *out)
     hub_enter(h, now);
     const struct hub_member *hub = hub_find(h, h->config.hub);
     if (!hub_is_judge(h) && hub && h->phase != HUB_LEFT)
-        hub_say(h, MSG_HEARTBEAT, &hub->view.addr, HEARTBEAT_LEAVING, out);
+        hub_say(h, MSG_HEARTBEAT, hub->id, &hub->view.addr, HEARTBEAT_LEAVING, out);
     h->phase = HUB_LEFT;
 }
 

@@ -83,7 +83,8 @@ static inline bool hub_present(enum member_state state)
 void hub_enter(struct hub *h, struct now now);
 struct hub_member *hub_find(const struct hub *h, uint32_t id);
 void hub_set_view(struct hub *h, struct hub_member *m, struct member_view view);
-bool hub_say(struct hub *h, enum message_type type, const struct addr *to, uint8_t flags, struct outbox *out);
+bool hub_say(struct hub *h, enum message_type type, uint32_t member, const struct addr *to, uint8_t flags,
+             struct outbox *out);
 
 /* ---- judge.c */
 

@@ -75,7 +75,7 @@ void hub_judge_heartbeat(struct hub *h, struct hub_member *m, const struct addr 
         return;
     }
     alive(h, m, beat->generation, beat->generation > known ? from : NULL);
-    if (hub_say(h, MSG_HEARTBEAT_ACK, from, 0, out))
+    if (hub_say(h, MSG_HEARTBEAT_ACK, m->id, from, 0, out))
         h->counters.acks++;
 }
 
@@ -115,7 +115,7 @@ static void late(struct hub *h, struct hub_member *m, struct outbox *out)
         bury(h, m);
         return;
     }
-    if (hub_say(h, MSG_HEARTBEAT_ACK, &m->view.addr, HEARTBEAT_CALL, out))
+    if (hub_say(h, MSG_HEARTBEAT_ACK, m->id, &m->view.addr, HEARTBEAT_CALL, out))
         h->counters.calls++;
     uint64_t next_us = h->now_us + h->config.answer_timeout_us;
     set_timer(h, m, next_us < m->bury_us ? next_us : m->bury_us);

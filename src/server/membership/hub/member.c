@@ -11,7 +11,7 @@ void hub_member_tick(struct hub *h, struct outbox *out)
     /* Up to a tenth early: those that were started together do not stay in step. */
     uint64_t interval_us = h->config.heartbeat_interval_us;
     h->next_heartbeat_us = h->now_us + interval_us - prng_below(&h->prng, interval_us / 10 + 1);
-    if (hub && hub_say(h, MSG_HEARTBEAT, &hub->view.addr, 0, out))
+    if (hub && hub_say(h, MSG_HEARTBEAT, hub->id, &hub->view.addr, 0, out))
         h->counters.heartbeats++;
 }
 

@@ -69,7 +69,7 @@ bool swim_send(struct swim *s, enum message_type type, const struct swim_member 
     if (!bag.items)
         return false;
 
-    struct message *m = outbox_datagram(out, to, type);
+    struct message *m = outbox_datagram(out, receiver->id, to, type);
     struct msg_probe *p = &m->probe;
     p->from = s->config.self;
     p->from_generation = s->config.generation;

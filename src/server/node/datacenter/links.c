@@ -174,26 +174,6 @@ bool node_is_remote(const struct node *n, uint32_t member)
 
 /* ---- protecting local requests ---- */
 
-struct message links_temper_gossip(struct node *n, const struct message *m)
-{
-    struct message heard = *m;
-    if (m->type < MSG_PING || m->type > MSG_NACK || !m->probe.count || links_is_local(n, m->from))
-        return heard;
-    struct gossip *gossip = arena_alloc(&n->out->arena, m->probe.count * sizeof *gossip);
-    if (!gossip)
-        return heard;
-    for (uint32_t i = 0; i < m->probe.count; i++) {
-        gossip[i] = m->probe.gossip[i];
-        const struct peer *p = peers_find(n, gossip[i].member);
-        if (gossip[i].state == MEMBER_DEAD && p && p->reachable && links_is_local(n, p->id)) {
-            gossip[i].state = MEMBER_SUSPECT;
-            gossip[i].from = m->from;
-        }
-    }
-    heard.probe.gossip = gossip;
-    return heard;
-}
-
 uint64_t links_hint_reserve_bytes(const struct node *n, const struct msg_write *w)
 {
     for (uint32_t i = 0; i < w->hint_count; i++)

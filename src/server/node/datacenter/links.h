@@ -49,10 +49,6 @@ void links_written(struct node *n, const struct event *in);
 /* MSG_RELAY. */
 void links_receive(struct node *n, struct endpoint from, const struct message *m);
 
-/* When a link returns, the other side still calls the members of this data centre dead. Returns the datagram with those
- * reports turned into suspicions, which the members refute before any local request avoids them. */
-struct message links_temper_gossip(struct node *n, const struct message *m);
-
 /* The part of the limit for hints that a write with these hints must leave unused. A data centre that is down for long
  * would otherwise use up the room that the hints of local quorums need. */
 uint64_t links_hint_reserve_bytes(const struct node *n, const struct msg_write *w);

@@ -1,5 +1,4 @@
-/* The clockwork: how it ends, what it says of clocks, names that have to be looked up, messages that a fault
- * holds back. */
+/* The clockwork: how it ends, what it says of clocks, messages that a fault holds back. */
 #include <netinet/in.h>
 #include <signal.h>
 #include <stdio.h>
@@ -113,41 +112,6 @@ static void test_a_clock_that_jumps_is_told(void **state)
     assert_int_equal(world_logged_count(&world, "event=clock_jumped"), 2);
 }
 
-/* ---- names ---- */
-
-static struct addr addr_of(const char *host)
-{
-    struct addr a = {.port = 7601};
-    snprintf(a.host, sizeof a.host, "%s", host);
-    return a;
-}
-
-static void test_names_are_looked_up_without_waiting(void **state)
-{
-    struct names *n = &world.shell.names;
-    struct sockaddr_storage out, all[NAMES_ADDRS_MAX];
-    struct addr numeric = addr_of("127.0.0.1"), six = addr_of("::1"), local = addr_of("localhost");
-    assert_int_equal(names_resolve(n, &numeric, 0, &out), KV_OK);
-    assert_int_equal(((struct sockaddr_in *)&out)->sin_port, htons(7601));
-    assert_int_equal(names_resolve(n, &six, 0, &out), KV_OK);
-    assert_int_equal(out.ss_family, AF_INET6);
-    assert_int_equal(map_count(&n->table), 0);
-    assert_int_equal(names_resolve(n, &local, 0, &out), KV_E_AGAIN);
-    pump_until(&world, names_resolve(n, &local, 0, &out) == KV_OK);
-    assert_int_equal(((struct sockaddr_in *)&out)->sin_port, htons(7601)); /* at the same place in both */
-    assert_int_equal(map_count(&n->table), 1);
-    assert_int_equal(names_resolve_now(&world.loop, &local, all), names_count(n, &local));
-}
-
-static void test_a_name_that_is_none_stays_unknown(void **state)
-{
-    struct sockaddr_storage all[NAMES_ADDRS_MAX];
-    struct addr none = addr_of("no such host");
-    assert_int_equal(names_resolve(&world.shell.names, &none, 0, all), KV_E_AGAIN);
-    pump_until(&world, names_resolve(&world.shell.names, &none, 0, all) == KV_E_NO_NODE);
-    assert_int_equal(names_resolve_now(&world.loop, &none, all), 0);
-}
-
 /* ---- dialling ---- */
 
 /* Who accepts connections and closes them at once is dialled ever more slowly. */
@@ -184,7 +148,7 @@ static void call_who_was_away(uint32_t member, uint32_t attempts)
     assert_int_equal(bind(listener, (struct sockaddr *)&a, sizeof a), 0); /* it refuses until it listens */
     assert_int_equal(getsockname(listener, (struct sockaddr *)&a, &len), 0);
     struct addr to = {.host = "127.0.0.1", .port = ntohs(a.sin_port)};
-    assert_int_equal(sealers_add(&world.shell.seals, &to, SECRET, &(struct tls_chain){0}, 1), KV_OK);
+    assert_int_equal(sealers_add(&world.shell.seals, member, SECRET, &(struct tls_chain){0}, 1), KV_OK);
     tcp_want_peer(&world.shell, member, &to);
     pump_until(&world, world.shell.conn_serial - before == attempts);
     pump_ms(&world, 5); /* the last of them has failed */
@@ -195,7 +159,7 @@ static void call_who_was_away(uint32_t member, uint32_t attempts)
     assert_true(tls_begins(byte));
     close(fd);
     fd = called(listener); /* in the clear: it could not open what was sealed with the key of before */
-    pump_until(&world, !sealers_to(&world.shell.seals, &to, 1));
+    pump_until(&world, !sealers_to(&world.shell.seals, member, 1));
     close(fd);
     close(listener);
 }
@@ -240,7 +204,7 @@ static struct tls_chain chain_of(struct tls_keys *keys)
 static void test_a_revoked_peer_loses_its_datagram_keys(void **state)
 {
     static const uint8_t secret[TLS_SECRET_BYTES] = {1};
-    static const struct addr revoked = {"127.0.0.1", 1}, other = {"127.0.0.1", 2};
+    const uint32_t revoked = 8, other = 9;
     char dir[] = "/tmp/gureum-keys-XXXXXX", text[300], error[TLS_ERROR_MAX] = "";
     struct sealers *seals = &world.shell.seals;
     struct tls_keys *keys = NULL;
@@ -252,18 +216,18 @@ static void test_a_revoked_peer_loses_its_datagram_keys(void **state)
     assert_int_equal(tls_keys_load(text, &keys, error), KV_OK);
     world.shell.options.keys = keys;
     struct tls_chain chain = chain_of(keys);
-    udp_key(&world.shell, &revoked, secret, &chain);
-    udp_key(&world.shell, NULL, secret, &chain);
-    udp_key(&world.shell, &other, secret, &(struct tls_chain){.ids = {1}, .count = 1});
-    uint64_t id = sealers_to(seals, &revoked, 1)->id;
+    udp_key(&world.shell, revoked, secret, &chain);
+    udp_key(&world.shell, 0, secret, &chain);
+    udp_key(&world.shell, other, secret, &(struct tls_chain){.ids = {1}, .count = 1});
+    uint64_t id = sealers_to(seals, revoked, 1)->id;
     assert_non_null(sealers_of(seals, id, 1));
 
     snprintf(text, sizeof text, "scripts/keys.sh revoke n1 --dir %s >/dev/null", dir);
     assert_int_equal(system(text), 0);
     keys_look(&world.shell, 1);
-    assert_null(sealers_to(seals, &revoked, 1));
+    assert_null(sealers_to(seals, revoked, 1));
     assert_null(sealers_of(seals, id, 1));
-    assert_non_null(sealers_to(seals, &other, 1));
+    assert_non_null(sealers_to(seals, other, 1));
     world.shell.options.keys = NULL;
     tls_keys_free(keys);
     snprintf(text, sizeof text, "rm -r %s", dir);
@@ -331,8 +295,6 @@ int main(void)
         test(test_the_second_signal_does_not_wait),
         test(test_it_may_end_at_any_moment),
         test(test_a_clock_that_jumps_is_told),
-        test(test_names_are_looked_up_without_waiting),
-        test(test_a_name_that_is_none_stays_unknown),
         test(test_dialling_slows_down),
         test(test_while_a_cluster_gets_its_keys),
         test(test_a_revoked_peer_loses_its_datagram_keys),

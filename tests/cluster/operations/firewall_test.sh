@@ -1,0 +1,51 @@
+#!/usr/bin/env bash
+# A firewall drops UDP. Requests go on, health warns, and failures are still detected, also beside the previous release.
+# shellcheck source-path=SCRIPTDIR source=../private_net.sh
+. "$(dirname "$0")/../private_net.sh"
+# shellcheck source-path=SCRIPTDIR source=../release.sh
+. "$(dirname "$0")/../release.sh"
+
+make_certificates "$TMP/certs" 1 2 3
+export KV_TLS_DIR=$TMP/certs/admin KV_NODES=127.0.0.1:7601,127.0.0.1:7602,127.0.0.1:7603
+new_cluster firewall
+start_node() {
+    launch "$1" --lab --listen "127.0.0.1:760$1" --tls-dir "$TMP/certs/n$1" \
+        --initial n1=127.0.0.1:7601,n2=127.0.0.1:7602,n3=127.0.0.1:7603
+}
+for i in 1 2 3; do start_node "$i"; done
+await 30 kvcli put key value --write-quorum 3
+
+firewall 'udp dport 7603 drop'
+soon_exits "health names the node whose UDP port is blocked, and succeeds" 0 'Warning: n3 does not receive UDP' kvcli health
+check "that node's log names UDP" grep -q 'level=warn.*event=udp_blocked.*port=7603' "$(log_of 3)"
+soon_exits "and so does the JSON" 0 '"udp_blocked"' kvcli --json health
+
+firewall 'meta l4proto udp drop'
+soon_exits "without any UDP, health warns of all nodes" 0 'Warning: n1, n2, n3 do not receive UDP' kvcli health
+check "and requests go on" kvcli --strict put key 'over TCP'
+
+kill -STOP "${PIDS[2]}"
+soon "a paused node is declared dead, although its connections are open" 30 sees 1 dead 1
+kill -CONT "${PIDS[2]}"
+soon "it returns" 30 sees 1 alive 3
+must kvcli fault drop 100 --from n3
+soon "a fault rule also drops the probes over TCP" 30 sees 1 dead 1
+must kvcli fault clear
+soon "the node returns when the rule is gone" 30 sees 1 alive 3
+
+firewall
+soon_exits "the warning ends with its cause" 0 'nothing is lost$' kvcli health
+
+# ---- beside the previous release ----
+
+use_release "the previous release works beside probes over TCP" previous kvd kvcli
+end_nodes 3
+KVD=$OLD/kvd start_node 3
+soon "the previous release rejoins" 30 sees 3 alive 3
+firewall 'udp sport 7601 udp dport 7602 drop' 'udp sport 7601 udp dport 7603 drop'
+soon_exits "the new nodes use TCP between them" 0 'Warning: n2 does not receive UDP' kvcli --via n1 health
+check "all three store a write" kvcli put key mixed --write-quorum 3
+equals "the previous release gets no message that it cannot use" 0 "$(stat_of 3 messages_misplaced)"
+soon_exits "its kvcli still reads the health" 0 'nothing is lost' "$OLD/kvcli" --via n1 health
+end_nodes 1 2 3
+done_testing
