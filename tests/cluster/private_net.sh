@@ -15,7 +15,7 @@ fi
 # set_hosts LINE...: the lines of /etc/hosts besides localhost. Every other name is unknown.
 set_hosts() { printf '%s\n' '127.0.0.1 localhost' "$@" >"$TMP/hosts"; }
 
-set_hosts
+set_hosts ''
 echo 'multi on' >"$TMP/host.conf"
 echo 'hosts: files dns' >"$TMP/nsswitch.conf"
 printf '%s\n' 'nameserver 127.0.0.53' 'options timeout:30 attempts:5' >"$TMP/resolv.conf"

@@ -28,13 +28,23 @@ kill -STOP "${PIDS[2]}"
 soon "a paused node is declared dead, although its connections are open" 30 sees 1 dead 1
 kill -CONT "${PIDS[2]}"
 soon "it returns" 30 sees 1 alive 3
-must kvcli fault drop 100 --from n3
+must kvcli fault drop --from n3
 soon "a fault rule also drops the probes over TCP" 30 sees 1 dead 1
 must kvcli fault clear
 soon "the node returns when the rule is gone" 30 sees 1 alive 3
 
 firewall
-soon_exits "the warning ends with its cause" 0 'nothing is lost$' kvcli health
+soon_exits "the warning ends with its cause" 0 'nothing is lost[^.]' kvcli health
+
+# A firewall that has forgotten a connection, like a host that has moved, drops its packets and sends no reset.
+port_towards_n2() { ss -Htnp state established dport = :7602 | awk -v pid="pid=${PIDS[1]}," 'index($0, pid) { sub(/.*:/, "", $3); print $3 }'; }
+has_redialled() { [[ $(port_towards_n2) != @(""|"$port") ]]; }
+port=''
+await 30 has_redialled
+port=$(port_towards_n2)
+firewall "tcp sport $port drop"
+soon "a node replaces a connection that leads nowhere" 30 has_redialled
+firewall
 
 # ---- beside the previous release ----
 

@@ -32,7 +32,7 @@ soon "the node logs the expiry" 30 grep -q 'event=keys_end.*expired at' "$(log_o
 exits "ok-to-stop does not count on that node" 5 '' kvcli health --ok-to-stop n1
 cp "$TMP/good.pem" "$certs/n3/cert.pem"
 kill -HUP "$(pid_of 3)"
-soon_exits "health succeeds after the renewal" 0 'nothing is lost$' kvcli health
+soon_exits "health succeeds after the renewal" 0 'nothing is lost[^.]' kvcli health
 must cluster down
 unset KV_TLS_DIR
 

@@ -88,7 +88,7 @@ static int tear_down(void **state)
     return rc;
 }
 
-static char octet_of(const struct sockaddr_storage *at)
+static char octet_of(const void *at)
 {
     return (char)('0' + (ntohl(((const struct sockaddr_in *)at)->sin_addr.s_addr) & 0xFFU));
 }
@@ -161,7 +161,7 @@ static int listen_at(char octet, uint16_t *port, int backlog)
 
 static void note_result(int socket, void *result)
 {
-    struct sockaddr_storage at = {0};
+    struct sockaddr_in at = {0};
     socklen_t len = sizeof at;
     *(int *)result = socket;
     if (socket < 0)
