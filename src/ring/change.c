@@ -94,6 +94,15 @@ static bool is_last_of_datacenter(const struct ring_value *v, const struct membe
            (ring_value_factor(v, m->datacenter, false) || ring_value_target(v, m->datacenter));
 }
 
+/* A second join under a new name would replace the first node if that node were down when the second join's turn came. */
+static bool is_name_claimed(const struct ring_value *v, const char *name)
+{
+    for (uint32_t i = first_waiting(v); i < v->queue_count; i++)
+        if (v->queue[i].kind == RING_JOIN && strcmp(v->queue[i].name, name) == 0)
+            return !ring_value_find_name(v, name);
+    return false;
+}
+
 static int check_join(const struct ring_value *v, const struct ring_change *c, bool *known,
                       char error[ERROR_BYTES])
 {
@@ -104,6 +113,10 @@ static int check_join(const struct ring_value *v, const struct ring_change *c, b
     }
     for (uint32_t i = first_waiting(v); i < v->queue_count; i++)
         *known = *known || (v->queue[i].kind == RING_JOIN && v->queue[i].store_id == c->store_id);
+    if (!*known && is_name_claimed(v, c->name)) {
+        snprintf(error, ERROR_BYTES, "another node is already joining as %s", c->name);
+        return KV_E_DUPLICATE_ID;
+    }
     if (!*known && members_then(v) >= MEMBERS_MAX) {
         snprintf(error, ERROR_BYTES, "a ring has at most %u members", MEMBERS_MAX);
         return KV_E_INVALID;

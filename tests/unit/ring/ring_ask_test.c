@@ -65,6 +65,20 @@ static void asking_is_checked(void **state)
     bench_end(&b);
 }
 
+static void a_new_name_goes_to_the_first_node_that_asks(void **state)
+{
+    struct bench b = bench_of(3);
+    bool known;
+    ask(&b, join("anna", 100));
+    assert_int_equal(check(&b, join("anna", 101), &known, "already joining as anna"), KV_E_DUPLICATE_ID);
+    assert_int_equal(check(&b, join("anna", 100), &known, NULL), KV_OK);
+    assert_true(known);
+
+    ask(&b, join("n1", 102)); /* A replacement whose disk is lost too may be replaced in turn. */
+    assert_int_equal(check(&b, join("n1", 103), &known, NULL), KV_OK);
+    bench_end(&b);
+}
+
 static void a_full_queue_takes_no_more(void **state)
 {
     struct bench b = bench_of(2);
@@ -151,6 +165,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(asking_is_checked),
+        cmocka_unit_test(a_new_name_goes_to_the_first_node_that_asks),
         cmocka_unit_test(a_full_queue_takes_no_more),
         cmocka_unit_test(what_is_undone_can_be_asked_for_again),
         cmocka_unit_test(a_plan_says_what_would_move),
