@@ -60,6 +60,7 @@ function draw() {
     noteChanges();
     setText(byId('summary'), summary());
     setText(byId('health'), view.health);
+    byId('health').title = view.health ?? ''; // A large cluster's report is cut off after one line.
     sites.draw(view, about.lab);
     load.offerLocalQuorums(Boolean(view.datacenters));
     drawRing(view, keys.shown.place);
@@ -82,7 +83,8 @@ function others() {
 
 function showHelp() {
     const how = about.up ? ['To restart them, run: ', html('code', {}, about.up)] : ['The page will reconnect when a gateway is back.'];
-    if (!byId('gone').querySelector('span')) byId('gone').replaceChildren(html('span', {}, 'No gateway of this cluster answers: all nodes are down or paused. '), ...how);
+    const what = about.lab ? 'No gateway of this cluster answers: all nodes are down or paused. ' : 'This gateway does not answer. Every other gateway serves the same page. ';
+    if (!byId('gone').querySelector('span')) byId('gone').replaceChildren(html('span', {}, what), ...how);
 }
 
 async function moveOn() {

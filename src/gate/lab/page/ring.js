@@ -1,4 +1,4 @@
-// The ring: its virtual nodes as ticks, and a key's position among them. The nodes are drawn inside, evenly spaced, because a
+// The ring: its virtual nodes as ticks, and a key's position among them. The nodes are drawn inside, in the order of their names, because a
 // node has no single position on the ring. Between the nodes run the paths of requests and the faults of the network.
 import { byId, html, setText, svg } from './api.js';
 import { colourOf, currentRing, positionOf } from './placement.js';
@@ -9,6 +9,7 @@ export const SIGNS = { alive: '✓', suspect: '?', dead: '✕', joining: '+', le
 const ARC = 274; // The radius of the ring.
 const TICK = 10; // Half the length of a virtual node's tick.
 const HALF = 320; // of the drawing
+const LABEL_MAX = 16; // The characters that fit beside the ring.
 
 const element = byId('ring');
 const areas = svg('g');
@@ -28,6 +29,7 @@ let chosen = '';
 let listeners = { choose() {}, cut() {} };
 
 let radius = 215; // of the circle of nodes, inside the ring
+let angleOf = () => 0; // Node i lies between angleOf(i) and angleOf(i + 1).
 
 const at = (angle, distance) => [distance * Math.sin(angle), -distance * Math.cos(angle)];
 
@@ -80,20 +82,44 @@ function onKey(event, name) {
 function addNode(name) {
     const group = svg('g', { class: 'node', role: 'button', tabindex: 0, 'aria-pressed': false, onclick: () => choose(name), onkeydown: (event) => onKey(event, name) });
     const it = { group, halo: svg('circle', { class: 'halo' }), circle: svg('circle'), name: svg('text', { class: 'name' }), word: svg('text'), badge: svg('circle'), belief: svg('text', { class: 'belief' }) };
-    it.name.textContent = name;
+    it.leader = svg('line', { class: 'leader' });
     group.style.setProperty('--node', colourOf(name));
-    group.append(it.halo, it.circle, it.name, it.word, it.badge, it.belief);
+    group.append(svg('title', {}, name), it.leader, it.halo, it.circle, it.name, it.word, it.badge, it.belief);
     nodes.append(group);
     drawn.set(name, it);
     return it;
 }
 
-// Where everything is, which changes only with the list of nodes.
+// Machines are often numbered, so the end of a name matters as much as its beginning.
+const shortened = (name) => (name.length > LABEL_MAX ? `${name.slice(0, LABEL_MAX / 2 - 1)}…${name.slice(-LABEL_MAX / 2)}` : name);
+
+function setAll(target, attributes) {
+    for (const [name, value] of Object.entries(attributes)) target.setAttribute(name, value);
+}
+
+// Each side of the ring has its nodes at even heights, so that their labels form rows.
+function angleInRows(index, count) {
+    const right = Math.ceil(count / 2);
+    return index <= right ? Math.acos(1 - (2 * index) / right) : Math.PI + Math.acos(1 - (2 * (index - right)) / (count - right));
+}
+
+// The label stands outside the ring, at the height of its node.
+function placeLabel(it, size, fontSize) {
+    const side = it.x < 0 ? -1 : 1;
+    const x = side * Math.sqrt((ARC + 2.8 * TICK) ** 2 - Math.max(Math.abs(it.y) - fontSize / 3, 0) ** 2) - it.x;
+    setAll(it.name, { x, y: 0, 'font-size': fontSize, 'data-side': side < 0 ? 'left' : 'right' });
+    setAll(it.leader, { x1: side * size, x2: x - side * 5 });
+}
+
+// Where everything is, which changes only with the list of nodes. Names stand in the circles if they fit, and else beside the ring.
 function place(list) {
-    const size = Math.min(46, 580 / Math.max(list.length, 4));
-    const span = (2 * Math.PI) / list.length;
-    const roomy = size >= 30; // A small circle has room only for the name.
+    const labelled = list.length > 19 || list.some((node) => node.name.length > 4);
+    const rows = Math.ceil(list.length / 2);
+    const size = Math.min(46, labelled ? 220 / (rows + 0.9) : 580 / Math.max(list.length, 4));
+    const roomy = size >= 30; // A small circle has room only for the badge.
     radius = ARC - size - 30;
+    angleOf = (index) => (labelled ? angleInRows(index, list.length) : (index * 2 * Math.PI) / list.length);
+    document.body.classList.toggle('labelled', labelled);
     for (const [name, it] of drawn) {
         if (list.some((node) => node.name === name)) continue;
         it.group.remove();
@@ -103,29 +129,29 @@ function place(list) {
         const it = drawn.get(node.name) ?? addNode(node.name);
         drawn.delete(node.name);
         drawn.set(node.name, it); // `drawn` has the clockwise order.
-        it.from = i * span;
-        [it.x, it.y] = at(it.from + span / 2, radius);
+        it.from = angleOf(i);
+        [it.x, it.y] = at(angleOf(i + 0.5), radius);
         it.group.style.transform = `translate(${it.x}px, ${it.y}px)`;
-        it.halo.setAttribute('r', size + 7);
+        it.halo.setAttribute('r', size + (roomy ? 7 : 4));
         it.circle.setAttribute('r', size);
-        it.name.setAttribute('font-size', size * (roomy ? 0.62 : 0.8));
-        it.name.setAttribute('y', roomy ? -size * 0.15 : 0);
-        it.word.setAttribute('font-size', roomy ? size * 0.4 : 0);
-        it.word.setAttribute('y', size * 0.45);
-        const [x, y] = at(it.from + span / 2, size + (roomy ? 2 : 9));
-        for (const [name, value] of Object.entries({ cx: x, cy: y, r: roomy ? 13 : 9 })) it.badge.setAttribute(name, value);
-        for (const [name, value] of Object.entries({ x, y, 'font-size': roomy ? 18 : 13 })) it.belief.setAttribute(name, value);
+        setText(it.name, shortened(node.name));
+        if (labelled) placeLabel(it, size, Math.min(26, 1.7 * size));
+        else setAll(it.name, { x: 0, y: -size * 0.15, 'font-size': size * 0.62, 'data-side': '' });
+        setAll(it.word, { y: labelled ? 0 : size * 0.45, 'font-size': roomy ? size * 0.4 : 0 });
+        const [x, y] = at(angleOf(i + 0.5), roomy ? size + 2 : 0);
+        const badge = Math.min(13, size * 0.75);
+        setAll(it.badge, { cx: x, cy: y, r: badge });
+        setAll(it.belief, { x, y, 'font-size': badge * 1.4 });
     });
 }
 
 // Shades one sector for each data centre. The list of nodes is sorted by data centre.
 function drawAreas(list) {
     const sites = [...new Set(list.map((node) => node.datacenter).filter(Boolean))];
-    const span = (2 * Math.PI) / list.length;
     const [inner, outer, gap] = [62, ARC - TICK - 6, 0.04];
     areas.replaceChildren(...(sites.length > 1 ? sites : []).flatMap((site) => {
-        const from = list.findIndex((node) => node.datacenter === site) * span + gap;
-        const to = (list.findLastIndex((node) => node.datacenter === site) + 1) * span - gap;
+        const from = angleOf(list.findIndex((node) => node.datacenter === site)) + gap;
+        const to = angleOf(list.findLastIndex((node) => node.datacenter === site) + 1) - gap;
         const large = Number(to - from > Math.PI);
         const d = `M${at(from, outer)}A${outer} ${outer} 0 ${large} 1 ${at(to, outer)}L${at(to, inner)}A${inner} ${inner} 0 ${large} 0 ${at(from, inner)}z`;
         const [x, y] = at((from + to) / 2, inner + 40);
@@ -191,6 +217,7 @@ export function drawRing(view, key) {
         it.group.setAttribute('class', `node${role}`);
         it.group.setAttribute('aria-label', label);
         it.circle.setAttribute('class', `body ${truth ? `is-${truth.replace(' ', '-')}` : word}`);
+        it.name.dataset.word = word;
         it.badge.setAttribute('class', `badge word-${word}`);
         setText(it.belief, SIGNS[word]);
         setText(it.word, truth || word);
