@@ -57,6 +57,16 @@ class Cluster:
     def address(self, node: int) -> str:
         return f"127.0.0.1:{self.base + node}"
 
+    def gateway(self, node: int) -> tuple[str, int, int]:
+        """Returns the host that the gateway's certificate names, its Redis port and its HTTP port."""
+        return "127.0.0.1", self.base + 100 + node, self.base + 300 + node
+
+    def authority(self) -> Path:
+        return self.directory / "keys/authority.pem"
+
+    def password(self) -> str:
+        return (self.directory / "keys/password").read_text().strip()
+
     def run(self, *words: object, lines: str = "") -> str:
         command = [str(word) for word in words]
         try:

@@ -163,16 +163,17 @@ class Gateway:
     COUNTED = ("SET", "MULTI", "WATCH", "EVAL", "EVAL computed", *MAY_FALL_BACK)
 
     def __init__(self, cluster: Cluster, node: int) -> None:
-        tls = ssl.create_default_context(cafile=cluster.directory / "keys/authority.pem")
-        password = (cluster.directory / "keys/password").read_text().strip()
+        tls = ssl.create_default_context(cafile=cluster.authority())
+        password = cluster.password()
+        host, redis_port, http_port = cluster.gateway(node)
         self.login = {"Authorization": "Basic " + base64.b64encode(f"admin:{password}".encode()).decode()}
-        self.http = http.client.HTTPSConnection("localhost", cluster.base + 300 + node, timeout=SILENCE_S, context=tls)
+        self.http = http.client.HTTPSConnection(host, http_port, timeout=SILENCE_S, context=tls)
         self.http.connect()
         self.http.auto_open = 0  # A new connection could reach a restarted gateway, whose counters begin at 0.
         self.counted = self.counters()
-        self.redis = wire.Redis(cluster.base + 100 + node)
+        self.redis = wire.Redis(redis_port, host)
         self.redis.input.close()
-        self.redis.socket = tls.wrap_socket(self.redis.socket, server_hostname="localhost")
+        self.redis.socket = tls.wrap_socket(self.redis.socket, server_hostname=host)
         self.redis.input = self.redis.socket.makefile("rb")
         self.call("AUTH", "admin", password)
         self.call("CLIENT", "SETINFO", "LIB-NAME", "chaos")

@@ -125,9 +125,8 @@ def interrupt(*_: object) -> None:
 
 
 class Run:
-    def __init__(self, options: argparse.Namespace) -> None:
-        self.options = options
-        self.cluster = Cluster(options.out / "cluster", options.bin, options.base_port)
+    def __init__(self, options: argparse.Namespace, cluster: Cluster) -> None:
+        self.options, self.cluster = options, cluster
         self.workload = Workload(self.cluster, options.seed, options.rate)
         self.jobs = Jobs(self.cluster)
         self.cluster.gateway_options = TINY_PAGES if options.pages else ""
@@ -177,6 +176,9 @@ class Run:
             self.play_round(fault, action)
             if now() > deadline and (any(history.events for history in self.rounds) or set(only) == {"nothing"}):
                 break
+        self.audit()
+
+    def audit(self) -> None:
         progress("reading the keys of all rounds again")
         for history in self.rounds:
             history.audit = self.workload.read_all(history)
@@ -204,7 +206,8 @@ class Run:
 
 def main() -> int:
     options = parse()
-    run, verdict, status = Run(options), "passed", 0
+    run = Run(options, Cluster(options.out / "cluster", options.bin, options.base_port))
+    verdict, status = "passed", 0
     setting = f"Seed {options.seed}, {options.minutes:g} min"
     try:
         for number in SIGNALS:
