@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A Gureum cluster on this machine: starts, stops, kills and shows its nodes.
+# A Gureum cluster on this machine: starts, stops, kills and shows its nodes. cluster/machine.sh has the commands for several machines.
 set -euo pipefail
 export LC_ALL=C.UTF-8 # In other locales, [a-z] also matches letters such as ö.
 
@@ -30,6 +30,14 @@ Cluster:
                 KV_DNS (node I serves DNS on port KV_DNS + I) and, with TLS,
                 KV_TLS_DIR and KV_KEYS. Use it as:
                 eval "\$($ME env)"
+
+Several machines, with one node on each (host --help has the options):
+  host          start a cluster with TLS on this machine's network address
+  invite NAME=HOST...
+                write an invitation file for each further machine
+  join FILE     join that cluster; status, env, down and up then work there
+  leave         hand this machine's data over, and leave the cluster
+  revoke NAME   revoke the certificates of an invited machine
 
 Failures:
   kill I...     crash nodes (SIGKILL)
@@ -155,9 +163,10 @@ is_number() { [[ $1 =~ ^[0-9]+$ ]] && [ "${#1}" -le 9 ]; }
 parse() {
     while [ $# -gt 0 ]; do
         case $1 in
-        -h | --help | help) usage; exit 0 ;;
+        -h | --help | help) if is_machine_command; then machine_usage; else usage; fi; exit 0 ;;
         --version) say "$NAME (Gureum) $(version)"; exit 0 ;;
-        --nodes | --replicas | --datacenters | --datacenter | --latency | --topology | --sync | --base-port | --bin | --dir | --timeout)
+        --nodes | --replicas | --datacenters | --datacenter | --latency | --topology | --sync | --base-port | --bin | --dir | --timeout | \
+            --name | --address | --ports | --days)
             [ $# -ge 2 ] || wrong "$1 needs a value"
             set_option "$1" "$2"
             shift
@@ -169,6 +178,7 @@ parse() {
         --no-wait) NO_WAIT=yes ;;
         --open) OPEN=yes ;;
         --local-quorum) LOCAL_QUORUM=yes GIVEN[local-quorum]=yes ;;
+        --trust-network) GIVEN[trust-network]=yes ;;
         --*=*) set_option "${1%%=*}" "${1#*=}" ;;
         -*) wrong "unknown option $1" ;;
         *) if [ -z "$COMMAND" ]; then COMMAND=$1; else ARGS+=("$1"); fi ;;
@@ -181,7 +191,7 @@ set_option() {
     GIVEN[${1#--}]=$2
     case $1 in
     --nodes) { is_number "$2" && [ "$2" -ge 1 ] && [ "$2" -le 99 ]; } || wrong "--nodes '$2': expected a number from 1 to 99"; NODES=$((10#$2)) ;;
-    --datacenters | --datacenter) ;; # The commands check these values.
+    --datacenters | --datacenter | --name | --address | --ports | --days) ;; # The commands check these values.
     --latency) set_latency --latency "$2" ;;
     --replicas) [[ $2 != *=* ]] || return 0; { is_number "$2" && [ "$2" -ge 1 ] && [ "$2" -le 7 ]; } || wrong "--replicas '$2': expected a number from 1 to 7"; REPLICAS=$((10#$2)) ;;
     --topology) case $2 in ring | central | directory) TOPOLOGY=$2 ;; *) wrong "--topology '$2': expected ring, central or directory" ;; esac ;;
@@ -317,6 +327,14 @@ observers() {
 . "$TOP/scripts/cluster/cluster-network.sh"
 # shellcheck source-path=SCRIPTDIR source=cluster/cluster-status.sh
 . "$TOP/scripts/cluster/cluster-status.sh"
+# shellcheck source-path=SCRIPTDIR source=cluster/machine.sh
+. "$TOP/scripts/cluster/machine.sh"
+# shellcheck source-path=SCRIPTDIR source=cluster/machine-address.sh
+. "$TOP/scripts/cluster/machine-address.sh"
+# shellcheck source-path=SCRIPTDIR source=cluster/machine-invite.sh
+. "$TOP/scripts/cluster/machine-invite.sh"
+# shellcheck source-path=SCRIPTDIR source=cluster/machine-join.sh
+. "$TOP/scripts/cluster/machine-join.sh"
 
 # ---- the rest ----
 
@@ -512,6 +530,7 @@ interrupted() {
     local remains="running nodes were not stopped"
     case $COMMAND in
     up) [ ! -f "$DIR/cluster.conf" ] || remains+=$'\n'"run '$(line up)' again to start the rest" ;;
+    host | join | leave) remains+=$'\n'"a ring change that has begun continues; '$(line status)' shows it" ;;
     add | remove) remains+=$'\n'"a ring change that has begun continues; '$(line status)' shows it$UNTOUCHED" ;;
     partition | heal) remains="some links may be cut; repeat the command, or run: $(line heal)" ;;
     kill | stop | start | pause | resume | down | secure) remains="$COMMAND may have reached only some nodes; repeat the command to finish it" ;;
@@ -538,6 +557,8 @@ TYPED="$*"
 parse "$@"
 exec {ERRORS}>&2 # Ctrl-C may arrive while a function has redirected the standard error.
 trap interrupted INT
+check_machine_options
+if is_machine_command || [[ -n $COMMAND && -e $DIR/machine.conf ]]; then machine_main; exit; fi
 [ -z "$DEAD" ] || [ "$COMMAND" = remove ] || wrong "--dead applies only to remove"
 [ -z "$FORCE" ] || [[ $COMMAND = remove || $COMMAND = centre ]] || wrong "--force applies only to remove and centre"
 [ -z "$SLOW" ] || [ "$COMMAND" = up ] || wrong "--slow applies only to up"

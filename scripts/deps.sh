@@ -135,6 +135,7 @@ TEST_ALL_PACKAGES=(
     python3-jsonschema # checks responses against the OpenAPI description
     haproxy # a load balancer that follows a registry of services
     rumur # checks the models of consensus
+    nftables # firewalls and packet loss between the machines of a test
     tmux # a terminal for the dashboard
     valgrind # counts instructions
     shellcheck clang-format clang libclang-rt-dev

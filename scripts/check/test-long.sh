@@ -12,6 +12,8 @@ Each part takes less than an hour on two cores.
 
   data        repair, eviction, ring changes, transactions and garbage collection, with more data and faults
   gateways    failover, Sentinel, watches, DNS and malformed input
+  hosts       machines in network namespaces: network faults under the chaos checkers, and thirty simultaneous joins;
+              this part needs root
   queues      five job queues, each with a backlog of 50,000 jobs
   pages       the Redis tests and the chaos test, with pages of a few elements
   libraries   rspamd, Symfony, Django Channels, three job queues and redis_exporter, at ordinary sizes
@@ -42,6 +44,7 @@ export KV_LONG=1 KV_HOSTILE=100000
 declare -A CLUSTER_TESTS=(
     [data]='purge|bank|backup_bank|backup_paged|return|aside|last_node|grow|replication|local_quorum|sites|mergeable_repair|txn_readers|ordering'
     [gateways]='failover|sentinel|follow|hostile|careless|redis_*|dns_cut|dns_zonefile'
+    [hosts]='invite|classroom|hosts|hosts_chaos|crowd'
     [queues]=queues
     [libraries]=applications
     [upgrades]='*upgrade'
@@ -55,7 +58,7 @@ declare -A CLUSTER_TESTS=(
 )
 STORAGE='smoke|kill|all_killed|power|damage|bad_disk|table|space|full_disk|full_delete|released_data|rocksdb'
 SANITIZED='cli*|redis|redis_generated|redis_paged|replication|keys|http_values|large'
-PARTS=(data gateways queues pages libraries upgrades benchmarks packaging browser course container debian rocksdb cluster sanitizers checks fuzz spec fresh)
+PARTS=(data gateways hosts queues pages libraries upgrades benchmarks packaging browser course container debian rocksdb cluster sanitizers checks fuzz spec fresh)
 for script in tests/sim/*_test.sh; do PARTS+=("sim-$(basename "$script" _test.sh)"); done
 
 build() { env -u MAKEFLAGS -u MAKELEVEL make -s -j"$(nproc)" BUILD="$BUILD" "$@"; }
@@ -72,7 +75,7 @@ install_for() { # PART
     libraries) groups=(web applications) ;;
     browser | checks) groups=(web playground site) ;;
     container) groups=(deb container) ;;
-    benchmarks) groups=(web) ;;
+    benchmarks | hosts) groups=(web) ;;
     packaging) groups=(deb kubernetes) ;;
     cluster) groups=(web dns-servers prometheus locales contrast regions) ;;
     esac
@@ -88,7 +91,7 @@ run_with_new_rocksdb() {
 }
 
 run_part() {
-    local release system
+    local name release system
     case $1 in
     upgrades)
         for release in 303aa7f8 bbbcb717 f693ebd 3e7f7cb; do KV_RELEASE=$release run_cluster upgrade || return; done
@@ -96,6 +99,8 @@ run_part() {
         ;;
     # Several of these tests need the planted bugs, and two makes in one directory would overwrite each other's libraries.
     course) build MODE=mutants "$BUILD/mutants/kvsim" && run_cluster "${CLUSTER_TESTS[course]}" ;;
+    # These tests count suspicions or fill the processors, so they run one after the other.
+    hosts) for name in ${CLUSTER_TESTS[hosts]//|/ }; do run_cluster "$name" || return; done ;;
     pages) KV_LONG='' KV_TINY_PAGES=1 run_cluster 'redis_generated|redis_commands|redis_atomic|lua|queues|chaos' ;;
     debian)
         for system in trixie/root trixie/user sid/sudoer bullseye/teacher; do

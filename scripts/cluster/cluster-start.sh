@@ -8,6 +8,7 @@ cluster_of() {
     local word dir=
     while IFS= read -r -d '' word; do
         [[ $word != */n*/data ]] || dir=${word%/n*/data}
+        [[ $word != */data || ! -O ${word%/data}/machine.conf ]] || { echo "${word%/data}"; return; }
     done <"/proc/$1/cmdline"
     [ ! -e "$dir/../centre.lock" ] || dir=${dir%/*} # it is the second one of that
     [ -n "$dir" ] && [ -O "$dir/cluster.conf" ] && echo "$dir"
@@ -27,7 +28,7 @@ no_cluster() {
     if [[ $COMMAND = clean || $COMMAND = down ]] && end_orphans; then exit 0; fi
     [ -z "$(scan_processes)" ] || die "the cluster in $DIR was deleted, but its processes are still running; stop them with: $(line clean)"
     [ -n "${GIVEN[dir]:-}" ] || found=$(running_clusters | head -n 3)
-    [ -n "$found" ] || die "no cluster in $DIR; start one with: $(line up)"
+    [ -n "$found" ] || die "no cluster in $DIR; ${ADVISED:-start one with: $(line up)}"
     die "no cluster in $DIR, but one is running in another directory. To use it, run:"$'\n'"$(
         while read -r DIR; do echo "  $(line "$TYPED")"; done <<<"$found"
     )"

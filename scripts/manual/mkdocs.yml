@@ -31,6 +31,7 @@ nav:
       - docs/operating/platforms.md
       - docs/operating/local-cluster.md
       - docs/operating/deploy.md
+      - docs/operating/systemd.md
       - docs/operating/containers.md
       - docs/operating/network.md
       - docs/operating/tls.md

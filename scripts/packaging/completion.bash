@@ -66,8 +66,11 @@ _gureum() {
     */--dir/* | */--bin/*) ;;
     */--topology/*) _gureum_offer "ring central directory" ;;
     */--sync/*) _gureum_offer "always interval none" ;;
+    host/*/-* | invite/*/-* | join/*/-* | leave/*/-* | revoke/*/-*)
+        _gureum_offer "$(gureum "$command" --help 2>/dev/null | grep -oE -- '--[a-z][a-z-]+' | sort -u)"
+        ;;
     */*/-*) _gureum_offer "$(_gureum_options gureum)" ;;
-    /*) _gureum_offer "up down clean status kill stop start pause resume partition heal add remove wait logs contrast secure certs env" ;;
+    /*) _gureum_offer "up down clean status kill stop start pause resume partition heal add remove wait logs contrast secure certs env host invite join leave revoke" ;;
     wait/wait/*) _gureum_offer "alive dead" ;;
     kill/* | stop/* | start/* | pause/* | resume/* | remove/* | wait/* | logs/*)
         _gureum_offer "$(gureum status 2>/dev/null | awk '$1 ~ /^n[0-9]+$/ { print $1 }')"

@@ -1,17 +1,18 @@
 # shellcheck shell=bash
 # Five nodes, each in a network of its own, behind a switch in the network of the clients. Sourced after lib.sh; without
-# the right to make networks the test is skipped.
+# the right to make networks the test is skipped. A test that needs more networks sets NETWORKS first.
 
 NET=gureum$$
 DIR=$TMP/net
 CLUSTERS+=("$DIR")
 PIDS=()
+NETWORKS=${NETWORKS:-5}
 
 make_networks() {
     local i
     ip netns add "$NET" && ip -n "$NET" link add switch type bridge && ip -n "$NET" link set switch up &&
         ip -n "$NET" addr add 10.213.0.254/16 dev switch && ip -n "$NET" link set lo up || return 1
-    for i in 1 2 3 4 5; do
+    for i in $(seq "$NETWORKS"); do
         ip netns add "$NET-$i" && ip link add "port$i" netns "$NET" type veth peer name eth0 netns "$NET-$i" &&
             ip -n "$NET" link set "port$i" master switch up && ip -n "$NET-$i" link set lo up &&
             ip -n "$NET-$i" link set eth0 up || return 1
@@ -21,7 +22,10 @@ make_networks() {
 tear_down() {
     local i
     for i in "${PIDS[@]}"; do ! is_own_process "$i" || kill -KILL "$i" 2>/dev/null; done
-    for i in "$NET" "$NET"-{1..5}; do ip netns del "$i" 2>/dev/null; done
+    for i in "$NET" $(seq -f "$NET-%g" "$NETWORKS"); do
+        ip netns pids "$i" 2>/dev/null | xargs -r kill -KILL 2>/dev/null # Only this test starts processes in its networks.
+        ip netns del "$i" 2>/dev/null
+    done
 }
 
 if ! command -v ip >/dev/null; then

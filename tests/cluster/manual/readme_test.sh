@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # README.md, followed as typed: every command works and prints what the page says. KV_LONG=1 adds the pages under docs/. Other
-# tests follow the reference (gate_page_test.sh), the exercises (labs_test.sh) and the deployment (deploy_test.sh).
+# tests follow the reference (gate_page_test.sh), the exercises (labs_test.sh) and the deployment (deploy_test.sh,
+# invite_test.sh).
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 # shellcheck source-path=SCRIPTDIR source=../pages.sh
@@ -9,7 +10,7 @@
 open_home
 pages=()
 [ -z "${KV_LONG:-}" ] || mapfile -t pages < <(find "$TOP/docs" -name '*.md' ! -path "$TOP/docs/reference/*" \
-    ! -name labs.md ! -name answers.md ! -name deploy.md | sort)
+    ! -name labs.md ! -name answers.md ! -name systemd.md | sort)
 follow_each "$TOP/README.md" "${pages[@]}"
 exceptions_are_needed
 written_in_full "$TOP"/README.md "$TOP"/docs/{operating,course}/*.md

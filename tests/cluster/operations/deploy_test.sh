@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The operator's manual for three machines with TLS: deploy.md, the rolling restart of upgrade.md, and the restore into an
+# The operator's manual for three machines with TLS: systemd.md, the rolling restart of upgrade.md, and the restore into an
 # empty cluster of backup.md. A directory and a loopback address stand for each machine. The functions ssh, scp and systemctl
 # below act on these directories, and start what the real service units describe.
 # modes: release
@@ -10,7 +10,7 @@
 . "$(dirname "$0")/../pages.sh"
 
 open_home
-for page in deploy upgrade backup; do
+for page in systemd upgrade backup; do
     sed -E "s/192\.0\.2\./127.0.0./g; s/\b7600\b/$((BASE + 10))/g; s/\b6379\b/$((BASE + 110))/g; s/\b8080\b/$((BASE + 310))/g" \
         "$TOP/docs/operating/$page.md" >"$TMP/$page.md"
 done
@@ -70,17 +70,17 @@ gateways_ready() {
 
 for i in 1 2 3; do
     mkdir -p "$TMP/127.0.0.$i"/{etc/gureum,var/lib/private/gureum}
-    block_with "$TMP/deploy.md" 'name = n1' | sed "/^name\|^listen/s/1\b\(:\|$\)/$i\1/" >"$TMP/127.0.0.$i/etc/gureum/n$i.conf"
-    block_with "$TMP/deploy.md" 'redis = ' | sed "s/0\.1:/0.@:/; s/0\.$i:/0.1:/; s/0\.@:/0.$i:/" >"$TMP/127.0.0.$i/etc/gureum/gw$i.conf"
+    block_with "$TMP/systemd.md" 'name = n1' | sed "/^name\|^listen/s/1\b\(:\|$\)/$i\1/" >"$TMP/127.0.0.$i/etc/gureum/n$i.conf"
+    block_with "$TMP/systemd.md" 'redis = ' | sed "s/0\.1:/0.@:/; s/0\.$i:/0.1:/; s/0\.@:/0.$i:/" >"$TMP/127.0.0.$i/etc/gureum/gw$i.conf"
 done
 
-follow "$TMP/deploy.md" 3 3
-run_block deploy 'install -d'
-on_each_machine "$(block_with "$TMP/deploy.md" 'enable --now gureum@')"
-follow "$TMP/deploy.md" 5 5
-on_each_machine "$(block_with "$TMP/deploy.md" 'enable --now gureum-gate@')"
+follow "$TMP/systemd.md" 3 3
+run_block systemd 'install -d'
+on_each_machine "$(block_with "$TMP/systemd.md" 'enable --now gureum@')"
+follow "$TMP/systemd.md" 5 5
+on_each_machine "$(block_with "$TMP/systemd.md" 'enable --now gureum-gate@')"
 soon "the gateways are ready, without a password" 30 gateways_ready
-follow "$TMP/deploy.md" 6 6
+follow "$TMP/systemd.md" 6 6
 for i in 1 2 3; do
     exits "Prometheus reads the metrics of n$i from gw$i" 0 "gureum_node_nodes_may_die\{node=\"n$i\"\}" \
         curl --cacert certs/authority.pem -u 'prometheus:prometheus password' "https://127.0.0.$i:$((BASE + 310))/metrics"

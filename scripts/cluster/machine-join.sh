@@ -1,0 +1,329 @@
+# shellcheck shell=bash
+# The part of cluster.sh that makes this machine the first member of a cluster, or a further one; sourced by it.
+
+# The command as the user of another machine types it.
+public_name() { if [ -n "$INSTALLED" ]; then echo gureum; else echo scripts/cluster.sh; fi; }
+
+students_line() {
+    local at=${HOST:-$(main_ip)}
+    [ "$NODE_PORT" = "${DEFAULT_PORTS%%,*}" ] || at=$(with_port "$at" "$NODE_PORT")
+    [[ $at != '['* ]] || at="'$at'"
+    echo "$(public_name) join --trust-network $at"
+}
+
+warn_of_exposure() {
+    say_wrapped "warning: this cluster has no TLS and no passwords. Anyone who can reach this machine on port $NODE_PORT, $REDIS_PORT or $HTTP_PORT can read, change and delete all data, fill this machine's disk, and add or remove nodes. Use it only on a network that you trust, and stop it afterwards with: $(line down)"
+}
+
+choose_name() {
+    NODE=$(uname -n)
+    NODE=${NODE%%.*}
+    NODE=${GIVEN[name]-${NODE:0:26}}
+    [ -n "${GIVEN[name]+given}" ] || (check_node_name "$NODE") 2>/dev/null || wrong "the host name '$NODE' cannot be a node's name; choose one with --name"
+    check_node_name "$NODE"
+}
+
+choose_ports() { # DEFAULT
+    PORTS=${GIVEN[ports]-$1}
+    split_ports "$PORTS" || wrong "--ports '$PORTS': expected three different ports for the node, Redis and HTTP, such as $DEFAULT_PORTS"
+}
+
+# Checks the tools, builds the programs, and takes the directory. Until machine.conf exists, a failure leaves nothing behind.
+prepare_machine() {
+    local why tool
+    [ ! -e "$DIR/cluster.conf" ] || die "$DIR holds a local cluster; delete it with '$(line clean)', or choose another directory with --dir"
+    if [ -e "$DIR/machine.conf" ]; then machine_load; else build; fi
+    for tool in ip ${SECURE:+openssl}; do
+        command -v "$tool" >/dev/null || die "the program $tool is missing; install the package ${tool/#ip/iproute2}"
+    done
+    [ -x "$BIN/kvgate" ] || die "there is no kvgate in $BIN"
+    why=$(mkdir -p "$DIR" 2>&1) || die "${why#mkdir: }"
+    DIR=$(readlink -f "$DIR")
+    lock_machine
+    SCRATCH=$(mktemp -d "$DIR/.new.XXXXXX")
+    UNFINISHED=()
+    trap '[ -e "$DIR/machine.conf" ] || rm -rf "${UNFINISHED[@]}"; rm -rf "$SCRATCH"; rmdir "$DIR" 2>/dev/null || true' EXIT
+}
+
+require_vacant() {
+    local name
+    for name in data etc; do
+        [ ! -e "$DIR/$name" ] || die "$DIR/$name exists, but machine.conf is missing; move it away, or choose another directory with --dir"
+    done
+    check_machine_ports "Stop that program, or choose other ports, as in: --ports $((NODE_PORT + 10)),$((REDIS_PORT + 10)),$((HTTP_PORT + 10))" \
+        "$NODE_PORT" "$REDIS_PORT" "$HTTP_PORT"
+    UNFINISHED=("$DIR/data" "$DIR/etc")
+}
+
+# choose_host WANTED IP: IP is the address that leads to the cluster. If the two agree, HOST stays empty, and the node looks
+# its address up at every start, so that a new lease from DHCP needs no new configuration.
+choose_host() {
+    HOST=${GIVEN[address]:-$1}
+    [[ $HOST != "$2" || -n ${GIVEN[address]:-} ]] || HOST=
+    if is_ipv6 "$2"; then ANY=::; else ANY=0.0.0.0; fi
+}
+
+# ---- the configuration files ----
+
+# set_setting FILE NAME VALUE: keeps the lines that the user has added. An empty value deletes the setting.
+set_setting() {
+    local file=$DIR/etc/$1.conf
+    awk -v name="$2" -v line="${3:+$2 = \"$3\"}" '
+        $0 ~ "^[ \t]*" name "[ \t]*=" { if (line != "") print line; line = ""; next }
+        { print }
+        END { if (line != "") print line }' "$file" >"$file.new"
+    chmod 644 "$file.new"
+    mv "$file.new" "$file"
+}
+
+write_addresses() {
+    local seeds
+    mapfile -t seeds < <(lines_of_list "$SEEDS")
+    set_setting "$NODE" advertise "${HOST:+$(with_port "$HOST" "$NODE_PORT")}"
+    [ "$STAGE" = founding ] || set_setting "$NODE" join "$SEEDS"
+    set_setting "$NODE-gate" nodes "$(address_list "$(own_node)" "${seeds[@]}")" # The gateway exports the first node's metrics.
+    set_setting "$NODE-gate" announce "$HOST"
+    [ -z "$HOST" ] || is_ip "$HOST" || set_setting "$NODE-gate" host "$HOST"
+}
+
+# add_seeds LIST: the new seeds go first, because the list has a limit.
+add_seeds() {
+    local seeds
+    mapfile -t seeds < <(lines_of_list "$1,$SEEDS")
+    SEEDS=$(address_list "${seeds[@]}")
+    write_addresses
+    machine_save
+}
+
+# The directory etc has the layout of /etc/gureum, and `launch_part` sets the variables that the systemd units set.
+write_configuration() {
+    local security='trust_network = true'
+    # shellcheck disable=SC2016 # The programs expand the variable.
+    [ -z "$SECURE" ] || security=$'tls_dir = ${CREDENTIALS_DIRECTORY}\nrequire_crl = true'
+    install -d -m 755 "$DIR/etc"
+    install -d -m 700 "$DIR/data"
+    cat >"$DIR/etc/$NODE.conf" <<EOT
+# The node of this machine, for 'gureum up' or the service gureum@$NODE. 'kvd --help' lists the settings.
+name = "$NODE"
+cluster = "$CLUSTER"
+listen = "$(with_port "$ANY" "$NODE_PORT")"
+no_replace = true
+$security
+EOT
+    # shellcheck disable=SC2016
+    [ -z "$SECURE" ] || security+=$'\nusers = ${CREDENTIALS_DIRECTORY}/users'
+    cat >"$DIR/etc/$NODE-gate.conf" <<EOT
+# The gateway of this machine, for 'gureum up' or the service gureum-gate@$NODE-gate. 'kvgate --help' lists the settings.
+cluster = "$CLUSTER"
+redis = "$(with_port "$ANY" "$REDIS_PORT")"
+http = "$(with_port "$ANY" "$HTTP_PORT")"
+page_collections = true
+$security
+EOT
+    write_addresses
+    [ -z "$SECURE" ] || install_invitation
+    machine_save
+}
+
+# ---- host ----
+
+machine_host() {
+    local ip why
+    [ ${#ARGS[@]} = 0 ] || wrong "host takes no arguments, but got '${ARGS[0]}'; use --name and --address"
+    [ ! -e "$DIR/machine.conf" ] || { machine_load; die "this machine is already $NODE of the cluster $CLUSTER; '$(line up)' starts it, and '$(line status)' shows it"; }
+    [ ! -e "$DIR/authority" ] || die "$DIR/authority is the certificate authority of an earlier cluster; move or delete it first"
+    choose_name
+    choose_ports "$DEFAULT_PORTS"
+    prepare_machine
+    if [ -z "${GIVEN[address]:-}" ]; then
+        ip=$(main_ip)
+    else
+        ! why=$(why_foreign "${GIVEN[address]}") || say_wrapped "warning: $why. The cluster works only if that address leads here." >&2
+        ip=$(resolve "${GIVEN[address]}" | sort | awk '/:/ { six = $0; next } { four = $0 } END { print four ? four : six }') || true
+    fi
+    choose_host "$ip" "$ip"
+    require_vacant
+    check_disk
+    # Machines that belonged to an earlier cluster at this address must not take this one for theirs.
+    CLUSTER=gureum-$(od -An -N3 -tx1 /dev/urandom | tr -d ' ')
+    SEEDS=$(with_port "${HOST:-$ip}" "$NODE_PORT") STAGE=founding
+    if [ -n "$SECURE" ]; then
+        UNFINISHED+=("$DIR/authority" "$DIR/password")
+        make_authority
+        record_machine "$NODE" "${HOST:-$ip}"
+        write_invitation "$NODE" "${HOST:-$ip}" "$SEEDS" "$SCRATCH/invitation"
+        read_invitation "$SCRATCH/invitation"
+    fi
+    write_configuration
+    start_machine
+    say
+    if [ -z "$SECURE" ]; then
+        warn_of_exposure
+        printf '\nEvery student types this line:\n\n  %s\n\n' "$(students_line)"
+        say "For the projector: $(page_address "$ip")"
+        return
+    fi
+    say_wrapped "Back up $(shown "$DIR")/authority, and keep it secret. It has the private key of the certificate authority, without which no machine can be invited or renewed."
+    say
+    say "Web page: $(page_address "$ip") (user admin; the password is in $(shown "$DIR")/password)"
+    say "next: To add machines, run: $(line invite n2=HOST n3=HOST)"
+}
+
+page_address() { echo "http${SECURE:+s}://$(with_port "${HOST:-$1}" "$HTTP_PORT")/"; }
+
+# ---- join ----
+
+# Asks all seeds at once. Sets VIEW and SEED from the first seed that answers, or exits with the reason for each.
+reach_cluster() {
+    local seeds i why
+    mapfile -t seeds < <(lines_of_list "$SEEDS")
+    say "contacting the cluster at ${seeds[0]}$([ ${#seeds[@]} = 1 ] || echo " and $((${#seeds[@]} - 1)) more")"
+    for i in "${!seeds[@]}"; do
+        if why=$(why_unreachable "${seeds[i]}"); then echo "$why" >"$SCRATCH/why$i"; else
+            ASK_MS=$((TIMEOUT * 500)) ask_at "${seeds[i]}" status >"$SCRATCH/answer$i" 2>"$SCRATCH/why$i" && mv "$SCRATCH/answer$i" "$SCRATCH/view$i"
+        fi 8>&- &
+    done
+    wait
+    # Members that lack the new revocation list would let the join begin, and the others would keep it from finishing.
+    ! grep -qs 'our certificate as revoked' "$SCRATCH"/why* ||
+        die "the certificates in $INVITATION were revoked; ask for a new invitation"
+    for i in "${!seeds[@]}"; do
+        [ -e "$SCRATCH/view$i" ] || continue
+        VIEW=$(<"$SCRATCH/view$i") SEED=${seeds[i]}
+        return
+    done
+    say "$NAME: cannot join, because no member of the cluster answers:" >&2
+    for i in "${!seeds[@]}"; do say_wrapped "  ${seeds[i]}: $(tail -n 1 "$SCRATCH/why$i" | sed 's/^kvcli: //')" >&2; done
+    if grep -qs not_permitted "$SCRATCH"/why*; then
+        if [ -n "$SECURE" ]; then say "next: The invitation may be revoked, or belong to an earlier cluster. Ask for a new one."
+        else say "next: The cluster requires TLS. Ask for an invitation, and run: $ME join FILE"; fi >&2
+    fi
+    exit 1
+}
+
+# name_is_taken [DETAIL]
+name_is_taken() {
+    local advice="Choose another name with --name"
+    [ -z "$SECURE" ] || advice="An invitation is for one machine, so ask for one with another name"
+    die "the name $NODE is taken${1:-}. $advice. If that member is lost for good, first run 'kvcli node remove $NODE' on another member"
+}
+
+# The node has no_replace and would refuse too. This check can name the other machine, and starts nothing.
+check_name_is_free() {
+    local holder
+    holder=$(awk -v name="$NODE" 'NR > 2 && $1 "" == name "" && $2 ~ /:[0-9]+$/ { print "the member at " $2 ", which is " $4 }
+        $1 == "waits:" && $2 == "join" && $3 "" == name "" { print "the machine at " $4 ", which is joining" }' <<<"$VIEW")
+    [ -z "$holder" ] || name_is_taken " by ${holder%%$'\n'*}"
+}
+
+# Prints the address from which this machine reaches SEED.
+ip_towards_seed() {
+    local ip
+    for ip in $(resolve "$(host_of "$SEED")" | awk '!/:/ { print; next } { six = six " " $0 } END { print six }'); do
+        ip=$(source_ip "$ip") && ! is_loopback "$ip" && echo "$ip" && return
+    done
+    main_ip
+}
+
+check_invited_host() {
+    local why
+    [ -z "${GIVEN[address]:-}" ] && why=$(why_foreign "${INVITED[host]}") || return 0
+    die "$INVITATION was written for ${INVITED[host]}, but $why. Use this machine's own invitation. If the other machines do reach this one there, for example through NAT, add: --address ${INVITED[host]}"
+}
+
+join_cluster() { # HOST
+    local ip known
+    reach_cluster
+    [[ $VIEW =~ ^cluster\ ([A-Za-z0-9._-]{1,31}), ]] || die "$SEED did not report the name of its cluster"
+    CLUSTER=${BASH_REMATCH[1]}
+    check_name_is_free
+    [ -z "$SECURE" ] || check_invited_host
+    ip=$(ip_towards_seed)
+    choose_host "${1:-$ip}" "$ip"
+    require_vacant
+    check_disk
+    mapfile -t known < <(echo "$SEED" && awk '$4 == "alive" { print $2 }' <<<"$VIEW" && lines_of_list "$SEEDS")
+    SEEDS=$(address_list "${known[@]}") STAGE=joining
+    write_configuration
+    [ -n "$SECURE" ] || warn_of_exposure
+    say "joining the cluster $CLUSTER as $NODE, at $(with_port "${HOST:-$ip}" "$NODE_PORT")"
+    start_machine
+    say "Web page: $(page_address "$ip")"
+    [ -z "$SECURE" ] || say "The certificates are installed, so delete $INVITATION and its copies."
+    say "next: To use kvcli here, run: eval \"\$($(line env))\""
+}
+
+already_member() {
+    die "this machine is already $NODE of the cluster $CLUSTER$1; run '$(line leave)' first, or choose another directory with --dir"
+}
+
+# A member takes new certificates, users, seeds and revocations from an invitation, without a restart.
+renew_machine() {
+    local part before=$HOST
+    [ "${INVITED[cluster]}" = "$CLUSTER" ] || already_member ", and $INVITATION is for the cluster ${INVITED[cluster]}"
+    [ "${INVITED[name]}" = "$NODE" ] || already_member ", and $INVITATION is for ${INVITED[name]}"
+    [ "${INVITED[issued]}" -ge "$ISSUED" ] || die "$INVITATION is older than the invitation that this machine uses; nothing was changed"
+    if [[ ${INVITED[issued]} = "$ISSUED" && ${GIVEN[address]:-$HOST} = "$HOST" ]]; then
+        say "this machine already uses $INVITATION"
+    else
+        openssl verify -no_check_time -CAfile "$(keys_of_node)/authority.pem" "$SCRATCH/node-cert.pem" >/dev/null 2>&1 ||
+            die "$INVITATION comes from a certificate authority that this machine does not trust; nothing was changed"
+        [ "${INVITED[host]}" = "$HOST" ] || check_invited_host
+        HOST=${GIVEN[address]:-${INVITED[host]}}
+        [[ -n $before || $HOST != "$(source_ip "$(resolve "$(host_of "${SEEDS%%,*}")" | head -n 1)")" ]] || HOST=
+        install_invitation
+        add_seeds "${INVITED[seeds]}"
+        say "installed the new certificates of $NODE, valid until $(openssl x509 -in "$(keys_of_node)/cert.pem" -noout -enddate | cut -d= -f2)"
+        if runs_as_service; then
+            say "next: Copy $(shown "$DIR")/etc/ to /etc/gureum/, and run: systemctl $([ "$HOST" = "$before" ] && echo reload || echo restart) $(service_names)"
+            return
+        fi
+        [ "$HOST" = "$before" ] || stop_parts TERM
+        for part in "${PARTS[@]}"; do ! find_part "$part" || send_signal HUP; done
+    fi
+    machine_up
+}
+
+join_by_invitation() {
+    [ -z "${GIVEN[name]+given}" ] || wrong "--name applies only with --trust-network, because an invitation has its name"
+    prepare_machine
+    [ -n "$SECURE" ] || already_member ", which has no TLS"
+    read_invitation "${ARGS[0]}"
+    [[ ! -f $INVITATION || $(stat -L -c %a -- "$INVITATION") = ?00 ]] || say "warning: other users can read $INVITATION, which contains private keys" >&2
+    [ ! -e "$DIR/machine.conf" ] || { renew_machine; return; }
+    NODE=${INVITED[name]} CLUSTER=${INVITED[cluster]} SEEDS=${INVITED[seeds]}
+    choose_ports "${INVITED[ports]}"
+    unpack_keys node "$SCRATCH/keys"
+    join_cluster "${INVITED[host]}"
+}
+
+join_by_address() {
+    local seed=${ARGS[0]}
+    [ ! -f "$seed" ] || wrong "--trust-network takes the address of a member; to use the invitation $seed, leave the option out"
+    is_address "$seed" || seed=$(with_port "$(host_of "$seed:")" "${DEFAULT_PORTS%%,*}")
+    is_address "$seed" || wrong "'${ARGS[0]}' is not of the form HOST or HOST:PORT"
+    if [ -e "$DIR/machine.conf" ]; then
+        prepare_machine
+        [[ -z $SECURE && ${GIVEN[name]:-$NODE} = "$NODE" ]] || already_member
+        local own=$CLUSTER
+        SEEDS=$seed CLUSTER='' reach_cluster
+        [[ $VIEW = "cluster $own,"* ]] ||
+            die "$seed belongs to another cluster than $own, in which this machine is $NODE. To delete this machine's data and start afresh, run: $(line clean --force)"
+        say "this machine is already $NODE of that cluster"
+        add_seeds "$seed"
+        machine_up
+        return
+    fi
+    choose_name
+    choose_ports "$DEFAULT_PORTS"
+    prepare_machine
+    SEEDS=$seed CLUSTER=''
+    join_cluster ''
+}
+
+machine_join() {
+    [ ${#ARGS[@]} = 1 ] || wrong "join needs one invitation file, or --trust-network and the address of a member"
+    [[ ! -e $DIR/machine.conf || -z ${GIVEN[ports]:-} ]] || grep -qxF "PORTS=${GIVEN[ports]}" "$DIR/machine.conf" ||
+        wrong "--ports applies only to the first join of a machine"
+    if [ -n "$SECURE" ]; then join_by_invitation; else join_by_address; fi
+}

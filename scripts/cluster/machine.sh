@@ -1,0 +1,448 @@
+# shellcheck shell=bash
+# The part of cluster.sh for a machine that is one member of a cluster on several machines; sourced by it. DIR then holds:
+#
+#   machine.conf   what this script remembers        etc/        the configuration and the certificates, as in /etc/gureum
+#   data/          the node's data                   authority/  the certificate authority, on the first machine
+#   node.log, node.pid, gateway.log, gateway.pid     password    that of the gateway user admin, on the first machine
+
+DEFAULT_PORTS=7600,6379,8080
+PARTS=(node gateway)
+# shellcheck disable=SC2034 # machine_save and the other parts read these variables.
+NODE='' HOST='' ANY='' PORTS='' SEEDS='' ISSUED=0
+STAGE='' # founding, joining or member
+
+machine_usage() {
+    cat <<EOF
+Usage: $ME host|invite|join|leave|revoke [OPTIONS]
+Runs a cluster on several machines, with one node and one gateway on each.
+
+Commands:
+  host          start a new cluster with TLS on this machine
+  invite NAME=HOST...
+                write the file NAME.invite for each further machine. HOST is
+                the name or IP address at which the others reach that machine.
+                For a machine that was invited before, NAME is enough
+  join FILE     join the cluster with an invitation. On a member, install the
+                file's certificates, users and revocation list without a restart
+  leave         hand this machine's data over to the other members, stop, and
+                delete the data and the certificates here
+  revoke NAME...
+                revoke all certificates of these machines
+
+For a computer lab, without TLS and passwords:
+  host --trust-network
+                start a new cluster, and print the line that the students type
+  join --trust-network HOST[:PORT]
+                join the cluster that has a member at this address
+
+On a member:
+  status        show this machine's processes, the members and their health
+  env           print the shell variables for kvcli: eval "\$($ME env)"
+  down, up      stop and start this machine's node and gateway
+  logs          follow their logs
+  clean         delete the data of a machine that is no longer a member
+
+Options:
+  --name NAME          name of this machine's node, for host and for join
+                       --trust-network (default: the machine's host name)
+  --address HOST       name or IP address at which the others reach this machine
+                       (default: the invitation's, or the machine's IP address)
+  --ports N,R,H        ports of the node (TCP and UDP), of Redis and of HTTP
+                       (default: the invitation's, or $DEFAULT_PORTS)
+  --days N             validity of the certificates that host and invite issue
+                       (default: 365)
+  --force              let leave go below the replication factor, let clean
+                       delete a member's data, or let revoke name this machine
+  --dir DIR            directory for the configuration, the data and the logs
+                       (default: .cluster)
+  --bin DIR            use the programs in DIR, do not build (default: \$KV_BIN)
+  --timeout S          seconds to wait without progress (default: \$KV_TIMEOUT
+                       or 30)
+
+Examples:
+  $ME host --name n1 --address kv1.example.org
+  $ME invite n2=kv2.example.org n3=192.0.2.3
+  $ME join n2.invite          # on kv2.example.org
+  $ME invite n2               # a year later, to renew n2
+
+Exit status: 0 success, 1 failure, 2 usage error.
+EOF
+}
+
+is_machine_command() { [[ $COMMAND = @(host|invite|join|leave|revoke) ]]; }
+
+machine_save() {
+    local name
+    for name in NODE HOST ANY CLUSTER SECURE SEEDS ISSUED STAGE BIN; do printf '%s=%q\n' "$name" "${!name}"; done >"$DIR/machine.conf.$$"
+    echo "PORTS=$PORTS" >>"$DIR/machine.conf.$$"
+    mv "$DIR/machine.conf.$$" "$DIR/machine.conf"
+}
+
+machine_load() {
+    [ ! -e "$DIR/cluster.conf" ] || die "$COMMAND is for a cluster on several machines, but $DIR holds a local cluster; see: $ME host --help"
+    [ -e "$DIR/machine.conf" ] || ADVISED="run '$(line host)' or '$(line join FILE)' first" no_cluster
+    # shellcheck disable=SC1091
+    . "$DIR/machine.conf"
+    DIR=$(readlink -f "$DIR")
+    [ -z "${GIVEN[bin]+given}" ] || { BIN=${GIVEN[bin]} && build; }
+    split_ports "$PORTS"
+}
+
+# Two commands must not set up or start the same machine at once. `spawn` does not pass the descriptor on.
+lock_machine() {
+    [ -z "${LOCKED:-}" ] || return 0
+    exec 8<"$DIR"
+    flock -w "$TIMEOUT" 8 || die "another command is still working in $DIR"
+    LOCKED=yes
+}
+
+shown() { echo "${1#"$PWD"/}"; }
+keys_of_node() { echo "$DIR/etc/keys/$NODE"; }
+own_node() { if [ "$ANY" = :: ]; then echo "[::1]:$NODE_PORT"; else echo "127.0.0.1:$NODE_PORT"; fi; }
+service_names() { echo "gureum@$NODE gureum-gate@$NODE-gate"; }
+
+# ---- asking the cluster ----
+
+machine_cli() (
+    unset KV_TLS_CRL KV_CLUSTER
+    [ -z "$CLUSTER" ] || export KV_CLUSTER=$CLUSTER
+    [ -z "$SECURE" ] || export KV_TLS_DIR=$DIR/etc/keys/$NODE
+    [[ -z $SECURE || -e $DIR/machine.conf ]] || KV_TLS_DIR=$SCRATCH/keys # An invitation is tried before it is installed.
+    [[ -z $SECURE || ! -e $DIR/etc/crl.pem ]] || export KV_TLS_CRL=$DIR/etc/crl.pem
+    KV_NODES=${ASKED:-$(own_node),$SEEDS} exec "$BIN/kvcli" --timeout "${ASK_MS:-${REQUEST_MS:-3000}}" "$@" 8>&-
+)
+
+# ask_at ADDRESS WORDS...: kvcli, of that node alone.
+ask_at() { ASKED=$1 machine_cli --via "$1" "${@:2}"; }
+
+# Prints `kvcli status --tsv` of this machine's node, or else of any member.
+cluster_view() { ask_at "$(own_node)" status --tsv 2>/dev/null || machine_cli status --tsv 2>/dev/null; }
+
+# member_field NAME COLUMN: reads a view from standard input.
+member_field() { awk -F'\t' -v name="$1" -v column="$2" '$1 "" == name "" && !found++ { print $column }'; }
+member_addresses() { awk -F'\t' '$5 == "alive" { print $3 }' <<<"$1"; }
+members_down() { awk -F'\t' -v own="$NODE" 'NF && $1 "" != own "" && ($5 == "dead" || $5 == "left") { print $1 }' <<<"$1" | xargs; }
+
+# ---- the processes ----
+
+conf_of() { if [ "$1" = node ]; then echo "$DIR/etc/$NODE.conf"; else echo "$DIR/etc/$NODE-gate.conf"; fi; }
+find_part() { find_process "$DIR/$1.pid" "--config=$(conf_of "$1")"; }
+parts_gone() { ! find_part node && ! find_part gateway; }
+has_left() { [ -e "$DIR/data/DEPARTED" ]; }
+
+# The manual moves the data to systemd's directory, and leaves the rest here for kvcli.
+runs_as_service() { [ ! -e "$DIR/data" ] && ! find_part node && ask_at "$(own_node)" stats --tsv >/dev/null 2>&1; }
+refuse_service() { ! runs_as_service || die "systemd runs this machine's node; use: systemctl $1 $(service_names)"; }
+
+launch_part() {
+    local command=("$BIN/kvgate") keys
+    keys=$(keys_of_node)
+    if [ "$1" = node ]; then command=("$BIN/kvd" --data "$DIR/data"); else keys+=-gate; fi
+    # `initial` is not in the file, where it would found a second cluster after the loss of the disk.
+    [ "$1/$STAGE" != node/founding ] || command+=(--initial "$NODE=${SEEDS%%,*}")
+    spawn "$DIR/$1.pid" "$DIR/$1.log" env -u KV_NODES -u KV_CLUSTER -u KV_TLS_CRL \
+        ${SECURE:+CREDENTIALS_DIRECTORY="$keys" KV_TLS_CRL="$DIR/etc/crl.pem"} "${command[@]}" --config="$(conf_of "$1")"
+}
+
+stop_parts() { # SIGNAL
+    local part
+    for part in "${PARTS[@]}"; do ! find_part "$part" || send_signal "$1" || true; done
+    wait_until "the node and the gateway to stop" parts_gone
+}
+
+# last_words PART: the error with which a process has ended, if any.
+last_words() {
+    { tail -n 8 "$DIR/$1.log" 2>/dev/null || true; } | awk '
+        /event=(starting|listening|stopped status=0)/ { said = "" }
+        /level=error/ || !/level=/ && !/^Try / { said = $0 }
+        END { if (match(said, /(text|reason)=".*"/)) { said = substr(said, RSTART, RLENGTH - 1); sub(/^[a-z]*="/, "", said) } print said }'
+}
+
+# Deletes what host and join have written, except for a certificate authority that other machines need.
+erase_machine() {
+    rm -rf "${DIR:?}"/{data,etc} "$DIR"/{node,gateway}.{log,pid,pid.born} "$DIR/machine.conf"
+    if [ -e "$DIR/authority" ] && awk -v own="$NODE" '$1 "" != own "" { exit 1 }' "$DIR/authority/authority.machines"; then
+        rm -rf "$DIR/authority" "$DIR/password"
+    fi
+    [ ! -e "$DIR/authority" ] ||
+        say_wrapped "note: $(shown "$DIR")/authority was kept, because other machines depend on this certificate authority. Move it to a member, or delete it if the cluster is gone."
+    rmdir "$DIR" 2>/dev/null || true
+}
+
+no_longer_member() { die "$NODE is no longer a member of the cluster; run '$(line clean)', and then join again"; }
+
+# part_ended PART: exits. A node that the cluster has refused or given up leaves nothing behind, so that join can be repeated.
+part_ended() {
+    local why
+    why=$(last_words "$1")
+    [ "$1" = node ] || die "the gateway has ended${why:+: $why}; see $DIR/gateway.log"
+    stop_parts TERM
+    if [[ $STAGE = joining && $why = *'is a member, but this data directory'* ]]; then
+        erase_machine
+        name_is_taken
+    elif [ "$STAGE" = joining ] && has_left; then
+        erase_machine
+        die "the cluster has undone the join of $NODE. $(inbound_advice). Then run join again"
+    fi
+    ! has_left || no_longer_member
+    die "the node has ended${why:+: $why}; see $DIR/node.log"
+}
+
+inbound_advice() {
+    echo "Check that the other machines $(is_ip "${HOST:-::}" || echo "can resolve $HOST, and ")can reach this machine on port $NODE_PORT, by TCP and UDP"
+}
+
+# A node can join through its own connections alone, but clients and members must also be able to connect to it.
+is_reached() {
+    ! command -v ss >/dev/null || ss -Htn state established "sport = :$NODE_PORT" |
+        awk '{ sub(/:[0-9]+$/, "", $3); sub(/:[0-9]+$/, "", $4) } $3 != $4 && $4 !~ /(^|:)127\./ { found = 1 } END { exit !found }'
+}
+
+# Succeeds when the members count this node as a full member. Otherwise sets WHY to the current step or obstacle.
+is_admitted() {
+    local view down ahead
+    WHY="no member answers"
+    view=$(ASKED=$SEEDS machine_cli status --tsv 2>/dev/null || cluster_view) || return 1
+    down=$(members_down "$view")
+    case $(member_field "$NODE" 5 <<<"$view")/$(member_field "$NODE" 6 <<<"$view") in
+    alive/normal)
+        WHY="the members cannot reach this node. $(inbound_advice)"
+        is_reached || return 1
+        WHY="the node does not serve requests yet"
+        [ "$(ask_at "$(own_node)" status --tsv 2>/dev/null | member_field "$NODE" 6)" != normal ] || return 0
+        ;;
+    alive/joining) WHY="receiving data$(awk -F'\t' -v own="$NODE" '$1 "" == own "" && $10 { print ": " $9 " of " $10 " partitions" }' <<<"$view")" ;;
+    suspect/* | dead/*) WHY="the members cannot reach this node. $(inbound_advice)" down='' ;;
+    *)
+        ahead=$(ASKED=$SEEDS machine_cli status 2>/dev/null | awk -v own="$NODE" '
+            $1 == "waits:" && $2 == "join" && $3 "" == own "" { print ahead + 0 } /^(waits:|the ring changes)/ { ahead++ }') || true
+        WHY="waiting to be admitted"
+        [ "${ahead:-0}" = 0 ] || WHY="waiting in the queue of ring changes, at position $((ahead + 1))"
+        [ -n "$ahead" ] || WHY+=$(tail -n 3 "$DIR/node.log" | sed -n 's/.*event=join_refused.* text="\(.*\)".*/: \1/p' | tail -n 1)
+        ;;
+    esac
+    [ -z "$down" ] || WHY+="; these members are down, and may hold up the join until they are started or removed: $down"
+    return 1
+}
+
+# A member's node has started when it answers, even if all other machines are off.
+is_started() {
+    [ "$STAGE" != joining ] || { is_admitted; return; }
+    WHY=$(ask_at "$(own_node)" status --tsv 2>&1 >/dev/null) && return
+    WHY="the node does not answer yet: ${WHY#kvcli: }"
+    return 1
+}
+
+# The timeout counts from the last new WHY, so a long queue or a large transfer does not fail the command.
+await_node() {
+    local WHY='' seen=$'\n' deadline=$((SECONDS + TIMEOUT)) quiet_until=$((SECONDS + 2)) pause=0.2
+    until { find_part node || part_ended node; } && is_started; do
+        if [[ $seen != *$'\n'"$WHY"$'\n'* && $SECONDS -ge $quiet_until ]]; then
+            say_wrapped "  $WHY"
+            seen+=$WHY$'\n' deadline=$((SECONDS + TIMEOUT)) quiet_until=$((SECONDS + 2)) pause=1
+            [[ $WHY != *'at position '@([4-9]|[1-9][0-9])* ]] || pause=3 # A whole class may be asking.
+        fi
+        [ $SECONDS -lt $deadline ] || die "no progress for $TIMEOUT s: $WHY
+The node keeps trying, and logs to $(shown "$DIR")/node.log. '$(line up)' waits again, and '$(line down)' stops it."
+        sleep "$pause"
+    done
+}
+
+gateway_listens() {
+    find_part gateway || part_ended gateway
+    listens "$REDIS_PORT" && listens "$HTTP_PORT"
+}
+
+start_machine() {
+    local view count advice
+    lock_machine
+    advice="Stop that program, and then run: $(line up)"
+    find_part node || { check_machine_ports "$advice" "$NODE_PORT" && launch_part node; }
+    find_part gateway || { check_machine_ports "$advice" "$REDIS_PORT" "$HTTP_PORT" && launch_part gateway; }
+    exec 8>&-
+    await_node
+    if [ "$STAGE" != member ]; then
+        STAGE=member
+        write_addresses
+        machine_save
+    fi
+    wait_until "the gateway" gateway_listens
+    view=$(cluster_view) || true
+    count=$(grep -c . <<<"$view") || true
+    say "$NODE is running at $(member_field "$NODE" 3 <<<"$view"); the cluster has $count member$([ "$count" = 1 ] || echo s)"
+}
+
+# ---- the commands of a member ----
+
+machine_up() {
+    ! runs_as_service || { say "systemd runs this machine's node already"; return; }
+    ! has_left || no_longer_member
+    [[ $STAGE != member || -n $(ls -A "$DIR/data" 2>/dev/null) ]] || find_part node ||
+        die "$DIR/data is missing or empty. If systemd has the data, run: systemctl start $(service_names)
+If the data is lost, run 'kvcli node remove $NODE' on another member, then '$(line clean)' here, and join again"
+    ! has_expired || die "$(expiry_advice)"
+    [ -z "${GIVEN[bin]+given}" ] || machine_save
+    if address_is_stale; then
+        say "restarting, because this machine's address has changed"
+        stop_parts TERM
+    fi
+    start_machine
+}
+
+has_expired() { [ -n "$SECURE" ] && [[ $(openssl x509 -in "$(keys_of_node)/cert.pem" -noout -checkend 0 2>&1) = *'will expire'* ]]; }
+expiry_advice() {
+    echo "The certificates of $NODE have expired. Run '$(public_name) invite $NODE' on the first machine, and then here: $(line join "$NODE.invite")"
+}
+
+# The node found its address when it started, and the machine may have received another one since.
+address_is_stale() {
+    local address
+    [ -z "$HOST" ] && find_part node || return 1
+    address=$(sed -n 's/.*event=listening .* advertised=\([^ ]*\).*/\1/p' "$DIR/node.log" | tail -n 1)
+    [[ -n $address && -n $(own_ips) ]] && { is_loopback "$(host_of "$address")" || ! is_own_ip "$(host_of "$address")"; }
+}
+
+machine_down() {
+    refuse_service stop
+    ! parts_gone || { say "$NODE is not running"; return; }
+    stop_parts TERM
+    say "stopped $NODE; its data is kept in $(shown "$DIR"), and '$(line up)' starts it again"
+}
+
+# Prints a line for each process. Fails unless both run.
+print_parts() {
+    local part why status=0
+    for part in "${PARTS[@]}"; do
+        if ! find_part "$part"; then
+            why=$(last_words "$part") status=1
+            say_wrapped "$part: not running${why:+: $why}"
+        elif [ "$part" = node ]; then
+            say "node: pid $PID, port $NODE_PORT"
+        else
+            say "gateway: pid $PID, Redis port $REDIS_PORT, HTTP port $HTTP_PORT"
+        fi
+    done
+    return $status
+}
+
+# Prints the members and their health, and sets ADVICE to the cluster's next step.
+print_members() {
+    local via=() report text
+    ! ask_at "$(own_node)" status --tsv >/dev/null 2>&1 || via=(--via "$(own_node)")
+    report=$(machine_cli "${via[@]}" status 2>&1) || { say_wrapped "no member answers: ${report#kvcli: }"; return; }
+    say "$report"
+    while IFS= read -r text; do
+        text=${text// --via $(own_node)/}
+        if [[ $text = 'next: '* ]]; then ADVICE=${text#next: }; elif [[ $text != 'kvcli: '* && $report != *"$text"* ]]; then say_wrapped "$text"; fi
+    done < <(machine_cli "${via[@]}" health 2>&1)
+    [[ $ADVICE != *'kvd --name NAME '* ]] ||
+        ADVICE="To add a machine, run$(if [ -n "$SECURE" ]; then echo " on the first one: $(public_name) invite NAME=HOST"; else echo " there: $(students_line)"; fi)"
+}
+
+machine_status() {
+    local next='' ADVICE='' WHY
+    say "this machine is $NODE, $([ -n "$SECURE" ] && echo with || echo without) TLS, in $(shown "$DIR")"
+    if runs_as_service; then
+        say "systemd runs the node and the gateway: $(service_names)"
+    elif has_left; then
+        say "$NODE is no longer a member"
+        say "next: To delete its data, so that this machine can join again, run: $(line clean)"
+        return
+    else
+        print_parts || next="To start this machine's processes, run: $(line up)"
+    fi
+    ! address_is_stale || next="This machine's address has changed. To announce the new one, run: $(line up)"
+    ! has_expired || next=$(expiry_advice)
+    print_members
+    [[ $STAGE != joining || -n $next ]] || is_admitted || say_wrapped "the join of $NODE is not complete: $WHY"
+    [ -z "$next$ADVICE" ] || say "next: ${next:-$ADVICE}"
+}
+
+# shellcheck disable=SC2016 # The user's shell expands PATH.
+machine_env() {
+    local known
+    mapfile -t known < <(own_node && member_addresses "$(ASK_MS=1000 ask_at "$(own_node)" status --tsv 2>/dev/null)" && lines_of_list "$SEEDS")
+    { [ -n "$INSTALLED" ] && [ "$(type -P kvcli)" -ef "$BIN/kvcli" ]; } || printf 'export PATH=%q:"$PATH"\n' "$BIN"
+    printf 'export KV_NODES=%q\nexport KV_CLUSTER=%q\n' "$(address_list "${known[@]}")" "$CLUSTER"
+    echo 'unset KV_TLS_DIR KV_KEYS KV_TLS_CRL KV_DNS KV_DATACENTER'
+    # As in `cmd_env`, KV_TLS_DIR is not exported, because it would take precedence over a KV_KEYS of one command.
+    [ -z "$SECURE" ] || printf 'KV_TLS_DIR=%q\nexport KV_KEYS=%q KV_TLS_CRL=%q\n' "$(keys_of_node)" "$(keys_of_node)" "$DIR/etc/crl.pem"
+}
+
+node_gone() { ! find_part node; }
+
+hand_over() {
+    local view count factor role
+    find_part node || runs_as_service || die "the node must be running to hand its data over; run '$(line up)' first"
+    view=$(cluster_view) || die "no member answers; see: $(line status)"
+    role=$(member_field "$NODE" 6 <<<"$view")
+    [[ $STAGE != joining || $role = normal ]] || die "$NODE has not joined yet; run 'kvcli node cancel $NODE', and then: $(line clean)"
+    [ "$(grep -c . <<<"$view")" -gt 1 ] || die "$NODE is the last member; to delete the cluster and its data, run: $(line clean)"
+    count=$(awk -F'\t' '$6 != "leaving" { n++ } END { print n + 0 }' <<<"$view")
+    factor=$(machine_cli ring | sed -n '1s/.* \([0-9]*\) replicas*;.*/\1/p') || die "no member answers; see: $(line status)"
+    [[ $count -gt $factor || -n $FORCE || $role = leaving ]] ||
+        die "only $((count - 1)) member$([ "$count" = 2 ] || echo s) would remain for $factor replicas; add a machine first, or add --force"
+    machine_cli node leave "$NODE" || die "$NODE has not left, and its data is kept; see: $(line status)"
+    [ -e "$DIR/data" ] || { say "next: Run 'systemctl disable --now $(service_names)', and delete /var/lib/private/gureum/$NODE"; return; }
+    wait_until "the node to exit" node_gone
+    has_left || die "the node has ended before it had left, and its data is kept; see: $(line status)"
+}
+
+machine_leave() {
+    has_left || hand_over
+    stop_parts TERM
+    say "$NODE has left the cluster$([ ! -e "$DIR/data" ] || echo ", and its data on this machine is deleted")"
+    erase_machine
+    [ -z "$SECURE" ] || say "next: Its invitation is still valid. To withdraw it, run on the first machine: $(public_name) revoke $NODE"
+}
+
+machine_clean() {
+    local view
+    refuse_service 'disable --now'
+    if [[ -z $FORCE && $STAGE != founding ]] && ! has_left; then
+        view=$(cluster_view) || die "no member answers, so $NODE may still hold the cluster's data; add --force to delete it anyway"
+        [[ -z $(member_field "$NODE" 1 <<<"$view") || $(grep -c . <<<"$view") = 1 ]] ||
+            die "$NODE is still a member; '$(line leave)' hands its data over first. Add --force to delete the data anyway"
+    fi
+    trap '' INT # Half of the files would be of no use.
+    stop_parts KILL
+    erase_machine
+    say "deleted"
+}
+
+machine_logs() { exec tail -n 25 -F "$DIR/node.log" "$DIR/gateway.log"; }
+
+# ---- the command line ----
+
+# Exits unless the options that were given belong to the command.
+check_machine_options() {
+    local option
+    local -A of=([name]='host join' [address]='host join' [ports]='host join' [trust-network]='host join' [days]='host invite')
+    for option in "${!of[@]}"; do
+        [[ -z ${GIVEN[$option]+given} || " ${of[$option]} " = *" $COMMAND "* ]] || wrong "--$option applies only to ${of[$option]/ / and }"
+    done
+}
+
+machine_main() {
+    local option
+    for option in "${!GIVEN[@]}" ${DEAD:+dead} ${SLOW:+slow} ${SECURE:+secure} ${OPEN:+open} ${NO_WAIT:+no-wait}; do
+        [[ $option = @(dir|bin|timeout|name|address|ports|days|trust-network) ]] ||
+            wrong "--$option applies only to a local cluster$(is_machine_command || echo ", but $DIR holds a member of a cluster on several machines")"
+    done
+    [[ -z $FORCE || $COMMAND = @(leave|clean|revoke) ]] || wrong "--force applies only to leave, clean and revoke"
+    [[ ${GIVEN[days]-1} =~ ^[1-9][0-9]{0,3}$ ]] || wrong "--days '${GIVEN[days]}': expected a number from 1 to 9999"
+    [ -z "${GIVEN[address]+given}" ] || check_host --address "${GIVEN[address]}"
+    case $COMMAND in
+    host | join) [ -n "${GIVEN[trust-network]:-}" ] || SECURE=yes ;;
+    invite | revoke) machine_load ;;
+    up | down | status | env | leave | clean | logs)
+        [ ${#ARGS[@]} = 0 ] || wrong "$COMMAND takes no arguments here, but got '${ARGS[0]}'"
+        machine_load
+        ;;
+    kill | stop | start | pause | resume | partition | heal | wait | latency | add | remove | secure | centre)
+        wrong "$COMMAND is for a local cluster, but $DIR holds a member of a cluster on several machines; '$ME host --help' lists its commands"
+        ;;
+    *) wrong "unknown command '$COMMAND'" ;;
+    esac
+    "machine_$COMMAND"
+}

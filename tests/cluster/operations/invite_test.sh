@@ -1,0 +1,165 @@
+#!/usr/bin/env bash
+# The first way of deploy.md, followed as typed on machines in network namespaces, and the life of an invitation: reuse, damage,
+# renewal and revocation. With KV_LONG=1, machines also replace a revoked member, leave, and move to the systemd units.
+# modes: release
+# shellcheck disable=SC2154 # lib.sh sets job and out
+# shellcheck source-path=SCRIPTDIR source=../lib.sh
+. "$(dirname "$0")/../lib.sh"
+# shellcheck source-path=SCRIPTDIR source=../pages.sh
+. "$(dirname "$0")/../pages.sh"
+NETWORKS=4
+# shellcheck source-path=SCRIPTDIR source=../hosts.sh
+. "$(dirname "$0")/../hosts.sh"
+
+# The command is laid out as `make install` leaves it, without the source tree.
+mkdir -p "$TMP/typed" "$TMP/share/scripts"
+cp -r "$TOP"/scripts/{cluster,cluster.sh,keys.sh} "$TMP/share/scripts/"
+ln -s "$KV_BIN" "$TMP/share/bin"
+GUREUM=$TMP/typed/gureum
+ln -s "$TMP/share/scripts/cluster.sh" "$GUREUM"
+# shellcheck disable=SC2016 # The generated scripts expand the variables.
+printf '#!/bin/sh\ncp -p "$1" "$DIR/n$(echo "$2" | tr -cd 0-9)/"\n' >"$TMP/typed/scp"
+printf '#!/bin/sh\nexec "$@"\n' >"$TMP/typed/sudo"
+chmod +x "$TMP"/typed/{scp,sudo}
+
+# typed I TEXT [SED]: runs the block of deploy.md that contains the text.
+typed() {
+    local block
+    block=$(block_with "$TOP/docs/operating/deploy.md" "$2" | sed "${3:-}")
+    [ -n "$block" ] && on "$1" env -u KV_BIN PATH="$TMP/typed:$PATH" bash -ec "unset -f gureum; $block"
+}
+home() { echo "$DIR/n$1/.cluster"; }
+serial() { openssl x509 -noout -serial; }
+served() { on 0 openssl s_client -connect "kv$1:$2" </dev/null 2>/dev/null | serial; } # I PORT
+serves() { [ "$(served "$1" "$2")" = "$(serial <"$DIR/n1/.cluster/authority/$3/cert.pem")" ]; } # I PORT NAME
+https() { on 0 curl -sS --cacert "$(home 1)/authority/authority.pem" "$@"; }
+
+# ---- the manual ----
+
+exits "host and invite say what to back up, and what an invitation grants" 0 'Back up .cluster/authority.*read and write all data' typed 1 'gureum host'
+[ "$FAILED" = 0 ] || exit
+equals "an invitation has mode 600" 600 "$(stat -c %a "$DIR/n1/n2.invite")"
+equals "it lacks the authority's key" 0 "$(grep -cF "$(sed -n 2p "$(home 1)/authority/authority.key")" "$DIR/n1/n2.invite")"
+exits "n2 joins" 0 'n2 is running at kv2:7600; the cluster has 2 members' typed 2 'gureum join n2.invite'
+{ printf '\xef\xbb\xbf'; sed 's/$/\r/; 3s/^/\n/' "$DIR/n1/n3.invite"; } >"$DIR/n3/n3.invite"
+exits "n3 joins with a file that has a BOM, CRLF and an empty line" 0 'the cluster has 3 members' gureum 3 join n3.invite
+[ "$FAILED" = 0 ] || exit
+exits "status, env and kvcli work on a machine that has joined" 0 'this machine is n3, with TLS.*n1 +kv1:7600.*hello, cloud$' typed 3 'gureum status'
+soon_exits "HTTP and Redis clients verify the gateways, and log in" 0 '^hello, cloudhello, cloud' typed 1 'curl --cacert'
+equals "a gateway refuses a client without a password" 401 "$(https -o /dev/null -w '%{http_code}' https://kv2:8080/kv/greeting)"
+exits "a node refuses a client without a certificate" 6 not_permitted on 0 kvcli -n kv2:7600 get greeting
+
+# ---- a file that is used again, or is not what it should be ----
+
+processes=$(cat "$(home 2)"/*.pid)
+exits "on its own machine, the same file changes nothing" 0 'already uses n2.invite' gureum 2 join n2.invite
+give n2 4
+exits "on another machine it is refused" 1 'the name n2 is taken by the member at kv2:7600, which is alive' gureum 4 join n2.invite
+give n3 2
+exits "a member refuses another member's file" 1 'already n2 of the cluster' gureum 2 join n3.invite
+must gureum 3 down
+give n3 4
+exits "a file does not replace a member that is down" 1 'the name n3 is taken' gureum 4 join n3.invite --address kv4
+must gureum 3 up
+
+must gureum 1 invite n4=kv4
+# refuses TEXT PATTERN SED
+refuses() {
+    sed "$3" "$DIR/n1/n4.invite" >"$DIR/n4/bad.invite"
+    exits "$1" 1 "$2" gureum 4 join bad.invite
+}
+refuses "a truncated file is refused" 'last line \[end\] is missing' '30,$d'
+refuses "another kind of file is refused" 'is not an invitation' '2,$d'
+refuses "a newer format is refused" 'newer release' 's/^format = 1/format = 2/'
+refuses "a setting is data" 'no valid host' 's/^host = .*/host = $(touch ran)/'
+refuses "a file cannot choose a path" 'line [0-9]+ is not understood' 's|^\[users\]|[../ran]|'
+refuses "the name must be the certificate's" 'not issued to n5' 's/^name = n4/name = n5/'
+refuses "a file for another machine is refused" 'written for kv3, but kv3 \(10.213.1.3\) is not an address of this machine' 's/^host = kv4/host = kv3/'
+equals "the refusals have left nothing behind" '' "$(find "$DIR/n4" -name .cluster -o -name ran)"
+exits "invite checks all its arguments first" 2 "'kv6:7600' is not a host name" gureum 1 invite n5=kv5 n6=kv6:7600
+check "and then writes no file" test ! -e "$DIR/n1/n5.invite"
+exits "only the machine with the authority invites" 1 'does not have the certificate authority' gureum 2 invite n5=kv5
+
+# ---- renewal ----
+
+cp -p "$DIR/n2/n2.invite" "$DIR/n2/old.invite"
+echo 'log_slow = 200' >>"$(home 2)/etc/n2.conf"
+must gureum 1 certs user app --role write --dir .cluster/authority <<<'app password'
+exits "a member is invited again by its name" 0 'n2 is a member, so the file only renews' gureum 1 invite n2 --days 700
+give n2 2
+exits "join installs the new certificates" 0 'installed the new certificates of n2' gureum 2 join n2.invite
+soon "the node presents the new certificate" 10 serves 2 7600 n2
+soon "so does the gateway" 10 serves 2 8080 n2-gate
+soon_exits "the gateway knows the new user" 0 '^hello, cloud$' https -u 'app:app password' https://kv2:8080/kv/greeting
+equals "nothing was restarted" "$processes" "$(cat "$(home 2)"/*.pid)"
+check "the operator's setting is kept" grep -qx 'log_slow = 200' "$(home 2)/etc/n2.conf"
+exits "the old file does not undo the renewal" 1 'older than the invitation that this machine uses' gureum 2 join old.invite
+
+# ---- revocation ----
+
+give n4 4
+exits "an unused invitation is revoked" 0 'revoked the certificates of n4' gureum 1 revoke n4
+await 10 grep -q 'event=crl_read revoked=2' "$DIR/n1/log"
+exits "it is refused, although only one member has the list" 1 'were revoked' gureum 4 join n4.invite
+must gureum 1 invite n4=kv4
+give n4 4
+exits "a new invitation works" 0 'the cluster has 4 members' gureum 4 join n4.invite
+
+must gureum 1 invite n3
+must gureum 1 revoke n2
+for i in 3 4; do cp "$(home 1)/etc/crl.pem" "$(home "$i")/etc/"; done
+soon_exits "a revoked member counts as dead" 0 'n2 dead' members 3
+exits "and cannot read" 7 revoked on 2 kvcli --tls-dir .cluster/etc/keys/n2 -n kv3:7600 --via kv3:7600 get greeting
+give n3 3
+must gureum 3 join n3.invite
+check "an invitation from before the revocation does not undo it" cmp "$(home 1)/etc/crl.pem" "$(home 3)/etc/crl.pem"
+EXPECTED_ERRORS='/n2/'
+[ -n "${KV_LONG:-}" ] || { stop_machines; done_testing; }
+
+must gureum 2 clean --force
+must gureum 1 invite n2=kv2
+give n2 2
+soon_exits "the revoked member is removed" 0 'done' cli 1 node remove n2
+exits "its name is then free again" 0 'the cluster has 4 members' gureum 2 join n2.invite
+
+# ---- expiry ----
+
+expired "$(home 1)/authority" ../../../n3/.cluster/etc/keys/n3
+must gureum 3 down
+await 10 exits_so 0 'have expired' gureum 3 status
+exits "up names an expired certificate" 1 'certificates of n3 have expired.*invite n3' gureum 3 up
+must gureum 1 invite n3
+give n3 3
+exits "a renewal also helps after the expiry" 0 'installed the new certificates of n3.*n3 is running' gureum 3 join n3.invite
+await 30 all_see 4 1 2 3 4
+
+# ---- leaving ----
+
+exits "clean keeps a member's data" 1 'n2 is still a member' gureum 2 clean
+exits "a machine leaves" 0 'n2 has left the cluster' gureum 2 leave
+check "and keeps no file" test ! -e "$(home 2)"
+exits "leave does not go below the replication factor" 1 'only 2 members would remain for 3 replicas' gureum 3 leave
+
+# ---- systemd ----
+
+# start_unit UNIT NAME: starts on machine 4 what the real unit describes, with the files below $root.
+start_unit() {
+    local unit=$TOP/scripts/packaging/$1@.service credentials=$root/run/$2 id path
+    mkdir -p "$credentials"
+    while IFS=: read -r id path; do install -m 400 "$root${path//%i/$2}" "$credentials/$id" || return; done < <(sed -n 's/^LoadCredential=//p' "$unit")
+    on 4 setsid -f env -i CONFIGURATION_DIRECTORY="$root/etc/gureum" CREDENTIALS_DIRECTORY="$credentials" \
+        STATE_DIRECTORY="$root/var/lib/private/gureum/$2" KV_TLS_CRL="$root$(sed -n 's/^Environment=KV_TLS_CRL=//p' "$unit")" \
+        bash -c "exec $(sed -n "s|%i|$2|g; s|^ExecStart=@BINDIR@|$KV_BIN|p" "$unit")" >>"$DIR/n4/log" 2>&1
+}
+root=$TMP/root
+exits "the manual moves the files, and enables the units" 0 'enable --now gureum@n4 gureum-gate@n4-gate$' \
+    typed 4 'systemctl enable' "s/n1/n4/g; s/systemctl/echo/; s# /\(etc\|var\)/# $root/\1/#g"
+exits "up does not start a node without its data" 1 'If systemd has the data' gureum 4 up
+check "the node's unit starts" start_unit gureum n4
+check "the gateway's unit starts" start_unit gureum-gate n4-gate
+soon "the service is the same member" 20 all_see 3 1 4
+soon_exits "its gateway serves the data" 0 '^hello, cloud$' https -u 'app:app password' https://kv4:8080/kv/greeting
+exits "status knows of the services" 0 'systemd runs the node and the gateway.*seen by n4' gureum 4 status
+exits "down names the right command" 1 'systemctl stop gureum@n4 gureum-gate@n4-gate' gureum 4 down
+check "the other machines stop" at_once 1:down 3:down
+done_testing
