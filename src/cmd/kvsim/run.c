@@ -67,8 +67,7 @@ static const struct argp_option option_table[] = {
      "Run a named scenario instead of random faults; 'all' runs every scenario", 0},
     {"faults", LONG('f'), "NAME,...", 0,
      "Fault classes that a seed may choose from, or 'none' (default: all)", 0},
-    {"workload", LONG('W'), "plain|causal|session|bank|ordering|commit|paged|swarm|recovery", 0,
-     "What the clients do; see Workloads below (default: plain)", 0},
+    {"workload", LONG('W'), "NAME", 0, "What the clients do; see Workloads below (default: plain)", 0},
     {"ops", LONG('o'), "N", 0,
      "Client requests per run (default: 1200; 300 with --workload causal or swarm, 600 with session, bank or "
      "commit, "
@@ -210,7 +209,7 @@ static bool take_workload(const char *name, enum run_workload *out)
             return true;
         }
     }
-    return false;
+    return kvsim_expected("one of the workloads that --help lists");
 }
 
 static bool take_option(int letter, const char *value, void *to)

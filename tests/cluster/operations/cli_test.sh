@@ -19,6 +19,8 @@ for program in kvcli kvd kvbench kvgate; do
         "$("$program" --help | awk 'length > 79 || /^ {8,28}[-=]/ || (/^[^ ]/ && before ~ /^ +-/); { before = $0 }')"
     exits "$program with an unknown option" 2 "unrecognized option '--no-such'" "$program" --no-such
 done
+# argp crashes if an option and its argument are wider than the terminal.
+for command in '' members growth; do exits "kvsim $command --help" 0 '^Usage: kvsim' kvsim $command --help; done
 equals "kvsim --help fits a terminal" '' "$(kvsim --help | awk 'length > 80')"
 exits "kvsim: a trace that cannot be written" 2 'kvsim: cannot write /no/trace: No such file' kvsim --trace /no/trace
 exits "cluster.sh --version" 0 '^cluster.sh \(Gureum\)' "$TOP/scripts/cluster.sh" --version
