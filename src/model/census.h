@@ -7,7 +7,9 @@
 struct census {
     uint64_t at_hlc; /* Rows that have expired by this time count as dead. */
     uint64_t rows;
-    uint64_t pages; /* Only a census of the store counts the pages of collections. */
+    uint64_t pages;     /* Only a census of the store counts the pages of collections. */
+    uint64_t key_bytes; /* The sum of `key_cost` over all rows, in a census of the store. */
+    size_t (*key_cost)(size_t key_len, const struct row *head, size_t payload_len); /* May be NULL. */
     uint64_t dead;
     uint64_t oldest_death_hlc; /* 0 if no row is dead. */
     uint64_t next_expiry_hlc;  /* 0 if no live row expires. */

@@ -8,6 +8,7 @@
 #include "base/arena.h"
 #include "base/log.h"
 #include "model/event.h"
+#include "model/row_filter.h"
 
 enum effect_type {
     EF_NONE,        /* was consumed inside the node */
@@ -102,6 +103,7 @@ struct effect {
             struct cursor after; /* {first token, no key}: from the first row of a run on */
             struct bytes prefix; /* only keys that begin so */
             enum key_class keys;
+            struct row_filter filter;
             uint64_t until_token; /* the run ends before it; 0: at the end of all tokens */
             uint32_t limit;       /* rows at most; 0: SCAN_PAGE_MAX; STORE_LOOK_MAX are looked at */
             uint32_t limit_bytes; /* of keys and payloads: the row that reaches it is the page's last;
@@ -109,8 +111,7 @@ struct effect {
             bool headers;         /* no payloads wanted */
             bool gaps;            /* also where rows were lost: to compare. Else the page ends before a gap,
                                    * and one that would begin there is KV_E_CORRUPT */
-            bool
-                listing; /* only `after`, `prefix` and `keys` are set; rows in memory do as well as the disk's */
+            bool listing;         /* The row cache may answer, and the page may wait until it is loaded. */
         } rows;
         struct {
             uint32_t count; /* 1..STORE_KEYS_MAX, each key once */

@@ -114,7 +114,9 @@ static void page_ask(struct purge *p, const struct step *t, struct round *r)
     if (r->partition + 1 < p->partitions)
         e->rows.until_token = partition_first_token(r->partition + 1, p->partitions);
     e->rows.limit = SCAN_PAGE_MAX;
+    e->rows.filter.kind = FILTER_COLLECTABLE;
     e->rows.headers = true;
+    e->rows.listing = true;
 }
 
 static uint32_t free_place(const struct purge *p)
@@ -188,7 +190,7 @@ static bool take_page(struct purge *p, const struct step *t, struct round *r, co
         if (!has_room(r) || take_row(p, r, e, due) != KV_OK)
             return false;
     }
-    p->marks[r->partition].resume_token = in->page.next.token + 1;
+    p->marks[r->partition].resume_token = in->page.next.token + (in->page.next.key.len > 0);
     return true;
 }
 

@@ -413,7 +413,7 @@ int shell_start(struct shell *s, uv_loop_t *loop, const struct shell_options *op
         shell_log(s, LOG_WARN,
                   "event=journal_damaged text=\"a journal table was damaged, and the readable entries were "
                   "recovered; writes were lost only if a rows_lost event follows; check the disk\"");
-    rowcount_init(&s->rows, store);
+    rowcount_init(&s->rows, s->storage);
     alarm_init(&s->tick, loop, on_tick, s);
     uv_timer_init(loop, &s->second);
     uv_timer_start(&s->second, on_second, 1000, 1000);

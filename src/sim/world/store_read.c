@@ -88,8 +88,8 @@ static void read_rows(const struct sim_store *st, const struct effect *e, uint32
     uint64_t last = e->rows.until_token - 1; /* 0: the largest of all */
     uint64_t gap = e->rows.gaps ? 0 : bound(st, &e->rows.after, last, out);
     out->page.next = e->rows.after;
-    for (uint32_t passed = 0;
-         out->page.count < limit && passed < PASSED_MAX && key_bytes < SCAN_PAGE_MAX_BYTES &&
+    for (uint32_t passed = 0, matched = 0;
+         matched < limit && passed < PASSED_MAX && key_bytes < SCAN_PAGE_MAX_BYTES &&
          (e->rows.headers || bytes < limit_bytes) && i < st->rows.count &&
          st->rows.records[i].at.token <= last && (!gap || st->rows.records[i].at.token < gap);
          i++) {
@@ -101,6 +101,9 @@ static void read_rows(const struct sim_store *st, const struct effect *e, uint32
         }
         key_bytes += r->at.key.len;
         bytes += r->at.key.len + ROW_HEADER_BYTES + blob_bytes(r->row.payload).len;
+        matched++;
+        if (!row_filter_passes(e->rows.filter, &r->row))
+            continue;
         struct page_entry *entry = &entries[out->page.count++];
         *entry = (struct page_entry){.key = r->at.key, .row = r->row};
         entry->row.payload = e->rows.headers || !r->row.payload ? NULL : blob_ref(r->row.payload);

@@ -254,7 +254,9 @@ static void read_page(struct node *n)
     search->state = LOCK_SEARCH_READING;
     struct effect *e = add_effect(n, EF_STORE_ROWS);
     e->rows.after = (struct cursor){search->after_token, key};
+    e->rows.filter.kind = FILTER_LOCKED;
     e->rows.headers = true;
+    e->rows.listing = true;
     e->rows.gaps = true;
 }
 

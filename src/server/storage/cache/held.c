@@ -24,8 +24,10 @@ struct blob *held_create(const struct keyed_row *v, size_t payload_max, uint32_t
     *marks = bare ? MARK_BARE : payload.len > HELD_COPY_MAX_BYTES ? MARK_APART : 0;
     if (*marks == MARK_APART && !(apart = v->row->payload ? blob_ref(v->row->payload) : blob_copy(payload)))
         return NULL;
-    if (*marks)
-        payload = bytes_of(&apart, apart ? sizeof apart : 0);
+    if (apart)
+        payload = bytes_of(&apart, sizeof apart);
+    if (bare)
+        payload.len = held_stub_bytes(v->row, payload.len);
     struct blob *b = blob_create((payload.len + 7) / 8 * 8 + sizeof(struct held) + v->key.len);
     if (b)
         fill(b, v, payload);
@@ -46,10 +48,15 @@ bool held_overwrite(struct blob *b, uint32_t marks, const struct keyed_row *v)
 struct blob *held_payload(struct blob *b, uint32_t marks)
 {
     if (!(marks & MARK_APART))
-        return b->len ? b : NULL;
+        return b->len && !(marks & MARK_BARE) ? b : NULL;
     struct blob *apart;
     memcpy(&apart, b->data, sizeof apart);
     return apart;
+}
+
+struct bytes held_payload_start(struct blob *b, uint32_t marks)
+{
+    return blob_bytes(marks & MARK_APART ? held_payload(b, marks) : b);
 }
 
 void held_release(struct blob *b, uint32_t marks)
@@ -75,12 +82,18 @@ size_t held_bytes(struct blob *b, uint32_t marks)
     return allocated(own) + (apart ? allocated(apart) : 0);
 }
 
+size_t held_stripped_bytes(size_t key_len, const struct row *head, size_t payload_len)
+{
+    size_t kept = payload_len < HELD_STRIP_MIN_BYTES ? payload_len : held_stub_bytes(head, payload_len);
+    return allocated(sizeof(struct blob) + (kept + 7) / 8 * 8 + sizeof(struct held) + key_len);
+}
+
 size_t held_value_bytes(struct blob *b, uint32_t marks)
 {
-    struct row head = held_head(b);
-    if ((!(marks & MARK_APART) && b->len < HELD_STRIP_MIN_BYTES) || row_merges_payload(&head))
+    if (!(marks & MARK_APART) && b->len < HELD_STRIP_MIN_BYTES)
         return 0;
-    return held_bytes(b, marks) - allocated(sizeof *b + sizeof(struct held) + held_of(b)->key_len);
+    struct row head = held_head(b);
+    return held_bytes(b, marks) - held_stripped_bytes(held_of(b)->key_len, &head, HELD_STRIP_MIN_BYTES);
 }
 
 struct row held_head(struct blob *b)

@@ -112,10 +112,11 @@ uint32_t rows_changes(const struct rows *t, struct bytes key)
     return t->segments[rows_segment(key_token(key))].changes;
 }
 
-/* Whether this is the value that a bare row lacks. */
+/* Whether this is the value that a bare row lacks, or at least its visible header. */
 static bool completes(const struct rows *t, const struct segment *g, uint32_t at, const struct keyed_row *v)
 {
-    return *segment_marks(g, at) & MARK_BARE && v->payload.len > 0 && v->payload.len <= payload_max(t) &&
+    return *segment_marks(g, at) & MARK_BARE && v->payload.len > 0 &&
+           (v->payload.len <= payload_max(t) || held_stub_bytes(v->row, v->payload.len) > g->rows[at]->len) &&
            stamp_cmp(held_of(g->rows[at])->stamp, v->row->stamp) == 0;
 }
 
@@ -126,7 +127,9 @@ void rows_fill(struct rows *t, struct bytes key, const struct row *row, uint32_t
     uint32_t at = segment_find(g, token, key);
     struct keyed_row v = keyed_row_of(key, row);
     bool known = at != SEGMENT_NONE && !(*segment_marks(g, at) & MARK_UNSURE);
-    if (known ? completes(t, g, at, &v) : !g->complete && g->changes == changes)
+    /* A complete segment holds no absent rows. The deletion that the read has seen is about to be reported. */
+    bool has_place = !g->complete || (at != SEGMENT_NONE && !row_is_absent(row));
+    if (known ? completes(t, g, at, &v) : has_place && g->changes == changes)
         keep(t, g, at, &v, MARK_USED);
 }
 
@@ -160,6 +163,7 @@ static void remove_row(struct rows *t, struct segment *g, uint32_t at)
 {
     count_out(t, g);
     segment_remove(g, at);
+    segment_fit(g); /* Otherwise the index would keep the size of a burst of keys. */
     count_in(t, g);
 }
 
@@ -170,13 +174,14 @@ static void merge_written(struct rows *t, struct segment *g, uint32_t at, struct
     if (merge(row_at(g, at, &head), v, &result, &merged) != KV_OK) {
         g->spoiled = true;
         if (g->complete)
-            forget(t, g); /* A key that is missing from a complete segment would read as absent. */
+            *segment_marks(g, at) |= MARK_UNSURE; /* Without its row, the key would read as absent. */
         else
             remove_row(t, g, at);
         return;
     }
     if (result == MERGE_NEW)
         v = keyed_row_of(v.key, &merged);
+    *segment_marks(g, at) |= MARK_USED; /* The next write needs the payload too. */
     if (result != MERGE_FIRST && !held_overwrite(g->rows[at], *segment_marks(g, at), &v))
         keep(t, g, at, &v, *segment_marks(g, at) & (MARK_USED | MARK_UNSURE));
     row_release(&merged);
@@ -218,7 +223,7 @@ void rows_deleted(struct rows *t, struct bytes key, struct stamp stamp)
     if (at == SEGMENT_NONE)
         return;
     struct row there = held_head(g->rows[at]);
-    if (row_is_mergeable(&there) || stamp_cmp(there.stamp, stamp) <= 0)
+    if (row_is_mergeable(&there) || *segment_marks(g, at) & MARK_UNSURE || stamp_cmp(there.stamp, stamp) <= 0)
         remove_row(t, g, at);
 }
 
@@ -228,14 +233,21 @@ void rows_forget(struct rows *t, struct token_run run)
         forget(t, &t->segments[i]);
 }
 
-/* Keys that have outgrown their share are given up until there is clearly more memory, or the store would be read over and
- * over. */
+/* Keys that have outgrown their share are given up until there is clearly more memory or a count finds fewer of them.
+ * Otherwise the store would be read over and over. */
 static bool keys_fit(struct rows *t)
 {
     size_t share = t->limit_bytes - t->limit_bytes / 4, keys = t->bytes - t->value_bytes;
     if (t->keys_need_bytes <= share && keys > share)
         t->keys_need_bytes = keys + keys / 8;
     return t->keys_need_bytes <= share;
+}
+
+void rows_keys_counted(struct rows *t, uint64_t count, size_t bytes)
+{
+    size_t need_bytes = bytes + segments_index_bytes(count, ROWS_SEGMENTS);
+    if (need_bytes < t->keys_need_bytes)
+        t->keys_need_bytes = need_bytes;
 }
 
 bool rows_sweep(struct rows *t)
@@ -346,6 +358,10 @@ static int join_mergeable(struct segment *read, uint32_t at, const struct segmen
     struct keyed_row v = row_at(g, from, &head);
     enum merge_result result;
     int status = merge(row_at(read, at, &read_head), v, &result, &merged);
+    if (status == KV_E_AGAIN) {
+        *segment_marks(read, at) |= MARK_UNSURE;
+        return KV_OK;
+    }
     if (status != KV_OK || result == MERGE_FIRST)
         return status;
     if (result == MERGE_NEW)
@@ -374,12 +390,12 @@ static int join(struct segment *read, struct segment *g)
             other = held_head(read->rows[at]);
             *segment_marks(read, at) |= marks & MARK_USED;
         }
-        if (at != SEGMENT_NONE && !rows_merge_by_stamp(&mine, &other)) {
+        bool same = mine.kind == other.kind && stamp_cmp(mine.stamp, other.stamp) == 0;
+        if (at != SEGMENT_NONE && !same && !rows_merge_by_stamp(&mine, &other)) {
             status = join_mergeable(read, at, g, i);
             continue;
         }
-        bool has_more = at != SEGMENT_NONE && *segment_marks(read, at) & ~marks & MARK_BARE &&
-                        stamp_cmp(mine.stamp, other.stamp) == 0;
+        bool has_more = at != SEGMENT_NONE && same && *segment_marks(read, at) & ~marks & MARK_BARE;
         if (!has_more && !row_wins(&mine, &other))
             continue;
         read->stripped |= (marks & MARK_BARE) != 0;

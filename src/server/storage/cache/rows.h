@@ -9,7 +9,8 @@
  * keys and stamps fit in three quarters of it. Segments then stay complete, and of a get's two homes only the one that gives
  * the value reads its disk. Beyond that whole rows go, and with the first one its segment is no longer complete.
  *
- * A mergeable row keeps its payload for as long as it stays. If a merge lacks a payload all the same, the key is forgotten.
+ * Every kind of row can lose its value. If a write has to be merged with a payload that is on disk only, the row becomes
+ * *unsure*. Its segment stays complete, and whoever needs that row reads it from the store and fills it in.
  *
  * One thread owns the table, and tells it of each write when that is complete, before anyone is answered. So
  * no order between reads and writes is needed, since the merge law has none: of two rows of a key the larger
@@ -79,6 +80,10 @@ void rows_deleted(struct rows *t, struct bytes key, struct stamp stamp);
 
 /* What these tokens have is not known any more. */
 void rows_forget(struct rows *t, struct token_run run);
+
+/* A count of the store has found `count` rows, whose held_stripped_bytes add up to `bytes`. If keys that had outgrown the
+ * cache fit again, the next loads bring them all back. */
+void rows_keys_counted(struct rows *t, uint64_t count, size_t bytes);
 
 /* Gives back memory above the limit, a little at a time. True: there is more to do. */
 bool rows_sweep(struct rows *t);

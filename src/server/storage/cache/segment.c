@@ -100,6 +100,13 @@ void segment_reserve(struct segment *g, uint32_t count)
     (void)resize(g, count + count / 4);
 }
 
+size_t segments_index_bytes(uint64_t rows, uint32_t segments)
+{
+    /* An index that has just grown is seven tenths full. */
+    return index_bytes(1) * (size_t)(rows + rows / 2) +
+           index_bytes(PLACES_MIN) * (rows < segments ? rows : segments);
+}
+
 void segment_fit(struct segment *g)
 {
     if (g->cap > PLACES_MIN && g->count < g->cap / 2)
@@ -183,7 +190,8 @@ void segment_sweep(struct segment *g)
 static void strip(struct segment *g, uint32_t at)
 {
     struct row head = held_head(g->rows[at]);
-    struct keyed_row v = {.key = held_key(g->rows[at]), .row = &head};
+    struct keyed_row v = {held_key(g->rows[at]), &head,
+                          held_payload_start(g->rows[at], *segment_marks(g, at))};
     uint32_t marks;
     struct blob *bare = held_create(&v, 0, &marks);
     if (bare)

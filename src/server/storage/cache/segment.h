@@ -38,6 +38,9 @@ static inline uint32_t *segment_marks(const struct segment *g, uint32_t at)
 void segment_reserve(struct segment *g, uint32_t count);
 void segment_fit(struct segment *g);
 
+/* An upper estimate of the memory for the indexes of `rows` rows that are spread over `segments` segments. */
+size_t segments_index_bytes(uint64_t rows, uint32_t segments);
+
 /* Takes over a row of a key that has no place yet. KV_E_NO_MEMORY: it is released. */
 int segment_add(struct segment *g, uint64_t token, struct blob *row, uint32_t marks);
 

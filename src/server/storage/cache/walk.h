@@ -4,6 +4,7 @@
 
 #include "base/arena.h"
 #include "model/event.h"
+#include "model/row_filter.h"
 #include "server/storage/cache/rows.h"
 
 #define ROWS_WALK_MAX \
@@ -12,11 +13,19 @@
 /* The first segment that a walk over `run` needs, and that is not complete. SEGMENT_NONE: it has all. */
 uint32_t rows_lacking(const struct rows *t, struct token_run run);
 
+/* A row that has to be read from the store, because it is unsure or its value is needed. */
+struct rows_want {
+    struct bytes key;
+    uint32_t changes; /* For rows_fill. */
+    uint32_t entry;   /* The index of the page's entry that waits for the row. */
+};
+
 /* The next rows behind `after` that begin so, in the order of tokens. Keys and entries live in the arena. */
 struct rows_page {
     struct cursor after;
     struct bytes prefix;
     enum key_class keys;
+    struct row_filter filter;
     uint64_t until_token; /* The page ends before this token. 0: no end. */
     uint32_t limit;       /* entries at most */
     uint32_t limit_bytes; /* The row that reaches this size is the last. 0: ROWS_PAGE_MAX_BYTES. */
@@ -25,14 +34,20 @@ struct rows_page {
     struct arena *arena;
     struct page_entry *entries;
     uint32_t count;
+    struct rows_want *wants; /* In the order of their entries, which have no payload yet. */
+    uint32_t want_count;
     struct cursor next; /* all up to here was looked at */
     bool done;          /* nothing is behind it */
 };
 
-/* KV_E_AGAIN: not all of the next rows are in memory, or the store finds them faster. KV_E_NO_MEMORY. */
+/* KV_E_AGAIN: not all of the next keys are in memory, or the store finds them faster. KV_E_NO_MEMORY. */
 int rows_page(const struct rows *t, struct rows_page *page);
 
 /* The leaves of a partition's hash tree. False: not all its rows are in memory, or they are too many for one call. */
 bool rows_hash(const struct rows *t, uint32_t partition, uint32_t partitions, uint64_t hashes[TREE_LEAVES]);
+
+/* Lists at most `max` unsure rows of a run, and returns their number. The keys live in the arena. */
+uint32_t rows_unsure(const struct rows *t, struct token_run run, struct arena *arena, struct rows_want *wants,
+                     uint32_t max);
 
 #endif

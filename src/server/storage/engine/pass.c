@@ -39,6 +39,9 @@ static bool count_one(const struct walk *w, void *arg)
     if (row_peek(walk_value(w), &head) != KV_OK)
         head = row_absent(); /* It still counts as a row. */
     census_add(census, &head);
+    if (census->key_cost && !row_is_absent(&head))
+        census->key_bytes +=
+            census->key_cost(walk_key(w).len - TOKEN_BYTES, &head, walk_value(w).len - ROW_HEADER_BYTES);
     census->pages += collection_is_page_key(walk_key(w));
     return true;
 }

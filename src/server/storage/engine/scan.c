@@ -39,6 +39,10 @@ static int page_take(struct page *p, const struct walk *w)
     p->read_bytes += value.len;
     if (!key_matches(at.key, p->run.prefix, p->run.keys))
         return KV_OK;
+    struct row head;
+    if (p->run.filter.kind != FILTER_NONE && row_decode_header(value, &head) == KV_OK &&
+        !row_filter_passes(p->run.filter, &head))
+        return KV_OK;
     p->key_bytes += at.key.len;
     p->row_bytes += value.len;
 

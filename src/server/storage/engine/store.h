@@ -25,6 +25,7 @@
 #include "model/event.h"
 #include "model/gaps.h"
 #include "model/pack.h"
+#include "model/row_filter.h"
 
 struct store;
 
@@ -101,6 +102,7 @@ struct store_run {
     struct cursor after;
     struct bytes prefix;
     enum key_class keys;
+    struct row_filter filter;
     uint64_t until_token;
     uint32_t limit;
     uint32_t limit_bytes;
@@ -228,7 +230,7 @@ int store_meta_get(struct store *s, const char *name, struct buf *out);
  * end. A count holds up no other thread, however long it takes. */
 int store_count_rows(struct store *s, const atomic_bool *stop, uint64_t *rows);
 
-/* Like store_count_rows, but also counts the dead rows. The caller zeroes `census` and sets its `at_hlc`. */
+/* Like store_count_rows, but also counts the dead rows. The caller zeroes `census`, and sets its `at_hlc` and `key_cost`. */
 int store_census(struct store *s, const atomic_bool *stop, struct census *census);
 
 /* Without reading any. */

@@ -13,7 +13,7 @@ static void count_in_memory(struct dead_rows *d, const struct rows *rows)
     for (; d->next_segment < ROWS_SEGMENTS && d->partial.rows < until; d->next_segment++) {
         const struct segment *g = &rows->segments[d->next_segment];
         for (uint32_t i = 0; g->count && i < g->cap; i++) {
-            if (!g->rows[i])
+            if (!g->rows[i] || *segment_marks(g, i) & MARK_UNSURE)
                 continue;
             struct row head = held_head(g->rows[i]);
             census_add(&d->partial, &head);

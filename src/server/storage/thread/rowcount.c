@@ -4,12 +4,13 @@
 #include <time.h>
 
 #include "kv_error.h"
+#include "server/storage/thread/storage_state.h"
 
-void rowcount_init(struct rowcount *r, struct store *store)
+void rowcount_init(struct rowcount *r, struct storage *storage)
 {
     memset(r, 0, sizeof *r);
-    r->store = store;
-    r->rows = store_rows_estimate(store);
+    r->storage = storage;
+    r->rows = store_rows_estimate(storage->store);
 }
 
 /* Processor time of this thread. */
@@ -24,7 +25,7 @@ static void count(uv_work_t *work)
 {
     struct rowcount *r = container_of(work, struct rowcount, work);
     uint64_t begun_us = thread_us();
-    r->status = store_census(r->store, &r->stop, &r->next);
+    r->status = store_census(r->storage->store, &r->stop, &r->next);
     r->cost_us = thread_us() - begun_us;
 }
 
@@ -40,6 +41,7 @@ static void counted(uv_work_t *work, int status)
     r->outdated = false;
     r->known_at = r->rows_written;
     r->counted = true;
+    rows_keys_counted(&r->storage->rows, r->census.rows, r->census.key_bytes);
 }
 
 void rowcount_stop(struct rowcount *r)
@@ -69,10 +71,12 @@ void rowcount_poll(struct rowcount *r, uv_loop_t *loop, const struct storage_cou
     if (c->rows_loading || r->running || atomic_load(&r->stop) ||
         (r->counted && !r->outdated && rows_written == r->rows_written))
         return;
-    if (r->counted && now - r->ended_us < ROWCOUNT_DUTY * r->cost_us)
+    uint64_t duty = c->rows_deleted - r->rows_deleted > r->rows / 8 ? ROWCOUNT_DUTY_SHRUNK : ROWCOUNT_DUTY;
+    if (r->counted && now - r->ended_us < duty * r->cost_us)
         return;
     r->running = true;
-    r->next = (struct census){.at_hlc = r->now_hlc};
+    r->next = (struct census){.at_hlc = r->now_hlc, .key_cost = held_stripped_bytes};
+    r->rows_deleted = c->rows_deleted;
     r->rows_written = rows_written;
     if (uv_queue_work(loop, &r->work, count, counted) != 0)
         r->running = false;

@@ -1,5 +1,6 @@
 /* How many rows a node holds. The engine's own estimate is far off with merges. So unless all are in memory, or on their
- * way there, they are counted: in the pool, and so rarely that counting takes at most a hundredth of one core. */
+ * way there, they are counted: in the pool, and so rarely that counting takes at most a hundredth of one core.
+ * Each count also shows the row cache whether all keys would fit again. */
 #ifndef UV_ROWCOUNT_H
 #define UV_ROWCOUNT_H
 
@@ -9,10 +10,12 @@
 #include "server/storage/thread/storage.h"
 
 #define ROWCOUNT_DUTY 100u /* a count that cost t is followed by at least 100 t of rest */
+#define ROWCOUNT_DUTY_SHRUNK \
+    10u /* The same after an eighth of the rows were removed, since the keys may fit now. */
 
 struct rowcount {
     uv_work_t work;
-    struct store *store;
+    struct storage *storage;
     bool running;
     atomic_bool stop;
     bool counted;
@@ -25,10 +28,11 @@ struct rowcount {
     uint64_t cost_us;     /* processor time of the last one: waiting for a thread or a core is none */
     uint64_t ended_us;
     uint64_t rows_written; /* of the store, when the last count began */
+    uint64_t rows_deleted; /* Likewise. */
     uint64_t known_at;     /* the same of the last one that is finished */
 };
 
-void rowcount_init(struct rowcount *r, struct store *store);
+void rowcount_init(struct rowcount *r, struct storage *storage);
 
 /* No more counts; one that runs ends at once. */
 void rowcount_stop(struct rowcount *r);

@@ -42,6 +42,7 @@ enum sync_mode { SYNC_ALWAYS, SYNC_INTERVAL, SYNC_NONE };
 #define JOB_KEY_INLINE_BYTES     256u
 
 struct storage;
+struct fetch;
 
 /* Hundreds are in flight, and cold by the time that they complete: what a get or put touches comes first. */
 struct storage_job {
@@ -75,7 +76,9 @@ struct storage_job {
     struct row_version *versions; /* EF_STORE_DELETE */
     struct bytes *keys;           /* EF_STORE_HAS */
     struct store_has *has;
-    struct store_tree *tree;   /* in the arena too */
+    struct store_tree *tree; /* in the arena too */
+    struct fetch
+        *fetch; /* The rows that the job reads singly (storage_fetch.c), or NULL. It is in the arena. */
     struct hint_total *totals; /* EF_STORE_TOTALS: likewise */
     uint32_t mending;          /* EF_STORE_WHOLE */
     struct token_run whole;

@@ -46,6 +46,7 @@ void storage_job_release(struct storage_job *job)
     if (job->has_arena) {
         arena_deinit(&job->arena);
         job->has_arena = false;
+        job->fetch = NULL;
     }
     /* Large buffers are not worth keeping for the next small key. */
     if (job->key_long.cap > 2 * KEY_MAX_BYTES)
@@ -159,6 +160,7 @@ static int fill_read(struct storage_job *job, const struct effect *e)
         rc = fill_page(job, e->rows.after, e->rows.limit);
         job->run.until_token = e->rows.until_token;
         job->run.limit_bytes = e->rows.limit_bytes;
+        job->run.filter = e->rows.filter;
         job->run.headers = e->rows.headers;
         job->run.gaps = e->rows.gaps;
         job->flag = e->rows.listing;

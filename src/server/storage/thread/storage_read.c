@@ -71,6 +71,10 @@ static void read_tree(struct storage_job *job)
 static void read_in_pool(struct storage_job *job)
 {
     struct store *store = job->storage->store;
+    if (fetch_is_due(job)) {
+        fetch_in_pool(job);
+        return;
+    }
     if (job->type == EF_STORE_READ) {
         struct row row = row_absent();
         int rc = store_read(store, job->put.key, STORE_ANY, job->flag, &row);
@@ -142,9 +146,10 @@ static void pool_done(uv_work_t *work, int status)
     }
     s->pool_jobs--;
     s->pool_background -= is_background(job);
-    /* What was found in a tree is recorded by the write side. */
-    if (job->type == EF_STORE_TREE && job->event.tree.status == KV_OK && !s->joined)
-        gather(s, job);
+    if (fetch_is_due(job))
+        fetch_done(s, job);
+    else if (job->type == EF_STORE_TREE && job->event.tree.status == KV_OK && !s->joined)
+        gather(s, job); /* What was found in a tree is recorded by the write side. */
     else
         read_finish(s, job);
     start_cold(s);

@@ -101,11 +101,19 @@ void load_next(struct storage *s);
 
 /* storage_walk.c: for the loop's thread. */
 bool walk_takes(struct storage *s, struct storage_job *job); /* false: it is one for the store */
-bool walk_page(struct storage *s, struct storage_job *job);  /* at once; false: its rows are not in memory */
+bool walk_page(struct storage *s, struct storage_job *job);  /* at once; false: the job needs the pool */
 void walk_continue(struct storage *s);
 void walk_keep_hashes(struct storage *s); /* when the thread has ended */
 bool walk_pending(const struct storage *s);
 uint32_t walk_awaited(const struct storage *s); /* the segment to load first; SEGMENT_NONE: any */
+
+/* storage_fetch.c: single reads of the rows that a walk lacks. The first two prepare the job for the pool. If they
+ * cannot, the store answers it alone. */
+void fetch_for_page(struct storage *s, struct storage_job *job, const struct rows_page *page);
+void fetch_for_tree(struct storage *s, struct storage_job *job);
+bool fetch_is_due(const struct storage_job *job);
+void fetch_in_pool(struct storage_job *job);
+void fetch_done(struct storage *s, struct storage_job *job);
 
 /* storage_mend.c: for the thread that is in the write side. A step, if one is due; the job that it returns
  * reports rows that were lost, else NULL. */

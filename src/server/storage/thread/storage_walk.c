@@ -1,5 +1,5 @@
-/* Background work that goes over many rows and can have them from memory (server/storage/cache/walk.h): what is listed to followers, and
- * the hashes that anti-entropy compares. It runs on the loop's thread, a little in each turn.
+/* Background work that goes over many rows and can have them from memory (server/storage/cache/walk.h): listings for watchers,
+ * the searches for dead rows and locks, and the hashes that anti-entropy compares. It runs on the loop's thread, a little in each turn.
  *
  * After a start every follower and every other home asks for all of it at once, while the memory is still being filled.
  * Each would read the whole store for itself; so they wait here, and the loader reads first what they wait for. */
@@ -69,6 +69,7 @@ bool walk_page(struct storage *s, struct storage_job *job)
     struct rows_page page = {.after = job->run.after,
                              .prefix = buf_bytes(&job->prefix),
                              .keys = job->run.keys,
+                             .filter = job->run.filter,
                              .limit = job->run.limit ? job->run.limit : SCAN_PAGE_MAX,
                              .until_token = job->run.until_token,
                              .limit_bytes = job->run.limit_bytes,
@@ -78,6 +79,10 @@ bool walk_page(struct storage *s, struct storage_job *job)
     if (rows_page(&s->rows, &page) != KV_OK)
         return false;
     job_set_page(job, KV_OK, page.entries, page.count, page.next, page.done);
+    if (page.want_count) {
+        fetch_for_page(s, job, &page);
+        return false;
+    }
     read_finish(s, job);
     return true;
 }
@@ -86,8 +91,10 @@ bool walk_page(struct storage *s, struct storage_job *job)
 static bool walk_tree(struct storage *s, struct storage_job *job)
 {
     struct store_tree *tree = job->tree;
-    if (!rows_hash(&s->rows, tree->partition, tree->partitions, tree->hashes))
+    if (!rows_hash(&s->rows, tree->partition, tree->partitions, tree->hashes)) {
+        fetch_for_tree(s, job);
         return false;
+    }
     job_set_tree(job, KV_OK, false);
     if (storage_at_rest(s) && store_tree_vouch(s->store, tree))
         gather(s, job);

@@ -83,12 +83,13 @@ static void a_write_during_a_load_merges_with_the_loaded_row(void **state)
     assert_cached(3);
 }
 
-static void a_load_without_the_payload_is_discarded(void **state)
+static void a_load_without_the_payload_leaves_the_row_unsure(void **state)
 {
     begin_load();
     write_row(counter_of(1, 30, 1));
     end_load(header_of(counter_of(2, 10, 2)));
     assert_unknown();
+    assert_true(rows.segments[rows_segment(key_token(KEY))].complete);
 }
 
 static void a_cached_version_is_forgotten_by_a_write(void **state)
@@ -108,14 +109,33 @@ static void a_complete_segment_does_not_report_a_forgotten_key_as_absent(void **
     assert_unknown();
 }
 
-static void a_state_is_not_stripped(void **state)
+static void a_stripped_state_is_unsure_until_it_is_read(void **state)
 {
+    struct row stored = row_absent(), late = counter_of(21, 10, 1);
     begin_load();
     end_load(row_absent());
-    for (uint32_t member = 1; member <= 20; member++)
-        write_row(counter_of(member, 10, 1));
-    assert_int_equal(rows.value_bytes, 0);
+    for (uint32_t member = 1; member <= 20; member++) {
+        struct row one = counter_of(member, 10, 1);
+        assert_int_equal(row_merge(&stored, &one, NULL), KV_OK);
+        write_row(one);
+    }
     assert_cached(20);
+    rows.limit_bytes = rows.bytes - 1;
+    while (rows_sweep(&rows))
+        ;
+    assert_int_equal(rows.value_bytes, 0);
+    rows.limit_bytes = 1 << 20;
+
+    uint32_t before = rows_changes(&rows, KEY);
+    write_row(row_ref(&late));
+    rows_fill(&rows, KEY, &stored, before); /* This read has missed the write. */
+    assert_unknown();
+    assert_true(rows.segments[rows_segment(key_token(KEY))].complete);
+    assert_int_equal(row_merge(&stored, &late, NULL), KV_OK);
+    rows_fill(&rows, KEY, &stored, rows_changes(&rows, KEY));
+    assert_cached(21);
+    row_release(&stored);
+    row_release(&late);
 }
 
 int main(void)
@@ -123,11 +143,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(writes_merge_whatever_their_stamps, begin, end),
         cmocka_unit_test_setup_teardown(a_write_during_a_load_merges_with_the_loaded_row, begin, end),
-        cmocka_unit_test_setup_teardown(a_load_without_the_payload_is_discarded, begin, end),
+        cmocka_unit_test_setup_teardown(a_load_without_the_payload_leaves_the_row_unsure, begin, end),
         cmocka_unit_test_setup_teardown(a_cached_version_is_forgotten_by_a_write, begin, end),
         cmocka_unit_test_setup_teardown(a_complete_segment_does_not_report_a_forgotten_key_as_absent, begin,
                                         end),
-        cmocka_unit_test_setup_teardown(a_state_is_not_stripped, begin, end),
+        cmocka_unit_test_setup_teardown(a_stripped_state_is_unsure_until_it_is_read, begin, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -432,6 +432,35 @@ static void test_keys_that_do_not_fit_are_not_read_again_and_again(void **state)
     assert_int_equal(count_known(true), MANY);
 }
 
+static void test_keys_return_after_a_burst(void **state)
+{
+    const struct row *row = *state;
+    size_t limit_bytes = ALL_BYTES / 6, key_bytes = 0;
+    (void)live_with(limit_bytes, row);
+    for (int removes = 0; removes < 2; removes++) {
+        for (uint32_t i = 0; i < MANY; i++) {
+            char key[1000];
+            struct keyed_row v =
+                keyed_row_of(bytes_of(key, (size_t)snprintf(key, sizeof key, "%0900u", i)), row);
+            if (removes)
+                rows_deleted(&w.rows, v.key, row->stamp);
+            else
+                rows_written(&w.rows, v);
+            rows_sweep(&w.rows);
+        }
+        (void)live_with(limit_bytes, row);
+        assert_true(w.rows.complete < ROWS_SEGMENTS);
+    }
+    for (uint32_t i = 0; i < MANY; i++)
+        key_bytes += held_stripped_bytes(strlen(many[i].key), row, VALUE_BYTES);
+    rows_keys_counted(&w.rows, 10 * MANY, 10 * key_bytes);
+    assert_true(live_with(limit_bytes, row) < MANY / 100);
+    rows_keys_counted(&w.rows, MANY, key_bytes);
+    (void)live_with(limit_bytes, row);
+    assert_int_equal(w.rows.complete, ROWS_SEGMENTS);
+    assert_int_equal(count_known(true), MANY);
+}
+
 static void test_a_huge_collection_is_listed_on_disk_and_hashed_in_memory(void **state)
 {
     enum { SEGMENT = 5 };
@@ -466,6 +495,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_huge_collection_is_listed_on_disk_and_hashed_in_memory),
         cmocka_unit_test_teardown(test_no_get_tells_of_what_was_replaced, tell_seed),
+        cmocka_unit_test_setup_teardown(test_keys_return_after_a_burst, many_setup, many_teardown),
         cmocka_unit_test_setup_teardown(test_values_go_before_keys_and_come_back, many_setup, many_teardown),
         cmocka_unit_test_setup_teardown(test_keys_that_do_not_fit_are_not_read_again_and_again, many_setup,
                                         many_teardown),

@@ -198,7 +198,7 @@ static void test_waiting_for_the_pool_makes_no_count_dear(void **state)
     still_held = POOL_THREADS;
     for (int i = 0; i < POOL_THREADS; i++)
         assert_int_equal(uv_queue_work(&t.loop, &busy[i], hold, let_go), 0);
-    rowcount_init(&r, t.store);
+    rowcount_init(&r, t.storage);
     rowcount_poll(&r, &t.loop, &(struct storage_counters){.rows = 1});
     usleep(HELD_MS * 1000);
     assert_true(r.running);
