@@ -13,6 +13,7 @@
 #define MEMBER_FILES \
     192u /* connections that clients may not take; half of all connections if that is fewer */
 #define LIMIT_CEILING (1u << 20)
+#define FIRST_TABLES  256u /* Further tables get only the descriptors that no client can use. */
 
 static uint32_t smaller(uint64_t a, uint32_t b)
 {
@@ -21,7 +22,10 @@ static uint32_t smaller(uint64_t a, uint32_t b)
 
 struct file_budget files_divide(uint64_t limit)
 {
-    struct file_budget b = {.tables = smaller(limit / 4, STORE_OPEN_TABLES_MAX)};
+    uint64_t others = OTHER_FILES + MEMBER_FILES + CLIENTS_MAX;
+    struct file_budget b = {.tables = limit > others + FIRST_TABLES
+                                          ? smaller(limit - others, STORE_OPEN_TABLES_MAX)
+                                          : smaller(limit / 4, FIRST_TABLES)};
     b.connections = smaller(limit, LIMIT_CEILING) - b.tables - OTHER_FILES;
     b.clients = smaller(b.connections - smaller(b.connections / 2, MEMBER_FILES), CLIENTS_MAX);
     return b;

@@ -125,6 +125,7 @@ static void report_backlog(struct store *s)
     if (now_us < s->pacer.backlog_due_us)
         return;
     s->pacer.backlog_due_us = now_us + BACKLOG_EVERY_US;
+    engine_fit_cache(s);
     for (enum family family = FAMILY_DATA; s->db && family < FAMILY_COUNT; family++)
         if (s->families[family])
             backlog = max_u64(backlog, backlog_of(s, family));
@@ -144,6 +145,7 @@ void store_begin_compacting(struct store *s)
 /* Each start makes a table of the log. */
 void compaction_look(struct store *s)
 {
+    engine_fit_cache(s);
     if (new_tables(s, FAMILY_DATA) >= NEW_TABLES_MAX)
         store_begin_compacting(s);
 }

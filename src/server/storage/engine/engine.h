@@ -116,17 +116,17 @@ struct store {
     rocksdb_options_t *family_options[FAMILY_COUNT];
     rocksdb_cache_t *cache;
     rocksdb_readoptions_t *read_any;
-    rocksdb_readoptions_t *read_once;
     rocksdb_readoptions_t *read_cached;
     rocksdb_writeoptions_t *write_synced;
     rocksdb_writeoptions_t *write_unsynced;
     char *dir;
-    int owner;                   /* the file whose lock protects the directory from other processes */
-    uint8_t names[FAMILY_COUNT]; /* which of its names each family has (families.c) */
-    _Atomic enum fence fence;    /* The oldest release that may open the store (fence.c). */
-    atomic_uint damaged;         /* bit f: a table of family f could not be read */
-    struct gaps gaps;            /* of the data; written under the gate */
-    uint32_t mendings;           /* that left gaps, since the start; likewise */
+    int owner;                        /* the file whose lock protects the directory from other processes */
+    uint8_t names[FAMILY_COUNT];      /* which of its names each family has (families.c) */
+    _Atomic enum fence fence;         /* The oldest release that may open the store (fence.c). */
+    atomic_uint damaged;              /* bit f: a table of family f could not be read */
+    struct gaps gaps;                 /* of the data; written under the gate */
+    uint32_t mendings;                /* that left gaps, since the start; likewise */
+    atomic_uint_least64_t data_bytes; /* The size of the data family's tables, as of the last write. */
     struct pacer pacer;
     struct sorter sorter;
 
@@ -318,6 +318,9 @@ int engine_open_status(const char *dir, char *error, char sentence[STORE_ERROR_M
 
 void engine_options_create(struct store *s, const struct store_options *options);
 void engine_options_destroy(struct store *s);
+
+/* Updates `data_bytes`, and gives the block cache room for the indexes and filters of these tables. */
+void engine_fit_cache(struct store *s);
 
 /* ---- merge.c: the merge law of each family */
 

@@ -24,7 +24,7 @@ void garbage_add(struct store *s, struct bytes key)
         return;
     struct row old = row_absent();
     g->samples++;
-    if (engine_get_row(s, key, s->read_once, false, &old) == KV_OK && !row_is_absent(&old))
+    if (engine_get_row(s, key, s->read_any, false, &old) == KV_OK && !row_is_absent(&old))
         g->bytes += row_store_bytes(key, &old) * stride;
     row_release(&old);
 }

@@ -1,5 +1,6 @@
 /* How the engine is set up. What differs from its defaults differs for a reason, given here; the figures were
  * measured with RocksDB 7.8.3. */
+#include "base/number.h"
 #include "server/storage/engine/engine.h"
 
 #define BLOOM_BITS_PER_KEY  10.0 /* 1% false positives; an absent key then costs 0.6 us */
@@ -7,18 +8,19 @@
 #define WRITE_BUFFERS_MAX   4    /* one fills while the others wait for a slow disk */
 #define TABLE_CACHE_SHARD_BITS \
     2 /* each shard rounds its share up: the default of 64 shards overshoots a low limit */
-#define CACHE_BYTES          (8u << 20) /* of blocks, for repair, which reads neighbours */
-#define OPENING_THREADS      2
-#define BACKGROUND_JOBS      2          /* one flush and one compaction: machines run several nodes */
-#define SYNC_EVERY_BYTES     (1u << 20) /* of flushes and compactions, lest the log's sync wait for all */
-#define MANIFEST_MAX_BYTES   (16u << 20)
-#define MANIFEST_AHEAD_BYTES (64u << 10) /* the default reserves 4 MiB of what may be a small disk */
-#define LEVEL0_TRIGGER       8
-#define DELETIONS_WINDOW     10000u
-#define DELETIONS_TRIGGER    5000u
-#define WAL_TOLERATE_NOTHING 1
-#define INFO_LOG_NOTHING     5
-#define READ_TIER_CACHE      1
+#define BLOCK_CACHE_SHARD_BITS 2 /* A shard must hold the unpartitioned index of an older release's table. */
+#define METADATA_SHARE         32u /* Indexes and filters take up to this fraction of a table of small rows. */
+#define OPENING_THREADS        2
+#define BACKGROUND_JOBS        2          /* one flush and one compaction: machines run several nodes */
+#define SYNC_EVERY_BYTES       (1u << 20) /* of flushes and compactions, lest the log's sync wait for all */
+#define MANIFEST_MAX_BYTES     (16u << 20)
+#define MANIFEST_AHEAD_BYTES   (64u << 10) /* the default reserves 4 MiB of what may be a small disk */
+#define LEVEL0_TRIGGER         8
+#define DELETIONS_WINDOW       10000u
+#define DELETIONS_TRIGGER      5000u
+#define WAL_TOLERATE_NOTHING   1
+#define INFO_LOG_NOTHING       5
+#define READ_TIER_CACHE        1
 
 static rocksdb_options_t *database_options(const struct store_options *options, uint64_t log_max_bytes)
 {
@@ -40,8 +42,7 @@ static rocksdb_options_t *database_options(const struct store_options *options, 
     rocksdb_options_set_max_background_jobs(o, BACKGROUND_JOBS);
     rocksdb_options_set_max_open_files(
         o, (int)(options->open_tables ? options->open_tables : STORE_OPEN_TABLES_MAX));
-    if (options->open_tables && options->open_tables < STORE_OPEN_TABLES_MAX)
-        rocksdb_options_set_table_cache_numshardbits(o, TABLE_CACHE_SHARD_BITS);
+    rocksdb_options_set_table_cache_numshardbits(o, TABLE_CACHE_SHARD_BITS);
     rocksdb_options_set_max_file_opening_threads(o, OPENING_THREADS);
     rocksdb_options_set_bytes_per_sync(o, SYNC_EVERY_BYTES);
 
@@ -54,7 +55,20 @@ static rocksdb_options_t *database_options(const struct store_options *options, 
     return o;
 }
 
-static rocksdb_options_t *family_options(rocksdb_cache_t *cache, size_t buffer_bytes, size_t table_bytes)
+/* An open table would otherwise hold its whole index and filter, about 1 MiB. In partitions of 4 KiB, they share the block cache,
+ * and a miss costs one small read. A table records its own layout, so older releases read these tables too. */
+static void partition_metadata(rocksdb_block_based_table_options_t *table)
+{
+    rocksdb_block_based_options_set_index_type(table,
+                                               rocksdb_block_based_table_index_type_two_level_index_search);
+    rocksdb_block_based_options_set_partition_filters(table, 1);
+    rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, 1);
+    rocksdb_block_based_options_set_cache_index_and_filter_blocks_with_high_priority(table, 1);
+    rocksdb_block_based_options_set_pin_top_level_index_and_filter(table, 1);
+}
+
+static rocksdb_options_t *family_options(struct store *s, enum family family, size_t buffer_bytes,
+                                         size_t table_bytes)
 {
     rocksdb_options_t *o = rocksdb_options_create();
     if (table_bytes) {
@@ -81,7 +95,9 @@ static rocksdb_options_t *family_options(rocksdb_cache_t *cache, size_t buffer_b
     rocksdb_options_add_compact_on_deletion_collector_factory(o, DELETIONS_WINDOW, DELETIONS_TRIGGER);
 
     rocksdb_block_based_table_options_t *table = rocksdb_block_based_options_create();
-    rocksdb_block_based_options_set_block_cache(table, cache);
+    rocksdb_block_based_options_set_block_cache(table, s->cache);
+    if (family == FAMILY_DATA)
+        partition_metadata(table);
     rocksdb_block_based_options_set_filter_policy(table,
                                                   rocksdb_filterpolicy_create_bloom_full(BLOOM_BITS_PER_KEY));
     rocksdb_block_based_options_set_format_version(table, TABLE_FORMAT); /* lest there be no way back */
@@ -105,9 +121,31 @@ static void compact_less_often(rocksdb_options_t *o)
     rocksdb_options_set_level0_slowdown_writes_trigger(o, LEVEL0_TRIGGER + 16);
 }
 
+static rocksdb_cache_t *block_cache_create(void)
+{
+    rocksdb_lru_cache_options_t *o = rocksdb_lru_cache_options_create();
+    rocksdb_lru_cache_options_set_capacity(o, STORE_BLOCKS_MIN_BYTES);
+    rocksdb_lru_cache_options_set_num_shard_bits(o, BLOCK_CACHE_SHARD_BITS);
+    rocksdb_cache_t *cache = rocksdb_cache_create_lru_opts(o);
+    rocksdb_lru_cache_options_destroy(o);
+    return cache;
+}
+
+void engine_fit_cache(struct store *s)
+{
+    uint64_t bytes = 0;
+    if (!s->db || !s->families[FAMILY_DATA] ||
+        rocksdb_property_int_cf(s->db, s->families[FAMILY_DATA], "rocksdb.live-sst-files-size", &bytes) !=
+            0 ||
+        bytes == atomic_exchange(&s->data_bytes, bytes))
+        return;
+    rocksdb_cache_set_capacity(
+        s->cache, min_u64(STORE_BLOCKS_MIN_BYTES + bytes / METADATA_SHARE, STORE_BLOCKS_MAX_BYTES));
+}
+
 void engine_options_create(struct store *s, const struct store_options *options)
 {
-    s->cache = rocksdb_cache_create_lru(CACHE_BYTES);
+    s->cache = block_cache_create();
     unsigned part = space_is_small(s->dir) ? 4 : 1;
     /* Small buffers would make hundreds of tables meanwhile. */
     bool later = options->compacts_later && part == 1 && !options->table_bytes;
@@ -118,14 +156,16 @@ void engine_options_create(struct store *s, const struct store_options *options)
     s->journal.unswept_bytes = s->journal.round_bytes / 4 - staggered(options, s->journal.round_bytes / 4);
     s->options = database_options(options, staggered(options, s->log_max_bytes));
 
-    s->family_options[FAMILY_DEFAULT] = family_options(s->cache, META_BUFFER_BYTES, options->table_bytes);
+    s->family_options[FAMILY_DEFAULT] =
+        family_options(s, FAMILY_DEFAULT, META_BUFFER_BYTES, options->table_bytes);
     s->family_options[FAMILY_DATA] =
-        family_options(s->cache, staggered(options, DATA_BUFFER_BYTES / part), options->table_bytes);
-    s->family_options[FAMILY_HINTS] = family_options(s->cache, HINTS_BUFFER_BYTES, options->table_bytes);
-    s->family_options[FAMILY_META] = family_options(s->cache, META_BUFFER_BYTES, options->table_bytes);
-    s->family_options[FAMILY_TREE] = family_options(s->cache, TREE_BUFFER_BYTES, options->table_bytes);
+        family_options(s, FAMILY_DATA, staggered(options, DATA_BUFFER_BYTES / part), options->table_bytes);
+    s->family_options[FAMILY_HINTS] =
+        family_options(s, FAMILY_HINTS, HINTS_BUFFER_BYTES, options->table_bytes);
+    s->family_options[FAMILY_META] = family_options(s, FAMILY_META, META_BUFFER_BYTES, options->table_bytes);
+    s->family_options[FAMILY_TREE] = family_options(s, FAMILY_TREE, TREE_BUFFER_BYTES, options->table_bytes);
     s->family_options[FAMILY_JOURNAL] =
-        family_options(s->cache, staggered(options, JOURNAL_BUFFER_BYTES), options->table_bytes);
+        family_options(s, FAMILY_JOURNAL, staggered(options, JOURNAL_BUFFER_BYTES), options->table_bytes);
     for (int i = 0; i < FAMILY_COUNT; i++)
         compaction_pace(s, s->family_options[i]);
     if (part == 1 && !options->table_bytes)
@@ -134,10 +174,8 @@ void engine_options_create(struct store *s, const struct store_options *options)
     rocksdb_options_set_merge_operator(s->family_options[FAMILY_HINTS], hint_merge_create());
     rocksdb_options_set_max_successive_merges(s->family_options[FAMILY_HINTS], HINTS_IN_MEMORY_MAX);
 
+    /* Every point read fills the cache, because RocksDB would otherwise not keep the index partitions either. */
     s->read_any = rocksdb_readoptions_create();
-    /* A client's key has nothing to do with its neighbours in a block, and its row is kept by the caller. */
-    s->read_once = rocksdb_readoptions_create();
-    rocksdb_readoptions_set_fill_cache(s->read_once, 0);
     s->read_cached = rocksdb_readoptions_create();
     rocksdb_readoptions_set_read_tier(s->read_cached, READ_TIER_CACHE);
     s->write_synced = rocksdb_writeoptions_create();
@@ -152,7 +190,6 @@ void engine_options_destroy(struct store *s)
     rocksdb_writeoptions_destroy(s->write_unsynced);
     rocksdb_writeoptions_destroy(s->write_synced);
     rocksdb_readoptions_destroy(s->read_cached);
-    rocksdb_readoptions_destroy(s->read_once);
     rocksdb_readoptions_destroy(s->read_any);
     for (int i = 0; i < FAMILY_COUNT; i++)
         rocksdb_options_destroy(s->family_options[i]);

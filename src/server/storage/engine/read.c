@@ -103,7 +103,7 @@ int store_read(struct store *s, struct bytes key, enum store_tier tier, bool sta
         pthread_rwlock_rdlock(&s->gate);
     }
     uint64_t token = key_token(key);
-    const rocksdb_readoptions_t *options = tier == STORE_CACHED ? s->read_cached : s->read_once;
+    const rocksdb_readoptions_t *options = tier == STORE_CACHED ? s->read_cached : s->read_any;
     int status = get_row(s, token, key, options, stamp_only, out);
     if (status == KV_OK && stamp_only && row_is_overlaid(out)) /* Its two stamps are in the payload. */
         status = get_row(s, token, key, options, false, out);

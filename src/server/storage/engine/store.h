@@ -29,10 +29,12 @@
 
 struct store;
 
-#define STORE_ERROR_MAX       512
-#define STORE_OPEN_TABLES_MAX 256u        /* each holds its index and filter in memory, about 1 MiB */
-#define TREE_ROWS_MAX         16384u      /* read by one call of store_tree_hash: about 10 ms from memory; */
-#define TREE_READ_MAX_BYTES   (16u << 20) /* one leaf is read whole whatever its size */
+#define STORE_ERROR_MAX        512
+#define STORE_OPEN_TABLES_MAX  4096u      /* 256 GiB of tables. Each takes some KiB beside the block cache. */
+#define STORE_BLOCKS_MIN_BYTES (8u << 20) /* The block cache grows with the tables between these bounds. */
+#define STORE_BLOCKS_MAX_BYTES (256u << 20)
+#define TREE_ROWS_MAX          16384u      /* read by one call of store_tree_hash: about 10 ms from memory; */
+#define TREE_READ_MAX_BYTES    (16u << 20) /* one leaf is read whole whatever its size */
 
 /* For one page, however few of them are wanted: 1 ms from memory, or 10 from disk. Clients ask another node when a
  * page takes much longer. */

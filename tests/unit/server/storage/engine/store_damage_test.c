@@ -105,8 +105,8 @@ static void a_cold_block_is_left_to_a_reader_who_may_wait(void **state)
     assert_true(row_is_absent(&row));
     assert_int_equal(store_read(s, key, STORE_ANY, true, &row), KV_OK);
     assert_true(row.stamp.hlc == 8);
-    assert_int_equal(store_read(s, key, STORE_CACHED, false, &row),
-                     KV_E_AGAIN); /* rows are the caller's to keep */
+    assert_int_equal(store_read(s, key, STORE_CACHED, true, &row), KV_OK);
+    assert_true(row.stamp.hlc == 8);
     assert_int_equal(store_read(s, bytes_str("none"), STORE_CACHED, false, &row), KV_OK);
     assert_true(row_is_absent(&row));
     store_close(s);
