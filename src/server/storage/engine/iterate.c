@@ -7,9 +7,13 @@
  *
  * A walk over rows also shows those that wait in the sorter. It copies a few chains of them at a time, and takes a new
  * iterator if the hand has moved meanwhile: the old one lacks what has gone to the engine. */
+#include "base/number.h"
 #include "server/storage/engine/engine.h"
 
-#define LONG_AHEAD_BYTES (128u << 10) /* of each table that has rows of the run */
+/* A long walk reads ahead in each table that has rows of the run, and wastes what lies behind the run's end. */
+#define AHEAD_MIN_BYTES (16u << 10)
+#define AHEAD_MAX_BYTES (128u << 10)
+#define AHEAD_SHARE     64u /* Of the run. A dozen tables then waste less than a fifth. */
 
 /* ---- the engine's side */
 
@@ -73,12 +77,17 @@ static void iterator_begin(struct walk *w)
 /* ---- the sorter's side */
 
 /* Of an engine key, or of a bound that is shorter than a token. */
-static uint32_t chain_of(struct bytes key)
+static uint64_t token_of(struct bytes key)
 {
     uint8_t token[TOKEN_BYTES] = {0};
     if (key.len)
         memcpy(token, key.data, key.len < TOKEN_BYTES ? key.len : TOKEN_BYTES);
-    return sorter_chain(be64_get(token));
+    return be64_get(token);
+}
+
+static uint32_t chain_of(struct bytes key)
+{
+    return sorter_chain(token_of(key));
 }
 
 static void take_sized(struct bytes *in, struct bytes *out)
@@ -154,6 +163,16 @@ static void choose(struct walk *w)
     }
 }
 
+/* Tokens are uniform, so the tables' size tells that of a run. */
+static size_t read_ahead_bytes(struct store *s, enum family family, struct bytes from, struct bytes to)
+{
+    if (family != FAMILY_DATA)
+        return AHEAD_MAX_BYTES;
+    uint64_t tokens = (to.len ? token_of(to) : UINT64_MAX) - token_of(from);
+    uint64_t bytes = (uint64_t)((unsigned __int128)atomic_load(&s->data_bytes) * tokens >> 64) / AHEAD_SHARE;
+    return bytes < AHEAD_MIN_BYTES ? 0 : (size_t)min_u64(bytes, AHEAD_MAX_BYTES);
+}
+
 void walk_begin_as(struct walk *w, struct store *s, enum family family, struct bytes from, struct bytes to,
                    unsigned how)
 {
@@ -170,7 +189,8 @@ void walk_begin_as(struct walk *w, struct store *s, enum family family, struct b
     rocksdb_readoptions_set_fill_cache(w->options, 0);
     rocksdb_readoptions_set_total_order_seek(w->options, 1); /* See the prefix extractor in compaction.c. */
     rocksdb_readoptions_set_ignore_range_deletions(w->options, 1);
-    rocksdb_readoptions_set_readahead_size(w->options, how & WALK_LONG ? LONG_AHEAD_BYTES : 0);
+    rocksdb_readoptions_set_readahead_size(w->options,
+                                           how & WALK_LONG ? read_ahead_bytes(s, family, from, to) : 0);
     w->to.len = 0;
     engine_key_append(&w->to, to);
     if (to.len)

@@ -76,12 +76,27 @@ static void indexes_and_filters_live_in_the_block_cache(void **state)
     store_close(s);
 }
 
+static void a_scrub_reads_the_tables_about_once(void **state)
+{
+    enum { ROWS = 40000, VALUE_BYTES = 100, PARTITIONS = 256 };
+    struct store *s = compacted_store(*state, ROWS, VALUE_BYTES, 0);
+    uint64_t before = bytes_read();
+    for (uint32_t i = 0; i <= PARTITIONS; i++) { /* The first call only makes the store keep trees. */
+        struct store_tree tree;
+        assert_int_equal(store_tree_hash(s, i % PARTITIONS, PARTITIONS, true, &tree), KV_OK);
+        assert_int_equal(store_tree_keep(s, &tree), KV_OK);
+    }
+    assert_in_range(bytes_read() - before, s->data_bytes / 2, s->data_bytes * 2);
+    store_close(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(hundreds_of_tables_stay_open, scratch_setup, scratch_teardown),
         cmocka_unit_test_setup_teardown(indexes_and_filters_live_in_the_block_cache, scratch_setup,
                                         scratch_teardown),
+        cmocka_unit_test_setup_teardown(a_scrub_reads_the_tables_about_once, scratch_setup, scratch_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
