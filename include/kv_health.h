@@ -23,6 +23,8 @@ enum kv_problem {
     KV_PROBLEM_UDP_BLOCKED = 1 << 11, /* Since 0.7.0. Probes from some member reach it only over TCP. */
     KV_PROBLEM_CERTIFICATE_EXPIRING = 1 << 12, /* Since 0.7.0. Its TLS certificate expires within 30 days. */
     KV_PROBLEM_CERTIFICATE_EXPIRED = 1 << 13,  /* Since 0.7.0. It cannot make or accept new connections. */
+    KV_PROBLEM_GARBAGE =
+        1 << 14, /* Since 0.7.0. The collection of its tombstones or expired keys is overdue. */
 };
 
 /* One replica of a partition, by member ids. While the replica moves, a write needs both members. */

@@ -67,6 +67,16 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.node }} has found damaged data on its disk."
+      # The metric's value is the cause. The lowest value is the most specific one.
+      - alert: GureumGarbageOverdue
+        expr: min by (job) (gureum_node_garbage_overdue > 0)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.job }} cannot collect its tombstones and expired keys, because
+            {{ if eq $value 1.0 }}a member is down or evicted{{ else if eq $value 2.0 }}a ring change is unfinished{{ else }}its
+            collection rounds fail or fall behind{{ end }}.
       - alert: GureumClockSkew
         expr: max by (job) (gureum_node_members_clock_skew) > 0
         for: 10m

@@ -227,6 +227,19 @@
     X(page_missing, "a read takes a missing page for an empty one")                       \
     X(page_closure, "a restarted read combines a new root with the pages that it has")
 
+/* Each of these bugs breaks one condition of model/expired.h or server/node/recovery/expiry.h. */
+#define MUTANT_EXPIRY_TABLE(X)                                                                              \
+    X(expiry_no_wait, "a payload is dropped as soon as it has expired")                                     \
+    X(expiry_trusts_own_clock, "a node drops payloads although no majority has reached their expiry")       \
+    X(expiry_ignores_own_clock, "a node drops payloads whose expiry its own durable clock has not reached") \
+    X(expiry_ignores_renewal, "a payload is dropped although its key was renewed after the listing")        \
+    X(expiry_drops_wrapped, "a wrapped row loses its payload, and with it its version")                     \
+    X(expiry_drops_lock, "an old lock is dropped like an expired payload")                                  \
+    X(expiry_drops_root, "the expired root of a paged collection becomes a tombstone")                      \
+    X(expiry_restamps, "the tombstone of an expired payload gets a newer timestamp")                        \
+    X(expiry_forgets_round, "the tombstone of an expired conditional write passes for a put")               \
+    X(expiry_empties_value, "an expired payload becomes an empty value instead of a tombstone")
+
 #ifdef MUTANTS
 enum mutant {
     MUTANT_none,
@@ -234,6 +247,7 @@ enum mutant {
     MUTANT_TABLE(MUTANT_ENUM) MUTANT_HUB_TABLE(MUTANT_ENUM) MUTANT_CAUSAL_TABLE(MUTANT_ENUM)
         MUTANT_SESSION_TABLE(MUTANT_ENUM) MUTANT_DATACENTER_TABLE(MUTANT_ENUM) MUTANT_TXN_TABLE(MUTANT_ENUM)
             MUTANT_COMMIT_TABLE(MUTANT_ENUM) MUTANT_ORDER_TABLE(MUTANT_ENUM) MUTANT_PAGE_TABLE(MUTANT_ENUM)
+                MUTANT_EXPIRY_TABLE(MUTANT_ENUM)
 #undef MUTANT_ENUM
 };
 extern enum mutant mutant_awake;

@@ -22,6 +22,7 @@ enum problem {
     PROBLEM_UDP_BLOCKED = 1 << 11,
     PROBLEM_CERTIFICATE_EXPIRING = 1 << 12,
     PROBLEM_CERTIFICATE_EXPIRED = 1 << 13,
+    PROBLEM_GARBAGE = 1 << 14,
 };
 
 /* A member with one of these problems does not count as a replica. */

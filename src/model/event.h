@@ -69,6 +69,8 @@ struct page_entry {
     bool unreadable;
 };
 
+struct census;
+
 struct event {
     enum event_type type;
     union {
@@ -84,16 +86,19 @@ struct event {
              * from an address of that member's host name. */
             bool verified;
         } datagram;
-        bool disk_full; /* EV_TICK */
         uint32_t
             certificate; /* EV_CERTIFICATE: 0, PROBLEM_CERTIFICATE_EXPIRING or PROBLEM_CERTIFICATE_EXPIRED. */
         uint32_t peer;   /* EV_PEER_* */
         uint64_t conn;   /* EV_CONN_CLOSED */
+        struct {         /* EV_TICK */
+            bool disk_full;
+            const struct census *census; /* The store's latest; NULL if there is no news. */
+        };
         struct {
             uint64_t op;
             int status;        /* KV_OK, KV_E_FULL; anything else ended the process before this event */
             uint64_t sequence; /* the store's newest that is on disk; this write's, if it was to be synced */
-            uint32_t deleted;  /* EF_STORE_DELETE: how many rows went */
+            uint32_t deleted;  /* EF_STORE_DELETE, EF_STORE_EXPIRE: how many rows or payloads went */
             uint32_t pause_us; /* EF_STORE_MERGE: the scheduler wants this much time before the next one */
             bool unsure;       /* KV_E_FULL: it may be there all the same, when there is room again */
         } written;

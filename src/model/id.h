@@ -27,6 +27,7 @@ enum id_owner {
     ID_ACTOR, /* writes to mergeable keys */
     ID_RELAY, /* Batches of writes for other data centres. */
     ID_LOCK_SWEEP,
+    ID_EXPIRY,
 };
 
 #define ID_SERIAL_BITS 56

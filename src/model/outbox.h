@@ -30,6 +30,7 @@ enum effect_type {
     EF_STORE_TREE,      /* the leaf hashes of a partition; EV_STORE_TREE */
     EF_STORE_TOTALS,    /* counts all hints, at least those written by now; EV_STORE_TOTALS */
     EF_STORE_WHOLE,     /* what was lost of a run of tokens is there again; EV_STORE_WRITTEN */
+    EF_STORE_EXPIRE,    /* Drops expired payloads (model/expired.h); EV_STORE_WRITTEN. */
     EF_LOG,
     EF_EXIT, /* leave: status 0 after EV_STOP, otherwise with a reason (duplicate id, wiped store, ...) */
 };
@@ -120,6 +121,11 @@ struct effect {
             const struct row_version *entries;
             bool unless_hinted; /* and only if no hint of any member names the key */
         } remove;
+        struct {
+            uint32_t count; /* 1..STORE_KEYS_MAX, each key once. */
+            const struct bytes *keys;
+            uint64_t by_hlc; /* Each row is judged again as it is by then. The write is not synced. */
+        } expire;
         struct {
             uint32_t count; /* 1..STORE_KEYS_MAX */
             const struct bytes *keys;

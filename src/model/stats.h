@@ -277,7 +277,11 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(purge_keys_found_elsewhere, COUNTER, c.found, \
       "Tombstones kept because a node that is no replica had a row or hint for the key.") \
     X(purge_keys_watched, GAUGE, c.watched, "Keys that garbage collection is monitoring for new writes.") \
-    X(purge_partitions_marked, GAUGE, c.marked, "Partitions that are waiting for garbage collection.")
+    X(purge_partitions_marked, GAUGE, c.marked, "Partitions that are waiting for garbage collection.") \
+    X(expired_values_dropped, COUNTER, n->expiry.dropped, \
+      "Expired values that became tombstones because they were not collected within ten minutes.") \
+    X(garbage_overdue, GAUGE, expiry_garbage_cause(n), \
+      "Why dead rows are overdue: 0 none is, 1 a member is missing, 2 a ring change, 3 another cause.")
 
 #define PRUNE_STATS(X) \
     X(vectors_pruned, COUNTER, pruning.pruned, "Mergeable keys whose version vector this node has pruned.") \

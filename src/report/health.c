@@ -26,6 +26,7 @@ SAME_BIT(RESTORING);
 SAME_BIT(UDP_BLOCKED);
 SAME_BIT(CERTIFICATE_EXPIRING);
 SAME_BIT(CERTIFICATE_EXPIRED);
+SAME_BIT(GARBAGE);
 
 #define WARNINGS                                                               \
     (KV_PROBLEM_CLOCK_SKEW | KV_PROBLEM_CLOCK_AHEAD | KV_PROBLEM_UDP_BLOCKED | \
@@ -58,6 +59,8 @@ const struct health_problem HEALTH_PROBLEMS[] = {
     {KV_PROBLEM_CERTIFICATE_EXPIRED, "certificate_expired",
      "has an expired TLS certificate and accepts no new connections (renew it)",
      "have expired TLS certificates and accept no new connections (renew them)"},
+    {KV_PROBLEM_GARBAGE, "garbage", "keeps tombstones or expired keys whose collection is overdue",
+     "keep tombstones or expired keys whose collection is overdue"},
     {0},
 };
 
@@ -189,7 +192,33 @@ void health_problem_lines(const struct kv_status *s, struct buf *out)
 
 bool health_warns(const struct kv_status *s)
 {
-    return any_member(s, has_problem, WARNINGS);
+    return any_member(s, has_problem, WARNINGS | KV_PROBLEM_GARBAGE);
+}
+
+/* ---- garbage that cannot be collected ---- */
+
+/* A member that is being removed is no longer asked, but an evicted one is until its time to return has passed. */
+static bool blocks_collection(const struct kv_status *s, uint32_t index, uint32_t bit)
+{
+    const struct kv_member *m = &s->members[index];
+    return m->in_ring && m->ring != KV_RING_REMOVED &&
+           (health_is_absent(m) || (health_problems_of(s, index) & bit));
+}
+
+static void put_garbage(const struct kv_status *s, struct buf *out)
+{
+    static const struct health_problem MISSING = {.bit = KV_PROBLEM_UNREACHABLE,
+                                                  .one = "is missing; start or remove that member",
+                                                  .many = "are missing; start or remove those members"};
+    if (!any_member(s, has_problem, KV_PROBLEM_GARBAGE))
+        return;
+    buf_printf(out, ". Warning: old tombstones and expired keys ");
+    if (put_clause(s, blocks_collection, &MISSING, "cannot be collected while ", out))
+        return;
+    buf_printf(out, s->queue_count
+                        ? "cannot be collected until the ring change ends"
+                        : "have not been collected yet; if this lasts, look for a member that keeps "
+                          "restarting or losing its connections");
 }
 
 /* ---- writes that no running member has ---- */
@@ -441,5 +470,6 @@ bool health_text(const struct kv_status *s, struct buf *out)
     /* The counts stay full if the member whose certificate has expired holds no replicas. */
     bool expired = h.state != DATA_DEGRADED && put_problems(s, KV_PROBLEM_CERTIFICATE_EXPIRED, "; ", "", out);
     put_problems(s, WARNINGS, ". Warning: ", "; ", out);
+    put_garbage(s, out);
     return h.state == DATA_WHOLE && !expired;
 }

@@ -9,12 +9,12 @@
 #define FORM_LIMIT_US UINT64_C(60000000)
 
 const char *const run_invariants[] = {
-    "formed",    "alive",     "members",  "ring",     "converged", "placed",   "settled",   "crossed",
-    "purged",    "risen",     "stamped",  "bounded",  "clock",     "durable",  "own",       "linear",
-    "absent",    "scanned",   "updated",  "followed", "served",    "health",   "siblings",  "counted",
-    "add_wins",  "dots",      "pruned",   "session",  "serial",    "isolated", "unlocked",  "fresh",
-    "marked",    "merged",    "kept",     "local",    "filled",    "usable",   "recovered", "whole",
-    "reclaimed", "versioned", "scenario", NULL};
+    "formed",    "alive",     "members", "ring",     "converged", "placed",   "settled",   "crossed",
+    "purged",    "risen",     "stamped", "bounded",  "clock",     "durable",  "own",       "linear",
+    "absent",    "scanned",   "updated", "followed", "served",    "health",   "siblings",  "counted",
+    "add_wins",  "dots",      "pruned",  "session",  "serial",    "isolated", "unlocked",  "fresh",
+    "marked",    "merged",    "kept",    "local",    "filled",    "usable",   "recovered", "whole",
+    "reclaimed", "versioned", "dropped", "scenario", NULL};
 const char *const run_invariant_texts[] = {
     "the founders agree on a ring within a minute",
     "no node exits without a reason",
@@ -65,6 +65,8 @@ const char *const run_invariant_texts[] = {
     "a paged collection holds what was written, and its pages are on a majority and not collected",
     "after all faults have ended, the pages and tickets that no collection uses are deleted",
     "linearizable requests never report one version for two values, or two versions for one write",
+    "an expired value becomes a tombstone only long after a majority has seen it expire, and keeps its "
+    "version",
     "the expectations of a scenario hold",
     NULL,
 };

@@ -19,6 +19,7 @@
  *     fresh, marked, merged, kept: of plain writes among the others, in ordering.h
  *     siblings, counted, add_wins, dots, pruned: of mergeable keys, in verify_mergeable.c
  *     session    read-your-writes and monotonic reads, in session_check.h
+ *     dropped    expired payloads are dropped only by the rule, in witness.h
  *     local, filled: of data centres, in sites_load.h
  *     whole, reclaimed: of paged collections, in paged.h
  *     usable     keys and health recover after the faults, in verify_usable.c

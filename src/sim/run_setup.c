@@ -131,6 +131,15 @@ static void choose_tables(const struct run *r, struct sim_config *world)
         world->table_max = 2u << prng_below(&prng, 4);
 }
 
+/* Half of the swarm runs drop expired payloads, after seconds instead of ten minutes. */
+static void choose_keep_expired(const struct run *r, struct sim_config *world)
+{
+    struct prng prng;
+    prng_init(&prng, r->config->seed ^ UINT64_C(0xe8917e));
+    if (prng_below(&prng, 2))
+        world->keep_expired_ms = 2000 + (uint32_t)prng_below(&prng, 3000);
+}
+
 static void describe_run(const struct run *r, uint32_t clients)
 {
     sim_say(r->sim, 0, "seed %llu: %u nodes, %u clients, sync %d", (unsigned long long)r->config->seed,
@@ -225,8 +234,10 @@ void run_set_up(struct run *r)
     if ((r->loads & (LOAD_BIT(BANK) | LOAD_BIT(ORDERING)) || config->workload == WORKLOAD_PAGED) &&
         !config->scenario)
         spare_commits(r, &world);
-    if (config->workload == WORKLOAD_SWARM)
+    if (config->workload == WORKLOAD_SWARM) {
         choose_tables(r, &world);
+        choose_keep_expired(r, &world);
+    }
     scenario_set_timers(config->scenario, &world);
     r->witness.unique = !config->scenario;
     r->sim = sim_create(&world);

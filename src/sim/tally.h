@@ -72,6 +72,7 @@
     X(RESTORED, "restores", "stores rolled back, by the fault 'snapshots' or 'restore'")       \
     X(PURGED, "purged", "tombstones and expired rows garbage-collected")                       \
     X(PURGE_SPARED, "purges_spared", "tombstones kept since a node had another version")       \
+    X(PAYLOAD_DROPPED, "payloads_dropped", "expired values replaced by tombstones")            \
     X(PRUNED, "pruned", "version vectors pruned")                                              \
     X(PAGE_WRITTEN, "pages_written", "pages of collections stored")                            \
     X(PAGE_DELETED, "pages_deleted", "deletions of pages")                                     \

@@ -200,3 +200,30 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: gureum, instance: a}
             exp_annotations: {summary: a cannot reach a gateway that other gateways reach.}
+
+  - name: overdue garbage raises one alert that names the cause
+    interval: 1m
+    input_series:
+      - {series: 'gureum_node_garbage_overdue{job="gureum", instance="a"}', values: 0x4 1x19 2x9 3x9 0x9}
+      - {series: 'gureum_node_garbage_overdue{job="gureum", instance="b"}', values: 0x54}
+    alert_rule_test:
+      - {eval_time: 15m, alertname: GureumGarbageOverdue}
+      - {eval_time: 50m, alertname: GureumGarbageOverdue}
+      - eval_time: 22m
+        alertname: GureumGarbageOverdue
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gureum}
+            exp_annotations:
+              summary: gureum cannot collect its tombstones and expired keys, because a member is down or evicted.
+      - eval_time: 30m
+        alertname: GureumGarbageOverdue
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gureum}
+            exp_annotations:
+              summary: gureum cannot collect its tombstones and expired keys, because a ring change is unfinished.
+      - eval_time: 40m
+        alertname: GureumGarbageOverdue
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gureum}
+            exp_annotations:
+              summary: gureum cannot collect its tombstones and expired keys, because its collection rounds fail or fall behind.

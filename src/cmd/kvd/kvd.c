@@ -162,6 +162,7 @@ static int make_node(const struct kvd_options *o, const struct boot *boot, const
         .return_within_us = o->return_within_us,
         .purge_interval_us = o->purge_interval_us,
         .row_age_max_ms = o->row_age_max_ms,
+        .keep_expired_ms = o->keep_expired_ms ? o->keep_expired_ms : o->row_age_max_ms,
         .table_max = o->table_max,
         .held_percent = o->held_percent,
         .store_id = boot->store_id,

@@ -18,6 +18,7 @@ enum {
     KEY_LAB,
     KEY_LAB_LINKS,
     KEY_LAB_GRACE,
+    KEY_LAB_KEEP_EXPIRED,
     KEY_LAB_HOLD,
     KEY_LAB_TABLES,
     KEY_SKEW,
@@ -176,6 +177,11 @@ static const struct argp_option OPTIONS[] = {
     {"lab-grace", KEY_LAB_GRACE, "SECONDS", 0,
      "Shorten the grace period of garbage collection, after which a delayed write is refused. It must be the "
      "same on all nodes; needs --lab (default: 60)",
+     0},
+    {"lab-keep-expired", KEY_LAB_KEEP_EXPIRED, "SECONDS", 0,
+     "Shorten the time for which an expired key that cannot be collected keeps its value; needs --lab "
+     "(default: "
+     "600, or the value of --lab-grace)",
      0},
     {"lab-tables", KEY_LAB_TABLES, "ENTRIES", 0,
      "Shrink the tables of promises, verdicts and deduplication, so that a few requests fill them; needs "
@@ -356,6 +362,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_OPEN: o->accept_open = true; break;
     case KEY_LAB: o->lab = true; break;
     case KEY_LAB_LINKS: snprintf(o->lab_links, sizeof o->lab_links, "%s", arg); break;
+    case KEY_LAB_KEEP_EXPIRED:
+        o->keep_expired_ms = (uint32_t)flag_number(state, "--lab-keep-expired", arg, 2, 600) * 1000;
+        break;
     case KEY_LAB_GRACE:
         o->row_age_max_ms = (uint32_t)flag_number(state, "--lab-grace", arg, 5, ROW_AGE_MAX_MS / 1000) * 1000;
         break;
@@ -435,6 +444,8 @@ static void check(const struct kvd_options *o)
         usage("--lab-links needs --lab");
     if (o->row_age_max_ms && !o->lab)
         usage("--lab-grace needs --lab");
+    if (o->keep_expired_ms && !o->lab)
+        usage("--lab-keep-expired needs --lab");
     if (o->table_max && !o->lab)
         usage("--lab-tables needs --lab");
     if (o->held_percent && !o->lab)

@@ -40,7 +40,8 @@ struct kvd_options {
     bool trust_network;
     char keys[4096]; /* their folder; "": none */
     bool accept_open;
-    uint32_t row_age_max_ms; /* 0: the default */
+    uint32_t row_age_max_ms;  /* 0: the default */
+    uint32_t keep_expired_ms; /* Likewise. */
     uint32_t held_percent, table_max;
     bool lab;
     char lab_links[4096]; /* The path of the file; empty if there is none. */

@@ -37,6 +37,8 @@ static uint32_t own_problems(const struct node *n)
         problems |= PROBLEM_CLOCK_SKEW;
     if (n->hlc.begun && n->hlc.cluster_ahead_ms > CLOCK_AHEAD_WARN_MS)
         problems |= PROBLEM_CLOCK_AHEAD;
+    if (expiry_garbage_cause(n) != GARBAGE_NOT_OVERDUE)
+        problems |= PROBLEM_GARBAGE;
     return problems;
 }
 

@@ -145,6 +145,7 @@ void hlc_compare(struct node *n, struct peer *p, const struct message *m)
     uint64_t wall_ms = theirs->system_ms ? theirs->system_ms : m->welcome.wall_ms,
              most_ms = hlc_to_ms(UINT64_MAX);
     uint64_t round_trip_us = n->now.mono_us - id_serial(m->id);
+    p->said_hlc = m->hlc;
     MUTANT(old_time_believed, round_trip_us = 0);
     if (wall_ms > most_ms || theirs->cluster_ms > most_ms)
         return;

@@ -34,7 +34,7 @@
  *     comparing.c  anti-entropy                       audit.c      a full comparison after a failure
  *     damaged.c    rows lost to disk damage           purging.c    tombstone garbage collection
  *     stores.c     detection of rolled-back stores    snapshot.c   starting from disk snapshots
- *     doubts.c     doubts that survive a restart
+ *     doubts.c     doubts that survive a restart      expiry.c     expired payloads and overdue garbage
  *
  * Every function here runs inside node_step: `n->now` and `n->out` are that step's. */
 #ifndef NODE_INTERNAL_H
@@ -73,6 +73,7 @@
 #include "server/node/conditional/forward.h"
 #include "server/node/conditional/held.h"
 #include "server/node/recovery/doubts.h"
+#include "server/node/recovery/expiry.h"
 #include "server/node/recovery/snapshot.h"
 #include "server/node/recovery/standin.h"
 #include "server/node/conditional/lock_log.h"
@@ -155,6 +156,7 @@ struct peer {
     bool offset_known;      /* wall_offset_ms was learned */
     int64_t wall_offset_ms; /* its wall clock minus our monotonic one */
     uint64_t offset_asked_us;
+    uint64_t said_hlc;      /* The clock in its latest WELCOME. */
     uint64_t store_id;      /* of the process that welcomed us */
     uint64_t generation;    /* of it */
     struct addr advertised; /* where others reach it, as it says itself; port 0: not known */
@@ -516,6 +518,7 @@ struct node {
     struct gateways gateways;
     struct prune *prune;
     struct purge *purge;
+    struct expiry expiry;
     uint64_t purge_interval_us;                       /* 0: the default */
     uint32_t row_age_max_ms, held_percent, table_max; /* See struct node_config. */
     uint64_t transfer_rate_bytes;                     /* 0: the default */

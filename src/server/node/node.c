@@ -114,6 +114,7 @@ int node_create(const struct node_config *config, struct node **out, char error[
     n->transfer_rate_bytes = config->transfer_rate_bytes;
     n->held_percent = config->held_percent;
     n->row_age_max_ms = config->row_age_max_ms ? config->row_age_max_ms : ROW_AGE_MAX_MS;
+    n->expiry.keep_ms = config->keep_expired_ms ? config->keep_expired_ms : EXPIRY_KEEP_MS;
     n->table_max = config->table_max;
     n->hints_max_bytes = config->hints_max_bytes ? config->hints_max_bytes : HINTS_MAX_BYTES;
     rc = datacenters_config(n, config, error);
@@ -302,6 +303,8 @@ static void dispatch(struct node *n, const struct event *in)
     case EV_TICK:
         if (in->disk_full && n->self) /* A node that gets no writes has no other way to notice. */
             replica_note_disk(n, KV_E_FULL);
+        if (in->census)
+            expiry_census(n, in->census);
         parts_tick(n);
         break;
     case EV_MESSAGE:

@@ -74,6 +74,7 @@ struct node_config {
     /* A row that was read, or whose request began, longer ago than this is refused, and a purge waits for as
      * long: the same on all nodes. 0: ROW_AGE_MAX_MS */
     uint32_t row_age_max_ms;
+    uint32_t keep_expired_ms; /* How long an expired row keeps its payload. 0: EXPIRY_KEEP_MS */
     uint32_t held_percent;    /* A lab fault: ring changes never stream this share of the partitions here. */
     uint32_t table_max;       /* A lab fault: unless it is 0, it limits the tables of consensus. */
     uint64_t repair_round_us; /* homes compare everything within this; 0: the default; UINT64_MAX: never */

@@ -180,6 +180,7 @@ static const struct part parts[] = {
     /* Purging releases what it holds before anti-entropy forgets it. */
     {purging_create, purging_ring_set, purging_peer_set, purging_tick, purging_deadline_us, purging_check,
      purging_deinit},
+    {NULL, NULL, NULL, expiry_tick, NULL, NULL, expiry_deinit},
     {NULL, NULL, NULL, snapshot_tick, snapshot_deadline_us, NULL, NULL},
     {NULL, damaged_ring_set, NULL, damaged_tick, damaged_deadline_us, NULL, NULL},
     {comparing_create, comparing_ring_set, comparing_peer_set, comparing_tick, comparing_deadline_us,
@@ -292,6 +293,7 @@ static void written(struct node *n, const struct event *in)
     case ID_ENTROPY: comparing_stored(n, in); break;
     case ID_PURGE: purging_stored(n, in); break;
     case ID_LOCK_SWEEP: lock_sweep_stored(n, in); break;
+    case ID_EXPIRY: expiry_stored(n, in); break;
     default: KV_ASSERT(false); /* no other part writes */
     }
     if (n->follow.count)
@@ -320,6 +322,7 @@ static void page(struct node *n, const struct event *in)
     case ID_PURGE: purging_stored(n, in); break;
     case ID_FOLLOW: follow_stored(n, in); break;
     case ID_LOCK_SWEEP: lock_sweep_stored(n, in); break;
+    case ID_EXPIRY: expiry_stored(n, in); break;
     default: KV_ASSERT(false); /* no other part reads pages */
     }
 }

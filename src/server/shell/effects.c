@@ -89,6 +89,7 @@ static void run_one(struct shell *s, struct effect *e)
     case EF_STORE_HINT_DONE:
     case EF_STORE_ROWS:
     case EF_STORE_DELETE:
+    case EF_STORE_EXPIRE:
     case EF_STORE_HAS:
     case EF_STORE_TREE:
     case EF_STORE_TOTALS:

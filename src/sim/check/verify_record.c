@@ -113,6 +113,9 @@ static void verify_witness(struct run *r)
                  "a tombstone was collected, and then a node stored an older version");
     verify_never(r, &r->witness.twins, "stamped", "one put has two timestamps");
     verify_kept(r);
+    if (r->witness.bad_drop.why)
+        run_violated(r, "dropped", "n%u dropped payloads although %s", r->witness.bad_drop.node,
+                     r->witness.bad_drop.why);
 }
 
 void run_verify_safety(struct run *r)

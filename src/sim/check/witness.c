@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "kv_error.h"
 #include "model/lock.h"
+#include "model/paged.h"
 
 void witness_deinit(struct witness *w)
 {
@@ -63,6 +64,25 @@ void witness_purged(struct witness *w, struct bytes key, struct stamp stamp)
     struct record *grave = table_find_or_add(&w->purged, 0, key);
     if (stamp_cmp(stamp, grave->stamp) > 0)
         grave->stamp = stamp;
+}
+
+void witness_bad_drop(struct witness *w, uint32_t node, const char *why)
+{
+    if (!w->bad_drop.why)
+        w->bad_drop = (struct bad_drop){why, node};
+}
+
+void witness_expired(struct witness *w, uint32_t node, const struct row *row, const struct row *tombstone,
+                     uint64_t by_hlc)
+{
+    if (row_is_wrapped(row) || row_is_mergeable(row) || row_is_root(row))
+        witness_bad_drop(w, node, "one held a lock, a version, a mergeable state or a root");
+    if (!row_is_dead(row, by_hlc))
+        witness_bad_drop(w, node, "one had not expired");
+    if (!row_is_dead(tombstone, 0))
+        witness_bad_drop(w, node, "a lagging clock takes the remaining row for alive");
+    if (stamp_cmp(row->stamp, tombstone->stamp) != 0 || (row->flags ^ tombstone->flags) & ROW_ROUND_FLAGS)
+        witness_bad_drop(w, node, "the tombstone has another place in the key's order");
 }
 
 void witness_lost(struct witness *w, struct bytes key)

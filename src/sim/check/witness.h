@@ -5,6 +5,7 @@
  *             any more, and none on its way (server/repair/purge.h)
  *     twin    two rows of one put: however often it is tried, its stamp stays what it was. Updates get a new
  *             one with each round
+ *     dropped a payload that was dropped too early, or whose tombstone does not stand for it (model/expired.h)
  *     undone  a merge that hides a put behind an older version, as a lock could */
 #ifndef SIM_WITNESS_H
 #define SIM_WITNESS_H
@@ -29,6 +30,10 @@ struct witness {
     struct table lost;    /* The keys of witness_lost. */
     struct dots dots;
     struct undone_put undone; /* The first one. */
+    struct bad_drop {
+        const char *why; /* NULL if there was none. */
+        uint32_t node;
+    } bad_drop; /* Likewise. */
 };
 
 void witness_deinit(struct witness *w);
@@ -37,6 +42,9 @@ void witness_written(struct witness *w, struct bytes key, const struct row *row)
 void witness_merged(struct witness *w, struct bytes key, const struct row *input, const struct row *merged,
                     uint32_t node, uint64_t now_us);
 void witness_purged(struct witness *w, struct bytes key, struct stamp stamp);
+void witness_expired(struct witness *w, uint32_t node, const struct row *row, const struct row *tombstone,
+                     uint64_t by_hlc);
+void witness_bad_drop(struct witness *w, uint32_t node, const char *why);
 
 /* The key has lost more than the guarantees cover, possibly a tombstone. From now on an older row of it may return. */
 void witness_lost(struct witness *w, struct bytes key);

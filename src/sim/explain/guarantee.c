@@ -66,6 +66,9 @@ static const struct guarantee guarantees[] = {
     {"risen", "A tombstone was collected too early",
      "A tombstone may be removed only when no older version of its key exists, on any disk or in any "
      "message. Otherwise the deleted value comes back."},
+    {"dropped", "An expired value was dropped wrongly",
+     "An expired value may become a tombstone with the same version only when its node and a majority of the "
+     "members are long past its expiry. Locks and the roots of collections must stay."},
     {"stamped", "A retry is not idempotent",
      "A put must keep one timestamp through all its retries, so that it counts as one write."},
     {"crossed", "A request was answered under the wrong ring",

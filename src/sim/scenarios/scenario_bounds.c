@@ -18,7 +18,11 @@ void scenario_set_timers(const struct scenario *scenario, struct sim_config *wor
 #define SCENARIO_ROW(name) &scenario_##name,
     static const struct scenario *const LISTED[] = {KVD_TIMERS_SCENARIO_TABLE(SCENARIO_ROW) NULL};
     static const struct scenario *const TINY[] = {TINY_TABLES_SCENARIO_TABLE(SCENARIO_ROW) NULL};
+    static const struct scenario *const EXPIRING[] = {EXPIRY_SCENARIO_TABLE(SCENARIO_ROW) NULL};
 #undef SCENARIO_ROW
+    for (size_t i = 0; EXPIRING[i]; i++)
+        if (EXPIRING[i] == scenario)
+            world->keep_expired_ms = SCENARIO_KEEP_EXPIRED_MS;
     for (size_t i = 0; TINY[i]; i++)
         if (TINY[i] == scenario)
             world->table_max = SCENARIO_TABLE_MAX;

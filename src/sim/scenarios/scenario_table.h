@@ -160,6 +160,7 @@
     X(put_after_restarts)            \
     X(reads_after_a_join)            \
     TINY_TABLES_SCENARIO_TABLE(X)    \
+    EXPIRY_SCENARIO_TABLE(X)         \
     KVD_TIMERS_SCENARIO_TABLE(X)     \
     MERGEABLE_SCENARIO_TABLE(X)
 
@@ -173,6 +174,15 @@
     X(promise_table_fills)            \
     X(deed_table_fills)               \
     X(verdict_table_fills)
+
+/* In these, an expired row keeps its payload for SCENARIO_KEEP_EXPIRED_MS. */
+#define SCENARIO_KEEP_EXPIRED_MS 3000u
+#define EXPIRY_SCENARIO_TABLE(X) \
+    X(payloads_expire_in_outage) \
+    X(minority_runs_ahead)       \
+    X(full_disk_stops_clock)     \
+    X(renewal_meets_drop)        \
+    X(expired_put_beside_lock)
 
 /* These run with the default timers of kvd. All other runs shorten the timers of repair. */
 #define KVD_TIMERS_SCENARIO_TABLE(X) \

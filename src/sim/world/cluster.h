@@ -59,9 +59,11 @@ struct sim_config {
     uint64_t site_delay_us; /* What a message takes between two data centres (sim/world/sites.h). */
     uint64_t disk_min_us, disk_max_us;
     enum sim_sync sync;
-    enum topology topology;   /* with a hub it is node SIM_HUB */
-    uint64_t purge_us;        /* from a delete to the first look for it; 0: SIM_PURGE_US */
-    uint32_t row_age_max_ms;  /* older rows are refused, and a purge waits for as long; 0: ROW_AGE_MAX_MS */
+    enum topology topology;  /* with a hub it is node SIM_HUB */
+    uint64_t purge_us;       /* from a delete to the first look for it; 0: SIM_PURGE_US */
+    uint32_t row_age_max_ms; /* older rows are refused, and a purge waits for as long; 0: ROW_AGE_MAX_MS */
+    uint32_t
+        keep_expired_ms; /* As in struct node_config. If it is 0, the nodes get no census, and drop no payloads. */
     uint32_t table_max;       /* As in struct node_config. */
     uint64_t hints_max_bytes; /* 0: HINTS_MAX_BYTES */
     uint64_t repair_round_us; /* of anti-entropy. 0: SIM_REPAIR_ROUND_US; UINT64_MAX: only when asked */

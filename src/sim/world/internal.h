@@ -129,8 +129,10 @@ struct process {
     struct sim_timer torn; /* its store tells it what it has lost */
     bool doom_is_power;
     uint64_t last_write_us;
-    uint64_t synced_us; /* the store was last synced, unless it is always */
-    uint64_t said_hlc;  /* the largest of its store, restarts included */
+    uint64_t synced_us;     /* the store was last synced, unless it is always */
+    uint64_t said_hlc;      /* the largest of its store, restarts included */
+    uint64_t ever_said_hlc; /* The same over all its stores. */
+    uint64_t census_us;     /* When the node is next told its store's census. */
     struct belief_seen {
         uint64_t generation;
         uint32_t incarnation;

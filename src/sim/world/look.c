@@ -29,6 +29,7 @@ void sim_look_counters(const struct node *n, struct tally *t)
     t->counts[TALLY_OVERLOADED] += sum(c.gets, OUTCOME_OVERLOADED) + sum(c.puts, OUTCOME_OVERLOADED);
     struct purge_counters p = purge_counters(n->purge);
     t->counts[TALLY_PRUNED] += prune_counters(n->prune).pruned;
+    t->counts[TALLY_PAYLOAD_DROPPED] += n->expiry.dropped;
     t->counts[TALLY_PURGED] += p.purged;
     t->counts[TALLY_PURGE_SPARED] += p.differed + p.found;
     if (n->members.hub) {
@@ -80,6 +81,19 @@ int64_t sim_look_lead_ms(const struct node *n)
 uint64_t sim_look_hlc(const struct node *n)
 {
     return hlc_now(n);
+}
+
+uint32_t sim_look_unevicted(const struct node *n)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < n->ring->value.member_count; i++)
+        count += !ring_value_aside(&n->ring->value.members[i]);
+    return count;
+}
+
+bool sim_look_lists_expired(const struct node *n)
+{
+    return n->expiry.state == EXPIRY_LISTING;
 }
 
 uint64_t sim_look_compared(const struct node *n)

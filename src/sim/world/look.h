@@ -33,6 +33,12 @@ uint64_t sim_look_rewrites(const struct node *n);
 /* The node's hybrid clock. */
 uint64_t sim_look_hlc(const struct node *n);
 
+/* The members of the node's ring that are not evicted. */
+uint32_t sim_look_unevicted(const struct node *n);
+
+/* Whether the node waits for a listing of expired payloads. */
+bool sim_look_lists_expired(const struct node *n);
+
 /* Partitions that the node has compared with other homes. */
 uint64_t sim_look_compared(const struct node *n);
 

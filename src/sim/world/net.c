@@ -411,6 +411,7 @@ static void watch_clock(struct sim *s, uint32_t node, uint64_t hlc)
     if (hlc < p->said_hlc && !s->backwards)
         s->backwards = node;
     p->said_hlc = hlc;
+    p->ever_said_hlc = hlc > p->ever_said_hlc ? hlc : p->ever_said_hlc;
 }
 
 /* A strict put reads and writes under one id, and a home may answer the read after the write. */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "sim/world/expiry.h"
 #include "sim/world/internal.h"
 #include "sim/world/rings.h"
 
@@ -68,7 +69,8 @@ static void fire_tick(struct sim *s, struct sim_timer *t)
     struct process *p = container_of(t, struct process, tick);
     if (process_defers(s, p->index, t, 0))
         return;
-    struct event e = {.type = EV_TICK};
+    struct census census;
+    struct event e = {.type = EV_TICK, .census = sim_expiry_census(s, p, &census)};
     watch_beliefs(s, p);
     process_step(s, p, &e);
 }
@@ -220,6 +222,7 @@ static void submit(struct sim *s, struct process *p, struct effect *e)
     bool is_read = e->type == EF_STORE_READ;
     uint64_t pause_us = overload_pause_us(s, p->index, e);
     j->pause_us = e->type == EF_STORE_MERGE ? (uint32_t)pause_us : 0;
+    sim_expiry_check(s, p, e);
     j->job = sim_store_submit(p->store, e);
     if (p->loop.pool && sim_job_is_write(j->job)) {
         disk_takes(s, &p->disk, &j->timer);
@@ -290,19 +293,6 @@ static void carry_out(struct sim *s, struct process *p, struct effect *e)
         if (c)
             net_close(s, c, end);
         break;
-    case EF_STORE_WRITE:
-    case EF_STORE_MERGE:
-    case EF_STORE_READ:
-    case EF_STORE_META:
-    case EF_STORE_RANGE:
-    case EF_STORE_HINTS:
-    case EF_STORE_HINT_DONE:
-    case EF_STORE_ROWS:
-    case EF_STORE_DELETE:
-    case EF_STORE_HAS:
-    case EF_STORE_TREE:
-    case EF_STORE_WHOLE:
-    case EF_STORE_TOTALS: submit(s, p, e); break;
     case EF_LOG: log_line_of(s, p, e->log.text); break;
     case EF_EXIT:
         p->exiting = true;
@@ -313,6 +303,7 @@ static void carry_out(struct sim *s, struct process *p, struct effect *e)
         }
         log_line_of(s, p, e->exit.text);
         break;
+    default: submit(s, p, e); break; /* All other effects are for the store. */
     }
 }
 
@@ -457,6 +448,7 @@ int sim_start(struct sim *s, uint32_t node)
         .return_within_us = s->config.return_us,
         .table_max = s->config.table_max,
         .row_age_max_ms = s->config.row_age_max_ms,
+        .keep_expired_ms = s->config.keep_expired_ms,
         .hints_max_bytes = s->config.hints_max_bytes,
         .founders = s->founders,
         .founder_count = is_founder && !anew ? s->config.founders : 0,

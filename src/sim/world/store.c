@@ -181,15 +181,14 @@ static void hold_versions(struct sim_job *job)
     job->effect.remove.entries = job->versions;
 }
 
-static void hold_asked(struct sim_job *job)
+static void hold_asked(struct sim_job *job, const struct bytes **keys, uint32_t count)
 {
-    uint32_t count = job->effect.has.count;
     KV_ASSERT(count <= STORE_KEYS_MAX);
     job->keys = must(calloc(count + 1, sizeof *job->keys));
     for (uint32_t i = 0; i < count; i++)
-        job->keys[i] = job->effect.has.keys[i];
+        job->keys[i] = (*keys)[i];
     hold_keys(job, job->keys, count);
-    job->effect.has.keys = job->keys;
+    *keys = job->keys;
 }
 
 struct sim_job *sim_store_submit(struct sim_store *st, struct effect *e)
@@ -216,7 +215,8 @@ struct sim_job *sim_store_submit(struct sim_store *st, struct effect *e)
         hold(job, 1, &job->effect.rows.prefix);
         break;
     case EF_STORE_DELETE: hold_versions(job); break;
-    case EF_STORE_HAS: hold_asked(job); break;
+    case EF_STORE_HAS: hold_asked(job, &job->effect.has.keys, job->effect.has.count); break;
+    case EF_STORE_EXPIRE: hold_asked(job, &job->effect.expire.keys, job->effect.expire.count); break;
     case EF_STORE_TREE:
     case EF_STORE_WHOLE:
     case EF_STORE_TOTALS: break;
@@ -233,6 +233,7 @@ bool sim_job_is_write(const struct sim_job *job)
     case EF_STORE_META:
     case EF_STORE_HINT_DONE:
     case EF_STORE_DELETE:
+    case EF_STORE_EXPIRE:
     case EF_STORE_WHOLE:
     case EF_STORE_HAS: return true; /* only looks, but not before its turn */
     default: return false;
@@ -442,6 +443,24 @@ static uint32_t delete_rows(struct sim_store *st, const struct effect *e)
     return deleted;
 }
 
+static uint32_t expire_rows(struct sim_store *st, const struct effect *e)
+{
+    uint32_t dropped = 0;
+    for (uint32_t i = 0; i < e->expire.count; i++) {
+        struct record *r = table_find(&st->rows, 0, e->expire.keys[i]);
+        struct row tombstone = r ? row_without_expired_payload(&r->row, e->expire.by_hlc) : row_absent();
+        if (row_is_absent(&tombstone) || gaps_has(&st->gaps, r->at.token))
+            continue;
+        if (st->witness)
+            witness_expired(st->witness, st->node, &r->row, &tombstone, e->expire.by_hlc);
+        remember(st, 0, e->expire.keys[i]);
+        row_release(&r->row);
+        r->row = tombstone;
+        dropped++;
+    }
+    return dropped;
+}
+
 static int close_gap(struct sim_store *st, const struct effect *e)
 {
     if (e->whole.mending != st->mending)
@@ -450,7 +469,7 @@ static int close_gap(struct sim_store *st, const struct effect *e)
     return KV_OK;
 }
 
-/* `*deleted`: how many rows an EF_STORE_DELETE has taken away. */
+/* `*deleted`: how many rows or payloads were taken away. */
 static int apply(struct sim_store *st, const struct effect *e, uint32_t *deleted)
 {
     *deleted = 0;
@@ -458,7 +477,7 @@ static int apply(struct sim_store *st, const struct effect *e, uint32_t *deleted
         st->lacks_guard = st->full;
     if (st->lacks_guard && (e->type == EF_STORE_WRITE || e->type == EF_STORE_MERGE))
         return KV_E_FULL;
-    if (st->full && e->type != EF_STORE_HINT_DONE && e->type != EF_STORE_DELETE)
+    if (st->full && e->type != EF_STORE_HINT_DONE && e->type != EF_STORE_DELETE && e->type != EF_STORE_EXPIRE)
         return KV_E_FULL;
     st->sequence++;
     int status = KV_OK;
@@ -470,6 +489,7 @@ static int apply(struct sim_store *st, const struct effect *e, uint32_t *deleted
         observe_node(st->sim, SIM_STATE_STORED, st->node, e->meta.name);
         break;
     case EF_STORE_DELETE: *deleted = delete_rows(st, e); break;
+    case EF_STORE_EXPIRE: *deleted = expire_rows(st, e); break;
     case EF_STORE_WHOLE: status = close_gap(st, e); break;
     default: status = hint_done(st, e); break;
     }

@@ -115,7 +115,7 @@ exits "kvd with a wrong address" 2 "--listen 'here' is not of the form HOST:PORT
 exits "kvd with wrong founders" 2 "'n1' is not of the form NAME=HOST:PORT" kvd --initial n1
 exits "kvd with nobody to join" 2 '--join: the list is empty' kvd --join ,
 exits "kvd with a wrong address to join" 2 "--join: 'there' is not of the form HOST:PORT" kvd --join there
-for option in --lab-grace --lab-hold; do
+for option in --lab-grace --lab-keep-expired --lab-hold; do
     exits "kvd $option outside a lab" 2 "$option needs --lab" kvd --name n1 --data "$TMP/unused" --listen 127.0.0.1:1 "$option" 10
 done
 exits "kvd with a wrong rate" 2 "--transfer-rate '0': expected a number from 1 to" kvd --transfer-rate 0

@@ -257,6 +257,21 @@ static void an_old_member_voids_the_guarantee(void **state)
                   "writes may have fewer replicas");
 }
 
+static void overdue_garbage_is_only_a_warning(void **state)
+{
+    const uint32_t problems[4] = {KV_PROBLEM_GARBAGE};
+    expect_report(
+        2, problems, (uint32_t[]){0, 0, 0, 64}, true, 2,
+        "every key has 3 replicas: any 2 nodes may die, and nothing is lost. Warning: old tombstones and "
+        "expired keys have not been collected yet; if this lasts, look for a member that keeps "
+        "restarting or losing its connections");
+    expect_report(
+        3, problems, (uint32_t[]){0, 0, 0, 64}, true, 2,
+        "n2 is down; re-replication is complete, and every key has 3 replicas: any 2 nodes may die, and "
+        "nothing is lost. Warning: old tombstones and expired keys cannot be collected while n2 is "
+        "missing; start or remove that member");
+}
+
 static void a_start_from_snapshots_names_the_missing_member(void **state)
 {
     const uint32_t waits = KV_PROBLEM_RESTORING | KV_PROBLEM_UNREACHABLE | KV_PROBLEM_DAMAGED;
@@ -325,6 +340,7 @@ int main(void)
         cmocka_unit_test(older_members_keep_others_from_being_set_aside),
         cmocka_unit_test(problems_of_members_that_are_up_are_named),
         cmocka_unit_test(an_old_member_voids_the_guarantee),
+        cmocka_unit_test(overdue_garbage_is_only_a_warning),
         cmocka_unit_test(a_start_from_snapshots_names_the_missing_member),
         cmocka_unit_test(failing_requests_are_reported),
         cmocka_unit_test(a_capped_count_is_a_bound_even_without_a_reported_problem),

@@ -227,6 +227,18 @@ void rows_deleted(struct rows *t, struct bytes key, struct stamp stamp)
         remove_row(t, g, at);
 }
 
+void rows_expired(struct rows *t, struct bytes key, const struct row *tombstone)
+{
+    uint64_t token = key_token(key);
+    struct segment *g = &t->segments[rows_segment(token)];
+    uint32_t at = segment_find(g, token, key);
+    struct keyed_row v = keyed_row_of(key, tombstone);
+    g->changes++;
+    g->spoiled = true; /* A load may have read the payload. */
+    if (at != SEGMENT_NONE && stamp_cmp(held_of(g->rows[at])->stamp, tombstone->stamp) == 0)
+        keep(t, g, at, &v, *segment_marks(g, at) & MARK_UNSURE);
+}
+
 void rows_forget(struct rows *t, struct token_run run)
 {
     for (uint32_t i = rows_segment(run.first); i <= rows_segment(run.last); i++)

@@ -78,6 +78,9 @@ void rows_written(struct rows *t, struct keyed_row v);
 /* The key's row went, which was no newer than `stamp`. */
 void rows_deleted(struct rows *t, struct bytes key, struct stamp stamp);
 
+/* The store has replaced the key's row by a tombstone with the same stamp, which rows_written would ignore. */
+void rows_expired(struct rows *t, struct bytes key, const struct row *tombstone);
+
 /* What these tokens have is not known any more. */
 void rows_forget(struct rows *t, struct token_run run);
 

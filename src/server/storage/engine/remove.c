@@ -1,4 +1,4 @@
-/* Rows that go: purged ones, and those that this node no longer holds. A row is compared and deleted on the
+/* Rows that go: purged ones, those that this node no longer holds, and expired payloads. A row is compared and deleted on the
  * writer's thread, so that no write comes between; the comparison sees all operands of its key folded.
  *
  * A compaction filter cannot do this work: it does not see merge operands, and it removes rows from under
@@ -62,6 +62,53 @@ int store_delete(struct store *s, const struct row_version *rows, size_t count, 
     tree_committed(s, status, tokens, goes);
     if (status == KV_OK)
         *deleted = goes;
+    return status;
+}
+
+/* A row that still waits in the sorter would bring the payload back. */
+static int tombstone_for(struct store *s, struct bytes key, uint64_t by_hlc, struct row *tombstone)
+{
+    struct row row;
+    int status = key_ok(key) ? engine_get_row(s, key, s->read_any, false, &row) : KV_E_INVALID;
+    if (status != KV_OK)
+        return status == KV_E_CORRUPT ? KV_OK : status; /* A damaged row stays. */
+    *tombstone = row_without_expired_payload(&row, by_hlc);
+    row_release(&row);
+    return row_is_absent(tombstone) ? KV_OK : journal_settle(s, key_token(key), key);
+}
+
+/* This is a put, because a merge keeps the first of two rows with equal stamps. The leaf's hash does not change. */
+static void batch_tombstone(struct store *s, struct bytes key, const struct row *tombstone)
+{
+    struct engine_key k;
+    uint8_t header[ROW_HEADER_BYTES];
+    data_key(&k, key_token(key), key);
+    row_encode_header(tombstone, header);
+    garbage_add(s, key);
+    reclaim_add(s, key_token(key));
+    family_put(s, FAMILY_DATA, &k, bytes_of(header, sizeof header));
+}
+
+int store_expire(struct store *s, const struct bytes *keys, size_t count, uint64_t by_hlc,
+                 struct row *tombstones)
+{
+    KV_ASSERT(count <= STORE_KEYS_MAX);
+    int status = s->db ? KV_OK : KV_E_FULL;
+    bool any = false;
+    memset(tombstones, 0, count * sizeof *tombstones);
+    for (size_t i = 0; i < count && status == KV_OK; i++) {
+        status = tombstone_for(s, keys[i], by_hlc, &tombstones[i]);
+        any |= !row_is_absent(&tombstones[i]);
+    }
+    if (status == KV_OK && any) {
+        store_begin_compacting(s);
+        for (size_t i = 0; i < count; i++)
+            if (!row_is_absent(&tombstones[i]))
+                batch_tombstone(s, keys[i], &tombstones[i]);
+        status = engine_commit(s, false);
+    }
+    if (status != KV_OK)
+        memset(tombstones, 0, count * sizeof *tombstones);
     return status;
 }
 

@@ -4,8 +4,8 @@
  * (member id, token, key -> stamp, size), `meta` (name -> bytes), `tree` (hashes of runs of rows; all of it
  * can be made anew from the rows). A busy store has a fifth, `journal`: rows on their way to `data`.
  *
- * Thread use: store_write, store_sync, store_meta_put, store_hint_done, store_delete, store_has,
- * store_tree_keep and store_recover from one thread at a time; everything else from any. A process must not
+ * Thread use: store_write, store_sync, store_meta_put, store_hint_done, store_delete, store_expire,
+ * store_has, store_tree_keep and store_recover from one thread at a time; everything else from any. A process must not
  * fork once it has opened a store: the engine's threads stay behind, and the child hangs. Daemonise first.
  *
  * Errors: KV_E_FULL (no space, quota, no free file descriptor, or the reserve reached that is kept for the engine's own work: nothing
@@ -149,6 +149,11 @@ int store_hint_done(struct store *s, uint32_t member, struct bytes key, struct s
  * its block is damaged stays. `*deleted`: how many went. Not synced: a power cut may bring them back. */
 int store_delete(struct store *s, const struct row_version *rows, size_t count, bool unless_hinted,
                  uint32_t *deleted);
+
+/* Replaces each row whose payload has expired by `by_hlc` by its tombstone (model/expired.h), in one batch that is not synced.
+ * `tombstones[i]` is absent if the row of `keys[i]` stays, and all are after an error. At most STORE_KEYS_MAX keys, each once. */
+int store_expire(struct store *s, const struct bytes *keys, size_t count, uint64_t by_hlc,
+                 struct row *tombstones);
 
 /* What there is of each key, in order. At most STORE_KEYS_MAX keys. */
 int store_has(struct store *s, const struct bytes *keys, size_t count, struct store_has *has);

@@ -30,6 +30,7 @@ enum work_class work_class_of(const struct effect *effect, work_at_risk *at_risk
     switch (id_owner(effect->op)) {
     case ID_HINTS: return WORK_HINTS;
     case ID_PURGE:
+    case ID_EXPIRY:
     case ID_DROP: return WORK_CLEANUP;
     case ID_LOCK_SWEEP: return effect->type == EF_STORE_ROWS ? WORK_CLEANUP : WORK_NONE;
     case ID_TAKEOVER:

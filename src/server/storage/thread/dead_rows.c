@@ -38,7 +38,7 @@ void dead_rows_poll(struct dead_rows *d, struct storage *s, struct rowcount *cou
     }
     if (d->next_segment == 0) {
         struct storage_counters c = storage_counters(s);
-        uint64_t writes = c.rows + c.rows_deleted + c.hints_done;
+        uint64_t writes = c.rows + c.rows_deleted + c.hints_done + c.payloads_dropped;
         /* The counters may run ahead of the row cache, so a pass is valid only if it began with the storage at rest. */
         if (d->published.at_hlc && writes == d->writes && !has_expired_since(&d->published, now_hlc))
             return;

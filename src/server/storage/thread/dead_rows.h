@@ -1,4 +1,4 @@
-/* Counts the tombstones and expired rows of a node, for its metrics. If all keys are in memory, the event loop examines a
+/* Counts the tombstones and expired rows of a node, for its metrics and for server/node/recovery/expiry.h. If all keys are in memory, the event loop examines a
  * bounded number of them each second. Otherwise the background row count (rowcount.h) supplies the figures. */
 #ifndef STORAGE_DEAD_ROWS_H
 #define STORAGE_DEAD_ROWS_H

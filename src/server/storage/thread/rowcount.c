@@ -51,7 +51,7 @@ void rowcount_stop(struct rowcount *r)
 
 static uint64_t written(const struct storage_counters *c)
 {
-    return c->rows + c->rows_deleted + c->hints_done;
+    return c->rows + c->rows_deleted + c->hints_done + c->payloads_dropped;
 }
 
 static bool in_memory(const struct storage_counters *c)

@@ -172,7 +172,7 @@ static bool is_small(const struct storage *s)
     size_t bytes = 0;
     list_each (it, &s->gathered) {
         const struct storage_job *job = container_of(it, struct storage_job, link);
-        if (job->type == EF_STORE_DELETE || job->type == EF_STORE_HAS)
+        if (job->type == EF_STORE_DELETE || job->type == EF_STORE_HAS || job->type == EF_STORE_EXPIRE)
             return false; /* many keys, perhaps cold */
         bytes += job_payload_bytes(job);
     }

@@ -74,7 +74,9 @@ struct storage_job {
     struct stamp stamp;
     uint32_t count;               /* of `versions` or `keys`, which live in the arena */
     struct row_version *versions; /* EF_STORE_DELETE */
-    struct bytes *keys;           /* EF_STORE_HAS */
+    struct bytes *keys;           /* EF_STORE_HAS, EF_STORE_EXPIRE */
+    struct row *tombstones;       /* EF_STORE_EXPIRE: the result for each key, */
+    uint64_t by_hlc;              /* and its argument. */
     struct store_has *has;
     struct store_tree *tree; /* in the arena too */
     struct fetch
@@ -92,6 +94,7 @@ struct storage_job {
 struct storage_counters {
     uint64_t batches, rows, rows_deleted, hints_done, tree_leaves, syncs, inline_writes, cached_reads,
         row_cache_hits, cold_reads, pages;
+    uint64_t payloads_dropped;
     uint64_t rows_held, pages_held, rows_bytes; /* in memory now */
     uint64_t rows_whole;                        /* percent of all tokens whose rows are all there */
     bool rows_loading;                          /* more are being read */

@@ -96,19 +96,33 @@ static int job_copy_versions(struct storage_job *job, const struct effect *e)
     return job->versions ? KV_OK : KV_E_NO_MEMORY;
 }
 
-static int job_copy_keys(struct storage_job *job, const struct effect *e)
+static int job_copy_keys(struct storage_job *job, const struct bytes *keys, uint32_t count)
 {
     arena_begin(job);
-    KV_ASSERT(e->has.count <= STORE_KEYS_MAX);
-    job->count = e->has.count;
+    KV_ASSERT(count <= STORE_KEYS_MAX);
+    job->count = count;
     job->keys = arena_alloc(&job->arena, job->count * sizeof *job->keys);
-    job->has = arena_alloc(&job->arena, job->count * sizeof *job->has);
     for (uint32_t i = 0; job->keys && i < job->count; i++) {
-        job->keys[i] = arena_copy(&job->arena, e->has.keys[i]);
+        job->keys[i] = arena_copy(&job->arena, keys[i]);
         if (!job->keys[i].data)
             return KV_E_NO_MEMORY;
     }
-    return job->keys && job->has ? KV_OK : KV_E_NO_MEMORY;
+    return job->keys ? KV_OK : KV_E_NO_MEMORY;
+}
+
+static int fill_has(struct storage_job *job, const struct effect *e)
+{
+    int rc = job_copy_keys(job, e->has.keys, e->has.count);
+    job->has = arena_alloc(&job->arena, job->count * sizeof *job->has);
+    return job->has ? rc : KV_E_NO_MEMORY;
+}
+
+static int fill_expire(struct storage_job *job, const struct effect *e)
+{
+    int rc = job_copy_keys(job, e->expire.keys, e->expire.count);
+    job->by_hlc = e->expire.by_hlc;
+    job->tombstones = arena_alloc(&job->arena, job->count * sizeof *job->tombstones);
+    return job->tombstones ? rc : KV_E_NO_MEMORY;
 }
 
 static int fill_tree(struct storage_job *job, const struct effect *e)
@@ -247,7 +261,8 @@ static int fill_write(struct storage_job *job, struct effect *e)
         job->mending = e->whole.mending;
         job->whole = e->whole.run;
         return KV_OK;
-    case EF_STORE_HAS: return job_copy_keys(job, e);
+    case EF_STORE_HAS: return fill_has(job, e);
+    case EF_STORE_EXPIRE: return fill_expire(job, e);
     default:
         KV_ASSERT(e->type == EF_STORE_HINT_DONE);
         job->member = e->hint_done.member;

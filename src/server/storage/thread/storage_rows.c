@@ -58,6 +58,10 @@ static void follow_refused(struct rows *rows, const struct storage_job *job)
         for (uint32_t i = 0; i < job->count; i++)
             forget_key(rows, job->versions[i].key);
         break;
+    case EF_STORE_EXPIRE:
+        for (uint32_t i = 0; i < job->count; i++)
+            forget_key(rows, job->keys[i]);
+        break;
     default: break;
     }
 }
@@ -91,6 +95,11 @@ void rows_follow(struct rows *rows, const struct storage_job *job)
         for (uint32_t i = 0; i < job->count; i++)
             if (!stamp_is_zero(job->versions[i].stamp))
                 rows_deleted(rows, job->versions[i].key, job->versions[i].stamp);
+        break;
+    case EF_STORE_EXPIRE:
+        for (uint32_t i = 0; i < job->count; i++)
+            if (!row_is_absent(&job->tombstones[i]))
+                rows_expired(rows, job->keys[i], &job->tombstones[i]);
         break;
     case EF_STORE_HINT_DONE:
         if (job->flag)

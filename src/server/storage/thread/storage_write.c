@@ -93,6 +93,7 @@ static const char *job_word(const struct storage_job *job)
     switch (job->type) {
     case EF_STORE_META: return "meta";
     case EF_STORE_DELETE: return "delete";
+    case EF_STORE_EXPIRE: return "expire";
     case EF_STORE_TREE: return "tree";
     case EF_STORE_WHOLE: return "gap";
     default: return "hint";
@@ -125,6 +126,12 @@ static void write_other(struct storage *s, struct storage_job *job)
         for (uint32_t i = 0; deleted < job->count && i < job->count; i++)
             if (!is_gone(s, job->versions[i].key))
                 job->versions[i].stamp = (struct stamp){0};
+        break;
+    case EF_STORE_EXPIRE:
+        rc = store_expire(s->store, job->keys, job->count, job->by_hlc, job->tombstones);
+        for (uint32_t i = 0; i < job->count; i++)
+            deleted += !row_is_absent(&job->tombstones[i]);
+        s->writes.payloads_dropped += deleted;
         break;
     case EF_STORE_WHOLE: rc = store_gap_close(s->store, job->mending, job->whole); break;
     case EF_STORE_HAS: look_for_keys(s, job); break;
