@@ -188,6 +188,7 @@ static void page_ask(struct drop *d, uint64_t now_us, struct outbox *out)
     e->rows.limit = STORE_KEYS_MAX;
     e->rows.headers = true;
     e->rows.gaps = true;
+    e->rows.listing = true;
 }
 
 static void pass_end(struct drop *d, uint64_t now_us, struct outbox *out)

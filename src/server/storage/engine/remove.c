@@ -112,20 +112,23 @@ int store_expire(struct store *s, const struct bytes *keys, size_t count, uint64
     return status;
 }
 
-int store_has(struct store *s, const struct bytes *keys, size_t count, struct store_has *has)
+int store_has_hints(struct store *s, const struct bytes *keys, size_t count, struct store_has *has)
 {
     KV_ASSERT(count <= STORE_KEYS_MAX);
-    for (size_t i = 0; i < count; i++) {
+    int status = KV_OK;
+    for (size_t i = 0; i < count && status == KV_OK; i++)
+        status = key_ok(keys[i]) ? hinted(s, 0, key_token(keys[i]), keys[i], &has[i].hinted) : KV_E_INVALID;
+    return status;
+}
+
+int store_has(struct store *s, const struct bytes *keys, size_t count, struct store_has *has)
+{
+    int status = store_has_hints(s, keys, count, has);
+    for (size_t i = 0; i < count && status == KV_OK; i++) {
         struct row row;
-        if (!key_ok(keys[i]))
-            return KV_E_INVALID;
-        int status = engine_get_row(s, keys[i], s->read_any, true, &row);
-        if (status == KV_OK)
-            status = hinted(s, 0, key_token(keys[i]), keys[i], &has[i].hinted);
-        if (status != KV_OK)
-            return status;
+        status = engine_get_row(s, keys[i], s->read_any, true, &row);
         has[i].row = row.stamp;
         has[i].locked = row_is_locked(&row);
     }
-    return KV_OK;
+    return status;
 }

@@ -158,6 +158,9 @@ int store_expire(struct store *s, const struct bytes *keys, size_t count, uint64
 /* What there is of each key, in order. At most STORE_KEYS_MAX keys. */
 int store_has(struct store *s, const struct bytes *keys, size_t count, struct store_has *has);
 
+/* The same, but sets only `hinted`, and reads no row. */
+int store_has_hints(struct store *s, const struct bytes *keys, size_t count, struct store_has *has);
+
 /* How many hints wait for each member, and their bytes (of key and encoded row, each hint's for its newest
  * stamp): counted by one pass over all hints. Calls `visit` per member; it must not use the store. */
 int store_hint_totals(struct store *s,

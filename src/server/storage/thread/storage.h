@@ -62,7 +62,7 @@ struct storage_job {
     uint32_t read_bytes; /* booked in storage's */
     uint32_t changes;    /* EF_STORE_READ: rows_changes when it began, */
     bool keeps;          /* and whether its row may stay in memory */
-    bool flag;           /* stamp_only, drop_row, unless_hinted, rehash, listing, guards_rows */
+    bool flag; /* stamp_only, drop_row, unless_hinted, rehash, listing, guards_rows, rows_know_all */
     bool has_arena;
     struct buf key_long;  /* keys above JOB_KEY_INLINE_BYTES, meta values */
     struct store_put put; /* also the key of the other kinds */

@@ -113,6 +113,7 @@ static int job_copy_keys(struct storage_job *job, const struct bytes *keys, uint
 static int fill_has(struct storage_job *job, const struct effect *e)
 {
     int rc = job_copy_keys(job, e->has.keys, e->has.count);
+    job->flag = rc == KV_OK && rows_know_all(job->storage, job);
     job->has = arena_alloc(&job->arena, job->count * sizeof *job->has);
     return job->has ? rc : KV_E_NO_MEMORY;
 }

@@ -78,8 +78,32 @@ void rows_foresee(const struct rows *rows, const struct list *from, const struct
     rows_expect(rows, tokens, count);
 }
 
-void rows_follow(struct rows *rows, const struct storage_job *job)
+/* While keys are being evicted, the cache might lose these before the job is complete. */
+bool rows_know_all(struct storage *s, const struct storage_job *job)
 {
+    struct row head;
+    bool known = s->rows.complete == ROWS_SEGMENTS && !s->full;
+    for (uint32_t i = 0; known && i < job->count; i++)
+        known = rows_get(&s->rows, job->keys[i], true, &head);
+    return known;
+}
+
+/* The cache has now heard of exactly the writes before this job. If it has lost a key meanwhile, the node asks again later. */
+static void answer_has(struct rows *rows, struct storage_job *job)
+{
+    for (uint32_t i = 0; i < job->count && job->event.has.status == KV_OK; i++) {
+        struct row head;
+        if (!rows_get(rows, job->keys[i], true, &head))
+            job->event.has.status = KV_E_OVERLOADED;
+        job->has[i].row = head.stamp;
+        job->has[i].locked = row_is_locked(&head);
+    }
+}
+
+void rows_follow(struct rows *rows, struct storage_job *job)
+{
+    if (job->event.type == EV_STORE_HAS && job->flag)
+        answer_has(rows, job);
     if (job->event.type == EV_STORE_GAPS)
         follow_gaps(rows, job->event.gaps.gaps);
     if (job->event.type != EV_STORE_WRITTEN)

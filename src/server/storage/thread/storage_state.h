@@ -92,7 +92,8 @@ void try_recover(struct storage *s);
 _Noreturn void storage_die(const char *what, int rc);
 
 /* storage_rows.c: for the loop's thread. What a job of the write side means for the rows in memory. */
-void rows_follow(struct rows *rows, const struct storage_job *job);
+void rows_follow(struct rows *rows, struct storage_job *job);
+bool rows_know_all(struct storage *s, const struct storage_job *job); /* The keys of an EF_STORE_HAS. */
 void rows_foresee(const struct rows *rows, const struct list *from,
                   const struct list *jobs); /* ROWS_EXPECTED of them */
 

@@ -69,12 +69,14 @@ static int write_puts(struct storage *s, struct store_put *puts, size_t count)
     return rc;
 }
 
-/* Only reads, but on this thread it sees all writes that were asked for before. */
+/* Only reads, but on this thread it sees all writes that were asked for before. With `flag`, the row cache adds
+ * the rows (storage_rows.c). */
 static void look_for_keys(struct storage *s, struct storage_job *job)
 {
     job->event.type = EV_STORE_HAS;
     job->event.has.op = job->op;
-    job->event.has.status = store_has(s->store, job->keys, job->count, job->has);
+    job->event.has.status =
+        (job->flag ? store_has_hints : store_has)(s->store, job->keys, job->count, job->has);
     job->event.has.count = job->count;
     job->event.has.keys = job->has;
 }

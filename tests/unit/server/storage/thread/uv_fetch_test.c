@@ -248,6 +248,14 @@ static void small_jobs_read_little(void **state)
         assert_store_lists_the_same(question, run);
     }
     strip_values();
+    before = bytes_read();
+    for (uint32_t i = 0; i < OTHERS / 4; i++) {
+        char text[32];
+        struct bytes key = bytes_of(text, (size_t)snprintf(text, sizeof text, "other/%u", i));
+        run_job(&(struct effect){.type = EF_STORE_HAS, .has = {1, &key}});
+        assert_true(t.status[0] == KV_OK && t.has.row.hlc && t.has.locked == (i % KINDS == 2));
+    }
+    assert_true(bytes_read() - before < LITTLE_BYTES);
     for (uint32_t i = 0; i < KINDS; i++) /* Most of these merges lack a payload. */
         write_kind("few/", i, 4);
     before = bytes_read();
