@@ -130,7 +130,7 @@ void world_start(struct world *w, const struct world_options *o)
         fail_msg("shell: %s", error);
     uv_os_fd_t listener;
     if (o->send_buffer_bytes &&
-        uv_fileno((uv_handle_t *)&w->shell.listener, &listener) == 0) /* they inherit it */
+        uv_fileno((uv_handle_t *)&w->shell.listeners.all[0].tcp, &listener) == 0) /* they inherit it */
         setsockopt(listener, SOL_SOCKET, SO_SNDBUF, &o->send_buffer_bytes, sizeof o->send_buffer_bytes);
     pump_until(w, world_serves(w));
     pump_until(w, w->shell.accepted_count == 0);
