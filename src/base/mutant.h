@@ -11,6 +11,16 @@
 #define MUTANT_TABLE(X)                                                                                   \
     X(ack_before_sync, "a replica acknowledges a write before it is on disk")                             \
     X(double_ack, "a second acknowledgement of one member counts again")                                  \
+    X(transfer_unreported, "a node does not report the progress of a large value")                        \
+    X(transfer_overdue, "a coordinator bypasses a replica that is still receiving the value")             \
+    X(transfer_hedged, "a coordinator asks another replica while a large value is arriving")              \
+    X(transfer_round_repeated, "a round begins anew while its large row is still on its way")             \
+    X(transfer_backfilled, "a decided row is sent again to a replica that is still receiving it")         \
+    X(transfer_resent, "libkv sends a large request to a second node although the first makes progress")  \
+    X(transfer_unbounded, "a node reads large values for which it has no room")                           \
+    X(transfer_served_late, "a node works on a large write that can no longer finish in time")            \
+    X(transfer_hides_stall, "a node whose disk has stalled goes on reporting progress")                   \
+    X(transfer_hides_partition, "a node that is cut off from the replicas goes on reporting progress")    \
     X(quorum_off_by_one, "a put is answered one acknowledgement early")                                   \
     X(drop_write_back, "a get answers without writing the newest row back")                               \
     X(strict_counts_fallbacks, "strict requests count fallbacks too")                                     \

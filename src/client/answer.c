@@ -176,7 +176,13 @@ static void on_response(struct client *c, uint64_t now_us, struct client_request
         r->counted = m->status == KV_E_OVERLOADED
                          ? client_full_disks(c, r, m)
                          : client_locality_counted(c, r, p, m, client_counted(c, r, m));
-        refused(c, now_us, r, p, m->status, n);
+        bool is_slow = m->status == KV_E_OVERLOADED || m->status == KV_E_TIMEOUT;
+        if (is_slow && client_transfer_lacks_time(r, t, now_us)) {
+            note_refusal(r, p, m->status, n);
+            elsewhere(c, now_us, r, true);
+        } else {
+            refused(c, now_us, r, p, m->status, n);
+        }
         return;
     }
     r->counted = client_full_disks(c, r, m);

@@ -284,6 +284,7 @@ void client_message(struct client *c, uint64_t now_us, uint32_t node, const stru
         return;
     }
     client_clock_receive(&c->clock, m->hlc);
+    client_transfer_message(c, now_us, p, m);
     switch (m->type) {
     case MSG_REFUSED:
     case MSG_RING:
@@ -320,8 +321,10 @@ void client_tick(struct client *c, uint64_t now_us)
 
 void client_stood_still(struct client *c, uint64_t now_us, uint64_t for_us)
 {
-    for (uint32_t i = 0; i < c->node_count; i++)
+    for (uint32_t i = 0; i < c->node_count; i++) {
         client_node_stood_still(c, now_us, c->nodes[i]);
+        transfer_signs_postpone(&c->nodes[i]->progress, now_us, for_us);
+    }
     for (uint32_t i = 0; i < c->slot_count; i++)
         if (c->slots[i].request)
             client_request_stood_still(c, now_us, c->slots[i].request, for_us);

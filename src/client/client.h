@@ -261,8 +261,8 @@ void client_expect(const struct client *c, uint64_t id);
 void client_message(struct client *c, uint64_t now_us, uint32_t node, const struct message *m);
 
 /* Bytes came, though no whole frame: the node is alive, and a large value on its way is not taken for
- * silence. */
-void client_heard(struct client *c, uint64_t now_us, uint32_t node);
+ * silence. `id` and `frame_bytes` are from the frame's header, and 0 while that is incomplete. */
+void client_heard(struct client *c, uint64_t now_us, uint32_t node, uint64_t id, uint32_t frame_bytes);
 
 /* client_deadline_us has come. */
 void client_tick(struct client *c, uint64_t now_us);

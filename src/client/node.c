@@ -181,6 +181,7 @@ static void forget_connection(struct client_node *p)
     p->ping_out = false;
     p->in_flight = 0;
     p->quickest_us = 0;
+    p->progress = (struct transfer_signs){0};
 }
 
 static void fail(struct client *c, uint64_t now_us, struct client_node *p, const char *reason)
@@ -277,12 +278,6 @@ void client_node_heard(struct client *c, uint64_t now_us, struct client_node *p)
     if (p->silence_said)
         client_log(c, "node=%s event=heard_again after_us=%llu", client_node_name(p),
                    (unsigned long long)(now_us - p->silent_since_us));
-}
-
-void client_heard(struct client *c, uint64_t now_us, uint32_t node)
-{
-    KV_ASSERT(node < c->node_count);
-    client_node_heard(c, now_us, c->nodes[node]);
 }
 
 /* RFC 6298, section 2: alpha 1/8, beta 1/4. */

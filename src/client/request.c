@@ -311,6 +311,8 @@ static void hedge(struct client *c, uint64_t now_us, struct client_request *r)
     }
     const struct asked_homes *asked = &r->coordination.asked;
     KV_ASSERT(slowest || asked->waiting);
+    if (client_transfer_defers_hedge(c, now_us, r))
+        return;
     if (slowest && client_may_contend(r) && keeps_coordinator(c, now_us, r, slowest))
         return;
     struct client_node *p = slowest ? slowest->node : asked->homes[0];
@@ -367,7 +369,7 @@ void client_request_stood_still(struct client *c, uint64_t now_us, struct client
 {
     r->deadline_us = min_u64(r->deadline_us + for_us, now_us + r->timeout_us);
     if (r->hedge_us != UINT64_MAX)
-        r->hedge_us = min_u64(r->hedge_us + for_us, now_us + CLIENT_HEDGE_MAX_US);
+        r->hedge_us = min_u64(r->hedge_us + for_us, now_us + client_transfer_hedge_max_us(r));
     client_request_set_timer(c, r);
 }
 

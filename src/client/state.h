@@ -40,7 +40,9 @@
 #include "client/put_queue.h"
 #include "client/session/session.h"
 #include "client/time_sync.h"
+#include "client/transfer.h"
 #include "client/txn/txn_runner.h"
+#include "client/window.h"
 #include "ring/quorum.h"
 #include "ring/ring.h"
 #include "wire/wire.h"
@@ -89,6 +91,7 @@ struct client_node {
     uint64_t heard_us;   /* when it last sent anything */
     uint64_t asked_us;   /* when it was asked something while it owed nothing */
     uint64_t silent_since_us;
+    struct transfer_signs progress;
     bool silence_said;   /* in the log */
     bool ping_out;       /* a question of our own is not answered */
     uint64_t renewed_us; /* last dialled anew because it refused a stamp */
@@ -215,6 +218,7 @@ struct client_request {
     char via_name[NAME_MAX_BYTES + 1];
     struct client_node *via_node; /* NULL: its name is not known yet */
     size_t weight_bytes;
+    uint32_t answer_bytes; /* The size of answer that the default timeout allows for. */
     /* How it goes. */
     uint64_t began_us; /* the call */
     struct client_window *window;
@@ -269,18 +273,6 @@ struct client_slot {
     struct client_request *request;
     struct late_put *late;
     uint32_t next_free;
-};
-
-/* Limits the requests in flight (window.c). */
-struct client_window {
-    struct list waiting;  /* for their turn */
-    uint32_t begun;       /* pending ones that had it */
-    uint32_t size;        /* so many at a time */
-    int32_t mean_share;   /* of their time that ended ones took */
-    uint64_t narrowed_us; /* when the window last became smaller */
-    uint64_t progress_us; /* when something was last answered */
-    size_t bulk_bytes;    /* Of the puts in flight, in `bulk_window`; otherwise 0. */
-    bool admitting;
 };
 
 struct client {
@@ -345,6 +337,7 @@ struct client {
     struct client_sessions sessions;
     struct client_txns txns;
     struct put_queues put_queues;
+    bool gets_are_large; /* See transfer.h. */
     bool closed;
     char refusal[320]; /* See client_refusal. */
     uint64_t origin;
@@ -463,15 +456,6 @@ bool client_route_connecting(const struct client *c, const struct client_request
 bool client_route_reaches_majority(struct client *c, uint64_t now_us, const struct client_request *r);
 bool client_needs_hub(const struct client *c, const struct client_request *r);
 bool client_route_tried(const struct client_request *r, const struct client_node *p);
-
-/* window.c */
-void client_window_wait(struct client *c, uint64_t now_us, struct client_request *r); /* or begin at once */
-void client_window_init(struct client_window *w);
-struct client_window *client_window_of(struct client *c, bool linearizable);
-void client_window_fill(struct client *c, uint64_t now_us); /* begins as many as there is room for */
-/* Its time is up; whether it has more, since it waits for its turn and others are answered. */
-bool client_window_may_come(struct client *c, uint64_t now_us, struct client_request *r);
-void client_window_over(uint64_t now_us, const struct client_request *r, int status);
 
 /* coordinator.c */
 bool client_coordinate(struct client *c, uint64_t now_us,

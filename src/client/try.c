@@ -294,6 +294,7 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t)
     list_push_back(&p->sent, &t->link);
     t->state = TRY_SENT;
     t->sent_us = now_us;
+    client_transfer_sent(c, now_us, t);
     client_node_asked(p, now_us);
     r->sent++;
     client_trace(r, now_us, KV_TRACE_SEND, p, KV_OK);

@@ -7,6 +7,7 @@
 #include "model/gaps.h"
 #include "model/id.h"
 #include "model/message.h"
+#include "model/transfer.h"
 
 enum event_type {
     EV_START,          /* the first event after a start: the store is open, the sockets listen */
@@ -26,6 +27,7 @@ enum event_type {
     EV_STORE_GAPS,     /* unasked: the store has lost rows to damage, now or before a restart */
     EV_CERTIFICATE,    /* The node's TLS certificate has aged, or has been renewed. */
     EV_STOP,           /* SIGTERM: take no more requests, finish those in flight, then EF_EXIT */
+    EV_RECEIVING,      /* A frame of at least TRANSFER_MIN_BYTES has begun, and is not complete. */
 };
 
 /* The other end of a connection. */
@@ -86,6 +88,10 @@ struct event {
              * from an address of that member's host name. */
             bool verified;
         } datagram;
+        struct {
+            struct endpoint from;
+            enum receiving what;
+        } receiving;
         uint32_t
             certificate; /* EV_CERTIFICATE: 0, PROBLEM_CERTIFICATE_EXPIRING or PROBLEM_CERTIFICATE_EXPIRED. */
         uint32_t peer;   /* EV_PEER_* */

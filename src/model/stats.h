@@ -359,7 +359,7 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(answers_refused, COUNTER, c->answers_refused, \
       "Responses replaced by an error because too much output was queued.") \
     X(stalled_closed, COUNTER, c->stalled, "Connections closed because they had stalled.") \
-    X(receive_bytes, GAUGE, s->pools[0].used_bytes + s->pools[1].used_bytes + s->pools[2].used_bytes, \
+    X(receive_bytes, GAUGE, shell_receive_bytes(s), \
       "Bytes in receive buffers.") \
     X(held_bytes, GAUGE, s->held_bytes, "Bytes of received messages that are waiting to be processed.") \
     X(output_bytes, GAUGE, s->output_bytes, "Bytes queued for sending to clients.") \

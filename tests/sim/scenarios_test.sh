@@ -13,6 +13,7 @@ for name in "${names[@]}"; do
     seeds=10
     [ "$name:${KV_LONG:-}" = killed_at_message:1 ] && seeds=400 # every message
     [[ $name = bound_@(link_repair|many_tombstones) ]] && seeds=2 # They have 4,096 partitions.
+    [ "$name" = large_puts_level_off ] && seeds=1 # It moves 200 MiB.
     [ "$name" = large_txn_loses_client ] && seeds=217 # Each seed is one step.
     [ "$name" = large_txn_loses_resolvers ] && seeds=104
     size=()

@@ -195,7 +195,8 @@ static void received(struct stream *stream, struct bytes plain)
         lost(c, rc == KV_E_VERSION ? "it uses another protocol or protocol version"
                                    : "it sent a malformed message");
     } else if (c->in.header_have > 0) {
-        client_heard(kv->core, kv_now_us(), c->node);
+        client_heard(kv->core, kv_now_us(), c->node, c->in.begun ? c->in.header.id : 0,
+                     c->in.begun ? input_need(&c->in) : 0);
         kv_effects(kv);
     }
 }

@@ -203,6 +203,8 @@ void coord_peer_set(struct coord *c, const struct step *at, uint32_t member, boo
         return;
     peer->connected = reachable;
     liveness_heard(&peer->liveness, t.now.mono_us); /* no ping outlives its connection */
+    peer->liveness.connected_us = t.now.mono_us;
+    peer->liveness.progress = (struct transfer_signs){0};
     for (uint32_t i = 0; i < c->slot_count; i++) {
         struct request *r = c->slots[i];
         if (r->phase == PHASE_FREE)
@@ -234,6 +236,25 @@ uint32_t coord_peer_round_trip_us(const struct coord *c, uint32_t member)
 {
     uint32_t i = member ? peer_index(c, member) : PEERS_MAX;
     return i < PEERS_MAX ? c->peers[i].liveness.round_trip_us : 0;
+}
+
+void coord_peer_progresses(struct coord *c, struct now now, uint32_t member, bool is_answer)
+{
+    uint32_t i = peer_index(c, member);
+    if (i == PEERS_MAX)
+        return;
+    liveness_heard(&c->peers[i].liveness, now.mono_us);
+    transfer_signs_note(&c->peers[i].liveness.progress, now.mono_us, is_answer);
+}
+
+bool coord_peer_is_transferring(const struct coord *c, struct now now, uint32_t member, uint64_t sent_us)
+{
+    uint32_t i = peer_index(c, member);
+    if (i == PEERS_MAX || !peer_reachable(&c->peers[i]))
+        return false;
+    const struct liveness *l = &c->peers[i].liveness;
+    return sent_us >= l->connected_us &&
+           now.mono_us < transfer_stalls_us(sent_us, l->progress.any_us, l->round_trip_us);
 }
 
 bool coord_peer_awaited(struct coord *c, struct now now, uint32_t member)

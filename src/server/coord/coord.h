@@ -11,6 +11,7 @@
  * the place of a home that is down or has refused (server/coord/liveness.h), never for a slow one. The request lives on until each of the N homes has the
  * row or a hint for it is kept, or nothing more can be done for it, or COORD_WRITE_PATIENCE_US after its
  * deadline. It is as old as its stamp (began_hlc), and never waits for longer than TIMEOUT_PUT_MAX_US.
+ * A member that makes progress with a large row is not silent (liveness.h).
  *
  * Get: R replicas are asked, homes first and the nearest first; another is asked when one is slower than its
  * usual p99 (hedge) or fails. One get in 64 asks the farthest home besides, so that a home that was slow once
@@ -64,8 +65,12 @@
 
 #define COORD_WRITE_PATIENCE_US \
     LIVENESS_OVERDUE_US /* of silence on a local network: then a fallback is asked too */
-#define COORD_HEDGE_MIN_US UINT64_C(2000)
-#define COORD_HEDGE_MAX_US UINT64_C(100000) /* also the guess for a member not measured yet */
+/* A replica that lags behind the quorum is awaited while it makes progress, but only within these bounds. Beyond them a
+ * fallback keeps a hint, so one slow replica neither fills the coordinator's memory nor sets the pace of all writes. */
+#define COORD_LAG_MAX_US    (TIMEOUT_PUT_MAX_US / 2)
+#define COORD_LAG_MAX_BYTES (96u << 20)
+#define COORD_HEDGE_MIN_US  UINT64_C(2000)
+#define COORD_HEDGE_MAX_US  UINT64_C(100000) /* also the guess for a member not measured yet */
 
 struct coord;
 
@@ -99,6 +104,15 @@ bool coord_peer_reachable(const struct coord *c, uint32_t member);
 /* A member has answered a ping. `round_trip_us` is the network's round-trip time to it. */
 void coord_peer_answered(struct coord *c, struct now now, uint32_t member, uint32_t round_trip_us);
 uint32_t coord_peer_round_trip_us(const struct coord *c, uint32_t member);
+
+/* A member has reported progress, or a part of a large answer has arrived from it. This node reports on its own disk. */
+void coord_peer_progresses(struct coord *c, struct now now, uint32_t member, bool is_answer);
+
+/* This node has not run for `for_us`, so the members' latest reports may be waiting unread. */
+void coord_stood_still(struct coord *c, struct now now, uint64_t for_us);
+
+/* Whether the member still makes progress with the transfers on the connection that carried a message at `sent_us`. */
+bool coord_peer_is_transferring(const struct coord *c, struct now now, uint32_t member, uint64_t sent_us);
 
 /* For a member whose answer is overdue: pings it if that is due, and returns whether it may still answer. */
 bool coord_peer_awaited(struct coord *c, struct now now, uint32_t member);

@@ -479,7 +479,7 @@ static uint64_t next_wake_us(const struct request *r, uint64_t now_us)
         const struct target *g = &r->targets[p];
         if (g->state != TARGET_SENT)
             continue;
-        uint64_t hedge = g->sent_us + hedge_us(g->peer), given_up = target_overdue_us(g);
+        uint64_t hedge = target_silent_us(g, hedge_us(g->peer)), given_up = target_overdue_us(g);
         if (!g->writing && hedge > now_us && hedge < at)
             at = hedge;
         if (given_up > now_us && given_up < at)
@@ -491,6 +491,7 @@ static uint64_t next_wake_us(const struct request *r, uint64_t now_us)
 void get_run(struct coord *c, const struct step *t, struct request *r)
 {
     if (r->phase == PHASE_READ) {
+        get_excuse(c, r, t->now.mono_us);
         ask(c, t, r);
         if (r->exploring)
             explore(c, t, r);

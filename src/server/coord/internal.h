@@ -6,6 +6,7 @@
  *     plan.c    which members to ask: pure
  *     put.c     puts
  *     get.c     gets
+ *     excuse.c  how long a large transfer is awaited
  *     reply.c   what the client is told, and how failures are named
  *     trace.c   the story of an explained request
  *     latency.c how slow a member usually is
@@ -19,6 +20,7 @@
 #include "base/buf.h"
 #include "base/heap.h"
 #include "base/list.h"
+#include "base/number.h"
 #include "server/coord/coord.h"
 #include "server/coord/plan.h"
 #include "kv_error.h"
@@ -67,6 +69,14 @@ enum target_state {
     TARGET_HELD,    /* it has another ring: asked again when we have its newer one, or it may have ours */
 };
 
+/* Which of a member's signs of progress keep the latest message to it from being overdue. */
+enum excuse {
+    EXCUSE_NONE,
+    EXCUSE_ANSWER, /* Only the parts of a large answer. */
+    EXCUSE_ANY,
+    EXCUSE_AMPLE, /* Any sign, and the quorum does not need the member, so its progress may pause for longer. */
+};
+
 /* A member that a request may deal with, seen from that request. Hints are sets of holders' positions. */
 struct target {
     struct coord_member *peer;
@@ -80,6 +90,7 @@ struct target {
     uint16_t attempt;        /* of the latest message */
     uint16_t first_attempt;  /* what an earlier one did says nothing any more */
     uint8_t state;           /* enum target_state */
+    uint8_t excuse;          /* enum excuse */
     uint8_t verdict;         /* enum put_verdict, on the put that it has acknowledged or shown */
     bool asked;              /* it was ever sent anything */
     bool ok;                 /* put: it acknowledged the row; get: it answered the read */
@@ -149,6 +160,7 @@ struct coord {
     uint64_t bytes;
     uint64_t hlc; /* the largest told */
     uint64_t gets_begun;
+    bool gets_are_large; /* The latest row that a get has found was large. */
     struct coord_counters counters;
     struct request *slots[REQUESTS_MAX];
 };
@@ -183,6 +195,11 @@ static inline bool request_needs_majority(const struct request *r)
 static inline bool request_offers(const struct request *r)
 {
     return request_needs_majority(r) && (r->flags & (r->op == OP_PUT ? REQ_OFFER : REQ_STRICT));
+}
+
+static inline bool request_has_large_row(const struct request *r)
+{
+    return blob_bytes(r->row.payload).len >= TRANSFER_MIN_BYTES;
 }
 
 static inline bool request_answered(const struct request *r)
@@ -231,15 +248,26 @@ void target_move(struct target *g, enum target_state to);
 /* Whether it can be sent to now. */
 bool target_open(const struct request *r, const struct target *g);
 
-/* Whether it has been silent for `patience_us`. */
+/* When it will have been silent for `patience_us`, and the progress that excuses it will have stalled. */
+static inline uint64_t target_silent_us(const struct target *g, uint64_t patience_us)
+{
+    const struct liveness *l = &g->peer->liveness;
+    if (g->excuse == EXCUSE_NONE)
+        return g->sent_us + patience_us;
+    uint64_t sign_us = g->excuse == EXCUSE_ANSWER ? l->progress.answer_us : l->progress.any_us;
+    uint64_t grace_us = sign_us > g->sent_us && g->excuse == EXCUSE_AMPLE ? LIVENESS_PING_US : 0;
+    return max_u64(g->sent_us + patience_us,
+                   transfer_stalls_us(g->sent_us, sign_us, l->round_trip_us) + grace_us);
+}
+
 static inline bool target_silent(const struct target *g, uint64_t now_us, uint64_t patience_us)
 {
-    return g->state == TARGET_SENT && now_us >= g->sent_us + patience_us;
+    return g->state == TARGET_SENT && now_us >= target_silent_us(g, patience_us);
 }
 
 static inline uint64_t target_overdue_us(const struct target *g)
 {
-    return g->sent_us + liveness_patience_us(&g->peer->liveness);
+    return target_silent_us(g, liveness_patience_us(&g->peer->liveness));
 }
 
 static inline bool target_overdue(const struct target *g, uint64_t now_us)
@@ -269,6 +297,12 @@ void target_done(struct target *g, bool latest);
 /* The connection to it broke, or is there again. Whether that changes anything for the request. */
 bool target_lost(struct target *g);
 bool target_back(struct target *g);
+
+/* ---- excuse.c */
+
+/* Decides whose progress a request waits for. */
+void put_excuse(const struct coord *c, struct request *r, uint64_t now_us);
+void get_excuse(struct coord *c, struct request *r, uint64_t now_us);
 
 /* ---- put.c, get.c */
 

@@ -5,12 +5,17 @@
  * failure detector takes longer than a request has. So the coordinator pings a member whose answer is overdue.
  * The member answers a ping without its disk; only if that answer is missing too does the member count as down.
  *
+ * A ping waits behind the large values on its connection. A member's progress with those values (model/transfer.h)
+ * therefore counts as an answer, and a large transfer is overdue only when that progress has stalled.
+ *
  * Every wait grows with the member's round-trip time, so that distance alone never looks like a failure. */
 #ifndef COORD_LIVENESS_H
 #define COORD_LIVENESS_H
 
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "model/transfer.h"
 
 #define LIVENESS_OVERDUE_US UINT64_C(300000) /* an answer is overdue after this, plus two round trips */
 #define LIVENESS_PING_US    UINT64_C(700000) /* the same for the answer to a ping */
@@ -20,6 +25,8 @@ struct liveness {
     uint32_t round_trip_us; /* of the network alone; 0: not measured */
     uint64_t heard_us;      /* when the member last answered anything */
     uint64_t pinged_us;     /* when the unanswered ping was sent; 0: there is none */
+    uint64_t connected_us;  /* What was sent earlier is lost, whatever progress the member reports. */
+    struct transfer_signs progress;
 };
 
 static inline uint64_t liveness_patience_us(const struct liveness *l)

@@ -147,10 +147,11 @@ static void judge(struct coord *c, const struct step *t, struct request *r)
 }
 
 /* An answered put stays in its slot until every holder has the row or a hint, nothing more can be done, or
- * its time is up. */
+ * its time is up. A large row may need longer than the client has waited. */
 static void settle(struct coord *c, const struct step *t, struct request *r)
 {
-    uint64_t last = r->deadline_us + COORD_WRITE_PATIENCE_US;
+    uint64_t last = (request_has_large_row(r) ? r->arrived_us + TIMEOUT_PUT_MAX_US : r->deadline_us) +
+                    COORD_WRITE_PATIENCE_US;
     uint64_t next = patience_ends_us(r, t->now.mono_us);
     MUTANT(request_never_ends, request_wake(c, r, t->now.mono_us + 1000000); return);
     if (settled(r) || next == UINT64_MAX || t->now.mono_us >= last)
@@ -161,6 +162,7 @@ static void settle(struct coord *c, const struct step *t, struct request *r)
 
 void put_run(struct coord *c, const struct step *t, struct request *r)
 {
+    put_excuse(c, r, t->now.mono_us);
     send_planned(c, t, r);
     if (r->phase == PHASE_PUT)
         judge(c, t, r);

@@ -1,5 +1,6 @@
 /* One member, seen from one request: a small state machine, and the messages that move it. */
 #include "base/backoff.h"
+#include "base/mutant.h"
 #include "server/coord/internal.h"
 
 #define BIT(state) (1u << (state))
@@ -69,6 +70,8 @@ void target_read(struct coord *c, const struct step *t, struct request *r, uint3
     }
     struct message *m = send(c, t, r, g, MSG_READ);
     g->writing = false;
+    g->excuse = r->op == OP_GET && c->gets_are_large ? EXCUSE_ANY : EXCUSE_NONE;
+    MUTANT(transfer_hedged, g->excuse = EXCUSE_NONE);
     m->read.key = key;
     m->read.stamp_only = r->op == OP_STAMP;
     m->read.plain = r->op == OP_STAMP || !request_strict(r);
@@ -106,6 +109,8 @@ void target_write(struct coord *c, const struct step *t, struct request *r, uint
     if (r->flags & REQ_EXPLAIN)
         trace_write(r, t, position, hints, why);
     g->writing = true;
+    g->excuse = request_has_large_row(r) ? EXCUSE_ANY : EXCUSE_NONE;
+    MUTANT(transfer_overdue, g->excuse = EXCUSE_NONE);
     g->hints_sent = hints;
     g->written = r->row.stamp;
     if (!lend_key(t, r, &key)) {

@@ -347,6 +347,7 @@ void conns_closed(struct node *n, uint64_t id)
     if (!c)
         return; /* it never was accepted */
     follow_closed(n, id);
+    transfers_closed(c);
     if (n->updates)
         updates_connection_closed(n->updates, id);
     if (c->guest)

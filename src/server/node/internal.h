@@ -9,6 +9,7 @@
  *     addresses.c  the address book                   centre.c     the duties of the hub
  *     hlc.c        the hybrid logical clock           timing.c     round-trip times
  *     status.c     STATUS and STATS                   health.c     which members hold their share
+ *     transfers.c  progress reports and flow control for large values
  *     follow.c     watches                            gateways.c   the directory of gateways
  *     probe_path.c probes over TCP when UDP fails
  *
@@ -90,6 +91,7 @@
 #include "server/node/hlc.h"
 #include "server/node/node.h"
 #include "server/node/timing.h"
+#include "server/node/transfers.h"
 #include "server/repair/drop.h"
 #include "server/repair/entropy.h"
 #include "server/repair/hints.h"
@@ -238,6 +240,7 @@ struct inbound {
     uint32_t clock_steps;          /* struct clock_news, when the time was last sent */
     uint32_t requests;             /* a client's, not answered yet */
     char name[NAME_MAX_BYTES + 1]; /* a guest's */
+    struct transfer_conn transfer;
 };
 
 #define GUESTS_MAX 16u
@@ -474,6 +477,7 @@ struct node {
     struct promises promises;
     struct held held;
     struct forwarding forwarding;
+    struct transfers transfers;
     struct deeds deeds;
     struct reservations reservations;
     struct verdicts verdicts;

@@ -163,7 +163,11 @@ static void answer_message(struct node *n, struct endpoint from, struct message 
     case MSG_PURGE_REPLY: purging_answer(n, m); break;
     case MSG_SYNC_REPLY:
     case MSG_LIST: membership_message(n, from, m); break;
-    case MSG_RING: adopt_message(n, m); break;
+    case MSG_RING:
+        if (n->coord && message_reports_progress(m))
+            coord_peer_progresses(n->coord, n->now, m->from, false);
+        adopt_message(n, m);
+        break;
     case MSG_FOUND: form_message(n, from, m->from, m); break;
     case MSG_RING_GET: adopt_send(n, from, m->id); break;
     default: copied_datagram(n, from, m); break;
@@ -215,6 +219,8 @@ void message_inbound(struct node *n, struct endpoint from, struct message *m)
     }
     m->from = c->member;
     hlc_heard(n, m->hlc);
+    if (list_linked(&c->transfer.link))
+        transfers_message(n, c, m);
     if (!c->member) {
         client_message(n, c, m);
         return;

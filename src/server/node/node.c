@@ -64,6 +64,7 @@ static void take_config(struct node *n, const struct node_config *c)
     clock_init(&n->clock, c->hlc_floor);
     MUTANT(clock_back, clock_init(&n->clock, 0));
     map_init(&n->conns.map);
+    transfers_init(&n->transfers);
     n->hlc.settled_us = UINT64_MAX;
     n->damaged.look_us = UINT64_MAX;
     n->hlc.due_us = UINT64_MAX;
@@ -314,6 +315,7 @@ static void dispatch(struct node *n, const struct event *in)
             message_dialled(n, in->message.from, in->message.message);
         break;
     case EV_DATAGRAM: message_datagram(n, in); break;
+    case EV_RECEIVING: transfers_receiving(n, in->receiving.from, in->receiving.what); break;
     case EV_PEER_CONNECTED: peers_connected(n, in->peer); break;
     case EV_PEER_LOST: peers_lost(n, in->peer); break;
     case EV_CONN_CLOSED: conns_closed(n, in->conn); break;
@@ -372,6 +374,7 @@ static void finish(struct node *n, uint32_t first, uint32_t cause)
         bool answer = type == MSG_RESPONSE || type == MSG_WRITE_ACK || type == MSG_READ_REPLY;
         if (e->send.to.conn && (answer || type == MSG_SCAN_PAGE)) {
             conns_answered(n, e->send.to.conn);
+            transfers_answered(n, e->send.to.conn, &e->send.message);
             meeting_invite_retry(n, e->send.to.conn, &e->send.message);
             paged_withhold_root(n, e->send.to.conn, &e->send.message);
         }

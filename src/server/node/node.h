@@ -156,6 +156,10 @@ uint32_t node_lock_waiters(const struct node *n, uint64_t conn);
 /* How many requests have ever begun such a wait. */
 uint64_t node_lock_waits(const struct node *n);
 
+/* Whether the shell may read a write of more than TRANSFER_LARGE_BYTES now (transfers.h). `receiving_bytes` is the size of the
+ * large frames of clients that are being read. The answer changes only in a step. */
+bool node_has_room(const struct node *n, bool for_member, uint64_t receiving_bytes, uint32_t frame_bytes);
+
 /* Whether a member is in another data centre. */
 bool node_is_remote(const struct node *n, uint32_t member);
 

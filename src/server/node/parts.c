@@ -169,6 +169,7 @@ static const struct part parts[] = {
     {membership_create, NULL, NULL, membership_tick, membership_deadline_us, membership_check,
      membership_deinit},
     {create_paxos, ring_paxos, NULL, WHOLE_TIME(paxos)},
+    {NULL, NULL, NULL, transfers_tick, transfers_deadline_us, NULL, NULL},
     {create_coord, ring_coord, peer_coord, WHOLE_TIME(coord)},
     {create_updates, ring_updates, NULL, WHOLE_TIME(updates)},
     {NULL, NULL, forward_peer_set, forward_tick, forward_deadline_us, NULL, forward_deinit},

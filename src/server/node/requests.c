@@ -154,6 +154,8 @@ static void request(struct node *n, struct inbound *c, struct message *m)
         rc = check_request(n, q);
     if (rc == KV_OK)
         rc = paged_check_request(n, c, q);
+    if (rc == KV_OK)
+        rc = transfers_admit(n, c, m);
     if (rc != KV_OK) {
         refuse_request(n, from, m, rc);
         return;

@@ -64,15 +64,15 @@ void conn_close_when_flushed(struct conn *c)
         list_push_back(&c->shell->dirty, &c->dirty);
 }
 
-/* A large frame on a slow line has as much more time as a request has for such a value. */
 static bool frame_stalled(const struct conn *c, uint64_t now_us)
 {
     if (!c->frame_since_us || list_linked(&c->waiting) || c->paused)
         return false;
     uint64_t limit_us = c->shell->options.stall_us;
-    if (c->in.payload)
-        limit_us += limit_us * (c->in.payload->len >> 20) / 10;
-    return now_us - c->frame_since_us > limit_us;
+    if (c->booked_bytes && !list_empty(&c->pool->waiting) &&
+        now_us - c->frame_since_us > FRAME_HOG_STALLS * limit_us)
+        return true;
+    return now_us - (c->strides ? c->stride_since_us : c->frame_since_us) > limit_us;
 }
 
 /* Twice the time of a frame: a member that was stopped for a while is not worth dialling again. */

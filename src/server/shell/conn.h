@@ -8,7 +8,9 @@
  *     data centres, so that neither clients nor a slow link can keep members from each other;
  *     a connection that finds no room waits in line and is not read from
  *     meanwhile. Frames up to FRAME_SMALL_BYTES, and those that are here whole, need no booking;
- *   - a frame that takes too long closes the connection.
+ *   - a write of more than TRANSFER_LARGE_BYTES also waits until the node has room for it (server/node/transfers.h).
+ *     The shorter frames of clients have a pool of their own, so they never wait behind such a write;
+ *   - a frame that stops growing closes the connection. So does a very slow frame whose memory others wait for.
  *
  * Bounds on what is sent:
  *   - a client with CONN_PAUSE_BYTES of answers waiting is not read from until it has taken half of them; nor
@@ -32,6 +34,8 @@
 #include "wire/input.h"
 
 #define FRAME_SMALL_BYTES       4096u       /* times CLIENTS_MAX: 40 MiB at the very most */
+#define FRAME_STRIDE_BYTES      (64u << 10) /* A frame must grow by this much in FRAME_STALL_MAX_US. */
+#define FRAME_HOG_STALLS        6u /* After this many FRAME_STALL_MAX_US, a frame gives way to those that wait. */
 #define CONN_VALUES_MAX_BYTES   (32u << 20) /* values queued for a client: this and four of the largest */
 #define MEMBER_VALUES_MAX_BYTES (64u << 20) /* values of READ_REPLY queued for a member */
 #define CONN_QUEUE_EXTRA_BYTES  (16u << 20) /* what else may be queued for a client */
@@ -56,6 +60,8 @@ struct receive_pool {
     struct list waiting; /* first come, first served */
 };
 
+enum pool_kind { POOL_CLIENTS, POOL_MEMBERS, POOL_REMOTE_MEMBERS, POOL_CLIENTS_SHORT, POOLS };
+
 enum conn_state { CONN_DIALLING, CONN_OPEN, CONN_CLOSING };
 
 struct conn {
@@ -77,9 +83,12 @@ struct conn {
     struct list waiting; /* in a pool's line, or in shell->resumed */
     struct buf held;     /* received, but not looked at while it waits or is paused */
     uint64_t stranger_bytes;
-    struct input in;           /* begun: memory for the frame is booked */
-    bool granted;              /* its turn in the line has come */
-    uint64_t frame_since_us;   /* 0: between frames */
+    struct input in;          /* begun: memory for the frame is booked */
+    bool granted;             /* its turn in the line has come */
+    uint64_t frame_since_us;  /* 0: between frames */
+    uint64_t stride_since_us; /* When the frame completed the last of its `strides`. */
+    uint32_t strides;
+    uint64_t noticed_us;       /* The latest EV_RECEIVING. */
     struct receive_pool *pool; /* of `booked_bytes` */
     uint32_t booked_bytes;
     bool begun; /* the first bytes have told whether it speaks TLS */

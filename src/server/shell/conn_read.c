@@ -19,25 +19,32 @@ static uint32_t frame_max(const struct conn *c)
 
 /* ---- memory for frames ---- */
 
-static bool pool_fits(const struct receive_pool *pool, uint32_t need)
+/* Answers never wait for the node's room, because they are what makes room. */
+static bool frame_fits(const struct conn *c)
 {
-    return pool->used_bytes == 0 || pool->used_bytes + need <= pool->max_bytes;
+    const struct receive_pool *pool = c->pool;
+    uint32_t need = input_need(&c->in);
+    if (pool->used_bytes != 0 && pool->used_bytes + need > pool->max_bytes)
+        return false;
+    bool is_write = c->in.header.type == (c->member ? MSG_WRITE : MSG_REQUEST);
+    return need <= TRANSFER_LARGE_BYTES || !is_write ||
+           node_has_room(c->shell->node, c->member != 0, pool->used_bytes, need);
 }
 
 bool pool_ready(const struct receive_pool *pool)
 {
-    return !list_empty(&pool->waiting) &&
-           pool_fits(pool, input_need(&container_of(pool->waiting.next, struct conn, waiting)->in));
+    return !list_empty(&pool->waiting) && frame_fits(container_of(pool->waiting.next, struct conn, waiting));
 }
 
 /* False: not now; a connection never overtakes one that waits already. */
 static bool pool_book(struct conn *c, uint32_t need)
 {
-    struct receive_pool *pool = &c->shell->pools[c->member != 0];
-    if (c->member && node_is_remote(c->shell->node, c->member))
-        pool = &c->shell->pools[2];
+    enum pool_kind kind = need > TRANSFER_LARGE_BYTES ? POOL_CLIENTS : POOL_CLIENTS_SHORT;
+    if (c->member)
+        kind = node_is_remote(c->shell->node, c->member) ? POOL_REMOTE_MEMBERS : POOL_MEMBERS;
+    struct receive_pool *pool = &c->shell->pools[kind];
     c->pool = pool;
-    if ((!c->granted && !list_empty(&pool->waiting)) || !pool_fits(pool, need))
+    if (!c->granted && (!list_empty(&pool->waiting) || !frame_fits(c)))
         return false;
     pool->used_bytes += need;
     c->booked_bytes = need;
@@ -51,8 +58,6 @@ static void pool_release(struct conn *c)
     KV_ASSERT(c->pool->used_bytes >= c->booked_bytes);
     c->pool->used_bytes -= c->booked_bytes;
     c->booked_bytes = 0;
-    if (!list_empty(&c->pool->waiting))
-        c->shell->feed_wanted = true;
 }
 
 static void held_clear(struct conn *c)
@@ -66,6 +71,7 @@ static void frame_reset(struct conn *c)
     input_reset(&c->in, CONN_IDLE_KEEP_BYTES);
     c->granted = false;
     c->frame_since_us = 0;
+    c->strides = 0;
     pool_release(c);
 }
 
@@ -188,6 +194,24 @@ static int take_frames(struct conn *c, struct bytes in)
     return KV_OK;
 }
 
+/* Notifies the node of a large frame that is not complete. A peer whose messages are dropped by a fault shows no progress. */
+static void notice(struct conn *c, enum receiving what)
+{
+    struct shell *s = c->shell;
+    if (!conn_is_heard(c) || !c->accepted || input_need(&c->in) < TRANSFER_MIN_BYTES)
+        return;
+    uint64_t now_us = shell_now_us();
+    if (c->in.payload_have / FRAME_STRIDE_BYTES > c->strides) {
+        c->strides = c->in.payload_have / FRAME_STRIDE_BYTES;
+        c->stride_since_us = now_us;
+    }
+    if (what == RECEIVING_BYTES && (now_us < c->noticed_us + TRANSFER_NOTICE_US ||
+                                    (s->faults.count && faults_judge(&s->faults, c->member).drop)))
+        return;
+    c->noticed_us = now_us;
+    shell_step(s, &(struct event){.type = EV_RECEIVING, .receiving = {c->self, what}});
+}
+
 /* The messages before a malformed one take effect. */
 static void end_input(struct conn *c, int rc)
 {
@@ -200,6 +224,10 @@ static void consume(struct conn *c, struct bytes in)
 {
     step_renew_time(&c->shell->stepper);
     end_input(c, take_frames(c, in));
+    if (c->in.begun)
+        notice(c, RECEIVING_BYTES);
+    else if (c->in.header_have == WIRE_HEADER_BYTES)
+        notice(c, RECEIVING_QUEUED);
 }
 
 void conn_feed(struct conn *c)
@@ -210,6 +238,7 @@ void conn_feed(struct conn *c)
     if (c->in.header_have == WIRE_HEADER_BYTES && !c->in.begun) {
         c->granted = true;
         c->frame_since_us = shell_now_us(); /* the time in the line was not its own */
+        notice(c, RECEIVING_ADMITTED);
     }
     struct buf held = c->held;
     c->held = (struct buf){0};
@@ -244,6 +273,8 @@ static void received(struct stream *stream, struct bytes plain)
     } else if (input_received(&c->in, plain.len) == INPUT_WHOLE) {
         step_renew_time(&s->stepper);
         end_input(c, frame_end(c));
+    } else {
+        notice(c, RECEIVING_BYTES);
     }
 }
 

@@ -9,6 +9,14 @@
 
 #define STAT_VALUE(name, kind, value, help) {#name, value},
 
+static uint64_t shell_receive_bytes(const struct shell *s)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < POOLS; i++)
+        bytes += s->pools[i].used_bytes;
+    return bytes;
+}
+
 /* The shell's own counters join the node's in an answer to STATS. */
 static void add_shell_stats(struct shell *s, struct message *m)
 {

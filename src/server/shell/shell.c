@@ -210,7 +210,9 @@ static void end_turn(struct shell *s)
         done = storage_flush(s->storage, left);
         left -= done;
     }
-    if (s->feed_wanted)
+    for (uint32_t i = 0; i < POOLS; i++) /* Any step may have made room in the node. */
+        s->feed_wanted |= !list_empty(&s->pools[i].waiting);
+    if (s->feed_wanted && !s->ended)
         feed(s);
     reconsider_paused(s);
     struct list *node;
@@ -385,11 +387,13 @@ int shell_start(struct shell *s, uv_loop_t *loop, const struct shell_options *op
     s->streams = (struct streams){.calls = &conn_calls, .tls = &tls_calls, .keep_bytes = CONN_KEEP_BYTES};
     if (s->options.stall_us == 0)
         s->options.stall_us = FRAME_STALL_MAX_US;
-    s->pools[0].max_bytes = RECEIVE_CLIENTS;
-    s->pools[1].max_bytes = s->pools[2].max_bytes = RECEIVE_MAX_BYTES - RECEIVE_CLIENTS;
-    struct list *const lists[] = {
-        &s->dirty,   &s->paused,           &s->resumed,          &s->strangers,
-        &s->delayed, &s->pools[0].waiting, &s->pools[1].waiting, &s->pools[2].waiting};
+    for (uint32_t i = 0; i < POOLS; i++) {
+        s->pools[i].max_bytes = RECEIVE_MAX_BYTES - RECEIVE_CLIENTS;
+        list_init(&s->pools[i].waiting);
+    }
+    s->pools[POOL_CLIENTS].max_bytes = RECEIVE_CLIENTS;
+    s->pools[POOL_CLIENTS_SHORT].max_bytes = RECEIVE_CLIENTS_SHORT;
+    struct list *const lists[] = {&s->dirty, &s->paused, &s->resumed, &s->strangers, &s->delayed};
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
         list_init(lists[i]);
     map_init(&s->peers);

@@ -38,6 +38,7 @@
 #define CLOCK_JUMP_WARN_MS    500    /* wall against monotonic, between two looks */
 #define LOOP_STALL_WARN_US    UINT64_C(1000000)       /* this late with the one-second timer */
 #define RECEIVE_CLIENTS       (RECEIVE_MAX_BYTES / 2) /* members have the other half */
+#define RECEIVE_CLIENTS_SHORT (8u << 20)
 
 struct shell_options {
     struct addr listen;
@@ -134,15 +135,15 @@ struct shell {
     struct list strangers;   /* no HELLO yet, the oldest first */
     struct map peers;        /* member id -> struct dialled */
     struct names names;
-    struct list dirty;            /* have output */
-    struct list paused;           /* Connections that are not read from until their answers have left. */
-    uint64_t lock_waits;          /* node_lock_waits, when `paused` was last examined. */
-    struct list resumed;          /* read on in this turn: their answers have been taken */
-    struct receive_pool pools[3]; /* of clients, of members, of members in other data centres */
-    bool feed_wanted;             /* a connection may be able to read on */
-    uint64_t held_bytes;          /* of all connections */
-    uint64_t turn_output_bytes;   /* queued in this turn, for all connections */
-    uint64_t output_bytes;        /* queued for all clients */
+    struct list dirty;   /* have output */
+    struct list paused;  /* Connections that are not read from until their answers have left. */
+    uint64_t lock_waits; /* node_lock_waits, when `paused` was last examined. */
+    struct list resumed; /* read on in this turn: their answers have been taken */
+    struct receive_pool pools[POOLS];
+    bool feed_wanted;           /* a connection may be able to read on */
+    uint64_t held_bytes;        /* of all connections */
+    uint64_t turn_output_bytes; /* queued in this turn, for all connections */
+    uint64_t output_bytes;      /* queued for all clients */
     uint8_t scratch[CONN_SCRATCH_BYTES];
     uint8_t udp_scratch[2048];
     struct streams streams;

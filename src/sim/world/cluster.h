@@ -232,6 +232,8 @@ struct sim_link {
     uint8_t reorder_percent;             /* of datagrams: 50 ms late at most */
     uint8_t tail_percent;                /* of messages: up to a second late, few very late (Pareto) */
     uint64_t delay_min_us, delay_max_us; /* 0, 0: as configured */
+    uint64_t bytes_per_s;                /* Shared by its streams (bandwidth.h); 0: unlimited. */
+    uint64_t busy_until_us;
 };
 struct sim_link *sim_link(struct sim *s, uint32_t from, uint32_t to);
 

@@ -13,6 +13,7 @@
 #include "base/map.h"
 #include "client/clock.h"
 #include "kv_error.h"
+#include "sim/world/bandwidth.h"
 #include "sim/world/cluster.h"
 #include "sim/features.h"
 #include "sim/check/health.h"
@@ -54,6 +55,7 @@ struct end {
     uint64_t last_us;                 /* the last packet towards this end arrives then: they stay in order */
     struct list held;                 /* packets towards this end that a cut link keeps back */
     uint64_t held_since_us;
+    struct flow *flow; /* The frames towards this end on a link with a bandwidth, or NULL. */
 };
 
 /* The node whose links decide whether this end is cut off. */
@@ -75,6 +77,7 @@ struct net {
     struct sim_usage sent[SIM_NODES_MAX + 1]; /* by each node, restarts included */
     struct list conns;
     struct map by_id;
+    struct bandwidth bandwidth;
     uint64_t next_conn;
     uint64_t next_message;
     sim_filter_fn *drops;
@@ -202,6 +205,7 @@ void callers_deinit(struct sim *s);
 
 bool sim_kv_defers(struct sim *s, struct sim_kv *kv, struct sim_timer *t, enum message_type type);
 void sim_kv_message(struct sim *s, struct sim_conn *c, struct message *m);
+void sim_kv_receiving(struct sim_conn *c, const struct frame *frame);
 void sim_kv_conn_lost(struct sim *s, struct sim_conn *c);
 
 struct sim {

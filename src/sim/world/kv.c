@@ -211,6 +211,13 @@ void sim_kv_message(struct sim *s, struct sim_conn *c, struct message *m)
     pump(kv);
 }
 
+void sim_kv_receiving(struct sim_conn *c, const struct frame *frame)
+{
+    struct sim_kv *kv = c->ends[0].kv;
+    client_heard(kv->core, awake_us(kv), c->ends[0].member, frame->id, frame->bytes);
+    pump(kv);
+}
+
 void sim_kv_conn_lost(struct sim *s, struct sim_conn *c)
 {
     (void)s;

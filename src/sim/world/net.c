@@ -16,6 +16,8 @@ struct packet {
     struct sim_conn *conn;
     int to;
     uint64_t id;
+    struct frame partial; /* If it has bytes, the packet is only a notice of that frame's progress. */
+    enum receiving progress;
     size_t len; /* 0: the other end has closed */
     uint8_t data[];
 };
@@ -44,6 +46,7 @@ void net_init(struct sim *s)
     s->net.arrives_us = sim_must(calloc(places(s) * places(s), sizeof *s->net.arrives_us));
     list_init(&s->net.conns);
     map_init(&s->net.by_id);
+    bandwidth_init(&s->net.bandwidth);
 }
 
 void net_deinit(struct sim *s)
@@ -58,6 +61,7 @@ void net_deinit(struct sim *s)
         free(c);
     }
     map_deinit(&s->net.by_id);
+    bandwidth_deinit(&s->net.bandwidth);
     free(s->net.links);
     free(s->net.arrives_us);
 }
@@ -228,6 +232,19 @@ static void lost_soon(struct sim *s, struct sim_conn *c, int end)
     sim_schedule(s, &o->timer, s->now_us + 1);
 }
 
+static void notify(struct sim *s, struct packet *p)
+{
+    struct packet notice = *p;
+    const struct end *e = &p->conn->ends[p->to];
+    struct endpoint from = p->to == TOWARDS_DIALLER ? to_peer(e->member) : to_conn(p->conn->id);
+    free(p);
+    if (e->node)
+        process_step(s, &s->processes[e->node],
+                     &(struct event){.type = EV_RECEIVING, .receiving = {from, notice.progress}});
+    else if (e->kv)
+        sim_kv_receiving(notice.conn, &notice.partial);
+}
+
 static void arrive(struct sim *s, struct packet *p)
 {
     struct sim_conn *c = p->conn;
@@ -236,6 +253,10 @@ static void arrive(struct sim *s, struct packet *p)
     if (!end_lives(s, e)) {
         observe_packet(s, SIM_MESSAGE_DROPPED, p, NULL);
         free(p);
+        return;
+    }
+    if (p->partial.bytes) {
+        notify(s, p);
         return;
     }
     if (p->len == 0) {
@@ -363,9 +384,26 @@ static void fire_packet(struct sim *s, struct sim_timer *t)
     observe_packet(s, SIM_MESSAGE_HELD, p, NULL);
 }
 
-/* They leave `after_us` from now. */
-static struct packet *send_bytes(struct sim *s, struct sim_conn *c, int to, struct bytes bytes,
-                                 uint64_t after_us)
+uint64_t net_transmitted(struct sim *s, struct sim_timer *packet, uint64_t after_us)
+{
+    const struct packet *p = (struct packet *)packet;
+    struct end *e = &p->conn->ends[p->to];
+    uint64_t at = s->now_us + after_us + net_delay_us(s, p->conn->ends[1 - p->to].node, e->node);
+    e->last_us = at > e->last_us ? at : e->last_us;
+    sim_schedule(s, packet, e->last_us);
+    return e->last_us;
+}
+
+void net_notice(struct sim *s, struct sim_conn *c, int to, const struct frame *frame, enum receiving what)
+{
+    struct packet *p = sim_must(calloc(1, sizeof *p));
+    *p = (struct packet){.timer.fire = fire_packet, .conn = c, .to = to, .partial = *frame, .progress = what};
+    net_transmitted(s, &p->timer, 0);
+}
+
+/* They leave `after_us` from now, or when the link has time for them. `m` is NULL for the end of the stream. */
+static struct packet *send_bytes(struct sim *s, struct sim_conn *c, int to, const struct message *m,
+                                 struct bytes bytes, uint64_t after_us)
 {
     struct packet *p = sim_must(calloc(1, sizeof *p + bytes.len));
     p->timer.fire = fire_packet;
@@ -375,10 +413,9 @@ static struct packet *send_bytes(struct sim *s, struct sim_conn *c, int to, stru
     p->len = bytes.len;
     if (bytes.len)
         memcpy(p->data, bytes.data, bytes.len);
-    struct end *e = &c->ends[to];
-    uint64_t at = s->now_us + after_us + net_delay_us(s, c->ends[1 - to].node, e->node);
-    e->last_us = at > e->last_us ? at : e->last_us;
-    sim_schedule(s, &p->timer, e->last_us);
+    struct frame frame = {&p->timer, m ? m->id : 0, (uint32_t)bytes.len, m ? m->type : MSG_NONE};
+    if (!bandwidth_carries(s, c, to, frame))
+        net_transmitted(s, &p->timer, after_us);
     return p;
 }
 
@@ -467,9 +504,9 @@ void net_send(struct sim *s, struct sim_conn *c, int from, const struct message 
     struct sim_usage *sent = &s->net.sent[c->ends[from].node];
     sent->messages++;
     sent->message_bytes += bytes.len;
-    struct packet *p = send_bytes(s, c, 1 - from, buf_bytes(&bytes), send_cost_us(s, &c->ends[from]));
+    struct packet *p = send_bytes(s, c, 1 - from, m, buf_bytes(&bytes), send_cost_us(s, &c->ends[from]));
     observe_packet(s, SIM_MESSAGE_SENT, p, m);
-    if (net_interfere(s, &p->timer, p->id))
+    if (heap_contains(&p->timer.at) && net_interfere(s, &p->timer, p->id))
         c->ends[1 - from].last_us = p->timer.at.at;
     buf_deinit(&bytes);
 }
@@ -479,7 +516,7 @@ void net_close(struct sim *s, struct sim_conn *c, int from)
     if (!end_lives(s, &c->ends[from]))
         return;
     c->ends[from].open = false;
-    send_bytes(s, c, 1 - from, (struct bytes){NULL, 0}, 0);
+    send_bytes(s, c, 1 - from, NULL, (struct bytes){NULL, 0}, 0);
     if (c->ends[from].node)
         lost_soon(s, c, from);
 }
@@ -492,7 +529,7 @@ void net_process_gone(struct sim *s, uint32_t node, uint64_t serial)
             if (c->ends[i].node != node || c->ends[i].serial != serial || !c->ends[i].open)
                 continue;
             c->ends[i].open = false;
-            send_bytes(s, c, 1 - i, (struct bytes){NULL, 0}, 0);
+            send_bytes(s, c, 1 - i, NULL, (struct bytes){NULL, 0}, 0);
         }
     }
 }

@@ -245,6 +245,9 @@ position_set seats_missing(struct updates *u, const struct step *at, const struc
 /* How long a round waits for replicas that are alive. */
 uint64_t seats_round_limit_us(const struct contest *c);
 
+/* Whether the round can be won with the acceptors that make progress with large transfers. It then outlasts its limit. */
+bool seats_are_transferring(const struct updates *u, const struct step *at, const struct contest *c);
+
 /* How long the round that is being sent waits before its answers are overdue. */
 uint64_t seats_patience_us(const struct updates *u, const struct step *at, const struct contest *c);
 

@@ -1,6 +1,7 @@
 /* The acceptors of a Paxos round: which homes take part, and whether enough of them can still answer. */
 #include "server/coord/conditional/contest.h"
 #include "base/assert.h"
+#include "base/mutant.h"
 #include "server/coord/coord.h"
 #include "kv_error.h"
 #include "model/causal/causal.h"
@@ -146,6 +147,18 @@ uint64_t seats_round_limit_us(const struct contest *c)
 {
     const struct row *row = c->phase == PHASE_DECIDE ? &c->result : &c->newest;
     return ROUND_MAX_US + 2 * c->round_trip_us + (blob_bytes(row->payload).len >> 20) * TIMEOUT_PER_MIB_US;
+}
+
+bool seats_are_transferring(const struct updates *u, const struct step *at, const struct contest *c)
+{
+    MUTANT(transfer_round_repeated, return false);
+    const struct seats *s = &c->seats;
+    position_set pending = seats_votes(s).pending, hoped = s->yes;
+    for (uint32_t p = 0; p < s->quorum.width; p++)
+        if ((pending & position_bit(p)) &&
+            coord_peer_is_transferring(u->coord, at->now, s->members[p], c->sent_us))
+            hoped |= position_bit(p);
+    return at->now.mono_us < c->sent_us + TIMEOUT_PUT_MAX_US && quorum_is_won_by(&s->quorum, hoped);
 }
 
 position_set seats_missing(struct updates *u, const struct step *at, const struct contest *c)

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/mutant.h"
 #include "server/coord/conditional/contest.h"
 #include "server/coord/coord.h"
 #include "kv_error.h"
@@ -12,7 +13,7 @@
 
 struct decided {
     struct list link;
-    uint64_t id, due_us;
+    uint64_t id, sent_us, due_us;
     struct row row;
     struct backfill backfill;
     uint32_t awaited[HOLDERS_MAX];
@@ -31,6 +32,7 @@ static void forget(struct stragglers *all, struct decided *d)
     map_remove(&all->by_id, d->id);
     list_remove(&d->link);
     all->count--;
+    all->bytes -= blob_bytes(d->row.payload).len;
     row_release(&d->row);
     free(d);
 }
@@ -57,6 +59,7 @@ static bool keep(struct stragglers *all, const struct decided *round, const stru
     d->backfill.row = &d->row;
     list_push_back(&all->by_due, &d->link);
     all->count++;
+    all->bytes += blob_bytes(row->payload).len;
     return true;
 }
 
@@ -71,6 +74,7 @@ void stragglers_await(struct stragglers *all, struct coord *coord, const struct 
         return;
     struct decided round = {
         .id = id,
+        .sent_us = c->sent_us,
         .due_us = at->now.mono_us + PATIENCE_US,
         .backfill = {.key = buf_bytes(&c->key), .row = row, .began_hlc = c->ballot.hlc, .epoch = c->epoch},
     };
@@ -113,13 +117,33 @@ void stragglers_answer(struct stragglers *all, struct coord *coord, const struct
     }
 }
 
+/* A backfill would send a large row again, behind the copy that is still on its way. */
+static bool is_transferring(const struct stragglers *all, const struct coord *coord, struct now now,
+                            const struct decided *d)
+{
+    MUTANT(transfer_backfilled, return false);
+    if (blob_bytes(d->row.payload).len < TRANSFER_MIN_BYTES || all->bytes > COORD_LAG_MAX_BYTES ||
+        now.mono_us >= d->sent_us + COORD_LAG_MAX_US)
+        return false;
+    for (uint32_t i = 0; i < d->awaited_count; i++)
+        if (!coord_peer_is_transferring(coord, now, d->awaited[i], d->sent_us))
+            return false;
+    return true;
+}
+
 void stragglers_tick(struct stragglers *all, struct coord *coord, const struct step *at)
 {
     list_each_safe (it, &all->by_due) {
         struct decided *d = container_of(it, struct decided, link);
         if (d->due_us > at->now.mono_us || outbox_room(at->out) <= OUT_MAX / 2)
             return;
-        give_up(all, coord, at, d);
+        if (is_transferring(all, coord, at->now, d)) {
+            d->due_us = at->now.mono_us + PATIENCE_US;
+            list_remove(it);
+            list_push_back(&all->by_due, it);
+        } else {
+            give_up(all, coord, at, d);
+        }
     }
 }
 

@@ -15,6 +15,7 @@ struct stragglers {
     struct map by_id;   /* The decided rounds that await acknowledgements, by the id of their messages. */
     struct list by_due; /* The same rounds, oldest first. */
     uint32_t count;
+    uint64_t bytes; /* Of their rows. */
 };
 
 void stragglers_init(struct stragglers *all);

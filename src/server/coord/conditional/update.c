@@ -443,7 +443,8 @@ void updates_answer(struct updates *u, const struct step *at, uint32_t member, c
 static void silence(struct updates *u, const struct step *at, struct contest *c)
 {
     bool awaited = seats_awaited(u, at, c), contested = seats_contested(u, c);
-    if (awaited && !contested && at->now.mono_us < c->sent_us + seats_round_limit_us(c)) {
+    bool has_time = awaited && at->now.mono_us < c->sent_us + seats_round_limit_us(c);
+    if (!contested && (has_time || seats_are_transferring(u, at, c))) {
         contest_wake(u, c, at->now.mono_us + LIVENESS_LOOK_US);
         return;
     }

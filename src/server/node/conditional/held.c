@@ -91,7 +91,7 @@ void held_go_on(struct node *n)
         struct held_message *h = container_of(it, struct held_message, link);
         struct message *m = &h->message;
         struct bytes *key = m->type == MSG_WRITE ? &m->write.key : &m->read.key;
-        if (m->type == MSG_READ && n->now.mono_us > h->since_us + HELD_MAX_US) {
+        if (m->type == MSG_READ && n->now.mono_us > h->since_us + HELD_MAX_US && !transfers_active(n)) {
             drop(n, h);
         } else if (!waits(n, m)) {
             *key = arena_copy(&n->out->arena, *key);

@@ -136,6 +136,32 @@ static void test_two_thousand_that_say_nothing(void **state)
     free(idle);
 }
 
+static void test_a_large_frame_that_keeps_growing_is_waited_for(void **state)
+{
+    struct raw r;
+    struct buf b = {0};
+    struct message m;
+    struct bytes value = noise(16 * FRAME_STRIDE_BYTES, 3);
+    uint64_t stalled = world.shell.counters.stalled;
+    raw_client(&r);
+    put_append(&world, &b, 1, "slow", value);
+    size_t sent = 0;
+    for (world.shell.options.stall_us = 4 * STALL_US; sent + 2 * FRAME_STRIDE_BYTES < b.len;
+         sent += FRAME_STRIDE_BYTES) {
+        assert_true(raw_send(&world, &r, bytes_of(b.data + sent, FRAME_STRIDE_BYTES)));
+        pump_ms(&world, STALL_US / 2000);
+        tcp_check(&world.shell);
+    }
+    world.shell.options.stall_us = NEVER_US;
+    assert_true(raw_send(&world, &r, bytes_of(b.data + sent, b.len - sent)));
+    assert_true(raw_next(&world, &r, &m));
+    assert_int_equal(m.response.status, KV_OK);
+    assert_int_equal(world.shell.counters.stalled, stalled);
+    raw_close(&r);
+    buf_deinit(&b);
+    free((void *)value.data);
+}
+
 /* ---- memory for what is being received ---- */
 
 static void test_who_hogs_the_memory_delays_large_frames_only(void **state)
@@ -176,8 +202,8 @@ static void test_who_hogs_the_memory_delays_large_frames_only(void **state)
     free((void *)value.data);
 }
 
-/* Fifty at once, each a piece at a time, in the memory of two. Those for which the node has no room any more
- * when they are whole are told so; the others go well. */
+/* Fifty at once, each a piece at a time, in the memory of two. Only a put whose time has run out in the queue
+ * is refused. */
 static void test_large_puts_all_at_once_stand_in_line(void **state)
 {
     enum { COUNT = 50, SIZE = 8 * MIB };
@@ -491,6 +517,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
 #define test(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
         test(test_a_frame_that_drips_is_not_waited_for),
+        test(test_a_large_frame_that_keeps_growing_is_waited_for),
         test(test_a_stranger_that_says_nothing_is_closed_and_a_client_is_not),
         test(test_two_thousand_that_say_nothing),
         test(test_who_hogs_the_memory_delays_large_frames_only),

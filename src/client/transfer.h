@@ -1,0 +1,32 @@
+/* The client's side of large transfers (model/transfer.h). A request with a large value is not sent to a second node
+ * while the first one makes progress. A node that shows no progress is bypassed like any other slow or silent node.
+ *
+ * Only the answer reveals the size of a get. The handle assumes that a get is as large as the previous one, so the first
+ * small answer restores the hedging of small gets. */
+#ifndef CLIENT_TRANSFER_H
+#define CLIENT_TRANSFER_H
+
+#include "model/transfer.h"
+
+struct client;
+struct client_node;
+struct client_request;
+struct try;
+
+/* Takes note of any whole message from a node. */
+void client_transfer_message(struct client *c, uint64_t now_us, struct client_node *p,
+                             const struct message *m);
+
+/* Returns true if the request is not to be hedged now. Its timer has then been set. */
+bool client_transfer_defers_hedge(struct client *c, uint64_t now_us, struct client_request *r);
+
+/* A try has been sent. If its value is large, its patience begins now, and the tries that still wait for connections end. */
+void client_transfer_sent(struct client *c, uint64_t now_us, const struct try *t);
+
+/* The longest wait for a hedge after the program has stood still, which may have kept the value from leaving. */
+uint64_t client_transfer_hedge_max_us(const struct client_request *r);
+
+/* Whether a large write has less time left than its refused try has taken, so that another try would be wasted. */
+bool client_transfer_lacks_time(const struct client_request *r, const struct try *refused, uint64_t now_us);
+
+#endif

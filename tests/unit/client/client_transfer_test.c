@@ -1,0 +1,114 @@
+/* A large request stays with a node that makes progress, but only until its timeout. */
+#include "unit/client/client_support.h"
+
+#include "base/prng.h"
+
+#define VALUE_BYTES (256u << 10)
+
+/* The value does not compress. */
+static const char *large_text(void)
+{
+    static char text[VALUE_BYTES + 1];
+    struct prng prng;
+    prng_init(&prng, 1);
+    for (uint32_t i = 0; i < VALUE_BYTES; i++)
+        text[i] = (char)(1 + prng_below(&prng, 127));
+    return text;
+}
+
+static void report_for(struct world *w, uint32_t node, uint64_t us)
+{
+    struct message report = {.type = MSG_RING, .cluster = w->client->cluster_hash, .ring_epoch = FAKE_EPOCH};
+    for (uint64_t end_us = w->now_us + us; w->now_us < end_us; world_run(w, TRANSFER_REPORT_US))
+        client_message(w->client, w->now_us, w->nodes[node].slot, &report);
+}
+
+static uint32_t put_in_vain(struct world *w, const char *value, uint32_t timeout_ms, struct outcome *o)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    world_begin(w, homes, NULL);
+    w->nodes[homes[0]].say = ANSWER_NOTHING;
+    world_put(w, "key", value, &(struct kv_request){.timeout_ms = timeout_ms}, o);
+    return homes[0];
+}
+
+static void a_large_put_is_sent_once_and_ends_at_its_timeout(void **state)
+{
+    struct world w;
+    struct outcome o;
+    report_for(&w, put_in_vain(&w, large_text(), 8000, &o), 8100 * MS);
+    assert_true(o.over);
+    assert_int_equal(o.status, KV_E_TIMEOUT);
+    assert_in_range(o.us, 8000 * MS, 8001 * MS);
+    assert_int_equal(world_seen(&w, MSG_REQUEST), 1);
+    world_deinit(&w);
+}
+
+static void a_large_put_goes_elsewhere_when_the_reports_end(void **state)
+{
+    struct world w;
+    struct outcome o;
+    report_for(&w, put_in_vain(&w, large_text(), 8000, &o), 200 * MS);
+    world_finish(&w, &o);
+    assert_int_equal(o.status, KV_OK);
+    assert_in_range(o.us, 200 * MS, 200 * MS + TRANSFER_QUIET_US + CLIENT_HEDGE_PER_MIB_US / 4);
+    world_deinit(&w);
+}
+
+static void reports_do_not_delay_the_hedge_of_a_small_put(void **state)
+{
+    struct world w;
+    struct outcome o;
+    report_for(&w, put_in_vain(&w, "small", 8000, &o), 200 * MS);
+    assert_true(o.over && o.status == KV_OK && o.us <= CLIENT_HEDGE_MAX_US + MS);
+    world_deinit(&w);
+}
+
+static void a_late_refusal_is_final(void **state)
+{
+    struct world w;
+    struct outcome o;
+    uint32_t homes[PREFERENCE_MAX];
+    world_begin(&w, homes, NULL);
+    w.nodes[homes[0]].say = KV_E_OVERLOADED;
+    w.nodes[homes[0]].delay_us = 2 * SECOND;
+    world_put(&w, "key", large_text(), &(struct kv_request){.timeout_ms = 3000}, &o);
+    report_for(&w, homes[0], 2100 * MS);
+    assert_true(o.over && o.status == KV_E_OVERLOADED && !o.unknown);
+    assert_int_equal(world_seen(&w, MSG_REQUEST), 1);
+    world_deinit(&w);
+}
+
+/* Returns how long a get waits for an answer of 4 MiB that never completes. */
+static uint64_t waits_for_answer_us(uint32_t timeout_ms)
+{
+    struct world w;
+    struct outcome o;
+    uint32_t homes[PREFERENCE_MAX];
+    world_begin(&w, homes, NULL);
+    world_say(&w, ANSWER_NOTHING, 0);
+    world_get(&w, "key", &(struct kv_request){.timeout_ms = timeout_ms}, &o);
+    for (world_run(&w, MS); !o.over; world_run(&w, TRANSFER_REPORT_US))
+        client_heard(w.client, w.now_us, w.nodes[w.seen[0].node].slot, w.seen[0].id, 4u << 20);
+    assert_int_equal(w.seen_count, 1);
+    world_deinit(&w);
+    return o.us;
+}
+
+static void only_the_default_timeout_grows_with_the_answer(void **state)
+{
+    assert_int_equal(waits_for_answer_us(0) / MS, (TIMEOUT_DEFAULT_US + 4 * TIMEOUT_PER_MIB_US) / MS);
+    assert_int_equal(waits_for_answer_us(1500) / MS, 1500);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_large_put_is_sent_once_and_ends_at_its_timeout),
+        cmocka_unit_test(a_large_put_goes_elsewhere_when_the_reports_end),
+        cmocka_unit_test(reports_do_not_delay_the_hedge_of_a_small_put),
+        cmocka_unit_test(a_late_refusal_is_final),
+        cmocka_unit_test(only_the_default_timeout_grows_with_the_answer),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
