@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterable
 
 import compare
+import large_values
 import pages
 import rebalancing
 import rows
@@ -48,6 +49,7 @@ SUITES = {
     "collections": Suite(sizes.collections, [*sizes.TYPES, "peer"], elements=1000000, commands=4000, requests=100000),
     "batches": Suite(sizes.batches, rounds=5),
     "transactions": Suite(sizes.transactions, rounds=5),
+    "large-values": Suite(large_values.large_values, large_values.ROWS, rounds=3, clients=50, total_mib=400),
     "careless": Suite(careless, **COMMON | dict(seconds=0)),
     "gossip": Suite(gossip, ("n1", "n2", "n3", "n4", "n5"), **COMMON | dict(seconds=120)),
     "copies": Suite(rebalancing.copies, **COMMON, heavy=False),
