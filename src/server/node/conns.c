@@ -188,6 +188,7 @@ static void heard_member(struct node *n, const struct message *m, uint32_t membe
 {
     const struct msg_hello *h = &m->hello;
     hlc_handshake(n, m->hlc);
+    n->join.waiting.was_called = true;
     struct peer *p = peers_find(n, member);
     if (!p)
         return;

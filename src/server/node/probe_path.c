@@ -5,6 +5,10 @@
 /* Packet loss rarely takes this many datagrams in a row. */
 #define BLOCKED_COPIES 5U
 
+/* The id of a copy whose sender has no connection of its own to the receiver. Such a sender may lack the receiver's address
+ * or the key for datagrams, so the missing twin says nothing about UDP. */
+#define ID_WITHOUT_TWIN 1U
+
 static bool is_call(const struct message *m)
 {
     return m->type == MSG_HEARTBEAT_ACK && (m->heartbeat.flags & HEARTBEAT_CALL);
@@ -67,7 +71,7 @@ void probe_path_copy(struct node *n, uint32_t first, const struct endpoint *aske
             continue;
         const struct message *m = &e->datagram.message;
         if (asker && p->id == asker_id)
-            (void)add_copy(n, *asker, m);
+            add_copy(n, *asker, m)->id = p->up ? 0 : ID_WITHOUT_TWIN;
         else
             copy_if_doubted(n, p, m);
         if (p->path.state == PATH_UDP && is_question(m))
@@ -102,8 +106,10 @@ void probe_path_heard_copy(struct node *n, const struct message *m)
     struct peer *p = peers_find(n, m->from);
     if (!p)
         return;
-    count_copy(n, &n->probe_paths.silence);
-    count_copy(n, &p->path.silence);
+    if (m->id != ID_WITHOUT_TWIN) {
+        count_copy(n, &n->probe_paths.silence);
+        count_copy(n, &p->path.silence);
+    }
     if (p->path.state == PATH_ASKED && is_answer(m))
         p->path.state = PATH_TCP;
 }

@@ -69,7 +69,7 @@ static struct status_member member_status(const struct node *n, const struct mem
         s.state = MEMBER_ALIVE;
         s.generation = p->generation;
     }
-    s.holds_aside = p && aside_held_by(n, p);
+    s.holds_aside = p && p->release != RELEASE_UNKNOWN && aside_held_by(n, p);
     s.behind = m->id == n->self ? n->catchup.behind : p && p->reachable && p->behind;
     s.problems = health_problems(n, m->id);
     if (m->id == n->self && n->stopping)

@@ -240,6 +240,11 @@ static int peer_dial(struct dialled *p)
     struct shell *s = p->shell;
     struct names_answer known;
     int rc = names_resolve(&s->names, p->addr.host, p->addr.port, &known);
+    if (rc == KV_E_NO_NODE)
+        shell_complain(s, p->addr.host, "name_unresolved", rc,
+                       known.error == UV_EAI_AGAIN
+                           ? "this host name cannot be looked up, because the resolver does not answer"
+                           : "this host name is unknown; check DNS or /etc/hosts");
     struct conn *c = rc == KV_OK ? malloc(sizeof *c) : NULL;
     if (!c) {
         peer_retry_later(p);

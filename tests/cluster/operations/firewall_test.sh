@@ -5,7 +5,7 @@
 # shellcheck source-path=SCRIPTDIR source=../release.sh
 . "$(dirname "$0")/../release.sh"
 
-make_certificates "$TMP/certs" 1 2 3
+make_certificates "$TMP/certs" 1 2 3 4
 export KV_TLS_DIR=$TMP/certs/admin KV_NODES=127.0.0.1:7601,127.0.0.1:7602,127.0.0.1:7603
 new_cluster firewall
 start_node() {
@@ -57,5 +57,17 @@ soon_exits "the new nodes use TCP between them" 0 'Warning: n2 does not receive 
 check "all three store a write" kvcli put key mixed --write-quorum 3
 equals "the previous release gets no message that it cannot use" 0 "$(stat_of 3 messages_misplaced)"
 soon_exits "its kvcli still reads the health" 0 'nothing is lost' "$OLD/kvcli" --via n1 health
-end_nodes 1 2 3
+
+# ---- a join behind a closed port ----
+
+firewall 'tcp dport 7604 drop'
+launch 4 --listen 127.0.0.1:7604 --tls-dir "$TMP/certs/n4" --join 127.0.0.1:7601
+soon "a node that the members cannot reach says so" 30 grep -q 'event=join_waits.*no member has connected' "$(log_of 4)"
+run kvcli --via n1 status
+matches "it stays a joining member" $'\nn4 [^\n]* joining' "$out"
+equals "and is not taken for an old release" '' "$(grep 0.3.0 <<<"$out$err")"
+equals "nor does it blame UDP" '' "$(grep event=udp_blocked "$(log_of 4)")"
+firewall
+soon_exits "it joins when the port opens" 0 $'\nn4 [^\n]* normal' kvcli --via n1 status
+end_nodes 1 2 3 4
 done_testing

@@ -121,6 +121,9 @@ soon_exits "which accepts the name at which it listens" 0 '^$' curl -sSf -X PUT 
 start_job kvdns --listen kv2:5300 --metrics kv2:9300 --secondary kv3:53 --nodes kv1:7600 2>"$TMP/dns.log"
 soon "kvdns takes names" 30 grep -q 'event=listening at=198.51.100.2:5300' "$TMP/dns.log"
 end_nodes 2
+launch 3 --listen kv3:7600 --trust-network --join kv9:7600
+soon "a node logs a name that it cannot resolve" 30 grep -q 'event=name_unresolved host=kv9' "$(log_of 3)"
+end_nodes 3
 exits "an unknown name is refused" 2 "--redis 'kv9:7700': .*(no host of that name|cannot be looked up)" kvgate --redis kv9:7700
 exits "and so is a mistyped IP address" 2 'expected PORT or HOST:PORT' kvgate --redis 10.0.1:7700
 done_testing

@@ -25,7 +25,7 @@ static uint64_t whole(const struct node *n)
 {
     bool keeps = adopt_leaving(n) && (n->replica.hinting || hints_waiting(n->hints, 0));
     bool drains = adopt_leaving(n) && n->ring->value.phase == RING_SWITCH && n->actors.pending;
-    return keeps || drains ? 0 : n->gains.whole;
+    return keeps || drains || waiting_for_call(n) ? 0 : n->gains.whole;
 }
 
 static struct ring_word word_of(const struct node *n, uint32_t member)

@@ -16,6 +16,11 @@ static bool is_joining(const struct node *n)
     return n->ring->value.phase != RING_STABLE && self && self->weight > 0 && self->old_weight == 0;
 }
 
+bool waiting_for_call(const struct node *n)
+{
+    return !n->join.waiting.was_called && n->self && n->ring->value.phase == RING_PENDING && is_joining(n);
+}
+
 static uint64_t progress_of(const struct node *n)
 {
     struct msg_progress p = n->self ? change_own_progress(n) : (struct msg_progress){0};
@@ -50,6 +55,11 @@ static const char *find_reason(struct node *n)
         return "no node has answered at the addresses of --join; check the addresses, the firewall and the "
                "certificates";
     const struct ring_value *v = &n->ring->value;
+    char own[ADDR_TEXT_MAX];
+    if (waiting_for_call(n))
+        return arena_printf(&n->out->arena,
+                            "no member has connected to it; check that %s is its address, and open that port",
+                            addr_format(&n->addr, own));
     const char *down = list_down(n);
     if (down)
         return arena_printf(

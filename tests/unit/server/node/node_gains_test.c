@@ -231,6 +231,9 @@ static void a_new_home_is_whole_when_all_is_noted(void **state)
     memcpy(noted, e->meta.value.data, note.len);
     written(&b, e->op, KV_OK);
     assert_int_equal(g->whole, 2);
+    assert_false(change_own_progress(b.node).whole); /* No member has connected to the new one yet. */
+    (void)member(&b, 2);
+    tick_at(&b, b.node->change.due_us);
     assert_true(sent(&b, MSG_PROGRESS)->progress.whole);
     bench_destroy(&b);
 

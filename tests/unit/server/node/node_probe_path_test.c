@@ -131,6 +131,22 @@ static void a_burst_of_copies_is_no_blocked_port(void **state)
     assert_false(health_problems(b.node, 1) & PROBLEM_UDP_BLOCKED);
 }
 
+static void answers_of_a_member_that_cannot_dial_are_no_blocked_port(void **state)
+{
+    struct endpoint on = member(&b, 2);
+    step(&b, &(struct event){.type = EV_PEER_LOST, .peer = 2});
+    copy(on, probe_of(MSG_PING, 2, 1, 7));
+    uint64_t id = sent_to(&b, MSG_ACK, on)->id;
+    for (uint32_t i = 1; i <= 10; i++) {
+        struct message answer = probe_of(MSG_ACK, 3, 3, i);
+        answer.id = id;
+        b.now.mono_us += b.node->swim_config.probe_interval_us;
+        copy(to_peer(3), answer);
+    }
+    tick_at(&b, b.now.mono_us);
+    assert_false(health_problems(b.node, 1) & PROBLEM_UDP_BLOCKED);
+}
+
 static void a_verified_ping_is_answered_at_the_members_address(void **state)
 {
     const struct addr source = {"192.0.2.1", 40000};
@@ -160,6 +176,7 @@ int main(void)
         test(a_copy_is_answered_on_both_paths),
         test(a_death_that_tcp_reports_is_only_a_suspicion),
         test(a_burst_of_copies_is_no_blocked_port),
+        test(answers_of_a_member_that_cannot_dial_are_no_blocked_port),
         test(a_verified_ping_is_answered_at_the_members_address),
         test(the_certificate_is_a_problem_until_it_is_renewed),
     };
