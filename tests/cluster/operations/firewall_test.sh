@@ -34,7 +34,8 @@ must kvcli fault clear
 soon "the node returns when the rule is gone" 30 sees 1 alive 3
 
 firewall
-soon_exits "the warning ends with its cause" 0 'nothing is lost[^.]' kvcli health
+no_warning() { [[ $(kvcli health) = *replica* && $(kvcli health) != *UDP* ]]; }
+soon "the warning ends with its cause" 30 no_warning
 
 # A firewall that has forgotten a connection, like a host that has moved, drops its packets and sends no reset.
 port_towards_n2() { ss -Htnp state established dport = :7602 | awk -v pid="pid=${PIDS[1]}," 'index($0, pid) { sub(/.*:/, "", $3); print $3 }'; }
