@@ -90,6 +90,15 @@ bool rows_get(struct rows *t, struct bytes key, bool stamp_only, struct row *out
     return true;
 }
 
+bool rows_peek(const struct rows *t, struct bytes key, struct row *head)
+{
+    uint64_t token = key_token(key);
+    const struct segment *g = &t->segments[rows_segment(token)];
+    uint32_t at = segment_find(g, token, key);
+    *head = at == SEGMENT_NONE ? row_absent() : held_head(g->rows[at]);
+    return at == SEGMENT_NONE ? g->complete : !(*segment_marks(g, at) & MARK_UNSURE);
+}
+
 /* Each step needs what the one before has brought. */
 void rows_expect(const struct rows *t, const uint64_t *tokens, uint32_t count)
 {

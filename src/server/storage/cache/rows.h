@@ -59,6 +59,9 @@ void rows_deinit(struct rows *t);
  * that is known to have no row has an absent one. */
 bool rows_get(struct rows *t, struct bytes key, bool stamp_only, struct row *out);
 
+/* Like rows_get for the header, but the row does not count as used. */
+bool rows_peek(const struct rows *t, struct bytes key, struct row *head);
+
 /* After a miss: whether the key is known to have a row, whose value is on disk. */
 bool rows_has(const struct rows *t, struct bytes key);
 

@@ -80,6 +80,13 @@ struct once {
         [ONCE_PUTS_MAX]; /* An earlier put of the key stays in the batch, and must be merged with this one. */
 };
 
+/* For store_put.wins_below. Keys share the places by their tokens, so a batch may seem to have touched more keys than it has. */
+#define TOUCHED_PLACES 4096u
+struct touched {
+    uint64_t batch; /* The number of the batch at hand. */
+    uint64_t last_batch[TOUCHED_PLACES];
+};
+
 struct journal {
     size_t round_bytes;   /* 0: nothing is written to it */
     size_t unswept_bytes; /* that the hand has not moved for yet */
@@ -136,6 +143,7 @@ struct store {
     uint64_t written;            /* sequence of the last batch that went well */
     uint64_t opened;             /* ... and what it was when the engine was opened */
     struct once once;
+    struct touched touched;
     struct journal journal;
     struct hot hot;
     struct member_set members;

@@ -68,7 +68,13 @@ struct store_put {
     struct row row;
     uint8_t hint_count;
     uint32_t hints[HOLDERS_MAX];
+    /* The caller knows that the row wins by its stamp over all that the batches below this number have written of its key. 0: it
+     * does not. Unless a later batch has touched the key, the row then replaces the old versions, so that no get reads them. */
+    uint64_t wins_below;
 };
+
+/* The number of the latest batch of store_write, whether it succeeded or not. For the writer's thread. */
+uint64_t store_batch_number(const struct store *s);
 
 /* Writes all or nothing, and returns when it is in the log (and on disk, with `sync`). `*sequence`: the
  * store's, after it. KV_E_FULL: nothing is written, unless `*sequence` is not 0: then it may be there all the

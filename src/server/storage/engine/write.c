@@ -1,6 +1,6 @@
 /* Writes: one batch of the engine for one call, so all of it or nothing is in the log. A row is a merge
- * operand and nothing is read, except for keys that are written often (hot.h). Small rows that come
- * together are sorted first (sorter.h). */
+ * operand and nothing is read, except for keys that are written often (hot.h). A row that is known to win is a
+ * put. Small rows that come together are sorted first (sorter.h). */
 #include "server/storage/engine/engine.h"
 
 #define SMALL_PAYLOAD_BYTES 1024u      /* up to here header and payload are put together on the stack */
@@ -179,7 +179,12 @@ static void batch_put(struct store *s, const struct store_put *put, size_t i)
     uint64_t token = known ? s->once.tokens[i] : key_token(put->key);
     struct engine_key key;
     data_key(&key, token, put->key);
-    if (!known || (s->once.follows[i] && !s->once.left_out[i]))
+    uint64_t *last_batch = &s->touched.last_batch[token % TOUCHED_PLACES];
+    bool wins = *last_batch < put->wins_below;
+    *last_batch = s->touched.batch;
+    if (wins && known && !s->once.left_out[i])
+        batch_row(s, &key, &put->row, true);
+    else if (!known || (s->once.follows[i] && !s->once.left_out[i]))
         batch_row(s, &key, &put->row, false);
     else if (!s->once.left_out[i] && hot_written(&s->hot, token))
         batch_hot_row(s, &key, put);
@@ -201,6 +206,7 @@ static void written(struct store *s, int status, const struct store_put *puts, s
 
 static int write_batch(struct store *s, const struct store_put *puts, size_t count, bool sync)
 {
+    s->touched.batch++;
     once_find(&s->once, puts, count);
     tree_expect(s, s->once.tokens, count < ONCE_PUTS_MAX ? count : ONCE_PUTS_MAX);
     struct sorter_entry *entry = journal_take(s, puts, count);
@@ -238,6 +244,11 @@ int store_write(struct store *s, const struct store_put *puts, size_t count, boo
         if (puts[i].row.flags & ROW_TOMBSTONE)
             reclaim_add(s, key_token(puts[i].key));
     return status;
+}
+
+uint64_t store_batch_number(const struct store *s)
+{
+    return s->touched.batch;
 }
 
 int store_sync(struct store *s)

@@ -152,7 +152,10 @@ static void finish_writes(struct storage *s, struct list *jobs)
     list_each (it, jobs) {
         if (i++ % ROWS_EXPECTED == 0)
             rows_foresee(&s->rows, it, jobs);
-        rows_follow(&s->rows, container_of(it, struct storage_job, link));
+        struct storage_job *job = container_of(it, struct storage_job, link);
+        rows_follow(&s->rows, job);
+        if (job->type == EF_STORE_WRITE)
+            s->heard_batch = job->batch;
     }
     list_splice(&s->finished, jobs);
 }

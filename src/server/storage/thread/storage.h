@@ -59,6 +59,7 @@ struct storage_job {
     struct job_schedule schedule;
     uint64_t arrived_us; /* See storage_set_arrival. */
     uint64_t took_us;    /* Spent in the store: for a write, with all others of its group commit. */
+    uint64_t batch;      /* A write is complete: store_batch_number by then. */
     uint32_t read_bytes; /* booked in storage's */
     uint32_t changes;    /* EF_STORE_READ: rows_changes when it began, */
     bool keeps;          /* and whether its row may stay in memory */

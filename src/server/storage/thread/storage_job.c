@@ -191,6 +191,8 @@ static void take_put(struct storage_job *job, struct effect *e, struct bytes key
     job->ops[job->put_count++] = e->op;
     put->key = key;
     put->row = e->write.row;
+    put->wins_below =
+        blob_bytes(put->row.payload).len > STORAGE_SMALL_ROW_BYTES ? rows_wins_below(job->storage, put) : 0;
     put->hint_count = e->write.hint_count;
     memcpy(put->hints, e->write.hints, put->hint_count * sizeof *put->hints);
     e->write.row = row_absent();

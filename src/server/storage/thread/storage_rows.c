@@ -66,6 +66,14 @@ static void follow_refused(struct rows *rows, const struct storage_job *job)
     }
 }
 
+uint64_t rows_wins_below(struct storage *s, const struct store_put *put)
+{
+    struct row there;
+    bool wins = !s->full && rows_peek(&s->rows, put->key, &there) && rows_merge_by_stamp(&there, &put->row) &&
+                row_wins(&put->row, &there);
+    return wins ? s->heard_batch + 1 : 0;
+}
+
 void rows_foresee(const struct rows *rows, const struct list *from, const struct list *jobs)
 {
     uint64_t tokens[ROWS_EXPECTED];
@@ -84,7 +92,7 @@ bool rows_know_all(struct storage *s, const struct storage_job *job)
     struct row head;
     bool known = s->rows.complete == ROWS_SEGMENTS && !s->full;
     for (uint32_t i = 0; known && i < job->count; i++)
-        known = rows_get(&s->rows, job->keys[i], true, &head);
+        known = rows_peek(&s->rows, job->keys[i], &head);
     return known;
 }
 
@@ -93,7 +101,7 @@ static void answer_has(struct rows *rows, struct storage_job *job)
 {
     for (uint32_t i = 0; i < job->count && job->event.has.status == KV_OK; i++) {
         struct row head;
-        if (!rows_get(rows, job->keys[i], true, &head))
+        if (!rows_peek(rows, job->keys[i], &head))
             job->event.has.status = KV_E_OVERLOADED;
         job->has[i].row = head.stamp;
         job->has[i].locked = row_is_locked(&head);

@@ -38,6 +38,7 @@ _Noreturn void storage_die(const char *what, int rc)
 static void set_written(const struct storage *s, struct storage_job *job, int status)
 {
     job->event.type = EV_STORE_WRITTEN;
+    job->batch = store_batch_number(s->store);
     job->event.written.op = job->op;
     job->event.written.status = status;
     job->event.written.sequence = s->durable;
