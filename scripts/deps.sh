@@ -57,6 +57,7 @@ These options select the packages:
   --kubernetes only install a Kubernetes API server in build/kubernetes, which validates scripts/deploy/kubernetes.yaml.
                Debian has none, so this needs micromamba, and uses the channel conda-forge
   --rocksdb    only install RocksDB 11 in build/rocksdb, from conda-forge. This needs micromamba
+  --kvrocks    only install Kvrocks in build/kvrocks, from conda-forge, for `scripts/bench.sh storage`. This needs micromamba
   --playground also install the WebAssembly toolchain, and unpack the Debian sources of lz4 and protobuf-c in
                build/sources, for `make playground`. With --user, the toolchain must be installed already
 
@@ -211,7 +212,7 @@ for word; do
     --prometheus) packages+=(prometheus); user=yes private=build/prometheus ;;
     --locales) packages+=(locales gawk mawk); user=yes private=build/locales ;;
     --applications) packages+=("${APPLICATION_PACKAGES[@]}"); user=yes private=build/applications ;;
-    --kubernetes | --rocksdb) private=build/${word#--} ;;
+    --kubernetes | --rocksdb | --kvrocks) private=build/${word#--} ;;
     --playground) packages+=("${PLAYGROUND_PACKAGES[@]}"); sources=(lz4 protobuf-c) ;;
     --user) user=yes ;;
     --check) check=yes ;;
@@ -236,6 +237,8 @@ if [ ${#packages[@]} = 0 ]; then
     [ $list$check = nono ] || wrong "${selections[*]} has no Debian packages to list or check"
     if [ "$private" = build/kubernetes ]; then
         install_from_conda "$private" bin/kube-apiserver kubernetes-server kubernetes-client etcd
+    elif [ "$private" = build/kvrocks ]; then
+        install_from_conda "$private" bin/kvrocks kvrocks
     else
         install_from_conda "$private" lib/librocksdb.so 'rocksdb=11.*=*_default'
         echo "deps.sh: to build with this RocksDB, run: export ROCKSDB_PREFIX=\"$PWD/$private\""

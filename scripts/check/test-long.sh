@@ -75,7 +75,8 @@ install_for() { # PART
     libraries) groups=(web applications) ;;
     browser | checks) groups=(web playground site) ;;
     container) groups=(deb container) ;;
-    benchmarks | hosts) groups=(web) ;;
+    benchmarks) groups=(web kvrocks) ;;
+    hosts) groups=(web) ;;
     packaging) groups=(deb kubernetes) ;;
     cluster) groups=(web dns-servers prometheus locales contrast regions) ;;
     esac

@@ -8,6 +8,7 @@ import pages
 import rebalancing
 import rows
 import sizes
+import storage
 import throughput
 import zones
 from datacenters import datacenters, fill_datacenter
@@ -40,6 +41,8 @@ SUITES = {
                      readme="README.md", plot=None),
     "tls": Suite(throughput.tls, rows.TLS, **COMMON),
     "cold": Suite(throughput.cold, **COMMON | dict(records=1500000, value_size=1000)),
+    "storage": Suite(storage.storage, storage.JOBS, records=3000000, value_size=200, memory=64, expiring=10000,
+                     requests=100000, only="", json=False),
     "entropy": Suite(throughput.entropy, throughput.ENTROPY, **COMMON | dict(seconds=10)),
     "mergeable": Suite(throughput.mergeable, records=1000000, seconds=10, rounds=3, nodes=5, clients=50, pipeline=16),
     "ordering": Suite(compare.ordering, rows.ORDERING, baseline=REQUIRED, records=1000000, puts=0, seconds=5, rounds=3),

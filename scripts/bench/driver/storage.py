@@ -1,0 +1,126 @@
+"""Small jobs on a store that is larger than its cache, beside Kvrocks."""
+
+import os
+import shutil
+import time
+from collections.abc import Callable
+from contextlib import ExitStack, closing
+from pathlib import Path
+
+from cluster import HOUR_S, Cluster, Store, gureum
+from peers import BENCHMARK, wait_for_reply
+from settings import Bench
+from system import TOP, background, cpu_us, proc_field, progress, run, wait_for
+from wire import Redis
+
+KVROCKS = shutil.which("kvrocks") or shutil.which("kvrocks", path=str(TOP / "build/kvrocks/bin"))
+LISTED_KEYS = 10
+MSET_KEYS, MSET_BYTES = 1000, 4 << 20
+Cost = tuple[float, float]  # The MB that were read, and the seconds of CPU time.
+
+
+class Kvrocks(Store):
+    def __init__(self, bench: Bench, port: int, stack: ExitStack) -> None:
+        super().__init__([port], [])
+        self.dir, self.config = bench.work / "kvrocks", bench.work / "kvrocks.conf"
+        self.config.write_text(f'bind 127.0.0.1\nport {port}\ndir "{self.dir}"\nrocksdb.write_options.sync yes\n'
+                               f"rocksdb.block_cache_size {bench.memory}\n")
+        self.running = stack.enter_context(ExitStack())
+        self.restart()
+
+    def restart(self) -> None:
+        self.running.close()
+        self.servers = [self.running.enter_context(background(self.dir / "log", KVROCKS, "-c", self.config)).pid]
+        wait_for_reply(self.ports, "PING", "PONG")
+
+
+def settle(store: Store) -> None:
+    """Waits until compactions and the loading of caches leave the servers under 10 % of a processor."""
+    def is_idle() -> bool:
+        before = cpu_us(store.pids(gateways=True))
+        time.sleep(2)
+        return cpu_us(store.pids(gateways=True)) - before < 200_000
+    wait_for("idle servers", is_idle, 24 * HOUR_S)
+
+
+def consumed(store: Store) -> Cost:
+    return sum(proc_field(store.pids(), "rchar", "io")) / 1e6, cpu_us(store.pids(gateways=True)) / 1e6
+
+
+def load(bench: Bench, store: Store) -> None:
+    batch = max(1, min(MSET_KEYS, MSET_BYTES // bench.value_size))
+    with closing(Redis(store.ports[0])) as client:
+        for first in range(0, bench.records, batch):
+            keys = range(first, min(first + batch, bench.records))
+            words = (word for key in keys for word in (f"key:{key:012}", os.urandom(bench.value_size)))
+            client.require([("MSET", *words)])
+        client.require(("SET", f"service/{key}", os.urandom(bench.value_size)) for key in range(LISTED_KEYS))
+
+
+def restart(bench: Bench, store: Store) -> None:
+    assert isinstance(store, (Cluster, Kvrocks))
+    store.restart()
+
+
+def list_keys(bench: Bench, store: Store) -> None:
+    found, cursor = set(), None
+    with closing(Redis(store.ports[0])) as client:
+        while cursor != b"0":
+            cursor, keys = client.call("SCAN", cursor or 0, "MATCH", "service/*", "COUNT", 1000)
+            found.update(keys)
+    if len(found) != LISTED_KEYS:
+        raise RuntimeError(f"the scan found {len(found)} keys instead of {LISTED_KEYS}")
+
+
+def expire(bench: Bench, store: Store) -> None:
+    with closing(Redis(store.ports[0])) as client:
+        client.require(("SET", f"session/{key}", "x", "EX", 1) for key in range(bench.expiring))
+    if isinstance(store, Cluster):
+        wait_for("the collection of the expired keys", lambda: store.counter("purge_rows_purged") >= bench.expiring,
+                 24 * HOUR_S, pause_s=2)
+
+
+def get(bench: Bench, store: Store) -> None:
+    run(BENCHMARK, "-p", store.ports[0], "-t", "get", "-r", bench.records, "-n", bench.requests, "-q")
+
+
+JOBS: dict[str, Callable[[Bench, Store], None]] = {
+    "load": load, "restart": restart, "list ten keys by prefix": list_keys, "keys expire": expire, "gets": get}
+
+
+def measure(bench: Bench, store: Store, job: Callable[[Bench, Store], None]) -> Cost:
+    read_mb, cpu_s = (0.0, 0.0) if job is restart else consumed(store)  # New processes count from zero.
+    job(bench, store)
+    settle(store)
+    return consumed(store)[0] - read_mb, consumed(store)[1] - cpu_s
+
+
+def tables_mb(directory: Path) -> float:
+    return sum(table.stat().st_size for table in directory.rglob("*.sst")) / 1e6
+
+
+def storage(bench: Bench) -> None:
+    """Measures what small jobs cost on a store that is larger than its cache, beside Kvrocks.
+
+    One node with its gateway, and Kvrocks, take turns at each job. Both sync their writes. A job lasts until its server
+    is idle again, and its bytes are all that the node has read, also from the page cache and from sockets. Kvrocks
+    leaves expired keys to a later compaction. Without Kvrocks (scripts/deps.sh --kvrocks), only Gureum is measured."""
+    if not KVROCKS:
+        progress("Kvrocks is not installed, so only Gureum is measured; run scripts/deps.sh --kvrocks")
+    with ExitStack() as stack:
+        ours = stack.enter_context(gureum(bench, "--nodes 1 --replicas 1", kvd_args=f"--memory {bench.memory}"))
+        theirs = Kvrocks(bench, ours.base + 351, stack) if KVROCKS else None
+        for name, job in JOBS.items():
+            if job is not load and not bench.selects(name):
+                continue
+            read_mb, cpu_s = measure(bench, ours, job)
+            bench.report.fact(f"ours: {name}", "MB read, s of CPU", read_mb, cpu_s)
+            if theirs:
+                their_mb, their_s = measure(bench, theirs, job)
+                bench.report.fact(f"Kvrocks: {name}", "MB read, s of CPU", their_mb, their_s)
+                bench.report.fact(f"ratio of {name}", "x CPU", cpu_s / max(their_s, 0.001))
+        bench.report.fact("ours: tables", "MB", tables_mb(ours.dir))
+        bench.report.fact("ours: key space in memory", "%", ours.counter("memory_rows_whole"))
+        bench.report.fact("ours: peak memory of the node", "MiB", proc_field(ours.pids(), "VmHWM")[0] / 1024)
+        if theirs:
+            bench.report.fact("Kvrocks: tables", "MB", tables_mb(theirs.dir))

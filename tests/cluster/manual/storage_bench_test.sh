@@ -1,0 +1,10 @@
+#!/usr/bin/env bash
+# The benchmark of a store that is larger than its cache runs all its jobs, beside Kvrocks if that is installed.
+# modes: none
+# shellcheck source-path=SCRIPTDIR source=../lib.sh
+. "$(dirname "$0")/../lib.sh"
+
+export KVD_ARGS='--purge-interval 1 --lab-grace 5'
+exits "the benchmark prints every job" 0 'ours: load +[1-9].*ours: restart .*ours: list ten .*ours: keys expire .*ours: gets .*ours: tables +[1-9]' \
+    "$TOP/scripts/bench.sh" storage "$KV_BIN" --records 20000 --memory 1 --expiring 100 --requests 1000 --dir "$TMP"
+done_testing
