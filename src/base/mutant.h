@@ -237,7 +237,7 @@
     X(page_missing, "a read takes a missing page for an empty one")                       \
     X(page_closure, "a restarted read combines a new root with the pages that it has")
 
-/* Each of these bugs breaks one condition of model/expired.h or server/node/recovery/expiry.h. */
+/* Each of these bugs breaks one condition of model/garbage/expired.h or server/node/recovery/expiry.h. */
 #define MUTANT_EXPIRY_TABLE(X)                                                                              \
     X(expiry_no_wait, "a payload is dropped as soon as it has expired")                                     \
     X(expiry_trusts_own_clock, "a node drops payloads although no majority has reached their expiry")       \

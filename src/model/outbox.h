@@ -8,7 +8,7 @@
 #include "base/arena.h"
 #include "base/log.h"
 #include "model/event.h"
-#include "model/row_filter.h"
+#include "model/garbage/row_filter.h"
 
 enum effect_type {
     EF_NONE,        /* was consumed inside the node */
@@ -30,7 +30,7 @@ enum effect_type {
     EF_STORE_TREE,      /* the leaf hashes of a partition; EV_STORE_TREE */
     EF_STORE_TOTALS,    /* counts all hints, at least those written by now; EV_STORE_TOTALS */
     EF_STORE_WHOLE,     /* what was lost of a run of tokens is there again; EV_STORE_WRITTEN */
-    EF_STORE_EXPIRE,    /* Drops expired payloads (model/expired.h); EV_STORE_WRITTEN. */
+    EF_STORE_EXPIRE,    /* Drops expired payloads (model/garbage/expired.h); EV_STORE_WRITTEN. */
     EF_LOG,
     EF_EXIT, /* leave: status 0 after EV_STOP, otherwise with a reason (duplicate id, wiped store, ...) */
 };

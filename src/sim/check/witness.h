@@ -5,7 +5,7 @@
  *             any more, and none on its way (server/repair/purge.h)
  *     twin    two rows of one put: however often it is tried, its stamp stays what it was. Updates get a new
  *             one with each round
- *     dropped a payload that was dropped too early, or whose tombstone does not stand for it (model/expired.h)
+ *     dropped a payload that was dropped too early, or whose tombstone does not stand for it (model/garbage/expired.h)
  *     undone  a merge that hides a put behind an older version, as a lock could */
 #ifndef SIM_WITNESS_H
 #define SIM_WITNESS_H

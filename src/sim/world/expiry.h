@@ -2,7 +2,7 @@
 #ifndef SIM_EXPIRY_H
 #define SIM_EXPIRY_H
 
-#include "model/census.h"
+#include "model/garbage/census.h"
 #include "sim/world/internal.h"
 
 /* Returns `out` filled with the census of the process's store, or NULL if none is due. */

@@ -1,6 +1,6 @@
 /* See expiry.h. */
 #include "base/number.h"
-#include "model/census.h"
+#include "model/garbage/census.h"
 #include "model/majority.h"
 #include "server/node/internal.h"
 

@@ -1,6 +1,6 @@
 /* What a node does about dead rows that garbage collection cannot remove, as while a member is down. Part of internal.h.
  *
- * The node drops the payloads of expired rows by the rule of model/expired.h. Repair never undoes a premature drop, so an
+ * The node drops the payloads of expired rows by the rule of model/garbage/expired.h. Repair never undoes a premature drop, so an
  * expiry must lie EXPIRY_KEEP_MS behind both the node's own durable clock and the clocks that a majority of the members have
  * reported. Neither kind of clock ever goes back. The wait also exceeds the five minutes for which watchers use expired values.
  *

@@ -4,7 +4,7 @@
 
 #include "base/arena.h"
 #include "model/event.h"
-#include "model/row_filter.h"
+#include "model/garbage/row_filter.h"
 #include "server/storage/cache/rows.h"
 
 #define ROWS_WALK_MAX \

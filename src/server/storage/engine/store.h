@@ -20,12 +20,12 @@
 
 #include "base/arena.h"
 #include "base/buf.h"
-#include "model/census.h"
+#include "model/garbage/census.h"
 #include "model/handoff.h"
 #include "model/event.h"
 #include "model/gaps.h"
 #include "model/pack.h"
-#include "model/row_filter.h"
+#include "model/garbage/row_filter.h"
 
 struct store;
 
@@ -156,7 +156,7 @@ int store_hint_done(struct store *s, uint32_t member, struct bytes key, struct s
 int store_delete(struct store *s, const struct row_version *rows, size_t count, bool unless_hinted,
                  uint32_t *deleted);
 
-/* Replaces each row whose payload has expired by `by_hlc` by its tombstone (model/expired.h), in one batch that is not synced.
+/* Replaces each row whose payload has expired by `by_hlc` by its tombstone (model/garbage/expired.h), in one batch that is not synced.
  * `tombstones[i]` is absent if the row of `keys[i]` stays, and all are after an error. At most STORE_KEYS_MAX keys, each once. */
 int store_expire(struct store *s, const struct bytes *keys, size_t count, uint64_t by_hlc,
                  struct row *tombstones);

@@ -3,7 +3,7 @@
 #ifndef STORAGE_DEAD_ROWS_H
 #define STORAGE_DEAD_ROWS_H
 
-#include "model/census.h"
+#include "model/garbage/census.h"
 #include "server/storage/thread/rowcount.h"
 
 #define DEAD_ROWS_PER_POLL 8192u

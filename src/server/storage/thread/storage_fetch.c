@@ -1,4 +1,4 @@
-/* Completes a walk over the row cache that has all its keys, but lacks some values or has met unsure rows (cache/walk.h).
+/* Completes a walk over the row cache that has all its keys, but lacks some values or has met unsure rows (rows_page).
  * The pool reads only these rows, so the cost follows the size of the answer and not that of the store.
  *
  * The pool's thread touches only `struct fetch`, because the page's entries hold references that the loop's thread counts. */

@@ -2,7 +2,7 @@
 #ifndef MODEL_CENSUS_H
 #define MODEL_CENSUS_H
 
-#include "model/expired.h"
+#include "model/garbage/expired.h"
 
 struct census {
     uint64_t at_hlc; /* Rows that have expired by this time count as dead. */

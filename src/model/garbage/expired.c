@@ -1,5 +1,5 @@
 /* See expired.h. */
-#include "model/expired.h"
+#include "model/garbage/expired.h"
 
 #include "model/paged.h"
 

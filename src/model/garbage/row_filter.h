@@ -2,7 +2,7 @@
 #ifndef MODEL_ROW_FILTER_H
 #define MODEL_ROW_FILTER_H
 
-#include "model/expired.h"
+#include "model/garbage/expired.h"
 
 enum row_filter_kind {
     FILTER_NONE,
