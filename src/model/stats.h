@@ -370,7 +370,7 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(dead_rows, GAUGE, s->dead_rows.published.dead, \
       "Tombstones and expired rows on this node that await garbage collection.") \
     X(dead_rows_oldest_ms, GAUGE, dead_rows_oldest_ms(&s->dead_rows, shell_now(s).wall_ms), \
-      "Time since the oldest of the dead rows was deleted or expired.") \
+      "Time since the oldest dead row was deleted or expired, or written if its value was dropped.") \
     X(store_batches, COUNTER, st.batches, "Write batches given to the storage engine.") \
     X(store_rows_written, COUNTER, st.rows, "Rows written by the storage engine, repair included.") \
     X(store_rows_deleted, COUNTER, st.rows_deleted, "Rows deleted by the storage engine.") \

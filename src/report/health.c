@@ -215,10 +215,12 @@ static void put_garbage(const struct kv_status *s, struct buf *out)
     buf_printf(out, ". Warning: old tombstones and expired keys ");
     if (put_clause(s, blocks_collection, &MISSING, "cannot be collected while ", out))
         return;
-    buf_printf(out, s->queue_count
-                        ? "cannot be collected until the ring change ends"
-                        : "have not been collected yet; if this lasts, look for a member that keeps "
-                          "restarting or losing its connections");
+    buf_printf(
+        out,
+        s->queue_count
+            ? "cannot be collected until the ring change ends"
+            : "are still waiting for collection, which takes a few minutes after an outage; if this lasts "
+              "longer, look for a member that keeps restarting or losing its connections");
 }
 
 /* ---- writes that no running member has ---- */

@@ -175,13 +175,14 @@ static const struct argp_option OPTIONS[] = {
      "or 'NAME cut'. The name * covers all others. Changes to FILE apply at once",
      0},
     {"lab-grace", KEY_LAB_GRACE, "SECONDS", 0,
-     "Shorten the grace period of garbage collection, after which a delayed write is refused. It must be the "
-     "same on all nodes; needs --lab (default: 60)",
+     "Shorten the grace period of garbage collection, after which a delayed write is refused, 5 to 60. It "
+     "must "
+     "be the same on all nodes; needs --lab (default: 60)",
      0},
     {"lab-keep-expired", KEY_LAB_KEEP_EXPIRED, "SECONDS", 0,
-     "Shorten the time for which an expired key that cannot be collected keeps its value; needs --lab "
-     "(default: "
-     "600, or the value of --lab-grace)",
+     "Shorten the time after which a node frees the value of an expired key that it cannot collect, 2 to "
+     "600; "
+     "needs --lab (default: the value of --lab-grace if that is given, and otherwise 600)",
      0},
     {"lab-tables", KEY_LAB_TABLES, "ENTRIES", 0,
      "Shrink the tables of promises, verdicts and deduplication, so that a few requests fill them; needs "

@@ -263,7 +263,8 @@ static void overdue_garbage_is_only_a_warning(void **state)
     expect_report(
         2, problems, (uint32_t[]){0, 0, 0, 64}, true, 2,
         "every key has 3 replicas: any 2 nodes may die, and nothing is lost. Warning: old tombstones and "
-        "expired keys have not been collected yet; if this lasts, look for a member that keeps "
+        "expired keys are still waiting for collection, which takes a few minutes after an outage; "
+        "if this lasts longer, look for a member that keeps "
         "restarting or losing its connections");
     expect_report(
         3, problems, (uint32_t[]){0, 0, 0, 64}, true, 2,
