@@ -15,8 +15,8 @@ INSTALLED=
 usage() {
     cat <<EOF
 Usage: $ME COMMAND [OPTIONS]
-Runs a local Gureum cluster for development, demonstrations and teaching.
-Each node gets its own gateway (Redis and HTTP) and DNS server.
+Runs a Gureum cluster, on this machine or on several. In a local cluster, each
+node gets its own gateway (Redis and HTTP) and DNS server.
 
 Cluster:
   up            start every process that is not running and wait until the

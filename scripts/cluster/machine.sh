@@ -43,8 +43,9 @@ On a member:
   clean         delete the data of a machine that is no longer a member
 
 Options:
-  --name NAME          name of this machine's node, for host and for join
-                       --trust-network (default: the machine's host name)
+  --name NAME          name of this machine's node (default: the invitation's,
+                       or the machine's host name)
+  --trust-network      use neither TLS nor passwords
   --address HOST       name or IP address at which the others reach this machine
                        (default: the invitation's, or the machine's IP address)
   --ports N,R,H        ports of the node (TCP and UDP), of Redis and of HTTP

@@ -41,10 +41,12 @@ $(LIBKV_SO): $(OUT)/%.so.0: $(OUT)/%.a
 	$(call say,LD,$@)
 	$(Q)$(LINK) -shared -Wl,-soname,$(@F) -o $@ $(OBJ)/$*.o $(UV_LIBS) $(WIRE_LIBS) $(if $(filter libkvkeys,$*),$(TLS_LIBS)) -lm
 
+MACHINE_OPTIONS = sed -n '/^Options:/,/^$$/ { s/^Options:/\nOptions for several machines:/; p; }'
 MAN := $(patsubst $(OUT)/%,$(OUT)/man/%.1,$(PROGRAMS) $(OUT)/gureum)
 $(MAN): $(OUT)/man/%.1: $(OUT)/% scripts/packaging/man.awk
 	@mkdir -p $(@D)
-	@export PATH="$(abspath $(OUT)):$$PATH"; { $* --help $(if $(filter kvcli,$*),&& printf '\nEach command:\n' && kvcli help | sed 's/^/  /'); } | \
+	@export PATH="$(abspath $(OUT)):$$PATH"; { $* --help $(if $(filter kvcli,$*),&& printf '\nEach command:\n' && kvcli help | sed 's/^/  /') \
+	    $(if $(filter gureum,$*),&& gureum host --help | $(MACHINE_OPTIONS)); } | \
 	    awk -v name=$* -v version=$(VERSION) -f scripts/packaging/man.awk > $@
 
 # All is put below STAGE first, as it will lie below DESTDIR. scripts/packaging/install.sh copies it, and keeps a list of what it

@@ -35,7 +35,8 @@ write_names() { # [none]
     local i all=''
     for i in $(seq "$NETWORKS"); do [ -n "${1:-}" ] || all+="$(ip_of "$i") kv$i"$'\n'; done
     for i in $(seq 0 "$NETWORKS"); do
-        printf '%-4000s\n' "127.0.0.1 localhost"$'\n'"127.0.1.1 kv$i"$'\n'"$(grep -v " kv$i\$" <<<"$all")"$'\n' 1<>"$DIR/n$i/etc/hosts"
+        printf '%-4000s\n' "127.0.0.1 localhost"$'\n'"127.0.1.1 kv$i"$'\n'"$(grep -v " kv$i\$" <<<"$all")"$'\n' |
+            dd of="$DIR/n$i/etc/hosts" conv=notrunc bs=4096 iflag=fullblock status=none
     done
 }
 

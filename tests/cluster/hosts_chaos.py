@@ -9,6 +9,7 @@ import sys
 from pathlib import Path
 
 import faults
+import wire
 from cluster import Cluster, Failure
 from main import Run
 
@@ -101,6 +102,7 @@ def play(run):
 def main():
     programs, out = Path(os.environ["KV_BIN"]), Path(sys.argv[2])
     out.mkdir()
+    wire.PATIENCE_S = 20  # A connection to an address that is gone stays silent.
     options = argparse.Namespace(seed=1, rate=40, pages=False, checker=Path(sys.argv[1]), out=out)
     run = Run(options, Machines(Path(os.environ["DIR"]), programs, 0))
     try:
