@@ -123,7 +123,7 @@ EOF
 }
 
 die() { printf '%s: %s\n' "$NAME" "$*" >&2; exit 1; }
-wrong() { printf '%s: %s\nTry: %s --help\n' "$NAME" "$*" "$ME" >&2; exit 2; }
+wrong() { printf '%s: %s\nTry: %s --help\n' "$NAME" "$*" "$ME${HELP_TOPIC:+ $HELP_TOPIC}" >&2; exit 2; }
 say() { printf '%s\n' "$*"; }
 names() { echo "${@/#/n}"; }
 
@@ -198,7 +198,7 @@ set_option() {
     --sync) case $2 in always | interval | none) SYNC=$2 ;; *) wrong "--sync '$2': expected always, interval or none" ;; esac ;;
     --base-port) { [ "$2" = auto ] || { is_number "$2" && [ "$2" -ge 1024 ] && [ "$2" -le 65100 ]; }; } || wrong "--base-port '$2': expected a port from 1024 to 65100, or auto"; BASE=$2 ;;
     --bin) BIN=$2 ;;
-    --dir) DIR=$2 ;;
+    --dir) [ -n "$2" ] || wrong "--dir must not be empty; is a variable unset?"; DIR=$2 ;;
     --timeout) { is_number "$2" && [ "$2" -ge 1 ]; } || wrong "--timeout '$2': expected a positive number of seconds"; TIMEOUT=$((10#$2)) REQUEST_MS=$((TIMEOUT < 600 ? TIMEOUT * 1000 : 600000)) ;;
     *) wrong "unknown option $1" ;;
     esac
@@ -559,6 +559,7 @@ exec {ERRORS}>&2 # Ctrl-C may arrive while a function has redirected the standar
 trap interrupted INT
 check_machine_options
 if is_machine_command || [[ -n $COMMAND && -e $DIR/machine.conf ]]; then machine_main; exit; fi
+[[ $COMMAND/$FORCE != clean/yes || -e $DIR/cluster.conf ]] || { say "there is nothing to delete in $DIR"; exit; }
 [ -z "$DEAD" ] || [ "$COMMAND" = remove ] || wrong "--dead applies only to remove"
 [ -z "$FORCE" ] || [[ $COMMAND = remove || $COMMAND = centre ]] || wrong "--force applies only to remove and centre"
 [ -z "$SLOW" ] || [ "$COMMAND" = up ] || wrong "--slow applies only to up"

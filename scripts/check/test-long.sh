@@ -44,7 +44,7 @@ export KV_LONG=1 KV_HOSTILE=100000
 declare -A CLUSTER_TESTS=(
     [data]='purge|bank|backup_bank|backup_paged|return|aside|last_node|grow|replication|local_quorum|sites|mergeable_repair|txn_readers|ordering'
     [gateways]='failover|sentinel|follow|hostile|careless|redis_*|dns_cut|dns_zonefile'
-    [hosts]='invite|classroom|hosts|hosts_chaos|crowd'
+    [hosts]='invite|families|classroom|hosts|hosts_chaos|crowd'
     [queues]=queues
     [libraries]=applications
     [upgrades]='*upgrade'

@@ -32,8 +32,23 @@ require_authority() {
         die "this machine does not have the certificate authority. Run $COMMAND on the first machine, or restore the backup of its directory 'authority' to $DIR/authority"
     openssl verify -no_check_time -CAfile "$DIR/authority/authority.pem" "$(keys_of_node)/cert.pem" >/dev/null 2>&1 ||
         die "$DIR/authority is the certificate authority of another cluster"
+    lock_machine
     [ -e "$DIR/authority/authority.machines" ] || : >"$DIR/authority/authority.machines"
+    catch_up_authority
 }
+
+# An authority that was restored from a backup may lack later revocations, which new members would then never learn.
+catch_up_authority() {
+    local serial users=$DIR/etc/keys/users
+    for serial in $(revoked_serials | grep -vxFf <(cut -f 4 "$DIR/authority/authority.revoked")); do
+        certs revoke --serial "$serial" 2>/dev/null || die "the authority lacks the revocation of serial $serial, which could not be added"
+        say "note: the authority was older than this machine's revocation list; serial $serial is revoked again"
+    done
+    [[ ! $users -nt $DIR/authority/users ]] || cmp -s "$users" "$DIR/authority/users" ||
+        say_wrapped "warning: the authority's gateway users are older than this machine's. To keep the newer ones, copy $users to $DIR/authority/, and repeat this command." >&2
+}
+
+revoked_serials() { openssl crl -in "$DIR/etc/crl.pem" -noout -text | sed -n 's/^ *Serial Number: *//p'; }
 
 # write_invitation NAME HOST SEEDS FILE
 write_invitation() {
@@ -68,7 +83,7 @@ damaged() { die "$INVITATION is damaged: $*. Copy the file again, or write a new
 read_invitation() {
     local text line file='' number=0
     INVITATION=$1
-    [ -e "$1" ] || die "there is no file $1$(! is_host "${1%:*}" || [[ $1 = *.invite ]] || echo "; to join a cluster without TLS at that address, add --trust-network")"
+    [ -e "$1" ] || die "there is no file '$1'$(! is_host "${1%:*}" || [[ $1 = *.invite ]] || echo "; to join a cluster without TLS at that address, add --trust-network")"
     [[ -r $1 && ! -d $1 ]] || die "cannot read the file $1"
     text=$(head -c "$INVITATION_BYTES_MAX" -- "$1" | tr -d '\r\0')
     text=${text#$'\xef\xbb\xbf'}
@@ -166,7 +181,7 @@ install_invitation() {
 current_host() {
     local host address
     host=$(invited_host "$1") address=$(member_field "$1" 3 <<<"$2")
-    if [[ -n $host && -n $address ]]; then host_of "$address"; else echo "$host"; fi
+    if [[ -e $DIR/authority/$1-gate && -n $address ]]; then host_of "$address"; else echo "$host"; fi
 }
 
 machine_invite() {
@@ -174,14 +189,13 @@ machine_invite() {
     local -A hosts=()
     [ ${#ARGS[@]} -gt 0 ] || wrong "invite needs at least one machine, for example: invite n2=kv2.example.org n3=192.0.2.3"
     require_authority
-    lock_machine
     view=$(cluster_view) || true
     for word in "${ARGS[@]}"; do
         name=${word%%=*}
         check_node_name "$name"
         [ -z "${hosts[$name]:-}" ] || wrong "the name $name is given twice"
         if [[ $word = *=* ]]; then host=${word#*=}; else host=$(current_host "$name" "$view"); fi
-        [[ -n $host || $word = *=* ]] || wrong "$name has not been invited before; give its host name or address, as in $name=HOST"
+        [[ -n $host || $word = *=* ]] || wrong "the address of $name is not known; give its host name or IP address, as in $name=HOST"
         host=${host#[} && host=${host%]}
         check_host "$word" "$host"
         hosts[$name]=$host names+=("$name")
@@ -198,7 +212,7 @@ machine_invite() {
     seeds=$(address_list "${known[@]}")
     for name in "${names[@]}"; do
         write_invitation "$name" "${hosts[$name]}" "$seeds" "$name.invite"
-        say "wrote $name.invite for ${hosts[$name]}$([ -z "$(member_field "$name" 1 <<<"$view")" ] || echo "; $name is a member, so the file only renews that machine's certificates")"
+        say "wrote $name.invite for ${hosts[$name]}$([ -z "$(member_field "$name" 1 <<<"$view")" ] || echo "; $name is a member, so joining with this file renews its certificates")"
     done
     add_seeds "$seeds"
     name=${names[0]}
@@ -214,7 +228,6 @@ machine_revoke() {
     [ ${#ARGS[@]} -gt 0 ] || wrong "revoke needs the name of an invited machine, for example: revoke n3"
     [ -n "$SECURE" ] || die "this cluster has no TLS, so there are no certificates to revoke"
     require_authority
-    lock_machine
     for name in "${ARGS[@]}"; do
         check_node_name "$name"
         [ -e "$DIR/authority/$name-gate/cert.pem" ] || die "no machine named $name was invited; nothing was revoked"
@@ -228,6 +241,7 @@ machine_revoke() {
     put_file 644 "$DIR/authority/crl.pem" "$DIR/etc/crl.pem"
     say "revoked the certificates of ${ARGS[*]}"
     say_wrapped "The other machines accept these certificates until they have the new revocation list. Copy the list to each of them; no restart is needed:"
-    say "  scp $(printf %q "$(shown "$DIR")/etc/crl.pem") HOST:.cluster/etc/     # with systemd, also here: to /etc/gureum/"
-    say "Then remove a revoked member with: kvcli node remove ${ARGS[*]}"
+    say "  scp $(printf %q "$(shown "$DIR")/etc/crl.pem") HOST:.cluster/etc/"
+    say "On every machine that uses systemd, including this one, also copy the list to /etc/gureum/."
+    say "Then back up $(shown "$DIR")/authority again, and remove a revoked member with: kvcli node remove ${ARGS[*]}"
 }

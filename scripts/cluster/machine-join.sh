@@ -60,8 +60,25 @@ require_vacant() {
 choose_host() {
     HOST=${GIVEN[address]:-$1}
     [[ $HOST != "$2" || -n ${GIVEN[address]:-} ]] || HOST=
-    if is_ipv6 "$2"; then ANY=::; else ANY=0.0.0.0; fi
+    # The other machines may use either family, and a socket on :: accepts both.
+    if [[ $(own_ips) = *:* ]]; then ANY=::; else ANY=0.0.0.0; fi
+    note_forwarding
 }
+
+# An address that was never this machine's own is forwarded to it, and its absence here is no sign of a move.
+# shellcheck disable=SC2034 # machine_save writes FORWARDED.
+note_forwarding() {
+    FORWARDED=
+    ! is_ip "$HOST" || is_own_ip "$HOST" || FORWARDED=yes
+}
+
+warn_of_other_address() {
+    [ "${GIVEN[address]:-${INVITED[host]}}" = "${INVITED[host]}" ] ||
+        say_wrapped "warning: the gateway's certificate names ${INVITED[host]}, so its clients cannot verify it as ${GIVEN[address]}. Run '$(public_name) invite $NODE=${GIVEN[address]}' on the first machine, and join here with the new file." >&2
+}
+
+# Only the warnings matter here, not the measured speed.
+check_machine_disk() { check_disk | sed '/^disk: /d'; }
 
 # ---- the configuration files ----
 
@@ -139,11 +156,11 @@ machine_host() {
         ip=$(main_ip)
     else
         ! why=$(why_foreign "${GIVEN[address]}") || say_wrapped "warning: $why. The cluster works only if that address leads here." >&2
-        ip=$(resolve "${GIVEN[address]}" | sort | awk '/:/ { six = $0; next } { four = $0 } END { print four ? four : six }') || true
+        ip=${GIVEN[address]}
     fi
     choose_host "$ip" "$ip"
     require_vacant
-    check_disk
+    check_machine_disk
     # Machines that belonged to an earlier cluster at this address must not take this one for theirs.
     CLUSTER=gureum-$(od -An -N3 -tx1 /dev/urandom | tr -d ' ')
     SEEDS=$(with_port "${HOST:-$ip}" "$NODE_PORT") STAGE=founding
@@ -166,6 +183,7 @@ machine_host() {
     say_wrapped "Back up $(shown "$DIR")/authority, and keep it secret. It has the private key of the certificate authority, without which no machine can be invited or renewed."
     say
     say "Web page: $(page_address "$ip") (user admin; the password is in $(shown "$DIR")/password)"
+    say "To use kvcli here, run: eval \"\$($(line env))\""
     say "next: To add machines, run: $(line invite n2=HOST n3=HOST)"
 }
 
@@ -176,8 +194,8 @@ page_address() { echo "http${SECURE:+s}://$(with_port "${HOST:-$1}" "$HTTP_PORT"
 # Asks all seeds at once. Sets VIEW and SEED from the first seed that answers, or exits with the reason for each.
 reach_cluster() {
     local seeds i why
-    mapfile -t seeds < <(lines_of_list "$SEEDS")
-    say "contacting the cluster at ${seeds[0]}$([ ${#seeds[@]} = 1 ] || echo " and $((${#seeds[@]} - 1)) more")"
+    mapfile -t seeds < <(lines_of_list "$SEEDS" | awk -v own="$(with_port "${INVITED[host]:-}" "$NODE_PORT")" '$0 != own { print; n++ } END { if (!n) print own }')
+    say "contacting the cluster"
     for i in "${!seeds[@]}"; do
         if why=$(why_unreachable "${seeds[i]}"); then echo "$why" >"$SCRATCH/why$i"; else
             ASK_MS=$((TIMEOUT * 500)) ask_at "${seeds[i]}" status >"$SCRATCH/answer$i" 2>"$SCRATCH/why$i" && mv "$SCRATCH/answer$i" "$SCRATCH/view$i"
@@ -241,11 +259,11 @@ join_cluster() { # HOST
     ip=$(ip_towards_seed)
     choose_host "${1:-$ip}" "$ip"
     require_vacant
-    check_disk
+    check_machine_disk
     mapfile -t known < <(echo "$SEED" && awk '$4 == "alive" { print $2 }' <<<"$VIEW" && lines_of_list "$SEEDS")
     SEEDS=$(address_list "${known[@]}") STAGE=joining
     write_configuration
-    [ -n "$SECURE" ] || warn_of_exposure
+    if [ -n "$SECURE" ]; then warn_of_other_address; else warn_of_exposure; fi
     say "joining the cluster $CLUSTER as $NODE, at $(with_port "${HOST:-$ip}" "$NODE_PORT")"
     start_machine
     say "Web page: $(page_address "$ip")"
@@ -271,6 +289,8 @@ renew_machine() {
         [ "${INVITED[host]}" = "$HOST" ] || check_invited_host
         HOST=${GIVEN[address]:-${INVITED[host]}}
         [[ -n $before || $HOST != "$(source_ip "$(resolve "$(host_of "${SEEDS%%,*}")" | head -n 1)")" ]] || HOST=
+        note_forwarding
+        warn_of_other_address
         install_invitation
         add_seeds "${INVITED[seeds]}"
         say "installed the new certificates of $NODE, valid until $(openssl x509 -in "$(keys_of_node)/cert.pem" -noout -enddate | cut -d= -f2)"
@@ -281,6 +301,7 @@ renew_machine() {
         [ "$HOST" = "$before" ] || stop_parts TERM
         for part in "${PARTS[@]}"; do ! find_part "$part" || send_signal HUP; done
     fi
+    unset 'GIVEN[address]'
     machine_up
 }
 
@@ -322,7 +343,7 @@ join_by_address() {
 }
 
 machine_join() {
-    [ ${#ARGS[@]} = 1 ] || wrong "join needs one invitation file, or --trust-network and the address of a member"
+    [[ ${#ARGS[@]} = 1 && -n ${ARGS[0]} ]] || wrong "join needs one invitation file, or --trust-network and the address of a member"
     [[ ! -e $DIR/machine.conf || -z ${GIVEN[ports]:-} ]] || grep -qxF "PORTS=${GIVEN[ports]}" "$DIR/machine.conf" ||
         wrong "--ports applies only to the first join of a machine"
     if [ -n "$SECURE" ]; then join_by_invitation; else join_by_address; fi

@@ -8,7 +8,7 @@
 DEFAULT_PORTS=7600,6379,8080
 PARTS=(node gateway)
 # shellcheck disable=SC2034 # machine_save and the other parts read these variables.
-NODE='' HOST='' ANY='' PORTS='' SEEDS='' ISSUED=0
+NODE='' HOST='' ANY='' PORTS='' SEEDS='' ISSUED=0 FORWARDED=''
 STAGE='' # founding, joining or member
 
 machine_usage() {
@@ -36,7 +36,8 @@ For a computer lab, without TLS and passwords:
                 join the cluster that has a member at this address
 
 On a member:
-  status        show this machine's processes, the members and their health
+  status        show this machine's processes, the members and their health;
+                scripts should test 'kvcli health' instead
   env           print the shell variables for kvcli: eval "\$($ME env)"
   down, up      stop and start this machine's node and gateway
   logs          follow their logs
@@ -47,7 +48,8 @@ Options:
                        or the machine's host name)
   --trust-network      use neither TLS nor passwords
   --address HOST       name or IP address at which the others reach this machine
-                       (default: the invitation's, or the machine's IP address)
+                       (default: the invitation's, or the machine's IP address);
+                       up also accepts it, after the address has changed
   --ports N,R,H        ports of the node (TCP and UDP), of Redis and of HTTP
                        (default: the invitation's, or $DEFAULT_PORTS)
   --days N             validity of the certificates that host and invite issue
@@ -74,7 +76,7 @@ is_machine_command() { [[ $COMMAND = @(host|invite|join|leave|revoke) ]]; }
 
 machine_save() {
     local name
-    for name in NODE HOST ANY CLUSTER SECURE SEEDS ISSUED STAGE BIN; do printf '%s=%q\n' "$name" "${!name}"; done >"$DIR/machine.conf.$$"
+    for name in NODE HOST FORWARDED ANY CLUSTER SECURE SEEDS ISSUED STAGE BIN; do printf '%s=%q\n' "$name" "${!name}"; done >"$DIR/machine.conf.$$"
     echo "PORTS=$PORTS" >>"$DIR/machine.conf.$$"
     mv "$DIR/machine.conf.$$" "$DIR/machine.conf"
 }
@@ -99,7 +101,7 @@ lock_machine() {
 
 shown() { echo "${1#"$PWD"/}"; }
 keys_of_node() { echo "$DIR/etc/keys/$NODE"; }
-own_node() { if [ "$ANY" = :: ]; then echo "[::1]:$NODE_PORT"; else echo "127.0.0.1:$NODE_PORT"; fi; }
+own_node() { echo "127.0.0.1:$NODE_PORT"; }
 service_names() { echo "gureum@$NODE gureum-gate@$NODE-gate"; }
 
 # ---- asking the cluster ----
@@ -110,7 +112,7 @@ machine_cli() (
     [ -z "$SECURE" ] || export KV_TLS_DIR=$DIR/etc/keys/$NODE
     [[ -z $SECURE || -e $DIR/machine.conf ]] || KV_TLS_DIR=$SCRATCH/keys # An invitation is tried before it is installed.
     [[ -z $SECURE || ! -e $DIR/etc/crl.pem ]] || export KV_TLS_CRL=$DIR/etc/crl.pem
-    KV_NODES=${ASKED:-$(own_node),$SEEDS} exec "$BIN/kvcli" --timeout "${ASK_MS:-${REQUEST_MS:-3000}}" "$@" 8>&-
+    KV_NODES=${ASKED:-$(own_node),$SEEDS} exec ${LIMIT_S:+timeout "$LIMIT_S"} "$BIN/kvcli" --timeout "${ASK_MS:-${REQUEST_MS:-3000}}" "$@" 8>&-
 )
 
 # ask_at ADDRESS WORDS...: kvcli, of that node alone.
@@ -212,7 +214,10 @@ is_admitted() {
         WHY="the node does not serve requests yet"
         [ "$(ask_at "$(own_node)" status --tsv 2>/dev/null | member_field "$NODE" 6)" != normal ] || return 0
         ;;
-    alive/joining) WHY="receiving data$(awk -F'\t' -v own="$NODE" '$1 "" == own "" && $10 { print ": " $9 " of " $10 " partitions" }' <<<"$view")" ;;
+    alive/joining)
+        WHY="receiving data$(awk -F'\t' -v own="$NODE" '$1 "" == own "" && $10 { print ": " $9 " of " $10 " partitions" }' <<<"$view")"
+        is_reached || WHY="the members cannot reach this node. $(inbound_advice)" down=''
+        ;;
     suspect/* | dead/*) WHY="the members cannot reach this node. $(inbound_advice)" down='' ;;
     *)
         ahead=$(ASKED=$SEEDS machine_cli status 2>/dev/null | awk -v own="$NODE" '
@@ -228,30 +233,69 @@ is_admitted() {
 
 # A member's node has started when it answers, even if all other machines are off.
 is_started() {
+    find_part node || part_ended node
     [ "$STAGE" != joining ] || { is_admitted; return; }
     WHY=$(ask_at "$(own_node)" status --tsv 2>&1 >/dev/null) && return
     WHY="the node does not answer yet: ${WHY#kvcli: }"
     return 1
 }
 
-# The timeout counts from the last new WHY, so a long queue or a large transfer does not fail the command.
-await_node() {
-    local WHY='' seen=$'\n' deadline=$((SECONDS + TIMEOUT)) quiet_until=$((SECONDS + 2)) pause=0.2
-    until { find_part node || part_ended node; } && is_started; do
+# await_progress CONDITION: prints each new WHY. The timeout counts from the last one, so a long queue or a large transfer does
+# not fail the command.
+await_progress() {
+    local seen=$'\n' deadline=$((SECONDS + TIMEOUT)) quiet_until=$((SECONDS + 3)) pause=0.2
+    until "$1"; do
         if [[ $seen != *$'\n'"$WHY"$'\n'* && $SECONDS -ge $quiet_until ]]; then
             say_wrapped "  $WHY"
             seen+=$WHY$'\n' deadline=$((SECONDS + TIMEOUT)) quiet_until=$((SECONDS + 2)) pause=1
             [[ $WHY != *'at position '@([4-9]|[1-9][0-9])* ]] || pause=3 # A whole class may be asking.
         fi
-        [ $SECONDS -lt $deadline ] || die "no progress for $TIMEOUT s: $WHY
-The node keeps trying, and logs to $(shown "$DIR")/node.log. '$(line up)' waits again, and '$(line down)' stops it."
+        [[ $SECONDS -lt $deadline || $SECONDS -lt $quiet_until ]] || return 1
         sleep "$pause"
     done
 }
 
+# ask_other_member VIEW WORDS...
+ask_other_member() {
+    local address
+    address=$(awk -F'\t' -v own="$NODE" '$1 "" != own "" && $5 == "alive" && $6 == "normal" && !found++ { print $3 }' <<<"$1")
+    [ -n "$address" ] && ask_at "$address" "${@:2}"
+}
+
+# Takes back a join that cannot finish, because it would hold up all other ring changes. Fails if the cluster keeps the node.
+withdraw_join() {
+    local view verb=cancel
+    view=$(cluster_view) || return 1
+    [ "$(member_field "$NODE" 6 <<<"$view")" != normal ] || verb=leave
+    LIMIT_S=$((TIMEOUT + 10)) ask_other_member "$view" node "$verb" "$NODE" >/dev/null 2>&1 || return 1
+    stop_parts TERM
+    erase_machine
+}
+
+await_node() {
+    local WHY=''
+    ! await_progress is_started || return 0
+    if [[ $STAGE = joining && $WHY = 'the members cannot reach'* ]] && ! is_reached && withdraw_join; then
+        die "no progress for $TIMEOUT s: $WHY
+The join was withdrawn, so the cluster is as it was. Run join again when the port is open."
+    fi
+    die "no progress for $TIMEOUT s: $WHY
+The node keeps trying, and logs to $(shown "$DIR")/node.log. '$(line up)' waits again, and '$(line down)' stops it."
+}
+
+other_seeds() {
+    local host
+    lines_of_list "$SEEDS" | grep -vxFf <(for host in "$HOST" $(own_ips); do with_port "$host" "$NODE_PORT"; done) || true
+}
+
 gateway_listens() {
+    local host
     find_part gateway || part_ended gateway
-    listens "$REDIS_PORT" && listens "$HTTP_PORT"
+    ! { listens "$REDIS_PORT" && listens "$HTTP_PORT"; } || return 0
+    WHY="it does not listen yet; see $(shown "$DIR")/gateway.log"
+    host=$(host_of "$(other_seeds | sed -n 1p)")
+    [ -z "$host" ] || resolve "$host" >/dev/null || WHY="the name $host cannot be resolved. The node and the gateway keep trying"
+    return 1
 }
 
 start_machine() {
@@ -275,13 +319,38 @@ start_machine() {
 
 # ---- the commands of a member ----
 
+# Prints what keeps this machine from working as a member, with the remedy. Fails if nothing does.
+obstacle() {
+    if [[ $STAGE = member && -z $(ls -A "$DIR/data" 2>/dev/null) ]] && ! find_part node && ! runs_as_service; then
+        echo "$DIR/data is missing or empty. If systemd has the data, run: systemctl start $(service_names)"
+        echo "If the data is lost, run 'kvcli node remove $NODE' on another member, then '$(line clean)' here, and join again"
+    elif has_expired; then
+        echo "The certificates of $NODE have expired. $(renewal_advice)"
+    elif is_revoked; then
+        echo "The certificates of $NODE are revoked. $(renewal_advice)"
+    elif [ -z "$FORWARDED" ] && is_ip "$HOST" && [ -n "$(own_ips)" ] && ! is_own_ip "$HOST"; then
+        echo "$HOST is no longer an address of this machine, which has $(own_ips | xargs). Run: $(line up --address ADDRESS)"
+    else
+        return 1
+    fi
+}
+
+change_address() {
+    refuse_service restart
+    HOST=${GIVEN[address]}
+    note_forwarding
+    stop_parts TERM
+    write_addresses
+    machine_save
+    [ -z "$SECURE" ] || say_wrapped "note: The gateway's certificate still names the old address. $(renewal_advice)"
+}
+
 machine_up() {
+    local why
+    [ "${GIVEN[address]:-$HOST}" = "$HOST" ] || change_address
     ! runs_as_service || { say "systemd runs this machine's node already"; return; }
     ! has_left || no_longer_member
-    [[ $STAGE != member || -n $(ls -A "$DIR/data" 2>/dev/null) ]] || find_part node ||
-        die "$DIR/data is missing or empty. If systemd has the data, run: systemctl start $(service_names)
-If the data is lost, run 'kvcli node remove $NODE' on another member, then '$(line clean)' here, and join again"
-    ! has_expired || die "$(expiry_advice)"
+    ! why=$(obstacle) || die "$why"
     [ -z "${GIVEN[bin]+given}" ] || machine_save
     if address_is_stale; then
         say "restarting, because this machine's address has changed"
@@ -290,10 +359,17 @@ If the data is lost, run 'kvcli node remove $NODE' on another member, then '$(li
     start_machine
 }
 
-has_expired() { [ -n "$SECURE" ] && [[ $(openssl x509 -in "$(keys_of_node)/cert.pem" -noout -checkend 0 2>&1) = *'will expire'* ]]; }
-expiry_advice() {
-    echo "The certificates of $NODE have expired. Run '$(public_name) invite $NODE' on the first machine, and then here: $(line join "$NODE.invite")"
+# A revoked machine usually lacks the list that names it, so the other members are asked too.
+is_revoked() {
+    local others
+    [ -n "$SECURE" ] || return 1
+    [[ $(revoked_serials) != *"$(openssl x509 -in "$(keys_of_node)/cert.pem" -noout -serial | cut -d= -f2)"* ]] || return 0
+    others=$(other_seeds | paste -sd,)
+    [[ -n $others && $(LIMIT_S=$LOOKUP_S ASK_MS=1000 ASKED=$others machine_cli status --tsv 2>&1) = *'our certificate as revoked'* ]]
 }
+
+has_expired() { [ -n "$SECURE" ] && [[ $(openssl x509 -in "$(keys_of_node)/cert.pem" -noout -checkend 0 2>&1) = *'will expire'* ]]; }
+renewal_advice() { echo "Run '$(public_name) invite $NODE' on the first machine, and then here: $(line join "$NODE.invite")"; }
 
 # The node found its address when it started, and the machine may have received another one since.
 address_is_stale() {
@@ -328,20 +404,21 @@ print_parts() {
 
 # Prints the members and their health, and sets ADVICE to the cluster's next step.
 print_members() {
-    local via=() report text
+    local via=() report health text
     ! ask_at "$(own_node)" status --tsv >/dev/null 2>&1 || via=(--via "$(own_node)")
     report=$(machine_cli "${via[@]}" status 2>&1) || { say_wrapped "no member answers: ${report#kvcli: }"; return; }
-    say "$report"
+    health=$(machine_cli "${via[@]}" health 2>&1) || true
+    while IFS= read -r text; do [[ $health = *"$text"* ]] || say "$text"; done <<<"$report" # Both commands list the problems.
     while IFS= read -r text; do
         text=${text// --via $(own_node)/}
-        if [[ $text = 'next: '* ]]; then ADVICE=${text#next: }; elif [[ $text != 'kvcli: '* && $report != *"$text"* ]]; then say_wrapped "$text"; fi
-    done < <(machine_cli "${via[@]}" health 2>&1)
+        if [[ $text = 'next: '* ]]; then ADVICE=${text#next: }; elif [[ $text != 'kvcli: '* ]]; then say_wrapped "$text"; fi
+    done <<<"$health"
     [[ $ADVICE != *'kvd --name NAME '* ]] ||
         ADVICE="To add a machine, run$(if [ -n "$SECURE" ]; then echo " on the first one: $(public_name) invite NAME=HOST"; else echo " there: $(students_line)"; fi)"
 }
 
 machine_status() {
-    local next='' ADVICE='' WHY
+    local next='' ADVICE='' WHY why
     say "this machine is $NODE, $([ -n "$SECURE" ] && echo with || echo without) TLS, in $(shown "$DIR")"
     if runs_as_service; then
         say "systemd runs the node and the gateway: $(service_names)"
@@ -353,7 +430,7 @@ machine_status() {
         print_parts || next="To start this machine's processes, run: $(line up)"
     fi
     ! address_is_stale || next="This machine's address has changed. To announce the new one, run: $(line up)"
-    ! has_expired || next=$(expiry_advice)
+    ! why=$(obstacle) || next=$why
     print_members
     [[ $STAGE != joining || -n $next ]] || is_admitted || say_wrapped "the join of $NODE is not complete: $WHY"
     [ -z "$next$ADVICE" ] || say "next: ${next:-$ADVICE}"
@@ -370,10 +447,20 @@ machine_env() {
     [ -z "$SECURE" ] || printf 'KV_TLS_DIR=%q\nexport KV_KEYS=%q KV_TLS_CRL=%q\n' "$(keys_of_node)" "$(keys_of_node)" "$DIR/etc/crl.pem"
 }
 
-node_gone() { ! find_part node; }
+is_out() {
+    local view down
+    [ ! -e "$DIR/data" ] || find_part node || return 0
+    WHY="no member answers"
+    view=$(cluster_view) || return 1
+    [[ -e $DIR/data || -n $(member_field "$NODE" 1 <<<"$view") ]] || return 0
+    down=$(members_down "$view")
+    WHY="handing over$(awk -F'\t' '{ done += $9; all += $10 } END { if (all) print ": " done " of " all " partitions" }' <<<"$view")"
+    WHY+=${down:+; these members are down, and may hold up the change: $down}
+    return 1
+}
 
 hand_over() {
-    local view count factor role
+    local view count factor role WHY
     find_part node || runs_as_service || die "the node must be running to hand its data over; run '$(line up)' first"
     view=$(cluster_view) || die "no member answers; see: $(line status)"
     role=$(member_field "$NODE" 6 <<<"$view")
@@ -383,9 +470,10 @@ hand_over() {
     factor=$(machine_cli ring | sed -n '1s/.* \([0-9]*\) replicas*;.*/\1/p') || die "no member answers; see: $(line status)"
     [[ $count -gt $factor || -n $FORCE || $role = leaving ]] ||
         die "only $((count - 1)) member$([ "$count" = 2 ] || echo s) would remain for $factor replicas; add a machine first, or add --force"
-    machine_cli node leave "$NODE" || die "$NODE has not left, and its data is kept; see: $(line status)"
+    machine_cli node leave "$NODE" --no-wait >/dev/null || die "$NODE has not left, and its data is kept; see: $(line status)"
+    await_progress is_out || die "no progress for $TIMEOUT s: $WHY
+The change stays queued. '$(line leave)' waits again, and 'kvcli node cancel $NODE' withdraws it."
     [ -e "$DIR/data" ] || { say "next: Run 'systemctl disable --now $(service_names)', and delete /var/lib/private/gureum/$NODE"; return; }
-    wait_until "the node to exit" node_gone
     has_left || die "the node has ended before it had left, and its data is kept; see: $(line status)"
 }
 
@@ -394,7 +482,7 @@ machine_leave() {
     stop_parts TERM
     say "$NODE has left the cluster$([ ! -e "$DIR/data" ] || echo ", and its data on this machine is deleted")"
     erase_machine
-    [ -z "$SECURE" ] || say "next: Its invitation is still valid. To withdraw it, run on the first machine: $(public_name) revoke $NODE"
+    [ -z "$SECURE" ] || say "next: Its invitation is still valid. To withdraw it, run on a member that has the authority: $(public_name) revoke $NODE"
 }
 
 machine_clean() {
@@ -418,14 +506,17 @@ machine_logs() { exec tail -n 25 -F "$DIR/node.log" "$DIR/gateway.log"; }
 # Exits unless the options that were given belong to the command.
 check_machine_options() {
     local option
-    local -A of=([name]='host join' [address]='host join' [ports]='host join' [trust-network]='host join' [days]='host invite')
+    local -A of=([name]='host join' [address]='host join up' [ports]='host join' [trust-network]='host join' [days]='host invite')
+    [[ -z ${GIVEN[address]+given} || $COMMAND != up || -e $DIR/machine.conf ]] || wrong "--address applies only to a cluster on several machines"
     for option in "${!of[@]}"; do
-        [[ -z ${GIVEN[$option]+given} || " ${of[$option]} " = *" $COMMAND "* ]] || wrong "--$option applies only to ${of[$option]/ / and }"
+        [[ -z ${GIVEN[$option]+given} || " ${of[$option]} " = *" $COMMAND "* ]] || wrong "--$option applies only to ${of[$option]// / and }"
     done
 }
 
 machine_main() {
     local option
+    # shellcheck disable=SC2034 # `wrong` reads it.
+    HELP_TOPIC=host
     for option in "${!GIVEN[@]}" ${DEAD:+dead} ${SLOW:+slow} ${SECURE:+secure} ${OPEN:+open} ${NO_WAIT:+no-wait}; do
         [[ $option = @(dir|bin|timeout|name|address|ports|days|trust-network) ]] ||
             wrong "--$option applies only to a local cluster$(is_machine_command || echo ", but $DIR holds a member of a cluster on several machines")"

@@ -89,10 +89,16 @@ soon_exits "the others follow" 0 'kv3 +10.213.2.3:7600 +- +alive' cli 1 status
 await 30 all_see 5 1 2 3 4
 
 firewall "$late" 'tcp dport 7600 drop'
-exits "a join fails if the members cannot connect" 1 'no progress for [0-9]+ s: the members cannot reach this node' \
+exits "a join fails if the members cannot connect" 1 'no progress for [0-9]+ s: the members cannot reach this node.*The join was withdrawn' \
     gureum "$late" "${join[@]}" --timeout "$((3 * PATIENCE))"
+soon "the cluster is as it was" 30 exits_so 0 '^5$' eval 'members 1 | wc -l'
 firewall "$late"
-exits "and ends when the firewall is open" 0 'the cluster has 6 members' gureum "$late" up
+exits "the same line works when the firewall is open" 0 'the cluster has 6 members' gureum "$late" "${join[@]}"
+
+must gureum 4 down
+exits "leave reports a change that cannot proceed" 1 'these members are down.*kv4.*stays queued' gureum 2 leave --timeout 3
+must gureum 4 up
+exits "and ends later" 0 'kv2 has left the cluster' gureum 2 leave
 
 check "everyone deletes their node" at_once {1..6}':clean --force'
 equals "no file and no process is left" '' "$(find "$DIR" -name .cluster; for i in {1..6}; do ip netns pids "$NET-$i"; done)"

@@ -30,6 +30,7 @@ typed() {
 }
 home() { echo "$DIR/n$1/.cluster"; }
 serial() { openssl x509 -noout -serial; }
+revoked() { openssl crl -noout -text | grep 'Serial Number' | sort; }
 served() { on 0 openssl s_client -connect "kv$1:$2" </dev/null 2>/dev/null | serial; } # I PORT
 serves() { [ "$(served "$1" "$2")" = "$(serial <"$DIR/n1/.cluster/authority/$3/cert.pem")" ]; } # I PORT NAME
 https() { on 0 curl -sS --cacert "$(home 1)/authority/authority.pem" "$@"; }
@@ -85,7 +86,7 @@ exits "only the machine with the authority invites" 1 'does not have the certifi
 cp -p "$DIR/n2/n2.invite" "$DIR/n2/old.invite"
 echo 'log_slow = 200' >>"$(home 2)/etc/n2.conf"
 must gureum 1 certs user app --role write --dir .cluster/authority <<<'app password'
-exits "a member is invited again by its name" 0 'n2 is a member, so the file only renews' gureum 1 invite n2 --days 700
+exits "a member is invited again by its name" 0 'n2 is a member, so joining with this file renews' gureum 1 invite n2 --days 700
 give n2 2
 exits "join installs the new certificates" 0 'installed the new certificates of n2' gureum 2 join n2.invite
 soon "the node presents the new certificate" 10 serves 2 7600 n2
@@ -106,15 +107,22 @@ give n4 4
 exits "a new invitation works" 0 'the cluster has 4 members' gureum 4 join n4.invite
 
 must gureum 1 invite n3
+cp -a "$(home 1)/authority" "$TMP/backup"
 must gureum 1 revoke n2
 for i in 3 4; do cp "$(home 1)/etc/crl.pem" "$(home "$i")/etc/"; done
 soon_exits "a revoked member counts as dead" 0 'n2 dead' members 3
 exits "and cannot read" 7 revoked on 2 kvcli --tls-dir .cluster/etc/keys/n2 -n kv3:7600 --via kv3:7600 get greeting
+soon_exits "up on that machine names the cause" 1 'certificates of n2 are revoked' gureum 2 up
 give n3 3
 must gureum 3 join n3.invite
 check "an invitation from before the revocation does not undo it" cmp "$(home 1)/etc/crl.pem" "$(home 3)/etc/crl.pem"
 EXPECTED_ERRORS='/n2/'
 [ -n "${KV_LONG:-}" ] || { stop_machines; done_testing; }
+
+cp -a "$TMP/backup" "$(home 3)/authority"
+exits "an old backup of the authority invites on another member" 0 'is revoked again' gureum 3 invite n5=kv5
+equals "and its invitation has all revocations" "$(revoked <"$(home 1)/etc/crl.pem")" \
+    "$(sed -n '/BEGIN X509 CRL/,/END X509 CRL/p' "$DIR/n3/n5.invite" | revoked)"
 
 must gureum 2 clean --force
 must gureum 1 invite n2=kv2

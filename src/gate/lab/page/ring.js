@@ -135,7 +135,7 @@ function place(list) {
         it.halo.setAttribute('r', size + (roomy ? 7 : 4));
         it.circle.setAttribute('r', size);
         setText(it.name, shortened(node.name));
-        if (labelled) placeLabel(it, size, Math.min(26, 1.7 * size));
+        if (labelled) placeLabel(it, size, Math.min(22, 1.7 * size));
         else setAll(it.name, { x: 0, y: -size * 0.15, 'font-size': size * 0.62, 'data-side': '' });
         setAll(it.word, { y: labelled ? 0 : size * 0.45, 'font-size': roomy ? size * 0.4 : 0 });
         const [x, y] = at(angleOf(i + 0.5), roomy ? size + 2 : 0);
