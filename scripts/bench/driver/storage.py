@@ -76,7 +76,8 @@ def expire(bench: Bench, store: Store) -> None:
     with closing(Redis(store.ports[0])) as client:
         client.require(("SET", f"session/{key}", "x", "EX", 1) for key in range(bench.expiring))
     if isinstance(store, Cluster):
-        wait_for("the collection of the expired keys", lambda: store.counter("purge_rows_purged") >= bench.expiring,
+        counter = store.counter
+        wait_for("the collection of the expired keys", lambda: counter("purge_rows_purged") >= bench.expiring,
                  24 * HOUR_S, pause_s=2)
 
 
