@@ -153,7 +153,7 @@ print_empty_nodes() {
 
 # The lines below the table. The caller has chosen the witness.
 print_condition() {
-    local ADVICE='' DROPS='' healthy=''
+    local ADVICE='' DROPS='' healthy='' answered
     # A hub that has lost its data is no member, but knows how to recover.
     [ "$TOPOLOGY" = ring ] || ! awake "$HUB" || WITNESS=$HUB
     [ -z "$WITNESS" ] || ! print_health || healthy=yes
@@ -164,7 +164,9 @@ print_condition() {
         say "TLS is optional: connections without a certificate are accepted until '$(line secure)' completes"
     [ "$TOPOLOGY" = ring ] || say "topology $TOPOLOGY; the hub is n$HUB$(awake "$HUB" || echo ", which is down, so failures are not detected")"
     [[ $(sites) != *' '* ]] || say "the delay between data centres is $LATENCY ms each way"
+    answered=$WITNESS
     [[ -z $CUT && -n $healthy ]] || print_network
+    WITNESS=${WITNESS:-$answered} # print_network asks every node, and the last one may not answer.
     print_deleted_data
     print_next_steps
 }

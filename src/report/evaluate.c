@@ -175,7 +175,9 @@ int quorums_strict_margin(const struct kv_status *s)
     int margin = (int)(replicas - majority_of(replicas));
     for (uint32_t i = 0; i < s->count; i++)
         margin -= s->members[i].in_ring && s->members[i].ring != KV_RING_ASIDE &&
-                  !quorums_usable(s, i, KV_PROBLEM_SUSPECTED | KV_PROBLEM_UNREACHABLE | KV_PROBLEM_DISK_FULL);
+                  !quorums_usable(s, i,
+                                  KV_PROBLEM_SUSPECTED | KV_PROBLEM_UNREACHABLE | KV_PROBLEM_DISK_FULL |
+                                      KV_PROBLEM_CERTIFICATE_EXPIRED);
     return margin;
 }
 

@@ -207,6 +207,17 @@ static bool put_advice_for_empty(const struct kv_status *s, struct buf *out)
     return true;
 }
 
+static bool put_renewal(const struct kv_status *s, struct buf *out)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < s->count; i++)
+        if (health_problems_shown(s, i) & (KV_PROBLEM_CERTIFICATE_EXPIRED | KV_PROBLEM_CERTIFICATE_EXPIRING))
+            (void)buf_printf(out, "%s%s", count++ ? ", " : "Renew the certificate of ", s->members[i].name);
+    if (count)
+        (void)buf_printf(out, ", whose log has the date (event=keys_end). " RENEWAL_STEPS);
+    return count > 0;
+}
+
 bool suggest_next(const struct kv_status *s, struct buf *out)
 {
     bool any_down = false, any_silent = false;
@@ -232,7 +243,7 @@ bool suggest_next(const struct kv_status *s, struct buf *out)
         (void)buf_printf(out, ".");
     if (*s->advice)
         (void)buf_printf(out, "%s%s", out->len > start ? " " : "", s->advice);
-    else if (!any_down)
+    else if (!any_down && !put_renewal(s, out))
         put_upkeep(s, out);
     return *s->advice || !any_down;
 }

@@ -31,6 +31,10 @@ void suggest_join(const struct kv_status *s, const struct kv_member *like, const
 /* Appends what the operator should do next. Returns false if members are down and the node has given no advice. */
 bool suggest_next(const struct kv_status *s, struct buf *out);
 
+#define RENEWAL_STEPS                                                                                       \
+    "Use 'gureum invite' and 'gureum join' if they set up the cluster. Otherwise use 'gureum certs node', " \
+    "copy the files, and send SIGHUP to kvd."
+
 /* Warns on standard error if giving up the members that are down can lose acknowledged writes. */
 void suggest_warn_of_loss(const struct kv_status *s);
 

@@ -110,8 +110,7 @@ static int judge(int ok, X509_STORE_CTX *c)
                  "%s: the peer's certificate is valid from %s, and the local time is %s", text,
                  tls_time_text(X509_get0_notBefore(cert), when), tls_time_text(clock, now));
     else if (error == X509_V_ERR_CERT_HAS_EXPIRED)
-        snprintf(t->why, sizeof t->why,
-                 "%s: the peer's certificate was valid until %s, and the local time is %s", text,
+        snprintf(t->why, sizeof t->why, "%s: the peer's certificate was valid until %s; it is now %s", text,
                  tls_time_text(X509_get0_notAfter(cert), when), tls_time_text(clock, now));
     else
         snprintf(t->why, sizeof t->why, "%s", error == X509_V_ERR_CERT_REVOKED ? PEER_REVOKED : text);

@@ -28,6 +28,11 @@ await 30 expire_in 86400
 soon_exits "health warns of a certificate that expires soon, and succeeds" 0 'Warning: n3 has a TLS certificate that expires' kvcli health
 await 30 expire_in 3
 soon_exits "health fails when the certificate has expired" 5 '^n3 has an expired TLS certificate' kvcli health
+exits "it says how to renew" 5 'next: Renew the certificate of n3' kvcli health
+exits "also if it reaches only that node" 7 'it is now [0-9T:-]+Z.*next: .*renew' kvcli health --via "$(addr_of 3)"
+run cluster status
+matches "and so does status" 'next: Renew the certificate of n3' "$out"
+equals "which does not advise deleting the cluster" '' "$(grep 'No member answers' <<<"$out")"
 soon "the node logs the expiry" 30 grep -q 'event=keys_end.*expired at' "$(log_of 3)"
 exits "ok-to-stop does not count on that node" 5 '' kvcli health --ok-to-stop n1
 cp "$TMP/good.pem" "$certs/n3/cert.pem"

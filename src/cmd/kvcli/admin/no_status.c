@@ -21,6 +21,9 @@ int no_status_fail(struct no_status *failure, const struct cli *cli, const struc
     const struct client_cause *cause = client_cause_of(s);
     if (s->status == KV_E_NO_NODE)
         failure->cause = cause->kind == CAUSE_NO_LOCAL_NODE ? NO_STATUS_NO_LOCAL_NODE : NO_STATUS_NO_NODE;
+    /* libkv passes on only the sentence of the TLS layer. */
+    if (s->status == KV_E_NO_NODE && strstr(s->message, "certificate has expired"))
+        failure->cause = NO_STATUS_EXPIRED;
     if (cause->kind == CAUSE_HUB_UNREACHABLE)
         failure->cause = NO_STATUS_NO_HUB;
     return cli_fail_status(cli, s->status, s->message);
@@ -88,6 +91,9 @@ void no_status_advise(const struct no_status *failure, const struct cli *cli)
         suggest_print(cli, "next: ",
                       "Start the nodes of this data centre. To ask another data centre, " ADVICE_RUN
                       "--allow-remote health");
+    if (failure->cause == NO_STATUS_EXPIRED)
+        suggest_print(
+            cli, "next: ", "If this machine's clock is right, renew the nodes' certificates. " RENEWAL_STEPS);
     if (failure->cause == NO_STATUS_NO_HUB && !cli->json)
         advise_new_hub(cli);
 }

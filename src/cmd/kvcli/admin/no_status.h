@@ -5,7 +5,13 @@
 #include "cmd/kvcli/kvcli.h"
 
 struct no_status {
-    enum { NO_STATUS_OTHER, NO_STATUS_NO_NODE, NO_STATUS_NO_LOCAL_NODE, NO_STATUS_NO_HUB } cause;
+    enum {
+        NO_STATUS_OTHER,
+        NO_STATUS_NO_NODE,
+        NO_STATUS_NO_LOCAL_NODE,
+        NO_STATUS_NO_HUB,
+        NO_STATUS_EXPIRED
+    } cause;
 };
 
 /* Reports the failure of kv_status, records its cause, and returns the exit status. */
