@@ -12,6 +12,7 @@ from settings import Bench
 from system import proc_field, wait_for
 
 FEW = 4
+GETS_PER_PUT = 10  # Gets are faster, so the start of the clients would dominate a run of the same size.
 TIMEOUT_MS = 60000
 LEAST_THROUGHPUT = 0.7
 MOST_TRAFFIC = 1.3
@@ -53,7 +54,7 @@ def measure_row(bench: Bench, name: str) -> list[str]:
     """Returns the bounds that the row has missed."""
     kind, mib = ROWS[name]
     bench = bench.but(value_size=mib << 20, records=bench.clients)
-    ops = max(bench.clients, bench.total_mib // mib)
+    ops = max(bench.clients, bench.total_mib // mib) * (GETS_PER_PUT if kind == "get" else 1)
     with gureum(bench, kvd_args=f"--memory {CACHE_MIB}") as cluster:
         time.sleep(RESERVED_S)
         if kind == "get":
