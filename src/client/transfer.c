@@ -12,7 +12,7 @@ static bool sends_value(const struct client_request *r)
 /* The more a second copy would cost, the longer a silent node is awaited. */
 static uint64_t allowance_us(const struct client_request *r)
 {
-    return sends_value(r) ? r->weight_bytes * CLIENT_HEDGE_PER_MIB_US >> 20 : 0;
+    return (sends_value(r) ? r->weight_bytes : r->answer_bytes) * CLIENT_HEDGE_PER_MIB_US >> 20;
 }
 
 static bool is_get(const struct client_request *r)
@@ -23,10 +23,12 @@ static bool is_get(const struct client_request *r)
 /* A put's default timeout includes time for its value from the start. That of a get grows when the size is known. */
 static void allow_for_answer(struct client *c, struct client_request *r, uint32_t bytes)
 {
-    if (r->distance_us == UINT64_MAX || bytes <= r->answer_bytes)
+    if (bytes <= r->answer_bytes)
         return;
     uint64_t more_us = (bytes - r->answer_bytes) * TIMEOUT_PER_MIB_US >> 20;
     r->answer_bytes = bytes;
+    if (r->distance_us == UINT64_MAX)
+        return;
     r->timeout_us += more_us;
     r->deadline_us += more_us;
     client_request_set_timer(c, r);
@@ -84,6 +86,9 @@ bool client_transfer_defers_hedge(struct client *c, uint64_t now_us, struct clie
     for (uint32_t i = 0; asked->waiting >> i; i++)
         if (asked->waiting & 1u << i)
             until_us = min_u64(until_us, stalls_us(r, asked->homes[i], asked->sent_us, now_us));
+    /* The first replica sends a get's value. A late version from another replica is no reason to fetch that value twice. */
+    if (is_get(r) && r->answer_bytes && (asked->waiting & 1u))
+        until_us = stalls_us(r, asked->homes[0], asked->sent_us, now_us);
     for (uint32_t i = 0; i < CLIENT_TRIES_MAX; i++)
         if (r->tries[i].state == TRY_SENT)
             until_us = max_u64(until_us, stalls_us(r, r->tries[i].node, r->tries[i].sent_us, now_us));

@@ -101,6 +101,26 @@ static void only_the_default_timeout_grows_with_the_answer(void **state)
     assert_int_equal(waits_for_answer_us(1500) / MS, 1500);
 }
 
+static void a_late_version_does_not_fetch_an_arriving_value_again(void **state)
+{
+    struct world w;
+    struct outcome o;
+    world_init(&w, 5, 0, NULL);
+    w.takes_rows = true;
+    world_warm_all(&w);
+    for (uint32_t node = 1; node <= 5; node++)
+        w.nodes[node].say_row = ANSWER_NOTHING;
+    world_get(&w, "key", &(struct kv_request){.timeout_ms = 3000}, &o);
+    const struct client_request *r =
+        container_of(heap_first(&w.client->request_timers), struct client_request, timer);
+    assert_int_equal(r->coordination.asked.count, 2);
+    uint32_t sender = r->coordination.asked.homes[0]->slot, asked_nodes = world_seen(&w, MSG_REQUEST);
+    for (uint64_t id = client_id(w.client, r, 0); !o.over; world_run(&w, TRANSFER_REPORT_US))
+        client_heard(w.client, w.now_us, sender, id, VALUE_BYTES);
+    assert_int_equal(world_seen(&w, MSG_REQUEST), asked_nodes);
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -108,6 +128,7 @@ int main(void)
         cmocka_unit_test(a_large_put_goes_elsewhere_when_the_reports_end),
         cmocka_unit_test(reports_do_not_delay_the_hedge_of_a_small_put),
         cmocka_unit_test(a_late_refusal_is_final),
+        cmocka_unit_test(a_late_version_does_not_fetch_an_arriving_value_again),
         cmocka_unit_test(only_the_default_timeout_grows_with_the_answer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
