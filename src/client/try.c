@@ -67,7 +67,10 @@ uint64_t client_try_patience_us(struct client *c, const struct client_request *r
         return CLIENT_HEDGE_CHANGE_US;
     /* A second local coordinator would only send the same messages across the link again. */
     bool waits_for_link = !client_may_contend(r) && client_request_crosses_link(c, r);
-    return client_node_hedge_us(p, r->weight_bytes) +
+    /* A large value takes no time before it is sent, and must not keep the request at a node that does not connect. */
+    bool is_idle =
+        r->weight_bytes >= TRANSFER_MIN_BYTES && (p->state != NODE_READY || r->round != ROUND_FINAL);
+    return client_node_hedge_us(p, is_idle ? 0 : r->weight_bytes) +
            (waits_for_link ? p->farthest_us + p->farthest_us / 2 : 0);
 }
 

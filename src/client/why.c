@@ -49,6 +49,11 @@ const char *client_end_why(struct client *c, struct client_request *r, int statu
         return r->update.what == UPDATE_ADD
                    ? "the value is not an integer, or the result overflows 64 bits; nothing was changed"
                    : "the value is stored compressed, and appending to it needs nodes of 0.3.0 or later";
+    if (status == KV_E_OVERLOADED && last && !r->counted && !r->refusal.asked &&
+        blob_bytes(r->row.payload).len >= TRANSFER_LARGE_BYTES)
+        return arena_printf(&r->arena,
+                            "%s is busy with other large writes; try again later, or with a longer timeout",
+                            client_node_name(last));
     if (status == KV_E_WRONG_TYPE && client_is_update(r))
         return FAILURE_MERGEABLE;
     if (status == KV_E_BUSY && client_is_update(r))

@@ -78,8 +78,9 @@ def measure_row(bench: Bench, name: str) -> list[str]:
 def large_values(bench: Bench) -> None:
     """Compares many clients of large values with four, in alternating rounds on a fresh cluster for each row.
 
-    Each client has one request in flight, and a timeout of a minute. The traffic is what the nodes receive for a write, or
-    send for a get. The suite fails if a request fails, if the median throughput falls below 0.7 of that of four clients,
-    if the median traffic exceeds 1.3 times the necessary bytes, or if a node exceeds the memory bound of docs/limits.md."""
+    Each client has one request in flight, and a timeout of a minute. The traffic is what the nodes receive for a
+    write, or send for a get. The suite fails if a request fails, if the median throughput falls below 0.7 of that of
+    four clients, if the median traffic exceeds 1.3 times the necessary bytes, or if a node exceeds the memory bound of
+    docs/limits.md."""
     if missed := [miss for name in filter(bench.selects, ROWS) for miss in measure_row(bench, name)]:
         raise RuntimeError(f"these figures are out of bounds: {'; '.join(missed)}")

@@ -117,6 +117,6 @@ OPTIONS: dict[str, tuple[Optional[Callable[[str], object]], str]] = {
     "settle": (matching("seconds", r"\d+(\.\d+)?", float), "seconds to wait after the restart"),
     "sync": (matching("always, interval or none", "always|interval|none"), "kvd's --sync"),
     "through_nodes": (None, "let the nodes coordinate instead of the clients"),
-    "total_mib": (POSITIVE, "MiB written per measurement, at least one value per client; gets read ten times as much"),
+    "total_mib": (POSITIVE, "MiB to write per measurement, at least a value per client; gets read ten times that"),
     "value_size": (POSITIVE, "bytes per value"),
 }

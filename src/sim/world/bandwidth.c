@@ -85,6 +85,8 @@ static void finish_frame(struct sim *s, struct flow *f)
     f->sent_bytes = 0;
     list_remove(&q->link);
     free(q);
+    if (!list_empty(&f->frames))
+        sim_schedule(s, &f->timer, s->now_us);
 }
 
 /* Returns false if the first frame has to wait for room. */
@@ -122,9 +124,11 @@ static bool admit(struct sim *s, struct flow *f)
 static void fire_flow(struct sim *s, struct sim_timer *t)
 {
     struct flow *f = (struct flow *)t;
-    while (!list_empty(&f->frames) && f->sent_bytes == first_of(f)->frame.bytes)
+    if (f->sent_bytes == first_of(f)->frame.bytes) {
         finish_frame(s, f);
-    if (list_empty(&f->frames) || (f->sent_bytes == 0 && !admit(s, f)))
+        return;
+    }
+    if (f->sent_bytes == 0 && !admit(s, f))
         return;
     const struct frame *frame = &first_of(f)->frame;
     if (frame->bytes >= TRANSFER_MIN_BYTES && s->now_us >= f->noticed_us + TRANSFER_NOTICE_US) {

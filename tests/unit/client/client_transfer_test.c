@@ -75,8 +75,28 @@ static void a_late_refusal_is_final(void **state)
     world_put(&w, "key", large_text(), &(struct kv_request){.timeout_ms = 3000}, &o);
     report_for(&w, homes[0], 2100 * MS);
     assert_true(o.over && o.status == KV_E_OVERLOADED && !o.unknown);
+    assert_non_null(strstr(o.message, "busy with other large writes"));
     assert_int_equal(world_seen(&w, MSG_REQUEST), 1);
     world_deinit(&w);
+}
+
+static void paused_seeds_delay_a_large_put_no_longer_than_a_small_one(void **state)
+{
+    uint32_t took_us[2];
+    for (uint32_t is_large = 0; is_large < 2; is_large++) {
+        struct world w;
+        struct outcome o;
+        world_init(&w, 5, 0, NULL);
+        for (uint32_t node = 1; node <= 5; node++)
+            if (node != (w.client->rotor + 4) % 5 + 1)
+                world_mode(&w, node, NODE_STOPPED);
+        world_put(&w, "key", is_large ? large_text() : "small", NULL, &o);
+        world_finish(&w, &o);
+        assert_int_equal(o.status, KV_OK);
+        took_us[is_large] = o.us;
+        world_deinit(&w);
+    }
+    assert_true(took_us[0] >= CLIENT_HEDGE_FIRST_US && took_us[1] <= took_us[0] + MS);
 }
 
 /* Returns how long a get waits for an answer of 4 MiB that never completes. */
@@ -128,6 +148,7 @@ int main(void)
         cmocka_unit_test(a_large_put_goes_elsewhere_when_the_reports_end),
         cmocka_unit_test(reports_do_not_delay_the_hedge_of_a_small_put),
         cmocka_unit_test(a_late_refusal_is_final),
+        cmocka_unit_test(paused_seeds_delay_a_large_put_no_longer_than_a_small_one),
         cmocka_unit_test(a_late_version_does_not_fetch_an_arriving_value_again),
         cmocka_unit_test(only_the_default_timeout_grows_with_the_answer),
     };
