@@ -73,7 +73,7 @@ static uint32_t ask(struct crowd *c, enum client_op op, const char *prefix)
         (void)snprintf(key, sizeof key, "%s %u", prefix, i);
         struct client_order order = {.op = op,
                                      .key = bytes_str(key),
-                                     .value = op == CLIENT_PUT ? buf_bytes(&c->value) : (struct bytes){0},
+                                     .value = op == CLIENT_GET ? (struct bytes){0} : buf_bytes(&c->value),
                                      .update = op == CLIENT_UPDATE ? &set : NULL,
                                      .request = &c->request,
                                      .callback.result = on_result,
@@ -115,6 +115,7 @@ static void expect_copies(struct crowd *c, uint32_t copies, uint32_t excess_perc
     uint64_t bytes = sent_bytes(sim_of(c->run)) - c->sent_bytes, needed = c->count * c->value.len * copies;
     say(c->run, "the network has carried %llu KiB, and %llu KiB are needed",
         (unsigned long long)(bytes / KIB), (unsigned long long)(needed / KIB));
+    expect(c->run, bytes >= c->count * c->value.len, "the values have travelled");
     expect(c->run, bytes <= needed + needed * excess_percent / 100 + SLACK_BYTES,
            "no value travels more often than needed");
 }
@@ -172,7 +173,7 @@ static void large_put_to_slow_replica(struct run *r)
     struct crowd c;
     uint32_t at[PREFERENCE_MAX];
     gather(r, &c, 1, MIB);
-    bool conditional = between(r, 0, 1);
+    bool conditional = seed_of(r) % 2;
     places_of(r, "key 0", at);
     limit_links(r, 64 * MIB, 64 * MIB);
     link_of(r, at[0], at[2])->bytes_per_s = between(r, 160 * KIB, 320 * KIB);
