@@ -39,13 +39,14 @@ class Burst(Load):
 
     def run(self, bench: Bench, store: Store) -> Sample:
         assert isinstance(store, Cluster)
+        cluster = store
         options, counter, copies = KINDS[self.kind]
         if self.kind != "get":
             bench = bench.but(key_prefix=f"{time.monotonic_ns()}-")
         before = store.counter(counter)
         load = Kvbench(f"{options} --clients {self.clients} --ops {self.ops} --timeout {TIMEOUT_MS}")
         sample = load.run(bench, store)
-        wait_for("the delivery of the hints", lambda: store.counter("hints_waiting|bytes_in_flight") == 0, 120)
+        wait_for("the delivery of the hints", lambda: cluster.counter("hints_waiting|bytes_in_flight") == 0, 120)
         needed = self.ops * bench.value_size * copies
         return {**sample, "traffic_over_needed": (store.counter(counter) - before) / needed}
 
