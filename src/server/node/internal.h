@@ -398,6 +398,7 @@ struct ask {
     struct endpoint from;
     uint64_t id;
     struct ring_change change;
+    uint64_t ring_epoch; /* Of the ring that the asker had. */
     uint64_t deadline_us;
 };
 

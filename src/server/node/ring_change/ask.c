@@ -227,9 +227,20 @@ static int keep(struct node *n, const struct inbound *c, const struct message *m
         timeout_us = (uint32_t)TIMEOUT_DEFAULT_US;
     if (timeout_us > TIMEOUT_MAX_US)
         timeout_us = (uint32_t)TIMEOUT_MAX_US;
-    n->asks.items[n->asks.count++] = (struct ask){
-        .from = to_conn(c->id), .id = m->id, .change = *change, .deadline_us = n->now.mono_us + timeout_us};
+    n->asks.items[n->asks.count++] = (struct ask){.from = to_conn(c->id),
+                                                  .id = m->id,
+                                                  .change = *change,
+                                                  .ring_epoch = m->ring_epoch,
+                                                  .deadline_us = n->now.mono_us + timeout_us};
     return KV_OK;
+}
+
+/* Only the joining node knows whether it may replace a member of its name, and it decides by its own ring. Under an older ring
+ * it may not have seen that member, as when two nodes of one name join together. */
+static bool replaces_unseen(const struct node *n, const struct ring_change *c, uint64_t asked_epoch)
+{
+    const struct member *m = c->kind == RING_JOIN ? ring_value_find_name(&n->ring->value, c->name) : NULL;
+    return m && m->store_id != c->store_id && asked_epoch != 0 && asked_epoch < adopt_epoch(n);
 }
 
 /* A request to join can be delayed until its sender has joined through another member and left again. Those two changes take
@@ -237,7 +248,8 @@ static int keep(struct node *n, const struct inbound *c, const struct message *m
 static int check_age(const struct node *n, const struct inbound *c, const struct message *m,
                      char error[TEXT_MAX])
 {
-    if (!c->guest || m->ring_epoch == 0 || m->ring_epoch + 6 > adopt_epoch(n))
+    bool is_recent = m->ring_epoch == 0 || m->ring_epoch + 6 > adopt_epoch(n);
+    if (!c->guest || (is_recent && !replaces_unseen(n, &m->change.change, m->ring_epoch)))
         return KV_OK;
     (void)snprintf(error, TEXT_MAX, "the request was made under the outdated ring of epoch %llu",
                    (unsigned long long)m->ring_epoch);
@@ -300,6 +312,8 @@ static bool settled(const struct node *n, const struct ask *it, int *status, cha
     bool known;
     const struct ring_value *v = &n->ring->value;
     *status = ring_change_check(v, &it->change, &known, error);
+    if (*status == KV_OK && !known && replaces_unseen(n, &it->change, it->ring_epoch))
+        *status = KV_E_WRONG_RING;
     bool goes = it->change.kind == RING_LEAVE || it->change.kind == RING_REMOVE;
     bool retired = it->change.kind == RING_RETIRE &&
                    ring_value_find_datacenter(v, it->change.datacenter) == DATACENTER_NONE;

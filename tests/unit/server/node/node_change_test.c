@@ -85,6 +85,28 @@ static void a_join_from_before_two_whole_changes_is_refused(void **state)
     bench_destroy(&b);
 }
 
+static void a_join_replaces_only_a_member_that_it_has_seen(void **state)
+{
+    struct bench b;
+    bench_member(&b, 3);
+    peer_up(&b, 2);
+    struct endpoint at = guest(&b, "n3", 99);
+    struct message m = join_of(&b, "n3", 99);
+    m.ring_epoch = 1;
+    b.node->ring->value.epoch = 2;
+    say(&b, at, &m);
+    assert_int_equal(reply_to(&b, at), KV_E_WRONG_RING);
+
+    m = join_of(&b, "n3", 99);
+    m.ring_epoch = 2;
+    say(&b, at, &m);
+    assert_int_equal(b.node->asks.count, 1);
+    b.node->ring->value.epoch = 3;
+    tick_at(&b, b.node->change.due_us);
+    assert_int_equal(reply_to(&b, at), KV_E_WRONG_RING);
+    bench_destroy(&b);
+}
+
 static void a_removal_behind_a_blocked_change_awaits_the_news_of_the_death(void **state)
 {
     struct bench b;
@@ -486,6 +508,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(guests_may_ask_for_their_own_place),
         cmocka_unit_test(a_join_from_before_two_whole_changes_is_refused),
+        cmocka_unit_test(a_join_replaces_only_a_member_that_it_has_seen),
         cmocka_unit_test(a_removal_behind_a_blocked_change_awaits_the_news_of_the_death),
         cmocka_unit_test(guests_are_few),
         cmocka_unit_test(a_guest_becomes_a_member),
