@@ -186,16 +186,32 @@
     X(expired_put_beside_lock)
 
 /* These run with the default timers of kvd. All other runs shorten the timers of repair. */
-#define KVD_TIMERS_SCENARIO_TABLE(X)                                                                       \
-    X(large_puts_share_links)                                                                              \
-    X(large_updates_share_links)                                                                           \
-    X(large_gets_share_links)                                                                              \
-    X(large_put_to_slow_replica)                                                                           \
-    X(large_puts_level_off) X(stale_replica_is_read) X(session_changes_sides) X(factor_falls_and_rises)    \
-        X(repair_meets_promise) X(quorum_member_dies) X(bound_datacenters) X(bound_link_repair)            \
-            X(bound_restarting_member) X(bound_many_tombstones) X(local_beside_global) X(lone_site_starts) \
-                X(scan_merges_states) X(bound_node_down) X(bound_anti_entropy) X(bound_tombstones)         \
-                    X(bound_ring_change) X(bound_timeout) X(bound_alone) X(bound_locks) X(bound_watch)
+#define KVD_TIMERS_SCENARIO_TABLE(X) \
+    X(large_puts_share_links)        \
+    X(large_updates_share_links)     \
+    X(large_gets_share_links)        \
+    X(large_put_to_slow_replica)     \
+    X(large_puts_level_off)          \
+    X(stale_replica_is_read)         \
+    X(session_changes_sides)         \
+    X(factor_falls_and_rises)        \
+    X(repair_meets_promise)          \
+    X(quorum_member_dies)            \
+    X(bound_datacenters)             \
+    X(bound_link_repair)             \
+    X(bound_restarting_member)       \
+    X(bound_many_tombstones)         \
+    X(local_beside_global)           \
+    X(lone_site_starts)              \
+    X(scan_merges_states)            \
+    X(bound_node_down)               \
+    X(bound_anti_entropy)            \
+    X(bound_tombstones)              \
+    X(bound_ring_change)             \
+    X(bound_timeout)                 \
+    X(bound_alone)                   \
+    X(bound_locks)                   \
+    X(bound_watch)
 
 #define MERGEABLE_SCENARIO_TABLE(X) \
     X(both_sides_write)             \
