@@ -7,6 +7,7 @@
  *     put.c     puts
  *     get.c     gets
  *     excuse.c  how long a large transfer is awaited
+ *     lag.c     which replicas are overdue with an answered write
  *     reply.c   what the client is told, and how failures are named
  *     trace.c   the story of an explained request
  *     latency.c how slow a member usually is
@@ -53,6 +54,7 @@ struct coord_member {
     /* The latest read sent only to measure it, 0: none: its answer counts even when the request is over. */
     uint64_t probe_id, probe_us;
     struct liveness liveness;
+    uint64_t lags_until_us; /* See lag.h. */
 };
 
 static inline bool peer_reachable(const struct coord_member *p)
@@ -160,7 +162,8 @@ struct coord {
     uint64_t bytes;
     uint64_t hlc; /* the largest told */
     uint64_t gets_begun;
-    bool gets_are_large; /* The latest row that a get has found was large. */
+    uint64_t lags_until_us; /* The latest of all members. */
+    bool gets_are_large;    /* The latest row that a get has found was large. */
     struct coord_counters counters;
     struct request *slots[REQUESTS_MAX];
 };

@@ -1,5 +1,6 @@
 #include "base/mutant.h"
 #include "ring/quorum.h"
+#include "server/coord/lag.h"
 #include "server/node/internal.h"
 
 /* Health vouches for writes that are five seconds old. These delays, a tick and a message must fit into that time. */
@@ -47,9 +48,11 @@ static bool is_behind_locally(const struct node *n)
     return links_exist(n) && n->catchup.behind && catchup_behind_for(n, true);
 }
 
+/* A large row that is still on its way to the peer counts like a hint. */
 static bool hints_overdue(const struct node *n, const struct peer *p)
 {
-    return p->health.hints_since_us && n->now.mono_us >= p->health.hints_since_us + HINTS_OVERDUE_US;
+    return (p->health.hints_since_us && n->now.mono_us >= p->health.hints_since_us + HINTS_OVERDUE_US) ||
+           lag_is_overdue(n->coord, n->now, p->id);
 }
 
 static void list_owed(const struct node *n, bool alive, struct condition *c)
@@ -82,6 +85,7 @@ static void look_at_hints(struct node *n)
     if (n->now.mono_us < n->health.hints_looked_us + HINTS_LOOK_US)
         return;
     n->health.hints_looked_us = n->now.mono_us;
+    lag_look(n->coord, n->now);
     bool any = hints_waiting(n->hints, 0) > 0;
     for (uint32_t i = 0; i < n->peers.count; i++) {
         struct peer *p = &n->peers.items[i];

@@ -191,6 +191,7 @@
     X(large_updates_share_links)     \
     X(large_gets_share_links)        \
     X(large_put_to_slow_replica)     \
+    X(large_put_lags_behind)         \
     X(large_puts_level_off)          \
     X(stale_replica_is_read)         \
     X(session_changes_sides)         \

@@ -7,6 +7,7 @@
 #include "server/node/internal.h"
 #include "sim/scenarios/scenario_table.h"
 #include "sim/world/internal.h"
+#include "sim/world/look.h"
 
 #define NODES       5u
 #define KIB         UINT64_C(1024)
@@ -187,6 +188,30 @@ static void large_put_to_slow_replica(struct run *r)
 }
 SCENARIO(large_put_to_slow_replica, NODES,
          "a replica behind a slow link gets a large row once, and needs no hint");
+
+static void large_put_lags_behind(struct run *r)
+{
+    struct crowd c;
+    uint32_t at[PREFERENCE_MAX];
+    gather(r, &c, 1, MIB);
+    places_of(r, "key 0", at);
+    limit_links(r, 64 * MIB, 64 * MIB);
+    for (uint32_t i = 1; i <= NODES; i++)
+        link_of(r, i, at[2])->bytes_per_s = 100 * KIB;
+    c.request.timeout_ms = 0;
+    expect(r, ask(&c, seed_of(r) % 2 ? CLIENT_UPDATE : CLIENT_PUT, "key") == 1, "the write succeeds");
+    rest(r, 5000);
+    expect_rows(r, "key 0", 2, 1);
+    for (uint32_t i = 1; i <= NODES; i++)
+        expect(r, sim_look_least_copies(sim_node(sim_of(r), i)) < 3,
+               "health does not count the slow replica");
+    expect_rows(r, "key 0", 3, 10000);
+    rest(r, 4000);
+    expect(r, sim_look_least_copies(sim_node(sim_of(r), at[1])) == 3, "health counts the replica again");
+    disperse(&c);
+}
+SCENARIO(large_put_lags_behind, NODES,
+         "a large row is still on its way to a replica when health would vouch for it");
 
 static bool has_hint(struct sim *s, void *node)
 {

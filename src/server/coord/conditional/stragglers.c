@@ -5,6 +5,7 @@
 #include "base/mutant.h"
 #include "server/coord/conditional/contest.h"
 #include "server/coord/coord.h"
+#include "server/coord/lag.h"
 #include "kv_error.h"
 
 /* Longer than any supported round trip, and well within the five seconds after which health vouches for a write. */
@@ -137,6 +138,9 @@ void stragglers_tick(struct stragglers *all, struct coord *coord, const struct s
         struct decided *d = container_of(it, struct decided, link);
         if (d->due_us > at->now.mono_us || outbox_room(at->out) <= OUT_MAX / 2)
             return;
+        for (uint32_t i = 0; blob_bytes(d->row.payload).len >= TRANSFER_MIN_BYTES && i < d->awaited_count;
+             i++)
+            lag_note(coord, at->now, d->awaited[i], d->sent_us);
         if (is_transferring(all, coord, at->now, d)) {
             d->due_us = at->now.mono_us + PATIENCE_US;
             list_remove(it);
