@@ -9,7 +9,7 @@ DEPLOY=$TOP/scripts/deploy
 
 check "the alert rules pass their cases" promtool test rules "$TOP/tests/deploy/alerts_test.yaml"
 equals "every alert has a case" "$(sed -n 's/.*- alert: //p' "$DEPLOY/prometheus-alerts.yaml" | sort)" \
-    "$(sed -n 's/^ *alertname: //p' "$TOP/tests/deploy/alerts_test.yaml" | sort)"
+    "$(sed -n 's/^ *alertname: //p' "$TOP/tests/deploy/alerts_test.yaml" | sort -u)"
 equals "and is in the manual" "$(sed -n 's/.*- alert: //p' "$DEPLOY/prometheus-alerts.yaml")" \
     "$(grep -oE '^\| `Gureum\w+' "$TOP/docs/operating/monitoring.md" | cut -c4-)"
 
