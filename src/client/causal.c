@@ -164,7 +164,9 @@ bool client_causal_must_avoid(const struct client *c, const struct client_reques
     if (!client_is_causal_write(r) || r->round != ROUND_FINAL || client_causal_bound(r))
         return false;
     const struct member *m = ring_value_find(&c->ring_value, p->member);
-    return c->ring_value.phase == RING_SWITCH && m && ring_value_leaving(m);
+    if (!m) /* Ids only grow, so this node has left. It exits as soon as it learns that from the others. */
+        return p->member != 0 && p->member < c->ring_value.next_id;
+    return c->ring_value.phase == RING_SWITCH && ring_value_leaving(m);
 }
 
 bool client_causal_sending(struct client *c, uint64_t now_us, struct client_request *r, struct client_node *p)
