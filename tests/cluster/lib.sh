@@ -127,15 +127,17 @@ exits_so() { # STATUS PATTERN COMMAND...
     return 1
 }
 
-# tap COMMAND...: the cases of a program that prints TAP. A program that prints no case has failed.
+# tap COMMAND...: the cases of a program that prints TAP. A program that prints no case has failed. A report shows only
+# what follows a failed case, so the last words of a program that ends badly, such as a traceback, are repeated there.
 tap() {
-    local line before=$CASES limit_s=$((150 * PATIENCE))
+    local line said=() before=$CASES limit_s=$((150 * PATIENCE))
     [ -z "${KV_LONG:-}" ] || limit_s=$((4 * limit_s))
     while IFS= read -r line || [ -n "$line" ]; do
         case $line in
-        "ok - "* | "ok "[0-9]*) ok "${line#*- }" ;;
-        "not ok"*) not_ok "${line#*- }" ;;
-        *) printf '%s\n' "$line" ;;
+        "ok - "* | "ok "[0-9]*) ok "${line#*- }"; said=() ;;
+        "not ok - it ends well: "*) not_ok "${line#*- }" "${said[@]:${#said[@]} > 30 ? -30 : 0}" ;;
+        "not ok"*) not_ok "${line#*- }"; said=() ;;
+        *) printf '%s\n' "$line"; said+=(${line:+"$line"}) ;;
         esac
     done < <(timeout "$limit_s" "$@" 2>&1 || printf '\nnot ok - it ends well: %s (exit status %d)\n' "${*:1:2}" $?)
     [ "$CASES" -gt "$before" ] || not_ok "it reports a case: $*"
