@@ -5,6 +5,7 @@ usage: pubsub.py commands PUBLISHER_PORT SUBSCRIBER_PORT
        pubsub.py compare PORT REDIS_PORT
        pubsub.py counts PORT PORT CLUSTER_PORT CLUSTER_PORT
        pubsub.py bursts PUBLISHER_PORT SUBSCRIBER_PORT PUBLISHER_HTTP_PORT
+       pubsub.py turns PORT GATEWAY_PID
        pubsub.py fanout PORT PASSWORD [TLS_AUTHORITY]
        pubsub.py slow SMALL_PORT HTTP_PORT
        pubsub.py faults CLUSTER_SH DIR PORT PORT PORT
@@ -20,6 +21,7 @@ import subprocess
 import sys
 import threading
 import urllib.request
+from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../../scripts/bench/careless"))
@@ -229,6 +231,26 @@ def bursts(publisher_port, port, http_port):
     notified.socket.close()
 
 
+def turns(port, pid):
+    """A gateway that ran all large commands in one iteration of its loop would send no heartbeat meanwhile."""
+    s, other = subscriber(port, "SUBSCRIBE", "turns"), connect(port)
+    publishers, request = [connect(port) for _ in range(3)], encode("PUBLISH", "turns", bytes(1 << 20))
+    for conn in publishers:
+        conn.socket.sendall(request[:-1])
+    assert soon(lambda: other.call("CLIENT", "LIST").count(b" qbuf=%d " % (len(request) - 1)) == len(publishers))
+    other.call("PING")  # The gateway has left the iteration in which it read from the publishers.
+    os.kill(int(pid), signal.SIGSTOP)
+    try:
+        assert soon(lambda: ") T " in Path(f"/proc/{pid}/stat").read_text())
+        for conn in publishers:
+            conn.socket.sendall(request[-1:])
+        s.send("UNSUBSCRIBE")
+    finally:
+        os.kill(int(pid), signal.SIGCONT)
+    check("a small command does not wait for the large commands of other connections",
+          [conn.read() for conn in publishers], [0] * len(publishers))
+
+
 def fanout(port, password, authority=None):
     """A copy for each subscriber would exceed the gateway's --memory 64."""
     def open_connection():
@@ -399,7 +421,7 @@ def access(port, limited_port, read_only_port, password):
 
 
 SCENARIOS = {"commands": commands, "compare": compare, "counts": counts, "slow": slow, "faults": faults,
-             "access": access, "bursts": bursts, "fanout": fanout}
+             "access": access, "bursts": bursts, "turns": turns, "fanout": fanout}
 if len(sys.argv) < 2 or sys.argv[1] not in SCENARIOS:
     sys.exit(__doc__)
 SCENARIOS[sys.argv[1]](*sys.argv[2:])

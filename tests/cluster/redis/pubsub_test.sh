@@ -11,6 +11,7 @@ cluster_port() { echo $(($(redis_port "$1") + 50)); }
 KVGATE_ARGS="$KVGATE_ARGS --collection-max 1" up open --nodes 3
 pubsub commands "$(redis_port 1)" "$(redis_port 2)"
 pubsub bursts "$(redis_port 1)" "$(redis_port 2)" "$(http_port 1)"
+pubsub turns "$(redis_port 1)" "$(<"$DIR/n1/gate.pid")"
 pubsub counts "$(redis_port 1)" "$(redis_port 2)" "$(cluster_port 1)" "$(cluster_port 2)"
 
 spare=$(($(http_port 1) + 50))

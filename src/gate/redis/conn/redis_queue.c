@@ -16,6 +16,7 @@
 #define SPARE_MAX        1024u
 #define TURN_US          1000u /* For one connection, in one iteration of the loop. */
 #define VALUES_PER_REPLY (CHARGED_MAX_BYTES / REDIS_OUTPUT_BYTES) /* Scales a written value to the window. */
+#define DEFER_MIN_BYTES  (1u << 20)
 #define ADOPT_MIN_BYTES  (10u << 20)
 #define ARENA_MIN_BYTES  4096u /* An arena that is in use has at least this much memory. */
 #define CHARGED_MAX_BYTES \
@@ -400,6 +401,16 @@ static bool begin(struct redis_conn *conn)
     return true;
 }
 
+/* A large command takes long to copy, so it begins in the slice that all tasks share. If those of many connections began in
+ * one iteration of the loop, the other gateways could miss this gateway's heartbeats, and close their links. */
+static bool begin_or_defer(struct redis_conn *conn)
+{
+    if (conn->taken < DEFER_MIN_BYTES)
+        return begin(conn);
+    redis_advance_later(conn);
+    return false;
+}
+
 /* An answer to what is no command. */
 static void complain(struct redis_conn *conn, const char *format, const char *detail)
 {
@@ -444,7 +455,7 @@ static bool go_on(struct redis_conn *conn)
     case RESP_COMMAND:
         if (conn->resp.count) {
             conn->taken = used;
-            return begin(conn);
+            return begin_or_defer(conn);
         }
         break; /* an empty line, which redis-cli --pipe sends */
     case RESP_REFUSED:
