@@ -171,6 +171,17 @@ int link_send(struct link *l, uint8_t type, const struct bytes *parts, uint32_t 
     return link_is_closing(l) ? KV_E_UNAVAILABLE : KV_OK;
 }
 
+int link_send_blob(struct link *l, uint8_t type, struct blob *body)
+{
+    struct output *out = &l->stream.out;
+    size_t head = out->bytes.len;
+    if (!link_is_closing(l) && (frame_append_header(&out->bytes, type, body->len) != KV_OK ||
+                                output_add_payloads(out, head, &body, 1) != KV_OK))
+        link_close(l, "out of memory");
+    flush_later(l);
+    return link_is_closing(l) ? KV_E_UNAVAILABLE : KV_OK;
+}
+
 /* ---- The handshake ---- */
 
 /* The sender's role is part of the text, so that neither end can return the other's proof. */

@@ -66,6 +66,8 @@ void link_close(struct link *l, const char *reason);
 
 /* Returns KV_E_UNAVAILABLE if the link is closing. The frame is written before the event loop sleeps. */
 int link_send(struct link *l, uint8_t type, const struct bytes *parts, uint32_t part_count);
+/* The same, but the link keeps a reference to the body instead of a copy. */
+int link_send_blob(struct link *l, uint8_t type, struct blob *body);
 size_t link_queued_bytes(const struct link *l);
 
 struct links *link_group(const struct link *l);

@@ -262,13 +262,10 @@ static bool has_room(const struct peers *p, const struct link *l, size_t bytes)
     return queued <= QUEUE_SMALL_BYTES || links_queued_bytes(&p->links) + bytes <= PEERS_QUEUES_MAX_BYTES;
 }
 
-int peers_send_frame(struct peers *p, struct member *m, uint8_t type, const struct bytes *parts,
-                     uint32_t part_count)
+/* Returns KV_OK if the link to `m` can take a frame of this size. A link that overflows is closed. */
+static int admit_frame(struct peers *p, const struct member *m, size_t bytes)
 {
     struct link *l = p->phase == PEERS_RUNNING ? m->link : NULL;
-    size_t bytes = 0;
-    for (uint32_t i = 0; i < part_count; i++)
-        bytes += parts[i].len;
     if (bytes > PEERS_MESSAGE_MAX_BYTES)
         return KV_E_TOO_LARGE;
     if (!l || link_is_closing(l))
@@ -281,7 +278,17 @@ int peers_send_frame(struct peers *p, struct member *m, uint8_t type, const stru
         link_close(l, "the peer does not keep up with the messages");
         return KV_E_OVERLOADED;
     }
-    return link_send(l, type, parts, part_count);
+    return KV_OK;
+}
+
+int peers_send_frame(struct peers *p, struct member *m, uint8_t type, const struct bytes *parts,
+                     uint32_t part_count)
+{
+    size_t bytes = 0;
+    for (uint32_t i = 0; i < part_count; i++)
+        bytes += parts[i].len;
+    int rc = admit_frame(p, m, bytes);
+    return rc ? rc : link_send(m->link, type, parts, part_count);
 }
 
 int peers_send(struct peers *p, const struct peer *to, enum peer_message type, const struct bytes *parts,
@@ -290,6 +297,18 @@ int peers_send(struct peers *p, const struct peer *to, enum peer_message type, c
     struct member *m = container_of(to, struct member, peer);
     int rc = m->detour.state == DETOUR_OPEN ? detour_send(p, m, (uint8_t)type, parts, part_count)
                                             : peers_send_frame(p, m, (uint8_t)type, parts, part_count);
+    p->counters.messages_sent += rc == KV_OK;
+    return rc;
+}
+
+int peers_send_blob(struct peers *p, const struct peer *to, enum peer_message type, struct blob *body)
+{
+    const struct member *m = container_of(to, struct member, peer);
+    struct bytes whole = blob_bytes(body);
+    if (m->detour.state == DETOUR_OPEN)
+        return peers_send(p, to, type, &whole, 1);
+    int rc = admit_frame(p, m, whole.len);
+    rc = rc ? rc : link_send_blob(m->link, (uint8_t)type, body);
     p->counters.messages_sent += rc == KV_OK;
     return rc;
 }

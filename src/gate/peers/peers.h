@@ -8,6 +8,7 @@
 
 #include <uv.h>
 
+#include "base/blob.h"
 #include "base/list.h"
 #include "gate/peers/peer.h"
 
@@ -85,6 +86,8 @@ enum peer_message {
  * if the link's queue is full, which also resets the link. Nothing is queued in these cases. */
 int peers_send(struct peers *p, const struct peer *to, enum peer_message type, const struct bytes *parts,
                uint32_t part_count);
+/* The same for a body that several links share. A direct link takes a reference instead of a copy. */
+int peers_send_blob(struct peers *p, const struct peer *to, enum peer_message type, struct blob *body);
 
 /* The bytes that wait to be written to `to`. A sender can slow down before the queue is full. */
 size_t peers_queued_bytes(const struct peers *p, const struct peer *to);

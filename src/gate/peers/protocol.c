@@ -18,6 +18,14 @@ enum frame_result frame_take(struct bytes *in, size_t body_max, struct frame *ou
     return FRAME_COMPLETE;
 }
 
+int frame_append_header(struct buf *out, uint8_t type, uint32_t body_bytes)
+{
+    uint8_t header[FRAME_HEADER_BYTES];
+    be32_put(header, body_bytes);
+    header[4] = type;
+    return buf_append(out, bytes_of(header, sizeof header));
+}
+
 int frame_append(struct buf *out, uint8_t type, const struct bytes *parts, uint32_t part_count)
 {
     size_t len = 0;
@@ -25,8 +33,7 @@ int frame_append(struct buf *out, uint8_t type, const struct bytes *parts, uint3
         len += parts[i].len;
     if (buf_reserve(out, FRAME_HEADER_BYTES + len) != KV_OK)
         return KV_E_NO_MEMORY;
-    (void)buf_append_be32(out, (uint32_t)len);
-    (void)buf_append_byte(out, type);
+    (void)frame_append_header(out, type, (uint32_t)len);
     for (uint32_t i = 0; i < part_count; i++)
         (void)buf_append(out, parts[i]);
     return KV_OK;

@@ -38,6 +38,8 @@ enum frame_result { FRAME_COMPLETE, FRAME_INCOMPLETE, FRAME_TOO_LARGE };
 /* Removes a complete frame from the front of `in`. */
 enum frame_result frame_take(struct bytes *in, size_t body_max, struct frame *out);
 
+/* Begins a frame whose body the caller adds. */
+int frame_append_header(struct buf *out, uint8_t type, uint32_t body_bytes);
 /* Appends a frame whose body is the concatenation of `parts`. After KV_E_NO_MEMORY, `out` is unchanged. */
 int frame_append(struct buf *out, uint8_t type, const struct bytes *parts, uint32_t part_count);
 

@@ -15,7 +15,7 @@ struct queued_message {
     struct list link;
     uint64_t sequence;
     uint32_t cursors; /* The number of cursors that have not passed the message. */
-    struct buf encoded;
+    struct blob *encoded;
 };
 
 /* The next message for one gateway. */
@@ -32,7 +32,19 @@ static struct queued_message *queued_of(struct list *link)
 
 static size_t memory_of(const struct queued_message *queued)
 {
-    return sizeof *queued + queued->encoded.len;
+    return sizeof *queued + queued->encoded->len;
+}
+
+/* Returns NULL if memory runs out. */
+static struct blob *encode(const struct channel_message *m)
+{
+    uint8_t header[CHANNEL_HEADER_BYTES];
+    struct blob *encoded = blob_create(sizeof header + m->channel.len + m->payload.len);
+    if (!encoded)
+        return NULL;
+    uint8_t *at = bytes_put(encoded->data, channel_message_header(m, header));
+    (void)bytes_put(bytes_put(at, m->channel), m->payload);
+    return encoded;
 }
 
 /* ---- links ---- */
@@ -49,8 +61,9 @@ static bool link_has_room(const struct peers *peers, const struct peer *to, cons
 }
 
 /* Returns false if the message has to wait. The link to another data centre must not slow publishers down, so it takes
- * every message until its own queue overflows. */
-static bool offer(struct pacer *p, const struct peer *to, const struct channel_message *m)
+ * every message until its own queue overflows. `encoded` may be NULL. */
+static bool offer(struct pacer *p, const struct peer *to, const struct channel_message *m,
+                  struct blob *encoded)
 {
     uint8_t header[CHANNEL_HEADER_BYTES];
     const struct bytes parts[] = {channel_message_header(m, header), m->channel, m->payload};
@@ -58,7 +71,9 @@ static bool offer(struct pacer *p, const struct peer *to, const struct channel_m
         return true;
     if (!to->remote && !link_has_room(p->gate->peers, to, m))
         return false;
-    p->dropped += peers_send(p->gate->peers, to, PEER_MESSAGE_PUBLISH, parts, 3) != KV_OK;
+    int rc = encoded ? peers_send_blob(p->gate->peers, to, PEER_MESSAGE_PUBLISH, encoded)
+                     : peers_send(p->gate->peers, to, PEER_MESSAGE_PUBLISH, parts, 3);
+    p->dropped += rc != KV_OK;
     return true;
 }
 
@@ -70,11 +85,11 @@ static void advance(struct pacer *p, struct cursor *cursor)
     const struct peer *to = peers_find(p->gate->peers, cursor->id);
     for (; cursor->next != &p->queue; cursor->next = cursor->next->next) {
         struct queued_message *queued = queued_of(cursor->next);
-        struct bytes encoded = buf_bytes(&queued->encoded);
+        struct bytes encoded = blob_bytes(queued->encoded);
         struct channel_message m;
         if (!to || !to->linked || !channel_message_take(&encoded, &m))
             p->dropped++;
-        else if (!offer(p, to, &m))
+        else if (!offer(p, to, &m, queued->encoded))
             return;
         queued->cursors--;
     }
@@ -86,7 +101,7 @@ static void free_message(struct pacer *p, struct queued_message *queued)
 {
     p->queued_bytes -= memory_of(queued);
     list_remove(&queued->link);
-    buf_deinit(&queued->encoded);
+    blob_unref(queued->encoded);
     free(queued);
 }
 
@@ -130,10 +145,10 @@ static bool has_cursor(const struct pacer *p, const struct peer *peer)
     return false;
 }
 
-static struct queued_message *enqueue(struct pacer *p, const struct channel_message *m)
+static struct queued_message *enqueue(struct pacer *p, const struct channel_message *m, struct blob *shared)
 {
     struct queued_message *queued = calloc(1, sizeof *queued);
-    if (!queued || channel_message_put(&queued->encoded, m) != KV_OK) {
+    if (!queued || !(queued->encoded = shared ? blob_ref(shared) : encode(m))) {
         free(queued);
         return NULL;
     }
@@ -173,16 +188,19 @@ void pacer_send(struct pacer *p, const struct channel_message *m, struct pace *p
 {
     const struct peers *peers = p->gate->peers;
     struct queued_message *queued = NULL;
-    if (!list_empty(&p->cursors) && !(queued = enqueue(p, m)))
+    /* A copy of a large message for each link would hold up the loop, and with it the heartbeats. */
+    struct blob *shared = m->payload.len > CONGESTED_BYTES && peers_count(peers) > 1 ? encode(m) : NULL;
+    if (!list_empty(&p->cursors) && !(queued = enqueue(p, m, shared)))
         p->dropped++;
     for (uint32_t i = 0; i < peers_count(peers); i++) {
         const struct peer *to = peers_at(peers, i);
         p->dropped += !to->self && !to->linked && to->state == PEER_LIVE && !has_cursor(p, to);
-        if (!to->linked || has_cursor(p, to) || offer(p, to, m))
+        if (!to->linked || has_cursor(p, to) || offer(p, to, m, shared))
             continue;
-        queued = queued ? queued : enqueue(p, m);
+        queued = queued ? queued : enqueue(p, m, shared);
         p->dropped += !queued || !add_cursor(p, to, queued);
     }
+    blob_unref(shared);
     if (queued && publisher)
         charge_publisher(p, publisher, queued);
 }
