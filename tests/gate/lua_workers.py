@@ -22,6 +22,8 @@ PORT, GATEWAY = int(sys.argv[1]), int(sys.argv[2])
 TIME, MEMORY, SIZE = b"ms of CPU time", b"MiB of memory", b"exceeded 16 MiB"
 ENDLESS = "while true do end"
 WRITE = "redis.call('set', KEYS[1], 'changed') "
+# This outlasts the first lane. Commands that take as long in a release build would near the CPU limit with sanitizers.
+CHANGE_LANES = "for i = 1, 5e6 do end "
 LONG_SOURCE = "local a return " + "a and " * 400000 + "a"  # Lua compiles a chain of jumps in quadratic time.
 RUNAWAYS = [
     ("an endless loop under xpcall", TIME, f"xpcall(function() {ENDLESS} end, function() {ENDLESS} end)"),
@@ -162,15 +164,17 @@ def lending(client):
     client.call("EVAL", ENDLESS, 0)
     check("an endless loop does not cost a worker", pid in workers() and len(workers()) == 3, workers())
     before = read_calls()
-    reply = client.call("EVAL", "for i = 1, 20000 do redis.call('incr', KEYS[1]) end return redis.call('get', KEYS[1])",
-                        1, "counter")
-    equal("a script that changes lanes takes effect once", [b"20000"] * 2, [reply, client.call("GET", "counter")])
+    script = "for i = 1, 3000 do redis.call('incr', KEYS[1]) end " + CHANGE_LANES + "return redis.call('get', KEYS[1])"
+    reply = client.call("EVAL", script, 1, "counter")
+    equal("a script that changes lanes takes effect once", [b"3000"] * 2, [reply, client.call("GET", "counter")])
     check("and its commands are not round trips to the gateway", read_calls() - before < 1000, read_calls() - before)
     size = 3 << 20
     client.call("SET", "long", "x" * size, "EX", 1000)
-    append = "local n for i = 1, ARGV[1] do n = redis.call('append', KEYS[1], 'y') end return n"
-    replies = [client.call("EVAL", append, 1, "long", count) for count in (1, 20000)] + [client.call("STRLEN", "long")]
-    equal("the same holds for a large string", [size + 1, size + 20001, size + 20001], [int(n) for n in replies])
+    # If each APPEND copied the string, the script would copy 9 GiB and exceed its limits.
+    append = "local n for i = 1, ARGV[1] do n = redis.call('append', KEYS[1], 'y') end "
+    replies = [client.call("EVAL", append + "return n", 1, "long", 1),
+               client.call("EVAL", append + CHANGE_LANES + "return n", 1, "long", 3000), client.call("STRLEN", "long")]
+    equal("the same holds for a large string", [b"%d" % (size + n) for n in (1, 3001, 3001)], replies)
     check("which keeps its TTL", 0 < int(client.call("TTL", "long")) <= 1000)
     reply = client.call("EVAL", "return redis.call('setrange', KEYS[1], 2^24, 'z')", 1, "grown")
     check("only the nodes limit the size of the new value", is_refusal(reply, b"--value-max", b"UNSUPPORTED "), reply)
