@@ -104,8 +104,14 @@ check() {
 
 check_python() {
     [ ${#python_files[@]} = 0 ] || check flake8 flake8 --isolated --max-line-length=$PYTHON_COLUMNS "${python_files[@]}"
-    for file in "${typed_files[@]}"; do
-        MYPYPATH=src/course/bridge/python check "mypy $file" mypy --strict --ignore-missing-imports --follow-imports=silent --cache-dir="$mypy_cache" "$file"
+    # mypy starts slowly, but one run can take only one folder, because folders have modules of the same name.
+    local -A folders=()
+    local folder files
+    for file in "${typed_files[@]}"; do folders[${file%/*}]+=$file$'\n'; done
+    for folder in "${!folders[@]}"; do
+        mapfile -t files <<<"${folders[$folder]%$'\n'}"
+        MYPYPATH=src/course/bridge/python check "mypy $folder" mypy --strict --ignore-missing-imports --follow-imports=silent \
+            --scripts-are-modules --cache-dir="$mypy_cache" "${files[@]}"
     done
 }
 check_python &
