@@ -56,7 +56,7 @@ explore() {
     {
         rumur --quiet --threads 1 --deadlock-detection off --value-type int16_t --pack-state off --colour off \
             --scalarset-schedules "$SCHEDULES" --output "$dir/model.c" "$dir/model.m" &&
-            cc -std=c11 $optimise -DNDEBUG -o "$dir/model" "$dir/model.c" -lpthread && "$dir/model"
+            cc -std=c11 $optimise -fwhole-program -DNDEBUG -o "$dir/model" "$dir/model.c" -lpthread && "$dir/model"
     } >"$dir/out" 2>&1 || true
     grep -q "$expected" "$dir/out"
 }
