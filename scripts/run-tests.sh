@@ -97,6 +97,11 @@ unset MAKEFLAGS MFLAGS MAKELEVEL
 export -n MODE
 [ ! -d .deps/run ] || PATH=$PWD/.deps/run:$PATH
 
+# A version manager such as pyenv puts a script in front of Python, which more than doubles the cost of each start.
+if python=$(command -v python3) && [[ $python = */shims/* ]] && python=$(python3 -c 'import sys; print(sys.executable)'); then
+    [ "${python%/*}" -ef /usr/bin ] || PATH=${python%/*}:$PATH
+fi
+
 # A failed test must end in a report, not in a silent half.
 export ASAN_OPTIONS=${ASAN_OPTIONS:-detect_leaks=1}
 export UBSAN_OPTIONS=${UBSAN_OPTIONS:-print_stacktrace=1}
@@ -384,10 +389,10 @@ for group in "${groups[@]}"; do
     ! has_failures || break
     ! grep -qs "^$group " "$RESULTS/stages" || continue
     echo "== $group"
-    begin=$SECONDS
+    begin=$SECONDS idle=$(idle_seconds)
     "group_$group"
     wait
-    echo "$group $((SECONDS - begin))" >>"$RESULTS/stages"
+    echo "$group $((SECONDS - begin)) $(($(idle_seconds) - idle))" >>"$RESULTS/stages"
 done
 
 if [ "$(wc -l <"$RESULTS/stages")" -gt 1 ]; then print_times; else echo "== $SECONDS s"; fi

@@ -8,7 +8,7 @@
 # The directory $RESULTS holds:
 #   tests/MODE-NAME   "PASSED FAILED SKIPPED SECONDS MODE NAME" of each finished test
 #   failures          the first lines of each failure, because the middle of a long log is easily missed
-#   stages            the duration of each finished stage
+#   stages            "NAME SECONDS IDLE_SECONDS" of each finished stage
 
 TIMEOUT_S=1500 # of a test that hangs; no other comes near it, on any machine
 [ -z "${KV_LONG:-}" ] || TIMEOUT_S=3600
@@ -106,12 +106,15 @@ skip_one() {
 
 all_results() { find "$RESULTS/tests" -type f -exec cat {} +; }
 
+# Prints the time for which an average processor has been idle, or has waited for a disk, since the machine started.
+idle_seconds() { awk '/^cpu[0-9]/ { ticks += $5 + $6; n++ } END { printf "%d\n", ticks / n / 100 }' /proc/stat; }
+
 print_times() {
     echo "== the slowest tests"
     all_results | LC_ALL=C sort -k 4,4nr |
         awk -v most=$SHOWN_SLOWEST '$6 != "build" && ++shown <= most { printf "%6d s  %-8s %s\n", $4, $5, $6 }'
     echo "== the stages"
-    awk '{ printf "%6d s  %s\n", $2, $1; total += $2 } END { printf "%6d s  in all\n", total }' "$RESULTS/stages"
+    awk '{ printf "%6d s  %-8s %5d s idle\n", $2, $1, $3; total += $2 } END { printf "%6d s  in all\n", total }' "$RESULTS/stages"
 }
 
 # Fails if a test has failed, or if none has passed.
