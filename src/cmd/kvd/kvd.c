@@ -20,9 +20,10 @@
 
 /* jemalloc's settings, which it looks for under this name. The engine's memtables are searched at random: in
  * pages of 2 MiB that costs a tenth less CPU for every request. Two arenas are enough for our few threads,
- * and keep what such pages waste at about 8 MiB. */
+ * and keep what such pages waste at about 8 MiB. By default, a block of 8 MiB or more returns to the kernel
+ * as soon as it is freed, and clearing its pages again takes half of the CPU time of a large get. */
 extern const char *malloc_conf;
-__attribute__((visibility("default"))) const char *malloc_conf = "narenas:2,thp:always";
+__attribute__((visibility("default"))) const char *malloc_conf = "narenas:2,thp:always,oversize_threshold:0";
 
 /* Of libuv's pool, which has four otherwise: clients' reads from the disk find one though some read in the background and
  * pause (server/storage/engine/pacer.h), and a disk gives more to several at a time. */
