@@ -12,6 +12,11 @@ void transfers_init(struct transfers *all)
     all->due_us = UINT64_MAX;
 }
 
+static uint64_t disk_bytes(const struct node *n)
+{
+    return n->replica.bytes + n->held.bytes;
+}
+
 /* ---- progress reports ---- */
 
 bool transfers_active(const struct node *n)
@@ -91,21 +96,26 @@ void transfers_message(struct node *n, struct inbound *c, const struct message *
         list_remove(&t->link);
 }
 
+void transfers_await_disk(struct node *n, struct endpoint from)
+{
+    struct inbound *c = from.conn ? conns_find(n, from.conn) : NULL;
+    if (c && list_linked(&c->transfer.link))
+        c->transfer.awaits_disk = true;
+}
+
 /* Marks the connections that wait for the disk, and judges whether the disk still works. */
 static void look_at_disk(struct node *n)
 {
     struct transfers *all = &n->transfers;
     const struct replica *r = &n->replica;
-    bool is_writing = false;
+    bool is_writing = held_mark_senders(n) <= n->now.mono_us - TRANSFER_REPORT_US;
     for (uint32_t i = 0, seen = 0; seen < r->active; i++) {
         const struct replica_op *op = &r->ops[i];
         if (op->type == MSG_NONE)
             continue;
         seen++;
         is_writing |= op->type == MSG_WRITE && op->began_us + TRANSFER_REPORT_US <= n->now.mono_us;
-        struct inbound *c = op->from.conn ? conns_find(n, op->from.conn) : NULL;
-        if (c && list_linked(&c->transfer.link))
-            c->transfer.awaits_disk = true;
+        transfers_await_disk(n, op->from);
     }
     if (!is_writing || r->rows_written != all->rows_written) {
         all->written_us = n->now.mono_us;
@@ -144,9 +154,9 @@ void transfers_tick(struct node *n)
     bool reaches_members = reaches_most(n), busy = all->disk_stalled;
     list_each (it, &all->conns)
         busy |= serve(n, container_of(it, struct inbound, transfer.link), reaches_members);
-    if (n->coord && n->self && n->replica.active && !all->disk_stalled)
+    if (n->coord && n->self && (n->replica.active || n->held.count) && !all->disk_stalled)
         coord_peer_progresses(n->coord, n->now, n->self, false);
-    busy |= n->replica.bytes >= TRANSFER_LARGE_BYTES;
+    busy |= disk_bytes(n) >= TRANSFER_LARGE_BYTES;
     all->due_us = busy ? n->now.mono_us + TRANSFER_REPORT_US : UINT64_MAX;
 }
 
@@ -172,7 +182,7 @@ bool node_has_room(const struct node *n, bool for_member, uint64_t receiving_byt
 {
     MUTANT(transfer_unbounded, return true);
     /* A stalled disk would block the connections for good. A refusal lets the senders turn to other nodes. */
-    if (n->replica.bytes >= (for_member ? 2 : 1) * TRANSFERS_DISK_BYTES && !n->transfers.disk_stalled)
+    if (disk_bytes(n) >= (for_member ? 2 : 1) * TRANSFERS_DISK_BYTES && !n->transfers.disk_stalled)
         return false;
     if (for_member)
         return true;

@@ -8,8 +8,9 @@
 #include "base/list.h"
 #include "model/message.h"
 
-#define HELD_MAX       256u
-#define HELD_MAX_BYTES (16u << 20)       /* of the rows */
+#define HELD_MAX 256u
+/* The rows count against the room for large writes (transfers.h). This limit lies above that room, because a refused row is sent again. */
+#define HELD_MAX_BYTES (128u << 20)
 #define HELD_MAX_US    UINT64_C(1200000) /* of a READ: by then it is asked again (update.c) */
 
 struct node;
@@ -28,6 +29,9 @@ int held_keep(struct node *n, struct endpoint from, const struct message *m, boo
 
 /* Something has been written: those that need not wait any more go on. */
 void held_go_on(struct node *n);
+
+/* Marks the senders of the held messages for a progress report. Returns when the oldest one arrived, or UINT64_MAX. */
+uint64_t held_mark_senders(struct node *n);
 void held_deinit(struct node *n);
 
 #endif
