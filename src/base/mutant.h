@@ -17,6 +17,7 @@
     X(transfer_round_repeated, "a round begins anew while its large row is still on its way")             \
     X(transfer_backfilled, "a decided row is sent again to a replica that is still receiving it")         \
     X(transfer_resent, "libkv sends a large request to a second node although the first makes progress")  \
+    X(transfer_unforeseen, "a node that handles large values reports no progress to a new client")        \
     X(transfer_unbounded, "a node reads large values for which it has no room")                           \
     X(transfer_served_late, "a node works on a large write that can no longer finish in time")            \
     X(transfer_hides_stall, "a node whose disk has stalled goes on reporting progress")                   \

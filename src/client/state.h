@@ -337,7 +337,7 @@ struct client {
     struct client_sessions sessions;
     struct client_txns txns;
     struct put_queues put_queues;
-    bool gets_are_large; /* See transfer.h. */
+    uint32_t value_bytes; /* Of the latest value that has arrived; 0: there was none. See transfer.h. */
     bool closed;
     char refusal[320]; /* See client_refusal. */
     uint64_t origin;

@@ -3,6 +3,8 @@
 #include "base/mutant.h"
 #include "client/state.h"
 
+#define UNKNOWN_SIZE_US (4 * CLIENT_HEDGE_PER_MIB_US) /* The allowance for half of the default value limit. */
+
 static bool sends_value(const struct client_request *r)
 {
     return r->round == ROUND_FINAL && client_is_write(r) &&
@@ -45,7 +47,7 @@ void client_heard(struct client *c, uint64_t now_us, uint32_t node, uint64_t id,
     const struct client_slot *slot = client_id_slot(c, id);
     if (frame_bytes >= TRANSFER_LARGE_BYTES && slot && is_get(slot->request) &&
         slot->request->state == REQUEST_ASKED) {
-        c->gets_are_large = true;
+        c->value_bytes = frame_bytes;
         allow_for_answer(c, slot->request, frame_bytes);
     }
 }
@@ -57,45 +59,64 @@ void client_transfer_message(struct client *c, uint64_t now_us, struct client_no
                                : m->type == MSG_RESPONSE ? m->response.row.payload
                                                          : NULL;
     if (value)
-        c->gets_are_large = value->len >= TRANSFER_LARGE_BYTES;
+        c->value_bytes = value->len;
     else if (message_reports_progress(m))
         transfer_signs_note(&p->progress, now_us, false);
 }
 
 /* Reports cannot tell a get that a slow disk holds it up. They therefore count only for the first half of its time, which
  * leaves the second half for another replica. */
-static uint64_t stalls_us(const struct client_request *r, const struct client_node *p, uint64_t sent_us,
-                          uint64_t now_us)
+static uint64_t stalls_us(const struct client *c, const struct client_request *r, const struct client_node *p,
+                          uint64_t sent_us, uint64_t now_us)
 {
-    uint64_t sign_us = p->progress.any_us;
-    if (is_get(r) && now_us + r->timeout_us / 2 >= r->deadline_us)
+    uint64_t sign_us = p->progress.any_us, pause_us = allowance_us(r);
+    if (is_get(r) && now_us + r->timeout_us / 2 >= r->deadline_us) {
         sign_us = p->progress.answer_us;
+    } else if (is_get(r) && !r->answer_bytes) {
+        /* A busy node needs a moment for its first report. */
+        sign_us = c->value_bytes ? max_u64(sign_us, sent_us) : sign_us;
+        pause_us = c->value_bytes ? c->value_bytes * CLIENT_HEDGE_PER_MIB_US >> 20 : UNKNOWN_SIZE_US;
+    }
     if (p->state != NODE_READY || !sign_us)
         return 0;
-    return transfer_stalls_us(sent_us, sign_us, p->round_trip_us) + allowance_us(r);
+    return transfer_stalls_us(sent_us, sign_us, p->round_trip_us) + pause_us;
 }
 
 bool client_transfer_defers_hedge(struct client *c, uint64_t now_us, struct client_request *r)
 {
     MUTANT(transfer_resent, return false);
-    if (!sends_value(r) && !(is_get(r) && c->gets_are_large))
+    bool may_be_large = !c->value_bytes || c->value_bytes >= TRANSFER_LARGE_BYTES;
+    if (!sends_value(r) && !(is_get(r) && may_be_large))
         return false;
     /* Any node that progresses will do, since the earlier ones may have recovered. The replicas count together. */
     const struct asked_homes *asked = &r->coordination.asked;
     uint64_t until_us = asked->waiting ? UINT64_MAX : 0;
     for (uint32_t i = 0; asked->waiting >> i; i++)
         if (asked->waiting & 1u << i)
-            until_us = min_u64(until_us, stalls_us(r, asked->homes[i], asked->sent_us, now_us));
+            until_us = min_u64(until_us, stalls_us(c, r, asked->homes[i], asked->sent_us, now_us));
     /* The first replica sends a get's value. A late version from another replica is no reason to fetch that value twice. */
     if (is_get(r) && r->answer_bytes && (asked->waiting & 1u))
-        until_us = stalls_us(r, asked->homes[0], asked->sent_us, now_us);
+        until_us = stalls_us(c, r, asked->homes[0], asked->sent_us, now_us);
     for (uint32_t i = 0; i < CLIENT_TRIES_MAX; i++)
         if (r->tries[i].state == TRY_SENT)
-            until_us = max_u64(until_us, stalls_us(r, r->tries[i].node, r->tries[i].sent_us, now_us));
+            until_us = max_u64(until_us, stalls_us(c, r, r->tries[i].node, r->tries[i].sent_us, now_us));
     if (until_us <= now_us)
         return false;
     r->hedge_us = min_u64(until_us, now_us + TRANSFER_QUIET_US);
     client_request_set_timer(c, r);
+    return true;
+}
+
+bool client_transfer_withdraws(struct client *c, uint64_t now_us, struct try *t)
+{
+    struct client_request *r = t->request;
+    if (!is_get(r) || !client_transfer_defers_hedge(c, now_us, r))
+        return false;
+    /* The node has not been asked, so it remains a candidate for a later hedge. */
+    for (uint32_t i = r->tried_count; i-- > 0;)
+        if (r->tried[i] == t->node->slot)
+            r->tried[i] = r->tried[--r->tried_count];
+    client_try_end(t);
     return true;
 }
 

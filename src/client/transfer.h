@@ -2,7 +2,8 @@
  * while the first one makes progress. A node that shows no progress is bypassed like any other slow or silent node.
  *
  * Only the answer reveals the size of a get. The handle assumes that a get is as large as the previous one, so the first
- * small answer restores the hedging of small gets. */
+ * small answer restores the hedging of small gets. A handle that has read no value yet relies on the nodes, which report
+ * progress only if they handle large values. */
 #ifndef CLIENT_TRANSFER_H
 #define CLIENT_TRANSFER_H
 
@@ -19,6 +20,9 @@ void client_transfer_message(struct client *c, uint64_t now_us, struct client_no
 
 /* Returns true if the request is not to be hedged now. Its timer has then been set. */
 bool client_transfer_defers_hedge(struct client *c, uint64_t now_us, struct client_request *r);
+
+/* Ends a queued try of a get, and returns true, if another node has connected sooner and is working on a large answer. */
+bool client_transfer_withdraws(struct client *c, uint64_t now_us, struct try *t);
 
 /* A try has been sent. If its value is large, its patience begins now, and the tries that still wait for connections end. */
 void client_transfer_sent(struct client *c, uint64_t now_us, const struct try *t);

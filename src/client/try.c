@@ -224,6 +224,8 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t)
     struct client_request *r = t->request;
     struct client_node *p = t->node;
     KV_ASSERT(t->state == TRY_QUEUED && p->state == NODE_READY);
+    if (r->sent && client_transfer_withdraws(c, now_us, t))
+        return;
     if (client_route_excludes(c, r, p) && !client_needs_hub(c, r)) {
         /* While the try waited, a member of another data centre answered at this address. */
         client_try_end(t);

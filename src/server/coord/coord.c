@@ -51,6 +51,7 @@ int coord_create(const struct coord_config *config, struct coord **out)
     c->config = *config;
     heap_init(&c->timers);
     list_init(&c->free);
+    list_init(&c->get_window.queue);
     if (config->self)
         peer_add(c, config->self);
     *out = c;
@@ -96,6 +97,8 @@ void request_end(struct coord *c, struct request *r)
     KV_ASSERT(r->phase != PHASE_FREE);
     if (r->phase == PHASE_SETTLE)
         put_note_missed(r);
+    if (r->op == OP_GET)
+        get_window_leave(c, r);
     heap_remove(&c->timers, &r->timer);
     row_release(&r->row);
     KV_ASSERT(c->bytes >= r->weight_bytes && c->in_flight > 0);
@@ -139,7 +142,7 @@ void request_run(struct coord *c, const struct step *t, struct request *r)
         ask_again(r);
     if (r->op == OP_PUT)
         put_run(c, t, r);
-    else
+    else if (get_window_admits(c, t, r))
         get_run(c, t, r);
 }
 
@@ -509,6 +512,7 @@ static void request_check(const struct coord *c, const struct request *r)
     KV_ASSERT(position_count(request_ok(r)) <= request_asked(r));
     KV_ASSERT(r->weight_bytes == r->key.len + blob_bytes(r->row.payload).len && r->key.len > 0);
     KV_ASSERT(!put || !row_is_absent(&r->row));
+    KV_ASSERT(!list_linked(&r->room.link) || (!r->room.admitted && r->attempts == 0));
     for (uint32_t p = 0; p < r->quorum.width; p++) {
         const struct target *g = &r->targets[p];
         KV_ASSERT(g->state != TARGET_SENT || (g->asked && peer_reachable(g->peer)));
@@ -523,7 +527,7 @@ static void request_check(const struct coord *c, const struct request *r)
 void coord_check(const struct coord *c)
 {
     uint32_t in_flight = 0, unanswered = 0;
-    uint64_t bytes = 0;
+    uint64_t bytes = 0, room_bytes = 0;
     for (uint32_t i = 0; i < c->slot_count; i++) {
         const struct request *r = c->slots[i];
         KV_ASSERT(r->slot == i);
@@ -536,7 +540,8 @@ void coord_check(const struct coord *c)
         in_flight++;
         unanswered += !request_answered(r);
         bytes += r->weight_bytes;
+        room_bytes += r->room.bytes;
     }
     KV_ASSERT(in_flight == c->in_flight && unanswered == c->unanswered && bytes == c->bytes);
-    KV_ASSERT(c->timers.count == in_flight);
+    KV_ASSERT(c->timers.count == in_flight && room_bytes == c->get_window.used_bytes);
 }

@@ -154,6 +154,9 @@ void coord_answer(struct coord *c, const struct step *at, uint32_t member, const
 void coord_tick(struct coord *c, const struct step *at);
 uint64_t coord_deadline_us(const struct coord *c);
 
+/* The node has handled a large value. Until a get has found a value, this is the best guess at the size of gets. */
+void coord_expect_value(struct coord *c, uint32_t bytes);
+
 /* Requests not answered yet, and all in flight (answered ones that still care for their hints included). */
 uint32_t coord_unanswered(const struct coord *c);
 uint32_t coord_in_flight(const struct coord *c);

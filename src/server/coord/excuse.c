@@ -43,7 +43,7 @@ void get_excuse(struct coord *c, struct request *r, uint64_t now_us)
     if (!row_is_absent(&r->row))
         c->gets_are_large = blob_bytes(r->row.payload).len >= TRANSFER_LARGE_BYTES;
     bool is_early = 2 * now_us < r->arrived_us + r->deadline_us;
-    enum excuse excuse = !c->gets_are_large ? EXCUSE_NONE : is_early ? EXCUSE_ANY : EXCUSE_ANSWER;
+    enum excuse excuse = !c->gets_are_large ? EXCUSE_NONE : is_early ? EXCUSE_AMPLE : EXCUSE_ANSWER;
     for (uint32_t p = 0; p < r->quorum.width; p++)
         if (!r->targets[p].writing)
             r->targets[p].excuse = (uint8_t)excuse;

@@ -183,14 +183,15 @@ static void write_back_to(struct coord *c, const struct step *t, struct request 
     target_write(c, t, r, p, holder ? 0 : homes_missing(r), TRACE_WRITE_BACK);
 }
 
-/* Every member that answered with an older row is sent the newest, once. */
+/* Every member that answered with an older row is sent the newest, once. A fallback gets a large row only from `spread`. */
 static void repair_stale(struct coord *c, const struct step *t, struct request *r)
 {
     MUTANT(drop_write_back, return);
     for (uint32_t p = 0; p < r->quorum.width; p++) {
         const struct target *g = &r->targets[p];
         bool tried = g->writing && stamp_cmp(g->written, r->row.stamp) == 0;
-        if (g->ok && !tried && can_take(r, p))
+        if (g->ok && !tried && can_take(r, p) &&
+            (!request_has_large_row(r) || (quorum_holders(&r->quorum) & position_bit(p))))
             write_back_to(c, t, r, p);
     }
 }

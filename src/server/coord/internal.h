@@ -23,6 +23,7 @@
 #include "base/list.h"
 #include "base/number.h"
 #include "server/coord/coord.h"
+#include "server/coord/get_window.h"
 #include "server/coord/plan.h"
 #include "kv_error.h"
 #include "model/id.h"
@@ -76,7 +77,7 @@ enum excuse {
     EXCUSE_NONE,
     EXCUSE_ANSWER, /* Only the parts of a large answer. */
     EXCUSE_ANY,
-    EXCUSE_AMPLE, /* Any sign, and the quorum does not need the member, so its progress may pause for longer. */
+    EXCUSE_AMPLE, /* Any sign, and the request can afford to wait, so the progress may pause for longer. */
 };
 
 /* A member that a request may deal with, seen from that request. Hints are sets of holders' positions. */
@@ -145,6 +146,7 @@ struct request {
     struct buf key;
     struct row row;        /* put: the row; get: the newest found */
     uint64_t weight_bytes; /* of key and row, as counted in coord.bytes */
+    struct get_room room;
     uint8_t trace_count;
     struct trace_line *trace; /* TRACE_MAX of them, allocated for the first explained request and kept */
     struct target targets[];  /* POSITIONS_MAX, of them shape.width in use, by position */
@@ -164,6 +166,7 @@ struct coord {
     uint64_t gets_begun;
     uint64_t lags_until_us; /* The latest of all members. */
     bool gets_are_large;    /* The latest row that a get has found was large. */
+    struct get_window get_window;
     struct coord_counters counters;
     struct request *slots[REQUESTS_MAX];
 };
@@ -259,7 +262,7 @@ static inline uint64_t target_silent_us(const struct target *g, uint64_t patienc
         return g->sent_us + patience_us;
     uint64_t sign_us = g->excuse == EXCUSE_ANSWER ? l->progress.answer_us : l->progress.any_us;
     uint64_t grace_us = sign_us > g->sent_us && g->excuse == EXCUSE_AMPLE ? LIVENESS_PING_US : 0;
-    return max_u64(g->sent_us + patience_us,
+    return max_u64(g->sent_us + max_u64(patience_us, TRANSFER_QUIET_US),
                    transfer_stalls_us(g->sent_us, sign_us, l->round_trip_us) + grace_us);
 }
 

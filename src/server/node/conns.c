@@ -332,8 +332,10 @@ void conns_hello(struct node *n, uint64_t id, const struct message *m)
     struct effect *e = outbox_add(n->out, EF_ACCEPT);
     e->conn.at = to_conn(id);
     e->conn.member = member;
-    if (m->id || !hlc_defer_welcome(n, c))
+    if (m->id || !hlc_defer_welcome(n, c)) {
         say_welcome(n, id, m->id, member);
+        transfers_welcomed(n, c);
+    }
     if (member) {
         heard_member(n, m, member);
         adopt_heard(n, to_conn(id), m->ring_epoch);

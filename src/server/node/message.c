@@ -219,7 +219,7 @@ void message_inbound(struct node *n, struct endpoint from, struct message *m)
     }
     m->from = c->member;
     hlc_heard(n, m->hlc);
-    if (list_linked(&c->transfer.link))
+    if (list_linked(&c->transfer.link) || n->transfers.large_until_us)
         transfers_message(n, c, m);
     if (!c->member) {
         client_message(n, c, m);

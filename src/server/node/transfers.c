@@ -83,6 +83,30 @@ void transfers_receiving(struct node *n, struct endpoint from, enum receiving wh
     report_soon(n, c);
 }
 
+static bool expects_large(const struct node *n)
+{
+    MUTANT(transfer_unforeseen, return false);
+    return n->now.mono_us < n->transfers.large_until_us;
+}
+
+/* On a busy machine the handshake uses up a new client's patience, so a report after its first get would be too late. */
+void transfers_welcomed(struct node *n, struct inbound *c)
+{
+    if (!c->member && expects_large(n) && reaches_most(n))
+        report(n, c);
+}
+
+static void note_value(struct node *n, const struct row *row, bool is_served)
+{
+    if (row->payload && row->payload->len >= TRANSFER_LARGE_BYTES) {
+        n->transfers.large_until_us = n->now.mono_us + REPORTS_LAST_US;
+        if (n->coord)
+            coord_expect_value(n->coord, row->payload->len);
+    } else if (row->payload && is_served) {
+        n->transfers.large_until_us = 0;
+    }
+}
+
 void transfers_message(struct node *n, struct inbound *c, const struct message *m)
 {
     struct transfer_conn *t = &c->transfer;
@@ -90,7 +114,11 @@ void transfers_message(struct node *n, struct inbound *c, const struct message *
     t->queued_us = 0;
     if (m->type != MSG_REQUEST && m->type != MSG_READ && m->type != MSG_WRITE)
         return;
-    if (n->now.mono_us < t->large_us + REPORTS_LAST_US)
+    if (m->type != MSG_READ)
+        note_value(n, m->type == MSG_WRITE ? &m->write.row : &m->request.row, false);
+    if (expects_large(n) && (m->type == MSG_READ || (m->type == MSG_REQUEST && m->request.op == OP_GET)))
+        follow(n, c);
+    if (list_linked(&t->link) && n->now.mono_us < t->large_us + REPORTS_LAST_US)
         report_soon(n, c);
     else
         list_remove(&t->link);
@@ -227,6 +255,7 @@ void transfers_answered(struct node *n, uint64_t conn, const struct message *m)
     struct inbound *c = blob_bytes(row->payload).len >= TRANSFER_LARGE_BYTES ? conns_find(n, conn) : NULL;
     if (c)
         follow(n, c);
+    note_value(n, row, true);
     for (uint32_t i = 0; m->type == MSG_RESPONSE && i < all->request_count; i++) {
         struct large_request *r = &all->requests[i];
         if (r->conn != conn || r->id != m->id)

@@ -1,7 +1,8 @@
 /* The receiver's side of large transfers (model/transfer.h): progress reports, and flow control.
  *
  * Reports. A connection gets them for a minute after it has carried a large frame, in either direction, so other
- * connections cost nothing. A report goes out while a frame arrives or waits for room, and while the node owes the
+ * connections cost nothing. While the node's latest value was large, a client also gets them from its handshake or its next read on,
+ * because only the node can foresee a large answer to that client. A report goes out while a frame arrives or waits for room, and while the node owes the
  * connection an answer. It must not keep a sender waiting in vain. The node therefore does not report on the work of
  * a stalled disk, nor on a client's request while most members seem to be down.
  *
@@ -51,6 +52,8 @@ struct large_request {
 struct transfers {
     struct list conns;
     uint64_t due_us;
+    uint64_t
+        large_until_us; /* Until then, or until it serves a small value, the node expects large values. */
     uint64_t rows_written, written_us; /* The replica's counter, and when the disk last seemed to work. */
     uint64_t batch_bytes;              /* What the disk had to write then. */
     bool disk_stalled;
@@ -63,7 +66,10 @@ void transfers_init(struct transfers *all);
 
 void transfers_receiving(struct node *n, struct endpoint from, enum receiving what); /* EV_RECEIVING */
 
-/* A whole message has arrived on a connection that gets reports. */
+/* The node has answered a client's handshake. */
+void transfers_welcomed(struct node *n, struct inbound *c);
+
+/* A whole message has arrived. It matters only if the connection gets reports, or if `large_until_us` is set. */
 void transfers_message(struct node *n, struct inbound *c, const struct message *m);
 
 /* Gives a checked request its room, and subtracts its wait from its timeout. KV_E_OVERLOADED: too little is left. */

@@ -190,6 +190,7 @@
     X(large_puts_share_links)        \
     X(large_updates_share_links)     \
     X(large_gets_share_links)        \
+    X(large_gets_of_new_clients)     \
     X(large_put_to_slow_replica)     \
     X(large_put_lags_behind)         \
     X(large_puts_level_off)          \

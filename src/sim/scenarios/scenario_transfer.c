@@ -169,6 +169,28 @@ static void large_gets_share_links(struct run *r)
 }
 SCENARIO(large_gets_share_links, NODES, "a large value that is still arriving is not fetched again");
 
+static void large_gets_of_new_clients(struct run *r)
+{
+    struct crowd c;
+    gather(r, &c, 12, between(r, 256 * KIB, 512 * KIB));
+    limit_links(r, 64 * MIB, 64 * MIB);
+    ask(&c, CLIENT_PUT, "key");
+    rest(r, 1000);
+    for (uint32_t node = 1; node <= NODES; node++)
+        sim_setup(sim_of(r), node)->disk_extra_us = 800000;
+    for (uint32_t i = 0; i < c.count; i++) {
+        sim_kv_destroy(c.clients[i]);
+        c.clients[i] = sim_kv_create(sim_of(r));
+    }
+    expect(r, ask(&c, CLIENT_GET, "key") == c.count, "every get succeeds");
+    expect_copies(&c, 3, 0); /* A client without the ring may ask a node that is no replica. */
+    for (uint32_t node = 1; node <= NODES; node++)
+        slow_disk(r, node, 0);
+    disperse(&c);
+}
+SCENARIO(large_gets_of_new_clients, NODES,
+         "a client's first get is not repeated while busy disks read its large value");
+
 static void large_put_to_slow_replica(struct run *r)
 {
     struct crowd c;

@@ -5,6 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "server/coord/get_window.h"
 #include "unit/server/coord/coord_support.h"
 
 #define LAGGARD  2u
@@ -114,6 +115,82 @@ static void a_get_is_not_hedged_while_its_large_answer_is_coming(void **state)
     assert_int_equal(readers_after("small", true, 150 * MS), 3);
 }
 
+/* The window has room for three of the five gets. */
+static struct world *crowd_of_gets(uint32_t timeout_us)
+{
+    struct world *w = world_create(5, 3, 0);
+    coord_expect_value(w->coord, GET_WINDOW_BYTES / 3);
+    for (uint32_t i = 0; i < 5; i++)
+        world_request(w, &(struct msg_request){.op = OP_GET, .timeout_us = timeout_us, .key = w->key});
+    assert_int_equal(world_letters(w, AT(w, 0), MSG_READ), 3);
+    return w;
+}
+
+static void large_gets_take_turns(void **state)
+{
+    struct world *w = crowd_of_gets(2000 * MS);
+    for (uint32_t position = 0; position < 3; position++)
+        world_holds(w, position, 5, large_text());
+    for (uint32_t turn = 0; turn < 5; turn++) {
+        for (uint32_t position = 0; position < 3; position++)
+            if (world_letter(w, AT(w, position)))
+                world_serve(w, AT(w, position));
+        world_wait(w, 1);
+    }
+    assert_int_equal(w->answer_count, 5);
+    for (uint32_t i = 0; i < 5; i++)
+        assert_int_equal(w->answers[i].response.status, KV_OK);
+    world_destroy(w);
+}
+
+static void a_get_that_has_waited_too_long_is_refused_without_a_read(void **state)
+{
+    struct world *w = crowd_of_gets(2000 * MS);
+    report_for(w, 1, 1600 * MS, true);
+    assert_int_equal(w->answer_count, 2);
+    assert_int_equal(w->answers[0].response.status, KV_E_OVERLOADED);
+    assert_int_equal(world_letters(w, AT(w, 0), MSG_READ), 3);
+    world_destroy(w);
+}
+
+static void stalled_and_slow_gets_return_their_room(void **state)
+{
+    struct world *w = crowd_of_gets(60000 * MS);
+    world_wait(w, TRANSFER_QUIET_US + MS);
+    assert_int_equal(world_letters(w, AT(w, 0), MSG_READ), 5);
+    world_destroy(w);
+
+    w = crowd_of_gets(60000 * MS);
+    report_for(w, 1, GET_WINDOW_HOLD_US - 100 * MS, false);
+    assert_int_equal(world_letters(w, AT(w, 0), MSG_READ), 3);
+    report_for(w, 1, GET_WINDOW_HOLD_US, false);
+    assert_int_equal(world_letters(w, AT(w, 0), MSG_READ), 5);
+    world_destroy(w);
+}
+
+/* Returns the number of read repairs after a get whose replicas were so slow that a fallback has answered first. */
+static uint32_t repairs_of_fallback(const char *text)
+{
+    struct world *w = world_create(5, 3, 0);
+    world_holds(w, 0, 5, text);
+    world_holds(w, 1, 5, text);
+    world_get(w, 0, 0);
+    world_wait(w, 450 * MS);
+    world_serve(w, AT(w, FALLBACK));
+    world_serve(w, AT(w, 0));
+    world_serve(w, AT(w, 1));
+    assert_int_equal(world_answer(w)->status, KV_OK);
+    uint32_t repairs = world_letters(w, AT(w, FALLBACK), MSG_WRITE);
+    world_destroy(w);
+    return repairs;
+}
+
+static void a_fallback_gets_no_large_row_that_a_quorum_holds(void **state)
+{
+    assert_int_equal(repairs_of_fallback("small"), 1);
+    assert_int_equal(repairs_of_fallback(large_text()), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -123,6 +200,10 @@ int main(void)
         cmocka_unit_test(a_replica_gets_a_hint_if_it_stalls_or_lags_for_too_long),
         cmocka_unit_test(progress_does_not_extend_the_timeout),
         cmocka_unit_test(a_get_is_not_hedged_while_its_large_answer_is_coming),
+        cmocka_unit_test(large_gets_take_turns),
+        cmocka_unit_test(a_get_that_has_waited_too_long_is_refused_without_a_read),
+        cmocka_unit_test(stalled_and_slow_gets_return_their_room),
+        cmocka_unit_test(a_fallback_gets_no_large_row_that_a_quorum_holds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
