@@ -6,7 +6,11 @@
 
 #include "base/hash.h"
 #include "gate/gate.h"
+#include "net/stream/names.h"
 #include "net/tls/digest.h"
+
+/* For all seeds together. A resolver repeats a lost query after 5 s, and a gateway should not change its address for that. */
+#define RESOLVER_PATIENCE_MS UINT64_C(6000)
 
 static uint16_t port_of(const char *address)
 {
@@ -15,14 +19,14 @@ static uint16_t port_of(const char *address)
 }
 
 /* Connecting a datagram socket sends nothing, but makes the kernel choose the source address for that destination. */
-static bool source_address_towards(const struct addrinfo *to, char *host, size_t size)
+static bool source_address_towards(const struct sockaddr_storage *to, char *host, size_t size)
 {
     struct sockaddr_storage own = {0};
     socklen_t len = sizeof own;
-    int fd = socket(to->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    int fd = socket(to->ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return false;
-    bool found = connect(fd, to->ai_addr, to->ai_addrlen) == 0 &&
+    bool found = connect(fd, (const struct sockaddr *)to, sizeof *to) == 0 &&
                  getsockname(fd, (struct sockaddr *)&own, &len) == 0 &&
                  !address_is_loopback((struct sockaddr *)&own) &&
                  uv_ip_name((struct sockaddr *)&own, host, size) == 0;
@@ -34,6 +38,7 @@ static bool source_address_towards(const struct addrinfo *to, char *host, size_t
 static bool address_towards_nodes(const char *nodes, int family, char *host, size_t size)
 {
     bool found = false;
+    uint64_t until_ns = uv_hrtime() + RESOLVER_PATIENCE_MS * 1000000;
     for (const char *at = nodes; *at && !found; at += strcspn(at, ","), at += *at == ',') {
         char node[PEER_HOST_MAX + sizeof "[]:65535"];
         (void)snprintf(node, sizeof node, "%.*s", (int)strcspn(at, ","), at);
@@ -42,12 +47,13 @@ static bool address_towards_nodes(const char *nodes, int family, char *host, siz
             continue;
         *colon = 0;
         node[strcspn(node, "]")] = 0;
-        struct addrinfo hints = {.ai_family = family, .ai_socktype = SOCK_DGRAM}, *list = NULL;
-        if (getaddrinfo(node + (node[0] == '['), colon + 1, &hints, &list) != 0)
+        struct names_answer known;
+        uint64_t now_ns = uv_hrtime();
+        int left_ms = now_ns < until_ns ? (int)((until_ns - now_ns) / 1000000) : 0;
+        if (!names_resolve_within(node + (node[0] == '['), port_of(colon + 1), left_ms, &known))
             continue;
-        for (const struct addrinfo *a = list; a && !found; a = a->ai_next)
-            found = source_address_towards(a, host, size);
-        freeaddrinfo(list);
+        for (const struct sockaddr_storage *a = known.addrs; a < known.addrs + known.count && !found; a++)
+            found = (family == AF_UNSPEC || family == a->ss_family) && source_address_towards(a, host, size);
     }
     return found;
 }

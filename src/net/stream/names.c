@@ -3,6 +3,7 @@
 #include "net/stream/names.h"
 
 #include <fcntl.h>
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
@@ -133,6 +134,40 @@ static bool start_thread(struct request *r)
     return started;
 }
 
+/* The thread writes its reply to a copy of `reply_socket`. */
+static bool ask_thread(int reply_socket, const char *host, uint16_t port, uint64_t key)
+{
+    struct request *r = strlen(host) < HOST_BYTES ? malloc(sizeof *r) : NULL;
+    if (!r)
+        return false;
+    *r = (struct request){.key = key, .port = port, .socket = fcntl(reply_socket, F_DUPFD_CLOEXEC, 0)};
+    memcpy(r->host, host, strlen(host) + 1);
+    if (r->socket >= 0 && start_thread(r))
+        return true;
+    if (r->socket >= 0)
+        (void)close(r->socket);
+    free(r);
+    return false;
+}
+
+bool names_resolve_within(const char *host, uint16_t port, int timeout_ms, struct names_answer *out)
+{
+    int sockets[2];
+    struct reply reply;
+    if (answer_numeric(host, port, out))
+        return true;
+    out->error = UV_EAI_AGAIN;
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets) != 0)
+        return false;
+    if (ask_thread(sockets[1], host, port, 0) &&
+        poll(&(struct pollfd){.fd = sockets[0], .events = POLLIN}, 1, timeout_ms) == 1 &&
+        recv(sockets[0], &reply, sizeof reply, MSG_DONTWAIT) == (ssize_t)sizeof reply)
+        *out = reply.answer;
+    (void)close(sockets[0]);
+    (void)close(sockets[1]);
+    return out->count > 0;
+}
+
 /* ---- Lookups ---- */
 
 static void rotate(struct names_answer *a, uint32_t steps)
@@ -192,21 +227,6 @@ static bool open_sockets(struct names *n)
     return true;
 }
 
-static bool start_lookup(struct names *n, const struct name *it, uint64_t key)
-{
-    struct request *r = open_sockets(n) ? malloc(sizeof *r) : NULL;
-    if (!r)
-        return false;
-    *r = (struct request){.key = key, .port = it->port, .socket = fcntl(n->sockets[1], F_DUPFD_CLOEXEC, 0)};
-    memcpy(r->host, it->host, sizeof r->host);
-    if (r->socket >= 0 && start_thread(r))
-        return true;
-    if (r->socket >= 0)
-        (void)close(r->socket);
-    free(r);
-    return false;
-}
-
 static uint64_t key_of(const char *host, uint16_t port)
 {
     return hash64_seeded(bytes_str(host), port);
@@ -219,7 +239,8 @@ static void look_up_if_due(struct names *n, struct name *it)
         (it->asked_us && now_us() - it->asked_us < pause_us))
         return;
     it->asked_us = now_us();
-    it->running = start_lookup(n, it, key_of(it->host, it->port));
+    it->running =
+        open_sockets(n) && ask_thread(n->sockets[1], it->host, it->port, key_of(it->host, it->port));
     if (it->running)
         n->lookups++;
     else

@@ -67,6 +67,9 @@ void names_doubt(struct names *n, const char *host, uint16_t port);
 /* Blocks until the resolver answers, so it is only for the start of a program. Returns false if there is no address. */
 bool names_resolve_now(const char *host, uint16_t port, struct names_answer *out);
 
+/* The same, but abandons the lookup after `timeout_ms`. */
+bool names_resolve_within(const char *host, uint16_t port, int timeout_ms, struct names_answer *out);
+
 /* Abandons all lookups. Returns true if it has closed `poll`, for which libuv will call `closed`. */
 bool names_end(struct names *n, uv_close_cb closed);
 void names_deinit(struct names *n);

@@ -91,7 +91,9 @@ exits "the resolver hangs" 124 '' on 2 timeout 1 getent hosts kv3
 lasts "with a resolver that hangs"
 if [ -n "${KV_LONG:-}" ]; then
     must gureum 5 down
+    began_s=$SECONDS
     exits "a machine starts although the resolver hangs" 0 'n5 is running' gureum 5 up
+    between "its gateway does not wait 10 s for each of four seeds" 0 $((SECONDS - began_s)) 39
     writes_go_on "with a restarted node that cannot resolve names" 1 2 3 4
 fi
 restore_resolver
