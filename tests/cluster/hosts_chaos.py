@@ -90,11 +90,17 @@ def renewal(s):
     yield
 
 
+def rounds():
+    """Returns pairs of an action and a fault. The short form has faults that interrupt writes in flight."""
+    if not os.environ.get("KV_LONG"):
+        return [(faults.nothing, first_host_dies), (renewal, cable)]
+    return [(faults.nothing, faults.nothing),
+            *itertools.product((faults.nothing, renewal), (first_host_dies, cable, address, loss, udp, resolver))]
+
+
 def play(run):
     run.start()
-    run.play_round(faults.nothing, faults.nothing)
-    for action, fault in itertools.product((faults.nothing, renewal),
-                                           (first_host_dies, cable, address, loss, udp, resolver)):
+    for action, fault in rounds():
         run.play_round(fault, action)
     run.audit()
 

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # The chaos checkers on five machines with TLS and host names; hosts_chaos.py has the faults.
-# modes: none
-# long
+# KV_LONG=1 plays every fault, with and without the renewal of a certificate.
+# modes: release
+# alone
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 # shellcheck source-path=SCRIPTDIR source=../hosts.sh
