@@ -346,7 +346,7 @@ group_build() {
     run_build release all tests &&
         run_build asan all tests fuzzers &&
         run_build tsan "$BUILD"/tsan/{kvd,kvcli,kvbench} &&
-        { reuse_release_objects; run_build mutants "$BUILD/mutants/kvsim"; } || return 0
+        { reuse_release_objects; run_build mutants "$BUILD"/mutants/{kvsim,tests/unit/store_index_test}; } || return 0
     MODE=previous run_one build scripts/check/build-release.sh "$BUILD" previous kvd kvcli kvgate
     MODE=0.5.0 run_one build scripts/check/build-release.sh "$BUILD" 303aa7f8 kvd kvcli kvgate kvdns kvbench libkv.a
     MODE=checks run_one purity scripts/check/check-purity.sh "$BUILD/release/libcore.a"

@@ -251,6 +251,21 @@
     X(expiry_forgets_round, "the tombstone of an expired conditional write passes for a put")               \
     X(expiry_empties_value, "an expired payload becomes an empty value instead of a tombstone")
 
+/* The simulator replaces the storage engine, so store_index_test must find these bugs. */
+#define MUTANT_INDEX_TABLE(BUG)                                                                    \
+    BUG(index_merges_by_stamp, "the index keeps the higher stamp although the payloads decide")    \
+    BUG(index_overlooks_batch, "a row replaces its entry although the same batch has a newer row") \
+    BUG(index_keeps_deleted, "a deleted row keeps its entry")                                      \
+    BUG(index_keeps_expired, "a row whose payload is dropped keeps its old entry")                 \
+    BUG(index_skips_sorter, "the build misses the rows that wait in the sorter")                   \
+    BUG(index_used_half_built, "reads use an index that is not complete")                          \
+    BUG(index_survives_damage, "the index outlives the rows that were lost to damage")             \
+    BUG(index_ignores_gap, "a listing passes over a range whose rows were lost")                   \
+    BUG(index_forgets_lock, "the sweep removes the entry of a row that is still locked")           \
+    BUG(index_rounds_up, "an expiring row is filed after its expiry")                              \
+    BUG(index_sweep_passes_entry, "the sweep misses an entry that is filed before its position")   \
+    BUG(index_keeps_sum, "a leaf's sum outlives a write to the leaf")
+
 #ifdef MUTANTS
 enum mutant {
     MUTANT_none,
@@ -258,7 +273,7 @@ enum mutant {
     MUTANT_TABLE(MUTANT_ENUM) MUTANT_HUB_TABLE(MUTANT_ENUM) MUTANT_CAUSAL_TABLE(MUTANT_ENUM)
         MUTANT_SESSION_TABLE(MUTANT_ENUM) MUTANT_DATACENTER_TABLE(MUTANT_ENUM) MUTANT_TXN_TABLE(MUTANT_ENUM)
             MUTANT_COMMIT_TABLE(MUTANT_ENUM) MUTANT_ORDER_TABLE(MUTANT_ENUM) MUTANT_PAGE_TABLE(MUTANT_ENUM)
-                MUTANT_EXPIRY_TABLE(MUTANT_ENUM)
+                MUTANT_EXPIRY_TABLE(MUTANT_ENUM) MUTANT_INDEX_TABLE(MUTANT_ENUM)
 #undef MUTANT_ENUM
 };
 extern enum mutant mutant_awake;

@@ -121,6 +121,8 @@ struct event {
             struct cursor next;
             uint32_t count;
             const struct page_entry *entries;
+            /* With a filter, the page may lack rows that become collectable at this time or later. 0: it lacks none. */
+            uint64_t omitted_hlc;
         } page;
         struct {
             uint64_t op;

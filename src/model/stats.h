@@ -390,6 +390,10 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(store_slow_writes, COUNTER, st.slow_writes, "Write batches that took one second or more.") \
     X(store_rows_mended, COUNTER, st.mended, "Rows salvaged from damaged table files.") \
     X(store_full, GAUGE, storage_full(s->storage), "1 if the storage engine has run out of disk space.") \
+    X(index_state, GAUGE, indexing_status(s->storage).state, \
+      "State of the index of keys on disk: 0 none, 1 being built, 2 in use.") \
+    X(index_percent, GAUGE, indexing_status(s->storage).percent, "Percentage of the token space that is indexed.") \
+    X(index_bytes, GAUGE, indexing_status(s->storage).bytes, "Size of the index's table files.") \
     X(slow_requests, COUNTER, activity_slow_requests(s->activity), \
       "Requests and replica operations that took longer than --log-slow.") \
     X(faults_dropped, COUNTER, s->faults.dropped, "Messages dropped by fault injection.") \

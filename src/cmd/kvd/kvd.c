@@ -257,6 +257,7 @@ static int serve(const struct kvd_options *o, const struct boot *boot, const str
         .lab = o->lab,
         .lab_links = o->lab_links[0] ? o->lab_links : NULL,
         .open = o->accept_open,
+        .index = o->index,
         .memory_bytes = (size_t)o->memory_mib << 20,
         .clock_skew_ms = o->clock_skew_ms,
         .log = *log,
@@ -364,6 +365,18 @@ static int resume_move(const char *data, char error[STORE_ERROR_MAX])
     return failed ? KV_E_IO : KV_OK;
 }
 
+/* This happens before the node serves, so a node that has started with --index off can be downgraded at once. */
+static int drop_index(const struct log *log, struct store *store, char error[STORE_ERROR_MAX])
+{
+    bool existed = store_index_status(store).state != INDEX_NONE;
+    int rc = store_index_step(store, INDEX_DROP, 0);
+    if (rc != KV_OK)
+        snprintf(error, STORE_ERROR_MAX, "cannot drop the index: %s", store_last_error());
+    else if (existed)
+        log_line(log, LOG_INFO, "event=index_dropped text=\"the index was dropped because of --index off\"");
+    return rc;
+}
+
 static int run(const struct kvd_options *o, const struct log *log, char **argv)
 {
     char error[STORE_ERROR_MAX] = "";
@@ -386,6 +399,8 @@ static int run(const struct kvd_options *o, const struct log *log, char **argv)
     if (getrandom(&so.stagger, sizeof so.stagger, 0) != sizeof so.stagger)
         so.stagger = 0;
     rc = store_open(o->data, &so, &store, error);
+    if (rc == KV_OK && o->index == INDEX_OFF)
+        rc = drop_index(log, store, error);
     if (rc == KV_OK)
         rc = accept_snapshot(o, log, store);
     if (rc != KV_OK)

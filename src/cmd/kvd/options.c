@@ -24,6 +24,7 @@ enum {
     KEY_SKEW,
     KEY_VALUE_MAX,
     KEY_CACHE,
+    KEY_INDEX,
     KEY_TABLE,
     KEY_LOG,
     KEY_LOG_FORMAT,
@@ -161,6 +162,10 @@ static const struct argp_option OPTIONS[] = {
     {"memory", KEY_CACHE, "MIB", 0,
      "Memory for caching data (default: adapts so that half of the machine's memory stays free)", 0},
     {"block-cache", KEY_CACHE, NULL, OPTION_ALIAS, NULL, 0},
+    {"index", KEY_INDEX, "auto|on|off", 0,
+     "Whether to keep an index of keys on disk. auto: once the store has outgrown --memory (default). on: "
+     "always. off: drop the index, as a downgrade to 0.6.0 requires",
+     0},
     {"table-size", KEY_TABLE, "KIB", 0,
      "Size of RocksDB's table files; small files let a test imitate a large store (default: 65536)", 0},
     {"scheduling", KEY_SCHEDULING, "batch|normal", 0,
@@ -284,6 +289,18 @@ static void parse_sync(struct argp_state *state, const char *arg, enum sync_mode
     argp_error(state, "--sync '%s': expected always, interval or none", arg);
 }
 
+static void parse_index(struct argp_state *state, const char *arg, enum index_mode *out)
+{
+    if (strcmp(arg, "auto") == 0)
+        *out = INDEX_AUTO;
+    else if (strcmp(arg, "on") == 0)
+        *out = INDEX_ON;
+    else if (strcmp(arg, "off") == 0)
+        *out = INDEX_OFF;
+    else
+        argp_error(state, "--index '%s': expected auto, on or off", arg);
+}
+
 static void parse_scheduling(struct argp_state *state, const char *arg, bool *out)
 {
     *out = strcmp(arg, "batch") == 0;
@@ -355,6 +372,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
             (uint64_t)flag_number(state, "--purge-interval", arg, 1, 86400L * 365) * 1000000;
         break;
     case KEY_CACHE: o->memory_mib = (uint32_t)flag_number(state, "--memory", arg, 1, 1 << 20); break;
+    case KEY_INDEX: parse_index(state, arg, &o->index); break;
     case KEY_TABLE: o->table_kib = (uint32_t)flag_number(state, "--table-size", arg, 4, 1 << 20); break;
     case KEY_SCHEDULING: parse_scheduling(state, arg, &o->batch_scheduling); break;
     case KEY_TRUST: o->trust_network = true; break;

@@ -34,6 +34,7 @@ struct kvd_options {
     uint32_t weight;
     enum sync_mode sync;
     uint32_t value_max_bytes;
+    enum index_mode index;
     uint32_t memory_mib; /* 0: follows the machine's memory */
     uint32_t table_kib;  /* 0: the default */
     bool batch_scheduling;

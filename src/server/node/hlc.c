@@ -189,6 +189,11 @@ uint64_t hlc_now(const struct node *n)
     return clock_peek(&n->clock, n->now.wall_ms);
 }
 
+uint64_t node_now_hlc(const struct node *n)
+{
+    return hlc_now(n);
+}
+
 uint64_t hlc_said(const struct node *n)
 {
     uint64_t now = hlc_now(n);

@@ -166,6 +166,12 @@ bool node_is_remote(const struct node *n, uint32_t member);
 /* The shell has exchanged frames of these sizes with a member. */
 void node_count_traffic(struct node *n, uint32_t member, uint64_t bytes_out, uint64_t bytes_in);
 
+/* Whether all members run a release that can open a store with an index. */
+bool node_allows_index(const struct node *n);
+
+/* The time by which the node judges expiries, as of its last step. */
+uint64_t node_now_hlc(const struct node *n);
+
 /* What becomes of the store after the node has ended. */
 enum node_fate {
     NODE_RESTARTS, /* The store can be started again. */

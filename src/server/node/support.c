@@ -126,3 +126,9 @@ void support_heard(struct node *n, struct peer *p, enum release release, const u
     }
     publish(n);
 }
+
+/* The index came with the same release as the seals. */
+bool node_allows_index(const struct node *n)
+{
+    return support_allows(&n->support, FEATURES_SEALING);
+}

@@ -175,6 +175,7 @@ static int take_row(struct purge *p, struct round *r, const struct page_entry *e
  * round is full (`resume_token` says where it stands) or there is no memory. */
 static bool take_page(struct purge *p, const struct step *t, struct round *r, const struct event *in)
 {
+    mark_set(p, t, r->partition, in->page.omitted_hlc);
     for (uint32_t i = 0; i < in->page.count; i++) {
         const struct page_entry *e = &in->page.entries[i];
         uint64_t due = mark_due_hlc(&e->row), token = key_token(e->key);

@@ -306,6 +306,10 @@ static void on_second(uv_timer_t *timer)
     check_disk(s, &c);
     check_descriptors(s);
     storage_use_memory(s->storage, s->options.memory_bytes);
+    indexing_poll(s->storage, &(struct indexing_poll){.mode = s->options.index,
+                                                      .upgraded = node_allows_index(s->node),
+                                                      .now_hlc = node_now_hlc(s->node),
+                                                      .log = &s->options.log});
     rowcount_poll(&s->rows, s->loop, &c);
     dead_rows_poll(&s->dead_rows, s->storage, &s->rows, shell_now(s).wall_ms);
     storage_look_for_garbage(s->storage);

@@ -20,6 +20,7 @@
 #include "server/shell/fault.h"
 #include "server/shell/listeners.h"
 #include "server/storage/thread/dead_rows.h"
+#include "server/storage/thread/indexing.h"
 #include "server/storage/thread/rowcount.h"
 #include "server/storage/thread/storage.h"
 
@@ -49,7 +50,8 @@ struct shell_options {
     uint64_t stall_us;        /* 0: FRAME_STALL_MAX_US */
     uint32_t slow_request_ms; /* The threshold of the slow-request log; 0 disables it. */
     enum sync_mode sync;
-    size_t memory_bytes;   /* for rows from the disk; 0: what the machine has to spare (memory.h) */
+    size_t memory_bytes; /* for rows from the disk; 0: what the machine has to spare (memory.h) */
+    enum index_mode index;
     bool lab;              /* take fault orders */
     struct tls_keys *keys; /* NULL: all that is said is in the clear */
     bool open;             /* with keys: those without any are still let in */

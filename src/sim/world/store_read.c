@@ -126,6 +126,7 @@ static void read_page(const struct sim_store *st, const struct effect *e, struct
     out->type = EV_STORE_PAGE;
     out->page.op = e->op;
     out->page.entries = entries;
+    out->page.omitted_hlc = 0;
     if (e->type == EF_STORE_RANGE)
         read_range(st, e, limit, entries, out);
     else if (e->type == EF_STORE_HINTS)

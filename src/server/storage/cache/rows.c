@@ -338,6 +338,11 @@ struct token_run rows_load_run(const struct rows_load *load)
                               partition_first_token(load->to, ROWS_SEGMENTS) - 1};
 }
 
+size_t rows_load_value_max(const struct rows_load *load)
+{
+    return load->room_bytes ? load->payload_max : 0;
+}
+
 /* Neighbours have about as many rows, unless this node is no home of one. So an index is made at once as large as the
  * one before, instead of growing some twenty times. */
 static void load_enter(struct rows_load *load, struct segment *g)
@@ -363,7 +368,7 @@ int rows_load_add(struct rows_load *load, uint64_t token, struct keyed_row v)
     load->read_bytes += v.key.len + v.payload.len;
     if (load->strips && load->bytes >= load->room_bytes)
         keyed_row_strip(&v);
-    g->stripped |= keyed_row_is_bare(&v);
+    g->stripped |= keyed_row_is_bare(&v) && v.row->raw_size <= load->payload_max;
     uint32_t marks;
     struct blob *held = held_create(&v, load->payload_max, &marks);
     int status = held ? segment_add(g, token, held, marks) : KV_E_NO_MEMORY;

@@ -119,6 +119,9 @@ bool rows_load_begin(struct rows *t, struct rows_load *load, uint32_t awaited);
 /* The tokens that are to be read. */
 struct token_run rows_load_run(const struct rows_load *load);
 
+/* The load keeps no value that is larger, so the store need not read it. */
+size_t rows_load_value_max(const struct rows_load *load);
+
 /* The next row in the order of tokens. KV_E_AGAIN: it begins a segment, and this load has enough; KV_E_FULL: there is no
  * room for more; KV_E_NO_MEMORY. */
 int rows_load_add(struct rows_load *load, uint64_t token, struct keyed_row v);

@@ -119,7 +119,7 @@ bool compaction_allows_flush(struct store *s, enum family family)
 }
 
 /* On a disk that is nearly full, writes wait for the space that compaction frees. */
-static void report_backlog(struct store *s)
+void compaction_report(struct store *s)
 {
     uint64_t now_us = pacer_now_us(), backlog = s->scarce || s->refused ? SHARE_FULL : 0;
     if (now_us < s->pacer.backlog_due_us)
@@ -156,5 +156,5 @@ void compaction_count(struct store *s, uint64_t bytes)
         s->uncompacted_bytes -= bytes;
     else
         store_begin_compacting(s);
-    report_backlog(s);
+    compaction_report(s);
 }

@@ -43,6 +43,10 @@ static enum family family_of(struct store *s, const char *error)
 bool damage_stopped_writes(struct store *s, const char *error)
 {
     enum family family = engine_error_is_damage(error) ? family_of(s, error) : FAMILY_COUNT;
+    /* RocksDB keeps the error of a compaction even after the damaged table has gone with its family. */
+    if (family == FAMILY_COUNT && s->dropped_damage && engine_error_is_damage(error) &&
+        engine_error_names_table(error))
+        return engine_reopen(s) == KV_OK;
     if (family == FAMILY_COUNT || !is_mendable(family))
         return false;
     atomic_fetch_or(&s->damaged, 1u << family);
@@ -73,7 +77,8 @@ bool damage_tolerate_tables(struct store *s)
         return false;
     rocksdb_options_set_paranoid_checks(s->options, 0);
     /* Which table of which family is found out by reading. */
-    atomic_fetch_or(&s->damaged, 1u << FAMILY_DATA | 1u << FAMILY_HINTS | 1u << FAMILY_TREE);
+    atomic_fetch_or(&s->damaged, 1u << FAMILY_DATA | 1u << FAMILY_HINTS | 1u << FAMILY_TREE |
+                                     1u << FAMILY_INDEX | 1u << FAMILY_DUE);
     return true;
 }
 

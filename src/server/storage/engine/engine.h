@@ -16,6 +16,7 @@
 #include "model/guarded.h"
 #include "server/storage/engine/garbage.h"
 #include "server/storage/engine/hot.h"
+#include "server/storage/engine/index/index.h"
 #include "server/storage/engine/layout.h"
 #include "server/storage/engine/log.h"
 #include "server/storage/engine/pacer.h"
@@ -29,11 +30,15 @@ enum family {
     FAMILY_META,
     FAMILY_TREE,
     FAMILY_JOURNAL, /* is there at times only (journal.c) */
+    FAMILY_INDEX,   /* These two exist only in a store with an index (index/index.h). */
+    FAMILY_DUE,
     FAMILY_COUNT,
 };
 
 #define DATA_BUFFER_BYTES    (16u << 20) /* a quarter of that on a small disk, and of LOG_MAX_BYTES */
 #define HINTS_BUFFER_BYTES   (4u << 20)
+#define INDEX_BUFFER_BYTES   (8u << 20)
+#define DUE_BUFFER_BYTES     (4u << 20)
 #define META_BUFFER_BYTES    (1u << 20)
 #define TREE_BUFFER_BYTES    (4u << 20) /* marks of the same partition many times: few flushes */
 #define JOURNAL_ROUND_BYTES  (4u << 20) /* of rows, for one round of the sorter's hand; none on a small disk */
@@ -49,9 +54,11 @@ struct member_set {
 
 /* What is known of the hash trees without asking the engine (tree.c). Bit i of a mask is leaf i. */
 struct tree_part {
-    uint64_t dirty;   /* written since it was last read (or never read): under the lock */
-    uint64_t reading; /* a thread reads them now: under the lock */
-    uint64_t marked;  /* so on the disk, or in the batch at hand: the writer's thread only */
+    uint64_t dirty;      /* written since it was last read (or never read): under the lock */
+    uint64_t reading;    /* a thread reads them now: under the lock */
+    uint64_t marked;     /* so on the disk, or in the batch at hand: the writer's thread only */
+    uint64_t summed;     /* The index has yielded their current hashes (index/sums.c). Under the lock. */
+    uint64_t unscrubbed; /* A scrub has yet to read them from the tables. Under the lock. */
 };
 
 /* So many neighbours are marked at once: a mark costs what a put does, and with this all marks there can be
@@ -136,6 +143,7 @@ struct store {
     atomic_uint_least64_t data_bytes; /* The size of the data family's tables, as of the last write. */
     struct pacer pacer;
     struct sorter sorter;
+    struct index index;
 
     /* The writer's thread only. */
     rocksdb_writebatch_t *batch; /* begins with a mark (log.h) */
@@ -158,6 +166,7 @@ struct store {
     uint64_t tried_ms;          /* monotonic: when a write last tried to recover */
     bool scarce;                /* less than the reserve was free when the file system was last asked */
     bool refused;               /* the engine itself has failed for lack of space; see space.c */
+    bool dropped_damage;        /* This engine has dropped a family while it was damaged; see damage.c. */
     uint64_t log_max_bytes;
     enum { BALLAST_UNKNOWN, BALLAST_NONE, BALLAST_TAKEN } ballast; /* see space.c */
 };
@@ -338,6 +347,7 @@ int merge_encoded_rows(struct bytes *row, struct bytes other, struct buf *storag
 
 rocksdb_mergeoperator_t *row_merge_create(struct store *s);
 rocksdb_mergeoperator_t *hint_merge_create(void);
+rocksdb_mergeoperator_t *index_merge_create(void);
 
 /* The name of a family's law; NULL: it has none. */
 const char *family_law(enum family family);
@@ -368,12 +378,17 @@ static inline struct bytes slice_bytes(const rocksdb_pinnableslice_t *slice)
 int engine_get_row(struct store *s, struct bytes key, const rocksdb_readoptions_t *options, bool stamp_only,
                    struct row *out);
 
+/* The same for an absent `*out`, but a gap is no error. */
+int engine_get_stored(struct store *s, uint64_t token, struct bytes key, const rocksdb_readoptions_t *options,
+                      bool stamp_only, struct row *out);
+
 /* ---- iterate.c: a walk over a run of one family, [from, to) */
 
 enum walk_how {
     WALK_LONG = 1,    /* over megabytes: a disk gives much more when it is asked for more at once */
     WALK_TABLES = 2,  /* without the rows that wait in the sorter */
-    WALK_NO_GATE = 4, /* the writer's thread, which may have shut it */
+    WALK_NO_GATE = 4, /* the writer's thread, which may have shut it, or a reader that holds it */
+    WALK_CACHED = 8,  /* The blocks stay in the cache, because the next walk will need them. */
 };
 
 /* Of the rows in the sorter. */
@@ -434,6 +449,9 @@ void compaction_pace(struct store *s, rocksdb_options_t *options);
 /* False if RocksDB would make the caller of a flush wait, because of full write buffers, tables in level 0 or compaction debt.
  * On a full disk that wait may never end, so every flush must ask first. */
 bool compaction_allows_flush(struct store *s, enum family family);
+
+/* Reports the backlog to the scheduler, unless that was done a moment ago. */
+void compaction_report(struct store *s);
 
 /* Whether compaction can wait any longer: when the engine was opened; before so much of rows is written. */
 void compaction_look(struct store *s);
@@ -505,6 +523,7 @@ void tree_deinit(struct store *s);
 
 /* All that is remembered, damage included: it can be made anew. */
 int tree_forget(struct store *s);
+void tree_forget_sums(struct store *s);
 
 /* A row of this token is written or deleted by the batch at hand: marks its leaf in that batch, if it is not
  * marked yet. */
@@ -529,6 +548,9 @@ int engine_reopen(struct store *s);
 
 /* Whether the disk is so small that what the engine writes in one go has to be less. */
 bool space_is_small(const char *dir);
+
+/* Whether twice the reserve would remain after `bytes` more. */
+bool space_is_ample(const struct store *s, uint64_t bytes);
 
 /* The engine has failed for lack of space, and is not written to again until it has been opened anew. */
 void space_refused(struct store *s);

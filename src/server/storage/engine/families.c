@@ -8,8 +8,14 @@
 #define HANDLES_MAX   (NAMES * FAMILY_COUNT)
 
 static const char *const names[FAMILY_COUNT][NAMES] = {
-    [FAMILY_DEFAULT] = {"default"}, [FAMILY_DATA] = {"data", "data.2"}, [FAMILY_HINTS] = {"hints", "hints.2"},
-    [FAMILY_META] = {"meta"},       [FAMILY_TREE] = {"tree"},           [FAMILY_JOURNAL] = {"journal"},
+    [FAMILY_DEFAULT] = {"default"},
+    [FAMILY_DATA] = {"data", "data.2"},
+    [FAMILY_HINTS] = {"hints", "hints.2"},
+    [FAMILY_META] = {"meta"},
+    [FAMILY_TREE] = {"tree"},
+    [FAMILY_JOURNAL] = {"journal"},
+    [FAMILY_INDEX] = {"index"},
+    [FAMILY_DUE] = {"due"},
 };
 
 const char *family_name(const struct store *s, enum family family)
@@ -58,7 +64,7 @@ static void plan(const struct store *s, struct opening *o, char **text)
     o->count = 0;
     for (int f = 0; f < FAMILY_COUNT; f++) {
         bool second = is_listed(found, count, names[f][1]),
-             first = (!second && f != FAMILY_JOURNAL) || is_listed(found, count, names[f][0]);
+             first = (!second && f < FAMILY_JOURNAL) || is_listed(found, count, names[f][0]);
         const bool there[NAMES] = {first, second};
         for (unsigned k = 0; k < NAMES; k++) {
             o->place[f][k] = there[k] ? o->count : -1;
@@ -188,6 +194,7 @@ int family_drop(struct store *s, rocksdb_column_family_handle_t **handle)
     if (!error) {
         rocksdb_column_family_handle_destroy(*handle);
         *handle = NULL;
+        s->dropped_damage |= store_damaged(s);
     }
     return changed(s, error);
 }

@@ -68,7 +68,7 @@ static void iterator_begin(struct walk *w)
 {
     struct store *s = w->store;
     w->waiting.hand = s->sorter.hand;
-    if (s->db)
+    if (s->db && s->families[w->family])
         w->it = rocksdb_create_iterator_cf(s->db, w->options, s->families[w->family]);
     else
         w->status = KV_E_IO;
@@ -166,8 +166,8 @@ static void choose(struct walk *w)
 /* Tokens are uniform, so the tables' size tells that of a run. */
 static size_t read_ahead_bytes(struct store *s, enum family family, struct bytes from, struct bytes to)
 {
-    if (family != FAMILY_DATA)
-        return AHEAD_MAX_BYTES;
+    if (family != FAMILY_DATA) /* A slice of a pass over the index is too short to use what was read ahead. */
+        return family == FAMILY_INDEX ? 0 : AHEAD_MAX_BYTES;
     uint64_t tokens = (to.len ? token_of(to) : UINT64_MAX) - token_of(from);
     uint64_t bytes = (uint64_t)((unsigned __int128)atomic_load(&s->data_bytes) * tokens >> 64) / AHEAD_SHARE;
     return bytes < AHEAD_MIN_BYTES ? 0 : (size_t)min_u64(bytes, AHEAD_MAX_BYTES);
@@ -186,7 +186,7 @@ void walk_begin_as(struct walk *w, struct store *s, enum family family, struct b
     w->it = NULL;
     w->options = rocksdb_readoptions_create();
     /* Background work must not push out of the cache what clients read. */
-    rocksdb_readoptions_set_fill_cache(w->options, 0);
+    rocksdb_readoptions_set_fill_cache(w->options, (how & WALK_CACHED) != 0);
     rocksdb_readoptions_set_total_order_seek(w->options, 1); /* See the prefix extractor in compaction.c. */
     rocksdb_readoptions_set_ignore_range_deletions(w->options, 1);
     rocksdb_readoptions_set_readahead_size(w->options,

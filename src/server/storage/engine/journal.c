@@ -240,6 +240,8 @@ int journal_repair(struct store *s)
         status = engine_reopen(s); /* a compaction may have met the damage, too */
     if (status == KV_OK && lost)
         status = tree_forget(s);
+    if (status == KV_OK && lost)
+        status = index_discard(s);
     return status == KV_OK ? journal_end(s) : status;
 }
 

@@ -128,7 +128,9 @@ static int copy_begin(struct store *s)
 {
     struct mend *m = &s->mend;
     *m = (struct mend){.family = is_damaged(s, FAMILY_HINTS) ? FAMILY_HINTS : FAMILY_DATA};
-    int status = damage_fence(s);
+    int status = m->family == FAMILY_DATA ? index_discard(s) : KV_OK; /* It would vouch for lost rows. */
+    if (status == KV_OK)
+        status = damage_fence(s);
     if (status != KV_OK)
         return status;
     return family_create(s, m->family, family_next_name(s, m->family), &m->copy);
@@ -255,12 +257,16 @@ int store_mend(struct store *s, struct store_mended *out)
     if (!store_damaged(s))
         return KV_OK;
     int status = space_check(s, STEP_BYTES, false);
+    if (status == KV_OK && (is_damaged(s, FAMILY_INDEX) || is_damaged(s, FAMILY_DUE)))
+        status = index_discard(s);
     if (status == KV_OK && is_damaged(s, FAMILY_JOURNAL))
         status = journal_end(s);
     if (status == KV_OK && is_damaged(s, FAMILY_TREE))
         status = tree_forget(s);
     if (status == KV_OK && !store_damaged(s))
         return trust_again(s);
+    if (status == KV_OK && !is_damaged(s, FAMILY_HINTS) && !is_damaged(s, FAMILY_DATA))
+        return KV_E_AGAIN; /* A reader has just met damage in a family that is not copied. */
     if (status == KV_OK && !s->mend.copy)
         status = copy_begin(s);
     if (status == KV_OK)

@@ -114,6 +114,20 @@ static char *hint_partial_merge(void *state, const char *key, size_t key_length,
     return fold(merge_hints, (struct bytes){NULL, 0}, operands, lengths, count, success, length);
 }
 
+static char *index_full_merge(void *state, const char *key, size_t key_length, const char *existing,
+                              size_t existing_length, const char *const *operands, const size_t *lengths,
+                              int count, unsigned char *success, size_t *length)
+{
+    (void)state, (void)key, (void)key_length;
+    return fold(index_merge, bytes_of(existing, existing_length), operands, lengths, count, success, length);
+}
+
+static char *index_partial_merge(void *state, const char *key, size_t key_length, const char *const *operands,
+                                 const size_t *lengths, int count, unsigned char *success, size_t *length)
+{
+    return index_full_merge(state, key, key_length, NULL, 0, operands, lengths, count, success, length);
+}
+
 static void keep_value(void *state, const char *value, size_t length)
 {
     (void)state, (void)value, (void)length;
@@ -132,10 +146,12 @@ static void keep_state(void *state)
 }
 
 /* The names are on the disk: a store opened with another law is refused (dir.c). */
-static const char row_law[] = "gureum.row.1", hint_law[] = "gureum.note.1";
+static const char row_law[] = "gureum.row.1", hint_law[] = "gureum.note.1", index_law[] = "gureum.index.1";
 
 const char *family_law(enum family family)
 {
+    if (family == FAMILY_INDEX)
+        return index_law;
     return family == FAMILY_DATA ? row_law : family == FAMILY_HINTS ? hint_law : NULL;
 }
 
@@ -161,4 +177,16 @@ rocksdb_mergeoperator_t *hint_merge_create(void)
 {
     return rocksdb_mergeoperator_create(NULL, keep_state, hint_full_merge, hint_partial_merge, keep_value,
                                         hint_name);
+}
+
+static const char *index_name(void *state)
+{
+    (void)state;
+    return index_law;
+}
+
+rocksdb_mergeoperator_t *index_merge_create(void)
+{
+    return rocksdb_mergeoperator_create(NULL, keep_state, index_full_merge, index_partial_merge, keep_value,
+                                        index_name);
 }

@@ -25,6 +25,7 @@ int engine_start(struct store *s, char error[STORE_ERROR_MAX])
         return status;
     char *text = NULL;
     s->refused = false; /* the failure was that of the previous engine */
+    s->dropped_damage = false;
     families_open(s, false, &text);
     if (text ? damage_tolerated(s, text) : damage_in_table_sizes(s) && damage_tolerate_tables(s)) {
         engine_stop(s);
@@ -36,6 +37,7 @@ int engine_start(struct store *s, char error[STORE_ERROR_MAX])
     if (status != KV_OK)
         return status;
     started(s);
+    index_load(s);
     compaction_look(s);
     status = s->refused ? KV_E_FULL : damage_fence(s);
     if (status != KV_OK)
@@ -49,6 +51,7 @@ void engine_start_reading(struct store *s)
     char *text = NULL;
     families_open(s, true, &text);
     rocksdb_free(text);
+    index_load(s);
 }
 
 void engine_stop(struct store *s)
@@ -123,6 +126,7 @@ static void store_free(struct store *s)
     pacer_deinit(&s->pacer);
     pthread_rwlock_destroy(&s->gate);
     tree_deinit(s);
+    index_deinit(&s->index);
     free(s->members.ids);
     free(s->dir);
     close(s->owner);
@@ -162,6 +166,7 @@ int store_open(const char *dir, const struct store_options *options, struct stor
     pacer_init(&s->pacer);
     hot_init(&s->hot);
     sorter_init(&s->sorter);
+    index_init(&s->index, options->prefers_index);
     gate_init(&s->gate);
     pthread_mutex_init(&s->tree.lock, NULL);
     atomic_init(&s->fence, dir_fence(dir));

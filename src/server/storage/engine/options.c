@@ -16,6 +16,9 @@
 #define MANIFEST_MAX_BYTES     (16u << 20)
 #define MANIFEST_AHEAD_BYTES   (64u << 10) /* the default reserves 4 MiB of what may be a small disk */
 #define LEVEL0_TRIGGER         8
+#define INDEX_TABLE_BYTES      (16u << 20)
+#define INDEX_BASE_BYTES       (48u << 20)
+#define BUFFER_FILTER_SHARE    0.02
 #define DELETIONS_WINDOW       10000u
 #define DELETIONS_TRIGGER      5000u
 #define WAL_TOLERATE_NOTHING   1
@@ -65,6 +68,8 @@ static void partition_metadata(rocksdb_block_based_table_options_t *table)
     rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, 1);
     rocksdb_block_based_options_set_cache_index_and_filter_blocks_with_high_priority(table, 1);
     rocksdb_block_based_options_set_pin_top_level_index_and_filter(table, 1);
+    /* Every read asks all filters of level 0, and pinned ones need no lookup in the cache. */
+    rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(table, 1);
 }
 
 static rocksdb_options_t *family_options(struct store *s, enum family family, size_t buffer_bytes,
@@ -96,10 +101,11 @@ static rocksdb_options_t *family_options(struct store *s, enum family family, si
 
     rocksdb_block_based_table_options_t *table = rocksdb_block_based_options_create();
     rocksdb_block_based_options_set_block_cache(table, s->cache);
-    if (family == FAMILY_DATA)
+    if (family == FAMILY_DATA || family >= FAMILY_INDEX)
         partition_metadata(table);
-    rocksdb_block_based_options_set_filter_policy(table,
-                                                  rocksdb_filterpolicy_create_bloom_full(BLOOM_BITS_PER_KEY));
+    if (family != FAMILY_DUE) /* That family is only walked. */
+        rocksdb_block_based_options_set_filter_policy(
+            table, rocksdb_filterpolicy_create_bloom_full(BLOOM_BITS_PER_KEY));
     rocksdb_block_based_options_set_format_version(table, TABLE_FORMAT); /* lest there be no way back */
     rocksdb_options_set_block_based_table_factory(o, table);
     rocksdb_block_based_options_destroy(table);
@@ -131,16 +137,39 @@ static rocksdb_cache_t *block_cache_create(void)
     return cache;
 }
 
-void engine_fit_cache(struct store *s)
+static uint64_t tables_bytes(struct store *s, enum family family)
 {
     uint64_t bytes = 0;
-    if (!s->db || !s->families[FAMILY_DATA] ||
-        rocksdb_property_int_cf(s->db, s->families[FAMILY_DATA], "rocksdb.live-sst-files-size", &bytes) !=
-            0 ||
-        bytes == atomic_exchange(&s->data_bytes, bytes))
+    if (s->families[family])
+        (void)rocksdb_property_int_cf(s->db, s->families[family], "rocksdb.live-sst-files-size", &bytes);
+    return bytes;
+}
+
+void engine_fit_cache(struct store *s)
+{
+    if (!s->db)
         return;
-    rocksdb_cache_set_capacity(
-        s->cache, min_u64(STORE_BLOCKS_MIN_BYTES + bytes / METADATA_SHARE, STORE_BLOCKS_MAX_BYTES));
+    uint64_t before = s->data_bytes + s->index.bytes;
+    s->data_bytes = tables_bytes(s, FAMILY_DATA);
+    s->index.bytes = tables_bytes(s, FAMILY_INDEX) + tables_bytes(s, FAMILY_DUE);
+    uint64_t bytes = s->data_bytes + s->index.bytes;
+    if (bytes != before)
+        rocksdb_cache_set_capacity(
+            s->cache, min_u64(STORE_BLOCKS_MIN_BYTES + bytes / METADATA_SHARE, STORE_BLOCKS_MAX_BYTES));
+}
+
+/* The limit on the log makes the flushes of these families small, and each compaction of level 0 rewrites the level below it. */
+static rocksdb_options_t *index_options(struct store *s, enum family family, size_t buffer_bytes,
+                                        size_t table_bytes)
+{
+    rocksdb_options_t *o =
+        family_options(s, family, buffer_bytes, table_bytes ? table_bytes : INDEX_TABLE_BYTES);
+    rocksdb_options_set_max_bytes_for_level_base(o, INDEX_BASE_BYTES);
+    if (family == FAMILY_INDEX) { /* Every put reads its key's entry, which is rarely in the write buffer. */
+        rocksdb_options_set_memtable_prefix_bloom_size_ratio(o, BUFFER_FILTER_SHARE);
+        rocksdb_options_set_memtable_whole_key_filtering(o, 1);
+    }
+    return o;
 }
 
 void engine_options_create(struct store *s, const struct store_options *options)
@@ -166,12 +195,17 @@ void engine_options_create(struct store *s, const struct store_options *options)
     s->family_options[FAMILY_TREE] = family_options(s, FAMILY_TREE, TREE_BUFFER_BYTES, options->table_bytes);
     s->family_options[FAMILY_JOURNAL] =
         family_options(s, FAMILY_JOURNAL, staggered(options, JOURNAL_BUFFER_BYTES), options->table_bytes);
+    s->family_options[FAMILY_INDEX] =
+        index_options(s, FAMILY_INDEX, INDEX_BUFFER_BYTES / part, options->table_bytes);
+    s->family_options[FAMILY_DUE] =
+        index_options(s, FAMILY_DUE, DUE_BUFFER_BYTES / part, options->table_bytes);
     for (int i = 0; i < FAMILY_COUNT; i++)
         compaction_pace(s, s->family_options[i]);
     if (part == 1 && !options->table_bytes)
         compact_less_often(s->family_options[FAMILY_DATA]);
     rocksdb_options_set_merge_operator(s->family_options[FAMILY_DATA], row_merge_create(s));
     rocksdb_options_set_merge_operator(s->family_options[FAMILY_HINTS], hint_merge_create());
+    rocksdb_options_set_merge_operator(s->family_options[FAMILY_INDEX], index_merge_create());
     rocksdb_options_set_max_successive_merges(s->family_options[FAMILY_HINTS], HINTS_IN_MEMORY_MAX);
 
     /* Every point read fills the cache, because RocksDB would otherwise not keep the index partitions either. */

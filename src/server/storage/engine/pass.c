@@ -26,29 +26,81 @@ int family_pass(struct store *s, enum family family, const atomic_bool *stop, pa
         if (!done)
             engine_key_append(&at, walk_key(&w));
         status = walk_end(&w);
-        if (!done && family == FAMILY_DATA) /* Hints are counted by a job that the scheduler has admitted. */
+        if (!done && family != FAMILY_HINTS) /* Hints are counted by a job that the scheduler has admitted. */
             pacer_yield(&s->pacer, WORK_COUNTING, pacer_now_us() - began_us);
     }
     return intact ? status : KV_E_CORRUPT;
 }
 
-static bool count_one(const struct walk *w, void *arg)
+static void count_row(struct census *census, struct bytes key, const struct row *head, size_t payload_len)
 {
-    struct census *census = arg;
+    census_add(census, head);
+    if (census->key_cost && !row_is_absent(head))
+        census->key_bytes += census->key_cost(key.len, head, payload_len);
+    census->pages += collection_is_page_key(key);
+}
+
+static bool count_one(const struct walk *w, void *census)
+{
+    struct cursor at = {0};
     struct row head;
-    if (row_peek(walk_value(w), &head) != KV_OK)
+    if (!engine_key_split(walk_key(w), 0, &at) || row_peek(walk_value(w), &head) != KV_OK)
         head = row_absent(); /* It still counts as a row. */
-    census_add(census, &head);
-    if (census->key_cost && !row_is_absent(&head))
-        census->key_bytes +=
-            census->key_cost(walk_key(w).len - TOKEN_BYTES, &head, walk_value(w).len - ROW_HEADER_BYTES);
-    census->pages += collection_is_page_key(walk_key(w));
+    count_row(census, at.key, &head, walk_value(w).len - ROW_HEADER_BYTES);
     return true;
 }
 
+static bool count_entry(const struct walk *w, void *census)
+{
+    struct cursor at = index_cursor(walk_key(w));
+    struct bytes entry = walk_value(w);
+    struct buf storage = {0};
+    struct row head;
+    int status = index_resolve(w->store, at, 0, &entry, &storage);
+    if (status == KV_OK && row_decode_header(entry, &head) == KV_OK)
+        count_row(census, at.key, &head, head.raw_size);
+    buf_deinit(&storage);
+    return status == KV_OK;
+}
+
+/* The index may be dropped between two slices, and then the tables are counted instead. */
 int store_census(struct store *s, const atomic_bool *stop, struct census *census)
 {
+    struct census indexed = *census;
+    uint64_t life = s->index.life;
+    if (s->index.state == INDEX_READY && !store_damaged(s) &&
+        family_pass(s, FAMILY_INDEX, stop, count_entry, &indexed) == KV_OK && s->index.life == life) {
+        *census = indexed;
+        return KV_OK;
+    }
     return family_pass(s, FAMILY_DATA, stop, count_one, census);
+}
+
+static int count_candidate(void *census, struct cursor at, struct bytes row)
+{
+    struct row head;
+    int status = row_decode_header(row, &head);
+    if (status == KV_OK)
+        count_row(census, at.key, &head, head.raw_size);
+    return status;
+}
+
+int store_census_dead(struct store *s, const atomic_bool *stop, struct census *census)
+{
+    struct census dead = *census;
+    struct store_run run = {.filter.kind = FILTER_COLLECTABLE, .gaps = true};
+    struct index_listing listing = {.run = &run, .visit = count_candidate, .arg = &dead};
+    do {
+        uint64_t began_us = pacer_now_us();
+        if ((stop && atomic_load(stop)) || index_list(s, &listing) != KV_OK)
+            return store_census(s, stop, census);
+        if (listing.omitted_hlc && (!dead.next_expiry_hlc || listing.omitted_hlc < dead.next_expiry_hlc))
+            dead.next_expiry_hlc = listing.omitted_hlc;
+        pacer_yield(&s->pacer, WORK_COUNTING, pacer_now_us() - began_us);
+        run.after.token = listing.last + 1;
+    } while (run.after.token);
+    *census = dead;
+    return KV_OK;
 }
 
 int store_count_rows(struct store *s, const atomic_bool *stop, uint64_t *rows)

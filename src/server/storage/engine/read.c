@@ -61,8 +61,8 @@ static int get_both(struct store *s, uint64_t token, struct bytes key, const roc
 }
 
 /* Even the header of a merged row depends on both payloads. */
-static int get_row(struct store *s, uint64_t token, struct bytes key, const rocksdb_readoptions_t *options,
-                   bool stamp_only, struct row *out)
+int engine_get_stored(struct store *s, uint64_t token, struct bytes key, const rocksdb_readoptions_t *options,
+                      bool stamp_only, struct row *out)
 {
     struct row waiting = row_absent();
     int status = get_both(s, token, key, options, stamp_only, out, &waiting);
@@ -87,7 +87,8 @@ int engine_get_row(struct store *s, struct bytes key, const rocksdb_readoptions_
 {
     uint64_t token = key_token(key);
     *out = row_absent();
-    return gaps_has(&s->gaps, token) ? KV_E_CORRUPT : get_row(s, token, key, options, stamp_only, out);
+    return gaps_has(&s->gaps, token) ? KV_E_CORRUPT
+                                     : engine_get_stored(s, token, key, options, stamp_only, out);
 }
 
 int store_read(struct store *s, struct bytes key, enum store_tier tier, bool stamp_only, struct row *out)
@@ -104,9 +105,11 @@ int store_read(struct store *s, struct bytes key, enum store_tier tier, bool sta
     }
     uint64_t token = key_token(key);
     const rocksdb_readoptions_t *options = tier == STORE_CACHED ? s->read_cached : s->read_any;
-    int status = get_row(s, token, key, options, stamp_only, out);
+    int status = stamp_only ? index_header(s, (struct cursor){token, key}, options, out) : KV_E_NOT_FOUND;
+    if (status == KV_E_NOT_FOUND)
+        status = engine_get_stored(s, token, key, options, stamp_only, out);
     if (status == KV_OK && stamp_only && row_is_overlaid(out)) /* Its two stamps are in the payload. */
-        status = get_row(s, token, key, options, false, out);
+        status = engine_get_stored(s, token, key, options, false, out);
     if (status == KV_OK && gaps_has(&s->gaps, token))
         status = KV_E_CORRUPT;
     pthread_rwlock_unlock(&s->gate);

@@ -28,6 +28,7 @@ void batch_delete(struct store *s, uint64_t token, struct bytes key)
     store_begin_compacting(s); /* or its room would not come back */
     data_key(&k, token, key);
     family_delete(s, FAMILY_DATA, &k);
+    index_delete(s, (struct cursor){token, key});
     hot_deleted(&s->hot, token);
     garbage_add(s, key);
     tree_mark(s, token);
@@ -87,6 +88,8 @@ static void batch_tombstone(struct store *s, struct bytes key, const struct row 
     garbage_add(s, key);
     reclaim_add(s, key_token(key));
     family_put(s, FAMILY_DATA, &k, bytes_of(header, sizeof header));
+    MUTANT(index_keeps_expired, return);
+    index_replace(s, (struct cursor){key_token(key), key}, bytes_of(header, sizeof header));
 }
 
 int store_expire(struct store *s, const struct bytes *keys, size_t count, uint64_t by_hlc,

@@ -7,6 +7,8 @@
 /* Headers are wanted, but the engine reads whole rows: bounds the disk's work for a page of large values. */
 #define PAGE_READ_MAX_BYTES (8u << 20)
 
+#define EACH_KEY_ROWS 32768u /* About this many rows are visited before `visit` ends a walk. */
+
 struct page {
     struct store_run run;
     bool unwraps; /* The entries are the headers of the visible rows. */
@@ -27,13 +29,9 @@ static bool page_full(const struct page *p)
            (!p->run.headers && p->key_bytes + p->row_bytes >= p->run.limit_bytes);
 }
 
-/* Looks at the row the walk stands on. */
-static int page_take(struct page *p, const struct walk *w)
+/* Looks at the next row, which is encoded. */
+static int page_take(struct page *p, struct cursor at, struct bytes value)
 {
-    struct bytes value = walk_value(w);
-    struct cursor at;
-    if (!engine_key_split(walk_key(w), 0, &at))
-        return KV_E_CORRUPT;
     data_key(&p->last, at.token, at.key);
     p->looked_at++;
     p->read_bytes += value.len;
@@ -93,8 +91,10 @@ static int page_fill(struct page *p, struct store *s, struct cursor *next, bool 
     walk_begin(&w, s, FAMILY_DATA, engine_key_bytes(&from), engine_key_bytes(&to));
     struct token_run run = {p->run.after.token, p->run.until_token - 1}; /* until 0: to the end */
     const struct token_run *gap = p->run.gaps ? NULL : gaps_in(&s->gaps, run);
-    for (; walk_valid(&w) && status == KV_OK && !page_full(p) && !at_gap(&w, gap); walk_next(&w))
-        status = page_take(p, &w);
+    for (; walk_valid(&w) && status == KV_OK && !page_full(p) && !at_gap(&w, gap); walk_next(&w)) {
+        struct cursor at;
+        status = engine_key_split(walk_key(&w), 0, &at) ? page_take(p, at, walk_value(&w)) : KV_E_CORRUPT;
+    }
     if (status == KV_OK && p->looked_at == 0 && at_gap(&w, gap))
         status = KV_E_CORRUPT;
     *done = !walk_valid(&w) && !gap;
@@ -102,6 +102,29 @@ static int page_fill(struct page *p, struct store *s, struct cursor *next, bool 
     if (status == KV_OK)
         status = walked;
     return status == KV_OK ? page_end(p, next) : status;
+}
+
+static int take_listed(void *page, struct cursor at, struct bytes row)
+{
+    int status = page_take(page, at, row);
+    return status == KV_OK && page_full(page) ? KV_E_AGAIN : status;
+}
+
+static int page_fill_from_index(struct page *p, struct store *s, struct cursor *next, bool *done)
+{
+    struct index_listing listing = {
+        .run = &p->run, .value_max = p->run.headers ? 0 : SIZE_MAX, .visit = take_listed, .arg = p};
+    int status = index_list(s, &listing);
+    *p->run.omitted_hlc = listing.omitted_hlc;
+    if (status == KV_E_NOT_FOUND)
+        return page_fill(p, s, next, done);
+    if (status != KV_OK && status != KV_E_AGAIN)
+        return status;
+    *done = status == KV_OK && listing.last == p->run.until_token - 1;
+    if (*done || status == KV_E_AGAIN)
+        return page_end(p, next);
+    *next = (struct cursor){.token = listing.last + 1};
+    return KV_OK;
 }
 
 static int read_page(struct page *p, struct store *s, struct page_entry **entries, uint32_t *count,
@@ -121,7 +144,7 @@ static int read_page(struct page *p, struct store *s, struct page_entry **entrie
     if (!p->entries)
         return KV_E_NO_MEMORY;
     bool at_end = false;
-    int status = page_fill(p, s, next, &at_end);
+    int status = (p->run.omitted_hlc ? page_fill_from_index : page_fill)(p, s, next, &at_end);
     if (status != KV_OK) {
         *next = p->run.after;
         for (uint32_t i = 0; i < p->count; i++)
@@ -175,4 +198,31 @@ int store_each(struct store *s, struct token_run run, store_visit *visit, void *
         status = visit_row(&w, visit, arg);
     int walked = walk_end(&w);
     return status != KV_OK ? status : gap ? KV_E_CORRUPT : walked;
+}
+
+struct visitor {
+    store_visit *visit;
+    void *arg;
+};
+
+static int visit_listed(void *arg, struct cursor at, struct bytes value)
+{
+    const struct visitor *v = arg;
+    struct packed_row row = {
+        .key = at.key, .payload = bytes_of(value.data + ROW_HEADER_BYTES, value.len - ROW_HEADER_BYTES)};
+    int status = row_decode_header(value, &row.row);
+    return status == KV_OK ? v->visit(v->arg, at.token, &row) : status;
+}
+
+int store_each_key(struct store *s, struct token_run run, size_t value_max, store_visit *visit, void *arg)
+{
+    struct visitor visitor = {visit, arg};
+    struct store_run rest = {.after.token = run.first, .until_token = run.last + 1, .limit = EACH_KEY_ROWS};
+    struct index_listing listing = {
+        .run = &rest, .value_max = value_max, .visit = visit_listed, .arg = &visitor};
+    int status;
+    while ((status = index_list(s, &listing)) == KV_OK && listing.last != run.last)
+        rest.after.token = listing.last + 1;
+    run.first = rest.after.token;
+    return status == KV_E_NOT_FOUND ? store_each(s, run, visit, arg) : status;
 }

@@ -194,6 +194,13 @@ static uint64_t reserve_of(uint64_t disk_bytes)
     return share < SPACE_RESERVE_MAX_BYTES ? share : SPACE_RESERVE_MAX_BYTES;
 }
 
+bool space_is_ample(const struct store *s, uint64_t bytes)
+{
+    struct statvfs st;
+    return statvfs(s->dir, &st) != 0 || st.f_blocks == 0 ||
+           (uint64_t)st.f_bavail * st.f_frsize >= 2 * reserve_of((uint64_t)st.f_blocks * st.f_frsize) + bytes;
+}
+
 static int reserve_check(struct store *s, uint64_t bytes, bool deletes)
 {
     s->unwatched_bytes += bytes;

@@ -2,7 +2,8 @@
  *
  * Four column families: `data` (big-endian token, key -> encoded row, merged by the merge law), `hints`
  * (member id, token, key -> stamp, size), `meta` (name -> bytes), `tree` (hashes of runs of rows; all of it
- * can be made anew from the rows). A busy store has a fifth, `journal`: rows on their way to `data`.
+ * can be made anew from the rows). A busy store has a fifth, `journal`: rows on their way to `data`. A large
+ * store has two more, its index (index/index.h).
  *
  * Thread use: store_write, store_sync, store_meta_put, store_hint_done, store_delete, store_expire,
  * store_has, store_tree_keep and store_recover from one thread at a time; everything else from any. A process must not
@@ -49,6 +50,7 @@ struct store_options {
         stagger; /* a random number, so that replicas flush at different times; 0: the full buffer sizes */
     bool create; /* make the directory and an empty store when there is none */
     bool compacts_later; /* see store_begin_compacting */
+    bool prefers_index;  /* For tests: the index answers even where the tables are cheaper. */
 };
 
 /* Opens or creates. KV_E_BUSY: another process has it; KV_E_CORRUPT: it cannot vouch for what it
@@ -116,6 +118,9 @@ struct store_run {
     uint32_t limit_bytes;
     bool headers;
     bool gaps;
+    /* If this is set, the index may answer, and the page's `omitted_hlc` (EV_STORE_PAGE) is written here. Otherwise the page
+     * shows what the tables hold, as repair needs it. */
+    uint64_t *omitted_hlc;
 };
 
 /* A page of rows in token order behind `after`: those with `prefix`, header only, at most `limit` and
@@ -136,6 +141,10 @@ int store_rows(struct store *s, const struct store_run *run, struct arena *arena
  * so `visit` has to end it within some milliseconds, and must not use the store. */
 typedef int store_visit(void *arg, uint64_t token, const struct packed_row *row);
 int store_each(struct store *s, struct token_run run, store_visit *visit, void *arg);
+
+/* Like store_each, but a value of more than `value_max` bytes may be left out, so that the index can answer. Of such a payload,
+ * only a wrapped row's visible header remains. */
+int store_each_key(struct store *s, struct token_run run, size_t value_max, store_visit *visit, void *arg);
 
 /* A page of the hints for `member`, each with its data row (payload included: the caller releases the rows).
  * Bounded by `limit` and about 1 MiB of payload; after an error there is nothing to release. A row that
@@ -183,7 +192,9 @@ struct store_tree {
     uint32_t partition;
     uint32_t partitions; /* Q */
     uint64_t leaves;     /* bit i: leaf i was read now */
+    uint64_t disputed;   /* A scrub has found these leaves to differ from the index. */
     bool more;           /* not all that had to be read was: `hashes` is not all true; call again */
+    bool scrubs;         /* This call begins or continues a `rehash`, so it must read the tables. */
     bool damaged;        /* what was remembered makes no sense: all is to be forgotten */
     uint64_t hashes[TREE_LEAVES];
 };
@@ -248,6 +259,10 @@ int store_count_rows(struct store *s, const atomic_bool *stop, uint64_t *rows);
 
 /* Like store_count_rows, but also counts the dead rows. The caller zeroes `census`, and sets its `at_hlc` and `key_cost`. */
 int store_census(struct store *s, const atomic_bool *stop, struct census *census);
+
+/* Counts only the rows that are dead or may soon be, which costs little in a store with an index. `next_expiry_hlc` may be too
+ * early. */
+int store_census_dead(struct store *s, const atomic_bool *stop, struct census *census);
 
 /* Without reading any. */
 uint64_t store_rows_estimate(struct store *s);

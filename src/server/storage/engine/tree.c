@@ -56,6 +56,14 @@ static void tree_clear(struct tree *t)
     pthread_mutex_unlock(&t->lock);
 }
 
+void tree_forget_sums(struct store *s)
+{
+    pthread_mutex_lock(&s->tree.lock);
+    for (uint32_t i = 0; i < s->tree.partitions; i++)
+        s->tree.parts[i].summed = 0;
+    pthread_mutex_unlock(&s->tree.lock);
+}
+
 void tree_deinit(struct store *s)
 {
     free(s->tree.parts);
@@ -175,9 +183,13 @@ void tree_committed(struct store *s, int status, const uint64_t *tokens, size_t 
     if (!t->partitions)
         return;
     pthread_mutex_lock(&t->lock);
-    for (size_t i = 0; i < count; i++)
-        t->parts[token_partition(tokens[i], t->partitions)].dirty |= UINT64_C(1)
-                                                                     << token_leaf(tokens[i], t->partitions);
+    for (size_t i = 0; i < count; i++) {
+        struct tree_part *part = &t->parts[token_partition(tokens[i], t->partitions)];
+        uint64_t leaf = UINT64_C(1) << token_leaf(tokens[i], t->partitions);
+        part->dirty |= leaf;
+        MUTANT(index_keeps_sum, continue);
+        part->summed &= ~leaf;
+    }
     pthread_mutex_unlock(&t->lock);
     for (uint32_t i = 0; i < t->partitions && status != KV_OK; i++)
         t->parts[i].marked = 0;
@@ -222,6 +234,8 @@ static int take_leaves(struct tree *t, bool rehash, struct store_tree *out)
     } else {
         out->life = t->life;
         out->leaves = rehash ? ALL_LEAVES : part->dirty;
+        part->unscrubbed |= rehash ? ALL_LEAVES : 0;
+        out->scrubs = (part->unscrubbed & out->leaves) != 0;
         part->reading = out->leaves;
         part->dirty &= ~out->leaves;
     }
@@ -334,24 +348,25 @@ static int leaf_read(struct leaf_reader *r, struct store_tree *out, uint32_t lea
     return KV_OK;
 }
 
-/* Reads the leaves that were taken, in order, and drops from them what is too much for one call. */
-static int leaves_read(struct store *s, struct store_tree *out)
+/* Reads the `wanted` ones of the leaves that were taken, in order, and drops what is too much for one call. */
+static int leaves_read(struct store *s, struct store_tree *out, uint64_t wanted)
 {
-    if (!out->leaves)
+    if (!wanted)
         return KV_OK;
     struct leaf_reader r = {.rows = 0};
     struct engine_key from = {.len = 0}, to = {.len = 0};
-    uint32_t leaf = (uint32_t)__builtin_ctzll(out->leaves);
-    uint64_t end = leaf_first_token(out->partition, TREE_LEAVES, out->partitions), done = 0;
+    uint32_t leaf = (uint32_t)__builtin_ctzll(wanted);
+    uint64_t end = leaf_first_token(out->partition, TREE_LEAVES, out->partitions),
+             done = out->leaves & ~wanted;
     int status = KV_OK;
     engine_key_append_token(&from, leaf_first_token(out->partition, leaf, out->partitions));
     if (end)
         engine_key_append_token(&to, end);
     walk_begin_as(&r.walk, s, FAMILY_DATA, engine_key_bytes(&from), engine_key_bytes(&to),
-                  out->leaves == ALL_LEAVES ? WALK_LONG : 0);
+                  wanted == ALL_LEAVES ? WALK_LONG : 0);
     for (; leaf < TREE_LEAVES && status == KV_OK && r.rows < TREE_ROWS_MAX && r.bytes < TREE_READ_MAX_BYTES;
          leaf++) {
-        if (!(out->leaves >> leaf & 1))
+        if (!(wanted >> leaf & 1))
             continue;
         status = leaf_read(&r, out, leaf);
         done |= UINT64_C(1) << leaf;
@@ -365,6 +380,22 @@ static int leaves_read(struct store *s, struct store_tree *out)
     give_back(&s->tree, out, out->leaves & ~done);
     out->leaves = done;
     return KV_OK;
+}
+
+/* Takes from the index what it can. A scrub reads the tables instead, and thereby checks the index. */
+static int leaves_hash(struct store *s, struct store_tree *out)
+{
+    uint64_t sums[TREE_LEAVES], summed = out->leaves ? index_sums(s, out, sums) : 0;
+    int status = leaves_read(s, out, out->scrubs ? out->leaves : out->leaves & ~summed);
+    for (uint32_t leaf = 0; leaf < TREE_LEAVES && status == KV_OK; leaf++) {
+        if (!((summed & out->leaves) >> leaf & 1))
+            continue;
+        if (out->scrubs)
+            out->disputed |= (uint64_t)(out->hashes[leaf] != sums[leaf]) << leaf;
+        else
+            out->hashes[leaf] = sums[leaf];
+    }
+    return status;
 }
 
 int store_tree_hash(struct store *s, uint32_t partition, uint32_t partitions, bool rehash,
@@ -387,7 +418,7 @@ int store_tree_hash(struct store *s, uint32_t partition, uint32_t partitions, bo
         return KV_OK;
     }
     if (status == KV_OK)
-        status = leaves_read(s, out);
+        status = leaves_hash(s, out);
     if (status != KV_OK)
         give_back(&s->tree, out, out->leaves);
     return status;
@@ -414,6 +445,9 @@ static int keep_leaves(struct store *s, const struct store_tree *tree)
     struct tree_part *part = &s->tree.parts[tree->partition];
     pthread_mutex_lock(&s->tree.lock);
     uint64_t dirty = part->dirty;
+    part->unscrubbed &= ~tree->leaves;
+    if (tree->disputed & part->summed & ~dirty) /* No write explains the difference. */
+        atomic_fetch_or(&s->damaged, 1u << FAMILY_INDEX);
     pthread_mutex_unlock(&s->tree.lock);
     int status = KV_OK;
     bool kept = false;

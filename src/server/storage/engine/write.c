@@ -131,7 +131,7 @@ static int check_puts(struct store *s, const struct store_put *puts, size_t coun
             status = members_add(&s->members, put->hints[h]);
         if (status != KV_OK)
             return status;
-        *bytes += row_store_bytes(put->key, &put->row);
+        *bytes += row_store_bytes(put->key, &put->row) + index_put_bytes(s, put->key);
         *deletes &= (put->row.flags & ROW_TOMBSTONE) != 0;
     }
     return KV_OK;
@@ -180,7 +180,7 @@ static void batch_put(struct store *s, const struct store_put *put, size_t i)
     struct engine_key key;
     data_key(&key, token, put->key);
     uint64_t *last_batch = &s->touched.last_batch[token % TOUCHED_PLACES];
-    bool wins = *last_batch < put->wins_below;
+    bool wins = index_put(s, token, put, *last_batch != s->touched.batch) || *last_batch < put->wins_below;
     *last_batch = s->touched.batch;
     if (wins && known && !s->once.left_out[i])
         batch_row(s, &key, &put->row, true);

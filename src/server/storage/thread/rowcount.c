@@ -25,20 +25,25 @@ static void count(uv_work_t *work)
 {
     struct rowcount *r = container_of(work, struct rowcount, work);
     uint64_t begun_us = thread_us();
-    r->status = store_census(r->storage->store, &r->stop, &r->next);
-    r->cost_us = thread_us() - begun_us;
+    r->status =
+        (r->scope == COUNT_ALL ? store_census : store_census_dead)(r->storage->store, &r->stop, &r->next);
+    r->cost_us[r->scope] = thread_us() - begun_us;
 }
 
 static void counted(uv_work_t *work, int status)
 {
     struct rowcount *r = container_of(work, struct rowcount, work);
     r->running = false;
-    r->ended_us = uv_hrtime() / 1000;
+    r->ended_us[r->scope] = uv_hrtime() / 1000;
     if (status != 0 || r->status != KV_OK)
         return;
+    if (r->scope == COUNT_DEAD)
+        r->next.pages = r->census.pages;
     r->census = r->next;
-    r->rows = r->next.rows;
     r->outdated = false;
+    if (r->scope == COUNT_DEAD)
+        return;
+    r->rows = r->next.rows;
     r->known_at = r->rows_written;
     r->counted = true;
     rows_keys_counted(&r->storage->rows, r->census.rows, r->census.key_bytes);
@@ -59,25 +64,45 @@ static bool in_memory(const struct storage_counters *c)
     return c->rows_whole == 100;
 }
 
+static bool has_rested(const struct rowcount *r, enum count_scope scope, uint64_t duty)
+{
+    return uv_hrtime() / 1000 - r->ended_us[scope] >= duty * r->cost_us[scope];
+}
+
+/* COUNT_SCOPES: no count is due. */
+static enum count_scope due_scope(const struct rowcount *r, const struct storage_counters *c)
+{
+    uint64_t changes = written(c) - r->known_at;
+    bool lists_dead =
+        indexing_status(r->storage).state == INDEX_READY && r->census.dead < r->rows / ROWCOUNT_FEW_SHARE;
+    uint64_t duty =
+        lists_dead && changes < r->rows / ROWCOUNT_FEW_SHARE ? ROWCOUNT_DUTY_STEADY : ROWCOUNT_DUTY;
+    if (c->rows_deleted - r->rows_deleted > r->rows / 8)
+        duty = ROWCOUNT_DUTY_SHRUNK;
+    if (!r->counted || ((changes || r->outdated) && has_rested(r, COUNT_ALL, duty)))
+        return COUNT_ALL;
+    bool changed = r->outdated || written(c) != r->rows_written;
+    return lists_dead && changed && has_rested(r, COUNT_DEAD, ROWCOUNT_DUTY) ? COUNT_DEAD : COUNT_SCOPES;
+}
+
 void rowcount_poll(struct rowcount *r, uv_loop_t *loop, const struct storage_counters *c)
 {
-    uint64_t now = uv_hrtime() / 1000, rows_written = written(c);
     if (in_memory(c)) {
         r->rows = c->rows_held; /* the estimate, should they cease to fit */
         r->census.pages = c->pages_held;
         r->counted = false;
         return;
     }
-    if (c->rows_loading || r->running || atomic_load(&r->stop) ||
-        (r->counted && !r->outdated && rows_written == r->rows_written))
+    if (indexing_is_building(r->storage)) /* The count will then not have to read the values. */
         return;
-    uint64_t duty = c->rows_deleted - r->rows_deleted > r->rows / 8 ? ROWCOUNT_DUTY_SHRUNK : ROWCOUNT_DUTY;
-    if (r->counted && now - r->ended_us < duty * r->cost_us)
+    if (c->rows_loading || r->running || atomic_load(&r->stop) ||
+        (r->scope = due_scope(r, c)) == COUNT_SCOPES)
         return;
     r->running = true;
     r->next = (struct census){.at_hlc = r->now_hlc, .key_cost = held_stripped_bytes};
-    r->rows_deleted = c->rows_deleted;
-    r->rows_written = rows_written;
+    if (r->scope == COUNT_ALL)
+        r->rows_deleted = c->rows_deleted;
+    r->rows_written = written(c);
     if (uv_queue_work(loop, &r->work, count, counted) != 0)
         r->running = false;
 }

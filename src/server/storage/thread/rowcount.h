@@ -1,6 +1,8 @@
 /* How many rows a node holds. The engine's own estimate is far off with merges. So unless all are in memory, or on their
  * way there, they are counted: in the pool, and so rarely that counting takes at most a hundredth of one core.
- * Each count also shows the row cache whether all keys would fit again. */
+ * Each count also shows the row cache whether all keys would fit again.
+ *
+ * While few rows of an indexed store change, most counts cover only the dead rows, so their cost follows the garbage. */
 #ifndef UV_ROWCOUNT_H
 #define UV_ROWCOUNT_H
 
@@ -12,6 +14,11 @@
 #define ROWCOUNT_DUTY 100u /* a count that cost t is followed by at least 100 t of rest */
 #define ROWCOUNT_DUTY_SHRUNK \
     10u /* The same after an eighth of the rows were removed, since the keys may fit now. */
+
+#define ROWCOUNT_DUTY_STEADY 1000u /* The same for all rows of an indexed store, while few of them change. */
+#define ROWCOUNT_FEW_SHARE   16u   /* Fewer than this fraction of the rows are few. */
+
+enum count_scope { COUNT_ALL, COUNT_DEAD, COUNT_SCOPES };
 
 struct rowcount {
     uv_work_t work;
@@ -25,10 +32,12 @@ struct rowcount {
     uint64_t now_hlc;     /* The time for the next count; dead_rows_poll sets it. */
     bool outdated;        /* Rows have expired since the last count. */
     uint64_t rows;        /* of the last one that is finished; until then the engine's estimate */
-    uint64_t cost_us;     /* processor time of the last one: waiting for a thread or a core is none */
-    uint64_t ended_us;
+    enum count_scope scope;
+    uint64_t
+        cost_us[COUNT_SCOPES]; /* processor time of the last one: waiting for a thread or a core is none */
+    uint64_t ended_us[COUNT_SCOPES];
     uint64_t rows_written; /* of the store, when the last count began */
-    uint64_t rows_deleted; /* Likewise. */
+    uint64_t rows_deleted; /* Likewise, of the last count of all rows. */
     uint64_t known_at;     /* the same of the last one that is finished */
 };
 

@@ -26,6 +26,7 @@ static void wait_for_work(struct storage *s)
     uint64_t unsynced_us = s->unsynced_since_us;
     if (store_damaged(s->store) && s->mend_us < until_us)
         until_us = s->mend_us;
+    until_us = min_u64(until_us, s->indexing.due_us);
     if (unsynced_us && unsynced_us + STORAGE_INTERVAL_US < until_us)
         until_us = unsynced_us + STORAGE_INTERVAL_US;
     wait_until(s, until_us);
@@ -56,6 +57,18 @@ static void complete(struct storage *s, struct storage_job *told)
     uv_async_send(&s->wake);
 }
 
+/* Under the lock. The writes before this step have been acknowledged already. */
+static void step_index(struct storage *s)
+{
+    if (!indexing_is_due(s))
+        return;
+    s->busy = true;
+    pthread_mutex_unlock(&s->lock);
+    indexing_step(s);
+    pthread_mutex_lock(&s->lock);
+    s->busy = false;
+}
+
 static void *run_thread(void *arg)
 {
     struct storage *s = arg;
@@ -65,8 +78,10 @@ static void *run_thread(void *arg)
             wait_for_work(s);
             if (!list_empty(&s->queue))
                 break;
-            if (s->inline_busy)
+            if (s->inline_busy) {
+                indexing_postpone(s);
                 continue;
+            }
             s->busy = true; /* keeps the loop's thread away from the store's write side */
             bool compacts = s->compacts = s->compaction_wanted;
             pthread_mutex_unlock(&s->lock);
@@ -75,6 +90,7 @@ static void *run_thread(void *arg)
             try_recover(s);
             store_collect_garbage(s->store, mono_us() / 1000);
             sync_if_due(s, false);
+            indexing_step(s);
             struct storage_job *told = mend_step(s);
             pthread_mutex_lock(&s->lock);
             complete(s, told);
@@ -104,6 +120,7 @@ static void *run_thread(void *arg)
         s->published = s->writes;
         s->busy = false;
         uv_async_send(&s->wake);
+        step_index(s);
     }
     pthread_mutex_unlock(&s->lock);
     return NULL;
@@ -354,6 +371,7 @@ int storage_create(uv_loop_t *loop, struct store *store, enum sync_mode mode, st
     pthread_cond_init(&s->work, &monotonic);
     pthread_condattr_destroy(&monotonic);
     s->loader.in_vain = SEGMENT_NONE;
+    s->indexing.due_us = INDEXING_IDLE;
     if (rows_init(&s->rows) != KV_OK || uv_async_init(loop, &s->wake, on_wake) != 0 ||
         pthread_create(&s->thread, NULL, run_thread, s) != 0) {
         rows_deinit(&s->rows);

@@ -340,4 +340,5 @@ void job_set_page(struct storage_job *job, int status, const struct page_entry *
     job->event.page.entries = entries;
     job->event.page.next = next;
     job->event.page.done = done;
+    job->event.page.omitted_hlc = 0;
 }

@@ -25,7 +25,10 @@ static void set_read(struct storage_job *job, int status, struct row *row)
 static void read_page(struct storage_job *job)
 {
     struct store *store = job->storage->store;
-    const struct store_run *run = &job->run;
+    uint64_t omitted_hlc = 0;
+    struct store_run asked = job->run, *run = &asked;
+    if (job->type == EF_STORE_RANGE || (job->type == EF_STORE_ROWS && job->flag))
+        asked.omitted_hlc = &omitted_hlc;
     struct page_entry *entries = NULL;
     uint32_t count = 0;
     bool done = false;
@@ -39,6 +42,7 @@ static void read_page(struct storage_job *job)
     else
         rc = store_rows(store, run, &job->arena, &entries, &count, &next, &done);
     job_set_page(job, rc, entries, rc == KV_OK ? count : 0, next, done);
+    job->event.page.omitted_hlc = omitted_hlc;
 }
 
 static void add_total(uint32_t member, uint64_t count, uint64_t bytes, void *arg)

@@ -158,7 +158,7 @@ static void load_work(uv_work_t *work)
     l->token = run.first;
     l->task =
         (struct paced_task){.pacer = store_pacer(l->store), .work = WORK_LOADING, .began_us = mono_us()};
-    l->status = store_each(l->store, run, load_row, l);
+    l->status = store_each_key(l->store, run, rows_load_value_max(&l->load), load_row, l);
 }
 
 static void load_done(uv_work_t *work, int status)

@@ -6,6 +6,7 @@
 #include <stdatomic.h>
 
 #include "server/storage/cache/walk.h"
+#include "server/storage/thread/indexing.h"
 #include "server/storage/thread/linger.h"
 #include "server/storage/thread/storage.h"
 
@@ -72,6 +73,7 @@ struct storage {
     struct loader loader;
     struct background scheduling;
     struct lingering linger;
+    struct indexing indexing;
     pthread_t thread;
     bool joined;
 };

@@ -63,6 +63,7 @@ struct asked {
 struct world {
     uint64_t now_us;
     uint64_t interval_us; /* of all purges */
+    bool indexed;         /* Pages leave out the rows that have not expired. */
     struct ring *ring;
     struct outbox out;
     struct place places[MEMBERS + 1]; /* by id */

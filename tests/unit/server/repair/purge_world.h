@@ -133,6 +133,10 @@ static inline void serve_page(struct world *w, const struct asked *op, struct ev
         bool behind = op->e.rows.until_token && token >= op->e.rows.until_token;
         if (row_is_absent(&at->cells[i].row) || token < op->e.rows.after.token || behind)
             continue;
+        if (w->indexed && at->cells[i].row.expires_hlc > hlc_of(w, op->member)) {
+            in->page.omitted_hlc = at->cells[i].row.expires_hlc;
+            continue;
+        }
         if (in->page.count == limit) {
             in->page.done = false;
             return;

@@ -54,9 +54,10 @@ static void a_row_of_the_last_moment_of_all_stays(void **state)
     world_destroy(w);
 }
 
-static void an_expired_row_is_purged_when_it_is_dead(void **state)
+static void purge_expired_rows(bool indexed)
 {
     struct world *w = world_create(2, false);
+    w->indexed = indexed;
     uint64_t hlc = hlc_of(w, 1);
     struct row row = mortal_row(hlc, hlc + hlc_from_ms(500000)), late = mortal_row(hlc, hlc + hlc_from_ms(1));
     write_homes(w, 0, &row);
@@ -70,6 +71,12 @@ static void an_expired_row_is_purged_when_it_is_dead(void **state)
     assert_true(world_run(w, ROUND_US));
     assert_int_equal(rows_left(w), 0);
     world_destroy(w);
+}
+
+static void an_expired_row_is_purged_when_it_is_dead(void **state)
+{
+    purge_expired_rows(false);
+    purge_expired_rows(true);
 }
 
 /* Hundreds of rows of one partition: pages of a store, rounds of STORE_KEYS_MAX, side by side. */

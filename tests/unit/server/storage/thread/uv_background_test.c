@@ -208,7 +208,7 @@ static void test_waiting_for_the_pool_makes_no_count_dear(void **state)
     while (r.running || still_held)
         uv_run(&t.loop, UV_RUN_ONCE);
     assert_int_equal(r.rows, 1);
-    assert_true(r.cost_us <= shell_now_us() - free_us);
+    assert_true(r.cost_us[COUNT_ALL] <= shell_now_us() - free_us);
     uv_sem_destroy(&held);
 }
 
