@@ -34,7 +34,7 @@ class Cluster:
         self.members: list[int] = []
         self.last_node = 0
         self.factor = 3
-        self.gateway_options = ""
+        self.node_options = self.gateway_options = ""
 
     def up(self, nodes: int, *options: object) -> None:
         self.script("up", "--nodes", nodes, "--bin", self.programs, "--base-port", "auto", *options)
@@ -49,7 +49,7 @@ class Cluster:
         """The caller's variables could change the default settings, or name another cluster."""
         variables = {name: value for name, value in os.environ.items() if not name.startswith("KV")}
         variables.update(KV_BASE_FROM=str(self.base), KV_NODES=",".join(map(self.address, self.members)))
-        variables["KVGATE_ARGS"] = self.gateway_options
+        variables.update(KVD_ARGS=self.node_options, KVGATE_ARGS=self.gateway_options)
         if (self.directory / "keys").exists():
             variables["KV_TLS_DIR"] = str(self.directory / "keys/admin")
         return variables

@@ -49,6 +49,7 @@ def parse() -> argparse.Namespace:
     add("--rate", type=float, default=40, metavar="N", help="send at most N operations per second (default: 40)")
     add("--only", type=lambda text: text.split(","), default=[], metavar="LIST",
         help="use only these faults and actions")
+    add("--index", action="store_true", help="run the nodes with the index of keys and the smallest cache")
     add("--pages", action="store_true", help="also run a job queue in collections with pages of a few elements")
     add("--build", type=Path, default=SCRIPT.parent.parent / "build/release", metavar="DIR",
         help="the build that has the checker (default: build/release)")
@@ -130,6 +131,7 @@ class Run:
         self.workload = Workload(self.cluster, options.seed, options.rate)
         self.jobs = Jobs(self.cluster)
         self.cluster.gateway_options = TINY_PAGES if options.pages else ""
+        self.cluster.node_options = "--index on --memory 1" if options.index else ""
         self.static = options.out / "static.tsv"
         self.rounds: list[Round] = []
         self.last_judged: Optional[Round] = None

@@ -42,7 +42,7 @@ export KV_LONG=1 KV_HOSTILE=100000
 
 # Patterns for the NAME in tests/cluster/*/NAME_test.sh.
 declare -A CLUSTER_TESTS=(
-    [data]='purge|bank|backup_bank|backup_paged|return|aside|last_node|grow|replication|local_quorum|sites|mergeable_repair|txn_readers|ordering'
+    [data]='purge|bank|backup_bank|backup_paged|return|aside|last_node|grow|replication|local_quorum|sites|mergeable_repair|txn_readers|ordering|index'
     [gateways]='failover|sentinel|follow|hostile|careless|redis_*|dns_cut|dns_zonefile'
     [hosts]='invite|families|classroom|hosts|hosts_chaos|crowd'
     [queues]=queues

@@ -1,7 +1,7 @@
 /* A stopped node's rows: `rows list DIR` prints every one (key, stamp). `rows lose DIR N` deletes every N-th
  * behind the store's back, as a bad disk or a careless hand would: nothing is marked; it prints how many
  * went, and their bytes (keys and payloads). `rows forget DIR` drops the hashes that the store remembers.
- * `rows unhint DIR` deletes all hints and keeps their rows. */
+ * `rows unhint DIR` deletes all hints and keeps their rows. `rows begin-index DIR` leaves an incomplete index. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -94,6 +94,14 @@ static void unhint(struct store *s)
         die("unhint", kv_error_text(status));
 }
 
+static void begin_index(struct store *s)
+{
+    int status = store_index_step(s, INDEX_BUILD, 0);
+    if (status != KV_E_AGAIN)
+        die("begin-index", kv_error_text(status));
+    printf("%u %%\n", store_index_status(s).percent);
+}
+
 int main(int argc, char **argv)
 {
     struct order order = {0};
@@ -103,14 +111,17 @@ int main(int argc, char **argv)
     if (argc == 4 && strcmp(argv[1], "lose") == 0)
         order.every = (uint32_t)strtoul(argv[3], NULL, 10);
     else if (argc != 3 || (strcmp(argv[1], "list") != 0 && strcmp(argv[1], "forget") != 0 &&
-                           strcmp(argv[1], "unhint") != 0))
-        die("usage", "rows list DIR | rows lose DIR N | rows forget DIR | rows unhint DIR");
+                           strcmp(argv[1], "unhint") != 0 && strcmp(argv[1], "begin-index") != 0))
+        die("usage",
+            "rows list DIR | rows lose DIR N | rows forget DIR | rows unhint DIR | rows begin-index DIR");
     if (store_open(argv[2], &options, &s, error) != KV_OK)
         die(argv[2], error);
     if (strcmp(argv[1], "forget") == 0)
         forget(s);
     else if (strcmp(argv[1], "unhint") == 0)
         unhint(s);
+    else if (strcmp(argv[1], "begin-index") == 0)
+        begin_index(s);
     else
         walk(s, &order);
     if (order.every)

@@ -19,6 +19,7 @@ check "the report names the faults that ran, and overload" grep -q 'Faults: [1-9
 check "the report has a timeline with faults" grep -q '<title>round 2: ' "$TMP/today/report.html"
 
 if [ -n "${KV_LONG:-}" ]; then
+    exits "the guarantees hold with the index" 0 'judged in full' chaos --minutes 3 --index --pages --out "$TMP/index"
     use_release "0.4.0 loses a write" bbbcb717 kvd kvcli kvgate
     exits "0.4.0 loses a write" 1 'an acknowledged write is lost' chaos --bin "$OLD" --minutes 1 --only skew --out "$TMP/old"
     use_release "0.6.0 lets a put past a lock" daee8515 kvd kvcli kvgate

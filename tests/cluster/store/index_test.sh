@@ -1,0 +1,80 @@
+#!/usr/bin/env bash
+# A store of the previous release that exceeds its cache is upgraded, indexed, killed, and downgraded again. Small jobs read little
+# with the index, and no step changes the data.
+# long
+# shellcheck source-path=SCRIPTDIR source=../lib.sh
+. "$(dirname "$0")/../lib.sh"
+# shellcheck source-path=SCRIPTDIR source=../release.sh
+. "$(dirname "$0")/../release.sh"
+
+use_release "the index" daee8515 kvd kvcli kvgate
+
+SMALL='--memory 1 --purge-interval 1 --lab-grace 5'
+KEYS=$(sized 12000 200000) # Their length makes even these few exceed the cache.
+EXPIRING=20
+
+has_stat() { [ "$(stat_of "$1" "$2")" = "$3" ]; }
+logged() { grep -q "event=$2" "$(log_of "$1")"; }
+read_mb() { awk '/^rchar/ { print int($2 / 1e6) }' "/proc/$(pid_of 1)/io"; }
+all_keys() { kvcli scan '' | cksum; }
+has_all_keys() { [ "$(all_keys)" = "$expected" ]; }
+# Compactions read too, so a cheap job may need several attempts to show its cost.
+reads_little() {
+    local before
+    before=$(read_mb)
+    "$@" && [ $(($(read_mb) - before)) -le 8 ]
+}
+scan_registry() { [ "$(kvcli scan service/ | wc -l)" = 10 ]; }
+watch_registry() {
+    start_job kvcli follow service/ >"$TMP/events"
+    await 30 watched_all
+    kill "$job"
+}
+watched_all() { [ "$(grep -c put "$TMP/events")" = 10 ]; }
+
+export KVD_ARGS=$SMALL
+use large
+CLUSTERS+=("$DIR")
+must "$OLD/../../scripts/cluster.sh" up --bin "$OLD" --nodes 2 --replicas 2 --base-port auto --timeout "$KV_TIMEOUT" --dir "$DIR"
+use large
+head -c $((KEYS * 1500)) /dev/urandom | base64 -w 2000 | awk '{ printf "%d/%0800d\t%s\n", NR, 0, $0 }' >"$TMP/rows"
+must kvcli load "$TMP/rows"
+seq 10 | sed 's|.*|service/&\thost&|' >"$TMP/services"
+must kvcli load "$TMP/services"
+expected=$(all_keys)
+[ "$(kvcli scan '' | wc -l)" = $((KEYS + 10)) ] || die "the previous release has stored every key"
+
+restart_with "$KV_BIN" 1
+soon "an upgraded node says why it builds no index" 60 logged 1 'index_waits.*0.7.0'
+check "and has none while releases are mixed" has_stat 1 index_state 0
+restart_with "$KV_BIN" 2
+soon "both nodes build an index after the upgrade" 300 eval 'logged 1 index_ready && logged 2 index_ready'
+between "the keys exceed the cache (% in memory)" 0 "$(stat_of 1 memory_rows_whole)" 99
+soon "a scan has the same keys in the same order" 60 has_all_keys
+soon "a scan of ten keys reads little" 60 reads_little scan_registry
+soon "and so does a watch" 60 reads_little watch_registry
+
+seq $EXPIRING | sed 's|.*|session/&\tx|' >"$TMP/sessions"
+must kvcli load --ttl "$(sized 3 90)" "$TMP/sessions"
+must cluster kill 1 2
+must cluster start 1 2
+check "the index survives a kill" has_stat 1 index_state 2
+soon "the keys that expire are found and collected" 240 has_stat 1 purge_rows_purged $EXPIRING
+soon "the rows are counted" 240 has_stat 1 rows $((KEYS + 10))
+
+must cluster stop 1
+exits "the previous release refuses a store with an index" 1 'families not opened' \
+    "$OLD/kvd" --name n1 --data "$DIR/n1/data" --listen "$(addr_of 1)"
+must cluster stop 2
+KVD_ARGS="$SMALL --index off" must cluster start 1 2
+check "--index off drops the index" logged 1 index_dropped
+must cluster stop 2
+exits "a build is interrupted" 0 '^[0-9]{1,2} %' "$KV_BIN/tests/cluster/rows" begin-index "$DIR/n2/data"
+KVD_ARGS="$SMALL --index off" must cluster start 2
+equals "--index off drops half an index too" 2 "$(grep -c event=index_dropped "$(log_of 2)")"
+for i in 1 2; do
+    restart_with "$OLD" $i
+    soon "the previous release opens the store of n$i whole" 120 has_stat $i rows $((KEYS + 10))
+done
+soon "and has the same keys" 60 has_all_keys
+done_testing
