@@ -73,6 +73,7 @@ POSITIVE = matching("a whole number above 0", r"[1-9]\d*", int)
 
 # The parser and the help of each option. A flag has no parser.
 OPTIONS: dict[str, tuple[Optional[Callable[[str], object]], str]] = {
+    "alone": (None, "measure only Gureum"),
     "at_a_time": (matching("numbers", r"([1-9]\d*( |$))+", str.split), "numbers of concurrent jobs"),
     "baseline": (path, "compare with this build, such as that of the last release"),
     "beats": (POSITIVE, "number of heartbeats"),

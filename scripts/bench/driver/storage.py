@@ -8,13 +8,18 @@ from contextlib import ExitStack, closing
 from pathlib import Path
 
 from cluster import HOUR_S, Cluster, Store, gureum
+from loads import Kvbench, fill
 from peers import BENCHMARK, wait_for_reply
+from report import Sample
+from rounds import Turn, alternate, require_success
 from settings import Bench
 from system import TOP, background, cpu_us, proc_field, progress, run, wait_for
 from wire import Redis
 
 KVROCKS = shutil.which("kvrocks") or shutil.which("kvrocks", path=str(TOP / "build/kvrocks/bin"))
 LISTED_KEYS = 10
+EXPIRIES_PER_S = 100
+INDEX_BUILDING, INDEX_READY = 1, 2
 MSET_KEYS, MSET_BYTES = 1000, 4 << 20
 Cost = tuple[float, float]  # The MB that were read, and the seconds of CPU time.
 
@@ -39,7 +44,8 @@ def settle(store: Store) -> None:
     def is_idle() -> bool:
         before = cpu_us(store.pids(gateways=True))
         time.sleep(2)
-        return cpu_us(store.pids(gateways=True)) - before < 200_000
+        is_building = isinstance(store, Cluster) and store.counter("index_state") == INDEX_BUILDING
+        return cpu_us(store.pids(gateways=True)) - before < 200_000 and not is_building
     wait_for("idle servers", is_idle, 24 * HOUR_S)
 
 
@@ -72,13 +78,32 @@ def list_keys(bench: Bench, store: Store) -> None:
         raise RuntimeError(f"the scan found {len(found)} keys instead of {LISTED_KEYS}")
 
 
-def expire(bench: Bench, store: Store) -> None:
+def watch_keys(bench: Bench, store: Store) -> None:
+    assert isinstance(store, Cluster)
+    events = bench.work / "watch/events"
+    with background(events, bench.bin / "kvcli", "--json", "follow", "service/", env={**os.environ, **store.env}):
+        wait_for("the watched keys", lambda: events.read_bytes().count(b'"service/') >= LISTED_KEYS, HOUR_S)
+
+
+def expire_keys(store: Store, keys: int, per_s: int) -> None:
+    purged = store.counter("purge_rows_purged") if isinstance(store, Cluster) else 0
+    began = time.monotonic()
     with closing(Redis(store.ports[0])) as client:
-        client.require(("SET", f"session/{key}", "x", "EX", 1) for key in range(bench.expiring))
+        for first in range(0, keys, per_s):
+            time.sleep(max(0, began + first / per_s - time.monotonic()))
+            client.require(("SET", f"session/{key}", "x", "EX", 1) for key in range(first, min(first + per_s, keys)))
     if isinstance(store, Cluster):
         counter = store.counter
-        wait_for("the collection of the expired keys", lambda: counter("purge_rows_purged") >= bench.expiring,
+        wait_for("the collection of the expired keys", lambda: counter("purge_rows_purged") >= purged + keys,
                  24 * HOUR_S, pause_s=2)
+
+
+def expire(bench: Bench, store: Store) -> None:
+    expire_keys(store, bench.expiring, bench.expiring)
+
+
+def expire_steadily(bench: Bench, store: Store) -> None:
+    expire_keys(store, bench.expiring, EXPIRIES_PER_S)
 
 
 def get(bench: Bench, store: Store) -> None:
@@ -86,7 +111,8 @@ def get(bench: Bench, store: Store) -> None:
 
 
 JOBS: dict[str, Callable[[Bench, Store], None]] = {
-    "load": load, "restart": restart, "list ten keys by prefix": list_keys, "keys expire": expire, "gets": get}
+    "load": load, "restart": restart, "list ten keys by prefix": list_keys, "watch ten keys": watch_keys,
+    "keys expire": expire, "100 keys expire per second": expire_steadily, "gets": get}
 
 
 def measure(bench: Bench, store: Store, job: Callable[[Bench, Store], None]) -> Cost:
@@ -106,22 +132,49 @@ def storage(bench: Bench) -> None:
     One node with its gateway, and Kvrocks, take turns at each job. Both sync their writes. A job lasts until its server
     is idle again, and its bytes are all that the node has read, also from the page cache and from sockets. Kvrocks
     leaves expired keys to a later compaction. Without Kvrocks (scripts/deps.sh --kvrocks), only Gureum is measured."""
-    if not KVROCKS:
+    if not KVROCKS and not bench.alone:
         progress("Kvrocks is not installed, so only Gureum is measured; run scripts/deps.sh --kvrocks")
     with ExitStack() as stack:
         ours = stack.enter_context(gureum(bench, "--nodes 1 --replicas 1", kvd_args=f"--memory {bench.memory}"))
-        theirs = Kvrocks(bench, ours.base + 351, stack) if KVROCKS else None
+        theirs = Kvrocks(bench, ours.base + 351, stack) if KVROCKS and not bench.alone else None
+        peak_kib = 0
         for name, job in JOBS.items():
             if job is not load and not bench.selects(name):
                 continue
             read_mb, cpu_s = measure(bench, ours, job)
+            peak_kib = max(peak_kib, proc_field(ours.pids(), "VmHWM")[0])
             bench.report.fact(f"ours: {name}", "MB read, s of CPU", read_mb, cpu_s)
-            if theirs:
+            if theirs and job not in (watch_keys, expire_steadily):
                 their_mb, their_s = measure(bench, theirs, job)
                 bench.report.fact(f"Kvrocks: {name}", "MB read, s of CPU", their_mb, their_s)
                 bench.report.fact(f"ratio of {name}", "x CPU", cpu_s / max(their_s, 0.001))
         bench.report.fact("ours: tables", "MB", tables_mb(ours.dir))
+        bench.report.fact("ours: the index's part of them", "MB", ours.counter("index_bytes") / 1e6)
         bench.report.fact("ours: key space in memory", "%", ours.counter("memory_rows_whole"))
-        bench.report.fact("ours: peak memory of the node", "MiB", proc_field(ours.pids(), "VmHWM")[0] / 1024)
+        bench.report.fact("ours: peak memory of the node", "MiB", peak_kib / 1024)
         if theirs:
             bench.report.fact("Kvrocks: tables", "MB", tables_mb(theirs.dir))
+
+
+class NewKeys(Kvbench):
+    def run(self, bench: Bench, store: Store) -> Sample:
+        return super().run(bench.but(records=10**9), store)
+
+
+def index(bench: Bench) -> None:
+    """Compares the puts of one node whose keys exceed its cache, with the index and with --index off."""
+    options = f"--workload put --clients {bench.clients} --pipeline {bench.pipeline} --timeout 20000"
+    with ExitStack() as stack:
+        stores = [stack.enter_context(gureum(bench, "--nodes 1 --replicas 1", mode,
+                                             f"--memory {bench.memory} --index {mode}")) for mode in ("on", "off")]
+        for store in stores:
+            fill(bench, store, "--in-order --pipeline 400")
+            settle(store)
+        wait_for("the index", lambda: stores[0].counter("index_state") == INDEX_READY)
+        loads = {"overwrites": Kvbench(options), "new keys": NewKeys(options)}
+        results = alternate(bench, {name: [Turn(store, load) for store in stores] for name, load in loads.items()})
+    for name, (indexed, plain) in results.items():
+        require_success(name, indexed + plain)
+        bench.report.row(f"{name}, no index", plain)
+        bench.report.row(f"{name}, index", indexed)
+        bench.report.ratio(f"{name}: with index over without", indexed, plain)
