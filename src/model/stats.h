@@ -393,6 +393,8 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(index_state, GAUGE, indexing_status(s->storage).state, \
       "State of the index of keys on disk: 0 none, 1 being built, 2 in use.") \
     X(index_percent, GAUGE, indexing_status(s->storage).percent, "Percentage of the token space that is indexed.") \
+    X(index_waits, GAUGE, indexing_obstacle(s->storage), \
+      "Why the build of the index waits: 0 it does not, 1 releases are mixed, 2 the disk is nearly full.") \
     X(index_bytes, GAUGE, indexing_status(s->storage).bytes, "Size of the index's table files.") \
     X(slow_requests, COUNTER, activity_slow_requests(s->activity), \
       "Requests and replica operations that took longer than --log-slow.") \

@@ -163,8 +163,8 @@ static const struct argp_option OPTIONS[] = {
      "Memory for caching data (default: adapts so that half of the machine's memory stays free)", 0},
     {"block-cache", KEY_CACHE, NULL, OPTION_ALIAS, NULL, 0},
     {"index", KEY_INDEX, "auto|on|off", 0,
-     "Whether to keep an index of keys on disk. auto: once the store has outgrown --memory (default). on: "
-     "always. off: drop the index, as a downgrade to 0.6.0 requires",
+     "When to build an index of keys on disk. auto: once the store has outgrown the cache (default). on: for "
+     "a store of any size. off: never, and drop the index, as a downgrade to 0.6.0 requires",
      0},
     {"table-size", KEY_TABLE, "KIB", 0,
      "Size of RocksDB's table files; small files let a test imitate a large store (default: 65536)", 0},

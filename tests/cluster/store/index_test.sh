@@ -46,7 +46,7 @@ expected=$(all_keys)
 
 restart_with "$KV_BIN" 1
 soon "an upgraded node says why it builds no index" 60 logged 1 'index_waits.*0.7.0'
-check "and has none while releases are mixed" has_stat 1 index_state 0
+equals "and has none while releases are mixed" "0 1" "$(stat_of 1 index_state) $(stat_of 1 index_waits)"
 restart_with "$KV_BIN" 2
 soon "both nodes build an index after the upgrade" 300 eval 'logged 1 index_ready && logged 2 index_ready'
 between "the keys exceed the cache (% in memory)" 0 "$(stat_of 1 memory_rows_whole)" 99

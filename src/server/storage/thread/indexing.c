@@ -62,14 +62,16 @@ void indexing_poll(struct storage *s, const struct indexing_poll *poll)
         goal = goal_by_size(&s->rows, status.data_bytes);
     if (goal == INDEX_KEEP && status.state == INDEX_BUILDING) /* Half an index costs, and does not help. */
         goal = INDEX_BUILD;
-    if (goal == INDEX_BUILD && !poll->upgraded) {
+    if (goal == INDEX_BUILD && status.state == INDEX_READY) {
+        goal = INDEX_KEEP;
+    } else if (goal == INDEX_BUILD && !poll->upgraded) {
         goal = INDEX_KEEP;
         obstacle = INDEX_AWAITS_UPGRADE;
     } else if (goal == INDEX_BUILD && status.lacks_space) {
         obstacle = INDEX_AWAITS_SPACE;
     }
     log_progress(poll->log, &x->reported, &status);
-    if (obstacle != x->obstacle && status.state != INDEX_READY)
+    if (obstacle != x->obstacle)
         log_obstacle(poll->log, obstacle);
     x->reported = status;
     x->obstacle = obstacle;
@@ -88,10 +90,15 @@ struct index_status indexing_status(const struct storage *s)
     return store_index_status(s->store);
 }
 
+enum index_obstacle indexing_obstacle(const struct storage *s)
+{
+    return s->indexing.obstacle;
+}
+
 bool indexing_is_building(const struct storage *s)
 {
     const struct indexing *x = &s->indexing;
-    return x->goal == INDEX_BUILD && x->obstacle == INDEX_UNHINDERED && x->reported.state != INDEX_READY;
+    return x->goal == INDEX_BUILD && x->obstacle == INDEX_UNHINDERED;
 }
 
 /* ---- The storage thread */

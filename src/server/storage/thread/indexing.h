@@ -15,6 +15,7 @@ struct storage;
 /* The values of kvd --index. */
 enum index_mode { INDEX_AUTO, INDEX_ON, INDEX_OFF };
 
+/* The values of the metric index_waits. */
 enum index_obstacle { INDEX_UNHINDERED, INDEX_AWAITS_UPGRADE, INDEX_AWAITS_SPACE };
 
 struct indexing {
@@ -37,6 +38,7 @@ struct indexing_poll {
 /* For the event loop, once per second. */
 void indexing_poll(struct storage *s, const struct indexing_poll *poll);
 struct index_status indexing_status(const struct storage *s);
+enum index_obstacle indexing_obstacle(const struct storage *s);
 bool indexing_is_building(const struct storage *s); /* False while the build waits. */
 
 /* For the storage thread. A step needs the write side, and is postponed while the event loop has it. */
