@@ -135,7 +135,9 @@ def storage(bench: Bench) -> None:
     if not KVROCKS and not bench.alone:
         progress("Kvrocks is not installed, so only Gureum is measured; run scripts/deps.sh --kvrocks")
     with ExitStack() as stack:
-        ours = stack.enter_context(gureum(bench, "--nodes 1 --replicas 1", kvd_args=f"--memory {bench.memory}"))
+        # The daily scrub would add its share of the store to every job that lasts for minutes.
+        options = f"--memory {bench.memory} --scrub-interval {365 * 24 * HOUR_S}"
+        ours = stack.enter_context(gureum(bench, "--nodes 1 --replicas 1", kvd_args=options))
         theirs = Kvrocks(bench, ours.base + 351, stack) if KVROCKS and not bench.alone else None
         peak_kib = 0
         for name, job in JOBS.items():

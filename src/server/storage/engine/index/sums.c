@@ -86,7 +86,8 @@ static bool is_cheaper_than_tables(const struct store *s, uint32_t partitions, u
     return s->index.preferred || s->index.bytes / INDEX_BUCKETS < leaves * leaf_bytes;
 }
 
-/* The scrub reads the tables anyway, and compares whichever sums are at hand. */
+/* The scrub reads the tables anyway, and compares whichever sums are at hand. It reads a bucket only with the bucket's first
+ * leaf, and thus the whole index once in each pass. */
 uint64_t index_sums(struct store *s, const struct store_tree *tree, uint64_t sums[TREE_LEAVES])
 {
     if (s->index.state != INDEX_READY || store_damaged(s) || tree->partitions < INDEX_BUCKETS)
@@ -95,7 +96,7 @@ uint64_t index_sums(struct store *s, const struct store_tree *tree, uint64_t sum
     b.first = tree->partition - tree->partition % b.count;
     pthread_mutex_lock(&s->index.sums.lock);
     uint64_t lacking, summed = get_summed(&b, &lacking);
-    if (tree->scrubs ? !summed
+    if (tree->scrubs ? tree->partition == b.first && tree->leaves & 1
                      : tree->leaves & ~summed && is_cheaper_than_tables(s, tree->partitions, lacking)) {
         sum_bucket(&b);
         summed = get_summed(&b, &lacking);

@@ -167,7 +167,8 @@ static void the_scrub_discards_an_index_that_differs_from_the_tables(void **stat
     put_numbered(s, 10, 10, false);
     step_at(s, 1);
     purge_row(s, key_number(3, text));
-    hash_partition(s, token_partition(key_token(bytes_str(text)), RING_PARTITIONS), true);
+    for (uint32_t partition = 0; partition < RING_PARTITIONS; partition++)
+        hash_partition(s, partition, true);
     assert_int_equal(store_mend(s, &mended), KV_OK);
     assert_true(store_index_status(s).discarded == 1 && store_index_status(s).state == INDEX_NONE);
     step_at(s, 1);
