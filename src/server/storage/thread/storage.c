@@ -131,6 +131,7 @@ static void *run_thread(void *arg)
 void gather(struct storage *s, struct storage_job *job)
 {
     list_push_back(&s->gathered, &job->link);
+    s->cache_queries += job->type == EF_STORE_HAS && job->flag;
     s->gathered_count++;
 }
 
@@ -171,6 +172,7 @@ static void finish_writes(struct storage *s, struct list *jobs)
             rows_foresee(&s->rows, it, jobs);
         struct storage_job *job = container_of(it, struct storage_job, link);
         rows_follow(&s->rows, job);
+        s->cache_queries -= job->type == EF_STORE_HAS && job->flag;
         if (job->type == EF_STORE_WRITE)
             s->heard_batch = job->batch;
     }
@@ -320,7 +322,8 @@ uint32_t storage_flush(struct storage *s, uint32_t max)
     walk_continue(s);
     wake_to_mend(s);
     start_writing(s);
-    rows_sweep(&s->rows);
+    if (rows_must_shrink(s))
+        rows_sweep(&s->rows);
     while (more && count < max && !list_empty(&s->finished)) {
         struct storage_job *job = container_of(list_pop_front(&s->finished), struct storage_job, link);
         count += job->put_count ? min_u32(job->put_count, max - count) : 1;
@@ -334,7 +337,7 @@ uint32_t storage_flush(struct storage *s, uint32_t max)
 bool storage_pending(const struct storage *s)
 {
     return s->gathered_count > 0 || !list_empty(&s->finished) || !list_empty(&s->postponed) ||
-           s->scheduling.changed || walk_pending(s) || s->rows.bytes > s->rows.limit_bytes;
+           s->scheduling.changed || walk_pending(s) || rows_must_shrink(s);
 }
 
 static void on_wake(uv_async_t *wake)

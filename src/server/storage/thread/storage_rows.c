@@ -90,10 +90,16 @@ void rows_foresee(const struct rows *rows, const struct list *from, const struct
 bool rows_know_all(struct storage *s, const struct storage_job *job)
 {
     struct row head;
-    bool known = s->rows.complete == ROWS_SEGMENTS && !s->full;
+    bool known = s->rows.complete == ROWS_SEGMENTS && s->rows.bytes <= s->rows.limit_bytes && !s->full;
     for (uint32_t i = 0; known && i < job->count; i++)
         known = rows_peek(&s->rows, job->keys[i], &head);
     return known;
+}
+
+/* Eviction waits for the queries that rely on the cache, unless a stalled disk would let the cache grow without bound. */
+bool rows_must_shrink(const struct storage *s)
+{
+    return s->rows.bytes > s->rows.limit_bytes + (s->cache_queries ? ROWS_MORE_BYTES : 0);
 }
 
 /* The cache has now heard of exactly the writes before this job. If it has lost a key meanwhile, the node asks again later. */

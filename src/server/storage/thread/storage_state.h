@@ -69,7 +69,8 @@ struct storage {
     bool mending; /* the thread has been told that there is damage */
     struct storage_counters reads;
     struct rows rows;
-    uint64_t heard_batch; /* The row cache has been told of all batches up to this one. */
+    uint64_t heard_batch;   /* The row cache has been told of all batches up to this one. */
+    uint32_t cache_queries; /* Jobs of EF_STORE_HAS that the row cache has yet to answer. */
     struct loader loader;
     struct background scheduling;
     struct lingering linger;
@@ -96,7 +97,8 @@ _Noreturn void storage_die(const char *what, int rc);
 
 /* storage_rows.c: for the loop's thread. What a job of the write side means for the rows in memory. */
 void rows_follow(struct rows *rows, struct storage_job *job);
-bool rows_know_all(struct storage *s, const struct storage_job *job);     /* The keys of an EF_STORE_HAS. */
+bool rows_know_all(struct storage *s, const struct storage_job *job); /* The keys of an EF_STORE_HAS. */
+bool rows_must_shrink(const struct storage *s);
 uint64_t rows_wins_below(struct storage *s, const struct store_put *put); /* See store_put.wins_below. */
 void rows_foresee(const struct rows *rows, const struct list *from,
                   const struct list *jobs); /* ROWS_EXPECTED of them */

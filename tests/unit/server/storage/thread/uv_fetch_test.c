@@ -264,11 +264,33 @@ static void small_jobs_read_little(void **state)
     assert_store_hashes_the_same();
 }
 
+static void eviction_waits_for_a_query_that_relies_on_the_cache(void **state)
+{
+    struct bytes key = bytes_str("k0");
+    load_keys();
+    write_kind("k", 0, 0);
+    storage_slow_disk(t.storage, 600000);
+    t.count = 0;
+    assert_int_equal(storage_submit(t.storage, &(struct effect){.type = EF_STORE_HAS, .has = {1, &key}}),
+                     KV_OK);
+    t.storage->rows.limit_bytes = 0;
+    for (uint32_t i = 0; i < ROWS_SEGMENTS; i++)
+        storage_turn();
+    storage_slow_disk(t.storage, 0);
+    wait_for(1);
+    assert_true(t.status[0] == KV_OK && t.has.row.hlc);
+    for (uint32_t i = 0; i < ROWS_SEGMENTS; i++)
+        storage_turn();
+    assert_int_equal(t.storage->rows.count, 0);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(answers_equal_those_of_the_store, tell_seed),
         cmocka_unit_test_setup_teardown(small_jobs_read_little, storage_setup, storage_teardown),
+        cmocka_unit_test_setup_teardown(eviction_waits_for_a_query_that_relies_on_the_cache, storage_setup,
+                                        storage_teardown),
     };
     take_seeds(argc, argv, rounds_of(4));
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
