@@ -83,7 +83,7 @@ CLUSTER_JOBS=6 # Many cluster tests mostly wait, so fewer would leave one of two
 # With huge pages, compilers and analysers spend less of their short lives in page faults.
 COMPILER_MALLOC=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=16777216
 # Each of these takes over 10 s, so `test` leaves them to `offline`, and only `make test-long` runs them with ASan.
-SLOW_UNIT_TESTS='^(store_(full|journal|mend|power)|uv_(twin|rows)|cmd_check|sim_(form|change|purge)|client_random)_test$'
+SLOW_UNIT_TESTS='^(store_(full|index|journal|mend|power)|uv_(twin|rows)|cmd_check|sim_(form|change|purge)|client_random)_test$'
 
 RESULTS=${KV_RESULTS:-$(mktemp -d)}
 [ -n "${KV_RESULTS:-}" ] || trap 'rm -rf "$RESULTS"' EXIT
