@@ -109,7 +109,7 @@ def main():
     programs, out = Path(os.environ["KV_BIN"]), Path(sys.argv[2])
     out.mkdir()
     wire.PATIENCE_S = 20  # A connection to an address that is gone stays silent.
-    options = argparse.Namespace(seed=1, rate=40, pages=False, checker=Path(sys.argv[1]), out=out)
+    options = argparse.Namespace(seed=1, rate=40, pages=False, index=False, checker=Path(sys.argv[1]), out=out)
     run = Run(options, Machines(Path(os.environ["DIR"]), programs, 0))
     try:
         play(run)
