@@ -6,6 +6,9 @@
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
+# A busy machine may restart the killed source so late that the join has gone on without it.
+EXPECTED_ERRORS='n3/log.* event=exit status=not_member .* excluded from the current ring change'
+
 done_of() { stat_of "$1" transfer_partitions_done; }
 moving() { [ "$(done_of "$1")" -ge "$2" ]; }
 stable() { kvcli --json status | grep -q '"phase":"stable","queue":\[\]'; }
