@@ -2,9 +2,7 @@
 #ifndef BASE_NUMBER_H
 #define BASE_NUMBER_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "base/bytes.h"
 
 static inline uint32_t min_u32(uint32_t a, uint32_t b)
 {
@@ -64,5 +62,8 @@ static inline int hex_digit(uint8_t c)
     c |= 0x20;
     return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
+
+/* A 64-bit number as it would be printed: no spaces, no plus, no zeros in front. */
+bool word_integer(struct bytes word, int64_t *out);
 
 #endif

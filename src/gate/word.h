@@ -10,9 +10,6 @@ static inline bool word_is_space(uint8_t c)
     return c == ' ' || (c >= '\t' && c <= '\r');
 }
 
-/* A 64-bit number as it would be printed: no spaces, no plus, no zeros in front. */
-bool word_integer(struct bytes word, int64_t *out);
-
 /* Fractions as Redis takes them: no spaces in front, not NaN. */
 bool word_double(struct bytes word, double *out);
 bool word_fraction(struct bytes word, long double *out);

@@ -7,7 +7,7 @@ WASM_CC      ?= clang
 
 PLAYGROUND_PAGE := $(patsubst src/course/playground/page/%,$(PLAYGROUND)/%,$(wildcard src/course/playground/page/*))
 
-WASM_SRC := $(call src-of,$(NODE_DIRS) collection wire course/playground) $(CLIENT_PURE_SRC) $(SIM_SRC)
+WASM_SRC := $(call src-of,$(NODE_DIRS) collection round wire course/playground) $(CLIENT_PURE_SRC) $(SIM_SRC)
 WASM_LIBRARY_OBJ := $(WASM_OBJ)/lz4/lib/lz4.o $(WASM_OBJ)/protobuf-c/protobuf-c/protobuf-c.o
 WASM_GEN_OBJ     := $(GEN_SRC:$(GEN)/%.c=$(WASM_OBJ)/gen/%.o)
 

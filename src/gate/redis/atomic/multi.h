@@ -4,7 +4,7 @@
 #define GATE_REDIS_MULTI_H
 
 #include "base/buf.h"
-#include "gate/redis/atomic/key_set.h"
+#include "round/key_set.h"
 #include "gate/redis/conn/task.h"
 #include "kv.h"
 

@@ -6,7 +6,7 @@
 
 #include "base/failure.h"
 #include "gate/redis/commands/crdt.h"
-#include "gate/redis/key_expiry.h"
+#include "round/key_expiry.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/refusal.h"
 #include "gate/word.h"

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "gate/redis/atomic/cell.h"
+#include "round/cell.h"
 #include "gate/redis/commands/crdt.h"
 #include "gate/redis/lua/eval.h"
 #include "gate/redis/redis.h"

@@ -10,7 +10,7 @@
 #ifndef GATE_REDIS_STEP_H
 #define GATE_REDIS_STEP_H
 
-#include "gate/redis/atomic/key_set.h"
+#include "round/key_set.h"
 #include "gate/redis/atomic/step_state.h"
 
 struct command;

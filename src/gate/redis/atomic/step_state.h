@@ -6,7 +6,7 @@
 #define GATE_REDIS_STEP_STATE_H
 
 #include "base/map.h"
-#include "gate/redis/atomic/cell.h"
+#include "round/cell.h"
 #include "gate/redis/inspect/monitor.h"
 #include "gate/redis/conn/reply.h"
 #include "gate/redis/conn/task.h"

@@ -3,7 +3,7 @@
 #ifndef GATE_REDIS_LOOKUP_H
 #define GATE_REDIS_LOOKUP_H
 
-#include "gate/redis/atomic/key_set.h"
+#include "round/key_set.h"
 #include "gate/redis/types/type.h"
 
 /* A type_call.lookup for the call of a type_job. The state of the job's command is the key_set of the missing keys. */

@@ -1,6 +1,6 @@
 /* Keys: whether they are there, and how long they live. */
 #include "model/collection/expiry.h"
-#include "gate/redis/key_expiry.h"
+#include "round/key_expiry.h"
 #include "gate/redis/redis.h"
 #include "gate/word.h"
 

@@ -12,7 +12,7 @@
 
 #include "base/hash.h"
 #include "model/collection/database.h"
-#include "gate/redis/key_expiry.h"
+#include "round/key_expiry.h"
 #include "gate/redis/tracking/redis_track.h"
 #include "gate/watch/watch_budget.h"
 

@@ -1,6 +1,6 @@
 /* The distinct keys of a transaction, a script or a command. */
-#ifndef GATE_REDIS_KEY_SET_H
-#define GATE_REDIS_KEY_SET_H
+#ifndef ROUND_KEY_SET_H
+#define ROUND_KEY_SET_H
 
 #include "base/arena.h"
 

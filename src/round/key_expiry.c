@@ -1,4 +1,4 @@
-#include "gate/redis/key_expiry.h"
+#include "round/key_expiry.h"
 
 #include "model/collection/expiry.h"
 

@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 #include "base/prng.h"
-#include "gate/redis/atomic/cell.h"
+#include "round/cell.h"
 
 #define NAMES        700u /* Enough for a dozen blocks. */
 #define MODEL_ITEMS  1500u

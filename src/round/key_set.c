@@ -1,4 +1,4 @@
-#include "gate/redis/atomic/key_set.h"
+#include "round/key_set.h"
 
 #include <stdlib.h>
 

@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "model/collection/expiry.h"
-#include "gate/redis/key_expiry.h"
+#include "round/key_expiry.h"
 
 #define NOW_MS 1000u
 

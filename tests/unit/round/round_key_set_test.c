@@ -7,7 +7,7 @@
 
 #include <stdio.h>
 
-#include "gate/redis/atomic/key_set.h"
+#include "round/key_set.h"
 #include "kv_txn.h"
 
 static bool add(struct key_set *set, struct arena *arena, uint32_t number)

@@ -5,11 +5,11 @@
  * Later changes copy a block before they write to it, so a rollback only restores the root. When garbage
  * outweighs the value, the cell moves to a new arena, so its memory follows the value and not the number
  * of commands. */
-#ifndef GATE_CELL_H
-#define GATE_CELL_H
+#ifndef ROUND_CELL_H
+#define ROUND_CELL_H
 
 #include "base/arena.h"
-#include "gate/redis/key_expiry.h"
+#include "round/key_expiry.h"
 #include "collection/items.h"
 #include "kv_update.h"
 

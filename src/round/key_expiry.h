@@ -2,8 +2,8 @@
  * whose fields all expire before the key does: its row expires with the last field (model/collection/expiry.h).
  *
  * A TTL is in libkv's form: 0 means none, and `until` says whether it is a Unix time or a duration. */
-#ifndef GATE_KEY_EXPIRY_H
-#define GATE_KEY_EXPIRY_H
+#ifndef ROUND_KEY_EXPIRY_H
+#define ROUND_KEY_EXPIRY_H
 
 #include "base/buf.h"
 #include "kv_update.h"

@@ -2,8 +2,8 @@
  * after a new ID. The commit checks the absence, so a wrong forecast costs only a conflict.
  *
  * A forecast belongs to a *site*: a script, one of its commands, and a key name without the words that contain digits. */
-#ifndef GATE_REDIS_FORECAST_H
-#define GATE_REDIS_FORECAST_H
+#ifndef ROUND_FORECAST_H
+#define ROUND_FORECAST_H
 
 #include "base/bytes.h"
 

@@ -1,4 +1,4 @@
-#include "gate/redis/atomic/forecast.h"
+#include "round/forecast.h"
 
 #include <ctype.h>
 

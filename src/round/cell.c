@@ -1,9 +1,8 @@
-#include "gate/redis/atomic/cell.h"
+#include "round/cell.h"
 
 #include <stdio.h>
 
 #include "base/number.h"
-#include "gate/word.h"
 
 #define GARBAGE_MIN_BYTES (256u << 10) /* Less garbage than this is not worth a compaction. */
 #define LOADED_MAX_BYTES \
