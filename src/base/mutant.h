@@ -251,6 +251,25 @@
     X(expiry_forgets_round, "the tombstone of an expired conditional write passes for a put")               \
     X(expiry_empties_value, "an expired payload becomes an empty value instead of a tombstone")
 
+/* Each of these bugs breaks one rule of round/rounds.h. */
+#define MUTANT_ROUND_TABLE(X)                                                        \
+    X(round_used_keys, "a commit has no condition on a key that was only read")      \
+    X(round_version, "a commit requires only the presence of a value that was used") \
+    X(round_confirm, "a read is answered from a remembered value")                   \
+    X(round_snapshot, "separate reads of several keys pass for a snapshot")          \
+    X(round_added_keys, "keys that were added to a snapshot are not validated")      \
+    X(round_in_time, "a late command joins an old read")                             \
+    X(round_follower, "a pipelined command joins an old read")                       \
+    X(round_order, "commands leave a round in reverse order")                        \
+    X(round_undo, "a refused or postponed command keeps its changes")                \
+    X(round_unknown, "a commit is repeated after an unknown outcome")                \
+    X(round_ticket, "the commit of one key ignores its ticket")                      \
+    X(round_root, "a root overwrites its key without a condition")                   \
+    X(round_expiry, "a value is remembered without its TTL")                         \
+    X(round_watch, "a commit has no condition on a watched key")                     \
+    X(round_tombstone, "WATCH misses a key that was written and removed again")      \
+    X(round_turns, "a new attempt keeps the turns of the added keys")
+
 /* The simulator replaces the storage engine, so store_index_test must find these bugs. */
 #define MUTANT_INDEX_TABLE(BUG)                                                                    \
     BUG(index_merges_by_stamp, "the index keeps the higher stamp although the payloads decide")    \
@@ -273,7 +292,8 @@ enum mutant {
     MUTANT_TABLE(MUTANT_ENUM) MUTANT_HUB_TABLE(MUTANT_ENUM) MUTANT_CAUSAL_TABLE(MUTANT_ENUM)
         MUTANT_SESSION_TABLE(MUTANT_ENUM) MUTANT_DATACENTER_TABLE(MUTANT_ENUM) MUTANT_TXN_TABLE(MUTANT_ENUM)
             MUTANT_COMMIT_TABLE(MUTANT_ENUM) MUTANT_ORDER_TABLE(MUTANT_ENUM) MUTANT_PAGE_TABLE(MUTANT_ENUM)
-                MUTANT_EXPIRY_TABLE(MUTANT_ENUM) MUTANT_INDEX_TABLE(MUTANT_ENUM)
+                MUTANT_EXPIRY_TABLE(MUTANT_ENUM) MUTANT_ROUND_TABLE(MUTANT_ENUM)
+                    MUTANT_INDEX_TABLE(MUTANT_ENUM)
 #undef MUTANT_ENUM
 };
 extern enum mutant mutant_awake;

@@ -210,6 +210,13 @@ void cell_remove(struct cell *cell)
     note_change(cell, false);
 }
 
+void cell_bury(struct cell *cell)
+{
+    bool intact = cell_is_intact(cell);
+    cell_remove(cell);
+    cell->now.only_buried = intact;
+}
+
 struct items cell_items(struct cell *cell)
 {
     return cell->now.items.count ? cell->now.items : (struct items){.arena = &cell->arena};

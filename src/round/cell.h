@@ -9,9 +9,9 @@
 #define ROUND_CELL_H
 
 #include "base/arena.h"
-#include "round/key_expiry.h"
 #include "collection/items.h"
-#include "kv_update.h"
+#include "kv_causal.h"
+#include "round/key_expiry.h"
 
 #define CELL_ARENA_BYTES (SIZE_MAX / 2) /* The step counts the memory of its cells after each command. */
 
@@ -43,6 +43,12 @@ struct cell {
     uint64_t
         stored_until_ms; /* When the stored key expires, on the cluster's clock; 0: never, or not known. */
 };
+
+/* Whether the result has the value of a causal key, a counter or a set. */
+static inline bool result_is_mergeable(const struct kv_result *r)
+{
+    return r->status != KV_E_NOT_FOUND && r->kind > KV_KIND_PLAIN;
+}
 
 static inline bool cell_is_intact(const struct cell *cell)
 {
@@ -80,6 +86,9 @@ int cell_recode(struct cell *cell,
 
 int cell_copy(struct cell *to, struct cell *from); /* Copies an existing value with its TTL. */
 void cell_remove(struct cell *cell);
+
+/* Deletes an absent key. The tombstone defeats an unordered put that has not arrived yet. */
+void cell_bury(struct cell *cell);
 
 /* Pads a string with zeros to at least `len` bytes and returns its first byte, or NULL without memory. The caller may change
  * the bytes from `from` on, and then passes `now.value` to cell_update, which does not copy it. */

@@ -23,7 +23,7 @@ bool key_set_add(struct key_set *set, struct arena *arena, struct bytes key);
 bool key_set_has(const struct key_set *set, struct hashed_key key);
 bool key_set_includes(const struct key_set *set, const struct key_set *subset);
 
-/* Sorts by hash, which is the order in which every command enters the lines of its keys (step.h). */
+/* Sorts by hash, which is the order in which every command enters the lines of its keys (line.h). */
 void key_set_sort(struct key_set *set);
 
 #endif

@@ -60,7 +60,8 @@ static const struct {
                MUTANT_TABLE(PLAIN_ROW) MUTANT_HUB_TABLE(HUB_ROW) MUTANT_CAUSAL_TABLE(CAUSAL_ROW)
                    MUTANT_SESSION_TABLE(SESSION_ROW) MUTANT_DATACENTER_TABLE(DATACENTER_ROW)
                        MUTANT_TXN_TABLE(TXN_ROW) MUTANT_COMMIT_TABLE(COMMIT_ROW) MUTANT_ORDER_TABLE(ORDER_ROW)
-                           MUTANT_PAGE_TABLE(PAGE_ROW) MUTANT_EXPIRY_TABLE(PLAIN_ROW)};
+                           MUTANT_PAGE_TABLE(PAGE_ROW) MUTANT_EXPIRY_TABLE(PLAIN_ROW)
+                               MUTANT_ROUND_TABLE(PAGE_ROW)};
 
 /* What a child, which may end by an assertion, leaves behind. */
 struct finding {

@@ -56,7 +56,7 @@ bool paging_start(struct redis *redis)
     config.lock_arg = &paging->lock;
     if (uv_mutex_init(&paging->lock) != 0)
         return false;
-    paging->pager = uv_pager_create(redis->gate->kv, &config);
+    paging->pager = redis->rounds.pager = uv_pager_create(redis->gate->kv, &config);
     if (!paging->pager)
         return false;
     uv_timer_init(redis->gate->loop, &paging->timer);

@@ -1,7 +1,7 @@
 /* The gateway's pager (collection/pager/pager.h), and its policy for large collections. Pages are used in two places:
  *
  *     commands/type_job.c     runs a command, fetches the pages that it has missed, and runs it again
- *     atomic/round_pages.c    stores the new pages of a round before the round writes its keys
+ *     round/pages.c           stores the new pages of a round before the round writes its keys
  */
 #ifndef GATE_REDIS_PAGING_H
 #define GATE_REDIS_PAGING_H

@@ -6,7 +6,7 @@
  *     conn/       sockets, the parser, and the queue that decides which command may begin
  *     commands/   the command table (redis_table.c), permissions, and most handlers
  *     types/      hashes, lists, sets and sorted sets, as pure functions
- *     atomic/     MULTI, and the steps in which commands share a conditional write
+ *     atomic/     MULTI, and the host of the rounds that commit changes (round/rounds.h)
  *     lua/        EVAL and SCRIPT
  *     pubsub/     subscriptions, keyspace notifications and PUBLISH
  *     tracking/   CLIENT TRACKING
@@ -21,14 +21,11 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "gate/redis/atomic/atomicity.h"
-#include "round/forecast.h"
-#include "gate/redis/atomic/known.h"
 #include "gate/redis/conn/backlog.h"
 #include "gate/redis/conn/pipeline.h"
 #include "gate/redis/tracking/broadcast.h"
 #include "gate/redis/tracking/deadlines.h"
 #include "gate/redis/tracking/expiry_scan.h"
-#include "round/cell.h"
 #include "gate/gate.h"
 #include "gate/redis/command_info.h"
 #include "gate/redis/conn/redis_access.h"
@@ -177,7 +174,7 @@ struct command {
     void *state;         /* in the arena */
     struct cell *cell;   /* of a step, which it is a part of; NULL: it is one by itself */
     struct task *resume; /* of a part that ends later: step.h */
-    struct in_line place;
+    struct round_member place;
     struct charge charge;
     enum start start;
     struct multi *multi; /* The transaction of an EXEC after multi_detach; otherwise NULL. */
@@ -213,13 +210,8 @@ struct redis {
     struct tasks tasks;
     struct type_jobs type_jobs;
     struct paging paging;
-    struct map lines; /* by their keys' hashes: redis_share.c */
-    uint64_t next_ticket;
-    uint64_t small_rounds_until_ms; /* atomic/round_join.c */
-    struct scripts *scripts;        /* lua/eval.c */
-    struct last_value *known;       /* redis_known.c; NULL: nothing yet */
-    size_t known_bytes;
-    struct forecasts forecasts;
+    struct rounds rounds;
+    struct scripts *scripts; /* lua/eval.c */
     struct key_watches *key_watches;
     struct notifier *notifier; /* redis_notify.c */
     struct pubsub *pubsub;
@@ -345,6 +337,11 @@ static inline bool command_has(const struct command *c, uint64_t flags)
     return (c->info->flags & flags) != 0;
 }
 
+static inline struct step_host *part_host(const struct command *part)
+{
+    return cell_step(part->cell)->host;
+}
+
 void run_command(struct command *c);
 
 /* ---- redis_db.c ---- */
@@ -406,20 +403,20 @@ void command_get_all(struct command *c, const struct bytes *keys, uint32_t count
 /* ---- redis_wait.c ---- */
 bool wait_found_nothing(const struct command *c); /* A round has run a blocking command in vain. */
 bool wait_is_blocked(const struct redis_conn *conn);
-bool waits_on_any_key(struct redis *redis, const struct step *step);
+bool waits_on_any_key(struct redis *redis, const struct step_state *step);
 uint32_t waits_blocked(const struct redis *redis); /* counts the blocked clients */
 void wait_for_more(struct command *c);             /* its key has nothing */
 void wait_over(struct command *c);                 /* it is answered */
 void wait_leave(struct redis_conn *conn);
 void waits_redirect(struct redis *redis); /* Answers MOVED to blocked clients whose slot has moved. */
-struct stream_cursor *wait_cursor(const struct redis_conn *conn);   /* NULL unless XREAD may block. */
-void waits_note_step(struct redis *redis, const struct step *step); /* The step's changes are stored. */
+struct stream_cursor *wait_cursor(const struct redis_conn *conn);         /* NULL unless XREAD may block. */
+void waits_note_step(struct redis *redis, const struct step_state *step); /* The step's changes are stored. */
 /* Whether the connection's next command has to let blocked clients go first. The connection is advanced later. */
 bool waits_hold_back(struct redis_conn *conn, const struct command_info *info, bool follows);
 bool waits_hold_back_keys(struct redis_conn *conn, const struct command_info *info,
                           const struct key_set *keys, bool follows);
 /* Whether a follower that has just run in the step should have let blocked clients go first. */
-bool waits_are_overtaken(const struct step *step, const struct command *c);
+bool waits_are_overtaken(const struct step_state *step, const struct command *c);
 void waits_start(struct redis *redis);
 void waits_tick(struct redis *redis); /* once a second */
 void waits_stop(struct redis *redis); /* before kv_close */

@@ -137,7 +137,7 @@ bool atomicity_fall_back(struct command *c, int status)
     if (reason == FALLBACK_NONE || c->gate->o->atomicity == ATOMICITY_REQUIRE || !c->gate->kv)
         return false;
     record(c, reason);
-    line_leave(c);
+    line_leave(&c->place);
     buf_deinit(&c->scratch);
     c->form = FORM_KEY_BY_KEY;
     c->arena.limit_bytes += c->arena.used_bytes; /* The failed attempt must not count against the second. */

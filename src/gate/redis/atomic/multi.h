@@ -4,38 +4,11 @@
 #define GATE_REDIS_MULTI_H
 
 #include "base/buf.h"
-#include "round/key_set.h"
 #include "gate/redis/conn/task.h"
-#include "kv.h"
+#include "round/watch.h"
 
 struct command;
 struct redis_conn;
-
-enum watch_state {
-    WATCH_PENDING,
-    WATCH_PRESENT, /* `stamp` is the version of the value. */
-    WATCH_EMPTY,   /* `stamp` is the version of a hash whose fields have all expired. */
-    WATCH_ABSENT,  /* `stamp` is the version of the tombstone or the expired value, or zero. */
-    WATCH_BROKEN,  /* The key was absent, and a later read has found a write. */
-};
-
-struct watched_key {
-    enum watch_state state;
-    struct bytes key;
-    struct kv_stamp stamp;
-    uint64_t checked_ms;     /* When the latest read that found this version was sent. */
-    struct refresh *refresh; /* The read in flight that will renew `checked_ms`, or NULL. */
-};
-
-struct watches {
-    struct watched_key *at;
-    uint32_t count, room;
-    struct key_set keys;
-    struct arena arena; /* For `keys`. */
-    bool
-        failed; /* A pipelining client may not have seen the error, so the transaction must not run unguarded. */
-    struct charge charge;
-};
 
 /* What the queued commands need. Each level includes the ones before it. */
 enum multi_need {
@@ -88,6 +61,7 @@ struct multi {
     struct arena arena;   /* For `keys`. */
     struct charge charge; /* For the arena. */
     struct watches watches;
+    struct charge watch_charge;
 };
 
 /* Whether a transaction has begun on this gateway, so that it must not be redirected. */
@@ -112,15 +86,6 @@ void exec_on_cell(struct command *c);
  * can read. */
 void exec_adapt_error(struct command *c);
 
-void watch_forget(struct watches *watches);
-
-/* For the EXEC part `c`: whether one of its cells shows that a watched key has changed. */
-bool watch_is_broken(const struct command *c);
-
-/* Makes the step's commit depend on the watched keys. */
-void watch_guard_commit(const struct command *c);
-
-/* Call it once per second. It reads absent watched keys again before the nodes can have collected a new tombstone. */
-void watch_refresh(struct redis_conn *conn);
+void multi_unwatch(struct multi *m);
 
 #endif

@@ -34,9 +34,9 @@ static struct command *discard(struct exec *e)
     struct command *c = e->command;
     if (multi_of(c)
             ->script) /* The savepoint is that of the last script, and the round has no other member. */
-        step_discard(step_of(c->cell));
+        step_discard(cell_step(c->cell));
     else
-        step_rollback(step_of(c->cell));
+        step_rollback(cell_step(c->cell));
     buf_deinit(&c->own);
     free_exec(e);
     return c;
@@ -51,13 +51,13 @@ static void abort_for_watch(struct command *c)
 
 static void abort_for_refusal(struct exec *e)
 {
-    struct step *step = step_of(e->command->cell);
-    enum refusal refusal = step->refusal;
+    struct step_host *host = part_host(e->command);
+    enum refusal refusal = host->refusal;
     uint32_t number = e->begun;
-    step->refusal = REFUSAL_NONE;
+    host->refusal = REFUSAL_NONE;
     e->command->error_has_scope = true;
     command_refuse(discard(e), refusal, "%.*s (command %u; the whole transaction was discarded)",
-                   400 - (int)strlen(refusal_prefix(refusal)), step->refusal_text, number);
+                   400 - (int)strlen(refusal_prefix(refusal)), host->refusal_text, number);
 }
 
 static void succeed(struct exec *e)
@@ -111,7 +111,7 @@ static void run_commands_in_slice(struct task *task)
             e->next = e->next->next;
         }
         if (e->left.len == 0) {
-            watch_guard_commit(c);
+            watch_guard_commit(&multi_of(c)->watches, cell_step(c->cell));
             succeed(e);
             return;
         }
@@ -127,7 +127,7 @@ static void run_commands_in_slice(struct task *task)
         part_init(&e->part, c, c->cell, e->argv, e->parser.count);
         e->part.database = multi_of(c)->database;
         if (command_has(&e->part, CMD_EVAL)) /* A script that fails undoes only its own changes. */
-            step_save(step_of(c->cell));
+            step_save(cell_step(c->cell));
         if (!part_run(&e->part, run_command, task))
             return;
     }
@@ -137,7 +137,7 @@ void exec_on_cell(struct command *c)
 {
     struct multi *m = multi_of(c);
     m->database = c->database;
-    if (watch_is_broken(c)) {
+    if (watch_is_broken(&m->watches, cell_step(c->cell))) {
         abort_for_watch(c);
         return;
     }

@@ -61,7 +61,7 @@ static void try_again(struct command *c, struct modify *m, const struct kv_resul
     struct kv_update to = {.what = KV_SET};
     if (m->tries == STEP_CONFLICTS_ONE_KEY &&
         c->access == ACCESS_CHANGE) { /* Only a round can prelock the key. */
-        round_start(c);
+        round_lead(&c->place);
         return;
     }
     if (!command_may_retry(c, m->tries++)) {
@@ -76,7 +76,7 @@ static void try_again(struct command *c, struct modify *m, const struct kv_resul
     if (!m->work_out(c, &now, &to))
         return;
     c->state = m;
-    if (crdt_is_mergeable(r)) { /* A node of 0.4.0 would not refuse a removal. */
+    if (result_is_mergeable(r)) { /* A node of 0.4.0 would not refuse a removal. */
         command_fail_status(c, KV_E_WRONG_TYPE, false, FAILURE_MERGEABLE);
         return;
     }
@@ -122,7 +122,7 @@ static void begin(struct command *c, modify_fn work_out, void (*end)(struct comm
     if (!m)
         return;
     *m = (struct modify){.work_out = work_out, .end = end, .state = state, .string = string};
-    if (c->cell || line_enter(c, c->argv[1], TURN_MODIFY, false))
+    if (c->cell || c->place.line || line_enter(command_member(c, TURN_MODIFY, false), c->argv[1]))
         modify_go(c);
 }
 
@@ -153,7 +153,7 @@ static bool command_scratch(struct command *c, int rc, struct kv_update *to)
 
 uint8_t *command_edit(struct command *c, size_t from, size_t len, struct kv_update *to)
 {
-    struct charge *charge = &step_of(c->cell)->charge;
+    struct charge *charge = &part_host(c)->charge;
     size_t old_len = c->cell->now.value.len, padding = len > old_len ? len - old_len : 0;
     /* A short command can ask for megabytes of padding, so it is charged in advance. */
     bool fits = charge_set(charge, charge->conn, charge->bytes + padding);

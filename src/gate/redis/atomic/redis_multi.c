@@ -30,13 +30,13 @@ static void forget(struct multi *m)
         free_first_chunk(m);
     arena_deinit(&m->arena);
     charge_clear(&m->charge);
-    *m = (struct multi){.watches = m->watches, .unstarted = m->unstarted};
+    *m = (struct multi){.watches = m->watches, .watch_charge = m->watch_charge, .unstarted = m->unstarted};
 }
 
 void multi_deinit(struct multi *m)
 {
     forget(m);
-    watch_forget(&m->watches);
+    multi_unwatch(m);
 }
 
 void multi_reset(struct redis_conn *conn)
@@ -69,7 +69,7 @@ void run_discard(struct command *c)
         return;
     }
     forget(m);
-    watch_forget(&m->watches);
+    multi_unwatch(m);
     command_ok(c);
 }
 

@@ -2,7 +2,6 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "round/cell.h"
 #include "gate/redis/commands/crdt.h"
 #include "gate/redis/lua/eval.h"
 #include "gate/redis/redis.h"
@@ -10,15 +9,14 @@
 #include "kv_keys.h"
 #include "kv_txn.h"
 #include "model/collection/database.h"
+#include "round/known.h"
 
 #define PUTS_PER_REPLY \
     4u /* Writes wait for a disk, so a connection may have more of their bytes in flight. */
 
-#define ATTEMPTS_MIN 64u /* A slow network or a long wait in line must not use up a command's attempts. */
-
 /* An update whose value may be known afterwards. */
 struct written {
-    struct gate *gate;
+    struct rounds *rounds;
     struct writing writing;
     bool until;
     kv_result_fn done;
@@ -28,7 +26,7 @@ struct written {
 static void on_written(const struct kv_result *r, void *arg)
 {
     const struct written *w = arg;
-    known_written(w->gate, w->writing, r, w->until);
+    known_written(w->rounds, w->writing, r, w->until);
     w->done(r, w->arg);
 }
 
@@ -50,18 +48,19 @@ int command_update(struct command *c, struct bytes key, const struct kv_update *
         return KV_OK;
     }
     if (c->cell)
-        return cell_update(step_use(step_of(c->cell), key), u, c->until, gate_now_ms(c->gate), done, arg);
+        return cell_update(step_use(cell_step(c->cell), key), u, c->until, gate_now_ms(c->gate), done, arg);
     if (u->what == KV_APPEND || command_has(c, CMD_CHECKS_TYPE))
         request.flags |= KV_CHECK_TYPE;
     if (u->what == KV_SET) {
         struct written *w = arena_alloc(&c->arena, sizeof *w);
         if (!w)
             return KV_E_NO_MEMORY;
-        *w = (struct written){c->gate, known_writing(c->conn->redis, key, u), c->until, done, arg};
+        *w = (struct written){&c->conn->redis->rounds, known_writing(&c->conn->redis->rounds, key, u),
+                              c->until, done, arg};
         done = on_written;
         arg = w;
     } else if (u->what != KV_READ) {
-        known_drop(c->conn->redis, key);
+        known_drop(&c->conn->redis->rounds, key);
     }
     struct own *own = u->what == KV_READ ? NULL : own_begins(c, key, u->what == KV_REMOVE, &done, &arg);
     return own_sent(own, kv_update(c->gate->kv, key.data, key.len, u, &request, done, arg));
@@ -102,7 +101,7 @@ static int get_for_scan(struct command *c, struct bytes key, kv_result_fn done, 
 {
     static const struct kv_update read = {.what = KV_READ};
     struct kv_request request = command_request(c);
-    struct step_cell *own = step_find(step_of(c->cell), key);
+    struct step_cell *own = step_find(cell_step(c->cell), key);
     if (own && own->cell.now.changed)
         return cell_update(&own->cell, &read, false, gate_now_ms(c->gate), done, arg);
     if (!c->gate->kv)
@@ -144,7 +143,7 @@ int command_put(struct command *c, struct bytes key, struct bytes value, uint64_
     if (c->cell || c->conn->strict || forges_root(c, &set))
         return command_update(c, key, &set, done, arg);
     request.ttl_ms = ttl_ms;
-    known_drop(c->conn->redis, key);
+    known_drop(&c->conn->redis->rounds, key);
     reads_note_size(c->gate, key, value.len);
     c->value_weight = value.len / PUTS_PER_REPLY;
     struct own *own = own_begins(c, key, false, &done, &arg);
@@ -177,14 +176,14 @@ bool step_admits(const struct command *c)
 
 bool part_in_script(const struct command *c)
 {
-    return c->cell && step_of(c->cell)->caller != CALLER_CLIENT;
+    return c->cell && part_host(c)->caller != CALLER_CLIENT;
 }
 
 bool part_may_wait(struct command *part)
 {
-    struct step *step = step_of(part->cell);
-    step->waits += step->caller == CALLER_WAITING_SCRIPT;
-    if (step->caller != CALLER_SCRIPT)
+    struct step_host *host = part_host(part);
+    host->waits += host->caller == CALLER_WAITING_SCRIPT;
+    if (host->caller != CALLER_SCRIPT)
         return true;
     command_refuse(part, REFUSAL_MUST_WAIT, "%s has to wait for the nodes", part->info->name);
     return false;
@@ -192,7 +191,7 @@ bool part_may_wait(struct command *part)
 
 bool part_select_cell(struct command *part)
 {
-    struct step *step = step_of(part->cell);
+    struct step_state *step = cell_step(part->cell);
     uint32_t first = command_first_key(part), end = command_key_end(part);
     for (uint32_t i = first; i < end; i = command_next_key(part, i))
         if (!step_is_visible(step_find(step, part->argv[i])))
@@ -272,7 +271,7 @@ void step_run(struct command *c, const struct key_set *keys, bool combines)
     for (uint32_t i = 0; may_cache && i < keys->count; i++)
         if (!track_reads_key(c, keys->at[i].key))
             return;
-    line_enter_all(c, keys, combines);
+    line_enter_all(command_member(c, TURN_STEP, combines), keys);
 }
 
 void step_change_all(struct command *c)
@@ -314,25 +313,25 @@ bool step_try_change_all(struct command *c)
 void step_change(struct command *c)
 {
     if (c->place.line) /* It has waited in line as part of a pipeline, and has the turn. */
-        round_start(c);
+        round_lead(&c->place);
     else if (command_keep(c))
-        (void)line_enter(c, c->argv[c->info->first], TURN_STEP, true);
+        (void)line_enter(command_member(c, TURN_STEP, true), c->argv[c->info->first]);
 }
 
 bool command_may_retry(const struct command *c, uint32_t conflicts)
 {
-    return conflicts < ATTEMPTS_MIN ||
+    return conflicts < ROUND_ATTEMPTS_MIN ||
            (uv_hrtime() / 1000 - c->begun_us) / 1000 < gate_timeout_ms(c->gate->o);
 }
 
 void step_take_over(struct command *c)
 {
     if (c->place.line)
-        round_start(c);
+        round_lead(&c->place);
     else if (command_has(c, CMD_COMBINES))
         step_change_all(c);
     else
-        (void)line_enter(c, c->argv[c->info->first], TURN_STEP, false);
+        (void)line_enter(command_member(c, TURN_STEP, false), c->argv[c->info->first]);
 }
 
 bool command_retry_if_empty(struct command *c, const struct kv_result *r)
@@ -360,7 +359,7 @@ void part_init(struct command *part, const struct command *c, struct cell *cell,
 
 static void count_lookups(const struct command *part)
 {
-    struct step *step = step_of(part->cell);
+    struct step_state *step = cell_step(part->cell);
     if (part->failed || part_in_script(part) || !command_has(part, CMD_READONLY))
         return;
     for (uint32_t i = command_first_key(part), end = command_key_end(part); i < end;
@@ -393,12 +392,12 @@ bool step_move_reply(struct buf *to, struct buf *from)
 }
 
 /* The first refusal counts. */
-static void refuse(struct step *step, enum refusal refusal, struct bytes text)
+static void refuse(struct step_host *host, enum refusal refusal, struct bytes text)
 {
-    if (step->refusal)
+    if (host->refusal)
         return;
-    step->refusal = refusal;
-    (void)snprintf(step->refusal_text, sizeof step->refusal_text, "%.*s", (int)text.len,
+    host->refusal = refusal;
+    (void)snprintf(host->refusal_text, sizeof host->refusal_text, "%.*s", (int)text.len,
                    (const char *)text.data);
 }
 
@@ -409,10 +408,11 @@ static struct bytes refusal_text_of(const struct command *part)
     return bytes_of(part->own.data + start, part->own.len - start - strlen("\r\n"));
 }
 
-static void check_size(struct step *step)
+static void check_size(struct step_state *step)
 {
+    struct step_host *host = step->host;
     char text[192];
-    bool charged = charge_set(&step->charge, step->charge.conn, step_bytes(step));
+    bool charged = charge_set(&host->charge, host->charge.conn, step_bytes(step));
     if (!kv_txn_writes_fit(step->size.writes, step->size.written_name_bytes)) {
         if (step->size.writes > KV_TXN_WRITES_MAX)
             (void)snprintf(text, sizeof text,
@@ -423,13 +423,13 @@ static void check_size(struct step *step)
                            "the names of the written keys exceed the limit of %u bytes, where each counts %u "
                            "more than its length; split the operation. Nothing was changed",
                            KV_TXN_RECORD_MAX_BYTES, KV_TXN_RECORD_KEY_BYTES);
-        refuse(step, REFUSAL_UNSUPPORTED, bytes_str(text));
+        refuse(host, REFUSAL_UNSUPPORTED, bytes_str(text));
     } else if (step->count > 1 && step->size.value_bytes > (size_t)STEP_VALUES_MAX_MIB << 20) {
-        refuse(step, REFUSAL_OVERLOADED,
+        refuse(host, REFUSAL_OVERLOADED,
                bytes_str("the values of an atomic operation on several keys are limited to "
                          "64 MiB; nothing was changed"));
     } else if (!charged) {
-        refuse(step, REFUSAL_OVERLOADED,
+        refuse(host, REFUSAL_OVERLOADED,
                bytes_str("the gateway has reached its --memory limit; nothing was changed"));
     } else {
         return;
@@ -439,35 +439,36 @@ static void check_size(struct step *step)
 
 bool part_finish(struct command *part, struct buf *answers)
 {
-    struct step *step = step_of(part->cell);
+    struct step_state *step = cell_step(part->cell);
+    struct step_host *host = step->host;
     KV_ASSERT(part->done);
     charge_clear(&part->charge);
     if (part->reply.failed)
-        refuse(step, REFUSAL_OVERLOADED, bytes_str("out of memory; nothing was changed"));
+        refuse(host, REFUSAL_OVERLOADED, bytes_str("out of memory; nothing was changed"));
     else if (part->reply.refusal)
-        refuse(step, part->reply.refusal, refusal_text_of(part));
-    step_settle(step);
+        refuse(host, part->reply.refusal, refusal_text_of(part));
+    step_settle(step, !host->refusal);
     check_size(step);
-    if (!step->refusal && !step_move_reply(answers, &part->own))
-        refuse(step, REFUSAL_OVERLOADED, bytes_str("out of memory; nothing was changed"));
+    if (!host->refusal && !step_move_reply(answers, &part->own))
+        refuse(host, REFUSAL_OVERLOADED, bytes_str("out of memory; nothing was changed"));
     arena_deinit(&part->arena);
     buf_deinit(&part->own);
     buf_deinit(&part->scratch);
     part->done = false;
-    return !step->refusal;
+    return !host->refusal;
 }
 
 bool step_begin_call(struct command *part, bool resp3, struct task *resume)
 {
-    struct step *step = step_of(part->cell);
-    step->caller = resume ? CALLER_WAITING_SCRIPT : CALLER_SCRIPT;
-    step->resp2 = !resp3;
+    struct step_host *host = part_host(part);
+    host->caller = resume ? CALLER_WAITING_SCRIPT : CALLER_SCRIPT;
+    host->resp2 = !resp3;
     return part_run(part, run_command, resume);
 }
 
 bool step_end_call(struct command *part, struct buf *answer)
 {
-    step_of(part->cell)->caller = CALLER_CLIENT;
+    part_host(part)->caller = CALLER_CLIENT;
     return part_finish(part, answer);
 }
 

@@ -1,8 +1,4 @@
-/* Steps: commands that share one read and one conditional write of their keys.
- *
- * The gateway's changes to a key wait in that key's line (redis_share.c), so they do not conflict with each other. A round
- * (round.h) reads each key into a cell, runs the commands at the front of the lines on the cells, and writes the result if
- * the stored values have not changed. Otherwise it runs the commands again.
+/* How Redis commands run in a round (round/rounds.h).
  *
  * A command runs as a part (redis_step.c): a second struct command with the same arguments, whose `cell` is its first key's.
  * A part may call command_done later, from any callback of the loop. Until then it has the cells to itself, and its arguments
@@ -10,45 +6,30 @@
 #ifndef GATE_REDIS_STEP_H
 #define GATE_REDIS_STEP_H
 
-#include "round/key_set.h"
-#include "gate/redis/atomic/step_state.h"
+#include "gate/redis/conn/reply.h"
+#include "gate/redis/conn/task.h"
+#include "gate/redis/inspect/monitor.h"
+#include "round/rounds.h"
 
 struct command;
-struct line;
-struct redis;
-struct round;
 
-/* After this many conflicts, a change prelocks its keys, so that faster writers have to wait. A retry on one key is much
- * cheaper than a prelock, and a retry on several keys is not. */
-#define STEP_CONFLICTS_ONE_KEY      16u
-#define STEP_CONFLICTS_SEVERAL_KEYS 2u
-
-/* A command has this many linearizable reads in flight, so that other requests find room in libkv and at the nodes. */
-#define STEP_READS_MAX 128u
-
-/* What a command does if it has the key's turn to itself. */
-enum turn_kind {
-    TURN_MODIFY, /* It goes on with modify_go. */
-    TURN_RUN,    /* It begins; it has waited only to keep the order of a pipeline. */
-    TURN_STEP,   /* It needs a round. */
-    TURN_FOLLOW, /* It is in no line yet; see gate/redis/conn/pipeline.h. */
+/* Who has called the current command. */
+enum step_caller {
+    CALLER_CLIENT,
+    CALLER_SCRIPT, /* The command must end at once. */
+    CALLER_WAITING_SCRIPT,
 };
 
-/* A command's place in a line. A command on several keys waits for their lines one after another, in the order of `keys`, and
- * keeps the turns that it has got. That order is the same for all commands, so they cannot deadlock. */
-struct in_line {
-    struct list link;
-    struct line *line;         /* The first key's. NULL: the command neither waits nor has the turn. */
-    const struct round *round; /* The round that has taken the command, or NULL. */
-    struct key_set keys;
-    struct key_set declared;    /* The other `keys` are those that an earlier attempt has fetched. */
-    uint32_t conflicts;         /* Of the rounds that it has led before line_reenter. */
-    uint32_t prelocks;          /* Of all rounds that it has led. */
-    struct hashed_key only_key; /* The storage of `keys` for a command on one key. */
-    uint32_t turns;             /* The number of leading keys whose turn the command has. */
-    uint64_t ticket;            /* Counts the commands that entered any line before it. */
-    enum turn_kind kind;
-    bool combines; /* It may share a round with other commands. */
+/* What the parts of a step share besides its cells. */
+struct step_host {
+    uint32_t waits; /* Counts the commands of scripts that were allowed to wait for the nodes. */
+    enum step_caller caller;
+    bool resp2; /* The calling script wants the reply in RESP2. */
+    struct charge charge;
+    struct monitor_trace trace;
+    uint64_t hits, misses; /* Of this attempt. INFO counts only the attempt that succeeds. */
+    enum refusal refusal;  /* Of the first part that failed in a way that Redis would not. */
+    char refusal_text[512];
 };
 
 /* ---- redis_step.c ---- */
@@ -109,50 +90,23 @@ bool part_finish(struct command *part, struct buf *answers);
 /* Appends `from` to `to` and frees it. A large buffer is moved where that is possible. False: no memory. */
 bool step_move_reply(struct buf *to, struct buf *from);
 
-/* ---- redis_share.c ---- */
+/* ---- host.c ---- */
 
-/* Puts the command in the line of `key`. Returns true if it has the turn and is to go on at once. */
-bool line_enter(struct command *c, struct bytes key, enum turn_kind kind, bool combines);
-void line_enter_all(struct command *c, const struct key_set *keys, bool combines); /* As TURN_STEP. */
-void line_leave(struct command *c); /* Ends the command's turns, if it has any. */
+extern const struct round_port redis_round_port;
 
-/* Puts a command whose round has ended in the lines of other keys. It keeps its age. */
-void line_reenter(struct command *c, const struct key_set *keys, uint32_t conflicts);
-
-enum line_state { LINE_FREE, LINE_BUSY, LINE_PRELOCKED };
-
-/* The mark lasts until the round ends its turn. */
-void line_mark_prelocked(struct line *line);
-enum line_state line_state_of(const struct redis *redis, uint64_t hash);
+/* Prepares the command's `place` for a function of round/line.h. */
+struct round_member *command_member(struct command *c, enum turn_kind kind, bool combines);
 
 /* Puts a pipelined command in line behind the connection's earlier commands on its key. False: it is to run now. */
-bool line_follows(struct command *c);
+bool command_follows(struct command *c);
 
 bool command_combines(const struct command *c); /* Whether a pipelined command may share a round. */
-
-/* The line of key `i` of a command that has its turn, or NULL if that is also the previous key's line. */
-struct line *line_of_key(const struct command *c, uint32_t i);
-
-struct line *line_take_if_free(struct redis *redis,
-                               struct hashed_key key); /* NULL: the caller gets no turn. */
-struct command *line_front(const struct line *line);   /* NULL: no command waits. */
-void line_put_back(struct command *c);                 /* To the front of the line in which it has waited. */
-void line_release(struct line *line);
-
-/* For a round that has the line's turn: moves to `out` the commands with a ticket below `limit` that need a majority for all of
- * `keys`. The caller must end them. */
-void line_take_dependents(struct line *line, const struct key_set *keys, uint64_t limit, struct list *out);
-
-/* ---- redis_round.c ---- */
-void round_start(struct command *first); /* The command has the turn in the lines of all its keys. */
-
-/* ---- round_fetch.c ---- */
 
 /* Makes stored keys visible to a part that has changed nothing yet. The caller has checked the user's permissions. Returns false
  * after an answer, or if keys have to be read; the part's handler is then called again. */
 bool part_fetch(struct command *part, const struct key_set *keys);
 
-/* Ends a part whose pages cannot be fetched. After KV_E_STALE, the round starts again from the current roots. */
+/* Ends a part whose pages cannot be fetched. */
 void part_fail_pages(struct command *part, int status, const char *message);
 
 /* ---- redis_modify.c ---- */

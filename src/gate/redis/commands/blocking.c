@@ -51,7 +51,7 @@ static void pop_in_cell(struct command *c, const struct bytes *options)
     if (!words || passes_over(c))
         return;
     while (!c->cell->now.there && key + 1 < end)
-        c->cell = step_use(step_of(c->cell), c->argv[++key]);
+        c->cell = step_use(cell_step(c->cell), c->argv[++key]);
     words[0] = bytes_str(c->info->name);
     words[1] = c->argv[key];
     if (options)
@@ -141,7 +141,7 @@ uint32_t waits_blocked(const struct redis *redis)
 }
 
 /* A key also counts while its watch outlives the last waiter, which only costs a slower read. */
-bool waits_on_any_key(struct redis *redis, const struct step *step)
+bool waits_on_any_key(struct redis *redis, const struct step_state *step)
 {
     for (uint32_t i = 0; !list_empty(&redis->waited) && i < step->count; i++)
         if (map_get(&redis->waited_by_key, hash64(step->cells[i]->cell.key)))

@@ -251,8 +251,3 @@ int crdt_delete_by_majority(struct command *c, struct bytes key, kv_result_fn do
     request.flags |= (uint32_t)KV_GLOBAL_QUORUM | KV_MAJORITY;
     return start_delete(c, key, request, done, arg);
 }
-
-bool crdt_is_mergeable(const struct kv_result *r)
-{
-    return r->status != KV_E_NOT_FOUND && r->kind > KV_KIND_PLAIN;
-}

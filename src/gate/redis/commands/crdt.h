@@ -27,7 +27,4 @@ int crdt_delete(struct command *c, struct bytes key, kv_result_fn done, void *ar
  * majority of all replicas, whatever the connection's quorums are. */
 int crdt_delete_by_majority(struct command *c, struct bytes key, kv_result_fn done, void *arg);
 
-/* Whether the result has the value of a causal key, a counter or a set. */
-bool crdt_is_mergeable(const struct kv_result *r);
-
 #endif

@@ -43,7 +43,7 @@ static void on_read(const struct kv_result *r, void *arg)
     struct kv_request request = command_request(c);
     kv_result_fn done = on_deleted;
     removal->existed = r->status == KV_OK;
-    if (crdt_is_mergeable(r)) {
+    if (result_is_mergeable(r)) {
         sent(removal, crdt_delete(c, removal->key, on_deleted, removal));
         return;
     }
@@ -77,12 +77,9 @@ int command_delete(struct command *c, struct bytes key, kv_result_fn done, void 
     static const struct kv_update remove = {.what = KV_REMOVE};
     if (crdt_covers(c->gate, key))
         return crdt_delete(c, key, done, arg);
-    struct cell *cell = c->cell ? step_use(step_of(c->cell), key) : NULL;
-    if (cell && !cell->now.there) { /* The tombstone defeats an unordered put that has not arrived yet. */
-        bool intact = cell_is_intact(cell);
-        cell_remove(cell);
-        cell->now.only_buried = intact;
-    }
+    struct cell *cell = c->cell ? step_use(cell_step(c->cell), key) : NULL;
+    if (cell && !cell->now.there)
+        cell_bury(cell);
     if (cell)
         return command_update(c, key, &remove, done, arg);
     struct removal *removal = malloc(sizeof *removal);

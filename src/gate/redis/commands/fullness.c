@@ -43,7 +43,7 @@ static void warn(struct redis *redis, const struct cell *cell, size_t bytes, siz
     buf_deinit(&key);
 }
 
-void fullness_check(struct redis *redis, const struct step *step, bool refused)
+void fullness_check(struct redis *redis, const struct step_state *step, bool refused)
 {
     size_t limit_bytes = paging_limit_bytes(redis->gate);
     for (uint32_t i = 0; i < step->count; i++) {

@@ -10,7 +10,7 @@
 
 struct gate;
 struct redis;
-struct step;
+struct step_state;
 
 struct fullness {
     struct fullness_log {
@@ -20,7 +20,7 @@ struct fullness {
 };
 
 /* Examines the changed cells of a step. After a refused write the others count too, because a full collection stays unchanged. */
-void fullness_check(struct redis *redis, const struct step *step, bool refused);
+void fullness_check(struct redis *redis, const struct step_state *step, bool refused);
 
 const char *
 fullness_remedy(const struct gate *gate); /* Returns what a user can do besides shrinking the collection. */

@@ -30,7 +30,7 @@ struct type_value lookup_in_step(struct type_call *t, struct bytes name, struct 
     struct bytes key = database_key(c->database, name, storage, sizeof storage);
     if (key.len == 0)
         return ABSENT;
-    struct cell *cell = step_use(step_of(c->cell), key);
+    struct cell *cell = step_use(cell_step(c->cell), key);
     if (!cell) {
         t->lacks_keys = true;
         t->items.failed |= !key_set_add(c->state, &c->arena, key);

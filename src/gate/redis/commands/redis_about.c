@@ -51,8 +51,8 @@ void command_count_hit_or_miss(const struct command *c, bool hit)
         c->gate->metrics.hits += hit;
         c->gate->metrics.misses += !hit;
     } else if (!part_in_script(c)) {
-        step_of(c->cell)->hits += hit;
-        step_of(c->cell)->misses += !hit;
+        part_host(c)->hits += hit;
+        part_host(c)->misses += !hit;
     }
 }
 

@@ -185,7 +185,7 @@ static void resume(struct task *task)
 /* A command that names one key many times could otherwise keep the loop busy with copying. */
 static size_t cell_read_limit(const struct command *c)
 {
-    const struct step *step = step_of(c->cell);
+    const struct step_state *step = cell_step(c->cell);
     return CELL_READ_BYTES + (step->count > 1 || c->info->group == GROUP_BITMAP ? step->size.value_bytes : 0);
 }
 

@@ -104,7 +104,7 @@ static void end_job(struct type_job *job)
 /* The arguments of a script's command last only until that command waits. Returns NULL after an answer. */
 static struct type_job *make_job(struct command *c)
 {
-    if (c->cell && step_of(c->cell)->caller == CALLER_WAITING_SCRIPT && !command_keep(c))
+    if (c->cell && part_host(c)->caller == CALLER_WAITING_SCRIPT && !command_keep(c))
         return NULL;
     struct type_job *job = command_state(c, sizeof *job);
     if (job) {
@@ -128,7 +128,7 @@ static void run_on_cell(struct command *c)
 static bool encode_cells(struct command *c, uint32_t first, uint32_t end)
 {
     for (uint32_t i = first; c->cell && i < end; i++) {
-        struct cell *cell = step_use(step_of(c->cell), c->argv[i]);
+        struct cell *cell = step_use(cell_step(c->cell), c->argv[i]);
         if (cell_encode(cell) != KV_OK) {
             command_overloaded(c, "out of memory");
             return false;
@@ -220,7 +220,7 @@ void run_type_store(struct command *c)
 
 static void move_on_cells(struct command *c)
 {
-    struct cell *to = step_use(step_of(c->cell), c->argv[2]);
+    struct cell *to = step_use(cell_step(c->cell), c->argv[2]);
     struct type_call *target = command_state(c, sizeof *target);
     struct type_job *job = target ? make_job(c) : NULL;
     if (!job)
@@ -255,7 +255,7 @@ static bool lend_cells(struct command *c, struct type_job *job)
     const struct type_call blank = *t;
     bool ok = t->calls != NULL;
     for (uint32_t i = 0; ok && i < t->other_count; i++) {
-        struct cell *cell = step_use(step_of(c->cell), c->argv[first + i]);
+        struct cell *cell = step_use(cell_step(c->cell), c->argv[first + i]);
         t->calls[i] = map_get(&by_cell, (uintptr_t)cell);
         if (t->calls[i])
             continue;

@@ -118,7 +118,7 @@ static void set_looks_due(struct place *place, uint32_t looks)
     place->looks_due = looks;
 }
 
-void waits_note_step(struct redis *redis, const struct step *step)
+void waits_note_step(struct redis *redis, const struct step_state *step)
 {
     for (uint32_t i = 0; i < step->count; i++) {
         const struct cell *cell = &step->cells[i]->cell;
@@ -194,7 +194,7 @@ static bool takes_from(const struct command *c, const struct cell *cell)
            collection_count(cell->now.value) <= collection_count(cell->saved.value);
 }
 
-bool waits_are_overtaken(const struct step *step, const struct command *c)
+bool waits_are_overtaken(const struct step_state *step, const struct command *c)
 {
     list_each (it, &step->unsaved) {
         const struct cell *cell = &container_of(it, struct step_cell, unsaved)->cell;
@@ -379,7 +379,7 @@ bool wait_is_blocked(const struct redis_conn *conn)
 void wait_for_more(struct command *c)
 {
     struct waiter *w = c->waiter;
-    line_leave(c);
+    line_leave(&c->place);
     w->looks = false;
     if (w->places && !w->cursor)
         stop_serving(w->places[w->at].key);

@@ -43,7 +43,7 @@ static void end_failed(struct walk *w, int status, const char *message)
 static bool add_uncommitted(struct walk *w)
 {
     const struct command *c = w->arg;
-    const struct step *step = c->cell ? step_of(c->cell) : NULL;
+    const struct step_state *step = c->cell ? cell_step(c->cell) : NULL;
     for (uint32_t i = 0; step && i < step->count; i++) {
         const struct cell *cell = &step->cells[i]->cell;
         if (cell->now.changed && !walk_amend(w, cell->key, cell->now.there)) {

@@ -58,13 +58,13 @@ bool transfer_move_target(struct command *c, struct bytes *key)
 
 static bool exists(struct command *c, struct bytes key)
 {
-    return step_use(step_of(c->cell), key)->now.there;
+    return step_use(cell_step(c->cell), key)->now.there;
 }
 
 /* Returns false after an answer. */
 static bool apply(struct command *c, struct bytes target, bool keep)
 {
-    int rc = cell_copy(step_use(step_of(c->cell), target), c->cell);
+    int rc = cell_copy(step_use(cell_step(c->cell), target), c->cell);
     if (rc != KV_OK) {
         command_fail_status(c, rc, false, kv_error_text(rc));
         return false;

@@ -255,7 +255,7 @@ static bool open_pages(struct type_job *job)
         return false;
     source->status = KV_OK;
     /* A snapshot makes each change copy its path. A script that cannot wait needs none, because it starts again as a whole. */
-    bool may_run_again = !c->cell || step_of(c->cell)->caller != CALLER_SCRIPT;
+    bool may_run_again = !c->cell || part_host(c)->caller != CALLER_SCRIPT;
     for (struct type_loan *loan = &job->loan; loan; loan = loan->next) {
         loan->before = arena_alloc(&c->arena, sizeof *loan->before);
         if (!loan->before)

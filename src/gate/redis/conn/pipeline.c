@@ -83,7 +83,7 @@ static const struct command *find_leader(const struct redis_conn *conn)
     for (struct list *it = conn->commands.prev; it != &conn->commands; it = it->prev) {
         const struct command *c = command_of(it);
         if (!c->done)
-            return may_have_followers(c) && (c->place.line || c->place.round || c->start == START_AS_FOLLOWER)
+            return may_have_followers(c) && (c->place.line || c->place.step || c->start == START_AS_FOLLOWER)
                        ? c
                        : NULL;
     }
@@ -120,18 +120,15 @@ static void add_follower(struct command *c)
         return;
     if (!command_keep(c))
         return;
-    c->place = (struct in_line){.keys = c->multi ? c->multi->keys : keys,
-                                .ticket = c->conn->redis->next_ticket++,
-                                .kind = TURN_FOLLOW,
-                                .combines = c->multi ? multi_combines(c->multi) : command_combines(c)};
-    list_push_back(&c->conn->followers, &c->place.link);
+    line_follow(command_member(c, TURN_FOLLOW, c->multi ? multi_combines(c->multi) : command_combines(c)),
+                c->multi ? &c->multi->keys : &keys);
 }
 
 void pipeline_run(struct command *c)
 {
     if (c->start == START_AS_FOLLOWER)
         add_follower(c);
-    else if (!crdt_runs(c) && !line_follows(c))
+    else if (!crdt_runs(c) && !command_follows(c))
         c->info->run(c);
 }
 
@@ -166,7 +163,7 @@ bool pipeline_start_follower(struct redis_conn *conn)
                              start == START_IN_LINE && conn->commands.next != &c->link))
         return false;
     list_remove(&c->place.link);
-    c->place = (struct in_line){0};
+    c->place = (struct round_member){0};
     c->start = start;
     c->begun_us = uv_hrtime() / 1000;
     conn->turn.waited_for_key = false;
@@ -185,7 +182,7 @@ bool pipeline_continues_after(const struct command *member)
         if (earlier->done)
             continue;
         previous = previous ? previous : earlier;
-        if (previous != member || earlier->place.round != member->place.round)
+        if (previous != member || earlier->place.step != member->place.step)
             return false;
     }
     return previous != NULL;

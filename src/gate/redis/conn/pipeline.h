@@ -3,7 +3,7 @@
  * A script or transaction must take effect after the connection's earlier commands, and before its later ones. A client that
  * runs many jobs over one connection would thus need one commit for each command. Instead, a command that has to wait for a
  * round is checked at once, and becomes a *follower*. If all earlier commands of the connection are in one round, that round can
- * run the follower behind them (gate/redis/atomic/round_join.c). Otherwise the follower begins when any other command would.
+ * run the follower behind them (round/join.c). Otherwise the follower begins when any other command would.
  *
  * Only commands that leave the connection's state alone can be followers or have followers. */
 #ifndef GATE_REDIS_PIPELINE_H

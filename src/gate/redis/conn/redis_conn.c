@@ -7,6 +7,7 @@
 #include "gate/watch/key_watch.h"
 #include "gate/redis/lua/eval.h"
 #include "gate/redis/redis.h"
+#include "round/known.h"
 
 #define BACKLOG         511
 #define KEEPALIVE_S     300u
@@ -470,7 +471,7 @@ static void on_timer(uv_timer_t *timer)
     waits_tick(redis);
     track_tick(redis);
     list_each (it, &redis->conns)
-        watch_refresh(container_of(it, struct redis_conn, link));
+        watch_refresh(&redis->rounds, &container_of(it, struct redis_conn, link)->multi.watches);
     list_each_safe (it, &redis->conns) {
         struct redis_conn *conn = container_of(it, struct redis_conn, link);
         if (idle_ms == 0 || now - conn->heard_ms < idle_ms)
@@ -516,6 +517,8 @@ int redis_start(struct gate *g, struct redis **out)
     uv_timer_start(&r->timer, on_timer, TIMER_MS, TIMER_MS);
     uv_unref((uv_handle_t *)&r->prepare);
     uv_unref((uv_handle_t *)&r->timer);
+    r->rounds.port = &redis_round_port;
+    r->rounds.conflicts_one_key = STEP_CONFLICTS_ONE_KEY;
     tasks_init(&r->tasks, g->loop);
     waits_start(r);
     tracks_init(r);
@@ -580,7 +583,7 @@ void redis_destroy(struct redis *r)
     streams_deinit(&r->streams);
     scripts_free(r->scripts);
     paging_destroy(&r->paging);
-    known_forget(r);
+    known_forget(&r->rounds);
     waits_destroy(r);
     tracks_deinit(r);
     slow_commands_deinit(&r->slow_commands);

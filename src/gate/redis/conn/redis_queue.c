@@ -70,7 +70,7 @@ struct reply *command_reply(struct command *c)
 {
     bool first = c->conn->commands.next == &c->link && !c->conn->closed;
     c->reply = (struct reply){.to = first ? &c->conn->stream.out.bytes : &c->own,
-                              .resp3 = part_in_script(c) ? !step_of(c->cell)->resp2 : c->conn->resp3};
+                              .resp3 = part_in_script(c) ? !part_host(c)->resp2 : c->conn->resp3};
     c->reply_from = c->reply.to->len;
     return &c->reply;
 }
@@ -132,7 +132,7 @@ void command_done(struct command *c)
             task_defer(&conn->redis->tasks, c->resume);
         return;
     }
-    line_leave(c);
+    line_leave(&c->place);
     struct metrics_call *call = c->info ? metrics_call(&c->gate->metrics, "redis", c->info->name) : NULL;
     if (c->released && call)
         call->released++;

@@ -8,14 +8,9 @@
 #include <stdint.h>
 #include <uv.h>
 
-#include "base/list.h"
+#include "round/port.h"
 
 #define TASK_SLICE_US 2000u /* For all tasks together, in one iteration of the loop. */
-
-struct task {
-    struct list link;
-    void (*run)(struct task *task);
-};
 
 struct tasks {
     uv_idle_t idle;

@@ -62,7 +62,7 @@ static void report(const struct command *c, const struct bytes *argv, uint32_t a
     struct redis *redis = c->conn->redis;
     struct buf line = {0};
     if (redis->monitors.count && describe(c, argv, argc, &line)) {
-        struct monitor_trace *trace = c->cell ? &step_of(c->cell)->trace : NULL;
+        struct monitor_trace *trace = c->cell ? &part_host(c)->trace : NULL;
         if (!trace || list_linked(&c->conn->monitor_link)) /* A trace would also reach its own author. */
             broadcast(&redis->monitors, buf_bytes(&line), c->conn);
         else if (buf_append(&trace->lines, buf_bytes(&line)) == KV_OK && trace->lines.len > TRACE_MAX_BYTES)

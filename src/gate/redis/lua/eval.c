@@ -209,7 +209,7 @@ static void submit(struct eval *e)
 
 /* ---- EVAL ---- */
 
-static bool is_costly_to_lend(const struct step *step, const struct cell *cell)
+static bool is_costly_to_lend(const struct step_state *step, const struct cell *cell)
 {
     if (collection_kind_of(cell->now.value) == COLLECTION_NONE)
         return cell->now.value.len > SMALL_STRING_BYTES;
@@ -220,7 +220,7 @@ static bool is_costly_to_lend(const struct step *step, const struct cell *cell)
 static enum loan_rights rights_of(const struct eval *e)
 {
     const struct command *c = e->command;
-    const struct step *step = step_of(c->cell);
+    const struct step_state *step = cell_step(c->cell);
     bool open = !gate_asks_who(c->gate), writes = !e->read_only;
     if (e->job.lane == LANE_WAITING || step->visible_count == 0 ||
         step->visible_count > e->key_count + UNDECLARED_LOANS_MAX)
@@ -242,18 +242,18 @@ static bool begin_eval(struct script_job *job, struct script_header *header, str
     struct eval *e = eval_of(job);
     struct command *c = e->command;
     if (job->lane > 0) /* The interrupted run may have changed a value that was not lent. */
-        step_rollback(step_of(c->cell));
-    monitor_rewind(&step_of(c->cell)->trace, e->trace_start);
+        step_rollback(cell_step(c->cell));
+    monitor_rewind(&part_host(c)->trace, e->trace_start);
     if (!write_request(e, FIRST_KEY, body))
         return false;
     size_t loan_start = body->len;
     e->rights = rights_of(e);
-    e->waits_before = step_of(c->cell)->waits;
+    e->waits_before = part_host(c)->waits;
     if (!loan_put(body,
                   (struct loan_terms){e->rights, c->database, (uint16_t)c->gate->o->collection_max_mib,
                                       (uint16_t)c->gate->o->read_max_mib, c->gate->page_support,
                                       c->gate->clock_offset_us},
-                  step_of(c->cell)) ||
+                  cell_step(c->cell)) ||
         !command_charge(c, body->len - loan_start)) {
         command_overloaded(c, NO_MEMORY);
         return false;
@@ -310,7 +310,7 @@ static enum script_call call_command(struct script_job *job, struct bytes *argv,
 static void lend_page(struct script_job *job, struct bytes key, const struct page_id *id, struct buf *to)
 {
     struct command *c = eval_of(job)->command;
-    if (step_is_visible(step_find(step_of(c->cell), key)))
+    if (step_is_visible(step_find(cell_step(c->cell), key)))
         paging_lend(&c->conn->redis->paging, key, id, to);
 }
 
@@ -335,17 +335,17 @@ static void end_eval(struct script_job *job, enum script_outcome outcome, struct
 {
     struct eval *e = eval_of(job);
     struct command *c = e->command;
-    struct step *step = step_of(c->cell);
+    struct step_state *step = cell_step(c->cell);
     if (e->waiting.state != PART_NONE && !drop_pending_call(e, reply))
         return;
-    if (job->refusal == REFUSAL_MUST_WAIT || step->refusal == REFUSAL_MUST_WAIT) {
-        step->refusal = REFUSAL_NONE;
+    if (job->refusal == REFUSAL_MUST_WAIT || part_host(c)->refusal == REFUSAL_MUST_WAIT) {
+        part_host(c)->refusal = REFUSAL_NONE;
         script_pool_submit_waiting(c->conn->redis->scripts->pool, job);
         return;
     }
-    bool waited = step->waits != e->waits_before;
+    bool waited = part_host(c)->waits != e->waits_before;
     lane_record(&c->conn->redis->scripts->waited, job->identity, waited);
-    if (e->expected_to_wait && !waited && job->refusal == REFUSAL_OVERLOADED && !step->refusal) {
+    if (e->expected_to_wait && !waited && job->refusal == REFUSAL_OVERLOADED && !part_host(c)->refusal) {
         step_rollback(step); /* With a loan, the script may stay within its CPU time. */
         submit(e);
         return;
@@ -417,7 +417,7 @@ void run_eval(struct command *c)
     } else if (!c->cell) {
         step_change_all(c);
     } else if ((by_digest || accept_source(&eval, c->argv[1])) && command_state(c, sizeof eval)) {
-        eval.trace_start = monitor_position(&step_of(c->cell)->trace);
+        eval.trace_start = monitor_position(&part_host(c)->trace);
         submit(memcpy(c->state, &eval, sizeof eval));
     }
 }

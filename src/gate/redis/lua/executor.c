@@ -15,7 +15,8 @@ struct executor {
     struct redis redis;
     struct redis_conn conn;
     struct command script; /* the caller of each command */
-    struct step step;
+    struct step_state step;
+    struct step_host host;
     struct loan_terms terms;
     struct arena cells;
     struct buf reply;
@@ -38,6 +39,7 @@ struct executor *executor_new(struct page_source *lender)
     e->conn.redis = &e->redis;
     e->script.conn = &e->conn;
     step_init(&e->step);
+    e->step.host = &e->host;
     arena_init(&e->cells, SIZE_MAX / 2);
     list_init(&e->conn.commands);
     return e;
@@ -53,8 +55,8 @@ bool executor_begin(struct executor *e, struct bytes loan)
     e->gate.clock_offset_us = e->terms.clock_offset_us;
     e->script.cell = &e->step.cells[0]->cell;
     e->script.database = e->terms.database;
-    e->step.refusal = REFUSAL_NONE;
-    (void)charge_set(&e->step.charge, &e->conn, 0);
+    e->host.refusal = REFUSAL_NONE;
+    (void)charge_set(&e->host.charge, &e->conn, 0);
     return true;
 }
 
@@ -95,7 +97,7 @@ enum executor_verdict executor_call(struct executor *e, struct bytes words, bool
     bool replied = step_call(&e->script, e->argv, argc, resp3, &e->reply);
     *reply = buf_bytes(&e->reply);
     if (!replied)
-        *error = (struct reply_error){e->step.refusal, e->step.refusal_text};
+        *error = (struct reply_error){e->host.refusal, e->host.refusal_text};
     return replied ? EXECUTOR_REPLIED : EXECUTOR_REFUSED;
 }
 

@@ -71,7 +71,7 @@ static struct step_cell *visible_cell(struct list *link)
     return container_of(link, struct step_cell, visible);
 }
 
-bool loan_put(struct buf *body, struct loan_terms terms, struct step *step)
+bool loan_put(struct buf *body, struct loan_terms terms, struct step_state *step)
 {
     struct loan_header header = {terms, step->cells[0]->cell.now_ms};
     if (buf_append(body, bytes_of(&header, sizeof header)) != KV_OK)
@@ -88,7 +88,8 @@ bool loan_put(struct buf *body, struct loan_terms terms, struct step *step)
 }
 
 /* Returns NULL if memory is short. */
-static struct step_cell *add_cell(struct step *step, struct arena *arena, struct bytes key, uint64_t now_ms)
+static struct step_cell *add_cell(struct step_state *step, struct arena *arena, struct bytes key,
+                                  uint64_t now_ms)
 {
     static const struct kv_result absent = {.status = KV_E_NOT_FOUND};
     struct step_cell *added = arena_alloc(arena, sizeof *added);
@@ -99,7 +100,7 @@ static struct step_cell *add_cell(struct step *step, struct arena *arena, struct
     return added;
 }
 
-bool loan_take(struct bytes loan, struct loan_terms *terms, struct step *step, struct arena *arena)
+bool loan_take(struct bytes loan, struct loan_terms *terms, struct step_state *step, struct arena *arena)
 {
     struct loan_header header;
     if (!take_struct(&loan, &header, sizeof header))
@@ -125,7 +126,7 @@ static enum cell_report report_of(const struct step_cell *lent)
     return lent->dependency == DEPENDS_UNUSED ? CELL_UNUSED : CELL_USED;
 }
 
-bool loan_put_changes(struct buf *body, struct step *step)
+bool loan_put_changes(struct buf *body, struct step_state *step)
 {
     list_each (it, &step->visible) {
         struct step_cell *lent = visible_cell(it);
@@ -137,7 +138,7 @@ bool loan_put_changes(struct buf *body, struct step *step)
     return true;
 }
 
-bool loan_take_changes(struct bytes changes, struct step *step)
+bool loan_take_changes(struct bytes changes, struct step_state *step)
 {
     list_each (it, &step->visible) {
         struct step_cell *lent = visible_cell(it);
@@ -155,7 +156,7 @@ bool loan_take_changes(struct bytes changes, struct step *step)
     return true;
 }
 
-void loan_abandon(struct step *step, enum loan_rights rights)
+void loan_abandon(struct step_state *step, enum loan_rights rights)
 {
     step_rollback(step);
     if (rights == LOAN_NONE)

@@ -7,7 +7,7 @@
 
 #include "base/buf.h"
 #include "gate/gate.h"
-#include "gate/redis/atomic/step_state.h"
+#include "round/step_state.h"
 
 /* The commands on the keys that a worker may run. The worker sends all others to the gateway. */
 enum loan_rights { LOAN_NONE, LOAN_READ, LOAN_WRITE };
@@ -21,18 +21,18 @@ struct loan_terms {
 };
 
 /* The gateway appends a loan of the visible cells to a message. Returns false if memory is short. */
-bool loan_put(struct buf *body, struct loan_terms terms, struct step *step);
+bool loan_put(struct buf *body, struct loan_terms terms, struct step_state *step);
 
 /* The worker fills an empty step from a loan. The cells and their keys lie in `arena`. Returns false
  * if memory is short or the loan is malformed. */
-bool loan_take(struct bytes loan, struct loan_terms *terms, struct step *step, struct arena *arena);
+bool loan_take(struct bytes loan, struct loan_terms *terms, struct step_state *step, struct arena *arena);
 
 /* The way back: the worker appends which keys the script has used and how it has changed them, and the gateway applies that
  * to its own cells. */
-bool loan_put_changes(struct buf *body, struct step *step);
-bool loan_take_changes(struct bytes changes, struct step *step);
+bool loan_put_changes(struct buf *body, struct step_state *step);
+bool loan_take_changes(struct bytes changes, struct step_state *step);
 
 /* Undoes a script that has not returned. Its error may still depend on any key that was lent. */
-void loan_abandon(struct step *step, enum loan_rights rights);
+void loan_abandon(struct step_state *step, enum loan_rights rights);
 
 #endif

@@ -107,7 +107,7 @@ void publish_member_ended(const struct command *c)
 /* A rollback of the step also withdraws the messages. */
 static bool add_to_outbox(struct command *c, const struct channel_message *m)
 {
-    struct buf *outbox = &step_of(c->cell)->outbox;
+    struct buf *outbox = &cell_step(c->cell)->outbox;
     struct publisher publisher = {c->conn};
     size_t before = outbox->len;
     if (buf_append(outbox, bytes_of(&publisher, sizeof publisher)) == KV_OK &&
@@ -117,7 +117,7 @@ static bool add_to_outbox(struct command *c, const struct channel_message *m)
     return false;
 }
 
-void publish_committed(const struct step *step)
+void publish_committed(const struct step_state *step)
 {
     struct bytes rest = buf_bytes(&step->outbox), header;
     struct publisher publisher;

@@ -7,7 +7,7 @@
 #include "gate/redis/conn/task.h"
 
 struct command;
-struct step;
+struct step_state;
 
 /* The messages of a transaction whose commands go through the connection's queue one by one (MULTI_RELEASE). */
 struct held_messages {
@@ -23,7 +23,7 @@ bool publish_allowed(struct command *c);
 void run_publish(struct command *c);
 
 /* Publishes the messages of a step that has succeeded. The connections of its commands must still exist. */
-void publish_committed(const struct step *step);
+void publish_committed(const struct step_state *step);
 
 /* Call it for each command of a released transaction when its reply is sent. */
 void publish_member_ended(const struct command *c);

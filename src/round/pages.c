@@ -3,7 +3,7 @@
 
 #include "collection/pager/collector.h"
 #include "collection/pager/commit.h"
-#include "gate/redis/atomic/round.h"
+#include "round/state.h"
 
 #define COMMITS_MAX         16U /* A round has so many in flight. */
 #define COMMIT_COPIES       2U  /* A commit holds its value, and the pages that it makes of the value. */
@@ -63,6 +63,7 @@ static void accept_value(struct paged_write *w)
     if (!collection_is_root(w->cell->now.value))
         return;
     memcpy(w->header, w->cell->now.value.data, sizeof w->header);
+    MUTANT(round_root, return);
     step_cell_depend(step_cell_of(w->cell), DEPENDS_ON_VALUE);
 }
 
@@ -90,12 +91,12 @@ static void on_committed(int status, const char *message, void *arg)
 static bool admit_commit(struct paged_write *w, size_t bytes)
 {
     struct round *round = w->round;
-    struct charge *charge = &round->step.charge;
+    round->paging_bytes += COMMIT_COPIES * bytes;
     if (w->committed_bytes > CHEAP_RETRIES_BYTES && round->conflicts > STEP_CONFLICTS_SEVERAL_KEYS &&
-        !command_may_retry(round->first, UINT32_MAX))
+        member_has(round->first, TRAIT_OUT_OF_TIME))
         round_note_failure(&round->reads, w->key, KV_E_OVERLOADED,
                            "too many concurrent writes for so large a change; nothing was changed");
-    else if (!charge_set(charge, round->first->conn, charge->bytes + COMMIT_COPIES * bytes))
+    else if (!round->all->port->charge(&round->step, step_bytes(&round->step) + round->paging_bytes))
         round_note_failure(&round->reads, w->key, KV_E_OVERLOADED, ROUND_NO_MEMORY);
     w->committed_bytes += bytes;
     return round->reads.status == KV_OK;
@@ -103,14 +104,13 @@ static bool admit_commit(struct paged_write *w, size_t bytes)
 
 static int begin_commit(struct round *round, struct round_key *key)
 {
-    struct gate *gate = round->redis->gate;
     struct cell *cell = &key->state.cell;
-    int rc = gate->kv ? cell_encode(cell) : KV_E_CLOSED;
+    int rc = rounds_are(round->all, ROUNDS_CLOSED) ? KV_E_CLOSED : cell_encode(cell);
     if (rc != KV_OK)
         return rc;
     struct page_change change = {
         cell->key, cell->now.value, key->state.stamp,
-        paging_policy_for(gate, cell->now.value, key->inline_bytes, !key->state.stamp.hlc)};
+        round->all->port->policy(round->all, cell->now.value, key->inline_bytes, !key->state.stamp.hlc)};
     bool needed = page_commit_is_needed(&change);
     if (!needed && !key->was_root && !cell_is_paged(cell))
         return KV_OK;
@@ -124,7 +124,7 @@ static int begin_commit(struct round *round, struct round_key *key)
     if (!admit_commit(w, change.value.len))
         return KV_OK;
     if (!w->commit)
-        w->commit = page_commit_create(round->redis->paging.pager);
+        w->commit = page_commit_create(round->all->pager);
     rc = w->commit ? page_commit_run(w->commit, &change, on_committed, w) : KV_E_NO_MEMORY;
     round->reads.pending += rc == KV_OK;
     return rc;
@@ -134,7 +134,7 @@ static int begin_commit(struct round *round, struct round_key *key)
 static void fail_commits(struct round *round)
 {
     const struct round_reads *reads = &round->reads;
-    known_drop(round->redis, reads->failed.key);
+    known_drop(round->all, reads->failed.key);
     if (reads->status == KV_E_STALE)
         round_retry(round, NULL);
     else /* KV_E_TOO_LARGE would make the commands run one by one, which does not help. */
@@ -164,7 +164,9 @@ void round_store_pages(struct round *round, void (*then)(struct round *round))
         write_of(it)->cell = NULL;
         write_of(it)->ticket = (struct page_ticket){0};
     }
+    round_enter(round, ROUND_PAGING);
     round->ticket_count = 0;
+    round->paging_bytes = 0;
     round->reads.next = 0;
     round->reads.status = KV_OK;
     round->reads.then = then;
@@ -190,7 +192,7 @@ void round_report_roots(const struct round *round)
     list_each (it, &round->paged_writes) {
         const struct paged_write *w = write_of(it);
         if (w->cell)
-            pager_note_write(round->redis->paging.pager, w->key, bytes_of(w->header, sizeof w->header));
+            pager_note_write(round->all->pager, w->key, bytes_of(w->header, sizeof w->header));
     }
 }
 

@@ -5,26 +5,17 @@
 #include <stdio.h>
 
 #include "base/hash.h"
-#include "gate/redis/commands/crdt.h"
-#include "gate/redis/atomic/round.h"
-#include "kv_txn.h"
+#include "round/state.h"
 
 #define REQUEUES_PER_PRELOCK 4u
 
 bool round_begin_requests(struct round *round)
 {
-    round->ticket_limit = round->redis->next_ticket;
-    if (round->redis->gate->kv)
+    round->arrival_limit = round->all->arrivals;
+    if (!rounds_are(round->all, ROUNDS_CLOSED))
         return true;
     round_fail(round, KV_E_CLOSED, false, ROUND_STOPPING);
     return false;
-}
-
-struct kv_request round_request(const struct round *round, bool until)
-{
-    struct kv_request request = command_request(round->first);
-    request.flags = (request.flags & ~(uint32_t)KV_UNTIL) | (until ? KV_UNTIL : 0);
-    return request;
 }
 
 /* ---- cells ---- */
@@ -33,7 +24,7 @@ struct kv_request round_request(const struct round *round, bool until)
 static bool fill_cell(struct round *round, struct round_key *key, const struct kv_result *r, bool until,
                       uint64_t now_ms)
 {
-    struct step *step = &round->step;
+    struct step_state *step = &round->step;
     struct step_cell *cell = &key->state;
     uint64_t ttl_ms = r->ttl_ms;
     if (until && ttl_ms)
@@ -44,8 +35,8 @@ static bool fill_cell(struct round *round, struct round_key *key, const struct k
     cell->dependency = DEPENDS_UNUSED;
     key->was_root = collection_is_root(bytes_of(r->value, r->value_len));
     key->inline_bytes = key->was_root ? 0 : collection_counted_bytes(bytes_of(r->value, r->value_len));
-    cell->mergeable = crdt_is_mergeable(r);
-    if (!charge_set(&step->charge, round->first->conn, step_bytes(step) + r->value_len) ||
+    cell->mergeable = result_is_mergeable(r);
+    if (!round->all->port->charge(step, step_bytes(step) + r->value_len) ||
         cell_init(&cell->cell, cell->cell.key, r, until, now_ms) != KV_OK)
         return false;
     step_count(cell);
@@ -55,7 +46,7 @@ static bool fill_cell(struct round *round, struct round_key *key, const struct k
 /* The TTL of a read is a time on the cluster's clock. */
 static bool fill_from_read(struct round *round, struct round_key *key, struct kv_result read)
 {
-    uint64_t until_ms = read.ttl_ms, now_ms = gate_now_ms(round->redis->gate);
+    uint64_t until_ms = read.ttl_ms, now_ms = rounds_now_ms(round->all, ROUND_CLOCK_ESTIMATE);
     read.ttl_ms = until_ms > now_ms ? until_ms - now_ms : until_ms != 0;
     bool filled = fill_cell(round, key, &read, false, now_ms);
     struct cell *cell = &key->state.cell;
@@ -76,8 +67,8 @@ static void begin_if_filled(struct round *round, bool filled)
 /* A command that can work key by key needs its reads, which show early that it has to fall back. */
 bool round_caches(const struct round *round)
 {
-    return round->first->place.combines && !atomicity_can_split(round->first) &&
-           !round->redis->gate->upgrading;
+    return round->first->combines && !member_has(round->first, TRAIT_SPLITS) &&
+           !rounds_are(round->all, ROUNDS_UPGRADING);
 }
 
 /* Fails the round, and the commands that were already waiting for these keys when the read was sent. Those commands would
@@ -89,12 +80,9 @@ static void fail_read(struct round *round, const struct key_set *keys, int statu
     list_init(&dependents);
     for (uint32_t i = 0; unavailable && i < round->first_count; i++)
         if (round->first_keys[i].line)
-            line_take_dependents(round->first_keys[i].line, keys, round->ticket_limit, &dependents);
-    while ((link = list_pop_front(&dependents))) {
-        struct command *c = container_of(link, struct command, place.link);
-        if (!atomicity_fall_back(c, status))
-            command_fail_status(c, status, false, message);
-    }
+            line_take_dependents(round->first_keys[i].line, keys, round->arrival_limit, &dependents);
+    while ((link = list_pop_front(&dependents)))
+        round->all->port->fail(round_member_of(link), status, ROUND_NOT_APPLIED, message);
     round_fail(round, status, false, message);
 }
 
@@ -112,17 +100,17 @@ static void continue_reads(struct round *round);
 static void on_read(const struct kv_result *r, void *arg)
 {
     struct round_key *key = arg;
-    struct round *round = container_of(key->state.step, struct round, step);
+    struct round *round = round_of(key->state.step);
     struct bytes name = key->state.cell.key;
     round->acked = r->status == KV_OK ? r->acked : 0;
     if (r->status != KV_OK && r->status != KV_E_NOT_FOUND)
         round_note_failure(&round->reads, name, r->status, r->message);
     else if (round->reads.status == KV_OK && !fill_from_read(round, key, *r))
         round_note_failure(&round->reads, name, KV_E_OVERLOADED, ROUND_NO_MEMORY);
-    else if (round->step.count > 1 && round_caches(round) && !crdt_is_mergeable(r))
-        known_read(round->redis, name, r);
+    else if (round->step.count > 1 && round_caches(round) && !result_is_mergeable(r))
+        known_read(round->all, name, r);
     if (key->site)
-        forecast_learn(&round->redis->forecasts, key->site, r->status != KV_E_NOT_FOUND);
+        forecast_learn(&round->all->forecasts, key->site, r->status != KV_E_NOT_FOUND);
     round->reads.pending--;
     continue_reads(round);
 }
@@ -130,37 +118,35 @@ static void on_read(const struct kv_result *r, void *arg)
 static bool assume_value(const struct round *round, const struct round_key *key, struct kv_result *out)
 {
     struct bytes name = key->state.cell.key;
-    if (!round->uses_cache || round->step.count == 1 || known_is_contested(round->redis, name))
+    if (!round->uses_cache || round->step.count == 1 || known_is_contested(round->all, name))
         return false;
-    enum known known = known_value(round->redis, name, out);
+    enum known known = known_value(round->all, name, out);
     if (known != KNOWN_NOTHING)
         return known == KNOWN_EXACTLY;
     *out = (struct kv_result){.status = KV_E_NOT_FOUND};
     /* Without the cluster's time, the round needs a read, which brings it. */
-    return key->site && forecast_is_absent(&round->redis->forecasts, key->site) &&
-           kv_time_ms(round->redis->gate->kv);
+    return key->site && forecast_is_absent(&round->all->forecasts, key->site) &&
+           rounds_now_ms(round->all, ROUND_CLOCK_CLUSTER);
 }
 
 static void read_key(struct round *round, struct round_key *key)
 {
     static const struct kv_update read = {.what = KV_READ};
     struct bytes name = key->state.cell.key;
-    struct kv *kv = round->redis->gate->kv;
     struct kv_result known;
-    if (!kv) {
+    if (rounds_are(round->all, ROUNDS_CLOSED)) {
         round_note_failure(&round->reads, name, KV_E_CLOSED, ROUND_STOPPING);
     } else if (assume_value(round, key, &known)) {
         round->source = ROUND_CACHED;
         if (!fill_from_read(round, key, known))
             round_note_failure(&round->reads, name, KV_E_OVERLOADED, ROUND_NO_MEMORY);
     } else {
-        struct kv_request request = round_request(round, true);
-        request.flags |= KV_ABSENT_VERSION;
-        int rc = kv_update(kv, name.data, name.len, &read, &request, on_read, key);
+        int rc = round->all->port->update(round->all, &round->step, name, &read,
+                                          ROUND_FLAGS | KV_UNTIL | KV_ABSENT_VERSION, on_read, key);
         if (rc == KV_OK)
             round->reads.pending++;
         else
-            round_note_failure(&round->reads, name, rc, kv_reason());
+            round_note_failure(&round->reads, name, rc, round->all->port->reason());
     }
 }
 
@@ -244,7 +230,7 @@ static void on_read_together(const struct kv_txn_result *r, void *arg)
     if (r->status != KV_OK) {
         /* KV_E_TOO_LARGE would make the commands run one by one, which is meant only for large writes. */
         int status = r->status == KV_E_TOO_LARGE ? KV_E_OVERLOADED : r->status;
-        fail_read(round, &round->first->place.keys, status, r->message);
+        fail_read(round, &round->first->keys, status, r->message);
         return;
     }
     for (uint32_t i = 0; filled && i < r->read_count; i++) {
@@ -263,21 +249,11 @@ static void on_read_together(const struct kv_txn_result *r, void *arg)
     begin_if_filled(round, filled);
 }
 
-/* A watch wakes a blocked command once, as soon as the first replica has the write. A direct read of the other replicas could
- * miss that write, whereas the key's coordinator queues a read behind it. */
-struct kv_request round_txn_request(const struct round *round, uint32_t flags)
-{
-    if (waits_on_any_key(round->redis, &round->step))
-        flags |= KV_THROUGH_NODE;
-    return (struct kv_request){.flags = flags | KV_PATIENT | KV_PAGED};
-}
-
 static void read_together(struct round *round)
 {
     bool prelocks = round->source == ROUND_PRELOCKED;
     struct kv_key *keys = arena_alloc(&round->arena, round->first_count * sizeof *keys);
     struct kv_txn txn = {.reads = keys};
-    struct kv_request request = round_txn_request(round, prelocks ? KV_TXN_PRELOCK : 0);
     if (!keys) {
         round_fail(round, KV_E_OVERLOADED, false, ROUND_NO_MEMORY);
         return;
@@ -292,9 +268,10 @@ static void read_together(struct round *round)
         if (prelocks && key->line)
             line_mark_prelocked(key->line);
     }
-    int rc = kv_txn(round->redis->gate->kv, &txn, &request, on_read_together, round);
+    int rc = round->all->port->txn(&round->step, &txn, ROUND_FLAGS | (prelocks ? KV_TXN_PRELOCK : 0),
+                                   on_read_together, round);
     if (rc != KV_OK)
-        round_fail(round, rc, false, kv_reason());
+        round_fail(round, rc, false, round->all->port->reason());
 }
 
 /* A small command locks all its keys. A large one locks the written and the contended keys, as far as they fit. */
@@ -304,13 +281,13 @@ static void prelock(struct round *round)
     round_reset(round);
     for (struct round_key *key = round->first_keys; key < round->first_keys + round->first_count; key++) {
         struct bytes name = key->state.cell.key;
-        bool wanted = round->first_count <= KV_TXN_KEYS_MAX || key->wants_lock ||
-                      known_is_contested(round->redis, name);
+        bool wanted =
+            round->first_count <= KV_TXN_KEYS_MAX || key->wants_lock || known_is_contested(round->all, name);
         key->wants_lock = wanted && kv_txn_writes_fit(count + 1, name_bytes + name.len);
         count += key->wants_lock;
         name_bytes += key->wants_lock ? name.len : 0;
     }
-    round->first->place.prelocks++;
+    round->first->prelocks++;
     read_first_keys(round, count ? ROUND_PRELOCKED : ROUND_READ);
 }
 
@@ -318,21 +295,21 @@ static void prelock(struct round *round)
 
 static bool can_prelock(const struct round *round)
 {
-    return !round->lock_free && !round->redis->gate->upgrading;
+    return !round->lock_free && !rounds_are(round->all, ROUNDS_UPGRADING);
 }
 
 /* A command that keeps fetching new keys may find one locked by a transaction that waits for its prelock. Both then wait until the
  * nodes remove a lock, so this is the last resort against starvation. */
 static bool should_begin_prelocked(const struct round *round)
 {
-    return can_prelock(round) && round->conflicts >= STEP_CONFLICTS_ONE_KEY &&
+    return can_prelock(round) && round->conflicts >= round->all->conflicts_one_key &&
            round->conflicts % REQUEUES_PER_PRELOCK == 0;
 }
 
 /* A round that is too slow to keep a prelock only delays others with it, so it prelocks ever more rarely. */
 static bool should_prelock(const struct round *round)
 {
-    uint32_t least = round->first_count == 1 ? STEP_CONFLICTS_ONE_KEY : STEP_CONFLICTS_SEVERAL_KEYS;
+    uint32_t least = round->first_count == 1 ? round->all->conflicts_one_key : STEP_CONFLICTS_SEVERAL_KEYS;
     return can_prelock(round) && round->conflicts >= least && __builtin_popcount(round->conflicts) == 1;
 }
 
@@ -346,7 +323,7 @@ void round_retry(struct round *round, const struct kv_result *current)
         round_reset(round);
         round->source = ROUND_READ;
         begin_if_filled(round, fill_cell(round, round->first_keys, current, round->until,
-                                         gate_now_ms(round->redis->gate)));
+                                         rounds_now_ms(round->all, ROUND_CLOCK_ESTIMATE)));
     } else {
         round_read_each_key(round);
     }
@@ -356,7 +333,7 @@ void round_retry(struct round *round, const struct kv_result *current)
 static bool should_use_cache(const struct round *round)
 {
     for (uint32_t i = 0; i < round->first_count; i++)
-        if (known_is_contested(round->redis, round->first_keys[i].state.cell.key))
+        if (known_is_contested(round->all, round->first_keys[i].state.cell.key))
             return false;
     return round->conflicts == 0 && round_caches(round);
 }
@@ -366,7 +343,7 @@ static bool begin_with_known_value(struct round *round)
 {
     struct round_key *key = round->first_keys;
     struct kv_result value;
-    enum known known = known_value(round->redis, key->state.cell.key, &value);
+    enum known known = known_value(round->all, key->state.cell.key, &value);
     if (known == KNOWN_NOTHING)
         return false;
     round->source = ROUND_CACHED;
@@ -379,7 +356,7 @@ static bool begin_with_known_value(struct round *round)
 
 void round_load(struct round *round)
 {
-    struct command *first = round->first;
+    struct round_member *first = round->first;
     bool several = round->first_count > 1;
     round->uses_cache = should_use_cache(round);
     if (!round->first_keys[0].state.cell.key.data) {
@@ -388,9 +365,9 @@ void round_load(struct round *round)
             round, fill_from_read(round, round->first_keys, (struct kv_result){.status = KV_E_NOT_FOUND}));
     } else if (should_begin_prelocked(round)) {
         prelock(round);
-    } else if (several && command_only_reads(first)) {
+    } else if (several && member_has(first, TRAIT_ONLY_READS)) {
         round_read_snapshot(round);
-    } else if (several || !first->place.combines || !begin_with_known_value(round)) {
+    } else if (several || !first->combines || !begin_with_known_value(round)) {
         read_first_keys(round, ROUND_READ);
     }
 }

@@ -3,8 +3,7 @@
  *
  * A command joins only if each of its new keys has a free line, or a line whose turn the command has already. The round thus
  * never waits for a line, and cannot deadlock. */
-#include "gate/redis/atomic/round.h"
-#include "kv_txn.h"
+#include "round/state.h"
 
 /* A round takes no further commands after it has reached one of these. The commit of several keys costs more, so it is worth
  * a longer delay of the first member, especially if no conflict is expected. */
@@ -23,12 +22,12 @@
 
 void round_note_old_member(struct round *round)
 {
-    round->redis->small_rounds_until_ms = uv_now(round->redis->gate->loop) + SMALL_ROUNDS_MS;
+    round->all->small_rounds_until_ms = rounds_now_ms(round->all, ROUND_CLOCK_MONOTONIC) + SMALL_ROUNDS_MS;
 }
 
 static bool stays_small(const struct round *round)
 {
-    return uv_now(round->redis->gate->loop) < round->redis->small_rounds_until_ms;
+    return rounds_now_ms(round->all, ROUND_CLOCK_MONOTONIC) < round->all->small_rounds_until_ms;
 }
 
 bool round_is_full(const struct round *round)
@@ -38,14 +37,13 @@ bool round_is_full(const struct round *round)
                        : round->uses_cache                 ? UNCONTESTED_GATHER_MAX_MS
                                                            : UNION_GATHER_MAX_MS;
     return round->reply_bytes >= REPLY_MAX_BYTES ||
-           uv_now(round->redis->gate->loop) - round->begun_ms >= most_ms;
+           rounds_now_ms(round->all, ROUND_CLOCK_MONOTONIC) - round->begun_ms >= most_ms;
 }
 
 /* Only the first member's keys are ever prelocked, so a hot key of another member could starve the round. */
 bool round_may_grow(const struct round *round, uint32_t conflicts_max)
 {
-    if (round->source == ROUND_PRELOCKED ? round->first->place.prelocks > 1
-                                         : round->conflicts >= conflicts_max)
+    if (round->source == ROUND_PRELOCKED ? round->first->prelocks > 1 : round->conflicts >= conflicts_max)
         return false;
     return round->step.count < UNION_KEYS_MAX && round->step.size.value_bytes < UNION_MAX_BYTES;
 }
@@ -61,9 +59,11 @@ static bool retries_read_alone(const struct round *round)
 /* A round that changes nothing takes effect at its read. A command that arrived during the read could then miss a write that had
  * completed before it began. So could a follower, whose connection's earlier write may have completed during the read.
  * In every other round, a later request confirms the values. */
-static bool is_in_time(const struct round *round, const struct command *c)
+static bool is_in_time(const struct round *round, const struct round_member *m)
 {
-    bool preceded_read = c->place.kind != TURN_FOLLOW && c->place.ticket < round->ticket_limit;
+    bool preceded_read = m->kind != TURN_FOLLOW && m->arrival < round->arrival_limit;
+    MUTANT(round_in_time, preceded_read = m->kind != TURN_FOLLOW);
+    MUTANT(round_follower, preceded_read |= m->kind == TURN_FOLLOW);
     return preceded_read || round->source == ROUND_CACHED || round->step.size.writes > 0;
 }
 
@@ -77,67 +77,62 @@ static bool lacks_expiry_time(const struct round *round)
 static bool may_add_keys(const struct round *round)
 {
     return round_may_grow(round, STEP_CONFLICTS_SEVERAL_KEYS) && !round->lock_free &&
-           !round->redis->gate->upgrading && !lacks_expiry_time(round);
+           !rounds_are(round->all, ROUNDS_UPGRADING) && !lacks_expiry_time(round);
 }
 
-static bool can_join(const struct round *round, const struct command *c)
+static bool can_join(const struct round *round, const struct round_member *m)
 {
-    const struct key_set *keys = &c->place.keys;
+    const struct key_set *keys = &m->keys;
     uint32_t added = 0;
-    if (!c->place.combines || round->member_count == MEMBERS_MAX || !is_in_time(round, c))
+    if (!m->combines || round->member_count == MEMBERS_MAX || !is_in_time(round, m))
         return false;
     for (uint32_t i = 0; i < keys->count; i++) {
         if (step_find(&round->step, keys->at[i].key))
             continue;
         if (!may_add_keys(round) || round->step.count + ++added > DECLARED_KEYS_MAX ||
-            (i >= c->place.turns && line_state_of(round->redis, keys->at[i].hash) != LINE_FREE))
+            (i >= m->turns && line_state_of(round->all, keys->at[i].hash) != LINE_FREE))
             return false;
     }
     return added < keys->count;
 }
 
-static bool add_keys(struct round *round, const struct command *c)
+static bool add_keys(struct round *round, const struct round_member *m)
 {
-    const struct key_set *keys = &c->place.keys;
+    const struct key_set *keys = &m->keys;
     for (uint32_t i = 0; i < keys->count; i++)
         if (!step_find(&round->step, keys->at[i].key) && !round_add_key(round, keys->at[i].key))
             return false;
     return true;
 }
 
-static void take_lines(struct round *round, const struct command *c)
+static void take_lines(struct round *round, const struct round_member *m)
 {
-    const struct key_set *keys = &c->place.keys;
+    const struct key_set *keys = &m->keys;
     for (uint32_t i = 0; i < keys->count; i++) {
         struct round_key *key = round_key_of(step_find(&round->step, keys->at[i].key));
         if (key->line)
             continue;
-        key->borrows_line = i < c->place.turns;
-        key->line = key->borrows_line ? line_of_key(c, i) : line_take_if_free(round->redis, keys->at[i]);
+        key->borrows_line = i < m->turns;
+        key->line = key->borrows_line ? line_of_key(m, i) : line_take_if_free(round->all, keys->at[i]);
     }
 }
 
-static bool join(struct round *round, struct command *c)
+static bool join(struct round *round, struct round_member *m)
 {
-    if (!c || !can_join(round, c) || !add_keys(round, c))
+    if (!m || !can_join(round, m) || !add_keys(round, m))
         return false;
-    take_lines(round, c);
-    list_remove(&c->place.link);
-    list_push_back(&round->joiners, &c->place.link);
-    c->place.round = round;
+    take_lines(round, m);
+    list_remove(&m->link);
+    list_push_back(&round->joiners, &m->link);
+    m->step = &round->step;
     round->member_count++;
     return true;
-}
-
-static bool is_about_to_block(const struct command *c)
-{
-    return command_has(c, CMD_BLOCKING) && wait_found_nothing(c);
 }
 
 /* The lines come first, so that one long pipeline cannot keep other clients out. */
 void round_gather(struct round *round)
 {
-    if (!round->first->place.combines || retries_read_alone(round))
+    if (!round->first->combines || retries_read_alone(round))
         return;
     for (uint32_t i = 0; i < round->step.count; i++) {
         const struct line *line = round_key_at(round, i)->line;
@@ -145,34 +140,35 @@ void round_gather(struct round *round)
             continue;
     }
     list_each (it, &round->members) {
-        const struct command *member = round_member_of(it);
-        if (!pipeline_continues_after(member) || is_about_to_block(member))
+        const struct round_member *member = round_member_of(it);
+        if (list_empty(member->followers) || !member_has(member, TRAIT_LEADS_PIPELINE))
             continue;
-        while (join(round, pipeline_next_follower(member->conn)))
+        while (!list_empty(member->followers) && join(round, round_member_of(member->followers->next)))
             continue;
     }
 }
 
-bool round_must_postpone(const struct round *round, const struct command *c)
+bool round_must_postpone(const struct round *round, const struct round_member *m)
 {
-    const struct step *step = &round->step;
-    if (c == round->first)
+    const struct step_state *step = &round->step;
+    if (m == round->first)
         return false;
     if (step->count > step->visible_count &&
         (step->over_limit || (stays_small(round) && step->size.writes >= KV_TXN_KEYS_MAX)))
         return true;
-    return c->place.kind == TURN_FOLLOW && (is_about_to_block(c) || waits_are_overtaken(step, c));
+    return m->kind == TURN_FOLLOW && member_has(m, TRAIT_RAN_TOO_EARLY);
 }
 
 void round_put_back(struct list *commands)
 {
     while (!list_empty(commands)) {
-        struct command *c = round_member_of(commands->prev);
-        list_remove(&c->place.link);
-        c->place.round = NULL;
-        if (c->place.kind == TURN_FOLLOW)
-            list_push_front(&c->conn->followers, &c->place.link);
+        struct round_member *m = round_member_of(commands->prev);
+        MUTANT(round_order, m = round_member_of(commands->next));
+        list_remove(&m->link);
+        m->step = NULL;
+        if (m->kind == TURN_FOLLOW)
+            list_push_front(m->followers, &m->link);
         else
-            line_put_back(c);
+            line_put_back(m);
     }
 }

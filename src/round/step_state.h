@@ -1,15 +1,13 @@
-/* The working state of a step (step.h): a cell for each key, and what the step's commands share.
+/* The working state of a step, which is the part of a round (rounds.h) that commands see: a cell for each key, and what the step's commands share.
  *
  * A step can have thousands of cells and as many commands. It therefore lists the cells that are in use, and a command costs
  * nothing for the other cells. */
-#ifndef GATE_REDIS_STEP_STATE_H
-#define GATE_REDIS_STEP_STATE_H
+#ifndef ROUND_STEP_STATE_H
+#define ROUND_STEP_STATE_H
 
+#include "base/list.h"
 #include "base/map.h"
 #include "round/cell.h"
-#include "gate/redis/inspect/monitor.h"
-#include "gate/redis/conn/reply.h"
-#include "gate/redis/conn/task.h"
 
 #define STEP_VALUES_MAX_MIB 64u /* The values of all cells together, if there are several. */
 #define STEP_FIRST_CELLS    8u  /* These need no allocation, and are not in the index. */
@@ -32,7 +30,7 @@ struct step_size {
 /* Every cell that commands see is part of this. */
 struct step_cell {
     struct cell cell;
-    struct step *step;
+    struct step_state *step;
     struct kv_stamp stamp;        /* The version that was read; zero if no value is stored. */
     struct kv_stamp absent_stamp; /* The version of the tombstone or the expired value, or zero. */
     enum dependency
@@ -43,14 +41,7 @@ struct step_cell {
     struct step_size counted;                /* Its share of the step's size. */
 };
 
-/* Who has called the current command. */
-enum step_caller {
-    CALLER_CLIENT,
-    CALLER_SCRIPT, /* The command must end at once. */
-    CALLER_WAITING_SCRIPT,
-};
-
-struct step {
+struct step_state {
     struct step_cell **cells, *first_cells[STEP_FIRST_CELLS];
     uint32_t count, room; /* A script without declared keys begins with a cell that has no key. */
     struct map index;
@@ -59,19 +50,12 @@ struct step {
     struct list unsettled; /* These cells may differ from what `size` has counted. */
     uint32_t visible_count;
     struct step_size size;
-    bool shared;     /* Other members of the round have run on the cells. */
-    bool over_limit; /* The running member was refused because of `size`. */
-    uint32_t waits;  /* Counts the commands of scripts that were allowed to wait for the nodes. */
-    enum step_caller caller;
-    bool resp2;                 /* The calling script wants the reply in RESP2. */
+    bool shared;                /* Other members of the round have run on the cells. */
+    bool over_limit;            /* The running member was refused because of `size`. */
     enum dependency dependency; /* Of the current command, on each key that it uses. */
-    struct charge charge;
     struct buf outbox; /* The messages to publish if the step succeeds; see gate/redis/pubsub/publish.h. */
     size_t saved_outbox_len;
-    struct monitor_trace trace;
-    uint64_t hits, misses; /* Of this attempt. INFO counts only the attempt that succeeds. */
-    enum refusal refusal;  /* Of the first part that failed in a way that Redis would not. */
-    char refusal_text[512];
+    void *host; /* The state that the host keeps for the step. */
 };
 
 static inline struct step_cell *step_cell_of(struct cell *cell)
@@ -79,7 +63,7 @@ static inline struct step_cell *step_cell_of(struct cell *cell)
     return container_of(cell, struct step_cell, cell);
 }
 
-static inline struct step *step_of(struct cell *cell)
+static inline struct step_state *cell_step(struct cell *cell)
 {
     return step_cell_of(cell)->step;
 }
@@ -95,34 +79,37 @@ static inline bool step_is_visible(const struct step_cell *cell)
     return cell && list_linked(&cell->visible);
 }
 
-void step_init(struct step *step); /* The step is zeroed, and must not move afterwards. */
-void step_deinit(struct step *step);
+void step_init(struct step_state *step); /* The step is zeroed, and must not move afterwards. */
+void step_deinit(struct step_state *step);
 
 /* Adds an empty cell for a new key. The caller owns the memory of both. Returns false if memory has run out. */
-bool step_add(struct step *step, struct step_cell *cell, struct bytes key);
+bool step_add(struct step_state *step, struct step_cell *cell, struct bytes key);
 
-void step_reset(struct step *step, uint32_t count); /* Frees all values, and keeps the first `count` cells. */
+void step_reset(struct step_state *step,
+                uint32_t count); /* Frees all values, and keeps the first `count` cells. */
 
 void step_show(struct step_cell *cell);
-void step_hide_all(struct step *step);
+void step_hide_all(struct step_state *step);
 
-struct step_cell *step_find(const struct step *step, struct bytes key); /* NULL: the step lacks the key. */
+struct step_cell *step_find(const struct step_state *step,
+                            struct bytes key); /* NULL: the step lacks the key. */
 
 /* Returns the cell of a key and marks it as used, or returns NULL if the key is not visible. */
-struct cell *step_use(struct step *step, struct bytes key);
+struct cell *step_use(struct step_state *step, struct bytes key);
 
 /* The functions of cell.h, applied to all cells and to the outbox. */
-void step_save(struct step *step);
-void step_rollback(struct step *step);
-void step_discard(struct step *step);
+void step_save(struct step_state *step);
+void step_rollback(struct step_state *step);
+void step_discard(struct step_state *step);
 
 void step_touch(struct step_cell *cell); /* Announces a change of a cell that step_use has not returned. */
 void step_count(struct step_cell *cell); /* Updates the step's size, for a cell that has just been filled. */
-void step_settle(struct step *step); /* Compacts and counts the cells that were used since the last call. */
-size_t step_bytes(const struct step *step);
-void step_free_values(struct step *step);
+void step_settle(struct step_state *step,
+                 bool compacts); /* Counts the cells that were used since the last call. */
+size_t step_bytes(const struct step_state *step);
+void step_free_values(struct step_state *step);
 
 /* Whether the commands have both read and changed a mergeable key, which no write can do exactly. */
-bool step_builds_on_mergeable(const struct step *step);
+bool step_builds_on_mergeable(const struct step_state *step);
 
 #endif

@@ -1,13 +1,12 @@
 /* The values that this gateway has last written or read. A round computes on such a value without reading the key, and its commit
  * requires the value's version. A stale value therefore costs a conflict, and never reaches a client. */
-#ifndef GATE_REDIS_KNOWN_H
-#define GATE_REDIS_KNOWN_H
+#ifndef ROUND_KNOWN_H
+#define ROUND_KNOWN_H
 
 #include "base/bytes.h"
 #include "kv_update.h"
 
-struct gate;
-struct redis;
+struct rounds;
 
 /* A value whose write is in flight. */
 struct writing {
@@ -16,25 +15,25 @@ struct writing {
 };
 
 /* A conditional write of one key is sent, and has its answer. `until` is as KV_UNTIL. */
-struct writing known_writing(struct redis *redis, struct bytes key, const struct kv_update *u);
-void known_written(struct gate *g, struct writing w, const struct kv_result *r, bool until);
+struct writing known_writing(struct rounds *all, struct bytes key, const struct kv_update *u);
+void known_written(const struct rounds *all, struct writing w, const struct kv_result *r, bool until);
 
 /* The same for a write in a transaction. `state` is what a read with KV_UNTIL will return, apart from the version. */
-struct writing known_committing(struct redis *redis, struct bytes key, const struct kv_result *state);
+struct writing known_committing(struct rounds *all, struct bytes key, const struct kv_result *state);
 void known_committed(struct writing w, struct kv_stamp version);
 
-void known_read(struct redis *redis, struct bytes key, const struct kv_result *r); /* With KV_UNTIL. */
-void known_drop(struct redis *redis, struct bytes key);
+void known_read(struct rounds *all, struct bytes key, const struct kv_result *r); /* With KV_UNTIL. */
+void known_drop(struct rounds *all, struct bytes key);
 
 /* A key is contested from a conflict until a read finds the value that the gateway has expected. */
-void known_contest(struct redis *redis, struct bytes key);
-bool known_is_contested(const struct redis *redis, struct bytes key);
+void known_contest(struct rounds *all, struct bytes key);
+bool known_is_contested(const struct rounds *all, struct bytes key);
 
 enum known { KNOWN_NOTHING, KNOWN_WITH_ESTIMATED_EXPIRY, KNOWN_EXACTLY };
 
 /* Fills `out` as a read with KV_UNTIL does. The value is valid until the next call of a function above. */
-enum known known_value(const struct redis *redis, struct bytes key, struct kv_result *out);
+enum known known_value(const struct rounds *all, struct bytes key, struct kv_result *out);
 
-void known_forget(struct redis *redis);
+void known_forget(struct rounds *all);
 
 #endif

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
-#include "gate/redis/redis.h"
+#include "round/state.h"
 
 #define KNOWN_MAX       16384u /* of keys whose hashes are alike the last one is known */
 #define KNOWN_MAX_BYTES (16u << 10)
@@ -21,49 +21,48 @@ struct last_value {
     uint32_t serial;  /* of the write */
 };
 
-static struct last_value *slot(const struct redis *redis, struct bytes key)
+static struct last_value *slot(const struct rounds *all, struct bytes key)
 {
-    return &redis->known[hash64(key) % KNOWN_MAX];
+    return &all->known[hash64(key) % KNOWN_MAX];
 }
 
-static void forget_values(struct redis *redis)
+static void forget_values(struct rounds *all)
 {
-    for (uint32_t i = 0; redis->known && i < KNOWN_MAX; i++) {
-        struct last_value *k = &redis->known[i];
+    for (uint32_t i = 0; all->known && i < KNOWN_MAX; i++) {
+        struct last_value *k = &all->known[i];
         buf_deinit(&k->key);
         buf_deinit(&k->value);
         k->state = KNOWN_NOTHING;
         k->serial++;
     }
-    redis->known_bytes = 0;
+    all->known_bytes = 0;
 }
 
-static struct last_value *find(const struct redis *redis, struct bytes key)
+static struct last_value *find(const struct rounds *all, struct bytes key)
 {
-    struct last_value *k = redis->known ? slot(redis, key) : NULL;
+    struct last_value *k = all->known ? slot(all, key) : NULL;
     return k && bytes_eq(buf_bytes(&k->key), key) ? k : NULL;
 }
 
-void known_drop(struct redis *redis, struct bytes key)
+void known_drop(struct rounds *all, struct bytes key)
 {
-    struct last_value *k = find(redis, key);
+    struct last_value *k = find(all, key);
     if (!k)
         return;
     k->state = KNOWN_NOTHING;
     k->serial++;
 }
 
-static struct writing keep(struct redis *redis, struct bytes key, const struct kv_result *r,
-                           size_t most_bytes)
+static struct writing keep(struct rounds *all, struct bytes key, const struct kv_result *r, size_t most_bytes)
 {
     if (r->value_len >
         (collection_is_root(bytes_of(r->value, r->value_len)) ? COMMITTED_MAX_BYTES : most_bytes)) {
-        known_drop(redis, key);
+        known_drop(all, key);
         return (struct writing){0};
     }
-    if (!redis->known && !(redis->known = calloc(KNOWN_MAX, sizeof *redis->known)))
+    if (!all->known && !(all->known = calloc(KNOWN_MAX, sizeof *all->known)))
         return (struct writing){0};
-    struct last_value *k = slot(redis, key);
+    struct last_value *k = slot(all, key);
     size_t had = k->key.cap + k->value.cap;
     k->state = KNOWN_NOTHING;
     k->serial++;
@@ -72,24 +71,24 @@ static struct writing keep(struct redis *redis, struct bytes key, const struct k
     k->ends_ms = k->there ? r->ttl_ms : 0;
     bool kept =
         buf_set(&k->key, key) == KV_OK && buf_set(&k->value, bytes_of(r->value, r->value_len)) == KV_OK;
-    redis->known_bytes += k->key.cap + k->value.cap - had;
-    if (redis->known_bytes > KNOWN_BYTES) {
-        forget_values(redis);
+    all->known_bytes += k->key.cap + k->value.cap - had;
+    if (all->known_bytes > KNOWN_BYTES) {
+        forget_values(all);
         kept = false;
     }
     return kept ? (struct writing){k, k->serial} : (struct writing){0};
 }
 
-struct writing known_writing(struct redis *redis, struct bytes key, const struct kv_update *u)
+struct writing known_writing(struct rounds *all, struct bytes key, const struct kv_update *u)
 {
     if (u->what == KV_SET && !u->before)
-        return keep(redis, key, &(struct kv_result){.value = u->value, .value_len = u->value_len},
+        return keep(all, key, &(struct kv_result){.value = u->value, .value_len = u->value_len},
                     KNOWN_MAX_BYTES);
-    known_drop(redis, key);
+    known_drop(all, key);
     return (struct writing){0};
 }
 
-void known_written(struct gate *g, struct writing w, const struct kv_result *r, bool until)
+void known_written(const struct rounds *all, struct writing w, const struct kv_result *r, bool until)
 {
     struct last_value *k = w.known;
     if (r->status != KV_OK || !r->stamp.hlc || !k || k->serial != w.serial)
@@ -97,12 +96,12 @@ void known_written(struct gate *g, struct writing w, const struct kv_result *r, 
     bool estimated = r->ttl_ms && !until;
     k->state = estimated ? KNOWN_WITH_ESTIMATED_EXPIRY : KNOWN_EXACTLY;
     k->stamp = r->stamp;
-    k->ends_ms = estimated ? gate_now_ms(g) + r->ttl_ms : r->ttl_ms;
+    k->ends_ms = estimated ? rounds_now_ms(all, ROUND_CLOCK_ESTIMATE) + r->ttl_ms : r->ttl_ms;
 }
 
-struct writing known_committing(struct redis *redis, struct bytes key, const struct kv_result *state)
+struct writing known_committing(struct rounds *all, struct bytes key, const struct kv_result *state)
 {
-    return keep(redis, key, state, COMMITTED_MAX_BYTES);
+    return keep(all, key, state, COMMITTED_MAX_BYTES);
 }
 
 void known_committed(struct writing w, struct kv_stamp version)
@@ -114,34 +113,34 @@ void known_committed(struct writing w, struct kv_stamp version)
     k->stamp = version;
 }
 
-void known_read(struct redis *redis, struct bytes key, const struct kv_result *r)
+void known_read(struct rounds *all, struct bytes key, const struct kv_result *r)
 {
-    struct last_value *k = find(redis, key);
+    struct last_value *k = find(all, key);
     if (k && k->state != KNOWN_NOTHING)
-        k->contested = r->status == KV_OK ? gate_stamp_cmp(k->stamp, r->stamp) != 0 : k->there && !k->ends_ms;
-    known_committed(keep(redis, key, r, KNOWN_MAX_BYTES), r->stamp);
+        k->contested = r->status == KV_OK ? !same_version(k->stamp, r->stamp) : k->there && !k->ends_ms;
+    known_committed(keep(all, key, r, KNOWN_MAX_BYTES), r->stamp);
 }
 
-void known_contest(struct redis *redis, struct bytes key)
+void known_contest(struct rounds *all, struct bytes key)
 {
-    struct last_value *k = find(redis, key);
+    struct last_value *k = find(all, key);
     if (k)
         k->contested = true;
 }
 
-bool known_is_contested(const struct redis *redis, struct bytes key)
+bool known_is_contested(const struct rounds *all, struct bytes key)
 {
-    const struct last_value *k = find(redis, key);
+    const struct last_value *k = find(all, key);
     return k && k->contested;
 }
 
-enum known known_value(const struct redis *redis, struct bytes key, struct kv_result *out)
+enum known known_value(const struct rounds *all, struct bytes key, struct kv_result *out)
 {
-    const struct last_value *k = find(redis, key);
+    const struct last_value *k = find(all, key);
     if (!k || k->state == KNOWN_NOTHING)
         return KNOWN_NOTHING;
     /* Without the time, the command must read, which brings it. */
-    uint64_t now_ms = kv_time_ms(redis->gate->kv);
+    uint64_t now_ms = rounds_now_ms(all, ROUND_CLOCK_CLUSTER);
     if (!now_ms || (k->ends_ms && k->ends_ms <= now_ms))
         return KNOWN_NOTHING;
     *out = (struct kv_result){.status = k->there ? KV_OK : KV_E_NOT_FOUND,
@@ -153,9 +152,9 @@ enum known known_value(const struct redis *redis, struct bytes key, struct kv_re
     return k->state;
 }
 
-void known_forget(struct redis *redis)
+void known_forget(struct rounds *all)
 {
-    forget_values(redis);
-    free(redis->known);
-    redis->known = NULL;
+    forget_values(all);
+    free(all->known);
+    all->known = NULL;
 }

@@ -1,4 +1,4 @@
-#include "gate/redis/atomic/step_state.h"
+#include "round/step_state.h"
 
 #include <stdlib.h>
 
@@ -8,7 +8,7 @@
 
 /* ---- the table of cells ---- */
 
-void step_init(struct step *step)
+void step_init(struct step_state *step)
 {
     step->cells = step->first_cells;
     step->room = STEP_FIRST_CELLS;
@@ -17,18 +17,16 @@ void step_init(struct step *step)
     list_init(&step->unsettled);
 }
 
-void step_deinit(struct step *step)
+void step_deinit(struct step_state *step)
 {
     step_free_values(step);
     map_deinit(&step->index);
     if (step->cells != step->first_cells)
         free(step->cells);
-    charge_clear(&step->charge);
     buf_deinit(&step->outbox);
-    buf_deinit(&step->trace.lines);
 }
 
-static bool grow(struct step *step)
+static bool grow(struct step_state *step)
 {
     struct step_cell **cells = malloc(sizeof(struct step_cell *) * 2 * step->room);
     if (!cells)
@@ -41,7 +39,7 @@ static bool grow(struct step *step)
     return true;
 }
 
-bool step_add(struct step *step, struct step_cell *cell, struct bytes key)
+bool step_add(struct step_state *step, struct step_cell *cell, struct bytes key)
 {
     *cell = (struct step_cell){.cell.key = key, .step = step};
     if (step->count == step->room && !grow(step))
@@ -58,7 +56,7 @@ static void unlink_all(struct list *list)
         continue;
 }
 
-void step_reset(struct step *step, uint32_t count)
+void step_reset(struct step_state *step, uint32_t count)
 {
     step_free_values(step);
     step_hide_all(step);
@@ -75,7 +73,7 @@ void step_reset(struct step *step, uint32_t count)
     buf_clear(&step->outbox);
 }
 
-struct step_cell *step_find(const struct step *step, struct bytes key)
+struct step_cell *step_find(const struct step_state *step, struct bytes key)
 {
     for (uint32_t i = 0; key.len && i < step->count && i < STEP_FIRST_CELLS; i++)
         if (bytes_eq(step->cells[i]->cell.key, key))
@@ -98,7 +96,7 @@ void step_show(struct step_cell *cell)
     cell->step->visible_count++;
 }
 
-void step_hide_all(struct step *step)
+void step_hide_all(struct step_state *step)
 {
     unlink_all(&step->visible);
     step->visible_count = 0;
@@ -112,7 +110,7 @@ void step_touch(struct step_cell *cell)
         list_push_back(&cell->step->unsettled, &cell->unsettled);
 }
 
-struct cell *step_use(struct step *step, struct bytes key)
+struct cell *step_use(struct step_state *step, struct bytes key)
 {
     struct step_cell *found = step_find(step, key);
     if (!step_is_visible(found))
@@ -124,7 +122,7 @@ struct cell *step_use(struct step *step, struct bytes key)
     return &found->cell;
 }
 
-bool step_builds_on_mergeable(const struct step *step)
+bool step_builds_on_mergeable(const struct step_state *step)
 {
     for (uint32_t i = 0; i < step->count; i++) {
         const struct step_cell *cell = step->cells[i];
@@ -160,22 +158,22 @@ void step_count(struct step_cell *cell)
     total->written_name_bytes += cell->counted.written_name_bytes - before.written_name_bytes;
 }
 
-void step_settle(struct step *step)
+void step_settle(struct step_state *step, bool compacts)
 {
     for (struct list *it; (it = list_pop_front(&step->unsettled));) {
         struct step_cell *cell = container_of(it, struct step_cell, unsettled);
-        if (!step->refusal)
+        if (compacts)
             cell_compact(&cell->cell);
         step_count(cell);
     }
 }
 
-size_t step_bytes(const struct step *step)
+size_t step_bytes(const struct step_state *step)
 {
     return step->size.memory_bytes + step->outbox.len;
 }
 
-void step_free_values(struct step *step)
+void step_free_values(struct step_state *step)
 {
     for (uint32_t i = 0; i < step->count; i++)
         cell_deinit(&step->cells[i]->cell);
@@ -183,9 +181,9 @@ void step_free_values(struct step *step)
 
 /* ---- the savepoint ---- */
 
-void step_save(struct step *step)
+void step_save(struct step_state *step)
 {
-    step_settle(step);
+    step_settle(step, true);
     for (struct list *it; (it = list_pop_front(&step->unsaved));) {
         struct step_cell *cell = container_of(it, struct step_cell, unsaved);
         cell_save(&cell->cell);
@@ -194,7 +192,7 @@ void step_save(struct step *step)
     step->saved_outbox_len = step->outbox.len;
 }
 
-void step_rollback(struct step *step)
+void step_rollback(struct step_state *step)
 {
     list_each (it, &step->unsaved) {
         struct step_cell *cell = container_of(it, struct step_cell, unsaved);
@@ -204,7 +202,7 @@ void step_rollback(struct step *step)
     step->outbox.len = step->saved_outbox_len;
 }
 
-void step_discard(struct step *step)
+void step_discard(struct step_state *step)
 {
     for (uint32_t i = 0; i < step->count; i++) {
         cell_discard(&step->cells[i]->cell);

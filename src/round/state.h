@@ -1,37 +1,44 @@
 /* What the files of a round share:
  *
- *     redis_round.c   runs the members, and replies to them
- *     round_join.c    chooses the members, and adds the keys that they declare
- *     round_fetch.c   adds the keys that they compute
- *     round_read.c    fills the cells
- *     round_pages.c   stores the new pages of large collections
- *     round_store.c   commits the result
+ *     round.c    runs the members, and replies to them
+ *     join.c     chooses the members, and adds the keys that they declare
+ *     fetch.c    adds the keys that they compute
+ *     read.c     fills the cells
+ *     pages.c    stores the new pages of large collections
+ *     store.c    commits the result, in the way that ending.h chooses
  */
-#ifndef GATE_REDIS_ROUND_H
-#define GATE_REDIS_ROUND_H
+#ifndef ROUND_STATE_H
+#define ROUND_STATE_H
 
-#include "gate/redis/redis.h"
-#include "kv_txn.h"
+#include "base/assert.h"
+#include "base/mutant.h"
+#include "kv_gateway.h"
+#include "round/ending.h"
+#include "round/known.h"
+#include "round/rounds.h"
 
 #define ROUND_NO_MEMORY "the gateway has reached its --memory limit; nothing was changed"
+#define ROUND_NOT_BEGUN "out of memory; nothing was done"
+#define ROUND_FLAGS     ((uint32_t)KV_PATIENT | KV_PAGED) /* Of every request. */
 #define ROUND_STOPPING  "the gateway is stopping; nothing was done"
 
-/* Where the values of an attempt came from, and so what an attempt that changes nothing has proved. */
-enum round_source {
-    ROUND_CACHED, /* At least one value is from known.h or forecast.h. Only a later request can confirm it. */
-    ROUND_READ,   /* One linearizable read for each key. The keys may never have had these values together. */
-    ROUND_SNAPSHOT,  /* A consistent read of the first member's keys. */
-    ROUND_PRELOCKED, /* Keys are prelocked, and only a transaction on all of them ends the prelock. */
+/* round_enter has the transitions. */
+enum round_phase {
+    ROUND_LOADING,  /* It fills the cells of the first member. */
+    ROUND_CHOOSING, /* No member runs. It may read the keys of its joiners. */
+    ROUND_RUNNING,  /* The last member has the cells to itself. */
+    ROUND_FETCHING, /* That member waits for further keys. */
+    ROUND_PAGING,
+    ROUND_COMMITTING,
+    ROUND_ENDED,
 };
 
 struct round_key {
     struct step_cell state;
-    struct line *line;     /* The round takes members from this line. NULL: the round lacks the key's turn. */
-    bool borrows_line;     /* The turn belongs to a member, which keeps it when it leaves the round. */
-    bool wants_lock;       /* An earlier attempt has written the key, or has failed at its condition. */
-    uint64_t stable_ms;    /* The time until the value or one of its fields expires; 0: never. */
-    kv_result_fn own_done; /* Reports a transaction's write to redis_own.c; usually NULL. */
-    void *own_arg;
+    struct line *line;  /* The round takes members from this line. NULL: the round lacks the key's turn. */
+    bool borrows_line;  /* The turn belongs to a member, which keeps it when it leaves the round. */
+    bool wants_lock;    /* An earlier attempt has written the key, or has failed at its condition. */
+    uint64_t stable_ms; /* The time until the value or one of its fields expires; 0: never. */
     struct writing writing;
     uint64_t site;           /* Of a key that a script has computed (forecast.h); otherwise 0. */
     struct kv_stamp prelock; /* The id of the lock, or zero. */
@@ -62,40 +69,40 @@ enum member_fate {
 /* The keys that the members of the current attempt compute. */
 struct round_fetch {
     uint32_t first_end; /* The end of the cells that the first member has fetched; 0: it has fetched none. */
-    struct command *part; /* It waits for the cells from `begin` on. */
+    struct fetch_order order; /* It waits for the cells from `begin` on. */
     uint32_t begin;
     struct key_set next_keys;
 };
 
 struct round {
-    struct redis *redis;
-    struct command *first; /* Each attempt begins with the keys of this command. */
-    uint32_t first_count;  /* The number of those keys. */
-    struct list members;   /* struct command, by place.link. Each has its reply in `scratch`. */
-    struct list joiners;   /* The commands that will run next. The round has their declared keys. */
+    struct rounds *all;
+    enum round_phase phase;
+    struct round_member *first; /* Each attempt begins with the keys of this command. */
+    uint32_t first_count;       /* The number of those keys. */
+    struct list members;        /* The host keeps a reply for each. */
+    struct list joiners;        /* The commands that will run next. The round has their declared keys. */
     uint32_t conflicts;
     bool lock_free;  /* The nodes have refused to lock these keys. */
-    bool uses_cache; /* The current attempt takes values from redis_known.c. */
+    bool uses_cache; /* The current attempt takes values from known.h. */
     struct task task;
-    struct list paged_writes; /* They outlast an attempt; see round_pages.c. */
+    struct list paged_writes; /* They outlast an attempt; see pages.c. */
 
     /* The requests in flight. */
-    uint64_t ticket_limit; /* The commands below it were waiting when the requests were sent. */
+    uint64_t arrival_limit; /* The commands below it were waiting when the requests were sent. */
     struct round_reads reads;
     struct round_key *written; /* By a write of one key. */
     bool until;                /* The form of the TTL in that write. */
     uint8_t acked; /* The replicas that have acknowledged the last request, for WAIT; 0: unknown. */
 
     /* The current attempt. */
-    struct step step;
+    struct step_state step;
     struct arena arena; /* The keys that the attempt adds, and the lists of its requests. */
     enum round_source source;
     uint32_t prelock_count, ticket_count;
     struct round_fetch fetch;
-    struct command part; /* The last member, while it runs. */
     enum member_fate fate;
     uint32_t member_count; /* Including the joiners. */
-    size_t reply_bytes;
+    size_t reply_bytes, paging_bytes;
     uint64_t begun_ms;
 
     struct round_key first_keys[];
@@ -111,9 +118,29 @@ static inline struct round_key *round_key_at(const struct round *round, uint32_t
     return round_key_of(round->step.cells[i]);
 }
 
-static inline struct command *round_member_of(struct list *link)
+static inline struct round *round_of(const struct step_state *step)
 {
-    return container_of(link, struct command, place.link);
+    return container_of(step, struct round, step);
+}
+
+static inline bool member_has(const struct round_member *m, enum member_trait trait)
+{
+    return m->all->port->has(m, trait);
+}
+
+static inline uint64_t rounds_now_ms(const struct rounds *all, enum round_clock clock)
+{
+    return all->port->now_ms(all, clock);
+}
+
+static inline bool rounds_are(const struct rounds *all, enum rounds_mode mode)
+{
+    return all->port->mode(all) == mode;
+}
+
+static inline bool same_version(struct kv_stamp a, struct kv_stamp b)
+{
+    return a.hlc == b.hlc && a.origin == b.origin;
 }
 
 static inline bool round_is_shared(const struct round *round)
@@ -121,7 +148,31 @@ static inline bool round_is_shared(const struct round *round)
     return round->members.next != round->members.prev;
 }
 
-/* ---- round_read.c ---- */
+/* ---- line.c ---- */
+
+/* Puts a command whose round has ended in the lines of other keys. It keeps its age. */
+void line_reenter(struct round_member *m, const struct key_set *keys, uint32_t conflicts);
+
+enum line_state { LINE_FREE, LINE_BUSY, LINE_PRELOCKED };
+
+/* The mark lasts until the round ends its turn. */
+void line_mark_prelocked(struct line *line);
+enum line_state line_state_of(const struct rounds *all, uint64_t hash);
+
+/* The line of key `i` of a command that has its turn, or NULL if that is also the previous key's line. */
+struct line *line_of_key(const struct round_member *m, uint32_t i);
+
+struct line *line_take_if_free(struct rounds *all,
+                               struct hashed_key key);    /* NULL: the caller gets no turn. */
+struct round_member *line_front(const struct line *line); /* NULL: no command waits. */
+void line_put_back(struct round_member *m); /* To the front of the line in which it has waited. */
+void line_release(struct line *line);
+
+/* For a round that has the line's turn: moves to `out` the commands with an arrival below `limit` that need a majority for all of
+ * `keys`. The caller must end them. */
+void line_take_dependents(struct line *line, const struct key_set *keys, uint64_t limit, struct list *out);
+
+/* ---- read.c ---- */
 
 /* These four fill the cells for a new attempt, and call round_begin_attempt or round_fail, perhaps at once. */
 void round_load(struct round *round);
@@ -138,13 +189,11 @@ void round_read_keys(struct round *round, uint32_t begin, void (*then)(struct ro
 void round_note_failure(struct round_reads *reads, struct bytes key, int status, const char *message);
 
 bool round_begin_requests(struct round *round); /* Returns false if the round has ended. */
-struct kv_request round_request(const struct round *round, bool until);
-struct kv_request round_txn_request(const struct round *round, uint32_t flags);
 
-/* Whether the round keeps its values in redis_known.c, and may begin with values from there. */
+/* Whether the round keeps its values in known.h, and may begin with values from there. */
 bool round_caches(const struct round *round);
 
-/* ---- round_pages.c ---- */
+/* ---- pages.c ---- */
 
 /* Gives each changed collection the form in which it is stored. Calls `then`, round_retry or round_fail, perhaps at once. */
 void round_store_pages(struct round *round, void (*then)(struct round *round));
@@ -156,11 +205,11 @@ void round_describe_tickets(const struct round *round, struct kv_txn_condition *
 void round_report_roots(const struct round *round); /* Tells the collector what the round has stored. */
 void round_free_pages(struct round *round);
 
-/* ---- round_store.c ---- */
+/* ---- store.c ---- */
 
 void round_commit(struct round *round); /* Stores or validates what the members have done. */
 
-/* ---- round_join.c ---- */
+/* ---- join.c ---- */
 
 void round_gather(struct round *round); /* Takes joiners, and adds an empty cell for each new key. */
 bool round_is_full(const struct round *round);
@@ -170,20 +219,21 @@ void round_put_back(struct list *commands);
 bool round_may_grow(const struct round *round, uint32_t conflicts_max);
 
 /* Whether the member that has just run would have behaved differently in a round of its own. */
-bool round_must_postpone(const struct round *round, const struct command *c);
+bool round_must_postpone(const struct round *round, const struct round_member *m);
 
 /* The nodes have refused the round's commit as too new, so rounds stay small for a while. */
 void round_note_old_member(struct round *round);
 
-/* ---- round_fetch.c ---- */
+/* ---- fetch.c ---- */
 
 /* The keys that the first member will probably use in its next attempt. They include `next`, unless that is empty. */
 struct key_set round_expected_keys(struct round *round, struct bytes next);
 
-/* ---- redis_round.c ---- */
+/* ---- round.c ---- */
 
+void round_enter(struct round *round, enum round_phase phase);
 struct round_key *round_add_key(struct round *round, struct bytes name); /* NULL: out of memory */
-void round_show_key(struct step_cell *cell, const struct command *member);
+void round_show_key(struct step_cell *cell, const struct round_member *member);
 void round_reset(struct round *round); /* Leaves only the first member, and empty cells for its keys. */
 void round_begin_attempt(struct round *round); /* The cells are filled. */
 void round_succeed(struct round *round);

@@ -2,12 +2,9 @@
  * compare-and-set, and several take a transaction (kv_txn.h) with a condition on each.
  *
  * The condition is normally on the version. A key that is only deleted needs just its presence checked,
- * and a key that is only overwritten needs no condition, so MSET never conflicts. If nothing has changed
- * and one cell was used, the round is done, so polling an empty queue takes no locks. */
+ * and a key that is only overwritten needs no condition, so MSET never conflicts. */
 #include "base/failure.h"
-#include "gate/redis/commands/crdt.h"
-#include "gate/redis/atomic/round.h"
-#include "kv_txn.h"
+#include "round/state.h"
 
 #define REQUEST_KEY_BYTES 1024u /* About what libkv needs for each key of a transaction, besides its name. */
 
@@ -16,25 +13,13 @@
 
 /* ---- writing one key ---- */
 
-/* NOLOOP suppresses a client's own changes, so it cannot apply to a write that has other clients' changes too. */
-static struct own *begin_own_change(struct round *round, struct bytes key, bool removes, kv_result_fn *done,
-                                    void **arg)
-{
-    if (!round->first->conn->track.own)
-        return NULL;
-    list_each (it, &round->members)
-        if (container_of(it, struct command, place.link)->conn != round->first->conn)
-            return NULL;
-    return own_begins(round->first, key, removes, done, arg);
-}
-
 static void on_written(const struct kv_result *r, void *arg)
 {
     struct round *round = arg;
-    known_written(round->redis->gate, round->written->writing, r, round->until);
+    known_written(round->all, round->written->writing, r, round->until);
     round->acked = r->status == KV_OK ? r->acked : 0;
     if (r->status == KV_E_CONDITION)
-        known_contest(round->redis, round->written->state.cell.key);
+        known_contest(round->all, round->written->state.cell.key);
     if (r->status == KV_OK || r->status == KV_E_NOT_FOUND) /* KV_E_NOT_FOUND has written a tombstone. */
         round_succeed(round);
     else if (r->status != KV_E_CONDITION)
@@ -46,11 +31,12 @@ static void on_written(const struct kv_result *r, void *arg)
 /* A key that the round has created and deleted again gets a tombstone, so that WATCH notices the change. */
 static void write_one(struct round *round, struct step_cell *cell)
 {
-    struct step *step = &round->step;
+    struct step_state *step = &round->step;
     struct bytes key = cell->cell.key;
     struct kv_update u;
-    if (cell_result(&cell->cell, &u, &round->until, gate_now_ms(round->redis->gate)) != KV_OK ||
-        !charge_set(&step->charge, round->first->conn, u.value_len + step->outbox.len)) {
+    if (cell_result(&cell->cell, &u, &round->until, rounds_now_ms(round->all, ROUND_CLOCK_ESTIMATE)) !=
+            KV_OK ||
+        !round->all->port->charge(step, u.value_len + step->outbox.len)) {
         round_fail(round, KV_E_OVERLOADED, false, ROUND_NO_MEMORY);
         return;
     }
@@ -60,38 +46,15 @@ static void write_one(struct round *round, struct step_cell *cell)
     u.stamp = cell->stamp;
     u.before = cell->cell.now.only_buried; /* The nodes then keep the absence_id of the key. */
     round->written = round_key_of(cell);
-    round->written->writing = known_writing(round->redis, key, &u);
-    struct kv_request request = round_request(round, round->until);
-    kv_result_fn done = on_written;
-    void *arg = round;
-    struct own *own = begin_own_change(round, key, u.what == KV_REMOVE, &done, &arg);
-    int rc = cell->mergeable && u.what == KV_REMOVE
-                 ? crdt_delete_by_majority(round->first, key, done, arg)
-                 : kv_update(round->redis->gate->kv, key.data, key.len, &u, &request, done, arg);
-    rc = own_sent(own, rc);
+    round->written->writing = known_writing(round->all, key, &u);
+    int rc = round->all->port->update(round->all, step, key, &u, ROUND_FLAGS | (round->until ? KV_UNTIL : 0),
+                                      on_written, round);
     step_free_values(step); /* libkv has its own copy. */
     if (rc != KV_OK)
-        round_fail(round, rc, false, kv_reason());
+        round_fail(round, rc, false, round->all->port->reason());
 }
 
 /* ---- writing with a transaction ---- */
-
-static void ignore_result(const struct kv_result *r, void *arg)
-{
-    (void)r;
-    (void)arg;
-}
-
-static void begin_own_changes(struct round *round)
-{
-    for (uint32_t i = 0; i < round->step.count; i++) {
-        const struct cell *cell = &round->step.cells[i]->cell;
-        struct round_key *key = round_key_at(round, i);
-        key->own_done = cell->now.changed ? ignore_result : NULL;
-        if (key->own_done)
-            (void)begin_own_change(round, cell->key, !cell->now.there, &key->own_done, &key->own_arg);
-    }
-}
 
 static void end_writes(struct round *round, const struct kv_txn_result *r)
 {
@@ -100,16 +63,12 @@ static void end_writes(struct round *round, const struct kv_txn_result *r)
         struct round_key *key = round_key_at(round, i);
         if (r->status != KV_OK &&
             r->status != KV_E_CONDITION) /* A read shows soonest that a key is unavailable. */
-            known_drop(round->redis, key->state.cell.key);
-        if (!key->own_done)
+            known_drop(round->all, key->state.cell.key);
+        if (!key->state.cell.now.changed)
             continue;
-        struct kv_result written = {.status = r->status};
-        if (r->status == KV_OK) {
-            written.stamp = *version++;
-            known_committed(key->writing, written.stamp);
-        }
+        if (r->status == KV_OK)
+            known_committed(key->writing, *version++);
         key->wants_lock = true;
-        key->own_done(&written, key->own_arg);
     }
 }
 
@@ -119,7 +78,7 @@ static void note_conflict(struct round *round, struct bytes key)
     if (!cell) /* The collector has revoked a ticket. */
         return;
     round_key_of(cell)->wants_lock = true;
-    known_contest(round->redis, key);
+    known_contest(round->all, key);
 }
 
 /* A key that has become mergeable since it was read is a conflict, because the commands have not seen its type. */
@@ -140,7 +99,6 @@ static void on_committed(const struct kv_txn_result *r, void *arg)
     if (r->status == KV_E_UNSUPPORTED)
         round_note_old_member(round);
     round->acked = r->acked;
-    round->redis->gate->metrics.unordered_writes += r->unordered;
     if (r->outcome == KV_TXN_COMMITTED)
         round_succeed(round);
     else if (r->outcome == KV_TXN_ABORTED || met_new_mergeable(round, r->status))
@@ -184,7 +142,9 @@ static struct kv_txn_condition condition_of(const struct round *round, uint32_t 
     if (claims_by_id(round))
         return (struct kv_txn_condition){
             .key = key, .test = KV_TXN_VERSION, .stamp = round_key_at(round, i)->prelock};
-    if (cell->stamp.hlc && cell->dependency <= DEPENDS_ON_PRESENCE)
+    bool needs_version = cell->dependency > DEPENDS_ON_PRESENCE;
+    MUTANT(round_version, needs_version = cell_is_paged(&cell->cell));
+    if (cell->stamp.hlc && !needs_version)
         return (struct kv_txn_condition){.key = key, .test = KV_TXN_PRESENT};
     if (cell->stamp.hlc)
         return (struct kv_txn_condition){.key = key, .test = KV_TXN_VERSION, .stamp = cell->stamp};
@@ -202,7 +162,7 @@ static bool write_of(const struct round *round, struct cell *cell, struct kv_txn
         out->ttl_ms = cell->now.only_buried ? KV_KEEP_ABSENCE : 0;
         return true;
     }
-    int rc = cell_result(cell, &u, &out->until, gate_now_ms(round->redis->gate));
+    int rc = cell_result(cell, &u, &out->until, rounds_now_ms(round->all, ROUND_CLOCK_ESTIMATE));
     out->value = u.value;
     out->value_len = u.value_len;
     out->ttl_ms = u.ttl_ms;
@@ -221,7 +181,7 @@ static void fix_expiry_time(const struct round *round, struct kv_txn_write *w)
     if (!round->uses_cache || !round_is_shared(round) || w->until || w->ttl_ms < LONG_TTL_MIN_MS ||
         w->ttl_ms > LONG_TTL_MAX_MS)
         return;
-    uint64_t now_ms = kv_time_ms(round->redis->gate->kv);
+    uint64_t now_ms = rounds_now_ms(round->all, ROUND_CLOCK_CLUSTER);
     w->ttl_ms += now_ms;
     w->until = now_ms != 0;
 }
@@ -235,15 +195,17 @@ static struct writing cache_write(struct round *round, const struct cell *cell, 
     else if (w->until)
         state.ttl_ms = w->ttl_ms;
     bool expires = !w->remove && (w->ttl_ms == KV_TTL_KEEP ? cell->now.ttl_ms : w->ttl_ms);
+    MUTANT(round_expiry, expires = false);
     if (round_caches(round) && (state.ttl_ms || !expires))
-        return known_committing(round->redis, cell->key, &state);
-    known_drop(round->redis, cell->key);
+        return known_committing(round->all, cell->key, &state);
+    known_drop(round->all, cell->key);
     return (struct writing){0};
 }
 
 static bool needs_condition(const struct round *round, const struct round_key *key)
 {
     bool overwritten = key->state.cell.now.changed && key->state.dependency == DEPENDS_ON_NOTHING;
+    MUTANT(round_used_keys, overwritten |= round->step.size.writes && !key->state.cell.now.changed);
     return key->prelock.hlc ||
            (key->state.dependency != DEPENDS_UNUSED && (!overwritten || round->source == ROUND_PRELOCKED));
 }
@@ -251,7 +213,7 @@ static bool needs_condition(const struct round *round, const struct round_key *k
 /* Returns false if memory has run out. */
 static bool describe_transaction(struct round *round, struct kv_txn *txn)
 {
-    struct step *step = &round->step;
+    struct step_state *step = &round->step;
     size_t count = step->count + round->ticket_count;
     struct kv_txn_condition *conditions = arena_alloc(&round->arena, count * sizeof *conditions);
     struct kv_txn_write *writes = arena_alloc(&round->arena, count * sizeof *writes);
@@ -277,20 +239,20 @@ static bool describe_transaction(struct round *round, struct kv_txn *txn)
     round_describe_tickets(round, conditions + txn->condition_count, writes + txn->write_count);
     txn->condition_count += round->ticket_count;
     txn->write_count += round->ticket_count;
-    return charge_set(&step->charge, round->first->conn, bytes);
+    return round->all->port->charge(step, bytes);
 }
 
 static bool has_strict_member(const struct round *round)
 {
     list_each (it, &round->members)
-        if (round_member_of(it)->conn->strict)
+        if (member_has(round_member_of(it), TRAIT_STRICT))
             return true;
     return false;
 }
 
 static void write_transaction(struct round *round)
 {
-    struct step *step = &round->step;
+    struct step_state *step = &round->step;
     struct kv_txn txn;
     if (!describe_transaction(round, &txn)) {
         round_fail(round, KV_E_OVERLOADED, false, ROUND_NO_MEMORY);
@@ -298,53 +260,49 @@ static void write_transaction(struct round *round)
     }
     if (!round_begin_requests(round))
         return;
-    struct kv_request request = round_txn_request(round, can_claim(round, &txn) ? KV_TXN_CLAIM : 0);
-    if (!has_strict_member(round) && !round->redis->gate->upgrading)
-        request.flags |= KV_TXN_PUBLISH;
-    int rc = kv_txn(round->redis->gate->kv, &txn, &request, on_committed, round);
+    uint32_t flags = ROUND_FLAGS | (can_claim(round, &txn) ? KV_TXN_CLAIM : 0);
+    if (!has_strict_member(round) && !rounds_are(round->all, ROUNDS_UPGRADING))
+        flags |= KV_TXN_PUBLISH;
+    int rc = round->all->port->txn(step, &txn, flags, on_committed, round);
     if (rc != KV_OK) {
-        round_fail(round, rc, false, kv_reason());
+        round_fail(round, rc, false, round->all->port->reason());
         return;
     }
-    begin_own_changes(round);
     step_free_values(step);
 }
 
 static void commit_keys(struct round *round)
 {
     struct step_cell *changed = NULL;
-    uint32_t used = 0;
-    bool uses_mergeable = false;
+    struct attempt_facts facts = {.source = round->source,
+                                  .keys = round->step.count,
+                                  .added_keys = round->step.count - round->first_count,
+                                  .tickets = round->ticket_count,
+                                  .builds_on_mergeable = step_builds_on_mergeable(&round->step)};
+    round_enter(round, ROUND_COMMITTING);
     for (uint32_t i = 0; i < round->step.count; i++) {
         struct step_cell *cell = round->step.cells[i];
-        used += cell->dependency != DEPENDS_UNUSED;
-        uses_mergeable |= cell->mergeable && cell->dependency != DEPENDS_UNUSED;
+        bool used = cell->dependency != DEPENDS_UNUSED;
+        KV_ASSERT(used || !cell->cell.now.changed);
+        facts.used += used;
+        facts.changed += cell->cell.now.changed;
+        facts.uses_mergeable |= used && cell->mergeable;
         changed = cell->cell.now.changed ? cell : changed;
     }
-    /* A compare-and-set cannot require the version of a tombstone. */
-    bool guards_absence =
+    KV_ASSERT(facts.tickets <= facts.changed);
+    facts.guards_absence =
         changed && changed->dependency == DEPENDS_ON_HISTORY && !changed->stamp.hlc && !round->lock_free;
-    /* On a snapshot, the commands might use other keys again, so added keys are validated by conditions. */
-    bool has_grown = round->step.count > round->first_count;
-    bool cached = round->source == ROUND_CACHED && used > 0;
-    bool needs_conditions = changed ? used > 1 : (used > 1 && has_grown) || (cached && round->step.count > 1);
-    if (cached &&
-        uses_mergeable) { /* No transaction can confirm the cached values that have led to this key. */
-        round_read_each_key(round);
-        return;
-    }
-    if (step_builds_on_mergeable(&round->step))
-        round_fail(round, KV_E_WRONG_TYPE, false, FAILURE_MERGEABLE);
-    else if (round->source == ROUND_PRELOCKED || guards_absence || needs_conditions || round->ticket_count)
-        write_transaction(round);
-    else if (changed)
+    switch (round_choose_ending(facts)) {
+    case ENDING_REPLY: round_succeed(round); break;
+    case ENDING_COMPARE_AND_SET:
+        KV_ASSERT(changed && facts.changed == 1);
         write_one(round, changed);
-    else if (cached)
-        round_read_each_key(round);
-    else if (round->source == ROUND_READ && used > 1)
-        round_read_snapshot(round);
-    else
-        round_succeed(round);
+        break;
+    case ENDING_TRANSACTION: write_transaction(round); break;
+    case ENDING_READ: round_read_each_key(round); break;
+    case ENDING_SNAPSHOT: round_read_snapshot(round); break;
+    case ENDING_WRONG_TYPE: round_fail(round, KV_E_WRONG_TYPE, false, FAILURE_MERGEABLE); break;
+    }
 }
 
 void round_commit(struct round *round)
