@@ -95,24 +95,25 @@ uint32_t atomicity_keys_max(const struct command *c)
                                                                            : KV_TXN_KEYS_MAX;
 }
 
-enum atomicity_choice atomicity_choose(struct command *c, enum fallback_reason obstacle)
+enum command_route atomicity_choose(struct command *c, enum command_route atomic,
+                                    enum fallback_reason obstacle)
 {
     enum gate_atomicity mode = c->gate->o->atomicity;
     if (c->form == FORM_KEY_BY_KEY || (mode == ATOMICITY_OFF && prefers_availability(c)))
-        return CHOICE_KEY_BY_KEY;
+        return ROUTE_KEY_BY_KEY;
     if (prefers_availability(c) && has_other_quorum(c))
         obstacle = FALLBACK_QUORUM;
     else if (c->gate->upgrading && is_unsafe_during_upgrade(c))
         obstacle = FALLBACK_UPGRADE;
     if (obstacle == FALLBACK_NONE)
-        return CHOICE_ATOMIC;
+        return atomic;
     if (mode == ATOMICITY_REQUIRE) {
         command_unsupported(c, "%s cannot be atomic, so --atomicity require refuses it: %s; nothing was done",
                             c->info->name, reason_text(c, obstacle));
-        return CHOICE_REFUSED;
+        return ROUTE_REFUSED;
     }
     record(c, obstacle);
-    return CHOICE_KEY_BY_KEY;
+    return ROUTE_KEY_BY_KEY;
 }
 
 static enum fallback_reason reason_of(const struct command *c, int status)

@@ -7,8 +7,7 @@
 
 #include "base/buf.h"
 #include "base/log.h"
-
-struct command;
+#include "gate/redis/atomic/route.h"
 
 enum command_form {
     FORM_DEFAULT,
@@ -32,12 +31,6 @@ struct fallbacks {
     struct log_limit logs[FALLBACK_REASONS];
 };
 
-enum atomicity_choice {
-    CHOICE_ATOMIC,
-    CHOICE_KEY_BY_KEY,
-    CHOICE_REFUSED, /* The command has been answered. */
-};
-
 /* The number of keys up to which a command that has both forms is atomic. A large transaction is several times slower than
  * separate requests, so it is used only where the command would otherwise be refused. */
 uint32_t atomicity_keys_max(const struct command *c);
@@ -45,8 +38,9 @@ uint32_t atomicity_keys_max(const struct command *c);
 /* Whether the command has both forms. */
 bool atomicity_can_split(const struct command *c);
 
-/* Chooses the form before any request is sent. `obstacle` is what the caller knows to rule out a transaction. */
-enum atomicity_choice atomicity_choose(struct command *c, enum fallback_reason obstacle);
+/* Returns `atomic`, ROUTE_KEY_BY_KEY or ROUTE_REFUSED. `obstacle` is what the caller knows to rule out a transaction. */
+enum command_route atomicity_choose(struct command *c, enum command_route atomic,
+                                    enum fallback_reason obstacle);
 
 /* Call it when the atomic form has failed with `status` and has certainly written nothing. If the command may do without
  * atomicity, this runs it again key by key and returns true. */

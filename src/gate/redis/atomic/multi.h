@@ -71,6 +71,7 @@ bool multi_is_pinned(const struct multi *m);
 bool multi_can_split(const struct multi *m);
 bool multi_prefers_availability(const struct multi *m);
 
+bool multi_must_be_atomic(const struct multi *m);
 bool multi_combines(const struct multi *m); /* Whether the transaction may share a round. */
 
 /* A transaction that needs nothing more of its connection moves into its EXEC, so that the connection can queue the next one.

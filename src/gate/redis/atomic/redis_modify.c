@@ -112,11 +112,7 @@ void modify_go(struct command *c)
 static void begin(struct command *c, modify_fn work_out, void (*end)(struct command *c), bool string)
 {
     void *state = c->state;
-    if (!c->cell && command_has(c, CMD_EDITS)) {
-        step_change(c);
-        return;
-    }
-    if (!command_keep(c))
+    if (!command_route(c) || !command_keep(c))
         return;
     struct modify *m = command_state(c, sizeof *m);
     if (!m)

@@ -110,14 +110,14 @@ static void note_command(struct multi *m, const struct command *c)
         m->database = (uint32_t)number;
 }
 
-static bool must_be_atomic(const struct multi *m)
+bool multi_must_be_atomic(const struct multi *m)
 {
     return m->need == MULTI_ATOMICITY || m->watches.count > 0;
 }
 
 bool multi_can_split(const struct multi *m)
 {
-    return !must_be_atomic(m) && (m->keys.count > 1 || m->scope == MULTI_CLUSTER);
+    return !multi_must_be_atomic(m) && (m->keys.count > 1 || m->scope == MULTI_CLUSTER);
 }
 
 bool multi_prefers_availability(const struct multi *m)
@@ -183,13 +183,13 @@ bool multi_waits(struct command *c)
         return true;
     note_command(m, c);
     (void)charge_set(&m->charge, c->conn, m->arena.used_bytes);
-    if (m->keys.overflowed && (must_be_atomic(m) || c->conn->strict)) {
+    if (m->keys.overflowed && (multi_must_be_atomic(m) || c->conn->strict)) {
         command_unsupported(c,
                             "%s: an atomic transaction is limited to %u keys, including the watched ones; "
                             "split it. In redis-py, use "
                             "pipeline(transaction=False) if you need no atomicity",
                             c->info->name, KV_TXN_LARGE_KEYS_MAX);
-    } else if (m->scope == MULTI_CLUSTER && must_be_atomic(m)) {
+    } else if (m->scope == MULTI_CLUSTER && multi_must_be_atomic(m)) {
         command_unsupported(c,
                             "%s: an atomic transaction cannot contain SCRIPT or a command on "
                             "all keys, such as DBSIZE; send that command outside MULTI",
@@ -262,29 +262,10 @@ struct multi *multi_of(const struct command *exec)
     return exec->multi ? exec->multi : &exec->conn->multi;
 }
 
-static void run_as_step(struct command *c)
-{
-    const struct multi *m = multi_of(c);
-    if (command_keep(c))
-        step_run(c, &m->keys, multi_combines(m));
-}
-
 static void abort_as_redis_does(struct command *c)
 {
     multi_deinit(&c->conn->multi);
     command_error(c, "EXECABORT Transaction discarded because of previous errors.");
-}
-
-static enum atomicity_choice choose_form(struct command *c)
-{
-    const struct multi *m = &c->conn->multi;
-    if (must_be_atomic(m))
-        return CHOICE_ATOMIC;
-    /* No client could tell the forms apart. */
-    if (m->keys.count == 0 && ((!m->writes && !m->script) || m->count == 1))
-        return CHOICE_KEY_BY_KEY;
-    bool too_large = m->keys.overflowed || m->keys.count > atomicity_keys_max(c);
-    return atomicity_choose(c, m->scope == MULTI_CLUSTER || too_large ? FALLBACK_LIMIT : FALLBACK_NONE);
 }
 
 /* The queue and the watches stay until EXEC has ended. No other command of the connection begins before that. */
@@ -298,11 +279,8 @@ static void execute(struct command *c)
         command_error(c, "EXECABORT an earlier WATCH has failed, so the whole transaction was discarded");
         return;
     }
-    switch (choose_form(c)) {
-    case CHOICE_ATOMIC: run_as_step(c); break;
-    case CHOICE_KEY_BY_KEY: multi_release(c); break;
-    case CHOICE_REFUSED: break;
-    }
+    if (command_route(c))
+        multi_release(c);
 }
 
 void run_exec(struct command *c)
@@ -311,7 +289,7 @@ void run_exec(struct command *c)
     if (c->cell)
         exec_on_cell(c);
     else if (c->multi)
-        run_as_step(c);
+        (void)command_route(c);
     else if (!m->on)
         command_error(c, "ERR EXEC without MULTI");
     else if (m->broken)
@@ -319,5 +297,5 @@ void run_exec(struct command *c)
     else if (!multi_can_detach(m))
         execute(c);
     else if (multi_detach(c))
-        run_as_step(c);
+        (void)command_route(c);
 }

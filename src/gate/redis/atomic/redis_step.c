@@ -140,7 +140,7 @@ int command_put(struct command *c, struct bytes key, struct bytes value, uint64_
 {
     struct kv_update set = {.what = KV_SET, .value = value.data, .value_len = value.len, .ttl_ms = ttl_ms};
     struct kv_request request = command_request(c);
-    if (c->cell || c->conn->strict || forges_root(c, &set))
+    if (command_route_of_key(c) != ROUTE_DIRECT || forges_root(c, &set))
         return command_update(c, key, &set, done, arg);
     request.ttl_ms = ttl_ms;
     known_drop(&c->conn->redis->rounds, key);
@@ -268,6 +268,8 @@ bool step_add_keys(struct command *c, struct key_set *keys, struct arena *arena)
 void step_run(struct command *c, const struct key_set *keys, bool combines)
 {
     bool may_cache = command_has(c, CMD_EXEC | CMD_EVAL);
+    if (!command_keep(c))
+        return;
     for (uint32_t i = 0; may_cache && i < keys->count; i++)
         if (!track_reads_key(c, keys->at[i].key))
             return;
@@ -281,33 +283,8 @@ void step_change_all(struct command *c)
         return;
     if (keys.overflowed)
         step_refuse_key_count(c);
-    else if (command_keep(c))
+    else
         step_run(c, &keys, true);
-}
-
-bool step_try_change_all(struct command *c)
-{
-    struct key_set keys = {0};
-    if (c->cell || c->argc == 2)
-        return false;
-    uint32_t most = atomicity_keys_max(c), end = command_key_end(c);
-    for (uint32_t i = command_first_key(c); i < end && keys.count <= most; i = command_next_key(c, i))
-        if (!add_key(c, &keys, &c->arena, c->argv[i]))
-            return true;
-    if (keys.count == 1 &&
-        !command_has(c, CMD_STORES)) { /* One write has the effect of all repetitions of the key. */
-        c->argv[2] = c->argv[c->argc - 1];
-        c->argc = 1 + (uint32_t)c->info->step;
-        return false;
-    }
-    enum fallback_reason obstacle = keys.overflowed || keys.count > most ? FALLBACK_LIMIT : FALLBACK_NONE;
-    for (uint32_t i = 0; i < keys.count; i++)
-        if (crdt_covers(c->gate, keys.at[i].key))
-            obstacle = FALLBACK_MERGEABLE;
-    enum atomicity_choice choice = atomicity_choose(c, obstacle);
-    if (choice == CHOICE_ATOMIC && command_keep(c))
-        step_run(c, &keys, true);
-    return choice != CHOICE_KEY_BY_KEY;
 }
 
 void step_change(struct command *c)

@@ -34,19 +34,16 @@ struct step_host {
 
 /* ---- redis_step.c ---- */
 
-/* Runs the command as a part, once for each attempt, and replies with the part's last reply. The arguments and the keys must
+/* Runs the command as a part, once for each attempt, and replies with the part's last reply. The keys must
  * stay valid until the command ends. The set is empty for a script without keys. */
 void step_run(struct command *c, const struct key_set *keys, bool combines);
 
-/* The same for a command whose keys are in its arguments, which are copied: for exactly one key, and for any number. */
+/* The same for a command whose keys are in its arguments: for exactly one key, and for any number. */
 void step_change(struct command *c);
 void step_change_all(struct command *c);
 
 /* The same for a command that has begun outside a round, and has kept its arguments. */
 void step_take_over(struct command *c);
-
-/* For MSET, DEL and BITOP, which can also work key by key. Returns false if the command is to do so. */
-bool step_try_change_all(struct command *c);
 
 /* Adds the stored keys that a command or a script names. Returns false after an answer. */
 bool step_add_keys(struct command *c, struct key_set *keys, struct arena *arena);

@@ -252,25 +252,10 @@ static int start_read(struct command *c, struct part *part, struct bytes key)
     return command_get(c, key, on_part, part);
 }
 
-/* Chooses the form of a command that reads `count` of its arguments. Returns false after an answer. */
-static bool prepare_reads(struct command *c, uint32_t count)
-{
-    if (c->cell || count < 2 || !command_only_reads(c))
-        return true;
-    enum fallback_reason obstacle = count > atomicity_keys_max(c) ? FALLBACK_LIMIT : FALLBACK_NONE;
-    for (uint32_t i = 0, first = command_first_key(c); i < count && obstacle == FALLBACK_NONE; i++)
-        if (crdt_covers(c->gate, c->argv[first + i]))
-            obstacle = FALLBACK_MERGEABLE;
-    enum atomicity_choice choice = atomicity_choose(c, obstacle);
-    if (choice == CHOICE_ATOMIC)
-        c->form = FORM_VALIDATED;
-    return choice != CHOICE_REFUSED;
-}
-
 static void run_parts(struct command *c, struct parts parts)
 {
     void *state = c->state;
-    if (!prepare_reads(c, parts.count))
+    if (command_only_reads(c) && !command_route(c))
         return;
     if (!c->cell) /* The arena holds the values. */
         c->arena.limit_bytes = (size_t)c->gate->o->read_max_mib << 20;
@@ -352,7 +337,7 @@ static int start_set(struct command *c, struct part *p, uint32_t i)
 /* Returns true if the caller is to write the keys, and false after an answer or if a step has taken over. */
 static bool prepare_writes(struct command *c)
 {
-    return c->cell || (precheck_command(c) && !step_try_change_all(c));
+    return c->cell || (precheck_command(c) && command_route(c));
 }
 
 void run_del(struct command *c)
@@ -500,7 +485,7 @@ void run_bitop(struct command *c)
         command_syntax(c);
     else if (op == BITOP_NOT && c->argc != 4)
         command_error(c, "ERR BITOP NOT must be called with a single source key.");
-    else if (!step_try_change_all(c))
+    else if (command_route(c))
         run_parts(c,
                   (struct parts){
                       .count = c->argc - 3, .start = start_source, .end = end_with_bits, .keep = SIZE_MAX});

@@ -204,18 +204,14 @@ void run_type_several(struct command *c)
 
 void run_type_change(struct command *c)
 {
-    if (c->cell)
+    if (command_route(c))
         run_on_cell(c);
-    else
-        step_change(c);
 }
 
 void run_type_store(struct command *c)
 {
-    if (c->cell)
+    if (command_route(c))
         run_type_several(c);
-    else
-        step_change_all(c);
 }
 
 static void move_on_cells(struct command *c)
@@ -235,9 +231,9 @@ static void move_on_cells(struct command *c)
 
 void run_type_move(struct command *c)
 {
-    if (!c->cell)
-        step_change_all(c);
-    else if (c->cell->now.there)
+    if (!command_route(c))
+        return;
+    if (c->cell->now.there)
         move_on_cells(c);
     else /* The reply does not depend on the destination, so polling an empty source takes no transaction. */
         run_on_cell(c);
@@ -272,10 +268,8 @@ static bool lend_cells(struct command *c, struct type_job *job)
 
 void run_type_change_all(struct command *c)
 {
-    if (!c->cell) {
-        step_change_all(c);
+    if (!command_route(c))
         return;
-    }
     struct type_job *job = make_job(c);
     if (!job)
         return;
@@ -318,9 +312,7 @@ void run_sort(struct command *c)
     bool stores = command_key_end(c) > 2;
     if (c->cell)
         sort_on_cells(c, stores);
-    else if (stores || type_sort_looks_up(c->argv, c->argc))
-        step_change_all(c);
-    else
+    else if (command_route(c))
         run_type_read(c);
 }
 

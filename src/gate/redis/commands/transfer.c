@@ -77,9 +77,9 @@ static bool apply(struct command *c, struct bytes target, bool keep)
 void run_rename(struct command *c)
 {
     bool replace = !(c->info->variant & VAR_IF_ABSENT);
-    if (!c->cell)
-        step_change_all(c);
-    else if (!c->cell->now.there)
+    if (!command_route(c))
+        return;
+    if (!c->cell->now.there)
         command_error(c, "ERR no such key");
     else if (!replace && exists(c, c->argv[2]))
         command_integer(c, 0);
@@ -97,8 +97,8 @@ static void transfer_to(struct command *c, struct bytes target)
     const char *error = parse(c, &t);
     if (error || bytes_eq(c->argv[1], target))
         command_error(c, "%s", error ? error : SAME_KEY);
-    else if (!c->cell)
-        step_change_all(c);
+    else if (!command_route(c))
+        return;
     else if (!c->cell->now.there || (!t.replace && exists(c, target)))
         command_integer(c, 0);
     else if (apply(c, target, t.keep))
@@ -143,8 +143,6 @@ void run_msetnx(struct command *c)
 {
     if (c->argc % 2 == 0)
         command_error(c, "ERR wrong number of arguments for 'msetnx' command");
-    else if (c->cell)
+    else if (command_route(c))
         set_all_if_absent(c);
-    else
-        step_change_all(c);
 }

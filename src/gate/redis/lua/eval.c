@@ -414,8 +414,8 @@ void run_eval(struct command *c)
         return;
     } else if (by_digest && !find_source(c, c->argv[1], &eval.digest, &cached)) {
         command_error(c, NO_SCRIPT);
-    } else if (!c->cell) {
-        step_change_all(c);
+    } else if (!command_route(c)) {
+        return;
     } else if ((by_digest || accept_source(&eval, c->argv[1])) && command_state(c, sizeof eval)) {
         eval.trace_start = monitor_position(&part_host(c)->trace);
         submit(memcpy(c->state, &eval, sizeof eval));
