@@ -74,7 +74,7 @@ struct round_port {
 
     bool (*has)(const struct round_member *m, enum member_trait trait);
     void (*run_alone)(struct round_member *m); /* It has its turn, and needs no round. */
-    /* The member gets to see a key, whose value or one of whose fields expires in `stable_ms`; 0 means never. */
+    /* Optional. The member gets to see a key, whose value or one of whose fields expires in `stable_ms`; 0 means never. */
     void (*show)(const struct round_member *m, struct bytes key, uint64_t stable_ms);
     /* Runs the member on the visible cells, and returns whether it has ended. If not, its end defers `resume`. */
     bool (*run)(struct round_member *m, struct task *resume);

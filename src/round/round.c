@@ -157,7 +157,8 @@ void round_fail(struct round *round, int status, bool unknown, const char *messa
 void round_show_key(struct step_cell *cell, const struct round_member *member)
 {
     step_show(cell);
-    member->all->port->show(member, cell->cell.key, round_key_of(cell)->stable_ms);
+    if (member->all->port->show)
+        member->all->port->show(member, cell->cell.key, round_key_of(cell)->stable_ms);
 }
 
 /* A member gets the keys of other members only through round_fetch, after its permissions have been checked. */

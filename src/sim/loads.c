@@ -20,7 +20,7 @@ static const struct {
     [WORKLOAD_BANK] = {"bank", LOAD_BIT(BANK) | LOAD_BIT(WATCHERS), {600, 25}},
     [WORKLOAD_ORDERING] = {"ordering", LOAD_BIT(ORDERING), {400, 16}},
     [WORKLOAD_COMMIT] = {"commit", LOAD_BIT(ORDERING), {600, 80}},
-    [WORKLOAD_PAGED] = {"paged", 0, {60, 6}},
+    [WORKLOAD_PAGED] = {"paged", LOAD_BIT(PAGED), {60, 6}},
     [WORKLOAD_SWARM] = {"swarm", LOAD_BIT(ORDERING), {300, 16}},
     [WORKLOAD_RECOVERY] = {"recovery", LOAD_BIT(REGISTERS) | LOAD_BIT(MERGEABLE) | LOAD_BIT(BANK), {100, 10}},
 };
@@ -36,6 +36,7 @@ static const struct {
     [LOAD_ORDERING] = {0, 1},
     [LOAD_WATCHERS] = {FEATURE_BIT(WATCH), 1},
     [LOAD_LOCAL] = {FEATURE_BIT(LOCAL), 2},
+    [LOAD_PAGED] = {FEATURE_BIT(GATEWAY) | FEATURE_BIT(TRANSACTION), 4},
 };
 
 const char *run_workload_name(enum run_workload workload)
@@ -107,7 +108,7 @@ static void begin_drawn(struct run *r)
 void loads_begin(struct run *r, uint64_t us)
 {
     begin_drawn(r);
-    if (r->config->workload == WORKLOAD_PAGED)
+    if (r->loads & LOAD_BIT(PAGED))
         r->paged = paged_create(r, us);
     uint32_t random = r->config->plan ? 0 : r->loads;
     if (random & LOAD_BIT(MERGEABLE))

@@ -44,6 +44,7 @@ enum load {
     LOAD_ORDERING,
     LOAD_WATCHERS,
     LOAD_LOCAL,
+    LOAD_PAGED,
     LOAD_COUNT
 };
 #define LOAD_BIT(name) (UINT32_C(1) << LOAD_##name)

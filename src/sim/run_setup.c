@@ -235,6 +235,10 @@ void run_set_up(struct run *r)
         !config->scenario)
         spare_commits(r, &world);
     if (config->workload == WORKLOAD_SWARM) {
+        /* The paged load cannot tell a page that these faults have lost from one that was wrongly collected. */
+        if (r->result->classes & (FAULT_BIT(RESTORE) | FAULT_BIT(SNAPSHOTS) |
+                                  (world.sync == SIM_SYNC_ALWAYS ? 0 : FAULT_BIT(POWER))))
+            r->loads &= ~LOAD_BIT(PAGED);
         choose_tables(r, &world);
         choose_keep_expired(r, &world);
     }

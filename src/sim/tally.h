@@ -81,6 +81,7 @@
     X(TXN_RESTART, "txn_restarts", "transactions that libkv had to start again")               \
     X(TXN_DUPLICATE, "txn_duplicates", "steps of transactions delivered again later")          \
     X(STRANDED, "stranded_accepts", "accepts that reached only one replica")                   \
+    X(SHARED_ROUND, "shared_rounds", "rounds of a gateway that answered several commands")     \
     X(CLIENT_CRASH, "client_crashes", "clients killed during an operation")                    \
     X(CLIENT_PAUSE, "client_pauses", "clients paused during an operation")                     \
     X(OP, "ordering_ops", "operations of the ordering workload")                               \

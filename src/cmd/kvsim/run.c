@@ -34,7 +34,7 @@ static const char doc[] =
     "  bank       transactions\n"
     "  ordering   all kinds of write race on the same keys\n"
     "  commit     transactions stall, and rounds reach only a minority\n"
-    "  paged      large collections and their garbage collection\n"
+    "  paged      Redis gateways on large collections, and their collectors\n"
     "  swarm      each seed draws a mix of features and settings\n"
     "  recovery   nodes are lost for good during a ring change\n\n"
     "Examples:\n"

@@ -45,7 +45,7 @@ static const struct serial_op *op_of(const struct search *s, uint32_t number)
 
 static bool is_writer(uint32_t read)
 {
-    return read != 0 && read != SERIAL_ABSENT;
+    return read != 0 && read < SERIAL_PRESENT;
 }
 
 static bool is_put(uint8_t write)
@@ -140,11 +140,12 @@ static bool may_have_expired(const struct search *s, uint32_t writer, uint32_t k
             op->start_us + op->ttl_us <= by_us + s->history->clock_error_us);
 }
 
-static uint32_t unknown_deletes(const struct search *s, uint32_t key, uint64_t by_us)
+/* Counts the writes that are left out, from the kind `least` on. */
+static uint32_t unknown_writes(const struct search *s, uint32_t key, enum serial_write least, uint64_t by_us)
 {
     uint32_t count = 0;
     for (uint32_t n = 1; n <= s->history->count && op_of(s, n)->start_us <= by_us; n++)
-        count += s->marks[n].left_out && op_of(s, n)->writes[key] > SERIAL_PUT;
+        count += s->marks[n].left_out && op_of(s, n)->writes[key] >= least;
     return count;
 }
 
@@ -162,11 +163,14 @@ static bool run_read(const struct search *s, uint32_t number, uint32_t key, stru
     uint64_t by_us = s->marks[number].end_us;
     if (seen == 0 || seen == writer)
         return true;
+    if (seen == SERIAL_PRESENT)
+        return writer != SERIAL_ABSENT || unknown_writes(s, key, SERIAL_PUT, by_us) > 0;
     if (seen != SERIAL_ABSENT)
         return false;
     if (may_have_expired(s, writer, key, by_us))
         return true; /* The value stays, because a node with a slower clock may still return it. */
-    if (!may_replace(s, state, number, key) || state->vanished[key] >= unknown_deletes(s, key, by_us))
+    if (!may_replace(s, state, number, key) ||
+        state->vanished[key] >= unknown_writes(s, key, SERIAL_PUT_TTL, by_us))
         return false;
     state->vanished[key]++;
     state->writers[key] = SERIAL_ABSENT;

@@ -14,7 +14,8 @@
 #include <stdint.h>
 
 #define SERIAL_KEYS_MAX 12u
-#define SERIAL_ABSENT   UINT32_MAX /* In `reads`: the key was absent. */
+#define SERIAL_ABSENT   UINT32_MAX       /* In `reads`: the key was absent. */
+#define SERIAL_PRESENT  (UINT32_MAX - 1) /* The key was present, but its value was not read. */
 
 enum serial_outcome { SERIAL_UNKNOWN, SERIAL_DONE, SERIAL_NOT_APPLIED };
 enum serial_write { SERIAL_NO_WRITE, SERIAL_PUT, SERIAL_PUT_TTL, SERIAL_PUT_KEEP_TTL, SERIAL_DELETE };

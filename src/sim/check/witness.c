@@ -20,7 +20,8 @@ void witness_deinit(struct witness *w)
 static void look_for_twin(struct witness *w, struct bytes key, const struct row *row)
 {
     struct bytes value = blob_bytes(row->payload);
-    if (!w->unique || value.len == 0 || row->flags & ROW_UPDATED)
+    if (!w->unique || value.len == 0 || row->flags & ROW_UPDATED ||
+        collection_is_page_key(key)) /* The pager repeats the put of a page. */
         return;
     uint32_t token = (uint32_t)hash64(key); /* A transaction may publish one value under several keys. */
     struct record *first = table_find(&w->stamped, token, value);

@@ -1,8 +1,11 @@
-/* The workload of paged collections (collection/pager/pager.h), with pages of a few elements and no grace period.
+/* The workload of Redis gateways: their real rounds (round/rounds.h) on paged collections (collection/pager/pager.h), with pages of
+ * a few elements and no grace period.
  *
- * Clients change, copy, rename, back up, restore, overwrite and expire two collections, and any client may collect garbage at any
- * time. The clients crash and stall, and their requests arrive after a timeout or never. There are two invariants:
+ * Several gateways run commands and scripts on shared keys. Meanwhile, tools back up, restore, overwrite and expire two of those
+ * keys, and collect garbage. All these clients crash, stall and sleep, and their requests arrive after a timeout or never.
  *
+ *     serial      The replies are strictly serializable, and keep the order of each pipeline, each WATCH and each TTL.
+ *                 One request, sent after the commands have arrived, has checked all that the replies of a round depend on.
  *     whole       A root reaches only pages that a majority has and that no collector has deleted, and they hold what was written.
  *     reclaimed   After the faults, the background collection of a new client leaves no other page, and no ticket. */
 #ifndef SIM_PAGED_H

@@ -102,6 +102,15 @@ static void an_unknown_delete_explains_one_later_absence(void **state)
             DONE(6, 7, .writes = {PUT}), DONE(8, 9, .reads = {NONE}));
 }
 
+static void presence_needs_a_put_that_may_have_come_first(void **state)
+{
+    ACCEPTS(DONE(1, 2, .writes = {PUT}), DONE(3, 4, .reads = {SERIAL_PRESENT}));
+    ACCEPTS(UNKNOWN(1, .writes = {PUT}), DONE(3, 4, .reads = {SERIAL_PRESENT}));
+    REJECTS(DONE(1, 2, .reads = {SERIAL_PRESENT}), UNKNOWN(3, .writes = {PUT}));
+    REJECTS(DONE(1, 2, .writes = {PUT}), DONE(3, 9, .reads = {SERIAL_PRESENT}, .writes = {DELETE}),
+            DONE(4, 9, .reads = {SERIAL_PRESENT}, .writes = {DELETE}));
+}
+
 static void a_value_expires_neither_early_nor_late(void **state)
 {
     ACCEPTS(DONE(1, 2, .writes = {SERIAL_PUT_TTL}, .ttl_us = 10), DONE(5, 6, .reads = {1}),
@@ -207,6 +216,7 @@ int main(void)
         cmocka_unit_test(an_unknown_transaction_is_all_or_nothing),
         cmocka_unit_test(the_conditions_of_an_unknown_transaction_count_once_it_is_seen),
         cmocka_unit_test(an_unknown_delete_explains_one_later_absence),
+        cmocka_unit_test(presence_needs_a_put_that_may_have_come_first),
         cmocka_unit_test(a_value_expires_neither_early_nor_late),
         cmocka_unit_test(the_checker_agrees_with_an_exhaustive_search),
         cmocka_unit_test(a_long_history_is_judged),

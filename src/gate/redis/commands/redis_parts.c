@@ -8,7 +8,6 @@
 
 #include "base/failure.h"
 #include "model/collection/database.h"
-#include "gate/redis/commands/crdt.h"
 #include "gate/redis/atomic/precheck.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/atomic/step.h"

@@ -4,7 +4,7 @@
  * what is told of a key while a change of this client is on its way waits for the answer, whose stamp says what was its
  * own. What is older does not count either: the client's change has replaced it.
  *
- * Now and then a client is told nevertheless: when changes of several went together (redis_share.c), and when a copy comes
+ * Now and then a client is told nevertheless: when changes of several went together (round/line.h), and when a copy comes
  * long after the others. */
 #include <stdlib.h>
 
