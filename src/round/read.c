@@ -133,11 +133,12 @@ static void read_key(struct round *round, struct round_key *key)
 {
     static const struct kv_update read = {.what = KV_READ};
     struct bytes name = key->state.cell.key;
-    struct kv_result known;
+    struct kv_result known = {.status = KV_E_NOT_FOUND};
     if (rounds_are(round->all, ROUNDS_CLOSED)) {
         round_note_failure(&round->reads, name, KV_E_CLOSED, ROUND_STOPPING);
-    } else if (assume_value(round, key, &known)) {
-        round->source = ROUND_CACHED;
+    } else if (!name.data || assume_value(round, key, &known)) {
+        /* A script without declared keys begins every attempt with a cell that has no key. */
+        round->source = name.data ? ROUND_CACHED : round->source;
         if (!fill_from_read(round, key, known))
             round_note_failure(&round->reads, name, KV_E_OVERLOADED, ROUND_NO_MEMORY);
     } else {
@@ -360,10 +361,10 @@ void round_load(struct round *round)
     bool several = round->first_count > 1;
     round->uses_cache = should_use_cache(round);
     if (!round->first_keys[0].state.cell.key.data) {
-        round->source = ROUND_SNAPSHOT;
-        begin_if_filled(
-            round, fill_from_read(round, round->first_keys, (struct kv_result){.status = KV_E_NOT_FOUND}));
-    } else if (should_begin_prelocked(round)) {
+        read_first_keys(round, ROUND_READ);
+        return;
+    }
+    if (should_begin_prelocked(round)) {
         prelock(round);
     } else if (several && member_has(first, TRAIT_ONLY_READS)) {
         round_read_snapshot(round);

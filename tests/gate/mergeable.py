@@ -131,6 +131,12 @@ def redis_without_prefix():
         equals(f"{commands} is refused for a counter", (True, True, "3"),
                (reply.startswith("WRONGTYPE"), "subtract" in reply, redis(f"GET taken{i}")))
 
+    # A remembered value cannot be validated together with a counter, so the script runs twice.
+    script = "EVAL redis.call('HGET','hint','f');return(redis.call('GET','@')) 0"
+    redis("HSET hint f v")
+    equals("a script without declared keys can start again", True,
+           str(on_new_counter("late", script)).startswith(("3", "WRONGTYPE")))
+
     # Only a state, unlike a tombstone, records which additions the delete has observed.
     for i, (commands, expected) in enumerate([
             ("DEL @", 1), ("UNLINK @ @x", 1), ("DEL @; PING; DEL @ @x; DEL @", 0), ("GETDEL @; GET @; DEL @", 1),
