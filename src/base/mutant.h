@@ -168,6 +168,7 @@
     X(txn_reads_before_locks, "a transaction reads its unlocked keys before it locks the others")            \
     X(txn_single_read, "a read of several keys does not read them a second time")                            \
     X(txn_reader_ignores_lock, "a linearizable read returns the old value of a locked key")                  \
+    X(batch_drops_locked, "a reply in a batch does not report that its key is locked")                       \
     X(txn_resolver_forgets_gaps, "a node removes a commit record although it could not apply all its locks") \
     X(txn_resolver_applies_unrecorded, "a node applies a lock that the commit record does not list")         \
     X(txn_passes_overlap, "the last read of a key precedes the first reads of other keys")                   \

@@ -55,6 +55,8 @@ struct run_size {
 };
 struct run_size run_default_size(enum run_workload workload);
 
+enum run_batching { BATCHING_BY_SEED, BATCHING_ON, BATCHING_OFF };
+
 struct run_config {
     uint64_t seed;
     uint32_t nodes;   /* 0: 3 to 9, by the seed */
@@ -63,6 +65,7 @@ struct run_config {
     uint32_t seconds; /* of virtual time in which faults happen */
     enum topology topology;
     enum run_workload workload;
+    enum run_batching batching;
     bool datacenters;                /* The seed chooses a layout of sites.h, and `nodes` is ignored. */
     const struct scenario *scenario; /* NULL: faults instead */
     void (*log)(uint32_t node, uint64_t now_us, const char *text);

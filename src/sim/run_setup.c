@@ -140,10 +140,22 @@ static void choose_keep_expired(const struct run *r, struct sim_config *world)
         world->keep_expired_ms = 2000 + (uint32_t)prng_below(&prng, 3000);
 }
 
+/* Only swarm seeds draw batching, because the manual and the planted bugs quote seeds of the other workloads. */
+static bool has_batching(const struct run_config *config)
+{
+    struct prng prng;
+    prng_init(&prng, config->seed ^ UINT64_C(0xba7c4));
+    bool drawn = config->workload == WORKLOAD_SWARM && prng_below(&prng, 2);
+    return !config->scenario &&
+           (config->batching == BATCHING_BY_SEED ? drawn : config->batching == BATCHING_ON);
+}
+
 static void describe_run(const struct run *r, uint32_t clients)
 {
     sim_say(r->sim, 0, "seed %llu: %u nodes, %u clients, sync %d", (unsigned long long)r->config->seed,
             r->founders, clients, r->sim->config.sync);
+    if (r->sim->config.batching)
+        sim_say(r->sim, 0, "batching is on");
     if (r->sim->config.table_max)
         sim_say(r->sim, 0, "the tables of consensus have %u entries", r->sim->config.table_max);
     for (uint32_t c = 0; c < FAULT_CLASSES; c++)
@@ -209,6 +221,7 @@ void run_set_up(struct run *r)
         .disk_min_us = 0,
         .disk_max_us = paces[disk].max_us,
         .sync = config->scenario ? SIM_SYNC_ALWAYS : choose_sync(&prng),
+        .batching = has_batching(config),
         .topology = scenario_topology(config->scenario, config->topology),
         .purge_us = r->purges ? purge_us : 0,
         .row_age_max_ms = r->purges ? row_age_ms : 0,

@@ -37,6 +37,10 @@
     X(RESTART, "restarts", "processes started again")                                          \
     X(MOVED, "moved", "processes started at another address")                                  \
     X(HEDGE, "hedges", "reads hedged")                                                         \
+    X(BATCH_REQUESTS, "request_batches", "batches of several requests")                        \
+    X(BATCH_REPLIES, "reply_batches", "batches of several replies")                            \
+    X(STEP_MESSAGES, "message_steps", "steps of a node that took several messages")            \
+    X(STEP_JOBS, "storage_steps", "steps of a node that took several storage results")         \
     X(WRITE_BACK, "write_backs", "read repairs")                                               \
     X(UPDATE_PAIR, "update_pairs", "Paxos rounds with a prepare and an accept phase")          \
     X(UPDATE_AGAIN, "update_again", "... that retried a failed round")                         \

@@ -1,6 +1,7 @@
 #include "wire/batch.h"
 
 #include "base/assert.h"
+#include "base/mutant.h"
 #include "kv_error.h"
 #include "wire/codec.h"
 
@@ -75,6 +76,7 @@ static uint8_t *put_reply(uint8_t *at, uint8_t *flags, const struct msg_read_rep
     bool has_ballot = !stamp_is_zero(m->ballot);
     *flags = (m->behind ? BEHIND : 0) | (m->locked ? LOCKED : 0) | (m->guarded ? GUARDED : 0) |
              (has_ballot ? HAS_BALLOT : 0);
+    MUTANT(batch_drops_locked, *flags &= (uint8_t)~LOCKED);
     *at++ = (uint8_t)-m->status;
     return put_row(has_ballot ? put_stamp(at, m->ballot) : at, &m->row);
 }

@@ -27,6 +27,12 @@ shares_add_up() {
         awk '{ print; sum += $1 } END { exit sum < 99.6 || sum > 100.4 }'
 }
 
+# The summary leaves out a tally that is 0.
+repeats_with_batching() {
+    swarm --seed 100 --seeds 4 --twice |
+        awk '{ print } $2 ~ /^(request_batches|reply_batches|message_steps|storage_steps)$/ { n++ } END { exit n != 4 }'
+}
+
 [ -n "${KV_LONG:-}" ] && seeds=5000 || seeds=80
 echo 1..14
 case_of "$seeds seeds" prints '^[34][0-9]{2} of [0-9]+ pairs' --seeds "$seeds"
@@ -35,12 +41,12 @@ case_of "the summary states the result" prints '^result: all invariants held$' -
 case_of "the shares of the outcomes add up" shares_add_up
 case_of "without faults, each request is ok or refused as intended" accounts_for_all_requests
 case_of "a seed with data centres reports that it overrides --nodes" prints 'nodes 3 does not apply' --nodes 3 --ops 10
-case_of "4 seeds give the same run twice" swarm --seed 100 --seeds 4 --twice
+case_of "4 seeds give the same run twice, and have batches and shared steps" repeats_with_batching
 case_of "clusters start from snapshots" prints ' [1-9][0-9]* snapshot_starts' --seed 200 --seeds 8 --faults snapshots,crash
 case_of "machines stay dead" prints ' [1-9][0-9]* abandoned' --seed 300 --seeds 8 --faults death,join
 case_of "4 seeds where a hub keeps the list" swarm --seed 400 --seeds 4 --topology directory
 case_of "a delete that only one replica has shown to a strict read is ordered" \
-    swarm --seed 952024 --ops 300 --seconds 16 --topology ring --faults all
+    swarm --seed 952024 --ops 300 --seconds 16 --topology ring --faults all --batching off
 case_of "health allows for the writes of a member that is back but not yet connected" \
     swarm --seed 960078 --ops 300 --seconds 16 --topology ring --faults all
 case_of "a retirement is undone if its salvage needs a member that stays dead" \

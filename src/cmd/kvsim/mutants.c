@@ -98,6 +98,7 @@ static bool hunt(struct finding *f, uint64_t seeds, enum habitat habitat, const 
                                     .ops = run_default_size(workload).ops,
                                     .seconds = run_default_size(workload).seconds,
                                     .scenario = scenario};
+        config.batching = MUTANT_IS_AWAKE(batch_drops_locked) ? BATCHING_ON : BATCHING_BY_SEED;
         struct run_result r;
         run_seed(&config, &r);
         snprintf(f->invariant, sizeof f->invariant, "%s", r.invariant ? r.invariant : "");

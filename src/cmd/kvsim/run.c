@@ -84,6 +84,10 @@ static const struct argp_option option_table[] = {
      "Spread the nodes over up to three data centres, whose links fail and whose replication factors change; "
      "each seed chooses the number of nodes",
      0},
+    {"batching", LONG('B'), "on|off", 0,
+     "Whether libkv sends batches and nodes take several events in one step (default: on in half of the "
+     "seeds of swarm, otherwise off). Does not apply to scenarios",
+     0},
     {"bug", LONG('b'), "NAME", 0, "Enable a planted bug; needs a build with make MODE=mutants", 0},
     {"twice", LONG('w'), 0, 0, "Check determinism: run every seed twice and compare the traces", 0},
     {"quiet", LONG('q'), 0, 0, "Print only failures and the summary", 0},
@@ -106,6 +110,7 @@ struct options {
     const struct scenario *scenario;
     enum topology topology;
     enum run_workload workload;
+    enum run_batching batching;
     bool nodes_given, all_scenarios, datacenters, forever, twice, quiet, json;
     const char *trace_path, *faults, *bug;
     struct plan plan; /* without `steps` unless --plan is given */
@@ -228,6 +233,9 @@ static bool take_option(int letter, const char *value, void *to)
         return o->scenario || o->all_scenarios ||
                kvsim_expected("all, or a scenario that 'kvsim list' names");
     case 'W': return take_workload(value, &o->workload);
+    case 'B':
+        o->batching = strcmp(value, "on") == 0 ? BATCHING_ON : BATCHING_OFF;
+        return o->batching == BATCHING_ON || strcmp(value, "off") == 0;
     case 'T': return topology_parse(value, &o->topology) == KV_OK;
     case 'b': o->bug = value; return kvsim_wake(value) == 0;
     case 'x': o->explain.path = value; return true;
@@ -294,6 +302,8 @@ static void note_replay(const struct options *o, const struct run_config *c)
         text_printf(&replay, " --workload %s", run_workload_name(c->workload));
     if (c->datacenters)
         text_printf(&replay, " --datacenters");
+    if (c->batching != BATCHING_BY_SEED)
+        text_printf(&replay, " --batching %s", c->batching == BATCHING_ON ? "on" : "off");
     if (c->plan && !o->explain.path)
         kvsim_plan_arguments(c->plan, &replay);
 }
@@ -352,6 +362,7 @@ static bool run_one(const struct options *o, uint64_t seed, const struct scenari
         .seconds = o->seconds,
         .topology = o->topology,
         .workload = o->workload,
+        .batching = o->batching,
         .datacenters = o->datacenters,
         .scenario = scenario,
         .log = trace_file ? on_line : NULL,

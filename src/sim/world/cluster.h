@@ -59,6 +59,7 @@ struct sim_config {
     uint64_t site_delay_us; /* What a message takes between two data centres (sim/world/sites.h). */
     uint64_t disk_min_us, disk_max_us;
     enum sim_sync sync;
+    bool batching;           /* Messages travel in bundles (bundle.h), and storage jobs complete together. */
     enum topology topology;  /* with a hub it is node SIM_HUB */
     uint64_t purge_us;       /* from a delete to the first look for it; 0: SIM_PURGE_US */
     uint32_t row_age_max_ms; /* older rows are refused, and a purge waits for as long; 0: ROW_AGE_MAX_MS */

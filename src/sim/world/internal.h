@@ -2,7 +2,7 @@
  *     world.c    time, events, the trace          net.c     links, connections, datagrams
  *     process.c  nodes as processes               disk.c    … and what becomes of their disks
  *     service.c  what work costs                  dial.c    connections that they dial
- *     client.c   plain clients, for tests
+ *     client.c   plain clients, for tests         jobs.c    storage jobs of processes
  *     kv.c       clients made of libkv's core     rings.c   which rings there were, and their members */
 #ifndef SIM_INTERNAL_H
 #define SIM_INTERNAL_H
@@ -14,6 +14,7 @@
 #include "client/clock.h"
 #include "kv_error.h"
 #include "sim/world/bandwidth.h"
+#include "sim/world/bundle.h"
 #include "sim/world/cluster.h"
 #include "sim/features.h"
 #include "sim/check/health.h"
@@ -55,7 +56,9 @@ struct end {
     uint64_t last_us;                 /* the last packet towards this end arrives then: they stay in order */
     struct list held;                 /* packets towards this end that a cut link keeps back */
     uint64_t held_since_us;
-    struct flow *flow; /* The frames towards this end on a link with a bandwidth, or NULL. */
+    struct flow *flow;     /* The frames towards this end on a link with a bandwidth, or NULL. */
+    struct bundle *bundle; /* The bundle that the next message towards this end may join, or NULL. */
+    bool sends_batches;
 };
 
 /* The node whose links decide whether this end is cut off. */
@@ -75,7 +78,7 @@ struct net {
     struct sim_link *links;                   /* from x to, 0: clients; those that there are */
     uint64_t *arrives_us;                     /* of each link: the latest datagram under way */
     struct sim_usage sent[SIM_NODES_MAX + 1]; /* by each node, restarts included */
-    struct list conns;
+    struct list conns, bundles;
     struct map by_id;
     struct bandwidth bandwidth;
     uint64_t next_conn;
@@ -163,6 +166,9 @@ void process_deinit(struct sim *s, struct process *p);
 void process_new_store(struct sim *s, struct process *p);
 void process_tell_gaps(struct sim *s, struct process *p);
 void process_step(struct sim *s, struct process *p, const struct event *e);
+/* Returns the number of events that the step has taken, as node_step_many does. The process may have ended. */
+uint32_t process_step_many(struct sim *s, struct process *p, const struct event *events, uint32_t count);
+void process_submit(struct sim *s, struct process *p, struct effect *e);
 struct process *process_at(struct sim *s, const struct addr *addr);
 void process_want_peer(struct sim *s, struct process *p, uint32_t member, const struct addr *addr,
                        bool later);
@@ -255,7 +261,8 @@ struct sim {
     struct thread client_thread; /* … on which all clients are one process */
     struct outbox out;
     bool stepping;
-    struct arena arena; /* of the event that is being delivered */
+    struct job_done *open_job; /* The completion that the next job of this step may share, or NULL. */
+    struct arena arena;        /* of the event that is being delivered */
 };
 
 #endif

@@ -18,7 +18,8 @@ struct packet {
     uint64_t id;
     struct frame partial; /* If it has bytes, the packet is only a notice of that frame's progress. */
     enum receiving progress;
-    size_t len; /* 0: the other end has closed */
+    struct bundle *bundle; /* If it is set, it holds the messages instead of `data`. */
+    size_t len;            /* 0 without a bundle: the other end has closed */
     uint8_t data[];
 };
 
@@ -45,6 +46,7 @@ void net_init(struct sim *s)
     s->net.links = sim_must(calloc(places(s) * places(s), sizeof *s->net.links));
     s->net.arrives_us = sim_must(calloc(places(s) * places(s), sizeof *s->net.arrives_us));
     list_init(&s->net.conns);
+    list_init(&s->net.bundles);
     map_init(&s->net.by_id);
     bandwidth_init(&s->net.bandwidth);
 }
@@ -60,6 +62,8 @@ void net_deinit(struct sim *s)
         map_deinit(&c->asked[1]);
         free(c);
     }
+    list_each_safe (it, &s->net.bundles)
+        bundle_destroy(container_of(it, struct bundle, link));
     map_deinit(&s->net.by_id);
     bandwidth_deinit(&s->net.bandwidth);
     free(s->net.links);
@@ -136,18 +140,32 @@ void net_encode(const struct message *m, struct buf *out)
         KV_ASSERT(buf_append(out, blob_bytes(frame.payloads[i])) == KV_OK);
 }
 
-static void decode(struct sim *s, const uint8_t *data, size_t len, struct message *m)
+/* Returns the number of messages. */
+static uint32_t decode(struct sim *s, struct bytes frames, struct message out[STEP_EVENTS_MAX])
 {
-    struct wire_header h;
-    KV_ASSERT(len >= WIRE_HEADER_BYTES);
-    KV_ASSERT(wire_decode_header(data, VALUE_MAX_CEILING_BYTES + FRAME_EXTRA_MAX_BYTES, &h) == KV_OK);
-    KV_ASSERT(len == WIRE_HEADER_BYTES + (size_t)h.body_size + wire_payload_bytes(&h));
-    const uint8_t *body = data + WIRE_HEADER_BYTES;
-    struct blob *payload = blob_copy(bytes_of(body + h.body_size, wire_payload_bytes(&h)));
+    uint32_t count = 0;
     arena_reset(&s->arena);
-    KV_ASSERT(wire_decode(&h, bytes_of(body, h.body_size), payload, VALUE_MAX_CEILING_BYTES, &s->arena, m) ==
-              KV_OK);
-    blob_unref(payload);
+    while (frames.len) {
+        struct wire_header h;
+        KV_ASSERT(frames.len >= WIRE_HEADER_BYTES);
+        KV_ASSERT(wire_decode_header(frames.data, VALUE_MAX_CEILING_BYTES + FRAME_EXTRA_MAX_BYTES, &h) ==
+                  KV_OK);
+        size_t len = WIRE_HEADER_BYTES + (size_t)h.body_size + wire_payload_bytes(&h);
+        KV_ASSERT(len <= frames.len);
+        struct bytes body = bytes_of(frames.data + WIRE_HEADER_BYTES, h.body_size);
+        struct blob *payload = blob_copy(bytes_of(body.data + body.len, wire_payload_bytes(&h)));
+        uint32_t first = count;
+        do {
+            struct bytes one = batch_next(&h, &body);
+            KV_ASSERT(wire_decode(&h, one, payload, VALUE_MAX_CEILING_BYTES, &s->arena, &out[count]) ==
+                      KV_OK);
+        } while (++count < STEP_EVENTS_MAX && body.len);
+        blob_unref(payload);
+        bool asks = out[first].type == MSG_READ || out[first].type == MSG_WRITE;
+        s->tally.counts[asks ? TALLY_BATCH_REQUESTS : TALLY_BATCH_REPLIES] += count - first > 1;
+        frames = bytes_of(frames.data + len, frames.len - len);
+    }
+    return count;
 }
 
 /* ---- what it costs ---- */
@@ -182,15 +200,21 @@ static uint32_t party_of(const struct end *e)
     return e->node ? e->node : e->party;
 }
 
+static uint32_t message_count(const struct packet *p)
+{
+    return p->bundle ? p->bundle->count : p->len != 0;
+}
+
+/* `m` has all messages of the packet, or is NULL. */
 static void observe_packet(struct sim *s, enum sim_event_type type, const struct packet *p,
                            const struct message *m)
 {
-    if (p->len && s->observation)
+    for (uint32_t i = 0; s->observation && i < message_count(p); i++)
         observe(s, (struct sim_event){.type = type,
                                       .party = party_of(&p->conn->ends[1 - p->to]),
                                       .peer = party_of(&p->conn->ends[p->to]),
-                                      .id = p->id,
-                                      .message = m,
+                                      .id = p->bundle ? p->bundle->ids[i] : p->id,
+                                      .message = m ? &m[i] : NULL,
                                       .text = type == SIM_MESSAGE_DROPPED ? "connection closed" : NULL});
 }
 
@@ -232,56 +256,67 @@ static void lost_soon(struct sim *s, struct sim_conn *c, int end)
     sim_schedule(s, &o->timer, s->now_us + 1);
 }
 
-static void notify(struct sim *s, struct packet *p)
+static void notify(struct sim *s, const struct packet *p)
 {
-    struct packet notice = *p;
     const struct end *e = &p->conn->ends[p->to];
     struct endpoint from = p->to == TOWARDS_DIALLER ? to_peer(e->member) : to_conn(p->conn->id);
-    free(p);
     if (e->node)
         process_step(s, &s->processes[e->node],
-                     &(struct event){.type = EV_RECEIVING, .receiving = {from, notice.progress}});
+                     &(struct event){.type = EV_RECEIVING, .receiving = {from, p->progress}});
     else if (e->kv)
-        sim_kv_receiving(notice.conn, &notice.partial);
+        sim_kv_receiving(p->conn, &p->partial);
+}
+
+/* As in the shells, the remaining messages are dropped if the receiver closes the connection. */
+static void deliver(struct sim *s, const struct packet *p)
+{
+    struct sim_conn *c = p->conn;
+    struct end *e = &c->ends[p->to];
+    struct endpoint from = p->to == TOWARDS_DIALLER ? to_peer(e->member) : to_conn(c->id);
+    struct message messages[STEP_EVENTS_MAX];
+    struct event events[STEP_EVENTS_MAX];
+    uint32_t count =
+        decode(s, p->bundle ? buf_bytes(&p->bundle->frames) : bytes_of(p->data, p->len), messages);
+    KV_ASSERT(count == message_count(p));
+    if (p->bundle) {
+        bundle_check(p->bundle, messages);
+        e->sends_batches |= p->bundle->has_batch;
+    }
+    observe_packet(s, SIM_MESSAGE_DELIVERED, p, messages);
+    for (uint32_t i = 0; i < count; i++) {
+        acks_delivered(s, party_of(&c->ends[1 - p->to]), party_of(e), &messages[i]);
+        sim_note(s, messages[i].type, messages[i].id);
+        events[i] = (struct event){.type = EV_MESSAGE, .message = {.from = from, .message = &messages[i]}};
+    }
+    for (uint32_t done = 0; done < count && end_lives(s, e);) {
+        if (e->node)
+            done += process_step_many(s, &s->processes[e->node], events + done, count - done);
+        else
+            (e->kv ? sim_kv_message : caller_message)(s, c, &messages[done++]);
+    }
+    while (count > 0)
+        message_release(&messages[--count]);
 }
 
 static void arrive(struct sim *s, struct packet *p)
 {
-    struct sim_conn *c = p->conn;
-    struct end *e = &c->ends[p->to];
-    sim_note(s, c->id * 2 + (uint64_t)p->to, p->len);
+    struct end *e = &p->conn->ends[p->to];
+    sim_note(s, p->conn->id * 2 + (uint64_t)p->to, p->len);
+    if (e->bundle == p->bundle)
+        e->bundle = NULL;
     if (!end_lives(s, e)) {
         observe_packet(s, SIM_MESSAGE_DROPPED, p, NULL);
-        free(p);
-        return;
-    }
-    if (p->partial.bytes) {
+    } else if (p->partial.bytes) {
         notify(s, p);
-        return;
-    }
-    if (p->len == 0) {
-        e->open = false;
-        free(p);
-        lost(s, c, (int)(e - c->ends));
-        return;
-    }
-    struct message m;
-    decode(s, p->data, p->len, &m);
-    observe_packet(s, SIM_MESSAGE_DELIVERED, p, &m);
-    acks_delivered(s, party_of(&c->ends[1 - p->to]), party_of(e), &m);
-    free(p);
-    sim_note(s, m.type, m.id);
-    if (e->node) {
-        struct event in = {.type = EV_MESSAGE};
-        in.message.from = e == &c->ends[0] ? to_peer(e->member) : to_conn(c->id);
-        in.message.message = &m;
-        process_step(s, &s->processes[e->node], &in);
-    } else if (e->kv) {
-        sim_kv_message(s, c, &m);
+    } else if (message_count(p)) {
+        deliver(s, p);
     } else {
-        caller_message(s, c, &m);
+        e->open = false;
+        lost(s, p->conn, p->to);
     }
-    message_release(&m);
+    if (p->bundle)
+        bundle_destroy(p->bundle);
+    free(p);
 }
 
 /* Both ends learn it at once: what TCP would find out by itself, each in its time. */
@@ -411,6 +446,7 @@ static struct packet *send_bytes(struct sim *s, struct sim_conn *c, int to, cons
     p->to = to;
     p->id = ++s->net.next_message;
     p->len = bytes.len;
+    c->ends[to].bundle = NULL; /* No later message may overtake this packet. */
     if (bytes.len)
         memcpy(p->data, bytes.data, bytes.len);
     struct frame frame = {&p->timer, m ? m->id : 0, (uint32_t)bytes.len, m ? m->type : MSG_NONE};
@@ -493,12 +529,34 @@ static bool is_filtered(struct sim *s, uint32_t from, uint32_t to, const struct 
     return true;
 }
 
+/* A message joins the last bundle until that bundle arrives, so bundles grow on slow links and before paused receivers. */
+static void send_bundled(struct sim *s, struct sim_conn *c, int from, const struct message *m)
+{
+    struct end *sender = &c->ends[from], *receiver = &c->ends[1 - from];
+    if (!receiver->bundle || receiver->bundle->count == STEP_EVENTS_MAX) {
+        struct packet *p = send_bytes(s, c, 1 - from, m, (struct bytes){NULL, 0}, 0);
+        receiver->bundle = p->bundle = sim_must(calloc(1, sizeof *p->bundle));
+        list_push_back(&s->net.bundles, &p->bundle->link);
+    }
+    struct sim_event sent = {.type = SIM_MESSAGE_SENT,
+                             .party = party_of(sender),
+                             .peer = party_of(receiver),
+                             .id = ++s->net.next_message,
+                             .message = m};
+    bundle_add(receiver->bundle, sent.id, m, sender->sends_batches);
+    observe(s, sent);
+}
+
 void net_send(struct sim *s, struct sim_conn *c, int from, const struct message *m)
 {
     if (!end_lives(s, &c->ends[from]) || is_filtered(s, c->ends[from].node, c->ends[1 - from].node, m))
         return;
     watch_clock(s, c->ends[from].node, m->hlc);
     watch_epochs(s, c, from, m);
+    if (s->config.batching && batch_takes(m)) {
+        send_bundled(s, c, from, m);
+        return;
+    }
     struct buf bytes = {0};
     net_encode(m, &bytes);
     struct sim_usage *sent = &s->net.sent[c->ends[from].node];

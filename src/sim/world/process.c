@@ -1,25 +1,11 @@
 /* A node as a process: what kvd's shell does, on virtual time. Effects become packets, storage jobs and
- * dialled connections; what they cause comes back as events, one step each. */
+ * dialled connections; what they cause comes back as events. */
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "sim/world/expiry.h"
 #include "sim/world/internal.h"
 #include "sim/world/rings.h"
-
-/* A storage job that will be finished. Void when the process has died meanwhile. */
-struct job_done {
-    struct sim_timer timer;
-    uint32_t node;
-    uint64_t serial;
-    struct sim_job *job;
-    uint32_t pause_us; /* For the completion of a merge. */
-};
-
-static bool lives(const struct sim *s, uint32_t node, uint64_t serial)
-{
-    return s->processes[node].node && s->processes[node].serial == serial;
-}
 
 bool process_defers(struct sim *s, uint32_t node, struct sim_timer *t, uint64_t ns)
 {
@@ -189,62 +175,6 @@ static struct sim_conn *conn_of(struct sim *s, struct process *p, struct endpoin
     return c && c->ends[*end].open ? c : NULL;
 }
 
-static void fire_job(struct sim *s, struct sim_timer *t)
-{
-    struct job_done j = *(struct job_done *)t;
-    if (process_defers(s, j.node, t, 0))
-        return;
-    free(t);
-    if (!lives(s, j.node, j.serial))
-        return; /* the crash took care of it */
-    struct process *p = &s->processes[j.node];
-    struct event e;
-    arena_reset(&s->arena);
-    if (s->now_us >= p->synced_us + (s->config.sync == SIM_SYNC_NONE ? SIM_WRITEBACK_US : SIM_SYNC_US)) {
-        sim_store_sync(p->store);
-        p->synced_us = s->now_us;
-    }
-    sim_store_finish(p->store, j.job, &s->arena, &e);
-    if (j.pause_us)
-        e.written.pause_us = j.pause_us;
-    if (e.type == EV_STORE_WRITTEN && e.written.status == KV_E_FULL)
-        s->tally.counts[TALLY_DISK_FULL]++;
-    process_step(s, p, &e);
-    sim_job_release(j.job, &e);
-}
-
-static void submit(struct sim *s, struct process *p, struct effect *e)
-{
-    struct job_done *j = sim_must(calloc(1, sizeof *j));
-    j->timer.fire = fire_job;
-    j->node = p->index;
-    j->serial = p->serial;
-    bool is_read = e->type == EF_STORE_READ;
-    uint64_t pause_us = overload_pause_us(s, p->index, e);
-    j->pause_us = e->type == EF_STORE_MERGE ? (uint32_t)pause_us : 0;
-    sim_expiry_check(s, p, e);
-    j->job = sim_store_submit(p->store, e);
-    if (p->loop.pool && sim_job_is_write(j->job)) {
-        disk_takes(s, &p->disk, &j->timer);
-        return;
-    }
-    uint64_t at = s->now_us + sim_between(s, s->config.disk_min_us, s->config.disk_max_us);
-    at += sim_job_is_write(j->job) ? 0 : pause_us;
-    if (is_read)
-        at += thread_owes(s, &p->loop, s->config.service.read_ns);
-    if (p->setup.disk_extra_us) {
-        s->tally.counts[TALLY_DISK_SLOW]++;
-        at += sim_between(s, 0, p->setup.disk_extra_us);
-    }
-    if (sim_job_is_write(j->job)) {
-        at = at > p->last_write_us ? at : p->last_write_us;
-        p->last_write_us = at;
-        if (heap_contains(&p->doom.at))
-            sim_schedule(s, &p->doom, sim_between(s, s->now_us, at));
-    }
-    sim_schedule(s, &j->timer, at);
-}
-
 static void log_line_of(struct sim *s, struct process *p, const char *text)
 {
     KV_ASSERT(buf_printf(&p->log, "%s\n", text) == KV_OK);
@@ -303,7 +233,7 @@ static void carry_out(struct sim *s, struct process *p, struct effect *e)
         }
         log_line_of(s, p, e->exit.text);
         break;
-    default: submit(s, p, e); break; /* All other effects are for the store. */
+    default: process_submit(s, p, e); break; /* All other effects are for the store. */
     }
 }
 
@@ -339,13 +269,14 @@ static void end_process(struct sim *s, struct process *p)
     sim_note(s, p->index, UINT64_MAX);
 }
 
-void process_step(struct sim *s, struct process *p, const struct event *e)
+uint32_t process_step_many(struct sim *s, struct process *p, const struct event *events, uint32_t count)
 {
     KV_ASSERT(p->node && !s->stepping && !p->paused);
     s->stepping = true;
-    sim_note(s, p->index, e->type);
+    sim_note(s, p->index, events->type);
     struct now now = machine_clock_read(&p->clock, s->now_us, wall_ms(s, p));
-    node_step(p->node, now, e, &s->out);
+    uint32_t taken = node_step_many(p->node, now, events, count, &s->out);
+    s->tally.counts[events->type == EV_MESSAGE ? TALLY_STEP_MESSAGES : TALLY_STEP_JOBS] += taken > 1;
     if (p->steps++ % (s->config.check_steps ? s->config.check_steps : SIM_CHECK_STEPS) == 0)
         node_check(p->node);
     observe_view(s, p->index);
@@ -354,17 +285,24 @@ void process_step(struct sim *s, struct process *p, const struct event *e)
         carry_out(s, p, &s->out.effects[i]);
     outbox_reset(&s->out);
     s->stepping = false;
+    s->open_job = NULL;
     if (p->exiting) {
         p->exiting = false;
         p->exited = true;
         end_process(s, p);
-        return;
+        return taken;
     }
     uint64_t deadline_us = node_deadline_us(p->node);
     if (deadline_us == UINT64_MAX)
         sim_cancel(s, &p->tick);
     else
         sim_schedule(s, &p->tick, machine_clock_due_us(&p->clock, s->now_us, deadline_us));
+    return taken;
+}
+
+void process_step(struct sim *s, struct process *p, const struct event *e)
+{
+    (void)process_step_many(s, p, e, 1);
 }
 
 /* ---- start and end ---- */
