@@ -12,7 +12,8 @@ static struct round_member *running_member(const struct round *round)
     return round_member_of(round->members.prev);
 }
 
-/* An absent key is often named after a counter, and has another name next time. It would only keep commands from sharing a round. */
+/* An absent key is often named after a counter, as job:17 is, and has another name next time.
+ * It would only keep commands from sharing a round. */
 static bool is_expected(const struct round *round, uint32_t i)
 {
     const struct step_cell *cell = round->step.cells[i];

@@ -14,7 +14,7 @@ struct writing {
     uint32_t serial;
 };
 
-/* A conditional write of one key is sent, and has its answer. `until` is as KV_UNTIL. */
+/* Call the first before a conditional write of one key, and the second with its result. `until` is as KV_UNTIL. */
 struct writing known_writing(struct rounds *all, struct bytes key, const struct kv_update *u);
 void known_written(const struct rounds *all, struct writing w, const struct kv_result *r, bool until);
 

@@ -43,7 +43,7 @@ static bool fill_cell(struct round *round, struct round_key *key, const struct k
     return true;
 }
 
-/* The TTL of a read is a time on the cluster's clock. */
+/* `read.ttl_ms` is the key's expiry time on the cluster's clock. */
 static bool fill_from_read(struct round *round, struct round_key *key, struct kv_result read)
 {
     uint64_t until_ms = read.ttl_ms, now_ms = rounds_now_ms(round->all, ROUND_CLOCK_ESTIMATE);

@@ -48,7 +48,7 @@ struct round_key {
 
 struct round;
 
-/* The reads of the last cells or the commits of their pages, and their first error. */
+/* A pass over the cells that reads their keys or commits their pages, and its first error. */
 struct round_reads {
     uint32_t next, pending;
     void (*then)(struct round *round);
@@ -215,7 +215,7 @@ void round_gather(struct round *round); /* Takes joiners, and adds an empty cell
 bool round_is_full(const struct round *round);
 void round_put_back(struct list *commands);
 
-/* Whether members other than the first may add keys to an attempt that allows fewer than so many conflicts. */
+/* Whether members other than the first may add keys. Without a prelock, they may until `conflicts_max` conflicts. */
 bool round_may_grow(const struct round *round, uint32_t conflicts_max);
 
 /* Whether the member that has just run would have behaved differently in a round of its own. */

@@ -107,7 +107,8 @@ static void on_committed(const struct kv_txn_result *r, void *arg)
         round_fail(round, r->status, r->outcome == KV_TXN_UNKNOWN, r->message);
 }
 
-/* A fetched key may become the primary key, which a claim by id cannot change. With conditions on the versions, each lock of the
+/* A claim by id names the locks of the prelock (KV_TXN_CLAIM), so it cannot add a key, which might need the primary lock.
+ * With conditions on the versions, each lock of the
  * transaction replaces the prelock instead, and still passes the writers that wait. */
 static bool claims_by_id(const struct round *round)
 {
@@ -175,7 +176,7 @@ static bool write_of(const struct round *round, struct cell *cell, struct kv_txn
 }
 
 /* The nodes turn a relative TTL into an expiry time that they do not return, so the next round would have to read the key. Where
- * the way to the nodes is a negligible part of the TTL, a shared round chooses that time itself. */
+ * the latency is a negligible part of the TTL, a shared round chooses that time itself. */
 static void fix_expiry_time(const struct round *round, struct kv_txn_write *w)
 {
     if (!round->uses_cache || !round_is_shared(round) || w->until || w->ttl_ms < LONG_TTL_MIN_MS ||

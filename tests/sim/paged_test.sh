@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Simulated clusters in which writers, readers and collectors race on paged collections.
+# Simulated clusters in which the rounds of gateways, tools and collectors race on paged collections.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 # shellcheck source-path=SCRIPTDIR source=cases.sh
@@ -11,8 +11,17 @@ paged() {
 
 [ -n "${KV_LONG:-}" ] && seeds=5000 || seeds=32
 
-echo 1..4
+# Rounds that never succeeded would violate no invariant.
+shares_rounds() {
+    local summary status=0
+    summary=$(paged "$@" 2>&1) || status=$?
+    echo "$summary"
+    [ "$status" = 0 ] && grep -qE ' [1-9][0-9]+ shared_rounds' <<<"$summary"
+}
+
+echo 1..5
 case_of "$seeds seeds" paged --seeds "$seeds"
-case_of "$((seeds / 8)) long seeds with one node" paged --seeds $((seeds / 8)) --nodes 1 --faults delay --ops 300 --seconds 20
+case_of "$((seeds / 2)) long seeds with one node" shares_rounds --seeds $((seeds / 2)) --nodes 1 --faults duplicate --ops 150 --seconds 40
+case_of "$((seeds / 4)) seeds with batches" paged --seed 10000 --seeds $((seeds / 4)) --batching on
 case_of "2 seeds give the same run twice" paged --seed 20000 --seeds 2 --twice
 case_of "2 seeds where a hub coordinates" paged --seed 21000 --seeds 2 --topology central

@@ -34,7 +34,7 @@ static const char doc[] =
     "  bank       transactions\n"
     "  ordering   all kinds of write race on the same keys\n"
     "  commit     transactions stall, and rounds reach only a minority\n"
-    "  paged      Redis gateways on large collections, and their collectors\n"
+    "  paged      Redis gateways, and garbage collection of large collections\n"
     "  swarm      each seed draws a mix of features and settings\n"
     "  recovery   nodes are lost for good during a ring change\n\n"
     "Examples:\n"
@@ -75,7 +75,7 @@ static const struct argp_option option_table[] = {
      "ordering, 60 with paged, 100 with recovery; 240 with --datacenters)",
      0},
     {"seconds", LONG('v'), "V", 0,
-     "Virtual seconds during which faults are injected (default: 45; 16 with --workload ordering or swarm; "
+     "Virtual seconds with faults (default: 45; 16 with --workload ordering or swarm; "
      "80 with commit; 6 with paged; 10 with recovery; 25 with the other workloads or --datacenters)",
      0},
     {"topology", LONG('T'), "ring|central|directory", 0,

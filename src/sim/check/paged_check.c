@@ -109,11 +109,18 @@ void paged_check_round(struct paged *p, const struct step_state *step)
             if (!op->reads[key] && !op->writes[key])
                 continue;
             request = request ? request : proofs[key].request;
-            if (proofs[key].request != request || proofs[key].sent_us < op->start_us ||
-                (op->reads[key] && proofs[key].checks < needs))
-                run_violated(p->run, "serial",
-                             "operation #%u is answered, but its round has not validated %s", c->number,
-                             (const char *)paged_key(key).data);
+            const char *fault = proofs[key].sent_us < op->start_us
+                                    ? "has not requested that key since the operation arrived"
+                                : proofs[key].request != request ? "has not requested all keys together"
+                                : op->reads[key] && proofs[key].checks < needs
+                                    ? "has committed without a sufficient condition on that key"
+                                    : NULL;
+            if (!fault || run_failed(p->run))
+                continue;
+            observe_violation(p->sim, "serial", paged_key(key), 0, 0);
+            run_violated(p->run, "serial", "at %.3f ms gateway %u answers operation #%u on %s, but %s",
+                         (double)p->sim->now_us / 1e3, (unsigned)(c->gateway - p->clients) + 1, c->number,
+                         (const char *)paged_key(key).data, fault);
         }
     }
 }
@@ -129,9 +136,11 @@ void paged_check_history(struct paged *p)
     }
     struct serial_verdict v = serial_check(&(struct serial_history){(const void *)p->ops.data, count, 0});
     p->run->result->judged += v.judged;
-    if (v.what)
-        run_violated(p->run, "serial", "on %s, operation #%u %s; see also #%u in the trace",
-                     (const char *)paged_key(v.key).data, v.op, v.what, v.other);
+    if (!v.what || run_failed(p->run))
+        return;
+    observe_violation(p->sim, "serial", paged_key(v.key), 0, 0);
+    run_violated(p->run, "serial", "on %s, operation #%u %s; see also #%u in the trace",
+                 (const char *)paged_key(v.key).data, v.op, v.what, v.other);
 }
 
 /* ---- pages ---- */

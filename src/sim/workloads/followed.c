@@ -230,6 +230,8 @@ static void compare(struct comparison *c, struct bytes key)
     if (c->differs || !bytes_starts_with(key, bytes_str(c->follower->prefix)))
         return;
     struct stamp now = newest(c->all->sim, key, &settled);
+    if (collection_is_page_key(key)) /* No watcher may see a page. */
+        now = (struct stamp){0};
     const struct record *seen = table_find((struct table *)&c->follower->seen, 0, key);
     bool known = seen && !row_is_absent(&seen->row);
     if (!settled)

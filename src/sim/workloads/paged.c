@@ -25,9 +25,10 @@ static void start_client(struct paged_client *c)
     c->kv = sim_kv_create(s);
     c->pager = sim_must(pager_create(&port, &config, prng_u64(&s->prng)));
     c->rounds = (struct rounds){&paged_round_port, c->pager, .conflicts_one_key = 1U << sim_between(s, 0, 4)};
+    bool is_writer = c == p->clients || p->unordered; /* The collectors need many new roots to race with. */
     c->pipelines_max = 1U << sim_between(s, 0, 3);
-    c->writes_every = c == p->clients ? 1 : 1U << 2 * sim_between(s, 0, 3);
-    c->slow_every = c == p->clients ? 64 : 2U << sim_between(s, 0, 3);
+    c->writes_every = is_writer ? 1 : 1U << 2 * sim_between(s, 0, 3);
+    c->slow_every = is_writer ? 64 : 2U << sim_between(s, 0, 3);
     c->mode = paged_one_in(p, 16) ? ROUNDS_UPGRADING : ROUNDS_NORMAL;
     for (uint32_t i = 0; i < 8 * PAGED_KEYS; i++) /* A wrong forecast must do no harm. */
         forecast_learn(&c->rounds.forecasts, hash64(paged_key(i % PAGED_KEYS)), false);
@@ -88,7 +89,7 @@ static void fire_next(struct sim *s, struct sim_timer *t)
         return;
     if (c->burst_left == 0) {
         p->left--;
-        c->burst_left = paged_one_in(p, 2) ? (uint32_t)sim_between(s, 1, BURST_MAX) : 0;
+        c->burst_left = paged_one_in(p, 2) ? (uint32_t)sim_between(s, 1, p->unordered ? 1 : BURST_MAX) : 0;
         if (p->faulty && paged_one_in(p, CRASH_EVERY))
             sim_schedule(s, &c->crash, s->now_us + sim_between(s, 1, 20 * s->config.delay_max_us));
     }
@@ -119,13 +120,17 @@ void paged_record_end(struct paged *p, uint32_t number, int status, bool unknown
     op->end_us = p->sim->now_us;
     sim_say(p->sim, 0, "paged #%u, begun at %.3f ms: %s%s", number, (double)op->start_us / 1e3,
             kv_error_word(status), op->outcome == SERIAL_UNKNOWN ? ", outcome unknown" : "");
-    for (uint32_t key = 0; key < PAGED_KEYS; key++)
-        if (op->reads[key] || op->writes[key]) /* -1 is absent, and -2 is present. */
-            sim_say(p->sim, 0, "paged #%u on %s: sees #%d%s", number, (const char *)paged_key(key).data,
-                    (int)op->reads[key],
-                    op->writes[key] == SERIAL_DELETE ? ", deletes"
-                    : op->writes[key]                ? ", writes"
-                                                     : "");
+    for (uint32_t key = 0; key < PAGED_KEYS; key++) {
+        const char *name = (const char *)paged_key(key).data;
+        if (op->reads[key] >= SERIAL_PRESENT)
+            sim_say(p->sim, 0, "paged #%u finds %s%s", number, op->reads[key] == SERIAL_ABSENT ? "no " : "",
+                    name);
+        else if (op->reads[key])
+            sim_say(p->sim, 0, "paged #%u reads %s as #%u wrote it", number, name, op->reads[key]);
+        if (op->writes[key])
+            sim_say(p->sim, 0, "paged #%u %s %s", number,
+                    op->writes[key] == SERIAL_DELETE ? "deletes" : "writes", name);
+    }
     if (status == KV_E_CORRUPT)
         run_violated(p->run, "whole", "a client has found that a page is lost or damaged");
     result->ops++;
@@ -153,9 +158,10 @@ struct paged *paged_create(struct run *r, uint64_t us)
     p->policy.inline_max_bytes = (size_t)sim_between(p->sim, PAGE_MIN_BYTES, UINT64_C(3) * PAGE_MIN_BYTES);
     page_set_init(&p->pages);
     p->gateways = (uint32_t)sim_between(p->sim, 2, 3);
-    p->keys = (uint32_t)sim_between(p->sim, PAGED_TOOL_KEYS, PAGED_KEYS);
-    p->fault_every = 6U << 2 * sim_between(p->sim, 0, 2);
-    p->unordered = paged_one_in(p, 3);
+    p->unordered = paged_one_in(p, 2);
+    p->keys = (uint32_t)sim_between(p->sim, PAGED_TOOL_KEYS,
+                                    p->unordered && !paged_one_in(p, 4) ? PAGED_TOOL_KEYS : PAGED_KEYS);
+    p->fault_every = p->unordered ? 6 : 6U << 2 * sim_between(p->sim, 0, 2);
     p->exempt = p->unordered ? (1U << PAGED_TOOL_KEYS) - 1 : 0;
     for (struct paged_client *c = p->clients; c < p->clients + PAGED_CLIENTS; c++) {
         *c = (struct paged_client){.paged = p,

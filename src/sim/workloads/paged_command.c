@@ -211,12 +211,13 @@ void paged_command_continue(struct paged_command *c)
 
 void paged_command_draw(struct paged_command *c, bool watches, uint32_t read_key)
 {
-    static const uint8_t MIX[] = {DO_READ,   DO_CHANGE, DO_CHANGE, DO_CHANGE, DO_OVERWRITE,
+    static const uint8_t MIX[] = {DO_READ,   DO_CHANGE, DO_CHANGE, DO_CHANGE, DO_OVERWRITE, DO_DELETE,
                                   DO_DELETE, DO_READ,   DO_COPY,   DO_RENAME, DO_FAIL};
     struct paged *p = c->gateway->paged;
     bool only_reads = read_key < PAGED_KEYS || (!watches && !paged_one_in(p, c->gateway->writes_every));
-    c->access_count =
-        !watches && paged_one_in(p, 2) ? 1 : (uint32_t)sim_between(p->sim, 2, PAGED_ACCESSES_MAX);
+    c->access_count = !watches && !paged_one_in(p, p->unordered ? 4 : 2)
+                          ? 1
+                          : (uint32_t)sim_between(p->sim, 2, PAGED_ACCESSES_MAX);
     for (uint32_t i = 0; i < c->access_count; i++) {
         struct paged_access *a = &c->accesses[i];
         a->verb = watches && i == 0 ? DO_WATCH

@@ -4,7 +4,7 @@
 #include "base/number.h"
 #include "sim/workloads/paged_state.h"
 
-#define PIPELINE_MAX 4U
+#define PIPELINE_MAX 6U
 
 struct pipeline {
     struct list followers;
@@ -46,7 +46,7 @@ static void on_watched(struct watch_reads *reads)
 {
     struct paged_command *c = container_of(reads, struct paged_command, watch_reads);
     struct paged *p = c->gateway->paged;
-    uint64_t us = paged_one_in(p, 2) ? 4 * paged_while_us(p->sim) : 0;
+    uint64_t us = paged_one_in(p, 2) ? 16 * paged_while_us(p->sim) : 0;
     c->watched_us = p->sim->now_us;
     c->exec_us = c->watched_us + us;
     paged_sleep(c->gateway, us, enter, c);
@@ -56,7 +56,7 @@ void paged_send_command(struct paged_client *gateway, uint32_t read_key)
 {
     struct paged *p = gateway->paged;
     struct pipeline *line = gateway->open_pipeline;
-    if (!line || line->count == PIPELINE_MAX || paged_one_in(p, 2)) {
+    if (!line || line->count == PIPELINE_MAX || paged_one_in(p, 3)) {
         if (gateway->pipelines >= gateway->pipelines_max + (read_key < PAGED_KEYS))
             return;
         gateway->pipelines++;
@@ -117,7 +117,8 @@ static void succeed(struct round_member *m, uint8_t acked)
     struct paged_command *c = command_of(m);
     struct paged *p = c->gateway->paged;
     p->last_key = c->run.source;
-    if (p->left && c->gateway != &p->clients[1] && paged_op(p, c->number)->writes[c->run.source])
+    if (p->left && !p->unordered && c->gateway != &p->clients[1] &&
+        paged_op(p, c->number)->writes[c->run.source])
         paged_sleep(&p->clients[1], 0, read_back, p);
     end_command(m, KV_OK, ROUND_NOT_APPLIED, "");
 }
