@@ -62,7 +62,8 @@ static void fire_crash(struct sim *s, struct sim_timer *t)
 {
     struct paged_client *c = container_of(t, struct paged_client, crash);
     if (paged_one_in(c->paged, 3)) {
-        c->stalled_until_us = s->now_us + (sim_between(s, 0, STALL_MAX_US) >> sim_between(s, 0, 4));
+        uint64_t us = sim_between(s, 0, STALL_MAX_US);
+        c->stalled_until_us = s->now_us + (us >> sim_between(s, 0, 4));
         s->tally.counts[TALLY_CLIENT_PAUSE]++;
         sim_kv_pause(c->kv, c->stalled_until_us - s->now_us);
         return;
@@ -94,7 +95,9 @@ static void fire_next(struct sim *s, struct sim_timer *t)
             sim_schedule(s, &c->crash, s->now_us + sim_between(s, 1, 20 * s->config.delay_max_us));
     }
     if (c->burst_left) {
-        paged_send_command(&p->clients[sim_between(s, 0, p->gateways) % p->gateways], PAGED_KEYS);
+        struct paged_client *gateway = &p->clients[sim_between(s, 0, p->gateways) % p->gateways];
+        for (uint32_t count = !p->unordered && paged_one_in(p, 6) ? 5 : 1; count > 0; count--)
+            paged_send_command(gateway, PAGED_KEYS);
         sim_schedule(s, t,
                      s->now_us + 1 + sim_between(s, 0, --c->burst_left ? paged_while_us(s) : p->gap_us));
         return;

@@ -238,9 +238,8 @@ struct pager_port paged_port(struct paged_client *c)
 
 void paged_close_calls(struct paged_client *c)
 {
-    for (struct list *it; (it = list_pop_front(&c->calls));) {
-        struct call *call = container_of(it, struct call, link);
-        fail(call, KV_E_CLOSED);
-        free_call(call);
-    }
+    list_each (it, &c->calls) /* The callbacks append further calls. */
+        fail(container_of(it, struct call, link), KV_E_CLOSED);
+    list_each_safe (it, &c->calls)
+        free_call(container_of(it, struct call, link));
 }
