@@ -40,7 +40,8 @@ enum member_trait {
 };
 
 enum round_event {
-    ROUND_ATTEMPT_BEGINS,
+    ROUND_BEGINS, /* The host initialises its state. */
+    ROUND_STARTS_AGAIN,
     ROUND_MEMBER_UNDONE,
     ROUND_MEMBERS_RAN,
     ROUND_STORED,
@@ -55,7 +56,7 @@ enum round_failure {
 };
 
 struct round_port {
-    size_t host_bytes; /* The size of the zeroed `host` of each step. */
+    size_t host_bytes; /* The size of the `host` of each step. */
 
     /* As kv_update, kv_txn and kv_reason. A read for WATCH has no step. */
     int (*update)(struct rounds *all, struct step_state *step, struct bytes key, const struct kv_update *u,

@@ -315,7 +315,7 @@ void round_reset(struct round *round)
     round->fate = MEMBER_STAYS;
     round->member_count = 0;
     round->reply_bytes = 0;
-    notify(round, ROUND_ATTEMPT_BEGINS);
+    notify(round, ROUND_STARTS_AGAIN);
 }
 
 void round_begin_attempt(struct round *round)
@@ -364,15 +364,16 @@ struct round_key *round_add_key(struct round *round, struct bytes name)
 static struct round *create_round(struct round_member *first)
 {
     const struct key_set *keys = &first->keys;
-    struct round *round =
-        calloc(1, sizeof *round + keys->count * sizeof *round->first_keys + first->all->port->host_bytes);
+    size_t key_bytes = keys->count * sizeof(struct round_key), host_bytes = first->all->port->host_bytes;
+    struct round *round = malloc(sizeof *round + key_bytes + host_bytes);
     if (!round)
         return NULL;
-    round->all = first->all;
-    round->first = first;
-    round->first_count = keys->count;
-    round->conflicts = first->conflicts;
-    round->task.run = run_members;
+    *round = (struct round){.all = first->all,
+                            .first = first,
+                            .first_count = keys->count,
+                            .conflicts = first->conflicts,
+                            .task.run = run_members};
+    memset(round->first_keys, 0, key_bytes);
     list_init(&round->members);
     list_init(&round->joiners);
     list_init(&round->paged_writes);
@@ -400,5 +401,6 @@ void round_lead(struct round_member *first)
     first->turns = 0; /* They are the round's from here on. */
     first->step = &round->step;
     list_push_back(&round->members, &first->link);
+    notify(round, ROUND_BEGINS);
     round_load(round);
 }

@@ -234,6 +234,8 @@ static bool charge(struct step_state *step, size_t bytes)
 
 static void notify(struct step_state *step, enum round_event event)
 {
+    if (event == ROUND_BEGINS)
+        memset(step->host, 0, paged_round_port.host_bytes);
     if (event == ROUND_STORED)
         paged_check_round(owner_of(step)->paged, step);
 }

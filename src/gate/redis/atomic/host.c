@@ -12,13 +12,14 @@ struct own_write {
 
 struct round_host {
     struct step_host shared; /* It comes first, because parts see only this. */
-    struct command part;     /* The last member, while it runs. */
 
     /* The transaction in flight. */
     kv_txn_fn done;
     void *arg;
     struct own_write *own;
     uint32_t own_count;
+
+    struct command part; /* The last member, while it runs. It comes last, because part_init clears it. */
 };
 
 static struct redis *redis_of(const struct rounds *all)
@@ -176,7 +177,8 @@ static void notify(struct step_state *step, enum round_event event)
     struct step_host *host = step->host;
     struct redis *redis = leader_of(step)->conn->redis;
     switch (event) {
-    case ROUND_ATTEMPT_BEGINS:
+    case ROUND_BEGINS: memset(step->host, 0, offsetof(struct round_host, part)); break;
+    case ROUND_STARTS_AGAIN:
         monitor_rewind(&host->trace, 0);
         host->hits = host->misses = 0;
         (void)charge(step, 0);
