@@ -6,28 +6,6 @@
 
 #define NATIVE_CONFLICTS_MAX 3u /* For commands that the nodes can apply without a compare-and-set. */
 
-#define TO(phase) (1U << ROUND_##phase)
-
-void round_enter(struct round *round, enum round_phase phase)
-{
-    static const uint32_t NEXT[] = {
-        [ROUND_LOADING] = TO(CHOOSING) | TO(LOADING) | TO(ENDED),
-        [ROUND_CHOOSING] = TO(RUNNING) | TO(PAGING) | TO(LOADING) | TO(ENDED),
-        [ROUND_RUNNING] = TO(CHOOSING) | TO(FETCHING),
-        [ROUND_FETCHING] = TO(RUNNING),
-        [ROUND_PAGING] = TO(COMMITTING) | TO(LOADING) | TO(ENDED),
-        [ROUND_COMMITTING] = TO(LOADING) | TO(ENDED),
-        [ROUND_ENDED] = 0,
-    };
-    bool runs_members = phase == ROUND_CHOOSING || phase == ROUND_RUNNING || phase == ROUND_FETCHING;
-    KV_ASSERT(NEXT[round->phase] >> phase & 1U);
-    KV_ASSERT(round->reads.pending == 0); /* A late result would fill a cell of the next attempt. */
-    KV_ASSERT(round->members.next == &round->first->link && round->step.count >= round->first_count);
-    KV_ASSERT(runs_members || list_empty(&round->joiners));
-    KV_ASSERT(round->prelock_count == 0 || round->source == ROUND_PRELOCKED);
-    round->phase = phase;
-}
-
 static void notify(struct round *round, enum round_event event)
 {
     round->all->port->notify(&round->step, event);

@@ -108,6 +108,30 @@ struct round {
     struct round_key first_keys[];
 };
 
+#define TO(phase) (1U << ROUND_##phase)
+
+static inline void round_enter(struct round *round, enum round_phase phase)
+{
+    static const uint32_t NEXT[] = {
+        [ROUND_LOADING] = TO(CHOOSING) | TO(LOADING) | TO(ENDED),
+        [ROUND_CHOOSING] = TO(RUNNING) | TO(PAGING) | TO(LOADING) | TO(ENDED),
+        [ROUND_RUNNING] = TO(CHOOSING) | TO(FETCHING),
+        [ROUND_FETCHING] = TO(RUNNING),
+        [ROUND_PAGING] = TO(COMMITTING) | TO(LOADING) | TO(ENDED),
+        [ROUND_COMMITTING] = TO(LOADING) | TO(ENDED),
+        [ROUND_ENDED] = 0,
+    };
+    bool runs_members = phase == ROUND_CHOOSING || phase == ROUND_RUNNING || phase == ROUND_FETCHING;
+    KV_ASSERT(NEXT[round->phase] >> phase & 1U);
+    KV_ASSERT(round->reads.pending == 0); /* A late result would fill a cell of the next attempt. */
+    KV_ASSERT(round->members.next == &round->first->link && round->step.count >= round->first_count);
+    KV_ASSERT(runs_members || list_empty(&round->joiners));
+    KV_ASSERT(round->prelock_count == 0 || round->source == ROUND_PRELOCKED);
+    round->phase = phase;
+}
+
+#undef TO
+
 static inline struct round_key *round_key_of(struct step_cell *cell)
 {
     return container_of(cell, struct round_key, state);
@@ -231,7 +255,6 @@ struct key_set round_expected_keys(struct round *round, struct bytes next);
 
 /* ---- round.c ---- */
 
-void round_enter(struct round *round, enum round_phase phase);
 struct round_key *round_add_key(struct round *round, struct bytes name); /* NULL: out of memory */
 void round_show_key(struct step_cell *cell, const struct round_member *member);
 void round_reset(struct round *round); /* Leaves only the first member, and empty cells for its keys. */

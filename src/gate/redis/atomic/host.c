@@ -12,6 +12,7 @@ struct own_write {
 
 struct round_host {
     struct step_host shared; /* It comes first, because parts see only this. */
+    struct command *leader;
 
     /* The transaction in flight. */
     kv_txn_fn done;
@@ -34,7 +35,7 @@ static struct command *command_of(const struct round_member *m)
 
 static struct command *leader_of(const struct step_state *step)
 {
-    return command_of(round_member_of(round_members(step)->next));
+    return ((const struct round_host *)step->host)->leader;
 }
 
 /* ---- requests ---- */
@@ -43,8 +44,10 @@ static struct command *leader_of(const struct step_state *step)
 static bool hides_own_changes(const struct step_state *step)
 {
     const struct redis_conn *conn = leader_of(step)->conn;
+    if (!conn->track.own)
+        return false;
     list_each (it, round_members(step))
-        if (!conn->track.own || command_of(round_member_of(it))->conn != conn)
+        if (command_of(round_member_of(it))->conn != conn)
             return false;
     return true;
 }
@@ -55,9 +58,9 @@ static int update(struct rounds *all, struct step_state *step, struct bytes key,
     struct kv_request request = step ? command_request(leader_of(step)) : (struct kv_request){0};
     struct own *own = NULL;
     request.flags = (request.flags & ~(uint32_t)KV_UNTIL) | flags;
-    if (u->what != KV_READ && hides_own_changes(step))
+    if (step && u->what != KV_READ && hides_own_changes(step))
         own = own_begins(leader_of(step), key, u->what == KV_REMOVE, &done, &arg);
-    if (u->what == KV_REMOVE && step_find(step, key)->mergeable)
+    if (step && u->what == KV_REMOVE && step_find(step, key)->mergeable)
         return own_sent(own, crdt_delete_by_majority(leader_of(step), key, done, arg));
     return own_sent(own, kv_update(redis_of(all)->gate->kv, key.data, key.len, u, &request, done, arg));
 }
@@ -175,9 +178,11 @@ static void report_stored(struct redis *redis, struct step_state *step)
 static void notify(struct step_state *step, enum round_event event)
 {
     struct step_host *host = step->host;
-    struct redis *redis = leader_of(step)->conn->redis;
     switch (event) {
-    case ROUND_BEGINS: memset(step->host, 0, offsetof(struct round_host, part)); break;
+    case ROUND_BEGINS:
+        memset(step->host, 0, offsetof(struct round_host, part));
+        ((struct round_host *)step->host)->leader = command_of(round_member_of(round_members(step)->next));
+        break;
     case ROUND_STARTS_AGAIN:
         monitor_rewind(&host->trace, 0);
         host->hits = host->misses = 0;
@@ -187,9 +192,11 @@ static void notify(struct step_state *step, enum round_event event)
         monitor_rewind(&host->trace, host->trace.member_start);
         (void)charge(step, step_bytes(step));
         break;
-    case ROUND_MEMBERS_RAN: fullness_check(redis, step, has_refused_change(step)); break;
-    case ROUND_STORED: report_stored(redis, step); break;
-    case ROUND_PERHAPS_STORED: monitor_flush(redis, &host->trace); break;
+    case ROUND_MEMBERS_RAN:
+        fullness_check(leader_of(step)->conn->redis, step, has_refused_change(step));
+        break;
+    case ROUND_STORED: report_stored(leader_of(step)->conn->redis, step); break;
+    case ROUND_PERHAPS_STORED: monitor_flush(leader_of(step)->conn->redis, &host->trace); break;
     case ROUND_ENDS:
         charge_clear(&host->charge);
         buf_deinit(&host->trace.lines);
