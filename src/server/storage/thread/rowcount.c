@@ -3,6 +3,7 @@
 
 #include <time.h>
 
+#include "base/number.h"
 #include "kv_error.h"
 #include "server/storage/thread/storage_state.h"
 
@@ -45,6 +46,7 @@ static void counted(uv_work_t *work, int status)
         return;
     r->rows = r->next.rows;
     r->known_at = r->rows_written;
+    r->known_growth = r->growth;
     r->counted = true;
     rows_keys_counted(&r->storage->rows, r->census.rows, r->census.key_bytes);
 }
@@ -57,6 +59,12 @@ void rowcount_stop(struct rowcount *r)
 static uint64_t written(const struct storage_counters *c)
 {
     return c->rows + c->rows_deleted + c->hints_done + c->payloads_dropped;
+}
+
+/* The most by which the store can have grown since it was opened. A write may have replaced a row instead of adding one. */
+static int64_t growth_max(const struct storage_counters *c)
+{
+    return (int64_t)(c->rows - c->rows_deleted);
 }
 
 static bool in_memory(const struct storage_counters *c)
@@ -100,8 +108,10 @@ void rowcount_poll(struct rowcount *r, uv_loop_t *loop, const struct storage_cou
         return;
     r->running = true;
     r->next = (struct census){.at_hlc = r->now_hlc, .key_cost = held_stripped_bytes};
-    if (r->scope == COUNT_ALL)
+    if (r->scope == COUNT_ALL) {
         r->rows_deleted = c->rows_deleted;
+        r->growth = growth_max(c);
+    }
     r->rows_written = written(c);
     if (uv_queue_work(loop, &r->work, count, counted) != 0)
         r->running = false;
@@ -109,7 +119,10 @@ void rowcount_poll(struct rowcount *r, uv_loop_t *loop, const struct storage_cou
 
 uint64_t rowcount_rows(const struct rowcount *r, const struct storage_counters *c)
 {
-    return in_memory(c) ? c->rows_held : r->rows;
+    if (in_memory(c))
+        return c->rows_held;
+    int64_t gone = r->counted ? r->known_growth - growth_max(c) : 0;
+    return gone > 0 ? r->rows - min_u64((uint64_t)gone, r->rows) : r->rows;
 }
 
 uint64_t rowcount_pages(const struct rowcount *r, const struct storage_counters *c)

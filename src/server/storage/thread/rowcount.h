@@ -39,6 +39,8 @@ struct rowcount {
     uint64_t rows_written; /* of the store, when the last count began */
     uint64_t rows_deleted; /* Likewise, of the last count of all rows. */
     uint64_t known_at;     /* the same of the last one that is finished */
+    int64_t growth,
+        known_growth; /* Writes minus deletions before the latest and the last finished count of all rows. */
 };
 
 void rowcount_init(struct rowcount *r, struct storage *storage);
@@ -49,6 +51,7 @@ void rowcount_stop(struct rowcount *r);
 /* Called about once a second: counts again if something was written since and it is time. */
 void rowcount_poll(struct rowcount *r, uv_loop_t *loop, const struct storage_counters *c);
 
+/* The next count may be far away, so this omits the rows that have certainly gone since the last count. */
 uint64_t rowcount_rows(const struct rowcount *r, const struct storage_counters *c);
 uint64_t rowcount_pages(const struct rowcount *r, const struct storage_counters *c);
 

@@ -212,6 +212,21 @@ static void test_waiting_for_the_pool_makes_no_count_dear(void **state)
     uv_sem_destroy(&held);
 }
 
+static void test_deleted_rows_leave_the_count_at_once(void **state)
+{
+    struct rowcount r;
+    for (uint32_t i = 1; i <= 3; i++)
+        write_row(i, 10);
+    wait_for(3);
+    rowcount_init(&r, t.storage);
+    rowcount_poll(&r, &t.loop, &(struct storage_counters){.rows = 8, .rows_deleted = 5});
+    while (r.running)
+        uv_run(&t.loop, UV_RUN_ONCE);
+    assert_int_equal(rowcount_rows(&r, &(struct storage_counters){.rows = 8, .rows_deleted = 7}), 1);
+    assert_int_equal(rowcount_rows(&r, &(struct storage_counters){.rows = 99, .rows_deleted = 90}), 3);
+    assert_int_equal(rowcount_rows(&r, &(struct storage_counters){.rows = 8, .rows_deleted = 90}), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -221,6 +236,7 @@ int main(void)
         test(test_deletes_and_queries_see_what_was_asked_before),
         test(test_trees_are_read_in_the_pool_and_kept_by_the_thread),
         test(test_the_sequence_told_is_durable),
+        test(test_deleted_rows_leave_the_count_at_once),
         test(test_waiting_for_the_pool_makes_no_count_dear),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
