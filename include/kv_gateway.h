@@ -43,6 +43,9 @@ enum kv_gateway_flag {
     /* For a get with KV_THROUGH_NODE: `stamp` is the version of the key's tombstone, and zero for any other row, even an expired
      * one. The value is unspecified. Since 0.6.0. */
     KV_TOMBSTONE_VERSION = 1 << 26,
+    /* kv_scan lists the collections that may have orphaned pages. Listing a key's pages removes it from this list for a while. An
+     * entry's `value_len` is 1 if the root has expired. Older nodes make the scan fail with KV_E_UNSUPPORTED. Since 0.7.0. */
+    KV_SCAN_ORPHANS = 1 << 28,
 };
 
 /* As the `ttl_ms` of a transaction's delete: if the key is already absent, its new tombstone is no change for Redis's WATCH. */

@@ -36,6 +36,8 @@ int client_paged_check(struct client *c, const struct client_order *o)
 
 bool client_paged_must_avoid(const struct client_request *r, const struct client_node *p)
 {
+    if (r->done.op == CLIENT_SCAN && (r->flags & KV_SCAN_ORPHANS))
+        return release_known_before(p->release, RELEASE_0_7);
     return release_known_before(p->release, RELEASE_0_6) && client_is_write(r) &&
            (collection_is_page_key(blob_bytes(r->key)) || row_is_root(&r->row));
 }

@@ -14,7 +14,8 @@ struct client_request;
 /* Refuses an order that would write a root or a page without KV_PAGED. */
 int client_paged_check(struct client *c, const struct client_order *o);
 
-/* A node before 0.6.0 has no feature gate for roots and pages, so it must not be sent any. */
+/* A node before 0.6.0 has no feature gate for roots and pages, so it must not be sent any. One before 0.7.0 would answer a
+ * request for orphans with all pages. */
 bool client_paged_must_avoid(const struct client_request *r, const struct client_node *p);
 
 /* The outcome of reading a root's pages. KV_E_STALE means that they have been collected. */

@@ -284,7 +284,8 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t)
             .locked_keys = r->flags & CLIENT_SCAN_LOCKED_KEYS,
             .lock_log = r->flags & CLIENT_SCAN_LOCK_LOG,
             .lock_images = r->flags & CLIENT_SCAN_LOCK_IMAGES,
-            .pages = r->flags & (KV_SCAN_PAGES | KV_SCAN_PAGES_OF_KEY),
+            .pages = r->flags & (KV_SCAN_PAGES | KV_SCAN_PAGES_OF_KEY | KV_SCAN_ORPHANS),
+            .orphans = r->flags & KV_SCAN_ORPHANS,
             .one_partition = r->flags & KV_SCAN_PAGES_OF_KEY,
         };
     else if (m->type == MSG_STATUS_GET)

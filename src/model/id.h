@@ -28,6 +28,7 @@ enum id_owner {
     ID_RELAY, /* Batches of writes for other data centres. */
     ID_LOCK_SWEEP,
     ID_EXPIRY,
+    ID_ORPHANS,
 };
 
 #define ID_SERIAL_BITS 56

@@ -210,10 +210,10 @@ struct msg_scan {
     uint32_t limit;          /* rows to return at most; 0: SCAN_PAGE_MAX */
     uint8_t strict_complete; /* refuse (unavailable) unless every partition is covered by N-W+1 homes */
     uint32_t timeout_us;
-    bool local_quorum;          /* As REQ_LOCAL_QUORUM. */
-    bool locked_keys;           /* Locked keys are marked, and listed even if they are dead. */
-    bool lock_log, lock_images; /* See server/node/conditional/lock_log.h. */
-    bool pages, one_partition;  /* See Scan in gureum.proto. */
+    bool local_quorum;                  /* As REQ_LOCAL_QUORUM. */
+    bool locked_keys;                   /* Locked keys are marked, and listed even if they are dead. */
+    bool lock_log, lock_images;         /* See server/node/conditional/lock_log.h. */
+    bool pages, one_partition, orphans; /* See Scan in gureum.proto. */
 };
 
 struct scan_entry {
@@ -323,7 +323,7 @@ struct msg_range {
     struct bytes prefix;
     uint32_t limit;    /* rows at most; those without the prefix do not count, but in 0.2.0 and older */
     bool local_quorum; /* As in msg_read. */
-    bool pages;
+    bool pages, orphans;
     uint64_t until_token; /* Unless it is 0, the range ends before this token. */
 };
 

@@ -2,6 +2,7 @@
 #ifndef MODEL_PAGED_H
 #define MODEL_PAGED_H
 
+#include "base/collection_magic.h"
 #include "model/row.h"
 
 /* Returns the size of the whole collection if the row's visible value is a root, and otherwise 0. */
@@ -10,6 +11,12 @@ uint64_t row_paged_bytes(const struct row *row, struct bytes payload);
 static inline bool row_is_root(const struct row *row)
 {
     return row->payload && row_paged_bytes(row, blob_bytes(row->payload)) > 0;
+}
+
+/* The id of a ticket ends in zeros (collection/pager/page_id.h). */
+static inline bool collection_is_ticket_key(struct bytes key)
+{
+    return collection_is_page_key(key) && be64_get(key.data + key.len - sizeof(uint64_t)) == 0;
 }
 
 /* Whether a node before 0.6.0 would reject the row, or show it to clients that must not see it. */

@@ -45,6 +45,7 @@ static void scan_encode(struct encoder *e, const struct message *m)
     body.lock_log = scan->lock_log;
     body.lock_images = scan->lock_images;
     body.pages = scan->pages;
+    body.orphans = scan->orphans;
     body.one_partition = scan->one_partition;
     wire_put_body(e, &body);
 }
@@ -63,6 +64,7 @@ static void scan_decode(struct decoder *d, const void *body, struct message *m)
         .lock_log = b->lock_log != 0,
         .lock_images = b->lock_images != 0,
         .pages = b->pages != 0,
+        .orphans = b->orphans != 0,
         .one_partition = b->one_partition != 0,
     };
 }
@@ -135,6 +137,7 @@ static void range_encode(struct encoder *e, const struct message *m)
     body.limit = range->limit;
     body.local_quorum = range->local_quorum;
     body.pages = range->pages;
+    body.orphans = range->orphans;
     body.until_token = range->until_token;
     wire_put_body(e, &body);
 }
@@ -148,6 +151,7 @@ static void range_decode(struct decoder *d, const void *body, struct message *m)
         .limit = b->limit,
         .local_quorum = b->local_quorum != 0,
         .pages = b->pages != 0,
+        .orphans = b->orphans != 0,
         .until_token = b->until_token,
     };
 }

@@ -48,7 +48,7 @@ struct scan {
     uint64_t began_us, deadline_us;
     uint64_t retry_us; /* when those that are held are asked again; UINT64_MAX: there are none */
     uint32_t limit;    /* rows to return */
-    bool strict_complete, local_quorum, locked_keys, pages;
+    bool strict_complete, local_quorum, locked_keys, pages, orphans;
     uint32_t scope; /* Of the members that were asked. */
     bool outdated;  /* the ring has changed: the page is begun anew with the next tick */
     struct buf after_key, prefix;
@@ -214,6 +214,7 @@ static void ask(struct scans *all, struct scan *s, struct outbox *out)
         m->range.limit = rows_of_each(all->ring, s);
         m->range.local_quorum = s->scope != SCOPE_GLOBAL;
         m->range.pages = s->pages;
+        m->range.orphans = s->orphans;
         m->range.until_token = s->until_token;
     }
 }
@@ -435,6 +436,7 @@ static int scan_begin(struct scan *s, const struct ring *ring, uint64_t now_us, 
     s->local_quorum = q->local_quorum;
     s->locked_keys = q->locked_keys;
     s->pages = q->pages;
+    s->orphans = q->orphans;
     struct cursor after = q->after;
     if (q->one_partition) {
         uint32_t partition = ring_partition(ring, key_token(q->prefix));

@@ -85,6 +85,7 @@
 #include "server/node/conditional/rewrites.h"
 #include "server/node/conditional/tenures.h"
 #include "server/node/conditional/verdicts.h"
+#include "server/node/orphans/orphans.h"
 #include "server/node/probe_path.h"
 #include "server/node/replica.h"
 #include "server/node/roster.h"
@@ -488,6 +489,7 @@ struct node {
     struct rewrites rewrites;
     struct lock_log lock_log;
     struct lock_sweep lock_sweep;
+    struct orphans orphans;
     struct actors actors;
     struct support support;
     struct hints *hints;

@@ -59,6 +59,7 @@ static void take_config(struct node *n, const struct node_config *c)
     prng_init(&n->prng, c->seed);
     actors_init(&n->actors, c->seed);
     support_restore(n, c->support);
+    orphans_init(n);
     doubts_restore(n, c->doubts);
     lock_sweep_init(&n->lock_sweep, c->locks);
     clock_init(&n->clock, c->hlc_floor);

@@ -198,6 +198,7 @@ static const struct part parts[] = {
     {NULL, NULL, NULL, NULL, NULL, replica_check, replica_deinit},
     {NULL, NULL, NULL, lock_log_tick, lock_log_deadline_us, NULL, lock_log_deinit},
     {NULL, NULL, NULL, lock_sweep_tick, lock_sweep_deadline_us, NULL, lock_sweep_deinit},
+    {NULL, NULL, NULL, NULL, NULL, NULL, orphans_deinit},
     {NULL, NULL, NULL, NULL, NULL, NULL, promises_deinit},
     {NULL, NULL, NULL, NULL, NULL, NULL, held_deinit},
     {NULL, NULL, NULL, NULL, NULL, NULL, deeds_deinit},
@@ -308,6 +309,7 @@ static void row_read(struct node *n, const struct event *in)
     case ID_NODE: health_disk_probed(n, in); break;
     case ID_ACTOR: actors_read(n, in); break;
     case ID_FOLLOW: follow_merged_read(n, in); break;
+    case ID_ORPHANS: orphans_stored(n, in); break;
     default: replica_read(n, in); break;
     }
 }
@@ -324,6 +326,7 @@ static void page(struct node *n, const struct event *in)
     case ID_FOLLOW: follow_stored(n, in); break;
     case ID_LOCK_SWEEP: lock_sweep_stored(n, in); break;
     case ID_EXPIRY: expiry_stored(n, in); break;
+    case ID_ORPHANS: orphans_stored(n, in); break;
     default: KV_ASSERT(false); /* no other part reads pages */
     }
 }

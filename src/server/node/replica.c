@@ -475,16 +475,13 @@ void replica_read(struct node *n, const struct event *in)
 
 /* ---- RANGE ---- */
 
-static void reply_range_failed(struct node *n, struct endpoint to, uint64_t id, int status)
-{
-    outbox_send(n->out, to, MSG_RANGE_PAGE, id)->range_page.status = status;
-}
-
 static int range(struct node *n, struct endpoint from, const struct message *m)
 {
     const struct msg_range *q = &m->range;
     if (q->after.key.len > KEY_MAX_BYTES || q->prefix.len > KEY_MAX_BYTES)
         return KV_E_INVALID;
+    if (q->pages && orphans_range(n, from, m))
+        return KV_OK;
     struct replica_op *op;
     int rc = begin(n, from, m, &op);
     if (rc != KV_OK)
@@ -508,7 +505,7 @@ void replica_page(struct node *n, const struct event *in)
     int status = status_now(n, op, entries ? in->page.status : KV_E_NO_MEMORY);
     r->pages++;
     if (status != KV_OK) {
-        reply_range_failed(n, op->from, op->id, status);
+        outbox_send(n->out, op->from, MSG_RANGE_PAGE, op->id)->range_page.status = status;
         end(r, op);
         return;
     }
@@ -568,7 +565,7 @@ void replica_message(struct node *n, struct endpoint from, struct message *m, bo
         if (rc == KV_OK)
             rc = range(n, from, m);
         if (rc != KV_OK)
-            reply_range_failed(n, from, m->id, rc);
+            outbox_send(n->out, from, MSG_RANGE_PAGE, m->id)->range_page.status = rc;
         break;
     }
     if (rc != KV_OK)

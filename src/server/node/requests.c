@@ -265,6 +265,8 @@ static void scan(struct node *n, struct inbound *c, struct message *m)
     int rc = admit(n, c, m);
     if (rc == KV_OK && (q->after.key.len > KEY_MAX_BYTES || q->prefix.len > KEY_MAX_BYTES))
         rc = KV_E_TOO_LARGE;
+    if (rc == KV_OK && q->orphans && !support_allows(&n->support, FEATURES_SEALING))
+        rc = KV_E_UNSUPPORTED; /* An older member would list all its pages. */
     if (rc != KV_OK) {
         outbox_send(n->out, to_conn(c->id), MSG_SCAN_PAGE, m->id)->scan_page.status = rc;
         return;

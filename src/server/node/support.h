@@ -31,6 +31,11 @@ static inline bool support_allows(const struct support *s, enum features feature
     return s->level[features] >= SUPPORT_ALL;
 }
 
+static inline bool support_is_used(const struct support *s, enum features features)
+{
+    return s->level[features] == SUPPORT_IN_USE;
+}
+
 void support_restore(struct node *n, struct bytes stored);
 int support_ring_set(struct node *n);
 void support_written(struct node *n, int status);

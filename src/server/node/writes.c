@@ -14,6 +14,8 @@ struct effect *node_write_row(struct node *n, uint64_t op, struct bytes key, con
     follow_write(n, op, key, row);
     lock_log_note(n, key, row, blob_bytes(row->payload));
     lock_sweep_note(n, key, row, blob_bytes(row->payload));
+    if (support_is_used(&n->support, FEATURES_LARGE))
+        orphans_note(n, key, row, blob_bytes(row->payload));
     struct effect *e = outbox_add(n->out, EF_STORE_WRITE);
     e->op = op;
     e->write.key = key;
@@ -38,6 +40,7 @@ void write_pack(void *node, uint64_t op, struct blob *pack)
         drop_wrote(n->drop, n->now, key_token(p.key));
         lock_log_note(n, p.key, &p.row, p.payload);
         lock_sweep_note(n, p.key, &p.row, p.payload);
+        orphans_note(n, p.key, &p.row, p.payload);
         if (hlc > newest && clock_accepts(&n->clock, n->now.wall_ms, hlc))
             newest = hlc;
     }

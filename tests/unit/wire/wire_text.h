@@ -232,7 +232,7 @@ static void say_scan(struct buf *out, const struct message *m)
         say_bytes(out, "prefix", m->scan.prefix);
         SAY(out, {"limit", m->scan.limit}, {"strict_complete", m->scan.strict_complete},
             {"timeout_us", m->scan.timeout_us}, {"pages", m->scan.pages},
-            {"one_partition", m->scan.one_partition});
+            {"one_partition", m->scan.one_partition}, {"orphans", m->scan.orphans});
         break;
     case MSG_SCAN_PAGE:
         say_status(out, m->scan_page.status);
@@ -243,7 +243,8 @@ static void say_scan(struct buf *out, const struct message *m)
     case MSG_RANGE:
         say_cursor(out, &m->range.after);
         say_bytes(out, "prefix", m->range.prefix);
-        SAY(out, {"limit", m->range.limit}, {"pages", m->range.pages}, {"until_token", m->range.until_token});
+        SAY(out, {"limit", m->range.limit}, {"pages", m->range.pages}, {"until_token", m->range.until_token},
+            {"orphans", m->range.orphans});
         break;
     case MSG_RANGE_PAGE:
         say_status(out, m->range_page.status);

@@ -32,6 +32,7 @@ enum work_class work_class_of(const struct effect *effect, work_at_risk *at_risk
     case ID_PURGE:
     case ID_EXPIRY:
     case ID_DROP: return WORK_CLEANUP;
+    case ID_ORPHANS:
     case ID_LOCK_SWEEP: return effect->type == EF_STORE_ROWS ? WORK_CLEANUP : WORK_NONE;
     case ID_TAKEOVER:
     case ID_ENTROPY: break;
