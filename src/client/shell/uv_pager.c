@@ -13,14 +13,12 @@ struct sleeper {
     void *arg;
 };
 
-/* Pages never change, so they stay out of a session's token. A scan covers what the handle's certificate permits. */
+/* Pages never change, so they stay out of a session's token. */
 static int submit(void *context, const struct pager_order *from)
 {
     struct kv *kv = context;
     struct kv_session *session = kv->session;
     struct client_order order = client_pager_order(from);
-    if (order.op == CLIENT_SCAN && order.key.len == 0)
-        order.key = bytes_str(kv->identity.prefix);
     if (order.op != CLIENT_TXN)
         kv->session = NULL;
     int rc = kv_submit(kv, &order);
@@ -73,8 +71,10 @@ static uint64_t time_ms(void *context)
 
 struct pager *uv_pager_create(struct kv *kv, const struct pager_config *config)
 {
+    struct pager_config own = *config;
     uint64_t seed;
+    own.prefix = kv->identity.prefix;
     if (uv_random(NULL, NULL, &seed, sizeof seed, 0, NULL) != 0)
         return NULL;
-    return pager_create(&(struct pager_port){submit, sleep_for, time_ms, kv}, config, seed);
+    return pager_create(&(struct pager_port){submit, sleep_for, time_ms, kv}, &own, seed);
 }

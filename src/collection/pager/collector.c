@@ -73,7 +73,6 @@ static void separate_garbage(struct task *task)
     for (size_t i = 0; i < candidate_count(s);) {
         struct page_id guard = guard_of(&candidate_at(s, i)->id);
         bool has_ended = candidate_at(s, i)->guard == GUARD_ENDED || guard_is_below(&guard, s->version);
-        s->has_spared |= !has_ended;
         for (size_t end = group_end(s, i); i < end; i++) {
             struct page_id id = candidate_at(s, i)->id;
             if (!has_ended || page_set_find(&s->reached, buf_bytes(&s->key), &id))
@@ -139,10 +138,10 @@ static bool has_abandoned_version(const struct sweep *s)
     return false;
 }
 
+/* A member that was silent during the listing may be cut off, long before the failure detector reports an outage. */
 static bool may_fence(const struct sweep *s)
 {
-    const struct pager *pager = s->task.pager;
-    return s->fence == FENCE_NONE && pager->port.time_ms(pager->port.context) >= pager->outage_end_ms;
+    return s->fence == FENCE_ALLOWED && !pager_is_in_outage(s->task.pager);
 }
 
 enum finding { FOUND_VALUE, FOUND_TOMBSTONE, FOUND_NO_PROOF };
@@ -154,7 +153,8 @@ static void judge_root(struct task *task, enum finding found, struct bytes value
         s->fence = found == FOUND_VALUE ? FENCE_TOUCHED : FENCE_BURIED;
         task->step = write_fence;
     } else if (found == FOUND_NO_PROOF) {
-        task_fail(task, KV_E_STALE, "no tombstone proves yet that the key is gone; try again");
+        task_fail(task, KV_E_STALE,
+                  "the pages of an expired or long deleted key are kept while a node is down or catching up");
     } else {
         s->root_bytes = collection_is_root(value) ? collection_counted_bytes(value) : 0;
         page_walk_begin(&s->walk, value);
@@ -259,7 +259,7 @@ static int compare_ids(const void *a, const void *b)
 static void group_candidates(struct task *task)
 {
     struct sweep *s = sweep_of(task);
-    uint64_t now_ms = task->pager->port.time_ms(task->pager->port.context);
+    uint64_t now_ms = pager_time_ms(task->pager);
     task->step = NULL;
     if (candidate_count(s) == 0)
         return;
@@ -294,8 +294,7 @@ static void on_listed(struct task *task, struct reply reply)
             task_check(task, buf_append(&s->candidates, bytes_of(&c, sizeof c)));
     }
     task_check(task, cursor_advance(&s->cursor, &s->cursor_key, reply.scan));
-    s->listing_us += reply.scan->us;
-    s->has_spared |= !reply.scan->complete || candidate_count(s) >= CANDIDATES_MAX;
+    s->fence = reply.scan->all_answered ? FENCE_ALLOWED : FENCE_FORBIDDEN;
     if (reply.scan->done || candidate_count(s) >= CANDIDATES_MAX)
         task->step = group_candidates;
 }
@@ -312,9 +311,19 @@ static void list_pages(struct task *task)
 
 /* ---- the interface ---- */
 
+bool pager_status_shows_outage(const struct kv_status *status)
+{
+    const uint32_t problems = KV_PROBLEM_CATCHING_UP | KV_PROBLEM_HINTS_PENDING | KV_PROBLEM_UNREACHABLE;
+    for (uint32_t i = 0; status->status == KV_OK && i < status->count; i++)
+        if (status->members[i].in_ring &&
+            (status->members[i].state != KV_ALIVE || (status->problems[i] & problems)))
+            return true;
+    return status->status != KV_OK;
+}
+
 void pager_note_outage(struct pager *pager)
 {
-    pager->outage_end_ms = pager->port.time_ms(pager->port.context) + pager->config.scan_ms;
+    pager->outage_end_ms = pager_time_ms(pager) + pager->config.scan_ms;
 }
 
 struct sweep *sweep_create(struct pager *pager, struct bytes key)

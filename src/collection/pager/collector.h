@@ -19,5 +19,21 @@ void pager_note_write(struct pager *pager, struct bytes key, struct bytes value)
 /* Reports that a member is down or lacks writes. An unordered put may then be waiting for its replicas, and would lose against a
  * new version of its key. For the next `scan_ms`, the collector therefore leaves the garbage that needs such a version. */
 void pager_note_outage(struct pager *pager);
+bool pager_status_shows_outage(const struct kv_status *status);
+
+struct pager_demand {
+    struct bytes prefix;
+    /* The collector has given up on `key`. If `key` is empty, the scan has failed, and meets no further key. */
+    void (*on_failure)(struct pager_demand *demand, struct bytes key, int status, const char *message);
+
+    /* The pager sets the rest. */
+    double part; /* This much of the store has been listed, from 0 to 1. */
+    uint64_t key_count;
+    bool has_ended;
+};
+
+/* Makes the ticks visit each collection once, as fast as they can, instead of collecting in the background. The grace period and
+ * the pause during an outage still apply. Call it before the first tick. `demand` is borrowed until it has ended. */
+int pager_collect_all(struct pager *pager, struct pager_demand *demand);
 
 #endif

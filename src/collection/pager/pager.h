@@ -46,6 +46,8 @@ struct pager_config {
     uint32_t abandon_ms;  /* The collector ends a guard under which no page was written for this long. */
     uint32_t scan_ms;     /* The shortest pause between two scans of the store for pages. */
     uint32_t partitions;  /* Those of the ring, or a multiple. */
+    const char
+        *prefix; /* The collector covers only the keys that begin with it. It is borrowed, and may be NULL. */
 
     /* These protect the cache if views are searched on other threads. They may be NULL. */
     void (*lock)(void *arg), (*unlock)(void *arg);
@@ -55,8 +57,9 @@ struct pager_config {
 struct pager_stats {
     uint64_t cache_bytes, cache_hits;
     uint64_t pages_read, pages_written, pages_deleted;
-    uint64_t pages_lost; /* How often an operation has met a lost page. */
-    uint64_t restarts;   /* How often an operation has met a collected page. */
+    uint64_t pages_lost;  /* How often an operation has met a lost page. */
+    uint64_t restarts;    /* How often an operation has met a collected page. */
+    uint64_t scan_age_ms; /* Since any collector last completed a scan of the store. */
 };
 
 /* `message` is a sentence for the user, and never NULL. The callback may destroy the object that it belongs to. */

@@ -21,6 +21,21 @@ struct pager {
     bool is_closing;
 };
 
+static inline uint64_t pager_time_ms(const struct pager *pager)
+{
+    return pager->port.time_ms(pager->port.context);
+}
+
+static inline bool pager_is_in_outage(const struct pager *pager)
+{
+    return pager_time_ms(pager) < pager->outage_end_ms;
+}
+
+static inline struct bytes pager_prefix(const struct pager *pager)
+{
+    return bytes_str(pager->config.prefix ? pager->config.prefix : "");
+}
+
 /* Copies the page into `arena`. Returns nothing if the page is not cached, or the arena is full. */
 struct bytes cache_find(struct pager *pager, struct bytes key, const struct page_id *id, struct arena *arena);
 void cache_add(struct pager *pager, struct bytes key, const struct page_id *id, struct bytes page);
@@ -90,12 +105,10 @@ struct sweep {
     struct buf cursor_key;
     struct kv_cursor cursor;
     struct kv_stamp version;
-    enum { FENCE_NONE, FENCE_BURIED, FENCE_TOUCHED } fence; /* What the pass has written to the key. */
+    enum { FENCE_FORBIDDEN, FENCE_ALLOWED, FENCE_BURIED, FENCE_TOUCHED } fence;
     struct page_set reached;
     struct walk walk;
-    uint64_t listing_us;
     size_t root_bytes;  /* The size of the collection if it is paged, or 0. */
-    bool has_spared;    /* A guard still holds, or the listing was incomplete. */
     pager_done_fn done; /* Of pager_collect. */
     void *arg;
 };

@@ -112,6 +112,9 @@ static void deliver(struct request *r, struct reply reply, const char *message)
 {
     bool is_answer =
         reply.status == KV_OK || reply.status == KV_E_NOT_FOUND || reply.status == KV_E_CONDITION;
+    if (r->shared && reply.status == KV_E_UNAVAILABLE && (r->order.request.flags & KV_STRICT))
+        message = "a page of this large collection has not arrived here yet, and a majority of its replicas "
+                  "cannot be reached";
     stop_sharing(r);
     while (!list_empty(&r->waiters)) { /* A callback may cancel any other waiter. */
         struct waiter *w = container_of(r->waiters.next, struct waiter, in_request);

@@ -187,6 +187,8 @@ static void note_page(struct paged *p, const struct pager_order *order)
 {
     struct page_id id;
     struct bytes key = page_key_split(order->key, &id);
+    if (guard_kind_of(&id) == GUARD_SCAN_RECORD)
+        return;
     struct page_record *record = sim_must(page_set_note(&p->pages, key, &id));
     const struct ring *ring = sim_ring(p->sim);
     KV_ASSERT(!ring || ring_partition(ring, key_token(key)) == ring_partition(ring, key_token(order->key)));
@@ -250,7 +252,7 @@ static void count_row(struct bytes page_key, const struct row *row, void *arg)
     struct sim *s = g->paged->sim;
     struct page_id id;
     struct bytes key = page_key_split(page_key, &id);
-    if (key.len == 0 || (row->flags & ROW_TOMBSTONE))
+    if (key.len == 0 || guard_kind_of(&id) == GUARD_SCAN_RECORD || (row->flags & ROW_TOMBSTONE))
         return;
     for (uint32_t i = 1; i <= s->config.nodes; i++) {
         const struct row *other = is_member(s, i) ? sim_store_row(sim_store(s, i), page_key) : NULL;

@@ -91,14 +91,6 @@ static struct bytes stored(struct bytes key)
     return buf_bytes(&row_of(key)->value);
 }
 
-static uint32_t count_pages(void)
-{
-    uint32_t count = 0;
-    list_each (it, &store.rows)
-        count += row_is_page(container_of(it, struct fake_row, link));
-    return count;
-}
-
 /* Returns a list of consecutive numbers. */
 static struct bytes numbers(uint32_t first, uint32_t count)
 {
@@ -442,6 +434,7 @@ static void the_pages_of_dead_writers_and_deleted_keys_go(void **state)
     pass_ms(11000);
     assert_int_equal(count_pages(), 0);
 
+    pass_ms(2 * pager_defaults().scan_ms); /* A scan notices that no page is left. */
     memset(store.requests, 0, sizeof store.requests);
     pass_ms(300000);
     assert_in_range(store.requests[PAGER_SCAN], 1, 10);

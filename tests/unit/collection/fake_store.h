@@ -9,10 +9,12 @@
 #include "base/hash.h"
 #include "base/list.h"
 #include "base/map.h"
-#include "collection/pager/pager.h"
+#include "collection/pager/page_id.h"
 #include "collection/pager/port.h"
 #include "kv_gateway.h"
 #include "model/clock.h"
+#include "model/collection/collection.h"
+#include "server/node/orphans/table.h"
 
 #define FAKE_SCAN_ROWS 100U
 
@@ -20,7 +22,7 @@ struct fake_row {
     struct list link;
     struct buf key, value;
     struct kv_stamp stamp;
-    uint64_t ttl_ms;
+    uint64_t token, ttl_ms;
     bool live;
 };
 
@@ -43,6 +45,9 @@ static struct fake_store {
     uint32_t refusals; /* So many requests for pages end with `refusal`. */
     int refusal;
     bool is_sloppy; /* Puts are unordered. */
+    bool is_full, lacks_quorum, has_silent_member;
+    uint32_t scan_us; /* What a scan reports as its duration. */
+    struct orphan_table orphans;
 } store;
 
 static inline void must(int status)
@@ -57,6 +62,7 @@ static inline struct fake_row *row_of(struct bytes key)
         row = calloc(1, sizeof *row);
         KV_ASSERT(row);
         must(buf_set(&row->key, key));
+        row->token = key_token(key);
         must(map_set(&store.by_hash, hash64(key), row));
         list_push_back(&store.rows, &row->link);
     }
@@ -73,13 +79,25 @@ static inline void row_set(struct fake_row *row, bool live, struct bytes value)
 {
     buf_deinit(&row->value);
     must(buf_set(&row->value, value));
+    orphan_table_note_row(&store.orphans, buf_bytes(&row->key),
+                          collection_is_root(value) ? collection_counted_bytes(value) : 0, 0);
     row->live = live;
     row->stamp = next_stamp();
 }
 
 static inline bool row_is_page(const struct fake_row *row)
 {
-    return row->live && collection_is_page_key(buf_bytes(&row->key));
+    struct page_id id;
+    return row->live && page_key_split(buf_bytes(&row->key), &id).len &&
+           guard_kind_of(&id) != GUARD_SCAN_RECORD;
+}
+
+static inline uint32_t count_pages(void)
+{
+    uint32_t count = 0;
+    list_each (it, &store.rows)
+        count += row_is_page(container_of(it, struct fake_row, link));
+    return count;
 }
 
 static inline int fake_update(struct fake_row *row, const struct kv_update *u)
@@ -117,22 +135,68 @@ static inline int fake_txn(struct fake_answer *a, const struct kv_txn *txn)
     return KV_OK;
 }
 
-static inline void fake_scan(struct fake_answer *a, const struct pager_order *o)
+static inline void add_entry(struct fake_answer *a, const struct fake_row *row, uint32_t value_len)
+{
+    struct kv_scan_entry entry = {
+        .key = row->key.data, .key_len = row->key.len, .stamp = row->stamp, .value_len = value_len};
+    must(buf_append(&a->bytes, bytes_of(&entry, sizeof entry)));
+    a->page.next = (struct kv_cursor){row->token, entry.key, entry.key_len};
+    a->page.entries = (const void *)a->bytes.data;
+    a->page.count++;
+}
+
+/* The order of one key's pages does not matter, so they come as they were written. */
+static inline void list_pages_of_key(struct fake_answer *a, const struct pager_order *o)
 {
     struct list *it =
         o->after.key_len ? row_of(bytes_of(o->after.key, o->after.key_len))->link.next : store.rows.next;
-    store.listings += (o->request.flags & KV_SCAN_PAGES_OF_KEY) && !o->after.key_len;
+    store.listings += !o->after.key_len;
+    orphan_table_note_visit(&store.orphans, o->key, store.now_ms);
     for (; it != &store.rows && a->page.count < FAKE_SCAN_ROWS; it = it->next) {
         const struct fake_row *row = container_of(it, struct fake_row, link);
-        struct kv_scan_entry entry = {.key = row->key.data, .key_len = row->key.len, .stamp = row->stamp};
-        a->page.next = (struct kv_cursor){.key = entry.key, .key_len = entry.key_len};
-        if (row_is_page(row) && bytes_starts_with(buf_bytes(&row->key), o->key)) {
-            must(buf_append(&a->bytes, bytes_of(&entry, sizeof entry)));
-            a->page.count++;
-        }
+        if (bytes_starts_with(buf_bytes(&row->key), o->key) && row_is_page(row))
+            add_entry(a, row, 0);
     }
-    a->page.entries = (const void *)a->bytes.data;
     a->page.done = it == &store.rows;
+}
+
+static inline void list_all_pages(struct fake_answer *a, const struct pager_order *o)
+{
+    a->page.status = store.lacks_quorum ? KV_E_UNAVAILABLE : KV_OK;
+    for (a->page.next = o->after; !store.lacks_quorum && !a->page.done && a->page.count < FAKE_SCAN_ROWS;) {
+        const struct fake_row *next = NULL;
+        list_each (it, &store.rows) {
+            const struct fake_row *row = container_of(it, struct fake_row, link);
+            if (row->token > a->page.next.token && (!next || row->token < next->token) && row->live &&
+                collection_is_page_key(buf_bytes(&row->key)))
+                next = row;
+        }
+        a->page.done = !next;
+        if (next)
+            add_entry(a, next, 0);
+    }
+}
+
+static inline void list_orphans(struct fake_answer *a, const struct pager_order *o)
+{
+    struct arena arena;
+    arena_init(&arena, SIZE_MAX / 2);
+    struct msg_range range = {.after = {o->after.token, bytes_of(o->after.key, o->after.key_len)}};
+    struct msg_range_page page = orphan_table_list(&store.orphans, &range, store.now_ms, &arena);
+    for (uint32_t i = 0; i < page.count; i++)
+        add_entry(a, row_of(page.entries[i].key), page.entries[i].row.raw_size);
+    a->page.done = page.done;
+    arena_deinit(&arena);
+}
+
+static inline void fake_scan(struct fake_answer *a, const struct pager_order *o)
+{
+    a->page = (struct kv_scan_page){
+        .message = "", .complete = true, .all_answered = !store.has_silent_member, .us = store.scan_us};
+    if (o->request.flags & KV_SCAN_ORPHANS)
+        list_orphans(a, o);
+    else
+        (o->request.flags & KV_SCAN_PAGES_OF_KEY ? list_pages_of_key : list_all_pages)(a, o);
 }
 
 static inline int fake_request(struct fake_answer *a, const struct pager_order *o)
@@ -143,6 +207,8 @@ static inline int fake_request(struct fake_answer *a, const struct pager_order *
         store.refusals--;
         return store.refusal;
     }
+    if (store.is_full && o->op == PAGER_PUT)
+        return KV_E_OVERLOADED;
     if (o->op == PAGER_UPDATE)
         status = fake_update(row, &o->update);
     else if (o->op != PAGER_GET)
@@ -166,8 +232,7 @@ static inline struct fake_answer *answer_after(uint32_t ms)
 {
     struct fake_answer *a = malloc(sizeof *a);
     KV_ASSERT(a);
-    *a = (struct fake_answer){
-        .due_ms = store.now_ms + ms, .result.message = "", .page = {.complete = true, .us = 1000}};
+    *a = (struct fake_answer){.due_ms = store.now_ms + ms, .result.message = ""};
     list_push_back(&store.answers, &a->link);
     return a;
 }
@@ -226,7 +291,7 @@ static inline void store_advance(void)
 
 static inline void store_open(void)
 {
-    store = (struct fake_store){.now_ms = UINT64_C(1700000000000)};
+    store = (struct fake_store){.now_ms = UINT64_C(1700000000000), .scan_us = 1000};
     list_init(&store.rows);
     list_init(&store.answers);
 }
@@ -239,6 +304,7 @@ static inline void store_close(void)
         buf_deinit(&container_of(it, struct fake_row, link)->key);
         buf_deinit(&container_of(it, struct fake_row, link)->value);
     }
+    orphan_table_deinit(&store.orphans);
     map_deinit_freeing(&store.by_hash);
 }
 
