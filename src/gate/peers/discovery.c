@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/backoff.h"
+#include "collection/pager/collector.h"
 #include "gate/gate.h"
 #include "gate/readiness.h"
 #include "kv_gateway.h"
@@ -46,6 +47,7 @@ struct discovery {
     struct buf registration; /* The encoding of `self`. */
     struct probe probe;
     struct round round;
+    bool only_probes;
 };
 
 struct discovery *discovery_create(struct gate *g, struct registration *self,
@@ -62,6 +64,11 @@ struct discovery *discovery_create(struct gate *g, struct registration *self,
     d->arg = arg;
     d->probe.interval_ms = 0;
     return d;
+}
+
+void discovery_only_probe(struct discovery *d)
+{
+    d->only_probes = true;
 }
 
 void discovery_destroy(struct discovery *d)
@@ -181,9 +188,9 @@ static void end_probe(struct discovery *d, bool found_both, bool found_either)
 }
 
 /* The data centre decides which gateways are substitutes, so a gateway must know it before it registers. */
-static bool awaits_datacenter(const struct discovery *d)
+static bool may_register(const struct discovery *d)
 {
-    return d->gate->o->locality && !*d->self->datacenter;
+    return !d->only_probes && (!d->gate->o->locality || *d->self->datacenter);
 }
 
 static void learn_datacenter(struct discovery *d)
@@ -209,20 +216,10 @@ static void on_strict_checked(int status, bool served, void *arg)
         end_probe(arg, served, true);
 }
 
-static bool shows_outage(const struct kv_status *status)
-{
-    const uint32_t problems = KV_PROBLEM_CATCHING_UP | KV_PROBLEM_HINTS_PENDING | KV_PROBLEM_UNREACHABLE;
-    for (uint32_t i = 0; i < status->count; i++)
-        if (status->members[i].in_ring &&
-            (status->members[i].state != KV_ALIVE || (status->problems[i] & problems)))
-            return true;
-    return false;
-}
-
 static void on_probed(const struct kv_status *status, void *arg)
 {
     struct discovery *d = arg;
-    d->gate->has_outage = status->status != KV_OK || shows_outage(status);
+    d->gate->has_outage = pager_status_shows_outage(status);
     if (status->status != KV_OK) {
         end_probe(d, false, false);
         d->round.due_ms = 0; /* The nodes may have restarted with empty directories. */
@@ -232,7 +229,8 @@ static void on_probed(const struct kv_status *status, void *arg)
     if (status->copy_count > 1)
         d->gate->majority = health_evaluate(status).majority;
     enum readiness readiness = gate_readiness(d->gate, status, NULL);
-    if (readiness == READY_FOR_BOTH) { /* A cluster that is still forming does not know its releases. */
+    /* A cluster that is still forming denies features that it has. Its yes is always valid, and full disks need the collector. */
+    if (readiness == READY_FOR_BOTH || status->supports_pages) {
         d->gate->upgrading = !status->orders_writes;
         d->gate->page_support = status->supports_pages ? PAGES_SUPPORTED : PAGES_UNSUPPORTED;
     }
@@ -241,7 +239,7 @@ static void on_probed(const struct kv_status *status, void *arg)
     else
         end_probe(d, readiness == READY_FOR_BOTH, readiness != READY_FOR_NEITHER);
     d->calls->answered(d->arg, status);
-    if (awaits_datacenter(d))
+    if (!may_register(d))
         return;
     begin_round(d, status);
     if (status->gateways)
@@ -259,8 +257,8 @@ void discovery_tick(struct discovery *d)
         return;
     d->probe.pending = true;
     const struct kv_request request = {.timeout_ms = REQUEST_TIMEOUT_MS};
-    int rc = awaits_datacenter(d) ? kv_status(d->gate->kv, &request, on_probed, d)
-                                  : register_at(d, NULL, on_probed);
+    int rc =
+        may_register(d) ? register_at(d, NULL, on_probed) : kv_status(d->gate->kv, &request, on_probed, d);
     if (rc != KV_OK) /* A handle that is full of requests is busy, not isolated. */
         schedule_probe(d, PROBE_INTERVAL_MS);
 }

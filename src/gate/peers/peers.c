@@ -350,6 +350,8 @@ static void on_answered(void *arg, const struct kv_status *status)
 static void on_health(void *arg, enum health health, bool has_a_quorum)
 {
     struct peers *p = arg;
+    if (p->phase == PEERS_ALONE) /* Its clients have no other gateway to go to. */
+        return;
     p->view.has_a_quorum = has_a_quorum;
     view_set_health(&p->view, health);
 }
@@ -360,8 +362,9 @@ static void on_tick(uv_timer_t *timer)
 {
     struct peers *p = timer->data;
     view_advance(&p->view, uv_now(p->gate->loop));
-    if (p->phase == PEERS_RUNNING) {
+    if (p->phase != PEERS_CLOSED)
         discovery_tick(p->discovery);
+    if (p->phase == PEERS_RUNNING) {
         lab_cuts_tick(&p->cuts, p->gate);
         mesh_tick(p);
     }
@@ -401,10 +404,11 @@ void peers_start(struct peers *p)
             &p->gate->log, LOG_WARN,
             "event=peers_disabled text=\"the certificate names no host, so this gateway takes no part in "
             "failover or PUBLISH; issue it with 'gureum certs client NAME --role ROLE HOST'\"");
-        return;
+        discovery_only_probe(p->discovery);
+    } else {
+        p->phase = PEERS_RUNNING;
+        p->joining = true;
     }
-    p->phase = PEERS_RUNNING;
-    p->joining = true;
     uv_timer_start(&p->timer, on_tick, 0, VIEW_TICK_MS);
 }
 
