@@ -96,6 +96,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A Redis collection has passed half of its limit. The log of {{ $labels.instance }} names the key."
+      - alert: GureumPageScanOverdue
+        expr: gureum_gate_page_scan_age_seconds > 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has seen no complete scan for unused pages for a day. Run kvcli collections collect."
       - alert: GureumCommandsRefused
         # Client libraries probe for unknown commands, and do without them.
         expr: increase(gureum_gate_refusals_total{reason!="unknown"}[10m]) > 0

@@ -86,6 +86,8 @@ static int write_pager(struct pager_stats s, struct buf *out)
         {"pages_lost_total", "counter", "Operations that have met a lost page.", s.pages_lost},
         {"page_restarts_total", "counter", "Operations that started again because a page had been replaced.",
          s.restarts},
+        {"page_scan_age_seconds", "gauge",
+         "Time since the gateways last completed their scan for unused pages.", s.scan_age_ms / 1000},
     };
     int rc = KV_OK;
     for (size_t i = 0; rc == KV_OK && i < sizeof all / sizeof *all; i++)

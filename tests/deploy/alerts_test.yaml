@@ -175,6 +175,19 @@ tests:
           - exp_labels: {severity: warning, job: gureum, instance: a}
             exp_annotations: {summary: A Redis collection has passed half of its limit. The log of a names the key.}
 
+  - name: the scan for unused pages is overdue after a day
+    interval: 1m
+    input_series:
+      - {series: 'gureum_gate_page_scan_age_seconds{job="gureum", instance="a"}', values: 86200+60x5 0x5}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: GureumPageScanOverdue}
+      - {eval_time: 7m, alertname: GureumPageScanOverdue}
+      - eval_time: 5m
+        alertname: GureumPageScanOverdue
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gureum, instance: a}
+            exp_annotations: {summary: a has seen no complete scan for unused pages for a day. Run kvcli collections collect.}
+
   - name: one refusal raises an alert, unless the command is unknown
     interval: 1m
     input_series:

@@ -80,6 +80,7 @@ OPTIONS: dict[str, tuple[Optional[Callable[[str], object]], str]] = {
     "clients": (POSITIVE, "number of clients"),
     "commands": (POSITIVE, "commands per measurement; a cold gateway gets a tenth of them"),
     "data": (path, "keep the loaded data in this directory for later runs"),
+    "deleted": (POSITIVE, "number of lists to delete"),
     "dir": (path, "the servers keep their data in a temporary directory below this one"),
     "elements": (POSITIVE, "size of the large collections"),
     "expiring": (POSITIVE, "number of keys that expire"),

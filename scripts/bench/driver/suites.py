@@ -11,6 +11,7 @@ import sizes
 import storage
 import throughput
 import zones
+from collector import collector
 from datacenters import datacenters, fill_datacenter
 from failover import failover
 from gossip import gossip
@@ -52,6 +53,7 @@ SUITES = {
                     rounds=1),
     "scripts": Suite(compare.scripts, baseline=REQUIRED, rounds=5, scripts=5000),
     "collections": Suite(sizes.collections, [*sizes.TYPES, "peer"], elements=1000000, commands=4000, requests=100000),
+    "collector": Suite(collector, records=20000, deleted=200, seconds=60),
     "batches": Suite(sizes.batches, rounds=5),
     "transactions": Suite(sizes.transactions, rounds=5),
     "large-values": Suite(large_values.large_values, large_values.ROWS, rounds=3, clients=50, total_mib=400),

@@ -336,14 +336,16 @@ const struct cli_command CLI_COMMANDS[] = {
      .options = OPT_PLAN | OPT_NO_WAIT | OPT_DEAD,
      .run = cmd_recover},
     {.name = "collections",
-     .arguments = "check [PREFIX] | salvage KEY...",
-     .summary = "Find and drop lost pages of Redis collections.",
+     .arguments = "check|collect [PREFIX] | salvage KEY...",
+     .summary = "Check and free the pages of Redis collections.",
      .help =
          "A large collection is stored in pages. After a forced recovery or the loss of several disks, some "
          "pages may be gone, and the commands that need them fail.\n"
          "  check    lists the damaged collections, and then exits with 5\n"
          "  salvage  rewrites a collection without its lost elements, for good\n"
+         "  collect  deletes unused pages now, after a grace period of 10 s\n"
          "For example:\n"
+         "  kvcli collections collect\n"
          "  kvcli collections check queue:\n"
          "  kvcli collections salvage queue:default",
      .least = 1,

@@ -35,6 +35,7 @@ begin latency bench-peers.sh "${SMALL[@]}" --only '^latency|redis batch$|MGET' -
 begin datacenters bench/bench-datacenters.sh "${SMALL[@]}" --rate 100 --latency 5 --sync none
 begin ordering bench/bench-ordering.sh "${SMALL[@]}" --records 2000 --seconds 0.3 --baseline "$KV_BIN"
 begin collections bench.sh collections --elements 30000 --commands 100 --requests 500
+KVGATE_ARGS+=' --lab-page-grace 0' begin collector bench.sh collector --records 100 --deleted 5 --seconds 1
 begin batches bench/bench-batches.sh --rounds 1
 begin scripts bench/bench-scripts.sh --baseline "$KV_BIN/kvgate" --rounds 1 --scripts 200
 begin heartbeat bench/dns-heartbeat.sh --beats 5
@@ -69,6 +70,7 @@ declare -A SAYS=(
     [latency]='redis batch .*ratio .*5000 puts .*[0-9] x update_p999_us.*YCSB A .*[0-9] x read_p999_us.*MGET +[1-9]'
     [datacenters]='link down +[1-9].*[0-9] x update_p99_us.*across the link +[1-9]'
     [ordering]='put +[1-9].*paxos_rounds_per_op.*set +[1-9].*hot +[1-9].*mset +[1-9].*mget +[1-9]'
+    [collector]='100 lists: pages of 5 freed after +[0-9]'
     [collections]='RPUSH +[1-9].*ZRANK +[1-9].*XADD +[1-9].*LRANGE_600 +[1-9]'
     [batches]='RPUSH, 40,000 over 10,000 +[0-9].*SETBIT, pipeline over transaction +[0-9]'
     [scripts]='ratio of clients 50, keys 10000 +[0-9]'

@@ -90,10 +90,6 @@ static int check(struct inspection *in)
     static struct sweep s; /* It is too large for the stack. */
     struct cli *cli = in->cli;
     struct walks walks = {.cli = cli, .progress = &in->progress};
-    if (cli->argc > ARG_KEY + 1)
-        return cli_usage(cli, "collections check: unexpected argument '%s'", cli->argv[ARG_KEY + 1]);
-    if (cli->argc > ARG_KEY && key_parse(cli->argv[ARG_KEY], &cli->key) != KV_OK)
-        cli_exit_without_memory();
     s = (struct sweep){.cli = cli, .arg = in};
     int rc = KV_OK;
     while (!s.done && (rc = sweep_next(&s, cli->kv)) == KV_OK) {
@@ -149,10 +145,17 @@ static int salvage(struct inspection *in)
 int cmd_collections(struct cli *cli)
 {
     struct inspection in = {.cli = cli, .progress.shown = isatty(STDERR_FILENO) && !cli->json};
-    bool checks = strcmp(cli->argv[ARG_SUBCOMMAND], "check") == 0;
-    if (!checks && strcmp(cli->argv[ARG_SUBCOMMAND], "salvage") != 0)
-        return cli_usage(cli, "unknown subcommand '%s'", cli->argv[ARG_SUBCOMMAND]);
+    const char *verb = cli->argv[ARG_SUBCOMMAND];
+    bool checks = strcmp(verb, "check") == 0, salvages = strcmp(verb, "salvage") == 0;
+    if (!checks && !salvages && strcmp(verb, "collect") != 0)
+        return cli_usage(cli, "unknown subcommand '%s'", verb);
     if (!cli_kv(cli))
         return EXIT_USAGE;
-    return checks ? check(&in) : salvage(&in);
+    if (salvages)
+        return salvage(&in);
+    if (cli->argc > ARG_KEY + 1)
+        return cli_usage(cli, "collections %s: unexpected argument '%s'", verb, cli->argv[ARG_KEY + 1]);
+    if (cli->argc > ARG_KEY && key_parse(cli->argv[ARG_KEY], &cli->key) != KV_OK)
+        cli_exit_without_memory();
+    return checks ? check(&in) : paged_collect(cli, buf_bytes(&cli->key));
 }

@@ -22,6 +22,9 @@ void paged_report(struct bytes key, const char *message);
 /* Does the same, or prints a line of JSON with --json. Returns the exit status. */
 int paged_fail(const struct cli *cli, struct bytes key, int status, const char *message);
 
+/* Runs `kvcli collections collect`, and returns the exit status. */
+int paged_collect(struct cli *cli, struct bytes prefix);
+
 /* ---- reading ---- */
 
 #define WALKS_BYTES (32U << 20)
