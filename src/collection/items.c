@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/number.h"
 #include "collection/root_format.h"
+#include "collection/sieve.h"
 #include "collection/tree.h"
 #include "kv_error.h"
 #include "model/collection/expiry.h"
@@ -165,8 +166,19 @@ void items_insert(struct items *items, uint32_t place, struct collection_item it
 
 void items_delete(struct items *items, uint32_t place, uint32_t count)
 {
-    if (count)
+    if (sieve_is_needed(items, count)) {
+        sieve_delete_members(items, place, count);
+        settle(items);
+    } else if (count) {
         delete_range(items, TREE_MAIN, place, count);
+    }
+}
+
+uint32_t items_remove_equal(struct items *items, struct bytes element, uint32_t count_max, bool backward)
+{
+    uint32_t removed = sieve_remove_equal(items, element, count_max, backward);
+    settle(items);
+    return removed;
 }
 
 /* ---- by name ---- */
@@ -380,6 +392,12 @@ struct items items_snapshot(struct items *items)
 {
     items->generation++;
     return *items;
+}
+
+void items_carry_over(struct items *snapshot, const struct items *missed)
+{
+    snapshot->resident_bytes = missed->resident_bytes;
+    snapshot->sieve = missed->sieve;
 }
 
 struct items items_view(const struct items *items)

@@ -47,6 +47,7 @@ struct items {
     struct items_span cursor;       /* The leaf of the last access by place. */
     const struct root_header *root; /* NULL: the collection is inline. */
     size_t resident_bytes;          /* The memory of the loaded pages and the added items. */
+    struct sieve *sieve; /* The progress of a large removal that has missed a page. See items_carry_over. */
 };
 
 /* Decodes an inline value or a root of `items->kind` into an empty collection. It needs no page. Returns KV_OK, KV_E_CORRUPT or
@@ -68,6 +69,10 @@ static inline bool items_lack_pages(const struct items *items)
 /* Returns a copy that later changes to `items` do not affect, in constant time. Only one of the two may be changed. */
 struct items items_snapshot(struct items *items);
 
+/* Prepares the snapshot from which a command runs again, in the arena of the run that has missed a page. A large removal then
+ * continues its search, so a command may make only one such removal, and must change nothing before it. */
+void items_carry_over(struct items *snapshot, const struct items *missed);
+
 /* Returns an empty view with the kind, the arena and the page source of `items`. */
 struct items items_view(const struct items *items);
 
@@ -80,6 +85,9 @@ size_t items_footprint(const struct items *items);
 const struct collection_item *items_at(struct items *items, uint32_t place);
 void items_insert(struct items *items, uint32_t place, struct collection_item item); /* Keep the order. */
 void items_delete(struct items *items, uint32_t place, uint32_t count);
+
+/* Removes the first or the last `count_max` occurrences of an element from a list, and returns their number. */
+uint32_t items_remove_equal(struct items *items, struct bytes element, uint32_t count_max, bool backward);
 
 /* ---- by name: not for lists ---- */
 

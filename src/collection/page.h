@@ -15,6 +15,7 @@ struct page_id {
 enum page_need {
     PAGE_REQUIRED,
     PAGE_OPTIONAL, /* The tree only wants to tidy up, so the page is not worth a request. */
+    PAGE_ONCE, /* The page is required, but the source may forget it once a run has got it before any miss. */
 };
 
 /* A computation that misses a page goes on with placeholders and changes nothing more, so that one run finds all the pages

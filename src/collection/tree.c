@@ -132,6 +132,32 @@ const struct collection_item *tree_search(const struct tree *t, struct tree_key 
     return NULL;
 }
 
+void tree_mark_path(const struct tree *t, struct tree_key key)
+{
+    for (struct tree_node *node = *t->top; node && node->height;) {
+        uint32_t child = child_for(node, key);
+        node->refs[child].is_marked = true;
+        node = node->height > 1 ? tree_child(t, node, child, PAGE_REQUIRED) : NULL;
+    }
+}
+
+size_t tree_bytes_before(const struct tree *t, uint32_t place)
+{
+    const struct tree_node *node = *t->top;
+    size_t bytes = 0;
+    while (node->height) {
+        const struct tree_ref *ref = node->refs;
+        for (; place >= ref->size.items; ref++) {
+            place -= ref->size.items;
+            bytes += ref->size.bytes;
+        }
+        node = ref->node;
+    }
+    for (uint32_t i = 0; i < place; i++)
+        bytes += collection_item_bytes(t->kind, &node->items[i]);
+    return bytes;
+}
+
 uint32_t tree_gather(const struct tree *t, struct collection_item *out)
 {
     uint32_t count = 0;

@@ -41,6 +41,7 @@ struct tree_ref {
     uint8_t *patch_end;       /* The patch may grow in place from here, by `patch_room` bytes. */
     size_t patch_room;
     bool was_missed;
+    bool is_marked; /* A sieve has to search the child. A mark that is left over only costs a read. */
 };
 
 /* A node is never empty. */
@@ -58,7 +59,7 @@ struct tree_node {
 /* Removes items from `place` on, or inserts one there, or replaces one. */
 struct tree_edit {
     uint32_t place;
-    struct tree_size removed;
+    struct tree_size removed; /* The bytes are 0 until they are known. */
     const struct collection_item *item;
 };
 
@@ -95,6 +96,11 @@ const struct collection_item *tree_at(const struct tree *t, uint32_t place); /* 
 /* Returns the item with this key or NULL, and sets `place` to the number of smaller items. */
 const struct collection_item *tree_search(const struct tree *t, struct tree_key key, uint32_t *place);
 
+/* Marks the references on the way to a key, without loading its leaf. */
+void tree_mark_path(const struct tree *t, struct tree_key key);
+
+size_t tree_bytes_before(const struct tree *t, uint32_t place); /* The item at `place` must be loaded. */
+
 /* Copies the items of all pages that are at hand, and returns their number. */
 uint32_t tree_gather(const struct tree *t, struct collection_item *out);
 
@@ -110,6 +116,9 @@ void tree_fill(const struct tree *t, struct collection_item *items, struct tree_
 void tree_put(const struct tree *t, uint32_t place, bool replaces, const struct collection_item *item);
 void tree_delete(const struct tree *t, uint32_t place, uint32_t count);
 
+/* Deletes items of one leaf. Their size is known, so the leaf need not be loaded, and then only its patch grows. */
+void tree_delete_unread(const struct tree *t, uint32_t place, struct tree_size size);
+
 /* Applies an edit of a patch to a node that is being loaded. Returns false if the edit does not fit the node. */
 bool tree_replay(const struct tree *t, struct tree_node *node, struct tree_edit edit);
 
@@ -117,6 +126,12 @@ bool tree_replay(const struct tree *t, struct tree_node *node, struct tree_edit 
 
 /* Returns child `i`, or NULL after a miss or an error. */
 struct tree_node *tree_child(const struct tree *t, struct tree_node *parent, uint32_t i, enum page_need need);
+
+/* The same, but a child that is not loaded is decoded into `scratch`, and does not become part of the tree. */
+struct tree_node *tree_peek(const struct tree *t, const struct tree_node *parent, uint32_t i,
+                            struct arena *scratch);
+
+void tree_report(struct items *items, int status); /* Makes the items void. An error overrides a miss. */
 void tree_extend_patch(const struct tree *t, struct tree_ref *ref, const struct tree_edit *edit);
 void tree_mark_dirty(struct tree_ref *ref);
 

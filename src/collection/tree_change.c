@@ -293,6 +293,8 @@ static enum outcome apply(const struct tree *t, struct tree_node *node, struct t
         (void)splice(t, node, i, 1, NULL, 0);
         return EDIT_RESHAPED;
     }
+    if (edit->removed.bytes && node->height == 1 && ref->id && !ref->node)
+        return tree_replay(t, node, *edit) ? EDIT_REPLAYABLE : EDIT_DROPPED;
     struct tree_node *child = own_child(t, node, i, PAGE_REQUIRED);
     enum outcome outcome = child ? apply(t, child, &inner, fill) : EDIT_DROPPED;
     if (outcome == EDIT_DROPPED)
@@ -332,6 +334,11 @@ static bool edit_tree(const struct tree *t, struct tree_edit *edit)
 void tree_put(const struct tree *t, uint32_t place, bool replaces, const struct collection_item *item)
 {
     (void)edit_tree(t, &(struct tree_edit){.place = place, .removed.items = replaces, .item = item});
+}
+
+void tree_delete_unread(const struct tree *t, uint32_t place, struct tree_size size)
+{
+    (void)edit_tree(t, &(struct tree_edit){.place = place, .removed = size});
 }
 
 void tree_delete(const struct tree *t, uint32_t place, uint32_t count)

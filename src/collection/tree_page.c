@@ -24,6 +24,11 @@
 #define TOP_PATCH_EIGHTHS   3U
 #define INNER_PATCH_EIGHTHS 6U
 
+/* A large removal lengthens the patches of all leaves a little. To bound its memory, a flush that has rewritten so many leaves
+ * allows the patches of further leaves a larger share. */
+#define EAGER_LEAVES       1024U
+#define LAZY_PATCH_EIGHTHS 16U
+
 /* ---- reading ---- */
 
 static bool take_number(struct bytes *in, uint64_t *out)
@@ -113,7 +118,7 @@ static bool apply_patch(const struct tree *t, struct tree_node *node, struct byt
     return true;
 }
 
-static void report(struct items *items, int status)
+void tree_report(struct items *items, int status)
 {
     if (!items->pages)
         items->failed = true;
@@ -123,7 +128,7 @@ static void report(struct items *items, int status)
 
 static void report_miss(struct items *items, struct tree_ref *ref, bool is_leaf)
 {
-    report(items, KV_E_AGAIN);
+    tree_report(items, KV_E_AGAIN);
     if (items->pages && is_leaf && !ref->was_missed)
         items->pages->missed_bytes += ref->size.bytes;
     ref->was_missed = true;
@@ -141,19 +146,33 @@ struct tree_node *tree_child(const struct tree *t, struct tree_node *parent, uin
     if (ref->id && items->pages)
         page = items->pages->find(items->pages, items->root->key, ref->id, need, items->arena);
     if (ref->id && page.len == 0) {
-        if (need == PAGE_REQUIRED)
+        if (need != PAGE_OPTIONAL)
             report_miss(items, ref, parent->height == 1);
         return NULL;
     }
     struct tree_node *node = decode(t, page);
     if (!node || node->height + 1 != parent->height || (ref->id && !apply_patch(t, node, ref->patch)) ||
         node->size.items != ref->size.items || node->size.bytes != ref->size.bytes) {
-        report(items, items->failed ? KV_E_NO_MEMORY : KV_E_CORRUPT);
+        tree_report(items, items->failed ? KV_E_NO_MEMORY : KV_E_CORRUPT);
         return NULL;
     }
     node->generation = parent->generation;
     items->resident_bytes += items->arena->used_bytes - used_before;
     return ref->node = node;
+}
+
+struct tree_node *tree_peek(const struct tree *t, const struct tree_node *parent, uint32_t i,
+                            struct arena *scratch)
+{
+    struct items owner = *t->owner;
+    struct tree aside = *t;
+    struct tree_ref ref = parent->refs[i];
+    owner.arena = scratch;
+    aside.owner = &owner;
+    struct tree_node *child =
+        tree_child(&aside, &(struct tree_node){.height = parent->height, .refs = &ref}, 0, PAGE_ONCE);
+    t->owner->failed = owner.failed;
+    return child;
 }
 
 bool tree_decode(const struct tree *t, struct bytes *in)
@@ -282,7 +301,7 @@ int tree_encode(const struct tree *t, struct buf *to)
 /* ---- flushing ---- */
 
 /* Returns the child with the longest patch if the patches of an inner node exceed their share, and otherwise `count`. */
-static uint32_t child_to_flush(const struct tree *t, const struct tree_node *node)
+static uint32_t child_to_flush(const struct tree *t, const struct tree_node *node, size_t eighths)
 {
     size_t total = 0, longest = 0;
     uint32_t chosen = 0;
@@ -294,7 +313,6 @@ static uint32_t child_to_flush(const struct tree *t, const struct tree_node *nod
             chosen = i;
         }
     }
-    size_t eighths = node == *t->top ? TOP_PATCH_EIGHTHS : INNER_PATCH_EIGHTHS;
     return total > t->page_bytes / 8 * eighths ? chosen : node->count;
 }
 
@@ -306,14 +324,17 @@ bool tree_needs_flush(const struct tree *t)
     for (uint32_t i = 0; i < top->count; i++)
         if (!top->refs[i].id)
             return true;
-    return child_to_flush(t, top) < top->count;
+    return child_to_flush(t, top, TOP_PATCH_EIGHTHS) < top->count;
 }
 
-static void plan_flush(const struct tree *t, struct tree_node *node)
+static void plan_flush(const struct tree *t, struct tree_node *node, uint32_t *leaves)
 {
     if (!node || node->height == 0)
         return;
-    for (uint32_t i = child_to_flush(t, node); i < node->count; i = child_to_flush(t, node)) {
+    bool is_lazy = node->height == 1 && *leaves >= EAGER_LEAVES;
+    size_t eighths = node == *t->top ? TOP_PATCH_EIGHTHS : is_lazy ? LAZY_PATCH_EIGHTHS : INNER_PATCH_EIGHTHS;
+    for (uint32_t i; (i = child_to_flush(t, node, eighths)) < node->count;) {
+        *leaves += node->height == 1;
         if (tree_child(t, node, i, PAGE_REQUIRED))
             tree_mark_dirty(&node->refs[i]);
         else /* The plan is void, and only looks for further misses. */
@@ -321,12 +342,13 @@ static void plan_flush(const struct tree *t, struct tree_node *node)
     }
     for (uint32_t i = 0; i < node->count; i++)
         if (!node->refs[i].id)
-            plan_flush(t, tree_child(t, node, i, PAGE_REQUIRED));
+            plan_flush(t, tree_child(t, node, i, PAGE_REQUIRED), leaves);
 }
 
 void tree_plan_flush(const struct tree *t)
 {
-    plan_flush(t, *t->top);
+    uint32_t leaves = 0;
+    plan_flush(t, *t->top, &leaves);
 }
 
 static int flush_children(const struct tree *t, struct tree_node *node, struct page_sink *sink,

@@ -126,7 +126,7 @@ def limits(plain):
     lengths = [plain.all(("RPUSH", "large", *[piece] * 5))[0] for _ in range(29)]
     equals("a collection can outgrow --memory", (160, piece), (lengths[-1], plain("LINDEX large 20")))
     equals("a command that needs all of it is refused alone", [161, "OVERLOADED", "last"],
-           [word(reply) for reply in plain.all("RPUSH large last", "LREM large 0 last", "RPOP large")])
+           [word(reply) for reply in plain.all("RPUSH large last", "LINSERT large BEFORE last x", "RPOP large")])
 
     def lose_page():
         for i in range(30, 130):  # These reads displace the page if the previous attempt has cached it.

@@ -4,7 +4,7 @@
 
 #include "collection/pager/state.h"
 
-static int want(struct page_view *view, struct bytes key, const struct page_id *id)
+static int want(struct page_view *view, struct bytes key, const struct page_id *id, enum page_need need)
 {
     if (!bytes_eq(view->last_key, key))
         view->last_key = arena_copy(&view->keys, key);
@@ -12,6 +12,7 @@ static int want(struct page_view *view, struct bytes key, const struct page_id *
     if (!record)
         return KV_E_NO_MEMORY;
     record->key = view->last_key;
+    record->is_counted |= need == PAGE_ONCE; /* The page does not stay, so its arrival adds nothing. */
     list_push_back(&view->wanted, &record->queued);
     return KV_OK;
 }
@@ -34,17 +35,19 @@ static struct bytes find(struct page_source *source, struct bytes key, const str
         source->status = KV_E_TOO_LARGE;
         return (struct bytes){0};
     }
-    const struct page_record *record = page_set_find(&view->pages, key, id);
+    struct page_record *record = page_set_find(&view->pages, key, id);
     bool is_kept = record && record->page;
     struct bytes page =
         is_kept ? arena_copy(arena, blob_bytes(record->page)) : cache_find(view->task.pager, key, id, arena);
     if (need == PAGE_OPTIONAL || (record && list_linked(&record->queued)))
         return page;
-    int rc;
-    if (page.len)
+    int rc = KV_OK;
+    if (page.len == 0) /* A kept page is missed only if the arena is full. */
+        rc = is_kept ? KV_E_TOO_LARGE : want(view, key, id, need);
+    else if (need == PAGE_REQUIRED)
         rc = count_page(view, page_set_note(&view->pages, key, id), page);
-    else /* A kept page is missed only if the arena is full. */
-        rc = is_kept ? KV_E_TOO_LARGE : want(view, key, id);
+    else if (is_kept && source->status == KV_OK)
+        page_set_remove(&view->pages, record);
     if (rc == KV_OK)
         return page;
     source->status = rc;

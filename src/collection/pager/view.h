@@ -1,5 +1,6 @@
 /* The page source of one command or transaction, for any number of keys. It finds pages in the cache, and notes those that are
- * missing. It keeps the pages that it has fetched, so every rerun gets further, however small the cache is.
+ * missing. It keeps the pages that it has fetched, so every rerun gets further, however small the cache is. A page that is
+ * needed only once is kept until its use, and does not count towards the limit.
  *
  * While no fetch runs, one other thread may use the source. Everything else belongs to the pager's thread. */
 #ifndef COLLECTION_PAGER_VIEW_H

@@ -38,9 +38,13 @@ static struct bytes find_page(struct page_source *source, struct bytes key, cons
     uint32_t i = be32_get(id->bytes);
     if (i >= store.count)
         return (struct bytes){0};
-    if (store.presence[i] == PAGE_REMOTE && need == PAGE_REQUIRED)
+    if (store.presence[i] == PAGE_REMOTE && need != PAGE_OPTIONAL)
         store.presence[i] = PAGE_WANTED;
-    return store.presence[i] == PAGE_AT_HAND ? store.pages[i] : (struct bytes){0};
+    if (store.presence[i] != PAGE_AT_HAND)
+        return (struct bytes){0};
+    if (need == PAGE_ONCE && source->status == KV_OK)
+        store.presence[i] = PAGE_REMOTE;
+    return store.pages[i];
 }
 
 static int put_page(struct page_sink *sink, struct bytes page, struct page_id *id)
@@ -139,6 +143,7 @@ static void reopen(bool flushes, uint64_t now_ms)
         statement;                                                 \
         if (!fetch())                                              \
             break;                                                 \
+        items_carry_over(&before, &subject.items);                 \
         subject.items = before;                                    \
     }
 
@@ -371,6 +376,86 @@ static void trimming_a_list_loads_only_its_new_ends(void **state)
     assert_int_equal(be32_get(items_at(&subject.items, 1000)->name.data), 49000);
 }
 
+static uint32_t pages_at_hand(void)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < store.count; i++)
+        count += store.presence[i] == PAGE_AT_HAND;
+    return count;
+}
+
+static void trimming_a_sorted_set_keeps_few_pages(void **state)
+{
+    fill(COLLECTION_SORTED, 1024, 100000);
+    evict_all();
+    UNTIL_WHOLE(items_delete(&subject.items, 0, 1100));
+    assert_in_range(store.fetched, 1, 1400); /* The index has over 4,000 leaves. */
+    UNTIL_WHOLE(items_delete(&subject.items, 0, 40000));
+    assert_in_range(pages_at_hand(), 1, store.count / 20);
+    assert_in_range(store.round_trips, 1, 100);
+    for (int i = 0; i < 20; i++)
+        UNTIL_WHOLE(items_delete(&subject.items, 0, 2000));
+    evict_all();
+    reopen(true, 1);
+    assert_in_range(store.fetched, 1, 1100); /* The flush leaves most of the long patches where they are. */
+    UNTIL_WHOLE(items_delete(&subject.items, 0, subject.items.count - 100));
+    reopen(true, 1);
+    assert_in_range(reachable_pages(), 2, 20);
+}
+
+static void expect_numbers(const uint32_t *numbers, uint32_t count)
+{
+    memset(store.presence, PAGE_AT_HAND, store.count);
+    assert_int_equal(subject.items.count, count);
+    for (uint32_t i = 0; i < count; i++) {
+        struct bytes name = numbered(numbers[i]).name;
+        assert_true(bytes_eq(items_at(&subject.items, i)->name, name));
+        assert_true(subject.items.kind == COLLECTION_LIST || items_find(&subject.items, name));
+    }
+}
+
+/* The removals meet patches, drafts and loaded leaves. A list repeats its numbers, both in long runs and singly. */
+static void large_removals_match_the_reference(void **state)
+{
+    enum { ITEMS = 8000, VALUES = 5 };
+    static uint32_t numbers[ITEMS];
+    struct items *items = &subject.items;
+    for (uint32_t seed = 0; seed < (getenv("KV_LONG") ? 600U : 12U); seed++) {
+        bool is_list = seed % 2;
+        prng_init(&prng, seed);
+        begin(is_list ? COLLECTION_LIST : COLLECTION_SORTED, 128U << seed % 3);
+        for (uint32_t i = 0; i < ITEMS; i++) {
+            numbers[i] = !is_list ? i : i && below(4) ? numbers[i - 1] : below(VALUES);
+            struct collection_item item = numbered(numbers[i]);
+            item.score = i - i % 7;
+            items_insert(items, i, item);
+        }
+        reopen(true, 1);
+        for (uint32_t all = ITEMS, kept; all > 100; all = kept) {
+            uint32_t count = 1 + below(below(4) ? all / 3 : all - 1), place = below(all - count + 1);
+            uint32_t value = below(VALUES), backward = below(2);
+            if (below(2))
+                evict_all();
+            UNTIL_WHOLE(is_list ? (void)items_remove_equal(items, numbered(value).name, count, backward)
+                                : items_delete(items, place, count));
+            for (uint32_t step = 0; step < all && count; step++) {
+                uint32_t i = !is_list ? place + step : backward ? all - 1 - step : step;
+                if (!is_list || numbers[i] == value) {
+                    numbers[i] = ITEMS;
+                    count--;
+                }
+            }
+            for (uint32_t i = kept = 0; i < all; i++)
+                if (numbers[i] != ITEMS)
+                    numbers[kept++] = numbers[i];
+            reopen(below(2), 1);
+            expect_numbers(numbers, kept);
+            if (below(4))
+                reopen(false, 1);
+        }
+    }
+}
+
 static void a_scan_finds_each_lasting_member_once(void **state)
 {
     enum { MEMBERS = 2000 };
@@ -466,6 +551,8 @@ int main(void)
         cmocka_unit_test(random_changes_share_their_pages),
         cmocka_unit_test(many_names_take_one_round_trip_for_each_level),
         cmocka_unit_test(trimming_a_list_loads_only_its_new_ends),
+        cmocka_unit_test(trimming_a_sorted_set_keeps_few_pages),
+        cmocka_unit_test(large_removals_match_the_reference),
         cmocka_unit_test(a_scan_finds_each_lasting_member_once),
         cmocka_unit_test(a_lost_page_is_a_hole_only_for_the_salvage),
         cmocka_unit_test(a_load_without_memory_voids_the_page_source),

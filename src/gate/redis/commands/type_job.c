@@ -160,7 +160,8 @@ static void give_up(struct type_job *job, int status, const char *message)
 static void restore_calls(struct type_loan *loan)
 {
     do {
-        loan->before->items.resident_bytes = loan->cell ? loan->call->items.resident_bytes : 0;
+        if (loan->cell)
+            items_carry_over(&loan->before->items, &loan->call->items);
         *loan->call = *loan->before;
         loan = loan->next;
     } while (loan);

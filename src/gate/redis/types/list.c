@@ -126,16 +126,14 @@ void type_lset(struct type_call *t)
 #define LOOK_AHEAD_MAX_BYTES (4U << 20)
 
 /* Whether a search that has passed `seen` items goes on. After a miss it looks a few times as far, so the pages that it asks for
- * are in proportion to those that it needs, and so is the work of all reruns. `horizon` begins as 0, or as UINT64_MAX if the
- * search needs every item. */
+ * are in proportion to those that it needs, and so is the work of all reruns. `horizon` begins as 0. */
 static bool searches_on(const struct items *items, uint32_t seen, uint64_t *horizon)
 {
     if (*horizon == 0 && items_lack_pages(items))
         *horizon =
             seen + 1 +
             min_u64(3 * (uint64_t)seen, (uint64_t)LOOK_AHEAD_MAX_BYTES * items->count / (items->bytes + 1));
-    bool has_enough = *horizon && *horizon != UINT64_MAX &&
-                      (seen >= *horizon || items->pages->missed_bytes > LOOK_AHEAD_MAX_BYTES);
+    bool has_enough = *horizon && (seen >= *horizon || items->pages->missed_bytes > LOOK_AHEAD_MAX_BYTES);
     return !items->failed && !has_enough;
 }
 
@@ -171,22 +169,11 @@ void type_linsert(struct type_call *t)
 void type_lrem(struct type_call *t)
 {
     int64_t wanted;
-    uint32_t removed = 0;
     if (!type_number(t, 2, &wanted) || !type_open(t, COLLECTION_LIST))
         return;
     bool back = wanted < 0;
     uint64_t most = wanted ? (back ? -(uint64_t)wanted : (uint64_t)wanted) : UINT64_MAX;
-    uint64_t horizon = wanted ? 0 : UINT64_MAX;
-    for (uint32_t kept = 0;
-         kept < t->items.count && removed < most && searches_on(&t->items, kept + removed, &horizon);
-         kept++) {
-        uint32_t all = t->items.count, run = 0;
-        while (kept + run < all && removed + run < most &&
-               is_at(&t->items, back ? all - 1 - kept - run : kept + run, t->words[3]))
-            run++;
-        items_delete(&t->items, back ? all - kept - run : kept, run);
-        removed += run;
-    }
+    uint32_t removed = items_remove_equal(&t->items, t->words[3], (uint32_t)min_u64(most, UINT32_MAX), back);
     t->changed = removed > 0;
     reply_integer(t->reply, removed);
 }
