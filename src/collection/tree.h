@@ -110,6 +110,9 @@ void *tree_allocate(const struct tree *t,
                     size_t size); /* Marks the collection as failed if it returns NULL. */
 struct tree_node *tree_new_node(const struct tree *t, uint32_t height, uint32_t room);
 
+/* Makes the top node the only child of a new one. Returns false without memory. */
+bool tree_add_level(const struct tree *t);
+
 /* Builds an empty tree from items that are in order. It takes over the array. */
 void tree_fill(const struct tree *t, struct collection_item *items, struct tree_size size);
 

@@ -191,16 +191,23 @@ static bool merge_if_sparse(const struct tree *t, struct tree_node *parent, uint
     return (i > 0 && merge(t, parent, i - 1)) || (i + 1 < parent->count && merge(t, parent, i));
 }
 
+bool tree_add_level(const struct tree *t)
+{
+    struct tree_node *old = *t->top, *top = tree_new_node(t, old->height + 1, 2);
+    if (!top)
+        return false;
+    top->size = old->size;
+    top->refs[top->count++] = (struct tree_ref){.size = old->size, .node = old};
+    *t->top = top;
+    return true;
+}
+
 static void adjust_height(const struct tree *t, enum fill fill)
 {
     while (is_overfull(t, *t->top)) {
-        struct tree_node *old = *t->top, *top = tree_new_node(t, old->height + 1, 2);
-        if (!top)
+        if (!tree_add_level(t))
             return;
-        top->size = old->size;
-        top->refs[top->count++] = (struct tree_ref){.size = old->size, .node = old};
-        *t->top = top;
-        split(t, top, 0, fill);
+        split(t, *t->top, 0, fill);
     }
     while ((*t->top)->height && (*t->top)->count == 1 && tree_child(t, *t->top, 0, PAGE_OPTIONAL))
         *t->top = (*t->top)->refs[0].node;

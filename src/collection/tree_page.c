@@ -316,11 +316,18 @@ static uint32_t child_to_flush(const struct tree *t, const struct tree_node *nod
     return total > t->page_bytes / 8 * eighths ? chosen : node->count;
 }
 
+/* An item that fits into a value need not fit twice, so a root with two trees keeps a large item in pages. */
+static bool is_too_large_for_root(const struct tree *t)
+{
+    const struct tree_node *top = *t->top;
+    return top && top->height == 0 && top->size.bytes > t->page_bytes && t->owner->trees[TREE_INDEX];
+}
+
 bool tree_needs_flush(const struct tree *t)
 {
     const struct tree_node *top = *t->top;
     if (!top || top->height == 0)
-        return false;
+        return is_too_large_for_root(t);
     for (uint32_t i = 0; i < top->count; i++)
         if (!top->refs[i].id)
             return true;
@@ -348,6 +355,8 @@ static void plan_flush(const struct tree *t, struct tree_node *node, uint32_t *l
 void tree_plan_flush(const struct tree *t)
 {
     uint32_t leaves = 0;
+    if (is_too_large_for_root(t))
+        (void)tree_add_level(t);
     plan_flush(t, *t->top, &leaves);
 }
 

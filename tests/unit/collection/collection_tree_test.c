@@ -456,6 +456,18 @@ static void large_removals_match_the_reference(void **state)
     }
 }
 
+static void a_large_last_member_stays_out_of_the_root(void **state)
+{
+    static const uint8_t LARGE[4 * PAGE_DEFAULT_BYTES];
+    fill(COLLECTION_SORTED, PAGE_DEFAULT_BYTES, 1);
+    (void)items_put(&subject.items, (struct collection_item){.name = bytes_of(LARGE, sizeof LARGE)});
+    reopen(true, 1);
+    assert_true(items_remove(&subject.items, numbered(0).name));
+    reopen(true, 1);
+    assert_in_range(subject.value.len, 1, PAGE_DEFAULT_BYTES);
+    assert_non_null(items_find(&subject.items, bytes_of(LARGE, sizeof LARGE)));
+}
+
 static void a_scan_finds_each_lasting_member_once(void **state)
 {
     enum { MEMBERS = 2000 };
@@ -553,6 +565,7 @@ int main(void)
         cmocka_unit_test(trimming_a_list_loads_only_its_new_ends),
         cmocka_unit_test(trimming_a_sorted_set_keeps_few_pages),
         cmocka_unit_test(large_removals_match_the_reference),
+        cmocka_unit_test(a_large_last_member_stays_out_of_the_root),
         cmocka_unit_test(a_scan_finds_each_lasting_member_once),
         cmocka_unit_test(a_lost_page_is_a_hole_only_for_the_salvage),
         cmocka_unit_test(a_load_without_memory_voids_the_page_source),
