@@ -80,6 +80,9 @@ static bool parse_change(struct type_call *t, bool adds, struct change *c)
 
 static uint32_t round_down_to_nodes(struct items *stream, uint32_t entries, uint32_t length)
 {
+    /* Large entries fill a node each, and a hundred of them may be too much to read. */
+    if (stream->root && stream->bytes / stream->count >= NODE_BYTES)
+        return entries;
     /* Pages that are dropped whole are not worth reading. */
     uint32_t whole = stream->root ? entries - entries % STREAM_NODE_ENTRIES : 0;
     size_t bytes = 0;
