@@ -2,6 +2,7 @@
  * commands of sorted sets with a score of 1. */
 #include <math.h>
 
+#include "base/number.h"
 #include "gate/redis/types/type.h"
 #include "gate/word.h"
 
@@ -155,24 +156,42 @@ static void unite_by_score(struct items *out, const struct combining *s)
     arena_deinit(&arena);
 }
 
-/* Items of the first that all others have, or that none has. */
+/* Whether all other sets have an item of the first, or for a difference none of them. The item gets its combined score. */
+static bool stays(struct items *out, const struct combining *s, struct collection_item *item)
+{
+    item->score = number(score_of(s, 0, item));
+    for (uint32_t k = 1; k < s->keys; k++) {
+        const struct collection_item *there = items_find(&s->in[k], item->name);
+        out->failed |= s->in[k].failed;
+        if ((there != NULL) != (s->how == INTER))
+            return false;
+        if (there)
+            item->score = together(s->aggregate, item->score, score_of(s, k, there));
+    }
+    return true;
+}
+
 static void sift(struct items *out, const struct combining *s)
 {
     for (uint32_t i = 0; i < s->in[0].count && !out->failed; i++) {
         struct collection_item item = *items_at(&s->in[0], i);
-        double score = number(score_of(s, 0, &item));
-        bool stays = true;
-        for (uint32_t k = 1; k < s->keys && stays; k++) {
-            const struct collection_item *there = items_find(&s->in[k], item.name);
-            out->failed |= s->in[k].failed;
-            stays = (there != NULL) == (s->how == INTER);
-            if (there && stays)
-                score = together(s->aggregate, score, score_of(s, k, there));
-        }
-        item.score = score;
-        if (stays)
+        if (stays(out, s, &item))
             items_put_new(out, item);
     }
+}
+
+static uint32_t count_common(struct items *out, const struct combining *s)
+{
+    uint32_t end = s->in[0].count, found = 0;
+    uint32_t wanted = s->limit && s->limit < end ? (uint32_t)s->limit : end;
+    for (uint32_t i = 0; i < end && found < wanted && !out->failed; i++) {
+        struct collection_item item = *items_at(&s->in[0], i);
+        found += stays(out, s, &item);
+        /* A search that misses a page looks as far ahead as it has searched in vain, so it needs few runs. */
+        if (items_lack_pages(out))
+            end = (uint32_t)min_u64(end, wanted + 2 * (uint64_t)(i + 1 - found));
+    }
+    return found;
 }
 
 /* What all have is looked for in the smallest. */
@@ -192,7 +211,8 @@ static void begin_with_smallest(struct combining *s)
     }
 }
 
-static bool combine(struct type_call *t, struct combining *s)
+/* Returns false after an error, or if memory has run out. */
+static bool open_sets(struct type_call *t, struct combining *s)
 {
     s->how = (t->info->variant & VAR_UNION) ? UNION : (t->info->variant & VAR_DIFF) ? DIFF : INTER;
     s->sorted = t->info->group == GROUP_SORTED_SET;
@@ -209,17 +229,9 @@ static bool combine(struct type_call *t, struct combining *s)
         return false;
     t->items.kind = s->sorted ? COLLECTION_SORTED : COLLECTION_SET;
     t->items.is_view = true;
-    if (t->items.failed)
-        return true;
-    if (s->how == INTER)
+    if (!t->items.failed && s->how == INTER)
         begin_with_smallest(s);
-    if (s->how == UNION && s->sorted)
-        unite_by_score(&t->items, s);
-    else if (s->how == UNION)
-        unite(&t->items, s);
-    else
-        sift(&t->items, s);
-    return true;
+    return !t->items.failed;
 }
 
 /* A negative weight can make a score -0, which Redis stores as 0. */
@@ -235,8 +247,14 @@ static void clear_negative_zeros(struct items *items)
 void type_combine(struct type_call *t)
 {
     struct combining s = {0};
-    if (!combine(t, &s))
+    if (!open_sets(t, &s))
         return;
+    if (s.how == UNION && s.sorted)
+        unite_by_score(&t->items, &s);
+    else if (s.how == UNION)
+        unite(&t->items, &s);
+    else
+        sift(&t->items, &s);
     if (t->stores) {
         if (s.sorted)
             clear_negative_zeros(&t->items);
@@ -262,6 +280,6 @@ void type_combine(struct type_call *t)
 void type_count_common(struct type_call *t)
 {
     struct combining s = {.counts = true};
-    if (combine(t, &s))
-        reply_integer(t->reply, s.limit && s.limit < t->items.count ? s.limit : t->items.count);
+    if (open_sets(t, &s))
+        reply_integer(t->reply, count_common(&t->items, &s));
 }
