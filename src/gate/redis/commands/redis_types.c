@@ -36,9 +36,11 @@ static void check_limits(const struct command *c, struct type_call *t, size_t fr
             reply, REFUSAL_OVERLOADED, "a %s is limited to %zu MiB; nothing was changed. Shrink it, or %s",
             collection_name(t->items.kind), paging_limit_bytes(c->gate) >> 20, fullness_remedy(c->gate));
     else if (rc == KV_OK)
-        reply_refuse(reply, REFUSAL_OVERLOADED, "the reply would be too large");
+        reply_refuse(reply, REFUSAL_OVERLOADED, "the reply would be too large%s",
+                     type_removal_advice(c->info));
     else
-        reply_refuse(reply, REFUSAL_OVERLOADED, "out of memory; nothing was changed");
+        reply_refuse(reply, REFUSAL_OVERLOADED, "out of memory; nothing was changed%s",
+                     type_removal_advice(c->info));
 }
 
 static void note_status(const struct kv_result *r, void *arg)

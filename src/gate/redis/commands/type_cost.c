@@ -1,6 +1,7 @@
-/* Estimates whether a job would hold up the loop. */
+/* Estimates whether a job would hold up the loop, and names a cheaper way for a removal that is too large. */
 #include "gate/redis/redis.h"
 #include "gate/redis/types/stream.h"
+#include "gate/redis/types/stream_group.h"
 #include "gate/word.h"
 
 /* Each of these takes a few milliseconds at most. */
@@ -144,4 +145,19 @@ bool type_job_is_heavy(const struct type_job *job)
         return false;
     bool pops_many = t->count > 2 && (t->info->variant & VAR_POP);
     return !decoded || pops_many || !command_has(c, CMD_FAST);
+}
+
+const char *type_removal_advice(const struct command_info *info)
+{
+    if (info->work == type_zrange && (info->variant & VAR_REMOVE))
+        return ". Remove the range in parts with ZREMRANGEBYRANK";
+    if (info->work == type_lrem || (info->variant & VAR_POP))
+        return ". Repeat the command with a small count";
+    if (info->work == type_remove || info->work == type_xdel || info->work == type_xack)
+        return ". Repeat the command with fewer elements at a time";
+    if (info->work == type_xtrim)
+        return ". Use XTRIM without ~";
+    if (info->subcommands == XGROUP_SUBCOMMANDS)
+        return ". First remove the pending entries in parts with XPENDING and XACK";
+    return "";
 }

@@ -140,15 +140,17 @@ static void close_pages(struct type_job *job)
 static void give_up(struct type_job *job, int status, const char *message)
 {
     struct command *c = job->command;
+    const char *advice = type_removal_advice(c->info);
     message = arena_printf(&c->arena, "%s", message); /* It may belong to the view. */
     close_pages(job);
     if (status == KV_E_TOO_LARGE)
-        command_overloaded(c,
-                           "%s would read more than %u MiB of a large collection; nothing was changed. Raise "
-                           "kvgate --read-max, or use a command that reads fewer elements",
-                           c->info->name, c->gate->o->read_max_mib);
+        command_overloaded(
+            c,
+            "%s would read more than %u MiB of a large collection (kvgate --read-max); nothing was changed%s",
+            c->info->name, c->gate->o->read_max_mib,
+            *advice ? advice : ". Use a command that reads fewer elements");
     else if (status == KV_E_NO_MEMORY)
-        command_overloaded(c, "the gateway has reached its --memory limit; nothing was changed");
+        command_overloaded(c, "the gateway has reached its --memory limit; nothing was changed%s", advice);
     else if (c->cell)
         part_fail_pages(c, status, message);
     else if (status == KV_E_STALE)

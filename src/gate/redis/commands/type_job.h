@@ -52,6 +52,11 @@ bool type_job_lend(struct type_job *job, struct type_call *call, struct cell *ce
  * itself instead. Outside a step, the call's `value` need only be valid until this function returns. */
 void type_job_start(struct type_job *job);
 
-bool type_job_is_heavy(const struct type_job *job); /* type_cost.c */
+/* ---- type_cost.c ---- */
+
+bool type_job_is_heavy(const struct type_job *job);
+
+/* Returns the end of an error message, which explains how to do a removal in parts. It is empty for other commands. */
+const char *type_removal_advice(const struct command_info *info);
 
 #endif
