@@ -58,16 +58,44 @@ int tree_key_cmp(struct tree_key a, struct tree_key b)
     return a.rank == b.rank ? bytes_cmp(a.name, b.name) : u64_cmp(a.rank, b.rank);
 }
 
-static int compare_items(const void *a, const void *b, void *tree)
+/* Sorting these instead of the items hashes each name only once. */
+struct ranked {
+    uint64_t rank;
+    const struct collection_item *item;
+};
+
+static int compare_ranked(const void *left, const void *right)
 {
-    const struct tree *t = tree;
-    return tree_key_cmp(key_of(t->order, a), key_of(t->order, b));
+    const struct ranked *a = left, *b = right;
+    return a->rank == b->rank ? bytes_cmp(a->item->name, b->item->name) : u64_cmp(a->rank, b->rank);
 }
 
-void tree_sort(struct tree *t, struct collection_item *items, uint32_t count)
+/* Moves the items to their places, along one cycle of the permutation after another. */
+static void permute(struct collection_item *items, struct ranked *order, uint32_t count)
 {
-    if (t->order != ORDER_PLACE)
-        qsort_r(items, count, sizeof *items, compare_items, t);
+    for (uint32_t first = 0; first < count; first++) {
+        struct collection_item displaced = items[first];
+        for (size_t to = first, from; order[to].item; to = from) {
+            from = (size_t)(order[to].item - items);
+            items[to] = from == first ? displaced : items[from];
+            order[to].item = NULL;
+        }
+    }
+}
+
+void tree_sort(const struct tree *t, struct collection_item *items, uint32_t count)
+{
+    if (t->order == ORDER_PLACE || count < 2)
+        return;
+    struct ranked *order = malloc(count * sizeof *order);
+    t->owner->failed |= !order;
+    if (!order)
+        return;
+    for (uint32_t i = 0; i < count; i++)
+        order[i] = (struct ranked){key_of(t->order, &items[i]).rank, &items[i]};
+    qsort(order, count, sizeof *order, compare_ranked);
+    permute(items, order, count);
+    free(order);
 }
 
 struct items_span tree_span(const struct tree *t, uint32_t place)

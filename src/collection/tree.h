@@ -87,7 +87,7 @@ static inline bool tree_is_void(const struct tree *t)
 struct tree tree_of(struct items *items, enum tree_role role);
 struct tree_key tree_key_of(const struct tree *t, const struct collection_item *item);
 int tree_key_cmp(struct tree_key a, struct tree_key b);
-void tree_sort(struct tree *t, struct collection_item *items, uint32_t count);
+void tree_sort(const struct tree *t, struct collection_item *items, uint32_t count);
 
 /* After a miss, the span covers all items below the missing page. */
 struct items_span tree_span(const struct tree *t, uint32_t place);
