@@ -1,5 +1,7 @@
 #include "gate/redis/commands/type_job.h"
 
+#include <stdlib.h>
+
 #include "base/number.h"
 #include "collection/pager/view.h"
 #include "gate/redis/redis.h"
@@ -18,53 +20,76 @@ static void end_run(struct type_job *job);
 
 static void run_on_thread(uv_work_t *work)
 {
-    struct type_job *job = container_of(work, struct type_jobs, work)->running;
-    job->call.info->work(&job->call);
+    struct thread_turn *turn = container_of(work, struct type_jobs, work)->running;
+    turn->work(turn->arg);
 }
 
 /* Other connections go first, so that a pipeline of heavy commands does not hold them up. */
-static struct type_job *take_next(struct type_jobs *jobs, const struct redis_conn *last)
+static struct thread_turn *take_next(struct type_jobs *jobs, const struct redis_conn *last)
 {
     struct list *next = list_empty(&jobs->waiting) ? NULL : jobs->waiting.next;
     list_each (it, &jobs->waiting)
-        if (container_of(it, struct type_job, link)->command->conn != last) {
+        if (container_of(it, struct thread_turn, link)->conn != last) {
             next = it;
             break;
         }
     if (!next)
         return NULL;
     list_remove(next);
-    return container_of(next, struct type_job, link);
+    return container_of(next, struct thread_turn, link);
 }
 
 static void on_ran(uv_work_t *work, int status);
 
-static void start(struct type_jobs *jobs, struct type_job *job)
+static void start(struct redis *redis, struct thread_turn *turn)
 {
-    jobs->running = job;
-    if (job) /* This fails only without a function. */
-        (void)uv_queue_work(job->command->gate->loop, &jobs->work, run_on_thread, on_ran);
+    redis->type_jobs.running = turn;
+    if (turn) /* This fails only without a function. */
+        (void)uv_queue_work(redis->gate->loop, &redis->type_jobs.work, run_on_thread, on_ran);
 }
 
 static void on_ran(uv_work_t *work, int status)
 {
-    struct type_jobs *jobs = container_of(work, struct type_jobs, work);
-    const struct redis_conn *conn = jobs->running->command->conn;
-    struct type_job *job = jobs->running, *next = take_next(jobs, conn);
+    struct redis *redis = container_of(work, struct redis, type_jobs.work);
+    struct thread_turn *turn = redis->type_jobs.running;
     (void)status;
-    start(jobs, next);
-    end_run(job);
+    start(redis, take_next(&redis->type_jobs, turn->conn));
+    turn->then(turn);
 }
 
-static void submit(struct type_job *job)
+static void submit(struct redis *redis, struct thread_turn *turn)
 {
-    struct type_jobs *jobs = &job->command->conn->redis->type_jobs;
+    struct type_jobs *jobs = &redis->type_jobs;
     if (jobs->running) {
-        list_push_back(&jobs->waiting, &job->link);
+        list_push_back(&jobs->waiting, &turn->link);
         return;
     }
     list_init(&jobs->waiting);
-    start(jobs, job);
+    start(redis, turn);
+}
+
+struct offload {
+    struct thread_turn turn;
+    const struct gate *gate;
+    void (*done)(int status, void *arg);
+};
+
+static void end_offload(struct thread_turn *turn)
+{
+    struct offload *offload = container_of(turn, struct offload, turn);
+    offload->done(offload->gate->kv ? KV_OK : KV_E_CLOSED, turn->arg);
+    free(offload);
+}
+
+int type_jobs_offload(void *context, void (*work)(void *arg), void (*done)(int status, void *arg), void *arg)
+{
+    struct redis *redis = context;
+    struct offload *offload = malloc(sizeof *offload);
+    if (!offload)
+        return KV_E_NO_MEMORY;
+    *offload = (struct offload){{.work = work, .arg = arg, .then = end_offload}, redis->gate, done};
+    submit(redis, &offload->turn);
+    return KV_OK;
 }
 
 /* ---- one run ---- */
@@ -95,6 +120,17 @@ static size_t reply_limit_bytes(const struct type_job *job)
                    max_u64(least_bytes, paged_bytes));
 }
 
+static void run_call(void *arg)
+{
+    struct type_call *call = arg;
+    call->info->work(call);
+}
+
+static void end_turn(struct thread_turn *turn)
+{
+    end_run(container_of(turn, struct type_job, turn));
+}
+
 /* A heavy job writes its reply aside, since the connection's output belongs to the loop. */
 static void run(struct type_job *job)
 {
@@ -107,7 +143,9 @@ static void run(struct type_job *job)
     if (job->call.random == &job->random)
         prng_init(&job->random, job->seed);
     if (job->is_heavy) {
-        submit(job);
+        job->turn =
+            (struct thread_turn){.conn = c->conn, .work = run_call, .arg = &job->call, .then = end_turn};
+        submit(c->conn->redis, &job->turn);
         return;
     }
     uint64_t begun_ns = c->cell ? 0 : uv_hrtime();

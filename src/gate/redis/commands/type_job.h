@@ -23,8 +23,16 @@ struct type_loan {
     struct type_call *before; /* Each run of a paged job begins from this copy. */
 };
 
-struct type_job {
+struct thread_turn {
     struct list link;
+    const struct redis_conn *conn; /* NULL: the work is not a command. */
+    void (*work)(void *arg);
+    void *arg;
+    void (*then)(struct thread_turn *turn); /* It runs on the loop. */
+};
+
+struct type_job {
+    struct thread_turn turn;
     struct command *command;
     struct type_call call;
     struct type_loan loan; /* That of `call`, followed by those of the other keys. */
@@ -40,7 +48,7 @@ struct type_job {
 
 struct type_jobs {
     uv_work_t work;
-    struct type_job *running; /* NULL: the thread is idle, and nothing waits. */
+    struct thread_turn *running; /* NULL: the thread is idle, and nothing waits. */
     struct list waiting;
 };
 
@@ -51,6 +59,9 @@ bool type_job_lend(struct type_job *job, struct type_call *call, struct cell *ce
 /* Runs the call, and then job->then, which frees the arena. If pages cannot be fetched, the job ends or restarts the command
  * itself instead. Outside a step, the call's `value` need only be valid until this function returns. */
 void type_job_start(struct type_job *job);
+
+/* Gives the pager a turn on the thread, as pager_config.offload. `context` is the struct redis. */
+int type_jobs_offload(void *context, void (*work)(void *arg), void (*done)(int status, void *arg), void *arg);
 
 /* ---- type_cost.c ---- */
 
