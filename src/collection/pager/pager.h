@@ -52,6 +52,11 @@ struct pager_config {
     /* These protect the cache if views are searched on other threads. They may be NULL. */
     void (*lock)(void *arg), (*unlock)(void *arg);
     void *lock_arg;
+
+    /* Runs `work` on another thread, and then `done` on the pager's, with KV_E_CLOSED if the port has closed meanwhile. It may be
+     * NULL. Otherwise neither a running commit nor its pager may be destroyed before `done`. */
+    int (*offload)(void *context, void (*work)(void *arg), void (*done)(int status, void *arg), void *arg);
+    void *offload_context;
 };
 
 struct pager_stats {

@@ -73,6 +73,8 @@ struct page_commit {
     struct buf renamed, output;
     struct page_id guard; /* GUARD_NONE: this run needs no new page. */
     struct page_set unwritten;
+    struct prng thread_prng; /* Another thread must not use the pager's. */
+    int flush_status;
 
     /* The rest outlasts a run. */
     struct page_id ticket;

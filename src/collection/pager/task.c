@@ -82,6 +82,7 @@ void task_cancel(struct task *task)
         return;
     list_remove(&task->link);
     task_drop_requests(task);
+    KV_ASSERT(task->pending == 0); /* No other thread works for the task. */
     diagnosis_destroy(task->diagnosis);
     free(task->message);
 }
@@ -104,6 +105,21 @@ static void run(struct task *task)
     }
     if (task->status != KV_OK || !task->pending)
         task_end(task);
+}
+
+static void on_offloaded(int status, void *arg)
+{
+    struct task *task = arg;
+    task->pending--;
+    task_check(task, status);
+    run(task);
+}
+
+void task_offload(struct task *task, void (*work)(void *task))
+{
+    const struct pager_config *config = &task->pager->config;
+    if (task_check(task, config->offload(config->offload_context, work, on_offloaded, task)))
+        task->pending++;
 }
 
 /* ---- replies ---- */

@@ -67,6 +67,9 @@ static inline bool task_has_room(const struct task *task)
 void task_request(struct task *task, struct pager_order order, const struct page_id *id, task_reply_fn handle,
                   void *item);
 
+/* Runs `work(task)` through pager_config.offload. Until it has ended, the task must have no request, and cannot be cancelled. */
+void task_offload(struct task *task, void (*work)(void *task));
+
 /* A linearizable read, which also reports the version of an absence, and the expiry as a time. */
 struct pager_order order_strict_get(struct bytes key);
 

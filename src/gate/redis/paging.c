@@ -54,6 +54,8 @@ bool paging_start(struct redis *redis)
     config.lock = lock;
     config.unlock = unlock;
     config.lock_arg = &paging->lock;
+    config.offload = type_jobs_offload;
+    config.offload_context = redis;
     if (uv_mutex_init(&paging->lock) != 0)
         return false;
     paging->pager = redis->rounds.pager = uv_pager_create(redis->gate->kv, &config);
