@@ -7,6 +7,8 @@
 #include "collection/pager/state.h"
 #include "model/collection/collection.h"
 
+#define OFFLOAD_MIN_BYTES (512U << 10) /* A smaller value is not worth waiting for the other thread. */
+
 static struct page_commit *commit_of(struct task *task)
 {
     return container_of(task, struct page_commit, view.task);
@@ -40,10 +42,10 @@ bool page_commit_is_needed(const struct page_change *change)
 
 /* ---- new pages ---- */
 
-static struct page_id new_id(struct page_commit *c)
+static struct page_id new_id(struct page_commit *c, struct prng *prng)
 {
     struct pager *pager = c->view.task.pager;
-    uint64_t random = prng_u64(&pager->prng);
+    uint64_t random = prng_u64(prng);
     MUTANT(page_fresh, if (guard_kind_of(&c->guard) == GUARD_VERSION) random = map_count(&c->unwritten.by_hash));
     return page_id_new(c->change.key, &c->guard, pager->config.partitions, random);
 }
@@ -102,29 +104,58 @@ static void create_ticket(struct page_commit *c)
 struct commit_sink {
     struct page_sink sink;
     struct page_commit *commit;
+    struct prng *prng;
 };
 
 static int take_page(struct page_sink *sink, struct bytes page, struct page_id *id)
 {
-    struct page_commit *c = container_of(sink, struct commit_sink, sink)->commit;
-    *id = new_id(c);
+    const struct commit_sink *to = container_of(sink, struct commit_sink, sink);
+    struct page_commit *c = to->commit;
+    *id = new_id(c, to->prng);
     struct page_record *record = page_set_note(&c->unwritten, c->change.key, id);
     return record ? page_set_keep(&c->unwritten, record, page) : KV_E_NO_MEMORY;
+}
+
+static void cut_pages(struct page_commit *c, struct prng *prng)
+{
+    struct commit_sink sink = {{take_page}, c, prng};
+    struct bytes value = c->renamed.len ? buf_bytes(&c->renamed) : c->change.value;
+    buf_clear(&c->output);
+    c->flush_status =
+        root_flush(value, c->change.key, policy_of(&c->change), &c->view.source, &sink.sink, &c->output);
+}
+
+static void cut_pages_on_thread(void *task)
+{
+    struct page_commit *c = commit_of(task);
+    cut_pages(c, &c->thread_prng);
+}
+
+static void flush(struct task *task);
+
+static void end_flush(struct task *task)
+{
+    struct page_commit *c = commit_of(task);
+    if (c->flush_status == KV_E_AGAIN) {
+        task->step = flush;
+    } else if (task_check(task, c->flush_status)) {
+        create_ticket(c);
+        task->step = store_pages;
+    }
 }
 
 static void flush(struct task *task)
 {
     struct page_commit *c = commit_of(task);
-    struct commit_sink sink = {{take_page}, c};
     if (!page_view_advance(&c->view))
         return;
-    struct bytes value = c->renamed.len ? buf_bytes(&c->renamed) : c->change.value;
-    buf_clear(&c->output);
-    int rc = root_flush(value, c->change.key, policy_of(&c->change), &c->view.source, &sink.sink, &c->output);
-    if (rc == KV_E_AGAIN || !task_check(task, rc))
-        return;
-    create_ticket(c);
-    task->step = store_pages;
+    task->step = end_flush;
+    if (task->pager->config.offload && c->change.value.len >= OFFLOAD_MIN_BYTES) {
+        prng_init(&c->thread_prng, prng_u64(&task->pager->prng));
+        task_offload(task, cut_pages_on_thread);
+    } else {
+        cut_pages(c, &task->pager->prng);
+    }
 }
 
 /* ---- copying: a page gets its new id when its parent is copied, so the pages can be stored in any order ---- */
@@ -135,7 +166,7 @@ static int rename_child(const struct page_id *id, bool is_leaf, void *arg)
     struct page_commit *c = arg;
     struct page_record *original = page_set_find(&c->originals, buf_bytes(&c->walk.key), id);
     if (guard_kind_of(&original->copy) == GUARD_NONE)
-        original->copy = new_id(c);
+        original->copy = new_id(c, &c->view.task.pager->prng);
     *(struct page_id *)id = original->copy;
     return KV_OK;
 }

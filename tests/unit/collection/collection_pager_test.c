@@ -9,7 +9,7 @@
 #include "collection/items.h"
 #include "collection/pager/collector.h"
 #include "collection/pager/commit.h"
-#include "collection/pager/task.h"
+#include "collection/pager/state.h"
 #include "collection/pager/whole.h"
 #include "fake_store.h"
 
@@ -472,6 +472,42 @@ static void no_key_gets_a_new_version_during_an_outage(void **state)
     assert_int_equal(count_pages(), 0);
 }
 
+static struct offloaded {
+    void (*work)(void *arg), (*done)(int status, void *arg);
+    void *arg;
+} offloaded;
+
+static int offload(void *context, void (*work)(void *arg), void (*done)(int status, void *arg), void *arg)
+{
+    offloaded = (struct offloaded){work, done, arg};
+    return KV_OK;
+}
+
+static void a_large_value_is_cut_aside_while_small_ones_are_written(void **state)
+{
+    static const int ENDINGS[] = {KV_E_CLOSED, KV_OK};
+    struct buf large = {0};
+    must(buf_set(&large, numbers(0, 60000)));
+    pager->config.offload = offload;
+    for (size_t i = 0; i < sizeof ENDINGS / sizeof *ENDINGS; i++) {
+        struct pager_write write = {
+            .key = KEY, .value = buf_bytes(&large), .policy = {512, PAGE_DEFAULT_BYTES}};
+        int status = RUNNING;
+        offloaded = (struct offloaded){0};
+        must(pager_write(pager, &write, on_result, &status));
+        must(write_list(bytes_str("small"), 100));
+        assert_non_null(offloaded.work);
+        assert_int_equal(status, RUNNING);
+        offloaded.work(offloaded.arg);
+        offloaded.done(ENDINGS[i], offloaded.arg);
+        while (status == RUNNING)
+            pass_ms(1);
+        assert_int_equal(status, ENDINGS[i]);
+    }
+    expect_list(KEY, 0, 60000);
+    buf_deinit(&large);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -483,6 +519,7 @@ int main(void)
         TEST(a_long_key_stays_inline_or_is_refused),
         TEST(a_ticket_is_created_when_its_pages_are_ready),
         TEST(a_repeated_copy_stores_only_the_difference_while_its_ticket_holds),
+        TEST(a_large_value_is_cut_aside_while_small_ones_are_written),
         TEST(a_view_needs_no_cache_and_both_are_bounded),
         TEST(views_share_requests_and_can_be_cancelled),
         TEST(a_collected_page_is_not_lost),
