@@ -392,9 +392,11 @@ static void check_size(struct step_state *step)
     bool charged = charge_set(&host->charge, host->charge.conn, step_bytes(step));
     if (!kv_txn_writes_fit(step->size.writes, step->size.written_name_bytes)) {
         if (step->size.writes > KV_TXN_WRITES_MAX)
-            (void)snprintf(text, sizeof text,
-                           "an atomic operation is limited to %u written keys; split it. Nothing was changed",
-                           KV_TXN_WRITES_MAX);
+            (void)snprintf(
+                text, sizeof text,
+                "an atomic operation is limited to %u written keys; split it. If a script "
+                "works off a backlog, give it a LIMIT, or postpone part of the backlog. Nothing was changed",
+                KV_TXN_WRITES_MAX);
         else
             (void)snprintf(text, sizeof text,
                            "the names of the written keys exceed the limit of %u bytes, where each counts %u "
