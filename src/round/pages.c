@@ -96,7 +96,7 @@ static bool admit_commit(struct paged_write *w, size_t bytes)
         member_has(round->first, TRAIT_OUT_OF_TIME))
         round_note_failure(&round->reads, w->key, KV_E_OVERLOADED,
                            "too many concurrent writes for so large a change; nothing was changed. "
-                           "Make it in parts, or write its keys through one gateway");
+                           "Make it in parts, as ZREMRANGEBYRANK can, or write its keys through one gateway");
     else if (!round->all->port->charge(&round->step, step_bytes(&round->step) + round->paging_bytes))
         round_note_failure(&round->reads, w->key, KV_E_OVERLOADED, ROUND_NO_MEMORY);
     w->committed_bytes += bytes;

@@ -317,8 +317,10 @@ bool round_may_retry(struct round *round)
         dissolve(round);
     else if (round->conflicts >= ROUND_ATTEMPTS_MIN && member_has(round->first, TRAIT_OUT_OF_TIME))
         round_fail(round, KV_E_OVERLOADED, false,
-                   round->step.count == 1 ? "too many concurrent writes to this key; nothing was changed"
-                                          : "too many concurrent writes to these keys; nothing was changed");
+                   round->step.count == 1
+                       ? "too many concurrent writes to this key; nothing was changed. Write it "
+                         "through one gateway, and make a large change in parts"
+                       : "too many concurrent writes to these keys; nothing was changed");
     else if (round->fate == MEMBER_REQUEUED)
         requeue(round, round->fetch.next_keys);
     else if (round->fetch.first_end)
