@@ -12,9 +12,10 @@ static struct bytes collection_of(struct bytes page_key)
 
 void orphans_note(struct node *n, struct bytes key, const struct row *row, struct bytes payload)
 {
-    if (collection_is_ticket_key(key)) {
-        orphan_table_note_ticket(&n->orphans.table, collection_of(key));
-    } else if (!collection_is_page_key(key)) {
+    if (collection_is_page_key(key)) { /* A write under a ticket replaces all pages. */
+        orphan_table_note_pages(&n->orphans.table, collection_of(key),
+                                collection_is_ticket_key(key) ? UINT32_MAX : row->raw_size);
+    } else {
         uint64_t bytes = row_paged_bytes(row, payload);
         uint64_t expires_hlc = bytes ? row_visible_header(row, payload).expires_hlc : 0;
         orphan_table_note_row(&n->orphans.table, key, bytes, hlc_to_ms(expires_hlc));

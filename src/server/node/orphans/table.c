@@ -19,6 +19,7 @@ struct root {
     struct blob *key;    /* NULL unless a report is or will be due. */
     uint32_t peak_bytes; /* The largest size since the last report. 0: the root is gone. */
     uint32_t visits_owed;
+    uint64_t written_bytes; /* Of the pages since the last listing. */
 };
 
 struct root_bucket {
@@ -143,19 +144,25 @@ void orphan_table_note_row(struct orphan_table *table, struct bytes key, uint64_
     settle(table, root, key);
 }
 
-void orphan_table_note_ticket(struct orphan_table *table, struct bytes key)
+void orphan_table_note_pages(struct orphan_table *table, struct bytes key, uint32_t bytes)
 {
     struct root *root = find(table, key);
     if (!root)
         return;
-    report(root, root->peak_bytes);
-    settle(table, root, key);
+    root->written_bytes += bytes;
+    if (root->written_bytes > root->peak_bytes && !root->visits_owed) {
+        report(root, root->peak_bytes);
+        settle(table, root, key);
+    }
 }
 
 void orphan_table_note_visit(struct orphan_table *table, struct bytes key, uint64_t now_ms)
 {
     struct root *root = find(table, key);
-    if (!root || due_ms(root) >= now_ms)
+    if (!root)
+        return;
+    root->written_bytes = 0;
+    if (due_ms(root) >= now_ms)
         return;
     if (has_expired(root, now_ms)) {
         report(root, 0);

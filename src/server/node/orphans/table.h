@@ -1,5 +1,5 @@
 /* The roots of paged collections that a node stores, and which of them may have left pages behind. A key is *reported* when its
- * root has been deleted, replaced or shrunk by a quarter, or has expired.
+ * root has been deleted, replaced or shrunk by a quarter, or has expired. So is a key whose new pages exceed its size.
  *
  * The table is only advice for the collectors, which verify each key and also scan the store. So it identifies keys by their
  * tokens, takes rows in the order of their arrival, and ignores what does not fit.
@@ -29,9 +29,7 @@ void orphan_table_deinit(struct orphan_table *table);
 void orphan_table_note_row(struct orphan_table *table, struct bytes key, uint64_t root_bytes,
                            uint64_t expires_ms);
 
-/* A write under a ticket replaces all pages of the key, even if the size stays the same. */
-void orphan_table_note_ticket(struct orphan_table *table, struct bytes key);
-
+void orphan_table_note_pages(struct orphan_table *table, struct bytes key, uint32_t bytes);
 void orphan_table_note_visit(struct orphan_table *table, struct bytes key, uint64_t now_ms);
 
 bool orphan_table_has(const struct orphan_table *table, struct bytes key);

@@ -67,7 +67,9 @@ static void a_shrunk_or_replaced_root_gets_one_visit(void **state)
     assert_int_equal(count_visits(), 0);
     orphan_table_note_row(&table, KEY, 1400, 0);
     assert_int_equal(count_visits(), 1);
-    orphan_table_note_ticket(&table, KEY);
+    orphan_table_note_pages(&table, KEY, 1000);
+    assert_int_equal(count_visits(), 0);
+    orphan_table_note_pages(&table, KEY, 1000);
     assert_int_equal(count_visits(), 1);
 }
 
