@@ -14,7 +14,7 @@
 #define RECORD_FIELDS 5U /* Big-endian numbers of 64 bits. A later release may add more. */
 
 /* These relate times to `scan_ms`. */
-#define KEYS_PER_SCAN   2000U
+#define KEYS_PER_SCAN   1000U
 #define PAGES_PER_SCAN  30000U
 #define LOOKS_PER_SCAN  6U  /* A gateway that waits for a turn reads the record this often. */
 #define JITTER_PER_SCAN 30U /* The gateways compete for a turn within this fraction. */
