@@ -46,6 +46,8 @@ enum kv_gateway_flag {
     /* kv_scan lists the collections that may have orphaned pages. Listing a key's pages removes it from this list for a while. An
      * entry's `value_len` is 1 if the root has expired. Older nodes make the scan fail with KV_E_UNSUPPORTED. Since 0.7.0. */
     KV_SCAN_ORPHANS = 1 << 28,
+    /* The `ttl_ms` of kv_update's result is a time, as with KV_UNTIL, even if that of the update is a duration. Since 0.6.0. */
+    KV_RESULT_UNTIL = 1 << 29,
 };
 
 /* As the `ttl_ms` of a transaction's delete: if the key is already absent, its new tombstone is no change for Redis's WATCH. */

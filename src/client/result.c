@@ -36,7 +36,8 @@ uint64_t client_ttl_left_ms(const struct client *c, uint64_t expires_hlc, uint64
 static uint64_t told_ttl_ms(const struct client *c, const struct client_request *r, uint64_t expires_hlc,
                             uint64_t now_us)
 {
-    return r->flags & KV_UNTIL ? hlc_to_ms(expires_hlc) : client_ttl_left_ms(c, expires_hlc, now_us);
+    bool until = r->flags & ((uint32_t)KV_UNTIL | KV_RESULT_UNTIL);
+    return until ? hlc_to_ms(expires_hlc) : client_ttl_left_ms(c, expires_hlc, now_us);
 }
 
 /* ---- the story ---- */

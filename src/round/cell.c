@@ -29,17 +29,19 @@ static int replace(struct cell *cell, struct bytes value)
     return KV_OK;
 }
 
-int cell_init(struct cell *cell, struct bytes key, const struct kv_result *read, bool until, uint64_t now_ms)
+int cell_init(struct cell *cell, struct bytes key, const struct kv_result *read, uint64_t now_ms)
 {
     struct kv_result absent;
     read = key_expiry_hide_empty(read, now_ms, &absent);
     bool there = read->stamp.hlc && read->status != KV_E_NOT_FOUND;
     struct key_expiry expiry =
-        key_expiry_read(bytes_of(read->value, read->value_len), read->ttl_ms, until, now_ms);
-    *cell = (struct cell){.key = key,
-                          .now_ms = now_ms,
-                          .stored_expiry = expiry,
-                          .now = {.there = there, .ttl_ms = expiry.ttl_ms, .until = until, .same_ttl = true}};
+        key_expiry_read(bytes_of(read->value, read->value_len), read->ttl_ms, true, now_ms);
+    *cell = (struct cell){
+        .key = key,
+        .now_ms = now_ms,
+        .stored_expiry = expiry,
+        .stored_until_ms = expiry.ttl_ms,
+        .now = {.there = there, .ttl_ms = key_expiry_left_ms(expiry.ttl_ms, now_ms), .same_ttl = true}};
     arena_init(&cell->arena, CELL_ARENA_BYTES);
     int rc = there ? replace(cell, bytes_of(read->value, read->value_len)) : KV_OK;
     cell->saved = cell->now;
@@ -197,8 +199,7 @@ int cell_copy(struct cell *to, struct cell *from)
     to->now.ttl_ms = from->now.ttl_ms;
     to->now.until = from->now.until;
     to->now.same_ttl = false;
-    if (from->now.same_ttl && from->now.ttl_ms &&
-        from->stored_until_ms) { /* A span would begin anew at the write. */
+    if (from->now.same_ttl && from->now.ttl_ms) { /* A span would begin anew at the write. */
         to->now.ttl_ms = from->stored_until_ms;
         to->now.until = true;
     }

@@ -40,8 +40,7 @@ struct cell {
     uint64_t version, saved_version;
     uint64_t now_ms; /* When the value was read. No hash field expires while commands run on the cell. */
     struct key_expiry stored_expiry;
-    uint64_t
-        stored_until_ms; /* When the stored key expires, on the cluster's clock; 0: never, or not known. */
+    uint64_t stored_until_ms; /* When the stored key expires, on the cluster's clock; 0: never. */
 };
 
 /* Whether the result has the value of a causal key, a counter or a set. */
@@ -60,8 +59,8 @@ static inline bool cell_is_paged(const struct cell *cell)
     return cell->now.items.root || collection_is_root(cell->now.value);
 }
 
-/* Copies what was read. `until` is the form of the result's TTL. The cell needs cell_deinit even after KV_E_NO_MEMORY. */
-int cell_init(struct cell *cell, struct bytes key, const struct kv_result *read, bool until, uint64_t now_ms);
+/* Copies what was read. The result's TTL is a time, as with KV_UNTIL. The cell needs cell_deinit even after KV_E_NO_MEMORY. */
+int cell_init(struct cell *cell, struct bytes key, const struct kv_result *read, uint64_t now_ms);
 void cell_deinit(struct cell *cell);
 size_t cell_bytes(const struct cell *cell); /* The memory in use. */
 

@@ -67,17 +67,10 @@ static bool is_in_time(const struct round *round, const struct round_member *m)
     return preceded_read || round->source == ROUND_CACHED || round->step.size.writes > 0;
 }
 
-/* A round on one key may know only the TTL of that key, whereas RENAME and COPY keep the exact expiry time. */
-static bool lacks_expiry_time(const struct round *round)
-{
-    const struct cell *cell = &round->step.cells[0]->cell;
-    return cell->stored_expiry.ttl_ms && !cell->stored_until_ms;
-}
-
 static bool may_add_keys(const struct round *round)
 {
     return round_may_grow(round, STEP_CONFLICTS_SEVERAL_KEYS) && !round->lock_free &&
-           !rounds_are(round->all, ROUNDS_UPGRADING) && !lacks_expiry_time(round);
+           !rounds_are(round->all, ROUNDS_UPGRADING);
 }
 
 static bool can_join(const struct round *round, const struct round_member *m)

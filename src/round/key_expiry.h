@@ -15,6 +15,12 @@ struct key_expiry {
     bool row_is_short; /* the row's TTL is that of the last field */
 };
 
+/* Converts a TTL from a time to a duration, which is at least 1 ms if there is a TTL. */
+static inline uint64_t key_expiry_left_ms(uint64_t until_ms, uint64_t now_ms)
+{
+    return until_ms > now_ms ? until_ms - now_ms : until_ms != 0;
+}
+
 struct key_expiry key_expiry_read(struct bytes value, uint64_t row_ttl_ms, bool until, uint64_t now_ms);
 
 /* Rewrites an update of `old_value`, whose TTL is meant for the key, into the update of the row. The new value may then

@@ -14,7 +14,7 @@
 
 struct last_value {
     struct buf key, value;
-    enum known state;
+    bool valid; /* The nodes have confirmed the value and its version. */
     bool there, contested;
     struct kv_stamp stamp;
     uint64_t ends_ms; /* 0: never */
@@ -32,7 +32,7 @@ static void forget_values(struct rounds *all)
         struct last_value *k = &all->known[i];
         buf_deinit(&k->key);
         buf_deinit(&k->value);
-        k->state = KNOWN_NOTHING;
+        k->valid = false;
         k->serial++;
     }
     all->known_bytes = 0;
@@ -49,7 +49,7 @@ void known_drop(struct rounds *all, struct bytes key)
     struct last_value *k = find(all, key);
     if (!k)
         return;
-    k->state = KNOWN_NOTHING;
+    k->valid = false;
     k->serial++;
 }
 
@@ -64,7 +64,7 @@ static struct writing keep(struct rounds *all, struct bytes key, const struct kv
         return (struct writing){0};
     struct last_value *k = slot(all, key);
     size_t had = k->key.cap + k->value.cap;
-    k->state = KNOWN_NOTHING;
+    k->valid = false;
     k->serial++;
     k->contested = k->contested && bytes_eq(buf_bytes(&k->key), key);
     k->there = r->status == KV_OK;
@@ -88,15 +88,14 @@ struct writing known_writing(struct rounds *all, struct bytes key, const struct 
     return (struct writing){0};
 }
 
-void known_written(const struct rounds *all, struct writing w, const struct kv_result *r, bool until)
+void known_written(struct writing w, const struct kv_result *r)
 {
     struct last_value *k = w.known;
     if (r->status != KV_OK || !r->stamp.hlc || !k || k->serial != w.serial)
         return;
-    bool estimated = r->ttl_ms && !until;
-    k->state = estimated ? KNOWN_WITH_ESTIMATED_EXPIRY : KNOWN_EXACTLY;
+    k->valid = true;
     k->stamp = r->stamp;
-    k->ends_ms = estimated ? rounds_now_ms(all, ROUND_CLOCK_ESTIMATE) + r->ttl_ms : r->ttl_ms;
+    k->ends_ms = r->ttl_ms;
 }
 
 struct writing known_committing(struct rounds *all, struct bytes key, const struct kv_result *state)
@@ -109,14 +108,14 @@ void known_committed(struct writing w, struct kv_stamp version)
     struct last_value *k = w.known;
     if (!k || k->serial != w.serial || (k->there && !version.hlc))
         return;
-    k->state = KNOWN_EXACTLY;
+    k->valid = true;
     k->stamp = version;
 }
 
 void known_read(struct rounds *all, struct bytes key, const struct kv_result *r)
 {
     struct last_value *k = find(all, key);
-    if (k && k->state != KNOWN_NOTHING)
+    if (k && k->valid)
         k->contested = r->status == KV_OK ? !same_version(k->stamp, r->stamp) : k->there && !k->ends_ms;
     known_committed(keep(all, key, r, KNOWN_MAX_BYTES), r->stamp);
 }
@@ -134,22 +133,22 @@ bool known_is_contested(const struct rounds *all, struct bytes key)
     return k && k->contested;
 }
 
-enum known known_value(const struct rounds *all, struct bytes key, struct kv_result *out)
+bool known_value(const struct rounds *all, struct bytes key, struct kv_result *out)
 {
     const struct last_value *k = find(all, key);
-    if (!k || k->state == KNOWN_NOTHING)
-        return KNOWN_NOTHING;
+    if (!k || !k->valid)
+        return false;
     /* Without the time, the command must read, which brings it. */
     uint64_t now_ms = rounds_now_ms(all, ROUND_CLOCK_CLUSTER);
     if (!now_ms || (k->ends_ms && k->ends_ms <= now_ms))
-        return KNOWN_NOTHING;
+        return false;
     *out = (struct kv_result){.status = k->there ? KV_OK : KV_E_NOT_FOUND,
                               .value = k->value.data,
                               .value_len = k->value.len,
                               .stamp = k->stamp,
                               .ttl_ms = k->ends_ms,
                               .message = ""};
-    return k->state;
+    return true;
 }
 
 void known_forget(struct rounds *all)

@@ -14,9 +14,9 @@ struct writing {
     uint32_t serial;
 };
 
-/* Call the first before a conditional write of one key, and the second with its result. `until` is as KV_UNTIL. */
+/* Call the first before a conditional write of one key, and the second with its result, which needs KV_RESULT_UNTIL. */
 struct writing known_writing(struct rounds *all, struct bytes key, const struct kv_update *u);
-void known_written(const struct rounds *all, struct writing w, const struct kv_result *r, bool until);
+void known_written(struct writing w, const struct kv_result *r);
 
 /* The same for a write in a transaction. `state` is what a read with KV_UNTIL will return, apart from the version. */
 struct writing known_committing(struct rounds *all, struct bytes key, const struct kv_result *state);
@@ -29,10 +29,8 @@ void known_drop(struct rounds *all, struct bytes key);
 void known_contest(struct rounds *all, struct bytes key);
 bool known_is_contested(const struct rounds *all, struct bytes key);
 
-enum known { KNOWN_NOTHING, KNOWN_WITH_ESTIMATED_EXPIRY, KNOWN_EXACTLY };
-
-/* Fills `out` as a read with KV_UNTIL does. The value is valid until the next call of a function above. */
-enum known known_value(const struct rounds *all, struct bytes key, struct kv_result *out);
+/* Fills `out` as a read with KV_UNTIL does, or returns false. The value is valid until the next call of a function above. */
+bool known_value(const struct rounds *all, struct bytes key, struct kv_result *out);
 
 void known_forget(struct rounds *all);
 

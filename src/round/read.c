@@ -20,38 +20,25 @@ bool round_begin_requests(struct round *round)
 
 /* ---- cells ---- */
 
-/* Returns false if memory has run out. */
-static bool fill_cell(struct round *round, struct round_key *key, const struct kv_result *r, bool until,
-                      uint64_t now_ms)
+/* `r.ttl_ms` is the key's expiry time on the cluster's clock. Returns false if memory has run out. */
+static bool fill_cell(struct round *round, struct round_key *key, struct kv_result r)
 {
     struct step_state *step = &round->step;
     struct step_cell *cell = &key->state;
-    uint64_t ttl_ms = r->ttl_ms;
-    if (until && ttl_ms)
-        ttl_ms = ttl_ms > now_ms ? ttl_ms - now_ms : 1;
-    key->stable_ms = key_expiry_next(bytes_of(r->value, r->value_len), ttl_ms, now_ms);
-    cell->stamp = r->stamp.hlc && r->status != KV_E_NOT_FOUND ? r->stamp : (struct kv_stamp){0};
-    cell->absent_stamp = r->status == KV_E_NOT_FOUND ? r->stamp : (struct kv_stamp){0};
+    struct bytes value = bytes_of(r.value, r.value_len);
+    uint64_t now_ms = rounds_now_ms(round->all, ROUND_CLOCK_ESTIMATE);
+    key->stable_ms = key_expiry_next(value, key_expiry_left_ms(r.ttl_ms, now_ms), now_ms);
+    cell->stamp = r.stamp.hlc && r.status != KV_E_NOT_FOUND ? r.stamp : (struct kv_stamp){0};
+    cell->absent_stamp = r.status == KV_E_NOT_FOUND ? r.stamp : (struct kv_stamp){0};
     cell->dependency = DEPENDS_UNUSED;
-    key->was_root = collection_is_root(bytes_of(r->value, r->value_len));
-    key->inline_bytes = key->was_root ? 0 : collection_counted_bytes(bytes_of(r->value, r->value_len));
-    cell->mergeable = result_is_mergeable(r);
-    if (!round->all->port->charge(step, step_bytes(step) + r->value_len) ||
-        cell_init(&cell->cell, cell->cell.key, r, until, now_ms) != KV_OK)
+    key->was_root = collection_is_root(value);
+    key->inline_bytes = key->was_root ? 0 : collection_counted_bytes(value);
+    cell->mergeable = result_is_mergeable(&r);
+    if (!round->all->port->charge(step, step_bytes(step) + value.len) ||
+        cell_init(&cell->cell, cell->cell.key, &r, now_ms) != KV_OK)
         return false;
     step_count(cell);
     return true;
-}
-
-/* `read.ttl_ms` is the key's expiry time on the cluster's clock. */
-static bool fill_from_read(struct round *round, struct round_key *key, struct kv_result read)
-{
-    uint64_t until_ms = read.ttl_ms, now_ms = rounds_now_ms(round->all, ROUND_CLOCK_ESTIMATE);
-    read.ttl_ms = until_ms > now_ms ? until_ms - now_ms : until_ms != 0;
-    bool filled = fill_cell(round, key, &read, false, now_ms);
-    struct cell *cell = &key->state.cell;
-    cell->stored_until_ms = cell->stored_expiry.row_is_short ? cell->stored_expiry.at_ms : until_ms;
-    return filled;
 }
 
 static void begin_if_filled(struct round *round, bool filled)
@@ -105,7 +92,7 @@ static void on_read(const struct kv_result *r, void *arg)
     round->acked = r->status == KV_OK ? r->acked : 0;
     if (r->status != KV_OK && r->status != KV_E_NOT_FOUND)
         round_note_failure(&round->reads, name, r->status, r->message);
-    else if (round->reads.status == KV_OK && !fill_from_read(round, key, *r))
+    else if (round->reads.status == KV_OK && !fill_cell(round, key, *r))
         round_note_failure(&round->reads, name, KV_E_OVERLOADED, ROUND_NO_MEMORY);
     else if (round->step.count > 1 && round_caches(round) && !result_is_mergeable(r))
         known_read(round->all, name, r);
@@ -120,9 +107,8 @@ static bool assume_value(const struct round *round, const struct round_key *key,
     struct bytes name = key->state.cell.key;
     if (!round->uses_cache || round->step.count == 1 || known_is_contested(round->all, name))
         return false;
-    enum known known = known_value(round->all, name, out);
-    if (known != KNOWN_NOTHING)
-        return known == KNOWN_EXACTLY;
+    if (known_value(round->all, name, out))
+        return true;
     *out = (struct kv_result){.status = KV_E_NOT_FOUND};
     /* Without the cluster's time, the round needs a read, which brings it. */
     return key->site && forecast_is_absent(&round->all->forecasts, key->site) &&
@@ -139,7 +125,7 @@ static void read_key(struct round *round, struct round_key *key)
     } else if (!name.data || assume_value(round, key, &known)) {
         /* A script without declared keys begins every attempt with a cell that has no key. */
         round->source = name.data ? ROUND_CACHED : round->source;
-        if (!fill_from_read(round, key, known))
+        if (!fill_cell(round, key, known))
             round_note_failure(&round->reads, name, KV_E_OVERLOADED, ROUND_NO_MEMORY);
     } else {
         int rc = round->all->port->update(round->all, &round->step, name, &read,
@@ -240,12 +226,12 @@ static void on_read_together(const struct kv_txn_result *r, void *arg)
             round_key_of(step_find(&round->step, bytes_of(entry->key.data, entry->key.len)));
         if (round->source == ROUND_PRELOCKED)
             key->prelock = r->versions[round->prelock_count++];
-        filled = fill_from_read(round, key,
-                                (struct kv_result){.status = entry->found ? KV_OK : KV_E_NOT_FOUND,
-                                                   .value = entry->value,
-                                                   .value_len = entry->value_len,
-                                                   .stamp = entry->stamp,
-                                                   .ttl_ms = entry->expires_ms});
+        filled = fill_cell(round, key,
+                           (struct kv_result){.status = entry->found ? KV_OK : KV_E_NOT_FOUND,
+                                              .value = entry->value,
+                                              .value_len = entry->value_len,
+                                              .stamp = entry->stamp,
+                                              .ttl_ms = entry->expires_ms});
     }
     begin_if_filled(round, filled);
 }
@@ -323,8 +309,7 @@ void round_retry(struct round *round, const struct kv_result *current)
     } else if (current && round->step.count == 1) {
         round_reset(round);
         round->source = ROUND_READ;
-        begin_if_filled(round, fill_cell(round, round->first_keys, current, round->until,
-                                         rounds_now_ms(round->all, ROUND_CLOCK_ESTIMATE)));
+        begin_if_filled(round, fill_cell(round, round->first_keys, *current));
     } else {
         round_read_each_key(round);
     }
@@ -344,14 +329,10 @@ static bool begin_with_known_value(struct round *round)
 {
     struct round_key *key = round->first_keys;
     struct kv_result value;
-    enum known known = known_value(round->all, key->state.cell.key, &value);
-    if (known == KNOWN_NOTHING)
+    if (!known_value(round->all, key->state.cell.key, &value))
         return false;
     round->source = ROUND_CACHED;
-    bool filled = fill_from_read(round, key, value);
-    if (known != KNOWN_EXACTLY)
-        key->state.cell.stored_until_ms = 0;
-    begin_if_filled(round, filled);
+    begin_if_filled(round, fill_cell(round, key, value));
     return true;
 }
 

@@ -91,7 +91,6 @@ struct round {
     uint64_t arrival_limit; /* The commands below it were waiting when the requests were sent. */
     struct round_reads reads;
     struct round_key *written; /* By a write of one key. */
-    bool until;                /* The form of the TTL in that write. */
     uint8_t acked; /* The replicas that have acknowledged the last request, for WAIT; 0: unknown. */
 
     /* The current attempt. */

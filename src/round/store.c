@@ -16,7 +16,7 @@
 static void on_written(const struct kv_result *r, void *arg)
 {
     struct round *round = arg;
-    known_written(round->all, round->written->writing, r, round->until);
+    known_written(round->written->writing, r);
     round->acked = r->status == KV_OK ? r->acked : 0;
     if (r->status == KV_E_CONDITION)
         known_contest(round->all, round->written->state.cell.key);
@@ -34,8 +34,8 @@ static void write_one(struct round *round, struct step_cell *cell)
     struct step_state *step = &round->step;
     struct bytes key = cell->cell.key;
     struct kv_update u;
-    if (cell_result(&cell->cell, &u, &round->until, rounds_now_ms(round->all, ROUND_CLOCK_ESTIMATE)) !=
-            KV_OK ||
+    bool until;
+    if (cell_result(&cell->cell, &u, &until, rounds_now_ms(round->all, ROUND_CLOCK_ESTIMATE)) != KV_OK ||
         !round->all->port->charge(step, u.value_len + step->outbox.len)) {
         round_fail(round, KV_E_OVERLOADED, false, ROUND_NO_MEMORY);
         return;
@@ -47,8 +47,8 @@ static void write_one(struct round *round, struct step_cell *cell)
     u.before = cell->cell.now.only_buried; /* The nodes then keep the absence_id of the key. */
     round->written = round_key_of(cell);
     round->written->writing = known_writing(round->all, key, &u);
-    int rc = round->all->port->update(round->all, step, key, &u, ROUND_FLAGS | (round->until ? KV_UNTIL : 0),
-                                      on_written, round);
+    int rc = round->all->port->update(
+        round->all, step, key, &u, ROUND_FLAGS | KV_RESULT_UNTIL | (until ? KV_UNTIL : 0), on_written, round);
     step_free_values(step); /* libkv has its own copy. */
     if (rc != KV_OK)
         round_fail(round, rc, false, round->all->port->reason());

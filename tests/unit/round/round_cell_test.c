@@ -45,7 +45,7 @@ static uint32_t below(struct prng *random, uint32_t limit)
 
 static void open_empty(struct cell *cell)
 {
-    assert_int_equal(cell_init(cell, bytes_str("k"), &(struct kv_result){.status = KV_E_NOT_FOUND}, false, 0),
+    assert_int_equal(cell_init(cell, bytes_str("k"), &(struct kv_result){.status = KV_E_NOT_FOUND}, 0),
                      KV_OK);
 }
 

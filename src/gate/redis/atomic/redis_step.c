@@ -16,9 +16,8 @@
 
 /* An update whose value may be known afterwards. */
 struct written {
-    struct rounds *rounds;
+    const struct command *command;
     struct writing writing;
-    bool until;
     kv_result_fn done;
     void *arg;
 };
@@ -26,8 +25,11 @@ struct written {
 static void on_written(const struct kv_result *r, void *arg)
 {
     const struct written *w = arg;
-    known_written(w->rounds, w->writing, r, w->until);
-    w->done(r, w->arg);
+    struct kv_result result = *r;
+    known_written(w->writing, r);
+    if (r->ttl_ms && !w->command->until)
+        result.ttl_ms = key_expiry_left_ms(r->ttl_ms, gate_now_ms(w->command->gate));
+    w->done(&result, w->arg);
 }
 
 /* The gateway may write roots, so it must not let a client pass one off as a string. */
@@ -55,8 +57,8 @@ int command_update(struct command *c, struct bytes key, const struct kv_update *
         struct written *w = arena_alloc(&c->arena, sizeof *w);
         if (!w)
             return KV_E_NO_MEMORY;
-        *w = (struct written){&c->conn->redis->rounds, known_writing(&c->conn->redis->rounds, key, u),
-                              c->until, done, arg};
+        *w = (struct written){c, known_writing(&c->conn->redis->rounds, key, u), done, arg};
+        request.flags |= KV_RESULT_UNTIL;
         done = on_written;
         arg = w;
     } else if (u->what != KV_READ) {

@@ -96,7 +96,7 @@ static struct step_cell *add_cell(struct step_state *step, struct arena *arena, 
     struct bytes copy = arena_copy(arena, key);
     if (!added || copy.len != key.len || !step_add(step, added, copy))
         return NULL;
-    (void)cell_init(&added->cell, copy, &absent, false, now_ms); /* Without a value, this needs no memory. */
+    (void)cell_init(&added->cell, copy, &absent, now_ms); /* Without a value, this needs no memory. */
     return added;
 }
 
