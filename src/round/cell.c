@@ -254,12 +254,24 @@ static void describe(const struct cell *cell, bool until, uint64_t now_ms, struc
 {
     const struct cell_state *now = &cell->now;
     uint64_t ttl = now->ttl_ms;
-    if (ttl && now->until != until)
-        ttl = until ? ttl + now_ms : ttl > now_ms ? ttl - now_ms : 1;
+    if (ttl && until && now->same_ttl)
+        ttl = cell->stored_until_ms;
+    else if (ttl && now->until != until)
+        ttl = until ? ttl + now_ms : key_expiry_left_ms(ttl, now_ms);
     out->value = now->value.len ? now->value.data : (const uint8_t *)"";
     out->value_len = now->there ? now->value.len : 0;
     out->stamp = stamp_of(cell);
     out->ttl_ms = now->there ? ttl : 0;
+}
+
+/* A new relative TTL would begin at the write. Once a command has seen it as a time, that time has to be the stored one. */
+static void pin_expiry_time(struct cell_state *state, uint64_t now_ms)
+{
+    if (!state->ttl_ms || state->until || state->same_ttl)
+        return;
+    state->ttl_ms += now_ms;
+    state->until = true;
+    state->changed = true; /* A script's worker returns only the cells that have changed there. */
 }
 
 static bool holds(const struct cell *cell, const struct kv_update *u)
@@ -325,6 +337,8 @@ int cell_update(struct cell *cell, const struct kv_update *u, bool until, uint64
                 void *arg)
 {
     struct kv_result r = {.message = ""};
+    if (until && u->what == KV_READ)
+        pin_expiry_time(&cell->now, now_ms);
     describe(cell, until, now_ms, &r);
     r.status = holds(cell, u) ? change(cell, u, until) : KV_E_CONDITION;
     if (r.status != KV_OK)

@@ -322,6 +322,35 @@ static void a_sorted_set_without_room_for_its_index_fails(void **state)
     arena_deinit(&arena);
 }
 
+static void take_ttl(const struct kv_result *r, void *ttl_ms)
+{
+    *(uint64_t *)ttl_ms = r->ttl_ms;
+}
+
+static uint64_t expiry_time(struct cell *cell, uint64_t now_ms)
+{
+    uint64_t until_ms = 0;
+    (void)cell_update(cell, &(struct kv_update){.what = KV_READ}, true, now_ms, take_ttl, &until_ms);
+    return until_ms;
+}
+
+static void an_expiry_time_does_not_move_with_the_clock(void **state)
+{
+    struct cell cell;
+    struct kv_update u = {.what = KV_EXPIRE, .ttl_ms = 500};
+    bool until;
+    assert_int_equal(
+        cell_init(&cell, bytes_str("k"), &(struct kv_result){.stamp.hlc = 1, .ttl_ms = 9000}, 1000), KV_OK);
+    assert_int_equal(expiry_time(&cell, 1100), 9000);
+    assert_false(cell.now.changed);
+    (void)cell_update(&cell, &u, false, 1200, expect_ok, NULL);
+    assert_int_equal(expiry_time(&cell, 1200), 1700);
+    assert_int_equal(expiry_time(&cell, 1300), 1700);
+    assert_int_equal(cell_result(&cell, &u, &until, 1400), KV_OK);
+    assert_true(until && u.ttl_ms == 1700);
+    cell_deinit(&cell);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -329,6 +358,7 @@ int main(void)
         cmocka_unit_test(strings_match_the_model),
         cmocka_unit_test(memory_is_linear_in_the_batch),
         cmocka_unit_test(overwritten_values_are_freed),
+        cmocka_unit_test(an_expiry_time_does_not_move_with_the_clock),
         cmocka_unit_test(the_size_limit_is_exact),
         cmocka_unit_test(a_sorted_set_without_room_for_its_index_fails),
     };

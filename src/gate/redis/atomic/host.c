@@ -331,17 +331,10 @@ struct round_member *command_member(struct command *c, enum turn_kind kind, bool
     return &c->place;
 }
 
-/* A cell converts the stored TTL to a time by the gateway's clock, which is not exact enough to return or to compare. */
-static bool needs_expiry_time(const struct command *c)
-{
-    return c->info->group == GROUP_GENERIC && (c->info->variant & VAR_AT) &&
-           (!command_has(c, CMD_EXPIRES) || c->argc > 3);
-}
-
 bool command_combines(const struct command *c)
 {
     bool cached = c->reads != NULL; /* Client-side caching needs to know which replicas answered. */
-    return step_admits(c) && !needs_expiry_time(c) && !cached;
+    return step_admits(c) && !cached;
 }
 
 bool command_follows(struct command *c)
