@@ -23,6 +23,7 @@
 #include "gate/redis/atomic/atomicity.h"
 #include "gate/redis/conn/backlog.h"
 #include "gate/redis/conn/pipeline.h"
+#include "gate/redis/conn/withheld.h"
 #include "gate/redis/tracking/broadcast.h"
 #include "gate/redis/tracking/deadlines.h"
 #include "gate/redis/tracking/expiry_scan.h"
@@ -116,6 +117,7 @@ struct redis_conn {
     struct bytes rest; /* the same, or bytes that have just come and are not copied */
     struct bytes *argv;
     uint32_t argv_cap;
+    struct buf withheld; /* See withheld.h. */
     struct buf pushed;   /* not between the members of an answer: */
     uint32_t members;    /* so many are to come */
     bool begun;          /* the first byte has told whether it speaks TLS */
@@ -179,6 +181,7 @@ struct command {
     enum start start;
     struct multi *multi; /* The transaction of an EXEC after multi_detach; otherwise NULL. */
     enum command_form form;
+    bool precedes_exec;       /* It is MULTI, or waits in the queue of a transaction. */
     bool released;            /* It is a member of a transaction on several keys, which EXEC has released. */
     kv_result_fn on_read;     /* The callback of command_get, when its argument is the command. */
     struct waiter *waiter;    /* it waits until a key has something */
@@ -550,5 +553,13 @@ void run_wait(struct command *c);
 void run_where(struct command *c);
 void run_consistency(struct command *c);
 void run_auth(struct command *c);
+
+/* Whether a command only begins a transaction or adds to its queue. `info` is NULL for an unknown command. */
+static inline bool multi_only_queues(const struct multi *m, const struct command_info *info)
+{
+    if (!info)
+        return m->on;
+    return m->on ? !(info->flags & CMD_NO_QUEUE) : info->run == run_multi;
+}
 
 #endif

@@ -15,6 +15,7 @@ tap python3 "$TOP/tests/gate/atomic.py" "$port" "$(redis_port 2)" "$rounds"
 tap python3 "$TOP/tests/gate/computed_keys.py" "$port" "$(redis_port 2)" "$rounds"
 tap python3 "$TOP/tests/gate/shared_rounds.py" "$port" "$(redis_port 2)" "$(http_port 1)" "$rounds"
 tap python3 -B "$TOP/tests/gate/expiry_times.py" "$port" "$(redis_port 2)"
+tap python3 -B "$TOP/tests/gate/multi_replies.py" "$port"
 
 # A read of a hot key cannot starve, but it would if it kept sharing its round with a write to its other key.
 locks() { echo $(($(stat_of 1 locks_acquired) + $(stat_of 2 locks_acquired) + $(stat_of 3 locks_acquired))); }

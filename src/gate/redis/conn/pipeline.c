@@ -90,11 +90,6 @@ static const struct command *find_leader(const struct redis_conn *conn)
     return NULL;
 }
 
-static bool only_queues(const struct redis_conn *conn, const struct command_info *info)
-{
-    return conn->multi.on ? !(info->flags & CMD_NO_QUEUE) : info->run == run_multi;
-}
-
 enum start pipeline_when_to_start(struct redis_conn *conn, const struct command_info *info,
                                   enum access access, uint64_t key_hash)
 {
@@ -105,7 +100,7 @@ enum start pipeline_when_to_start(struct redis_conn *conn, const struct command_
     /* A connection has the state of one blocking command, which only other blocking commands may see. */
     if (!leader || ((leader->info->flags ^ info->flags) & CMD_BLOCKING))
         return START_LATER;
-    if (only_queues(conn, info))
+    if (multi_only_queues(&conn->multi, info))
         return START_NOW;
     bool follows = info->flags & CMD_EXEC ? multi_can_detach(&conn->multi) : suits_rounds(info, access);
     return follows ? START_AS_FOLLOWER : START_LATER;

@@ -36,6 +36,7 @@ static void free_conn(struct redis_conn *conn)
     resp_deinit(&conn->resp);
     buf_deinit(&conn->in);
     buf_deinit(&conn->pushed);
+    buf_deinit(&conn->withheld);
     free(conn->argv);
     free(conn);
 }
@@ -134,7 +135,7 @@ bool redis_count_bytes(struct redis_conn *conn)
         conn->in.cap > GROW_MAX_BYTES ? conn->in.cap - conn->in.len : 0; /* See reserve_input. */
     size_t now = conn->in.cap - untouched + conn->stream.out.bytes.cap + conn->stream.writing.bytes.cap +
                  conn->stream.sealed.cap + conn->backlog.plain.bytes.cap + conn->pushed.cap +
-                 conn->held_bytes + conn->argv_cap * sizeof *conn->argv +
+                 conn->withheld.cap + conn->held_bytes + conn->argv_cap * sizeof *conn->argv +
                  conn->resp.cap * sizeof *conn->resp.words,
            before = conn->counted_bytes;
     if (conn->closed)
@@ -334,6 +335,8 @@ static void resume_flush(struct task *task)
 
 static void flush(struct redis_conn *conn)
 {
+    if (conn->withheld.len)
+        withheld_before_write(conn);
     if (conn->deaf) {
         stream_discard(&conn->stream);
         backlog_discard(&conn->backlog);

@@ -66,10 +66,17 @@ static void release(struct command *c)
     redis->spare_count++;
 }
 
+/* Returns where the reply of the connection's oldest command belongs. */
+static struct buf *output_of(const struct command *c)
+{
+    struct redis_conn *conn = c->conn;
+    return c->precedes_exec || conn->withheld.len ? &conn->withheld : &conn->stream.out.bytes;
+}
+
 struct reply *command_reply(struct command *c)
 {
     bool first = c->conn->commands.next == &c->link && !c->conn->closed;
-    c->reply = (struct reply){.to = first ? &c->conn->stream.out.bytes : &c->own,
+    c->reply = (struct reply){.to = first ? output_of(c) : &c->own,
                               .resp3 = part_in_script(c) ? !part_host(c)->resp2 : c->conn->resp3};
     c->reply_from = c->reply.to->len;
     return &c->reply;
@@ -258,7 +265,7 @@ static void count_members(struct redis_conn *conn, const struct command *c)
     if (conn->members)
         publish_member_ended(c);
     if (conn->members && --conn->members == 0 && conn->pushed.len) {
-        conn->closed |= buf_append(&conn->stream.out.bytes, buf_bytes(&conn->pushed)) != KV_OK;
+        conn->closed |= buf_append(output_of(c), buf_bytes(&conn->pushed)) != KV_OK;
         buf_deinit(&conn->pushed);
     }
     conn->members += c->members;
@@ -272,8 +279,10 @@ static void send_answers(struct redis_conn *conn)
             break;
         conn->held_bytes -= c->own.cap;
         if (c->own.len && !conn->closed)
-            conn->closed |= !step_move_reply(&conn->stream.out.bytes, &c->own);
+            conn->closed |= !step_move_reply(output_of(c), &c->own);
         count_members(conn, c);
+        if (conn->withheld.len)
+            withheld_after_reply(c);
         track_answered(c);
         release(c);
     }
@@ -387,6 +396,7 @@ static bool begin(struct redis_conn *conn)
     c->start = start == START_IN_LINE && !has_key ? START_NOW : start;
     conn->last = info;
     conn->turn.waited_for_key = false;
+    c->precedes_exec = multi_only_queues(&conn->multi, info);
     c->released = conn->multi.unstarted > 0;
     conn->multi.unstarted -= c->released;
     adopt_input(c);
