@@ -25,7 +25,10 @@ equals "by default, nothing falls back" "OK 2 0" \
     "$(ask "$prefer" 'mset a 1 b 2') $(ask "$prefer" 'del a b') $(fallbacks '')"
 
 for command in "mset $(echo k{1..101}\ 1)" "mget $(echo k{1..101})" "del $(echo k{1..101})"; do
-    matches "by default it works, even if strict" '^(OK|1|101)$' "$(ask "$prefer" 'gureum.consistency strict' "$command")"
+    before=$(fallbacks '')
+    matches "on a strict connection, ${command%% *} of 101 keys is atomic" "^(OK|1|101) $before\$" \
+        "$(ask "$prefer" 'gureum.consistency strict' "$command") $(fallbacks '')"
+    matches "on others, it works key by key" '^(OK|1|0)$' "$(ask "$prefer" "$command")"
 done
 before=$(locks)
 equals "with require, MSET of 101 keys is a transaction" "OK 1" "$(ask "$require" "mset $(echo k{1..101}\ 1)") $(($(locks) - before > 100))"
@@ -34,6 +37,15 @@ for command in "mset $(echo k{1..10001}\ 1)" "mget $(echo k{1..10001})" "del $(e
 done
 equals "each fallback is counted" 3 "$(fallbacks limit)"
 check "the first is logged" grep -q 'event=not_atomic command=mset reason=limit' "$DIR/n1/gate.log"
+long=$(printf %04000d 0)
+equals "a strict MSET that exceeds a transaction still works" "OK 4" \
+    "$(ask "$prefer" 'gureum.consistency strict' "mset $(echo "$long"{1..300}\ 1)") $(fallbacks limit)"
+small=$((off + 3))
+start_job kvgate --redis "$small" --strict --memory 16 --timeout "$DEADLINE_MS" 2>"$TMP/small.log"
+must within 10 redis-cli -p "$small" ping
+must ask "$prefer" 'setrange k'{1..4}' 7000000 x'
+equals "so does a strict DEL whose values exceed --memory" 101 "$(ask "$small" "del $(echo k{1..101})")"
+soon "which is logged" 10 grep -q 'event=not_atomic command=del reason=overloaded' "$TMP/small.log"
 matches "with require, a flush in MULTI is refused" '^UNSUPPORTED .*outside MULTI' "$(ask "$require" multi flushdb 'set a 1' exec)"
 equals "W = 1 works key by key" "OK 1" "$(ask "$prefer" 'gureum.consistency w 1' 'mset a 1 b 2') $(fallbacks quorum)"
 must curl -sf -X PUT -d x "$web/kv/cart?causal=1"

@@ -24,6 +24,8 @@ static const char *reason_text(const struct command *c, enum fallback_reason rea
         return "the transaction contains SCRIPT or a command on all keys; send that command outside MULTI";
     if (reason == FALLBACK_LIMIT && c->gate->o->atomicity == ATOMICITY_REQUIRE)
         return "an atomic operation is limited to 10000 keys; split it";
+    if (reason == FALLBACK_LIMIT && c->conn->strict && !c->gate->upgrading)
+        return "it exceeds a limit of a transaction, such as 10000 keys, 5000 writes or 16 MiB; split it";
     return REASONS[reason].text;
 }
 
@@ -89,10 +91,31 @@ static bool is_strict_exec(const struct command *c)
     return command_has(c, CMD_EXEC) && c->conn->strict;
 }
 
+/* Such a command is atomic as far as a transaction can hold it. Beyond that it must not fail, because programs rely on releases in
+ * which it always worked key by key. */
+static bool tries_large_transaction(const struct command *c)
+{
+    return c->conn->strict && c->gate->o->atomicity != ATOMICITY_REQUIRE && !command_has(c, CMD_EXEC) &&
+           atomicity_can_split(c);
+}
+
 uint32_t atomicity_keys_max(const struct command *c)
 {
-    return c->gate->o->atomicity == ATOMICITY_REQUIRE || is_strict_exec(c) ? KV_TXN_LARGE_KEYS_MAX
-                                                                           : KV_TXN_KEYS_MAX;
+    bool large = c->gate->o->atomicity == ATOMICITY_REQUIRE || is_strict_exec(c) ||
+                 (tries_large_transaction(c) && !c->gate->upgrading);
+    return large ? KV_TXN_LARGE_KEYS_MAX : KV_TXN_KEYS_MAX;
+}
+
+bool atomicity_writes_fit(const struct command *c, const struct key_set *keys)
+{
+    if (keys->overflowed || keys->count > atomicity_keys_max(c))
+        return false;
+    if (!tries_large_transaction(c) || command_has(c, CMD_STORES))
+        return true;
+    size_t name_bytes = 0;
+    for (uint32_t i = 0; i < keys->count; i++)
+        name_bytes += keys->at[i].key.len;
+    return kv_txn_writes_fit(keys->count, name_bytes);
 }
 
 enum command_route atomicity_choose(struct command *c, enum command_route atomic,
@@ -116,18 +139,26 @@ enum command_route atomicity_choose(struct command *c, enum command_route atomic
     return ROUTE_KEY_BY_KEY;
 }
 
+/* Counts as route.c does: a read counts each repetition of a key. */
+static uint32_t key_count(const struct command *c)
+{
+    return command_has(c, CMD_WRITE) ? c->place.keys.count : command_key_end(c) - command_first_key(c);
+}
+
 static enum fallback_reason reason_of(const struct command *c, int status)
 {
     bool strict_exec = is_strict_exec(c);
+    bool optional = tries_large_transaction(c) && key_count(c) > KV_TXN_KEYS_MAX;
     switch (status) {
-    case KV_E_UNSUPPORTED: return c->place.keys.count > KV_TXN_KEYS_MAX ? FALLBACK_NONE : FALLBACK_UPGRADE;
+    case KV_E_UNSUPPORTED:
+        return c->place.keys.count > KV_TXN_KEYS_MAX && !optional ? FALLBACK_NONE : FALLBACK_UPGRADE;
     case KV_E_WRONG_TYPE: return strict_exec ? FALLBACK_NONE : FALLBACK_MERGEABLE;
     case KV_E_TOO_LARGE: return strict_exec ? FALLBACK_NONE : FALLBACK_LIMIT;
     case KV_E_CLOSED:
     case KV_E_NO_NODE:
     case KV_E_NOT_PERMITTED: return FALLBACK_NONE;
     case KV_E_FULL:
-    case KV_E_OVERLOADED: return prefers_availability(c) ? FALLBACK_OVERLOADED : FALLBACK_NONE;
+    case KV_E_OVERLOADED: return optional || prefers_availability(c) ? FALLBACK_OVERLOADED : FALLBACK_NONE;
     default: return prefers_availability(c) ? FALLBACK_UNAVAILABLE : FALLBACK_NONE;
     }
 }

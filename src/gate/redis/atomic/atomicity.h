@@ -8,6 +8,7 @@
 #include "base/buf.h"
 #include "base/log.h"
 #include "gate/redis/atomic/route.h"
+#include "round/key_set.h"
 
 enum command_form {
     FORM_DEFAULT,
@@ -32,8 +33,11 @@ struct fallbacks {
 };
 
 /* The number of keys up to which a command that has both forms is atomic. A large transaction is several times slower than
- * separate requests, so it is used only where the command would otherwise be refused. */
+ * separate requests, so it is used only on a strict connection and with --atomicity require. */
 uint32_t atomicity_keys_max(const struct command *c);
+
+/* Whether such a command should try a transaction to write with these distinct keys. */
+bool atomicity_writes_fit(const struct command *c, const struct key_set *keys);
 
 /* Whether the command has both forms. */
 bool atomicity_can_split(const struct command *c);

@@ -52,7 +52,7 @@ static enum command_route route_of_writes(struct command *c, struct key_set *key
         c->argc = 1 + (uint32_t)c->info->step;
         return command_route_of_key(c);
     }
-    enum fallback_reason obstacle = keys->overflowed || keys->count > most ? FALLBACK_LIMIT : FALLBACK_NONE;
+    enum fallback_reason obstacle = atomicity_writes_fit(c, keys) ? FALLBACK_NONE : FALLBACK_LIMIT;
     for (uint32_t i = 0; i < keys->count; i++)
         if (crdt_covers(c->gate, keys->at[i].key))
             obstacle = FALLBACK_MERGEABLE;
