@@ -301,6 +301,14 @@ uint32_t items_count_expired(struct items *items)
     return count;
 }
 
+uint64_t items_next_expiry_ms(struct items *items)
+{
+    struct tree index = tree_of(items, TREE_INDEX);
+    uint32_t expired = items_count_expired(items);
+    const struct collection_item *next = expired < tree_count(&index) ? tree_at(&index, expired) : NULL;
+    return next ? next->expires_ms : EXPIRY_NEVER;
+}
+
 void items_expire(struct items *items, uint32_t count_max)
 {
     uint32_t count = min_u32(items_count_expired(items), count_max);

@@ -108,6 +108,7 @@ uint64_t items_scan(struct items *items, uint64_t cursor, uint64_t count, struct
 /* ---- expired fields: a paged hash keeps them for a while, but only access by place shows them ---- */
 
 uint32_t items_count_expired(struct items *items);
+uint64_t items_next_expiry_ms(struct items *items); /* Of a paged hash's live fields, or EXPIRY_NEVER. */
 void items_expire(struct items *items, uint32_t count_max);
 
 #endif
