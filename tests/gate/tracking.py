@@ -83,6 +83,50 @@ def test_expiry_of_older_keys():
     equals("BCAST reports the expiry of older keys, in every database", True, soon(reports_expiry))
 
 
+def test_expired_fields(client):
+    """Another gateway writes the hashes, so this one lacks their pages. Each keeps an expired field."""
+    writer, hashes = Redis(PORT + 1), {"plain", "scripted"}
+    fields = [f"{i:040}" for i in range(1000)]
+
+    def expire(key, ttl_ms, *names):
+        writer("HPEXPIRE", key, ttl_ms, "FIELDS", len(names), *names)
+
+    def exists(key, field):
+        if key == "timed":
+            return client("EXPIRETIME", key) > 0
+        script = "EVAL return(redis.call([[hexists]],KEYS[1],ARGV[1])) 1"
+        return client("HEXISTS" if key == "plain" else script, key, field)
+
+    def stay_cached():  # The invalidation of a key that expires later shows that the gateway has checked its deadlines.
+        writer("SET clock 1 PX 400")
+        invalidated(client)
+        if any(exists(key, fields[0]) for key in hashes) or not client("GET clock"):
+            return False
+        soon(lambda: not writer("EXISTS clock"))
+        seen = invalidated(client)
+        if "clock" in seen:  # That may be the report of its write.
+            return False
+        return soon(lambda: seen.update(invalidated(client)) or "clock" in seen) and not seen & hashes
+
+    for key in hashes:
+        writer("HSET", key, *(field + " 1" for field in fields))
+        expire(key, 3600000, *fields[2:])
+        expire(key, 1, fields[0])
+    equals("a paged hash with an expired field stays cached", True, soon(stay_cached))
+
+    for key in hashes:
+        expire(key, 2500, fields[500])
+        expire(key, 1, fields[1])
+    writer("SET timed 1 PX 2500")
+    cache = {key: exists(key, fields[500]) for key in (*hashes, "timed")}
+
+    def all_expired():
+        cache.update({key: exists(key, fields[500]) for key in invalidated(client) & cache.keys()})
+        return not any(cache.values())
+    equals("a cache learns when the next field expires, and when a key expires after EXPIRETIME", True,
+           soon(all_expired))
+
+
 def main():
     test_expiry_of_older_keys()  # The gateway's watch starts with this client.
     client, writer = Redis(PORT), Redis(PORT)
@@ -95,6 +139,7 @@ def main():
     equals("and are invalidated by a write", True,
            soon(lambda: seen.update(invalidated(client)) or seen >= set(KEYS[::2])))
     equals("the new values stay cached too", True, soon(lambda: not read_all(client)))
+    test_expired_fields(client)
     test_broadcast_expiry()
     test_expiry_of_older_keys()
 

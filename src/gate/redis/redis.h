@@ -96,6 +96,7 @@ struct tracks {
     size_t deadlines_counted; /* Their share of --memory. */
     struct expiry_scan scan;
     struct heap ending;
+    uint32_t expiry_searches;  /* They wait for pages; see next_expiry.h. */
     struct watch_member watch; /* It has joined while any connection tracks keys. */
     bool suspended;            /* event=tracking_suspended was logged, and its end was not yet. */
     uint64_t uncached_us, uncached_suppressed; /* The rate limit of event=tracking_uncached. */
@@ -440,7 +441,8 @@ bool track_reads(
 bool track_reads_key(struct command *c, struct bytes key);
 bool track_note_read(struct command *c, struct bytes key); /* The same without an answer. False: no memory. */
 bool track_is_broadcast(const struct redis *redis, struct bytes key); /* A BCAST prefix covers the key. */
-void track_ends(const struct command *c, struct bytes key, uint64_t ttl_ms); /* what it has read; 0: never */
+void track_shown(const struct command *c, struct bytes key,
+                 uint64_t stable_ms); /* As `show` in round/port.h. */
 void track_got(const struct command *c, struct bytes key, const struct kv_result *r);
 void track_answered(struct command *c);     /* its answer is on its way */
 void track_passed(const struct command *c); /* it has begun */

@@ -236,7 +236,7 @@ static void run_alone(struct round_member *m)
 
 static void show(const struct round_member *m, struct bytes key, uint64_t stable_ms)
 {
-    track_ends(command_of(m), key, stable_ms);
+    track_shown(command_of(m), key, stable_ms);
 }
 
 static bool run(struct round_member *m, struct task *resume)

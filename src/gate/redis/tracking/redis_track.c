@@ -13,6 +13,7 @@
 #include "base/hash.h"
 #include "model/collection/database.h"
 #include "round/key_expiry.h"
+#include "gate/redis/tracking/next_expiry.h"
 #include "gate/redis/tracking/redis_track.h"
 #include "gate/watch/watch_budget.h"
 
@@ -248,7 +249,8 @@ bool track_reads(struct command *c)
     return true;
 }
 
-void track_ends(const struct command *c, struct bytes key, uint64_t ttl_ms)
+/* What the command has read becomes stale in `ttl_ms`; 0 means never. */
+static void track_ends(const struct command *c, struct bytes key, uint64_t ttl_ms)
 {
     expect_expiry(c->conn->redis, key, ttl_ms);
     struct noted *n = c->reads && ttl_ms ? find(c->conn, key) : NULL;
@@ -258,6 +260,17 @@ void track_ends(const struct command *c, struct bytes key, uint64_t ttl_ms)
     /* The client may still cache a hash field that expires earlier. */
     if (!heap_contains(&n->ends) || at_ms < n->ends.at)
         (void)heap_set(&c->conn->redis->track.ending, &n->ends, at_ms);
+}
+
+void track_shown(const struct command *c, struct bytes key, uint64_t stable_ms)
+{
+    struct redis *redis = c->conn->redis;
+    if (!stable_ms || (!c->reads && !track_is_broadcast(redis, key)))
+        return;
+    const struct cell *cell = &step_find(c->place.step, key)->cell;
+    if (cell_is_paged(cell) && !cell->now.changed)
+        stable_ms = next_expiry_find(redis, cell->now.value, cell->now.ttl_ms, cell->now_ms);
+    track_ends(c, key, stable_ms);
 }
 
 static void log_uncached(struct redis *redis, const struct kv_result *r)
@@ -282,11 +295,13 @@ void track_got(const struct command *c, struct bytes key, const struct kv_result
         log_uncached(c->conn->redis, r);
     bool old = c->reads && (!r->from_homes || own_is_later(c->conn, key, r));
     struct noted *n = old ? find(c->conn, key) : NULL;
-    if (n)
+    if (n) {
         n->changes++;
-    else
-        track_ends(c, key,
-                   key_expiry_next(bytes_of(r->value, r->value_len), r->ttl_ms, gate_now_ms(c->gate)));
+        return;
+    }
+    uint64_t now_ms = gate_now_ms(c->gate),
+             ttl_ms = c->until ? key_expiry_left_ms(r->ttl_ms, now_ms) : r->ttl_ms;
+    track_ends(c, key, next_expiry_find(c->conn->redis, bytes_of(r->value, r->value_len), ttl_ms, now_ms));
 }
 
 /* With BCAST a client is told of every change, so its keys are remembered only while they have a time to live. */
