@@ -53,6 +53,11 @@ enum kv_gateway_flag {
 /* As the `ttl_ms` of a transaction's delete: if the key is already absent, its new tombstone is no change for Redis's WATCH. */
 #define KV_KEEP_ABSENCE (UINT64_MAX - 1)
 
+/* A request with KV_PATIENT fails with KV_E_AGAIN if it is older than `limit_ms` when a node reports that it still waits in a
+ * moving queue for a lock. A node does so after half of the timeout. A write that may have been applied, as a put usually is, ends
+ * with KV_E_TIMEOUT instead. 0 removes the limit. Since 0.6.0. */
+void kv_limit_lock_wait(struct kv *kv, uint32_t limit_ms);
+
 /* 20 to 512 bytes, which the nodes do not interpret. The first 20 bytes identify the gateway. */
 struct kv_registration {
     const void *data;

@@ -337,7 +337,8 @@ struct client {
     struct client_sessions sessions;
     struct client_txns txns;
     struct put_queues put_queues;
-    uint32_t value_bytes; /* Of the latest value that has arrived; 0: there was none. See transfer.h. */
+    uint32_t value_bytes;  /* Of the latest value that has arrived; 0: there was none. See transfer.h. */
+    uint32_t lock_wait_ms; /* 0: no limit. See patience.h. */
     bool closed;
     char refusal[320]; /* See client_refusal. */
     uint64_t origin;

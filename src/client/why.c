@@ -34,6 +34,10 @@ const char *client_end_why(struct client *c, struct client_request *r, int statu
         return locality;
     if (status == KV_E_INVALID && r->round == ROUND_RING && client_quorum_exceeds_factor(c, r))
         return arena_printf(&r->arena, "R or W is above the replication factor, %u", replicas);
+    if (status == KV_E_AGAIN)
+        return arena_printf(&r->arena,
+                            "transactions kept the key locked for more than %u ms (kvgate --lock-wait)",
+                            c->lock_wait_ms);
     if (c->closed && status == KV_E_TIMEOUT)
         return "the handle was closed before the answer came; the outcome is unknown: the write may still be "
                "applied";

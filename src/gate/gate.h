@@ -48,6 +48,7 @@ struct gate_options {
     enum gate_atomicity atomicity;
     const struct kv_locality *locality; /* NULL if the gateway belongs to no data centre. */
     uint32_t timeout_ms;                /* 0: libkv's */
+    uint32_t lock_wait_ms;              /* 0: no limit; see kv_limit_lock_wait. */
     bool trust_network;
     uint32_t connections_max; /* of Redis clients, and of HTTP ones */
     uint32_t script_max_mib;  /* Of a script with its arguments. */

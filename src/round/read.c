@@ -62,7 +62,8 @@ bool round_caches(const struct round *round)
  * otherwise repeat the read one after another, and each would hold its other keys' turns for a whole timeout. */
 static void fail_read(struct round *round, const struct key_set *keys, int status, const char *message)
 {
-    bool unavailable = status == KV_E_UNAVAILABLE || status == KV_E_BUSY || status == KV_E_TIMEOUT;
+    bool unavailable =
+        status == KV_E_UNAVAILABLE || status == KV_E_BUSY || status == KV_E_AGAIN || status == KV_E_TIMEOUT;
     struct list dependents, *link;
     list_init(&dependents);
     for (uint32_t i = 0; unavailable && i < round->first_count; i++)

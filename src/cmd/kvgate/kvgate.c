@@ -194,6 +194,7 @@ static int run(const struct gate_options *o)
         log_line(&g->log, LOG_ERROR, "event=start_failed reason=\"%s\"", kv_reason());
         return 1;
     }
+    kv_limit_lock_wait(g->kv, o->lock_wait_ms);
     if (g->redis && !paging_start(g->redis)) {
         log_line(&g->log, LOG_ERROR, "event=start_failed reason=\"out of memory\"");
         return 1;

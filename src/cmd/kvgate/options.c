@@ -35,6 +35,7 @@ enum {
     KEY_LOG_FORMAT,
     KEY_LAB,
     KEY_TIMEOUT,
+    KEY_LOCK_WAIT,
     KEY_KEYS,
     KEY_REQUIRE_CRL,
     KEY_USERS,
@@ -106,6 +107,10 @@ static const struct argp_option OPTIONS[] = {
     LOCALITY_OPTIONS,
     {"timeout", KEY_TIMEOUT, "MS", 0,
      "Timeout of a request to the cluster (default: 2000, plus 1000 per MiB of value)", 0},
+    {"lock-wait", KEY_LOCK_WAIT, "MS", 0,
+     "Fail a Redis command that has waited this long while transactions take turns on its key. The wait is "
+     "checked twice per --timeout (default: wait for up to a minute)",
+     0},
     {"host", KEY_HOST, "NAME,...", OPTION_REPEATABLE,
      "Names besides localhost and IP addresses to accept in the HTTP Host header", 0},
     {"tls-dir", KEY_KEYS, "DIR", 0,
@@ -320,6 +325,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         break;
     case KEY_LOG_SLOW: o->slow_ms = (uint32_t)flag_number(state, "--log-slow", arg, 0, 600000); break;
     case KEY_TIMEOUT: o->timeout_ms = (uint32_t)flag_number(state, "--timeout", arg, 1, 600000); break;
+    case KEY_LOCK_WAIT: o->lock_wait_ms = (uint32_t)flag_number(state, "--lock-wait", arg, 1, 30000); break;
     case KEY_REQUIRE_CRL: flag_require_crl(); break;
     case KEY_KEYS: o->keys = flag_keep(flag_tls_dir(state, arg)); break;
     case KEY_USERS: o->users = flag_keep(arg); break;

@@ -42,6 +42,7 @@ struct reply_error refusal_of_status(int status)
 {
     switch (status) {
     case KV_E_UNAVAILABLE:
+    case KV_E_AGAIN:
     case KV_E_BUSY:
     case KV_E_NO_NODE: return (struct reply_error){.text = "UNAVAILABLE "};
     case KV_E_TIMEOUT: return (struct reply_error){.text = "TIMEOUT "};

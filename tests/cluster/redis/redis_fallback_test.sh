@@ -51,6 +51,26 @@ equals "W = 1 works key by key" "OK 1" "$(ask "$prefer" 'gureum.consistency w 1'
 must curl -sf -X PUT -d x "$web/kv/cart?causal=1"
 equals "so does a mergeable key" "2 1" "$(ask "$prefer" 'del a cart') $(fallbacks mergeable)"
 
+# An abandoned lock lasts half a second, which a busy machine can miss. Each attempt therefore has a lock of its own.
+hasty=$((off + 2)) attempt=0
+start_job kvgate --redis "$hasty" --timeout 400 --lock-wait 1 2>"$TMP/hasty.log"
+must within 10 redis-cli -p "$hasty" ping
+# shellcheck disable=SC2317 # soon calls these by name.
+{
+    replies() { [[ $(ask "$hasty" "${1//@/wait$attempt}") =~ $2 ]]; }
+    gives_up() {
+        attempt=$((attempt + 1))
+        kvcli txn --crash-after locks put "wait${attempt}a" 1 put "wait${attempt}b" 1
+        replies "$@"
+    }
+}
+soon "with --lock-wait, a contended SET is not acknowledged out of order" 30 gives_up 'set @a 2' '^TIMEOUT '
+for command in 'mget @a @c' 'del @a' 'mset @a 2 @c 2'; do
+    soon "and ${command%% *} fails instead of falling back" 30 gives_up "$command" '^UNAVAILABLE .*--lock-wait'
+done
+equals "the MSET has written nothing" 0 "$(ask "$prefer" "exists wait${attempt}c")"
+soon "such short waits still get the lock resolved" 30 replies 'incr @a' '^[0-9]+$'
+
 # The key $held keeps its majority below, but the key with the commit record does not.
 key_on() {
     for i in {1..200}; do

@@ -154,6 +154,7 @@ static enum fallback_reason reason_of(const struct command *c, int status)
         return c->place.keys.count > KV_TXN_KEYS_MAX && !optional ? FALLBACK_NONE : FALLBACK_UPGRADE;
     case KV_E_WRONG_TYPE: return strict_exec ? FALLBACK_NONE : FALLBACK_MERGEABLE;
     case KV_E_TOO_LARGE: return strict_exec ? FALLBACK_NONE : FALLBACK_LIMIT;
+    case KV_E_AGAIN: /* --lock-wait has passed, and contention is no reason to give up atomicity. */
     case KV_E_CLOSED:
     case KV_E_NO_NODE:
     case KV_E_NOT_PERMITTED: return FALLBACK_NONE;

@@ -1,0 +1,66 @@
+/* A patient request waits in a moving queue for a lock, up to the handle's limit. */
+#include "unit/client/client_support.h"
+
+#include "kv_gateway.h"
+
+#define REPORT_US (500 * MS)
+
+/* The coordinator answers every try with `status`, and invites the request to wait longer. */
+static struct outcome wait_in_queue(uint32_t limit_ms, int status)
+{
+    struct world w;
+    struct outcome o = {0};
+    world_init(&w, 1, 0, NULL);
+    w.recalls = true;
+    world_warm(&w);
+    client_limit_lock_wait(w.client, limit_ms);
+    w.nodes[1].say = ANSWER_NOTHING;
+    world_order(&w, &(struct client_order){.op = CLIENT_UPDATE,
+                                           .key = bytes_str("key"),
+                                           .update = &(struct kv_update){.what = KV_ADD, .number = 1},
+                                           .request = &(struct kv_request){.flags = KV_PATIENT},
+                                           .callback.result = on_outcome,
+                                           .arg = &o});
+    for (world_run(&w, REPORT_US); client_pending(w.client); world_run(&w, REPORT_US)) {
+        struct message m = {.type = MSG_RESPONSE,
+                            .id = w.seen[w.seen_count - 1].id,
+                            .cluster = w.client->cluster_hash,
+                            .ring_epoch = FAKE_EPOCH};
+        m.response = (struct msg_response){.status = status, .lock.state = LOCK_HELD};
+        client_message(w.client, w.now_us, w.nodes[1].slot, &m);
+    }
+    world_close(&w); /* This delivers the result. */
+    world_deinit(&w);
+    return o;
+}
+
+static void without_a_limit_the_wait_lasts_a_minute(void **state)
+{
+    assert_in_range(wait_in_queue(0, KV_E_BUSY).us, CLIENT_PATIENCE_US, CLIENT_PATIENCE_US + REPORT_US);
+}
+
+static void the_limit_ends_the_wait_with_its_own_status(void **state)
+{
+    struct outcome o = wait_in_queue(3000, KV_E_BUSY);
+    assert_int_equal(o.status, KV_E_AGAIN);
+    assert_false(o.unknown);
+    assert_in_range(o.us, 3 * SECOND, 3 * SECOND + REPORT_US);
+}
+
+static void the_limit_does_not_hide_an_unknown_outcome(void **state)
+{
+    struct outcome o = wait_in_queue(3000, KV_E_TIMEOUT);
+    assert_int_equal(o.status, KV_E_TIMEOUT);
+    assert_true(o.unknown);
+    assert_in_range(o.us, 3 * SECOND, 3 * SECOND + REPORT_US);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(without_a_limit_the_wait_lasts_a_minute),
+        cmocka_unit_test(the_limit_ends_the_wait_with_its_own_status),
+        cmocka_unit_test(the_limit_does_not_hide_an_unknown_outcome),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
