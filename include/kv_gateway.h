@@ -48,6 +48,9 @@ enum kv_gateway_flag {
     KV_SCAN_ORPHANS = 1 << 28,
     /* The `ttl_ms` of kv_update's result is a time, as with KV_UNTIL, even if that of the update is a duration. Since 0.6.0. */
     KV_RESULT_UNTIL = 1 << 29,
+    /* For a get or a KV_READ. While 32 MiB of their values wait for callbacks, a further large value is dropped on arrival. Its
+     * request fails with KV_E_TOO_LARGE, and `value` holds only the size, as a uint32_t. Since 0.6.0. */
+    KV_DROPPABLE = 1 << 30,
 };
 
 /* As the `ttl_ms` of a transaction's delete: if the key is already absent, its new tombstone is no change for Redis's WATCH. */

@@ -194,7 +194,7 @@ static void on_response(struct client *c, uint64_t now_us, struct client_request
         client_request_go(c, now_us, r);
         return;
     }
-    if (!detour_begin(c, now_us, r, t, m))
+    if (!client_transfer_drops(c, now_us, r, &m->row) && !detour_begin(c, now_us, r, t, m))
         client_answer_take(c, now_us, r, t, m);
 }
 

@@ -365,7 +365,10 @@ struct client_done *client_next_done(struct client *c)
 {
     struct list *link;
     while ((link = list_pop_front(&c->done))) {
-        struct client_done *done = &container_of(link, struct client_request, link)->done;
+        struct client_request *r = container_of(link, struct client_request, link);
+        struct client_done *done = &r->done;
+        c->droppable_bytes -= r->droppable_bytes;
+        r->droppable_bytes = 0;
         expect_done(c);
         if (!client_follow_got(c, done))
             return done;

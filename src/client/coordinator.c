@@ -355,6 +355,8 @@ static void read_answered(struct client *c, uint64_t now_us, struct client_reque
         give_up(c, now_us, r);
         return;
     }
+    if (client_transfer_drops(c, now_us, r, &m->row))
+        return;
     d->acked |= voter;
     d->seen = stored;
     r->causal.ballot = m->ballot;

@@ -218,7 +218,8 @@ struct client_request {
     char via_name[NAME_MAX_BYTES + 1];
     struct client_node *via_node; /* NULL: its name is not known yet */
     size_t weight_bytes;
-    uint32_t answer_bytes; /* The size of answer that the default timeout allows for. */
+    uint32_t answer_bytes;    /* The size of answer that the default timeout allows for. */
+    uint32_t droppable_bytes; /* See client_transfer_drops. */
     /* How it goes. */
     uint64_t began_us; /* the call */
     struct client_window *window;
@@ -337,8 +338,9 @@ struct client {
     struct client_sessions sessions;
     struct client_txns txns;
     struct put_queues put_queues;
-    uint32_t value_bytes;  /* Of the latest value that has arrived; 0: there was none. See transfer.h. */
-    uint32_t lock_wait_ms; /* 0: no limit. See patience.h. */
+    uint32_t value_bytes;     /* Of the latest value that has arrived; 0: there was none. See transfer.h. */
+    uint32_t droppable_bytes; /* The sum over its requests. */
+    uint32_t lock_wait_ms;    /* 0: no limit. See patience.h. */
     bool closed;
     char refusal[320]; /* See client_refusal. */
     uint64_t origin;

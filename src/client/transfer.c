@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "client/state.h"
+#include "kv_gateway.h"
 
 #define UNKNOWN_SIZE_US (4 * CLIENT_HEDGE_PER_MIB_US) /* The allowance for half of the default value limit. */
 
@@ -62,6 +63,29 @@ void client_transfer_message(struct client *c, uint64_t now_us, struct client_no
         c->value_bytes = value->len;
     else if (message_reports_progress(m))
         transfer_signs_note(&p->progress, now_us, false);
+}
+
+static bool is_droppable(const struct client_request *r)
+{
+    return (r->flags & KV_DROPPABLE) &&
+           (is_get(r) || (r->done.op == CLIENT_UPDATE && r->update.what == UPDATE_READ));
+}
+
+bool client_transfer_drops(struct client *c, uint64_t now_us, struct client_request *r, const struct row *row)
+{
+    if (row->raw_size < DROPPABLE_MIN_BYTES || !row->payload || !is_droppable(r) || r->droppable_bytes)
+        return false;
+    if (c->droppable_bytes < DROPPABLE_MAX_BYTES) {
+        r->droppable_bytes = min_u32(row->raw_size, DROPPABLE_MAX_BYTES);
+        c->droppable_bytes += r->droppable_bytes;
+        return false;
+    }
+    detour_end(r);
+    r->answer_bytes = row->raw_size;
+    r->done.result.value = &r->answer_bytes;
+    r->done.result.value_len = sizeof r->answer_bytes;
+    client_request_finish(c, now_us, r, KV_E_TOO_LARGE);
+    return true;
 }
 
 /* Reports cannot tell a get that a slow disk holds it up. They therefore count only for the first half of its time, which

@@ -9,6 +9,9 @@
 
 #include "model/transfer.h"
 
+#define DROPPABLE_MIN_BYTES (4u << 10)  /* The limit on requests bounds the memory of smaller values. */
+#define DROPPABLE_MAX_BYTES (32u << 20) /* Of a handle. */
+
 struct client;
 struct client_node;
 struct client_request;
@@ -17,6 +20,12 @@ struct try;
 /* Takes note of any whole message from a node. */
 void client_transfer_message(struct client *c, uint64_t now_us, struct client_node *p,
                              const struct message *m);
+
+/* Counts the value that has arrived for a read with KV_DROPPABLE, until client_next_done returns that read. If the handle already
+ * holds too much, this ends the read instead, and returns true. Values would otherwise pile up while they wait for the versions of
+ * other replicas, or for a program that is slower than the nodes. */
+bool client_transfer_drops(struct client *c, uint64_t now_us, struct client_request *r,
+                           const struct row *row);
 
 /* Returns true if the request is not to be hedged now. Its timer has then been set. */
 bool client_transfer_defers_hedge(struct client *c, uint64_t now_us, struct client_request *r);

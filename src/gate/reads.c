@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/prefetch.h"
 #include "gate/gate.h"
+#include "kv_gateway.h"
 
 #define LARGE_MIN_BYTES 16384u
 #define QUEUED_MAX_MS   30000u /* Bounds the wait when every read ahead in the queue times out. */
@@ -15,12 +16,14 @@
 #define CALLER_STATE_BYTES 512u /* About the size of a Redis command. */
 
 enum size_class { SIZE_UNKNOWN, SIZE_SMALL, SIZE_LARGE };
+enum read_call { CALL_GET, CALL_CAUSAL, CALL_UPDATE };
 
 struct read {
     struct gate *gate;
     kv_result_fn done;
-    kv_causal_fn state_done; /* If it is set, it replaces `done`, and `action` applies. */
+    kv_causal_fn state_done; /* With CALL_CAUSAL, it replaces `done`, and `action` applies. */
     enum kv_causal_action action;
+    enum read_call call;
     void *arg;
     size_t *largest;
     uint64_t hash;
@@ -28,7 +31,6 @@ struct read {
     size_t expected_bytes;       /* 0 unless the class is SIZE_LARGE. */
     struct read_queue followers; /* Reads of the same key, which wait until this one has found the size. */
     bool has_followed;           /* A read waits for another only once, in case that one has timed out. */
-    /* The remaining fields are used only while the read is queued. */
     struct read *next;
     struct kv_request request;
     struct kv_session *session;
@@ -69,9 +71,10 @@ size_t reads_expected_size(const struct gate *g, struct bytes key)
     return bytes < LARGE_MIN_BYTES ? 0 : bytes;
 }
 
+/* A KV_READ counts as small, so that it starts at once. */
 static void classify(struct read *r)
 {
-    size_t bytes = size_of(&r->gate->reads, r->hash);
+    size_t bytes = r->call == CALL_UPDATE ? 1 : size_of(&r->gate->reads, r->hash);
     r->size_class = bytes >= LARGE_MIN_BYTES ? SIZE_LARGE : bytes ? SIZE_SMALL : SIZE_UNKNOWN;
     r->expected_bytes = r->size_class == SIZE_LARGE ? bytes : 0;
 }
@@ -147,11 +150,21 @@ static void raise_to(size_t *largest, size_t bytes)
 static void on_result(const struct kv_result *result, void *arg);
 static void on_state(const struct kv_causal_result *state, void *arg);
 
-static int submit(struct read *r, struct bytes key, const struct kv_request *request)
+static int call_libkv(struct read *r)
 {
-    const struct kv_causal_op op = {.action = r->action};
-    int rc = r->state_done ? kv_causal(r->gate->kv, key.data, key.len, &op, request, on_state, r)
-                           : kv_get(r->gate->kv, key.data, key.len, request, on_result, r);
+    static const struct kv_update READ = {.what = KV_READ};
+    struct kv *kv = r->gate->kv;
+    if (r->call == CALL_GET)
+        return kv_get(kv, r->key, r->key_len, &r->request, on_result, r);
+    if (r->call == CALL_UPDATE)
+        return kv_update(kv, r->key, r->key_len, &READ, &r->request, on_result, r);
+    return kv_causal(kv, r->key, r->key_len, &(struct kv_causal_op){.action = r->action}, &r->request,
+                     on_state, r);
+}
+
+static int submit(struct read *r)
+{
+    int rc = call_libkv(r);
     if (rc == KV_OK) {
         r->gate->reads.in_flight_bytes += r->expected_bytes;
         r->gate->reads.unknown_in_flight += r->size_class == SIZE_UNKNOWN;
@@ -171,13 +184,13 @@ static void submit_queued(struct read *r)
 {
     gate_use_session(r->gate, r->session);
     bool late = uv_now(r->gate->loop) - r->queued_ms > QUEUED_MAX_MS;
-    int rc = late ? KV_E_OVERLOADED : submit(r, bytes_of(r->key, r->key_len), &r->request);
+    int rc = late ? KV_E_OVERLOADED : submit(r);
     gate_use_session(r->gate, NULL);
     if (rc == KV_OK)
         return;
     const struct kv_result failure = {
         .status = rc, .message = late ? "too many reads are waiting; retry later" : kv_reason()};
-    if (r->state_done)
+    if (r->call == CALL_CAUSAL)
         r->state_done(&(struct kv_causal_result){.result = failure, .context = ""}, r->arg);
     else
         r->done(&failure, r->arg);
@@ -201,18 +214,40 @@ static void drain(struct reads *reads)
         submit_queued(pop(&reads->large));
 }
 
+/* The second attempt is not dropped, so a read cannot starve. */
+static void queue_again(struct read *r, size_t bytes)
+{
+    r->request.flags &= ~(uint32_t)KV_DROPPABLE;
+    r->size_class = SIZE_LARGE;
+    r->expected_bytes = bytes;
+    r->queued_ms = uv_now(r->gate->loop);
+    push(&r->gate->reads.large, r);
+}
+
+static void deliver(struct read *r, const struct kv_result *result, const struct kv_causal_result *state)
+{
+    if (state)
+        r->state_done(state, r->arg);
+    else
+        r->done(result, r->arg);
+    free(r);
+}
+
 /* `state` is NULL for a plain read. */
 static void complete(struct read *r, const struct kv_result *result, const struct kv_causal_result *state,
                      size_t bytes)
 {
     struct reads *reads = &r->gate->reads;
+    bool dropped = result->status == KV_E_TOO_LARGE && result->value_len == sizeof(uint32_t);
+    if (dropped)
+        bytes = *(const uint32_t *)result->value;
     prefetch(r->arg, CALLER_STATE_BYTES);
     reads->in_flight_bytes -= r->expected_bytes;
     if (r->size_class == SIZE_UNKNOWN) {
         adapt_window(r->gate, bytes);
         reads->unknown_in_flight--;
     }
-    if (result->status == KV_OK || result->status == KV_E_NOT_FOUND)
+    if (result->status == KV_OK || result->status == KV_E_NOT_FOUND || dropped)
         note(reads, r->hash, bytes);
     if (*probe_slot(r) == r)
         *probe_slot(r) = NULL;
@@ -222,11 +257,10 @@ static void complete(struct read *r, const struct kv_result *result, const struc
         push(&reads->unknown, follower);
     }
     raise_to(r->largest, bytes);
-    if (state)
-        r->state_done(state, r->arg);
+    if (dropped)
+        queue_again(r, bytes);
     else
-        r->done(result, r->arg);
-    free(r);
+        deliver(r, result, state);
     drain(reads);
 }
 
@@ -242,25 +276,26 @@ static void on_state(const struct kv_causal_result *state, void *arg)
 
 static int begin(struct read first, struct bytes key, const struct kv_request *request)
 {
-    first.hash = hash64(key);
-    classify(&first);
-    struct read_queue *queue = key.len <= KV_KEY_MAX_BYTES ? queue_for(&first) : NULL;
-    struct read *r = malloc(sizeof *r + (queue ? key.len : 0));
+    struct read *r = malloc(sizeof *r + key.len);
     if (!r)
         return KV_E_NO_MEMORY;
     *r = first;
+    if (request)
+        r->request = *request;
+    r->request.flags |= KV_DROPPABLE;
+    r->session = r->gate->reads.session;
+    r->hash = hash64(key);
+    r->key_len = key.len;
+    bytes_put(r->key, key);
+    classify(r);
     raise_to(r->largest, r->expected_bytes);
+    struct read_queue *queue = key.len <= KV_KEY_MAX_BYTES ? queue_for(r) : NULL;
     if (queue) {
-        r->request = request ? *request : (struct kv_request){0};
         r->queued_ms = uv_now(r->gate->loop);
-        r->session = r->gate->reads.session;
-        r->key_len = key.len;
-        if (key.len)
-            memcpy(r->key, key.data, key.len);
         push(queue, r);
         return KV_OK;
     }
-    int rc = submit(r, key, request);
+    int rc = submit(r);
     if (rc != KV_OK)
         free(r);
     return rc;
@@ -275,7 +310,19 @@ int gate_get(struct gate *g, struct bytes key, const struct kv_request *request,
 int gate_get_state(struct gate *g, struct bytes key, enum kv_causal_action action,
                    const struct kv_request *request, size_t *largest, kv_causal_fn done, void *arg)
 {
-    return begin(
-        (struct read){.gate = g, .state_done = done, .action = action, .arg = arg, .largest = largest}, key,
-        request);
+    return begin((struct read){.gate = g,
+                               .call = CALL_CAUSAL,
+                               .state_done = done,
+                               .action = action,
+                               .arg = arg,
+                               .largest = largest},
+                 key, request);
+}
+
+int gate_update(struct gate *g, struct bytes key, const struct kv_update *u, const struct kv_request *request,
+                kv_result_fn done, void *arg)
+{
+    if (u->what != KV_READ || u->condition != KV_ALWAYS || u->before)
+        return kv_update(g->kv, key.data, key.len, u, request, done, arg);
+    return begin((struct read){.gate = g, .call = CALL_UPDATE, .done = done, .arg = arg}, key, request);
 }

@@ -7,13 +7,15 @@
  *
  * Only one read of a key is in flight until the key's size is known. A gateway that is already busy with
  * many unknown keys has a wide window, so a sudden burst of unknown large values can still delay other
- * clients. */
+ * clients. It cannot exhaust the memory: libkv drops the values that it has no room for (KV_DROPPABLE), and their reads are
+ * repeated at the pace of large values. */
 #ifndef GATE_READS_H
 #define GATE_READS_H
 
 #include "base/bytes.h"
 #include "kv_causal.h"
 #include "kv_session.h"
+#include "kv_update.h"
 
 #define READS_LARGE_BYTES (4u << 20)
 #define READS_SIZE_SLOTS  16384u
@@ -56,5 +58,9 @@ int gate_get(struct gate *g, struct bytes key, const struct kv_request *request,
 /* The same for a read of kv_causal.h. */
 int gate_get_state(struct gate *g, struct bytes key, enum kv_causal_action action,
                    const struct kv_request *request, size_t *largest, kv_causal_fn done, void *arg);
+
+/* Works like kv_update. A KV_READ is paced only after its value has been dropped, because other commands wait for its round. */
+int gate_update(struct gate *g, struct bytes key, const struct kv_update *u, const struct kv_request *request,
+                kv_result_fn done, void *arg);
 
 #endif

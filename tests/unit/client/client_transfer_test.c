@@ -2,6 +2,7 @@
 #include "unit/client/client_support.h"
 
 #include "base/prng.h"
+#include "kv_gateway.h"
 
 #define VALUE_BYTES (256u << 10)
 
@@ -141,6 +142,34 @@ static void a_late_version_does_not_fetch_an_arriving_value_again(void **state)
     world_deinit(&w);
 }
 
+/* The values arrive long before the last replica's versions. */
+static void values_that_pile_up_are_dropped_only_on_request(void **state)
+{
+    enum { GETS = 4 * DROPPABLE_MAX_BYTES / VALUE_BYTES };
+    static struct outcome o[GETS];
+    for (uint32_t droppable = 0; droppable < 2; droppable++) {
+        struct world w;
+        struct kv_request request = {.r = 3, .flags = droppable ? KV_DROPPABLE : 0};
+        uint32_t homes[PREFERENCE_MAX];
+        world_init(&w, 5, 0, NULL);
+        w.takes_rows = true;
+        world_warm_all(&w);
+        world_put(&w, "key", large_text(), NULL, o);
+        world_drain(&w);
+        world_homes(&w, "key", homes);
+        w.nodes[homes[2]].delay_us = 5 * MS;
+        for (uint32_t i = 0; i < GETS; i++)
+            world_get(&w, "key", &request, &o[i]);
+        world_drain(&w);
+        for (uint32_t i = 0; i < GETS; i++)
+            if (o[i].status != KV_OK)
+                assert_memory_equal(o[i].value, &(uint32_t){VALUE_BYTES}, sizeof(uint32_t));
+        assert_int_equal(w.statuses[-KV_E_TOO_LARGE] > 0, droppable);
+        assert_int_equal(w.client->droppable_bytes, 0);
+        world_deinit(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -150,6 +179,7 @@ int main(void)
         cmocka_unit_test(a_late_refusal_is_final),
         cmocka_unit_test(paused_seeds_delay_a_large_put_no_longer_than_a_small_one),
         cmocka_unit_test(a_late_version_does_not_fetch_an_arriving_value_again),
+        cmocka_unit_test(values_that_pile_up_are_dropped_only_on_request),
         cmocka_unit_test(only_the_default_timeout_grows_with_the_answer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

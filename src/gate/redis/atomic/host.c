@@ -62,7 +62,7 @@ static int update(struct rounds *all, struct step_state *step, struct bytes key,
         own = own_begins(leader_of(step), key, u->what == KV_REMOVE, &done, &arg);
     if (step && u->what == KV_REMOVE && step_find(step, key)->mergeable)
         return own_sent(own, crdt_delete_by_majority(leader_of(step), key, done, arg));
-    return own_sent(own, kv_update(redis_of(all)->gate->kv, key.data, key.len, u, &request, done, arg));
+    return own_sent(own, gate_update(redis_of(all)->gate, key, u, &request, done, arg));
 }
 
 static void ignore_result(const struct kv_result *r, void *arg)

@@ -65,7 +65,7 @@ int command_update(struct command *c, struct bytes key, const struct kv_update *
         known_drop(&c->conn->redis->rounds, key);
     }
     struct own *own = u->what == KV_READ ? NULL : own_begins(c, key, u->what == KV_REMOVE, &done, &arg);
-    return own_sent(own, kv_update(c->gate->kv, key.data, key.len, u, &request, done, arg));
+    return own_sent(own, gate_update(c->gate, key, u, &request, done, arg));
 }
 
 /* A get whose key the client may keep. */
