@@ -13,6 +13,9 @@ extern "C" {
 
 /* Further flags of struct kv_request. Since 0.5.0. */
 enum kv_gateway_flag {
+    /* For a get or a KV_READ. While 32 MiB of their values wait for callbacks, a further large value is dropped on arrival. Its
+     * request fails with KV_E_TOO_LARGE, and `value` holds only the size, as a uint32_t. Since 0.7.0. */
+    KV_DROPPABLE = 1 << 15,
     /* If a get or a KV_READ finds no value, `stamp` is the version of the tombstone or the expired value, or zero. */
     KV_ABSENT_VERSION = 1 << 16,
     /* A transaction without writes locks its keys and leaves them locked, so that the caller can compute new values while
@@ -45,12 +48,9 @@ enum kv_gateway_flag {
     KV_TOMBSTONE_VERSION = 1 << 26,
     /* kv_scan lists the collections that may have orphaned pages. Listing a key's pages removes it from this list for a while. An
      * entry's `value_len` is 1 if the root has expired. Older nodes make the scan fail with KV_E_UNSUPPORTED. Since 0.7.0. */
-    KV_SCAN_ORPHANS = 1 << 28,
-    /* The `ttl_ms` of kv_update's result is a time, as with KV_UNTIL, even if that of the update is a duration. Since 0.6.0. */
-    KV_RESULT_UNTIL = 1 << 29,
-    /* For a get or a KV_READ. While 32 MiB of their values wait for callbacks, a further large value is dropped on arrival. Its
-     * request fails with KV_E_TOO_LARGE, and `value` holds only the size, as a uint32_t. Since 0.6.0. */
-    KV_DROPPABLE = 1 << 30,
+    KV_SCAN_ORPHANS = 1 << 27,
+    /* The `ttl_ms` of kv_update's result is a time, as with KV_UNTIL, even if that of the update is a duration. Since 0.7.0. */
+    KV_RESULT_UNTIL = 1 << 28,
 };
 
 /* As the `ttl_ms` of a transaction's delete: if the key is already absent, its new tombstone is no change for Redis's WATCH. */
@@ -58,7 +58,7 @@ enum kv_gateway_flag {
 
 /* A request with KV_PATIENT fails with KV_E_AGAIN if it is older than `limit_ms` when a node reports that it still waits in a
  * moving queue for a lock. A node does so after half of the timeout. A write that may have been applied, as a put usually is, ends
- * with KV_E_TIMEOUT instead. 0 removes the limit. Since 0.6.0. */
+ * with KV_E_TIMEOUT instead. 0 removes the limit. Since 0.7.0. */
 void kv_limit_lock_wait(struct kv *kv, uint32_t limit_ms);
 
 /* 20 to 512 bytes, which the nodes do not interpret. The first 20 bytes identify the gateway. */
