@@ -173,6 +173,7 @@ spec:
             - --sentinel=0.0.0.0:26379
             - --http=0.0.0.0:8080
             - --page-collections
+            - --lock-wait=10000
             - --announce=$(POD).gureum
             - --host=gureum-gateway,gureum-gateway.$(NAMESPACE),gureum-gateway.$(NAMESPACE).svc
             - --host=gureum-gateway.$(NAMESPACE).svc.cluster.local,$(POD).gureum,$(POD).gureum.$(NAMESPACE).svc
