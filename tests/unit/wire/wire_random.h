@@ -137,7 +137,7 @@ static void random_scan(struct maker *k, struct message *m)
     case MSG_SCAN:
         m->scan = (struct msg_scan){cursor,       prefix,       any_u32(p),   any_u8(p, 1),
                                     any_u32(p),   any_u8(p, 1), any_u8(p, 1), any_u8(p, 1),
-                                    any_u8(p, 1), any_u8(p, 1), any_u8(p, 1)};
+                                    any_u8(p, 1), any_u8(p, 1), any_u8(p, 1), any_u8(p, 1)};
         break;
     case MSG_SCAN_PAGE:
         m->scan_page = (struct msg_scan_page){
@@ -145,7 +145,8 @@ static void random_scan(struct maker *k, struct message *m)
         m->scan_page.entries = random_entries(k, &m->scan_page.count);
         break;
     case MSG_RANGE:
-        m->range = (struct msg_range){cursor, prefix, any_u32(p), any_u8(p, 1), any_u8(p, 1), any_u64(p)};
+        m->range = (struct msg_range){cursor,       prefix,       any_u32(p), any_u8(p, 1),
+                                      any_u8(p, 1), any_u8(p, 1), any_u64(p)};
         break;
     default:
         m->range_page = (struct msg_range_page){
