@@ -53,13 +53,13 @@ static void the_version_of_a_write_goes_only_to_its_own_value(void **state)
                 ? known_committing(&rounds, KEY, &new)
                 : known_writing(&rounds, KEY,
                                 &(struct kv_update){.what = KV_SET, .value = "new", .value_len = 3});
-        assert_int_equal(known_value(&rounds, KEY, &found), KNOWN_NOTHING);
+        assert_false(known_value(&rounds, KEY, &found));
         known_read(&rounds, KEY, &old);
         if (in_transaction)
             known_committed(w, new.stamp);
         else
-            known_written(&rounds, w, &new, true);
-        assert_int_equal(known_value(&rounds, KEY, &found), KNOWN_EXACTLY);
+            known_written(w, &new);
+        assert_true(known_value(&rounds, KEY, &found));
         assert_memory_equal(found.value, found.stamp.hlc == 1 ? "old" : "new", 3);
     }
     known_forget(&rounds);
