@@ -364,7 +364,7 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(held_bytes, GAUGE, s->held_bytes, "Bytes of received messages that are waiting to be processed.") \
     X(output_bytes, GAUGE, s->output_bytes, "Bytes queued for sending to clients.") \
     X(rows, GAUGE, rowcount_rows(&s->rows, &st), "Rows on this node's disk, tombstones included.") \
-    X(page_rows, GAUGE, rowcount_pages(&s->rows, &st), "Those rows that are pages of large collections.") \
+    X(page_rows, GAUGE, rowcount_pages(&s->rows, &st), "Pages of large collections, tombstones included.") \
     X(rows_uncounted, GAUGE, rowcount_behind(&s->rows, &st), \
       "Writes since the rows were last counted; 0 if that count is exact.") \
     X(dead_rows, GAUGE, s->dead_rows.published.dead, \

@@ -343,7 +343,7 @@ const struct cli_command CLI_COMMANDS[] = {
          "pages may be gone, and the commands that need them fail.\n"
          "  check    lists the damaged collections, and then exits with 5\n"
          "  salvage  rewrites a collection without its lost elements, for good\n"
-         "  collect  deletes unused pages now, after a grace period of 10 s\n"
+         "  collect  finds all unused pages, and deletes them 10 s later\n"
          "For example:\n"
          "  kvcli collections collect\n"
          "  kvcli collections check queue:\n"

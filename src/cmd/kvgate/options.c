@@ -108,8 +108,8 @@ static const struct argp_option OPTIONS[] = {
     {"timeout", KEY_TIMEOUT, "MS", 0,
      "Timeout of a request to the cluster (default: 2000, plus 1000 per MiB of value)", 0},
     {"lock-wait", KEY_LOCK_WAIT, "MS", 0,
-     "Fail a Redis command that has waited this long while transactions take turns on its key. The wait is "
-     "checked twice per --timeout (default: wait for up to a minute)",
+     "Fail a Redis command that has waited this long for a locked key, at most 30000. It may fail up to half "
+     "of --timeout later (default: wait for up to a minute)",
      0},
     {"host", KEY_HOST, "NAME,...", OPTION_REPEATABLE,
      "Names besides localhost and IP addresses to accept in the HTTP Host header", 0},

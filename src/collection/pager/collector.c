@@ -154,7 +154,8 @@ static void judge_root(struct task *task, enum finding found, struct bytes value
         task->step = write_fence;
     } else if (found == FOUND_NO_PROOF) {
         task_fail(task, KV_E_STALE,
-                  "the pages of an expired or long deleted key are kept while a node is down or catching up");
+                  "the pages of this key are kept while a node is down or catching up; try again when kvcli "
+                  "health succeeds");
     } else {
         s->root_bytes = collection_is_root(value) ? collection_counted_bytes(value) : 0;
         page_walk_begin(&s->walk, value);

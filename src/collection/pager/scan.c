@@ -173,16 +173,16 @@ static void on_listed(struct task *task, struct reply reply)
             take_page(s, page_key);
     }
     scan->pause_us += (uint64_t)page->us * (scan->mode == SCAN_ALONE ? ALONE_PAUSE_FACTOR : PAUSE_FACTOR);
+    if (s->demand) {
+        s->demand->key_count = scan->record.key_count;
+        s->demand->part = (double)last / partitions;
+    }
     if (last == first) {
         task_check(task, cursor_advance(&scan->source.cursor, &scan->source.cursor_key, page));
         return;
     }
     scan->record.token = page->done ? 0 : partition_first_token(last, partitions);
     scan->stage = SCAN_VISITING;
-    if (s->demand) {
-        s->demand->key_count = scan->record.key_count;
-        s->demand->part = (double)last / partitions;
-    }
 }
 
 /* The listing is strict, because a scan that has skipped a partition must not count as complete. */

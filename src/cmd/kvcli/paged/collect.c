@@ -3,11 +3,13 @@
 #include <unistd.h>
 
 #include "app/human.h"
+#include "app/stop.h"
 #include "base/list.h"
 #include "client/shell/uv_handle.h"
 #include "cmd/kvcli/paged/paged.h"
 #include "collection/pager/collector.h"
 
+#define TICK_MS           10U /* The scan makes at most one request per tick. */
 #define PROBE_INTERVAL_MS 2000U
 
 struct collecting {
@@ -22,6 +24,8 @@ struct collecting {
 static void on_failure(struct pager_demand *demand, struct bytes key, int status, const char *message)
 {
     struct collecting *c = container_of(demand, struct collecting, demand);
+    if (status == KV_E_CLOSED) /* The user has interrupted the command. */
+        return;
     cli_progress_clear(&c->progress);
     status = status == KV_E_STALE ? KV_E_UNAVAILABLE : status; /* A later attempt can succeed. */
     c->failed += key.len > 0;
@@ -73,28 +77,31 @@ static void run(struct collecting *c)
     if (pager_collect_all(paged_pager(c->cli), &c->demand) != KV_OK)
         cli_exit_without_memory();
     uv_timer_init(loop, &timer);
-    uv_timer_start(&timer, on_tick, 0, PAGER_TICK_MS);
-    while (!c->demand.has_ended)
+    uv_timer_start(&timer, on_tick, 0, TICK_MS);
+    while (!c->demand.has_ended && !stop_signal())
         (void)uv_run(loop, UV_RUN_ONCE);
     uv_close((uv_handle_t *)&timer, NULL);
     (void)uv_run(loop, UV_RUN_NOWAIT);
-    kv_wait(c->cli->kv);
     cli_progress_clear(&c->progress);
 }
 
 static void summarize(const struct collecting *c)
 {
     uint64_t pages = pager_stats(paged_pager(c->cli)).pages_deleted;
+    bool complete = c->exit == EXIT_OK && c->demand.has_ended;
     if (c->cli->json)
-        json_print(json_pack("{s:s, s:I, s:I, s:I}", "status", c->exit ? "failed" : "ok", "visited",
+        json_print(json_pack("{s:s, s:I, s:I, s:I}", "status", complete ? "ok" : "failed", "visited",
                              (json_int_t)c->demand.key_count, "failed", (json_int_t)c->failed,
                              "pages_deleted", (json_int_t)pages));
     else
         printf("paged collections: %" PRIu64 " visited, %" PRIu64 " failed; %" PRIu64 " unused %s deleted\n",
                c->demand.key_count, c->failed, pages, human_word(pages, "page", "pages"));
     (void)fflush(stdout);
-    if (c->exit && !c->cli->json)
+    if (!complete && !c->cli->json)
         (void)fputs("kvcli: incomplete: some unused pages may remain\n", stderr);
+    else if (!c->cli->json && !c->demand.key_count && c->demand.prefix.len &&
+             memchr(c->demand.prefix.data, '*', c->demand.prefix.len))
+        (void)fputs("kvcli: a prefix is literal, so '*' is no wildcard\n", stderr);
 }
 
 int paged_collect(struct cli *cli, struct bytes prefix)
@@ -106,7 +113,13 @@ int paged_collect(struct cli *cli, struct bytes prefix)
     kv_wait(cli->kv);
     if (c.exit != EXIT_OK)
         return c.exit;
+    stop_hold();
     run(&c);
-    summarize(&c);
+    if (c.exit == EXIT_OK || c.demand.key_count > 0)
+        summarize(&c);
+    pager_destroy(cli->pager); /* It refers to `c`, and so may a probe. */
+    cli->pager = NULL;
+    kv_wait(cli->kv);
+    cli_end_stopped();
     return c.exit;
 }

@@ -157,5 +157,8 @@ int cmd_collections(struct cli *cli)
         return cli_usage(cli, "collections %s: unexpected argument '%s'", verb, cli->argv[ARG_KEY + 1]);
     if (cli->argc > ARG_KEY && key_parse(cli->argv[ARG_KEY], &cli->key) != KV_OK)
         cli_exit_without_memory();
+    if (!checks && cli->key.len > KV_KEY_MAX_BYTES)
+        return cli_usage(cli, "the prefix has %zu bytes; the limit is %d", cli->key.len,
+                         (int)KV_KEY_MAX_BYTES);
     return checks ? check(&in) : paged_collect(cli, buf_bytes(&cli->key));
 }

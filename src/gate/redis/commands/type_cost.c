@@ -152,7 +152,7 @@ const char *type_removal_advice(const struct command_info *info)
     if (info->work == type_zrange && (info->variant & VAR_REMOVE))
         return ". Remove the range in parts with ZREMRANGEBYRANK";
     if (info->work == type_lrem || (info->variant & VAR_POP))
-        return ". Repeat the command with a small count";
+        return ". Remove the elements in parts with a small count, such as 1000";
     if (info->work == type_remove || info->work == type_xdel || info->work == type_xack)
         return ". Repeat the command with fewer elements at a time";
     if (info->work == type_xtrim)
