@@ -43,6 +43,7 @@ A script in tests/sim or tests/cluster can have these comment lines:
   # modes: release asan     `all` runs the cluster test in these builds (default release); `none` leaves it to `make test-long`
   # long                    the script starts before the others
   # alone                   no other test competes with this cluster test, because the load would change its result
+  # time-limit: SECONDS     the script may take longer than the usual limit
 
 Clusters keep their data in /dev/shm if 2 GiB are free there and programs may run there.
 Set $KV_TMP to use another directory.
@@ -239,7 +240,8 @@ replay_corpus() {
 name_of() { local name=${1#tests/}; echo "${name%.sh}"; }
 
 run_script() { # MODE FILE [WRAPPER]
-    local MODE=$1
+    local MODE=$1 TIMEOUT_S=$TIMEOUT_S
+    ! marked "$2" time-limit || TIMEOUT_S=$(sed -n 's/^# time-limit: //p' "$2")
     KV_BIN=$(realpath -m "$BUILD/$MODE") KV_MODE=$MODE run_one "$(name_of "$2")" "${@:3}" "$2"
 }
 

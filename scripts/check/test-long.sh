@@ -8,11 +8,13 @@ usage() {
 usage: scripts/check/test-long.sh [PART...] | --list
 
 Runs the named parts, or all parts, and then lists those that failed. $BUILD is the build directory (default build).
-Each part takes less than an hour on two cores.
+Each part except the rehearsal takes less than an hour on two cores.
 
   data        repair, eviction, ring changes, transactions and garbage collection, with more data and faults
   gateways    failover, Sentinel, watches, DNS and malformed input
   hosts       machines in network namespaces: network faults under the chaos checkers, and thirty simultaneous joins;
+              this part needs root
+  rehearsal   an hour of production on such machines: an upgrade, an outage, a join, new certificates and a backup under load;
               this part needs root
   queues      five job queues, each with a backlog of 50,000 jobs
   pages       the Redis tests and the chaos test, with pages of a few elements
@@ -45,6 +47,7 @@ declare -A CLUSTER_TESTS=(
     [data]='purge|bank|backup_bank|backup_paged|return|aside|last_node|grow|replication|local_quorum|sites|mergeable_repair|txn_readers|ordering|index'
     [gateways]='failover|sentinel|follow|hostile|careless|redis_*|dns_cut|dns_zonefile'
     [hosts]='invite|families|classroom|hosts|hosts_chaos|crowd'
+    [rehearsal]=rehearsal
     [queues]=queues
     [libraries]=applications
     [upgrades]='*upgrade'
@@ -58,7 +61,7 @@ declare -A CLUSTER_TESTS=(
 )
 STORAGE='smoke|kill|all_killed|power|damage|bad_disk|table|space|full_disk|full_delete|released_data|rocksdb'
 SANITIZED='cli*|redis|redis_generated|redis_paged|replication|keys|http_values|large'
-PARTS=(data gateways hosts queues pages libraries upgrades benchmarks packaging browser course container debian rocksdb cluster sanitizers checks fuzz spec fresh)
+PARTS=(data gateways hosts rehearsal queues pages libraries upgrades benchmarks packaging browser course container debian rocksdb cluster sanitizers checks fuzz spec fresh)
 for script in tests/sim/*_test.sh; do PARTS+=("sim-$(basename "$script" _test.sh)"); done
 
 build() { env -u MAKEFLAGS -u MAKELEVEL make -s -j"$(nproc)" BUILD="$BUILD" "$@"; }

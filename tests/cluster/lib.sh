@@ -139,7 +139,7 @@ tap() {
         "not ok"*) not_ok "${line#*- }"; said=() ;;
         *) printf '%s\n' "$line"; said+=(${line:+"$line"}) ;;
         esac
-    done < <(timeout "$limit_s" "$@" 2>&1 || printf '\nnot ok - it ends well: %s (exit status %d)\n' "${*:1:2}" $?)
+    done < <(timeout "${TAP_LIMIT_S:-$limit_s}" "$@" 2>&1 || printf '\nnot ok - it ends well: %s (exit status %d)\n' "${*:1:2}" $?)
     [ "$CASES" -gt "$before" ] || not_ok "it reports a case: $*"
 }
 
