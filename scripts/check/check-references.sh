@@ -14,6 +14,8 @@ What comments and pages name must exist:
   [text](page.md#section)          a page, and a section of it
   page.md, "Section"               the same in a comment
   NAME section 3                   a page NAME or NAME.md (papers are written like Dynamo, or listed below)
+  `file.c`, `name`                 in a page, a function that the file defines
+  `file.c`: ... `name()`           the same for each name() in the rest of the paragraph, list item or table row
 
 Prints each dead reference as FILE:LINE: what; exits 1 when there is any. DIR: this tree instead of the repository
 (tests/unit/checks_test.sh plants dead references in one).
@@ -128,6 +130,36 @@ printf '%s\n' "${files[@]}" | awk -v foreign="$FOREIGN" -v papers="$PAPERS" '
         }
     }
 
+    # A definition begins in the first column, and reaches its brace before any semicolon. Calls and prototypes do not.
+    function read_definitions(file, line, name) {
+        was_read[file]
+        while ((getline line < file) > 0) {
+            if (line ~ /^[a-z]/ && match(line, /[a-z_0-9]+\(/)) name = substr(line, RSTART, RLENGTH - 1)
+            if (line ~ /^[{]/) defined[file, name]
+            if (line ~ /;/) name = ""
+        }
+        close(file)
+    }
+
+    function function_of(file, name) {
+        if (file == "") return
+        if (!(file in was_read)) read_definitions(file)
+        if (!((file, name) in defined)) dead(file " defines no function " name)
+    }
+
+    # The subject is the file that a colon has introduced. It lasts beyond the end of the line.
+    function functions(text, code) {
+        if (text ~ /^ *($|[-|#]|[0-9]+\. )/) subject = ""
+        while (match(text, /`[^`]+`/)) {
+            code = substr(text, RSTART + 1, RLENGTH - 2)
+            text = substr(text, RSTART + RLENGTH)
+            if (sub(/\(\)$/, "", code)) function_of(subject, code)
+            if (code !~ /\.[ch]$/) continue
+            if (text ~ /^(\]\([^)]*\))?:/) subject = find(code, 1)
+            else if (match(text, /^, `[a-z_0-9]+`/)) function_of(find(code, 1), substr(text, 4, RLENGTH - 4))
+        }
+    }
+
     BEGIN {
         foreigns = split(foreign, foreign_of, " ")
         for (i = 1; i <= foreigns; i++) {
@@ -153,7 +185,7 @@ printf '%s\n' "${files[@]}" | awk -v foreign="$FOREIGN" -v papers="$PAPERS" '
         page = FILENAME ~ /\.md$/
         c = FILENAME ~ /\.[ch]$|\.proto$/
         inside = fenced = 0
-        comment = ""
+        comment = subject = ""
     }
     pass == 1 {
         if (/^```/) fenced = !fenced
@@ -166,6 +198,7 @@ printf '%s\n' "${files[@]}" | awk -v foreign="$FOREIGN" -v papers="$PAPERS" '
     page {
         names($0)
         links($0)
+        functions($0)
         if (/^$/) { whole(comment); comment = "" } else comment = comment " " $0
         next
     }

@@ -86,6 +86,7 @@ reference() {
     local file=$1 text=$2 expected=$3 said found=1
     fresh_tree
     printf '# The design\n\n## Changing the ring\n' >"$tree/src/README.md"
+    printf 'int declared(int a,\n    int b);\nstatic int *buf_grow(int a,\n    int b)\n{\n    called(a);\n}\n' >"$tree/src/base/buf.c"
     echo "$text" >"$tree/$file"
     if said=$(scripts/check/check-references.sh "$tree"); then
         [ -n "$expected" ] || found=0
@@ -105,6 +106,16 @@ reference src/base/buf.c '/* see tests/old/ */' 'there is no folder tests/old'
 reference tests/README.md '[it](../src/README.md#changing-the-ring)' ''
 reference tests/README.md '[it](../src/README.md#changing)' 'there is no section ../src/README.md#changing'
 reference tests/README.md '[it](old/)' 'there is no file old/'
+reference tests/README.md '- `base/buf.c`: `buf_grow()` doubles `capacity`.' ''
+reference tests/README.md '- `base/buf.c`: `grow()`' 'src/base/buf.c defines no function grow'
+reference tests/README.md '- `base/buf.c`: `called()`' 'defines no function called'
+reference tests/README.md '- `base/buf.c`: `declared()`' 'defines no function declared'
+reference tests/README.md '`base/buf.c`: skip it. [`wire/pack.c`](../src/wire/pack.c): read
+  `buf_grow()`' 'tests/README.md:2: src/wire/pack.c defines no function buf_grow'
+reference tests/README.md '- `base/buf.c`
+- `exec()` belongs to no file.' ''
+reference tests/README.md '| 1 | `base/buf.c`, `buf_grow` |' ''
+reference tests/README.md '| 1 | `wire/pack.c`, `buf_grow` |' 'defines no function buf_grow'
 
 # check-purity.sh, on archives compiled here.
 purity() {
