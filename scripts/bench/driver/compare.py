@@ -1,76 +1,54 @@
 """The suites that compare Gureum with another store, or with another build."""
 
 import time
-from collections.abc import Iterable
 from contextlib import ExitStack
-from statistics import mean
+from statistics import median
 
 import rows
-from cluster import Cluster, Store, gureum
+from cluster import gureum
 from healing import healing
-from loads import Etcd, Jobs, Load, RedisBenchmark, fill
-from peers import Peers, call, missing, version, wait_for_reply
-from report import Sample
-from rounds import Turn, alternate
+from loads import Jobs, RedisBenchmark
+from peers import Peers, call, missing, version
+from report import Sample, column
+from rounds import Turn, alternate, alternate_shared
 from settings import Bench
-from system import background, proc_field, progress, with_children
-
-
-def padded(bench: Bench, records: int) -> Bench:
-    """redis-benchmark pads a key's number to 12 digits. This prefix gives kvbench's longest numbers the same names."""
-    return bench.but(records=records, key_prefix="key:" + "0" * (12 - len(str(records - 1))))
-
-
-def load_keys(bench: Bench, store: Store, loads: Iterable[Load]) -> Sample:
-    """Returns the servers' memory after the keys are written, and before they are overwritten."""
-    fill(bench, store)
-    kib = proc_field(store.pids(), "VmRSS")
-    if any(isinstance(load, RedisBenchmark) for load in loads):
-        for digits in range(1, len(str(bench.records - 1))):
-            fill(padded(bench, 10**digits), store)
-    if bench.puts and isinstance(store, Cluster):
-        fill(bench, store, overwrites=bench.puts)
-    return {"mean_mib": mean(kib) / 1024, "total_mib": sum(kib) / 1024}
+from stores import Gateway, Stores, load_keys, padded
+from system import progress
 
 
 def peer_of(bench: Bench, name: str) -> str:
-    return "baseline" if bench.baseline else "redis" if name == rows.MEMORY else rows.PEERS[name].peer
+    return "baseline" if bench.baseline else rows.ALL[name].peer if name in rows.ALL else "redis"
 
 
 def obstacle(bench: Bench, name: str) -> str:
     """Returns why the row cannot run on this machine, or an empty string."""
     of_peer = "" if bench.baseline else missing(peer_of(bench, name))
-    return of_peer or ("" if name == rows.MEMORY else rows.PEERS[name].ours.missing(bench))
+    return of_peer or (rows.ALL[name].ours.missing(bench) if name in rows.ALL else "")
+
+
+def measure_half_load(bench: Bench, stores: Stores, full_load: list[list[Sample]]) -> list[list[Sample]]:
+    rate = max(1, round(min(median(column(side, "ops_per_s")) for side in full_load) / 2))
+    turns = [Turn(store, rows.paced("put", rate)) for store in (stores.ours, stores.redis)]
+    return [[{**sample, "rate": rate} for sample in side] for side in alternate(bench, {"": turns})[""]]
 
 
 def measure_rows(bench: Bench, names: list[str]) -> dict[str, list[list[Sample]]]:
     """Returns Gureum's samples and the other store's for each row."""
     bench = padded(bench, bench.records)
-    chosen = {name: row for name, row in rows.PEERS.items() if name in names}
-    with gureum(bench) as ours, ExitStack() as stack:
-        others = Peers(bench, ours.base, stack)
-        stores: dict[str, Store] = {"ours": ours}
-        for peer in sorted({peer_of(bench, name) for name in names}):
-            stores[peer] = (stack.enter_context(gureum(bench.but(bin=bench.baseline), name=peer)) if bench.baseline
-                            else getattr(others, peer)())
-        memory = {}
-        for name, store in stores.items():
-            progress(f"{name}: loading {bench.records} keys")
-            if name == "etcd":
-                Etcd(1, 1, "fill").run(bench, store)
-            else:
-                memory[name] = load_keys(bench, store, (row.ours for row in chosen.values()))
+    wanted = [rows.FULL_LOAD if name == rows.HALF_LOAD else name for name in names]
+    chosen = {name: row for name, row in rows.ALL.items() if name in wanted}
+    with ExitStack() as stack:
+        stores = Stores(bench, [row.ours for row in chosen.values()], stack)
+        turns = {name: [Turn(stores[row.store], row.ours),
+                        Turn(stores[peer_of(bench, name)], row.ours if bench.baseline else row.theirs or row.ours)]
+                 for name, row in chosen.items()}
         if bench.restart:
-            for store in stores.values():
-                if isinstance(store, Cluster):
-                    store.restart()
             time.sleep(bench.settle)
-        results = alternate(bench, {
-            name: (Turn(ours, row.ours),
-                   Turn(stores[peer_of(bench, name)], row.ours if bench.baseline else row.theirs or row.ours))
-            for name, row in chosen.items()})
-    if rows.MEMORY in names:
-        results[rows.MEMORY] = [[memory["ours"]], [memory[peer_of(bench, rows.MEMORY)]]]
+        results = alternate_shared(bench, turns)
+        if rows.HALF_LOAD in names:
+            results[rows.HALF_LOAD] = measure_half_load(bench, stores, results[rows.FULL_LOAD])
+        if rows.MEMORY in names:
+            results[rows.MEMORY] = [[stores.memory[stores[name]]] for name in ("ours", peer_of(bench, rows.MEMORY))]
     return results
 
 
@@ -138,20 +116,12 @@ def queues(bench: Bench) -> None:
         bench.report.comparison(name, *sides)
 
 
-class Gateway(Store):
-    def pids(self, gateways: bool = False) -> list[int]:
-        return with_children(self.servers)
-
-
 def scripts(bench: Bench) -> None:
     """Compares a Lua rate limiter on two gateways of one node. Here --baseline names a kvgate executable."""
     with gureum(bench, "--nodes 1") as cluster, ExitStack() as stack:
         gateways = []
         for port, program in enumerate((bench.bin / "kvgate", bench.baseline), cluster.base + 351):
-            command = (program, "--redis", port, "--nodes", cluster.env["KV_NODES"])
-            process = stack.enter_context(background(bench.work / f"{port}.log", *command))
-            gateways.append(Gateway([port], [process.pid]))
-            wait_for_reply([port], "SET ready 1", "OK")
+            gateways.append(Gateway(bench, cluster, port, stack, program))
             digest = call(port, "SCRIPT", "LOAD", rows.LIMITER + " return {n, redis.call('PTTL', KEYS[1])}").decode()
         for clients, keys in ((1, 1), (50, 1), (50, 10000)):
             name = f"clients {clients}, keys {keys}"

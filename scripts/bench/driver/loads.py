@@ -150,7 +150,7 @@ class Jobs(Load):
     """Adds jobs to a queue, and then processes them."""
     library: str
     at_a_time: int
-    jobs: int = 0  # By default, 1,000 for each second of --seconds.
+    jobs: int = 0  # By default, 500 for each second of --seconds.
 
     def missing(self, bench: Bench) -> str:
         installed = (bench.bin.parent / "node/node_modules" / self.library).exists()
@@ -161,7 +161,7 @@ class Jobs(Load):
             metrics = http_get(store.base + 301, "/metrics") if isinstance(store, Cluster) else ""
             return re.findall(r"^gureum_gate_commits_total (\d+)", metrics, re.M)
 
-        jobs, before = self.jobs or max(1, int(1000 * bench.seconds)), commits()
+        jobs, before = self.jobs or max(1, int(500 * bench.seconds)), commits()
         took = json.loads(run("node", HERE / "job-queues.mjs", bench.bin.parent / "node", self.library, store.ports[0],
                               jobs, self.at_a_time).splitlines()[-1])
         return {"ops": jobs, "ops_per_s": jobs / (took["add"] + took["work"]), "failures": 0,

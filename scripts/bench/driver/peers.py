@@ -16,21 +16,24 @@ from wire import Http, Redis
 SERVER = shutil.which("valkey-server") or shutil.which("redis-server") or shutil.which("redis-check-rdb")
 REDIS = "Valkey" if shutil.which("valkey-server") else "Redis"
 CLI, BENCHMARK = (shutil.which(f"valkey-{tool}") or f"redis-{tool}" for tool in ("cli", "benchmark"))
+KVROCKS = shutil.which("kvrocks") or shutil.which("kvrocks", path=str(TOP / "build/kvrocks/bin"))
 DURABLE = "--appendonly yes --appendfsync always"
 GOPATH = [*filter(None, os.environ.get("GOPATH", "").split(":")), "/usr/share/gocode"]
 
 
 def title(peer: str) -> str:
-    return "etcd" if peer == "etcd" else REDIS
+    return {"etcd": "etcd", "kvrocks": "Kvrocks"}.get(peer, REDIS)
 
 
 def version(peer: str) -> str:
-    output = run("etcd" if peer == "etcd" else SERVER, "--version")
+    output = run({"etcd": "etcd", "kvrocks": KVROCKS}.get(peer, SERVER), "--version")
     return " ".join([title(peer), *re.findall(r"\d+\.\d+\.\d+", output)[:1]])
 
 
 def missing(peer: str) -> str:
     """Returns why the peer cannot run, or an empty string."""
+    if peer == "kvrocks" and not KVROCKS:
+        return "not installed: kvrocks; run scripts/deps.sh --kvrocks"
     names = [name for name in (["etcd", "go"] if peer == "etcd" else [SERVER or "redis-server", CLI, BENCHMARK])
              if not shutil.which(name)]
     if peer == "etcd" and not any(Path(root, "src/go.etcd.io/etcd/clientv3").is_dir() for root in GOPATH):
@@ -46,6 +49,21 @@ def call(port: int, *words: object) -> Any:
 def wait_for_reply(ports: list[int], command: str, pattern: str) -> None:
     wait_for(f"'{pattern}' in the reply to {command} on ports {ports}",
              lambda: all(re.search(pattern, str(call(port, *command.split()))) for port in ports))
+
+
+class Kvrocks(Store):
+    def __init__(self, bench: Bench, port: int, stack: ExitStack) -> None:
+        super().__init__([port], [])
+        self.dir, self.config = bench.work / "kvrocks", bench.work / "kvrocks.conf"
+        self.config.write_text(f'bind 127.0.0.1\nport {port}\ndir "{self.dir}"\nrocksdb.write_options.sync yes\n'
+                               f"rocksdb.block_cache_size {bench.memory}\n")
+        self.running = stack.enter_context(ExitStack())
+        self.restart()
+
+    def restart(self) -> None:
+        self.running.close()
+        self.servers = [self.running.enter_context(background(self.dir / "log", KVROCKS, "-c", self.config)).pid]
+        wait_for_reply(self.ports, "PING", "PONG")
 
 
 class Peers:

@@ -1,5 +1,6 @@
 """Measures loads in alternating rounds, so that a change in the machine's speed affects all sides alike."""
 
+import time
 from collections.abc import Sequence
 from typing import NamedTuple, Optional
 
@@ -8,6 +9,8 @@ from loads import Load
 from report import Sample
 from settings import Bench
 from system import cpu_us, own_cpu_us, progress
+
+IDLE_PROBE_S, IDLE_SHARE = 0.25, 0.15
 
 
 class Turn(NamedTuple):
@@ -34,6 +37,16 @@ def measure(bench: Bench, turn: Turn) -> Sample:
     return {"ops_per_s": sample["ops_per_s"], **sample}
 
 
+def await_idle(stores: set[Store], limit_s: float) -> None:
+    """A store that compacts its files after its own turn would otherwise slow down the next store."""
+    pids = {pid for store in stores for pid in store.pids()}
+    for _ in range(int(limit_s / IDLE_PROBE_S)):
+        before = cpu_us(pids)
+        time.sleep(IDLE_PROBE_S)
+        if cpu_us(pids) - before < IDLE_SHARE * IDLE_PROBE_S * 1e6:
+            return
+
+
 def alternate(bench: Bench, rows: dict[str, Sequence[Turn]]) -> dict[str, list[list[Sample]]]:
     """Returns the samples of each turn of each row. Every round runs all rows, and another turn of a row goes first."""
     results: dict[str, list[list[Sample]]] = {name: [[] for _ in turns] for name, turns in rows.items()}
@@ -41,8 +54,23 @@ def alternate(bench: Bench, rows: dict[str, Sequence[Turn]]) -> dict[str, list[l
         progress(f"round {number + 1} of {bench.rounds}")
         for name, turns in rows.items():
             for i in range(number, number + len(turns)):
+                if bench.idle_limit_s:
+                    await_idle({turn.store for row in rows.values() for turn in row}, bench.idle_limit_s)
                 results[name][i % len(turns)].append(measure(bench, turns[i % len(turns)]))
     return results
+
+
+def alternate_shared(bench: Bench, rows: dict[str, list[Turn]]) -> dict[str, list[list[Sample]]]:
+    """Like `alternate`, but rows with a common turn run together and share its samples, so one load has one figure."""
+    groups: list[list[Turn]] = []
+    for turns in rows.values():
+        related = [group for group in groups if any(turn in group for turn in turns)]
+        known = [turn for group in related for turn in group]
+        groups = [group for group in groups if group not in related] + [known + [t for t in turns if t not in known]]
+    measured = alternate(bench, {str(i): group for i, group in enumerate(groups)})
+    order = [turn for group in groups for turn in group]
+    samples = [side for sides in measured.values() for side in sides]
+    return {name: [samples[order.index(turn)] for turn in turns] for name, turns in rows.items()}
 
 
 def require_success(name: str, samples: list[Sample]) -> None:

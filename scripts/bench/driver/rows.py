@@ -8,8 +8,9 @@ from redis_loads import VALUE, Notifications, Steps
 
 class Row(NamedTuple):
     ours: Load
-    peer: str = "redis"  # Or "cluster" or "etcd".
+    peer: str = "redis"  # The names of the stores are those of stores.py.
     theirs: Optional[Load] = None  # If the peer needs another load than Gureum.
+    store: str = "ours"
 
 
 def one_client(workload: str, in_flight: int = 1) -> Kvbench:
@@ -101,7 +102,7 @@ PEERS = {
     "get 50 by the gate vs cluster": Row(fifty_clients("get", gateway=True), "cluster"),
     "get 50, one handle vs redis": Row(one_client("get", 50), theirs=GET),
     "get 50 handles vs redis": Row(GET),
-    "get 50 by the gate vs redis": Row(fifty_clients("get", gateway=True)),
+    "get 50 by the gate vs redis": Row(fifty_clients("get", gateway=True), theirs=GET),
     "redis-benchmark GET x16": Row(RedisBenchmark("-t get", 16, finds_keys=True)),
     "redis-benchmark SET x16": Row(RedisBenchmark("-t set", 16)),
     "redis-benchmark MGET": Row(MGET),
@@ -130,6 +131,18 @@ PEERS = {
     **{f"follow 9900, {rate} a second vs etcd":
        Row(Notifications(9900, rate, 990), "etcd", Etcd(99, 100, f"{rate} 990")) for rate in (1000, 20000)},
 }
+# `make benchmarks` also has rows for which a baseline makes no sense.
+ALL = {
+    **PEERS,
+    "control GET": Row(GET, store="redis_again"),
+    "control SET": Row(RedisBenchmark("-t set"), "ours_again"),
+    "MSET key by key": Row(MSET, store="without_atomicity"),
+    "BullMQ jobs vs one redis": Row(Jobs("bullmq", 50), "one_redis"),
+    "GET vs kvrocks": Row(RedisBenchmark("-t get", finds_keys=True), "kvrocks", store="one_node"),
+    "SET vs kvrocks": Row(RedisBenchmark("-t set"), "kvrocks", store="one_node"),
+}
+# This row paces the load of FULL_LOAD at half of the slower store's throughput.
+HALF_LOAD, FULL_LOAD = "latency at half load vs redis", "put 50 handles vs redis"
 MEMORY = "memory vs redis"  # This row has no load. It is measured once, after the keys are written.
 # The divisor of --records, the size of a value, and the operations per second.
 HEALING = {"healing, 100-byte values": (1, 100, 2000), "healing, 10 KB values": (10, 10000, 1000)}

@@ -30,6 +30,7 @@ class Bench(argparse.Namespace):
     plot: Optional[Path] = None
     mib = 0
     key_prefix = "user"
+    idle_limit_s = 0.0  # How long a turn waits for the background work of all stores.
     needs_all_keys = False  # Whether a write that fails during the load ends the run.
 
     def but(self, **changes: object) -> "Bench":

@@ -1,7 +1,6 @@
 """Small jobs on a store that is larger than its cache, beside Kvrocks."""
 
 import os
-import shutil
 import time
 from collections.abc import Callable
 from contextlib import ExitStack, closing
@@ -9,34 +8,18 @@ from pathlib import Path
 
 from cluster import HOUR_S, Cluster, Store, gureum
 from loads import Kvbench, fill
-from peers import BENCHMARK, wait_for_reply
+from peers import BENCHMARK, KVROCKS, Kvrocks
 from report import Sample
 from rounds import Turn, alternate, require_success
 from settings import Bench
-from system import TOP, background, cpu_us, proc_field, progress, run, wait_for
+from system import background, cpu_us, proc_field, progress, run, wait_for
 from wire import Redis
 
-KVROCKS = shutil.which("kvrocks") or shutil.which("kvrocks", path=str(TOP / "build/kvrocks/bin"))
 LISTED_KEYS = 10
 EXPIRIES_PER_S = 100
 INDEX_BUILDING, INDEX_READY = 1, 2
 MSET_KEYS, MSET_BYTES = 1000, 4 << 20
 Cost = tuple[float, float]  # The MB that were read, and the seconds of CPU time.
-
-
-class Kvrocks(Store):
-    def __init__(self, bench: Bench, port: int, stack: ExitStack) -> None:
-        super().__init__([port], [])
-        self.dir, self.config = bench.work / "kvrocks", bench.work / "kvrocks.conf"
-        self.config.write_text(f'bind 127.0.0.1\nport {port}\ndir "{self.dir}"\nrocksdb.write_options.sync yes\n'
-                               f"rocksdb.block_cache_size {bench.memory}\n")
-        self.running = stack.enter_context(ExitStack())
-        self.restart()
-
-    def restart(self) -> None:
-        self.running.close()
-        self.servers = [self.running.enter_context(background(self.dir / "log", KVROCKS, "-c", self.config)).pid]
-        wait_for_reply(self.ports, "PING", "PONG")
 
 
 def settle(store: Store) -> None:

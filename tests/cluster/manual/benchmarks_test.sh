@@ -28,27 +28,38 @@ if ! command -v redis-check-rdb >/dev/null && ! command -v valkey-server >/dev/n
     exit
 fi
 
-exits "a subset alone does not replace the tables" 1 'some rows have no results' benchmarks --only 'libkv-put|redis-get$|memory'
+exits "a subset alone does not replace the tables" 1 'some rows have no results' benchmarks --seconds 0.7 \
+    --only 'control|libkv|gateway-get|handles-put|mset|latency|memory'
 equals "the pages are unchanged" "$original" "$(pages)"
 exits "another subset joins the saved results" 0 'Wrote ' benchmarks --only redis-hset --rounds 1 --partial
 matches "the page has both runs, with ranges" \
     'Measured on .* 200 keys.*separately \(.redis-hset.*put, one client with 50 requests in flight \| [0-9,]+ \([0-9,]+ to .*HSET. \| [1-9].*one server \| [1-9]' \
     "$(<"$TMP/benchmarks.md")"
-matches "the README has the headline rows" 'redis-benchmark .GET. \| [1-9].* 200 keys' "$(<"$TMP/README.md")"
+matches "the README has the headline rows" '\| .GET. \| [1-9].* 200 keys' "$(<"$TMP/README.md")"
 equals "the text around the tables is unchanged" "$original_prose" "$(prose)"
+
+# saved EXPRESSION: evaluates Python on the saved results `r`, and saves them again.
+saved() {
+    python3 -c 'import json, sys; from statistics import median
+r = json.load(open(sys.argv[1])); print(eval(sys.argv[2])); json.dump(r, open(sys.argv[1], "w"), indent=1)' "$TMP/results.json" "$1"
+}
+equals "one load has one figure" 'True True' "$(saved 'r["libkv-get"]["theirs"] == r["gateway-get"]["theirs"] == r["control-get"]["theirs"]') $(
+    saved 'r["redis-mset"]["theirs"] == r["redis-mset-off"]["theirs"]')"
+equals "a control measures twice" True "$(saved 'all(r[name]["ours"] != r[name]["theirs"] for name in ("control-get", "control-set"))')"
+equals "latency is paced at half of the slower store's throughput" "$(saved 'r["latency-p50"]["rate"]')" \
+    "$(saved 'round(min(median(r["handles-put"][side]) for side in ("ours", "theirs")) / 2)')"
 
 written=$(pages)
 cp "$TOP/docs/benchmarks.md" "$TOP/README.md" "$TMP"
 must benchmarks --rewrite --partial
 equals "the saved results give the same pages" "$written" "$(pages)"
 
-python3 - "$TMP/results.json" <<'PYTHON'
-import json, sys
-results = json.load(open(sys.argv[1]))
-results["redis-hset"]["ours"] = [0.001]
-json.dump(results, open(sys.argv[1], "w"), indent=1)
-PYTHON
+must saved '[r[name].update(ours=ours, theirs=[100] * len(ours)) for name, ours in {"control-get": [80, 100], "control-set": [110, 100],
+    "libkv-get": [120, 124], "libkv-put": [126, 130], "gateway-get": [90, 300], "redis-hset": [0.001]}.items()]'
 must benchmarks --rewrite --partial
+matches "the noise is the controls' largest difference" 'factor of up to 1\.25' "$(<"$TMP/README.md")"
+matches "a lead needs every round, and must exceed the noise" \
+    '3\.00\) \| within the noise.*1\.24\) \| within the noise.*1\.30\) \| faster.*0\.00 \| slower' "$(<"$TMP/benchmarks.md")"
 matches "the README also has the worst row" 'HSET. \| 0 ' "$(<"$TMP/README.md")"
 
 written=$(pages)
