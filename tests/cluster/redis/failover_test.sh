@@ -51,13 +51,13 @@ done
 
 [ ${#WRITERS[@]} -gt 0 ] || done_testing
 
-# The README's program, with this cluster's ports.
+# The manual's program, with this cluster's ports.
 tour=''
 if [ -n "${WRITERS[redis-py-sentinel]:-}" ]; then
-    sed -n '/^```python/,/^```$/{/```/!p}' "$TOP/README.md" |
+    sed '/^## Choose a mode/q' "$TOP/docs/reference/failover.md" | sed -n '/^```python/,/^```$/{/```/!p}' |
         sed "s/7701, 7702, 7703/${sentinel_ports[0]}, ${sentinel_ports[1]}, ${sentinel_ports[2]}/" >"$TMP/tour.py"
-    equals "the README's program has five lines" 5 "$(lines_of "$TMP/tour.py")"
-    grep -q "${sentinel_ports[0]}, ${sentinel_ports[1]}" "$TMP/tour.py" || die "the README's ports are replaced"
+    equals "the manual's program has five lines" 5 "$(lines_of "$TMP/tour.py")"
+    grep -q "${sentinel_ports[0]}, ${sentinel_ports[1]}" "$TMP/tour.py" || die "the manual's ports are replaced"
     start_job "${KV_PYTHON:-/usr/bin/python3}" "$TMP/tour.py" >"$TMP/tour.log" 2>&1
     tour=$job
 fi
@@ -74,7 +74,7 @@ keep_writing() {
     for name in "${!WRITERS[@]}"; do
         within 30 has_steps "$name" "${wanted[$name]}" || die "$name writes $1" "$(tail -n 5 "$TMP/$name.log")"
     done
-    [ -z "$tour" ] || within 30 has_counted "$counted" || die "the README's program counts $1" "$(tail "$TMP/tour.log")"
+    [ -z "$tour" ] || within 30 has_counted "$counted" || die "the manual's program counts $1" "$(tail "$TMP/tour.log")"
     ok "${#WRITERS[@]} clients write $1"
 }
 
@@ -91,7 +91,7 @@ for ((i = 1; i <= nodes; i++)); do fail_node kill start "$i"; done
 if [ -n "$tour" ]; then # It has no timeouts, so it would wait for a paused node.
     kill "$tour"
     tour=''
-    check "the README's program has never counted backwards" sort -cnu "$TMP/tour.log"
+    check "the manual's program has never counted backwards" sort -cnu "$TMP/tour.log"
 fi
 fail_node pause resume "$(master_node)"
 if [ -n "${KV_LONG:-}" ]; then
