@@ -113,6 +113,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot reach a gateway that other gateways reach."
+      - alert: GureumUsersNotApplied
+        expr: gureum_gate_users_file_problem > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Users of {{ $labels.instance }} may have outdated rights, because its users file
+            {{ if eq $value 1.0 }}has several lines for one user{{ else }}is damaged or missing{{ end }}.
       - alert: GureumCertificateExpiring
         expr: min by (job, instance) ({__name__=~"gureum_(node|gate)_keys_end_seconds"}) - time() < 30 * 86400
         labels: {severity: warning}

@@ -130,6 +130,10 @@ int metrics_write(const struct gate *g, struct buf *out)
             : write_one(out, "shared_transactions_total", "counter",
                         "Commits that have written several keys for several Redis commands.",
                         (double)m->shared_transactions);
+    rc = rc ? rc
+            : write_one(out, "users_file_problem", "gauge",
+                        "1 if the users file repeats a user, 2 if it is damaged or missing, and otherwise 0.",
+                        g->users ? users_file_state(g->users) : USERS_FILE_OK);
     if (g->redis)
         rc = rc ? rc : write_pager(pager_stats(g->redis->paging.pager), out);
     if (g->redis)

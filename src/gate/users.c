@@ -22,6 +22,7 @@ struct users {
     char path[4096];
     struct stat file; /* when it was read */
     struct table table;
+    enum users_file_state state; /* The outcome of the last reload. */
 };
 
 /* ---- the file ---- */
@@ -108,6 +109,7 @@ static void describe_repeats(const struct users *u, char warning[USERS_ERROR_MAX
 int users_reload(struct users *u, char error[USERS_ERROR_MAX])
 {
     struct table t = {0};
+    u->state = USERS_FILE_UNREADABLE;
     FILE *f = stat(u->path, &u->file) == 0 ? file_open(u->path) : NULL;
     if (!f) {
         (void)snprintf(error, USERS_ERROR_MAX, "%.250s cannot be read", u->path);
@@ -120,6 +122,7 @@ int users_reload(struct users *u, char error[USERS_ERROR_MAX])
         table_deinit(&u->table);
         u->table = t;
         describe_repeats(u, error);
+        u->state = *error ? USERS_FILE_REPEATED : USERS_FILE_OK;
         return KV_OK;
     }
     if (bad_line)
@@ -163,6 +166,13 @@ bool users_file_changed(const struct users *u)
         return false;
     return now.st_ino != u->file.st_ino || now.st_size != u->file.st_size ||
            now.st_ctim.tv_sec != u->file.st_ctim.tv_sec || now.st_ctim.tv_nsec != u->file.st_ctim.tv_nsec;
+}
+
+/* A missing file causes no reload. */
+enum users_file_state users_file_state(const struct users *u)
+{
+    struct stat now;
+    return stat(u->path, &now) == 0 ? u->state : USERS_FILE_UNREADABLE;
 }
 
 struct user *users_find(const struct users *u, struct bytes name)

@@ -22,6 +22,13 @@ struct user {
     uint8_t tag[PASSWORD_HASH_BYTES];
 };
 
+/* Whether the users in force are those of the file. The numbers are the values of a metric. */
+enum users_file_state {
+    USERS_FILE_OK = 0,
+    USERS_FILE_REPEATED = 1,   /* A user has different lines, and only the first counts. */
+    USERS_FILE_UNREADABLE = 2, /* The file is damaged or missing, so the previous users stay in force. */
+};
+
 struct users;
 
 /* KV_E_INVALID: `error` names the line. After success, both functions leave a warning or "" in `error`. */
@@ -32,6 +39,8 @@ void users_free(struct users *u);
 
 /* Whether the file differs from the one that was read last. */
 bool users_file_changed(const struct users *u);
+
+enum users_file_state users_file_state(const struct users *u);
 
 /* The entry stays valid until the next reload. NULL: there is none. */
 struct user *users_find(const struct users *u, struct bytes name);

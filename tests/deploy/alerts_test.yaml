@@ -188,6 +188,22 @@ tests:
           - exp_labels: {severity: warning, job: gureum, instance: a}
             exp_annotations: {summary: a has seen no complete scan for unused pages for a day. Run kvcli collections collect.}
 
+  - name: a users file that is not in force raises an alert, unless it is only being replaced
+    interval: 1m
+    input_series:
+      - {series: 'gureum_gate_users_file_problem{job="gureum", instance="a"}', values: 0 1 1 0}
+      - {series: 'gureum_gate_users_file_problem{job="gureum", instance="b"}', values: 0 2 2 0}
+      - {series: 'gureum_gate_users_file_problem{job="gureum", instance="c"}', values: 0 0 2 0}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: GureumUsersNotApplied}
+      - eval_time: 2m
+        alertname: GureumUsersNotApplied
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gureum, instance: a}
+            exp_annotations: {summary: "Users of a may have outdated rights, because its users file has several lines for one user."}
+          - exp_labels: {severity: warning, job: gureum, instance: b}
+            exp_annotations: {summary: "Users of b may have outdated rights, because its users file is damaged or missing."}
+
   - name: one refusal raises an alert, unless the command is unknown
     interval: 1m
     input_series:

@@ -39,11 +39,25 @@ exits "certs" 0 "--prefix is repeated, so 'a/' is ignored.*--days is ignored" \
 
 line=$(cat "$TMP/keys/users")
 printf '%s\n' "$line" "${line/:read:/:write:}" >"$TMP/users"
-start_job kvgate --http $(($(http_port 1) + 50)) --users "$TMP/users" 2>"$TMP/gate.log"
+start_job kvgate --http $(($(http_port 1) + 50)) --redis $(($(redis_port 1) + 40)) --users "$TMP/users" 2>"$TMP/gate.log"
 soon "a user's second line" 10 grep -q 'user anna has several lines' "$TMP/gate.log"
 soon_exits "grants nothing" 0 'lacks permission' curl -s -u anna:secret -X PUT "127.0.0.1:$(($(http_port 1) + 50))/kv/b/1"
 printf '%s\n' "$line" "$line" "ben${line#anna}" "ben:admin${line#anna:read}" >"$TMP/users"
 soon "a reload reports it too" 10 grep -q 'user ben has several lines' "$TMP/gate.log"
+users_file_is() { # STATUS METRIC
+    redis-cli -p $(($(redis_port 1) + 40)) --user root --pass secret info | grep "^users_file_status:$1" &&
+        curl -s -u root:secret "127.0.0.1:$(($(http_port 1) + 50))/metrics" | grep -x "gureum_gate_users_file_problem $2"
+}
+hashed=${line#anna:read:b/:}
+echo "root:admin::$hashed" >"$TMP/users"
+soon "a corrected users file has no problem" 10 users_file_is ok 0
+mv "$TMP/users" "$TMP/moved"
+check "INFO and the metrics report a missing file" users_file_is unreadable 2
+mv "$TMP/moved" "$TMP/users"
+echo "root:read::$hashed" >>"$TMP/users"
+soon "an appended line that would demote a user" 10 users_file_is user_repeated 1
+echo root:read >>"$TMP/users"
+soon "and a damaged line" 10 users_file_is unreadable 2
 kill "$job"
 (umask 077 && printf 'key a { algorithm hmac-sha256; secret "%s"; };\n' AAAA BBBB >"$TMP/tsig")
 start_job kvdns --listen $((KV_DNS + 50)) --update-keys "$TMP/tsig" 2>"$TMP/dns.log"

@@ -29,9 +29,15 @@ static void say_server(const struct redis_conn *conn, struct buf *out)
 
 static void say_clients(const struct redis_conn *conn, struct buf *out)
 {
+    static const char *const USERS_FILE_STATES[] = {[USERS_FILE_OK] = "ok",
+                                                    [USERS_FILE_REPEATED] = "user_repeated",
+                                                    [USERS_FILE_UNREADABLE] = "unreadable"};
     (void)buf_printf(out, "# Clients\r\nconnected_clients:%u\r\nmaxclients:%u\r\nblocked_clients:%u\r\n",
                      conn->redis->conn_count, conn->gate->o->connections_max, waits_blocked(conn->redis));
     (void)buf_printf(out, "blocked_wakeups:%llu\r\n", (unsigned long long)conn->redis->wakeups);
+    if (conn->gate->users)
+        (void)buf_printf(out, "users_file_status:%s\r\n",
+                         USERS_FILE_STATES[users_file_state(conn->gate->users)]);
 }
 
 static void say_memory(const struct redis_conn *conn, struct buf *out)
