@@ -90,7 +90,7 @@ static void on_put(const struct kv_result *r, void *arg)
 
 static void put_one(struct follow *f)
 {
-    char key[96];
+    char key[BENCH_KEY_BYTES];
     struct put *put = malloc(sizeof *put);
     if (!put)
         abort(); /* a bench has no use for half a figure */

@@ -69,8 +69,8 @@ static const struct argp_option OPTIONS[] = {
     {"unique", KEY_UNIQUE, 0, 0,
      "Only put, and use a new key each time, so that no overwrite hides a lost write", 0},
     {"key-prefix", KEY_PREFIX, "TEXT", 0,
-     "Prefix of the keys; the workloads add, causal and counter put sum-, causal- or counter- before it "
-     "(default: user)",
+     "Prefix of the keys, up to 200 bytes; the workloads add, causal and counter put sum-, causal- or "
+     "counter- before it (default: user)",
      0},
     {"seed", KEY_SEED, "S", 0, "Random seed; the same seed gives the same operations (default: 1)", 0},
     {0, 0, 0, 0, "Load and duration:", 2},
@@ -182,7 +182,12 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_QUIET: o->quiet = true; break;
     case KEY_HISTORY: o->history = arg; break;
     case KEY_SEED: o->seed = (uint64_t)number(state, "--seed", arg, 0, 1e18); break;
-    case KEY_PREFIX: o->key_prefix = arg; break;
+    case KEY_PREFIX:
+        if (strlen(arg) > BENCH_PREFIX_MAX_BYTES)
+            argp_error(state, "--key-prefix has %zu bytes; the limit is %u", strlen(arg),
+                       BENCH_PREFIX_MAX_BYTES);
+        o->key_prefix = arg;
+        break;
     case KEY_FINAL: o->final = arg; break;
     case KEY_NO_FINAL: o->no_final = true; break;
     case KEY_SKEW: o->skew_ms = (uint32_t)number(state, "--skew-ms", arg, 0, 60000); break;

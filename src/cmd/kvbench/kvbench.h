@@ -10,6 +10,10 @@
 #include "cmd/kvbench/workload.h"
 #include "kv.h"
 
+/* A key consists of a word such as "counter-", the --key-prefix, and a 64-bit number. */
+#define BENCH_PREFIX_MAX_BYTES 200u
+#define BENCH_KEY_BYTES        (sizeof "counter-" + BENCH_PREFIX_MAX_BYTES + 20)
+
 struct bench_options {
     const char *nodes;
     const char *via;

@@ -39,7 +39,7 @@ struct change {
     uint64_t number, due_ns;
     uint32_t waits; /* nodes that have not answered with it yet */
     bool lost;      /* given up */
-    char key[64], value[NAMES_VALUE_BYTES];
+    char key[BENCH_KEY_BYTES], value[NAMES_VALUE_BYTES];
 };
 
 /* One node asked for one name. */

@@ -129,7 +129,7 @@ static void start_one(struct client *c, uint64_t due_ns)
     struct redis *r = c->run;
     uint64_t number = r->started++;
     enum bench_op op = r->load_phase ? BENCH_INSERT : workload_next(&r->workload, &number);
-    char key[96];
+    char key[BENCH_KEY_BYTES];
     size_t len = (size_t)snprintf(key, sizeof key, "%s%llu", r->o->key_prefix, (unsigned long long)number);
     struct link *l = link_of(c, key, len);
     l->starts[(l->start_first + l->start_count++) % r->o->pipeline] = due_ns;

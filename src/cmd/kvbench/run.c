@@ -28,8 +28,6 @@ struct client {
     uint32_t in_flight;
 };
 
-#define KEY_TEXT_BYTES 96u
-
 struct placed {
     uint64_t token, number;
 };
@@ -67,7 +65,7 @@ struct task {
     uint64_t number;  /* of the key */
     uint64_t due_ns, start_ns;
     struct kv_update swap; /* The workload cas derives this condition from its read. */
-    char key[KEY_TEXT_BYTES];
+    char key[BENCH_KEY_BYTES];
     char tag[HISTORY_TAG_MAX];
 };
 
@@ -185,11 +183,11 @@ static bool adds(const struct run *r)
     return r->workload.letter == '+' && !r->workload.mergeable && !r->load_phase;
 }
 
-static struct bytes key_of(const struct run *r, uint64_t number, char key[KEY_TEXT_BYTES])
+static struct bytes key_of(const struct run *r, uint64_t number, char key[BENCH_KEY_BYTES])
 {
     static const char *const PREFIXES[] = {
         [MERGEABLE_NONE] = "", [MERGEABLE_CAUSAL] = "causal-", [MERGEABLE_COUNTER] = "counter-"};
-    snprintf(key, KEY_TEXT_BYTES, "%s%s%llu", adds(r) ? "sum-" : PREFIXES[r->workload.mergeable],
+    snprintf(key, BENCH_KEY_BYTES, "%s%s%llu", adds(r) ? "sum-" : PREFIXES[r->workload.mergeable],
              r->o->key_prefix, (unsigned long long)number);
     return bytes_str(key);
 }
@@ -202,7 +200,7 @@ static int by_token(const void *a, const void *b)
 
 static int order_load(struct run *r)
 {
-    char key[KEY_TEXT_BYTES];
+    char key[BENCH_KEY_BYTES];
     if (!(r->order = calloc(r->o->records, sizeof *r->order)))
         return KV_E_NO_MEMORY;
     for (uint64_t i = 0; i < r->o->records; i++)

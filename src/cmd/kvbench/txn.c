@@ -12,8 +12,7 @@
 #include "app/stop.h"
 #include "kv_txn.h"
 
-#define TXN_KEYS       2u
-#define KEY_TEXT_BYTES 256u
+#define TXN_KEYS 2u
 
 struct bench;
 
@@ -21,7 +20,7 @@ struct bench;
 struct slot {
     struct bench *bench;
     struct kv *kv;
-    char names[TXN_KEYS][KEY_TEXT_BYTES];
+    char names[TXN_KEYS][BENCH_KEY_BYTES];
     struct kv_key keys[TXN_KEYS];
     uint64_t begun_ns;
 };
@@ -134,7 +133,7 @@ static void begin_operation(struct slot *s)
     b->begun++;
     uint64_t record = prng_below(&b->prng, o->records);
     for (uint32_t i = 0; i < TXN_KEYS; i++) {
-        (void)snprintf(s->names[i], KEY_TEXT_BYTES, "%s%llu", o->key_prefix, (unsigned long long)record);
+        (void)snprintf(s->names[i], BENCH_KEY_BYTES, "%s%llu", o->key_prefix, (unsigned long long)record);
         s->keys[i] = (struct kv_key){s->names[i], strlen(s->names[i])};
         record = (record + 1 + prng_below(&b->prng, o->records - 1)) % o->records;
     }
@@ -156,8 +155,6 @@ static const char *option_error(const struct bench_options *o)
         return "txn needs --workload put or --workload transfer";
     if (o->records < TXN_KEYS)
         return "txn needs --records of at least 2";
-    if (strlen(o->key_prefix) > 200)
-        return "txn needs a --key-prefix of at most 200 bytes";
     if (o->rate > 0 || o->history || o->redis || o->load)
         return "txn cannot be combined with --rate, --history, --redis or --load";
     return NULL;

@@ -35,6 +35,21 @@ exits "but a command may override a timeout" 0 '^v$' kvcli get k --timeout 59999
 exits "certs" 0 "--prefix is repeated, so 'a/' is ignored.*--days is ignored" \
     certs user anna --role read --prefix a/ --prefix b/ --days 3 <<<secret
 
+# ---- long key prefixes ----
+
+uses_whole_prefix() { # NUMBER WORD ARGUMENT...
+    local prefix
+    printf -v prefix %0200d "$1"
+    kvbench "${@:3}" --key-prefix "$prefix" --records 2 --ops 2 --clients 1 --timeout "$DEADLINE_MS" &&
+        kvcli scan "$2$prefix" | grep -x "$2${prefix}[01]"
+}
+check "kvbench uses all of a long key prefix" uses_whole_prefix 1 '' --load
+check "also behind a workload's own prefix" uses_whole_prefix 2 sum- --workload add
+check "in names" uses_whole_prefix 3 '' names
+check "in follow" uses_whole_prefix 4 '' follow
+check "and with --redis" uses_whole_prefix 5 '' --load --redis "127.0.0.1:$(redis_port 1)" --redis-wait none
+exits "it refuses a longer prefix" 2 'has 201 bytes; the limit is 200' kvbench --load --records 1 --key-prefix "$(printf %0201d 0)"
+
 # ---- files of credentials ----
 
 line=$(cat "$TMP/keys/users")
