@@ -92,6 +92,7 @@ struct gate {
     bool upgrading; /* By that status, a member may be older than 0.5.0, so a put can still replace a lock. */
     bool has_outage; /* By that status, a member is down or lacks writes. */
     enum page_support page_support;
+    bool has_large_rows; /* A node has stored a page or a long commit record, which rules out 0.5.0. */
     struct redis *redis;
     struct http *http;
     struct watch_pool *watches;

@@ -18,16 +18,10 @@
 #define DECLARED_KEYS_MAX 512u
 #define UNION_MAX_BYTES   (KV_TXN_MAX_BYTES / 2)
 
-#define SMALL_ROUNDS_MS 60000u
-
-void round_note_old_member(struct round *round)
+/* With this many writes, even a further key that is only read can make the commit record long. */
+static bool is_too_large_to_share(const struct round *round)
 {
-    round->all->small_rounds_until_ms = rounds_now_ms(round->all, ROUND_CLOCK_MONOTONIC) + SMALL_ROUNDS_MS;
-}
-
-static bool stays_small(const struct round *round)
-{
-    return rounds_now_ms(round->all, ROUND_CLOCK_MONOTONIC) < round->all->small_rounds_until_ms;
+    return round->step.size.writes >= KV_TXN_KEYS_MAX && !rounds_are(round->all, ROUNDS_NORMAL);
 }
 
 bool round_is_full(const struct round *round)
@@ -36,7 +30,7 @@ bool round_is_full(const struct round *round)
     uint32_t most_ms = round->step.count == 1 || contended ? GATHER_MAX_MS
                        : round->uses_cache                 ? UNCONTESTED_GATHER_MAX_MS
                                                            : UNION_GATHER_MAX_MS;
-    return round->reply_bytes >= REPLY_MAX_BYTES ||
+    return round->reply_bytes >= REPLY_MAX_BYTES || is_too_large_to_share(round) ||
            rounds_now_ms(round->all, ROUND_CLOCK_MONOTONIC) - round->begun_ms >= most_ms;
 }
 
@@ -146,8 +140,7 @@ bool round_must_postpone(const struct round *round, const struct round_member *m
     const struct step_state *step = &round->step;
     if (m == round->first)
         return false;
-    if (step->count > step->visible_count &&
-        (step->over_limit || (stays_small(round) && step->size.writes >= KV_TXN_KEYS_MAX)))
+    if ((step->count > step->visible_count && step->over_limit) || is_too_large_to_share(round))
         return true;
     return m->kind == TURN_FOLLOW && member_has(m, TRAIT_RAN_TOO_EARLY);
 }

@@ -23,7 +23,8 @@ enum round_clock {
 
 enum rounds_mode {
     ROUNDS_NORMAL,
-    ROUNDS_UPGRADING, /* A node may be older than 0.5.0, so it cannot claim a prelock. */
+    ROUNDS_SMALL, /* Commands must not add up to a long commit record, which rules out nodes before 0.6.0 for good. */
+    ROUNDS_UPGRADING, /* In addition, a node may be older than 0.5.0, so it cannot claim a prelock. */
     ROUNDS_CLOSED,    /* The host takes no further request. */
 };
 

@@ -49,7 +49,6 @@ struct rounds {
     uint32_t conflicts_one_key; /* STEP_CONFLICTS_ONE_KEY, or less in the simulator. */
     struct map lines;           /* By the hashes of their keys. */
     uint64_t arrivals;
-    uint64_t small_rounds_until_ms;
     struct last_value *known;
     size_t known_bytes;
     struct forecasts forecasts;

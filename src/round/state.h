@@ -244,9 +244,6 @@ bool round_may_grow(const struct round *round, uint32_t conflicts_max);
 /* Whether the member that has just run would have behaved differently in a round of its own. */
 bool round_must_postpone(const struct round *round, const struct round_member *m);
 
-/* The nodes have refused the round's commit as too new, so rounds stay small for a while. */
-void round_note_old_member(struct round *round);
-
 /* ---- fetch.c ---- */
 
 /* The keys that the first member will probably use in its next attempt. They include `next`, unless that is empty. */

@@ -96,8 +96,6 @@ static void on_committed(const struct kv_txn_result *r, void *arg)
     end_writes(round, r);
     if (r->outcome == KV_TXN_ABORTED)
         note_conflict(round, bytes_of(r->actual.key.data, r->actual.key.len));
-    if (r->status == KV_E_UNSUPPORTED)
-        round_note_old_member(round);
     round->acked = r->acked;
     if (r->outcome == KV_TXN_COMMITTED)
         round_succeed(round);

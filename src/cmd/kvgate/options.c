@@ -133,8 +133,8 @@ static const struct argp_option OPTIONS[] = {
     {"collection-max", KEY_COLLECTION, "MIB", 0,
      "Maximum size of a Redis hash, list, set, sorted set or stream, up to 1024 (default: 1024)", 0},
     {"page-collections", KEY_PAGE_COLLECTIONS, NULL, 0,
-     "Store Redis collections in pages from 16 KiB instead of 1 MiB, which is faster. Programs older than "
-     "0.6.0 cannot read a paged collection",
+     "Store Redis collections in pages from 16 KiB instead of 1 MiB, and combine more commands in a commit. "
+     "Both are faster, but rule out nodes older than 0.6.0. Older clients cannot read a paged collection",
      0},
     {"memory", KEY_MEMORY, "MIB", 0,
      "Memory limit for the requests, replies and watches of all clients. Beyond it, the client that holds "

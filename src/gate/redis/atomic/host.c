@@ -125,7 +125,13 @@ static uint64_t now_ms(const struct rounds *all, enum round_clock clock)
 static enum rounds_mode mode(const struct rounds *all)
 {
     const struct gate *gate = redis_of(all)->gate;
-    return !gate->kv ? ROUNDS_CLOSED : gate->upgrading ? ROUNDS_UPGRADING : ROUNDS_NORMAL;
+    if (!gate->kv)
+        return ROUNDS_CLOSED;
+    if (gate->upgrading)
+        return ROUNDS_UPGRADING;
+    /* With --page-collections, the operator has given up the downgrade. */
+    bool permanent = gate->has_large_rows || gate->o->page_collections;
+    return permanent && gate->page_support == PAGES_SUPPORTED ? ROUNDS_NORMAL : ROUNDS_SMALL;
 }
 
 static struct paging_policy policy(const struct rounds *all, struct bytes value, size_t inline_bytes,
