@@ -298,6 +298,9 @@ gateway_listens() {
     return 1
 }
 
+# No program of 0.3.0 uses a new cluster, so its DNS zones need no history, whichever options a kvdns gets later.
+upgrade_zones() { WHY=$(ask_at "$(own_node)" dns upgrade 2>&1); }
+
 start_machine() {
     local view count advice
     lock_machine
@@ -306,6 +309,7 @@ start_machine() {
     find_part gateway || { check_machine_ports "$advice" "$REDIS_PORT" "$HTTP_PORT" && launch_part gateway; }
     exec 8>&-
     await_node
+    [ "$STAGE" != founding ] || wait_until "the first write" upgrade_zones
     if [ "$STAGE" != member ]; then
         STAGE=member
         write_addresses

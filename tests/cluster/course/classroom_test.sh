@@ -12,6 +12,8 @@ NETWORKS=6
 exits "host says what it exposes" 0 'no TLS and no passwords.*read, change and delete all data' gureum 1 host --trust-network
 line=$(sed -n 's|^  scripts/cluster.sh ||p' <<<"$out")
 equals "and prints the students' line" 'join --trust-network 10.213.1.1' "$line"
+check "the new cluster's DNS zones will keep no history" cli 1 get dns//.upgraded
+equals "and Redis clients find it empty" 0 "$(on 1 redis-cli dbsize)"
 read -ra join <<<"$line"
 check "three students type it at once" at_once "2:$line" "3:$line" "4:$line" || exit
 equals "their nodes have the machines' names" 'kv1 kv2 kv3 kv4' "$(members 1 | cut -d ' ' -f 1 | xargs)"
