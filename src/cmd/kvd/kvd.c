@@ -256,6 +256,7 @@ static int serve(const struct kvd_options *o, const struct boot *boot, const str
         .slow_request_ms = o->slow_request_ms,
         .lab = o->lab,
         .lab_links = o->lab_links[0] ? o->lab_links : NULL,
+        .lab_data = o->lab ? o->data : NULL,
         .open = o->accept_open,
         .index = o->index,
         .memory_bytes = (size_t)o->memory_mib << 20,

@@ -1,4 +1,8 @@
 /* Fault orders (MSG_FAULT): carried out by the shell, never seen by the core; refused without --lab. */
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+
 #include "kv_error.h"
 #include "server/shell/shell.h"
 
@@ -34,4 +38,19 @@ void lab_order(struct shell *s, struct conn *c, const struct message *m)
                       kv_error_word(reply.fault_reply.status));
     }
     conn_send(c, &reply);
+}
+
+/* If the write fails, cluster.sh advises starting a removed node, which then learns of its removal. */
+void lab_note_admission(struct shell *s)
+{
+    if (!s->options.lab_data || s->admission_noted || !node_self(s->node))
+        return;
+    char path[PATH_MAX];
+    s->admission_noted = true;
+    (void)snprintf(path, sizeof path, "%s/ADMITTED", s->options.lab_data);
+    FILE *file = fopen(path, "we");
+    if (!file)
+        return;
+    (void)fprintf(file, "%" PRIu64 "\n", node_ring_value(s->node)->epoch);
+    (void)fclose(file);
 }

@@ -58,6 +58,7 @@ struct shell_options {
     int64_t clock_skew_ms; /* lab: the wall clock is off from the start */
     struct log log;
     const char *lab_links; /* The file of server/shell/wan.h, or NULL. */
+    const char *lab_data;  /* The directory for lab_note_admission, or NULL. */
 };
 
 struct shell_counters {
@@ -119,6 +120,7 @@ struct shell {
     struct stepper stepper;
     struct outbox out;
     struct storage *storage;
+    bool admission_noted;
     struct faults faults;
     struct wan wan;
     struct activity *activity;
@@ -261,5 +263,9 @@ void effects_run(struct shell *s);
 
 /* lab.c: MSG_FAULT. */
 void lab_order(struct shell *s, struct conn *c, const struct message *m);
+
+/* Once the node is a member, writes the ring's epoch to the file ADMITTED. By this file, cluster.sh tells a stopped node that
+ * was removed from one that never joined. */
+void lab_note_admission(struct shell *s);
 
 #endif

@@ -23,6 +23,7 @@ static uint32_t begin_step(struct shell *s, const struct event *events, uint32_t
     s->stepper.is_stepping = true;
     struct now now = now_of_step(s);
     uint32_t taken = node_step_many(s->node, now, events, count, &s->out);
+    lab_note_admission(s);
     activity_step(s, now, events, taken, origin);
     return taken;
 }
