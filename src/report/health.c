@@ -205,14 +205,14 @@ static bool blocks_collection(const struct kv_status *s, uint32_t index, uint32_
            (health_is_absent(m) || (health_problems_of(s, index) & bit));
 }
 
-static void put_garbage(const struct kv_status *s, struct buf *out)
+static void put_garbage(const struct kv_status *s, const char *lead, struct buf *out)
 {
     static const struct health_problem MISSING = {.bit = KV_PROBLEM_UNREACHABLE,
                                                   .one = "is missing; start or remove that member",
                                                   .many = "are missing; start or remove those members"};
     if (!any_member(s, has_problem, KV_PROBLEM_GARBAGE))
         return;
-    buf_printf(out, ". Warning: old tombstones and expired keys ");
+    buf_printf(out, "%sold tombstones and expired keys ", lead);
     if (put_clause(s, blocks_collection, &MISSING, "cannot be collected while ", out))
         return;
     buf_printf(
@@ -221,6 +221,12 @@ static void put_garbage(const struct kv_status *s, struct buf *out)
             ? "cannot be collected until the ring change ends"
             : "are still waiting for collection, which takes a few minutes after an outage; if this lasts "
               "longer, look for a member that keeps restarting or losing its connections");
+}
+
+void health_warnings(const struct kv_status *s, struct buf *out)
+{
+    uint32_t lasting = WARNINGS | KV_PROBLEM_DISK_FULL | KV_PROBLEM_DAMAGED | KV_PROBLEM_CERTIFICATE_EXPIRED;
+    put_garbage(s, put_problems(s, lasting, "", "; ", out) ? "; " : "", out);
 }
 
 /* ---- writes that no running member has ---- */
@@ -472,6 +478,6 @@ bool health_text(const struct kv_status *s, struct buf *out)
     /* The counts stay full if the member whose certificate has expired holds no replicas. */
     bool expired = h.state != DATA_DEGRADED && put_problems(s, KV_PROBLEM_CERTIFICATE_EXPIRED, "; ", "", out);
     put_problems(s, WARNINGS, ". Warning: ", "; ", out);
-    put_garbage(s, out);
+    put_garbage(s, ". Warning: ", out);
     return h.state == DATA_WHOLE && !expired;
 }

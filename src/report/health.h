@@ -25,6 +25,9 @@ uint32_t health_problems_shown(const struct kv_status *s, uint32_t index);
 
 bool health_warns(const struct kv_status *s); /* Whether the sentence ends with a warning. */
 
+/* Appends the problems that an operator should look into. */
+void health_warnings(const struct kv_status *s, struct buf *out);
+
 /* Appends `lead` and the reasons why members do not count as replicas, if there are any. */
 void health_causes(const struct kv_status *s, const char *lead, struct buf *out);
 

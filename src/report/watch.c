@@ -152,8 +152,11 @@ static void take_health(struct watch_view *v, const struct kv_status *s)
 {
     struct buf text = {0}, cut_off = {0};
     list_cut_off(v, s, &cut_off);
-    if (cut_off.len)
+    summary_init(&v->summary, s);
+    if (cut_off.len) {
         health_partition(buf_bytes(&cut_off), s->seen_by, &text);
+        summary_add_partition(&v->summary, buf_bytes(&cut_off), s->seen_by);
+    }
     v->health_alarms = text.len || (!health_text(s, &text) && s->copy_count) || health_warns(s);
     buf_deinit(&cut_off);
     (void)snprintf(v->health, sizeof v->health, "%.*s", (int)text.len, (const char *)text.data);

@@ -13,6 +13,7 @@
 #include "app/progress.h"
 #include "kv.h"
 #include "model/datacenter.h"
+#include "report/summary.h"
 
 #define WATCH_NODES_MAX   128u /* shown and asked; of more members the first in order of id */
 #define WATCH_HISTORY_MAX 512u /* columns of the timeline that are kept */
@@ -95,6 +96,7 @@ struct watch_view {
     uint32_t datacenter_count;     /* 0 unless there are several. */
     struct watch_datacenter datacenters[DATACENTERS_MAX];
     char global_quorums[WATCH_HEALTH_MAX];
+    struct summary summary;
     struct progress progress;
     char trouble[WATCH_TEXT_MAX];                   /* why the last try found no node */
     uint64_t ok, failed;                            /* in this round, so far */

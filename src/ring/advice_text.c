@@ -90,3 +90,16 @@ enum ring_advice_command ring_advice_decode(uint32_t code, const char *text)
         return command_in_released_text(text);
     return code <= ring_advice_encode(ADVISE_RECOVER) ? (enum ring_advice_command)(code - 1) : ADVISE_NOTHING;
 }
+
+bool ring_advice_has_operand(const char *text, const char *name)
+{
+    enum { WORDS_BEFORE_OPERANDS = 4 }; /* As in "run: kvcli node remove". */
+    const char *word = strstr(text, ADVICE_RUN);
+    for (uint32_t i = 0; word && *word; i++) {
+        size_t len = strcspn(word, " ");
+        if (i >= WORDS_BEFORE_OPERANDS && bytes_eq(bytes_of(word, len), bytes_str(name)))
+            return true;
+        word += len + strspn(word + len, " ");
+    }
+    return false;
+}

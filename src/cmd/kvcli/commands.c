@@ -221,7 +221,7 @@ const struct cli_command CLI_COMMANDS[] = {
              "that the members could hold. Having fewer members than the replication factor does not by "
              "itself cause that status.",
      .most = CLI_ARGS_ANY,
-     .options = OPT_OK_TO_STOP,
+     .options = OPT_OK_TO_STOP | OPT_TSV,
      .run = cmd_health},
     {.name = "top",
      .alias = "watch",

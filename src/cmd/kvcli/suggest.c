@@ -6,6 +6,7 @@
 
 #include "report/datacenters.h"
 #include "report/health.h"
+#include "report/next_step.h"
 #include "app/human.h"
 #include "app/keys.h"
 #include "model/addr.h"
@@ -120,13 +121,12 @@ void suggest_join(const struct kv_status *s, const struct kv_member *like, const
 
 /* ---- The next step ---- */
 
-static uint32_t put_evicted(const struct kv_status *s, const char *lead, const char *between, struct buf *out)
+static void put_evicted(const struct kv_status *s, struct buf *out)
 {
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < s->count && count < RING_QUEUE_MAX; i++)
-        if (s->members[i].ring == KV_RING_ASIDE && health_is_absent(&s->members[i]))
-            (void)buf_printf(out, "%s%s", count++ ? between : lead, s->members[i].name);
-    return count;
+    uint32_t count = next_step_names(s, NEXT_REMOVE_EVICTED, ", ", out);
+    (void)buf_printf(out, " %s evicted and still down. Start %s lost for good, " ADVICE_RUN "node remove ",
+                     human_word(count, "is", "are"), human_word(count, "it. If it is", "them. If they are"));
+    next_step_names(s, NEXT_REMOVE_EVICTED, " ", out);
 }
 
 static void put_shortage(const struct kv_status *s, const struct kv_datacenter *d, struct buf *out)
@@ -137,26 +137,6 @@ static void put_shortage(const struct kv_status *s, const struct kv_datacenter *
                      named ? "Data centre " : "The cluster", named ? d->name : "", d->members,
                      human_word(d->members, "member", "members"), d->replicas);
     suggest_join(s, &any, d->name, out);
-}
-
-static void put_upkeep(const struct kv_status *s, struct buf *out)
-{
-    if (s->queue_count || !health_is_serving(s))
-        return;
-    uint32_t evicted = put_evicted(s, "", ", ", out);
-    if (evicted) {
-        (void)buf_printf(out, " %s evicted and still down. Start %s lost for good, ",
-                         human_word(evicted, "is", "are"),
-                         human_word(evicted, "it. If it is", "them. If they are"));
-        put_evicted(s, ADVICE_RUN "node remove ", " ", out);
-        return;
-    }
-    for (uint32_t i = 0; i < s->datacenters->count; i++) {
-        if (s->datacenters->list[i].members < s->datacenters->list[i].replicas) {
-            put_shortage(s, &s->datacenters->list[i], out);
-            return;
-        }
-    }
 }
 
 /* A node that has lost its data asks to join under its old name, and so has a second row. */
@@ -207,45 +187,55 @@ static bool put_advice_for_empty(const struct kv_status *s, struct buf *out)
     return true;
 }
 
-static bool put_renewal(const struct kv_status *s, struct buf *out)
+static void put_renewal(const struct kv_status *s, struct buf *out)
 {
-    uint32_t count = 0;
+    (void)buf_printf(out, "Renew the certificate of ");
+    next_step_names(s, NEXT_RENEW, ", ", out);
+    (void)buf_printf(out, ", whose log has the date (event=keys_end). " RENEWAL_STEPS);
+}
+
+/* Silence precedes a suspicion, but lasts if only one link has failed, so it must not hide the advice. */
+static void put_silence(const struct kv_status *s, struct buf *out)
+{
+    bool any = false;
     for (uint32_t i = 0; i < s->count; i++)
-        if (health_problems_shown(s, i) & (KV_PROBLEM_CERTIFICATE_EXPIRED | KV_PROBLEM_CERTIFICATE_EXPIRING))
-            (void)buf_printf(out, "%s%s", count++ ? ", " : "Renew the certificate of ", s->members[i].name);
-    if (count)
-        (void)buf_printf(out, ", whose log has the date (event=keys_end). " RENEWAL_STEPS);
-    return count > 0;
+        any |= s->members[i].state == KV_ALIVE && (health_problems_shown(s, i) & KV_PROBLEM_UNREACHABLE);
+    if (any && *s->advice)
+        (void)buf_printf(out, "A member is not responding, so check again in a few seconds before you act. ");
+}
+
+void suggest_caution(const struct kv_status *s, struct buf *out)
+{
+    put_silence(s, out);
+    if (health_stranded_writes(s, "Writes ", out))
+        (void)buf_printf(out, ". ");
+}
+
+static void put_node_advice(const struct kv_status *s, struct buf *out)
+{
+    put_silence(s, out);
+    if (s->seen_by_id && put_advice_for_empty(s, out))
+        return;
+    if (health_stranded_writes(s, "Writes ", out))
+        (void)buf_printf(out, *s->advice ? ". " : ".");
+    (void)buf_printf(out, "%s", s->advice);
 }
 
 bool suggest_next(const struct kv_status *s, struct buf *out)
 {
-    bool any_down = false, any_silent = false;
-    for (uint32_t i = 0; i < s->count; i++) {
-        any_down |= health_is_down(&s->members[i]);
-        any_silent |=
-            s->members[i].state == KV_ALIVE && (health_problems_shown(s, i) & KV_PROBLEM_UNREACHABLE);
-        /* The node's advice counts on this member's vote. */
-        if (s->members[i].in_ring && s->members[i].state == KV_SUSPECT) {
-            (void)buf_printf(out,
-                             "A member is suspected to be down. To check again in a few seconds, " ADVICE_RUN
-                             "health");
-            return true;
-        }
+    struct next_step step = next_step_of(s);
+    switch (step.action) {
+    case NEXT_NOTHING: break;
+    case NEXT_WAIT:
+        (void)buf_printf(out, "A member is suspected to be down. To check again in a few seconds, " ADVICE_RUN
+                              "health");
+        break;
+    case NEXT_REMOVE_EVICTED: put_evicted(s, out); break;
+    case NEXT_RENEW: put_renewal(s, out); break;
+    case NEXT_ADD: put_shortage(s, step.datacenter, out); break;
+    default: put_node_advice(s, out);
     }
-    /* Silence precedes a suspicion, but lasts if only one link has failed, so it must not hide the advice. */
-    if (any_silent && *s->advice)
-        (void)buf_printf(out, "A member is not responding, so check again in a few seconds before you act. ");
-    if (s->seen_by_id && put_advice_for_empty(s, out))
-        return true;
-    size_t start = out->len;
-    if (health_stranded_writes(s, "Writes ", out))
-        (void)buf_printf(out, ".");
-    if (*s->advice)
-        (void)buf_printf(out, "%s%s", out->len > start ? " " : "", s->advice);
-    else if (!any_down && !put_renewal(s, out))
-        put_upkeep(s, out);
-    return *s->advice || !any_down;
+    return step.action != NEXT_START;
 }
 
 void suggest_warn_of_loss(const struct kv_status *s)

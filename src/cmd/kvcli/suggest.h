@@ -31,6 +31,9 @@ void suggest_join(const struct kv_status *s, const struct kv_member *like, const
 /* Appends what the operator should do next. Returns false if members are down and the node has given no advice. */
 bool suggest_next(const struct kv_status *s, struct buf *out);
 
+/* Appends what the operator should know before giving up members. A space follows each sentence. */
+void suggest_caution(const struct kv_status *s, struct buf *out);
+
 #define RENEWAL_STEPS                                                                                       \
     "Use 'gureum invite' and 'gureum join' if they set up the cluster. Otherwise use 'gureum certs node', " \
     "copy the files, and send SIGHUP to kvd."

@@ -30,6 +30,7 @@ struct viewer {
     uint32_t outstanding;
     struct slow slow[SLOW_MAX];
     uint32_t slow_count;
+    struct injected faults;
     bool open;
 };
 
@@ -67,6 +68,17 @@ static const char *name_of(const struct viewer *v, uint32_t id)
     return NULL;
 }
 
+static json_t *view_summary(const struct viewer *v)
+{
+    struct summary summary = v->view.summary;
+    if (watch_hub_is_silent(&v->view))
+        summary_init_without_hub(&summary, v->view.hub, v->view.hub_is_alone);
+    else if (v->view.heard_round + 1 < v->view.round)
+        summary = (struct summary){.lines[SUMMARY_DATA] = "unknown, because no node answers"};
+    summary_add_faults(&summary, v->faults);
+    return summary_json(&summary);
+}
+
 static json_t *view_json(const struct viewer *v)
 {
     json_t *o = watch_json(&v->view), *lines = json_array();
@@ -79,6 +91,7 @@ static json_t *view_json(const struct viewer *v)
                                                    (int)s->delay_ms, "loss", (int)s->loss_percent));
     }
     json_object_set_new(o, "lines", lines);
+    json_object_set_new(o, "summary", view_summary(v));
     if (v->gate->o->lab) {
         lab_state_read(v->gate->o->lab_dir, &lab);
         json_object_set_new(o, "lab", lab_state_json(&lab));
@@ -137,8 +150,10 @@ static void on_stats(const struct kv_stats *s, void *arg)
 static void on_faults(const struct kv_faults *f, void *arg)
 {
     struct question *q = arg;
-    for (uint32_t i = 0; f->status == KV_OK && i < f->count; i++)
+    for (uint32_t i = 0; f->status == KV_OK && i < f->count; i++) {
         add_slow(q->viewer, &f->rules[i], q->id);
+        injected_add(&q->viewer->faults, &f->rules[i]);
+    }
     answered(q);
 }
 
@@ -178,6 +193,7 @@ static void begin_round(struct viewer *v)
     v->begun_ms = uv_now(v->gate->loop);
     watch_round_begin(&v->view);
     v->slow_count = 0;
+    v->faults = (struct injected){0};
     ask(v, NULL, STATUS); /* any may know members that those known so far do not name */
     for (uint32_t i = 0; i < v->view.node_count; i++) {
         const struct watch_node *n = &v->view.nodes[v->view.order[i]];

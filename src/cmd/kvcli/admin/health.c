@@ -1,11 +1,14 @@
 /* health: one node's report on the replicas, corrected by what the other members answer themselves (survey.h). */
 #include <stdlib.h>
 
+#include "app/keys.h"
 #include "cmd/kvcli/admin/no_status.h"
 #include "cmd/kvcli/suggest.h"
 #include "cmd/kvcli/admin/survey.h"
+#include "report/datacenters.h"
 #include "report/health.h"
 #include "report/health_datacenters.h"
+#include "report/next_step.h"
 
 #define SURVEY_MS 500u
 
@@ -16,7 +19,9 @@ struct report {
     struct buf datacenters; /* The lines after the first. */
     struct buf requests;    /* The same without data centres. */
     struct buf unordering;  /* The names of the members whose release cannot order writes. */
+    struct summary summary;
     struct buf advice;
+    struct buf step;                  /* The records of --tsv that describe the advice. */
     char adviser[NAME_MAX_BYTES + 1]; /* In a mixed cluster, a member that is new enough to give advice. */
     enum {
         ADVICE_COMPLETE,
@@ -28,10 +33,31 @@ struct report {
     int exit;
 };
 
+static void take_step(struct report *r, const struct kv_status *s)
+{
+    struct next_step step = next_step_of(s);
+    buf_clear(&r->step);
+    (void)buf_printf(&r->step, "action\t%s\nnodes\t", next_action_word(step.action));
+    next_step_names(s, step.action, " ", &r->step);
+    if (step.datacenter && datacenters_are_named(s->datacenters))
+        (void)buf_printf(&r->step, "\ndatacenter\t%s", step.datacenter->name);
+    (void)buf_printf(&r->step, "\ncaution\t");
+    suggest_caution(s, &r->step);
+}
+
+/* The survey has found something that the node did not know. */
+static void discard_advice(struct report *r)
+{
+    buf_clear(&r->advice);
+    buf_clear(&r->step);
+    (void)buf_printf(&r->step, "action\t%s", next_action_word(NEXT_OTHER));
+}
+
 static void take_advice(struct report *r, const struct kv_status *s)
 {
     buf_clear(&r->advice);
     r->advice_state = suggest_next(s, &r->advice) ? ADVICE_COMPLETE : ADVICE_IN_DOUBT;
+    take_step(r, s);
 }
 
 static void take_status(struct report *r, const struct kv_status *s)
@@ -44,6 +70,7 @@ static void take_status(struct report *r, const struct kv_status *s)
     health_requests_line(s, &r->requests);
     json_decref(r->json);
     r->json = json_health(s);
+    summary_init(&r->summary, s);
     take_advice(r, s);
 }
 
@@ -150,7 +177,11 @@ static void add_partition(struct report *r)
         buf_clear(&r->text);
         buf_clear(&r->requests);
         survey_partition(&r->survey, &r->text);
-        buf_clear(&r->advice); /* The members that seem down are running. */
+        struct buf names = {0};
+        survey_cut_off(&r->survey, &names);
+        summary_add_partition(&r->summary, buf_bytes(&names), r->survey.witness);
+        buf_deinit(&names);
+        discard_advice(r); /* The members that seem down are running. */
         (void)buf_printf(&r->advice, "Repair the network. Do not remove the members that are cut off.");
         r->exit = EXIT_CONDITION;
         json_object_update_new(r->json, json_pack("{s:b, s:i, s:s%}", "whole", 0, "may_die", 0, "text",
@@ -167,6 +198,7 @@ static void report_deinit(struct report *r)
     buf_deinit(&r->requests);
     buf_deinit(&r->unordering);
     buf_deinit(&r->advice);
+    buf_deinit(&r->step);
     survey_deinit(&r->survey);
 }
 
@@ -185,6 +217,21 @@ static void gather(struct report *r, struct kv *kv, const char *via)
     add_old_releases(r, kv);
     add_missing_advice(r, kv);
     add_partition(r);
+    /* With TLS, only an administrator may list faults, and the nodes would log each refusal of a monitor. */
+    if (!r->cli->json && (!keys_dir() || r->cli->given & OPT_TSV))
+        summary_add_faults(&r->summary, survey_faults(&r->survey, kv, SURVEY_MS));
+}
+
+static void print_records(const struct report *r, const char *advice)
+{
+    for (uint32_t topic = 0; topic < SUMMARY_NEXT; topic++)
+        if (*r->summary.lines[topic])
+            printf("%s\t%s\n", SUMMARY_LABELS[topic], r->summary.lines[topic]);
+    if (r->step.len)
+        puts((const char *)r->step.data);
+    const char *run = strstr(advice, "run: ");
+    const char *command = run ? run + strlen("run: ") : advice + strlen(advice);
+    printf("advice\t%.*s\ncommand\t%s\n", (int)(command - advice), advice, command);
 }
 
 static int print_report(const struct report *r)
@@ -197,9 +244,14 @@ static int print_report(const struct report *r)
         json_print(json_incref(r->json));
         return r->exit;
     }
+    if (r->cli->given & OPT_TSV) {
+        print_records(r, advice);
+        return r->exit;
+    }
     const struct buf *more = r->requests.len ? &r->requests : &r->datacenters;
     printf("%.*s%.*s\n", (int)r->text.len, (const char *)r->text.data, (int)more->len,
            more->len ? (const char *)more->data : "");
+    suggest_print(r->cli, "fault: ", r->summary.lines[SUMMARY_FAULT]);
     suggest_print(r->cli, "next: ", advice);
     if (r->unordering.len)
         fprintf(stderr,
@@ -213,7 +265,7 @@ static int report_without(struct cli *cli, const char *outsider, const struct su
 {
     struct report r = {.cli = cli, .exit = EXIT_REFUSED};
     gather(&r, cli->kv, member->address);
-    buf_clear(&r.advice);
+    discard_advice(&r);
     (void)buf_printf(
         &r.advice,
         "%s is no longer a member, but still answers clients with outdated data. Stop it, and " ADVICE_RUN
@@ -227,7 +279,8 @@ static int report_without(struct cli *cli, const char *outsider, const struct su
 int cmd_health(struct cli *cli)
 {
     if (cli->given & OPT_OK_TO_STOP)
-        return cmd_ok_to_stop(cli);
+        return cli->given & OPT_TSV ? cli_usage(cli, "health --ok-to-stop does not take --tsv")
+                                    : cmd_ok_to_stop(cli);
     struct kv *kv = cli_kv(cli);
     if (!kv)
         return EXIT_USAGE;

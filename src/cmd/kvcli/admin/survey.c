@@ -105,12 +105,66 @@ void survey_run(struct survey *v, struct kv *kv, uint32_t patience_ms)
     }
 }
 
+struct fault_survey {
+    const struct survey *survey;
+    struct kv *kv;
+    struct kv_request request;
+    struct injected found;
+    bool is_lab;
+};
+
+static void on_faults(const struct kv_faults *faults, void *arg)
+{
+    struct fault_survey *f = arg;
+    f->is_lab |= faults->status == KV_OK;
+    for (uint32_t i = 0; faults->status == KV_OK && i < faults->count; i++)
+        injected_add(&f->found, &faults->rules[i]);
+}
+
+static void ask_for_faults(struct fault_survey *f, const char *via)
+{
+    struct kv_request request = {.timeout_ms = f->request.timeout_ms, .via = via};
+    (void)kv_fault(f->kv, &(struct kv_fault){.kind = KV_FAULT_LIST}, &request, on_faults, f);
+}
+
+static bool was_silent(const struct survey *v, uint32_t id)
+{
+    for (uint32_t i = 0; i < v->count; i++)
+        if (v->members[i].id == id)
+            return v->members[i].finding == SURVEY_SILENT;
+    return false;
+}
+
+static void on_lab_members(const struct kv_status *s, void *arg)
+{
+    struct fault_survey *f = arg;
+    for (uint32_t i = 0; s->status == KV_OK && i < s->count; i++)
+        if (s->members[i].in_ring && !was_silent(f->survey, s->members[i].id))
+            ask_for_faults(f, s->members[i].address);
+}
+
+struct injected survey_faults(const struct survey *v, struct kv *kv, uint32_t patience_ms)
+{
+    struct fault_survey f = {
+        .survey = v, .kv = kv, .request = {.timeout_ms = patience_ms + v->travel_ms, .via = v->witness}};
+    ask_for_faults(&f, v->witness);
+    kv_wait(kv);
+    if (f.is_lab && kv_status(kv, &f.request, on_lab_members, &f) == KV_OK)
+        kv_wait(kv);
+    return f.found;
+}
+
+void survey_cut_off(const struct survey *v, struct buf *names)
+{
+    for (uint32_t i = 0; i < v->count; i++)
+        if (v->members[i].finding == SURVEY_CUT_OFF)
+            health_list_label(v->members[i].label, names);
+}
+
 bool survey_partition(const struct survey *v, struct buf *out)
 {
     struct buf names = {0};
-    for (uint32_t i = 0; i < v->count; i++)
-        if (v->members[i].finding == SURVEY_CUT_OFF)
-            health_list_label(v->members[i].label, &names);
+    survey_cut_off(v, &names);
     if (names.len)
         health_partition(buf_bytes(&names), v->witness, out);
     buf_deinit(&names);

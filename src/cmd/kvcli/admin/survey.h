@@ -6,6 +6,7 @@
 
 #include "cmd/kvcli/kvcli.h"
 #include "report/health.h"
+#include "report/summary.h"
 #include "model/limits.h"
 
 enum survey_finding {
@@ -40,6 +41,12 @@ void survey_deinit(struct survey *v);
 
 /* Contacts the selected members at once, and waits `patience_ms` plus a few round trips for those that hang. */
 void survey_run(struct survey *v, struct kv *kv, uint32_t patience_ms);
+
+/* Asks the members that may be running for their fault rules. Without --lab, the witness refuses, and no other member is asked. */
+struct injected survey_faults(const struct survey *v, struct kv *kv, uint32_t patience_ms);
+
+/* Lists the members that are cut off from the witness. */
+void survey_cut_off(const struct survey *v, struct buf *names);
 
 /* If some members are cut off from the witness, appends a clause that names them and returns true. */
 bool survey_partition(const struct survey *v, struct buf *out);
