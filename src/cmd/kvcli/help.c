@@ -3,6 +3,7 @@
 #include <argp.h>
 #include <string.h>
 
+#include "cmd/kvcli/guess.h"
 #include "cmd/kvcli/kvcli.h"
 
 #define WIDTH          76 /* leaves room for the indentation of a man page */
@@ -164,7 +165,7 @@ int cmd_help(struct cli *cli)
     if (cli->argc == 2) {
         const struct cli_command *c = cli_find(cli->argv[1]);
         if (!c)
-            return cli_usage(cli, "unknown command '%s'", cli->argv[1]);
+            return guess_command(cli, cli->argv[1]);
         cli_help_command(c);
         return EXIT_OK;
     }

@@ -13,6 +13,7 @@
 
 #include "app/output.h"
 #include "app/stop.h"
+#include "cmd/kvcli/guess.h"
 #include "cmd/kvcli/key.h"
 #include "cmd/kvcli/data/session.h"
 #include "app/version.h"
@@ -163,7 +164,7 @@ static int run_command(struct cli *cli)
 {
     const struct cli_command *c = cli_find(cli->argv[0]);
     if (!c)
-        return cli_usage(cli, "unknown command '%s'", cli->argv[0]);
+        return guess_command(cli, cli->argv[0]);
     int n = cli->argc - 1;
     if (n < c->least)
         return cli_usage(cli, "%s: an argument is missing", c->name);
@@ -200,8 +201,13 @@ static int run_parsed(struct cli *cli)
 int cli_run_line(struct cli *cli, int argc, char **argv)
 {
     int exit = cli_parse(cli, argc, argv);
-    if (exit == EXIT_OK)
+    if (exit == EXIT_OK) {
+        char name[NAME_MAX_BYTES + 1];
+        const char *typed = cli->via;
+        cli->via = guess_via(cli, name);
         exit = run_parsed(cli);
+        cli->via = typed;
+    }
     pager_destroy(cli->pager);
     cli->pager = NULL;
     free(cli->argv);

@@ -29,7 +29,7 @@ const struct argp_option CLI_OPTIONS[] = {
      "127.0.0.1:7601 to 7605.",
      0},
     {"via", KEY_VIA, "NODE", 0,
-     "Contact only this node (a name or HOST:PORT), which coordinates the request.", 0},
+     "Contact only this node (a name, HOST:PORT, or 2 for n2), which coordinates the request.", 0},
     {"tls-dir", KEY_KEYS, "DIR", 0,
      "Connect with the TLS credentials in DIR. The default is $KV_TLS_DIR. --keys and $KV_KEYS are aliases.",
      0},

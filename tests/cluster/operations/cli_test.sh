@@ -226,7 +226,7 @@ echo 'from a file' >"$TMP/value"
 must kvcli put file "@$TMP/value"
 equals "a value from a file" 'from a file' "$(kvcli get file)"
 equals "a value from standard input" piped "$(echo -n piped | kvcli put input - && kvcli get input)"
-soon_exits "-v says what was asked" 0 "ok by n[1-3] in [0-9]+ us: asked [23], acknowledged 2 of 2 needed, 0 hinted" kvcli -v get greeting
+soon_exits "-v says what was asked" 0 "ok by n[1-3] in [0-9]+ us: asked [23], acknowledged 2 \(2 needed\), 0 hinted" kvcli -v get greeting
 exits "del" 0 '^$' kvcli del greeting
 exits "then it is not there" 1 'not found' kvcli get greeting
 
@@ -264,7 +264,7 @@ exits "which has changed nothing" 0 'epoch 1:' kvcli ring
 exits "ring" 0 'ring [0-9a-f]{16}, epoch 1: 4096 partitions, 3 replicas;.busiest member 1.00 of the mean' kvcli ring
 exits "where" 0 'token +[0-9a-f]{16}.partition +[0-9]+.homes +n' kvcli where k
 exits "stats of a node" 0 'counters of n2.*rows_written +[0-9]+' kvcli stats n2
-exits "explain get" 0 "get k: ok, coordinated by n.*asks n.*answers ok, $stamp.*decides: ok.*2 of 2 needed" kvcli explain get k
+exits "explain get" 0 "get k: ok, coordinated by n.*asks n.*answers ok, $stamp.*decides: ok.*2 \(2 needed\)" kvcli explain get k
 exits "explain put" 0 'put k: ok, coordinated by n.*asks n.*answers ok' kvcli explain put k w
 exits "explain shows both rounds of a strict put" 0 \
     "round 1 of 2.*answers that it has $stamp.*nothing is written yet.*round 2 of 2.*answers ok, $stamp.*answers the client: ok" \

@@ -64,7 +64,7 @@ void cli_print_attempts(const struct cli *cli, const struct kv_result *r)
     char stamp[40];
     if (cli->verbose)
         fprintf(stderr,
-                "kvcli: %s by %s in %u us: asked %u, acknowledged %u of %u needed, %u hinted, %u attempts, "
+                "kvcli: %s by %s in %u us: asked %u, acknowledged %u (%u needed), %u hinted, %u attempts, "
                 "stamp %s\n",
                 kv_error_word(r->status), r->coordinator, r->us, r->asked, r->acked, r->needed, r->hinted,
                 r->attempts, stamp_text(r->stamp, stamp));

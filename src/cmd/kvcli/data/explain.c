@@ -64,7 +64,7 @@ static void print_story(const char *what, const char *key, const struct kv_resul
         printf(", no coordinator answered, %u us\n", r->us);
     print_rounds(r);
     if (r->needed)
-        printf("  asked %u, acknowledged %u of %u needed, %u hinted\n", r->asked, r->acked, r->needed,
+        printf("  asked %u, acknowledged %u (%u needed), %u hinted\n", r->asked, r->acked, r->needed,
                r->hinted);
     if (r->stamp.hlc)
         printf("  version %s\n", stamp_text(r->stamp, stamp));

@@ -17,6 +17,7 @@ struct scan {
     struct kv_cursor after;
     struct buf key, text, large_keys;
     uint32_t left; /* still wanted; UINT32_MAX: all */
+    uint64_t listed;
     bool done, incomplete;
     int status;
     int exit; /* The worst exit status of printing a value. */
@@ -72,6 +73,7 @@ static void on_page(const struct kv_scan_page *page, void *arg)
     }
     for (uint32_t i = 0; page->entries && i < page->count; i++)
         print_key(s, &page->entries[i]);
+    s->listed += page->count;
     s->done = page->done;
     s->incomplete |= !page->complete;
     if (s->left != UINT32_MAX)
@@ -80,8 +82,22 @@ static void on_page(const struct kv_scan_page *page, void *arg)
     s->after = (struct kv_cursor){page->next.token, s->key.data, s->key.len};
 }
 
+static void explain_wildcard(const struct cli *cli)
+{
+    if (cli->argc < 2 || !strchr(cli->argv[1], '*') || cli->json || cli->cursor)
+        return;
+    fprintf(stderr, "kvcli: no key begins with '%s'; scan takes a prefix, not a pattern. ", cli->argv[1]);
+    int len = (int)strcspn(cli->argv[1], "*");
+    if (len)
+        fprintf(stderr, "Try the prefix '%.*s'\n", len, cli->argv[1]);
+    else
+        fputs("'kvcli scan' lists all keys\n", stderr);
+}
+
 static void report_end(struct scan *s)
 {
+    if (s->listed == 0 && !s->incomplete)
+        explain_wildcard(s->cli);
     if (s->incomplete) {
         s->status = KV_E_UNAVAILABLE;
         cli_incomplete(s->cli, CLI_REPLICAS_DOWN);
