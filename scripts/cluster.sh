@@ -21,7 +21,7 @@ node gets its own gateway (Redis and HTTP) and DNS server.
 Cluster:
   up            start every process that is not running and wait until the
                 cluster is ready; in a source tree, build first
-  down          stop the cluster gracefully and keep its data
+  down          stop the cluster gracefully and keep its data and options
   clean         stop the cluster and delete its data
   status        show each node's pid, address, state, partitions and keys,
                 the health of the data, and the command to type next
@@ -98,6 +98,7 @@ Options of up:
   --sync MODE          when to fsync writes: always (default), interval or none
   --secure             require TLS and client certificates
   --slow               detect failures $SLOW_MOTION times more slowly, for demonstrations
+  --no-slow            return to the normal speed after --slow
   --base-port P|auto   node I listens on port P + I (default: \$KV_BASE_PORT or
                        7600); auto searches for free ports in steps of 400
   --bin DIR            use the programs in DIR, do not build (default: \$KV_BIN,
@@ -173,7 +174,8 @@ parse() {
             ;;
         --dead) DEAD=yes ;;
         --force) FORCE=yes ;;
-        --slow) SLOW=yes ;;
+        --slow) SLOW=yes GIVEN[slow]=yes ;;
+        --no-slow) SLOW='' GIVEN[slow]='' ;;
         --secure) SECURE=yes ;;
         --no-wait) NO_WAIT=yes ;;
         --open) OPEN=yes ;;
@@ -327,6 +329,8 @@ observers() {
 . "$TOP/scripts/cluster/cluster-network.sh"
 # shellcheck source-path=SCRIPTDIR source=cluster/cluster-status.sh
 . "$TOP/scripts/cluster/cluster-status.sh"
+# shellcheck source-path=SCRIPTDIR source=cluster/cluster-guess.sh
+. "$TOP/scripts/cluster/cluster-guess.sh"
 # shellcheck source-path=SCRIPTDIR source=cluster/machine.sh
 . "$TOP/scripts/cluster/machine.sh"
 # shellcheck source-path=SCRIPTDIR source=cluster/machine-address.sh
@@ -562,11 +566,10 @@ if is_machine_command || [[ -n $COMMAND && -e $DIR/machine.conf ]]; then machine
 [[ $COMMAND/$FORCE != clean/yes || -e $DIR/cluster.conf ]] || { say "there is nothing to delete in $DIR"; exit; }
 [ -z "$DEAD" ] || [ "$COMMAND" = remove ] || wrong "--dead applies only to remove"
 [ -z "$FORCE" ] || [[ $COMMAND = remove || $COMMAND = centre ]] || wrong "--force applies only to remove and centre"
-[ -z "$SLOW" ] || [ "$COMMAND" = up ] || wrong "--slow applies only to up"
 [ -z "$SECURE" ] || [ "$COMMAND" = up ] || wrong "--secure applies only to up"
 [ -z "$OPEN" ] || [ "$COMMAND" = secure ] || wrong "--open applies only to secure"
 [ -z "$NO_WAIT" ] || [ "$COMMAND" = add ] || wrong "--no-wait applies only to add"
-[ "$COMMAND" = up ] || for i in datacenters local-quorum; do [ -z "${GIVEN[$i]+given}" ] || wrong "--$i applies only to up"; done
+[ "$COMMAND" = up ] || for i in datacenters local-quorum slow; do [ -z "${GIVEN[$i]+given}" ] || wrong "--$i applies only to up"; done
 [ "$COMMAND" = up ] || [ -z "${GIVEN[latency]:-}" ] || wrong "--latency applies only to up; change it later with: $(line latency "$LATENCY")"
 [ "$COMMAND" = add ] || [ -z "${GIVEN[datacenter]+given}" ] || wrong "--datacenter applies only to add; up takes --datacenters eu:3,us:3"
 [ "$COMMAND" = up ] || for i in nodes replicas topology sync; do
@@ -588,5 +591,5 @@ logs)
     exec tail -n 50 -f "$(node_dir "$i")/log"
     ;;
 '') usage >&2; exit 2 ;;
-*) wrong "unknown command '$COMMAND'" ;;
+*) unknown_command ;;
 esac

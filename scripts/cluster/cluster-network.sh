@@ -25,18 +25,24 @@ takes_orders() { awake "$1" && { [ "$TOPOLOGY" = ring ] || awake "$HUB"; }; }
 # compare_rules I: sets MISSING to the members that node I hears in spite of CUT, and SURPLUS to the members that it drops without
 # such a reason. Cuts between data centres are in the link files, and need no rules, although the nodes list them as such.
 # FORMER gets the dropped senders that have left the ring. Such a node may still run, and cannot learn that it has left.
+# OTHER_FAULTS is set if the node has a rule that is not a cut link.
 compare_rules() {
-    local answer name
+    local answer name dropped=' ' cut='"fault":"drop","from":"([^"]+)","percent":100,'
     MISSING=() SURPLUS=() FORMER=()
-    answer=$(order_faults "$1" <<<"ring --tsv"$'\n'"fault list --to n$1") ||
+    answer=$(order_faults "$1" <<<"fault list --json --to n$1"$'\n'"ring --tsv") ||
         { view_of "$1" && ! witness_is_member; return; } # Rules apply only between members.
     while IFS=$'\t' read -r name _; do
-        [[ $name != *'drop 100 % of messages from former-member:'* ]] || FORMER+=("${name##* }")
+        if [[ $name =~ $cut && ${BASH_REMATCH[1]} != any ]]; then
+            dropped+="${BASH_REMATCH[1]} "
+            [[ ${BASH_REMATCH[1]} != former-member:* ]] || FORMER+=("${BASH_REMATCH[1]}")
+        elif [[ $name == *'"fault":'* ]]; then
+            OTHER_FAULTS=yes
+        fi
         [[ $name =~ ^n[0-9]+$ ]] || continue
         if apart "$1" "${name#n}"; then
-            [[ -n $CUT_SITES || $answer$'\n' == *"drop 100 % of messages from $name"$'\n'* ]] || MISSING+=("$name")
+            [[ -n $CUT_SITES || $dropped == *" $name "* ]] || MISSING+=("$name")
         else
-            [[ $answer$'\n' != *"drop 100 % of messages from $name"$'\n'* ]] || SURPLUS+=("$name")
+            [[ $dropped != *" $name "* ]] || SURPLUS+=("$name")
         fi
     done <<<"$answer"
 }
@@ -136,13 +142,17 @@ cmd_partition() {
 }
 
 cmd_heal() {
-    local ordered=$CUT between_sites=$CUT_SITES RULES_CHANGED=''
+    local ordered=$CUT between_sites=$CUT_SITES RULES_CHANGED='' OTHER_FAULTS=''
     mark_old_rules
     CUT='' CUT_SITES=''
     write_network_files
     update_rules
     conf_save
-    [ -n "$ordered$RULES_CHANGED" ] || { say "the network is not partitioned"; return; }
-    say "the network partition is healed"
-    [ -n "$between_sites" ] || note_late_nodes
+    if [ -n "$ordered$RULES_CHANGED" ]; then
+        say "the network partition is healed"
+        [ -n "$between_sites" ] || note_late_nodes
+    else
+        say "the network is not partitioned"
+    fi
+    [ -z "$OTHER_FAULTS" ] || say "note: other injected faults remain; end them with: kvcli fault clear"
 }

@@ -97,7 +97,7 @@ add_node() {
     [ -z "$1" ] || assign_site "$i" "$1"
     NODES=$i
     mkdir -p "$(node_dir "$i")"
-    : >>"$(node_dir "$i")/log" # See lost_data.
+    : >"$(node_dir "$i")/new" # See lost_data.
     conf_save
     apply_links
     launch "$i"
@@ -138,7 +138,7 @@ is_going() { is_queued leave "$1" || is_queued remove "$1"; }
 check_removable() {
     local i
     for i; do wait_for_cluster "all nodes to see n$i as dead" seen_as "$i" dead; done
-    ! best_view "$@" || [[ $(ask "$WITNESS" health --json) != *' recover --plan'* ]] ||
+    ! best_view "$@" || { read_health; [ "${HEALTH[action]}" != recover ]; } ||
         stuck "nothing was removed, because too many members are down; bring some back, or see 'kvcli recover --plan'"
 }
 
@@ -200,7 +200,7 @@ remove_outsider() {
         cmd_stop "$1" >/dev/null
         best_view && [ -z "${IN_RING[$1]:-}" ] && ! is_queued join "$1" ||
             stuck "n$1 was stopped, but may have been admitted just before; remove it with: $(line remove "$1" --dead)"
-        say "n$1 had not joined the ring, so no data moves"
+        say "n$1 is not in the ring, so no data moves"
     fi
     dismiss "$1"
 }

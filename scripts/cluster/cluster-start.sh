@@ -127,8 +127,8 @@ blank() {
     for file in "$DIR/n$1"/data/{*,.[!.]*}; do [ ! -e "$file" ] || return 1; done
 }
 
-# lost_data I: a node has a log from the moment it is added, so a missing log means that its whole directory was deleted.
-lost_data() { blank "$1" && { [ ! -e "$DIR/n$1/log" ] || member_epoch "$1" >/dev/null; }; }
+# lost_data I: the file `new` marks an added node until its first start.
+lost_data() { blank "$1" && [ ! -e "$DIR/n$1/new" ]; }
 
 # A user of the gates, with a random password.
 make_user() {
@@ -174,6 +174,7 @@ launch() {
     # shellcheck disable=SC2086
     spawn "$dir/pid" "$dir/log" "$BIN/kvd" --name "n$i" --data "$dir/data" --listen "$(addr "$i")" "${how[@]}" \
         --replicas "$REPLICAS" --sync "$SYNC" --lab ${KVD_ARGS:-} ${!extra:-}
+    [ ! -e "$dir/new" ] || rm "$dir/new"
     launch_gate "$i"
 }
 
@@ -307,11 +308,11 @@ next: To see what would be lost, run: eval \"\$($(line env))\" && kvcli recover 
 
 # up_running COUNT: some nodes run, for `up` was interrupted or others were killed. It starts those that do not.
 up_running() {
-    local i missing=() present=() RESTARTED='' kept_sync=${GIVEN[sync]:-$SYNC} kept_slow=$SLOW of
+    local i missing=() present=() RESTARTED='' of
     of=$(node_count)
     [ "${GIVEN[base-port]:-auto}" = auto ] || [ "${GIVEN[base-port]}" = "$BASE" ] ||
         die "the cluster is running with base port $BASE; run '$(line down)' before you change the port"
-    [ "$kept_sync" = "$SYNC" ] && { [ -z "$ASKED_SLOW" ] || [ -n "$kept_slow" ]; } ||
+    [ "${GIVEN[sync]:-$SYNC}/${GIVEN[slow]-$SLOW}" = "$SYNC/$SLOW" ] ||
         die "the cluster is running with other options; run '$(line down)' before you change --sync or --slow"
     [ "${GIVEN[local-quorum]:-$LOCAL_QUORUM}" = "$LOCAL_QUORUM" ] ||
         die "the gateways are running without local quorums; run '$(line down)' before you add --local-quorum"
@@ -340,9 +341,8 @@ found() {
 cmd_up() {
     local had
     local asked_secure=$SECURE
-    ASKED_SLOW=$SLOW
     if [ -f "$DIR/cluster.conf" ]; then # the old one again, on its data
-        local kept_bin=$BIN kept_sync=$SYNC
+        local kept_bin=$BIN
         conf_load
         DIR=$(readlink -f "$DIR")
         forget_departed
@@ -354,7 +354,7 @@ cmd_up() {
             return
         fi
         [[ -n $KEEP_BIN && -z $kept_bin${GIVEN[bin]+given} ]] || BIN=$kept_bin
-        SYNC=$kept_sync SLOW=$ASKED_SLOW SECURE=${asked_secure:-$SECURE}
+        SYNC=${GIVEN[sync]:-$SYNC} SLOW=${GIVEN[slow]-$SLOW} SECURE=${asked_secure:-$SECURE}
         LATENCY=$((10#${GIVEN[latency]:-$LATENCY})) LOCAL_QUORUM=${GIVEN[local-quorum]:-$LOCAL_QUORUM}
         # Servers that outlived their nodes hold our ports, and may have been started without TLS.
         if [ -n "$SECURE" ]; then end_gates KILL; else end_gates KILL 1; fi

@@ -56,42 +56,76 @@ newcomers() {
     for i in $(running); do [ -n "${IN_RING[i]:-}" ] || was_removed "$i" || echo "$i"; done
 }
 
-# Prints the witness's report, and sets ADVICE to its next step, in this script's commands where it has one. Fails unless the
-# cluster is healthy.
-print_health() {
-    local at report text status=0 dead coming
+declare -A HEALTH=() # The records of `kvcli health --tsv`, and its exit status.
+
+# Asks the witness, if there is one.
+read_health() {
+    local at report record
+    HEALTH=([action]=none [nodes]='' [advice]='' [command]='' [status]=1)
+    [ -n "$WITNESS" ] || return 0
     at=$(addr "$WITNESS")
-    report=$(KV_NODES=$at kvcli --via "$at" health 2>&1) || status=$?
-    while IFS= read -r text; do
-        text=${text// --via $at/}
-        if [[ $text == 'next: '* ]]; then ADVICE=${text#next: }; elif [[ $text != 'kvcli: '* ]]; then say_wrapped "$text"; fi
+    HEALTH[status]=0
+    report=$(kvcli -n "$at" --via "$at" health --tsv 2>/dev/null) || HEALTH[status]=$?
+    while IFS= read -r record; do
+        [ -z "$record" ] || HEALTH[${record%%$'\t'*}]=${record#*$'\t'}
     done <<<"$report"
-    if [[ $ADVICE =~ ^(.*)'kvcli node remove'((\ n[0-9]+)+)$ ]]; then
-        dead=${BASH_REMATCH[2]// n/ }
-        ADVICE=${BASH_REMATCH[1]}$(line "remove$dead" --dead)
-    elif [[ $ADVICE =~ ^(.*)'kvd --name NAME '(.*( --datacenter [^ ]+))? ]]; then
-        ADVICE=${BASH_REMATCH[1]}$(line "add${BASH_REMATCH[3]}")
-        mapfile -t coming < <(newcomers)
-        [ ${#coming[@]} = 0 ] || ADVICE="Wait for the cluster to admit $(names "${coming[@]}")"
+}
+
+print_summary() {
+    local topic
+    # With --bin, kvcli may be of a release that refuses --tsv.
+    [ "${HEALTH[status]}" != 2 ] || kvcli -n "$(addr "$WITNESS")" health 2>&1 || true
+    if [ "$TOPOLOGY" != ring ] && ! awake "$HUB" && [ -n "$(running)" ]; then
+        HEALTH[data]="unknown, because the hub, n$HUB, does not answer" HEALTH[requests]='all fail'
+        [ "$TOPOLOGY" = central ] || HEALTH[requests]='those of new clients fail'
     fi
-    return "$status"
+    for topic in data requests warning fault; do
+        [ -z "${HEALTH[$topic]:-}" ] || say_wrapped "$topic: ${HEALTH[$topic]}"
+    done
+}
+
+# Whether the advice is to give up members that cannot be started.
+advises_giving_up() { [[ ${HEALTH[action]} = @(remove|retire|recover) && -n ${HEALTH[nodes]} ]]; }
+
+# The advised command, or this script's own where it has one.
+advised_command() {
+    if [[ ${HEALTH[action]} = remove && " ${HEALTH[nodes]}" =~ ^(\ n[0-9]+)+$ ]]; then
+        line remove "${HEALTH[nodes]//n/}" --dead
+    elif [ "${HEALTH[action]}" = add ]; then
+        line "add${HEALTH[datacenter]:+ --datacenter ${HEALTH[datacenter]}}"
+    else
+        echo "${HEALTH[command]}"
+    fi
+}
+
+# is_plain_outage I...: starting these nodes ends the outage, and the cluster can wait for that.
+is_plain_outage() {
+    local name
+    [[ $# -gt 0 && -z $QUEUE && ${HEALTH[action]} = @(wait|remove|retire) ]] || return 1
+    for name in ${HEALTH[nodes]}; do [[ " $* " == *" ${name#n} "* ]] || return 1; done
 }
 
 # print_advice [I...]: the previous line has advised starting these nodes. The members assume that a node that is down still
 # has its disk.
 print_advice() {
-    local i empty=() lead=To purpose='give up the members that count as down'
+    local i empty=() coming=() lead=To purpose='give up the members that count as down' verb=is
     [ $# = 0 ] || lead='Alternatively, to'
-    [[ $ADVICE != *' recover --plan' ]] || purpose='see what a forced recovery would keep'
+    [ "${HEALTH[action]}" != recover ] || purpose='see what a forced recovery would keep'
+    [ "${HEALTH[action]}" != add ] || mapfile -t coming < <(newcomers)
+    [[ ${HEALTH[nodes]} != *' '* ]] || verb=are
     for i in "${!IN_RING[@]}"; do
         if [ "${ROLE[i]}" = waiting ] || { [ "$i" -le "$NODES" ] && ! find_pid "$i" && blank "$i"; }; then empty+=("$i"); fi
     done
-    if [[ ${#empty[@]} -gt 0 && $ADVICE =~ ('Start '.*'lost for good'|'count as down')', run: ' ]]; then
-        say "next: The data of $(names "${empty[@]}") is gone. $lead $purpose, run: ${ADVICE##*run: }"
-    elif [[ $# -gt 0 && $ADVICE =~ ^(.*)'Start '([n0-9, ]+)', or repair the network. If '(n[0-9]+|these members)(.*)$ ]]; then
-        say "next: ${BASH_REMATCH[1]}Alternatively, if ${BASH_REMATCH[2]}${BASH_REMATCH[4]}"
+    if [ ${#coming[@]} -gt 0 ]; then
+        say "next: Wait for the cluster to admit $(names "${coming[@]}")"
+    elif [ ${#empty[@]} -gt 0 ] && advises_giving_up; then
+        say "next: The data of $(names "${empty[@]}") is gone. $lead $purpose, run: $(advised_command)"
+    elif is_plain_outage "$@"; then
+        return
+    elif [ $# -gt 0 ] && advises_giving_up; then
+        say "next: ${HEALTH[caution]}Alternatively, if ${HEALTH[nodes]// /, } $verb lost for good, run: $(advised_command)"
     else
-        say "next: $ADVICE"
+        say "next: ${HEALTH[advice]}$(advised_command)"
     fi
 }
 
@@ -108,23 +142,26 @@ print_deleted_data() {
     say "next: To restart n$i empty and refill it from the other nodes, run: $(line kill "$i") && $(line start "$i")"
 }
 
-# print_step PURPOSE WORDS...: STEP_LEAD shows that a later step is no alternative to the first.
-print_step() {
-    say "next: $STEP_LEAD $1, run: $(line "${@:2}")"
+# print_command PURPOSE COMMAND: STEP_LEAD shows that a later step is no alternative to the first.
+print_command() {
+    say "next: $STEP_LEAD $1, run: $2"
     STEP_LEAD='Then, to'
 }
 
-# The nodes cannot tell a paused or cut-off member from a lost one, so their advice is shown only if neither is the cause.
+# print_step PURPOSE WORDS...: the same for a command of this script.
+print_step() { print_command "$1" "$(line "${@:2}")"; }
+
+# The nodes cannot tell a paused, cut-off or delayed member from a lost one, so their advice waits until those faults have ended.
 print_next_steps() {
     local i frozen=() stopped=() removed=() needed=() orphaned=() STEP_LEAD=To
     [ -n "$(running)" ] || { say "no node is running; start them with: $(line up)"; return; }
     for i in $(nodes); do
         if find_pid "$i"; then
             if was_removed "$i"; then removed+=("$i"); elif paused "$i"; then frozen+=("$i"); fi
-        elif [[ -n ${IN_RING[i]:-} && $ADVICE == *' recover --plan' ]] && blank "$i"; then
+        elif [[ -n ${IN_RING[i]:-} && ${HEALTH[action]} = recover ]] && blank "$i"; then
             continue # The cluster could not admit the empty node.
         elif is_going "$i"; then
-            [[ $ADVICE != *"Start"*" n$i"[,\ ]* ]] || needed+=("$i")
+            ! advises_giving_up || [[ " ${HEALTH[nodes]} " != *" n$i "* ]] || needed+=("$i")
         elif ! has_departed "$i"; then
             stopped+=("$i")
         fi
@@ -134,11 +171,12 @@ print_next_steps() {
     [ -n "$CUT$DROPS${frozen[*]}${stopped[*]}" ] || stopped=("${needed[@]}")
     [ ${#frozen[@]} = 0 ] || print_step "unfreeze $(names "${frozen[@]}")" resume "${frozen[@]}"
     [ -z "$CUT$DROPS" ] || print_step "repair the network" heal
+    [ -z "${HEALTH[fault]:-}" ] || print_command "end the injected faults" "kvcli fault clear"
     [ ${#stopped[@]} = 0 ] || print_step "start $(names "${stopped[@]}")" start "${stopped[@]}"
     [ ${#removed[@]} = 0 ] || print_step "stop the nodes that have left the ring" remove "${removed[@]}"
     [ ${#orphaned[@]} = 0 ] ||
         print_step "stop the gateways and DNS servers of the nodes that have left the ring" remove "${orphaned[@]}"
-    [ -z "$ADVICE" ] || [ -n "$CUT$DROPS${frozen[*]}" ] || print_advice "${stopped[@]}"
+    [ -z "${HEALTH[advice]}" ] || [ -n "$CUT$DROPS${frozen[*]}${HEALTH[fault]:-}" ] || print_advice "${stopped[@]}"
     [ -n "$WITNESS$CUT${frozen[*]}${stopped[*]}" ] ||
         say "next: No member answers; '$(line logs "$(nodes | tail -n 1)")' may show why. If all data is lost, '$(line clean)' deletes the cluster"
 }
@@ -153,19 +191,19 @@ print_empty_nodes() {
 
 # The lines below the table. The caller has chosen the witness.
 print_condition() {
-    local ADVICE='' DROPS='' healthy='' answered
+    local DROPS='' answered
     # A hub that has lost its data is no member, but knows how to recover.
     [ "$TOPOLOGY" = ring ] || ! awake "$HUB" || WITNESS=$HUB
-    [ -z "$WITNESS" ] || ! print_health || healthy=yes
+    read_health
+    print_summary
     print_empty_nodes
-    [ -z "${ESTIMATED:-}" ] || say "~ marks a key count that is a few seconds old"
     [ -z "$WITNESS" ] || [ -z "$QUEUE" ] || ring_progress "$WITNESS"
     [ -z "$SECURE" ] || ! accepts_plain_text ||
         say "TLS is optional: connections without a certificate are accepted until '$(line secure)' completes"
     [ "$TOPOLOGY" = ring ] || say "topology $TOPOLOGY; the hub is n$HUB$(awake "$HUB" || echo ", which is down, so failures are not detected")"
     [[ $(sites) != *' '* ]] || say "the delay between data centres is $LATENCY ms each way"
     answered=$WITNESS
-    [[ -z $CUT && -n $healthy ]] || print_network
+    [[ -z $CUT${HEALTH[links]:-} && ${HEALTH[status]} = 0 ]] || print_network
     WITNESS=${WITNESS:-$answered} # print_network asks every node, and the last one may not answer.
     print_deleted_data
     print_next_steps
@@ -179,6 +217,7 @@ cmd_status() {
     finish_removals
     best_view || true
     print_table
+    [ -z "$ESTIMATED" ] || say "~ marks a key count that is a few seconds old"
     ! [[ ${ROLE[*]} =~ joining|leaving ]] || say "the table shows the partitions that each node will hold after the ring change"
     print_condition
 }

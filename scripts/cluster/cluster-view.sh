@@ -93,18 +93,13 @@ seen_as() {
 
 # ---- nodes that have left ----
 
-# has_departed I: the node's latest process ended because its data directory is out of the ring. A node whose directory has
-# been emptied since can join again.
-has_departed() {
-    ! find_pid "$1" && ! blank "$1" &&
-        grep -E 'event\W+(starting|left)\b|is out of the ring since' "$(node_dir "$1")/log" 2>/dev/null | tail -n 1 | grep -qvw starting
-}
+# has_departed I: the node has ended because its data directory is out of the ring.
+has_departed() { ! find_pid "$1" && [ -e "$DIR/n$1/data/DEPARTED" ]; }
 
-# member_epoch I: prints an epoch in which the node's latest data directory was a member, and fails if it never was.
+# member_epoch I: prints an epoch in which the node's data directory was a member, and fails if it never was. Earlier releases
+# do not write ADMITTED, but a founder is a member from the start.
 member_epoch() {
-    local last
-    last=$(grep -sE 'event\W+(ring\b|starting\b.*fresh\W+yes)' "$DIR/n$1/log" | tail -n 1) && [[ $last != *starting* ]] || return 1
-    if [[ $last =~ epoch[^0-9]+([0-9]+) ]]; then echo "${BASH_REMATCH[1]}"; else echo 0; fi
+    grep -sxE '[0-9]+' "$DIR/n$1/data/ADMITTED" || { [[ $1 -le $FOUNDERS && ! -e $DIR/n$1/rejoins ]] && echo 0; }
 }
 
 # was_removed I: a ring that lacks the node proves nothing if it is older than the node's join.

@@ -538,7 +538,7 @@ machine_main() {
     kill | stop | start | pause | resume | partition | heal | wait | latency | add | remove | secure | centre)
         wrong "$COMMAND is for a local cluster, but $DIR holds a member of a cluster on several machines; '$ME host --help' lists its commands"
         ;;
-    *) wrong "unknown command '$COMMAND'" ;;
+    *) unknown_command ;;
     esac
     "machine_$COMMAND"
 }

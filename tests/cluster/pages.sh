@@ -150,7 +150,7 @@ type_line() {
     [ "$status" = "$stated" ] || { echo "exit status $status, but the page expects $stated" >"$TMP/difference"; return 1; }
 }
 
-only_looks() { [[ $1 =~ ^(grep|dig|kvcli\ (.*\ )?(get|status|stats|where|ring|check))(\ |$) ]] && [[ $1 != *put* ]]; }
+only_looks() { [[ $1 =~ ^(grep|dig|scripts/cluster.sh\ status|kvcli\ (.*\ )?(get|status|stats|where|ring|check))(\ |$) ]] && [[ $1 != *put* ]]; }
 
 record() {
     [ -z "${KV_RECORD:-}" ] || { echo "\$ $1"; cat "$2"; } | sed 's/^/    /; s/ *$//' >>"$KV_RECORD"

@@ -27,8 +27,7 @@ CLUSTERS_AT_ONCE = 5
 WEIGHTS = {"kill": 4, "stop": 2, "start": 5, "pause": 3, "resume": 3, "partition": 3, "heal": 3, "add": 3, "remove": 5,
            "wait": 2, "up": 3, "down": 1, "lose a disk": 1}
 LOSS_WARNING = re.compile(r"warning: .*(loses|are lost)|may lack|keys are lost,")
-COUNT = r"(?:has|have) (?:at least )?(\d)"
-REPLICA_COUNTS = re.compile(rf"(?:every key|partitions?) {COUNT} replicas?(?:, \d+ {COUNT})*")
+REPLICA_COUNT = re.compile(r"^data: .*safe on (?:at least )?(\d) replicas", re.M)
 ADVISED_COMMAND = re.compile(r"(?:run|with):\s+(.+)")
 
 
@@ -166,14 +165,14 @@ def check_network(lab, status):
         dropped = lab.dropped_senders(node, address) & set(awake)
         require(apart <= dropped or "partition is incomplete" in status, f"n{node} hears {apart - dropped}")
         require(dropped <= apart or "fault rules cut" in status, f"n{node} drops {dropped - apart}")
-    require(stated or "fault rules cut" in status or "network is partitioned" not in status, "the network is whole")
+    require(stated or "fault rules cut" in status or "cannot reach" not in status, "the network is whole")
 
 
 def check_replicas(lab, status):
-    claims = REPLICA_COUNTS.search(status)
+    claims = REPLICA_COUNT.search(status)
     if not claims or re.search(r"partitioned|fault rules cut", status):
         return
-    fewest = min(int(count) for count in claims.groups() if count)
+    fewest = int(claims[1])
     held = {node: lab.keys(address, "--local") for node, address in lab.awake().items()}
     for key in set().union(*held.values()):
         holders = [node for node in held if key in held[node]]
@@ -186,7 +185,7 @@ def check_replicas(lab, status):
 
 
 def is_healthy(status):
-    return (re.search(r"^every key has 3 replicas", status, re.M)
+    return (re.search(r"^data: .*safe on 3 replicas", status, re.M)
             and not re.search(r"^(next:|the ring changes|waits:)", status, re.M)
             and all(row[2] == "alive" for row in table_of(status).values()))
 
@@ -273,11 +272,22 @@ def obey(lab, line):
         obey(lab, confirmation[1])
 
 
+def advised_removal(lab: Lab) -> list[str]:
+    for address in lab.awake().values():
+        records = dict(line.split("\t") for line in lab.kvcli(address, "health", "--tsv").stdout.splitlines())
+        if records.get("action") == "remove":
+            return [lab.line(f"remove {records['nodes']} --dead")]
+    return []
+
+
 def follow_advice(lab, gives_up):
-    """Of the ways that status offers, the first brings nodes back, and the last gives them up."""
+    """Of the ways that status offers, the first brings nodes back, and the last gives them up. In a plain outage,
+    only `kvcli health` says how to give them up."""
     def healthy():
         status = settled_status(lab)
         if advised := ADVISED_COMMAND.findall(status):
+            if gives_up and len(advised) == 1 and "next: To start" in status:
+                advised += advised_removal(lab)
             obey(lab, advised[-1 if gives_up else 0])
         assert is_healthy(status), "the advice has not led to a healthy cluster"
 

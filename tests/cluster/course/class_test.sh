@@ -54,7 +54,7 @@ exits "another topology on a running ring" 1 'holds a cluster of topology ring, 
 must cluster down
 exits "and on a stopped one" 1 'holds a cluster of topology ring, not central; .* clean.* deletes it' up_class --topology central
 exits "another number of nodes, also the usual one" 1 'holds a cluster of 3 nodes, 3 replicas; .* clean.* deletes it' up_class --nodes 5
-KV_BIN='' must cluster up # without --slow
+KV_BIN='' must cluster up --no-slow
 exits "up after down keeps the programs of --bin" 0 "PATH=$TMP/bin:" cluster env
 use class
 

@@ -1,0 +1,49 @@
+#!/usr/bin/env bash
+# What a beginner reads: the lines below the status table, the names of injected faults, and the answers to mistyped commands.
+# modes: release
+# shellcheck source-path=SCRIPTDIR source=../lib.sh
+. "$(dirname "$0")/../lib.sh"
+
+exits "cluster.sh corrects a typo" 2 "did you mean 'status'" "$TOP/scripts/cluster.sh" stauts
+exits "and explains a restart" 2 'stop 2 && .* start 2' "$TOP/scripts/cluster.sh" restart 2
+for pair in GET/get delete/del stauts/status scann/scan SET/put; do
+    exits "kvcli corrects ${pair%/*}" 2 "did you mean '${pair#*/}'" kvcli "${pair%/*}" key
+done
+
+EXPECTED_ERRORS='event=takeover_loss' # Two dead nodes are removed at once.
+export KVD_ARGS='--copies-after 1'
+up status --nodes 4 --sync none
+summary() { cluster status | grep -vE '^(node |n[0-9]+  |~)'; }
+view() { curl -s "http://127.0.0.1:$(http_port 0)/view"; }
+must cluster add
+soon_exits "a healthy cluster takes two lines" 0 '^data: safe on 3 replicas; [^:]*requests: all kinds work$' summary
+exits "--via takes a number" 0 'seen by n2' kvcli --via 2 status
+exits "scan explains that it takes no pattern" 0 "not a pattern. 'kvcli scan' lists all keys" kvcli scan '*'
+must kvcli -w 3 put '*key' value
+exits "but a key may begin with a star" 0 '^\*key$' kvcli scan '*'
+
+must kvcli fault delay 1 --to n3
+soon_exits "status names a fault on any node" 0 'fault: injected message delay.*next: [^:]*: kvcli fault clear$' summary
+soon_exits "so does health" 0 'fault: injected message delay' kvcli --via 1 health
+soon_exits "so does the page" 0 '"fault: injected message delay' view
+exits "heal says that it leaves the fault" 0 'faults remain.*kvcli fault clear' cluster heal
+must kvcli fault clear
+
+must cluster kill 2 5
+DATA='data: safe on 3 replicas; any write that only n2, n5 took is unavailable'
+REQUESTS='requests: put and get work; strict and conditional requests may fail'
+soon "the survivors re-replicate" 60 eval 'cluster wait dead 2 5 && kvcli health'
+soon_exits "an outage takes three lines" 0 "^$DATA.$REQUESTS.next: To start n2 n5, run: [^:]*$" summary
+soon_exits "the page has the same lines" 0 "\"summary\": ?\[\"$DATA\", ?\"$REQUESTS\", ?\"next: Bring back n2, n5\"\]" view
+soon_exits "the advice is data" 0 $'action\tremove\nnodes\tn2 n5\n' kvcli health --tsv
+must kvcli node remove n2 n5
+truncate -s 0 "$DIR"/n[25]/log
+equals "status knows without logs that a founder and a later node were removed" '' "$(cluster status | grep -w 'n[25]')"
+must cluster down
+
+up options --nodes 1 --replicas 1 --sync none --slow
+options_after() { cluster down >/dev/null && cluster up "$@" >/dev/null && xargs -0 <"/proc/$(pid_of 1)/cmdline"; }
+exits "up after down keeps the options" 0 'slow-motion 4 .*--sync none' options_after
+exits "unless others are given" 0 'sync always' options_after --sync always --no-slow
+equals "which includes --no-slow" '' "$(grep slow-motion <<<"$out")"
+done_testing
