@@ -1,8 +1,7 @@
 /* /load: how many requests a second the gate itself makes, so that there is something to watch. /beside: the same for two
  * clusters at once, one with a centre and one without, which the page shows side by side.
  *
- * Those two are under load while a page looks, however many do; what pages are told is in this process, so that nodes are
- * not asked for it. */
+ * Those two are under load while a page looks, however many do; more pages cause no more requests to the nodes. */
 #include "gate/http/http.h"
 #include "gate/lab/load.h"
 
@@ -43,6 +42,7 @@ static json_t *network(struct load *l, uint64_t after)
         load_run(l, BESIDE_RATE, BESIDE_PATIENCE);
     json_t *o = load_json(l);
     json_object_set_new(o, "ways", load_ways(l, after));
+    json_object_set_new(o, "control_messages", load_control_messages(l));
     json_object_set_new(o, "lab", lab_state_json(lab));
     json_object_set_new(o, "has_datacenters", json_boolean(lab_has_datacenters(lab)));
     return o;

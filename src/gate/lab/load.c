@@ -6,6 +6,7 @@
 
 #include "report/json.h"
 #include "app/keys.h"
+#include "gate/lab/control_count.h"
 #include "report/trace.h"
 #include "kv_locality.h"
 
@@ -47,6 +48,7 @@ struct load {
     uint32_t way_count;
     struct lab_state lab;
     uint64_t lab_us; /* when that was read */
+    struct control_count control;
 };
 
 /* One on its way. */
@@ -301,6 +303,13 @@ json_t *load_ways(const struct load *l, uint64_t after)
             json_array_append(list, w->story);
     }
     return list;
+}
+
+json_t *load_control_messages(struct load *l)
+{
+    if (l->ready)
+        control_count_poll(&l->control, l->kv[0], &l->lab, uv_now(l->gate->loop));
+    return control_count_json(&l->control);
 }
 
 struct load *load_make(struct gate *g, const char *nodes, const char *dir)

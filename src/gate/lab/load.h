@@ -31,6 +31,9 @@ json_t *load_json(const struct load *l);
 /* Ways of requests that ended after `after` (gate's clock, us), the oldest first. */
 json_t *load_ways(const struct load *l, uint64_t after);
 
+/* Returns the nodes' latest counters (gate/lab/control_count.h), and asks for new ones. */
+json_t *load_control_messages(struct load *l);
+
 /* As of the last quarter of a second, while it runs. */
 const struct lab_state *load_lab(struct load *l);
 
