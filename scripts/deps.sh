@@ -149,6 +149,7 @@ DEB_PACKAGES=(
 )
 WEB_PACKAGES=(
     chromium
+    fonts-nanum # for the layout of the Korean page
 )
 PLAYGROUND_PACKAGES=(
     clang lld wasi-libc libclang-rt-dev-wasm32

@@ -1,39 +1,16 @@
 // The first page, by a newcomer who has its address and reads it: buttons are found by what they say.
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { browser, check, folder, PATIENCE_MS, run, url } from './browser.mjs';
+import { check, folder, run, url } from './browser.mjs';
+import { LEFT, becomes, choosesLanguage, figure, newPage, press, reads, recovers, takeLesson, violations } from './lesson.mjs';
 
-const LEFT = 'With a centre';
-const RIGHT = 'Without a centre';
-
-async function open(options = {}) {
-    const context = await browser.newContext({ viewport: { width: 1400, height: 900 }, ...options });
-    context.setDefaultTimeout(PATIENCE_MS);
-    const page = await context.newPage();
-    page.on('pageerror', (error) => check('the page has no error', error.message, ''));
+async function open(options) {
+    const page = await newPage(options);
     await page.goto(url);
     return page;
 }
 
 const shell = async (...words) => (await promisify(execFile)(...words)).stdout;
-const network = (page, title) => page.getByRole('region', { name: title, exact: true });
-const figure = (page, title) => network(page, title).locator('strong').textContent();
-// The figure is of the last two seconds, and some requests of those may have waited for a busy machine: so it becomes what it
-// has to be. Returns that it did, or what it is.
-async function becomes(page, title, least, most = least) {
-    const isBetween = ([name, from, to]) => {
-        const share = parseInt(document.querySelector(`[aria-label="${name}"] strong`).textContent, 10);
-        return share >= from && share <= to;
-    };
-    return page.waitForFunction(isBetween, [title, least, most]).then(() => true, () => figure(page, title));
-}
-const press = (page, name) => page.getByRole('button', { name, exact: true }).click();
-// The focus has to be on it already, from the press before.
-const enter = async (page, name) => {
-    await page.waitForFunction((text) => document.activeElement.textContent === text && document.activeElement.ariaDisabled !== 'true', name);
-    await page.keyboard.press('Enter');
-};
-const reads = (page, text) => page.getByRole('status').filter({ hasText: text }).waitFor();
 
 // What kvbench is answered by one of the two clusters, in percent, and whether the page says the same.
 async function beside(page, title) {
@@ -49,30 +26,33 @@ async function beside(page, title) {
 
 async function lesson() {
     const page = await open();
-    await press(page, 'Switch off the centre');
-    await reads(page, 'The centre is off, the others are on, and no request is answered.');
-    check('with the centre off nothing is answered, as kvbench finds too', await beside(page, LEFT), [0, true]);
-    check('without a centre everything is', await beside(page, RIGHT), [100, true]);
-    await enter(page, 'Switch off n2');
-    await reads(page, 'n2 is off, and every request is answered.');
-    check('one computer is off, and kvbench is answered as the page says', await beside(page, RIGHT), [100, true]);
-    await page.getByRole('button', { name: 'n5, without a centre: on' }).focus();
-    await page.keyboard.press('Enter');
-    await reads(page, 'n2 and n5 are off');
-    check('a computer can be switched off by keyboard', true);
-
-    await page.getByRole('button', { name: 'Cut the network in two', exact: true }).focus();
-    await enter(page, 'Cut the network in two');
-    await reads(page, 'The network is cut in two.');
-    check('cut, one half gets nothing where there is a centre', await becomes(page, LEFT, 11, 89));
-    await network(page, RIGHT).getByText('are stale').waitFor();
-    check('and both get answers where there is none, some of them old', await becomes(page, RIGHT, 81, 100));
-    await enter(page, 'Join the halves');
-    await reads(page, 'The network is healed.');
-    await enter(page, 'Look inside');
-    await page.getByRole('button', { name: /^n1, alive,/ }).waitFor();
-    check('below it is the ring', true);
+    await takeLesson(page, 'live', async (title, share) => check(`${title} answers ${share} %, as kvbench finds too`, await beside(page, title), [share, true]));
+    await page.getByRole('link', { name: 'Look inside' }).press('Enter');
+    await page.getByRole('button', { name: /^n1, runs, seen as alive,/ }).waitFor();
+    check('below it is the ring, which passes axe-core', await violations(page), []);
     await page.context().close();
+    await choosesLanguage(url);
+}
+
+async function retries() {
+    const page = await newPage();
+    for (const pattern of [/\/lab$/, /\/beside\?/, /ring\.js/]) await recovers(page, pattern, () => page.goto(url), 'All computers are on.');
+    await recovers(page, /order=kill/, () => press(page, 'Switch off the centre'), 'The centre is off.');
+    await press(page, 'Repair all');
+    await reads(page, 'All computers are on.');
+    await page.context().close();
+}
+
+async function summary() {
+    const view = await (await fetch(`${url}view`)).json();
+    for (const lines of [['Your data is safe.', 'All requests work.', 'Type <b>this</b>.'], undefined]) {
+        const page = await open();
+        await page.route(/\/view$/, (route) => route.fulfill({ json: { ...view, summary: lines } }));
+        await page.click('#inside > summary');
+        check(`the heading shows ${lines ? 'the lines of the summary' : 'the health without a summary'}`,
+            await page.innerText('#health:not(:empty)'), lines?.join('\n') ?? view.health);
+        await page.context().close();
+    }
 }
 
 async function pictures() {
@@ -126,4 +106,4 @@ async function viewers() {
     check(`ten viewers cost the nodes as much as one: ${Math.round(ten * 1000)} messages a second, and ${Math.round(one * 1000)}`, ten < one * 1.5);
 }
 
-await run({ lesson, pictures, little, viewers });
+await run({ lesson, retries, summary, pictures, little, viewers });

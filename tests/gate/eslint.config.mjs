@@ -1,5 +1,5 @@
 // For the gate's page, and for its tests.
-const browser = ['AbortController', 'AbortSignal', 'DOMPoint', 'EventSource', 'Image', 'ResizeObserver', 'URLSearchParams', 'WebSocket', 'confirm', 'document', 'fetch', 'history', 'innerWidth', 'location', 'matchMedia', 'navigator', 'scrollTo', 'scrollY', 'setTimeout'];
+const browser = ['AbortController', 'AbortSignal', 'DOMPoint', 'EventSource', 'Image', 'ResizeObserver', 'URLSearchParams', 'WebSocket', 'confirm', 'document', 'fetch', 'history', 'innerWidth', 'localStorage', 'location', 'matchMedia', 'navigator', 'scrollTo', 'scrollY', 'setTimeout'];
 const node = ['URL', 'console', 'process'];
 
 export default [{
@@ -24,7 +24,7 @@ export default [{
         'prefer-template': 'error',
     },
 }, {
-    files: ['src/course/playground/page/*.js', 'tests/gate/playground.mjs'],
+    files: ['src/course/{playground,lesson}/page/*.js', 'tests/gate/{playground,lesson,site}.mjs'],
     languageOptions: {
         globals: Object.fromEntries(['TextDecoder', 'TextEncoder', 'WebAssembly', 'cancelAnimationFrame', 'clearTimeout', 'performance',
             'requestAnimationFrame', 'window'].map((name) => [name, 'readonly'])),

@@ -15,7 +15,7 @@ async function open(options = {}, address = url) {
 }
 
 const node = (page, name) => page.getByRole('button', { name: new RegExp(`^${name},`) });
-const seen = (page, name, word) => page.getByRole('button', { name: new RegExp(`^${name}, ${word},`) }).waitFor();
+const seen = (page, name, word) => page.getByRole('button', { name: new RegExp(`^${name}, (.*, seen as )?${word},`) }).waitFor();
 // The page moves to another gate when its own dies: a condition that is waited for may meet one that is half loaded.
 
 // Of the last 30 s, in which a busy machine may have kept some waiting.
@@ -56,7 +56,7 @@ async function seeItHold() {
     await page.click('#pause');
 
     await order(page, 'n3', 'pause');
-    await page.getByRole('button', { name: /^n3, dead, .* actual state: paused/ }).waitFor();
+    await page.getByRole('button', { name: /^n3, paused, seen as dead,/ }).waitFor();
     check('what the others think of a node stands beside what is true', (await page.textContent('#node-text')).startsWith('n3 is paused, the other nodes see it as dead'));
     await order(page, 'n3', 'back');
     await seen(page, 'n3', 'alive');

@@ -23,7 +23,7 @@ async function open(viewport, tourFirst = false) {
 
 // What each step must report, whatever happened before it.
 const RESULTS = [
-    /With a centre: 0 %.*Without a centre: [1-9]\d+ %/,
+    /Centralised: 0 %.*Decentralised: [1-9]\d+ %/,
     /n4 is dead.*considered n5 dead.*n5 refuted/,
     /replicas are n1, n3 and n2.*n5 stores it as a hint for n1.*n1 has “second”/,
     /Jeju through n1 failed.*Daegu through n4 succeeded.*read Seoul and Busan.*All replicas have Busan/,

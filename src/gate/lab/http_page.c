@@ -25,6 +25,12 @@ BUILT_IN(page_beside, "beside.js");
 BUILT_IN(page_network, "network.js");
 BUILT_IN(page_sites, "sites.js");
 BUILT_IN(page_ways, "ways.js");
+BUILT_IN(page_growth, "growth.js");
+BUILT_IN(page_layout, "layout.js");
+BUILT_IN(page_price, "price.js");
+BUILT_IN(page_reload, "reload.js");
+BUILT_IN(page_story, "story.js");
+BUILT_IN(page_words, "words.js");
 
 static const struct {
     const char *path, *type, *data, *end;
@@ -45,6 +51,12 @@ static const struct {
     {"network.js", "text/javascript; charset=utf-8", page_network, page_network_end},
     {"sites.js", "text/javascript; charset=utf-8", page_sites, page_sites_end},
     {"ways.js", "text/javascript; charset=utf-8", page_ways, page_ways_end},
+    {"growth.js", "text/javascript; charset=utf-8", page_growth, page_growth_end},
+    {"layout.js", "text/javascript; charset=utf-8", page_layout, page_layout_end},
+    {"price.js", "text/javascript; charset=utf-8", page_price, page_price_end},
+    {"reload.js", "text/javascript; charset=utf-8", page_reload, page_reload_end},
+    {"story.js", "text/javascript; charset=utf-8", page_story, page_story_end},
+    {"words.js", "text/javascript; charset=utf-8", page_words, page_words_end},
 };
 
 void http_page(struct http_request *q)

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The page of the gate, in a real browser, as a class uses it; and with a hub, where one kill takes everything down.
 # Without KV_LONG=1, the test only opens both pages, looks up a key, and checks that other sites are kept out.
+# KV_PICTURES=DIR saves screenshots of the first page.
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
@@ -10,7 +11,7 @@ if [ -z "$browser" ] || [ ! -e "$node/node_modules/playwright-core" ]; then
     skip "the page, in a browser" "no chromium, or no playwright-core; scripts/deps.sh --web installs them"
     done_testing
 fi
-cp "$TOP"/tests/gate/{browser,page,beside,tour,sites}.mjs "$TMP/"
+cp "$TOP"/tests/gate/{browser,page,beside,lesson,tour,sites}.mjs "$TMP/"
 ln -s "$node/node_modules" "$TMP/node_modules"
 
 # in_browser CASE...
@@ -19,7 +20,7 @@ in_browser() {
 }
 # first_page CASE...
 first_page() {
-    for case; do tap node "$TMP/beside.mjs" "$browser" "$(sed -n 's/^In a browser: //p' "$TMP/page.up")" "$case"; done
+    for case; do tap node "$TMP/beside.mjs" "$browser" "$(sed -n 's/^In a browser: //p' "$TMP/page.up")" "$case" "${KV_PICTURES:-}"; done
 }
 # tour_case ADDRESS CASE
 tour_case() { tap node "$TMP/tour.mjs" "$browser" "$1" "$2"; }
@@ -32,7 +33,7 @@ in_browser findKey strangers
 matches "the gate ends what browsers say to its Redis port" 'event=client_closed' "$(cat "$DIR/n1/gate.log")"
 [ -n "${KV_LONG:-}" ] || done_testing
 
-first_page lesson pictures viewers
+first_page lesson retries summary pictures viewers
 for case in placement tour phoneTour; do tour_case "$(sed -n 's/^In a browser: //p' "$TMP/page.up")" "$case"; done
 in_browser oddInput belowPath pictures seeItHold cutIt byKeyboard byFinger deaths grow
 must cluster clean

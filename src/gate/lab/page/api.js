@@ -1,7 +1,10 @@
 // What the page asks its gate, and elements made without markup: what users put into keys and values stays text.
 // Addresses are relative, since a proxy may serve the page below a path of its own.
 
+const RETRY_MS = 1000;
+
 let token = '';
+const failing = new Set(); // The requests that are being retried.
 
 export async function get(path) {
     const response = await fetch(path, { signal: AbortSignal.timeout(5000) });
@@ -9,13 +12,14 @@ export async function get(path) {
 }
 
 // Orders carry the token, which no page of another site can read.
-export async function post(path) {
-    const response = await fetch(path, { method: 'POST', headers: { 'Gureum-Token': token }, signal: AbortSignal.timeout(90000) });
+export async function post(path, timeoutMs = 90000) {
+    const response = await fetch(path, { method: 'POST', headers: { 'Gureum-Token': token }, signal: AbortSignal.timeout(timeoutMs) });
     return response.json();
 }
 
 export async function meet() {
     const about = await get('lab');
+    if (about.token === undefined) throw new Error(about.message);
     token = about.token;
     return about;
 }
@@ -60,6 +64,26 @@ export function replaceControls(group, ...controls) {
 // Only what differs is touched: the page is drawn twice a second.
 export function setText(element, text) {
     if (element.textContent !== text) element.textContent = text;
+}
+
+export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+
+// Repeats a request until it succeeds. Meanwhile, the page shows the text that `message` returns.
+export async function persist(request, message) {
+    for (;;) {
+        try {
+            const answer = await request();
+            failing.delete(request);
+            return answer;
+        } catch (error) {
+            console.warn(error);
+            failing.add(request);
+            setText(byId('notice'), message());
+        } finally {
+            byId('notice').hidden = failing.size === 0;
+        }
+        await sleep(RETRY_MS);
+    }
 }
 
 // A value as the gate tells it: text, or {base64} if it is none.

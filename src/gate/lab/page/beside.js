@@ -1,171 +1,159 @@
-// The first page: a network with a centre and one without, both real, under the same load. One sentence says what just
-// happened and what to try next, and one button does it.
-import { byId, html, onPress, post, setText, valueText, waits } from './api.js';
-import { halvesOf, makeNetwork, percent } from './network.js';
+// The lesson "What if a computer fails?": a centralised and a decentralised cluster under the same load. One sentence says what
+// just happened, and one button does what comes next.
+//
+// The clusters come from a source, which is the gateway (main.js) or a simulation (src/course/lesson/page/simulation.js):
+//   look(after)                    resolves to the answer of POST /beside
+//   order(cluster, order, nodes)   resolves to the answer of POST /lab; the cluster is 'centre' or 'ring'
+import { byId, html, onPress, persist, setText, sleep, valueText, waits } from './api.js';
+import { layout } from './layout.js';
+import { halvesOf, makeNetwork } from './network.js';
+import { advanceCount } from './price.js';
+import { STEPS, storyOf } from './story.js';
+import { otherLanguage, say, switchLanguage, translatePage } from './words.js';
 
 const EVERY_MS = 500;
 const HIDDEN_MS = 5000;
-const MISSES = 4; // answers in a row that did not come
+const STATE_AGE_MS = 300; // The gateway's state of a cluster can be this old.
 
-const centre = makeNetwork('With a centre', 'n1', flip);
-const ring = makeNetwork('Without a centre', '', flip);
+const centre = makeNetwork('centre', 'n1', flip);
+const ring = makeNetwork('ring', '', flip);
 const both = [centre, ring];
 export const networks = { centre, ring };
 
-let clock = 0; // of the gate: ways after this are new
-let trouble = ''; // why there is no network with a centre
-const tried = { centre: false, cut: false }; // what the reader has seen
-let next = null; // what the button does
-let busy = 0;
+const lesson = {
+    centre,
+    ring,
+    step: 'host',
+    count: null, // See price.js.
+    trouble: '', // Why the centralised cluster did not start.
+    refusal: '', // Why the last action failed.
+    busy: 0, // The number of unfinished actions.
+};
+let source = null;
+let clock = 0; // The source's time of the last news.
+let queue = Promise.resolve();
+let onNext = null;
 
-const order = (network, words) => post(`lab?${new URLSearchParams({ ...words, ...(network === centre ? { of: 'centre' } : {}) })}`);
+const retried = (request) => persist(request, () => say('retrying'));
 
-// ---- what can be done ----
+// ---- actions ----
 
-async function doing(work) {
-    busy++;
-    tell();
-    try {
-        await work();
-    } catch {
-        // the gate is away, which the next beat notices
+// Returns the reason if the order fails.
+async function attempt(network, what, nodes) {
+    for (;;) {
+        const answer = await retried(() => source.order(network.id, what, nodes));
+        if (answer.status !== 'overloaded') return answer.exit === 0 ? '' : valueText(answer.text) || answer.message;
+        await sleep(EVERY_MS); // Another page's order is still running.
     }
-    busy--;
-    await look();
+}
+
+async function order(network, what, nodes) {
+    lesson.refusal = await attempt(network, what, nodes) || lesson.refusal;
+}
+
+// Actions run in turn, so that each one sees the effect of the previous one.
+function enqueue(work) {
+    lesson.busy++;
+    lesson.refusal = '';
+    draw();
+    queue = queue.then(async () => {
+        await work();
+        await sleep(STATE_AGE_MS);
+        await look();
+        if (--lesson.busy === 0) both.forEach((network) => network.switching.clear());
+        draw();
+    });
 }
 
 function flip(network, name) {
     if (network.switching.has(name) || !network.founded) return;
     const what = { runs: 'kill', hangs: 'resume' }[network.is[name]] ?? 'start';
+    if (!network.cut) lesson.step = 'host';
     network.switching.add(name);
-    network.redraw();
-    doing(async () => {
-        let answer = await order(network, { order: what, nodes: name.slice(1) });
-        for (let i = 0; answer.status === 'overloaded' && i < 100; i++) { // another order is under way
-            await new Promise((resolve) => setTimeout(resolve, 100));
-            answer = await order(network, { order: what, nodes: name.slice(1) });
-        }
-        network.switching.delete(name);
-    });
+    enqueue(() => order(network, what, name.slice(1)));
 }
 
 async function mend(network) {
     const numbers = (state) => Object.keys(network.is).filter((name) => network.is[name] === state).map((name) => name.slice(1)).join();
-    if (numbers('hangs')) await order(network, { order: 'resume', nodes: numbers('hangs') });
-    if (numbers('off')) await order(network, { order: 'start', nodes: numbers('off') });
-    if (network.cut) await order(network, { order: 'heal' });
+    if (!network.founded) return;
+    if (numbers('hangs')) await order(network, 'resume', numbers('hangs'));
+    if (numbers('off')) await order(network, 'start', numbers('off'));
+    if (network.cut) await order(network, 'heal');
 }
 
-const allOn = () => doing(() => Promise.all(both.map(mend)));
+const ACTIONS = {
+    flip,
+    repair: () => enqueue(() => Promise.all(both.map(mend))),
+    cut: () => enqueue(() => Promise.all(both.map(async (network) => {
+        await mend(network);
+        await order(network, 'partition', halvesOf(network.is));
+    }))),
+    startCentre: (how) => enqueue(async () => { lesson.trouble = await attempt(centre, how); }),
+    // Every step begins with healthy clusters, so the steps work in any order.
+    enter(step) {
+        lesson.step = step;
+        lesson.count = null;
+        ACTIONS.repair();
+    },
+    conclude() {
+        byId('conclusion').scrollIntoView();
+        byId('conclusion').firstChild.focus({ preventScroll: true });
+    },
+};
 
-const cutBoth = () => doing(async () => {
-    await Promise.all(both.map(mend));
-    await Promise.all(both.map((network) => order(network, { order: 'partition', nodes: halvesOf(network.is) })));
-    tried.cut = true;
-});
+// ---- drawing ----
 
-const startCentre = (anyway) => doing(async () => {
-    const answer = await post(`lab?${new URLSearchParams({ order: anyway ? 'centre-anyway' : 'centre', of: 'centre' })}`);
-    trouble = answer.exit === 0 ? '' : valueText(answer.text) || answer.message;
-});
-
-// ---- the sentence ----
-
-const names = (list) => (list.length > 1 ? `${list.slice(0, -1).join(', ')} and ${list.at(-1)}` : list[0]);
-const areOff = (list) => `${names(list)} ${list.length > 1 ? 'are' : 'is'} off`;
-
-// What happened to a network, and what the figures say became of its requests, as soon as they know.
-function outcome(network, cause, question) {
-    const share = network.answered;
-    if (share === null || !network.settled()) return [`${cause}.`, 'Watch the requests.'];
-    const fate = { 0: 'no request is answered', 1: 'every request is answered' }[share] ?? `${percent(share)} of requests are answered`;
-    return [`${cause}, and ${fate}.`, question];
+function drawStory() {
+    const [happened, explanation, label, action, ...operands] = storyOf(lesson);
+    const detail = lesson.refusal ? say('refused', lesson.refusal) : explanation;
+    if (byId('say').textContent !== `${happened} ${detail}`) byId('say').replaceChildren(html('b', {}, happened), ` ${detail}`);
+    onNext = () => ACTIONS[action](...operands);
+    setText(byId('next'), label ?? say('wait'));
+    waits(byId('next'), !action || lesson.busy > 0);
+    const needless = action === 'repair' || both.every((network) => network.whole());
+    if (needless && document.activeElement === byId('repair')) byId('next').focus();
+    byId('repair').hidden = needless;
+    waits(byId('repair'), lesson.busy > 0);
 }
 
-// The lesson partitions both clusters alike. A partition from the command line or from the view inside affects only one.
-function partitionStory() {
-    if (centre.cut && ring.cut) return ['The network is cut in two.', 'With a centre, one half gets no answers. Without a centre, both halves keep working, but some reads are stale.', 'Join the halves', allOn];
-    const [network, which] = ring.cut ? [ring, 'without'] : [centre, 'with'];
-    const other = centre.cut && ring.cut ? 'The other cluster is partitioned too.' : 'The network of the other cluster is whole.';
-    return [...outcome(network, `The cluster ${which} a centre is partitioned`, other), 'Heal the network', allOn];
+function draw() {
+    if (document.body.dataset.tour) lesson.step = 'host'; // The guided tour borrows the drawings of this step.
+    const view = ['price', 'growth'].includes(lesson.step) ? lesson.step : 'requests';
+    byId('beside').dataset.view = view;
+    byId('language').lang = otherLanguage();
+    for (const step of STEPS) byId(`step-${step}`).setAttribute('aria-current', step === lesson.step ? 'step' : 'false');
+    for (const network of both) network.draw(view, lesson.count);
+    drawStory();
 }
-
-// What is true, most important first: [what happened, what to try, the button, what it does].
-function story() {
-    const [left, right] = both.map((network) => network.off());
-    const victim = ['n2', 'n4', 'n5', 'n3', 'n1'].find((name) => ring.is[name] === 'runs');
-    const offRight = [`Switch off ${victim}`, () => flip(ring, victim)];
-    const offCentre = ['Switch off the centre', () => flip(centre, centre.hub)];
-    const cut = ['Cut the network in two', cutBoth];
-    const allBack = ['Switch all on', allOn];
-    if (!centre.founded && trouble.includes('little memory')) return ['Little memory is left on this computer.', 'The cluster with a centre needs about 150 MB more.', 'Start it', () => startCentre(true)];
-    if (!centre.founded && trouble) return ['The cluster with a centre did not start.', trouble, 'Try again', () => startCentre(false)];
-    if (!centre.founded) return ['The cluster with a centre is starting.', 'This takes a few seconds.'];
-    if (centre.cut || ring.cut) return partitionStory();
-    if (right.length > 2) return [...outcome(ring, areOff(right), 'Each key has three replicas. With this many computers off, some keys may have no replica left.'), ...allBack];
-    if (left.includes(centre.hub)) {
-        tried.centre = true;
-        if (!right.length) return [...outcome(centre, `The centre is off${left.length > 1 ? '' : ', the others are on'}`, 'Does the other cluster have a single point of failure?'), ...offRight];
-        if (right.length === 1) return [...outcome(ring, areOff(right), 'Each key has three replicas. Switch off one more computer.'), ...offRight];
-        return [...outcome(ring, areOff(right), 'No computer is special here. What if the network itself breaks?'), ...cut];
-    }
-    if (right.length) return [...outcome(ring, areOff(right), 'Is there a computer that stops a whole cluster?'), ...offCentre];
-    if (left.length) return [...outcome(centre, areOff(left), 'Now try the computer in the middle.'), ...offCentre];
-    if (tried.cut) return ['The network is healed.', 'The two halves exchange the writes that they missed. How does that work?', 'Look inside', lookInside];
-    if (tried.centre) return [...outcome(centre, 'All computers are on', 'What if the network itself breaks?'), ...cut];
-    return [...outcome(centre, 'All computers are on', 'Which of them can stop a whole cluster?'), ...offCentre];
-}
-
-function lookInside() {
-    byId('inside').open = true;
-    byId('inside').scrollIntoView({ behavior: 'smooth' });
-    byId('inside').querySelector('summary').focus({ preventScroll: true });
-}
-
-function tell() {
-    const [happened, ask, text, deed] = story();
-    const focused = document.activeElement;
-    if (byId('say').textContent !== `${happened} ${ask}`) byId('say').replaceChildren(html('b', {}, happened), ` ${ask}`);
-    next = deed;
-    setText(byId('next'), text ?? 'Please wait …');
-    waits(byId('next'), !deed || busy > 0);
-    const whole = both.every((network) => !network.cut && !network.off().length);
-    byId('all-on').classList.toggle('idle', whole);
-    waits(byId('all-on'), whole || busy > 0);
-    byId('all-on').hidden = deed === allOn;
-    byId('cut').hidden = deed === cutBoth || both.some((network) => network.cut);
-    waits(byId('cut'), !centre.founded || busy > 0);
-    if (focused?.type === 'button' && !focused.offsetParent) byId('next').focus(); // it is not shown any more
-}
-
-// ---- the beat ----
 
 async function look() {
-    const news = await post(`beside?after=${clock}`);
-    if (news.ring.has_datacenters) location.reload(); // The gateway now offers the view of the data centres instead.
+    const news = await retried(() => source.look(clock));
     clock = news.clock;
-    centre.draw(news.centre);
-    ring.draw(news.ring);
-    tell();
+    for (const network of both) network.update(news[network.id]);
+    // A recovery causes extra messages, which are no part of the standing price.
+    const calm = both.every((network) => network.founded && network.whole() && network.settled());
+    lesson.count = lesson.step === 'price' && calm ? advanceCount(lesson.count, news) : null;
 }
 
-// `gone` is called when the gate does not answer any more, and when it does again.
-export async function start(gone) {
-    let misses = 0;
-    byId('networks').append(centre.element, ring.element);
-    byId('next').addEventListener('click', onPress(() => next()));
-    byId('all-on').addEventListener('click', onPress(allOn));
-    byId('cut').addEventListener('click', onPress(cutBoth));
+// `page` has the key of the introduction (`intro`), a link for the header (`shortcut`), the addresses of further pages (`links`),
+// and any further `buttons`.
+export async function start(clusters, page) {
+    source = clusters;
+    byId('beside').replaceChildren(...layout(both.map((network) => network.element), page));
+    byId('next').addEventListener('click', onPress(() => onNext()));
+    byId('repair').addEventListener('click', onPress(ACTIONS.repair));
+    for (const step of STEPS) byId(`step-${step}`).addEventListener('click', () => ACTIONS.enter(step));
+    byId('language').addEventListener('click', () => {
+        switchLanguage();
+        draw();
+    });
+    translatePage();
+    draw();
     byId('beside').hidden = false;
     for (;;) {
-        try {
-            await look();
-            if (!centre.founded && !trouble && !busy) startCentre(false);
-            if (misses >= MISSES) gone(false);
-            misses = 0;
-        } catch {
-            if (++misses === MISSES) gone(true);
-        }
-        await new Promise((resolve) => setTimeout(resolve, document.hidden ? HIDDEN_MS : EVERY_MS));
+        await look();
+        draw();
+        if (!centre.founded && !lesson.trouble && !lesson.busy) ACTIONS.startCentre('centre');
+        await sleep(document.hidden ? HIDDEN_MS : EVERY_MS);
     }
 }

@@ -1,6 +1,7 @@
 // Asks the gate twice a second and draws what it says. When the gate is gone, the page goes on at another one's; but that of
 // cluster.sh's own page, which shows two networks first, is beside no node and stays.
-import { byId, get, html, meet, setText } from './api.js';
+import { byId, get, html, meet, persist, post, setText } from './api.js';
+import * as beside from './beside.js';
 import * as keys from './keys.js';
 import * as lab from './lab.js';
 import * as load from './load.js';
@@ -8,9 +9,11 @@ import * as placement from './placement.js';
 import { drawRing, listen, sidesOf, wordOf } from './ring.js';
 import * as sites from './sites.js';
 import * as tour from './tour.js';
+import { phrase, say } from './words.js';
 
 const EVERY_MS = 500;
 const HIDDEN_MS = 5000;
+const LOOK_TIMEOUT_MS = 15000;
 const MISSES = 2; // answers in a row that did not come: the gate is gone
 
 let view = null;
@@ -59,8 +62,8 @@ function noteChanges() {
 function draw() {
     noteChanges();
     setText(byId('summary'), summary());
-    setText(byId('health'), view.health);
-    byId('health').title = view.health ?? ''; // A large cluster's report is cut off after one line.
+    setText(byId('health'), view.summary?.join('\n') ?? view.health); // An older gateway has no summary.
+    byId('health').title = view.health ?? '';
     sites.draw(view, about.lab);
     load.offerLocalQuorums(Boolean(view.datacenters));
     drawRing(view, keys.shown.place);
@@ -152,19 +155,42 @@ async function open() {
     beat();
 }
 
-about = await meet();
-byId('playground').hidden = !about.playground;
+// ---- the lesson's source of data (see beside.js) ----
+
+let lessonMisses = 0;
+
+const realClusters = {
+    async look(after) {
+        try {
+            if (lessonMisses) await meet(); // A restarted gateway has a new token.
+            const news = await post(`beside?after=${after}`, LOOK_TIMEOUT_MS);
+            if (!news.ring) throw new Error(news.message);
+            if (news.ring.has_datacenters) location.reload(); // The gateway now offers the view of the data centres instead.
+            if (lessonMisses) byId('gone').hidden = true;
+            lessonMisses = 0;
+            return news;
+        } catch (error) {
+            if (++lessonMisses > MISSES) await moveOn();
+            throw error;
+        }
+    },
+    order: (cluster, order, nodes) => post(`lab?${new URLSearchParams({ order, ...(nodes && { nodes }), ...(cluster === 'centre' && { of: cluster }) })}`),
+};
+
+about = await persist(meet, () => say('retrying'));
 const inside = byId('inside');
 if (about.beside) {
-    inside.addEventListener('toggle', open, { once: true });
-    const beside = await import('./beside.js');
+    if (inside.open) open();
+    else inside.addEventListener('toggle', open, { once: true });
     tour.attach(about, beside.networks);
-    beside.start((gone) => {
-        byId('gone').hidden = !gone;
-        if (gone) showHelp();
-        else setText(byId('gone'), '');
+    beside.start(realClusters, {
+        intro: 'introLive',
+        shortcut: phrase('a', 'inside', { href: '#inside', onclick: () => { inside.open = true; } }),
+        links: { playground: about.playground && 'playground/index.html', editor: false },
+        buttons: [byId('first-tour-button')],
     });
 } else {
+    byId('playground').hidden = !about.playground;
     tour.attach(about, null);
     inside.open = true;
     inside.classList.add('alone');

@@ -1,7 +1,10 @@
-// One of the two networks of the first page: its computers, the people around them, how much is answered, and the last
-// minute. It is told what is true and draws just that.
+// One of the two networks of the first page: its computers, the people around them, and the figure of the current view: requests,
+// price or growth. It is told what is true and draws just that.
 import { html, setText, svg } from './api.js';
+import { GROWTH } from './growth.js';
+import { total } from './price.js';
 import { dotsOver } from './ways.js';
+import { phrase, roughly, say } from './words.js';
 
 const [WIDTH, HEIGHT] = [480, 320];
 const MINUTE = 60;
@@ -33,38 +36,50 @@ function placesOf(names, hub) {
 }
 
 // A screen on its foot.
-function computer(name, hub) {
-    const [wide, high] = hub ? [104, 62] : [76, 48];
-    const word = svg('text', { class: 'name', y: hub ? -3 : -2 }, hub ? 'centre' : name);
+function computer(hub) {
+    const [wide, high] = hub ? [116, 64] : [78, 54];
+    const word = svg('text', { class: 'name', y: hub ? -3 : -2 });
     return svg('g', { class: `computer${hub ? ' hub' : ''}`, role: 'button', tabindex: 0 },
         svg('path', { class: 'foot', d: `M${-wide / 5} ${high / 2 + 7}h${wide / 2.5}M0 ${high / 2}v7` }),
-        svg('rect', { x: -wide / 2, y: -high / 2, width: wide, height: high, rx: 8 }), word,
+        svg('rect', { x: -wide / 2, y: -high / 2, width: wide, height: high, rx: 8 }), word, ' ',
         svg('text', { class: 'state', y: hub ? 17 : 14 }));
 }
 
 const person = ([x, y]) => svg('g', { class: 'person', transform: `translate(${x} ${y})` },
     svg('circle', { r: 5.5, cy: -7 }), svg('path', { d: 'M-9 9a9 9 0 0 1 18 0z' }));
 
-export function makeNetwork(title, hub, flip) {
+// Both charts have the same scale.
+function growthRow(rate) {
+    const bar = html('i');
+    bar.style.setProperty('--share', rate / Math.max(...GROWTH.centre, ...GROWTH.ring));
+    return html('li', {}, html('span'), bar, html('b'));
+}
+
+// `id` is 'centre' or 'ring'.
+export function makeNetwork(id, hub, flip) {
     const links = svg('g', { class: 'links' });
     const wall = svg('path', { class: 'wall', visibility: 'hidden', d: hub ? 'M318 6V314' : 'M322 6L236 314' });
     const computers = svg('g');
     const layer = html('div', { class: 'dots', 'aria-hidden': 'true' });
     const figure = html('strong', {}, '–');
-    const price = html('small');
+    const unit = html('span');
+    const remark = html('small');
+    const progress = html('progress', { class: 'for-price', 'data-label': 'controlMessages' });
+    const chart = html('ul', { class: 'chart for-growth' }, ...GROWTH[id].map(growthRow));
     const bars = ['answered', 'old', 'failed'].map((name) => svg('path', { class: name }));
-    const minute = svg('svg', { class: 'minute', viewBox: `0 0 ${MINUTE * 8} 40`, preserveAspectRatio: 'none', role: 'img', 'aria-label': 'Answered in the last minute' }, ...bars);
-    const element = html('section', { class: 'network', 'aria-label': title },
-        html('div', { class: 'top' }, html('h2', {}, title), html('p', { class: 'figure' }, figure, html('span', {}, 'answered', price))),
-        html('div', { class: 'drawing' }, svg('svg', { viewBox }, links, wall), layer,
-            svg('svg', { viewBox, role: 'group', 'aria-label': `Computers, ${title.toLowerCase()}` }, ...PEOPLE.map(person), computers)),
-        html('p', { class: 'past' }, 'last minute', minute));
+    const minute = svg('svg', { class: 'minute for-requests', viewBox: `0 0 ${MINUTE * 8} 40`, preserveAspectRatio: 'none', role: 'img', 'data-label': 'lastMinute' }, ...bars);
+    const element = html('section', { class: 'network', 'data-label': id },
+        html('div', { class: 'top' }, html('div', {}, phrase('h2', id), phrase('p', `${id}Idea`, { class: 'idea' })),
+            html('p', { class: 'figure' }, figure, html('span', {}, unit, remark))),
+        html('div', { class: 'picture' }, chart, html('div', { class: 'drawing' }, svg('svg', { viewBox, 'aria-hidden': 'true' }, links, wall), layer,
+            svg('svg', { viewBox, role: 'group' }, ...PEOPLE.map(person), computers))),
+        html('p', { class: 'past' }, phrase('span', 'lastMinute', { class: 'for-requests' }), minute, progress));
     const dots = dotsOver(layer, WIDTH);
     const drawn = new Map();
     let places = new Map();
     let shape = '';
     let shown = '';
-    const network = { element, hub, is: {}, cut: '', answered: null, changed: 0, switching: new Set() };
+    const network = { id, element, hub, is: {}, cut: '', answered: null, stale: 0, changed: 0, switching: new Set() };
 
     function arrange(names) {
         places = placesOf(names, hub);
@@ -76,7 +91,7 @@ export function makeNetwork(title, hub, flip) {
             }
         }
         computers.replaceChildren(...[...places].map(([name, { x, y }]) => {
-            const it = computer(name, name === hub);
+            const it = computer(name === hub);
             const press = () => flip(network, name);
             it.setAttribute('transform', `translate(${x} ${y})`);
             it.addEventListener('click', press);
@@ -101,33 +116,63 @@ export function makeNetwork(title, hub, flip) {
         }
     }
 
-    function drawComputers() {
+    // `sent` has the control messages of each computer, if the view shows them.
+    function drawComputers(sent) {
         for (const [name, it] of drawn) {
-            const state = network.switching.has(name) ? '…' : { runs: '', hangs: 'paused', off: 'off' }[network.is[name]] ?? '';
             const on = network.is[name] === 'runs';
-            setText(it.lastChild, state);
-            it.classList.toggle('off', network.is[name] !== 'runs');
-            it.classList.toggle('worded', state !== '');
-            it.setAttribute('aria-label', `${name === hub ? 'centre' : name}, ${title.toLowerCase()}: ${on ? 'on' : state}`);
+            const label = name === hub ? say('hub') : name;
+            const state = say(network.is[name] ?? 'off');
+            const caption = on ? `${sent?.[name] ?? ''}` : state;
+            setText(it.querySelector('.name'), label);
+            setText(it.lastChild, network.switching.has(name) ? '…' : caption);
+            it.classList.toggle('off', !on);
+            it.classList.toggle('worded', it.lastChild.textContent !== '');
+            it.setAttribute('aria-label', `${label} ${caption || state}, ${say(id).toLowerCase()}`);
         }
     }
 
-    function drawFigures(seconds, now) {
+    function drawFigure(text, unitKey, tone = '', note = '') {
+        setText(figure, text);
+        figure.className = tone;
+        setText(unit, say(unitKey));
+        setText(remark, note);
+    }
+
+    const VIEWS = {
+        requests() {
+            const { answered, stale } = network;
+            if (answered === null) drawFigure('–', 'answered');
+            else drawFigure(percent(answered), 'answered', answered < 0.8 ? 'bad' : '', stale ? say('staleShare', Math.max(1, Math.round(100 * stale))) : '');
+            drawComputers();
+        },
+        price(count) {
+            drawFigure(count ? `${total(count[id])}` : '–', 'controlMessages', 'control');
+            progress.value = count?.progress ?? 0;
+            drawComputers(count?.[id]);
+        },
+        growth() {
+            drawFigure(`× ${roughly(GROWTH[id].at(-1) / GROWTH[id][0])}`, 'growthFactor');
+            [...chart.children].forEach((row, i) => {
+                setText(row.firstChild, say('computers', GROWTH.nodes[i]));
+                setText(row.lastChild, roughly(GROWTH[id][i]));
+            });
+        },
+    };
+
+    function takeSeconds(seconds, now) {
         const last = seconds.filter(([at]) => at >= now - COUNTED_S);
         const sum = (column) => last.reduce((all, second) => all + second[column], 0);
         const [ok, failed, missed, old] = [sum(1), sum(2), sum(4), sum(5)];
         const all = ok + failed + missed;
         network.answered = all ? ok / all : null;
-        setText(figure, all ? percent(ok / all) : '–');
-        figure.className = all && ok < all * 0.9 ? 'bad' : '';
-        setText(price, old ? `${Math.max(1, Math.round((100 * old) / ok))} % are stale` : '');
+        network.stale = ok ? old / ok : 0;
         const paths = ['', '', ''];
         for (const [at, good, bad, , none, aged] of seconds) {
             const whole = good + bad + none;
             const x = (MINUTE - (now - at)) * 8;
             if (x < 0 || !whole) continue;
             let from = 40;
-            [good - aged, aged, bad + none].forEach((part, i) => {
+            [good - aged, aged + none, bad].forEach((part, i) => {
                 const high = (part / whole) * 40;
                 if (part) paths[i] += `M${x} ${from}h6v${-high}h-6z`;
                 from -= high;
@@ -136,8 +181,8 @@ export function makeNetwork(title, hub, flip) {
         bars.forEach((bar, i) => bar.setAttribute('d', paths[i]));
     }
 
-    // `news`: what the gate says of this network.
-    network.draw = (news) => {
+    // `news`: what the source says of this network.
+    network.update = (news) => {
         const names = Object.keys(news.lab.is);
         const next = names.join();
         if (next !== shape) arrange(names);
@@ -149,16 +194,16 @@ export function makeNetwork(title, hub, flip) {
         network.cut = news.lab.cut;
         network.founded = news.lab.founded;
         element.classList.toggle('waits', !news.lab.founded);
-        drawComputers();
         drawCut();
-        drawFigures(news.seconds, news.now);
+        takeSeconds(news.seconds, news.now);
         news.ways.forEach((story, i) => {
             const half = PEOPLE.length / 2;
             const [x, y] = PEOPLE[(story.side ? 0 : half) + Math.floor(Math.random() * half)];
             dots.show(story, (name) => (name === '' ? { x, y } : places.get(name)), (i * 500) / news.ways.length);
         });
     };
-    network.redraw = drawComputers;
+    network.draw = (view, count) => VIEWS[view](count);
+    network.whole = () => !network.cut && !network.off().length;
     network.settled = () => Date.now() > network.changed + SETTLED_MS;
     network.off = () => Object.keys(network.is).filter((name) => network.is[name] !== 'runs');
     return network;

@@ -84,7 +84,7 @@ function addNode(name) {
     const it = { group, halo: svg('circle', { class: 'halo' }), circle: svg('circle'), name: svg('text', { class: 'name' }), word: svg('text'), badge: svg('circle'), belief: svg('text', { class: 'belief' }) };
     it.leader = svg('line', { class: 'leader' });
     group.style.setProperty('--node', colourOf(name));
-    group.append(svg('title', {}, name), it.leader, it.halo, it.circle, it.name, it.word, it.badge, it.belief);
+    group.append(svg('title', {}, name), it.leader, it.halo, it.circle, it.name, ' ', it.word, ' ', it.badge, it.belief);
     nodes.append(group);
     drawn.set(name, it);
     return it;
@@ -211,7 +211,7 @@ export function drawRing(view, key) {
         const word = wordOf(node);
         const truth = truthOf(node.name, view);
         const role = homes.includes(node.name) ? ' home' : fallbacks.includes(node.name) ? ' fallback' : '';
-        const label = `${node.name}, ${word}, ${(node.share * 100).toFixed(0)} % of all replicas${role && `, ${role === ' home' ? 'replica' : 'fallback'} of the key`}${truth && `; actual state: ${truth}`}`;
+        const label = `${node.name}, ${truth && `${truth}, seen as `}${word}, ${(node.share * 100).toFixed(0)} % of all replicas${role && `, ${role === ' home' ? 'replica' : 'fallback'} of the key`}`;
         if (it.label === label) continue;
         it.label = label;
         it.group.setAttribute('class', `node${role}`);

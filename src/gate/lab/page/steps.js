@@ -40,10 +40,10 @@ async function killInBothClusters(tour) {
     };
     await tour.ask('Both clusters receive the same requests. In the first cluster, the centre (also called the hub) coordinates all of them.', 'Kill the centre');
     await tour.command('kill', ['n1'], 'centre');
-    tour.report(`With a centre: ${await answered(centre)} of the requests are answered, although four nodes are running.`);
+    tour.report(`Centralised: ${await answered(centre)} of the requests are answered, although four nodes are running.`);
     await tour.ask('Now kill a node in the cluster without a centre.', 'Kill n1');
     await tour.command('kill', ['n1']);
-    tour.report(`Without a centre: ${await answered(ring)} of the requests are answered.`);
+    tour.report(`Decentralised: ${await answered(ring)} of the requests are answered.`);
 }
 
 async function killUnderLoad(tour) {
