@@ -97,7 +97,7 @@ PURE_HEADERS="alloca.h ctype.h errno.h float.h inttypes.h limits.h math.h stdali
     stdint.h stdio.h stdlib.h string.h uthash.h utlist.h"
 
 # The simulator and the client's pure part live in simulated time; wire knows none.
-CLOCKLESS="sim course/playground client wire"
+CLOCKLESS="sim course/lesson course/playground client wire"
 WORLD_HEADERS="time.h sys/time.h unistd.h pthread.h threads.h poll.h netdb.h signal.h fcntl.h
     sys/* arpa/* netinet/*"
 

@@ -56,9 +56,9 @@ costs: $(call unless-help,$(OUT)/kvd $(OUT)/kvgate $(OUT)/tests/sim/costs) ## co
 manual: $(addprefix $(OUT)/,kvd kvgate kvdns kvcli) ## write the manual's lists of options, Redis commands and metrics from the programs
 	@scripts/manual/generate.py $(OUT)
 
-site: playground ## build the manual as a web site with search, the playground and the assignments' editor, in build/site/
+site: playground ## build a web site with the first lesson, the manual, the playground and the assignments' editor, in build/site/
 	@scripts/deps.sh --site
-	@$(MAKE) editor-files
+	@$(MAKE) editor-files lesson-files
 	@rm -rf $(BUILD)/site
 	@scripts/manual/publish.py $(BUILD)/playground $(BUILD)/site
 	@echo "Serve $(BUILD)/site/ with any web server, for example: python3 -m http.server --bind 127.0.0.1 -d $(BUILD)/site"

@@ -11,8 +11,9 @@ markdown_extensions:
   - toc: {permalink: true}
   - pymdownx.superfences # for code in list items
 nav:
+  - What if a computer fails?: index.html
   - Manual:
-      - Overview: README.md
+      - Overview: overview.md
       - docs/getting-started.md
       - docs/guarantees.md
       - docs/limits.md

@@ -1,5 +1,6 @@
 #!/usr/bin/env -S python3 -B
 """Builds the manual as a static web site with search, and with the playground and the assignments' editor inside it.
+Its first page is the lesson "What if a computer fails?", and the README becomes the manual's overview.
 The site is for students too, so it lacks the answers to the exercises and the solutions of the assignments.
 
 The exit status is 1 if a link is dead, or if a page is missing from the navigation in scripts/manual/mkdocs.yml."""
@@ -24,6 +25,7 @@ LINK = re.compile(r"(?<=\]\()[^)\s]+(?=\))")
 FENCE_OR_ITEM = re.compile(r"(?m)^```[\s\S]*?^```$|^(?P<marker>\d+\. |- ).*\n(?P<rest>(?:\n?  .*\n)*)")
 WHOLE_LINK = re.compile(r"\[([^][]+)\]\(([^)\s#]+)[^)\s]*\)")
 WITHHELD = re.compile(r"docs/course/.*(answers|internals).*|src/course/.*(solution|mistakes).*|tests/cluster/course/.*")
+OVERVIEW = "overview.md"  # MkDocs would turn README.md into index.html.
 NOT_EXPORTED = "docs/contributing.md"  # by scripts/lab/export.py
 # The course's pages assume a local web server, for `make site` or for `make playground`.
 LOCAL_PAGES = {"http://localhost:8000/editor/": "editor", "http://localhost:8000/": "playground"}
@@ -50,7 +52,7 @@ def stage(tree: Path, playground: Path, source: Path) -> None:
     """Keeps the repository's layout, so that links between pages need no change."""
     shutil.copytree(tree / "docs", source / "docs", ignore=lambda folder, names: [
         name for name in names if WITHHELD.fullmatch(os.path.relpath(Path(folder, name), tree))])
-    shutil.copy(tree / "README.md", source)
+    shutil.copy(tree / "README.md", source / OVERVIEW)
     shutil.copy(CONFIG.with_name("site.css"), source)
     for page in list(source.rglob("*.md")):
         def withhold(link: re.Match[str]) -> str:
@@ -62,6 +64,8 @@ def stage(tree: Path, playground: Path, source: Path) -> None:
                 if link[0].startswith(address):
                     return os.path.relpath(source / folder / "index.html", page.parent) + link[0].removeprefix(address)
             path = os.path.relpath(page.parent / urlsplit(link[0]).path, source)
+            if path == "README.md":
+                return link[0].replace("README.md", OVERVIEW)
             if path.startswith("docs/") or path.endswith(".md") or not (tree / path).is_file():
                 return link[0]
             # A browser would download a source file instead of showing it.
@@ -72,6 +76,7 @@ def stage(tree: Path, playground: Path, source: Path) -> None:
         text = FENCE_OR_ITEM.sub(indent_item, page.read_text(encoding="utf-8"))
         page.write_text(LINK.sub(relink, WHOLE_LINK.sub(withhold, text)), encoding="utf-8")
     shutil.copytree(playground, source / "playground")
+    shutil.copytree(playground.resolve().with_name("lesson"), source, dirs_exist_ok=True)
     add_editor(playground.resolve().with_name("editor"), source)
 
 
@@ -89,7 +94,7 @@ class Page(HTMLParser):
 
 def dead_links(site: Path) -> list[str]:
     """MkDocs does not check sections. The fragment of a link to the playground is a setting, and no section."""
-    pages = {path: Page(path) for path in (site / "index.html", site / "editor/index.html",
+    pages = {path: Page(path) for path in (site / "index.html", site / "overview.html", site / "editor/index.html",
                                            *site.glob("docs/**/*.html"))}
     dead = []
     for path, page in pages.items():
@@ -112,7 +117,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, epilog=EXAMPLES,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("playground", type=Path, metavar="PLAYGROUND",
-                        help="the result of make playground; the result of make editor-files must be beside it")
+                        help="the result of make playground; those of editor-files and lesson-files must be beside it")
     parser.add_argument("site", type=Path, metavar="SITE", help="a new directory for the site")
     parser.add_argument("--tree", type=Path, default=CONFIG.parents[2], metavar="DIR",
                         help="the directory with README.md and docs/ (default: this repository)")

@@ -59,4 +59,6 @@ $(WASM_LIBRARY_OBJ): $(WASM_OBJ)/%.o: $(WASM_SOURCES)/%.c src/course/playground/
 	$(call say,WASM,$<)
 	$(Q)$(WASM_CC) $(WASM_CFLAGS) -w -c -o $@ $<
 
+include src/course/lesson/lesson.mk
+
 -include $(shell find $(WASM_OBJ) -name '*.d' 2>/dev/null)

@@ -13,7 +13,7 @@ if [ -z "$browser" ] || [ ! -e "$build/node/node_modules/playwright-core" ] || [
     skip "the editor" "scripts/deps.sh installs what it needs, with --web, with --playground and with --site"
     done_testing
 fi
-must flock "$build/playground.lock" env -u MAKEFLAGS -u MAKELEVEL make -s -j2 -C "$TOP" BUILD="${build#"$TOP"/}" playground-files editor-files
+must flock "$build/playground.lock" env -u MAKEFLAGS -u MAKELEVEL make -s -j2 -C "$TOP" BUILD="${build#"$TOP"/}" playground-files editor-files lesson-files
 must "$TOP/scripts/lab.sh" export "$TMP/starter"
 must "$TMP/starter/scripts/manual/publish.py" "$build/playground" "$TMP/site"
 equals "the lock file names no registry" 0 "$(grep -c '"resolved"' "$TOP/src/course/editor/package-lock.json")"

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# The manual's generated lists match the programs. With KV_LONG=1, its web site builds without a dead link.
+# The manual's generated lists match the programs. With KV_LONG=1, its web site builds without a dead link, and the
+# site's first page works in a browser. KV_PICTURES=DIR saves screenshots.
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
@@ -17,13 +18,14 @@ must generate --pages "$pages"
 check "the generator restores the lists" diff -r "$pages" "$TOP/docs/reference"
 
 [ -n "${KV_LONG:-}" ] || done_testing
+check "the first page's figures of growth are current" "$TOP/scripts/manual/growth.py" --check "$KV_BIN"
 build=${KV_BIN%/*}
 if ! hash mkdocs npm llvm-ar 2>/dev/null || [ ! -d "$TOP/build/sources/protobuf-c" ]; then
     skip "the web site" "scripts/deps.sh --site and scripts/deps.sh --playground install what it needs"
     done_testing
 fi
 # playground_test.sh builds the same files.
-must flock "$build/playground.lock" env -u MAKEFLAGS -u MAKELEVEL make -s -j2 -C "$TOP" BUILD="${build#"$TOP"/}" playground-files editor-files
+must flock "$build/playground.lock" env -u MAKEFLAGS -u MAKELEVEL make -s -j2 -C "$TOP" BUILD="${build#"$TOP"/}" playground-files editor-files lesson-files
 publish() { "$TOP/scripts/manual/publish.py" "$build/playground" "$@"; }
 run publish "$TMP/site"
 equals "the site has no dead link" 0 "$status$err"
@@ -41,4 +43,13 @@ printf '\n[A](guarantees.md#no-such-section) [B](no-such-page.md)\n' >>"$TMP/tre
 echo '# New' >"$TMP/tree/docs/new.md"
 exits "dead links and unlisted pages are reported" 1 'docs/new.md is missing.*#no-such-section is dead.*no-such-page.md is dead' \
     publish "$TMP/broken" --tree "$TMP/tree"
+
+browser=$(command -v chromium || command -v chromium-browser)
+if [ -z "$browser" ] || [ ! -e "$build/node/node_modules/axe-core" ]; then
+    skip "the site's first page" "no chromium, or no axe-core; scripts/deps.sh --web installs them"
+    done_testing
+fi
+cp "$TOP"/tests/gate/{browser,lesson,site}.mjs "$TMP/"
+ln -s "$build/node/node_modules" "$TMP/node_modules"
+for case in lesson pace; do tap node "$TMP/site.mjs" "$browser" "$TMP/site" "$case" "${KV_PICTURES:-}"; done
 done_testing

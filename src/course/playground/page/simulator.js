@@ -2,7 +2,7 @@
 const STDOUT = 1;
 const ERRNO_BADF = 8;
 
-function instantiate(module) {
+export function instantiate(module) {
     const output = { stdout: '', stderr: '' };
     const decoder = new TextDecoder();
     let exports = null;
@@ -37,9 +37,9 @@ function cString(exports, text) {
 }
 
 // compileStreaming would need the server to know the media type of WebAssembly.
-export async function load() {
-    const response = await fetch(new URL('kvsim.wasm', import.meta.url));
-    if (!response.ok) throw new Error(`the server answered ${response.status} for kvsim.wasm`);
+export async function load(name = 'kvsim.wasm') {
+    const response = await fetch(new URL(name, import.meta.url));
+    if (!response.ok) throw new Error(`the server answered ${response.status} for ${name}`);
     return WebAssembly.compile(await response.arrayBuffer());
 }
 
