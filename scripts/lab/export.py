@@ -13,8 +13,8 @@ from assignment import TOP, all_assignments
 EXPORTED = ("Makefile", "LICENSE", ".clang-format", ".devcontainer", ".gitattributes", "docs", "include", "proto",
             "scripts", "src")
 # The patterns also cover the backups that editors and patch(1) leave beside a file.
-WITHHELD = ("src/course/*solution*", "src/course/*mistakes*", "docs/course/*answers*", "docs/*contributing.md*",
-            "docs/course/*internals.md*", "*/.*", "*/__pycache__/*")
+WITHHELD = ("src/course/*solution*", "src/course/*mistakes*", "src/course/*lazy*", "docs/course/*answers*",
+            "docs/*contributing.md*", "docs/course/*internals.md*", "*/.*", "*/__pycache__/*")
 TEMPLATES = {"README.md": "README.in", ".gitignore": "gitignore"}
 
 

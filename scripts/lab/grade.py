@@ -92,10 +92,23 @@ class StageResult:
     stage: Stage
     max_points: float
     checks: list[CheckResult]
+    withheld: str = ""  # why the checks that pass earn nothing
+
+    def worth(self, result: CheckResult) -> float:
+        return self.max_points * result.check.weight / sum(other.check.weight for other in self.checks)
+
+    def credit(self, result: CheckResult) -> float:
+        """Returns the fraction of its worth that the check has earned."""
+        return 0 if self.withheld else result.passed / result.runs
 
     @property
     def points(self) -> float:
-        return self.max_points * sum(result.passed / result.runs for result in self.checks) / len(self.checks)
+        earned = sum(result.check.weight * self.credit(result) for result in self.checks)
+        return self.max_points * earned / sum(result.check.weight for result in self.checks)
+
+    @property
+    def has_passed_run(self) -> bool:
+        return any(result.passed for result in self.checks)
 
     @property
     def complete(self) -> bool:
@@ -186,6 +199,18 @@ def _why_nothing_to_draw(failures: list[CheckResult]) -> str:
     return f"the check {name} {'exceeded a limit' if verdict.hit_limit else 'crashed'}"
 
 
+def _reason_to_withhold(stage: StageResult, first: StageResult) -> str:
+    """The rest of Gureum can carry a simulation although the student's functions do next to nothing.
+
+    Only the unit cases show that the progress is the student's. The simulations still run, to find violations of safety.
+    """
+    passed, needed = sum(result.status == "passed" for result in first.checks), len(first.checks) // 2 + 1
+    if first.stage != Stage.UNIT or stage is first or passed >= needed:
+        return ""
+    return (f"The later stages earn points once {needed} of the {len(first.checks)} unit cases pass. "
+            f"Your code passes {passed}.")
+
+
 class _Grading:
     def __init__(self, runner: Runner, options: Options, grade: Grade) -> None:
         self._runner, self._options, self._grade = runner, options, grade
@@ -195,7 +220,7 @@ class _Grading:
 
     def _reason_to_skip(self, stage: StageResult) -> str:
         earlier = [other for other in self._grade.stages if other.stage < stage.stage]
-        if earlier and earlier[-1].points == 0:
+        if earlier and not earlier[-1].has_passed_run:
             return "no check of the previous stage passed"
         if stage.stage == Stage.BUDGET and not all(other.complete for other in earlier):
             return "the budget counts only after all other checks have passed"
@@ -257,6 +282,7 @@ def run_checks(runner: Runner, options: Options, grade: Grade, on_stage: Callabl
     grade.stages = _plan(runner.checks(), options)
     grading = _Grading(runner, options, grade)
     for stage in grade.stages:
+        stage.withheld = _reason_to_withhold(stage, grade.stages[0])
         for result in stage.checks:
             grading.run_check(stage, result)
         on_stage(stage)

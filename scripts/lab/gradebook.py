@@ -162,10 +162,10 @@ def gradescope_json(grade: Grade | None, skipped: list[str]) -> dict[str, object
     """Gradescope prefers the overall score to the sum of the tests, so the cap for a violation of safety applies."""
     if not grade:
         return {"score": 0, "output": _why_missing(skipped), "output_format": "text", "tests": []}
-    results = [result for stage in grade.stages for result in stage.checks]
-    shares = _rounded_shares([stage.max_points / len(stage.checks) for stage in grade.stages for _ in stage.checks])
+    results = [(stage, result) for stage in grade.stages for result in stage.checks]
+    shares = _rounded_shares([stage.worth(result) for stage, result in results])
     tests = [{"name": f"{TITLES[result.check.stage]}: {result.check.name}",
-              "score": round(share * result.passed / result.runs, 2), "max_score": share, "output": check_text(result)}
-             for result, share in zip(results, shares)]
+              "score": round(share * stage.credit(result), 2), "max_score": share, "output": check_text(result)}
+             for (stage, result), share in zip(results, shares)]
     return {"score": grade.score, "output": "\n\n".join(_remarks(grade)), "output_format": "text",
             "test_output_format": "text", "tests": tests}

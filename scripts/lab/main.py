@@ -418,10 +418,10 @@ def _parser() -> argparse.ArgumentParser:
     plot.add_argument("--seed", metavar="N", type=_integer(0, 2**64 - 1), default=1,
                       help="the seed of the three simulations (default: 1)")
     plot.epilog = "example: scripts/lab.sh plot raft --seed 2 --out second.svg"
-    check = add("verify", verify_command, "for teachers: test the reference solutions and the typical mistakes",
+    check = add("verify", verify_command, "for teachers: test the marks of correct, faulty and lazy solutions",
                 languages, student, grading, build)
     check.add_argument("names", metavar="NAME", nargs="*", help="the assignments (default: all)")
-    check.add_argument("--quick", action="store_true", help="give the reference solution one seed per check")
+    check.add_argument("--quick", action="store_true", help="give correct and lazy solutions one seed per check")
     starter = add("export", export_command, "for teachers: write a starter repository without solutions or answers")
     starter.add_argument("directory", metavar="DIR", type=_nonempty, help="a new or empty directory")
     starter.epilog = "example: scripts/lab.sh export ../starter"

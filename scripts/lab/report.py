@@ -54,6 +54,7 @@ def remarks(grade: Grade) -> list[str]:
                           "The stubs of the starting file ran instead.")
     if grade.warnings:
         paragraphs.append(f"Compiler warnings (they cost no points):\n{textwrap.indent(grade.warnings, '  ')}")
+    paragraphs += [stage.withheld for stage in grade.stages if stage.withheld and stage.has_passed_run][:1]
     for first in grade.violations[:1]:
         paragraphs.append(f"The check {first.check.name} found a violation of safety: {first.violated}.\n"
                           f"Unsafe code scores at most {UNSAFE_SCORE_MAX} points, and a pass needs {PASS_SCORE}.")
@@ -64,6 +65,8 @@ def stage_text(stage: StageResult, explained_max: int = EXPLAINED_PER_STAGE) -> 
     title = f"{TITLES[stage.stage]}: {round(stage.points, 1):g} of {round(stage.max_points, 1):g} points"
     if not any(result.verdict for result in stage.checks):
         return f"{title} (not run: {stage.checks[0].skipped})"
+    if stage.withheld and stage.has_passed_run:
+        title += " (too few unit cases passed)"
     explained = [result for result in stage.checks if result.status == "failed"][:explained_max]
     explained += [result for result in stage.checks if result.violated][:1]
     return "\n".join([title, *(line for result in stage.checks for line in _check_lines(result, result in explained))])
@@ -92,6 +95,7 @@ def grade_json(grade: Grade, diagram: Path) -> dict[str, object]:
         "why_no_diagram": grade.why_no_diagram or None,
         "cpu_seconds": round(grade.cpu_seconds, 1),
         "stages": [{"name": stage.stage.name.lower(), "points": round(stage.points, 1),
-                    "max_points": round(stage.max_points, 1), "checks": list(map(_check_json, stage.checks))}
+                    "max_points": round(stage.max_points, 1), "withheld": stage.withheld or None,
+                    "checks": list(map(_check_json, stage.checks))}
                    for stage in grade.stages],
     }

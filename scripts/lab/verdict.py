@@ -7,7 +7,8 @@ from dataclasses import dataclass
 
 OUTPUT_LINES = 12
 MESSAGE_LINES = 60
-CHECK_RECORD = r"(?as)([0-7])\t([1-9]\d{0,3})\t([\w-]{1,100})\t(.*)"  # The name becomes the name of a diagram's file.
+# The name becomes the name of a diagram's file.
+CHECK_RECORD = r"(?as)([0-7])\t([1-9]\d{0,3})\t([1-9])\t([\w-]{1,100})\t(.*)"
 
 Records = list[tuple[str, str]]
 
@@ -29,6 +30,7 @@ class Check:
     index: int
     stage: Stage
     seeds: int
+    weight: int
     name: str
     hint: str
 
@@ -68,7 +70,7 @@ def parse_checks(records: Records) -> list[Check]:
     rows = [row for _, text in records if (row := re.fullmatch(CHECK_RECORD, text))]
     if len(rows) != len(records):
         return []
-    return [Check(index, Stage(int(row[1])), int(row[2]), row[3], row[4]) for index, row in enumerate(rows)]
+    return [Check(index, Stage(int(row[1])), int(row[2]), int(row[3]), row[4], row[5]) for index, row in enumerate(rows)]
 
 
 def parse_verdict(records: Records, output: str, cpu_seconds: float, ending: tuple[str, str]) -> Verdict:

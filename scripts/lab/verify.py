@@ -1,6 +1,7 @@
-"""Tests an assignment itself: its reference solution, its starting file and its typical mistakes."""
+"""Tests an assignment itself: its reference solution, its starting file, typical mistakes and lazy submissions."""
 from __future__ import annotations
 
+import re
 import tempfile
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -9,8 +10,11 @@ from typing import Iterator
 from assignment import Assignment, LabError, Language
 from build import Toolchain
 from grade import Grade, Options, Stop, grade_file
+from report import TITLES
 
 MISTAKES_MIN = {Language.C: 5, Language.PYTHON: 3}
+LAZY_KINDS = ("constant", "stateless", "silent")
+LAZY_SCORE_MAX = 15
 
 
 @dataclass
@@ -67,6 +71,36 @@ def read_mistakes(path: Path) -> list[Mistake]:
     return mistakes
 
 
+def read_lazy(assignment: Assignment) -> dict[str, str]:
+    """Returns C files by name. The text before the first line `lazy: NAME` is common to all of them."""
+    common, *parts = re.split(r"(?m)^lazy: (\w+)$", (assignment.folder / "lazy.txt").read_text(encoding="utf-8"))
+    return {name: common + text for name, text in zip(parts[::2], parts[1::2])}
+
+
+def lazy_objection(grade: Grade) -> str:
+    """A file that is rejected, or that crashes, has a low score for the wrong reason, and so proves nothing."""
+    objections = [f"{result.check.name}: {result.verdict.message}" for result in grade.failures
+                  if result.verdict and result.verdict.kind != "wrong_result"]
+    objections += [f"{TITLES[stage.stage]}: {stage.points:.1f} of {stage.max_points:.1f} points"
+                   for stage in grade.stages if round(3 * stage.points - stage.max_points, 6) > 0]
+    if grade.score > LAZY_SCORE_MAX:
+        objections.append(f"the score is {grade.score}")
+    return grade.compile_error or "\n".join(objections)
+
+
+def verify_lazy(assignment: Assignment, toolchain: Toolchain, options: Options) -> Iterator[tuple[str, str]]:
+    submissions = read_lazy(assignment)
+    yield ("there is a lazy submission of each kind",
+           "\n".join(f"{kind} is missing" for kind in LAZY_KINDS if kind not in submissions))
+    with tempfile.TemporaryDirectory(prefix="gureum-verify-") as work:
+        for name, text in submissions.items():
+            source = Path(work) / f"{name}.c"
+            source.write_text(text, encoding="utf-8")
+            grade = grade_file(toolchain, source, options)
+            yield (f"the lazy submission {name} scores at most {LAZY_SCORE_MAX}, and a third of any stage "
+                   f"(it scores {grade.score})", lazy_objection(grade))
+
+
 def _first_failure(grade: Grade) -> str:
     for result in grade.failures:
         if result.verdict:
@@ -112,6 +146,8 @@ def verify(assignment: Assignment, language: Language, toolchain: Toolchain,
            grade.compile_error or grade.warnings or (f"it passes {', '.join(passed)}" if passed else ""))
     yield "the starting file does not violate safety", _wrong_class(grade, unsafe=False)
     yield "the handout exists", "" if assignment.handout.exists() else f"{assignment.handout} is missing"
+    if language is Language.C:  # All languages have the same checks.
+        yield from verify_lazy(assignment, toolchain, options)
     mistakes = read_mistakes(assignment.folder_of(language) / "mistakes.txt")
     yield (f"there are at least {MISTAKES_MIN[language]} typical mistakes",
            "" if len(mistakes) >= MISTAKES_MIN[language] else f"there are {len(mistakes)}")

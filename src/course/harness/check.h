@@ -28,6 +28,7 @@ struct check {
     void (*run)(void);               /* The check passes if this function returns. */
     const struct scenario *scenario; /* instead of `run`: simulate this scenario */
     uint32_t seeds;                  /* The check runs once for each of so many seeds; 0 means once. */
+    uint32_t weight;                 /* 1 to 9, relative to the other checks of the stage; 0 means 1 */
 };
 
 /* Each assignment defines this table. An entry without a name ends it. */
