@@ -43,10 +43,16 @@ class Classroom:
     def import_remarks(self, assignments: list[str]) -> list[str]:
         omitted = {"no file was graded": [s for s in self.roster.students if not self.submissions[s].sources],
                    "no single student matches": [s for s in self.submissions if s not in self.roster.students]}
-        return [*(f"{name} is the column '{column.heading}', out of {column.points:g}"
+        partial = [self.roster.label(student) for student in self.roster.students
+                   if 0 < len(self.submissions[student].sources) < len(assignments)]
+        gaps = ("repeat the roster's marks, so that export must be current" if self.roster.is_canvas else
+                "are empty, and can erase marks unless you grade one assignment at a time")
+        return [*(f"{name} is the column '{column.heading}', out of {column.points:g}" if column.points else
+                  f"{name} is omitted, because '{column.maximum}' cannot be read as its possible points"
                   for name, column in self.roster.columns(assignments).items()),
                 *(f"omitted, because {reason}: {listed(list(map(self.roster.label, students)), OMITTED_SHOWN)}"
-                  for reason, students in omitted.items() if students)]
+                  for reason, students in omitted.items() if students),
+                *([f"cells without a file {gaps}: {listed(partial, OMITTED_SHOWN)}"] if partial else [])]
 
     def files(self, assignment: str, out: Path) -> dict[str, Path]:
         """Each student's report has a copy of the graded file beside it."""

@@ -39,6 +39,10 @@ class Upload:
     late: bool = False
     note: str = ""
 
+    @property
+    def account(self) -> str:
+        return self.number or self.name
+
 
 @dataclass
 class Owner:
@@ -153,11 +157,27 @@ class Download:
                 readings.append((printable(data.decode(encoding)), encoding))
         return max(readings, key=lambda reading: bool(self._roster.with_name(reading[0])))
 
+    def _ids_in(self, text: str) -> dict[str, set[str]]:
+        """Maps the ids in a file's name to their students. A short number, as in raft-2.py, counts a copy."""
+        words = {word for pattern in (r"[A-Za-z0-9]+", r"[0-9]+") for word in re.findall(pattern, text)}
+        return {word: found for word in words.difference(self._assignments)
+                if not re.fullmatch(r"\d\d?", word) and (found := self._roster.with_id(word))}
+
+    def _with_name_and_id(self, text: str) -> set[str]:
+        """Both must be the same student's, as in NAME_1002_raft.py."""
+        text = "".join(part for part in re.split("([A-Za-z]+)", text) if part.lower() not in self._assignments)
+        return {student for word, found in self._ids_in(text).items()
+                for student in found & self._roster.with_name(text.replace(word, " "))}
+
+    def _claimed(self, upload: Upload) -> set[str]:
+        return {student for file in upload.files
+                for found in self._ids_in(_stem("/".join(file.path))).values() for student in found}
+
     def _matches(self, upload: Upload, name: str, has_namesake: bool) -> tuple[set[str], bool]:
         """Returns the students whom the upload may belong to, and whether that is certain."""
         roster = self._roster
         if not upload.number:
-            found = roster.with_id(name) or roster.with_name(name)
+            found = roster.with_id(name) or roster.with_name(name) or self._with_name_and_id(name)
             return found, len(found) == 1
         found = roster.with_name(name)
         if upload.platform is Platform.CANVAS:
@@ -170,16 +190,36 @@ class Download:
             numbered = {student for student in found if upload.number in roster.students[student].numbers}
         return numbered or found, len(numbered) == 1 or (len(found) == 1 and not has_namesake)
 
+    def _namesakes(self, uploads: list[Upload]) -> set[str]:
+        """Returns the names that several accounts of one download have, in any spelling that the roster accepts."""
+        groups = defaultdict(list)
+        for upload in uploads:
+            found = frozenset(self._roster.with_name(self._decoded(upload.name)[0]))
+            groups[upload.place, found or upload.name].append(upload)
+        return {upload.name for group in groups.values() if len({upload.number for upload in group} - {""}) > 1
+                for upload in group}
+
+    def _match_all(self, uploads: list[Upload], namesakes: set[str]) -> Iterator[tuple[Upload, set[str], bool]]:
+        """An id in a file's name decides among namesakes. Students name their files, so a disputed id is void."""
+        matches = [(upload, *self._matches(upload, self._decoded(upload.name)[0], upload.name in namesakes))
+                   for upload in uploads]
+        claims: dict[tuple[str, ...], dict[str, set[str]]] = defaultdict(lambda: defaultdict(set))
+        for upload, found, is_certain in matches:
+            claims[upload.place][upload.account] |= found if is_certain else found & self._claimed(upload)
+        for upload, found, is_certain in matches:
+            accounts = claims[upload.place]
+            claim = accounts[upload.account]
+            if not is_certain and len(claim) == 1 and sum(claim <= other for other in accounts.values()) == 1:
+                yield replace(upload, note="told from a namesake by the id in a file's name"), claim, True
+            else:
+                yield upload, found, is_certain
+
     def owners(self, uploads: list[Upload]) -> dict[str, Owner]:
         """Maps ids to uploads. A doubtful upload gets a row of its own, and "" has the files that belong to nobody."""
         owners = defaultdict(Owner, {student: Owner() for student in self._roster.students})
-        accounts = defaultdict(set)
-        for upload in uploads:
-            accounts[upload.place, upload.name].add(upload.number)
-        namesakes = {name for (_, name), numbers in accounts.items() if len(numbers - {""}) > 1}
-        for upload in uploads:
+        namesakes = self._namesakes(uploads)
+        for upload, found, is_certain in self._match_all(uploads, namesakes):
             name, encoding = self._decoded(upload.name)
-            found, is_certain = self._matches(upload, name, upload.name in namesakes)
             numbered = f"{name} ({upload.number})" if upload.number else name
             is_moodle = upload.platform is Platform.MOODLE
             ambiguous = "ambiguous name" + (" (pass Moodle's grading worksheet as a --roster)" if is_moodle else "")

@@ -12,7 +12,7 @@ from typing import Iterable, Sequence
 
 from grade import Grade
 from report import TITLES, check_text, remarks, stage_text
-from roster import Roster
+from roster import Column, Roster, Student
 from similar import NearCopy
 
 FOLDER_BYTES_MAX = 200
@@ -42,7 +42,7 @@ def _csv(rows: Iterable[Sequence[object]]) -> str:
 def _plain_csv(rows: Iterable[Sequence[object]]) -> str:
     """A program reads this form, so only a formula gets an apostrophe."""
     text = io.StringIO()
-    csv.writer(text).writerows([re.sub("^(?=[-=+@])", "'", str(cell)) for cell in row] for row in rows)
+    csv.writer(text).writerows([re.sub(r"^(?!-[\d.,]+$)(?=[-=+@])", "'", str(cell)) for cell in row] for row in rows)
     return text.getvalue()
 
 
@@ -84,19 +84,23 @@ def gradebook_csv(students: dict[str, Grades], weights: Weights, roster: Roster,
     return _csv(rows)
 
 
+def _mark(student: Student, column: Column, grade: Grade | None) -> str:
+    """Canvas would post an empty cell over an existing mark, so an ungraded cell repeats the export."""
+    return f"{round(grade.score * column.points / 100, 2):g}" if grade else student.marks.get(column.heading, "")
+
+
 def import_csv(students: dict[str, Grades], weights: Weights, roster: Roster) -> str:
     """A platform needs its ids unchanged, and takes every other column for an assignment.
 
     Students without a file are left out, so that the import of a late submission changes no other student's marks.
     """
-    columns = roster.columns(list(weights))
+    columns = {name: column for name, column in roster.columns(list(weights)).items() if column.points}
     rows: list[list[object]] = [[*roster.headings, *(column.heading for column in columns.values())]]
     if roster.is_canvas:
         rows.append(["Points Possible", *("" for _ in roster.headings[1:]),
                      *(f"{column.points:g}" for column in columns.values())])
-    rows += [[*student.identity, *(f"{round(grades[name].score * column.points / 100, 2):g}" if name in grades else ""
-                                   for name, column in columns.items())]
-             for student in roster.students.values() if (grades := students[student.id])]
+    rows += [[*student.identity, *(_mark(student, column, grades.get(name)) for name, column in columns.items())]
+             for student in roster.students.values() if (grades := students[student.id]).keys() & columns.keys()]
     return _plain_csv(rows)
 
 

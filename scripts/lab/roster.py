@@ -40,13 +40,19 @@ class Student:
     identity: list[str]  # the cells under Roster.headings
     numbers: set[str] = field(default_factory=set)  # Canvas's user id, or Moodle's participant numbers
     late: set[str] = field(default_factory=set)     # the participant numbers that a worksheet marks as late
+    marks: dict[str, str] = field(default_factory=dict)  # Canvas's cells, by the assignment's heading
 
 
 @dataclass(frozen=True)
 class Column:
     """An assignment in the platform's gradebook."""
     heading: str
-    points: float = 100
+    maximum: str = "100"  # as the roster has it
+
+    @property
+    def points(self) -> float:
+        """Returns 0 if the maximum cannot be read."""
+        return float(self.maximum.replace(",", ".")) if re.fullmatch(r"\d+([.,]\d\d?)?", self.maximum) else 0
 
 
 def _decode(data: bytes, encoding: str | None, warnings: list[str]) -> str:
@@ -103,13 +109,10 @@ def _participant(cell: str) -> str:
     return match[1] if match else ""
 
 
-def _points(cell: str) -> float:
-    return float(cell.replace(",", ".")) if re.fullmatch(r"\d+([.,]\d\d?)?", cell) else 0
-
-
-def _canvas_assignments(header: list[str], rows: list[list[str]]) -> set[Column]:
-    return {Column(heading, _points(cell)) for row in rows if "Points Possible" in row
-            for heading, cell in zip(header, row) if re.search(r"\(\d+\)$", heading) and _points(cell)}
+def _canvas_assignments(header: list[str], rows: list[list[str]]) -> dict[str, Column]:
+    maximums = next((row for row in rows if "Points Possible" in row), [""] * len(header))
+    return {heading: Column(heading, cell) for heading, cell in zip(header, maximums)
+            if re.search(r"\(\d+\)$", heading)}
 
 
 def _spellings(row: list[str], name: str) -> set[str]:
@@ -124,8 +127,8 @@ class Roster:
         self.students: dict[str, Student] = {}
         self.headings: list[str] = []  # the columns by which the platform recognises a student
         self.warnings: list[str] = []
-        self._assignments: set[Column] = set()  # of Canvas
-        self._maximums: set[float] = set()      # of Moodle's worksheets
+        self._assignments: dict[str, Column] = {}  # of Canvas, by heading
+        self._maximums: set[str] = set()           # of Moodle's worksheets
         self._by_id: dict[str, set[str]] = {}
         self._by_name: dict[str, set[str]] = {}
 
@@ -142,12 +145,14 @@ class Roster:
 
     def columns(self, assignments: list[str]) -> dict[str, Column]:
         """An import overwrites marks, so an existing column is used only if it alone names the assignment."""
-        if len(assignments) == len(self._maximums) == 1:
-            return {assignments[0]: Column(assignments[0], min(self._maximums) or 100)}
+        if len(assignments) == len({Column("", maximum).points for maximum in self._maximums}) == 1:
+            return {assignments[0]: Column(assignments[0], min(self._maximums))}
         columns = {}
         for name in assignments:
-            found = [column for column in self._assignments
+            found = [column for column in self._assignments.values()
                      if set(re.findall("[a-z]+", column.heading.lower())).intersection(assignments) == {name}]
+            # A new column with the title of an existing one would be imported over that one.
+            found = [column for column in found if column.heading.rpartition(" (")[0] == name] or found
             columns[name] = found[0] if len(found) == 1 else Column(name)
         return columns
 
@@ -156,7 +161,16 @@ class Roster:
         return {text} if text in self.students else self._by_id.get(_id_key(text), set())
 
     def with_name(self, text: str) -> set[str]:
-        return self._by_name.get(squash(text), set())
+        """A Korean name is often one word, so the roster may not show where its family name ends."""
+        key, words = squash(text), re.findall(r"[^\W_]+", unicodedata.normalize("NFKC", text))
+        found = self._by_name.get(key, set())
+        if not re.fullmatch("[가-힣]+", key):
+            return found
+        if len(words) > 1:
+            cuts = [len(words[0]), -len(words[-1])]
+        else:  # A family name has one or two syllables. A reversed name of two syllables is likely another person's.
+            cuts = [] if found or len(key) < 3 else [1, 2, -1, -2]
+        return found.union(*(self._by_name.get(key[cut:] + key[:cut], ()) for cut in cuts))
 
     def read(self, data: bytes, id_column: str | None = None, encoding: str | None = None) -> None:
         """A further file adds students, or further names and numbers of the same students."""
@@ -182,7 +196,7 @@ class Roster:
             raise LabError("an export of Canvas cannot be combined with another kind; add a column to the export")
         names = _columns(header, NAME_HEADINGS[0])[:1] or _columns(header, *NAME_HEADINGS[1:])
         statuses, logins = _columns(header, "statu[st]"), _columns(header, "github(username)?")
-        self._maximums |= {_points(row[i]) for i in _columns(header, "maximumgrade|bestwertung|notemaximale")
+        self._maximums |= {row[i] for i in _columns(header, "maximumgrade|bestwertung|notemaximale")
                            for row in rows.values()}
         ids, seen = [column, *_columns(header, *ID_HEADINGS)], dict[str, str]()
         for line, row in rows.items():
@@ -199,6 +213,7 @@ class Roster:
                 raise LabError(f"line {line} gives the id {student.id} to a second student")
             student = self.students.setdefault(student.id, student)
             student.numbers.add(row[canvas["ID"]] if canvas else _participant(row[0]))
+            student.marks.update((heading, cell) for heading, cell in zip(header, row) if heading in self._assignments)
             student.late.update(_participant(row[0]) for i in statuses if LATE_STATUS.search(row[i]))
             student.name = student.name or name or " ".join(row[i] for i in logins)
             self._index(student, [row[i] for i in ids if row[i]], _spellings(row, name))

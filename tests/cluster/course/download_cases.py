@@ -112,6 +112,48 @@ def test_moodle():
         equals(f"a name in unmarked {encoding} is matched", "x", texts(read(data, MOODLE))[f"{student}@x.test"])
 
 
+def test_import():
+    export = ('Student,ID,Section,ring (1),ring quiz (2),Lab: raft (3)\nPoints Possible,,,10,5,"{}"\n'
+              'A,1,S,3,,"{}"\nB,2,S,8.50,,\n')
+    grades, weights = {"1": {"ring": Grade()}, "2": {"raft": Grade()}}, {"ring": 1, "raft": 1}
+    files = {"a_1_1_ring.c": "x", "b_2_2_raft.c": "x"}
+    for mark in "19.00", "0", "EX", "-1.50", "":
+        equals(f"an ungraded cell keeps the mark '{mark}'", [f"A,1,S,10,{mark}", "B,2,S,8.50,20"],
+               gradebook.import_csv(grades, weights, roster_of(export.format(20, mark))).splitlines()[2:])
+    for points in "1,000", "20 pts", "0.00", "":
+        room = read(files, export.format(points, 7))
+        equals(f"the maximum '{points}' is reported, and its column is omitted",
+               (["Student,ID,Section,ring (1)", "Points Possible,,,10", "A,1,S,10"], True),
+               (gradebook.import_csv(grades, weights, room.roster).splitlines(),
+                f"'{points}' cannot be read" in room.import_remarks(list(weights))[1]))
+    for text in "Student,ID,Section,ring (1)\nA,1,S,", "Email,Maximum Grade\na,Pass":
+        equals("no other unknown maximum is taken for 100", 0, roster_of(text).columns(["ring"])["ring"].points)
+    equals("without the old marks, empty cells are reported", True,
+           "can erase marks" in read(files, "ID,Name\n1,A\n2,B").import_remarks(list(weights))[-1])
+
+
+def test_korean_names():
+    def moodle(*uploads):
+        return {f"{name}_{i}_assignsubmission_file/{file}": str(i) for i, (name, file) in enumerate(uploads, 1)}
+
+    for family, given in ("이", "바다"), ("남궁", "구름"):
+        forms = [gap.join(words) for words in ((family, given), (given, family)) for gap in ("", " ")]
+        equals(f"a family name of length {len(family)} matches in either order", [{"s": "1"}] * 16,
+               [texts(read(moodle((name, "raft.c")), f"ID,Name\ns,{listed}")) for name in forms for listed in forms])
+    equals("two readings are ambiguous", {"a": "", "b": "", "민 정 (1)": "1"},
+           texts(read(moodle(("민 정", "raft.c")), "ID,Name\na,정민\nb,민정")))
+    equals("two accounts are not merged by their order", "",
+           texts(read(moodle(("바다 이", "raft.c"), ("이바다", "raft.c")), "ID,Name\ns,이바다"))["s"])
+    roster = "ID,Name\n1001,이바다\n1002,이바다\n1003,김구름\n2,이바다"
+    for text, names, expected in (("tells namesakes apart", ("raft_1002.c", "1001이바다raft.c"), ["2", "1", "", ""]),
+                                  ("is void if two use it", ("raft_1002.c", "1002/raft.c"), [""] * 4),
+                                  ("is no stranger's, and no copy number", ("raft_1003.c", "raft-2.c"), [""] * 4)):
+        room = read(moodle(*(("바다 이", name) for name in names)), roster)
+        equals(f"an id in a file's name {text}", expected, list(texts(room).values())[:4])
+    equals("a file or folder can have a name and an id", ["a", "b", "", "", "c"], list(texts(read(
+        {"1001_이바다_raft.c": "a", "바다 이(1002)/raft.c": "b", "이바다_1003/raft.c": "c"}, roster)).values()))
+
+
 def test_folders():
     clone = {"scripts/lab.sh": "", "src/model/ring.c": "ours", "src/course/raft/start.c": START, "README.md": ""}
     for folder in "lab-1-submissions/lab-1-", "lab-1-", "lab-1-2026/":
@@ -251,6 +293,6 @@ def test_similarity():
            similar.python_as_c('def f(\n  a):  # it\'s mine\n    """Halves."""\n\n    return a//2\n'))
 
 
-for test in (test_canvas, test_moodle, test_folders, test_choices, test_resubmissions, test_strays, test_messages,
-             test_archives, test_rosters, test_similarity):
+for test in (test_canvas, test_moodle, test_import, test_korean_names, test_folders, test_choices, test_resubmissions,
+             test_strays, test_messages, test_archives, test_rosters, test_similarity):
     test()
