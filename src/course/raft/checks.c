@@ -110,6 +110,28 @@ static void stale_heartbeats(struct script *s, struct prng *dice)
     STEP(s, EXPECT_LEADER, ALL);
 }
 
+static void no_majority(struct script *s, struct prng *dice)
+{
+    (void)dice;
+    STEP(s, EXPECT_STALEMATE, ALL);
+}
+
+static void succession(struct script *s, struct prng *dice)
+{
+    STEP(s, EXPECT_LEADER, ALL);
+    STEP(s, EXPECT_LEADER, FOLLOWERS);
+    no_majority(s, dice);
+}
+
+/* Nodes that hold no election cannot get one wrong, so a check also needs proof that a majority, and only a majority,
+ * replaces a leader. The scenario comes first, because its violations of safety count in any case. */
+static void election_check(script_writer *write, uint32_t variations)
+{
+    script_check(write, variations);
+    script_check(no_majority, 1);
+    script_check(succession, 1);
+}
+
 /* ---- Part 2: replication */
 
 static void puts_and_gets(struct script *s, struct prng *dice)
@@ -389,31 +411,31 @@ static void recovery_check(script_writer *write, uint32_t variations)
     "follower commit no further than the last entry of the message."
 
 /* stage, name, function, script, variations, hint */
-#define CHECKS(X)                                                                           \
-    X(ELECTION, first_leader, script_check, first_leader, 6, GENERAL_HINT)                  \
-    X(ELECTION, leader_fails, script_check, leader_fails, 6, GENERAL_HINT)                  \
-    X(ELECTION, minority, script_check, minority, 18, GENERAL_HINT)                         \
-    X(ELECTION, rival_candidates, script_check, rival_candidates, 18, GENERAL_HINT)         \
-    X(ELECTION, late_votes, script_check, late_votes, 6, GENERAL_HINT)                      \
-    X(ELECTION, stale_heartbeats, script_check, stale_heartbeats, 3, GENERAL_HINT)          \
-    X(ELECTION, random_elections, script_check, script_random_elections, 12, GENERAL_HINT)  \
-    X(REPLICATION, puts_and_gets, script_check, puts_and_gets, 6, MATCHING_HINT)            \
-    X(REPLICATION, logs_diverge, script_check, logs_diverge, 30, MATCHING_HINT)             \
-    X(REPLICATION, stale_tail, script_check, stale_tail, 12, TAIL_HINT)                     \
-    X(REPLICATION, stale_candidate, script_check, stale_candidate, 18, LOSS_HINT)           \
-    X(REPLICATION, hopeless_candidate, script_check, hopeless_candidate, 3, LOSS_HINT)      \
-    X(REPLICATION, conflicting_tail, script_check, conflicting_tail, 6, CONFLICT_HINT)      \
-    X(REPLICATION, late_entries, script_check, late_entries, 6, TRUNCATION_HINT)            \
-    X(REPLICATION, deposed_leader, script_check, deposed_leader, 36, GENERAL_HINT)          \
-    X(REPLICATION, new_leader_reads, script_check, new_leader_reads, 24, GENERAL_HINT)      \
-    X(REPLICATION, figure_8, script_check, figure_8, 36, GENERAL_HINT)                      \
-    X(REPLICATION, leader_returns, script_check, leader_returns, 24, RETURN_HINT)           \
-    X(REPLICATION, random_requests, script_check, script_random_requests, 30, GENERAL_HINT) \
-    X(RECOVERY, all_restart, recovery_check, all_restart, 6, GENERAL_HINT)                  \
-    X(RECOVERY, vote_survives, recovery_check, vote_survives, 90, GENERAL_HINT)             \
-    X(RECOVERY, vote_in_known_term, recovery_check, vote_in_known_term, 18, GENERAL_HINT)   \
-    X(RECOVERY, entry_survives, recovery_check, entry_survives, 36, GENERAL_HINT)           \
-    X(RECOVERY, replaced_entries, recovery_check, replaced_entries, 9, GENERAL_HINT)        \
+#define CHECKS(X)                                                                            \
+    X(ELECTION, first_leader, election_check, first_leader, 6, GENERAL_HINT)                 \
+    X(ELECTION, leader_fails, election_check, leader_fails, 6, GENERAL_HINT)                 \
+    X(ELECTION, minority, election_check, minority, 18, GENERAL_HINT)                        \
+    X(ELECTION, rival_candidates, election_check, rival_candidates, 18, GENERAL_HINT)        \
+    X(ELECTION, late_votes, election_check, late_votes, 6, GENERAL_HINT)                     \
+    X(ELECTION, stale_heartbeats, election_check, stale_heartbeats, 3, GENERAL_HINT)         \
+    X(ELECTION, random_elections, election_check, script_random_elections, 12, GENERAL_HINT) \
+    X(REPLICATION, puts_and_gets, script_check, puts_and_gets, 6, MATCHING_HINT)             \
+    X(REPLICATION, logs_diverge, script_check, logs_diverge, 30, MATCHING_HINT)              \
+    X(REPLICATION, stale_tail, script_check, stale_tail, 12, TAIL_HINT)                      \
+    X(REPLICATION, stale_candidate, script_check, stale_candidate, 18, LOSS_HINT)            \
+    X(REPLICATION, hopeless_candidate, script_check, hopeless_candidate, 3, LOSS_HINT)       \
+    X(REPLICATION, conflicting_tail, script_check, conflicting_tail, 6, CONFLICT_HINT)       \
+    X(REPLICATION, late_entries, script_check, late_entries, 6, TRUNCATION_HINT)             \
+    X(REPLICATION, deposed_leader, script_check, deposed_leader, 36, GENERAL_HINT)           \
+    X(REPLICATION, new_leader_reads, script_check, new_leader_reads, 24, GENERAL_HINT)       \
+    X(REPLICATION, figure_8, script_check, figure_8, 36, GENERAL_HINT)                       \
+    X(REPLICATION, leader_returns, script_check, leader_returns, 24, RETURN_HINT)            \
+    X(REPLICATION, random_requests, script_check, script_random_requests, 30, GENERAL_HINT)  \
+    X(RECOVERY, all_restart, recovery_check, all_restart, 6, GENERAL_HINT)                   \
+    X(RECOVERY, vote_survives, recovery_check, vote_survives, 90, GENERAL_HINT)              \
+    X(RECOVERY, vote_in_known_term, recovery_check, vote_in_known_term, 18, GENERAL_HINT)    \
+    X(RECOVERY, entry_survives, recovery_check, entry_survives, 36, GENERAL_HINT)            \
+    X(RECOVERY, replaced_entries, recovery_check, replaced_entries, 9, GENERAL_HINT)         \
     X(RECOVERY, random_crashes, recovery_check, script_random_crashes, 30, GENERAL_HINT)
 
 #define DEFINE_RUN(part, id, function, script, variations, text) \

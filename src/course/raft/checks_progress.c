@@ -85,6 +85,19 @@ static void expect_no_leader(uint32_t group)
     testbed.flaky_percent = 0;
 }
 
+/* The wait is as long as an election may take, so nodes that take turns by the clock cannot sit it out. */
+static void expect_stalemate(uint32_t group)
+{
+    KV_ASSERT(group == ALL);
+    hosts_each (from, ALL)
+        hosts_each (to, ALL)
+            testbed.routes[from->id][to->id].cut = (from->id - 1) / 2 != (to->id - 1) / 2;
+    struct minority everyone = {ALL, judge.highest_term};
+    if (testbed_run(has_usurper, &everyone, PROGRESS_MS))
+        judge_fail(MINORITY_LEADER, "n%u has won an election, although no node could reach a majority.",
+                   usurper_in(&everyone)->id);
+}
+
 static void expect_calm(uint32_t group)
 {
     expect_leader(group);
@@ -245,6 +258,7 @@ void script_expect(const struct script_step *step)
     switch (step->verb) {
     case EXPECT_LEADER: expect_leader(group); break;
     case EXPECT_NO_LEADER: expect_no_leader(group); break;
+    case EXPECT_STALEMATE: expect_stalemate(group); break;
     case EXPECT_CALM: expect_calm(group); break;
     case EXPECT_SUCCESSOR: expect_successor(group, &testbed.hosts[__builtin_ctz(step->peers)]); break;
     case EXPECT_CAMPAIGN: expect_campaign(group, &testbed.hosts[__builtin_ctz(step->peers)]); break;

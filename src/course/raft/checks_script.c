@@ -176,6 +176,7 @@ static bool perform(const struct script_step *step, uint32_t slow_percent)
     case WAIT: testbed_run(NULL, NULL, step->amount); break;
     case EXPECT_LEADER:
     case EXPECT_NO_LEADER:
+    case EXPECT_STALEMATE:
     case EXPECT_CALM:
     case EXPECT_SERVICE:
     case EXPECT_SUCCESSOR:

@@ -40,6 +40,7 @@ static const char *pattern_of(const struct script_step *step)
     case AWAIT_APPLY: return "Wait until $w applies an entry.";
     case EXPECT_LEADER: return "Run $w$g, and expect one leader.";
     case EXPECT_NO_LEADER: return "Run $w$g, with duplicated messages, and expect no new leader there.";
+    case EXPECT_STALEMATE: return "Link only n1 to n2 and n3 to n4, and expect no new leader.";
     case EXPECT_CALM: return "Run $w$g, and expect the leader to stay.";
     case EXPECT_SERVICE: return "Run $w$g. Expect a put of k0 and a get of every key to succeed.";
     case EXPECT_SUCCESSOR: return "Run $w$g, with one-way links from $p, and expect one leader.";

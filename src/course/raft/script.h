@@ -47,6 +47,7 @@ enum verb {
     /* These steps end all faults among `who`, and cut `who` off from the others. */
     EXPECT_LEADER,
     EXPECT_NO_LEADER, /* `who` must be a minority. */
+    EXPECT_STALEMATE, /* `who` must be all five nodes, which are then partitioned into minorities. */
     EXPECT_CALM,
     EXPECT_SERVICE,
     EXPECT_SUCCESSOR, /* The node `peers`, a deposed leader, still reaches `who`, but hears no reply. */
