@@ -16,6 +16,7 @@ from assignment import Language
 from bridge import ENDLESS, Session, failure
 from grade import Grade, Options, run_checks
 from plot import MeasurementError, availability_svg, availability_text, read_availability
+from portability import newer_syntax
 from report import TITLES, grade_json, remarks
 from verdict import Check, Records, Stage, Verdict, parse_checks, parse_records, parse_verdict, printable
 
@@ -153,6 +154,7 @@ class Grader:
         self._grade, self._printed = self._open(source), {}
         self._chosen = [check for check in self._all if part in ("", check.stage.name.lower())]
         if not self._grade.compile_error:
+            self._grade.newer_syntax = newer_syntax(source, f"{self._assignment}.py")
             options = Options(only=only or None, time_factor=TIME_FACTOR, language=Language.PYTHON)
             run_checks(self, options, self._grade, lambda stage: None)
         self._post_grade()

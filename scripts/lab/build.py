@@ -173,7 +173,7 @@ class Toolchain:
             raise CompileError(f"Python ended while it was loading {source}.\n{_shorten(outcome.tail)}")
         missing, _, error = read_untrusted(report).partition("\n")
         if error:
-            raise CompileError(printable(_shorten(error).splitlines()))
+            raise CompileError(printable([*_shorten(error).splitlines(), *interpreter.version_advice(error)]))
         bridge = self.settings["bridge"]
         return Compiled("", sorted(set(boundary.PYTHON_SYSTEM_ACCESS.findall(text.decode(errors="replace")))),
                         [*bridge, *_wrap_options(_defined_symbols(bridge))],

@@ -119,6 +119,7 @@ class StageResult:
 class Grade:
     compile_error: str = ""
     warnings: str = ""
+    newer_syntax: str = ""  # the warning of portability.py
     stages: list[StageResult] = field(default_factory=list)
     system_access: list[str] = field(default_factory=list)
     missing: list[str] = field(default_factory=list)  # the functions that the starting file's stubs replace

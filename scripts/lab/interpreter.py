@@ -1,6 +1,7 @@
 """Lays out a student's Python file as the program that src/course/bridge/process.c starts."""
 from __future__ import annotations
 
+import re
 import shlex
 import shutil
 import sys
@@ -13,6 +14,14 @@ EXECUTABLE = Path(sys.executable).resolve()
 # A sandbox must also contain an interpreter that is installed outside /usr.
 INSTALLATION = [path for path in (EXECUTABLE, Path(sys.base_prefix, "lib"), EXECUTABLE.parents[1] / "lib")
                 if path.exists()]
+
+
+def version_advice(error: str) -> list[str]:
+    """Returns lines to add to an error that newer syntax or a newer library can cause while a file is loaded."""
+    if not re.search(r"\b(Syntax|Import|ModuleNotFound|Attribute|Type)Error\b", error):
+        return []
+    return [f"This grader runs Python 3.{sys.version_info.minor}. If the file loads in the browser or on another "
+            "machine, it needs a newer Python."]
 
 
 def stage(assignment: Assignment, text: bytes, shown_name: str, folder: Path) -> Path:

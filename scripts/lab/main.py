@@ -15,13 +15,14 @@ from typing import Callable
 
 from assignment import (Assignment, CompileError, LabError, Language, all_assignments, find_assignment,
                         write_starting_files)
-from build import Toolchain
+from build import Toolchain, without_bom
 from classroom import grade_class, read_class, read_rosters, write_near_copies, write_results
 from cluster import CLUSTER_SCRIPT, start_cluster
 from export import export
 from grade import Grade, Options, grade_file, ticket
 from gradebook import tickets_csv
 from plot import MeasurementError, availability_svg, availability_text, measure
+from portability import newer_syntax
 from report import grade_json, remarks, stage_text
 from roster import Roster
 from sandbox import Sandbox, why_unavailable
@@ -144,6 +145,8 @@ def grade_command(args: argparse.Namespace) -> int:
     diagram = _diagram_path(args, source)
     grade = grade_file(Toolchain(assignment, args.build, "course-runner"), source, options,
                        lambda stage: None if args.json else print(stage_text(stage), flush=True))
+    if Language.of(source) is Language.PYTHON and not grade.compile_error:
+        grade.newer_syntax = newer_syntax(without_bom(source.read_bytes()).decode(errors="replace"), str(source))
     for page in grade.diagrams.values():
         diagram.write_text(page, encoding="utf-8")
     if args.json:
@@ -296,6 +299,10 @@ def class_command(args: argparse.Namespace) -> int:
     if not args.roster and any(assignment.needs_student for assignment in assignments):
         _warn(f"without --roster, ids such as '{min(room.submissions)}' choose the bugs of hunt; the marks are right "
               "only if the tickets have the same ids")
+    for column in room.roster.columns(list(weights)).values():
+        if not column.points:
+            _warn(f"import.csv will omit '{column.heading}', because the roster gives its possible points as "
+                  f"'{column.maximum}'; write a positive number such as 100 or 12.5 there, and grade again")
     toolchains = []
     for assignment in assignments:
         print(f"Preparing {assignment.name} (weight {weights[assignment.name]:g}), {room.turnout(assignment.name)}.",

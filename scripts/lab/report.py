@@ -48,7 +48,7 @@ def remarks(grade: Grade) -> list[str]:
     """Returns the paragraphs that concern the whole file."""
     if grade.compile_error:
         return [f"The file is rejected:\n{textwrap.indent(grade.compile_error, '  ')}"]
-    paragraphs = []
+    paragraphs = [grade.newer_syntax] if grade.newer_syntax else []
     if grade.missing:
         paragraphs.append(f"The file does not define {', '.join(grade.missing)}. "
                           "The stubs of the starting file ran instead.")
@@ -89,7 +89,7 @@ def grade_json(grade: Grade, diagram: Path) -> dict[str, object]:
         "score": grade.score,
         "max_score": 100,
         "compile_error": grade.compile_error or None,
-        "warnings": grade.warnings or None,
+        "warnings": grade.warnings or grade.newer_syntax or None,
         "unsafe": bool(grade.violations),
         "diagram": str(diagram) if grade.diagrams else None,
         "why_no_diagram": grade.why_no_diagram or None,

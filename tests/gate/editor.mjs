@@ -136,6 +136,8 @@ await run({
         await visit('quorum');
         await grade('def f(:\n');
         await shows('a syntax error has its line', '#remarks', 'quorum.py:1: SyntaxError');
+        await grade(writing('f"{request["n"]}"'), 'unit');
+        await shows('so has syntax that an older Python rejects', '#remarks', `Python is older.\n  ${place}`);
         await grade('while True: pass\n');
         await shows('a loop outside the functions is stopped', '#remarks', 'endless loop outside');
         await grade(writing('1 / 0'), 'unit');

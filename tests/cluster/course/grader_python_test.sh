@@ -38,7 +38,10 @@ fault cpu_limit "endless loop.*$FILE:$line" 'while True: pass'
 fault blocked_limit 'slept' 'import select; select.select([], [], [])'
 fault output_limit 'printed more' 'while True: print(" " * 60000)'
 echo 'def broken(' >$FILE
-exits "a syntax error is a result" 1 'quorum.py:1: SyntaxError.*Score: 0 of' grade
+exits "a syntax error is a result" 1 'quorum.py:1: SyntaxError.*runs Python 3\.[0-9]+.*Score: 0 of' grade
+{ cat "$SOLUTION"; printf 'match 1:\n    case 1: pass\n'; } >$FILE
+run grade --only versions_are_ordered
+matches "newer syntax is pointed out" 'needs Python 3\.10|runs Python 3\.9' "$out"
 echo 'import solution' >$FILE
 exits "only the standard library can be imported" 1 'standard library.*Score: 0 of' grade
 echo 'unrelated = 1' >$FILE

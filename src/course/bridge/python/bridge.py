@@ -5,6 +5,7 @@ sys.path, and every run of a check needs a new Session. docs/course/internals.md
 """
 from __future__ import annotations
 
+import __future__
 import builtins
 import contextlib
 import importlib
@@ -127,7 +128,8 @@ class Session:
         loaded = sys.modules[name] = ModuleType(name)  # dataclasses and pickle look a class up through its module.
         vars(loaded)["__builtins__"] = {**vars(builtins), "__import__": import_module, "exit": sys.exit,
                                         "print": self._print}
-        exec(compile(source, filename, "exec", dont_inherit=True), vars(loaded))
+        # Python 3.14 defers annotations. Without this flag, older versions would reject a name that is defined later.
+        exec(compile(source, filename, "exec", __future__.annotations.compiler_flag, dont_inherit=True), vars(loaded))
         return loaded
 
     def _print(self, *values: object, **options: Any) -> None:
