@@ -19,7 +19,7 @@ for report in "${!STUDENTS[@]}"; do
 done
 
 sed 's/scenarios\[hunt_report() - 1\]/scenarios[1]/' src/course/hunt/solution.c >"$TMP/hunt.c"
-exits "another student's solution earns only the first check" 1 'Score: 17 of 100' grade "${STUDENTS[3]}" "$TMP/hunt.c"
+exits "another student's solution earns only the first check" 1 'Score: 10 of 100' grade "${STUDENTS[3]}" "$TMP/hunt.c"
 
 report_of() { grade "$1" src/course/hunt/start.c --only passes_on_correct_code "${@:2}" | tr -s ' \n' ' ' | grep -o 'report [0-9]*'; }
 secret_report=$(report_of s1 --secret autumn)

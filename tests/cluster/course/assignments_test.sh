@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Every assignment's reference solution scores 100, its starting file scores 0, and its typical mistakes are caught.
+# Its lazy submissions stay within their bounds.
 # Real nodes run on each reference solution. KV_LONG=1 grades with all seeds, public and secret.
 # modes: none
 # long

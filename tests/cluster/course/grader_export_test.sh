@@ -10,8 +10,8 @@ exits "export writes a repository" 0 'git init' "$TOP/scripts/lab.sh" export "$S
 exits "export overwrites nothing" 2 'already exists' "$TOP/scripts/lab.sh" export "$STARTER"
 cd "$STARTER" || die "the repository exists"
 
-equals "it has no solutions, mistakes, answers, tests or history" '' \
-    "$(find . -name 'solution*' -o -name 'mistakes*' -o -name answers.md -o -name tests -o -name .git)"
+equals "it has no solutions, mistakes, lazy submissions, answers, tests or history" '' \
+    "$(find . -name 'solution*' -o -name 'mistakes*' -o -name 'lazy*' -o -name answers.md -o -name tests -o -name .git)"
 equals "it lacks the pages for Gureum's developers" '' \
     "$(find docs -name contributing.md -o -path docs/course/internals.md)"
 equals "its links lead to pages that it has" '' \

@@ -1,0 +1,81 @@
+"""The cases of marking_test.sh."""
+from __future__ import annotations
+
+import sys
+
+from assignment import TOP
+from bridge import Session
+from grade import Grade, Options, run_checks
+from gradebook import gradescope_json
+from portability import newer_syntax
+from report import remarks
+from verdict import Check, Stage, Verdict
+from verify import lazy_objection
+
+VERDICTS = {"+": Verdict("passed", ""), "-": Verdict("wrong_result", ""), "c": Verdict("crash", "a crash"),
+            "!": Verdict("wrong_result", "", violated="agreement")}
+# Each source, with the first Python 3 that accepts it.
+SYNTAX = {'''f"{m['a']:>{w}} \\" \\n {{#}} {'#'}"''': 9, 'f"""{m["a"]\n}"""': 9, "m[(*a, 1)], m[()]": 9,
+          '''f"{f'{x:#x}'}" "a"''': 9, "match x:\n case 1: pass": 10, "m[*a]": 11, "try: f()\nexcept* E: pass": 11,
+          'f"{m["a"]}"': 12, '''rf"{f'{m["a"]}'}"''': 12, '''f"{'\\n'.join(a)}"''': 12, 'f"{a +\n b}"': 12,
+          'f"""{a # b\n}"""': 12, 'f"{a:{m["w"]}}"': 12, "type A = int": 12, "def f[T](a: T): pass": 12,
+          "class A[T = int]: pass": 13, "try: f()\nexcept A, B: pass": 14, 't"{a}"': 14}
+
+
+def equals(text: str, expected: object, actual: object) -> None:
+    print(f"ok - {text}" if expected == actual else f"not ok - {text}: expected {expected!a}, got {actual!a}")
+
+
+class ScriptedRunner:
+    """Has a word for each stage, with a key of VERDICTS for each check."""
+
+    def __init__(self, script: str) -> None:
+        self._stages = script.split(" ")
+
+    def checks(self) -> list[Check]:
+        return [Check(0, stage, 1, 1, key, "") for stage, word in zip(Stage, self._stages) for key in word]
+
+    def run(self, check: Check, seed: int, cpu_seconds: int) -> Verdict:
+        return VERDICTS[check.name]
+
+
+def graded(script: str) -> Grade:
+    grade = Grade()
+    run_checks(ScriptedRunner(script), Options(), grade, lambda stage: None)
+    return grade
+
+
+def test_credit() -> None:
+    half = graded("++-- + + +")
+    equals("with half of the unit cases, simulations earn nothing", 20, half.score)
+    equals("nor do they in Gradescope", 20, sum(test["score"] for test in gradescope_json(half, [])["tests"]))
+    equals("the report says what is needed", True, "once 3 of the 4 unit cases pass" in remarks(half)[0])
+    equals("they still find a violation of safety", 1, len(graded("+--- + ! +").violations))
+    equals("with more than half, they count", 80, graded("+++- + + +").score)
+    equals("so they do if no unit case was chosen", 50, graded(" +-").score)
+
+
+def test_lazy_bounds() -> None:
+    for script, objection in {"+-- + + +": "", "+++----- - - -": "Unit cases: 15.0 of 40.0 points",
+                              " +-- - -": "the score is 17", "c - - -": "c: a crash"}.items():
+        equals(f"verify judges the lazy result '{script}'", objection, lazy_objection(graded(script)))
+    equals("a lazy submission must compile", "error", lazy_objection(Grade(compile_error="error")))
+
+
+def test_versions() -> None:
+    for source, minor in SYNTAX.items():
+        try:
+            compile(source, "a.py", "exec")
+        except SyntaxError:
+            equals(f"{source!a} is too new for this Python", True, minor > sys.version_info.minor)
+        else:
+            equals(f"{source!a} needs Python 3.{minor}", f"3.{minor}" if minor > 9 else "",
+                   newer_syntax(source, "a.py").partition("needs Python ")[2].partition(",")[0])
+    equals("the course's own files need no newer Python", "",
+           "".join(newer_syntax(path.read_text("utf-8"), str(path)) for path in TOP.glob("src/course/*/python/s*.py")))
+    equals("every Python defers annotations, as the browser's does", "",
+           Session("quorum", "def compare_versions(a: Later, b: int | None): pass", "a.py").error)
+
+
+for test in test_credit, test_lazy_bounds, test_versions:
+    test()
