@@ -203,7 +203,7 @@ def _why_nothing_to_draw(failures: list[CheckResult]) -> str:
 def _reason_to_withhold(stage: StageResult, first: StageResult) -> str:
     """The rest of Gureum can carry a simulation although the student's functions do next to nothing.
 
-    Only the unit cases show that the progress is the student's. The simulations still run, to find violations of safety.
+    Only the unit cases show that the progress is the student's. Simulations still run, to find violations of safety.
     """
     passed, needed = sum(result.status == "passed" for result in first.checks), len(first.checks) // 2 + 1
     if first.stage != Stage.UNIT or stage is first or passed >= needed:

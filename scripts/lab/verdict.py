@@ -70,7 +70,8 @@ def parse_checks(records: Records) -> list[Check]:
     rows = [row for _, text in records if (row := re.fullmatch(CHECK_RECORD, text))]
     if len(rows) != len(records):
         return []
-    return [Check(index, Stage(int(row[1])), int(row[2]), int(row[3]), row[4], row[5]) for index, row in enumerate(rows)]
+    return [Check(index, Stage(int(row[1])), int(row[2]), int(row[3]), row[4], row[5])
+            for index, row in enumerate(rows)]
 
 
 def parse_verdict(records: Records, output: str, cpu_seconds: float, ending: tuple[str, str]) -> Verdict:

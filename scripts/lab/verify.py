@@ -78,9 +78,9 @@ def read_lazy(assignment: Assignment) -> dict[str, str]:
 
 
 def lazy_objection(grade: Grade) -> str:
-    """A file that is rejected, or that crashes, has a low score for the wrong reason, and so proves nothing."""
+    """A file that is rejected, or that crashes in the first stage, has a low score for the wrong reason."""
     objections = [f"{result.check.name}: {result.verdict.message}" for result in grade.failures
-                  if result.verdict and result.verdict.kind != "wrong_result"]
+                  if result in grade.stages[0].checks and result.verdict and result.verdict.kind != "wrong_result"]
     objections += [f"{TITLES[stage.stage]}: {stage.points:.1f} of {stage.max_points:.1f} points"
                    for stage in grade.stages if round(3 * stage.points - stage.max_points, 6) > 0]
     if grade.score > LAZY_SCORE_MAX:
