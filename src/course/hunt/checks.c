@@ -93,12 +93,24 @@ static bool fails_with_bug(enum expectations expectations)
     return fails;
 }
 
+/* Two bugs can also show by accident: one in any put that wins a race, and one in any quick restart. */
+static bool aims_at_bug(struct hunt_usage on_correct_code)
+{
+    int bug = pool[hunt_report() - 1].bug;
+    if (bug == BUG(quorum_off_by_one))
+        return on_correct_code.hindrances;
+    return bug != BUG(clock_back) || on_correct_code.clock_shifts;
+}
+
 static void exposes_the_bug(void)
 {
     passes_on_correct_code();
+    bool is_aimed = aims_at_bug(hunt_usage());
     CHECK(fails_with_bug(EXPECTATIONS_COUNT),
           "With the bug of report %d, these steps violated no guarantee and no expectation: the bug stayed "
           "hidden.\nClue: %s",
+          hunt_report(), pool[hunt_report() - 1].clue);
+    CHECK(is_aimed, "The bug of report %d showed only by accident, because no fault forces it.\nClue: %s",
           hunt_report(), pool[hunt_report() - 1].clue);
 }
 

@@ -8,6 +8,8 @@ enum expectations { EXPECTATIONS_COUNT, EXPECTATIONS_IGNORED };
 
 struct hunt_usage {
     uint32_t operations, faults;
+    uint32_t hindrances; /* slow links, slow disks, and operations that failed */
+    uint32_t clock_shifts;
 };
 
 /* The student's hunt_scenario() as a scenario of the simulator. */

@@ -127,6 +127,7 @@ static struct hunt_result perform(const char *function, int coordinator, struct 
     while (!run->answer.done)
         sim_run(run->sim, 1000);
     struct hunt_result result = {.status = status_of(&run->answer)};
+    current.usage.hindrances += result.status == HUNT_FAILED || result.status == HUNT_UNKNOWN;
     if (ask.kind == HISTORY_GET && result.status == HUNT_OK)
         (void)snprintf(result.value, sizeof result.value, "%s", (const char *)run->answer.value.data);
     char value[TEXT_MAX + sizeof " = \"\""] = "", ttl[48] = "";
@@ -198,6 +199,7 @@ void hunt_delay(int from, int ms)
 {
     uint32_t sender = fault_at(__func__, from);
     check_ms(__func__, ms, 1, 10000);
+    current.usage.hindrances++;
     check_step("messages from node %d take %d ms", from, ms);
     for (uint32_t to = 1; to <= HUNT_NODES; to++) {
         struct sim_link *link = link_of(current.run, sender, to);
@@ -218,6 +220,7 @@ void hunt_slow_disk(int node, int ms)
     uint32_t target = fault_at(__func__, node);
     check_ms(__func__, ms, 0, 10000);
     check_step("the disk of node %d takes up to %d ms", node, ms);
+    current.usage.hindrances += ms != 0;
     slow_disk(current.run, target, (uint64_t)ms);
 }
 
@@ -233,6 +236,7 @@ void hunt_shift_clock(int node, int ms)
     uint32_t target = fault_at(__func__, node);
     check_ms(__func__, ms, -60000, 60000);
     check_step("the clock of node %d is off by %d ms", node, ms);
+    current.usage.clock_shifts += ms != 0;
     shift_clock(current.run, target, ms);
 }
 
