@@ -56,6 +56,7 @@ nav:
       - docs/reference/commands.md
       - docs/reference/metrics.md
   - Internals:
+      - docs/internals/dynamo.md
       - docs/internals/architecture.md
       - docs/internals/requests.md
       - docs/internals/multi-key.md
