@@ -47,6 +47,8 @@ class Classroom:
                    if 0 < len(self.submissions[student].sources) < len(assignments)]
         gaps = ("repeat the roster's marks, so that export must be current" if self.roster.is_canvas else
                 "are empty, and can erase marks unless you grade one assignment at a time")
+        if not any(column.points for column in self.roster.columns(assignments).values()):
+            return ["the file has no marks, because the possible points cannot be read"]
         return [*(f"{name} is the column '{column.heading}', out of {column.points:g}" if column.points else
                   f"{name} is omitted, because '{column.maximum}' cannot be read as its possible points"
                   for name, column in self.roster.columns(assignments).items()),

@@ -210,7 +210,7 @@ class Download:
             accounts = claims[upload.place]
             claim = accounts[upload.account]
             if not is_certain and len(claim) == 1 and sum(claim <= other for other in accounts.values()) == 1:
-                yield replace(upload, note="told from a namesake by the id in a file's name"), claim, True
+                yield replace(upload, note="has a namesake; matched by the id in the file's name"), claim, True
             else:
                 yield upload, found, is_certain
 
@@ -222,7 +222,8 @@ class Download:
             name, encoding = self._decoded(upload.name)
             numbered = f"{name} ({upload.number})" if upload.number else name
             is_moodle = upload.platform is Platform.MOODLE
-            ambiguous = "ambiguous name" + (" (pass Moodle's grading worksheet as a --roster)" if is_moodle else "")
+            worksheet = "pass Moodle's grading worksheet as a --roster, or " if is_moodle else ""
+            ambiguous = f"ambiguous name ({worksheet}put the roster's id into the file's name)"
             if is_certain:
                 student = min(found)
                 if is_moodle:

@@ -85,8 +85,20 @@ def gradebook_csv(students: dict[str, Grades], weights: Weights, roster: Roster,
 
 
 def _mark(student: Student, column: Column, grade: Grade | None) -> str:
-    """Canvas would post an empty cell over an existing mark, so an ungraded cell repeats the export."""
-    return f"{round(grade.score * column.points / 100, 2):g}" if grade else student.marks.get(column.heading, "")
+    """Canvas would post an empty cell over an existing mark, so an ungraded or excused cell repeats the export."""
+    old = student.marks.get(column.heading, "")
+    return f"{round(grade.score * column.points / 100, 2):g}" if grade and old.upper() != "EX" else old
+
+
+def changed_marks(students: dict[str, Grades], weights: Weights, roster: Roster) -> dict[str, list[str]]:
+    """Describes the existing marks that an import would change, by the heading of their column."""
+    changes: dict[str, list[str]] = {}
+    for name, column in roster.columns(list(weights)).items():
+        for student in roster.students.values():
+            old, new = student.marks.get(column.heading), _mark(student, column, students[student.id].get(name))
+            if column.points and old and new not in (old, re.sub(r"[.,]0*$|(?<=[.,]\d)0$", "", old).replace(",", ".")):
+                changes.setdefault(column.heading, []).append(f"{roster.label(student.id)}: {old} to {new}")
+    return changes
 
 
 def import_csv(students: dict[str, Grades], weights: Weights, roster: Roster) -> str:

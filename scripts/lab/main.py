@@ -22,6 +22,7 @@ from export import export
 from grade import Grade, Options, grade_file, ticket
 from gradebook import tickets_csv
 from plot import MeasurementError, availability_svg, availability_text, measure
+from gradebook import changed_marks
 from portability import newer_syntax
 from report import grade_json, remarks, stage_text
 from roster import Roster
@@ -309,13 +310,16 @@ def class_command(args: argparse.Namespace) -> int:
               file=sys.stderr)
         toolchains.append(Toolchain(assignment, args.build, "course-runner", sandbox))
     options = Options(secret=args.secret, time_factor=args.time_factor)
-    write_results(room, grade_class(room, toolchains, options, args.jobs, out), weights, out)
+    students = grade_class(room, toolchains, options, args.jobs, out)
+    write_results(room, students, weights, out)
+    for heading, changes in changed_marks(students, weights, room.roster).items():
+        _warn(f"import.csv changes existing marks in the column '{heading}': {'; '.join(changes)}")
     print(f"Gradebook:   {out / 'gradebook.csv'}\nReports:     {out / 'reports'}")
     if args.roster:
         print(f"To import:   {out / 'import.csv'}", *room.import_remarks(list(weights)), sep="\n" + " " * 13)
     if room.dropped:
         print(f"Not graded:  {', '.join(room.dropped)}, which few or no students have worked on; to choose the "
-              "assignments, name them after the download")
+              "assignments, list them on the command line")
     print(f"Near copies: {write_near_copies(room, assignments, out)}")
     return 0
 
@@ -365,7 +369,7 @@ def _add_class_arguments(command: argparse.ArgumentParser) -> None:
                               "or a directory with several downloads, or with a folder for each student")
     _add_roster_arguments(command)
     command.add_argument("names", metavar="NAME", nargs="*", default=[],
-                         help="the assignments (default: those that any student has submitted)")
+                         help="the assignments (default: those that the class has worked on)")
     command.add_argument("--out", metavar="DIR", type=_nonempty, required=True,
                          help="a new or empty directory for the gradebook and the reports")
     command.add_argument("--weight", metavar="NAME=N", type=_weight, action="append", default=[],

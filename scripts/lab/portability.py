@@ -11,6 +11,7 @@ from typing import Iterator, NamedTuple
 
 OLDEST_MINOR = 9  # The grader runs on Python 3.9 and later.
 FINDINGS_SHOWN = 5
+UNION_MEMBERS = {"None", "bool", "int", "float", "str", "bytes", "list", "tuple", "dict"}
 
 
 class Finding(NamedTuple):
@@ -39,6 +40,16 @@ def _in_subscripts(tree: ast.AST) -> Iterator[Finding]:
                 yield Finding(index.lineno, 11, "Put parentheses around an index that contains a star.")
 
 
+def _in_unions(node: ast.AST) -> Iterator[Finding]:
+    """An older Python parses `int | None`, but fails to evaluate it. Annotations are never evaluated."""
+    if isinstance(node, ast.BinOp) and isinstance(node.op, ast.BitOr):
+        if any(ast.unparse(side) in UNION_MEMBERS for side in (node.left, node.right)):
+            yield Finding(node.lineno, 10, "Use typing.Union, or a tuple in isinstance(), instead of | between types.")
+    for child in ast.iter_child_nodes(node):
+        if child not in (getattr(node, "annotation", None), getattr(node, "returns", None)):
+            yield from _in_unions(child)
+
+
 def _in_f_strings(source: str) -> Iterator[Finding]:
     """The parser's imitation does not cover f-strings, which were read like ordinary strings before Python 3.12."""
     quotes: list[str] = []  # of the open f-strings
@@ -60,7 +71,8 @@ def newer_syntax(source: str, filename: str) -> str:
     findings: list[Finding] = []
     with warnings.catch_warnings(), contextlib.suppress(SyntaxError, tokenize.TokenError, RecursionError):
         warnings.simplefilter("ignore")  # Every parse would repeat a warning about an invalid escape sequence.
-        findings = sorted({*_in_grammar(source), *_in_subscripts(ast.parse(source)), *_in_f_strings(source)})
+        tree = ast.parse(source)
+        findings = sorted({*_in_grammar(source), *_in_subscripts(tree), *_in_unions(tree), *_in_f_strings(source)})
     if not findings:
         return ""
     return "\n".join([f"Before you hand in: this file needs Python 3.{max(finding.minor for finding in findings)}, and "

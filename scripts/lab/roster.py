@@ -20,6 +20,8 @@ NAME_HEADINGS = ("student|(full|student|vollständiger)?name|nomcomplet|nom(br)?
 LATE_STATUS = re.compile(r"\d.*\b(late|spät|verspätet|retard)\b")
 CANVAS_HEADINGS = ("Student", "LastName", "FirstName", "ID", "SIS User ID", "SIS Login ID", "Integration ID",
                    "Root Account", "Section")
+# Nearly all other Korean family names have one syllable.
+LONG_FAMILY_NAMES = {"남궁", "황보", "제갈", "사공", "선우", "서문", "독고", "동방"}
 TITLE_ROWS_MAX = 20
 
 
@@ -161,16 +163,17 @@ class Roster:
         return {text} if text in self.students else self._by_id.get(_id_key(text), set())
 
     def with_name(self, text: str) -> set[str]:
-        """A Korean name is often one word, so the roster may not show where its family name ends."""
+        """A Korean name in a roster is often one word that begins with the family name. `text` may end with it."""
         key, words = squash(text), re.findall(r"[^\W_]+", unicodedata.normalize("NFKC", text))
         found = self._by_name.get(key, set())
         if not re.fullmatch("[가-힣]+", key):
             return found
         if len(words) > 1:
-            cuts = [len(words[0]), -len(words[-1])]
-        else:  # A family name has one or two syllables. A reversed name of two syllables is likely another person's.
-            cuts = [] if found or len(key) < 3 else [1, 2, -1, -2]
-        return found.union(*(self._by_name.get(key[cut:] + key[:cut], ()) for cut in cuts))
+            endings = words[-1:]
+        else:  # A reversed name of two syllables is likely another person's.
+            endings = [] if found or len(key) < 3 else [key[-1:], key[-2:]]
+        return found.union(*(self._by_name.get(family + key.removesuffix(family), ()) for family in endings
+                             if len(family) == 1 or family in LONG_FAMILY_NAMES))
 
     def read(self, data: bytes, id_column: str | None = None, encoding: str | None = None) -> None:
         """A further file adds students, or further names and numbers of the same students."""

@@ -120,6 +120,11 @@ def test_import():
     for mark in "19.00", "0", "EX", "-1.50", "":
         equals(f"an ungraded cell keeps the mark '{mark}'", [f"A,1,S,10,{mark}", "B,2,S,8.50,20"],
                gradebook.import_csv(grades, weights, roster_of(export.format(20, mark))).splitlines()[2:])
+    for mark, cell, changes in ("EX", "EX", []), ("", "20", []), ("20.00", "20", []), ("7", "20", ["1 (A): 7 to 20"]):
+        regraded, roster = {"1": {"raft": Grade()}, "2": {}}, roster_of(export.format(20, mark))
+        equals(f"a grade turns the mark '{mark}' into {cell}, and a change is reported", (f"A,1,S,3,{cell}", changes),
+               (gradebook.import_csv(regraded, weights, roster).splitlines()[2],
+                gradebook.changed_marks(regraded, weights, roster).get("Lab: raft (3)", [])))
     for points in "1,000", "20 pts", "0.00", "":
         room = read(files, export.format(points, 7))
         equals(f"the maximum '{points}' is reported, and its column is omitted",
@@ -138,8 +143,12 @@ def test_korean_names():
 
     for family, given in ("이", "바다"), ("남궁", "구름"):
         forms = [gap.join(words) for words in ((family, given), (given, family)) for gap in ("", " ")]
-        equals(f"a family name of length {len(family)} matches in either order", [{"s": "1"}] * 16,
-               [texts(read(moodle((name, "raft.c")), f"ID,Name\ns,{listed}")) for name in forms for listed in forms])
+        equals(f"a family name of length {len(family)} matches in either order", [{"s": "1"}] * 12,
+               [texts(read(moodle((name, "raft.c")), f"ID,Name\ns,{listed}"))
+                for name in forms for listed in forms if listed != given + family])
+    for stranger in "진이수", "진 이수":
+        equals("another person with the same syllables does not match", "2",
+               texts(read(moodle((stranger, "raft.c"), ("이수진", "raft.c")), "ID,Name\ns,이수진"))["s"])
     equals("two readings are ambiguous", {"a": "", "b": "", "민 정 (1)": "1"},
            texts(read(moodle(("민 정", "raft.c")), "ID,Name\na,정민\nb,민정")))
     equals("two accounts are not merged by their order", "",

@@ -71,6 +71,9 @@ def test_versions() -> None:
         else:
             equals(f"{source!a} needs Python 3.{minor}", f"3.{minor}" if minor > 9 else "",
                    newer_syntax(source, "a.py").partition("needs Python ")[2].partition(",")[0])
+    equals("a union of types needs Python 3.10, except in an annotation", [True, True, False, False, False],
+           ["3.10" in newer_syntax(source, "a.py") for source in
+            ("X = Row | None", "isinstance(a, int | str)", "a | b", "a: int | None", "def f() -> str | B: 1")])
     equals("the course's own files need no newer Python", "",
            "".join(newer_syntax(path.read_text("utf-8"), str(path)) for path in TOP.glob("src/course/*/python/s*.py")))
     equals("every Python defers annotations, as the browser's does", "",
