@@ -72,9 +72,17 @@ read_health() {
 }
 
 print_summary() {
-    local topic
+    local i topic unnoticed=()
     # With --bin, kvcli may be of a release that refuses --tsv.
     [ "${HEALTH[status]}" != 2 ] || kvcli -n "$(addr "$WITNESS")" health 2>&1 || true
+    # A paused node keeps its connections open, so it counts as a replica until a probe fails.
+    for i in $(running); do [ "${SEEN[i]:-}" != alive ] || ! paused "$i" || unnoticed+=("$i"); done
+    if [ ${#unnoticed[@]} -gt 0 ]; then
+        HEALTH[data]="unknown until the other nodes notice the pause of $(names "${unnoticed[@]}")"
+        HEALTH[requests]='any kind may be slow or fail until then'
+    fi
+    [[ $SYNC = always || -z $WITNESS ]] ||
+        HEALTH[warning]+="${HEALTH[warning]:+; }with --sync $SYNC, a power failure can lose recent writes"
     if [ "$TOPOLOGY" != ring ] && ! awake "$HUB" && [ -n "$(running)" ]; then
         HEALTH[data]="unknown, because the hub, n$HUB, does not answer" HEALTH[requests]='all fail'
         [ "$TOPOLOGY" = central ] || HEALTH[requests]='those of new clients fail'
@@ -120,6 +128,8 @@ print_advice() {
         say "next: Wait for the cluster to admit $(names "${coming[@]}")"
     elif [ ${#empty[@]} -gt 0 ] && advises_giving_up; then
         say "next: The data of $(names "${empty[@]}") is gone. $lead $purpose, run: $(advised_command)"
+    elif [[ ${#empty[@]} -gt 0 && ${HEALTH[action]} = wait ]]; then
+        say "next: The data of $(names "${empty[@]}") is gone. Check the status again in a few seconds"
     elif is_plain_outage "$@"; then
         return
     elif [ $# -gt 0 ] && advises_giving_up; then
@@ -177,6 +187,8 @@ print_next_steps() {
     [ ${#orphaned[@]} = 0 ] ||
         print_step "stop the gateways and DNS servers of the nodes that have left the ring" remove "${orphaned[@]}"
     [ -z "${HEALTH[advice]}" ] || [ -n "$CUT$DROPS${frozen[*]}${HEALTH[fault]:-}" ] || print_advice "${stopped[@]}"
+    [[ ${HEALTH[status]}/${HEALTH[action]}/$STEP_LEAD != 5/none/To || -n $QUEUE${HEALTH[warning]:-} ]] ||
+        say "next: Wait while the nodes catch up; 'kvcli health' has the details"
     [ -n "$WITNESS$CUT${frozen[*]}${stopped[*]}" ] ||
         say "next: No member answers; '$(line logs "$(nodes | tail -n 1)")' may show why. If all data is lost, '$(line clean)' deletes the cluster"
 }

@@ -29,7 +29,7 @@ static bool needs_full_report(const struct kv_status *s, struct data_health h)
     return (h.state != DATA_WHOLE && h.state != DATA_DEGRADED) || health_is_mixed(s);
 }
 
-static void put_stranded(const struct kv_status *s, struct buf *out)
+static void put_stranded(const struct kv_status *s, bool rest_is_safe, struct buf *out)
 {
     struct buf names = {0};
     char label[HEALTH_LABEL_BYTES];
@@ -40,7 +40,10 @@ static void put_stranded(const struct kv_status *s, struct buf *out)
         health_list_label(label, &names);
     }
     if (names.len)
-        buf_printf(out, "; any write that only %s took is unavailable", (const char *)names.data);
+        buf_printf(out,
+                   rest_is_safe ? ", except any write that reached only %s"
+                                : "; any write that reached only %s is unavailable",
+                   (const char *)names.data);
     buf_deinit(&names);
 }
 
@@ -57,7 +60,7 @@ static void put_data(const struct kv_status *s, struct data_health h, struct buf
                    s->epoch >= RING_GENERATION_EPOCHS ? "what is stored now is " : "",
                    h.state == DATA_WHOLE ? "" : "at least ", h.margin + 1);
     if (h.strands_writes)
-        put_stranded(s, out);
+        put_stranded(s, h.margin > 0, out);
     else if (h.margin)
         buf_printf(out, "; it survives the loss of any %u running %s", h.margin,
                    human_word(h.margin, "node", "nodes"));
@@ -78,11 +81,10 @@ static void put_local_quorums(const struct kv_status *s, struct buf *out)
     }
 }
 
-/* Returns whether puts and gets have their quorums. */
-static bool put_requests(const struct kv_status *s, struct data_health h, struct buf *out)
+static void put_requests(const struct kv_status *s, struct data_health h, struct buf *out)
 {
     if (h.state == DATA_UNKNOWN || h.state == DATA_RESTORING)
-        return false; /* The full report covers the requests. */
+        return; /* The full report covers the requests. */
     enum readiness ready = quorums_readiness(s, (struct demand){0}, NULL);
     bool all_work = ready == READY_FOR_BOTH && h.fewest > 0 && quorums_strict_margin(s) >= 0;
     if (all_work)
@@ -98,7 +100,6 @@ static bool put_requests(const struct kv_status *s, struct data_health h, struct
         put_local_quorums(s, out);
     else if (s->hub && *s->hub)
         buf_printf(out, " while the hub, %s, is up", s->hub);
-    return ready == READY_FOR_BOTH;
 }
 
 /* ---- What is the next step? ---- */
@@ -127,7 +128,8 @@ void summary_init(struct summary *summary, const struct kv_status *s)
 {
     struct data_health h = health_evaluate(s);
     struct buf text = {0};
-    *summary = (struct summary){.service = put_requests(s, h, &text) ? SERVICE_QUORUM : SERVICE_NO_QUORUM};
+    *summary = (struct summary){.has_status = true};
+    put_requests(s, h, &text);
     take_line(summary, SUMMARY_REQUESTS, &text);
     if (needs_full_report(s, h)) {
         health_text(s, &text);
@@ -143,7 +145,7 @@ void summary_init(struct summary *summary, const struct kv_status *s)
 
 void summary_init_without_hub(struct summary *summary, const char *hub, bool is_alone)
 {
-    *summary = (struct summary){.service = SERVICE_SILENT};
+    *summary = (struct summary){0};
     SET_LINE(summary, SUMMARY_DATA, "unknown, because the hub, %s, does not answer", hub);
     SET_LINE(summary, SUMMARY_REQUESTS, "%s", is_alone ? "all fail" : "those of new clients fail");
     SET_LINE(summary, SUMMARY_NEXT, "Bring back %s", hub);
@@ -185,10 +187,11 @@ void summary_add_faults(struct summary *summary, struct injected faults)
             buf_printf(&text, "%s%s", text.len ? ", " : "injected ", WORDS[kind]);
     buf_printf(&text, "; 'kvcli fault list' shows the rules");
     take_line(summary, SUMMARY_FAULT, &text);
-    if (summary->service == SERVICE_QUORUM)
-        SET_LINE(summary, SUMMARY_REQUESTS, "any kind may be slow or fail while a fault is injected");
-    if (summary->service != SERVICE_SILENT)
-        SET_LINE(summary, SUMMARY_NEXT, "To end the injected faults, run: kvcli fault clear");
+    if (!summary->has_status)
+        return;
+    /* Even a missing quorum is uncertain, because the fault may isolate only the node that has reported it. */
+    SET_LINE(summary, SUMMARY_REQUESTS, "any kind may be slow or fail while a fault is injected");
+    SET_LINE(summary, SUMMARY_NEXT, "To end the injected faults, run: kvcli fault clear");
 }
 
 json_t *summary_json(const struct summary *summary)

@@ -22,15 +22,9 @@ enum summary_topic {
 
 extern const char *const SUMMARY_LABELS[SUMMARY_TOPICS];
 
-enum summary_service {
-    SERVICE_SILENT, /* No node reports a status, so kvcli cannot give orders either. */
-    SERVICE_NO_QUORUM,
-    SERVICE_QUORUM, /* Puts and gets have their quorums. */
-};
-
 struct summary {
     char lines[SUMMARY_TOPICS][SUMMARY_LINE_BYTES]; /* An empty line is not shown. */
-    enum summary_service service;
+    bool has_status; /* If no node reports a status, kvcli cannot give orders either. */
 };
 
 /* The fault rules of all nodes. The zero value has none. */

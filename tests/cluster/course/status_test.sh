@@ -12,7 +12,7 @@ done
 
 EXPECTED_ERRORS='event=takeover_loss' # Two dead nodes are removed at once.
 export KVD_ARGS='--copies-after 1'
-up status --nodes 4 --sync none
+up status --nodes 4
 summary() { cluster status | grep -vE '^(node |n[0-9]+  |~)'; }
 view() { curl -s "http://127.0.0.1:$(http_port 0)/view"; }
 must cluster add
@@ -30,7 +30,7 @@ exits "heal says that it leaves the fault" 0 'faults remain.*kvcli fault clear' 
 must kvcli fault clear
 
 must cluster kill 2 5
-DATA='data: safe on 3 replicas; any write that only n2, n5 took is unavailable'
+DATA='data: safe on 3 replicas, except any write that reached only n2, n5'
 REQUESTS='requests: put and get work; strict and conditional requests may fail'
 soon "the survivors re-replicate" 60 eval 'cluster wait dead 2 5 && kvcli health'
 soon_exits "an outage takes three lines" 0 "^$DATA.$REQUESTS.next: To start n2 n5, run: [^:]*$" summary
@@ -41,7 +41,18 @@ truncate -s 0 "$DIR"/n[25]/log
 equals "status knows without logs that a founder and a later node were removed" '' "$(cluster status | grep -w 'n[25]')"
 must cluster down
 
+# In slow motion, the others take many seconds to notice a pause.
+up unnoticed --nodes 3 --slow
+await 30 kvcli health
+must cluster pause 2 3
+equals "status promises nothing while a pause is unnoticed" '' "$(summary | grep -E 'safe|all kinds')"
+must cluster kill 2 3
+rm -r "$DIR"/n[23]/data
+exits "status names lost disks at once" 0 'data of n2 n3 is gone' summary
+must cluster down
+
 up options --nodes 1 --replicas 1 --sync none --slow
+soon_exits "status warns of unsynced writes" 0 "warning: .*power failure" summary
 options_after() { cluster down >/dev/null && cluster up "$@" >/dev/null && xargs -0 <"/proc/$(pid_of 1)/cmdline"; }
 exits "up after down keeps the options" 0 'slow-motion 4 .*--sync none' options_after
 exits "unless others are given" 0 'sync always' options_after --sync always --no-slow

@@ -47,7 +47,7 @@ static void the_data_is_safe_only_with_a_spare_replica(void **state)
          "safe on at least 2 replicas; it survives the loss of any 1 running node");
     says(cluster(1, 1), SUMMARY_DATA, "at risk if a node dies; some keys may have only 1 replica");
     says(cluster(2, 1), SUMMARY_DATA,
-         "at risk if a node dies; any write that only n4, n10 took is unavailable");
+         "at risk if a node dies; any write that reached only n4, n10 is unavailable");
     says(cluster(3, 0), SUMMARY_DATA, "at risk; some keys may be unreadable until more nodes are ready");
 }
 
