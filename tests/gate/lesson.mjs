@@ -81,7 +81,7 @@ export async function takeLesson(page, name, confirm) {
     await inspect(page, `${name}-0-start`);
     await tabTo(page, 'Switch off the centre');
     await enter(page, 'Switch off the centre');
-    await reads(page, 'The centre is off. The centralised cluster answers no request.');
+    await reads(page, 'The centre is off. The centralised cluster cannot answer any requests.');
     await confirm(LEFT, 0);
     await confirm(RIGHT, 100);
     await enter(page, 'Switch off n2');

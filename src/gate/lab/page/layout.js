@@ -18,11 +18,13 @@ const lead = ([name, href]) => html('li', { id: `to-${name}` }, phrase(href ? 'a
 
 export const layout = (drawings, { intro, shortcut, links, buttons = [] }) => [
     html('div', { id: 'stage' },
-        html('header', {}, phrase('h1', 'title'), shortcut, button('language', 'otherLanguage'), phrase('p', intro)),
+        html('header', {}, phrase('h1', 'title'), shortcut, button('language', 'otherLanguage'),
+            html('p', {}, phrase('span', intro), ' ', phrase('span', 'invitation', { class: 'for-requests' }))),
         html('nav', { id: 'steps', 'data-label': 'steps' }, ...STEPS.map((step, i) =>
             html('button', { id: `step-${step}`, type: 'button' }, html('b', {}, `${i + 1}`), ' ', phrase('span', step)))),
         html('div', { id: 'networks' }, ...drawings),
-        html('ul', { id: 'colours' }, colour('', 'answered'), colour('old', 'stale'), colour('failed', 'failed'),
+        html('ul', { id: 'colours' }, phrase('li', 'requests', { class: 'for-requests' }),
+            colour('', 'answered'), colour('old', 'stale'), colour('failed', 'failed'),
             phrase('li', 'legendRequests', { class: 'for-requests wide' }),
             phrase('li', 'legendPrice', { class: 'for-price' }),
             phrase('li', 'legendGrowth', { class: 'for-growth' })),

@@ -10,6 +10,7 @@ const [WIDTH, HEIGHT] = [480, 320];
 const MINUTE = 60;
 const viewBox = `0 0 ${WIDTH} ${HEIGHT}`;
 const COUNTED_S = 2; // the large figure follows at once
+const STALE_COUNTED_S = 15; // Stale values are rare soon after a cut, so a short period would often have none.
 const SETTLED_MS = 4000; // after a change: then it counts no request from before it, nor one that still waits
 const PEOPLE = [[24, 52], [24, 160], [24, 268], [456, 52], [456, 160], [456, 268]]; // first those left of a cut
 
@@ -131,27 +132,27 @@ export function makeNetwork(id, hub, flip) {
         }
     }
 
-    function drawFigure(text, unitKey, tone = '', note = '') {
+    function drawFigure(text, unitText, tone = '', note = '') {
         setText(figure, text);
         figure.className = tone;
-        setText(unit, say(unitKey));
+        setText(unit, unitText);
         setText(remark, note);
     }
 
     const VIEWS = {
         requests() {
             const { answered, stale } = network;
-            if (answered === null) drawFigure('–', 'answered');
-            else drawFigure(percent(answered), 'answered', answered < 0.8 ? 'bad' : '', stale ? say('staleShare', Math.max(1, Math.round(100 * stale))) : '');
+            if (answered === null) drawFigure('–', say('answered'));
+            else drawFigure(percent(answered), say('answered'), answered < 0.8 ? 'bad' : '', stale ? say('staleShare', Math.max(1, Math.round(100 * stale))) : '');
             drawComputers();
         },
         price(count) {
-            drawFigure(count ? `${total(count[id])}` : '–', 'controlMessages', 'control');
+            drawFigure(count ? `${total(count[id])}` : '–', say('controlMessages'), 'control');
             progress.value = count?.progress ?? 0;
             drawComputers(count?.[id]);
         },
         growth() {
-            drawFigure(`× ${roughly(GROWTH[id].at(-1) / GROWTH[id][0])}`, 'growthFactor');
+            drawFigure(`× ${roughly(GROWTH[id].at(-1) / GROWTH[id][0])}`, say('growthFactor', GROWTH.nodes[0]));
             [...chart.children].forEach((row, i) => {
                 setText(row.firstChild, say('computers', GROWTH.nodes[i]));
                 setText(row.lastChild, roughly(GROWTH[id][i]));
@@ -160,12 +161,12 @@ export function makeNetwork(id, hub, flip) {
     };
 
     function takeSeconds(seconds, now) {
-        const last = seconds.filter(([at]) => at >= now - COUNTED_S);
-        const sum = (column) => last.reduce((all, second) => all + second[column], 0);
-        const [ok, failed, missed, old] = [sum(1), sum(2), sum(4), sum(5)];
+        const sum = (column, span = COUNTED_S) => seconds.reduce((all, second) => all + (second[0] >= now - span ? second[column] : 0), 0);
+        const [ok, failed, missed] = [sum(1), sum(2), sum(4)];
         const all = ok + failed + missed;
         network.answered = all ? ok / all : null;
-        network.stale = ok ? old / ok : 0;
+        const span = network.cut ? STALE_COUNTED_S : COUNTED_S;
+        network.stale = ok ? sum(5, span) / sum(1, span) : 0;
         const paths = ['', '', ''];
         for (const [at, good, bad, , none, aged] of seconds) {
             const whole = good + bad + none;
