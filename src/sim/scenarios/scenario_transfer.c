@@ -130,7 +130,8 @@ static void large_puts_share_links(struct run *r)
 {
     struct crowd c;
     gather(r, &c, 12, between(r, 128 * KIB, 512 * KIB));
-    limit_links(r, between(r, 256 * KIB, 2 * MIB), between(r, 128 * KIB, 256 * KIB));
+    uint64_t node_bytes_per_s = between(r, 128 * KIB, 256 * KIB);
+    limit_links(r, between(r, 256 * KIB, 2 * MIB), node_bytes_per_s);
     c.request.flags = between(r, 0, 1) ? KV_STRICT : 0;
     expect(r, ask(&c, CLIENT_PUT, "key") == c.count, "every put succeeds");
     expect_copies(&c, 3, 5);
@@ -142,7 +143,8 @@ static void large_updates_share_links(struct run *r)
 {
     struct crowd c;
     gather(r, &c, 12, between(r, 256 * KIB, 512 * KIB));
-    limit_links(r, between(r, 256 * KIB, 2 * MIB), between(r, 128 * KIB, 256 * KIB));
+    uint64_t node_bytes_per_s = between(r, 128 * KIB, 256 * KIB);
+    limit_links(r, between(r, 256 * KIB, 2 * MIB), node_bytes_per_s);
     expect(r, ask(&c, CLIENT_UPDATE, "key") == c.count, "every conditional write succeeds");
     expect_copies(&c, 3, 5);
     disperse(&c);
@@ -155,7 +157,8 @@ static void large_gets_share_links(struct run *r)
     struct crowd c;
     gather(r, &c, 12, between(r, 256 * KIB, 512 * KIB));
     ask(&c, CLIENT_PUT, "key");
-    limit_links(r, between(r, 128 * KIB, 256 * KIB), between(r, 128 * KIB, 256 * KIB));
+    uint64_t node_bytes_per_s = between(r, 128 * KIB, 256 * KIB);
+    limit_links(r, between(r, 128 * KIB, 256 * KIB), node_bytes_per_s);
     c.request.flags = KV_THROUGH_NODE;
     say(r, "the first gets show the nodes and the clients that the values are large");
     ask(&c, CLIENT_GET, "key");
