@@ -65,7 +65,7 @@ async function seeItHold() {
     await seen(page, 'n2', 'dead');
     await allAnswered(page);
     check('n2 is dead, and all is answered', true);
-    await page.waitForFunction(() => document.getElementById('health')?.textContent.startsWith('n2 is down'));
+    await page.waitForFunction(() => /^data: safe .*\nrequests: all kinds work\nnext: Bring back n2$/.test(document.getElementById('health')?.textContent));
     check('the page says how whole the data is', true);
     check('what happened is told', (await page.textContent('#events')).includes('n2 is dead'));
     await order(page, 'n2', 'back');
