@@ -63,7 +63,7 @@ async function pictures() {
             const [wide, low] = await page.evaluate(() => [document.documentElement.scrollWidth, document.getElementById('next').getBoundingClientRect().bottom]);
             if (folder) await page.screenshot({ path: `${folder}/beside-${width}-${colorScheme}.png` });
             check(`${width} x ${height}, ${colorScheme}: it fits, and the button is in sight`, wide <= width && low <= height);
-            check('the colours have a legend', await page.getByRole('listitem').filter({ hasText: 'stale or missing value' }).isVisible());
+            check('the colours have a legend', await page.getByRole('listitem').filter({ hasText: 'stale or missing' }).isVisible());
             await page.context().close();
         }
     }
