@@ -24,7 +24,8 @@ CONFIG = Path(__file__).resolve().with_name("mkdocs.yml")
 LINK = re.compile(r"(?<=\]\()[^)\s]+(?=\))")
 FENCE_OR_ITEM = re.compile(r"(?m)^```[\s\S]*?^```$|^(?P<marker>\d+\. |- ).*\n(?P<rest>(?:\n?  .*\n)*)")
 WHOLE_LINK = re.compile(r"\[([^][]+)\]\(([^)\s#]+)[^)\s]*\)")
-WITHHELD = re.compile(r"docs/course/.*(answers|internals).*|src/course/.*(solution|mistakes|lazy).*|tests/cluster/course/.*")
+WITHHELD = re.compile(r"docs/course/.*(answers|internals).*|src/course/.*(solution|mistakes|lazy).*|"
+                      r"tests/cluster/course/.*")
 OVERVIEW = "overview.md"  # MkDocs would turn README.md into index.html.
 NOT_EXPORTED = "docs/contributing.md"  # by scripts/lab/export.py
 # The course's pages assume a local web server, for `make site` or for `make playground`.
