@@ -128,9 +128,9 @@ print_advice() {
         say "next: Wait for the cluster to admit $(names "${coming[@]}")"
     elif [ ${#empty[@]} -gt 0 ] && advises_giving_up; then
         say "next: The data of $(names "${empty[@]}") is gone. $lead $purpose, run: $(advised_command)"
-    elif [[ ${#empty[@]} -gt 0 && ${HEALTH[action]} = wait ]]; then
+    elif [[ ${#empty[@]} -gt 0 && (${HEALTH[action]} = wait || -z ${HEALTH[advice]}) ]]; then
         say "next: The data of $(names "${empty[@]}") is gone. Check the status again in a few seconds"
-    elif is_plain_outage "$@"; then
+    elif [ -z "${HEALTH[advice]}" ] || is_plain_outage "$@"; then
         return
     elif [ $# -gt 0 ] && advises_giving_up; then
         say "next: ${HEALTH[caution]}Alternatively, if ${HEALTH[nodes]// /, } $verb lost for good, run: $(advised_command)"
@@ -186,7 +186,7 @@ print_next_steps() {
     [ ${#removed[@]} = 0 ] || print_step "stop the nodes that have left the ring" remove "${removed[@]}"
     [ ${#orphaned[@]} = 0 ] ||
         print_step "stop the gateways and DNS servers of the nodes that have left the ring" remove "${orphaned[@]}"
-    [ -z "${HEALTH[advice]}" ] || [ -n "$CUT$DROPS${frozen[*]}${HEALTH[fault]:-}" ] || print_advice "${stopped[@]}"
+    [ -z "${HEALTH[advice]}${stopped[*]}" ] || [ -n "$CUT$DROPS${frozen[*]}${HEALTH[fault]:-}" ] || print_advice "${stopped[@]}"
     [[ ${HEALTH[status]}/${HEALTH[action]}/$STEP_LEAD != 5/none/To || -n $QUEUE${HEALTH[warning]:-} ]] ||
         say "next: Wait while the nodes catch up; 'kvcli health' has the details"
     [ -n "$WITNESS$CUT${frozen[*]}${stopped[*]}" ] ||
