@@ -156,7 +156,7 @@ spec:
             failureThreshold: 6
           resources:
             requests: {cpu: 250m, memory: 1Gi}
-            limits: {memory: 1Gi} # The node sizes its caches from this limit.
+            limits: {memory: 1Gi} # The node sizes its caches from this limit. Values of several MiB need 2Gi.
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
