@@ -25,6 +25,18 @@ struct numbers {
     uint32_t us;
 };
 
+/* A coordinator passes on the replicas' refusal only if all of them have refused. The actor of a mergeable key may keep such a
+ * write in memory, however, and a full disk of an old node may have taken the write that it refused. */
+static bool has_no_effect(const struct client_request *r, const struct refusal *refusal)
+{
+    if (refusal->status == KV_E_UNAVAILABLE || refusal->asked == 0)
+        return true;
+    if (client_is_causal_write(r))
+        return false;
+    return refusal->status == KV_E_INVALID ||
+           (refusal->status == KV_E_OVERLOADED && refusal->node->release >= RELEASE_0_3);
+}
+
 static void note_refusal(struct client_request *r, struct client_node *p, int status, struct numbers n)
 {
     r->refusal = (struct refusal){status, p, n.asked, n.acked, n.needed, n.hinted, n.reachable, n.us};
@@ -33,7 +45,7 @@ static void note_refusal(struct client_request *r, struct client_node *p, int st
     MUTANT(timeout_is_failure, if (status == KV_E_TIMEOUT) return);
     if (status == KV_E_TIMEOUT)
         client_request_doubt(r, FATE_UNKNOWN);
-    else if (status != KV_E_UNAVAILABLE && n.asked > 0)
+    else if (!has_no_effect(r, &r->refusal))
         client_request_doubt(r, FATE_PARTLY);
 }
 

@@ -421,10 +421,8 @@ static int verdict(const struct client *c, const struct client_request *r)
     int status = last_word(c, r);
     if (!client_is_write(r))
         return status;
-    if (r->fate == FATE_UNKNOWN)
+    if (r->fate != FATE_UNDONE)
         return KV_E_TIMEOUT;
-    if (r->fate == FATE_PARTLY)
-        return status == KV_E_OVERLOADED || status == KV_E_INVALID ? status : KV_E_TIMEOUT;
     return status == KV_E_TIMEOUT ? KV_E_UNAVAILABLE : status;
 }
 

@@ -177,6 +177,10 @@ const char *client_sentence(struct client *c, struct client_request *r, int stat
                    ? arena_printf(&r->arena, "%s; the outcome is unknown: the write may still be applied",
                                   r->counted)
                    : arena_printf(&r->arena, "no answer in time: %s", r->counted);
+    if (status == KV_E_TIMEOUT && r->counted && r->refusal.status == KV_E_OVERLOADED)
+        return arena_printf(
+            &r->arena, "no disk space is left on %s; the outcome is unknown: the write may still be applied",
+            r->counted);
     if (status == KV_E_OVERLOADED && r->counted)
         return arena_printf(&r->arena, "no disk space is left on %s; deletes still work and free space",
                             r->counted);

@@ -245,7 +245,7 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t)
     }
     if (r->row.raw_size > p->value_max_bytes && r->update.what != UPDATE_COMMIT) {
         r->refusal = (struct refusal){.status = KV_E_TOO_LARGE, .node = p};
-        client_request_finish(c, now_us, r, KV_E_TOO_LARGE);
+        client_request_fail(c, now_us, r);
         return;
     }
     if (client_is_update(r) && r->fate == FATE_UNKNOWN && p->release < RELEASE_0_3 && !r->step) {

@@ -114,7 +114,9 @@ static void finish(struct request *request, const struct kv_result *r)
     struct mergeable_op *op = &request->key->history.ops[request->op];
     bool answered = r->status == KV_OK || r->status == KV_E_NOT_FOUND;
     op->end_us = m->sim->now_us;
-    op->outcome = answered ? HISTORY_OK : r->unknown ? HISTORY_UNKNOWN : HISTORY_REFUSED;
+    /* Users of kvcli see only the status, so the flag alone must not excuse a write that takes effect. */
+    bool unknown = r->unknown && r->status == KV_E_TIMEOUT;
+    op->outcome = answered ? HISTORY_OK : unknown ? HISTORY_UNKNOWN : HISTORY_REFUSED;
     op->acks = r->acked;
     m->counts.pending--;
     m->counts.done++;

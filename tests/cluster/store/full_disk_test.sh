@@ -26,6 +26,7 @@ done
 up full
 pids=$(cat "$DIR"/n?/pid | tr '\n' ' ')
 must kvcli put before value
+must kvcli put doomed value
 head -c 1000000 /dev/urandom >"$TMP/megabyte"
 
 full_disks() { for i in 1 2 3 4 5; do stat_of "$i" disk_full; done | add_up; }
@@ -59,6 +60,9 @@ between "the disks get full, after so many values of 1 MB" 20 "$filled" 200
 # the outcome of that put is unknown.
 soon_exits "a put on full disks is refused with exit 6" 6 "overloaded: no disk space is left on n" kvcli put again "@$TMP/megabyte"
 soon_exits "as JSON too" 6 '"status":"overloaded"' kvcli --json put again "@$TMP/megabyte"
+set_megabyte() { redis-cli -p "$(redis_port 1)" -x set again <"$TMP/megabyte"; }
+soon_exits "Redis clients are not told that it may have been applied" 0 '^OVERLOADED no disk space.*free space$' set_megabyte
+equals "DEL works, although it is a conditional write" 1 "$(redis-cli -p "$(redis_port 1)" del doomed)"
 several_know() { kvcli put again "@$TMP/megabyte"; [ "$(full_disks)" -ge 2 ]; }
 soon "several nodes know that their disks are full" 20 several_know
 soon_exits "health names them" 5 'full disk' kvcli health

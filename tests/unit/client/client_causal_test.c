@@ -68,6 +68,22 @@ static void start_unanswered(struct world *w, uint32_t homes[PREFERENCE_MAX], st
     assert_int_equal(w->seen[0].flags & REQ_AGAIN, 0);
 }
 
+/* The actor keeps a write that all replicas have refused, and stores it together with the next write. */
+static void only_a_refusal_by_the_actor_is_certain(void **state)
+{
+    for (uint8_t asked = 0; asked <= 3; asked += 3) {
+        struct world w;
+        struct causal_call call;
+        uint32_t homes[PREFERENCE_MAX];
+        begin(&w, homes, 1);
+        world_say(&w, KV_E_OVERLOADED, asked);
+        assert_int_equal(start(&w, &ADD_ONE, NULL, &call), KV_OK);
+        assert_int_equal(finish(&w, &call), asked ? KV_E_TIMEOUT : KV_E_OVERLOADED);
+        assert_int_equal(call.outcome.unknown, asked > 0);
+        world_deinit(&w);
+    }
+}
+
 static void a_write_is_resent_to_the_same_process(void **state)
 {
     struct world w;
@@ -242,6 +258,7 @@ static void bad_arguments_are_refused_at_once(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_a_refusal_by_the_actor_is_certain),
         cmocka_unit_test(a_write_is_resent_to_the_same_process),
         cmocka_unit_test(a_write_that_may_be_applied_goes_to_no_other_process),
         cmocka_unit_test(a_later_refusal_does_not_make_an_unknown_outcome_known),

@@ -120,8 +120,9 @@ static void an_answer_to_the_offer_is_no_confirmation(void **state)
 /* The proposers answer with `status` after the first step, or not at all. */
 static const struct outcome *strict_put_in_a_ring_change(int status, uint8_t asked)
 {
-    uint32_t homes[PREFERENCE_MAX];
-    world_begin(&w, homes, NULL);
+    world_init(&w, 5, 0, NULL);
+    w.recalls = true;
+    world_warm_all(&w);
     for (uint32_t i = 1; i <= w.count; i++) {
         w.nodes[i].ring_changes = true;
         w.nodes[i].delay_us = 2 * MS;

@@ -79,8 +79,7 @@ static void check_put(const struct world *w, const struct request *requests, uin
         assert_true(applied(w, o->stamp.hlc) || is_superseded(w, requests, i));
     else if (!o->unknown && o->stamp.hlc)
         assert_false(applied(w, o->stamp.hlc));
-    assert_true(o->status != KV_E_TIMEOUT || o->unknown);
-    assert_true(o->status != KV_E_UNAVAILABLE || !o->unknown);
+    assert_int_equal(o->unknown, o->status == KV_E_TIMEOUT);
 }
 
 static void check_all(const struct world *w, const struct request *requests)

@@ -74,12 +74,6 @@ static void overloaded_is_tried_again_after_pauses(void **state)
         assert_true(w.seen[i].at_us - w.seen[i - 1].at_us > 10 * MS);
     world_one_stamp(&w);
 
-    world_say(&w, KV_E_OVERLOADED, 3); /* a full disk: some replica may have taken it */
-    world_put(&w, "key", "v", NULL, &o);
-    world_finish(&w, &o);
-    assert_int_equal(o.status, KV_E_OVERLOADED);
-    assert_true(o.unknown);
-
     world_say(&w, 0, 0);
     w.nodes[homes[0]].say = KV_E_OVERLOADED;
     world_put(&w, "key", "v", NULL, &o);
@@ -193,6 +187,40 @@ static void stamp_ahead_of_the_nodes_waits_for_them(void **state)
     world_deinit(&w);
 }
 
+static void full_disks_refuse_a_put_unless_the_node_is_old(void **state)
+{
+    for (int old = 0; old <= 1; old++) {
+        struct world w;
+        struct outcome o;
+        world_init(&w, 5, 0, NULL);
+        w.recalls = !old;
+        world_warm_all(&w);
+        world_say(&w, KV_E_OVERLOADED, 3);
+        world_put(&w, "key", "v", NULL, &o);
+        world_finish(&w, &o);
+        assert_int_equal(o.status, old ? KV_E_TIMEOUT : KV_E_OVERLOADED);
+        assert_int_equal(o.unknown, old);
+        world_deinit(&w);
+    }
+}
+
+static void lower_limit_of_the_next_node_hides_no_timeout(void **state)
+{
+    struct world w;
+    struct outcome o;
+    uint32_t homes[PREFERENCE_MAX];
+    world_init(&w, 5, 0, NULL);
+    world_homes(&w, "key", homes);
+    for (uint32_t i = 1; i <= 5; i++)
+        w.nodes[i].value_max_bytes = i == homes[0] ? VALUE_MAX_BYTES : 16;
+    world_warm_all(&w);
+    world_say(&w, KV_E_TIMEOUT, 3);
+    world_put(&w, "key", "a value of more than 16 bytes", NULL, &o);
+    world_finish(&w, &o);
+    assert_int_equal(o.status, KV_E_TIMEOUT);
+    world_deinit(&w);
+}
+
 static void refusals_are_final(void **state)
 {
     const int codes[] = {KV_E_TOO_LARGE, KV_E_NOT_PERMITTED};
@@ -221,6 +249,8 @@ int main(void)
         cmocka_unit_test(wrong_ring_passes),
         cmocka_unit_test(refused_stamp_is_tried_at_another),
         cmocka_unit_test(stamp_ahead_of_the_nodes_waits_for_them),
+        cmocka_unit_test(full_disks_refuse_a_put_unless_the_node_is_old),
+        cmocka_unit_test(lower_limit_of_the_next_node_hides_no_timeout),
         cmocka_unit_test(refusals_are_final),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -69,9 +69,8 @@ static void on_changed(const struct kv_causal_result *r, void *arg)
         command_integer(c, c->info->group == GROUP_STRING ? r->total : (int64_t)r->changed);
     else if (result->status == KV_E_WRONG_TYPE)
         command_wrong_type(c);
-    else /* Clients retry on some error words, and a repeated addition would count twice. */
-        command_fail_status(c, result->unknown ? KV_E_TIMEOUT : result->status, result->unknown,
-                            result->message);
+    else
+        command_fail(c, result);
 }
 
 static void submit_change(struct command *c, const struct kv_causal_op *op)
