@@ -68,11 +68,11 @@ ROWS = [
     Row("redis-mset", "throughput", "atomic `MSET` of ten keys", "redis-benchmark MSET"),
     Row("redis-mset-off", "throughput", "`MSET` of ten keys with `--atomicity off`", "MSET key by key"),
     Row("queue-jobs", "throughput", "BullMQ jobs, 50 at a time", "BullMQ jobs vs redis"),
-    Row("libkv-get", "throughput", "C library get, one client with 50 requests in flight",
+    Row("libkv-get", "throughput", "C library get, 50 in flight, beside 50 connections without pipelines",
         "get 50, one handle vs redis"),
-    Row("libkv-put", "throughput", "C library put, one client with 50 requests in flight",
+    Row("libkv-put", "throughput", "C library put, 50 in flight, beside 50 connections with `WAIT 1`",
         "put 50, one handle vs redis"),
-    Row("handles-put", "throughput", "C library put, 50 clients", FULL_LOAD),
+    Row("handles-put", "throughput", "C library put, 50 clients, beside 50 connections with `WAIT 1`", FULL_LOAD),
     Row("queue-cpu", "cpu", "one BullMQ job, beside a single {peer}", "BullMQ jobs vs one redis",
         field="server_cpu_us_per_op", divisor=1000),
     Row("kvrocks-get", "kvrocks", "`GET`", "GET vs kvrocks"),
@@ -139,7 +139,7 @@ def markdown(table: Table, rows: list[Row], results: dict[str, Result], in_full:
     peer = table.theirs or " or ".join(sorted({results[row.name]["peer"] for row in rows}))
     factor = noise(results) if in_full and table.better == "higher" else None  # The controls measure only throughput.
     head = [table.subject, f"{table.ours}, {table.unit}", f"{peer}, {table.unit}",
-            f"Ratio ({table.better} is better)" if table.better else "Ratio"]
+            "Median ratio" + (f" ({table.better} is better)" if table.better else "")]
     if factor:
         head.append("Gureum is")
     if table.shows_client:
