@@ -34,7 +34,7 @@ repeats_with_batching() {
 }
 
 [ -n "${KV_LONG:-}" ] && seeds=5000 || seeds=80
-echo 1..14
+echo 1..15
 case_of "$seeds seeds" prints '^[34][0-9]{2} of [0-9]+ pairs' --seeds "$seeds"
 case_of "the summary names the pairs that never met" prints "^the feature '[a-z_]+' never met: " --seeds 2
 case_of "the summary states the result" prints '^result: all invariants held$' --seeds 2 --ops 10 --faults none
@@ -53,3 +53,5 @@ case_of "a retirement is undone if its salvage needs a member that stays dead" \
     swarm --seed 971193 --ops 300 --seconds 16 --topology ring --faults all
 case_of "a distant transaction has time for all steps of a narrow window" \
     swarm --seed 17987448541257 --ops 300 --seconds 16 --topology ring --faults all
+case_of "a tick that adopts a larger ring drops payloads only with that ring's majority" \
+    swarm --seed 17988809002312 --ops 300 --seconds 16 --topology ring --faults all

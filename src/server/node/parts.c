@@ -181,7 +181,6 @@ static const struct part parts[] = {
     /* Purging releases what it holds before anti-entropy forgets it. */
     {purging_create, purging_ring_set, purging_peer_set, purging_tick, purging_deadline_us, purging_check,
      purging_deinit},
-    {NULL, NULL, NULL, expiry_tick, NULL, NULL, expiry_deinit},
     {NULL, NULL, NULL, snapshot_tick, snapshot_deadline_us, NULL, NULL},
     {NULL, damaged_ring_set, NULL, damaged_tick, damaged_deadline_us, NULL, NULL},
     {comparing_create, comparing_ring_set, comparing_peer_set, comparing_tick, comparing_deadline_us,
@@ -216,6 +215,8 @@ static const struct part parts[] = {
     {NULL, NULL, NULL, stores_tick, stores_deadline_us, NULL, stores_deinit},
     {NULL, NULL, NULL, addresses_tick, addresses_deadline_us, NULL, addresses_deinit},
     {NULL, NULL, NULL, change_tick, change_deadline_us, NULL, NULL},
+    /* Expiry counts a majority of the members, so it follows the parts that can adopt a ring. */
+    {NULL, NULL, NULL, expiry_tick, NULL, NULL, expiry_deinit},
 };
 
 #define PARTS (sizeof parts / sizeof parts[0])
