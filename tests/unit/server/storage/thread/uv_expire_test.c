@@ -87,7 +87,7 @@ static void the_payload_stays_away(void **state)
     for (uint32_t i = 0; i < MANY; i++)
         assert_int_equal(expire(key_of(i, text), EXPIRY), 1);
     assert_true(list_empty(&t.store->sorter.entries));
-    assert_true(store_has_garbage(t.store));
+    assert_true(t.store->garbage.bytes > 0);
     submit_write(key_of(0, text), value); /* Another replica sends the same version. */
     wait_for(t.count + 1);
     for (int restarted = 0; restarted < 2; restarted++) {
