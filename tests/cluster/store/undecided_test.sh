@@ -38,6 +38,17 @@ stage_rivals() {
     return 1
 }
 
+# On a busy machine, n4 may forward the read to n2 or n3. Those two then rightly decide that the key is absent, and the caller tries again.
+read_undecided() {
+    stage_rivals || return
+    key=${keys[0]}
+    mute 2 1
+    run at 2 expire "$key" 9 # The promise of this round keeps read repair from spreading the first write.
+    mute 3 4                 # The reader's majority must include n1.
+    within 30 is_read "$key" && [ "$seen" = first ]
+}
+is_read() { seen=$(at 4 get "$1" --strict) || [ $? = 1 ]; }
+
 # The first three keys have the value 100, and the other three are absent.
 stage_timeouts() {
     local i adders=()
@@ -77,12 +88,7 @@ within 30 stage_second_proposal || die "a strict read falls between two proposal
 equals "the writer gets the version that was read" "$(version_in <<<"$seen")" "$(version_in <"$TMP/added")"
 check "that version stays valid" kvcli put "${keys[0]}" 2 --if-stamp "$(version_in <<<"$seen")"
 
-within 30 stage_rivals || die "n1 alone accepts a write"
-key=${keys[0]}
-mute 2 1
-run at 2 expire "$key" 9 # The promise of this round keeps read repair from spreading the first write.
-mute 3 4                 # The reader's majority must include n1.
-soon_exits "a strict read returns the undecided write" 0 '^first$' at 4 get "$key" --strict
+soon "a strict read returns the undecided write" 30 read_undecided
 soon_exits "the read has decided that write, so its rival is refused" 5 'is first' at 2 txn if "$key" absent put "$key" second
 unmute 1 2 3 4
 wait "$job"
