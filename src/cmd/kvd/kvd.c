@@ -25,6 +25,8 @@
 extern const char *malloc_conf;
 __attribute__((visibility("default"))) const char *malloc_conf = "narenas:2,thp:always,oversize_threshold:0";
 
+#define HUGE_PAGES_FROM_MIB 64u
+
 /* Of libuv's pool, which has four otherwise: clients' reads from the disk find one though some read in the background and
  * pause (server/storage/engine/pacer.h), and a disk gives more to several at a time. */
 #define READING_THREADS "16"
@@ -39,6 +41,14 @@ static void schedule_as_batch(void)
 {
     struct sched_param none = {0};
     (void)sched_setscheduler(0, SCHED_BATCH, &none); /* refused, things go on as they were */
+}
+
+/* The kernel reassembles huge pages of which jemalloc has returned a part. That adds about 60 MiB of resident memory at
+ * arbitrary times, which would outweigh a small --memory. */
+static void fit_pages_to_memory(uint32_t memory_mib)
+{
+    if (memory_mib && memory_mib < HUGE_PAGES_FROM_MIB)
+        (void)prctl(PR_SET_THP_DISABLE, 1UL, 0UL, 0UL, 0UL);
 }
 
 struct hint_visit {
@@ -459,6 +469,7 @@ int main(int argc, char **argv)
     signal(SIGPIPE, SIG_IGN);
     signal(SIGHUP, SIG_IGN); /* until the shell handles it: opening a large store takes time */
     setenv("UV_THREADPOOL_SIZE", READING_THREADS, 0);
+    fit_pages_to_memory(options.memory_mib);
     if (options.batch_scheduling)
         schedule_as_batch();
     struct log log = {options.log_level, events_write, options.name};

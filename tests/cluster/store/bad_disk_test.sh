@@ -13,6 +13,7 @@ KEYS=60000
 
 export KVD_ARGS='--table-size 16 --block-cache 1 --repair-interval 10 --scrub-interval 10'
 up disk
+check "a node with so small a cache does without huge pages" grep -q 'THP_enabled:.0' "/proc/$(pid_of 1)/status"
 awk -v n=$KEYS 'BEGIN { for (i = 0; i < n; i++) printf "key%d\tthe value of key %d, which is as long as a row of any table may well be\n", i, i }' \
     </dev/null >"$TMP/keys.tsv"
 must kvcli load "$TMP/keys.tsv"
