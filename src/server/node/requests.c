@@ -145,6 +145,12 @@ static bool advises_round(const struct node *n, const struct msg_request *q)
     return q->w <= majority_of(n->ring->homes) && tenure_is_unsteady(n, key_token(q->key));
 }
 
+/* A request is forwarded at most once under each ring, so it cannot circle. An older ring may have led it to a former proposer. */
+static bool may_forward(const struct node *n, const struct inbound *c, const struct message *m)
+{
+    return !c->member || m->ring_epoch < adopt_epoch(n);
+}
+
 static void request(struct node *n, struct inbound *c, struct message *m)
 {
     struct endpoint from = to_conn(c->id);
@@ -178,7 +184,7 @@ static void request(struct node *n, struct inbound *c, struct message *m)
         show_life_to_released_client(n, c);
         if (q->update.what == UPDATE_LOCK)
             support_use(n, FEATURES_MERGEABLE);
-        if (c->member || !forward_request(n, from, m)) /* a request is forwarded only once */
+        if (!may_forward(n, c, m) || !forward_request(n, from, m))
             updates_request(n->updates, step_of(n), from, m);
     } else if (q->op == OP_CAUSAL) {
         rc = actors_request(n, from, m);
