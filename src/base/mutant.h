@@ -201,6 +201,7 @@
     X(txn_claim_ignores_id, "a claim takes a new lock in place of its prelock")           \
     X(version_shared_in_batch, "all answers of a batch have the same version")            \
     X(version_lost_in_rewrite, "a round that only reads gives the value a new version")   \
+    X(version_lost_to_newer_put, "a newer put hides the version of a repeated put")       \
     X(floors_overtaken, "a disk takes a rejected row after it has refused the floors")    \
     X(order_ignores_newer, "a put is in order below a version that the replica holds")    \
     X(order_ignores_promise, "a put is in order below a promise and under a reservation") \

@@ -34,7 +34,7 @@ repeats_with_batching() {
 }
 
 [ -n "${KV_LONG:-}" ] && seeds=5000 || seeds=80
-echo 1..15
+echo 1..17
 case_of "$seeds seeds" prints '^[34][0-9]{2} of [0-9]+ pairs' --seeds "$seeds"
 case_of "the summary names the pairs that never met" prints "^the feature '[a-z_]+' never met: " --seeds 2
 case_of "the summary states the result" prints '^result: all invariants held$' --seeds 2 --ops 10 --faults none
@@ -55,3 +55,7 @@ case_of "a distant transaction has time for all steps of a narrow window" \
     swarm --seed 17987448541257 --ops 300 --seconds 16 --topology ring --faults all
 case_of "a tick that adopts a larger ring drops payloads only with that ring's majority" \
     swarm --seed 17988809002312 --ops 300 --seconds 16 --topology ring --faults all
+case_of "a repeated strict put reports its version although a newer put has replaced it" \
+    swarm --seed 17988809004821 --ops 300 --seconds 16 --topology ring --faults all
+case_of "a put that an older ring has led to its former proposer moves on to the new one" \
+    swarm --seed 17988809005363 --ops 300 --seconds 16 --topology ring --faults all

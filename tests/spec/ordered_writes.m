@@ -16,6 +16,7 @@ type
     order_read_put_withdrawn,
     order_unknown_applied,
     order_plain_put_superseded,
+    version_lost_to_newer_put,
     order_put_applied_twice,
     order_put_replaces_lock,
     update_unrecalled,
@@ -345,6 +346,12 @@ begin
   return round[from].request = w ? round[from].answer : first_answer(w, round[from].base.ballot);
 end;
 
+-- Whether the round or one of its ancestors has applied the put under a new version.
+function has_renewed(from: Time; w: Request): boolean;
+begin
+  return from != 0 & ((round[from].request = w & round[from].version = from) | has_renewed(round[from].base.ballot, w));
+end;
+
 -- The request may have begun after the prepare, as on the one-round path. The reservation ends here at the earliest.
 ruleset b: Stamp; w: Request do
   rule "propose" round[b].phase = Prepared & (w = 0 | w > PUTS |
@@ -355,6 +362,10 @@ ruleset b: Stamp; w: Request do
       applies := w != 0 & r.recalled[w] != Applied & put_at(r.base.stamp) != w &
                  !((STRICT | BUG = order_plain_put_superseded) & w <= PUTS & (put_at(r.base.stamp) > w | r.recalled[w] = Superseded));
       if applies & (r.recalled[w] = Unknown | client[w].stage = MayBeChosen) then return; end;
+      if w != 0 & !applies & r.recalled[w] != Applied then  -- The answer has the version of the offer.
+        if r.recalled[w] = Unknown & put_at(r.base.stamp) != w & BUG != version_lost_to_newer_put then return; end;
+        assert !has_renewed(r.base.ballot, w) "not linearizable: one write has two versions";
+      end;
       r.version := applies ? b : higher(r.base.stamp, round_version(r.base));
       r.value := !applies ? value_of(r.base) : (w <= PUTS ? w : value_of(r.base) * BASE + w);
       r.answer := w <= PUTS ? w : (applies ? r.value : first_answer(w, r.base.ballot));

@@ -320,6 +320,43 @@ static void strict_put_is_superseded(struct run *r)
 
 SCENARIO(strict_put_is_superseded, 5, "a strict put is confirmed after a round has absorbed a newer put");
 
+static void strict_put_keeps_version(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))}, rival = {.kv = sim_kv_create(sim_of(r))};
+    (void)join(r);
+    expect_members(r, 6, 30000);
+    places_of(r, "k", homes);
+    say(r, "the ring is new, so a strict put goes through a Paxos round");
+    writer_submit(&w, homes[4], KV_STRICT,
+                  (struct client_order){.op = CLIENT_PUT, .key = bytes_str("k"), .value = bytes_str("1")});
+    expect(r, sim_run_until(sim_of(r), is_stored, "k", TIMEOUT_MAX_US), "a replica accepts the put");
+    say(r, "the proposer hears no acknowledgement, while the put is read and then replaced");
+    for (uint32_t i = 0; i < REPLICAS_DEFAULT; i++)
+        cut_one_way(r, homes[i], homes[4]);
+    rest(r, 200);
+    writer_submit(&rival, homes[0], KV_STRICT,
+                  (struct client_order){.op = CLIENT_GET, .key = bytes_str("k")});
+    expect(r, writer_await(r, &rival) == KV_OK, "a strict read returns the put");
+    struct kv_stamp seen = rival.version;
+    writer_begin_put(&rival, homes[0], "k", "2");
+    expect(r, writer_await(r, &rival) == KV_OK && !rival.unordered, "the put is replaced");
+    power_cut(r, homes[4]);
+    heal(r);
+    cut(r, 0, homes[4]);
+    start(r, homes[4]);
+    rest(r, 2000);
+    heal(r);
+    expect(r, writer_await(r, &w) == KV_OK, "the strict put succeeds");
+    expect(r, w.version.hlc == seen.hlc && w.version.origin == seen.origin,
+           "it reports the version that was read");
+    expect(r, is_read_as(r, homes[1], KV_STRICT, "k", "2"), "the put does not take effect again");
+    sim_kv_destroy(rival.kv);
+    sim_kv_destroy(w.kv);
+}
+
+SCENARIO(strict_put_keeps_version, 5, "a strict put is proposed again after a newer put has replaced it");
+
 static void addition_as_its_actor_leaves(struct run *r)
 {
     uint32_t homes[PREFERENCE_MAX];

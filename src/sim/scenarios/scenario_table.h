@@ -111,6 +111,7 @@
     X(put_after_newer_state)         \
     X(put_beside_full_disks)         \
     X(state_beside_lock)             \
+    X(strict_put_keeps_version)      \
     X(strict_put_is_superseded)      \
     X(read_put_loses_a_verdict)      \
     X(strict_put_races_a_new_factor) \

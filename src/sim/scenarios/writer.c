@@ -7,7 +7,8 @@
 void writer_on_result(const struct kv_result *result, void *writer)
 {
     struct writer *w = writer;
-    *w = (struct writer){.kv = w->kv, .unordered = result->unordered, .status = result->status};
+    *w = (struct writer){
+        .kv = w->kv, .unordered = result->unordered, .status = result->status, .version = result->stamp};
     if (result->value_len && result->value_len < sizeof w->value)
         memcpy(w->value, result->value, result->value_len);
 }

@@ -11,6 +11,7 @@ struct writer {
     struct sim_kv *kv;
     bool busy, unordered;
     int status;
+    struct kv_stamp version;
     char value[8];
     size_t siblings;
 };

@@ -229,6 +229,17 @@ static enum recall judge_commit(const struct contest *c, struct asker *a, const 
     return RECALL_DONE;
 }
 
+/* Whether the row alone proves that the put is ordered under its own timestamp. A newer put proves only that a strict put needs
+ * no further effect: a round above its timestamp may have applied it already, under another version. */
+static bool keeps_own_version(const struct contest *c, const struct asker *a, const struct modify_base *base)
+{
+    if (!modify_includes_put(base, &a->change))
+        return false;
+    MUTANT(version_lost_to_newer_put, return true);
+    return stamp_cmp(base->absorbed, a->stamp) == 0 || stamp_cmp(base->row.stamp, a->stamp) == 0 ||
+           !is_late(a, c->base.ballot);
+}
+
 enum recall recall_judge(const struct updates *u, const struct contest *c, struct asker *a,
                          const struct modify_base *base)
 {
@@ -243,7 +254,7 @@ enum recall recall_judge(const struct updates *u, const struct contest *c, struc
     if (a->stamp.hlc > c->ballot.hlc + DEED_SPAN_HLC ||
         ((c->repeats || is_put(a)) && has_copy(&c->batch, a->stamp)))
         return RECALL_WAIT;
-    if (is_put(a) && modify_includes_put(base, &a->change))
+    if (is_put(a) && keeps_own_version(c, a, base))
         return RECALL_MAKE;
     if (may_be_chosen(a) && a->asked != c->serial)
         return RECALL_WAIT;
