@@ -58,6 +58,7 @@ declare -A CLUSTER_TESTS=(
     [container]=container
     [debian]=debian
     [rocksdb]=rocksdb
+    [sanitizers]=tsan
 )
 STORAGE='smoke|kill|all_killed|power|damage|bad_disk|table|space|full_disk|full_delete|released_data|rocksdb'
 SANITIZED='cli*|redis|redis_generated|redis_paged|replication|keys|http_values|large'
