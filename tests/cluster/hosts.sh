@@ -91,8 +91,9 @@ write_names
 at_once() {
     local order pids=() pid failed=0
     for order; do
+        # Linux shares the processors by session, and each node has one. In a common session, the commands would starve.
         # shellcheck disable=SC2086 # The words contain no spaces.
-        gureum "${order%%:*}" ${order#*:} >"$TMP/at_once.${order%%:*}" 2>&1 &
+        on "${order%%:*}" setsid --wait "$GUREUM" ${order#*:} >"$TMP/at_once.${order%%:*}" 2>&1 &
         pids+=($!)
     done
     for pid in "${pids[@]}"; do
