@@ -199,6 +199,8 @@ static void on_response(struct client *c, uint64_t now_us, struct client_request
     }
     r->counted = client_full_disks(c, r, m);
     client_clock_receive(&c->clock, stamp_max(m->row.stamp, r->row.stamp).hlc);
+    if (detour_overrules(c, now_us, r, m))
+        return;
     if (may_lack(r, m)) {
         r->doubted++;
         if (stamp_cmp(m->dead_stamp, r->deleted) > 0)

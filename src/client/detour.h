@@ -1,6 +1,6 @@
 /* A node on the minority's side of a network partition answers with the help of fallback nodes. If the client itself reaches
  * a majority of the key's replicas, it keeps that answer and asks another replica for a short time. A read then sees the
- * latest ordered write, and a put is ordered. */
+ * latest ordered write, and a put is ordered. The majority may have missed an unordered write, so a get returns the newer answer. */
 #ifndef CLIENT_DETOUR_H
 #define CLIENT_DETOUR_H
 
@@ -14,6 +14,10 @@ struct try;
 /* Returns true if the request goes on at another node instead of taking this answer. */
 bool detour_begin(struct client *c, uint64_t now_us, struct client_request *r, const struct try *t,
                   const struct msg_response *m);
+
+/* Returns true if a get has kept a newer answer than this one. The get then takes the kept answer, or goes on at another node. */
+bool detour_overrules(struct client *c, uint64_t now_us, struct client_request *r,
+                      const struct msg_response *m);
 
 /* No other node has answered, so the request takes the answer that it kept. */
 void detour_give_up(struct client *c, uint64_t now_us, struct client_request *r);

@@ -113,6 +113,8 @@ void request_reply(struct coord *c, const struct step *t, struct request *r, int
         a->dead_stamp = row_visible_stamp(&r->row);
     a->changed_nothing = r->op == OP_GET;
     a->minority = request_needs_majority(r) && quorum_judge_majority(&r->quorum, &votes) != QUORUM_WON;
+    if (r->op == OP_GET && a->minority)
+        a->plain_version = !stamp_is_zero(row_unabsorbed_put(row_view_of(&r->row)));
     if (r->op == OP_PUT && request_offers(r))
         a->verdict = (uint8_t)quorum_verdict(&r->quorum, request_verdicts(r));
     else if (r->op == OP_STAMP && (r->flags & REQ_OFFER))

@@ -3,6 +3,7 @@
 
 #include "kv_error.h"
 #include "sim/scenarios/scenario_table.h"
+#include "sim/world/internal.h"
 
 static void two_die_one_returns(struct run *r)
 {
@@ -236,3 +237,29 @@ static void back_before_they_know(struct run *r)
 }
 SCENARIO(back_before_they_know, 5,
          "two replicas are down too briefly to declare others dead, and must still catch up");
+
+/* The side that has the put lacks a majority of the key's replicas, so the client also asks the other side. */
+static void found_by_minority(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, "key", at);
+    expect_put(r, "key", "old", false);
+    rest(r, 1000);
+    split(r, 1u << at[0] | 1u << at[1]);
+    rest(r, BROKEN_MS);
+    expect_put(r, "key", "new", false);
+    rest(r, BROKEN_MS);
+    say(r, "the client reaches both sides of the network partition, and the side with the put answers first");
+    clients_reach(r, ~(1u << at[1]));
+    slow_link(r, 0, at[0], 400);
+    for (int i = 0; i < 10; i++) { /* Until the client knows the distances, it may ask only the slow side. */
+        rest(r, 1000);
+        (void)get(r, "key", false, NULL);
+    }
+    for (int i = 0; i < 10; i++) {
+        rest(r, 1000);
+        expect_value(r, "key", "new", false);
+    }
+}
+SCENARIO(found_by_minority, 5,
+         "a get keeps the put that one side has shown, although the other side lacks it");

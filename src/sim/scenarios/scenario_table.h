@@ -10,6 +10,7 @@
     X(pause_and_refute)              \
     X(two_catch_up)                  \
     X(back_before_they_know)         \
+    X(found_by_minority)             \
     X(homes_die_one_by_one)          \
     X(homes_stand_still)             \
     X(all_lose_power)                \

@@ -118,6 +118,20 @@ static void name_nodes(const char *states, struct msg_response *r)
     r->trace = lines;
 }
 
+static void answer_from_script(struct world *w, const struct row *stored, struct msg_response *r)
+{
+    *r = *w->script;
+    if (r->status == KV_OK) {
+        r->row = row_ref(stored);
+        r->row.stamp = w->script->row.stamp;
+        r->row.flattened_from = w->script->row.flattened_from;
+    }
+    if (w->script_count > 1) {
+        w->script++;
+        w->script_count--;
+    }
+}
+
 static void answer_request(struct world *w, uint32_t node, const struct message *question)
 {
     struct fake_node *n = &w->nodes[node];
@@ -161,7 +175,9 @@ static void answer_request(struct world *w, uint32_t node, const struct message 
         r->verdict = PUT_UNKNOWN;
     const struct row *row = find_row(w, q->key, false);
     bool dead = !row || row_is_dead(row, hlc_from_ms(wall_ms(w, n)));
-    if (q->op == OP_GET && dead) {
+    if (q->op == OP_GET && w->script) {
+        answer_from_script(w, row, r);
+    } else if (q->op == OP_GET && dead) {
         r->status = KV_E_NOT_FOUND;
         r->proven = 1;
     } else if (q->op == OP_GET || (q->op == OP_UPDATE && row)) {

@@ -88,9 +88,11 @@ struct world {
     bool recalls;           /* ... and updates that come again */
     enum topology topology; /* with a hub: */
     uint32_t hub;
-    bool repeats_welcome;   /* The nodes offer to answer further HELLOs. */
-    bool headers_show_time; /* Their hybrid clocks follow their wall clocks. */
-    uint64_t distance_us;   /* It is added to each way between the client and a node. */
+    bool repeats_welcome;              /* The nodes offer to answer further HELLOs. */
+    bool headers_show_time;            /* Their hybrid clocks follow their wall clocks. */
+    uint64_t distance_us;              /* It is added to each way between the client and a node. */
+    const struct msg_response *script; /* The answers to the next gets, at any node. The last one repeats. */
+    uint32_t script_count;
     struct fake_node nodes[NODES_MAX + 1];
     struct heap events;
     uint64_t next_conn;
