@@ -312,7 +312,7 @@ async function byKeyboard() {
     await page.waitForFunction(() => document.getElementById('summary')?.textContent.includes('the network is partitioned'));
     check('the network can be cut by keyboard', (await page.textContent('#summary')).match(/partitioned: (.*)/)[1].split(' · ')[0], 'n1 n2 | n3 n4 n5');
     check('and the page says from where it looks', (await page.textContent('#summary')).includes('the majority view'));
-    await page.focus('[data-order=heal]');
+    await page.focus('[data-order=heal][aria-disabled=false]'); // The page can show the partition before the order has ended.
     await page.keyboard.press('Enter');
     await page.waitForFunction(() => !document.getElementById('summary').textContent.includes('partitioned'));
     await page.context().close();
