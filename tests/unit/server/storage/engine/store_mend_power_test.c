@@ -30,6 +30,7 @@ static void save_image(const char *log)
     image_path(log, image);
     pthread_mutex_lock(&mutex);
     int from = open(log, O_RDONLY | O_CLOEXEC), to = open(image, O_CREAT | O_WRONLY | O_CLOEXEC, 0644);
+    /* NOLINTNEXTLINE(clang-analyzer-unix.BlockInCriticalSection): the lock keeps two copies from mixing. */
     for (ssize_t len; (len = read(from, page, sizeof page)) > 0;)
         assert_int_equal(write(to, page, (size_t)len), len);
     close(from);
