@@ -21,7 +21,7 @@ shares_rounds() {
 
 echo 1..5
 case_of "$seeds seeds" paged --seeds "$seeds"
-case_of "$((seeds / 2)) long seeds with one node" shares_rounds --seeds $((seeds / 2)) --nodes 1 --faults duplicate --ops 150 --seconds 40
+case_of "$((seeds / 2)) long seeds with one node" shares_rounds --seeds $((seeds / 2)) --nodes 1 --faults offset --ops 150 --seconds 40
 case_of "$((seeds / 4)) seeds with batches" paged --seed 10000 --seeds $((seeds / 4)) --batching on
 case_of "2 seeds give the same run twice" paged --seed 20000 --seeds 2 --twice
 case_of "2 seeds where a hub coordinates" paged --seed 21000 --seeds 2 --topology central
