@@ -73,7 +73,7 @@ between "both operations of the session are marked" 2 "$(offenders | wc -l)" 4
 explains remote_counts_as_local 0 'replicas in the local data centre' "${SMALL[@]}" --datacenters --faults partition
 matches "the local put is marked as an offender" 'local put' "$(offenders)"
 
-run "$KVSIM" --bug quorum_off_by_one "${SMALL[@]}" --seeds 5
+run "$KVSIM" --bug quorum_off_by_one "${SMALL[@]}" --topology central --seeds 5
 exits "the replay line of a planted bug works as printed" 1 VIOLATED bash -c "$(sed -n 's/^  replay: //p' <<<"$out" | head -1)"
 
 run "$KVSIM" --bug resurrect_tombstone "${SMALL[@]}" --faults full_disk --seeds 10
