@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "app/repeats.h"
+#include "sim/describe.h"
 
 struct taking {
     kvsim_take *take;
@@ -82,4 +83,25 @@ bool take_u32(const char *text, uint32_t min, uint32_t max, uint32_t *out)
         return false;
     *out = (uint32_t)v;
     return true;
+}
+
+static bool expect_workloads(void)
+{
+    struct buf names = {0};
+    for (uint32_t i = 0; i < WORKLOAD_COUNT; i++)
+        text_printf(&names, "%s%s", i ? ", " : "", run_workload_name((enum run_workload)i));
+    (void)kvsim_expected("one of %s", (const char *)names.data);
+    buf_deinit(&names);
+    return false;
+}
+
+bool take_workload(const char *name, enum run_workload *out)
+{
+    for (uint32_t i = 0; i < WORKLOAD_COUNT; i++) {
+        if (strcmp(name, run_workload_name((enum run_workload)i)) == 0) {
+            *out = (enum run_workload)i;
+            return true;
+        }
+    }
+    return expect_workloads();
 }

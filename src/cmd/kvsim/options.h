@@ -6,6 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "sim/run.h"
+
 /* Hands each option to `take`; ends the program after --help, or with 2 after a sentence when it is refused:
  * not taken, or more words than options. `name`: "kvsim growth". */
 typedef bool kvsim_take(int option, const char *text, void *to);
@@ -20,5 +22,7 @@ bool kvsim_expected(const char *format, ...) __attribute__((format(printf, 1, 2)
 bool take_part(const char **text, char end_char, uint64_t min, uint64_t max, uint64_t *out);
 bool take_u64(const char *text, uint64_t min, uint64_t max, uint64_t *out);
 bool take_u32(const char *text, uint32_t min, uint32_t max, uint32_t *out);
+
+bool take_workload(const char *name, enum run_workload *out);
 
 #endif

@@ -206,27 +206,6 @@ static void take_plan(const char *argument, struct plan *plan)
     exit(2);
 }
 
-static bool expect_workloads(void)
-{
-    struct buf names = {0};
-    for (uint32_t i = 0; i < WORKLOAD_COUNT; i++)
-        text_printf(&names, "%s%s", i ? ", " : "", run_workload_name((enum run_workload)i));
-    (void)kvsim_expected("one of %s", (const char *)names.data);
-    buf_deinit(&names);
-    return false;
-}
-
-static bool take_workload(const char *name, enum run_workload *out)
-{
-    for (uint32_t i = 0; i < WORKLOAD_COUNT; i++) {
-        if (strcmp(name, run_workload_name((enum run_workload)i)) == 0) {
-            *out = (enum run_workload)i;
-            return true;
-        }
-    }
-    return expect_workloads();
-}
-
 static bool take_option(int letter, const char *value, void *to)
 {
     struct options *o = to;
