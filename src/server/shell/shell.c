@@ -366,11 +366,13 @@ void shell_end(struct shell *s, int status)
     struct list *node;
     while ((node = list_pop_front(&s->dirty)) != NULL)
         conn_flush(container_of(node, struct conn, dirty)); /* the last answers */
-    rowcount_stop(&s->rows);
-    storage_stop(s->storage);
+    /* The sockets close before the last disk writes, which can be slow. A request that arrived meanwhile would get no answer,
+     * and a client cannot repeat a mergeable write at another node. */
     (void)names_end(&s->names, NULL);
     listeners_close(&s->listeners);
     tcp_close_all(s);
+    rowcount_stop(&s->rows);
+    storage_stop(s->storage);
     delay_deinit(s);
     uv_handle_t *const handles[] = {(uv_handle_t *)&s->tick.timer, (uv_handle_t *)&s->prepare,
                                     (uv_handle_t *)&s->again,      (uv_handle_t *)&s->sigterm,

@@ -1,5 +1,7 @@
 /* The clockwork: how it ends, what it says of clocks, messages that a fault holds back. */
 #include <netinet/in.h>
+#include <poll.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -71,6 +73,32 @@ static void test_the_second_signal_does_not_wait(void **state)
     pump_until(&world, world.shell.ended);
     assert_true(world_logged(&world, "event=second_signal"));
     raw_close(&r);
+}
+
+/* Returns NULL if the connection stayed open while the disk was held. */
+static void *release_disk_after_close(void *arg)
+{
+    enum { PATIENCE_MS = 60000 };
+    struct raw *r = arg;
+    char byte;
+    bool closed = false;
+    while (!closed && poll(&(struct pollfd){.fd = r->fd, .events = POLLIN}, 1, PATIENCE_MS) == 1)
+        closed = read(r->fd, &byte, 1) <= 0;
+    storage_slow_disk(world.shell.storage, 0);
+    return closed ? r : NULL;
+}
+
+static void test_connections_close_before_the_last_disk_writes(void **state)
+{
+    struct raw r;
+    pthread_t client;
+    void *closed;
+    put_in_flight(&r);
+    assert_int_equal(pthread_create(&client, NULL, release_disk_after_close, &r), 0);
+    shell_end(&world.shell, 0);
+    assert_int_equal(pthread_join(client, &closed), 0);
+    raw_close(&r);
+    assert_non_null(closed);
 }
 
 /* An end in the middle of whatever is going on leaves nothing running: the loop returns, no handle is left.
@@ -293,6 +321,7 @@ int main(void)
 #define test(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
         test(test_sigterm_answers_what_is_in_flight_first),
         test(test_the_second_signal_does_not_wait),
+        test(test_connections_close_before_the_last_disk_writes),
         test(test_it_may_end_at_any_moment),
         test(test_a_clock_that_jumps_is_told),
         test(test_dialling_slows_down),
