@@ -4,7 +4,8 @@ usage: every_type.py write PORTS_FILE ROUNDS    prints each further round, until
        every_type.py check PORT ROUNDS
 
 The commands of a round take turns among the gateways that the file lists.
-No command is repeated, and any error ends the program.
+Any error ends the program, with one exception. A write to a mergeable key has an unknown outcome if its node exits before it
+reads the write. The file PORTS_FILE.restart announces a restart, and allows one such write, which is counted and repeated.
 """
 import sys
 import time
@@ -66,12 +67,15 @@ def reads(last):
         ("zrange ranks 0 -1 withscores", [word for n in rounds for word in (element(n), f"{n}.5")]),
         ("xrange stream - +", [[f"{n}-1", ["field", element(n)]] for n in rounds]),
         ("smembers crdt/set", set(numbers)),
-        ("get crdt/count", str(last)),
     ]
 
 
-def expect(redis, command, expected):
+def expect(redis, command, expected, restart=None):
     found = redis(command)
+    if restart and " crdt/" in command and "the outcome is unknown" in str(found) and restart.exists():
+        restart.unlink()
+        expect(redis, f"incr unknown/{command.split()[0]}", int)
+        found, expected = redis(command), int
     if isinstance(expected, set) and isinstance(found, list):
         found, expected = sorted(found), sorted(expected)
     if expected not in (found, type(found)):
@@ -82,7 +86,7 @@ def write(ports_file, n):
     while gateways := [Redis(int(port)) for port in ports_file.read_text().split()]:
         n += 1
         for turn, (command, reply) in enumerate(writes(n), n):
-            expect(gateways[turn % len(gateways)], command, reply)
+            expect(gateways[turn % len(gateways)], command, reply, ports_file.with_suffix(".restart"))
         print(n, flush=True)
         time.sleep(n * PAUSE_STEP_S)
 
@@ -91,6 +95,9 @@ def check(port, last):
     redis = Redis(port)
     for command, reply in reads(last):
         expect(redis, command, reply)
+    total, unknown = int(redis("get crdt/count")), int(redis("get unknown/incr") or 0)
+    if not last <= total <= last + unknown:
+        sys.exit(f"crdt/count is {total} after {last} additions, and {unknown} with an unknown outcome")
 
 
 if sys.argv[1] == "write":

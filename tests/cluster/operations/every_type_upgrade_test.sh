@@ -30,9 +30,11 @@ restart() {
 has_ended() { ! grep -qs '^State:.[^Z]' "/proc/$1"/task/*/status; }
 restart_node() { # BIN NODE
     await 180 kvcli health --ok-to-stop "n$2" # On a busy machine, the previous node needs minutes to catch up.
+    touch "$TMP/ports.restart"
     restart "$1" "n$2/pid" "n$2/log"
     await 30 kvcli --via "n$2" status
     more 5 "$TMP/rounds"
+    rm -f "$TMP/ports.restart"
 }
 restart_gateway() { # NODE [OPTION...]
     restart "$KV_BIN" "n$1/gate.pid" "n$1/gate.log" "${@:2}"
