@@ -44,10 +44,13 @@ count_cases() {
         }' "$1"
 }
 
-# failure_of LOG: the failed cases with what they say, or else the end of the log without make's progress.
+# failure_of LOG: the failed cases with what they say, or else the end of the log without make's progress. A background
+# job that ends a test prints its error before the failed case, so the last such line is shown after that case.
 failure_of() {
     if grep -q '^not ok [0-9]' "$1"; then
-        awk '/^(not )?ok [0-9]/ { shown = /^not/ } shown' "$1" | head -n "$SHOWN_LINES"
+        awk '/^(not )?ok [0-9]/ { shown = /^not/ }
+            shown { print; if (stray != "") print "#     earlier: " stray; stray = "" }
+            !shown && !/^(ok [0-9]|#|1\.\.|$)/ { stray = $0 }' "$1" | head -n "$SHOWN_LINES"
     else
         sed -E '/^  (CC|AR|LD) /d' "$1" | tail -n "$SHOWN_LINES"
     fi

@@ -54,6 +54,7 @@ runner() { # CI LINE...: runs a test that prints these lines.
 }
 exits "a test without cases fails" 1 'no case ran' runner ''
 exits "a misspelt check fails" 1 'a command was not found' runner '' 'ok 1 - a' 'a_test.sh: line 7: equal: command not found'
+exits "a failure shows the error of a background job" 1 'not ok 2.*earlier: load: TIMEOUT' runner '' 'load: TIMEOUT' 'ok 1 - a' 'not ok 2 - b'
 exits "a user's run may skip a case" 0 '1 passed, 0 failed, 1 skipped' runner '' 'ok 1 - a' 'ok 2 - b # SKIP no tool'
 exits "CI may not" 1 'allowed-skips.txt.*no tool' runner true 'ok 1 - a' 'ok 2 - b # SKIP no tool'
 exits "unless the skip is listed" 0 '1 skipped' runner true 'ok 1 - a' 'ok 2 - b # SKIP allowed'
