@@ -4,8 +4,9 @@ usage: every_type.py write PORTS_FILE ROUNDS    prints each further round, until
        every_type.py check PORT ROUNDS
 
 The commands of a round take turns among the gateways that the file lists.
-Any error ends the program, with one exception. A write to a mergeable key has an unknown outcome if its node exits before it
-reads the write. The file PORTS_FILE.restart announces a restart, and allows one such write, which is counted and repeated.
+Any error ends the program, with one exception. A write to a mergeable key has an unknown outcome if its node exits
+before it reads the write. The file PORTS_FILE.restart announces a restart, and allows one such write, which is counted
+and repeated.
 """
 import sys
 import time
