@@ -25,9 +25,21 @@ int doubt_begin(int dir)
     return failed;
 }
 
+/* A commit that meets the error of a compaction reopens the engine, and discards the batch. */
+static int doubt_all(struct store *s, unsigned skipped_writes)
+{
+    int status;
+    do {
+        for (unsigned i = 0; i < skipped_writes; i++)
+            rocksdb_writebatch_delete(s->batch, "doubt", strlen("doubt"));
+        status = gaps_open(s, (struct token_run){0, UINT64_MAX});
+    } while (status == KV_E_AGAIN);
+    return status;
+}
+
 int store_doubt_all(struct store *s)
 {
-    return gaps_open(s, (struct token_run){0, UINT64_MAX});
+    return doubt_all(s, 0);
 }
 
 int doubt_settle(struct store *s)
@@ -36,9 +48,7 @@ int doubt_settle(struct store *s)
     if (dir < 0)
         return KV_E_IO;
     if (faccessat(dir, DOUBT_FILE, F_OK, 0) == 0) {
-        for (unsigned i = 0; i < PAGE_WRITES; i++)
-            rocksdb_writebatch_delete(s->batch, "doubt", strlen("doubt"));
-        status = gaps_open(s, (struct token_run){0, UINT64_MAX});
+        status = doubt_all(s, PAGE_WRITES);
         if (status == KV_OK)
             unlinkat(dir, DOUBT_FILE, 0);
     }

@@ -369,6 +369,29 @@ static void nor_one_that_was_under_way_when_it_was_found(void **state)
     compact_damaged(*state, true);
 }
 
+/* Compactions begin as soon as the engine is open, so one may fail before a start has recorded its gap. */
+static void open_gap_after_failed_compaction(const char *dir, int (*open_gap)(struct store *))
+{
+    struct store *s = damaged_store(dir);
+    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    assert_int_equal(doubt_begin(fd), 0);
+    close(fd);
+    compact_all(s);
+    assert_int_equal(open_gap(s), KV_OK);
+    assert_true(store_damaged(s) && store_has_gap(s, (struct token_run){0, 0}));
+    store_close(s);
+}
+
+static void a_failed_compaction_stops_no_start_with_a_torn_log(void **state)
+{
+    open_gap_after_failed_compaction(*state, doubt_settle);
+}
+
+static void a_failed_compaction_stops_no_start_from_a_snapshot(void **state)
+{
+    open_gap_after_failed_compaction(*state, store_doubt_all);
+}
+
 /* A thousand rows that are kept for member 2, and a damaged block of what says so. */
 static struct store *with_damaged_hints(const char *dir, bool first_block)
 {
@@ -453,6 +476,8 @@ int main(void)
         CASE(a_truncated_table_is_mended),
         CASE(a_compaction_that_meets_damage_stops_no_writes),
         CASE(nor_one_that_was_under_way_when_it_was_found),
+        CASE(a_failed_compaction_stops_no_start_with_a_torn_log),
+        CASE(a_failed_compaction_stops_no_start_from_a_snapshot),
         CASE(damaged_hints_keep_no_store_from_opening),
         CASE(a_damaged_hint_waits),
         CASE(a_table_that_is_not_open_is_left_to_a_reader_who_may_wait),
