@@ -220,7 +220,7 @@ uint32_t store_tree_partitions(const struct store *s);
 bool store_tree_vouch(struct store *s, struct store_tree *tree);
 
 /* KV_E_FULL: no space to record what a next call builds on. Without `more` none is needed: the same leaves
- * are then just read once more next time. */
+ * are then just read once more next time. KV_E_AGAIN: damage has made the engine reopen, and nothing was recorded. */
 int store_tree_keep(struct store *s, const struct store_tree *tree);
 
 /* Damage. A read that meets a block or a table that cannot be read answers KV_E_CORRUPT, and from then on the

@@ -178,7 +178,11 @@ static void compare_tree(struct store *s, const struct totals *t, uint32_t parti
     struct store_tree tree = {.more = true};
     for (; tree.more; scrubs = scrubs && !tree.life) {
         assert_int_equal(store_tree_hash(s, partition, ORACLE_PARTITIONS, scrubs, &tree), KV_OK);
-        assert_int_equal(store_tree_keep(s, &tree), KV_OK);
+        bool may_reopen =
+            s->dropped_damage; /* The first write after mending may meet a compaction's error. */
+        int status = store_tree_keep(s, &tree);
+        assert_true(status == KV_OK || (status == KV_E_AGAIN && may_reopen));
+        tree.more |= status == KV_E_AGAIN;
     }
     assert_memory_equal(tree.hashes, t->leaves[partition], sizeof tree.hashes);
 }

@@ -214,8 +214,11 @@ static void change(struct history *h)
 
 /* ---- Faults */
 
-static void flush_all(struct store *s)
+/* A flush would fail with a compaction's error, which the write clears. */
+static void write_and_flush(struct history *h)
 {
+    struct store *s = h->store;
+    write_rows(h);
     rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
     for (enum family f = FAMILY_DATA; f < FAMILY_COUNT; f++) {
         char *error = NULL;
@@ -263,8 +266,7 @@ static off_t newest_log(const struct history *h, char path[PATH_BYTES])
 static void cut_power(struct history *h)
 {
     char path[PATH_BYTES];
-    write_rows(h);
-    flush_all(h->store);
+    write_and_flush(h);
     for (uint32_t i = 0; i < 6; i++)
         change(h);
     kill_store(h);
@@ -302,7 +304,7 @@ static void damage_table(struct history *h)
     static const enum family FAMILIES[] = {FAMILY_DATA, FAMILY_INDEX, FAMILY_DUE, FAMILY_JOURNAL};
     enum family family = FAMILIES[below(h, 4)];
     char name[KEY_BYTES] = "", path[PATH_BYTES];
-    flush_all(h->store);
+    write_and_flush(h);
     rocksdb_cancel_all_background_work(h->store->db, 1);
     const rocksdb_livefiles_t *files = rocksdb_livefiles(h->store->db);
     for (int i = 0; i < rocksdb_livefiles_count(files); i++)
@@ -316,14 +318,18 @@ static void damage_table(struct history *h)
     open_store(h);
     if (family == FAMILY_INDEX) /* The tables answer when the listing meets the damage. */
         compare_listing(h->store, "a scan of a damaged index", (struct listing){.scans = true});
+    if (below(h, 2) && h->store->families[family]) /* The error of a compaction outlasts the damaged table. */
+        rocksdb_compact_range_cf(h->store->db, h->store->families[family], NULL, 0, NULL, 0);
     (void)family_pass(h->store, family, NULL, count_nothing, NULL);
     mend(h->store);
 }
 
-static void close_gaps(struct store *s)
+static void close_gaps(struct history *h)
 {
     struct gaps gaps;
-    assert_int_equal(store_gap_close(s, store_gaps(s, &gaps), (struct token_run){0, UINT64_MAX}), KV_OK);
+    write_rows(h); /* This write clears a compaction's error. */
+    assert_int_equal(
+        store_gap_close(h->store, store_gaps(h->store, &gaps), (struct token_run){0, UINT64_MAX}), KV_OK);
 }
 
 static void fault(struct history *h)
@@ -340,7 +346,7 @@ static void fault(struct history *h)
     case 2: cut_power(h); break;
     case 3: fill_disk(h); break;
     case 4: damage_table(h); break;
-    default: close_gaps(h->store);
+    default: close_gaps(h);
     }
 }
 
