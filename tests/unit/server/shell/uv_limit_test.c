@@ -46,6 +46,8 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     raw_close(&other);
+    /* A stopping shell ends the process if disk reads outlast LEAVE_GRACE_US. */
+    pump_until(&world, !storage_reads(world.shell.storage));
     world_stop(&world);
     return 0;
 }

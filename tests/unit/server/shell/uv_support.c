@@ -13,6 +13,7 @@
 
 #include "base/prng.h"
 #include "model/value.h"
+#include "server/storage/thread/storage_state.h"
 
 /* ---- the world ---- */
 
@@ -558,6 +559,22 @@ void wait_for(uint32_t count)
         assert_true(shell_now_us() < end_us);
     }
     assert_int_equal(t.count, count);
+}
+
+void pause_storage_thread(void)
+{
+    for (bool paused = false; !paused; sched_yield()) {
+        pthread_mutex_lock(&t.storage->lock);
+        paused = t.storage->inline_busy = !t.storage->busy && list_empty(&t.storage->queue);
+        pthread_mutex_unlock(&t.storage->lock);
+    }
+}
+
+void resume_storage_thread(void)
+{
+    pthread_mutex_lock(&t.storage->lock);
+    t.storage->inline_busy = false;
+    pthread_mutex_unlock(&t.storage->lock);
 }
 
 bool in_order(void)

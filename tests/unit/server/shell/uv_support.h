@@ -156,6 +156,10 @@ int status_of(const struct event *answer);
 /* Turns the loop until exactly so many completions came. */
 void wait_for(uint32_t count);
 
+/* Between these calls a test may write to `t.store` itself. Even an idle storage thread uses the store's write side. */
+void pause_storage_thread(void);
+void resume_storage_thread(void);
+
 /* Whether what came back came in the order of the numbers. */
 bool in_order(void);
 

@@ -163,7 +163,9 @@ static void assert_store_hashes_the_same(void)
 {
     struct store_tree tree;
     assert_int_equal(store_tree_hash(t.store, 0, 1, true, &tree), KV_OK);
+    pause_storage_thread();
     assert_int_equal(store_tree_keep(t.store, &tree), KV_OK);
+    resume_storage_thread();
     assert_memory_equal(tree.hashes, t.hashes, sizeof t.hashes);
 }
 

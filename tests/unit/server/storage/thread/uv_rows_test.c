@@ -232,6 +232,7 @@ static void fill_store(void)
     static char names[AT_ONCE][16];
     static struct store_put puts[AT_ONCE];
     uint64_t sequence;
+    pause_storage_thread();
     for (uint32_t i = 0; i < MANY; i++) {
         struct store_put *put = &puts[i % AT_ONCE];
         row_release(&put->row);
@@ -241,6 +242,7 @@ static void fill_store(void)
         if (i % AT_ONCE == AT_ONCE - 1)
             assert_int_equal(store_write(t.store, puts, AT_ONCE, false, &sequence), KV_OK);
     }
+    resume_storage_thread();
 }
 
 static bool covers(struct cursor next, bool done, struct bytes key)
@@ -333,7 +335,9 @@ static void assert_hashes_are_true(uint32_t partition, uint32_t partitions)
     for (int rehash = 0; rehash < 2; rehash++) {
         struct store_tree tree;
         assert_int_equal(store_tree_hash(t.store, partition, partitions, rehash, &tree), KV_OK);
+        pause_storage_thread();
         assert_int_equal(store_tree_keep(t.store, &tree), KV_OK);
+        resume_storage_thread();
         assert_memory_equal(tree.hashes, t.hashes, sizeof t.hashes);
     }
 }
