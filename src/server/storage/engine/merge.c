@@ -1,7 +1,7 @@
 /* The merge laws as the engine calls them: for rows that of model/causal/causal.h, which is the larger stamp unless a row is
  * mergeable or guarded; for hints the larger stamp, so that an older write that comes late cannot replace the stamp of a hint.
  *
- * Two rules of the engine's C interface shape this file. A callback that fails makes every later write of
+ * Two rules of the engine's C interface shape this file. A full merge that fails makes every later write of
  * the key fail, or the process abort: so these cannot fail, bytes that are no row just lose. And the engine
  * copies a result before it hands it back to `delete_value`: so a result may be one of the operands itself.
  * A merge of plain rows allocates nothing and copies once. */
@@ -92,11 +92,30 @@ static char *row_full_merge(void *state, const char *key, size_t key_length, con
     return fold(merge_rows, bytes_of(existing, existing_length), operands, lengths, count, success, length);
 }
 
+/* Whether the operands may be merged before the older rows of their key are known. The law of model/guarded.h is not associative
+ * for every mixture of rounds and other writes, so such a group could change a stored row without a write. */
+static bool may_group(const char *const *operands, const size_t *lengths, int count)
+{
+    uint8_t in_any = 0, in_all = UINT8_MAX;
+    for (int i = 0; i < count; i++) {
+        uint8_t flags = view_of_encoded(bytes_of(operands[i], lengths[i])).head.flags;
+        in_any |= flags;
+        in_all &= flags;
+    }
+    return !(in_any & ROW_WRAPPED) && (in_any & ROW_ROUND_FLAGS) == (in_all & ROW_ROUND_FLAGS);
+}
+
+/* If a partial merge declines, the engine keeps the operands for the full merge. */
 static char *row_partial_merge(void *state, const char *key, size_t key_length, const char *const *operands,
                                const size_t *lengths, int count, unsigned char *success, size_t *length)
 {
     (void)state, (void)key, (void)key_length;
-    return fold(merge_rows, (struct bytes){NULL, 0}, operands, lengths, count, success, length);
+    static char nothing[1];
+    if (may_group(operands, lengths, count))
+        return fold(merge_rows, (struct bytes){NULL, 0}, operands, lengths, count, success, length);
+    *success = 0;
+    *length = 0;
+    return nothing;
 }
 
 static char *hint_full_merge(void *state, const char *key, size_t key_length, const char *existing,

@@ -131,11 +131,6 @@ void index_replace(struct store *s, struct cursor at, struct bytes row)
     family_put(s, FAMILY_INDEX, &k,
                is_row ? bytes_of(row.data, entry_bytes(&head)) : bytes_of(UNKNOWN, sizeof UNKNOWN));
     due_file_merged(s, at, &head);
-    if (row_is_wrapped(
-            &head)) { /* The row replaces its operands, so that no compaction can group them otherwise. */
-        data_key(&k, at.token, at.key);
-        family_put(s, FAMILY_DATA, &k, row);
-    }
 }
 
 void index_delete(struct store *s, struct cursor at)
