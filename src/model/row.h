@@ -1,7 +1,7 @@
 /* A row: one version of one key. And the merge law, which is the heart of the store: of two plain rows of one key,
  * the one with the larger stamp is the row (row_wins). If either row is mergeable or guarded, only equal stamps prove
- * anything, and model/causal/causal.h merges the payloads. The laws are commutative, associative and idempotent. Replication, write-back,
- * hints, anti-entropy and the engine's merge operator all apply them.
+ * anything, and model/causal/causal.h merges the payloads. The laws are commutative and idempotent, and associative unless a row is
+ * guarded. Replication, write-back, hints, anti-entropy and the engine's merge operator all apply them.
  *
  * Encoded (disk and hash; big-endian), ROW_HEADER_BYTES then the payload:
  *

@@ -104,7 +104,7 @@ enum merge_result {
     MERGE_NEW,    /* neither includes the other */
 };
 
-/* The merge law for rows of all kinds, absent ones included. It is commutative, associative and idempotent. Only
+/* The merge law for rows of all kinds, absent ones included. model/row.h states its properties. Only
  * MERGE_NEW fills `*merged`. A payload that cannot be decoded loses. KV_E_NO_MEMORY. */
 int causal_merge(struct row_view a, struct row_view b, enum merge_result *result, struct row *merged);
 
