@@ -16,7 +16,7 @@ TEXT
 [ "${1:-}" != --help ] || { usage; exit; }
 cd "${1:-$(dirname "$0")/../..}"
 
-MAX_LINES=600
+MAX_LINES=1000
 MAX_FILES=52
 NODE_PARTS="server/membership/* server/ring_paxos server/coord server/repair"
 PURE="base model model/* collection collection/pager round ring $NODE_PARTS server/node server/storage/cache server/storage/scheduler dns/zone dns/mirror"

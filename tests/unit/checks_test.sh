@@ -72,9 +72,9 @@ breach src/base/buf.c '/* see /ho''me/me/notes */' 'the path of one machine'
 breach src/extra/new.c '#include <stdint.h>' 'extra/ is not in the table'
 
 fresh_tree
-seq -f '/* line %g */' 601 >"$tree/tests/unit/long_test.c"
+seq -f '/* line %g */' 1001 >"$tree/tests/unit/long_test.c"
 said=$(scripts/check/check-includes.sh "$tree") && long=1 || long=0
-report "$long" "a file of 601 lines: ${said%%$'\n'*}"
+report "$long" "a file of 1,001 lines: ${said%%$'\n'*}"
 
 fresh_tree
 touch "$tree"/src/base/part{1..52}.c
