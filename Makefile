@@ -25,6 +25,8 @@ endif
 # A newer compiler has new warnings, which must not stop a user's build.
 WERROR ?= $(if $(filter true,$(CI)),1,0)
 OBJCOPY ?= objcopy
+# ccache keeps objects outside the checkout, by content, compiler and flags. CCACHE= compiles without it.
+CCACHE ?= $(shell command -v ccache)
 Q := $(if $(V),,@)
 # $(call quote,TEXT) is one word for the shell. An absolute path needs it, because the path may contain spaces.
 quote = '$(subst ','\'',$(1))'
@@ -105,6 +107,8 @@ BASE_CFLAGS += -fno-strict-aliasing
 
 # A backtrace has functions and lines in every build; a debugger sees variables in a debug build, which takes longer.
 BASE_CFLAGS += $(if $(filter debug,$(MODE)),-g,-g1)
+# An object that does not name its checkout can be shared with other checkouts through the cache.
+BASE_CFLAGS += $(call quote,-fdebug-prefix-map=$(CURDIR)=.)
 
 ifeq ($(MODE),release)
 BASE_CFLAGS += -O2 -fstack-protector-strong
@@ -308,11 +312,11 @@ DEPEND = -MMD -MP -MT '$(patsubst $(OUT:./%=%)/%,$$(OUT)/%,$@)'
 $(OBJ)/%.o: %.c Makefile $(OUT)/compile.flags
 	@mkdir -p $(@D)
 	$(call say,CC,$<)
-	$(Q)$(CC) $(BASE_CFLAGS) $(WARNINGS) $(BASE_CPPFLAGS) $(CPPFLAGS) $(CFLAGS) $(DEPEND) -c -o $@ $<
+	$(Q)$(CCACHE) $(CC) $(BASE_CFLAGS) $(WARNINGS) $(BASE_CPPFLAGS) $(CPPFLAGS) $(CFLAGS) $(DEPEND) -c -o $@ $<
 
 $(GEN)/%.o: $(GEN)/%.c $(OUT)/compile.flags
 	$(call say,CC,$<)
-	$(Q)$(CC) $(BASE_CFLAGS) $(BASE_CPPFLAGS) -I$(GEN) $(CPPFLAGS) $(CFLAGS) -w $(DEPEND) -c -o $@ $<
+	$(Q)$(CCACHE) $(CC) $(BASE_CFLAGS) $(BASE_CPPFLAGS) -I$(GEN) $(CPPFLAGS) $(CFLAGS) -w $(DEPEND) -c -o $@ $<
 
 $(GEN)/%.pb-c.c $(GEN)/%.pb-c.h: proto/%.proto | $(OUT)/compile.flags
 	@mkdir -p $(@D)
