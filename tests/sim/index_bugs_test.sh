@@ -13,7 +13,7 @@ env -u MAKEFLAGS -u MFLAGS -u MAKELEVEL make -s -j2 MODE=mutants BUILD="$BUILD" 
 
 is_found() { [[ $(KV_BUG=$1 "$HISTORIES" 1 $SEARCHED_SEEDS 2>&1) == *'failed; replay with'* ]]; }
 
-mapfile -t bugs < <(sed -n 's/^    BUG(\([a-z_0-9]*\),.*/\1/p' src/base/mutant.h)
+mapfile -t bugs < <(sed -n 's/^    BUG(\([a-z_0-9]*\),.*/\1/p' src/base/mutant_table.h)
 echo "1..$((${#bugs[@]} + 1))"
 seeds=3
 [ -z "${KV_LONG:-}" ] || seeds=1000

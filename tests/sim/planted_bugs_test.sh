@@ -42,7 +42,7 @@ is_found() {
 }
 
 escaped=0
-mapfile -t bugs < <(sed -n 's/^    X(\([a-z_0-9]*\),.*/\1/p' src/base/mutant.h)
+mapfile -t bugs < <(sed -n 's/^    X(\([a-z_0-9]*\),.*/\1/p' src/base/mutant_table.h)
 echo "1..${#bugs[@]}"
 for bug in "${bugs[@]}"; do
     case_of "$bug" is_found "$bug"

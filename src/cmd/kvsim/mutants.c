@@ -8,7 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/mutant.h"
+#include "base/mutant_table.h"
 #include "sim/run.h"
 #include "sim/scenarios/scenario.h"
 
@@ -124,7 +124,7 @@ static void try_mutant(uint32_t number, struct finding *f, uint64_t seeds)
     fflush(stdout);
     pid_t child = fork();
     if (child == 0) {
-        mutant_awake = (enum mutant)number;
+        mutant_awake = (int)number;
         if (!freopen("/dev/null", "w", stderr))
             _exit(1);
         /* The control covers all workloads. */
@@ -145,7 +145,7 @@ int kvsim_wake(const char *bug)
 {
     for (uint32_t i = 0; i < sizeof mutants / sizeof mutants[0]; i++) {
         if (strcmp(bug, mutants[i].name) == 0) {
-            mutant_awake = (enum mutant)i;
+            mutant_awake = (int)i;
             return 0;
         }
     }

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "base/mutant.h"
+#include "base/mutant_table.h"
 #include "course/harness/check.h"
 #include "course/hunt/checks.h"
 #include "course/hunt/hunt.h"
@@ -16,7 +16,7 @@
 #define BUG(name) MUTANT_##name
 static void enable_bug(int bug)
 {
-    mutant_awake = (enum mutant)bug;
+    mutant_awake = bug;
 }
 #else /* Only the linters compile this file without planted bugs. */
 #define BUG(name) 0

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/mutant.h"
+#include "base/mutant_table.h"
 #include "kv_error.h"
 #include "course/playground/recorder.h"
 #include "sim/run.h"
@@ -17,7 +17,7 @@ static bool enable_bug(const char *name)
 #undef MUTANT_NAME
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (strcmp(name, names[i]) == 0) {
-            mutant_awake = (enum mutant)i;
+            mutant_awake = (int)i;
             return true;
         }
     }

@@ -2,7 +2,7 @@
  *
  * The page writes a script as text, one line per item:
  *
- *     bug NAME                              a planted bug of base/mutant.h
+ *     bug NAME                              a planted bug of base/mutant_table.h
  *     key HEX                               the next key; keys are numbered from 0
  *     cluster N R W LATENCY_US              the replication factor, the quorums and the shortest network delay
  *     REQUEST AT CLIENT NODE STRICT KEY     put, get, delete, create, causal_put or causal_get, through NODE

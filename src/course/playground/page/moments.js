@@ -1,7 +1,7 @@
 // The prepared examples and the planted bugs. Actions are written as in the URL (state.js).
 // The replicas of the key "status" are n1, n2 and n3. Parties 6 and 7 are the clients, and message kind 30 is a write.
 
-// The bugs of base/mutant.h that the page's controls can expose and its checks can detect.
+// The bugs of base/mutant_table.h that the page's controls can expose and its checks can detect.
 export const BUGS = {
     ack_before_sync: {
         title: 'Acknowledge before the disk write',

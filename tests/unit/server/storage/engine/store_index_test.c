@@ -4,6 +4,7 @@
  * In the planted-bug build, $KV_BUG names the bug of MUTANT_INDEX_TABLE that is awake. */
 #include "unit/server/storage/engine/index_oracle.h"
 
+#include "base/mutant_table.h"
 #include "unit/mergeable.h"
 #include "unit/rounds.h"
 #include "unit/seeds.h"
