@@ -152,6 +152,7 @@ const char *message_name(enum message_type type)
     case MSG_STATS: return "STATS";
     case MSG_FAULT: return "FAULT";
     case MSG_FAULT_REPLY: return "FAULT_REPLY";
+    case MSG_SETTLED: return "SETTLED";
     case MSG_FOLLOW: return "FOLLOW";
     case MSG_FOLLOWED: return "FOLLOWED";
     case MSG_WRITE: return "WRITE";

@@ -50,6 +50,8 @@ enum message_type {
     /* A client that is told of changes (server/node/follow.h). */
     MSG_FOLLOW = 20,
     MSG_FOLLOWED = 21,
+    /* A client that coordinates its own puts (server/node/recovery/unsettled.h). */
+    MSG_SETTLED = 22,
     /* Between coordinator and replica. */
     MSG_WRITE = 30,
     MSG_WRITE_ACK = 31,
@@ -292,6 +294,10 @@ struct msg_write_ack {
     struct replica_time time;
 };
 
+struct msg_settled {
+    bool failed; /* Some replica may lack a put, and the client cannot make up for that in time. */
+};
+
 struct msg_read {
     struct bytes key;
     uint8_t stamp_only;   /* leave the payload out */
@@ -509,6 +515,7 @@ struct message {
         struct msg_fault_reply fault_reply;
         struct msg_write write;
         struct msg_write_ack write_ack;
+        struct msg_settled settled;
         struct msg_read read;
         struct msg_read_reply read_reply;
         struct msg_range range;

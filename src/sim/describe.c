@@ -362,6 +362,7 @@ static const char *fixed_text(enum message_type type)
     case MSG_SCAN_PAGE: return "scan results";
     case MSG_RANGE: return "read key range";
     case MSG_RANGE_PAGE: return "rows of key range";
+    case MSG_SETTLED: return "report on earlier puts";
     case MSG_FOLLOW: return "watch";
     case MSG_FOLLOWED: return "watch notification";
     case MSG_HEARTBEAT: return "heartbeat";

@@ -22,6 +22,7 @@ static const struct codec *const codecs[] = {
     [MSG_FAULT_REPLY] = &codec_fault_reply,
     [MSG_FOLLOW] = &codec_follow,
     [MSG_FOLLOWED] = &codec_followed,
+    [MSG_SETTLED] = &codec_settled,
     [MSG_WRITE] = &codec_write,
     [MSG_WRITE_ACK] = &codec_write_ack,
     [MSG_READ] = &codec_read,

@@ -159,6 +159,7 @@ extern const struct codec codec_scan, codec_scan_page, codec_range, codec_range_
 extern const struct codec codec_status, codec_stats, codec_fault, codec_fault_reply;     /* operator.c */
 extern const struct codec codec_status_get;                                              /* operator.c */
 extern const struct codec codec_write, codec_write_ack, codec_read, codec_read_reply;    /* replica.c */
+extern const struct codec codec_settled;                                                 /* replica.c */
 extern const struct codec codec_follow, codec_followed;                                  /* follow.c */
 extern const struct codec codec_heartbeat, codec_list;                                   /* hub.c */
 extern const struct codec codec_probe, codec_sync;                                       /* membership.c */

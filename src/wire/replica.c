@@ -183,6 +183,21 @@ static void read_reply_decode(struct decoder *d, const void *body, struct messag
     m->read_reply.time = (struct replica_time){b->queue_us, b->disk_us};
 }
 
+static void settled_encode(struct encoder *e, const struct message *m)
+{
+    Gureum__Settled body = GUREUM__SETTLED__INIT;
+    body.failed = m->settled.failed;
+    wire_put_body(e, &body);
+}
+
+static void settled_decode(struct decoder *d, const void *body, struct message *m)
+{
+    (void)d;
+    const Gureum__Settled *b = body;
+    m->settled.failed = b->failed != 0;
+}
+
+const struct codec codec_settled = {&gureum__settled__descriptor, settled_encode, settled_decode};
 const struct codec codec_write = {&gureum__write__descriptor, write_encode, write_decode};
 const struct codec codec_write_ack = {&gureum__write_ack__descriptor, write_ack_encode, write_ack_decode};
 const struct codec codec_read = {&gureum__read__descriptor, read_encode, read_decode};

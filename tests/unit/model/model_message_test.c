@@ -140,7 +140,7 @@ static void types_have_names(void **state)
         MSG_PROGRESS,  MSG_PULL,      MSG_ROOTS,      MSG_LEAVES,       MSG_COMPARE,     MSG_COMPARED,
         MSG_MERGE,     MSG_MERGED,    MSG_REPAIR,     MSG_REPAIR_REPLY, MSG_HEARTBEAT,   MSG_HEARTBEAT_ACK,
         MSG_LIST_GET,  MSG_LIST,      MSG_PURGE,      MSG_PURGE_REPLY,  MSG_FOLLOW,      MSG_FOLLOWED,
-        MSG_RELAY,     MSG_RELAYED};
+        MSG_RELAY,     MSG_RELAYED,   MSG_SETTLED};
     const size_t count = sizeof types / sizeof types[0];
     for (size_t i = 0; i < count; i++) {
         assert_string_not_equal(message_name((enum message_type)types[i]), "?");

@@ -16,7 +16,7 @@ const enum message_type all_types[] = {
     MSG_PULL,          MSG_ROOTS,      MSG_LEAVES,       MSG_COMPARE,     MSG_COMPARED,     MSG_MERGE,
     MSG_MERGED,        MSG_REPAIR,     MSG_REPAIR_REPLY, MSG_PURGE,       MSG_PURGE_REPLY,  MSG_HEARTBEAT,
     MSG_HEARTBEAT_ACK, MSG_LIST_GET,   MSG_LIST,         MSG_FOLLOW,      MSG_FOLLOWED,     MSG_RELAY,
-    MSG_RELAYED,
+    MSG_RELAYED,       MSG_SETTLED,
 };
 const size_t all_types_count = sizeof all_types / sizeof all_types[0];
 
@@ -299,6 +299,7 @@ static void random_connection(struct maker *k, struct message *m)
             .sequence = any_u64(p),
             .topology = any_u8(p, TOPOLOGY_DIRECTORY),
             .hub = any_text(p, k->arena, 0, NAME_MAX_BYTES, NAME_CHARS),
+            .settles = prng_below(p, 2) != 0,
         };
         break;
     }
@@ -313,6 +314,7 @@ static void random_connection(struct maker *k, struct message *m)
             .clock = {any_u64(p), any_u64(p), any_u64(p), any_u32(p) % 2},
             .farthest_us = any_u32(p),
             .repeats_welcome = prng_below(p, 2) != 0,
+            .takes_settled = prng_below(p, 2) != 0,
             .ring_hash = any_u64(p),
             .value_max_bytes = up_to(p, VALUE_MAX_CEILING_BYTES),
             .sequence = any_u64(p),
@@ -463,6 +465,7 @@ static void random_replica(struct maker *k, struct message *m)
         for (uint8_t i = 0; i < m->write.hint_count; i++)
             m->write.hints[i] = any_u32(p);
         break;
+    case MSG_SETTLED: m->settled.failed = prng_below(p, 2) != 0; break;
     case MSG_WRITE_ACK:
         m->write_ack = (struct msg_write_ack){.status = any_status(p), .sequence = any_u64(p)};
         break;

@@ -116,6 +116,8 @@ static void say_connection(struct buf *out, const struct message *m)
         say_u64(out, "topology", m->hello.topology);
         say_text(out, "hub", m->hello.hub);
         say_u64(out, "sets_aside", m->hello.sets_aside);
+        if (m->hello.settles)
+            say_u64(out, "settles", 1);
         break;
     case MSG_WELCOME:
         say_text(out, "cluster", m->welcome.cluster);
@@ -133,6 +135,8 @@ static void say_connection(struct buf *out, const struct message *m)
         }
         if (m->welcome.repeats_welcome)
             say_u64(out, "repeats_welcome", 1);
+        if (m->welcome.takes_settled)
+            say_u64(out, "takes_settled", 1);
         say_u64(out, "ring_hash", m->welcome.ring_hash);
         say_u64(out, "value_max_bytes", m->welcome.value_max_bytes);
         say_u64(out, "sequence", m->welcome.sequence);
@@ -343,6 +347,7 @@ static void say_replica(struct buf *out, const struct message *m)
             {"base put", m->write.base_put});
         say_deeds(out, m->write.deeds, m->write.deed_count);
         break;
+    case MSG_SETTLED: say_u64(out, "failed", m->settled.failed); break;
     case MSG_WRITE_ACK:
         say_status(out, m->write_ack.status);
         say_u64(out, "sequence", m->write_ack.sequence);
