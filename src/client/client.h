@@ -134,6 +134,7 @@ struct client_order {
     const struct kv_change *change;
     const struct kv_datacenter_change *datacenter_change; /* Takes the place of `change`. */
     const struct kv_update *update;
+    uint64_t fence_hlc; /* For an update of the page collector; see Update in gureum.proto. */
     const struct kv_causal_op *causal;
     const struct kv_request *request; /* NULL: as the handle's options say */
     struct kv_session *session;       /* NULL: none */

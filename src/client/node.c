@@ -137,6 +137,7 @@ void client_node_hello(struct client *c, const struct client_node *p, uint64_t i
     m->hello.ordering = SUPPORT_OWN;
     m->hello.large = SUPPORT_OWN;
     m->hello.sealing = SUPPORT_OWN;
+    m->hello.fencing = SUPPORT_OWN;
 }
 
 void client_connected(struct client *c, uint64_t now_us, uint32_t node)

@@ -3,6 +3,7 @@
 #define CLIENT_PAGER_ORDER_H
 
 #include "client/client.h"
+#include "client/scan.h"
 #include "collection/pager/port.h"
 
 /* The result borrows from `from`. */
@@ -16,6 +17,7 @@ static inline struct client_order client_pager_order(const struct pager_order *f
                                  .value = from->value,
                                  .after = from->after,
                                  .update = from->op == PAGER_UPDATE ? &from->update : NULL,
+                                 .fence_hlc = from->fence_hlc,
                                  .txn = from->txn,
                                  .request = &from->request,
                                  .callback.result = from->on_result,
@@ -25,6 +27,11 @@ static inline struct client_order client_pager_order(const struct pager_order *f
     if (from->op == PAGER_SCAN)
         order.callback.scan = from->on_scan;
     return order;
+}
+
+static inline bool client_pager_has_least_fence(const struct kv_scan_page *listing)
+{
+    return client_scan_page_of(listing)->least_fence;
 }
 
 #endif

@@ -306,6 +306,7 @@ static int copy_update(struct client_request *r, const struct client_order *o)
         .stamp = {u->stamp.hlc, u->stamp.origin},
         .number = u->number,
         .ttl_ms = u->ttl_ms,
+        .fence_hlc = o->fence_hlc,
     };
     int rc = KV_OK;
     if (u->what == KV_SET)

@@ -48,7 +48,8 @@ struct update {
     uint32_t collection_max_bytes; /* See Update in gureum.proto. */
     struct stamp stamp;
     int64_t number;
-    uint64_t ttl_ms; /* 0: for ever; UPDATE_TTL_KEEP. ADD and APPEND leave it as it is */
+    uint64_t ttl_ms;    /* 0: for ever; UPDATE_TTL_KEEP. ADD and APPEND leave it as it is */
+    uint64_t fence_hlc; /* See Update in gureum.proto. */
 };
 
 #define DEEDS_MAX        512u /* in one message */

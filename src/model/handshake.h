@@ -26,6 +26,7 @@ struct msg_hello {
     uint8_t ordering;       /* enum support_level, for ordered writes */
     uint8_t large;          /* enum support_level, for large transactions and collections */
     uint8_t sealing;        /* enum support_level, for the seals of locks */
+    uint8_t fencing;        /* enum support_level, for the collector's fence with the least version */
     const char *datacenter; /* The data centre that a client has named; NULL or empty if it has named none. */
     bool reads_datacenters; /* The sender decodes rings that have data centres. */
     bool settles;           /* The client follows its direct writes with MSG_SETTLED. */
@@ -66,6 +67,7 @@ struct msg_welcome {
     uint8_t ordering;       /* enum support_level, for ordered writes */
     uint8_t large;          /* enum support_level, for large transactions and collections */
     uint8_t sealing;        /* enum support_level, for the seals of locks */
+    uint8_t fencing;        /* enum support_level, for the collector's fence with the least version */
     uint64_t process;       /* A random id of the sender's process; 0 before 0.4.0. */
     const char *datacenter; /* The sender's data centre; NULL or empty before 0.4.0. */
 };
@@ -80,18 +82,21 @@ enum release {
     RELEASE_0_5, /* It added ordered writes, forced recovery, and a client's repeated HELLO. */
     RELEASE_0_6, /* It added large transactions and paged collections. */
     RELEASE_0_7, /* It added the seals of locks, and probes over TCP. */
+    RELEASE_0_8, /* It added the collector's fence with the least version. */
 };
 
 static inline enum release release_of_welcome(const struct msg_welcome *w)
 {
     if (w->large)
-        return w->sealing ? RELEASE_0_7 : RELEASE_0_6;
+        return w->fencing ? RELEASE_0_8 : w->sealing ? RELEASE_0_7 : RELEASE_0_6;
     return w->ordering ? RELEASE_0_5 : w->support ? RELEASE_0_4 : w->sets_aside ? RELEASE_0_3 : RELEASE_0_2;
 }
 
 /* A client before 0.4.0 sets none of these fields, so its release may be later than the result. */
 static inline enum release release_of_hello(const struct msg_hello *h)
 {
+    if (h->fencing)
+        return RELEASE_0_8;
     if (h->ordering)
         return h->sealing ? RELEASE_0_7 : h->large ? RELEASE_0_6 : RELEASE_0_5;
     return h->support || h->reads_datacenters ? RELEASE_0_4 : h->sets_aside ? RELEASE_0_3 : RELEASE_0_2;

@@ -228,6 +228,7 @@ struct msg_scan_page {
     uint8_t done;         /* nothing behind `next` */
     uint8_t complete;     /* enough homes of every partition answered */
     uint8_t all_answered; /* every member that the coordinator could reach answered */
+    uint8_t least_fence;  /* See ScanPage in gureum.proto. */
     struct cursor next;
     uint32_t count;
     const struct scan_entry *entries;

@@ -122,6 +122,8 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
       "As ordering_support, for paged collections and transactions of over 100 writes.") \
     X(sealing_support, GAUGE, n->support.level[FEATURES_SEALING], \
       "1 until all members are known to seal a lock before they abort it, and then 2.") \
+    X(fencing_support, GAUGE, n->support.level[FEATURES_FENCING], \
+      "1 until all members are known to run 0.8.0, whose page collection spares unordered puts, and then 2.") \
     X(requests_in_flight, GAUGE, n->coord ? coord_in_flight(n->coord) : 0, \
       "Gets and puts being coordinated, including answered puts that are still replicating.") \
     X(requests_unanswered, GAUGE, n->coord ? coord_unanswered(n->coord) : 0, \

@@ -29,6 +29,7 @@ static void hello_encode(struct encoder *e, const struct message *m)
     body.ordering = hello->ordering;
     body.large = hello->large;
     body.sealing = hello->sealing;
+    body.fencing = hello->fencing;
     body.datacenter = wire_text(hello->datacenter);
     body.reads_datacenters = hello->reads_datacenters;
     body.settles = hello->settles;
@@ -56,6 +57,7 @@ static void hello_decode(struct decoder *d, const void *body, struct message *m)
         .ordering = support_decode(b->ordering),
         .large = support_decode(b->large),
         .sealing = support_decode(b->sealing),
+        .fencing = support_decode(b->fencing),
         .sets_aside = b->sets_aside != 0,
         .datacenter = wire_take_name(d, b->datacenter, WIRE_NAME_OR_EMPTY),
         .reads_datacenters = b->reads_datacenters != 0,
@@ -104,6 +106,7 @@ static void welcome_encode(struct encoder *e, const struct message *m)
     body.ordering = welcome->ordering;
     body.large = welcome->large;
     body.sealing = welcome->sealing;
+    body.fencing = welcome->fencing;
     body.process = welcome->process;
     body.datacenter = wire_text(welcome->datacenter);
     body.problems = welcome->condition.problems;
@@ -149,6 +152,7 @@ static void welcome_decode(struct decoder *d, const void *body, struct message *
         .ordering = support_decode(b->ordering),
         .large = support_decode(b->large),
         .sealing = support_decode(b->sealing),
+        .fencing = support_decode(b->fencing),
         .process = b->process,
         .datacenter = wire_take_name(d, b->datacenter, WIRE_NAME_OR_EMPTY),
         .sets_aside = b->sets_aside != 0,

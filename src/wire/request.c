@@ -19,6 +19,7 @@ static Gureum__Update update_encode(const struct update *u)
     body.origin = u->stamp.origin;
     body.number = u->number;
     body.ttl_ms = u->ttl_ms;
+    body.fence_hlc = u->fence_hlc;
     return body;
 }
 
@@ -37,6 +38,7 @@ static struct update update_decode(struct decoder *d, const Gureum__Update *b)
         .stamp = {b->hlc, b->origin},
         .number = b->number,
         .ttl_ms = b->ttl_ms,
+        .fence_hlc = b->fence_hlc,
     };
 }
 

@@ -105,6 +105,7 @@ static void scan_page_encode(struct encoder *e, const struct message *m)
     body.done = page->done;
     body.complete = page->complete;
     body.all_answered = page->all_answered;
+    body.least_fence = page->least_fence;
     body.lock_log = lock_log.id ? &lock_log : NULL;
     body.next = &next;
     wire_put_body(e, &body);
@@ -120,6 +121,7 @@ static void scan_page_decode(struct decoder *d, const void *body, struct message
         .done = b->done != 0,
         .complete = b->complete != 0,
         .all_answered = b->all_answered != 0,
+        .least_fence = b->least_fence != 0,
         .lock_log = lock_log_decode(b->lock_log),
         .next = wire_take_cursor(d, b->next),
         .count = entries ? (uint32_t)b->n_entries : 0,

@@ -12,6 +12,8 @@ struct pager_order {
     enum pager_op op;
     struct bytes key, value;
     struct kv_update update;
+    uint64_t
+        fence_hlc; /* Unless it is 0, the update is a fence, whose version has at least this clock value. */
     const struct kv_txn *txn;
     struct kv_cursor after;
     struct kv_request request;
@@ -27,6 +29,8 @@ struct pager_port {
     int (*sleep)(void *context, uint32_t ms, void (*wake)(void *arg), void *arg);
     uint64_t (*time_ms)(void *context); /* As kv_time_ms. */
     void *context;
+    /* Whether the listing of pages or orphans, which a callback has just received, reports that every member obeys `fence_hlc`. */
+    bool (*has_least_fence)(const struct kv_scan_page *listing);
 };
 
 #endif

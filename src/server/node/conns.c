@@ -193,7 +193,7 @@ static void heard_member(struct node *n, const struct message *m, uint32_t membe
     if (!p)
         return;
     support_heard(n, p, release_of_hello(h),
-                  (const uint8_t[]){h->support, h->ordering, h->large, h->sealing});
+                  (const uint8_t[]){h->support, h->ordering, h->large, h->sealing, h->fencing});
     p->advertised = h->addr;
     p->advertised_generation = h->generation;
     membership_heard(n, member, h->generation, &h->addr);
@@ -251,6 +251,7 @@ static void say_welcome(struct node *n, uint64_t conn, uint64_t id, uint32_t mem
         .ordering = n->support.level[FEATURES_ORDERING],
         .large = n->support.level[FEATURES_LARGE],
         .sealing = n->support.level[FEATURES_SEALING],
+        .fencing = n->support.level[FEATURES_FENCING],
         .process = n->actors.process,
         .datacenter = links_own_name(n),
         .sets_aside = true,

@@ -304,6 +304,7 @@ void peers_say_hello(struct node *n, struct peer *p)
         .ordering = n->support.level[FEATURES_ORDERING],
         .large = n->support.level[FEATURES_LARGE],
         .sealing = n->support.level[FEATURES_SEALING],
+        .fencing = n->support.level[FEATURES_FENCING],
         .datacenter = links_own_name(n),
     };
 }
@@ -377,7 +378,8 @@ static void learn_copies(struct node *n, struct peer *p, const struct msg_welcom
 {
     bool was_behind = p->behind;
     p->behind = w->behind;
-    support_heard(n, p, p->release, (const uint8_t[]){w->support, w->ordering, w->large, w->sealing});
+    support_heard(n, p, p->release,
+                  (const uint8_t[]){w->support, w->ordering, w->large, w->sealing, w->fencing});
     p->done_for = w->done_for;
     health_heard(n, p, w);
     if (was_behind != p->behind && p->reachable)

@@ -281,6 +281,7 @@ static void scan(struct node *n, struct inbound *c, struct message *m)
         q->limit = SCAN_PAGE_MAX;
     q->timeout_us = bounded_timeout_us(q->timeout_us);
     n->asked.scans++;
+    scans_announce_least_fence(n->scans, support_allows(&n->support, FEATURES_FENCING));
     scans_request(n->scans, step_of(n), to_conn(c->id), m);
 }
 

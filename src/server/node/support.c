@@ -7,7 +7,8 @@
     "this cluster uses features that older releases cannot read, so every node needs Gureum " release \
     " or later"
 
-static const enum release ADDED_IN[FEATURES_COUNT] = {RELEASE_0_4, RELEASE_0_5, RELEASE_0_6, RELEASE_0_7};
+static const enum release ADDED_IN[FEATURES_COUNT] = {RELEASE_0_4, RELEASE_0_5, RELEASE_0_6, RELEASE_0_7,
+                                                      RELEASE_0_8};
 
 static const char *refusal_text(const struct node *n)
 {

@@ -17,6 +17,7 @@ enum features {
     FEATURES_ORDERING,  /* 0.5.0: verdicts on puts, and guarded rows. */
     FEATURES_LARGE,     /* 0.6.0: long commit records and paged collections. */
     FEATURES_SEALING, /* 0.7.0: sealed locks. Older releases can read them, so this gate never becomes final. */
+    FEATURES_FENCING, /* 0.8.0: the collector's fence with the least version. This gate never becomes final either. */
     FEATURES_COUNT,
 };
 

@@ -29,8 +29,7 @@ static void restart(size_t cache_bytes)
     config.cache_bytes = cache_bytes;
     config.partitions = 4;
     pager_destroy(pager);
-    pager = pager_create(&(struct pager_port){fake_submit, fake_sleep, fake_time_ms, NULL}, &config,
-                         store.now_ms++);
+    pager = pager_create(&FAKE_PORT, &config, store.now_ms++);
 }
 
 static int set_up(void **state)

@@ -23,10 +23,7 @@ static void restart(uint32_t count)
     config.partitions = 128;
     for (uint32_t i = 0; i < GATEWAYS; i++) {
         pager_destroy(gateways[i]);
-        gateways[i] = i < count
-                          ? pager_create(&(struct pager_port){fake_submit, fake_sleep, fake_time_ms, NULL},
-                                         &config, store.now_ms + i)
-                          : NULL;
+        gateways[i] = i < count ? pager_create(&FAKE_PORT, &config, store.now_ms + i) : NULL;
     }
 }
 

@@ -45,7 +45,7 @@ static struct fake_store {
     uint32_t refusals; /* So many requests for pages end with `refusal`. */
     int refusal;
     bool is_sloppy; /* Puts are unordered. */
-    bool is_full, lacks_quorum, has_silent_member;
+    bool is_full, lacks_quorum, has_silent_member, has_old_member;
     uint32_t scan_us; /* What a scan reports as its duration. */
     struct orphan_table orphans;
 } store;
@@ -262,6 +262,14 @@ static inline uint64_t fake_time_ms(void *context)
 {
     return store.now_ms;
 }
+
+static inline bool fake_has_least_fence(const struct kv_scan_page *listing)
+{
+    return !store.has_old_member;
+}
+
+static const struct pager_port FAKE_PORT = {fake_submit, fake_sleep, fake_time_ms, NULL,
+                                            fake_has_least_fence};
 
 static inline void store_advance(void)
 {

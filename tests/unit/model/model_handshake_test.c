@@ -11,11 +11,12 @@ static void nodes_of_each_release(void **state)
 {
     struct msg_hello hello = {.role = ROLE_MEMBER};
     struct msg_welcome welcome = {0};
-    for (enum release release = RELEASE_0_2; release <= RELEASE_0_7; release++) {
+    for (enum release release = RELEASE_0_2; release <= RELEASE_0_8; release++) {
         hello.sets_aside = welcome.sets_aside = release >= RELEASE_0_3;
         hello.support = welcome.support = release >= RELEASE_0_4 ? SUPPORT_IN_USE : SUPPORT_NONE;
         hello.ordering = welcome.ordering = release >= RELEASE_0_5 ? SUPPORT_OWN : SUPPORT_NONE;
         hello.sealing = welcome.sealing = release >= RELEASE_0_7 ? SUPPORT_OWN : SUPPORT_NONE;
+        hello.fencing = welcome.fencing = release >= RELEASE_0_8 ? SUPPORT_OWN : SUPPORT_NONE;
         hello.large = welcome.large = release >= RELEASE_0_6 ? SUPPORT_OWN : SUPPORT_NONE;
         assert_int_equal(release_of_hello(&hello), release);
         assert_int_equal(release_of_welcome(&welcome), release);

@@ -140,8 +140,11 @@ static void random_scan(struct maker *k, struct message *m)
                                     any_u8(p, 1), any_u8(p, 1), any_u8(p, 1), any_u8(p, 1)};
         break;
     case MSG_SCAN_PAGE:
-        m->scan_page = (struct msg_scan_page){
-            .status = any_status(p), .done = any_u8(p, 1), .complete = any_u8(p, 1), .next = cursor};
+        m->scan_page = (struct msg_scan_page){.status = any_status(p),
+                                              .done = any_u8(p, 1),
+                                              .complete = any_u8(p, 1),
+                                              .least_fence = any_u8(p, 1),
+                                              .next = cursor};
         m->scan_page.entries = random_entries(k, &m->scan_page.count);
         break;
     case MSG_RANGE:

@@ -375,8 +375,8 @@ static void random_request(struct maker *k, struct message *m)
                 up_to(p, (uint32_t)blob_bytes(m->request.row.payload).len), (int64_t)any_u64(p)};
         if (op == OP_UPDATE)
             m->request.update = (struct update){
-                any_u8(p, UPDATE_IF_STAMP), any_u8(p, UPDATE_EXPIRE), any_u8(p, 1), 0, any_u32(p),
-                {any_u64(p), any_u64(p)},   (int64_t)any_u64(p),      any_u64(p)};
+                any_u8(p, UPDATE_IF_STAMP), any_u8(p, UPDATE_EXPIRE), any_u8(p, 1), 0,         any_u32(p),
+                {any_u64(p), any_u64(p)},   (int64_t)any_u64(p),      any_u64(p),   any_u64(p)};
         return;
     }
     m->response = (struct msg_response){

@@ -185,7 +185,8 @@ static void say_request(struct buf *out, const struct message *m)
             {"before", m->request.update.before}, {"of", m->request.update.stamp.hlc},
             {"by", m->request.update.stamp.origin}, {"number", (uint64_t)m->request.update.number},
             {"ttl_ms", m->request.update.ttl_ms},
-            {"collection_max_bytes", m->request.update.collection_max_bytes});
+            {"collection_max_bytes", m->request.update.collection_max_bytes},
+            {"fence_hlc", m->request.update.fence_hlc});
         if (m->request.op == OP_CAUSAL)
             SAY(out, {"kind", m->request.operation.kind}, {"verb", m->request.operation.verb},
                 {"context_len", m->request.operation.context_len},
@@ -240,7 +241,8 @@ static void say_scan(struct buf *out, const struct message *m)
         break;
     case MSG_SCAN_PAGE:
         say_status(out, m->scan_page.status);
-        SAY(out, {"done", m->scan_page.done}, {"complete", m->scan_page.complete});
+        SAY(out, {"done", m->scan_page.done}, {"complete", m->scan_page.complete},
+            {"least_fence", m->scan_page.least_fence});
         say_cursor(out, &m->scan_page.next);
         say_entries(out, m->scan_page.entries, m->scan_page.count);
         break;
