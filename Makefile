@@ -26,7 +26,9 @@ endif
 WERROR ?= $(if $(filter true,$(CI)),1,0)
 OBJCOPY ?= objcopy
 # ccache keeps objects outside the checkout, by content, compiler and flags. CCACHE= compiles without it.
-CCACHE ?= $(shell command -v ccache)
+ifeq ($(origin CCACHE),undefined)
+CCACHE := $(if $(shell command -v ccache),scripts/check/ccache.sh)
+endif
 Q := $(if $(V),,@)
 # $(call quote,TEXT) is one word for the shell. An absolute path needs it, because the path may contain spaces.
 quote = '$(subst ','\'',$(1))'

@@ -29,6 +29,7 @@ These options select the packages:
 
   --test       also install the packages that `make test` needs
   --test-all   also install the packages that `make test-all` and `make fuzz` need
+  --ccache     also install ccache, with which all checkouts share their objects. --test-all includes it
   --deb        also install the packages that `make deb` needs
   --teaching   also install the sandbox and the similarity tester for `scripts/lab.sh class`. Grading starts no nodes, so
                this option accepts a system that is too old for nodes
@@ -139,6 +140,7 @@ TEST_ALL_PACKAGES=(
     nftables # firewalls and packet loss between the machines of a test
     tmux # a terminal for the dashboard
     valgrind # counts instructions
+    ccache
     shellcheck clang-format clang libclang-rt-dev
 )
 LINT_PACKAGES=(
@@ -195,6 +197,7 @@ for word; do
     case $word in
     --test) packages+=("${TEST_PACKAGES[@]}") ;;
     --test-all) packages+=("${TEST_PACKAGES[@]}" "${TEST_ALL_PACKAGES[@]}") ;;
+    --ccache) packages+=(ccache) ;;
     --teaching) packages+=("${TEACHING_PACKAGES[@]}") ;;
     --lint) packages+=("${LINT_PACKAGES[@]}") ;;
     --deb) packages+=("${DEB_PACKAGES[@]}") ;;
@@ -231,7 +234,7 @@ done
 [[ -z $private || ${#selections[@]} = 1 ]] || wrong "--${private#build/} cannot be combined with other packages"
 if [[ $check != no && ${#selections[@]} = 0 ]]; then
     packages=("${COMPILE_PACKAGES[@]}")
-elif [[ ${#selections[@]} = 0 || " $* " == *\ --@(test|test-all|teaching|lint|deb|playground)\ * ]]; then
+elif [[ ${#selections[@]} = 0 || " $* " == *\ --@(test|test-all|ccache|teaching|lint|deb|playground)\ * ]]; then
     packages=("${BUILD_PACKAGES[@]}" "${packages[@]}")
 fi
 if [ ${#packages[@]} = 0 ]; then

@@ -35,7 +35,7 @@ STUDENT_CFLAGS := -std=gnu11 -O1 -g -fPIC -fno-omit-frame-pointer -Wall -Wextra 
 $(SANITIZED_OBJ)/%.o: %.c Makefile scripts/lab/course.mk $(OUT)/compile.flags | $(GEN_HDR)
 	@mkdir -p $(@D)
 	$(call say,CC,$<)
-	$(Q)$(CC) $(BASE_CFLAGS) -O1 $(COURSE_SANITIZE) $(WARNINGS) $(BASE_CPPFLAGS) $(CPPFLAGS) $(CFLAGS) $(DEPEND) -c -o $@ $<
+	$(Q)$(CCACHE) $(CC) $(BASE_CFLAGS) -O1 $(COURSE_SANITIZE) $(WARNINGS) $(BASE_CPPFLAGS) $(CPPFLAGS) $(CFLAGS) $(DEPEND) -c -o $@ $<
 
 $(LIBEXPLAIN): $(call obj-of,src/app/human.c $(call src-of,sim/explain)) $(OUT)/sources.list
 	$(call say,AR,$@)

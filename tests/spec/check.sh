@@ -3,6 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")"
 MANUAL=../../docs/internals/specification.md
+CCACHE_SH=$PWD/../../scripts/check/ccache.sh
 
 usage() {
     cat <<'TEXT'
@@ -53,11 +54,12 @@ explore() {
         # A violation is found sooner than an optimised checker is compiled.
         [[ $setting != BUG=* || $setting = BUG=none ]] || optimise=-Og expected='not linearizable'
     done
-    {
-        rumur --quiet --threads 1 --deadlock-detection off --value-type int16_t --pack-state off --colour off \
-            --scalarset-schedules "$SCHEDULES" --output "$dir/model.c" "$dir/model.m" &&
-            cc -std=c11 $optimise -fwhole-program -DNDEBUG -o "$dir/model" "$dir/model.c" -lpthread && "$dir/model"
-    } >"$dir/out" 2>&1 || true
+    # With relative names, the checker has the same source and the same cached object in every run.
+    (
+        cd "$dir" && rumur --quiet --threads 1 --deadlock-detection off --value-type int16_t --pack-state off --colour off \
+            --scalarset-schedules "$SCHEDULES" --output model.c model.m &&
+            "$CCACHE_SH" cc -std=c11 $optimise -fwhole-program -DNDEBUG -c model.c && cc -o model model.o -lpthread && ./model
+    ) >"$dir/out" 2>&1 || true
     grep -q "$expected" "$dir/out"
 }
 

@@ -47,17 +47,17 @@ $(PLAYGROUND)/kvsim.wasm: $(WASM_SRC:%.c=$(WASM_OBJ)/%.o) $(WASM_GEN_OBJ) $(WASM
 $(WASM_OBJ)/src/%.o: src/%.c src/course/playground/playground.mk | $(GEN_HDR)
 	@mkdir -p $(@D)
 	$(call say,WASM,$<)
-	$(Q)$(WASM_CC) $(WASM_CFLAGS) -Wall -Werror=implicit-function-declaration -MMD -MP -c -o $@ $<
+	$(Q)$(CCACHE) $(WASM_CC) $(WASM_CFLAGS) -Wall -Werror=implicit-function-declaration -MMD -MP -c -o $@ $<
 
 $(WASM_GEN_OBJ): $(WASM_OBJ)/gen/%.o: $(GEN)/%.c src/course/playground/playground.mk
 	@mkdir -p $(@D)
 	$(call say,WASM,$<)
-	$(Q)$(WASM_CC) $(WASM_CFLAGS) -w -c -o $@ $<
+	$(Q)$(CCACHE) $(WASM_CC) $(WASM_CFLAGS) -w -c -o $@ $<
 
 $(WASM_LIBRARY_OBJ): $(WASM_OBJ)/%.o: $(WASM_SOURCES)/%.c src/course/playground/playground.mk
 	@mkdir -p $(@D)
 	$(call say,WASM,$<)
-	$(Q)$(WASM_CC) $(WASM_CFLAGS) -w -c -o $@ $<
+	$(Q)$(CCACHE) $(WASM_CC) $(WASM_CFLAGS) -w -c -o $@ $<
 
 include src/course/lesson/lesson.mk
 

@@ -7,7 +7,7 @@ unset MAKEFLAGS MAKELEVEL MODE BUILD ROCKSDB_PREFIX
 
 exits "deps.sh names packages" 0 'librocksdb-dev' scripts/deps.sh --list
 equals "make test does not install the tools of make test-all and make lint" '' \
-    "$(scripts/deps.sh --test --list | grep -E 'clang|php|haproxy|mypy' || true)"
+    "$(scripts/deps.sh --test --list | grep -E 'ccache|clang|php|haproxy|mypy' || true)"
 exits "options add up" 0 'wamerican.*rumur' scripts/deps.sh --test --spec --list
 exits "unless their packages go to different places" 2 'cannot be combined' scripts/deps.sh --test --prometheus --list
 exits "--list never installs" 2 'no Debian packages' scripts/deps.sh --rocksdb --list
