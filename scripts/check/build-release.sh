@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-PREVIOUS=daee8515
+PREVIOUS=b3840b5b
 
 usage() {
     cat <<TEXT
@@ -11,6 +11,8 @@ usage: scripts/check/build-release.sh BUILD COMMIT PROGRAM...
 
 Builds the programs of COMMIT below the directory BUILD, and prints their directory. The COMMIT "previous" is the latest
 release, $PREVIOUS. In a clone without the commit, the script builds and prints nothing.
+
+If ccache is installed, all checkouts share the objects, so only the first build on a machine compiles them.
 TEXT
 }
 [ "${1:-}" != --help ] || { usage; exit; }
@@ -30,7 +32,9 @@ if [ ! -e "$tree/unpacked" ]; then
     [ ! -e .deps ] || ln -sfn "$PWD/.deps" "$tree/.deps"
     touch "$tree/unpacked"
 fi
-# The build is hardly optimised, because that compiles faster.
-env -u MAKEFLAGS -u MAKELEVEL make -s -j"$(nproc)" -C "$tree" MODE=release BUILD=build CFLAGS='-Og -g0' WERROR=0 CI= \
-    "${@/#/build/release/}" >&2
+# Old Makefiles know no cache, so it becomes part of CC. The link keeps spaces in the checkout's path out of that variable.
+ln -sfn "$PWD/scripts/check/ccache.sh" "$tree/ccache.sh"
+# The build is hardly optimised, because that compiles faster. Without debug information, an object names no directory.
+env -u MAKEFLAGS -u MAKELEVEL make -s -j"$(nproc)" -C "$tree" MODE=release BUILD=build CC="./ccache.sh ${CC:-gcc}" CCACHE= \
+    CFLAGS='-Og -g0' WERROR=0 CI= "${@/#/build/release/}" >&2
 echo "$tree/build/release"

@@ -99,7 +99,7 @@ run_part() {
     local name release system
     case $1 in
     upgrades)
-        for release in 303aa7f8 bbbcb717 f693ebd 3e7f7cb; do KV_RELEASE=$release run_cluster upgrade || return; done
+        for release in daee8515 303aa7f8 bbbcb717 f693ebd 3e7f7cb; do KV_RELEASE=$release run_cluster upgrade || return; done
         KV_RELEASE=28698f5 run_cluster "${CLUSTER_TESTS[upgrades]}"
         ;;
     # Several of these tests need the planted bugs, and two makes in one directory would overwrite each other's libraries.

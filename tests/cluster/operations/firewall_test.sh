@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A firewall drops UDP. Requests go on, health warns, and failures are still detected, also beside the previous release.
+# A firewall drops UDP. Requests go on, health warns, and failures are still detected, also beside 0.6.0.
 # shellcheck source-path=SCRIPTDIR source=../private_net.sh
 . "$(dirname "$0")/../private_net.sh"
 # shellcheck source-path=SCRIPTDIR source=../release.sh
@@ -47,16 +47,16 @@ firewall "tcp sport $port drop"
 soon "a node replaces a connection that leads nowhere" 30 has_redialled
 firewall
 
-# ---- beside the previous release ----
+# ---- beside 0.6.0, the last release that probes only over UDP ----
 
-use_release "the previous release works beside probes over TCP" previous kvd kvcli
+use_release "0.6.0 works beside probes over TCP" daee8515 kvd kvcli
 end_nodes 3
 KVD=$OLD/kvd start_node 3
-soon "the previous release rejoins" 30 sees 3 alive 3
+soon "0.6.0 rejoins" 30 sees 3 alive 3
 firewall 'udp sport 7601 udp dport 7602 drop' 'udp sport 7601 udp dport 7603 drop'
 soon_exits "the new nodes use TCP between them" 0 'Warning: n2 does not receive UDP' kvcli --via n1 health
 check "all three store a write" kvcli put key mixed --write-quorum 3
-equals "the previous release gets no message that it cannot use" 0 "$(stat_of 3 messages_misplaced)"
+equals "0.6.0 gets no message that it cannot use" 0 "$(stat_of 3 messages_misplaced)"
 soon_exits "its kvcli still reads the health" 0 'nothing is lost' "$OLD/kvcli" --via n1 health
 
 # ---- a join behind a closed port ----

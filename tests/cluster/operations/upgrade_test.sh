@@ -63,8 +63,8 @@ for i in 1 2 3 4 5 6; do
     exits "n$i: the old kvcli reads what the new one wrote" 0 "^while n$i was away\$" old --via "n$i" get "new$i"
     exits "n$i: and the other way round" 0 "^while n$i was away\$" new --via "n$((i % 6 + 1))" get "old$i"
     soon "n$i gets its hints" 20 no_hints
-    if [[ $RELEASE = @(previous|303aa7f8|bbbcb717) ]]; then
-        [[ $i != 3 || $RELEASE = previous ]] || exits "101 writes in a transaction wait for the upgrade" 6 'needs 0.6.0 or later on every member' write_101
+    if [[ $RELEASE = @(previous|daee8515|303aa7f8|bbbcb717) ]]; then
+        [[ $i != 3 || $RELEASE = @(previous|daee8515) ]] || exits "101 writes in a transaction wait for the upgrade" 6 'needs 0.6.0 or later on every member' write_101
         equals "n$i: conditional writes of both releases count once" "$((2 * i))" "$(old add count 1 >/dev/null && new add count 1)"
         continue
     fi

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A store of the previous release that exceeds its cache is upgraded, indexed, killed, and downgraded again. Small jobs read little
+# A store of 0.6.0 that exceeds its cache is upgraded, indexed, killed, and downgraded again. Small jobs read little
 # with the index, and no step changes the data.
 # long
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
@@ -42,7 +42,7 @@ must kvcli load "$TMP/rows"
 seq 10 | sed 's|.*|service/&\thost&|' >"$TMP/services"
 must kvcli load "$TMP/services"
 expected=$(all_keys)
-[ "$(kvcli scan '' | wc -l)" = $((KEYS + 10)) ] || die "the previous release has stored every key"
+[ "$(kvcli scan '' | wc -l)" = $((KEYS + 10)) ] || die "0.6.0 has stored every key"
 
 restart_with "$KV_BIN" 1
 soon "an upgraded node says why it builds no index" 60 logged 1 'index_waits.*0.7.0'
@@ -63,7 +63,7 @@ soon "the keys that expire are found and collected" 240 has_stat 1 purge_rows_pu
 soon "the rows are counted" 240 has_stat 1 rows $((KEYS + 10))
 
 must cluster stop 1
-exits "the previous release refuses a store with an index" 1 'families not opened' \
+exits "0.6.0 refuses a store with an index" 1 'families not opened' \
     "$OLD/kvd" --name n1 --data "$DIR/n1/data" --listen "$(addr_of 1)"
 must cluster stop 2
 KVD_ARGS="$SMALL --index off" must cluster start 1 2
@@ -74,7 +74,7 @@ KVD_ARGS="$SMALL --index off" must cluster start 2
 equals "--index off drops half an index too" 2 "$(grep -c event=index_dropped "$(log_of 2)")"
 for i in 1 2; do
     restart_with "$OLD" $i
-    soon "the previous release opens the store of n$i whole" 120 has_stat $i rows $((KEYS + 10))
+    soon "0.6.0 opens the store of n$i whole" 120 has_stat $i rows $((KEYS + 10))
 done
 soon "and has the same keys" 60 has_all_keys
 done_testing
