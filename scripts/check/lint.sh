@@ -13,7 +13,8 @@ Checks every C and Python file that is not listed in scripts/check/lint-exempt.t
   mypy         Python outside tests/, in strict mode
 
 Prints the findings and exits with status 1 if there are any. `make lint` installs the tools and supplies the compiler
-flags; `make lint T=WORD` passes --match.
+flags; `make lint T=WORD` passes --match. A file that has passed is checked again only after a change to the file, its
+dependencies, the tool or the flags; see scripts/check/cached-lint.py --help.
 
   --dir DIR      check the source tree in DIR instead of this repository
   --match WORD   check only the files whose path contains WORD
@@ -43,6 +44,7 @@ TEST_CHECKS=(-clang-analyzer-core.NullDereference -clang-analyzer-core.NonNullPa
 ANALYZER_BUDGET=(-Xclang -analyzer-config -Xclang max-nodes=25000)
 PYTHON_COLUMNS=120
 EXEMPT=scripts/check/lint-exempt.txt
+CACHED=$(realpath "$(dirname "$0")/cached-lint.py")
 
 dir=$(dirname "$0")/../.. match=''
 while [ $# -gt 0 ]; do
@@ -75,15 +77,18 @@ source_files() {
     done | sort
 }
 
-c_files=() python_files=() typed_files=()
+mapfile -t all_files < <(source_files)
+c_files=() c_tests=() python_files=() typed_files=()
 while IFS= read -r file; do
     case $file in
+    tests/*.[ch]) c_tests+=("$file") ;;
     *.[ch]) c_files+=("$file") ;;
     tests/*) python_files+=("$file") ;;
     *) python_files+=("$file"); typed_files+=("$file") ;;
     esac
-done < <(source_files | comm -23 - <(sort $EXEMPT) | grep -F -- "$match")
-if [ -n "$match" ] && [ $((${#c_files[@]} + ${#python_files[@]})) = 0 ]; then
+done < <(printf '%s\n' "${all_files[@]}" | comm -23 - <(sort $EXEMPT) | grep -F -- "$match")
+c_count=$((${#c_files[@]} + ${#c_tests[@]}))
+if [ -n "$match" ] && [ $((c_count + ${#python_files[@]})) = 0 ]; then
     echo "lint.sh: no file that is checked has '$match' in its path" >&2
     exit 2
 fi
@@ -92,42 +97,37 @@ while IFS= read -r file; do
     [ -e "$file" ] || echo "lint.sh: note: $file was moved or deleted; update its line in $EXEMPT"
 done < <(grep -v '^#' $EXEMPT)
 
-failures=$(mktemp) mypy_cache=$(mktemp -d)
-trap 'rm -rf "$failures" "$mypy_cache"' EXIT
-
-# check NAME COMMAND...: prints the output in one piece, and only if the command fails.
-check() {
-    local name=$1 output
-    shift
-    output=$("$@" 2>&1) || { printf '%s\n' "$output"; echo "$name" >>"$failures"; }
-}
+mypy_cache=$(mktemp -d)
+trap 'rm -rf "$mypy_cache"' EXIT
 
 check_python() {
-    [ ${#python_files[@]} = 0 ] || check flake8 flake8 --isolated --max-line-length=$PYTHON_COLUMNS "${python_files[@]}"
-    # mypy starts slowly, but one run can take only one folder, because folders have modules of the same name.
     local -A folders=()
-    local folder files
+    local folder files file inputs=() status=0
+    "$CACHED" --language python --batch 1000 "${python_files[@]}" -- flake8 --isolated --max-line-length=$PYTHON_COLUMNS {} || status=1
+    # mypy follows imports, also into exempt files, so a result depends on all the modules outside tests/.
+    for file in "${all_files[@]}"; do [[ $file == @(*.[ch]|tests/*) ]] || inputs+=(--input "$file"); done
+    # mypy starts slowly, but one run can take only one folder, because folders have modules of the same name.
     for file in "${typed_files[@]}"; do folders[${file%/*}]+=$file$'\n'; done
     for folder in "${!folders[@]}"; do
         mapfile -t files <<<"${folders[$folder]%$'\n'}"
-        MYPYPATH=src/course/bridge/python check "mypy $folder" mypy --strict --ignore-missing-imports --follow-imports=silent \
-            --scripts-are-modules --cache-dir="$mypy_cache" "${files[@]}"
+        MYPYPATH=src/course/bridge/python MYPY_CACHE_DIR=$mypy_cache "$CACHED" --language python --batch 1000 "${inputs[@]}" "${files[@]}" -- \
+            mypy --config-file= --strict --ignore-missing-imports --follow-imports=silent --scripts-are-modules {} || status=1
     done
+    return $status
 }
+
+# check_c CHECKS FILE...: one file per process, because clang-tidy 14 carries state from file to file, and then reports va_lists
+# as uninitialised. With --config, it reads no configuration file, which the cache would not know.
+check_c() {
+    "$CACHED" --language c "${@:2}" -- "$tidy" --quiet --config='{ }' --warnings-as-errors='*' --checks="${1// /,}" {} \
+        -- -x c -std=gnu11 "${ANALYZER_BUDGET[@]}" "${compiler_flags[@]}"
+}
+
+status=0
 check_python &
+check_c "${TIDY_CHECKS[*]}" "${c_files[@]}" || status=1
+check_c "${TIDY_CHECKS[*]} ${TEST_CHECKS[*]}" "${c_tests[@]}" || status=1
+wait $! || status=1
 
-# One file per process: clang-tidy 14 carries state from file to file, and then reports va_lists as uninitialised.
-for file in "${c_files[@]}"; do
-    checks=("${TIDY_CHECKS[@]}")
-    [[ $file != tests/* ]] || checks+=("${TEST_CHECKS[@]}")
-    while [ "$(jobs -rp | wc -l)" -ge "$(nproc)" ]; do wait -n || true; done
-    check "clang-tidy $file" "$tidy" --quiet --warnings-as-errors='*' --checks="$(IFS=,; echo "${checks[*]}")" \
-        "$file" -- -x c -std=gnu11 "${ANALYZER_BUDGET[@]}" "${compiler_flags[@]}" &
-done
-wait
-
-if [ -s "$failures" ]; then
-    sort "$failures" | sed 's/^/lint: FAIL /'
-    exit 1
-fi
-echo "lint: no findings in ${#c_files[@]} C and ${#python_files[@]} Python files"
+[ $status = 0 ] || exit 1
+echo "lint: no findings in $c_count C and ${#python_files[@]} Python files"

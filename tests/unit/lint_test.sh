@@ -6,6 +6,7 @@ cd "$(dirname "$0")/../.."
 tree=$(mktemp -d)
 trap 'rm -rf "$tree"' EXIT
 cases=0 failures=0
+export KV_LINT_CACHE='' # The linters must really run. cache_test.sh tests the cache.
 
 # lint_case TITLE FILE CONTENT STATUS PATTERN: with only FILE in the tree, lint.sh exits with STATUS and prints PATTERN.
 lint_case() {
