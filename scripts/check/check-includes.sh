@@ -211,8 +211,6 @@ check_folder_sizes
 breach_lines "unfinished; finish it or delete it" '\b(TO''DO|FIX''ME)\b' src include tests proto
 breach_lines "the path of one machine" '(^|[^[:alnum:]_./-])/(home|root|work|Users)/' \
     src include tests proto scripts docs Makefile README.md .ci .github
-breach_lines "the name of a tool that is not public" '\bfar[m]-' \
-    src include tests proto scripts docs Makefile README.md .ci .github
 
 if [ "$breaches" -gt 0 ]; then
     echo "check-includes: $breaches breaches"

@@ -117,6 +117,45 @@ reference tests/README.md '- `base/buf.c`
 reference tests/README.md '| 1 | `base/buf.c`, `buf_grow` |' ''
 reference tests/README.md '| 1 | `wire/pack.c`, `buf_grow` |' 'defines no function buf_grow'
 
+# cycles TITLE STATUS EXPECTED [OPTION]: check-cycles.py exits with STATUS and prints EXPECTED.
+cycles() {
+    local said status=0 script=$PWD/scripts/check/check-cycles.py
+    said=$(cd "$tree" && "$script" "${@:4}" obj 2>&1) || status=$?
+    [[ $status = "$2" && $said =~ $3 ]] && status=0 || status=1
+    report $status "cycles: $1"
+}
+
+# calls FILE FUNCTION...: the file defines a function of its own name, which calls the others.
+calls() {
+    local file=src/$1 callee declarations='' body=''
+    for callee in "${@:2}"; do declarations+="void $callee(void);" body+="$callee();"; done
+    mkdir -p "$tree"/{.,obj}/"${file%/*}"
+    echo "$declarations void ${file##*/}(void) { $body }" >"$tree/$file.c"
+    "${CC:-gcc}" -c -o "$tree/obj/$file.o" "$tree/$file.c"
+}
+
+rm -rf "${tree:?}"/*
+mkdir -p "$tree/scripts/check"
+calls server/node/a b
+calls server/node/b a leaf
+calls server/node/leaf
+calls client/c d
+calls client/d
+calls gate/e
+cycles "a cycle is recorded" 0 '^the node: a cycle of 2 of 3 objects$' --record
+calls server/node/caller a
+cycles "an object that only calls into it passes" 0 'a cycle of 2 of 4'
+calls server/node/leaf a
+cycles "an object that calls back fails, and is named" 1 'node has grown from 2 to 3.*leaf.c.*uses src/server/node/a.c \(a\).*used by src/server/node/b.c'
+rm "$tree/src/server/node/b.c"
+calls server/node/renamed a
+calls server/node/a renamed
+cycles "a renamed file passes, although its old object remains" 0 'a cycle of 2 of 4'
+calls client/d c
+cycles "a new cycle fails" 1 'libkv has grown from 0 to 2'
+rm "$tree/obj/src/gate/e.o"
+cycles "a missing object fails" 1 'cannot read the objects of src/gate'
+
 # check-purity.sh, on archives compiled here.
 purity() {
     local code=$1 expected=$2 said found=1
