@@ -10,7 +10,7 @@ C_FILES = $(sort $(shell find src include tests -name '*.[ch]'))
 GOLD := $(shell command -v ld.gold)
 CLANG_FORMAT := $(or $(shell command -v clang-format-14),clang-format)
 
-.PHONY: test-long unit cluster-test sim soak mutants tsan-test fuzz fuzzers bench bench-peers benchmarks lint lint-files tidy fmt fmt-check
+.PHONY: test-long test-for unit cluster-test sim soak mutants tsan-test fuzz fuzzers bench bench-peers benchmarks lint lint-files tidy fmt fmt-check
 
 test-long: ## run the tests that take hours; PART=NAME runs one part, and PART=--help lists the parts
 	@BUILD=$(BUILD) scripts/check/test-long.sh $(PART)
@@ -21,6 +21,9 @@ $(TESTS): BASE_LDFLAGS += $(if $(GOLD),-fuse-ld=gold)
 unit: $(foreach t,$(TESTS),$(if $(T),$(if $(findstring $(T),$(notdir $(t))),$(t)),$(t))) ## build and run the unit tests in MODE; T=WORD selects tests by name
 	@scripts/run-tests.sh --build $(BUILD) --mode $(MODE) --match '$(T)' unit
 
+test-for: ## run the tests that guard FILE="PATH...", or without FILE the uncommitted changes; ARGS=--list only names them
+	@scripts/check/test-for.sh --build $(BUILD) --mode $(MODE) $(ARGS) $(FILE)
+
 cluster-test: all $(TOOLS) ## run the tests that start real nodes; T=WORD selects tests by name
 	@scripts/run-tests.sh --build $(BUILD) --mode $(MODE) --match '$(T)' cluster
 
@@ -29,6 +32,10 @@ sim: $(OUT)/kvsim ## simulate 1,000 clusters, one per seed; SIM="--seeds 50 --no
 
 soak: $(OUT)/kvsim ## run simulations until one fails or you interrupt them
 	@$(OUT)/kvsim --seed $(or $(SEED),$(shell date +%s)000) --forever --nodes 0 --seconds 62 --quiet $(SIM)
+
+.PHONY: cycles
+cycles: $(call unless-help,$(call obj-of,$(call src-of,server/node client gate))) ## fail if a call cycle of the node, libkv or the gateway has grown; takes ARGS=--help
+	@scripts/check/check-cycles.py $(ARGS) $(OBJ)
 
 .PHONY: coverage
 coverage: ## report the lines that the unit tests, the simulations and some cluster tests run; T=WORD selects tests by name
@@ -103,11 +110,11 @@ tidy: $(GEN_HDR) ## run clang-tidy on all sources, including the files that lint
 # A dry run prints each file's real command, including the flags that only some files get.
 .PHONY: compile_commands.json
 compile_commands.json: $(GEN_HDR) ## write the compilation database for clangd and other tools
-	@$(MAKE) --dry-run --always-make STRING_CFLAGS= $(call obj-of,$(filter %.c,$(C_FILES))) | \
+	@$(MAKE) --dry-run --always-make STRING_CFLAGS= CCACHE= $(call obj-of,$(filter %.c,$(C_FILES))) | \
 	    awk -v directory=$(call quote,$(CURDIR)) -f scripts/check/compile-commands.awk > $@
 
 fmt: ## format all C sources with clang-format 14
 	@$(CLANG_FORMAT) -i $(C_FILES)
 
 fmt-check: ## fail if a C source is not formatted
-	@$(CLANG_FORMAT) --dry-run --Werror $(C_FILES)
+	@scripts/check/cached-lint.py --input .clang-format --batch 50 $(C_FILES) -- $(CLANG_FORMAT) --style=file:.clang-format --dry-run --Werror {}
