@@ -6,28 +6,34 @@ cd "$(dirname "$0")/.."
 
 usage() {
     cat <<'TEXT'
-usage: scripts/run-tests.sh [--build DIR] [--mode MODE] [--match PATTERN] GROUP...
+usage: scripts/run-tests.sh [--build DIR] [--mode MODE] [--match PATTERN] [--only NAMES] GROUP...
 
 Runs groups of tests, and stops after the first group with a failure. It prints one line per test program, and the totals
 in the last line.
 
-The group `all` is `make test-all`. It consists of these stages:
+The group `all` is `make test-all`. It consists of these stages. Each stage builds what it needs, so it can run without
+the others:
 
-  packages  installs what the other stages need
-  sources   the groups `checks` and `lint`, and the analysers of `make lint`
-  build     every build that the later stages use
-  test      the group of `make test`: the release build, the reference check, the unit tests except the slowest,
-            and the simulator and cluster tests that have the line `# make test`
-  offline   `make spec`, the short simulations, the unit tests in the release and asan builds, and the fuzz corpus in the asan build
-  alone     the cluster tests that have the line `# alone`, one after the other; the long simulations get the idle time
-  together  the other cluster tests, several in parallel
+  packages     installs what the other stages need
+  test         the group of `make test`: the release build, the reference check, the unit tests except the slowest,
+               and the simulator and cluster tests that have the line `# make test`
+  sources      the groups `checks` and `lint`, and the analysers of `make lint`
+  build        every build that the later stages use
+  offline      the purity and the call cycles of the objects, `make spec`, the unit tests in the release and asan builds,
+               and the fuzz corpus in the asan build
+  alone        the cluster tests that have the line `# alone`, one after the other; if `simulations` follows, that stage
+               begins in the idle time
+  simulations  tests/sim/*_test.sh
+  together     the other cluster tests, several in parallel
 
-The other groups are:
+The other groups expect that the programs have been built:
 
-  checks    shellcheck, eslint, include directions, references in comments and docs, formatting
-  lint      the test that `make lint` finds planted defects
+  checks    shellcheck, eslint, include directions, references in comments and docs, formatting, the table of `make test-for`
+  lint      the tests that `make lint` finds planted defects, and that the caches hide none
+  spec      the models of consensus, as in `make spec`
   unit      the programs DIR/MODE/tests/unit/*_test
-  fuzz      every harness in tests/fuzz, each for $FUZZ_SECONDS seconds (default 8), four in parallel
+  fuzz      every harness in tests/fuzz, each for $FUZZ_SECONDS seconds (default 8), four in parallel, in a build of its own
+  corpus    every harness in tests/fuzz, once on its corpus
   sim       tests/sim/*_test.sh
   cluster   tests/cluster/*/*_test.sh, all in the build of --mode
 
@@ -36,6 +42,7 @@ Options:
   --build DIR       the Makefile's build directory (default build)
   --mode MODE       the build to test (default release)
   --match PATTERN   run only the tests whose name contains this glob pattern
+  --only NAMES      of the groups unit, sim and cluster, run only the tests with these full names, which spaces separate
 
 A script in tests/sim or tests/cluster can have these comment lines:
 
@@ -57,16 +64,17 @@ in DIR/MODE/log/.
 TEXT
 }
 
-STAGES=(packages sources build test offline alone together)
-BUILD=build MODE=release MATCH='' groups=()
+STAGES=(packages test sources build offline alone simulations together)
+BUILD=build MODE=release MATCH='' ONLY='' groups=()
 while [ $# -gt 0 ]; do
     case $1 in
     --build) BUILD=$2; shift 2 ;;
     --mode) MODE=$2; shift 2 ;;
     --match) MATCH=$2; shift 2 ;;
+    --only) ONLY=$2; shift 2 ;;
     --help) usage; exit 0 ;;
     all) groups+=("${STAGES[@]}"); shift ;;
-    checks | lint | unit | fuzz | sim | cluster) groups+=("$1"); shift ;;
+    checks | lint | spec | unit | fuzz | corpus | sim | cluster) groups+=("$1"); shift ;;
     *)
         [[ " ${STAGES[*]} " == *" $1 "* ]] || { usage >&2; echo "run-tests.sh: unknown argument '$1'" >&2; exit 2; }
         groups+=("$1")
@@ -79,7 +87,7 @@ done
 FUZZ_SECONDS=${FUZZ_SECONDS:-8}
 FUZZ_JOBS=4    # each has its time, whatever it gets done in it
 SMALL_JOBS=3   # checks, simulations and unit tests: some wait for a disk
-IDLE_JOBS=2    # long simulations
+IDLE_JOBS=2    # simulations beside the cluster tests that run alone
 CLUSTER_JOBS=6 # Many cluster tests mostly wait, so fewer would leave one of two processors idle.
 # With huge pages, compilers and analysers spend less of their short lives in page faults.
 COMPILER_MALLOC=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=16777216
@@ -129,20 +137,56 @@ in_slots() {
 }
 
 wanted() {
+    [[ -z $ONLY || $group != @(unit|sim|cluster) || " $ONLY " == *" $1 "* ]] || return 1
     # shellcheck disable=SC2053 # MATCH is a glob
-    [ -z "$MATCH" ] || [[ $1 == *$MATCH* ]]
+    [ -z "$MATCH" ] || { [[ $1 == *$MATCH* ]] && : >"$RESULTS/matched"; }
 }
 
 # marked FILE MARK: whether a test's script has such a line.
 marked() { grep -q "^# $2\>" "$1"; }
 
-# run_build MODE TARGET...: fails if this build or anything before it has failed.
+# run_build MODE NAME TARGET...: a run builds each NAME of a MODE only once.
 run_build() {
     local MODE=$1
-    ! has_failures || return
-    rm -f "$(result_of build)" # An earlier stage may have built other targets.
-    echo "building in $BUILD/$MODE ..."
-    run_one build make -j"$(nproc)" MODE="$MODE" BUILD="$BUILD" "${@:2}"
+    [ -e "$(result_of "build/$2")" ] || echo "building the $2 in $BUILD/$MODE ..."
+    run_one "build/$2" make -j"$(nproc)" MODE="$MODE" BUILD="$BUILD" "${@:3}"
+}
+
+# build_release COMMIT PROGRAM...
+build_release() { MODE=$1 run_one build/programs scripts/check/build-release.sh "$BUILD" "$@"; }
+
+# Most files have no planted bug, not even in a header, so the planted-bug build takes their objects from the release build.
+reuse_release_objects() (
+    make -s MODE=mutants BUILD="$BUILD" "$BUILD/mutants/compile.flags"
+    planted=$(grep -rl MUTANT src | grep -vx src/base/mutant.h)
+    cd "$BUILD/release" || return
+    mapfile -t rules < <(grep -rLF --include='*.d' "$planted" obj/src)
+    cp -u --parents "${rules[@]}" "${rules[@]/%.d/.o}" ../mutants
+)
+
+# needs BUILD...: fails if one of these builds, or anything before them, has failed. `mutants` must follow `release`.
+needs() {
+    local what
+    local -x GLIBC_TUNABLES=$COMPILER_MALLOC
+    for what; do
+        ! has_failures || return
+        case $what in
+        release | asan) run_build "$what" programs all tools ;;
+        release-tests) run_build release tests tests ;;
+        asan-tests) run_build asan tests tests fuzzers ;;
+        tsan) run_build tsan programs "$BUILD"/tsan/{kvd,kvcli,kvbench} ;;
+        mutants)
+            reuse_release_objects
+            run_build mutants programs "$BUILD"/mutants/{kvsim,tests/unit/store_index_test}
+            ;;
+        fuzz) run_build fuzz tests CC=clang fuzzers ;;
+        released)
+            build_release previous kvd kvcli kvgate
+            build_release daee8515 kvd kvcli kvgate # 0.6.0, the last release without seals and without the index
+            build_release 303aa7f8 kvd kvcli kvgate kvdns kvbench libkv.a # 0.5.0, the last release without pages
+            ;;
+        esac
+    done
     ! has_failures
 }
 
@@ -151,13 +195,14 @@ run_checks() {
     local MODE=checks
     # Following lib.sh from every cluster test takes minutes. Without it, shellcheck cannot tell which variables are set or
     # used, so only `make test-long` checks those in the cluster tests.
-    local scripts follow=('--exclude=SC1091,SC2034,SC2154')
+    local scripts cached=(scripts/check/cached-lint.py --language shell) follow=('--exclude=SC1091,SC2034,SC2154')
     [ -z "${KV_LONG:-}" ] || follow=(-x)
     if wanted shellcheck; then
         if command -v shellcheck >/dev/null; then
             mapfile -t scripts < <(find .ci/run scripts tests -name run -o -name '*.sh' ! -path 'tests/cluster/*/*_test.sh' | sort)
-            in_slots $SMALL_JOBS run_one shellcheck shellcheck -x --severity=warning "${scripts[@]}"
-            in_slots $SMALL_JOBS run_one shellcheck_tests shellcheck --severity=warning "${follow[@]}" tests/cluster/*/*_test.sh
+            in_slots $SMALL_JOBS run_one shellcheck "${cached[@]}" "${scripts[@]}" -- shellcheck --norc --severity=warning -x {}
+            in_slots $SMALL_JOBS run_one shellcheck_tests "${cached[@]}" tests/cluster/*/*_test.sh -- \
+                shellcheck --norc --severity=warning "${follow[@]}" {}
         else
             skip_one shellcheck "shellcheck is not installed"
         fi
@@ -165,6 +210,7 @@ run_checks() {
     ! wanted includes || in_slots $SMALL_JOBS run_one includes scripts/check/check-includes.sh
     ! wanted references || in_slots $SMALL_JOBS run_one references scripts/check/check-references.sh
     ! wanted checks_test || in_slots $SMALL_JOBS run_one checks_test tests/unit/checks_test.sh
+    ! wanted test_for_test || in_slots $SMALL_JOBS run_one test_for_test tests/unit/test_for_test.sh
     if wanted eslint && [ -e "$BUILD/node/node_modules/eslint" ]; then
         in_slots $SMALL_JOBS run_one eslint "$BUILD/node/node_modules/.bin/eslint" --config tests/gate/eslint.config.mjs src/gate/lab/page src/course/{playground,editor,lesson}/page tests/gate
     elif wanted eslint; then
@@ -183,14 +229,12 @@ run_checks() {
 # waiting at the end. The caller waits for them.
 run_unit() {
     local MODE=$1
-    local tests=("$BUILD/$MODE"/tests/unit/*_test) prefix=() i name
+    local prefix=() name
     [ "$MODE" != tsan ] || prefix=(setarch -R) # its shadow memory and address randomisation collide on some kernels
-    for ((i = ${#tests[@]} - 1; i >= 0; i--)); do
-        name=${tests[i]##*/}
+    for name in $(find tests/unit -name '*_test.c' -printf '%f\n' | sed 's/\.c$//' | sort -r); do
         [[ $group/$MODE != @(test/*|offline/asan) || ! $name =~ $SLOW_UNIT_TESTS ]] || continue
-        # What is left of a test whose source is gone is no test.
-        if [ -x "${tests[i]}" ] && wanted "$name" && [ -n "$(find tests/unit -name "$name.c")" ]; then
-            in_slots $SMALL_JOBS run_one "$name" "${prefix[@]}" "${tests[i]}"
+        if wanted "$name" && [ -x "$BUILD/$MODE/tests/unit/$name" ]; then
+            in_slots $SMALL_JOBS run_one "$name" "${prefix[@]}" "$BUILD/$MODE/tests/unit/$name"
         fi
     done
 }
@@ -213,7 +257,7 @@ build_fuzz() {
         return 1
     fi
     rm -f "$RESULTS/probe"
-    run_build fuzz CC=clang fuzzers
+    needs fuzz
 }
 
 # run_fuzz JOBS: so many harnesses at a time.
@@ -230,10 +274,10 @@ run_fuzz() {
 
 # Side by side; the caller waits for them.
 replay_corpus() {
-    local MODE=asan source name
+    local MODE=$1 source name
     for source in tests/fuzz/*_fuzz.c; do
         name=$(basename "$source" .c)
-        ! wanted "$name" || in_slots $SMALL_JOBS run_one "fuzz/$name" "$BUILD/asan/tests/fuzz/$name" "tests/fuzz/corpus/$name"/*
+        ! wanted "$name" || in_slots $SMALL_JOBS run_one "fuzz/$name" "$BUILD/$MODE/tests/fuzz/$name" "tests/fuzz/corpus/$name"/*
     done
 }
 
@@ -286,16 +330,12 @@ run_lanes() {
 # Side by side; the caller waits for them.
 run_sim() {
     local script
-    for script in $(selected tests/sim/*_test.sh); do
-        [ "$group" = offline ] && marked "$script" long || in_slots $SMALL_JOBS run_script "$1" "$script"
-    done
+    for script in $(selected tests/sim/*_test.sh); do in_slots $SMALL_JOBS run_script "$1" "$script"; done
 }
 
-run_long_sim_when_idle() {
+run_sim_when_idle() {
     local script
-    for script in $(selected tests/sim/*_test.sh); do
-        ! marked "$script" long || in_slots $IDLE_JOBS run_script release "$script" scripts/check/when-idle.sh
-    done
+    for script in $(selected tests/sim/*_test.sh); do in_slots $IDLE_JOBS run_script release "$script" scripts/check/when-idle.sh; done
     wait
 }
 
@@ -334,53 +374,55 @@ group_sources() {
     group_checks
 }
 
-# Most files have no planted bug, not even in a header, so the planted-bug build takes their objects from the release build.
-reuse_release_objects() (
-    make -s MODE=mutants BUILD="$BUILD" "$BUILD/mutants/compile.flags"
-    planted=$(grep -rl MUTANT src | grep -vx src/base/mutant.h)
-    cd "$BUILD/release" || return
-    mapfile -t rules < <(grep -rLF --include='*.d' "$planted" obj/src)
-    cp -u --parents "${rules[@]}" "${rules[@]/%.d/.o}" ../mutants
-)
-
-group_build() {
-    local -x GLIBC_TUNABLES=$COMPILER_MALLOC
-    run_build release all tests &&
-        run_build asan all tests fuzzers &&
-        run_build tsan "$BUILD"/tsan/{kvd,kvcli,kvbench} &&
-        { reuse_release_objects; run_build mutants "$BUILD"/mutants/{kvsim,tests/unit/store_index_test}; } || return 0
-    MODE=previous run_one build scripts/check/build-release.sh "$BUILD" previous kvd kvcli kvgate
-    MODE=0.5.0 run_one build scripts/check/build-release.sh "$BUILD" 303aa7f8 kvd kvcli kvgate kvdns kvbench libkv.a
-    MODE=checks run_one purity scripts/check/check-purity.sh "$BUILD/release/libcore.a"
-}
+group_build() { needs release release-tests asan asan-tests tsan mutants released || true; }
 
 group_test() {
-    run_build release all tools || return 0
+    needs release || return 0
     run_cluster together release & # The clusters mostly wait, so the unit tests compile meanwhile.
-    run_build release tests || return 0
+    needs release-tests || return 0
     MODE=checks run_one references scripts/check/check-references.sh
     run_sim release
     run_unit release
 }
 
 group_offline() {
-    MODE=checks run_one spec tests/spec/check.sh &
-    run_sim release
+    needs release release-tests asan-tests || return 0
+    group_spec &
+    MODE=checks run_one purity scripts/check/check-purity.sh "$BUILD/release/libcore.a"
+    MODE=checks run_one cycles scripts/check/check-cycles.py "$BUILD/release/obj"
     run_unit release
     run_unit asan
-    replay_corpus
+    replay_corpus asan
 }
 
 # The chaos test takes the load average for overload, and that average remembers the previous stage for a while.
 group_alone() {
-    local load deadline=$((SECONDS + 60))
-    run_long_sim_when_idle &
+    local load deadline
+    needs release || return 0
+    if [[ " ${groups[*]} " == *" simulations "* ]]; then
+        needs asan mutants || return 0
+        run_sim_when_idle &
+    fi
+    deadline=$((SECONDS + 60))
     while read -r load _ </proc/loadavg && ((${load%.*} >= $(nproc) + IDLE_JOBS && SECONDS < deadline)); do sleep 1; done
     run_cluster alone
 }
 
-group_together() { KV_PLAIN_CLI=$(realpath "$BUILD/release/kvcli") run_cluster together; }
-group_lint() { MODE=checks run_one lint_test tests/unit/lint_test.sh; }
+group_simulations() { ! needs release asan mutants || run_sim release; }
+
+group_together() {
+    needs release asan tsan mutants released || return 0
+    KV_PLAIN_CLI=$(realpath "$BUILD/release/kvcli") run_cluster together
+}
+
+group_lint() {
+    local MODE=checks
+    run_one lint_test tests/unit/lint_test.sh
+    run_one cache_test tests/unit/cache_test.sh
+}
+
+group_spec() { MODE=checks run_one spec tests/spec/check.sh; }
+group_corpus() { replay_corpus "$MODE"; }
 group_checks() { run_checks; }
 group_unit() { run_unit "$MODE"; }
 group_fuzz() { ! build_fuzz || run_fuzz $FUZZ_JOBS; }
@@ -397,5 +439,9 @@ for group in "${groups[@]}"; do
     echo "$group $((SECONDS - begin)) $(($(idle_seconds) - idle))" >>"$RESULTS/stages"
 done
 
+if [[ -n $MATCH && ! -e $RESULTS/matched ]] && ! has_failures; then
+    print_nearest "$MATCH" >&2
+    exit 1
+fi
 if [ "$(wc -l <"$RESULTS/stages")" -gt 1 ]; then print_times; else echo "== $SECONDS s"; fi
 print_totals

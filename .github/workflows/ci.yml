@@ -10,11 +10,16 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  ci:
+  # The stages of .ci/run, side by side. Each stage builds what it needs.
+  stage:
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [test, sources, offline, alone, simulations, together]
     uses: ./.github/workflows/debian.yml
     with:
-      name: ci
-      command: .ci/run
+      name: ${{ matrix.stage }}
+      command: scripts/run-tests.sh packages ${{ matrix.stage }}
 
   # The README's two commands, outside a container, as a user with sudo.
   ubuntu:

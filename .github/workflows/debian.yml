@@ -5,7 +5,7 @@ on:
   workflow_call:
     inputs:
       name:
-        description: The name under which the logs of a failed run are kept
+        description: The name under which the cache and the logs of a failed run are kept
         type: string
         required: true
       command:
@@ -20,6 +20,8 @@ jobs:
       image: node:20-bookworm
       # The tests create network namespaces and mounts, keep their data in /dev/shm, and need killed daemons to be reaped.
       options: --privileged --init --shm-size 4g
+    env:
+      CCACHE_MAXSIZE: 500M
     steps:
       - uses: actions/checkout@v4
         with:
@@ -29,7 +31,25 @@ jobs:
       - run: mount -o remount,exec /dev/shm # Otherwise the tests fall back to the slower disk.
       - if: inputs.name == 'rocksdb'
         uses: mamba-org/setup-micromamba@v2
+      # The entries are named by their content, so the latest cache of any commit or job is safe to start from.
+      - id: cache
+        uses: actions/cache/restore@v4
+        with:
+          path: |
+            ~/.cache/ccache
+            ~/.cache/gureum
+          key: cache-${{ inputs.name }}-${{ github.sha }}
+          restore-keys: |
+            cache-${{ inputs.name }}-
+            cache-
       - run: ${{ inputs.command }}
+      - if: ${{ !cancelled() && github.event_name == 'push' && steps.cache.outputs.cache-hit != 'true' }}
+        uses: actions/cache/save@v4
+        with:
+          path: |
+            ~/.cache/ccache
+            ~/.cache/gureum
+          key: cache-${{ inputs.name }}-${{ github.sha }}
       - if: failure()
         uses: actions/upload-artifact@v4
         with:

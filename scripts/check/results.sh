@@ -14,6 +14,7 @@ TIMEOUT_S=1500 # of a test that hangs; no other comes near it, on any machine
 [ -z "${KV_LONG:-}" ] || TIMEOUT_S=3600
 SHOWN_LINES=120
 SHOWN_SLOWEST=20
+SHOWN_NEAREST=5
 ALLOWED_SKIPS=tests/allowed-skips.txt
 
 result_of() { echo "$RESULTS/tests/$MODE-${1//\//_}"; }
@@ -115,9 +116,42 @@ idle_seconds() { awk '/^cpu[0-9]/ { ticks += $5 + $6; n++ } END { printf "%d\n",
 print_times() {
     echo "== the slowest tests"
     all_results | LC_ALL=C sort -k 4,4nr |
-        awk -v most=$SHOWN_SLOWEST '$6 != "build" && ++shown <= most { printf "%6d s  %-8s %s\n", $4, $5, $6 }'
+        awk -v most=$SHOWN_SLOWEST '$6 !~ /^build\// && ++shown <= most { printf "%6d s  %-8s %s\n", $4, $5, $6 }'
     echo "== the stages"
     awk '{ printf "%6d s  %-8s %5d s idle\n", $2, $1, $3; total += $2 } END { printf "%6d s  in all\n", total }' "$RESULTS/stages"
+}
+
+# print_nearest PATTERN: names the tests in which a part of the name has the smallest edit distance to the pattern.
+print_nearest() {
+    local word=${1//[^[:alnum:]_\/]/} file
+    echo "No test of this group has '$1' in its name. The nearest names are:"
+    find tests -name '*_test.c' -o -name '*_fuzz.c' -o -path 'tests/cluster/*_test.sh' -o -path 'tests/sim/*_test.sh' |
+        awk -v word="$word" '
+            function least(a, b) { return a < b ? a : b }
+            function distance(name,    i, j, best, diagonal, above, column) {
+                for (i = 0; i <= length(word); i++) column[i] = i
+                best = length(word)
+                for (j = 1; j <= length(name); j++) {
+                    diagonal = 0
+                    for (i = 1; i <= length(word); i++) {
+                        above = column[i]
+                        column[i] = least(diagonal + (substr(word, i, 1) != substr(name, j, 1)), least(above, column[i - 1]) + 1)
+                        diagonal = above
+                    }
+                    best = least(best, column[length(word)])
+                }
+                return best
+            }
+            {
+                name = $0
+                sub(/\.(c|sh)$/, "", name)
+                sub(/^tests\/(unit\/(.*\/)?|fuzz\/)?/, "", name)
+                if (name ~ /^sim\//) command = "scripts/run-tests.sh sim --match "
+                else command = "make " (name ~ /^cluster\// ? "cluster-test" : name ~ /_fuzz$/ ? "fuzz" : "unit") " T="
+                print distance(name), length(name), command name
+            }' | sort -k 1,1n -k 2,2n -k 3 | awk -v most=$SHOWN_NEAREST 'NR <= most { $1 = $2 = ""; print }'
+    file=$(find src -name "*$word*.c" 2>/dev/null | sort | sed -n 1p)
+    [ -z "$file" ] || echo "To run the tests that guard a source file, use: make test-for FILE=$file"
 }
 
 # Fails if a test has failed, or if none has passed.

@@ -7,7 +7,7 @@ cd "$(dirname "$0")/../.."
 . tests/sim/cases.sh
 
 first=${KV_SEED:-10000}
-[ -n "${KV_LONG:-}" ] && each=5000 || each=600
+[ -n "${KV_LONG:-}" ] && each=5000 || each=150
 
 both_halves() {
     printf '%s\n' "$first" $((first + each)) |

@@ -43,7 +43,7 @@ rejects "which it must then have" page 'echo a  # exit status 1' a
 
 # ---- run-tests.sh ----
 
-mkdir -p "$TMP/tree"/{scripts/check,tests/{sim,unit},build/release}
+mkdir -p "$TMP/tree"/{scripts/check,tests/{sim,spec},build/release}
 cp "$TOP/scripts/run-tests.sh" "$TMP/tree/scripts/"
 cp "$TOP/scripts/check/results.sh" "$TMP/tree/scripts/check/"
 printf '# A comment.\n\n^sim/planted_test: .*# SKIP allowed\n' >"$TMP/tree/tests/allowed-skips.txt"
@@ -64,13 +64,20 @@ for group in '' 'tests: '; do
     exits "and its skip fails in CI" 1 '2 passed, 1 failed' runner true "${summary[@]}"
 done
 
-install /dev/stdin "$TMP/tree/tests/unit/lint_test.sh" <<<$'#!/bin/sh\necho "ok 1 - later"'
-NEXT_GROUP=lint exits "a run of several stages ends with its times and totals" 0 \
-    'the slowest tests.*planted_test.*the stages.* sim.* lint.*2 passed, 0 failed$' runner '' 'ok 1 - a'
-NEXT_GROUP=lint exits "a failed stage ends the run" 1 'the failed tests.*not ok 1 - a.0 passed, 1 failed$' runner '' 'not ok 1 - a'
+install /dev/stdin "$TMP/tree/tests/spec/check.sh" <<<$'#!/bin/sh\necho "ok 1 - later"'
+NEXT_GROUP=spec exits "a run of several stages ends with its times and totals" 0 \
+    'the slowest tests.*planted_test.*the stages.* sim.* spec.*2 passed, 0 failed$' runner '' 'ok 1 - a'
+NEXT_GROUP=spec exits "a failed stage ends the run" 1 'the failed tests.*not ok 1 - a.0 passed, 1 failed$' runner '' 'not ok 1 - a'
 KV_RESULTS=$TMP/results must runner '' 'ok 1 - a'
-KV_RESULTS=$TMP/results NEXT_GROUP=lint exits "a continued run repeats nothing, and counts everything" 0 '2 passed, 0 failed$' \
+KV_RESULTS=$TMP/results NEXT_GROUP=spec exits "a continued run repeats nothing, and counts everything" 0 '2 passed, 0 failed$' \
     runner '' 'not ok 1 - repeated'
+
+exits "a pattern that matches no test names the nearest tests" 1 "has 'redis_atomc' in its name[^=]*=cluster/redis/redis_atomic_test" \
+    "$TOP/scripts/run-tests.sh" --match redis_atomc unit
+exits "and the command for a source file of that name" 1 'make test-for FILE=src/.*/atomicity.c' "$TOP/scripts/run-tests.sh" --match atomicity unit
+
+stages=$(sed -n 's/^STAGES=(\(.*\))$/\1/p' "$TOP/scripts/run-tests.sh" | sed 's/packages //; s/build //; s/ /, /g')
+check "the hosted workflow has a job for each stage with tests" grep -qF "stage: [${stages:?}]" "$TOP/.github/workflows/ci.yml"
 
 exits "test-long.sh names its parts" 2 'the parts are: data .* sim-' "$TOP/scripts/check/test-long.sh" nonsense
 done_testing
