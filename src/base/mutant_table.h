@@ -54,6 +54,7 @@
     X(aside_loses, "a member is evicted though some of its partitions lack a majority")                   \
     X(aside_on_edge, "members are evicted until two are left")                                            \
     X(aside_loops, "an eviction begins though a member that would receive the data is down")              \
+    X(salvage_awaits_dead, "a ring change waits forever for a dead source of its salvage")                \
     X(nothing_salvaged, "after the loss of a majority, the copies on other nodes are not collected")      \
     X(aside_unheard, "a member that was evicted comes back before it has handed over")                    \
     X(aside_drops, "a member that is evicted drops what it has")                                          \
@@ -64,12 +65,14 @@
     X(direct_any_answer, "a client takes answers that differ for agreement")                              \
     X(direct_stamps, "a replica takes any timestamp from a client, and believes it is new")               \
     X(late_home_forgotten, "no hint is kept for a replica that is late after the answer")                 \
+    X(idle_hub_not_dialled, "libkv knows the hub's new address, but does not dial it")                    \
     X(moved_node_not_sought, "a request fails before libkv has asked where the lost node lives now")      \
     X(update_minority, "a conditional write is decided by one replica")                                   \
     X(update_blind, "a conditional write that failed is made again, whatever came between")               \
     X(update_unrecalled, "a conditional write that comes again is made again")                            \
     X(update_not_copied, "a conditional write reaches neither temporary replicas nor hints")              \
     X(health_trusts_all, "health counts every node that is up as a complete replica")                     \
+    X(health_trusts_returning, "health counts a returning member before it has reported")                 \
     X(health_ignores_lost_hints, "health counts the survivors of a failure before their audit")           \
     X(stand_in_bypassed, "health counts a temporary replica that a write has bypassed")                   \
     X(no_promise, "a replica accepts conditional writes below what it has promised")                      \
@@ -87,11 +90,15 @@
     X(accept_without_deeds, "a proposer without memory sends an accept without its requests")             \
     X(restart_unreserved, "a restart ends the reservations of a replica")                                 \
     X(repair_ignores_old_promise, "rows that are repaired pass a promise after a minute")                 \
+    X(repair_postponed_once, "an operator's repair omits a partition that is busy twice")                 \
     X(repair_ignores_promise, "rows that are repaired pass a promise")                                    \
     X(fallback_for_slow_home,                                                                             \
       "a fallback counts toward a quorum in the place of a replica that is only slow")                    \
     X(slow_update_resent, "libkv resends a slow conditional write to another coordinator")                \
+    X(new_ring_taken_for_rival, "a proposer backs off when a new ring has spoiled its round")             \
+    X(forwarded_only_once, "a former proposer keeps a request that an older ring has routed")             \
     X(rivals_duel, "rival coordinators on a slow network go on preempting each other")                    \
+    X(timestamps_never_retracted, "libkv keeps timestamps that the cluster time has never reached")       \
     X(lone_clock_trusted, "a node that starts alone trusts its own wall clock")                           \
     X(sleep_unnoticed, "a node that has slept keeps its streaks and rounds")                              \
     X(sleep_keeps_time, "a node that has slept does not ask for the time")                                \
@@ -163,6 +170,7 @@
     X(txn_commit_ignores_id, "a commit succeeds although its primary lock is gone")                          \
     X(txn_primary_released_early, "the primary lock is released together with the other locks")              \
     X(txn_reads_before_locks, "a transaction reads its unlocked keys before it locks the others")            \
+    X(txn_timeout_ignores_window, "a transaction's timeout assumes the widest window")                       \
     X(txn_single_read, "a read of several keys does not read them a second time")                            \
     X(txn_reader_ignores_lock, "a linearizable read returns the old value of a locked key")                  \
     X(batch_drops_locked, "a reply in a batch does not report that its key is locked")                       \
@@ -205,6 +213,7 @@
     X(order_ignores_lock, "a put is in order beside a lock")                              \
     X(order_unreserved, "a put preempts a round")                                         \
     X(order_read_put_withdrawn, "a put is applied again after a read has returned it")    \
+    X(order_withdrawal_unawaited, "a confirmation waits for no withdrawal")               \
     X(order_resize_ignored, "half of the replicas withdraw a put from before a resize")   \
     X(order_read_ignores_move, "a read trusts a replica without its verdicts")            \
     X(order_ring_erases_verdicts, "any ring change makes a replica forget its verdicts")  \
@@ -241,6 +250,7 @@
 #define MUTANT_EXPIRY_TABLE(X)                                                                              \
     X(expiry_no_wait, "a payload is dropped as soon as it has expired")                                     \
     X(expiry_trusts_own_clock, "a node drops payloads although no majority has reached their expiry")       \
+    X(expiry_uses_old_ring, "a tick counts a majority for expiry, and then adopts a larger ring")           \
     X(expiry_ignores_own_clock, "a node drops payloads whose expiry its own durable clock has not reached") \
     X(expiry_ignores_renewal, "a payload is dropped although its key was renewed after the listing")        \
     X(expiry_drops_wrapped, "a wrapped row loses its payload, and with it its version")                     \

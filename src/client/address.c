@@ -152,6 +152,7 @@ static void take(struct client *c, uint64_t now_us, const struct status_member *
 void client_address_take_hub(struct client *c, uint64_t now_us, const struct msg_welcome *w)
 {
     struct client_node *there = NULL;
+    MUTANT(idle_hub_not_dialled, if (client_node_at(c, &w->hub_addr) == c->hub) return);
     if (client_lost_hub(c) && w->hub_addr.port && !addr_is_any(&w->hub_addr) &&
         client_node_add(c, &w->hub_addr, &there) == KV_OK &&
         (there != c->hub || (there->state == NODE_IDLE && any_lost(c))))

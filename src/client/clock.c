@@ -4,6 +4,7 @@
 #include <stddef.h>
 
 #include "base/assert.h"
+#include "base/mutant.h"
 #include "base/number.h"
 
 #define DRIFT_ONE_IN 5000u /* Two clocks are assumed to drift apart by at most 200 ppm. */
@@ -149,6 +150,7 @@ static void range_extend(struct minted_range *range, struct minted_range by, uin
 bool client_clock_retract(struct client_clock *c, uint64_t hlc, uint64_t now_us)
 {
     uint64_t limit = hlc_add_ms(hlc_read(c->seen, wall_ms(c, now_us)), HLC_RESERVE_MS + CLOCK_DRIFT_MAX_MS);
+    MUTANT(timestamps_never_retracted, return false);
     if (c->unconfirmed || hlc <= limit || c->unseen.counters > COUNTER_MAX / 2)
         return false;
     if (c->hlc > limit) {

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/mutant.h"
 static const struct ring_word not_known = {0};
 
 void view_init(struct view *w, const struct ring *ring, const struct ring_word *words, uint32_t count)
@@ -149,6 +150,7 @@ uint32_t view_missing_source(const struct view *w, uint64_t dead_us)
         if (m->store_id && !m->dead && !ring_value_aside(m))
             salvage_source = m->id;
     }
+    MUTANT(salvage_awaits_dead, salvage_source = 0);
     for (uint32_t at = 0; any && !missing && at < w->v->partitions * w->ring->twin_width; at++) {
         uint32_t partition = at / w->ring->twin_width;
         uint16_t to = w->ring->pairs[at].to;

@@ -11,11 +11,8 @@ bank() {
 
 [ -n "${KV_LONG:-}" ] && seeds=10000 || seeds=24
 
-echo 1..9
+echo 1..6
 case_of "$seeds seeds of three to nine nodes" bank --seeds "$seeds" --nodes 0
-case_of "clients commit after the cluster's time has stood still while all nodes were down" bank --seed 1262 --nodes 0
-case_of "clients commit after the cluster's time has stood still while nodes slept" bank --seed 2132 --nodes 0
-case_of "a client that reaches only an evicted node finds the hub" bank --seed 480 --topology directory --faults move --ops 100
 case_of "4 seeds give the same run twice" bank --seed 20000 --seeds 4 --twice
 case_of "4 seeds where a hub coordinates" bank --seed 21000 --seeds 4 --topology central
 case_of "4 seeds without faults, on slow networks" bank --seed 22000 --seeds 4 --faults none

@@ -34,7 +34,7 @@ repeats_with_batching() {
 }
 
 [ -n "${KV_LONG:-}" ] && seeds=5000 || seeds=80
-echo 1..17
+echo 1..10
 case_of "$seeds seeds" prints '^[34][0-9]{2} of [0-9]+ pairs' --seeds "$seeds"
 case_of "the summary names the pairs that never met" prints "^the feature '[a-z_]+' never met: " --seeds 2
 case_of "the summary states the result" prints '^result: all invariants held$' --seeds 2 --ops 10 --faults none
@@ -45,17 +45,3 @@ case_of "4 seeds give the same run twice, and have batches and shared steps" rep
 case_of "clusters start from snapshots" prints ' [1-9][0-9]* snapshot_starts' --seed 200 --seeds 8 --faults snapshots,crash
 case_of "machines stay dead" prints ' [1-9][0-9]* abandoned' --seed 300 --seeds 8 --faults death,join
 case_of "4 seeds where a hub keeps the list" swarm --seed 400 --seeds 4 --topology directory
-case_of "a delete that only one replica has shown to a strict read is ordered" \
-    swarm --seed 952024 --ops 300 --seconds 16 --topology ring --faults all --batching off
-case_of "health allows for the writes of a member that is back but not yet connected" \
-    swarm --seed 960078 --ops 300 --seconds 16 --topology ring --faults all
-case_of "a retirement is undone if its salvage needs a member that stays dead" \
-    swarm --seed 971193 --ops 300 --seconds 16 --topology ring --faults all
-case_of "a distant transaction has time for all steps of a narrow window" \
-    swarm --seed 17987448541257 --ops 300 --seconds 16 --topology ring --faults all
-case_of "a tick that adopts a larger ring drops payloads only with that ring's majority" \
-    swarm --seed 17988809002312 --ops 300 --seconds 16 --topology ring --faults all
-case_of "a repeated strict put reports its version although a newer put has replaced it" \
-    swarm --seed 17988809004821 --ops 300 --seconds 16 --topology ring --faults all
-case_of "a put that an older ring has led to its former proposer moves on to the new one" \
-    swarm --seed 17988809005363 --ops 300 --seconds 16 --topology ring --faults all

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/mutant.h"
 #include "client/paged.h"
 #include "client/session/session_lookup.h"
 #include "client/state.h"
@@ -54,6 +55,7 @@ static uint64_t deadline_us(const struct client *c, const struct txn_run *run)
 {
     const struct client_request *r = run->carrier;
     uint64_t rounds = ROUNDS + run->txn.key_count / c->txns.window;
+    MUTANT(txn_timeout_ignores_window, rounds = ROUNDS + run->txn.key_count / TXN_WINDOW);
     return r->admitted_us + r->timeout_us + (has_default_timeout(run) ? rounds * client_distance_us(c) : 0);
 }
 

@@ -144,6 +144,7 @@ static void look_at_lone_writes(struct node *n)
  * return long before it answers this node, so the worst is assumed until its next report replaces the assumption. */
 static void doubt_dead_members(struct node *n)
 {
+    MUTANT(health_trusts_returning, return);
     for (uint32_t i = 0; n->entropy_round_us && i < n->peers.count; i++) {
         struct peer *p = &n->peers.items[i];
         if (!p->dead_since_us || (p->up && !p->health.asked_us) || !ring_owned(n->ring, p->id))

@@ -4,6 +4,7 @@
  * The order counts: a part may rely on those above it when it is created and told of a ring; they are taken
  * down from below. Those that no line of `create` makes are there from the start; the others once this node is
  * a member. */
+#include "base/mutant.h"
 #include "server/node/internal.h"
 
 struct part {
@@ -246,6 +247,7 @@ void parts_peer_set(struct node *n, uint32_t member, bool reachable)
 
 void parts_tick(struct node *n)
 {
+    MUTANT(expiry_uses_old_ring, expiry_tick(n));
     for (size_t i = 0; i < PARTS; i++)
         if (parts[i].tick)
             parts[i].tick(n);

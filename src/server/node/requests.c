@@ -148,6 +148,7 @@ static bool advises_round(const struct node *n, const struct msg_request *q)
 /* A request is forwarded at most once under each ring, so it cannot circle. An older ring may have led it to a former proposer. */
 static bool may_forward(const struct node *n, const struct inbound *c, const struct message *m)
 {
+    MUTANT(forwarded_only_once, return !c->member);
     return !c->member || m->ring_epoch < adopt_epoch(n);
 }
 

@@ -3,6 +3,7 @@
 #include "server/repair/entropy_internal.h"
 
 #include "base/assert.h"
+#include "base/mutant.h"
 #include "base/number.h"
 #include "kv_error.h"
 
@@ -144,6 +145,7 @@ void round_again(struct entropy *e, const struct tree *tree, uint32_t member, ui
     struct partition_state *p = &e->partitions[tree->partition];
     enum again why = tree->owed ? AGAIN_FOR_ORDER : AGAIN_IN_ROUND;
     mark_again(e, p, e->slice.kind == SLICE_AGAIN ? (enum again)tree->again : why, now_us);
+    MUTANT(repair_postponed_once, if (e->slice.kind == SLICE_AGAIN) return);
     p->owed |= tree_owed_to(e, tree, member);
     p->spreads |= tree->spreads;
 }

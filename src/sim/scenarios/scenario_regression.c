@@ -2,8 +2,12 @@
  * message changes, but a script does not. */
 #include <stdio.h>
 
+#include "server/node/internal.h"
 #include "sim/run_internal.h"
 #include "sim/scenarios/scenario_table.h"
+#include "sim/scenarios/writer.h"
+#include "sim/world/fault_state.h"
+#include "sim/world/look.h"
 
 #define CHANGE_MS 120000u
 #define SECOND_US UINT64_C(1000000)
@@ -219,6 +223,185 @@ static void paused_twice(struct run *r)
     expect(r, lead_of(r, 1) < 1000, "the node does not conclude that its clock is ahead");
 }
 
+static bool has_finished_repair(struct sim *s, void *node)
+{
+    return entropy_counters(sim_node(s, *(const uint32_t *)node)->entropy).repair_left == 0;
+}
+
+/* The scenario holds the partition as garbage collection does, but for several attempts of the repair. */
+static void repair_is_postponed(struct run *r)
+{
+    uint32_t holder = 1, partition = ring_partition(sim_ring(r->sim), key_token(bytes_str("key")));
+    struct entropy *entropy = sim_node(r->sim, holder)->entropy;
+    expect_put(r, "key", "value", true);
+    rest(r, 10000);
+    entropy_hold(entropy, partition);
+    damage(r, 2, "key");
+    damage(r, 3, "key");
+    expect(r, sim_wait(r->sim, sim_repair(r->sim, sim_client(r->sim), holder))->status == KV_OK,
+           "a repair begins");
+    expect(r, !sim_run_until(r->sim, has_finished_repair, &holder, 5 * ENTROPY_AGAIN_US),
+           "the repair does not end while it cannot compare the partition");
+    entropy_release(entropy, partition);
+    expect(r, sim_run_until(r->sim, has_finished_repair, &holder, 5 * ENTROPY_AGAIN_US), "the repair ends");
+    expect_rows(r, "key", 3, 1);
+}
+
+/* The strict read, which at[4] coordinates, reaches only the first replica. */
+static bool confines_read(uint32_t from, uint32_t to, const struct message *m, void *places)
+{
+    const uint32_t *at = places;
+    return from == at[4] && to != at[0] && (m->type == MSG_READ || m->type == MSG_WRITE);
+}
+
+/* The three replicas find the put in order, reject it, and cannot store it, so the put needs a confirmation. The first replica has
+ * shown the put to a read, so the confirmation may apply it anew only if both other replicas withdraw it. */
+static void withdrawal_comes_late(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(r->sim)}, rival = {.kv = sim_kv_create(r->sim)};
+    rest(r, 5000);
+    places_of(r, "k", at);
+    writer_connect(r, &w, at[3]);
+    writer_connect(r, &rival, at[1]);
+    sim_filter(r->sim, confines_read, at);
+    slow_link(r, at[3], at[1], 100);
+    fill_disk(r, at[2], true);
+    writer_begin_put(&w, at[3], "k", "1");
+    rest(r, 10);
+    fill_disk(r, at[2], false);
+    struct sim_options hasty = {.strict = true, .timeout_ms = 20};
+    expect(r, sim_wait(r->sim, sim_get(r->sim, sim_client(r->sim), at[4], "k", &hasty))->status != KV_OK,
+           "a strict read reaches only the replica that has the put");
+    writer_begin_put(&rival, at[1], "k", "2");
+    expect(r, writer_await(r, &rival) == KV_OK && !rival.unordered && w.busy,
+           "a newer put overtakes the put");
+    slow_link(r, at[3], at[1], 0);
+    for (uint32_t node = 1; node <= r->founders; node++)
+        slow_link(r, at[2], node, 100);
+    expect(r, writer_await(r, &w) == KV_OK && !w.unordered, "the overtaken put is ordered");
+    sim_filter(r->sim, NULL, NULL);
+    heal(r);
+    expect(r, is_read_as(r, at[1], KV_STRICT, "k", "1"),
+           "its confirmation has applied it after the newer put");
+    sim_kv_destroy(rival.kv);
+    sim_kv_destroy(w.kv);
+}
+
+static bool first_node_sees_alive(struct sim *s, void *member)
+{
+    return sim_look_sees(sim_node(s, 1), *(const uint32_t *)member) == MEMBER_ALIVE;
+}
+
+static bool first_node_counts_two(struct sim *s, void *unused)
+{
+    (void)unused;
+    return sim_look_least_copies(sim_node(s, 1)) >= 2;
+}
+
+/* Datagrams pass again before connections do, so gossip announces a member that cannot report its write yet. */
+static void member_returns_unheard(struct run *r)
+{
+    uint32_t returning = 3;
+    rest(r, 15000);
+    split(r, 1u | 1u << returning);
+    rest(r, 3 * BROKEN_MS);
+    struct sim_call *call =
+        sim_put(r->sim, sim_client(r->sim), returning, "key", "value", &(struct sim_options){.w = 1});
+    expect(r, sim_wait(r->sim, call)->status == KV_OK, "the isolated member takes a write alone");
+    rest(r, 6000);
+    expect(r, sim_look_least_copies(sim_node(r->sim, 1)) == 2, "health counts the two other replicas");
+    heal(r);
+    for (uint32_t node = 1; node < returning; node++)
+        link_of(r, node, returning)->clogged = link_of(r, returning, node)->clogged = true;
+    expect(r, sim_run_until(r->sim, first_node_sees_alive, &returning, 60 * SECOND_US),
+           "gossip announces the member's return");
+    expect(r, !sim_run_until(r->sim, first_node_counts_two, NULL, 5 * SECOND_US),
+           "health never counts two replicas while only one has the write");
+    expect_rows(r, "key", 1, 1);
+}
+
+/* Two of each key's three replicas are lost, so the retirement of their data centre reads every member, even one without replicas. */
+static void salvage_source_dies(struct run *r)
+{
+    uint32_t bystander = r->founders + 3;
+    for (uint32_t node = r->founders + 1; node <= bystander; node++) {
+        (void)snprintf(sim_setup(r->sim, node)->datacenter, NAME_MAX_BYTES + 1,
+                       node < bystander ? "us" : "ap");
+        (void)join(r);
+        expect_members(r, node, CHANGE_MS);
+    }
+    struct ring_change factors = {.kind = RING_REPLICATION};
+    KV_ASSERT(replication_set(&factors.replication, DATACENTER_DEFAULT, 1) &&
+              replication_set(&factors.replication, "us", 2) &&
+              operator_ask_for(faults_operator(r->faults), &factors));
+    expect_phase(r, RING_PENDING, CHANGE_MS);
+    run_verify_ring(r);
+    for (uint32_t node = r->founders + 1; node < bystander; node++) {
+        crash(r, node);
+        r->faults->lost[node] = true;
+    }
+    rest(r, 15000);
+    KV_ASSERT(operator_ask_for(faults_operator(r->faults),
+                               &(struct ring_change){.kind = RING_RETIRE, .datacenter = "us", .dead = true}));
+    expect_phase(r, RING_PENDING, CHANGE_MS);
+    crash(r, bystander);
+    expect_phase(r, RING_STABLE, CHANGE_MS);
+    uint64_t epoch = sim_ring(r->sim)->value.epoch;
+    rest(r, 20000);
+    expect(r, sim_ring(r->sim)->value.epoch == epoch && sim_ring(r->sim)->value.queue_count == 1,
+           "the retirement is undone, and waits in the queue");
+    start(r, bystander);
+    expect_members(r, r->founders + 1, CHANGE_MS);
+}
+
+/* The join stays undecided, until the other nodes' clocks have passed the last time that the joining node has reported. */
+static bool delays_decision(uint32_t from, uint32_t to, const struct message *m, void *was_accepted)
+{
+    *(bool *)was_accepted |= m->type == MSG_ACCEPTED;
+    return m->type == MSG_ACCEPTED && from != to;
+}
+
+/* Sets `*node` to a node that has written the ring of four members, and adopts it in a later tick. */
+static bool awaits_adoption(struct sim *s, void *node)
+{
+    for (uint32_t i = 1; i <= 2; i++) {
+        *(uint32_t *)node = i;
+        if (sim_node(s, i)->adopt.written && sim_node(s, i)->adopt.next->value.member_count == 4)
+            return true;
+    }
+    return false;
+}
+
+/* Two nodes are a majority of the old ring, but not of the new one. The scenario sets the timer of expiry, because it has to fire
+ * in the very tick that adopts the ring. */
+static void ring_grows_before_drop(struct run *r)
+{
+    uint32_t adopter;
+    bool was_accepted = false;
+    expect(r, put_for(r, "key", "value", 2000) == KV_OK, "a put with a TTL succeeds");
+    crash(r, 3);
+    for (uint32_t node = 1; node <= 2; node++)
+        sim_node(r->sim, node)->expiry.due_us = UINT64_MAX;
+    rest(r, 10000);
+    sim_filter(r->sim, delays_decision, &was_accepted);
+    uint32_t joiner = join(r);
+    expect(r, sim_run_until(r->sim, sim_is_true, &was_accepted, 30 * SECOND_US), "the join is proposed");
+    crash(r, joiner);
+    rest(r, 4000);
+    sim_filter(r->sim, NULL, NULL);
+    expect(r, sim_run_until(r->sim, awaits_adoption, &adopter, 30 * SECOND_US), "the join is decided");
+    struct node *n = sim_node(r->sim, adopter);
+    n->expiry.due_us = adopt_deadline_us(n);
+    rest(r, 1000);
+    expect(r, sim_look_unevicted(n) == 4 && n->expiry.dropped == 0, "two of four members drop no payload");
+    sim_node(r->sim, 3 - adopter)->expiry.due_us = 0;
+    start(r, 3);
+    start(r, joiner);
+    rest(r, 10000);
+    expect(r, n->expiry.dropped == 1, "the payload is dropped when a majority is back");
+}
+
 SCENARIO(given_up_with_hints, 5, "a node with hints restarts while a ring change has given it up");
 SCENARIO(second_source_dies, 5, "a join has excluded one old replica, and is undone when a second one dies");
 SCENARIO(hints_for_expired_member, 5, "hints wait for an evicted node that may no longer return");
@@ -232,3 +415,8 @@ SCENARIO(slow_replica_in_change, 3, "a replica answers reads and writes late whi
 SCENARIO(rollback_to_old_ring, 5,
          "a partitioned node is rolled back to the ring that an evicted node still has");
 SCENARIO(paused_twice, 3, "a node is paused between asking its peers for the time and reading their answers");
+SCENARIO(repair_is_postponed, 3, "an operator's repair finds a partition busy again and again");
+SCENARIO(withdrawal_comes_late, 5, "the confirmation of an overtaken put needs the slowest replica");
+SCENARIO(member_returns_unheard, 3, "a member with the only copy of a write is back, but not yet connected");
+SCENARIO(salvage_source_dies, 5, "a member without replicas dies while a dead data centre is retired");
+SCENARIO(ring_grows_before_drop, 3, "a node adopts a larger ring just when it would drop expired payloads");

@@ -47,6 +47,7 @@
     X(two_are_removed)               \
     X(joiner_and_member_die)         \
     X(new_site_dies)                 \
+    X(salvage_source_dies)           \
     X(leave_is_cancelled)            \
     X(retirement_is_cancelled)       \
     X(even_factor_is_levelled)       \
@@ -93,6 +94,7 @@
     X(client_bypasses_stand_in)      \
     X(full_disk_is_reported)         \
     X(hint_dies_with_node)           \
+    X(member_returns_unheard)        \
     X(only_temporary_replicas)       \
     X(update_comes_again)            \
     X(refused_write_is_read)         \
@@ -102,6 +104,8 @@
     X(far_conditional_writes)        \
     X(rival_coordinators)            \
     X(forwarded_requests)            \
+    X(new_ring_spoils_round)         \
+    X(old_ring_routes_request)       \
     X(late_lock_after_commit)        \
     X(put_beside_lock)               \
     X(delete_of_unseen_put)          \
@@ -115,6 +119,7 @@
     X(strict_put_keeps_version)      \
     X(strict_put_is_superseded)      \
     X(read_put_loses_a_verdict)      \
+    X(withdrawal_comes_late)         \
     X(strict_put_races_a_new_factor) \
     X(idle_client_after_a_switch)    \
     X(addition_as_its_actor_leaves)  \
@@ -127,6 +132,8 @@
     X(races_without_a_verdict)       \
     X(cold_start_wrong_clock)        \
     X(cluster_is_ahead)              \
+    X(time_stops_in_outage)          \
+    X(time_stops_in_sleep)           \
     X(proposer_sleeps)               \
     X(cluster_sleeps)                \
     X(round_outlasts_sleep)          \
@@ -173,6 +180,7 @@
     X(large_txn_loses_client)         \
     X(large_txn_loses_resolvers)      \
     X(large_txn_lacks_majorities)     \
+    X(distant_narrow_txn)             \
     X(lone_accepts)                   \
     X(promise_table_fills)            \
     X(deed_table_fills)               \
@@ -185,6 +193,7 @@
     X(minority_runs_ahead)       \
     X(full_disk_stops_clock)     \
     X(renewal_meets_drop)        \
+    X(ring_grows_before_drop)    \
     X(expired_put_beside_lock)
 
 /* These run with the default timers of kvd. All other runs shorten the timers of repair. */
@@ -200,6 +209,7 @@
     X(session_changes_sides)         \
     X(factor_falls_and_rises)        \
     X(repair_meets_promise)          \
+    X(repair_is_postponed)           \
     X(quorum_member_dies)            \
     X(bound_datacenters)             \
     X(bound_link_repair)             \
@@ -238,6 +248,7 @@
 #define HUB_SCENARIO_TABLE(X)                     \
     X(hub_coordinates_no_more, TOPOLOGY_CENTRAL)  \
     X(hub_moves, TOPOLOGY_CENTRAL)                \
+    X(idle_hub_is_dialled, TOPOLOGY_DIRECTORY)    \
     X(idle_client_finds_hub, TOPOLOGY_CENTRAL)    \
     X(node_bypasses_stand_in, TOPOLOGY_DIRECTORY) \
     X(bound_hub_restart, TOPOLOGY_DIRECTORY)      \

@@ -162,6 +162,7 @@ static bool has_place(const struct updates *u, const struct contest *c, const st
 enum withdrawal recall_withdrawal(struct updates *u, const struct step *at, const struct contest *c)
 {
     enum withdrawal result = WITHDRAWAL_SETTLED;
+    MUTANT(order_withdrawal_unawaited, return result);
     if (at->now.mono_us >= c->sent_us + seats_round_limit_us(c))
         return result;
     list_each (it, &c->waiting) {

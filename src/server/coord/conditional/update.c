@@ -81,6 +81,7 @@ static struct message *send(const struct updates *u, struct contest *c, const st
  * meantime although there is no rival. */
 static bool has_met_rival(const struct updates *u, const struct contest *c)
 {
+    MUTANT(new_ring_taken_for_rival, return c->phase > PHASE_PAUSE && seats_contested(u, c));
     return c->phase > PHASE_PAUSE && seats_contested(u, c) && c->sent_us >= u->ring_set_us + c->round_trip_us;
 }
 
