@@ -386,7 +386,7 @@ group_test() {
 }
 
 group_offline() {
-    needs release release-tests asan-tests || return 0
+    needs release release-tests asan asan-tests || return 0
     group_spec &
     MODE=checks run_one purity scripts/check/check-purity.sh "$BUILD/release/libcore.a"
     MODE=checks run_one cycles scripts/check/check-cycles.py "$BUILD/release/obj"
