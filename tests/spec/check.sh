@@ -13,10 +13,10 @@ Checks the models of consensus and commit exhaustively. docs/internals/specifica
 
   quick   run the small bounds of tests/spec/checks.txt, with and without single rules (default)
   long    run the larger bounds, and the remaining rules
-  MODEL   run ring_floor, ordered_writes, versions or commit once, and print the steps of a violation
+  MODEL   run ring_floor, ordered_writes, versions, commit or fence once, and print the steps of a violation
 
 The top of tests/spec/MODEL.m lists the constants and the bugs.
-A run with a BUG passes if it finds a history that is not linearizable.
+A run with a BUG passes if it finds a history that is not linearizable, or that violates another property of its model.
 
 examples:
   make spec
@@ -52,7 +52,7 @@ explore() {
         check_setting "$model" "$setting"
         sed -i -E "s/^(  ${setting%=*}): [a-z_0-9]+;/\1: ${setting#*=};/" "$dir/model.m"
         # A violation is found sooner than an optimised checker is compiled.
-        [[ $setting != BUG=* || $setting = BUG=none ]] || optimise=-Og expected='not linearizable'
+        [[ $setting != BUG=* || $setting = BUG=none ]] || optimise=-Og expected='not linearizable\|violation:'
     done
     # With relative names, the checker has the same source and the same cached object in every run.
     (
