@@ -149,6 +149,7 @@ void loads_destroy(struct run *r)
 {
     struct run_result *out = r->result;
     paged_destroy(r->paged);
+    r->paged = NULL;
     out->ops += workload_done(r->workload);
     out->ops_ok += workload_ok(r->workload);
     out->ops_judged += workload_judged(r->workload);
@@ -228,6 +229,7 @@ void loads_lost(struct bytes key, bool wiped, void *arg)
     if (r->bank && may_lose_commits(r->sim))
         bank_lost(r->bank, key);
     ordering_lost(r->bank, key);
+    paged_lost(r->paged, key);
     /* A tombstone that was collected between two snapshots is missing from all of them. */
     bool is_total = r->mergeable && rolls_many_disks_back(r->sim) &&
                     witness_may_be_purged(&r->witness, key, (struct stamp){0});
@@ -248,6 +250,7 @@ void loads_torn(struct bytes key, void *arg)
 {
     const struct run *r = arg;
     ordering_lost(r->bank, key);
+    paged_lost(r->paged, key);
     if (r->mergeable)
         mergeable_lost(r->mergeable, key, true);
     if (r->sessions)

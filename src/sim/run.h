@@ -21,7 +21,7 @@
  *     session    read-your-writes and monotonic reads, in session_check.h
  *     dropped    expired payloads are dropped only by the rule, in witness.h
  *     local, filled: of data centres, in sites_load.h
- *     whole, reclaimed: of paged collections, in paged.h
+ *     whole, reclaimed, kept: of paged collections, in paged.h
  *     usable     keys and health recover after the faults, in verify_usable.c
  *     recovered  the advice of health ends a disaster, in disaster.c
  *

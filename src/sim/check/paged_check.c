@@ -143,6 +143,16 @@ void paged_check_history(struct paged *p)
                  (const char *)paged_key(v.key).data, v.op, v.what, v.other);
 }
 
+/* A put in the same millisecond as the key's latest write is concurrent with that write, and may lose. */
+const struct quiet_key *paged_find_erased_put(const struct paged *p)
+{
+    for (const struct quiet_key *q = p->quiet; q < p->quiet + p->quiet_count; q++)
+        if (q->put_hlc > q->written_hlc + hlc_from_ms(1) && !q->has_lost_copy &&
+            !bytes_eq(buf_bytes(&q->value), bytes_str(q->name)))
+            return q;
+    return NULL;
+}
+
 /* ---- pages ---- */
 
 struct inspection {
@@ -269,6 +279,8 @@ uint32_t paged_count_garbage(struct paged *p, const struct paged_row rows[PAGED_
     p->pages.walks++;
     for (uint32_t i = 0; i < PAGED_KEYS; i++)
         paged_check_decided(p, buf_bytes(&rows[i].value), 0);
+    for (uint32_t i = 0; i < p->quiet_count; i++)
+        paged_check_decided(p, buf_bytes(&p->quiet[i].value), 0);
     for (uint32_t i = 1; i <= p->sim->config.nodes; i++)
         if (is_member(p->sim, i))
             sim_store_each(sim_store(p->sim, i), count_row, &g);

@@ -9,6 +9,7 @@
 
 #define TICKING_CLIENTS  2U
 #define CRASH_EVERY      12U                 /* operations */
+#define QUIET_EVERY      8U                  /* operations */
 #define STALL_MAX_US     UINT64_C(4000000)   /* The nodes remove a lock sooner. */
 #define BURST_MAX        12U                 /* commands */
 #define RECLAIM_LIMIT_US UINT64_C(200000000) /* A page can come from a clock that was a minute ahead. */
@@ -90,6 +91,8 @@ static void fire_next(struct sim *s, struct sim_timer *t)
         return;
     if (c->burst_left == 0) {
         p->left--;
+        if (paged_one_in(p, QUIET_EVERY))
+            paged_quiet_begin(c);
         c->burst_left = paged_one_in(p, 2) ? (uint32_t)sim_between(s, 1, p->unordered ? 1 : BURST_MAX) : 0;
         if (p->faulty && paged_one_in(p, CRASH_EVERY))
             sim_schedule(s, &c->crash, s->now_us + sim_between(s, 1, 20 * s->config.delay_max_us));
@@ -198,6 +201,8 @@ void paged_destroy(struct paged *p)
         for (uint32_t i = 0; i < PAGED_KEYS; i++)
             buf_deinit(&c->rows[i].value);
     }
+    for (uint32_t i = 0; i < p->quiet_count; i++)
+        buf_deinit(&p->quiet[i].value);
     buf_deinit(&p->ops);
     map_deinit_freeing(&p->deletions);
     page_set_clear(&p->pages);
@@ -233,12 +238,18 @@ void run_verify_paged(struct run *r)
     start_client(c);
     while (!run_failed(r)) {
         sim_run(r->sim, PAGED_TTL_MAX_MS * UINT64_C(1000));
-        bool is_readable = audit(c);
+        bool is_readable = audit(c) && paged_quiet_read(c);
+        const struct quiet_key *erased = paged_find_erased_put(p);
         uint32_t garbage = paged_count_garbage(p, c->rows);
-        if (is_readable && garbage == 0)
+        if (is_readable && garbage == 0 && !erased)
             break;
         if (r->sim->now_us > end_us && !is_readable)
             run_violated(r, "usable", "a collection cannot be read after all faults have ended");
+        else if (r->sim->now_us > end_us && erased)
+            run_violated(
+                r, "kept",
+                "the acknowledged put of %s is gone, although only collectors have written the key since",
+                erased->name);
         else if (r->sim->now_us > end_us)
             run_violated(r, "reclaimed", "%u rows of unused pages and tickets are left", garbage);
     }

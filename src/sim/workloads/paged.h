@@ -7,11 +7,12 @@
  *     serial      The replies are strictly serializable, and keep the order of each pipeline, each WATCH and each TTL.
  *                 One request, sent after the commands have arrived, has checked all that the replies of a round depend on.
  *     whole       A root reaches only pages that a majority has and that no collector has deleted, and they hold what was written.
- *     reclaimed   After the faults, the background collection of a new client leaves no other page, and no ticket. */
+ *     reclaimed   After the faults, the background collection of a new client leaves no other page, and no ticket.
+ *     kept        The collector's fence erases no unordered put that is newer than the root and the guards of its key. */
 #ifndef SIM_PAGED_H
 #define SIM_PAGED_H
 
-#include <stdint.h>
+#include "base/bytes.h"
 
 struct paged;
 struct run;
@@ -19,6 +20,7 @@ struct run;
 struct paged *paged_create(struct run *r, uint64_t us);
 
 /* These do nothing in a run with another workload. */
+void paged_lost(struct paged *p, struct bytes key); /* A disk with the key was lost or damaged. */
 void paged_end(struct paged *p);
 void paged_destroy(struct paged *p);
 void run_verify_paged(struct run *r);

@@ -142,6 +142,8 @@ static void fire_request(struct sim *s, struct sim_timer *t)
         sim_kv_stop_after(c->kv, meets_fault(call) ? (enum kv_txn_step)sim_between(s, KV_TXN_STEP_LOCKED,
                                                                                    KV_TXN_STEP_APPLIED)
                                                    : KV_TXN_STEP_NONE);
+    if (own.op == PAGER_UPDATE)
+        paged_quiet_note_fence(c, own.key);
     call->began_us = s->now_us;
     struct client_order order = client_pager_order(&own);
     int rc = sim_kv_submit(c->kv, &order);

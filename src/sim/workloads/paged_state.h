@@ -13,6 +13,7 @@
 #define PAGED_CLIENTS      5U
 #define PAGED_KEYS         4U
 #define PAGED_TOOL_KEYS    2U /* Only gateways write the other keys. */
+#define PAGED_QUIET_KEYS   8U
 #define PAGED_ACCESSES_MAX 3U
 #define PAGED_FIELDS       26U
 #define PAGED_TTL_MAX_MS   1500U
@@ -89,6 +90,19 @@ struct paged_proof {
     enum dependency checks;
 };
 
+/* A key that only one writer, the collectors and one unordered put use. */
+struct quiet_key {
+    char name[24];
+    enum { QUIET_BEING_WRITTEN, QUIET_AWAITS_FENCE, QUIET_FENCED } stage;
+    struct paged_client *owner, *rival; /* They write the pages and the put. */
+    struct page_commit *commit;
+    struct buf value; /* What the owner writes, and in the end what a strict read has returned. */
+    uint64_t ttl_ms;
+    uint64_t written_hlc; /* The higher of the root's version and the guard. */
+    uint64_t put_hlc; /* It is 0 unless the put was acknowledged. The put's value is the name of the key. */
+    bool has_lost_copy;
+};
+
 struct paged {
     struct run *run;
     struct sim *sim;
@@ -107,6 +121,9 @@ struct paged {
     const char *breaches[PAGED_KEYS]; /* Of WATCH or a TTL. */
     struct page_set pages;
     struct map deletions; /* For the hash of a page's record, the time of its first deletion. */
+
+    struct quiet_key quiet[PAGED_QUIET_KEYS];
+    uint32_t quiet_count;
 };
 
 static inline struct bytes paged_key(uint32_t number)
@@ -151,6 +168,11 @@ void paged_change(struct items *items, struct prng *prng, struct paged_seal seal
 /* paged_tools.c */
 void paged_begin(struct paged_client *c, enum paged_verb verb, uint32_t key);
 
+/* paged_quiet.c */
+void paged_quiet_begin(struct paged_client *c);
+void paged_quiet_note_fence(struct paged_client *collector, struct bytes key);
+bool paged_quiet_read(struct paged_client *c); /* Returns whether it has read all quiet keys. */
+
 /* paged_port.c */
 struct pager_port paged_port(struct paged_client *c);
 int paged_submit(void *client, const struct pager_order *order);
@@ -167,6 +189,7 @@ uint32_t paged_check_read(struct paged *p, struct bytes stored, struct bytes ass
 void paged_note_proofs(struct paged *p, struct paged_proof *proofs, const struct pager_order *order);
 void paged_check_round(struct paged *p, const struct step_state *step);
 void paged_check_history(struct paged *p);
+const struct quiet_key *paged_find_erased_put(const struct paged *p);
 uint32_t paged_count_garbage(struct paged *p, const struct paged_row rows[PAGED_KEYS]);
 
 #endif
