@@ -242,6 +242,12 @@
     X(page_strict, "the collector reads from one replica")                                \
     X(page_locks, "the collector reads the root without waiting for its lock")            \
     X(page_bury, "the collector believes that a root has expired")                        \
+    X(page_fence_buries_now, "the collector's tombstone has the present time")            \
+    X(page_fence_rewrites_now, "the collector's rewrite of a root has the present time")  \
+    X(page_fence_keeps_version, "a fence need not exceed the stored version")             \
+    X(page_fence_ignores_guard, "a fence need not exceed the abandoned guards")           \
+    X(page_fence_passes_ballot, "the version of a fence may exceed its ballot")           \
+    X(page_fence_shares_version, "two fences above one guard get the same version")       \
     X(page_whole_walk, "the collector passes over an inner page that is missing")         \
     X(page_missing, "a read takes a missing page for an empty one")                       \
     X(page_closure, "a restarted read combines a new root with the pages that it has")

@@ -114,6 +114,20 @@ static void walk_tree(struct task *task)
 
 static void read_root(struct task *task);
 
+/* Returns the least clock value above all abandoned guards that the key's version has not passed, or 0 if there is no such guard.
+ * A guard from the future has to wait, because no fence can pass it yet. */
+static uint64_t hlc_above_guards(const struct sweep *s)
+{
+    uint64_t now_ms = pager_time_ms(s->task.pager), hlc = 0;
+    for (size_t i = 0; i < candidate_count(s); i++) {
+        const struct candidate *c = candidate_at(s, i);
+        if (c->guard == GUARD_ABANDONED && guard_kind_of(&c->id) == GUARD_VERSION &&
+            !guard_is_below(&c->id, s->version) && hlc_to_ms(guard_hlc(&c->id)) <= now_ms)
+            hlc = max_u64(hlc, guard_hlc(&c->id) + 1);
+    }
+    return hlc;
+}
+
 /* A tombstone that keeps the id of the absence is no change for a watcher. Nor does a new version change the value. */
 static void write_fence(struct task *task)
 {
@@ -121,27 +135,19 @@ static void write_fence(struct task *task)
     struct kv_update bury = {.condition = KV_IF_ABSENT, .what = KV_REMOVE, .before = true};
     struct kv_update touch = {
         .condition = KV_IF_STAMP, .what = KV_EXPIRE, .stamp = s->version, .ttl_ms = KV_TTL_KEEP};
-    struct pager_order order = {
-        .op = PAGER_UPDATE, .key = buf_bytes(&s->key), .update = s->fence == FENCE_BURIED ? bury : touch};
+    struct pager_order order = {.op = PAGER_UPDATE,
+                                .key = buf_bytes(&s->key),
+                                .update = s->fence == FENCE_BURIED ? bury : touch,
+                                .fence_hlc = max_u64(hlc_above_guards(s), 1)};
+    MUTANT(page_fence_ignores_guard, order.fence_hlc = 1);
     task_request(task, order, NULL, NULL, NULL);
     task->step = read_root;
 }
 
-static bool has_abandoned_version(const struct sweep *s)
-{
-    for (size_t i = 0; i < candidate_count(s); i++) {
-        const struct candidate *c = candidate_at(s, i);
-        if (c->guard == GUARD_ABANDONED && guard_kind_of(&c->id) == GUARD_VERSION &&
-            !guard_is_below(&c->id, s->version))
-            return true;
-    }
-    return false;
-}
-
-/* A member that was silent during the listing may be cut off, long before the failure detector reports an outage. */
 static bool may_fence(const struct sweep *s)
 {
-    return s->fence == FENCE_ALLOWED && !pager_is_in_outage(s->task.pager);
+    return s->fence == FENCE_ALLOWED ||
+           (s->fence == FENCE_UNLESS_OUTAGE && !pager_is_in_outage(s->task.pager));
 }
 
 enum finding { FOUND_VALUE, FOUND_TOMBSTONE, FOUND_NO_PROOF };
@@ -149,13 +155,16 @@ enum finding { FOUND_VALUE, FOUND_TOMBSTONE, FOUND_NO_PROOF };
 static void judge_root(struct task *task, enum finding found, struct bytes value)
 {
     struct sweep *s = sweep_of(task);
-    if (may_fence(s) && (found == FOUND_NO_PROOF || has_abandoned_version(s))) {
+    if (may_fence(s) && (found == FOUND_NO_PROOF || hlc_above_guards(s))) {
         s->fence = found == FOUND_VALUE ? FENCE_TOUCHED : FENCE_BURIED;
         task->step = write_fence;
+    } else if (found == FOUND_NO_PROOF && s->fence >= FENCE_BURIED) {
+        task_fail(task, KV_E_STALE, "the key has changed or expired during its collection; try again");
     } else if (found == FOUND_NO_PROOF) {
         task_fail(task, KV_E_STALE,
-                  "the pages of this key are kept while a node is down or catching up; try again when kvcli "
-                  "health succeeds");
+                  "until every member runs Gureum 0.8.0, the pages of this key are kept while a node is down "
+                  "or catching up; "
+                  "try again when kvcli health succeeds");
     } else {
         s->root_bytes = collection_is_root(value) ? collection_counted_bytes(value) : 0;
         page_walk_begin(&s->walk, value);
@@ -171,8 +180,7 @@ static void on_tombstone(struct task *task, struct reply reply)
     judge_root(task, is_tombstone ? FOUND_TOMBSTONE : FOUND_NO_PROOF, (struct bytes){0});
 }
 
-/* The read of the root does not distinguish a tombstone from an expired value. A tombstone needs no fence, which could beat an
- * unordered put. */
+/* The read of the root does not distinguish a tombstone from an expired value. A tombstone needs no fence. */
 static void read_tombstone(struct task *task)
 {
     struct pager_order get = {.op = PAGER_GET,
@@ -295,7 +303,10 @@ static void on_listed(struct task *task, struct reply reply)
             task_check(task, buf_append(&s->candidates, bytes_of(&c, sizeof c)));
     }
     task_check(task, cursor_advance(&s->cursor, &s->cursor_key, reply.scan));
-    s->fence = reply.scan->all_answered ? FENCE_ALLOWED : FENCE_FORBIDDEN;
+    /* A member that was silent during the listing may be cut off, long before the failure detector reports an outage. */
+    s->fence = reply.scan->all_answered ? FENCE_UNLESS_OUTAGE : FENCE_FORBIDDEN;
+    if (task->pager->port.has_least_fence(reply.scan))
+        s->fence = FENCE_ALLOWED;
     if (reply.scan->done || candidate_count(s) >= CANDIDATES_MAX)
         task->step = group_candidates;
 }

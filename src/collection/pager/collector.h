@@ -16,8 +16,9 @@ void pager_tick(struct pager *pager, uint64_t now_ms);
  * is cheap, and merely makes the space return sooner. */
 void pager_note_write(struct pager *pager, struct bytes key, struct bytes value);
 
-/* Reports that a member is down or lacks writes. An unordered put may then be waiting for its replicas, and would lose against a
- * new version of its key. For the next `scan_ms`, the collector therefore leaves the garbage that needs such a version. */
+/* Reports that a member is down or lacks writes. This matters only while some member is older than 0.8.0. Such a member gives a
+ * fence the present time, which beats an unordered put that is waiting for its replicas. For the next `scan_ms`, the collector then
+ * leaves the garbage that needs a fence. */
 void pager_note_outage(struct pager *pager);
 bool pager_status_shows_outage(const struct kv_status *status);
 

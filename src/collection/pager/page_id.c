@@ -56,6 +56,12 @@ struct page_id guard_new_ticket(struct bytes key, uint32_t partitions, struct pr
     return ticket;
 }
 
+uint64_t guard_hlc(const struct page_id *guard)
+{
+    KV_ASSERT(guard_kind_of(guard) == GUARD_VERSION);
+    return be64_get(guard->bytes + 1);
+}
+
 bool guard_is_below(const struct page_id *guard, struct kv_stamp version)
 {
     struct page_id other = guard_from_version(version);

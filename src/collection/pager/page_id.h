@@ -29,6 +29,7 @@ static inline bool page_id_eq(const struct page_id *a, const struct page_id *b)
 struct page_id guard_of(const struct page_id *id);
 struct page_id guard_from_version(struct kv_stamp version);
 struct page_id guard_new_ticket(struct bytes key, uint32_t partitions, struct prng *prng);
+uint64_t guard_hlc(const struct page_id *guard); /* For a guard that is a version. */
 bool guard_is_below(const struct page_id *guard, struct kv_stamp version);
 
 struct page_id page_id_new(struct bytes key, const struct page_id *guard, uint32_t partitions,

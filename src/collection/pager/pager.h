@@ -16,7 +16,7 @@
  *     ticket        A write that does not require a version of the key consumes a ticket. Absence is not a version.
  *     owner         A root refers only to pages of its own key.
  *     unknown       A write whose outcome is unknown justifies no deletion.
- *     guard         The collector spares a page while its guard holds, at any age. It may end the guard by a conditional write.
+ *     guard         The collector spares a page while its guard holds, at any age. It may end the guard by a fence.
  *     order         The collector chooses its candidates, then reads their tickets, and then the root.
  *     strict        These reads are linearizable.
  *     locks         They also wait for locks, because a lock can hide the next root.
@@ -24,6 +24,9 @@
  *     whole_walk    The collector gives up if it cannot read an inner page.
  *     missing       A missing page is never empty. It is lost if a later root still reaches it, and otherwise was collected.
  *     closure       A copy of a collection consists of the pages that one root reaches.
+ *
+ * A fence is a conditional write with the least version that exceeds the stored version and the abandoned guards, so it spares
+ * later unordered puts. The planted bugs page_fence_* break that rule.
  *
  * A version has ended only when the key has a higher one. A different version is not enough, because a plain read can show a write
  * that is decided later. A put of a page that arrives after the page's deletion only creates garbage again. */

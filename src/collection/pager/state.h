@@ -107,7 +107,13 @@ struct sweep {
     struct buf cursor_key;
     struct kv_cursor cursor;
     struct kv_stamp version;
-    enum { FENCE_FORBIDDEN, FENCE_ALLOWED, FENCE_BURIED, FENCE_TOUCHED } fence;
+    enum {
+        FENCE_FORBIDDEN,
+        FENCE_UNLESS_OUTAGE, /* Some member is older than 0.8.0, and would give the fence the present time. */
+        FENCE_ALLOWED,
+        FENCE_BURIED, /* In this state and the next, the pass has written its only fence. */
+        FENCE_TOUCHED,
+    } fence;
     struct page_set reached;
     struct walk walk;
     size_t root_bytes;  /* The size of the collection if it is paged, or 0. */

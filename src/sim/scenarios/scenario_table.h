@@ -100,6 +100,8 @@
     X(refused_write_is_read)         \
     X(timeout_is_fenced)             \
     X(timeout_is_repeated)           \
+    X(fence_meets_future_guard)      \
+    X(fence_stays_undecided)         \
     X(slow_replica_is_read)          \
     X(far_conditional_writes)        \
     X(rival_coordinators)            \

@@ -41,12 +41,12 @@ must kvcli expire a/expired 1
 soon "and a delete, an overwrite and an expiry, within the prefix" 30 counts 4 --orphans a/
 
 must cluster kill 3
-exits "during an outage, an expired collection is named and kept" 3 'a/expired: .*node is down' kvcli collections collect a/
-check "while the other pages go" eval 'counts 0 a/deleted && counts 0 a/overwritten && counts 0 a/early && has_pages a/expired'
+exits "kvcli collects during an outage" 0 ' 0 failed' kvcli collections collect a/
+check "and the unused pages go" eval 'counts 0 a/deleted && counts 0 a/overwritten && counts 0 a/early && counts 0 a/expired'
 check "except those outside the prefix" has_pages b/
 must cluster start 3
 start_gateway --lab-page-grace 0 --http "$(http_port 1)"
-soon "a gateway collects the rest after the outage" 60 eval 'counts 0 a/expired && counts 0 b/'
+soon "a gateway collects the rest" 60 counts 0 b/
 equals "the live keys are whole" "$length text" "$(redis lrange a/live 0 -1 | wc -l) $(redis get a/overwritten)"
 exits "nothing is left to collect" 0 '"status":"ok","visited":1,"failed":0' kvcli --json collections collect
 matches "the gateway reports the age of the scan" 'page_scan_age_seconds [0-9]{1,3}$' \

@@ -452,8 +452,40 @@ static void a_deleted_key_keeps_its_version(void **state)
     assert_int_equal(row_of(KEY)->stamp.hlc, version);
 }
 
-static void no_key_gets_a_new_version_during_an_outage(void **state)
+static void a_fence_passes_the_highest_abandoned_guard_even_during_an_outage(void **state)
 {
+    must(write_list(KEY, 500));
+    uint32_t pages = count_pages();
+    page_commit_destroy(prepare_shift(100, row_of(KEY)->stamp));
+    struct kv_stamp undecided = next_stamp();
+    page_commit_destroy(prepare_shift(100, undecided));
+    pass_ms(pager_defaults().abandon_ms);
+    store.has_silent_member = true;
+    pager_note_outage(pager);
+    collect(KEY);
+    assert_int_equal(row_of(KEY)->stamp.hlc, undecided.hlc + 1);
+    assert_int_equal(count_pages(), pages);
+    row_of(KEY)->live = false; /* The root expires. */
+    collect(KEY);
+    assert_int_equal(row_of(KEY)->stamp.hlc, undecided.hlc + 2);
+    assert_int_equal(count_pages(), 0);
+}
+
+static void a_guard_from_the_future_causes_no_fence(void **state)
+{
+    must(write_list(KEY, 500));
+    uint64_t version = row_of(KEY)->stamp.hlc;
+    page_commit_destroy(prepare_shift(100, (struct kv_stamp){UINT64_MAX, 1}));
+    pass_ms(pager_defaults().abandon_ms);
+    uint32_t pages = count_pages();
+    collect(KEY);
+    assert_int_equal(row_of(KEY)->stamp.hlc, version);
+    assert_int_equal(count_pages(), pages);
+}
+
+static void beside_an_old_member_no_key_gets_a_new_version_during_an_outage(void **state)
+{
+    store.has_old_member = true;
     must(write_list(KEY, 500));
     page_commit_destroy(prepare_shift(100, row_of(KEY)->stamp));
     pass_ms(pager_defaults().abandon_ms);
@@ -528,7 +560,9 @@ int main(void)
         TEST(a_queue_of_constant_length_takes_constant_space_and_few_listings),
         TEST(the_pages_of_dead_writers_and_deleted_keys_go),
         TEST(a_deleted_key_keeps_its_version),
-        TEST(no_key_gets_a_new_version_during_an_outage),
+        TEST(a_fence_passes_the_highest_abandoned_guard_even_during_an_outage),
+        TEST(a_guard_from_the_future_causes_no_fence),
+        TEST(beside_an_old_member_no_key_gets_a_new_version_during_an_outage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

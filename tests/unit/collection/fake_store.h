@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/list.h"
 #include "base/map.h"
+#include "base/number.h"
 #include "collection/pager/page_id.h"
 #include "collection/pager/port.h"
 #include "kv_gateway.h"
@@ -100,7 +101,7 @@ static inline uint32_t count_pages(void)
     return count;
 }
 
-static inline int fake_update(struct fake_row *row, const struct kv_update *u)
+static inline int fake_update(struct fake_row *row, const struct kv_update *u, uint64_t fence_hlc)
 {
     struct fake_row old = *row;
     if ((u->condition == KV_IF_ABSENT && row->live) ||
@@ -108,6 +109,8 @@ static inline int fake_update(struct fake_row *row, const struct kv_update *u)
         return KV_E_CONDITION;
     row->live = u->what != KV_REMOVE;
     row->stamp = next_stamp();
+    if (fence_hlc && !store.has_old_member)
+        row->stamp.hlc = max_u64(old.stamp.hlc + 1, fence_hlc);
     if (!row->live)
         buf_clear(&row->value);
     if (row->live || old.live)
@@ -210,7 +213,7 @@ static inline int fake_request(struct fake_answer *a, const struct pager_order *
     if (store.is_full && o->op == PAGER_PUT)
         return KV_E_OVERLOADED;
     if (o->op == PAGER_UPDATE)
-        status = fake_update(row, &o->update);
+        status = fake_update(row, &o->update, o->fence_hlc);
     else if (o->op != PAGER_GET)
         row_set(row, o->op == PAGER_PUT, o->value);
     else if (row->live)

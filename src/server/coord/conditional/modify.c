@@ -7,6 +7,7 @@
 #include "base/collection_magic.h"
 #include "base/hash.h"
 #include "base/mutant.h"
+#include "base/number.h"
 #include "server/coord/conditional/modify_lock.h"
 #include "kv_error.h"
 #include "model/causal/flatten.h"
@@ -310,11 +311,10 @@ static void confirm_put(struct modify *c, struct modify_base *base)
     c->answer = (struct row){.kind = ROW_REGISTER};
 }
 
-void modify_renew_tombstone(struct modify_base *base)
+/* The tombstone is wrapped, so a put is compared with `hlc` and not with the ballot. */
+static void renew_tombstone_at(struct modify_base *base, uint64_t hlc)
 {
     struct stamp old = base->row.stamp;
-    uint64_t hlc = base->ballot.hlc - 1;
-    MUTANT(order_delete_leaves_nothing, return);
     if (!base->guarded || base->version || old.hlc >= hlc)
         return;
     /* A tombstone would forget which additions were deleted, and a concurrent addition would bring them back. */
@@ -327,11 +327,55 @@ void modify_renew_tombstone(struct modify_base *base)
     base->rewrites = true;
 }
 
+void modify_renew_tombstone(struct modify_base *base)
+{
+    MUTANT(order_delete_leaves_nothing, return);
+    renew_tombstone_at(base, base->ballot.hlc - 1);
+}
+
+/* The fence of the page collector only has to exceed the stored version and the abandoned guards. A higher version could erase an
+ * unordered put that has not arrived yet (docs/internals/collections.md#the-fence). */
+static uint64_t least_fence_hlc(const struct modify_base *base, const struct update *u)
+{
+    MUTANT(page_fence_keeps_version, return max_u64(base->row.stamp.hlc, u->fence_hlc));
+    return max_u64(base->row.stamp.hlc + 1, u->fence_hlc);
+}
+
+static void fence_dead_row(struct modify_base *base, const struct update *u)
+{
+    MUTANT(page_fence_buries_now, modify_renew_tombstone(base); return);
+    /* A tombstone above the guards is a fence already, so a repeated request changes nothing. */
+    if (!(base->row.flags & ROW_TOMBSTONE) || base->row.stamp.hlc < u->fence_hlc)
+        renew_tombstone_at(base, min_u64(least_fence_hlc(base, u), base->ballot.hlc - 1));
+}
+
+/* Returns false if the request is to be an ordinary write, whose version is the ballot. No version may exceed its ballot, because
+ * the next write would then lower the version. */
+static bool fence_live_row(struct modify_base *base, const struct update *u)
+{
+    uint64_t hlc = least_fence_hlc(base, u);
+    bool is_fence = u->fence_hlc && u->what == UPDATE_EXPIRE && u->condition == UPDATE_IF_STAMP &&
+                    u->ttl_ms == UPDATE_TTL_KEEP;
+    bool is_below_ballot = hlc < base->ballot.hlc;
+    MUTANT(page_fence_rewrites_now, return false);
+    MUTANT(page_fence_passes_ballot, is_below_ballot = true);
+    if (!is_fence || !base->guarded || !is_below_ballot)
+        return false;
+    /* A plain read may have shown an undecided fence with the same clock value and another value. */
+    base->row.stamp = (struct stamp){hlc, hash64_mix(base->ballot.hlc + hash64_mix(base->ballot.origin))};
+    MUTANT(page_fence_shares_version, base->row.stamp.origin = 0);
+    base->row.flags |= ROW_UPDATED;
+    base->rewrites = true;
+    return true;
+}
+
 /* A client that has created and removed the key in one step asks for a new version with UPDATE_IF_ABSENT, without `before`. */
 static void remove_absent(struct modify_base *base, const struct update *u)
 {
     if (u->condition == UPDATE_IF_ABSENT && !u->before)
         base->version++;
+    else if (u->condition == UPDATE_IF_ABSENT && u->fence_hlc)
+        fence_dead_row(base, u);
     else
         modify_renew_tombstone(base);
 }
@@ -367,7 +411,7 @@ void modify_apply(struct modify *c, struct modify_base *base)
         c->status = KV_E_TOO_LARGE;
     else
         c->status = modify_condition_holds(base, &c->update) ? change(base, c) : KV_E_CONDITION;
-    if (c->status == KV_OK && c->update.what != UPDATE_READ) {
+    if (c->status == KV_OK && c->update.what != UPDATE_READ && !fence_live_row(base, &c->update)) {
         base->there = c->update.what != UPDATE_REMOVE;
         base->version++;
     }
