@@ -226,10 +226,12 @@ static void on_ticket(struct task *task, struct reply reply)
     struct page_id ticket = guard_of(&first->id);
     struct pager_order revoke = {
         .op = PAGER_UPDATE, .key = buf_bytes(&sweep_of(task)->key), .update.what = KV_REMOVE};
-    if (reply.status == KV_E_NOT_FOUND)
-        first->guard = GUARD_ENDED;
-    else if (first->guard == GUARD_ABANDONED)
+    /* A listed ticket that the read has missed may be on a minority of the replicas, where every later scan would find it again. */
+    bool may_exist = reply.status != KV_E_NOT_FOUND || page_id_eq(&first->id, &ticket);
+    if (may_exist && first->guard == GUARD_ABANDONED)
         task_request(task, revoke, &ticket, on_revoked, first);
+    else if (reply.status == KV_E_NOT_FOUND)
+        first->guard = GUARD_ENDED;
 }
 
 /* Such a pass need not read the root, nor bury a key that is just being created. */

@@ -471,6 +471,18 @@ static void a_fence_passes_the_highest_abandoned_guard_even_during_an_outage(voi
     assert_int_equal(count_pages(), 0);
 }
 
+static void a_ticket_that_only_a_minority_has_accepted_is_revoked(void **state)
+{
+    uint8_t room[KV_KEY_MAX_BYTES];
+    struct page_id id = guard_new_ticket(KEY, pager->config.partitions, &pager->prng);
+    struct fake_row *ticket = row_of(page_key_of(KEY, &id, room));
+    row_set(ticket, true, (struct bytes){0});
+    ticket->is_undecided = true;
+    pass_ms(pager_defaults().abandon_ms);
+    collect(KEY);
+    assert_int_equal(count_pages(), 0);
+}
+
 static void a_guard_from_the_future_causes_no_fence(void **state)
 {
     must(write_list(KEY, 500));
@@ -561,6 +573,7 @@ int main(void)
         TEST(the_pages_of_dead_writers_and_deleted_keys_go),
         TEST(a_deleted_key_keeps_its_version),
         TEST(a_fence_passes_the_highest_abandoned_guard_even_during_an_outage),
+        TEST(a_ticket_that_only_a_minority_has_accepted_is_revoked),
         TEST(a_guard_from_the_future_causes_no_fence),
         TEST(beside_an_old_member_no_key_gets_a_new_version_during_an_outage),
     };

@@ -25,6 +25,7 @@ struct fake_row {
     struct kv_stamp stamp;
     uint64_t token, ttl_ms;
     bool live;
+    bool is_undecided; /* Only a listing shows the row. */
 };
 
 struct fake_answer {
@@ -205,7 +206,7 @@ static inline void fake_scan(struct fake_answer *a, const struct pager_order *o)
 static inline int fake_request(struct fake_answer *a, const struct pager_order *o)
 {
     struct fake_row *row = row_of(o->key);
-    int status = o->op == PAGER_GET && !row->live ? KV_E_NOT_FOUND : KV_OK;
+    int status = o->op == PAGER_GET && (!row->live || row->is_undecided) ? KV_E_NOT_FOUND : KV_OK;
     if (store.refusals && collection_is_page_key(o->key)) {
         store.refusals--;
         return store.refusal;
