@@ -2,6 +2,11 @@
 
 #include "model/collection/expiry.h"
 
+/* Releases before 0.8.0 sent the row's TTL as a duration, which began when the request reached a node. Their rows therefore end a
+ * little after the last field, or a little before it if the gateway's clock was ahead. */
+#define ROW_LATE_MAX_MS  3000U
+#define ROW_EARLY_MAX_MS 500U
+
 static uint64_t time_of(uint64_t ttl_ms, bool until, uint64_t now_ms)
 {
     if (ttl_ms == 0)
@@ -18,15 +23,22 @@ static uint64_t ttl_of(uint64_t at_ms, bool until, uint64_t now_ms)
     return at_ms > now_ms ? at_ms - now_ms : 1;
 }
 
+static bool ends_with_last_field(uint64_t row_ms, uint64_t last_ms)
+{
+    return row_ms >= last_ms ? row_ms - last_ms <= ROW_LATE_MAX_MS : last_ms - row_ms <= ROW_EARLY_MAX_MS;
+}
+
 struct key_expiry key_expiry_read(struct bytes value, uint64_t row_ttl_ms, bool until, uint64_t now_ms)
 {
     struct expiry_summary fields;
-    if (expiry_summarize(value, now_ms, &fields) && fields.key_ms != EXPIRY_OF_ROW)
+    uint64_t row_ms = time_of(row_ttl_ms, until, now_ms);
+    if (expiry_summarize(value, now_ms, &fields) && fields.key_ms != EXPIRY_OF_ROW &&
+        ends_with_last_field(row_ms, fields.last_ms))
         return (struct key_expiry){fields.key_ms, ttl_of(fields.key_ms, until, now_ms), true};
-    return (struct key_expiry){time_of(row_ttl_ms, until, now_ms), row_ttl_ms, false};
+    return (struct key_expiry){row_ms, row_ttl_ms, false};
 }
 
-int key_expiry_write(struct kv_update *update, bool until, struct bytes old_value, struct key_expiry old,
+int key_expiry_write(struct kv_update *update, bool *until, struct bytes old_value, struct key_expiry old,
                      uint64_t now_ms, struct buf *storage)
 {
     if (update->what != KV_SET && update->what != KV_EXPIRE)
@@ -35,10 +47,12 @@ int key_expiry_write(struct kv_update *update, bool until, struct bytes old_valu
     struct expiry_summary fields = {.key_ms = EXPIRY_OF_ROW, .last_ms = EXPIRY_NEVER};
     (void)expiry_summarize(value, now_ms, &fields);
 
-    uint64_t key_ms = update->ttl_ms == KV_TTL_KEEP ? old.at_ms : time_of(update->ttl_ms, until, now_ms);
+    uint64_t key_ms = update->ttl_ms == KV_TTL_KEEP ? old.at_ms : time_of(update->ttl_ms, *until, now_ms);
     bool shorten = fields.last_ms < key_ms;
-    if (shorten || old.row_is_short)
-        update->ttl_ms = ttl_of(shorten ? fields.last_ms : key_ms, until, now_ms);
+    if (shorten || (old.row_is_short && update->ttl_ms == KV_TTL_KEEP)) {
+        *until = true; /* A duration would make the row's expiry depend on the request's delay. */
+        update->ttl_ms = ttl_of(shorten ? fields.last_ms : key_ms, true, now_ms);
+    }
 
     uint64_t saved_ms = shorten ? key_ms : EXPIRY_OF_ROW;
     if (saved_ms == fields.key_ms)

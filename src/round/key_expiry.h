@@ -1,6 +1,9 @@
 /* Translates between the TTL that clients see on a key and the TTL of the stored row. The two differ only for a hash
  * whose fields all expire before the key does: its row expires with the last field (model/collection/expiry.h).
  *
+ * The key's expiry that such a hash has saved counts only while the row still ends with the last field. Otherwise a client that does
+ * not look into values has set or removed the row's TTL, and that is the key's TTL.
+ *
  * A TTL is in libkv's form: 0 means none, and `until` says whether it is a Unix time or a duration. */
 #ifndef ROUND_KEY_EXPIRY_H
 #define ROUND_KEY_EXPIRY_H
@@ -24,8 +27,9 @@ static inline uint64_t key_expiry_left_ms(uint64_t until_ms, uint64_t now_ms)
 struct key_expiry key_expiry_read(struct bytes value, uint64_t row_ttl_ms, bool until, uint64_t now_ms);
 
 /* Rewrites an update of `old_value`, whose TTL is meant for the key, into the update of the row. The new value may then
- * lie in `storage`, which the caller frees. Returns KV_OK or KV_E_NO_MEMORY. */
-int key_expiry_write(struct kv_update *update, bool until, struct bytes old_value, struct key_expiry old,
+ * lie in `storage`, which the caller frees. `*until` becomes true if the update's TTL has become a time. Returns KV_OK or
+ * KV_E_NO_MEMORY. */
+int key_expiry_write(struct kv_update *update, bool *until, struct bytes old_value, struct key_expiry old,
                      uint64_t now_ms, struct buf *storage);
 
 /* A program that does not translate TTLs, such as kvcli 0.4.0, can make a row outlive the last field of its hash. Commands treat

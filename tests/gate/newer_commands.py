@@ -152,6 +152,30 @@ def renewals():
             check("and the next change keeps the key's TTL", ttl, round(ask("HSET renewed b 1", "TTL renewed") / 1000))
 
 
+def foreign_ttls():
+    """A client that does not look into values sets or removes the TTL of a row. The times are in units of 1,000 s."""
+    def stamp():
+        return json.loads(kvcli("--json", "get", "foreign"))["stamp"]
+
+    def option(seconds, name):
+        return [name, str(seconds)] if seconds else []
+
+    for how, write in [
+        ("PUT", lambda value, seconds: put("/kv/foreign" + (f"?ttl={seconds}" if seconds else ""), value)),
+        ("a compare-and-set", lambda value, seconds: kvcli(
+            "put", "foreign", "-", "--if-stamp", stamp(), *option(seconds, "--ttl"), stdin=value)),
+        ("a transaction", lambda value, seconds: kvcli(
+            "txn", "put", "foreign", "@/dev/stdin", *option(seconds, "ttl"), stdin=value)),
+    ]:
+        for ttl in 0, 1, 5:
+            ask("DEL foreign", "HSET foreign a 1", "EXPIRE foreign 9000", "HEXPIRE foreign 2000 FIELDS 1 a")
+            write(stored("foreign"), ttl * 1000)
+            seen = [ask("TTL foreign"), ask("HEXPIRE foreign 3000 FIELDS 1 a", "TTL foreign"),
+                    ask("MULTI", "HSET foreign b 1", "EXEC", "TTL foreign")]
+            check(f"the TTL {ttl} that {how} gives a hash with field TTLs lasts", [ttl or -1] * 3,
+                  [round(seconds / 1000) if seconds > 0 else seconds for seconds in seen])
+
+
 def tracking():
     client = Connection(PORT)
     client.ask("HELLO 3")
@@ -338,6 +362,7 @@ empty_hashes()
 key_ttl("plain", ask)
 key_ttl("inside MULTI", lambda command: ask("MULTI", command, "EXEC"))
 renewals()
+foreign_ttls()
 tracking()
 blocking()
 waiters_go_first()

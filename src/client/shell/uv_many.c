@@ -161,6 +161,8 @@ static int send_update(struct one_of *one, const struct kv_update *update)
     struct many *m = one->many;
     one->rewrites = update->what == KV_SET;
     struct kv_request request = first_request(m, &m->keys[one->at]);
+    if (one->rewrites) /* The row must end exactly with its last field, however long the request takes. */
+        request.flags |= KV_UNTIL;
     return kv_update(m->kv, m->keys[one->at].data, m->keys[one->at].len, update, &request, on_one, one);
 }
 
@@ -189,8 +191,7 @@ static int rewrite_hash(struct one_of *one, const struct kv_result *r)
                                .stamp = r->stamp,
                                .value = hash.data,
                                .value_len = hash.len,
-                               .ttl_ms =
-                                   shorten ? max_u64(fields.last_ms, base_ms + 1) - base_ms : KV_TTL_KEEP};
+                               .ttl_ms = shorten ? fields.last_ms : KV_TTL_KEEP};
     int rc = send_update(one, &update);
     buf_deinit(&hash);
     return rc;
@@ -241,6 +242,10 @@ static void on_one(const struct kv_result *r, void *arg)
         return;
     if (is_unwanted_root(m, r))
         done->result.value_len = 0;
+    if (one->rewrites && r->ttl_ms && !(m->request.flags & KV_UNTIL)) { /* The caller expects a duration. */
+        uint64_t now_ms = kv_time_ms(m->kv);
+        done->result.ttl_ms = r->ttl_ms > now_ms ? r->ttl_ms - now_ms : 1;
+    }
     if (rc == KV_E_NOT_FOUND)
         m->kv->keep = m->ones[one->at].answer = done;
     else

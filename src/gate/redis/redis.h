@@ -300,6 +300,11 @@ int command_put(struct command *c, struct bytes key, struct bytes value, uint64_
 int command_update(struct command *c, struct bytes key, const struct kv_update *u, kv_result_fn done,
                    void *arg);
 
+/* As command_update, for the writer of a stored row (round/key_expiry.h). Unless the command has a cell, the result's TTL is
+ * a time, and so is the update's TTL if `until` is true. */
+int command_update_row(struct command *c, struct bytes key, const struct kv_update *u, bool until,
+                       kv_result_fn done, void *arg);
+
 /* Deletes a key of any kind, and leaves a tombstone even if the result is KV_E_NOT_FOUND (delete.c). */
 int command_delete(struct command *c, struct bytes key, kv_result_fn done, void *arg);
 

@@ -33,7 +33,10 @@ static uint64_t apply(struct row *row, struct kv_update update)
     struct buf storage = {0};
     struct bytes old = buf_bytes(&row->value);
     struct key_expiry expiry = key_expiry_read(old, row->ttl_ms, false, NOW_MS);
-    assert_int_equal(key_expiry_write(&update, false, old, expiry, NOW_MS, &storage), KV_OK);
+    bool until = false;
+    assert_int_equal(key_expiry_write(&update, &until, old, expiry, NOW_MS, &storage), KV_OK);
+    if (until)
+        update.ttl_ms = key_expiry_left_ms(update.ttl_ms, NOW_MS);
     if (update.what == KV_SET)
         assert_int_equal(buf_set(&row->value, bytes_of(update.value, update.value_len)), KV_OK);
     if (update.ttl_ms != KV_TTL_KEEP)
@@ -74,10 +77,72 @@ static void the_row_ends_with_the_key_or_its_last_field(void **state)
     }
 }
 
+#define FIELD_MS 100000U
+
+/* Makes a row whose field expires first, so that the value has saved the key's TTL. */
+static struct row make_short_row(uint64_t key_ttl_ms)
+{
+    struct row row = {.value = make_hash(0), .ttl_ms = key_ttl_ms};
+    assert_int_equal(set_field_ttl(&row, FIELD_MS), key_ttl_ms);
+    assert_int_equal(row.ttl_ms, FIELD_MS);
+    return row;
+}
+
+static void a_ttl_that_another_client_gave_the_row_is_that_of_the_key(void **state)
+{
+    static const uint64_t SAVED_MS[] = {0, 500000};
+    static const uint64_t GIVEN_MS[] = {0, 1, FIELD_MS - 501, FIELD_MS + 3001, 900000};
+    for (size_t i = 0; i < sizeof SAVED_MS / sizeof *SAVED_MS; i++) {
+        for (size_t k = 0; k < sizeof GIVEN_MS / sizeof *GIVEN_MS; k++) {
+            struct row row = make_short_row(SAVED_MS[i]);
+            uint64_t given_ms = row.ttl_ms = GIVEN_MS[k];
+            uint64_t until_ms = given_ms ? NOW_MS + given_ms : 0;
+            assert_int_equal(key_expiry_read(buf_bytes(&row.value), given_ms, false, NOW_MS).ttl_ms,
+                             given_ms);
+            assert_int_equal(key_expiry_read(buf_bytes(&row.value), until_ms, true, NOW_MS).ttl_ms, until_ms);
+            assert_int_equal(set_field_ttl(&row, FIELD_MS), given_ms);
+            assert_int_equal(set_field_ttl(&row, 0), given_ms);
+            assert_int_equal(row.ttl_ms, given_ms);
+            buf_deinit(&row.value);
+        }
+    }
+}
+
+/* The row's TTL began at a node, some time after the gateway had computed it. */
+static void a_row_of_an_earlier_release_keeps_its_saved_ttl(void **state)
+{
+    static const uint64_t STORED_MS[] = {FIELD_MS - 500, FIELD_MS + 1, FIELD_MS + 3000};
+    for (size_t i = 0; i < sizeof STORED_MS / sizeof *STORED_MS; i++) {
+        struct row row = make_short_row(0);
+        row.ttl_ms = STORED_MS[i];
+        assert_int_equal(set_field_ttl(&row, 0), 0);
+        assert_int_equal(row.ttl_ms, 0);
+        buf_deinit(&row.value);
+    }
+}
+
+static void a_shortened_row_is_written_with_a_time(void **state)
+{
+    struct buf hash = make_hash(NOW_MS + FIELD_MS);
+    struct buf storage = {0};
+    struct kv_update update = {.value = hash.data, .value_len = hash.len, .ttl_ms = 500000};
+    struct bytes none = {NULL, 0};
+    bool until = false;
+    struct key_expiry old = key_expiry_read(none, 0, false, NOW_MS);
+    assert_int_equal(key_expiry_write(&update, &until, none, old, NOW_MS, &storage), KV_OK);
+    assert_true(until);
+    assert_int_equal(update.ttl_ms, NOW_MS + FIELD_MS);
+    buf_deinit(&storage);
+    buf_deinit(&hash);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_row_ends_with_the_key_or_its_last_field),
+        cmocka_unit_test(a_ttl_that_another_client_gave_the_row_is_that_of_the_key),
+        cmocka_unit_test(a_row_of_an_earlier_release_keeps_its_saved_ttl),
+        cmocka_unit_test(a_shortened_row_is_written_with_a_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -22,12 +22,12 @@ struct modify {
 static void on_answer(const struct kv_result *r, void *arg);
 
 /* Ends the command if that is refused. */
-static void ask(struct command *c, const struct kv_update *u)
+static void ask(struct command *c, const struct kv_update *u, bool until)
 {
     if (!c->cell && !command_charge(c, u->value_len) && u->what == KV_SET)
         command_overloaded(c, "the gateway has reached its --memory limit; nothing was changed");
     else
-        command_sent(c, command_update(c, c->argv[1], u, on_answer, c));
+        command_sent(c, command_update_row(c, c->argv[1], u, until, on_answer, c));
 }
 
 static const struct kv_update read_it = {.what = KV_READ};
@@ -36,8 +36,9 @@ static const struct kv_update read_it = {.what = KV_READ};
 static void write_row(struct command *c, struct kv_update *u, struct bytes old_value, struct key_expiry old)
 {
     struct buf storage = {0};
-    if (c->cell || key_expiry_write(u, c->until, old_value, old, gate_now_ms(c->gate), &storage) == KV_OK)
-        ask(c, u);
+    bool until = c->until;
+    if (c->cell || key_expiry_write(u, &until, old_value, old, gate_now_ms(c->gate), &storage) == KV_OK)
+        ask(c, u, until);
     else
         command_overloaded(c, "out of memory; nothing was changed");
     buf_deinit(&storage);
@@ -55,9 +56,9 @@ static void try_again(struct command *c, struct modify *m, const struct kv_resul
                            .there = stored && r != &absent,
                            .stamp = stored ? stamp : (struct kv_stamp){0},
                            .ttl_ms = r->ttl_ms};
-    struct key_expiry expiry = key_expiry_read(now.value, r->ttl_ms, c->until, gate_now_ms(c->gate));
+    struct key_expiry expiry = key_expiry_read(now.value, r->ttl_ms, true, gate_now_ms(c->gate));
     if (!c->cell)
-        now.ttl_ms = expiry.ttl_ms;
+        now.ttl_ms = c->until ? expiry.ttl_ms : key_expiry_left_ms(expiry.ttl_ms, gate_now_ms(c->gate));
     struct kv_update to = {.what = KV_SET};
     if (m->tries == STEP_CONFLICTS_ONE_KEY &&
         c->access == ACCESS_CHANGE) { /* Only a round can prelock the key. */
@@ -106,7 +107,7 @@ static void on_answer(const struct kv_result *r, void *arg)
 
 void modify_go(struct command *c)
 {
-    ask(c, &read_it);
+    ask(c, &read_it, true);
 }
 
 static void begin(struct command *c, modify_fn work_out, void (*end)(struct command *c), bool string)

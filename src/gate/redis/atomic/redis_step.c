@@ -18,6 +18,7 @@
 struct written {
     const struct command *command;
     struct writing writing;
+    bool wants_time; /* The result's TTL stays a time. */
     kv_result_fn done;
     void *arg;
 };
@@ -27,7 +28,7 @@ static void on_written(const struct kv_result *r, void *arg)
     const struct written *w = arg;
     struct kv_result result = *r;
     known_written(w->writing, r);
-    if (r->ttl_ms && !w->command->until)
+    if (r->ttl_ms && !w->wants_time)
         result.ttl_ms = key_expiry_left_ms(r->ttl_ms, gate_now_ms(w->command->gate));
     w->done(&result, w->arg);
 }
@@ -39,10 +40,9 @@ static bool forges_root(const struct command *c, const struct kv_update *u)
            c->info->group != GROUP_GENERIC;
 }
 
-int command_update(struct command *c, struct bytes key, const struct kv_update *u, kv_result_fn done,
-                   void *arg)
+static int send_update(struct command *c, struct bytes key, const struct kv_update *u,
+                       struct kv_request request, kv_result_fn done, void *arg)
 {
-    struct kv_request request = command_request(c);
     if (forges_root(c, u)) {
         done(&(struct kv_result){.status = KV_E_UNSUPPORTED,
                                  .message = "a string must not begin like the root of a large collection"},
@@ -57,7 +57,8 @@ int command_update(struct command *c, struct bytes key, const struct kv_update *
         struct written *w = arena_alloc(&c->arena, sizeof *w);
         if (!w)
             return KV_E_NO_MEMORY;
-        *w = (struct written){c, known_writing(&c->conn->redis->rounds, key, u), done, arg};
+        *w = (struct written){c, known_writing(&c->conn->redis->rounds, key, u),
+                              (request.flags & ((uint32_t)KV_UNTIL | KV_RESULT_UNTIL)) != 0, done, arg};
         request.flags |= KV_RESULT_UNTIL;
         done = on_written;
         arg = w;
@@ -66,6 +67,20 @@ int command_update(struct command *c, struct bytes key, const struct kv_update *
     }
     struct own *own = u->what == KV_READ ? NULL : own_begins(c, key, u->what == KV_REMOVE, &done, &arg);
     return own_sent(own, gate_update(c->gate, key, u, &request, done, arg));
+}
+
+int command_update(struct command *c, struct bytes key, const struct kv_update *u, kv_result_fn done,
+                   void *arg)
+{
+    return send_update(c, key, u, command_request(c), done, arg);
+}
+
+int command_update_row(struct command *c, struct bytes key, const struct kv_update *u, bool until,
+                       kv_result_fn done, void *arg)
+{
+    struct kv_request request = command_request(c);
+    request.flags |= until ? (uint32_t)KV_UNTIL : KV_RESULT_UNTIL;
+    return send_update(c, key, u, request, done, arg);
 }
 
 /* A get whose key the client may keep. */
