@@ -48,7 +48,8 @@ Failures:
   resume I...   unfreeze nodes (SIGCONT)
   partition 1,2/3,4,5
                 partition the network; unlisted nodes form one more group
-  heal          end the network partition
+  heal          end the network partition, and wait until the running nodes
+                reach each other again
   wait alive|dead I...
                 wait until every running node sees these nodes in that state;
                 in a network partition, only the other sides must see them dead

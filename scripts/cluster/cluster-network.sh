@@ -5,6 +5,8 @@
 # the nodes' fault rules are the one in force. A node loses its rules when it ends, and takes no orders while it is paused, so
 # `start` and `resume` bring the rules up to date. The file nI/old-rules marks a node that may have rules of an earlier partition.
 
+FAULTY_HEAL_S=10 # How long `heal` waits for the nodes while other injected faults remain.
+
 # apart I J: CUT separates the nodes. A node that was added later belongs to no group, and reaches all of them.
 apart() {
     local part all=,${CUT//\//,},
@@ -141,6 +143,35 @@ cmd_partition() {
     [ -n "$CUT_SITES" ] || note_late_nodes
 }
 
+# Every member that reports on others sees all awake members alive, and has a connection to each of them. Nodes that are paused,
+# down or outside the ring are not expected to answer.
+# shellcheck disable=SC2034,SC2153 # wait_until reads WHY, and view_of sets SEEN.
+healing_noticed() {
+    local i j json
+    for j in $(observers); do
+        WHY="n$j does not answer"
+        view_of "$j" || return 1
+        witness_is_member || continue
+        json=$(ask "$j" status --json) || return 1
+        for i in "${!IN_RING[@]}"; do
+            if [[ ${ROLE[i]} = @(waiting|removed|excluded) ]] || ! awake "$i"; then continue; fi
+            WHY="n$j does not reach n$i"
+            [ "${SEEN[i]}" = alive ] || return 1
+            [[ $json != *'{"node":"n'$i'","problem":"'@(suspected|unreachable)'"}'* ]] || return 1
+        done
+    done
+}
+
+# Other faults may keep the nodes apart for good, so the wait is then short, and its outcome is only a note.
+await_healing() {
+    local limit=$((TIMEOUT < FAULTY_HEAL_S ? TIMEOUT : FAULTY_HEAL_S))
+    if [ -z "$OTHER_FAULTS" ]; then
+        wait_for_cluster "the nodes to notice that the network is healed" healing_noticed
+    elif ! (TIMEOUT=$limit wait_until "" healing_noticed 2>/dev/null); then
+        say "note: after $limit s, some running nodes still do not reach each other"
+    fi
+}
+
 cmd_heal() {
     local ordered=$CUT between_sites=$CUT_SITES RULES_CHANGED='' OTHER_FAULTS=''
     mark_old_rules
@@ -148,6 +179,7 @@ cmd_heal() {
     write_network_files
     update_rules
     conf_save
+    await_healing
     if [ -n "$ordered$RULES_CHANGED" ]; then
         say "the network partition is healed"
         [ -n "$between_sites" ] || note_late_nodes
