@@ -269,7 +269,7 @@ $(foreach s,$(filter %_support.c,$(UNIT_SRC)),$(eval \
 
 # Programs that test scripts use: tests/cluster/NAME.c and tests/sim/NAME.c.
 TOOLS := $(patsubst %.c,$(OUT)/%,$(sort $(wildcard tests/cluster/*.c tests/sim/*.c)))
-$(addprefix $(OUT)/tests/cluster/,transfers paged_values lose_page count_pages abandon_page): $(LIBCLIENT)
+$(addprefix $(OUT)/tests/cluster/,transfers paged_values lose_page count_pages unclosed abandon_page): $(LIBCLIENT)
 $(TOOLS): $(LIBWIRE) $(LIBCORE)
 $(TOOLS): BASE_LDLIBS := $(UV_LIBS) $(WIRE_LIBS)
 $(OUT)/tests/cluster/rows: $(LIBSTORE)

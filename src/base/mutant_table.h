@@ -74,6 +74,11 @@
     X(health_trusts_all, "health counts every node that is up as a complete replica")                     \
     X(health_trusts_returning, "health counts a returning member before it has reported")                 \
     X(health_ignores_lost_hints, "health counts the survivors of a failure before their audit")           \
+    X(health_ignores_dead_client, "no audit follows when a client dies with an unsettled put")            \
+    X(health_ignores_silent_client, "no audit follows when a client falls silent with an unsettled put")  \
+    X(settle_too_early, "a client declares its puts settled before the last replica has answered")        \
+    X(settle_hides_failure, "a client that cannot settle a put does not ask for an audit")                \
+    X(settle_never_sent, "a client that exits or becomes idle starts an audit")                           \
     X(stand_in_bypassed, "health counts a temporary replica that a write has bypassed")                   \
     X(no_promise, "a replica accepts conditional writes below what it has promised")                      \
     X(streak_overtaken, "a node goes on with one round though another has come between")                  \

@@ -113,6 +113,7 @@ int client_create(const struct kv_options *options, uint64_t seed, struct client
     list_init(&c->late);
     list_init(&c->late_spare);
     c->free_slot = SLOT_NONE;
+    client_settle_init(&c->settle);
     client_follow_init(c);
     client_sessions_init(&c->sessions);
     client_txns_init(&c->txns);
@@ -184,6 +185,7 @@ bool client_shutdown(struct client *c, uint64_t now_us)
     client_txns_continue(c, now_us);
     if (client_unsettled(c))
         return false;
+    client_settle_now(c, now_us);
     for (uint32_t i = 0; i < c->node_count; i++) {
         struct client_node *p = c->nodes[i];
         if (p->state == NODE_DIALLING || p->state == NODE_GREETED || p->state == NODE_READY)
@@ -317,6 +319,7 @@ void client_tick(struct client *c, uint64_t now_us)
         client_request_tick(c, now_us,
                             container_of(heap_first(&c->request_timers), struct client_request, timer));
     client_follow_tick(c, now_us);
+    client_settle_tick(c, now_us);
 }
 
 void client_stood_still(struct client *c, uint64_t now_us, uint64_t for_us)
@@ -340,7 +343,7 @@ uint64_t client_deadline_us(const struct client *c)
     uint64_t nodes = heap_deadline(&c->node_timers), requests = heap_deadline(&c->request_timers);
     uint64_t late = client_late_deadline_us(c), first = nodes < requests ? nodes : requests;
     first = min_u64(min_u64(first, late), client_sessions_deadline_us(&c->sessions));
-    return c->follow.due_us < first ? c->follow.due_us : first;
+    return min_u64(first, min_u64(c->follow.due_us, c->settle.look_us));
 }
 
 /* ---- what the shell asks ---- */

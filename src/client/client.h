@@ -211,6 +211,9 @@ void client_set_waits(struct client *c);
 /* Puts whose callers have their answer, and which are still being brought to all their homes. */
 uint32_t client_unsettled(const struct client *c);
 
+/* The loop is about to stop, so the nodes must learn now whether all puts are settled (settle.h). */
+void client_settle_now(struct client *c, uint64_t now_us);
+
 /* Every request ends, and nothing new is taken. False: some puts are unsettled; to be called again when there
  * are none. Then every connection is closed. */
 bool client_shutdown(struct client *c, uint64_t now_us);

@@ -157,6 +157,8 @@ static struct message *ask(struct client *c, uint64_t now_us, struct client_requ
         if (i > first)
             e->more[e->more_count++] = homes[i]->slot;
         client_node_asked(homes[i], now_us);
+        if (type == MSG_WRITE)
+            client_settle_wrote(c, now_us, homes[i]);
         client_trace(r, now_us, KV_TRACE_ASK, homes[i], KV_OK);
     }
     return m;
@@ -262,6 +264,7 @@ static void put_stored(struct client *c, uint64_t now_us, struct client_request 
     if (r->put_stage == PUT_STORING)
         client_result_coordinated(c, r, p, KV_OK, false, now_us);
     r->put_stage = PUT_STORED;
+    r->home_unheard = d->acked != positions_below(d->asked.count);
     if (d->verdicts.judged && quorum_verdict_is_open(&d->quorum, d->verdicts, votes))
         return;
     /* A node may reach the replica whose verdict is missing, or have the memory to care for late replicas. */

@@ -138,6 +138,7 @@ void client_node_hello(struct client *c, const struct client_node *p, uint64_t i
     m->hello.large = SUPPORT_OWN;
     m->hello.sealing = SUPPORT_OWN;
     m->hello.fencing = SUPPORT_OWN;
+    m->hello.settles = true;
 }
 
 void client_connected(struct client *c, uint64_t now_us, uint32_t node)
@@ -501,6 +502,7 @@ void client_node_welcome(struct client *c, uint64_t now_us, struct client_node *
     p->release = release_of_welcome(w);
     p->process = w->process;
     p->follows = w->follows;
+    client_settle_welcome(p, w->takes_settled);
     p->failures = 0;
     p->refusal = KV_OK;
     p->ever_ready = c->ever_ready = true;

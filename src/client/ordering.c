@@ -68,6 +68,8 @@ void client_put_give_up(struct client *c, uint64_t now_us, struct client_request
         r->fate = FATE_UNKNOWN;
         client_request_finish(c, now_us, r, KV_E_TIMEOUT);
     } else {
+        if (r->home_unheard) /* The node that was to bring the put to that replica has failed. */
+            client_settle_fail(c, now_us);
         succeed(c, now_us, r, false);
     }
 }

@@ -470,6 +470,8 @@ void client_request_finish(struct client *c, uint64_t now_us, struct client_requ
         client_slot_free(c, r->slot);
     if (r->own) {
         c->own_count--;
+        if (status != KV_OK)
+            client_settle_fail(c, now_us);
         client_request_recycle(c, r);
     } else {
         client_result_end(c, r, status, now_us);

@@ -10,7 +10,7 @@
  *     window.c   when each begins, if there are many
  *     request.c  its states and rounds, its timers, its end
  *     coordinator.c  coordinated here, if it is a plain case
- *     late.c     homes that have not acknowledged a put when the program has its answer
+ *     settle/    homes that have not acknowledged a put when the program has its answer, and what the nodes learn of them
  *     ordering.h, put_queue.h  how a put is ordered among all writes, and among those of the handle
  *     detour.h   a second opinion when a node has reached only a minority
  *     try.c      sent to a node that coordinates
@@ -39,6 +39,7 @@
 #include "client/patience.h"
 #include "client/put_queue.h"
 #include "client/session/session.h"
+#include "client/settle/settle.h"
 #include "client/time_sync.h"
 #include "client/transfer.h"
 #include "client/txn/txn_runner.h"
@@ -76,6 +77,7 @@ struct client_node {
     enum release release;
     struct node_lineage lineage;
     struct time_sync time;
+    struct settle_conn settle;
     bool ever_ready;
     bool in_ring;           /* a member of the ring we know */
     uint64_t away_until_us; /* it was away, and may have missed rows: no reads until then */
@@ -239,6 +241,7 @@ struct client_request {
     uint32_t unanswered;                              /* sent in this round, and then lost */
     enum write_fate fate;
     enum put_stage put_stage;
+    bool home_unheard; /* A quorum has stored the direct put, but some replica has not acknowledged it. */
     struct put_queue queue;
     struct detour *detour; /* In the arena, or NULL. */
     uint8_t doubted;       /* nodes that found no row, which proved nothing */
@@ -334,6 +337,7 @@ struct client {
     uint32_t late_count;
     struct list late_spare;
     uint32_t late_spare_count;
+    struct settle settle;
     struct client_follow follow;
     struct client_sessions sessions;
     struct client_txns txns;

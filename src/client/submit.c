@@ -516,6 +516,7 @@ bool client_submit_again(struct client *c, uint64_t now_us, const struct late_pu
     arena_init(&r->arena, CLIENT_ARENA_MAX_BYTES);
     r->done.op = CLIENT_PUT;
     r->own = true;
+    r->coordination.asked.sent_us = late->asked.sent_us; /* settle.c needs the age of the put. */
     r->round = ROUND_FINAL;
     r->flags = KV_THROUGH_NODE | (late->local ? (uint32_t)KV_LOCAL_QUORUM : 0);
     r->w = 1; /* the coordinator brings it to all homes, whatever it answers */

@@ -50,6 +50,7 @@ static void run(struct kv *kv, const bool *over)
     kv->running = true;
     while (!kv->closed && !(over ? *over : idle(kv)))
         uv_run(kv->loop, UV_RUN_ONCE);
+    kv_before_loop_stops(kv);
     kv->running = false;
     if (kv->closed && !kv->blocking)
         kv_free(kv);

@@ -226,6 +226,8 @@ void kv_conn_send(struct kv *kv, const struct client_effect *e)
         if (rc)
             kv_log_line(kv, "node=%s event=not_sent error=%s", client_node_label(kv->core, node),
                         kv_error_word(rc));
+        else if (e->message.type == MSG_SETTLED) /* The loop may have no further turn. */
+            kv_conn_flush(c);
         else if (!list_linked(&c->dirty))
             list_push_back(&kv->dirty, &c->dirty);
     }

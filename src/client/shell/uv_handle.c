@@ -185,11 +185,21 @@ static bool listen_again(struct kv *kv)
     return kv->listens_again;
 }
 
+void kv_before_loop_stops(struct kv *kv)
+{
+    if (kv->closing || kv_inherited(kv))
+        return;
+    client_settle_now(kv->core, kv_now_us());
+    kv_effects(kv);
+}
+
 /* libuv updates its time when it stops listening. */
 static void on_check(uv_check_t *check)
 {
     struct kv *kv = check->data;
     kv->listened_us = uv_now(kv->loop) * 1000;
+    if (!uv_loop_alive(kv->loop))
+        kv_before_loop_stops(kv);
 }
 
 /* A program that does other things between its calls and its loop, or inside another callback, has not given

@@ -74,6 +74,8 @@ int kv_refuse(int status, const char *why); /* remembers it for kv_reason, and r
  * the connection, which the handle's other requests share. */
 int kv_check_prefix(const struct kv *kv, const char *what, struct bytes prefix);
 int kv_submit(struct kv *kv, const struct client_order *order);
+/* The program may exit or sleep next, and the nodes must not take that for a crash (settle.h). */
+void kv_before_loop_stops(struct kv *kv);
 void kv_end_lookups(struct kv *kv);
 void kv_free(struct kv *kv); /* one that is closed */
 void kv_log_line(struct kv *kv, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -240,6 +240,7 @@ static void say_welcome(struct node *n, uint64_t conn, uint64_t id, uint32_t mem
         .clock = hlc_report(n),
         .farthest_us = timing_farthest_us(n),
         .repeats_welcome = true,
+        .takes_settled = client,
         .ring_hash = n->ring ? n->ring->hash : 0,
         .value_max_bytes = n->value_max_bytes,
         .sequence = n->sequence,
@@ -283,6 +284,7 @@ static struct inbound *remember(struct node *n, uint64_t id, const struct msg_he
     c->store_id = h->store_id;
     c->release = release_of_hello(h);
     c->clock_steps = n->hlc.news.steps;
+    unsettled_hello(c, h);
     return c;
 }
 
@@ -352,6 +354,7 @@ void conns_closed(struct node *n, uint64_t id)
         return; /* it never was accepted */
     follow_closed(n, id);
     transfers_closed(c);
+    unsettled_closed(n, c);
     if (n->updates)
         updates_connection_closed(n->updates, id);
     if (c->guest)

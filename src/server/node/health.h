@@ -8,6 +8,7 @@
 
 #include "server/node/node.h"
 #include "server/node/recovery/audit.h"
+#include "server/node/recovery/unsettled.h"
 
 struct peer;
 
@@ -26,6 +27,7 @@ struct health {
         lone_write_us; /* When the node last took a write with a quorum of one; 0 once all replicas have it. */
     uint32_t certificate; /* As the last EV_CERTIFICATE said. */
     struct audit audit;
+    struct unsettled unsettled;
 };
 
 struct condition health_condition(const struct node *n);

@@ -36,6 +36,7 @@
  *     damaged.c    rows lost to disk damage           purging.c    tombstone garbage collection
  *     stores.c     detection of rolled-back stores    snapshot.c   starting from disk snapshots
  *     doubts.c     doubts that survive a restart      expiry.c     expired payloads and overdue garbage
+ *     unsettled.c  clients that may have left a write on too few replicas
  *
  * Every function here runs inside node_step: `n->now` and `n->out` are that step's. */
 #ifndef NODE_INTERNAL_H
@@ -242,6 +243,7 @@ struct inbound {
     uint32_t requests;             /* a client's, not answered yet */
     char name[NAME_MAX_BYTES + 1]; /* a guest's */
     struct transfer_conn transfer;
+    struct unsettled_conn unsettled;
 };
 
 #define GUESTS_MAX 16u

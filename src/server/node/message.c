@@ -25,6 +25,7 @@ static void client_message(struct node *n, struct inbound *c, struct message *m)
     case MSG_SCAN: requests_check(n, c, m); break;
     case MSG_WRITE:
     case MSG_READ: requests_check_rows(n, c, m); break;
+    case MSG_SETTLED: unsettled_message(n, c, &m->settled); break;
     case MSG_FOLLOW: follow_message(n, c->id, m); break;
     case MSG_CHANGE:
         if (m->change.change.kind == RING_RECOVER)

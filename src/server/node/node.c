@@ -66,6 +66,7 @@ static void take_config(struct node *n, const struct node_config *c)
     MUTANT(clock_back, clock_init(&n->clock, 0));
     map_init(&n->conns.map);
     transfers_init(&n->transfers);
+    unsettled_init(&n->health.unsettled);
     n->hlc.settled_us = UINT64_MAX;
     n->damaged.look_us = UINT64_MAX;
     n->hlc.due_us = UINT64_MAX;

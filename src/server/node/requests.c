@@ -256,6 +256,8 @@ void requests_check_rows(struct node *n, struct inbound *c, struct message *m)
     c->requests++;
     int rc = check_rows(n, c, m, &place);
     bool counts = m->type == MSG_WRITE ? place == 0 || (m->write.flags & WRITE_RELAY) : !m->read.stamp_only;
+    if (m->type == MSG_WRITE)
+        unsettled_wrote(n, c);
     if (rc == KV_OK && m->type == MSG_WRITE)
         health_note_write(n, m);
     if (rc == KV_OK)

@@ -213,6 +213,10 @@
     X(repair_meets_promise)          \
     X(repair_is_postponed)           \
     X(quorum_member_dies)            \
+    X(client_dies_during_put)        \
+    X(client_pauses_during_put)      \
+    X(client_cannot_settle)          \
+    X(clients_start_no_audit)        \
     X(bound_datacenters)             \
     X(bound_link_repair)             \
     X(bound_restarting_member)       \

@@ -259,6 +259,7 @@ static void answer_other(struct world *w, uint32_t node, const struct message *q
                                           .ordering = w->repeats_welcome ? SUPPORT_ALL : SUPPORT_NONE,
                                           .process = n->process,
                                           .repeats_welcome = w->repeats_welcome,
+                                          .takes_settled = w->takes_settled,
                                           .topology = (uint8_t)w->topology,
                                           .hub = w->hub,
                                           .hub_name = w->hub ? name_of(w->hub) : "",
@@ -303,6 +304,10 @@ static void answer_other(struct world *w, uint32_t node, const struct message *q
     case MSG_REPAIR:
         m = answer(w, node, MSG_REPAIR_REPLY, q->id);
         m->repair_reply = (struct msg_repair_reply){.status = n->say, .partitions = 60, .peers = 4};
+        break;
+    case MSG_SETTLED:
+        w->settled += !q->settled.failed;
+        w->settle_failures += q->settled.failed;
         break;
     case MSG_CHANGE: answer_change(w, node, q); break;
     default: fail_msg("a node was sent %s", message_name(q->type));

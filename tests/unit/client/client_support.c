@@ -311,6 +311,12 @@ void world_close(struct world *w)
     pump(w);
 }
 
+void world_stop_loop(struct world *w)
+{
+    client_settle_now(w->client, w->now_us);
+    pump(w);
+}
+
 void world_mode(struct world *w, uint32_t node, enum node_mode mode)
 {
     struct fake_node *n = &w->nodes[node];

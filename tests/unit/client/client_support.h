@@ -88,9 +88,12 @@ struct world {
     bool recalls;           /* ... and updates that come again */
     enum topology topology; /* with a hub: */
     uint32_t hub;
-    bool repeats_welcome;              /* The nodes offer to answer further HELLOs. */
-    bool headers_show_time;            /* Their hybrid clocks follow their wall clocks. */
-    uint64_t distance_us;              /* It is added to each way between the client and a node. */
+    bool repeats_welcome; /* The nodes offer to answer further HELLOs. */
+    bool takes_settled;   /* The nodes accept MSG_SETTLED. */
+    uint32_t settled,
+        settle_failures;    /* How many such messages they have received, without and with `failed`. */
+    bool headers_show_time; /* Their hybrid clocks follow their wall clocks. */
+    uint64_t distance_us;   /* It is added to each way between the client and a node. */
     const struct msg_response *script; /* The answers to the next gets, at any node. The last one repeats. */
     uint32_t script_count;
     struct fake_node nodes[NODES_MAX + 1];
@@ -143,6 +146,9 @@ void world_drain(struct world *w);
 
 /* kv_close. */
 void world_close(struct world *w);
+
+/* What the shell does before its loop stops. */
+void world_stop_loop(struct world *w);
 
 void world_mode(struct world *w, uint32_t node, enum node_mode mode);
 

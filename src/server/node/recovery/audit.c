@@ -170,7 +170,7 @@ void audit_tick(struct node *n)
     if (n->now.mono_us < a->look_us)
         return;
     /* Everybody audits when a dead member returns, so only writes that living members have missed are announced. */
-    if (coord_take_missed(n->coord, is_alive, n) || standin_take_bypassed(n)) {
+    if (unsettled_take_doubt(n) || coord_take_missed(n->coord, is_alive, n) || standin_take_bypassed(n)) {
         a->missed_writes++;
         audit_request(n);
     }
@@ -187,5 +187,6 @@ void audit_tick(struct node *n)
 uint64_t audit_deadline_us(const struct node *n)
 {
     const struct audit *a = &n->health.audit;
-    return a->state == AUDIT_IDLE || !n->entropy || n->stopping ? UINT64_MAX : a->look_us;
+    bool is_idle = a->state == AUDIT_IDLE && !unsettled_is_watching(&n->health.unsettled);
+    return is_idle || !n->entropy || n->stopping ? UINT64_MAX : a->look_us;
 }

@@ -2,8 +2,9 @@
  * knowing which write. Part of internal.h.
  *
  * A node that fails takes with it the hints that it kept and the writes that it had not finished replicating. A
- * coordinator may also fail to place a hint. The replica that lacks such a write is up and has no reason to doubt
- * itself, so health cannot vouch for the data until the replicas have been compared.
+ * coordinator may also fail to place a hint, and a client may vanish in the middle of a put (unsettled.h). The replica
+ * that lacks such a write is up and has no reason to doubt itself, so health cannot vouch for the data until the
+ * replicas have been compared.
  *
  * Every member notices these events, or is told of them, and audits. It compares each partition with the replicas that
  * follow it in the preference list, so every pair of replicas meets once. It also refreshes its temporary replicas. */
