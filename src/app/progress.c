@@ -48,3 +48,10 @@ double progress_left_s(const struct progress *p)
         return -1;
     return p->rated_s >= 1 && p->done_per_s > 0 ? (double)(p->total - p->done) / p->done_per_s : -1;
 }
+
+uint64_t progress_parts_left(uint64_t *most_left, uint64_t left, uint32_t parts)
+{
+    if (left > *most_left)
+        *most_left = left;
+    return left ? (left * parts + *most_left - 1) / *most_left : 0;
+}

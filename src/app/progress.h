@@ -22,4 +22,7 @@ bool progress_stalls(const struct progress *p);
 /* Seconds left at this pace; negative: not known (yet). */
 double progress_left_s(const struct progress *p);
 
+/* Scales a remaining amount of unknown total to `parts`, rounding up. `*most_left` keeps the largest amount so far. */
+uint64_t progress_parts_left(uint64_t *most_left, uint64_t left, uint32_t parts);
+
 #endif

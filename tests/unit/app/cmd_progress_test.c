@@ -57,6 +57,16 @@ static void another_transfer_begins_anew(void **state)
     assert_true(p.done_per_s == 0);
 }
 
+static void an_amount_above_the_parts_shows_progress(void **state)
+{
+    uint64_t most_left = 0;
+    assert_int_equal(progress_parts_left(&most_left, 0, 100), 0);
+    assert_int_equal(progress_parts_left(&most_left, 400, 100), 100);
+    assert_int_equal(progress_parts_left(&most_left, 200, 100), 50);
+    assert_int_equal(progress_parts_left(&most_left, 1, 100), 1);
+    assert_int_equal(progress_parts_left(&most_left, 0, 100), 0);
+}
+
 static void a_stalled_transfer_has_no_estimate(void **state)
 {
     struct progress p = {0};
@@ -72,9 +82,12 @@ static void a_stalled_transfer_has_no_estimate(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_even_pace_is_found),        cmocka_unit_test(a_new_pace_is_followed),
-        cmocka_unit_test(too_little_time_says_nothing), cmocka_unit_test(a_stalled_transfer_has_no_estimate),
+        cmocka_unit_test(an_even_pace_is_found),
+        cmocka_unit_test(a_new_pace_is_followed),
+        cmocka_unit_test(too_little_time_says_nothing),
+        cmocka_unit_test(a_stalled_transfer_has_no_estimate),
         cmocka_unit_test(another_transfer_begins_anew),
+        cmocka_unit_test(an_amount_above_the_parts_shows_progress),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "app/human.h"
-#include "base/number.h"
+#include "app/progress.h"
 #include "cmd/kvcli/kvcli.h"
 
 #define NODES_MAX   1024u
@@ -132,9 +132,7 @@ static void on_begun(const struct kv_repair_begun *b, void *arg)
 static void show_left(struct repair_run *run, uint32_t looks)
 {
     char percent[HUMAN_MAX];
-    run->most_left = max_u64(run->most_left, run->now.left);
-    uint64_t left =
-        run->now.left ? (run->now.left * run->partitions + run->most_left - 1) / run->most_left : 0;
+    uint64_t left = progress_parts_left(&run->most_left, run->now.left, run->partitions);
     if (isatty(STDERR_FILENO) && !run->cli->json)
         fprintf(stderr, "\r%s: %s compared\033[K", run->node,
                 human_percent(run->partitions - left, run->partitions, percent));

@@ -6,6 +6,7 @@
 #include "report/json_causal.h"
 #include "app/stop.h"
 #include "base/assert.h"
+#include "model/lock.h"
 
 #define POLL_MS       250u
 #define READS_MAX     128u   /* Strict reads in flight. */
@@ -15,6 +16,7 @@
 
 void backup_txn_begin(struct backup_txn *t, struct cli *cli, int spool)
 {
+    KV_ASSERT(PATIENCE_MS * UINT64_C(1000) > lock_grace_us(&(struct lock){.retries = UINT8_MAX}, 0));
     *t = (struct backup_txn){.logs = {.cli = cli, .cut = &t->cut}, .polled_ms = cli_now_ms()};
     cut_init(&t->cut, spool);
     t->consistency = lock_logs_open(&t->logs);
