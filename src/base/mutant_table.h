@@ -219,6 +219,7 @@
     X(order_unreserved, "a put preempts a round")                                         \
     X(order_read_put_withdrawn, "a put is applied again after a read has returned it")    \
     X(order_withdrawal_unawaited, "a confirmation waits for no withdrawal")               \
+    X(order_switch_unannounced, "an idle client hears nothing of a ring's switch")        \
     X(order_resize_ignored, "half of the replicas withdraw a put from before a resize")   \
     X(order_read_ignores_move, "a read trusts a replica without its verdicts")            \
     X(order_ring_erases_verdicts, "any ring change makes a replica forget its verdicts")  \

@@ -409,6 +409,7 @@ static void announce_ring(uint64_t id, void *inbound, void *node)
     const struct inbound *c = inbound;
     if (c->member || c->guest || c->release < RELEASE_0_5 || outbox_room(n->out) < OUT_MAX / 2)
         return;
+    MUTANT(order_switch_unannounced, if (!adopt_leaving(n)) return);
     if (adopt_leaving(n) && n->topology == TOPOLOGY_RING)
         adopt_send(n, to_conn(id), 0);
     else

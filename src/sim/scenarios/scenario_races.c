@@ -109,7 +109,9 @@ static void idle_client_after_a_switch(struct run *r)
     set_factor(r, "", 4);
     expect_phase(r, RING_SWITCH, 10000);
     expect_phase(r, RING_STABLE, 10000);
+    uint64_t switched_ms = hlc_to_ms(sim_look_hlc(sim_node(sim_of(r), 1)));
     rest(r, 50);
+    expect(r, sim_kv_time_ms(w.kv) >= switched_ms, "the idle client's clock has passed the switch");
     writer_begin_put(&rival, 1, "k", "1");
     expect(r, writer_await(r, &rival) == KV_OK, "a put takes its timestamp from the fast clock");
     writer_begin_put(&w, 2, "k", "2");

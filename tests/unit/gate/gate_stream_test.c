@@ -291,6 +291,18 @@ static void a_full_stream_can_be_drained(void **state)
     run(&paged, "xadd k minid 2 * f v"); /* The stream does not grow. */
 }
 
+/* Releases without consumer groups left no room for them. */
+static void an_inline_stream_without_groups_can_reach_the_limit(void **state)
+{
+    static char line[COLLECTION_MAX_BYTES];
+    begin(PAGE_DEFAULT_BYTES);
+    store.limit_bytes = COLLECTION_MAX_BYTES;
+    snprintf(line, sizeof line, "xadd k * f %0*d", (int)COLLECTION_MAX_BYTES - 1000, 0);
+    run(&flat, line);
+    run(&flat, "xadd k * f v");
+    assert_int_equal(try_run(&flat, line), KV_E_TOO_LARGE);
+}
+
 static void expect_idle(const char *line, uint64_t after_ms, const char *idle)
 {
     store.now_ms += after_ms;
@@ -329,6 +341,7 @@ int main(void)
         cmocka_unit_test(misses_and_lost_pages_change_no_reply),
         cmocka_unit_test(a_cold_command_fetches_few_pages),
         cmocka_unit_test(a_full_stream_can_be_drained),
+        cmocka_unit_test(an_inline_stream_without_groups_can_reach_the_limit),
         cmocka_unit_test(a_polling_consumer_is_not_idle),
         cmocka_unit_test(a_damaged_record_is_rejected),
     };

@@ -440,6 +440,43 @@ static void the_resolver_takes_over_from_a_silent_coordinator(void **state)
     assert_value(reply_to(reader), "b1");
 }
 
+/* Loses the resolver's requests for key C. Returns the number of messages that concerned key B. */
+static uint32_t run_without_requests_for_c(uint32_t ms)
+{
+    uint32_t about_b = 0;
+    for (; ms > 0; ms--) {
+        while (c->queued) {
+            const struct envelope *e = &c->queue[0];
+            about_b += bytes_eq(buf_bytes(&e->key), key_of(B));
+            if (e->message.type == MSG_REQUEST && bytes_eq(buf_bytes(&e->key), key_of(C)))
+                lose(c, 0);
+            else
+                deliver(c, 0);
+        }
+        advance(c, MS);
+    }
+    return about_b;
+}
+
+static void the_resolver_repeats_only_the_requests_that_failed(void **state)
+{
+    struct stamp primary = lock_primary(A, 1, "a1");
+    struct buf record = {0};
+    for (uint32_t key = B; key <= C; key++) {
+        struct lock_secondary secondary = {key_of(key), lock_secondary(key, 1, primary, "new")};
+        assert_int_equal(lock_secondary_append(&record, secondary), KV_OK);
+    }
+    reply_to(submit(c, first_home(c, A), A, on_lock(UPDATE_COMMIT, primary, false), buf_bytes(&record)));
+    buf_deinit(&record);
+    run_for_ms(c, 500);
+    uint32_t reader = submit(c, first_home(c, C) % NODES + 1, A, verb(UPDATE_READ), bytes_str(""));
+    run_without_requests_for_c(20);
+    assert_true(!row_is_locked(stored(B)) && row_is_locked(stored(C)));
+    assert_int_equal(run_without_requests_for_c(300), 0);
+    assert_false(row_is_locked(stored(C)));
+    assert_value(reply_to(reader), "a1");
+}
+
 static void the_queued_locks_of_a_dead_client_do_not_delay_others(void **state)
 {
     lock_primary(A, 1, "x");
@@ -550,6 +587,7 @@ int main(void)
         TEST(retries_extend_the_grace_period),
         TEST(the_resolver_applies_exactly_the_recorded_locks),
         TEST(the_resolver_takes_over_from_a_silent_coordinator),
+        TEST(the_resolver_repeats_only_the_requests_that_failed),
         TEST(the_queued_locks_of_a_dead_client_do_not_delay_others),
         TEST(waiters_follow_the_first_replica_to_another_node),
         TEST(a_dead_client_is_also_dismissed_where_another_node_aborts),

@@ -72,6 +72,21 @@ static void an_old_lock_is_swept_in_the_order_of_the_replicas(void **state)
     bench_destroy(&b);
 }
 
+static void a_node_that_stays_busy_still_sweeps(void **state)
+{
+    struct bench b;
+    bench_member(&b, 3);
+    write_row(&b, member(&b, 2), locked_row(NULL, 0, NOW_HLC), KV_OK);
+    updates_limit(b.node->updates, 1);
+    assert_false(updates_have_spare_room(b.node->updates));
+    uint64_t limit_us = lock_sweep_deadline_us(b.node) + LOCK_SWEEP_YIELD_US;
+    do {
+        assert_true(lock_sweep_deadline_us(b.node) <= limit_us);
+        tick_at(&b, lock_sweep_deadline_us(b.node));
+    } while (!sweep_effect(&b, EF_STORE_HAS));
+    bench_destroy(&b);
+}
+
 static void a_streamed_lock_counts_only_if_the_store_keeps_it(void **state)
 {
     const uint64_t old_hlc = NOW_HLC - hlc_from_ms(60000);
@@ -136,6 +151,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_released_lock_is_forgotten),
         cmocka_unit_test(an_old_lock_is_swept_in_the_order_of_the_replicas),
+        cmocka_unit_test(a_node_that_stays_busy_still_sweeps),
         cmocka_unit_test(a_streamed_lock_counts_only_if_the_store_keeps_it),
         cmocka_unit_test(only_a_store_with_the_mark_is_searched),
         cmocka_unit_test(a_release_that_fails_causes_a_search),
