@@ -2,11 +2,6 @@
 
 #include "model/collection/expiry.h"
 
-/* Releases before 0.8.0 sent the row's TTL as a duration, which began when the request reached a node. Their rows therefore end a
- * little after the last field, or a little before it if the gateway's clock was ahead. */
-#define ROW_LATE_MAX_MS  3000U
-#define ROW_EARLY_MAX_MS 500U
-
 static uint64_t time_of(uint64_t ttl_ms, bool until, uint64_t now_ms)
 {
     if (ttl_ms == 0)
@@ -23,17 +18,11 @@ static uint64_t ttl_of(uint64_t at_ms, bool until, uint64_t now_ms)
     return at_ms > now_ms ? at_ms - now_ms : 1;
 }
 
-static bool ends_with_last_field(uint64_t row_ms, uint64_t last_ms)
-{
-    return row_ms >= last_ms ? row_ms - last_ms <= ROW_LATE_MAX_MS : last_ms - row_ms <= ROW_EARLY_MAX_MS;
-}
-
 struct key_expiry key_expiry_read(struct bytes value, uint64_t row_ttl_ms, bool until, uint64_t now_ms)
 {
     struct expiry_summary fields;
     uint64_t row_ms = time_of(row_ttl_ms, until, now_ms);
-    if (expiry_summarize(value, now_ms, &fields) && fields.key_ms != EXPIRY_OF_ROW &&
-        ends_with_last_field(row_ms, fields.last_ms))
+    if (expiry_summarize(value, now_ms, &fields) && expiry_row_is_short(&fields, row_ms))
         return (struct key_expiry){fields.key_ms, ttl_of(fields.key_ms, until, now_ms), true};
     return (struct key_expiry){row_ms, row_ttl_ms, false};
 }

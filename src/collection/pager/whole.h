@@ -12,10 +12,11 @@ struct pager_result {
     const char *message; /* Never NULL. */
     struct buf value;    /* Of a read. The callback may take the buffer, and leave {0}. */
     struct kv_stamp version;
-    uint64_t expires_ms;        /* Of a read: a time on the clock of kv_time_ms, or 0. */
-    bool is_newer;              /* The read has not used the given root, but a later value of the key. */
-    bool unknown;               /* A failed write may have been applied, or may still be. */
-    uint32_t lost_pages;        /* Pages below a lost page are not counted. */
+    uint64_t expires_ms; /* Of a read: a time on the clock of kv_time_ms, or 0. */
+    bool row_is_short;   /* Of a read: that time is the expiry of a hash's last field, and not of its key. */
+    bool is_newer;       /* The read has not used the given root, but a later value of the key. */
+    bool unknown;        /* A failed write may have been applied, or may still be. */
+    uint32_t lost_pages; /* Pages below a lost page are not counted. */
     uint32_t items, lost_items; /* Of a root. `items` includes the lost ones. */
 };
 

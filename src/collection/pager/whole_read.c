@@ -3,6 +3,7 @@
 #include "base/mutant.h"
 #include "collection/pager/state.h"
 #include "collection/pager/whole.h"
+#include "model/collection/expiry.h"
 #include "model/collection/collection.h"
 
 /* A reader bypasses the cache, which could hide the loss of a page. */
@@ -120,6 +121,10 @@ static void on_root(struct task *task, struct reply reply)
     r->result.is_newer |= r->root.len && !version_eq(r->result.version, reply.result->stamp);
     r->result.version = reply.result->stamp;
     r->result.expires_ms = reply.result->ttl_ms;
+    struct expiry_summary fields;
+    r->result.row_is_short = reply.status == KV_OK && r->result.expires_ms &&
+                             expiry_summarize(reply_value(reply), 0, &fields) &&
+                             expiry_row_is_short(&fields, r->result.expires_ms);
     if (task_check(task, reply.status))
         task_check(task, buf_set(&r->root, reply_value(reply)));
 }

@@ -2,6 +2,7 @@
 
 #include "collection/pager/state.h"
 #include "collection/pager/whole.h"
+#include "model/collection/expiry.h"
 
 #define TICKETS_MAX 3U /* A collector revokes the ticket of a writer that stalls. */
 
@@ -142,10 +143,17 @@ static void on_salvaged(struct pager_result *rest, void *arg)
         return;
     }
     w->writes[0].remove = w->commit.input.len == 0;
-    int rc = start(w, &(struct pager_write){.value = buf_bytes(&w->commit.input),
-                                            .condition = KV_IF_STAMP,
-                                            .version = rest->version,
-                                            .ttl_ms = KV_TTL_KEEP});
+    struct pager_write write = {.value = buf_bytes(&w->commit.input),
+                                .condition = KV_IF_STAMP,
+                                .version = rest->version,
+                                .ttl_ms = KV_TTL_KEEP};
+    /* The hash's last field may be lost. If the row kept that field's expiry, it would count as the key's TTL. */
+    struct expiry_summary fields;
+    if (rest->row_is_short && expiry_summarize(write.value, 0, &fields)) {
+        write.ttl_ms = fields.last_ms;
+        write.until = true;
+    }
+    int rc = start(w, &write);
     if (rc != KV_OK)
         finish(rc, kv_error_text(rc), w);
 }

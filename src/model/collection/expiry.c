@@ -6,6 +6,11 @@
 #define KIND_OFFSET 7u
 #define SIZE_OFFSET 12u
 
+/* Releases before 0.8.0 sent the row's TTL as a duration, which began when the request reached a node. Their rows therefore end a
+ * little after the last field, or a little before it if the gateway's clock was ahead. */
+#define ROW_LATE_MAX_MS  3000U
+#define ROW_EARLY_MAX_MS 500U
+
 void expiry_skip_expired(struct collection *c, uint64_t now_ms)
 {
     c->now_ms = now_ms;
@@ -42,6 +47,14 @@ bool expiry_summarize(struct bytes value, uint64_t now_ms, struct expiry_summary
             out->last_ms = expires_ms;
     }
     return true;
+}
+
+bool expiry_row_is_short(const struct expiry_summary *fields, uint64_t row_ms)
+{
+    if (fields->key_ms == EXPIRY_OF_ROW)
+        return false;
+    return row_ms >= fields->last_ms ? row_ms - fields->last_ms <= ROW_LATE_MAX_MS
+                                     : fields->last_ms - row_ms <= ROW_EARLY_MAX_MS;
 }
 
 int expiry_begin_table(struct buf *to, size_t start)

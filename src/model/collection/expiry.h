@@ -43,6 +43,10 @@ void expiry_skip_expired(struct collection *c, uint64_t now_ms);
  * next one expires, so `next_ms` is then the next millisecond. */
 bool expiry_summarize(struct bytes value, uint64_t now_ms, struct expiry_summary *out);
 
+/* Whether the saved key expiry counts, because the row, which expires at `row_ms`, still ends with the last field. Otherwise
+ * the row's TTL is the key's. */
+bool expiry_row_is_short(const struct expiry_summary *fields, uint64_t row_ms);
+
 /* Begins the table of the hash that starts at offset `start` of `to` and has just been written. The caller then appends
  * each field's expiry with buf_append_be64. */
 int expiry_begin_table(struct buf *to, size_t start);

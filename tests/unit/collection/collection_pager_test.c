@@ -12,6 +12,7 @@
 #include "collection/pager/state.h"
 #include "collection/pager/whole.h"
 #include "fake_store.h"
+#include "model/collection/expiry.h"
 
 #define KEY     bytes_str("queue")
 #define RUNNING 1
@@ -369,6 +370,43 @@ static void holes_are_reported_and_dropped(void **state)
     assert_false(row_of(KEY)->live);
 }
 
+/* Returns a hash of `count` fields that expire one after the other, from `first_ms` on. Its key has no TTL. */
+static struct bytes expiring_fields(uint32_t count, uint64_t first_ms, uint64_t apart_ms)
+{
+    uint8_t header[COLLECTION_HEADER_BYTES], name[8];
+    collection_put_header(header, COLLECTION_HASH, count, count * 2 * (1 + sizeof name));
+    must(buf_set(&list, bytes_of(header, sizeof header)));
+    for (uint32_t i = 0; i < 2 * count; i++) {
+        be64_put(name, i / 2);
+        must(collection_append_string(&list, bytes_of(name, sizeof name)));
+    }
+    must(expiry_begin_table(&list, 0));
+    for (uint32_t i = 0; i < count; i++)
+        must(buf_append_be64(&list, first_ms + i * apart_ms));
+    expiry_set_key(list.data, EXPIRY_NEVER);
+    return buf_bytes(&list);
+}
+
+static void a_hash_that_loses_its_last_field_gets_no_ttl(void **state)
+{
+    const uint64_t first_ms = UINT64_C(1) << 42, apart_ms = 10000, last_ms = first_ms + 999 * apart_ms;
+    struct pager_write write = {.key = KEY,
+                                .value = expiring_fields(1000, first_ms, apart_ms),
+                                .policy = policy,
+                                .ttl_ms = last_ms,
+                                .until = true};
+    struct expiry_summary fields = {.last_ms = last_ms};
+    must(AWAIT(pager_write, pager, &write, on_result));
+    while (fields.last_ms == last_ms) {
+        assert_int_not_equal(count_pages(), 0);
+        lose_pages(1);
+        must(AWAIT(pager_drop_holes, pager, KEY, policy, on_result));
+        assert_true(expiry_summarize(stored(KEY), 0, &fields));
+    }
+    assert_true(fields.key_ms == EXPIRY_NEVER);
+    assert_true(expiry_row_is_short(&fields, row_of(KEY)->ttl_ms));
+}
+
 static void a_million_items_are_read_under_writes_without_a_grace_period(void **state)
 {
     int status = RUNNING;
@@ -567,6 +605,7 @@ int main(void)
         TEST(views_share_requests_and_can_be_cancelled),
         TEST(a_collected_page_is_not_lost),
         TEST(holes_are_reported_and_dropped),
+        TEST(a_hash_that_loses_its_last_field_gets_no_ttl),
         TEST(a_million_items_are_read_under_writes_without_a_grace_period),
         TEST(a_version_that_is_decided_later_still_guards_its_pages),
         TEST(a_queue_of_constant_length_takes_constant_space_and_few_listings),
