@@ -157,7 +157,9 @@ static bool may_replace(const struct search *s, const struct state *state, uint3
            s->marks[writer].readers[key] == (op_of(s, number)->reads[key] == writer ? 1u : 0u);
 }
 
-static bool run_read(const struct search *s, uint32_t number, uint32_t key, struct state *state)
+/* An operation that is placed now takes effect before `next_end_us`, at which another open operation, or itself, has ended. */
+static bool run_read(const struct search *s, uint32_t number, uint32_t key, uint64_t next_end_us,
+                     struct state *state)
 {
     uint32_t seen = op_of(s, number)->reads[key], writer = state->writers[key];
     uint64_t by_us = s->marks[number].end_us;
@@ -167,7 +169,7 @@ static bool run_read(const struct search *s, uint32_t number, uint32_t key, stru
         return writer != SERIAL_ABSENT || unknown_writes(s, key, SERIAL_PUT, by_us) > 0;
     if (seen != SERIAL_ABSENT)
         return false;
-    if (may_have_expired(s, writer, key, by_us))
+    if (may_have_expired(s, writer, key, next_end_us))
         return true; /* The value stays, because a node with a slower clock may still return it. */
     if (!may_replace(s, state, number, key) ||
         state->vanished[key] >= unknown_writes(s, key, SERIAL_PUT_TTL, by_us))
@@ -178,11 +180,11 @@ static bool run_read(const struct search *s, uint32_t number, uint32_t key, stru
 }
 
 /* Returns the first key that prevents the operation from running in `state`, or SERIAL_KEYS_MAX. */
-static uint32_t run(const struct search *s, uint32_t number, struct state *state)
+static uint32_t run(const struct search *s, uint32_t number, uint64_t next_end_us, struct state *state)
 {
     for (uint32_t key = 0; key < SERIAL_KEYS_MAX; key++) {
         uint8_t write = op_of(s, number)->writes[key];
-        if (!run_read(s, number, key, state) || (write && !may_replace(s, state, number, key)))
+        if (!run_read(s, number, key, next_end_us, state) || (write && !may_replace(s, state, number, key)))
             return key;
         if (write)
             state->writers[key] = is_put(write) ? number : SERIAL_ABSENT;
@@ -225,7 +227,7 @@ static uint32_t next_runnable(const struct search *s, const struct level *level,
     for (uint32_t n = after ? after + 1 : level->first_open;
          n <= s->history->count && op_of(s, n)->start_us <= by_us; n++) {
         *out = level->state;
-        if (s->marks[n].open && !must_wait(s, n) && run(s, n, out) == SERIAL_KEYS_MAX)
+        if (s->marks[n].open && !must_wait(s, n) && run(s, n, by_us, out) == SERIAL_KEYS_MAX)
             return n;
     }
     return 0;
@@ -272,7 +274,8 @@ static void skip_closed(const struct search *s, struct level *level)
 static void note_dead_end(struct search *s, const struct level *level, struct serial_verdict *out)
 {
     struct state state = level->state;
-    uint32_t number = most_urgent(s, level), key = run(s, number, &state) % SERIAL_KEYS_MAX;
+    uint32_t number = most_urgent(s, level),
+             key = run(s, number, s->marks[number].end_us, &state) % SERIAL_KEYS_MAX;
     uint32_t writer = level->state.writers[key];
     *out = (struct serial_verdict){"fits into no serial order", number, key,
                                    writer == SERIAL_ABSENT ? 0 : writer, 0};

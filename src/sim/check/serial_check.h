@@ -5,7 +5,9 @@
  * Gong 1993).
  *
  * An operation with an unknown outcome must be placed if any of its values was seen, and is otherwise left out. A missing
- * key names no writer, so each delete of an operation that is left out may explain one later absence. */
+ * key names no writer, so each delete of an operation that is left out may explain one later absence.
+ *
+ * A read that finds a value expired takes effect after the expiry, and so after every operation that ended before the expiry. */
 #ifndef SIM_SERIAL_CHECK_H
 #define SIM_SERIAL_CHECK_H
 

@@ -119,6 +119,24 @@ static void a_value_expires_neither_early_nor_late(void **state)
     REJECTS(DONE(1, 2, .writes = {SERIAL_PUT_TTL}, .ttl_us = 10), DONE(20, 21, .reads = {1}));
 }
 
+#define LEASE(start, end, ...) DONE(start, end, .writes = {SERIAL_PUT_TTL}, .ttl_us = 10, __VA_ARGS__)
+
+static void a_slow_read_does_not_see_the_expiry_of_a_value_that_was_renewed_in_time(void **state)
+{
+    REJECTS(LEASE(1, 2), DONE(3, 14, .reads = {NONE}), LEASE(6, 7, .reads = {1}));
+    REJECTS(LEASE(1, 2), DONE(3, 14, .reads = {NONE}, .writes = {[Y] = PUT}), LEASE(6, 7, .reads = {1}));
+    ACCEPTS(LEASE(1, 2), DONE(3, 17, .reads = {NONE}),
+            LEASE(6, 7, .reads = {1})); /* The renewal has expired too. */
+    ACCEPTS(LEASE(1, 2), DONE(3, 14, .reads = {NONE}),
+            LEASE(6, 12, .reads = {1})); /* The renewal came too late. */
+}
+
+static void a_read_of_an_expiry_follows_earlier_writes_of_other_keys(void **state)
+{
+    REJECTS(LEASE(1, 2), DONE(3, 14, .reads = {NONE, NONE}), DONE(6, 7, .writes = {[Y] = PUT}));
+    ACCEPTS(LEASE(1, 2), DONE(3, 14, .reads = {NONE, 3}), DONE(6, 7, .writes = {[Y] = PUT}));
+}
+
 /* Random histories. */
 
 enum { SMALL = 6, KEYS = 3 };
@@ -218,6 +236,8 @@ int main(void)
         cmocka_unit_test(an_unknown_delete_explains_one_later_absence),
         cmocka_unit_test(presence_needs_a_put_that_may_have_come_first),
         cmocka_unit_test(a_value_expires_neither_early_nor_late),
+        cmocka_unit_test(a_slow_read_does_not_see_the_expiry_of_a_value_that_was_renewed_in_time),
+        cmocka_unit_test(a_read_of_an_expiry_follows_earlier_writes_of_other_keys),
         cmocka_unit_test(the_checker_agrees_with_an_exhaustive_search),
         cmocka_unit_test(a_long_history_is_judged),
     };
