@@ -13,7 +13,7 @@ Checks the models of consensus and commit exhaustively. docs/internals/specifica
 
   quick   run the small bounds of tests/spec/checks.txt, with and without single rules (default)
   long    run the larger bounds, and the remaining rules
-  MODEL   run ring_floor, ordered_writes, versions, commit or fence once, and print the steps of a violation
+  MODEL   run ring_floor, ordered_writes, versions, commit, fence or leases once, and print the steps of a violation
 
 The top of tests/spec/MODEL.m lists the constants and the bugs.
 A run with a BUG passes if it finds a history that is not linearizable, or that violates another property of its model.
