@@ -24,8 +24,8 @@
  *     a put followed by the expiry or the delete. If a delete has already replaced the value on the replica that the
  *     watch fails over to, only the delete is reported. Such a key can go unreported if the watch is disconnected for
  *     longer than the cluster keeps tombstones (one minute by default).
- *   - Expiry. A TTL is reported by the cluster's clock, even while no node is reachable. If the key was renewed in the
- *     meantime, a put follows when the watch reconnects.
+ *   - Expiry. When a TTL has passed, the watch reads the key, and reports the expiry only if the key has not been renewed.
+ *     While no replica is reachable, the expiry waits. A program that needs its own deadline takes it from the put's `ttl_ms`.
  *
  * When the cluster loses data
  * A version that was already reported can disappear: the cluster is rebuilt, its disks are restored from snapshots, or the
@@ -90,6 +90,8 @@ struct kv_event {
     /* Since 0.6.0. An error if a put's value is a Redis collection that cannot be returned, such as KV_E_TOO_LARGE or
      * KV_E_CORRUPT. `value` is then only the collection's header, which no write accepts. */
     int status;
+    /* Since 0.8.0. As in struct kv_result: the time of a put's version, or of the watch's beginning if that is later. */
+    uint64_t asked_ms;
 };
 
 typedef void (*kv_event_fn)(const struct kv_event *event, void *arg);

@@ -272,6 +272,19 @@
     X(expiry_forgets_round, "the tombstone of an expired conditional write passes for a put")               \
     X(expiry_empties_value, "an expired payload becomes an empty value instead of a tombstone")
 
+/* Each of these bugs lets a reader report an expiry that its question did not follow, or misjudges a write's time. */
+#define MUTANT_LEASE_TABLE(X)                                                                      \
+    X(expiry_late_in_get, "a coordinator judges an expiry when the replicas have answered")        \
+    X(expiry_late_in_client, "libkv judges an expiry when the replicas have answered")             \
+    X(expiry_late_in_scan, "a scan judges an expiry when the members have answered")               \
+    X(expiry_late_in_session, "a session judges an expiry when its reads have ended")              \
+    X(expiry_late_in_round, "a linearizable read judges an expiry after its prepare")              \
+    X(expiry_late_in_refusal, "a write is refused for an expiry that followed its prepare")        \
+    X(expiry_late_in_field, "a gateway judges the expiry of a hash field when its read has ended") \
+    X(expiry_unasked_in_watch, "a watcher reports an expiry without a read")                       \
+    X(expiry_inside_txn, "a transaction keeps a value that has expired under its lock")            \
+    X(streak_keeps_old_time, "a write on the one-round path has a version that is seconds old")
+
 /* Each of these bugs breaks one rule of round/rounds.h. */
 #define MUTANT_ROUND_TABLE(X)                                                        \
     X(round_used_keys, "a commit has no condition on a key that was only read")      \
@@ -281,6 +294,8 @@
     X(round_added_keys, "keys that were added to a snapshot are not validated")      \
     X(round_in_time, "a late command joins an old read")                             \
     X(round_follower, "a pipelined command joins an old read")                       \
+    X(round_joins_prelock, "a late command joins a prelocked round")                 \
+    X(round_old_time, "a late command sees a hash field that had expired before it") \
     X(round_order, "commands leave a round in reverse order")                        \
     X(round_undo, "a refused or postponed command keeps its changes")                \
     X(round_unknown, "a commit is repeated after an unknown outcome")                \
@@ -310,7 +325,8 @@
 #define MUTANT_EVERY_TABLE(X)                                                                     \
     MUTANT_TABLE(X) MUTANT_HUB_TABLE(X) MUTANT_CAUSAL_TABLE(X) MUTANT_SESSION_TABLE(X)            \
     MUTANT_DATACENTER_TABLE(X) MUTANT_TXN_TABLE(X) MUTANT_COMMIT_TABLE(X) MUTANT_ORDER_TABLE(X)   \
-    MUTANT_PAGE_TABLE(X) MUTANT_EXPIRY_TABLE(X) MUTANT_ROUND_TABLE(X) MUTANT_INDEX_TABLE(X)
+    MUTANT_PAGE_TABLE(X) MUTANT_EXPIRY_TABLE(X) MUTANT_ROUND_TABLE(X) MUTANT_LEASE_TABLE(X)   \
+    MUTANT_INDEX_TABLE(X)
 /* clang-format on */
 
 #define MUTANT_ENUM(name, text) MUTANT_##name,

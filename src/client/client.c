@@ -373,7 +373,7 @@ struct client_done *client_next_done(struct client *c)
         c->droppable_bytes -= r->droppable_bytes;
         r->droppable_bytes = 0;
         expect_done(c);
-        if (!client_follow_got(c, done))
+        if (!client_follow_got(c, done) && !client_follow_checked(c, done))
             return done;
         client_done_release(c, done);
     }

@@ -181,6 +181,7 @@ static void ask_all(struct client *c, uint64_t now_us, struct client_request *r)
             ask(c, now_us, r, 0, relays, MSG_WRITE)->write = write;
         return;
     }
+    r->coordination.asked_hlc = client_try_note_question(c, now_us, r);
     uint32_t values = r->round == ROUND_FINAL;
     bool is_plain = !values || !(r->step || (r->flags & KV_STRICT));
     if (values)
@@ -316,12 +317,13 @@ static void conclude_get(struct client *c, uint64_t now_us, struct client_reques
         give_up(c, now_us, r); /* the other homes have to be asked */
         return;
     }
-    uint64_t now_hlc = row->expires_hlc ? client_clock_peek(&c->clock, now_us) : 0;
-    if (r->step && !client_step_take_row(r->step, row, now_hlc)) {
+    uint64_t asked_hlc = d->asked_hlc;
+    MUTANT(expiry_late_in_client, asked_hlc = client_clock_peek(&c->clock, now_us));
+    if (r->step && !client_step_take_row(r->step, row, asked_hlc)) {
         give_up(c, now_us, r);
         return;
     }
-    bool dead = row_is_dead(row, now_hlc);
+    bool dead = row_is_dead(row, asked_hlc);
     int status = dead ? KV_E_NOT_FOUND : KV_OK, rc = KV_OK;
     if (r->done.is_causal)
         rc = client_causal_result(c, r, row, &status);

@@ -126,6 +126,8 @@ struct coordination {
     position_set acked;
     struct verdict_votes verdicts;
     uint64_t epoch;
+    uint64_t
+        asked_hlc; /* A get judges expiry at this time, because a renewal may follow the replicas' answers. */
     struct stamp seen; /* a get: what the last one holds */
     struct row found;
 };
@@ -530,6 +532,8 @@ struct client_slot *client_id_slot(const struct client *c, uint64_t id); /* NULL
 uint8_t client_id_number(uint64_t id);
 struct try *client_try_find(struct client *c, const struct client_node *p, uint64_t id);
 void client_try_mint(struct client *c, uint64_t now_us, struct client_request *r);
+/* Returns the cluster's time. The first call for a request also stores it in the result's `asked_ms`. */
+uint64_t client_try_note_question(const struct client *c, uint64_t now_us, struct client_request *r);
 void client_try_begin(struct client *c, uint64_t now_us, struct client_request *r, struct client_node *p);
 /* How long its answer is waited for before another one is begun. */
 uint64_t client_try_patience_us(struct client *c, const struct client_request *r,

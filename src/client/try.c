@@ -219,6 +219,14 @@ void client_try_mint(struct client *c, uint64_t now_us, struct client_request *r
     client_request_set_timer(c, r);
 }
 
+uint64_t client_try_note_question(const struct client *c, uint64_t now_us, struct client_request *r)
+{
+    uint64_t hlc = client_clock_peek(&c->clock, now_us);
+    if (!r->done.result.asked_ms)
+        r->done.result.asked_ms = hlc_to_ms(hlc);
+    return hlc;
+}
+
 void client_try_send(struct client *c, uint64_t now_us, struct try *t)
 {
     struct client_request *r = t->request;
@@ -270,6 +278,8 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t)
     }
     client_request_allow_for(c, r, p);
     client_try_mint(c, now_us, r);
+    if (r->done.op == CLIENT_GET || client_is_update(r))
+        (void)client_try_note_question(c, now_us, r);
     struct message *m = client_send(c, p, message_type(r), client_id(c, r, t->number));
     if (m->type == MSG_REQUEST)
         fill_request(c, r, now_us, &m->request);

@@ -119,13 +119,13 @@ bool stamp_parse(const char *text, struct kv_stamp *out)
     return true;
 }
 
-json_t *json_result(struct bytes key, const struct kv_result *r, bool with_value, uint64_t now_ms)
+json_t *json_result(struct bytes key, const struct kv_result *r, bool with_value)
 {
     char stamp[40];
     json_t *o =
         json_pack("{s:s, s:o}", "status", kv_error_word(r->status), "key", json_bytes(key.data, key.len));
     if (with_value)
-        json_object_set_new(o, "value", json_value(bytes_of(r->value, r->value_len), now_ms));
+        json_object_set_new(o, "value", json_value(bytes_of(r->value, r->value_len), r->asked_ms));
     json_object_set_new(o, "coordinator", json_string(r->coordinator));
     json_object_set_new(o, "asked", json_integer(r->asked));
     json_object_set_new(o, "acked", json_integer(r->acked));
@@ -273,7 +273,7 @@ json_t *json_entry(const struct kv_scan_entry *e)
     return o;
 }
 
-json_t *json_event(const struct kv_event *e, uint64_t now_ms)
+json_t *json_event(const struct kv_event *e)
 {
     char stamp[40];
     json_t *o = json_pack("{s:s}", "event", event_word(e->kind));
@@ -285,7 +285,7 @@ json_t *json_event(const struct kv_event *e, uint64_t now_ms)
     if (e->status != KV_OK)
         json_object_set_new(o, "status", json_string(kv_error_word(e->status)));
     else if (e->kind == KV_EVENT_PUT)
-        json_object_set_new(o, "value", json_value(bytes_of(e->value, e->value_len), now_ms));
+        json_object_set_new(o, "value", json_value(bytes_of(e->value, e->value_len), e->asked_ms));
     json_object_set_new(o, "stamp", json_string(stamp_text(e->stamp, stamp)));
     if (e->ttl_ms)
         json_object_set_new(o, "ttl_ms", json_integer((json_int_t)e->ttl_ms));

@@ -38,7 +38,8 @@ struct cell {
     struct arena saved_arena; /* The arena of `saved` after `now` has moved to a new one; otherwise empty. */
     size_t compacted_bytes;   /* The size of the value after the last compaction. */
     uint64_t version, saved_version;
-    uint64_t now_ms; /* When the value was read. No hash field expires while commands run on the cell. */
+    uint64_t
+        now_ms; /* The reading time (key_expiry.h). No hash field expires while commands run on the cell. */
     struct key_expiry stored_expiry;
     uint64_t stored_until_ms; /* When the stored key expires, on the cluster's clock; 0: never. */
 };

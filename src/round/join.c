@@ -52,13 +52,20 @@ static bool retries_read_alone(const struct round *round)
 
 /* A round that changes nothing takes effect at its read. A command that arrived during the read could then miss a write that had
  * completed before it began. So could a follower, whose connection's earlier write may have completed during the read.
- * In every other round, a later request confirms the values. */
+ *
+ * In other rounds a later request confirms the values, with two exceptions. The claim of a prelock takes effect at the prelock,
+ * because a put may have passed the lock since (client/txn/txn_prelock.h). And no request confirms the time at which hash fields
+ * are judged, which a late answer moves into the past. */
 static bool is_in_time(const struct round *round, const struct round_member *m)
 {
     bool preceded_read = m->kind != TURN_FOLLOW && m->arrival < round->arrival_limit;
     MUTANT(round_in_time, preceded_read = m->kind != TURN_FOLLOW);
     MUTANT(round_follower, preceded_read |= m->kind == TURN_FOLLOW);
-    return preceded_read || round->source == ROUND_CACHED || round->step.size.writes > 0;
+    bool is_confirmed = round->source == ROUND_CACHED || round->step.size.writes > 0;
+    bool is_prelocked = round->source == ROUND_PRELOCKED, lags = round->cell_lag_ms > GATHER_MAX_MS;
+    MUTANT(round_joins_prelock, is_prelocked = false);
+    MUTANT(round_old_time, lags = false);
+    return preceded_read || (is_confirmed && !is_prelocked && !lags);
 }
 
 static bool may_add_keys(const struct round *round)

@@ -1,5 +1,6 @@
 #include "round/key_expiry.h"
 
+#include "base/mutant.h"
 #include "model/collection/expiry.h"
 
 static uint64_t time_of(uint64_t ttl_ms, bool until, uint64_t now_ms)
@@ -55,10 +56,17 @@ int key_expiry_write(struct kv_update *update, bool *until, struct bytes old_val
     return KV_OK;
 }
 
+uint64_t key_expiry_reading_time(const struct kv_result *r, uint64_t now_ms)
+{
+    MUTANT(expiry_late_in_field, return now_ms);
+    return expiry_reading_time(bytes_of(r->value, r->value_len), r->asked_ms, now_ms);
+}
+
 bool key_expiry_is_empty(const struct kv_result *r, uint64_t now_ms)
 {
     struct expiry_summary fields;
-    return expiry_summarize(bytes_of(r->value, r->value_len), now_ms, &fields) && fields.last_ms <= now_ms;
+    return expiry_summarize(bytes_of(r->value, r->value_len), now_ms, &fields) && fields.last_ms <= now_ms &&
+           fields.last_ms <= key_expiry_reading_time(r, now_ms);
 }
 
 const struct kv_result *key_expiry_hide_empty(const struct kv_result *r, uint64_t now_ms,

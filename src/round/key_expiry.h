@@ -32,6 +32,9 @@ struct key_expiry key_expiry_read(struct bytes value, uint64_t row_ttl_ms, bool 
 int key_expiry_write(struct kv_update *update, bool *until, struct bytes old_value, struct key_expiry old,
                      uint64_t now_ms, struct buf *storage);
 
+/* The time at which the hash fields in a result are judged; see expiry_reading_time. */
+uint64_t key_expiry_reading_time(const struct kv_result *r, uint64_t now_ms);
+
 /* A program that does not translate TTLs, such as kvcli 0.4.0, can make a row outlive the last field of its hash. Commands treat
  * such an empty hash as an absent key. */
 bool key_expiry_is_empty(const struct kv_result *r, uint64_t now_ms);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/hash.h"
+#include "base/number.h"
 #include "round/state.h"
 
 #define REQUEUES_PER_PRELOCK 4u
@@ -26,7 +27,9 @@ static bool fill_cell(struct round *round, struct round_key *key, struct kv_resu
     struct step_state *step = &round->step;
     struct step_cell *cell = &key->state;
     struct bytes value = bytes_of(r.value, r.value_len);
-    uint64_t now_ms = rounds_now_ms(round->all, ROUND_CLOCK_ESTIMATE);
+    uint64_t present_ms = rounds_now_ms(round->all, ROUND_CLOCK_ESTIMATE);
+    uint64_t now_ms = key_expiry_reading_time(&r, present_ms);
+    round->cell_lag_ms = max_u64(round->cell_lag_ms, present_ms - now_ms);
     key->stable_ms = key_expiry_next(value, key_expiry_left_ms(r.ttl_ms, now_ms), now_ms);
     cell->stamp = r.stamp.hlc && r.status != KV_E_NOT_FOUND ? r.stamp : (struct kv_stamp){0};
     cell->absent_stamp = r.status == KV_E_NOT_FOUND ? r.stamp : (struct kv_stamp){0};
@@ -232,7 +235,8 @@ static void on_read_together(const struct kv_txn_result *r, void *arg)
                                               .value = entry->value,
                                               .value_len = entry->value_len,
                                               .stamp = entry->stamp,
-                                              .ttl_ms = entry->expires_ms});
+                                              .ttl_ms = entry->expires_ms,
+                                              .asked_ms = r->asked_ms});
     }
     begin_if_filled(round, filled);
 }

@@ -293,6 +293,7 @@ void round_reset(struct round *round)
     round->fate = MEMBER_STAYS;
     round->member_count = 0;
     round->reply_bytes = 0;
+    round->cell_lag_ms = 0;
     notify(round, ROUND_STARTS_AGAIN);
 }
 

@@ -14,6 +14,8 @@
  *     added_keys    Keys that were added to a snapshot are no part of it.
  *     in_time       A command joins only if the round's instant lies after the command's arrival.
  *     follower      For that purpose, a pipelined command arrives when its predecessor ends.
+ *     joins_prelock The instant of a prelocked round is its prelock.
+ *     old_time      A late command does not share a cell whose hash fields are judged at an old time.
  *     order         Commands that leave a round go back to where they waited, in their order.
  *     undo          A member that is refused or postponed leaves no change.
  *     unknown       A commit whose outcome is unknown is never repeated.

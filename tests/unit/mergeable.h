@@ -15,7 +15,7 @@
 static inline void apply_to(struct row *row, struct causal_op op, uint32_t member, uint64_t hlc)
 {
     struct causal_author author = {
-        .member_id = member, .nonce = member, .hlc = hlc, .state_max_bytes = CAUSAL_STATE_MAX_BYTES};
+        .member_id = member, .nonce = member, .hlc = hlc, .state_max_bytes = CAUSAL_STATE_MAX_BYTES, 0};
     struct causal_outcome outcome;
     op.key = bytes_str("k");
     assert_int_equal(causal_apply(row, NULL, &op, &author, &outcome), KV_OK);

@@ -31,6 +31,7 @@ struct lookup {
     uint32_t unanswered; /* requests of this step that failed or could not be made */
     uint64_t epoch;      /* of the ring when STEP_MEMBERS began */
     uint32_t proofs;     /* How often STEP_MEMBERS or STEP_CONFIRM has begun. */
+    uint64_t passed_hlc; /* The token or an answer has shown that this time has passed. */
     bool has_majority;
     struct stamp majority_stamp;
     struct lookup_result result;
@@ -376,7 +377,19 @@ static bool may_hide_tombstone(const struct client *c, const struct client_reque
     return row_is_absent(&r->causal.state) && p && release_known_before(p->release, RELEASE_0_4);
 }
 
-static bool take_row(struct client *c, uint64_t now_us, struct lookup *l, const struct client_request *r)
+/* The merged row may come from the earliest question, and a value that has expired since then may have been renewed. */
+static void take_time(struct lookup *l, const struct client_request *r)
+{
+    const struct kv_result *answer = &r->done.result;
+    const struct row *row = &r->causal.state;
+    if (answer->status == KV_E_NOT_FOUND && !(row->flags & ROW_TOMBSTONE))
+        l->passed_hlc = max_u64(l->passed_hlc, row->expires_hlc);
+    if (!l->result.asked_ms || answer->asked_ms < l->result.asked_ms)
+        l->result.asked_ms = answer->asked_ms;
+    l->result.hlc = max_u64(l->passed_hlc, hlc_from_ms(l->result.asked_ms));
+}
+
+static bool take_row(struct client *c, struct lookup *l, const struct client_request *r)
 {
     const struct row *row = &r->causal.state;
     int status = r->done.result.status;
@@ -386,10 +399,7 @@ static bool take_row(struct client *c, uint64_t now_us, struct lookup *l, const 
         l->result.ballot = r->causal.ballot;
         l->result.guarded = r->causal.guarded;
     }
-    uint64_t hlc = client_clock_peek(&c->clock, now_us);
-    if (status == KV_E_NOT_FOUND && !(row->flags & ROW_TOMBSTONE) && row->expires_hlc > hlc)
-        hlc = row->expires_hlc;
-    l->result.hlc = hlc > l->result.hlc ? hlc : l->result.hlc;
+    take_time(l, r);
     if (is_majority_read(c, r)) {
         l->has_majority = true;
         l->majority_stamp = row->stamp;
@@ -410,7 +420,8 @@ static void answered(struct client *c, uint64_t now_us, struct session_waiter *w
     if (l->step == STEP_STATUS) {
         l->unanswered += !lists_all_members(l, &r->done.status);
     } else if (l->step != STEP_OVER) {
-        bool taken = take_row(c, now_us, l, r);
+        bool taken = take_row(c, l, r);
+        MUTANT(expiry_late_in_session, l->result.hlc = max_u64(l->result.hlc, client_clock_peek(&c->clock, now_us)));
         l->unanswered += !taken;
         if (taken || l->step <= STEP_MAJORITY) {
             unused = l->result.source;
@@ -439,7 +450,7 @@ static struct lookup *create(const struct lookup_order *order)
             l->needs[l->need_count++] = session_entry_ref(&entries[i]);
     l->waiter.answered = answered;
     l->order = *order;
-    l->result.hlc = order->token->hlc;
+    l->result.hlc = l->passed_hlc = order->token->hlc;
     blob_ref(order->key);
     return l;
 }

@@ -133,6 +133,8 @@ struct txn_condition {
 /* What the runner knows at the end of a round. */
 struct txn_moment {
     uint64_t now_us;
+    uint64_t
+        heard_hlc; /* The latest time that a node has reported. No answer so far has judged an expiry later. */
     struct stamp unused_id;
     bool may_restart; /* There is time for another attempt. */
     bool may_repeat;  /* There is time to repeat the steps of this round. */
@@ -162,6 +164,8 @@ struct txn {
     uint32_t attempts;
     uint8_t lost_locks; /* Attempts that a node has aborted. Nodes wait longer after each. */
     uint64_t round_began_us, previous_round_began_us;
+    uint64_t round_began_hlc; /* The `heard_hlc` of that moment. */
+    uint64_t asked_ms; /* The earliest of its steps, as in struct kv_result; 0 before the first answer. */
     struct blob *commit_record;
 
     enum kv_txn_outcome outcome; /* 0: not decided. */

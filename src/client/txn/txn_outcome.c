@@ -116,7 +116,8 @@ void txn_result(struct txn *t, uint64_t now_hlc, struct kv_txn_result *out)
                                   .message = t->message,
                                   .outcome = t->outcome,
                                   .actual.value = "",
-                                  .attempts = t->attempts};
+                                  .attempts = t->attempts,
+                                  .asked_ms = t->asked_ms};
     if (t->outcome == KV_TXN_ABORTED) {
         out->failed = t->failed;
         out->actual = entry_of(&t->keys[t->conditions[t->failed].key], now_hlc);

@@ -237,6 +237,46 @@ static void commit(struct txn *t)
     ask(t->primary, TXN_STEP_COMMIT);
 }
 
+/* Whether the key's lock has found a value that was expired by `hlc`. A claim by id keeps what its prelock has found. */
+static bool has_expired_under_lock(const struct txn *t, const struct txn_key *key, uint64_t hlc)
+{
+    bool claims_by_id = t->role == TXN_CLAIMS && stamp_cmp(key->lock_id, key->update.stamp) == 0;
+    MUTANT(expiry_inside_txn, return false);
+    return key->hold == TXN_LOCKED && !claims_by_id && key->seen.found && key->seen.expires_hlc &&
+           key->seen.expires_hlc <= hlc;
+}
+
+/* The transaction has seen all its keys, and takes effect at `hlc`. Each lock has judged its value at an earlier time, so of two
+ * keys with the same expiry, one could otherwise be present and the other absent.
+ *
+ * A value that is only read counts as absent, which the commit validates together with its lock. That needs no further attempt,
+ * so a read of many expiring keys cannot starve. A node must judge a condition or an inherited TTL again. */
+static void end_reading(struct txn *t, uint64_t hlc)
+{
+    for (struct txn_key *key = t->keys; key < t->keys + t->key_count; key++) {
+        if (!has_expired_under_lock(t, key, hlc))
+            continue;
+        if (key->conditions || (key->needs_value && key->update.ttl_ms == KV_TTL_KEEP)) {
+            txn_fail(t, key, KV_E_BUSY, "its value kept expiring during the transaction, until the timeout");
+            discard_all(t);
+            return;
+        }
+        blob_unref(key->value);
+        key->value = NULL;
+        key->seen = (struct txn_version){.stamp = key->seen.stamp};
+    }
+    commit(t);
+}
+
+/* A single read fixes the moment of the transaction only if no locked value expires while the read is under way. */
+static bool needs_one_read(const struct txn *t, const struct txn_moment *moment)
+{
+    for (const struct txn_key *key = t->keys; t->lock_free_count == 1 && key < t->keys + t->key_count; key++)
+        if (has_expired_under_lock(t, key, moment->heard_hlc))
+            return false;
+    return t->lock_free_count == 1;
+}
+
 static enum txn_stability compare_reads(const struct txn *t, const struct txn_key *key,
                                         const struct txn_moment *moment)
 {
@@ -244,7 +284,7 @@ static enum txn_stability compare_reads(const struct txn *t, const struct txn_ke
     bool versioned = !stamp_is_zero(now->stamp);
     MUTANT(txn_single_read, return TXN_STABLE);
     if (t->repeats == 0)
-        return t->lock_free_count == 1 ? TXN_STABLE : TXN_UNCONFIRMED;
+        return needs_one_read(t, moment) ? TXN_STABLE : TXN_UNCONFIRMED;
     if (stamp_cmp(key->seen.stamp, now->stamp) != 0)
         return versioned && now->plain ? TXN_UNCONFIRMED : TXN_CHANGED;
     uint64_t span_us = min_u64(UNVERSIONED_SPAN_US << txn_scale(t), UNVERSIONED_SPAN_MAX_US);
@@ -299,7 +339,7 @@ static void after_read(struct txn *t, const struct txn_moment *moment)
     if (t->outcome)
         discard_all(t);
     else if (worst->stability <= (is_last_read(t) ? TXN_UNCONFIRMED : TXN_STABLE))
-        commit(t);
+        end_reading(t, t->round_began_hlc);
     else if (worst->stability == TXN_BUSY || is_last_read(t))
         restart_with_locks(t, worst);
     else
@@ -340,7 +380,7 @@ static void back_off(struct txn *t, struct txn_key *busy)
             ask(key, TXN_STEP_DISCARD);
 }
 
-static void after_locks(struct txn *t)
+static void after_locks(struct txn *t, const struct txn_moment *moment)
 {
     for (struct txn_key *key = t->keys; key < t->keys + t->key_count; key++)
         if (key->verb)
@@ -355,7 +395,7 @@ static void after_locks(struct txn *t)
     else if (!next && reads)
         read_lock_free(t);
     else if (!next)
-        commit(t);
+        end_reading(t, moment->heard_hlc);
     else if (t->phase == TXN_LOCK)
         lock_rest(t, next);
     else
@@ -542,7 +582,7 @@ bool txn_advance(struct txn *t, const struct txn_moment *moment)
     case TXN_READ: after_read(t, moment); break;
     case TXN_WRITE: after_write(t); break;
     case TXN_LOCK:
-    case TXN_TRY_LOCKS: after_locks(t); break;
+    case TXN_TRY_LOCKS: after_locks(t, moment); break;
     case TXN_BACK_OFF: after_back_off(t); break;
     case TXN_COMMIT:
     case TXN_COMMIT_AGAIN: after_commit(t, moment); break;
@@ -555,5 +595,6 @@ bool txn_advance(struct txn *t, const struct txn_moment *moment)
     }
     t->previous_round_began_us = t->round_began_us;
     t->round_began_us = moment->now_us;
+    t->round_began_hlc = moment->heard_hlc;
     return t->phase != TXN_OVER;
 }

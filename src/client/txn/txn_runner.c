@@ -152,6 +152,9 @@ static void take_answer(struct client *c, struct client_request *r)
     a->unknown = result->unknown;
     a->acked = result->acked;
     a->message = result->message;
+    struct txn *t = &step->run->txn;
+    if (result->asked_ms && (!t->asked_ms || result->asked_ms < t->asked_ms))
+        t->asked_ms = result->asked_ms;
     if (r->value)
         limit_values(r);
     a->value = r->value ? blob_ref(r->value) : NULL;
@@ -161,7 +164,7 @@ static void take_answer(struct client *c, struct client_request *r)
     } else {
         step->failed = r;
     }
-    txn_step_ended(&step->run->txn, step->key);
+    txn_step_ended(t, step->key);
 }
 
 /* Rounds. */
@@ -293,6 +296,7 @@ static void advance(struct client *c, uint64_t now_us, struct txn_run *run)
     while (run->pending == 0) {
         renew_timeout(now_us, run);
         struct txn_moment moment = {.now_us = now_us,
+                                    .heard_hlc = c->clock.seen,
                                     .unused_id = {++c->txns.last_id, c->origin},
                                     .may_restart = !c->closed && now_us + grace_us(run) < deadline_us(c, run),
                                     .may_repeat =

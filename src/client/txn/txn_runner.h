@@ -57,7 +57,7 @@ void client_step_answered(struct txn_step *step, const struct msg_response *m);
 bool client_step_may_read_directly(const struct txn_step *step);
 
 /* Takes the row for which a majority vouches as the step's answer. Returns false if a node must judge the row. */
-bool client_step_take_row(struct txn_step *step, const struct row *row, uint64_t now_hlc);
+bool client_step_take_row(struct txn_step *step, const struct row *row, uint64_t asked_hlc);
 
 /* The oldest release that can take part in the step's transaction. */
 enum release client_step_release(const struct txn_step *step);

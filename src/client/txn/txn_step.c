@@ -3,7 +3,7 @@
 #include "client/state.h"
 #include "client/txn/txn_run.h"
 
-/* The client only estimates the cluster's time, so a node judges a value that expires within this distance from now. */
+/* The client only estimates the cluster's time, so a node judges a value that expires within this distance from the question. */
 #define EXPIRY_MARGIN_MS (4 * CLOCK_DRIFT_MAX_MS)
 
 /* The put has the lock's id as its version. That is above the old value, and below the release and every later write, so the
@@ -91,13 +91,13 @@ bool client_step_may_read_directly(const struct txn_step *step)
            !(step->run->carrier->flags & KV_THROUGH_NODE);
 }
 
-bool client_step_take_row(struct txn_step *step, const struct row *row, uint64_t now_hlc)
+bool client_step_take_row(struct txn_step *step, const struct row *row, uint64_t asked_hlc)
 {
-    bool near_expiry = row->expires_hlc && !hlc_is_older(row->expires_hlc, now_hlc, EXPIRY_MARGIN_MS) &&
-                       !hlc_is_older(now_hlc, row->expires_hlc, EXPIRY_MARGIN_MS);
+    bool near_expiry = row->expires_hlc && !hlc_is_older(row->expires_hlc, asked_hlc, EXPIRY_MARGIN_MS) &&
+                       !hlc_is_older(asked_hlc, row->expires_hlc, EXPIRY_MARGIN_MS);
     if (near_expiry || row->flattened_from)
         return false;
-    bool found = !row_is_dead(row, now_hlc);
+    bool found = !row_is_dead(row, asked_hlc);
     step->key->answer.version = (struct txn_version){
         .found = found, .stamp = row->stamp, .expires_hlc = found ? row->expires_hlc : 0};
     return true;

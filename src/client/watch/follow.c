@@ -167,6 +167,12 @@ static void dial_all(struct client *c)
     }
 }
 
+bool client_follow_covers(const struct client *c, const struct kv_follower *f, uint32_t partition)
+{
+    return !(~f->listed[partition] & (LISTED_NOW | TOLD_BY_HOME)) && f->tellers[partition] &&
+           !c->nodes[f->tellers[partition] - 1]->misses;
+}
+
 /* Whether all there is has been told, as far as anyone knows. */
 static bool is_whole(const struct client *c, const struct kv_follower *f)
 {
@@ -176,8 +182,7 @@ static bool is_whole(const struct client *c, const struct kv_follower *f)
     if (f->flags & KV_EVERY_COPY)
         return client_follow_all_tell(c, f);
     for (uint32_t p = f->first; p < f->end; p++)
-        if ((~f->listed[p] & (LISTED_NOW | TOLD_BY_HOME)) || !f->tellers[p] ||
-            c->nodes[f->tellers[p] - 1]->misses)
+        if (!client_follow_covers(c, f, p))
             return false;
     return true;
 }
@@ -222,13 +227,6 @@ static void judge(struct client *c, struct kv_follower *f)
         client_follow_due(c, f->since_us + FOLLOW_SAY_US);
 }
 
-void client_follow_expiry(struct client *c, const struct kv_follower *f)
-{
-    uint64_t next = heap_deadline(&f->known.expiring), hlc = client_follow_hlc(c);
-    if (next != UINT64_MAX)
-        client_follow_due(c, next > hlc ? c->follow.now_us + (hlc_to_ms(next - hlc) + 1) * 1000 : 0);
-}
-
 /* Whether any follower is to be looked at. */
 static bool spread_look(struct client *c)
 {
@@ -267,10 +265,8 @@ void client_follow_tick(struct client *c, uint64_t now_us)
         f->look = false;
         client_follow_feeds(c, f);
         client_follow_ask(c, f);
-        /* The program must hear that it is cut off before it hears of keys that may have been renewed during a sleep. */
-        if (c->clock.sleep == SLEEP_NONE || f->says == f->said)
-            known_tick(&f->known, client_follow_hlc(c));
-        client_follow_expiry(c, f);
+        known_tick(&f->known, client_follow_hlc(c));
+        client_follow_check_expiry(c, f);
         judge(c, f);
     }
 }
@@ -308,6 +304,7 @@ static void fill_key(struct client *c, struct kv_follower *f, struct known_key *
         .value = "",
         .stamp = {stamp.hlc, stamp.origin},
         .message = "",
+        .asked_ms = hlc_to_ms(max_u64(stamp.hlc, f->known.since_hlc)),
     };
     if (put && fill_put(c, e, out) != KV_OK) {
         client_log(c, "event=damaged_value follower=%u", f->number);

@@ -16,24 +16,26 @@
  *     follow.c         followers come and go; time; events for the caller
  *     follow_feed.c    which node tells of what, and what it says
  *     follow_view.c    network partitions and evicted members, as the nodes report them
- *     follow_doubt.c   keys that are asked for */
+ *     follow_doubt.c   keys that are asked for
+ *     follow_expiry.c  the reads that confirm an expiry */
 #ifndef CLIENT_FOLLOW_H
 #define CLIENT_FOLLOW_H
 
 #include "client/client.h"
 #include "client/watch/known.h"
 
-#define FOLLOW_PING_US        UINT64_C(1000000)  /* Between two heartbeats to a watched node. */
-#define FOLLOW_SILENT_US      UINT64_C(2000000)  /* … and given up when it has not answered for so long */
-#define FOLLOW_SHUN_US        UINT64_C(1000000)  /* one that refuses is asked again then */
-#define FOLLOW_FULL_US        UINT64_C(10000000) /* … and one that has as many followers as it takes, then */
-#define FOLLOW_SAY_US         UINT64_C(3000000)  /* so long something may be missing before that is said */
-#define FOLLOW_DOUBT_US       UINT64_C(1000000) /* a key whose homes say nothing certain is asked for again then */
-#define FOLLOW_LOST_US        UINT64_C(2000000) /* A missing version is searched for after this time. */
-#define FOLLOW_HELD_US        UINT64_C(10000000) /* Between two searches for a version that another node holds. */
-#define FOLLOW_UNREACHABLE_US UINT64_C(30000000) /* How long a search waits for unreachable nodes. */
-#define FOLLOW_DOUBTS_MAX     256u               /* keys asked for at the same time */
-#define FOLLOW_ACK_BYTES      (1u << 20)         /* taken, and not said yet */
+#define FOLLOW_PING_US           UINT64_C(1000000) /* Between two heartbeats to a watched node. */
+#define FOLLOW_SILENT_US         UINT64_C(2000000) /* … and given up when it has not answered for so long */
+#define FOLLOW_SHUN_US           UINT64_C(1000000) /* one that refuses is asked again then */
+#define FOLLOW_FULL_US           UINT64_C(10000000) /* … and one that has as many followers as it takes, then */
+#define FOLLOW_SAY_US            UINT64_C(3000000) /* so long something may be missing before that is said */
+#define FOLLOW_DOUBT_US          UINT64_C(1000000) /* a key whose homes say nothing certain is asked for again then */
+#define FOLLOW_LOST_US           UINT64_C(2000000) /* A missing version is searched for after this time. */
+#define FOLLOW_HELD_US           UINT64_C(10000000) /* Between two searches for a version that another node holds. */
+#define FOLLOW_UNREACHABLE_US    UINT64_C(30000000) /* How long a search waits for unreachable nodes. */
+#define FOLLOW_DOUBTS_MAX        256u               /* keys asked for at the same time */
+#define FOLLOW_EXPIRY_CHECKS_MAX 256u               /* The reads in flight that confirm an expiry. */
+#define FOLLOW_ACK_BYTES         (1u << 20)         /* taken, and not said yet */
 
 struct client;
 struct client_node;
@@ -101,7 +103,7 @@ struct kv_follower {
     struct list suspects; /* Doubts whose version seems lost, in the order of their search. */
     struct list held;     /* Doubts whose version another node holds. They do not delay KV_EVENT_READY. */
     struct map doubted;   /* all four, by the tokens of their keys */
-    uint32_t asked_count;
+    uint32_t asked_count, expiry_checks;
     uint64_t doubt_us; /* not before */
     bool unsettled;    /* whether all is told has to be looked at again */
     uint64_t since_us; /* since when something may be missing; 0: nothing is */
@@ -136,8 +138,18 @@ uint64_t client_follow_hlc(const struct client *c);
 
 /* The machine has slept. Every watch that was complete reports at once that it is cut off. */
 void client_follow_slept(struct client *c);
+
+struct kv_follower *client_follow_find(const struct client *c, uint32_t number); /* NULL: it has ended. */
+
+/* Whether a replica that is not behind has listed the partition, and reports its changes. */
+bool client_follow_covers(const struct client *c, const struct kv_follower *f, uint32_t partition);
+
+/* follow_expiry.c */
 void client_follow_expiry(struct client *c,
                           const struct kv_follower *f); /* wakes when the next key expires */
+void client_follow_check_expiry(struct client *c, struct kv_follower *f); /* Reads the keys that are due. */
+bool client_follow_checked(struct client *c,
+                           const struct client_done *done); /* False: it is another request. */
 
 /* follow_feed.c */
 void client_follow_assign(struct client *c, struct kv_follower *f, const struct ring *ring);

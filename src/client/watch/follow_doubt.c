@@ -360,6 +360,10 @@ static enum doubt_outcome take_answer(struct client *c, struct kv_follower *f, c
     struct known_key *e = known_find(&f->known, key);
     if (!e || !e->live)
         return DOUBT_SETTLED;
+    if (known_had_expired(e, r->asked_ms)) {
+        known_expire(&f->known, e, client_follow_hlc(c));
+        return DOUBT_SETTLED;
+    }
     if (d->step != STEP_CONFIRM)
         return DOUBT_SUSPECT;
     known_gone(&f->known, e, client_follow_hlc(c));

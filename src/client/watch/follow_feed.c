@@ -421,7 +421,7 @@ static void refused(struct client *c, struct kv_follower *f, uint32_t slot, int 
     client_follow_look_at(c, f);
 }
 
-static struct kv_follower *find(const struct client *c, uint32_t number)
+struct kv_follower *client_follow_find(const struct client *c, uint32_t number)
 {
     list_each (it, &c->follow.followers) {
         struct kv_follower *f = container_of(it, struct kv_follower, link);
@@ -460,7 +460,7 @@ void client_follow_told(struct client *c, uint64_t now_us, struct client_node *p
                         const struct message *message)
 {
     const struct msg_followed *m = &message->followed;
-    struct kv_follower *f = find(c, m->follower);
+    struct kv_follower *f = client_follow_find(c, m->follower);
     struct feed *feed = f ? feed_of(f, p) : NULL;
     if (!feed || feed->state == FEED_NONE)
         return;

@@ -126,12 +126,19 @@ static bool is_recent(const struct known *k, const struct known_row *r, uint64_t
 /* A tombstone that arrives as a change proves nothing: deleting a key that never existed writes one too. */
 static void take_dead(const struct known *k, struct known_key *e, const struct known_row *r, uint64_t hlc)
 {
-    if (e->shown)
-        return;
-    if (!e->expired)
+    if (!e->shown && !e->expired)
         e->missed |= r->relisted && is_recent(k, r, r->row.stamp.hlc, hlc);
-    else if (is_recent(k, r, r->row.expires_hlc, hlc))
-        keep_value(e, r);
+}
+
+/* A row that has expired on its way may have been renewed, so it counts as live until a read confirms the expiry. No read is needed
+ * if the key is not known to be live and expired before the watch began, or so long ago that the watcher may have forgotten it. */
+static bool may_be_renewed(const struct known *k, const struct known_key *e, const struct row *row,
+                           uint64_t hlc)
+{
+    if (k->forgets || (row->flags & ROW_TOMBSTONE))
+        return false;
+    return e->live || (k->since_hlc && row->expires_hlc >= k->since_hlc &&
+                       !hlc_is_older(row->expires_hlc, hlc, KNOWN_OLD_MS));
 }
 
 /* A value arrived after the delete that replaced it. The key did exist, so both are reported. */
@@ -196,6 +203,7 @@ int known_take(struct known *k, const struct known_row *r, uint64_t hlc)
         return KV_OK;
     /* A merge of empty states changes the version, but the key cannot have existed in between. */
     bool same_end = e->told && !e->live && r->row.stamp.hlc == e->stamp.hlc;
+    live = live || (newer > 0 && may_be_renewed(k, e, &r->row, hlc));
     e->stamp = r->row.stamp;
     e->live = live;
     e->expired = !(r->row.flags & ROW_TOMBSTONE);
@@ -222,16 +230,29 @@ void known_gone(struct known *k, struct known_key *e, uint64_t hlc)
     changed(k, e, hlc);
 }
 
+struct known_key *known_take_due(struct known *k, uint64_t hlc)
+{
+    struct heap_node *first = heap_first(&k->expiring);
+    if (!first || first->at > hlc)
+        return NULL;
+    heap_remove(&k->expiring, first);
+    return container_of(first, struct known_key, expires);
+}
+
+void known_expire(struct known *k, struct known_key *e, uint64_t hlc)
+{
+    e->live = false;
+    changed(k, e, hlc);
+}
+
+void known_postpone(struct known *k, struct known_key *e, uint64_t until_hlc)
+{
+    if (e->row.expires_hlc && !heap_contains(&e->expires))
+        (void)heap_set(&k->expiring, &e->expires, until_hlc);
+}
+
 void known_tick(struct known *k, uint64_t hlc)
 {
-    struct heap_node *first;
-    while ((first = heap_first(&k->expiring)) && first->at <= hlc) {
-        struct known_key *e = container_of(first, struct known_key, expires);
-        heap_remove(&k->expiring, first);
-        e->live = false;
-        MUTANT(follower_misses_expiry, continue);
-        changed(k, e, hlc);
-    }
     while (!list_empty(&k->dead)) {
         struct known_key *e = container_of(k->dead.next, struct known_key, link);
         if (!hlc_is_older(e->died_hlc, hlc, KNOWN_DEAD_MS))

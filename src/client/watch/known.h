@@ -11,6 +11,8 @@
  * There are two additions. A key that appears and dies between two events is still reported (`unsent`, `missed`). A key
  * returns to an older version if the cluster has lost the newer one (`rewinds`).
  *
+ * A key stays live beyond its expiry, until a read has shown that it was not renewed (follow_expiry.c).
+ *
  * A higher ballot supersedes an undecided round, and on nodes of 0.4.0 also a put. A put survives the ballot of a guarded row,
  * though, and a watcher cannot see how a version was written. A ballot is therefore only a reason to read the key (`outbid`). */
 #ifndef CLIENT_KNOWN_H
@@ -19,6 +21,7 @@
 #include "base/heap.h"
 #include "base/list.h"
 #include "base/map.h"
+#include "model/clock.h"
 #include "model/pack.h"
 
 #define KNOWN_DEAD_MS 600000u
@@ -29,7 +32,7 @@ struct known_key {
     struct map_link same; /* token */
     struct list all;
     struct list link;         /* in known.news, or in known.dead */
-    struct heap_node expires; /* `at` is on the hybrid clock; in known.expiring while it lives */
+    struct heap_node expires; /* `at` is on the hybrid clock; when the expiry is to be confirmed */
     uint64_t token;
     struct stamp stamp;
     struct stamp ballot; /* The latest ballot of a wrapped row. */
@@ -90,6 +93,18 @@ void known_gone(struct known *k, struct known_key *e, uint64_t hlc);
 
 /* Time has passed. */
 void known_tick(struct known *k, uint64_t hlc);
+
+/* Returns a key whose expiry is to be confirmed by `hlc`, or NULL. The caller must later end the key, or postpone it. */
+struct known_key *known_take_due(struct known *k, uint64_t hlc);
+void known_expire(struct known *k, struct known_key *e, uint64_t hlc);
+void known_postpone(struct known *k, struct known_key *e,
+                    uint64_t until_hlc); /* A newer version keeps its own time. */
+
+/* Whether the known version of a live key had expired when a read was asked. */
+static inline bool known_had_expired(const struct known_key *e, uint64_t asked_ms)
+{
+    return e->row.expires_hlc && hlc_to_ms(e->row.expires_hlc) <= asked_ms;
+}
 
 /* The next key to be told of; NULL: none. Its value is there until known_told. */
 struct known_key *known_next(struct known *k);

@@ -221,7 +221,7 @@ int cli_read_value(struct cli *cli, const char *word, void **data, size_t *len);
 int cli_finish(struct cli *cli, const struct kv_result *r,
                bool with_value); /* tells how a change ended; its exit status */
 void cli_print_attempts(const struct cli *cli, const struct kv_result *r); /* for --verbose */
-void cli_print_single_value(const struct cli *cli, struct bytes value);
+void cli_print_single_value(const struct cli *cli, const struct kv_result *r);
 
 /* update.c: of put and del, whether they depend on what is there; then this does it. */
 struct kv_update;

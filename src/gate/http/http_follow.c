@@ -13,6 +13,7 @@
 #include "report/json.h"
 #include "report/json_text.h"
 #include "report/words.h"
+#include "base/number.h"
 #include "gate/http/event_id.h"
 #include "gate/watch/watch_pool.h"
 #include "gate/http/http.h"
@@ -46,6 +47,7 @@ struct stream {
     struct MHD_Connection *connection;
     struct buf prefix, out;
     size_t sent, counted;
+    uint64_t began_ms;
     struct event_value value;
     struct feed_reader reader;
     enum stream_state state;
@@ -166,7 +168,7 @@ static bool continue_value(struct stream *s, size_t most)
 
 /* A large value is written over several turns, during which the feed may replace it, so the stream needs a copy. Slow
  * readers hold their copies for long; a limit on all copies keeps them from displacing the feeds. */
-static bool begin_value(struct stream *s, struct bytes value)
+static bool begin_value(struct stream *s, struct bytes value, uint64_t asked_ms)
 {
     struct followers *all = s->all;
     bool large = value.len > KEPT_BYTES / 8;
@@ -176,7 +178,7 @@ static bool begin_value(struct stream *s, struct bytes value)
     all->copied_bytes += s->value.copy.cap;
     return buf_append(&s->out, bytes_str(",\"value\":")) == KV_OK &&
            json_text_begin(&s->value.text, large ? buf_bytes(&s->value.copy) : value,
-                           gate_now_ms(s->all->gate), &s->out) == KV_OK &&
+                           max_u64(asked_ms, s->began_ms), &s->out) == KV_OK &&
            continue_value(s, large ? 0 : SIZE_MAX);
 }
 
@@ -198,7 +200,7 @@ static bool append_change(struct stream *s, const struct feed_change *c)
         return buf_printf(&s->out, ",\"status\":\"%s\"%s", kv_error_word(c->status), s->value.ending) ==
                KV_OK;
     if (c->kind == KV_EVENT_PUT)
-        return begin_value(s, bytes_of(c->bytes + c->key_len, c->value_len));
+        return begin_value(s, bytes_of(c->bytes + c->key_len, c->value_len), c->asked_ms);
     return buf_append(&s->out, bytes_str(s->value.ending)) == KV_OK;
 }
 
@@ -220,7 +222,7 @@ static bool append_status(struct stream *s)
     s->reported = f->state;
     s->beat = false;
     if (changed)
-        return append_event(s, json_event(&e, 0));
+        return append_event(s, json_event(&e));
     return !beat || (append_id(s) == KV_OK && buf_append(&s->out, bytes_str(":\n\n")) == KV_OK);
 }
 
@@ -402,7 +404,7 @@ void http_follow(struct http_request *q)
         http_fail(q, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY), NULL);
         return;
     }
-    *s = (struct stream){.all = all, .connection = q->connection};
+    *s = (struct stream){.all = all, .connection = q->connection, .began_ms = gate_now_ms(q->gate)};
     (void)http_argument(q, "prefix", &s->prefix);
     static const struct watch_calls calls = {.notify = on_news, .has_hung_up = has_hung_up};
     int rc = watch_join(q->gate->watches, &s->member, WATCH_FEED, buf_bytes(&s->prefix), &calls);

@@ -26,7 +26,7 @@ struct slot {
     struct buf value;
     size_t expected_bytes;
     struct kv_stamp stamp;
-    uint64_t ttl_ms;
+    uint64_t ttl_ms, asked_ms;
     enum kv_kind kind;
 };
 
@@ -127,6 +127,7 @@ static void keep_value(struct values *v, struct slot *slot, const struct kv_resu
         check_memory(v, KV_E_NO_MEMORY);
     slot->stamp = r->stamp;
     slot->ttl_ms = r->ttl_ms;
+    slot->asked_ms = r->asked_ms;
     slot->kind = r->kind;
 }
 
@@ -195,7 +196,7 @@ static void begin_entry(struct values *v, struct slot *slot)
         return;
     }
     check_memory(v, buf_printf(&v->out, ",\"value\":"));
-    check_memory(v, json_text_begin(&v->text, buf_bytes(&slot->value), gate_now_ms(v->gate), &v->out));
+    check_memory(v, json_text_begin(&v->text, buf_bytes(&slot->value), slot->asked_ms, &v->out));
     slot->state = SLOT_WRITING;
 }
 

@@ -112,6 +112,7 @@ static struct feed_change *make_change(const struct kv_event *e, uint64_t now_ms
                               .stamp = e->stamp,
                               .at_ms = now_ms,
                               .ends_ms = e->ttl_ms ? now_ms + e->ttl_ms : 0,
+                              .asked_ms = e->asked_ms,
                               .key_len = (uint32_t)e->key_len,
                               .value_len = (uint32_t)value_len};
     memcpy(c->bytes, e->key, e->key_len);

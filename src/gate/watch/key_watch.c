@@ -23,6 +23,7 @@ struct key_watch {
     struct map_link same_hash;
     struct list link; /* In one of the lists of key_watches, or in none during a read. */
     struct heap_node expiry;
+    uint64_t expires_ms; /* Of the version `stamp`; 0: never. */
     enum key_state state;
     struct kv_stamp stamp, stamp_at_read;
     uint64_t gaps_at_read;
@@ -81,6 +82,13 @@ static void emit(const struct key_watch *w, enum kv_event_kind kind)
     w->notify(&e, w->arg);
 }
 
+/* The key is read at that time, because only a read shows that it has not been renewed. */
+static void expect_expiry(struct key_watch *w, uint64_t ttl_ms)
+{
+    w->expires_ms = gate_now_ms(w->all->gate) + ttl_ms;
+    (void)heap_set(&w->all->expiries, &w->expiry, w->expires_ms); /* join_shared has reserved the room. */
+}
+
 /* The first state of a key is not reported, nor is the end of a key that was already absent. */
 static void apply(struct key_watch *w, enum kv_event_kind kind, struct kv_stamp stamp, uint64_t ttl_ms)
 {
@@ -89,8 +97,9 @@ static void apply(struct key_watch *w, enum kv_event_kind kind, struct kv_stamp 
     w->stamp = stamp;
     w->state = put ? KEY_PRESENT : KEY_ABSENT;
     heap_remove(&all->expiries, &w->expiry);
-    if (put && ttl_ms) /* join_shared has reserved the room. */
-        (void)heap_set(&all->expiries, &w->expiry, gate_now_ms(all->gate) + ttl_ms);
+    w->expires_ms = 0;
+    if (put && ttl_ms)
+        expect_expiry(w, ttl_ms);
     if (reports)
         emit(w, kind);
 }
@@ -126,6 +135,11 @@ static void on_shared_event(struct watch_member *m, const struct kv_event *e)
             read_again(w);
         if (order <= 0)
             continue;
+        if (e->kind == KV_EVENT_EXPIRED &&
+            w->state == KEY_PRESENT) { /* A late version, which may have been renewed. */
+            read_again(w);
+            continue;
+        }
         apply(w, e->kind, e->stamp, e->ttl_ms);
         if (e->ttl_ms)
             schedule(all);
@@ -143,16 +157,22 @@ static void fail_read(struct key_watch *w)
     emit(w, KV_EVENT_CUT_OFF);
 }
 
+static bool had_expired(const struct key_watch *w, const struct kv_result *r)
+{
+    return w->state == KEY_PRESENT && w->expires_ms && w->expires_ms <= r->asked_ms;
+}
+
 /* An older version counts only if no event overtook the read; then the cluster has lost the newer version. */
 static void take_result(struct key_watch *w, const struct kv_result *r)
 {
     bool overtaken = gate_stamp_cmp(w->stamp, w->stamp_at_read) != 0;
-    bool expired = heap_contains(&w->expiry) && w->expiry.at <= gate_now_ms(w->all->gate);
     int order = gate_stamp_cmp(r->stamp, w->stamp);
     if (r->status == KV_OK && (order > 0 || (order < 0 && !overtaken)))
         apply(w, KV_EVENT_PUT, r->stamp, r->ttl_ms);
     else if (r->status == KV_E_NOT_FOUND && !overtaken)
-        apply(w, expired ? KV_EVENT_EXPIRED : KV_EVENT_DELETED, w->stamp, 0);
+        apply(w, had_expired(w, r) ? KV_EVENT_EXPIRED : KV_EVENT_DELETED, w->stamp, 0);
+    else if (r->status == KV_OK && order == 0 && r->ttl_ms)
+        expect_expiry(w, r->ttl_ms);
 }
 
 static void advance(struct key_watches *all);
@@ -166,7 +186,7 @@ static void on_read(const struct kv_result *r, void *arg)
         free(w);
     } else if (w->gaps_at_read != all->gaps) {
         list_push_back(&all->unread, &w->link);
-    } else if (r->status == KV_OK || (r->status == KV_E_NOT_FOUND && r->proven)) {
+    } else if (r->status == KV_OK || (r->status == KV_E_NOT_FOUND && (r->proven || had_expired(w, r)))) {
         list_push_back(&all->settled, &w->link);
         take_result(w, r);
         emit(w, KV_EVENT_READY);
@@ -198,7 +218,8 @@ static void on_timer(uv_timer_t *timer)
     uint64_t now = gate_now_ms(all->gate);
     for (uint32_t steps = 0; steps < STEPS_PER_TURN && heap_deadline(&all->expiries) <= now; steps++) {
         struct key_watch *w = container_of(heap_first(&all->expiries), struct key_watch, expiry);
-        apply(w, KV_EVENT_EXPIRED, w->stamp, 0);
+        heap_remove(&all->expiries, &w->expiry);
+        read_again(w);
     }
     if (all->retry_ms <= uv_now(timer->loop))
         list_splice(&all->unread, &all->failed);

@@ -144,6 +144,7 @@ struct causal_author {
     uint64_t nonce; /* must change whenever the node may have forgotten its latest state of the key */
     uint64_t hlc;   /* the node's clock */
     uint32_t state_max_bytes;
+    uint64_t read_hlc; /* When the rows were read. A value that expires later may have been renewed. */
 };
 
 enum causal_refusal {

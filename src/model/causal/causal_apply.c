@@ -230,7 +230,7 @@ static int delete_key(struct change *c, bool was_live)
 static bool is_live(const struct change *c, const struct row *row)
 {
     struct row visible = row_visible_header(row, blob_bytes(row->payload));
-    return !row_is_dead(&visible, c->author->hlc);
+    return !row_is_dead(&visible, c->author->read_hlc);
 }
 
 /* An operation never silently replaces a live value of another kind that its node can see. */

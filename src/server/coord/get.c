@@ -196,7 +196,8 @@ static void repair_stale(struct coord *c, const struct step *t, struct request *
     }
 }
 
-/* First the winner was picked; only now is asked whether it is dead. */
+/* First the winner was picked; only now is asked whether it is dead. The answers may be as old as the request, so a value that
+ * has expired since then may have been renewed in time. */
 static void answer_row(struct coord *c, const struct step *t, struct request *r)
 {
     struct row row = row_absent();
@@ -207,7 +208,8 @@ static void answer_row(struct coord *c, const struct step *t, struct request *r)
     } else {
         repair_stale(c, t, r);
         struct row visible = row_visible_header(&r->row, blob_bytes(r->row.payload));
-        if (row_is_dead(&visible, t->hlc)) {
+        MUTANT(expiry_late_in_get, r->began_hlc = t->hlc);
+        if (row_is_dead(&visible, r->began_hlc)) {
             row = r->wants_state ? row_ref(&r->row) : row_absent();
             status = KV_E_NOT_FOUND;
             proven = quorum_proves_deletion(&r->quorum, sure(r));

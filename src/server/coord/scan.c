@@ -46,6 +46,8 @@ struct scan {
     struct endpoint client;
     uint64_t client_id;
     uint64_t began_us, deadline_us;
+    uint64_t
+        began_hlc; /* Expiry is judged at this time, because a key may be renewed after a member has listed it. */
     uint64_t retry_us; /* when those that are held are asked again; UINT64_MAX: there are none */
     uint32_t limit;    /* rows to return */
     bool strict_complete, local_quorum, locked_keys, pages, orphans;
@@ -292,7 +294,7 @@ static void conceal_cursor(const struct scan *s, struct msg_scan_page *page)
 }
 
 /* Live keys up to the frontier, or until the page is full: then it ends at the last key looked at. */
-static int fill_page(struct scan *s, uint64_t hlc, struct arena *arena, struct msg_scan_page *page)
+static int fill_page(struct scan *s, struct arena *arena, struct msg_scan_page *page)
 {
     struct scan_entry *entries = arena_alloc(arena, s->limit * sizeof *entries);
     size_t bytes = 0;
@@ -303,7 +305,7 @@ static int fill_page(struct scan *s, uint64_t hlc, struct arena *arena, struct m
     set_cursor(arena, &page->next, s->front_token, buf_bytes(&s->front_key));
     for (size_t i = 0; i < s->rows.count; i = scan_rows_next_key(&s->rows, i)) {
         struct bytes key = scan_rows_key(&s->rows, i);
-        const struct row *live = scan_rows_live(&s->rows, i, hlc);
+        const struct row *live = scan_rows_live(&s->rows, i, s->began_hlc);
         bool locked = s->locked_keys && scan_rows_locked(&s->rows, i);
         if (!live && !locked)
             continue;
@@ -349,8 +351,9 @@ static void finish(struct scans *all, struct scan *s, const struct step *at)
     struct message *m = outbox_send(at->out, s->client, MSG_SCAN_PAGE, s->client_id);
     struct msg_scan_page *page = &m->scan_page;
     page->status = judge(all, s, is_complete);
+    MUTANT(expiry_late_in_scan, s->began_hlc = at->hlc);
     if (page->status == KV_OK)
-        page->status = fill_page(s, at->hlc, &at->out->arena, page);
+        page->status = fill_page(s, &at->out->arena, page);
     if (page->status == KV_OK)
         page->complete = is_complete;
     else
@@ -385,8 +388,8 @@ static void close_page(struct scans *all, struct scan *s, const struct step *at)
     scan_rows_sort(rows);
     while (rows->count && place_cmp(place_of(s, rows->count - 1), front_of(s)) > 0)
         rows->count--;
-    size_t end =
-        scan_rows_read_states(rows, at, s->limit, id_make(ID_SCAN, serial_of(all, s) * SCAN_STATES_MAX));
+    size_t end = scan_rows_read_states(rows, at->out, s->began_hlc, s->limit,
+                                       id_make(ID_SCAN, serial_of(all, s) * SCAN_STATES_MAX));
     if (end < rows->count && rows->awaited && buf_set(&s->front_key, scan_rows_key(rows, end - 1)) == KV_OK) {
         s->front_token = rows->at[end - 1].token;
         s->front_end = false;
@@ -427,16 +430,18 @@ static struct scan *slot_take(struct scans *all)
     return NULL;
 }
 
-static int scan_begin(struct scan *s, const struct ring *ring, uint64_t now_us, struct endpoint from,
+static int scan_begin(struct scan *s, const struct ring *ring, const struct step *at, struct endpoint from,
                       const struct message *m)
 {
     const struct msg_scan *q = &m->scan;
+    uint64_t now_us = at->now.mono_us;
     uint64_t timeout_us = q->timeout_us ? q->timeout_us : TIMEOUT_DEFAULT_US;
     if (timeout_us > TIMEOUT_MAX_US)
         timeout_us = TIMEOUT_MAX_US;
     s->client = from;
     s->client_id = m->id;
     s->began_us = now_us;
+    s->began_hlc = at->hlc;
     s->deadline_us = now_us + timeout_us - timeout_us / 4;
     s->limit = q->limit && q->limit < SCAN_PAGE_MAX ? q->limit : SCAN_PAGE_MAX;
     s->strict_complete = q->strict_complete;
@@ -464,7 +469,7 @@ void scans_request(struct scans *s, const struct step *at, struct endpoint from,
     struct scan *scan = slot_take(s);
     int status = !s->ring ? KV_E_UNAVAILABLE : scan ? KV_OK : KV_E_OVERLOADED;
     if (status == KV_OK) {
-        status = scan_begin(scan, s->ring, at->now.mono_us, from, m);
+        status = scan_begin(scan, s->ring, at, from, m);
         if (status == KV_OK)
             status = ask_everybody(s, scan, at->out);
         if (status != KV_OK)

@@ -142,17 +142,18 @@ static bool read_versions(struct scan_rows *rows, struct outbox *out, size_t fir
     return true;
 }
 
-size_t scan_rows_read_states(struct scan_rows *rows, const struct step *at, uint32_t limit, uint64_t first_id)
+size_t scan_rows_read_states(struct scan_rows *rows, struct outbox *out, uint64_t hlc, uint32_t limit,
+                             uint64_t first_id)
 {
     uint64_t bytes = 0;
     size_t first = 0;
     for (size_t end; first < rows->count && limit > 0; first = end) {
         end = scan_rows_next_key(rows, first);
-        if (!scan_rows_live(rows, first, at->hlc))
+        if (!scan_rows_live(rows, first, hlc))
             continue;
         limit--;
         bool disputed = row_is_mergeable(&rows->at[first].header) && differ(rows, first, end - 1);
-        if (disputed && !read_versions(rows, at->out, first, first_id, &bytes) && first > 0)
+        if (disputed && !read_versions(rows, out, first, first_id, &bytes) && first > 0)
             break; /* The first key stays in any case, because every page must advance. */
     }
     return first;

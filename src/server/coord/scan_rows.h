@@ -53,7 +53,7 @@ bool scan_rows_locked(const struct scan_rows *rows, size_t first);
 
 /* Reads the differing states among the first `limit` keys that may be live. Read number i has the id `first_id` + i.
  * Returns the index at which the page must end, because later keys are not examined. */
-size_t scan_rows_read_states(struct scan_rows *rows, const struct step *at, uint32_t limit,
+size_t scan_rows_read_states(struct scan_rows *rows, struct outbox *out, uint64_t hlc, uint32_t limit,
                              uint64_t first_id);
 
 /* Unknown and repeated answers are ignored. */

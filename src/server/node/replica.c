@@ -368,7 +368,8 @@ static struct msg_response *reply_local(struct node *n, struct endpoint to, uint
 {
     struct message *m = outbox_send(n->out, to, MSG_RESPONSE, id);
     bool answered = status == KV_OK;
-    if (answered && row_is_dead(row, hlc_now(n)))
+    /* A renewal may have been stored during the read, so the expiry must precede the request. */
+    if (answered && row_is_dead(row, hlc_now(n) - hlc_from_ms(us / 1000)))
         status = KV_E_NOT_FOUND;
     m->response = (struct msg_response){
         .status = status == KV_E_CORRUPT || status == KV_E_IO ? KV_E_UNAVAILABLE : status,

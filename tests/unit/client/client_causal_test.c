@@ -185,8 +185,8 @@ static void write_concurrently(struct world *w, uint32_t member, uint8_t kind, c
     struct bytes bytes = bytes_str(value);
     struct causal_op op = {
         kind, kind == ROW_CAUSAL ? CAUSAL_PUT : CAUSAL_ADD, bytes_str("key"), {0}, &bytes, 1, 21};
-    struct causal_author author = {member, member, hlc_from_ms(FAKE_WALL_MS + member),
-                                   CAUSAL_STATE_MAX_BYTES};
+    struct causal_author author = {member, member, hlc_from_ms(FAKE_WALL_MS + member), CAUSAL_STATE_MAX_BYTES,
+                                   0};
     struct causal_outcome out;
     assert_int_equal(causal_apply(&none, NULL, &op, &author, &out), KV_OK);
     if (!row_is_mergeable(row))

@@ -93,6 +93,7 @@ static void a_key_that_arrives_expired_is_reported_once(void **state)
     struct known_row put = row_of("a", 1, 0);
     put.row.expires_hlc = at(500).hlc;
     assert_int_equal(known_take(&k, &put, at(3000).hlc), KV_OK);
+    known_expire(&k, known_take_due(&k, at(3000).hlc), at(3000).hlc);
     expect_put_then_end(&k, 1, 1);
     assert_int_equal(known_take(&k, &put, at(4000).hlc), KV_OK);
     assert_null(known_next(&k));
@@ -154,19 +155,45 @@ static void a_time_to_live_ends_once(void **state)
     put.row.expires_hlc = at(1000).hlc;
     take(&k, &put);
     tells(&k, "a", 1, true);
-    known_tick(&k, at(999).hlc);
-    assert_null(known_next(&k));
+    assert_null(known_take_due(&k, at(999).hlc));
     struct known_row renewed = row_of("a", 2, 0);
     renewed.row.expires_hlc = at(2000).hlc;
     take(&k, &renewed);
     tells(&k, "a", 2, true);
-    known_tick(&k, at(1500).hlc);
+    assert_null(known_take_due(&k, at(1500).hlc));
+    struct known_key *due = known_take_due(&k, at(2000).hlc);
     assert_null(known_next(&k));
-    known_tick(&k, at(2000).hlc);
+    assert_false(known_had_expired(due, hlc_to_ms(at(1999).hlc)));
+    assert_true(known_had_expired(due, hlc_to_ms(at(2000).hlc)));
+    known_expire(&k, due, at(2000).hlc);
     assert_true(known_next(&k)->expired);
     tells(&k, "a", 2, false);
-    known_tick(&k, at(3000).hlc);
+    assert_null(known_take_due(&k, at(3000).hlc));
+    known_deinit(&k);
+}
+
+static void a_version_that_has_expired_on_its_way_waits_for_a_read(void **state)
+{
+    struct known k;
+    known_init(&k);
+    k.since_hlc = at(10).hlc;
+    struct known_row late = row_of("a", 20, 0), old = row_of("b", 1, 0), renewed = row_of("a", 900, 0);
+    late.row.expires_hlc = at(1000).hlc;
+    old.row.expires_hlc = at(5).hlc;
+    renewed.row.expires_hlc = at(9000).hlc;
+    assert_int_equal(known_take(&k, &late, at(3000).hlc), KV_OK);
+    assert_int_equal(known_take(&k, &old, at(3000).hlc), KV_OK);
+    tells(&k, "a", 20, true);
     assert_null(known_next(&k));
+
+    struct known_key *due = known_take_due(&k, at(3000).hlc);
+    assert_null(known_take_due(&k, at(3000).hlc));
+    known_postpone(&k, due, at(4000).hlc);
+    assert_ptr_equal(known_take_due(&k, at(4000).hlc), due);
+    assert_int_equal(known_take(&k, &renewed, at(4000).hlc), KV_OK);
+    known_postpone(&k, due, at(5000).hlc); /* The answer to the read comes after the renewal. */
+    assert_null(known_take_due(&k, at(8999).hlc));
+    tells(&k, "a", 900, true);
     known_deinit(&k);
 }
 
@@ -300,6 +327,7 @@ int main(void)
         cmocka_unit_test(a_key_that_arrives_expired_is_reported_once),
         cmocka_unit_test(a_delete_found_by_a_failover_is_reported_if_it_followed_the_start),
         cmocka_unit_test(a_time_to_live_ends_once),
+        cmocka_unit_test(a_version_that_has_expired_on_its_way_waits_for_a_read),
         cmocka_unit_test(an_old_row_of_an_unknown_key_is_asked_for),
         cmocka_unit_test(what_was_denied_may_turn_up_again),
         cmocka_unit_test(a_delete_that_no_home_has_is_taken_back_unless_told),

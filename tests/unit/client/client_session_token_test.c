@@ -27,7 +27,7 @@ static struct row plain(uint64_t hlc)
 static struct row added(const struct row *base, uint32_t member, uint64_t hlc)
 {
     struct causal_op op = {.kind = ROW_COUNTER, .verb = CAUSAL_ADD, .key = bytes_str("k"), .amount = 1};
-    struct causal_author author = {member, member, hlc, CAUSAL_STATE_MAX_BYTES};
+    struct causal_author author = {member, member, hlc, CAUSAL_STATE_MAX_BYTES, 0};
     struct causal_outcome out;
     assert_int_equal(causal_apply(base, NULL, &op, &author, &out), KV_OK);
     return out.row;

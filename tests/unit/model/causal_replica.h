@@ -31,13 +31,15 @@ struct replica {
     struct row row;
     uint32_t id;
     uint64_t nonce;
+    uint64_t read_delay_hlc; /* How long the node takes to read its row. */
 };
 
 static uint64_t now;
 
 static inline int try_op(struct replica *r, struct causal_op op, int64_t *number)
 {
-    struct causal_author author = {r->id, r->nonce, ++now, CAUSAL_STATE_MAX_BYTES};
+    struct causal_author author = {r->id, r->nonce, ++now, CAUSAL_STATE_MAX_BYTES, 0};
+    author.read_hlc = now - r->read_delay_hlc;
     struct causal_outcome out;
     op.key = KEY;
     int status = causal_apply(&r->row, NULL, &op, &author, &out);

@@ -160,7 +160,7 @@ static void a_node_that_has_forgotten_operations_starts_a_new_actor(void **state
     struct row old = row_ref(&a.row);
     add(&a, 10);
     struct causal_op op = {.kind = ROW_COUNTER, .verb = CAUSAL_ADD, .key = KEY, .amount = 100};
-    struct causal_author author = {a.id, a.nonce, ++now, CAUSAL_STATE_MAX_BYTES};
+    struct causal_author author = {a.id, a.nonce, ++now, CAUSAL_STATE_MAX_BYTES, 0};
     struct causal_outcome out;
     assert_int_equal(causal_apply(&old, &a.row, &op, &author, &out), KV_OK);
     add(&a, 1000);
@@ -199,6 +199,17 @@ static void a_plain_value_that_cannot_be_a_sibling_needs_a_context(void **state)
     read_context(&a, &context);
     apply(&a, ROW_CAUSAL, CAUSAL_PUT, "new", &context);
     expect(&a, "new ");
+}
+
+static void a_value_that_expires_during_the_read_is_not_replaced(void **state)
+{
+    receive_plain(&a, bytes_str("lease"), ++now);
+    a.row.expires_hlc = hlc_add_ms(now, 1000);
+    now = hlc_add_ms(now, 3000);
+    a.read_delay_hlc = hlc_from_ms(2500);
+    assert_int_equal(try_value(&a, ROW_SET, CAUSAL_ADD, KEY, NULL), KV_E_WRONG_TYPE);
+    a.read_delay_hlc = 0;
+    assert_int_equal(try_value(&a, ROW_SET, CAUSAL_ADD, KEY, NULL), KV_OK);
 }
 
 static void pruning_bounds_the_metadata_and_keeps_old_contexts(void **state)
@@ -338,6 +349,7 @@ int main(void)
         EXAMPLE(a_node_that_has_forgotten_operations_starts_a_new_actor),
         EXAMPLE(a_plain_write_replaces_what_is_older),
         EXAMPLE(a_plain_value_that_cannot_be_a_sibling_needs_a_context),
+        EXAMPLE(a_value_that_expires_during_the_read_is_not_replaced),
         EXAMPLE(pruning_bounds_the_metadata_and_keeps_old_contexts),
         EXAMPLE(a_floor_that_would_hide_actors_of_another_cluster_is_noticed),
         EXAMPLE(saved_values_return_whole_and_once),

@@ -49,7 +49,7 @@ static void rows_of_older_releases_merge_by_stamp(void **state)
 static struct row counter_row(uint32_t member, uint64_t hlc)
 {
     struct causal_op add = {.kind = ROW_COUNTER, .verb = CAUSAL_ADD, .key = bytes_str("k"), .amount = 1};
-    struct causal_author author = {member, 1, hlc, CAUSAL_STATE_MAX_BYTES};
+    struct causal_author author = {member, 1, hlc, CAUSAL_STATE_MAX_BYTES, 0};
     struct causal_outcome outcome = {0};
     assert_int_equal(causal_apply(&(struct row){0}, NULL, &add, &author, &outcome), KV_OK);
     return outcome.row;

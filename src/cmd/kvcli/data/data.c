@@ -78,7 +78,7 @@ int cli_finish(struct cli *cli, const struct kv_result *r, bool with_value)
     if (r->status != KV_OK)
         return cli_fail(cli, r);
     if (cli->json)
-        json_print(json_result(buf_bytes(&cli->key), r, with_value, kv_time_ms(cli->kv)));
+        json_print(json_result(buf_bytes(&cli->key), r, with_value));
     return EXIT_OK;
 }
 
@@ -147,15 +147,16 @@ int cmd_del(struct cli *cli)
     return finish_write(cli, &r.result);
 }
 
-void cli_print_single_value(const struct cli *cli, struct bytes value)
+void cli_print_single_value(const struct cli *cli, const struct kv_result *r)
 {
+    struct bytes value = bytes_of(r->value, r->value_len);
     enum collection_kind kind = collection_open(value, &(struct collection){0});
     if (kind == COLLECTION_UNKNOWN)
         fputs("kvcli: warning: the value is a damaged collection, or one of a later release; its bytes are "
               "printed as JSON\n",
               stderr);
     if (kind != COLLECTION_NONE) {
-        json_print(json_value(value, kv_time_ms(cli->kv)));
+        json_print(json_value(value, r->asked_ms));
         return;
     }
     fwrite(value.data, 1, value.len, stdout);

@@ -84,7 +84,7 @@ static void on_exec_time(uv_timer_t *timer)
     checker_run(&f->checker);
     if (!exec_is_due(&f->exec) || (!f->listing.changed && f->exec.state == EXEC_DONE))
         return;
-    int rc = listing_render(&f->listing, f->cli->json, kv_time_ms(f->kv), &f->text);
+    int rc = listing_render(&f->listing, f->cli->json, &f->text);
     if (rc == KV_OK)
         exec_offer(&f->exec, buf_bytes(&f->text));
     else
@@ -112,7 +112,7 @@ static void on_event(const struct kv_event *e, void *arg)
 {
     struct following *f = arg;
     if (f->cli->json)
-        json_print(json_event(e, kv_time_ms(f->kv)));
+        json_print(json_event(e));
     else if (e->kind == KV_EVENT_READY || e->kind == KV_EVENT_CUT_OFF)
         say_state(f, e);
     else

@@ -21,6 +21,7 @@ struct entry {
     struct list all;
     struct list expired; /* Linked while the expiry waits for confirmation. */
     uint64_t ttl_ms, expired_ms;
+    uint64_t fields_ms; /* The `asked_ms` of the put, which is on the cluster's clock. */
     enum verdict verdict;
     int status;         /* As in struct kv_event. */
     uint64_t asked_ms;  /* When the check in flight began; 0 if none is in flight. */
@@ -79,8 +80,11 @@ static int add(struct listing *l, const struct kv_event *put)
     struct entry *e = malloc(sizeof *e + put->key_len + put->value_len);
     if (!e)
         return KV_E_NO_MEMORY;
-    *e = (struct entry){
-        .ttl_ms = put->ttl_ms, .status = put->status, .key_len = put->key_len, .value_len = put->value_len};
+    *e = (struct entry){.ttl_ms = put->ttl_ms,
+                        .fields_ms = put->asked_ms,
+                        .status = put->status,
+                        .key_len = put->key_len,
+                        .value_len = put->value_len};
     memcpy(e->bytes, put->key, put->key_len);
     memcpy(e->bytes + put->key_len, put->value, put->value_len);
     if (map_push(&l->by_hash, hash64(key_of(e)), &e->same) != KV_OK) {
@@ -185,7 +189,7 @@ static int append_json(json_t *o, struct buf *out)
     return rc;
 }
 
-static int append_entry(const struct entry *e, bool json, uint64_t cluster_ms, struct buf *out)
+static int append_entry(const struct entry *e, bool json, struct buf *out)
 {
     struct bytes value = value_of(e);
     if (json && e->status != KV_OK)
@@ -194,14 +198,14 @@ static int append_entry(const struct entry *e, bool json, uint64_t cluster_ms, s
                            out);
     if (json)
         return append_json(json_pack("{s:o, s:o}", "key", json_bytes(e->bytes, e->key_len), "value",
-                                     json_value(value, cluster_ms)),
+                                     json_value(value, e->fields_ms)),
                            out);
     if (key_print(key_of(e), false, out) != KV_OK || buf_append_byte(out, '\t') != KV_OK)
         return KV_E_NO_MEMORY;
     if (e->status != KV_OK)
         return append_json(json_pack("{s:s}", "status", kv_error_word(e->status)), out);
     return collection_kind_of(value) == COLLECTION_NONE ? key_print_value(value, out)
-                                                        : append_json(json_value(value, cluster_ms), out);
+                                                        : append_json(json_value(value, e->fields_ms), out);
 }
 
 static int by_key(const void *a, const void *b)
@@ -209,7 +213,7 @@ static int by_key(const void *a, const void *b)
     return bytes_cmp(key_of(*(const struct entry *const *)a), key_of(*(const struct entry *const *)b));
 }
 
-int listing_render(struct listing *l, bool json, uint64_t cluster_ms, struct buf *out)
+int listing_render(struct listing *l, bool json, struct buf *out)
 {
     const struct entry **sorted = calloc(l->count + 1, sizeof(struct entry *));
     if (!sorted)
@@ -221,7 +225,7 @@ int listing_render(struct listing *l, bool json, uint64_t cluster_ms, struct buf
     int rc = KV_OK;
     buf_clear(out);
     for (size_t i = 0; i < count && rc == KV_OK; i++) {
-        rc = append_entry(sorted[i], json, cluster_ms, out);
+        rc = append_entry(sorted[i], json, out);
         if (rc == KV_OK)
             rc = buf_append_byte(out, '\n');
     }

@@ -1,8 +1,7 @@
 /* The keys and values that `kvcli follow --exec` passes to its command, built from the events of a watch.
  *
- * An expiry does not remove a key at once. The library reports it by the clock, even if the watch has lost the node that
- * holds the renewal. The key therefore stays until the watch has heard from its nodes after the expiry. An outage also
- * prevents services from renewing their keys, so after an outage every key gets one more TTL before it is removed.
+ * An expiry does not remove a key at once. An outage prevents services from renewing their keys, so the key stays until the watch
+ * has heard from its nodes after the expiry, and after an outage every key gets one more TTL before it is removed.
  *
  * An outage of writes alone is invisible to the watch. An expiry therefore also needs a check, a read that finds the key
  * absent (follow_check.h). The check is repeated for as long as the key stays.
@@ -52,6 +51,6 @@ bool listing_next_check(struct listing *l, uint64_t now_ms, struct bytes *key);
 bool listing_checked(struct listing *l, struct bytes key, uint64_t asked_ms, int status, uint64_t now_ms);
 
 /* Replaces `out` with one line per key, sorted by key: KEY<TAB>VALUE, or a JSON object. Returns KV_OK or KV_E_NO_MEMORY. */
-int listing_render(struct listing *l, bool json, uint64_t cluster_ms, struct buf *out);
+int listing_render(struct listing *l, bool json, struct buf *out);
 
 #endif

@@ -13,6 +13,7 @@ struct printing {
     struct bytes key;
     enum print_form form;
     struct cli_progress progress;
+    uint64_t asked_ms; /* As in struct kv_result. */
     int exit;
 };
 
@@ -37,7 +38,7 @@ static void print_collection(const struct printing *p, const struct pager_result
     struct buf text = {0};
     uint64_t now_ms = kv_time_ms(p->cli->kv);
     if (append_head(p, r, now_ms, &text) != KV_OK ||
-        json_text_begin(&writer, buf_bytes(&r->value), now_ms, &text) != KV_OK)
+        json_text_begin(&writer, buf_bytes(&r->value), p->asked_ms, &text) != KV_OK)
         cli_exit_without_memory();
     for (; writer.state != JSON_TEXT_DONE; buf_clear(&text)) {
         if (json_text_continue(&writer, &text) != KV_OK)
@@ -64,8 +65,11 @@ static void on_read(struct pager_result *r, void *arg)
 
 int paged_print(struct cli *cli, struct bytes key, enum print_form form)
 {
-    struct printing p = {
-        .cli = cli, .key = key, .form = form, .progress.shown = isatty(STDERR_FILENO) && !cli->json};
+    struct printing p = {.cli = cli,
+                         .key = key,
+                         .form = form,
+                         .asked_ms = cli_cluster_ms(cli),
+                         .progress.shown = isatty(STDERR_FILENO) && !cli->json};
     struct walks walks = {.cli = cli, .progress = &p.progress};
     walks_add(&walks, &(struct pager_read){.key = key}, on_read, &p);
     walks_finish(&walks);

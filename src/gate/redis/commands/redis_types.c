@@ -153,6 +153,7 @@ static void on_read(const struct kv_result *r, void *arg)
     if (!job)
         return;
     job->call.value = (struct type_value){r->status == KV_OK, bytes_of(r->value, r->value_len)};
+    job->call.now_ms = key_expiry_reading_time(r, job->call.now_ms);
     type_job_start(job);
 }
 

@@ -299,7 +299,7 @@ void track_got(const struct command *c, struct bytes key, const struct kv_result
         n->changes++;
         return;
     }
-    uint64_t now_ms = gate_now_ms(c->gate),
+    uint64_t now_ms = key_expiry_reading_time(r, gate_now_ms(c->gate)),
              ttl_ms = c->until ? key_expiry_left_ms(r->ttl_ms, now_ms) : r->ttl_ms;
     track_ends(c, key, next_expiry_find(c->conn->redis, bytes_of(r->value, r->value_len), ttl_ms, now_ms));
 }

@@ -117,7 +117,9 @@ struct contest {
     bool repeats;     /* one of them comes again */
     struct seats seats;
     struct stamp ballot;
-    uint64_t sent_us;       /* when the round at hand was sent */
+    uint64_t sent_us; /* when the round at hand was sent */
+    uint64_t
+        asked_hlc; /* The time of the prepare. A rival may have renewed a value that has expired since. */
     uint64_t round_trip_us; /* to the farthest home of its seats */
     struct row newest;      /* of the round at hand */
     struct row result;      /* what the batch makes of its base */

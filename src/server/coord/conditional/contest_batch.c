@@ -13,29 +13,54 @@
 #define BATCH_MAX_BYTES (16u << 20)
 #define BATCH_MAX       (DEEDS_MAX - 1) /* An absorbed put takes one deed. */
 
-static void apply(struct asker *a, struct modify_base *base)
+/* A write may have a version that is this much, and four round trips, older than the write itself. */
+#define BALLOT_SLACK_MS 100u
+
+static bool is_latecomer(const struct contest *c, const struct asker *a)
+{
+    return a->arrived_us > c->sent_us;
+}
+
+static bool has_expired_since_prepare(const struct contest *c, const struct modify_base *base)
+{
+    return !base->there && base->version == 0 && !row_is_dead(&base->row, c->asked_hlc);
+}
+
+/* A read takes effect at the prepare, when such a value was still there. A write is judged at the present time, because it would
+ * otherwise revive the value. */
+static void apply(const struct contest *c, struct asker *a, struct modify_base *base)
 {
     uint32_t before = base->version;
+    bool reads_earlier =
+        a->change.update.what == UPDATE_READ && !is_latecomer(c, a) && has_expired_since_prepare(c, base);
+    MUTANT(expiry_late_in_round, reads_earlier = false);
+    base->there |= reads_earlier;
     modify_apply(&a->change, base);
+    base->there &= !reads_earlier;
     MUTANT(update_refusal_unrecorded, return);
     if (a->again && base->version == before && !update_is_lock_verb(a->change.update.what))
         modify_leave_trace(&a->change, base);
 }
 
-/* A put or a delete needs a ballot above its own timestamp, in order to replace the unordered puts that preceded it. */
+/* A write must replace the unordered puts that preceded it. A put or a delete therefore needs a ballot above its own timestamp.
+ * Other writes accept a slightly older ballot, so that a hot key rarely leaves the one-round path. */
 static bool needs_later_ballot(const struct contest *c, const struct asker *a)
 {
     uint8_t verb = a->change.update.what;
     bool replaces = verb == UPDATE_PUT || verb == UPDATE_REMOVE ||
                     (verb == UPDATE_LOCK && a->change.lock.intent == LOCK_INTENT_DELETE);
-    return (replaces && a->stamp.hlc >= c->ballot.hlc) || a->arrived_us > c->sent_us + RESERVATION_USABLE_US;
+    bool writes = verb != UPDATE_READ && verb != UPDATE_SWEEP && !update_ends_lock(verb);
+    uint64_t slack_ms = replaces ? 0 : BALLOT_SLACK_MS + 4 * c->round_trip_us / 1000;
+    MUTANT(streak_keeps_old_time, writes = replaces);
+    return (writes && a->stamp.hlc >= hlc_add_ms(c->ballot.hlc, slack_ms)) ||
+           a->arrived_us > c->sent_us + RESERVATION_USABLE_US;
 }
 
 /* No reservation keeps mergeable writes out, so only a prepare after its arrival shows a reader all acknowledged states. */
 static bool needs_fresh_prepare(const struct updates *u, const struct contest *c, const struct asker *a)
 {
     bool skips_prepare = c->ballot.origin != u->origin;
-    return a->change.wants_state && (skips_prepare || a->arrived_us > c->sent_us);
+    return a->change.wants_state && (skips_prepare || is_latecomer(c, a));
 }
 
 /* Once its client has reported the put as unordered, a confirmation could overtake that client's next write. */
@@ -85,7 +110,7 @@ static void fill(struct updates *u, const struct step *at, struct contest *c, st
         bool was_locked = base->lock.state != LOCK_NONE;
         uint64_t holder = base->lock.txn.origin;
         if (recall == RECALL_MAKE)
-            apply(a, base);
+            apply(c, a, base);
         base->rewrites |= row_is_overlaid(&c->newest) && relies_on_ballot(a, recall, base);
         a->first_ballot_hlc = min_u64(a->first_ballot_hlc, c->ballot.hlc);
         list_remove(&a->link);
@@ -100,12 +125,14 @@ static void fill(struct updates *u, const struct step *at, struct contest *c, st
     }
 }
 
-/* A batch that writes nothing takes effect at the prepare, which is too early for the requests that arrived after it. */
-static void postpone_latecomers(struct contest *c)
+/* A batch that writes nothing takes effect at the prepare. That is too early for the requests that arrived after the prepare,
+ * and for the refusals that rest on a later expiry. */
+static void postpone_unconfirmed(struct contest *c, bool expired_late)
 {
     for (struct list *it = c->batch.prev, *before = it->prev; it != &c->batch;
          it = before, before = it->prev) {
-        if (container_of(it, struct asker, link)->arrived_us > c->sent_us) {
+        const struct asker *a = container_of(it, struct asker, link);
+        if (is_latecomer(c, a) || (expired_late && a->change.update.what != UPDATE_READ)) {
             list_remove(it);
             list_push_front(&c->waiting, it);
         }
@@ -121,6 +148,8 @@ void contest_apply(struct updates *u, const struct step *at, struct contest *c)
     c->base = (struct basis){.stamp = c->newest.stamp,
                              .ballot = contest_ballot_of(u, &c->newest),
                              .put = !(c->newest.flags & ROW_ROUND_FLAGS)};
+    bool expired_late = has_expired_since_prepare(c, &base);
+    MUTANT(expiry_late_in_refusal, expired_late = false);
     contest_forget_gone(c);
     waiters_unblock(c);
     if (base.status == KV_OK)
@@ -139,7 +168,7 @@ void contest_apply(struct updates *u, const struct step *at, struct contest *c)
     }
     MUTANT(update_answers_latecomer, return);
     if (!c->writes)
-        postpone_latecomers(c);
+        postpone_unconfirmed(c, expired_late);
 }
 
 /* Another's row is there: whether ours was before it the homes may recall. */

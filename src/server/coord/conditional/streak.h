@@ -8,8 +8,8 @@
  * A node asks its own home first whether anything has happened to the key since (server/node/conditional/promises.h): after a put, for
  * instance, it begins with a pair of rounds at once.
  *
- * All rows of a streak have the time of its first one, and puts that came between would win over them: so it ends after
- * DEED_SPAN_HLC. Private to this folder. */
+ * All rows of a streak have the time of its first one, and puts that came between would win over them: so a write that
+ * is much later than that time prepares again (contest_batch.c), and a streak ends after DEED_SPAN_HLC. Private to this folder. */
 #ifndef COORD_STREAK_H
 #define COORD_STREAK_H
 

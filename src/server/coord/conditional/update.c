@@ -116,6 +116,7 @@ static void prepare(struct updates *u, const struct step *at, struct contest *c)
     uint32_t deed_count = recall_ask(c, &at->out->arena, &deeds);
     u->last_hlc = hlc_merge(u->last_hlc, at->hlc) + 2; /* An overlaid row is one above the clock. */
     c->ballot = (struct stamp){u->last_hlc, u->origin};
+    c->asked_hlc = at->hlc;
     c->phase = PHASE_PREPARE;
     u->counters.rounds++;
     row_release(&c->newest);
@@ -230,6 +231,7 @@ static bool go_on(struct updates *u, const struct step *at, struct contest *c)
     c->ballot = streak_next(last);
     MUTANT(streak_leaves_gap, c->ballot.hlc = hlc_merge(last.hlc, at->hlc));
     c->sent_us = at->now.mono_us;
+    c->asked_hlc = at->hlc;
     c->serial++;
     contest_apply(u, at, c);
     if (!has_work(c)) {

@@ -179,7 +179,8 @@ static int apply(struct node *n, const struct actor_key *k, const struct actor_o
         causal.values = members;
         causal.value_count = split_members(argument, members);
     }
-    struct causal_author author = {n->self, actor_nonce(&n->actors, k), hlc_now(n), state_max_bytes(n)};
+    struct causal_author author = {n->self, actor_nonce(&n->actors, k), hlc_now(n), state_max_bytes(n),
+                                   k->read_hlc};
     int status = causal_apply(&k->own, observed, &causal, &author, out);
     if (out->refusal == CAUSAL_STATE_TOO_LARGE)
         out->number = author.state_max_bytes;

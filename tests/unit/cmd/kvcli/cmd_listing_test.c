@@ -27,7 +27,7 @@ static void apply(struct listing *l, enum kv_event_kind kind, const char *key, c
 static void expect_text(struct listing *l, bool json, const char *wanted)
 {
     struct buf text = {0};
-    assert_int_equal(listing_render(l, json, 0, &text), KV_OK);
+    assert_int_equal(listing_render(l, json, &text), KV_OK);
     assert_int_equal(buf_append_byte(&text, 0), KV_OK);
     assert_string_equal((const char *)text.data, wanted);
     buf_deinit(&text);

@@ -62,8 +62,8 @@ static void a_round_reads_a_state_whose_repair_a_promise_holds_back(void **state
     struct causal_outcome counter = {0};
     struct row none = row_absent(), *row = &w->replicas[AT(w, 0)].row;
     w->coord->config.settle = expect_round;
-    assert_int_equal(causal_apply(&none, NULL, &ADD, &(struct causal_author){1, 1, w->hlc, 4096}, &counter),
-                     KV_OK);
+    assert_int_equal(
+        causal_apply(&none, NULL, &ADD, &(struct causal_author){1, 1, w->hlc, 4096, 0}, &counter), KV_OK);
     *row = counter.row;
     assert_int_equal(row_rewrap(row), KV_OK);
     row->flags |= ROW_ROUND_FLAGS;

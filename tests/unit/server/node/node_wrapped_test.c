@@ -140,7 +140,7 @@ static void watchers_receive_the_visible_row_and_the_ballot(void **state)
     assert_int_equal(b.node->support.level[FEATURES_MERGEABLE], SUPPORT_IN_USE);
 
     /* Without the ballot, a watcher of 0.4.0 takes a mergeable state for a write that has lost to the lock. */
-    const struct causal_author author = {1, 1, VERSION, CAUSAL_STATE_MAX_BYTES};
+    const struct causal_author author = {1, 1, VERSION, CAUSAL_STATE_MAX_BYTES, 0};
     const struct causal_op add = {.kind = ROW_COUNTER, .verb = CAUSAL_ADD, .amount = 2};
     struct row none = row_absent(), stored = guarded_row(locked_row(NULL, 0, NOW_HLC));
     struct causal_outcome out;
@@ -164,7 +164,7 @@ static void a_wrapped_row_may_hold_two_values(void **state)
 static void a_causal_write_sees_only_the_visible_row(void **state)
 {
     struct bytes value = bytes_str("new");
-    const struct causal_author author = {1, 1, NOW_HLC + 1, CAUSAL_STATE_MAX_BYTES};
+    const struct causal_author author = {1, 1, NOW_HLC + 1, CAUSAL_STATE_MAX_BYTES, 0};
     const struct causal_op put = {.kind = ROW_CAUSAL, .verb = CAUSAL_PUT, .values = &value, .value_count = 1},
                            add = {.kind = ROW_COUNTER, .verb = CAUSAL_ADD, .amount = 2};
     struct row present = unlocked_row("old", VERSION, NOW_HLC), absent = locked_row(NULL, 0, NOW_HLC);

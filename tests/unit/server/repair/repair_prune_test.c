@@ -48,7 +48,7 @@ static void add(uint32_t position, int64_t amount)
 {
     struct fake_member *m = nth_member(position);
     struct causal_op op = {.kind = ROW_COUNTER, .verb = CAUSAL_ADD, .key = KEY, .amount = amount};
-    struct causal_author author = {w.order[position], m->nonce, clock_hlc(), CAUSAL_STATE_MAX_BYTES};
+    struct causal_author author = {w.order[position], m->nonce, clock_hlc(), CAUSAL_STATE_MAX_BYTES, 0};
     struct causal_outcome out;
     assert_int_equal(causal_apply(&m->row, NULL, &op, &author, &out), KV_OK);
     row_release(&m->row);

@@ -183,7 +183,7 @@ static void the_first_mergeable_row_changes_the_name_of_the_law(void **state)
     assert_int_equal(put(s, bytes_str("key"), row_text(1, "v"), true), KV_OK);
     assert_int_equal(dir_fence(*state), FENCE_NONE);
     assert_int_equal(causal_apply(&none, NULL, &(struct causal_op){.kind = ROW_COUNTER, .verb = CAUSAL_ADD},
-                                  &(struct causal_author){1, 1, 1, CAUSAL_STATE_MAX_BYTES}, &counter),
+                                  &(struct causal_author){1, 1, 1, CAUSAL_STATE_MAX_BYTES, 0}, &counter),
                      KV_OK);
     assert_int_equal(put(s, bytes_str("counter"), counter.row, true), KV_OK);
     assert_int_equal(dir_fence(*state), FENCE_MERGEABLE);
