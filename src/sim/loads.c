@@ -21,6 +21,7 @@ static const struct {
     [WORKLOAD_ORDERING] = {"ordering", LOAD_BIT(ORDERING), {400, 16}},
     [WORKLOAD_COMMIT] = {"commit", LOAD_BIT(ORDERING), {600, 80}},
     [WORKLOAD_PAGED] = {"paged", LOAD_BIT(PAGED), {60, 6}},
+    [WORKLOAD_LEASES] = {"leases", LOAD_BIT(LEASES), {300, 30}},
     [WORKLOAD_SWARM] = {"swarm", LOAD_BIT(ORDERING), {300, 16}},
     [WORKLOAD_RECOVERY] = {"recovery", LOAD_BIT(REGISTERS) | LOAD_BIT(MERGEABLE) | LOAD_BIT(BANK), {100, 10}},
 };
@@ -37,6 +38,7 @@ static const struct {
     [LOAD_WATCHERS] = {FEATURE_BIT(WATCH), 1},
     [LOAD_LOCAL] = {FEATURE_BIT(LOCAL), 2},
     [LOAD_PAGED] = {FEATURE_BIT(GATEWAY) | FEATURE_BIT(TRANSACTION), 4},
+    [LOAD_LEASES] = {FEATURE_BIT(TTL) | FEATURE_BIT(CONDITIONAL), 3},
 };
 
 const char *run_workload_name(enum run_workload workload)
@@ -110,6 +112,8 @@ void loads_begin(struct run *r, uint64_t us)
     begin_drawn(r);
     if (r->loads & LOAD_BIT(PAGED))
         r->paged = paged_create(r, us);
+    if (r->loads & LOAD_BIT(LEASES))
+        r->leases = leases_create(r, us);
     uint32_t random = r->config->plan ? 0 : r->loads;
     if (random & LOAD_BIT(MERGEABLE))
         mergeable_begin(run_mergeable(r), loads_side_ops(r), us);
@@ -130,6 +134,7 @@ void loads_end(struct run *r)
     workload_look(r->workload);
     workload_end(r->workload);
     paged_end(r->paged);
+    leases_end(r->leases);
     if (r->mergeable)
         mergeable_end(r->mergeable);
     if (r->sessions)
@@ -150,6 +155,8 @@ void loads_destroy(struct run *r)
     struct run_result *out = r->result;
     paged_destroy(r->paged);
     r->paged = NULL;
+    leases_destroy(r->leases);
+    r->leases = NULL;
     out->ops += workload_done(r->workload);
     out->ops_ok += workload_ok(r->workload);
     out->ops_judged += workload_judged(r->workload);
@@ -228,6 +235,8 @@ void loads_lost(struct bytes key, bool wiped, void *arg)
         workload_lost(r->workload, key, wiped && !rolls_many_disks_back(r->sim));
     if (r->bank && may_lose_commits(r->sim))
         bank_lost(r->bank, key);
+    if (r->leases && may_lose_commits(r->sim))
+        leases_lost(r->leases, key);
     ordering_lost(r->bank, key);
     paged_lost(r->paged, key);
     /* A tombstone that was collected between two snapshots is missing from all of them. */

@@ -42,6 +42,7 @@ enum run_workload {
     WORKLOAD_ORDERING, /* sim/workloads/ordering.h */
     WORKLOAD_COMMIT,   /* sim/workloads/commit.h */
     WORKLOAD_PAGED,    /* sim/workloads/paged.h */
+    WORKLOAD_LEASES,   /* sim/workloads/leases.h */
     WORKLOAD_SWARM,    /* Each seed draws its features, its settings and some of the other workloads. */
     WORKLOAD_RECOVERY, /* sim/workloads/disaster.c */
     WORKLOAD_COUNT

@@ -5,6 +5,7 @@
 #include "sim/workloads/bank.h"
 #include "sim/workloads/followed.h"
 #include "sim/world/internal.h"
+#include "sim/workloads/leases.h"
 #include "sim/workloads/mergeable.h"
 #include "sim/workloads/paged.h"
 #include "sim/world/operator.h"
@@ -45,6 +46,7 @@ enum load {
     LOAD_WATCHERS,
     LOAD_LOCAL,
     LOAD_PAGED,
+    LOAD_LEASES,
     LOAD_COUNT
 };
 #define LOAD_BIT(name) (UINT32_C(1) << LOAD_##name)
@@ -65,6 +67,7 @@ struct run {
     struct commit_load *commit;
     struct bank *bank;           /* NULL in a run with another workload. */
     struct paged *paged;         /* The same. */
+    struct leases *leases;       /* The same. */
     struct mergeable *mergeable; /* NULL until run_mergeable is called */
     struct followed *followed;   /* NULL: a scenario, or a topology without followers */
     struct sessions *sessions;   /* NULL: another workload */

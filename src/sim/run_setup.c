@@ -244,7 +244,8 @@ void run_set_up(struct run *r)
         if (!datacenters)
             choose_factor(r, &world, &prng);
     }
-    if ((r->loads & (LOAD_BIT(BANK) | LOAD_BIT(ORDERING)) || config->workload == WORKLOAD_PAGED) &&
+    if ((r->loads & (LOAD_BIT(BANK) | LOAD_BIT(ORDERING) | LOAD_BIT(LEASES)) ||
+         config->workload == WORKLOAD_PAGED) &&
         !config->scenario)
         spare_commits(r, &world);
     if (config->workload == WORKLOAD_SWARM) {

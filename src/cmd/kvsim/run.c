@@ -35,6 +35,7 @@ static const char doc[] =
     "  ordering   all kinds of write race on the same keys\n"
     "  commit     transactions stall, and rounds reach only a minority\n"
     "  paged      Redis gateways, and garbage collection of large collections\n"
+    "  leases     a key is renewed, while its readers and their coordinators pause\n"
     "  swarm      each seed draws a mix of features and settings\n"
     "  recovery   nodes are lost for good during a ring change\n\n"
     "Examples:\n"
@@ -69,14 +70,13 @@ static const struct argp_option option_table[] = {
      "Fault classes that a seed may choose from, or 'none' (default: all)", 0},
     {"workload", LONG('W'), "NAME", 0, "What the clients do; see Workloads below (default: plain)", 0},
     {"ops", LONG('o'), "N", 0,
-     "Client requests per run (default: 1200; 300 with --workload causal or swarm, 600 with session, bank or "
-     "commit, "
-     "400 with "
-     "ordering, 60 with paged, 100 with recovery; 240 with --datacenters)",
+     "Client requests per run (default: 1200; 300 with --workload causal, leases or swarm, 600 with session, "
+     "bank or commit, 400 with ordering, 60 with paged, 100 with recovery; 240 with --datacenters)",
      0},
     {"seconds", LONG('v'), "V", 0,
      "Virtual seconds with faults (default: 45; 16 with --workload ordering or swarm; "
-     "80 with commit; 6 with paged; 10 with recovery; 25 with the other workloads or --datacenters)",
+     "30 with leases; 80 with commit; 6 with paged; 10 with recovery; 25 with the other workloads or "
+     "--datacenters)",
      0},
     {"topology", LONG('T'), "ring|central|directory", 0,
      "Cluster topology; the hub is n1, and loses its disk only with --workload recovery (default: ring)", 0},

@@ -2,6 +2,7 @@
  *
  * A transaction on "k" and "l" stalls when it has locked "k" on the first two replicas. The first replica removes the lock alone,
  * and chooses a put of "k" with the third. A put of "l" follows. The transaction then continues without the first replica. */
+#include "sim/scenarios/gateway.h"
 #include "sim/scenarios/scenario_table.h"
 #include "sim/scenarios/writer.h"
 
@@ -60,7 +61,7 @@ static void begin(struct stage *t, struct kv_txn txn, uint32_t flags)
     KV_ASSERT(sim_kv_submit(t->holder.kv, &order) == KV_OK);
 }
 
-static void stall(struct stage *t, uint32_t write_count, uint32_t flags)
+static void set_stage(struct stage *t)
 {
     struct run *r = t->run;
     t->holder.kv = sim_kv_create(sim_of(r));
@@ -71,6 +72,12 @@ static void stall(struct stage *t, uint32_t write_count, uint32_t flags)
     expect_put(r, "l", "old", true);
     t->deaf = t->at[2];
     sim_filter(sim_of(r), drops, t);
+}
+
+static void stall(struct stage *t, uint32_t write_count, uint32_t flags)
+{
+    struct run *r = t->run;
+    set_stage(t);
     begin(t, (struct kv_txn){.reads = KEYS, .read_count = 2, .writes = WRITES, .write_count = write_count},
           flags);
     sim_kv_pause(t->holder.kv, STALL_MS * UINT64_C(1000));
@@ -159,6 +166,31 @@ static void prelock_is_overtaken(struct run *r)
 }
 SCENARIO(prelock_is_overtaken, 5,
          "one replica accepts the removal of a prelock by another transaction of its client");
+
+/* The prelock has all its keys before its removal is sent, so its claim succeeds, and takes effect before the put. */
+static void command_joins_prelock(struct run *r)
+{
+    struct stage t = {.run = r};
+    struct gateway g;
+    struct gateway_command script, late;
+    set_stage(&t);
+    gateway_init(&g, r, t.holder.kv, true);
+    g.via = name_of(&t, 3);
+    gateway_send(&g, &script, GATEWAY_REWRITES_SLOWLY, "k");
+    rest(r, 600);
+    disturb(&t, t.holder.kv, LOSES_REMOVALS);
+    put_past_lock(&t);
+    gateway_send(&g, &late, GATEWAY_READS, "k");
+    gateway_resume(&script);
+    expect(r, gateway_await(&g, &script) == KV_OK && script.letter == 'o',
+           "the script commits with the old value");
+    expect(r, gateway_await(&g, &late) == KV_OK && late.letter == 'n',
+           "a command that began after the put sees it");
+    gateway_deinit(&g);
+    expect_order(&t);
+}
+SCENARIO(command_joins_prelock, 5,
+         "a command reaches a gateway when a put has passed the prelock of its key's round");
 
 /* A put with a quorum of one does not wait for the lock, so it starts no resolver. */
 static void slow_txn_beside_put(struct run *r)

@@ -148,6 +148,13 @@
     X(abort_on_minority)             \
     X(seal_on_minority)              \
     X(prelock_is_overtaken)          \
+    X(command_joins_prelock)         \
+    X(lease_at_slow_node)            \
+    X(lease_at_paused_client)        \
+    X(lease_at_late_watcher)         \
+    X(field_at_paused_gateway)       \
+    X(expiry_between_two_keys)       \
+    X(write_after_unordered_put)     \
     X(slow_txn_beside_put)           \
     X(refused_write_comes_late)      \
     X(floors_are_refused)            \
