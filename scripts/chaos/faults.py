@@ -10,6 +10,7 @@ from typing import Optional
 
 from cluster import SCRIPT, Cluster, Failure, retry
 from history import ABSENT, KEYS, Event, Op, Outcome, Round, now
+from lease import Lease
 from stall import Stall
 
 NODES = 5
@@ -133,6 +134,14 @@ def stall(s: Scene) -> Steps:
     return s.inject([(node, "clear") for node in s.nodes])
 
 
+def lease(s: Scene) -> Steps:
+    case = Lease(s.cluster, s.history, s.nodes)
+    s.begin("lease", f"renew a lease, and pause the gateway of n{case.reader}, n{case.coordinator} "
+            f"and the gateway of n{case.holder}", case.coordinator)
+    s.history.violation = case.play()
+    yield
+
+
 def resize(s: Scene) -> Steps:
     cluster = s.cluster
     if len(cluster.members) > NODES:
@@ -223,7 +232,7 @@ def backup(s: Scene) -> Steps:
 
 Disturbance = Callable[[Scene], Steps]
 FAULTS: list[Disturbance] = [kill, kill_many, restart, kill_gateway, pause, partition, loss, delay, slow_disk, skew,
-                             stall]
+                             stall, lease]
 ACTIONS: list[Disturbance] = [resize, resize, replace, factor, repair, certificate, backup, nothing, nothing]
 
 

@@ -165,6 +165,8 @@ class Run:
         with jobs, self.workload.running(history):
             faults.play(faults.Scene(self.cluster, history, draw), fault, action)
         history.overloaded |= is_overloaded()
+        if history.violation:  # The fault has a checker of its own.
+            print(report.evidence(history), flush=True)
         self.workload.read_all(history)
         self.judge(history)
         progress(f"round {history.number:<3} {'FAILED' if history.violation else 'ok':<6} "

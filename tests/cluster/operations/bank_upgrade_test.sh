@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Clients transfer money while the nodes and gateways of a release are upgraded one by one. In each mixture, the nodes
-# also finish or abort the transactions that clients of both releases abandon.
+# also finish or abort the transactions that clients of both releases abandon. A lease is renewed throughout, and never absent.
 # long
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
@@ -21,7 +21,7 @@ abandon() { # KVCLI PREFIX
 
 # upgrade_from COMMIT SEALING: SEALING is the sealing_support that an upgraded node reports beside nodes of that release.
 upgrade_from() {
-    local i gateways=() history=$TMP/$1.history
+    local i leases gateways=() history=$TMP/$1.history
     note "the upgrade from $1"
     use_release "an upgrade under transfers" "$1" kvd kvcli kvgate
     use "bank-$1"
@@ -29,6 +29,8 @@ upgrade_from() {
     must "$OLD/../../scripts/cluster.sh" up --bin "$OLD" --base-port auto --timeout $((30 * PATIENCE)) --dir "$DIR"
     use "bank-$1"
     for i in 1 2 3 4 5; do gateways+=("$(redis_port $i):$(http_port $i)"); done
+    start_job python3 "$TOP/tests/gate/leases.py" steady "${gateways[@]}" >"$TMP/leases" 2>&1
+    leases=$job
     start_job python3 "$TOP/tests/gate/bank.py" "$history" "${gateways[@]}" >"$TMP/verdicts" 2>&1
 
     more 100 "$history"
@@ -45,6 +47,9 @@ upgrade_from() {
     kill -TERM "$job"
     wait "$job" || not_ok "the clients end without an exception"
     tap cat "$TMP/verdicts"
+    kill -TERM "$leases"
+    wait "$leases" || not_ok "the clients of the lease end without an exception"
+    tap cat "$TMP/leases"
     must cluster down
 }
 

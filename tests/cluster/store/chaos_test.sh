@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Three minutes of scripts/chaos.sh find no violation. With KV_LONG=1, the same program must find a lost write in 0.4.0,
-# and a transaction that misses a put in 0.6.0.
+# a transaction that misses a put in 0.6.0, and a live lease that is absent in 0.7.0.
 # On an overloaded machine it suspends its rules of availability, so other tests get only the idle time.
 # alone
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
@@ -24,5 +24,7 @@ if [ -n "${KV_LONG:-}" ]; then
     exits "0.4.0 loses a write" 1 'an acknowledged write is lost' chaos --bin "$OLD" --minutes 1 --only skew --out "$TMP/old"
     use_release "0.6.0 lets a put past a lock" daee8515 kvd kvcli kvgate
     exits "0.6.0 lets a put past a lock" 1 "violates 'serial'" chaos --bin "$OLD" --minutes 4 --only stall --out "$TMP/unsealed"
+    use_release "0.7.0 misses a live lease" b3840b5b kvd kvcli kvgate
+    exits "0.7.0 misses a live lease" 1 "violates 'leased'" chaos --bin "$OLD" --minutes 2 --only lease --out "$TMP/leases"
 fi
 done_testing
