@@ -44,6 +44,8 @@
     X(no_switch_fence, "a change ends before displaced replicas know of SWITCH")                          \
     X(drop_early, "displaced replicas drop their rows in SWITCH")                                         \
     X(old_snapshot, "a source gives pages before it knows that the ring changes")                         \
+    X(generation_repeats, "two starts from one copy of a store have the same generation")                 \
+    X(copy_starts_again, "a store may start twice at one sequence number")                                \
     X(restored_votes, "a store put back to an older copy goes on as it was")                              \
     X(purge_blind, "a purge overlooks rows and hints of members that are no replicas")                    \
     X(purge_no_wait, "a purge does not wait until what is under way is too old")                          \
@@ -321,12 +323,24 @@
     BUG(index_sweep_passes_entry, "the sweep misses an entry that is filed before its position")   \
     BUG(index_keeps_sum, "a leaf's sum outlives a write to the leaf")
 
+/* store_disk_test must find these bugs of the storage engine. */
+#define MUTANT_DISK_TABLE(DISK_BUG)                                                                \
+    DISK_BUG(synced_ignored, "a log that ends before its last synced write is accepted")           \
+    DISK_BUG(synced_runs_ahead, "a write that was not synced is recorded as synced")               \
+    DISK_BUG(synced_trusts_foreign, "the record of another store's log counts")                    \
+    DISK_BUG(synced_trusts_damaged, "a damaged record of the log's end counts")                    \
+    DISK_BUG(synced_refuses_garbled, "a garbled last page is refused instead of repaired")         \
+    DISK_BUG(synced_forgets_promises, "a garbled log is repaired although it has lost metadata")   \
+    DISK_BUG(synced_counts_dropped, "the record counts writes to a column family that is dropped") \
+    DISK_BUG(presence_unchecked, "a store goes on without its data directory")                     \
+    DISK_BUG(presence_by_name, "a copy passes for the data directory that it has replaced")
+
 /* clang-format off */
 #define MUTANT_EVERY_TABLE(X)                                                                     \
     MUTANT_TABLE(X) MUTANT_HUB_TABLE(X) MUTANT_CAUSAL_TABLE(X) MUTANT_SESSION_TABLE(X)            \
     MUTANT_DATACENTER_TABLE(X) MUTANT_TXN_TABLE(X) MUTANT_COMMIT_TABLE(X) MUTANT_ORDER_TABLE(X)   \
     MUTANT_PAGE_TABLE(X) MUTANT_EXPIRY_TABLE(X) MUTANT_ROUND_TABLE(X) MUTANT_LEASE_TABLE(X)   \
-    MUTANT_INDEX_TABLE(X)
+    MUTANT_INDEX_TABLE(X) MUTANT_DISK_TABLE(X)
 /* clang-format on */
 
 #define MUTANT_ENUM(name, text) MUTANT_##name,

@@ -13,7 +13,7 @@
 #define DEPARTED "DEPARTED"
 #define STORE_FILES                                                                                    \
     "@(+([0-9]).@(log|sst|dbtmp)|MANIFEST-*|OPTIONS-*|LOG?(.old.*)|CURRENT|IDENTITY|LOCK|OWNER|DOUBT|" \
-    "BALLAST|ADMITTED)"
+    "SYNCED|BALLAST|ADMITTED)"
 
 static int move_store(DIR *from, int to)
 {

@@ -78,7 +78,7 @@ bool is_options_name(const char *name)
 struct content {
     bool current;            /* the name of the list of files; the engine makes it first */
     uint64_t options_number; /* ... and OPTIONS-000123 last, when all of a new store is there; 0: none */
-    bool logs;               /* one at least, as long as a store exists */
+    uint64_t newest_log;     /* 0: none, although a store always has one */
     bool tables;
 };
 
@@ -92,11 +92,21 @@ static int list_content(const char *dir, struct content *out, char error[STORE_E
         out->current = out->current || strcmp(e->d_name, "CURRENT") == 0;
         uint64_t number = is_options_name(e->d_name) ? strtoull(e->d_name + 8, NULL, 10) : 0;
         out->options_number = number > out->options_number ? number : out->options_number;
-        out->logs = out->logs || is_log_name(e->d_name);
+        number = is_log_name(e->d_name) ? strtoull(e->d_name, NULL, 10) : 0;
+        out->newest_log = number > out->newest_log ? number : out->newest_log;
         out->tables = out->tables || is_table_name(e->d_name);
     }
     closedir(d);
     return KV_OK;
+}
+
+int dir_newest_log(const char *dir, uint64_t *number)
+{
+    struct content has;
+    char error[STORE_ERROR_MAX];
+    int status = list_content(dir, &has, error);
+    *number = has.newest_log;
+    return status;
 }
 
 /* ---- what the engine has written down of itself and of the merge laws, and never looks at again */
@@ -177,9 +187,9 @@ int dir_check(const char *dir, bool create, char error[STORE_ERROR_MAX])
     int status = list_content(dir, &has, error);
     if (status != KV_OK)
         return status;
-    if (!has.current && (has.logs || has.tables))
+    if (!has.current && (has.newest_log || has.tables))
         return damage_refusal(error, dir, "the file CURRENT is missing");
-    if (has.current && has.options_number && !has.logs)
+    if (has.current && has.options_number && !has.newest_log)
         return damage_refusal(error, dir, "all write-ahead logs are missing");
     if (!has.current && !create) {
         snprintf(error, STORE_ERROR_MAX, "there is no store in %s: the file CURRENT does not exist", dir);

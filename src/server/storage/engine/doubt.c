@@ -25,6 +25,11 @@ int doubt_begin(int dir)
     return failed;
 }
 
+bool doubt_is_pending(int dir)
+{
+    return faccessat(dir, DOUBT_FILE, F_OK, 0) == 0;
+}
+
 /* A commit that meets the error of a compaction reopens the engine, and discards the batch. */
 static int doubt_all(struct store *s, unsigned skipped_writes)
 {
@@ -47,7 +52,7 @@ int doubt_settle(struct store *s)
     int dir = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), status = KV_OK;
     if (dir < 0)
         return KV_E_IO;
-    if (faccessat(dir, DOUBT_FILE, F_OK, 0) == 0) {
+    if (doubt_is_pending(dir)) {
         status = doubt_all(s, PAGE_WRITES);
         if (status == KV_OK)
             unlinkat(dir, DOUBT_FILE, 0);

@@ -119,6 +119,16 @@ struct reclaim {
     uint32_t rest, resting; /* rounds without a question: after the last ones, and of them still to come */
 };
 
+/* The record of the log's synced end (synced.c). */
+struct synced {
+    int fd;                    /* -1 if the file could not be opened. */
+    uint64_t sequence;         /* In the file. */
+    uint64_t meta_sequence;    /* Of the last store_meta_put, for the next record. */
+    uint64_t dropped_sequence; /* Writes up to here may have gone to a family that was dropped. */
+    uint64_t written_back;     /* The sequence at the last writeback. */
+    uint64_t write_back_us;    /* The next writeback is not due before this time. */
+};
+
 enum fence { FENCE_NONE, FENCE_MERGEABLE, FENCE_GUARDED, FENCE_LARGE };
 
 struct store {
@@ -150,6 +160,8 @@ struct store {
     struct log_mark mark;        /* of the next batch */
     uint64_t written;            /* sequence of the last batch that went well */
     uint64_t opened;             /* ... and what it was when the engine was opened */
+    uint64_t watched_log;        /* The newest log at the last listing (presence.c). */
+    struct synced synced;
     struct once once;
     struct touched touched;
     struct journal journal;
@@ -188,6 +200,9 @@ int dir_check(const char *dir, bool create, char error[STORE_ERROR_MAX]);
 
 /* Takes it for this process until `*owner` is closed, also after an error. */
 int dir_own(const char *dir, int *owner, char error[STORE_ERROR_MAX]);
+
+/* `*number` is 0 if the directory has no log. */
+int dir_newest_log(const char *dir, uint64_t *number);
 
 /* "000123.log": holds rows that may be nowhere else. */
 bool is_log_name(const char *name);
@@ -304,8 +319,20 @@ int log_open(int dir, uint64_t number, int flags);
 /* Remembers that the log lacks what may have been acknowledged. Returns errno. */
 int doubt_begin(int dir);
 
+bool doubt_is_pending(int dir);
+
 /* Opens the gap that this means, if it does. */
 int doubt_settle(struct store *s);
+
+/* ---- synced.c */
+
+/* Refuses a log that ends before its record. Call it once the engine is open, and before anything is written. */
+int synced_open(struct store *s, const struct store_options *options, char error[STORE_ERROR_MAX]);
+
+/* Records `mark.synced`, after the log has been synced. */
+void synced_record(struct store *s);
+void synced_before_drop(struct store *s); /* of a column family */
+void synced_close(struct store *s);
 
 /* ---- ahead.c: before a batch of so many bytes is written and synced */
 

@@ -190,6 +190,7 @@ int family_create(struct store *s, enum family family, const char *name, rocksdb
 int family_drop(struct store *s, rocksdb_column_family_handle_t **handle)
 {
     char *error = NULL;
+    synced_before_drop(s);
     rocksdb_drop_column_family(s->db, *handle, &error);
     if (!error) {
         rocksdb_column_family_handle_destroy(*handle);

@@ -155,7 +155,8 @@ int journal_settle(struct store *s, uint64_t token, struct bytes key)
     return status == KV_OK && !row_is_absent(&row) ? drain(s) : status;
 }
 
-/* What has left it is on disk first. */
+/* What has left it is on disk first. The sync is a write of metadata, because RocksDB may forget the sequence numbers of writes that
+ * went only to the dropped family (synced.c). */
 int journal_end(struct store *s)
 {
     if (!s->db || s->refused)
@@ -164,7 +165,7 @@ int journal_end(struct store *s)
         return KV_OK;
     int status = drain(s);
     if (status == KV_OK)
-        status = store_sync(s);
+        status = store_meta_put(s, "journal_ended", bytes_str(""));
     if (status == KV_OK)
         status = family_drop(s, &s->families[FAMILY_JOURNAL]);
     if (status == KV_OK)

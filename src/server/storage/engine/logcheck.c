@@ -12,6 +12,8 @@
  * Zeros at the end of a log are no hole: they are written ahead (ahead.c), and are cut off here. A power cut can
  * leave garbage in their place. That is no hole either if the next log continues with the expected sequence.
  *
+ * A synced end that was cut off or zeroed leaves no later write as proof. synced.c detects that loss.
+ *
  * 0.1.0 wrote no marks. Each of its writes counts as proof that all before it were synced; behind
  * a hole they are found from the next block on.
  *

@@ -105,9 +105,11 @@ static int state_load(struct store *s, const char **what)
     return tree_load(s);
 }
 
-static int store_start(struct store *s, char error[STORE_ERROR_MAX])
+static int store_start(struct store *s, const struct store_options *options, char error[STORE_ERROR_MAX])
 {
     int status = engine_start(s, error);
+    if (status == KV_OK)
+        status = synced_open(s, options, error);
     if (status != KV_OK)
         return status;
     const char *what;
@@ -129,6 +131,7 @@ static void store_free(struct store *s)
     index_deinit(&s->index);
     free(s->members.ids);
     free(s->dir);
+    synced_close(s);
     close(s->owner);
     free(s);
 }
@@ -162,6 +165,7 @@ int store_open(const char *dir, const struct store_options *options, struct stor
     }
     s->dir = dir_copy;
     s->owner = owner;
+    s->synced.fd = -1;
     s->unwatched_bytes = SPACE_LOOK_BYTES; /* the first write looks */
     pacer_init(&s->pacer);
     hot_init(&s->hot);
@@ -171,7 +175,7 @@ int store_open(const char *dir, const struct store_options *options, struct stor
     pthread_mutex_init(&s->tree.lock, NULL);
     atomic_init(&s->fence, dir_fence(dir));
     engine_options_create(s, options);
-    status = store_start(s, error);
+    status = store_start(s, options, error);
     if (status == KV_OK)
         *out = s;
     else

@@ -51,13 +51,16 @@ struct store_options {
     bool create; /* make the directory and an empty store when there is none */
     bool compacts_later; /* see store_begin_compacting */
     bool prefers_index;  /* For tests: the index answers even where the tables are cheaper. */
+    /* Asked if the log ends before its last synced write. It may call store_meta_get. Unless it returns true, the store is refused. */
+    bool (*accepts_rollback)(struct store *s, const void *arg);
+    const void *rollback_arg;
 };
 
 /* Opens or creates. KV_E_BUSY: another process has it; KV_E_CORRUPT: it cannot vouch for what it
  * acknowledged; KV_E_VERSION: another version wrote it; KV_E_FULL; KV_E_NOT_FOUND: there is none and `create`
  * is not set; KV_E_NOT_PERMITTED, KV_E_INVALID: no directory that could be used. `error` gets a sentence for
  * the operator with the path. What a power cut has left of writes that were not synced is cut off the log; so
- * is the last write before a crash, if it is damaged otherwise. */
+ * is the last write before a crash, if it is damaged otherwise. A log whose synced end was cut or zeroed is KV_E_CORRUPT. */
 int store_open(const char *dir, const struct store_options *options, struct store **out,
                char error[STORE_ERROR_MAX]);
 
@@ -94,6 +97,12 @@ bool store_has_garbage(const struct store *s);
 
 /* Makes everything written so far durable. */
 int store_sync(struct store *s);
+
+/* Call these two regularly from the thread that writes. The first returns KV_E_IO, with a sentence for the operator, if the
+ * data directory no longer holds the store's files. That error is final. The second lets the record of the log's synced end reach
+ * the disk, at most once per second and without waiting. */
+int store_check_presence(struct store *s, char error[STORE_ERROR_MAX]);
+void store_write_back(struct store *s, uint64_t now_us);
 
 enum store_tier {
     STORE_ANY,

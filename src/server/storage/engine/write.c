@@ -1,6 +1,7 @@
 /* Writes: one batch of the engine for one call, so all of it or nothing is in the log. A row is a merge
  * operand and nothing is read, except for keys that are written often (hot.h). A row that is known to win is a
  * put. Small rows that come together are sorted first (sorter.h). */
+#include "base/mutant.h"
 #include "server/storage/engine/engine.h"
 
 #define SMALL_PAYLOAD_BYTES 1024u      /* up to here header and payload are put together on the stack */
@@ -37,7 +38,11 @@ static int commit(struct store *s, bool sync)
     rocksdb_write(s->db, sync ? s->write_synced : s->write_unsynced, s->batch, &error);
     if (!error) {
         s->written = rocksdb_get_latest_sequence_number(s->db);
-        s->mark.synced = sync ? s->written : s->mark.synced;
+        MUTANT(synced_runs_ahead, sync = true);
+        if (sync) {
+            s->mark.synced = s->written;
+            synced_record(s);
+        }
         return KV_OK;
     }
     if (damage_stopped_writes(s, error)) {
@@ -262,6 +267,7 @@ int store_sync(struct store *s)
         space_refused(s);
     if (status == KV_OK && s->mark.synced != s->written) {
         s->mark.synced = s->written;
+        synced_record(s);
         batch_begin(s);
     }
     return status;
@@ -279,6 +285,7 @@ int store_meta_put(struct store *s, const char *name, struct bytes value)
                                   value.data ? (const char *)value.data : "", value.len);
         status = engine_commit(s, false);
         if (status == KV_OK) {
+            s->synced.meta_sequence = s->written;
             rocksdb_writebatch_put_log_data(s->batch, page, sizeof page);
             status = engine_commit(s, true);
         }

@@ -85,6 +85,7 @@ static void *run_thread(void *arg)
             s->busy = true; /* keeps the loop's thread away from the store's write side */
             bool compacts = s->compacts = s->compaction_wanted;
             pthread_mutex_unlock(&s->lock);
+            watch_directory(s);
             if (compacts)
                 store_begin_compacting(s->store);
             try_recover(s);

@@ -33,13 +33,15 @@ enum sync_mode { SYNC_ALWAYS, SYNC_INTERVAL, SYNC_NONE };
 #define STORAGE_WARM_US          UINT64_C(100) /* reads that take less come from memory, not from a disk */
 #define STORAGE_SLOW_US          UINT64_C(1000000) /* a batch of writes that takes longer is logged as slow */
 #define STORAGE_SPACE_US         UINT64_C(2000000) /* Free space is checked this often, even without writes. */
-#define STORAGE_RECOVER_US       UINT64_C(500000)  /* a full disk is tried again this often */
-#define STORAGE_COLD_MAX         16u /* jobs in the pool: its threads are never idle with these */
-#define STORAGE_BACKGROUND_MAX   2u  /* of them such as no client waits for, so that threads are left */
-#define STORAGE_READ_MAX_BYTES   (UINT64_C(32) << 20) /* of values read, not yet stepped; then others wait */
-#define STORAGE_SPARE_MAX        2048u                /* jobs kept for use again */
-#define STORAGE_SMALL_ROW_BYTES  4096u /* A larger row begins a new job, so that the limits on memory apply. */
-#define JOB_KEY_INLINE_BYTES     256u
+#define STORAGE_WATCH_US \
+    UINT64_C(10000) /* A write checks the data directory unless the last check is this recent. */
+#define STORAGE_RECOVER_US      UINT64_C(500000) /* a full disk is tried again this often */
+#define STORAGE_COLD_MAX        16u              /* jobs in the pool: its threads are never idle with these */
+#define STORAGE_BACKGROUND_MAX  2u /* of them such as no client waits for, so that threads are left */
+#define STORAGE_READ_MAX_BYTES  (UINT64_C(32) << 20) /* of values read, not yet stepped; then others wait */
+#define STORAGE_SPARE_MAX       2048u                /* jobs kept for use again */
+#define STORAGE_SMALL_ROW_BYTES 4096u /* A larger row begins a new job, so that the limits on memory apply. */
+#define JOB_KEY_INLINE_BYTES    256u
 
 struct storage;
 struct fetch;

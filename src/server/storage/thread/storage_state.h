@@ -58,8 +58,9 @@ struct storage {
     struct storage_counters published; /* of the write side */
     /* Of the thread that is in the write side. */
     struct storage_counters writes;
-    uint64_t mend_us; /* the next step of mending is due, if there is anything to mend */
-    uint64_t durable; /* sequence of the store's newest write that is on disk for certain */
+    uint64_t mend_us;    /* the next step of mending is due, if there is anything to mend */
+    uint64_t watched_us; /* When the data directory was last checked. */
+    uint64_t durable;    /* sequence of the store's newest write that is on disk for certain */
     atomic_bool full;
     bool unsure;                             /* the last batch was refused, but may be there all the same */
     bool lacks_guard;                        /* See `guards_rows` in model/outbox.h. */
@@ -92,6 +93,9 @@ void sync_if_due(struct storage *s, bool now);
 
 /* Of a batch that was begun then and is done. */
 void count_slow(struct storage *s, uint64_t begun_us);
+
+/* Ends the process if the data directory has gone. Checks at most once in STORAGE_WATCH_US. */
+void watch_directory(struct storage *s);
 void try_recover(struct storage *s);
 _Noreturn void storage_die(const char *what, int rc);
 

@@ -22,17 +22,31 @@ static void write_plain(enum log_level level, const char *text, void *arg)
 
 struct log storage_fatal_log = {LOG_ERROR, write_plain, NULL};
 
-_Noreturn void storage_die(const char *what, int rc)
+/* The line is written directly: the loop may be waiting for us. Nothing unacknowledged is acknowledged any more. */
+static _Noreturn void die(const char *what, int rc, const char *detail)
 {
-    /* The line is written directly: the loop may be waiting for us. Nothing unacknowledged is acknowledged any more. */
-    char detail[STORE_ERROR_MAX];
-    bool disk = rc != KV_E_NO_MEMORY;
-    snprintf(detail, sizeof detail, "%s",
-             disk && *store_last_error() ? store_last_error() : kv_error_text(rc));
     log_line(&storage_fatal_log, LOG_ERROR,
              "event=storage_failed what=%s status=%s text=\"%s; the node exits now\"", what,
              kv_error_word(rc), detail);
-    _exit(disk ? 70 : 1); /* the systemd unit does not restart a node after status 70 */
+    _exit(rc == KV_E_NO_MEMORY ? 1 : 70); /* the systemd unit does not restart a node after status 70 */
+}
+
+_Noreturn void storage_die(const char *what, int rc)
+{
+    die(what, rc, rc != KV_E_NO_MEMORY && *store_last_error() ? store_last_error() : kv_error_text(rc));
+}
+
+void watch_directory(struct storage *s)
+{
+    char error[STORE_ERROR_MAX];
+    uint64_t now_us = mono_us();
+    if (now_us - s->watched_us < STORAGE_WATCH_US)
+        return;
+    s->watched_us = now_us;
+    int rc = store_check_presence(s->store, error);
+    if (rc != KV_OK)
+        die("directory", rc, error);
+    store_write_back(s->store, now_us);
 }
 
 static void set_written(const struct storage *s, struct storage_job *job, int status)
@@ -294,6 +308,7 @@ static void batch_write(struct storage *s, struct batch *b)
 void write_all(struct storage *s, struct list *jobs)
 {
     struct batch batch = {.count = 0};
+    watch_directory(s);
     list_each (it, jobs) {
         struct storage_job *job = container_of(it, struct storage_job, link);
         bool joins = job->type == EF_STORE_WRITE || job->type == EF_STORE_MERGE;

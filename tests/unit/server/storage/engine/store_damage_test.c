@@ -73,9 +73,12 @@ static void no_flipped_bit_loses_rows_in_silence(void **state)
 static void a_torn_tail_is_cut(void **state)
 {
     char log[PATH_BYTES];
-    make_log(*state, log);
-    assert_int_equal(truncate(log, file_size(log) - VALUE_BYTES / 2), 0);
     struct store *s = open_ok(*state);
+    put_numbered(s, ROWS, VALUE_BYTES, false); /* A crash can tear only what was not synced. */
+    store_close(s);
+    find_file(*state, ".log", log);
+    assert_int_equal(truncate(log, file_size(log) - VALUE_BYTES / 2), 0);
+    s = open_ok(*state);
     assert_int_equal(count_numbered(s, ROWS, VALUE_BYTES), ROWS - 1);
     assert_int_equal(put(s, bytes_str("next"), row_text(1, "v"), true), KV_OK);
     store_close(s);
