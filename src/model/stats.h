@@ -37,7 +37,7 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(messages_misplaced, COUNTER, n->misplaced, \
       "Messages of a type that their sender is not allowed to send.") \
     X(clients, GAUGE, n->conns.clients, "Client connections that are open.") \
-    X(generation, GAUGE, n->generation, "How many times this node has been started on its data directory.") \
+    X(generation, GAUGE, n->generation, "A number that increases, by a random amount, with each start of this node.") \
     X(ring_epoch, GAUGE, adopt_epoch(n), "Epoch of the ring that this node uses.") \
     X(ring_partitions_owned, GAUGE, n->ring && n->self ? ring_owned(n->ring, n->self) : 0, \
       "Partitions of which this node is a replica.") \

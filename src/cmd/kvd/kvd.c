@@ -178,6 +178,7 @@ static int make_node(const struct kvd_options *o, const struct boot *boot, const
         .held_percent = o->held_percent,
         .store_id = boot->store_id,
         .generation = boot->generation,
+        .previous_generation = boot->previous_generation,
         .hlc_floor = boot->hlc_floor,
         .ring = buf_bytes(&boot->ring),
         .accepted = buf_bytes(&boot->accepted),
@@ -395,8 +396,11 @@ static int run(const struct kvd_options *o, const struct log *log, char **argv)
     struct node *node = NULL;
     struct boot boot = {0};
     static struct places others;
-    struct store_options so = {
-        .table_bytes = (size_t)o->table_kib << 10, .create = true, .compacts_later = true};
+    struct store_options so = {.table_bytes = (size_t)o->table_kib << 10,
+                               .create = true,
+                               .compacts_later = true,
+                               .accepts_rollback = o->snapshots[0] ? boot_label_is_new : NULL,
+                               .rollback_arg = o->snapshots};
     uint64_t rows = 0;
     enum node_fate fate = NODE_RESTARTS;
     int status = 1;

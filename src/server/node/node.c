@@ -88,7 +88,7 @@ static int restore_words(struct node *n, const struct node_config *config, char 
     if (rc == KV_OK)
         rc = promises_restore(n, config->promises);
     if (rc == KV_OK)
-        rc = floors_restore(n, config->floors);
+        rc = floors_restore(n, config->floors, config->previous_generation);
     if (rc == KV_OK)
         rc = aside_restore(n, config->returns);
     if (rc == KV_OK)

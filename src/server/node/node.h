@@ -15,7 +15,7 @@
 
 /* Names of the values kept in the store's `meta`. */
 #define META_STORE_ID   "store_id"   /* 8 bytes, random, written when the store is created (shell) */
-#define META_GENERATION "generation" /* 8 bytes, +1 at each start, synced before the first event (shell) */
+#define META_GENERATION "generation" /* 8 bytes, raised and synced at each start (recovery/generation.h) */
 #define META_CLUSTER    "cluster"    /* name of the cluster this store belongs to (shell checks) */
 #define META_FLOOR      "hlc_floor"  /* 8 bytes (clock.h) */
 #define META_RING       "ring"       /* ring_value encoding of the newest adopted epoch */
@@ -103,7 +103,8 @@ struct node_config {
     /* What the store remembers. */
     uint64_t store_id;
     uint64_t generation;
-    uint64_t sequence; /* of the store, all of it durable */
+    uint64_t previous_generation; /* of the last process that used the store; 0: none */
+    uint64_t sequence;            /* of the store, all of it durable */
     uint64_t hlc_floor;
     struct bytes ring;      /* META_RING; empty: none */
     struct bytes accepted;  /* META_ACCEPTED; empty: none */

@@ -7,6 +7,7 @@
 
 #include "kv_error.h"
 #include "server/node/node.h"
+#include "server/node/recovery/generation.h"
 
 /* An 8-byte value; absent is 0. */
 static int get_u64(struct store *store, const char *name, uint64_t *out)
@@ -50,6 +51,16 @@ static int check_cluster(struct store *store, const char *cluster, char error[25
     return rc;
 }
 
+static int begin_generation(struct store *store, struct boot *out)
+{
+    uint64_t random;
+    if (getrandom(&random, sizeof random, 0) != sizeof random)
+        return KV_E_IO;
+    int rc = get_u64(store, META_GENERATION, &out->previous_generation);
+    out->generation = generation_next(out->previous_generation, random);
+    return rc == KV_OK ? put_u64(store, META_GENERATION, out->generation) : rc;
+}
+
 int boot_load(struct store *store, const char *cluster, struct boot *out, char error[256])
 {
     *out = (struct boot){0};
@@ -64,9 +75,7 @@ int boot_load(struct store *store, const char *cluster, struct boot *out, char e
         rc = put_u64(store, META_STORE_ID, out->store_id);
     }
     if (rc == KV_OK)
-        rc = get_u64(store, META_GENERATION, &out->generation);
-    if (rc == KV_OK)
-        rc = put_u64(store, META_GENERATION, ++out->generation);
+        rc = begin_generation(store, out);
     if (rc == KV_OK)
         rc = get_u64(store, META_FLOOR, &out->hlc_floor);
     if (rc == KV_OK)
@@ -128,12 +137,27 @@ static int prepare_snapshot(struct store *store, struct bytes encoded_ring)
     return rc == KV_OK ? store_meta_put(store, META_STORES, bytes_str("")) : rc;
 }
 
+static int check_label(struct store *store, const char *label, bool *is_new)
+{
+    struct buf last = {0};
+    int rc = get_optional(store, META_LABEL, &last);
+    *is_new = rc == KV_OK && !bytes_eq(buf_bytes(&last), bytes_str(label));
+    buf_deinit(&last);
+    return rc;
+}
+
+bool boot_label_is_new(struct store *store, const void *label)
+{
+    bool is_new;
+    return check_label(store, label, &is_new) == KV_OK && is_new;
+}
+
 /* The label is written last, so a start that is interrupted is repeated in full. */
 int boot_from_snapshot(struct store *store, const char *label, bool *applied)
 {
-    struct buf last = {0}, ring = {0};
-    int rc = get_optional(store, META_LABEL, &last);
-    bool is_new = rc == KV_OK && !bytes_eq(buf_bytes(&last), bytes_str(label));
+    struct buf ring = {0};
+    bool is_new;
+    int rc = check_label(store, label, &is_new);
     if (is_new)
         rc = get_optional(store, META_RING, &ring);
     *applied = is_new && rc == KV_OK && ring.len > 0;
@@ -141,7 +165,6 @@ int boot_from_snapshot(struct store *store, const char *label, bool *applied)
         rc = prepare_snapshot(store, buf_bytes(&ring));
     if (is_new && rc == KV_OK)
         rc = store_meta_put(store, META_LABEL, bytes_str(label));
-    buf_deinit(&last);
     buf_deinit(&ring);
     return rc;
 }

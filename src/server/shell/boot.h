@@ -8,7 +8,8 @@
 
 struct boot {
     uint64_t store_id;   /* random, made with the store */
-    uint64_t generation; /* of this process: one more than before the restart, synced already */
+    uint64_t generation; /* of this process, synced already */
+    uint64_t previous_generation;
     uint64_t hlc_floor;
     struct buf ring;      /* META_RING, or empty */
     struct buf accepted;  /* META_ACCEPTED, or empty */
@@ -35,6 +36,9 @@ int boot_load(struct store *store, const char *cluster, struct boot *out, char e
 /* kvd --from-snapshots, before boot_load: prepares the store as server/node/recovery/snapshot.h describes. `*applied` is false
  * if the store has seen this label already, or holds no ring; then nothing happens to its data. */
 int boot_from_snapshot(struct store *store, const char *label, bool *applied);
+
+/* For store_options.accepts_rollback. A label that was left in the settings must not excuse a later loss. */
+bool boot_label_is_new(struct store *store, const void *label);
 
 /* Records that the peers have refused this store as stale. */
 int boot_mark_stale(struct store *store);

@@ -75,7 +75,7 @@ static void write_record(struct node *n, enum floors_record record)
 }
 
 /* A process that has left no record may have run a release that kept its rejections in memory only. */
-int floors_restore(struct node *n, struct bytes stored)
+int floors_restore(struct node *n, struct bytes stored, uint64_t previous_generation)
 {
     struct floors *all = &n->floors;
     if (!n->ring)
@@ -91,7 +91,7 @@ int floors_restore(struct node *n, struct bytes stored)
     }
     for (uint32_t p = 0; has_floors && p < n->partitions; p++)
         raise_to(all, p, be64_get(stored.data + FLOORS_HEADER_BYTES + p * FLOOR_BYTES));
-    bool is_current = stored.len && be64_get(stored.data + 17) + 1 == n->generation;
+    bool is_current = stored.len && be64_get(stored.data + 17) == previous_generation;
     bool is_open =
         (stored.len && stored.data[0] == FLOORS_OPEN) || (!is_current && !stamp_is_zero(n->promises.before));
     MUTANT(rejection_forgotten, is_open = false);

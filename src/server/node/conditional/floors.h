@@ -30,7 +30,7 @@ struct floors {
 };
 
 /* Needs the ring, the clock and the promises. Returns KV_E_CORRUPT or KV_E_NO_MEMORY. */
-int floors_restore(struct node *n, struct bytes stored);
+int floors_restore(struct node *n, struct bytes stored, uint64_t previous_generation);
 
 /* Raises the floors of the partitions whose tenure is unsettled (tenures.h), or all floors if the node has missed a ring. */
 int floors_ring_set(struct node *n);

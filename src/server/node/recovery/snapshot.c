@@ -29,14 +29,17 @@ bool node_stale(const struct node *n)
 
 static void exit_stale(struct node *n, const char *witness)
 {
+    const char *advice = n->ring && n->ring->homes == 1
+                             ? "Its keys have no other replica. To go on with the old data,"
+                             : "If only this disk was restored, empty it and start with --join. If all disks "
+                               "were restored, or "
+                               "half of the nodes are refused,";
     n->snapshot.stage = SNAPSHOT_STALE;
-    node_exit(
-        n, KV_E_STALE_STORE,
-        arena_printf(&n->out->arena,
-                     "this data directory is older than %s. If only this disk was restored, empty it and "
-                     "start with --join. If all disks were restored, restart every node with "
-                     "--from-snapshots LABEL, using a new label",
-                     witness));
+    node_exit(n, KV_E_STALE_STORE,
+              arena_printf(&n->out->arena,
+                           "this data directory is older than %s. %s stop all nodes, and start each with "
+                           "--from-snapshots LABEL, using a new label",
+                           witness, advice));
 }
 
 void snapshot_refused(struct node *n, struct peer *p)

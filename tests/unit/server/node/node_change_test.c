@@ -436,7 +436,8 @@ static void stores_that_go_back_are_refused(void **state)
     assert_int_equal(hello_status(&b, 2, 100), KV_E_STALE_STORE);
     assert_int_equal(hello_status(&b, 3, 99), KV_E_STALE_STORE);
     assert_int_equal(hello_status(&b, 4, 99), KV_E_STALE_STORE);
-    assert_int_equal(hello_status(&b, 4, 100), KV_OK);
+    assert_int_equal(hello_status(&b, 4, 100), KV_E_STALE_STORE); /* a second start from the same state */
+    assert_int_equal(hello_status(&b, 4, 101), KV_OK);
 
     /* What it acknowledges counts for the life that introduced itself, and is kept on disk. */
     struct peer *p = peers_find(b.node, 2);

@@ -1,4 +1,5 @@
 /* A replica's rejections, the floors that outlast them, and the rewrites that end them. */
+#include "server/node/recovery/generation.h"
 #include "unit/server/node/node_support.h"
 #include "unit/wrapped.h"
 
@@ -22,8 +23,9 @@ static void restart(struct bench *b, struct bytes record)
     assert_int_equal(buf_set(&copy, record), KV_OK);
     bench_destroy(b);
     begin(b);
-    b->node->generation++;
-    assert_int_equal(floors_restore(b->node, buf_bytes(&copy)), KV_OK);
+    uint64_t previous = b->node->generation;
+    b->node->generation = generation_next(previous, 4711);
+    assert_int_equal(floors_restore(b->node, buf_bytes(&copy), previous), KV_OK);
     b->node->out = &b->out;
     assert_int_equal(floors_ring_set(b->node), KV_OK);
     buf_deinit(&copy);
@@ -162,7 +164,7 @@ static void a_record_that_is_not_up_to_date_raises_all_floors(void **state)
     record[24] = 0; /* A process of an older release has come between. */
     restart(&b, bytes_of(record, FLOORS_HEADER_BYTES));
     assert_true(rejects(&b, "k", LATE_HLC));
-    assert_int_equal(floors_restore(b.node, bytes_of(record, sizeof record)), KV_E_CORRUPT);
+    assert_int_equal(floors_restore(b.node, bytes_of(record, sizeof record), 1), KV_E_CORRUPT);
     bench_destroy(&b);
 }
 
