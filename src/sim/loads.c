@@ -219,13 +219,22 @@ struct bytes run_key(const struct run *r, uint32_t number)
 /* Transactions survive a wiped or damaged disk, but neither a rollback nor the loss of unsynced writes. */
 static bool may_lose_commits(const struct sim *s)
 {
-    return s->tally.counts[TALLY_RESTORED] ||
+    return s->tally.counts[TALLY_RESTORE_HEARD] ||
            (s->tally.counts[TALLY_POWER_CUT] && s->config.sync != SIM_SYNC_ALWAYS);
 }
 
 static bool rolls_many_disks_back(const struct sim *s)
 {
     return s->tally.counts[TALLY_SNAPSHOTS] && s->tally.counts[TALLY_RESTORED];
+}
+
+void loads_rolled_back(struct bytes key, void *arg)
+{
+    const struct run *r = arg;
+    if (r->workload)
+        workload_rolled_back(r->workload, key);
+    if (r->bank)
+        bank_lost(r->bank, key);
 }
 
 void loads_lost(struct bytes key, bool wiped, void *arg)

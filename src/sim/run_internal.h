@@ -104,6 +104,7 @@ uint32_t loads_pending(const struct run *r);
 void loads_destroy(struct run *r); /* Adds their counts to the run's result. */
 /* The callbacks of struct sim_config. */
 void loads_lost(struct bytes key, bool wiped, void *arg);
+void loads_rolled_back(struct bytes key, void *arg);
 void loads_torn(struct bytes key, void *arg);
 void loads_ring_changes(void *arg);
 

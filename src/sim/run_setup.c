@@ -233,6 +233,7 @@ void run_set_up(struct run *r)
         .record = config->record,
         .timing = config->plan ? config->plan->timing : 0,
         .lost = loads_lost,
+        .rolled_back = loads_rolled_back,
         .torn = loads_torn,
         .lost_arg = r,
         .witness = &r->witness,

@@ -74,6 +74,7 @@
     X(TAKEN_BACK, "taken_back", "... that are members again")                                  \
     X(TOO_LATE, "too_late", "... that were down for too long to return")                       \
     X(RESTORED, "restores", "stores rolled back, by the fault 'snapshots' or 'restore'")       \
+    X(RESTORE_HEARD, "restores_heard", "... that sent more than a handshake")                  \
     X(PURGED, "purged", "tombstones and expired rows garbage-collected")                       \
     X(PURGE_SPARED, "purges_spared", "tombstones kept since a node had another version")       \
     X(PAYLOAD_DROPPED, "payloads_dropped", "expired values replaced by tombstones")            \

@@ -1,4 +1,4 @@
-/* Scenarios in which many nodes fail together: a whole zone, or all disks are restored from snapshots. */
+/* Scenarios in which a whole zone fails, or disks are restored from copies. */
 #include "kv_error.h"
 #include "sim/world/operator.h"
 #include "sim/world/rings.h"
@@ -59,6 +59,60 @@ static void zone_fails(struct run *r)
 }
 SCENARIO(zone_fails, NODES,
          "both nodes of a zone die, and only one can be spared; no eviction begins until the other is back");
+
+/* ---- cold copies */
+
+static struct sim_store *copy_while_stopped(struct run *r, uint32_t node)
+{
+    stop(r, node);
+    expect_dead(r, node, 30000);
+    struct sim_store *copy = sim_store_copy(sim_store(sim_of(r), node));
+    start(r, node);
+    expect_alive(r, node, 30000);
+    return copy;
+}
+
+static bool is_refused(struct sim *s, void *node)
+{
+    return sim_store_refused(s, *(const uint32_t *)node);
+}
+
+static void expect_copy_refused(struct run *r, uint32_t node, struct sim_store *copy)
+{
+    struct sim *s = sim_of(r);
+    uint32_t member = sim_member(s, node);
+    crash(r, node);
+    sim_put_back(s, node, copy);
+    start(r, node);
+    expect(r, sim_run_until(s, is_refused, &node, 5000000), "the peers refuse the copy");
+    sim_kill(s, node); /* It still runs if the expectation has failed. */
+    sim_wipe(s, node);
+    start(r, node);
+    expect_replaced(r, node, member, 120000);
+}
+
+static void cold_copy_is_refused(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, "key", at);
+    expect_put(r, "key", "old", true);
+    expect_rows(r, "key", 3, 5000);
+    struct sim_store *copy = copy_while_stopped(r, at[0]);
+    expect(r, del(r, "key", true) == KV_OK, "the delete is acknowledged");
+    expect_rows(r, "key", 0, 600000);
+    expect_copy_refused(r, at[0], copy);
+    expect_absent(r, "key");
+}
+SCENARIO(cold_copy_is_refused, NODES,
+         "a copy that was made while its node was stopped is put back after a delete, and is refused");
+
+/* The peers see no acknowledgement of a write that a client sends to the replicas itself. */
+static void cold_copy_of_idle_node(struct run *r)
+{
+    expect_copy_refused(r, 1, copy_while_stopped(r, 1));
+}
+SCENARIO(cold_copy_of_idle_node, NODES,
+         "a copy is refused although the peers have seen only the start of the original");
 
 /* ---- snapshots */
 

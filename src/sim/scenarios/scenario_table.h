@@ -53,6 +53,8 @@
     X(even_factor_is_levelled)       \
     X(lost_majority_returns)         \
     X(snapshots_across_a_change)     \
+    X(cold_copy_is_refused)          \
+    X(cold_copy_of_idle_node)        \
     X(store_restored)                \
     X(one_to_five_and_back)          \
     X(partition_during_join)         \

@@ -141,7 +141,7 @@ static bool is_abandoned(const struct ring_value *v, const struct near_key *key)
  * without knowing it. */
 static bool is_intact(const struct sim *s, const struct near_key *key)
 {
-    bool unnoticed = s->tally.counts[TALLY_RESTORED] ||
+    bool unnoticed = s->tally.counts[TALLY_RESTORE_HEARD] ||
                      (s->tally.counts[TALLY_POWER_CUT] && s->config.sync != SIM_SYNC_ALWAYS);
     return key->losses == 0 || (!unnoticed && key->losses <= sim_spare_disks(s));
 }

@@ -63,6 +63,9 @@ struct bytes workload_key(const struct workload *w, uint32_t number);
 /* A disk has lost a row of this key; `wiped`: with all others. */
 void workload_lost(struct workload *w, struct bytes key, bool wiped);
 
+/* A node may answer from an old state of the key, so the key's history is not judged from now on. */
+void workload_rolled_back(struct workload *w, struct bytes key);
+
 /* Finds the newest acknowledged write of the key. Returns its write quorum, less the disks that have lost the key. */
 uint32_t workload_owed(const struct workload *w, uint32_t key, struct stamp *version);
 

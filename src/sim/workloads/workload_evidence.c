@@ -10,7 +10,7 @@
 void workload_lost(struct workload *w, struct bytes key, bool wiped)
 {
     const struct sim *s = w->sim;
-    uint32_t spare_disks = wiped && !s->tally.counts[TALLY_RESTORED] ? sim_spare_disks(s) : 0;
+    uint32_t spare_disks = wiped && !s->tally.counts[TALLY_RESTORE_HEARD] ? sim_spare_disks(s) : 0;
     updated_lost(w->updated, key, spare_disks);
     if (!spare_disks && s->config.witness)
         witness_lost(s->config.witness, key);
@@ -22,6 +22,17 @@ void workload_lost(struct workload *w, struct bytes key, bool wiped)
     loss->rows += !wiped;
     if (!loss->void_ns && (!spare_disks || loss->disks > spare_disks))
         loss->void_ns = s->now_us * 1000;
+}
+
+void workload_rolled_back(struct workload *w, struct bytes key)
+{
+    const struct sim *s = w->sim;
+    updated_lost(w->updated, key, 0);
+    if (s->config.witness)
+        witness_lost(s->config.witness, key);
+    uint32_t number = history_names_find(&w->keys, key);
+    if (number != HISTORY_NO_NAME && !w->losses[number].void_ns)
+        w->losses[number].void_ns = s->now_us * 1000;
 }
 
 /* The number of disks that a write is known to have reached. */

@@ -80,6 +80,8 @@ struct sim_config {
     sim_store_lost_fn lost; /* called for each row that a disk loses; may be NULL */
     void (*torn)(struct bytes key,
                  void *arg); /* called with lost_arg for each row that damage destroys; may be NULL */
+    /* Called with lost_arg for each key of a rolled-back disk, once its node is heard. May be NULL. */
+    void (*rolled_back)(struct bytes key, void *arg);
     void *lost_arg;
     struct witness *witness; /* called for what stores take; may be NULL */
     void (*ring_changes)(

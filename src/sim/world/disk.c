@@ -28,12 +28,20 @@ static void tell_lost(struct bytes key, const struct row *row, void *arg)
     s->config.lost(key, true, s->config.lost_arg);
 }
 
+static void forget_displaced(struct process *p)
+{
+    sim_store_destroy(p->displaced);
+    p->displaced = NULL;
+}
+
 void sim_wipe(struct sim *s, uint32_t node)
 {
     struct process *p = &s->processes[node];
     KV_ASSERT(!p->node);
-    if (s->config.lost)
+    /* A copy that was never heard has acknowledged nothing, and the loss of the disk was reported when the copy was put back. */
+    if (s->config.lost && !p->displaced)
         sim_store_each(p->store, tell_lost, s);
+    forget_displaced(p);
     s->tally.counts[TALLY_STORE_WIPED]++;
     sim_store_destroy(p->store);
     p->said_hlc = 0;
@@ -94,16 +102,37 @@ static void tell_revived(struct bytes key, const struct row *row, void *store)
         tell_lost(key, row, ((struct sim_store *)store)->sim);
 }
 
+static void tell_rolled_back(struct bytes key, const struct row *row, void *arg)
+{
+    const struct sim *s = arg;
+    (void)row;
+    s->config.rolled_back(key, s->config.lost_arg);
+}
+
+void process_is_heard(struct sim *s, struct process *p)
+{
+    if (!p->displaced)
+        return;
+    s->tally.counts[TALLY_RESTORE_HEARD]++;
+    if (s->config.rolled_back) {
+        sim_store_each(p->displaced, tell_rolled_back, s);
+        sim_store_each(p->store, tell_rolled_back, s);
+    }
+    forget_displaced(p);
+}
+
+/* Until the copy is heard, the checkers treat the rollback as the loss of a disk. */
 void sim_put_back(struct sim *s, uint32_t node, struct sim_store *backup)
 {
     struct process *p = &s->processes[node];
     KV_ASSERT(!p->node);
+    process_is_heard(s, p); /* Only one displaced store is kept. */
     s->tally.counts[TALLY_RESTORED]++;
     if (s->config.lost)
         sim_store_each(p->store, tell_lost, s);
     if (s->config.lost)
         sim_store_each(backup, tell_revived, p->store);
-    sim_store_destroy(p->store);
+    p->displaced = p->store;
     p->store = backup;
     sim_store_observe(backup, s, node);
     observe_node(s, SIM_DISK_REPLACED, node, "disk is restored from an old backup");
@@ -116,6 +145,7 @@ void sim_from_snapshot(struct sim *s, uint32_t node)
     static const uint8_t waiting = SNAPSHOT_WAITING;
     struct sim_store *store = s->processes[node].store;
     KV_ASSERT(!s->processes[node].node);
+    process_is_heard(s, &s->processes[node]);
     sim_store_meta_put(store, META_SNAPSHOT, bytes_of(&waiting, 1));
     sim_store_meta_put(store, META_STORES, bytes_str(""));
     sim_store_doubt(store);

@@ -139,6 +139,18 @@ static void tear(struct faults *f, uint32_t node)
     sim_tear(s, node, a < b ? (struct token_run){a, b} : (struct token_run){b, a});
 }
 
+/* With `amount`, the copy is cold: it is made between two processes of the node. */
+static void back_up(struct faults *f, const struct fault *one)
+{
+    bool is_cold = one->amount && sim_node(f->sim, one->a);
+    if (is_cold)
+        sim_kill(f->sim, one->a);
+    f->backup = sim_store_copy(sim_store(f->sim, one->a));
+    f->wiped = one->a;
+    if (is_cold)
+        (void)sim_start(f->sim, one->a);
+}
+
 static void strike(struct faults *f, const struct fault *one)
 {
     struct sim *s = f->sim;
@@ -172,10 +184,7 @@ static void strike(struct faults *f, const struct fault *one)
             operator_ask(f->ring_operator, RING_WEIGHT, one->a, (uint32_t)sim_between(s, 1, 3));
         break;
     case FAULT_REMOVE: faults_lose(f, one->a); break;
-    case FAULT_RESTORE:
-        f->backup = sim_store_copy(sim_store(s, one->a));
-        f->wiped = one->a;
-        break;
+    case FAULT_RESTORE: back_up(f, one); break;
     case FAULT_MOVE:
         t->counts[TALLY_MOVED]++;
         sim_kill(s, one->a);
@@ -346,6 +355,7 @@ static int64_t draw_amount(struct sim *s, enum fault_class c)
     case FAULT_JUMP: return draw_off_ms(s, 60000);
     case FAULT_FACTOR: return (int64_t)sim_between(s, 0, 5);
     case FAULT_DEATH:
+    case FAULT_RESTORE:
     case FAULT_SNAPSHOTS: return (int64_t)sim_between(s, 0, 1);
     default: return is_machine_fault(c) ? machine_fault_amount(s, c) : 0;
     }
@@ -457,7 +467,7 @@ static void fire_new_ring(struct sim *s, struct sim_timer *t)
 void faults_begin(struct faults *f, enum fault_class c, uint32_t a, uint32_t b, uint64_t us)
 {
     struct fault one = {.class = c, .a = a, .b = b, .until_us = sim_now_us(f->sim) + us};
-    one.amount = draw_amount(f->sim, c);
+    one.amount = c == FAULT_RESTORE ? 0 : draw_amount(f->sim, c); /* A scenario expects no restart yet. */
     begin_everywhere(f, one);
 }
 

@@ -150,6 +150,8 @@ struct process {
     struct list backlog;                    /* timers that fired meanwhile, in order */
     struct dial dials[SIM_MEMBERS_MAX + 1]; /* by member id */
     bool put_back;                          /* its store is an older copy */
+    struct sim_store
+        *displaced; /* The store that this copy has replaced, until the copy is heard or wiped. */
     bool exiting;
     bool exited;
     int exit_status;
@@ -163,6 +165,9 @@ struct process {
 
 void process_init(struct sim *s, uint32_t index);
 void process_deinit(struct sim *s, struct process *p);
+
+/* The process sends more than a handshake on a connection. If its store was rolled back, the old data can now reach others. */
+void process_is_heard(struct sim *s, struct process *p);
 void process_new_store(struct sim *s, struct process *p);
 void process_tell_gaps(struct sim *s, struct process *p);
 void process_step(struct sim *s, struct process *p, const struct event *e);

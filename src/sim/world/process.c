@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "server/node/recovery/generation.h"
 #include "sim/world/expiry.h"
 #include "sim/world/internal.h"
 #include "sim/world/rings.h"
@@ -132,6 +133,7 @@ void process_deinit(struct sim *s, struct process *p)
     if (p->node)
         node_destroy(p->node);
     sim_store_destroy(p->store);
+    sim_store_destroy(p->displaced);
     buf_deinit(&p->log);
 }
 
@@ -204,6 +206,11 @@ static bool leaves_rightly(const struct sim *s, const struct process *p, int sta
            (status == KV_E_NOT_MEMBER && is_out);
 }
 
+static bool is_handshake(const struct message *m)
+{
+    return m->type == MSG_HELLO || m->type == MSG_WELCOME || m->type == MSG_REFUSED;
+}
+
 static void carry_out(struct sim *s, struct process *p, struct effect *e)
 {
     int end;
@@ -213,6 +220,8 @@ static void carry_out(struct sim *s, struct process *p, struct effect *e)
     case EF_ACCEPT: break;
     case EF_SEND:
         c = conn_of(s, p, e->send.to, &end);
+        if (c && !is_handshake(&e->send.message))
+            process_is_heard(s, p);
         if (c && !sim_strands(s, p->index, &e->send.message))
             net_send(s, c, end, &e->send.message);
         break;
@@ -342,15 +351,6 @@ static uint64_t meta_u64(const struct process *p, const char *name)
     return value.len == 8 ? be64_get(value.data) : 0;
 }
 
-static uint64_t next_generation(struct process *p)
-{
-    uint64_t generation = meta_u64(p, META_GENERATION) + 1;
-    uint8_t value[8];
-    be64_put(value, generation);
-    sim_store_meta_put(p->store, META_GENERATION, bytes_of(value, 8));
-    return generation;
-}
-
 int sim_start(struct sim *s, uint32_t node)
 {
     struct process *p = &s->processes[node];
@@ -364,6 +364,9 @@ int sim_start(struct sim *s, uint32_t node)
     bool is_founder = node <= s->config.founders;
     bool anew = is_founder && p->others_count;
     bool only_told = p->setup.told.port || (is_founder && !p->wiped);
+    uint64_t seed = prng_u64(&s->prng), previous_generation = meta_u64(p, META_GENERATION);
+    uint64_t generation = generation_next(previous_generation, seed);
+    sim_store_begin_generation(p->store, generation);
     struct node_config config = {
         .name = p->setup.name,
         .cluster = p->setup.cluster,
@@ -375,7 +378,7 @@ int sim_start(struct sim *s, uint32_t node)
         .replicas = p->setup.replicas,
         .partitions = p->setup.partitions,
         .value_max_bytes = VALUE_MAX_BYTES,
-        .seed = prng_u64(&s->prng),
+        .seed = seed,
         .topology = &s->config.topology,
         .hub = s->config.topology != TOPOLOGY_RING ? s->processes[SIM_HUB].setup.name : NULL,
         .swim = swim_config_default(),
@@ -397,7 +400,8 @@ int sim_start(struct sim *s, uint32_t node)
                       : only_told ? p->setup.told.port != 0
                                   : s->config.founders,
         .store_id = sim_store_id(p->store),
-        .generation = next_generation(p),
+        .generation = generation,
+        .previous_generation = previous_generation,
         .hlc_floor = meta_u64(p, META_FLOOR),
         .ring = sim_store_meta(p->store, META_RING),
         .accepted = sim_store_meta(p->store, META_ACCEPTED),

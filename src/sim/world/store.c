@@ -7,6 +7,7 @@
 #include "model/id.h"
 #include "model/key.h"
 #include "model/pack.h"
+#include "server/node/node.h"
 #include "sim/world/observe.h"
 #include "sim/world/store_state.h"
 
@@ -120,6 +121,14 @@ void sim_store_meta_put(struct sim_store *st, const char *name, struct bytes val
         memcpy(st->meta[st->meta_count++].name, name, strlen(name) + 1);
     KV_ASSERT(buf_set(&st->meta[i].value, value) == KV_OK);
     sim_store_sync(st);
+}
+
+void sim_store_begin_generation(struct sim_store *st, uint64_t generation)
+{
+    uint8_t value[8];
+    be64_put(value, generation);
+    st->sequence++;
+    sim_store_meta_put(st, META_GENERATION, bytes_of(value, sizeof value));
 }
 
 const struct row *sim_store_row(const struct sim_store *st, struct bytes key)

@@ -61,6 +61,10 @@ void sim_store_each(const struct sim_store *st,
 /* For the start of a process, and for tests that look behind the curtain. */
 struct bytes sim_store_meta(const struct sim_store *st, const char *name); /* {NULL, 0}: none */
 void sim_store_meta_put(struct sim_store *st, const char *name, struct bytes value);
+
+/* The synced write with which every process starts. */
+void sim_store_begin_generation(struct sim_store *st, uint64_t generation);
+
 const struct row *sim_store_row(const struct sim_store *st, struct bytes key);          /* NULL: none */
 uint32_t sim_store_hints(const struct sim_store *st, uint32_t member, uint64_t *bytes); /* member 0: all */
 void sim_store_full(struct sim_store *st, bool full); /* writes fail with KV_E_FULL while it is */
