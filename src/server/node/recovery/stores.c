@@ -2,9 +2,9 @@
  * and accepted, and must not speak for it.
  *
  * Acknowledgements carry the durable sequence of their store, and so does WELCOME, for those that clients get
- * are seen by no member; HELLO and WELCOME have the one with which the process started. A process that starts
- * below what its store has acknowledged, or with an older generation, has an older copy of it. So has
- * a new generation that starts at the same sequence as the one before, because every start writes to the store (generation.h).
+ * are seen by no member; HELLO and WELCOME have the one with which the process started. Every start writes a new
+ * generation to the store (generation.h). So a process has an older copy of its store if its generation is older, or if
+ * it does not start above every sequence that was seen before.
  * Acknowledgements count only for the process that has introduced itself, since one of the next may overtake
  * its HELLO.
  *
@@ -63,10 +63,10 @@ bool stores_began(struct node *n, uint64_t store_id, uint64_t generation, uint64
     struct store_seen *it = find_or_add(&n->stores, store_id);
     if (!it)
         return true; /* no memory: it is believed, as one that was never seen */
-    bool starts_again = generation > it->generation && it->began && sequence == it->began;
-    MUTANT(copy_starts_again, starts_again = false);
+    uint64_t least = it->newest ? it->newest + 1 : 0; /* The start itself has written to the store. */
+    MUTANT(copy_starts_again, least = it->newest);
     if (generation < it->generation || (generation == it->generation && sequence < it->began) ||
-        (generation > it->generation && sequence < it->newest) || starts_again) {
+        (generation > it->generation && sequence < least)) {
         MUTANT(restored_votes, return true);
         return false;
     }

@@ -461,7 +461,8 @@ static void stores_that_go_back_are_refused(void **state)
     c->stores = buf_bytes(&kept);
     bench_start(&b, c);
     assert_int_equal(hello_status(&b, 6, 899), KV_E_STALE_STORE);
-    assert_int_equal(hello_status(&b, 6, 900), KV_OK);
+    assert_int_equal(hello_status(&b, 6, 900), KV_E_STALE_STORE); /* its start has taken the last number */
+    assert_int_equal(hello_status(&b, 6, 901), KV_OK);
     bench_destroy(&b);
 
     struct node *n;
