@@ -12,11 +12,13 @@ static bool misses(struct sim *s, uint32_t node, struct bytes key, struct stamp 
     return (!row || stamp_cmp(row_visible_stamp(row), stamp) < 0) && !sim_torn(s, node, key);
 }
 
-/* Returns the process that answers for a member under this ring, or 0. A member that is given up counts in no quorum. */
+/* Returns the process that answers for a member under this ring, or 0. A member that is given up counts in no quorum.
+ * A rolled-back store counts as lost until its node is heard. */
 static uint32_t process_of(struct sim *s, const struct ring *ring, uint32_t member)
 {
     const struct member *m = ring_value_find(&ring->value, member);
-    return m && !m->dead ? sim_ring_process(s, ring, member) : 0;
+    uint32_t node = m && !m->dead ? sim_ring_process(s, ring, member) : 0;
+    return node && !s->processes[node].displaced ? node : 0;
 }
 
 /* Of the homes before a change, or those after it, a majority misses it, and could answer without it. One whose disk

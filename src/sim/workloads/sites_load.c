@@ -113,7 +113,8 @@ static void update_quorum(struct sim *s, struct near_request *request)
 
 /* ---- old keys ---- */
 
-/* Returns a process that is read under the newest ring and lacks the key without knowing it, or 0. */
+/* Returns a process that is read under the newest ring and lacks the key without knowing it, or 0. A rolled-back
+ * store counts as lost until its node is heard. */
 static uint32_t replica_without(struct sim *s, const struct near_key *key)
 {
     const struct ring *ring = sim_ring(s);
@@ -121,7 +122,8 @@ static uint32_t replica_without(struct sim *s, const struct near_key *key)
     uint32_t count = ring_homes(ring, ring_partition(ring, key_token(bytes_str(key->name))), homes);
     for (uint32_t i = 0; i < count; i++) {
         uint32_t node = sim_process_of(s, homes[i]);
-        if (node && !holds(s, node, key) && !sim_torn(s, node, bytes_str(key->name)))
+        if (node && !s->processes[node].displaced && !holds(s, node, key) &&
+            !sim_torn(s, node, bytes_str(key->name)))
             return node;
     }
     return 0;
