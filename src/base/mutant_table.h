@@ -57,6 +57,7 @@
     X(aside_on_edge, "members are evicted until two are left")                                            \
     X(aside_loops, "an eviction begins though a member that would receive the data is down")              \
     X(salvage_awaits_dead, "a ring change waits forever for a dead source of its salvage")                \
+    X(lossy_reads_one, "after the loss of a majority, one survivor is read instead of every member")      \
     X(nothing_salvaged, "after the loss of a majority, the copies on other nodes are not collected")      \
     X(aside_unheard, "a member that was evicted comes back before it has handed over")                    \
     X(aside_drops, "a member that is evicted drops what it has")                                          \

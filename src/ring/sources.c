@@ -75,6 +75,7 @@ static void read_majority(const struct ring *r, const struct ring_slot *slots, u
     out->lossy = out->needed > out->count;
     if (out->lossy)
         out->needed = out->count;
+    MUTANT(lossy_reads_one, if (out->lossy && out->needed) out->needed = 1);
     if (r->value.datacenter_count > 1)
         prefer_local(r, slots, count, self, out);
 }
@@ -117,6 +118,7 @@ bool ring_salvages(const struct ring *r, uint32_t partition)
 {
     uint32_t homes = 0, left = 0;
     MUTANT(nothing_salvaged, return false);
+    MUTANT(lossy_reads_one, return false);
     for (uint32_t i = 0; i < r->twin_width; i++) {
         uint16_t from = r->pairs[(size_t)partition * r->twin_width + i].from;
         homes += from != RING_NOBODY;

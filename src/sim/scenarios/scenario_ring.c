@@ -1,6 +1,7 @@
 /* Stories of rings that change, undisturbed and in time. Those of faults meanwhile are in scenario_change.c.
  */
 #include "kv_error.h"
+#include "sim/run_internal.h"
 #include "sim/world/rings.h"
 #include "sim/scenarios/scenario_table.h"
 
@@ -79,6 +80,41 @@ static void replace_wiped(struct run *r)
     expect_value(r, "key", "value", true);
 }
 SCENARIO(replace_wiped, 5, "a replica loses its disk and rejoins under its old name");
+
+static bool may_be_stored(struct run *r, const char *key)
+{
+    const char *value = NULL;
+    return get(r, key, true, &value) != KV_E_NOT_FOUND;
+}
+
+/* Three of four replicas have the write, and two of them lose their disks. The last copy is down or slow meanwhile. */
+static void half_of_the_disks_are_lost(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX];
+    set_factor(r, "", 4);
+    run_verify_ring(r);
+    places_of(r, "key", at);
+    expect_put(r, "key", "value", true);
+    rest(r, 1000);
+    damage(r, at[2], "key"); /* As if it had missed the write, and the hint had been lost. */
+    bool is_down = seed_of(r) % 2;
+    if (is_down)
+        crash(r, at[3]);
+    for (uint32_t node = 1; node <= 7; node++)
+        slow_link(r, at[3], node, 400);
+    lose(r, at[0]);
+    lose(r, at[1]);
+    for (uint32_t round = 0; round < 12; round++) {
+        rest(r, 5000);
+        expect(r, may_be_stored(r, "key"), "no strict read misses the write");
+    }
+    if (is_down)
+        start(r, at[3]);
+    expect_members(r, 5, 300000);
+    expect_value(r, "key", "value", true);
+}
+SCENARIO(half_of_the_disks_are_lost, 7,
+         "two of four replicas are removed, and only one survivor has a write");
 
 static void store_restored(struct run *r)
 {

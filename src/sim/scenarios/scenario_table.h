@@ -41,6 +41,7 @@
     X(leave_under_load)              \
     X(three_joins_at_once)           \
     X(remove_dead)                   \
+    X(half_of_the_disks_are_lost)    \
     X(replace_wiped)                 \
     X(snapshots_of_all_disks)        \
     X(snapshot_with_a_hint)          \

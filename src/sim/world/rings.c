@@ -176,7 +176,7 @@ const struct ring *sim_ring(const struct sim *s)
 
 uint32_t sim_spare_disks(const struct sim *s)
 {
-    return sim_ring(s) ? (sim_ring(s)->homes - 1) / 2 : 0;
+    return sim_ring(s) ? sim_ring(s)->homes / 2 : 0;
 }
 
 uint32_t sim_member(const struct sim *s, uint32_t node)

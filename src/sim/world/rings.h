@@ -15,7 +15,7 @@ void sim_rings_deinit(struct sim *s);
 /* The newest ring that any node has ever adopted; NULL: none yet. */
 const struct ring *sim_ring(const struct sim *s);
 
-/* How many disks a key can lose under that ring, while a majority of its replicas keeps its data. */
+/* How many disks a key can lose under that ring, while every majority of its replicas keeps a copy of its data. */
 uint32_t sim_spare_disks(const struct sim *s);
 
 /* The member that a process is, with the store it has now, in the newest ring: also one that joins or leaves.
