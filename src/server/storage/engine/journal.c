@@ -5,7 +5,7 @@
  * One batch holds an entry, the rows that the hand passes for it, and the deletes of entries that are done. So after a
  * crash at any point the entries that are there, added in order, give the sorter as it was.
  *
- * The merge law has no order, so any row may as well go to the data family at once, and those do that gain nothing
+ * Replicas may merge rows in any order (model/row.h), so a row goes to the data family at once if it gains nothing
  * here. Only a row that is taken away must not wait here meanwhile, or it would come back: journal_settle.
  *
  * The family is made when the store gets busy, and dropped when it is closed. So a release that knows no journal opens
