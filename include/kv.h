@@ -299,9 +299,9 @@ struct kv_result {
     uint8_t kind;    /* Since 0.4.0. The enum kv_kind (kv_causal.h) of the key that a get has found. */
     /* Since 0.5.0. No majority has ordered this put or delete, so it is merged by timestamp (docs/guarantees.md). */
     bool unordered;
-    /* Since 0.8.0. The time, on the clock of kv_time_ms, at which a get or an update first asked the nodes. Compare an expiry
+    /* Since 0.8.0. The low 32 bits of kv_time_ms when a get or an update first asked the nodes; 0: unknown. Compare an expiry
      * inside the value with this time and not with the present, because a later write may have renewed it. */
-    uint64_t asked_ms;
+    uint32_t asked_mark;
 };
 
 typedef void (*kv_result_fn)(const struct kv_result *result, void *arg);

@@ -90,7 +90,8 @@ struct kv_event {
     /* Since 0.6.0. An error if a put's value is a Redis collection that cannot be returned, such as KV_E_TOO_LARGE or
      * KV_E_CORRUPT. `value` is then only the collection's header, which no write accepts. */
     int status;
-    /* Since 0.8.0. As in struct kv_result: the time of a put's version, or of the watch's beginning if that is later. */
+    /* Since 0.8.0. The time at which to judge an expiry inside a put's value: that of its version, or of the watch's
+     * beginning if that is later. */
     uint64_t asked_ms;
 };
 

@@ -142,11 +142,11 @@ struct kv_txn_result {
     /* If aborted: the index of a condition that does not hold, and the state of its key. */
     uint32_t failed;
     struct kv_txn_entry actual;
-    uint32_t us;       /* The time from the call to the result. */
-    uint32_t attempts; /* More than 1 if libkv had to start the transaction again. */
-    uint8_t acked;     /* If committed: each write is on at least this many replicas. */
-    bool unordered;    /* Only with KV_TXN_PUBLISH (kv_gateway.h). Since 0.5.0. */
-    uint64_t asked_ms; /* As in struct kv_result. Since 0.8.0. */
+    uint32_t us;         /* The time from the call to the result. */
+    uint32_t attempts;   /* More than 1 if libkv had to start the transaction again. */
+    uint8_t acked;       /* If committed: each write is on at least this many replicas. */
+    bool unordered;      /* Only with KV_TXN_PUBLISH (kv_gateway.h). Since 0.5.0. */
+    uint32_t asked_mark; /* As in struct kv_result. Since 0.8.0. */
 };
 
 typedef void (*kv_txn_fn)(const struct kv_txn_result *result, void *arg);

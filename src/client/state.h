@@ -211,6 +211,7 @@ struct client_request {
     struct blob *key;
     struct row row; /* put: minted at the first sending, never again */
     uint64_t ttl_ms;
+    uint64_t asked_ms; /* When a get or an update first asked the nodes; 0 until then. */
     struct blob *after_key;
     struct update update;
     struct causal_request causal;
@@ -532,7 +533,7 @@ struct client_slot *client_id_slot(const struct client *c, uint64_t id); /* NULL
 uint8_t client_id_number(uint64_t id);
 struct try *client_try_find(struct client *c, const struct client_node *p, uint64_t id);
 void client_try_mint(struct client *c, uint64_t now_us, struct client_request *r);
-/* Returns the cluster's time. The first call for a request also stores it in the result's `asked_ms`. */
+/* Returns the cluster's time. The first call for a request also stores it in the request's `asked_ms`. */
 uint64_t client_try_note_question(const struct client *c, uint64_t now_us, struct client_request *r);
 void client_try_begin(struct client *c, uint64_t now_us, struct client_request *r, struct client_node *p);
 /* How long its answer is waited for before another one is begun. */

@@ -3,6 +3,7 @@
 #include "base/mutant.h"
 #include "base/assert.h"
 #include "base/prefetch.h"
+#include "base/question_time.h"
 #include "client/paged.h"
 #include "client/state.h"
 #include "client/value_limit.h"
@@ -222,8 +223,9 @@ void client_try_mint(struct client *c, uint64_t now_us, struct client_request *r
 uint64_t client_try_note_question(const struct client *c, uint64_t now_us, struct client_request *r)
 {
     uint64_t hlc = client_clock_peek(&c->clock, now_us);
-    if (!r->done.result.asked_ms)
-        r->done.result.asked_ms = hlc_to_ms(hlc);
+    if (!r->asked_ms)
+        r->asked_ms = hlc_to_ms(hlc);
+    r->done.result.asked_mark = question_mark(r->asked_ms);
     return hlc;
 }
 

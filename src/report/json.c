@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/question_time.h"
 #include "report/datacenters.h"
 #include "report/health.h"
 #include "report/health_datacenters.h"
@@ -119,13 +120,15 @@ bool stamp_parse(const char *text, struct kv_stamp *out)
     return true;
 }
 
-json_t *json_result(struct bytes key, const struct kv_result *r, bool with_value)
+json_t *json_result(struct bytes key, const struct kv_result *r, bool with_value, uint64_t now_ms)
 {
     char stamp[40];
     json_t *o =
         json_pack("{s:s, s:o}", "status", kv_error_word(r->status), "key", json_bytes(key.data, key.len));
     if (with_value)
-        json_object_set_new(o, "value", json_value(bytes_of(r->value, r->value_len), r->asked_ms));
+        json_object_set_new(
+            o, "value",
+            json_value(bytes_of(r->value, r->value_len), question_time_ms(r->asked_mark, now_ms)));
     json_object_set_new(o, "coordinator", json_string(r->coordinator));
     json_object_set_new(o, "asked", json_integer(r->asked));
     json_object_set_new(o, "acked", json_integer(r->acked));

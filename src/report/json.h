@@ -21,7 +21,7 @@ int json_base64(const char *text, struct buf *out);
 json_t *json_value(struct bytes value, uint64_t now_ms);
 void json_print(json_t *object); /* one line on standard output; takes the reference */
 
-json_t *json_result(struct bytes key, const struct kv_result *r, bool with_value);
+json_t *json_result(struct bytes key, const struct kv_result *r, bool with_value, uint64_t now_ms);
 json_t *json_entry(const struct kv_scan_entry *e);
 json_t *json_event(const struct kv_event *e);
 json_t *json_status(const struct kv_status *s);

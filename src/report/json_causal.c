@@ -60,12 +60,12 @@ json_t *json_members(const struct kv_causal_result *r)
     return members;
 }
 
-json_t *json_causal_result(struct bytes key, const struct kv_causal_result *r)
+json_t *json_causal_result(struct bytes key, const struct kv_causal_result *r, uint64_t now_ms)
 {
     bool found = r->result.status == KV_OK;
     /* A script that reads only "value" must not get one sibling out of several. */
     bool has_value = !kind_is_mergeable(r->kind) || (r->kind == KV_KIND_CAUSAL && r->value_count == 1);
-    json_t *o = json_result(key, &r->result, found && has_value);
+    json_t *o = json_result(key, &r->result, found && has_value, now_ms);
     if (!found || !kind_is_mergeable(r->kind))
         return o;
     json_object_set_new(o, "type", json_string(kind_word(r->kind)));

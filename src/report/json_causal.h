@@ -38,7 +38,7 @@ json_t *json_siblings(const struct kv_causal_result *r);
 json_t *json_members(const struct kv_causal_result *r);
 
 /* The outcome of a read of any kind of key. For a plain key, this is json_result. */
-json_t *json_causal_result(struct bytes key, const struct kv_causal_result *r);
+json_t *json_causal_result(struct bytes key, const struct kv_causal_result *r, uint64_t now_ms);
 
 /* Adds "type", "vector" and "dots" to the description of one replica, if its key is mergeable. The dots are for display, so
  * their number and their values are truncated. */

@@ -1,6 +1,7 @@
 #include "round/key_expiry.h"
 
 #include "base/mutant.h"
+#include "base/question_time.h"
 #include "model/collection/expiry.h"
 
 static uint64_t time_of(uint64_t ttl_ms, bool until, uint64_t now_ms)
@@ -59,7 +60,8 @@ int key_expiry_write(struct kv_update *update, bool *until, struct bytes old_val
 uint64_t key_expiry_reading_time(const struct kv_result *r, uint64_t now_ms)
 {
     MUTANT(expiry_late_in_field, return now_ms);
-    return expiry_reading_time(bytes_of(r->value, r->value_len), r->asked_ms, now_ms);
+    return expiry_reading_time(bytes_of(r->value, r->value_len), question_time_ms(r->asked_mark, now_ms),
+                               now_ms);
 }
 
 bool key_expiry_is_empty(const struct kv_result *r, uint64_t now_ms)

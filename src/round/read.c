@@ -236,7 +236,7 @@ static void on_read_together(const struct kv_txn_result *r, void *arg)
                                               .value_len = entry->value_len,
                                               .stamp = entry->stamp,
                                               .ttl_ms = entry->expires_ms,
-                                              .asked_ms = r->asked_ms});
+                                              .asked_mark = r->asked_mark});
     }
     begin_if_filled(round, filled);
 }

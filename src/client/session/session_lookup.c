@@ -384,8 +384,8 @@ static void take_time(struct lookup *l, const struct client_request *r)
     const struct row *row = &r->causal.state;
     if (answer->status == KV_E_NOT_FOUND && !(row->flags & ROW_TOMBSTONE))
         l->passed_hlc = max_u64(l->passed_hlc, row->expires_hlc);
-    if (!l->result.asked_ms || answer->asked_ms < l->result.asked_ms)
-        l->result.asked_ms = answer->asked_ms;
+    if (!l->result.asked_ms || r->asked_ms < l->result.asked_ms)
+        l->result.asked_ms = r->asked_ms;
     l->result.hlc = max_u64(l->passed_hlc, hlc_from_ms(l->result.asked_ms));
 }
 

@@ -41,7 +41,7 @@ struct lookup_result {
     struct row row;
     bool by_majority;              /* A majority read returned `row`. */
     uint64_t hlc;                  /* `row` is dead if it has expired by this time. */
-    uint64_t asked_ms;             /* The earliest of its requests, as in struct kv_result. */
+    uint64_t asked_ms;             /* The earliest question of its requests. */
     uint64_t deadline_us;          /* The order's deadline, extended by any wait for a lock. */
     int refusal;                   /* why a request could not even be made; KV_OK: all could */
     struct client_request *source; /* The last request that contributed or failed; may be NULL. */

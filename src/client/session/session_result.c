@@ -1,6 +1,7 @@
 /* See session_result.h. */
 #include "client/session/session_result.h"
 
+#include "base/question_time.h"
 #include "client/state.h"
 #include "model/causal/causal.h"
 
@@ -28,7 +29,7 @@ int session_result_read(struct client *c, struct client_request *r, const struct
     struct kv_result *out = &r->done.result;
     int status = row_is_dead(row, found->hlc) ? KV_E_NOT_FOUND : KV_OK, rc = KV_OK;
     session_result_copy(r, found->source);
-    out->asked_ms = found->asked_ms;
+    out->asked_mark = question_mark(found->asked_ms);
     r->causal.ballot = stamp_cmp(found->ballot, row->stamp) > 0 ? found->ballot : (struct stamp){0};
     r->causal.guarded = found->guarded;
     if (r->done.is_causal)

@@ -165,7 +165,7 @@ struct txn {
     uint8_t lost_locks; /* Attempts that a node has aborted. Nodes wait longer after each. */
     uint64_t round_began_us, previous_round_began_us;
     uint64_t round_began_hlc; /* The `heard_hlc` of that moment. */
-    uint64_t asked_ms; /* The earliest of its steps, as in struct kv_result; 0 before the first answer. */
+    uint64_t asked_ms;        /* The earliest question of its steps; 0 before the first answer. */
     struct blob *commit_record;
 
     enum kv_txn_outcome outcome; /* 0: not decided. */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/failure.h"
+#include "base/question_time.h"
 #include "client/txn/txn_prelock.h"
 #include "model/clock.h"
 
@@ -117,7 +118,7 @@ void txn_result(struct txn *t, uint64_t now_hlc, struct kv_txn_result *out)
                                   .outcome = t->outcome,
                                   .actual.value = "",
                                   .attempts = t->attempts,
-                                  .asked_ms = t->asked_ms};
+                                  .asked_mark = question_mark(t->asked_ms)};
     if (t->outcome == KV_TXN_ABORTED) {
         out->failed = t->failed;
         out->actual = entry_of(&t->keys[t->conditions[t->failed].key], now_hlc);

@@ -153,8 +153,8 @@ static void take_answer(struct client *c, struct client_request *r)
     a->acked = result->acked;
     a->message = result->message;
     struct txn *t = &step->run->txn;
-    if (result->asked_ms && (!t->asked_ms || result->asked_ms < t->asked_ms))
-        t->asked_ms = result->asked_ms;
+    if (r->asked_ms && (!t->asked_ms || r->asked_ms < t->asked_ms))
+        t->asked_ms = r->asked_ms;
     if (r->value)
         limit_values(r);
     a->value = r->value ? blob_ref(r->value) : NULL;

@@ -13,6 +13,7 @@
  * while an evicted member is handing its rows back. A version is lost only if a last read misses it too. */
 #include <stdlib.h>
 
+#include "base/question_time.h"
 #include "client/state.h"
 
 enum doubt_step {
@@ -360,7 +361,7 @@ static enum doubt_outcome take_answer(struct client *c, struct kv_follower *f, c
     struct known_key *e = known_find(&f->known, key);
     if (!e || !e->live)
         return DOUBT_SETTLED;
-    if (known_had_expired(e, r->asked_ms)) {
+    if (known_had_expired(e, question_time_ms(r->asked_mark, hlc_to_ms(client_follow_hlc(c))))) {
         known_expire(&f->known, e, client_follow_hlc(c));
         return DOUBT_SETTLED;
     }

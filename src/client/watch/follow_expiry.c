@@ -4,6 +4,7 @@
  *
  * The read only decides whether the key has ended. A renewal is reported when the watched replica has it, like any other write. */
 #include "base/mutant.h"
+#include "base/question_time.h"
 #include "client/paged.h"
 #include "client/state.h"
 
@@ -67,7 +68,7 @@ static void take_check(struct client *c, struct kv_follower *f, struct bytes key
     uint64_t hlc = client_follow_hlc(c);
     if (!e || !e->live)
         return;
-    if (known_had_expired(e, r->asked_ms) && shows_end(c, f, e, r)) {
+    if (known_had_expired(e, question_time_ms(r->asked_mark, hlc_to_ms(hlc))) && shows_end(c, f, e, r)) {
         known_expire(&f->known, e, hlc);
         return;
     }

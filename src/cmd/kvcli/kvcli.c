@@ -98,7 +98,7 @@ int cli_fail_status(const struct cli *cli, int status, const char *message)
 int cli_fail(const struct cli *cli, const struct kv_result *r)
 {
     if (cli->json) {
-        json_t *o = json_result(buf_bytes(&cli->key), r, false);
+        json_t *o = json_result(buf_bytes(&cli->key), r, false, 0);
         /* Scripts take a stamp for the version of a value, so only --local shows that of a tombstone. */
         if (r->status == KV_E_NOT_FOUND && !(cli->given & OPT_LOCAL))
             json_object_del(o, "stamp");

@@ -87,7 +87,7 @@ static void on_value(const struct kv_causal_result *read, void *arg)
     if (!http_reserve_response(q, read->state.len ? read->state.len : value.len))
         return;
     if (q->explain) {
-        tell(q, r, json_causal_result(buf_bytes(&q->rest), read));
+        tell(q, r, json_causal_result(buf_bytes(&q->rest), read, gate_now_ms(q->gate)));
         return;
     }
     if (r->status != KV_OK) {
@@ -129,7 +129,7 @@ static void on_written(const struct kv_result *r, void *arg)
     bool deletes = q->route->run == http_delete;
     q->gate->metrics.unordered_writes += r->unordered;
     if (q->explain) {
-        tell(q, r, json_result(buf_bytes(&q->rest), r, false));
+        tell(q, r, json_result(buf_bytes(&q->rest), r, false, 0));
         return;
     }
     if (r->status != KV_OK && !(deletes && r->status == KV_E_NOT_FOUND)) {

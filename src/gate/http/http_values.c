@@ -5,6 +5,7 @@
  * the middle of the chunked body, which every HTTP client reports. */
 #include <stdlib.h>
 
+#include "base/question_time.h"
 #include "app/cursor.h"
 #include "report/json_causal.h"
 #include "report/json_text.h"
@@ -127,7 +128,7 @@ static void keep_value(struct values *v, struct slot *slot, const struct kv_resu
         check_memory(v, KV_E_NO_MEMORY);
     slot->stamp = r->stamp;
     slot->ttl_ms = r->ttl_ms;
-    slot->asked_ms = r->asked_ms;
+    slot->asked_ms = question_time_ms(r->asked_mark, gate_now_ms(v->gate));
     slot->kind = r->kind;
 }
 

@@ -6,6 +6,7 @@
 #include "base/heap.h"
 #include "base/list.h"
 #include "base/map.h"
+#include "base/question_time.h"
 #include "gate/watch/watch_budget.h"
 #include "gate/watch/watch_pool.h"
 
@@ -159,7 +160,8 @@ static void fail_read(struct key_watch *w)
 
 static bool had_expired(const struct key_watch *w, const struct kv_result *r)
 {
-    return w->state == KEY_PRESENT && w->expires_ms && w->expires_ms <= r->asked_ms;
+    return w->state == KEY_PRESENT && w->expires_ms &&
+           w->expires_ms <= question_time_ms(r->asked_mark, gate_now_ms(w->all->gate));
 }
 
 /* An older version counts only if no event overtook the read; then the cluster has lost the newer version. */

@@ -60,7 +60,7 @@ bool expiry_row_is_short(const struct expiry_summary *fields, uint64_t row_ms)
 uint64_t expiry_reading_time(struct bytes value, uint64_t asked_ms, uint64_t now_ms)
 {
     struct expiry_summary fields;
-    if (asked_ms == 0 || asked_ms >= now_ms || !expiry_summarize(value, asked_ms, &fields))
+    if (asked_ms >= now_ms || !expiry_summarize(value, asked_ms, &fields))
         return now_ms;
     return min_u64(now_ms, fields.next_ms - 1);
 }

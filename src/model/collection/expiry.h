@@ -48,8 +48,7 @@ bool expiry_summarize(struct bytes value, uint64_t now_ms, struct expiry_summary
 bool expiry_row_is_short(const struct expiry_summary *fields, uint64_t row_ms);
 
 /* Returns the time at which a reader judges the fields of `value`. A field that has expired since the reader asked for the value
- * may have been renewed, so the result is `now_ms` or the last moment before such an expiry. `asked_ms` is 0 for a value that no
- * request has brought. */
+ * may have been renewed, so the result is `now_ms` or the last moment before such an expiry. */
 uint64_t expiry_reading_time(struct bytes value, uint64_t asked_ms, uint64_t now_ms);
 
 /* Begins the table of the hash that starts at offset `start` of `to` and has just been written. The caller then appends

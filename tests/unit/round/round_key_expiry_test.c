@@ -139,14 +139,14 @@ static void a_shortened_row_is_written_with_a_time(void **state)
 static void a_field_that_expires_during_the_read_still_counts(void **state)
 {
     struct buf hash = make_hash(2000);
-    struct kv_result r = {.value = hash.data, .value_len = hash.len, .asked_ms = 1500};
+    struct kv_result r = {.value = hash.data, .value_len = hash.len, .asked_mark = 1500};
     assert_int_equal(key_expiry_reading_time(&r, 1800), 1800);
     assert_int_equal(key_expiry_reading_time(&r, 5000), 1999);
     assert_false(key_expiry_is_empty(&r, 5000));
-    r.asked_ms = 2000;
+    r.asked_mark = 2000;
     assert_int_equal(key_expiry_reading_time(&r, 5000), 5000);
     assert_true(key_expiry_is_empty(&r, 5000));
-    r.asked_ms = 0; /* A remembered value is judged at the present time, and validated later. */
+    r.asked_mark = 0; /* A remembered value is judged at the present time, and validated later. */
     assert_true(key_expiry_is_empty(&r, 5000));
     buf_deinit(&hash);
 }

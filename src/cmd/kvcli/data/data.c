@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/question_time.h"
 #include "model/collection/collection.h"
 #include "app/file.h"
 #include "app/locality.h"
@@ -78,7 +79,7 @@ int cli_finish(struct cli *cli, const struct kv_result *r, bool with_value)
     if (r->status != KV_OK)
         return cli_fail(cli, r);
     if (cli->json)
-        json_print(json_result(buf_bytes(&cli->key), r, with_value));
+        json_print(json_result(buf_bytes(&cli->key), r, with_value, kv_time_ms(cli->kv)));
     return EXIT_OK;
 }
 
@@ -156,7 +157,7 @@ void cli_print_single_value(const struct cli *cli, const struct kv_result *r)
               "printed as JSON\n",
               stderr);
     if (kind != COLLECTION_NONE) {
-        json_print(json_value(value, r->asked_ms));
+        json_print(json_value(value, question_time_ms(r->asked_mark, kv_time_ms(cli->kv))));
         return;
     }
     fwrite(value.data, 1, value.len, stdout);

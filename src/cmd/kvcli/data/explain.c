@@ -79,7 +79,7 @@ static int report(struct cli *cli, const char *what, const char *key, const stru
 {
     json_t *replicas = kind_is_mergeable(r->kind) ? replica_versions_fetch(cli) : NULL;
     if (cli->json) {
-        json_t *o = json_result(buf_bytes(&cli->key), &r->result, false);
+        json_t *o = json_result(buf_bytes(&cli->key), &r->result, false, 0);
         json_object_set_new(o, "trace", json_trace(&r->result));
         if (replicas)
             json_object_set(o, "copies", replicas);

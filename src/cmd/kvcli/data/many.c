@@ -3,6 +3,7 @@
 
 #include "base/failure.h"
 #include "base/number.h"
+#include "base/question_time.h"
 #include "cmd/kvcli/key.h"
 #include "cmd/kvcli/data/mergeable.h"
 #include "cmd/kvcli/paged/print.h"
@@ -43,9 +44,10 @@ void cli_print_value(struct cli *cli, const struct kv_key *key, const struct kv_
     if (kind_is_mergeable(r->kind))
         cli_list_mergeable(cli, bytes, exit);
     else if (cli->json)
-        json_print(json_result(bytes, r, true));
+        json_print(json_result(bytes, r, true, kv_time_ms(cli->kv)));
     else if (key_print(bytes, false, text) == KV_OK && buf_append_byte(text, '\t') == KV_OK &&
-             append_value(bytes_of(r->value, r->value_len), r->asked_ms, text) == KV_OK &&
+             append_value(bytes_of(r->value, r->value_len),
+                          question_time_ms(r->asked_mark, kv_time_ms(cli->kv)), text) == KV_OK &&
              buf_append_byte(text, '\n') == KV_OK)
         fwrite(text->data, 1, text->len, stdout);
 }

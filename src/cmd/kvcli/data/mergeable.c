@@ -38,7 +38,7 @@ static int print_lines(const struct cli *cli, struct bytes label, const struct k
 static int print_read(const struct cli *cli, const struct kv_causal_result *r)
 {
     if (cli->json) {
-        json_print(json_causal_result(buf_bytes(&cli->key), r));
+        json_print(json_causal_result(buf_bytes(&cli->key), r, kv_time_ms(cli->kv)));
         return EXIT_OK;
     }
     if (r->kind == KV_KIND_COUNTER) {
@@ -68,7 +68,7 @@ static void print_write(const struct cli *cli, enum kv_causal_action action, con
                                                   : NULL;
     int64_t number = action == KV_COUNTER_ADD ? r->total : (int64_t)r->changed;
     if (cli->json) {
-        json_t *o = json_result(buf_bytes(&cli->key), &r->result, false);
+        json_t *o = json_result(buf_bytes(&cli->key), &r->result, false, 0);
         if (field)
             json_object_set_new(o, field, json_integer(number));
         json_print(o);
@@ -127,7 +127,7 @@ static void on_listed(const struct kv_causal_result *r, void *arg)
     struct listed_key *listed = arg;
     struct bytes key = bytes_of(listed->data, listed->len);
     if (r->result.status == KV_OK && listed->cli->json)
-        json_print(json_causal_result(key, r));
+        json_print(json_causal_result(key, r, kv_time_ms(listed->cli->kv)));
     else if (r->result.status == KV_OK)
         raise_exit(listed->exit, print_lines(listed->cli, key, r));
     else if (r->result.status != KV_E_NOT_FOUND) /* A key that was deleted meanwhile is left out. */

@@ -13,7 +13,7 @@ struct printing {
     struct bytes key;
     enum print_form form;
     struct cli_progress progress;
-    uint64_t asked_ms; /* As in struct kv_result. */
+    uint64_t asked_ms; /* The time at which the fields of a hash are judged. */
     int exit;
 };
 
