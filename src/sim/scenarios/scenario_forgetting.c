@@ -349,11 +349,14 @@ SCENARIO(verdict_table_fills, 5,
 
 /* ---- Restarts ---- */
 
-/* The first round lets the durable bound on the promises run out before the proposer's one-round path does. */
+/* The first round lets the durable bound on the promises run out before the proposer's one-round path does. That path lasts
+ * for four round trips, so one replica is far away. */
 static void put_after_restarts(struct run *r)
 {
     struct stage t = stage_of(r);
     struct writer w = {.kv = sim_kv_create(t.sim)};
+    slow_link(r, t.homes[2], t.homes[0], 380);
+    rest(r, 20000);
     expect(r, succeeds(&t, append(&t, t.homes[0], "other", ".")), "the replicas give a promise");
     rest(r, 900);
     expect(r, writer_update(r, &w, t.homes[0], INCREMENT) == KV_OK, "the first replica increments the key");

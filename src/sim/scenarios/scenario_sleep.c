@@ -28,6 +28,8 @@ static void proposer_sleeps(struct run *r)
     struct writer w = {.kv = sim_kv_create(r->sim)}, late = {.kv = sim_kv_create(r->sim)};
     rest(r, 4000);
     places_of(r, "k", at);
+    slow_link(r, at[2], at[0], 380); /* A streak lasts for four round trips to the farthest replica. */
+    rest(r, 20000);
     begin_addition(&w, at[0]);
     expect(r, writer_await(r, &w) == KV_OK, "an addition begins a streak");
     faults_begin(r->faults, FAULT_SLEEP, at[0], 0, 5000000);
