@@ -1,6 +1,7 @@
 /* What the files of the core share: the handle, its nodes, its requests. Private to this folder.
  *
- *     client.c   the handle: options, events and effects in and out, timers
+ *     client.c   the handle: options, events, timers
+ *     effects.c  the queue of effects for the shell
  *     node.c     one node: dialling, welcome, silence, its queue of tries
  *     ring.c     the ring as the cluster tells it: members to nodes, placement when it is needed
  *     lineage.c  whether that ring still describes the cluster
@@ -394,7 +395,7 @@ static inline bool client_has_home(const struct client_request *r)
     return r->done.op == CLIENT_GET || client_is_write(r);
 }
 
-/* client.c */
+/* effects.c */
 struct client_effect *client_effect_add(struct client *c, enum client_effect_type type, uint32_t node);
 struct message *client_send(struct client *c, const struct client_node *p, enum message_type type,
                             uint64_t id);

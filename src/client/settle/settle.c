@@ -18,6 +18,11 @@ void client_settle_init(struct settle *s)
     *s = (struct settle){.look_us = UINT64_MAX};
 }
 
+uint32_t client_unsettled(const struct client *c)
+{
+    return c->late_count + c->own_count;
+}
+
 void client_settle_welcome(struct client_node *p, bool takes_settled)
 {
     p->settle = (struct settle_conn){.state = takes_settled ? SETTLE_UNUSED : SETTLE_UNSUPPORTED};

@@ -564,7 +564,13 @@ void node_written(struct node *n, const struct event *in); /* of an operation of
 const struct step *step_of(struct node *n);                /* of the step that is running */
 /* Ends the process; `text` is static or in the outbox's arena. */
 void node_exit(struct node *n, int status, const char *text);
-bool log_may(struct node *n, struct log_limit *limit);
+static inline bool log_may(struct node *n, struct log_limit *limit)
+{
+    if (!log_allowed(n->now.mono_us, &limit->last_us, &limit->suppressed))
+        return false;
+    limit->suppressed = 0;
+    return true;
+}
 
 static inline uint32_t table_limit(const struct node *n, uint32_t usual)
 {

@@ -169,14 +169,6 @@ int node_hint_total(struct node *n, uint32_t member, uint64_t count, uint64_t by
 
 /* ---- small things for all files ---- */
 
-bool log_may(struct node *n, struct log_limit *limit)
-{
-    if (!log_allowed(n->now.mono_us, &limit->last_us, &limit->suppressed))
-        return false;
-    limit->suppressed = 0;
-    return true;
-}
-
 void node_exit(struct node *n, int status, const char *text)
 {
     struct effect *e = outbox_add(n->out, EF_EXIT);
