@@ -90,6 +90,9 @@ static void far_conditional_writes(struct run *r)
                 slow_link(r, from, to, round_trip_ms / 2);
         expect(r, round_trips_to_add(r, kv, key, round_trip_ms) == 2,
                "the first write takes two round trips");
+        rest(r,
+             20000); /* The one-round path lasts for four round trips, as the proposer has measured them. */
+        expect(r, round_trips_to_add(r, kv, key, round_trip_ms) == 2, "a write after a pause prepares again");
         expect(r, round_trips_to_add(r, kv, key, round_trip_ms) == 1, "the next write takes one round trip");
     }
     sim_kv_destroy(kv);
