@@ -1,4 +1,4 @@
-"""Renews a key and a hash field, while their readers, the readers' coordinator and the holder pause in turn for longer than the TTL.
+"""Renews a key and a hash field, while readers, coordinator and holder pause in turn for longer than the TTL.
 
 A pause must begin while a read is in flight, so the readers send their requests back to back just before it.
 """

@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 
 @dataclass
 class Renewals:
-    """A renewal keeps the lease from its acknowledgement until one TTL after its sending, less the error of the clocks."""
+    """A renewal keeps the lease from its acknowledgement until one TTL after its sending, less the clocks' error."""
     ttl_s: float
     clock_error_s: float
     spans: list[tuple[float, float]] = field(default_factory=list)  # In the order of their beginnings.

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """No interface reports a lease as absent while its holder renews it in time. Prints TAP.
 
-usage: leases.py paused CLUSTER_DIR DNS_PORT REDIS_PORT:HTTP_PORT...   the readers pause while their answers are on the way
+usage: leases.py paused CLUSTER_DIR DNS_PORT REDIS_PORT:HTTP_PORT...   the readers pause with answers on the way
        leases.py slow REDIS_PORT:HTTP_PORT...                          a coordinator hears the replicas late
        leases.py steady REDIS_PORT:HTTP_PORT...                        reads at all gateways until SIGTERM
 
@@ -107,7 +107,8 @@ def gateway_readers(redis, web):
         "EXISTS of two keys": redis_reader(redis, lambda count: count == 2, ("EXISTS", KEY, HASH)),
         "HGET of the only field": redis_reader(redis, mine, ("HGET", HASH, "f")),
         "HGETALL": redis_reader(redis, mine, ("HGETALL", MIXED)),
-        "a script on a field": redis_reader(redis, mine, ("EVAL_RO", "return redis.call('HGET', KEYS[1], 'f')", 1, MIXED)),
+        "a script on a field": redis_reader(
+            redis, mine, ("EVAL_RO", "return redis.call('HGET', KEYS[1], 'f')", 1, MIXED)),
         "MULTI": redis_reader(redis, lambda both: both == [b"mine", b"mine"],
                               ("MULTI",), ("GET", KEY), ("HGET", HASH, "f"), ("EXEC",)),
         "HTTP GET": http_reader(web, "mine", f"/kv/{KEY}"),
@@ -233,7 +234,8 @@ def slow(gateways):
         sys.exit(f"the holder could not renew its lease in time, or a request kept failing: {answers}")
     for words, answer in zip(commands, answers):
         found = KEY if words[0] == "scan" else "mine"
-        equals(f"'{' '.join(words)}' finds the lease at a slow coordinator", found, found if found in answer.split() else answer)
+        equals(f"'{' '.join(words)}' finds the lease at a slow coordinator",
+               found, found if found in answer.split() else answer)
 
 
 def steady(gateways):
