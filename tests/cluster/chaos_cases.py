@@ -175,8 +175,8 @@ def run_without_nodes(only, judge=lambda *_: None):
         return status, printed.getvalue()
 
 
-for only, expected in ((["partition"], "Faults: 1 of 11 kinds ran (partition). --only excludes 10."),
-                       (["kill", "pause"], "A longer run adds: "), (["nothing"], "Faults: 0 of 11")):
+for only, expected in ((["partition"], "Faults: 1 of 12 kinds ran (partition). --only excludes 11."),
+                       (["kill", "pause"], "A longer run adds: "), (["nothing"], "Faults: 0 of 12")):
     equals(f"the shortest run of {only} reports '{expected}'", True, expected in run_without_nodes(only)[1])
 
 

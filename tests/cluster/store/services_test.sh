@@ -102,7 +102,9 @@ has_events() { [ "$(grep "^$1 " events | sort -u | wc -l)" -ge 40 ]; }
 soon "a second watch sees them" 30 has_events put
 before=$(lines_of runs)
 must cluster pause 1 2 3 4 5
-soon "the cluster hangs until every key has expired" 30 has_events expired
+sleep 6 # Every TTL ends meanwhile, which no client can observe.
+refutes() { ! "$@"; }
+check "a watch does not report expiries that it cannot confirm" refutes has_events expired
 kill -- "-${SCRIPTS[-1]}"
 must cluster resume 1 2 3 4 5
 soon "the service that died during the outage is removed" 60 unconfigured $((FRONT + 41))
