@@ -154,6 +154,7 @@ launch() {
     mkdir -p "$dir/data"
     how=(--initial "$(initial)")
     if [ -e "$DIR/founded" ] && lost_data "$i"; then
+        [ -n "$(other_addrs "$i")" ] || die "the data of n$i is gone, and no other node has it; '$(line clean)' deletes the cluster"
         say "warning: the data of n$i is gone, so it rejoins empty; writes that no other node has are lost" >&2
     fi
     # The node may be stopped before it is admitted, and its directory is then no longer empty.

@@ -84,7 +84,7 @@ static void see_to_gaps(struct node *n)
     if (d->look_at == 0 && n->ring->homes == 1)
         outbox_log(n->out, LOG_ERROR,
                    "event=rows_gone text=\"the rows in the damaged part of the store are lost for good, "
-                   "because the replication factor is 1; restore them from a backup\"");
+                   "because they had no other replica; restore them from a backup\"");
     d->mending = d->loss;
     for (; d->look_at < n->partitions; d->look_at++) {
         bool damaged = gaps_in(&d->gaps, run_of(n, d->look_at, d->look_at));

@@ -141,7 +141,7 @@ int damage_refusal(char error[STORE_ERROR_MAX], const char *dir, const char *det
     snprintf(
         error, STORE_ERROR_MAX,
         "the store in %s is damaged and may have lost acknowledged writes; move the directory away and start "
-        "the node with --join to replace it (%s)",
+        "the node with --join to replace it, or restore a backup if no other replica is left (%s)",
         dir, detail);
     return KV_E_CORRUPT;
 }

@@ -74,7 +74,9 @@ int synced_open(struct store *s, const struct store_options *options, char error
     close(dir);
     MUTANT(synced_ignored, return KV_OK);
     MUTANT(synced_refuses_garbled, is_repaired = false);
-    if (s->synced.sequence <= s->written || is_repaired)
+    if (s->synced.sequence <= s->written)
+        return KV_OK;
+    if (is_repaired && !(options->is_only_replica && options->is_only_replica(s)))
         return KV_OK;
     if (!options->accepts_rollback || !options->accepts_rollback(s, options->rollback_arg))
         return refuse(s, error);

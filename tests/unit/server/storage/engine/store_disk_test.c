@@ -154,6 +154,25 @@ static bool answer(struct store *s, const void *verdict)
     return *(const bool *)verdict;
 }
 
+static bool always(struct store *s)
+{
+    return true;
+}
+
+static void a_garbled_end_of_the_only_replica_is_refused(void **state)
+{
+    struct scene sc;
+    struct store *s;
+    char error[STORE_ERROR_MAX];
+    const struct store_options options = {.is_only_replica = always};
+    crash(&sc, *state, LAST_SYNCED);
+    flip_bit(sc.log, sc.end - 10, 2);
+    for (int start = 0; start < 2; start++) {
+        assert_int_equal(store_open(sc.dir, &options, &s, error), KV_E_CORRUPT);
+        assert_non_null(strstr(error, "lost synced writes"));
+    }
+}
+
 static void an_accepted_loss_is_not_reported_again(void **state)
 {
     struct scene sc;
@@ -343,6 +362,7 @@ int main(void)
         CASE(a_later_sync_is_recorded),
         CASE(an_unsynced_end_may_be_lost),
         CASE(a_garbled_end_is_still_repaired),
+        CASE(a_garbled_end_of_the_only_replica_is_refused),
         CASE(only_rows_are_repaired),
         CASE(an_accepted_loss_is_not_reported_again),
         CASE(a_foreign_record_is_ignored),
