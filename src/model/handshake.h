@@ -30,6 +30,7 @@ struct msg_hello {
     const char *datacenter; /* The data centre that a client has named; NULL or empty if it has named none. */
     bool reads_datacenters; /* The sender decodes rings that have data centres. */
     bool settles;           /* The client follows its direct writes with MSG_SETTLED. */
+    bool was_refused;       /* The store was refused as outdated before this start from a snapshot. */
 };
 
 struct msg_welcome {
@@ -43,6 +44,7 @@ struct msg_welcome {
     uint32_t farthest_us; /* the round trip to the sender's farthest peer; 0: not said */
     bool repeats_welcome; /* A client may repeat its HELLO to sample the time. */
     bool takes_settled;   /* A client may send MSG_SETTLED. An older node would close the connection. */
+    bool was_refused;     /* As in HELLO. */
     uint64_t ring_hash;
     uint32_t value_max_bytes;
     uint64_t sequence;  /* as in HELLO */

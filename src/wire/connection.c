@@ -33,6 +33,7 @@ static void hello_encode(struct encoder *e, const struct message *m)
     body.datacenter = wire_text(hello->datacenter);
     body.reads_datacenters = hello->reads_datacenters;
     body.settles = hello->settles;
+    body.was_refused = hello->was_refused;
     wire_put_body(e, &body);
 }
 
@@ -62,6 +63,7 @@ static void hello_decode(struct decoder *d, const void *body, struct message *m)
         .datacenter = wire_take_name(d, b->datacenter, WIRE_NAME_OR_EMPTY),
         .reads_datacenters = b->reads_datacenters != 0,
         .settles = b->settles != 0,
+        .was_refused = b->was_refused != 0,
     };
 }
 
@@ -85,6 +87,7 @@ static void welcome_encode(struct encoder *e, const struct message *m)
     body.farthest_us = welcome->farthest_us;
     body.repeats_welcome = welcome->repeats_welcome;
     body.takes_settled = welcome->takes_settled;
+    body.was_refused = welcome->was_refused;
     body.ring_hash = welcome->ring_hash;
     body.value_max_bytes = welcome->value_max_bytes;
     body.sequence = welcome->sequence;
@@ -137,6 +140,7 @@ static void welcome_decode(struct decoder *d, const void *body, struct message *
         .farthest_us = b->farthest_us,
         .repeats_welcome = b->repeats_welcome != 0,
         .takes_settled = b->takes_settled != 0,
+        .was_refused = b->was_refused != 0,
         .ring_hash = b->ring_hash,
         .value_max_bytes = wire_take_u32(d, b->value_max_bytes, VALUE_MAX_CEILING_BYTES),
         .sequence = b->sequence,

@@ -191,6 +191,7 @@ static int make_node(const struct kvd_options *o, const struct boot *boot, const
         .promises = buf_bytes(&boot->promises),
         .returns = buf_bytes(&boot->returns),
         .snapshot = buf_bytes(&boot->snapshot),
+        .was_refused = boot->was_refused,
         .support = buf_bytes(&boot->support),
         .floors = buf_bytes(&boot->floors),
         .doubts = buf_bytes(&boot->doubts),
@@ -400,7 +401,8 @@ static int run(const struct kvd_options *o, const struct log *log, char **argv)
                                .create = true,
                                .compacts_later = true,
                                .accepts_rollback = o->snapshots[0] ? boot_label_is_new : NULL,
-                               .rollback_arg = o->snapshots};
+                               .rollback_arg = o->snapshots,
+                               .is_only_replica = boot_is_only_replica};
     uint64_t rows = 0;
     enum node_fate fate = NODE_RESTARTS;
     int status = 1;
@@ -416,6 +418,7 @@ static int run(const struct kvd_options *o, const struct log *log, char **argv)
     rc = store_open(o->data, &so, &store, error);
     if (rc == KV_OK && o->index == INDEX_OFF)
         rc = drop_index(log, store, error);
+    bool was_stale = rc == KV_OK && boot_is_stale(store);
     if (rc == KV_OK)
         rc = accept_snapshot(o, log, store);
     if (rc != KV_OK)
@@ -423,6 +426,7 @@ static int run(const struct kvd_options *o, const struct log *log, char **argv)
     rc = boot_load(store, o->cluster, &boot, error);
     if (rc != KV_OK)
         goto fail;
+    boot.was_refused = was_stale && !boot_is_stale(store);
     struct addr addr = find_own_addr(o, &boot);
     rc = make_node(o, &boot, &addr, &node, error);
     if (rc != KV_OK)

@@ -133,7 +133,7 @@ static struct verdict judge_by_ring(struct node *n, const struct message *hello,
 /* Checked last: a process that is refused must not count as the store's newest. */
 static struct verdict judge_store(struct node *n, const struct msg_hello *h)
 {
-    if (!n->ring || stores_began(n, h->store_id, h->generation, h->sequence))
+    if (!n->ring || stores_began(n, h->store_id, h->generation, h->sequence, h->was_refused))
         return welcome;
     return (struct verdict){KV_E_STALE_STORE,
                             arena_printf(&n->out->arena,
@@ -214,6 +214,10 @@ static struct verdict judge(struct node *n, const struct message *m, uint32_t *m
                                     arena_printf(&n->out->arena, "this is cluster %s", n->cluster)};
         if (n->stopping)
             return (struct verdict){KV_E_UNAVAILABLE, "this node is stopping"};
+        if (snapshot_is_refused(n))
+            return (struct verdict){
+                KV_E_UNAVAILABLE,
+                "the other nodes refuse this node's data directory as outdated; see its log"};
         if (n->conns.clients >= CLIENTS_MAX)
             return (struct verdict){KV_E_OVERLOADED, "too many clients"};
         return welcome;
@@ -244,6 +248,7 @@ static void say_welcome(struct node *n, uint64_t conn, uint64_t id, uint32_t mem
         .ring_hash = n->ring ? n->ring->hash : 0,
         .value_max_bytes = n->value_max_bytes,
         .sequence = n->sequence,
+        .was_refused = n->snapshot.was_refused,
         .durable = n->replica.durable,
         .takes_rows = n->topology != TOPOLOGY_CENTRAL,
         .gives_rows = true,

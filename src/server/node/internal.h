@@ -324,6 +324,7 @@ struct store_seen {
     uint64_t began;      /* sequence with which it began */
     uint64_t newest;     /* the largest that was acknowledged, restarts included */
     uint64_t epoch;      /* of its ring, if the member is given up and has said it; not written */
+    bool has_refused;    /* This process has refused an outdated copy of the store. */
 };
 
 struct stores {
@@ -334,7 +335,8 @@ struct stores {
 };
 
 /* A process introduces itself with a member's store. False: the store is older than it was. */
-bool stores_began(struct node *n, uint64_t store_id, uint64_t generation, uint64_t sequence);
+bool stores_began(struct node *n, uint64_t store_id, uint64_t generation, uint64_t sequence,
+                  bool was_refused);
 void stores_acknowledged(struct node *n, const struct peer *p, uint64_t sequence);
 
 /* Which ring a member that is given up says it has on disk; 0: it has not said. */

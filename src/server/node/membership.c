@@ -51,7 +51,8 @@ static void log_denial(struct node *n)
 static bool concerns_us(const struct node *n, const struct message *m)
 {
     bool hub = m->type >= MSG_HEARTBEAT && m->type <= MSG_LIST;
-    return roster_runs(&n->members) && hub == (n->members.hub != NULL) && !n->stopping;
+    return roster_runs(&n->members) && hub == (n->members.hub != NULL) && !n->stopping &&
+           !snapshot_is_unconfirmed(n);
 }
 
 enum carrier { BY_DATAGRAM, BY_COPY };
@@ -125,6 +126,8 @@ void membership_message(struct node *n, struct endpoint from, const struct messa
 void membership_leave(struct node *n)
 {
     uint32_t first = n->out->count;
+    if (snapshot_is_unconfirmed(n))
+        return;
     roster_leave(&n->members, n->now, n->out);
     probe_path_copy(n, first, NULL, 0);
 }

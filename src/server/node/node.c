@@ -92,7 +92,7 @@ static int restore_words(struct node *n, const struct node_config *config, char 
     if (rc == KV_OK)
         rc = aside_restore(n, config->returns);
     if (rc == KV_OK)
-        rc = snapshot_restore(n, config->snapshot);
+        rc = snapshot_restore(n, config->snapshot, config->was_refused);
     if (rc == KV_OK && n->paxos && config->paxos.len)
         rc = paxos_restore(n->paxos, config->paxos);
     if (rc == KV_E_CORRUPT)

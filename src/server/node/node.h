@@ -116,6 +116,7 @@ struct node_config {
     struct bytes promises;  /* META_PROMISES; empty: none */
     struct bytes returns;   /* META_RETURNS; empty: none */
     struct bytes snapshot;  /* META_SNAPSHOT; empty: none */
+    bool was_refused;       /* This start has replaced SNAPSHOT_STALE by SNAPSHOT_WAITING. */
     struct bytes doubts;    /* META_DOUBTS; empty: none */
     struct bytes floors;    /* META_FLOORS; empty: none */
     struct bytes locks;     /* META_LOCKS; empty: none */

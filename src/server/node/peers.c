@@ -297,6 +297,7 @@ void peers_say_hello(struct node *n, struct peer *p)
         .generation = n->generation,
         .addr = n->addr,
         .sequence = n->sequence,
+        .was_refused = n->snapshot.was_refused,
         .topology = (uint8_t)n->topology,
         .hub = n->hub,
         .sets_aside = true,
@@ -411,7 +412,7 @@ static void welcomed(struct node *n, struct peer *p, const struct message *m)
         support_disconnect(n, p);
         return;
     }
-    if (!stores_began(n, w->store_id, w->generation, w->sequence)) {
+    if (!stores_began(n, w->store_id, w->generation, w->sequence, w->was_refused)) {
         if (log_may(n, &p->refused))
             outbox_log(n->out, LOG_ERROR,
                        "event=stale_store peer=%s store=%016llx generation=%llu sequence=%llu text=\"this "

@@ -119,19 +119,46 @@ static int put_stage(struct store *store, enum snapshot_stage stage)
     return store_meta_put(store, META_SNAPSHOT, bytes_of(&byte, 1));
 }
 
+bool boot_is_stale(struct store *store)
+{
+    struct buf stage = {0};
+    bool is_stale = get_optional(store, META_SNAPSHOT, &stage) == KV_OK && stage.len == 1 &&
+                    stage.data[0] == SNAPSHOT_STALE;
+    buf_deinit(&stage);
+    return is_stale;
+}
+
 int boot_mark_stale(struct store *store)
 {
     return put_stage(store, SNAPSHOT_STALE);
 }
 
-static int prepare_snapshot(struct store *store, struct bytes encoded_ring)
+static int check_replication(struct bytes encoded_ring, bool *replicated)
 {
     struct ring_value ring;
     if (ring_value_decode(encoded_ring, &ring) != KV_OK)
         return KV_E_CORRUPT;
-    bool replicated = ring.replicas > 1 && ring.member_count > 1;
+    *replicated = ring.replicas > 1 && ring.member_count > 1;
     ring_value_deinit(&ring);
-    int rc = put_stage(store, SNAPSHOT_WAITING);
+    return KV_OK;
+}
+
+bool boot_is_only_replica(struct store *store)
+{
+    struct buf ring = {0};
+    bool replicated = true;
+    if (get_optional(store, META_RING, &ring) == KV_OK && ring.len)
+        (void)check_replication(buf_bytes(&ring), &replicated);
+    buf_deinit(&ring);
+    return !replicated;
+}
+
+static int prepare_snapshot(struct store *store, struct bytes encoded_ring)
+{
+    bool replicated;
+    int rc = check_replication(encoded_ring, &replicated);
+    if (rc == KV_OK)
+        rc = put_stage(store, SNAPSHOT_WAITING);
     if (rc == KV_OK && replicated)
         rc = store_doubt_all(store);
     return rc == KV_OK ? store_meta_put(store, META_STORES, bytes_str("")) : rc;

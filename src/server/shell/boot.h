@@ -21,6 +21,7 @@ struct boot {
     struct buf promises;  /* META_PROMISES, or empty */
     struct buf returns;   /* META_RETURNS, or empty */
     struct buf snapshot;  /* META_SNAPSHOT, or empty */
+    bool was_refused;     /* The caller sets it, as in struct node_config. */
     struct buf floors;    /* META_FLOORS, or empty */
     struct buf doubts;    /* META_DOUBTS, or empty */
     struct buf locks;     /* META_LOCKS, or empty */
@@ -40,8 +41,12 @@ int boot_from_snapshot(struct store *store, const char *label, bool *applied);
 /* For store_options.accepts_rollback. A label that was left in the settings must not excuse a later loss. */
 bool boot_label_is_new(struct store *store, const void *label);
 
+/* For store_options.is_only_replica. */
+bool boot_is_only_replica(struct store *store);
+
 /* Records that the peers have refused this store as stale. */
 int boot_mark_stale(struct store *store);
+bool boot_is_stale(struct store *store);
 
 void boot_deinit(struct boot *b);
 

@@ -4,7 +4,7 @@
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 nodes_only
-EXPECTED_ERRORS='stale_store|event=start_failed.*lost synced writes|event=storage_failed what=directory'
+EXPECTED_ERRORS='stale_store|event=rows_gone|event=start_failed.*lost synced writes|event=storage_failed what=directory'
 
 data_of() { echo "$DIR/n$1/data"; }
 save() { must cp -a --sparse=always "$(data_of "$1")" "$TMP/$2"; }
@@ -73,7 +73,15 @@ must kvcli del deleted
 must cluster stop 1
 mv "$(data_of 1)" "$TMP/original"
 put_back 1 cold
-exits "a copy is refused once the original has run" 1 'status=stale_store.*--join.*--from-snapshots' alone 1
+exits "a copy is refused once the original has run" 1 'status=stale_store.*current directory back.*--join.*--from-snapshots' alone 1
+exits "and at its next start" 1 'status=stale_store' alone 1
+
+start_job kvd --name n1 --data "$(data_of 1)" --listen "$(addr_of 1)" --lab --from-snapshots mistake 2>"$TMP/mistake.log"
+soon "--from-snapshots on the copy alone is told what to do" 30 grep -q 'event=snapshot_refused.*current directory back' "$TMP/mistake.log"
+equals "health does not advise that option for the intact nodes" '' \
+    "$(for _ in {1..12}; do kvcli health 2>&1; done | grep -e --from-snapshots)"
+kill "$job"
+wait "$job"
 put_back 1 original
 must cluster start 1
 check "the original is still accepted" cluster wait alive 1
@@ -146,5 +154,20 @@ KVD_ARGS='--from-snapshots tuesday' must cluster start 1 2
 soon_exits "a new label does" 0 '^20 equal' kvcli check "$TMP/keys.tsv"
 must cluster kill 1
 check "and the next start needs none" cluster start 1
+
+# ---- a single node ----
+
+up lone --nodes 1
+must kvcli put kept value
+must kvcli put last FOURTH-LOSS
+must cluster kill 1
+at=$(LC_ALL=C grep -abo -m1 FOURTH-LOSS "$(newest_log 1)" | head -n 1)
+printf X | must dd of="$(newest_log 1)" bs=1 seek="${at%%:*}" conv=notrunc status=none
+exits "a garbled end is refused if no other replica can repair it" 1 'lost synced writes' alone 1
+KVD_ARGS='--from-snapshots garbled' must cluster start 1
+soon_exits "--from-snapshots keeps the earlier writes" 0 '^value$' kvcli get kept
+must cluster kill 1
+rm -r "$(data_of 1)"
+exits "without its directory, the only node is not told to join" 1 'no other node.*clean' cluster start 1
 
 done_testing

@@ -300,6 +300,7 @@ static void random_connection(struct maker *k, struct message *m)
             .topology = any_u8(p, TOPOLOGY_DIRECTORY),
             .hub = any_text(p, k->arena, 0, NAME_MAX_BYTES, NAME_CHARS),
             .settles = prng_below(p, 2) != 0,
+            .was_refused = prng_below(p, 2) != 0,
         };
         break;
     }
@@ -315,6 +316,7 @@ static void random_connection(struct maker *k, struct message *m)
             .farthest_us = any_u32(p),
             .repeats_welcome = prng_below(p, 2) != 0,
             .takes_settled = prng_below(p, 2) != 0,
+            .was_refused = prng_below(p, 2) != 0,
             .ring_hash = any_u64(p),
             .value_max_bytes = up_to(p, VALUE_MAX_CEILING_BYTES),
             .sequence = any_u64(p),

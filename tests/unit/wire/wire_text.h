@@ -118,6 +118,8 @@ static void say_connection(struct buf *out, const struct message *m)
         say_u64(out, "sets_aside", m->hello.sets_aside);
         if (m->hello.settles)
             say_u64(out, "settles", 1);
+        if (m->hello.was_refused)
+            say_u64(out, "was_refused", 1);
         break;
     case MSG_WELCOME:
         say_text(out, "cluster", m->welcome.cluster);
@@ -137,6 +139,8 @@ static void say_connection(struct buf *out, const struct message *m)
             say_u64(out, "repeats_welcome", 1);
         if (m->welcome.takes_settled)
             say_u64(out, "takes_settled", 1);
+        if (m->welcome.was_refused)
+            say_u64(out, "was_refused", 1);
         say_u64(out, "ring_hash", m->welcome.ring_hash);
         say_u64(out, "value_max_bytes", m->welcome.value_max_bytes);
         say_u64(out, "sequence", m->welcome.sequence);

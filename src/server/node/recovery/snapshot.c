@@ -7,8 +7,9 @@
 #define FIRST_LOG_US UINT64_C(3000000)
 #define LOG_US       UINT64_C(30000000)
 
-int snapshot_restore(struct node *n, struct bytes stage)
+int snapshot_restore(struct node *n, struct bytes stage, bool was_refused)
 {
+    n->snapshot.was_refused = was_refused;
     if (stage.len > 1 || (stage.len == 1 && stage.data[0] > SNAPSHOT_STALE))
         return KV_E_CORRUPT;
     n->snapshot.stage = stage.len ? (enum snapshot_stage)stage.data[0] : SNAPSHOT_NONE;
@@ -27,13 +28,15 @@ bool node_stale(const struct node *n)
 
 /* ---- refusal */
 
+#define ONE_DISK_ADVICE "put the current directory back, or empty this one and start with --join"
+
 static void exit_stale(struct node *n, const char *witness)
 {
-    const char *advice = n->ring && n->ring->homes == 1
-                             ? "Its keys have no other replica. To go on with the old data,"
-                             : "If only this disk was restored, empty it and start with --join. If all disks "
-                               "were restored, or "
-                               "half of the nodes are refused,";
+    const char *advice =
+        n->ring && n->ring->homes == 1
+            ? "Its keys have no other replica, so put the current directory back. To go on with the old data,"
+            : "If only this disk was restored, " ONE_DISK_ADVICE
+              ". If all disks were restored, or half of the nodes are refused,";
     n->snapshot.stage = SNAPSHOT_STALE;
     node_exit(n, KV_E_STALE_STORE,
               arena_printf(&n->out->arena,
@@ -42,12 +45,39 @@ static void exit_stale(struct node *n, const char *witness)
                            witness, advice));
 }
 
+/* The peer may not have been restarted with the option yet, so a waiting node tries again. */
+static void wait_refused(struct node *n, struct peer *p)
+{
+    struct snapshot *s = &n->snapshot;
+    if (!snapshot_is_refused(n))
+        outbox_log(n->out, LOG_WARN,
+                   "event=snapshot_refused peer=%s text=\"this peer runs without --from-snapshots, and "
+                   "remembers a newer state of this "
+                   "data directory. If only this disk was restored, " ONE_DISK_ADVICE
+                   ". Use the option on the other nodes only "
+                   "to roll back the whole cluster, because deleted keys can return\"",
+                   peers_name(n, p->id));
+    s->refused_until_us = n->now.mono_us + 2 * AGAIN_RETRY_US;
+    s->log_us = n->now.mono_us + FIRST_LOG_US;
+    peers_leave_alone(n, p, AGAIN_RETRY_US);
+}
+
 void snapshot_refused(struct node *n, struct peer *p)
 {
-    if (snapshot_waiting(n)) /* the peer may not have been restarted with the option yet */
-        peers_leave_alone(n, p, AGAIN_RETRY_US);
+    if (snapshot_waiting(n))
+        wait_refused(n, p);
     else
         exit_stale(n, arena_printf(&n->out->arena, "%s remembers it", peers_name(n, p->id)));
+}
+
+bool snapshot_is_refused(const struct node *n)
+{
+    return snapshot_waiting(n) && n->now.mono_us < n->snapshot.refused_until_us;
+}
+
+bool snapshot_is_unconfirmed(const struct node *n)
+{
+    return n->snapshot.stage != SNAPSHOT_NONE && !n->peers.introduced;
 }
 
 /* Every start writes to the store. Without the mark, a node that is restarted often enough would reach the sequence

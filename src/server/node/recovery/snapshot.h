@@ -21,11 +21,13 @@ struct peer;
 
 struct snapshot {
     enum snapshot_stage stage;
-    uint64_t look_us; /* SNAPSHOT_WAITING: when to check the peers again */
-    uint64_t log_us;  /* and when to log again which of them are missing */
+    bool was_refused;          /* As in struct msg_hello. */
+    uint64_t look_us;          /* SNAPSHOT_WAITING: when to check the peers again */
+    uint64_t log_us;           /* and when to log again which of them are missing */
+    uint64_t refused_until_us; /* A peer that still runs will have repeated its refusal by then. */
 };
 
-int snapshot_restore(struct node *n, struct bytes stage); /* KV_E_CORRUPT */
+int snapshot_restore(struct node *n, struct bytes stage, bool was_refused); /* KV_E_CORRUPT */
 void snapshot_start(struct node *n);
 void snapshot_tick(struct node *n);
 uint64_t snapshot_deadline_us(const struct node *n);
@@ -38,5 +40,13 @@ bool snapshot_allows_steps(const struct node *n);
 
 /* A peer has refused this node, because it remembers a newer state of this node's store. */
 void snapshot_refused(struct node *n, struct peer *p);
+
+/* Whether the node waits beside a peer that runs without the option. Clients must then ask the peers, because this node's advice
+ * would be to roll them back. */
+bool snapshot_is_refused(const struct node *n);
+
+/* Whether the store may be an outdated copy that no peer has accepted. Such a node sends no gossip, because its generation could
+ * outrank the next start from the current directory. */
+bool snapshot_is_unconfirmed(const struct node *n);
 
 #endif

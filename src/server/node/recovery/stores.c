@@ -5,6 +5,7 @@
  * are seen by no member; HELLO and WELCOME have the one with which the process started. Every start writes a new
  * generation to the store (generation.h). So a process has an older copy of its store if its generation is older, or if
  * it does not start above every sequence that was seen before.
+ * A start from a snapshot writes much more, and could pass that test, so it announces whether its store was refused before.
  * Acknowledgements count only for the process that has introduced itself, since one of the next may overtake
  * its HELLO.
  *
@@ -58,7 +59,7 @@ static void changed(struct node *n)
                                                                      : n->now.mono_us;
 }
 
-bool stores_began(struct node *n, uint64_t store_id, uint64_t generation, uint64_t sequence)
+bool stores_began(struct node *n, uint64_t store_id, uint64_t generation, uint64_t sequence, bool was_refused)
 {
     struct store_seen *it = find_or_add(&n->stores, store_id);
     if (!it)
@@ -66,8 +67,9 @@ bool stores_began(struct node *n, uint64_t store_id, uint64_t generation, uint64
     uint64_t least = it->newest ? it->newest + 1 : 0; /* The start itself has written to the store. */
     MUTANT(copy_starts_again, least = it->newest);
     if (generation < it->generation || (generation == it->generation && sequence < it->began) ||
-        (generation > it->generation && sequence < least)) {
+        (generation > it->generation && (sequence < least || (was_refused && it->has_refused)))) {
         MUTANT(restored_votes, return true);
+        it->has_refused = true;
         return false;
     }
     if (generation == it->generation && sequence == it->began)

@@ -417,14 +417,33 @@ static struct message life_of(struct bench *b, uint64_t generation, uint64_t seq
     return m;
 }
 
-static int hello_status(struct bench *b, uint64_t generation, uint64_t sequence)
+static int status_of(struct bench *b, struct message m)
 {
     struct endpoint at = to_conn(++b->next_conn);
-    struct message m = life_of(b, generation, sequence);
     say(b, at, &m);
     const struct message *refused = sent_to(b, MSG_REFUSED, at);
     assert_true(refused || sent_to(b, MSG_WELCOME, at));
     return refused ? refused->refused.status : KV_OK;
+}
+
+static int hello_status(struct bench *b, uint64_t generation, uint64_t sequence)
+{
+    return status_of(b, life_of(b, generation, sequence));
+}
+
+static void a_refused_copy_cannot_catch_up_with_the_sequence(void **state)
+{
+    struct bench b;
+    bench_member(&b, 3);
+    struct message copy = life_of(&b, 3, 100);
+    copy.hello.was_refused = true;
+    assert_int_equal(status_of(&b, copy), KV_OK); /* This node has started from a snapshot too. */
+    assert_int_equal(hello_status(&b, 4, 99), KV_E_STALE_STORE);
+    copy.hello.generation = 5;
+    copy.hello.sequence = 5000;
+    assert_int_equal(status_of(&b, copy), KV_E_STALE_STORE);
+    assert_int_equal(hello_status(&b, 4, 101), KV_OK); /* The current directory is back. */
+    bench_destroy(&b);
 }
 
 static void stores_that_go_back_are_refused(void **state)
@@ -523,6 +542,7 @@ int main(void)
         cmocka_unit_test(who_is_out_of_it_is_not_served),
         cmocka_unit_test(a_store_that_was_a_member_does_not_join),
         cmocka_unit_test(stores_that_go_back_are_refused),
+        cmocka_unit_test(a_refused_copy_cannot_catch_up_with_the_sequence),
         cmocka_unit_test(a_stale_store_is_not_heard_either),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
