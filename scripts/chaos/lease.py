@@ -23,6 +23,7 @@ TTL_MS = 1500
 CLOCK_ERROR_S = 0.5
 RENEW_S = 0.1
 BURST_S = 0.3
+RIVALS = 8  # With fewer clients, a pause rarely finds an answer on its way.
 PAUSE_S = 3.8  # libkv leaves a transaction's read to a node within 2 s of the expiry.
 RENEW_FIELD = "redis.call('HSET', KEYS[1], 'f', 'mine') redis.call('HPEXPIRE', KEYS[1], ARGV[1], 'FIELDS', 1, 'f')"
 ERRORS = (OSError, HTTPException, Rejected)
@@ -79,22 +80,22 @@ class Lease:
         time.sleep(BURST_S)
         self.reading.set()
         time.sleep(BURST_S)
-        self.reading.clear()
         try:
             self.cluster.signal(node, program, signal.SIGSTOP)
+            self.reading.clear()
             time.sleep(PAUSE_S)
         finally:
             self.cluster.signal(node, program, signal.SIGCONT)
 
     def race(self, clients: ExitStack, pool: ThreadPoolExecutor) -> None:
         holder, *gateways = (clients.enter_context(closing(Gateway(self.cluster, node)))
-                             for node in (self.holder, self.reader, self.reader, self.reader))
+                             for node in [self.holder] + [self.reader] * (2 + RIVALS))
         options = ("--timeout", "10000", "--via", self.cluster.address(self.coordinator))
         library = clients.enter_context(closing(Library(self.cluster, *options)))
         jobs = [pool.submit(self.hold, holder),
                 pool.submit(self.read, "a strict get", partial(self.get_is_absent, gateways[0])),
-                pool.submit(self.read, "a transaction", partial(self.takes_over, gateways[1])),
-                pool.submit(self.read, "a script on the hash field", partial(self.field_is_absent, gateways[2])),
+                *(pool.submit(self.read, "a transaction", partial(self.takes_over, rival)) for rival in gateways[2:]),
+                pool.submit(self.read, "a script on the hash field", partial(self.field_is_absent, gateways[1])),
                 pool.submit(self.read, f"a strict get at n{self.coordinator}", partial(self.node_finds_none, library))]
         try:
             self.pause(self.reader, "kvgate")
@@ -108,7 +109,7 @@ class Lease:
 
     def play(self) -> Optional[Violation]:
         """A gateway refuses connections while its node restarts, which ends the race early."""
-        with suppress(*ERRORS), ExitStack() as clients, ThreadPoolExecutor(5) as pool:
+        with suppress(*ERRORS), ExitStack() as clients, ThreadPoolExecutor(4 + RIVALS) as pool:
             self.race(clients, pool)
         for miss in self.misses:
             if self.renewals.cover(miss.start, miss.end):

@@ -25,6 +25,6 @@ if [ -n "${KV_LONG:-}" ]; then
     use_release "0.6.0 lets a put past a lock" daee8515 kvd kvcli kvgate
     exits "0.6.0 lets a put past a lock" 1 "violates 'serial'" chaos --bin "$OLD" --minutes 4 --only stall --out "$TMP/unsealed"
     use_release "0.7.0 misses a live lease" b3840b5b kvd kvcli kvgate
-    exits "0.7.0 misses a live lease" 1 "violates 'leased'" chaos --bin "$OLD" --minutes 2 --only lease --out "$TMP/leases"
+    exits "0.7.0 misses a live lease" 1 "violates 'leased'" chaos --bin "$OLD" --minutes 4 --only lease --out "$TMP/leases"
 fi
 done_testing
