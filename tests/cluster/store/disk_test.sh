@@ -12,8 +12,8 @@ put_back() { rm -rf "$(data_of "$1")" && must mv "$TMP/$2" "$(data_of "$1")"; }
 has_exited() { ! grep -qs '^State:.[^Z]' "/proc/$1/status"; }
 newest_log() { find "$(data_of "$1")" -name '[0-9]*.log' | sort | tail -n 1; }
 
-# alone NODE [OPTION...]: runs the node in the foreground, where it is expected to exit by itself.
-alone() { timeout $((30 * PATIENCE)) kvd --name "n$1" --data "$(data_of "$1")" --listen "$(addr_of "$1")" --lab "${@:2}"; }
+# by_hand NODE [OPTION...]: runs the node in the foreground, where it is expected to exit by itself.
+by_hand() { timeout $((30 * PATIENCE)) kvd --name "n$1" --data "$(data_of "$1")" --listen "$(addr_of "$1")" --lab "${@:2}"; }
 
 # cut_log NODE TEXT: the log of a killed node loses its end, from the value TEXT on.
 cut_log() {
@@ -73,8 +73,8 @@ must kvcli del deleted
 must cluster stop 1
 mv "$(data_of 1)" "$TMP/original"
 put_back 1 cold
-exits "a copy is refused once the original has run" 1 'status=stale_store.*current directory back.*--join.*--from-snapshots' alone 1
-exits "and at its next start" 1 'status=stale_store' alone 1
+exits "a copy is refused once the original has run" 1 'status=stale_store.*current directory back.*--join.*--from-snapshots' by_hand 1
+exits "and at its next start" 1 'status=stale_store' by_hand 1
 
 start_job kvd --name n1 --data "$(data_of 1)" --listen "$(addr_of 1)" --lab --from-snapshots mistake 2>"$TMP/mistake.log"
 soon "--from-snapshots on the copy alone is told what to do" 30 grep -q 'event=snapshot_refused.*current directory back' "$TMP/mistake.log"
@@ -91,7 +91,7 @@ check "the original is still accepted" cluster wait alive 1
 await 30 kvcli --strict -w 3 put last FIRST-LOSS
 must cluster kill 1
 cut_log 1 FIRST-LOSS
-exits "a log without its synced end is refused" 1 'status=corrupt.*lost synced writes.*--join.*--from-snapshots' alone 1
+exits "a log without its synced end is refused" 1 'status=corrupt.*lost synced writes.*--join.*--from-snapshots' by_hand 1
 replace 1
 equals "--join brings the write back" FIRST-LOSS "$(kvcli --via n1 get --local last)"
 exits "and no deleted key" 1 '' kvcli get --strict deleted
@@ -102,7 +102,7 @@ await 30 kvcli --strict -w 3 put lost SECOND-LOSS
 must cluster kill 1 2 3
 for i in 1 2 3; do
     cut_log "$i" SECOND-LOSS
-    exits "all logs are short: n$i is refused" 1 'lost synced writes' alone "$i"
+    exits "all logs are short: n$i is refused" 1 'lost synced writes' by_hand "$i"
 done
 KVD_ARGS='--from-snapshots short' must cluster start 1 2 3
 soon_exits "--from-snapshots starts them with the earlier writes" 0 '^FIRST-LOSS$' kvcli get --strict last
@@ -141,7 +141,7 @@ must cluster start 1
 must cluster wait alive 1
 must cluster stop 1
 put_back 1 cold
-exits "the only replica is not told to empty its disk" 1 'status=stale_store.*no other replica[^-]*--from-snapshots' alone 1
+exits "the only replica is not told to empty its disk" 1 'status=stale_store.*no other replica[^-]*--from-snapshots' by_hand 1
 must cluster stop 2
 KVD_ARGS='--from-snapshots monday' must cluster start 1 2
 soon_exits "--from-snapshots keeps the copy's keys" 0 '^20 equal' kvcli check "$TMP/keys.tsv"
@@ -149,7 +149,7 @@ soon_exits "--from-snapshots keeps the copy's keys" 0 '^20 equal' kvcli check "$
 for i in {1..20}; do must kvcli put "late/$i" THIRD-LOSS; done
 must cluster kill 1 2
 cut_log 1 THIRD-LOSS
-exits "a label that was used before excuses no short log" 1 'lost synced writes' alone 1 --from-snapshots monday
+exits "a label that was used before excuses no short log" 1 'lost synced writes' by_hand 1 --from-snapshots monday
 KVD_ARGS='--from-snapshots tuesday' must cluster start 1 2
 soon_exits "a new label does" 0 '^20 equal' kvcli check "$TMP/keys.tsv"
 must cluster kill 1
@@ -163,7 +163,7 @@ must kvcli put last FOURTH-LOSS
 must cluster kill 1
 at=$(LC_ALL=C grep -abo -m1 FOURTH-LOSS "$(newest_log 1)" | head -n 1)
 printf X | must dd of="$(newest_log 1)" bs=1 seek="${at%%:*}" conv=notrunc status=none
-exits "a garbled end is refused if no other replica can repair it" 1 'lost synced writes' alone 1
+exits "a garbled end is refused if no other replica can repair it" 1 'lost synced writes' by_hand 1
 KVD_ARGS='--from-snapshots garbled' must cluster start 1
 soon_exits "--from-snapshots keeps the earlier writes" 0 '^value$' kvcli get kept
 must cluster kill 1
