@@ -39,10 +39,22 @@ static bool is_ours(const struct sockaddr_storage *at)
     return is;
 }
 
+/* libuv opens a TCP socket for both families, but leaves a UDP socket to the system's setting net.ipv6.bindv6only. If no socket
+ * can be made here, the bind reports the reason. */
+static void init_udp(struct shell *s, uv_udp_t *udp, sa_family_t family)
+{
+    const int off = 0;
+    uv_os_fd_t fd;
+    if (uv_udp_init_ex(s->loop, udp, family) != 0)
+        (void)uv_udp_init(s->loop, udp);
+    else if (family == AF_INET6 && uv_fileno((uv_handle_t *)udp, &fd) == 0)
+        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
+    udp->data = s;
+}
+
 static int open_udp(struct shell *s, uv_udp_t *udp, const struct sockaddr_storage *at)
 {
-    (void)uv_udp_init(s->loop, udp);
-    udp->data = s;
+    init_udp(s, udp, at->ss_family);
     int rc = uv_udp_bind(udp, (const struct sockaddr *)at, 0);
     return rc ? rc : udp_start(udp);
 }
@@ -98,7 +110,7 @@ int listeners_open(struct shell *s, char error[256])
 static bool reaches(const struct listener *l, const struct sockaddr_storage *to)
 {
     if (l->at.ss_family == AF_INET6 && IN6_IS_ADDR_UNSPECIFIED(ipv6_of(&l->at)))
-        return true; /* libuv opens such a socket for both families. */
+        return true; /* Such a socket is open for both families. */
     return l->at.ss_family == to->ss_family && (!sockaddr_is_loopback(&l->at) || sockaddr_is_loopback(to));
 }
 

@@ -71,4 +71,18 @@ equals "nor does it blame UDP" '' "$(grep event=udp_blocked "$(log_of 4)")"
 firewall
 soon_exits "it joins when the port opens" 0 $'\nn4 [^\n]* normal' kvcli --via n1 status
 end_nodes 1 2 3 4
+
+# ---- a system that keeps IPv4 away from IPv6 sockets ----
+
+if echo 1 >/proc/sys/net/ipv6/bindv6only; then
+    new_cluster both_families
+    for i in 1 2; do
+        launch "$i" --listen "[::]:760$i" --tls-dir "$TMP/certs/n$i" --replicas 2 --initial n1=127.0.0.1:7601,n2=127.0.0.1:7602
+    done
+    gets_datagrams() { [ "$(stat_of 1 udp_packets_in)" -gt 0 ]; }
+    soon "a node on [::] receives IPv4 datagrams although bindv6only is set" 20 gets_datagrams
+    end_nodes 1 2
+else
+    skip "a node on [::] receives IPv4 datagrams" "no IPv6 here"
+fi
 done_testing
