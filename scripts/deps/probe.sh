@@ -91,6 +91,17 @@ refuse_wrong_rocksdb_prefix() {
     exit 1
 }
 
+# In these versions, a compaction that cannot read the first block of a table silently drops the rest of its level. The fault
+# came with RocksDB's CompactionMergingIterator, and pull request 11782 removed it.
+refuse_faulty_rocksdb() {
+    local range
+    for range in 8.1.0-8.3.2 8.4.0-8.4.3 8.5.0-8.5.0 8.6.0-8.6.2; do
+        printf '%s\n' "${range%-*}" "$1" "${range#*-}" | sort -VC || continue
+        echo "deps.sh: RocksDB $1 can lose data after a read error, so set ROCKSDB_PREFIX to RocksDB 8.7 or later (see $PLATFORMS_PAGE)." >&2
+        exit 1
+    done
+}
+
 # Judges the version that the build would use: the installed one, or else the one that apt offers.
 refuse_old_versions() {
     local package found old=() needs='' advice='use Debian 12, Ubuntu 24.04, a later release or the dev container'
@@ -99,6 +110,7 @@ refuse_old_versions() {
         [[ $package != librocksdb-dev || -z ${ROCKSDB_PREFIX:-} ]] || refuse_wrong_rocksdb_prefix
         found=$(scripts/deps/version.sh "$package" "${compiler[@]}")
         [[ -n $found || $check != no ]] || found=$(candidate_version "$package")
+        [[ $package != librocksdb-dev || -z $found ]] || refuse_faulty_rocksdb "$found"
         if [ -n "$found" ] && ! printf '%s\n' "${MINIMUM[$package]}" "$found" | sort -VC; then
             old+=("$package")
             needs+="${needs:+, }${package/librocksdb-dev/RocksDB} ${MINIMUM[$package]} (found $found)"

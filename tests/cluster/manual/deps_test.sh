@@ -48,6 +48,17 @@ OBJECT=$OUT/obj/src/server/storage/engine/format.o
 exits "ROCKSDB_PREFIX is checked too" 2 "$REFUSAL" build ROCKSDB_PREFIX="$OTHER" "$OBJECT"
 exits "and must contain a RocksDB" 2 'must be a directory with include/rocksdb' build ROCKSDB_PREFIX="$TMP" "$OBJECT"
 must build "$OBJECT"
+for version in 8.1.1 8.3.2 8.4.3 8.5.0 8.6.2; do
+    # shellcheck disable=SC2086
+    set_rocksdb ${version//./ }
+    exits "RocksDB $version is refused, because its compactions can lose data" 2 "RocksDB $version can lose data" \
+        build ROCKSDB_PREFIX="$OTHER" "$OBJECT"
+done
+for version in 8.0.0 8.3.3 8.4.4 8.5.1 8.6.3 8.10.0; do
+    # shellcheck disable=SC2086
+    set_rocksdb ${version//./ }
+    ROCKSDB_PREFIX=$OTHER check "RocksDB $version is accepted" scripts/deps.sh --check=storage
+done
 set_rocksdb 7 10 2
 exits "another RocksDB rebuilds the storage engine" 0 'ENGINE_VERSION=.."?7.10.2' build V=1 ROCKSDB_PREFIX="$OTHER" "$OBJECT"
 
