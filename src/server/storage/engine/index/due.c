@@ -10,6 +10,9 @@
  * Every replica sweeps, so the entries of renewed keys do not accumulate. A key that lives again keeps its single entry in
  * DUE_DEAD until a listing meets it.
  *
+ * Writes are blind, so a key that is deleted or gets another TTL leaves its entry in DUE_LATER, perhaps for years. The sweep
+ * *prunes* that area at a pace that follows the writes. It checks a sample of the entries, and all those behind a superfluous one.
+ *
  * A plain write can also leave a mergeable row dead. Its index entry is then unknown, so the next census has it settled. */
 #include "base/number.h"
 #include "server/storage/engine/engine.h"
@@ -24,6 +27,11 @@
 #define STEP_BYTES         (1U << 20)
 #define REQUESTS_MAX_BYTES (1U << 20)
 #define LIST_KEYS          (STORE_KEYS_MAX + STORE_KEYS_MAX / 8) /* These fill a round of garbage collection. */
+
+#define PRUNE_CREDIT   2U  /* For each write. At most about half of the entries can then be superfluous. */
+#define PRUNE_SAMPLE   61U /* One in so many entries is checked, because a check is a random read. */
+#define PRUNE_RUN      16U /* So many entries are checked behind a superfluous one, which also pays for them. */
+#define PRUNE_PAUSE_MS 2000U
 
 #define NEVER UINT64_MAX
 
@@ -99,6 +107,7 @@ static uint64_t later_time(const struct store *s, const struct row *head, uint64
 
 void due_file_write(struct store *s, struct cursor at, const struct row *head)
 {
+    s->index.sweep.pruning.credit += PRUNE_CREDIT;
     if (row_is_wrapped(head) || row_is_mergeable(head)) {
         file_unsettled(s, at);
         s->index.sweep.filed++;
@@ -126,6 +135,7 @@ void due_remove(struct store *s, struct cursor at)
     struct engine_key k;
     due_key(&k, DUE_DEAD, at.token, at.key);
     family_delete(s, FAMILY_DUE, &k);
+    s->index.sweep.pruning.credit += PRUNE_CREDIT;
 }
 
 void due_request(struct store *s, struct bytes key)
@@ -146,6 +156,7 @@ void due_reset(struct sweep *sweep)
     sweep_from(sweep, 0, (struct bytes){NULL, 0});
     sweep->unsettled.len = 0;
     sweep->unsettled_hlc = 0;
+    sweep->pruning = (struct pruning){0};
 }
 
 /* Replaces an entry of `due` by those that the key's row needs now. */
@@ -273,6 +284,82 @@ static int sweep_requests(struct store *s, bool *more)
     return commit_settled(s, status, count);
 }
 
+/* If the key's header is unknown, the entry stays. */
+static bool is_superfluous(struct store *s, struct cursor entry)
+{
+    struct cursor at = {key_token(entry.key), entry.key};
+    struct row head;
+    return index_header(s, at, s->read_any, &head) == KV_OK &&
+           (!head.expires_hlc || is_dead_soon(s, &head) || later_time(s, &head, at.token) != entry.token);
+}
+
+static bool is_sampled(struct pruning *p)
+{
+    if (p->unsampled == 0)
+        return ++p->skipped % PRUNE_SAMPLE == 0;
+    p->unsampled--;
+    return true;
+}
+
+/* A pass that ends with credit is followed by one more, which finds what the writes have left behind this one. */
+static void end_pruning_pass(struct sweep *sweep)
+{
+    struct pruning *p = &sweep->pruning;
+    p->at.len = 0;
+    p->credit = min_u64(p->credit, p->visited);
+    p->next_hlc = hlc_add_ms(sweep->now_hlc, PRUNE_PAUSE_MS);
+}
+
+static int prune_run(struct store *s)
+{
+    struct pruning *p = &s->index.sweep.pruning;
+    struct walk w;
+    struct cursor entry;
+    uint32_t checked = 0, settled = 0;
+    int status = KV_OK;
+    walk_begin_as(&w, s, FAMILY_DUE, engine_key_bytes(&p->at), bytes_of(&(uint8_t){DUE_LATER + 1}, 1),
+                  WALK_NO_GATE);
+    for (; status == KV_OK && p->credit && checked < STEP_KEYS && batch_has_room(s) && walk_entry(&w, &entry);
+         walk_next(&w)) {
+        p->credit--;
+        p->visited++;
+        if (!is_sampled(p))
+            continue;
+        checked++;
+        if (!is_superfluous(s, entry))
+            continue;
+        due_key(&p->at, DUE_LATER, entry.token, entry.key);
+        status = settle(s, &p->at, entry.key);
+        settled++;
+        p->credit += PRUNE_RUN;
+        p->unsampled = PRUNE_RUN;
+    }
+    if (walk_entry(&w, &entry))
+        due_key(&p->at, DUE_LATER, entry.token, entry.key);
+    else
+        end_pruning_pass(&s->index.sweep);
+    int walked = walk_end(&w);
+    return commit_settled(s, status == KV_OK ? walked : status, settled);
+}
+
+static int sweep_superfluous(struct store *s, bool *more)
+{
+    struct sweep *sweep = &s->index.sweep;
+    struct pruning *p = &sweep->pruning;
+    /* The pause also ends if the cluster's time goes back. */
+    bool pauses = sweep->now_hlc < p->next_hlc && p->next_hlc <= hlc_add_ms(sweep->now_hlc, PRUNE_PAUSE_MS);
+    if (!p->credit || pauses || !index_is_usable(s))
+        return KV_OK;
+    if (!p->at.len) {
+        p->at = sweep->later;
+        p->visited = 0;
+        p->unsampled = PRUNE_RUN;
+    }
+    int status = prune_run(s);
+    *more |= p->at.len && p->credit >= STEP_KEYS; /* A few writes wait for the next regular step. */
+    return status;
+}
+
 /* A step that follows many writes is longer, so that the sweep keeps up even at the scheduler's smallest share. */
 int due_sweep(struct store *s)
 {
@@ -286,6 +373,8 @@ int due_sweep(struct store *s)
         status = sweep_requests(s, &more);
     sweep->filed = 0;
     sweep->is_behind = more;
+    if (status == KV_OK)
+        status = sweep_superfluous(s, &more);
     return status == KV_OK && more ? KV_E_AGAIN : status;
 }
 

@@ -36,6 +36,16 @@
 
 enum due_area { DUE_BUILT, DUE_LATER, DUE_DEAD, DUE_UNSETTLED };
 
+/* The search for superfluous entries in DUE_LATER. */
+struct pruning {
+    struct engine_key at; /* Where the pass continues. Empty between two passes. */
+    uint64_t next_hlc;    /* The next pass does not begin before this time. */
+    uint64_t credit;      /* So many entries may still be visited. Writes earn it. */
+    uint64_t visited;     /* By this pass. */
+    uint32_t skipped;     /* Entries since the last sample. */
+    uint32_t unsampled;   /* So many of the next entries are all checked. */
+};
+
 /* The sweep of `due`. Only the atomic fields and the requests may be used outside the writer's thread. */
 struct sweep {
     atomic_uint_least64_t now_hlc;
@@ -46,6 +56,7 @@ struct sweep {
     uint64_t unsettled_hlc;         /* When the next pass begins. */
     uint64_t filed;                 /* The entries that writes have added since the last step. */
     bool is_behind;                 /* The last step has left work. */
+    struct pruning pruning;
     pthread_mutex_t lock;
     struct buf requests; /* The keys of due_request, each followed by its size. */
 };

@@ -145,6 +145,52 @@ static void renewals_and_finished_locks_leave_no_entries(void **state)
     store_close(s);
 }
 
+enum fate { DELETED, MADE_PERMANENT, SHORTENED, FATES };
+
+static void change_session(struct store *s, struct bytes key, enum fate fate, uint64_t now_ms)
+{
+    uint32_t deleted;
+    struct row row = fate == DELETED ? tombstone(hlc_from_ms(now_ms)) : row_text(hlc_from_ms(now_ms), "v");
+    row.expires_hlc = fate == SHORTENED ? hlc_from_ms(now_ms + 1000) : 0;
+    struct row_version version = {key, row.stamp};
+    assert_int_equal(put(s, key, row, false), KV_OK);
+    if (fate != MADE_PERMANENT)
+        assert_int_equal(store_delete(s, &version, 1, false, &deleted), KV_OK);
+}
+
+static uint64_t sweep_for_a_while(struct store *s, uint64_t now_ms)
+{
+    for (int i = 0; i < 10; i++)
+        step_at(s, now_ms += 1000);
+    return now_ms;
+}
+
+/* Keys that keep their TTL lie before, among and behind the others. */
+static void keys_that_lose_a_long_ttl_leave_the_index(void **state)
+{
+    enum { KEPT_EVERY = 5 };
+    struct store *s = open_ok(*state);
+    char text[KEY_TEXT_BYTES];
+    uint64_t now_ms = sweep_for_a_while(s, 0);
+    for (enum fate fate = 0; fate < FATES; fate++) {
+        for (uint32_t i = 0; i < ROWS; i++)
+            assert_int_equal(put(s, key_number(fate * ROWS + i, text), session_at(now_ms), false), KV_OK);
+        now_ms = sweep_for_a_while(s, now_ms);
+        assert_in_range(due_entries(s), ROWS + fate * ROWS / KEPT_EVERY,
+                        ROWS + fate * ROWS / KEPT_EVERY + ROWS / 20);
+        for (uint32_t i = 0; i < ROWS; i++)
+            if (i % KEPT_EVERY != 0)
+                change_session(s, key_number(fate * ROWS + i, text), fate, now_ms);
+        now_ms = sweep_for_a_while(s, now_ms);
+    }
+    assert_in_range(due_entries(s), FATES * ROWS / KEPT_EVERY, FATES * ROWS / KEPT_EVERY + ROWS / 20);
+    assert_int_equal(s->index.sweep.pruning.credit, 0);
+    step_at(s, now_ms + HOUR_MS);
+    assert_int_equal(listed(s, (struct store_run){.filter.kind = FILTER_COLLECTABLE}),
+                     FATES * ROWS / KEPT_EVERY);
+    store_close(s);
+}
+
 static void expired_rows_are_found_while_a_full_disk_stops_the_sweep(void **state)
 {
     struct store *s = open_ok(*state);
@@ -219,6 +265,7 @@ int main(void)
         SCRATCH_TEST(jobs_that_need_only_keys_read_no_values),
         SCRATCH_TEST(a_large_row_that_wins_by_the_index_hides_its_old_versions),
         SCRATCH_TEST(renewals_and_finished_locks_leave_no_entries),
+        SCRATCH_TEST(keys_that_lose_a_long_ttl_leave_the_index),
         SCRATCH_TEST(expired_rows_are_found_while_a_full_disk_stops_the_sweep),
         SCRATCH_TEST(the_scrub_discards_an_index_that_differs_from_the_tables),
         SCRATCH_TEST(readers_miss_no_row_while_the_index_comes_and_goes),
