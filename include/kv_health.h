@@ -25,6 +25,8 @@ enum kv_problem {
     KV_PROBLEM_CERTIFICATE_EXPIRED = 1 << 13,  /* Since 0.7.0. It cannot make or accept new connections. */
     KV_PROBLEM_GARBAGE =
         1 << 14, /* Since 0.7.0. The collection of its tombstones or expired keys is overdue. */
+    /* Since 0.8.0. Its disk has too little free space to repair a damaged table. It is DAMAGED too. */
+    KV_PROBLEM_DAMAGE_NEEDS_SPACE = 1 << 15,
 };
 
 /* One replica of a partition, by member ids. While the replica moves, a write needs both members. */

@@ -27,7 +27,8 @@ Each part except the rehearsal takes less than an hour on two cores.
   container   the container image, the systemd units, Compose and Kubernetes
   debian      the README's commands in a minimal Debian 13 and sid, with and without root, and grading in Debian 11;
               this part needs root
-  rocksdb     the unit tests, and the cluster tests of storage, with RocksDB 11; this part needs micromamba
+  rocksdb     every kind of damage to every file of a store, and with RocksDB 11 also the unit tests and the cluster tests
+              of storage; this part needs micromamba
   cluster     all other cluster tests, in the release build
   sanitizers  all rounds of the unit tests and the heavier cluster tests with ASan, and `make tsan-test`
   checks      the source checks, with shellcheck following every sourced file
@@ -60,7 +61,7 @@ declare -A CLUSTER_TESTS=(
     [rocksdb]=rocksdb
     [sanitizers]=tsan
 )
-STORAGE='smoke|kill|all_killed|power|damage|bad_disk|table|space|full_disk|full_delete|released_data|rocksdb'
+STORAGE='smoke|kill|all_killed|power|damage|bad_disk|accidents|table|space|full_disk|full_delete|released_data|rocksdb'
 SANITIZED='cli*|redis|redis_generated|redis_paged|replication|keys|http_values|large'
 PARTS=(data gateways hosts rehearsal queues pages libraries upgrades benchmarks packaging browser course container debian rocksdb cluster sanitizers checks fuzz spec fresh)
 for script in tests/sim/*_test.sh; do PARTS+=("sim-$(basename "$script" _test.sh)"); done
@@ -88,11 +89,13 @@ install_for() { # PART
     for group in "${groups[@]}"; do scripts/deps.sh "--$group" || echo "the tests that need deps.sh --$group are skipped"; done
 }
 
+damage_every_file() { KV_LONG=1 run_tests --match store_files_test unit; }
+
 run_with_new_rocksdb() {
     local -x ROCKSDB_PREFIX=$PWD/build/rocksdb KV_LONG='' KV_OTHER_ROCKSDB_BIN
     KV_OTHER_ROCKSDB_BIN=$(realpath "$BUILD/release")
     local BUILD=$BUILD/with-rocksdb
-    build all tests && run_tests unit && run_cluster "$STORAGE"
+    build all tests && run_tests unit && damage_every_file && run_cluster "$STORAGE"
 }
 
 run_part() {
@@ -112,7 +115,7 @@ run_part() {
             KV_DEBIAN=${system%/*} KV_DEBIAN_AS=${system#*/} run_cluster debian || return
         done
         ;;
-    rocksdb) build all && run_with_new_rocksdb ;;
+    rocksdb) build all tests && damage_every_file && run_with_new_rocksdb ;;
     cluster) run_cluster "!($(IFS='|'; echo "${CLUSTER_TESTS[*]}"))" ;;
     sanitizers)
         build MODE=asan all tests && run_tests --mode asan unit &&

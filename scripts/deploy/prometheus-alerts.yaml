@@ -63,7 +63,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.node }} is full, and the node refuses writes."
       - alert: GureumDiskDamaged
-        expr: max_over_time(gureum_node_partitions_damaged[10m]) > 0
+        expr: max_over_time(gureum_node_partitions_damaged[10m]) > 0 or gureum_node_store_repair_lacks_bytes > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.node }} has found damaged data on its disk."

@@ -23,6 +23,7 @@ enum problem {
     PROBLEM_CERTIFICATE_EXPIRING = 1 << 12,
     PROBLEM_CERTIFICATE_EXPIRED = 1 << 13,
     PROBLEM_GARBAGE = 1 << 14,
+    PROBLEM_DAMAGE_NEEDS_SPACE = 1 << 15,
 };
 
 /* A member with one of these problems does not count as a replica. */

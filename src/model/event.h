@@ -98,6 +98,7 @@ struct event {
         uint64_t conn;   /* EV_CONN_CLOSED */
         struct {         /* EV_TICK */
             bool disk_full;
+            struct table_repair table_repair;
             const struct census *census; /* The store's latest; NULL if there is no news. */
         };
         struct {

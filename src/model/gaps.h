@@ -28,6 +28,12 @@ struct gaps {
     struct token_run runs[GAPS_MAX + 1]; /* one more while two are being joined */
 };
 
+/* A store finds its gaps by copying what it can read of its damaged tables. */
+struct table_repair {
+    enum tables_state { TABLES_SOUND, TABLES_BEING_COPIED, TABLES_NEED_SPACE } state;
+    uint64_t lacking_bytes; /* TABLES_NEED_SPACE: the copy begins when so much more of the disk is free. */
+};
+
 void gaps_add(struct gaps *g, struct token_run run);
 void gaps_remove(struct gaps *g, struct token_run run);
 

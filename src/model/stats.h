@@ -391,6 +391,8 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(store_last_sync_us, GAUGE, st.last_sync_us, "Duration of the latest sync.") \
     X(store_slow_writes, COUNTER, st.slow_writes, "Write batches that took one second or more.") \
     X(store_rows_mended, COUNTER, st.mended, "Rows salvaged from damaged table files.") \
+    X(store_repair_lacks_bytes, GAUGE, storage_table_repair(s->storage).lacking_bytes, \
+      "Disk space that must be freed before the node can repair a damaged table file.") \
     X(store_full, GAUGE, storage_full(s->storage), "1 if the storage engine has run out of disk space.") \
     X(index_state, GAUGE, indexing_status(s->storage).state, \
       "State of the index of keys on disk: 0 none, 1 being built, 2 in use.") \

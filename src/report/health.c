@@ -27,17 +27,22 @@ SAME_BIT(UDP_BLOCKED);
 SAME_BIT(CERTIFICATE_EXPIRING);
 SAME_BIT(CERTIFICATE_EXPIRED);
 SAME_BIT(GARBAGE);
+SAME_BIT(DAMAGE_NEEDS_SPACE);
 
 #define WARNINGS                                                               \
     (KV_PROBLEM_CLOCK_SKEW | KV_PROBLEM_CLOCK_AHEAD | KV_PROBLEM_UDP_BLOCKED | \
      KV_PROBLEM_CERTIFICATE_EXPIRING)
-#define CAUSES (PROBLEMS_INCOMPLETE | KV_PROBLEM_RESTORING)
+#define CAUSES (PROBLEMS_INCOMPLETE | KV_PROBLEM_RESTORING | KV_PROBLEM_DAMAGE_NEEDS_SPACE)
 
 const struct health_problem HEALTH_PROBLEMS[] = {
     {KV_PROBLEM_SUSPECTED, "suspected", "is suspected to be down", "are suspected to be down"},
     {KV_PROBLEM_UNREACHABLE, "unreachable", "is not responding", "are not responding"},
     {KV_PROBLEM_DISK_FULL, "disk_full", "has a full disk", "have full disks"},
     {KV_PROBLEM_DAMAGED, "damaged", "is repairing damaged partitions", "are repairing damaged partitions"},
+    {KV_PROBLEM_DAMAGE_NEEDS_SPACE, "damage_needs_space",
+     "has a damaged table and too little disk space to repair it (free space, or replace the node)",
+     "have damaged tables and too little disk space to repair them (free space, or replace one node at a "
+     "time)"},
     {KV_PROBLEM_CATCHING_UP, "catching_up", "is catching up on missed writes",
      "are catching up on missed writes"},
     {KV_PROBLEM_HINTS_PENDING, "hints_pending", "is waiting for hinted writes",
@@ -69,6 +74,8 @@ uint32_t health_problems_shown(const struct kv_status *s, uint32_t index)
     uint32_t problems = health_problems_of(s, index);
     if (problems & KV_PROBLEM_RESTORING)
         return problems & (KV_PROBLEM_RESTORING | KV_PROBLEM_DISK_FULL | WARNINGS);
+    if (problems & KV_PROBLEM_DAMAGE_NEEDS_SPACE) /* The member is not repairing anything yet. */
+        problems &= ~(uint32_t)KV_PROBLEM_DAMAGED;
     return problems & KV_PROBLEM_SUSPECTED ? problems & ~(uint32_t)KV_PROBLEM_UNREACHABLE : problems;
 }
 
@@ -225,7 +232,8 @@ static void put_garbage(const struct kv_status *s, const char *lead, struct buf 
 
 void health_warnings(const struct kv_status *s, struct buf *out)
 {
-    uint32_t lasting = WARNINGS | KV_PROBLEM_DISK_FULL | KV_PROBLEM_DAMAGED | KV_PROBLEM_CERTIFICATE_EXPIRED;
+    uint32_t lasting = WARNINGS | KV_PROBLEM_DISK_FULL | KV_PROBLEM_DAMAGED | KV_PROBLEM_DAMAGE_NEEDS_SPACE |
+                       KV_PROBLEM_CERTIFICATE_EXPIRED;
     put_garbage(s, put_problems(s, lasting, "", "; ", out) ? "; " : "", out);
 }
 

@@ -89,6 +89,7 @@ tests:
     input_series:
       - {series: 'gureum_node_disk_full{job="gureum", node="n1"}', values: 0x4 1x20}
       - {series: 'gureum_node_partitions_damaged{job="gureum", node="n2"}', values: 0 0 3 0x22}
+      - {series: 'gureum_node_store_repair_lacks_bytes{job="gureum", node="n3"}', values: 0x21 5000000x3}
       - {series: 'gureum_node_members_clock_skew{job="gureum", node="n1"}', values: 0x4 1x20}
     alert_rule_test:
       - {eval_time: 4m, alertname: GureumDiskFull}
@@ -104,6 +105,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: gureum, node: n2}
             exp_annotations: {summary: n2 has found damaged data on its disk.}
+      - eval_time: 23m
+        alertname: GureumDiskDamaged
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gureum, node: n3}
+            exp_annotations: {summary: n3 has found damaged data on its disk.}
       - eval_time: 20m
         alertname: GureumClockSkew
         exp_alerts:

@@ -51,17 +51,15 @@ static void fit_pages_to_memory(uint32_t memory_mib)
         (void)prctl(PR_SET_THP_DISABLE, 1UL, 0UL, 0UL, 0UL);
 }
 
-struct hint_visit {
-    struct node *node;
-    int rc;
-};
-
-static void visit_hints(uint32_t member, uint64_t count, uint64_t bytes, void *arg)
+static int load_hints(struct store *store, struct node *node, char error[STORE_ERROR_MAX])
 {
-    struct hint_visit *v = arg;
-    int rc = node_hint_total(v->node, member, count, bytes);
-    if (rc != KV_OK)
-        v->rc = rc;
+    struct buf kept = {0};
+    int rc = store_load_hint_totals(store, &kept, error);
+    const struct hint_total *totals = (const void *)kept.data;
+    for (size_t i = 0; rc == KV_OK && i < kept.len / sizeof *totals; i++)
+        rc = node_hint_total(node, totals[i].member, totals[i].count, totals[i].bytes);
+    buf_deinit(&kept);
+    return rc;
 }
 
 /* The others, as far as their addresses are given: --join, --initial, the ring. Returns how many. */
@@ -431,9 +429,7 @@ static int run(const struct kvd_options *o, const struct log *log, char **argv)
     rc = make_node(o, &boot, &addr, &node, error);
     if (rc != KV_OK)
         goto fail;
-    struct hint_visit visit = {node, KV_OK};
-    rc = store_hint_totals(store, visit_hints, &visit);
-    rc = rc == KV_OK ? visit.rc : rc;
+    rc = load_hints(store, node, error);
     if (rc != KV_OK)
         goto fail;
     log_line(log, LOG_INFO, "event=starting store=%016llx generation=%llu data=%s fresh=%s",

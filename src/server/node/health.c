@@ -27,8 +27,10 @@ static uint32_t own_problems(const struct node *n)
         problems |= PROBLEM_UNREACHABLE | PROBLEM_RESTORING;
     if (n->replica.full)
         problems |= PROBLEM_DISK_FULL;
-    if (n->damaged.gaps.count)
+    if (n->damaged.gaps.count || n->damaged.tables != TABLES_SOUND)
         problems |= PROBLEM_DAMAGED;
+    if (n->damaged.tables == TABLES_NEED_SPACE)
+        problems |= PROBLEM_DAMAGE_NEEDS_SPACE;
     /* In SWITCH the new replicas already count, and the audit that an earlier failure calls for has not begun. */
     bool audit_due = n->health.audit.after_change && n->entropy_round_us &&
                      n->ring->value.phase == RING_SWITCH && links_has_replicas(n);

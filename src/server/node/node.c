@@ -298,6 +298,7 @@ static void dispatch(struct node *n, const struct event *in)
     case EV_TICK:
         if (in->disk_full && n->self) /* A node that gets no writes has no other way to notice. */
             replica_note_disk(n, KV_E_FULL);
+        damaged_tables(n, in->table_repair);
         if (in->census)
             expiry_census(n, in->census);
         parts_tick(n);

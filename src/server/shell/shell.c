@@ -164,8 +164,10 @@ void shell_refuse_frame(struct shell *s, struct conn *c, int rc)
 static void on_tick(void *context)
 {
     struct shell *s = context;
-    struct event e = {
-        .type = EV_TICK, .disk_full = storage_full(s->storage), .census = &s->dead_rows.published};
+    struct event e = {.type = EV_TICK,
+                      .disk_full = storage_full(s->storage),
+                      .table_repair = storage_table_repair(s->storage),
+                      .census = &s->dead_rows.published};
     shell_step(s, &e);
 }
 

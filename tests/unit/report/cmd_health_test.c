@@ -60,6 +60,16 @@ static void says_of_n1(uint32_t problem, uint32_t complete, bool whole, const ch
     buf_deinit(&out);
 }
 
+static void a_repair_that_waits_for_space_is_not_called_running(void **state)
+{
+    says_of_n1(KV_PROBLEM_DAMAGED, 2, false, "n1 is repairing damaged partitions");
+    says_of_n1(KV_PROBLEM_DAMAGED | KV_PROBLEM_DAMAGE_NEEDS_SPACE, 2, false,
+               "(free space, or replace the node): ");
+    const uint32_t problems = KV_PROBLEM_DAMAGED | KV_PROBLEM_DAMAGE_NEEDS_SPACE;
+    const struct kv_status s = {.count = 1, .members = ALL, .problems = &problems};
+    assert_int_equal(health_problems_shown(&s, 0), KV_PROBLEM_DAMAGE_NEEDS_SPACE);
+}
+
 static void only_an_expired_certificate_fails(void **state)
 {
     says_of_n1(KV_PROBLEM_UDP_BLOCKED, 3, true, "nothing is lost. Warning: n1 does not receive UDP");
@@ -330,6 +340,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(whole_data),
+        cmocka_unit_test(a_repair_that_waits_for_space_is_not_called_running),
         cmocka_unit_test(only_an_expired_certificate_fails),
         cmocka_unit_test(copies_were_made_for_the_absent),
         cmocka_unit_test(a_quorum_that_is_down_may_hold_writes),

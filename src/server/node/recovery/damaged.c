@@ -136,6 +136,23 @@ void damaged_gaps(struct node *n, const struct event *in)
                    damaged_partitions(n));
 }
 
+void damaged_tables(struct node *n, struct table_repair repair)
+{
+    if (repair.state == n->damaged.tables)
+        return;
+    n->damaged.tables = repair.state;
+    if (repair.state == TABLES_BEING_COPIED)
+        outbox_log(n->out, LOG_WARN,
+                   "event=table_damaged text=\"a table file is damaged or missing; the store copies all rows "
+                   "that it can still read; check the disk\"");
+    if (repair.state == TABLES_NEED_SPACE)
+        outbox_log(
+            n->out, LOG_ERROR,
+            "event=damage_needs_space lacking_mib=%llu text=\"a table file is damaged or missing, and "
+            "the disk has no room for its repair; free at least lacking_mib MiB, or replace the node\"",
+            (unsigned long long)(repair.lacking_bytes >> 20) + 1);
+}
+
 void damaged_whole_written(struct node *n, const struct event *in)
 {
     struct damaged *d = &n->damaged;

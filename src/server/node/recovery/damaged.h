@@ -11,9 +11,11 @@ struct damaged {
     uint64_t lost_hlc; /* what is lost was stamped before */
     uint64_t look_us;  /* when to see to them; UINT64_MAX: all has been asked for */
     uint32_t look_at;  /* from which partition on */
+    enum tables_state tables;
 };
 
 void damaged_gaps(struct node *n, const struct event *in);
+void damaged_tables(struct node *n, struct table_repair repair);
 void damaged_whole_written(struct node *n, const struct event *in);
 uint32_t damaged_partitions(const struct node *n); /* partitions that have gaps */
 bool damaged_repairs(const struct node *n,

@@ -120,15 +120,18 @@ static char *option(char *line, const char *name)
     return strncmp(line, name, len) == 0 && line[len] == '=' ? line + len + 1 : NULL;
 }
 
-static int check_law(const char *dir, const char *there, const char *ours, char error[STORE_ERROR_MAX])
+static int check_law(const char *dir, uint64_t number, const char *there, const char *ours,
+                     char error[STORE_ERROR_MAX])
 {
     /* No law at all is what tools leave behind that have only looked. */
     if (!ours || strcmp(there, "nullptr") == 0 || strcmp(there, ours) == 0)
         return KV_OK;
     snprintf(error, STORE_ERROR_MAX,
              "the store in %s was written by another version of Gureum: its merge operator is '%.64s', but "
-             "this version uses '%s'",
-             dir, there, ours);
+             "this version uses '%s'. Start the version that wrote the store. If no other version has used "
+             "it, the "
+             "file OPTIONS-%06llu is damaged; delete that file",
+             dir, there, ours, (unsigned long long)number);
     return KV_E_VERSION;
 }
 
@@ -151,7 +154,7 @@ static int check_options(const char *dir, uint64_t number, char engine[ENGINE_NA
         if (there && fence_of_law(there) != FENCE_NONE)
             *fence = fence_of_law(there);
         else if (there)
-            status = check_law(dir, there, family_law(family_named(family)), error);
+            status = check_law(dir, number, there, family_law(family_named(family)), error);
         else if ((there = option(line, "rocksdb_version")) != NULL)
             snprintf(engine, ENGINE_NAME_MAX, "%s", there);
     }

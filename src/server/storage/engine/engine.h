@@ -19,6 +19,7 @@
 #include "server/storage/engine/index/index.h"
 #include "server/storage/engine/layout.h"
 #include "server/storage/engine/log.h"
+#include "server/storage/engine/manifest.h"
 #include "server/storage/engine/pacer.h"
 #include "server/storage/engine/sorter.h"
 #include "server/storage/engine/store.h"
@@ -110,6 +111,12 @@ struct mend {
     uint64_t rows;
 };
 
+/* The disk space for that copy. This state outlives a reopening of the engine. */
+struct headroom {
+    atomic_uint_least64_t lacking_bytes; /* The copy waits until so much more is free; 0: it does not wait. */
+    bool was_exceeded; /* A copy has run out of space, so the next one needs more to begin. */
+};
+
 /* Keys that were deleted, whose space is reclaimed when the disk is full (reclaim.c). */
 #define RECLAIM_MAX 256u
 struct reclaim {
@@ -125,8 +132,9 @@ struct synced {
     uint64_t sequence;         /* In the file. */
     uint64_t meta_sequence;    /* Of the last store_meta_put, for the next record. */
     uint64_t dropped_sequence; /* Writes up to here may have gone to a family that was dropped. */
-    uint64_t written_back;     /* The sequence at the last writeback. */
-    uint64_t write_back_us;    /* The next writeback is not due before this time. */
+    struct manifest_end manifest;
+    bool is_dirty;          /* The record has changed since the last writeback. */
+    uint64_t write_back_us; /* The next writeback is not due before this time. */
 };
 
 enum fence { FENCE_NONE, FENCE_MERGEABLE, FENCE_GUARDED, FENCE_LARGE };
@@ -162,6 +170,7 @@ struct store {
     uint64_t opened;             /* ... and what it was when the engine was opened */
     uint64_t watched_log;        /* The newest log at the last listing (presence.c). */
     struct synced synced;
+    struct manifest manifest;
     struct once once;
     struct touched touched;
     struct journal journal;
@@ -169,6 +178,7 @@ struct store {
     struct member_set members;
     struct tree tree; /* in parts; see there */
     struct mend mend;
+    struct headroom headroom;
     struct reclaim reclaim;
     struct garbage garbage;
     uint64_t ahead_bytes;       /* that the log has room for, about, before it grows (ahead.c) */
@@ -238,6 +248,9 @@ void engine_stop(struct store *s);
 /* Opens it for reading only: nothing is written, and everything is there. */
 void engine_start_reading(struct store *s);
 
+/* Writes the error for a store of which `what` could not be loaded at its start. Returns `status`. */
+int load_refusal(const struct store *s, int status, const char *what, char error[STORE_ERROR_MAX]);
+
 /* ---- families.c: column families and their names on disk */
 
 /* The family that has, or may have, this name; FAMILY_COUNT: none. */
@@ -279,11 +292,12 @@ bool damage_stopped_writes(struct store *s, const char *error);
  * Now it looks at only the first few tables. */
 bool damage_in_table_sizes(struct store *s);
 
-/* Marks the families for mending, and lets the next open overlook bad tables. Returns false if it does so already. */
-bool damage_tolerate_tables(struct store *s);
+/* Looks for the cause of an open's `failure` in the tables. If it finds any, it marks only their families for mending, and lets the
+ * next open overlook them. It refuses a store whose metadata is damaged. The engine is closed before and after. */
+int damage_survey(struct store *s, const char *failure, char error[STORE_ERROR_MAX]);
 
-/* An open that failed because of a table, not of a log: true when another one may go well. */
-bool damage_tolerated(struct store *s, const char *error);
+/* Reads all metadata, and refuses the store if any is damaged. Otherwise a later compaction would end the process. */
+int damage_check_metadata(struct store *s, char error[STORE_ERROR_MAX]);
 
 /* No compaction begins to read the tables of a damaged family: of the open engine, and when it is opened. */
 int damage_fence(struct store *s);
@@ -306,7 +320,7 @@ void mend_stop(struct store *s);
 
 /* Cuts off what a power cut has left of writes that had not been synced, and refuses logs that are damaged
  * otherwise. The directory must be ours. */
-int logs_check(const char *dir, char error[STORE_ERROR_MAX]);
+int logs_check(const char *dir, const struct manifest *manifest, char error[STORE_ERROR_MAX]);
 
 /* For marks: the secret of the store in this directory, 0 when there is none yet; the number of its youngest
  * log. */
@@ -334,6 +348,17 @@ void synced_record(struct store *s);
 void synced_before_drop(struct store *s); /* of a column family */
 void synced_close(struct store *s);
 
+/* Records `manifest.end`, after the MANIFEST has been synced. */
+void synced_record_manifest(struct store *s);
+
+/* Reads that end from the directory. It is all zeros if there is no valid record. */
+struct manifest_end synced_manifest_end(const char *path);
+
+/* ---- presence.c */
+
+/* If the oldest needed log has been deleted, starts a flush of the write buffers, which still hold all that was in that log. */
+void logs_rescue(struct store *s);
+
 /* ---- ahead.c: before a batch of so many bytes is written and synced */
 
 void log_make_room(struct store *s, size_t bytes);
@@ -348,6 +373,7 @@ int engine_status(char *error);
 bool engine_error_is_external(const char *text);
 bool engine_error_is_damage(const char *text); /* A wrong checksum, an unreadable sector or a missing file. */
 bool engine_error_names_table(const char *text);
+bool engine_error_may_concern_table(const char *text);
 
 /* Writes "WHAT PATH: reason" for a failed system call, and returns the status that corresponds to its errno. */
 int errno_refusal(char error[STORE_ERROR_MAX], const char *what, const char *path, int error_number);
@@ -578,6 +604,12 @@ bool space_is_small(const char *dir);
 
 /* Whether twice the reserve would remain after `bytes` more. */
 bool space_is_ample(const struct store *s, uint64_t bytes);
+
+/* How much more must be free for the reserve to remain after `bytes` more. */
+uint64_t space_lacking(const struct store *s, uint64_t bytes);
+
+/* Gives up the ballast of an earlier process if the store could not be opened otherwise. */
+void space_before_start(struct store *s);
 
 /* The engine has failed for lack of space, and is not written to again until it has been opened anew. */
 void space_refused(struct store *s);

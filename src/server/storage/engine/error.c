@@ -65,6 +65,12 @@ bool engine_error_names_table(const char *text)
     return strstr(text, ".sst") || strstr(text, ".ldb");
 }
 
+/* An error in a table's footer may name no file. An I/O error without a table's name is one of the log. */
+bool engine_error_may_concern_table(const char *text)
+{
+    return engine_error_is_damage(text) && (engine_error_names_table(text) || begins(text, "Corruption"));
+}
+
 /* A lack of file descriptors passes as a lack of space does, so the store refuses writes and recovers in the same way. */
 static int classify(const char *text)
 {
@@ -166,7 +172,7 @@ int engine_open_status(const char *dir, char *error, char sentence[STORE_ERROR_M
         format =
             lacks_descriptors(error)
                 ? "no file descriptor is free to open the store in %s; raise the limit of open files (%s)"
-                : "no space left on the disk to open the store in %s (%s)";
+                : "no space left on the disk to open the store in %s; free some space (%s)";
         break;
     case KV_E_VERSION:
         format = "the store in %s was written by another version of Gureum or RocksDB (%s)";

@@ -99,6 +99,9 @@ static int changed(struct store *s, char *error)
     int status = engine_status(error);
     if (status != KV_OK)
         space_refused(s);
+    else if (s->synced.fd >=
+             0) /* The replay of a log would silently skip a family that the MANIFEST has lost. */
+        (void)manifest_follow(s);
     return status;
 }
 

@@ -194,12 +194,22 @@ int journal_decode(struct bytes key, struct bytes pack, struct sorter_entry **ou
     return KV_OK;
 }
 
+/* needs_merge relies on the fence, but the OPTIONS file that records it may have been lost. */
+static void restore_fence(struct store *s, struct bytes pack)
+{
+    struct packed_row row;
+    while (s->fence == FENCE_NONE && pack.len && pack_take(&pack, &row) == KV_OK)
+        if (row_is_mergeable(&row.row) || row_is_wrapped(&row.row))
+            s->fence = FENCE_MERGEABLE;
+}
+
 static int replay(struct store *s, struct bytes key, struct bytes pack)
 {
     struct sorter_entry *entry;
     int status = journal_decode(key, pack, &entry);
     if (status != KV_OK)
         return status;
+    restore_fence(s, pack);
     sorter_add(&s->sorter, entry);
     s->journal.next = entry->number + 1;
     return KV_OK;

@@ -12,6 +12,8 @@
 #define STORE_LOG_H
 
 #include "base/bytes.h"
+#include "base/number.h"
+#include "server/storage/engine/crc32c.h"
 
 #define LOG_BLOCK_BYTES    32768u
 #define LOG_HEADER_BYTES   7u
@@ -24,6 +26,17 @@
 #define LOG_HEAD_BYTES     (LOG_SEQUENCE_BYTES + LOG_TAG_BYTES + LOG_MARK_BYTES)
 
 enum log_type { LOG_FULL = 1, LOG_FIRST, LOG_MIDDLE, LOG_LAST };
+
+static inline uint32_t log_crc_masked(uint32_t crc)
+{
+    return (crc >> 15 | crc << 17) + LOG_CRC_MASK;
+}
+
+static inline bool log_fragment_is_intact(const struct crc32c *crc, const uint8_t *header, size_t length)
+{
+    return (uint32_t)little_endian(header, 4) ==
+           log_crc_masked(crc32c(crc, bytes_of(header + LOG_TYPE_AT, 1 + length)));
+}
 
 struct log_mark {
     uint64_t key;

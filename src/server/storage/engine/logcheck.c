@@ -14,6 +14,9 @@
  *
  * A synced end that was cut off or zeroed leaves no later write as proof. synced.c detects that loss.
  *
+ * Column families are flushed one at a time, so the tables of one may hold a batch whose other parts are only in an old log.
+ * The MANIFEST (manifest.h) tells which log is the oldest that is needed. It also proves that a flush has synced a log.
+ *
  * 0.1.0 wrote no marks. Each of its writes counts as proof that all before it were synced; behind
  * a hole they are found from the next block on.
  *
@@ -32,6 +35,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/mutant.h"
 #include "base/number.h"
 #include "server/storage/engine/crc32c.h"
 #include "server/storage/engine/engine.h"
@@ -48,6 +52,8 @@ struct place {
 struct check {
     struct crc32c crc;
     uint64_t key; /* 0: not known */
+    const struct manifest *manifest;
+    uint64_t needed_log; /* The oldest log that must exist; 0: not known. */
     struct place block;
     bool blank; /* nothing but zeros since blank_at */
     uint64_t blank_at;
@@ -64,6 +70,7 @@ struct check {
     bool lost;    /* what was in the hole had been synced */
     bool garbled; /* no write that was cut off looks so */
     struct place hole;
+    bool between_logs;   /* Writes are missing between the end of `last_log` and the hole. */
     struct place unused; /* Where garbage begins that has replaced no write. Log 0 means none. */
 };
 
@@ -73,6 +80,12 @@ static void set_hole(struct check *c, uint64_t at)
         c->hole = (struct place){c->block.log, at};
     c->holed = true;
     c->in_record = false;
+}
+
+static bool hole_was_flushed(const struct check *c)
+{
+    MUTANT(log_ignores_flush, return false);
+    return c->hole.log < c->manifest->flushed_log + c->between_logs;
 }
 
 /* The head of a record is there: what does it say of those before it? */
@@ -87,21 +100,31 @@ static void judge(struct check *c)
     c->judged = true;
     if (mark.first_log > (c->holed ? c->hole.log : c->last_log)) {
         c->holed = c->lost = c->garbled = false; /* the logs before are only left over */
+        c->between_logs = false;
         c->next = 0;
     }
+    if (mark.first_log)
+        c->needed_log = max_u64(mark.first_log, c->manifest->oldest_log);
     if (c->holed && !c->lost && marked && c->record_at == 0 && c->next && sequence == c->next) {
         c->unused = c->hole;
-        c->holed = c->garbled = false;
+        c->holed = c->garbled = c->between_logs = false;
     }
     if (!c->holed && marked && c->next && sequence != c->next) {
         set_hole(c, c->record_at);
         c->in_record = true;
+        c->between_logs = c->record_at == 0;
+    }
+    if (!c->holed && !c->next && c->needed_log &&
+        c->needed_log < c->block.log) { /* The oldest log is empty. */
+        MUTANT(log_may_be_empty, return);
+        c->hole = (struct place){c->needed_log, 0};
+        c->holed = true;
     }
     if (!c->holed)
         return;
     if (!c->next)
         c->next = sequence > 1 ? sequence - 1 : 1; /* at least that one was in it */
-    if (mark.synced >= c->next)
+    if (mark.synced >= c->next || hole_was_flushed(c))
         c->lost = true;
 }
 
@@ -151,21 +174,10 @@ static size_t find_marked(const struct check *c, const uint8_t *block, size_t le
     return found ? (size_t)(found - block) - before : len;
 }
 
-static uint32_t masked(uint32_t crc)
-{
-    return (crc >> 15 | crc << 17) + LOG_CRC_MASK;
-}
-
 static uint32_t unmasked(uint32_t stored)
 {
     stored -= LOG_CRC_MASK;
     return stored << 15 | stored >> 17;
-}
-
-static bool is_intact(const struct check *c, const uint8_t *header, size_t length)
-{
-    return (uint32_t)little_endian(header, 4) ==
-           masked(crc32c(&c->crc, bytes_of(header + LOG_TYPE_AT, 1 + length)));
 }
 
 /* Whether the fragment is intact but for one bit of its length, its checksum or its content. `room` bytes follow the header. */
@@ -173,13 +185,13 @@ static bool has_flipped_bit(const struct check *c, const uint8_t *header, size_t
 {
     size_t length = (size_t)little_endian(header + LOG_LENGTH_AT, 2);
     for (size_t bit = 1; bit <= UINT16_MAX; bit <<= 1)
-        if ((length ^ bit) <= room && is_intact(c, header, length ^ bit))
+        if ((length ^ bit) <= room && log_fragment_is_intact(&c->crc, header, length ^ bit))
             return true;
     if (length > room)
         return false;
     uint32_t stored = (uint32_t)little_endian(header, 4),
              crc = crc32c(&c->crc, bytes_of(header + LOG_TYPE_AT, 1 + length));
-    return __builtin_popcount(stored ^ masked(crc)) == 1 ||
+    return __builtin_popcount(stored ^ log_crc_masked(crc)) == 1 ||
            crc32c_is_one_bit(unmasked(stored) ^ crc, 1 + length);
 }
 
@@ -223,7 +235,7 @@ static size_t take_fragment(struct check *c, const uint8_t *block, size_t len, s
     size_t length = (size_t)little_endian(header + LOG_LENGTH_AT, 2), end = at + LOG_HEADER_BYTES + length;
     unsigned type = header[LOG_TYPE_AT];
     bool known = type >= LOG_FULL && type <= LOG_LAST, fits = known && end <= len;
-    if (!fits || !is_intact(c, header, length)) {
+    if (!fits || !log_fragment_is_intact(&c->crc, header, length)) {
         if (!c->holed)
             c->garbled = has_flipped_bit(c, header, len - at - LOG_HEADER_BYTES) ||
                          !is_cut_off(block, len, at,
@@ -352,8 +364,29 @@ static int cut(int dir, const struct logs *logs, const struct place *hole, char 
 static int refuse(const char *dir, const struct check *c, char error[STORE_ERROR_MAX])
 {
     char detail[128];
-    snprintf(detail, sizeof detail, "the write-ahead log %06llu.log lacks synced writes at byte %llu",
-             (unsigned long long)c->hole.log, (unsigned long long)c->hole.at);
+    if (c->between_logs)
+        snprintf(detail, sizeof detail,
+                 "the write-ahead log lacks synced writes between the files %06llu.log and %06llu.log",
+                 (unsigned long long)c->last_log, (unsigned long long)c->hole.log);
+    else
+        snprintf(detail, sizeof detail, "the write-ahead log %06llu.log lacks synced writes at byte %llu",
+                 (unsigned long long)c->hole.log, (unsigned long long)c->hole.at);
+    return damage_refusal(error, dir, detail);
+}
+
+static bool lacks_needed_log(const struct check *c, const struct logs *logs)
+{
+    MUTANT(log_may_be_missing, return false);
+    return c->needed_log &&
+           !bsearch(&c->needed_log, logs->numbers, logs->count, sizeof *logs->numbers, compare);
+}
+
+static int refuse_missing(const char *dir, uint64_t log, char error[STORE_ERROR_MAX])
+{
+    char detail[128];
+    snprintf(detail, sizeof detail,
+             "the write-ahead log %06llu.log is missing; if that file still exists, put it back instead",
+             (unsigned long long)log);
     return damage_refusal(error, dir, detail);
 }
 
@@ -361,6 +394,8 @@ static int check_logs(struct check *c, int dir, const struct logs *logs, char na
 {
     int failed = 0;
     for (size_t i = 0; i < logs->count && !failed; i++) {
+        if (logs->numbers[i] < c->manifest->oldest_log)
+            continue;
         int fd = open_log(dir, logs->numbers[i], O_RDWR, name);
         if (fd < 0)
             return errno;
@@ -375,7 +410,7 @@ static int check_logs(struct check *c, int dir, const struct logs *logs, char na
     return failed;
 }
 
-int logs_check(const char *dir, char error[STORE_ERROR_MAX])
+int logs_check(const char *dir, const struct manifest *manifest, char error[STORE_ERROR_MAX])
 {
     struct logs logs = {0};
     char name[LOG_NAME_MAX] = "";
@@ -384,11 +419,14 @@ int logs_check(const char *dir, char error[STORE_ERROR_MAX])
     int failed = c && fd >= 0 ? list_logs(fd, &logs) : errno;
     if (!failed) {
         c->key = log_key(fd);
+        c->manifest = manifest;
         crc32c_init(&c->crc);
         failed = check_logs(c, fd, &logs, name);
     }
     int status = KV_OK;
-    if (!failed && c->holed && c->lost)
+    if (!failed && lacks_needed_log(c, &logs))
+        status = refuse_missing(dir, c->needed_log, error);
+    else if (!failed && c->holed && c->lost)
         status = refuse(dir, c, error);
     else if (!failed && c->holed)
         failed = (c->garbled ? doubt_begin(fd) : 0) || cut(fd, &logs, &c->hole, name) ? errno : 0;

@@ -8,7 +8,11 @@
  *
  * Where the old family cannot be read, rows are lost that were acknowledged: a gap (model/gaps.h), which is
  * on disk before the copy is in use. Whoever asks for a key in it is told of damage, not that there is none,
- * until the node has had the rows from their other homes (store_gap_close). */
+ * until the node has had the rows from their other homes (store_gap_close).
+ *
+ * The copy must not take the space that writes need. It begins only if it will probably fit, and is dropped if it does not. */
+#include "base/mutant.h"
+#include "base/number.h"
 #include "server/storage/engine/engine.h"
 
 #define STEP_BYTES (256u << 10) /* written at once: a client's put waits for it */
@@ -124,16 +128,40 @@ static bool is_damaged(const struct store *s, enum family family)
     return atomic_load(&s->damaged) >> family & 1;
 }
 
+/* The copy passes through the write-ahead log, and its compactions rewrite some of it. At worst they rewrite all of it at once. */
+static uint64_t copy_needs_bytes(struct store *s, enum family family)
+{
+    uint64_t tables = 0, buffers = 0;
+    (void)rocksdb_property_int_cf(s->db, s->families[family], "rocksdb.live-sst-files-size", &tables);
+    (void)rocksdb_property_int_cf(s->db, s->families[family], "rocksdb.cur-size-all-mem-tables", &buffers);
+    uint64_t bytes = tables + buffers;
+    return bytes + (s->headroom.was_exceeded ? bytes : bytes / 4) + min_u64(bytes, s->log_max_bytes);
+}
+
 static int copy_begin(struct store *s)
 {
     struct mend *m = &s->mend;
     *m = (struct mend){.family = is_damaged(s, FAMILY_HINTS) ? FAMILY_HINTS : FAMILY_DATA};
     int status = m->family == FAMILY_DATA ? index_discard(s) : KV_OK; /* It would vouch for lost rows. */
-    if (status == KV_OK)
-        status = damage_fence(s);
     if (status != KV_OK)
         return status;
+    uint64_t lacking_bytes = space_lacking(s, copy_needs_bytes(s, m->family));
+    MUTANT(mend_begins_without_room, lacking_bytes = 0);
+    bool still_waits = lacking_bytes && s->headroom.lacking_bytes;
+    s->headroom.lacking_bytes = lacking_bytes;
+    status = still_waits ? KV_OK : damage_fence(s); /* Each fence writes an OPTIONS file. */
+    if (status != KV_OK || lacking_bytes)
+        return status != KV_OK ? status : KV_E_FULL;
     return family_create(s, m->family, family_next_name(s, m->family), &m->copy);
+}
+
+/* An engine that has failed cannot drop the copy, but its reopening does. */
+static void copy_abandon(struct store *s)
+{
+    MUTANT(mend_keeps_failed_copy, return);
+    s->headroom.was_exceeded = true;
+    if (!s->refused)
+        (void)family_drop(s, &s->mend.copy);
 }
 
 /* Reads the next keys into the batch. `*done`: there are no more. */
@@ -162,6 +190,8 @@ static int copy_step(struct store *s)
 {
     struct mend *m = &s->mend;
     bool done;
+    if (space_lacking(s, STEP_BYTES))
+        return KV_E_FULL;
     int read = copy_read(s, &done);
     if (read == KV_E_CORRUPT) {
         struct engine_key next;
@@ -218,6 +248,7 @@ static int copy_end(struct store *s)
     atomic_fetch_and(&s->damaged, ~(1u << m->family)); /* no reader uses the old one any more */
     pthread_rwlock_unlock(&s->gate);
     m->copy = NULL;
+    s->headroom.was_exceeded = false;
     for (uint32_t i = 0; i < m->gaps.count; i++)
         tree_touched(s, m->gaps.runs[i]);
 
@@ -235,7 +266,7 @@ void mend_stop(struct store *s)
 
 /* ---- the port */
 
-/* All families are whole: the engine may check again what it was told to overlook (damage_tolerated). */
+/* All families are whole: the engine may check again what it was told to overlook (damage_survey). */
 static int trust_again(struct store *s)
 {
     if (rocksdb_options_get_paranoid_checks(s->options))
@@ -249,6 +280,14 @@ bool store_damaged(const struct store *s)
     return atomic_load(&s->damaged) != 0;
 }
 
+struct table_repair store_table_repair(const struct store *s)
+{
+    uint64_t lacking_bytes = s->headroom.lacking_bytes;
+    if (lacking_bytes)
+        return (struct table_repair){TABLES_NEED_SPACE, lacking_bytes};
+    return (struct table_repair){.state = is_damaged(s, FAMILY_DATA) ? TABLES_BEING_COPIED : TABLES_SOUND};
+}
+
 int store_mend(struct store *s, struct store_mended *out)
 {
     *out = (struct store_mended){0};
@@ -256,7 +295,9 @@ int store_mend(struct store *s, struct store_mended *out)
         return KV_E_FULL;
     if (!store_damaged(s))
         return KV_OK;
-    int status = space_check(s, STEP_BYTES, false);
+    int status = space_check(s, STEP_BYTES, true); /* Dropping a family gives space back. */
+    if (status == KV_E_FULL && !s->mend.copy && is_damaged(s, FAMILY_DATA) && s->db)
+        s->headroom.lacking_bytes = space_lacking(s, copy_needs_bytes(s, FAMILY_DATA));
     if (status == KV_OK && (is_damaged(s, FAMILY_INDEX) || is_damaged(s, FAMILY_DUE)))
         status = index_discard(s);
     if (status == KV_OK && is_damaged(s, FAMILY_JOURNAL))
@@ -271,6 +312,8 @@ int store_mend(struct store *s, struct store_mended *out)
         status = copy_begin(s);
     if (status == KV_OK)
         status = copy_step(s);
+    if (status == KV_E_FULL && s->mend.copy)
+        copy_abandon(s);
     if (status != KV_OK)
         return status;
     status = copy_end(s);

@@ -1,5 +1,5 @@
-/* Opening and closing a store: first the directory is looked at (dir.c), then the logs (logcheck.c), then it
- * is the engine's. */
+/* Opening and closing a store: first the directory is looked at (dir.c), then the MANIFEST (manifest.h) and the logs
+ * (logcheck.c), then it is the engine's. */
 #include "server/storage/engine/engine.h"
 
 #include <fcntl.h>
@@ -18,22 +18,41 @@ static void started(struct store *s)
     batch_begin(s);
 }
 
-int engine_start(struct store *s, char error[STORE_ERROR_MAX])
+/* What a newer RocksDB has written may only look damaged, and mending would destroy it. */
+static bool blames_table(const struct store *s, const char *text)
 {
-    int status = logs_check(s->dir, error);
-    if (status != KV_OK)
-        return status;
+    char engine[ENGINE_NAME_MAX];
+    dir_engine(s->dir, engine);
+    return engine_error_may_concern_table(text) &&
+           (engine_error_names_table(text) || !format_is_newer(engine));
+}
+
+static int open_despite_damage(struct store *s, char error[STORE_ERROR_MAX])
+{
     char *text = NULL;
-    s->refused = false; /* the failure was that of the previous engine */
-    s->dropped_damage = false;
     families_open(s, false, &text);
-    if (text ? damage_tolerated(s, text) : damage_in_table_sizes(s) && damage_tolerate_tables(s)) {
+    if (text ? blames_table(s, text) : damage_in_table_sizes(s)) {
         engine_stop(s);
+        int status = damage_survey(s, text ? text : "", error);
         rocksdb_free(text);
+        if (status != KV_OK)
+            return status;
         text = NULL;
         families_open(s, false, &text);
     }
-    status = engine_open_status(s->dir, text, error);
+    return engine_open_status(s->dir, text, error);
+}
+
+int engine_start(struct store *s, char error[STORE_ERROR_MAX])
+{
+    int status = manifest_check(s, error);
+    if (status == KV_OK)
+        status = logs_check(s->dir, &s->manifest, error);
+    if (status != KV_OK)
+        return status;
+    s->refused = false; /* the failure was that of the previous engine */
+    s->dropped_damage = false;
+    status = open_despite_damage(s, error);
     if (status != KV_OK)
         return status;
     started(s);
@@ -105,19 +124,32 @@ static int state_load(struct store *s, const char **what)
     return tree_load(s);
 }
 
+int load_refusal(const struct store *s, int status, const char *what, char error[STORE_ERROR_MAX])
+{
+    if (status == KV_E_FULL && s->headroom.lacking_bytes)
+        snprintf(error, STORE_ERROR_MAX,
+                 "%s of the store in %s are damaged, and their repair needs more disk space; free %llu MiB",
+                 what, s->dir, (unsigned long long)(s->headroom.lacking_bytes >> 20) + 1);
+    else
+        snprintf(error, STORE_ERROR_MAX, "cannot read %s of the store in %s: %s", what, s->dir,
+                 *store_last_error() ? store_last_error() : kv_error_text(status));
+    return status;
+}
+
 static int store_start(struct store *s, const struct store_options *options, char error[STORE_ERROR_MAX])
 {
+    space_before_start(s);
     int status = engine_start(s, error);
+    if (status == KV_OK)
+        status = damage_check_metadata(s, error);
     if (status == KV_OK)
         status = synced_open(s, options, error);
     if (status != KV_OK)
         return status;
+    (void)manifest_follow(s);
     const char *what;
     status = state_load(s, &what);
-    if (status != KV_OK)
-        snprintf(error, STORE_ERROR_MAX, "cannot read %s of the store in %s: %s", what, s->dir,
-                 *store_last_error() ? store_last_error() : kv_error_text(status));
-    return status;
+    return status == KV_OK ? KV_OK : load_refusal(s, status, what, error);
 }
 
 static void store_free(struct store *s)
@@ -195,5 +227,6 @@ void store_close(struct store *s)
 {
     (void)journal_end(s);
     seal(s);
+    (void)manifest_follow(s);
     store_free(s);
 }

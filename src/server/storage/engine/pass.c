@@ -162,3 +162,28 @@ int store_hint_totals(struct store *s,
     member_end(&t);
     return status;
 }
+
+struct kept_totals {
+    struct buf totals;
+    int status;
+};
+
+static void keep_total(uint32_t member, uint64_t count, uint64_t bytes, void *arg)
+{
+    struct kept_totals *kept = arg;
+    struct hint_total total = {member, count, bytes};
+    if (buf_append(&kept->totals, bytes_of(&total, sizeof total)) != KV_OK)
+        kept->status = KV_E_NO_MEMORY;
+}
+
+int store_load_hint_totals(struct store *s, struct buf *totals, char error[STORE_ERROR_MAX])
+{
+    struct kept_totals kept = {.status = KV_OK};
+    int status = store_hint_totals(s, keep_total, &kept);
+    if (status == KV_E_CORRUPT && (status = mend_hints(s)) == KV_OK) {
+        buf_clear(&kept.totals);
+        status = store_hint_totals(s, keep_total, &kept);
+    }
+    *totals = kept.totals;
+    return status == KV_OK ? kept.status : load_refusal(s, status, "the hints", error);
+}

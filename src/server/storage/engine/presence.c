@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "base/mutant.h"
+#include "base/number.h"
 #include "server/storage/engine/engine.h"
 
 static bool is_missing(const struct store *s, const char *name, struct stat *st)
@@ -30,19 +31,32 @@ static bool has_lost_owner(const struct store *s)
     return named.st_dev != held.st_dev || named.st_ino != held.st_ino;
 }
 
+static bool is_log_missing(const struct store *s, uint64_t log)
+{
+    char name[32];
+    struct stat st;
+    (void)snprintf(name, sizeof name, "%06llu.log", (unsigned long long)log);
+    return is_missing(s, name, &st);
+}
+
 /* The directory is listed only when the watched log has gone. A listing can miss both logs while RocksDB replaces one by
  * the next, so a second listing has to confirm the loss. */
 static bool has_lost_logs(struct store *s)
 {
-    char name[32];
-    struct stat st;
-    (void)snprintf(name, sizeof name, "%06llu.log", (unsigned long long)s->watched_log);
-    if (!is_missing(s, name, &st))
+    if (!is_log_missing(s, s->watched_log))
         return false;
     for (int listing = 0; listing < 2; listing++)
         if (dir_newest_log(s->dir, &s->watched_log) != KV_OK || s->watched_log)
             return false;
     return true;
+}
+
+/* If RocksDB itself has just deleted the log, the flush is superfluous but harmless. */
+void logs_rescue(struct store *s)
+{
+    MUTANT(log_is_not_rescued, return);
+    if (is_log_missing(s, max_u64(s->mark.first_log, s->manifest.oldest_log)))
+        reclaim_flush(s);
 }
 
 int store_check_presence(struct store *s, char error[STORE_ERROR_MAX])

@@ -130,6 +130,20 @@ static void ballast_follow(struct store *s, uint64_t free_bytes, uint64_t reserv
         ballast_take(s);
 }
 
+static bool make_room_to_open(struct store *s)
+{
+    uint64_t room = log_bytes(s) + REOPEN_EXTRA_BYTES;
+    return room_proven(s->dir, room) || (ballast_drop(s) && room_proven(s->dir, room));
+}
+
+/* Without a ballast there is nothing to gain, and the opening itself tells whether there is room. */
+void space_before_start(struct store *s)
+{
+    char path[PATH_MAX];
+    if (ballast_path(s, path) && access(path, F_OK) == 0)
+        (void)make_room_to_open(s);
+}
+
 void space_refused(struct store *s)
 {
     s->refused = true;
@@ -201,6 +215,16 @@ bool space_is_ample(const struct store *s, uint64_t bytes)
            (uint64_t)st.f_bavail * st.f_frsize >= 2 * reserve_of((uint64_t)st.f_blocks * st.f_frsize) + bytes;
 }
 
+uint64_t space_lacking(const struct store *s, uint64_t bytes)
+{
+    struct statvfs st;
+    if (statvfs(s->dir, &st) != 0 || st.f_blocks == 0)
+        return 0;
+    uint64_t free_bytes = (uint64_t)st.f_bavail * st.f_frsize;
+    uint64_t needed_bytes = reserve_of((uint64_t)st.f_blocks * st.f_frsize) + bytes;
+    return needed_bytes > free_bytes ? needed_bytes - free_bytes : 0;
+}
+
 static int reserve_check(struct store *s, uint64_t bytes, bool deletes)
 {
     s->unwatched_bytes += bytes;
@@ -229,10 +253,7 @@ bool store_has_room(struct store *s)
 int store_recover(struct store *s)
 {
     if (s->refused || reclaim_step(s)) {
-        if (!descriptors_proven(s->dir))
-            return KV_E_FULL;
-        uint64_t room = log_bytes(s) + REOPEN_EXTRA_BYTES;
-        if (!room_proven(s->dir, room) && !(ballast_drop(s) && room_proven(s->dir, room)))
+        if (!descriptors_proven(s->dir) || !make_room_to_open(s))
             return KV_E_FULL;
         int status = engine_reopen(s);
         if (status != KV_OK)

@@ -101,8 +101,8 @@ bool store_has_garbage(const struct store *s);
 int store_sync(struct store *s);
 
 /* Call these two regularly from the thread that writes. The first returns KV_E_IO, with a sentence for the operator, if the
- * data directory no longer holds the store's files. That error is final. The second lets the record of the log's synced end reach
- * the disk, at most once per second and without waiting. */
+ * data directory no longer holds the store's files. That error is final. The second acts at most once per second. It lets the
+ * record of the synced ends of the log and the MANIFEST reach the disk, and saves the content of an old log that was deleted. */
 int store_check_presence(struct store *s, char error[STORE_ERROR_MAX]);
 void store_write_back(struct store *s, uint64_t now_us);
 
@@ -192,6 +192,9 @@ int store_has_hints(struct store *s, const struct bytes *keys, size_t count, str
 int store_hint_totals(struct store *s,
                       void (*visit)(uint32_t member, uint64_t count, uint64_t bytes, void *arg), void *arg);
 
+/* The same for a store that is not in use yet, as an array of struct hint_total that the caller frees. Damaged hints are mended first. */
+int store_load_hint_totals(struct store *s, struct buf *totals, char error[STORE_ERROR_MAX]);
+
 /* The hash tree of a partition (anti-entropy): TREE_LEAVES runs of tokens, of each the sum of the row_digest
  * of all its rows. A write marks its leaf, durably and in its own batch; only marked leaves are read again.
  *
@@ -244,9 +247,12 @@ struct store_mended {
 };
 bool store_damaged(const struct store *s);
 
-/* KV_E_AGAIN: there is more to do. `*out` is filled when a family is done. KV_E_FULL: it takes as much space
- * as the rows do. */
+/* KV_E_AGAIN: there is more to do. `*out` is filled when a family is done. KV_E_FULL: the copy of the
+ * damaged family does not fit on the disk, and holds none of its space. */
 int store_mend(struct store *s, struct store_mended *out);
+
+/* Any thread may ask. */
+struct table_repair store_table_repair(const struct store *s);
 
 /* All there are. Returns how often any were found since the start: that number has to be given to
  * store_gap_close. */

@@ -1,7 +1,9 @@
 /* The file SYNCED records how far the write-ahead log has been synced. A log that was cut or zeroed at its end looks like a log
  * whose last writes were never synced, so only a record outside the log can reveal the loss.
  *
- *     | key of the store 8 | last synced write 8 | last synced store_meta_put 8 | hash of these 8 |     big-endian
+ *     | key of the store 8 | last synced write 8 | last synced store_meta_put 8 | MANIFEST 8 | its length 8 | hash of these 8 |
+ *
+ * The numbers are big-endian. The synced end of the MANIFEST (manifest.h) is recorded for the same reason as that of the log.
  *
  * The record is written after each sync of the log, so it is never ahead of a sound log. An outdated record only detects less. That is why
  * no write waits for it, why errors in writing it are ignored, and why releases that do not know the file may run in between. A record that
@@ -19,11 +21,11 @@
 #include "server/storage/engine/engine.h"
 
 #define SYNCED_FILE  "SYNCED"
-#define HASHED_BYTES 24u
-#define RECORD_BYTES 32u
+#define HASHED_BYTES 40u
+#define RECORD_BYTES 48u
 #define WRITEBACK_US UINT64_C(1000000)
 
-/* Leaves both sequences at 0 unless the file holds an intact record of this store. */
+/* Changes nothing unless the file holds an intact record of this store. */
 static void read_record(struct synced *synced, uint64_t key)
 {
     uint8_t record[RECORD_BYTES];
@@ -37,6 +39,20 @@ static void read_record(struct synced *synced, uint64_t key)
         return;
     synced->sequence = be64_get(record + 8);
     synced->meta_sequence = be64_get(record + 16);
+    synced->manifest = (struct manifest_end){be64_get(record + 24), be64_get(record + 32)};
+}
+
+struct manifest_end synced_manifest_end(const char *path)
+{
+    int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    struct synced synced = {.fd = dir < 0 ? -1 : openat(dir, SYNCED_FILE, O_RDONLY | O_CLOEXEC)};
+    if (synced.fd >= 0) {
+        read_record(&synced, log_key(dir));
+        close(synced.fd);
+    }
+    if (dir >= 0)
+        close(dir);
+    return synced.manifest;
 }
 
 /* A file of another user is replaced. Without a file, the store runs as it does under an older release. */
@@ -87,24 +103,33 @@ int synced_open(struct store *s, const struct store_options *options, char error
 static void write_record(struct store *s, uint64_t sequence)
 {
     struct synced *synced = &s->synced;
-    if (synced->fd < 0 || sequence == synced->sequence)
+    if (synced->fd < 0)
         return;
     uint8_t record[RECORD_BYTES];
     be64_put(record, s->mark.key);
     be64_put(record + 8, sequence);
     be64_put(record + 16, synced->meta_sequence);
+    be64_put(record + 24, synced->manifest.number);
+    be64_put(record + 32, synced->manifest.bytes);
     be64_put(record + HASHED_BYTES, hash64(bytes_of(record, HASHED_BYTES)));
     if (pwrite(synced->fd, record, sizeof record, 0) != (ssize_t)sizeof record)
         (void)!ftruncate(synced->fd, 0);
     if (sequence < synced->sequence) /* A power cut must not bring the higher record back. */
         (void)fdatasync(synced->fd);
     synced->sequence = sequence;
+    synced->is_dirty = true;
 }
 
 void synced_record(struct store *s)
 {
-    if (s->mark.synced > s->synced.dropped_sequence)
+    if (s->mark.synced > s->synced.dropped_sequence && s->mark.synced != s->synced.sequence)
         write_record(s, s->mark.synced);
+}
+
+void synced_record_manifest(struct store *s)
+{
+    s->synced.manifest = s->manifest.end;
+    write_record(s, s->synced.sequence);
 }
 
 /* The metadata is never dropped, so its last write still counts. */
@@ -119,11 +144,14 @@ void synced_before_drop(struct store *s)
 void store_write_back(struct store *s, uint64_t now_us)
 {
     struct synced *synced = &s->synced;
-    if (synced->fd < 0 || synced->written_back == synced->sequence || now_us < synced->write_back_us)
+    if (now_us < synced->write_back_us)
         return;
-    (void)sync_file_range(synced->fd, 0, 0, SYNC_FILE_RANGE_WRITE);
-    synced->written_back = synced->sequence;
     synced->write_back_us = now_us + WRITEBACK_US;
+    if (manifest_follow(s))
+        logs_rescue(s);
+    if (synced->is_dirty)
+        (void)sync_file_range(synced->fd, 0, 0, SYNC_FILE_RANGE_WRITE);
+    synced->is_dirty = false;
 }
 
 void synced_close(struct store *s)

@@ -164,6 +164,7 @@ void storage_use_memory(struct storage *s, size_t bytes);
 /* Wakes the storage thread if deleted rows may hold disk space. Call it once per second. */
 void storage_look_for_garbage(struct storage *s);
 bool storage_full(const struct storage *s);
+struct table_repair storage_table_repair(const struct storage *s);
 
 /* Whether the pool still reads for it. */
 bool storage_reads(const struct storage *s);

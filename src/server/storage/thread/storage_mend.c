@@ -25,6 +25,11 @@ struct storage_job *job_of_gaps(struct storage *s)
     return job;
 }
 
+struct table_repair storage_table_repair(const struct storage *s)
+{
+    return store_table_repair(s->store);
+}
+
 struct storage_job *mend_step(struct storage *s)
 {
     uint64_t begun_us = mono_us();

@@ -1,0 +1,31 @@
+/* RocksDB's MANIFEST lists the store's tables and column families, and says which write-ahead logs are still needed. RocksDB
+ * does not miss such a log when it is gone. It also takes a MANIFEST that has lost its end for an earlier state of the store, and
+ * deletes the tables that this state does not know. The store therefore reads the MANIFEST itself before RocksDB does.
+ *
+ * RocksDB's option track_and_verify_wals_in_manifest is no substitute. Before version 7.10, it can refuse a sound store whose log
+ * was synced apart from a write, as with --sync interval. */
+#ifndef STORE_MANIFEST_H
+#define STORE_MANIFEST_H
+
+#include "server/storage/engine/store.h"
+
+struct manifest_end {
+    uint64_t number; /* Of the file that CURRENT names, or 0 in a new store. */
+    uint64_t bytes;  /* The length of its intact records. */
+};
+
+struct manifest {
+    struct manifest_end end;
+    uint64_t
+        oldest_log; /* The logs below this number are obsolete. After a start, it may be the number of no log. */
+    uint64_t flushed_log; /* A flush has synced all logs below this number. */
+};
+
+/* Reads `s->manifest` while the engine is closed, and refuses a MANIFEST that is missing, damaged or shorter than it was. */
+int manifest_check(struct store *s, char error[STORE_ERROR_MAX]);
+
+/* Reads what the open engine has appended, and records the new end (synced.c). If it returns false, `s->manifest` is
+ * outdated, and the old record stays valid. */
+bool manifest_follow(struct store *s);
+
+#endif
