@@ -85,7 +85,8 @@ static void set_hole(struct check *c, uint64_t at)
 static bool hole_was_flushed(const struct check *c)
 {
     MUTANT(log_ignores_flush, return false);
-    return c->hole.log < c->manifest->flushed_log + c->between_logs;
+    uint64_t last_affected = c->between_logs ? c->hole.log - 1 : c->hole.log;
+    return last_affected < c->manifest->flushed_log;
 }
 
 /* The head of a record is there: what does it say of those before it? */
@@ -114,9 +115,9 @@ static void judge(struct check *c)
         c->in_record = true;
         c->between_logs = c->record_at == 0;
     }
-    if (!c->holed && !c->next && c->needed_log &&
-        c->needed_log < c->block.log) { /* The oldest log is empty. */
-        MUTANT(log_may_be_empty, return);
+    bool oldest_is_empty = !c->holed && !c->next && c->needed_log && c->needed_log < c->block.log;
+    MUTANT(log_may_be_empty, oldest_is_empty = false);
+    if (oldest_is_empty) {
         c->hole = (struct place){c->needed_log, 0};
         c->holed = true;
     }

@@ -147,11 +147,14 @@ static int copy_begin(struct store *s)
         return status;
     uint64_t lacking_bytes = space_lacking(s, copy_needs_bytes(s, m->family));
     MUTANT(mend_begins_without_room, lacking_bytes = 0);
-    bool still_waits = lacking_bytes && s->headroom.lacking_bytes;
-    s->headroom.lacking_bytes = lacking_bytes;
-    status = still_waits ? KV_OK : damage_fence(s); /* Each fence writes an OPTIONS file. */
-    if (status != KV_OK || lacking_bytes)
-        return status != KV_OK ? status : KV_E_FULL;
+    bool was_waiting = atomic_exchange(&s->headroom.lacking_bytes, lacking_bytes) > 0;
+    if (lacking_bytes && was_waiting) /* Each fence would write another OPTIONS file. */
+        return KV_E_FULL;
+    status = damage_fence(s);
+    if (status != KV_OK)
+        return status;
+    if (lacking_bytes)
+        return KV_E_FULL;
     return family_create(s, m->family, family_next_name(s, m->family), &m->copy);
 }
 
