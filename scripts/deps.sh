@@ -254,11 +254,26 @@ if [ "$list" = yes ]; then
     exit 0
 fi
 
-if [[ $web = yes && $check = no ]] && command -v npm >/dev/null && ! cmp -s {tests/gate,build/node}/package-lock.json; then
+# The lock file has the hash of every module, so the modules of another checkout with the same file are as good.
+install_npm_modules() {
+    local key
+    # shellcheck source=scripts/check/output-cache.sh
+    . scripts/check/output-cache.sh
+    key=$({ uname -m && node --version && npm --version && cat tests/gate/package{,-lock}.json; } | output_key) || return 0
+    mkdir -p build
+    ! restore_output "$key" build/node || return 0
     echo "deps.sh: npm ci, in build/node"
     mkdir -p build/node
     cp tests/gate/package{,-lock}.json build/node/
-    (cd build/node && npm ci --loglevel=error --no-audit --no-fund) || rm -f build/node/package-lock.json
+    if (cd build/node && npm ci --loglevel=error --no-audit --no-fund); then
+        store_output "$key" build/node
+    else
+        rm -f build/node/package-lock.json
+    fi
+}
+
+if [[ $web = yes && $check = no ]] && command -v npm >/dev/null && ! cmp -s {tests/gate,build/node}/package-lock.json; then
+    install_npm_modules
 fi
 
 PLATFORMS_PAGE=docs/operating/platforms.md
@@ -346,7 +361,9 @@ done
 
 echo "deps.sh: missing: ${missing[*]}"
 
-if [ "$user" = yes ]; then
+if [[ -n $private && ! -e $private ]]; then
+    unpack_with_cache
+elif [ "$user" = yes ]; then
     install_for_user
 else
     install_with_root

@@ -105,3 +105,19 @@ install_for_user() {
     command -v make >/dev/null ||
         echo "deps.sh: make was unpacked too; run it with: PATH=\"\$PWD/$DEPS/run:\$PATH\" make"
 }
+
+# unpack_with_cache: fills the new directory $DEPS. The package lists and the installed packages decide what apt would download.
+unpack_with_cache() {
+    local key
+    # shellcheck source=scripts/check/output-cache.sh
+    . scripts/check/output-cache.sh
+    if ! key=$({ dpkg-query -W && cat - scripts/deps/unpack.sh /var/lib/apt/lists/*Release <<<"${missing[*]}"; } 2>/dev/null | output_key); then
+        install_for_user
+        return
+    fi
+    mkdir -p "${DEPS%/*}"
+    ! restore_output "$key" "$DEPS" || return 0
+    install_for_user
+    # Private package lists are not part of the key, and a link into this checkout would be wrong in another one.
+    [[ -e $DEPS/apt || $(find "$DEPS" -type l -printf '%l\n') == *"$PWD"/* ]] || store_output "$key" "$DEPS"
+}

@@ -4,6 +4,8 @@ set -euo pipefail
 cd "$(dirname "$0")"
 MANUAL=../../docs/internals/specification.md
 CCACHE_SH=$PWD/../../scripts/check/ccache.sh
+# shellcheck source=scripts/check/output-cache.sh
+. ../../scripts/check/output-cache.sh
 
 usage() {
     cat <<'TEXT'
@@ -43,6 +45,14 @@ check_setting() { # MODEL CONSTANT=VALUE
     fi
 }
 
+# Generates the C source of the checker in the current directory. Only this source is cached, so the checker runs every time.
+translate() {
+    local key command=(rumur --quiet --threads 1 --deadlock-detection off --value-type int16_t --pack-state off --colour off
+        --scalarset-schedules "$SCHEDULES" --output model.c model.m)
+    key=$(cat - model.m <<<"$RUMUR_VERSION ${command[*]}" | output_key)
+    restore_output "$key" model.c || { "${command[@]}" && store_output "$key" model.c; }
+}
+
 # explore DIR MODEL CONSTANT=VALUE...: leaves the checker's output in DIR/out, and succeeds if the outcome is the expected one.
 explore() {
     local dir=$1 model=$2 setting optimise=-O1 expected='No error found'
@@ -56,8 +66,7 @@ explore() {
     done
     # With relative names, the checker has the same source and the same cached object in every run.
     (
-        cd "$dir" && rumur --quiet --threads 1 --deadlock-detection off --value-type int16_t --pack-state off --colour off \
-            --scalarset-schedules "$SCHEDULES" --output model.c model.m &&
+        cd "$dir" && translate &&
             "$CCACHE_SH" cc -std=c11 $optimise -fwhole-program -DNDEBUG -c model.c && cc -o model model.o -lpthread && ./model
     ) >"$dir/out" 2>&1 || true
     grep -q "$expected" "$dir/out"
@@ -95,6 +104,7 @@ quick | long) mapfile -t runs < <(sed -n "s/^${1:-quick} //p" checks.txt) ;;
     ;;
 esac
 command -v rumur >/dev/null || refuse "rumur is not installed; run scripts/deps.sh --spec"
+RUMUR_VERSION=$(rumur --version && sha256sum <"$(command -v rumur)")
 WORK=$(mktemp -d)
 trap 'rm -rf "$WORK"' EXIT
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The caches of the compiler and the linters only save time: they hide no finding, and a broken cache changes no verdict.
+# The caches of the compiler, the linters and other tools only save time: they hide no finding, and a broken cache changes no verdict.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 # shellcheck source-path=SCRIPTDIR source=tap.sh
@@ -76,6 +76,34 @@ cached file1 -- ./linter {} >/dev/null
 expect "a file that was edited during the run is checked again" 0 'checked 1' cached file1 -- ./linter {}
 KV_LINT_CACHE_ENTRIES=3 cached file{1..5} -- true {} >/dev/null
 expect "the cache is bounded" 0 '^3$' sh -c 'ls "$KV_LINT_CACHE" | wc -l'
+
+# ---- the outputs of other tools ----
+
+KV_OUTPUT_CACHE=$TMP/outputs
+# shellcheck source=scripts/check/output-cache.sh
+. "$TOP/scripts/check/output-cache.sh"
+
+# generate INPUT: prints whether the tool ran, and its output.
+generate() {
+    local key
+    key=$(output_key <<<"$1")
+    rm -rf output
+    restore_output "$key" output || { echo ran && mkdir output && seq "$1" >output/file && store_output "$key" output; }
+    cmp output/file <(seq "$1") && echo right
+}
+expect "a tool runs for a new input" 0 '^ran.right$' generate 1000
+expect "and not again" 0 '^right$' generate 1000
+expect "another input has another output" 0 '^ran.right$' generate 2000
+truncate -s -4 "$OUTPUT_CACHE"/*
+expect "a truncated entry is not used" 0 '^ran.right$' generate 1000
+expect "and is replaced" 0 '^right$' generate 1000
+for entry in "$OUTPUT_CACHE"/*; do printf damaged | dd of="$entry" bs=1 seek=500 conv=notrunc status=none; done
+expect "an entry with changed bytes is not used" 0 '^ran.right$' generate 1000
+OUTPUT_CACHE=$TMP/file/cache expect "an unwritable cache gives the same output" 0 '^ran.right$' generate 1000
+OUTPUT_CACHE='' expect "the cache can be turned off" 0 '^ran.right$' generate 1000
+touch -d '40 days ago' "$OUTPUT_CACHE"/*
+generate 3000 >/dev/null
+expect "unused entries are deleted" 0 '^1$' eval 'ls "$OUTPUT_CACHE" | wc -l'
 
 # ---- the compiler ----
 
