@@ -290,6 +290,8 @@ $(FUZZ_DIR)/types_fuzz: BASE_LDLIBS += $(UV_LIBS) $(CLI_LIBS) $(CONFUSE_LIBS) $(
 # ---- rules ----------------------------------------------------------------------------------------------------
 
 say = @printf '  %-5s %s\n' $(1) $(2)
+# Most directories exist already, and a process for each of thousands of targets costs seconds.
+make-dir = $(if $(realpath $(@D)),,@mkdir -p $(@D))
 LINK = $(CC) $(BASE_LDFLAGS) $(CFLAGS) $(LDFLAGS)
 # Prerequisites to link: objects first, then archives as one group (wire and client need core, core needs nothing).
 link = $(LINK) -o $@ $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(1) $(BASE_LDLIBS) $(LDLIBS) -lm
@@ -312,7 +314,7 @@ $(OBJ)/src/gate/http/http_openapi.o: src/gate/http/openapi.json
 DEPEND = -MMD -MP -MT '$(patsubst $(OUT:./%=%)/%,$$(OUT)/%,$@)'
 
 $(OBJ)/%.o: %.c Makefile $(OUT)/compile.flags
-	@mkdir -p $(@D)
+	$(make-dir)
 	$(call say,CC,$<)
 	$(Q)$(CCACHE) $(CC) $(BASE_CFLAGS) $(WARNINGS) $(BASE_CPPFLAGS) $(CPPFLAGS) $(CFLAGS) $(DEPEND) -c -o $@ $<
 
@@ -377,7 +379,7 @@ $(PROGRAMS):
 	$(Q)$(call link)
 
 $(TESTS):
-	@mkdir -p $(@D)
+	$(make-dir)
 	$(call say,LD,$@)
 	$(Q)$(call link,$(CMOCKA_LIBS))
 

@@ -3,10 +3,12 @@
 set -euo pipefail
 export LC_ALL=C.UTF-8 # In other locales, [a-z] also matches letters such as ö.
 
-TOP=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
+TOP=$(readlink -f "${BASH_SOURCE[0]}")
+TOP=${TOP%/*/*}
+TOP=${TOP:-/}
 ME=$0 # as it was typed, so that what is suggested can be typed too
 NAME=${ME##*/}
-[ "$(command -v "$NAME")" != "$ME" ] || ME=$NAME # found on the PATH
+! hash -- "$NAME" 2>/dev/null || [ "${BASH_CMDS[$NAME]:-}" != "$ME" ] || ME=$NAME # found on the PATH
 # `make install` puts this below share/gureum, with a link to the programs, and a link to it, `gureum`, beside the programs.
 INSTALLED=
 [ -f "$TOP/Makefile" ] || INSTALLED=$(readlink -f "$TOP/bin")
@@ -238,7 +240,7 @@ CLUSTER=gureum # its name, which clients and nodes check
 # Other commands and the web page may read the file at any moment.
 conf_save() {
     local new=$DIR/cluster.conf.$$
-    mkdir -p "$DIR"
+    [ -d "$DIR" ] || mkdir -p "$DIR"
     printf 'NODES=%s\nFOUNDERS=%s\nGONE=%q\nREPLICAS=%s\nTOPOLOGY=%s\nSYNC=%s\nSLOW=%s\nSECURE=%s\nBASE=%s\nBIN=%q\nCUT=%q\nGATES=%s\nCLUSTER=%s\nKEEP_BIN=%s\n' \
         "$NODES" "${FOUNDERS:=$NODES}" "$GONE" "$REPLICAS" "$TOPOLOGY" "$SYNC" "$SLOW" "$SECURE" "$BASE" "$BIN" "$CUT" "$GATES" "$CLUSTER" "$KEEP_BIN" >"$new"
     [ -z "$SITES" ] || printf 'LATENCY=%s\nCUT_SITES=%q\nLOCAL_QUORUM=%s\nSITES=%q\n' \
@@ -254,10 +256,12 @@ conf_load() {
     restore_pid_files
 }
 
+is_former() { [[ " $GONE $DEPARTED " == *" $1 "* ]]; }
+
 # The numbers of all nodes that have not left.
 nodes() {
     local i
-    for ((i = 1; i <= NODES; i++)); do [[ " $GONE $DEPARTED " == *" $i "* ]] || echo "$i"; done
+    for ((i = 1; i <= NODES; i++)); do is_former "$i" || echo "$i"; done
 }
 node_count() { nodes | wc -l; }
 
@@ -272,7 +276,7 @@ all_addrs() { other_addrs 0; }
 # Those of all but node I.
 other_addrs() {
     local list='' i
-    for i in $(nodes); do [ "$i" = "$1" ] || list+="${list:+,}127.0.0.1:$((BASE + i))"; done
+    for ((i = 1; i <= NODES; i++)); do [ "$i" = "$1" ] || is_former "$i" || list+="${list:+,}127.0.0.1:$((BASE + i))"; done
     echo "$list"
 }
 
@@ -286,9 +290,10 @@ paused() { find_pid "$1" && find_state && [ "$STATE" = T ]; }
 
 running() {
     local i
-    for i in $(nodes); do ! find_pid "$i" || echo "$i"; done
+    for ((i = 1; i <= NODES; i++)); do is_former "$i" || ! find_pid "$i" || echo "$i"; done
 }
 
+# The functions named exec_ replace the shell, which saves a process in a pipeline or a command substitution.
 exec_kvcli() {
     [ "$SECURE" != yes ] || export KV_TLS_DIR=$DIR/keys/admin KV_KEYS=$DIR/keys/admin
     exec "$BIN/kvcli" ${REQUEST_MS:+--timeout="$REQUEST_MS"} "$@"
@@ -296,17 +301,18 @@ exec_kvcli() {
 kvcli() (exec_kvcli "$@")
 
 # ask I WORDS...: kvcli, of this node alone. What waits for a condition asks again.
-ask() {
+ask() (exec_ask "$@")
+exec_ask() {
     local at=127.0.0.1:$((BASE + $1))
-    kvcli --timeout "${ASK_MS:-1000}" -n "$at" --via "$at" "${@:2}" 2>/dev/null
+    exec_kvcli --timeout "${ASK_MS:-1000}" -n "$at" --via "$at" "${@:2}" 2>/dev/null
 }
 
 # The running nodes that report on others: all of them in a ring, else the hub. A paused one says nothing.
 observers() {
     local i
-    for i in $(nodes); do
+    for ((i = 1; i <= NODES; i++)); do
         [ "$TOPOLOGY" = ring ] || [ "$i" = "$HUB" ] || continue
-        ! awake "$i" || echo "$i"
+        is_former "$i" || ! awake "$i" || echo "$i"
     done
 }
 
@@ -516,16 +522,15 @@ cmd_down() {
 }
 
 cmd_clean() {
-    local list i
+    local list i folders=()
     trap '' INT # half a cluster would be of no use
     end_centre
     mapfile -t list < <(running)
     [ ${#list[@]} -eq 0 ] || cmd_kill "${list[@]}" >/dev/null
     end_gates KILL
-    for ((i = 1; i <= NODES; i++)); do rm -rf "$(node_dir "$i")"; done
-    rm -rf "$DIR/keys" "$DIR/n0"
-    rm -f "$DIR"/cluster.conf.[0-9]*
-    rm -f "$DIR/cluster.conf" "$DIR/founded" "$DIR/upgrade-zones" "$DIR/page-collections" "$DIR/centre.lock"
+    for ((i = 1; i <= NODES; i++)); do folders+=("$DIR/n$i"); done
+    rm -rf "${folders[@]}" "$DIR/keys" "$DIR/n0"
+    rm -f "$DIR"/cluster.conf.[0-9]* "$DIR/cluster.conf" "$DIR/founded" "$DIR/upgrade-zones" "$DIR/page-collections" "$DIR/centre.lock"
     rmdir "$DIR" 2>/dev/null || say "$DIR was not removed, because it contains other files"
     say "deleted"
 }

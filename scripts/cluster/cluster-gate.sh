@@ -5,16 +5,16 @@
 
 BESIDE=(gate dns) # kvNAME, its process in NAME.pid, its words in NAME.log
 
-sentinel_port() { echo $((BASE + 50 + $1)); }
-redis_port() { echo $((BASE + 100 + $1)); }
-redis_cluster_port() { echo $((BASE + 150 + $1)); }
-dns_port() { echo $((BASE + 200 + $1)); }
-http_port() { echo $((BASE + 300 + $1)); }
+# A server of node I listens on the port BASE + its offset + I.
+SENTINEL_OFFSET=50 REDIS_OFFSET=100 REDIS_CLUSTER_OFFSET=150 DNS_OFFSET=200 HTTP_OFFSET=300
+redis_port() { echo $((BASE + REDIS_OFFSET + $1)); }
+dns_port() { echo $((BASE + DNS_OFFSET + $1)); }
+http_port() { echo $((BASE + HTTP_OFFSET + $1)); }
 
 # find_gate I [NAME]: sets PID to that of node I's gate, or DNS server, if it runs.
 find_gate() {
-    local known=--http=$((BASE + 300 + $1))
-    [ "${2:-gate}" = gate ] || known=--listen=$((BASE + 200 + $1))
+    local known=--http=$((BASE + HTTP_OFFSET + $1))
+    [ "${2:-gate}" = gate ] || known=--listen=$((BASE + DNS_OFFSET + $1))
     find_process "$DIR/n$1/${2:-gate}.pid" "$known"
 }
 
@@ -77,66 +77,61 @@ cut_dns() {
     done
 }
 
-# The options that keep the servers beside node I in its data centre, one per line.
-site_options() { [ -z "$SITES" ] || printf '%s\n' --datacenter="$(site_of "$1")" ${LOCAL_QUORUM:+--local-quorum}; }
-
+# launch_dns I OPTION...
 launch_dns() {
-    local i=$1 dir=$DIR/n$1 others secrets=() upgrade=() site
+    local i=$1 dir=$DIR/n$1 options=("${@:2}")
     has_gates dns && ! find_gate "$i" dns || return 0
-    [ "$SECURE" != yes ] || secrets=(--keys="$DIR/keys/n$i")
-    others=$(other_addrs "$i")
-    [ -n "$CUT" ] || rm -f "$dir/reach"
-    mapfile -t site < <(site_options "$i")
+    [[ -n $CUT || ! -e $dir/reach ]] || rm -f "$dir/reach"
     # A cluster that an older release has founded may still have programs of 0.3.0.
     if has_option kvdns upgrade-zones; then
-        [ -e "$DIR/founded" ] || touch "$DIR/upgrade-zones"
-        [ ! -e "$DIR/upgrade-zones" ] || upgrade=(--upgrade-zones)
+        [ -e "$DIR/founded" ] || : >"$DIR/upgrade-zones"
+        [ ! -e "$DIR/upgrade-zones" ] || options+=(--upgrade-zones)
     fi
-    spawn "$dir/dns.pid" "$dir/dns.log" "$BIN/kvdns" --listen="$(dns_port "$i")" --nodes "$(addr "$i")${others:+,$others}" --lab-reach="$dir/reach" "${site[@]}" "${secrets[@]}" \
-        "${upgrade[@]}"
+    spawn "$dir/dns.pid" "$dir/dns.log" "$BIN/kvdns" --listen=$((BASE + DNS_OFFSET + i)) --lab-reach="$dir/reach" "${options[@]}"
 }
 
+# launch_gate I: launches the DNS server too.
 launch_gate() {
-    launch_dns "$1"
-    local i=$1 dir=$DIR/n$1 others secrets=() optional_ports=() paging=() site
-    has_gates && ! find_gate "$i" || return 0
-    ! has_cluster_mode || optional_ports=(--redis-cluster="$(redis_cluster_port "$i")")
-    ! has_sentinel_port "$i" || optional_ports+=(--sentinel="$(sentinel_port "$i")")
-    [ "$SECURE" != yes ] || secrets=(--keys="$DIR/keys/n$i" --users="$DIR/keys/users")
-    mapfile -t site < <(site_options "$i")
+    local i=$1 dir=$DIR/n$1 others options
+    has_gates || has_gates dns || return 0
     others=$(other_addrs "$i")
+    options=(--nodes "127.0.0.1:$((BASE + i))${others:+,$others}")
+    [ -z "$SITES" ] || options+=(--datacenter="$(site_of "$i")" ${LOCAL_QUORUM:+--local-quorum})
+    [ "$SECURE" != yes ] || options+=(--keys="$DIR/keys/n$i")
+    launch_dns "$i" "${options[@]}"
+
+    has_gates && ! find_gate "$i" || return 0
+    ! has_cluster_mode || options+=(--redis-cluster=$((BASE + REDIS_CLUSTER_OFFSET + i)))
+    ! has_sentinel_port "$i" || options+=(--sentinel=$((BASE + SENTINEL_OFFSET + i)))
+    [ "$SECURE" != yes ] || options+=(--users="$DIR/keys/users")
     # A cluster that an older release has founded may still have programs that cannot read pages.
     if has_option kvgate page-collections; then
-        [ -e "$DIR/founded" ] || touch "$DIR/page-collections"
-        [ ! -e "$DIR/page-collections" ] || paging=(--page-collections)
+        [ -e "$DIR/founded" ] || : >"$DIR/page-collections"
+        [ ! -e "$DIR/page-collections" ] || options+=(--page-collections)
     fi
     # shellcheck disable=SC2086 # for experiments, as KVD_ARGS
-    spawn "$dir/gate.pid" "$dir/gate.log" "$BIN/kvgate" --redis="$(redis_port "$i")" --http="$(http_port "$i")" "${optional_ports[@]}" "${site[@]}" \
-        --nodes "$(addr "$i")${others:+,$others}" --lab="$TOP/scripts/cluster.sh" --lab-dir="$DIR" "${secrets[@]}" "${paging[@]}" ${KVGATE_ARGS:-}
+    spawn "$dir/gate.pid" "$dir/gate.log" "$BIN/kvgate" --redis=$((BASE + REDIS_OFFSET + i)) --http=$((BASE + HTTP_OFFSET + i)) \
+        --lab="$TOP/scripts/cluster.sh" --lab-dir="$DIR" "${options[@]}" ${KVGATE_ARGS:-}
 }
 
-# server_ports I NAME: the ports of node I's gateway or DNS server. Gateway 0 serves only the web page.
-server_ports() {
+# find_ports I NAME: sets SERVER_PORTS to the ports of node I's gateway or DNS server, and OPTIONAL_PORTS to those among them that
+# a gateway of an earlier release lacks. Gateway 0 serves only the web page.
+find_ports() {
+    local first=$((BASE + $1))
+    OPTIONAL_PORTS=()
     case $1/$2 in
-    0/gate) http_port 0 ;;
+    0/gate) SERVER_PORTS=($((first + HTTP_OFFSET))) ;;
     */gate)
-        redis_port "$1" && http_port "$1"
-        ! has_cluster_mode || redis_cluster_port "$1"
-        ! has_sentinel_port "$1" || sentinel_port "$1"
+        ! has_cluster_mode || OPTIONAL_PORTS+=($((first + REDIS_CLUSTER_OFFSET)))
+        ! has_sentinel_port "$1" || OPTIONAL_PORTS+=($((first + SENTINEL_OFFSET)))
+        SERVER_PORTS=($((first + REDIS_OFFSET)) $((first + HTTP_OFFSET)) "${OPTIONAL_PORTS[@]}")
         ;;
-    */dns) dns_port "$1" ;;
+    */dns) SERVER_PORTS=($((first + DNS_OFFSET))) ;;
     esac
 }
 
-# servers_of I: the names of the servers that should run beside node I.
-servers_of() {
-    local name
-    if [ "$1" = 0 ]; then
-        ! has_gates || [ -n "$SECURE" ] || echo gate
-    else
-        for name in "${BESIDE[@]}"; do ! has_gates "$name" || echo "$name"; done
-    fi
-}
+# has_server I NAME: that server should run beside node I.
+has_server() { has_gates "$2" && [[ $1 != 0 || ($2 = gate && -z $SECURE) ]]; }
 
 server_title() {
     case $1/$2 in
@@ -161,43 +156,58 @@ start_failed() {
     die "$1 did not start$cause; see $2"
 }
 
-# listening_ports SOCKETS: prints the ports on which these sockets listen. SOCKETS has each inode in brackets, or is "all".
+# Sets PORT_OF to the port of each listening socket of this machine, by its inode.
 # ss is preferred, because each read of /proc/net/tcp walks the kernel's table of all connections.
-listening_ports() {
-    local program='function report(port, inode, prefix) {
+declare -A PORT_OF=()
+read_listeners() {
+    local entry program='function report(port, inode, prefix) {
         sub(/.*:/, prefix, port)
-        if (own == "all" || index(own, "[" inode "]")) print port
+        print inode ":" port
     }
     $1 == "LISTEN" && match($0, /ino:[0-9]+/) { report($4, substr($0, RSTART + 4, RLENGTH - 4), "") }
     $4 == "0A" { report($2, $10, "0x") }'
-    { ss -Hlnte || cat /proc/net/tcp /proc/net/tcp6; } 2>/dev/null | awk -v own="$1" "$program"
+    PORT_OF=()
+    for entry in $({ ss -Hlnte || cat /proc/net/tcp /proc/net/tcp6; } 2>/dev/null | awk "$program"); do
+        PORT_OF[${entry%:*}]=$((${entry#*:}))
+    done
+}
+
+# record_ports INODE...: records that process $PID listens on the ports of these sockets.
+declare -A LISTENS=()
+record_ports() {
+    local inode
+    for inode; do [ -z "${PORT_OF[$inode]:-}" ] || LISTENS[$PID:${PORT_OF[$inode]}]=yes; done
 }
 
 # listens PORT: process $PID listens there. A listener of another process does not count, since ours is then about to fail.
-# No connection is made, because the server would log it. One look records all ports of the process.
-declare -A LISTENS=()
+# No connection is made, because the server would log it. One listing of the machine's sockets usually serves all processes.
 listens() {
-    local own port
+    local links own
     [[ -r /proc/net/tcp && -z ${LISTENS[$PID:$1]:-} ]] || return 0
-    own=$(find "/proc/$PID/fd" -lname 'socket:*' -printf %l 2>/dev/null) || [ -r "/proc/$PID/fd" ] || own=all
-    for port in $(listening_ports "$own"); do LISTENS[$PID:$((port))]=yes; done
+    if links=$(exec find "/proc/$PID/fd" -lname 'socket:*' -printf %l 2>/dev/null) || [ -r "/proc/$PID/fd" ]; then
+        read -ra own <<<"${links//[^0-9]/ }"
+        record_ports "${own[@]}"
+        [ -n "${LISTENS[$PID:$1]:-}" ] || { read_listeners && record_ports "${own[@]}"; }
+    else
+        read_listeners && record_ports "${!PORT_OF[@]}"
+    fi
     [ -n "${LISTENS[$PID:$1]:-}" ]
 }
 
 # gates_listen I...: every server beside these nodes listens on its ports. Exits if a server has ended.
 # shellcheck disable=SC2034 # wait_until reads WHY
 gates_listen() {
-    local i name port ports
+    local i name port words
     for i; do
-        for name in $(servers_of "$i"); do
-            mapfile -t ports < <(server_ports "$i" "$name")
+        for name in "${BESIDE[@]}"; do
+            has_server "$i" "$name" || continue
+            find_ports "$i" "$name"
             { read -r PID <"$DIR/n$i/$name.pid" && find_state && [ "$STATE" != Z ]; } 2>/dev/null ||
-                start_failed "$(server_title "$i" "$name")" "$DIR/n$i/$name.log" "${ports[@]}"
-            for port in "${ports[@]}"; do
-                [ -z "${LISTENS[$PID:$port]:-}" ] || continue
-                # A gateway that an earlier release started lacks the optional ports.
-                [[ $port != "$(redis_cluster_port "$i")" && $port != "$(sentinel_port "$i")" ]] ||
-                    grep -qsF "=$port" "/proc/$PID/cmdline" || continue
+                start_failed "$(server_title "$i" "$name")" "$DIR/n$i/$name.log" "${SERVER_PORTS[@]}"
+            for port in "${SERVER_PORTS[@]}"; do
+                if [[ " ${OPTIONAL_PORTS[*]} " == *" $port "* ]]; then
+                    { mapfile -d '' words <"/proc/$PID/cmdline"; } 2>/dev/null && [[ ${words[*]} == *"=$port"* ]] || continue
+                fi
                 listens "$port" || { WHY="$(server_title "$i" "$name") does not listen on port $port"; return 1; }
             done
         done
@@ -211,7 +221,7 @@ restart_servers() {
     local i name missing
     for i; do
         missing=()
-        for name in $(servers_of "$i"); do find_gate "$i" "$name" || missing+=("$name"); done
+        for name in "${BESIDE[@]}"; do ! has_server "$i" "$name" || find_gate "$i" "$name" || missing+=("$name"); done
         [ ${#missing[@]} -gt 0 ] || continue
         for name in "${missing[@]}"; do say "starting $(server_title "$i" "$name")"; done
         if [ "$i" = 0 ]; then launch_page; else launch_gate "$i"; fi
@@ -238,8 +248,8 @@ gates_gone() {
 
 # end_gates SIGNAL [FIRST]: gates whose nodes have ended by themselves are left.
 end_gates() {
-    local all
-    mapfile -t all < <(seq "${2:-0}" "$NODES")
+    local i all=()
+    for ((i = ${2:-0}; i <= NODES; i++)); do all+=("$i"); done
     signal_gates "$1" "${all[@]}"
     wait_until "the gateways to stop" gates_gone "${all[@]}"
 }

@@ -68,25 +68,26 @@ build() {
     build_on_first_use kvsim kvbench
 }
 
-# Gate 0 may have outlived the nodes.
+# ports_of I...: gate 0 may have outlived the nodes.
 ports_of() {
-    local name
-    if [ "$1" = 0 ]; then ! find_gate 0 || return 0; else echo $((BASE + $1)); fi
-    for name in $(servers_of "$1"); do server_ports "$1" "$name"; done
+    local i name
+    for i; do
+        if [ "$i" = 0 ]; then ! find_gate 0 || continue; else echo $((BASE + i)); fi
+        for name in "${BESIDE[@]}"; do ! has_server "$i" "$name" || { find_ports "$i" "$name" && echo "${SERVER_PORTS[@]}"; }; done
+    done
 }
 
 # check_ports [I...]: these nodes' and their gates', else all.
 # shellcheck disable=SC2120 # cluster-ring.sh names one
 check_ports() {
-    local i port who taken
+    local port who taken
     taken=$(ss -Hlntu 2>/dev/null) || taken=unknown # One listing spares a process for each port.
-    for i in ${1:-0 $(nodes)}; do
-        for port in $(ports_of "$i"); do
-            if [[ $taken == unknown || $taken == *":$port "* ]] && who=$(holder "$port"); then
-                printf 'port %s is held by %s' "$port" "$who"
-                return 1
-            fi
-        done
+    # shellcheck disable=SC2086 # The list holds only numbers.
+    for port in $(ports_of ${1:-0 $(nodes)}); do
+        if [[ $taken == unknown || $taken == *":$port "* ]] && who=$(holder "$port"); then
+            printf 'port %s is held by %s' "$port" "$who"
+            return 1
+        fi
     done
 }
 
@@ -149,9 +150,8 @@ keys_for() {
 
 # Founders found. A node whose data is gone although the cluster was founded joins, and so does one that came later.
 launch() {
-    local i=$1 dir extra how
-    dir=$(readlink -f "$DIR")/n$i
-    mkdir -p "$dir/data"
+    local i=$1 dir=$DIR/n$1 extra how
+    [ -d "$dir/data" ] || mkdir -p "$dir/data"
     how=(--initial "$(initial)")
     if [ -e "$DIR/founded" ] && lost_data "$i"; then
         [ -n "$(other_addrs "$i")" ] || die "the data of n$i is gone, and no other node has it; '$(line clean)' deletes the cluster"
@@ -167,13 +167,13 @@ launch() {
     [ -z "$SECURE" ] || how+=(--keys "$DIR/keys/n$i")
     [ "$SECURE" != open ] || how+=(--accept-open)
     [ -z "$SLOW" ] || how+=(--slow-motion "$SLOW_MOTION")
-    [ "$(site_of "$i")" = default ] || how+=(--datacenter "$(site_of "$i")")
+    [ -z "$SITES" ] || [ "$(site_of "$i")" = default ] || how+=(--datacenter "$(site_of "$i")")
     # Every node gets the option, since any cluster may gain a data centre. Releases before 0.4.0 do not have it.
     ! has_option kvd lab-links || how+=(--lab-links "$dir/links")
     write_links "$i"
     extra=KVD_ARGS_n$i # for experiments: KVD_ARGS goes to all nodes, KVD_ARGS_n2 to one
     # shellcheck disable=SC2086
-    spawn "$dir/pid" "$dir/log" "$BIN/kvd" --name "n$i" --data "$dir/data" --listen "$(addr "$i")" "${how[@]}" \
+    spawn "$dir/pid" "$dir/log" "$BIN/kvd" --name "n$i" --data "$dir/data" --listen "127.0.0.1:$((BASE + i))" "${how[@]}" \
         --replicas "$REPLICAS" --sync "$SYNC" --lab ${KVD_ARGS:-} ${!extra:-}
     [ ! -e "$dir/new" ] || rm "$dir/new"
     launch_gate "$i"
@@ -199,7 +199,7 @@ all_see_all() {
     WHY="not all nodes are running"
     [ "$(running | wc -l)" = "$count" ] || return 1
     for i in $(observers); do
-        seen=$(ask "$i" status --tsv | awk -F'\t' '$5=="alive" && $6=="normal"' | wc -l) || true
+        seen=$(exec_ask "$i" status --tsv | awk -F'\t' '$5 == "alive" && $6 == "normal" { n++ } END { print n + 0 }') || true
         WHY="n$i sees $seen of $count nodes alive"
         [ "$seen" = "$count" ] || return 1
     done
@@ -336,7 +336,7 @@ up_running() {
 
 found() {
     wait_for_cluster "the cluster to form" all_up_or_die
-    touch "$DIR/founded"
+    : >"$DIR/founded"
 }
 
 cmd_up() {

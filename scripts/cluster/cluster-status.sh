@@ -3,7 +3,7 @@
 
 # Keys that a node holds; "~" in front: it has written some since it counted them, or deletes what has moved away.
 keys_of() {
-    ask "$1" stats --tsv | awk -F'\t' '
+    exec_ask "$1" stats --tsv | awk -F'\t' '
         $1 == "rows" { rows = $2 } $1 == "page_rows" { pages = $2 } $1 ~ /^rows_(uncounted|dropping)$/ { new += $2 }
         END { if (rows != "") print (new ? "~" : "") (rows - pages) }'
 }
@@ -65,7 +65,7 @@ read_health() {
     [ -n "$WITNESS" ] || return 0
     at=$(addr "$WITNESS")
     HEALTH[status]=0
-    report=$(kvcli -n "$at" --via "$at" health --tsv 2>/dev/null) || HEALTH[status]=$?
+    report=$(exec_kvcli -n "$at" --via "$at" health --tsv 2>/dev/null) || HEALTH[status]=$?
     while IFS= read -r record; do
         [ -z "$record" ] || HEALTH[${record%%$'\t'*}]=${record#*$'\t'}
     done <<<"$report"

@@ -14,7 +14,7 @@ SEEN=() ROLE=() PARTITIONS=() IN_RING=()
 view_of() {
     local table name id state role partitions i
     WITNESS='' SEEN=() ROLE=() PARTITIONS=() IN_RING=()
-    table=$(ask "$1" status --tsv) || return 1
+    table=$(exec_ask "$1" status --tsv) || return 1
     WITNESS=$1
     while IFS='|' read -r name id _ _ state role partitions _; do
         [[ $name =~ ^n[1-9][0-9]?$ && $role != left ]] || continue
@@ -35,7 +35,7 @@ witness_is_member() { [ -n "$WITNESS" ] && [ "${ROLE[WITNESS]:-waiting}" != wait
 read_epoch() {
     local json
     EPOCH=0 QUEUE=''
-    json=$(ask "$WITNESS" status --json) || return 0
+    json=$(exec_ask "$WITNESS" status --json) || return 0
     ! [[ $json =~ \"epoch\":([0-9]+) ]] || EPOCH=${BASH_REMATCH[1]}
     ! [[ $json =~ \"queue\":\[([^]]*) ]] || QUEUE=${BASH_REMATCH[1]}
 }

@@ -382,6 +382,8 @@ finish() {
         done
     fi
     for DIR in "${CLUSTERS[@]}"; do
+        # done_testing has stopped the cluster, and its files go with $TMP.
+        [[ $ENDED/$FAILED != yes/0 || $DIR != "$TMP"/* ]] || declare -F tear_down >/dev/null || continue
         [ ! -f "$DIR/cluster.conf" ] || cluster "$([ -n "${KV_KEEP:-}" ] && echo down || echo clean)" >/dev/null 2>&1
     done
     ! declare -F tear_down >/dev/null || tear_down
