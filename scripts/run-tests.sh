@@ -22,7 +22,7 @@ the others:
   offline      the purity and the call cycles of the objects, `make spec`, the unit tests in the release and asan builds,
                and the fuzz corpus in the asan build
   alone        the cluster tests that have the line `# alone`, one after the other; if `simulations` follows, that stage
-               begins in the idle time
+               begins in the idle time, and so does the `make spec` of `offline`
   simulations  tests/sim/*_test.sh
   together     the other cluster tests, several in parallel
 
@@ -93,6 +93,8 @@ CLUSTER_JOBS=6 # Many cluster tests mostly wait, so fewer would leave one of two
 COMPILER_MALLOC=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=16777216
 # Each of these takes over 10 s, so `test` leaves them to `offline`, and only `make test-long` runs them with ASan.
 SLOW_UNIT_TESTS='^(store_(full|index|journal|mend|power)|uv_(twin|rows)|cmd_check|sim_(form|change|purge)|client_random)_test$'
+# Each of these sleeps for over 10 s, so it starts first and takes no slot.
+SLEEPING_UNIT_TESTS=(uv_shell_test client_shell_test)
 
 RESULTS=${KV_RESULTS:-$(mktemp -d)}
 [ -n "${KV_RESULTS:-}" ] || trap 'rm -rf "$RESULTS"' EXIT
@@ -128,11 +130,12 @@ KV_WORDS=$(first_of /usr/share/dict/american-english "$PWD/.deps/usr/share/dict/
 KV_SERVICES=$(first_of /etc/services "$PWD/.deps/etc/services")
 export KV_WORDS KV_SERVICES
 
-# in_slots SLOTS COMMAND...: in the background, as soon as fewer than that many run.
+# in_slots SLOTS COMMAND...: in the background, as soon as fewer than that many jobs run beside SLEEPING_JOB.
+SLEEPING_JOB=
 in_slots() {
     local slots=$1
     shift
-    while [ "$(jobs -rp | wc -l)" -ge "$slots" ]; do wait -n || true; done
+    while [ "$(jobs -rp | grep -cvx "$SLEEPING_JOB")" -ge "$slots" ]; do wait -n || true; done
     "$@" &
 }
 
@@ -141,6 +144,8 @@ wanted() {
     # shellcheck disable=SC2053 # MATCH is a glob
     [ -z "$MATCH" ] || { [[ $1 == *$MATCH* ]] && : >"$RESULTS/matched"; }
 }
+
+has_group() { [[ " ${groups[*]} " == *" $1 "* ]]; }
 
 # marked FILE MARK: whether a test's script has such a line.
 marked() { grep -q "^# $2\>" "$1"; }
@@ -225,17 +230,22 @@ run_checks() {
     fi
 }
 
+has_unit_test() { wanted "$1" && [ -x "$BUILD/$MODE/tests/unit/$1" ]; }
+
 # Side by side, from the last name to the first: uv_ and sim_ take long, base_ nothing, so that no core is left
 # waiting at the end. The caller waits for them.
 run_unit() {
     local MODE=$1
     local prefix=() name
     [ "$MODE" != tsan ] || prefix=(setarch -R) # its shadow memory and address randomisation collide on some kernels
+    for name in "${SLEEPING_UNIT_TESTS[@]}"; do
+        ! has_unit_test "$name" || run_one "$name" "${prefix[@]}" "$BUILD/$MODE/tests/unit/$name"
+    done &
+    SLEEPING_JOB=$!
     for name in $(find tests/unit -name '*_test.c' -printf '%f\n' | sed 's/\.c$//' | sort -r); do
         [[ $group/$MODE != @(test/*|offline/asan) || ! $name =~ $SLOW_UNIT_TESTS ]] || continue
-        if wanted "$name" && [ -x "$BUILD/$MODE/tests/unit/$name" ]; then
-            in_slots $SMALL_JOBS run_one "$name" "${prefix[@]}" "$BUILD/$MODE/tests/unit/$name"
-        fi
+        [[ " ${SLEEPING_UNIT_TESTS[*]} " != *" $name "* ]] || continue
+        ! has_unit_test "$name" || in_slots $SMALL_JOBS run_one "$name" "${prefix[@]}" "$BUILD/$MODE/tests/unit/$name"
     done
 }
 
@@ -335,6 +345,8 @@ run_sim() {
 
 run_sim_when_idle() {
     local script
+    # nproc obeys this variable, so the models take one slot.
+    ! has_group offline || OMP_NUM_THREADS=1 MODE=checks run_one spec scripts/check/when-idle.sh tests/spec/check.sh &
     for script in $(selected tests/sim/*_test.sh); do in_slots $IDLE_JOBS run_script release "$script" scripts/check/when-idle.sh; done
     wait
 }
@@ -358,13 +370,15 @@ run_cluster() {
 
 # ---- groups ----
 
+install_optional() { scripts/deps.sh "--$1" || echo "the tests that need scripts/deps.sh --$1 are skipped"; }
+
 group_packages() {
     local extra
     scripts/deps.sh --test-all --lint || { record packages 0 1 0 0 "FAIL scripts/deps.sh --test-all --lint"; return; }
     record packages 1 0 0 0 "ok   the required packages are installed"
-    for extra in web dns-servers prometheus locales; do
-        scripts/deps.sh --$extra || echo "the tests that need scripts/deps.sh --$extra are skipped"
-    done
+    install_optional web
+    # Each of these is unpacked in a directory of its own, so they need no lock of apt.
+    for extra in dns-servers prometheus locales; do install_optional $extra & done
 }
 
 group_sources() {
@@ -387,7 +401,7 @@ group_test() {
 
 group_offline() {
     needs release release-tests asan asan-tests || return 0
-    group_spec &
+    [[ " ${groups[*]} " == *" offline alone simulations "* ]] || group_spec & # Otherwise the models wait for idle time.
     MODE=checks run_one purity scripts/check/check-purity.sh "$BUILD/release/libcore.a"
     MODE=checks run_one cycles scripts/check/check-cycles.py "$BUILD/release/obj"
     run_unit release
@@ -399,7 +413,7 @@ group_offline() {
 group_alone() {
     local load deadline
     needs release || return 0
-    if [[ " ${groups[*]} " == *" simulations "* ]]; then
+    if has_group simulations; then
         needs asan mutants || return 0
         run_sim_when_idle &
     fi
@@ -417,8 +431,9 @@ group_together() {
 
 group_lint() {
     local MODE=checks
-    run_one lint_test tests/unit/lint_test.sh
+    run_one lint_test tests/unit/lint_test.sh &
     run_one cache_test tests/unit/cache_test.sh
+    wait $!
 }
 
 group_spec() { MODE=checks run_one spec tests/spec/check.sh; }

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -187,10 +188,18 @@ void world_turn(struct world *w)
     uv_run(&w->loop, UV_RUN_NOWAIT);
 }
 
+void world_wait(struct world *w, uint64_t begin_us)
+{
+    struct pollfd events = {.fd = uv_backend_fd(&w->loop), .events = POLLIN};
+    if (shell_now_us() - begin_us > 1000 && uv_backend_timeout(&w->loop) != 0)
+        (void)poll(&events, 1, 1);
+    world_turn(w);
+}
+
 void pump_ms(struct world *w, uint32_t ms)
 {
-    for (uint64_t end_us = shell_now_us() + ms * UINT64_C(1000); shell_now_us() < end_us;)
-        world_turn(w);
+    for (uint64_t begin_us = shell_now_us(); shell_now_us() - begin_us < ms * UINT64_C(1000);)
+        world_wait(w, begin_us);
 }
 
 /* ---- a raw connection ---- */
@@ -270,7 +279,7 @@ bool raw_next(struct world *w, struct raw *r, struct message *out)
 {
     uint64_t end_us = shell_now_us() + WAIT_MAX_US;
     while (!has_frame(r) && !r->closed) {
-        world_turn(w);
+        world_wait(w, end_us - WAIT_MAX_US);
         raw_receive(r);
         if (shell_now_us() > end_us)
             fail_msg("no answer comes");

@@ -49,13 +49,17 @@ int world_teardown(void **state);
     do {                                                   \
         uint64_t end_us_ = shell_now_us() + WAIT_MAX_US;   \
         while (!(condition)) {                             \
-            world_turn(w);                                 \
+            world_wait(w, end_us_ - WAIT_MAX_US);          \
             if (shell_now_us() > end_us_)                  \
                 fail_msg("it never came: %s", #condition); \
         }                                                  \
     } while (0)
 
 void world_turn(struct world *w);
+
+/* One turn of a wait that began at `begin_us`. After the wait's first millisecond, the turn sleeps while the
+ * loop has nothing to do, so that other tests get the processor. */
+void world_wait(struct world *w, uint64_t begin_us);
 
 /* Turns the loop for so long: only for what must not happen meanwhile. */
 void pump_ms(struct world *w, uint32_t ms);
