@@ -6,9 +6,12 @@ usage: bank.py HISTORY REDIS_PORT:HTTP_PORT...
 Each committed transfer adds a line to HISTORY. SIGTERM means that the faults have ended: every client then makes a few
 more transfers through its own gateway, and stops. A transfer also increments its client's counter, so that a
 transaction that is lost or applied twice as a whole shows too, although it keeps the total.
+
+While the file HISTORY.slow exists, the clients pause between their transfers.
 """
 import http.client
 import json
+import os
 import random
 import signal
 import sys
@@ -25,6 +28,7 @@ ACCOUNTS = [f"account:{i}" for i in range(10)]
 BALANCE = 100
 TRANSFERS_PER_AUDIT = 3
 TRANSFERS_AFTER_FAULTS = 2
+SLOW_PAUSE_S = 1
 ADD = "for i, key in ipairs(KEYS) do redis.call('INCRBY', key, ARGV[i]) end return 1"
 READ = "return redis.call('MGET', unpack(KEYS))"
 
@@ -182,6 +186,9 @@ class Client:
         """Returns whether the client has committed transfers and read all accounts after the faults."""
         while not faults_ended.is_set():
             self.step(history)
+            pause_end = time.monotonic() + SLOW_PAUSE_S
+            while os.path.exists(history.name + ".slow") and time.monotonic() < pause_end:
+                time.sleep(0.05)
         goal = self.outcomes["committed"] + TRANSFERS_AFTER_FAULTS
         deadline = time.monotonic() + PATIENCE_S
         while self.outcomes["committed"] < goal and time.monotonic() < deadline:

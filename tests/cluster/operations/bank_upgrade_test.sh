@@ -39,8 +39,11 @@ upgrade_from() {
         must cluster wait alive $i
         soon "n$i relies on seals only if every member has them" 30 seals $i $((i == 5 ? 2 : $2))
         more 100 "$history"
+        # The abandoned transactions have their own keys, and mostly wait for a grace period. Restarts meet the full load.
+        [ -n "${KV_LONG:-}" ] || touch "$history.slow"
         abandon "$OLD/kvcli" "old$i"
         abandon kvcli "new$i"
+        rm -f "$history.slow"
     done
     soon "n1 learns that the upgrade is complete" 30 seals 1 2
 

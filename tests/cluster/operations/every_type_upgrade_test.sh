@@ -28,8 +28,17 @@ restart() {
     echo "$job" >"$DIR/$2"
 }
 has_ended() { ! grep -qs '^State:.[^Z]' "/proc/$1"/task/*/status; }
+
+# without_transfers COMMAND...: the transfers have no rate limit, so they rest during a long wait. The other loads go on.
+without_transfers() {
+    [ -n "${KV_LONG:-}" ] || kill -STOP "$transfers"
+    "$@"
+    kill -CONT "$transfers"
+    more 100 "$TMP/commits"
+}
 restart_node() { # BIN NODE
-    await 180 kvcli health --ok-to-stop "n$2" # On a busy machine, the previous node needs minutes to catch up.
+    # On a busy machine, the previous node needs minutes to catch up.
+    without_transfers await 180 kvcli health --ok-to-stop "n$2"
     touch "$TMP/ports.restart"
     restart "$1" "n$2/pid" "n$2/log"
     await 30 kvcli --via "n$2" status
@@ -132,7 +141,7 @@ restart_node "$KV_BIN" 2
 restart_node "$OLD" 2 # A downgrade is still possible.
 restart_node "$KV_BIN" 2
 restart_node "$KV_BIN" 3
-soon "the upgraded cluster is healthy" 180 kvcli health
+without_transfers soon "the upgraded cluster is healthy" 180 kvcli health
 
 # The gateway and the DNS server of n3 stay old.
 load_through 1 3
