@@ -21,17 +21,14 @@ choose_keys() {
     done
 }
 
-# For two seconds after a round, n1 skips the next prepare, and so accepts a write that nobody else hears of. A slow machine can
+# For about 100 ms after a round, n1 skips the next prepare, and so accepts a write that nobody else hears of. A slow machine can
 # miss that period, so the callers try again.
-prepare_rounds() {
-    local key
-    for key in "${keys[@]}"; do at 1 expire "$key" 9000; done
-}
+prepare_round() { at 1 expire "${keys[0]}" 9000; }
 
 stage_rivals() {
     unmute 1 2 3 4
     choose_keys 1
-    prepare_rounds
+    prepare_round
     mute 1 2 3
     start_job at 1 txn if "${keys[0]}" absent put "${keys[0]}" first
     for _ in {1..50}; do has_accepted "${keys[0]}" first && return; done
@@ -49,19 +46,30 @@ read_undecided() {
 }
 is_read() { seen=$(at 4 get "$1" --strict) || [ $? = 1 ]; }
 
-# The first three keys have the value 100, and the other three are absent.
+# on_cue FIFO TEXT: prints the text when the FIFO has a line.
+on_cue() { read -r _ <"$1" && echo "$2"; }
+add_on_cue() { on_cue "$TMP/add" "add $1 1" | at 1 --timeout 150; }
+mute_on_cue() { on_cue "$TMP/mute" "$(printf 'fault drop --from n1 --to n%s\n' 2 3 4)" | kvcli; }
+mkfifo "$TMP/add" "$TMP/mute"
+exec {add_cue}<>"$TMP/add" {mute_cue}<>"$TMP/mute"
+
+# The first three keys have the value 100, and the other three are absent. The clients start in advance, because seven starts
+# take longer than n1 skips the prepare.
 stage_timeouts() {
-    local i adders=()
+    local i values adders=()
     unmute 1 2 3 4
     cluster wait alive 1
     choose_keys 6
-    for i in 0 1 2; do at 1 add "${keys[i]}" 100 || return; done
-    prepare_rounds
-    mute 1 2 3 4
     for i in {0..5}; do
-        start_job at 1 --timeout 150 add "${keys[i]}" 1
+        start_job add_on_cue "${keys[i]}"
         adders+=("$job")
     done
+    start_job mute_on_cue
+    values=$({ printf 'expire %s 9000\n' "${keys[@]:3}"; printf 'add %s 100\n' "${keys[@]:0:3}"; } | at 1)
+    echo >&"$mute_cue"
+    wait "$job"
+    printf '\n%.0s' "${adders[@]}" >&"$add_cue"
+    [ "$values" = $'100\n100\n100' ] || { wait "${adders[@]}"; return 1; }
     for i in {0..5}; do
         wait "${adders[i]}"
         [ $? = 4 ] && has_accepted "${keys[i]}" $((i < 3 ? 101 : 1)) || return
@@ -71,7 +79,7 @@ stage_timeouts() {
 # All replicas accept an addition, and a strict read returns it. n1 hears no acknowledgement, and so proposes it again.
 stage_second_proposal() {
     choose_keys 1
-    prepare_rounds
+    prepare_round
     mute 2 1
     mute 3 1
     start_job at 1 --json add "${keys[0]}" 1 >"$TMP/added"
