@@ -337,14 +337,16 @@
     DISK_BUG(presence_by_name, "a copy passes for the data directory that it has replaced")
 
 /* store_repair_test must find these bugs of the storage engine. */
-#define MUTANT_FILES_TABLE(FILES_BUG)                                                                   \
-    FILES_BUG(log_may_be_missing, "a store opens without its oldest log")                               \
-    FILES_BUG(log_may_be_empty, "a store opens although its oldest log has been emptied")               \
-    FILES_BUG(log_ignores_flush, "a log that a flush has synced is cut like one that was never synced") \
-    FILES_BUG(log_is_not_rescued, "a running store does not save the content of a deleted log")         \
-    FILES_BUG(manifest_may_be_short, "a MANIFEST that has lost its end passes for an earlier state")    \
-    FILES_BUG(damage_spreads, "a damaged table of any family makes the store copy its rows")            \
-    FILES_BUG(mend_begins_without_room, "a repair begins although its copy cannot fit")                 \
+#define MUTANT_FILES_TABLE(FILES_BUG)                                                                    \
+    FILES_BUG(log_may_be_missing, "a store opens without its oldest log")                                \
+    FILES_BUG(log_may_be_empty, "a store opens although its oldest log has been emptied")                \
+    FILES_BUG(log_ignores_flush, "a log that a flush has synced is cut like one that was never synced")  \
+    FILES_BUG(log_is_not_rescued, "a running store does not save the content of a deleted log")          \
+    FILES_BUG(manifest_may_be_short, "a MANIFEST that has lost its end passes for an earlier state")     \
+    FILES_BUG(damage_spreads, "a damaged table of any family makes the store copy its rows")             \
+    FILES_BUG(mend_drops_intact_tables, "a repair drops what the intact tables hold of a damaged range") \
+    FILES_BUG(view_revives_rows, "a replica keeps rows that its damaged table may have deleted")         \
+    FILES_BUG(mend_begins_without_room, "a repair begins although its copy cannot fit")                  \
     FILES_BUG(mend_keeps_failed_copy, "a repair that has run out of space keeps its copy")
 
 /* clang-format off */

@@ -23,6 +23,7 @@
 #include "server/storage/engine/pacer.h"
 #include "server/storage/engine/sorter.h"
 #include "server/storage/engine/store.h"
+#include "server/storage/engine/view.h"
 
 enum family {
     FAMILY_DEFAULT, /* the engine insists on one of this name; unused */
@@ -109,6 +110,9 @@ struct mend {
     struct engine_key at;                 /* copied up to here */
     struct gaps gaps;                     /* where it could not be read */
     uint64_t rows;
+    enum { MEND_FAMILY, MEND_GAPS } source; /* The gaps are copied last, from a view. */
+    uint32_t gaps_copied;
+    struct view view;
 };
 
 /* The disk space for that copy. This state outlives a reopening of the engine. */
@@ -159,6 +163,7 @@ struct store {
     struct gaps gaps;                 /* of the data; written under the gate */
     uint32_t mendings;                /* that left gaps, since the start; likewise */
     atomic_uint_least64_t data_bytes; /* The size of the data family's tables, as of the last write. */
+    bool (*is_only_replica)(struct store *s); /* See struct store_options. */
     struct pacer pacer;
     struct sorter sorter;
     struct index index;
@@ -313,6 +318,9 @@ int gaps_open(struct store *s, struct token_run run);
 /* At once: who has hints must be known before a row may be dropped. They are far fewer than rows. */
 int mend_hints(struct store *s);
 
+/* Whether the mend will copy this token's rows from a view, which does not see a removal. */
+bool mend_would_revive(const struct store *s, uint64_t token);
+
 /* The engine is about to be closed: a mending under way begins anew afterwards. */
 void mend_stop(struct store *s);
 
@@ -442,6 +450,7 @@ enum walk_how {
     WALK_TABLES = 2,  /* without the rows that wait in the sorter */
     WALK_NO_GATE = 4, /* the writer's thread, which may have shut it, or a reader that holds it */
     WALK_CACHED = 8,  /* The blocks stay in the cache, because the next walk will need them. */
+    WALK_VIEW = 16,   /* The rows come from the view of the mend (view.h). */
 };
 
 /* Of the rows in the sorter. */

@@ -68,7 +68,9 @@ static void iterator_begin(struct walk *w)
 {
     struct store *s = w->store;
     w->waiting.hand = s->sorter.hand;
-    if (s->db && s->families[w->family])
+    if (w->how & WALK_VIEW)
+        w->it = rocksdb_create_iterator_cf(s->mend.view.db, w->options, s->mend.view.rows);
+    else if (s->db && s->families[w->family])
         w->it = rocksdb_create_iterator_cf(s->db, w->options, s->families[w->family]);
     else
         w->status = KV_E_IO;

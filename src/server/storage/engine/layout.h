@@ -15,6 +15,7 @@
 #define STORE_LAYOUT_H
 
 #include "base/assert.h"
+#include "model/gaps.h"
 #include "model/key.h"
 #include "model/message.h"
 #include "model/row.h"
@@ -48,6 +49,15 @@ static inline void data_key(struct engine_key *k, uint64_t token, struct bytes k
     k->len = 0;
     engine_key_append_token(k, token);
     engine_key_append(k, key);
+}
+
+/* The data keys of a run lie in [from, to). `to` is empty if they reach the end. */
+static inline void run_bounds(struct token_run run, struct engine_key *from, struct engine_key *to)
+{
+    from->len = to->len = 0;
+    engine_key_append_token(from, run.first);
+    if (run.last != UINT64_MAX)
+        engine_key_append_token(to, run.last + 1);
 }
 
 /* Where the hints of a member begin. */

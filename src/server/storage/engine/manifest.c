@@ -16,7 +16,15 @@
 #define FILE_NAME_BYTES 32U
 #define EDIT_HEAD_BYTES 64U /* Five fields with their tags. */
 
-enum tag { TAG_LOG = 2, TAG_NEXT_FILE = 3, TAG_PREVIOUS_LOG = 9, TAG_OLDEST_LOG = 10, TAG_LAST_FAMILY = 203 };
+enum tag {
+    TAG_LOG = 2,
+    TAG_NEXT_FILE = 3,
+    TAG_DELETED_TABLE = 6,
+    TAG_PREVIOUS_LOG = 9,
+    TAG_OLDEST_LOG = 10,
+    TAG_FAMILY = 200,
+    TAG_LAST_FAMILY = 203,
+};
 
 /* ---- Edits */
 
@@ -109,11 +117,16 @@ static int read_edits(FILE *file, struct manifest *m)
 
 /* ---- Files */
 
-static FILE *open_file(const struct store *s, const char *name)
+static FILE *open_in(const char *dir, const char *name, const char *mode)
 {
     char path[PATH_MAX];
-    (void)snprintf(path, sizeof path, "%s/%s", s->dir, name);
-    return fopen(path, "re");
+    (void)snprintf(path, sizeof path, "%s/%s", dir, name);
+    return fopen(path, mode);
+}
+
+static FILE *open_file(const struct store *s, const char *name)
+{
+    return open_in(s->dir, name, "re");
 }
 
 /* Reads the MANIFEST's name and number from the file CURRENT. Returns errno, which is EBADMSG if that file names none. */
@@ -191,4 +204,110 @@ bool manifest_follow(struct store *s)
         synced_record_manifest(s);
     }
     return is_known;
+}
+
+/* ---- Copies */
+
+static const char *name_of(struct manifest_end end, char name[FILE_NAME_BYTES])
+{
+    (void)snprintf(name, FILE_NAME_BYTES, NAME_PREFIX "%06llu", (unsigned long long)end.number);
+    return name;
+}
+
+/* Returns errno, also that of an earlier write. */
+static int close_written(FILE *file)
+{
+    int failed = ferror(file) ? errno : 0;
+    return fclose(file) != 0 ? errno : failed;
+}
+
+static int copy_bytes(FILE *from, FILE *to, uint64_t count)
+{
+    uint8_t block[LOG_BLOCK_BYTES];
+    for (size_t len; (len = (size_t)min_u64(count, sizeof block)) > 0; count -= len)
+        if (fread(block, 1, len, from) != len || fwrite(block, 1, len, to) != len)
+            return feof(from) ? EIO : errno;
+    return 0;
+}
+
+int manifest_copy(struct store *s, const char *dir, struct manifest_end *end)
+{
+    char name[FILE_NAME_BYTES];
+    errno = EIO;
+    if (!manifest_follow(s))
+        return errno;
+    *end = s->manifest.end;
+    FILE *from = open_file(s, name_of(*end, name)), *to = from ? open_in(dir, name, "we") : NULL;
+    int failed = to ? copy_bytes(from, to, end->bytes) : errno;
+    if (to && fclose(to) != 0 && !failed)
+        failed = errno;
+    if (from)
+        (void)fclose(from);
+    FILE *current = failed ? NULL : open_in(dir, "CURRENT", "we");
+    if (!current)
+        return failed ? failed : errno;
+    (void)fprintf(current, "%s\n", name);
+    return close_written(current);
+}
+
+static int append_varint(struct buf *out, uint64_t value)
+{
+    for (; value >= 0x80U; value >>= 7U)
+        if (buf_append_byte(out, (uint8_t)(value | 0x80U)) != KV_OK)
+            return KV_E_NO_MEMORY;
+    return buf_append_byte(out, (uint8_t)value);
+}
+
+static void write_record(FILE *file, uint64_t at, struct bytes rest)
+{
+    uint8_t fragment[LOG_BLOCK_BYTES];
+    struct crc32c crc;
+    crc32c_init(&crc);
+    for (bool is_first = true; rest.len;) {
+        size_t room = LOG_BLOCK_BYTES - at % LOG_BLOCK_BYTES, size = room;
+        memset(fragment, 0, LOG_HEADER_BYTES); /* Zeros fill the end of a block if no header fits there. */
+        if (room >= LOG_HEADER_BYTES) {
+            size_t len = (size_t)min_u64(rest.len, room - LOG_HEADER_BYTES);
+            enum log_type whole = is_first ? LOG_FULL : LOG_LAST, part = is_first ? LOG_FIRST : LOG_MIDDLE;
+            fragment[LOG_TYPE_AT] = (uint8_t)(len == rest.len ? whole : part);
+            memcpy(fragment + LOG_HEADER_BYTES, rest.data, len);
+            uint64_t head = (uint64_t)len << 32U |
+                            log_crc_masked(crc32c(&crc, bytes_of(fragment + LOG_TYPE_AT, 1 + len)));
+            for (size_t i = 0; i < LOG_TYPE_AT; i++)
+                fragment[i] = (uint8_t)(head >> 8 * i);
+            rest = bytes_of(rest.data + len, rest.len - len);
+            size = LOG_HEADER_BYTES + len;
+            is_first = false;
+        }
+        at += size;
+        (void)fwrite(fragment, 1, size, file);
+    }
+}
+
+static int append_edit(FILE *file, uint64_t at, uint32_t family_id, const struct manifest_table *tables,
+                       size_t count)
+{
+    struct buf edit = {0};
+    bool failed = append_varint(&edit, TAG_FAMILY) || append_varint(&edit, family_id);
+    for (size_t i = 0; i < count && !failed; i++)
+        failed = append_varint(&edit, TAG_DELETED_TABLE) || append_varint(&edit, tables[i].level) ||
+                 append_varint(&edit, tables[i].number);
+    if (!failed)
+        write_record(file, at, buf_bytes(&edit));
+    buf_deinit(&edit);
+    return failed ? ENOMEM : 0;
+}
+
+int manifest_omit(const char *dir, struct manifest_end end, uint32_t family_id,
+                  const struct manifest_table *tables, size_t count)
+{
+    char name[FILE_NAME_BYTES];
+    FILE *file = open_in(dir, name_of(end, name), "ae");
+    if (!file)
+        return errno;
+    int failed = ftruncate(fileno(file), (off_t)end.bytes) == 0
+                     ? append_edit(file, end.bytes, family_id, tables, count)
+                     : errno;
+    int closed = close_written(file);
+    return failed ? failed : closed;
 }

@@ -28,4 +28,16 @@ int manifest_check(struct store *s, char error[STORE_ERROR_MAX]);
  * outdated, and the old record stays valid. */
 bool manifest_follow(struct store *s);
 
+/* Copies the present MANIFEST and the file CURRENT to another directory. Returns errno. */
+int manifest_copy(struct store *s, const char *dir, struct manifest_end *end);
+
+struct manifest_table {
+    uint64_t number;
+    uint32_t level;
+};
+
+/* Replaces whatever follows `end` in such a copy by an edit that deletes these tables of a column family. Returns errno. */
+int manifest_omit(const char *dir, struct manifest_end end, uint32_t family_id,
+                  const struct manifest_table *tables, size_t count);
+
 #endif

@@ -8,7 +8,8 @@
  *
  * Where the old family cannot be read, rows are lost that were acknowledged: a gap (model/gaps.h), which is
  * on disk before the copy is in use. Whoever asks for a key in it is told of damage, not that there is none,
- * until the node has had the rows from their other homes (store_gap_close).
+ * until the node has had the rows from their other homes (store_gap_close). What the intact tables hold of a gap is
+ * copied all the same (view.h).
  *
  * The copy must not take the space that writes need. It begins only if it will probably fit, and is dropped if it does not. */
 #include "base/mutant.h"
@@ -63,6 +64,11 @@ static place place_of(struct bytes key)
     return p;
 }
 
+static unsigned source_of(const struct mend *m)
+{
+    return WALK_TABLES | (m->source == MEND_GAPS ? WALK_VIEW : 0);
+}
+
 /* Whether a walk can stand there; `found`: the first key from there on, empty when there is none. An error that is not
  * damage goes to `*failure`. */
 static bool is_readable(struct store *s, place at, struct engine_key *found, int *failure)
@@ -71,7 +77,8 @@ static bool is_readable(struct store *s, place at, struct engine_key *found, int
     for (size_t i = PLACE_BYTES; i-- > 0; at >>= 8)
         from[i] = (uint8_t)at;
     struct walk w;
-    walk_begin_as(&w, s, s->mend.family, bytes_of(from, sizeof from), (struct bytes){NULL, 0}, WALK_TABLES);
+    walk_begin_as(&w, s, s->mend.family, bytes_of(from, sizeof from), (struct bytes){NULL, 0},
+                  source_of(&s->mend));
     found->len = 0;
     if (walk_valid(&w))
         engine_key_append(found, walk_key(&w));
@@ -113,6 +120,8 @@ static int find_readable(struct store *s, place damaged, struct engine_key *foun
  * may share a token. */
 static void add_gap(struct mend *m, const struct engine_key *from, const struct engine_key *until)
 {
+    if (m->source == MEND_GAPS)
+        return;
     if (m->family != FAMILY_DATA)
         return; /* the home will miss the rows of a lost hint, and gets them by anti-entropy */
     gaps_add(&m->gaps, (struct token_run){
@@ -163,8 +172,18 @@ static void copy_abandon(struct store *s)
 {
     MUTANT(mend_keeps_failed_copy, return);
     s->headroom.was_exceeded = true;
+    view_end(s, &s->mend.view);
     if (!s->refused)
         (void)family_drop(s, &s->mend.copy);
+}
+
+/* A gap begins and ends with the token of a row that could be read. */
+static bool is_copied_twice(const struct mend *m, struct bytes key)
+{
+    const struct token_run *gap = &m->gaps.runs[m->gaps_copied];
+    struct cursor at;
+    return m->source == MEND_GAPS && engine_key_split(key, 0, &at) &&
+           (at.token == gap->first || at.token == gap->last);
 }
 
 /* Reads the next keys into the batch. `*done`: there are no more. */
@@ -172,8 +191,13 @@ static int copy_read(struct store *s, bool *done)
 {
     struct mend *m = &s->mend;
     struct walk w;
+    struct engine_key from, to = {.len = 0};
     size_t bytes = 0;
-    walk_begin_as(&w, s, m->family, engine_key_bytes(&m->at), (struct bytes){NULL, 0}, WALK_TABLES);
+    if (m->source == MEND_GAPS)
+        run_bounds(m->gaps.runs[m->gaps_copied], &from, &to);
+    if (m->source == MEND_GAPS && m->at.len == 0)
+        m->at = from;
+    walk_begin_as(&w, s, m->family, engine_key_bytes(&m->at), engine_key_bytes(&to), source_of(m));
     for (; walk_valid(&w) && bytes < STEP_BYTES; walk_next(&w)) {
         struct bytes key = walk_key(&w), value = walk_value(&w);
         rocksdb_writebatch_merge_cf(s->batch, m->copy, (const char *)key.data, key.len,
@@ -182,19 +206,17 @@ static int copy_read(struct store *s, bool *done)
         engine_key_append(&m->at, key);
         engine_key_successor(&m->at);
         bytes += key.len + value.len;
-        m->rows++;
+        m->rows += !is_copied_twice(m, key);
     }
     *done = !walk_valid(&w);
     return walk_end(&w);
 }
 
-/* KV_E_AGAIN: there is more. */
-static int copy_step(struct store *s)
+/* Continues in the whole family or in one gap. KV_E_AGAIN: there is more. */
+static int copy_some(struct store *s)
 {
     struct mend *m = &s->mend;
     bool done;
-    if (space_lacking(s, STEP_BYTES))
-        return KV_E_FULL;
     int read = copy_read(s, &done);
     if (read == KV_E_CORRUPT) {
         struct engine_key next;
@@ -209,6 +231,39 @@ static int copy_step(struct store *s)
     int status = engine_commit(s, false);
     status = status == KV_OK ? read : status;
     return status == KV_OK && !done ? KV_E_AGAIN : status;
+}
+
+/* The empty batch reveals a failure of the engine, for whose flush the view would otherwise wait in vain. */
+static int await_view(struct store *s)
+{
+    int status = view_prepare(s, &s->mend.view, &s->mend.gaps);
+    if (status != KV_E_AGAIN || s->mend.view.state > VIEW_FLUSHING)
+        return status;
+    status = engine_commit(s, false);
+    return status == KV_OK ? KV_E_AGAIN : status;
+}
+
+/* KV_E_AGAIN: there is more. */
+static int copy_step(struct store *s)
+{
+    struct mend *m = &s->mend;
+    if (space_lacking(s, STEP_BYTES))
+        return KV_E_FULL;
+    int status = m->source == MEND_GAPS ? await_view(s) : KV_OK;
+    if (status == KV_OK)
+        status = copy_some(s);
+    if (status != KV_OK)
+        return status;
+    MUTANT(mend_drops_intact_tables, return KV_OK);
+    m->gaps_copied += m->source == MEND_GAPS;
+    m->source = MEND_GAPS;
+    m->at.len = 0;
+    return m->gaps_copied < m->gaps.count ? KV_E_AGAIN : KV_OK;
+}
+
+bool mend_would_revive(const struct store *s, uint64_t token)
+{
+    return s->mend.view.state != VIEW_NONE && gaps_has(&s->mend.gaps, token);
 }
 
 /* ---- the end: the copy is on disk, then it is named as the family, then the old one is dropped */
@@ -229,6 +284,7 @@ static int copy_end(struct store *s)
 {
     struct mend *m = &s->mend;
     struct gaps gaps = s->gaps;
+    view_end(s, &m->view);
     for (uint32_t i = 0; i < m->gaps.count; i++) {
         gaps_add(&gaps, m->gaps.runs[i]);
         tree_mark_run(s, m->gaps.runs[i]);
@@ -262,6 +318,7 @@ static int copy_end(struct store *s)
 
 void mend_stop(struct store *s)
 {
+    view_end(s, &s->mend.view);
     if (s->mend.copy)
         rocksdb_column_family_handle_destroy(s->mend.copy);
     s->mend = (struct mend){0};
@@ -315,11 +372,10 @@ int store_mend(struct store *s, struct store_mended *out)
         status = copy_begin(s);
     if (status == KV_OK)
         status = copy_step(s);
+    if (status == KV_OK)
+        status = copy_end(s);
     if (status == KV_E_FULL && s->mend.copy)
         copy_abandon(s);
-    if (status != KV_OK)
-        return status;
-    status = copy_end(s);
     if (status != KV_OK)
         return status;
     out->rows = s->mend.family == FAMILY_DATA ? s->mend.rows : 0;

@@ -197,6 +197,7 @@ int store_open(const char *dir, const struct store_options *options, struct stor
     }
     s->dir = dir_copy;
     s->owner = owner;
+    s->is_only_replica = options->is_only_replica;
     s->synced.fd = -1;
     s->unwatched_bytes = SPACE_LOOK_BYTES; /* the first write looks */
     pacer_init(&s->pacer);

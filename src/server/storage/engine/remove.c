@@ -11,6 +11,8 @@ int row_may_go(struct store *s, const struct row_version *v, uint64_t token, boo
     struct row row;
     bool wanted = false;
     *may = false;
+    if (mend_would_revive(s, token))
+        return KV_OK;
     int status = engine_get_row(s, v->key, s->read_any, true, &row);
     if (status == KV_OK && (row_is_absent(&row) || stamp_cmp(row.stamp, v->stamp) != 0))
         return KV_OK;

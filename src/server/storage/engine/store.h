@@ -54,7 +54,8 @@ struct store_options {
     /* Asked if the log ends before its last synced write. It may call store_meta_get. Unless it returns true, the store is refused. */
     bool (*accepts_rollback)(struct store *s, const void *arg);
     const void *rollback_arg;
-    /* Asked if a garbled end of the log has lost synced writes. If it returns true, nothing can repair them, and the log counts as short. */
+    /* Asked after a loss, which nothing can repair if this returns true. A garbled end of the log then counts as short, and a mend
+     * keeps the rows that a damaged table may have replaced or deleted (view.h). */
     bool (*is_only_replica)(struct store *s);
 };
 

@@ -55,6 +55,7 @@ struct scene {
     struct row heads[KEYS]; /* What the store has acknowledged. The values follow from the stamps. */
     uint64_t names[NAMES];
     uint64_t hlc;
+    uint64_t flushed_hlc; /* Later rows are in no table of rows. */
     struct file files[FILES_MAX];
     size_t file_count;
 };
@@ -182,6 +183,7 @@ static void write_history(struct scene *sc, bool is_killed)
             flush_family(s, family);
     write_some(sc, s);
     flush_family(s, FAMILY_DATA);
+    sc->flushed_hlc = sc->hlc;
     write_some(sc, s);
     if (is_killed) {
         rocksdb_cancel_all_background_work(s->db, 1);
@@ -346,6 +348,12 @@ static void fill_gaps(const struct scene *sc, struct store *s, const struct file
     for (uint32_t k = 0; k < KEYS; k++) {
         char text[KEY_TEXT_BYTES];
         struct bytes key = key_number(k, text);
+        struct row kept;
+        (void)store_read(s, key, STORE_ANY, true, &kept);
+        expect(has_head(&kept, &sc->heads[k]) || file->family != FAMILY_DATA ||
+                   sc->heads[k].stamp.hlc <= sc->flushed_hlc,
+               "%s was not in the damaged table", text);
+        expect(row_is_absent(&kept) || !row_is_absent(&sc->heads[k]), "%s has come back", text);
         if (gaps_has(&gaps, key_token(key)) && !row_is_absent(&sc->heads[k]))
             expect(put(s, key, with_value(sc->heads[k]), false) == KV_OK, "a put: %s", store_last_error());
     }

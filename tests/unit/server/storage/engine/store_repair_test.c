@@ -176,11 +176,12 @@ static void a_store_without_its_options_still_merges_the_rows_of_its_journal(voi
 
 /* ---- Tables */
 
+/* The newest one. */
 static void find_table(struct store *s, enum family family, char path[PATH_BYTES])
 {
     const rocksdb_livefiles_t *files = rocksdb_livefiles(s->db);
     path[0] = '\0';
-    for (int i = 0; i < rocksdb_livefiles_count(files); i++)
+    for (int i = 0; i < rocksdb_livefiles_count(files) && !path[0]; i++)
         if (family_named(rocksdb_livefiles_column_family_name(files, i)) == family)
             (void)join(path, s->dir, rocksdb_livefiles_name(files, i) + 1);
     rocksdb_livefiles_destroy(files);
@@ -219,6 +220,78 @@ static void a_lost_table_of_the_index_costs_only_the_index(void **state)
     assert_int_equal(mend(s), KV_OK);
     assert_true(!store_damaged(s) && store_index_status(s).discarded == 1);
     assert_int_equal(count_numbered(s, ROWS, LARGE_BYTES), ROWS);
+    store_close(s);
+}
+
+static bool always(struct store *s)
+{
+    return true;
+}
+
+enum age { OLDER, DAMAGED, NEWER, UNFLUSHED, AGES };
+
+static struct bytes key_of_age(enum age age, uint32_t i, char text[KEY_TEXT_BYTES])
+{
+    return key_number(age * ROWS + i, text);
+}
+
+static void write_age(struct store *s, enum age age)
+{
+    char text[KEY_TEXT_BYTES];
+    for (uint32_t i = 0; i < ROWS; i++)
+        assert_int_equal(put(s, key_of_age(age, i, text), row_text(1, "v"), false), KV_OK);
+}
+
+static uint32_t count_age(struct store *s, enum age age)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < ROWS; i++) {
+        char text[KEY_TEXT_BYTES];
+        struct row head;
+        int status = store_read(s, key_of_age(age, i, text), STORE_ANY, true, &head);
+        assert_true(status == KV_E_CORRUPT || !row_is_absent(&head));
+        count += !row_is_absent(&head);
+    }
+    return count;
+}
+
+/* Three tables of level 0 cover the same tokens. The middle one is lost, and with it the removal of a row of the oldest. */
+static struct store *mend_without_middle_table(const char *dir, const struct store_options *options)
+{
+    char table[PATH_BYTES], error[STORE_ERROR_MAX];
+    struct store *s = open_ok(dir);
+    assert_int_equal(put(s, bytes_str("purged"), row_text(1, "v"), false), KV_OK);
+    for (enum age age = OLDER; age <= NEWER; age++) {
+        write_age(s, age);
+        if (age == DAMAGED)
+            purge_row(s, bytes_str("purged"));
+        flush_rows(s);
+        if (age == DAMAGED)
+            find_table(s, FAMILY_DATA, table);
+    }
+    store_close(s);
+    assert_int_equal(unlink(table), 0);
+    assert_int_equal(store_open(dir, options, &s, error), KV_OK);
+    write_age(s, UNFLUSHED);
+    assert_int_equal(mend(s), KV_OK);
+    assert_true(count_age(s, NEWER) == ROWS && count_age(s, UNFLUSHED) == ROWS && count_age(s, DAMAGED) == 0);
+    assert_int_equal(find_files(dir, "VIEW", NULL), 0);
+    return s;
+}
+
+static void the_only_replica_keeps_the_rows_of_all_intact_tables(void **state)
+{
+    struct store *s = mend_without_middle_table(*state, &(struct store_options){.is_only_replica = always});
+    assert_int_equal(count_age(s, OLDER), ROWS);
+    store_close(s);
+}
+
+static void one_of_several_replicas_keeps_the_newer_rows_and_revives_none(void **state)
+{
+    struct store *s = mend_without_middle_table(*state, &(struct store_options){0});
+    struct row head;
+    assert_int_equal(store_read(s, bytes_str("purged"), STORE_ANY, true, &head), KV_E_CORRUPT);
+    assert_true(row_is_absent(&head));
     store_close(s);
 }
 
@@ -310,6 +383,8 @@ int main(void)
         CASE(a_manifest_that_has_lost_a_whole_edit_is_refused),
         CASE(a_store_without_its_options_still_merges_the_rows_of_its_journal),
         CASE(a_lost_table_of_the_index_costs_only_the_index),
+        CASE(the_only_replica_keeps_the_rows_of_all_intact_tables),
+        CASE(one_of_several_replicas_keeps_the_newer_rows_and_revives_none),
         CASE(a_repair_waits_for_room_while_writes_go_on),
         CASE(a_repair_that_runs_out_of_room_gives_its_space_back),
     };
