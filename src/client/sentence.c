@@ -1,13 +1,17 @@
 /* The sentence that explains how a request ended. */
 #include "client/state.h"
 
-/* What a failure says of a node: the first line that is of the latest it did. NAME_FULL: its disk is full. */
-#define NAME_FULL 0u
+/* What a failure says of a node: the first line that is of the latest it did. NAME_FULL: its disk is full.
+ * NAME_DAMAGED: it has refused to answer from a damaged store. */
+#define NAME_FULL    0u
+#define NAME_DAMAGED 256u
 static bool is_so(const struct msg_response *m, uint32_t i, unsigned kind)
 {
     const struct trace_line *line = &m->trace[i];
     if (kind == NAME_FULL)
         return line->kind == TRACE_ANSWER && line->status == KV_E_FULL;
+    if (kind == NAME_DAMAGED)
+        return line->kind == TRACE_ASK && line->status == KV_E_CORRUPT;
     if (line->kind != kind || (kind == TRACE_ANSWER && line->status != KV_OK))
         return false;
     for (uint32_t k = 0; k < m->trace_count; k++) {
@@ -66,6 +70,10 @@ const char *client_counted(struct client *c, struct client_request *r, const str
                             m->asked - m->trace_count, m->needed, away);
     const char *answered = name_all(c, r, m, TRACE_ANSWER);
     const char *unreached = *away ? arena_printf(&r->arena, "; %s cannot be reached", away) : "";
+    const char *damaged = name_all(c, r, m, NAME_DAMAGED);
+    if (*damaged)
+        unreached =
+            arena_printf(&r->arena, "%s; the data on %s is damaged, see kvcli health", unreached, damaged);
     /* A fallback node cannot prove that a key is absent, and a replica whose slot moves counts only with its twin. */
     if (m->acked >= m->needed && *answered)
         return arena_printf(&r->arena, "%s answered, but that did not decide the request%s%s%s%s", answered,

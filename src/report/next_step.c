@@ -23,6 +23,7 @@ static bool concerns(const struct kv_status *s, enum next_action action, uint32_
     case NEXT_RENEW:
         return health_problems_shown(s, index) &
                (KV_PROBLEM_CERTIFICATE_EXPIRED | KV_PROBLEM_CERTIFICATE_EXPIRING);
+    case NEXT_MAKE_ROOM: return health_problems_shown(s, index) & KV_PROBLEM_DAMAGE_NEEDS_SPACE;
     default: return false;
     }
 }
@@ -47,6 +48,8 @@ static enum next_action urgent_action(const struct kv_status *s)
         return ADVISED[ring_advice_decode(s->advice_code, s->advice)];
     if (concerns_any(s, NEXT_START))
         return NEXT_START;
+    if (concerns_any(s, NEXT_MAKE_ROOM))
+        return NEXT_MAKE_ROOM;
     return concerns_any(s, NEXT_RENEW) ? NEXT_RENEW : NEXT_NOTHING;
 }
 
@@ -92,6 +95,7 @@ const char *next_action_word(enum next_action action)
                                         [NEXT_RETIRE] = "retire",
                                         [NEXT_RECOVER] = "recover",
                                         [NEXT_RENEW] = "renew",
+                                        [NEXT_MAKE_ROOM] = "other",
                                         [NEXT_ADD] = "add",
                                         [NEXT_OTHER] = "other"};
     return WORDS[action];

@@ -14,9 +14,10 @@ enum next_action {
     NEXT_REMOVE_EVICTED,
     NEXT_RETIRE,
     NEXT_RECOVER,
-    NEXT_RENEW, /* Renew the members' certificates. */
-    NEXT_ADD,   /* A data centre has fewer members than replicas. */
-    NEXT_OTHER, /* Only a sentence describes the step. */
+    NEXT_RENEW,     /* Renew the members' certificates. */
+    NEXT_MAKE_ROOM, /* The members lack the disk space for a repair. */
+    NEXT_ADD,       /* A data centre has fewer members than replicas. */
+    NEXT_OTHER,     /* Only a sentence describes the step. */
 };
 
 struct next_step {

@@ -116,6 +116,8 @@ static void put_next(const struct kv_status *s, struct buf *out)
         buf_printf(out, "%s", s->advice ? s->advice : "");
     else if (step.action == NEXT_WAIT)
         buf_printf(out, "Wait a few seconds while the nodes check on %s", names);
+    else if (step.action == NEXT_MAKE_ROOM)
+        buf_printf(out, "Free disk space on %s", names);
     else
         buf_printf(out, "%s %s", step.action == NEXT_RENEW ? "Renew the certificate of" : "Bring back",
                    names);

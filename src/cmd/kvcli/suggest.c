@@ -194,6 +194,13 @@ static void put_renewal(const struct kv_status *s, struct buf *out)
     (void)buf_printf(out, ", whose log has the date (event=keys_end). " RENEWAL_STEPS);
 }
 
+static void put_lack_of_room(const struct kv_status *s, struct buf *out)
+{
+    (void)buf_printf(out, "Free disk space on ");
+    next_step_names(s, NEXT_MAKE_ROOM, ", ", out);
+    (void)buf_printf(out, ". The amount is store_repair_lacks_bytes in kvcli stats");
+}
+
 /* Silence precedes a suspicion, but lasts if only one link has failed, so it must not hide the advice. */
 static void put_silence(const struct kv_status *s, struct buf *out)
 {
@@ -232,6 +239,7 @@ bool suggest_next(const struct kv_status *s, struct buf *out)
         break;
     case NEXT_REMOVE_EVICTED: put_evicted(s, out); break;
     case NEXT_RENEW: put_renewal(s, out); break;
+    case NEXT_MAKE_ROOM: put_lack_of_room(s, out); break;
     case NEXT_ADD: put_shortage(s, step.datacenter, out); break;
     default: put_node_advice(s, out);
     }

@@ -52,8 +52,11 @@ static void name_nodes(const struct request *r, struct arena *arena, struct msg_
     for (uint32_t p = 0; lines && counted >> p; p++) {
         const struct coord_member *peer = r->targets[p].peer;
         enum trace_kind there = peer_reachable(peer) ? TRACE_ASK : TRACE_SKIP;
-        lines[out->trace_count++] = (struct trace_line){
-            .kind = (uint8_t)(ok & position_bit(p) ? TRACE_ANSWER : there), .member = peer->member};
+        bool damaged = r->targets[p].state == TARGET_REFUSED && r->targets[p].status == KV_E_CORRUPT;
+        lines[out->trace_count++] =
+            (struct trace_line){.kind = (uint8_t)(ok & position_bit(p) ? TRACE_ANSWER : there),
+                                .member = peer->member,
+                                .status = damaged ? KV_E_CORRUPT : KV_OK};
     }
     out->trace = lines;
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Small accidents on one node's disk stay small: a damaged table on a disk that has no room for its repair, a lost table of the
-# index, a disk that fills while the node is stopped, and a deleted write-ahead log.
+# index, a disk that fills while the node is stopped, a deleted write-ahead log, and a lost table without another replica.
 if [ -z "${KV_UNSHARED:-}" ]; then
     why=$(unshare -rm mount -t tmpfs none /mnt 2>&1) || {
         echo "ok 1 - accidents on a small disk # SKIP no private mounts here: ${why//$'\n'/ }"
@@ -12,7 +12,7 @@ fi
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 nodes_only
-EXPECTED_ERRORS='event=(disk_full|damage_needs_space|start_failed.*log is missing)'
+EXPECTED_ERRORS='event=(disk_full|damage_needs_space|rows_gone|start_failed.*log is missing)'
 export KVD_ARGS='--memory 1 --index on'
 
 data=$TMP/accidents/n1/data
@@ -53,6 +53,10 @@ soon "a damaged footer in the index costs a new index" 30 grep -q event=index_di
 soon_exits "and the cluster is healthy" 0 '' kvcli health
 equals "without a copy of the rows" 0 "$(stat_of 1 store_rows_mended)"
 
+read_from_all_replicas() {
+    local key
+    for key in key{1..400}; do echo "get $key"; done | kvcli --via n1 --strict -r 3 --timeout 2000 >/dev/null
+}
 damage_rows() {
     resize 200
     flip_bit "$(largest_table gureum.row.1)" 100000
@@ -63,7 +67,9 @@ exits "every key is read although a table is damaged" 0 '^400 equal' kvcli --via
 soon_exits "health names the damage, and says what to do" 5 \
     'n1 has a damaged table and too little disk space to repair it \(free space, or replace the node\)' kvcli health
 exits "also in JSON" 5 '"problem":"damage_needs_space"' kvcli --json health
-check "the log names the amount" grep -qE 'event=damage_needs_space lacking_mib=[0-9]+' "$(log_of 1)"
+exits "and as the next step" 5 $'action\tother\nnodes\tn1\n' kvcli health --tsv
+exits "a read that needs the damaged block names the cause" 4 'the data on n1 is damaged' read_from_all_replicas
+check "the log names the amount" grep -qE 'event=damage_needs_space.*free about [0-9]+ MiB' "$(log_of 1)"
 between "the disk keeps its space" 45 "$(free_mib)" 75
 exits "and the node takes writes" 0 '' kvcli --strict -w 3 put meanwhile value
 
@@ -95,10 +101,25 @@ must kvcli --strict -w 3 put last value
 must cluster kill 1
 oldest=$(logs | head -n 1)
 must mv "$oldest" "$TMP/oldest"
-exits "without its oldest log, the node does not start" 1 "${oldest##*/} is missing; if that file still exists, put it back" \
+exits "without its oldest log, the node does not start" 1 "put back any file that was moved.*${oldest##*/} is missing" \
     cluster start 1
 must mv "$TMP/oldest" "$oldest"
 check "it starts when the log is back" cluster start 1
 exits "and no key is lost" 0 '^400 equal' kvcli check "$TMP/keys.tsv"
+
+# ---- the only replica loses a table ----
+
+KVD_ARGS='' up single --nodes 1
+for part in older lost newer; do
+    seq 200 | sed "s|.*|$part/&\tvalue|" >"$TMP/$part.tsv"
+    must kvcli load "$TMP/$part.tsv"
+    must cluster stop 1
+    must cluster start 1
+done
+must cluster stop 1
+must rm "$(grep -l lost/100 "$DIR"/n1/data/*.sst)"
+must cluster start 1
+soon "a single node reports the loss of a table" 30 grep -q event=rows_back "$(log_of 1)"
+exits "and keeps the rows of its other tables" 0 '^400 equal' kvcli check <(cat "$TMP"/{older,newer}.tsv)
 
 done_testing

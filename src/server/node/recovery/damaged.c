@@ -83,8 +83,8 @@ static void see_to_gaps(struct node *n)
     struct damaged *d = &n->damaged;
     if (d->look_at == 0 && n->ring->homes == 1)
         outbox_log(n->out, LOG_ERROR,
-                   "event=rows_gone text=\"the rows in the damaged part of the store are lost for good, "
-                   "because they had no other replica; restore them from a backup\"");
+                   "event=rows_gone text=\"any rows in the damaged part of the store are lost for good, "
+                   "because they had no other replica; restore missing keys from a backup\"");
     d->mending = d->loss;
     for (; d->look_at < n->partitions; d->look_at++) {
         bool damaged = gaps_in(&d->gaps, run_of(n, d->look_at, d->look_at));
@@ -146,11 +146,10 @@ void damaged_tables(struct node *n, struct table_repair repair)
                    "event=table_damaged text=\"a table file is damaged or missing; the store copies all rows "
                    "that it can still read; check the disk\"");
     if (repair.state == TABLES_NEED_SPACE)
-        outbox_log(
-            n->out, LOG_ERROR,
-            "event=damage_needs_space lacking_mib=%llu text=\"a table file is damaged or missing, and "
-            "the disk has no room for its repair; free at least lacking_mib MiB, or replace the node\"",
-            (unsigned long long)(repair.lacking_bytes >> 20) + 1);
+        outbox_log(n->out, LOG_ERROR,
+                   "event=damage_needs_space text=\"a table file is damaged or missing, and "
+                   "the disk has no room for its repair; free about %llu MiB, or replace the node\"",
+                   (unsigned long long)(repair.lacking_bytes >> 20) + 1);
 }
 
 void damaged_whole_written(struct node *n, const struct event *in)
@@ -177,7 +176,7 @@ void damaged_whole_written(struct node *n, const struct event *in)
         outbox_log(
             n->out, LOG_WARN,
             "event=rows_back text=\"the damaged partitions serve reads again, but without the lost rows: "
-            "some keys may be missing or have older values\"");
+            "some keys may be missing or have older values, and deleted keys may be back\"");
     else if (d->gaps.count == 0)
         outbox_log(n->out, LOG_INFO,
                    "event=rows_back text=\"this store has been repaired from the other replicas\"");

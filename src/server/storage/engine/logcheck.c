@@ -385,9 +385,7 @@ static bool lacks_needed_log(const struct check *c, const struct logs *logs)
 static int refuse_missing(const char *dir, uint64_t log, char error[STORE_ERROR_MAX])
 {
     char detail[128];
-    snprintf(detail, sizeof detail,
-             "the write-ahead log %06llu.log is missing; if that file still exists, put it back instead",
-             (unsigned long long)log);
+    snprintf(detail, sizeof detail, "the write-ahead log %06llu.log is missing", (unsigned long long)log);
     return damage_refusal(error, dir, detail);
 }
 

@@ -51,19 +51,37 @@ static bool has_lost_logs(struct store *s)
     return true;
 }
 
+/* RocksDB begins a new log only if there is something to flush. The last write puts a mark into that log, by which a start
+ * notices the loss if a crash interrupts the flush. */
+static void replace_logs(struct store *s)
+{
+    MUTANT(log_is_not_rescued, return);
+    if (!s->db || store_meta_put(s, "logs_replaced", bytes_str("")) != KV_OK)
+        return;
+    reclaim_flush(s);
+    (void)store_meta_put(s, "logs_replaced", bytes_str(""));
+}
+
 /* If RocksDB itself has just deleted the log, the flush is superfluous but harmless. */
 void logs_rescue(struct store *s)
 {
-    MUTANT(log_is_not_rescued, return);
     if (is_log_missing(s, max_u64(s->mark.first_log, s->manifest.oldest_log)))
-        reclaim_flush(s);
+        replace_logs(s);
+}
+
+static bool has_or_gets_logs(struct store *s)
+{
+    if (!has_lost_logs(s))
+        return true;
+    replace_logs(s);
+    return !has_lost_logs(s);
 }
 
 int store_check_presence(struct store *s, char error[STORE_ERROR_MAX])
 {
     struct stat st;
     MUTANT(presence_unchecked, return KV_OK);
-    if (!has_lost_owner(s) && !is_missing(s, "CURRENT", &st) && !has_lost_logs(s))
+    if (!has_lost_owner(s) && !is_missing(s, "CURRENT", &st) && has_or_gets_logs(s))
         return KV_OK;
     (void)snprintf(
         error, STORE_ERROR_MAX,

@@ -322,7 +322,7 @@ static void a_moved_or_replaced_directory_is_noticed(void **state)
 
 static void deleted_files_are_noticed(void **state)
 {
-    static const char *const patterns[] = {"*", "*.log", "CURRENT"};
+    static const char *const patterns[] = {"*", "OWNER", "CURRENT"};
     for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++) {
         char dir[PATH_BYTES];
         struct store *s = open_ok(join(dir, *state, (const char[]){(char)('a' + i), '\0'}));

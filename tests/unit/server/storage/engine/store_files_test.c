@@ -394,6 +394,7 @@ static void check_refusal(const struct file *file, int status, const char *error
     expect(status == (is_options_name(file->name) ? KV_E_VERSION : KV_E_CORRUPT), "%s", error);
     expect(strstr(error, cause) && strstr(error, status == KV_E_VERSION ? "delete that file" : "--join"),
            "%s", error);
+    expect(!strstr(error, ".ldb"), "%s", error);
     expect(!strstr(error, "MANIFEST") || is_named(file, "MANIFEST") || is_named(file, "CURRENT"), "%s",
            error);
 }

@@ -107,21 +107,33 @@ static void a_log_that_only_a_flush_has_synced_must_be_whole(void **state)
     open_refused(*state, KV_E_CORRUPT, "lacks synced writes");
 }
 
-static void a_running_store_saves_the_content_of_a_deleted_log(void **state)
+static void delete_logs_of_running_store(const char *dir, bool all)
 {
-    char log[PATH_BYTES];
-    struct store *s = with_two_logs(*state, true, log);
+    char log[PATH_BYTES], error[STORE_ERROR_MAX];
+    struct store *s = with_two_logs(dir, true, log);
     assert_int_equal(unlink(log), 0);
+    if (all)
+        assert_true(find_files(dir, "*.log", log) == 1 && unlink(log) == 0);
+    assert_int_equal(store_check_presence(s, error), KV_OK);
     store_write_back(s, 1);
     for (enum family family = 0; family < FAMILY_COUNT; family++)
         for (uint64_t flushing = 1; flushing && s->families[family]; usleep(1000))
             (void)rocksdb_property_int_cf(s->db, s->families[family], "rocksdb.num-immutable-mem-table",
                                           &flushing);
-    assert_int_equal(put(s, bytes_str("last"), row_text(1, "v"), true), KV_OK);
     store_close(s);
-    s = open_ok(*state);
+    s = open_ok(dir);
     expect_all_headers(s);
     store_close(s);
+}
+
+static void a_running_store_saves_the_content_of_a_deleted_log(void **state)
+{
+    delete_logs_of_running_store(*state, false);
+}
+
+static void a_running_store_survives_the_deletion_of_all_logs(void **state)
+{
+    delete_logs_of_running_store(*state, true);
 }
 
 /* ---- Other files */
@@ -380,6 +392,7 @@ int main(void)
         CASE(an_emptied_oldest_log_is_refused),
         CASE(a_log_that_only_a_flush_has_synced_must_be_whole),
         CASE(a_running_store_saves_the_content_of_a_deleted_log),
+        CASE(a_running_store_survives_the_deletion_of_all_logs),
         CASE(a_manifest_that_has_lost_a_whole_edit_is_refused),
         CASE(a_store_without_its_options_still_merges_the_rows_of_its_journal),
         CASE(a_lost_table_of_the_index_costs_only_the_index),
