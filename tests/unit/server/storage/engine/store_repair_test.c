@@ -10,6 +10,7 @@
 #include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -169,6 +170,32 @@ static void a_manifest_that_has_lost_a_whole_edit_is_refused(void **state)
     assert_int_equal(find_files(killed, "MANIFEST-*", manifest), 1);
     assert_int_equal(truncate(manifest, before), 0);
     open_refused(killed, KV_E_CORRUPT, strrchr(manifest, '/') + 1);
+}
+
+/* The first edit ends so close to the end of a block that no header fits there. The second spans several blocks. */
+static void edits_are_appended_across_the_blocks_of_a_manifest(void **state)
+{
+    enum { EDIT_BYTES = 3, TABLE_BYTES = 3, MANY = 30000 };
+    static const struct manifest_table TABLES[MANY];
+    char dir[PATH_BYTES], copy[PATH_BYTES], manifest[PATH_BYTES], error[STORE_ERROR_MAX];
+    struct manifest_end end;
+    struct store *s = open_ok(join(dir, *state, "store"));
+    assert_int_equal(mkdir(join(copy, *state, "copy"), 0700), 0);
+    assert_int_equal(manifest_copy(s, copy, &end), 0);
+    assert_int_equal(find_files(copy, "MANIFEST-*", manifest), 1);
+    size_t counts[] = {(LOG_BLOCK_BYTES - 1 - end.bytes - LOG_HEADER_BYTES - EDIT_BYTES) / TABLE_BYTES, MANY};
+    char *own_dir = s->dir;
+    s->dir = copy;
+    for (size_t i = 0; i < 2; i++) {
+        assert_int_equal(manifest_omit(copy, end, 1, TABLES, counts[i]), 0);
+        assert_int_equal(manifest_check(s, error), KV_OK);
+        end = s->manifest.end;
+        assert_int_equal(end.bytes, file_size(manifest));
+        assert_true(i == 1 || LOG_BLOCK_BYTES - end.bytes < LOG_HEADER_BYTES);
+    }
+    s->dir = own_dir;
+    assert_int_equal(manifest_check(s, error), KV_OK);
+    store_close(s);
 }
 
 static void a_store_without_its_options_still_merges_the_rows_of_its_journal(void **state)
@@ -394,6 +421,7 @@ int main(void)
         CASE(a_running_store_saves_the_content_of_a_deleted_log),
         CASE(a_running_store_survives_the_deletion_of_all_logs),
         CASE(a_manifest_that_has_lost_a_whole_edit_is_refused),
+        CASE(edits_are_appended_across_the_blocks_of_a_manifest),
         CASE(a_store_without_its_options_still_merges_the_rows_of_its_journal),
         CASE(a_lost_table_of_the_index_costs_only_the_index),
         CASE(the_only_replica_keeps_the_rows_of_all_intact_tables),
