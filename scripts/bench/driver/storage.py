@@ -3,13 +3,13 @@
 import os
 import time
 from collections.abc import Callable
-from contextlib import ExitStack, closing
+from contextlib import AbstractContextManager, ExitStack, closing
 from pathlib import Path
 
 from cluster import HOUR_S, Cluster, Store, gureum
 from loads import Kvbench, fill
 from peers import BENCHMARK, KVROCKS, Kvrocks
-from report import Sample
+from report import Sample, column, ratios, spread
 from rounds import Turn, alternate, require_success
 from settings import Bench
 from system import background, cpu_us, proc_field, progress, run, wait_for
@@ -19,6 +19,7 @@ LISTED_KEYS = 10
 EXPIRIES_PER_S = 100
 INDEX_BUILDING, INDEX_READY = 1, 2
 MSET_KEYS, MSET_BYTES = 1000, 4 << 20
+ATOMIC_KEYS = 100  # The gateway runs an MSET of up to this many keys as a transaction.
 Cost = tuple[float, float]  # The MB that were read, and the seconds of CPU time.
 
 
@@ -37,12 +38,16 @@ def consumed(store: Store) -> Cost:
 
 
 def load(bench: Bench, store: Store) -> None:
+    """Writes plain puts. A batch of large values is a pipeline of SET, because its MSET would be a transaction."""
     batch = max(1, min(MSET_KEYS, MSET_BYTES // bench.value_size))
     with closing(Redis(store.ports[0])) as client:
         for first in range(0, bench.records, batch):
             keys = range(first, min(first + batch, bench.records))
-            words = (word for key in keys for word in (f"key:{key:012}", os.urandom(bench.value_size)))
-            client.require([("MSET", *words)])
+            pairs = [(f"key:{key:012}", os.urandom(bench.value_size)) for key in keys]
+            if len(pairs) > ATOMIC_KEYS:
+                client.require([("MSET", *(word for pair in pairs for word in pair))])
+            else:
+                client.require(("SET", *pair) for pair in pairs)
         client.require(("SET", f"service/{key}", os.urandom(bench.value_size)) for key in range(LISTED_KEYS))
 
 
@@ -109,6 +114,12 @@ def tables_mb(directory: Path) -> float:
     return sum(table.stat().st_size for table in directory.rglob("*.sst")) / 1e6
 
 
+def one_node(bench: Bench, name: str = "ours") -> AbstractContextManager[Cluster]:
+    # The daily scrub would add its share of the store to every job that lasts for minutes.
+    options = f"--memory {bench.memory} --scrub-interval {365 * 24 * HOUR_S}"
+    return gureum(bench, "--nodes 1 --replicas 1", name, options)
+
+
 def storage(bench: Bench) -> None:
     """Measures what small jobs cost on a store that is larger than its cache, beside Kvrocks.
 
@@ -118,9 +129,7 @@ def storage(bench: Bench) -> None:
     if not KVROCKS and not bench.alone:
         progress("Kvrocks is not installed, so only Gureum is measured; run scripts/deps.sh --kvrocks")
     with ExitStack() as stack:
-        # The daily scrub would add its share of the store to every job that lasts for minutes.
-        options = f"--memory {bench.memory} --scrub-interval {365 * 24 * HOUR_S}"
-        ours = stack.enter_context(gureum(bench, "--nodes 1 --replicas 1", kvd_args=options))
+        ours = stack.enter_context(one_node(bench))
         theirs = Kvrocks(bench, ours.base + 351, stack) if KVROCKS and not bench.alone else None
         peak_kib = 0
         for name, job in JOBS.items():
@@ -139,6 +148,46 @@ def storage(bench: Bench) -> None:
         bench.report.fact("ours: peak memory of the node", "MiB", peak_kib / 1024)
         if theirs:
             bench.report.fact("Kvrocks: tables", "MB", tables_mb(theirs.dir))
+
+
+LOADING = ("load", "gets", "restart after a kill")
+
+
+def load_once(bench: Bench, name: str) -> Sample:
+    """The keys of the result are the names of the figures."""
+    with one_node(bench, name) as store:
+        read_mb, cpu_s = measure(bench, store, load)
+        sample = {"load, s of CPU": cpu_s, "load, MB read": read_mb,
+                  "load, MB written": proc_field(store.pids(), "wchar", "io")[0] / 1e6,
+                  "load, peak MiB of the node": proc_field(store.pids(), "VmHWM")[0] / 1024}
+        if bench.selects("gets"):
+            sample["gets, MB read"], sample["gets, s of CPU"] = measure(bench, store, get)
+        if bench.selects("restart after a kill"):
+            store.control("kill", 1)
+            began = time.monotonic()
+            store.control("start", 1)
+            sample["restart after a kill, s until it serves"] = time.monotonic() - began
+    progress(f"{name}: " + "; ".join(f"{figure}: {value:.1f}" for figure, value in sample.items()))
+    return sample
+
+
+def loading(bench: Bench) -> None:
+    """Repeats the load of the suite storage on new nodes, in rounds that alternate with another build.
+
+    The load lasts until the servers are idle. The gets and the restart that follow it show whether it has left work
+    behind."""
+    builds = {"ours": bench} | ({"baseline": bench.but(bin=bench.baseline)} if bench.baseline else {})
+    samples: dict[str, list[Sample]] = {name: [] for name in builds}
+    for number in range(bench.rounds):
+        progress(f"round {number + 1} of {bench.rounds}")
+        for name in sorted(builds, reverse=number % 2 == 1):
+            samples[name].append(load_once(builds[name], name))
+    for figure in samples["ours"][0]:
+        columns = {name: column(samples[name], figure) for name in builds}
+        for name, values in columns.items():
+            bench.report.fact(f"{name}: {figure}", "median, least, most", *spread(values))
+        if quotients := ratios(columns["ours"], columns.get("baseline", [])):
+            bench.report.fact(f"ratio of {figure}", "x, median, least, most", *spread(quotients))
 
 
 class NewKeys(Kvbench):

@@ -44,6 +44,8 @@ SUITES = {
     "cold": Suite(throughput.cold, **COMMON | dict(records=1500000, value_size=1000)),
     "storage": Suite(storage.storage, storage.JOBS, records=3000000, value_size=200, memory=64, expiring=10000,
                      requests=100000, alone=False, only="", json=False),
+    "loading": Suite(storage.loading, storage.LOADING, baseline=None, records=2000000, value_size=200, memory=64,
+                     requests=100000, rounds=5, json=False),
     "index": Suite(storage.index, records=2000000, value_size=200, memory=64, clients=50, pipeline=16, rounds=5,
                    seconds=10, json=False),
     "entropy": Suite(throughput.entropy, throughput.ENTROPY, **COMMON | dict(seconds=10)),
