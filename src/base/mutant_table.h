@@ -349,12 +349,20 @@
     FILES_BUG(mend_begins_without_room, "a repair begins although its copy cannot fit")                  \
     FILES_BUG(mend_keeps_failed_copy, "a repair that has run out of space keeps its copy")
 
+/* rows_table_test must find these bugs of the row cache. */
+#define MUTANT_CACHE_TABLE(CACHE_BUG)                                                                        \
+    CACHE_BUG(filter_misses_write, "the filter of keys lacks a new key")                                     \
+    CACHE_BUG(filter_used_half_filled, "the filter of keys answers before the pass that fills it has ended") \
+    CACHE_BUG(filter_trusts_failed_pass, "the filter of keys answers after a pass that has failed")          \
+    CACHE_BUG(filter_inherits_pass, "a new filter of keys counts as filled by the pass of its predecessor")  \
+    CACHE_BUG(filter_survives_forgetting, "the filter of keys answers after a refused write or a gap")
+
 /* clang-format off */
 #define MUTANT_EVERY_TABLE(X)                                                                     \
     MUTANT_TABLE(X) MUTANT_HUB_TABLE(X) MUTANT_CAUSAL_TABLE(X) MUTANT_SESSION_TABLE(X)            \
     MUTANT_DATACENTER_TABLE(X) MUTANT_TXN_TABLE(X) MUTANT_COMMIT_TABLE(X) MUTANT_ORDER_TABLE(X)   \
     MUTANT_PAGE_TABLE(X) MUTANT_EXPIRY_TABLE(X) MUTANT_ROUND_TABLE(X) MUTANT_LEASE_TABLE(X)   \
-    MUTANT_INDEX_TABLE(X) MUTANT_DISK_TABLE(X) MUTANT_FILES_TABLE(X)
+    MUTANT_INDEX_TABLE(X) MUTANT_DISK_TABLE(X) MUTANT_FILES_TABLE(X) MUTANT_CACHE_TABLE(X)
 /* clang-format on */
 
 #define MUTANT_ENUM(name, text) MUTANT_##name,

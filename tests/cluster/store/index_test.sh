@@ -31,6 +31,17 @@ watch_registry() {
     kill "$job"
 }
 watched_all() { [ "$(grep -c put "$TMP/events")" = 10 ]; }
+# The cache keeps the result of a get, so each attempt asks for other keys.
+misses_read_nothing() {
+    local before i
+    before=$(stat_of 1 store_row_cache_hits)
+    for i in $(seq 20); do kvcli get "absent/$RANDOM/$RANDOM" >/dev/null 2>&1 || true; done
+    [ "$(stat_of 1 store_row_cache_hits)" -ge $((before + 20)) ]
+}
+finds_stored_keys() {
+    local i
+    for i in $(seq 20); do kvcli get "$(printf '%d/%0800d' $((i * 500)) 0)" >/dev/null || return; done
+}
 
 export KVD_ARGS=$SMALL
 use large
@@ -61,6 +72,8 @@ must cluster start 1 2
 check "the index survives a kill" has_stat 1 index_state 2
 soon "the keys that expire are found and collected" 240 has_stat 1 purge_rows_purged $EXPIRING
 soon "the rows are counted" 240 has_stat 1 rows $((KEYS + 10))
+soon "the count has filled the filter that proves keys absent" 120 misses_read_nothing
+check "and the filter hides no stored key" finds_stored_keys
 
 must cluster stop 1
 exits "0.6.0 refuses a store with an index" 1 'families not opened' \

@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "base/mutant.h"
+#include "base/number.h"
 #include "kv_error.h"
 #include "model/causal/causal.h"
 
@@ -18,6 +20,8 @@ void rows_deinit(struct rows *t)
         segment_clear(&t->segments[i]);
     free(t->segments);
     t->segments = NULL;
+    key_filter_destroy(t->filter);
+    t->filter = NULL;
 }
 
 /* Around each change of a segment. */
@@ -48,7 +52,102 @@ static void forget(struct rows *t, struct segment *g)
     count_in(t, g);
     g->changes++;
     g->spoiled = true;
+    MUTANT(filter_survives_forgetting, return );
+    g->coverage = COVERAGE_NONE;
 }
+
+/* ---- The filter of keys */
+
+static size_t filter_share(const struct rows *t)
+{
+    return (size_t)min_u64(t->limit_bytes / ROWS_FILTER_SHARE, ROWS_FILTER_MAX_BYTES);
+}
+
+/* Returns whether there is a filter. */
+static bool make_filter(struct rows *t)
+{
+    if (!t->filter) {
+        t->filter = key_filter_create(filter_share(t));
+        t->bytes += key_filter_bytes(t->filter);
+    }
+    return t->filter != NULL;
+}
+
+static void drop_filter(struct rows *t)
+{
+    if (!t->filter)
+        return;
+    t->bytes -= key_filter_bytes(t->filter);
+    key_filter_destroy(t->filter);
+    t->filter = NULL;
+    for (uint32_t i = 0; i < ROWS_SEGMENTS; i++) {
+        MUTANT(filter_inherits_pass, if (t->segments[i].coverage == COVERAGE_PENDING) continue);
+        t->segments[i].coverage = COVERAGE_NONE;
+    }
+}
+
+static void add_to_filter(struct rows *t, uint64_t token)
+{
+    if (t->filter)
+        key_filter_add(t->filter, token);
+}
+
+/* For a key that the segment does not hold. */
+static bool is_absent(const struct rows *t, const struct segment *g, uint64_t token)
+{
+    MUTANT(filter_used_half_filled, if (g->coverage == COVERAGE_PENDING) return !key_filter_may_have(t->filter, token));
+    return g->complete || (g->coverage == COVERAGE_FULL && !key_filter_may_have(t->filter, token));
+}
+
+/* Call this before a segment loses rows. */
+static void cover(struct rows *t, struct segment *g)
+{
+    if (!g->complete || g->coverage == COVERAGE_FULL || !make_filter(t))
+        return;
+    for (uint32_t i = 0; i < g->cap; i++)
+        if (g->rows[i])
+            key_filter_add(t->filter, key_token(held_key(g->rows[i])));
+    g->coverage = COVERAGE_FULL;
+}
+
+/* Returns whether any segment has changed. */
+static bool change_coverage(struct rows *t, enum filter_coverage from, enum filter_coverage to)
+{
+    bool changed = false;
+    for (struct segment *g = t->segments; g < t->segments + ROWS_SEGMENTS; g++) {
+        if (g->coverage == from) {
+            g->coverage = to;
+            changed = true;
+        }
+    }
+    return changed;
+}
+
+/* A Bloom filter can neither grow nor forget deleted keys, so the pass fills a new one if the old one is crowded. */
+struct key_filter *rows_filter_begin(struct rows *t)
+{
+    if (t->filter && key_filter_is_crowded(t->filter))
+        drop_filter(t);
+    if (!t->keys_need_bytes || !make_filter(t))
+        return NULL;
+    if (!change_coverage(t, COVERAGE_NONE, COVERAGE_PENDING))
+        return NULL;
+    struct key_filter *found = key_filter_create(key_filter_bytes(t->filter));
+    if (!found)
+        (void)change_coverage(t, COVERAGE_PENDING, COVERAGE_NONE);
+    return found;
+}
+
+/* No segment is pending if the filter was dropped during the pass. */
+void rows_filter_end(struct rows *t, struct key_filter *found, bool saw_all)
+{
+    MUTANT(filter_trusts_failed_pass, saw_all = true);
+    if (found && change_coverage(t, COVERAGE_PENDING, saw_all ? COVERAGE_FULL : COVERAGE_NONE) && saw_all)
+        key_filter_merge(t->filter, found);
+    key_filter_destroy(found);
+}
+
+/* ---- Reads and writes */
 
 static size_t payload_max(const struct rows *t)
 {
@@ -79,7 +178,7 @@ bool rows_get(struct rows *t, struct bytes key, bool stamp_only, struct row *out
     uint32_t at = segment_find(g, token, key);
     *out = row_absent();
     if (at == SEGMENT_NONE)
-        return g->complete;
+        return is_absent(t, g, token);
     uint32_t *marks = segment_marks(g, at);
     if (*marks & MARK_UNSURE || (*marks & MARK_BARE && !stamp_only))
         return false;
@@ -104,6 +203,8 @@ void rows_expect(const struct rows *t, const uint64_t *tokens, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++)
         __builtin_prefetch(&t->segments[rows_segment(tokens[i])]);
+    for (uint32_t i = 0; t->filter && i < count; i++)
+        key_filter_prefetch(t->filter, tokens[i]);
     for (uint32_t i = 0; i < count; i++)
         segment_expect_place(&t->segments[rows_segment(tokens[i])], tokens[i]);
     for (uint32_t i = 0; i < count; i++)
@@ -138,6 +239,8 @@ void rows_fill(struct rows *t, struct bytes key, const struct row *row, uint32_t
     bool known = at != SEGMENT_NONE && !(*segment_marks(g, at) & MARK_UNSURE);
     /* A complete segment holds no absent rows. The deletion that the read has seen is about to be reported. */
     bool has_place = !g->complete || (at != SEGMENT_NONE && !row_is_absent(row));
+    if (!row_is_absent(row)) /* The write that the read has seen may not have been reported yet. */
+        add_to_filter(t, token);
     if (known ? completes(t, g, at, &v) : has_place && g->changes == changes)
         keep(t, g, at, &v, MARK_USED);
 }
@@ -202,6 +305,8 @@ void rows_written(struct rows *t, struct keyed_row v)
     uint32_t number = rows_segment(token), marks = MARK_USED;
     struct segment *g = &t->segments[number];
     uint32_t at = segment_find(g, token, v.key);
+    MUTANT(filter_misses_write, if (at == SEGMENT_NONE && !g->complete && !is_loading(t, number)) return );
+    add_to_filter(t, token);
     g->changes++;
     if (at != SEGMENT_NONE) {
         struct row there = held_head(g->rows[at]);
@@ -258,7 +363,8 @@ void rows_forget(struct rows *t, struct token_run run)
  * Otherwise the store would be read over and over. */
 static bool keys_fit(struct rows *t)
 {
-    size_t share = t->limit_bytes - t->limit_bytes / 4, keys = t->bytes - t->value_bytes;
+    size_t share = t->limit_bytes - t->limit_bytes / 4;
+    size_t keys = t->bytes - t->value_bytes - key_filter_bytes(t->filter);
     if (t->keys_need_bytes <= share && keys > share)
         t->keys_need_bytes = keys + keys / 8;
     return t->keys_need_bytes <= share;
@@ -273,11 +379,15 @@ void rows_keys_counted(struct rows *t, uint64_t count, size_t bytes)
 
 bool rows_sweep(struct rows *t)
 {
+    if (key_filter_bytes(t->filter) > 2 * filter_share(t)) /* The limit has fallen. */
+        drop_filter(t);
     for (uint32_t i = 0; i < ROWS_SWEEP_SEGMENTS && t->bytes > t->limit_bytes; i++) {
         struct segment *g = &t->segments[t->hand];
         t->hand = (t->hand + 1) % ROWS_SEGMENTS;
         bool strips = keys_fit(t);
         uint32_t before = g->count;
+        if (!strips)
+            cover(t, g);
         count_out(t, g);
         (strips ? segment_strip : segment_sweep)(g);
         g->spoiled |= g->count < before; /* what went may be newer than what is being read */
@@ -466,8 +576,10 @@ void rows_load_end(struct rows *t, struct rows_load *load, int status, uint64_t 
             segment_clear(read);
     }
     t->loading_from = t->loading_to = 0;
-    if (t->complete == ROWS_SEGMENTS)
+    if (t->complete == ROWS_SEGMENTS) {
         t->keys_need_bytes = 0;
+        drop_filter(t);
+    }
     if (load->from == t->next)
         t->next = done + (status != KV_OK && status != KV_E_AGAIN);
 }

@@ -9,6 +9,11 @@
  * keys and stamps fit in three quarters of it. Segments then stay complete, and of a get's two homes only the one that gives
  * the value reads its disk. Beyond that whole rows go, and with the first one its segment is no longer complete.
  *
+ * A put reads its key's previous version, and to learn from the store that there is none costs a quarter of the put. So while
+ * the keys do not fit, a Bloom filter proves most new keys absent. The filter takes every written key, but answers only for the
+ * segments that it *covers*. It covers a segment once it has taken the older keys too: from the segment itself while that was
+ * complete, or from a pass over the store. rows_forget ends the coverage, just as it ends completeness.
+ *
  * Every kind of row can lose its value. If a write has to be merged with a payload that is on disk only, the row becomes
  * *unsure*. Its segment stays complete, and whoever needs that row reads it from the store and fills it in.
  *
@@ -25,14 +30,20 @@
 
 #include "model/gaps.h"
 #include "model/key.h"
+#include "server/storage/cache/key_filter.h"
 #include "server/storage/cache/segment.h"
 
 #define ROWS_SEGMENTS       16384u /* a power of two: of 100 million rows one has 6,000, swept in 0.1 ms */
 #define ROWS_SWEEP_SEGMENTS 8u     /* by one call */
 #define ROWS_LARGE_SHARE    64u    /* of all memory: a larger value is left on disk */
 
+/* The filter's share of all memory gives each key 50 bits at the moment when the keys cease to fit. */
+#define ROWS_FILTER_SHARE     16u
+#define ROWS_FILTER_MAX_BYTES (64u << 20) /* Merging the result of a pass then takes about 20 ms. */
+
 struct rows {
     struct segment *segments;
+    struct key_filter *filter; /* NULL while the keys fit. It is part of `bytes`. */
     size_t bytes;
     size_t value_bytes; /* of them: what stripping would give back */
     size_t limit_bytes;
@@ -90,6 +101,12 @@ void rows_forget(struct rows *t, struct token_run run);
 /* A count of the store has found `count` rows, whose held_stripped_bytes add up to `bytes`. If keys that had outgrown the
  * cache fit again, the next loads bring them all back. */
 void rows_keys_counted(struct rows *t, uint64_t count, size_t bytes);
+
+/* Call these around a pass over all keys of the store, which must not begin while a refused write may yet turn up there. The
+ * first returns an empty filter to which the thread of the pass must add every key, or NULL if the cache needs no keys. The
+ * second takes that filter back. `saw_all` means that the pass met no error and no gap. */
+struct key_filter *rows_filter_begin(struct rows *t);
+void rows_filter_end(struct rows *t, struct key_filter *found, bool saw_all);
 
 /* Gives back memory above the limit, a little at a time. True: there is more to do. */
 bool rows_sweep(struct rows *t);

@@ -6,6 +6,9 @@
 #include "server/storage/cache/held.h"
 #include "server/storage/cache/prefixes.h"
 
+/* Whether the cache's filter (rows.h) has all keys of a segment. */
+enum __attribute__((packed)) filter_coverage { COVERAGE_NONE, COVERAGE_PENDING, COVERAGE_FULL };
+
 struct segment {
     struct blob **rows; /* `cap` of them, and behind them the halves of their tokens; NULL: a free place */
     uint32_t cap;
@@ -15,6 +18,7 @@ struct segment {
     bool complete;    /* no other key of the run has a row */
     bool spoiled;     /* a row went while the segment was being read: that is not to be trusted */
     bool stripped;    /* values were left on disk for lack of room */
+    enum filter_coverage coverage;
     size_t bytes;
     size_t value_bytes; /* of them: what stripping would give back */
     struct prefixes prefixes;

@@ -40,40 +40,59 @@ static void count_row(struct census *census, struct bytes key, const struct row 
     census->pages += collection_is_page_key(key);
 }
 
-static bool count_one(const struct walk *w, void *census)
+struct counting {
+    struct census *census;
+    store_see_token *see;
+    void *arg;
+};
+
+static bool count_one(const struct walk *w, void *arg)
 {
+    const struct counting *c = arg;
     struct cursor at = {0};
     struct row head;
     if (!engine_key_split(walk_key(w), 0, &at) || row_peek(walk_value(w), &head) != KV_OK)
         head = row_absent(); /* It still counts as a row. */
-    count_row(census, at.key, &head, walk_value(w).len - ROW_HEADER_BYTES);
+    count_row(c->census, at.key, &head, walk_value(w).len - ROW_HEADER_BYTES);
+    if (c->see)
+        c->see(c->arg, at.token);
     return true;
 }
 
-static bool count_entry(const struct walk *w, void *census)
+static bool count_entry(const struct walk *w, void *arg)
 {
+    const struct counting *c = arg;
     struct cursor at = index_cursor(walk_key(w));
     struct bytes entry = walk_value(w);
     struct buf storage = {0};
     struct row head;
     int status = index_resolve(w->store, at, 0, &entry, &storage);
     if (status == KV_OK && row_decode_header(entry, &head) == KV_OK)
-        count_row(census, at.key, &head, head.raw_size);
+        count_row(c->census, at.key, &head, head.raw_size);
+    if (c->see)
+        c->see(c->arg, at.token);
     buf_deinit(&storage);
     return status == KV_OK;
 }
 
 /* The index may be dropped between two slices, and then the tables are counted instead. */
-int store_census(struct store *s, const atomic_bool *stop, struct census *census)
+int store_census_tokens(struct store *s, const atomic_bool *stop, struct census *census, store_see_token *see,
+                        void *arg)
 {
     struct census indexed = *census;
     uint64_t life = s->index.life;
     if (s->index.state == INDEX_READY && !store_damaged(s) &&
-        family_pass(s, FAMILY_INDEX, stop, count_entry, &indexed) == KV_OK && s->index.life == life) {
+        family_pass(s, FAMILY_INDEX, stop, count_entry, &(struct counting){&indexed, see, arg}) == KV_OK &&
+        s->index.life == life) {
         *census = indexed;
         return KV_OK;
     }
-    return family_pass(s, FAMILY_DATA, stop, count_one, census);
+    return family_pass(s, FAMILY_DATA, stop, count_one, &(struct counting){census, see, arg});
+}
+
+int store_census(struct store *s, const atomic_bool *stop, struct census *census)
+{
+    return store_census_tokens(s, stop, census, NULL, NULL);
 }
 
 static int count_candidate(void *census, struct cursor at, struct bytes row)

@@ -278,6 +278,11 @@ int store_count_rows(struct store *s, const atomic_bool *stop, uint64_t *rows);
 /* Like store_count_rows, but also counts the dead rows. The caller zeroes `census`, and sets its `at_hlc` and `key_cost`. */
 int store_census(struct store *s, const atomic_bool *stop, struct census *census);
 
+/* Like store_census, but also shows `see` the token of each row, at least once. `see` may be NULL, and must not use the store. */
+typedef void store_see_token(void *arg, uint64_t token);
+int store_census_tokens(struct store *s, const atomic_bool *stop, struct census *census, store_see_token *see,
+                        void *arg);
+
 /* Counts only the rows that are dead or may soon be, which costs little in a store with an index. `next_expiry_hlc` may be too
  * early. */
 int store_census_dead(struct store *s, const atomic_bool *stop, struct census *census);

@@ -3,6 +3,7 @@
 
 #include <time.h>
 
+#include "base/assert.h"
 #include "base/number.h"
 #include "kv_error.h"
 #include "server/storage/thread/storage_state.h"
@@ -22,12 +23,21 @@ static uint64_t thread_us(void)
     return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
 }
 
+static void add_token(void *filter, uint64_t token)
+{
+    key_filter_add(filter, token);
+}
+
 static void count(uv_work_t *work)
 {
     struct rowcount *r = container_of(work, struct rowcount, work);
     uint64_t begun_us = thread_us();
-    r->status =
-        (r->scope == COUNT_ALL ? store_census : store_census_dead)(r->storage->store, &r->stop, &r->next);
+    struct store *store = r->storage->store;
+    if (r->scope == COUNT_ALL)
+        r->status = store_census_tokens(store, &r->stop, &r->next, r->filter ? add_token : NULL, r->filter);
+    else
+        r->status = store_census_dead(store, &r->stop, &r->next);
+    r->met_gap = store_has_gap(store, (struct token_run){0, UINT64_MAX});
     r->cost_us[r->scope] = thread_us() - begun_us;
 }
 
@@ -36,6 +46,7 @@ static void counted(uv_work_t *work, int status)
     struct rowcount *r = container_of(work, struct rowcount, work);
     r->running = false;
     r->ended_us[r->scope] = uv_hrtime() / 1000;
+    rows_filter_end(&r->storage->rows, r->filter, status == 0 && r->status == KV_OK && !r->met_gap);
     if (status != 0 || r->status != KV_OK)
         return;
     if (r->scope == COUNT_DEAD)
@@ -113,8 +124,10 @@ void rowcount_poll(struct rowcount *r, uv_loop_t *loop, const struct storage_cou
         r->growth = growth_max(c);
     }
     r->rows_written = written(c);
-    if (uv_queue_work(loop, &r->work, count, counted) != 0)
-        r->running = false;
+    /* A write that a full disk has refused may turn up in the store after the count. */
+    r->filter = r->scope == COUNT_ALL && !r->storage->full ? rows_filter_begin(&r->storage->rows) : NULL;
+    int rc = uv_queue_work(loop, &r->work, count, counted);
+    KV_ASSERT(rc == 0); /* It fails only without a function. */
 }
 
 uint64_t rowcount_rows(const struct rowcount *r, const struct storage_counters *c)

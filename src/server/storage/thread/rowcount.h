@@ -1,6 +1,6 @@
 /* How many rows a node holds. The engine's own estimate is far off with merges. So unless all are in memory, or on their
  * way there, they are counted: in the pool, and so rarely that counting takes at most a hundredth of one core.
- * Each count also shows the row cache whether all keys would fit again.
+ * Each count also shows the row cache whether all keys would fit again, and fills the cache's filter of keys.
  *
  * While few rows of an indexed store change, most counts cover only the dead rows, so their cost follows the garbage. */
 #ifndef UV_ROWCOUNT_H
@@ -33,6 +33,8 @@ struct rowcount {
     bool outdated;        /* Rows have expired since the last count. */
     uint64_t rows;        /* of the last one that is finished; until then the engine's estimate */
     enum count_scope scope;
+    struct key_filter *filter; /* The running count fills this filter for the row cache, unless it is NULL. */
+    bool met_gap;
     uint64_t
         cost_us[COUNT_SCOPES]; /* processor time of the last one: waiting for a thread or a core is none */
     uint64_t ended_us[COUNT_SCOPES];

@@ -1,5 +1,7 @@
 /* The rows in memory against a store that is a plain array: writes, deletes, refused writes, reads and loads
- * complete at random times, and no read is answered with what was already replaced. */
+ * complete at random times, and no read is answered with what was already replaced.
+ *
+ * In the planted-bug build, $KV_BUG names the bug of MUTANT_CACHE_TABLE that is awake. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,6 +13,8 @@
 #include "unit/rounds.h"
 #include "unit/seeds.h"
 
+#include "base/mutant.h"
+#include "base/mutant_table.h"
 #include "base/prng.h"
 #include "kv_error.h"
 #include "model/key.h"
@@ -43,8 +47,10 @@ static struct world {
     uint64_t refused[KEYS]; /* may turn up when the store is opened anew */
     struct rows_load load;
     bool loading;
-    uint32_t load_at; /* the next key, in order of tokens */
-    uint64_t hits, complete, stripped;
+    uint32_t load_at;          /* the next key, in order of tokens */
+    struct key_filter *filter; /* A pass over the store fills it. */
+    uint32_t pass_at;
+    uint64_t hits, complete, stripped, filtered;
 } w;
 
 /* Keys of a few segments, in the order of their tokens. */
@@ -171,6 +177,8 @@ static void get_key(uint32_t key)
     bool stamp_only = draw(4) == 0;
     if (rows_get(&w.rows, name, stamp_only, &row)) {
         w.hits++;
+        w.filtered +=
+            row_is_absent(&row) && !rows_has(&w.rows, name) && !w.rows.segments[key / PER_SEGMENT].complete;
         check_row(&row, stamp_only);
         assert_true(row.stamp.hlc >= w.least[key]);
         if (!w.queued)
@@ -229,6 +237,23 @@ static void load_some(void)
     w.loading = false;
 }
 
+/* Continues the pass that fills the filter, or begins one. */
+static void pass_some(void)
+{
+    if (!w.filter) {
+        w.filter = w.full ? NULL : rows_filter_begin(&w.rows);
+        w.pass_at = 0;
+        return;
+    }
+    for (uint64_t n = draw(KEYS); n && w.pass_at < KEYS; n--, w.pass_at++)
+        if (w.disk[w.pass_at])
+            key_filter_add(w.filter, key_token(bytes_str(w.names[w.pass_at])));
+    if (w.pass_at < KEYS && draw(10))
+        return;
+    rows_filter_end(&w.rows, w.filter, w.pass_at == KEYS);
+    w.filter = NULL;
+}
+
 static void settle(void)
 {
     while (w.queued)
@@ -251,7 +276,7 @@ static void check_sums(void)
         count += w.rows.segments[i].count;
         complete += w.rows.segments[i].complete;
     }
-    assert_int_equal(bytes, w.rows.bytes);
+    assert_int_equal(bytes + key_filter_bytes(w.rows.filter), w.rows.bytes);
     assert_int_equal(value_bytes, w.rows.value_bytes);
     assert_int_equal(count, w.rows.count);
     assert_int_equal(complete, w.rows.complete);
@@ -260,7 +285,7 @@ static void check_sums(void)
 static void step(void)
 {
     uint32_t key = (uint32_t)draw(KEYS);
-    switch (draw(16)) {
+    switch (draw(17)) {
     case 0: settle(); break;
     case 1: delete_key(key); break;
     case 2:
@@ -281,13 +306,14 @@ static void step(void)
     case 11:
     case 12:
     case 13: hear(); break;
+    case 14: pass_some(); break;
     default: get_key(key);
     }
 }
 
 static void test_no_get_tells_of_what_was_replaced(void **state)
 {
-    uint64_t hits = 0, complete = 0, stripped = 0;
+    uint64_t hits = 0, complete = 0, stripped = 0, filtered = 0;
     for (seed = first_seed; seed < first_seed + runs; seed++) {
         memset(&w, 0, sizeof w);
         name_keys();
@@ -302,11 +328,13 @@ static void test_no_get_tells_of_what_was_replaced(void **state)
         hits += w.hits;
         complete += w.complete;
         stripped += w.stripped;
+        filtered += w.filtered;
+        rows_filter_end(&w.rows, w.filter, false);
         if (w.loading)
             rows_load_end(&w.rows, &w.load, KV_E_CORRUPT, 0);
         rows_deinit(&w.rows);
     }
-    assert_true(hits > runs * 300 && complete > runs * 10 && stripped > runs);
+    assert_true(hits > runs * 300 && complete > runs * 10 && stripped > runs && filtered > runs / 4);
 }
 
 /* ---- what goes when memory ends ---- */
@@ -461,6 +489,113 @@ static void test_keys_return_after_a_burst(void **state)
     assert_int_equal(count_known(true), MANY);
 }
 
+/* ---- The filter of keys ---- */
+
+enum { STRANGERS = 2000 };
+#define FEW_KEYS_BYTES (ALL_BYTES / 40)
+
+static struct bytes stranger(uint32_t number, char text[32])
+{
+    return bytes_of(text, (size_t)snprintf(text, 32, "new%u", number));
+}
+
+static bool is_known_absent(struct bytes key)
+{
+    struct row row;
+    return rows_get(&w.rows, key, true, &row) && row_is_absent(&row);
+}
+
+/* The percentage of new keys for which the store need not be asked. Fails if a stored key passes for absent. */
+static uint32_t percent_known_absent(void)
+{
+    char text[32];
+    uint32_t count = 0;
+    (void)count_known(true);
+    for (uint32_t i = 0; i < STRANGERS; i++)
+        count += is_known_absent(stranger(i, text));
+    return count * 100 / STRANGERS;
+}
+
+static void finish_pass(struct key_filter *filter)
+{
+    assert_non_null(filter);
+    for (uint32_t i = 0; i < MANY; i++)
+        key_filter_add(filter, many[i].token);
+    rows_filter_end(&w.rows, filter, true);
+}
+
+static void test_evicted_keys_go_into_the_filter(void **state)
+{
+    const struct row *row = *state;
+    char text[32];
+    (void)live_with(ALL_BYTES / 6, row);
+    assert_null(rows_filter_begin(&w.rows));
+    assert_null(w.rows.filter);
+    (void)live_with(FEW_KEYS_BYTES, row);
+    assert_true(w.rows.count < MANY / 2);
+    assert_in_range(percent_known_absent(), 97, 100);
+
+    for (uint32_t i = 0; i < STRANGERS; i++)
+        rows_written(&w.rows, keyed_row_of(stranger(i, text), row));
+    (void)live_with(FEW_KEYS_BYTES, row);
+    for (uint32_t i = 0; i < STRANGERS; i++)
+        assert_false(is_known_absent(stranger(i, text)));
+
+    (void)live_with(ALL_BYTES / 3, row);
+    assert_null(w.rows.filter);
+}
+
+static void test_the_filter_answers_only_after_a_whole_pass(void **state)
+{
+    (void)live_with(FEW_KEYS_BYTES, *state);
+    struct key_filter *filter = rows_filter_begin(&w.rows);
+    assert_in_range(percent_known_absent(), 0, 50);
+    rows_filter_end(&w.rows, filter, false);
+    assert_in_range(percent_known_absent(), 0, 50);
+    finish_pass(rows_filter_begin(&w.rows));
+    assert_in_range(percent_known_absent(), 97, 100);
+    assert_null(rows_filter_begin(&w.rows));
+}
+
+static void test_forgotten_tokens_need_a_new_pass(void **state)
+{
+    const struct token_run all = {0, UINT64_MAX};
+    (void)live_with(FEW_KEYS_BYTES, *state);
+    struct key_filter *filter = rows_filter_begin(&w.rows);
+    rows_forget(&w.rows, all);
+    finish_pass(filter);
+    assert_int_equal(percent_known_absent(), 0);
+    finish_pass(rows_filter_begin(&w.rows));
+    rows_forget(&w.rows, all);
+    assert_int_equal(percent_known_absent(), 0);
+}
+
+static void test_the_filter_shrinks_with_the_cache(void **state)
+{
+    (void)live_with(FEW_KEYS_BYTES, *state);
+    struct key_filter *filter = rows_filter_begin(&w.rows);
+    (void)live_with(FEW_KEYS_BYTES / 20, *state);
+    assert_in_range(key_filter_bytes(w.rows.filter), 1, w.rows.limit_bytes / ROWS_FILTER_SHARE);
+    finish_pass(filter);
+    assert_in_range(percent_known_absent(), 0, 50);
+}
+
+static void test_a_pass_clears_the_filter_of_deleted_keys(void **state)
+{
+    const struct row *row = *state;
+    char text[32];
+    (void)live_with(FEW_KEYS_BYTES, row);
+    finish_pass(rows_filter_begin(&w.rows));
+    for (uint32_t i = 0; i < 10 * MANY; i++) {
+        struct bytes key = stranger(STRANGERS + i, text);
+        rows_written(&w.rows, keyed_row_of(key, row));
+        rows_deleted(&w.rows, key, row->stamp);
+    }
+    assert_in_range(percent_known_absent(), 0, 80);
+    finish_pass(rows_filter_begin(&w.rows));
+    assert_in_range(percent_known_absent(), 97, 100);
+}
+
 static void test_a_huge_collection_is_listed_on_disk_and_hashed_in_memory(void **state)
 {
     enum { SEGMENT = 5 };
@@ -490,6 +625,14 @@ static void test_a_huge_collection_is_listed_on_disk_and_hashed_in_memory(void *
     rows_deinit(&rows);
 }
 
+static void wake_bug(const char *name)
+{
+#ifdef MUTANTS
+#define WAKE(bug, text) mutant_awake = name && strcmp(name, #bug) == 0 ? MUTANT_##bug : mutant_awake;
+    MUTANT_CACHE_TABLE(WAKE)
+#endif
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -499,7 +642,15 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(test_values_go_before_keys_and_come_back, many_setup, many_teardown),
         cmocka_unit_test_setup_teardown(test_keys_that_do_not_fit_are_not_read_again_and_again, many_setup,
                                         many_teardown),
+        cmocka_unit_test_setup_teardown(test_evicted_keys_go_into_the_filter, many_setup, many_teardown),
+        cmocka_unit_test_setup_teardown(test_the_filter_answers_only_after_a_whole_pass, many_setup,
+                                        many_teardown),
+        cmocka_unit_test_setup_teardown(test_forgotten_tokens_need_a_new_pass, many_setup, many_teardown),
+        cmocka_unit_test_setup_teardown(test_the_filter_shrinks_with_the_cache, many_setup, many_teardown),
+        cmocka_unit_test_setup_teardown(test_a_pass_clears_the_filter_of_deleted_keys, many_setup,
+                                        many_teardown),
     };
+    wake_bug(getenv("KV_BUG"));
     take_seeds(argc, argv, rounds_of(60));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "unit/server/shell/uv_support.h"
+#include "server/storage/engine/engine.h"
 #include "server/storage/thread/rowcount.h"
 #include "server/storage/thread/storage_state.h"
 
@@ -227,6 +228,53 @@ static void test_deleted_rows_leave_the_count_at_once(void **state)
     assert_int_equal(rowcount_rows(&r, &(struct storage_counters){.rows = 8, .rows_deleted = 90}), 0);
 }
 
+/* Counts the rows for a cache that has given up its keys. Returns whether the cache then knows that a new key has no row. */
+static bool count_fills_filter(uint32_t stored)
+{
+    char text[32];
+    struct rowcount r;
+    struct row row;
+    struct rows *cache = &t.storage->rows;
+    cache->keys_need_bytes = SIZE_MAX;
+    rows_forget(cache, (struct token_run){0, UINT64_MAX});
+    rowcount_init(&r, t.storage);
+    rowcount_poll(&r, &t.loop, &(struct storage_counters){.rows = stored});
+    while (r.running)
+        uv_run(&t.loop, UV_RUN_ONCE);
+    assert_int_equal(r.rows, stored);
+    for (uint32_t i = 1; i <= stored; i++)
+        assert_false(rows_get(cache, key_of(i, text), true, &row));
+    return rows_get(cache, key_of(stored + 1, text), true, &row);
+}
+
+static void test_a_count_fills_the_filter_of_keys(void **state)
+{
+    enum { ROWS = 100 };
+    for (uint32_t i = 1; i <= ROWS; i++)
+        write_row(i, 10);
+    wait_for(ROWS);
+    close_storage(); /* The new cache has seen none of the keys. */
+    open_storage(SYNC_ALWAYS);
+    assert_true(count_fills_filter(ROWS));
+
+    pause_storage_thread();
+    while (store_index_step(t.store, INDEX_BUILD, 1) == KV_E_AGAIN)
+        ;
+    resume_storage_thread();
+    close_storage();
+    open_storage(SYNC_ALWAYS);
+    assert_int_equal(store_index_status(t.store).state, INDEX_READY);
+    assert_true(count_fills_filter(ROWS));
+
+    pause_storage_thread();
+    t.storage->full = true;
+    assert_false(count_fills_filter(ROWS));
+    t.storage->full = false;
+    assert_int_equal(gaps_open(t.store, (struct token_run){0, UINT64_MAX}), KV_OK);
+    assert_false(count_fills_filter(ROWS));
+    resume_storage_thread();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -237,6 +285,7 @@ int main(void)
         test(test_trees_are_read_in_the_pool_and_kept_by_the_thread),
         test(test_the_sequence_told_is_durable),
         test(test_deleted_rows_leave_the_count_at_once),
+        test(test_a_count_fills_the_filter_of_keys),
         test(test_waiting_for_the_pool_makes_no_count_dear),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
