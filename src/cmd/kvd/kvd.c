@@ -17,6 +17,7 @@
 #include "server/shell/boot.h"
 #include "server/shell/files.h"
 #include "server/shell/own_addr.h"
+#include "server/storage/thread/memory.h"
 
 /* jemalloc's settings, which it looks for under this name. The engine's memtables are searched at random: in
  * pages of 2 MiB that costs a tenth less CPU for every request. Two arenas are enough for our few threads,
@@ -411,6 +412,7 @@ static int run(const struct kvd_options *o, const struct log *log, char **argv)
     if (rc != KV_OK)
         goto fail;
     so.open_tables = files.tables;
+    so.memory_bytes = memory_for_buffers(memory_now(), (size_t)o->memory_mib << 20);
     if (getrandom(&so.stagger, sizeof so.stagger, 0) != sizeof so.stagger)
         so.stagger = 0;
     rc = store_open(o->data, &so, &store, error);

@@ -46,6 +46,8 @@ enum family {
 #define JOURNAL_ROUND_BYTES  (4u << 20) /* of rows, for one round of the sorter's hand; none on a small disk */
 #define JOURNAL_BUFFER_BYTES (8u << 20)  /* of two rounds: half of the entries never reach a table */
 #define LOG_MAX_BYTES        (32u << 20) /* above it the oldest rows are flushed and their log dropped */
+#define DATA_LEVEL0_TRIGGER  8
+#define INDEX_BASE_BYTES     (48u << 20)
 
 /* Members that have, or had, hints since the store was opened: few, sorted. The writer's thread only. */
 struct member_set {
@@ -141,6 +143,17 @@ struct synced {
     uint64_t write_back_us; /* The next writeback is not due before this time. */
 };
 
+/* See buffers.c. */
+struct buffers {
+    unsigned growth; /* The factor by which the write buffers may grow. */
+    unsigned factor; /* Their present factor, which is 1 or `growth`. */
+    uint64_t
+        logged_bytes; /* The size of the logs while the factor is 1. The next two fields are positions within them. */
+    uint64_t flushed_bytes; /* The data family needs no log before this position. */
+    uint64_t watched_bytes; /* At this position, the data family's write buffer held `data_bytes`. */
+    uint64_t data_bytes;
+};
+
 enum fence { FENCE_NONE, FENCE_MERGEABLE, FENCE_GUARDED, FENCE_LARGE };
 
 struct store {
@@ -186,6 +199,7 @@ struct store {
     struct headroom headroom;
     struct reclaim reclaim;
     struct garbage garbage;
+    struct buffers buffers;
     uint64_t ahead_bytes;       /* that the log has room for, about, before it grows (ahead.c) */
     size_t largest_batch_bytes; /* since the log was last extended */
     uint64_t unwatched_bytes;   /* written since the file system was last asked for its free space */
@@ -399,6 +413,18 @@ void engine_options_destroy(struct store *s);
 
 /* Updates `data_bytes`, and gives the block cache room for the indexes and filters of these tables. */
 void engine_fit_cache(struct store *s);
+
+/* ---- buffers.c */
+
+/* The factor by which the write buffers may grow with this memory. */
+unsigned buffers_growth(size_t memory_bytes);
+unsigned buffers_log_factor(unsigned factor); /* That of the log's limit. */
+
+/* Enlarges the options of a large store before its engine is opened. */
+void buffers_before_start(struct store *s);
+
+/* Call this before a batch is written. It may set `refused`. */
+void buffers_count(struct store *s, size_t batch_bytes);
 
 /* ---- merge.c: the merge law of each family */
 
@@ -634,6 +660,7 @@ void reclaim_add(struct store *s, uint64_t token);
 
 /* These start a flush of all families, or a compaction of a run of tokens, and do not wait for it. */
 void reclaim_flush(struct store *s);
+void reclaim_flush_except(struct store *s, enum family spared);
 void reclaim_compact(struct store *s, uint64_t first, uint64_t last);
 
 /* Asks the engine for the room of what was deleted; a few times a second while the disk is full. True: it was

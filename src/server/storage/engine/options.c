@@ -3,6 +3,8 @@
 #include "base/number.h"
 #include "server/storage/engine/engine.h"
 
+#include <stdio.h>
+
 #define BLOOM_BITS_PER_KEY  10.0 /* 1% false positives; an absent key then costs 0.6 us */
 #define HINTS_IN_MEMORY_MAX 8u   /* of one key for one member; hot.h does the same for rows, at less cost */
 #define WRITE_BUFFERS_MAX   4    /* one fills while the others wait for a slow disk */
@@ -15,9 +17,7 @@
 #define SYNC_EVERY_BYTES       (1u << 20) /* of flushes and compactions, lest the log's sync wait for all */
 #define MANIFEST_MAX_BYTES     (16u << 20)
 #define MANIFEST_AHEAD_BYTES   (64u << 10) /* the default reserves 4 MiB of what may be a small disk */
-#define LEVEL0_TRIGGER         8
 #define INDEX_TABLE_BYTES      (16u << 20)
-#define INDEX_BASE_BYTES       (48u << 20)
 #define BUFFER_FILTER_SHARE    0.02
 #define DELETIONS_WINDOW       10000u
 #define DELETIONS_TRIGGER      5000u
@@ -123,8 +123,8 @@ static size_t staggered(const struct store_options *options, size_t bytes)
  * tables halves that work. The limit at which RocksDB slows writes keeps its distance from the trigger. */
 static void compact_less_often(rocksdb_options_t *o)
 {
-    rocksdb_options_set_level0_file_num_compaction_trigger(o, LEVEL0_TRIGGER);
-    rocksdb_options_set_level0_slowdown_writes_trigger(o, LEVEL0_TRIGGER + 16);
+    rocksdb_options_set_level0_file_num_compaction_trigger(o, DATA_LEVEL0_TRIGGER);
+    rocksdb_options_set_level0_slowdown_writes_trigger(o, DATA_LEVEL0_TRIGGER + 16);
 }
 
 static rocksdb_cache_t *block_cache_create(void)
@@ -172,6 +172,17 @@ static rocksdb_options_t *index_options(struct store *s, enum family family, siz
     return o;
 }
 
+/* RocksDB searches a write buffer from its top unless a key directly follows the previous key. With this option, the search begins at
+ * the previous key of the same prefix. That suits the sorter's runs, and the index's buckets when keys arrive in order. The C
+ * interface has no setter for the option. */
+static void insert_near_previous(rocksdb_options_t *o, unsigned prefix_bytes)
+{
+    char text[64], *error = NULL;
+    (void)snprintf(text, sizeof text, "memtable_insert_with_hint_prefix_extractor=capped:%u", prefix_bytes);
+    rocksdb_get_options_from_string(o, text, o, &error);
+    KV_ASSERT(!error);
+}
+
 void engine_options_create(struct store *s, const struct store_options *options)
 {
     s->cache = block_cache_create();
@@ -183,7 +194,10 @@ void engine_options_create(struct store *s, const struct store_options *options)
     size_t round_bytes = part == 1 ? JOURNAL_ROUND_BYTES : 0;
     s->journal.round_bytes = options->journal_bytes ? options->journal_bytes : round_bytes;
     s->journal.unswept_bytes = s->journal.round_bytes / 4 - staggered(options, s->journal.round_bytes / 4);
-    s->options = database_options(options, staggered(options, s->log_max_bytes));
+    s->buffers.factor = 1;
+    s->buffers.growth = part == 1 && !options->table_bytes ? buffers_growth(options->memory_bytes) : 1;
+    s->options = database_options(options, staggered(options, s->log_max_bytes) *
+                                               buffers_log_factor(s->buffers.growth));
 
     s->family_options[FAMILY_DEFAULT] =
         family_options(s, FAMILY_DEFAULT, META_BUFFER_BYTES, options->table_bytes);
@@ -199,6 +213,8 @@ void engine_options_create(struct store *s, const struct store_options *options)
         index_options(s, FAMILY_INDEX, INDEX_BUFFER_BYTES / part, options->table_bytes);
     s->family_options[FAMILY_DUE] =
         index_options(s, FAMILY_DUE, DUE_BUFFER_BYTES / part, options->table_bytes);
+    insert_near_previous(s->family_options[FAMILY_DATA], 0);
+    insert_near_previous(s->family_options[FAMILY_INDEX], INDEX_HEAD_BYTES);
     for (int i = 0; i < FAMILY_COUNT; i++)
         compaction_pace(s, s->family_options[i]);
     if (part == 1 && !options->table_bytes)
@@ -207,6 +223,7 @@ void engine_options_create(struct store *s, const struct store_options *options)
     rocksdb_options_set_merge_operator(s->family_options[FAMILY_HINTS], hint_merge_create());
     rocksdb_options_set_merge_operator(s->family_options[FAMILY_INDEX], index_merge_create());
     rocksdb_options_set_max_successive_merges(s->family_options[FAMILY_HINTS], HINTS_IN_MEMORY_MAX);
+    buffers_before_start(s);
 
     /* Every point read fills the cache, because RocksDB would otherwise not keep the index partitions either. */
     s->read_any = rocksdb_readoptions_create();

@@ -23,11 +23,16 @@ void reclaim_add(struct store *s, uint64_t token)
 
 void reclaim_flush(struct store *s)
 {
+    reclaim_flush_except(s, FAMILY_COUNT);
+}
+
+void reclaim_flush_except(struct store *s, enum family spared)
+{
     rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
     rocksdb_flushoptions_set_wait(options, 0);
     for (int f = 0; f < FAMILY_COUNT; f++) {
         char *error = NULL; /* no room even for that: the next write is told */
-        if (s->families[f] && compaction_allows_flush(s, f))
+        if (f != (int)spared && s->families[f] && compaction_allows_flush(s, f))
             rocksdb_flush_cf(s->db, options, s->families[f], &error);
         rocksdb_free(error);
     }

@@ -44,7 +44,8 @@ struct store;
 struct store_options {
     size_t table_bytes; /* of the engine's files; 0: 64 MiB */
     size_t
-        journal_bytes; /* of rows that are sorted together (sorter.h), 256 at least; 0: as suits the disk */
+        journal_bytes;   /* of rows that are sorted together (sorter.h), 256 at least; 0: as suits the disk */
+    size_t memory_bytes; /* The write buffer of the rows may grow up to this size (buffers.c). */
     uint32_t open_tables; /* file descriptors for table files; 0: STORE_OPEN_TABLES_MAX */
     uint8_t
         stagger; /* a random number, so that replicas flush at different times; 0: the full buffer sizes */

@@ -25,14 +25,16 @@ void batch_begin(struct store *s)
 /* To the engine, unless it has failed for lack of space: then it must not be written to again. */
 static int commit(struct store *s, bool sync)
 {
-    if (s->refused)
-        return KV_E_FULL;
-    engine_count_nothing();
     char *error = NULL;
     size_t size = 0;
     /* A tombstone ends in zeros, and logcheck.c takes a damaged batch with such an end for a torn write. */
     rocksdb_writebatch_put_log_data(s->batch, "\xff", 1);
     (void)rocksdb_writebatch_data(s->batch, &size);
+    if (!s->refused)
+        buffers_count(s, size);
+    if (s->refused)
+        return KV_E_FULL;
+    engine_count_nothing();
     if (sync)
         log_make_room(s, size);
     rocksdb_write(s->db, sync ? s->write_synced : s->write_unsynced, s->batch, &error);

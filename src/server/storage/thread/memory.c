@@ -8,6 +8,8 @@
 #include <string.h>
 #include <uv.h>
 
+#include "base/number.h"
+
 static bool is_one_of(const char *name, const char *const names[])
 {
     while (*names && strcmp(*names, name) != 0)
@@ -73,6 +75,12 @@ struct memory memory_of(const char *root)
 struct memory memory_now(void)
 {
     return memory_of("");
+}
+
+/* Write buffers never shrink, and several nodes may share the machine. So by default they do not grow on a machine of 8 GB. */
+size_t memory_for_buffers(struct memory m, size_t cache_bytes)
+{
+    return cache_bytes ? (size_t)min_u64(cache_bytes, m.total_bytes / 32) : (size_t)(m.total_bytes / 256);
 }
 
 size_t memory_share(struct memory m, size_t used)

@@ -29,4 +29,7 @@ uint64_t memory_sum(const char *path, const char *const names[]);
  * back. */
 size_t memory_share(struct memory m, size_t used);
 
+/* What store_options.memory_bytes may be for a node whose cache has `cache_bytes`, or follows the machine (0). */
+size_t memory_for_buffers(struct memory m, size_t cache_bytes);
+
 #endif

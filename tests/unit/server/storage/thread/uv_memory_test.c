@@ -292,6 +292,17 @@ static int compare_available(const char *before)
 
 #define on_machine(test) cmocka_unit_test_setup_teardown(test, machine_setup, machine_teardown)
 
+static void write_buffers_follow_the_cache_or_the_machine(void **state)
+{
+    const size_t mib = 1 << 20;
+    const struct memory container = {256 * mib, 0}, laptop = {7800 * mib, 0}, server = {32768 * mib, 0};
+    assert_int_equal(memory_for_buffers(laptop, 64 * mib), 64 * mib);
+    assert_int_equal(memory_for_buffers(server, 16 * mib), 16 * mib);
+    assert_true(memory_for_buffers(container, 64 * mib) < 16 * mib);
+    assert_true(memory_for_buffers(laptop, 0) < 32 * mib);
+    assert_true(memory_for_buffers(server, 0) >= 64 * mib);
+}
+
 int main(int argc, char **argv)
 {
     if (argc == 2)
@@ -300,6 +311,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(nodes_on_one_machine_leave_half_of_it),
         cmocka_unit_test(they_give_back_what_others_need),
         cmocka_unit_test(a_small_container_is_not_filled),
+        cmocka_unit_test(write_buffers_follow_the_cache_or_the_machine),
         cmocka_unit_test(this_machine_has_memory),
         on_machine(without_groups_it_is_the_machines),
         on_machine(without_meminfo_it_is_the_sum_of_the_nodes),
