@@ -132,7 +132,7 @@ void damaged_gaps(struct node *n, const struct event *in)
     if (d->gaps.count)
         outbox_log(n->out, LOG_WARN,
                    "event=rows_lost partitions=%u text=\"this store may lack acknowledged writes, after disk "
-                   "damage or a restore; it is being repaired from the other replicas\"",
+                   "damage or a restore; it is repaired from any other replicas\"",
                    damaged_partitions(n));
 }
 

@@ -378,8 +378,10 @@ struct manifest_end synced_manifest_end(const char *path);
 
 /* ---- presence.c */
 
-/* If the oldest needed log has been deleted, starts a flush of the write buffers, which still hold all that was in that log. */
-void logs_rescue(struct store *s);
+/* Both follow the MANIFEST. If the oldest needed log has been deleted, they flush the write buffers, which still hold all that was
+ * in that log. Only the second waits for the flush. */
+void logs_watch(struct store *s);
+void logs_watch_before_close(struct store *s);
 
 /* ---- ahead.c: before a batch of so many bytes is written and synced */
 

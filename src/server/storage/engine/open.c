@@ -227,7 +227,7 @@ static void seal(struct store *s)
 void store_close(struct store *s)
 {
     (void)journal_end(s);
+    logs_watch_before_close(s);
     seal(s);
-    (void)manifest_follow(s);
     store_free(s);
 }

@@ -6,10 +6,14 @@
 #include <limits.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/mutant.h"
 #include "base/number.h"
 #include "server/storage/engine/engine.h"
+
+#define RESCUE_MAX_US  UINT64_C(5000000)
+#define RESCUE_POLL_US 10000U
 
 static bool is_missing(const struct store *s, const char *name, struct stat *st)
 {
@@ -62,11 +66,28 @@ static void replace_logs(struct store *s)
     (void)store_meta_put(s, "logs_replaced", bytes_str(""));
 }
 
-/* If RocksDB itself has just deleted the log, the flush is superfluous but harmless. */
-void logs_rescue(struct store *s)
+/* This is also true for a moment when RocksDB itself has just deleted the log. A flush is then superfluous but harmless. */
+static bool lacks_oldest_log(struct store *s)
 {
-    if (is_log_missing(s, max_u64(s->mark.first_log, s->manifest.oldest_log)))
+    return manifest_follow(s) && is_log_missing(s, max_u64(s->mark.first_log, s->manifest.oldest_log)) &&
+           !has_lost_owner(s);
+}
+
+void logs_watch(struct store *s)
+{
+    if (lacks_oldest_log(s))
         replace_logs(s);
+}
+
+/* Closing the engine would cancel the flush. On a full disk that flush never ends, so the wait is bounded. */
+void logs_watch_before_close(struct store *s)
+{
+    if (!lacks_oldest_log(s))
+        return;
+    replace_logs(s);
+    for (uint64_t until_us = pacer_now_us() + RESCUE_MAX_US;
+         pacer_now_us() < until_us && lacks_oldest_log(s);)
+        (void)usleep(RESCUE_POLL_US);
 }
 
 static bool has_or_gets_logs(struct store *s)

@@ -147,8 +147,7 @@ void store_write_back(struct store *s, uint64_t now_us)
     if (now_us < synced->write_back_us)
         return;
     synced->write_back_us = now_us + WRITEBACK_US;
-    if (manifest_follow(s))
-        logs_rescue(s);
+    logs_watch(s);
     if (synced->is_dirty)
         (void)sync_file_range(synced->fd, 0, 0, SYNC_FILE_RANGE_WRITE);
     synced->is_dirty = false;

@@ -108,10 +108,10 @@ static void a_log_that_only_a_flush_has_synced_must_be_whole(void **state)
     open_refused(*state, KV_E_CORRUPT, "lacks synced writes");
 }
 
-static void delete_logs_of_running_store(const char *dir, bool all)
+static void delete_logs_of_running_store(const char *top, bool all)
 {
-    char log[PATH_BYTES], error[STORE_ERROR_MAX];
-    struct store *s = with_two_logs(dir, true, log);
+    char dir[PATH_BYTES], killed[PATH_BYTES], log[PATH_BYTES], error[STORE_ERROR_MAX];
+    struct store *s = with_two_logs(join(dir, top, "store"), true, log);
     assert_int_equal(unlink(log), 0);
     if (all)
         assert_true(find_files(dir, "*.log", log) == 1 && unlink(log) == 0);
@@ -121,8 +121,22 @@ static void delete_logs_of_running_store(const char *dir, bool all)
         for (uint64_t flushing = 1; flushing && s->families[family]; usleep(1000))
             (void)rocksdb_property_int_cf(s->db, s->families[family], "rocksdb.num-immutable-mem-table",
                                           &flushing);
+    rocksdb_cancel_all_background_work(s->db, 1);
+    copy_dir(dir, join(killed, top, "killed"));
     store_close(s);
-    s = open_ok(dir);
+    s = open_ok(killed);
+    expect_all_headers(s);
+    store_close(s);
+}
+
+static void a_store_that_is_closed_saves_the_content_of_a_deleted_log(void **state)
+{
+    char log[PATH_BYTES];
+    struct store *s = with_two_logs(*state, true, log);
+    while (find_files(*state, "*.log", log))
+        assert_int_equal(unlink(log), 0);
+    store_close(s);
+    s = open_ok(*state);
     expect_all_headers(s);
     store_close(s);
 }
@@ -420,6 +434,7 @@ int main(void)
         CASE(a_log_that_only_a_flush_has_synced_must_be_whole),
         CASE(a_running_store_saves_the_content_of_a_deleted_log),
         CASE(a_running_store_survives_the_deletion_of_all_logs),
+        CASE(a_store_that_is_closed_saves_the_content_of_a_deleted_log),
         CASE(a_manifest_that_has_lost_a_whole_edit_is_refused),
         CASE(edits_are_appended_across_the_blocks_of_a_manifest),
         CASE(a_store_without_its_options_still_merges_the_rows_of_its_journal),
