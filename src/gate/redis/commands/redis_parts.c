@@ -16,6 +16,7 @@
 #define FIRST_READS      32u /* Reads in flight before any value's size is known. */
 #define READS_MAX        1024u
 #define CHANGES_MAX      128u
+#define LONE_PUTS_MAX    512u         /* So many rows share one sync of a node. */
 #define IN_FLIGHT_BYTES  (2u << 20)   /* Of the values that are written or expected at a time. */
 #define CELL_READ_BYTES  (2u << 20)   /* Inside a transaction or script, whose commands run on the loop. */
 #define ASSEMBLY_BYTES   (256u << 10) /* Of a reply, in one slice. */
@@ -41,7 +42,9 @@ struct parts {
                      struct parts *p); /* Optional work before `end`, repeated until it is done. */
     uint32_t assembled;
     void (*end)(struct command *c, const struct parts *p);
-    bool changes;  /* keys are written */
+    bool changes; /* keys are written */
+    uint32_t
+        lone_max; /* The command may have more in flight than usual while the whole gateway has fewer requests than this. */
     size_t keep;   /* so many bytes of each value */
     bool starting; /* answers may come at once */
     bool too_much; /* The values do not fit, so no further reads are started. */
@@ -127,10 +130,12 @@ static void finish(struct command *c)
 }
 
 /* Small values are asked for together: each node then gets one packet and not many. */
-static bool has_room(const struct parts *p)
+static bool has_room(const struct command *c, const struct parts *p)
 {
     if (p->in_flight_bytes >= IN_FLIGHT_BYTES)
         return false;
+    if (p->in_flight < p->lone_max && kv_pending(c->gate->kv) < p->lone_max)
+        return true;
     if (p->changes || !p->answered)
         return p->in_flight < (p->changes ? CHANGES_MAX : FIRST_READS);
     return p->in_flight < READS_MAX && p->in_flight * (p->value_bytes / p->answered) < IN_FLIGHT_BYTES;
@@ -153,7 +158,7 @@ static void go_on(struct command *c)
         p->next = 0;
     }
     p->starting = true;
-    for (; p->next < p->count && !p->too_much && has_room(p) && started < most; started++) {
+    for (; p->next < p->count && !p->too_much && has_room(c, p) && started < most; started++) {
         struct part *part = &p->all[p->next];
         part->command = c;
         p->in_flight++;
@@ -365,8 +370,11 @@ void run_mset(struct command *c)
     if (c->argc % 2 == 0)
         command_error(c, "ERR wrong number of arguments for 'mset' command");
     else if (prepare_writes(c))
-        run_parts(
-            c, (struct parts){.count = c->argc / 2, .start = start_set, .end = end_with_ok, .changes = true});
+        run_parts(c, (struct parts){.count = c->argc / 2,
+                                    .start = start_set,
+                                    .end = end_with_ok,
+                                    .changes = true,
+                                    .lone_max = LONE_PUTS_MAX});
 }
 
 /* ---- for others, which work on what several keys have ---- */
