@@ -109,7 +109,8 @@ exits "and no key is lost" 0 '^400 equal' kvcli check "$TMP/keys.tsv"
 
 # ---- the only replica loses a table ----
 
-KVD_ARGS='' up single --nodes 1
+KVD_ARGS='--index off' # Only one table may contain the name of a key.
+up single --nodes 1
 for part in older lost newer; do
     seq 200 | sed "s|.*|$part/&\tvalue|" >"$TMP/$part.tsv"
     must kvcli load "$TMP/$part.tsv"

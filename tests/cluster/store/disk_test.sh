@@ -159,9 +159,15 @@ check "and the next start needs none" cluster start 1
 
 up lone --nodes 1
 must kvcli put kept value
-must kvcli put last FOURTH-LOSS
-must cluster kill 1
-at=$(LC_ALL=C grep -abo -m1 FOURTH-LOSS "$(newest_log 1)" | head -n 1)
+# The node also writes by itself, and a later batch would make this damage in the middle of the log. A batch takes 48 bytes or more.
+ends_with_put() {
+    local value=FOURTH-LOSS end
+    cluster start 1 && kvcli put last $value && cluster kill 1 || return
+    at=$(LC_ALL=C grep -abo -m1 $value "$(newest_log 1)" | head -n 1)
+    end=$(LC_ALL=C sed '$ s/\x00*$//' "$(newest_log 1)" | wc -c)
+    [ -n "$at" ] && ((end - ${at%%:*} - ${#value} < 48))
+}
+await 30 ends_with_put
 printf X | must dd of="$(newest_log 1)" bs=1 seek="${at%%:*}" conv=notrunc status=none
 exits "a garbled end is refused if no other replica can repair it" 1 'lost synced writes' by_hand 1
 KVD_ARGS='--from-snapshots garbled' must cluster start 1
