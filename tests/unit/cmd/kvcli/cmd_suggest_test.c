@@ -77,8 +77,9 @@ static void a_member_that_runs_without_its_data_is_not_to_be_started(void **stat
                                         {.id = 3, .name = "n3", .in_ring = true, .state = KV_DEAD}};
     struct kv_status s = {.seen_by_id = 1, .count = 2, .members = members};
     s.advice = "Start n2, or repair the network. If n2 is lost for good, run: kvcli node remove n2";
-    advice_is(&s, "n2 has asked to rejoin without its data. Wait for the cluster to admit it, or see its log "
-                  "for the obstacle. To give up the members that count as down, run: kvcli node remove n2");
+    advice_is(&s, "n2 has asked to rejoin without its data. If it keeps exiting, mount its volume or give up "
+                  "its old member. Otherwise wait for the cluster to admit it, or see its log for the "
+                  "obstacle. To give up the members that count as down, run: kvcli node remove n2");
     s.count = 3;
     s.advice =
         "Start n2, n3, or repair the network. If these members are lost for good, run: kvcli recover --plan";
