@@ -47,6 +47,7 @@ These options select the packages:
   --regions    install only the virtual wires that delay packets, for the test of distant regions in `make test-long`
   --debootstrap
                install only debootstrap, for the test on a minimal Debian in `make test-long`
+  --systemd    install only debootstrap, systemd-nspawn and dpkg-dev, for the tests that boot systems in `make test-long`
   --dns-servers
                only unpack BIND and Knot DNS in build/dns-servers, for the tests of secondary servers. This needs no
                root, and starts no service
@@ -212,6 +213,7 @@ for word; do
     --queues) packages+=("${QUEUE_PACKAGES[@]}") ;;
     --regions) packages+=(vde-switch vde-wirefilter) ;;
     --debootstrap) packages+=(debootstrap debian-archive-keyring) ;;
+    --systemd) packages+=(debootstrap debian-archive-keyring systemd-container "${DEB_PACKAGES[@]}") ;;
     --dns-servers) packages+=("${DNS_SERVER_PACKAGES[@]}"); user=yes private=build/dns-servers ;;
     --prometheus) packages+=(prometheus); user=yes private=build/prometheus ;;
     --locales) packages+=(locales gawk mawk); user=yes private=build/locales ;;
