@@ -171,7 +171,7 @@ init_cgroup() { echo "$(head -n 1 "$SYSTEMS/$1/cgroups")/payload/init.scope"; }
 init_of() {
     local pid
     for pid in $(cat "$(init_cgroup "$1")/cgroup.procs" 2>/dev/null); do
-        ! grep -qsE '^NSpid:.*[0-9][[:space:]]1$' "/proc/$pid/status" || { echo "$pid"; return; }
+        ! grep -qsE '^NSpid:.*[0-9][[:space:]]1$' "/proc/$pid/status" || { echo "$pid"; return 0; }
     done
     echo "kv$1 is not running" >&2
     return 1
@@ -233,7 +233,7 @@ kill_system() {
     for cgroup in $(<"$SYSTEMS/$1/cgroups"); do
         [ -d "$cgroup" ] || continue
         grep -rh --include=cgroup.procs '^[1-9]' "$cgroup" | xargs -r kill -KILL
-        find "$cgroup" -depth -type d -exec rmdir {} + || return
+        find "$cgroup" -depth -type d -exec rmdir {} + || return 1 # In a trap, a bare return has the status of the test.
     done
 } 2>/dev/null
 
