@@ -147,7 +147,7 @@ struct effect {
         } log;
         struct {
             int status;
-            const char *text;
+            const char *code, *text;
         } exit;
     };
 };

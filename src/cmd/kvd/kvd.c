@@ -234,6 +234,12 @@ static int accept_snapshot(const struct kvd_options *o, const struct log *log, s
     return rc;
 }
 
+static void log_start_failure(const struct log *log, int rc, const char *code, const char *reason)
+{
+    log_line(log, LOG_ERROR, "event=start_failed status=%s reason=\"%s\" code=%s", kv_error_word(rc), reason,
+             code);
+}
+
 static int load_keys(const struct kvd_options *o, const struct log *log, struct tls_keys **out)
 {
     char error[TLS_ERROR_MAX];
@@ -248,7 +254,7 @@ static int load_keys(const struct kvd_options *o, const struct log *log, struct 
         rc = KV_E_INVALID;
     }
     if (rc != KV_OK)
-        log_line(log, LOG_ERROR, "event=start_failed status=%s reason=\"%s\"", kv_error_word(rc), error);
+        log_start_failure(log, rc, "credentials_unusable", error);
     return rc;
 }
 
@@ -281,7 +287,7 @@ static int serve(const struct kvd_options *o, const struct boot *boot, const str
         return 1;
     int rc = shell_start(&shell, loop, &options, node, store, error);
     if (rc != KV_OK) {
-        log_line(log, LOG_ERROR, "event=start_failed status=%s reason=\"%s\"", kv_error_word(rc), error);
+        log_start_failure(log, rc, kv_error_word(rc), error);
         return 1;
     }
     log_line(log, LOG_INFO,
@@ -357,8 +363,8 @@ static void begin_anew(const struct kvd_options *o, const struct boot *boot, con
     char kept[4200];
     int error = anew_begin(o->data, boot->store_id, kept);
     if (error) {
-        log_line(log, LOG_ERROR, "event=not_anew reason=\"%s cannot be moved to %s: %s\"", o->data, kept,
-                 strerror(error));
+        log_line(log, LOG_ERROR, "event=not_anew reason=\"%.400s cannot be moved to %.400s: %s\" code=io",
+                 o->data, kept, strerror(error));
         return;
     }
     log_line(log, LOG_WARN,
@@ -451,8 +457,7 @@ static int run(const struct kvd_options *o, const struct log *log, char **argv)
     }
     goto out;
 fail:
-    log_line(log, LOG_ERROR, "event=start_failed status=%s reason=\"%s\"", kv_error_word(rc),
-             error[0] ? error : kv_error_text(rc));
+    log_start_failure(log, rc, kv_error_word(rc), error[0] ? error : kv_error_text(rc));
 out:
     if (node)
         node_destroy(node);

@@ -564,8 +564,9 @@ void parts_deinit(struct node *n);
 
 void node_written(struct node *n, const struct event *in); /* of an operation of this folder */
 const struct step *step_of(struct node *n);                /* of the step that is running */
-/* Ends the process; `text` is static or in the outbox's arena. */
-void node_exit(struct node *n, int status, const char *text);
+/* Ends the process. `code` is static, and names the reason for scripts (docs/operating/monitoring.md); `text` is static or
+ * in the outbox's arena. */
+void node_exit(struct node *n, int status, const char *code, const char *text);
 static inline bool log_may(struct node *n, struct log_limit *limit)
 {
     if (!log_allowed(n->now.mono_us, &limit->last_us, &limit->suppressed))

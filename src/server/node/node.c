@@ -169,9 +169,10 @@ int node_hint_total(struct node *n, uint32_t member, uint64_t count, uint64_t by
 
 /* ---- small things for all files ---- */
 
-void node_exit(struct node *n, int status, const char *text)
+void node_exit(struct node *n, int status, const char *code, const char *text)
 {
     struct effect *e = outbox_add(n->out, EF_EXIT);
+    e->exit.code = code;
     e->exit.status = status;
     e->exit.text = text;
     n->exited = true;
@@ -288,7 +289,7 @@ static void exit_when_done(struct node *n)
     if (!idle && n->now.mono_us < n->stop_us)
         return;
     floors_close(n);
-    node_exit(n, 0, "stopped");
+    node_exit(n, 0, "stopped", "stopped");
 }
 
 static void dispatch(struct node *n, const struct event *in)

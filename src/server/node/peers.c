@@ -470,7 +470,7 @@ static void refused(struct node *n, struct peer *p, const struct message *m)
     }
     if (r->status == KV_E_DUPLICATE_ID && m->cluster == n->cluster_hash) {
         node_exit(
-            n, KV_E_DUPLICATE_ID,
+            n, KV_E_DUPLICATE_ID, "duplicate_id",
             arena_printf(&n->out->arena,
                          "another process is already running as %s, according to %s; this process exits",
                          n->name, peers_name(n, p->id)));

@@ -70,8 +70,8 @@ static void run_accept(struct shell *s, const struct effect *e)
 static void run_exit(struct shell *s, const struct effect *e)
 {
     if (e->exit.status != 0)
-        shell_log(s, LOG_ERROR, "event=exit status=%s reason=\"%s\"", kv_error_word(e->exit.status),
-                  e->exit.text);
+        shell_log(s, LOG_ERROR, "event=exit status=%s reason=\"%s\" code=%s", kv_error_word(e->exit.status),
+                  e->exit.text, e->exit.code);
     shell_end(s, e->exit.status == 0 ? 0 : 1);
 }
 
@@ -104,7 +104,7 @@ static void run_one(struct shell *s, struct effect *e)
     case EF_STORE_WHOLE:
         if (storage_submit(s->storage, e) != KV_OK) {
             /* The core cannot go on without its completion, and there is no memory to make one. */
-            shell_log(s, LOG_ERROR, "event=no_memory what=storage_job");
+            shell_log(s, LOG_ERROR, "event=no_memory what=storage_job code=no_memory");
             shell_end(s, 1);
         }
         break;

@@ -38,7 +38,7 @@ static void exit_stale(struct node *n, const char *witness)
             : "If only this disk was restored, " ONE_DISK_ADVICE
               ". If all disks were restored, or half of the nodes are refused,";
     n->snapshot.stage = SNAPSHOT_STALE;
-    node_exit(n, KV_E_STALE_STORE,
+    node_exit(n, KV_E_STALE_STORE, "stale_store",
               arena_printf(&n->out->arena,
                            "this data directory is older than %s. %s stop all nodes, and start each with "
                            "--from-snapshots LABEL, using a new label",

@@ -260,7 +260,7 @@ static void refuse_blank_hub(struct node *n, const struct ring_value *v)
         if (p && (p->up || p->guest))
             break;
     }
-    node_exit(n, KV_E_NOT_MEMBER,
+    node_exit(n, KV_E_NOT_MEMBER, "hub_data_missing",
               arena_printf(
                   &n->out->arena,
                   "this node is the hub, but this data directory does not hold its data. Start it with its "
@@ -275,13 +275,13 @@ static void leave(struct node *n, const struct ring *old, const struct ring *nex
     if (too_late(find_self(n, next))) {
         n->fate = NODE_REJOINS;
         node_exit(
-            n, KV_E_NOT_MEMBER,
+            n, KV_E_NOT_MEMBER, "returned_late",
             "this node was down for longer than --return-within, so its data could bring deleted keys back");
         return;
     }
     if (find_self(n, next)) {
         n->fate = n->stopping ? NODE_RESTARTS : NODE_WAITS;
-        node_exit(n, KV_E_NOT_MEMBER,
+        node_exit(n, KV_E_NOT_MEMBER, "excluded",
                   "this node was unreachable, and is excluded from the current ring change. It restarts, "
                   "and waits until the change ends");
         return;
@@ -292,7 +292,7 @@ static void leave(struct node *n, const struct ring *old, const struct ring *nex
         outbox_log(n->out, LOG_INFO, "event=left name=%s epoch=%llu text=\"left the ring\"", n->name,
                    (unsigned long long)next->value.epoch);
         n->fate = NODE_DEPARTED;
-        node_exit(n, KV_OK, "left the ring");
+        node_exit(n, KV_OK, "left", "left the ring");
         return;
     }
     if (centre_is_here(n) && !n->adopt.member) {
@@ -302,14 +302,14 @@ static void leave(struct node *n, const struct ring *old, const struct ring *nex
     if (replaced_in_place(n, &next->value)) {
         n->fate = NODE_REJOINS;
         node_exit(
-            n, KV_E_NOT_MEMBER,
+            n, KV_E_NOT_MEMBER, "replaced",
             "this member was replaced by a start with --join on another data directory, perhaps before "
             "the volume was mounted. The node now joins again, and streams its keys from the other replicas");
         return;
     }
     n->fate = NODE_DEPARTED;
     node_exit(
-        n, KV_E_NOT_MEMBER,
+        n, KV_E_NOT_MEMBER, "removed",
         arena_printf(&n->out->arena,
                      "this data directory is out of the ring since epoch %llu: its member has left, or was "
                      "removed or replaced, or its join was undone. To join again, start with an empty data "
@@ -428,7 +428,7 @@ static void put_in_force(struct node *n, struct ring *next, struct blob *value)
     if (old)
         ring_destroy(old);
     if (rc != KV_OK) {
-        node_exit(n, rc, "out of memory while adopting a new ring");
+        node_exit(n, rc, "no_memory", "out of memory while adopting a new ring");
         return;
     }
     log_place(n);
@@ -557,7 +557,7 @@ void adopt_start(struct node *n)
     }
     int rc = tell_all(n, NULL);
     if (rc != KV_OK) {
-        node_exit(n, rc, "out of memory while loading the ring");
+        node_exit(n, rc, "no_memory", "out of memory while loading the ring");
         return;
     }
     catchup_begin(n, true);

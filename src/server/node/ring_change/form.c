@@ -181,7 +181,7 @@ void form_called(struct node *n, const struct message *hello)
     n->form.caller = (struct founder){.addr = h->addr};
     memcpy(n->form.caller.name, h->name, strlen(h->name));
     if (peers_set(n) != KV_OK)
-        node_exit(n, KV_E_NO_MEMORY, "out of memory while connecting to a node");
+        node_exit(n, KV_E_NO_MEMORY, "no_memory", "out of memory while connecting to a node");
 }
 
 void form_welcomed(struct node *n, const struct peer *p)
@@ -299,7 +299,7 @@ void form_start(struct node *n)
     outbox_log(n->out, LOG_INFO, "event=founding founders=%u initial=%016llx", n->form.count,
                (unsigned long long)n->form.initial_hash);
     if (peers_set(n) != KV_OK) {
-        node_exit(n, KV_E_NO_MEMORY, "out of memory while connecting to the nodes of --initial");
+        node_exit(n, KV_E_NO_MEMORY, "no_memory", "out of memory while connecting to the nodes of --initial");
         return;
     }
     n->form.retry_us = n->now.mono_us;

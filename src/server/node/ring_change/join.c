@@ -44,7 +44,8 @@ void join_start(struct node *n)
     outbox_log(n->out, LOG_INFO, "event=joining addresses=%u", n->join.count);
     n->join.due_us = n->now.mono_us + JOIN_RETRY_US;
     if (!n->ring && n->form.count == 0 && peers_set(n) != KV_OK)
-        node_exit(n, KV_E_NO_MEMORY, "out of memory while connecting to the addresses of --join");
+        node_exit(n, KV_E_NO_MEMORY, "no_memory",
+                  "out of memory while connecting to the addresses of --join");
 }
 
 /* ---- asking */
@@ -74,13 +75,14 @@ static const struct member *displaced_unasked(const struct node *n)
     return m;
 }
 
-/* The node exits rather than waits, so that a service manager starts it again on the volume once that is mounted. */
+/* The node exits rather than waits, so that a service manager starts it again on the volume once that is mounted.
+ * Scripts erase a joining machine's files after the code name_taken, so no other exit may have that code. */
 static void refuse_to_displace(struct node *n, const struct member *m)
 {
     const char *way =
         n->join.no_replace ? "start with --join and without --no-replace, or " : "start with --join, or ";
     node_exit(
-        n, KV_E_NOT_MEMBER,
+        n, KV_E_NOT_MEMBER, n->join.no_replace ? "name_taken" : "data_missing",
         arena_printf(&n->out->arena,
                      "%s is a member, but this data directory does not hold its data. Is the volume mounted? "
                      "If the data is lost, %srun 'kvcli node remove %s' first",

@@ -26,8 +26,8 @@ struct log storage_fatal_log = {LOG_ERROR, write_plain, NULL};
 static _Noreturn void die(const char *what, int rc, const char *detail)
 {
     log_line(&storage_fatal_log, LOG_ERROR,
-             "event=storage_failed what=%s status=%s text=\"%s; the node exits now\"", what,
-             kv_error_word(rc), detail);
+             "event=storage_failed what=%s status=%s text=\"%s; the node exits now\" code=storage_failed",
+             what, kv_error_word(rc), detail);
     _exit(rc == KV_E_NO_MEMORY ? 1 : 70); /* the systemd unit does not restart a node after status 70 */
 }
 
