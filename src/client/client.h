@@ -20,6 +20,7 @@
 #define CLIENT_CLIENT_H
 
 #include "base/list.h"
+#include "base/tls_failure.h"
 #include "client/scan.h"
 #include "kv.h"
 #include "kv_causal.h"
@@ -159,6 +160,7 @@ const char *client_refusal(const struct client *c);
 struct client_cause {
     enum { CAUSE_OTHER, CAUSE_NO_LOCAL_NODE, CAUSE_HUB_UNREACHABLE, CAUSE_NOT_THE_HUB } kind;
     const char *topology, *hub_name, *hub_address; /* These are set for CAUSE_NOT_THE_HUB. */
+    enum tls_failure tls; /* If no node could be asked: the most specific of their TLS failures. */
 };
 
 /* The result. Everything it points to is valid until client_done_release. */
@@ -257,6 +259,8 @@ void client_connected(struct client *c, uint64_t now_us, uint32_t node);
 /* The connection is gone, or could not be made: `reason` is a sentence or NULL. Not to be called after
  * CLIENT_CLOSE. */
 void client_lost(struct client *c, uint64_t now_us, uint32_t node, const char *reason);
+void client_lost_tls(struct client *c, uint64_t now_us, uint32_t node, const char *reason,
+                     enum tls_failure failure);
 
 /* A message with this id will follow shortly. This only warms the processor's cache. */
 void client_expect(const struct client *c, uint64_t id);

@@ -186,12 +186,14 @@ static void forget_connection(struct client_node *p)
     p->progress = (struct transfer_signs){0};
 }
 
-static void fail(struct client *c, uint64_t now_us, struct client_node *p, const char *reason)
+static void fail(struct client *c, uint64_t now_us, struct client_node *p, const char *reason,
+                 enum tls_failure tls)
 {
     if (!c->closed && (p->state == NODE_READY || p->failures == 0))
         client_log(c, "node=%s event=lost reason=\"%s\"", client_node_name(p), reason ? reason : "");
     set_state(c, p, NODE_WAITING);
     p->failures++;
+    p->tls = tls;
     forget_connection(p);
     (void)snprintf(p->reason, sizeof p->reason, "%s", reason ? reason : "connection lost");
     uint64_t pause_us = backoff_delay(CLIENT_REDIAL_MIN_US, p->failures - 1, CLIENT_REDIAL_MAX_US);
@@ -204,15 +206,21 @@ static void fail(struct client *c, uint64_t now_us, struct client_node *p, const
 void client_node_drop(struct client *c, uint64_t now_us, struct client_node *p, const char *reason)
 {
     client_effect_add(c, CLIENT_CLOSE, p->slot);
-    fail(c, now_us, p, reason);
+    fail(c, now_us, p, reason, TLS_FAILURE_NONE);
 }
 
-void client_lost(struct client *c, uint64_t now_us, uint32_t node, const char *reason)
+void client_lost_tls(struct client *c, uint64_t now_us, uint32_t node, const char *reason,
+                     enum tls_failure failure)
 {
     KV_ASSERT(node < c->node_count);
     struct client_node *p = c->nodes[node];
     if (p->state != NODE_IDLE && p->state != NODE_WAITING)
-        fail(c, now_us, p, reason);
+        fail(c, now_us, p, reason, failure);
+}
+
+void client_lost(struct client *c, uint64_t now_us, uint32_t node, const char *reason)
+{
+    client_lost_tls(c, now_us, node, reason, TLS_FAILURE_NONE);
 }
 
 void client_node_renew(struct client *c, uint64_t now_us, struct client_node *p)

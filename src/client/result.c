@@ -498,6 +498,7 @@ void client_result_end(struct client *c, struct client_request *r, int status, u
     struct client_done *d = &r->done;
     const char *why = client_end_why(c, r, status);
     const char *message = why ? why : client_sentence(c, r, status);
+    d->cause.tls = client_tls_failure(c, r, status);
     uint32_t us = (uint32_t)(now_us - r->began_us);
     switch (d->op) {
     case CLIENT_GET:

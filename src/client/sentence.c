@@ -157,15 +157,25 @@ static const char *reasons(const struct client *c, struct client_request *r, int
     return others ? arena_printf(&r->arena, "%s; and %u more", text, others) : text;
 }
 
+enum tls_failure client_tls_failure(const struct client *c, const struct client_request *r, int status)
+{
+    enum tls_failure most = TLS_FAILURE_NONE;
+    for (uint32_t i = 0; status == KV_E_NO_NODE && i < c->node_count; i++)
+        if (is_why(r, c->nodes[i], status) && c->nodes[i]->tls > most)
+            most = c->nodes[i]->tls;
+    return most;
+}
+
 /* A sentence; with what is known about why no node could be reached. */
 const char *client_sentence(struct client *c, struct client_request *r, int status)
 {
     if (status == KV_E_INVALID && r->via && !r->via_node)
         return arena_printf(&r->arena, "no node is named %s", r->via_name);
     if (status == KV_E_NOT_COORDINATOR && c->hub) {
-        r->done.cause = (struct client_cause){CAUSE_NOT_THE_HUB, topology_name(c->topology),
-                                              arena_printf(&r->arena, "%s", client_node_name(c->hub)),
-                                              arena_printf(&r->arena, "%s", c->hub->addr_text)};
+        r->done.cause =
+            (struct client_cause){CAUSE_NOT_THE_HUB, topology_name(c->topology),
+                                  arena_printf(&r->arena, "%s", client_node_name(c->hub)),
+                                  arena_printf(&r->arena, "%s", c->hub->addr_text), TLS_FAILURE_NONE};
         return arena_printf(&r->arena, "the topology is %s: send this request to the hub, %s at %s",
                             topology_name(c->topology), client_node_name(c->hub), c->hub->addr_text);
     }

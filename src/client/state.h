@@ -82,17 +82,18 @@ struct client_node {
     bool ever_ready;
     bool in_ring;           /* a member of the ring we know */
     uint64_t away_until_us; /* it was away, and may have missed rows: no reads until then */
-    bool silent;         /* owes an answer for longer than a hedge delay: avoided until it says something */
-    bool takes_rows;     /* coordinator.c may ask it */
-    bool orders_puts;    /* Its latest WELCOME has reported that all members order puts. */
-    bool follows;        /* it tells of changes (follow.h), */
-    bool misses;         /* though not of all that others have, as it said last */
-    uint32_t failures;   /* in a row */
-    int refusal;         /* the status of its last REFUSED; KV_OK: none */
-    char reason[120];    /* of its last failure, as a sentence */
-    uint64_t dialled_us; /* when the connection, or the attempt, began */
-    uint64_t heard_us;   /* when it last sent anything */
-    uint64_t asked_us;   /* when it was asked something while it owed nothing */
+    bool silent;          /* owes an answer for longer than a hedge delay: avoided until it says something */
+    bool takes_rows;      /* coordinator.c may ask it */
+    bool orders_puts;     /* Its latest WELCOME has reported that all members order puts. */
+    bool follows;         /* it tells of changes (follow.h), */
+    bool misses;          /* though not of all that others have, as it said last */
+    uint32_t failures;    /* in a row */
+    int refusal;          /* the status of its last REFUSED; KV_OK: none */
+    char reason[120];     /* of its last failure, as a sentence */
+    enum tls_failure tls; /* of its last failure */
+    uint64_t dialled_us;  /* when the connection, or the attempt, began */
+    uint64_t heard_us;    /* when it last sent anything */
+    uint64_t asked_us;    /* when it was asked something while it owed nothing */
     uint64_t silent_since_us;
     struct transfer_signs progress;
     bool silence_said;   /* in the log */
@@ -557,6 +558,7 @@ const char *client_counted(struct client *c, struct client_request *r, const str
 /* "n1 and n2" whose disks an `overloaded` is due to; NULL: none is known. */
 const char *client_full_disks(struct client *c, struct client_request *r, const struct msg_response *m);
 const char *client_sentence(struct client *c, struct client_request *r, int status);
+enum tls_failure client_tls_failure(const struct client *c, const struct client_request *r, int status);
 
 /* why.c: when it lies with what was asked, or with the handle; NULL: it does not */
 const char *client_end_why(struct client *c, struct client_request *r, int status);

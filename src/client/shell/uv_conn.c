@@ -62,15 +62,20 @@ static void shut(struct kv_conn *c)
 }
 
 /* It ended by itself: the core is told. */
-static void lost(struct kv_conn *c, const char *reason)
+static void lost_tls(struct kv_conn *c, const char *reason, enum tls_failure failure)
 {
     struct kv *kv = c->kv;
     if (c->state == CONN_CLOSED)
         return;
     uint32_t node = c->node;
     shut(c);
-    client_lost(kv->core, kv_now_us(), node, reason);
+    client_lost_tls(kv->core, kv_now_us(), node, reason, failure);
     kv_effects(kv);
+}
+
+static void lost(struct kv_conn *c, const char *reason)
+{
+    lost_tls(c, reason, TLS_FAILURE_NONE);
 }
 
 /* It may have been cut: then not even that is heard. */
@@ -79,10 +84,11 @@ static void failed(struct stream *stream, int status)
     struct kv_conn *c = conn_of(stream);
     if (c->cut)
         return;
+    enum tls_failure failure = stream->tls ? stream->all->tls->failure(stream->tls) : TLS_FAILURE_NONE;
     if (status == STREAM_E_TLS && stream->tls)
-        lost(c, stream->all->tls->why(stream->tls));
+        lost_tls(c, stream->all->tls->why(stream->tls), failure);
     else
-        lost(c, status == UV_EOF ? "it closed the connection" : uv_strerror(status));
+        lost_tls(c, status == UV_EOF ? "it closed the connection" : uv_strerror(status), failure);
 }
 
 void kv_conn_close(struct kv *kv, uint32_t node)
@@ -172,7 +178,7 @@ static void secured(struct stream *stream)
     if (stream->all->tls->peer(stream->tls)->role == IDENTITY_MEMBER)
         use(conn_of(stream));
     else
-        lost(conn_of(stream), "its certificate is not a node certificate");
+        lost_tls(conn_of(stream), "its certificate is not a node certificate", TLS_FAILURE_PEER_UNTRUSTED);
 }
 
 static void received(struct stream *stream, struct bytes plain)

@@ -58,6 +58,8 @@
 #define OPT_DEAD       OPT_BIT(46)
 #define OPT_CAUSAL     OPT_BIT(31)
 #define OPT_CONTEXT    OPT_BIT(32)
+#define OPT_RECORDS    OPT_BIT(33)
+#define OPT_BRIEF      OPT_BIT(34)
 
 #define OPT_CRASH_AFTER    OPT_BIT(50)
 #define OPT_CRDT_PREFIX    OPT_BIT(51)

@@ -68,6 +68,11 @@ const struct argp_option CLI_OPTIONS[] = {
      0},
     {"null", '0', 0, 0, "End each key with a NUL byte, for xargs -0.", 0},
     {"tsv", KEY(OPT_TSV), 0, 0, "Print tab-separated fields, for scripts.", 0},
+    {"records", KEY(OPT_RECORDS), 0, 0,
+     "Print the cluster's name, replication factor, members and ring changes, or an error code, as "
+     "tab-separated records for scripts.",
+     0},
+    {"brief", KEY(OPT_BRIEF), 0, 0, "Omit the members' problems, which 'kvcli health' also reports.", 0},
     {"failed", KEY(OPT_FAILED), "FILE", 0, "Write the records that failed to FILE, ready to be loaded again.",
      0},
     {"format", KEY(OPT_FORMAT), "FORMAT", 0, "Read the file as dump, tsv, csv, json, consul or etcd.", 0},
@@ -263,6 +268,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY(OPT_FROM_NOW):
     case KEY(OPT_VALUES):
     case KEY(OPT_TSV):
+    case KEY(OPT_RECORDS):
+    case KEY(OPT_BRIEF):
     case KEY(OPT_HOT):
     case KEY(OPT_ONCE):
     case KEY(OPT_OK_TO_STOP):

@@ -57,6 +57,7 @@ struct tls {
     bool for_users;
     struct identity peer;
     char why[200];
+    enum tls_failure failure;
 };
 
 /* Of a certificate: its common name, and our URI among its alternative names. */

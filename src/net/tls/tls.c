@@ -73,11 +73,13 @@ static bool refuses_peer(struct tls *t)
 {
     if (t->peer_end_s && time(NULL) >= t->peer_end_s) {
         (void)snprintf(t->why, sizeof t->why, "the peer's certificate has expired");
+        t->failure = TLS_FAILURE_PEER_EXPIRED;
         return true;
     }
     tls_revocations_use(t->keys);
     if (!tls_peer_is_revoked(t))
         return false;
+    t->failure = TLS_FAILURE_PEER_UNTRUSTED;
     (void)snprintf(t->why, sizeof t->why, "%s",
                    tls_chain_lacks_authority(t->keys, &t->chain)
                        ? "the peer's CA was removed from authority.pem"
@@ -104,6 +106,7 @@ static int judge(int ok, X509_STORE_CTX *c)
     char when[TLS_TIME_BYTES], now[TLS_TIME_BYTES];
     if (ok)
         return ok;
+    t->failure = error == X509_V_ERR_CERT_HAS_EXPIRED ? TLS_FAILURE_PEER_EXPIRED : TLS_FAILURE_PEER_UNTRUSTED;
     ASN1_TIME *clock = ASN1_TIME_set(NULL, time(NULL));
     if (error == X509_V_ERR_CERT_NOT_YET_VALID)
         snprintf(t->why, sizeof t->why,
@@ -118,12 +121,27 @@ static int judge(int ok, X509_STORE_CTX *c)
     return ok;
 }
 
+static enum tls_failure failure_of_alert(int code)
+{
+    switch (code) {
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED: return TLS_FAILURE_OWN_REVOKED;
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED: return TLS_FAILURE_OWN_EXPIRED;
+    case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
+    case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE:
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
+    case SSL_R_TLSV1_ALERT_UNKNOWN_CA: return TLS_FAILURE_OWN_REJECTED;
+    default: return TLS_FAILURE_NONE;
+    }
+}
+
 /* The other side says by a number what it has against our certificate: what that means here. */
 static int failed(struct tls *t)
 {
     char when[TLS_TIME_BYTES];
     const X509 *own = SSL_get_certificate(t->ssl);
     int code = ERR_GET_REASON(ERR_peek_last_error());
+    if (t->failure == TLS_FAILURE_NONE)
+        t->failure = failure_of_alert(code);
     if (code == SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED)
         tls_note_own_revoked(t);
     /* If only this node's clock is past the expiry, the other nodes still accept the certificate. */
@@ -211,6 +229,7 @@ static int shake(struct tls *t)
     X509 *cert = SSL_get0_peer_certificate(t->ssl);
     if (!(t->for_users && !cert) && (!cert || tls_read_identity(cert, &t->peer) != KV_OK)) {
         snprintf(t->why, sizeof t->why, "the peer's certificate has no Gureum member or client role");
+        t->failure = TLS_FAILURE_PEER_UNTRUSTED;
         return KV_E_NOT_PERMITTED;
     }
     /* The nodes' certificates tend to expire together, and closing their connections would stop the whole cluster. */
@@ -317,6 +336,11 @@ const char *tls_why(const struct tls *t)
     return t->why;
 }
 
+enum tls_failure tls_failure_of(const struct tls *t)
+{
+    return t->failure == TLS_FAILURE_NONE && !t->ready ? TLS_FAILURE_HANDSHAKE : t->failure;
+}
+
 const char *tls_claimed_name(const struct tls *t)
 {
     return t->claimed_name;
@@ -330,5 +354,5 @@ int tls_secret(struct tls *t, uint8_t out[TLS_SECRET_BYTES])
                : KV_E_INVALID;
 }
 
-const struct tls_calls tls_calls = {tls_create, tls_destroy, tls_receive, tls_send,     tls_end,
-                                    tls_ready,  tls_peer,    tls_why,     tls_keys_free};
+const struct tls_calls tls_calls = {tls_create, tls_destroy, tls_receive, tls_send,       tls_end,
+                                    tls_ready,  tls_peer,    tls_why,     tls_failure_of, tls_keys_free};

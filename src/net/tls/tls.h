@@ -12,6 +12,7 @@
 #define TLS_TLS_H
 
 #include "base/buf.h"
+#include "base/tls_failure.h"
 #include "net/tls/identity.h"
 #include "net/tls/revocation.h"
 
@@ -61,6 +62,8 @@ void tls_end(struct tls *t, struct buf *out);
 bool tls_ready(const struct tls *t);
 const struct identity *tls_peer(const struct tls *t); /* then: who it is */
 const char *tls_why(const struct tls *t);
+/* Why a connection that has ended has failed, for programs. */
+enum tls_failure tls_failure_of(const struct tls *t);
 /* For the log only: the common name that the peer presented, even if its certificate was refused. */
 const char *tls_claimed_name(const struct tls *t);
 
@@ -77,6 +80,7 @@ struct tls_calls {
     bool (*ready)(const struct tls *t);
     const struct identity *(*peer)(const struct tls *t);
     const char *(*why)(const struct tls *t);
+    enum tls_failure (*failure)(const struct tls *t);
     void (*keys_free)(struct tls_keys *k);
 };
 extern const struct tls_calls tls_calls;

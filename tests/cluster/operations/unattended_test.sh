@@ -30,6 +30,7 @@ await 30 expire_in 3
 soon_exits "health fails when the certificate has expired" 5 '^n3 has an expired TLS certificate' kvcli health
 exits "it says how to renew" 5 'next: Renew the certificate of n3' kvcli health
 exits "also if it reaches only that node" 7 'it is now [0-9T:-]+Z.*next: .*renew' kvcli health --via "$(addr_of 3)"
+exits "scripts get a code for that" 7 $'^error\tpeer_expired\t' kvcli status --records --via "$(addr_of 3)"
 run cluster status
 matches "and so does status" 'next: Renew the certificate of n3' "$out"
 equals "which does not advise deleting the cluster" '' "$(grep 'No member answers' <<<"$out")"

@@ -5,10 +5,12 @@
 #include "report/datacenters.h"
 #include "report/health.h"
 #include "app/human.h"
+#include "app/keys.h"
 #include "cmd/kvcli/admin/activity.h"
 #include "cmd/kvcli/kvcli.h"
 #include "cmd/kvcli/data/replica_versions.h"
 #include "cmd/kvcli/admin/replication.h"
+#include "cmd/kvcli/admin/status_records.h"
 
 /* A callback's answer on its way to the command: printed there and then, since it is borrowed. */
 struct view {
@@ -82,11 +84,26 @@ static void print_status(const struct kv_status *s)
     if (datacenters_are_named(s->datacenters))
         replication_print(s->datacenters);
     print_change(s);
+}
+
+static void print_problems(const struct kv_status *s)
+{
     struct buf problems = {0};
     health_problem_lines(s, &problems);
     if (problems.len)
         printf("%.*s", (int)problems.len, (const char *)problems.data);
     buf_deinit(&problems);
+}
+
+static void print_member_rows(const struct kv_status *s, const char *lead)
+{
+    for (uint32_t i = 0; i < s->count; i++) {
+        const struct kv_member *m = &s->members[i];
+        printf("%s%s\t%u\t%s\t%s\t%s\t%s\t%u\t%.4f\t%u\t%u\t%" PRIu64, lead, m->name, m->id, m->address,
+               m->zone, state_word(m->state), ring_word(m), m->partitions, m->share, m->partitions_done,
+               m->partitions_total, m->moved_bytes);
+        end_row(s->datacenters, i, true);
+    }
 }
 
 static void on_status(const struct kv_status *s, void *arg)
@@ -97,16 +114,25 @@ static void on_status(const struct kv_status *s, void *arg)
     } else if (v->cli->json) {
         json_print(json_status(s));
     } else if (v->cli->given & OPT_TSV) {
-        for (uint32_t i = 0; i < s->count; i++) {
-            const struct kv_member *m = &s->members[i];
-            printf("%s\t%u\t%s\t%s\t%s\t%s\t%u\t%.4f\t%u\t%u\t%" PRIu64, m->name, m->id, m->address, m->zone,
-                   state_word(m->state), ring_word(m), m->partitions, m->share, m->partitions_done,
-                   m->partitions_total, m->moved_bytes);
-            end_row(s->datacenters, i, true);
-        }
+        print_member_rows(s, "");
     } else {
         print_status(s);
+        if (!(v->cli->given & OPT_BRIEF))
+            print_problems(s);
     }
+}
+
+static void on_status_records(const struct kv_status *s, void *arg)
+{
+    struct view *v = arg;
+    if (s->status != KV_OK) {
+        status_records_print_error(status_records_error_code(s), s->message);
+        v->exit = cli_fail_status(v->cli, s->status, s->message);
+        return;
+    }
+    status_records_print_cluster(s);
+    print_member_rows(s, "member\t");
+    status_records_print_changes(s);
 }
 
 static void on_ring(const struct kv_ring *r, void *arg)
@@ -217,8 +243,28 @@ static int finish(struct view *v, struct kv *kv, int rc)
     return v->exit;
 }
 
+static int status_as_records(struct cli *cli)
+{
+    if (cli->json || cli->given & OPT_TSV)
+        return cli_usage(cli, "status --records does not take --json or --tsv");
+    struct view v = {.cli = cli};
+    struct kv *kv = cli_kv(cli);
+    struct kv_request request = cli_request(cli);
+    if (!kv) {
+        status_records_print_error(keys_unusable() ? "credentials_unusable" : kv_error_word(KV_E_INVALID),
+                                   kv_reason());
+        return EXIT_USAGE;
+    }
+    int rc = kv_status(kv, &request, on_status_records, &v);
+    if (rc != KV_OK)
+        status_records_print_error(kv_error_word(rc), kv_reason());
+    return finish(&v, kv, rc);
+}
+
 int cmd_status(struct cli *cli)
 {
+    if (cli->given & OPT_RECORDS)
+        return status_as_records(cli);
     struct view v = {.cli = cli};
     struct kv *kv = cli_kv(cli);
     struct kv_request request = cli_request(cli);

@@ -21,8 +21,7 @@ int no_status_fail(struct no_status *failure, const struct cli *cli, const struc
     const struct client_cause *cause = client_cause_of(s);
     if (s->status == KV_E_NO_NODE)
         failure->cause = cause->kind == CAUSE_NO_LOCAL_NODE ? NO_STATUS_NO_LOCAL_NODE : NO_STATUS_NO_NODE;
-    /* libkv passes on only the sentence of the TLS layer. */
-    if (s->status == KV_E_NO_NODE && strstr(s->message, "certificate has expired"))
+    if (cause->tls == TLS_FAILURE_PEER_EXPIRED)
         failure->cause = NO_STATUS_EXPIRED;
     if (cause->kind == CAUSE_HUB_UNREACHABLE)
         failure->cause = NO_STATUS_NO_HUB;
