@@ -22,11 +22,9 @@ ends_with() { # TEXT ENDING COMMAND...
 ends_with "a running member's name is taken" ' code=name_taken' blank --join "$PLAIN" --no-replace
 must cluster stop 3
 ends_with "so is a stopped member's, also in JSON" ',"code":"name_taken"}' blank --join "$PLAIN" --no-replace --log-format json
-ends_with "a founder without its data has another code" ' code=data_missing' \
-    blank --initial "n1=$PLAIN,n2=$(addr_of 2),n3=$(spare_address 1)"
 ends_with "a failure to start has its status as the code" ' code=busy' \
     kvd --name n1 --data "$DIR/n1/data" --listen "$(spare_address 1)" --join "$PLAIN"
-ends_with "unusable credentials have their own" ' code=credentials_unusable' blank --join "$PLAIN" --tls-dir "$TMP/absent"
+ends_with "unusable credentials have a code of their own" ' code=credentials_unusable' blank --join "$PLAIN" --tls-dir "$TMP/absent"
 must cluster start 3
 
 # ---- the records ----
@@ -52,6 +50,7 @@ brief_omits_problems() {
 }
 soon "--brief omits the problems, and keeps the ring changes" 30 brief_omits_problems
 must cluster resume 2
+kill "${JOBS[@]}"
 
 fails_with "a closed port has no TLS code" 7 no_node -n "$(spare_address 3)"
 KV_CLUSTER=other fails_with "another failure has its status as the code" 6 wrong_cluster

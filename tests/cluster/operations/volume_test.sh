@@ -33,7 +33,7 @@ equals "the replacement inherits only what its settings leave open" 'zone:rack1 
 must kvcli del deleted
 
 cp -a --sparse=always "$TMP/disk" "$TMP/elsewhere"
-exits "a machine that another machine has replaced stays out" 1 'out of the ring' \
+exits "a machine that another machine has replaced stays out" 1 'out of the ring.* code=removed' \
     n3_on "$TMP/elsewhere" "127.0.0.1:$(($(http_port 1) + 50))"
 check "and its directory is marked" test -e "$TMP/elsewhere/DEPARTED"
 
@@ -81,7 +81,7 @@ must within 60 has_id 9
 
 must kvcli replication set 1
 must cluster stop 3
-exits "--join does not discard the only replica" 1 "Is the volume mounted\? If the data is lost, run 'kvcli node remove n3'" \
+exits "--join does not discard the only replica" 1 "Is the volume mounted\? If the data is lost, run 'kvcli node remove n3'.* code=data_missing" \
     n3_on "$TMP/mountpoint" "$(addr_of 3)"
 must cluster start 3
 soon_exits "which returns with the volume" 0 '^200 equal' kvcli check "$TMP/items.tsv"

@@ -191,6 +191,7 @@ static void leaves_as_a_hub_without_its_store(struct bench *b)
     const struct effect *e = effect(b, EF_EXIT);
     assert_non_null(e);
     assert_int_equal(e->exit.status, KV_E_NOT_MEMBER);
+    assert_string_equal(e->exit.code, "hub_data_missing");
     assert_non_null(strstr(e->exit.text, "this node is the hub"));
     bench_destroy(b);
 }

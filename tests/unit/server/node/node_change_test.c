@@ -521,6 +521,7 @@ static void a_stale_store_is_not_heard_either(void **state)
     m.refused = (struct msg_refused){.status = KV_E_STALE_STORE, .text = "older"};
     say(&b, to_peer(3), &m);
     assert_int_equal(effect(&b, EF_EXIT)->exit.status, KV_E_STALE_STORE);
+    assert_string_equal(effect(&b, EF_EXIT)->exit.code, "stale_store");
     bench_destroy(&b);
 }
 

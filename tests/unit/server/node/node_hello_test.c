@@ -233,6 +233,7 @@ static void a_duplicate_leaves(void **state)
     m.cluster ^= 1;
     say(&b, to_peer(3), &m);
     assert_int_equal(effect(&b, EF_EXIT)->exit.status, KV_E_DUPLICATE_ID);
+    assert_string_equal(effect(&b, EF_EXIT)->exit.code, "duplicate_id");
     bench_destroy(&b);
 }
 
