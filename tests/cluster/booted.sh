@@ -84,11 +84,11 @@ systemctl mask console-getty.service getty.target apt-daily.timer apt-daily-upgr
 useradd --create-home --shell /bin/bash --gid operator operator
 echo 'operator ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/operator
 echo "* $(cat /etc/ssh/ssh_host_ed25519_key.pub)" >/etc/ssh/ssh_known_hosts
-install -d -m 700 /root/.ssh
-ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
-cp /root/.ssh/{id_ed25519.pub,authorized_keys}
-cp -a /root/.ssh /home/operator/
-chown -R operator: /home/operator
+install -d -m 700 ~root/.ssh
+ssh-keygen -q -t ed25519 -N '' -f ~root/.ssh/id_ed25519
+cp ~root/.ssh/{id_ed25519.pub,authorized_keys}
+cp -a ~root/.ssh ~operator/
+chown -R operator: ~operator
 SCRIPT
 }
 
@@ -177,16 +177,16 @@ init_of() {
     return 1
 }
 
-# log_in I USER HOME LINE
+# log_in I USER LINE
 log_in() (
     pid=$(init_of "$1") && echo $BASHPID >"$(init_cgroup "$1")/cgroup.procs" || exit 255
     umask 022
-    exec nsenter --all --root --wd --target "$pid" setpriv --reuid "$2" --regid "$2" --init-groups \
-        env -i -C "$3" HOME="$3" USER="$2" LOGNAME="$2" SHELL=/bin/bash LANG=C.UTF-8 /bin/bash -lc "$4"
+    exec nsenter --all --root --wd --target "$pid" setpriv --reuid "$2" --regid "$2" --init-groups --reset-env \
+        env -u TERM LANG=C.UTF-8 sh -c 'cd && exec bash -lc "$0"' "$3"
 )
 
-as_user() { log_in "$1" operator /home/operator "$2"; }
-as_root() { log_in "$1" root /root "$2"; }
+as_user() { log_in "$1" operator "$2"; }
+as_root() { log_in "$1" root "$2"; }
 copy_in() { as_user "$1" "install -D -m $(stat -Lc %a "$2") <(cat) $(printf %q "${3:-${2##*/}}")" <"$2"; }
 
 install_package() {
@@ -197,7 +197,7 @@ install_package() {
 # ---- power ----
 
 runs_commands() { as_root "$1" 'systemctl is-active basic.target' </dev/null || { cat "$SYSTEMS/$1/log"; false; }; }
-has_started() { as_root "$1" '[[ $(systemctl is-system-running) = @(running|degraded) ]] || ! systemctl list-jobs' </dev/null; }
+has_started() { as_root "$1" '[[ $(systemctl is-system-running) = @(running|degraded) ]] || { systemctl list-jobs; false; }' </dev/null; }
 has_other_init() { local pid; pid=$(init_of "$1") && [ "$pid" != "$2" ]; }
 
 power_on() {
@@ -286,7 +286,7 @@ tear_down() {
     local i
     for i in {1..9}; do
         [ "$FAILED" = 0 ] || is_off "$i" ||
-            note "$(as_root "$i" "journalctl -q -n 200 -u 'gureum*' | grep -v level=info | tail -n 15" </dev/null)"
+            note "$(as_root "$i" "journalctl -q -n 200 -u 'gureum*' 2>&1 | grep -v level=info | tail -n 15" </dev/null)"
     done
     discard_all_systems
 }
