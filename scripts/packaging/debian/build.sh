@@ -38,7 +38,7 @@ for package in gureum libkv0 libkv-dev; do
     for file in "$HERE/$package".*; do
         [ -e "$file" ] || continue
         case $file in
-        *.postinst | *.prerm) install -m 755 "$file" "$package/DEBIAN/${file##*.}" ;;
+        *.postinst | *.prerm | *.postrm) install -m 755 "$file" "$package/DEBIAN/${file##*.}" ;;
         *) install -m 644 "$file" "$package/DEBIAN/${file##*.}" ;;
         esac
     done
