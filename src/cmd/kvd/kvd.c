@@ -9,6 +9,7 @@
 
 #include "app/events.h"
 #include "app/output.h"
+#include "app/readiness.h"
 #include "cmd/kvd/anew.h"
 #include "cmd/kvd/options.h"
 #include "app/version.h"
@@ -258,6 +259,24 @@ static int load_keys(const struct kvd_options *o, const struct log *log, struct 
     return rc;
 }
 
+static void ignore_signal(uv_signal_t *watcher, int number)
+{
+    (void)watcher;
+    (void)number;
+}
+
+/* libuv restores a signal's default action when its last watcher closes. A reload would then kill a node that is closing its
+ * store in order to restart itself, so one watcher stays open for good. */
+static void run_loop(uv_loop_t *loop)
+{
+    static uv_signal_t hangup;
+    uv_signal_init(loop, &hangup);
+    uv_signal_start(&hangup, ignore_signal, SIGHUP);
+    uv_unref((uv_handle_t *)&hangup);
+    uv_run(loop, UV_RUN_DEFAULT);
+    signal(SIGHUP, SIG_IGN); /* Unlike a handler, this survives execv. */
+}
+
 static int serve(const struct kvd_options *o, const struct boot *boot, const struct addr *addr,
                  const struct log *log, const struct file_budget *files, struct store *store,
                  struct node *node)
@@ -300,11 +319,12 @@ static int serve(const struct kvd_options *o, const struct boot *boot, const str
         log_line(log, LOG_WARN,
                  "event=open text=\"anyone who can reach this address can read, write and join without a TLS "
                  "certificate\"");
-    uv_run(loop, UV_RUN_DEFAULT);
+    if (!shell.ended) /* The stored ring may already show that this node cannot serve. */
+        readiness_report();
+    run_loop(loop);
     int status = shell.exit_status;
     shell_deinit(&shell);
     tls_keys_free(options.keys);
-    uv_loop_close(loop);
     log_line(log, LOG_INFO, "event=stopped status=%d", status);
     return status;
 }
@@ -474,11 +494,12 @@ out:
 int main(int argc, char **argv)
 {
     static struct kvd_options options; /* the founders' table is large */
+    signal(SIGHUP, SIG_IGN);           /* A reload may come before the shell handles it. */
     (void)prctl(PR_SET_NAME, "kvd");   /* A process that has restarted itself would be named "exe". */
     output_guard("kvd", 1);
+    readiness_begin();
     kvd_options_parse(argc, argv, &options);
     signal(SIGPIPE, SIG_IGN);
-    signal(SIGHUP, SIG_IGN); /* until the shell handles it: opening a large store takes time */
     setenv("UV_THREADPOOL_SIZE", READING_THREADS, 0);
     fit_pages_to_memory(options.memory_mib);
     if (options.batch_scheduling)

@@ -13,6 +13,7 @@
 #include "app/events.h"
 #include "app/keys.h"
 #include "app/output.h"
+#include "app/readiness.h"
 #include "app/stop.h"
 #include "kv_keys.h"
 #include "net/tls/tls.h"
@@ -155,6 +156,7 @@ static int run(const struct dns_options *o, struct dns_access *access)
     if (lab_open(s, &lab) != KV_OK || source_open(s, &source) != KV_OK ||
         stop_watch(&stop, s->loop, on_stop, s) != 0)
         return 1;
+    readiness_report();
     uv_run(s->loop, UV_RUN_DEFAULT);
     stop_unwatch(&stop);
     close_all(s, &doors, source, lab);
@@ -166,10 +168,11 @@ int main(int argc, char **argv)
 {
     static struct dns_options options; /* what it points to lasts as long as the program */
     static struct dns_access access;
+    signal(SIGHUP, SIG_IGN); /* A reload may come before the handler is installed. */
     output_guard("kvdns", 1);
+    readiness_begin();
     dns_options_parse(argc, argv, &options, &access);
     signal(SIGPIPE, SIG_IGN);
-    signal(SIGHUP, SIG_IGN); /* until its handler is installed */
     descriptors_raise_limit();
     stop_hold();
     return run(&options, &access);

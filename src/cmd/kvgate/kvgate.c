@@ -9,6 +9,7 @@
 #include "app/events.h"
 #include "app/keys.h"
 #include "app/output.h"
+#include "app/readiness.h"
 #include "app/stop.h"
 #include "gate/http/http.h"
 #include "cmd/kvgate/options.h"
@@ -215,6 +216,7 @@ static int run(const struct gate_options *o)
         log_line(
             &g->log, LOG_WARN,
             "event=open text=\"authentication is off: anyone who can reach the gateway can read and write\"");
+    readiness_report();
     uv_run(g->loop, UV_RUN_DEFAULT);
     close_all(g, &closing);
     access_destroy(g);
@@ -227,10 +229,12 @@ int main(int argc, char **argv)
     static struct gate_options options; /* what it points to lasts as long as the program */
     if (script_worker_requested(argc, argv))
         script_worker_main(argv);
+    signal(SIGHUP, SIG_IGN); /* A reload may come before the handler is installed. */
     output_guard("kvgate", 1);
+    readiness_begin();
+    (void)unsetenv("NOTIFY_SOCKET"); /* Child processes must not report for the gateway. */
     gate_options_parse(argc, argv, &options);
     signal(SIGPIPE, SIG_IGN);
-    signal(SIGHUP, SIG_IGN); /* until its handler is installed */
     descriptors_raise_limit();
     stop_hold();
     return run(&options);
