@@ -25,6 +25,7 @@ Each part except the rehearsal takes less than an hour on two cores.
   browser     the web pages, the playground, the assignments' editor and the manual's site
   course      the exercises, the assignments and every page of the manual
   container   the container image, the systemd units, Compose and Kubernetes
+  systemd     the package and its units on systems that boot with systemd: late volumes, upgrades and removal; this part needs root
   debian      the README's commands in a minimal Debian 13 and sid, with and without root, and grading in Debian 11;
               this part needs root
   rocksdb     every kind of damage to every file of a store, and with RocksDB 11 also the unit tests and the cluster tests
@@ -57,13 +58,14 @@ declare -A CLUSTER_TESTS=(
     [browser]='page|playground|editor|site'
     [course]='labs*|assignment*|grader*|readme|gate_page|kvsim_explain'
     [container]=container
+    [systemd]='systemd*'
     [debian]=debian
     [rocksdb]=rocksdb
     [sanitizers]=tsan
 )
 STORAGE='smoke|kill|all_killed|power|damage|bad_disk|accidents|table|space|full_disk|full_delete|released_data|rocksdb'
 SANITIZED='cli*|redis|redis_generated|redis_paged|replication|keys|http_values|large'
-PARTS=(data gateways hosts rehearsal queues pages libraries upgrades benchmarks packaging browser course container debian rocksdb cluster sanitizers checks fuzz spec fresh)
+PARTS=(data gateways hosts rehearsal queues pages libraries upgrades benchmarks packaging browser course container systemd debian rocksdb cluster sanitizers checks fuzz spec fresh)
 for script in tests/sim/*_test.sh; do PARTS+=("sim-$(basename "$script" _test.sh)"); done
 
 build() { env -u MAKEFLAGS -u MAKELEVEL make -s -j"$(nproc)" BUILD="$BUILD" "$@"; }
@@ -75,6 +77,7 @@ install_for() { # PART
     case $1 in
     sim-* | spec | fresh) scripts/deps.sh; return ;;
     debian) scripts/deps.sh && scripts/deps.sh --debootstrap; return ;;
+    systemd) scripts/deps.sh --test && scripts/deps.sh --systemd; return ;;
     rocksdb) scripts/deps.sh --test && scripts/deps.sh --rocksdb; return ;;
     gateways | queues | pages) groups=(web queues) ;;
     libraries) groups=(web applications) ;;
