@@ -24,7 +24,7 @@ Each part except the rehearsal takes less than an hour on two cores.
   packaging   the Makefile, `make install`, the Debian packages and the Kubernetes objects
   browser     the web pages, the playground, the assignments' editor and the manual's site
   course      the exercises, the assignments and every page of the manual
-  container   the container image, the systemd units, Compose and Kubernetes
+  container   the container image, Compose and Kubernetes
   systemd     the package and its units on systems that boot with systemd: late volumes, upgrades and removal; this part needs root
   debian      the README's commands in a minimal Debian 13 and sid, with and without root, and grading in Debian 11;
               this part needs root

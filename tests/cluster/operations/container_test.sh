@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The image of scripts/Containerfile: it is built, five nodes run from it with 256 MiB each and more data than that, and
-# `gureum up` starts a cluster inside one container. Then the systemd units and the Compose and Kubernetes files are started.
+# `gureum up` starts a cluster inside one container. Then the Compose and Kubernetes files are started.
 # No registry is asked: the base is made from Debian's packages.
 # modes: none
 # long
@@ -102,8 +102,6 @@ exits "its user starts a cluster without installing anything" 0 'hello, cloud' \
     'cd && cp -r /clone/{Makefile,include,proto,scripts,src} . && scripts/deps.sh --test --teaching && scripts/cluster.sh up --timeout 120 &&
     eval "$(scripts/cluster.sh env)" && kvcli --timeout 20000 put a "hello, cloud" && kvcli --timeout 20000 get a'
 
-# shellcheck source=../../deploy/systemd.sh
-. "$TOP/tests/deploy/systemd.sh"
 # shellcheck source=../../deploy/started.sh
 . "$TOP/tests/deploy/started.sh"
 

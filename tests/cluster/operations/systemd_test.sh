@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The package and its units on three systems with a real systemd, set up as in systemd.md with the previous release and then
-# upgraded: readiness, reloads, late volumes, and the removal of the package. System 4 is the workstation.
+# upgraded: readiness, reloads, the sandbox, late volumes, and the removal of the package. System 4 is the workstation.
 #
 #   KV_SYSTEMD_UPGRADE=no   keeps the previous release, to show which cases guard a fix
 #
@@ -42,11 +42,15 @@ set_up() {
         must as_root "$i" "cat >/etc/gureum/gw$i.conf" < <(block_with "$PAGE" 'redis = ' | sed "s/2\.1:/2.@:/; s/2\.$i:/2.1:/; s/2\.@:/2.$i:/")
         must as_root "$i" "systemctl enable --now gureum@n$i gureum-gate@gw$i"
     done
-    must workstation 'gureum certs client names --role write --prefix dns/ --dir certs; scp -rp certs/names root@kv1:/etc/gureum/keys/'
+    must workstation 'gureum certs client names --role write --prefix dns/ --dir certs
+        umask 077
+        echo "key acme { algorithm hmac-sha256; secret \"$(openssl rand -base64 32)\"; };" >certs/names/tsig.keys
+        scp -rp certs/names root@kv1:/etc/gureum/keys/'
     must as_root 1 'cat >/etc/gureum/names.conf && systemctl enable --now gureum-dns@names' <<'TEXT'
 listen = 192.0.2.1:53
 nodes = "kv2:7600,kv3:7600"
 tls_dir = ${CREDENTIALS_DIRECTORY}
+update_keys = ${CREDENTIALS_DIRECTORY}/tsig.keys
 TEXT
     await 60 is_healthy
     write_key first
@@ -84,6 +88,37 @@ test_restart_and_reload() {
             systemctl restart $unit && pid=\$(systemctl show --value -p MainPID $unit) && systemctl reload $unit && kill -0 \$pid || exit; done"
         must as_root 1 "systemctl start $unit"
     done
+}
+
+test_sandbox() {
+    must workstation 'kvcli dns zone add example.lab'
+    soon "the DNS server accepts a signed update on port 53" 30 workstation 'printf "%s\n" "server 192.0.2.1" "zone example.lab" \
+        "add www.example.lab 60 A 192.0.2.7" send | nsupdate -k certs/names/tsig.keys'
+    soon_exits "a Lua script runs in the gateway's sandbox" 0 '^value-first$' gateway "eval 'return redis.call(\"get\", KEYS[1])' 1 first"
+    equals "its worker does not know systemd's socket" 0 "$(as_root 1 'grep -zc NOTIFY_SOCKET "/proc/$(pgrep -n -x kvgate-lua)/environ"')"
+    equals "without memory, the kernel ends that worker first, and the unit goes on" '1000 continue' \
+        "$(as_root 1 'cat "/proc/$(pgrep -n -x kvgate-lua)/oom_score_adj"') $(property 1 gureum-gate@gw1 OOMPolicy)"
+    must as_root 1 'systemctl kill -s KILL gureum@n1'
+    soon_exits "a killed node is restarted" 0 '^1 active$' eval 'echo "$(property 1 gureum@n1 NRestarts) $(is_active 1 gureum@n1)"'
+}
+
+test_credentials() {
+    local before drop_in=/run/systemd/system/gureum-gate@.service.d
+    before=$(main_pids)
+    must as_root 1 'cp -p /etc/gureum/keys/users /srv/old-users'
+    must workstation 'gureum certs user new --role read --dir certs <<<word; scp -p certs/users root@kv1:/etc/gureum/keys/'
+    must as_root 1 'systemctl reload gureum-gate@gw1'
+    soon_exits "a reload applies a new password" 0 '^value-first$' workstation 'curl -fsS --cacert certs/authority.pem -u new:word https://192.0.2.1:8080/kv/first'
+    must as_root 1 "mkdir $drop_in && cat >$drop_in/stale.conf && echo >>/etc/gureum/keys/users && systemctl daemon-reload" \
+        <<<$'[Service]\nLoadCredential=users:/srv/old-users'
+    exits "a reload fails if a copy stays out of date" 1 '' as_root 1 'systemctl reload gureum-gate@gw1'
+    soon "the journal names the remedy" 30 as_root 1 'journalctl | grep "users has changed.*restart gureum-gate@gw1"'
+    equals "the services have kept running" "$before" "$(main_pids)"
+
+    must as_root 1 "rm -r $drop_in && systemctl daemon-reload && mv /etc/gureum/crl.pem . && systemctl restart gureum-dns@names"
+    soon "a service reports a missing revocation list" 30 journal_has 1 gureum-dns@names event=crl_missing
+    exits "with require_crl, its start fails" 1 failed as_root 1 'systemctl restart gureum@n1'
+    must as_root 1 'mv crl.pem /etc/gureum/ && systemctl restart gureum@n1'
 }
 
 test_misspelt_setting() {
@@ -152,11 +187,13 @@ test_start_without_peers() {
             "$(is_active 1 "$unit") $(property 1 "$unit" NRestarts)"
     done
     check "all ports listen" as_user 1 'for port in 7600 6379 8080 53; do exec 3<>/dev/tcp/192.0.2.1/$port || exit; done'
+    must as_root 1 'cd /etc/gureum && printf "%s\n" "name = joiner" "listen = 127.0.0.1:7701" "join = kv2:7700" >joiner.conf &&
+        printf "%s\n" "name = founder" "listen = 127.0.0.1:7702" "initial = \"founder=127.0.0.1:7702,b=kv2:7700,c=kv3:7700\"" >founder.conf'
+    check "so are new nodes that wait to join and to found a cluster" as_root 1 'systemctl start gureum@{joiner,founder} &&
+        exec 3<>/dev/tcp/127.0.0.1/7701 4<>/dev/tcp/127.0.0.1/7702 && systemctl stop gureum@{joiner,founder}'
     must as_root 1 'printf "192.0.2.%s kv%s\n" 2 2 3 3 >>/etc/hosts'
     power_on 2 3
     soon_exits "the gateway serves once the peers are back" 0 '^value-first$' gateway 'get first'
-    exits "a script worker runs" 0 '^7$' gateway 'eval "return 7" 0'
-    equals "and does not know systemd's socket" 0 "$(as_root 1 'grep -zc NOTIFY_SOCKET "/proc/$(pgrep -n -x kvgate-lua)/environ"')"
 }
 
 test_removal() {
@@ -191,6 +228,8 @@ test_removal() {
 set_up
 [ "${KV_SYSTEMD_UPGRADE:-}" = no ] || test_upgrade
 test_restart_and_reload
+test_sandbox
+test_credentials
 test_misspelt_setting
 test_slow_store
 test_late_volumes
