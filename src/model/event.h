@@ -69,6 +69,8 @@ struct page_entry {
     struct row row;
     struct stamp hint;
     bool unreadable;
+    bool
+        in_gap; /* The row is unreadable only until other replicas have filled its gap; no read has failed. */
 };
 
 struct census;

@@ -72,7 +72,8 @@ static void read_hints(const struct sim_store *st, const struct effect *e, uint3
         entries[out->page.count++] = (struct page_entry){.key = hint->at.key,
                                                          .row = row ? row_ref(row) : row_absent(),
                                                          .hint = hint->stamp,
-                                                         .unreadable = unreadable};
+                                                         .unreadable = unreadable,
+                                                         .in_gap = unreadable};
         out->page.next = record_cursor(hint);
     }
     out->page.done = i == st->hints.count || st->hints.records[i].at.member != e->hints.member;

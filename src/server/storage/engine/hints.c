@@ -100,6 +100,7 @@ static int page_take(struct hint_page *p, const struct walk *w, struct arena *ar
         return KV_E_NO_MEMORY;
     int status = engine_get_row(w->store, entry->key, w->store->read_any, false, &entry->row);
     entry->unreadable = status == KV_E_CORRUPT || status == KV_E_IO;
+    entry->in_gap = entry->unreadable && gaps_has(&w->store->gaps, at.token);
     if (entry->unreadable)
         entry->row = row_absent();
     else if (status != KV_OK)

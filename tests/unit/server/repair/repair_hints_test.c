@@ -340,6 +340,28 @@ static void a_store_that_fails_is_asked_again(void **state)
     world_destroy(w);
 }
 
+/* A start from a snapshot opens a gap over all rows, although the disk is intact. */
+static void a_row_in_a_gap_waits_without_an_error(void **state)
+{
+    struct world *w = world_create();
+    world_fill(w, 10, 10, 3);
+    w->items[7].damaged = w->items[7].in_gap = true;
+    world_peer(w, 3, true);
+    world_tick(w);
+    for (world_serve(w); hints_deadline_us(w->hints) != UINT64_MAX; world_serve(w))
+        world_wait(w);
+    assert_int_equal(world_hints_left(w, 3), 1);
+    assert_int_equal(hints_unreadable(w->hints), 0);
+    assert_int_equal(w->log_lines, 0);
+
+    w->items[7].damaged = w->items[7].in_gap = false;
+    hints_mended(w->hints, w->now);
+    world_tick(w);
+    world_serve(w);
+    world_nothing_waits(w, 3);
+    world_destroy(w);
+}
+
 /* The others go. Its hint stays, for no home is known to have the row; and it is not tried without end. */
 static void a_row_that_cannot_be_read_is_left_behind(void **state)
 {
@@ -530,6 +552,7 @@ int main(void)
         cmocka_unit_test(what_the_store_holds_at_start_is_counted),
         cmocka_unit_test(a_store_that_fails_is_asked_again),
         cmocka_unit_test(a_row_that_cannot_be_read_is_left_behind),
+        cmocka_unit_test(a_row_in_a_gap_waits_without_an_error),
         cmocka_unit_test(a_row_that_has_changed_is_sent_again),
         cmocka_unit_test(strange_answers_are_ignored),
         cmocka_unit_test(random_runs),

@@ -176,8 +176,8 @@ void world_page(struct world *w, int status)
             e.page.done = false;
             break;
         }
-        entries[e.page.count++] =
-            (struct page_entry){bytes_str(it->text), it->damaged ? row_absent() : it->row, hint, it->damaged};
+        entries[e.page.count++] = (struct page_entry){
+            bytes_str(it->text), it->damaged ? row_absent() : it->row, hint, it->damaged, it->in_gap};
         e.page.next = (struct cursor){it->token, bytes_str(it->text)};
         bytes += item_weight(it);
     }

@@ -19,7 +19,8 @@ struct item {
     char text[16];
     struct row row;
     struct stamp hints[MEMBERS + 2];
-    bool damaged;                   /* the row */
+    bool damaged; /* the row */
+    bool in_gap;
     uint32_t reached;               /* the members that were sent it and acknowledged, bit by id */
     uint32_t moved_to[MEMBERS + 2]; /* by member: the members that were sent a hint for it, as bits */
 };

@@ -67,7 +67,9 @@ static void hear_page(struct side *s, const struct event *e)
     for (uint32_t i = 0; i < e->page.count; i++) {
         const struct page_entry *entry = &e->page.entries[i];
         say(s, "%.*s hint %" PRIu64 "%s ", (int)entry->key.len, entry->key.data, entry->hint.hlc,
-            entry->unreadable ? " unreadable" : "");
+            entry->in_gap       ? " in a gap"
+            : entry->unreadable ? " unreadable"
+                                : "");
         say_row(s, &entry->row);
     }
     s->done = e->page.done;

@@ -187,6 +187,7 @@ static void a_damaged_block_holds_up_no_other_hints(void **state)
         assert_int_equal(store_hints(s, 2, after, 64, &arena, &entries, &count, &next, &done), KV_OK);
         for (uint32_t i = 0; i < count; i++) {
             assert_true(entries[i].unreadable == row_is_absent(&entries[i].row));
+            assert_false(entries[i].in_gap);
             assert_true(entries[i].hint.hlc > 0);
             unreadable += entries[i].unreadable;
             row_release(&entries[i].row);
@@ -198,6 +199,25 @@ static void a_damaged_block_holds_up_no_other_hints(void **state)
     assert_int_equal(seen, ROWS);
     assert_in_range(unreadable, 1, ROWS / 4);
     buf_deinit(&at);
+    arena_deinit(&arena);
+    store_close(s);
+}
+
+static void a_hint_tells_a_gap_from_damage(void **state)
+{
+    struct store *s = open_ok(*state);
+    hinted_rows(s);
+    assert_int_equal(store_doubt_all(s), KV_OK);
+
+    struct arena arena;
+    struct page_entry *entries;
+    struct cursor next;
+    uint32_t count;
+    bool done;
+    arena_init(&arena, 4 << 20);
+    assert_int_equal(store_hints(s, 2, (struct cursor){0}, 1, &arena, &entries, &count, &next, &done), KV_OK);
+    assert_int_equal(count, 1);
+    assert_true(entries[0].unreadable && entries[0].in_gap);
     arena_deinit(&arena);
     store_close(s);
 }
@@ -298,6 +318,7 @@ int main(int argc, char **argv)
         CASE(a_cold_block_is_left_to_a_reader_who_may_wait),
         CASE(a_damaged_block_is_reported),
         CASE(a_damaged_block_holds_up_no_other_hints),
+        CASE(a_hint_tells_a_gap_from_damage),
         CASE(a_missing_list_of_files_is_refused),
         CASE(a_missing_log_is_refused),
         CASE(a_lost_manifest_is_refused),
