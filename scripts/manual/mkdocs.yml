@@ -37,6 +37,7 @@ nav:
       - docs/operating/network.md
       - docs/operating/tls.md
       - docs/operating/monitoring.md
+      - docs/operating/tuning.md
       - docs/operating/scaling.md
       - docs/operating/datacenters.md
       - docs/operating/backup.md
