@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # A Gureum cluster on this machine: starts, stops, kills and shows its nodes. cluster/machine.sh has the commands for several machines.
-set -euo pipefail
+[ -n "${BASH_VERSION:-}" ] || exec bash "$0" "$@" # The user has typed `sh scripts/cluster.sh`.
+set -euo pipefail +o posix
 export LC_ALL=C.UTF-8 # In other locales, [a-z] also matches letters such as ö.
 
 TOP=$(readlink -f "${BASH_SOURCE[0]}")
@@ -34,7 +35,8 @@ Cluster:
                 eval "\$($ME env)"
 
 Several machines, with one node on each (host --help has the options):
-  host          start a cluster with TLS on this machine's network address
+  host          start a cluster with TLS on this machine's network address; with
+                --service, systemd runs the node and starts it at boot
   invite NAME=HOST...
                 write an invitation file for each further machine
   join FILE     join that cluster; status, env, down and up then work there
@@ -183,7 +185,7 @@ parse() {
         --no-wait) NO_WAIT=yes ;;
         --open) OPEN=yes ;;
         --local-quorum) LOCAL_QUORUM=yes GIVEN[local-quorum]=yes ;;
-        --trust-network) GIVEN[trust-network]=yes ;;
+        --trust-network | --service) GIVEN[${1#--}]=yes ;;
         --*=*) set_option "${1%%=*}" "${1#*=}" ;;
         -*) wrong "unknown option $1" ;;
         *) if [ -z "$COMMAND" ]; then COMMAND=$1; else ARGS+=("$1"); fi ;;
@@ -210,7 +212,7 @@ set_option() {
 }
 
 # line WORDS...: a command for this cluster, to be typed.
-line() { printf '%s%s' "$ME $*" "$(dir_option)"; }
+line() { if [ "$RUNNER" = service ]; then service_line "$@"; else printf '%s%s' "$ME $*" "$(dir_option)"; fi; }
 dir_option() { [ "$(readlink -f "$DIR")" = "$(readlink -f .cluster)" ] || printf ' --dir %q' "$DIR"; }
 
 # "2" or "n2" to 2; the node must be one of this cluster's.
@@ -342,6 +344,16 @@ observers() {
 . "$TOP/scripts/cluster/machine.sh"
 # shellcheck source-path=SCRIPTDIR source=cluster/machine-address.sh
 . "$TOP/scripts/cluster/machine-address.sh"
+# shellcheck source-path=SCRIPTDIR source=cluster/machine-config.sh
+. "$TOP/scripts/cluster/machine-config.sh"
+# shellcheck source-path=SCRIPTDIR source=cluster/machine-process.sh
+. "$TOP/scripts/cluster/machine-process.sh"
+# shellcheck source-path=SCRIPTDIR source=cluster/machine-service.sh
+. "$TOP/scripts/cluster/machine-service.sh"
+# shellcheck source-path=SCRIPTDIR source=cluster/machine-convert.sh
+. "$TOP/scripts/cluster/machine-convert.sh"
+# shellcheck source-path=SCRIPTDIR source=cluster/machine-invitation.sh
+. "$TOP/scripts/cluster/machine-invitation.sh"
 # shellcheck source-path=SCRIPTDIR source=cluster/machine-invite.sh
 . "$TOP/scripts/cluster/machine-invite.sh"
 # shellcheck source-path=SCRIPTDIR source=cluster/machine-join.sh
@@ -540,6 +552,7 @@ interrupted() {
     local remains="running nodes were not stopped"
     case $COMMAND in
     up) [ ! -f "$DIR/cluster.conf" ] || remains+=$'\n'"run '$(line up)' again to start the rest" ;;
+    convert) remains="repeat the command to finish the conversion" ;;
     host | join | leave) remains+=$'\n'"a ring change that has begun continues; '$(line status)' shows it" ;;
     add | remove) remains+=$'\n'"a ring change that has begun continues; '$(line status)' shows it$UNTOUCHED" ;;
     partition | heal) remains="some links may be cut; repeat the command, or run: $(line heal)" ;;
@@ -567,9 +580,12 @@ TYPED="$*"
 parse "$@"
 exec {ERRORS}>&2 # Ctrl-C may arrive while a function has redirected the standard error.
 trap interrupted INT
+[ "$COMMAND" != convert ] || wrong "unknown command 'convert'; to make this machine a service, run: $(conversion_line)"
+[ -z "$COMMAND" ] || choose_runner
+locate_machine
 check_machine_options
-if is_machine_command || [[ -n $COMMAND && -e $DIR/machine.conf ]]; then machine_main; exit; fi
-[[ $COMMAND/$FORCE != clean/yes || -e $DIR/cluster.conf ]] || { say "there is nothing to delete in $DIR"; exit; }
+if is_machine_command || [[ -n $COMMAND && (-e $RECORD || -n ${GIVEN[service]:-}) ]]; then machine_main; exit; fi
+[[ $COMMAND/$FORCE != clean/yes || -e $DIR/cluster.conf ]] || { say "there is nothing to delete in $DIR$(service_hint)"; exit; }
 [ -z "$DEAD" ] || [ "$COMMAND" = remove ] || wrong "--dead applies only to remove"
 [ -z "$FORCE" ] || [[ $COMMAND = remove || $COMMAND = centre ]] || wrong "--force applies only to remove and centre"
 [ -z "$SECURE" ] || [ "$COMMAND" = up ] || wrong "--secure applies only to up"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Keys for a cluster: an authority of its own, and certificates of nodes and clients. --help says how.
-set -euo pipefail
+[ -n "${BASH_VERSION:-}" ] || exec bash "$0" "$@" # The user has typed `sh scripts/keys.sh`.
+set -euo pipefail +o posix
 export LC_ALL=C.UTF-8 # In other locales, [a-z] also matches letters such as ö.
 ME=${KEYS_NAME:-$0}
 
@@ -241,7 +242,7 @@ subjectAltName=@names
 URI=$(quoted "$2")
 $names
 EOT
-    cp "$DIR/authority.pem" "$NEW/"
+    install -m 644 "$DIR/authority.pem" "$NEW/"
     mkdir -p "$to"
     lock
     record "$1"
@@ -299,6 +300,7 @@ init)
     [ ! -e "$DIR/authority.key" ] || die "a certificate authority already exists in $DIR"
     begin
     issue "Gureum authority $(date +%Y-%m-%d)" $((DAYS * 10)) -selfsign -keyfile "$NEW/key.pem" <<<$'basicConstraints=critical,CA:TRUE\nkeyUsage=critical,keyCertSign,cRLSign'
+    chmod 644 "$NEW/cert.pem" # The certificate is public, and programs of other users need copies of it.
     mv "$NEW/cert.pem" "$DIR/authority.pem"
     mv "$NEW/key.pem" "$DIR/authority.key"
     echo "created the certificate authority $DIR/authority.pem; keep $DIR/authority.key off the nodes"

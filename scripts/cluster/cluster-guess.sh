@@ -14,7 +14,7 @@ is_typo_of() {
 unknown_command() {
     local name problem="unknown command '$COMMAND'"
     if [ "${COMMAND,,}" = restart ]; then
-        [[ ${#ARGS[@]} -gt 0 && ! -e $DIR/machine.conf ]] || wrong "$problem; to restart, run: $(line down) && $(line up)"
+        [[ ${#ARGS[@]} -gt 0 && ! -e $RECORD ]] || wrong "$problem; to restart, run: $(line down) && $(line up)"
         wrong "$problem; to restart, run: $(line stop "${ARGS[@]}") && $(line start "${ARGS[@]}")"
     fi
     for name in "${COMMANDS[@]}"; do

@@ -37,13 +37,22 @@ send_signal() {
     kill "-$1" "$PID"
 } 2>/dev/null
 
+# A server would keep its caller's locks and pipes open for as long as it runs.
+close_descriptors() {
+    local fd
+    for fd in /proc/self/fd/*; do
+        fd=${fd##*/}
+        [ "$fd" -le 2 ] || exec {fd}>&-
+    done
+}
+
 # spawn FILE LOG COMMAND...: starts a process in a session of its own. Ctrl-C waits until the pid file is written, because no
 # later command could find the process without it.
 spawn() {
     local file=$1 log=$2 PID pending=''
     shift 2
     trap 'pending=yes' INT
-    setsid nohup "$@" >>"$log" 2>&1 </dev/null 8>&- 9>&- {ERRORS}>&- &
+    { close_descriptors && exec setsid nohup "$@"; } >>"$log" 2>&1 </dev/null &
     PID=$!
     ! find_state || echo "$BORN" >"$file.born"
     echo "$PID" >"$file"

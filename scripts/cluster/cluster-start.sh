@@ -28,12 +28,12 @@ no_cluster() {
     if [[ $COMMAND = clean || $COMMAND = down ]] && end_orphans; then exit 0; fi
     [ -z "$(scan_processes)" ] || die "the cluster in $DIR was deleted, but its processes are still running; stop them with: $(line clean)"
     # A line that deletes or gives up another cluster must not be offered for pasting.
-    [[ $COMMAND != @(clean|leave|revoke) ]] || die "no cluster in $DIR, so nothing was changed; --dir names another directory"
+    [[ $COMMAND != @(clean|leave|revoke) ]] || die "no cluster in $DIR, so nothing was changed; --dir names another directory$(service_hint)"
     [ -n "${GIVEN[dir]:-}" ] || found=$(running_clusters | head -n 3)
     [ -n "$found" ] || die "no cluster in $DIR; ${ADVISED:-start one with: $(line up)}"
     die "no cluster in $DIR, but one is running in another directory. To use it, run:"$'\n'"$(
         while read -r DIR; do echo "  $(line "$TYPED")"; done <<<"$found"
-    )"
+    )"$'\n'"Otherwise, ${ADVISED:-start a new one here with: $(line up --base-port auto)}"
 }
 
 # ---- starting ----

@@ -2,13 +2,16 @@
 # The part of cluster.sh that makes this machine the first member of a cluster, or a further one; sourced by it.
 
 # The command as the user of another machine types it.
-public_name() { if [ -n "$INSTALLED" ]; then echo gureum; else echo scripts/cluster.sh; fi; }
+public_name() {
+    if [ "$RUNNER" = service ]; then echo sudo gureum; elif [ -n "$INSTALLED" ]; then echo gureum; else echo scripts/cluster.sh; fi
+}
+public_join() { echo "$(public_name) join$([ "$RUNNER" != service ] || echo ' --service')"; }
 
 students_line() {
     local at=${HOST:-$(main_ip)}
     [ "$NODE_PORT" = "${DEFAULT_PORTS%%,*}" ] || at=$(with_port "$at" "$NODE_PORT")
     [[ $at != '['* ]] || at="'$at'"
-    echo "$(public_name) join --trust-network $at"
+    echo "$(public_join) --trust-network $at"
 }
 
 warn_of_exposure() {
@@ -28,35 +31,41 @@ choose_ports() { # DEFAULT
     split_ports "$PORTS" || wrong "--ports '$PORTS': expected three different ports for the node, Redis and HTTP, such as $DEFAULT_PORTS"
 }
 
-# Checks the tools, builds the programs, and takes the directory. Until machine.conf exists, a failure leaves nothing behind.
+# Checks the tools, builds the programs, and takes the directory. Until the machine's record exists, a failure leaves nothing behind.
 prepare_machine() {
     local why tool
-    [ ! -e "$DIR/cluster.conf" ] || die "$DIR holds a local cluster; delete it with '$(line clean)', or choose another directory with --dir"
-    if [ -e "$DIR/machine.conf" ]; then machine_load; else build; fi
+    [[ ! -e $DIR/cluster.conf || $RUNNER = service ]] || die "$DIR holds a local cluster; delete it with '$(line clean)', or choose another directory with --dir"
+    if [ -e "$RECORD" ]; then machine_load; else build; fi
     for tool in ip ${SECURE:+openssl}; do
         command -v "$tool" >/dev/null || die "the program $tool is missing; install the package ${tool/#ip/iproute2}"
     done
     [ -x "$BIN/kvgate" ] || die "there is no kvgate in $BIN"
     why=$(mkdir -p "$DIR" 2>&1) || die "${why#mkdir: }"
-    DIR=$(readlink -f "$DIR")
+    resolve_directory
     lock_machine
     SCRATCH=$(mktemp -d "$DIR/.new.XXXXXX")
     UNFINISHED=()
-    trap '[ -e "$DIR/machine.conf" ] || rm -rf "${UNFINISHED[@]}"; rm -rf "$SCRATCH"; rmdir "$DIR" 2>/dev/null || true' EXIT
+    trap '[ -e "$RECORD" ] || rm -rf "${UNFINISHED[@]}"; rm -rf "$SCRATCH"; [ "$RUNNER" = service ] || rmdir "$DIR" 2>/dev/null || true' EXIT
 }
 
 require_vacant() {
     local name
-    for name in data etc; do
-        [ ! -e "$DIR/$name" ] || die "$DIR/$name exists, but machine.conf is missing; move it away, or choose another directory with --dir"
-    done
+    if [ "$RUNNER" = service ]; then
+        require_vacant_service
+        mapfile -t UNFINISHED < <(own_service_files && for name in crl.pem authority.pem keys/users; do [ -e "$ETC/$name" ] || echo "$ETC/$name"; done)
+    else
+        for name in data etc; do
+            [ ! -e "$DIR/$name" ] || die "$DIR/$name exists, but machine.conf is missing; move it away, or choose another directory with --dir"
+        done
+        UNFINISHED=("$DIR/data" "$DIR/etc")
+    fi
     check_machine_ports "Stop that program, or choose other ports, as in: --ports $((NODE_PORT + 10)),$((REDIS_PORT + 10)),$((HTTP_PORT + 10))" \
         "$NODE_PORT" "$REDIS_PORT" "$HTTP_PORT"
-    UNFINISHED=("$DIR/data" "$DIR/etc")
 }
 
 # choose_host WANTED IP: IP is the address that leads to the cluster. If the two agree, HOST stays empty, and the node looks
 # its address up at every start, so that a new lease from DHCP needs no new configuration.
+# shellcheck disable=SC2034 # write_configuration reads ANY.
 choose_host() {
     HOST=${GIVEN[address]:-$1}
     [[ $HOST != "$2" || -n ${GIVEN[address]:-} ]] || HOST=
@@ -78,68 +87,10 @@ warn_of_other_address() {
 }
 
 # Only the warnings matter here, not the measured speed.
-check_machine_disk() { check_disk | sed '/^disk: /d'; }
-
-# ---- the configuration files ----
-
-# set_setting FILE NAME VALUE: keeps the lines that the user has added. An empty value deletes the setting.
-set_setting() {
-    local file=$DIR/etc/$1.conf
-    awk -v name="$2" -v line="${3:+$2 = \"$3\"}" '
-        $0 ~ "^[ \t]*" name "[ \t]*=" { if (line != "") print line; line = ""; next }
-        { print }
-        END { if (line != "") print line }' "$file" >"$file.new"
-    chmod 644 "$file.new"
-    mv "$file.new" "$file"
-}
-
-write_addresses() {
-    local seeds
-    mapfile -t seeds < <(lines_of_list "$SEEDS")
-    set_setting "$NODE" advertise "${HOST:+$(with_port "$HOST" "$NODE_PORT")}"
-    [ "$STAGE" = founding ] || set_setting "$NODE" join "$SEEDS"
-    set_setting "$NODE-gate" nodes "$(address_list "$(own_node)" "${seeds[@]}")" # The gateway exports the first node's metrics.
-    set_setting "$NODE-gate" announce "$HOST"
-    [ -z "$HOST" ] || is_ip "$HOST" || set_setting "$NODE-gate" host "$HOST"
-}
-
-# add_seeds LIST: the new seeds go first, because the list has a limit.
-add_seeds() {
-    local seeds
-    mapfile -t seeds < <(lines_of_list "$1,$SEEDS")
-    SEEDS=$(address_list "${seeds[@]}")
-    write_addresses
-    machine_save
-}
-
-# The directory etc has the layout of /etc/gureum, and `launch_part` sets the variables that the systemd units set.
-write_configuration() {
-    local security='trust_network = true'
-    # shellcheck disable=SC2016 # The programs expand the variable.
-    [ -z "$SECURE" ] || security=$'tls_dir = ${CREDENTIALS_DIRECTORY}\nrequire_crl = true'
-    install -d -m 755 "$DIR/etc"
-    install -d -m 700 "$DIR/data"
-    cat >"$DIR/etc/$NODE.conf" <<EOT
-# The node of this machine, for 'gureum up' or the service gureum@$NODE. 'kvd --help' lists the settings.
-name = "$NODE"
-cluster = "$CLUSTER"
-listen = "$(with_port "$ANY" "$NODE_PORT")"
-no_replace = true
-$security
-EOT
-    # shellcheck disable=SC2016
-    [ -z "$SECURE" ] || security+=$'\nusers = ${CREDENTIALS_DIRECTORY}/users'
-    cat >"$DIR/etc/$NODE-gate.conf" <<EOT
-# The gateway of this machine, for 'gureum up' or the service gureum-gate@$NODE-gate. 'kvgate --help' lists the settings.
-cluster = "$CLUSTER"
-redis = "$(with_port "$ANY" "$REDIS_PORT")"
-http = "$(with_port "$ANY" "$HTTP_PORT")"
-page_collections = true
-$security
-EOT
-    write_addresses
-    [ -z "$SECURE" ] || install_invitation
-    machine_save
+check_machine_disk() {
+    local data
+    data=$(data_of_node)
+    DIR=${data%/*} check_disk | sed '/^disk: /d'
 }
 
 # ---- host ----
@@ -147,7 +98,7 @@ EOT
 machine_host() {
     local ip why
     [ ${#ARGS[@]} = 0 ] || wrong "host takes no arguments, but got '${ARGS[0]}'; use --name and --address"
-    [ ! -e "$DIR/machine.conf" ] || { machine_load; die "this machine is already $NODE of the cluster $CLUSTER; '$(line up)' starts it, and '$(line status)' shows it"; }
+    [ ! -e "$RECORD" ] || { machine_load; die "this machine is already $NODE of the cluster $CLUSTER; '$(line up)' starts it, and '$(line status)' shows it"; }
     [ ! -e "$DIR/authority" ] || die "$DIR/authority is the certificate authority of an earlier cluster; move or delete it first"
     choose_name
     choose_ports "$DEFAULT_PORTS"
@@ -173,6 +124,7 @@ machine_host() {
     fi
     write_configuration
     start_machine
+    mention_service
     say
     if [ -z "$SECURE" ]; then
         warn_of_exposure
@@ -191,30 +143,31 @@ page_address() { echo "http${SECURE:+s}://$(with_port "${HOST:-$1}" "$HTTP_PORT"
 
 # ---- join ----
 
-# Asks all seeds at once. Sets VIEW and SEED from the first seed that answers, or exits with the reason for each.
+# Asks all seeds at once. Sets SEED and VIEW, the records of the first seed that answers, or exits with the reason for each.
 reach_cluster() {
-    local seeds i why
+    local seeds i why codes=' '
     mapfile -t seeds < <(lines_of_list "$SEEDS" | awk -v own="$(with_port "${INVITED[host]:-}" "$NODE_PORT")" '$0 != own { print; n++ } END { if (!n) print own }')
     say "contacting the cluster"
     for i in "${!seeds[@]}"; do
-        if why=$(why_unreachable "${seeds[i]}"); then echo "$why" >"$SCRATCH/why$i"; else
-            ASK_MS=$((TIMEOUT * 500)) ask_at "${seeds[i]}" status >"$SCRATCH/answer$i" 2>"$SCRATCH/why$i" && mv "$SCRATCH/answer$i" "$SCRATCH/view$i"
-        fi 8>&- &
+        if why=$(why_unreachable "${seeds[i]}"); then printf 'error\tunreachable\t%s\n' "$why"; else
+            ASK_MS=$((TIMEOUT * 500)) ask_at "${seeds[i]}" status --records 2>/dev/null
+        fi >"$SCRATCH/answer$i" 8>&- &
     done
     wait
+    for i in "${!seeds[@]}"; do codes+="$(record error <"$SCRATCH/answer$i") "; done
     # Members that lack the new revocation list would let the join begin, and the others would keep it from finishing.
-    ! grep -qs 'our certificate as revoked' "$SCRATCH"/why* ||
-        die "the certificates in $INVITATION were revoked; ask for a new invitation"
+    [[ $codes != *' certificate_revoked '* ]] || die "the certificates in $INVITATION were revoked; ask for a new invitation"
     for i in "${!seeds[@]}"; do
-        [ -e "$SCRATCH/view$i" ] || continue
-        VIEW=$(<"$SCRATCH/view$i") SEED=${seeds[i]}
+        [ -n "$(record cluster <"$SCRATCH/answer$i")" ] || continue
+        VIEW=$(<"$SCRATCH/answer$i") SEED=${seeds[i]}
         return
     done
     say "$NAME: cannot join, because no member of the cluster answers:" >&2
-    for i in "${!seeds[@]}"; do say_wrapped "  ${seeds[i]}: $(tail -n 1 "$SCRATCH/why$i" | sed 's/^kvcli: //')" >&2; done
-    if grep -qs not_permitted "$SCRATCH"/why*; then
-        if [ -n "$SECURE" ]; then say "next: The invitation may be revoked, or belong to an earlier cluster. Ask for a new one."
-        else say "next: The cluster requires TLS. Ask for an invitation, and run: $ME join FILE"; fi >&2
+    for i in "${!seeds[@]}"; do say_wrapped "  ${seeds[i]}: $(record error 3 <"$SCRATCH/answer$i")" >&2; done
+    if [[ $codes = *' tls_required '* ]]; then
+        say "next: The cluster requires TLS. Ask for an invitation, and run: $(line join FILE)" >&2
+    elif [[ $codes = *' '@(certificate_rejected|peer_untrusted|tls_refused|not_permitted)' '* ]]; then
+        say "next: The invitation may be revoked, or belong to an earlier cluster. Ask for a new one." >&2
     fi
     exit 1
 }
@@ -229,8 +182,8 @@ name_is_taken() {
 # The node has no_replace and would refuse too. This check can name the other machine, and starts nothing.
 check_name_is_free() {
     local holder
-    holder=$(awk -v name="$NODE" 'NR > 2 && $1 "" == name "" && $2 ~ /:[0-9]+$/ { print "the member at " $2 ", which is " $4 }
-        $1 == "waits:" && $2 == "join" && $3 "" == name "" { print "the machine at " $4 ", which is joining" }' <<<"$VIEW")
+    holder=$(awk -F'\t' -v name="$NODE" '$1 == "member" && $2 "" == name "" { print "the member at " $4 ", which is " ($6 == "left" ? "stopped" : $6) }
+        $1 == "change" && $3 == "join" && $4 "" == name "" { print "the machine at " $5 ", which is joining" }' <<<"$VIEW")
     [ -z "$holder" ] || name_is_taken " by ${holder%%$'\n'*}"
 }
 
@@ -252,20 +205,22 @@ check_invited_host() {
 join_cluster() { # HOST
     local ip known
     reach_cluster
-    [[ $VIEW =~ ^cluster\ ([A-Za-z0-9._-]{1,31}), ]] || die "$SEED did not report the name of its cluster"
-    CLUSTER=${BASH_REMATCH[1]}
+    CLUSTER=$(record cluster <<<"$VIEW")
+    is_cluster_name "$CLUSTER" || die "$SEED did not report the name of its cluster"
     check_name_is_free
     [ -z "$SECURE" ] || check_invited_host
     ip=$(ip_towards_seed)
     choose_host "${1:-$ip}" "$ip"
     require_vacant
     check_machine_disk
-    mapfile -t known < <(echo "$SEED" && awk '$4 == "alive" { print $2 }' <<<"$VIEW" && lines_of_list "$SEEDS")
+    mapfile -t known < <(echo "$SEED" && awk -F'\t' '$1 == "member" && $6 == "alive" { print $4 }' <<<"$VIEW" && lines_of_list "$SEEDS")
+    # shellcheck disable=SC2034 # start_machine reads STAGE.
     SEEDS=$(address_list "${known[@]}") STAGE=joining
     write_configuration
     if [ -n "$SECURE" ]; then warn_of_other_address; else warn_of_exposure; fi
     say "joining the cluster $CLUSTER as $NODE, at $(with_port "${HOST:-$ip}" "$NODE_PORT")"
     start_machine
+    mention_service
     say "Web page: $(page_address "$ip")"
     [ -z "$SECURE" ] || say "The certificates are installed, so delete $INVITATION and its copies."
     say "next: To use kvcli here, run: eval \"\$($(line env))\""
@@ -277,7 +232,7 @@ already_member() {
 
 # A member takes new certificates, users, seeds and revocations from an invitation, without a restart.
 renew_machine() {
-    local part before=$HOST
+    local before=$HOST
     [ "${INVITED[cluster]}" = "$CLUSTER" ] || already_member ", and $INVITATION is for the cluster ${INVITED[cluster]}"
     [ "${INVITED[name]}" = "$NODE" ] || already_member ", and $INVITATION is for ${INVITED[name]}"
     [ "${INVITED[issued]}" -ge "$ISSUED" ] || die "$INVITATION is older than the invitation that this machine uses; nothing was changed"
@@ -293,14 +248,16 @@ renew_machine() {
         warn_of_other_address
         install_invitation
         add_seeds "${INVITED[seeds]}"
-        say "installed the new certificates of $NODE, valid until $(openssl x509 -in "$(keys_of_node)/cert.pem" -noout -enddate | cut -d= -f2)"
-        if runs_as_service; then
+        say "installed the new certificates of $NODE, valid until $(valid_until)"
+        if is_handed_over; then
             say "next: Copy $(shown "$DIR")/etc/ to /etc/gureum/, and run: systemctl $([ "$HOST" = "$before" ] && echo reload || echo restart) $(service_names)"
+            say_wrapped "That copy undoes any changes that you have made in /etc/gureum. To keep them, and to need no copy again, run instead:"
+            say "  $(conversion_line)"
             return
         fi
         [ "$HOST" = "$before" ] || stop_parts TERM
-        for part in "${PARTS[@]}"; do ! find_part "$part" || send_signal HUP; done
     fi
+    reload_parts # An interrupted renewal may have installed the files.
     unset 'GIVEN[address]'
     machine_up
 }
@@ -311,7 +268,7 @@ join_by_invitation() {
     [ -n "$SECURE" ] || already_member ", which has no TLS"
     read_invitation "${ARGS[0]}"
     [[ ! -f $INVITATION || $(stat -L -c %a -- "$INVITATION") = ?00 ]] || say "warning: other users can read $INVITATION, which contains private keys" >&2
-    [ ! -e "$DIR/machine.conf" ] || { renew_machine; return; }
+    [ ! -e "$RECORD" ] || { renew_machine; return; }
     NODE=${INVITED[name]} CLUSTER=${INVITED[cluster]} SEEDS=${INVITED[seeds]}
     choose_ports "${INVITED[ports]}"
     unpack_keys node "$SCRATCH/keys"
@@ -323,12 +280,12 @@ join_by_address() {
     [ ! -f "$seed" ] || wrong "--trust-network takes the address of a member; to use the invitation $seed, leave the option out"
     is_address "$seed" || seed=$(with_port "$(host_of "$seed:")" "${DEFAULT_PORTS%%,*}")
     is_address "$seed" || wrong "'${ARGS[0]}' is not of the form HOST or HOST:PORT"
-    if [ -e "$DIR/machine.conf" ]; then
+    if [ -e "$RECORD" ]; then
         prepare_machine
         [[ -z $SECURE && ${GIVEN[name]:-$NODE} = "$NODE" ]] || already_member
         local own=$CLUSTER
         SEEDS=$seed CLUSTER='' reach_cluster
-        [[ $VIEW = "cluster $own,"* ]] ||
+        [ "$(record cluster <<<"$VIEW")" = "$own" ] ||
             die "$seed belongs to another cluster than $own, in which this machine is $NODE. To delete this machine's data and start afresh, run: $(line clean --force)"
         say "this machine is already $NODE of that cluster"
         add_seeds "$seed"
@@ -344,7 +301,7 @@ join_by_address() {
 
 machine_join() {
     [[ ${#ARGS[@]} = 1 && -n ${ARGS[0]} ]] || wrong "join needs one invitation file, or --trust-network and the address of a member"
-    [[ ! -e $DIR/machine.conf || -z ${GIVEN[ports]:-} ]] || grep -qxF "PORTS=${GIVEN[ports]}" "$DIR/machine.conf" ||
+    [[ ! -e $RECORD || -z ${GIVEN[ports]:-} ]] || grep -qxF "PORTS=${GIVEN[ports]}" "$RECORD" ||
         wrong "--ports applies only to the first join of a machine"
     if [ -n "$SECURE" ]; then join_by_invitation; else join_by_address; fi
 }

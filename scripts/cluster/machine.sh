@@ -4,12 +4,14 @@
 #   machine.conf   what this script remembers        etc/        the configuration and the certificates, as in /etc/gureum
 #   data/          the node's data                   authority/  the certificate authority, on the first machine
 #   node.log, node.pid, gateway.log, gateway.pid     password    that of the gateway user admin, on the first machine
+#
+# machine-service.sh says where a service keeps these files.
 
 DEFAULT_PORTS=7600,6379,8080
-PARTS=(node gateway)
 # shellcheck disable=SC2034 # machine_save and the other parts read these variables.
 NODE='' HOST='' ANY='' PORTS='' SEEDS='' ISSUED=0 FORWARDED=''
 STAGE='' # founding, joining or member
+OWN_HOST=127.0.0.1
 
 machine_usage() {
     cat <<EOF
@@ -40,10 +42,17 @@ On a member:
                 scripts should test 'kvcli health' instead
   env           print the shell variables for kvcli: eval "\$($ME env)"
   down, up      stop and start this machine's node and gateway
+  up --service  convert the machine in .cluster, or in --dir, to a service.
+                After an interruption, repeat the command
   logs          follow their logs
   clean         delete the data of a machine that is no longer a member
 
 Options:
+  --service            let systemd run the node and the gateway, and start them
+                       at boot. The configuration is in $SERVICE_ETC, where the
+                       commands find it unless there is a .cluster or --dir.
+                       Only host, the first join, leave and clean need the
+                       option. All commands except env need root
   --name NAME          name of this machine's node (default: the invitation's,
                        or the machine's host name)
   --trust-network      use neither TLS nor passwords
@@ -63,10 +72,11 @@ Options:
                        or 30)
 
 Examples:
-  $ME host --name n1 --address kv1.example.org
-  $ME invite n2=kv2.example.org n3=192.0.2.3
-  $ME join n2.invite          # on kv2.example.org
-  $ME invite n2               # a year later, to renew n2
+  sudo gureum host --service --name n1 --address kv1.example.org
+  sudo gureum invite n2=kv2.example.org n3=192.0.2.3
+  sudo gureum join --service n2.invite   # on kv2.example.org
+  sudo gureum invite n2                  # a year later, to renew n2
+  $ME host   # without root; the processes end with a reboot
 
 Exit status: 0 success, 1 failure, 2 usage error.
 EOF
@@ -74,24 +84,44 @@ EOF
 
 is_machine_command() { [[ $COMMAND = @(host|invite|join|leave|revoke) ]]; }
 
+# Sets the paths of the machine's record and configuration.
+locate_machine() {
+    if [ "$RUNNER" = service ]; then RECORD=$SERVICE_RECORD ETC=$DIR; else RECORD=$DIR/machine.conf ETC=$DIR/etc; fi
+}
+
+resolve_directory() {
+    DIR=$(readlink -f "$DIR")
+    RECORD=$DIR/${RECORD##*/}
+    if [ "$RUNNER" = service ]; then ETC=$DIR; else ETC=$DIR/etc; fi
+}
+
 machine_save() {
     local name
-    for name in NODE HOST FORWARDED ANY CLUSTER SECURE SEEDS ISSUED STAGE BIN; do printf '%s=%q\n' "$name" "${!name}"; done >"$DIR/machine.conf.$$"
-    echo "PORTS=$PORTS" >>"$DIR/machine.conf.$$"
-    mv "$DIR/machine.conf.$$" "$DIR/machine.conf"
+    for name in NODE HOST FORWARDED ANY CLUSTER SECURE SEEDS ISSUED STAGE BIN; do printf '%s=%q\n' "$name" "${!name}"; done >"$RECORD.$$"
+    echo "PORTS=$PORTS" >>"$RECORD.$$"
+    chmod 644 "$RECORD.$$"
+    sync "$RECORD.$$"
+    mv "$RECORD.$$" "$RECORD"
 }
 
 machine_load() {
-    [ ! -e "$DIR/cluster.conf" ] || die "$COMMAND is for a cluster on several machines, but $DIR holds a local cluster; see: $ME host --help"
-    [ -e "$DIR/machine.conf" ] || ADVISED="run '$(line host)' or '$(line join FILE)' first" no_cluster
-    # shellcheck disable=SC1091
-    . "$DIR/machine.conf"
-    DIR=$(readlink -f "$DIR")
+    [ ! -e "$DIR/cluster.conf" ] || [ "$RUNNER" = service ] ||
+        die "$COMMAND is for a cluster on several machines, but $DIR holds a local cluster; see: $ME host --help"
+    if [ ! -e "$RECORD" ]; then
+        [ "$RUNNER" = service ] || ADVISED="run '$(line host)' or '$(line join FILE)' first" no_cluster
+        [ "$COMMAND/$FORCE" != clean/yes ] || { say "this machine has no service to delete"; exit; }
+        die "this machine has no service. Run '$(line host)' or '$(line join FILE)', or run '$(line up --service)' where the machine's .cluster is"
+    fi
+    # shellcheck disable=SC1090
+    . "$RECORD"
+    resolve_directory
     [ -z "${GIVEN[bin]+given}" ] || { BIN=${GIVEN[bin]} && build; }
+    [ "$RUNNER" != service ] || BIN=$INSTALLED
     split_ports "$PORTS"
+    read_machine_ports
 }
 
-# Two commands must not set up or start the same machine at once. `spawn` does not pass the descriptor on.
+# Two commands must not set up or start the same machine at once.
 lock_machine() {
     [ -z "${LOCKED:-}" ] || return 0
     exec 8<"$DIR"
@@ -99,19 +129,25 @@ lock_machine() {
     LOCKED=yes
 }
 
+unlock_machine() {
+    exec 8>&-
+    LOCKED=
+}
+
 shown() { echo "${1#"$PWD"/}"; }
-keys_of_node() { echo "$DIR/etc/keys/$NODE"; }
-own_node() { echo "127.0.0.1:$NODE_PORT"; }
-service_names() { echo "gureum@$NODE gureum-gate@$NODE-gate"; }
+keys_of_node() { echo "$ETC/keys/$NODE"; }
+data_of_node() { if [ "$RUNNER" = service ]; then echo "$SERVICE_DATA/$NODE"; else echo "$DIR/data"; fi; }
+own_node() { with_port "$OWN_HOST" "$NODE_PORT"; }
+has_left() { [ -e "$(data_of_node)/DEPARTED" ]; }
 
 # ---- asking the cluster ----
 
 machine_cli() (
     unset KV_TLS_CRL KV_CLUSTER
     [ -z "$CLUSTER" ] || export KV_CLUSTER=$CLUSTER
-    [ -z "$SECURE" ] || export KV_TLS_DIR=$DIR/etc/keys/$NODE
-    [[ -z $SECURE || -e $DIR/machine.conf ]] || KV_TLS_DIR=$SCRATCH/keys # An invitation is tried before it is installed.
-    [[ -z $SECURE || ! -e $DIR/etc/crl.pem ]] || export KV_TLS_CRL=$DIR/etc/crl.pem
+    [ -z "$SECURE" ] || export KV_TLS_DIR=$ETC/keys/$NODE
+    [[ -z $SECURE || -e $RECORD ]] || KV_TLS_DIR=$SCRATCH/keys # An invitation is tried before it is installed.
+    [[ -z $SECURE || ! -e $RECORD || ! -e $ETC/crl.pem ]] || export KV_TLS_CRL=$ETC/crl.pem
     KV_NODES=${ASKED:-$(own_node),$SEEDS} exec ${LIMIT_S:+timeout "$LIMIT_S"} "$BIN/kvcli" --timeout "${ASK_MS:-${REQUEST_MS:-3000}}" "$@" 8>&-
 )
 
@@ -121,66 +157,37 @@ ask_at() { ASKED=$1 machine_cli --via "$1" "${@:2}"; }
 # Prints `kvcli status --tsv` of this machine's node, or else of any member.
 cluster_view() { ask_at "$(own_node)" status --tsv 2>/dev/null || machine_cli status --tsv 2>/dev/null; }
 
+# record TYPE [FIELD]: prints a field (by default the second) of such a record of `kvcli status --records`, from standard input.
+record() { awk -F'\t' -v type="$1" -v field="${2:-2}" '$1 == type && !found++ { print $field }'; }
+
 # member_field NAME COLUMN: reads a view from standard input.
 member_field() { awk -F'\t' -v name="$1" -v column="$2" '$1 "" == name "" && !found++ { print $column }'; }
 member_addresses() { awk -F'\t' '$5 == "alive" { print $3 }' <<<"$1"; }
 members_down() { awk -F'\t' -v own="$NODE" 'NF && $1 "" != own "" && ($5 == "dead" || $5 == "left") { print $1 }' <<<"$1" | xargs; }
 
-# ---- the processes ----
-
-conf_of() { if [ "$1" = node ]; then echo "$DIR/etc/$NODE.conf"; else echo "$DIR/etc/$NODE-gate.conf"; fi; }
-find_part() { find_process "$DIR/$1.pid" "--config=$(conf_of "$1")"; }
-parts_gone() { ! find_part node && ! find_part gateway; }
-has_left() { [ -e "$DIR/data/DEPARTED" ]; }
-
-# The manual moves the data to systemd's directory, and leaves the rest here for kvcli.
-runs_as_service() { [ ! -e "$DIR/data" ] && ! find_part node && ask_at "$(own_node)" stats --tsv >/dev/null 2>&1; }
-refuse_service() { ! runs_as_service || die "systemd runs this machine's node; use: systemctl $1 $(service_names)"; }
-
-launch_part() {
-    local command=("$BIN/kvgate") keys
-    keys=$(keys_of_node)
-    if [ "$1" = node ]; then command=("$BIN/kvd" --data "$DIR/data"); else keys+=-gate; fi
-    # `initial` is not in the file, where it would found a second cluster after the loss of the disk.
-    [ "$1/$STAGE" != node/founding ] || command+=(--initial "$NODE=${SEEDS%%,*}")
-    spawn "$DIR/$1.pid" "$DIR/$1.log" env -u KV_NODES -u KV_CLUSTER -u KV_TLS_CRL \
-        ${SECURE:+CREDENTIALS_DIRECTORY="$keys" KV_TLS_CRL="$DIR/etc/crl.pem"} "${command[@]}" --config="$(conf_of "$1")"
-}
-
-stop_parts() { # SIGNAL
-    local part
-    for part in "${PARTS[@]}"; do ! find_part "$part" || send_signal "$1" || true; done
-    wait_until "the node and the gateway to stop" parts_gone
-}
-
-# last_words PART: the error with which a process has ended, if any.
-last_words() {
-    { tail -n 8 "$DIR/$1.log" 2>/dev/null || true; } | awk '
-        /event=(starting|listening|stopped status=0)/ { said = "" }
-        /level=error/ || !/level=/ && !/^Try / { said = $0 }
-        END { if (match(said, /(text|reason)=".*"/)) { said = substr(said, RSTART, RLENGTH - 1); sub(/^[a-z]*="/, "", said) } print said }'
-}
+# ---- starting ----
 
 # Deletes what host and join have written, except for a certificate authority that other machines need.
 erase_machine() {
-    rm -rf "${DIR:?}"/{data,etc} "$DIR"/{node,gateway}.{log,pid,pid.born} "$DIR/machine.conf"
+    if [ "$RUNNER" = service ]; then erase_service; else rm -rf "${DIR:?}"/{data,etc} "$DIR"/{node,gateway}.{log,pid,pid.born}; fi
+    rm -f "$RECORD".[0-9]* "$RECORD"
     if [ -e "$DIR/authority" ] && awk -v own="$NODE" '$1 "" != own "" { exit 1 }' "$DIR/authority/authority.machines"; then
         rm -rf "$DIR/authority" "$DIR/password"
     fi
     [ ! -e "$DIR/authority" ] ||
         say_wrapped "note: $(shown "$DIR")/authority was kept, because other machines depend on this certificate authority. Move it to a member, or delete it if the cluster is gone."
-    rmdir "$DIR" 2>/dev/null || true
+    [ "$RUNNER" = service ] || rmdir "$DIR" 2>/dev/null || true
 }
 
 no_longer_member() { die "$NODE is no longer a member of the cluster; run '$(line clean)', and then join again"; }
 
 # part_ended PART: exits. A node that the cluster has refused or given up leaves nothing behind, so that join can be repeated.
 part_ended() {
-    local why
-    why=$(last_words "$1")
-    [ "$1" = node ] || die "the gateway has ended${why:+: $why}; see $DIR/gateway.log"
-    stop_parts TERM
-    if [[ $STAGE = joining && $why = *'is a member, but this data directory'* ]]; then
+    local CODE REASON
+    last_error "$1"
+    [ "$1" = node ] || die "the gateway has ended${REASON:+: $REASON}; see $(log_place gateway)"
+    [ "$RUNNER" = service ] || stop_parts TERM # systemd tries again, and the gateway serves through the other nodes meanwhile.
+    if [[ $STAGE = joining && $CODE = name_taken ]]; then
         erase_machine
         name_is_taken
     elif [ "$STAGE" = joining ] && has_left; then
@@ -188,7 +195,7 @@ part_ended() {
         die "the cluster has undone the join of $NODE. $(inbound_advice). Then run join again"
     fi
     ! has_left || no_longer_member
-    die "the node has ended${why:+: $why}; see $DIR/node.log"
+    die "the node has ended${REASON:+: $REASON}; see $(log_place node)"
 }
 
 inbound_advice() {
@@ -201,30 +208,33 @@ is_reached() {
         awk '{ sub(/:[0-9]+$/, "", $3); sub(/:[0-9]+$/, "", $4) } $3 != $4 && $4 !~ /(^|:)127\./ { found = 1 } END { exit !found }'
 }
 
-# Succeeds when the members count this node as a full member. Otherwise sets WHY to the current step or obstacle.
+unreached() { WHY="the members cannot reach this node. $(inbound_advice)" STEP=unreached; }
+
+# Succeeds when the members count this node as a full member. Otherwise sets WHY to the current step or obstacle, and STEP to
+# `unreached`, `far_back` or nothing.
 is_admitted() {
-    local view down ahead
-    WHY="no member answers"
+    local view down position
+    WHY="no member answers" STEP=''
     view=$(ASKED=$SEEDS machine_cli status --tsv 2>/dev/null || cluster_view) || return 1
     down=$(members_down "$view")
     case $(member_field "$NODE" 5 <<<"$view")/$(member_field "$NODE" 6 <<<"$view") in
     alive/normal)
-        WHY="the members cannot reach this node. $(inbound_advice)"
-        is_reached || return 1
+        is_reached || { unreached && return 1; }
         WHY="the node does not serve requests yet"
         [ "$(ask_at "$(own_node)" status --tsv 2>/dev/null | member_field "$NODE" 6)" != normal ] || return 0
         ;;
     alive/joining)
         WHY="receiving data$(awk -F'\t' -v own="$NODE" '$1 "" == own "" && $10 { print ": " $9 " of " $10 " partitions" }' <<<"$view")"
-        is_reached || WHY="the members cannot reach this node. $(inbound_advice)" down=''
+        is_reached || { unreached && down=''; }
         ;;
-    suspect/* | dead/*) WHY="the members cannot reach this node. $(inbound_advice)" down='' ;;
+    suspect/* | dead/*) unreached && down='' ;;
     *)
-        ahead=$(ASKED=$SEEDS machine_cli status 2>/dev/null | awk -v own="$NODE" '
-            $1 == "waits:" && $2 == "join" && $3 "" == own "" { print ahead + 0 } /^(waits:|the ring changes)/ { ahead++ }') || true
+        position=$(ASKED=$SEEDS machine_cli status --records 2>/dev/null |
+            awk -F'\t' -v own="$NODE" '$1 == "change" && $3 == "join" && $4 "" == own "" && !found++ { print $2 }') || true
         WHY="waiting to be admitted"
-        [ "${ahead:-0}" = 0 ] || WHY="waiting in the queue of ring changes, at position $((ahead + 1))"
-        [ -n "$ahead" ] || WHY+=$(tail -n 3 "$DIR/node.log" | sed -n 's/.*event=join_refused.* text="\(.*\)".*/: \1/p' | tail -n 1)
+        [ "${position:-1}" = 1 ] || WHY="waiting in the queue of ring changes, at position $position"
+        [ "${position:-1}" -le 3 ] || STEP=far_back
+        [ -n "$position" ] || WHY+=$(part_log node | tail -n 3 | as_logfmt | sed -En 's/.* event="?join_refused.* text="(.*)".*/: \1/p' | tail -n 1)
         ;;
     esac
     [ -z "$down" ] || WHY+="; these members are down, and may hold up the join until they are started or removed: $down"
@@ -248,7 +258,7 @@ await_progress() {
         if [[ $seen != *$'\n'"$WHY"$'\n'* && $SECONDS -ge $quiet_until ]]; then
             say_wrapped "  $WHY"
             seen+=$WHY$'\n' deadline=$((SECONDS + TIMEOUT)) quiet_until=$((SECONDS + 2)) pause=1
-            [[ $WHY != *'at position '@([4-9]|[1-9][0-9])* ]] || pause=3 # A whole class may be asking.
+            [ "${STEP:-}" != far_back ] || pause=3 # A whole class may be asking.
         fi
         [[ $SECONDS -lt $deadline || $SECONDS -lt $quiet_until ]] || return 1
         sleep "$pause"
@@ -273,14 +283,14 @@ withdraw_join() {
 }
 
 await_node() {
-    local WHY=''
+    local WHY='' STEP=''
     ! await_progress is_started || return 0
-    if [[ $STAGE = joining && $WHY = 'the members cannot reach'* ]] && ! is_reached && withdraw_join; then
+    if [[ $STAGE = joining && $STEP = unreached ]] && ! is_reached && withdraw_join; then
         die "no progress for $TIMEOUT s: $WHY
 The join was withdrawn, so the cluster is as it was. Run join again when the port is open."
     fi
     die "no progress for $TIMEOUT s: $WHY
-The node keeps trying, and logs to $(shown "$DIR")/node.log. '$(line up)' waits again, and '$(line down)' stops it."
+The node keeps trying, and logs to $(log_place node). '$(line up)' waits again, and '$(line down)' stops it."
 }
 
 other_seeds() {
@@ -291,8 +301,9 @@ other_seeds() {
 gateway_listens() {
     local host
     find_part gateway || part_ended gateway
+    [ "$RUNNER" != service ] || return 0 # systemd has waited for that.
     ! { listens "$REDIS_PORT" && listens "$HTTP_PORT"; } || return 0
-    WHY="it does not listen yet; see $(shown "$DIR")/gateway.log"
+    WHY="it does not listen yet; see $(log_place gateway)"
     host=$(host_of "$(other_seeds | sed -n 1p)")
     [ -z "$host" ] || resolve "$host" >/dev/null || WHY="the name $host cannot be resolved. The node and the gateway keep trying"
     return 1
@@ -301,19 +312,26 @@ gateway_listens() {
 # No program of 0.3.0 uses a new cluster, so its DNS zones need no history, whichever options a kvdns gets later.
 upgrade_zones() { WHY=$(ask_at "$(own_node)" dns upgrade 2>&1); }
 
+start_part() { # PART PORT...
+    if find_part "$1"; then watch_part "$1" && return; fi
+    # systemd may be about to restart a program that has failed, and that program may hold its port for a moment.
+    [ "$RUNNER" != service ] || systemctl stop "$(unit_of "$1").service"
+    check_machine_ports "Stop that program, and then run: $(line up)" "${@:2}"
+    launch_part "$1"
+}
+
 start_machine() {
-    local view count advice
+    local view count
     lock_machine
-    advice="Stop that program, and then run: $(line up)"
-    find_part node || { check_machine_ports "$advice" "$NODE_PORT" && launch_part node; }
-    find_part gateway || { check_machine_ports "$advice" "$REDIS_PORT" "$HTTP_PORT" && launch_part gateway; }
-    exec 8>&-
+    [ "$RUNNER" != service ] || enable_units
+    start_part node "$NODE_PORT"
+    start_part gateway "$REDIS_PORT" "$HTTP_PORT"
+    unlock_machine
     await_node
     [ "$STAGE" != founding ] || wait_until "the first write" upgrade_zones
     if [ "$STAGE" != member ]; then
         STAGE=member
-        write_addresses
-        machine_save
+        save_machine_and_settings
     fi
     wait_until "the gateway" gateway_listens
     view=$(cluster_view) || true
@@ -323,13 +341,29 @@ start_machine() {
 
 # ---- the commands of a member ----
 
+# A service without its data starts on an empty directory, and the cluster refuses it until the old member is removed.
+lacks_data() {
+    local CODE REASON view
+    [ "$STAGE" = member ] || return 1
+    if [ "$RUNNER" = process ]; then
+        is_empty "$DIR/data" && ! find_part node && ! is_handed_over
+        return
+    fi
+    last_error node
+    [ "$CODE" = name_taken ] || is_empty "$(data_of_node)" || return 1
+    ! view=$(ASKED=$SEEDS machine_cli status --tsv 2>/dev/null) || [[ $(member_field "$NODE" 2 <<<"$view") = [1-9]* ]]
+}
+
 # Prints what keeps this machine from working as a member, with the remedy. Fails if nothing does.
 obstacle() {
-    if [[ $STAGE = member && -z $(ls -A "$DIR/data" 2>/dev/null) ]] && ! find_part node && ! runs_as_service; then
+    if has_expired; then
+        echo "The certificates of $NODE have expired. $(renewal_advice)"
+    elif [ "$RUNNER" = service ] && lacks_data; then
+        echo "The data of $NODE is not in $(data_of_node). If it is on a volume, mount that volume, and run: $(line up)"
+        echo "If the data is lost, run 'kvcli node remove $NODE', and then: $(line up)"
+    elif [ "$RUNNER" = process ] && lacks_data; then
         echo "$DIR/data is missing or empty. If systemd has the data, run: systemctl start $(service_names)"
         echo "If the data is lost, run 'kvcli node remove $NODE' on another member, then '$(line clean)' here, and join again"
-    elif has_expired; then
-        echo "The certificates of $NODE have expired. $(renewal_advice)"
     elif is_revoked; then
         echo "The certificates of $NODE are revoked. $(renewal_advice)"
     elif [ -z "$FORWARDED" ] && is_ip "$HOST" && [ -n "$(own_ips)" ] && ! is_own_ip "$HOST"; then
@@ -340,27 +374,28 @@ obstacle() {
 }
 
 change_address() {
-    refuse_service restart
+    refuse_handed_over restart
     HOST=${GIVEN[address]}
     note_forwarding
     stop_parts TERM
-    write_addresses
-    machine_save
+    save_machine_and_settings
     [ -z "$SECURE" ] || say_wrapped "note: The gateway's certificate still names the old address. $(renewal_advice)"
 }
 
 machine_up() {
     local why
     [ "${GIVEN[address]:-$HOST}" = "$HOST" ] || change_address
-    ! runs_as_service || { say "systemd runs this machine's node already"; return; }
+    ! is_handed_over || { say "systemd runs this machine's node already"; return; }
+    [ "$RUNNER" != service ] || mount_data_volume
     ! has_left || no_longer_member
     ! why=$(obstacle) || die "$why"
-    [ -z "${GIVEN[bin]+given}" ] || machine_save
+    [[ -z ${GIVEN[bin]+given} && -z ${GIVEN[service]:-} ]] || machine_save
     if address_is_stale; then
         say "restarting, because this machine's address has changed"
         stop_parts TERM
     fi
     start_machine
+    ! why=$(advise_restart) || say "next: $why"
 }
 
 # A revoked machine usually lacks the list that names it, so the other members are asked too.
@@ -369,34 +404,49 @@ is_revoked() {
     [ -n "$SECURE" ] || return 1
     [[ $(revoked_serials) != *"$(openssl x509 -in "$(keys_of_node)/cert.pem" -noout -serial | cut -d= -f2)"* ]] || return 0
     others=$(other_seeds | paste -sd,)
-    [[ -n $others && $(LIMIT_S=$LOOKUP_S ASK_MS=1000 ASKED=$others machine_cli status --tsv 2>&1) = *'our certificate as revoked'* ]]
+    [[ -n $others && $(LIMIT_S=$LOOKUP_S ASK_MS=1000 ASKED=$others machine_cli status --records 2>/dev/null | record error) = certificate_revoked ]]
 }
 
-has_expired() { [ -n "$SECURE" ] && [[ $(openssl x509 -in "$(keys_of_node)/cert.pem" -noout -checkend 0 2>&1) = *'will expire'* ]]; }
+valid_until() { openssl x509 -in "$(keys_of_node)/cert.pem" -noout -enddate | cut -d= -f2; }
+
+has_expired() {
+    local end
+    [ -n "$SECURE" ] && end=$(valid_until 2>/dev/null) && [ "$(date -d "$end" +%s)" -le "$(date +%s)" ]
+}
+
 renewal_advice() { echo "Run '$(public_name) invite $NODE' on the first machine, and then here: $(line join "$NODE.invite")"; }
 
 # The node found its address when it started, and the machine may have received another one since.
 address_is_stale() {
     local address
     [ -z "$HOST" ] && find_part node || return 1
-    address=$(sed -n 's/.*event=listening .* advertised=\([^ ]*\).*/\1/p' "$DIR/node.log" | tail -n 1)
+    address=$(ask_at "$(own_node)" status --tsv 2>/dev/null | member_field "$NODE" 3) || true
     [[ -n $address && -n $(own_ips) ]] && { is_loopback "$(host_of "$address")" || ! is_own_ip "$(host_of "$address")"; }
 }
 
 machine_down() {
-    refuse_service stop
-    ! parts_gone || { say "$NODE is not running"; return; }
+    refuse_handed_over stop
+    if parts_gone; then
+        [ "$RUNNER" != service ] || stop_parts TERM # systemd may be between two attempts.
+        say "$NODE is not running"
+        return
+    fi
     stop_parts TERM
-    say "stopped $NODE; its data is kept in $(shown "$DIR"), and '$(line up)' starts it again"
+    if [ "$RUNNER" = service ]; then
+        say "stopped $NODE; its data is kept, and '$(line up)' or a reboot starts it again"
+    else
+        say "stopped $NODE; its data is kept in $(shown "$DIR"), and '$(line up)' starts it again"
+    fi
 }
 
 # Prints a line for each process. Fails unless both run.
 print_parts() {
-    local part why status=0
+    local part CODE REASON status=0
     for part in "${PARTS[@]}"; do
         if ! find_part "$part"; then
-            why=$(last_words "$part") status=1
-            say_wrapped "$part: not running${why:+: $why}"
+            last_error "$part"
+            say_wrapped "$part: not running${REASON:+: $REASON}"
+            status=1
         elif [ "$part" = node ]; then
             say "node: pid $PID, port $NODE_PORT"
         else
@@ -408,31 +458,39 @@ print_parts() {
 
 # Prints the members and their health, and sets ADVICE to the cluster's next step.
 print_members() {
-    local via=() report health text
+    local via=() report text
     ! ask_at "$(own_node)" status --tsv >/dev/null 2>&1 || via=(--via "$(own_node)")
-    report=$(machine_cli "${via[@]}" status 2>&1) || { say_wrapped "no member answers: ${report#kvcli: }"; return; }
-    health=$(machine_cli "${via[@]}" health 2>&1) || true
-    while IFS= read -r text; do [[ $health = *"$text"* ]] || say "$text"; done <<<"$report" # Both commands list the problems.
-    while IFS= read -r text; do
-        text=${text// --via $(own_node)/}
-        if [[ $text = 'next: '* ]]; then ADVICE=${text#next: }; elif [[ $text != 'kvcli: '* ]]; then say_wrapped "$text"; fi
-    done <<<"$health"
-    [[ $ADVICE != *'kvd --name NAME '* ]] ||
+    report=$(machine_cli "${via[@]}" status --brief 2>&1) || { say_wrapped "no member answers: ${report#kvcli: }"; return; }
+    say "$report"
+    while IFS= read -r text; do say_wrapped "$text"; done < <(machine_cli "${via[@]}" health 2>/dev/null)
+    report=$(machine_cli "${via[@]}" health --tsv 2>/dev/null) || true
+    ADVICE=$(record advice <<<"$report")$(record command <<<"$report")
+    [ "$(record action <<<"$report")" != add ] ||
         ADVICE="To add a machine, run$(if [ -n "$SECURE" ]; then echo " on the first one: $(public_name) invite NAME=HOST"; else echo " there: $(students_line)"; fi)"
 }
 
 machine_status() {
-    local next='' ADVICE='' WHY why
+    local next='' ADVICE='' WHY STEP why
     say "this machine is $NODE, $([ -n "$SECURE" ] && echo with || echo without) TLS, in $(shown "$DIR")"
-    if runs_as_service; then
-        say "systemd runs the node and the gateway: $(service_names)"
+    if is_handed_over; then
+        if holder "$REDIS_PORT" >/dev/null; then
+            say "systemd runs the node and the gateway: $(service_names)"
+        else
+            say "systemd runs the node: $(unit_of node)"$'\n'"gateway: not running"
+        fi
+        next="systemd uses a second copy of the configuration. To keep only one, run: $(conversion_line)"
     elif has_left; then
         say "$NODE is no longer a member"
         say "next: To delete its data, so that this machine can join again, run: $(line clean)"
         return
     else
+        if [ "$RUNNER" = service ]; then
+            say "services: $(service_names)"
+            [ "$(on_units is-enabled | sort -u)" = enabled ] || next="The services do not start at boot. To enable them, run: $(line up)"
+        fi
         print_parts || next="To start this machine's processes, run: $(line up)"
     fi
+    ! why=$(advise_restart) || next=$why
     ! address_is_stale || next="This machine's address has changed. To announce the new one, run: $(line up)"
     ! why=$(obstacle) || next=$why
     print_members
@@ -448,15 +506,16 @@ machine_env() {
     printf 'export KV_NODES=%q\nexport KV_CLUSTER=%q\n' "$(address_list "${known[@]}")" "$CLUSTER"
     echo 'unset KV_TLS_DIR KV_KEYS KV_TLS_CRL KV_DNS KV_DATACENTER'
     # As in `cmd_env`, KV_TLS_DIR is not exported, because it would take precedence over a KV_KEYS of one command.
-    [ -z "$SECURE" ] || printf 'KV_TLS_DIR=%q\nexport KV_KEYS=%q KV_TLS_CRL=%q\n' "$(keys_of_node)" "$(keys_of_node)" "$DIR/etc/crl.pem"
+    [ -z "$SECURE" ] || printf 'KV_TLS_DIR=%q\nexport KV_KEYS=%q KV_TLS_CRL=%q\n' "$(keys_of_node)" "$(keys_of_node)" "$ETC/crl.pem"
+    [[ -z $SECURE || $RUNNER != service ]] || print_sudo_wrapper
 }
 
 is_out() {
     local view down
-    [ ! -e "$DIR/data" ] || find_part node || return 0
+    [ ! -e "$(data_of_node)" ] || find_part node || return 0
     WHY="no member answers"
     view=$(cluster_view) || return 1
-    [[ -e $DIR/data || -n $(member_field "$NODE" 1 <<<"$view") ]] || return 0
+    [[ -e $(data_of_node) || -n $(member_field "$NODE" 1 <<<"$view") ]] || return 0
     down=$(members_down "$view")
     WHY="handing over$(awk -F'\t' '{ done += $9; all += $10 } END { if (all) print ": " done " of " all " partitions" }' <<<"$view")"
     WHY+=${down:+; these members are down, and may hold up the change: $down}
@@ -465,33 +524,34 @@ is_out() {
 
 hand_over() {
     local view count factor role WHY
-    find_part node || runs_as_service || die "the node must be running to hand its data over; run '$(line up)' first"
+    find_part node || is_handed_over || die "the node must be running to hand its data over; run '$(line up)' first"
     view=$(cluster_view) || die "no member answers; see: $(line status)"
     role=$(member_field "$NODE" 6 <<<"$view")
     [[ $STAGE != joining || $role = normal ]] || die "$NODE has not joined yet; run 'kvcli node cancel $NODE', and then: $(line clean)"
     [ "$(grep -c . <<<"$view")" -gt 1 ] || die "$NODE is the last member; to delete the cluster and its data, run: $(line clean)"
     count=$(awk -F'\t' '$6 != "leaving" { n++ } END { print n + 0 }' <<<"$view")
-    factor=$(machine_cli ring | sed -n '1s/.* \([0-9]*\) replicas*;.*/\1/p') || die "no member answers; see: $(line status)"
+    factor=$(machine_cli status --records | record replicas) || die "no member answers; see: $(line status)"
     [[ $count -gt $factor || -n $FORCE || $role = leaving ]] ||
         die "only $((count - 1)) member$([ "$count" = 2 ] || echo s) would remain for $factor replicas; add a machine first, or add --force"
     machine_cli node leave "$NODE" --no-wait >/dev/null || die "$NODE has not left, and its data is kept; see: $(line status)"
     await_progress is_out || die "no progress for $TIMEOUT s: $WHY
 The change stays queued. '$(line leave)' waits again, and 'kvcli node cancel $NODE' withdraws it."
-    [ -e "$DIR/data" ] || { say "next: Run 'systemctl disable --now $(service_names)', and delete /var/lib/private/gureum/$NODE"; return; }
+    [ -e "$(data_of_node)" ] || { say_wrapped "next: Run 'systemctl disable --now $(service_names)', and delete $SERVICE_DATA/$NODE and this machine's files in $SERVICE_ETC"; return; }
     has_left || die "the node has ended before it had left, and its data is kept; see: $(line status)"
 }
 
 machine_leave() {
     has_left || hand_over
     stop_parts TERM
-    say "$NODE has left the cluster$([ ! -e "$DIR/data" ] || echo ", and its data on this machine is deleted")"
+    say "$NODE has left the cluster$([ ! -e "$(data_of_node)" ] || echo ", and its data on this machine is deleted")"
     erase_machine
     [ -z "$SECURE" ] || say "next: Its invitation is still valid. To withdraw it, run on a member that has the authority: $(public_name) revoke $NODE"
 }
 
 machine_clean() {
     local view
-    refuse_service 'disable --now'
+    refuse_handed_over 'disable --now'
+    [ "$RUNNER" != service ] || mount_data_volume
     if [[ -z $FORCE && $STAGE != founding ]] && ! has_left; then
         view=$(cluster_view) || die "no member answers, so $NODE may still hold the cluster's data; add --force to delete it anyway"
         [[ -z $(member_field "$NODE" 1 <<<"$view") || $(grep -c . <<<"$view") = 1 ]] ||
@@ -503,17 +563,22 @@ machine_clean() {
     say "deleted"
 }
 
-machine_logs() { exec tail -n 25 -F "$DIR/node.log" "$DIR/gateway.log"; }
+machine_logs() {
+    [ "$RUNNER" != service ] || follow_journal
+    is_handed_over || [[ ! -e $DIR/data && -e $SERVICE_ETC/$NODE.conf ]] || exec tail -n 25 -F "$DIR/node.log" "$DIR/gateway.log"
+    has_systemd || die "the node was not started from $(shown "$DIR"), so its log is not there"
+    follow_journal
+}
 
 # ---- the command line ----
 
 # Exits unless the options that were given belong to the command.
 check_machine_options() {
-    local option
+    local option command=${COMMAND/#convert/up}
     local -A of=([name]='host join' [address]='host join up' [ports]='host join' [trust-network]='host join' [days]='host invite')
-    [[ -z ${GIVEN[address]+given} || $COMMAND != up || -e $DIR/machine.conf ]] || wrong "--address applies only to a cluster on several machines"
+    [[ -z ${GIVEN[address]+given} || $COMMAND != up || -e $RECORD ]] || wrong "--address applies only to a cluster on several machines"
     for option in "${!of[@]}"; do
-        [[ -z ${GIVEN[$option]+given} || " ${of[$option]} " = *" $COMMAND "* ]] || wrong "--$option applies only to ${of[$option]// / and }"
+        [[ -z ${GIVEN[$option]+given} || " ${of[$option]} " = *" $command "* ]] || wrong "--$option applies only to ${of[$option]// / and }"
     done
 }
 
@@ -522,7 +587,7 @@ machine_main() {
     # shellcheck disable=SC2034 # `wrong` reads it.
     HELP_TOPIC=host
     for option in "${!GIVEN[@]}" ${DEAD:+dead} ${SLOW:+slow} ${SECURE:+secure} ${OPEN:+open} ${NO_WAIT:+no-wait}; do
-        [[ $option = @(dir|bin|timeout|name|address|ports|days|trust-network) ]] ||
+        [[ $option = @(dir|bin|timeout|name|address|ports|days|trust-network|service) ]] ||
             wrong "--$option applies only to a local cluster$(is_machine_command || echo ", but $DIR holds a member of a cluster on several machines")"
     done
     [[ -z $FORCE || $COMMAND = @(leave|clean|revoke) ]] || wrong "--force applies only to leave, clean and revoke"
@@ -531,6 +596,7 @@ machine_main() {
     case $COMMAND in
     host | join) [ -n "${GIVEN[trust-network]:-}" ] || SECURE=yes ;;
     invite | revoke) machine_load ;;
+    convert) [ ${#ARGS[@]} = 0 ] || wrong "up takes no arguments here, but got '${ARGS[0]}'" ;;
     up | down | status | env | leave | clean | logs)
         [ ${#ARGS[@]} = 0 ] || wrong "$COMMAND takes no arguments here, but got '${ARGS[0]}'"
         machine_load

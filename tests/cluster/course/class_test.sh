@@ -62,7 +62,11 @@ use class
 
 mkdir "$TMP/elsewhere"
 elsewhere() (cd "$TMP/elsewhere" && "$TOP/scripts/cluster.sh" "$@")
-exits "the cluster that runs is named from elsewhere" 1 'no cluster in .cluster, but one is running in another directory.*  .*/cluster.sh kill 2 --dir /' elsewhere kill 2
+exits "the cluster that runs is named from elsewhere" 1 'no cluster in .cluster, but one is running in another directory.*  .*/cluster.sh kill 2 --dir /.*cluster.sh up' elsewhere kill 2
+exits "the script also runs under sh" 0 'n1 ' sh "$TOP/scripts/cluster.sh" status --dir "$DIR"
+must cluster kill 1
+must flock "$TMP/lock" "$TOP/scripts/cluster.sh" start 1 --dir "$DIR" --timeout $((30 * PATIENCE))
+check "a node does not keep the lock of its caller" flock --nonblock "$TMP/lock" true
 if [ "$(id -u)" = 0 ]; then
     chown 65534 "$DIR/cluster.conf"
     run elsewhere status

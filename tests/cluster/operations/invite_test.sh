@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# The first way of deploy.md, followed as typed on machines in network namespaces, and the life of an invitation: reuse, damage,
-# renewal and revocation. With KV_LONG=1, machines also replace a revoked member, leave, and move to the systemd units.
+# The commands of deploy.md without a service, on machines in network namespaces, and the life of an invitation: reuse, damage,
+# renewal and revocation. With KV_LONG=1, machines also replace a revoked member, leave, and move to systemd by hand.
 # modes: release
 # shellcheck disable=SC2154 # lib.sh sets job and out
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
@@ -22,10 +22,10 @@ printf '#!/bin/sh\ncp -p "$1" "$DIR/n$(echo "$2" | tr -cd 0-9)/"\n' >"$TMP/typed
 printf '#!/bin/sh\nexec "$@"\n' >"$TMP/typed/sudo"
 chmod +x "$TMP"/typed/{scp,sudo}
 
-# typed I TEXT [SED]: runs the block of deploy.md that contains the text.
+# typed I TEXT: runs the block of deploy.md that contains the text, as its section "Without a service" says.
 typed() {
     local block
-    block=$(block_with "$TOP/docs/operating/deploy.md" "$2" | sed "${3:-}")
+    block=$(block_with "$TOP/docs/operating/deploy.md" "$2" | sed 's/ --service//; s|/etc/gureum/password|.cluster/password|; s|/etc/gureum|.cluster/etc|')
     [ -n "$block" ] && on "$1" env -u KV_BIN PATH="$TMP/typed:$PATH" bash -ec "unset -f gureum; $block"
 }
 home() { echo "$DIR/n$1/.cluster"; }
@@ -37,11 +37,11 @@ https() { on 0 curl -sS --cacert "$(home 1)/authority/authority.pem" "$@"; }
 
 # ---- the manual ----
 
-exits "host and invite say what to back up, and what an invitation grants" 0 'Back up .cluster/authority.*read and write all data' typed 1 'gureum host'
+exits "host and invite say what to back up, and what an invitation grants" 0 'gureum up --service.*Back up .cluster/authority.*read and write all data' typed 1 'gureum host'
 [ "$FAILED" = 0 ] || exit
 equals "an invitation has mode 600" 600 "$(stat -c %a "$DIR/n1/n2.invite")"
 equals "it lacks the authority's key" 0 "$(grep -cF "$(sed -n 2p "$(home 1)/authority/authority.key")" "$DIR/n1/n2.invite")"
-exits "n2 joins" 0 'n2 is running at kv2:7600; the cluster has 2 members' typed 2 'gureum join n2.invite'
+exits "n2 joins" 0 'n2 is running at kv2:7600; the cluster has 2 members' typed 2 'gureum join --service n2.invite'
 { printf '\xef\xbb\xbf'; sed 's/$/\r/; 3s/^/\n/' "$DIR/n1/n3.invite"; } >"$DIR/n3/n3.invite"
 exits "n3 joins with a file that has a BOM, CRLF and an empty line" 0 'the cluster has 3 members' gureum 3 join n3.invite
 [ "$FAILED" = 0 ] || exit
@@ -70,12 +70,16 @@ refuses() {
     exits "$1" 1 "$2" gureum 4 join bad.invite
 }
 refuses "a truncated file is refused" 'last line \[end\] is missing' '30,$d'
-refuses "another kind of file is refused" 'is not an invitation' '2,$d'
+refuses "another kind of file is refused" 'is not an invitation' '3,$d'
 refuses "a newer format is refused" 'newer release' 's/^format = 1/format = 2/'
 refuses "a setting is data" 'no valid host' 's/^host = .*/host = $(touch ran)/'
 refuses "a file cannot choose a path" 'line [0-9]+ is not understood' 's|^\[users\]|[../ran]|'
 refuses "the name must be the certificate's" 'not issued to n5' 's/^name = n4/name = n5/'
-refuses "a file for another machine is refused" 'written for kv3, but kv3 \(10.213.1.3\) is not an address of this machine' 's/^host = kv4/host = kv3/'
+refuses "a file for another machine is refused" 'written for kv3, but kv3 \(10.213.1.3\) is not an address of this machine' '/^#/d; s/^host = kv4/host = kv3/'
+refuses "a changed password hash is refused" 'does not match its checksum' '/^admin:/ s/.\{8\}$/00000000/'
+refuses "so is half a user, also without a checksum" 'gateway user admin is incomplete' '/^#/d; /^admin:/ s/.$//'
+refuses "two invitations in one file are refused" 'a second invitation' "\$r $DIR/n1/n2.invite"
+refuses "the source text of a mail is refused" 'quoted-printable' 's/=/=3D/g'
 equals "the refusals have left nothing behind" '' "$(find "$DIR/n4" -name .cluster -o -name ran)"
 exits "invite checks all its arguments first" 2 "'kv6:7600' is not a host name" gureum 1 invite n5=kv5 n6=kv6:7600
 check "and then writes no file" test ! -e "$DIR/n1/n5.invite"
@@ -85,6 +89,9 @@ exits "only the machine with the authority invites" 1 'does not have the certifi
 
 cp -p "$DIR/n2/n2.invite" "$DIR/n2/old.invite"
 echo 'log_slow = 200' >>"$(home 2)/etc/n2.conf"
+sed -i 's/^nodes = .*/nodes = "127.0.0.1:7600,kv3:7600"/; s/^host = .*/host = "kv2,lb.example.org"/' "$(home 2)/etc/n2-gate.conf"
+cp "$(home 2)/etc/n2-gate.conf" "$TMP/gate.conf"
+must gureum 1 certs user maps --role read --prefix 'die Städte/am Fluss, und ein langer Name: 구름/' --dir .cluster/authority <<<password
 must gureum 1 certs user app --role write --dir .cluster/authority <<<'app password'
 exits "a member is invited again by its name" 0 'n2 is a member, so joining with this file renews' gureum 1 invite n2 --days 700
 give n2 2
@@ -94,7 +101,34 @@ soon "so does the gateway" 10 serves 2 8080 n2-gate
 soon_exits "the gateway knows the new user" 0 '^hello, cloud$' https -u 'app:app password' https://kv2:8080/kv/greeting
 equals "nothing was restarted" "$processes" "$(cat "$(home 2)"/*.pid)"
 check "the operator's setting is kept" grep -qx 'log_slow = 200' "$(home 2)/etc/n2.conf"
+check "so are values that the operator has changed" cmp "$TMP/gate.conf" "$(home 2)/etc/n2-gate.conf"
 exits "the old file does not undo the renewal" 1 'older than the invitation that this machine uses' gureum 2 join old.invite
+equals "everyone can read the authority's certificate" '644 644' "$(stat -c %a "$(home 2)/etc/authority.pem" "$(home 1)/authority/authority.pem" | xargs)"
+
+mkdir "$TMP/fast"
+printf '#!/bin/bash\nexec %s "${@/#+%%s%%3N/+$(($(%s +%%s) + 1800))000}"\n' "$(command -v date)"{,} >"$TMP/fast/date"
+chmod +x "$TMP/fast/date"
+PATH=$TMP/fast:$PATH must gureum 1 invite n2
+between "an invitation comes from a fast clock" $((EPOCHSECONDS + 1000)) "$(sed -n 's/^issued = \(.*\).../\1/p' "$DIR/n1/n2.invite")" $((EPOCHSECONDS + 1800))
+give n2 2
+must gureum 2 join n2.invite
+SUDO_UID=65534 SUDO_GID=65534 must gureum 1 invite n2
+equals "an invitation that is made under sudo belongs to the caller" '65534 600' "$(stat -c '%u %a' "$DIR/n1/n2.invite")"
+give n2 2
+exits "the next one is not refused as older" 0 'installed the new certificates of n2' gureum 2 join n2.invite
+
+# reshaped TEXT COMMAND: the reshaped file gives exactly the files of the original.
+reshaped() {
+    (umask 077 && eval "$2" <"$DIR/n1/n2.invite" >"$DIR/n2/mail.invite")
+    sed -i 's/^ISSUED=.*/ISSUED=1/' "$(home 2)/machine.conf"
+    rm "$(home 2)/etc/keys/users"
+    exits "an invitation works $1" 0 'installed the new certificates of n2' gureum 2 join mail.invite
+    check "and its files are whole" diff -r "$TMP/etc" "$(home 2)/etc"
+}
+cp -a "$(home 2)/etc" "$TMP/etc"
+reshaped "in UTF-16" "sed 's/\$/\r/' | iconv -t UTF-16"
+reshaped "quoted and wrapped in a mail" "{ echo Hello,; fold -s -w 45 | sed 's/^/  > /'; printf -- '-- \nA signature\n'; }"
+reshaped "wrapped without its checksum, as release 0.7.0 wrote it" "grep -v '^#' | fold -w 40"
 
 # ---- revocation ----
 
@@ -160,14 +194,22 @@ start_unit() {
         bash -c "exec $(sed -n "s|%i|$2|g; s|^ExecStart=@BINDIR@|$KV_BIN|p" "$unit")" >>"$DIR/n4/log" 2>&1
 }
 root=$TMP/root
-exits "the manual moves the files, and enables the units" 0 'enable --now gureum@n4 gureum-gate@n4-gate$' \
-    typed 4 'systemctl enable' "s/n1/n4/g; s/systemctl/echo/; s# /\(etc\|var\)/# $root/\1/#g"
+must gureum 4 down
+must mkdir -p "$root"/{etc,var/lib/private/gureum}
+must cp -a "$(home 4)/etc" "$root/etc/gureum"
+must mv "$(home 4)/data" "$root/var/lib/private/gureum/n4"
 exits "up does not start a node without its data" 1 'If systemd has the data' gureum 4 up
 check "the node's unit starts" start_unit gureum n4
+soon_exits "status does not claim that a gateway runs" 0 'systemd runs the node: gureum@n4.gateway: not running' gureum 4 status
 check "the gateway's unit starts" start_unit gureum-gate n4-gate
 soon "the service is the same member" 20 all_see 3 1 4
 soon_exits "its gateway serves the data" 0 '^hello, cloud$' https -u 'app:app password' https://kv4:8080/kv/greeting
 exits "status knows of the services" 0 'systemd runs the node and the gateway.*seen by n4' gureum 4 status
 exits "down names the right command" 1 'systemctl stop gureum@n4 gureum-gate@n4-gate' gureum 4 down
+expired "$(home 1)/authority" ../../../n4/.cluster/etc/keys/n4
+exits "an expired service is not called lost" 0 'next: The certificates of n4 have expired' gureum 4 status
+must gureum 1 invite n4
+give n4 4
+exits "its renewal names the conversion" 0 'installed the new certificates.*gureum up --service' gureum 4 join n4.invite
 check "the other machines stop" at_once 1:down 3:down
 done_testing
