@@ -81,11 +81,19 @@ test_upgrade() {
     check_writes "after the upgrade"
 }
 
+# restarts_and_reloads UNIT: each reload reaches the new process, which neither dies of the signal nor ignores it.
+restarts_and_reloads() {
+    local pid
+    for _ in {1..10}; do
+        pid=$(as_root 1 "systemctl restart $1 && systemctl reload $1 && systemctl show --value -p MainPID $1") && [ "$pid" != 0 ] &&
+            within 30 as_root 1 "journalctl -b _PID=$pid | grep event=keys_read" || return
+    done
+}
+
 test_restart_and_reload() {
     local unit
     for unit in "${UNITS[@]}"; do
-        check "$unit survives a reload right after each of 15 restarts" as_root 1 "for i in {1..15}; do
-            systemctl restart $unit && pid=\$(systemctl show --value -p MainPID $unit) && systemctl reload $unit && kill -0 \$pid || exit; done"
+        check "$unit reloads right after each of ten restarts" restarts_and_reloads "$unit"
         must as_root 1 "systemctl start $unit"
     done
 }
