@@ -25,7 +25,8 @@ Each part except the rehearsal takes less than an hour on two cores.
   browser     the web pages, the playground, the assignments' editor and the manual's site
   course      the exercises, the assignments and every page of the manual
   container   the container image, Compose and Kubernetes
-  systemd     the package and its units on systems that boot with systemd: late volumes, upgrades and removal; this part needs root
+  systemd     deploy.md and systemd.md on systems that boot with systemd, with late volumes, upgrades and the package's removal;
+              this part needs root
   debian      the README's commands in a minimal Debian 13 and sid, with and without root, and grading in Debian 11;
               this part needs root
   rocksdb     every kind of damage to every file of a store, and with RocksDB 11 also the unit tests and the cluster tests
@@ -58,7 +59,7 @@ declare -A CLUSTER_TESTS=(
     [browser]='page|playground|editor|site'
     [course]='labs*|assignment*|grader*|readme|gate_page|kvsim_explain'
     [container]=container
-    [systemd]='systemd*'
+    [systemd]='systemd|service|service_upgrade'
     [debian]=debian
     [rocksdb]=rocksdb
     [sanitizers]=tsan

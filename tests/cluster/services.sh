@@ -64,9 +64,13 @@ has_written() { [ "$(wc -l <"$WRITTEN")" -ge "$1" ]; }
 writes_go_on() { await 30 has_written $(($(wc -l <"$WRITTEN") + 6)); }
 
 nothing_is_lost() { # I
+    local i
     writes_go_on
     touch "$TMP/stop"
     wait "$WRITER"
     must copy_in "$1" "$WRITTEN"
     exits "no acknowledged write is lost" 0 "^$(wc -l <"$WRITTEN") equal, 0 different or failed, 0 missing" kv "$1" --strict check written.tsv
+    equals "no service has failed an assertion or crashed" '' "$(for i in 1 2 3; do
+        as_root "$i" "journalctl -q -u 'gureum*'" | grep -E 'assertion_failed|status=[0-9]+/(ABRT|SEGV)'
+    done)"
 }

@@ -97,8 +97,8 @@ renew 1 1 2 3
 soon_exits "a renewal brings the new user" 0 '^hello, cloud$' https 2 /kv/greeting -u 'app:app password'
 equals "it restarts nothing, and keeps the settings" "$earlier" "$(main_pids 2) $(as_root 2 'cat /etc/gureum/*.conf')"
 
-must as_root 1 'mkdir short && printf "#!/bin/bash\nexec /bin/date \"\${@/+365 days/+20 seconds}\"\n" >short/date && chmod +x short/date &&
-    PATH=$PWD/short:$PATH gureum invite n3 && scp n3.invite kv3: && ssh kv3 gureum join n3.invite'
+must as_root 1 'date() { command date "${@/+365 days/+20 seconds}"; } && export -f date &&
+    gureum invite n3 && scp n3.invite kv3: && ssh kv3 gureum join n3.invite'
 soon_exits "status names an expired certificate" 0 'next: The certificates of n3 have expired' type_in 3 'sudo gureum status'
 equals "and does not speak of lost data" '' "$(grep -i 'data is lost' <<<"$out")"
 reboot_system 3
