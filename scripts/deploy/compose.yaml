@@ -3,8 +3,8 @@
 #   docker build -t gureum -f scripts/Containerfile .
 #   docker compose -f scripts/deploy/compose.yaml up -d
 #
-# There is no TLS, so the gateways' ports are published only on the host's loopback address.
-version: "3.8"
+# There is no TLS, so the gateways' ports are published only on the host's loopback address. Before version 28, Docker
+# also lets other machines of the local network reach such ports, so use a later version or block them in the host's firewall.
 
 x-node: &node
   image: ${GUREUM_IMAGE:-gureum}
