@@ -1,7 +1,7 @@
 # Five pods, each with a node and a gateway. docs/operating/containers.md explains how to use this file.
 #
-# The headless service gives each pod a stable name. The names must resolve before a pod is ready, because the founders
-# need each other to become ready.
+# The headless service gives each pod a stable name, such as gureum-0.gureum.default.svc. The nodes advertise these names to
+# clients, also in other namespaces. The names must resolve before a pod is ready, because the founders need each other.
 apiVersion: v1
 kind: Service
 metadata:
@@ -88,7 +88,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       affinity:
         podAntiAffinity:
-          # With five or more machines, make this rule required: replicas on one machine fail together.
+          # With five or more machines, make this rule required. Pods on one machine fail together, and have no common zone.
           preferredDuringSchedulingIgnoredDuringExecution:
             - weight: 100
               podAffinityTerm:
@@ -110,33 +110,37 @@ spec:
                 trap 'exit 0' TERM
                 sleep infinity & wait
               fi
-              rm -f /data/caught-up
-              founders= addresses=
+              rm -f /dev/shm/was-ready
+              domain=gureum.$NAMESPACE.svc founders= addresses=
               for i in 0 1 2 3 4; do
-                founders=$founders,gureum-$i=gureum-$i.gureum:7600
-                addresses=$addresses,gureum-$i.gureum:7600
+                founders=$founders,gureum-$i=gureum-$i.$domain:7600
+                addresses=$addresses,gureum-$i.$domain:7600
               done
               case $POD in
                 gureum-[0-4]) set -- --initial "${founders#,}" ;;
                 *) set -- --join "${addresses#,}" ;;
               esac
-              exec kvd --name "$POD" --data /data/store --listen 0.0.0.0:7600 --advertise "$POD.gureum:7600" \
+              exec kvd --name "$POD" --data /data/store --listen 0.0.0.0:7600 --advertise "$POD.$domain:7600" \
                 --trust-network --log-format json "$@"
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - {name: KV_NODES, value: "127.0.0.1:7600"}
           ports:
             - {name: node, containerPort: 7600}
             - {name: gossip, containerPort: 7600, protocol: UDP}
-          # The probes ask only this node. `kvcli health` would fail in every pod as soon as one node is down.
+          # No probe uses `kvcli health`, which would fail in every pod as soon as one node is down.
           startupProbe:
             exec: {command: [sh, -c, "test -e /data/store/DEPARTED || kvcli stats 127.0.0.1:7600"]}
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 300
-          # The disruption budget counts ready pods. A restarted node is therefore not ready until the members have caught up,
-          # and a departed node, which holds no replicas, is ready. While a member is down, its own pod uses up the budget.
+          # The disruption budget counts ready pods. A started node is therefore not ready until it and every running member reach
+          # each other, which cached DNS records can delay, and until the members have caught up. While a member is down, its own
+          # pod uses up the budget, and catching up may not end. Once a node has been ready, the probe asks no other node.
+          # A departed node holds no replicas, and is ready.
           readinessProbe:
             exec:
               command:
@@ -145,11 +149,27 @@ spec:
                 - |
                   if [ -e /data/store/DEPARTED ]; then exit 0; fi
                   stats=$(kvcli stats --tsv 127.0.0.1:7600) || exit 1
-                  none() { echo "$stats" | grep -qx "members_$1.0"; }
-                  if [ -e /data/caught-up ] || ! none down; then exit 0; fi
-                  none catching_up || exit 1
-                  touch /data/caught-up || true
-            timeoutSeconds: 5
+                  if [ -e /dev/shm/was-ready ]; then exit 0; fi
+                  has() { printf '%s\n' "$1" | grep -Eq "$2"; }
+                  lists() { has "$1" '"name":"'$2'","id":"[1-9][^}]*"state":"('$3')"'; }
+                  reaches() { lists "$1" $2 alive && ! has "$1" '"node":"'$2'","problem":"unreachable"'; }
+                  own=$(kvcli --via 127.0.0.1:7600 --json status) || exit 1
+                  reaches "$own" $POD || { echo "$POD is not a member yet"; exit 1; }
+                  members=$(kvcli --via 127.0.0.1:7600 status --tsv) || exit 1
+                  ask() {
+                    if ! view=$(kvcli --via $2 --timeout 2000 --json status 2>/dev/null) || ! lists "$view" $1 alive; then
+                      ! lists "$own" $1 'alive|suspect' || echo "$1 does not answer, but is not known to be down"
+                    elif ! reaches "$view" $POD || ! reaches "$own" $1; then
+                      echo "$1 and $POD do not reach each other yet"
+                    elif has "$stats" '^members_down.0$' && has "$view" '"problem":"catching_up"'; then
+                      echo "$1 reports a member that is catching up"
+                    fi
+                  }
+                  obstacles=$(echo "$members" | cut -f1,3 | while read -r name address; do ask $name $address & done)
+                  if [ -n "$obstacles" ]; then echo "$obstacles"; exit 1; fi
+                  touch /dev/shm/was-ready
+            periodSeconds: 5
+            timeoutSeconds: 10
           livenessProbe:
             exec: {command: [sh, -c, "test -e /data/store/DEPARTED || kvcli stats 127.0.0.1:7600"]}
             timeoutSeconds: 5
@@ -174,7 +194,8 @@ spec:
             - --http=0.0.0.0:8080
             - --page-collections
             - --lock-wait=10000
-            - --announce=$(POD).gureum
+            # Clients are redirected here as soon as the gateway runs. A cached name would still lead to the previous pod.
+            - --announce=$(POD_IP)
             - --host=gureum-gateway,gureum-gateway.$(NAMESPACE),gureum-gateway.$(NAMESPACE).svc
             - --host=gureum-gateway.$(NAMESPACE).svc.cluster.local,$(POD).gureum,$(POD).gureum.$(NAMESPACE).svc
             - --host=$(POD).gureum.$(NAMESPACE).svc.cluster.local
@@ -186,6 +207,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: POD_IP
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
           ports:
             - {name: redis, containerPort: 6379}
             - {name: redis-cluster, containerPort: 6380}

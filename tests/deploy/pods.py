@@ -1,9 +1,8 @@
 """Prints the pod that Kubernetes would create from the StatefulSet, because `podman kube play` knows no StatefulSets.
 
-Usage: pods.py FILE ORDINAL           prints the pod
-       pods.py FILE ORDINAL probes    prints each probe as a line: the container, and a shell command
+Usage: pods.py FILE ORDINAL IP        prints the pod
+       pods.py FILE ORDINAL probes    prints each probe as a line: the container, and a Bash command
 """
-import shlex
 import sys
 
 import yaml
@@ -12,12 +11,14 @@ with open(sys.argv[1]) as file:
     stateful_set = next(o for o in yaml.safe_load_all(file) if o["kind"] == "StatefulSet")
 name = f"{stateful_set['metadata']['name']}-{sys.argv[2]}"
 spec = stateful_set["spec"]["template"]["spec"]
-FIELDS = {"metadata.name": name, "metadata.namespace": "default"}
+FIELDS = {"metadata.name": name, "metadata.namespace": "default", "status.podIP": sys.argv[3]}
 
 
 def probe_command(probe, ports):
     if "exec" in probe:
-        return shlex.join(word.strip().replace("\n", "; ") for word in probe["exec"]["command"])
+        # A script must fit on one line of the output, and Bash decodes $'...'.
+        return " ".join("$'" + word.encode("unicode_escape").decode().replace("'", r"\'") + "'"
+                        for word in probe["exec"]["command"])
     target = probe.get("httpGet") or probe["tcpSocket"]
     connect = f"exec 3<>/dev/tcp/127.0.0.1/{ports[target['port']]}"
     if "tcpSocket" in probe:

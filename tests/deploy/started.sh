@@ -16,7 +16,7 @@ TEXT
     export CONTAINERS_CONF=$STORE/containers.conf
     printf '#!/usr/bin/env bash\nexec %s "$@"\n' "$(printf '%q ' "${ISOLATED[@]}" podman "${PODMAN_OPTIONS[@]}" --runtime "$RUNTIME")" >"$STORE/podman"
     chmod +x "$STORE/podman"
-    pod network create trial >/dev/null && pod run --rm --network trial base true
+    pod network create --subnet 10.89.100.0/24 trial >/dev/null && pod run --rm --network trial base true
 }
 
 is_healthy() { # CONTAINER NODES
@@ -51,10 +51,14 @@ test_compose() {
 }
 
 test_kubernetes() { # PYTHON
-    local python=$1 i container probe
+    local python=$1 i container probe host=100
     pod_of() { "$python" "$TOP/tests/deploy/pods.py" "$DEPLOY/kubernetes.yaml" "$@"; }
-    play() { pod_of "$1" >"$TMP/pod.yaml" && pod kube play --network "trial:alias=gureum-$1.gureum" "$TMP/pod.yaml"; }
-    for i in 0 1 2 3 4; do must play $i; done
+    play() {
+        local ip=10.89.100.$((++host))
+        pod_of "$1" "$ip" >"$TMP/pod.yaml" || die "pods.py prints the pod"
+        must pod kube play --network "trial:ip=$ip,alias=gureum-$1.gureum,alias=gureum-$1.gureum.default.svc" "$TMP/pod.yaml"
+    }
+    for i in 0 1 2 3 4; do play $i; done
     soon "Kubernetes: five pods form a healthy cluster" 60 is_healthy gureum-0-node 5
     while read -r container probe; do
         soon "Kubernetes: a probe of $container passes" 30 pod exec "$container" bash -c "$probe"
@@ -64,10 +68,10 @@ test_kubernetes() { # PYTHON
     equals "Kubernetes: the gateway accepts the full name of its service" hello \
         "$(in_network_of gureum-1-gateway curl -s -H 'Host: gureum-gateway.default.svc.cluster.local' 127.0.0.1:8080/kv/greeting)"
     must pod pod rm --force --time 0 gureum-1
-    must play 1
-    must play 5
+    play 1
+    play 5
     soon "Kubernetes: a pod returns at a new address with its volume, and a sixth pod joins" 90 is_healthy gureum-1-node 6
-    soon "Kubernetes: six gateways announce their pods' names" 30 lists_gateways 6 ' gureum-[0-5]\.gureum:6380@' redis_in gureum-1-gateway 6380
+    soon "Kubernetes: six gateways announce their pods' addresses" 30 lists_gateways 6 ' 10\.89\.100\.10[1-7]:6380@' redis_in gureum-1-gateway 6380
     equals "Kubernetes: the value is still there" hello "$(redis_in gureum-5-gateway 6379 get greeting)"
     soon "Kubernetes: the first pod sees the sixth too" 30 is_healthy gureum-0-node 6
     must pod exec gureum-0-node kvcli node leave gureum-5
