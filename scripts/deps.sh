@@ -46,7 +46,7 @@ These options select the packages:
   --queues     install only Celery, Sidekiq, Laravel and Messenger, for the test of job queues in `make test-long`
   --regions    install only the virtual wires that delay packets, for the test of distant regions in `make test-long`
   --debootstrap
-               install only debootstrap, for the test on a minimal Debian in `make test-long`
+               install only debootstrap and mmdebstrap, for the tests that make a minimal Debian in `make test-long`
   --systemd    install only debootstrap, systemd-nspawn and dpkg-dev, for the tests that boot systems in `make test-long`
   --dns-servers
                only unpack BIND and Knot DNS in build/dns-servers, for the tests of secondary servers. This needs no
@@ -56,8 +56,8 @@ These options select the packages:
   --applications
                only unpack rspamd, Symfony's cache and redis_exporter in build/applications, for the
                test of applications in `make test-long`
-  --kubernetes only install a Kubernetes API server in build/kubernetes, which validates scripts/deploy/kubernetes.yaml.
-               Debian has none, so this needs micromamba, and uses the channel conda-forge
+  --kubernetes only install Kubernetes, etcd and CoreDNS in build/kubernetes, for the tests of scripts/deploy/kubernetes.yaml.
+               Debian has no Kubernetes server, so this needs micromamba, and uses the channel conda-forge
   --rocksdb    only install RocksDB 11 in build/rocksdb, from conda-forge. This needs micromamba
   --kvrocks    only install Kvrocks in build/kvrocks, from conda-forge, for `scripts/bench.sh storage`. This needs micromamba
   --playground also install the WebAssembly toolchain, and unpack the Debian sources of lz4 and protobuf-c in
@@ -212,7 +212,7 @@ for word; do
     --site) packages+=(mkdocs mkdocs-material llvm); command -v npm >/dev/null || packages+=(npm) ;;
     --queues) packages+=("${QUEUE_PACKAGES[@]}") ;;
     --regions) packages+=(vde-switch vde-wirefilter) ;;
-    --debootstrap) packages+=(debootstrap debian-archive-keyring) ;;
+    --debootstrap) packages+=(debootstrap mmdebstrap debian-archive-keyring) ;;
     --systemd) packages+=(debootstrap debian-archive-keyring systemd-container "${DEB_PACKAGES[@]}") ;;
     --dns-servers) packages+=("${DNS_SERVER_PACKAGES[@]}"); user=yes private=build/dns-servers ;;
     --prometheus) packages+=(prometheus); user=yes private=build/prometheus ;;
@@ -242,7 +242,7 @@ fi
 if [ ${#packages[@]} = 0 ]; then
     [ $list$check = nono ] || wrong "${selections[*]} has no Debian packages to list or check"
     if [ "$private" = build/kubernetes ]; then
-        install_from_conda "$private" bin/kube-apiserver kubernetes-server kubernetes-client etcd
+        install_from_conda "$private" bin/coredns 'kubernetes-server=1.34.*' 'kubernetes-client=1.34.*' etcd coredns
     elif [ "$private" = build/kvrocks ]; then
         install_from_conda "$private" bin/kvrocks kvrocks
     else

@@ -24,7 +24,8 @@ Each part except the rehearsal takes less than an hour on two cores.
   packaging   the Makefile, `make install`, the Debian packages and the Kubernetes objects
   browser     the web pages, the playground, the assignments' editor and the manual's site
   course      the exercises, the assignments and every page of the manual
-  container   the container image, Compose and Kubernetes
+  container   the container image, Compose, and the Kubernetes pods under podman
+  kubernetes  the manual's commands on a Kubernetes cluster of three workers; this part needs root and micromamba
   systemd     deploy.md and systemd.md on systems that boot with systemd, with late volumes, upgrades and the package's removal;
               this part needs root
   debian      the README's commands in a minimal Debian 13 and sid, with and without root, and grading in Debian 11;
@@ -59,6 +60,7 @@ declare -A CLUSTER_TESTS=(
     [browser]='page|playground|editor|site'
     [course]='labs*|assignment*|grader*|readme|gate_page|kvsim_explain'
     [container]=container
+    [kubernetes]=kubernetes_cluster
     [systemd]='systemd|service|service_upgrade'
     [debian]=debian
     [rocksdb]=rocksdb
@@ -66,7 +68,7 @@ declare -A CLUSTER_TESTS=(
 )
 STORAGE='smoke|kill|all_killed|power|damage|bad_disk|accidents|table|space|full_disk|full_delete|released_data|rocksdb'
 SANITIZED='cli*|redis|redis_generated|redis_paged|replication|keys|http_values|large'
-PARTS=(data gateways hosts rehearsal queues pages libraries upgrades benchmarks packaging browser course container systemd debian rocksdb cluster sanitizers checks fuzz spec fresh)
+PARTS=(data gateways hosts rehearsal queues pages libraries upgrades benchmarks packaging browser course container kubernetes systemd debian rocksdb cluster sanitizers checks fuzz spec fresh)
 for script in tests/sim/*_test.sh; do PARTS+=("sim-$(basename "$script" _test.sh)"); done
 
 build() { env -u MAKEFLAGS -u MAKELEVEL make -s -j"$(nproc)" BUILD="$BUILD" "$@"; }
@@ -84,6 +86,7 @@ install_for() { # PART
     libraries) groups=(web applications) ;;
     browser | checks) groups=(web playground site) ;;
     container) groups=(deb container) ;;
+    kubernetes) groups=(deb debootstrap kubernetes) ;;
     benchmarks) groups=(web kvrocks) ;;
     hosts) groups=(web) ;;
     packaging) groups=(deb kubernetes) ;;

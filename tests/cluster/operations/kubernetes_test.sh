@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A real Kubernetes API server validates scripts/deploy/kubernetes.yaml, also against the restricted Pod Security Standard.
-# container_test.sh runs the pods.
+# kubernetes_cluster_test.sh runs the pods.
 # modes: none
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"

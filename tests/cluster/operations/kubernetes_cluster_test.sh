@@ -1,0 +1,118 @@
+#!/usr/bin/env bash
+# Types the Kubernetes commands of docs/operating/containers.md on a real cluster, while clients of another namespace write.
+# modes: none
+# time-limit: 3400
+# shellcheck disable=SC2154 # lib.sh sets out and status
+# shellcheck source-path=SCRIPTDIR source=../../deploy/kubernetes/cluster.sh
+. "$(dirname "$0")/../../deploy/kubernetes/cluster.sh"
+# shellcheck source-path=SCRIPTDIR source=../release.sh
+. "$TOP/tests/cluster/release.sh"
+# shellcheck source-path=SCRIPTDIR source=../../deploy/kubernetes/operator.sh
+. "$TOP/tests/deploy/kubernetes/operator.sh"
+
+kernel_settings() { (cd /proc/sys && grep -rs . vm/{overcommit_memory,panic_on_oom} kernel/{panic,panic_on_oops,keys} net/nf_conntrack_max); }
+SETTINGS=$(kernel_settings)
+use_release "a Kubernetes cluster" previous kvd kvgate kvcli
+make_images "$OLD"
+start_control_plane
+make_volumes 20
+
+# ---- A new cluster ----
+
+start_machine 1
+await_machines 1
+types "five pods start on one machine" 'kubernetes.yaml'
+uninstall
+
+start_machine 2
+start_machine 3
+await_machines 2 3
+types "five pods start on three machines" 'kubernetes.yaml'
+equals "they use every machine" 'machine1 machine2 machine3' "$(placement | awk '{ print $2 }' | sort -u | xargs)"
+must in_pod 0 kvcli put greeting hello
+types "the nodes take their machines as zones" 'node zone'
+for i in 1 2 3; do
+    # shellcheck disable=SC2046 # Each pod is an argument.
+    soon "every key keeps its quorum without machine$i" 60 in_pod 0 kvcli health --ok-to-stop $(pods_on "machine$i")
+done
+must kubectl delete pods -l "$LABEL"
+await_healthy "all pods return together, at new addresses" 5
+equals "they have their data" hello "$(in_pod 3 kvcli get greeting)"
+uninstall
+
+# ---- An upgrade from the previous release ----
+
+git -C "$TOP" show "$(basename "${OLD%/build/release}"):scripts/deploy/kubernetes.yaml" | sed 's/image: gureum$/&:released/' >"$TMP/released.yaml"
+must kubectl apply -f "$TMP/released.yaml"
+await_healthy "the released manifest and programs start" 5
+types "the policy for another namespace is valid" 'kind: NetworkPolicy'
+start_client
+start_writer plain
+
+before=$(pod_ids)
+types "today's manifest applies over the released one" 'kubernetes.yaml' '1!d'
+equals "that restarts no pod" "$before" "$(pod_ids)"
+types "the upgrade loop ends" 'ok-to-stop'
+await_healthy "the upgraded cluster is healthy" 5
+equals "every pod runs today's image" gureum "$(kubectl get pods -l "$LABEL" -o 'jsonpath={..containers[*].image}' | xargs -n 1 | sort -u)"
+
+# ---- Clients of another namespace ----
+
+follows_redirections() { in_client sh -c 'for key in a b c d e f g h; do redis-cli -c -h gureum-gateway.default -p 6380 set $key $key; done'; }
+soon_exits "redis-cli follows the redirections of Cluster mode" 0 '^(OK.?){8}$' follows_redirections
+soon "the gateways announce their pods' addresses" 60 announces_pods
+exits "kvcli reads the keys too" 0 '^abcdefgh$' \
+    in_client sh -c 'for key in a b c d e f g h; do kvcli --nodes gureum.default:7600 get $key; done'
+for i in 0 1 2 3 4; do
+    exits "kvcli reaches gureum-$i at its advertised address" 0 '^a$' in_client kvcli --nodes gureum.default:7600 --via gureum-$i get a
+done
+start_writer sentinel
+start_writer cluster
+
+# ---- Maintenance ----
+
+# The pod's name still has its old address in the DNS cache.
+must kubectl delete pod gureum-1
+await 120 kubectl wait --for=condition=ready pod/gureum-1
+for i in 0 2 3 4; do
+    check "once a replaced pod is ready, gureum-$i may stop" in_pod $i kvcli --via 127.0.0.1:7600 health --ok-to-stop gureum-$i
+done
+
+types "the cluster is scaled up" 'replicas=7'
+await_healthy "seven nodes are members" 7
+
+between "the machine to be drained has several pods" 2 "$(pods_on machine2 | wc -l)" 7
+start_job kubectl get statefulset gureum --watch -o 'jsonpath={.status.readyReplicas}{"\n"}' >"$TMP/ready"
+types "a machine is drained" 'kubectl drain'
+await_healthy "its pods run elsewhere" 7
+kill "$job"
+equals "at most one pod was not ready at a time" 6 "$(sort -n "$TMP/ready" | head -n 1)"
+
+types "the cluster is scaled down" 'node leave'
+await_healthy "six nodes remain" 6
+
+before=$(member_id 5)
+types "a later pod loses its volume" 'pvc data-gureum-5'
+await_healthy "it rejoins by itself" 6
+between "it is a new member" $((before + 1)) "$(member_id 5)" 99
+
+# The page's last command waits here, so that the test sees the cluster with a member that is really down.
+before=$(member_id 2)
+types "a founder loses its volume" 'pvc data-gureum-2' '$d'
+soon_exits "health does not advise waiting for it" 5 'gureum-2 has asked to rejoin without its data. If it keeps exiting' in_pod 0 kvcli health
+must kubectl delete pod gureum-3
+soon "another pod becomes ready while the founder is down" 120 kubectl wait --for=condition=ready pod/gureum-3
+equals "only the founder is not ready" gureum-2 "$(unready_pods)"
+types "the founder's old member is removed" 'pvc data-gureum-2' '$!d'
+await_healthy "the founder rejoins" 6
+between "it is a new member too" $((before + 1)) "$(member_id 2)" 99
+
+soon "the gateways have forgotten the pods that are gone" 60 announces_pods
+stop_writers
+for mode in plain sentinel cluster; do
+    exits "no write that was acknowledged to the $mode client is lost" 0 '^0 of [0-9]{3,} are lost$' writer check $mode
+    note "$out; $(lines_of "$RECORDS/$mode.failed") writes failed; the longest pause was $(<"$RECORDS/$mode.pause") s"
+done
+equals "no node or gateway failed an assertion" '' "$(grep -rh assertion_failed "$TMP"/machine?/var/log/pods)"
+equals "the kernel's global settings are unchanged" "$SETTINGS" "$(kernel_settings)"
+done_testing
