@@ -553,7 +553,10 @@ interrupted() {
     case $COMMAND in
     up) [ ! -f "$DIR/cluster.conf" ] || remains+=$'\n'"run '$(line up)' again to start the rest" ;;
     convert) remains="repeat the command to finish the conversion" ;;
-    host | join | leave) remains+=$'\n'"a ring change that has begun continues; '$(line status)' shows it" ;;
+    host | join | leave)
+        remains+=$'\n'"a ring change that has begun continues; '$(line status)' shows it"
+        [[ $COMMAND = leave || -e $RECORD ]] || remains="nothing was set up; repeat the command"
+        ;;
     add | remove) remains+=$'\n'"a ring change that has begun continues; '$(line status)' shows it$UNTOUCHED" ;;
     partition | heal) remains="some links may be cut; repeat the command, or run: $(line heal)" ;;
     kill | stop | start | pause | resume | down | secure) remains="$COMMAND may have reached only some nodes; repeat the command to finish it" ;;

@@ -107,6 +107,12 @@ need_authority() {
     [ -e "$DIR/authority.key" ] || die "there is no certificate authority in $DIR; create one with: $ME init"
 }
 
+# The machines of `gureum host` and `gureum join` get their users and their revocation list from invitations.
+advise_renewal() {
+    [ ! -s "$DIR/authority.machines" ] ||
+        echo "next: A machine applies this change when you renew it: run 'gureum invite NAME', and 'gureum join' with the new file."
+}
+
 serial_of() { openssl x509 -in "$1" -noout -serial | cut -d= -f2; }
 
 # record NAME: adds the current certificate of NAME to authority.issued, so that it can be revoked after its renewal.
@@ -154,9 +160,11 @@ begin() {
 }
 
 # issue NAME DAYS OPTION...: $NEW/key.pem and $NEW/cert.pem, with the extensions that standard input lists. It is good from
-# an hour ago on, for machines whose clocks are slow.
+# an hour ago on, for machines whose clocks are slow. `gureum invite` chooses the serial number through $KEYS_SERIAL.
 issue() {
+    local serial=(-rand_serial)
     export NEW
+    [ -z "${KEYS_SERIAL:-}" ] || { serial=() && echo "$KEYS_SERIAL" >"$NEW/serial"; }
     cat >"$NEW/config" <<'EOT'
 [req]
 distinguished_name=nothing
@@ -165,7 +173,7 @@ distinguished_name=nothing
 default_ca=this
 [this]
 database=${ENV::NEW}/issued
-rand_serial=yes
+serial=${ENV::NEW}/serial
 default_md=sha256
 policy=name
 x509_extensions=extensions
@@ -177,7 +185,7 @@ EOT
     cat >>"$NEW/config"
     : >"$NEW/issued"
     quietly openssl req -config "$NEW/config" -new -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj "/CN=$1" -keyout "$NEW/key.pem" -out "$NEW/request"
-    quietly openssl ca -config "$NEW/config" -batch -notext -in "$NEW/request" -out "$NEW/cert.pem" -outdir "$NEW" \
+    quietly openssl ca -config "$NEW/config" -batch -notext -in "$NEW/request" -out "$NEW/cert.pem" -outdir "$NEW" "${serial[@]}" \
         -startdate "$(date -u -d '-1 hour' +%Y%m%d%H%M%SZ)" -enddate "$(date -u -d "+$2 days" +%Y%m%d%H%M%SZ)" "${@:3}"
 }
 
@@ -221,6 +229,7 @@ EOT
     done
     [ $# = 0 ] || printf 'revoked the certificate with serial %s\n' "$@"
     echo "copy $DIR/crl.pem to every node, gateway and client"
+    advise_renewal
 }
 
 # make NAME URI [HOST...]
@@ -278,6 +287,7 @@ remove_user() {
     other_users "$1" >"$DIR/users.new"
     mv "$DIR/users.new" "$DIR/users"
     echo "$DIR/users: user $1 is removed"
+    advise_renewal
 }
 
 # A new password replaces the one before it.
@@ -292,6 +302,7 @@ new_user() {
     { other_users "$1"; printf '%s\n' "$line"; } >"$DIR/users.new"
     mv "$DIR/users.new" "$DIR/users"
     echo "$DIR/users: user $1 has the role $ROLE${PREFIX:+ for keys that begin with $PREFIX}"
+    advise_renewal
 }
 
 case ${WORDS[0]:-} in

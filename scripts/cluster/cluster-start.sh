@@ -30,7 +30,7 @@ no_cluster() {
     # A line that deletes or gives up another cluster must not be offered for pasting.
     [[ $COMMAND != @(clean|leave|revoke) ]] || die "no cluster in $DIR, so nothing was changed; --dir names another directory$(service_hint)"
     [ -n "${GIVEN[dir]:-}" ] || found=$(running_clusters | head -n 3)
-    [ -n "$found" ] || die "no cluster in $DIR; ${ADVISED:-start one with: $(line up)}"
+    [ -n "$found" ] || die "no cluster in $DIR; ${ADVISED:-start one with: $(line up)${INSTALLED:+$'\n'That is a local cluster. For a cluster on several machines, see: $ME host --help}}"
     die "no cluster in $DIR, but one is running in another directory. To use it, run:"$'\n'"$(
         while read -r DIR; do echo "  $(line "$TYPED")"; done <<<"$found"
     )"$'\n'"Otherwise, ${ADVISED:-start a new one here with: $(line up --base-port auto)}"

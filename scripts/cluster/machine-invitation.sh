@@ -17,7 +17,7 @@ plain_text() {
     feff | 00??) decode=(iconv -c -f UTF-16BE -t UTF-8) ;;
     esac
     { "${decode[@]}" <"$1" 2>/dev/null || true; } | tr -d '\0' | LC_ALL=C sed 's/\r*$//; s/\r/\n/g' |
-        LC_ALL=C sed -E 's/^([ \t>]|\xc2\xa0|\xef\xbb\xbf)+//'
+        LC_ALL=C sed -E 's/^([ \t>]|\xc2\xa0|\xef\xbb\xbf)+//; /^[^:]*$/ s/\xc2\xa0/ /g; /^[a-z]+\xc2\xa0=/ s/\xc2\xa0/ /g'
 }
 
 # Reads the plain text of an invitation, joins the lines that mail has wrapped, and drops the comments and the text around it.
@@ -83,8 +83,8 @@ time_of_issue() { # NAME
 write_invitation() {
     local from=$DIR/authority file text issued
     issued=$(time_of_issue "$1")
-    certs node "$1" ${GIVEN[days]:+--days "${GIVEN[days]}"}
-    certs client "$1-gate" --role write "$2" ${GIVEN[days]:+--days "${GIVEN[days]}"}
+    KEYS_SERIAL=$(next_serials "$1" 1) certs node "$1" ${GIVEN[days]:+--days "${GIVEN[days]}"}
+    KEYS_SERIAL=$(next_serials "$1-gate" 1) certs client "$1-gate" --role write "$2" ${GIVEN[days]:+--days "${GIVEN[days]}"}
     text="format = 1
 cluster = $CLUSTER
 name = $1
@@ -124,6 +124,7 @@ read_invitation() {
     [[ -r $1 && ! -d $1 ]] || die "cannot read the file $1"
     head -c "$INVITATION_BYTES_MAX" -- "$1" >"$SCRATCH/received"
     plain_text "$SCRATCH/received" >"$SCRATCH/plain"
+    ! grep -aqE 'format = 1 +cluster =' "$SCRATCH/plain" || damaged "its line breaks were removed; send it as an attachment"
     line=$(grep -aoE -m 1 '^format =(3D)? [0-9]+' "$SCRATCH/plain") || die "$1 is not an invitation; '$(public_name) invite' on the first machine writes one"
     [[ $line != *3D* ]] || die "$1 is the source text of a mail (quoted-printable); save the attachment, or the text as your mail program shows it"
     [ "$line" = 'format = 1' ] || die "$1 was written by a newer release of Gureum; upgrade this machine"
@@ -140,8 +141,8 @@ read_invitation() {
     done <<<"$text"
     check_invited_settings
     check_invited_files
-    checksum=$(grep -aoE -m 1 '^# checksum [0-9A-Za-z]*' "$SCRATCH/plain") || return 0
-    [ "${checksum##* }" = "$(invitation_checksum <<<"$text")" ] || damaged "its content does not match its checksum"
+    checksum=$(LC_ALL=C sed -n '/^# checksum/,/^\[end\]/p' "$SCRATCH/plain" | tr -d ' \t\n')
+    [[ -z $checksum || $checksum = "#checksum$(invitation_checksum <<<"$text")"* ]] || damaged "its content does not match its checksum"
 }
 
 check_invited_settings() {

@@ -11,6 +11,25 @@ record_machine() { # NAME [HOST]: without a host, the machine is forgotten.
     mv "$file.new" "$file"
 }
 
+# A backup of the authority lacks the certificates that were issued after it, and must still be able to revoke them. The serial
+# numbers of a name therefore form a sequence, and a revocation also covers the numbers that would come next.
+SERIALS_AHEAD=32
+
+# next_serials NAME COUNT
+next_serials() {
+    local prefix last i
+    prefix=4$({ cat "$DIR/authority/authority.key" && echo "$1"; } | sha256sum | cut -c 1-23 | tr a-f A-F)
+    last=$(grep -so "^${prefix}[0-9A-F]\{8\}" "$DIR/authority/authority.issued" | sort | tail -n 1) || true
+    last=${last#"$prefix"}
+    for ((i = 1; i <= $2; i++)); do printf '%s%08X\n' "$prefix" $((16#${last:-0} + i)); done
+}
+
+# revoke_with NAME SERIALS: revokes the certificates of NAME, and counts these serial numbers among them.
+revoke_with() {
+    awk -v name="$1" '{ print $1, name }' <<<"$2" >>"$DIR/authority/authority.issued"
+    certs revoke "$1"
+}
+
 make_authority() {
     certs init
     certs crl
@@ -19,6 +38,7 @@ make_authority() {
     certs user admin --role admin <"$DIR/password"
 }
 
+# Also sets VIEW to the members, or to nothing if no member answers.
 require_authority() {
     [ -n "$SECURE" ] || die "this cluster has no TLS and needs no invitations; on the other machines, run: $(students_line)"
     [ -e "$DIR/authority/authority.key" ] ||
@@ -27,16 +47,20 @@ require_authority() {
         die "$DIR/authority is the certificate authority of another cluster"
     lock_machine
     [ -e "$DIR/authority/authority.machines" ] || : >"$DIR/authority/authority.machines"
+    VIEW=$(cluster_view) || true
     catch_up_authority
 }
 
-# An authority that was restored from a backup may lack later revocations, which new members would then never learn.
+# An authority that was restored from a backup may lack later revocations, which new members would then never learn, and later machines.
 catch_up_authority() {
-    local serial users=$ETC/keys/users
-    for serial in $(revoked_serials | grep -vxFf <(cut -f 4 "$DIR/authority/authority.revoked")); do
-        certs revoke --serial "$serial" 2>/dev/null || die "the authority lacks the revocation of serial $serial, which could not be added"
-        say "note: the authority was older than this machine's revocation list; serial $serial is revoked again"
-    done
+    local serials name address users=$ETC/keys/users
+    if serials=$(revoked_serials | grep -vxFf <(cut -f 4 "$DIR/authority/authority.revoked")); then
+        revoke_with authority.restored "$serials" || die "the authority lacks revocations of this machine's list, which could not be added"
+        say "note: the authority was older than this machine's revocation list; each certificate on that list is revoked again"
+    fi
+    while IFS=$'\t' read -r name _ address _; do
+        [[ -z $name || -e $DIR/authority/$name-gate || -n $(invited_host "$name") ]] || record_machine "$name" "$(host_of "$address")"
+    done <<<"$VIEW"
     [[ ! $users -nt $DIR/authority/users ]] || cmp -s "$users" "$DIR/authority/users" ||
         say_wrapped "warning: the authority's gateway users are older than this machine's. To keep the newer ones, copy $users to $DIR/authority/, and repeat this command." >&2
 }
@@ -51,11 +75,11 @@ current_host() {
 }
 
 machine_invite() {
-    local word name host before seeds view='' known=() names=()
+    local word name host before seeds view known=() names=()
     local -A hosts=()
     [ ${#ARGS[@]} -gt 0 ] || wrong "invite needs at least one machine, for example: invite n2=kv2.example.org n3=192.0.2.3"
     require_authority
-    view=$(cluster_view) || true
+    view=$VIEW
     for word in "${ARGS[@]}"; do
         name=${word%%=*}
         check_node_name "$name"
@@ -92,29 +116,33 @@ machine_invite() {
 }
 
 machine_revoke() {
-    local name
+    local name others members=''
     [ ${#ARGS[@]} -gt 0 ] || wrong "revoke needs the name of an invited machine, for example: revoke n3"
     [ -n "$SECURE" ] || die "this cluster has no TLS, so there are no certificates to revoke"
     require_authority
     for name in "${ARGS[@]}"; do
         check_node_name "$name"
-        [ -e "$DIR/authority/$name-gate/cert.pem" ] || die "no machine named $name was invited; nothing was revoked"
+        [[ -e $DIR/authority/$name-gate/cert.pem || -n $(invited_host "$name") || -n $FORCE ]] ||
+            die "no machine named $name was invited; nothing was revoked. If the authority is a backup from before that invitation, add --force"
         [[ $name != "$NODE" || -n $FORCE ]] || die "$name is this machine, whose node would be cut off; add --force to revoke it anyway"
     done
     for name in "${ARGS[@]}"; do
-        certs revoke "$name"
-        certs revoke "$name-gate"
+        revoke_with "$name" "$(next_serials "$name" "$SERIALS_AHEAD")"
+        revoke_with "$name-gate" "$(next_serials "$name-gate" "$SERIALS_AHEAD")"
+        mkdir -p "$DIR/authority/$name-gate" # catch_up_authority must not take a revoked member for a new one.
+        [ -n "$VIEW" ] && [ -z "$(member_field "$name" 1 <<<"$VIEW")" ] || members+=" $name"
         record_machine "$name"
     done
     put_file 644 "$DIR/authority/crl.pem" "$ETC/crl.pem"
     say "revoked the certificates of ${ARGS[*]}"
     if [ "$RUNNER" = service ]; then
-        say_wrapped "The other machines accept these certificates until they have the new revocation list. Renew each of them, or copy $ETC/crl.pem to the same place there. To renew, run this command, and then join with each new file:"
-        say "  $(line invite "$(awk -v own="$NODE" '$1 "" != own "" { printf "%s%s", n++ ? " " : "", $1 }' "$DIR/authority/authority.machines")")"
+        others=$(cut -f 1 <<<"$VIEW" | grep -vxFf <(printf '%s\n' "$NODE" "${ARGS[@]}") | xargs) || true
+        say_wrapped "The other machines accept these certificates until they have the new revocation list. Copy $ETC/crl.pem to the same place on each of them. Or renew them: run this command, and then join with each new file."
+        say "  $(line invite "${others:-NAME...}")"
     else
         say_wrapped "The other machines accept these certificates until they have the new revocation list. Copy the list to each of them; no restart is needed:"
         say "  scp $(printf %q "$(shown "$DIR")/etc/crl.pem") HOST:.cluster/etc/"
         say "On every machine that uses systemd, including this one, also copy the list to /etc/gureum/."
     fi
-    say "Then back up $(shown "$DIR")/authority again, and remove a revoked member with: kvcli node remove ${ARGS[*]}"
+    say "Then back up $(shown "$DIR")/authority again${members:+, and remove a revoked member with: kvcli node remove$members}"
 }

@@ -15,7 +15,10 @@ students_line() {
 }
 
 warn_of_exposure() {
-    say_wrapped "warning: this cluster has no TLS and no passwords. Anyone who can reach this machine on port $NODE_PORT, $REDIS_PORT or $HTTP_PORT can read, change and delete all data, fill this machine's disk, and add or remove nodes. Use it only on a network that you trust, and stop it afterwards with: $(line down)"
+    local ending
+    ending=", and stop it afterwards with: $(line down)"
+    [ "$RUNNER" != service ] || ending=". The services start again at each boot, so remove them afterwards with: $(line leave)"
+    say_wrapped "warning: this cluster has no TLS and no passwords. Anyone who can reach this machine on port $NODE_PORT, $REDIS_PORT or $HTTP_PORT can read, change and delete all data, fill this machine's disk, and add or remove nodes. Use it only on a network that you trust$ending"
 }
 
 choose_name() {
@@ -234,10 +237,11 @@ already_member() {
 renew_machine() {
     local before=$HOST
     [ "${INVITED[cluster]}" = "$CLUSTER" ] || already_member ", and $INVITATION is for the cluster ${INVITED[cluster]}"
-    [ "${INVITED[name]}" = "$NODE" ] || already_member ", and $INVITATION is for ${INVITED[name]}"
+    [ "${INVITED[name]}" = "$NODE" ] ||
+        die "this machine is already $NODE of the cluster $CLUSTER, and $INVITATION is for ${INVITED[name]}; to renew this machine, use $NODE.invite"
     [ "${INVITED[issued]}" -ge "$ISSUED" ] || die "$INVITATION is older than the invitation that this machine uses; nothing was changed"
     if [[ ${INVITED[issued]} = "$ISSUED" && ${GIVEN[address]:-$HOST} = "$HOST" ]]; then
-        say "this machine already uses $INVITATION"
+        say "this machine already uses $INVITATION, so its certificates stay as they are"
     else
         openssl verify -no_check_time -CAfile "$(keys_of_node)/authority.pem" "$SCRATCH/node-cert.pem" >/dev/null 2>&1 ||
             die "$INVITATION comes from a certificate authority that this machine does not trust; nothing was changed"

@@ -31,6 +31,8 @@ choose_runner() {
     if [ -z "${GIVEN[service]:-}" ]; then
         ! is_converting "$DIR" || die "the conversion of $DIR to a service was interrupted; finish it with: $(conversion_line)"
         ! means_service || use_service
+        [[ $RUNNER = service || $COMMAND != @(up|down|status) || -n ${GIVEN[dir]:-} ]] || ! has_service ||
+            say "note: this command uses $DIR; for this machine's service, run it in another directory" >&2
         return 0
     fi
     [[ $COMMAND = @(host|join|invite|revoke|up|down|status|env|logs|leave|clean) ]] ||
@@ -66,7 +68,7 @@ service_line() {
 
 # clean and leave never choose the service by themselves.
 service_hint() {
-    [[ $COMMAND != @(clean|leave) ]] || ! has_service || printf '\n%s' "To $COMMAND this machine's service, run: $(service_line "$COMMAND" ${FORCE:+--force})"
+    [[ $COMMAND != @(clean|leave) ]] || ! has_service || printf '\n%s' "This machine also has a service. If you mean that service, run: $(service_line "$COMMAND" ${FORCE:+--force})"
 }
 
 conversion_line() { printf 'sudo gureum up --service%s' "$(dir_option)"; }

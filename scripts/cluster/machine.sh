@@ -49,10 +49,10 @@ On a member:
 
 Options:
   --service            let systemd run the node and the gateway, and start them
-                       at boot. The configuration is in $SERVICE_ETC, where the
-                       commands find it unless there is a .cluster or --dir.
-                       Only host, the first join, leave and clean need the
-                       option. All commands except env need root
+                       at boot. Give this option to host, to a machine's first
+                       join, to leave and to clean. The other commands find the
+                       service in $SERVICE_ETC, unless there is a .cluster or
+                       --dir. On a service, all commands except env need root
   --name NAME          name of this machine's node (default: the invitation's,
                        or the machine's host name)
   --trust-network      use neither TLS nor passwords
@@ -119,6 +119,13 @@ machine_load() {
     [ "$RUNNER" != service ] || BIN=$INSTALLED
     split_ports "$PORTS"
     read_machine_ports
+    [ "$COMMAND" = env ] || require_owner
+}
+
+# `sudo gureum join` without --service leaves a directory of root.
+require_owner() {
+    [[ -n $SECURE && -e $ETC/keys && ! -x $ETC/keys ]] || [[ ! -w $DIR && $COMMAND != @(status|logs) ]] || return 0
+    die "$(shown "$DIR") belongs to the user $(stat -c %U "$DIR"); run: sudo $ME $TYPED"
 }
 
 # Two commands must not set up or start the same machine at once.
@@ -175,7 +182,7 @@ erase_machine() {
         rm -rf "$DIR/authority" "$DIR/password"
     fi
     [ ! -e "$DIR/authority" ] ||
-        say_wrapped "note: $(shown "$DIR")/authority was kept, because other machines depend on this certificate authority. Move it to a member, or delete it if the cluster is gone."
+        say_wrapped "note: $(shown "$DIR")/authority was kept, because other machines depend on this certificate authority. Move it to a member, or delete it if the cluster is gone. The same holds for $(shown "$DIR")/password, if it exists."
     [ "$RUNNER" = service ] || rmdir "$DIR" 2>/dev/null || true
 }
 
@@ -379,8 +386,10 @@ change_address() {
     note_forwarding
     stop_parts TERM
     save_machine_and_settings
-    [ -z "$SECURE" ] || say_wrapped "note: The gateway's certificate still names the old address. $(renewal_advice)"
+    note_old_certificate
 }
+
+note_old_certificate() { [ -z "$SECURE" ] || say_wrapped "note: The gateway's certificate still names the old address. $(renewal_advice)"; }
 
 machine_up() {
     local why
@@ -392,19 +401,21 @@ machine_up() {
     [[ -z ${GIVEN[bin]+given} && -z ${GIVEN[service]:-} ]] || machine_save
     if address_is_stale; then
         say "restarting, because this machine's address has changed"
+        note_old_certificate
         stop_parts TERM
     fi
     start_machine
     ! why=$(advise_restart) || say "next: $why"
 }
 
-# A revoked machine usually lacks the list that names it, so the other members are asked too.
+# A revoked machine usually lacks the list that names it, and so may some other members. Each of them is therefore asked.
 is_revoked() {
-    local others
-    [ -n "$SECURE" ] || return 1
-    [[ $(revoked_serials) != *"$(openssl x509 -in "$(keys_of_node)/cert.pem" -noout -serial | cut -d= -f2)"* ]] || return 0
-    others=$(other_seeds | paste -sd,)
-    [[ -n $others && $(LIMIT_S=$LOOKUP_S ASK_MS=1000 ASKED=$others machine_cli status --records 2>/dev/null | record error) = certificate_revoked ]]
+    local serial seed
+    [ -n "$SECURE" ] && serial=$(openssl x509 -in "$(keys_of_node)/cert.pem" -noout -serial) || return 1
+    [[ $(revoked_serials) != *"${serial#*=}"* ]] || return 0
+    [[ $(while read -r seed; do
+        LIMIT_S=$LOOKUP_S ASK_MS=1000 ask_at "$seed" status --records 2>/dev/null | record error &
+    done < <(other_seeds)) = *certificate_revoked* ]]
 }
 
 valid_until() { openssl x509 -in "$(keys_of_node)/cert.pem" -noout -enddate | cut -d= -f2; }
@@ -465,6 +476,8 @@ print_members() {
     while IFS= read -r text; do say_wrapped "$text"; done < <(machine_cli "${via[@]}" health 2>/dev/null)
     report=$(machine_cli "${via[@]}" health --tsv 2>/dev/null) || true
     ADVICE=$(record advice <<<"$report")$(record command <<<"$report")
+    [ "$(record action <<<"$report")" != renew ] ||
+        ADVICE="Renew the certificates. Run '$(public_name) invite $(record nodes <<<"$report")' on the first machine, and then join with each new file."
     [ "$(record action <<<"$report")" != add ] ||
         ADVICE="To add a machine, run$(if [ -n "$SECURE" ]; then echo " on the first one: $(public_name) invite NAME=HOST"; else echo " there: $(students_line)"; fi)"
 }
@@ -528,7 +541,7 @@ hand_over() {
     view=$(cluster_view) || die "no member answers; see: $(line status)"
     role=$(member_field "$NODE" 6 <<<"$view")
     [[ $STAGE != joining || $role = normal ]] || die "$NODE has not joined yet; run 'kvcli node cancel $NODE', and then: $(line clean)"
-    [ "$(grep -c . <<<"$view")" -gt 1 ] || die "$NODE is the last member; to delete the cluster and its data, run: $(line clean)"
+    [ "$(grep -c . <<<"$view")" -gt 1 ] || die "$NODE is the last member; to delete the cluster and its data, run: $(line clean)$([ "$RUNNER" != service ] || echo ' --force')"
     count=$(awk -F'\t' '$6 != "leaving" { n++ } END { print n + 0 }' <<<"$view")
     factor=$(machine_cli status --records | record replicas) || die "no member answers; see: $(line status)"
     [[ $count -gt $factor || -n $FORCE || $role = leaving ]] ||
@@ -554,8 +567,12 @@ machine_clean() {
     [ "$RUNNER" != service ] || mount_data_volume
     if [[ -z $FORCE && $STAGE != founding ]] && ! has_left; then
         view=$(cluster_view) || die "no member answers, so $NODE may still hold the cluster's data; add --force to delete it anyway"
-        [[ -z $(member_field "$NODE" 1 <<<"$view") || $(grep -c . <<<"$view") = 1 ]] ||
+        if [ "$(grep -c . <<<"$view")" = 1 ]; then
+            [[ $RUNNER != service || -z $(member_field "$NODE" 1 <<<"$view") ]] ||
+                die "$NODE is the last member, and has the only copy of the data; add --force to delete it"
+        elif [ -n "$(member_field "$NODE" 1 <<<"$view")" ]; then
             die "$NODE is still a member; '$(line leave)' hands its data over first. Add --force to delete the data anyway"
+        fi
     fi
     trap '' INT # Half of the files would be of no use.
     stop_parts KILL

@@ -58,7 +58,8 @@ exits "--dir takes precedence" 1 'no cluster in elsewhere' gureum 1 status --dir
 exits "leave needs --service" 1 'nothing was changed.*leave --service' gureum 1 leave
 exits "so does clean" 0 'nothing to delete.*clean --service --force' gureum 1 clean --force
 check "the data is still there" test -e "$store/CURRENT"
-exits "clean --service deletes the last member" 0 deleted gureum 1 clean --service
+exits "clean --service keeps the only copy of the data" 1 'last member.*add --force' gureum 1 clean --service
+exits "unless it is forced" 0 deleted gureum 1 clean --service --force
 equals "and leaves neither files nor enabled units" '' "$(find "$etc" "${store%/*}" -mindepth 1; find "$ROOT/run" -name '*.enabled')"
 
 exits "host --service founds a cluster" 0 'n1 is running at kv1:7600' gureum 1 host --service --name n1 --address kv1

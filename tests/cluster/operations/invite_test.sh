@@ -57,7 +57,7 @@ exits "on its own machine, the same file changes nothing" 0 'already uses n2.inv
 give n2 4
 exits "on another machine it is refused" 1 'the name n2 is taken by the member at kv2:7600, which is alive' gureum 4 join n2.invite
 give n3 2
-exits "a member refuses another member's file" 1 'already n2 of the cluster' gureum 2 join n3.invite
+exits "a member refuses another member's file" 1 'already n2 of the cluster.*use n2.invite$' gureum 2 join n3.invite
 must gureum 3 down
 give n3 4
 exits "a file does not replace a member that is down" 1 'the name n3 is taken' gureum 4 join n3.invite --address kv4
@@ -79,6 +79,7 @@ refuses "a file for another machine is refused" 'written for kv3, but kv3 \(10.2
 refuses "a changed password hash is refused" 'does not match its checksum' '/^admin:/ s/.\{8\}$/00000000/'
 refuses "so is half a user, also without a checksum" 'gateway user admin is incomplete' '/^#/d; /^admin:/ s/.$//'
 refuses "two invitations in one file are refused" 'a second invitation' "\$r $DIR/n1/n2.invite"
+refuses "so is a file without its line breaks" 'line breaks were removed' '/^format/ { N; s/\n/ /; }'
 refuses "the source text of a mail is refused" 'quoted-printable' 's/=/=3D/g'
 equals "the refusals have left nothing behind" '' "$(find "$DIR/n4" -name .cluster -o -name ran)"
 exits "invite checks all its arguments first" 2 "'kv6:7600' is not a host name" gureum 1 invite n5=kv5 n6=kv6:7600
@@ -87,6 +88,7 @@ exits "only the machine with the authority invites" 1 'does not have the certifi
 
 # ---- renewal ----
 
+cp -a "$(home 1)/authority" "$TMP/first-backup"
 cp -p "$DIR/n2/n2.invite" "$DIR/n2/old.invite"
 echo 'log_slow = 200' >>"$(home 2)/etc/n2.conf"
 sed -i 's/^nodes = .*/nodes = "127.0.0.1:7600,kv3:7600"/; s/^host = .*/host = "kv2,lb.example.org"/' "$(home 2)/etc/n2-gate.conf"
@@ -127,14 +129,15 @@ reshaped() {
 }
 cp -a "$(home 2)/etc" "$TMP/etc"
 reshaped "in UTF-16" "sed 's/\$/\r/' | iconv -t UTF-16"
-reshaped "quoted and wrapped in a mail" "{ echo Hello,; fold -s -w 45 | sed 's/^/  > /'; printf -- '-- \nA signature\n'; }"
+reshaped "with non-breaking spaces" "sed '/^[a-z]* = / s/ /\\xc2\\xa0/g'"
+reshaped "quoted and wrapped in a mail" "{ echo Hello,; fold -s -w 40 | sed 's/^/  > /'; printf -- '-- \nA signature\n'; }"
 reshaped "wrapped without its checksum, as release 0.7.0 wrote it" "grep -v '^#' | fold -w 40"
 
 # ---- revocation ----
 
 give n4 4
 exits "an unused invitation is revoked" 0 'revoked the certificates of n4' gureum 1 revoke n4
-await 10 grep -q 'event=crl_read revoked=2' "$DIR/n1/log"
+await 10 grep -q 'event=crl_read revoked=66' "$DIR/n1/log"
 exits "it is refused, although only one member has the list" 1 'were revoked' gureum 4 join n4.invite
 must gureum 1 invite n4=kv4
 give n4 4
@@ -142,6 +145,19 @@ exits "a new invitation works" 0 'the cluster has 4 members' gureum 4 join n4.in
 
 must gureum 1 invite n3
 cp -a "$(home 1)/authority" "$TMP/backup"
+
+# The backup is older than all certificates that n2 uses.
+cp -a "$TMP/first-backup" "$(home 4)/authority"
+exits "an old backup of the authority revokes on another member" 0 'is revoked again.*revoked the certificates of n2' gureum 4 revoke n2
+for name in n2 n2-gate; do
+    exits "its list has the later certificate of $name" 2 'error 23 ' \
+        openssl verify -crl_check -CAfile "$(home 4)/etc/authority.pem" -CRLfile "$(home 4)/etc/crl.pem" "$(home 2)/etc/keys/$name/cert.pem"
+done
+check "but not that of another machine" \
+    openssl verify -crl_check -CAfile "$(home 4)/etc/authority.pem" -CRLfile "$(home 4)/etc/crl.pem" "$(home 4)/etc/keys/n4/cert.pem"
+rm -r "$(home 4)/authority"
+cp "$(home 1)/etc/crl.pem" "$(home 4)/etc/"
+
 must gureum 1 revoke n2
 for i in 3 4; do cp "$(home 1)/etc/crl.pem" "$(home "$i")/etc/"; done
 soon_exits "a revoked member counts as dead" 0 'n2 dead' members 3

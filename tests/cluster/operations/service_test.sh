@@ -54,8 +54,12 @@ start_writer /etc/gureum
 exits "clean needs --service" 1 'nothing was changed.*sudo gureum clean --service' as_user 2 'sudo gureum clean'
 exits "also with --force" 0 'nothing to delete' as_user 2 'sudo gureum clean --force'
 exits "so does leave" 1 'sudo gureum leave --service' as_user 2 'sudo gureum leave'
-exits "a local cluster in .cluster takes precedence" 0 'n1 +[0-9]+ +127.0.0.1:9001.*deleted' \
+exits "a local cluster in .cluster takes precedence, and says so" 0 'n1 +[0-9]+ +127.0.0.1:9001.*deleted.*note: this command uses .cluster' \
     as_user 2 'gureum up --nodes 1 --replicas 1 --base-port 9000 >/dev/null && gureum status && gureum clean'
+
+must as_user 4 'sudo gureum host'
+exits "a machine that root has set up names sudo" 1 'belongs to the user root; run: sudo gureum status$' as_user 4 'gureum status'
+must as_user 4 'sudo gureum clean'
 
 # ---- reboots ----
 
@@ -89,7 +93,8 @@ exits "status shows a changed port" 0 'Redis port 6400' type_in 2 'sudo gureum s
 
 # ---- users, certificates and renewal ----
 
-must row 1 'Add a [gateway' 1 <<<'app password'
+exits "a new user needs a renewal" 0 'next: .*renew' row 1 'Add a [gateway' 1 <<<'app password'
+as_root 1 'tar -C /etc/gureum -c authority' >"$TMP/authority.tar"
 must row 1 'Issue a' 1
 exits "a client's certificate works" 0 '^hello, cloud$' as_root 1 'kvcli -n kv2:7600 --tls-dir /etc/gureum/authority/billing get greeting'
 earlier="$(main_pids 2) $(as_root 2 'cat /etc/gureum/*.conf')"
@@ -157,7 +162,7 @@ for i in 1 2 3 4; do
 done
 
 await 90 has_members 1 4
-as_root 1 'tar -C /etc/gureum -c authority' >"$TMP/authority.tar"
+as_root 1 'tar -C /etc/gureum -c keys/n1' >"$TMP/lost-keys.tar"
 discard_system 1
 must as_root 2 'tar -C /etc/gureum -x' <"$TMP/authority.tar"
 must row 2 'Replace a lost machine' 1 s/n3/n1/
@@ -168,6 +173,8 @@ must row 2 'Replace a lost machine' 3 s/3/1/g
 send 2 n1 1
 exits "and replaced with the backup of the authority" 0 'the cluster has 4 members' row 1 'Replace a lost machine' 4 s/n3/n1/
 
+must as_root 4 'tar -x' <"$TMP/lost-keys.tar"
+soon_exits "the backup has revoked a certificate that is newer than itself" 7 revoked as_root 4 'kvcli --tls-dir keys/n1 -n kv3:7600 --via kv3:7600 put stolen 1'
 soon "the cluster is healthy in the end" 90 has_members 1 4
 nothing_is_lost 1
 exits "clean --force deletes a member" 0 deleted row 4 'Delete a' 1 's/$/ --force/'
