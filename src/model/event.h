@@ -69,8 +69,7 @@ struct page_entry {
     struct row row;
     struct stamp hint;
     bool unreadable;
-    bool
-        in_gap; /* The row is unreadable only until other replicas have filled its gap; no read has failed. */
+    bool in_gap; /* The row is unreadable only because it waits for other replicas. */
 };
 
 struct census;

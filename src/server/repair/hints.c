@@ -136,11 +136,13 @@ static void pass_stop(struct hints *h, struct keeper *k)
 /* Said once, and again when there are more. */
 static void log_unreadable(struct keeper *k, struct outbox *out)
 {
-    if (k->found > k->unreadable)
+    if (k->found_damaged > k->damaged)
         outbox_log(out, LOG_ERROR,
                    "event=hints_unreadable member=%u rows=%u text=\"some hinted writes for this member "
                    "cannot be read from disk; the rest are delivered\"",
-                   k->member, k->found);
+                   k->member, k->found_damaged);
+    if (k->found_damaged > k->damaged || k->last_page)
+        k->damaged = k->found_damaged;
     if (k->found > k->unreadable || k->last_page)
         k->unreadable = k->found;
 }
@@ -214,7 +216,7 @@ static void pass_begin(struct hints *h, struct keeper *k, uint64_t now_us, struc
         return;
     }
     k->failed = k->blocked = k->stopping = k->added = k->last_page = false;
-    k->found = 0;
+    k->found = k->found_damaged = 0;
     k->after_token = 0;
     buf_clear(&k->after_key);
     page_ask(h, k, out);
@@ -251,7 +253,9 @@ void hints_page(struct hints *h, const struct step *at, const struct event *in)
     k->after_token = in->page.next.token;
     if (in->page.status != KV_OK || buf_set(&k->after_key, in->page.next.key))
         k->failed = k->stopping = true;
-    k->found += in->page.status == KV_E_CORRUPT || in->page.status == KV_E_IO;
+    bool damaged = in->page.status == KV_E_CORRUPT || in->page.status == KV_E_IO;
+    k->found += damaged;
+    k->found_damaged += damaged;
     k->page_bytes = 0;
     for (uint32_t i = 0; i < in->page.count && !k->stopping; i++)
         hints_entry_begin(h, k, i, &in->page.entries[i], at->hlc, at->out);
@@ -443,7 +447,7 @@ uint64_t hints_unreadable(const struct hints *h)
 {
     uint64_t unreadable = 0;
     for (uint32_t i = 0; i < h->count; i++)
-        unreadable += h->keepers[i]->unreadable;
+        unreadable += h->keepers[i]->damaged;
     return unreadable;
 }
 

@@ -161,7 +161,8 @@ void hints_entry_begin(const struct hints *h, struct keeper *k, uint32_t i, cons
 {
     struct entry *e = &k->entries[i];
     if (p->unreadable) {
-        k->found += !p->in_gap;
+        k->found++;
+        k->found_damaged += !p->in_gap;
         k->blocked = true;
         return;
     }

@@ -70,10 +70,11 @@ struct keeper {
     bool added;                        /* a hint was added since the pass began */
     bool last_page;                    /* the page at hand is the pass's last */
     uint32_t unreadable;               /* hints whose rows the store could not read, as known; */
-    uint32_t found;      /* and in this pass so far; a whole page that cannot be read is one too */
-    uint32_t page;       /* serial of the page at hand */
-    uint32_t open;       /* entries that are not done */
-    uint64_t page_bytes; /* sent of it */
+    uint32_t found; /* and in this pass so far; a whole page that cannot be read is one too */
+    uint32_t damaged, found_damaged; /* The same two counts, without the rows that are only in a gap. */
+    uint32_t page;                   /* serial of the page at hand */
+    uint32_t open;                   /* entries that are not done */
+    uint64_t page_bytes;             /* sent of it */
     uint64_t next_page_us;
     struct pace pace;
     struct buf after_key;

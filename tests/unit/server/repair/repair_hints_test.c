@@ -353,6 +353,7 @@ static void a_row_in_a_gap_waits_without_an_error(void **state)
     assert_int_equal(world_hints_left(w, 3), 1);
     assert_int_equal(hints_unreadable(w->hints), 0);
     assert_int_equal(w->log_lines, 0);
+    assert_int_equal(hints_owed(w->hints, 3), 0); /* Filling the gap may wait for that member. */
 
     w->items[7].damaged = w->items[7].in_gap = false;
     hints_mended(w->hints, w->now);
