@@ -87,7 +87,7 @@ for i in 1 2 3; do
 done
 must kvcli backup monday
 
-run_block upgrade '--ok-to-stop'
+run_block upgrade 'restart gureum@n'
 run_block upgrade 'restart gureum-gate@'
 soon "the gateways are ready after the upgrade" 30 gateways_ready
 equals "the data has survived the upgrade" 'hello, cloud' "$(kvcli --strict get greeting)"
