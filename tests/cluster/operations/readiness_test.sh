@@ -7,7 +7,7 @@
 
 up readiness --nodes 3 --sync none
 PROBE=$(sed -n '/DEPARTED ]; then exit 0/,/touch/p' "$TOP/scripts/deploy/kubernetes.yaml" |
-    sed "s|/data/store/|$TMP/|; s|/dev/shm/|$TMP/|; s|127.0.0.1:7600|\$KV_NODES|")
+    sed "s|/dev/shm/|$TMP/|; s|/data/store/|$TMP/|; s|127.0.0.1:7600|\$KV_NODES|")
 ELSEWHERE=127.0.0.1:$(($(http_port 1) + 50))
 probe() { env -u KV_CLUSTER POD=n3 KV_NODES="${AT:-$(addr_of 3)}" sh -c "$PROBE"; }
 probe_as_new() { rm -f "$TMP/was-ready" && probe; }
