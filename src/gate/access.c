@@ -3,20 +3,11 @@
 #include <signal.h>
 
 #include "app/keys.h"
-#include "gate/http/http_access.h"
-#include "gate/redis/conn/redis_access.h"
+#include "gate/gate.h"
 #include "kv_keys.h"
 
 #define POLL_MS 1000u
 #define DAY_MS  86400000u
-
-static void close_invalid_sessions(struct gate *g)
-{
-    if (g->redis)
-        redis_close_invalid_sessions(g->redis);
-    if (g->http)
-        http_close_invalid_sessions(g->http);
-}
 
 static void log_failed_reload(struct gate *g, const char *error)
 {
@@ -40,7 +31,7 @@ static bool reload_users(struct gate *g)
     log_line(&g->log, LOG_INFO, "event=users_read file=\"%s\"", g->o->users);
     log_users_warning(g, error);
     logins_forget_failures(g->access.logins);
-    close_invalid_sessions(g);
+    g->hooks->close_invalid_sessions(g);
     return true;
 }
 
@@ -48,15 +39,14 @@ static bool reload_users(struct gate *g)
 static bool reload_certificates(struct gate *g)
 {
     char error[TLS_ERROR_MAX];
-    if (g->keys && tls_keys_reload(g->keys, error) != KV_OK)
-        log_failed_reload(g, error);
-    else if (g->keys && g->http && !http_keys_read(g->o->keys))
-        log_failed_reload(g, "the HTTP listener cannot read the certificate files");
-    else if (g->kv && kv_use_keys(g->kv, keys_dir()) != KV_OK)
-        log_failed_reload(g, kv_reason());
-    else
-        return true;
-    return false;
+    const char *why = NULL;
+    if (g->keys)
+        why = tls_keys_reload(g->keys, error) == KV_OK ? g->hooks->reload_certificate(g) : error;
+    if (!why && g->kv && kv_use_keys(g->kv, keys_dir()) != KV_OK)
+        why = kv_reason();
+    if (why)
+        log_failed_reload(g, why);
+    return !why;
 }
 
 static void log_expiry(struct gate *g)
@@ -79,7 +69,7 @@ static void on_hangup(uv_signal_t *signal, int number)
     bool ok = !keys_dir() || reload_certificates(g);
     if (g->keys) {
         (void)tls_revocations_reload(g->keys, &g->log);
-        close_invalid_sessions(g);
+        g->hooks->close_invalid_sessions(g);
     }
     if (g->users)
         ok &= reload_users(g);
@@ -96,9 +86,9 @@ static void on_poll(uv_timer_t *timer)
     if (g->users && users_file_changed(g->users))
         (void)reload_users(g);
     if (g->keys && tls_revocations_poll(g->keys, &g->log))
-        close_invalid_sessions(g);
-    if (g->redis && kv_certificate_rejected(g->kv))
-        redis_end_subscriptions(g->redis);
+        g->hooks->close_invalid_sessions(g);
+    if (kv_certificate_rejected(g->kv))
+        g->hooks->end_subscriptions(g);
     if (uv_now(g->loop) - g->access.expiry_logged_ms >= DAY_MS)
         log_expiry(g);
 }

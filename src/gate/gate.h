@@ -72,13 +72,25 @@ struct gate_options {
     enum log_level log_level;
 };
 
-struct redis;
-struct http;
+struct gate;
 struct peers;
+
+/* The only calls from the shared parts up to the listeners. cmd/kvgate/kvgate.c provides them. */
+struct gate_hooks {
+    /* A user has changed, or a certificate has been revoked. */
+    void (*close_invalid_sessions)(struct gate *g);
+    /* The nodes reject the gateway's certificate. This is called once per second while they do. */
+    void (*end_subscriptions)(struct gate *g);
+    /* Returns NULL, or the reason why a listener keeps its previous certificate. */
+    const char *(*reload_certificate)(struct gate *g);
+    /* Appends the series that the listeners keep for themselves. */
+    int (*write_metrics)(const struct gate *g, struct buf *out);
+};
 
 struct gate {
     uv_loop_t *loop;
     const struct gate_options *o;
+    const struct gate_hooks *hooks;
     struct log log;
     struct kv *kv;
     uint32_t clients; /* more handles of libkv that are open */
@@ -93,8 +105,6 @@ struct gate {
     bool has_outage; /* By that status, a member is down or lacks writes. */
     enum page_support page_support;
     bool has_large_rows; /* A node has stored a page or a long commit record, which rules out 0.5.0. */
-    struct redis *redis;
-    struct http *http;
     struct watch_pool *watches;
     struct peers *peers; /* NULL without a Redis listener. */
     uv_idle_t awake;

@@ -4,9 +4,6 @@
 
 #include "report/series.h"
 #include "gate/gate.h"
-#include "gate/peers/metrics.h"
-#include "gate/redis/pubsub/pubsub.h"
-#include "gate/redis/redis.h"
 #include "kv_error.h"
 
 /* Upper ends of the buckets, the last has none: from a cached read to a disk that stands still. */
@@ -45,11 +42,12 @@ void metrics_add(struct metrics *m, struct metrics_call *call, uint64_t us, bool
 /* Keeps the first error of many. */
 #define SAY(...) (rc = rc ? rc : buf_printf(out, __VA_ARGS__))
 
-static int write_one(struct buf *out, const char *name, const char *type, const char *help, double value)
+int metrics_write_series(const struct metrics_series *series, size_t count, struct buf *out)
 {
     int rc = KV_OK;
-    SAY("# HELP gureum_gate_%s %s\n# TYPE gureum_gate_%s %s\ngureum_gate_%s %.17g\n", name, help, name, type,
-        name, value);
+    for (const struct metrics_series *s = series; s < series + count; s++)
+        SAY("# HELP gureum_gate_%s %s\n# TYPE gureum_gate_%s %s\ngureum_gate_%s %" PRIu64 "\n", s->name,
+            s->help, s->name, s->type, s->name, s->value);
     return rc;
 }
 
@@ -73,26 +71,37 @@ static int write_histogram(const struct metrics_call *call, struct buf *out)
     return rc;
 }
 
-static int write_pager(struct pager_stats s, struct buf *out)
+static int write_totals(const struct gate *g, struct buf *out)
 {
-    const struct {
-        const char *name, *type, *help;
-        uint64_t value;
-    } all[] = {
-        {"page_cache_bytes", "gauge", "Bytes of cached pages of large collections.", s.cache_bytes},
-        {"pages_read_total", "counter", "Pages fetched from the nodes.", s.pages_read},
-        {"pages_written_total", "counter", "Pages stored.", s.pages_written},
-        {"pages_deleted_total", "counter", "Pages deleted as garbage.", s.pages_deleted},
-        {"pages_lost_total", "counter", "Operations that have met a lost page.", s.pages_lost},
-        {"page_restarts_total", "counter", "Operations that started again because a page had been replaced.",
-         s.restarts},
-        {"page_scan_age_seconds", "gauge",
-         "Time since the gateways last completed their scan for unused pages.", s.scan_age_ms / 1000},
+    const struct metrics *m = &g->metrics;
+    const struct metrics_series series[] = {
+        {"connections", "gauge", "Redis connections that are open.", m->open},
+        {"connections_accepted_total", "counter", "Redis connections accepted.", m->connections},
+        {"connections_refused_total", "counter", "Redis connections refused at the connection limit.",
+         m->connections_refused},
+        {"waiting_bytes", "gauge", "Bytes of incomplete requests and unread responses.", g->waiting_bytes},
+        {"unordered_writes_total", "counter",
+         "Puts and deletes that no majority of their replicas has ordered.", m->unordered_writes},
+        {"large_collection_writes_total", "counter",
+         "Attempts to write a collection that has passed half of its limit.", m->large_collection_writes},
+        {"commits_total", "counter",
+         "Commits of values that the gateway has computed for one or more Redis commands.", m->commits},
+        {"shared_transactions_total", "counter",
+         "Commits that have written several keys for several Redis commands.", m->shared_transactions},
+        {"users_file_problem", "gauge",
+         "1 if the users file repeats a user, 2 if it is damaged or missing, and otherwise 0.",
+         g->users ? users_file_state(g->users) : USERS_FILE_OK},
     };
-    int rc = KV_OK;
-    for (size_t i = 0; rc == KV_OK && i < sizeof all / sizeof *all; i++)
-        rc = write_one(out, all[i].name, all[i].type, all[i].help, (double)all[i].value);
-    return rc;
+    return metrics_write_series(series, sizeof series / sizeof *series, out);
+}
+
+static int write_certificate_expiry(const struct tls_keys *keys, struct buf *out)
+{
+    const struct metrics_series expiry = {
+        "keys_end_seconds", "gauge",
+        "Unix time at which the first of the gateway's TLS certificates expires.",
+        (uint64_t)tls_keys_end_s(keys)};
+    return metrics_write_series(&expiry, 1, out);
 }
 
 int metrics_write(const struct gate *g, struct buf *out)
@@ -103,52 +112,9 @@ int metrics_write(const struct gate *g, struct buf *out)
         "gauge\n"
         "gureum_gate_info{version=\"%s\"} 1\n",
         KV_VERSION);
-    rc =
-        rc ? rc : write_one(out, "connections", "gauge", "Redis connections that are open.", (double)m->open);
-    rc = rc ? rc
-            : write_one(out, "connections_accepted_total", "counter", "Redis connections accepted.",
-                        (double)m->connections);
-    rc = rc ? rc
-            : write_one(out, "connections_refused_total", "counter",
-                        "Redis connections refused at the connection limit.", (double)m->connections_refused);
-    rc = rc ? rc
-            : write_one(out, "waiting_bytes", "gauge", "Bytes of incomplete requests and unread responses.",
-                        (double)g->waiting_bytes);
-    rc = rc ? rc
-            : write_one(out, "unordered_writes_total", "counter",
-                        "Puts and deletes that no majority of their replicas has ordered.",
-                        (double)m->unordered_writes);
-    rc = rc ? rc
-            : write_one(out, "large_collection_writes_total", "counter",
-                        "Attempts to write a collection that has passed half of its limit.",
-                        (double)m->large_collection_writes);
-    rc = rc ? rc
-            : write_one(out, "commits_total", "counter",
-                        "Commits of values that the gateway has computed for one or more Redis commands.",
-                        (double)m->commits);
-    rc = rc ? rc
-            : write_one(out, "shared_transactions_total", "counter",
-                        "Commits that have written several keys for several Redis commands.",
-                        (double)m->shared_transactions);
-    rc = rc ? rc
-            : write_one(out, "users_file_problem", "gauge",
-                        "1 if the users file repeats a user, 2 if it is damaged or missing, and otherwise 0.",
-                        g->users ? users_file_state(g->users) : USERS_FILE_OK);
-    if (g->redis)
-        rc = rc ? rc : write_pager(pager_stats(g->redis->paging.pager), out);
-    if (g->redis)
-        rc = rc ? rc : atomicity_write_metrics(&g->redis->fallbacks, out);
-    if (g->redis)
-        rc = rc ? rc : errors_write_metrics(&g->redis->errors, out);
-    if (g->peers)
-        rc = rc ? rc : peers_write_metrics(g->peers, out);
-    if (g->redis)
-        rc = rc ? rc : pubsub_write_metrics(g->redis, out);
-    if (g->keys)
-        rc = rc ? rc
-                : write_one(out, "keys_end_seconds", "gauge",
-                            "Unix time at which the first of the gateway's TLS certificates expires.",
-                            (double)tls_keys_end_s(g->keys));
+    rc = rc ? rc : write_totals(g, out);
+    rc = rc ? rc : g->hooks->write_metrics(g, out);
+    rc = rc || !g->keys ? rc : write_certificate_expiry(g->keys, out);
     SAY("# HELP gureum_gate_errors_total Requests that failed.\n# TYPE gureum_gate_errors_total counter\n");
     for (uint32_t i = 0; i < m->call_count; i++)
         SAY("gureum_gate_errors_total{door=\"%s\",request=\"%s\"} %" PRIu64 "\n", m->calls[i].door,

@@ -38,6 +38,14 @@ struct metrics_call *metrics_call(struct metrics *m, const char *door, const cha
 
 void metrics_add(struct metrics *m, struct metrics_call *call, uint64_t us, bool error);
 
+/* A series without labels. Its name is written with the prefix gureum_gate_. */
+struct metrics_series {
+    const char *name, *type, *help;
+    uint64_t value;
+};
+
+int metrics_write_series(const struct metrics_series *series, size_t count, struct buf *out);
+
 /* In Prometheus' text format. The counters of a node are those of kvcli stats, under names and in units as
  * Prometheus wants them. */
 struct gate;

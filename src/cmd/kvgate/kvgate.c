@@ -1,4 +1,5 @@
-/* kvgate: opens its doors and lets requests through until it is told to stop. */
+/* kvgate: assembles the gateway, and serves requests until it is told to stop. Only this file knows all of its fronts:
+ * the Redis server (gate/redis/), the HTTP API (gate/http/) and the web page (gate/lab/). */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,8 +12,8 @@
 #include "app/output.h"
 #include "app/readiness.h"
 #include "app/stop.h"
-#include "gate/http/http.h"
 #include "cmd/kvgate/options.h"
+#include "gate/http/http_access.h"
 #include "gate/peers/peers.h"
 #include "gate/redis/lua/eval.h"
 #include "gate/redis/lua/worker.h"
@@ -28,6 +29,51 @@ __attribute__((visibility("default"))) const char *malloc_conf = "narenas:1,thp:
 #define DRAIN_MS    500u   /* Redis clients get this long to follow a redirection to another gateway. */
 #define STOP_MAX_MS 10000u /* then clients that still wait are cut off */
 #define STANDBY_MS  5000u
+
+struct kvgate {
+    struct gate gate;
+    struct redis *redis; /* NULL without --redis. */
+    struct http *httpd;  /* NULL without --http. */
+    struct stop stop;
+    uv_timer_t stop_timer;
+    uint64_t stopping_since_ms;
+};
+
+/* ---- the hooks ---- */
+
+static void close_invalid_sessions(struct gate *g)
+{
+    struct kvgate *k = container_of(g, struct kvgate, gate);
+    if (k->redis)
+        redis_close_invalid_sessions(k->redis);
+    if (k->httpd)
+        http_close_invalid_sessions(k->httpd);
+}
+
+static void end_subscriptions(struct gate *g)
+{
+    struct kvgate *k = container_of(g, struct kvgate, gate);
+    if (k->redis)
+        redis_end_subscriptions(k->redis);
+}
+
+/* The Redis listener uses gate.keys, so only the HTTP listener has a copy of the certificate. */
+static const char *reload_certificate(struct gate *g)
+{
+    bool failed = g->o->http && !http_keys_read(g->o->keys);
+    return failed ? "the HTTP listener cannot read the certificate files" : NULL;
+}
+
+static int write_metrics(const struct gate *g, struct buf *out)
+{
+    const struct kvgate *k = container_of(g, struct kvgate, gate);
+    return k->redis ? redis_write_metrics(k->redis, out) : KV_OK;
+}
+
+static const struct gate_hooks HOOKS = {close_invalid_sessions, end_subscriptions, reload_certificate,
+                                        write_metrics};
+
+/* ---- the nodes ---- */
 
 /* What libkv says of nodes that fail. */
 static void log_node(const char *line, void *arg)
@@ -59,45 +105,36 @@ static void keep_members_known(struct gate *g, uv_timer_t *timer)
 
 /* ---- stopping: new clients are refused, what is in flight is answered ---- */
 
-struct closing {
-    struct gate *gate;
-    struct stop stop;
-    uv_timer_t timer;
-    uint64_t since_ms; /* 0: it goes on */
-};
-
 static void on_tick(uv_timer_t *timer)
 {
-    struct closing *c = timer->data;
-    struct gate *g = c->gate;
-    bool over = (!g->redis || redis_stopped(g->redis)) && (!g->http || http_stopped(g->http));
-    if (over || uv_now(g->loop) - c->since_ms > STOP_MAX_MS)
-        uv_stop(g->loop);
+    struct kvgate *k = timer->data;
+    bool over = (!k->redis || redis_stopped(k->redis)) && (!k->httpd || http_stopped(k->httpd));
+    if (over || uv_now(timer->loop) - k->stopping_since_ms > STOP_MAX_MS)
+        uv_stop(timer->loop);
 }
 
 static void on_drained(uv_timer_t *timer)
 {
-    struct closing *c = timer->data;
-    struct gate *g = c->gate;
-    c->since_ms = uv_now(g->loop);
-    if (g->redis)
-        redis_stop(g->redis);
-    if (g->http)
-        http_stop(g->http);
-    uv_timer_start(&c->timer, on_tick, 0, 10);
+    struct kvgate *k = timer->data;
+    k->stopping_since_ms = uv_now(timer->loop);
+    if (k->redis)
+        redis_stop(k->redis);
+    if (k->httpd)
+        http_stop(k->httpd);
+    uv_timer_start(&k->stop_timer, on_tick, 0, 10);
 }
 
 static void on_stop(int times, void *arg)
 {
-    struct closing *c = arg;
-    struct gate *g = c->gate;
+    struct kvgate *k = arg;
+    struct gate *g = &k->gate;
     if (times > 1) {
         uv_stop(g->loop);
         return;
     }
     log_line(&g->log, LOG_INFO, "event=stopping");
-    bool redirects = g->peers && peers_drain(g->peers) && !redis_stopped(g->redis);
-    uv_timer_start(&c->timer, on_drained, redirects ? DRAIN_MS : 0, 0);
+    bool redirects = g->peers && peers_drain(g->peers) && !redis_stopped(k->redis);
+    uv_timer_start(&k->stop_timer, on_drained, redirects ? DRAIN_MS : 0, 0);
 }
 
 /* ---- the run ---- */
@@ -115,50 +152,52 @@ static void on_kv_closed(void *arg)
 }
 
 /* What the cluster was still asked for ends first: only then can libmicrohttpd let its requests go. */
-static void close_all(struct gate *g, struct closing *closing)
+static void close_all(struct kvgate *k)
 {
-    stop_unwatch(&closing->stop);
+    struct gate *g = &k->gate;
+    stop_unwatch(&k->stop);
     if (g->peers)
         peers_close(g->peers);
-    if (g->redis)
-        scripts_stop(g->redis->scripts);
+    if (k->redis)
+        scripts_stop(k->redis->scripts);
     kv_close(g->kv, on_kv_closed, g);
-    if (g->http)
-        http_let_go(g->http);
+    if (k->httpd)
+        http_let_go(k->httpd);
     while (g->kv || g->clients)
         uv_run(g->loop, UV_RUN_ONCE);
-    if (g->redis)
-        redis_cut(g->redis);
+    if (k->redis)
+        redis_cut(k->redis);
     uv_walk(g->loop, close_handle, NULL);
     uv_run(g->loop, UV_RUN_DEFAULT);
-    if (g->http)
-        http_destroy(g->http);
-    if (g->redis)
-        redis_destroy(g->redis);
+    if (k->httpd)
+        http_destroy(k->httpd);
+    if (k->redis)
+        redis_destroy(k->redis);
     watch_pool_destroy(g->watches);
     peers_destroy(g->peers);
 }
 
-static int open_doors(struct gate *g)
+static int open_doors(struct kvgate *k)
 {
+    struct gate *g = &k->gate;
     g->watches = watch_pool_create(g);
     if (!g->watches) {
         log_line(&g->log, LOG_ERROR, "event=start_failed reason=\"out of memory\"");
         return UV_ENOMEM;
     }
     const char *why = NULL, *door = g->o->redis;
-    int rc = g->o->redis ? redis_start(g, &g->redis) : 0;
+    int rc = g->o->redis ? redis_start(g, &k->redis) : 0;
     if (rc == 0 && g->o->redis_cluster) {
         door = g->o->redis_cluster;
-        rc = redis_start_cluster(g->redis);
+        rc = redis_start_cluster(k->redis);
     }
     if (rc == 0 && g->o->sentinel) {
         door = g->o->sentinel;
-        rc = redis_start_sentinel(g->redis);
+        rc = redis_start_sentinel(k->redis);
     }
     if (rc == 0 && g->o->http) {
         door = g->o->http;
-        rc = http_start(g, &g->http, &why);
+        rc = http_start(g, &k->httpd, &why);
     }
     if (rc)
         log_line(&g->log, LOG_ERROR, "event=start_failed reason=\"cannot listen on %s: %s\"", door,
@@ -168,11 +207,11 @@ static int open_doors(struct gate *g)
 
 static int run(const struct gate_options *o)
 {
-    static struct gate gate;
+    static struct kvgate kvgate;
     static struct sentinel sentinel;
     static uv_timer_t standby;
-    struct gate *g = &gate;
-    struct closing closing = {.gate = g};
+    struct kvgate *k = &kvgate;
+    struct gate *g = &k->gate;
     struct kv_options options = {.nodes = o->nodes,
                                  .cluster = o->cluster,
                                  .r = o->r,
@@ -180,7 +219,8 @@ static int run(const struct gate_options *o)
                                  .w = o->w,
                                  .log = log_node,
                                  .log_arg = g};
-    *g = (struct gate){.o = o, .loop = uv_default_loop(), .log = {o->log_level, events_write, NULL}};
+    *g = (struct gate){
+        .o = o, .hooks = &HOOKS, .loop = uv_default_loop(), .log = {o->log_level, events_write, NULL}};
     g->begun_us = uv_hrtime() / 1000;
     snprintf(g->own_node, sizeof g->own_node, "%.*s", (int)strcspn(o->nodes, ","), o->nodes);
     if (access_start(g) != KV_OK)
@@ -189,26 +229,26 @@ static int run(const struct gate_options *o)
     stall_start(&g->stall, g->loop);
     if (o->redis && !(g->peers = peers_create(g)))
         return 1;
-    if (open_doors(g) != 0)
+    if (open_doors(k) != 0)
         return 1;
     if (keys_open(g->loop, &options, &g->kv) != KV_OK) {
         log_line(&g->log, LOG_ERROR, "event=start_failed reason=\"%s\"", kv_reason());
         return 1;
     }
     kv_limit_lock_wait(g->kv, o->lock_wait_ms);
-    if (g->redis && !paging_start(g->redis)) {
+    if (k->redis && !paging_start(k->redis)) {
         log_line(&g->log, LOG_ERROR, "event=start_failed reason=\"out of memory\"");
         return 1;
     }
     if (g->peers) {
-        sentinel_start(&sentinel, g->redis);
+        sentinel_start(&sentinel, k->redis);
         peers_start(g->peers);
     } else {
         keep_members_known(g, &standby);
     }
-    uv_timer_init(g->loop, &closing.timer);
-    closing.timer.data = &closing;
-    if (stop_watch(&closing.stop, g->loop, on_stop, &closing) != 0)
+    uv_timer_init(g->loop, &k->stop_timer);
+    k->stop_timer.data = k;
+    if (stop_watch(&k->stop, g->loop, on_stop, k) != 0)
         return 1;
     log_line(&g->log, LOG_INFO, "event=listening redis=%s http=%s nodes=%s version=%s",
              o->redis ? o->redis : "-", o->http ? o->http : "-", o->nodes, KV_VERSION);
@@ -218,7 +258,7 @@ static int run(const struct gate_options *o)
             "event=open text=\"authentication is off: anyone who can reach the gateway can read and write\"");
     readiness_report();
     uv_run(g->loop, UV_RUN_DEFAULT);
-    close_all(g, &closing);
+    close_all(k);
     access_destroy(g);
     log_line(&g->log, LOG_INFO, "event=stopped status=0");
     return 0;

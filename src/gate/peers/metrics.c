@@ -1,5 +1,6 @@
 #include "gate/peers/metrics.h"
 
+#include "gate/metrics.h"
 #include "gate/peers/peers.h"
 #include "kv_error.h"
 
@@ -24,31 +25,22 @@ int peers_write_metrics(const struct peers *p, struct buf *out)
         links += peer->direct;
         missing += !peer->self && !peer->direct && peer->state == PEER_LIVE;
     }
-    const struct {
-        const char *name, *type, *help;
-        uint64_t value;
-    } series[] = {
-        {"gureum_gate_master", "gauge", "1 if this gateway names itself as the Sentinel master.",
-         peers_master(p)->self},
-        {"gureum_gate_master_changes_total", "counter", "Times that this gateway named another master.",
+    const struct metrics_series series[] = {
+        {"master", "gauge", "1 if this gateway names itself as the Sentinel master.", peers_master(p)->self},
+        {"master_changes_total", "counter", "Times that this gateway named another master.",
          c->master_changes},
-        {"gureum_gate_peer_links", "gauge", "Links to other gateways.", links},
-        {"gureum_gate_peer_links_missing", "gauge", "Live gateways to which this gateway has no link.",
-         missing},
-        {"gureum_gate_peer_links_lost_total", "counter", "Links to other gateways that broke.",
-         c->links_lost},
-        {"gureum_gate_peer_links_rejected_total", "counter",
-         "Links that failed authentication or violated the protocol.", c->links_rejected},
-        {"gureum_gate_peer_links_overflowed_total", "counter",
-         "Links that were reset because their queue was full.", c->links_overflowed},
-        {"gureum_gate_peer_messages_sent_total", "counter",
-         "Messages sent to other gateways, without heartbeats.", c->messages_sent},
-        {"gureum_gate_peer_messages_received_total", "counter",
+        {"peer_links", "gauge", "Links to other gateways.", links},
+        {"peer_links_missing", "gauge", "Live gateways to which this gateway has no link.", missing},
+        {"peer_links_lost_total", "counter", "Links to other gateways that broke.", c->links_lost},
+        {"peer_links_rejected_total", "counter", "Links that failed authentication or violated the protocol.",
+         c->links_rejected},
+        {"peer_links_overflowed_total", "counter", "Links that were reset because their queue was full.",
+         c->links_overflowed},
+        {"peer_messages_sent_total", "counter", "Messages sent to other gateways, without heartbeats.",
+         c->messages_sent},
+        {"peer_messages_received_total", "counter",
          "Messages received from other gateways, without heartbeats.", c->messages_received},
     };
     int rc = write_states(p, out);
-    for (size_t i = 0; rc == KV_OK && i < sizeof series / sizeof *series; i++)
-        rc = buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n%s %llu\n", series[i].name, series[i].help,
-                        series[i].name, series[i].type, series[i].name, (unsigned long long)series[i].value);
-    return rc;
+    return rc ? rc : metrics_write_series(series, sizeof series / sizeof *series, out);
 }

@@ -245,6 +245,7 @@ void redis_stop(struct redis *r);                    /* no new commands; what is
 void redis_cut(struct redis *r);                     /* the clients that are left go */
 bool redis_stopped(const struct redis *r);
 void redis_destroy(struct redis *r);
+int redis_write_metrics(const struct redis *r, struct buf *out);
 
 /* ---- commands: redis_queue.c ---- */
 

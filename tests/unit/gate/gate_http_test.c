@@ -9,9 +9,15 @@
 #include "gate/http/http_tag.h"
 #include "gate/http/permission.h"
 
+static int write_no_metrics(const struct gate *g, struct buf *out)
+{
+    return KV_OK;
+}
+
 static void sums_have_all_their_digits(void **state)
 {
-    static struct gate gate;
+    static const struct gate_hooks hooks = {.write_metrics = write_no_metrics};
+    static struct gate gate = {.hooks = &hooks};
     struct buf text = {0};
     struct metrics_call *call = metrics_call(&gate.metrics, "http", "GET /kv/KEY");
     metrics_add(&gate.metrics, call, 123456789012, false); /* a day and a half of answers */

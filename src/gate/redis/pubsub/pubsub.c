@@ -1,6 +1,5 @@
 #include "gate/redis/pubsub/pubsub.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "gate/redis/pubsub/relay.h"
@@ -115,25 +114,15 @@ void pubsub_deliver(struct pubsub *p, const struct channel_message *m)
 int pubsub_write_metrics(const struct redis *redis, struct buf *out)
 {
     const struct pubsub *p = redis->pubsub;
-    const struct {
-        const char *name, *type, *help;
-        uint64_t value;
-    } metrics[] = {
-        {"subscriptions", "gauge", "Subscriptions of this gateway's clients.", p->subscriptions},
-        {"published_total", "counter", "Messages that this gateway's clients have published.", p->published},
-        {"delivered_total", "counter", "Messages sent to this gateway's subscribers.", p->delivered},
-        {"dropped_total", "counter", "Messages that were not sent to a gateway because its link broke.",
-         p->pacer.dropped},
-        {"slow_subscribers_total", "counter", "Subscribers that were disconnected for unread messages.",
-         p->slow_subscribers},
+    const struct metrics_series series[] = {
+        {"pubsub_subscriptions", "gauge", "Subscriptions of this gateway's clients.", p->subscriptions},
+        {"pubsub_published_total", "counter", "Messages that this gateway's clients have published.",
+         p->published},
+        {"pubsub_delivered_total", "counter", "Messages sent to this gateway's subscribers.", p->delivered},
+        {"pubsub_dropped_total", "counter",
+         "Messages that were not sent to a gateway because its link broke.", p->pacer.dropped},
+        {"pubsub_slow_subscribers_total", "counter",
+         "Subscribers that were disconnected for unread messages.", p->slow_subscribers},
     };
-    int rc = KV_OK;
-    for (size_t i = 0; i < sizeof metrics / sizeof *metrics && rc == KV_OK; i++)
-        rc = buf_printf(
-            out,
-            "# HELP gureum_gate_pubsub_%s %s\n# TYPE gureum_gate_pubsub_%s %s\ngureum_gate_pubsub_%s %" PRIu64
-            "\n",
-            metrics[i].name, metrics[i].help, metrics[i].name, metrics[i].type, metrics[i].name,
-            metrics[i].value);
-    return rc;
+    return metrics_write_series(series, sizeof series / sizeof *series, out);
 }
