@@ -308,7 +308,7 @@ $(ROCKSDB_USERS): $(OUT)/storage.flags
 
 # The page's files are built into the gate.
 $(OBJ)/src/gate/lab/http_page.o: $(wildcard src/gate/lab/page/*)
-$(OBJ)/src/gate/http/http_openapi.o: src/gate/http/openapi.json
+$(OBJ)/src/gate/http/http_route.o: src/gate/http/openapi.json
 
 # A dependency file names its object through $(OUT), so that it applies whether BUILD is a relative or an absolute path.
 DEPEND = -MMD -MP -MT '$(patsubst $(OUT:./%=%)/%,$$(OUT)/%,$@)'

@@ -2,7 +2,8 @@
 """Fails if a call cycle of the node, libkv or the gateway is larger than scripts/check/call-cycles.txt records.
 
 A cycle is a set of objects in which each one reaches all the others through the symbols that it uses, so a reader
-cannot study one of them alone. Run this script at the top of the source tree, or through `make cycles`.
+cannot study one of them alone. The script also fails if an object calls into one of the gateway's fronts from outside.
+Run this script at the top of the source tree, or through `make cycles`.
 """
 import argparse
 import subprocess
@@ -10,6 +11,14 @@ import sys
 from pathlib import Path
 
 PARTS = {"the node": "src/server/node", "libkv": "src/client", "the gateway": "src/gate"}
+# A folder, and the only other folders of its part that may use its symbols. The includes do not prove this, because any
+# header may declare a function that another folder defines.
+CALLERS = {
+    "src/gate/redis/": (),
+    "src/gate/http/": (),
+    "src/gate/lab/": (),
+    "src/gate/httpd/": ("src/gate/http/", "src/gate/lab/"),
+}
 RECORD = Path("scripts/check/call-cycles.txt")
 HEADER = "# The call cycles, one per paragraph. `make cycles` checks them, and `make cycles ARGS=--record` writes them."
 
@@ -57,6 +66,12 @@ def report_growth(part: str, graph: Graph, cycle: set[str], recorded: set[str]) 
         print(f"  {source}\n    uses {', '.join(uses)}\n    is used by {', '.join(users)}")
 
 
+def forbidden_calls(graph: Graph) -> list[str]:
+    return [f"{source} may not use {symbol}, which {target} defines; see docs/internals/gateway.md, Layout."
+            for source, used in graph.items() for target, symbol in used.items() for folder, callers in CALLERS.items()
+            if target.startswith(folder) and not source.startswith((folder, *callers))]
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--record", action="store_true", help=f"write the present cycles to {RECORD}")
@@ -85,7 +100,10 @@ def main() -> int:
     if grown:
         print("Remove the calls in one direction, for example by returning a result instead of calling back.\n"
               "If the cycle must grow, run make cycles ARGS=--record, and give the reason in the commit.")
-    return int(grown)
+    forbidden = [call for graph in graphs.values() for call in forbidden_calls(graph)]
+    for call in forbidden:
+        print(call)
+    return int(grown or bool(forbidden))
 
 
 if __name__ == "__main__":

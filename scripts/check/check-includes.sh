@@ -22,6 +22,7 @@ NODE_PARTS="server/membership/* server/ring_paxos server/coord server/repair"
 PURE="base model model/* collection collection/pager round ring $NODE_PARTS server/node server/storage/cache server/storage/scheduler dns/zone dns/mirror"
 PROGRAM="base model include app report" # What every program may use.
 PAGER="collection collection/pager client/shell/uv_pager.h"
+GATE="base include app report model/collection $PAGER round net/*"
 
 # Layer -> the layers whose headers it may include, besides its own. A file belongs to the innermost folder that is listed.
 # The layer `include` is the interface of libkv. Its error codes are a layer of their own, below all others.
@@ -54,7 +55,11 @@ declare -A MAY=(
     [client/shell/uv_pager.h]="collection/pager"
     [app]="base model include"
     [report]="base model model/collection ring include app"
-    [gate]="base model/collection $PAGER round net/* include app report"
+    [gate]="$GATE"
+    [gate/redis]="$GATE gate"
+    [gate/httpd]="$GATE gate"
+    [gate/http]="$GATE gate gate/httpd"
+    [gate/lab]="$GATE gate gate/httpd"
     [dns/zone]="base"
     [dns/mirror]="base dns/zone"
     [dns/zonefile]="base app dns/zone"
@@ -66,14 +71,14 @@ declare -A MAY=(
     [cmd/kvd]="$PROGRAM server/*"
     [cmd/kvcli]="$PROGRAM model/collection $PAGER ring net/* client client/shell dns/zone dns/mirror dns/zonefile"
     [cmd/kvbench]="$PROGRAM sim"
-    [cmd/kvgate]="$PROGRAM net/tls gate"
+    [cmd/kvgate]="$PROGRAM net/tls gate gate/*"
     [cmd/kvdns]="$PROGRAM net/tls dns/*"
     [cmd/kvsim]="$PROGRAM sim sim/explain"
 )
 
 # Library header (a glob) -> the layers that may include it.
 OWNED=(
-    "uv.h              net/stream */shell server/storage/thread app gate dns/server cmd/*"
+    "uv.h              net/stream */shell server/storage/thread app gate gate/* dns/server cmd/*"
     "rocksdb/*         server/storage/engine"
     "openssl/*         net/tls"
     "lz4*.h            model"
@@ -81,10 +86,10 @@ OWNED=(
     "google/protobuf*  wire"
     "*.pb-c.h          wire"
     "xxhash.h          base"
-    "jansson.h         report gate cmd/*"
-    "microhttpd.h      gate dns/server"
-    "lua*.h            gate"
-    "lauxlib.h         gate"
+    "jansson.h         report gate/httpd gate/http gate/lab cmd/*"
+    "microhttpd.h      gate/httpd dns/server"
+    "lua*.h            gate/redis"
+    "lauxlib.h         gate/redis"
     "confuse.h         app"
     "argp.h            app cmd/*"
     "editline/*        cmd/kvcli"

@@ -73,10 +73,13 @@ def described_routes():
 
 
 def implemented_routes():
-    with open(f"{TOP}/src/gate/http/http_route.c") as file:
-        source = file.read()
+    source = ""
+    for table in "http/http_route.c", "lab/lab.c":
+        with open(f"{TOP}/src/gate/{table}") as file:
+            source += file.read()
     common = re.search(r'#define REQUEST "(.*)"', source)[1]
-    for method, path, takes in re.findall(r'{"([A-Z]+)", "(/[^"]*)", PERMIT_\w+, \w+,\s*"[^"]*",\s*([^}]*)}', source):
+    for method, path, options in re.findall(r'{"([A-Z]+)", "(/[^"]*)", PERMIT_\w+, \w+,\s*"[^"]*",([^}]*)}', source):
+        takes = "".join(re.findall(r"\.takes = ([^,]*)", options))
         yield method, path, " ".join(sorted(re.findall(r"[a-z_]+", takes.replace("REQUEST", common))))
 
 

@@ -121,7 +121,7 @@ clone() {
     if [ -d "$TOP/.deps" ]; then cp -as "$TOP/.deps/" .deps; else mkdir -p .deps/usr/include; fi
 }
 OBJECT=build/release/obj/src/base/buf.o
-EMBEDDING=(build/release/obj/src/gate/{lab/http_page,http/http_openapi}.o)
+EMBEDDING=(build/release/obj/src/gate/{lab/http_page,http/http_route}.o)
 compile() { rm -f "$@" && make -s WERROR=1 "$@"; }
 hits() { ccache --print-stats | awk '/^(direct|preprocessed)_cache_hit/ { hits += $2 } END { print hits }'; }
 
@@ -134,7 +134,7 @@ expect "a clone at another path takes its object from the cache" 0 '^1$' hits
 echo 'changed page' >>src/gate/lab/page/index.html
 echo 'changed description' >>src/gate/http/openapi.json
 compile "${EMBEDDING[@]}" >/dev/null
-expect "a changed file that the assembler embeds reaches its object" 0 'http_page.o.*http_openapi.o' \
+expect "a changed file that the assembler embeds reaches its object" 0 'http_page.o.*http_route.o' \
     grep -lE 'changed (page|description)' "${EMBEDDING[@]}"
 
 echo 'static int planted;' >>src/base/buf.h

@@ -65,6 +65,12 @@ breach src/server/shell/loop.c '#include "msg.pb-c.h"' 'belongs to wire'
 breach src/cmd/kvd/kvd.c '#include <protobuf-c/protobuf-c.h>' 'belongs to wire'
 breach src/cmd/kvd/kvd.c '#include "cmd/kvcli/key.h"' 'may not include cmd/kvcli/'
 breach src/gate/gate.c '#include "cmd/kvcli/key.h"' 'may not include cmd/kvcli/'
+breach src/gate/access.c '#include "gate/redis/redis.h"' 'gate/ may not include gate/redis/'
+breach src/gate/peers/peers.c '#include "gate/httpd/server.h"' 'gate/ may not include gate/httpd/'
+breach src/gate/httpd/server.c '#include "gate/http/http.h"' 'gate/httpd/ may not include gate/http/'
+breach src/gate/http/http_kv.c '#include "gate/lab/lab.h"' 'gate/http/ may not include gate/lab/'
+breach src/gate/lab/lab.c '#include "gate/http/http.h"' 'gate/lab/ may not include gate/http/'
+breach src/gate/redis/conn/task.c '#include "gate/http/http.h"' 'gate/redis/ may not include gate/http/'
 breach include/kv.h '#include "base/bytes.h"' 'include/ may not include base/'
 breach src/model/row.c '#include "kv.h"' 'model/ may not include include/'
 breach src/base/buf.c '/* TO''DO later */' 'unfinished'
@@ -151,6 +157,19 @@ rm "$tree/src/server/node/b.c"
 calls server/node/renamed a
 calls server/node/a renamed
 cycles "a renamed file passes, although its old object remains" 0 'a cycle of 2 of 4'
+calls gate/httpd/answer e
+calls gate/http/get answer
+calls gate/lab/page answer
+calls gate/redis/set e
+cycles "the gateway's fronts may call what is below them" 0 'a cycle of 2 of 4'
+calls gate/lab/page get
+cycles "a call between two fronts fails" 1 'src/gate/lab/page.c may not use get, which src/gate/http/get.c defines'
+calls gate/lab/page
+calls gate/watch/feed set
+cycles "a call from below a front fails" 1 'src/gate/watch/feed.c may not use set'
+calls gate/watch/feed answer
+cycles "a call from below the HTTP server fails" 1 'src/gate/watch/feed.c may not use answer'
+calls gate/watch/feed
 calls client/d c
 cycles "a new cycle fails" 1 'libkv has grown from 0 to 2'
 rm "$tree/obj/src/gate/e.o"

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "app/descriptors.h"
 #include "app/events.h"
@@ -13,7 +12,9 @@
 #include "app/readiness.h"
 #include "app/stop.h"
 #include "cmd/kvgate/options.h"
-#include "gate/http/http_access.h"
+#include "gate/http/http.h"
+#include "gate/httpd/server.h"
+#include "gate/lab/lab.h"
 #include "gate/peers/peers.h"
 #include "gate/redis/lua/eval.h"
 #include "gate/redis/lua/worker.h"
@@ -32,8 +33,10 @@ __attribute__((visibility("default"))) const char *malloc_conf = "narenas:1,thp:
 
 struct kvgate {
     struct gate gate;
-    struct redis *redis; /* NULL without --redis. */
-    struct http *httpd;  /* NULL without --http. */
+    struct redis *redis;         /* NULL without --redis. */
+    struct httpd *httpd;         /* NULL without --http. */
+    struct followers *followers; /* The state of the HTTP API. */
+    struct lab lab;
     struct stop stop;
     uv_timer_t stop_timer;
     uint64_t stopping_since_ms;
@@ -47,7 +50,7 @@ static void close_invalid_sessions(struct gate *g)
     if (k->redis)
         redis_close_invalid_sessions(k->redis);
     if (k->httpd)
-        http_close_invalid_sessions(k->httpd);
+        httpd_close_invalid_sessions(k->httpd);
 }
 
 static void end_subscriptions(struct gate *g)
@@ -60,7 +63,7 @@ static void end_subscriptions(struct gate *g)
 /* The Redis listener uses gate.keys, so only the HTTP listener has a copy of the certificate. */
 static const char *reload_certificate(struct gate *g)
 {
-    bool failed = g->o->http && !http_keys_read(g->o->keys);
+    bool failed = g->o->http && !httpd_read_certificate(g->o->keys);
     return failed ? "the HTTP listener cannot read the certificate files" : NULL;
 }
 
@@ -108,7 +111,7 @@ static void keep_members_known(struct gate *g, uv_timer_t *timer)
 static void on_tick(uv_timer_t *timer)
 {
     struct kvgate *k = timer->data;
-    bool over = (!k->redis || redis_stopped(k->redis)) && (!k->httpd || http_stopped(k->httpd));
+    bool over = (!k->redis || redis_stopped(k->redis)) && (!k->httpd || httpd_stopped(k->httpd));
     if (over || uv_now(timer->loop) - k->stopping_since_ms > STOP_MAX_MS)
         uv_stop(timer->loop);
 }
@@ -119,8 +122,10 @@ static void on_drained(uv_timer_t *timer)
     k->stopping_since_ms = uv_now(timer->loop);
     if (k->redis)
         redis_stop(k->redis);
-    if (k->httpd)
-        http_stop(k->httpd);
+    if (k->httpd) {
+        followers_stop(k->followers);
+        httpd_stop(k->httpd);
+    }
     uv_timer_start(&k->stop_timer, on_tick, 0, 10);
 }
 
@@ -161,8 +166,7 @@ static void close_all(struct kvgate *k)
     if (k->redis)
         scripts_stop(k->redis->scripts);
     kv_close(g->kv, on_kv_closed, g);
-    if (k->httpd)
-        http_let_go(k->httpd);
+    lab_close(&k->lab);
     while (g->kv || g->clients)
         uv_run(g->loop, UV_RUN_ONCE);
     if (k->redis)
@@ -170,11 +174,26 @@ static void close_all(struct kvgate *k)
     uv_walk(g->loop, close_handle, NULL);
     uv_run(g->loop, UV_RUN_DEFAULT);
     if (k->httpd)
-        http_destroy(k->httpd);
+        httpd_destroy(k->httpd);
+    lab_deinit(&k->lab);
+    followers_free(k->followers);
     if (k->redis)
         redis_destroy(k->redis);
     watch_pool_destroy(g->watches);
     peers_destroy(g->peers);
+}
+
+static int start_http(struct kvgate *k, const char **why)
+{
+    int rc = httpd_start(&k->gate, &k->httpd, why);
+    if (rc != 0)
+        return rc;
+    k->followers = followers_make(&k->gate, k->httpd);
+    if (!k->followers || !lab_init(&k->lab, &k->gate))
+        return UV_ENOMEM;
+    httpd_mount(k->httpd, HTTP_ROUTES, k->followers);
+    httpd_mount(k->httpd, LAB_ROUTES, &k->lab);
+    return 0;
 }
 
 static int open_doors(struct kvgate *k)
@@ -197,7 +216,7 @@ static int open_doors(struct kvgate *k)
     }
     if (rc == 0 && g->o->http) {
         door = g->o->http;
-        rc = http_start(g, &k->httpd, &why);
+        rc = start_http(k, &why);
     }
     if (rc)
         log_line(&g->log, LOG_ERROR, "event=start_failed reason=\"cannot listen on %s: %s\"", door,

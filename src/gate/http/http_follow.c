@@ -57,7 +57,7 @@ struct stream {
 
 struct followers {
     struct gate *gate;
-    struct http *http;
+    struct httpd *server;
     struct event_ids ids;
     struct list streams, queue;
     uint64_t spent_ns;   /* Of the current slice. */
@@ -77,7 +77,7 @@ static void on_turn(uv_check_t *turn)
     for (uint32_t i = 0; i < WAKES_PER_TURN && !list_empty(&all->queue); i++) {
         struct stream *s = container_of(list_pop_front(&all->queue), struct stream, in_queue);
         s->state = STREAM_RUNNING;
-        http_resume(all->http, s->connection);
+        http_resume(all->server, s->connection);
     }
     if (list_empty(&all->queue))
         uv_check_stop(turn);
@@ -330,13 +330,13 @@ static void on_beat(uv_timer_t *timer)
     }
 }
 
-struct followers *followers_make(struct gate *g, struct http *h)
+struct followers *followers_make(struct gate *g, struct httpd *server)
 {
     struct followers *all = calloc(1, sizeof *all);
     if (!all)
         return NULL;
     all->gate = g;
-    all->http = h;
+    all->server = server;
     list_init(&all->streams);
     list_init(&all->queue);
     if (!event_ids_init(&all->ids)) {
@@ -359,7 +359,7 @@ void followers_stop(struct followers *all)
     list_each (it, &all->streams) {
         struct stream *s = container_of(it, struct stream, link);
         if (s->state != STREAM_RUNNING)
-            http_resume(all->http, s->connection);
+            http_resume(all->server, s->connection);
         s->state = STREAM_RUNNING;
         list_remove(&s->in_queue);
     }
@@ -394,7 +394,7 @@ static const char *refusal_text(int status)
 
 void http_follow(struct http_request *q)
 {
-    struct followers *all = http_followers(q->http);
+    struct followers *all = q->context;
     if (kv_certificate_rejected(q->gate->kv)) {
         http_fail(q, KV_E_NOT_PERMITTED, WATCH_REVOKED, NULL);
         return;

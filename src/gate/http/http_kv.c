@@ -8,9 +8,12 @@
 #include "report/trace.h"
 #include "app/utf8.h"
 #include "base/collection_magic.h"
-#include "gate/http/http_mergeable.h"
+#include "gate/http/http.h"
 #include "gate/http/http_tag.h"
 #include "kv_gateway.h"
+#include "kv_update.h"
+
+#define HTTP_HEADER_CONTEXT "Gureum-Context"
 
 #define TTL_MAX_S    (UINT64_C(3600) * 24 * 365 * 100)
 #define LIST_DEFAULT 100u
@@ -32,7 +35,6 @@ bool http_take_request(struct http_request *q, struct kv_request *out)
         !http_number(q, "local_quorum", 1, gate_uses_local_quorums(o), &local) ||
         !http_number(q, "explain", 1, 0, &explain))
         return false;
-    q->explain = explain;
     *out =
         (struct kv_request){.r = (uint8_t)r,
                             .w = (uint8_t)w,
@@ -40,6 +42,13 @@ bool http_take_request(struct http_request *q, struct kv_request *out)
                                      (local ? KV_LOCAL_QUORUM : KV_GLOBAL_QUORUM),
                             .via = MHD_lookup_connection_value(q->connection, MHD_GET_ARGUMENT_KIND, "via")};
     return true;
+}
+
+/* http_take_request has checked the parameter, so this function never answers. */
+static bool explains(struct http_request *q)
+{
+    uint64_t explain;
+    return http_number(q, "explain", 1, 0, &explain) && explain;
 }
 
 /* As kvcli --json explain prints it. */
@@ -78,6 +87,13 @@ static bool holds(const struct http_request *q, struct kv_stamp there)
 
 /* ---- GET ---- */
 
+static void answer_siblings(struct http_request *q, const struct kv_causal_result *r)
+{
+    http_answer_json(q, MHD_HTTP_MULTIPLE_CHOICES,
+                     json_pack("{s:o, s:o, s:s}", "key", json_bytes(q->rest.data, q->rest.len), "siblings",
+                               json_siblings(r), "context", r->context));
+}
+
 static void on_value(const struct kv_causal_result *read, void *arg)
 {
     const struct kv_result *r = &read->result;
@@ -86,7 +102,7 @@ static void on_value(const struct kv_causal_result *read, void *arg)
     char ttl[32];
     if (!http_reserve_response(q, read->state.len ? read->state.len : value.len))
         return;
-    if (q->explain) {
+    if (explains(q)) {
         tell(q, r, json_causal_result(buf_bytes(&q->rest), read, gate_now_ms(q->gate)));
         return;
     }
@@ -96,7 +112,7 @@ static void on_value(const struct kv_causal_result *read, void *arg)
     }
     if (read->kind == KV_KIND_CAUSAL &&
         read->value_count > 1) /* Conditions apply only to a 2xx (RFC 9110, 13.2.1). */
-        http_answer_siblings(q, read);
+        answer_siblings(q, read);
     else if (!tag_match(buf_bytes(&q->match), r->stamp))
         http_fail(q, KV_E_CONDITION, "the key's current version does not satisfy the condition", r);
     else if (!tag_none_match(buf_bytes(&q->none_match), r->stamp))
@@ -128,7 +144,7 @@ static void on_written(const struct kv_result *r, void *arg)
     struct http_request *q = arg;
     bool deletes = q->route->run == http_delete;
     q->gate->metrics.unordered_writes += r->unordered;
-    if (q->explain) {
+    if (explains(q)) {
         tell(q, r, json_result(buf_bytes(&q->rest), r, false, 0));
         return;
     }
@@ -144,14 +160,22 @@ static void on_written(const struct kv_result *r, void *arg)
         add_etag(q, r->stamp);
 }
 
+/* The http_request.state of a write with If-Match or If-None-Match. */
+struct conditional_write {
+    struct kv_update update;
+    struct kv_request request;
+    uint32_t tries;
+};
+
 static void on_updated(const struct kv_result *r, void *arg);
 
 static void update(struct http_request *q, enum kv_condition condition, struct kv_stamp stamp)
 {
-    q->update.condition = condition;
-    q->update.stamp = stamp;
+    struct conditional_write *w = q->state;
+    w->update.condition = condition;
+    w->update.stamp = stamp;
     gate_use_session(q->gate, q->kv_session);
-    http_sent(q, kv_update(q->gate->kv, q->rest.data, q->rest.len, &q->update, &q->request, on_updated, q));
+    http_sent(q, kv_update(q->gate->kv, q->rest.data, q->rest.len, &w->update, &w->request, on_updated, q));
     gate_use_session(q->gate, NULL);
 }
 
@@ -160,16 +184,23 @@ static void update(struct http_request *q, enum kv_condition condition, struct k
 static void on_updated(const struct kv_result *r, void *arg)
 {
     struct http_request *q = arg;
-    if (r->status == KV_E_CONDITION && q->tries++ < TRIES_MAX && holds(q, r->stamp))
+    struct conditional_write *w = q->state;
+    if (r->status == KV_E_CONDITION && w->tries++ < TRIES_MAX && holds(q, r->stamp))
         update(q, r->stamp.hlc ? KV_IF_STAMP : KV_IF_ABSENT, r->stamp);
     else
         on_written(r, q);
 }
 
-static void update_if(struct http_request *q)
+static void update_if(struct http_request *q, struct kv_update u, struct kv_request request)
 {
     struct bytes match = buf_bytes(&q->match), none = buf_bytes(&q->none_match);
     struct kv_stamp stamp;
+    struct conditional_write *w = q->state = malloc(sizeof *w);
+    if (!w) {
+        http_fail(q, KV_E_NO_MEMORY, HTTP_NO_MEMORY, NULL);
+        return;
+    }
+    *w = (struct conditional_write){.update = u, .request = request};
     if (tag_is_any(match) && !none.len)
         update(q, KV_IF_PRESENT, (struct kv_stamp){0});
     else if (tag_is_any(none) && !match.len)
@@ -244,12 +275,10 @@ static void write_key(struct http_request *q, struct kv_update u, const struct k
     } else if (context) {
         http_fail(q, KV_E_INVALID, "causal=0 contradicts the header " HTTP_HEADER_CONTEXT, NULL);
     } else if (q->match.len || q->none_match.len) {
-        q->update = u;
-        q->request = request;
         /* A failed condition needs only the version of a collection. Without the flag, libkv refuses roots and pages. */
         if (!collection_is_page_key(key) && !collection_is_root(bytes_of(u.value, u.value_len)))
-            q->request.flags |= KV_PAGED;
-        update_if(q);
+            request.flags |= KV_PAGED;
+        update_if(q, u, request);
     } else if (u.what == KV_REMOVE && !found) {
         request = delete_type_read(request);
         http_sent(q, gate_get_state(q->gate, key, KV_CAUSAL_GET, &request, NULL, on_type_read, q));
@@ -257,7 +286,7 @@ static void write_key(struct http_request *q, struct kv_update u, const struct k
         request.r = request.w;
         http_sent(q, kv_causal(kv, key.data, key.len, &(struct kv_causal_op){.action = KV_COUNTER_DEL},
                                &request, on_causal_write, q));
-    } else if ((request.flags & KV_STRICT) && !q->explain) {
+    } else if ((request.flags & KV_STRICT) && !explains(q)) {
         http_sent(q, kv_update(kv, key.data, key.len, &u, &request, on_written, q));
     } else if (u.what == KV_SET) {
         request.ttl_ms = u.ttl_ms;

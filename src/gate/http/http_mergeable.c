@@ -1,8 +1,8 @@
-#include "gate/http/http_mergeable.h"
-
+/* /counter/KEY and /set/KEY. */
 #include <stdlib.h>
 #include <string.h>
 
+#include "gate/http/http.h"
 #include "report/json_causal.h"
 
 /* The body is parsed into a tree, which takes many times its size. No set can hold more than this anyway. */
@@ -20,13 +20,6 @@ static void answer_field(struct http_request *q, const char *name, json_t *value
 {
     http_answer_json(q, MHD_HTTP_OK,
                      json_pack("{s:o, s:o}", "key", json_bytes(q->rest.data, q->rest.len), name, value));
-}
-
-void http_answer_siblings(struct http_request *q, const struct kv_causal_result *r)
-{
-    http_answer_json(q, MHD_HTTP_MULTIPLE_CHOICES,
-                     json_pack("{s:o, s:o, s:s}", "key", json_bytes(q->rest.data, q->rest.len), "siblings",
-                               json_siblings(r), "context", r->context));
 }
 
 /* Returns false after an answer. */

@@ -41,7 +41,7 @@ struct listing {
 
 struct values {
     struct gate *gate;
-    struct http *http;
+    struct httpd *server;
     struct http_request *q; /* valid only in the state BUFFERING */
     struct MHD_Connection *connection;
     enum { BUFFERING, STREAMING, SUSPENDED, GONE } state;
@@ -301,7 +301,7 @@ static void advance(struct values *v)
 {
     if (v->state == SUSPENDED) {
         v->state = STREAMING;
-        http_resume(v->http, v->connection);
+        http_resume(v->server, v->connection);
     }
     if (v->state != BUFFERING)
         return;
@@ -327,7 +327,7 @@ static struct values *values_make(struct http_request *q)
         return NULL;
     }
     v->gate = q->gate;
-    v->http = q->http;
+    v->server = q->server;
     v->q = q;
     v->connection = q->connection;
     v->window = WINDOW_FIRST;

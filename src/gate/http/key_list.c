@@ -2,7 +2,6 @@
 
 #include <stdlib.h>
 
-#include "gate/http/http_access.h"
 #include "kv_many.h"
 
 #define SLICE_BYTES    (128U << 10)                /* parsed in one turn of the event loop */

@@ -9,8 +9,7 @@
 #include <string.h>
 
 #include "report/json.h"
-#include "gate/http/http.h"
-#include "gate/lab/http_playground.h"
+#include "gate/lab/lab.h"
 #include "gate/lab/lab_state.h"
 
 #define TEXT_MAX 4096u
@@ -46,8 +45,8 @@ static const struct order {
     {"centre-anyway", "centre", NO_OPERAND, "--force"},
 };
 
-/* Of one cluster: an order at a time. */
-struct lab {
+/* Runs cluster.sh for one cluster, one order at a time. */
+struct runner {
     struct gate *gate;
     const char *dir;
     uv_process_t process;
@@ -61,7 +60,7 @@ struct lab {
     char chunk[512];
 };
 
-static void end(struct lab *l)
+static void end(struct runner *l)
 {
     if (l->open || !l->ended)
         return;
@@ -72,7 +71,7 @@ static void end(struct lab *l)
 
 static void on_exit_(uv_process_t *process, int64_t status, int signal)
 {
-    struct lab *l = process->data;
+    struct runner *l = process->data;
     l->status = signal ? 128 + signal : (int)status;
     l->ended = true;
     uv_close((uv_handle_t *)process, NULL);
@@ -81,21 +80,21 @@ static void on_exit_(uv_process_t *process, int64_t status, int signal)
 
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
 {
-    struct lab *l = handle->data;
+    struct runner *l = handle->data;
     (void)suggested;
     *out = uv_buf_init(l->chunk, sizeof l->chunk);
 }
 
 static void on_out_closed(uv_handle_t *handle)
 {
-    struct lab *l = handle->data;
+    struct runner *l = handle->data;
     l->open--;
     end(l);
 }
 
 static void on_text(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
-    struct lab *l = stream->data;
+    struct runner *l = stream->data;
     if (n < 0) {
         uv_close((uv_handle_t *)stream, on_out_closed);
         return;
@@ -106,7 +105,7 @@ static void on_text(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 }
 
 /* The script goes on when it has killed this gate. */
-static int run(struct lab *l, char **args)
+static int run(struct runner *l, char **args)
 {
     uv_stdio_container_t io[] = {
         {.flags = UV_IGNORE},
@@ -169,7 +168,7 @@ static const struct order *find(const char *name)
 }
 
 /* `nodes` ends in NUL. */
-static void order(struct http_request *q, struct lab *l, const struct order *o, char *nodes)
+static void order(struct http_request *q, struct runner *l, const struct order *o, char *nodes)
 {
     char *args[ARGS_MAX] = {(char *)(uintptr_t)q->gate->o->lab, (char *)(uintptr_t)o->command};
     size_t n = 2;
@@ -192,6 +191,18 @@ static void order(struct http_request *q, struct lab *l, const struct order *o, 
         l->busy = true;
 }
 
+bool lab_is_ordered(struct http_request *q)
+{
+    const struct lab *lab = q->context;
+    const char *token = http_request_header(q, "Gureum-Token");
+    if (token && strcmp(token, lab->token) == 0)
+        return true;
+    http_refuse(
+        q, MHD_HTTP_FORBIDDEN,
+        "the Gureum-Token header is missing or wrong; only this gateway's web page may send this request");
+    return false;
+}
+
 static bool is_there(struct http_request *q)
 {
     if (q->gate->o->lab && http_is_from_here(q))
@@ -204,13 +215,14 @@ static bool is_there(struct http_request *q)
 
 void http_order(struct http_request *q)
 {
+    struct lab *lab = q->context;
     struct buf name = {0}, nodes = {0}, of = {0};
-    if (!is_there(q) || !http_is_ordered(q))
+    if (!is_there(q) || !lab_is_ordered(q))
         return;
     (void)http_argument(q, "order", &name);
     (void)http_argument(q, "nodes", &nodes);
     bool centre = http_argument(q, "of", &of) && bytes_eq(buf_bytes(&of), bytes_str("centre"));
-    struct lab *l = http_laboratory(q->http, centre);
+    struct runner *l = centre ? lab->centre_runner : lab->runner;
     const struct order *o = buf_append_byte(&name, 0) == KV_OK ? find((const char *)name.data) : NULL;
     if (!o || !operand_fits(o, &nodes) || (of.len && !(centre && l)) || buf_append_byte(&nodes, 0))
         http_fail(q, KV_E_INVALID,
@@ -261,14 +273,15 @@ static void set_rule(struct line *line, uint8_t kind, uint32_t from, uint32_t to
 /* Where messages arrive, so at both ends. */
 void http_line(struct http_request *q)
 {
+    const struct lab *lab = q->context;
     uint64_t number[2], delay, loss;
     uint32_t ids[2];
-    if (!is_there(q) || !http_is_ordered(q) || !http_number(q, "a", 99, 0, &number[0]) ||
+    if (!is_there(q) || !lab_is_ordered(q) || !http_number(q, "a", 99, 0, &number[0]) ||
         !http_number(q, "b", 99, 0, &number[1]) || !http_number(q, "delay", 10000, 0, &delay) ||
         !http_number(q, "loss", 100, 0, &loss))
         return;
     for (int i = 0; i < 2; i++)
-        ids[i] = viewer_member(http_viewer(q->http), (uint32_t)number[i]);
+        ids[i] = viewer_member(lab->viewer, (uint32_t)number[i]);
     struct line *line = ids[0] && ids[1] && ids[0] != ids[1] ? calloc(1, sizeof *line) : NULL;
     if (!line) {
         http_fail(q, KV_E_INVALID, "a and b must be the numbers of two different nodes", NULL);
@@ -306,26 +319,26 @@ static bool shows_comparison(const struct gate_options *o)
 void http_lab(struct http_request *q)
 {
     const struct gate_options *o = q->gate->o;
+    const struct lab *lab = q->context;
     struct sockaddr_storage at;
     struct buf up = {0};
-    bool lab = o->lab && http_is_from_here(q);
+    bool may_order = o->lab && http_is_from_here(q);
     (void)address_parse(o->http, &at); /* the port is at the same place for both families */
-    json_t *about =
-        json_pack("{s:s, s:b, s:s, s:i, s:b, s:b}", "token", http_token(q->http), "lab", lab, "node",
-                  q->gate->own_node, "port", ntohs(((struct sockaddr_in *)&at)->sin_port), "busy",
-                  http_laboratory(q->http, false)->busy, "beside", lab && shows_comparison(o));
+    json_t *about = json_pack("{s:s, s:b, s:s, s:i, s:b, s:b}", "token", lab->token, "lab", may_order, "node",
+                              q->gate->own_node, "port", ntohs(((struct sockaddr_in *)&at)->sin_port), "busy",
+                              lab->runner->busy, "beside", may_order && shows_comparison(o));
     json_object_set_new(about, "playground", json_boolean(playground_is_built(q->gate)));
-    if (lab && quote(o->lab, &up) == KV_OK && buf_append(&up, bytes_str(" up --dir")) == KV_OK &&
+    if (may_order && quote(o->lab, &up) == KV_OK && buf_append(&up, bytes_str(" up --dir")) == KV_OK &&
         quote(o->lab_dir, &up) == KV_OK)
         json_object_set_new(about, "up", json_bytes(up.data + 1, up.len - 1));
     buf_deinit(&up);
     http_answer_json(q, MHD_HTTP_OK, about);
 }
 
-struct lab *lab_make(struct gate *g, const char *dir)
+struct runner *runner_make(struct gate *g, const char *dir)
 {
-    struct lab *l = calloc(1, sizeof *l);
+    struct runner *l = calloc(1, sizeof *l);
     if (l)
-        *l = (struct lab){.gate = g, .dir = dir};
+        *l = (struct runner){.gate = g, .dir = dir};
     return l;
 }

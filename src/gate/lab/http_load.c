@@ -2,7 +2,7 @@
  * clusters at once, one with a centre and one without, which the page shows side by side.
  *
  * Those two are under load while a page looks, however many do; more pages cause no more requests to the nodes. */
-#include "gate/http/http.h"
+#include "gate/lab/lab.h"
 #include "gate/lab/load.h"
 
 #define BESIDE_RATE \
@@ -11,8 +11,9 @@
 
 static void answer_load(struct http_request *q, uint64_t after)
 {
-    json_t *o = load_json(http_loader(q->http));
-    json_object_set_new(o, "ways", load_ways(http_loader(q->http), after));
+    struct lab *lab = q->context;
+    json_t *o = load_json(lab->load);
+    json_object_set_new(o, "ways", load_ways(lab->load, after));
     json_object_set_new(o, "clock", json_integer((json_int_t)(uv_hrtime() / 1000)));
     http_answer_json(q, MHD_HTTP_OK, o);
 }
@@ -26,12 +27,13 @@ void http_load(struct http_request *q)
 
 void http_set_load(struct http_request *q)
 {
+    struct lab *lab = q->context;
     uint64_t rate, local;
-    if (!http_is_ordered(q) || !http_number(q, "rate", LOAD_RATE_MAX, 0, &rate) ||
+    if (!lab_is_ordered(q) || !http_number(q, "rate", LOAD_RATE_MAX, 0, &rate) ||
         !http_number(q, "local_quorum", 1, 0, &local))
         return;
-    load_use_local_quorums(http_loader(q->http), local);
-    load_run(http_loader(q->http), (uint32_t)rate, 0);
+    load_use_local_quorums(lab->load, local);
+    load_run(lab->load, (uint32_t)rate, 0);
     answer_load(q, INT64_MAX);
 }
 
@@ -51,10 +53,10 @@ static json_t *network(struct load *l, uint64_t after)
 void http_beside(struct http_request *q)
 {
     uint64_t after;
-    if (!http_is_ordered(q) || !http_number(q, "after", INT64_MAX, INT64_MAX, &after))
+    if (!lab_is_ordered(q) || !http_number(q, "after", INT64_MAX, INT64_MAX, &after))
         return;
-    struct load **beside = http_besides(q->http);
-    if (!beside[0] || !http_is_from_here(q)) {
+    struct lab *lab = q->context;
+    if (!lab->beside[0] || !http_is_from_here(q)) {
         http_fail(q, KV_E_NOT_PERMITTED,
                   "the comparison works only on the web page that cluster.sh starts, and only from the same "
                   "machine",
@@ -63,5 +65,5 @@ void http_beside(struct http_request *q)
     }
     http_answer_json(q, MHD_HTTP_OK,
                      json_pack("{s:I, s:o, s:o}", "clock", (json_int_t)(uv_hrtime() / 1000), "centre",
-                               network(beside[0], after), "ring", network(beside[1], after)));
+                               network(lab->beside[0], after), "ring", network(lab->beside[1], after)));
 }

@@ -1,7 +1,7 @@
 /* The page at /, built into the program: it needs no file beside it. */
 #include <string.h>
 
-#include "gate/http/http.h"
+#include "gate/lab/lab.h"
 
 /* The labels are global because, with -flto, the code that uses them may be in another object. */
 #define BUILT_IN(name, file)                                                                    \
@@ -11,53 +11,22 @@
 
 BUILT_IN(page_html, "index.html");
 BUILT_IN(page_css, "style.css");
-BUILT_IN(page_main, "main.js");
-BUILT_IN(page_api, "api.js");
-BUILT_IN(page_ring, "ring.js");
-BUILT_IN(page_load, "load.js");
-BUILT_IN(page_keys, "keys.js");
-BUILT_IN(page_lab, "lab.js");
-BUILT_IN(page_tour, "tour.js");
-BUILT_IN(page_steps, "steps.js");
-BUILT_IN(page_carts, "carts.js");
-BUILT_IN(page_placement, "placement.js");
-BUILT_IN(page_beside, "beside.js");
-BUILT_IN(page_network, "network.js");
-BUILT_IN(page_sites, "sites.js");
-BUILT_IN(page_ways, "ways.js");
-BUILT_IN(page_growth, "growth.js");
-BUILT_IN(page_layout, "layout.js");
-BUILT_IN(page_price, "price.js");
-BUILT_IN(page_reload, "reload.js");
-BUILT_IN(page_story, "story.js");
-BUILT_IN(page_words, "words.js");
+
+/* clang-format off */
+#define EACH_SCRIPT(X)                                                                                  \
+    X(api) X(beside) X(carts) X(growth) X(keys) X(lab) X(layout) X(load) X(main) X(network)             \
+    X(placement) X(price) X(reload) X(ring) X(sites) X(steps) X(story) X(tour) X(ways) X(words)
+/* clang-format on */
+#define SCRIPT_BYTES(name) BUILT_IN(page_##name, #name ".js");
+#define SCRIPT_ENTRY(name) {#name ".js", "text/javascript; charset=utf-8", page_##name, page_##name##_end},
+
+EACH_SCRIPT(SCRIPT_BYTES)
 
 static const struct {
     const char *path, *type, *data, *end;
-} FILES[] = {
-    {"", "text/html; charset=utf-8", page_html, page_html_end},
-    {"style.css", "text/css; charset=utf-8", page_css, page_css_end},
-    {"main.js", "text/javascript; charset=utf-8", page_main, page_main_end},
-    {"api.js", "text/javascript; charset=utf-8", page_api, page_api_end},
-    {"ring.js", "text/javascript; charset=utf-8", page_ring, page_ring_end},
-    {"load.js", "text/javascript; charset=utf-8", page_load, page_load_end},
-    {"keys.js", "text/javascript; charset=utf-8", page_keys, page_keys_end},
-    {"lab.js", "text/javascript; charset=utf-8", page_lab, page_lab_end},
-    {"tour.js", "text/javascript; charset=utf-8", page_tour, page_tour_end},
-    {"steps.js", "text/javascript; charset=utf-8", page_steps, page_steps_end},
-    {"carts.js", "text/javascript; charset=utf-8", page_carts, page_carts_end},
-    {"placement.js", "text/javascript; charset=utf-8", page_placement, page_placement_end},
-    {"beside.js", "text/javascript; charset=utf-8", page_beside, page_beside_end},
-    {"network.js", "text/javascript; charset=utf-8", page_network, page_network_end},
-    {"sites.js", "text/javascript; charset=utf-8", page_sites, page_sites_end},
-    {"ways.js", "text/javascript; charset=utf-8", page_ways, page_ways_end},
-    {"growth.js", "text/javascript; charset=utf-8", page_growth, page_growth_end},
-    {"layout.js", "text/javascript; charset=utf-8", page_layout, page_layout_end},
-    {"price.js", "text/javascript; charset=utf-8", page_price, page_price_end},
-    {"reload.js", "text/javascript; charset=utf-8", page_reload, page_reload_end},
-    {"story.js", "text/javascript; charset=utf-8", page_story, page_story_end},
-    {"words.js", "text/javascript; charset=utf-8", page_words, page_words_end},
-};
+} FILES[] = {{"", "text/html; charset=utf-8", page_html, page_html_end},
+             {"style.css", "text/css; charset=utf-8", page_css, page_css_end},
+             EACH_SCRIPT(SCRIPT_ENTRY)};
 
 void http_page(struct http_request *q)
 {

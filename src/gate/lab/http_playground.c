@@ -1,12 +1,12 @@
 /* Serves the files that `make playground` has built, so that the page of a local cluster can link to them. */
-#include "gate/lab/http_playground.h"
-
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "gate/lab/lab.h"
 
 #define FILE_MAX_BYTES (8u << 20)
 #define NAME_LETTERS   "abcdefghijklmnopqrstuvwxyz0123456789_-"

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "report/watch.h"
-#include "gate/http/http.h"
+#include "gate/lab/lab.h"
 #include "gate/lab/lab_state.h"
 
 #define ROUND_MS    400u /* from one round to the next, at least */
@@ -207,7 +207,8 @@ static void begin_round(struct viewer *v)
 
 void http_view(struct http_request *q)
 {
-    struct viewer *v = http_viewer(q->http);
+    struct lab *lab = q->context;
+    struct viewer *v = lab->viewer;
     uint64_t now = uv_now(q->gate->loop);
     if (!v->open && v->begun_ms && now < v->begun_ms + ROUND_MS && v->view.heard_round) {
         http_answer_json(q, MHD_HTTP_OK, view_json(v));

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "report/vnodes.h"
-#include "gate/http/http.h"
+#include "gate/lab/lab.h"
 
 static void on_ring(const struct kv_ring *ring, void *arg)
 {

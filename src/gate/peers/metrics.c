@@ -1,5 +1,4 @@
-#include "gate/peers/metrics.h"
-
+/* The Prometheus metrics of the links between gateways. */
 #include "gate/metrics.h"
 #include "gate/peers/peers.h"
 #include "kv_error.h"

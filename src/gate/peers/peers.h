@@ -9,6 +9,7 @@
 #include <uv.h>
 
 #include "base/blob.h"
+#include "base/buf.h"
 #include "base/list.h"
 #include "gate/peers/peer.h"
 
@@ -68,6 +69,7 @@ struct peers_counters {
 };
 
 const struct peers_counters *peers_counters(const struct peers *p);
+int peers_write_metrics(const struct peers *p, struct buf *out);
 
 /* ---- Messages ---- */
 

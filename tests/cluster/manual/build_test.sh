@@ -36,7 +36,7 @@ matches "LDFLAGS and LDLIBS add to those of the build" '-fsanitize=.* -s .*-llz4
     "$(make -n MODE=asan LDFLAGS=-s LDLIBS=-lextra build/asan/kvsim | tail -n 1)"
 
 # With one partition per function, no function shares an object with the labels of the built-in files.
-BUILT_IN=(build/release/obj/src/gate/{lab/http_page,http/http_openapi}.o)
+BUILT_IN=(build/release/obj/src/gate/{lab/http_page,http/http_route}.o)
 must make CC=gcc CFLAGS=-flto "${BUILT_IN[@]}"
 must gcc -flto -flto-partition=max -flinker-output=nolto-rel -r -nostdlib -o "$TMP/built_in.o" "${BUILT_IN[@]}"
 equals "-flto finds the files that are built into the gateway" '' "$(nm -u "$TMP/built_in.o" | grep -E ' (page|openapi)_')"

@@ -7,7 +7,7 @@
 
 #include "gate/gate.h"
 #include "gate/http/http_tag.h"
-#include "gate/http/permission.h"
+#include "gate/httpd/permission.h"
 
 static int write_no_metrics(const struct gate *g, struct buf *out)
 {

@@ -1,5 +1,5 @@
 /* The Prometheus metrics that exist only with a Redis listener. */
-#include "gate/peers/metrics.h"
+#include "gate/peers/peers.h"
 #include "gate/redis/pubsub/pubsub.h"
 #include "gate/redis/redis.h"
 

@@ -1,11 +1,9 @@
-/* HTTP Basic, and what each user may do. Over TLS the browser's user name and password come with every request. */
+/* HTTP Basic, what each user may do, and session tokens. Over TLS the browser's user name and password come with every request. */
 #include <string.h>
 
 #include "base/base64.h"
-#include "gate/http/http_access.h"
-#include "gate/http/http_slots.h"
-#include "gate/http/session_header.h"
-#include "gate/word.h"
+#include "gate/httpd/internal.h"
+#include "kv_session.h"
 
 static bool may(struct http_request *q, bool has_body)
 {
@@ -25,24 +23,6 @@ static void refuse(struct http_request *q, unsigned status, const char *why)
         http_header(q, MHD_HTTP_HEADER_WWW_AUTHENTICATE, "Basic realm=\"gureum\", charset=\"UTF-8\"");
 }
 
-static struct audit_address address_of(const struct http_request *q)
-{
-    return audit_address(
-        MHD_get_connection_info(q->connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr);
-}
-
-static void audit(struct http_request *q, enum audit_event event, struct bytes user,
-                  struct audit_details details)
-{
-    struct audit_address address = address_of(q);
-    audit_write(&q->gate->access.audit, event, user, address.text, details.text);
-}
-
-void http_audit_denial(struct http_request *q)
-{
-    audit(q, AUDIT_DENIED, bytes_str(q->who.name), audit_details("request=\"%s\"", q->route->name));
-}
-
 /* False after an answer. */
 static bool authorise(struct http_request *q, bool has_body)
 {
@@ -56,8 +36,8 @@ static void on_checked(const struct login_result *r, void *arg)
 {
     struct http_request *q = arg;
     if (!r->user) {
-        audit(q, AUDIT_LOGIN_FAILED, r->name,
-              audit_details("request=\"%s\" text=\"%s\"", q->route->name, r->why));
+        http_audit(q, AUDIT_LOGIN_FAILED, r->name,
+                   audit_details("request=\"%s\" text=\"%s\"", q->route->name, r->why));
         refuse(q, MHD_HTTP_UNAUTHORIZED, r->why);
         return;
     }
@@ -82,17 +62,56 @@ void http_admit(struct http_request *q)
     bool basic = digits && base64_take(&digits, &text) == KV_OK;
     const uint8_t *colon = text.len ? memchr(text.data, ':', text.len) : NULL;
     if (basic && colon && q->gate->users) {
-        struct audit_address address = address_of(q);
+        struct audit_address address = audit_address(http_client_address(q));
         size_t name_len = (size_t)(colon - text.data);
         access_login(q->gate, address.host, bytes_of(text.data, name_len),
                      bytes_of(colon + 1, text.len - name_len - 1), on_checked, q);
     } else {
-        audit(q, AUDIT_UNAUTHENTICATED, bytes_str(""), audit_details("request=\"%s\"", q->route->name));
+        http_audit(q, AUDIT_UNAUTHENTICATED, bytes_str(""), audit_details("request=\"%s\"", q->route->name));
         refuse(q, MHD_HTTP_UNAUTHORIZED, "authentication required: send a user name and password");
     }
     password_forget(text.data, text.len);
     buf_deinit(&text);
 }
+
+/* ---- the session token (kv_session.h), whose update response.c returns ---- */
+
+/* Answers the request if its token cannot be used. */
+static void open_session(struct http_request *q)
+{
+    struct buf token = {0};
+    /* Two headers are joined by a comma, which no token contains. */
+    (void)http_field(q, HTTP_HEADER_SESSION, &token);
+    int rc = buf_append_byte(&token, '\0');
+    rc = rc == KV_OK ? kv_session_open((const char *)token.data, &q->kv_session) : rc;
+    buf_deinit(&token);
+    if (rc == KV_E_INVALID)
+        http_fail(q, rc,
+                  HTTP_HEADER_SESSION " must be '" KV_SESSION_NEW
+                                      "' or the unchanged token of an earlier response",
+                  NULL);
+    else if (rc != KV_OK)
+        http_fail(q, rc, HTTP_NO_MEMORY, NULL);
+    else if (!kv_session_within(q->kv_session, q->who.prefix, strlen(q->who.prefix)))
+        http_fail(q, KV_E_NOT_PERMITTED, "the session token names keys outside this user's prefix", NULL);
+}
+
+static void run_in_session(struct http_request *q)
+{
+    enum http_token_use use = http_request_header(q, HTTP_HEADER_SESSION) ? q->route->token : TOKEN_IGNORED;
+    if (use == TOKEN_REFUSED)
+        http_fail(q, KV_E_INVALID,
+                  "a session does not cover this route; omit the header " HTTP_HEADER_SESSION, NULL);
+    else if (use == TOKEN_USED)
+        open_session(q);
+    if (q->response)
+        return;
+    gate_use_session(q->gate, q->kv_session);
+    q->route->run(q);
+    gate_use_session(q->gate, NULL);
+}
+
+/* ---- admitted requests ---- */
 
 static enum MHD_Result append_argument(void *arg, enum MHD_ValueKind kind, const char *name,
                                        const char *value)
@@ -107,9 +126,9 @@ static void audit_action(struct http_request *q)
 {
     struct buf query = {0};
     (void)MHD_get_connection_values(q->connection, MHD_GET_ARGUMENT_KIND, append_argument, &query);
-    audit(q, AUDIT_ADMIN, bytes_str(q->who.name),
-          audit_details("request=\"%s\" query=\"%.200s\"", q->route->name,
-                        query.len ? (char *)query.data : ""));
+    http_audit(q, AUDIT_ADMIN, bytes_str(q->who.name),
+               audit_details("request=\"%s\" query=\"%.200s\"", q->route->name,
+                             query.len ? (char *)query.data : ""));
     buf_deinit(&query);
 }
 
@@ -120,17 +139,17 @@ void http_run(struct http_request *q)
         return;
     if (q->route->permission == PERMIT_ADMIN_ACTION)
         audit_action(q);
-    http_run_in_session(q);
+    run_in_session(q);
 }
 
-void http_close_invalid_sessions(struct http *h)
+void httpd_close_invalid_sessions(struct httpd *h)
 {
-    list_each (it, http_requests(h)) {
+    list_each (it, &h->requests) {
         struct http_request *q = container_of(it, struct http_request, link);
         if (!q->session.credential || users_still_valid(q->gate->users, q->who.name, q->session.credential))
             continue;
-        audit(q, AUDIT_ACCESS_ENDED, bytes_str(q->who.name),
-              audit_details("request=\"%s\" reason=user_changed", q->route->name));
+        http_audit(q, AUDIT_ACCESS_ENDED, bytes_str(q->who.name),
+                   audit_details("request=\"%s\" reason=user_changed", q->route->name));
         q->session = (struct http_session){.state = SESSION_ENDED};
         /* libmicrohttpd cannot close a connection on request, but it cleans up after a socket that has failed. */
         (void)shutdown(MHD_get_connection_info(q->connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd,

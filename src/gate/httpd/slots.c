@@ -1,4 +1,4 @@
-#include "gate/http/http_slots.h"
+#include "gate/httpd/slots.h"
 
 #include <stdlib.h>
 #include <sys/socket.h>

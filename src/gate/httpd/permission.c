@@ -1,5 +1,5 @@
 /* See permission.h. */
-#include "gate/http/permission.h"
+#include "gate/httpd/permission.h"
 
 bool http_permits(enum http_permission permission, const struct identity *who, struct http_target target)
 {

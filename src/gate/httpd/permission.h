@@ -1,6 +1,6 @@
-/* Who may use an HTTP route. Each entry of the table in http_route.c declares one of these permissions. */
-#ifndef GATE_HTTP_PERMISSION_H
-#define GATE_HTTP_PERMISSION_H
+/* Who may use an HTTP route. Each route declares one of these permissions. */
+#ifndef GATE_HTTPD_PERMISSION_H
+#define GATE_HTTPD_PERMISSION_H
 
 #include "net/tls/identity.h"
 

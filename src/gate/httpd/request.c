@@ -1,8 +1,8 @@
-/* What a request says besides its body, and which pages may make a browser ask. */
+/* What a request says besides its body, which route it means, and which pages may make a browser ask. */
 #include <stdio.h>
 #include <string.h>
 
-#include "gate/http/http.h"
+#include "gate/httpd/internal.h"
 #include "gate/word.h"
 
 const char *http_request_header(const struct http_request *q, const char *name)
@@ -91,7 +91,8 @@ static enum MHD_Result check(void *arg, enum MHD_ValueKind kind, const char *nam
     return c->wrong[0] ? MHD_NO : MHD_YES;
 }
 
-bool http_query_ok(struct http_request *q)
+/* Whether the parameters are those that the route takes, each once and with a value. False after an answer. */
+static bool query_ok(struct http_request *q)
 {
     struct query c = {.q = q};
     if (!q->route->takes)
@@ -100,6 +101,66 @@ bool http_query_ok(struct http_request *q)
     if (c.wrong[0])
         http_fail(q, KV_E_INVALID, c.wrong, NULL);
     return !c.wrong[0];
+}
+
+/* ---- the route ---- */
+
+/* Browsers change a path that ends in `..`, even if it is escaped; so a key may stand in the query instead. */
+static bool takes_key(const struct http_route *r)
+{
+    return r->takes && strstr(r->takes, " key ");
+}
+
+static bool fits(const struct http_route *r, const char *path)
+{
+    size_t len = strlen(r->path);
+    return len > 1 && r->path[len - 1] == '/'
+               ? strncmp(path, r->path, len) == 0 && (path[len] || takes_key(r))
+               : strcmp(path, r->path) == 0;
+}
+
+static bool take_rest(struct http_request *q, const char *rest)
+{
+    struct buf key = {0};
+    if (!word_unescape(bytes_str(rest), &q->rest)) {
+        http_refuse(q, MHD_HTTP_BAD_REQUEST,
+                    "invalid percent-encoding in the path: % must be followed by two hex digits");
+    } else if (query_ok(q) && takes_key(q->route) && http_argument(q, "key", &key)) {
+        if (q->rest.len)
+            http_fail(q, KV_E_INVALID, "give the key either in the path or in the query, not in both", NULL);
+        else
+            (void)buf_set(&q->rest, buf_bytes(&key));
+    }
+    buf_deinit(&key);
+    return !q->response;
+}
+
+bool http_find_route(struct http_request *q, const char *method, const char *path)
+{
+    char allowed[64] = "";
+    const struct httpd *h = q->server;
+    for (const struct http_mount *m = h->mounts; m < h->mounts + h->mount_count; m++) {
+        for (const struct http_route *r = m->routes; r->method; r++) {
+            if (!fits(r, path))
+                continue;
+            if (strcmp(strcmp(method, "HEAD") == 0 ? "GET" : method, r->method) == 0) {
+                q->route = r;
+                q->context = m->context;
+                return take_rest(q, path + strlen(r->path));
+            }
+            size_t len = strlen(allowed);
+            (void)snprintf(allowed + len, sizeof allowed - len, "%s%s", len ? ", " : "", r->method);
+        }
+    }
+    if (!allowed[0]) {
+        http_refuse(q, MHD_HTTP_NOT_FOUND,
+                    "unknown path; try /kv/KEY or /status, or see /openapi.json for all paths");
+        return false;
+    }
+    http_refuse(q, MHD_HTTP_METHOD_NOT_ALLOWED,
+                "this method is not allowed for this path; see the Allow header");
+    http_header(q, MHD_HTTP_HEADER_ALLOW, allowed);
+    return false;
 }
 
 /* ---- who may ask ----
@@ -162,7 +223,5 @@ const char *http_may_ask(struct http_request *q, const char *method, const char 
 
 bool http_is_from_here(const struct http_request *q)
 {
-    const struct sockaddr *from =
-        MHD_get_connection_info(q->connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr;
-    return address_is_loopback(from);
+    return address_is_loopback(http_client_address(q));
 }

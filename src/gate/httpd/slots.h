@@ -1,8 +1,8 @@
 /* The connection limit of an HTTP listener that requires a login. At the limit, a new connection displaces the oldest one on
  * which no request has carried a valid password. libmicrohttpd stops accepting at its own limit, so it is given a higher one,
  * and this module enforces --connections. */
-#ifndef GATE_HTTP_SLOTS_H
-#define GATE_HTTP_SLOTS_H
+#ifndef GATE_HTTPD_SLOTS_H
+#define GATE_HTTPD_SLOTS_H
 
 #include <microhttpd.h>
 
