@@ -82,7 +82,7 @@ static void on_hangup(uv_signal_t *signal, int number)
 static void on_poll(uv_timer_t *timer)
 {
     struct gate *g = timer->data;
-    audit_tick(&g->access.audit);
+    audit_flush(&g->access.audit);
     if (g->users && users_file_changed(g->users))
         (void)reload_users(g);
     if (g->keys && tls_revocations_poll(g->keys, &g->log))
@@ -136,7 +136,7 @@ int access_start(struct gate *g)
 
 void access_destroy(struct gate *g)
 {
-    audit_tick(&g->access.audit);
+    audit_flush(&g->access.audit);
     logins_destroy(g->access.logins);
     users_free(g->users);
     tls_keys_free(g->keys);

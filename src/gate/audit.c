@@ -54,7 +54,7 @@ void audit_write(struct audit *audit, enum audit_event event, struct bytes user,
               "event=%s user=\"%s\" address=%s %s", EVENTS[event].name, name, address, details);
 }
 
-void audit_tick(struct audit *audit)
+void audit_flush(struct audit *audit)
 {
     for (size_t i = 0; i < AUDIT_EVENTS; i++) {
         struct log_rate *rate = &audit->rates[i];

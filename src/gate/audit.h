@@ -50,6 +50,6 @@ struct audit_details {
 struct audit_details audit_details(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* Call this once per second. It reports suppressed lines when no later line of their kind has done so. */
-void audit_tick(struct audit *audit);
+void audit_flush(struct audit *audit);
 
 #endif

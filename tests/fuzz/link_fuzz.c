@@ -43,7 +43,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     static struct view view;
     struct bytes in = bytes_of(data, size);
     struct frame frame;
-    view_init(&view, 0, 1, 1);
+    peer_view_init(&view, 0, 1, 1);
     for (uint64_t instance = 2; instance < 2 + OTHERS; instance++)
         view_add(&view, instance, instance, true);
     for (uint32_t i = 0; frame_take(&in, BODY_MAX, &frame) == FRAME_COMPLETE; i++) {

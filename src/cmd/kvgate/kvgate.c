@@ -166,7 +166,7 @@ static void close_all(struct kvgate *k)
     if (k->redis)
         scripts_stop(k->redis->scripts);
     kv_close(g->kv, on_kv_closed, g);
-    lab_close(&k->lab);
+    lab_disconnect(&k->lab);
     while (g->kv || g->clients)
         uv_run(g->loop, UV_RUN_ONCE);
     if (k->redis)

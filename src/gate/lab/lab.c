@@ -49,7 +49,7 @@ bool lab_init(struct lab *lab, struct gate *g)
     return lab->viewer && lab->load && lab->runner;
 }
 
-void lab_close(struct lab *lab)
+void lab_disconnect(struct lab *lab)
 {
     struct load *all[] = {lab->load, lab->beside[0], lab->beside[1]};
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++)

@@ -28,7 +28,7 @@ extern const struct http_route LAB_ROUTES[];
 
 /* `lab` must be zeroed. Returns false if memory runs out. */
 bool lab_init(struct lab *lab, struct gate *g);
-void lab_close(struct lab *lab); /* Closes the lab's handles of libkv, which gate.clients counts. */
+void lab_disconnect(struct lab *lab); /* Closes the lab's handles of libkv, which gate.clients counts. */
 void lab_deinit(struct lab *lab);
 
 /* ---- What the files of the lab share. ---- */

@@ -530,8 +530,8 @@ void link_accept(struct links *all, const uv_tcp_t *socket)
 
 /* ---- All links ---- */
 
-void links_init(struct links *all, struct gate *g, const struct registration *self,
-                const struct link_calls *calls)
+void peer_links_init(struct links *all, struct gate *g, const struct registration *self,
+                     const struct link_calls *calls)
 {
     static const struct stream_calls stream_calls = {on_place,    on_heard, on_secured,
                                                      on_received, on_ended, on_written};
@@ -547,7 +547,7 @@ void links_init(struct links *all, struct gate *g, const struct registration *se
     uv_unref((uv_handle_t *)&all->flusher);
 }
 
-void links_tick(struct links *all)
+void peer_links_tick(struct links *all)
 {
     uint64_t now_ms = uv_now(all->gate->loop);
     list_each_safe (it, &all->all) {
@@ -559,19 +559,19 @@ void links_tick(struct links *all)
     }
 }
 
-void links_close(struct links *all)
+void peer_links_close(struct links *all)
 {
     on_prepare(&all->flusher);
     list_each_safe (it, &all->all)
         link_close(container_of(it, struct link, in_all), "this gateway stops");
 }
 
-void links_deinit(struct links *all)
+void peer_links_deinit(struct links *all)
 {
     streams_deinit(&all->streams);
 }
 
-size_t links_queued_bytes(const struct links *all)
+size_t peer_links_queued_bytes(const struct links *all)
 {
     size_t bytes = 0;
     for (const struct list *it = all->all.next; it != &all->all; it = it->next)

@@ -49,13 +49,13 @@ struct links {
     uint8_t received[65536];
 };
 
-void links_init(struct links *all, struct gate *g, const struct registration *self,
-                const struct link_calls *calls);
+void peer_links_init(struct links *all, struct gate *g, const struct registration *self,
+                     const struct link_calls *calls);
 /* Closes the links whose handshake takes too long. */
-void links_tick(struct links *all);
-void links_close(struct links *all);
-void links_deinit(struct links *all);
-size_t links_queued_bytes(const struct links *all);
+void peer_links_tick(struct links *all);
+void peer_links_close(struct links *all);
+void peer_links_deinit(struct links *all);
+size_t peer_links_queued_bytes(const struct links *all);
 
 /* Returns NULL if memory ran out. If `host` has several addresses, `attempt` chooses among them. */
 struct link *link_dial(struct links *all, const struct registration *to, const char *host, uint16_t port,

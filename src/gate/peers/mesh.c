@@ -226,7 +226,7 @@ static void log_missing_link(struct peers *p, struct member *m)
 
 void mesh_tick(struct peers *p)
 {
-    links_tick(&p->links);
+    peer_links_tick(&p->links);
     for (uint32_t i = p->count; i-- > 0;) {
         struct member *m = p->members[i];
         if (m == &p->self)

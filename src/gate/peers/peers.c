@@ -27,7 +27,7 @@ const struct peer *peers_self(const struct peers *p)
     return &p->self.peer;
 }
 
-const struct peer *peers_find(const struct peers *p, const char *id)
+const struct peer *peers_by_id(const struct peers *p, const char *id)
 {
     const struct member *m = mesh_find(p, id);
     return m ? &m->peer : NULL;
@@ -259,7 +259,8 @@ static bool has_room(const struct peers *p, const struct link *l, size_t bytes)
     size_t queued = link_queued_bytes(l);
     if (queued + bytes > PEERS_QUEUE_MAX_BYTES)
         return false;
-    return queued <= QUEUE_SMALL_BYTES || links_queued_bytes(&p->links) + bytes <= PEERS_QUEUES_MAX_BYTES;
+    return queued <= QUEUE_SMALL_BYTES ||
+           peer_links_queued_bytes(&p->links) + bytes <= PEERS_QUEUES_MAX_BYTES;
 }
 
 /* Returns KV_OK if the link to `m` can take a frame of this size. A link that overflows is closed. */
@@ -389,8 +390,8 @@ struct peers *peers_create(struct gate *g)
     if (g->keys)
         p->self.peer.who = *tls_keys_own(g->keys);
     p->master = p->members[p->count++] = &p->self;
-    view_init(&p->view, uv_now(g->loop), p->self.registration.instance, p->self.registration.started_ms);
-    links_init(&p->links, g, &p->self.registration, &MESH_LINK_CALLS);
+    peer_view_init(&p->view, uv_now(g->loop), p->self.registration.instance, p->self.registration.started_ms);
+    peer_links_init(&p->links, g, &p->self.registration, &MESH_LINK_CALLS);
     list_init(&p->observers);
     uv_timer_init(g->loop, &p->timer);
     p->timer.data = p;
@@ -429,7 +430,7 @@ void peers_close(struct peers *p)
 {
     p->phase = PEERS_CLOSED;
     uv_timer_stop(&p->timer);
-    links_close(&p->links);
+    peer_links_close(&p->links);
 }
 
 void peers_destroy(struct peers *p)
@@ -441,6 +442,6 @@ void peers_destroy(struct peers *p)
             free(p->members[i]);
     discovery_destroy(p->discovery);
     lab_cuts_deinit(&p->cuts);
-    links_deinit(&p->links);
+    peer_links_deinit(&p->links);
     free(p);
 }

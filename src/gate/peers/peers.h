@@ -44,7 +44,7 @@ bool peers_accept(struct peers *p, const uv_tcp_t *socket, struct bytes first_by
 uint32_t peers_count(const struct peers *p);
 const struct peer *peers_at(const struct peers *p, uint32_t index);
 const struct peer *peers_self(const struct peers *p);
-const struct peer *peers_find(const struct peers *p, const char *id); /* NULL if the id is unknown. */
+const struct peer *peers_by_id(const struct peers *p, const char *id); /* NULL if the id is unknown. */
 
 /* Whether clients of this gateway may be sent to `peer`. That holds for the substitutes that are live, or isolated
  * but not demoted. If there is none, it holds for the demoted substitutes, and failing those for this gateway alone, so at

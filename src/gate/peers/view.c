@@ -28,7 +28,7 @@ static uint32_t slot_of(const struct view *v, uint64_t instance)
 
 /* ---- Members and time ---- */
 
-void view_init(struct view *v, uint64_t now_ms, uint64_t instance, uint64_t started_ms)
+void peer_view_init(struct view *v, uint64_t now_ms, uint64_t instance, uint64_t started_ms)
 {
     memset(v, 0, sizeof *v);
     v->slot_count = v->member_count = 1;

@@ -71,7 +71,7 @@ enum view_news {
     VIEW_URGENT = 1 << 1,  /* The other gateways should not have to wait for the next heartbeat. */
 };
 
-void view_init(struct view *v, uint64_t now_ms, uint64_t instance, uint64_t started_ms);
+void peer_view_init(struct view *v, uint64_t now_ms, uint64_t instance, uint64_t started_ms);
 
 /* Returns the new member's slot, or VIEW_SELF if the view is full. */
 uint32_t view_add(struct view *v, uint64_t instance, uint64_t started_ms, bool substitute);

@@ -59,7 +59,7 @@ static void start(uint32_t i, uint64_t wall_clock_ms)
 {
     struct gateway *g = &gateways[i];
     memset(g, 0, sizeof *g);
-    view_init(&g->view, now_ms, prng_u64(&prng) | 1, wall_clock_ms);
+    peer_view_init(&g->view, now_ms, prng_u64(&prng) | 1, wall_clock_ms);
     view_set_health(&g->view, HEALTH_SERVING);
 }
 
@@ -360,7 +360,7 @@ static void test_a_gateway_with_other_settings_is_never_the_master(void **state)
 {
     static struct view v;
     (void)state;
-    view_init(&v, 0, 1, 100);
+    peer_view_init(&v, 0, 1, 100);
     uint32_t other = view_add(&v, 2, 0, false);
     view_heartbeat_received(&v, other, &(struct heartbeat){.claim = {.epoch = 9, .master = 2}});
     view_set_health(&v, HEALTH_DRAINING);

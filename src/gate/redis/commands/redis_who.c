@@ -23,7 +23,7 @@ static void update_anonymous_list(struct redis_conn *conn)
         list_push_back(&conn->redis->anonymous.all, link);
 }
 
-void session_begin(struct redis_conn *conn)
+void session_accepted(struct redis_conn *conn)
 {
     struct sockaddr_storage peer;
     int len = sizeof peer;

@@ -31,7 +31,7 @@ struct anonymous_pool {
 /* ---- redis_who.c ---- */
 
 /* Call this when the socket has been accepted. */
-void session_begin(struct redis_conn *conn);
+void session_accepted(struct redis_conn *conn);
 
 /* Returns to the identity of the connection's certificate, if it has one. */
 void session_reset(struct redis_conn *conn);

@@ -460,7 +460,7 @@ static void on_connection(uv_stream_t *listener, int status)
         close_conn(conn);
         return;
     }
-    session_begin(conn);
+    session_accepted(conn);
     uv_tcp_nodelay(&conn->stream.tcp, 1);
     uv_tcp_keepalive(&conn->stream.tcp, 1, KEEPALIVE_S);
     read_or_not(conn);

@@ -82,7 +82,7 @@ static bool offer(struct pacer *p, const struct peer *to, const struct channel_m
 /* If the gateway's link is gone, its messages are dropped. */
 static void advance(struct pacer *p, struct cursor *cursor)
 {
-    const struct peer *to = peers_find(p->gate->peers, cursor->id);
+    const struct peer *to = peers_by_id(p->gate->peers, cursor->id);
     for (; cursor->next != &p->queue; cursor->next = cursor->next->next) {
         struct queued_message *queued = queued_of(cursor->next);
         struct bytes encoded = blob_bytes(queued->encoded);

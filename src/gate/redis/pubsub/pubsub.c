@@ -13,7 +13,7 @@ struct pubsub *pubsub_create(struct redis *redis)
         return NULL;
     p->gate = redis->gate;
     directory_init(&p->directory);
-    p->relay = relay_create(p);
+    p->relay = pubsub_relay_create(p);
     if (!p->relay) {
         free(p);
         return NULL;
@@ -27,7 +27,7 @@ void pubsub_destroy(struct pubsub *p)
 {
     if (!p)
         return;
-    relay_destroy(p->relay);
+    pubsub_relay_destroy(p->relay);
     pacer_deinit(&p->pacer);
     payloads_deinit(&p->payloads);
     free(p);

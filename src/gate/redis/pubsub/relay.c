@@ -133,7 +133,7 @@ static void put_record(struct buf *records, const struct peer *to, const struct 
 
 static void send_changes(struct remote *remote, struct buf *records)
 {
-    const struct peer *peer = peers_find(remote->relay->gate->peers, remote->id);
+    const struct peer *peer = peers_by_id(remote->relay->gate->peers, remote->id);
     if (!peer)
         return;
     list_each (it, &remote->relay->changed) {
@@ -374,7 +374,7 @@ static void on_changed(struct peers_observer *o)
     struct relay *r = container_of(o, struct relay, observer);
     list_each_safe (it, &r->remotes) {
         struct remote *remote = container_of(it, struct remote, link);
-        const struct peer *peer = peers_find(r->gate->peers, remote->id);
+        const struct peer *peer = peers_by_id(r->gate->peers, remote->id);
         if (!peer || !peer->linked)
             drop_remote(remote);
     }
@@ -417,7 +417,7 @@ static void init_timer(struct relay *r, uv_timer_t *timer)
     timer->data = r;
 }
 
-struct relay *relay_create(struct pubsub *p)
+struct relay *pubsub_relay_create(struct pubsub *p)
 {
     struct relay *r = malloc(sizeof *r);
     if (!r)
@@ -434,7 +434,7 @@ struct relay *relay_create(struct pubsub *p)
     return r;
 }
 
-void relay_destroy(struct relay *r)
+void pubsub_relay_destroy(struct relay *r)
 {
     list_each_safe (it, &r->remotes)
         drop_remote(container_of(it, struct remote, link));

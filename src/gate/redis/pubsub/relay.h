@@ -19,8 +19,8 @@
 
 struct relay;
 
-struct relay *relay_create(struct pubsub *p); /* Returns NULL if memory runs out. */
-void relay_destroy(struct relay *r);
+struct relay *pubsub_relay_create(struct pubsub *p); /* Returns NULL if memory runs out. */
+void pubsub_relay_destroy(struct relay *r);
 
 /* Whether the gateway's own certificate allows it to publish on the channel. */
 bool relay_may_publish(const struct relay *r, struct bytes channel);
