@@ -150,7 +150,7 @@ static void give_turn(struct task *task)
         m->all->port->run_alone(m);
 }
 
-static bool enter_first_line(struct round_member *m)
+static void enter_first_line(struct round_member *m)
 {
     struct rounds *all = m->all;
     struct hashed_key first = m->keys.at[0];
@@ -159,30 +159,27 @@ static bool enter_first_line(struct round_member *m)
     struct line *line = busy ? busy : create_line(all, first.key, first.hash);
     if (!line) {
         m->all->port->fail(m, KV_E_OVERLOADED, ROUND_NOT_APPLIED, ROUND_NOT_BEGUN);
-        return false;
+        return;
     }
     m->line = line;
-    if (!busy && m->kind == TURN_MODIFY)
-        return true;
     wait_by_age(line, m);
     if (!busy)
         all->port->defer(all, &line->task);
-    return false;
 }
 
-bool line_enter(struct round_member *m, struct bytes key)
+void line_enter(struct round_member *m, struct bytes key)
 {
     m->only_key = (struct hashed_key){key, hash64(key)};
     m->keys = (struct key_set){.at = &m->only_key, .count = 1};
     m->arrival = m->all->arrivals++;
-    return enter_first_line(m);
+    enter_first_line(m);
 }
 
 static void enter_lines(struct round_member *m, const struct key_set *keys)
 {
     m->keys = keys->count ? *keys : (struct key_set){.at = &m->only_key, .count = 1};
     key_set_sort(&m->keys);
-    (void)enter_first_line(m);
+    enter_first_line(m);
 }
 
 void line_enter_all(struct round_member *m, const struct key_set *keys)

@@ -10,7 +10,6 @@
 
 /* What a command does if it has the key's turn to itself. */
 enum turn_kind {
-    TURN_MODIFY, /* It goes on with a compare-and-set of its own. */
     TURN_RUN,    /* It begins; it has waited only to keep the order of a pipeline. */
     TURN_STEP,   /* It needs a round. */
     TURN_FOLLOW, /* It is in no line yet, but waits for the earlier commands of its connection. */
@@ -43,8 +42,7 @@ static inline struct round_member *round_member_of(const struct list *link)
     return container_of(link, struct round_member, link);
 }
 
-/* Returns true if the member has the turn and is to go on at once, which only TURN_MODIFY does. */
-bool line_enter(struct round_member *m, struct bytes key);
+void line_enter(struct round_member *m, struct bytes key);
 
 /* The keys must stay valid until the command ends. The set is empty for a script without keys. */
 void line_enter_all(struct round_member *m, const struct key_set *keys);

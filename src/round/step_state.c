@@ -115,9 +115,8 @@ struct cell *step_use(struct step_state *step, struct bytes key)
     struct step_cell *found = step_find(step, key);
     if (!step_is_visible(found))
         return NULL;
-    /* An empty hash is stored and yet absent, so the nodes cannot check its presence. */
-    bool hidden = found->stamp.hlc && !found->cell.now.there && !found->cell.now.changed;
-    step_cell_depend(found, hidden ? DEPENDS_ON_VALUE : step->dependency);
+    /* The nodes cannot check the presence of an empty hash. */
+    step_cell_depend(found, step_cell_is_empty_hash(found) ? DEPENDS_ON_VALUE : step->dependency);
     step_touch(found);
     return &found->cell;
 }

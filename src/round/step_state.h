@@ -74,6 +74,12 @@ static inline void step_cell_depend(struct step_cell *cell, enum dependency depe
         cell->dependency = dependency;
 }
 
+/* An empty hash (key_expiry.h) is stored and yet absent. */
+static inline bool step_cell_is_empty_hash(const struct step_cell *cell)
+{
+    return cell->stamp.hlc && !cell->cell.now.there && !cell->cell.now.changed;
+}
+
 static inline bool step_is_visible(const struct step_cell *cell)
 {
     return cell && list_linked(&cell->visible);

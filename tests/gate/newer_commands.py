@@ -100,6 +100,7 @@ def empty_hashes():
     cases = ["EXISTS $", "TYPE $", "GET $", "MGET $ $", "TTL $", "OBJECT ENCODING $", "LLEN $", "SUNION $ $",
              "LPUSH $ a", "HSET $ b 1", "SET $ v NX", "SETNX $ v", "SET $ v KEEPTTL", "GETSET $ v", "INCR $",
              "INCRBYFLOAT $ 1", "APPEND $ v", "SETBIT $ 1 1", "EXPIRE $ 100", "PERSIST $", "BLPOP $ 0.01",
+             "EXPIRE $ 100 LT", "GETEX $ PERSIST", "GETDEL $", "SET $ v XX GET", "DELEX $ IFNE v",
              "MULTI;EXISTS $;SADD $ a;EXEC", "WATCH $;MULTI;LPUSH $ a;EXEC"]
     keys = [f"empty{i}" for i in range(len(cases))]
     ask("HSET model a 1", f"HPEXPIREAT model {FAR * 1000} FIELDS 1 a")
@@ -109,7 +110,10 @@ def empty_hashes():
         outcomes = [[ask(*case.replace("$", name).split(";")), ask(f"TYPE {name}"), ask(f"TTL {name}")]
                     for name in (key + "-absent", key)]
         check(f"an empty hash is absent for {case}", *outcomes)
-    check("PERSIST does not keep an empty hash for ever", [], ask(f"KEYS {keys[cases.index('PERSIST $')]}"))
+    for case in "PERSIST $", "EXPIRE $ 100":
+        check(f"{case} does not prolong the row of an empty hash", [], ask(f"KEYS {keys[cases.index(case)]}"))
+    replies = {ask(f"HSET brief{i} a 1", f"HEXPIRE brief{i} 1000 FIELDS 1 a", f"PEXPIRE brief{i} 1") for i in range(200)}
+    check("PEXPIRE succeeds even if the hash expires before its row is corrected", {1}, replies)
 
 
 def key_ttl(how, run):

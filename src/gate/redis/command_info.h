@@ -50,7 +50,6 @@
 #define CMD_EXPIRES     (1ULL << 31) /* It sets a TTL, which may be over. Conditions begin at word 3. */
 #define CMD_NATIVE      (1ULL << 32) /* The nodes can apply it without a read by the gateway. */
 #define CMD_CHECKS_TYPE (1ULL << 33) /* Its conditional write needs KV_CHECK_TYPE. */
-#define CMD_EDITS       (1ULL << 34) /* It edits a cell in place, so it needs a round. */
 #define CMD_MERGES      (1ULL << 35) /* It can change a counter or set under --crdt-prefix. */
 
 /* These flags say which keys a command reaches without naming them. Permissions depend on that. */

@@ -294,17 +294,12 @@ bool command_charge(struct command *c, size_t extra_bytes);
 struct kv_request command_request(const struct command *c);
 
 /* What it asks of the cluster, of a key as it is stored: as kv_get, kv_put and kv_update. In a step `done` is called at
- * once (redis_step.c). */
+ * once (redis_step.c). The result of a KV_SET has no usable TTL. */
 int command_get(struct command *c, struct bytes key, kv_result_fn done, void *arg);
 int command_put(struct command *c, struct bytes key, struct bytes value, uint64_t ttl_ms, kv_result_fn done,
                 void *arg);
 int command_update(struct command *c, struct bytes key, const struct kv_update *u, kv_result_fn done,
                    void *arg);
-
-/* As command_update, for the writer of a stored row (round/key_expiry.h). Unless the command has a cell, the result's TTL is
- * a time, and so is the update's TTL if `until` is true. */
-int command_update_row(struct command *c, struct bytes key, const struct kv_update *u, bool until,
-                       kv_result_fn done, void *arg);
 
 /* Deletes a key of any kind, and leaves a tombstone even if the result is KV_E_NOT_FOUND (delete.c). */
 int command_delete(struct command *c, struct bytes key, kv_result_fn done, void *arg);
@@ -381,27 +376,19 @@ bool command_allowed(struct command *c);         /* false after an answer */
 void command_login(struct command *c, struct bytes name, struct bytes password,
                    void (*then)(struct command *c));
 
-/* ---- redis_modify.c ---- */
-struct modified {
-    struct bytes value; /* what is there now */
-    bool there;
-    struct kv_stamp stamp; /* Zero if the key is absent, except for an empty hash (key_expiry.h). */
-    uint64_t ttl_ms;
-};
-/* Says in `to` what to do, or answers itself and returns false. What to answer afterwards is in the state. */
-typedef bool (*modify_fn)(struct command *c, const struct modified *now, struct kv_update *to);
-void modify_run(struct command *c, modify_fn work_out, void (*end)(struct command *c));
-
-/* The same, of a string: if something else is there, the answer says so, and nothing changes. */
-void modify_string(struct command *c, modify_fn work_out, void (*end)(struct command *c));
+/* ---- redis_string.c ---- */
 
 /* Whether a string was read, or that there is none. False after an answer. */
 bool command_string(struct command *c, const struct kv_result *r);
 void command_wrong_type(struct command *c);
 
-/* Makes the cell's string writable from byte `from` on, padded with zeros to at least `len` bytes, and the new value in
- * `to`. Returns the first byte, or NULL after an answer. */
-uint8_t *command_edit(struct command *c, size_t from, size_t len, struct kv_update *to);
+/* As command_route_to_cell, but a key that holds a collection gets WRONGTYPE. */
+bool command_route_to_string(struct command *c);
+
+/* Makes the cell's string writable from byte `from` on, and pads it with zeros to at least `len` bytes. Returns the first byte, or
+ * NULL after an answer. The change counts when the caller passes the cell's value to string_store. */
+uint8_t *string_edit(struct command *c, size_t from, size_t len);
+bool string_store(struct command *c, struct bytes value); /* It keeps the TTL. False after an answer. */
 
 /* ---- redis_parts.c ---- */
 

@@ -234,7 +234,7 @@ void gateway_send(struct gateway *g, struct gateway_command *c, enum gateway_ver
         .member = {&g->rounds, &c->arena, &c->followers, TURN_STEP, .combines = true}};
     arena_init(&c->arena, ROUND_ARENA_BYTES);
     list_init(&c->followers);
-    (void)line_enter(&c->member, bytes_str(key));
+    line_enter(&c->member, bytes_str(key));
     sim_run(g->sim, 1); /* The round's first request is on its way when this function returns. */
 }
 

@@ -37,7 +37,7 @@ static void enter(void *command)
     if (c->watches.failed)
         paged_round_port.fail(&c->member, c->watch_reads.status, ROUND_NOT_APPLIED, "");
     else if (is_simple)
-        (void)line_enter(&c->member, c->keys.at[0].key);
+        line_enter(&c->member, c->keys.at[0].key);
     else
         line_enter_all(&c->member, &c->keys);
 }

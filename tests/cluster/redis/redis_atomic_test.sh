@@ -33,6 +33,22 @@ must redis-cli -p "$port" -r 5 eval "$slow_read" 2 hot warm
 between "a read stops sharing its round with writes after a conflict" 0 $(($(locks) - before)) 60
 kill "$job" "${writers[@]}"
 
+# While replication is slow, the other gateway's EXPIRE wins against every compare-and-set, so these writes need a prelock.
+must redis-cli -p "$port" set renewed 0 ex 5000
+must kvcli fault delay 5
+writers=()
+for i in {1..8}; do
+    start_job redis-cli -p "$(redis_port 2)" -r -1 -i "0.00$i" expire renewed 5000 >/dev/null
+    writers+=("$job")
+done
+strictly() { printf '%s\n' 'gureum.consistency strict' "$@" | redis-cli -p "$port" | tail -n $# | xargs; }
+equals "SET with KEEPTTL, IFEQ or GET takes effect on a hot key" "OK 1 OK 2 2 3" \
+    "$(strictly 'set renewed 1 keepttl' 'get renewed' 'set renewed 2 ifeq 1' 'get renewed' 'set renewed 3 get' 'get renewed')"
+must redis-cli -p "$port" --pipe < <(printf '%s\r\n' 'incr renewed' 'set renewed 5 ifeq 4')
+equals "also in a pipeline" 5 "$(strictly 'get renewed')"
+kill "${writers[@]}"
+must kvcli fault clear
+
 counts_little() { [ "$(redis-cli -p "$port" info memory | sed -n 's/^waiting_bytes:\([0-9]*\).*/\1/p')" -lt 100000 ]; }
 soon "the memory of finished transactions is no longer counted" 10 counts_little
 
@@ -46,6 +62,9 @@ for command in 'select 0' 'info server' 'wait 0 0'; do
 done
 matches "a script cannot catch the failed read of a computed key" '^(UNAVAILABLE|TIMEOUT) ' \
     "$(ask "eval \"pcall(redis.pcall, 'incr', 'q') return 1\" 0")"
+for command in 'getset q 3' 'set q 3 keepttl' 'getdel q' 'incrbyfloat q 1' 'expire q 0 nx' 'delex q ifeq 2'; do
+    matches "$command needs a majority" '^(UNAVAILABLE|TIMEOUT) ' "$(ask "$command")"
+done
 equals "they have written nothing" 2 "$(ask 'get q')"
 
 # Each failed read can take a whole timeout, so the commands in a key's line must not repeat that read one after another.

@@ -14,6 +14,7 @@ enum command_form {
     FORM_DEFAULT,
     FORM_VALIDATED, /* The command reads its keys twice with strict gets, and compares the versions. */
     FORM_KEY_BY_KEY,
+    FORM_REPAIR, /* A node has applied the command without looking at the value, and a round corrects the row. */
 };
 
 enum fallback_reason {

@@ -223,11 +223,12 @@ static bool has(const struct round_member *m, enum member_trait trait)
     switch (trait) {
     case TRAIT_ONLY_READS: return command_only_reads(c);
     case TRAIT_PLAIN_READ: return c->info->access == ACCESS_READ;
-    case TRAIT_NATIVE: return c->info->access == ACCESS_READ || command_has(c, CMD_NATIVE);
+    case TRAIT_NATIVE: /* Options, as in SET IFEQ, can make such a command ask for a round. */
+        return c->info->access == ACCESS_READ || (command_has(c, CMD_NATIVE) && m->kind != TURN_STEP);
     case TRAIT_SPLITS: return atomicity_can_split(c);
     case TRAIT_STRICT: return c->conn->strict;
     case TRAIT_CACHES: return c->conn->track.on;
-    case TRAIT_OUT_OF_TIME: return !command_may_retry(c, UINT32_MAX);
+    case TRAIT_OUT_OF_TIME: return (uv_hrtime() / 1000 - c->begun_us) / 1000 >= gate_timeout_ms(c->gate->o);
     case TRAIT_LEADS_PIPELINE: return pipeline_continues_after(c) && !is_about_to_block(c);
     case TRAIT_RAN_TOO_EARLY: return is_about_to_block(c) || waits_are_overtaken(m->step, c);
     }
@@ -237,7 +238,7 @@ static bool has(const struct round_member *m, enum member_trait trait)
 static void run_alone(struct round_member *m)
 {
     struct command *c = command_of(m);
-    (m->kind == TURN_MODIFY ? modify_go : c->info->run)(c);
+    c->info->run(c);
 }
 
 static void show(const struct round_member *m, struct bytes key, uint64_t stable_ms)
@@ -251,6 +252,7 @@ static bool run(struct round_member *m, struct task *resume)
     struct round_host *host = m->step->host;
     host->shared.trace.member_start = monitor_position(&host->shared.trace);
     part_init(&host->part, c, &m->step->cells[0]->cell, c->argv, c->argc);
+    host->part.form = c->form;
     (void)part_select_cell(&host->part);
     return part_run(&host->part, c->info->run, resume);
 }
@@ -348,7 +350,7 @@ bool command_follows(struct command *c)
     if (c->start != START_IN_LINE)
         return false;
     if (command_keep(c))
-        (void)line_enter(command_member(c, TURN_RUN, command_combines(c)), c->argv[c->info->first]);
+        line_enter(command_member(c, TURN_RUN, command_combines(c)), c->argv[c->info->first]);
     return true;
 }
 

@@ -16,9 +16,7 @@
 
 /* An update whose value may be known afterwards. */
 struct written {
-    const struct command *command;
     struct writing writing;
-    bool wants_time; /* The result's TTL stays a time. */
     kv_result_fn done;
     void *arg;
 };
@@ -26,11 +24,8 @@ struct written {
 static void on_written(const struct kv_result *r, void *arg)
 {
     const struct written *w = arg;
-    struct kv_result result = *r;
     known_written(w->writing, r);
-    if (r->ttl_ms && !w->wants_time)
-        result.ttl_ms = key_expiry_left_ms(r->ttl_ms, gate_now_ms(w->command->gate));
-    w->done(&result, w->arg);
+    w->done(r, w->arg);
 }
 
 /* The gateway may write roots, so it must not let a client pass one off as a string. */
@@ -40,8 +35,8 @@ static bool forges_root(const struct command *c, const struct kv_update *u)
            c->info->group != GROUP_GENERIC;
 }
 
-static int send_update(struct command *c, struct bytes key, const struct kv_update *u,
-                       struct kv_request request, kv_result_fn done, void *arg)
+int command_update(struct command *c, struct bytes key, const struct kv_update *u, kv_result_fn done,
+                   void *arg)
 {
     if (forges_root(c, u)) {
         done(&(struct kv_result){.status = KV_E_UNSUPPORTED,
@@ -51,14 +46,14 @@ static int send_update(struct command *c, struct bytes key, const struct kv_upda
     }
     if (c->cell)
         return cell_update(step_use(cell_step(c->cell), key), u, c->until, gate_now_ms(c->gate), done, arg);
+    struct kv_request request = command_request(c);
     if (u->what == KV_APPEND || command_has(c, CMD_CHECKS_TYPE))
         request.flags |= KV_CHECK_TYPE;
     if (u->what == KV_SET) {
         struct written *w = arena_alloc(&c->arena, sizeof *w);
         if (!w)
             return KV_E_NO_MEMORY;
-        *w = (struct written){c, known_writing(&c->conn->redis->rounds, key, u),
-                              (request.flags & ((uint32_t)KV_UNTIL | KV_RESULT_UNTIL)) != 0, done, arg};
+        *w = (struct written){known_writing(&c->conn->redis->rounds, key, u), done, arg};
         request.flags |= KV_RESULT_UNTIL;
         done = on_written;
         arg = w;
@@ -69,18 +64,16 @@ static int send_update(struct command *c, struct bytes key, const struct kv_upda
     return own_sent(own, gate_update(c->gate, key, u, &request, done, arg));
 }
 
-int command_update(struct command *c, struct bytes key, const struct kv_update *u, kv_result_fn done,
-                   void *arg)
+static void fail_unless_updated(const struct kv_result *r, void *arg)
 {
-    return send_update(c, key, u, command_request(c), done, arg);
+    if (r->status != KV_OK)
+        command_fail(arg, r);
 }
 
-int command_update_row(struct command *c, struct bytes key, const struct kv_update *u, bool until,
-                       kv_result_fn done, void *arg)
+bool part_update(struct command *part, const struct kv_update *u)
 {
-    struct kv_request request = command_request(c);
-    request.flags |= until ? (uint32_t)KV_UNTIL : KV_RESULT_UNTIL;
-    return send_update(c, key, u, request, done, arg);
+    command_sent(part, command_update(part, part->cell->key, u, fail_unless_updated, part));
+    return !part->done;
 }
 
 /* A get whose key the client may keep. */
@@ -304,28 +297,29 @@ void step_change_all(struct command *c)
         step_run(c, &keys, true);
 }
 
-void step_change(struct command *c)
+/* The command has waited in line as part of a pipeline, and has the turn. */
+static void lead_round(struct command *c)
 {
-    if (c->place.line) /* It has waited in line as part of a pipeline, and has the turn. */
-        round_lead(&c->place);
-    else if (command_keep(c))
-        (void)line_enter(command_member(c, TURN_STEP, true), c->argv[c->info->first]);
+    c->place.kind = TURN_STEP;
+    round_lead(&c->place);
 }
 
-bool command_may_retry(const struct command *c, uint32_t conflicts)
+void step_change(struct command *c)
 {
-    return conflicts < ROUND_ATTEMPTS_MIN ||
-           (uv_hrtime() / 1000 - c->begun_us) / 1000 < gate_timeout_ms(c->gate->o);
+    if (c->place.line)
+        lead_round(c);
+    else if (command_keep(c))
+        line_enter(command_member(c, TURN_STEP, true), c->argv[c->info->first]);
 }
 
 void step_take_over(struct command *c)
 {
     if (c->place.line)
-        round_lead(&c->place);
+        lead_round(c);
     else if (command_has(c, CMD_COMBINES))
         step_change_all(c);
     else
-        (void)line_enter(command_member(c, TURN_STEP, false), c->argv[c->info->first]);
+        line_enter(command_member(c, TURN_STEP, false), c->argv[c->info->first]);
 }
 
 bool command_retry_if_empty(struct command *c, const struct kv_result *r)

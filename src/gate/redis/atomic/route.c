@@ -71,7 +71,7 @@ static enum command_route choose(struct command *c, struct key_set *keys)
     if (c->info->last == KEYS_SORT) /* STORE, BY and GET name further keys. */
         return command_key_end(c) > 2 || type_sort_looks_up(c->argv, c->argc) ? ROUTE_ROUND : ROUTE_DIRECT;
     /* A node runs no script, knows no collection, and changes one key at a time. */
-    if (command_has(c, CMD_EVAL | CMD_EDITS) ||
+    if (command_has(c, CMD_EVAL) ||
         (command_has(c, CMD_WRITE) && (c->info->work || c->info->access == ACCESS_ALL)))
         return ROUTE_ROUND;
     return command_route_of_key(c);
@@ -93,5 +93,13 @@ bool command_route(struct command *c)
         step_change_all(c);
     else
         step_change(c);
+    return false;
+}
+
+bool command_route_to_cell(struct command *c)
+{
+    if (c->cell)
+        return true;
+    step_change(c);
     return false;
 }

@@ -20,6 +20,9 @@ enum command_route {
  * command has been answered, or a round will call the handler again with cells. */
 bool command_route(struct command *c);
 
+/* The same for a handler whose change of one key no node has an operation for, such as GETSET or EXPIRE with a condition. */
+bool command_route_to_cell(struct command *c);
+
 /* How the handler then reaches each key: one of the first three routes. */
 enum command_route command_route_of_key(const struct command *c);
 

@@ -45,6 +45,9 @@ void step_change_all(struct command *c);
 /* The same for a command that has begun outside a round, and has kept its arguments. */
 void step_take_over(struct command *c);
 
+/* Applies an update to the cell of a part's first key. Returns false after an answer. */
+bool part_update(struct command *part, const struct kv_update *u);
+
 /* Adds the stored keys that a command or a script names. Returns false after an answer. */
 bool step_add_keys(struct command *c, struct key_set *keys, struct arena *arena);
 
@@ -58,9 +61,6 @@ bool step_call(struct command *c, struct bytes *argv, uint32_t argc, bool resp3,
  * first half returns as part_run does. */
 bool step_begin_call(struct command *part, bool resp3, struct task *resume);
 bool step_end_call(struct command *part, struct buf *answer);
-
-/* Whether a command may try its compare-and-set again after so many conflicts. */
-bool command_may_retry(const struct command *c, uint32_t conflicts);
 
 /* Whether a command can run on cells. */
 bool step_admits(const struct command *c);
@@ -105,8 +105,5 @@ bool part_fetch(struct command *part, const struct key_set *keys);
 
 /* Ends a part whose pages cannot be fetched. */
 void part_fail_pages(struct command *part, int status, const char *message);
-
-/* ---- redis_modify.c ---- */
-void modify_go(struct command *c);
 
 #endif

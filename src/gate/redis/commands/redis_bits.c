@@ -139,40 +139,29 @@ void run_bitpos(struct command *c)
 
 /* ---- SETBIT ---- */
 
-static bool set_bit(struct command *c, const struct modified *now, struct kv_update *to)
-{
-    struct bit_range *b = c->state;
-    b->from = (int64_t)bits_read(now->value, b->at, 1);
-    if (b->from == b->bit && b->at / 8 < now->value.len) { /* A needless write would abort a WATCH. */
-        command_integer(c, b->from);
-        return false;
-    }
-    uint8_t *value = command_edit(c, b->at / 8, b->at / 8 + 1, to);
-    if (value)
-        bits_write(value, b->at, 1, b->bit);
-    return value != NULL;
-}
-
-static void end_set_bit(struct command *c)
-{
-    command_integer(c, ((const struct bit_range *)c->state)->from); /* what it was */
-}
-
 void run_setbit(struct command *c)
 {
-    struct bit_range b = {0}, *state;
+    uint64_t at;
     int64_t bit;
-    if (!take_offset(c, c->argv[2], 0, true, &b.at))
+    if (!take_offset(c, c->argv[2], 0, true, &at))
         return;
     if (!word_integer(c->argv[3], &bit) || (bit != 0 && bit != 1)) {
         command_error(c, "ERR bit is not an integer or out of range");
         return;
     }
-    b.bit = bit;
-    if ((state = command_state(c, sizeof b)) != NULL) {
-        *state = b;
-        modify_string(c, set_bit, end_set_bit);
+    if (!command_route_to_string(c))
+        return;
+    int64_t old = (int64_t)bits_read(c->cell->now.value, at, 1);
+    if (old == bit && at / 8 < c->cell->now.value.len) { /* A needless write would abort a WATCH. */
+        command_integer(c, old);
+        return;
     }
+    uint8_t *value = string_edit(c, at / 8, at / 8 + 1);
+    if (!value)
+        return;
+    bits_write(value, at, 1, (uint64_t)bit);
+    if (string_store(c, c->cell->now.value))
+        command_integer(c, old);
 }
 
 /* ---- BITFIELD: a list of steps ---- */
@@ -222,16 +211,16 @@ static void end_fields(struct command *c)
     command_done(c);
 }
 
-static bool change_fields(struct command *c, const struct modified *now, struct kv_update *to)
+static void change_fields(struct command *c, struct fields *fs)
 {
-    struct fields *fs = c->state;
-    bool changed = fs->len > now->value.len;
-    uint8_t *value = command_edit(c, 0, fs->len, to);
+    if (!command_route_to_string(c))
+        return;
+    bool changed = fs->len > c->cell->now.value.len;
+    uint8_t *value = string_edit(c, 0, fs->len);
     for (uint32_t i = 0; value && i < fs->count; i++)
-        changed |= run_field(&fs->all[i], bytes_of(value, to->value_len), value);
-    if (value && !changed)
+        changed |= run_field(&fs->all[i], c->cell->now.value, value);
+    if (value && (!changed || string_store(c, c->cell->now.value)))
         end_fields(c);
-    return value && changed;
 }
 
 static void on_fields(const struct kv_result *r, void *arg)
@@ -306,7 +295,7 @@ void run_bitfield(struct command *c)
     if (fs->writes && reads_only)
         command_error(c, "ERR BITFIELD_RO only supports the GET subcommand");
     else if (fs->writes)
-        modify_string(c, change_fields, end_fields);
+        change_fields(c, fs);
     else
         command_sent(c, command_get(c, c->argv[1], on_fields, c));
 }

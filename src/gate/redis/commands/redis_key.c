@@ -103,17 +103,11 @@ void run_ttl(struct command *c)
 struct expire {
     uint64_t ttl_ms;
     bool nx, xx, gt, lt, persist;
-    int64_t answer;
 };
 
-static void set_ttl(const struct expire *e, struct kv_update *to)
+static struct kv_update update_of(const struct expire *e)
 {
-    *to = (struct kv_update){.what = e->ttl_ms || e->persist ? KV_EXPIRE : KV_REMOVE, .ttl_ms = e->ttl_ms};
-}
-
-static void end_expire(struct command *c)
-{
-    command_integer(c, ((const struct expire *)c->state)->answer);
+    return (struct kv_update){.what = e->ttl_ms || e->persist ? KV_EXPIRE : KV_REMOVE, .ttl_ms = e->ttl_ms};
 }
 
 static bool has_field_ttls(struct bytes value)
@@ -122,35 +116,52 @@ static bool has_field_ttls(struct bytes value)
     return expiry_summarize(value, 0, &fields);
 }
 
-static bool expire_hash(struct command *c, const struct modified *now, struct kv_update *to)
+static void note_ttl(const struct kv_result *r, void *arg)
 {
-    if (!now->there && now->stamp.hlc) { /* The hash is empty, and the nodes have just prolonged its row. */
-        ((struct expire *)c->state)->answer = 0;
-        *to = (struct kv_update){.what = KV_REMOVE};
-        return true;
-    }
-    if (!now->there || !has_field_ttls(now->value)) {
-        end_expire(c);
-        return false;
-    }
-    set_ttl(c->state, to);
-    return true;
+    *(uint64_t *)arg = r->ttl_ms;
 }
 
-/* The nodes have changed the row's TTL without looking at the value. For a hash whose fields expire, the change is
- * repeated as a compare-and-set, which translates it (key_expiry.h). */
+/* A key without a TTL lives longer than any other. */
+static bool condition_holds(struct command *c, const struct expire *e)
+{
+    uint64_t ttl_ms = 0;
+    if (e->nx || e->xx || e->gt || e->lt) /* A read can fix a new TTL as a time (cell.c). */
+        (void)command_get(c, c->argv[1], note_ttl, &ttl_ms);
+    return ttl_ms ? !e->nx && !(e->gt && e->ttl_ms <= ttl_ms) && !(e->lt && e->ttl_ms >= ttl_ms)
+                  : !e->xx && !e->gt;
+}
+
+/* In FORM_REPAIR the command has taken effect already, so a key that has since expired or been replaced is left alone. */
+static void expire_cell(struct command *c, const struct expire *e)
+{
+    struct cell *cell = c->cell;
+    struct kv_update u = update_of(e);
+    if (step_cell_is_empty_hash(step_cell_of(cell))) { /* Its row could otherwise stay for ever. */
+        cell_bury(cell);
+        command_integer(c, 0);
+    } else if (c->form == FORM_REPAIR && !has_field_ttls(cell->now.value)) {
+        command_integer(c, 1);
+    } else if (!cell->now.there || !condition_holds(c, e)) {
+        command_integer(c, 0);
+    } else if (part_update(c, &u)) {
+        command_integer(c, 1);
+    }
+}
+
+/* The nodes have changed the row's TTL without looking at the value. For a hash whose fields expire, a round repeats the
+ * change, and translates it (key_expiry.h). */
 static void on_expired(const struct kv_result *r, void *arg)
 {
     struct command *c = arg;
-    struct expire *e = c->state;
     command_wrote(c, r);
-    e->answer = r->status == KV_OK;
-    if (r->status != KV_OK && r->status != KV_E_NOT_FOUND)
+    if (r->status != KV_OK && r->status != KV_E_NOT_FOUND) {
         command_fail(c, r);
-    else if (r->status == KV_OK && !c->cell && has_field_ttls(bytes_of(r->value, r->value_len)))
-        modify_run(c, expire_hash, end_expire);
-    else
-        end_expire(c);
+    } else if (r->status == KV_OK && has_field_ttls(bytes_of(r->value, r->value_len))) {
+        c->form = FORM_REPAIR;
+        step_take_over(c);
+    } else {
+        command_integer(c, r->status == KV_OK);
+    }
 }
 
 /* A TTL that has already run out deletes a mergeable key as DEL does. */
@@ -161,32 +172,6 @@ static void on_expired_at_once(const struct kv_result *r, void *arg)
         command_sent(c, command_delete(c, c->argv[1], on_expired, c));
     else
         on_expired(r, c);
-}
-
-static void expire_always(struct command *c)
-{
-    const struct expire *e = c->state;
-    struct kv_update u;
-    set_ttl(e, &u);
-    if (command_keep(c))
-        command_sent(
-            c, command_update(c, c->argv[1], &u, u.what == KV_REMOVE ? on_expired_at_once : on_expired, c));
-}
-
-/* A key without a time to live has more of it than any other. */
-static bool expire_if(struct command *c, const struct modified *now, struct kv_update *to)
-{
-    const struct expire *e = c->state;
-    if (e->persist && !now->there && now->stamp.hlc) /* The row of an empty hash is removed. */
-        return expire_hash(c, now, to);
-    bool wanted = now->there && !(e->nx && now->ttl_ms) && !(e->xx && !now->ttl_ms) &&
-                  !(e->gt && (!now->ttl_ms || e->ttl_ms <= now->ttl_ms)) &&
-                  !(e->lt && now->ttl_ms && e->ttl_ms >= now->ttl_ms);
-    if (!wanted)
-        command_integer(c, 0);
-    else
-        set_ttl(e, to);
-    return wanted;
 }
 
 static bool parse_expire(struct command *c, struct expire *e)
@@ -215,23 +200,23 @@ static bool parse_expire(struct command *c, struct expire *e)
 
 void run_expire(struct command *c)
 {
-    struct expire *e = command_state(c, sizeof *e);
-    if (!e || !parse_expire(c, e) || !command_ttl(c, 2, ttl_unit_of_command(c), &e->ttl_ms))
+    struct expire e = {0};
+    if (!parse_expire(c, &e) || !command_ttl(c, 2, ttl_unit_of_command(c), &e.ttl_ms))
         return;
-    e->answer = 1;
-    if (e->nx || e->xx || e->gt || e->lt)
-        modify_run(c, expire_if, end_expire);
-    else
-        expire_always(c);
+    struct kv_update u = update_of(&e);
+    bool has_condition = c->argc > 3;
+    if (!c->cell && !has_condition) {
+        if (command_keep(c))
+            command_sent(c, command_update(c, c->argv[1], &u, e.ttl_ms ? on_expired : on_expired_at_once, c));
+    } else if (command_route_to_cell(c)) {
+        expire_cell(c, &e);
+    }
 }
 
 void run_persist(struct command *c)
 {
-    struct expire *e = command_state(c, sizeof *e);
-    if (!e)
-        return;
-    *e = (struct expire){.xx = true, .persist = true, .answer = 1};
-    modify_run(c, expire_if, end_expire);
+    if (command_route_to_cell(c))
+        expire_cell(c, &(struct expire){.xx = true, .persist = true});
 }
 
 /* ---- the rest ---- */

@@ -1,8 +1,8 @@
-/* Values: GET and SET, and what Redis makes of them. What reads and writes is an update: one step. */
-#include <stdio.h>
-#include <stdlib.h>
+/* The commands on strings. A change is one operation of a node where the nodes have one, and otherwise runs on a cell. */
+#include <math.h>
 
 #include "gate/redis/redis.h"
+#include "gate/redis/refusal.h"
 #include "gate/word.h"
 
 static struct bytes value_of(const struct kv_result *r)
@@ -104,77 +104,91 @@ static void update(struct command *c, const struct kv_update *u, kv_result_fn do
         command_sent(c, command_update(c, c->argv[1], u, done, c));
 }
 
-/* ---- what tells the value that was there, and so has to know first whether that is a string ---- */
-
-struct exchange {
-    struct kv_update to; /* without its value: that is word 2 */
-    uint32_t equal;      /* IFEQ: the word that the old value must be; 0: none */
-    bool was, done, get;
-    bool any_type; /* the old value need not be a string */
-};
-
-/* The old value is in c->scratch. */
-static void end_exchange(struct command *c)
+bool command_route_to_string(struct command *c)
 {
-    const struct exchange *x = c->state;
-    if (x->get)
-        command_count_hit_or_miss(c, x->was);
-    if (!x->get && x->done)
+    if (!command_route_to_cell(c))
+        return false;
+    if (collection_kind_of(c->cell->now.value) != COLLECTION_NONE)
+        command_wrong_type(c);
+    return !c->done;
+}
+
+uint8_t *string_edit(struct command *c, size_t from, size_t len)
+{
+    struct charge *charge = &part_host(c)->charge;
+    size_t old_len = c->cell->now.value.len, padding = len > old_len ? len - old_len : 0;
+    /* A short command can ask for megabytes of padding, so it is charged in advance. */
+    bool fits = charge_set(charge, charge->conn, charge->bytes + padding);
+    uint8_t *value = fits ? cell_edit(c->cell, from, len) : NULL;
+    if (!value)
+        command_overloaded(c, "the gateway has reached its --memory limit; nothing was changed");
+    return value;
+}
+
+bool string_store(struct command *c, struct bytes value)
+{
+    struct kv_update u = {.what = KV_SET, .value = value.data, .value_len = value.len, .ttl_ms = KV_TTL_KEEP};
+    return part_update(c, &u);
+}
+
+/* ---- changes that return or test the old value ---- */
+
+/* `equal` is the word that the old value must be, or 0. */
+static bool changes(const struct command *c, const struct kv_update *u, uint32_t equal)
+{
+    const struct cell_state *now = &c->cell->now;
+    if (equal)
+        return now->there && bytes_eq(now->value, c->argv[equal]);
+    if (u->condition != KV_ALWAYS)
+        return now->there == (u->condition == KV_IF_PRESENT);
+    if (u->what == KV_EXPIRE && !u->ttl_ms) /* A needless write would abort a WATCH. */
+        return now->ttl_ms != 0;
+    return true;
+}
+
+/* Replies with the old value if `get` is true, and otherwise as SET does. */
+static void exchange(struct command *c, const struct kv_update *u, uint32_t equal, bool get)
+{
+    if (!(get || equal ? command_route_to_string(c) : command_route_to_cell(c)))
+        return;
+    struct bytes old = c->cell->now.value; /* The cell keeps these bytes until the command ends. */
+    bool existed = c->cell->now.there, changed = changes(c, u, equal);
+    if (changed && (existed || u->what == KV_SET) && !part_update(c, u))
+        return;
+    if (get)
+        command_count_hit_or_miss(c, existed);
+    if (get && existed)
+        reply_bytes(command_reply(c), old);
+    else if (!get && changed)
         reply_simple(command_reply(c), "OK");
-    else if (x->get && x->was)
-        reply_bytes(command_reply(c), buf_bytes(&c->scratch));
     else
         reply_null(command_reply(c));
     command_done(c);
 }
 
-static bool holds(const struct command *c, const struct exchange *x, const struct modified *now)
-{
-    if (x->equal)
-        return now->there && bytes_eq(now->value, c->argv[x->equal]);
-    if (x->to.condition != KV_ALWAYS)
-        return now->there == (x->to.condition == KV_IF_PRESENT);
-    if (x->to.what == KV_EXPIRE && !x->to.ttl_ms) /* A needless write would abort a WATCH. */
-        return now->there && now->ttl_ms;
-    return now->there || x->to.what == KV_SET;
-}
-
-static bool exchange(struct command *c, const struct modified *now, struct kv_update *to)
-{
-    struct exchange *x = c->state;
-    *to = x->to;
-    if (to->what == KV_SET) {
-        to->value = c->argv[2].data;
-        to->value_len = c->argv[2].len;
-    }
-    x->was = now->there;
-    x->done = holds(c, x, now);
-    if (x->get && buf_set(&c->scratch, now->value) != KV_OK)
-        command_overloaded(c, "out of memory; nothing was changed");
-    else if (x->done && (now->there || to->what == KV_SET))
-        return true;
-    else
-        end_exchange(c);
-    return false;
-}
-
-static void run_exchange(struct command *c, struct exchange x)
-{
-    struct exchange *state = command_state(c, sizeof x);
-    if (!state)
-        return;
-    *state = x;
-    (x.any_type ? modify_run : modify_string)(c, exchange, end_exchange);
-}
-
 void run_getset(struct command *c)
 {
-    run_exchange(c, (struct exchange){.to = {.what = KV_SET}, .get = true});
+    struct kv_update u = {.what = KV_SET, .value = c->argv[2].data, .value_len = c->argv[2].len};
+    exchange(c, &u, 0, true);
 }
 
 void run_getdel(struct command *c)
 {
-    run_exchange(c, (struct exchange){.to = {.what = KV_REMOVE}, .get = true});
+    exchange(c, &(struct kv_update){.what = KV_REMOVE}, 0, true);
+}
+
+void run_delex(struct command *c)
+{
+    if (c->argc == 2) {
+        run_del(c);
+    } else if (c->argc != 4 || (!word_is(c->argv[2], "ifeq") && !word_is(c->argv[2], "ifne"))) {
+        command_syntax(c);
+    } else if (command_route_to_string(c)) {
+        const struct cell_state *now = &c->cell->now;
+        bool removes = now->there && bytes_eq(now->value, c->argv[3]) == word_is(c->argv[2], "ifeq");
+        if (!removes || part_update(c, &(struct kv_update){.what = KV_REMOVE}))
+            command_integer(c, removes);
+    }
 }
 
 /* How long it is to live, among the options of SET and GETEX: of one kind, and the last one counts. */
@@ -215,7 +229,7 @@ void run_getex(struct command *c)
         return;
     if (l.at && u.ttl_ms == 0)
         u.what = KV_REMOVE;
-    run_exchange(c, (struct exchange){.to = u, .get = true});
+    exchange(c, &u, 0, true);
 }
 
 /* ---- SET ---- */
@@ -300,22 +314,79 @@ void run_set(struct command *c)
     struct set_words s;
     if (!parse_set(c, &s))
         return;
-    struct kv_update u = {.condition = s.condition, .what = s.over ? KV_REMOVE : KV_SET, .ttl_ms = s.ttl_ms};
-    if (s.equal || s.get) {
-        run_exchange(c, (struct exchange){.to = u, .equal = s.equal, .get = s.get});
-        return;
-    }
-    if (s.condition == KV_ALWAYS && !s.over && s.ttl_ms != KV_TTL_KEEP) {
+    struct kv_update u = {.condition = s.condition,
+                          .what = s.over ? KV_REMOVE : KV_SET,
+                          .value = c->argv[2].data,
+                          .value_len = c->argv[2].len,
+                          .ttl_ms = s.ttl_ms};
+    /* The TTL to keep may be saved in the old value: see key_expiry.h. */
+    if (s.equal || s.get || s.ttl_ms == KV_TTL_KEEP)
+        exchange(c, &u, s.equal, s.get);
+    else if (s.condition == KV_ALWAYS && !s.over)
         command_sent(c, command_put(c, c->argv[1], c->argv[2], s.ttl_ms, on_put, c));
-        return;
+    else
+        update(c, &u, on_put);
+}
+
+/* ---- APPEND and SETRANGE ---- */
+
+/* Nodes before 0.5.0 append without looking. Bytes behind a collection do no harm (collection.h), and a round removes them. */
+static void refuse_append(struct command *c)
+{
+    struct bytes value = c->cell->now.value;
+    size_t len = c->form == FORM_REPAIR ? collection_bytes(value) : 0;
+    if (len == 0 || len >= value.len || string_store(c, bytes_of(value.data, len)))
+        command_wrong_type(c);
+}
+
+/* A node also refuses an empty hash, and an old node a compressed value, so only a cell's refusal is final. */
+static void on_appended(const struct kv_result *r, void *arg)
+{
+    struct command *c = arg;
+    command_wrote(c, r);
+    if (r->status == KV_OK && collection_kind_of(value_of(r)) == COLLECTION_NONE) {
+        command_integer(c, (int64_t)r->value_len);
+    } else if (r->status != KV_OK && r->status != KV_E_INVALID) {
+        command_fail(c, r);
+    } else if (c->cell) {
+        refuse_append(c);
+    } else {
+        c->form = r->status == KV_OK ? FORM_REPAIR : FORM_DEFAULT;
+        step_take_over(c);
     }
-    if (s.ttl_ms == KV_TTL_KEEP) { /* The TTL to keep may be saved in the old value: see key_expiry.h. */
-        run_exchange(c, (struct exchange){.to = u, .any_type = true});
-        return;
+}
+
+void run_append(struct command *c)
+{
+    struct kv_update u = {.what = KV_APPEND, .value = c->argv[2].data, .value_len = c->argv[2].len};
+    update(c, &u, on_appended);
+}
+
+static void set_range(struct command *c, size_t from, struct bytes part)
+{
+    if (part.len) {
+        uint8_t *value = string_edit(c, from, from + part.len);
+        if (!value)
+            return;
+        memcpy(value + from, part.data, part.len);
     }
-    u.value = c->argv[2].data;
-    u.value_len = c->argv[2].len;
-    update(c, &u, on_put);
+    if (part.len == 0 || string_store(c, c->cell->now.value))
+        command_integer(c, (int64_t)c->cell->now.value.len);
+}
+
+void run_setrange(struct command *c)
+{
+    int64_t offset, len = (int64_t)c->argv[3].len;
+    if (!command_number(c, 2, &offset))
+        return;
+    if (offset < 0)
+        command_error(c, "ERR offset is out of range");
+    else if (len && offset > REDIS_STRING_MAX_BYTES - len)
+        command_error(c, "ERR string exceeds maximum allowed size (proto-max-bulk-len)");
+    else if (len && offset > (int64_t)KV_VALUE_MAX_BYTES - len)
+        refuse_large_value(c);
+    else if (command_route_to_string(c))
+        set_range(c, (size_t)offset, c->argv[3]);
 }
 
 /* ---- numbers ---- */
@@ -352,4 +423,21 @@ void run_incr(struct command *c)
     }
     u.number = down ? -u.number : u.number;
     update(c, &u, on_sum);
+}
+
+void run_incrbyfloat(struct command *c)
+{
+    char text[WORD_FRACTION_BYTES];
+    long double sum = 0, more;
+    if (!command_route_to_string(c))
+        return;
+    if ((c->cell->now.there && !word_fraction(c->cell->now.value, &sum)) ||
+        !word_fraction(c->argv[2], &more)) {
+        command_error(c, "ERR value is not a valid float");
+    } else if (!isfinite(sum + more)) {
+        command_error(c, "ERR increment would produce NaN or Infinity");
+    } else if (string_store(c, word_print_fraction(sum + more, text))) {
+        reply_bytes(command_reply(c), c->cell->now.value);
+        command_done(c);
+    }
 }
