@@ -21,7 +21,7 @@ static uint8_t *put_ballot(uint8_t *p, struct ballot b)
 }
 
 /* In the arena; {NULL, 0}: no memory. */
-static struct bytes encode(struct arena *arena, const struct acceptor_state *s)
+static struct bytes encode(struct arena *arena, const struct ring_acceptor_state *s)
 {
     struct bytes value = blob_bytes(s->value);
     uint8_t *data = arena_alloc(arena, STATE_HEAD_BYTES + value.len);
@@ -43,7 +43,7 @@ static int take_ballot(struct bytes *in, struct ballot *out)
     return rc == KV_OK ? bytes_take_be32(in, &out->member) : rc;
 }
 
-static int decode(struct bytes in, struct acceptor_state *s)
+static int decode(struct bytes in, struct ring_acceptor_state *s)
 {
     uint8_t version;
     if (bytes_take_byte(&in, &version) != KV_OK || version != STATE_VERSION ||
@@ -58,10 +58,10 @@ static int decode(struct bytes in, struct acceptor_state *s)
 
 /* ---- small things */
 
-static void state_reset(struct acceptor_state *s)
+static void state_reset(struct ring_acceptor_state *s)
 {
     blob_unref(s->value);
-    *s = (struct acceptor_state){0};
+    *s = (struct ring_acceptor_state){0};
 }
 
 static void question_reset(struct question *q)
@@ -97,7 +97,7 @@ static void say_preempted(struct paxos *p, const struct question *q, struct ball
 /* What the durable state has to say to a question that it covers. */
 static void say_yes(struct paxos *p, const struct question *q, struct outbox *out)
 {
-    const struct acceptor_state *s = &p->acceptor.state;
+    const struct ring_acceptor_state *s = &p->acceptor.state;
     if (q->type == MSG_ACCEPT) {
         answer(p, q, MSG_ACCEPTED, out);
         return;
@@ -110,9 +110,9 @@ static void say_yes(struct paxos *p, const struct question *q, struct outbox *ou
 /* ---- one step */
 
 /* Its state after the step; KV_E_INVALID: the value makes no sense. */
-static int step(const struct paxos *p, const struct question *q, struct acceptor_state *next)
+static int step(const struct paxos *p, const struct question *q, struct ring_acceptor_state *next)
 {
-    const struct acceptor_state *s = &p->acceptor.state;
+    const struct ring_acceptor_state *s = &p->acceptor.state;
     *next = *s;
     next->promised = q->ballot;
     if (q->type == MSG_ACCEPT) {
@@ -127,8 +127,8 @@ static int step(const struct paxos *p, const struct question *q, struct acceptor
 
 static void write_next(struct paxos *p, const struct question *q, struct outbox *out)
 {
-    struct acceptor *a = &p->acceptor;
-    struct acceptor_state next;
+    struct ring_acceptor *a = &p->acceptor;
+    struct ring_acceptor_state next;
     int rc = step(p, q, &next);
     struct bytes bytes = rc == KV_OK ? encode(&out->arena, &next) : (struct bytes){NULL, 0};
     if (!bytes.data) {
@@ -150,8 +150,8 @@ static void write_next(struct paxos *p, const struct question *q, struct outbox 
  */
 static void put_off(struct paxos *p, const struct question *q, struct outbox *out)
 {
-    struct acceptor *a = &p->acceptor;
-    struct ballot highest = acceptor_highest(a);
+    struct ring_acceptor *a = &p->acceptor;
+    struct ballot highest = ring_acceptor_highest(a);
     if (ballot_compare(q->ballot, highest) < 0) {
         say_preempted(p, q, highest, out);
         return;
@@ -161,9 +161,9 @@ static void put_off(struct paxos *p, const struct question *q, struct outbox *ou
     question_keep(&a->waiting, q);
 }
 
-void acceptor_question(struct paxos *p, const struct question *q, struct outbox *out)
+void ring_acceptor_question(struct paxos *p, const struct question *q, struct outbox *out)
 {
-    struct acceptor *a = &p->acceptor;
+    struct ring_acceptor *a = &p->acceptor;
     if (a->writing) {
         put_off(p, q, out);
         return;
@@ -177,9 +177,9 @@ void acceptor_question(struct paxos *p, const struct question *q, struct outbox 
         write_next(p, q, out);
 }
 
-void acceptor_written(struct paxos *p, const struct event *in, struct outbox *out)
+void ring_acceptor_written(struct paxos *p, const struct event *in, struct outbox *out)
 {
-    struct acceptor *a = &p->acceptor;
+    struct ring_acceptor *a = &p->acceptor;
     KV_ASSERT(a->writing && id_serial(in->written.op) == a->serial);
     a->writing = false;
     struct question asked = a->asked;
@@ -187,7 +187,7 @@ void acceptor_written(struct paxos *p, const struct event *in, struct outbox *ou
     if (in->written.status == KV_OK && asked.type) {
         state_reset(&a->state);
         a->state = a->next;
-        a->next = (struct acceptor_state){0};
+        a->next = (struct ring_acceptor_state){0};
         *(asked.type == MSG_PREPARE ? &p->counters.promises : &p->counters.acceptances) += 1;
         say_yes(p, &asked, out);
     } else {
@@ -197,20 +197,20 @@ void acceptor_written(struct paxos *p, const struct event *in, struct outbox *ou
     struct question waiting = a->waiting;
     a->waiting = (struct question){0};
     if (waiting.type)
-        acceptor_question(p, &waiting, out);
+        ring_acceptor_question(p, &waiting, out);
     question_reset(&waiting);
 }
 
-struct ballot acceptor_highest(const struct acceptor *a)
+struct ballot ring_acceptor_highest(const struct ring_acceptor *a)
 {
     return ballot_later(ballot_later(a->state.promised, a->next.promised), a->waiting.ballot);
 }
 
 /* ---- an instance: begin, restore, end */
 
-void acceptor_instance(struct paxos *p)
+void ring_acceptor_instance(struct paxos *p)
 {
-    struct acceptor *a = &p->acceptor;
+    struct ring_acceptor *a = &p->acceptor;
     if (a->state.epoch != p->epoch) {
         state_reset(&a->state);
         a->state.epoch = p->epoch;
@@ -221,7 +221,7 @@ void acceptor_instance(struct paxos *p)
     question_reset(&a->waiting);
 }
 
-int acceptor_restore(struct acceptor *a, struct bytes state)
+int ring_acceptor_restore(struct ring_acceptor *a, struct bytes state)
 {
     int rc = decode(state, &a->state);
     if (rc != KV_OK)
@@ -229,7 +229,7 @@ int acceptor_restore(struct acceptor *a, struct bytes state)
     return rc;
 }
 
-void acceptor_deinit(struct acceptor *a)
+void ring_acceptor_deinit(struct ring_acceptor *a)
 {
     state_reset(&a->state);
     state_reset(&a->next);
@@ -237,10 +237,10 @@ void acceptor_deinit(struct acceptor *a)
     question_reset(&a->waiting);
 }
 
-void acceptor_check(const struct paxos *p)
+void ring_acceptor_check(const struct paxos *p)
 {
-    const struct acceptor *a = &p->acceptor;
-    const struct acceptor_state *s = &a->state;
+    const struct ring_acceptor *a = &p->acceptor;
+    const struct ring_acceptor_state *s = &a->state;
     KV_ASSERT(s->epoch == p->epoch || p->epoch == 0);
     KV_ASSERT(ballot_compare(s->accepted, s->promised) <= 0);
     KV_ASSERT(ballot_is_none(s->accepted) == !s->value);

@@ -36,7 +36,7 @@ static inline struct ballot ballot_later(struct ballot a, struct ballot b)
 /* ---- acceptor.c */
 
 /* What is on disk of an acceptor. */
-struct acceptor_state {
+struct ring_acceptor_state {
     uint64_t epoch; /* the instance that it is about; 0: none */
     struct ballot promised;
     struct ballot accepted;
@@ -52,23 +52,23 @@ struct question {
     struct blob *value;
 };
 
-struct acceptor {
-    struct acceptor_state state;
+struct ring_acceptor {
+    struct ring_acceptor_state state;
     bool writing;
-    uint64_t serial;            /* of the last write */
-    struct acceptor_state next; /* being written */
-    struct question asked;      /* what it is the answer to; MSG_NONE: of an instance that is over */
-    struct question waiting;    /* to be looked at when that is done: the one of the highest ballot */
+    uint64_t serial;                 /* of the last write */
+    struct ring_acceptor_state next; /* being written */
+    struct question asked;           /* what it is the answer to; MSG_NONE: of an instance that is over */
+    struct question waiting;         /* to be looked at when that is done: the one of the highest ballot */
 };
 
-void acceptor_deinit(struct acceptor *a);
-int acceptor_restore(struct acceptor *a, struct bytes state);
-void acceptor_instance(struct paxos *p); /* p->epoch has changed */
-void acceptor_question(struct paxos *p, const struct question *q, struct outbox *out);
-void acceptor_written(struct paxos *p, const struct event *in, struct outbox *out);
+void ring_acceptor_deinit(struct ring_acceptor *a);
+int ring_acceptor_restore(struct ring_acceptor *a, struct bytes state);
+void ring_acceptor_instance(struct paxos *p); /* p->epoch has changed */
+void ring_acceptor_question(struct paxos *p, const struct question *q, struct outbox *out);
+void ring_acceptor_written(struct paxos *p, const struct event *in, struct outbox *out);
 /* The highest ballot that this acceptor has heard of. */
-struct ballot acceptor_highest(const struct acceptor *a);
-void acceptor_check(const struct paxos *p);
+struct ballot ring_acceptor_highest(const struct ring_acceptor *a);
+void ring_acceptor_check(const struct paxos *p);
 
 /* ---- proposer.c */
 
@@ -106,7 +106,7 @@ struct paxos {
     uint32_t *voters; /* ids, ascending */
     uint32_t voter_count;
     bool votes; /* this node is one of them */
-    struct acceptor acceptor;
+    struct ring_acceptor acceptor;
     struct proposer proposer;
     struct paxos_counters counters;
 };

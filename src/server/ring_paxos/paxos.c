@@ -20,7 +20,7 @@ void paxos_destroy(struct paxos *p)
 {
     if (!p)
         return;
-    acceptor_deinit(&p->acceptor);
+    ring_acceptor_deinit(&p->acceptor);
     proposer_reset(&p->proposer);
     free(p->proposer.answered);
     free(p->voters);
@@ -30,7 +30,7 @@ void paxos_destroy(struct paxos *p)
 int paxos_restore(struct paxos *p, struct bytes state)
 {
     KV_ASSERT(p->epoch == 0);
-    return acceptor_restore(&p->acceptor, state);
+    return ring_acceptor_restore(&p->acceptor, state);
 }
 
 uint32_t paxos_voter(const struct paxos *p, uint32_t member)
@@ -63,7 +63,7 @@ int paxos_ring_set(struct paxos *p, const struct ring_value *ring)
     p->epoch = ring->epoch + 1;
     p->partitions = ring->partitions;
     p->votes = paxos_voter(p, p->self) < p->voter_count;
-    acceptor_instance(p);
+    ring_acceptor_instance(p);
     proposer_reset(&p->proposer);
     return KV_OK;
 }
@@ -132,12 +132,12 @@ void paxos_message(struct paxos *p, struct now now, struct endpoint from, const 
         return;
     }
     const struct question q = {m->type, from, m->id, x->ballot, x->value};
-    acceptor_question(p, &q, out);
+    ring_acceptor_question(p, &q, out);
 }
 
 void paxos_written(struct paxos *p, const struct event *in, struct outbox *out)
 {
-    acceptor_written(p, in, out);
+    ring_acceptor_written(p, in, out);
 }
 
 void paxos_tick(struct paxos *p, struct now now, struct outbox *out)
@@ -161,6 +161,6 @@ void paxos_check(const struct paxos *p)
     for (uint32_t i = 1; i < p->voter_count; i++)
         KV_ASSERT(p->voters[i - 1] < p->voters[i]);
     KV_ASSERT(!p->votes || p->voter_count > 0);
-    acceptor_check(p);
+    ring_acceptor_check(p);
     proposer_check(p);
 }

@@ -61,7 +61,7 @@ static void set_value(struct proposer *r, struct blob *value, struct ballot ball
 static void begin_round(struct paxos *p, struct now now, struct outbox *out)
 {
     struct proposer *r = &p->proposer;
-    r->seen = ballot_later(r->seen, acceptor_highest(&p->acceptor));
+    r->seen = ballot_later(r->seen, ring_acceptor_highest(&p->acceptor));
     r->ballot = (struct ballot){.round = r->seen.round + 1, .member = p->self};
     r->seen = r->ballot;
     set_value(r, r->wish, (struct ballot){0});

@@ -95,7 +95,7 @@ static void collect(struct world *w, uint32_t id)
 
 /* ---- the oracle: what a majority of the disks has ever accepted under one ballot is chosen */
 
-static struct acceptance *find_ballot(struct world *w, const struct acceptor_state *s)
+static struct acceptance *find_ballot(struct world *w, const struct ring_acceptor_state *s)
 {
     for (uint32_t i = 0; i < w->acceptance_count; i++)
         if (w->acceptances[i].epoch == s->epoch && ballot_compare(w->acceptances[i].ballot, s->accepted) == 0)
@@ -122,9 +122,9 @@ static bool has_majority(const struct world *w, const struct acceptance *a)
 
 static void judge(struct world *w, uint32_t id)
 {
-    struct acceptor acceptor = {0};
-    KV_ASSERT(acceptor_restore(&acceptor, buf_bytes(&w->machines[id].disk)) == KV_OK);
-    const struct acceptor_state *s = &acceptor.state;
+    struct ring_acceptor acceptor = {0};
+    KV_ASSERT(ring_acceptor_restore(&acceptor, buf_bytes(&w->machines[id].disk)) == KV_OK);
+    const struct ring_acceptor_state *s = &acceptor.state;
     if (s->value) {
         struct acceptance *a = find_ballot(w, s);
         KV_ASSERT(same(a->value, s->value)); /* one value for one ballot */
@@ -136,7 +136,7 @@ static void judge(struct world *w, uint32_t id)
             w->newest = s->epoch > w->newest ? s->epoch : w->newest;
         }
     }
-    acceptor_deinit(&acceptor);
+    ring_acceptor_deinit(&acceptor);
 }
 
 /* ---- events */
