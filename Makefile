@@ -149,7 +149,7 @@ $(OBJ)/tests/unit/%.o: BASE_CFLAGS += $(if $(filter debug,$(MODE)),,-Og)
 
 # ---- sources and libraries ------------------------------------------------------------------------------------
 
-NODE_DIRS := base model ring $(addprefix server/,membership ring_paxos coord repair node storage/scheduler)
+NODE_DIRS := base model ring $(addprefix server/,membership ring_paxos coord acceptor repair node storage/scheduler)
 PURE_DIRS := $(NODE_DIRS) server/storage/cache collection round dns/zone dns/mirror
 src-of = $(foreach d,$(1),$(sort $(wildcard src/$(d)/*.c src/$(d)/*/*.c src/$(d)/*/*/*.c)))
 obj-of = $(addprefix $(OBJ)/,$(1:.c=.o))
@@ -237,7 +237,7 @@ TESTS    := $(patsubst %.c,$(TEST_DIR)/%,$(notdir $(filter %_test.c,$(UNIT_SRC))
 $(foreach s,$(filter %_test.c,$(UNIT_SRC)),$(eval $(TEST_DIR)/$(notdir $(s:.c=)): $(OBJ)/$(s:.c=.o)))
 tests-of = $(filter $(addprefix $(TEST_DIR)/,$(addsuffix _%,$(1))),$(TESTS))
 
-PURE_TESTS   := $(call tests-of,base model collection round ring swim hub paxos coord repair node rows scheduler)
+PURE_TESTS   := $(call tests-of,base model collection round ring swim hub paxos coord acceptor repair node rows scheduler)
 WIRE_TESTS   := $(call tests-of,wire)
 STORE_TESTS  := $(call tests-of,store)
 SIM_TESTS    := $(call tests-of,sim)

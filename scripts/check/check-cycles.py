@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Fails if a call cycle of the node, libkv or the gateway is larger than scripts/check/call-cycles.txt records.
+"""Fails if a call cycle of the node, its acceptor, libkv or the gateway exceeds scripts/check/call-cycles.txt.
 
 A cycle is a set of objects in which each one reaches all the others through the symbols that it uses, so a reader
 cannot study one of them alone. The script also fails if an object calls into one of the gateway's fronts from outside.
@@ -10,7 +10,12 @@ import subprocess
 import sys
 from pathlib import Path
 
-PARTS = {"the node": "src/server/node", "libkv": "src/client", "the gateway": "src/gate"}
+PARTS = {
+    "the node": "src/server/node",
+    "the acceptor": "src/server/acceptor",
+    "libkv": "src/client",
+    "the gateway": "src/gate",
+}
 # A folder, and the only other folders of its part that may use its symbols. The includes do not prove this, because any
 # header may declare a function that another folder defines.
 CALLERS = {

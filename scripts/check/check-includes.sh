@@ -18,8 +18,8 @@ cd "${1:-$(dirname "$0")/../..}"
 
 MAX_LINES=1000
 MAX_FILES=52
-NODE_PARTS="server/membership/* server/ring_paxos server/coord server/repair"
-PURE="base model model/* collection collection/pager round ring $NODE_PARTS server/node server/storage/cache server/storage/scheduler dns/zone dns/mirror"
+NODE_PARTS="server/membership/* server/ring_paxos server/coord server/acceptor server/repair"
+PURE="base model model/* collection collection/pager round ring $NODE_PARTS server/acceptor/* server/node server/storage/cache server/storage/scheduler dns/zone dns/mirror"
 PROGRAM="base model include app report" # What every program may use.
 PAGER="collection collection/pager client/shell/uv_pager.h"
 GATE="base include app report model/collection $PAGER round net/*"
@@ -43,6 +43,8 @@ declare -A MAY=(
     [server/membership/hub]="base model"
     [server/ring_paxos]="base model ring"
     [server/coord]="base model ring"
+    [server/acceptor]="base model ring server/acceptor/internal.h"
+    [server/acceptor/internal.h]="base model server/acceptor"
     [server/repair]="base model ring"
     [server/node]="base model ring $NODE_PARTS"
     [server/storage/scheduler]="base model"

@@ -34,7 +34,7 @@ soak: $(OUT)/kvsim ## run simulations until one fails or you interrupt them
 	@$(OUT)/kvsim --seed $(or $(SEED),$(shell date +%s)000) --forever --nodes 0 --seconds 62 --quiet $(SIM)
 
 .PHONY: cycles
-cycles: $(call unless-help,$(call obj-of,$(call src-of,server/node client gate))) ## fail if a call cycle of the node, libkv or the gateway has grown; takes ARGS=--help
+cycles: $(call unless-help,$(call obj-of,$(call src-of,server/node server/acceptor client gate))) ## fail if a call cycle of the node, libkv or the gateway has grown; takes ARGS=--help
 	@scripts/check/check-cycles.py $(ARGS) $(OBJ)
 
 .PHONY: coverage

@@ -20,7 +20,7 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(replica_stale, COUNTER, r->stale, "Replica writes refused because their request was too old.") \
     X(replica_wrong_ring, COUNTER, r->wrong_ring, \
       "Replica requests refused because the sender had a different ring epoch.") \
-    X(replica_rewrites, COUNTER, n->rewrites.asked, \
+    X(replica_rewrites, COUNTER, acceptor_status(n->acceptor).rewrites, \
       "Background rewrites that this node asked for, of rows for which it cannot vouch.") \
     X(storage_ops_in_flight, GAUGE, r->active, \
       "Replica reads and writes that are waiting for the storage engine.") \

@@ -162,7 +162,7 @@ begin
   if BUG = order_put_replaces_lock & r.stamp > r.ballot then r.ballot := 0; end;
 end;
 
----- A replica (server/node/conditional/)
+---- A replica (server/acceptor/)
 
 function is_reserved(n: Node): boolean;
 begin

@@ -48,6 +48,8 @@ report "$clean" "a clean tree passes"
 
 breach src/server/coord/coord.c '#include "server/membership/swim/swim.h"' 'coord/ may not include server/membership/swim/'
 breach src/base/buf.c '#include "model/row.h"' 'base/ may not include model/'
+breach src/server/acceptor/acceptor.c '#include "server/node/node.h"' 'acceptor/ may not include server/node/'
+breach src/server/node/node.c '#include "server/acceptor/internal.h"' 'node/ may not include server/acceptor/internal.h'
 breach src/server/node/node.c '#include "wire/wire.h"' 'node/ may not include wire/'
 breach src/server/shell/loop.c '#  include "server/coord/coord.h"' 'server/shell/ may not include server/coord/'
 breach src/server/coord/coord.c '#include "coord.h"' 'write "folder/coord.h"'
@@ -145,6 +147,7 @@ mkdir -p "$tree/scripts/check"
 calls server/node/a b
 calls server/node/b a leaf
 calls server/node/leaf
+calls server/acceptor/f
 calls client/c d
 calls client/d
 calls gate/e

@@ -194,10 +194,7 @@ static void write_all(struct node *n)
         memcpy(p + LEARNED_FIXED_BYTES, it->addr.host, host);
         p += LEARNED_FIXED_BYTES + host;
     }
-    struct effect *e = outbox_add(n->out, EF_STORE_META);
-    e->op = id_make(ID_NODE, OP_ADDRESSES);
-    e->meta.name = META_ADDRESSES;
-    e->meta.value = bytes_of(data, len);
+    node_write_meta(n, OP_ADDRESSES, META_ADDRESSES, bytes_of(data, len));
 }
 
 void addresses_written(struct node *n, int status)

@@ -340,10 +340,7 @@ void hlc_end(struct node *n)
     if (!value || outbox_room(n->out) == 0)
         return;
     be64_put(value, wanted);
-    struct effect *e = outbox_add(n->out, EF_STORE_META);
-    e->op = id_make(ID_NODE, OP_FLOOR);
-    e->meta.name = META_FLOOR;
-    e->meta.value = bytes_of(value, 8);
+    node_write_meta(n, OP_FLOOR, META_FLOOR, bytes_of(value, 8));
     n->hlc.writing = wanted;
     n->hlc.retrying = false;
     n->hlc.due_us = UINT64_MAX;

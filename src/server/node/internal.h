@@ -23,9 +23,8 @@
  *     waiting.c    why a joining node waits
  *
  *   conditional/
- *     promises.c   the CASPaxos acceptor's promises   deeds.c      the deduplication table
- *     held.c       messages that wait for the disk
  *     forward.c    requests for contended keys, passed on to one coordinator
+ *     lock_sweep.c the locks of dead clients          lock_log.c   the locks that a backup must see
  *
  *   mergeable/ the write path of causal keys, counters and sets; the internal.h there lists its files
  *   datacenter/ the links between data centres
@@ -47,6 +46,7 @@
 #include "base/map.h"
 #include "base/prng.h"
 #include "base/rate.h"
+#include "server/acceptor/acceptor.h"
 #include "server/coord/coord.h"
 #include "server/coord/scan.h"
 #include "server/coord/conditional/update.h"
@@ -57,7 +57,6 @@
 #include "server/node/ring_change/aside.h"
 #include "server/node/recovery/catchup.h"
 #include "server/node/centre.h"
-#include "server/node/conditional/deeds.h"
 #include "server/node/datacenter/links.h"
 #include "server/node/follow.h"
 #include "server/node/gateways.h"
@@ -71,21 +70,13 @@
 #include "server/node/ring_change/waiting.h"
 #include "server/node/recovery/comparing.h"
 #include "server/node/recovery/damaged.h"
-#include "server/node/conditional/floors.h"
 #include "server/node/conditional/forward.h"
-#include "server/node/conditional/held.h"
 #include "server/node/recovery/doubts.h"
 #include "server/node/recovery/expiry.h"
 #include "server/node/recovery/snapshot.h"
 #include "server/node/recovery/standin.h"
 #include "server/node/conditional/lock_log.h"
 #include "server/node/conditional/lock_sweep.h"
-#include "server/node/conditional/promises.h"
-#include "server/node/conditional/rejections.h"
-#include "server/node/conditional/reservations.h"
-#include "server/node/conditional/rewrites.h"
-#include "server/node/conditional/tenures.h"
-#include "server/node/conditional/verdicts.h"
 #include "server/node/orphans/orphans.h"
 #include "server/node/probe_path.h"
 #include "server/node/replica.h"
@@ -480,17 +471,8 @@ struct node {
     struct coord *coord;
     struct scans *scans;
     struct updates *updates;
-    struct promises promises;
-    struct held held;
     struct forwarding forwarding;
     struct transfers transfers;
-    struct deeds deeds;
-    struct reservations reservations;
-    struct verdicts verdicts;
-    struct tenures tenures;
-    struct rejections rejections;
-    struct floors floors;
-    struct rewrites rewrites;
     struct lock_log lock_log;
     struct lock_sweep lock_sweep;
     struct orphans orphans;
@@ -512,6 +494,7 @@ struct node {
     struct change change;
     struct asks asks;
     struct replica replica;
+    struct acceptor *acceptor;
     struct request_counts asked;
     struct follow follow;
     struct gains gains;
@@ -573,6 +556,25 @@ static inline bool log_may(struct node *n, struct log_limit *limit)
         return false;
     limit->suppressed = 0;
     return true;
+}
+
+/* The argument `at` of the acceptor. Each use takes the current values, because the clock advances within a step. */
+#define ACCEPTOR_STEP(n)                                                                       \
+    (&(const struct acceptor_step){.now_us = (n)->now.mono_us,                                 \
+                                   .hlc = hlc_now(n),                                          \
+                                   .hlc_floor = (n)->clock.floor,                              \
+                                   .ring = (n)->ring,                                          \
+                                   .lost = &(n)->damaged.gaps,                                 \
+                                   .orders = support_allows(&(n)->support, FEATURES_ORDERING), \
+                                   .out = (n)->out})
+
+/* `op` is an enum node_op, and `value` must outlast the step. */
+static inline void node_write_meta(struct node *n, uint64_t op, const char *name, struct bytes value)
+{
+    struct effect *e = outbox_add(n->out, EF_STORE_META);
+    e->op = id_make(ID_NODE, op);
+    e->meta.name = name;
+    e->meta.value = value;
 }
 
 static inline uint32_t table_limit(const struct node *n, uint32_t usual)

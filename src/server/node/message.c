@@ -147,7 +147,7 @@ static void answer_message(struct node *n, struct endpoint from, struct message 
             updates_resolver_answer(n->updates, step_of(n), m);
         else if (m->from == n->self && id_owner(m->id) == ID_RELAY)
             relay_inbox_answer(&n->links.inbox, step_of(n), m);
-        else if (!rewrite_answered(n, m))
+        else
             forward_answer(n, m);
         break;
     case MSG_RELAYED:

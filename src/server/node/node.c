@@ -79,6 +79,18 @@ static void take_config(struct node *n, const struct node_config *c)
     n->stop_us = UINT64_MAX;
 }
 
+static int restore_acceptor(struct node *n, const struct node_config *c)
+{
+    struct acceptor_config config = {.partitions = n->partitions,
+                                     .row_age_max_ms = n->row_age_max_ms,
+                                     .table_max = n->table_max,
+                                     .generation = n->generation,
+                                     .promises = {META_PROMISES, id_make(ID_NODE, OP_PROMISES)},
+                                     .floors = {META_FLOORS, id_make(ID_NODE, OP_FLOORS)}};
+    struct acceptor_disk disk = {c->promises, c->floors, c->previous_generation, adopt_epoch(n)};
+    return acceptor_create(&config, &disk, &n->acceptor);
+}
+
 /* What this store remembers of what it said to its peers. */
 static int restore_words(struct node *n, const struct node_config *config, char error[256])
 {
@@ -86,9 +98,7 @@ static int restore_words(struct node *n, const struct node_config *config, char 
     if (rc == KV_OK)
         rc = addresses_init(n, config);
     if (rc == KV_OK)
-        rc = promises_restore(n, config->promises);
-    if (rc == KV_OK)
-        rc = floors_restore(n, config->floors, config->previous_generation);
+        rc = restore_acceptor(n, config);
     if (rc == KV_OK)
         rc = aside_restore(n, config->returns);
     if (rc == KV_OK)
@@ -157,6 +167,7 @@ void node_destroy(struct node *n)
     if (!n)
         return;
     parts_deinit(n);
+    acceptor_destroy(n->acceptor);
     gateways_deinit(&n->gateways);
     free(n);
 }
@@ -232,7 +243,7 @@ bool node_serving(const struct node *n)
 
 static void start(struct node *n)
 {
-    reservations_start(n);
+    acceptor_start(n->acceptor, ACCEPTOR_STEP(n));
     KV_ASSERT(!n->started);
     n->started = true;
     char text[ADDR_TEXT_MAX];
@@ -259,9 +270,11 @@ void node_written(struct node *n, const struct event *in)
     case OP_STORES:
     case OP_RETURNS: break; /* on a full disk it is written with the next change */
     case OP_ADDRESSES: addresses_written(n, in->written.status); break;
-    case OP_PROMISES: promises_noted(n, in->written.status); break;
     case OP_DOUBTS: doubts_written(n, in->written.status); break;
-    case OP_FLOORS: floors_written(n, in->written.status); break;
+    case OP_PROMISES:
+    case OP_FLOORS:
+        acceptor_record_written(n->acceptor, ACCEPTOR_STEP(n), in->written.op, in->written.status);
+        break;
     case OP_WHOLE: damaged_whole_written(n, in); break;
     case OP_GAINS: gains_noted(n, in); break;
     case OP_SUPPORT: support_written(n, in->written.status); break;
@@ -288,7 +301,7 @@ static void exit_when_done(struct node *n)
                 n->actors.pending == 0 && !links_busy(n);
     if (!idle && n->now.mono_us < n->stop_us)
         return;
-    floors_close(n);
+    acceptor_stop(n->acceptor, ACCEPTOR_STEP(n));
     node_exit(n, 0, "stopped", "stopped");
 }
 
@@ -451,4 +464,5 @@ void node_check(const struct node *n)
     KV_ASSERT(!n->self || n->ring);
     KV_ASSERT(!n->started || hlc_said(n) <= n->clock.floor);
     parts_check(n);
+    acceptor_check(n->acceptor);
 }

@@ -5,7 +5,7 @@
  * that a part sends to this node itself are looped back inside the step and never reach the shell.
  *
  * The parts do not know each other; node/ carries what one says to another. The list of its files is in
- * internal.h; ring, swim, hub, paxos, coord and repair are in their folders. */
+ * internal.h; ring, swim, hub, paxos, coord, acceptor and repair are in their folders. */
 #ifndef NODE_NODE_H
 #define NODE_NODE_H
 
@@ -24,14 +24,14 @@
 #define META_MEMBER     "member"     /* 8 bytes: the id as which this store was taken into a ring (adopt.c) */
 #define META_PAXOS      "paxos"      /* what this node has promised and accepted (paxos.h) */
 #define META_STORES     "stores"     /* how far the peers' stores were (stores.c) */
-#define META_PROMISES   "promises"   /* up to when updates were promised anything (promises.c) */
+#define META_PROMISES   "promises"   /* up to when updates were promised anything (server/acceptor/) */
 #define META_ADDRESSES  "addresses"  /* where members live that have moved (addresses.c) */
 #define META_RETURNS    "returns"    /* which members came back after a long absence (aside.c) */
 #define META_SNAPSHOT   "snapshot"   /* 1 byte: enum snapshot_stage (recovery/snapshot.h) */
 #define META_SUPPORT    "support"    /* 1 byte for each gate: enum support_level (support.h) */
 #define META_LOCKS      "locks"  /* Exists once the store has had a locked row (conditional/lock_sweep.h). */
 #define META_DOUBTS     "doubts" /* struct doubt_record (recovery/doubts.h) */
-#define META_FLOORS     "floors" /* The floors of the partitions (conditional/floors.h). */
+#define META_FLOORS     "floors" /* The floors of the partitions (server/acceptor/floors.c). */
 #define META_LABEL      "label"  /* the last label of --from-snapshots that was applied (shell) */
 
 enum snapshot_stage {

@@ -91,6 +91,12 @@ static void peer_coord(struct node *n, uint32_t member, bool reachable)
     coord_peer_set(n->coord, step_of(n), member, reachable);
 }
 
+static bool is_last(void *node, uint64_t token, struct stamp ballot)
+{
+    const struct node *n = node;
+    return acceptor_is_last(n->acceptor, ACCEPTOR_STEP(n), token, ballot);
+}
+
 static int create_updates(struct node *n)
 {
     int rc = updates_create(n->coord, prng_u64(&n->prng), n->value_max_bytes, &n->updates);
@@ -98,7 +104,7 @@ static int create_updates(struct node *n)
         return rc;
     updates_limit(n->updates, 8 * table_limit(n, CONTESTS_MAX / 8)); /* A small transaction must still fit. */
     updates_self(n->updates, n->self);
-    updates_last(n->updates, promise_is_last, n);
+    updates_last(n->updates, is_last, n);
     return KV_OK;
 }
 
@@ -163,6 +169,17 @@ static int ring_prune(struct node *n)
     return KV_OK;
 }
 
+static int ring_set_acceptor(struct node *n)
+{
+    acceptor_ring_set(n->acceptor, ACCEPTOR_STEP(n), n->self);
+    return KV_OK;
+}
+
+static void tick_acceptor(struct node *n)
+{
+    acceptor_tick(n->acceptor, ACCEPTOR_STEP(n));
+}
+
 /* ---- the table */
 
 static const struct part parts[] = {
@@ -199,14 +216,7 @@ static const struct part parts[] = {
     {NULL, NULL, NULL, lock_log_tick, lock_log_deadline_us, NULL, lock_log_deinit},
     {NULL, NULL, NULL, lock_sweep_tick, lock_sweep_deadline_us, NULL, lock_sweep_deinit},
     {NULL, NULL, NULL, NULL, NULL, NULL, orphans_deinit},
-    {NULL, NULL, NULL, NULL, NULL, NULL, promises_deinit},
-    {NULL, NULL, NULL, NULL, NULL, NULL, held_deinit},
-    {NULL, NULL, NULL, NULL, NULL, NULL, deeds_deinit},
-    {NULL, NULL, NULL, NULL, NULL, NULL, reservations_deinit},
-    {NULL, NULL, NULL, NULL, NULL, NULL, verdicts_deinit},
-    {NULL, NULL, NULL, NULL, NULL, rejections_check, rejections_deinit},
-    {NULL, tenures_ring_set, NULL, NULL, NULL, NULL, tenures_deinit},
-    {NULL, floors_ring_set, NULL, floors_tick, NULL, NULL, floors_deinit},
+    {NULL, ring_set_acceptor, NULL, tick_acceptor, NULL, NULL, NULL},
     {NULL, NULL, NULL, NULL, NULL, follow_check, follow_deinit},
     {NULL, NULL, NULL, NULL, NULL, NULL, conns_deinit},
     {NULL, NULL, NULL, form_tick, form_deadline_us, NULL, form_deinit},
@@ -281,7 +291,7 @@ void parts_deinit(struct node *n)
 
 static void written(struct node *n, const struct event *in)
 {
-    promise_pack_written(n, in->written.op);
+    acceptor_pack_ended(n->acceptor, in->written.op);
     links_written(n, in);
     if (in->written.status ==
         KV_E_FULL) /* The store is opened again, and may lose writes that were not synced. */
@@ -303,7 +313,7 @@ static void written(struct node *n, const struct event *in)
     }
     if (n->follow.count)
         follow_written(n, in);
-    held_go_on(n);
+    replica_resume(n);
 }
 
 static void row_read(struct node *n, const struct event *in)

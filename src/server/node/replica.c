@@ -102,6 +102,54 @@ static int status_now(struct node *n, const struct replica_op *op, int status)
     return KV_E_WRONG_RING;
 }
 
+/* ---- Messages that the acceptor holds ---- */
+
+/* The latest large row on its way to the disk, or 0. Writes end in their order. */
+static uint64_t last_large_write(const struct replica *r)
+{
+    const struct replica_op *last = NULL;
+    for (uint32_t i = 0, seen = 0; seen < r->active; i++) {
+        const struct replica_op *op = &r->ops[i];
+        seen += op->type != MSG_NONE;
+        if (op->type == MSG_WRITE && op->bytes >= TRANSFER_MIN_BYTES &&
+            (!last || op->began_us >= last->began_us))
+            last = op;
+    }
+    return last ? op_id(r, last) : 0;
+}
+
+static int hold(struct node *n, struct endpoint from, const struct message *m, bool counts)
+{
+    struct held_message held = {.message = *m, .since_us = n->now.mono_us, .from = from, .counts = counts};
+    if (m->type == MSG_READ && transfers_active(n))
+        held.behind_op = last_large_write(&n->replica);
+    return acceptor_hold(n->acceptor, &held);
+}
+
+static void resume(void *node, struct held_message *held, bool has_expired)
+{
+    struct node *n = node;
+    if (!has_expired)
+        replica_message(n, held->from, &held->message, held->counts);
+    else if (transfers_active(n)) /* A proposer that gets progress reports does not ask again by itself. */
+        outbox_send(n->out, held->from, MSG_READ_REPLY, held->message.id)->read_reply.status = KV_E_AGAIN;
+}
+
+/* A prepare does not age behind the large rows that came before it, because a new prepare would wait for them too. Later
+ * rows are no excuse, or steady traffic would suspend the limit. */
+void replica_resume(struct node *n)
+{
+    for (struct held_message *h = NULL; (h = acceptor_next_held(n->acceptor, h));) {
+        if (!h->behind_op)
+            continue;
+        const struct replica_op *op = &n->replica.ops[OP_SLOT(h->behind_op)];
+        if (op->type != MSG_WRITE || op_id(&n->replica, op) != h->behind_op)
+            h->behind_op = 0;
+        h->since_us = n->now.mono_us;
+    }
+    acceptor_resume(n->acceptor, ACCEPTOR_STEP(n), resume, n);
+}
+
 /* ---- WRITE ---- */
 
 static void ack(struct node *n, struct endpoint to, uint64_t id, int status)
@@ -127,7 +175,7 @@ static int check_write(struct node *n, const struct message *m)
         n->replica.stale++;
         return KV_E_STALE;
     }
-    return promise_admit(n, w) ? KV_OK : KV_E_AGAIN;
+    return acceptor_admit(n->acceptor, ACCEPTOR_STEP(n), w);
 }
 
 /* The members for which a hint has to be kept: not this node itself, which has the row. */
@@ -151,23 +199,6 @@ static bool takes_hints(const struct node *n, uint64_t bytes)
     return adopt_stays(n) && hints_room(n->hints, n->now, bytes);
 }
 
-/* Tells the acceptor about a row that is on its way to the store. */
-static void note_write(struct node *n, const struct msg_write *w, struct replica_op *op)
-{
-    op->token = key_token(w->key);
-    op->stamp = row_position(row_view_of(&w->row));
-    deeds_note(n, op->token, w);
-    struct admission admission = {0};
-    if ((w->row.flags & ROW_UPDATED) && !w->flags)
-        (w->ends_reservation ? reservation_end : reservation_begin)(n, op->token, op->stamp);
-    else
-        admission = verdicts_arrive(n, op->token, row_view_of(&w->row));
-    op->rejected = admission.rejected;
-    op->promised = !admission.yields && n->promises.table;
-    if (op->promised)
-        promise_writing(n, op->token, &w->row);
-}
-
 static void read_store(struct node *n, const struct replica_op *op, struct bytes key, bool stamp_only)
 {
     struct effect *e = outbox_add(n->out, EF_STORE_READ);
@@ -179,10 +210,10 @@ static void read_store(struct node *n, const struct replica_op *op, struct bytes
 
 static void acknowledge(struct node *n, struct replica_op *op)
 {
-    struct msg_write_ack result = op->offer.ack;
-    bool judged = op->offer.phase != OFFER_NONE && result.status == KV_OK;
+    struct msg_write_ack result = op->ack;
+    bool judged = op->offer != OFFER_NONE && result.status == KV_OK;
     result.verdict =
-        judged ? (uint8_t)verdicts_conclude(n, op->token, &op->offer, op->began_us) : PUT_UNJUDGED;
+        judged ? (uint8_t)acceptor_verdict(n->acceptor, ACCEPTOR_STEP(n), &op->write) : PUT_UNJUDGED;
     result.status = status_now(n, op, result.status);
     n->asked.puts_ok += op->counts && result.status == KV_OK;
     outbox_send(n->out, op->from, MSG_WRITE_ACK, op->id)->write_ack = result;
@@ -192,8 +223,8 @@ static void acknowledge(struct node *n, struct replica_op *op)
 /* One of the write's storage operations has completed. */
 static void advance(struct node *n, struct replica_op *op, enum offer_phase reached)
 {
-    if (op->offer.phase == OFFER_BEGUN)
-        op->offer.phase = reached;
+    if (op->offer == OFFER_BEGUN)
+        op->offer = reached;
     else
         acknowledge(n, op);
 }
@@ -202,10 +233,8 @@ static int write(struct node *n, struct endpoint from, struct message *m, bool c
 {
     struct msg_write *w = &m->write;
     int rc = check_write(n, m);
-    if (rc == KV_E_AGAIN && promise_holds_up(n, w))
-        return held_keep(n, from, m, counts);
-    if (rc == KV_E_AGAIN)
-        deeds_note(n, key_token(w->key), w);
+    if (rc == ACCEPTOR_WAITS)
+        return hold(n, from, m, counts);
     if (rc == KV_E_AGAIN && (w->flags & WRITE_HANDOFF))
         catchup_hint_held_back(n);
     if (rc == KV_OK && w->hint_count &&
@@ -220,9 +249,11 @@ static int write(struct node *n, struct endpoint from, struct message *m, bool c
     take_hints(n, w, op);
     standin_note_write(n, m);
     op->counts = counts;
-    note_write(n, w, op);
+    uint64_t token = key_token(w->key);
+    op->write =
+        acceptor_write_begins(n->acceptor, ACCEPTOR_STEP(n), token, w, lock_sweep_has(&n->lock_sweep, token));
     if (w->offer && row_is_put(&w->row) && support_allows(&n->support, FEATURES_ORDERING)) {
-        op->offer = (struct offer){.phase = OFFER_BEGUN, .repairs = w->flags & WRITE_BACK};
+        op->offer = OFFER_BEGUN;
         read_store(n, op, w->key, true);
     }
     op->deletes = (w->row.flags & ROW_TOMBSTONE) != 0;
@@ -233,7 +264,7 @@ static int write(struct node *n, struct endpoint from, struct message *m, bool c
     e->write.hint_count = op->hint_count;
     memcpy(e->write.hints, op->hints, sizeof e->write.hints);
     if (op->hint_count == 0)
-        drop_wrote(n->drop, n->now, op->token);
+        drop_wrote(n->drop, n->now, token);
     return KV_OK;
 }
 
@@ -258,12 +289,7 @@ void replica_written(struct node *n, const struct event *in)
     struct replica *r = &n->replica;
     struct replica_op *op = completed(r, in->written.op);
     int status = in->written.status;
-    if (op->promised)
-        promise_written(n, op->token, op->stamp, status);
-    if (status == KV_OK)
-        rejection_settle(n, op->token, op->stamp);
-    else if (op->rejected && !in->written.unsure)
-        rejection_revoke(n, op->token, op->stamp, op->began_us);
+    acceptor_write_ended(n->acceptor, ACCEPTOR_STEP(n), &op->write, status, in->written.unsure);
     if (status != KV_OK || !op->deletes)
         replica_note_disk(n, status);
     if (status == KV_OK) {
@@ -274,8 +300,8 @@ void replica_written(struct node *n, const struct event *in)
         for (uint8_t i = 0; i < op->hint_count; i++)
             (void)hints_added(n->hints, n->now, op->hints[i], op->bytes);
     }
-    op->offer.ack.status = in->written.unsure ? KV_E_TIMEOUT : status;
-    op->offer.ack.sequence = in->written.sequence;
+    op->ack.status = in->written.unsure ? KV_E_TIMEOUT : status;
+    op->ack.sequence = in->written.sequence;
     advance(n, op, OFFER_WRITTEN);
 }
 
@@ -299,14 +325,11 @@ static int read(struct node *n, struct endpoint from, const struct message *m, b
 {
     struct replica_op *op;
     bool promise = !stamp_is_zero(m->read.promise);
-    /* No round counts a replica that has lost the key, and its promise would hold back the row that repairs it. */
-    if (promise && gaps_has(&n->damaged.gaps, key_token(m->read.key)))
-        return KV_E_CORRUPT;
-    if (promise) /* This comes first, because a stream of puts would keep the promise waiting. */
-        reservation_begin(n, key_token(m->read.key), m->read.promise);
-    if (promise && held_prepare_waits(n, &m->read))
-        return held_keep(n, from, m, counts);
-    int rc = promise ? promise_give(n, key_token(m->read.key), m->read.promise) : KV_OK;
+    int rc = promise ? acceptor_prepare(n->acceptor, ACCEPTOR_STEP(n), &m->read) : KV_OK;
+    if (rc == ACCEPTOR_WAITS)
+        return hold(n, from, m, counts);
+    if (rc == KV_OK && promise)
+        hlc_heard(n, m->read.promise.hlc);
     if (rc == KV_OK)
         rc = read_row(n, from, m, m->read.key, m->read.stamp_only, &op);
     if (rc != KV_OK)
@@ -322,9 +345,8 @@ static int read(struct node *n, struct endpoint from, const struct message *m, b
     op->asked_count = op->asked ? m->read.deed_count : 0;
     if (op->asked)
         memcpy(op->asked, m->read.deeds, op->asked_count * sizeof *op->asked);
-    for (struct deed *asked = op->asked; asked && asked < op->asked + op->asked_count; asked++)
-        if (deed_asks_withdrawal(asked))
-            asked->flags |= verdicts_withdraw(n, op->token, asked->id);
+    for (uint32_t i = 0; i < op->asked_count; i++)
+        acceptor_withdraw(n->acceptor, ACCEPTOR_STEP(n), op->token, &op->asked[i]);
     return KV_OK;
 }
 
@@ -337,7 +359,7 @@ static void recall(struct node *n, const struct replica_op *op)
     if (!deeds || r->status != KV_OK)
         return;
     memcpy(deeds, op->asked, op->asked_count * sizeof *deeds);
-    deeds_recall(n, op->token, &r->row, deeds, op->asked_count);
+    acceptor_recall(n->acceptor, ACCEPTOR_STEP(n), op->token, &r->row, deeds, op->asked_count);
     r->deeds = deeds;
     r->deed_count = op->asked_count;
 }
@@ -421,7 +443,8 @@ static void answer_read(struct node *n, struct replica_op *op, const struct even
     struct replica *r = &n->replica;
     struct row row = row_ref(&in->read.row);
     int status = in->read.status;
-    bool rejected = op->strict && status == KV_OK && !verdicts_vouch(n, op->token, &row, op->began_us);
+    bool rejected = op->strict && status == KV_OK &&
+                    !acceptor_vouch(n->acceptor, ACCEPTOR_STEP(n), op->token, &row, op->began_us);
     if (rejected && op->key.len)
         rewrite_ask(n, buf_bytes(&op->key), &row);
     bool for_client = op->type != MSG_READ || is_client(n, op->from);
@@ -463,11 +486,9 @@ static void answer_read(struct node *n, struct replica_op *op, const struct even
 void replica_read(struct node *n, const struct event *in)
 {
     struct replica_op *op = completed(&n->replica, in->read.op);
-    if (in->read.status == KV_OK && (op->strict || op->type == MSG_WRITE))
-        rejection_settle(n, op->token, row_position(row_view_of(&in->read.row)));
     if (op->type == MSG_WRITE) {
         if (in->read.status == KV_OK)
-            op->offer.claim = claim_of_put(&in->read.row, op->stamp);
+            acceptor_offer_read(n->acceptor, ACCEPTOR_STEP(n), &op->write, &in->read.row);
         advance(n, op, OFFER_READ);
     } else {
         answer_read(n, op, in);
@@ -552,7 +573,7 @@ void replica_message(struct node *n, struct endpoint from, struct message *m, bo
         if (rc == KV_OK)
             rc = write(n, from, m, counts);
         else if (rc == KV_E_WRONG_RING)
-            deeds_note(n, key_token(m->write.key), &m->write);
+            acceptor_overhear(n->acceptor, &m->write);
         if (rc != KV_OK)
             ack(n, from, m->id, rc);
         break;

@@ -3,8 +3,11 @@
 #define NODE_REPLICA_H
 
 #include "base/buf.h"
-#include "server/node/conditional/verdicts.h"
+#include "server/acceptor/acceptor.h"
 #include "server/node/node.h"
+
+/* An offer reads the stored row while it writes its own, and is acknowledged when both have completed. */
+enum offer_phase { OFFER_NONE, OFFER_BEGUN, OFFER_READ, OFFER_WRITTEN };
 
 struct replica_op {
     enum message_type type; /* MSG_WRITE, MSG_READ, MSG_RANGE, MSG_REQUEST (get --local); MSG_NONE: free */
@@ -15,15 +18,15 @@ struct replica_op {
     uint32_t serial;    /* changes with each use: a stale completion is noticed */
     uint32_t bytes;     /* booked */
     uint32_t next_free; /* index + 1 */
-    uint64_t token;     /* WRITE that counts with the promises: of the key, */
-    struct stamp stamp; /* and the position of the row */
-    bool promised;      /* it does; READ: one was given */
+    uint64_t token;     /* READ: of the key */
+    bool promised;      /* READ: a promise was given */
     struct deed *asked; /* READ: what is to be recalled; NULL: nothing */
     uint32_t asked_count;
-    struct offer offer;
+    struct acceptor_write write;
+    enum offer_phase offer;
+    struct msg_write_ack ack;
     struct buf key; /* A strict READ keeps it for rewrite_ask. The next operation reuses the memory. */
     bool strict;    /* READ: the reader wants the replica to vouch for the row. */
-    bool rejected;  /* WRITE: see struct admission. */
     bool stamp_only;
     bool deletes;     /* may go well on a full disk */
     bool counts;      /* as a client's request */
@@ -52,6 +55,7 @@ void replica_local_get(struct node *n, struct endpoint from, const struct messag
 void replica_written(struct node *n, const struct event *in);
 void replica_read(struct node *n, const struct event *in);
 void replica_page(struct node *n, const struct event *in);
+void replica_resume(struct node *n); /* A write has ended, so held messages may go on. */
 bool replica_too_old(const struct node *n, uint64_t began_hlc);
 void replica_note_disk(struct node *n, int status);
 void replica_check(const struct node *n);

@@ -142,7 +142,8 @@ static void show_life_to_released_client(struct node *n, const struct inbound *c
 /* Whether a strict put should go to its proposer instead of being offered. A round cannot wait for more than a majority. */
 static bool advises_round(const struct node *n, const struct msg_request *q)
 {
-    return q->w <= majority_of(n->ring->homes) && tenure_is_unsteady(n, key_token(q->key));
+    return q->w <= majority_of(n->ring->homes) &&
+           acceptor_is_unsteady(n->acceptor, ACCEPTOR_STEP(n), key_token(q->key));
 }
 
 /* A request is forwarded at most once under each ring, so it cannot circle. An older ring may have led it to a former proposer. */

@@ -41,10 +41,7 @@ static void publish(struct node *n)
     if (!value.len)
         return;
     memcpy(s->writing, s->level, sizeof s->level);
-    struct effect *e = outbox_add(n->out, EF_STORE_META);
-    e->op = id_make(ID_NODE, OP_SUPPORT);
-    e->meta.name = META_SUPPORT;
-    e->meta.value = value;
+    node_write_meta(n, OP_SUPPORT, META_SUPPORT, value);
 }
 
 void support_written(struct node *n, int status)

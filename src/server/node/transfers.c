@@ -14,7 +14,7 @@ void transfers_init(struct transfers *all)
 
 static uint64_t disk_bytes(const struct node *n)
 {
-    return n->replica.bytes + n->held.bytes;
+    return n->replica.bytes + acceptor_status(n->acceptor).held_bytes;
 }
 
 /* ---- progress reports ---- */
@@ -124,7 +124,7 @@ void transfers_message(struct node *n, struct inbound *c, const struct message *
         list_remove(&t->link);
 }
 
-void transfers_await_disk(struct node *n, struct endpoint from)
+static void await_disk(struct node *n, struct endpoint from)
 {
     struct inbound *c = from.conn ? conns_find(n, from.conn) : NULL;
     if (c && list_linked(&c->transfer.link))
@@ -136,14 +136,19 @@ static void look_at_disk(struct node *n)
 {
     struct transfers *all = &n->transfers;
     const struct replica *r = &n->replica;
-    bool is_writing = held_mark_senders(n) <= n->now.mono_us - TRANSFER_REPORT_US;
+    uint64_t oldest_us = UINT64_MAX;
+    for (struct held_message *h = NULL; (h = acceptor_next_held(n->acceptor, h));) {
+        await_disk(n, h->from);
+        oldest_us = min_u64(oldest_us, h->since_us);
+    }
+    bool is_writing = oldest_us <= n->now.mono_us - TRANSFER_REPORT_US;
     for (uint32_t i = 0, seen = 0; seen < r->active; i++) {
         const struct replica_op *op = &r->ops[i];
         if (op->type == MSG_NONE)
             continue;
         seen++;
         is_writing |= op->type == MSG_WRITE && op->began_us + TRANSFER_REPORT_US <= n->now.mono_us;
-        transfers_await_disk(n, op->from);
+        await_disk(n, op->from);
     }
     if (!is_writing || r->rows_written != all->rows_written) {
         all->written_us = n->now.mono_us;
@@ -182,7 +187,7 @@ void transfers_tick(struct node *n)
     bool reaches_members = reaches_most(n), busy = all->disk_stalled;
     list_each (it, &all->conns)
         busy |= serve(n, container_of(it, struct inbound, transfer.link), reaches_members);
-    if (n->coord && n->self && (n->replica.active || n->held.count) && !all->disk_stalled)
+    if (n->coord && n->self && (n->replica.active || acceptor_status(n->acceptor).held) && !all->disk_stalled)
         coord_peer_progresses(n->coord, n->now, n->self, false);
     busy |= disk_bytes(n) >= TRANSFER_LARGE_BYTES;
     all->due_us = busy ? n->now.mono_us + TRANSFER_REPORT_US : UINT64_MAX;

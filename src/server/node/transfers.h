@@ -75,9 +75,6 @@ void transfers_message(struct node *n, struct inbound *c, const struct message *
 /* Gives a checked request its room, and subtracts its wait from its timeout. KV_E_OVERLOADED: too little is left. */
 int transfers_admit(struct node *n, const struct inbound *c, struct message *m);
 
-/* The sender waits for the disk, and is due for the next report. */
-void transfers_await_disk(struct node *n, struct endpoint from);
-
 void transfers_answered(struct node *n, uint64_t conn, const struct message *m);
 void transfers_closed(struct inbound *c);
 

@@ -1,6 +1,6 @@
 /* Every row on its way into this store goes through here, from any sender, so that nothing overlooks one: the
  * clock hears its stamp, purging learns of dead rows and of keys that it watches (server/repair/purge.h), and updates
- * are promised nothing while rows of their key are on their way (promises.h). Followers are told of it when it is
+ * are promised nothing while rows of their key are on their way (server/acceptor/). Followers are told of it when it is
  * durable (follow.h). */
 #include "server/node/internal.h"
 
@@ -29,13 +29,12 @@ void write_pack(void *node, uint64_t op, struct blob *pack)
     struct bytes rest = blob_bytes(pack);
     struct packed_row p;
     uint64_t newest = 0;
-    bool may_be_overlooked = promise_pack(n, op, pack) != KV_OK;
+    bool delays_prepares = acceptor_pack_begins(n->acceptor, op, pack);
     while (rest.len && pack_take(&rest, &p) == KV_OK) {
         uint64_t hlc = p.row.stamp.hlc;
         support_use_row(n, p.key, &p.row, p.payload);
         struct row_view row = {p.row, p.payload};
-        if (!verdicts_arrive(n, key_token(p.key), row).rejected && may_be_overlooked)
-            rejection_add(n, key_token(p.key), row_position(row));
+        acceptor_pack_row(n->acceptor, ACCEPTOR_STEP(n), key_token(p.key), row, delays_prepares);
         purge_wrote(n->purge, step_of(n), p.key, &p.row);
         drop_wrote(n->drop, n->now, key_token(p.key));
         lock_log_note(n, p.key, &p.row, p.payload);

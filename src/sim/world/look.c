@@ -142,7 +142,7 @@ void sim_advance_ballots(struct node *n, uint64_t hlc)
 
 uint64_t sim_look_rewrites(const struct node *n)
 {
-    return n->rewrites.asked;
+    return acceptor_status(n->acceptor).rewrites;
 }
 
 uint64_t sim_look_rounds(const struct node *n)

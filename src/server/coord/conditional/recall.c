@@ -1,6 +1,6 @@
 /* Updates are made once, though libkv sends one again when the node that had it is gone, and that node may yet go on.
  *
- * With each row of an update the homes are told which requests are in it, and they recall them (server/node/conditional/deeds.h). A request
+ * With each row of an update the homes are told which requests are in it, and they recall them (server/acceptor/deeds.c). A request
  * is looked for there before it is made if its client says that it comes again, or if it is older than the newest row by
  * DEED_SLACK_HLC: only then can it have come again through another node, whose round was so much above it. So what comes
  * in time costs no question.

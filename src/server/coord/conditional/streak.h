@@ -5,7 +5,7 @@
  * is left out: what the row is made from is known here. If another node has come between, a majority of the homes has
  * promised or accepted more, and refuses; then a pair of rounds follows, as after any other that failed.
  *
- * A node asks its own home first whether anything has happened to the key since (server/node/conditional/promises.h): after a put, for
+ * A node asks its own home first whether anything has happened to the key since (server/acceptor/acceptor.h): after a put, for
  * instance, it begins with a pair of rounds at once.
  *
  * All rows of a streak have the time of its first one, and puts that came between would win over them: so a write that

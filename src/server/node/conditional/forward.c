@@ -5,6 +5,8 @@
 
 #define SLOW_NETWORK_US UINT64_C(10000) /* at shorter round trips, backing off is enough */
 #define AVOID_US        UINT64_C(10000000) /* A home that has found no majority gets no requests for this long. */
+#define REWRITE_ID      id_make(ID_FORWARD, 0) /* Forwarded requests count from 1. */
+#define OLD_PROPOSER_US UINT64_C(30000000)
 
 struct forwarded {
     struct list link;
@@ -18,7 +20,8 @@ struct forwarded {
     uint8_t keys[]; /* The request's key, and then the primary key of its lock. */
 };
 
-uint32_t forward_first_home(struct node *n, uint64_t token)
+/* The key's first live replica. Returns 0 if that is this node, or runs a release that takes no requests from members. */
+static uint32_t first_home(struct node *n, uint64_t token)
 {
     uint32_t homes[REPLICAS_MAX];
     uint32_t count = ring_homes(n->ring, ring_partition(n->ring, token), homes);
@@ -69,7 +72,7 @@ bool forward_request(struct node *n, struct endpoint client, const struct messag
     MUTANT(rivals_duel, return false);
     struct msg_request q = m->request;
     bool wanted = n->topology != TOPOLOGY_CENTRAL && timing_farthest_us(n) >= SLOW_NETWORK_US;
-    uint32_t home = wanted ? forward_first_home(n, key_token(q.key)) : 0;
+    uint32_t home = wanted ? first_home(n, key_token(q.key)) : 0;
     if (!home || n->forwarding.count >= table_limit(n, FORWARD_MAX))
         return false;
     if (q.update.what == UPDATE_READ) /* A client's read must not pass for UPDATE_READ_REWRITES. */
@@ -130,6 +133,9 @@ static bool lacks_majority(const struct msg_response *r)
 
 void forward_answer(struct node *n, const struct message *m)
 {
+    /* A proposer of release 0.5.0 asks the replicas as for a read, which reserves the key and may rewrite nothing. */
+    if (m->id == REWRITE_ID && m->response.asked)
+        acceptor_pause_rewrites(n->acceptor, n->now.mono_us + OLD_PROPOSER_US);
     struct forwarded *f = n->forwarding.count ? map_get(&n->forwarding.by_id, m->id) : NULL;
     if (!f || f->home != m->from)
         return;
@@ -188,4 +194,30 @@ void forward_deinit(struct node *n)
     while (n->forwarding.count)
         forget(&n->forwarding, container_of(n->forwarding.waiting.next, struct forwarded, link));
     map_deinit(&n->forwarding.by_id);
+}
+
+void rewrite_begin(struct node *n, struct bytes key)
+{
+    if (support_allows(&n->support, FEATURES_ORDERING) && updates_have_spare_room(n->updates))
+        updates_sweep(n->updates, step_of(n), key);
+}
+
+void rewrite_ask(struct node *n, struct bytes key, const struct row *doubted)
+{
+    uint64_t token = key_token(key);
+    if (n->replica.full || n->stopping || !node_serving(n) ||
+        !acceptor_asks_rewrite(n->acceptor, ACCEPTOR_STEP(n), token, doubted))
+        return;
+    uint32_t proposer = n->topology == TOPOLOGY_CENTRAL ? n->ring->value.hub : first_home(n, token);
+    if (!proposer || proposer == n->self) {
+        rewrite_begin(n, key);
+        return;
+    }
+    struct msg_request request = {
+        .op = OP_UPDATE,
+        .key = arena_copy(&n->out->arena, key),
+        .row = {.kind = ROW_REGISTER, .stamp = {hlc_from_ms(n->now.wall_ms), n->self}},
+        .update = {.what = UPDATE_READ, .number = UPDATE_READ_REWRITES}};
+    if (request.key.len)
+        outbox_send(n->out, to_peer(proposer), MSG_REQUEST, REWRITE_ID)->request = request;
 }

@@ -37,7 +37,10 @@ void forward_tick(struct node *n);
 uint64_t forward_deadline_us(const struct node *n);
 void forward_deinit(struct node *n);
 
-/* The key's first live replica. Returns 0 if that is this node, or runs a release that takes no requests from members. */
-uint32_t forward_first_home(struct node *n, uint64_t token);
+/* Asks the key's proposer to rewrite a row for which this replica does not vouch, if the acceptor wants that. */
+void rewrite_ask(struct node *n, struct bytes key, const struct row *doubted);
+
+/* The proposer's side. It drops the request while the node is busy with rounds. */
+void rewrite_begin(struct node *n, struct bytes key);
 
 #endif

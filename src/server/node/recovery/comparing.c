@@ -1,4 +1,5 @@
 /* Homes that compare what they have: what server/repair/entropy.c has to be told, and an operator's REPAIR. */
+#include "model/pack.h"
 #include "server/node/internal.h"
 
 #define SERVED_US UINT64_C(500000) /* so long after the last one a node still has foreground requests */
@@ -34,7 +35,7 @@ void comparing_deinit(struct node *n)
 int comparing_ring_set(struct node *n)
 {
     /* A promise under this ring also goes to the new replica of a slot that moves. */
-    entropy_promised_set(n->entropy, promises_highest_hlc(n));
+    entropy_promised_set(n->entropy, acceptor_status(n->acceptor).highest_hlc);
     return entropy_ring_set(n->entropy, n->now, n->ring);
 }
 
@@ -45,6 +46,31 @@ void comparing_peer_set(struct node *n, uint32_t member, bool reachable)
     takeover_source_set(n->entropy, n->now, member, p && p->release >= RELEASE_0_3);
 }
 
+/* Whether the acceptor holds back rows of the pack, whose partitions are then compared again soon. `*pack` then becomes a new
+ * pack of the other rows, or NULL. */
+static bool holds_back(struct node *n, struct blob **pack)
+{
+    if (support_allows(&n->support, FEATURES_ORDERING))
+        return false;
+    struct bytes rest = blob_bytes(*pack);
+    struct buf admitted = {0};
+    struct packed_row p;
+    bool holds = false, fits = true;
+    for (const uint8_t *row = rest.data; rest.len && pack_take(&rest, &p) == KV_OK; row = rest.data) {
+        uint64_t token = key_token(p.key);
+        if (acceptor_admits_repair(n->acceptor, ACCEPTOR_STEP(n), token, &p.row)) {
+            fits &= buf_append(&admitted, bytes_of(row, (size_t)(rest.data - row))) == KV_OK;
+        } else {
+            holds = true;
+            entropy_again(n->entropy, n->now, token_partition(token, n->partitions));
+        }
+    }
+    if (holds)
+        *pack = fits ? blob_copy(buf_bytes(&admitted)) : NULL;
+    buf_deinit(&admitted);
+    return holds;
+}
+
 /* ROOTS, COMPARE, MERGE. */
 void comparing_question(struct node *n, struct endpoint from, const struct message *m)
 {
@@ -52,11 +78,10 @@ void comparing_question(struct node *n, struct endpoint from, const struct messa
     if (!n->entropy || n->stopping)
         return;
     bool lacks = catchup_lacks(n, m->from);
-    if (m->type != MSG_MERGE || !promises_hold(n, m->merge.pack)) {
+    if (m->type != MSG_MERGE || !holds_back(n, &rest.merge.pack)) {
         entropy_question(n->entropy, step_of(n), from, m, lacks);
         return;
     }
-    rest.merge.pack = promises_pass(n, m->merge.pack);
     if (rest.merge.pack)
         entropy_question(n->entropy, step_of(n), from, &rest, lacks);
     else /* else the peer would wait, and send no other rows meanwhile */
@@ -71,14 +96,12 @@ void comparing_answer(struct node *n, const struct message *m)
         return;
     bool takes = id_owner(m->id) == ID_TAKEOVER; /* once, and so whole */
     if (takes && m->type != MSG_MERGED && n->ring->value.phase != RING_STABLE)
-        floors_inherit(n, m->type == MSG_LEAVES ? m->leaves.promised_hlc : m->compared.promised_hlc);
-    if (m->type != MSG_COMPARED || takes || !promises_hold(n, m->compared.pack)) {
-        entropy_answer(n->entropy, step_of(n), m->from, m);
-        return;
-    }
-    rest.compared.pack = promises_pass(n, m->compared.pack);
+        acceptor_inherit(n->acceptor, ACCEPTOR_STEP(n),
+                         m->type == MSG_LEAVES ? m->leaves.promised_hlc : m->compared.promised_hlc);
+    bool holds = m->type == MSG_COMPARED && !takes && holds_back(n, &rest.compared.pack);
     entropy_answer(n->entropy, step_of(n), m->from, &rest);
-    blob_unref(rest.compared.pack);
+    if (holds)
+        blob_unref(rest.compared.pack);
 }
 
 void comparing_stored(struct node *n, const struct event *in)

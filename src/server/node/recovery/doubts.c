@@ -43,10 +43,7 @@ void doubts_tick(struct node *n)
         return;
     be32_put(value, current.doubts);
     be32_put(value + 4, current.behind_since_s);
-    struct effect *e = outbox_add(n->out, EF_STORE_META);
-    e->op = id_make(ID_NODE, OP_DOUBTS);
-    e->meta.name = META_DOUBTS;
-    e->meta.value = bytes_of(value, RECORD_BYTES);
+    node_write_meta(n, OP_DOUBTS, META_DOUBTS, bytes_of(value, RECORD_BYTES));
     d->written = current;
 }
 

@@ -133,10 +133,7 @@ static const struct peer *first_missing(const struct node *n)
 static void finish(struct node *n)
 {
     static const uint8_t none = SNAPSHOT_NONE;
-    struct effect *e = outbox_add(n->out, EF_STORE_META);
-    e->op = id_make(ID_NODE, OP_SNAPSHOT);
-    e->meta.name = META_SNAPSHOT;
-    e->meta.value = bytes_of(&none, 1);
+    node_write_meta(n, OP_SNAPSHOT, META_SNAPSHOT, bytes_of(&none, 1));
     n->snapshot.stage = SNAPSHOT_NONE;
     outbox_log(
         n->out, LOG_INFO,

@@ -138,10 +138,7 @@ static void write_all(struct node *n)
         be64_put(p + 16, s->items[i].began);
         be64_put(p + 24, s->items[i].newest);
     }
-    struct effect *e = outbox_add(n->out, EF_STORE_META);
-    e->op = id_make(ID_NODE, OP_STORES);
-    e->meta.name = META_STORES;
-    e->meta.value = bytes_of(data, len);
+    node_write_meta(n, OP_STORES, META_STORES, bytes_of(data, len));
 }
 
 int stores_restore(struct node *n, struct bytes in)

@@ -95,10 +95,7 @@ static int set_value(struct node *n, struct blob *value)
 
 static void write_next(struct node *n)
 {
-    struct effect *e = outbox_add(n->out, EF_STORE_META);
-    e->op = id_make(ID_NODE, OP_RING);
-    e->meta.name = META_RING;
-    e->meta.value = arena_copy(&n->out->arena, blob_bytes(n->adopt.next_value));
+    node_write_meta(n, OP_RING, META_RING, arena_copy(&n->out->arena, blob_bytes(n->adopt.next_value)));
     n->adopt.retry_us = UINT64_MAX;
 }
 
@@ -211,10 +208,7 @@ static void mark_member(struct node *n)
     n->adopt.mark_us = UINT64_MAX;
     uint8_t id[8];
     be64_put(id, n->self);
-    struct effect *e = outbox_add(n->out, EF_STORE_META);
-    e->op = id_make(ID_NODE, OP_MEMBER);
-    e->meta.name = META_MEMBER;
-    e->meta.value = arena_copy(&n->out->arena, bytes_of(id, sizeof id));
+    node_write_meta(n, OP_MEMBER, META_MEMBER, arena_copy(&n->out->arena, bytes_of(id, sizeof id)));
 }
 
 void adopt_marked(struct node *n, int status)

@@ -57,10 +57,7 @@ static void write_returns(struct node *n)
         be64_put(p + 16, a->returns[i].at_ms);
         p += RETURN_BYTES;
     }
-    struct effect *e = outbox_add(n->out, EF_STORE_META);
-    e->op = id_make(ID_NODE, OP_RETURNS);
-    e->meta.name = META_RETURNS;
-    e->meta.value = bytes_of(data, (size_t)(p - data));
+    node_write_meta(n, OP_RETURNS, META_RETURNS, bytes_of(data, (size_t)(p - data)));
 }
 
 int aside_restore(struct node *n, struct bytes in)

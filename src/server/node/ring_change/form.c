@@ -194,10 +194,7 @@ void form_welcomed(struct node *n, const struct peer *p)
 
 static void write_accepted(struct node *n)
 {
-    struct effect *e = outbox_add(n->out, EF_STORE_META);
-    e->op = id_make(ID_NODE, OP_ACCEPTED);
-    e->meta.name = META_ACCEPTED;
-    e->meta.value = arena_copy(&n->out->arena, blob_bytes(n->form.accepted));
+    node_write_meta(n, OP_ACCEPTED, META_ACCEPTED, arena_copy(&n->out->arena, blob_bytes(n->form.accepted)));
     n->form.writing = true;
 }
 

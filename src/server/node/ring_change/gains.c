@@ -33,10 +33,8 @@ static void note(struct node *n)
     value[0] = NOTE_VERSION;
     value[1] = g->done_count == g->total;
     be64_put(value + 2, g->source_epoch);
-    struct effect *e = outbox_add(n->out, EF_STORE_META);
-    e->op = id_make(ID_NODE, (uint64_t)++g->serial << OP_BITS | OP_GAINS);
-    e->meta.name = META_TRANSFER;
-    e->meta.value = bytes_of(value, NOTE_BYTES);
+    node_write_meta(n, (uint64_t)++g->serial << OP_BITS | OP_GAINS, META_TRANSFER,
+                    bytes_of(value, NOTE_BYTES));
 }
 
 int gains_config(struct node *n, struct bytes noted)
@@ -198,7 +196,7 @@ void gains_noted(struct node *n, const struct event *in)
     if (id_serial(in->written.op) >> OP_BITS != g->serial)
         return;
     /* The promises of the sources were written before this note, and must be as durable as their rows. */
-    if (in->written.status != KV_OK || n->floors.retry_us) {
+    if (in->written.status != KV_OK || acceptor_status(n->acceptor).floors_refused) {
         g->note_us = n->now.mono_us + META_RETRY_US;
         return;
     }
@@ -208,7 +206,7 @@ void gains_noted(struct node *n, const struct event *in)
     }
     g->whole = g->source_epoch;
     g->log_us = UINT64_MAX;
-    tenures_taken_over(n);
+    acceptor_taken_over(n->acceptor, ACCEPTOR_STEP(n));
     outbox_log(n->out, LOG_INFO, "event=takeover_whole source_epoch=%llu partitions=%u bytes=%llu ms=%llu",
                (unsigned long long)g->source_epoch, g->total, (unsigned long long)gains_progress(n).bytes,
                (unsigned long long)(n->now.mono_us - g->began_us) / 1000);

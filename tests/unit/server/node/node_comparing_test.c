@@ -1,4 +1,5 @@
 /* Anti-entropy inside a node: which members may ask, what reaches the store, what an operator is told. */
+#include "server/acceptor/internal.h"
 #include "unit/server/node/node_support.h"
 
 #include "model/key.h"
@@ -81,9 +82,10 @@ static void rows_that_a_promise_holds_back_are_answered(void **state)
     struct endpoint at = member(&b, 2);
     struct bytes key = bytes_str("key");
     uint64_t hlc = hlc_from_ms(b.now.wall_ms);
-    b.node->promises.before =
+    b.node->acceptor->promises.before =
         (struct stamp){hlc, UINT64_MAX}; /* after a restart it does not know which it gave */
-    assert_false(promise_waits(b.node, key_token(key), (struct stamp){hlc, 1}));
+    assert_false(
+        promise_waits(b.node->acceptor, ACCEPTOR_STEP(b.node), key_token(key), (struct stamp){hlc, 1}));
     struct page_entry row = {
         .key = key,
         .row = {.kind = ROW_REGISTER, .flags = ROW_UPDATED, .raw_size = 1, .stamp = {hlc - 1, 9}}};
@@ -225,8 +227,9 @@ static void a_repair_does_not_wait_for_a_hint_that_a_promise_holds_back(void **s
     peer_up_keeping(&b, 3, 7);
     assert_true(lacks(&b, 2));
     uint64_t hlc = hlc_from_ms(b.now.wall_ms);
-    b.node->promises.before = (struct stamp){hlc, UINT64_MAX};
-    assert_false(promise_waits(b.node, key_token(bytes_str("k")), (struct stamp){hlc, 1}));
+    b.node->acceptor->promises.before = (struct stamp){hlc, UINT64_MAX};
+    assert_false(promise_waits(b.node->acceptor, ACCEPTOR_STEP(b.node), key_token(bytes_str("k")),
+                               (struct stamp){hlc, 1}));
     struct message m = write_of(&b, "k", "v");
     m.write.flags = WRITE_HANDOFF;
     m.write.row.flags = ROW_ROUND_FLAGS;
@@ -245,7 +248,7 @@ static void a_prepare_does_not_hold_back_the_repair_of_a_lost_key(void **state)
     bench_member(&b, 3);
     struct endpoint at = member(&b, 2);
     uint64_t hlc = hlc_from_ms(b.now.wall_ms);
-    b.node->promises.before = (struct stamp){0};
+    b.node->acceptor->promises.before = (struct stamp){0};
     gaps_add(&b.node->damaged.gaps, (struct token_run){0, UINT64_MAX});
     struct message m = message_of(&b, MSG_READ);
     m.read = (struct msg_read){.key = bytes_str("k"), .promise = {hlc, 1}};
@@ -254,9 +257,8 @@ static void a_prepare_does_not_hold_back_the_repair_of_a_lost_key(void **state)
     assert_int_equal(sent(&b, MSG_READ_REPLY)->read_reply.status, KV_E_CORRUPT);
     struct page_entry row = {.key = bytes_str("k"),
                              .row = {.kind = ROW_REGISTER, .flags = ROW_ROUND_FLAGS, .stamp = {hlc - 1, 9}}};
-    struct blob *pack = pack_rows(&row, 1);
-    assert_false(promises_hold(b.node, pack));
-    blob_unref(pack);
+    assert_true(
+        acceptor_admits_repair(b.node->acceptor, ACCEPTOR_STEP(b.node), key_token(row.key), &row.row));
     bench_destroy(&b);
 }
 

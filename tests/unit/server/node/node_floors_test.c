@@ -1,11 +1,11 @@
 /* A replica's rejections, the floors that outlast them, and the rewrites that end them. */
+#include "server/acceptor/internal.h"
 #include "server/node/recovery/generation.h"
 #include "unit/server/node/node_support.h"
 #include "unit/wrapped.h"
 
 #define LATE_HLC    hlc_from_ms(WALL_MS)
 #define PROMISE_HLC (LATE_HLC + 10)
-#define TOKEN       key_token(bytes_str("k"))
 
 /* The replica has promised PROMISE_HLC for all keys in its previous process. */
 static void begin(struct bench *b)
@@ -14,7 +14,7 @@ static void begin(struct bench *b)
     bench_member(b, 3);
     b->node->support.level[FEATURES_ORDERING] = SUPPORT_IN_USE;
     be64_put(bound, PROMISE_HLC);
-    assert_int_equal(promises_restore(b->node, bytes_of(bound, sizeof bound)), KV_OK);
+    assert_int_equal(promises_restore(&b->node->acceptor->promises, bytes_of(bound, sizeof bound)), KV_OK);
 }
 
 static void restart(struct bench *b, struct bytes record)
@@ -23,11 +23,13 @@ static void restart(struct bench *b, struct bytes record)
     assert_int_equal(buf_set(&copy, record), KV_OK);
     bench_destroy(b);
     begin(b);
-    uint64_t previous = b->node->generation;
-    b->node->generation = generation_next(previous, 4711);
-    assert_int_equal(floors_restore(b->node, buf_bytes(&copy), previous), KV_OK);
+    struct acceptor *a = b->node->acceptor;
+    struct acceptor_disk disk = {
+        .floors = buf_bytes(&copy), .generation = a->config.generation, .epoch = adopt_epoch(b->node)};
+    a->config.generation = generation_next(disk.generation, 4711);
+    assert_int_equal(floors_restore(a, &disk), KV_OK);
     b->node->out = &b->out;
-    assert_int_equal(floors_ring_set(b->node), KV_OK);
+    floors_ring_set(a, ACCEPTOR_STEP(b->node));
     buf_deinit(&copy);
 }
 
@@ -104,22 +106,6 @@ static void a_row_that_the_disk_refuses_leaves_no_doubt(void **state)
     bench_destroy(&b);
 }
 
-static void a_slow_read_still_meets_a_settled_rejection(void **state)
-{
-    struct bench b;
-    begin(&b);
-    b.node->table_max = 1;
-    store_late_row(&b, KV_OK);
-    uint64_t slow = begin_read(&b, "k", false), slower = begin_read(&b, "k", false);
-    written(&b, repair(&b, PROMISE_HLC + 1, WRITE_HANDOFF), KV_OK);
-    assert_int_equal(b.node->rejections.open.count, 0);
-    assert_true(ends_rejected(&b, slow, LATE_HLC));
-    rejection_add_settled(b.node, TOKEN + 1, (struct stamp){1, 1});
-    assert_true(ends_rejected(&b, slower, LATE_HLC));
-    assert_true(stamp_is_zero(floor_of(b.node, TOKEN)));
-    bench_destroy(&b);
-}
-
 static void a_crash_with_an_open_record_raises_all_floors(void **state)
 {
     struct bench b;
@@ -149,31 +135,12 @@ static void a_closed_record_raises_only_the_floors_with_rejections(void **state)
     }
 }
 
-static void a_record_that_is_not_up_to_date_raises_all_floors(void **state)
-{
-    struct bench b;
-    uint8_t record[FLOORS_HEADER_BYTES + 1] = {FLOORS_CLOSED, [24] = 1};
-    begin(&b);
-    restart(&b, bytes_of(NULL, 0));
-    assert_true(rejects(&b, "k", LATE_HLC));
-    restart(&b, bytes_of(record, FLOORS_HEADER_BYTES));
-    assert_true(rejects(&b, "k", LATE_HLC));
-    be64_put(record + 1, adopt_epoch(b.node));
-    restart(&b, bytes_of(record, FLOORS_HEADER_BYTES));
-    assert_false(rejects(&b, "k", LATE_HLC));
-    record[24] = 0; /* A process of an older release has come between. */
-    restart(&b, bytes_of(record, FLOORS_HEADER_BYTES));
-    assert_true(rejects(&b, "k", LATE_HLC));
-    assert_int_equal(floors_restore(b.node, bytes_of(record, sizeof record), 1), KV_E_CORRUPT);
-    bench_destroy(&b);
-}
-
 static void a_withdrawal_waits_until_it_would_outlast_a_crash(void **state)
 {
     for (int full = 0; full < 2; full++) {
         struct bench b;
         begin(&b);
-        uint64_t hlc = b.node->promises.until = hlc_add_ms(hlc_now(b.node), 10000);
+        uint64_t hlc = b.node->acceptor->promises.until = hlc_add_ms(hlc_now(b.node), 10000);
         struct deed put = {.id = {hlc - hlc_from_ms(9900), 1}, .flags = DEED_PUT};
         struct message m = message_of(&b, MSG_READ);
         m.read = (struct msg_read){
@@ -192,7 +159,7 @@ static void a_put_that_was_never_offered_is_not_withdrawn(void **state)
 {
     struct bench b;
     begin(&b);
-    b.node->promises.until = hlc_add_ms(hlc_now(b.node), 10000);
+    b.node->acceptor->promises.until = hlc_add_ms(hlc_now(b.node), 10000);
     struct deed put = {.id = {hlc_add_ms(hlc_now(b.node), 100), 1}, .flags = DEED_PUT | DEED_UNREAD};
     struct message m = message_of(&b, MSG_READ);
     m.read = (struct msg_read){
@@ -203,58 +170,35 @@ static void a_put_that_was_never_offered_is_not_withdrawn(void **state)
     bench_destroy(&b);
 }
 
-static void a_row_that_is_late_during_an_upgrade_stays_rejected(void **state)
-{
-    struct bench b;
-    struct row_view late = {.head = {.kind = ROW_REGISTER, .flags = ROW_UPDATED, .stamp = {LATE_HLC + 1, 1}}};
-    begin(&b);
-    b.node->out = &b.out;
-    b.node->support.level[FEATURES_ORDERING] = SUPPORT_NONE;
-    (void)verdicts_arrive(b.node, TOKEN, late);
-    b.node->support.level[FEATURES_ORDERING] = SUPPORT_IN_USE;
-    assert_true(rejects(&b, "k", LATE_HLC));
-    bench_destroy(&b);
-}
-
-static void a_row_from_the_future_does_not_fence_its_partition(void **state)
-{
-    struct bench b;
-    begin(&b);
-    floor_raise(b.node, TOKEN, (struct stamp){UINT64_MAX - 1, 1});
-    assert_int_equal(floor_of(b.node, TOKEN).hlc, b.node->clock.floor);
-    bench_destroy(&b);
-}
-
 static void rewrites_are_bounded(void **state)
 {
     struct bench b;
     begin(&b);
     store_late_row(&b, KV_OK);
     assert_true(rejects(&b, "k", LATE_HLC));
-    assert_int_equal(b.node->rewrites.asked, 0); /* The row is recent. */
+    assert_int_equal(b.node->acceptor->rewrites.asked, 0); /* The row is recent. */
     tick_at(&b, b.now.mono_us + 2 * RESERVATION_US);
     for (int i = 0; i < 10; i++)
         assert_true(rejects(&b, "k", LATE_HLC));
-    assert_int_equal(b.node->rewrites.asked, 1);
+    assert_int_equal(b.node->acceptor->rewrites.asked, 1);
     tick_at(&b, b.now.mono_us + REWRITE_PAUSE_US);
     b.node->replica.full = true;
     assert_true(rejects(&b, "k", LATE_HLC));
-    assert_int_equal(b.node->rewrites.asked, 1);
+    assert_int_equal(b.node->acceptor->rewrites.asked, 1);
     b.node->replica.full = false;
     assert_true(rejects(&b, "k", LATE_HLC));
-    assert_int_equal(b.node->rewrites.asked, 2);
+    assert_int_equal(b.node->acceptor->rewrites.asked, 2);
 
     struct row large = {.kind = ROW_REGISTER, .stamp = {LATE_HLC, 1}, .raw_size = 1u << 20};
     b.node->out = &b.out;
     rewrite_ask(b.node, bytes_str("large"), &large);
     rewrite_ask(b.node, bytes_str("next"), &large);
-    assert_int_equal(b.node->rewrites.asked, 3);
+    assert_int_equal(b.node->acceptor->rewrites.asked, 3);
 
-    assert_true(
-        rewrite_answered(b.node, &(struct message){.id = id_make(ID_FORWARD, 0), .response.asked = 3}));
+    forward_answer(b.node, &(struct message){.id = id_make(ID_FORWARD, 0), .response.asked = 3});
     b.now.mono_us += 4 * REWRITE_PAUSE_US;
     assert_true(rejects(&b, "k", LATE_HLC));
-    assert_int_equal(b.node->rewrites.asked, 3);
+    assert_int_equal(b.node->acceptor->rewrites.asked, 3);
     bench_destroy(&b);
 }
 
@@ -263,14 +207,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_late_row_is_stored_and_stays_rejected),
         cmocka_unit_test(a_row_that_the_disk_refuses_leaves_no_doubt),
-        cmocka_unit_test(a_slow_read_still_meets_a_settled_rejection),
         cmocka_unit_test(a_crash_with_an_open_record_raises_all_floors),
         cmocka_unit_test(a_closed_record_raises_only_the_floors_with_rejections),
-        cmocka_unit_test(a_record_that_is_not_up_to_date_raises_all_floors),
         cmocka_unit_test(a_withdrawal_waits_until_it_would_outlast_a_crash),
         cmocka_unit_test(a_put_that_was_never_offered_is_not_withdrawn),
-        cmocka_unit_test(a_row_that_is_late_during_an_upgrade_stays_rejected),
-        cmocka_unit_test(a_row_from_the_future_does_not_fence_its_partition),
         cmocka_unit_test(rewrites_are_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,5 @@
 /* Prepares and accepts that wait for the disk, on a node that receives large values. */
+#include "server/acceptor/internal.h"
 #include "unit/server/node/node_support.h"
 
 static const char *large_text(void)
@@ -25,13 +26,13 @@ static void prepare(struct bench *b, struct endpoint from, const char *key)
 static struct endpoint hold_prepare(struct bench *b, const char *value, uint64_t *op)
 {
     bench_member(b, 3);
-    b->node->promises.until = hlc_add_ms(hlc_now(b->node), 60000);
+    b->node->acceptor->promises.until = hlc_add_ms(hlc_now(b->node), 60000);
     struct endpoint from = member(b, 2);
     prepare(b, from, "first"); /* A node tracks its writes from its first prepare on. */
     step(b, &(struct event){.type = EV_RECEIVING, .receiving = {from, RECEIVING_BYTES}});
     *op = begin_write(b, from, "k", value);
     prepare(b, from, "k");
-    assert_int_equal(b->node->held.count, 1);
+    assert_int_equal(b->node->acceptor->held.count, 1);
     return from;
 }
 
@@ -54,7 +55,7 @@ static void later_transfers_do_not_keep_an_overdue_prepare(void **state)
     begin_write(&b, from, "k", "next");
     receive_for(&b, from, HELD_MAX_US + 1);
     written(&b, op, KV_OK);
-    assert_int_equal(b.node->held.count, 0);
+    assert_int_equal(b.node->acceptor->held.count, 0);
     assert_non_null(sent_to(&b, MSG_READ_REPLY, from));
     assert_int_equal(sent(&b, MSG_READ_REPLY)->read_reply.status, KV_E_AGAIN);
     bench_destroy(&b);
@@ -67,7 +68,7 @@ static void a_prepare_outlasts_the_large_row_before_it(void **state)
     struct endpoint from = hold_prepare(&b, large_text(), &op);
     receive_for(&b, from, 2 * HELD_MAX_US);
     written(&b, op, KV_OK);
-    assert_int_equal(b.node->held.count, 0);
+    assert_int_equal(b.node->acceptor->held.count, 0);
     assert_null(sent(&b, MSG_READ_REPLY));
     assert_non_null(effect(&b, EF_STORE_READ));
     bench_destroy(&b);
@@ -82,7 +83,7 @@ static void the_age_counts_from_the_end_of_that_row(void **state)
         uint64_t next = begin_write(&b, from, "k", large_text());
         receive_for(&b, from, HELD_MAX_US + 1);
         written(&b, op, KV_OK);
-        assert_int_equal(b.node->held.count, held);
+        assert_int_equal(b.node->acceptor->held.count, held);
         op = next;
     }
     bench_destroy(&b);
@@ -100,9 +101,9 @@ static void hold_accept(struct bench *b, struct endpoint from, uint32_t bytes)
     row->raw_size = bytes;
     row->flags |= ROW_UPDATED;
     row->stamp.hlc = hlc_add_ms(hlc_now(b->node), 100);
-    uint32_t held = b->node->held.count;
+    uint32_t held = b->node->acceptor->held.count;
     say(b, from, &m);
-    assert_int_equal(b->node->held.count, held + 1);
+    assert_int_equal(b->node->acceptor->held.count, held + 1);
 }
 
 static void a_node_refuses_no_accept_for_which_it_had_room(void **state)
@@ -113,7 +114,7 @@ static void a_node_refuses_no_accept_for_which_it_had_room(void **state)
     struct endpoint from = member(&b, 2);
     while (node_has_room(b.node, true, 0, bytes))
         hold_accept(&b, from, bytes);
-    assert_int_equal(b.node->held.bytes, 2 * TRANSFERS_DISK_BYTES);
+    assert_int_equal(b.node->acceptor->held.bytes, 2 * TRANSFERS_DISK_BYTES);
     bench_destroy(&b);
 }
 

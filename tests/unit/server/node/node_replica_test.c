@@ -1,5 +1,6 @@
 /* A node's own rows: what it takes from coordinators, and what it answers. */
 #include "unit/server/node/node_support.h"
+#include "unit/wrapped.h"
 
 static int acked(struct bench *b, struct endpoint at)
 {
@@ -226,51 +227,22 @@ static struct blob *next_ring(const struct bench *b, bool leaving)
     return blob;
 }
 
-static uint8_t fate_of(struct bench *b, uint64_t hlc, const struct row *row)
-{
-    struct deed asked = {.id = {hlc, 9}};
-    deeds_recall(b->node, 1, row, &asked, 1);
-    return asked.fate;
-}
-
-/* An update that comes again soon after a put was in no row that counts. Of one that comes soon after an update it is not
- * known, unless this node has the updates since the last put. */
-static void a_put_ends_what_updates_did(void **state)
+static void an_accept_under_another_ring_leaves_its_deeds(void **state)
 {
     struct bench b;
+    struct deed put = {.id = {15, 1}, .fate = DEED_DONE};
+    struct row row = guarded_row(visible_row("a", 20));
     bench_member(&b, 3);
-    struct row put = {.stamp = {hlc_from_ms(5000), 1}}, updated = put;
-    updated.flags = ROW_UPDATED;
-    assert_int_equal(fate_of(&b, put.stamp.hlc + 1, &put), DEED_NONE);
-    assert_int_equal(fate_of(&b, put.stamp.hlc, &put), DEED_UNKNOWN);
-    assert_int_equal(fate_of(&b, put.stamp.hlc + 1, &updated), DEED_UNKNOWN);
-
-    updated.stamp.hlc += 10;
-    const struct deed deed = {.id = {put.stamp.hlc + 5, 3}, .fate = DEED_DONE};
-    struct msg_write w = {.row = updated, .base = put.stamp, .deed_count = 1, .deeds = &deed};
-    deeds_note(b.node, 1, &w);
-    assert_int_equal(fate_of(&b, put.stamp.hlc + 1, &updated), DEED_UNKNOWN);
-    deeds_deinit(b.node);
-    w.base_put = true;
-    deeds_note(b.node, 1, &w);
-    assert_int_equal(fate_of(&b, put.stamp.hlc + 1, &updated), DEED_NONE);
-    bench_destroy(&b);
-}
-
-static void rows_of_transactions_contain_no_other_request(void **state)
-{
-    struct bench b;
-    bench_member(&b, 3);
-    struct row locked = {.stamp = {hlc_from_ms(5000), 1}, .flags = ROW_UPDATED | ROW_WRAPPED | ROW_LOCKED};
-    struct row released = {.stamp = {hlc_from_ms(5100), 1}, .flags = ROW_UPDATED};
-    deeds_note(b.node, 1, &(struct msg_write){.row = locked});
-    deeds_note(b.node, 1, &(struct msg_write){.row = released, .base = locked.stamp});
-    assert_int_equal(fate_of(&b, locked.stamp.hlc + 1, &released), DEED_NONE);
-
-    for (uint64_t token = 2; token < 2 + EMPTY_CHAINS_KEPT; token++)
-        deeds_note(b.node, token, &(struct msg_write){.row = locked});
-    assert_int_equal(map_count(&b.node->deeds.keys), EMPTY_CHAINS_KEPT);
-    assert_int_equal(fate_of(&b, locked.stamp.hlc + 1, &released), DEED_UNKNOWN);
+    struct endpoint proposer = member(&b, 2);
+    struct message m = message_of(&b, MSG_WRITE);
+    m.write = (struct msg_write){.key = bytes_str("k"), .row = row_ref(&row), .deed_count = 1, .deeds = &put};
+    m.ring_epoch++;
+    say(&b, proposer, &m);
+    assert_int_equal(sent(&b, MSG_WRITE_ACK)->write_ack.status, KV_E_WRONG_RING);
+    struct deed asked = {.id = put.id, .flags = DEED_PUT};
+    acceptor_recall(b.node->acceptor, ACCEPTOR_STEP(b.node), key_token(bytes_str("k")), &row, &asked, 1);
+    assert_int_equal(asked.fate, DEED_DONE);
+    row_release(&row);
     bench_destroy(&b);
 }
 
@@ -397,8 +369,7 @@ int main(void)
         cmocka_unit_test(stamps_are_not_judged),
         cmocka_unit_test(hints_are_kept_and_counted),
         cmocka_unit_test(reads_and_pages),
-        cmocka_unit_test(a_put_ends_what_updates_did),
-        cmocka_unit_test(rows_of_transactions_contain_no_other_request),
+        cmocka_unit_test(an_accept_under_another_ring_leaves_its_deeds),
         cmocka_unit_test(what_a_new_ring_overtakes_is_not_acknowledged),
         cmocka_unit_test(who_leaves_takes_no_hints),
         cmocka_unit_test(many_at_once),

@@ -96,7 +96,7 @@ void bench_member_of(struct bench *b, uint32_t count, enum topology topology, ui
     c->ring = ring_of(count, topology, hub);
     c->hlc_floor = count > 1 ? hlc_from_ms(WALL_MS + HLC_RESERVE_MS) : 0; /* it stopped a moment ago */
     bench_start(b, c);
-    floors_written(b->node, KV_OK);
+    acceptor_record_written(b->node->acceptor, ACCEPTOR_STEP(b->node), id_make(ID_NODE, OP_FLOORS), KV_OK);
     if (count > 1) { /* no peer is heard: the clock begins without them */
         assert_null(meta_write(b, META_FLOOR));
         tick_at(b, node_deadline_us(b->node));

@@ -1,8 +1,12 @@
-/* See reservations.h. */
-#include "base/mutant.h"
-#include "server/node/internal.h"
-
+/* A Paxos round reserves its key for RESERVATION_US. The replica rejects puts meanwhile, so they cannot
+ * preempt the round (docs/internals/requests.md#reservations). The rate of rounds bounds the table.
+ *
+ * An accept renews the reservation, which covers the proposer's one-round path. A round that only confirms
+ * a single put, or rewrites the row, ends its reservation and that path instead, so that the key's puts take
+ * one round trip again when contention ends. */
 #include <stdlib.h>
+
+#include "server/acceptor/internal.h"
 
 struct reservation {
     struct list link;
@@ -21,8 +25,6 @@ static void drop(struct reservations *all, struct reservation *r)
 
 static void expire(struct reservations *all, uint64_t now_us)
 {
-    if (!all->by_age.next)
-        list_init(&all->by_age);
     list_each_safe (it, &all->by_age) {
         struct reservation *oldest = container_of(it, struct reservation, link);
         if (now_us < oldest->began_us + RESERVATION_US)
@@ -37,29 +39,20 @@ static bool same_proposer(struct stamp a, struct stamp b)
     return a.origin >> 32 == b.origin >> 32;
 }
 
-/* Stands for the reservations that a restart or a lack of memory has lost. */
-static void cover_all(struct node *n)
+void reservations_cover_all(struct reservations *all, uint64_t now_us)
 {
-    n->reservations.all_until_us = n->now.mono_us + RESERVATION_US;
+    all->all_until_us = now_us + RESERVATION_US;
 }
 
-void reservations_start(struct node *n)
+void reservation_begin(struct reservations *all, uint64_t now_us, uint64_t token, struct stamp ballot)
 {
-    MUTANT(restart_unreserved, return);
-    if (!stamp_is_zero(n->promises.before))
-        cover_all(n);
-}
-
-void reservation_begin(struct node *n, uint64_t token, struct stamp ballot)
-{
-    struct reservations *all = &n->reservations;
-    expire(all, n->now.mono_us);
+    expire(all, now_us);
     struct reservation *r = map_get(&all->by_token, token);
     if (!r) {
         r = calloc(1, sizeof *r);
         if (!r || map_set(&all->by_token, token, r) != KV_OK) {
             free(r);
-            cover_all(n);
+            reservations_cover_all(all, now_us);
             return;
         }
     }
@@ -71,36 +64,30 @@ void reservation_begin(struct node *n, uint64_t token, struct stamp ballot)
         r->met_put = false;
     r->ballot = ballot;
     r->token = token;
-    r->began_us = n->now.mono_us;
+    r->began_us = now_us;
     list_remove(&r->link);
     list_push_back(&all->by_age, &r->link);
 }
 
-void reservation_end(struct node *n, uint64_t token, struct stamp ballot)
+void reservation_end(struct reservations *all, uint64_t now_us, uint64_t token, struct stamp ballot)
 {
-    struct reservation *r = map_get(&n->reservations.by_token, token);
+    struct reservation *r = map_get(&all->by_token, token);
     if (r && stamp_cmp(ballot, r->ballot) >= 0 && same_proposer(ballot, r->ballot) &&
-        n->now.mono_us >= r->rival_until_us)
-        drop(&n->reservations, r);
+        now_us >= r->rival_until_us)
+        drop(all, r);
 }
 
-bool reservation_meets_put(struct node *n, uint64_t token)
+bool reservation_meets_put(struct reservations *all, uint64_t now_us, uint64_t token)
 {
-    expire(&n->reservations, n->now.mono_us);
-    struct reservation *r = map_get(&n->reservations.by_token, token);
+    expire(all, now_us);
+    struct reservation *r = map_get(&all->by_token, token);
     if (r)
         r->met_put = true;
-    return r || n->now.mono_us < n->reservations.all_until_us;
+    return r || now_us < all->all_until_us;
 }
 
-bool reservation_allows_streak(const struct node *n, uint64_t token)
+bool reservation_allows_streak(const struct reservations *all, uint64_t now_us, uint64_t token)
 {
-    const struct reservation *r = map_get(&n->reservations.by_token, token);
-    return r && !r->met_put && n->now.mono_us < r->began_us + RESERVATION_USABLE_US;
-}
-
-void reservations_deinit(struct node *n)
-{
-    expire(&n->reservations, UINT64_MAX);
-    map_deinit(&n->reservations.by_token);
+    const struct reservation *r = map_get(&all->by_token, token);
+    return r && !r->met_put && now_us < r->began_us + RESERVATION_USABLE_US;
 }

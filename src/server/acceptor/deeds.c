@@ -1,14 +1,28 @@
-/* See deeds.h. The updates of a key are a chain: each row is made from the one before it, its base, and a home that
- * accepts them one after the other knows every request in the newest. Where a link is missing it begins anew, and
- * vouches only for requests younger than that. An accept that does not continue the chain waits in forks.h first. */
-#include "base/mutant.h"
-#include "base/number.h"
-#include "model/lock.h"
-#include "server/node/internal.h"
-
+/* The deduplication table: the requests (deeds) in the rows that this replica has accepted. With it, a request that is repeated
+ * through another node is applied only once. The table is in memory only, so after a restart or an eviction the outcome of a
+ * repeated request is unknown. A deed has at most 24 bytes of its answer, and DEEDS_KEPT deeds take 8 MB.
+ *
+ * The rows of a key form a chain, in which each is made from the one before it, its base. A replica that accepts them one after
+ * the other knows every request in the newest. Where a link is missing, the chain begins anew, and covers only younger
+ * requests. An accept that does not continue the chain waits in the key's fork first.
+ *
+ * The locks and releases of transactions leave no deeds. A replica still remembers the keys whose recent rows contain only such
+ * steps. A conditional write that loses a round to a transaction is then known not to have been applied, and can be repeated. */
 #include <stdlib.h>
 
+#include "model/lock.h"
+#include "server/acceptor/internal.h"
+
 #define CHAIN_ROWS 4u
+
+/* What an accept says about the origin of its row. It is true whether or not the replica has accepted the row. */
+struct accept {
+    struct stamp row, base;
+    bool base_put;    /* No round has made the base. */
+    bool keeps_chain; /* The key needs a chain even if it has no deeds. */
+    uint32_t deed_count;
+    const struct deed *deeds;
+};
 
 /* What is known of a key's row. */
 struct chain {
@@ -67,8 +81,6 @@ static void drop_oldest_empty(struct deeds *all)
  * absent from their rows, and would end with an unknown outcome. */
 static void keep_empty(struct deeds *all, struct chain *c)
 {
-    if (!all->empty.next)
-        list_init(&all->empty);
     list_push_back(&all->empty, &c->by_use);
     if (++all->empty_count > min_u32(all->limit, EMPTY_CHAINS_KEPT))
         drop_oldest_empty(all);
@@ -171,8 +183,6 @@ static void append(struct deeds *all, uint64_t token, struct chain *c, const str
         return;
     if (was_empty)
         unlist_empty(all, c);
-    if (!all->by_age.next)
-        list_init(&all->by_age);
     if (!c && !(c = new_chain(all, token)))
         return;
     extend(all, c, accept);
@@ -186,18 +196,152 @@ static void append(struct deeds *all, uint64_t token, struct chain *c, const str
         drop_oldest(all);
 }
 
-static void append_settled(void *deeds, uint64_t token, const struct accept *accept)
+/* ---- Forks: the latest accepts of the keys on which proposers compete ----
+ *
+ * Rival proposers build on each other's undecided rows, so the rows of such a key form a tree, and its accepts arrive in
+ * any order. A replica cannot tell yet which branch will be decided. It holds the accepts here until later ones show
+ * that, and only then appends them to the key's chain. */
+
+/* The held accepts from which a row descends. The row's own accept comes first, and each was made from the next. */
+struct ancestry {
+    const struct accept *accepts[FORK_ACCEPTS];
+    uint32_t count;
+};
+
+struct held_accept {
+    struct accept accept;
+    struct deed deeds[];
+};
+
+struct fork {
+    struct list by_use;
+    uint64_t token;
+    uint32_t count;
+    struct held_accept *held[FORK_ACCEPTS]; /* In ascending order of their ballots. */
+};
+
+static size_t held_bytes(const struct accept *accept)
 {
-    struct deeds *all = deeds;
-    append(all, token, map_get(&all->keys, token), accept);
+    return sizeof(struct held_accept) + accept->deed_count * sizeof(struct deed);
 }
 
-void deeds_note(struct node *n, uint64_t token, const struct msg_write *w)
+static const struct fork *fork_of(const struct deeds *all, uint64_t token)
 {
-    struct deeds *all = &n->deeds;
+    return all->fork_bytes ? map_get(&all->forks, token) : NULL;
+}
+
+static void trace(const struct fork *f, struct stamp row, struct ancestry *out)
+{
+    out->count = 0;
+    for (uint32_t i = f ? f->count : 0; i-- > 0;) {
+        const struct accept *accept = &f->held[i]->accept;
+        if (stamp_cmp(accept->row, row) == 0) {
+            out->accepts[out->count++] = accept;
+            row = accept->base;
+        }
+    }
+}
+
+/* A wrong guess costs only knowledge, never correctness. The newest accept alone would be a poor guide, because the accept
+ * of its base may still be in flight. */
+static bool oldest_is_winning(const struct fork *f)
+{
+    struct ancestry line;
+    for (uint32_t i = f->count / 2; i < f->count; i++) {
+        trace(f, f->held[i]->accept.row, &line);
+        if (line.count && line.accepts[line.count - 1] == &f->held[0]->accept)
+            return true;
+    }
+    return false;
+}
+
+static bool is_one_line(const struct fork *f)
+{
+    struct ancestry line;
+    trace(f, f->held[f->count - 1]->accept.row, &line);
+    return line.count == f->count;
+}
+
+static void settle_oldest(struct deeds *all, struct fork *f)
+{
+    if (oldest_is_winning(f))
+        append(all, f->token, map_get(&all->keys, f->token), &f->held[0]->accept);
+    all->fork_bytes -= held_bytes(&f->held[0]->accept);
+    free(f->held[0]);
+    f->count--;
+    for (uint32_t i = 0; i < f->count; i++)
+        f->held[i] = f->held[i + 1];
+}
+
+static void end_fork(struct deeds *all, struct fork *f)
+{
+    while (f->count)
+        settle_oldest(all, f);
+    map_remove(&all->forks, f->token);
+    list_remove(&f->by_use);
+    all->fork_bytes -= sizeof *f;
+    free(f);
+}
+
+/* Finds or creates the key's fork, and makes it the most recently used. Returns NULL without memory. */
+static struct fork *use_fork(struct deeds *all, uint64_t token)
+{
+    struct fork *f = map_get(&all->forks, token);
+    if (!f) {
+        f = calloc(1, sizeof *f);
+        if (!f || map_set(&all->forks, token, f) != KV_OK) {
+            free(f);
+            return NULL;
+        }
+        f->token = token;
+        all->fork_bytes += sizeof *f;
+    }
+    list_remove(&f->by_use);
+    list_push_back(&all->forks_by_use, &f->by_use);
+    return f;
+}
+
+static void insert(struct deeds *all, struct fork *f, const struct accept *accept)
+{
+    KV_ASSERT(f->count < FORK_ACCEPTS);
+    uint32_t at = f->count;
+    while (at && stamp_cmp(f->held[at - 1]->accept.row, accept->row) > 0)
+        at--;
+    bool is_repeated = at && stamp_cmp(f->held[at - 1]->accept.row, accept->row) == 0;
+    struct held_accept *copy = is_repeated ? NULL : malloc(held_bytes(accept));
+    if (!copy)
+        return;
+    copy->accept = *accept;
+    copy->accept.deeds = copy->deeds;
+    if (accept->deed_count)
+        memcpy(copy->deeds, accept->deeds, accept->deed_count * sizeof *accept->deeds);
+    for (uint32_t i = f->count++; i > at; i--)
+        f->held[i] = f->held[i - 1];
+    f->held[at] = copy;
+    all->fork_bytes += held_bytes(accept);
+}
+
+/* Copies the accept, or drops it without memory. Older accepts on the winning branch, of any key, may join their chains. */
+static void forks_add(struct deeds *all, uint64_t token, const struct accept *accept)
+{
+    struct fork *f = use_fork(all, token);
+    if (!f)
+        return;
+    insert(all, f, accept);
+    if (f->count == FORK_ACCEPTS && is_one_line(f)) /* The rivalry is over. */
+        end_fork(all, f);
+    else if (f->count == FORK_ACCEPTS)
+        settle_oldest(all, f);
+    while (all->fork_bytes > FORKS_MAX_BYTES)
+        end_fork(all, container_of(all->forks_by_use.next, struct fork, by_use));
+}
+
+/* ---- Noting and recalling ---- */
+
+void deeds_note(struct deeds *all, uint64_t token, const struct msg_write *w)
+{
     if (!(w->row.flags & ROW_UPDATED) || w->flags)
         return;
-    all->limit = table_limit(n, DEEDS_KEPT);
     struct chain *c = map_get(&all->keys, token);
     struct accept accept = {.row = w->row.stamp,
                             .base = w->base,
@@ -207,10 +351,10 @@ void deeds_note(struct node *n, uint64_t token, const struct msg_write *w)
                             .deeds = w->deeds};
     /* A proposer of release 0.2 names neither base nor requests, so its accept can only end the chain. */
     bool is_blank = stamp_is_zero(w->base) && !w->deed_count && !accept.keeps_chain;
-    if (is_blank || (!forks_holds(&all->forks, token) && (!c || position_of(c, w->base) == 0)))
+    if (is_blank || (!fork_of(all, token) && (!c || position_of(c, w->base) == 0)))
         append(all, token, c, &accept);
     else
-        forks_add(&all->forks, token, &accept, append_settled, all);
+        forks_add(all, token, &accept);
 }
 
 /* What the replica knows about the rows from which one row descends. */
@@ -221,14 +365,14 @@ struct descent {
     uint64_t since, puts_since;
 };
 
-static void trace_descent(const struct node *n, uint64_t token, const struct row *row, struct descent *d)
+static void trace_descent(const struct acceptor *a, const struct acceptor_step *at, uint64_t token,
+                          const struct row *row, struct descent *d)
 {
-    bool guarded = support_allows(&n->support, FEATURES_ORDERING);
-    struct stamp ballot = guarded ? row_ballot(row_view_of(row)) : row->stamp;
-    forks_trace(&n->deeds.forks, token, ballot, &d->recent);
+    struct stamp ballot = at->orders ? row_ballot(row_view_of(row)) : row->stamp;
+    trace(fork_of(&a->deeds, token), ballot, &d->recent);
     const struct accept *oldest = d->recent.count ? d->recent.accepts[d->recent.count - 1] : NULL;
     bool root_is_put = oldest ? oldest->base_put : !(row->flags & ROW_ROUND_FLAGS);
-    const struct chain *c = map_get(&n->deeds.keys, token);
+    const struct chain *c = map_get(&a->deeds.keys, token);
     d->root = oldest ? oldest->base : ballot;
     d->chain = c && position_of(c, d->root) < c->row_count ? c : NULL;
     d->since = d->chain ? c->since : slack_above(d->root, root_is_put);
@@ -285,17 +429,17 @@ static bool is_current(const struct deed *deed, struct stamp made_in, const stru
     return stamp_cmp(made_in, row->stamp) == 0 || stamp_cmp(version, row_visible_stamp(row)) == 0;
 }
 
-void deeds_recall(const struct node *n, uint64_t token, const struct row *row, struct deed *asked,
-                  uint32_t count)
+void acceptor_recall(const struct acceptor *a, const struct acceptor_step *at, uint64_t token,
+                     const struct row *row, struct deed *asked, uint32_t count)
 {
     if (!count)
         return;
     struct descent d;
-    trace_descent(n, token, row, &d);
+    trace_descent(a, at, token, row, &d);
     for (uint32_t i = 0; i < count; i++) {
         struct stamp id = asked[i].id, made_in;
         bool is_put = asked[i].flags & DEED_PUT;
-        const struct deed *done = find_deed(&n->deeds, &d, id, &made_in);
+        const struct deed *done = find_deed(&a->deeds, &d, id, &made_in);
         MUTANT(update_unrecalled, done = NULL);
         bool none = id.hlc > (is_put ? d.puts_since : d.since) || asked[i].first_ballot_hlc > d.puts_since;
         asked[i] =
@@ -307,13 +451,15 @@ void deeds_recall(const struct node *n, uint64_t token, const struct row *row, s
     }
 }
 
-void deeds_deinit(struct node *n)
+void deeds_deinit(struct deeds *all)
 {
-    forks_deinit(&n->deeds.forks);
-    while (n->deeds.count)
-        drop_oldest(&n->deeds);
-    while (n->deeds.empty_count)
-        drop_oldest_empty(&n->deeds);
-    map_deinit(&n->deeds.keys);
-    map_deinit(&n->deeds.all);
+    while (all->fork_bytes)
+        end_fork(all, container_of(all->forks_by_use.next, struct fork, by_use));
+    while (all->count)
+        drop_oldest(all);
+    while (all->empty_count)
+        drop_oldest_empty(all);
+    map_deinit(&all->forks);
+    map_deinit(&all->keys);
+    map_deinit(&all->all);
 }

@@ -1,7 +1,7 @@
 /* A set that remembers at least the latest `limit` puts that were added to it. It has two generations, and drops the
  * older one as a whole. */
-#ifndef NODE_CONDITIONAL_RECENT_H
-#define NODE_CONDITIONAL_RECENT_H
+#ifndef ACCEPTOR_RECENT_H
+#define ACCEPTOR_RECENT_H
 
 #include "model/row.h"
 

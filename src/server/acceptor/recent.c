@@ -1,5 +1,5 @@
 /* See recent.h. */
-#include "server/node/conditional/recent.h"
+#include "server/acceptor/recent.h"
 
 #include <stdlib.h>
 
