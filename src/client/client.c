@@ -173,7 +173,7 @@ bool client_shutdown(struct client *c, uint64_t now_us)
 {
     c->closed = true;
     for (uint32_t i = 0; i < c->slot_count; i++)
-        if (c->slots[i].request && !c->slots[i].request->own)
+        if (c->slots[i].request && c->slots[i].request->recipient)
             client_request_fail(c, now_us, c->slots[i].request);
     client_sessions_shutdown(c, now_us);
     client_txns_continue(c, now_us);
@@ -187,6 +187,52 @@ bool client_shutdown(struct client *c, uint64_t now_us)
         heap_remove(&c->node_timers, &p->timer);
     }
     return true;
+}
+
+/* ---- requests ---- */
+
+/* Requests, sessions and transactions each have a queue, but the user is told about the handle as a whole. */
+static int refuse_overload(struct client *c, const struct client_order *o)
+{
+    if (client_pending(c) >= KV_REQUESTS_MAX)
+        return client_refuse(c, KV_E_OVERLOADED,
+                             "the handle has %u pending requests, which is its limit; wait for answers",
+                             KV_REQUESTS_MAX);
+    if (o->op == CLIENT_TXN)
+        return client_refuse(
+            c, KV_E_OVERLOADED,
+            "pending requests would hold more than %u MiB, which is the limit of a handle; wait for answers",
+            KV_QUEUE_MAX_BYTES >> 20);
+    return client_refuse(c, KV_E_OVERLOADED,
+                         "pending requests hold %zu MiB, which is the limit of a handle; wait for answers",
+                         (size_t)max_u64(c->pending_bytes, c->sessions.bytes) >> 20);
+}
+
+static int submit(struct client *c, uint64_t now_us, const struct client_order *o)
+{
+    const char *refusal = c->closed ? NULL : client_session_refusal(c, o);
+    if (refusal)
+        return client_refuse(c, KV_E_INVALID, "%s", refusal);
+    if (o->op == CLIENT_TXN)
+        return client_txn_submit(c, now_us, o);
+    struct client_request *r;
+    int rc = client_request_create(c, now_us, request_kind_of(o), o, &r);
+    if (rc)
+        return rc;
+    rc = o->session && client_has_home(r) ? client_session_hold(c, now_us, o->session, r)
+                                          : client_request_launch(c, now_us, r);
+    if (rc)
+        client_request_destroy(r);
+    return rc;
+}
+
+int client_submit(struct client *c, uint64_t now_us, const struct client_order *o)
+{
+    c->refusal[0] = '\0';
+    int rc = submit(c, now_us, o);
+    if (rc == KV_E_OVERLOADED)
+        return refuse_overload(c, o);
+    return rc && !c->refusal[0] ? client_refuse(c, rc, "%s", kv_error_text(rc)) : rc;
 }
 
 /* ---- events ---- */
@@ -357,8 +403,8 @@ static void check_request(const struct client *c, const struct client_request *r
 {
     uint32_t tries = 0;
     KV_ASSERT(heap_contains(&r->timer) && r->timer.at <= r->deadline_us);
-    bool publishes = r->step && client_is_put(r); /* Its version is the id of a lock. */
-    KV_ASSERT(stamp_is_zero(r->row.stamp) || r->row.stamp.origin == c->origin || publishes);
+    bool rewrites = r->rules.effect == EFFECT_REWRITES; /* Its version may be the id of a lock. */
+    KV_ASSERT(stamp_is_zero(r->row.stamp) || r->row.stamp.origin == c->origin || rewrites);
     for (uint32_t i = 0; i < CLIENT_TRIES_MAX; i++) {
         const struct try *t = &r->tries[i];
         KV_ASSERT((t->state != TRY_NONE) == list_linked(&t->link));
@@ -368,7 +414,8 @@ static void check_request(const struct client *c, const struct client_request *r
     }
     bool asked = tries || r->coordination.asked.waiting;
     bool listed = r->state == REQUEST_WAITING || r->state == REQUEST_STRANDED;
-    KV_ASSERT(asked == (r->state == REQUEST_ASKED) && (listed && !r->queue.awaited) == list_linked(&r->link));
+    bool paused = r->state == REQUEST_WAITING && r->retry_us != UINT64_MAX;
+    KV_ASSERT(asked == (r->state == REQUEST_ASKED) && (listed && !paused) == list_linked(&r->link));
     KV_ASSERT(asked || listed || (r->state == REQUEST_PAUSED && r->retry_us != UINT64_MAX));
 }
 
@@ -388,7 +435,7 @@ void client_check(const struct client *c)
         KV_ASSERT(r->slot == i && !slot->late);
         check_request(c, r);
         pending++;
-        begun += r->state != REQUEST_WAITING && !r->step;
+        begun += r->state != REQUEST_WAITING && r->rules.lane == LANE_WINDOW;
         bytes += r->weight_bytes;
     }
     for (uint32_t i = c->free_slot; i != SLOT_NONE; i = c->slots[i].next_free)

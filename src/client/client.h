@@ -7,11 +7,8 @@
  * Calls may be made in between at any point. A node is known by its slot, a small number that is never used
  * again.
  *
- * A request's way: it waits for its turn, if there are many (window.c). A plain case is coordinated here, with
- * the homes of its key (coordinator.c). Any other is routed (route.c) to a node that coordinates it: such a *try*
- * (try.c) waits until the connection is welcome and has room, and is sent; the answer ends the request or sends
- * it elsewhere (answer.c). A node that is lost, refuses, or is slow beyond the hedge delay causes a try at
- * another, with the same stamp and what is left of the time (request.c).
+ * An engine admits, routes, retries and hedges all requests. Each kind of request, such as the put, has a file in kinds/ that
+ * tells its life. kind.h is the boundary between the two, and state.h lists the engine's files.
  *
  * Invariants (client_check): a request's state says what it waits for; one not done has a timer, at most its
  * deadline; a try is on exactly one list of exactly one node; pending requests and their bytes are bounded; a
@@ -142,7 +139,6 @@ struct client_order {
     union client_callback callback;
     void *arg;
     const struct kv_txn *txn;
-    bool is_step;   /* Of a transaction. A full handle accepts it, so that locks can be released. */
     bool assembles; /* The shell replaces a root in the result by its collection (paged.h). */
 };
 
@@ -171,6 +167,10 @@ struct client_done {
     union client_callback callback;
     void *arg;
     union {
+        struct {
+            int status;
+            const char *message;
+        } outcome; /* Every result begins with these members. */
         struct kv_result result;
         struct kv_causal_result causal; /* It begins with `result`. */
         struct kv_txn_result txn;
@@ -198,6 +198,9 @@ static inline const struct client_cause *client_cause_of(const struct kv_status 
  * must come before client_destroy. */
 struct client_done *client_next_done(struct client *c);
 void client_done_release(struct client *c, struct client_done *done);
+
+struct bytes client_done_key(const struct client_done *d);
+uint32_t client_done_timeout_ms(const struct client_done *d);
 
 /* More nodes to look for: "HOST:PORT,...". KV_E_INVALID, KV_E_OVERLOADED, KV_E_CLOSED, KV_E_NO_MEMORY. */
 int client_add_nodes(struct client *c, uint64_t now_us, const char *list);

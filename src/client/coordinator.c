@@ -23,7 +23,6 @@
  * different rings it is not known whether every later majority meets them. */
 #include "base/assert.h"
 #include "base/mutant.h"
-#include "client/paged.h"
 #include "client/state.h"
 #include "model/rank.h"
 
@@ -33,7 +32,17 @@
 
 static bool writes(const struct client_request *r)
 {
-    return client_is_put(r) && r->round == ROUND_FINAL;
+    return r->rules.direct >= DIRECT_WRITE && !r->needs_ring;
+}
+
+static bool reads_value(const struct client_request *r)
+{
+    return r->rules.direct < DIRECT_VERSION;
+}
+
+static bool reads_decided(const struct client_request *r)
+{
+    return r->rules.direct == DIRECT_READ_DECIDED;
 }
 
 /* ---- whom to ask ---- */
@@ -41,9 +50,8 @@ static bool writes(const struct client_request *r)
 /* A program that waits in each call runs no loop in which a late home could be cared for. */
 static bool plain(const struct client *c, const struct client_request *r)
 {
-    if (!client_has_home(r) || r->round == ROUND_RING || r->via)
-        return false;
-    if ((r->flags & (KV_LOCAL | KV_THROUGH_NODE)) && !client_step_may_read_directly(r->step))
+    if (r->rules.direct == DIRECT_NONE || r->needs_ring || r->via ||
+        (r->flags & (KV_LOCAL | KV_THROUGH_NODE)))
         return false;
     if (writes(r) && ((c->waits && c->pending == 1) || blob_bytes(r->row.payload).len > WRITE_MAX_BYTES))
         return false;
@@ -52,15 +60,15 @@ static bool plain(const struct client *c, const struct client_request *r)
 }
 
 /* Can be asked now, and has owed no answer for longer than usual. */
-static bool fit(const struct client_node *p, uint64_t now_us, const struct client_request *r)
+static bool fit(const struct client *c, const struct client_node *p, uint64_t now_us,
+                struct client_request *r)
 {
     if (!p || p->state != NODE_READY || !p->takes_rows || p->silent || !client_node_room(p) ||
-        (now_us < p->away_until_us && !writes(r)) || (r->step && !p->orders_puts))
+        (now_us < p->away_until_us && !writes(r)) || (reads_decided(r) && !p->orders_puts))
         return false;
     uint64_t since_us = p->heard_us > p->asked_us ? p->heard_us : p->asked_us;
     bool late = p->in_flight && now_us > since_us + client_node_hedge_us(p, 0);
-    return !late && list_empty(&p->queued) && r->row.raw_size <= p->value_max_bytes &&
-           !client_paged_must_avoid(r, p);
+    return !late && list_empty(&p->queued) && (reads_value(r) || r->kind->objection(c, r, p) == KV_OK);
 }
 
 static uint32_t distance(const struct client_node *p)
@@ -123,12 +131,12 @@ static bool choose(struct client *c, uint64_t now_us, struct client_request *r)
         struct client_node *p = map_get(&c->members, ids[i]);
         if (p && p->member != ids[i])
             continue; /* another member answers at its address: it must not count for two */
-        if (fit(p, now_us, r))
+        if (fit(c, p, now_us, r))
             homes[fits++] = p;
         else
             open_connection(c, now_us, p);
     }
-    uint32_t read_size = r->round == ROUND_STAMP || r->step ? 0 : r->r;
+    uint32_t read_size = !reads_value(r) || reads_decided(r) ? 0 : r->r;
     struct quorum_level level = {.access = writes(r) ? QUORUM_WRITE : QUORUM_READ,
                                  .scope = d->local ? ring_datacenter_of(ring, ids[0]) : SCOPE_GLOBAL,
                                  .size = writes(r) ? r->w : read_size};
@@ -139,7 +147,7 @@ static bool choose(struct client *c, uint64_t now_us, struct client_request *r)
         return false;
     if (!writes(r) && fits > quorum)
         nearest_first(c, homes, fits, quorum);
-    if (!writes(r) && !r->step && quorum > 1 && c->pending == 1 && client_node_crowded(homes[0]))
+    if (!writes(r) && !reads_decided(r) && quorum > 1 && c->pending == 1 && client_node_crowded(homes[0]))
         return false;
     d->asked.count = (uint8_t)(writes(r) ? count : quorum);
     return true;
@@ -172,7 +180,8 @@ static void ask_all(struct client *c, uint64_t now_us, struct client_request *r)
     if (writes(r)) {
         client_try_mint(c, now_us, r);
         struct msg_write write = {.key = key, .row = r->row, .began_hlc = r->row.stamp.hlc};
-        write.offer = client_offers(r) && quorum_is_majority(r->coordination.quorum.needed, count);
+        write.offer =
+            r->rules.direct == DIRECT_OFFER && quorum_is_majority(r->coordination.quorum.needed, count);
         uint32_t relays = local;
         if (relays < count)
             ask(c, now_us, r, relays, count, MSG_WRITE)->write = write;
@@ -182,11 +191,14 @@ static void ask_all(struct client *c, uint64_t now_us, struct client_request *r)
         return;
     }
     r->coordination.asked_hlc = client_try_note_question(c, now_us, r);
-    uint32_t values = r->round == ROUND_FINAL;
-    bool is_plain = !values || !(r->step || (r->flags & KV_STRICT));
+    uint32_t values = reads_value(r);
+    bool is_plain = !values || !(reads_decided(r) || (r->flags & KV_STRICT));
     if (values)
-        ask(c, now_us, r, 0, 1, MSG_READ)->read = (struct msg_read){
-            .key = key, .wants_state = r->done.is_causal, .plain = is_plain, .local_quorum = local};
+        ask(c, now_us, r, 0, 1, MSG_READ)->read =
+            (struct msg_read){.key = key,
+                              .wants_state = r->rules.direct == DIRECT_READ_STATE,
+                              .plain = is_plain,
+                              .local_quorum = local};
     if (values < count)
         ask(c, now_us, r, values, count, MSG_READ)->read =
             (struct msg_read){.key = key, .stamp_only = true, .plain = is_plain, .local_quorum = local};
@@ -234,8 +246,8 @@ void client_homes_unanswered(struct client_request *r)
         client_request_doubt(r, FATE_UNKNOWN);
 }
 
-/* A node does it, unless one was asked already because a home was slow. */
-static void give_up(struct client *c, uint64_t now_us, struct client_request *r)
+/* A node may have been asked already, because a home was slow. */
+void client_homes_give_up(struct client *c, uint64_t now_us, struct client_request *r)
 {
     client_homes_unanswered(r);
     client_homes_end(r);
@@ -249,34 +261,6 @@ static bool same_ring(const struct client *c, const struct coordination *d)
     return !c->ring_stale && c->ring_value.epoch == d->epoch;
 }
 
-static void finish(struct client *c, uint64_t now_us, struct client_request *r, const struct client_node *p,
-                   int status, bool proven)
-{
-    client_result_coordinated(c, r, p, status, proven, now_us);
-    client_request_finish(c, now_us, r, status);
-}
-
-/* A round takes care of the late replicas of a put that it confirms. */
-static void put_stored(struct client *c, uint64_t now_us, struct client_request *r,
-                       const struct client_node *p, const struct votes *votes)
-{
-    const struct coordination *d = &r->coordination;
-    enum put_verdict verdict = quorum_verdict(&d->quorum, d->verdicts);
-    if (r->put_stage == PUT_STORING)
-        client_result_coordinated(c, r, p, KV_OK, false, now_us);
-    r->put_stage = PUT_STORED;
-    r->home_unheard = d->acked != positions_below(d->asked.count);
-    if (d->verdicts.judged && quorum_verdict_is_open(&d->quorum, d->verdicts, votes))
-        return;
-    /* A node may reach the replica whose verdict is missing, or have the memory to care for late replicas. */
-    bool complete = verdict == PUT_UNKNOWN ? d->acked == positions_below(d->asked.count)
-                                           : verdict == PUT_REJECTED || client_late_begin(c, now_us, r);
-    if (complete)
-        client_put_judged(c, now_us, r, verdict);
-    else
-        give_up(c, now_us, r);
-}
-
 static void judge_put(struct client *c, uint64_t now_us, struct client_request *r,
                       const struct client_node *p)
 {
@@ -286,9 +270,9 @@ static void judge_put(struct client *c, uint64_t now_us, struct client_request *
     MUTANT(direct_counts_twice, if (2 * position_count(d->acked) >= d->quorum.needed) result = QUORUM_WON);
     bool open = d->acked == 0 && d->asked.waiting; /* if the others refuse too, nothing was applied */
     if ((result == QUORUM_LOST && !open) || !same_ring(c, d))
-        give_up(c, now_us, r);
+        client_homes_give_up(c, now_us, r);
     else if (result == QUORUM_WON)
-        put_stored(c, now_us, r, p, &votes);
+        r->kind->judge_quorum(c, now_us, r, p);
 }
 
 /* A home that has another ring may have written the row all the same. */
@@ -297,7 +281,8 @@ static void put_answered(struct client *c, uint64_t now_us, struct client_reques
 {
     struct coordination *d = &r->coordination;
     int status = ack->status;
-    verdict_votes_add(&d->verdicts, voter, status == KV_OK && client_offers(r) ? ack->verdict : PUT_UNJUDGED);
+    verdict_votes_add(&d->verdicts, voter,
+                      status == KV_OK && r->rules.direct == DIRECT_OFFER ? ack->verdict : PUT_UNJUDGED);
     if (status == KV_OK) {
         d->acked |= voter;
         client_clock_receive(&c->clock, r->row.stamp.hlc); /* A stored timestamp must not be retracted. */
@@ -307,36 +292,6 @@ static void put_answered(struct client *c, uint64_t now_us, struct client_reques
     judge_put(c, now_us, r, p);
 }
 
-/* All that were asked hold the same row, or none: a majority of them if R is one, so no write-back is
- * needed. */
-static void conclude_get(struct client *c, uint64_t now_us, struct client_request *r)
-{
-    const struct coordination *d = &r->coordination;
-    const struct row *row = &d->found;
-    if (row_is_absent(row) && !quorum_proves_absence(&d->quorum, d->acked)) {
-        give_up(c, now_us, r); /* the other homes have to be asked */
-        return;
-    }
-    uint64_t asked_hlc = d->asked_hlc;
-    MUTANT(expiry_late_in_client, asked_hlc = client_clock_peek(&c->clock, now_us));
-    if (r->step && !client_step_take_row(r->step, row, asked_hlc)) {
-        give_up(c, now_us, r);
-        return;
-    }
-    bool dead = row_is_dead(row, asked_hlc);
-    int status = dead ? KV_E_NOT_FOUND : KV_OK, rc = KV_OK;
-    if (r->done.is_causal)
-        rc = client_causal_result(c, r, row, &status);
-    else if (!dead)
-        rc = client_result_value(r, row);
-    if (rc != KV_OK) {
-        client_log(c, "node=%s event=damaged_value", client_node_name(d->asked.homes[0]));
-        give_up(c, now_us, r);
-        return;
-    }
-    finish(c, now_us, r, d->asked.homes[0], status, dead && quorum_proves_deletion(&d->quorum, d->acked));
-}
-
 static void read_answered(struct client *c, uint64_t now_us, struct client_request *r, struct client_node *p,
                           position_set voter, const struct msg_read_reply *m)
 {
@@ -344,36 +299,37 @@ static void read_answered(struct client *c, uint64_t now_us, struct client_reque
     bool wrapped = !stamp_is_zero(m->ballot);
     struct stamp stored = wrapped ? m->ballot : m->row.stamp;
     client_clock_receive(&c->clock, stored.hlc);
-    bool differs = d->acked && r->round == ROUND_FINAL && stamp_cmp(d->seen, stored) != 0;
+    bool differs = d->acked && reads_value(r) && stamp_cmp(d->seen, stored) != 0;
     /* Only a coordinator can wait for a lock, and trace the visible version of each replica. */
-    if (r->round == ROUND_FINAL && (m->locked || (wrapped && r->flags & KV_EXPLAIN))) {
-        give_up(c, now_us, r);
+    if (reads_value(r) && (m->locked || (wrapped && r->flags & KV_EXPLAIN))) {
+        client_homes_give_up(c, now_us, r);
         return;
     }
-    if (m->behind && r->round == ROUND_FINAL) { /* a node finds the others to ask */
+    if (m->behind && reads_value(r)) { /* a node finds the others to ask */
         p->away_until_us = now_us + AWAY_US;
-        give_up(c, now_us, r);
+        client_homes_give_up(c, now_us, r);
         return;
     }
     MUTANT(direct_any_answer, differs = false);
     if (m->status != KV_OK || differs || !same_ring(c, d)) {
-        give_up(c, now_us, r);
+        client_homes_give_up(c, now_us, r);
         return;
     }
-    if (client_transfer_drops(c, now_us, r, &m->row))
+    if (reads_value(r) && client_transfer_drops(c, now_us, r, &m->row))
         return;
     d->acked |= voter;
     d->seen = stored;
-    r->causal.ballot = m->ballot;
-    r->causal.guarded = m->guarded;
-    if (p == d->asked.homes[0] && r->round == ROUND_FINAL)
+    d->ballot = m->ballot;
+    d->guarded = m->guarded;
+    if (p == d->asked.homes[0] && reads_value(r))
         d->found = row_ref(&m->row);
     if (!quorum_is_won_by(&d->quorum, d->acked))
         return;
-    if (r->round == ROUND_STAMP)
-        client_request_next_round(c, now_us, r);
+    MUTANT(expiry_late_in_client, d->asked_hlc = client_clock_peek(&c->clock, now_us));
+    if (reads_value(r) && row_is_absent(&d->found) && !quorum_proves_absence(&d->quorum, d->acked))
+        client_homes_give_up(c, now_us, r); /* the other homes have to be asked */
     else
-        conclude_get(c, now_us, r);
+        r->kind->judge_quorum(c, now_us, r, p);
 }
 
 position_set client_homes_settle(struct asked_homes *asked, const struct client_node *p)
@@ -397,7 +353,7 @@ static void answered(struct client *c, uint64_t now_us, struct client_request *r
 {
     bool write = m->type == MSG_WRITE_ACK;
     int status = status_of(m);
-    if (write || r->round == ROUND_STAMP || stamp_is_zero(m->read_reply.ballot))
+    if (write || !reads_value(r) || stamp_is_zero(m->read_reply.ballot))
         client_trace_answer(r, now_us, p, status, write ? r->row.stamp : m->read_reply.row.stamp);
     if (write)
         put_answered(c, now_us, r, p, voter, &m->write_ack);
@@ -436,7 +392,7 @@ static void lost(struct client *c, uint64_t now_us, struct client_request *r, co
     client_trace(r, now_us, KV_TRACE_LOST, p, KV_OK);
     r->unanswered++;
     if (!writes(r)) {
-        give_up(c, now_us, r);
+        client_homes_give_up(c, now_us, r);
         return;
     }
     client_request_doubt(r, FATE_UNKNOWN);

@@ -12,12 +12,12 @@ struct detour;
 struct try;
 
 /* Returns true if the request goes on at another node instead of taking this answer. */
-bool detour_begin(struct client *c, uint64_t now_us, struct client_request *r, const struct try *t,
-                  const struct msg_response *m);
+bool detour_begin(struct client *c, uint64_t now_us, const struct try *t, const struct msg_response *m);
+const struct msg_response *detour_kept(const struct client_request *r);
 
-/* Returns true if a get has kept a newer answer than this one. The get then takes the kept answer, or goes on at another node. */
-bool detour_overrules(struct client *c, uint64_t now_us, struct client_request *r,
-                      const struct msg_response *m);
+/* The kept answer is newer than `m`. The request goes on at another node, or takes the kept answer. */
+void detour_dismiss(struct client *c, uint64_t now_us, struct client_request *r,
+                    const struct msg_response *m);
 
 /* No other node has answered, so the request takes the answer that it kept. */
 void detour_give_up(struct client *c, uint64_t now_us, struct client_request *r);

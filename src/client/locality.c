@@ -175,24 +175,24 @@ uint32_t client_local_replicas(struct client *c)
 
 static bool has_quorum(const struct client_request *r)
 {
-    return r->done.op == CLIENT_SCAN || (client_has_home(r) && !(r->flags & KV_LOCAL));
+    return r->rules.route == ROUTE_COORDINATOR || (client_has_home(r) && !(r->flags & KV_LOCAL));
 }
 
 bool client_wants_local_quorum(const struct client_request *r)
 {
     return (r->flags & (KV_LOCAL_QUORUM | KV_STRICT)) == KV_LOCAL_QUORUM && has_quorum(r) &&
-           !client_is_update(r);
+           !client_runs_paxos(r);
 }
 
 /* A ring change needs a member with a vote, and a data centre without replicas has none. */
 bool client_request_is_confined(const struct client *c, const struct client_request *r)
 {
-    return !r->via && r->done.op != CLIENT_CHANGE && (c->locality.confined || (r->flags & KV_LOCAL_QUORUM));
+    return !r->via && r->rules.route != ROUTE_VOTER && (c->locality.confined || (r->flags & KV_LOCAL_QUORUM));
 }
 
 bool client_request_crosses_link(struct client *c, const struct client_request *r)
 {
-    return client_spans_datacenters(c) && has_quorum(r) && r->round != ROUND_RING &&
+    return client_spans_datacenters(c) && has_quorum(r) && !r->needs_ring &&
            !(client_wants_local_quorum(r) && client_local_replicas(c));
 }
 
@@ -254,6 +254,6 @@ uint32_t client_request_replicas(struct client *c, const struct client_request *
 bool client_quorum_exceeds_factor(struct client *c, const struct client_request *r)
 {
     uint32_t quorum = client_is_write(r) ? r->w : r->r;
-    return quorum > 1 && c->ring_value.epoch && client_has_home(r) && has_quorum(r) && !client_is_update(r) &&
-           quorum > client_request_replicas(c, r);
+    return quorum > 1 && c->ring_value.epoch && client_has_home(r) && has_quorum(r) &&
+           !client_runs_paxos(r) && quorum > client_request_replicas(c, r);
 }

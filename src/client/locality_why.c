@@ -69,7 +69,7 @@ const char *client_locality_why(struct client *c, struct client_request *r, int 
     }
     bool unexplained =
         status == KV_E_UNAVAILABLE && r->refusal.status == status && !r->refusal.asked && !r->counted;
-    if (unexplained && client_is_update(r) && ring_value_datacenters(&c->ring_value) > 1)
+    if (unexplained && client_runs_paxos(r) && ring_value_datacenters(&c->ring_value) > 1)
         return arena_printf(&r->arena, "too few nodes can be reached, and %s; nothing was tried",
                             "conditional " STAY_GLOBAL);
     if (status != KV_E_INVALID || !client_wants_local_quorum(r))
@@ -139,7 +139,7 @@ const char *client_locality_counted(struct client *c, struct client_request *r,
     uint32_t silent = silent_datacenters(ring, m) & ~(1u << own);
     if (!silent)
         return counted;
-    const char *advice = client_is_update(r) || (r->flags & KV_STRICT) ? "Conditional " STAY_GLOBAL
+    const char *advice = client_runs_paxos(r) || (r->flags & KV_STRICT) ? "Conditional " STAY_GLOBAL
                          : ring_serves_locally(ring, own)
                              ? "A local quorum (--local-quorum) does not need the link"
                              : "Local quorums need all local replicas to be filled first";

@@ -353,7 +353,7 @@ static bool has_room_for_next(const struct client_node *p)
 {
     const struct try *next = container_of(p->queued.next, struct try, link);
     return client_node_room(p) ||
-           (client_step_is_urgent(next->request->step) && p->in_flight < CONN_REQUESTS_MAX - 8);
+           (next->request->rules.lane == LANE_URGENT && p->in_flight < CONN_REQUESTS_MAX - 8);
 }
 
 void client_node_flush(struct client *c, uint64_t now_us, struct client_node *p)

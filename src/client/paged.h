@@ -8,16 +8,6 @@
 
 #include "client/client.h"
 
-struct client_node;
-struct client_request;
-
-/* Refuses an order that would write a root or a page without KV_PAGED. */
-int client_paged_check(struct client *c, const struct client_order *o);
-
-/* A node before 0.6.0 has no feature gate for roots and pages, so it must not be sent any. One before 0.7.0 would answer a
- * request for orphans with all pages. */
-bool client_paged_must_avoid(const struct client_request *r, const struct client_node *p);
-
 /* The outcome of reading a root's pages. KV_E_STALE means that they have been collected. */
 struct assembled {
     int status;
@@ -32,8 +22,6 @@ static inline bool client_done_has_root(const struct client_done *d)
            collection_is_root(bytes_of(d->result.value, d->result.value_len));
 }
 
-struct bytes client_done_key(const struct client_done *d);
-uint32_t client_done_timeout_ms(const struct client_done *d);
 void client_done_resume(struct client *c, uint64_t now_us, struct client_done *d, struct assembled whole);
 
 /* Pauses the watch of the current event, whose value is a root, and returns its number. Returns 0 if the watch wants roots. */

@@ -1,6 +1,5 @@
 /* See patience.h. */
 #include "client/state.h"
-#include "client/txn/txn_run.h"
 #include "kv_gateway.h"
 
 void client_limit_lock_wait(struct client *c, uint32_t limit_ms)
@@ -12,24 +11,9 @@ void client_limit_lock_wait(struct client *c, uint32_t limit_ms)
  * follows a failure. */
 static bool has_waited_enough(const struct client *c, uint64_t now_us, const struct client_request *r)
 {
-    if (!c->lock_wait_ms || client_step_is_urgent(r->step) || r->waiter || r->detour)
+    if (!c->lock_wait_ms || r->rules.lane == LANE_URGENT || r->waiter || r->detour)
         return false;
-    const struct client_request *whole = r->step ? r->step->run->carrier : r;
-    return now_us >= whole->began_us + c->lock_wait_ms * UINT64_C(1000);
-}
-
-static void stop_waiting(struct client *c, uint64_t now_us, struct client_request *r)
-{
-    if (client_is_put(r)) {
-        r->flags |= KV_STRICT; /* A sloppy put would succeed as an unordered one. */
-        client_request_fail(c, now_us, r);
-        return;
-    }
-    for (uint32_t i = 0; i < CLIENT_TRIES_MAX; i++)
-        client_try_unanswered(&r->tries[i]);
-    /* A transaction would start again after KV_E_TIMEOUT. It learns of a step's doubt from `unknown`. */
-    bool in_doubt = client_is_write(r) && r->fate != FATE_UNDONE && !r->step;
-    client_request_finish(c, now_us, r, in_doubt ? KV_E_TIMEOUT : KV_E_AGAIN);
+    return now_us >= r->lock_wait_began_us + c->lock_wait_ms * UINT64_C(1000);
 }
 
 bool client_is_patient(const struct client_request *r)
@@ -46,7 +30,7 @@ bool client_waits_longer(struct client *c, uint64_t now_us, struct client_reques
     if (m->status == KV_E_TIMEOUT)
         client_request_doubt(r, FATE_UNKNOWN);
     if (has_waited_enough(c, now_us, r)) {
-        stop_waiting(c, now_us, r);
+        client_request_stop(c, now_us, r, KV_E_AGAIN);
         return true;
     }
     if (client_is_patient(r))

@@ -1,13 +1,13 @@
 /* A request from submit to done.
  *
- *     submit -> [ring] -> [stamp] -> final -> done          (rounds; most requests have only the last)
+ *     submit -> [ring] -> the rounds of its kind -> done          (most requests have one round)
  *
  * In each round it is tried at one node after another, and at several at once when the first is slow, until
  * one gives a good answer. When no node is left to be tried it waits (for an answer still owed, for the end of
  * a pause, or stranded until some node is welcome), or is over.
  *
- * What is known of a write's fate decides what its owner is told: `unavailable` only while no try of its
- * final round can have been applied; once one was sent and neither answered nor refused, it is `timeout`, the
+ * What is known of a write's fate decides what its owner is told: `unavailable` only while no try
+ * can have been applied; once one was sent and neither answered nor refused, it is `timeout`, the
  * unknown outcome. */
 #include "base/assert.h"
 #include "base/backoff.h"
@@ -18,6 +18,9 @@
 #define RETRY_US     UINT64_C(10000)
 #define RETRY_MAX_US UINT64_C(200000)
 #define SEEK_US      UINT64_C(1000) /* A nearby node reports a new address within this time. */
+
+/* After this many failed connections in a row, the process to which a write is pinned is presumed dead. */
+#define PIN_FAILURES_MAX 4u
 
 /* ---- states ---- */
 
@@ -68,7 +71,7 @@ void client_request_allow_for(struct client *c, struct client_request *r, const 
     r->deadline_us += distance_us - r->distance_us;
     r->distance_us = distance_us;
     /* At this distance, a few transactions in a lock's queue take longer than any fixed allowance. */
-    r->flags |= r->step ? 0u : KV_PATIENT;
+    r->flags |= r->rules.lane == LANE_WINDOW ? KV_PATIENT : 0u;
     client_request_set_timer(c, r);
 }
 
@@ -85,7 +88,7 @@ bool client_request_tried(const struct client_request *r)
     return live_tries(r) > (r->coordination.asked.waiting != 0);
 }
 
-static void end_tries(struct client_request *r)
+void client_request_end_tries(struct client_request *r)
 {
     for (uint32_t i = 0; i < CLIENT_TRIES_MAX; i++)
         if (r->tries[i].state != TRY_NONE)
@@ -136,7 +139,7 @@ static void settle(struct client *c, uint64_t now_us, struct client_request *r)
         r->hedge_us = may_leave_later && !r->via ? now_us + CLIENT_HEDGE_MAX_US : UINT64_MAX;
         wait_on(c, r);
     } else if (r->sends >= CLIENT_SENDS_MAX || is_unavailable(c, r) || r->invalid > 0 ||
-               client_causal_orphaned(r)) {
+               (client_is_pinned(r) && r->pin.node->failures >= PIN_FAILURES_MAX)) {
         client_request_fail(c, now_us, r);
     } else if (!hopeful(c, r)) {
         if (client_address_await(c, now_us, r))
@@ -205,6 +208,13 @@ void client_request_retry(struct client *c, uint64_t now_us, struct client_reque
     wait_on(c, r);
 }
 
+void client_request_wait_out(struct client *c, struct client_request *r)
+{
+    r->hedge_us = UINT64_MAX;
+    r->retry_us = r->deadline_us;
+    wait_on(c, r);
+}
+
 void client_requests_wake(struct client *c, uint64_t now_us)
 {
     struct list woken;
@@ -235,7 +245,7 @@ void client_requests_ring_arrived(struct client *c, uint64_t now_us)
 {
     for (uint32_t i = 0; i < c->slot_count; i++) {
         struct client_request *r = c->slots[i].request;
-        if (r && r->state == REQUEST_ASKED && r->round == ROUND_RING && client_request_is_confined(c, r))
+        if (r && r->state == REQUEST_ASKED && r->needs_ring && client_request_is_confined(c, r))
             client_request_next_round(c, now_us, r);
     }
 }
@@ -243,8 +253,8 @@ void client_requests_ring_arrived(struct client *c, uint64_t now_us)
 /* The round is over, and well. */
 void client_request_next_round(struct client *c, uint64_t now_us, struct client_request *r)
 {
-    bool had_ring = r->round == ROUND_RING;
-    end_tries(r);
+    bool had_ring = r->needs_ring;
+    client_request_end_tries(r);
     client_homes_end(r);
     r->coordination = (struct coordination){0};
     r->tried_count = 0;
@@ -259,17 +269,15 @@ void client_request_next_round(struct client *c, uint64_t now_us, struct client_
         r->trace_count = r->sent = 0;
     if (had_ring && !is_routable(c, now_us, r))
         return;
-    if (had_ring && (r->done.op == CLIENT_RING || r->done.op == CLIENT_WHERE)) {
-        int rc = r->done.op == CLIENT_RING ? client_result_ring(c, r) : client_result_where(c, r);
-        client_request_finish(c, now_us, r, rc);
+    if (r->kind->question == MSG_RING_GET) {
+        client_request_finish(c, now_us, r, KV_OK);
         return;
     }
     if (had_ring && r->via && !(r->via_node = client_node_named(c, r->via_name))) {
         client_request_finish(c, now_us, r, KV_E_INVALID);
         return;
     }
-    bool strict_write = client_is_put(r) && (r->flags & KV_STRICT);
-    r->round = had_ring && strict_write ? ROUND_STAMP : ROUND_FINAL;
+    r->needs_ring = false;
     client_request_begin(c, now_us, r);
 }
 
@@ -313,13 +321,13 @@ static void hedge(struct client *c, uint64_t now_us, struct client_request *r)
     KV_ASSERT(slowest || asked->waiting);
     if (client_transfer_defers_hedge(c, now_us, r))
         return;
-    if (slowest && client_may_contend(r) && keeps_coordinator(c, now_us, r, slowest))
+    if (slowest && r->rules.route == ROUTE_PROPOSER && keeps_coordinator(c, now_us, r, slowest))
         return;
     struct client_node *p = slowest ? slowest->node : asked->homes[0];
     bool silent = slowest ? is_silent(slowest) : client_homes_silent(c, now_us, asked, asked->sent_us);
-    bool only_there = client_is_causal_write(r)
-                          ? r->round == ROUND_FINAL
-                          : client_is_update(r) && !(silent && p->release >= RELEASE_0_3);
+    bool only_there = r->rules.repeat == REPEAT_PINNED
+                          ? !r->needs_ring
+                          : client_runs_paxos(r) && !(silent && p->release >= RELEASE_0_3);
     if (only_there && slowest && slowest->state == TRY_SENT) {
         if (silent)
             client_node_silent(c, now_us, p); /* others need not wait for it */
@@ -339,7 +347,7 @@ static void hedge(struct client *c, uint64_t now_us, struct client_request *r)
         c->hedge_tokens -= CLIENT_HEDGE_EARN;
     if (!slowest)
         client_homes_avoid(r);
-    if (client_is_update(r) && slowest) {
+    if (client_runs_paxos(r) && slowest) {
         client_try_unanswered(slowest); /* what it may yet say of a change that was not made is no answer */
         client_try_end(slowest);
     }
@@ -348,11 +356,10 @@ static void hedge(struct client *c, uint64_t now_us, struct client_request *r)
 
 void client_request_tick(struct client *c, uint64_t now_us, struct client_request *r)
 {
-    if (now_us >= r->deadline_us) {
-        if (!client_window_may_come(c, now_us, r))
-            client_request_fail(c, now_us, r);
-    } else if (now_us >= r->retry_us && r->queue.awaited) {
-        put_queue_release(c, now_us, r);
+    if (r->state == REQUEST_WAITING && now_us >= min_u64(r->deadline_us, r->retry_us)) {
+        (r->kind->overdue ? r->kind->overdue : client_window_overdue)(c, now_us, r);
+    } else if (now_us >= r->deadline_us) {
+        client_request_fail(c, now_us, r);
     } else if (now_us >= r->retry_us) {
         r->retry_us = UINT64_MAX;
         if (live_tries(r) == 0 && !client_route(c, now_us, r))
@@ -416,29 +423,33 @@ static int last_word(const struct client *c, const struct client_request *r)
 /* The best that is known of a request that did not succeed. A write that may have been applied, wholly or at
  * some replicas, must not be said to have done nothing; one whose stamp was asked for in vain has done
  * nothing. */
-static int verdict(const struct client *c, const struct client_request *r)
+void client_request_give_up(struct client *c, uint64_t now_us, struct client_request *r, int status)
 {
-    int status = last_word(c, r);
-    if (!client_is_write(r))
-        return status;
-    if (r->fate != FATE_UNDONE)
-        return KV_E_TIMEOUT;
-    return status == KV_E_TIMEOUT ? KV_E_UNAVAILABLE : status;
+    if (client_is_write(r))
+        status = r->fate != FATE_UNDONE ? KV_E_TIMEOUT : status == KV_E_TIMEOUT ? KV_E_UNAVAILABLE : status;
+    client_request_finish(c, now_us, r, status);
 }
 
-void client_request_fail(struct client *c, uint64_t now_us, struct client_request *r)
+static void expect_no_answer(struct client_request *r)
 {
     for (uint32_t i = 0; i < CLIENT_TRIES_MAX; i++)
         client_try_unanswered(&r->tries[i]);
     client_homes_unanswered(r);
-    if (r->detour) {
+}
+
+void client_request_stop(struct client *c, uint64_t now_us, struct client_request *r, int status)
+{
+    expect_no_answer(r);
+    (r->kind->give_up ? r->kind->give_up : client_request_give_up)(c, now_us, r, status);
+}
+
+void client_request_fail(struct client *c, uint64_t now_us, struct client_request *r)
+{
+    expect_no_answer(r);
+    if (r->detour)
         detour_give_up(c, now_us, r);
-    } else if (r->put_stage == PUT_PROPOSING ? r->fate == FATE_UNKNOWN : r->put_stage != PUT_STORING) {
-        end_tries(r);
-        client_put_give_up(c, now_us, r);
-    } else {
-        client_request_finish(c, now_us, r, verdict(c, r));
-    }
+    else
+        (r->kind->give_up ? r->kind->give_up : client_request_give_up)(c, now_us, r, last_word(c, r));
 }
 
 /* Tries that lost to a hedge took at least this long; without them a slow node would look as fast as its
@@ -456,7 +467,7 @@ void client_request_finish(struct client *c, uint64_t now_us, struct client_requ
 {
     if (!client_request_crosses_link(c, r))
         measure_losers(r, now_us);
-    end_tries(r);
+    client_request_end_tries(r);
     client_homes_end(r);
     list_remove(&r->link);
     heap_remove(&c->request_timers, &r->timer);
@@ -468,15 +479,10 @@ void client_request_finish(struct client *c, uint64_t now_us, struct client_requ
         c->hedge_tokens++;
     if (c->slots[r->slot].request == r)
         client_slot_free(c, r->slot);
-    if (r->own) {
-        c->own_count--;
-        if (status != KV_OK)
-            client_settle_fail(c, now_us);
+    client_result_end(c, now_us, r, status);
+    if (r->recipient)
+        list_push_back(r->waiter ? &c->sessions.answered : r->recipient, &r->link);
+    else
         client_request_recycle(c, r);
-    } else {
-        client_result_end(c, r, status, now_us);
-        put_queue_ended(c, now_us, r);
-        list_push_back(r->waiter ? &c->sessions.answered : r->step ? &c->txns.answered : &c->done, &r->link);
-    }
     client_window_fill(c, now_us);
 }

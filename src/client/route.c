@@ -66,7 +66,7 @@ static bool in_scope(const struct client *c, enum scope scope, const struct clie
 /* A request that waits for the ring of a retired data centre asks any node, to learn whether the name is back. */
 static bool stays_local(const struct client *c, const struct client_request *r)
 {
-    return client_request_is_confined(c, r) && (r->round != ROUND_RING || client_spans_datacenters(c));
+    return client_request_is_confined(c, r) && (!r->needs_ring || client_spans_datacenters(c));
 }
 
 bool client_route_excludes(const struct client *c, const struct client_request *r,
@@ -196,20 +196,9 @@ bool client_needs_hub(const struct client *c, const struct client_request *r)
 {
     if (!c->hub || r->via_node)
         return false;
-    switch (r->done.op) {
-    case CLIENT_ACTIVITY:
-    case CLIENT_STATS:
-    case CLIENT_FAULT:
-    case CLIENT_REPAIR: return r->round == ROUND_RING;
-    case CLIENT_GET:
-    case CLIENT_PUT:
-    case CLIENT_DEL:
-    case CLIENT_CAUSAL:
-    case CLIENT_UPDATE:
-    case CLIENT_SCAN:
-        return c->topology == TOPOLOGY_CENTRAL || r->round == ROUND_RING || c->ring_value.epoch == 0;
-    default: return true;
-    }
+    if (r->needs_ring || r->rules.route == ROUTE_CLUSTER || r->rules.route == ROUTE_VOTER)
+        return true;
+    return r->rules.route != ROUTE_NODE && (c->topology == TOPOLOGY_CENTRAL || c->ring_value.epoch == 0);
 }
 
 static bool is_sent(const struct client_request *r)
@@ -225,9 +214,9 @@ static struct client_node *best_node(struct client *c, uint64_t now_us, const st
 {
     struct choice choice;
     choose(c, r, scope, &choice);
-    struct client_node *p = client_may_contend(r) ? first_alive(&choice, now_us)
-                            : client_is_write(r)  ? NULL
-                                                  : near_home(c, now_us, &choice);
+    struct client_node *p = r->rules.route == ROUTE_PROPOSER       ? first_alive(&choice, now_us)
+                            : r->rules.route == ROUTE_NEAR_REPLICA ? near_home(c, now_us, &choice)
+                                                                   : NULL;
     if (!p)
         p = first_fit(&choice, now_us, FIT_NEW);
     for (enum fitness wanted = FIT_GOOD; !p && wanted <= FIT_NEW; wanted++)
@@ -243,10 +232,10 @@ static struct client_node *best_node(struct client *c, uint64_t now_us, const st
 
 struct client_node *client_route(struct client *c, uint64_t now_us, const struct client_request *r)
 {
-    if (client_is_causal_write(r) && r->round == ROUND_FINAL && is_sent(r))
+    if (r->rules.repeat == REPEAT_PINNED && !r->needs_ring && is_sent(r))
         return NULL;
-    if (client_causal_bound(r)) {
-        struct client_node *p = r->causal.actor;
+    if (client_is_pinned(r)) {
+        struct client_node *p = r->pin.node;
         return client_route_tried(r, p) || fitness(p, now_us) == FIT_FAILED ? NULL : p;
     }
     if (client_needs_hub(c, r))

@@ -52,7 +52,7 @@ const char *client_full_disks(struct client *c, struct client_request *r, const 
 
 const char *client_counted(struct client *c, struct client_request *r, const struct msg_response *m)
 {
-    const char *nodes = (r->flags & KV_STRICT) || client_is_update(r) ? "replicas" : "nodes";
+    const char *nodes = (r->flags & KV_STRICT) || client_runs_paxos(r) ? "replicas" : "nodes";
     if (m->trace_count == 0 || m->needed == 0)
         return NULL;
     const char *there = name_all(c, r, m, TRACE_ASK), *away = name_all(c, r, m, TRACE_SKIP);
@@ -64,7 +64,7 @@ const char *client_counted(struct client *c, struct client_request *r, const str
                             *away ? " cannot" : "");
     /* The coordinator of a conditional write sends nothing if too few of the `asked` replicas are reachable, and then names
      * only the others. */
-    if (client_is_update(r) && !m->acked && !*there && m->trace_count <= m->asked &&
+    if (client_runs_paxos(r) && !m->acked && !*there && m->trace_count <= m->asked &&
         m->asked - m->trace_count < m->needed)
         return arena_printf(&r->arena, "%u of %u needed replicas can be reached; %s cannot",
                             m->asked - m->trace_count, m->needed, away);
@@ -91,12 +91,12 @@ static const char *unavailable(struct client_request *r)
     switch (last->status) {
     case KV_OK:
     case KV_E_TIMEOUT: /* of a write, before anything could be written */
-        return r->round == ROUND_STAMP
+        return client_round_prepares(r)
                    ? "too few replicas reported the key's version in time; nothing was written"
                    : "no answer in time; nothing was written";
     case KV_E_NOT_COORDINATOR: return kv_error_text(KV_E_UNAVAILABLE);
     case KV_E_UNAVAILABLE:
-        if (r->done.op == CLIENT_SCAN)
+        if (r->rules.route == ROUTE_COORDINATOR)
             return "too few nodes can be reached to list all keys";
         if (r->counted)
             return arena_printf(&r->arena, "%s%s", r->counted, last->asked ? undone : "; nothing was tried");

@@ -7,19 +7,19 @@
  *     lineage.c  whether that ring still describes the cluster
  *     locality.h the handle's data centre, and what is confined to it
  *     route.c    which node is asked next
- *     submit.c   requests checked and begun
- *     window.c   when each begins, if there are many
- *     request.c  its states and rounds, its timers, its end
- *     coordinator.c  coordinated here, if it is a plain case
- *     settle/    homes that have not acknowledged a put when the program has its answer, and what the nodes learn of them
- *     ordering.h, put_queue.h  how a put is ordered among all writes, and among those of the handle
- *     detour.h   a second opinion when a node has reached only a minority
- *     try.c      sent to a node that coordinates
- *     answer.c   what an answer of such a node does to it
- *     result.c   the result for the caller
- *     sentence.c ... as a sentence
- *     why.c      ... and why a call was refused
- *     follow.h   who follows, and is told of changes */
+ *     follow.h   who follows, and is told of changes
+ *
+ * The engine of requests knows no kind of request. kind.h is its boundary, and kinds/ holds the kinds.
+ *
+ *     submit.c       checks and creates a request
+ *     window.c       decides when it begins
+ *     request.c      has its states and rounds, its timers and its end
+ *     coordinator.c  asks the key's replicas, in the common case
+ *     try.c          otherwise sends it to a node that coordinates it
+ *     answer.c       hands that node's answer to the kind, or acts on its refusal
+ *     detour.h       gets a second opinion when that node has reached only a minority
+ *     result.c, why.c, sentence.c   explain the outcome
+ *     settle/        cares for the replicas that have not acknowledged a put when the program has its answer */
 #ifndef CLIENT_STATE_H
 #define CLIENT_STATE_H
 
@@ -27,18 +27,17 @@
 #include "base/heap.h"
 #include "base/list.h"
 #include "base/map.h"
+#include "base/mutant.h"
 #include "base/number.h"
 #include "base/prng.h"
-#include "client/causal.h"
 #include "client/client.h"
 #include "client/clock.h"
 #include "client/detour.h"
+#include "client/kinds/kinds.h"
 #include "client/watch/follow.h"
 #include "client/lineage.h"
 #include "client/locality.h"
-#include "client/ordering.h"
 #include "client/patience.h"
-#include "client/put_queue.h"
 #include "client/session/session.h"
 #include "client/settle/settle.h"
 #include "client/time_sync.h"
@@ -132,6 +131,8 @@ struct coordination {
         asked_hlc; /* A get judges expiry at this time, because a renewal may follow the replicas' answers. */
     struct stamp seen; /* a get: what the last one holds */
     struct row found;
+    struct stamp ballot; /* This and `guarded` are those of the latest reply to a read. */
+    bool guarded;
 };
 
 /* A put that is answered, and that some homes have not acknowledged yet (late.c). */
@@ -174,13 +175,6 @@ enum request_state {
     REQUEST_DONE,     /* its result is in client.done, or with the program */
 };
 
-/* Rounds of a request, in this order; most have only the last. */
-enum request_round {
-    ROUND_RING,  /* the ring is needed first: to know a node by its name, or to answer from it */
-    ROUND_STAMP, /* strict put: the newest stamp at a majority of homes */
-    ROUND_FINAL,
-};
-
 /* What is known of a write that is not acknowledged. It only grows. */
 enum write_fate {
     FATE_UNDONE,  /* nothing was applied */
@@ -202,21 +196,31 @@ struct client_request {
     struct heap_node timer;  /* in client.request_timers */
     uint32_t slot;
     enum request_state state;
-    bool own; /* the library's, not the program's: brings a put to homes that have missed it */
-    struct session_waiter *waiter; /* receives the finished request instead of the program; NULL: none */
-    struct txn_run *txn;           /* The transaction whose result this request carries, or NULL. */
-    struct txn_step *step;         /* The step of a transaction that this request performs, or NULL. */
+    struct list *recipient;        /* Where the finished request goes. NULL: nobody awaits it. */
+    struct session_waiter *waiter; /* receives the finished request before that; NULL: none */
     /* What is asked. */
-    enum request_round round;
-    uint32_t flags; /* enum kv_flag */
+    const struct request_kind *kind;
+    struct request_rules rules;
+    union { /* The state of the kind. The engine never reads it. */
+        struct {
+            struct get_state get;
+            struct causal_request causal; /* A read of a mergeable key has both. */
+        };
+        struct put_state put;
+        struct update_state update;
+        struct scan_state scan;
+        struct kv_fault fault;
+        struct change_state change;
+        struct txn_run *txn;    /* The transaction whose result the request carries (txn/txn_runner.c). */
+        uint64_t first_sent_us; /* Of a put that is delivered again (settle/late.c). */
+    };
+    bool needs_ring; /* The current round only fetches the ring. */
+    uint32_t flags;  /* enum kv_flag */
     uint8_t r, w;
     struct blob *key;
-    struct row row; /* put: minted at the first sending, never again */
-    uint64_t ttl_ms;
+    struct row row;    /* What a write sends. Its version is minted at the first sending. */
+    uint64_t ttl_ms;   /* The row's expiry, counted from its version. */
     uint64_t asked_ms; /* When a get or an update first asked the nodes; 0 until then. */
-    struct blob *after_key;
-    struct update update;
-    struct causal_request causal;
     struct {
         struct kv_session *session;
         uint32_t restarts;
@@ -228,7 +232,8 @@ struct client_request {
     uint32_t answer_bytes;    /* The size of answer that the default timeout allows for. */
     uint32_t droppable_bytes; /* See client_transfer_drops. */
     /* How it goes. */
-    uint64_t began_us; /* the call */
+    uint64_t began_us;           /* the call */
+    uint64_t lock_wait_began_us; /* The same, or the call of its transaction. See patience.h. */
     struct client_window *window;
     uint64_t admitted_us; /* when its time began */
     uint64_t timeout_us;  /* how much it has */
@@ -245,32 +250,23 @@ struct client_request {
     uint32_t unavailable, overloaded, again, invalid; /* answers of the kind in this round */
     uint32_t unanswered;                              /* sent in this round, and then lost */
     enum write_fate fate;
-    enum put_stage put_stage;
-    bool home_unheard; /* A quorum has stored the direct put, but some replica has not acknowledged it. */
-    struct put_queue queue;
+    struct {
+        struct client_node *node;
+        uint64_t process;
+    } pin;                 /* Where a request with REPEAT_PINNED was last sent. */
     struct detour *detour; /* In the arena, or NULL. */
     uint8_t doubted;       /* nodes that found no row, which proved nothing */
-    struct stamp deleted;  /* The newest tombstone that those nodes found. */
     struct refusal refusal;
     const char
-        *counted;     /* how many nodes the last coordinator found, and which, in the arena; NULL: unsaid */
-    const char *word; /* the sentence of the last answer to a change, in the arena; NULL: none */
+        *counted; /* how many nodes the last coordinator found, and which, in the arena; NULL: unsaid */
     /* The story, for KV_EXPLAIN. */
     struct arena arena;
     uint32_t trace_count;
     struct kv_trace *trace; /* CLIENT_TRACE_MAX of them, with KV_EXPLAIN */
     struct blob *value;     /* what done.result.value points to */
     uint32_t tried_count;   /* nodes that this pass over the candidates has used */
-    /* The remaining fields are rarely used, and are not cleared for a new request. */
+    /* This is rarely used, and is not cleared for a new request. */
     uint32_t tried[CLIENT_SENDS_MAX + REPLICAS_MAX];
-    union {
-        struct {
-            uint64_t after_token;
-            uint32_t limit;
-        } scan;
-        struct kv_fault fault;
-        struct msg_change *change; /* in the arena */
-    };
 };
 
 #define REQUEST_HOT_BYTES offsetof(struct client_request, tried)
@@ -362,38 +358,47 @@ struct client {
     struct client_effect scrap; /* takes an effect that there is no memory for: timers make up for it */
 };
 
-/* Sent a second time only to nodes that recall it, else it could be made twice. */
-static inline bool client_is_update(const struct client_request *r)
-{
-    return r->done.op == CLIENT_UPDATE || put_stage_is_round(r->put_stage);
-}
-
-static inline bool client_is_causal_write(const struct client_request *r)
-{
-    return r->done.op == CLIENT_CAUSAL;
-}
-
-/* Whether the write stores the row that this library made, rather than one that a node computes. */
-static inline bool client_is_put(const struct client_request *r)
-{
-    return r->done.op == CLIENT_PUT || r->done.op == CLIENT_DEL;
-}
-
 static inline bool client_is_write(const struct client_request *r)
 {
-    return client_is_put(r) || client_is_update(r) || client_is_causal_write(r);
+    return r->rules.effect >= EFFECT_PREPARES;
 }
 
-/* Whether a node may need Paxos rounds for the request. All such requests for a key go to one coordinator. */
-static inline bool client_may_contend(const struct client_request *r)
+static inline bool client_round_writes(const struct client_request *r)
 {
-    return client_is_update(r) || (r->done.op == CLIENT_GET && (r->flags & KV_STRICT));
+    return r->rules.effect >= EFFECT_WRITES && !r->needs_ring;
+}
+
+static inline bool client_round_prepares(const struct client_request *r)
+{
+    return r->rules.effect == EFFECT_PREPARES && !r->needs_ring;
+}
+
+static inline bool client_runs_paxos(const struct client_request *r)
+{
+    return r->rules.repeat == REPEAT_DEDUPLICATED;
+}
+
+/* Whether the write may have been applied, so that only `pin.node` may receive it. */
+static inline bool client_is_pinned(const struct client_request *r)
+{
+    MUTANT(resend_elsewhere, return false);
+    return r->rules.repeat == REPEAT_PINNED && r->fate != FATE_UNDONE;
 }
 
 /* Of one key: what a home of it does best. */
 static inline bool client_has_home(const struct client_request *r)
 {
-    return r->done.op == CLIENT_GET || client_is_write(r);
+    return r->rules.route >= ROUTE_NEAR_REPLICA;
+}
+
+static inline uint32_t client_elapsed_us(const struct client_request *r, uint64_t now_us)
+{
+    return (uint32_t)(now_us - r->began_us);
+}
+
+static inline struct kv_stamp client_public_stamp(struct stamp s)
+{
+    return (struct kv_stamp){s.hlc, s.origin};
 }
 
 /* effects.c */
@@ -480,7 +485,9 @@ bool client_homes_silent(struct client *c, uint64_t now_us, const struct asked_h
 /* A node is asked as well, but none of those that are late. */
 void client_homes_avoid(struct client_request *r);
 void client_homes_unanswered(struct client_request *r); /* and will not be: what that means for its fate */
-void client_homes_end(struct client_request *r);        /* answers change nothing any more */
+/* The replicas' answers decide nothing, so a node is asked. */
+void client_homes_give_up(struct client *c, uint64_t now_us, struct client_request *r);
+void client_homes_end(struct client_request *r); /* answers change nothing any more */
 /* Stops waiting for `p`, which has answered or was lost. Returns its position, or the empty set if it was not awaited. */
 position_set client_homes_settle(struct asked_homes *asked, const struct client_node *p);
 
@@ -505,9 +512,16 @@ void client_request_begin(struct client *c, uint64_t now_us, struct client_reque
 void client_request_go(struct client *c, uint64_t now_us, struct client_request *r);
 void client_request_retry(struct client *c, uint64_t now_us, struct client_request *r, uint64_t base_us,
                           uint32_t nth);
+/* Sends nothing more, and waits for the deadline. */
+void client_request_wait_out(struct client *c, struct client_request *r);
+void client_request_end_tries(struct client_request *r);
 void client_request_next_round(struct client *c, uint64_t now_us, struct client_request *r);
 /* No good answer will come: ends with the best that is known. */
 void client_request_fail(struct client *c, uint64_t now_us, struct client_request *r);
+/* The same for a request whose cause of failure is known. */
+void client_request_stop(struct client *c, uint64_t now_us, struct client_request *r, int status);
+/* Finishes with `status`, unless the fate of a write contradicts it. */
+void client_request_give_up(struct client *c, uint64_t now_us, struct client_request *r, int status);
 void client_request_finish(struct client *c, uint64_t now_us, struct client_request *r, int status);
 void client_request_tick(struct client *c, uint64_t now_us, struct client_request *r);
 void client_request_stood_still(struct client *c, uint64_t now_us, struct client_request *r, uint64_t for_us);
@@ -518,12 +532,21 @@ void client_requests_wake(struct client *c, uint64_t now_us); /* the stranded: a
 /* Records the sentence for client_refusal, and returns `status`. */
 int client_refuse(struct client *c, int status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* The two halves of client_submit. A request that is not launched stays the caller's. */
-int client_request_create(struct client *c, uint64_t now_us, const struct client_order *o,
-                          struct client_request **out);
+int client_check_ttl(struct client *c, const struct kv_request *q, uint64_t ttl_ms);
+int client_check_key(struct client *c, const struct client_order *o);
+int client_copy_bytes(struct bytes from, struct blob **out);
+/* A request that is not launched stays the caller's. */
+int client_request_create(struct client *c, uint64_t now_us, const struct request_kind *kind,
+                          const struct client_order *o, struct client_request **out);
 int client_request_launch(struct client *c, uint64_t now_us, struct client_request *r);
-/* The put once more, through a node; no callback follows. False: no memory, or no slot. */
-bool client_submit_again(struct client *c, uint64_t now_us, const struct late_put *late);
+/* Both in one call. */
+int client_request_start(struct client *c, uint64_t now_us, const struct request_kind *kind,
+                         const struct client_order *o);
+/* A pending write of the library's own, which ignores the handle's options and waits for no turn. The caller begins it.
+ * NULL: no memory, or no slot. */
+struct client_request *client_request_spawn(struct client *c, uint64_t now_us,
+                                            const struct request_kind *kind, struct blob *key,
+                                            const struct row *row);
 void client_slot_free(struct client *c, uint32_t slot);
 void client_request_destroy(struct client_request *r);
 void client_request_recycle(struct client *c, struct client_request *r); /* for another one */
@@ -537,6 +560,8 @@ struct try *client_try_find(struct client *c, const struct client_node *p, uint6
 void client_try_mint(struct client *c, uint64_t now_us, struct client_request *r);
 /* Returns the cluster's time. The first call for a request also stores it in the request's `asked_ms`. */
 uint64_t client_try_note_question(const struct client *c, uint64_t now_us, struct client_request *r);
+/* The time that the coordinator is given. */
+uint32_t client_time_left_us(const struct client_request *r, uint64_t now_us);
 void client_try_begin(struct client *c, uint64_t now_us, struct client_request *r, struct client_node *p);
 /* How long its answer is waited for before another one is begun. */
 uint64_t client_try_patience_us(struct client *c, const struct client_request *r,
@@ -547,9 +572,14 @@ void client_try_unanswered(struct try *t); /* and will not be: what that means f
 void client_try_lost(struct client *c, uint64_t now_us, struct try *t);
 
 /* answer.c */
-/* Ends the request, or its round, with a good response. */
-void client_answer_take(struct client *c, uint64_t now_us, struct client_request *r, const struct try *t,
-                        const struct msg_response *m);
+/* A node has refused the request, which goes on elsewhere, goes on later, or fails. */
+void client_answer_refused(struct client *c, uint64_t now_us, struct client_request *r,
+                           struct refusal refusal);
+/* The same for a coordinator's response, which also tells how the replicas have answered. */
+void client_answer_failed(struct client *c, uint64_t now_us, const struct try *t,
+                          const struct msg_response *m);
+/* Finishes the request if `status` is KV_OK. Any other status is a refusal. */
+void client_answer_conclude(struct client *c, uint64_t now_us, const struct try *t, int status);
 void client_answer(struct client *c, uint64_t now_us, struct client_node *p, const struct message *m);
 
 /* sentence.c */
@@ -560,39 +590,25 @@ const char *client_full_disks(struct client *c, struct client_request *r, const 
 const char *client_sentence(struct client *c, struct client_request *r, int status);
 enum tls_failure client_tls_failure(const struct client *c, const struct client_request *r, int status);
 
-/* why.c: when it lies with what was asked, or with the handle; NULL: it does not */
-const char *client_end_why(struct client *c, struct client_request *r, int status);
+/* why.c: sets the status of the result and explains it, and lets the kind complete it. */
+void client_result_end(struct client *c, uint64_t now_us, struct client_request *r, int status);
 
 /* result.c */
 void client_trace(struct client_request *r, uint64_t now_us, enum kv_trace_kind kind,
                   const struct client_node *p, int status);
 void client_trace_answer(struct client_request *r, uint64_t now_us, const struct client_node *p, int status,
                          struct stamp stamp);
-/* Of a request that was coordinated here; `p`: where the answer is from. */
-void client_result_coordinated(struct client *c, struct client_request *r, const struct client_node *p,
-                               int status, bool proven, uint64_t now_us);
-int client_result_value(struct client_request *r, const struct row *row);
-/* As client_result_value, but a mergeable row yields the value that a plain read shows. */
-int client_result_flattened(struct client_request *r, const struct row *row);
+void client_trace_coordinator(struct client *c, const struct try *t, const struct msg_response *m);
+void client_trace_sort(struct client_request *r);
 /* Time left until then, at least 1 ms; 0: for ever. */
 uint64_t client_ttl_left_ms(const struct client *c, uint64_t expires_hlc, uint64_t now_us);
+/* These allocate in the request's arena. Without memory, the text is empty and the array NULL. */
+const char *client_keep(struct client_request *r, const char *s);
+void *client_array(struct client_request *r, size_t count, size_t size);
 
-void client_trace_coordinator(struct client *c, struct client_request *r, const struct try *t,
-                              const struct msg_response *m);
-void client_result_response(struct client *c, struct client_request *r, const struct try *t,
-                            const struct client_node *p, const struct msg_response *m, uint64_t now_us);
-int client_result_scan(struct client *c, struct client_request *r, const struct client_node *p,
-                       const struct msg_scan_page *m, uint64_t now_us);
-int client_result_status(struct client_request *r, const struct client_node *p, const struct msg_status *m);
-int client_result_stats(struct client_request *r, const struct client_node *p, const struct msg_stats *m);
-int client_result_faults(struct client_request *r, const struct client_node *p,
-                         const struct msg_fault_reply *m);
-int client_result_change(struct client_request *r, const struct client_node *p,
-                         const struct msg_change_reply *m);
-int client_result_repair(struct client_request *r, const struct client_node *p,
-                         const struct msg_repair_reply *m);
-int client_result_ring(struct client *c, struct client_request *r);
-int client_result_where(struct client *c, struct client_request *r);
-void client_result_end(struct client *c, struct client_request *r, int status, uint64_t now_us);
+static inline const char *client_or_empty(const char *s)
+{
+    return s ? s : "";
+}
 
 #endif

@@ -8,8 +8,7 @@
 
 static bool sends_value(const struct client_request *r)
 {
-    return r->round == ROUND_FINAL && client_is_write(r) &&
-           blob_bytes(r->row.payload).len >= TRANSFER_MIN_BYTES;
+    return client_round_writes(r) && blob_bytes(r->row.payload).len >= TRANSFER_MIN_BYTES;
 }
 
 /* The more a second copy would cost, the longer a silent node is awaited. */
@@ -20,7 +19,7 @@ static uint64_t allowance_us(const struct client_request *r)
 
 static bool is_get(const struct client_request *r)
 {
-    return r && r->round == ROUND_FINAL && r->done.op == CLIENT_GET;
+    return r && !r->needs_ring && client_has_home(r) && !client_is_write(r);
 }
 
 /* A put's default timeout includes time for its value from the start. That of a get grows when the size is known. */
@@ -65,15 +64,10 @@ void client_transfer_message(struct client *c, uint64_t now_us, struct client_no
         transfer_signs_note(&p->progress, now_us, false);
 }
 
-static bool is_droppable(const struct client_request *r)
-{
-    return (r->flags & KV_DROPPABLE) &&
-           (is_get(r) || (r->done.op == CLIENT_UPDATE && r->update.what == UPDATE_READ));
-}
-
 bool client_transfer_drops(struct client *c, uint64_t now_us, struct client_request *r, const struct row *row)
 {
-    if (row->raw_size < DROPPABLE_MIN_BYTES || !row->payload || !is_droppable(r) || r->droppable_bytes)
+    if (row->raw_size < DROPPABLE_MIN_BYTES || !row->payload || !(r->flags & KV_DROPPABLE) ||
+        r->droppable_bytes)
         return false;
     if (c->droppable_bytes < DROPPABLE_MAX_BYTES) {
         r->droppable_bytes = min_u32(row->raw_size, DROPPABLE_MAX_BYTES);

@@ -1,14 +1,6 @@
 /* Explains why an accepted request has failed. submit.c explains why a call is refused. */
-#include "base/failure.h"
 #include "client/state.h"
 #include "model/paged.h"
-
-/* Whatever becomes of it, nothing has changed. */
-static bool is_question(const struct client_request *r)
-{
-    enum client_op op = r->done.op;
-    return !client_is_write(r) && op != CLIENT_CHANGE && op != CLIENT_FAULT && op != CLIENT_REPAIR;
-}
 
 /* What a node said that let this program in no further. */
 static const char *not_let_in(struct client *c, struct client_request *r)
@@ -22,17 +14,15 @@ static const char *not_let_in(struct client *c, struct client_request *r)
     return "the role or key prefix in the TLS certificate does not permit this request";
 }
 
-const char *client_end_why(struct client *c, struct client_request *r, int status)
+/* NULL if the reason lies neither with what was asked, nor with the handle. */
+static const char *why(struct client *c, struct client_request *r, int status)
 {
     uint32_t replicas = c->ring_value.replicas, members = c->ring_value.member_count;
     const struct client_node *last = r->refusal.node;
-    const char *causal = r->done.is_causal ? client_causal_why(r, status) : NULL;
-    if (causal)
-        return causal;
     const char *locality = client_locality_why(c, r, status);
     if (locality)
         return locality;
-    if (status == KV_E_INVALID && r->round == ROUND_RING && client_quorum_exceeds_factor(c, r))
+    if (status == KV_E_INVALID && r->needs_ring && client_quorum_exceeds_factor(c, r))
         return arena_printf(&r->arena, "R or W is above the replication factor, %u", replicas);
     if (status == KV_E_AGAIN)
         return arena_printf(&r->arena,
@@ -41,7 +31,7 @@ const char *client_end_why(struct client *c, struct client_request *r, int statu
     if (c->closed && status == KV_E_TIMEOUT)
         return "the handle was closed before the answer came; the outcome is unknown: the write may still be "
                "applied";
-    if (status == KV_E_TIMEOUT && is_question(r) && !r->counted)
+    if (status == KV_E_TIMEOUT && r->rules.effect == EFFECT_NONE && !r->counted)
         return "no answer in time";
     if (status == KV_E_TOO_LARGE && last && r->row.raw_size > last->value_max_bytes)
         return arena_printf(&r->arena, "the value has %u bytes; %s accepts at most %u (kvd --value-max)",
@@ -49,24 +39,12 @@ const char *client_end_why(struct client *c, struct client_request *r, int statu
     if (status == KV_E_UNSUPPORTED && (collection_is_page_key(blob_bytes(r->key)) || row_is_root(&r->row)))
         return "large collections need 0.6.0 or later on every member of the cluster; finish the upgrade "
                "first";
-    if (status == KV_E_INVALID && client_is_update(r) && r->refusal.status == KV_OK)
-        return r->update.what == UPDATE_ADD
-                   ? "the value is not an integer, or the result overflows 64 bits; nothing was changed"
-                   : "the value is stored compressed, and appending to it needs nodes of 0.3.0 or later";
     if (status == KV_E_OVERLOADED && last && !r->counted && !r->refusal.asked &&
         blob_bytes(r->row.payload).len >= TRANSFER_LARGE_BYTES)
         return arena_printf(&r->arena,
                             "%s is busy with other large writes; try again later, or with a longer timeout",
                             client_node_name(last));
-    if (status == KV_E_WRONG_TYPE && client_is_update(r))
-        return FAILURE_MERGEABLE;
-    if (status == KV_E_BUSY && client_is_update(r))
-        return "transactions kept the key locked until the timeout; nothing was changed";
-    if (status == KV_E_UNAVAILABLE && r->done.op == CLIENT_GET && r->refusal.status == KV_E_BUSY)
-        return "a transaction kept the key locked until the timeout. The nodes resolve an abandoned lock "
-               "once the "
-               "transaction's first key has a majority of its replicas; a plain read does not wait for locks";
-    if (status == KV_E_NOT_PERMITTED && r->done.op != CLIENT_FAULT)
+    if (status == KV_E_NOT_PERMITTED)
         return not_let_in(c, r);
     if (status != KV_E_INVALID || r->refusal.status != KV_E_INVALID)
         return NULL;
@@ -79,4 +57,13 @@ const char *client_end_why(struct client *c, struct client_request *r, int statu
                             "%s refused the write, whose timestamp is too far ahead of the nodes' clocks",
                             client_node_name(last));
     return NULL;
+}
+
+void client_result_end(struct client *c, uint64_t now_us, struct client_request *r, int status)
+{
+    const char *text = why(c, r, status);
+    r->done.outcome.status = status;
+    r->done.outcome.message = text ? text : client_sentence(c, r, status);
+    r->done.cause.tls = client_tls_failure(c, r, status);
+    r->kind->finish(c, now_us, r);
 }

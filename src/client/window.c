@@ -69,20 +69,19 @@ void client_window_fill(struct client *c, uint64_t now_us)
         fill(c, now_us, &c->bulk_window);
 }
 
-bool client_window_may_come(struct client *c, uint64_t now_us, struct client_request *r)
+void client_window_wait_until(struct client *c, uint64_t now_us, struct client_request *r, uint64_t until_us)
 {
-    const struct client_request *leader = put_queue_leader(c, r);
-    uint64_t until_us =
-        max_u64(r->window->progress_us, leader ? leader->window->progress_us : 0) + r->timeout_us;
-    /* A default timeout grows with the distance and for a confirmation. The puts behind such a leader share that time. */
-    if (leader && (r->distance_us != UINT64_MAX || client_is_patient(r)) && leader->deadline_us >= until_us &&
-        (leader->put_stage != PUT_STORING || leader->timeout_us > r->timeout_us))
-        until_us = leader->deadline_us + 1;
-    if (r->state != REQUEST_WAITING || until_us <= now_us)
-        return false;
+    if (until_us <= now_us) {
+        client_request_fail(c, now_us, r);
+        return;
+    }
     r->deadline_us = until_us;
     client_request_set_timer(c, r);
-    return true;
+}
+
+void client_window_overdue(struct client *c, uint64_t now_us, struct client_request *r)
+{
+    client_window_wait_until(c, now_us, r, r->window->progress_us + r->timeout_us);
 }
 
 static void adapt(struct client_window *w, uint64_t now_us, const struct client_request *r, int status)
@@ -105,9 +104,10 @@ void client_window_over(uint64_t now_us, const struct client_request *r, int sta
     if (r->state == REQUEST_WAITING || r->state == REQUEST_NEW)
         return;
     struct client_window *w = r->window;
-    if (status == KV_OK || status == KV_E_NOT_FOUND || (r->step && status == KV_E_CONDITION))
+    bool bypassed = r->rules.lane != LANE_WINDOW;
+    if (status == KV_OK || status == KV_E_NOT_FOUND || (bypassed && status == KV_E_CONDITION))
         w->progress_us = now_us;
-    if (r->step)
+    if (bypassed)
         return;
     w->begun--;
     if (w->bulk_bytes)

@@ -24,8 +24,9 @@ void client_window_wait(struct client *c, uint64_t now_us, struct client_request
 void client_window_init(struct client_window *w);
 struct client_window *client_window_of(struct client *c, bool linearizable);
 void client_window_fill(struct client *c, uint64_t now_us); /* begins as many as there is room for */
-/* Its time is up; whether it has more, since it waits for its turn and others are answered. */
-bool client_window_may_come(struct client *c, uint64_t now_us, struct client_request *r);
+/* The time of a waiting request is up. It gets more while others are answered, and fails otherwise. */
+void client_window_overdue(struct client *c, uint64_t now_us, struct client_request *r);
+void client_window_wait_until(struct client *c, uint64_t now_us, struct client_request *r, uint64_t until_us);
 void client_window_over(uint64_t now_us, const struct client_request *r, int status);
 
 #endif

@@ -253,7 +253,7 @@ startstate begin
   possible[0] := true;
 end;
 
----- Clients (client/ordering.c)
+---- Clients (client/kinds/put.c)
 
 -- Most writes begin with their first effect, because an earlier beginning could only allow more orders.
 procedure invoke(w: Write);

@@ -14,34 +14,6 @@
 #define SETTLE_PAUSE_US  UINT64_C(20000)
 #define NEW_ENTRY_BYTES  160u /* besides the key; enough for a version vector of a few actors */
 
-int session_open(struct bytes text, struct kv_session **out)
-{
-    struct kv_session *session = calloc(1, sizeof *session);
-    int rc = session ? session_token_decode(text, &session->token) : KV_E_NO_MEMORY;
-    if (rc != KV_OK) {
-        free(session);
-        return rc;
-    }
-    session->refs = 1;
-    *out = session;
-    return KV_OK;
-}
-
-void session_unref(struct kv_session *session)
-{
-    if (!session || --session->refs > 0)
-        return;
-    session_token_deinit(&session->token);
-    free(session);
-}
-
-struct kv_session *session_ref(struct kv_session *session)
-{
-    if (session)
-        session->refs++;
-    return session;
-}
-
 const char *client_session_refusal(const struct client *c, const struct client_order *o)
 {
     const struct kv_session *session = o->session;
@@ -81,7 +53,7 @@ void session_op_deliver(struct client *c, uint64_t now_us, struct session_op *op
 {
     struct client_request *r = op->request;
     r->done.result.us = (uint32_t)(now_us - r->began_us);
-    list_push_back(r->step ? &c->txns.answered : &c->done, &r->link);
+    list_push_back(r->recipient, &r->link);
     c->sessions.count--;
     c->sessions.bytes -= r->weight_bytes;
     if (op->successor)
@@ -181,7 +153,7 @@ static bool fits(const struct session_op *op, size_t bytes)
     const struct kv_session *s = op->session;
     const struct session_entry *old = session_token_unsettled(&s->token, blob_bytes(op->request->key));
     size_t freed =
-        op->reserved_bytes + (old && !client_is_causal_write(op->request) ? session_entry_bytes(old) : 0);
+        op->reserved_bytes + (old && op->request->done.op != CLIENT_CAUSAL ? session_entry_bytes(old) : 0);
     return session_token_unsettled_bytes(&s->token) + s->reserved_bytes + bytes <=
            SESSION_ENTRIES_BYTES + freed;
 }
@@ -194,7 +166,7 @@ static int add_entry(struct session_op *op)
     if (!op->entry.settled && competes && !fits(op, bytes))
         return KV_E_OVERLOADED;
     int rc = session_token_add(&op->session->token, &op->entry,
-                               client_is_causal_write(r) ? &r->causal.state : NULL);
+                               r->done.op == CLIENT_CAUSAL ? &r->causal.state : NULL);
     if (rc == KV_OK)
         release_room(op);
     return rc;

@@ -48,7 +48,7 @@ int session_ask(struct client *c, uint64_t now_us, const struct client_order *or
                 struct session_route route, struct session_waiter *waiter)
 {
     struct client_request *r;
-    int rc = c->closed ? KV_E_CLOSED : client_request_create(c, now_us, order, &r);
+    int rc = c->closed ? KV_E_CLOSED : client_request_create(c, now_us, request_kind_of(order), order, &r);
     if (rc != KV_OK)
         return rc;
     r->waiter = waiter;

@@ -49,7 +49,7 @@ int session_result_read(struct client *c, struct client_request *r, const struct
     bool searched = (found->source->flags & ~r->flags & KV_LOCAL) != 0;
     out->proven =
         status == KV_E_NOT_FOUND && (out->proven || found->by_majority || (searched && row_is_absent(row)));
-    client_result_end(c, r, status, now_us);
+    client_result_end(c, now_us, r, status);
     return KV_OK;
 }
 

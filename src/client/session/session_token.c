@@ -1,10 +1,10 @@
-/* The entries and the summary of a session token. session_text.c encodes them. */
+/* The entries and the summary of a session token, and the lifetime of its session. session_text.c encodes them. */
 #include "client/session/session_token.h"
 
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "kv_error.h"
+#include "client/session/session.h"
 #include "model/causal/causal.h"
 
 #define SUMMARY_BITS   (SESSION_SUMMARY_BYTES * 8u)
@@ -254,4 +254,34 @@ const struct session_entry *session_token_next_unsettled(struct session_token *t
         return &t->entries[t->count++];
     }
     return NULL;
+}
+
+/* The session that owns a token. */
+
+int session_open(struct bytes text, struct kv_session **out)
+{
+    struct kv_session *session = calloc(1, sizeof *session);
+    int rc = session ? session_token_decode(text, &session->token) : KV_E_NO_MEMORY;
+    if (rc != KV_OK) {
+        free(session);
+        return rc;
+    }
+    session->refs = 1;
+    *out = session;
+    return KV_OK;
+}
+
+void session_unref(struct kv_session *session)
+{
+    if (!session || --session->refs > 0)
+        return;
+    session_token_deinit(&session->token);
+    free(session);
+}
+
+struct kv_session *session_ref(struct kv_session *session)
+{
+    if (session)
+        session->refs++;
+    return session;
 }

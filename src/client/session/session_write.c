@@ -21,10 +21,10 @@ void session_write_ended(struct client *c, uint64_t now_us, struct session_op *o
 {
     struct client_request *r = op->request;
     const struct kv_result *result = &r->done.result;
-    const struct row *row = client_is_causal_write(r) ? &r->causal.state : &r->row;
+    const struct row *row = r->done.op == CLIENT_CAUSAL ? &r->causal.state : &r->row;
     bool answered =
         result->status == KV_OK || result->status == KV_E_NOT_FOUND || result->status == KV_E_CONDITION;
-    if (answered && client_is_update(r)) {
+    if (answered && r->done.op == CLIENT_UPDATE) {
         /* A majority has decided, but the result does not always name the version that it left. */
         session_token_summarize(&op->session->token, blob_bytes(r->key));
         session_token_saw_time(&op->session->token, client_clock_peek(&c->clock, now_us));
@@ -44,8 +44,8 @@ void session_write_ended(struct client *c, uint64_t now_us, struct session_op *o
 static bool reads_first(const struct client_request *r)
 {
     const struct operation *operation = &r->causal.operation;
-    if (!client_is_causal_write(r))
-        return client_is_update(r);
+    if (r->done.op != CLIENT_CAUSAL)
+        return r->done.op == CLIENT_UPDATE;
     return operation->verb == OPERATION_REMOVE ||
            (operation->verb == OPERATION_DELETE && !operation->context_len);
 }
@@ -55,14 +55,12 @@ static void use_majority(const struct client *c, struct client_request *r)
     r->flags = (r->flags & ~(uint32_t)KV_SLOPPY) | KV_STRICT;
     r->r = r->r > quorum_lasting_majority(&c->ring_value) ? r->r : 0;
     r->w = r->w > quorum_lasting_majority(&c->ring_value) ? r->w : 0;
-    if (!client_is_causal_write(r))
-        r->round = ROUND_STAMP;
 }
 
 static const char *why_majority(struct session_op *op)
 {
     const struct client_request *r = op->request;
-    if (client_is_update(r))
+    if (r->done.op == CLIENT_UPDATE)
         return NULL;
     if (reads_first(r) && session_token_knows(&op->session->token, blob_bytes(r->key)))
         return "this removal must observe what the session has seen";

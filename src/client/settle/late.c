@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mutant.h"
-#include "client/state.h"
+#include "client/kinds/keyed.h"
 
 #define LATE_US UINT64_C(300000) /* as a coordinator waits for a home before it keeps a hint */
 
@@ -96,12 +96,55 @@ uint64_t client_late_deadline_us(const struct client *c)
     return list_empty(&c->late) ? UINT64_MAX : container_of(c->late.next, struct late_put, link)->due_us;
 }
 
+static void fill(struct client *c, uint64_t now_us, struct client_request *r, struct message *m)
+{
+    (void)c;
+    keyed_fill(now_us, r, OP_PUT, &m->request);
+}
+
+static void judge(struct client *c, uint64_t now_us, const struct try *t, const struct message *m)
+{
+    if (keyed_is_answer(c, now_us, t, &m->response, false))
+        client_request_finish(c, now_us, t->request, m->response.status);
+}
+
+static void finish(struct client *c, uint64_t now_us, struct client_request *r)
+{
+    c->own_count--;
+    if (r->done.outcome.status != KV_OK)
+        client_settle_fail(c, now_us);
+}
+
+/* Returns false if there is no memory, or no slot. */
+static bool deliver_again(struct client *c, uint64_t now_us, const struct late_put *late)
+{
+    static const struct request_kind REDELIVERY = {
+        .question = MSG_REQUEST,
+        .answer = MSG_RESPONSE,
+        .rules = {.route = ROUTE_FIRST_REPLICA, .repeat = REPEAT_FREELY, .effect = EFFECT_REWRITES},
+        .objection = keyed_objection,
+        .fill = fill,
+        .judge = judge,
+        .finish = finish,
+    };
+    struct client_request *r = client_request_spawn(c, now_us, &REDELIVERY, late->key, &late->row);
+    if (!r)
+        return false;
+    r->first_sent_us = late->asked.sent_us;
+    r->flags = late->local ? (uint32_t)KV_LOCAL_QUORUM : 0;
+    r->w = 1; /* the coordinator brings it to all homes, whatever it answers */
+    r->fate = FATE_UNKNOWN;
+    c->own_count++;
+    client_request_begin(c, now_us, r);
+    return true;
+}
+
 /* A home that answers others is slow, and will come to this one. */
 static void due(struct client *c, uint64_t now_us, struct late_put *late)
 {
     bool missed = late->missed || client_homes_silent(c, now_us, &late->asked, now_us - LATE_US);
     MUTANT(late_home_forgotten, end(c, late); return);
-    if (missed && client_submit_again(c, now_us, late)) {
+    if (missed && deliver_again(c, now_us, late)) {
         end(c, late);
         return;
     }

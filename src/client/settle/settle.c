@@ -58,9 +58,9 @@ static struct oldest_puts find_oldest(const struct client *c)
         const struct late_put *late = c->slots[i].late;
         if (late)
             oldest.acknowledged_us = min_u64(oldest.acknowledged_us, late->asked.sent_us);
-        else if (r && r->own)
-            oldest.acknowledged_us = min_u64(oldest.acknowledged_us, r->coordination.asked.sent_us);
-        else if (r && client_is_put(r) && r->coordination.asked.waiting)
+        else if (r && !r->recipient)
+            oldest.acknowledged_us = min_u64(oldest.acknowledged_us, r->first_sent_us);
+        else if (r && r->rules.direct >= DIRECT_VERSION && r->coordination.asked.waiting)
             oldest.unsettled_us = min_u64(oldest.unsettled_us, r->coordination.asked.sent_us);
     }
     oldest.unsettled_us = min_u64(oldest.unsettled_us, oldest.acknowledged_us);

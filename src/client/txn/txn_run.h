@@ -27,12 +27,14 @@ struct txn_run {
     uint64_t patient_until_us; /* Until then, the timeout begins anew after each round. */
 };
 
+#define TXN_REPEAT_PAUSE_US UINT64_C(10000)
+
 static inline bool txn_never_waits(enum txn_verb verb)
 {
     return verb == TXN_STEP_TRY_READ || verb == TXN_STEP_TRY_LOCK;
 }
 
-/* Turns `r`, which is a linearizable read or a put so far, into the current step for `key`. */
-void txn_step_describe(const struct txn *t, const struct txn_key *key, struct client_request *r);
+/* Turns `r`, which is a linearizable read so far, into the current step for its key. */
+void txn_step_describe(struct txn_step *step, struct client_request *r);
 
 #endif

@@ -5,16 +5,15 @@
 
 #include "base/assert.h"
 #include "base/mutant.h"
+#include "client/kinds/keyed.h"
 #include "client/paged.h"
 #include "client/session/session_lookup.h"
-#include "client/state.h"
 #include "client/txn/txn_prelock.h"
 #include "client/txn/txn_run.h"
 #include "kv_gateway.h"
 
-#define TIMEOUT_US      UINT64_C(5000000) /* The default, which leaves time to wait for abandoned locks. */
-#define GRACE_MAX_US    UINT64_C(500000)
-#define REPEAT_PAUSE_US UINT64_C(10000)
+#define TIMEOUT_US   UINT64_C(5000000) /* The default, which leaves time to wait for abandoned locks. */
+#define GRACE_MAX_US UINT64_C(500000)
 
 /* On a slow network, the default timeout grows by the allowance of this many requests: four rounds of the transaction, and
  * as many of the transactions ahead of it. */
@@ -78,19 +77,6 @@ static uint64_t phase_deadline_us(const struct client *c, uint64_t now_us, const
 
 /* Steps. */
 
-void client_step_begin(struct client *c, uint64_t now_us, struct client_request *r)
-{
-    const struct txn *t = &r->step->run->txn;
-    r->admitted_us = now_us;
-    r->deadline_us = now_us + r->timeout_us;
-    if (t->phase >= TXN_COMMIT && t->repeats > 0) { /* The same step has just failed. */
-        client_request_move(r, REQUEST_READY);
-        client_request_retry(c, now_us, r, REPEAT_PAUSE_US, t->repeats);
-    } else {
-        client_request_begin(c, now_us, r);
-    }
-}
-
 static int send_step(struct client *c, uint64_t now_us, struct txn_step *step)
 {
     static const struct kv_update READ = {.what = KV_READ};
@@ -99,19 +85,20 @@ static int send_step(struct client *c, uint64_t now_us, struct txn_step *step)
     struct kv_request options = {.timeout_ms = session_timeout_ms(now_us, run->phase_deadline_us),
                                  .flags = now_us < run->patient_until_us ? KV_PATIENT : 0};
     struct client_order order = {
-        .op = CLIENT_UPDATE, .key = step->key->key, .update = &READ, .request = &options, .is_step = true};
+        .op = CLIENT_UPDATE, .key = step->key->key, .update = &READ, .request = &options};
     if (step->key->verb == TXN_STEP_PUBLISH) {
         order.op = CLIENT_PUT;
-        options.flags = (uint32_t)KV_SLOPPY | KV_THROUGH_NODE | KV_GLOBAL_QUORUM;
+        options.flags = (uint32_t)KV_SLOPPY | KV_GLOBAL_QUORUM;
     }
     struct client_request *r;
-    int rc = client_request_create(c, now_us, &order, &r);
+    int rc = client_request_create(c, now_us, &STEP_REQUEST, &order, &r);
     if (rc != KV_OK)
         return rc;
-    txn_step_describe(&run->txn, step->key, r);
+    txn_step_describe(step, r);
     list_each (it, &c->txns.prelocking)
         txn_prelock_notice(&container_of(it, struct txn_run, prelock_link)->txn, &run->txn, step->key);
-    r->step = step;
+    r->recipient = &c->txns.answered;
+    r->lock_wait_began_us = carrier->began_us;
     r->done.assembles = carrier->done.assembles;
     r->weight_bytes += blob_bytes(r->row.payload).len;
     r->distance_us = has_default_timeout(run) ? 0 : UINT64_MAX;
@@ -128,7 +115,7 @@ static int send_step(struct client *c, uint64_t now_us, struct txn_step *step)
 /* A value beyond the limit is freed at once, because the round would otherwise hold the values of all its keys. */
 static void limit_values(struct client_request *r)
 {
-    struct txn_step *step = r->step;
+    struct txn_step *step = r->update.step;
     struct txn_answer *a = &step->key->answer;
     size_t total = step->run->value_bytes - step->value_bytes + r->value->len;
     if (total <= KV_TXN_READ_MAX_BYTES) {
@@ -145,7 +132,7 @@ static void limit_values(struct client_request *r)
 
 static void take_answer(struct client *c, struct client_request *r)
 {
-    struct txn_step *step = r->step;
+    struct txn_step *step = r->update.step;
     struct txn_answer *a = &step->key->answer;
     const struct kv_result *result = &r->done.result;
     a->status = result->status;
@@ -300,7 +287,7 @@ static void advance(struct client *c, uint64_t now_us, struct txn_run *run)
                                     .unused_id = {++c->txns.last_id, c->origin},
                                     .may_restart = !c->closed && now_us + grace_us(run) < deadline_us(c, run),
                                     .may_repeat =
-                                        answered && now_us + REPEAT_PAUSE_US < run->phase_deadline_us};
+                                        answered && now_us + TXN_REPEAT_PAUSE_US < run->phase_deadline_us};
         bool goes_on = txn_advance(&run->txn, &moment);
         forget_answers(c, run);
         if (!goes_on) {
@@ -365,8 +352,8 @@ void client_txns_continue(struct client *c, uint64_t now_us)
             list_push_back(&c->done, link);
             continue;
         }
-        struct txn_run *run = r->step->run;
-        const struct txn_key *key = r->step->key;
+        struct txn_run *run = r->update.step->run;
+        const struct txn_key *key = r->update.step->key;
         take_answer(c, r);
         run->pending--;
         continue_round(c, now_us, run, key);
@@ -388,8 +375,20 @@ void client_txns_stood_still(struct client *c, uint64_t now_us, uint64_t for_us)
 
 /* Creation and destruction. */
 
-int client_txn_submit(struct client *c, uint64_t now_us, const struct client_order *order,
-                      struct client_request *request)
+static int check(struct client *c, const struct client_order *o)
+{
+    int rc = txn_check(o->txn, c->refusal, sizeof c->refusal);
+    for (uint32_t i = 0; rc == KV_OK && i < o->txn->write_count; i++) {
+        const struct kv_txn_write *w = &o->txn->writes[i];
+        rc = keyed_check_write(c, o, bytes_of(w->key.data, w->key.len),
+                               bytes_of(w->value, w->remove ? 0 : w->value_len));
+    }
+    return rc;
+}
+
+/* On an error, the request stays with the caller. */
+static int enqueue(struct client *c, uint64_t now_us, const struct client_order *order,
+                   struct client_request *request)
 {
     struct client_txns *txns = &c->txns;
     request->weight_bytes = txn_bytes(order->txn);
@@ -433,8 +432,9 @@ void client_txn_narrow(struct client *c, uint32_t window)
     c->txns.window = window;
 }
 
-void client_txn_free(struct txn_run *run)
+static void release(struct client_request *carrier)
 {
+    struct txn_run *run = carrier->txn;
     if (!run)
         return;
     for (uint32_t i = 0; run->steps && i < run->txn.key_count; i++) {
@@ -445,6 +445,17 @@ void client_txn_free(struct txn_run *run)
     leave_session(run);
     txn_deinit(&run->txn);
     free(run);
+}
+
+/* The request only carries the transaction's options and its result, and is never launched. */
+int client_txn_submit(struct client *c, uint64_t now_us, const struct client_order *order)
+{
+    static const struct request_kind CARRIER = {.check = check, .release = release};
+    struct client_request *r;
+    int rc = client_request_create(c, now_us, &CARRIER, order, &r);
+    if (rc == KV_OK && (rc = enqueue(c, now_us, order, r)) != KV_OK)
+        client_request_destroy(r);
+    return rc;
 }
 
 void client_txns_deinit(struct client *c)

@@ -15,8 +15,6 @@
 /* Large transactions leave one window to the small ones, which would otherwise wait for seconds behind them. */
 #define TXN_LARGE_STEPS_MAX (TXN_RUNNING_STEPS_MAX - TXN_WINDOW)
 
-struct client_request;
-struct txn_run;
 struct txn_step;
 
 struct client_txns {
@@ -33,37 +31,15 @@ struct client_txns {
 void client_txns_init(struct client_txns *txns);
 void client_txns_deinit(struct client *c);
 
-/* Takes over `request`, which is never launched and carries the result. On an error it stays with the caller. */
-int client_txn_submit(struct client *c, uint64_t now_us, const struct client_order *order,
-                      struct client_request *request);
+int client_txn_submit(struct client *c, uint64_t now_us, const struct client_order *order);
 
 /* Gives later transactions a smaller window, so that a simulation needs few keys to fill it. */
 void client_txn_narrow(struct client *c, uint32_t window);
-
-/* Frees the transaction of a request whose result is no longer needed. NULL is ignored. */
-void client_txn_free(struct txn_run *run);
 
 /* Continues the transactions whose steps have ended. On a closed handle, this ends all transactions. */
 void client_txns_continue(struct client *c, uint64_t now_us);
 void client_txns_stood_still(struct client *c, uint64_t now_us, uint64_t for_us);
 
-/* What the other parts of the client do for the request of a step. */
-void client_step_begin(struct client *c, uint64_t now_us, struct client_request *r);
-void client_step_fill(const struct txn_step *step, uint64_t now_us, struct msg_request *m);
-void client_step_answered(struct txn_step *step, const struct msg_response *m);
-
-/* Whether the step, which may be NULL, is a read that can first ask the replicas as a strict get does (client/coordinator.c). If
- * they differ or report a lock, the step's request goes to a node as usual. */
-bool client_step_may_read_directly(const struct txn_step *step);
-
-/* Takes the row for which a majority vouches as the step's answer. Returns false if a node must judge the row. */
-bool client_step_take_row(struct txn_step *step, const struct row *row, uint64_t asked_hlc);
-
-/* The oldest release that can take part in the step's transaction. */
-enum release client_step_release(const struct txn_step *step);
-
-/* Whether the step is part of a transaction that holds locks, and is answered without waiting for other locks. */
-bool client_step_is_urgent(const struct txn_step *step);
 bool client_step_needs_value(const struct txn_step *step);
 
 #endif

@@ -231,7 +231,7 @@ static int submit(struct client *c, struct doubt *d, const struct client_node *s
         order.request = &quorum;
     else if (d->step == STEP_CONFIRM)
         order.request = &global;
-    return client_submit(c, c->follow.now_us, &order);
+    return client_request_start(c, c->follow.now_us, &GET_REQUEST, &order);
 }
 
 void client_follow_ask(struct client *c, struct kv_follower *f)

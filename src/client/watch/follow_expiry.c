@@ -41,7 +41,7 @@ void client_follow_check_expiry(struct client *c, struct kv_follower *f)
         void *number = (void *)(uintptr_t)f->number;
         struct client_order order = {
             .op = CLIENT_GET, .key = known_bytes(e), .callback.result = on_checked, .arg = number};
-        if (client_submit(c, c->follow.now_us, &order) == KV_OK)
+        if (client_request_start(c, c->follow.now_us, &GET_REQUEST, &order) == KV_OK)
             f->expiry_checks++;
         else
             known_postpone(&f->known, e, hlc_add_ms(hlc, RECHECK_MAX_MS));

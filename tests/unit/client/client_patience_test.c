@@ -6,7 +6,7 @@
 #define REPORT_US (500 * MS)
 
 /* The coordinator answers every try with `status`, and invites the request to wait longer. */
-static struct outcome wait_in_queue(uint32_t limit_ms, int status)
+static struct outcome wait_in_queue(enum client_op op, uint32_t limit_ms, int status)
 {
     struct world w;
     struct outcome o = {0};
@@ -14,13 +14,17 @@ static struct outcome wait_in_queue(uint32_t limit_ms, int status)
     w.recalls = true;
     world_warm(&w);
     client_limit_lock_wait(w.client, limit_ms);
-    w.nodes[1].say = ANSWER_NOTHING;
-    world_order(&w, &(struct client_order){.op = CLIENT_UPDATE,
+    w.nodes[1].ring_changes = true; /* A strict put then goes to its proposer. */
+    uint32_t asked = world_seen(&w, MSG_REQUEST);
+    world_order(&w, &(struct client_order){.op = op,
                                            .key = bytes_str("key"),
                                            .update = &(struct kv_update){.what = KV_ADD, .number = 1},
-                                           .request = &(struct kv_request){.flags = KV_PATIENT},
+                                           .request = &(struct kv_request){.flags = KV_PATIENT | KV_STRICT},
                                            .callback.result = on_outcome,
                                            .arg = &o});
+    while (op == CLIENT_PUT && world_seen(&w, MSG_REQUEST) == asked)
+        world_run(&w, 1);
+    w.nodes[1].say = ANSWER_NOTHING;
     for (world_run(&w, REPORT_US); client_pending(w.client); world_run(&w, REPORT_US)) {
         struct message m = {.type = MSG_RESPONSE,
                             .id = w.seen[w.seen_count - 1].id,
@@ -36,20 +40,24 @@ static struct outcome wait_in_queue(uint32_t limit_ms, int status)
 
 static void without_a_limit_the_wait_lasts_a_minute(void **state)
 {
-    assert_in_range(wait_in_queue(0, KV_E_BUSY).us, CLIENT_PATIENCE_US, CLIENT_PATIENCE_US + REPORT_US);
+    assert_in_range(wait_in_queue(CLIENT_UPDATE, 0, KV_E_BUSY).us, CLIENT_PATIENCE_US,
+                    CLIENT_PATIENCE_US + REPORT_US);
 }
 
 static void the_limit_ends_the_wait_with_its_own_status(void **state)
 {
-    struct outcome o = wait_in_queue(3000, KV_E_BUSY);
-    assert_int_equal(o.status, KV_E_AGAIN);
-    assert_false(o.unknown);
-    assert_in_range(o.us, 3 * SECOND, 3 * SECOND + REPORT_US);
+    static const enum client_op OPS[] = {CLIENT_UPDATE, CLIENT_PUT};
+    for (size_t i = 0; i < sizeof OPS / sizeof *OPS; i++) {
+        struct outcome o = wait_in_queue(OPS[i], 3000, KV_E_BUSY);
+        assert_int_equal(o.status, KV_E_AGAIN);
+        assert_false(o.unknown);
+        assert_in_range(o.us, 3 * SECOND, 3 * SECOND + REPORT_US);
+    }
 }
 
 static void the_limit_does_not_hide_an_unknown_outcome(void **state)
 {
-    struct outcome o = wait_in_queue(3000, KV_E_TIMEOUT);
+    struct outcome o = wait_in_queue(CLIENT_UPDATE, 3000, KV_E_TIMEOUT);
     assert_int_equal(o.status, KV_E_TIMEOUT);
     assert_true(o.unknown);
     assert_in_range(o.us, 3 * SECOND, 3 * SECOND + REPORT_US);

@@ -129,6 +129,27 @@ static void what_the_nodes_refuse(void **state)
     world_deinit(&w);
 }
 
+static void an_unknown_node_is_named_for_every_kind(void **state)
+{
+    const struct kv_request nobody = {.via = "n9"};
+    const struct kv_update append = {.what = KV_APPEND};
+    for (enum client_op op = CLIENT_GET; op <= CLIENT_UPDATE; op++) {
+        struct world w;
+        struct outcome o = {0};
+        world_init(&w, 3, 0, NULL);
+        world_order(&w, &(struct client_order){.op = op,
+                                               .key = bytes_str("key"),
+                                               .update = &append,
+                                               .request = &nobody,
+                                               .callback.result = on_outcome,
+                                               .arg = &o});
+        world_finish(&w, &o);
+        assert_int_equal(o.status, KV_E_INVALID);
+        assert_string_equal(o.message, "no node is named n9");
+        world_deinit(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -136,6 +157,7 @@ int main(void)
         cmocka_unit_test(refused_options),
         cmocka_unit_test(cut_off_by_closing),
         cmocka_unit_test(what_the_nodes_refuse),
+        cmocka_unit_test(an_unknown_node_is_named_for_every_kind),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

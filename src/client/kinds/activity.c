@@ -1,4 +1,6 @@
-#include "client/activity.h"
+/* The request of kv_activity: a node's slow requests and hot keys. */
+#include "client/state.h"
+#include "model/activity.h"
 
 /* The copy ends with a NUL, and is never NULL unless memory has run out. */
 static const char *copy(struct arena *arena, struct bytes from)
@@ -39,8 +41,9 @@ static bool copy_hot(struct arena *arena, const struct hot_key *from, struct kv_
     return to->key != NULL;
 }
 
-int client_copy_activity(struct arena *arena, const struct activity_report *from,
-                         struct kv_activity_report *out)
+/* `from` is NULL for a node older than 0.4.0, which ignores the question and replies with its metrics. */
+static int copy_report(struct arena *arena, const struct activity_report *from,
+                       struct kv_activity_report *out)
 {
     if (!from)
         return KV_OK;
@@ -63,3 +66,25 @@ int client_copy_activity(struct arena *arena, const struct activity_report *from
     out->hot = hot;
     return KV_OK;
 }
+
+static void fill(struct client *c, uint64_t now_us, struct client_request *r, struct message *m)
+{
+    (void)c, (void)now_us, (void)r;
+    m->stats_get.activity = true;
+}
+
+static void judge(struct client *c, uint64_t now_us, const struct try *t, const struct message *m)
+{
+    struct client_request *r = t->request;
+    r->done.activity.node = client_node_name(t->node);
+    client_answer_conclude(c, now_us, t, copy_report(&r->arena, m->stats.activity, &r->done.activity));
+}
+
+static void finish(struct client *c, uint64_t now_us, struct client_request *r)
+{
+    (void)c, (void)now_us;
+    r->done.activity.node = client_or_empty(r->done.activity.node);
+}
+
+const struct request_kind ACTIVITY_REQUEST = {
+    .question = MSG_STATS_GET, .answer = MSG_STATS, .fill = fill, .judge = judge, .finish = finish};

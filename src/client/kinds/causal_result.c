@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/number.h"
-#include "client/state.h"
+#include "client/kinds/keyed.h"
 #include "model/causal/causal.h"
 #include "model/value.h"
 
@@ -122,11 +122,11 @@ static int encode_state(struct client_request *r, const struct row *row)
 int client_result_flattened(struct client_request *r, const struct row *row)
 {
     if (!row_is_mergeable(row))
-        return client_result_value(r, row);
+        return keyed_result_value(r, row);
     struct row flat = row_absent();
     int rc = causal_flatten(row_view_of(row), &flat);
     if (rc == KV_OK)
-        rc = client_result_value(r, &flat);
+        rc = keyed_result_value(r, &flat);
     row_release(&flat);
     return rc;
 }
@@ -150,12 +150,22 @@ static int take_mergeable(struct client *c, struct client_request *r, bool wants
 
 static int take_plain(struct client *c, struct client_request *r, bool wants_value, struct bytes context)
 {
-    int rc = wants_value ? client_result_value(r, &r->causal.state) : KV_OK;
+    int rc = wants_value ? keyed_result_value(r, &r->causal.state) : KV_OK;
     struct causal_state s = {
         .kind = ROW_CAUSAL,
         .reset = {.stamp = r->causal.state.stamp, .is_sibling = wants_value, .value = blob_bytes(r->value)},
     };
     return rc == KV_OK ? fill_lists(c, r, &s, context) : rc;
+}
+
+void client_causal_release(struct causal_request *causal)
+{
+    row_release(&causal->state);
+    blob_unref(causal->encoded);
+    blob_unref(causal->inflated);
+    free(causal->lists);
+    causal->encoded = causal->inflated = NULL;
+    causal->lists = NULL;
 }
 
 static void forget_result(struct client_request *r)

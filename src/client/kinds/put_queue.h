@@ -1,5 +1,5 @@
 /* The puts of one key take effect in the order in which a handle issued them. A confirmation can give a put a new version
- * (ordering.h), so only one put of a key is in flight: the leader. The others wait behind it.
+ * (put.c), so only one put of a key is in flight: the leader. The others wait behind it.
  *
  * Of consecutive waiting puts with the same options, only the last is sent. The others are its passengers: they take effect
  * just before it, where no read can see them, and share its result.
@@ -42,13 +42,10 @@ struct put_queue {
 /* Returns true if the put has to wait. It enters its window when it becomes the leader. */
 bool put_queue_holds(struct client *c, uint64_t now_us, struct client_request *r);
 
-/* The leader awaits no more puts. */
-void put_queue_release(struct client *c, uint64_t now_us, struct client_request *leader);
-
-/* The leader for which this request waits, or NULL. */
-const struct client_request *put_queue_leader(struct client *c, const struct client_request *r);
+/* The timer of a waiting put has expired. A leader stops waiting for its group, and any other put may get more time. */
+void put_queue_overdue(struct client *c, uint64_t now_us, struct client_request *r);
 
 /* The request has its result. If it is a leader, its passengers end too, and the next put takes over. */
-void put_queue_ended(struct client *c, uint64_t now_us, struct client_request *r);
+void put_queue_ended(struct client *c, uint64_t now_us, struct client_request *r, bool confirmed);
 
 #endif

@@ -1,11 +1,7 @@
-/* Validates and encodes the requests of kv_causal.h, and keeps a write with the process that may have applied it. */
-#include <stdlib.h>
-
-#include "client/state.h"
+/* The requests of kv_causal.h. A read is a get that asks for the key's state. A write goes to one node, which applies it as the
+ * key's actor. After an unknown outcome it goes only to the same process, which remembers whether it has applied the write. */
+#include "client/kinds/keyed.h"
 #include "model/causal/causal.h"
-
-/* After this many failed connections in a row, the process is presumed dead and the write is not held any longer. */
-#define ORPHAN_FAILURES 4u
 
 enum argument { ARGUMENT_NONE, ARGUMENT_VALUE, ARGUMENT_MEMBERS };
 
@@ -55,7 +51,7 @@ static bool is_missing(struct kv_bytes bytes)
     return bytes.len > 0 && !bytes.data;
 }
 
-const char *client_causal_invalid(const struct client_order *o)
+static const char *why_invalid(const struct client_order *o)
 {
     const struct kv_causal_op *op = o->causal;
     const struct action *action = action_of(op);
@@ -87,14 +83,22 @@ static uint64_t argument_bytes(const struct kv_causal_op *op)
     return sum;
 }
 
-uint64_t client_causal_bytes(const struct client_order *o)
+static int check(struct client *c, const struct client_order *o)
 {
-    return context_text(o->causal).len + argument_bytes(o->causal);
+    const char *why = why_invalid(o);
+    if (why)
+        return client_refuse(c, KV_E_INVALID, "%s", why);
+    unsigned long long bytes = context_text(o->causal).len + argument_bytes(o->causal);
+    if (bytes > VALUE_MAX_CEILING_BYTES)
+        return client_refuse(c, KV_E_TOO_LARGE, "the operation has %llu bytes; the limit is %u", bytes,
+                             VALUE_MAX_CEILING_BYTES);
+    return (int)bytes;
 }
 
 static int encode_payload(struct row *row, const struct kv_causal_op *op, struct bytes context)
 {
     enum argument argument = action_of(op)->argument;
+    row->kind = ROW_REGISTER;
     row->raw_size = (uint32_t)(context.len + argument_bytes(op));
     if (row->raw_size == 0)
         return KV_OK;
@@ -111,7 +115,7 @@ static int encode_payload(struct row *row, const struct kv_causal_op *op, struct
     return KV_OK;
 }
 
-int client_causal_fill(struct client *c, struct client_request *r, const struct client_order *o)
+static int init(struct client *c, struct client_request *r, const struct client_order *o)
 {
     const struct kv_causal_op *op = o->causal;
     const struct action *action = action_of(op);
@@ -128,62 +132,119 @@ int client_causal_fill(struct client *c, struct client_request *r, const struct 
                                              .verb = action->verb,
                                              .context_len = (uint32_t)context.len,
                                              .amount = op->action == KV_COUNTER_ADD ? op->amount : 0};
-    if (rc == KV_OK && action->writes) {
-        r->flags |= KV_THROUGH_NODE;
-        r->round = ROUND_FINAL; /* The applying node orders the write, so KV_STRICT needs no first round. */
+    struct bytes value = bytes_of(op->value.data, op->action == KV_CAUSAL_PUT ? op->value.len : 0);
+    if (rc == KV_OK)
+        rc = action->writes ? keyed_check_write(c, o, o->key, value) : get_init(c, r, o);
+    if (rc == KV_OK && action->writes)
         rc = encode_payload(&r->row, op, buf_bytes(&context));
-    }
     buf_deinit(&context);
     return rc;
 }
 
-void client_causal_release(struct causal_request *causal)
+static void release(struct client_request *r)
 {
-    row_release(&causal->state);
-    blob_unref(causal->encoded);
-    blob_unref(causal->inflated);
-    free(causal->lists);
-    causal->encoded = causal->inflated = NULL;
-    causal->lists = NULL;
+    client_causal_release(&r->causal);
 }
 
-bool client_causal_bound(const struct client_request *r)
-{
-    MUTANT(resend_elsewhere, return false);
-    return client_is_causal_write(r) && r->fate != FATE_UNDONE;
-}
+/* ---- Writes ---- */
 
-bool client_causal_orphaned(const struct client_request *r)
+/* A node that is about to leave the ring would refuse the write, or exit first and leave the outcome unknown. */
+static bool is_leaving(const struct client *c, const struct client_node *p)
 {
-    return client_causal_bound(r) && r->causal.actor->failures >= ORPHAN_FAILURES;
-}
-
-bool client_causal_must_avoid(const struct client *c, const struct client_request *r,
-                              const struct client_node *p)
-{
-    if (!client_is_causal_write(r) || r->round != ROUND_FINAL || client_causal_bound(r))
-        return false;
     const struct member *m = ring_value_find(&c->ring_value, p->member);
     if (!m) /* Ids only grow, so this node has left. It exits as soon as it learns that from the others. */
         return p->member != 0 && p->member < c->ring_value.next_id;
     return c->ring_value.phase == RING_SWITCH && ring_value_leaving(m);
 }
 
-bool client_causal_sending(struct client *c, uint64_t now_us, struct client_request *r, struct client_node *p)
+static int objection(const struct client *c, struct client_request *r, const struct client_node *p)
 {
-    if (client_causal_bound(r) && p->process != r->causal.process) {
-        client_request_fail(c, now_us, r);
-        return false;
-    }
-    if (p->release < RELEASE_0_4) { /* An older node would close the connection. */
-        r->refusal = (struct refusal){.status = KV_E_UNSUPPORTED, .node = p};
-        client_request_finish(c, now_us, r, KV_E_UNSUPPORTED);
-        return false;
-    }
-    r->causal.actor = p;
-    r->causal.process = p->process;
-    for (uint32_t i = 0; i < CLIENT_TRIES_MAX; i++)
-        if (r->tries[i].state == TRY_QUEUED && r->tries[i].node != p)
-            client_try_end(&r->tries[i]);
-    return true;
+    int status = keyed_objection(c, r, p);
+    if (status != KV_OK || r->needs_ring || client_is_pinned(r))
+        return status;
+    if (is_leaving(c, p))
+        return KV_E_WRONG_RING;
+    return p->release < RELEASE_0_4 ? KV_E_UNSUPPORTED
+                                    : KV_OK; /* An older node would close the connection. */
 }
+
+static void fill(struct client *c, uint64_t now_us, struct client_request *r, struct message *m)
+{
+    (void)c;
+    keyed_fill(now_us, r, OP_CAUSAL, &m->request);
+    m->request.flags |= client_is_pinned(r) ? REQ_AGAIN : 0;
+    m->request.operation = r->causal.operation;
+}
+
+static void judge(struct client *c, uint64_t now_us, const struct try *t, const struct message *answer)
+{
+    struct client_request *r = t->request;
+    const struct msg_response *m = &answer->response;
+    if (!keyed_is_answer(c, now_us, t, m, m->refusal != 0))
+        return;
+    r->causal.number = m->number;
+    r->causal.refusal = m->refusal;
+    r->causal.ballot = m->ballot;
+    r->causal.guarded = m->guarded;
+    /* The node remembers a refusal, so no other attempt of this write is applied either. */
+    r->fate = m->refusal ? FATE_UNDONE : FATE_UNKNOWN;
+    int status = m->status;
+    if (client_causal_result(c, r, &m->row, &status) != KV_OK) {
+        keyed_damaged(c, now_us, t, KV_E_CORRUPT, 0);
+        return;
+    }
+    keyed_result_response(c, now_us, t, m, m->row.stamp);
+    client_request_finish(c, now_us, r, status);
+}
+
+static void finish(struct client *c, uint64_t now_us, struct client_request *r)
+{
+    (client_is_write(r) ? keyed_finish : get_finish)(c, now_us, r);
+    const char *why = client_causal_why(r, r->done.result.status);
+    r->done.result.message = why ? why : r->done.result.message;
+}
+
+/* The actor orders the write, so even a strict one has a single round. */
+const struct request_kind CAUSAL_REQUEST = {
+    .question = MSG_REQUEST,
+    .answer = MSG_RESPONSE,
+    .rules = {.route = ROUTE_FIRST_REPLICA, .repeat = REPEAT_PINNED, .effect = EFFECT_WRITES},
+    .check = check,
+    .init = init,
+    .release = release,
+    .objection = objection,
+    .fill = fill,
+    .judge = judge,
+    .finish = finish,
+};
+
+/* ---- Reads ---- */
+
+static void judge_read(struct client *c, uint64_t now_us, const struct try *t, const struct message *m)
+{
+    t->request->causal.ballot = m->response.ballot;
+    t->request->causal.guarded = m->response.guarded;
+    get_judge_with(c, now_us, t, &m->response, client_causal_result);
+}
+
+static void judge_read_quorum(struct client *c, uint64_t now_us, struct client_request *r,
+                              const struct client_node *p)
+{
+    (void)p;
+    r->causal.ballot = r->coordination.ballot;
+    r->causal.guarded = r->coordination.guarded;
+    get_judge_quorum_with(c, now_us, r, client_causal_result);
+}
+
+const struct request_kind CAUSAL_GET_REQUEST = {
+    .question = MSG_REQUEST,
+    .answer = MSG_RESPONSE,
+    .rules = {.route = ROUTE_NEAR_REPLICA, .repeat = REPEAT_FREELY, .direct = DIRECT_READ_STATE},
+    .check = check,
+    .init = init,
+    .release = release,
+    .fill = get_fill,
+    .judge = judge_read,
+    .judge_quorum = judge_read_quorum,
+    .finish = finish,
+};
