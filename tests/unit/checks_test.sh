@@ -77,6 +77,7 @@ breach include/kv.h '#include "base/bytes.h"' 'include/ may not include base/'
 breach src/model/row.c '#include "kv.h"' 'model/ may not include include/'
 breach src/base/buf.c '/* TO''DO later */' 'unfinished'
 breach src/base/buf.c '/* see /ho''me/me/notes */' 'the path of one machine'
+breach src/client/try.c 'if (r->done.op == CLIENT_PUT)' 'asks for the kind of a request'
 breach src/extra/new.c '#include <stdint.h>' 'extra/ is not in the table'
 
 fresh_tree

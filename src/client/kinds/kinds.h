@@ -1,7 +1,7 @@
 /* The kinds of request, and the state of each. client/kind.h defines what a kind is.
  *
  * A new kind needs a file with its struct request_kind, a value of enum client_op with its result and callback (client.h), a
- * row in kinds.c, and a case in the shell's dispatch of callbacks (shell/uv_handle.c). Its state joins the union in
+ * row in kinds.c, and a case in the shell's dispatch of callbacks (client/shell/uv_handle.c). Its state joins the union in
  * struct client_request (client/state.h). */
 #ifndef CLIENT_KINDS_H
 #define CLIENT_KINDS_H
@@ -17,7 +17,7 @@ extern const struct request_kind CAUSAL_REQUEST;     /* causal.c: a write of a m
 extern const struct request_kind CAUSAL_GET_REQUEST; /* causal.c: its read */
 extern const struct request_kind SCAN_REQUEST;       /* scan.c */
 extern const struct request_kind ACTIVITY_REQUEST;   /* activity.c */
-extern const struct request_kind STEP_REQUEST;       /* txn/txn_step.c: a step of a transaction */
+extern const struct request_kind STEP_REQUEST;       /* client/txn/txn_step.c: a step of a transaction */
 extern const struct request_kind STATUS_REQUEST, RING_REQUEST, WHERE_REQUEST;                  /* members.c */
 extern const struct request_kind STATS_REQUEST, FAULT_REQUEST, REPAIR_REQUEST, CHANGE_REQUEST; /* admin.c */
 

@@ -36,7 +36,8 @@ static const struct {
     [PUT_PROPOSING] = {FROM(PUT_READING), {ROUTE_PROPOSER, REPEAT_DEDUPLICATED, EFFECT_WRITES}},
 };
 
-bool put_is_offered(const struct client_request *r)
+/* Whether the put's quorum can order it. */
+static bool is_offered(const struct client_request *r)
 {
     return r->w != 1 && !client_wants_local_quorum(r);
 }
@@ -56,7 +57,7 @@ static void move(struct client_request *r, enum put_stage to)
     KV_ASSERT(STAGES[to].from & FROM(r->put.stage));
     r->put.stage = to;
     r->rules = STAGES[to].rules;
-    if (r->rules.direct == DIRECT_OFFER && !put_is_offered(r))
+    if (r->rules.direct == DIRECT_OFFER && !is_offered(r))
         r->rules.direct = DIRECT_WRITE;
     KV_ASSERT(!is_stored(r) || !stamp_is_zero(r->row.stamp));
     KV_ASSERT(!is_in_round(r) || !r->detour);
@@ -90,9 +91,9 @@ static void enter(struct client *c, uint64_t now_us, struct client_request *r)
     MUTANT(no_stamp_round, first = PUT_STORING);
     move(r, first);
     /* Only behind an offer do the key's later puts wait. They could overtake any other put in the slower window. */
-    if (r->weight_bytes >= BULK_BYTES && put_is_offered(r))
+    if (r->weight_bytes >= BULK_BYTES && is_offered(r))
         r->window = &c->bulk_window;
-    if (!put_queue_holds(c, now_us, r))
+    if (!put_queue_holds(c, now_us, r, is_offered(r)))
         client_window_wait(c, now_us, r);
 }
 
@@ -112,7 +113,7 @@ static void fill(struct client *c, uint64_t now_us, struct client_request *r, st
         return;
     }
     keyed_fill(now_us, r, r->put.stage == PUT_READING ? OP_STAMP : OP_PUT, q);
-    q->flags |= put_is_offered(r) ? REQ_OFFER : 0;
+    q->flags |= is_offered(r) ? REQ_OFFER : 0;
     if (r->put.stage == PUT_READING)
         q->r = 0; /* A majority. */
 }
@@ -201,7 +202,7 @@ static void judge(struct client *c, uint64_t now_us, const struct try *t, const 
     const struct msg_response *m = &answer->response;
     enum put_stage stage = r->put.stage;
     if (!keyed_is_answer(c, now_us, t, m, stage == PUT_CONFIRMING && update_is_decided(r, m)) ||
-        (!is_in_round(r) && put_is_offered(r) && detour_begin(c, now_us, t, m)))
+        (!is_in_round(r) && is_offered(r) && detour_begin(c, now_us, t, m)))
         return;
     detour_end(r);
     if (stage == PUT_READING) {
@@ -220,7 +221,7 @@ static void judge(struct client *c, uint64_t now_us, const struct try *t, const 
     else if (is_in_round(r))
         round_decided(c, now_us, r, m);
     else
-        offer_judged(c, now_us, r, put_is_offered(r) ? m->verdict : PUT_UNJUDGED);
+        offer_judged(c, now_us, r, is_offered(r) ? m->verdict : PUT_UNJUDGED);
 }
 
 /* ---- The end ---- */

@@ -21,7 +21,4 @@ struct put_state {
     struct put_queue queue;
 };
 
-/* Whether the put's quorum can order it. */
-bool put_is_offered(const struct client_request *r);
-
 #endif

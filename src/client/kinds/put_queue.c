@@ -75,14 +75,14 @@ static void release(struct client *c, uint64_t now_us, struct client_request *le
     client_window_fill(c, now_us);
 }
 
-bool put_queue_holds(struct client *c, uint64_t now_us, struct client_request *r)
+bool put_queue_holds(struct client *c, uint64_t now_us, struct client_request *r, bool offered)
 {
     MUTANT(order_puts_overtake, return false);
     const struct put_group *group = &c->put_queues.group;
     r->put.queue.token = key_token(blob_bytes(r->key));
     struct client_request *leader = *leader_link(c, r);
     if (!leader) {
-        if (!put_is_offered(r))
+        if (!offered)
             return false;
         lead(c, r);
         if (group->token != r->put.queue.token || now_us >= group->until_us)
