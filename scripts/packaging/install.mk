@@ -35,11 +35,11 @@ endef
 
 # For languages that load it. There is no link of the name libkv.so: -lkv goes on to mean libkv.a, and a program that
 # is made with it starts wherever the library was installed, or is not. The number changes when an old program could
-# not use a new library any more.
+# not use a new library any more. It is never unloaded, because its SIGPIPE handler and its threads outlive a handle.
 LIBKV_SO := $(OUT)/libkv.so.0 $(OUT)/libkvkeys.so.0
 $(LIBKV_SO): $(OUT)/%.so.0: $(OUT)/%.a
 	$(call say,LD,$@)
-	$(Q)$(LINK) -shared -Wl,-soname,$(@F) -o $@ $(OBJ)/$*.o $(UV_LIBS) $(WIRE_LIBS) $(if $(filter libkvkeys,$*),$(TLS_LIBS)) -lm
+	$(Q)$(LINK) -shared -Wl,-z,nodelete -Wl,-soname,$(@F) -o $@ $(OBJ)/$*.o $(UV_LIBS) $(WIRE_LIBS) $(if $(filter libkvkeys,$*),$(TLS_LIBS)) -lm
 
 MACHINE_OPTIONS = sed -n '/^Options:/,/^$$/ { s/^Options:/\nOptions for several machines:/; p; }'
 MAN := $(patsubst $(OUT)/%,$(OUT)/man/%.1,$(PROGRAMS) $(OUT)/gureum)

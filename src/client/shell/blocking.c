@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/shell/host_process.h"
 #include "client/shell/uv_handle.h"
 
 struct kv_blocking {
@@ -18,6 +19,7 @@ int kv_connect(const struct kv_options *options, struct kv **out)
     struct kv_blocking *b = calloc(1, sizeof *b);
     if (!b)
         return kv_refuse(KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
+    host_process_reserve_stdio();
     if (uv_loop_init(&b->loop) != 0) {
         free(b);
         return kv_refuse(KV_E_NO_MEMORY, "cannot create an event loop: out of memory or file descriptors");

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "client/shell/host_process.h"
 #include "client/shell/uv_handle.h"
 #include "net/stream/dial.h"
 #include "wire/batch.h"
@@ -355,6 +356,7 @@ void kv_conn_dial(struct kv *kv, uint32_t node, const struct addr *addr)
         client_lost(kv->core, kv_now_us(), node, "out of memory");
         return;
     }
+    host_process_reserve_stdio();
     c->kv = kv;
     c->node = node;
     c->addr = *addr;

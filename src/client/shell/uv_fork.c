@@ -3,6 +3,7 @@
  * refused, and closing gives back what the child has without a word on any connection. */
 #include <pthread.h>
 
+#include "client/shell/host_process.h"
 #include "client/shell/uv_handle.h"
 
 static pthread_once_t once = PTHREAD_ONCE_INIT;
@@ -41,6 +42,7 @@ void kv_fall_silent(struct kv *kv)
         return;
     kv->silent = true;
     kv->outstanding = 0; /* its parent tells their owners */
+    host_process_reserve_stdio();
     (void)uv_loop_fork(kv->loop);
     for (uint32_t node = 0; node < kv->conn_cap; node++)
         kv_conn_close(kv, node);

@@ -1,13 +1,13 @@
 /* The public calls, and the turn of the loop: see uv_handle.h. */
 #include "client/shell/uv_handle.h"
 #include "client/paged.h"
+#include "client/shell/host_process.h"
 #include "client/value_limit.h"
 #include "kv_gateway.h"
 #include "kv_session.h"
 #include "kv_update.h"
 
 #include <sched.h>
-#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -383,15 +383,6 @@ static int open_core(const struct kv_options *options, struct client **out)
     return client_create(options, seed, out, reason, sizeof reason);
 }
 
-/* libuv writes without MSG_NOSIGNAL: a node that goes away would end the program. Who handles the signal
- * himself is left alone. */
-static void ignore_sigpipe(void)
-{
-    struct sigaction now;
-    if (sigaction(SIGPIPE, NULL, &now) == 0 && !(now.sa_flags & SA_SIGINFO) && now.sa_handler == SIG_DFL)
-        (void)signal(SIGPIPE, SIG_IGN);
-}
-
 int kv_open(struct uv_loop_s *loop, const struct kv_options *options, struct kv **out)
 {
     const struct kv_options defaults = {0};
@@ -411,7 +402,7 @@ int kv_open(struct uv_loop_s *loop, const struct kv_options *options, struct kv 
         free(kv);
         return rc == KV_E_INVALID ? rc : kv_refuse(rc, kv_error_text(rc));
     }
-    ignore_sigpipe();
+    host_process_survive_sigpipe();
     arena_init(&kv->arena, WIRE_ARENA_MAX_BYTES);
     list_init(&kv->dirty);
     list_init(&kv->assemblies);
