@@ -93,7 +93,7 @@ int cell_result(struct cell *cell, struct kv_update *out, bool *until, uint64_t 
                               .ttl_ms = now->same_ttl ? KV_TTL_KEEP : now->ttl_ms};
     struct buf storage = {0};
     if (rc == KV_OK)
-        rc = key_expiry_write(out, until, now->value, cell->stored_expiry, now_ms, &storage);
+        rc = key_expiry_write(out, until, cell->stored_expiry, now_ms, &storage);
     if (storage.len) {
         out->value = arena_copy(&cell->arena, buf_bytes(&storage)).data;
         rc = out->value ? KV_OK : KV_E_NO_MEMORY;

@@ -29,12 +29,12 @@ struct key_expiry key_expiry_read(struct bytes value, uint64_t row_ttl_ms, bool 
     return (struct key_expiry){row_ms, row_ttl_ms, false};
 }
 
-int key_expiry_write(struct kv_update *update, bool *until, struct bytes old_value, struct key_expiry old,
-                     uint64_t now_ms, struct buf *storage)
+int key_expiry_write(struct kv_update *update, bool *until, struct key_expiry old, uint64_t now_ms,
+                     struct buf *storage)
 {
-    if (update->what != KV_SET && update->what != KV_EXPIRE)
+    if (update->what != KV_SET)
         return KV_OK;
-    struct bytes value = update->what == KV_SET ? bytes_of(update->value, update->value_len) : old_value;
+    struct bytes value = bytes_of(update->value, update->value_len);
     struct expiry_summary fields = {.key_ms = EXPIRY_OF_ROW, .last_ms = EXPIRY_NEVER};
     (void)expiry_summarize(value, now_ms, &fields);
 
@@ -51,7 +51,6 @@ int key_expiry_write(struct kv_update *update, bool *until, struct bytes old_val
     if (buf_set(storage, value) != KV_OK)
         return KV_E_NO_MEMORY;
     expiry_set_key(storage->data, saved_ms);
-    update->what = KV_SET;
     update->value = storage->data;
     update->value_len = storage->len;
     return KV_OK;

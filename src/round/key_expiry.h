@@ -26,11 +26,11 @@ static inline uint64_t key_expiry_left_ms(uint64_t until_ms, uint64_t now_ms)
 
 struct key_expiry key_expiry_read(struct bytes value, uint64_t row_ttl_ms, bool until, uint64_t now_ms);
 
-/* Rewrites an update of `old_value`, whose TTL is meant for the key, into the update of the row. The new value may then
+/* Rewrites a KV_SET, whose TTL is meant for the key, into the update of the row. The new value may then
  * lie in `storage`, which the caller frees. `*until` becomes true if the update's TTL has become a time. Returns KV_OK or
  * KV_E_NO_MEMORY. */
-int key_expiry_write(struct kv_update *update, bool *until, struct bytes old_value, struct key_expiry old,
-                     uint64_t now_ms, struct buf *storage);
+int key_expiry_write(struct kv_update *update, bool *until, struct key_expiry old, uint64_t now_ms,
+                     struct buf *storage);
 
 /* The time at which the hash fields in a result are judged; see expiry_reading_time. */
 uint64_t key_expiry_reading_time(const struct kv_result *r, uint64_t now_ms);

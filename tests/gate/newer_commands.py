@@ -112,7 +112,7 @@ def empty_hashes():
         check(f"an empty hash is absent for {case}", *outcomes)
     for case in "PERSIST $", "EXPIRE $ 100":
         check(f"{case} does not prolong the row of an empty hash", [], ask(f"KEYS {keys[cases.index(case)]}"))
-    replies = {ask(f"HSET brief{i} a 1", f"HEXPIRE brief{i} 1000 FIELDS 1 a", f"PEXPIRE brief{i} 1") for i in range(200)}
+    replies = {ask(f"HSET ms{i} a 1", f"HEXPIRE ms{i} 1000 FIELDS 1 a", f"PEXPIRE ms{i} 1") for i in range(200)}
     check("PEXPIRE succeeds even if the hash expires before its row is corrected", {1}, replies)
 
 

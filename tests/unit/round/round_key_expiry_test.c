@@ -27,18 +27,16 @@ struct row {
     uint64_t ttl_ms;
 };
 
-/* Applies an update as a node would, and returns the TTL that clients then see. All TTLs are durations. */
+/* Applies a KV_SET as a node would, and returns the TTL that clients then see. All TTLs are durations. */
 static uint64_t apply(struct row *row, struct kv_update update)
 {
     struct buf storage = {0};
-    struct bytes old = buf_bytes(&row->value);
-    struct key_expiry expiry = key_expiry_read(old, row->ttl_ms, false, NOW_MS);
+    struct key_expiry expiry = key_expiry_read(buf_bytes(&row->value), row->ttl_ms, false, NOW_MS);
     bool until = false;
-    assert_int_equal(key_expiry_write(&update, &until, old, expiry, NOW_MS, &storage), KV_OK);
+    assert_int_equal(key_expiry_write(&update, &until, expiry, NOW_MS, &storage), KV_OK);
     if (until)
         update.ttl_ms = key_expiry_left_ms(update.ttl_ms, NOW_MS);
-    if (update.what == KV_SET)
-        assert_int_equal(buf_set(&row->value, bytes_of(update.value, update.value_len)), KV_OK);
+    assert_int_equal(buf_set(&row->value, bytes_of(update.value, update.value_len)), KV_OK);
     if (update.ttl_ms != KV_TTL_KEEP)
         row->ttl_ms = update.ttl_ms;
     buf_deinit(&storage);
@@ -54,6 +52,16 @@ static uint64_t set_field_ttl(struct row *row, uint64_t ttl_ms)
     return key_ttl_ms;
 }
 
+static uint64_t set_key_ttl(struct row *row, uint64_t ttl_ms)
+{
+    struct buf same = {0};
+    assert_int_equal(buf_set(&same, buf_bytes(&row->value)), KV_OK);
+    uint64_t key_ttl_ms =
+        apply(row, (struct kv_update){.value = same.data, .value_len = same.len, .ttl_ms = ttl_ms});
+    buf_deinit(&same);
+    return key_ttl_ms;
+}
+
 /* Tries every sequence of four changes, where each sets the key's or the field's TTL to none, 10, 20 or 30 ms. */
 static void the_row_ends_with_the_key_or_its_last_field(void **state)
 {
@@ -65,7 +73,7 @@ static void the_row_ends_with_the_key_or_its_last_field(void **state)
             uint64_t ttl_ms = UINT64_C(10) * (change & 3), seen_ms;
             if (change & 4) {
                 key_ms = ttl_ms;
-                seen_ms = apply(&row, (struct kv_update){.what = KV_EXPIRE, .ttl_ms = ttl_ms});
+                seen_ms = set_key_ttl(&row, ttl_ms);
             } else {
                 field_ms = ttl_ms;
                 seen_ms = set_field_ttl(&row, ttl_ms);
@@ -129,7 +137,7 @@ static void a_shortened_row_is_written_with_a_time(void **state)
     struct bytes none = {NULL, 0};
     bool until = false;
     struct key_expiry old = key_expiry_read(none, 0, false, NOW_MS);
-    assert_int_equal(key_expiry_write(&update, &until, none, old, NOW_MS, &storage), KV_OK);
+    assert_int_equal(key_expiry_write(&update, &until, old, NOW_MS, &storage), KV_OK);
     assert_true(until);
     assert_int_equal(update.ttl_ms, NOW_MS + FIELD_MS);
     buf_deinit(&storage);
