@@ -20,7 +20,7 @@ struct round_host {
     struct own_write *own;
     uint32_t own_count;
 
-    struct command part; /* The last member, while it runs. It comes last, because part_init clears it. */
+    struct command part; /* The last member, while it runs. */
 };
 
 static struct redis *redis_of(const struct rounds *all)
@@ -186,7 +186,8 @@ static void notify(struct step_state *step, enum round_event event)
     struct step_host *host = step->host;
     switch (event) {
     case ROUND_BEGINS:
-        memset(step->host, 0, offsetof(struct round_host, part));
+        memset(host, 0, offsetof(struct step_host, refusal_text));
+        ((struct round_host *)step->host)->own_count = 0;
         ((struct round_host *)step->host)->leader = command_of(round_member_of(round_members(step)->next));
         break;
     case ROUND_STARTS_AGAIN:

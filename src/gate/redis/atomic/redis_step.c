@@ -333,15 +333,16 @@ bool command_retry_if_empty(struct command *c, const struct kv_result *r)
 void part_init(struct command *part, const struct command *c, struct cell *cell, struct bytes *argv,
                uint32_t argc)
 {
-    *part = (struct command){.conn = c->conn,
-                             .gate = c->gate,
-                             .database = c->database,
-                             .info = argv == c->argv ? c->info : command_find(argv[0]),
-                             .argv = argv,
-                             .argc = argc,
-                             .cell = cell,
-                             .multi = c->multi,
-                             .begun_us = c->begun_us};
+    memset(part, 0, COMMAND_HOT_BYTES);
+    part->conn = c->conn;
+    part->gate = c->gate;
+    part->database = c->database;
+    part->info = argv == c->argv ? c->info : command_find(argv[0]);
+    part->argv = argv;
+    part->argc = argc;
+    part->cell = cell;
+    part->multi = c->multi;
+    part->begun_us = c->begun_us;
     arena_init(&part->arena, COMMAND_ARENA_BYTES);
 }
 

@@ -27,9 +27,9 @@ struct step_host {
     bool resp2; /* The calling script wants the reply in RESP2. */
     struct charge charge;
     struct monitor_trace trace;
-    uint64_t hits, misses; /* Of this attempt. INFO counts only the attempt that succeeds. */
-    enum refusal refusal;  /* Of the first part that failed in a way that Redis would not. */
-    char refusal_text[512];
+    uint64_t hits, misses;  /* Of this attempt. INFO counts only the attempt that succeeds. */
+    enum refusal refusal;   /* Of the first part that failed in a way that Redis would not. */
+    char refusal_text[512]; /* It comes last, because it is valid only with `refusal`. */
 };
 
 /* ---- redis_step.c ---- */

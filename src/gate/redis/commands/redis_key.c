@@ -43,8 +43,9 @@ static bool overflows(const struct command *c, int64_t number, enum ttl_unit uni
 bool command_ttl_fits(struct command *c, uint32_t i, enum ttl_unit unit)
 {
     int64_t number;
-    if (!word_integer(c->argv[i], &number) || overflows(c, number, unit) ||
-        number <= (is_duration(unit) ? TTL_MAX_MS : UNTIL_MAX_MS) / ms_per(unit))
+    if (!word_integer(c->argv[i], &number) ||
+        number <= (is_duration(unit) ? TTL_MAX_MS : UNTIL_MAX_MS) / ms_per(unit) ||
+        overflows(c, number, unit))
         return true;
     command_unsupported(c, "a TTL is limited to 4,459 years, and an expiry time to the year 10889; "
                            "omit the TTL for a key that never expires");
@@ -53,7 +54,7 @@ bool command_ttl_fits(struct command *c, uint32_t i, enum ttl_unit unit)
 
 bool command_ttl(struct command *c, uint32_t i, enum ttl_unit unit, uint64_t *ttl_ms)
 {
-    int64_t number, now = (int64_t)gate_now_ms(c->gate);
+    int64_t number;
     bool from_now = is_duration(unit), past_too = command_has(c, CMD_EXPIRES);
     if (!command_number(c, i, &number) || !command_ttl_fits(c, i, unit))
         return false;
@@ -63,7 +64,7 @@ bool command_ttl(struct command *c, uint32_t i, enum ttl_unit unit, uint64_t *tt
     }
     number *= ms_per(unit);
     c->until = !from_now;
-    *ttl_ms = number <= (from_now ? 0 : now) ? 0 : (uint64_t)number;
+    *ttl_ms = number <= (from_now ? 0 : (int64_t)gate_now_ms(c->gate)) ? 0 : (uint64_t)number;
     return true;
 }
 
