@@ -370,6 +370,7 @@ void kv_close(struct kv *kv, void (*done)(void *arg), void *arg)
     if (kv->closing)
         return;
     kv->closing = true;
+    kv_locks_close(kv);
     (void)shut_down(kv);
     uv_ref((uv_handle_t *)&kv->prepare);
     uv_idle_start(&kv->idle, on_idle);
@@ -406,6 +407,7 @@ int kv_open(struct uv_loop_s *loop, const struct kv_options *options, struct kv 
     arena_init(&kv->arena, WIRE_ARENA_MAX_BYTES);
     list_init(&kv->dirty);
     list_init(&kv->assemblies);
+    list_init(&kv->locks);
     kv->loop = loop;
     names_init(&kv->names, loop);
     kv->log = options->log;

@@ -18,6 +18,7 @@
 #include "kv_keys.h"
 #include "kv_lab.h"
 #include "kv_locality.h"
+#include "kv_lock.h"
 #include "kv_many.h"
 #include "kv_session.h"
 #include "kv_txn.h"
@@ -74,6 +75,8 @@ static const struct layout layouts[] = {
     LAYOUT(kv_fault, 20),
     LAYOUT(kv_faults, 40),
     LAYOUT(kv_locality, 16),
+    LAYOUT(kv_lock_options, 32),
+    LAYOUT(kv_lock_event, 24),
     LAYOUT(kv_key, 16),
     LAYOUT(kv_many, 72),
     LAYOUT(kv_txn_condition, 56),
