@@ -72,7 +72,7 @@ void acceptor_record_written(struct acceptor *a, const struct acceptor_step *at,
 
 struct acceptor_status acceptor_status(const struct acceptor *a)
 {
-    return (struct acceptor_status){.highest_hlc = hlc_merge(a->promises.highest_hlc, a->floors.highest_hlc),
+    return (struct acceptor_status){.highest_hlc = max_u64(a->promises.highest_hlc, a->floors.highest_hlc),
                                     .floors_refused = a->floors.retry_us != 0,
                                     .held = a->held.count,
                                     .held_bytes = a->held.bytes,

@@ -86,12 +86,11 @@ void tenures_ring_set(struct tenures *all, const struct acceptor_step *at, uint3
 
 void acceptor_taken_over(struct acceptor *a, const struct acceptor_step *at)
 {
-    const struct ring_value *ring = &at->ring->value;
-    for (uint32_t partition = 0; partition < ring->partitions; partition++) {
+    for (uint32_t partition = 0; partition < a->config.partitions; partition++) {
         struct tenure *tenure = &a->tenures.of[partition];
         if (role_in(at->ring, a->tenures.self, partition) != SUCCESSOR || tenure->epoch)
             continue;
         tenure->since_hlc = hlc_merge(tenure->since_hlc, at->hlc);
-        tenure->epoch = ring->epoch;
+        tenure->epoch = at->ring->value.epoch;
     }
 }

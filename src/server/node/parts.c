@@ -313,7 +313,8 @@ static void written(struct node *n, const struct event *in)
     }
     if (n->follow.count)
         follow_written(n, in);
-    replica_resume(n);
+    if (acceptor_status(n->acceptor).held)
+        replica_resume(n);
 }
 
 static void row_read(struct node *n, const struct event *in)

@@ -163,9 +163,8 @@ bool replica_too_old(const struct node *n, uint64_t began_hlc)
     return hlc_is_older(began_hlc, hlc_now(n), n->row_age_max_ms);
 }
 
-static int check_write(struct node *n, const struct message *m)
+static int check_write(struct node *n, const struct acceptor_step *at, const struct msg_write *w)
 {
-    const struct msg_write *w = &m->write;
     if (!key_ok(w->key) || w->hint_count > HOLDERS_MAX)
         return KV_E_INVALID;
     int rc = row_check(&w->row, VALUE_MAX_CEILING_BYTES);
@@ -175,7 +174,7 @@ static int check_write(struct node *n, const struct message *m)
         n->replica.stale++;
         return KV_E_STALE;
     }
-    return acceptor_admit(n->acceptor, ACCEPTOR_STEP(n), w);
+    return acceptor_admit(n->acceptor, at, w);
 }
 
 /* The members for which a hint has to be kept: not this node itself, which has the row. */
@@ -208,12 +207,11 @@ static void read_store(struct node *n, const struct replica_op *op, struct bytes
     e->read.with_write = op->type == MSG_WRITE;
 }
 
-static void acknowledge(struct node *n, struct replica_op *op)
+static void acknowledge(struct node *n, const struct acceptor_step *at, struct replica_op *op)
 {
     struct msg_write_ack result = op->ack;
     bool judged = op->offer != OFFER_NONE && result.status == KV_OK;
-    result.verdict =
-        judged ? (uint8_t)acceptor_verdict(n->acceptor, ACCEPTOR_STEP(n), &op->write) : PUT_UNJUDGED;
+    result.verdict = judged ? (uint8_t)acceptor_verdict(n->acceptor, at, &op->write) : PUT_UNJUDGED;
     result.status = status_now(n, op, result.status);
     n->asked.puts_ok += op->counts && result.status == KV_OK;
     outbox_send(n->out, op->from, MSG_WRITE_ACK, op->id)->write_ack = result;
@@ -221,18 +219,20 @@ static void acknowledge(struct node *n, struct replica_op *op)
 }
 
 /* One of the write's storage operations has completed. */
-static void advance(struct node *n, struct replica_op *op, enum offer_phase reached)
+static void advance(struct node *n, const struct acceptor_step *at, struct replica_op *op,
+                    enum offer_phase reached)
 {
     if (op->offer == OFFER_BEGUN)
         op->offer = reached;
     else
-        acknowledge(n, op);
+        acknowledge(n, at, op);
 }
 
 static int write(struct node *n, struct endpoint from, struct message *m, bool counts)
 {
     struct msg_write *w = &m->write;
-    int rc = check_write(n, m);
+    const struct acceptor_step *at = ACCEPTOR_STEP(n);
+    int rc = check_write(n, at, w);
     if (rc == ACCEPTOR_WAITS)
         return hold(n, from, m, counts);
     if (rc == KV_E_AGAIN && (w->flags & WRITE_HANDOFF))
@@ -250,8 +250,7 @@ static int write(struct node *n, struct endpoint from, struct message *m, bool c
     standin_note_write(n, m);
     op->counts = counts;
     uint64_t token = key_token(w->key);
-    op->write =
-        acceptor_write_begins(n->acceptor, ACCEPTOR_STEP(n), token, w, lock_sweep_has(&n->lock_sweep, token));
+    op->write = acceptor_write_begins(n->acceptor, at, token, w, lock_sweep_has(&n->lock_sweep, token));
     if (w->offer && row_is_put(&w->row) && support_allows(&n->support, FEATURES_ORDERING)) {
         op->offer = OFFER_BEGUN;
         read_store(n, op, w->key, true);
@@ -289,7 +288,8 @@ void replica_written(struct node *n, const struct event *in)
     struct replica *r = &n->replica;
     struct replica_op *op = completed(r, in->written.op);
     int status = in->written.status;
-    acceptor_write_ended(n->acceptor, ACCEPTOR_STEP(n), &op->write, status, in->written.unsure);
+    const struct acceptor_step *at = ACCEPTOR_STEP(n);
+    acceptor_write_ended(n->acceptor, at, &op->write, status, in->written.unsure);
     if (status != KV_OK || !op->deletes)
         replica_note_disk(n, status);
     if (status == KV_OK) {
@@ -302,7 +302,7 @@ void replica_written(struct node *n, const struct event *in)
     }
     op->ack.status = in->written.unsure ? KV_E_TIMEOUT : status;
     op->ack.sequence = in->written.sequence;
-    advance(n, op, OFFER_WRITTEN);
+    advance(n, at, op, OFFER_WRITTEN);
 }
 
 /* ---- READ, and a client's get --local ---- */
@@ -487,9 +487,10 @@ void replica_read(struct node *n, const struct event *in)
 {
     struct replica_op *op = completed(&n->replica, in->read.op);
     if (op->type == MSG_WRITE) {
+        const struct acceptor_step *at = ACCEPTOR_STEP(n);
         if (in->read.status == KV_OK)
-            acceptor_offer_read(n->acceptor, ACCEPTOR_STEP(n), &op->write, &in->read.row);
-        advance(n, op, OFFER_READ);
+            acceptor_offer_read(n->acceptor, at, &op->write, &in->read.row);
+        advance(n, at, op, OFFER_READ);
     } else {
         answer_read(n, op, in);
     }
