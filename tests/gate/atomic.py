@@ -220,6 +220,18 @@ def hot_key(ports):
     equals("the key keeps its expiry time", deadline, client("PEXPIRETIME h1"))
 
 
+def shared_renewals(port):
+    """EXPIRE on a hash with field TTLs ends in a round, which it shares with the changes of other clients."""
+    client = Client(port)
+    client.all("HSET h3 n 0", "HEXPIRE h3 1000 FIELDS 1 n")
+    renewed, counted = together([lambda c=Client(port): {c("EXPIRE h3 5000") for _ in range(20)} for _ in range(4)],
+                                [lambda c=Client(port): c("HINCRBY h3 n 1") for _ in range(2)])
+    equals("concurrent EXPIREs keep the TTLs of key and field apart, and lose no increment",
+           [[{1}] * 4, 5, 1, str(len(counted))],
+           [renewed, round(client("TTL h3") / 1000), round(client("HTTL h3 FIELDS 1 n")[0] / 1000),
+            client("HGET h3 n")])
+
+
 def selects(client):
     reply = client.multi("INCR s", "SELECT 1", "INCRBY s 5", "SELECT 99", "INCR s", "INFO keyspace")
     equals("an atomic transaction may contain SELECT and INFO", [1, "OK", 5, "ERR", 6, "#"], list(map(word, reply)))
@@ -313,6 +325,7 @@ def main():
     selects(client)
     absent_deletes(client, Client(ports[1]))
     hot_key(ports)
+    shared_renewals(ports[0])
     databases_and_ttls(client)
     watches(client, Client(ports[1]))
     blocking(client, Client(ports[1]), ports[0])

@@ -140,6 +140,8 @@ static void expire_cell(struct command *c, const struct expire *e)
     if (step_cell_is_empty_hash(step_cell_of(cell))) { /* Its row could otherwise stay for ever. */
         cell_bury(cell);
         command_integer(c, 0);
+    } else if (c->form == FORM_REPAIR && cell_encode(cell) != KV_OK) {
+        command_overloaded(c, "out of memory");
     } else if (c->form == FORM_REPAIR && !has_field_ttls(cell->now.value)) {
         command_integer(c, 1);
     } else if (!cell->now.there || !condition_holds(c, e)) {
@@ -159,7 +161,7 @@ static void on_expired(const struct kv_result *r, void *arg)
         command_fail(c, r);
     } else if (r->status == KV_OK && has_field_ttls(bytes_of(r->value, r->value_len))) {
         c->form = FORM_REPAIR;
-        step_take_over(c);
+        step_change(c);
     } else {
         command_integer(c, r->status == KV_OK);
     }
