@@ -11,6 +11,11 @@ enum exit_status {
     EXIT_CONDITION = 5,   /* it does not hold, and nothing was changed */
     EXIT_REFUSED = 6,
     EXIT_NO_NODE = 7,
+    /* Only `kvcli lock` uses these, which lie beside the statuses of timeout, xargs and the shell. */
+    EXIT_LOCK_BUSY = 121,
+    EXIT_LOCK_LOST = 122,
+    EXIT_COMMAND_NOT_EXECUTABLE = 126,
+    EXIT_COMMAND_NOT_FOUND = 127,
 };
 
 #endif

@@ -72,6 +72,26 @@ const struct cli_command CLI_COMMANDS[] = {
      .most = CLI_ARGS_ANY,
      .options = OPT_LITERAL | OPT_CRASH_AFTER,
      .run = cmd_txn},
+    {.name = "lock",
+     .arguments = "NAME -- COMMAND...",
+     .summary = "Run a command while holding a lock.",
+     .help = "lock waits for the lock, runs the command, renews the lease, and releases the lock when the "
+             "command's process group has ended. If the lease cannot be renewed in time, or if kvcli is "
+             "killed or "
+             "stays stopped, that group is ended before another holder can begin. The command gets a fencing "
+             "token in "
+             "$KV_LOCK_TOKEN. 'kvcli get NAME' shows the holder.\n"
+             "The exit status is that of the command, 121 if the lock is busy, or 122 if it was lost. A busy "
+             "lock "
+             "is reported only on a terminal, or with --verbose or --json.\n"
+             "  kvcli lock deploy -- ./deploy.sh v2           # one at a time\n"
+             "  kvcli lock --wait 0 --hold 60 daily -- ./job  # cron on many hosts\n"
+             "  kvcli lock --ttl 5 leader -- ./scheduler      # leader election\n"
+             "  kvcli lock demo -- sh -c 'echo $KV_LOCK_TOKEN'",
+     .least = 1,
+     .most = CLI_ARGS_ANY,
+     .options = OPT_TTL | OPT_WAIT | OPT_HOLD,
+     .run = cmd_lock},
     {.name = "counter",
      .arguments = "add KEY N | get KEY | del KEY",
      .summary = "Use a counter that merges (a CRDT).",

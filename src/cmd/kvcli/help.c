@@ -24,8 +24,9 @@ static const char CLOSING[] = "\nExamples:\n"
                               "  kvcli add visitors 1\n"
                               "  kvcli put --causal cart milk               # keeps concurrent values\n"
                               "  kvcli counter add views 1                  # works in a partition too\n"
-                              "  kvcli put lock mine --if-absent --ttl 30   # exits with 5 if it is held\n"
-                              "  kvcli del lock --if-stamp VERSION          # as put --json printed it\n"
+                              "  kvcli put seat/7 anna --if-absent          # exits with 5 if it is taken\n"
+                              "  kvcli del seat/7 --if-stamp VERSION        # as put --json printed it\n"
+                              "  kvcli lock deploy -- ./deploy.sh           # one host at a time\n"
                               "  kvcli follow service/ --json               # each change, with its value\n"
                               "  kvcli renew --prefix service/web-7/ --ttl 10\n"
                               "  kvcli --via n2 get greeting --local\n"
@@ -44,7 +45,12 @@ static const char CLOSING[] = "\nExamples:\n"
                               "  4  The request timed out. A write may or may not have taken effect.\n"
                               "  5  The condition does not hold, or health found a problem.\n"
                               "  6  The request or a zone file was refused, or another error occurred.\n"
-                              "  7  No node is reachable.\n";
+                              "  7  No node is reachable.\n"
+                              "\nkvcli lock passes on the exit status of its command, and adds these.\n"
+                              "  121  The lock is busy, so the command was not run.\n"
+                              "  122  The lock was lost, and the command was ended if it still ran.\n"
+                              "  126  The command cannot be executed.\n"
+                              "  127  The command was not found.\n";
 
 /* Moves from `column` to column `indent`, on a new line if two spaces do not fit in between. */
 static void move_to(int column, int indent)

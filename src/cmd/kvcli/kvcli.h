@@ -64,6 +64,8 @@
 #define OPT_CRASH_AFTER    OPT_BIT(50)
 #define OPT_CRDT_PREFIX    OPT_BIT(51)
 #define OPT_COLLECTION_MAX OPT_BIT(52)
+#define OPT_WAIT           OPT_BIT(53)
+#define OPT_HOLD           OPT_BIT(54)
 
 #define OPT_REQUIRE_CONSISTENT OPT_BIT(58)
 
@@ -111,9 +113,11 @@ struct cli {
     uint16_t check_port;
     const char *zone;
     const char *into;
-    int argc;       /* the command's word first */
-    char **argv;    /* cli_parse allocates the array, and cli_run_line frees it. */
-    struct buf key; /* that it is about, if it is: cli_key */
+    uint64_t wait_ms, hold_ms;
+    int words_after_dashes; /* How many words follow the line's first "--". */
+    int argc;               /* the command's word first */
+    char **argv;            /* cli_parse allocates the array, and cli_run_line frees it. */
+    struct buf key;         /* that it is about, if it is: cli_key */
 };
 
 struct cli_command {
@@ -178,6 +182,7 @@ int cmd_del(struct cli *cli);
 int cmd_add(struct cli *cli);
 int cmd_expire(struct cli *cli);
 int cmd_txn(struct cli *cli);
+int cmd_lock(struct cli *cli);
 int cmd_scan(struct cli *cli);
 int cmd_follow(struct cli *cli);
 int cmd_renew(struct cli *cli);

@@ -11,6 +11,7 @@
 #include "collection/pager/pager.h"
 #include "cmd/kvcli/line.h"
 #include "cmd/kvcli/data/mergeable.h"
+#include "kv_lock.h"
 
 enum {
     KEY_STRICT = 0x100,
@@ -38,7 +39,8 @@ const struct argp_option CLI_OPTIONS[] = {
     {"json", KEY_JSON, 0, 0, "Print one JSON object per line.", 0},
     {"verbose", 'v', 0, 0, "Report which nodes took part in a request.", 0},
 
-    {"ttl", KEY(OPT_TTL), "SECONDS", 0, "Expire the keys after this time.", 0},
+    {"ttl", KEY(OPT_TTL), "SECONDS", 0,
+     "Expire the keys after this time. For lock, this is the length of the lease, by default 10.", 0},
     {"literal", KEY(OPT_LITERAL), 0, 0, "Store VALUE itself, even if it is - or begins with @.", 0},
     {"if-absent", KEY(OPT_IF_ABSENT), 0, 0, "Write only if the key does not exist.", 0},
     {"if-stamp", KEY(OPT_IF_STAMP), "STAMP", 0,
@@ -114,6 +116,10 @@ const struct argp_option CLI_OPTIONS[] = {
     {"check", KEY(OPT_CHECK), "tcp:PORT", 0,
      "With add or set: omit the address from answers while PORT accepts no connections.", 0},
     {"hot", KEY(OPT_HOT), 0, 0, "Print the busiest keys instead of the metrics.", 0},
+    {"wait", KEY(OPT_WAIT), "SECONDS", 0,
+     "Give up if the lock is still busy after this time; 0 does not wait. By default there is no limit.", 0},
+    {"hold", KEY(OPT_HOLD), "SECONDS", 0,
+     "Keep others out for at least this time after the grant. kvcli still exits when the command ends.", 0},
     {"once", KEY(OPT_ONCE), 0, 0, "Print the dashboard once and exit.", 0},
     {"percent", KEY(OPT_PERCENT), "P", 0, "Affect P percent of the messages. The default is 100.", 0},
 
@@ -151,6 +157,7 @@ const struct argp_option CLI_OPTIONS[] = {
     {"ex", KEY(OPT_EXPIRES), "SECONDS", OPTION_HIDDEN, 0, 0},
     {"cr", KEY(OPT_CRASH_AFTER), "STEP", OPTION_HIDDEN, 0, 0},
     {"co", KEY(OPT_CONTEXT), "CONTEXT", OPTION_HIDDEN, 0, 0},
+    {"ho", KEY(OPT_HOT), 0, OPTION_HIDDEN, 0, 0},
     {"lo", KEY(OPT_LOCAL), 0, OPTION_HIDDEN, 0, 0},
     {"loc", KEY(OPT_LOCAL), 0, OPTION_HIDDEN, 0, 0},
     {"loca", KEY(OPT_LOCAL), 0, OPTION_HIDDEN, 0, 0},
@@ -170,6 +177,11 @@ static long number(struct argp_state *state, const char *flag, const char *arg, 
     if (!flag_is_number(arg, min, max))
         ((struct cli *)state->input)->line = LINE_INVALID;
     return flag_number(state, flag, arg, min, max);
+}
+
+static uint64_t lock_time_ms(struct argp_state *state, const char *flag, const char *arg)
+{
+    return (uint64_t)number(state, flag, arg, 0, KV_LOCK_TIME_MAX_MS / 1000) * 1000;
 }
 
 /* An unset shell variable gives an empty value, which would select every key or another cluster. */
@@ -259,6 +271,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY(OPT_INTERVAL): c->interval_ms = (uint32_t)number(state, "--interval", arg, 0, 3600000); break;
     case KEY(OPT_PERCENT): c->percent = (uint32_t)number(state, "--percent", arg, 0, 100); break;
     case KEY(OPT_WEIGHT): c->weight = (uint32_t)number(state, "--weight", arg, 1, 16); break;
+    case KEY(OPT_WAIT): c->wait_ms = lock_time_ms(state, "--wait", arg); break;
+    case KEY(OPT_HOLD): c->hold_ms = lock_time_ms(state, "--hold", arg); break;
     case KEY(OPT_ZONE): c->zone = arg; break;
     case KEY(OPT_INTO): c->into = nonempty(state, "--into", arg); break;
     case KEY(OPT_IF_ABSENT):
@@ -330,6 +344,9 @@ int cli_parse(struct cli *cli, int argc, char **argv)
     if (!sorted)
         return cli_fail_status(cli, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
     int count = line_sort(CLI_OPTIONS, need_of, argc, argv, sorted, &unclear);
+    for (int i = argc - 1; i > 0; i--)
+        if (strcmp(argv[i], "--") == 0)
+            cli->words_after_dashes = argc - 1 - i;
     int rc = argp_parse(&PARSER, count, sorted, cli->interactive ? ARGP_NO_EXIT : 0, NULL, cli);
     if (rc == 0)
         repeats_check_line(CLI_OPTIONS, is_meant_once, count, sorted);
