@@ -84,7 +84,7 @@ const struct cli_command CLI_COMMANDS[] = {
              "The exit status is that of the command, 121 if the lock is busy, or 122 if it was lost. A busy "
              "lock "
              "is reported only on a terminal, or with --verbose or --json.\n"
-             "  kvcli lock deploy -- ./deploy.sh v2           # one at a time\n"
+             "  kvcli lock deploy -- make install             # one at a time\n"
              "  kvcli lock --wait 0 --hold 60 daily -- ./job  # cron on many hosts\n"
              "  kvcli lock --ttl 5 leader -- ./scheduler      # leader election\n"
              "  kvcli lock demo -- sh -c 'echo $KV_LOCK_TOKEN'",
