@@ -1,6 +1,6 @@
 """The client and the secondary of dns_protocol_test.sh. Prints TAP.
 
-usage: dns_protocol.py PORT SECONDARY_PORT"""
+usage: dns_protocol.py PORT SECONDARY_PORT DEFAULT_SERVER_PORT"""
 import socket
 import struct
 import sys
@@ -8,6 +8,7 @@ import threading
 import time
 
 import dns.edns
+import dns.flags
 import dns.message
 import dns.name
 import dns.query
@@ -17,6 +18,7 @@ import dns.update
 
 SERVER = ("127.0.0.2", int(sys.argv[1]))
 SECONDARY = ("127.0.0.4", int(sys.argv[2]))
+DEFAULT_SERVER = ("127.0.0.1", int(sys.argv[3]))  # This server has no --udp-max.
 ZONE = dns.name.from_text("example.lab")
 TIMEOUT_S = 60
 IDLE_S = 10  # The server closes an idle connection after this time.
@@ -100,6 +102,25 @@ def test_updates():
            ("pbx", 60, "NAPTR", '100 10 "s" "SIP+D2U" "" _sip._udp.pbx.example.lab.'))
     equals("compressed names in an update are expanded", ['100 10 "s" "SIP+D2U" "" _sip._udp.pbx.example.lab.'],
            outline(udp(dns.message.make_query("pbx.example.lab", "NAPTR"))))
+
+
+def udp_records(name: str, payload: int, server: tuple[str, int] = SERVER) -> object:
+    query = dns.message.make_query(name, "TXT", use_edns=0 if payload else -1, payload=payload or None)
+    answer = dns.query.udp(query, server[0], TIMEOUT_S, server[1], one_rr_per_rrset=True)
+    return "truncated" if answer.flags & dns.flags.TC else len(answer.answer)
+
+
+def test_udp_size() -> None:
+    for count in 10, 20, 250, 300:  # Each record takes 73 bytes of a response.
+        change(*[(f"n{count}", 60, "TXT", f"{i:060}") for i in range(count)])
+    equals("--udp-max allows a large response", 250, udp_records("n250.example.lab", 65535))
+    equals("but none above that size", "truncated", udp_records("n300.example.lab", 65535))
+    equals("nor above the client's size", "truncated", udp_records("n250.example.lab", 8192))
+    equals("nor above 512 bytes without EDNS", "truncated", udp_records("n10.example.lab", 0))
+    deadline = time.monotonic() + TIMEOUT_S
+    while not udp_records("n20.example.lab", 8192, DEFAULT_SERVER) and time.monotonic() < deadline:
+        time.sleep(0.05)
+    equals("the default limit is 1,232 bytes", "truncated", udp_records("n20.example.lab", 8192, DEFAULT_SERVER))
 
 
 def cookie_query(cookie):
@@ -215,7 +236,7 @@ def main():
     reader = threading.Thread(target=read_slowly, args=(begin_slow_transfer(), counts))
     reader.start()
     crowd = [connect() for _ in range(12)]
-    for test in test_updates, test_cookies, test_rotation, test_ixfr, test_notify:
+    for test in test_updates, test_cookies, test_rotation, test_ixfr, test_notify, test_udp_size:
         test()
     reader.join()
     equals("a slow transfer outlasts the idle time and the connection limit", 1003, sum(counts))

@@ -23,6 +23,7 @@ enum {
     KEY_UPGRADE,
     KEY_LAB,
     KEY_RATE,
+    KEY_UDP_MAX,
     KEY_LOG,
     KEY_LOG_FORMAT
 };
@@ -61,6 +62,10 @@ static const struct argp_option OPTIONS[] = {
     {"rate", KEY_RATE, "N", 0,
      "Maximum UDP responses per second to each client network, for clients without DNS cookies; 0 means no "
      "limit (default: 200)",
+     0},
+    {"udp-max", KEY_UDP_MAX, "BYTES", 0,
+     "Maximum size of a UDP response, from 1232 to 65507 (default: 1232). Raise it for clients that do not "
+     "repeat a truncated query over TCP, such as HAProxy",
      0},
     {"connections", KEY_CONNECTIONS, "N", 0,
      "Maximum number of TCP clients; beyond it, the oldest connection is closed (default: 1000)", 0},
@@ -136,6 +141,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_UPGRADE: o->upgrade_zones = true; break;
     case KEY_LAB: o->lab_reach = flag_keep(arg); break;
     case KEY_RATE: o->rate = (uint32_t)flag_number(state, "--rate", arg, 0, 1000000); break;
+    case KEY_UDP_MAX:
+        o->udp_max_bytes = (uint16_t)flag_number(state, "--udp-max", arg, DNS_UDP_MOST, DNS_UDP_MAX);
+        break;
     case KEY_LOG: o->log_level = flag_log_level(state, arg); break;
     case KEY_LOG_FORMAT: flag_log_format(state, arg); break;
     case CONFIG_KEY: break;
@@ -184,7 +192,8 @@ static void check_notify_keys(const struct dns_options *o, const struct tsig_key
 void dns_options_parse(int argc, char **argv, struct dns_options *out, struct dns_access *access)
 {
     char why[LOG_LINE_MAX_BYTES];
-    *out = (struct dns_options){.connections_max = 1000, .rate = 200, .log_level = LOG_INFO};
+    *out = (struct dns_options){
+        .connections_max = 1000, .udp_max_bytes = DNS_UDP_MOST, .rate = 200, .log_level = LOG_INFO};
     argp_program_version = GUREUM_VERSION_TEXT("kvdns");
     argp_err_exit_status = 2;
     config_parse("kvdns", argc, argv, &PARSER, out);

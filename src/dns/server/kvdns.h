@@ -32,6 +32,7 @@ struct dns_options {
     bool secure; /* the cluster asks for keys: being on this machine proves nothing */
     bool upgrade_zones;
     uint32_t connections_max;
+    uint16_t udp_max_bytes;
     uint32_t rate; /* answers a second to a network of clients without cookies */
     enum log_level log_level;
 };

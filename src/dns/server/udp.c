@@ -30,7 +30,7 @@ struct udp {
     struct sockaddr_storage from[BATCH];
     _Alignas(struct cmsghdr) uint8_t control[BATCH][CONTROL_BYTES];
     uint8_t questions[BATCH][DATAGRAM_BYTES];
-    uint8_t answers[BATCH][DNS_UDP_MOST];
+    uint8_t answers[BATCH][DATAGRAM_BYTES];
 };
 
 static void leave(struct udp *u)
@@ -101,7 +101,7 @@ static void update(struct udp *u, const struct msghdr *header, struct bytes in, 
 }
 
 static size_t answer_ixfr(struct server *s, const struct sockaddr *from, struct bytes in,
-                          struct dns_question *q, const struct tsig *tsig, uint8_t out[DNS_UDP_MOST])
+                          struct dns_question *q, const struct tsig *tsig, uint8_t out[DNS_UDP_MAX])
 {
     struct buf message = {0};
     size_t len = 0;
@@ -119,7 +119,7 @@ static size_t answer_ixfr(struct server *s, const struct sockaddr *from, struct 
 
 /* A request that is signed or needs authorisation. */
 static size_t answer_signed(struct udp *u, const struct msghdr *header, struct bytes in,
-                            struct dns_question *q, uint8_t out[DNS_UDP_MOST])
+                            struct dns_question *q, uint8_t out[DNS_UDP_MAX])
 {
     struct tsig tsig;
     uint64_t now_s = server_now_ms() / 1000;
@@ -137,7 +137,7 @@ static size_t answer_signed(struct udp *u, const struct msghdr *header, struct b
 }
 
 /* The length of the answer; 0: there is none, or not yet. */
-static size_t answer(struct udp *u, const struct msghdr *header, struct bytes in, uint8_t out[DNS_UDP_MOST])
+static size_t answer(struct udp *u, const struct msghdr *header, struct bytes in, uint8_t out[DNS_UDP_MAX])
 {
     struct server *s = u->server;
     const struct sockaddr *from = header->msg_name;
@@ -145,6 +145,7 @@ static size_t answer(struct udp *u, const struct msghdr *header, struct bytes in
     struct dns_question q;
     if (!dns_question_read(in, &q))
         return 0;
+    dns_question_limit_udp(&q, s->o->udp_max_bytes);
     q.rotation = (uint32_t)hash64_mix(++u->queries);
     enum dns_pass verdict = dns_guard_judge(&s->guard, &client, &q);
     if (verdict != DNS_PASS) {

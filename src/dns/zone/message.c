@@ -61,7 +61,8 @@ static int read_opt(struct dns_question *q, const struct dns_wire_record *r)
         return DNS_FORMERR;
     q->edns = true;
     q->dnssec = r->ttl & FLAG_DO;
-    q->size = r->class < DNS_UDP_LEAST ? DNS_UDP_LEAST : r->class > DNS_UDP_MOST ? DNS_UDP_MOST : r->class;
+    q->offered = r->class < DNS_UDP_LEAST ? DNS_UDP_LEAST : r->class;
+    dns_question_limit_udp(q, DNS_UDP_MOST);
     int rcode = read_options(q, r->data);
     return rcode ? rcode : r->ttl >> 16 & 0xff ? DNS_BADVERS : DNS_NOERROR;
 }
@@ -118,7 +119,7 @@ bool dns_question_read(struct bytes in, struct dns_question *q)
     q->edns = q->dnssec = q->server_cookie = false;
     q->rotation = 0;
     q->signature = 0;
-    q->size = DNS_UDP_LEAST;
+    q->size = q->offered = DNS_UDP_LEAST;
     if (in.len < DNS_HEADER_BYTES || in.data[2] & FLAG_QR)
         return false;
     q->rcode = (uint8_t)read_question(in, q);

@@ -6,8 +6,9 @@
 
 #define DNS_HEADER_BYTES 12u
 #define DNS_MESSAGE_MAX  UINT16_MAX
-#define DNS_UDP_LEAST    512u  /* that every client takes (RFC 1035, 4.2.1) */
-#define DNS_UDP_MOST     1232u /* that no network cuts into fragments; we send no more over UDP */
+#define DNS_UDP_LEAST    512u   /* that every client takes (RFC 1035, 4.2.1) */
+#define DNS_UDP_MOST     1232u  /* The default limit of a UDP response, which avoids IP fragmentation. */
+#define DNS_UDP_MAX      65507u /* The largest payload of a UDP datagram over IPv4. */
 #define DNS_CLASS_IN     1u
 #define DNS_COOKIE_OWN   8u  /* bytes that a client made up */
 #define DNS_COOKIE_BYTES 24u /* with those that a server gave it (RFC 9018) */
@@ -42,6 +43,7 @@ struct dns_question {
     bool edns;
     bool dnssec;        /* is asked for, which is only to be repeated: there are no signatures */
     uint16_t size;      /* that the client takes over UDP; the program says so for TCP (DNS_MESSAGE_MAX) */
+    uint16_t offered;   /* The UDP size of the client, before the server's limit. */
     uint8_t rcode;      /* that the question itself has earned, whatever there is */
     size_t signature;   /* where its TSIG record begins; 0: there is none */
     uint8_t cookie_len; /* 0: none; DNS_COOKIE_OWN: it has none of a server; DNS_COOKIE_BYTES */
@@ -52,6 +54,12 @@ struct dns_question {
 
 /* Reads what a client sent. False: it gets no answer. */
 bool dns_question_read(struct bytes in, struct dns_question *q);
+
+/* Replaces DNS_UDP_MOST as the limit of the response. The client's own limit still applies. */
+static inline void dns_question_limit_udp(struct dns_question *q, uint16_t limit_bytes)
+{
+    q->size = q->offered < limit_bytes ? q->offered : limit_bytes;
+}
 
 /* A record of a message, whose data may have compressed names. */
 struct dns_wire_record {

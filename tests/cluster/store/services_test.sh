@@ -90,9 +90,28 @@ must cluster kill 3
 serve web4 $((FRONT + 4))
 soon "a new one is found while two nodes are dead" 30 names_are 'web1 web3 web4 '
 
+# ---- the recipe with SRV records ----
+
+DNS=$((FRONT + 45))
+{
+    printf '%s\n' '@ 60 SOA ns admin 1 3600 600 604800 60' '@ NS ns' 'ns A 127.0.0.1'
+    for i in $(seq 100); do printf '%s\n' "i$i A 127.0.1.$i" "_web._tcp SRV 1 1 $((FRONT + 46)) i$i"; done
+} >svc.zone
+must cluster start 1 3
+must kvcli dns import svc.zone svc.lab
+start_script "exec $(script_with 'kvdns --listen' | sed "s/192.0.2.1:53/127.0.0.1:$DNS/") 2>kvdns.log"
+{
+    printf '%s\n' defaults 'mode http' 'timeout connect 1s' 'timeout client 10s' 'timeout server 10s'
+    printf '%s\n' 'frontend stats' "bind 127.0.0.1:$((FRONT + 47))" 'http-request return status 200 content-type text/plain lf-string %[nbsrv(web)]'
+    script_with server-template | sed "s/192.0.2.1:53/127.0.0.1:$DNS/; s/ check$//" # Nothing listens at the instances.
+} >srv.cfg
+start_script 'exec haproxy -f srv.cfg >srv.log 2>&1'
+instances_are() { [ "$(curl -s --max-time 2 "http://127.0.0.1:$((FRONT + 47))/")" = "$1" ]; }
+soon "HAProxy finds 100 instances in SRV records" 30 instances_are 100
+kill "${SCRIPTS[@]: -2}"
+
 # ---- 40 services, and an outage that outlasts their TTL ----
 
-must cluster start 1 3
 servers_are() { [ "$(tail -n 1 runs | cut -d' ' -f1)" = "$1" ]; }
 for i in $(seq 5 41); do register $((FRONT + i)); done
 soon "40 services are configured although their heartbeats never pause" 30 servers_are 40
