@@ -8,6 +8,7 @@
 
 #include "app/os_clock.h"
 #include "dns/server/source.h"
+#include "dns/server/update_queue.h"
 #include "app/address.h"
 #include "app/descriptors.h"
 #include "app/events.h"
@@ -111,6 +112,7 @@ static void close_all(struct server *s, struct doors *doors, struct source *sour
         tcp_close(doors->tcp[i]);
     }
     source_stop(source);
+    update_queues_stop(s);
     kv_close(s->kv, on_kv_closed, s);
     while (s->kv)
         uv_run(s->loop, UV_RUN_ONCE);
@@ -122,6 +124,7 @@ static void close_all(struct server *s, struct doors *doors, struct source *sour
     probes_close(s->probes);
     metrics_close(s->metrics);
     access_deinit(s->access);
+    map_deinit(&s->update_queues);
     dns_journal_clear(&s->journal);
     dns_zones_deinit(&s->zones);
 }

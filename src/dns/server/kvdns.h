@@ -50,6 +50,8 @@ struct server {
     struct source *source;
     struct notify *notify;
     struct probes *probes;
+    struct map update_queues; /* by hash64 of the zone's name */
+    bool stopping;
     size_t tcp_bytes; /* of answers that wait to be written */
 };
 

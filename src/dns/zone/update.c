@@ -173,6 +173,20 @@ unsigned dns_wish_check(const struct dns_wish *w, const struct dns_zone *zone)
     return check_sets(w, zone);
 }
 
+bool dns_wish_depends_on(const struct dns_wish *w, const struct dns_change *c)
+{
+    struct wished r;
+    size_t at = w->conditions;
+    if (map_count(&c->names) == 0)
+        return false;
+    for (unsigned i = 0; i < w->condition_count + w->change_count; i++) {
+        (void)take(w, &at, &r);
+        if (r.wire.type == DNS_SOA || (i < w->condition_count && map_get(&c->names, hash64(owner_of(&r)))))
+            return true;
+    }
+    return false;
+}
+
 /* ---- changes ---- */
 
 /* All records of a set have one TTL (RFC 2181, 5.2). A lease is left alone, because a copy of it would be permanent. */

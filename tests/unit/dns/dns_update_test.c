@@ -254,6 +254,43 @@ static void a_dname_replaces_a_dname_and_excludes_a_cname(void **state)
     asks(*state, "? x.old.lab A\n= NOERROR aa\nan x.old.lab. 60 IN A 10.0.0.3\n");
 }
 
+static struct dns_wish wish_of(const char *lines, uint8_t *in)
+{
+    struct dns_question q;
+    struct dns_wish wish;
+    struct bytes asked = bytes_of(in, message(lines, in));
+    assert_true(dns_question_read(asked, &q));
+    assert_int_equal(dns_wish_read(asked, &q, &wish), DNS_NOERROR);
+    return wish;
+}
+
+static void an_update_depends_on_changes_to_the_names_that_it_tests(void **state)
+{
+    static const struct {
+        const char *first, *second;
+        bool depends;
+    } CASES[] = {
+        {"add a.lab 60 A 10.0.0.1", "prereq nxdomain b.lab\nadd b.lab 60 A 10.0.0.2", false},
+        {"add a.lab 60 A 10.0.0.1", "prereq nxdomain b.lab\nadd a.lab 60 A 10.0.0.2", false},
+        {"add a.lab 60 A 10.0.0.1", "prereq nxdomain b.lab\nprereq nxdomain A.lab", true},
+        {"add a.lab 60 CNAME www.lab.", "prereq nxrrset a.lab CNAME", true},
+        {"delete www.lab", "prereq yxrrset www.lab TXT hello", true},
+        {"add a.lab 60 A 10.0.0.1", "prereq yxrrset lab SOA", true},
+        {"add a.lab 60 A 10.0.0.1", "prereq nxdomain b.lab\nadd lab 60 SOA ns.lab. root.lab. 9 1 1 1 1",
+         true},
+        {"", "prereq yxrrset lab SOA", false},
+    };
+    uint8_t in[DNS_UDP_LEAST];
+    for (size_t i = 0; i < sizeof CASES / sizeof *CASES; i++) {
+        struct dns_change change = {.zone = dns_zones_get(*state, bytes_of("\3lab", 5))};
+        struct dns_wish wish = wish_of(CASES[i].first, in);
+        assert_int_equal(dns_wish_apply(&wish, &change), 0);
+        wish = wish_of(CASES[i].second, in);
+        assert_int_equal(dns_wish_depends_on(&wish, &change), CASES[i].depends);
+        dns_change_deinit(&change);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -263,6 +300,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_last_added_record_sets_the_ttl_of_its_set, make_lab, lab_free),
         cmocka_unit_test_setup_teardown(serials_are_compared_as_in_rfc_1982, make_lab, lab_free),
         cmocka_unit_test_setup_teardown(a_dname_replaces_a_dname_and_excludes_a_cname, make_lab, lab_free),
+        cmocka_unit_test_setup_teardown(an_update_depends_on_changes_to_the_names_that_it_tests, make_lab,
+                                        lab_free),
         cmocka_unit_test_setup_teardown(nonsense_is_refused, make_lab, lab_free),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
