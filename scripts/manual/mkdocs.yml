@@ -15,6 +15,7 @@ nav:
   - Manual:
       - Overview: overview.md
       - docs/getting-started.md
+      - docs/locks.md
       - docs/guarantees.md
       - docs/limits.md
       - docs/known-issues.md

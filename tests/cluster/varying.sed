@@ -15,6 +15,9 @@ s/[0-9a-f]{16}-[0-9a-f]{16}/#/g
 s/^ring [0-9a-f]{16}/ring #/
 s/^time=[^ ]+/time=#/
 
+# The token, the id and the holder of a lock.
+s/token=[0-9]+ (lease_ms=[0-9]+) id=[0-9a-f]{16} holder=.+ pid [0-9]+$/token=# \1 id=# holder=#/
+
 # Measured times, rates and sizes, and the counts of a load that runs until it is stopped.
 s/no answer yet/# us, ok/
 s/\b[0-9][0-9.]*( us| ms| s|\/s)\b/#\1/g

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Measures the share of locks that two deaths among five nodes block.
+# Measures the share of locks that two deaths among five nodes block, which docs/locks.md states.
 # modes: none
+# time-limit: 900
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
