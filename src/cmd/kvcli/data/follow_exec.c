@@ -2,17 +2,21 @@
 #include "cmd/kvcli/data/follow_exec.h"
 
 #include <errno.h>
-#include <signal.h>
+#include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "app/stop.h"
 #include "base/backoff.h"
+#include "cmd/kvcli/data/follow_processes.h"
 #include "kv_error.h"
 
 #define RETRY_MIN_MS 1000u
 #define RETRY_MAX_MS 30000u
+#define MARK_NAME    "KVCLI_EXEC_RUN"
 
 bool exec_is_due(const struct exec *x)
 {
@@ -36,6 +40,8 @@ static void on_closed(uv_handle_t *handle)
 static void on_exited(uv_process_t *process, int64_t status, int signal_number)
 {
     struct exec *x = process->data;
+    if (stop_signal()) /* Ctrl-C has reached the shell too, but its background jobs ignore SIGINT. */
+        processes_terminate(0, x->mark);
     if (status == 0 && signal_number == 0) {
         x->retry_ms = 0;
         x->next_ms = uv_now(x->loop) + x->interval_ms;
@@ -66,6 +72,23 @@ static int input_file(struct bytes input)
     return fd;
 }
 
+/* Returns kvcli's environment with a new mark, or NULL. The caller frees the array. */
+static char **marked_environment(struct exec *x)
+{
+    size_t count = 0;
+    while (environ[count])
+        count++;
+    char **all = calloc(count + 2, sizeof *all);
+    if (!all)
+        return NULL;
+    (void)snprintf(x->mark, sizeof x->mark, MARK_NAME "=%d.%" PRIu64, (int)getpid(), uv_hrtime());
+    all[0] = x->mark;
+    for (size_t from = 0, to = 1; from < count; from++)
+        if (!bytes_starts_with(bytes_str(environ[from]), bytes_str(MARK_NAME "=")))
+            all[to++] = environ[from];
+    return all;
+}
+
 static void spawn(struct exec *x, int input_fd)
 {
     char *args[] = {(char *)"sh", (char *)"-c", (char *)x->command, NULL};
@@ -74,7 +97,13 @@ static void spawn(struct exec *x, int input_fd)
                                     {.flags = UV_INHERIT_FD, .data.fd = STDERR_FILENO}};
     uv_process_options_t options = {
         .exit_cb = on_exited, .file = "/bin/sh", .args = args, .stdio_count = 3, .stdio = stdio};
+    options.env = marked_environment(x);
+    if (!options.env) {
+        failed(x, strerror(ENOMEM));
+        return;
+    }
     int rc = uv_spawn(x->loop, &x->process, &options);
+    free(options.env);
     x->process.data = x;
     x->state = EXEC_RUNNING;
     if (rc != 0) {
@@ -104,7 +133,7 @@ void exec_offer(struct exec *x, struct bytes input)
 void exec_close(struct exec *x)
 {
     if (x->state == EXEC_RUNNING && !uv_is_closing((uv_handle_t *)&x->process)) {
-        (void)uv_process_kill(&x->process, SIGTERM);
+        processes_terminate(x->process.pid, x->mark);
         uv_close((uv_handle_t *)&x->process, NULL);
     }
     buf_deinit(&x->input);

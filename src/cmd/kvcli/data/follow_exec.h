@@ -22,6 +22,7 @@ struct exec {
     uint32_t interval_ms;
     enum exec_state state;
     uv_process_t process;
+    char mark[64]; /* The variable in the environment that identifies the processes of this run. */
     struct buf input;
     uint64_t next_ms;  /* No run starts before this time of the loop. */
     uint32_t retry_ms; /* The back-off after the last run; 0 if that run succeeded. */
@@ -33,7 +34,7 @@ bool exec_is_due(const struct exec *x);
 /* Starts the command with `input` on its standard input, unless its last run succeeded with the same input. */
 void exec_offer(struct exec *x, struct bytes input);
 
-/* Sends SIGTERM to a running command, and does not wait for it. */
+/* Sends SIGTERM to all processes of a running command, and does not wait for them. */
 void exec_close(struct exec *x);
 
 #endif
