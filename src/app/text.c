@@ -226,3 +226,26 @@ int text_next(struct text *t, struct bytes *line)
     }
     return 1;
 }
+
+static int convert_whole(struct buf *text, const char *encoding)
+{
+    struct text t;
+    int rc = text_init(&t, NULL, encoding) == KV_OK ? convert(&t, buf_bytes(text)) : KV_E_MALFORMED;
+    if (rc == KV_OK)
+        rc = t.rest.len > 0 ? KV_E_MALFORMED : buf_set(text, buf_bytes(&t.decoded));
+    text_deinit(&t);
+    return rc;
+}
+
+int text_to_utf8(struct buf *text, size_t convert_max_bytes)
+{
+    const char *encoding = marked_encoding(text->data, text->len);
+    if (encoding && text->len > convert_max_bytes)
+        return KV_E_TOO_LARGE;
+    int rc = encoding ? convert_whole(text, encoding) : KV_OK;
+    if (rc == KV_OK && bytes_starts_with(buf_bytes(text), bytes_of(UTF8_MARK, sizeof UTF8_MARK))) {
+        text->len -= sizeof UTF8_MARK;
+        memmove(text->data, text->data + sizeof UTF8_MARK, text->len);
+    }
+    return rc;
+}

@@ -39,4 +39,8 @@ int text_rewind(struct text *t);
  * this line, as long as nothing must be converted. */
 int text_next(struct text *t, struct bytes *line);
 
+/* The same for a text in memory: converts UTF-16 and UTF-32 to UTF-8, and removes a byte-order mark. Line ends stay as they
+ * are. Returns KV_E_TOO_LARGE if more than `convert_max_bytes` need converting, KV_E_MALFORMED or KV_E_NO_MEMORY. */
+int text_to_utf8(struct buf *text, size_t convert_max_bytes);
+
 #endif

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "model/collection/collection.h"
+#include "report/json_scalars.h"
 
 #define ITEM_NODES_MAX 8U /* The commas, brackets and braces of the largest item. */
 #define TEXT_NODES_MAX (3 * (KV_TXN_LARGE_KEYS_MAX + 1) * ITEM_NODES_MAX)
@@ -134,8 +135,8 @@ int json_txn_parse(struct bytes text, struct txn_draft *draft)
                               "the body has too many items; a transaction may have at most %u keys",
                               KV_TXN_LARGE_KEYS_MAX);
     json_error_t error;
-    json_t *body = json_loadb(text.len ? (const char *)text.data : "", text.len,
-                              JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, &error);
+    static const char *const VALUES[] = {"value", NULL};
+    json_t *body = json_load_scalars_as_text(text, VALUES, JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, &error);
     struct parser p = {.draft = draft};
     int rc = KV_OK;
     if (json_lost_memory())

@@ -3,6 +3,7 @@
  *     http_route.c     the table, and /openapi.json
  *     http_kv.c        /kv: values by their keys
  *     http_tag.c       for which of them a request is meant: If-Match, If-None-Match
+ *     http_body.c      the encodings of JSON bodies
  *     http_mergeable.c /counter and /set
  *     http_values.c    many values in one response: POST /kv, GET /kv?values=1
  *     http_many.c      /renew
@@ -26,6 +27,9 @@ void followers_free(struct followers *all);
 
 /* Reads the quorum parameters of the query. Returns false after an answer. */
 bool http_take_request(struct http_request *q, struct kv_request *out);
+
+/* Turns a JSON body into UTF-8 without a byte-order mark. Returns false after an answer. */
+bool http_decode_body(struct http_request *q);
 
 /* The handlers of the routes. */
 void http_get(struct http_request *q);

@@ -78,6 +78,8 @@ void http_txn(struct http_request *q)
                "a transaction has its conditions in the body, not in If-Match or If-None-Match");
         return;
     }
+    if (!http_decode_body(q))
+        return;
     struct txn_draft draft;
     txn_draft_init(&draft);
     int rc = json_txn_parse(buf_bytes(&q->body), &draft);

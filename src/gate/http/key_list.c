@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "gate/http/http.h"
 #include "kv_many.h"
 
 #define SLICE_BYTES    (128U << 10)                /* parsed in one turn of the event loop */
@@ -129,6 +130,8 @@ static void parse_slice(uv_timer_t *timer)
 
 void key_list_parse(struct http_request *q, bool writes, key_list_fn then, uint64_t arg)
 {
+    if (!http_decode_body(q))
+        return;
     struct parser *p = malloc(sizeof *p);
     if (!p) {
         refuse(q, KV_E_NO_MEMORY);
