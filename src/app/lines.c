@@ -121,6 +121,8 @@ static bool is_plain(struct bytes field)
 {
     if (field.len > 0 && (field.data[0] == '"' || bytes_starts_with(field, bytes_of(MARK, sizeof MARK))))
         return false;
+    if (bytes_starts_with(field, bytes_str("$'"))) /* scan --values quotes in this way */
+        return false;
     for (size_t i = 0; i < field.len; i++)
         if (field.data[i] < 0x20 || field.data[i] == 0x7f || field.data[i] == '\\')
             return false;

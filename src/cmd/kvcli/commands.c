@@ -158,12 +158,19 @@ const struct cli_command CLI_COMMANDS[] = {
      .help = "The file - is standard input. load detects the format unless --format names it:\n"
              "  tsv     KEY<TAB>VALUE lines, without escapes or quotes\n"
              "  dump    the output of kvcli dump, with escapes and TTLs\n"
+             "  scan    the output of kvcli scan --values, with its $'...' quotes\n"
              "  csv     quoted fields, separated by commas, semicolons or tabs\n"
+             "  env     NAME=VALUE lines of a .env file; variables are not expanded\n"
              "  json    {\"key\": \"...\", \"value\": \"...\"} objects, as --json prints them\n"
+             "  object  one flat JSON object, such as {\"port\": 5432, \"debug\": true}\n"
              "  consul  the output of consul kv export\n"
              "  etcd    the output of etcdctl get --prefix -w json\n"
              "A header row with the words key and value selects the columns, except with --format tsv. "
-             "UTF-8, UTF-16 and all line endings are detected. Other encodings need --encoding.",
+             "UTF-8, UTF-16 and all line endings are detected. Other encodings need --encoding.\n"
+             "Examples:\n"
+             "  kvcli scan app/ --values >app.tsv && kvcli load app.tsv\n"
+             "  kvcli load .env\n"
+             "  kvcli load settings.json --format object",
      .least = 1,
      .most = 1,
      .options = OPT_TTL | OPT_FAILED | OPT_FORMAT | OPT_ENCODING | OPT_QUORUM,

@@ -68,6 +68,18 @@ int key_parse(const char *word, struct buf *out)
     return rc;
 }
 
+int key_parse_field(struct bytes field, struct buf *out)
+{
+    struct buf word = {0};
+    if (!bytes_starts_with(field, bytes_str("$'")) || memchr(field.data, 0, field.len))
+        return buf_append(out, field);
+    int rc = buf_append(&word, field);
+    rc = rc ? rc : buf_append_byte(&word, 0);
+    rc = rc ? rc : key_parse((const char *)word.data, out);
+    buf_deinit(&word);
+    return rc;
+}
+
 /* Control characters: those of ASCII, and U+0080 to U+009F, which terminals obey too. */
 static bool is_control(const uint8_t *c, size_t len)
 {

@@ -19,6 +19,9 @@ int key_print_quoted(struct bytes key, struct buf *out);
 /* Appends the key that a word means: the word itself, or what is in $'...'. */
 int key_parse(const char *word, struct buf *out);
 
+/* As key_parse, for a field of a line that scan --values has printed. */
+int key_parse_field(struct bytes field, struct buf *out);
+
 /* Where a $'...' that begins here ends (behind its quote); NULL: it does not. */
 const char *key_quoted_end(const char *text);
 

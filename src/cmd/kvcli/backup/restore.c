@@ -9,6 +9,7 @@
 #include "app/stop.h"
 #include "cmd/kvcli/backup/archive.h"
 #include "cmd/kvcli/backup/backup.h"
+#include "cmd/kvcli/import/rdb.h"
 #include "cmd/kvcli/key.h"
 #include "cmd/kvcli/backup/outage.h"
 #include "app/progress_line.h"
@@ -504,6 +505,8 @@ int cmd_restore(struct cli *cli)
     int status = EXIT_USAGE;
     if ((cli->given & OPT_PREFIX) && !cli_key(cli, cli->prefix, &status))
         return status;
+    if (rdb_is_file(r.path))
+        return cli_usage(cli, "%s: " RDB_ADVICE, r.path);
     r.kv = cli_kv(cli);
     if (!r.kv || (r.dir = backup_open(r.path, false)) < 0)
         return EXIT_USAGE;

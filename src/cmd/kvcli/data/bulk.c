@@ -21,6 +21,7 @@
 #include "cmd/kvcli/backup/saved_state.h"
 #include "cmd/kvcli/paged/paged.h"
 #include "app/human.h"
+#include "model/collection/collection.h"
 #include "report/json_causal.h"
 
 #define BULK_WINDOW       512u        /* requests in flight */
@@ -43,6 +44,7 @@ struct bulk {
     uint64_t done, bad, missing, expired; /* records: all that are done with, and three kinds of them */
     uint64_t unordered;                   /* The puts that no majority has ordered. */
     uint64_t flattened;                   /* The mergeable keys that a plain value has replaced. */
+    uint64_t replaced_collections;        /* The collections that a string has replaced. */
     uint64_t last_token;                  /* UINT64_MAX once the file is known not to be a dump. */
     int refused;                          /* why the rest of the file was not read; KV_OK */
     uint32_t in_flight;
@@ -61,7 +63,7 @@ struct item {
     struct list link;
     struct archive_row state;
     struct kv_request request;
-    bool flattens;
+    bool flattens, replaces_collection;
     uint8_t data[]; /* key, value, and what it was read from if that may be written to --failed */
 };
 
@@ -139,6 +141,10 @@ static void on_put(const struct kv_result *r, void *arg)
     if (r->status == KV_OK && it->flattens)
         complain(b, b->flattened++, it->number, item_key(it),
                  "a plain value has replaced this mergeable key");
+    if (r->status == KV_OK && it->replaces_collection)
+        complain(
+            b, b->replaced_collections++, it->number, item_key(it),
+            "warning: a string has replaced this collection; only kvcli dump and backup keep collections");
     if (r->status == KV_OK)
         b->done++;
     else
@@ -146,11 +152,23 @@ static void on_put(const struct kv_result *r, void *arg)
     item_done(it);
 }
 
-/* The read only serves a warning, so its failure does not stop the put. */
+/* The output of scan --values shows collections and mergeable keys as text, which must not replace them. For other files, the
+ * read only serves a warning. Its failure does not stop the put. */
 static void on_type_read(const struct kv_result *r, void *arg)
 {
     struct item *it = arg;
     it->flattens = r->status == KV_OK && kind_is_mergeable(r->kind);
+    it->replaces_collection = r->status == KV_OK && !it->flattens &&
+                              collection_kind_of(bytes_of(r->value, r->value_len)) != COLLECTION_NONE &&
+                              collection_kind_of(item_value(it)) == COLLECTION_NONE;
+    if ((it->flattens || it->replaces_collection) && it->bulk->records.format == FORMAT_SCAN) {
+        on_put(&(struct kv_result){.status = KV_E_INVALID,
+                                   .message =
+                                       "this collection or mergeable key was kept, because scan --values "
+                                       "shows it only as text; copy it with kvcli dump --types"},
+               it);
+        return;
+    }
     int rc = kv_put(it->bulk->kv, it->data, it->key_len, item_value(it).data, it->value_len, &it->request,
                     on_put, it);
     if (rc != KV_OK)
@@ -163,7 +181,7 @@ static bool may_be_flattened(struct bulk *b, struct bytes key)
 {
     uint64_t token = hash64(key);
     b->last_token = token > b->last_token && !b->records.typed ? token : UINT64_MAX;
-    return b->last_token != UINT64_MAX;
+    return b->last_token != UINT64_MAX || b->records.format == FORMAT_SCAN;
 }
 
 /* `difference` is NULL if the key, provided that it was found, equals the record. */
@@ -413,7 +431,7 @@ static void report_format(const struct bulk *b)
 {
     const struct records *r = &b->records;
     const char *path = b->cli->argv[1];
-    records_report_skipped(r, path);
+    records_report(r, path);
     if (r->lines.text.lacks_newline && r->format <= FORMAT_TSV && !b->refused && !stop_signal())
         fprintf(stderr,
                 "kvcli: warning: %s does not end with a newline; if the file was cut short, the value in "
@@ -421,7 +439,8 @@ static void report_format(const struct bulk *b)
                 path, (unsigned long long)r->lines.text.number);
     if (r->assumed)
         fprintf(stderr,
-                "kvcli: %s was read as a dump of version 0.1.0; if it is plain text, use --format tsv\n",
+                "kvcli: %s was read as a dump of version 0.1.0; use --format tsv for plain text, or --format "
+                "scan for the output of scan --values\n",
                 path);
     if (r->exports.seen != FORMAT_TEXT && !b->cli->format)
         fprintf(stderr, "kvcli: %s was read as an export of %s, and decoded from base64\n", path,

@@ -14,17 +14,6 @@ static int problem(struct records *r, const char *text)
     return KV_E_MALFORMED;
 }
 
-/* Appends the next line of the file to r->raw: a quoted field goes on there. */
-static int more(struct records *r)
-{
-    struct bytes line;
-    int rc = text_next(&r->lines.text, &line);
-    if (rc != 1)
-        return rc ? rc : problem(r, "a quote is never closed");
-    rc = buf_append_byte(&r->raw, '\n');
-    return rc ? rc : buf_append(&r->raw, line);
-}
-
 /* The separator that a line shows outside its quotes; 0: none, or both , and ; */
 static char separator_of(struct bytes line, bool *both)
 {
@@ -57,7 +46,7 @@ static size_t behind_spaces(const struct records *r, size_t at)
 static int quoted_field(struct records *r, size_t *at, struct buf *out)
 {
     for (;; (*at)++) {
-        int rc = *at < r->raw.len ? KV_OK : more(r);
+        int rc = *at < r->raw.len ? KV_OK : records_continue_quoted(r);
         if (rc != KV_OK)
             return rc;
         bool quote = r->raw.data[*at] == '"';

@@ -5,6 +5,7 @@
 #include "cmd/kvcli/backup/saved_state.h"
 #include "cmd/kvcli/data/records.h"
 #include "report/json_causal.h"
+#include "report/json_scalars.h"
 #include "kv_error.h"
 
 static int json_to_bytes(const json_t *from, struct buf *out)
@@ -29,6 +30,16 @@ static int read_time(const json_t *o, struct records *r)
         return KV_E_MALFORMED;
     *(at ? &r->lines.expires_ms : &r->ttl_ms) = (uint64_t)json_integer_value(given);
     return KV_OK;
+}
+
+char json_opening(struct bytes line)
+{
+    size_t at = 0;
+    while (at + 1 < line.len && line.data[at] == ' ')
+        at++;
+    if (at > 0 && at + 1 < line.len && !memchr(line.data, '{', line.len))
+        return '\0'; /* An indented [title] may stand above a table. */
+    return line.data[at] == '{' || line.data[at] == '[' ? (char)line.data[at] : '\0';
 }
 
 bool json_whole(struct bytes line)
@@ -106,22 +117,78 @@ static const json_t *find_value(struct records *r, const json_t *o)
     return json_object_get(o, "piece");
 }
 
+#define NO_RECORD                                                                                          \
+    "expected an object with \"key\" and \"value\"; --format object stores each member of an object as a " \
+    "key"
+
 static int key_and_value(struct records *r, const json_t *o)
 {
     if (!json_object_get(o, "key") && json_is_false(json_object_get(o, "complete"))) {
         r->exports.truncated = true; /* the last line of an incomplete dump */
         return 0;
     }
+    if (!json_object_get(o, "key") || !find_value(r, o))
+        return malformed(r, NO_RECORD);
     if (json_to_bytes(json_object_get(o, "key"), &r->lines.key) != KV_OK || r->lines.key.len == 0)
         return malformed(r, "\"key\" must be a non-empty string or {\"base64\": ...}");
     if (json_to_bytes(find_value(r, o), &r->lines.value) != KV_OK)
-        return malformed(r, "\"value\" must be a string or {\"base64\": ...}");
+        return malformed(r, "\"value\" must be a string, a number, a boolean or {\"base64\": ...}");
     if (read_time(o, r) != KV_OK)
         return malformed(r, "\"expires_ms\" and \"ttl_ms\" must be whole numbers of milliseconds");
     int rc = read_type(r, o);
     if (rc == KV_OK && has_surplus(r, o))
         records_note_surplus(r);
     return rc ? rc : 1;
+}
+
+static bool is_scalar(const json_t *field)
+{
+    return json_is_number(field) || json_is_boolean(field);
+}
+
+static int plain_record(struct records *r, const json_t *o)
+{
+    static const char *const NAMES[] = {"key", "value", NULL};
+    if (!is_scalar(json_object_get(o, "key")) && !is_scalar(json_object_get(o, "value")))
+        return key_and_value(r, o);
+    json_t *as_text = json_load_scalars_as_text(buf_bytes(&r->raw), NAMES, JSON_ALLOW_NUL, NULL);
+    int rc = key_and_value(r, as_text ? as_text : o);
+    json_decref(as_text);
+    return rc;
+}
+
+/* Whether the current object is all that the file has had so far. */
+static bool stands_alone(const struct json_spread *j)
+{
+    for (size_t at = j->at; at < j->text.len; at++)
+        if (!strchr(" \t\r\n", j->text.data[at]))
+            return false;
+    return j->objects == 1 && !j->in_array;
+}
+
+static int hold_first(struct records *r)
+{
+    r->json.first_line = r->number;
+    return buf_set(&r->json.first, buf_bytes(&r->raw));
+}
+
+/* `line` follows the first object, which is therefore a faulty record. */
+static int reject_first(struct records *r, struct bytes line)
+{
+    struct json_spread *j = &r->json;
+    int rc = buf_set(&j->after_first, line);
+    rc = rc ? rc : buf_set(&r->raw, buf_bytes(&j->first));
+    buf_clear(&j->first);
+    r->number = j->first_line;
+    return rc ? rc : malformed(r, NO_RECORD);
+}
+
+static int resume_after_first(struct records *r)
+{
+    int rc = buf_set(&r->raw, buf_bytes(&r->json.after_first));
+    buf_clear(&r->json.after_first);
+    r->number = r->lines.text.number;
+    return rc ? rc : json_record(r, buf_bytes(&r->raw));
 }
 
 /* The object that r->raw is. */
@@ -140,10 +207,14 @@ static int object(struct records *r)
     r->lines.expires_ms = r->ttl_ms = 0;
     buf_clear(&r->state);
     r->typed = false;
+    r->json.objects++;
+    bool may_be_flat = format == FORMAT_JSON && stands_alone(&r->json) && object_may_be_flat(o);
     int rc = !json_is_object(o)        ? malformed(r, "expected a JSON object")
+             : format == FORMAT_OBJECT ? object_begin(r, buf_bytes(&r->raw))
+             : may_be_flat             ? hold_first(r)
              : format == FORMAT_CONSUL ? exports_consul(r, o)
              : format == FORMAT_ETCD   ? exports_etcd(r, o)
-                                       : key_and_value(r, o);
+                                       : plain_record(r, o);
     json_decref(o);
     return rc;
 }
@@ -172,7 +243,9 @@ static int find_object(struct records *r)
             j->begin = j->at;
             j->depth = 1;
             r->number = r->lines.text.number;
-        } else if (!strchr(" \t\r\n,[]", c)) {
+        } else if (c == '[') {
+            j->in_array = true;
+        } else if (!strchr(" \t\r\n,]", c)) {
             j->begin = j->at;
             return malformed(r, "expected a JSON object");
         }
@@ -183,7 +256,8 @@ static int find_object(struct records *r)
 int json_waiting(struct records *r)
 {
     struct json_spread *j = &r->json;
-    int rc = exports_waiting(r);
+    int rc = j->after_first.len ? resume_after_first(r) : exports_waiting(r);
+    rc = rc ? rc : object_waiting(r);
     while (rc == 0 && j->on && (rc = find_object(r)) != 0) {
         if (rc == KV_E_MALFORMED) /* goes on with the next line */
             j->at = j->text.len;
@@ -224,20 +298,30 @@ static int spread_line(struct records *r, struct bytes line)
 
 int json_end(struct records *r)
 {
-    return r->json.depth > 0 ? cut(r) : 0;
+    struct json_spread *j = &r->json;
+    if (j->first.len == 0)
+        return j->depth > 0 ? cut(r) : 0;
+    r->number = j->first_line;
+    int rc = object_begin(r, buf_bytes(&j->first));
+    buf_deinit(&j->first);
+    return rc;
 }
 
 void json_deinit(struct json_spread *j)
 {
     buf_deinit(&j->text);
+    buf_deinit(&j->first);
+    buf_deinit(&j->after_first);
     *j = (struct json_spread){0};
 }
 
 int json_record(struct records *r, struct bytes line)
 {
     struct json_spread *j = &r->json;
-    if (!j->known && (line.data[0] == '{' || line.data[0] == '[')) {
-        j->on = line.data[0] == '[' || !json_whole(line);
+    if (j->first.len > 0)
+        return reject_first(r, line);
+    if (!j->known && json_opening(line)) {
+        j->on = json_opening(line) == '[' || !json_whole(line);
         j->known = true;
     }
     return j->on ? spread_line(r, line) : object(r);

@@ -6,6 +6,8 @@
 #include "base/hash.h"
 #include "app/lines.h"
 #include "app/utf8.h"
+#include "cmd/kvcli/data/records.h"
+#include "cmd/kvcli/key.h"
 #include "kv_error.h"
 
 /* Sets the judge's marks for the escapes of a field; true: it has some. */
@@ -67,6 +69,38 @@ static bool is_json_only_so(struct bytes value)
     return only;
 }
 
+static void note_first(uint64_t *line, uint64_t number, bool found)
+{
+    if (found && !*line)
+        *line = number;
+}
+
+/* A field is from scan --values only if printing its meaning gives the same field. */
+static void look_for_scan(struct judge *j, uint64_t number, struct bytes field, bool is_key)
+{
+    struct buf meant = {0}, printed = {0};
+    if (j->no_scan && (j->scan_line || !bytes_starts_with(field, bytes_str("$'"))))
+        return;
+    int rc = key_parse_field(field, &meant);
+    if (rc == KV_OK)
+        rc = is_key ? key_print(buf_bytes(&meant), false, &printed)
+                    : key_print_value(buf_bytes(&meant), &printed);
+    bool same = rc == KV_OK && bytes_eq(buf_bytes(&printed), field);
+    j->no_scan |= !same;
+    note_first(&j->scan_line, number, same && meant.len != field.len);
+    buf_deinit(&meant);
+    buf_deinit(&printed);
+}
+
+void judge_cells(struct judge *j, uint64_t number, struct bytes line, size_t columns_read)
+{
+    for (size_t column = 0; line.data; column++) {
+        bool open = quoting_of(tsv_take_column(&line)) == QUOTED_OPEN;
+        note_first(&j->sheet_line, number, open);
+        note_first(&j->quoted_line, number, open && column < columns_read);
+    }
+}
+
 void judge_line(struct judge *j, uint64_t number, struct bytes key, struct bytes value, struct bytes meant,
                 bool windows)
 {
@@ -77,10 +111,15 @@ void judge_line(struct judge *j, uint64_t number, struct bytes key, struct bytes
     j->json |= in_value && !j->json && is_json_only_so(value);
     if (!j->foreign_line && !(utf8_ok(key) && utf8_ok(value)))
         j->foreign_line = number;
-    enum quoting of_value = quoting_of(value);
-    if (!j->quoted_line && (quoting_of(key) != QUOTED_NOT || of_value >= QUOTED_DOUBLED ||
-                            (of_value == QUOTED_PLAIN && windows)))
-        j->quoted_line = number;
+    enum quoting of_key = quoting_of(key), of_value = quoting_of(value);
+    bool needed = of_key >= QUOTED_DOUBLED || of_value >= QUOTED_DOUBLED ||
+                  (of_value == QUOTED_PLAIN && memchr(value.data, '\t', value.len));
+    note_first(&j->sheet_line, number, needed);
+    note_first(&j->quoted_line, number,
+               needed || of_key != QUOTED_NOT || (of_value == QUOTED_PLAIN && windows));
+    note_first(&j->plain_quotes_line, number, of_value == QUOTED_PLAIN);
+    look_for_scan(j, number, key, true);
+    look_for_scan(j, number, value, false);
     uint64_t token = hash64(meant);
     j->pairs += j->token != 0;
     j->rising += j->token != 0 && token > j->token;
@@ -98,6 +137,9 @@ static bool in_token_order(const struct judge *j)
 
 enum verdict judge_verdict(const struct judge *j)
 {
+    /* A listing is in token order too. Its backslashes show that it is not a dump. */
+    if (!j->no_scan && (j->scan_line || ((j->no_escapes || j->json) && in_token_order(j))))
+        return VERDICT_SCAN;
     if (!j->no_dump && !j->no_escapes && (in_token_order(j) || (j->foreign_line && j->control_escape)))
         return VERDICT_DUMP;
     if (j->foreign_line)

@@ -5,11 +5,14 @@
 #include <sys/stat.h>
 
 #include "app/utf8.h"
+#include "cmd/kvcli/import/rdb.h"
+#include "cmd/kvcli/key.h"
 #include "kv_error.h"
 
 bool records_format(const char *word, enum record_format *out)
 {
-    static const char *const WORDS[] = {"", "dump", "tsv", "csv", "json", "consul", "etcd"};
+    static const char *const WORDS[] = {"",    "dump", "scan",   "tsv",    "csv",
+                                        "env", "json", "object", "consul", "etcd"};
     for (*out = FORMAT_DUMP; *out <= FORMAT_ETCD; (*out)++)
         if (strcasecmp(word, WORDS[*out]) == 0)
             return true;
@@ -29,6 +32,10 @@ static int apply_verdict(struct records *r)
         r->sure = true;
         r->assumed = j->escape_line || j->foreign_line;
         return KV_OK;
+    case VERDICT_SCAN:
+        r->format = FORMAT_SCAN;
+        r->sure = true;
+        return KV_OK;
     case VERDICT_FOREIGN:
         PROBLEM(r,
                 "line %llu is not UTF-8. Name the encoding (--encoding windows-1252, euc-kr, shift_jis, ...; "
@@ -38,33 +45,51 @@ static int apply_verdict(struct records *r)
     case VERDICT_ESCAPES:
         PROBLEM(r,
                 "line %llu has a backslash that may be data, or an escape written by kvcli dump 0.1.0. Use "
-                "--format tsv (\\n is a backslash and an n) or --format dump (\\n is a newline)",
+                "--format tsv (\\n is a backslash and an n), --format dump (\\n is a newline), or --format "
+                "scan for "
+                "the output of scan --values",
                 (unsigned long long)j->escape_line);
         return KV_E_INVALID;
     case VERDICT_QUOTES:
         PROBLEM(r,
                 "line %llu has quotes that may be data, or a spreadsheet's quoting. Use --format tsv (every "
                 "row is "
-                "stored as it is) or --format csv (quotes are removed)",
+                "stored as it is) or --format csv (quotes are removed), or --format scan for the output of "
+                "scan --values",
                 (unsigned long long)j->quoted_line);
         return KV_E_INVALID;
     }
     return KV_E_INVALID;
 }
 
+/* Only a pipe is judged by its first line. In a file, such a line may be a title above a table. */
+static bool is_env(const struct records *r, struct bytes line)
+{
+    if (bytes_starts_with(line, bytes_str(LINES_MARK)))
+        return false;
+    if (r->named == FORMAT_ENV)
+        return env_is_assignment(line) || (env_is_comment(line) && !memchr(line.data, '\t', line.len));
+    return r->named == FORMAT_TEXT && !r->whole && env_is_assignment(line) &&
+           !memchr(line.data, '\t', line.len);
+}
+
 /* What the first line that is not empty says of the format, and the file's name where that leaves a doubt. */
 static enum record_format guess(const struct records *r, struct bytes line)
 {
-    bool json = line.data[0] == '{' || line.data[0] == '[';
+    bool json = json_opening(line);
+    if (line.len == 5 && bytes_starts_with(line, bytes_str("sep=")))
+        return FORMAT_CSV;
+    if (is_env(r, line))
+        return FORMAT_ENV;
     if (memchr(line.data, '\t', line.len)) {
         if (tsv_is_quoted_header(line))
             return FORMAT_CSV;
         json = json && (r->named == FORMAT_JSON || json_whole(line));
         return json ? FORMAT_JSON : r->named == FORMAT_CSV && csv_is_heading(line) ? FORMAT_CSV : FORMAT_TEXT;
     }
-    if (r->named == FORMAT_CSV || (line.len == 5 && bytes_starts_with(line, bytes_str("sep="))))
+    if (r->named == FORMAT_CSV)
         return FORMAT_CSV;
-    return json ? FORMAT_JSON : r->named;
+    return json ? FORMAT_JSON : r->named == FORMAT_JSON ? FORMAT_JSON : FORMAT_TEXT;
 }
 
 static int text_problem(struct records *r, int rc)
@@ -99,6 +124,50 @@ static int dump_record(struct records *r, struct bytes line)
     return rc;
 }
 
+static int scan_record(struct records *r, struct bytes key, struct bytes value)
+{
+    buf_clear(&r->lines.key);
+    buf_clear(&r->lines.value);
+    int rc = key_parse_field(key, &r->lines.key);
+    rc = rc ? rc : key_parse_field(value, &r->lines.value);
+    if (rc != KV_OK || r->lines.key.len > 0)
+        return rc ? rc : 1;
+    PROBLEM(r, "the key is empty");
+    return KV_E_MALFORMED;
+}
+
+/* A pipe was taken for a dump because of the order of its keys, but the output of scan --values has the same order. */
+static int presumed_dump_record(struct records *r, struct bytes line)
+{
+    struct bytes key, value;
+    if (tsv_split(&r->tsv.columns, line, &key, &value))
+        return dump_record(r, line);
+    uint64_t escape_line = r->judge.escape_line;
+    judge_record(r, key, value);
+    if (judge_verdict(&r->judge) != VERDICT_SCAN) {
+        r->assumed |= r->judge.escape_line != 0;
+        return dump_record(r, line);
+    }
+    if (escape_line) {
+        PROBLEM(r,
+                "line %llu looks like the output of scan --values, but the backslashes from line %llu on "
+                "were read as "
+                "the escapes of a dump. Repeat the command with --format scan or --format dump",
+                (unsigned long long)r->number, (unsigned long long)escape_line);
+        return KV_E_INVALID;
+    }
+    r->format = FORMAT_SCAN;
+    return scan_record(r, key, value);
+}
+
+static void weigh_env(struct records *r, struct bytes line, bool has_tab)
+{
+    if (has_tab && !env_is_comment(line))
+        r->env_evidence = ENV_EXCLUDED;
+    else if (r->env_evidence == ENV_ONLY_COMMENTS && !env_is_comment(line))
+        r->env_evidence = env_is_assignment(line) ? ENV_LIKELY : ENV_EXCLUDED;
+}
+
 /* As in CSV, titles may stand above the header: rows without a value, or any rows if an empty line follows
  * them. The rows of a pipe are stored as they come, so there the header must be the first row with a tab. */
 static int find_header(struct records *r, struct bytes line, const uint8_t *tab)
@@ -126,15 +195,21 @@ static int text_record(struct records *r, struct bytes line)
     const uint8_t *tab = memchr(line.data, '\t', line.len);
     if (r->lines.marked || (!tab && bytes_starts_with(line, bytes_str(LINES_MARK))))
         return dump_record(r, line);
+    weigh_env(r, line, tab);
     int rc = find_header(r, line, tab);
     if (rc != KV_OK || r->number <= r->tsv.header_line)
         return rc;
+    const struct tsv_columns *columns = &r->tsv.columns;
+    if (!r->sure && r->tsv.header_line)
+        judge_cells(&r->judge, r->number, line,
+                    columns->key > columns->value ? columns->key : columns->value);
     struct bytes key, value;
-    const char *problem = tsv_split(&r->tsv.columns, line, &key, &value);
+    const char *problem = tsv_split(columns, line, &key, &value);
     if (problem) {
         PROBLEM(r, "%s",
                 tab ? problem
-                    : "expected KEY<TAB>VALUE, but found no tab (--format csv reads commas and semicolons)");
+                    : "expected KEY<TAB>VALUE, but found no tab (--format csv reads commas and semicolons, "
+                      "and --format env reads NAME=VALUE)");
         return KV_E_MALFORMED;
     }
     if (!r->sure) {
@@ -145,6 +220,8 @@ static int text_record(struct records *r, struct bytes line)
     }
     if (r->tsv.columns.count > 2)
         records_note_surplus(r);
+    if (r->format == FORMAT_SCAN)
+        return scan_record(r, key, value);
     rc = buf_set(&r->lines.key, key);
     rc = rc ? rc : buf_set(&r->lines.value, value);
     return rc ? rc : 1;
@@ -174,9 +251,13 @@ static int record(struct records *r, struct bytes line)
         return KV_E_MALFORMED;
     }
     switch (r->format) {
-    case FORMAT_DUMP: return dump_record(r, line);
+    case FORMAT_DUMP:
+        return r->guessing && !r->whole && !r->lines.marked ? presumed_dump_record(r, line)
+                                                            : dump_record(r, line);
+    case FORMAT_ENV: return env_record(r);
     case FORMAT_CSV: return csv_record(r, line);
     case FORMAT_JSON:
+    case FORMAT_OBJECT:
     case FORMAT_CONSUL:
     case FORMAT_ETCD: return json_record(r, line);
     default: return text_record(r, line);
@@ -193,6 +274,24 @@ static int waiting(struct records *r, bool end)
     return r->format < FORMAT_JSON ? 0 : end ? json_end(r) : json_waiting(r);
 }
 
+int records_continue_quoted(struct records *r)
+{
+    struct bytes line;
+    int rc = text_next(&r->lines.text, &line);
+    if (rc == 0)
+        PROBLEM(r, "a quote is never closed");
+    if (rc != 1)
+        return rc ? rc : KV_E_MALFORMED;
+    rc = buf_append_byte(&r->raw, '\n');
+    return rc ? rc : buf_append(&r->raw, line);
+}
+
+static int refuse_rdb(struct records *r)
+{
+    PROBLEM(r, RDB_ADVICE);
+    return KV_E_INVALID;
+}
+
 int records_next(struct records *r)
 {
     struct bytes line;
@@ -206,6 +305,8 @@ int records_next(struct records *r)
             int left = waiting(r, true);
             return left ? left : text_problem(r, rc);
         }
+        if (r->lines.text.number == 1 && rdb_begins(line))
+            return refuse_rdb(r);
         /* Files that were put together have it in the middle, too. */
         if (r->format != FORMAT_DUMP && !r->lines.marked &&
             bytes_starts_with(line, bytes_of(BYTE_ORDER_MARK, sizeof BYTE_ORDER_MARK)))
@@ -219,6 +320,44 @@ int records_next(struct records *r)
     return rc;
 }
 
+static int restart(struct records *r)
+{
+    r->begun = r->lines.marked = false;
+    csv_deinit(&r->csv);
+    json_deinit(&r->json);
+    object_deinit(&r->object);
+    exports_deinit(&r->exports);
+    return text_rewind(&r->lines.text);
+}
+
+/* A table with a header row and with cells that need their quotes is a spreadsheet's, if all of it can be read so. */
+static bool is_spreadsheet(struct records *r)
+{
+    if (!r->tsv.header_line || !r->judge.sheet_line || r->judge.foreign_line || r->lines.marked ||
+        restart(r) != KV_OK)
+        return false;
+    int rc;
+    r->format = FORMAT_CSV;
+    r->sure = true;
+    do {
+        rc = records_next(r);
+    } while (rc == 1);
+    r->sure = rc == 0 && r->csv.titled && r->csv.separator == '\t';
+    r->format = r->sure ? FORMAT_CSV : FORMAT_TEXT;
+    return r->sure;
+}
+
+/* Chooses the format of a file whose first line has left it open. */
+static int decide(struct records *r)
+{
+    r->judge.no_scan |= r->lines.marked;
+    if (r->env_evidence == ENV_LIKELY && !r->lines.marked) {
+        r->format = FORMAT_ENV;
+        return KV_OK;
+    }
+    return is_spreadsheet(r) ? KV_OK : apply_verdict(r);
+}
+
 /* Reads a file once to see what it is; nothing is in doubt behind a dump's mark. */
 static int look(struct records *r)
 {
@@ -227,19 +366,15 @@ static int look(struct records *r)
     do {
         rc = records_next(r);
     } while ((rc == 1 || rc == KV_E_MALFORMED) && !r->lines.marked && !r->sure);
-    r->looking = false;
     if (rc == KV_E_IO || rc == KV_E_INVALID || rc == KV_E_NO_MEMORY)
         return rc;
-    rc = r->sure ? KV_OK : apply_verdict(r);
+    rc = r->sure ? KV_OK : decide(r);
+    r->looking = false;
     r->sure = true;
-    r->begun = r->lines.marked = false;
-    csv_deinit(&r->csv);
-    json_deinit(&r->json);
-    exports_deinit(&r->exports);
-    if (r->format == FORMAT_DUMP)
+    if (r->format == FORMAT_DUMP || r->format == FORMAT_CSV)
         r->tsv.header_line = 0;
     r->tsv.rows = CSV_HELD_MAX; /* the search for a header is over */
-    return rc ? rc : text_rewind(&r->lines.text);
+    return rc ? rc : restart(r);
 }
 
 static enum record_format format_of(const char *name)
@@ -247,15 +382,20 @@ static enum record_format format_of(const char *name)
     static const struct {
         const char *end;
         enum record_format format;
-    } NAMES[] = {
-        {".csv", FORMAT_CSV}, {".json", FORMAT_JSON}, {".jsonl", FORMAT_JSON}, {".ndjson", FORMAT_JSON}};
+    } NAMES[] = {{".csv", FORMAT_CSV},
+                 {".json", FORMAT_JSON},
+                 {".jsonl", FORMAT_JSON},
+                 {".ndjson", FORMAT_JSON},
+                 {".env", FORMAT_ENV}};
     size_t n = strlen(name);
     for (size_t i = 0; i < sizeof NAMES / sizeof *NAMES; i++) {
         size_t end = strlen(NAMES[i].end);
         if (n > end && strcasecmp(name + n - end, NAMES[i].end) == 0)
             return NAMES[i].format;
     }
-    return FORMAT_TEXT;
+    const char *base = basename(name);
+    return strcmp(base, ".env") == 0 || bytes_starts_with(bytes_str(base), bytes_str(".env.")) ? FORMAT_ENV
+                                                                                               : FORMAT_TEXT;
 }
 
 int records_init(struct records *r, FILE *file, const char *name, enum record_format format,
@@ -272,6 +412,8 @@ int records_init(struct records *r, FILE *file, const char *name, enum record_fo
         PROBLEM(r, "unknown encoding '%s'; iconv --list shows the names", encoding);
         return KV_E_INVALID;
     }
+    if (rdb_is_open_file(fileno(file)))
+        return refuse_rdb(r);
     r->whole = fstat(fileno(file), &s) == 0 && S_ISREG(s.st_mode) && ftello(file) == 0;
     return r->sure || !r->whole ? KV_OK : look(r);
 }
@@ -283,6 +425,7 @@ void records_deinit(struct records *r)
     buf_deinit(&r->state);
     csv_deinit(&r->csv);
     json_deinit(&r->json);
+    object_deinit(&r->object);
     exports_deinit(&r->exports);
     buf_deinit(&r->tsv.header);
 }
@@ -293,8 +436,50 @@ void records_note_surplus(struct records *r)
         r->surplus_line = r->number;
 }
 
-void records_report_skipped(const struct records *r, const char *path)
+static void report_line(const char *kind, const char *path, uint64_t line, const char *text)
 {
+    if (line)
+        fprintf(stderr, "kvcli: %s%s: line %llu %s\n", kind, path, (unsigned long long)line, text);
+}
+
+static void report_guess(const struct records *r, const char *path)
+{
+    const struct judge *j = &r->judge;
+    if (r->format == FORMAT_SCAN && j->scan_line) {
+        report_line("", path, j->scan_line,
+                    "has the $'...' of scan --values, so such quotes were removed; --format tsv keeps them");
+    } else if (r->format == FORMAT_SCAN && !j->no_escapes) {
+        report_line("", path, j->escape_line,
+                    "has a backslash, which was kept as scan --values prints it; --format dump reads it as "
+                    "an escape");
+    } else if (r->format == FORMAT_CSV) {
+        report_line(
+            "", path, j->sheet_line,
+            "has a spreadsheet's quotes, so the quotes of all cells were removed; --format tsv keeps them");
+    } else if (r->format == FORMAT_ENV && r->named != FORMAT_ENV) {
+        fprintf(stderr, "kvcli: %s was read as a .env file\n", path);
+    } else if (r->format <= FORMAT_DUMP) {
+        report_line("warning: ", path, j->scan_line,
+                    "has a $'...' that was kept as data, because other lines are not as scan --values prints "
+                    "them; --format scan removes such quotes");
+        report_line("warning: ", path, j->plain_quotes_line,
+                    "has a value in quotes, which were kept as data; --format csv removes a spreadsheet's "
+                    "quotes, and --format tsv keeps them");
+    }
+}
+
+void records_report(const struct records *r, const char *path)
+{
+    if (r->guessing)
+        report_guess(r, path);
+    if (r->object.members && r->format != FORMAT_OBJECT)
+        fprintf(stderr, "kvcli: %s was read as one JSON object whose members are the keys\n", path);
+    report_line("warning: ", path, r->env.variable_line,
+                "has a $ that may begin a variable, but no variable was expanded; single quotes mark a value "
+                "as literal");
+    report_line("warning: ", path, r->env.escape_line,
+                "has \\n, \\r or \\t in double quotes, which was read as a control character; single quotes "
+                "keep the backslash");
     if (r->csv.passed)
         fprintf(stderr, "kvcli: %s was read from line %llu on, which names the columns\n", path,
                 (unsigned long long)r->csv.passed);

@@ -1,5 +1,5 @@
-/* Keys and values out of a file, in the formats that load and check read: what kvcli dump wrote,
- * tab-separated text, CSV as spreadsheets save it, JSON lines, exports of Consul and etcd. Which one it is and how it is encoded is found
+/* Keys and values out of a file, in the formats that load and check read: what kvcli dump or scan --values wrote,
+ * tab-separated text, CSV as spreadsheets save it, .env files, JSON, exports of Consul and etcd. Which one it is and how it is encoded is found
  * out where the file leaves no doubt; else it is refused, with the line and what to say. */
 #ifndef CMD_KVCLI_RECORDS_H
 #define CMD_KVCLI_RECORDS_H
@@ -14,9 +14,12 @@
 enum record_format {
     FORMAT_TEXT,
     FORMAT_DUMP,
+    FORMAT_SCAN,
     FORMAT_TSV,
     FORMAT_CSV,
-    FORMAT_JSON,
+    FORMAT_ENV,
+    FORMAT_JSON, /* This format and the following ones are JSON. */
+    FORMAT_OBJECT,
     FORMAT_CONSUL,
     FORMAT_ETCD
 };
@@ -49,7 +52,25 @@ struct json_spread {
     size_t begin, at; /* of that object; how far it was looked through */
     size_t depth;     /* of brackets there; 0: none has begun */
     bool quoted;
+    bool in_array;
+    uint64_t objects; /* How many have been parsed. */
+    /* The first object is flat only if no line follows it, because the records of other programs look the same. */
+    struct buf first, after_first;
+    uint64_t first_line;
 };
+
+struct flat_object {
+    json_t *members; /* NULL: the file has no flat object. */
+    void *next;      /* An iterator of `members`. */
+};
+
+/* The first lines of a .env file that other programs may read differently, or 0. */
+struct env_file {
+    uint64_t variable_line, escape_line;
+};
+
+/* What the lines of a file without a known format have shown. */
+enum env_evidence { ENV_ONLY_COMMENTS, ENV_LIKELY, ENV_EXCLUDED };
 
 /* Positions from 0, and the number of columns. */
 struct tsv_columns {
@@ -78,7 +99,7 @@ struct exports {
     char scope[160]; /* Consul's partition and namespace */
 };
 
-#define RECORD_FORMATS "dump, tsv, csv, json, consul or etcd"
+#define RECORD_FORMATS "dump, scan, tsv, csv, env, json, object, consul or etcd"
 
 /* One of RECORD_FORMATS; false: none of them. */
 bool records_format(const char *word, enum record_format *out);
@@ -108,6 +129,9 @@ struct records {
     bool looking;             /* through the whole file, to find out */
     struct judge judge;
     struct json_spread json;
+    struct flat_object object;
+    struct env_file env;
+    enum env_evidence env_evidence;
 };
 
 /* `name`: of the file; one that ends in .csv is CSV. `encoding`: as text_init takes it. Looks at the whole
@@ -117,8 +141,8 @@ int records_init(struct records *r, FILE *file, const char *name, enum record_fo
                  const char *encoding);
 void records_deinit(struct records *r);
 
-/* Prints which lines, columns and fields of the file were not read as data. */
-void records_report_skipped(const struct records *r, const char *path);
+/* Prints which lines, columns and fields of the file were not read as data, and which of two readings was chosen. */
+void records_report(const struct records *r, const char *path);
 
 /* 1: a record; 0: the end; KV_E_MALFORMED: this is none, go on; KV_E_INVALID: refused from here on; KV_E_IO.
  */
@@ -126,6 +150,9 @@ int records_next(struct records *r);
 
 /* The current record has a field or column that is not read. */
 void records_note_surplus(struct records *r);
+
+/* Appends the next line to r->raw, because a quoted field continues there. */
+int records_continue_quoted(struct records *r);
 
 /* What must stand in front of r->raw, so that it is read in the same way from another file. */
 int records_head(const struct records *r, struct buf *out);
@@ -150,6 +177,21 @@ bool tsv_is_quoted_header(struct bytes line); /* which shows that a spreadsheet 
 const char *tsv_split(const struct tsv_columns *columns, struct bytes line, struct bytes *key,
                       struct bytes *value);
 
+/* Removes the first column from `rest` and returns it. After the last column, rest->data is NULL. */
+struct bytes tsv_take_column(struct bytes *rest);
+
+/* env_file.c. env_record reads r->raw, and returns as csv_record does. */
+bool env_is_comment(struct bytes line);
+bool env_is_assignment(struct bytes line);
+int env_record(struct records *r);
+
+/* json_object.c. An object may be flat unless it resembles a record or an error of kvcli. object_begin takes valid JSON.
+ * It and object_waiting return as json_record and json_waiting do. */
+bool object_may_be_flat(json_t *o);
+int object_begin(struct records *r, struct bytes text);
+int object_waiting(struct records *r);
+void object_deinit(struct flat_object *f);
+
 /* exports.c. exports_format: FORMAT_CONSUL, FORMAT_ETCD or FORMAT_JSON, judged by the object's fields. The others
  * return as json_record and json_waiting do. */
 enum record_format exports_format(const json_t *o);
@@ -165,5 +207,8 @@ void json_deinit(struct json_spread *j);
 /* Whether a line with tabs is a heading, or JSON, and no record. */
 bool csv_is_heading(struct bytes line);
 bool json_whole(struct bytes line);
+
+/* The bracket or brace with which a non-empty line begins after its spaces, or 0. */
+char json_opening(struct bytes line);
 
 #endif

@@ -2,8 +2,7 @@
  * A header is recognised only when the format is guessed, so that --format tsv can store any row. */
 #include "cmd/kvcli/data/records.h"
 
-/* Removes the first column from `rest` and returns it. After the last column, rest->data is NULL. */
-static struct bytes take_column(struct bytes *rest)
+struct bytes tsv_take_column(struct bytes *rest)
 {
     struct bytes column = *rest;
     const uint8_t *tab = rest->len ? memchr(rest->data, '\t', rest->len) : NULL;
@@ -18,7 +17,7 @@ bool tsv_read_header(struct bytes line, struct tsv_columns *out)
     struct tsv_columns found = {0};
     size_t keys = 0, values = 0;
     for (size_t i = 0; line.data; i++) {
-        struct bytes column = take_column(&line);
+        struct bytes column = tsv_take_column(&line);
         if (lines_is_word(column, "key")) {
             found.key = i;
             keys++;
@@ -58,7 +57,7 @@ const char *tsv_split(const struct tsv_columns *columns, struct bytes line, stru
                 value->len--;
             break;
         }
-        struct bytes column = take_column(&line);
+        struct bytes column = tsv_take_column(&line);
         if (i == columns->key)
             *key = column;
         else if (i == columns->value)

@@ -7,6 +7,7 @@
 #include "cmd/kvcli/import/fetch.h"
 #include "cmd/kvcli/import/import_crdt.h"
 #include "cmd/kvcli/import/plan.h"
+#include "cmd/kvcli/import/rdb.h"
 #include "cmd/kvcli/key.h"
 #include "cmd/kvcli/paged/paged.h"
 #include "app/progress_line.h"
@@ -470,6 +471,8 @@ int cmd_import(struct cli *cli)
     const char *problem;
     if (!im || !text) {
         status = cli_fail_status(cli, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
+    } else if (rdb_is_file(text)) {
+        status = cli_usage(cli, "%s: " RDB_ADVICE, text);
     } else if ((problem = redis_url_parse(text, getenv("REDISCLI_AUTH"), &im->url))) {
         status = cli_usage(cli, "%s", problem);
     } else {

@@ -4,6 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -95,7 +96,48 @@ static void test_found_out(void **state)
         {BYTES("\"a\"\t1\n"), "refused: line 1 has quotes", NULL},
         {BYTES("a\t\"x\\\"y\"\n"), "a=\"x\\\"y\"|", NULL},
         {BYTES("a\t5\" pipe\n"), "a=5\" pipe|", NULL},
+        {BYTES("a\t\"x\ty\"\n"), "refused: line 1 has quotes", NULL},
+        {BYTES("key\tvalue\na\t\"x\ty\"\nb\t\"1\n\"\"2\"\"\"\nc\tC:\\new\n"), "a=x\ty|b=1\n\"2\"|c=C:\\new|",
+         "refused: line 2 has quotes"},
+        {BYTES("note\tkey\tvalue\n\"x\ty\"\ta\t1\n"), "a=1|", "refused: line 2 has quotes"},
+        {BYTES("key\tvalue\na\t\"x\ty\"\nb\t\"5\" pipe\n"), "refused: line 2 has quotes", NULL},
+        {BYTES("key\tvalue\tnote\na\t1\t\"open\nb\t2\t\n"), "a=1|b=2|", NULL},
+        /* The output of scan --values, and lines that it would not print. */
+        {BYTES("a\t$'-Xmx1g'\n$'-b\\t'\t$''\nc\tC:\\new\nd\t\"x\"\"\"\ne\t$'$\\'x\\''\nf\t-1\n"),
+         "a=-Xmx1g|-b\t=|c=C:\\new|d=\"x\"\"\"|e=$'x'|f=-1|", NULL},
+        {BYTES("a\tC:\\new\nb\t$'x\\ny'\n"), "a=C:\\new|b=x\ny|", "refused: line 1 has a backslash"},
+        {BYTES("a\t$'plain'\n"), "a=$'plain'|", NULL},
+        {BYTES("a\t-x\nb\t$''\n"), "a=-x|b=$''|", NULL},
+        {BYTES("a\t$''\n" LINES_MARK "\nb\t$''\n"), "a=$''|b=$''|", "a=|b=$''|"},
+        /* Numbers and booleans keep their text. */
+        {BYTES("{\"key\":7,\"value\":1.10,\"ttl_ms\":5}\n{\"value\" : true,\"key\":\"b\"}\n"
+               "{\"key\":\"c\",\"value\":123456789012345678901}\n{\"key\":\"d\",\"value\":null}\n{\"key\":"
+               "\"e\",\"value\":07}\n"),
+         "7=1.10|b=true|c=123456789012345678901|!4|!5|", NULL},
+        /* A flat object, and records with other names, which must not be taken for one. */
+        {BYTES("{\"a\":-1.50e+3,\"b\":false,\"c\":\"x\\\" 1\",\"d\":{\"base64\":\"Yg==\"}}\n\n"),
+         "a=-1.50e+3|b=false|c=x\" 1|d=b|", NULL},
+        {BYTES("\n  {\n\t\"a\": 1,\n\t\"b\": [1],\n\t\"c\": null,\n\t\"\": 1,\n\t\"d\": \"\"\n}\n"),
+         "a=1|!2|!2|!2|d=|", NULL},
+        {BYTES("{\"k\":\"a\",\"v\":1}\n{\"key\":\"b\",\"value\":\"2\"}\n{\"k\":\"c\"}\n"), "!1|b=2|!3|",
+         NULL},
+        {BYTES("{\n\"k\":1}\n{\"key\":\"b\",\n\"value\":\"2\"}\n"), "!1|b=2|", NULL},
+        {BYTES("{\"k\":1} {\"k\":2}\n"), "!1|!1|", NULL},
+        {BYTES("[{\"k\":\"a\",\"v\":1}\n]\n"), "!1|", NULL},
+        {BYTES("{\"Key\":\"a\",\"Value\":1}\n"), "!1|", NULL},
+        {BYTES("{\"status\":\"unavailable\",\"message\":\"no node\"}\n"), "!1|", NULL},
+        /* .env without its name. */
+        {BYTES("A=1\nB=2\n"), "A=1|B=2|", NULL},
+        {BYTES("# ports\nA=1\n"), "A=1|", "!1|!2|"},
+        {BYTES("rows=1\nkey\tvalue\na\t1\n"), "a=1|", "rows=1|!2|!3|"},
+        /* A snapshot of Redis, and a key that begins like one. */
+        {BYTES("REDIS0011\xfa\tredis-ver\x05"
+               "7.2.4\n"),
+         "refused: this is a Redis snapshot", NULL},
+        {BYTES("VALKEY080\xfa\nvalkey-ver"), "refused: this is a Redis snapshot", NULL},
+        {BYTES("REDIS0011\t1\n"), "REDIS0011=1|", NULL},
         /* Other formats. */
+        {BYTES("sep=\t\na\t\"x\ty\"\n"), "a=x\ty|", NULL},
         {BYTES("sep=;\na;1,5\n"), "a=1,5|", NULL},
         {BYTES("{\"key\":\"a\",\"value\":\"x\\ny\"}\n\n{\"key\":{\"base64\":\"Yg==\"},\"value\":\"\"}\n{}\n"),
          "a=x\ny|b=|!4|", NULL},
@@ -182,7 +224,7 @@ static void test_named(void **state)
         {FORMAT_CSV, "f", NULL, BYTES("title\na,1\nkey,value\n"), "!1|a=1|key=value|"},
         /* Programs and people write more than JSON lines. */
         {FORMAT_JSON, "f", NULL,
-         BYTES("{\"key\":\"a\",\"value\":5}\n[]\n{\"key\":\"\\u0000\",\"value\":\"x\"}\n"), "!1|!2|"},
+         BYTES("{\"key\":\"a\",\"value\":5}\n[]\n{\"key\":\"\\u0000\",\"value\":\"x\"}\n"), "a=5|!2|"},
         {FORMAT_TEXT, "f", NULL,
          BYTES("[{\"key\":\"a\",\"value\":\"]}\"}, {\"key\":\"b\",\"value\":\"\\\"\"}]"), "a=]}|b=\"|"},
         {FORMAT_TEXT, "f", NULL,
@@ -195,6 +237,17 @@ static void test_named(void **state)
         {FORMAT_TEXT, "f.jsonl", NULL, BYTES("// exported\n{\"key\":\"a\",\t\"value\":\"1\"}\n"), "!1|a=1|"},
         {FORMAT_TEXT, "f", NULL, BYTES("{\"key\":\"a\",\t\"value\":\"1\"}\n"), "a=1|"},
         {FORMAT_TEXT, "f", NULL, BYTES("{a\tb\n"), "{a=b|"},
+        {FORMAT_OBJECT, "f", NULL, BYTES("{\"key\":\"a\",\"value\":1}\n{\"b\":2}\n"), "key=a|value=1|b=2|"},
+        {FORMAT_SCAN, "f", NULL, BYTES("key\tvalue\na\t-x\nb\t$'y'\n$''\t1\n"), "key=value|a=-x|b=y|!4|"},
+        {FORMAT_TSV, "f", NULL, BYTES("a\t$''\n"), "a=$''|"},
+        {FORMAT_TEXT, "dir/.env", NULL,
+         BYTES("# c\r\nexport A=1\r\n B = x y \t# c\r\nC=#fff\r\nD= # c\r\nE=\r\nexport=a=b\r\nF\r\n[s]\r\n"),
+         "A=1|B=x y|C=#fff|D=|E=|export=a=b|!8|!9|"},
+        {FORMAT_TEXT, ".env.local", NULL,
+         BYTES("A='$x \\n # \"' # c\nB=\"1\\n\\\"\\\\\\d\"\nC=\"1\n\n#2\"\nD=\"x\"y\nE=${A}\nF='open\n"),
+         "A=$x \\n # \"|B=1\n\"\\\\d|C=1\n\n#2|!6|E=${A}|!8|"},
+        {FORMAT_TEXT, "prod.env", NULL, BYTES("a\t1\n"), "a=1|"},
+        {FORMAT_TEXT, "prod.env", NULL, BYTES(LINES_MARK "\na\t\\t\n"), "a=\t|"},
         /* Saved with tabs under the old name. */
         {FORMAT_TEXT, "f.csv", NULL, BYTES("key\tvalue\na\t\"1,2\"\n"), "a=1,2|"},
         {FORMAT_TSV, "f", NULL, BYTES("key\tvalue\na\t1\n"), "key=value|a=1|"},
@@ -261,6 +314,39 @@ static void test_old_dump(void **state)
     buf_deinit(&mixed);
 }
 
+static int by_token(const void *a, const void *b)
+{
+    uint64_t first = hash64(bytes_str(a)), second = hash64(bytes_str(b));
+    return (first > second) - (first < second);
+}
+
+/* A long listing is in token order, as a dump of version 0.1 is. Only its last two values tell them apart. */
+static void test_long_listing(void **state)
+{
+    static const struct {
+        const char *printed[2], *file, *pipe;
+    } CASES[] = {
+        {{"$'x\\ny'", "C:\\new"}, "=x\ny|", "=C:\\new|"},
+        {{"1", "{\"t\":\"x\\ny\"}"}, "={\"t\":\"x\\ny\"}|", "={\"t\":\"x\\ny\"}|"},
+        {{"C:\\program", "$''"}, "=C:\\program|", "=|"},
+        {{"C:\\new", "$''"}, "=C:\\new|", "refused: line 200 looks like the output of scan"},
+        {{"1", "x\\ny"}, "=x\ny|", "=x\ny|"},
+    };
+    char names[200][8];
+    struct buf text = {0};
+    for (int i = 0; i < 200; i++)
+        snprintf(names[i], sizeof *names, "d/%d", i);
+    qsort(names, 200, sizeof *names, by_token);
+    for (size_t c = 0; c < sizeof CASES / sizeof *CASES; c++) {
+        buf_clear(&text);
+        for (int i = 0; i < 200; i++)
+            buf_printf(&text, "%s\t%s\n", names[i], i < 198 ? "1" : CASES[c].printed[i - 198]);
+        assert_non_null(strstr(read_all(file_of(buf_bytes(&text)), "f", FORMAT_TEXT, NULL), CASES[c].file));
+        assert_non_null(strstr(read_all(pipe_of(buf_bytes(&text)), "-", FORMAT_TEXT, NULL), CASES[c].pipe));
+    }
+    buf_deinit(&text);
+}
+
 /* Returns the state after all lines, which are pieces of the value "abcde". */
 static enum pieces_state join(const char *text)
 {
@@ -305,7 +391,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_found_out), cmocka_unit_test(test_named),  cmocka_unit_test(test_titles),
-        cmocka_unit_test(test_old_dump),  cmocka_unit_test(test_pieces),
+        cmocka_unit_test(test_old_dump),  cmocka_unit_test(test_pieces), cmocka_unit_test(test_long_listing),
     };
     return cmocka_run_group_tests(tests, NULL, teardown);
 }

@@ -1,0 +1,138 @@
+/* .env files: NAME=VALUE lines with comments, an optional `export`, and values in single or double quotes, which may span
+ * lines. Programs disagree about variables and backslashes in such files. This reader expands no variable, reads escapes
+ * only in double quotes, and notes the first line where either choice matters. */
+#include <ctype.h>
+#include <stdio.h>
+
+#include "app/utf8.h"
+#include "cmd/kvcli/data/records.h"
+#include "kv_error.h"
+
+static int problem(struct records *r, const char *text)
+{
+    (void)snprintf(r->problem, sizeof r->problem, "%s", text);
+    return KV_E_MALFORMED;
+}
+
+static bool is_space(uint8_t c)
+{
+    return c == ' ' || c == '\t';
+}
+
+static size_t skip_spaces(struct bytes line, size_t at)
+{
+    while (at < line.len && is_space(line.data[at]))
+        at++;
+    return at;
+}
+
+static bool only_comment_follows(struct bytes line, size_t at)
+{
+    at = skip_spaces(line, at);
+    return at == line.len || line.data[at] == '#';
+}
+
+bool env_is_comment(struct bytes line)
+{
+    return only_comment_follows(line, 0);
+}
+
+/* Reads "NAME =" at `at`. Returns the offset after the equals sign, or 0. */
+static size_t name_at(struct bytes line, size_t at, struct bytes *name)
+{
+    size_t end = at;
+    while (end < line.len && line.data[end] > ' ' && !strchr("=\"'#,;", line.data[end]))
+        end++;
+    *name = bytes_of(line.data + at, end - at);
+    end = skip_spaces(line, end);
+    return name->len > 0 && end < line.len && line.data[end] == '=' ? end + 1 : 0;
+}
+
+static size_t find_name(struct bytes line, struct bytes *name)
+{
+    size_t at = name_at(line, skip_spaces(line, 0), name);
+    if (at || !bytes_eq(*name, bytes_str("export")))
+        return at;
+    return name_at(line, skip_spaces(line, (size_t)(name->data - line.data) + name->len), name);
+}
+
+bool env_is_assignment(struct bytes line)
+{
+    struct bytes name;
+    return find_name(line, &name) > 0;
+}
+
+static void note_variable(struct records *r, size_t at)
+{
+    uint8_t next = at + 1 < r->raw.len ? r->raw.data[at + 1] : 0;
+    if (!r->env.variable_line && r->raw.data[at] == '$' && (isalpha(next) || (next && strchr("_{(", next))))
+        r->env.variable_line = r->number;
+}
+
+/* A # begins a comment only after a space, so that colours and URLs keep theirs. */
+static int bare_value(struct records *r, size_t after_equals)
+{
+    size_t begin = skip_spaces(buf_bytes(&r->raw), after_equals);
+    size_t end = begin;
+    for (size_t at = begin; at < r->raw.len; at++) {
+        if (r->raw.data[at] == '#' && is_space(r->raw.data[at - 1]))
+            break;
+        note_variable(r, at);
+        end = is_space(r->raw.data[at]) ? end : at + 1;
+    }
+    return buf_set(&r->lines.value, bytes_of(r->raw.data + begin, end - begin));
+}
+
+/* Returns the byte at *at of a value in double quotes, and moves *at to the last byte of an escape. */
+static uint8_t unescape(struct records *r, size_t *at)
+{
+    static const char LETTERS[] = "nrt\\\"$`";
+    static const char MEANINGS[] = "\n\r\t\\\"$`";
+    uint8_t next = *at + 1 < r->raw.len ? r->raw.data[*at + 1] : 0;
+    const char *letter = r->raw.data[*at] == '\\' && next ? strchr(LETTERS, next) : NULL;
+    note_variable(r, *at);
+    if (!letter)
+        return r->raw.data[*at];
+    if (isalpha(next) && !r->env.escape_line)
+        r->env.escape_line = r->number;
+    ++*at;
+    return (uint8_t)MEANINGS[letter - LETTERS];
+}
+
+static int quoted_value(struct records *r, size_t at)
+{
+    uint8_t quote = r->raw.data[at];
+    buf_clear(&r->lines.value);
+    for (at++;; at++) {
+        int rc = at < r->raw.len ? KV_OK : records_continue_quoted(r);
+        if (rc != KV_OK)
+            return rc;
+        if (r->raw.data[at] == quote)
+            break;
+        rc = buf_append_byte(&r->lines.value, quote == '"' ? unescape(r, &at) : r->raw.data[at]);
+        if (rc != KV_OK)
+            return rc;
+    }
+    if (!r->lines.text.encoding && !utf8_ok(buf_bytes(&r->raw)))
+        return problem(r, "not UTF-8; name the encoding with --encoding");
+    return only_comment_follows(buf_bytes(&r->raw), at + 1)
+               ? KV_OK
+               : problem(r, "unexpected text after a closing quote");
+}
+
+int env_record(struct records *r)
+{
+    struct bytes line = buf_bytes(&r->raw);
+    struct bytes name;
+    if (env_is_comment(line))
+        return 0;
+    size_t after_equals = find_name(line, &name);
+    if (!after_equals)
+        return problem(r, "expected NAME=VALUE, or a comment that begins with #");
+    size_t at = skip_spaces(line, after_equals);
+    bool quoted = at < line.len && (line.data[at] == '"' || line.data[at] == '\'');
+    int rc = buf_set(&r->lines.key, name);
+    if (rc == KV_OK)
+        rc = quoted ? quoted_value(r, at) : bare_value(r, after_equals);
+    return rc ? rc : 1;
+}

@@ -1,0 +1,79 @@
+#!/usr/bin/env bash
+# kvcli load reads listings, spreadsheets, JSON objects and .env files, and reports each choice between two readings.
+# The gateway's JSON bodies may be saved in the same ways as files.
+# modes: release
+# shellcheck source-path=SCRIPTDIR source=../lib.sh
+. "$(dirname "$0")/../lib.sh"
+
+up formats --nodes 1 --replicas 1 --sync none
+cd "$TMP" || exit
+
+# ---- listings ----
+
+must kvcli load - <<'JSON'
+{"key":"l/heap","value":"-Xmx1g"} {"key":"l/empty","value":""} {"key":"l/two\nlines","value":"a\tb\r\n"}
+{"key":"l/bytes","value":{"base64":"AP8n"}} {"key":"l/quoted","value":"$'-x'"} {"key":"l/path","value":"C:\\new"}
+JSON
+kvcli dump l/ >before
+kvcli scan --values l/ >listing
+must kvcli put l/heap changed
+exits "a listing is recognised" 0 "^6 loaded.*has the .* of scan --values" kvcli load listing
+exits "and loads back unchanged" 0 '^6 equal' kvcli check before
+equals "without further keys" 6 "$(kvcli scan l/ | wc -l)"
+exits "a dump protects a value that looks like a listing's" 0 '^1 equal[^:]*$' kvcli check <(kvcli dump l/quoted)
+exits "a file that scan did not print keeps its quotes" 0 'warning: .*line 2 .*--format scan' kvcli load <(printf "a\t-x\nb\t\$''\n")
+must redis-cli -p "$(redis_port 1)" hset l/hash field 1
+kvcli scan --values l/ >listing
+exits "a listing does not replace a collection" 6 '^6 loaded, 1 failed.*l/hash: .*was kept' kvcli load listing
+equals "which is intact" 1 "$(redis-cli -p "$(redis_port 1)" hget l/hash field)"
+exits "plain text replaces it with a warning" 0 'warning: a string has replaced' kvcli load <(kvcli scan --values l/hash)
+
+# ---- spreadsheets, JSON and .env ----
+
+printf 'key\tvalue\ncity\t"Seoul\tKorea"\n\t"no\tkey"\n' >cities.tsv
+exits "a doubtful spreadsheet is refused" 2 'line 2 has quotes.*Nothing was read' kvcli load cities.tsv
+sed -i 3d cities.tsv
+exits "a spreadsheet's quotes are removed" 0 "^1 loaded.*line 2 has a spreadsheet's quotes" kvcli load cities.tsv
+equals "from a cell with a tab" $'Seoul\tKorea' "$(kvcli get city)"
+exits "quotes that stay are reported" 0 'warning: .*line 1 has a value in quotes' kvcli load <(printf 'a\t"x, y"\n')
+exits "unless the format is named" 0 '^1 loaded[^:]*$' kvcli load --format tsv <(printf 'a\t"x, y"\n')
+echo '{"version": 1.10, "debug": true, "db": {"port": 1}}' >flat.json
+exits "a flat object" 6 '^2 loaded, 1 failed.*"db" is nested.*one JSON object' kvcli load flat.json --failed failed
+equals "keeps the text of its values" '1.10 true' "$(kvcli get version) $(kvcli get debug)"
+equals "and only the nested member has failed" '{"key":"db","value":{"port":"1"}}' "$(cat failed)"
+# shellcheck disable=SC2016 # The variable is data.
+printf '%s\n' '# settings' 'export PORT=80 # web' 'URL=http://$HOST/' 'PEM="a\nb"' >.env
+exits "a .env file" 0 '^3 loaded.*line 3 .*no variable was expanded.*line 4 .*control character' kvcli load .env
+equals "is stored without its comments" 80 "$(kvcli get PORT)"
+printf 'REDIS0009\xfe\x00\x00\x01k\x01v\xff\0\0\0\0\0\0\0\0' >snapshot
+for command in load check import restore; do
+    exits "$command names an RDB file" 2 'RDB file.*redis-server .*kvcli import redis://' kvcli $command snapshot
+done
+
+# ---- bodies ----
+
+send() { curl -sS --fail-with-body -X "$1" --data-binary @body "127.0.0.1:$(http_port 1)$2"; }
+save() { printf '%b%s\r\n' "$mark" "$1" | iconv -f UTF-8 -t "$encoding" >body; }
+soon "mergeable keys are available" 30 kvcli set add ready x
+for form in 'UTF-8 \xef\xbb\xbf' 'UTF-16LE \xef\xbb\xbf' 'UTF-16BE ' 'UTF-32LE \xef\xbb\xbf'; do
+    encoding=${form% *} mark=${form#* }
+    save '{"writes": [{"key": "구름", "value": 1.10, "ttl": 600}], "conditions": [{"key": "debug", "value": true}]}'
+    exits "$encoding: a transaction" 0 committed send POST /txn
+    save '["구름"]'
+    exits "$encoding: a list of keys" 0 '"value":"1.10"' send POST /kv
+    check "$encoding: a renewal" send PUT '/renew?ttl=600'
+    save '{"add": 2}'
+    exits "$encoding: a counter" 0 '"value":2' send PATCH "/counter/c$encoding"
+    save '{"add": ["구름", 7]}'
+    exits "$encoding: a set" 0 '"added":2' send PATCH "/set/s$encoding"
+    must send PUT /kv/raw
+    check "$encoding: a value stays byte for byte" cmp body <(curl -s "127.0.0.1:$(http_port 1)/kv/raw")
+    save 'put 구름 2'
+    exits "$encoding: kvcli txn" 0 '' kvcli txn @body
+    equals "$encoding: its value has no line end" 2 "$(kvcli get 구름)"
+done
+printf '\xff\xfe[\0"\0\0\xdc"\0]\0' >body
+exits "damaged UTF-16 is refused" 22 'send it in UTF-8' send POST /kv
+echo '{"writes": [{"key": "k", "value": 01}]}' >body
+exits "and so is a number that JSON forbids" 22 'not a valid JSON' send POST /txn
+done_testing
