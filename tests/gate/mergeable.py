@@ -67,7 +67,8 @@ def http_counters_and_sets():
            [send("GET", "/set/h/n")[0], send("PATCH", "/counter/h/s", {"add": 1})[0], send("DELETE", "/set/h/n")[0]])
     bodies = "", "5", {"add": 1.5}, {"add": "1"}, {"add": 1, "other": 2}, {"remove": 1}
     equals("bad additions are refused", {400}, {send("PATCH", "/counter/h/n", body)[0] for body in bodies})
-    bodies = "[]", {"add": []}, {"add": [1]}, {"add": "a"}, {"add": ["a"], "remove": ["b"]}, {"add": [{"base64": "!"}]}
+    bodies = ("[]", {"add": []}, {"add": [None]}, {"add": "a"}, {"add": ["a"], "remove": ["b"]},
+              {"add": [{"base64": "!"}]})
     equals("bad changes of a set are refused", {400}, {send("PATCH", "/set/h/s", body)[0] for body in bodies})
     equals("a counter is deleted", [204, 404], [send("DELETE", "/counter/h/n")[0], send("GET", "/counter/h/n")[0]])
 

@@ -6,7 +6,7 @@
 
 #define RDB_ADVICE                                                                                      \
     "this is a Redis snapshot (an RDB file). Serve it with 'redis-server --bind 127.0.0.1 --port 6390 " \
-    "--dir DIRECTORY --dbfilename FILE', and then run 'kvcli import redis://127.0.0.1:6390'"
+    "--save \"\" --dir DIRECTORY --dbfilename FILE', and then run 'kvcli import redis://127.0.0.1:6390'"
 
 bool rdb_begins(struct bytes start);
 
