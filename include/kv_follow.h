@@ -90,6 +90,9 @@ struct kv_event {
     /* Since 0.6.0. An error if a put's value is a Redis collection that cannot be returned, such as KV_E_TOO_LARGE or
      * KV_E_CORRUPT. `value` is then only the collection's header, which no write accepts. */
     int status;
+    /* Since 0.8.0. The enum kv_kind (kv_causal.h) of a put's key. For a causal key, a counter or a set, `value` is only what
+     * kv_get returns, and kv_causal reads the siblings or members. Nodes before 0.8.0 report every key as plain. */
+    uint8_t key_kind;
     /* Since 0.8.0. The time at which to judge an expiry inside a put's value: that of its version, or of the watch's
      * beginning if that is later. */
     uint64_t asked_ms;

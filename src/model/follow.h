@@ -38,6 +38,7 @@ struct msg_followed {
     /* For each row of the pack, the outer stamp of the stored row if that is wrapped, and zeros otherwise. It is empty if
      * no row was unwrapped. */
     struct bytes ballots;
+    struct bytes kinds; /* The `flattened_from` of each row of the pack. It is empty if all are 0. */
     /* BEGIN and TAKEN carry the sender's view of the members. */
     struct bytes down;   /* The ids of the members that are down, in FOLLOW_MEMBER_BYTES each. */
     uint32_t evicted;    /* The number of evicted members that may still hand rows back. */

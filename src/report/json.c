@@ -10,6 +10,7 @@
 #include "report/datacenters.h"
 #include "report/health.h"
 #include "report/health_datacenters.h"
+#include "report/json_causal.h"
 #include "report/json_text.h"
 #include "report/words.h"
 
@@ -285,6 +286,8 @@ json_t *json_event(const struct kv_event *e)
     if (!e->key_len)
         return o;
     json_object_set_new(o, "key", json_bytes(e->key, e->key_len));
+    if (kind_is_mergeable(e->key_kind))
+        json_object_set_new(o, "type", json_string(kind_word(e->key_kind)));
     if (e->status != KV_OK)
         json_object_set_new(o, "status", json_string(kv_error_word(e->status)));
     else if (e->kind == KV_EVENT_PUT)

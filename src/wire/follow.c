@@ -55,6 +55,7 @@ static void followed_encode(struct encoder *e, const struct message *m)
     body.merged = followed->merged;
     body.done = followed->done;
     body.ballots = wire_bytes(followed->ballots);
+    body.kinds = wire_bytes(followed->kinds);
     body.down = wire_bytes(followed->down);
     body.evicted = followed->evicted;
     body.evicted_up = followed->evicted_up;
@@ -78,6 +79,7 @@ static void followed_decode(struct decoder *d, const void *body, struct message 
         .next = wire_take_cursor(d, b->next),
         .pack = wire_take_payload(d, b->payload_size),
         .ballots = bytes_of(b->ballots.data, b->ballots.len),
+        .kinds = bytes_of(b->kinds.data, b->kinds.len),
         .down = bytes_of(b->down.data, b->down.len),
         .evicted = b->evicted,
         .evicted_up = b->evicted_up,

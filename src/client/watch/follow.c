@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "client/paged.h"
 #include "client/state.h"
+#include "kv_causal.h"
 #include "model/paged.h"
 #include "model/value.h"
 
@@ -278,6 +279,7 @@ static int fill_put(struct client *c, const struct known_key *e, struct kv_event
     struct row row = e->row;
     out->value = e->payload.len ? (const void *)e->payload.data : "";
     out->value_len = e->payload.len;
+    out->key_kind = row.flattened_from ? row.flattened_from : KV_KIND_PLAIN;
     out->ttl_ms = client_ttl_left_ms(c, e->row.expires_hlc, c->follow.now_us);
     if (!(row.flags & ROW_LZ4))
         return KV_OK;

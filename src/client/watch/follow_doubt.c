@@ -277,6 +277,7 @@ static int take_value(struct client *c, struct kv_follower *f, struct bytes key,
     struct known_row row = {
         .key = key,
         .row = {.kind = ROW_REGISTER,
+                .flattened_from = r->kind > KV_KIND_PLAIN ? r->kind : 0,
                 .raw_size = (uint32_t)r->value_len,
                 .stamp = {r->stamp.hlc, r->stamp.origin},
                 .expires_hlc = r->ttl_ms ? hlc + hlc_from_ms(r->ttl_ms) : 0},

@@ -341,11 +341,12 @@ static struct stamp take_ballot(struct bytes *ballots)
 static void take_rows(struct client *c, struct kv_follower *f, struct feed *feed,
                       const struct msg_followed *m)
 {
-    struct bytes rest = blob_bytes(m->pack), ballots = m->ballots;
+    struct bytes rest = blob_bytes(m->pack), ballots = m->ballots, kinds = m->kinds, kind;
     struct packed_row p;
     while (rest.len && pack_take(&rest, &p) == KV_OK) {
         uint32_t partition = token_partition(key_token(p.key), f->partitions);
         struct stamp ballot = take_ballot(&ballots);
+        p.row.flattened_from = bytes_take(&kinds, 1, &kind) == KV_OK ? *kind.data : 0;
         if (f->flags & KV_ONE_KEY && !bytes_eq(p.key, buf_bytes(&f->prefix)))
             continue;
         bool assigned = is_assigned(f, feed, partition);

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "report/json.h"
+#include "report/json_causal.h"
 #include "report/json_text.h"
 #include "report/words.h"
 #include "base/number.h"
@@ -195,6 +196,9 @@ static bool append_change(struct stream *s, const struct feed_change *c)
     if (append_id(s) != KV_OK ||
         buf_printf(&s->out, "data: {\"event\":\"%s\",\"key\":", event_word(c->kind)) != KV_OK ||
         json_text_bytes(&s->out, bytes_of(c->bytes, c->key_len)) != KV_OK)
+        return false;
+    if (kind_is_mergeable(c->key_kind) &&
+        buf_printf(&s->out, ",\"type\":\"%s\"", kind_word(c->key_kind)) != KV_OK)
         return false;
     if (c->status != KV_OK)
         return buf_printf(&s->out, ",\"status\":\"%s\"%s", kv_error_word(c->status), s->value.ending) ==

@@ -109,6 +109,7 @@ static struct feed_change *make_change(const struct kv_event *e, uint64_t now_ms
     *c = (struct feed_change){.token = hash64(bytes_of(e->key, e->key_len)),
                               .kind = e->kind,
                               .status = e->status,
+                              .key_kind = e->key_kind,
                               .stamp = e->stamp,
                               .at_ms = now_ms,
                               .ends_ms = e->ttl_ms ? now_ms + e->ttl_ms : 0,

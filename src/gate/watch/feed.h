@@ -22,7 +22,8 @@ struct feed_change {
     uint64_t at_ms, ends_ms; /* by the gate's clock; when its time to live passes, 0: never */
     uint64_t asked_ms;       /* As in struct kv_event. */
     uint32_t key_len, value_len;
-    uint8_t bytes[]; /* key, value */
+    uint8_t key_kind; /* As in struct kv_event. */
+    uint8_t bytes[];  /* key, value */
 };
 
 struct feed_place {

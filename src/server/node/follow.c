@@ -262,9 +262,10 @@ static void say_page(struct node *n, struct feed *f, const struct event *in)
 {
     struct page_entry *kept = arena_alloc(&n->out->arena, (in->page.count + 1) * sizeof *kept);
     uint8_t *ballots = arena_alloc(&n->out->arena, ((size_t)in->page.count + 1) * FOLLOW_BALLOT_BYTES);
-    bool unwrapped = false;
+    uint8_t *kinds = arena_alloc(&n->out->arena, (size_t)in->page.count + 1);
+    bool unwrapped = false, flattened = false;
     uint32_t count = 0;
-    int status = kept && ballots ? KV_OK : KV_E_NO_MEMORY;
+    int status = kept && ballots && kinds ? KV_OK : KV_E_NO_MEMORY;
     for (uint32_t i = 0; status == KV_OK && i < in->page.count; i++) {
         const struct page_entry *entry = &in->page.entries[i];
         if (!has_bit(&f->lists, ring_partition(n->ring, key_token(entry->key))))
@@ -272,7 +273,9 @@ static void say_page(struct node *n, struct feed *f, const struct event *in)
         unwrapped |= row_is_wrapped(&entry->row);
         put_ballot(ballots, count, follow_ballot(&entry->row));
         kept[count] = (struct page_entry){.key = entry->key, .row = row_ref(&entry->row)};
-        status = flatten_listed(n, f, &kept[count++]);
+        status = flatten_listed(n, f, &kept[count]);
+        kinds[count] = kept[count].row.flattened_from;
+        flattened |= kinds[count++] != 0;
     }
     uint32_t fit = status == KV_OK ? pack_fit(kept, count, ROWS_PAGE_MAX_BYTES) : 0;
     struct blob *pack = fit ? pack_rows(kept, fit) : NULL;
@@ -285,6 +288,7 @@ static void say_page(struct node *n, struct feed *f, const struct event *in)
     }
     page->pack = pack;
     page->ballots = bytes_of(ballots, unwrapped ? (size_t)fit * FOLLOW_BALLOT_BYTES : 0);
+    page->kinds = bytes_of(kinds, flattened ? fit : 0);
     page->done = in->page.done && fit == count;
     page->next = in->page.next;
     if (fit < count)
@@ -399,8 +403,10 @@ static struct blob *share_row(const struct node *n, const struct feed *f, struct
     return wants(n, f, token, row->key) ? blob_ref(pack) : NULL;
 }
 
-void follow_notify(struct node *n, struct blob *pack, bool merged, struct stamp ballot)
+void follow_notify(struct node *n, struct blob *pack, bool merged, struct stamp ballot, uint8_t kind)
 {
+    static const uint8_t KINDS[] = {0, ROW_REGISTER, ROW_CAUSAL, ROW_COUNTER, ROW_SET};
+    KV_ASSERT(kind < sizeof KINDS);
     struct bytes rest = blob_bytes(pack);
     struct packed_row first;
     if (pack_take(&rest, &first) != KV_OK)
@@ -427,6 +433,7 @@ void follow_notify(struct node *n, struct blob *pack, bool merged, struct stamp 
             change->pack = rows;
             change->merged = merged;
             change->ballots = ballots;
+            change->kinds = bytes_of(&KINDS[kind], kind != 0);
         }
     }
 }

@@ -67,9 +67,10 @@ void follow_written(struct node *n, const struct event *in);
 void follow_stored(struct node *n, const struct event *in);
 
 /* Whether any watcher covers the key; and the notification of a pack of plain or flattened rows. A `ballot`
- * other than zero is the outer stamp of the only row, which was unwrapped. */
+ * other than zero is the outer stamp of the only row, which was unwrapped. A `kind` other than zero is the
+ * `flattened_from` of the only row. */
 bool follow_wanted(const struct node *n, struct bytes key);
-void follow_notify(struct node *n, struct blob *pack, bool merged, struct stamp ballot);
+void follow_notify(struct node *n, struct blob *pack, bool merged, struct stamp ballot, uint8_t kind);
 
 /* Replaces a stored row by what watchers receive. KV_E_CORRUPT and KV_E_NO_MEMORY leave the row absent. */
 int follow_flatten(struct row *row);

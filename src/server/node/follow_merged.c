@@ -70,10 +70,11 @@ static int notify_row(struct node *n, struct bytes key, const struct row *row)
     if (status != KV_OK)
         return status;
     struct blob *pack = pack_rows(&entry, 1);
+    uint8_t kind = entry.row.flattened_from;
     row_release(&entry.row);
     if (!pack)
         return KV_E_NO_MEMORY;
-    follow_notify(n, pack, row_shows_state(row_view_of(row)), follow_ballot(row));
+    follow_notify(n, pack, row_shows_state(row_view_of(row)), follow_ballot(row), kind);
     blob_unref(pack);
     return KV_OK;
 }
@@ -102,7 +103,7 @@ static bool is_all_plain(const struct follow_merged *m, const struct blob *pack)
 void follow_merged_written(struct node *n, struct blob *pack)
 {
     if (is_all_plain(&n->follow.merged, pack)) {
-        follow_notify(n, pack, false, (struct stamp){0});
+        follow_notify(n, pack, false, (struct stamp){0}, 0);
         return;
     }
     struct buf plain = {0};
@@ -124,7 +125,7 @@ void follow_merged_written(struct node *n, struct blob *pack)
     if (status != KV_OK || (plain.len && !others))
         follow_relist(n);
     else if (others)
-        follow_notify(n, others, false, (struct stamp){0});
+        follow_notify(n, others, false, (struct stamp){0}, 0);
     blob_unref(others);
     buf_deinit(&plain);
 }

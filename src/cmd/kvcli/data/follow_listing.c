@@ -6,7 +6,7 @@
 
 #include "base/hash.h"
 #include "cmd/kvcli/key.h"
-#include "report/json.h"
+#include "report/json_causal.h"
 #include "model/collection/collection.h"
 
 /* What the checks have found since the key expired. */
@@ -24,6 +24,7 @@ struct entry {
     uint64_t fields_ms; /* The `asked_ms` of the put, which is on the cluster's clock. */
     enum verdict verdict;
     int status;         /* As in struct kv_event. */
+    uint8_t key_kind;   /* As in struct kv_event. */
     uint64_t asked_ms;  /* When the check in flight began; 0 if none is in flight. */
     uint64_t check_ms;  /* When the next check is due. */
     uint64_t failed_ms; /* When a check last failed; 0 if none has. */
@@ -83,6 +84,7 @@ static int add(struct listing *l, const struct kv_event *put)
     *e = (struct entry){.ttl_ms = put->ttl_ms,
                         .fields_ms = put->asked_ms,
                         .status = put->status,
+                        .key_kind = put->key_kind,
                         .key_len = put->key_len,
                         .value_len = put->value_len};
     memcpy(e->bytes, put->key, put->key_len);
@@ -110,7 +112,8 @@ int listing_apply(struct listing *l, const struct kv_event *event, uint64_t now_
     }
     bool put = event->kind == KV_EVENT_PUT;
     l->has_ttls |= put && event->ttl_ms;
-    if (e && put && bytes_eq(value_of(e), bytes_of(event->value, event->value_len))) {
+    if (e && put && e->key_kind == event->key_kind &&
+        bytes_eq(value_of(e), bytes_of(event->value, event->value_len))) {
         /* A renewal that is reported late shows only the rest of its TTL. */
         e->ttl_ms = event->ttl_ms > e->ttl_ms ? event->ttl_ms : e->ttl_ms;
         list_remove(&e->expired);
@@ -197,7 +200,8 @@ static int append_entry(const struct entry *e, bool json, struct buf *out)
                                      kv_error_word(e->status)),
                            out);
     if (json)
-        return append_json(json_pack("{s:o, s:o}", "key", json_bytes(e->bytes, e->key_len), "value",
+        return append_json(json_pack("{s:o, s:s*, s:o}", "key", json_bytes(e->bytes, e->key_len), "type",
+                                     kind_is_mergeable(e->key_kind) ? kind_word(e->key_kind) : NULL, "value",
                                      json_value(value, e->fields_ms)),
                            out);
     if (key_print(key_of(e), false, out) != KV_OK || buf_append_byte(out, '\t') != KV_OK)
