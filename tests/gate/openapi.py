@@ -128,6 +128,9 @@ def keys():
     conforms("PUT", "/renew?ttl=1000", 404, '["none"]')
     conforms("PUT", "/renew?ttl=1000&prefix=app/", 200)
     conforms("PUT", "/renew?ttl=1000&prefix=none/", 404)
+    version = {"If-Match": conforms("PUT", "/kv/lease", 204, "me").getheader("ETag")}
+    conforms("PUT", "/renew?ttl=1000", 200, '["lease"]', version)
+    conforms("PUT", "/renew?ttl=1000", 412, '["lease"]', version)
 
 
 def transactions():
@@ -160,6 +163,7 @@ def mergeable_keys():
 
 
 def watch():
+    conforms("PATCH", "/counter/app/visits", 200, '{"add": 2}')
     stream = conforms("GET", "/follow?prefix=app/", 200)
     events = []
     for event in (json.loads(line[5:]) for line in stream if line.startswith(b"data:")):

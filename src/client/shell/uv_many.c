@@ -340,6 +340,20 @@ int kv_renew(struct kv *kv, const struct kv_key *keys, uint32_t count, uint64_t 
     return begin(m, keys, count);
 }
 
+int kv_renew_if(struct kv *kv, struct kv_key key, struct kv_stamp stamp, uint64_t ttl_ms,
+                const struct kv_request *request, kv_many_fn done, void *arg)
+{
+    struct many *m;
+    if (!kv)
+        return refuse_keys();
+    int rc = many_make(kv, request, done, arg, &m);
+    if (rc != KV_OK)
+        return rc;
+    m->update =
+        (struct kv_update){.what = KV_EXPIRE, .condition = KV_IF_STAMP, .stamp = stamp, .ttl_ms = ttl_ms};
+    return begin(m, &key, 1);
+}
+
 /* ---- pages ---- */
 
 /* How many of the page's keys fit, by the size of their values. */

@@ -31,6 +31,20 @@ bool http_take_request(struct http_request *q, struct kv_request *out);
 /* Turns a JSON body into UTF-8 without a byte-order mark. Returns false after an answer. */
 bool http_decode_body(struct http_request *q);
 
+/* A write tests one version at a time. Each further attempt means that another write came between. */
+#define HTTP_CONDITION_TRIES_MAX 20u
+/* No value has this version, so a write on this condition only reports the current one. */
+#define HTTP_NO_VERSION ((struct kv_stamp){.hlc = 1})
+
+/* Reads If-Match and If-None-Match into the request. Returns false after an answer. */
+bool http_take_condition(struct http_request *q);
+
+/* Whether those headers allow the version `there`, which is zero for an absent key. */
+bool http_condition_holds(const struct http_request *q, struct kv_stamp there);
+
+/* Adds the ETag header to the answer, unless `stamp` is zero. */
+void http_add_etag(struct http_request *q, struct kv_stamp stamp);
+
 /* The handlers of the routes. */
 void http_get(struct http_request *q);
 void http_put(struct http_request *q);

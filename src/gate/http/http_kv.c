@@ -20,9 +20,6 @@
 #define LIST_MAX     1000u
 #define VALUES_MAX   10000u
 #define FOR_EVER     UINT64_MAX
-#define TRIES_MAX    20u /* on a condition: each that fails means that another write came between */
-
-static const struct kv_stamp NO_VALUES = {.hlc = 1}; /* no value has this stamp */
 
 /* ?r=, ?w=, ?strict=1, ?local_quorum=1, over what the gate was told; ?via=n2 asks that node only; ?explain=1: the answer is the request's
  * story. False after an answer. */
@@ -60,15 +57,14 @@ static void tell(struct http_request *q, const struct kv_result *r, json_t *o)
     http_answer_json(q, MHD_HTTP_OK, o);
 }
 
-static void add_etag(struct http_request *q, struct kv_stamp stamp)
+void http_add_etag(struct http_request *q, struct kv_stamp stamp)
 {
     char tag[TAG_MAX_BYTES];
     if (stamp.hlc)
         http_header(q, MHD_HTTP_HEADER_ETAG, tag_write(stamp, tag));
 }
 
-/* If-Match and If-None-Match. False after an answer. */
-static bool take_condition(struct http_request *q)
+bool http_take_condition(struct http_request *q)
 {
     bool match = http_field(q, MHD_HTTP_HEADER_IF_MATCH, &q->match),
          none = http_field(q, MHD_HTTP_HEADER_IF_NONE_MATCH, &q->none_match);
@@ -79,8 +75,7 @@ static bool take_condition(struct http_request *q)
     return false;
 }
 
-/* Whether the request is meant for the value that is there. */
-static bool holds(const struct http_request *q, struct kv_stamp there)
+bool http_condition_holds(const struct http_request *q, struct kv_stamp there)
 {
     return tag_match(buf_bytes(&q->match), there) && tag_none_match(buf_bytes(&q->none_match), there);
 }
@@ -120,7 +115,7 @@ static void on_value(const struct kv_causal_result *read, void *arg)
     else
         http_answer(q, MHD_HTTP_OK, utf8_ok(value) ? "text/plain; charset=utf-8" : "application/octet-stream",
                     value);
-    add_etag(q, r->stamp);
+    http_add_etag(q, r->stamp);
     if (read->kind == KV_KIND_CAUSAL)
         http_header(q, HTTP_HEADER_CONTEXT, read->context);
     if (r->ttl_ms) {
@@ -132,7 +127,7 @@ static void on_value(const struct kv_causal_result *read, void *arg)
 void http_get(struct http_request *q)
 {
     struct kv_request request;
-    if (http_take_request(q, &request) && take_condition(q))
+    if (http_take_request(q, &request) && http_take_condition(q))
         http_sent(q,
                   gate_get_state(q->gate, buf_bytes(&q->rest), KV_CAUSAL_GET, &request, NULL, on_value, q));
 }
@@ -150,14 +145,14 @@ static void on_written(const struct kv_result *r, void *arg)
     }
     if (r->status != KV_OK && !(deletes && r->status == KV_E_NOT_FOUND)) {
         http_fail(q, r->status, r->message, r);
-        add_etag(q, r->status == KV_E_CONDITION ? r->stamp : (struct kv_stamp){0});
+        http_add_etag(q, r->status == KV_E_CONDITION ? r->stamp : (struct kv_stamp){0});
         return;
     }
     http_answer(q, MHD_HTTP_NO_CONTENT, NULL, (struct bytes){NULL, 0});
     if (r->unordered)
         http_header(q, "Gureum-Unordered", "1");
     if (!deletes)
-        add_etag(q, r->stamp);
+        http_add_etag(q, r->stamp);
 }
 
 /* The http_request.state of a write with If-Match or If-None-Match. */
@@ -185,7 +180,8 @@ static void on_updated(const struct kv_result *r, void *arg)
 {
     struct http_request *q = arg;
     struct conditional_write *w = q->state;
-    if (r->status == KV_E_CONDITION && w->tries++ < TRIES_MAX && holds(q, r->stamp))
+    if (r->status == KV_E_CONDITION && w->tries++ < HTTP_CONDITION_TRIES_MAX &&
+        http_condition_holds(q, r->stamp))
         update(q, r->stamp.hlc ? KV_IF_STAMP : KV_IF_ABSENT, r->stamp);
     else
         on_written(r, q);
@@ -205,10 +201,10 @@ static void update_if(struct http_request *q, struct kv_update u, struct kv_requ
         update(q, KV_IF_PRESENT, (struct kv_stamp){0});
     else if (tag_is_any(none) && !match.len)
         update(q, KV_IF_ABSENT, (struct kv_stamp){0});
-    else if (tag_first(match, &stamp) && holds(q, stamp))
+    else if (tag_first(match, &stamp) && http_condition_holds(q, stamp))
         update(q, KV_IF_STAMP, stamp);
     else
-        update(q, KV_IF_STAMP, NO_VALUES); /* which tells what is there */
+        update(q, KV_IF_STAMP, HTTP_NO_VERSION); /* which tells what is there */
 }
 
 static void on_causal_write(const struct kv_causal_result *r, void *arg)
@@ -262,7 +258,7 @@ static void write_key(struct http_request *q, struct kv_update u, const struct k
     struct bytes key = buf_bytes(&q->rest);
     const char *context = http_request_header(q, HTTP_HEADER_CONTEXT);
     uint64_t causal;
-    if (!http_take_request(q, &request) || !take_condition(q) ||
+    if (!http_take_request(q, &request) || !http_take_condition(q) ||
         !http_number(q, "causal", 1, context != NULL, &causal))
         return;
     if (u.what == KV_SET || found)

@@ -4,6 +4,7 @@
 
 #include "base/failure.h"
 #include "report/json.h"
+#include "gate/http/http_tag.h"
 #include "gate/http/key_list.h"
 #include "kv_many.h"
 
@@ -221,17 +222,87 @@ static void renew_keys(struct http_request *q, struct key_list keys, uint64_t tt
     renew_batch(r);
 }
 
+/* ---- one key, on a condition ---- */
+
+/* The http_request.state of a renewal with If-Match or If-None-Match. */
+struct conditional_renewal {
+    uint64_t ttl_ms;
+    uint32_t tries;
+    size_t key_len;
+    uint8_t key[];
+};
+
+static void on_renewed_if(const struct kv_many *many, void *arg);
+
+static void renew_version(struct http_request *q, struct kv_stamp version)
+{
+    const struct conditional_renewal *c = q->state;
+    http_sent(q, kv_renew_if(q->gate->kv, (struct kv_key){c->key, c->key_len}, version, c->ttl_ms, NULL,
+                             on_renewed_if, q));
+}
+
+/* A failed attempt reports the current version, which the headers may allow too. */
+static void on_renewed_if(const struct kv_many *many, void *arg)
+{
+    struct http_request *q = arg;
+    struct conditional_renewal *c = q->state;
+    const struct kv_result *r = many->results[0];
+    bool allowed = r->status == KV_E_CONDITION && http_condition_holds(q, r->stamp);
+    if (allowed && r->stamp.hlc && c->tries++ < HTTP_CONDITION_TRIES_MAX) {
+        renew_version(q, r->stamp);
+        return;
+    }
+    if (r->status == KV_OK)
+        http_answer_json(q, MHD_HTTP_OK, json_pack("{s:i, s:[]}", "renewed", 1, "gone"));
+    else if (allowed && !r->stamp.hlc)
+        http_answer_json(q, MHD_HTTP_NOT_FOUND,
+                         json_pack("{s:i, s:[o]}", "renewed", 0, "gone", json_bytes(c->key, c->key_len)));
+    else
+        http_fail(q, r->status, r->message, r);
+    if (r->status == KV_OK || r->status == KV_E_CONDITION)
+        http_add_etag(q, r->stamp);
+}
+
+static void refuse_condition(struct http_request *q)
+{
+    http_fail(q, KV_E_INVALID,
+              "a renewal with If-Match or If-None-Match needs exactly one key in the body, and no prefix",
+              NULL);
+}
+
+static void renew_key_if(struct http_request *q, struct key_list keys, uint64_t ttl_ms)
+{
+    bool single = key_list_count(&keys) == 1;
+    struct bytes key = key_list_at(&keys, 0);
+    struct conditional_renewal *c = q->state = single ? malloc(sizeof *c + key.len) : NULL;
+    if (c) {
+        *c = (struct conditional_renewal){.ttl_ms = ttl_ms, .key_len = key.len};
+        memcpy(c->key, key.data, key.len);
+    }
+    key_list_deinit(&keys, q->gate);
+    struct kv_stamp first;
+    if (!single)
+        refuse_condition(q);
+    else if (!c)
+        http_fail(q, KV_E_NO_MEMORY, HTTP_NO_MEMORY, NULL);
+    else if (tag_first(buf_bytes(&q->match), &first) && http_condition_holds(q, first))
+        renew_version(q, first);
+    else
+        renew_version(q, HTTP_NO_VERSION);
+}
+
 /* 404: the program's keys are gone, and it has to put them anew. */
 void http_renew(struct http_request *q)
 {
     uint64_t ttl_s;
-    if (!http_number(q, "ttl", TTL_MAX_S, 0, &ttl_s))
+    if (!http_number(q, "ttl", TTL_MAX_S, 0, &ttl_s) || !http_take_condition(q))
         return;
+    bool conditional = q->match.len || q->none_match.len;
     struct walk *w = ttl_s ? walk_make(q) : NULL;
     if (ttl_s && !w)
         return;
     bool prefix = w && w->prefix.len, list = q->body.len > 0;
-    if (prefix && !list) {
+    if (prefix && !list && !conditional) {
         w->ttl_ms = ttl_s * 1000;
         next_page(w);
         return;
@@ -239,7 +310,9 @@ void http_renew(struct http_request *q)
     if (w)
         walk_free(w);
     if (ttl_s && list && !prefix)
-        key_list_parse(q, true, renew_keys, ttl_s * 1000);
+        key_list_parse(q, true, conditional ? renew_key_if : renew_keys, ttl_s * 1000);
+    else if (ttl_s && conditional)
+        refuse_condition(q);
     else
         http_fail(
             q, KV_E_INVALID,
