@@ -38,12 +38,18 @@ const struct cli_command CLI_COMMANDS[] = {
      .run = cmd_get},
     {.name = "del",
      .arguments = "KEY",
-     .summary = "Delete a key.",
+     .summary = "Delete a key, or all keys with a prefix.",
      .help = "With --causal, del removes the siblings that --context covers, or else those that a read "
-             "quorum holds. Concurrent writes survive.",
+             "quorum holds. Concurrent writes survive.\n"
+             "With --prefix instead of KEY, del scans for the keys, deletes them one by one, and prints "
+             "their number. "
+             "It fails if a delete fails, and exits with 3 if too many nodes are down to list every key. "
+             "Keys that are written meanwhile may survive.\n"
+             "  kvcli scan session/            # what would be deleted\n"
+             "  kvcli del --prefix session/",
      .least = 1,
      .most = 1,
-     .options = OPT_IF_STAMP | OPT_CAUSAL | OPT_CONTEXT | OPT_QUORUM,
+     .options = OPT_PREFIX | OPT_IF_STAMP | OPT_CAUSAL | OPT_CONTEXT | OPT_QUORUM,
      .run = cmd_del},
     {.name = "add",
      .arguments = "KEY N",
@@ -129,24 +135,33 @@ const struct cli_command CLI_COMMANDS[] = {
      .arguments = "[KEY...]",
      .summary = "Restart the TTL of keys, as a heartbeat.",
      .help = "--ttl is required. Name the keys, or select them with --prefix, which costs a scan. This is a "
-             "conditional write, so it needs a majority of each key's replicas.",
+             "conditional write, so it needs a majority of each key's replicas.\n"
+             "With --if-stamp, renew takes one key, and exits with 5 if that key has another version or has "
+             "expired. "
+             "Each renewal makes a new version, which --json prints:\n"
+             "  kvcli --json renew leader --ttl 30 --if-stamp VERSION",
      .most = CLI_ARGS_ANY,
-     .options = OPT_TTL | OPT_PREFIX,
+     .options = OPT_TTL | OPT_PREFIX | OPT_IF_STAMP,
      .run = cmd_renew},
     {.name = "scan",
      .arguments = "[PREFIX]",
      .summary = "List keys.",
      .help = "Keys come in token (hash) order. If too many nodes are down to list every key, scan prints the "
              "keys that it can read and exits with 3. With --json, the size of a large Redis collection "
-             "excludes the pages that hold its elements.",
+             "excludes the pages that hold its elements.\n"
+             "With --sort or --separator, scan reads all keys with the prefix before it prints the first. It "
+             "refuses "
+             "more than 1,000,000 lines or 256 MiB of keys, with status 6.\n"
+             "  kvcli scan config/ --sort --values\n"
+             "  kvcli scan service/ --separator /     # service/db/, service/web/",
      .most = 1,
-     .options = OPT_LIMIT | OPT_CURSOR | OPT_NULL | OPT_VALUES,
+     .options = OPT_SORT | OPT_SEPARATOR | OPT_LIMIT | OPT_CURSOR | OPT_NULL | OPT_VALUES,
      .run = cmd_scan},
     {.name = "follow",
      .arguments = "[PREFIX]",
      .summary = "Watch keys and print each change.",
      .help = "Each line has an event (put, deleted or expired) and a key. The existing keys come first. With "
-             "--json, the lines also have the values.",
+             "--json, the lines also have the values, and the type of a causal key, counter or set.",
      .most = 1,
      .options = OPT_FROM_NOW | OPT_EXEC | OPT_INTERVAL,
      .run = cmd_follow},

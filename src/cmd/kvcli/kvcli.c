@@ -166,7 +166,8 @@ static int run_command(struct cli *cli)
     if (!c)
         return guess_command(cli, cli->argv[0]);
     int n = cli->argc - 1;
-    if (n < c->least)
+    bool by_prefix = c->run == cmd_del && cli->given & OPT_PREFIX;
+    if (n < c->least && !by_prefix)
         return cli_usage(cli, "%s: an argument is missing", c->name);
     int most = c->options & ~cli->given & OPT_OK_TO_STOP ? 0 : c->most;
     if (n > most)
@@ -178,7 +179,7 @@ static int run_command(struct cli *cli)
     if (cli->given & OPT_OK_TO_STOP && n == 0)
         return cli_usage(cli, "%s: --ok-to-stop needs the name of at least one node", c->name);
     int exit;
-    if (strncmp(c->arguments, "KEY", 3) == 0 && !cli_key(cli, cli->argv[1], &exit))
+    if (n > 0 && strncmp(c->arguments, "KEY", 3) == 0 && !cli_key(cli, cli->argv[1], &exit))
         return exit;
     return cli->session_path ? cli_run_in_session(cli, c) : c->run(cli);
 }

@@ -53,6 +53,8 @@
 #define OPT_CHECK      OPT_BIT(29)
 #define OPT_QUORUM     OPT_BIT(30) /* -r, -w, --strict */
 #define OPT_HOT        OPT_BIT(40)
+#define OPT_SORT       OPT_BIT(41)
+#define OPT_SEPARATOR  OPT_BIT(42)
 #define OPT_TYPES      OPT_BIT(43)
 #define OPT_INTO       OPT_BIT(45)
 #define OPT_DEAD       OPT_BIT(46)
@@ -95,6 +97,7 @@ struct cli {
     uint64_t ttl_ms;
     uint32_t limit;
     const char *cursor;
+    const char *separator;
     const char *failed;
     const char *if_stamp;
     const char *context;
@@ -234,6 +237,7 @@ void cli_print_single_value(const struct cli *cli, const struct kv_result *r);
 struct kv_update;
 bool cli_has_condition(const struct cli *cli);
 int cli_change_if(struct cli *cli, struct kv_update *update);
+int cli_renew_if(struct cli *cli);
 bool cli_parse_integer(const char *text, int64_t least, int64_t most, int64_t *out);
 
 /* scan.c: the PREFIX of a line into cli->key; empty: there is none. */

@@ -8,22 +8,43 @@ static bool is_option_like(const char *word)
     return word[0] == '-' && word[1];
 }
 
+static bool is_end(const struct argp_option *o)
+{
+    return !o->name && !o->doc;
+}
+
+/* Returns the next option from `o` on whose name is that of the long option `word`, or with `abbreviated` begins with it. */
+static const struct argp_option *find_long(const struct argp_option *o, const char *word, bool abbreviated)
+{
+    size_t n = strcspn(word + 2, "=");
+    for (; !is_end(o); o++)
+        if (n > 0 && o->name && strncmp(o->name, word + 2, n) == 0 && (abbreviated || !o->name[n]))
+            return o;
+    return NULL;
+}
+
+static const struct argp_option *find_short(const struct argp_option *o, char letter)
+{
+    for (; !is_end(o); o++)
+        if (o->name && o->key == letter)
+            return o;
+    return NULL;
+}
+
 /* How many words an option takes, itself included; 0: it is none. A long one may be cut short, as getopt_long
  * allows; which is meant, and whether it is clear, argp says. */
 static int span(const struct argp_option *options, const char *word)
 {
     if (word[1] == '-') {
-        size_t n = strcspn(word + 2, "=");
-        for (const struct argp_option *o = options; o->name || o->doc; o++)
-            if (n > 0 && o->name && strncmp(o->name, word + 2, n) == 0)
-                return o->arg && !word[2 + n] ? 2 : 1;
-        return strcmp(word, "--help") == 0;
+        const struct argp_option *o = find_long(options, word, false);
+        o = o ? o : find_long(options, word, true);
+        if (!o)
+            return strcmp(word, "--help") == 0;
+        return o->arg && !strchr(word, '=') ? 2 : 1;
     }
     for (const char *p = word + 1; *p; p++) {
-        const struct argp_option *o = options;
-        while ((o->name || o->doc) && (!o->name || o->key != *p))
-            o++;
-        if (!o->name)
+        const struct argp_option *o = find_short(options, *p);
+        if (!o)
             return 0;
         if (o->arg)
             return p[1] ? 1 : 2;
@@ -44,71 +65,145 @@ static bool is_number(const char *word)
 
 /* Where the words of a line go. */
 struct sorting {
-    const struct argp_option *options;
+    const struct line_grammar *grammar;
+    struct line_need need;
     int argc;
     char **argv;
     char **out, **words; /* options; what the command works on */
     int option_count, word_count;
+    struct line_gap *gap;
 };
 
-/* One pass over what stands behind the command; `literal`: the index of an option that is a word; 0: none.
- * Returns where the last word stood. */
-static int pass(struct sorting *s, int first, struct line_need need, int literal)
+static bool takes(const struct sorting *s, const struct argp_option *o)
 {
-    int last = first - 1;
+    uint64_t bit = s->grammar->bit_of(o);
+    return !bit || (bit & s->need.options);
+}
+
+/* getopt reads -rf and -noverify as -r and -n with an argument. Short options take only a number or HOST:PORT, though. */
+static bool may_be_attached(const char *text)
+{
+    return !text[strspn(text, "0123456789")] || strchr(text, ':');
+}
+
+/* Whether the word is a global option or an option of this command, in any spelling, or the "--" that ends the options. */
+static bool is_own(const struct sorting *s, const char *word)
+{
+    const struct argp_option *options = s->grammar->options, *o;
+    if (strcmp(word, "--") == 0 || strcmp(word, "--help") == 0 || of_all_programs(word))
+        return true;
+    if (!is_option_like(word) || span(options, word) == 0)
+        return false;
+    if (word[1] == '-') {
+        bool abbreviated = !find_long(options, word, false);
+        for (o = options; (o = find_long(o, word, abbreviated)) != NULL; o++)
+            if (takes(s, o))
+                return true;
+        return false;
+    }
+    for (const char *p = word + 1; *p; p++) {
+        o = find_short(options, *p);
+        if (!takes(s, o))
+            return false;
+        if (o->arg)
+            return may_be_attached(p + 1);
+    }
+    return true;
+}
+
+static void note_gap(const struct sorting *s, const char *option, const char *word)
+{
+    if (s->gap->word)
+        return;
+    s->gap->option = option;
+    s->gap->word = word;
+}
+
+/* Copies the option at `i`, which spans `n` words. Returns the index of its last word. */
+static int take_option(struct sorting *s, int i, int n)
+{
+    s->out[s->option_count++] = s->argv[i];
+    if (n < 2)
+        return i;
+    if (i + 1 == s->argc) { /* The option would take the "--" that line_sort appends. */
+        note_gap(s, s->argv[i], "");
+        return i;
+    }
+    if (is_own(s, s->argv[i + 1]))
+        note_gap(s, s->argv[i], s->argv[i + 1]);
+    s->out[s->option_count++] = s->argv[i + 1];
+    return i + 1;
+}
+
+/* One pass over the line, whose command stands at `at`; `literal`: the index of an option that is a word; 0: none.
+ * Returns where the last word stood. */
+static int pass(struct sorting *s, int at, int literal)
+{
+    const struct argp_option *options = s->grammar->options;
+    int last = at;
     bool open = true; /* no -- yet */
-    for (int i = first; i < s->argc; i++) {
+    s->option_count = 1;
+    s->word_count = 0;
+    s->gap->word = NULL;
+    for (int i = 1; i < at; i++)
+        i = take_option(s, i, span(options, s->argv[i]));
+    for (int i = at + 1; i < s->argc; i++) {
         char *word = s->argv[i];
-        int n = open && i != literal && is_option_like(word) ? span(s->options, word) : 0;
-        if (open && i != literal && strcmp(word, "--") == 0) {
+        if (open && strcmp(word, "--") == 0) {
             open = false;
             continue;
         }
-        bool is_word = !open || i == literal || !is_option_like(word) ||
-                       (n == 0 && (s->word_count < need.least || of_all_programs(word) ||
-                                   (s->word_count < need.most && is_number(word))));
-        if (is_word) {
-            s->words[s->word_count++] = word;
-            last = i;
-            continue;
+        if (open && i != literal && is_option_like(word)) {
+            int n = span(options, word);
+            bool has_room = s->word_count < s->need.most;
+            if (of_all_programs(word)) {
+                if (has_room)
+                    note_gap(s, NULL, word);
+            } else if (n > 0 || (s->word_count >= s->need.least && !(has_room && is_number(word)))) {
+                i = take_option(s, i, n);
+                continue;
+            }
         }
-        for (s->out[s->option_count++] = word; n > 1 && i + 1 < s->argc; n--)
-            s->out[s->option_count++] = s->argv[++i];
+        s->words[s->word_count++] = word;
+        last = i;
     }
     return last;
 }
 
-int line_sort(const struct argp_option *options,
-              struct line_need (*need)(const char *command, const char *next), int argc, char **argv,
-              char **out, bool *unclear)
+int line_sort(const struct line_grammar *grammar, int argc, char **argv, char **out, struct line_gap *gap)
 {
-    struct sorting s = {.options = options, .argc = argc, .argv = argv, .out = out, .words = out + argc + 2};
+    struct sorting s = {.grammar = grammar,
+                        .need.options = UINT64_MAX,
+                        .argc = argc,
+                        .argv = argv,
+                        .out = out,
+                        .words = out + argc + 2,
+                        .gap = gap};
     int at = 1;
     while (at < argc && is_option_like(argv[at]) && strcmp(argv[at], "--") != 0) {
-        int n = span(options, argv[at]);
+        int n = span(grammar->options, argv[at]);
         at += n ? n : 1;
     }
     at = at < argc ? at : argc;
-    memcpy(out, argv, (size_t)at * sizeof *out);
-    *unclear = false;
-    if (at < argc && strcmp(argv[at], "--") == 0) { /* everything behind it is a word already */
-        memcpy(out + at, argv + at, (size_t)(argc - at) * sizeof *out);
+    out[0] = argv[0];
+    *gap = (struct line_gap){0};
+    if (at == argc || strcmp(argv[at], "--") == 0) { /* No word has to move. */
+        s.argc = at;
+        (void)pass(&s, at, 0);
+        memcpy(out, argv, (size_t)argc * sizeof *out);
         return argc;
     }
-    if (at == argc)
-        return at;
-    char *command = argv[at];
-    struct line_need takes = need(command, at + 1 < argc ? argv[at + 1] : NULL);
-    s.option_count = at;
-    int last = pass(&s, at + 1, takes, 0);
-    if (s.word_count > 0 && s.word_count < takes.least && last + 1 < argc) {
-        *unclear = strcmp(argv[last + 1], "--help") == 0;
-        s.option_count = at;
-        s.word_count = 0;
-        pass(&s, at + 1, takes, last + 1);
+    gap->command = argv[at];
+    s.need = grammar->need(argv[at], at + 1 < argc ? argv[at + 1] : NULL);
+    int next = pass(&s, at, 0) + 1;
+    if (s.word_count > 0 && s.word_count < s.need.least && next < argc) {
+        if (is_own(&s, argv[next]))
+            note_gap(&s, NULL, argv[next]);
+        else
+            (void)pass(&s, at, next);
     }
     out[s.option_count++] = (char *)"--";
-    out[s.option_count++] = command;
-    memcpy(out + s.option_count, s.words, (size_t)s.word_count * sizeof *out);
+    out[s.option_count++] = argv[at];
+    memmove(out + s.option_count, s.words, (size_t)s.word_count * sizeof *out);
     return s.option_count + s.word_count;
 }

@@ -58,6 +58,10 @@ const struct argp_option CLI_OPTIONS[] = {
     {"limit", KEY(OPT_LIMIT), "N", 0, "List at most N keys or requests.", 0},
     {"cursor", KEY(OPT_CURSOR), "CURSOR", 0, "Continue the scan that printed this cursor.", 0},
     {"values", KEY(OPT_VALUES), 0, 0, "Print each value too, as KEY<TAB>VALUE or in the JSON.", 0},
+    {"sort", KEY(OPT_SORT), 0, 0, "List the keys in byte order.", 0},
+    {"separator", KEY(OPT_SEPARATOR), "TEXT", 0,
+     "List one level, sorted: keys that contain TEXT after the prefix are cut after it, and share one line.",
+     0},
     {"prefix", KEY(OPT_PREFIX), "PREFIX", 0,
      "Act on every key that begins with PREFIX, which must not be empty.", 0},
     {"crdt-prefix", KEY(OPT_CRDT_PREFIX), "PREFIX", OPTION_REPEATABLE,
@@ -132,7 +136,6 @@ const struct argp_option CLI_OPTIONS[] = {
      "are then linearizable.",
      0},
 
-    /* After --strict, because line_sort takes the abbreviation --s for the first option that matches. */
     {"session", KEY_SESSION, "FILE", 0,
      "Never read an older version of a key than earlier commands with this FILE have read or written.", 0},
 
@@ -154,6 +157,7 @@ const struct argp_option CLI_OPTIONS[] = {
     {"read", 'r', "N", OPTION_HIDDEN, 0, 0},
     {"write", 'w', "N", OPTION_HIDDEN, 0, 0},
     {"s", KEY_STRICT, 0, OPTION_HIDDEN, 0, 0},
+    {"se", KEY_SESSION, "FILE", OPTION_HIDDEN, 0, 0},
     {"o", KEY(OPT_ONCE), 0, OPTION_HIDDEN, 0, 0},
     {"ex", KEY(OPT_EXPIRES), "SECONDS", OPTION_HIDDEN, 0, 0},
     {"cr", KEY(OPT_CRASH_AFTER), "STEP", OPTION_HIDDEN, 0, 0},
@@ -240,6 +244,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY(OPT_TTL): c->ttl_ms = (uint64_t)number(state, "--ttl", arg, 1, 3153600000L) * 1000; break;
     case KEY(OPT_LIMIT): c->limit = (uint32_t)number(state, "--limit", arg, 1, 1000000000); break;
     case KEY(OPT_CURSOR): c->cursor = arg; break;
+    case KEY(OPT_SEPARATOR): c->separator = nonempty(state, "--separator", arg); break;
     case KEY(OPT_CRASH_AFTER): c->crash_after = arg; break;
     case KEY(OPT_FAILED): c->failed = arg; break;
     case KEY(OPT_IF_STAMP): c->if_stamp = arg; break;
@@ -282,6 +287,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY(OPT_LOCAL):
     case KEY(OPT_FROM_NOW):
     case KEY(OPT_VALUES):
+    case KEY(OPT_SORT):
     case KEY(OPT_TSV):
     case KEY(OPT_RECORDS):
     case KEY(OPT_BRIEF):
@@ -325,10 +331,30 @@ static struct line_need need_of(const char *command, const char *next)
 {
     const struct cli_command *c = cli_find(command);
     if (!c)
-        return (struct line_need){0, CLI_ARGS_ANY};
+        return (struct line_need){0, CLI_ARGS_ANY, UINT64_MAX};
     bool value = c->run == cmd_explain && next && strcmp(next, "put") == 0;
     bool member = c->run == cmd_set && next && (strcmp(next, "add") == 0 || strcmp(next, "remove") == 0);
-    return (struct line_need){value ? c->most : c->least + member, c->most};
+    uint64_t options = c->options | OPT_QUORUM | (value ? cli_find("put")->options : 0);
+    return (struct line_need){value ? c->most : c->least + member, c->most, options};
+}
+
+static int refuse_gap(struct cli *cli, const struct line_gap *gap)
+{
+    if (gap->command)
+        cli->argv[cli->argc++] = gap->command;
+    if (!*gap->word)
+        return cli_usage(cli, "option '%s' requires an argument; is a shell variable unset? Nothing was done",
+                         gap->option);
+    if (gap->option)
+        return cli_usage(
+            cli,
+            "the argument of %s is missing before '%s'; is a shell variable unset? Nothing was done. "
+            "If that is the argument, write %s%s%s",
+            gap->option, gap->word, gap->option, gap->option[1] == '-' ? "=" : "", gap->word);
+    return cli_usage(cli,
+                     "%s: an argument is missing %s '%s'; is a shell variable unset? Nothing was done. "
+                     "If that is the argument, write -- before it",
+                     gap->command, strcmp(gap->word, "--") == 0 ? "after" : "before", gap->word);
 }
 
 /* A shell alias may set the other options, such as --timeout, and a command then overrides them on purpose. */
@@ -339,12 +365,17 @@ static bool is_meant_once(const struct argp_option *o)
 
 int cli_parse(struct cli *cli, int argc, char **argv)
 {
-    bool unclear;
+    static const struct line_grammar GRAMMAR = {CLI_OPTIONS, cli_option_of, need_of};
+    struct line_gap gap;
     cli->argv = calloc((size_t)argc + 1, sizeof *cli->argv);
     char **sorted = cli->argv ? calloc(2 * (size_t)argc + 2, sizeof *sorted) : NULL;
     if (!sorted)
         return cli_fail_status(cli, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
-    int count = line_sort(CLI_OPTIONS, need_of, argc, argv, sorted, &unclear);
+    int count = line_sort(&GRAMMAR, argc, argv, sorted, &gap);
+    if (gap.word) {
+        free(sorted);
+        return refuse_gap(cli, &gap);
+    }
     for (int i = argc - 1; i > 0; i--)
         if (strcmp(argv[i], "--") == 0)
             cli->words_after_dashes = argc - 1 - i;
@@ -352,10 +383,6 @@ int cli_parse(struct cli *cli, int argc, char **argv)
     if (rc == 0)
         repeats_check_line(CLI_OPTIONS, is_meant_once, count, sorted);
     free(sorted);
-    if (rc == 0 && unclear)
-        return cli_usage(
-            cli, "'--help' could be an option or the value. Nothing was done; to store it, put -- before %s",
-            cli->argv[0]);
     return rc == 0 && cli->line != LINE_INVALID ? EXIT_OK : EXIT_USAGE;
 }
 

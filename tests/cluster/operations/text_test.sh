@@ -52,7 +52,7 @@ equals "scan -0 is for xargs -0" '' "$(odd_keys)"
 
 # ---- values ----
 
-for value in -5 -V -v --version --json --ttl=5 -- -1e3 '-----BEGIN KEY-----' -0; do
+for value in -5 -Xmx1g -rw-r--r-- -noverify --limit -1e3 '-----BEGIN KEY-----' -0; do
     must kvcli put value "$value"
     equals "$value is a value" "$value" "$(kvcli get value)"
 done

@@ -7,6 +7,7 @@
 #include "model/collection/collection.h"
 #include "app/file.h"
 #include "app/locality.h"
+#include "cmd/kvcli/data/del_prefix.h"
 #include "cmd/kvcli/data/mergeable.h"
 #include "kv_update.h"
 
@@ -124,6 +125,8 @@ int cmd_put(struct cli *cli)
 
 int cmd_del(struct cli *cli)
 {
+    if (cli->given & OPT_PREFIX)
+        return cli_del_prefix(cli);
     if (cli_check_causal_options(cli) != EXIT_OK)
         return EXIT_USAGE;
     if (cli->given & OPT_CAUSAL)

@@ -174,6 +174,8 @@ int cmd_renew(struct cli *cli)
     struct many m = {.cli = cli};
     if (!cli->ttl_ms || (cli->argc > 1) == (cli->prefix != NULL))
         return cli_usage(cli, "renew needs --ttl, and either keys or --prefix");
+    if (cli->given & OPT_IF_STAMP)
+        return cli_renew_if(cli);
     struct kv *kv = cli_kv(cli);
     int exit = !kv ? EXIT_USAGE : cli->prefix ? renew_prefix(&m, kv) : ask_keys(&m, kv);
     if (!cli->json && exit > EXIT_NOT_FOUND && m.succeeded + m.failed > 1)

@@ -1,4 +1,4 @@
-/* What depends on what is there: add, expire, and put and del with a condition. */
+/* What depends on what is there: add, expire, and put, del and renew with a condition. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -38,6 +38,15 @@ bool cli_has_condition(const struct cli *cli)
     return cli->given & (OPT_IF_ABSENT | OPT_IF_STAMP);
 }
 
+static int parse_version(const struct cli *cli, struct kv_stamp *out)
+{
+    if (stamp_parse(cli->if_stamp, out))
+        return EXIT_OK;
+    return cli_usage(
+        cli, "--if-stamp '%s' is not a version; use the field \"stamp\" of kvcli get KEY --strict --json",
+        cli->if_stamp);
+}
+
 int cli_change_if(struct cli *cli, struct kv_update *update)
 {
     struct kv_result r;
@@ -45,10 +54,8 @@ int cli_change_if(struct cli *cli, struct kv_update *update)
         return cli_usage(cli, "--if-absent and --if-stamp cannot be combined");
     update->condition = cli->given & OPT_IF_ABSENT ? KV_IF_ABSENT : KV_IF_STAMP;
     update->ttl_ms = cli->ttl_ms;
-    if (cli->if_stamp && !stamp_parse(cli->if_stamp, &update->stamp))
-        return cli_usage(
-            cli, "--if-stamp '%s' is not a version; use the field \"stamp\" of kvcli get KEY --strict --json",
-            cli->if_stamp);
+    if (cli->if_stamp && parse_version(cli, &update->stamp) != EXIT_OK)
+        return EXIT_USAGE;
     return ask(cli, update, &r);
 }
 
@@ -76,21 +83,37 @@ static void on_renewed(const struct kv_many *many, void *arg)
 }
 
 /* Unlike a plain KV_EXPIRE, kv_renew respects the TTLs of hash fields. */
-int cmd_expire(struct cli *cli)
+static int renew_key(struct cli *cli, uint64_t ttl_ms, const struct kv_stamp *version)
 {
-    int64_t seconds;
-    if (!cli_parse_integer(cli->argv[2], 0, SECONDS_MAX, &seconds))
-        return cli_usage(cli, "'%s': expected a TTL in seconds, from 0 (permanent) to %ld", cli->argv[2],
-                         SECONDS_MAX);
     struct kv *kv = cli_kv(cli);
     if (!kv)
         return EXIT_USAGE;
     struct expiry e = {.cli = cli};
     struct kv_key key = {cli->key.data, cli->key.len};
     struct kv_request request = cli_request(cli);
-    int rc = kv_renew(kv, &key, 1, (uint64_t)seconds * 1000, &request, on_renewed, &e);
+    int rc = version ? kv_renew_if(kv, key, *version, ttl_ms, &request, on_renewed, &e)
+                     : kv_renew(kv, &key, 1, ttl_ms, &request, on_renewed, &e);
     if (rc != KV_OK)
         return cli_fail(cli, &(struct kv_result){.status = rc, .message = kv_reason(), .coordinator = ""});
     kv_wait(kv);
     return e.exit;
+}
+
+int cmd_expire(struct cli *cli)
+{
+    int64_t seconds;
+    if (!cli_parse_integer(cli->argv[2], 0, SECONDS_MAX, &seconds))
+        return cli_usage(cli, "'%s': expected a TTL in seconds, from 0 (permanent) to %ld", cli->argv[2],
+                         SECONDS_MAX);
+    return renew_key(cli, (uint64_t)seconds * 1000, NULL);
+}
+
+int cli_renew_if(struct cli *cli)
+{
+    struct kv_stamp version;
+    if (cli->argc != 2 || cli->given & OPT_PREFIX)
+        return cli_usage(cli, "renew --if-stamp needs exactly one key, and no --prefix");
+    int exit = parse_version(cli, &version);
+    return exit == EXIT_OK && cli_key(cli, cli->argv[1], &exit) ? renew_key(cli, cli->ttl_ms, &version)
+                                                                : exit;
 }
