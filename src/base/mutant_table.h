@@ -288,6 +288,13 @@
     X(expiry_inside_txn, "a transaction keeps a value that has expired under its lock")            \
     X(streak_keeps_old_time, "a write on the one-round path has a version that is seconds old")
 
+#define MUTANT_LOCK_TABLE(X)                                                                             \
+    X(lock_lease_from_answer, "a lock's holder counts its lease from the answer, not from the sending")  \
+    X(lock_renewal_unnoticed, "a waiter does not count a lock's lease anew after a renewal")             \
+    X(lock_timeout_is_refusal, "a contender for a lock assumes that a write has failed after a timeout") \
+    X(lock_release_unconditional, "a lock is released without a condition")                              \
+    X(lock_token_from_clock, "a fencing token is only the cluster's time")
+
 /* Each of these bugs breaks one rule of round/rounds.h. */
 #define MUTANT_ROUND_TABLE(X)                                                        \
     X(round_used_keys, "a commit has no condition on a key that was only read")      \
@@ -361,7 +368,8 @@
 #define MUTANT_EVERY_TABLE(X)                                                                     \
     MUTANT_TABLE(X) MUTANT_HUB_TABLE(X) MUTANT_CAUSAL_TABLE(X) MUTANT_SESSION_TABLE(X)            \
     MUTANT_DATACENTER_TABLE(X) MUTANT_TXN_TABLE(X) MUTANT_COMMIT_TABLE(X) MUTANT_ORDER_TABLE(X)   \
-    MUTANT_PAGE_TABLE(X) MUTANT_EXPIRY_TABLE(X) MUTANT_ROUND_TABLE(X) MUTANT_LEASE_TABLE(X)   \
+    MUTANT_PAGE_TABLE(X) MUTANT_EXPIRY_TABLE(X) MUTANT_ROUND_TABLE(X) MUTANT_LEASE_TABLE(X)       \
+    MUTANT_LOCK_TABLE(X)                                                                          \
     MUTANT_INDEX_TABLE(X) MUTANT_DISK_TABLE(X) MUTANT_FILES_TABLE(X) MUTANT_CACHE_TABLE(X)
 /* clang-format on */
 

@@ -24,6 +24,7 @@ static const struct {
     [WORKLOAD_LEASES] = {"leases", LOAD_BIT(LEASES), {300, 30}},
     [WORKLOAD_SWARM] = {"swarm", LOAD_BIT(ORDERING), {300, 16}},
     [WORKLOAD_RECOVERY] = {"recovery", LOAD_BIT(REGISTERS) | LOAD_BIT(MERGEABLE) | LOAD_BIT(BANK), {100, 10}},
+    [WORKLOAD_LOCKS] = {"locks", LOAD_BIT(LOCKS), {300, 30}},
 };
 
 /* A swarm run that has the features of a load adds that load in one of `every` cases. */
@@ -56,7 +57,7 @@ static void draw_swarm(struct run *r, struct prng *prng, bool datacenters)
     r->features = (uint32_t)prng_u64(prng) & FEATURE_ALL;
     r->features |= (uint32_t)prng_u64(prng) & (RACING_FEATURES | FEATURE_BIT(LOCAL));
     r->features &= datacenters ? FEATURE_ALL : ~FEATURE_BIT(LOCAL);
-    for (uint32_t i = 0; i < LOAD_COUNT; i++)
+    for (uint32_t i = 0; i < LOAD_LOCKS; i++)
         if (prng_below(prng, LOADS[i].every) == 0 && !(LOADS[i].needs & ~r->features))
             r->loads |= UINT32_C(1) << i;
     if (r->loads & LOAD_BIT(BANK)) /* The two loads use the same keys, with other values. */
@@ -114,6 +115,8 @@ void loads_begin(struct run *r, uint64_t us)
         r->paged = paged_create(r, us);
     if (r->loads & LOAD_BIT(LEASES))
         r->leases = leases_create(r, us);
+    if (r->loads & LOAD_BIT(LOCKS))
+        r->locks = locks_create(r, us);
     uint32_t random = r->config->plan ? 0 : r->loads;
     if (random & LOAD_BIT(MERGEABLE))
         mergeable_begin(run_mergeable(r), loads_side_ops(r), us);
@@ -157,6 +160,8 @@ void loads_destroy(struct run *r)
     r->paged = NULL;
     leases_destroy(r->leases);
     r->leases = NULL;
+    locks_destroy(r->locks);
+    r->locks = NULL;
     out->ops += workload_done(r->workload);
     out->ops_ok += workload_ok(r->workload);
     out->ops_judged += workload_judged(r->workload);
@@ -246,6 +251,8 @@ void loads_lost(struct bytes key, bool wiped, void *arg)
         bank_lost(r->bank, key);
     if (r->leases && may_lose_commits(r->sim))
         leases_lost(r->leases, key);
+    if (r->locks && may_lose_commits(r->sim))
+        locks_lost(r->locks, key);
     ordering_lost(r->bank, key);
     paged_lost(r->paged, key);
     /* A tombstone that was collected between two snapshots is missing from all of them. */

@@ -9,12 +9,12 @@
 #define FORM_LIMIT_US UINT64_C(60000000)
 
 const char *const run_invariants[] = {
-    "formed",    "alive",     "members", "ring",     "converged", "placed",   "settled",   "crossed",
-    "purged",    "risen",     "stamped", "bounded",  "clock",     "durable",  "own",       "linear",
-    "absent",    "scanned",   "updated", "followed", "served",    "health",   "siblings",  "counted",
-    "add_wins",  "dots",      "pruned",  "session",  "serial",    "isolated", "unlocked",  "fresh",
-    "marked",    "merged",    "kept",    "local",    "filled",    "usable",   "recovered", "whole",
-    "reclaimed", "versioned", "dropped", "scenario", NULL};
+    "formed",    "alive",     "members", "ring",      "converged", "placed",   "settled",   "crossed",
+    "purged",    "risen",     "stamped", "bounded",   "clock",     "durable",  "own",       "linear",
+    "absent",    "scanned",   "updated", "followed",  "served",    "health",   "siblings",  "counted",
+    "add_wins",  "dots",      "pruned",  "session",   "serial",    "isolated", "unlocked",  "fresh",
+    "marked",    "merged",    "kept",    "local",     "filled",    "usable",   "recovered", "whole",
+    "reclaimed", "versioned", "dropped", "exclusive", "scenario",  NULL};
 const char *const run_invariant_texts[] = {
     "the founders agree on a ring within a minute",
     "no node exits without a reason",
@@ -67,6 +67,8 @@ const char *const run_invariant_texts[] = {
     "linearizable requests never report one version for two values, or two versions for one write",
     "an expired value becomes a tombstone only long after a majority has seen it expire, and keeps its "
     "version",
+    "a lock's tokens only grow, and its leases never overlap. After all faults have ended, every contender "
+    "gets the lock",
     "the expectations of a scenario hold",
     NULL,
 };

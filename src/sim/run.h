@@ -45,6 +45,7 @@ enum run_workload {
     WORKLOAD_LEASES,   /* sim/workloads/leases.h */
     WORKLOAD_SWARM,    /* Each seed draws its features, its settings and some of the other workloads. */
     WORKLOAD_RECOVERY, /* sim/workloads/disaster.c */
+    WORKLOAD_LOCKS,    /* sim/workloads/locks.h */
     WORKLOAD_COUNT
 };
 

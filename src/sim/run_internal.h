@@ -6,6 +6,7 @@
 #include "sim/workloads/followed.h"
 #include "sim/world/internal.h"
 #include "sim/workloads/leases.h"
+#include "sim/workloads/locks.h"
 #include "sim/workloads/mergeable.h"
 #include "sim/workloads/paged.h"
 #include "sim/world/operator.h"
@@ -47,6 +48,7 @@ enum load {
     LOAD_LOCAL,
     LOAD_PAGED,
     LOAD_LEASES,
+    LOAD_LOCKS, /* The swarm does not draw this one, which has faults of its own. */
     LOAD_COUNT
 };
 #define LOAD_BIT(name) (UINT32_C(1) << LOAD_##name)
@@ -68,6 +70,7 @@ struct run {
     struct bank *bank;           /* NULL in a run with another workload. */
     struct paged *paged;         /* The same. */
     struct leases *leases;       /* The same. */
+    struct locks *locks;         /* The same. */
     struct mergeable *mergeable; /* NULL until run_mergeable is called */
     struct followed *followed;   /* NULL: a scenario, or a topology without followers */
     struct sessions *sessions;   /* NULL: another workload */

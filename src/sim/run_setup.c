@@ -245,7 +245,7 @@ void run_set_up(struct run *r)
         if (!datacenters)
             choose_factor(r, &world, &prng);
     }
-    if ((r->loads & (LOAD_BIT(BANK) | LOAD_BIT(ORDERING) | LOAD_BIT(LEASES)) ||
+    if ((r->loads & (LOAD_BIT(BANK) | LOAD_BIT(ORDERING) | LOAD_BIT(LEASES) | LOAD_BIT(LOCKS)) ||
          config->workload == WORKLOAD_PAGED) &&
         !config->scenario)
         spare_commits(r, &world);

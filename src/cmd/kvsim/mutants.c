@@ -41,7 +41,8 @@ enum habitat {
     COMMIT_RUNS,
     ORDERING_RUNS,
     PAGED_RUNS,
-    LEASE_RUNS
+    LEASE_RUNS,
+    LOCK_RUNS
 };
 
 #define PLAIN_ROW(name, text)      {#name, text, PLAIN_RUNS},
@@ -52,6 +53,7 @@ enum habitat {
 #define ORDER_ROW(name, text)      {#name, text, ORDERING_RUNS},
 #define PAGE_ROW(name, text)       {#name, text, PAGED_RUNS},
 #define LEASE_ROW(name, text)      {#name, text, LEASE_RUNS},
+#define LOCK_ROW(name, text)       {#name, text, LOCK_RUNS},
 #define TXN_ROW(name, text)        {#name, text, BANK_RUNS},
 #define DATACENTER_ROW(name, text) {#name, text, DATACENTER_RUNS},
 
@@ -63,7 +65,8 @@ static const struct {
                    MUTANT_SESSION_TABLE(SESSION_ROW) MUTANT_DATACENTER_TABLE(DATACENTER_ROW)
                        MUTANT_TXN_TABLE(TXN_ROW) MUTANT_COMMIT_TABLE(COMMIT_ROW) MUTANT_ORDER_TABLE(ORDER_ROW)
                            MUTANT_PAGE_TABLE(PAGE_ROW) MUTANT_EXPIRY_TABLE(PLAIN_ROW)
-                               MUTANT_ROUND_TABLE(PAGE_ROW) MUTANT_LEASE_TABLE(LEASE_ROW)};
+                               MUTANT_ROUND_TABLE(PAGE_ROW) MUTANT_LEASE_TABLE(LEASE_ROW)
+                                   MUTANT_LOCK_TABLE(LOCK_ROW)};
 
 /* What a child, which may end by an assertion, leaves behind. */
 struct finding {
@@ -89,6 +92,7 @@ static bool hunt(struct finding *f, uint64_t seeds, enum habitat habitat, const 
                                  : habitat == ORDERING_RUNS ? WORKLOAD_ORDERING
                                  : habitat == PAGED_RUNS    ? WORKLOAD_PAGED
                                  : habitat == LEASE_RUNS    ? WORKLOAD_LEASES
+                                 : habitat == LOCK_RUNS     ? WORKLOAD_LOCKS
                                                             : WORKLOAD_PLAIN;
     snprintf(f->scenario, sizeof f->scenario, "%s", scenario ? scenario->name : "");
     for (f->seed = 1; f->seed <= seeds; f->seed++) {
@@ -134,7 +138,7 @@ static void try_mutant(uint32_t number, struct finding *f, uint64_t seeds)
         if (number != 0 || !(hunt(f, seeds, CAUSAL_RUNS, NULL) || hunt(f, seeds, SESSION_RUNS, NULL) ||
                              hunt(f, seeds, BANK_RUNS, NULL) || hunt(f, seeds, COMMIT_RUNS, NULL) ||
                              hunt(f, seeds, ORDERING_RUNS, NULL) || hunt(f, seeds, PAGED_RUNS, NULL) ||
-                             hunt(f, seeds, LEASE_RUNS, NULL)))
+                             hunt(f, seeds, LEASE_RUNS, NULL) || hunt(f, seeds, LOCK_RUNS, NULL)))
             hunt_all(f, seeds, mutants[number].habitat);
         _exit(0);
     }

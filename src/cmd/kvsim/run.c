@@ -36,6 +36,7 @@ static const char doc[] =
     "  commit     transactions stall, and rounds reach only a minority\n"
     "  paged      Redis gateways, and garbage collection of large collections\n"
     "  leases     a key is renewed, while its readers and their coordinators pause\n"
+    "  locks      contenders for one lock are paused, killed and cut off\n"
     "  swarm      each seed draws a mix of features and settings\n"
     "  recovery   nodes are lost for good during a ring change\n\n"
     "Examples:\n"
@@ -75,7 +76,8 @@ static const struct argp_option option_table[] = {
      0},
     {"seconds", LONG('v'), "V", 0,
      "Virtual seconds with faults (default: 45; 16 with --workload ordering or swarm; "
-     "30 with leases; 80 with commit; 6 with paged; 10 with recovery; 25 with the other workloads or "
+     "30 with leases or locks; 80 with commit; 6 with paged; 10 with recovery; 25 with the other workloads "
+     "or "
      "--datacenters)",
      0},
     {"topology", LONG('T'), "ring|central|directory", 0,

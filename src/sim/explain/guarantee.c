@@ -51,6 +51,9 @@ static const struct guarantee guarantees[] = {
     {"unlocked", "A key stayed locked",
      "After all faults have ended, the nodes must remove abandoned locks, and every client must be able to "
      "commit."},
+    {"exclusive", "A lock had two holders",
+     "Each grant must have a higher token than all earlier ones, and must wait until the previous lease has "
+     "ended."},
     {"whole", "A collection has lost a page",
      "Every page that the root of a collection reaches must be on a majority of the replicas, and hold what "
      "was written."},

@@ -169,9 +169,19 @@ static void pump(struct sim_kv *kv)
         sim_schedule(kv->sim, &kv->tick, machine_clock_due_us(kv->clock, kv->sim->now_us, deadline_us));
 }
 
+uint64_t sim_kv_resumes_us(const struct sim_kv *kv)
+{
+    return max_u64(kv->paused_until_us, kv->clock->wakes_us);
+}
+
+const struct machine_clock *sim_kv_clock(const struct sim_kv *kv)
+{
+    return kv->clock;
+}
+
 static bool waits_for_resume(struct sim_kv *kv, struct sim_timer *t)
 {
-    uint64_t until_us = max_u64(kv->paused_until_us, kv->clock->wakes_us);
+    uint64_t until_us = sim_kv_resumes_us(kv);
     if (kv->sim->now_us >= until_us)
         return false;
     sim_schedule(kv->sim, t, until_us);
@@ -303,10 +313,17 @@ int sim_kv_submit(struct sim_kv *kv, const struct client_order *order)
     return rc;
 }
 
-void sim_kv_follow(struct sim_kv *kv, const struct client_following *following)
+struct kv_follower *sim_kv_follow(struct sim_kv *kv, const struct client_following *following)
 {
     struct kv_follower *follower;
     KV_ASSERT(client_follow(kv->core, awake_us(kv), following, &follower) == KV_OK);
+    pump(kv);
+    return follower;
+}
+
+void sim_kv_unfollow(struct sim_kv *kv, struct kv_follower *follower)
+{
+    client_unfollow(kv->core, follower);
     pump(kv);
 }
 

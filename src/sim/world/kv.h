@@ -8,6 +8,7 @@
 
 #include "client/client.h"
 #include "sim/world/cluster.h"
+#include "sim/world/machine_clock.h"
 
 struct sim_kv;
 
@@ -33,6 +34,10 @@ bool sim_kv_inject(struct sim_kv *kv, const struct message *m);
 /* For `us`, the handle receives nothing and its timers do not fire, as after SIGSTOP. */
 void sim_kv_pause(struct sim_kv *kv, uint64_t us);
 
+/* When the handle's pause and its machine's sleep are over. */
+uint64_t sim_kv_resumes_us(const struct sim_kv *kv);
+const struct machine_clock *sim_kv_clock(const struct sim_kv *kv);
+
 /* The handle is cut off wherever `node` is; 0 stands for the links of all other clients. It must not have been used yet. */
 void sim_kv_place(struct sim_kv *kv, uint32_t node);
 
@@ -43,7 +48,8 @@ void sim_kv_stop_after(struct sim_kv *kv, enum kv_txn_step step); /* See kv_txn_
 uint64_t sim_kv_time_ms(const struct sim_kv *kv); /* See kv_time_ms. */
 uint32_t sim_kv_pending(const struct sim_kv *kv);
 
-/* As client_follow, until the handle goes. */
-void sim_kv_follow(struct sim_kv *kv, const struct client_following *following);
+/* As client_follow, until sim_kv_unfollow or the handle's end. */
+struct kv_follower *sim_kv_follow(struct sim_kv *kv, const struct client_following *following);
+void sim_kv_unfollow(struct sim_kv *kv, struct kv_follower *follower);
 
 #endif

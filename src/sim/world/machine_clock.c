@@ -17,7 +17,7 @@ uint64_t machine_clock_mono_us(const struct machine_clock *c, uint64_t now_us)
     return c->mono_us + (c->state == MACHINE_AWAKE ? passed_us(c, now_us) : 0);
 }
 
-static uint64_t boot_us(const struct machine_clock *c, uint64_t now_us)
+uint64_t machine_clock_boot_us(const struct machine_clock *c, uint64_t now_us)
 {
     return c->boot_us + (c->state == MACHINE_FROZEN ? 0 : passed_us(c, now_us));
 }
@@ -25,8 +25,9 @@ static uint64_t boot_us(const struct machine_clock *c, uint64_t now_us)
 void machine_clock_set_state(struct machine_clock *c, uint64_t now_us, enum machine_state state)
 {
     c->mono_us = machine_clock_mono_us(c, now_us);
-    c->boot_us = boot_us(c, now_us);
+    c->boot_us = machine_clock_boot_us(c, now_us);
     c->since_us = now_us;
+    c->freezes += state == MACHINE_FROZEN;
     c->state = state;
 }
 
@@ -38,7 +39,7 @@ void machine_clock_set_rate(struct machine_clock *c, uint64_t now_us, int64_t ra
 
 struct now machine_clock_read(const struct machine_clock *c, uint64_t now_us, uint64_t wall_ms)
 {
-    return (struct now){machine_clock_mono_us(c, now_us), wall_ms, boot_us(c, now_us) / 1000};
+    return (struct now){machine_clock_mono_us(c, now_us), wall_ms, machine_clock_boot_us(c, now_us) / 1000};
 }
 
 uint64_t machine_clock_due_us(const struct machine_clock *c, uint64_t now_us, uint64_t deadline_us)
