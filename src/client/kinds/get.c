@@ -94,6 +94,7 @@ void get_judge_with(struct client *c, uint64_t now_us, const struct try *t, cons
     if (m->status == KV_OK && !shows_state(m) && stamp_cmp(m->row.stamp, r->get.deleted) < 0) {
         absence = *m; /* This node has missed the delete. */
         absence.status = KV_E_NOT_FOUND;
+        absence.dead_stamp = r->get.deleted;
         absence.row = (struct row){.kind = ROW_REGISTER, .flags = ROW_TOMBSTONE, .stamp = r->get.deleted};
         m = &absence;
     }

@@ -90,10 +90,11 @@ static void enter(struct client *c, uint64_t now_us, struct client_request *r)
     enum put_stage first = r->flags & KV_STRICT ? PUT_READING : PUT_STORING;
     MUTANT(no_stamp_round, first = PUT_STORING);
     move(r, first);
-    /* Only behind an offer do the key's later puts wait. They could overtake any other put in the slower window. */
-    if (r->weight_bytes >= BULK_BYTES && is_offered(r))
+    /* Later puts of the key wait only for a put that may get its version late, so any other must avoid the slower window. */
+    bool leads = is_offered(r) || first == PUT_READING;
+    if (r->weight_bytes >= BULK_BYTES && leads)
         r->window = &c->bulk_window;
-    if (!put_queue_holds(c, now_us, r, is_offered(r)))
+    if (!put_queue_holds(c, now_us, r, leads))
         client_window_wait(c, now_us, r);
 }
 

@@ -35,15 +35,15 @@ static void await_group(struct client *c, struct client_request *leader, uint32_
     client_request_set_timer(c, leader);
 }
 
-/* A value that a node may refuse as too large must not take a smaller one with it. */
+/* A value that a node may refuse as too large must share neither its failure nor a success. */
 static bool can_carry(const struct client *c, const struct client_request *later,
                       const struct client_request *r)
 {
     const struct client_node *p = client_any_ready(c);
-    return p && later->row.raw_size <= p->value_max_bytes && client_clock_known(&c->clock) &&
-           later->flags == r->flags && later->w == r->w && later->timeout_us == r->timeout_us &&
-           later->via_node == r->via_node && later->via == r->via && (!r->via || r->via_node) && !r->waiter &&
-           !(r->flags & KV_EXPLAIN);
+    return p && max_u64(later->row.raw_size, r->row.raw_size) <= p->value_max_bytes &&
+           client_clock_known(&c->clock) && later->flags == r->flags && later->w == r->w &&
+           later->timeout_us == r->timeout_us && later->via_node == r->via_node && later->via == r->via &&
+           (!r->via || r->via_node) && !r->waiter && !(r->flags & KV_EXPLAIN);
 }
 
 static void promote(struct client *c, uint64_t now_us, struct list *waiting)
@@ -75,14 +75,14 @@ static void release(struct client *c, uint64_t now_us, struct client_request *le
     client_window_fill(c, now_us);
 }
 
-bool put_queue_holds(struct client *c, uint64_t now_us, struct client_request *r, bool offered)
+bool put_queue_holds(struct client *c, uint64_t now_us, struct client_request *r, bool leads)
 {
     MUTANT(order_puts_overtake, return false);
     const struct put_group *group = &c->put_queues.group;
     r->put.queue.token = key_token(blob_bytes(r->key));
     struct client_request *leader = *leader_link(c, r);
     if (!leader) {
-        if (!offered)
+        if (!leads)
             return false;
         lead(c, r);
         if (group->token != r->put.queue.token || now_us >= group->until_us)

@@ -39,9 +39,9 @@ struct put_queue {
         awaited; /* The leader enters its window when so many more puts have come, or at its `retry_us`. */
 };
 
-/* Returns true if the put has to wait. It enters its window when it becomes the leader. A put that is not offered
- * waits for a leader, but does not begin a queue. */
-bool put_queue_holds(struct client *c, uint64_t now_us, struct client_request *r, bool offered);
+/* Returns true if the put has to wait. It enters its window when it becomes the leader. A put that finds no leader becomes one
+ * only if it `leads`. */
+bool put_queue_holds(struct client *c, uint64_t now_us, struct client_request *r, bool leads);
 
 /* The timer of a waiting put has expired. A leader stops waiting for its group, and any other put may get more time. */
 void put_queue_overdue(struct client *c, uint64_t now_us, struct client_request *r);

@@ -87,6 +87,23 @@ static void a_mergeable_state_beats_only_a_missing_row(void **state)
     assert_int_equal(GET_AFTER(counter, value(1, MAJORITY)), 1);
 }
 
+static void a_delete_that_a_later_node_has_missed_keeps_its_version(void **state)
+{
+    struct world w;
+    struct outcome o;
+    uint32_t homes[PREFERENCE_MAX];
+    world_begin(&w, homes, NULL);
+    world_put(&w, "key", "v", NULL, &o);
+    world_finish(&w, &o);
+    w.script = (struct msg_response[]){absence(2, MAJORITY, false), value(1, MAJORITY)};
+    w.script_count = 2;
+    world_get(&w, "key", &(struct kv_request){.flags = KV_ABSENT_VERSION}, &o);
+    world_finish(&w, &o);
+    assert_int_equal(o.status, KV_E_NOT_FOUND);
+    assert_int_equal(o.stamp.origin, 2);
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -96,6 +113,7 @@ int main(void)
         cmocka_unit_test(the_newest_of_several_minorities_is_kept),
         cmocka_unit_test(a_majority_overrules_a_round_that_may_have_lost),
         cmocka_unit_test(a_mergeable_state_beats_only_a_missing_row),
+        cmocka_unit_test(a_delete_that_a_later_node_has_missed_keeps_its_version),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

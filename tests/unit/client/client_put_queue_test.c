@@ -153,6 +153,33 @@ static void a_strict_put_skips_the_offer_while_the_ring_changes(void **state)
     assert_true(done->status == KV_E_TIMEOUT && done->unknown);
 }
 
+static void a_put_does_not_overtake_one_that_reads_the_version_first(void **state)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    world_begin(&w, homes, NULL);
+    world_put(&w, "key", "first", &(struct kv_request){.flags = KV_STRICT, .w = 1}, &outcomes[0]);
+    world_put(&w, "key", "second", NULL, &outcomes[1]);
+    world_drain(&w);
+    assert_true(outcomes[0].status == KV_OK && outcomes[1].status == KV_OK);
+    assert_true(outcomes[0].stamp.hlc < outcomes[1].stamp.hlc);
+    world_deinit(&w);
+}
+
+static void a_value_that_is_too_large_does_not_share_a_success(void **state)
+{
+    static const char *const VALUES[] = {"v", "much too large", "v"};
+    world_init(&w, 3, 0, NULL);
+    world_warm_all(&w);
+    for (uint32_t i = 0; i < w.count; i++)
+        w.client->nodes[i]->value_max_bytes = 4;
+    for (uint32_t i = 0; i < 3; i++)
+        world_put(&w, "key", VALUES[i], &(struct kv_request){.timeout_ms = 1000}, &outcomes[i]);
+    world_drain(&w);
+    assert_int_equal(outcomes[1].status, KV_E_TOO_LARGE);
+    assert_int_equal(outcomes[2].status, KV_OK);
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -162,6 +189,8 @@ int main(void)
         cmocka_unit_test(a_strict_put_skips_the_offer_while_the_ring_changes),
         cmocka_unit_test(an_answer_to_the_offer_is_no_confirmation),
         cmocka_unit_test(a_put_is_confirmed_although_other_nodes_have_refused_it),
+        cmocka_unit_test(a_put_does_not_overtake_one_that_reads_the_version_first),
+        cmocka_unit_test(a_value_that_is_too_large_does_not_share_a_success),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
