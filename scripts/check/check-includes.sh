@@ -218,7 +218,7 @@ check_folder_sizes
 breach_lines "unfinished; finish it or delete it" '\b(TO''DO|FIX''ME)\b' src include tests proto
 breach_lines "the engine of libkv asks for the kind of a request; add a rule or a function to client/kind.h" \
     'done\.op [=!]=|\(r->done\.op\)|&[A-Z_]+_REQUEST|r->(get|put|update|causal|scan|change)\.' \
-    src/client/{answer,coordinator,detour,locality,patience,request,result,route,sentence,submit,transfer,try,why,window}.c
+    src/client/{answer,coordinator,detour,locality,patience,request,result,route,sentence,submit,transfer,try,window}.c
 breach_lines "the path of one machine" '(^|[^[:alnum:]_./-])/(home|root|work|Users)/' \
     src include tests proto scripts docs Makefile README.md .ci .github
 

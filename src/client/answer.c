@@ -5,10 +5,9 @@
  *                   CLIENT_UNAVAILABLE_MAX of them say so
  *     overloaded    after a pause; the answer after CLIENT_OVERLOADED_MAX times: more would add load
  *     timeout       at once, elsewhere; the write may have been applied
- *     invalid       elsewhere once more, for a put: its stamp may be too far ahead for one node's clock and
- *                   fine for another's. The clock of the refusing node is learned anew. One that is ahead of all
- *                   waits, for it was minted by the clock of a node after a quick restart: the others take it
- *                   when they have met that node, or time has caught up
+ *     invalid       A write goes to one more node, whose clock may allow its version, and the refusing node's clock is measured
+ *                   again. A version that is ahead of all nodes has come from a node that restarted quickly, so the write waits
+ *                   until the others have caught up.
  *     wrong_ring    after a pause, at any node, until the time is over; so is all else that is temporary */
 #include "base/mutant.h"
 #include "base/assert.h"

@@ -12,7 +12,7 @@
  *
  * Invariants (client_check): a request's state says what it waits for; one not done has a timer, at most its
  * deadline; a try is on exactly one list of exactly one node; pending requests and their bytes are bounded; a
- * stamp once minted for a request changes only if it was refused as too old and nothing can have been applied. */
+ * write is sent with a new version only if the nodes have refused the old one, and nothing can have been applied. */
 #ifndef CLIENT_CLIENT_H
 #define CLIENT_CLIENT_H
 
@@ -197,6 +197,7 @@ static inline const struct client_cause *client_cause_of(const struct kv_status 
 /* Takes the request that was finished first; NULL: none. The caller owns it until client_done_release, which
  * must come before client_destroy. */
 struct client_done *client_next_done(struct client *c);
+void client_done_call(const struct client_done *done); /* Calls the program's callback, if there is one. */
 void client_done_release(struct client *c, struct client_done *done);
 
 struct bytes client_done_key(const struct client_done *d);
@@ -316,6 +317,9 @@ bool client_next_effect(struct client *c, struct client_effect *out);
 
 /* ---- For the shell and for tests ---- */
 
+/* The smallest limit on values among the connected nodes. A disconnected node may have been removed or reconfigured, so its limit
+ * counts only while no node is connected. It is 0 before the first handshake. */
+uint32_t client_value_limit(const struct client *c);
 uint64_t client_origin(const struct client *c);
 uint64_t client_time_ms(const struct client *c, uint64_t now_us); /* see kv_time_ms */
 

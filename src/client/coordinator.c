@@ -17,7 +17,7 @@
  * A local quorum involves only the replicas of the handle's data centre, and the first of them relays a put to the others.
  * A global request that is confined to a data centre goes through a node.
  *
- * Homes that have not acknowledged a put when W of them have are late.c's.
+ * settle/late.c cares for the replicas that have not acknowledged a put when W of them have.
  *
  * Answers count only while the ring is the one that they were asked under: of two that were given under
  * different rings it is not known whether every later majority meets them. */
@@ -247,7 +247,7 @@ void client_homes_unanswered(struct client_request *r)
 }
 
 /* A node may have been asked already, because a home was slow. */
-void client_homes_give_up(struct client *c, uint64_t now_us, struct client_request *r)
+void client_turn_to_node(struct client *c, uint64_t now_us, struct client_request *r)
 {
     client_homes_unanswered(r);
     client_homes_end(r);
@@ -270,7 +270,7 @@ static void judge_put(struct client *c, uint64_t now_us, struct client_request *
     MUTANT(direct_counts_twice, if (2 * position_count(d->acked) >= d->quorum.needed) result = QUORUM_WON);
     bool open = d->acked == 0 && d->asked.waiting; /* if the others refuse too, nothing was applied */
     if ((result == QUORUM_LOST && !open) || !same_ring(c, d))
-        client_homes_give_up(c, now_us, r);
+        client_turn_to_node(c, now_us, r);
     else if (result == QUORUM_WON)
         r->kind->judge_quorum(c, now_us, r, p);
 }
@@ -302,17 +302,17 @@ static void read_answered(struct client *c, uint64_t now_us, struct client_reque
     bool differs = d->acked && reads_value(r) && stamp_cmp(d->seen, stored) != 0;
     /* Only a coordinator can wait for a lock, and trace the visible version of each replica. */
     if (reads_value(r) && (m->locked || (wrapped && r->flags & KV_EXPLAIN))) {
-        client_homes_give_up(c, now_us, r);
+        client_turn_to_node(c, now_us, r);
         return;
     }
     if (m->behind && reads_value(r)) { /* a node finds the others to ask */
         p->away_until_us = now_us + AWAY_US;
-        client_homes_give_up(c, now_us, r);
+        client_turn_to_node(c, now_us, r);
         return;
     }
     MUTANT(direct_any_answer, differs = false);
     if (m->status != KV_OK || differs || !same_ring(c, d)) {
-        client_homes_give_up(c, now_us, r);
+        client_turn_to_node(c, now_us, r);
         return;
     }
     if (reads_value(r) && client_transfer_drops(c, now_us, r, &m->row))
@@ -327,7 +327,7 @@ static void read_answered(struct client *c, uint64_t now_us, struct client_reque
         return;
     MUTANT(expiry_late_in_client, d->asked_hlc = client_clock_peek(&c->clock, now_us));
     if (reads_value(r) && row_is_absent(&d->found) && !quorum_proves_absence(&d->quorum, d->acked))
-        client_homes_give_up(c, now_us, r); /* the other homes have to be asked */
+        client_turn_to_node(c, now_us, r); /* the other homes have to be asked */
     else
         r->kind->judge_quorum(c, now_us, r, p);
 }
@@ -392,7 +392,7 @@ static void lost(struct client *c, uint64_t now_us, struct client_request *r, co
     client_trace(r, now_us, KV_TRACE_LOST, p, KV_OK);
     r->unanswered++;
     if (!writes(r)) {
-        client_homes_give_up(c, now_us, r);
+        client_turn_to_node(c, now_us, r);
         return;
     }
     client_request_doubt(r, FATE_UNKNOWN);

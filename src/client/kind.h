@@ -54,7 +54,7 @@ enum request_lane {
     LANE_URGENT, /* The same, and it overtakes the others on a connection, which may be waiting for its locks. */
 };
 
-/* How the engine treats a request. A kind may change the rules between two rounds. */
+/* How the engine treats a request. A kind may change the rules between two rounds. The order of each enum matters. */
 struct request_rules {
     enum request_route route;
     enum request_repeat repeat;
@@ -66,18 +66,22 @@ struct request_rules {
 struct request_kind {
     enum message_type question, answer; /* MSG_RING_GET: the handle's ring is the answer, if it is current. */
     struct request_rules rules;         /* The rules with which a request begins. */
-    uint64_t hedge_us; /* The wait before a second node is asked; 0: the node's usual time. */
+    uint64_t patience_us; /* The wait before a second node is asked; 0: the node's usual time. */
 
-    /* Writes the body of the question, if it has one. */
+    /* These two serve a request that goes to a node. `fill` writes the body of the question, and is NULL if there is none. `judge`
+     * finishes the request, begins its next round, or reports a refusal. */
     void (*fill)(struct client *c, uint64_t now_us, struct client_request *r, struct message *m);
-    /* Judges the answer to a try, and finishes the request, begins its next round, or reports a refusal. */
     void (*judge)(struct client *c, uint64_t now_us, const struct try *t, const struct message *m);
+    /* This takes their place when libkv asks the replicas itself, as it normally does for gets and puts. `p` has completed the
+     * quorum. It is NULL for a kind whose rule is always DIRECT_NONE. */
+    void (*judge_quorum)(struct client *c, uint64_t now_us, struct client_request *r,
+                         const struct client_node *p);
     /* Completes the result in `r->done`, which has its status and the engine's explanation. */
     void (*finish)(struct client *c, uint64_t now_us, struct client_request *r);
 
     /* The remaining functions may be NULL. */
 
-    /* Refuses an invalid order with a negative status. Otherwise returns the size of what it sends besides `o->value`. */
+    /* Refuses an invalid order of LANE_WINDOW with a negative status. Otherwise returns the size of what it sends besides `o->value`. */
     int (*check)(struct client *c, const struct client_order *o);
     /* Copies the order into the kind's state, which is zero so far. `release` frees that state. */
     int (*init)(struct client *c, struct client_request *r, const struct client_order *o);
@@ -85,11 +89,9 @@ struct request_kind {
     /* These two replace client_window_wait and client_window_overdue. */
     void (*enter)(struct client *c, uint64_t now_us, struct client_request *r);
     void (*overdue)(struct client *c, uint64_t now_us, struct client_request *r);
-    /* Returns why the request must not be sent to `p`, or KV_OK. After KV_E_WRONG_RING it goes to another node. */
+    /* Returns why the request must not be sent to `p`, or KV_OK. After KV_E_WRONG_RING it goes to another node.
+     * A direct write needs this function. */
     int (*objection)(const struct client *c, struct client_request *r, const struct client_node *p);
-    /* Takes the place of `judge` when libkv has asked the replicas, and `p` has completed their quorum. */
-    void (*judge_quorum)(struct client *c, uint64_t now_us, struct client_request *r,
-                         const struct client_node *p);
     /* Replaces client_request_give_up. */
     void (*give_up)(struct client *c, uint64_t now_us, struct client_request *r, int status);
 };

@@ -7,9 +7,9 @@
  *     lineage.c  whether that ring still describes the cluster
  *     locality.h the handle's data centre, and what is confined to it
  *     route.c    which node is asked next
- *     follow.h   who follows, and is told of changes
+ *     watch/     who follows, and is told of changes
  *
- * The engine of requests knows no kind of request. kind.h is its boundary, and kinds/ holds the kinds.
+ * The engine of requests knows the kinds of request only by their rules. kind.h is its boundary, and kinds/ holds the kinds.
  *
  *     submit.c       checks and creates a request
  *     window.c       decides when it begins
@@ -18,7 +18,7 @@
  *     try.c          otherwise sends it to a node that coordinates it
  *     answer.c       hands that node's answer to the kind, or acts on its refusal
  *     detour.h       gets a second opinion when that node has reached only a minority
- *     result.c, why.c, sentence.c   explain the outcome
+ *     sentence.c     explains the outcome, and result.c has what else the results share
  *     settle/        cares for the replicas that have not acknowledged a put when the program has its answer */
 #ifndef CLIENT_STATE_H
 #define CLIENT_STATE_H
@@ -175,7 +175,7 @@ enum request_state {
     REQUEST_DONE,     /* its result is in client.done, or with the program */
 };
 
-/* What is known of a write that is not acknowledged. It only grows. */
+/* What is known of a write that is not acknowledged. Only a decisive answer or a new round lowers it. */
 enum write_fate {
     FATE_UNDONE,  /* nothing was applied */
     FATE_PARTLY,  /* it was refused after some replicas had been asked */
@@ -486,12 +486,12 @@ bool client_homes_silent(struct client *c, uint64_t now_us, const struct asked_h
 void client_homes_avoid(struct client_request *r);
 void client_homes_unanswered(struct client_request *r); /* and will not be: what that means for its fate */
 /* The replicas' answers decide nothing, so a node is asked. */
-void client_homes_give_up(struct client *c, uint64_t now_us, struct client_request *r);
+void client_turn_to_node(struct client *c, uint64_t now_us, struct client_request *r);
 void client_homes_end(struct client_request *r); /* answers change nothing any more */
 /* Stops waiting for `p`, which has answered or was lost. Returns its position, or the empty set if it was not awaited. */
 position_set client_homes_settle(struct asked_homes *asked, const struct client_node *p);
 
-/* late.c */
+/* settle/late.c */
 /* W homes have the put: takes the slot over if others have not. False: no memory. */
 bool client_late_begin(struct client *c, uint64_t now_us, struct client_request *r);
 void client_late_answer(struct client *c, struct late_put *late, int status); /* of one more home */
@@ -587,10 +587,7 @@ void client_answer(struct client *c, uint64_t now_us, struct client_node *p, con
 const char *client_counted(struct client *c, struct client_request *r, const struct msg_response *m);
 /* "n1 and n2" whose disks an `overloaded` is due to; NULL: none is known. */
 const char *client_full_disks(struct client *c, struct client_request *r, const struct msg_response *m);
-const char *client_sentence(struct client *c, struct client_request *r, int status);
-enum tls_failure client_tls_failure(const struct client *c, const struct client_request *r, int status);
-
-/* why.c: sets the status of the result and explains it, and lets the kind complete it. */
+/* Sets the status of the result and explains it, and lets the kind complete it. */
 void client_result_end(struct client *c, uint64_t now_us, struct client_request *r, int status);
 
 /* result.c */

@@ -77,7 +77,7 @@ static int check_bytes(struct client *c, const struct request_kind *kind, const 
     return KV_OK;
 }
 
-/* A request outside the windows may have to release locks, so even a full handle accepts it. */
+/* A request outside the windows may have to release locks, so it counts against no limit but the number of slots. */
 static int check(struct client *c, uint64_t now_us, const struct request_kind *kind,
                  const struct client_order *o, uint64_t *value_bytes)
 {

@@ -59,8 +59,8 @@ struct try *client_try_find(struct client *c, const struct client_node *p, uint6
 
 uint64_t client_try_patience_us(struct client *c, const struct client_request *r, const struct client_node *p)
 {
-    if (r->kind->hedge_us)
-        return r->kind->hedge_us;
+    if (r->kind->patience_us)
+        return r->kind->patience_us;
     /* A second local coordinator would only send the same messages across the link again. */
     bool waits_for_link = r->rules.route != ROUTE_PROPOSER && client_request_crosses_link(c, r);
     /* A large value takes no time before it is sent, and must not keep the request at a node that does not connect. */
@@ -121,7 +121,7 @@ uint32_t client_time_left_us(const struct client_request *r, uint64_t now_us)
     return (uint32_t)min_u64(left, TIMEOUT_MAX_US);
 }
 
-/* A write's stamp: minted when it is first sent, for the clock is known then, and kept for ever. The write is
+/* A write's stamp: minted when it is first sent, for the clock is known then, and kept for its retries. The write is
  * as old as its stamp, and when it is too old every node refuses it: then its time is up. */
 void client_try_mint(struct client *c, uint64_t now_us, struct client_request *r)
 {

@@ -110,7 +110,7 @@ const struct request_kind REPAIR_REQUEST = {
     .question = MSG_REPAIR,
     .answer = MSG_REPAIR_REPLY,
     .rules = {.route = ROUTE_NODE, .effect = EFFECT_CONTROL},
-    .hedge_us = CLIENT_HEDGE_CHANGE_US,
+    .patience_us = CLIENT_HEDGE_CHANGE_US,
     .judge = judge_repair,
     .finish = finish_repair,
 };
@@ -223,7 +223,7 @@ const struct request_kind CHANGE_REQUEST = {
     .question = MSG_CHANGE,
     .answer = MSG_CHANGE_REPLY,
     .rules = {.route = ROUTE_VOTER, .effect = EFFECT_CONTROL},
-    .hedge_us = CLIENT_HEDGE_CHANGE_US,
+    .patience_us = CLIENT_HEDGE_CHANGE_US,
     .check = check_change,
     .init = init_change,
     .objection = object_to_change,

@@ -119,7 +119,7 @@ void get_judge_quorum_with(struct client *c, uint64_t now_us, struct client_requ
     int status = dead ? KV_E_NOT_FOUND : KV_OK;
     if (take(c, r, &d->found, &status) != KV_OK) {
         client_log(c, "node=%s event=damaged_value", client_node_name(d->asked.homes[0]));
-        client_homes_give_up(c, now_us, r);
+        client_turn_to_node(c, now_us, r);
         return;
     }
     keyed_result_quorum(now_us, r, d->asked.homes[0], status);

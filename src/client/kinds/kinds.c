@@ -1,4 +1,4 @@
-/* Finds the kind of request that serves an order. */
+/* Finds the kind of request that serves an order, and the callback that takes its result. */
 #include "client/kinds/kinds.h"
 
 #include "base/assert.h"
@@ -14,6 +14,29 @@ const struct request_kind *request_kind_of(const struct client_order *o)
         [CLIENT_FAULT] = &FAULT_REQUEST,   [CLIENT_CHANGE] = &CHANGE_REQUEST,
         [CLIENT_REPAIR] = &REPAIR_REQUEST, [CLIENT_ACTIVITY] = &ACTIVITY_REQUEST,
     };
-    KV_ASSERT(o->op < CLIENT_TXN);
+    KV_ASSERT(o->op != CLIENT_TXN);
     return o->op == CLIENT_GET && o->causal ? &CAUSAL_GET_REQUEST : KINDS[o->op];
+}
+
+#define CALL(function, result) (d->callback.function ? d->callback.function(&d->result, d->arg) : (void)0)
+
+void client_done_call(const struct client_done *d)
+{
+    switch (d->op) {
+    case CLIENT_GET:
+    case CLIENT_PUT:
+    case CLIENT_DEL:
+    case CLIENT_CAUSAL:
+    case CLIENT_UPDATE: d->is_causal ? CALL(causal, causal) : CALL(result, result); break;
+    case CLIENT_TXN: CALL(txn, txn); break;
+    case CLIENT_SCAN: CALL(scan, scan); break;
+    case CLIENT_STATUS: CALL(status, status); break;
+    case CLIENT_STATS: CALL(stats, stats); break;
+    case CLIENT_ACTIVITY: CALL(activity, activity); break;
+    case CLIENT_RING: CALL(ring, ring); break;
+    case CLIENT_WHERE: CALL(where, where); break;
+    case CLIENT_FAULT: CALL(fault, faults); break;
+    case CLIENT_CHANGE: CALL(change, changed); break;
+    case CLIENT_REPAIR: CALL(repair, repair); break;
+    }
 }

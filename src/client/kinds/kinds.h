@@ -1,8 +1,9 @@
 /* The kinds of request, and the state of each. client/kind.h defines what a kind is.
  *
- * A new kind needs a file with its struct request_kind, a value of enum client_op with its result and callback (client.h), a
- * row in kinds.c, and a case in the shell's dispatch of callbacks (client/shell/uv_handle.c). Its state joins the union in
- * struct client_request (client/state.h). */
+ * A new kind needs:
+ *   - a file with its struct request_kind, and its state in the union of struct client_request (client/state.h);
+ *   - a value of enum client_op, a result and a callback (client/client.h), and their two lines in kinds.c;
+ *   - a case for its answer in client_message (client/client.c), and a public call in client/shell/. */
 #ifndef CLIENT_KINDS_H
 #define CLIENT_KINDS_H
 

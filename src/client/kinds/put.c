@@ -6,7 +6,8 @@
  *
  * A put first waits for earlier puts of its key (put_queue.h) and for its window. It is then *offered*: the replicas store the
  * row, and each says whether it is in order. If a majority says so, the put is done. Otherwise the key's proposer confirms it in
- * a Paxos round. The engine sends each stage to the replicas itself if it can (judge_quorum), and otherwise to a node (judge).
+ * a Paxos round. In a healthy cluster the engine asks the replicas itself (client/coordinator.c), and calls only judge_quorum.
+ * Otherwise, and for a round, it asks a node, and calls fill and judge.
  *
  * Invariants:
  *   - A put that W nodes have stored keeps its version, until a round gives it a higher one.
@@ -168,11 +169,12 @@ static void stored_by_replicas(struct client *c, uint64_t now_us, struct client_
     if (d->verdicts.judged && quorum_verdict_is_open(&d->quorum, d->verdicts, &votes))
         return;
     /* A node may reach the replica whose verdict is missing, or have the memory to care for late replicas. */
-    if (verdict == PUT_UNKNOWN ? !r->put.home_unheard
-                               : verdict == PUT_REJECTED || client_late_begin(c, now_us, r))
+    bool needs_node = verdict == PUT_UNKNOWN ? r->put.home_unheard
+                                             : verdict != PUT_REJECTED && !client_late_begin(c, now_us, r);
+    if (!needs_node)
         offer_judged(c, now_us, r, verdict);
     else
-        client_homes_give_up(c, now_us, r);
+        client_turn_to_node(c, now_us, r);
 }
 
 /* ---- CONFIRMING and PROPOSING ---- */

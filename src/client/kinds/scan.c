@@ -118,7 +118,7 @@ const struct request_kind SCAN_REQUEST = {
     .question = MSG_SCAN,
     .answer = MSG_SCAN_PAGE,
     .rules = {.route = ROUTE_COORDINATOR},
-    .hedge_us = CLIENT_HEDGE_SCAN_US,
+    .patience_us = CLIENT_HEDGE_SCAN_US,
     .init = init,
     .release = release,
     .objection = objection,

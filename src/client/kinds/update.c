@@ -2,7 +2,6 @@
  * version is only its id, by which another proposer can tell whether it has been applied. */
 #include "base/failure.h"
 #include "client/kinds/keyed.h"
-#include "client/value_limit.h"
 #include "kv_gateway.h"
 #include "model/value.h"
 

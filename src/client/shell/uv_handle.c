@@ -2,7 +2,6 @@
 #include "client/shell/uv_handle.h"
 #include "client/paged.h"
 #include "client/shell/host_process.h"
-#include "client/value_limit.h"
 #include "kv_gateway.h"
 #include "kv_session.h"
 #include "kv_update.h"
@@ -85,62 +84,6 @@ static void on_idle(uv_idle_t *idle)
     (void)idle; /* that it runs keeps the loop from sleeping */
 }
 
-static void call_back(const struct client_done *d)
-{
-    switch (d->op) {
-    case CLIENT_GET:
-    case CLIENT_PUT:
-    case CLIENT_DEL:
-    case CLIENT_CAUSAL:
-    case CLIENT_UPDATE:
-        if (d->is_causal && d->callback.causal)
-            d->callback.causal(&d->causal, d->arg);
-        else if (!d->is_causal && d->callback.result)
-            d->callback.result(&d->result, d->arg);
-        break;
-    case CLIENT_TXN:
-        if (d->callback.txn)
-            d->callback.txn(&d->txn, d->arg);
-        break;
-    case CLIENT_SCAN:
-        if (d->callback.scan)
-            d->callback.scan(&d->scan, d->arg);
-        break;
-    case CLIENT_STATUS:
-        if (d->callback.status)
-            d->callback.status(&d->status, d->arg);
-        break;
-    case CLIENT_STATS:
-        if (d->callback.stats)
-            d->callback.stats(&d->stats, d->arg);
-        break;
-    case CLIENT_ACTIVITY:
-        if (d->callback.activity)
-            d->callback.activity(&d->activity, d->arg);
-        break;
-    case CLIENT_RING:
-        if (d->callback.ring)
-            d->callback.ring(&d->ring, d->arg);
-        break;
-    case CLIENT_WHERE:
-        if (d->callback.where)
-            d->callback.where(&d->where, d->arg);
-        break;
-    case CLIENT_FAULT:
-        if (d->callback.fault)
-            d->callback.fault(&d->faults, d->arg);
-        break;
-    case CLIENT_CHANGE:
-        if (d->callback.change)
-            d->callback.change(&d->changed, d->arg);
-        break;
-    case CLIENT_REPAIR:
-        if (d->callback.repair)
-            d->callback.repair(&d->repair, d->arg);
-        break;
-    }
-}
-
 /* Tells the owners of finished requests. Returns whether more wait for the next turn. */
 static bool tell(struct kv *kv)
 {
@@ -154,7 +97,7 @@ static bool tell(struct kv *kv)
             continue;
         }
         kv->telling = true;
-        call_back(d);
+        client_done_call(d);
         kv->telling = false;
         kv->outstanding--;
         if (d != kv->keep)

@@ -143,7 +143,7 @@ static void judge_quorum(struct client *c, uint64_t now_us, struct client_reques
     bool near_expiry = row->expires_hlc && !hlc_is_older(row->expires_hlc, asked_hlc, EXPIRY_MARGIN_MS) &&
                        !hlc_is_older(asked_hlc, row->expires_hlc, EXPIRY_MARGIN_MS);
     if (near_expiry || row->flattened_from) { /* A node must judge the row. */
-        client_homes_give_up(c, now_us, r);
+        client_turn_to_node(c, now_us, r);
         return;
     }
     bool found = !row_is_dead(row, asked_hlc);
@@ -152,7 +152,7 @@ static void judge_quorum(struct client *c, uint64_t now_us, struct client_reques
     get_judge_quorum_with(c, now_us, r, get_take_value);
 }
 
-/* A transaction would start again after KV_E_TIMEOUT. It learns of a step's doubt from `unknown`. */
+/* The end of a wait for a lock must not become KV_E_TIMEOUT, after which the transaction would start again. */
 static void give_up(struct client *c, uint64_t now_us, struct client_request *r, int status)
 {
     (status == KV_E_AGAIN ? client_request_finish : client_request_give_up)(c, now_us, r, status);

@@ -125,19 +125,6 @@ static void carry_out(struct sim_kv *kv)
     }
 }
 
-static void call_back(const struct client_done *done)
-{
-    if (done->is_causal)
-        done->callback.causal(&done->causal, done->arg);
-    else if (done->op == CLIENT_GET || done->op == CLIENT_PUT || done->op == CLIENT_DEL ||
-             done->op == CLIENT_UPDATE)
-        done->callback.result(&done->result, done->arg);
-    else if (done->op == CLIENT_TXN)
-        done->callback.txn(&done->txn, done->arg);
-    else if (done->op == CLIENT_SCAN)
-        done->callback.scan(&done->scan, done->arg);
-}
-
 /* After each call into the core. */
 static void pump(struct sim_kv *kv)
 {
@@ -149,7 +136,7 @@ static void pump(struct sim_kv *kv)
         kv->sim->served.watching = watching && !retired_excuses(kv->sim, kv->core, done);
         observe(kv->sim, (struct sim_event){.type = SIM_OPERATION_ENDED, .party = kv->party, .done = done});
         served_judge(kv->sim, done);
-        call_back(done);
+        client_done_call(done);
         kv->sim->served.watching = watching;
         client_done_release(kv->core, done);
         carry_out(kv);
