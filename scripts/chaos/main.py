@@ -1,6 +1,7 @@
 """Checks Gureum's guarantees on real processes. Redis, HTTP and libkv clients
 race on shared keys of a temporary five-node cluster with TLS and default
-settings, under random faults and operator actions."""
+settings, under random faults and operator actions. Processes of kvcli lock
+compete for one lock meanwhile, and are killed and paused too."""
 import argparse
 import os
 import random
@@ -18,6 +19,7 @@ from typing import Optional
 import faults
 import report
 from cluster import SCRIPT, Cluster, Failure
+from contenders import Contenders
 from history import KEYS, Round, Violation, check, now
 from jobs import TINY_PAGES, Jobs
 from workload import Workload
@@ -130,6 +132,7 @@ class Run:
         self.options, self.cluster = options, cluster
         self.workload = Workload(self.cluster, options.seed, options.rate)
         self.jobs = Jobs(self.cluster)
+        self.contenders = Contenders(self.cluster, options.seed)
         self.cluster.gateway_options = TINY_PAGES if options.pages else ""
         self.cluster.node_options = "--index on --memory 1" if options.index else ""
         self.static = options.out / "static.tsv"
@@ -165,7 +168,8 @@ class Run:
         with jobs, self.workload.running(history):
             faults.play(faults.Scene(self.cluster, history, draw), fault, action)
         history.overloaded |= is_overloaded()
-        if history.violation:  # The fault has a checker of its own.
+        history.violation = history.violation or self.contenders.judge(history)
+        if history.violation:  # The lock and some faults have checkers of their own.
             print(report.evidence(history), flush=True)
         self.workload.read_all(history)
         self.judge(history)
@@ -176,10 +180,16 @@ class Run:
         draw, only = random.Random(self.options.seed), self.options.only
         deadline = now() + 60 * self.options.minutes
         progress("starting the rounds; the first is undisturbed")
-        for fault, action in zip(faults.deck(faults.FAULTS, only, draw), faults.deck(faults.ACTIONS, only, draw)):
-            self.play_round(fault, action)
-            if now() > deadline and (any(history.events for history in self.rounds) or set(only) == {"nothing"}):
-                break
+        with self.contenders.running():
+            for fault, action in zip(faults.deck(faults.FAULTS, only, draw), faults.deck(faults.ACTIONS, only, draw)):
+                self.play_round(fault, action)
+                if now() > deadline and (any(history.events for history in self.rounds) or set(only) == {"nothing"}):
+                    break
+            last = self.rounds[-1]
+            if not last.violation:
+                last.violation = self.contenders.finish()
+                if last.violation:
+                    print(report.evidence(last), flush=True)
         self.audit()
 
     def audit(self) -> None:
@@ -240,6 +250,9 @@ def main() -> int:
     else:
         shutil.rmtree(run.cluster.directory, ignore_errors=True)
     summary = report.summary(run.rounds, options.only)
+    if contenders := run.contenders.holders.contenders:
+        (options.out / "history/lock.txt").write_text("".join(f"{contender}\n" for contender in contenders))
+        summary.append(run.contenders.holders.summary())
     page = report.page(run.rounds, now(), verdict, [setting, *summary])
     (options.out / "report.html").write_text(page, encoding="utf-8")
     print(*map(report.wrap, summary), sep="\n")

@@ -16,6 +16,7 @@ import faults
 import main
 import report
 from history import ABSENT, NEW_TTL, Event, Op, Outcome, Round, check
+from holders import GRANT_S, KILLED, LOST, Blow, Contender, Holders
 from interfaces import Gateway, Rejected, Request
 
 ORDERED, READ, _, UNORDERED, UNKNOWN, NOT_APPLIED = Outcome
@@ -160,6 +161,48 @@ for verb, reply, counters, expected in [
 
 drawn = itertools.islice(faults.deck(faults.FAULTS, [], random.Random(1)), 1, len(faults.FAULTS) + 1)
 equals("every fault occurs before any is repeated", set(faults.FAULTS), set(drawn))
+
+
+def holder(token, first, last, *blows, status=0):
+    return Contender(0, 0, token, first, last, [Blow(*blow) for blow in blows], status)
+
+
+def lock_case(text, rule, *contenders, healed=None):
+    """The TTL is 2 s."""
+    for number, contender in enumerate(contenders):
+        contender.number = number
+    holders = Holders(list(contenders))
+    found = holders.check() or (healed and holders.check_grant(healed))
+    equals(f"{'rejects' if rule else 'accepts'} {text}", rule, found and found.rule)
+    return holders
+
+
+lock_case("holders in turn", None, holder(5, 1, 2), holder(9, 2.001, 3), holder(None, 0, 0, status=None))
+lock_case("a token that falls", "fenced", holder(9, 1, 2), holder(5, 3, 4))
+lock_case("a token that repeats", "fenced", holder(5, 1, 2), holder(5, 3, 4))
+lock_case("a token of 2^53", "fenced", holder(2**53, 1, 2))
+lock_case("a token of 0", "fenced", holder(0, 1, 2))
+both = lock_case("two holders at once", "exclusive", holder(5, 1, 3), holder(9, 2.999, 4))
+equals("and reports them in one round only", None, both.check())
+lock_case("a command that outlives its killed kvcli", "exclusive",
+          holder(5, 1, 5, ("kill", 2, 2), status=KILLED), holder(9, 4, 6))
+lock_case("a command that outlives its stopped kvcli", "exclusive", holder(5, 1, 5, ("stop", 2, 5)), holder(9, 4, 6))
+slept = lock_case("an overlap after a pause beyond the lease", None,
+                  holder(5, 1, 5.1, ("pause", 2, 5), status=LOST), holder(8, 4, 4.5), holder(9, 4.6, 6))
+equals("and counts it", True, "3 grants, 1 losses, 1 overlaps, of which 1 followed" in slept.summary())
+lock_case("a late start after such a pause", None, holder(5, 5, 5.1, ("pause", 2, 5)), holder(9, 4, 4.5))
+lock_case("an overlap after a short pause", "exclusive", holder(5, 1, 5, ("pause", 3.5, 4.5)), holder(9, 4, 6))
+lock_case("an overlap before the pause", "exclusive", holder(5, 1, 5.1, ("pause", 2, 5)), holder(9, 1.5, 6))
+lock_case("a command that runs on after the pause", "exclusive", holder(5, 1, 8, ("pause", 2, 5)), holder(9, 4, 6))
+lock_case("an overlap in which only the successor was paused", "exclusive",
+          holder(5, 1, 3), holder(9, 2, 6, ("pause", 2.5, 5.5)))
+lock_case("an overlap that a paused holder hides", "exclusive",
+          holder(5, 1, 4.2), holder(7, 5, 5.1, ("pause", 2, 5)), holder(9, 4, 4.5))
+lock_case("a kvcli that crashes", "operable", holder(5, 1, 2, status=-signal.SIGSEGV))
+lock_case("a kvcli that is killed by a stranger", "operable", holder(5, 1, 2, status=KILLED))
+lock_case("a grant after the recovery", None, holder(5, 1, 2), holder(9, 11, 12), healed=10)
+lock_case("a lock that stays blocked", "granted", holder(5, 1, 12), holder(None, 0, 0, status=None), healed=10)
+lock_case("a grant that comes too late", "granted", holder(5, 11 + GRANT_S, 12 + GRANT_S), healed=10)
 
 
 def run_without_nodes(only, judge=lambda *_: None):

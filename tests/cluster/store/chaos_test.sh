@@ -15,6 +15,7 @@ note "$out$err"
 equals "the guarantees hold under faults and operator actions" 0 "$status$(grep -A 20 ' violates ' <<<"$out$err")"
 between "the percentage of operations that are judged in full" 50 "$(sed -n 's/.*: \(.*\)% judged in full.*/\1/p' <<<"$out")" 100
 matches "commands have shared commits" 'pipelined commands shared: [1-9]' "$out"
+matches "contenders have taken the lock" 'Lock: [1-9][0-9]+ grants' "$out"
 check "the report names the faults that ran, and overload" grep -q 'Faults: [1-9].*Overload.* suspended' "$TMP/today/report.html"
 check "the report has a timeline with faults" grep -q '<title>round 2: ' "$TMP/today/report.html"
 
