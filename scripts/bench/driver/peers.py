@@ -110,11 +110,13 @@ class Peers:
         wait_for_reply(ports, "CLUSTER INFO", "cluster_state:ok")
         return Store(ports, pids)
 
-    def etcd(self) -> Store:
+    def build_etcd_load(self) -> None:
         progress("building the load generator for etcd")
         run("go", "build", "-o", self.work / "etcd-load", HERE / "etcd-load.go",
             env={"GOCACHE": str(TOP / "build/go-cache"), **os.environ, "GO111MODULE": "off",
                  "GOPATH": ":".join(GOPATH)})
+
+    def etcd(self) -> Store:
         store = Store(self.ports(381, 3), [])
         members = ",".join(f"e{port}=http://127.0.0.1:{port + 10}" for port in store.ports)
         for port in store.ports:

@@ -121,5 +121,7 @@ OPTIONS: dict[str, tuple[Optional[Callable[[str], object]], str]] = {
     "sync": (matching("always, interval or none", "always|interval|none"), "kvd's --sync"),
     "through_nodes": (None, "let the nodes coordinate instead of the clients"),
     "total_mib": (POSITIVE, "MiB to write per measurement, at least a value per client; gets read ten times that"),
+    "trials": (POSITIVE, "handovers per round, after a release and after a death"),
+    "ttl": (matching("a whole number of at least 2", r"[2-9]|[1-9]\d+", int), "seconds of a lease"),
     "value_size": (POSITIVE, "bytes per value"),
 }

@@ -103,6 +103,7 @@ class Stores:
 
     @cached_property
     def etcd(self) -> Store:
+        self.peers.build_etcd_load()
         store = self.peers.etcd()
         progress(f"etcd: loading {self.bench.records} keys")
         Etcd(1, 1, "fill").run(self.bench, store)

@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterable
 
 import compare
 import large_values
+import locks
 import pages
 import rebalancing
 import rows
@@ -59,6 +60,7 @@ SUITES = {
     "batches": Suite(sizes.batches, rounds=5),
     "transactions": Suite(sizes.transactions, rounds=5),
     "large-values": Suite(large_values.large_values, large_values.ROWS, rounds=3, clients=50, total_mib=400),
+    "locks": Suite(locks.locks, locks.ROWS, rounds=5, trials=9, seconds=5, ttl=10, json=False),
     "careless": Suite(careless, **COMMON | dict(seconds=0)),
     "gossip": Suite(gossip, ("n1", "n2", "n3", "n4", "n5"), **COMMON | dict(seconds=120)),
     "copies": Suite(rebalancing.copies, **COMMON, heavy=False),
