@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # kvcli lock on real nodes: turns, exit statuses, tokens, the end of the command's process group, and job control.
+# KV_LONG=1 adds the removal of dead nodes, and certificates.
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
@@ -15,6 +16,7 @@ token_of() { kvcli lock "$@" -- printenv KV_LOCK_TOKEN; }
 # finished PID: waits for the job, and leaves its exit status in $status.
 finished() { await 30 has_ended "$1"; status=0; wait "$1" 2>/dev/null || status=$?; }
 child_named() { grep -lsxE "PPid:[[:space:]]+$1" /proc/[0-9]*/status | xargs grep -lsxE "Name:[[:space:]]+$2" | cut -d/ -f3; }
+has_helpers() { guard=$(child_named "$1" kv-lock-guard) leader=$(child_named "$1" kv-lock-command); [[ $guard && $leader ]]; }
 
 # The command notes SIGTERM, and its grandchild ignores that signal.
 cat >family <<'END'
@@ -47,6 +49,7 @@ exits "a missing command gives 127" 127 "cannot run 'no-such-program'" kvcli loc
 exits "a file that is not executable gives 126" 126 'Permission denied' kvcli lock untouched -- /etc/passwd
 exits "an unset name does not make the command the name" 2 'one NAME, then --' kvcli lock -- untouched true
 exits "the command must follow --" 2 'one NAME, then --' kvcli lock untouched true -v
+exits "the prompt refuses the command" 2 'not work at the prompt' kvcli <<<'lock untouched -- true'
 exits "none of these took the lock" 1 'not found' kvcli get untouched
 printf '#!/no/such/interpreter\n' >orphan && chmod +x orphan
 exits "a missing interpreter gives 127" 127 'cannot run' kvcli lock a -- ./orphan
@@ -76,13 +79,16 @@ matches "get shows the holder" "^state=held token=[0-9]+ lease_ms=${LONG_TTL}000
 exits "a busy lock is silent" $BUSY '^$' kvcli lock --wait 0 busy -- touch ran
 exits "--verbose names its holder" $BUSY "pid $holder" kvcli lock -v --wait 0 busy -- touch ran
 exits "--json does too, at the end of a wait" $BUSY "\"status\":\"busy\".*pid $holder" kvcli lock --json --wait 1 busy -- touch ran
-start_job kvcli lock -v busy -- touch ran 2>waiter.err
-await 30 grep -q "waiting for busy: .*pid $holder" waiter.err
-helpers="$(child_named "$job" kv-lock-guard) $(child_named "$job" kv-lock-command)"
-kill -TERM "$job"
-finished "$job"
-equals "SIGTERM ends a wait" 143 "$status"
-for pid in $helpers; do check "the waiter leaves no process" has_ended "$pid"; done
+for signal in TERM KILL; do
+    start_job kvcli lock -v busy -- touch ran 2>$signal.err
+    await 30 grep -q "waiting for busy: .*pid $holder" $signal.err
+    await 30 has_helpers "$job"
+    kill -$signal "$job"
+    finished "$job" 2>/dev/null
+    equals "SIG$signal ends a wait" $((128 + $(kill -l $signal))) "$status"
+    soon "that waiter leaves no guard" 10 has_ended "$guard"
+    soon "nor the process that would have run its command" 10 has_ended "$leader"
+done
 check "no waiter ran its command" test ! -e ran
 kill -USR1 "$holder"
 soon "a signal to kvcli reaches the command" 10 test -s got
@@ -109,10 +115,12 @@ equals "a child that is left behind may finish" "3 flushed" "$status $(cat left)
 start_job kvcli lock --ttl 10 stays -- sh -c './family stays & until [ -s stays.pid ]; do sleep 0.05; done'
 stays=$job
 await 30 test -s stays.pid
+# The parent leaves the group and never reaps its child, which stays in the group as a zombie.
+start_job kvcli lock --ttl $LONG_TTL zombie -- sh -c '(true & exec setsid sh -c "echo \$\$ >daemon; exec sleep 60") & until [ -s daemon ]; do sleep 0.05; done'
+zombie=$job
 
 hold killed 3
-kill -KILL "$job"
-finished "$job" 2>/dev/null
+{ kill -KILL "$job"; finished "$job"; } 2>/dev/null
 hold stopped 3
 stopped=$job
 kill -STOP "$stopped"
@@ -123,6 +131,9 @@ must kvcli put broken other
 check "the lock is kept until a child that stays has been killed" kvcli lock stays -- ./successor stays
 finished "$stays"
 equals "that child got SIGTERM first, and the command's status counts" "TERM 0" "$(cat stays.signals) $status"
+finished "$zombie"
+equals "a zombie does not keep the lock" 0 "$status"
+check "a process that has left the group is spared" kill "$(cat daemon)"
 for name in killed stopped; do
     check "if kvcli is $name, a grandchild is dead before the next holder begins" kvcli lock $name -- ./successor $name
     equals "the command got one SIGTERM first" TERM "$(cat $name.signals)"
@@ -162,8 +173,13 @@ must cluster kill "$first" "$second"
 finished "$job"
 matches "a holder without a majority loses the lock" "^$LOST .*lost the lock cut" "$status $(cat cut.err)"
 check "its group has ended" ./successor cut
-must cluster start "$first" "$second"
-between "the next holder has a higher token" $((before + 1)) "$(token_of cut)" 9007199254740991
+soon_exits "without a majority, the lock is unavailable rather than busy" 3 unavailable kvcli lock --wait 0 cut -- true
+
+[ -n "${KV_LONG:-}" ] || done_testing
+
+EXPECTED_ERRORS='event=takeover_loss'
+must cluster remove "$first" "$second" --dead
+between "after the dead nodes are removed, the next holder has a higher token" $((before + 1)) "$(token_of cut)" 9007199254740991
 
 # ---- a certificate with a prefix ----
 

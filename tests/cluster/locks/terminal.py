@@ -36,8 +36,8 @@ class Shell:
         self.pid, self.fd = pty.fork()
         if self.pid == 0:
             # A test that runs in the background inherits ignored signals, and so would the shell's jobs.
-            for number in (signal.SIGINT, signal.SIGQUIT, signal.SIGPIPE, signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU,
-                           signal.SIGHUP):
+            for number in (signal.SIGINT, signal.SIGQUIT, signal.SIGPIPE, signal.SIGTSTP, signal.SIGTTIN,
+                           signal.SIGTTOU, signal.SIGHUP):
                 signal.signal(number, signal.SIG_DFL)
             os.environ.update(PS1="<$?>", TERM="dumb", HISTFILE="")
             os.execvp("bash", ["bash", "--norc", "--noediting", "-i", "-b"])
@@ -143,7 +143,8 @@ def a_background_job_stops_for_input_until_fg(shell: Shell) -> None:
 
 
 def ctrl_c_also_ends_the_script_that_runs_kvcli(shell: Shell) -> None:
-    Path("script").write_text(f"{LOCK} tty7 -- {READER}\nread line; echo script-$line\n{LOCK} tty7 -- {READER}\nexit 0\n")
+    locked = f"{LOCK} tty7 -- {READER}"
+    Path("script").write_text(f"{locked}\nread line; echo script-$line\n{locked}\nexit 0\n")
     shell.start("bash script")
     shell.answer()
     shell.type("again\n")
@@ -152,6 +153,13 @@ def ctrl_c_also_ends_the_script_that_runs_kvcli(shell: Shell) -> None:
     wait_until("the command gets the terminal", lambda: os.tcgetpgrp(shell.fd) == command)
     shell.type(CTRL_C)
     assert shell.status() == 130
+
+
+def an_orphaned_job_that_needs_the_terminal_is_ended(shell: Shell) -> None:
+    shell.type(f"({LOCK} tty9 -- sh -c 'until [ -e orphaned ]; do sleep 0.05; done; read line </dev/tty' &)\n")
+    shell.status()
+    Path("orphaned").touch()
+    shell.expect("its shell is gone")
 
 
 def a_job_that_stays_suspended_loses_its_lock(shell: Shell) -> None:
@@ -167,7 +175,7 @@ def main() -> None:
     cases = [input_reaches_the_command_after_ctrl_z_and_fg, ctrl_c_ends_the_command_and_releases_the_lock,
              a_waiter_names_the_holder_once_and_obeys_ctrl_z_and_ctrl_c, a_pipeline_stops_and_continues_as_a_whole,
              the_command_and_a_pager_both_read_the_terminal, a_background_job_stops_for_input_until_fg,
-             ctrl_c_also_ends_the_script_that_runs_kvcli]
+             ctrl_c_also_ends_the_script_that_runs_kvcli, an_orphaned_job_that_needs_the_terminal_is_ended]
     if os.environ.get("KV_LONG"):
         cases.append(a_job_that_stays_suspended_loses_its_lock)
     for case in cases:
