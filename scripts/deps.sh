@@ -51,6 +51,7 @@ These options select the packages:
   --dns-servers
                only unpack BIND and Knot DNS in build/dns-servers, for the tests of secondary servers. This needs no
                root, and starts no service
+  --etcd       only unpack etcd and etcdctl in build/etcd, for `scripts/bench.sh locks`
   --prometheus only unpack Prometheus in build/prometheus, for the test of the alert rules
   --locales    only unpack locales, gawk and mawk in build/locales, to test the scripts with them
   --applications
@@ -215,6 +216,7 @@ for word; do
     --debootstrap) packages+=(debootstrap mmdebstrap debian-archive-keyring) ;;
     --systemd) packages+=(debootstrap debian-archive-keyring systemd-container "${DEB_PACKAGES[@]}") ;;
     --dns-servers) packages+=("${DNS_SERVER_PACKAGES[@]}"); user=yes private=build/dns-servers ;;
+    --etcd) packages+=(etcd-server etcd-client); user=yes private=build/etcd ;;
     --prometheus) packages+=(prometheus); user=yes private=build/prometheus ;;
     --locales) packages+=(locales gawk mawk); user=yes private=build/locales ;;
     --applications) packages+=("${APPLICATION_PACKAGES[@]}"); user=yes private=build/applications ;;

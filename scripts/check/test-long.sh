@@ -87,7 +87,7 @@ install_for() { # PART
     browser | checks) groups=(web playground site) ;;
     container) groups=(deb container) ;;
     kubernetes) groups=(deb debootstrap kubernetes) ;;
-    benchmarks) groups=(web kvrocks) ;;
+    benchmarks) groups=(web kvrocks etcd) ;;
     hosts) groups=(web) ;;
     packaging) groups=(deb kubernetes) ;;
     cluster) groups=(web dns-servers prometheus locales contrast regions) ;;

@@ -20,7 +20,7 @@ from peers import Peers, version
 from report import Sample
 from rounds import Turn, alternate, await_idle
 from settings import Bench
-from system import with_children
+from system import TOP, with_children
 
 NODES = 3
 RENEWALS_PER_TTL = 3  # In both tools.
@@ -71,7 +71,14 @@ class Lock:
             self.start(f"until {self.prefix} echo {number} || echo failed; [ -e {shlex.quote(str(self.stop))} ]; "
                        "do :; done; echo left")
         started = with_children([process.pid for process in self.processes])
-        await_idle({self.store, Store([], started)}, PATIENCE_S)
+        try:
+            await_idle({self.store, Store([], started)}, PATIENCE_S)
+        finally:
+            self.require_held()
+
+    def require_held(self) -> None:
+        if self.unread or select.select([self.heard], [], [], 0)[0]:
+            raise RuntimeError(f"{self.prefix} has lost the lock or its place early: {self.log.read_text()[-2000:]}")
 
     def release(self) -> float:
         with self.gate.open("w"):
@@ -131,6 +138,7 @@ class Death(Load):
     def run(self, bench: Bench, store: Store) -> Sample:
         def kill(lock: Lock, at: float) -> float:
             time.sleep(max(0, at - time.monotonic()))
+            lock.require_held()
             killed = time.monotonic()
             os.killpg(lock.processes[0].pid, signal.SIGKILL)
             return lock.drain(1)[0][0] - killed
@@ -197,8 +205,9 @@ def locks(bench: Bench) -> None:
     A handover lasts from the end of a command, or from SIGKILL to its holder, until the next command prints a line.
     Waiters that take the lock once each are started before the clock. Looping waiters start a new process for every
     turn, and also show how fairly they are served. The CPU times include the preparation of each measurement."""
+    os.environ["PATH"] += f":{TOP}/build/etcd/usr/bin"
     if missing := [name for name in ("etcd", "etcdctl") if not shutil.which(name)]:
-        raise RuntimeError(f"not installed: {', '.join(missing)}; run scripts/deps.sh --peers")
+        raise RuntimeError(f"not installed: {', '.join(missing)}; run scripts/deps.sh --etcd")
     with ExitStack() as stack:
         ours = stack.enter_context(gureum(bench, f"--nodes {NODES}"))
         theirs = Peers(bench, ours.base, stack).etcd()

@@ -9,10 +9,14 @@ locks() { "$TOP/scripts/bench.sh" locks "$KV_BIN" --dir "$TMP/bench" "$@"; }
 
 exits "an unknown row is refused" 2 'no row matches' locks --only nothing
 exits "a TTL that etcd would raise is refused" 2 'at least 2' locks --ttl 1
-command -v etcdctl >/dev/null || { skip "the measurements" "etcd is not installed"; done_testing; }
+if ! PATH=$PATH:$TOP/build/etcd/usr/bin command -v etcdctl >/dev/null; then
+    skip "the measurements" "scripts/deps.sh --etcd provides etcd"
+    done_testing
+    exit
+fi
 
 exits "every row has a ratio" 0 \
     'of release +[0-9.]+ .*of death +[0-9.]+ .*of 10 waiters, once each +[0-9.]+ .*of 100 waiters, looping +[0-9.]+ ' \
-    locks --rounds 1 --trials 1 --seconds 0.2 --ttl 2
+    locks --rounds 1 --trials 1 --seconds 0.2
 equals "no data directory is left" '' "$(ls "$TMP/bench")"
 done_testing
