@@ -201,7 +201,7 @@ struct kv_options {
 };
 
 /* Never blocks and connects to nothing yet: that is done when the first request comes. The loop must outlive
- * the handle. SIGPIPE is set to be ignored if the program does not handle it: a node that goes away must not
+ * the handle. SIGPIPE gets an empty handler if the program has set no action: a node that goes away must not
  * end the program. KV_E_INVALID: an invalid option, such as a malformed address; KV_E_NO_MEMORY. */
 int kv_open(struct uv_loop_s *loop, const struct kv_options *options, struct kv **out);
 

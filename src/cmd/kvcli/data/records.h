@@ -99,7 +99,7 @@ struct exports {
     char scope[160]; /* Consul's partition and namespace */
 };
 
-#define RECORD_FORMATS "dump, scan, tsv, csv, env, json, object, consul or etcd"
+#define RECORD_FORMATS "dump, tsv, csv, json, object, env, scan, consul or etcd"
 
 /* One of RECORD_FORMATS; false: none of them. */
 bool records_format(const char *word, enum record_format *out);
