@@ -47,7 +47,8 @@ void kv_fall_silent(struct kv *kv)
     for (uint32_t node = 0; node < kv->conn_cap; node++)
         kv_conn_close(kv, node);
     kv_end_lookups(kv);
-    kv_locks_close(kv);
+    if (kv->close_locks)
+        kv->close_locks(kv);
     uv_idle_stop(&kv->idle);
     uv_timer_stop(&kv->timer);
     uv_unref((uv_handle_t *)&kv->prepare);

@@ -313,7 +313,8 @@ void kv_close(struct kv *kv, void (*done)(void *arg), void *arg)
     if (kv->closing)
         return;
     kv->closing = true;
-    kv_locks_close(kv);
+    if (kv->close_locks)
+        kv->close_locks(kv);
     (void)shut_down(kv);
     uv_ref((uv_handle_t *)&kv->prepare);
     uv_idle_start(&kv->idle, on_idle);

@@ -64,7 +64,8 @@ struct kv {
     struct kv_blocking *blocking; /* NULL: the loop is the caller's */
     struct list assemblies;       /* The collections that wait for their turn in uv_paged.c. */
     uint32_t assemblies_running;
-    struct list locks; /* uv_lock.c */
+    struct list locks;
+    void (*close_locks)(struct kv *kv); /* uv_lock.c sets it with the first lock. */
 };
 
 uint64_t kv_now_us(void);
@@ -97,9 +98,6 @@ bool kv_tell_events(struct kv *kv);
 /* uv_paged.c: these take over a result or an event whose value is a root. False: the watch wants the root itself. */
 void kv_assemble_result(struct kv *kv, struct client_done *d);
 bool kv_assemble_event(struct kv *kv, const struct client_event *e);
-
-/* uv_lock.c: the handle is closing, or was inherited. */
-void kv_locks_close(struct kv *kv);
 
 /* uv_fork.c */
 uint32_t kv_forks(void);

@@ -129,6 +129,21 @@ static void run(struct kv_lock *lock)
     }
 }
 
+/* The handle is closing, or was inherited. */
+static void close_locks(struct kv *kv)
+{
+    list_each_safe (it, &kv->locks) {
+        struct kv_lock *lock = container_of(it, struct kv_lock, link);
+        if (!kv_inherited(kv)) {
+            uv_timer_start(&lock->timer, on_timer, 0, 0);
+            continue;
+        }
+        /* The lock is the parent's, and its request will never be answered here. */
+        lock->users = 1;
+        end(lock);
+    }
+}
+
 int kv_lock(struct kv *kv, const void *name, size_t name_len, const struct kv_lock_options *options,
             kv_lock_fn told, void *arg, struct kv_lock **out)
 {
@@ -163,6 +178,7 @@ int kv_lock(struct kv *kv, const void *name, size_t name_len, const struct kv_lo
     memcpy(lock->name, name, name_len);
     contender_init(&lock->core, boot_us(), &o, id);
     list_push_back(&kv->locks, &lock->link);
+    kv->close_locks = close_locks;
     kv->outstanding++;
     uv_ref((uv_handle_t *)&kv->prepare);
     uv_timer_init(kv->loop, &lock->timer);
@@ -183,18 +199,4 @@ void kv_unlock(struct kv_lock *lock)
 uint64_t kv_lock_left_ms(const struct kv_lock *lock)
 {
     return lock ? contender_left_ms(&lock->core, boot_us()) : 0;
-}
-
-void kv_locks_close(struct kv *kv)
-{
-    list_each_safe (it, &kv->locks) {
-        struct kv_lock *lock = container_of(it, struct kv_lock, link);
-        if (!kv_inherited(kv)) {
-            uv_timer_start(&lock->timer, on_timer, 0, 0);
-            continue;
-        }
-        /* The lock is the parent's, and its request will never be answered here. */
-        lock->users = 1;
-        end(lock);
-    }
 }
