@@ -7,8 +7,8 @@
 
 up exec --nodes 1 --replicas 1 --sync none
 cd "$TMP" || exit
-# shellcheck disable=SC2016 # The inner shell expands these.
-echo 'echo $$ >"$1.pid"; exec sleep 600' >idle
+# An idle process lives as long as this test, so a failure leaves nothing behind.
+echo "echo \$\$ >\$1.pid; exec tail --pid=$$ -f /dev/null" >idle
 cat >reload <<'SH'
 [ -e earlier.pid ] || { sh idle earlier & exit; }
 trap 'sleep 0.1 && echo done >cleaned; exit' TERM
