@@ -24,11 +24,10 @@ struct player {
     struct sim_timer timer;
     enum { PLAYER_IDLE, PLAYER_ASKING, PLAYER_WORKING, PLAYER_RELEASING } state;
     struct contender contender;
-    uint64_t release_us; /* When it ends its work, or its wait. */
-    uint32_t freezes;    /* Of its machine, before this contender began. */
-    struct kv_stamp first_version;
-    bool
-        used_clock; /* It has replaced the first version that it saw, which it may have judged by the cluster's time. */
+    uint64_t release_us;           /* When it ends its work, or its wait. */
+    uint32_t freezes;              /* Of its machine, before this contender began. */
+    struct kv_stamp first_version; /* It may judge this version by the cluster's time. */
+    bool is_ousted; /* A newcomer may have ended its lease early, because the clocks are wrong. */
     uint64_t last_grant_us;
 };
 
@@ -79,10 +78,22 @@ static bool was_frozen(const struct player *p)
     return sim_kv_clock(p->kv)->freezes != p->freezes;
 }
 
+/* Only the holder whose own version is replaced is exempt, and only if the clocks' error can explain the rest of its lease. */
+static void note_shortcut(const struct player *p, const struct kv_update *u)
+{
+    struct locks *l = p->all;
+    if (u->condition != KV_IF_STAMP || memcmp(&u->stamp, &p->first_version, sizeof u->stamp) != 0)
+        return;
+    for (struct player *other = l->players; other < l->players + PLAYERS; other++)
+        other->is_ousted |= other->state != PLAYER_IDLE &&
+                            other->contender.own.id == p->contender.view.lease.id &&
+                            contender_left_ms(&other->contender, time_of(other).us) <
+                                (uint64_t)(l->sim->skew_max_ms - l->sim->skew_min_ms);
+}
+
 static void judge_grant(struct player *p, uint64_t token)
 {
     struct locks *l = p->all;
-    uint64_t clock_error_ms = p->used_clock ? (uint64_t)(l->sim->skew_max_ms - l->sim->skew_min_ms) : 0;
     l->grants++;
     if (was_frozen(p))
         return;
@@ -91,10 +102,10 @@ static void judge_grant(struct player *p, uint64_t token)
                 (unsigned long long)l->token);
     l->token = token;
     for (const struct player *other = l->players; other < l->players + PLAYERS; other++) {
-        if (other == p || other->state != PLAYER_WORKING || was_frozen(other))
+        if (other == p || other->state != PLAYER_WORKING || other->is_ousted || was_frozen(other))
             continue;
         uint64_t left_ms = contender_left_ms(&other->contender, time_of(other).us);
-        if (left_ms > clock_error_ms)
+        if (left_ms > 0)
             violate(l, "contender %u got the lock, while contender %u had %llu ms of its lease left",
                     number_of(p), number_of(other), (unsigned long long)left_ms);
     }
@@ -104,8 +115,7 @@ static void judge_end(struct player *p, const struct kv_lock_event *e)
 {
     struct locks *l = p->all;
     bool is_broken = e->kind == KV_LOCK_LOST && e->status == KV_E_CONDITION;
-    bool clocks_are_right = l->sim->skew_max_ms == l->sim->skew_min_ms;
-    if (is_broken && clocks_are_right && !was_frozen(p))
+    if (is_broken && !p->is_ousted && !was_frozen(p))
         violate(l, "contender %u was told that its lock had been broken, although nobody broke it",
                 number_of(p));
     if (l->run->calm && e->status != KV_OK && e->status != KV_E_BUSY)
@@ -139,8 +149,7 @@ static void send_update(struct player *p)
 {
     struct sim *s = p->all->sim;
     const struct kv_update *u = &p->contender.update;
-    p->used_clock |= u->condition == KV_IF_STAMP && u->stamp.hlc == p->first_version.hlc &&
-                     u->stamp.origin == p->first_version.origin;
+    note_shortcut(p, u);
     /* A short timeout leaves many outcomes unknown. */
     struct kv_request hasty = {.timeout_ms = 1 + (uint32_t)(s->config.delay_max_us / MS)};
     bool disturbs = !p->all->run->calm && s->now_us < p->all->until_us;
@@ -232,7 +241,7 @@ static void begin_turn(struct player *p)
         !is_last && one_in(s, 8) ? s->now_us + sim_between(s, 0, 4 * s->config.delay_max_us) : UINT64_MAX;
     p->freezes = sim_kv_clock(p->kv)->freezes - (sim_kv_clock(p->kv)->state == MACHINE_FROZEN);
     p->first_version = (struct kv_stamp){0};
-    p->used_clock = false;
+    p->is_ousted = false;
 }
 
 static bool has_had_last_turn(const struct player *p)
