@@ -86,7 +86,7 @@ const struct cli_command CLI_COMMANDS[] = {
              "killed or "
              "stays stopped, that group is ended before another holder can begin. The command gets a fencing "
              "token in "
-             "$KV_LOCK_TOKEN. 'kvcli get NAME' shows the holder.\n"
+             "$KV_LOCK_TOKEN. The TTL is 10 s by default. 'kvcli get NAME' shows the holder.\n"
              "The exit status is that of the command, 121 if the lock is busy, or 122 if it was lost. A busy "
              "lock "
              "is reported only on a terminal, or with --verbose or --json.\n"
@@ -161,7 +161,8 @@ const struct cli_command CLI_COMMANDS[] = {
      .arguments = "[PREFIX]",
      .summary = "Watch keys and print each change.",
      .help = "Each line has an event (put, deleted or expired) and a key. The existing keys come first. With "
-             "--json, the lines also have the values, and the type of a causal key, counter or set.",
+             "--json, the lines also have the values, and the type of a causal key, counter or set. Of a "
+             "causal key, they have only the newest sibling; get prints them all.",
      .most = 1,
      .options = OPT_FROM_NOW | OPT_EXEC | OPT_INTERVAL,
      .run = cmd_follow},
@@ -183,7 +184,7 @@ const struct cli_command CLI_COMMANDS[] = {
              "A header row with the words key and value selects the columns, except with --format tsv. "
              "UTF-8, UTF-16 and all line endings are detected. Other encodings need --encoding.\n"
              "Examples:\n"
-             "  kvcli scan app/ --values >app.tsv && kvcli load app.tsv\n"
+             "  kvcli scan app/ --values >app.tsv && kvcli load app.tsv    # plain keys only\n"
              "  kvcli load .env\n"
              "  kvcli load settings.json --format object",
      .least = 1,

@@ -1,31 +1,13 @@
 /* See guess.h. */
 #include "cmd/kvcli/guess.h"
 
-#include <ctype.h>
 #include <string.h>
 #include <strings.h>
 
 #include "app/keys.h"
+#include "cmd/kvcli/line.h"
 
 /* ---- Commands ---- */
-
-static bool same_letter(char typed, char lower)
-{
-    return tolower((unsigned char)typed) == lower;
-}
-
-/* Whether one letter is extra, missing, wrong, or swapped with the next letter. */
-static bool is_typo_of(const char *word, const char *name)
-{
-    for (; *word && same_letter(*word, *name); word++)
-        name++;
-    if (!*word || !*name)
-        return strlen(word) + strlen(name) == 1;
-    return strcasecmp(word + 1, name) == 0 || strcasecmp(word, name + 1) == 0 ||
-           strcasecmp(word + 1, name + 1) == 0 ||
-           (same_letter(word[0], name[1]) && same_letter(word[1], name[0]) &&
-            strcasecmp(word + 2, name + 2) == 0);
-}
 
 static const char *meant_command(const char *word)
 {
@@ -41,7 +23,7 @@ static const char *meant_command(const char *word)
     for (const struct cli_command *c = CLI_COMMANDS; c->name; c++) {
         if (strcasecmp(word, c->name) == 0 || (c->alias && strcasecmp(word, c->alias) == 0))
             return c->name;
-        if (!similar && is_typo_of(word, c->name))
+        if (!similar && line_is_typo(word, c->name))
             similar = c->name;
     }
     return similar;

@@ -1,7 +1,9 @@
 #include "cmd/kvcli/line.h"
 
 #include <ctype.h>
+#include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 static bool is_option_like(const char *word)
 {
@@ -111,6 +113,39 @@ static bool is_own(const struct sorting *s, const char *word)
     return true;
 }
 
+static bool same_letter(char typed, char lower)
+{
+    return tolower((unsigned char)typed) == lower;
+}
+
+bool line_is_typo(const char *word, const char *name)
+{
+    for (; *word && same_letter(*word, *name); word++)
+        name++;
+    if (!*word || !*name)
+        return strlen(word) + strlen(name) == 1;
+    return strcasecmp(word + 1, name) == 0 || strcasecmp(word, name + 1) == 0 ||
+           strcasecmp(word + 1, name + 1) == 0 ||
+           (same_letter(word[0], name[1]) && same_letter(word[1], name[0]) &&
+            strcasecmp(word + 2, name + 2) == 0);
+}
+
+/* As an argument, a misspelt condition would make the write unconditional. Other programs' options remain valid values. */
+static bool is_misspelt(const struct sorting *s, const char *word)
+{
+    char name[32];
+    if (strncmp(word, "--", 2) != 0)
+        return false;
+    (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(word + 2, "="), word + 2);
+    for (const struct argp_option *o = s->grammar->options; !is_end(o); o++) {
+        if (!o->name || (o->flags & OPTION_HIDDEN) || !takes(s, o))
+            continue;
+        if (line_is_typo(name, o->name) || (strncmp(name, "if-", 3) == 0 && strncmp(o->name, "if-", 3) == 0))
+            return true;
+    }
+    return false;
+}
+
 static void note_gap(const struct sorting *s, const char *option, const char *word)
 {
     if (s->gap->word)
@@ -159,7 +194,8 @@ static int pass(struct sorting *s, int at, int literal)
             if (of_all_programs(word)) {
                 if (has_room)
                     note_gap(s, NULL, word);
-            } else if (n > 0 || (s->word_count >= s->need.least && !(has_room && is_number(word)))) {
+            } else if (n > 0 || is_misspelt(s, word) ||
+                       (s->word_count >= s->need.least && !(has_room && is_number(word)))) {
                 i = take_option(s, i, n);
                 continue;
             }
@@ -199,7 +235,7 @@ int line_sort(const struct line_grammar *grammar, int argc, char **argv, char **
     if (s.word_count > 0 && s.word_count < s.need.least && next < argc) {
         if (is_own(&s, argv[next]))
             note_gap(&s, NULL, argv[next]);
-        else
+        else if (span(grammar->options, argv[next]) > 0 || !is_misspelt(&s, argv[next]))
             (void)pass(&s, at, next);
     }
     out[s.option_count++] = (char *)"--";

@@ -27,12 +27,15 @@ struct line_gap {
     char *command;      /* It is NULL if the line has no command, or has "--" before it. */
 };
 
+/* Whether one letter is extra, missing, wrong, or swapped with the next letter. */
+bool line_is_typo(const char *word, const char *name);
+
 /* Copies the words of a line to `out` (2 * `argc` + 2 places): the program, the options, "--", the command and its arguments.
  * Returns their number. The line must not be run if `gap->word` is set.
  *
  * A global option or an option of the command is an argument only after "--". Other words that begin with '-' are options
  * before the command. After it,
- *   - a word that is no option is an argument while arguments are missing, or if it is a number;
+ *   - a word that is no option is an argument while arguments are missing, or if it is a number, unless it is a misspelt option;
  *   - another command's option is an argument only if it follows one, and one is still missing: `put KEY --limit`. */
 int line_sort(const struct line_grammar *grammar, int argc, char **argv, char **out, struct line_gap *gap);
 

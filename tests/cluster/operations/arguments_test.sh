@@ -53,6 +53,11 @@ for words in 'put lock --if-absent --ttl 300' 'put lock --if-a' 'put lock --' 'p
     # shellcheck disable=SC2086 # words
     exits "kvcli $words is refused" 2 'missing.*Nothing was done' kvcli $words
 done
+for words in 'put lock --if-absnet' 'put --if-not-exists lock' 'put lock --tll=5' 'put lock --strcit' 'del --prefx=lock'; do
+    # shellcheck disable=SC2086 # words
+    exits "kvcli $words is refused as a misspelt option" 2 'unrecognized option' kvcli $words
+done
+check "another program's option is a value" kvcli put flags --enable-preview
 exits "the prompt refuses the line, and goes on" 2 '^holder.*Nothing was done' kvcli <<<$'put lock --if-absent\nget lock'
 must kvcli put --ttl 300 -- --json --if-absent
 equals "-- passes a key and a value" --if-absent "$(kvcli get -- --json)"

@@ -23,15 +23,17 @@ equals "without further keys" 6 "$(kvcli scan l/ | wc -l)"
 exits "a dump protects a value that looks like a listing's" 0 '^1 equal[^:]*$' kvcli check <(kvcli dump l/quoted)
 exits "a file that scan did not print keeps its quotes" 0 'warning: .*line 2 .*--format scan' kvcli load <(printf "a\t-x\nb\t\$''\n")
 must redis-cli -p "$(redis_port 1)" hset l/hash field 1
-kvcli scan --values l/ >listing
+must kvcli counter add m/visits 7
+exits "scan says what will not load back" 0 'warning: .*2 of its keys.*kvcli backup' kvcli scan --values
+kvcli scan --values l/ >listing 2>/dev/null
 exits "a listing does not replace a collection" 6 '^6 loaded, 1 failed.*l/hash: .*was kept' kvcli load listing
 equals "which is intact" 1 "$(redis-cli -p "$(redis_port 1)" hget l/hash field)"
-exits "plain text replaces it with a warning" 0 'warning: a string has replaced' kvcli load <(kvcli scan --values l/hash)
+exits "plain text replaces it with a warning" 0 'warning: a string has replaced' kvcli load <(kvcli scan --values l/hash 2>/dev/null)
 
 # ---- spreadsheets, JSON and .env ----
 
 printf 'key\tvalue\ncity\t"Seoul\tKorea"\n\t"no\tkey"\n' >cities.tsv
-exits "a doubtful spreadsheet is refused" 2 'line 2 has quotes.*Nothing was read' kvcli load cities.tsv
+exits "a doubtful spreadsheet is refused" 2 'line 2 has quotes.*Nothing was done' kvcli load cities.tsv
 sed -i 3d cities.tsv
 exits "a spreadsheet's quotes are removed" 0 "^1 loaded.*line 2 has a spreadsheet's quotes" kvcli load cities.tsv
 equals "from a cell with a tab" $'Seoul\tKorea' "$(kvcli get city)"

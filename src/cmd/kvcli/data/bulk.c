@@ -532,7 +532,7 @@ static int begin(struct bulk *b, FILE *f)
         return cli_usage(cli, "--format '%s': expected " RECORD_FORMATS, cli->format);
     int rc = records_init(&b->records, f, cli->argv[1], format, cli->encoding);
     if (rc != KV_OK) {
-        fprintf(stderr, "kvcli: %s: %s. Nothing was read\n", cli->argv[1],
+        fprintf(stderr, "kvcli: %s: %s. Nothing was done\n", cli->argv[1],
                 rc == KV_E_INVALID ? b->records.problem
                 : rc == KV_E_IO    ? strerror(errno)
                                    : kv_error_text(rc));

@@ -12,6 +12,7 @@
 #include "cmd/kvcli/key.h"
 #include "cmd/kvcli/paged/print.h"
 #include "kv_many.h"
+#include "model/collection/collection.h"
 
 #define SCAN_PAGE    1000u
 #define VALUES_BATCH 64u /* The values of this many sorted keys are in memory together. */
@@ -24,6 +25,7 @@ struct scan {
     struct buf key, text, large_keys;
     uint32_t left; /* still wanted; UINT32_MAX: all */
     uint64_t listed;
+    uint64_t typed; /* The values whose text does not say what they are. */
     size_t printed; /* The number of sorted lines that are done. */
     bool done, incomplete;
     int status;
@@ -43,6 +45,19 @@ static void print_key(struct scan *s, const struct kv_scan_entry *e)
         fwrite(s->text.data, 1, s->text.len, stdout);
 }
 
+static void print_value(struct scan *s, const struct kv_key *key, const struct kv_result *r)
+{
+    s->typed +=
+        kind_is_mergeable(r->kind) || collection_kind_of(bytes_of(r->value, r->value_len)) != COLLECTION_NONE;
+    cli_print_value(s->cli, key, r, &s->text, &s->exit);
+}
+
+static void note_large(struct scan *s, const struct kv_key *key)
+{
+    s->typed++;
+    paged_note_key(&s->large_keys, bytes_of(key->data, key->len));
+}
+
 static void on_page(const struct kv_scan_page *page, void *arg);
 
 static void on_values(const struct kv_many *page, void *arg)
@@ -54,9 +69,9 @@ static void on_values(const struct kv_many *page, void *arg)
     for (uint32_t i = 0; i < page->count; i++) {
         const struct kv_result *r = page->results[i];
         if (r->status == KV_OK)
-            cli_print_value(s->cli, &page->keys[i], r, &s->text, &s->exit);
+            print_value(s, &page->keys[i], r);
         else if (r->status == KV_E_TOO_LARGE)
-            paged_note_key(&s->large_keys, bytes_of(page->keys[i].data, page->keys[i].len));
+            note_large(s, &page->keys[i]);
         else if (r->status != KV_E_NOT_FOUND && failure.status == KV_OK)
             failure = *r;
     }
@@ -128,6 +143,12 @@ static void report_end(struct scan *s)
 {
     if (s->listed == 0 && !s->incomplete)
         explain_wildcard(s->cli);
+    if (s->typed && !s->cli->json && !isatty(STDOUT_FILENO))
+        fprintf(stderr,
+                "kvcli: warning: this listing shows counters, sets, causal keys and collections (%llu of its "
+                "keys) only "
+                "as text; kvcli backup makes a copy that can be restored\n",
+                (unsigned long long)s->typed);
     if (s->incomplete) {
         s->status = KV_E_UNAVAILABLE;
         cli_incomplete(s->cli, CLI_REPLICAS_DOWN);
@@ -183,9 +204,9 @@ static void on_sorted_values(const struct kv_many *batch, void *arg)
         const struct kv_result *r = batch->results[i];
         s->printed++;
         if (r->status == KV_OK)
-            cli_print_value(s->cli, &batch->keys[i], r, &s->text, &s->exit);
+            print_value(s, &batch->keys[i], r);
         else if (r->status == KV_E_TOO_LARGE)
-            paged_note_key(&s->large_keys, bytes_of(batch->keys[i].data, batch->keys[i].len));
+            note_large(s, &batch->keys[i]);
         else if (r->status == KV_E_NOT_FOUND)
             s->incomplete |= !r->proven;
         else

@@ -149,6 +149,11 @@ static int check_line(struct cli *cli)
     /* Otherwise an unset variable would make the command the name, and kvcli would take the command's options. */
     if (cli->argc < 3 || cli->words_after_dashes != cli->argc - 2)
         return cli_usage(cli, "lock needs one NAME, then --, then the command");
+    if (!*cli->argv[1])
+        return cli_usage(cli, "the name of the lock is empty; is a shell variable unset?");
+    if (cli->argv[1][0] == '-')
+        return cli_usage(cli, "unrecognized option '%s'; the name of a lock does not begin with -",
+                         cli->argv[1]);
     if (cli->ttl_ms > KV_LOCK_TIME_MAX_MS)
         return cli_usage(cli, "the --ttl of a lock is at most %" PRIu64 " seconds",
                          KV_LOCK_TIME_MAX_MS / 1000);
