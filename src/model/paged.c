@@ -32,6 +32,10 @@ uint64_t row_paged_bytes(const struct row *row, struct bytes payload)
 
 bool row_needs_large_support(struct bytes key, const struct row *row, struct bytes payload)
 {
+    bool is_bare = !row_is_wrapped(row) && !row_is_locked(row) && !(row->flags & ROW_LZ4);
+    if (is_bare &&
+        !collection_is_root(payload)) /* Every write asks this twice, so the usual row makes no call. */
+        return collection_is_page_key(key);
     return collection_is_page_key(key) || row_paged_bytes(row, payload) > 0 ||
            row_has_long_record(row, payload);
 }

@@ -125,7 +125,8 @@ static bool reject_for_good(struct acceptor *a, const struct acceptor_step *at, 
 void acceptor_offer_read(struct acceptor *a, const struct acceptor_step *at, struct acceptor_write *offer,
                          const struct row *stored)
 {
-    rejection_settle(a, at, offer->token, row_position(row_view_of(stored)));
+    if (a->rejections.open.count)
+        rejection_settle(a, at, offer->token, row_position(row_view_of(stored)));
     offer->claim = claim_of_put(stored, offer->claim.position);
     offer->is_compared = true;
 }

@@ -170,7 +170,7 @@ static int check_write(struct node *n, const struct acceptor_step *at, const str
     int rc = row_check(&w->row, VALUE_MAX_CEILING_BYTES);
     if (rc != KV_OK)
         return rc;
-    if (replica_too_old(n, w->began_hlc)) {
+    if (hlc_is_older(w->began_hlc, at->hlc, n->row_age_max_ms)) {
         n->replica.stale++;
         return KV_E_STALE;
     }
