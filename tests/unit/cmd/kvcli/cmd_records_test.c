@@ -332,7 +332,7 @@ static void test_long_listing(void **state)
         {{"C:\\new", "$''"}, "=C:\\new|", "refused: line 200 looks like the output of scan"},
         {{"1", "x\\ny"}, "=x\ny|", "=x\ny|"},
     };
-    char names[200][8];
+    char names[200][16];
     struct buf text = {0};
     for (int i = 0; i < 200; i++)
         snprintf(names[i], sizeof *names, "d/%d", i);
