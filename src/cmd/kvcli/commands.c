@@ -184,7 +184,7 @@ const struct cli_command CLI_COMMANDS[] = {
              "A header row with the words key and value selects the columns, except with --format tsv. "
              "UTF-8, UTF-16 and all line endings are detected. Other encodings need --encoding.\n"
              "Examples:\n"
-             "  kvcli scan app/ --values >app.tsv && kvcli load app.tsv    # plain keys only\n"
+             "  kvcli scan app/ --values >app.tsv && kvcli load app.tsv  # plain keys\n"
              "  kvcli load .env\n"
              "  kvcli load settings.json --format object",
      .least = 1,

@@ -39,8 +39,7 @@ const struct argp_option CLI_OPTIONS[] = {
     {"json", KEY_JSON, 0, 0, "Print one JSON object per line.", 0},
     {"verbose", 'v', 0, 0, "Report which nodes took part in a request.", 0},
 
-    {"ttl", KEY(OPT_TTL), "SECONDS", 0, "The time after which the keys expire, or the lease of a lock ends.",
-     0},
+    {"ttl", KEY(OPT_TTL), "SECONDS", 0, "Expire the keys, or a lock's lease, after this time.", 0},
     {"literal", KEY(OPT_LITERAL), 0, 0, "Store VALUE itself, even if it is - or begins with @.", 0},
     {"if-absent", KEY(OPT_IF_ABSENT), 0, 0, "Write only if the key does not exist.", 0},
     {"if-stamp", KEY(OPT_IF_STAMP), "STAMP", 0,
