@@ -122,7 +122,8 @@ def a_pipeline_stops_and_continues_as_a_whole(shell: Shell) -> None:
 
 
 def the_command_and_a_pager_both_read_the_terminal(shell: Shell) -> None:
-    pager = "sh -c 'head -n 1; head -n 1; read key </dev/tty; echo paged-$key; : >paged'"
+    # The pager uses only builtins, because dash never stops if Ctrl-Z catches its child between vfork and exec.
+    pager = "sh -c 'read a; echo $a; read b; echo $b; read key </dev/tty; echo paged-$key; : >paged'"
     writer = "sh -c 'echo pid=$$.; read line; echo got-$line; until [ -e paged ]; do sleep 0.05; done'"
     command = shell.start(f"{LOCK} tty5 -- {writer} | {pager}")
     wait_until("the command gets the terminal", lambda: os.tcgetpgrp(shell.fd) == command and state_of(command) == "S")
