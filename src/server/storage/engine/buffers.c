@@ -39,7 +39,10 @@ unsigned buffers_log_factor(unsigned factor)
     return factor > 1 ? factor + 1 : 1;
 }
 
-/* ---- Resizing. An engine that is reopened, and a family that is created later, take their values from `family_options`. */
+/* ---- Resizing. An engine that is reopened, and a family that is created later, take their values from `family_options`.
+ *
+ * In RocksDB 7.8, a flush or compaction that began before a resize gives the current buffer its former size again. The next buffer
+ * has the new size, and the limit on the log holds meanwhile. */
 
 static void set_in_engine(struct store *s, enum family family, const char *option, uint64_t number)
 {

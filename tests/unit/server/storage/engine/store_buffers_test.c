@@ -58,6 +58,7 @@ static uint64_t write_mib(struct store *s, uint32_t count)
     char text[KEY_TEXT_BYTES];
     uint64_t most_bytes = 0;
     while (count--) {
+        await_idle_engine(s); /* A job that overlaps a resize would delay it; see buffers.c. */
         assert_int_equal(put(s, key_number(number++, text), row_of(1, value, sizeof value), false), KV_OK);
         uint64_t bytes = property(s, FAMILY_DATA, "rocksdb.cur-size-active-mem-table");
         most_bytes = bytes > most_bytes ? bytes : most_bytes;

@@ -29,14 +29,7 @@ static void collect(struct store *s)
     for (uint64_t now_ms = 1000; store_has_garbage(s); now_ms += 1000) {
         assert_in_range(now_ms, 0, 1000000);
         store_collect_garbage(s, now_ms);
-        uint64_t flushes = 0, compactions = 0, waiting = 0;
-        do {
-            usleep(1000);
-            rocksdb_property_int_cf(s->db, s->families[FAMILY_DATA], "rocksdb.num-immutable-mem-table",
-                                    &flushes);
-            rocksdb_property_int_cf(s->db, s->families[FAMILY_DATA], "rocksdb.compaction-pending", &waiting);
-            rocksdb_property_int(s->db, "rocksdb.num-running-compactions", &compactions);
-        } while (flushes || compactions || waiting);
+        await_idle_engine(s);
     }
 }
 

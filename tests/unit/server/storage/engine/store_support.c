@@ -188,6 +188,17 @@ void flush_rows(struct store *s)
     rocksdb_flushoptions_destroy(options);
 }
 
+void await_idle_engine(struct store *s)
+{
+    uint64_t flushes = 0, compactions = 0, waiting = 0;
+    do {
+        usleep(1000);
+        rocksdb_property_int_cf(s->db, s->families[FAMILY_DATA], "rocksdb.num-immutable-mem-table", &flushes);
+        rocksdb_property_int_cf(s->db, s->families[FAMILY_DATA], "rocksdb.compaction-pending", &waiting);
+        rocksdb_property_int(s->db, "rocksdb.num-running-compactions", &compactions);
+    } while (flushes || compactions || waiting);
+}
+
 /* ---- trees */
 
 /* What a pass over all rows says. */

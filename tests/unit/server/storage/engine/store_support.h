@@ -53,6 +53,9 @@ void purge_row(struct store *s, struct bytes key);
 /* Moves everything into table files, so that reads need blocks. */
 void flush_rows(struct store *s);
 
+/* Waits until the data family needs no flush and no compaction. */
+void await_idle_engine(struct store *s);
+
 /* Trees of Q partitions. Asks for one until nothing is left to read; returns how many leaves were read. */
 enum { Q = 4 };
 uint32_t tree_ask(struct store *s, uint32_t partition, bool rehash, uint64_t hashes[TREE_LEAVES]);
