@@ -1,6 +1,7 @@
 """Grades one file: runs the stages in order, and adds up the points. It imports nothing that starts a process."""
 from __future__ import annotations
 
+import contextlib
 import enum
 import hashlib
 import math
@@ -9,7 +10,7 @@ import tempfile
 import unicodedata
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Callable, Protocol
+from typing import TYPE_CHECKING, Callable, Iterator, Protocol
 
 from assignment import CompileError, LabError, Language
 from verdict import Check, Stage, Verdict
@@ -51,6 +52,12 @@ class Stop(enum.Enum):
     NEVER = enum.auto()
     AT_FAILURE = enum.auto()
     AT_VIOLATION = enum.auto()
+    AT_MILESTONE = enum.auto()  # at the first failure that rules out a pass by itself
+
+    def applies_to(self, failure: CheckResult) -> bool:
+        if self is Stop.AT_MILESTONE:
+            return bool(failure.violated or failure.check.milestone)
+        return self is Stop.AT_FAILURE or (self is Stop.AT_VIOLATION and bool(failure.violated))
 
 
 @dataclass(frozen=True)
@@ -128,16 +135,22 @@ class Grade:
     ticket: str = ""
     variant: str = ""  # what the ticket has chosen, such as "bug report 3"
     cpu_seconds: float = 0.0
+    unreached: CheckResult | StageResult | None = None  # the first evidence that a milestone is missing
 
     @property
     def complete(self) -> bool:
         return not self.compile_error and all(stage.complete for stage in self.stages)
 
     @property
-    def score(self) -> int:
+    def points(self) -> int:
         """Only a file that passes every check gets 100."""
-        points = round(sum(stage.points for stage in self.stages))
-        return 100 if self.complete else min(UNSAFE_SCORE_MAX if self.violations else 99, points)
+        return 100 if self.complete else min(99, round(sum(stage.points for stage in self.stages)))
+
+    @property
+    def score(self) -> int:
+        """Half of 99 points is below PASS_SCORE. Unlike a cap, halving still rewards each further milestone."""
+        score = self.points // 2 if self.unreached else self.points
+        return min(score, UNSAFE_SCORE_MAX) if self.violations else score
 
     @property
     def violations(self) -> list[CheckResult]:
@@ -212,6 +225,17 @@ def _reason_to_withhold(stage: StageResult, first: StageResult) -> str:
             f"Your code passes {passed}.")
 
 
+def _first_unreached(stages: list[StageResult]) -> CheckResult | StageResult | None:
+    """The budget is no milestone, because it runs only for a file that has passed everything else."""
+    for stage in stages:
+        for result in stage.checks:
+            if result.check.milestone and result.status != "passed":
+                return result
+        if stage.stage != Stage.BUDGET and round(2 * stage.points - stage.max_points, 6) <= 0:
+            return stage
+    return None
+
+
 class _Grading:
     def __init__(self, runner: Runner, options: Options, grade: Grade) -> None:
         self._runner, self._options, self._grade = runner, options, grade
@@ -225,8 +249,7 @@ class _Grading:
             return "no check of the previous stage passed"
         if stage.stage == Stage.BUDGET and not all(other.complete for other in earlier):
             return "the budget counts only after all other checks have passed"
-        stop = self._options.stop
-        if (stop == Stop.AT_FAILURE and self._grade.failures) or (stop == Stop.AT_VIOLATION and self._grade.violations):
+        if any(self._options.stop.applies_to(failure) for failure in self._grade.failures):
             return "an earlier check failed"
         if sum(1 for result in stage.checks if result.verdict and result.verdict.hit_limit) >= LIMITS_PER_STAGE:
             return f"{LIMITS_PER_STAGE} checks of this stage exceeded a limit"
@@ -287,21 +310,36 @@ def run_checks(runner: Runner, options: Options, grade: Grade, on_stage: Callabl
         for result in stage.checks:
             grading.run_check(stage, result)
         on_stage(stage)
+    if len(grade.stages) > 1:  # A single stage or check is only a part of the assignment, and neither passes nor fails.
+        grade.unreached = _first_unreached(grade.stages)
     if options.diagrams:
         grading.draw_failures()
 
 
-def grade_file(toolchain: Toolchain, source: Path, options: Options,
-               on_stage: Callable[[StageResult], None] = lambda stage: None) -> Grade:
-    student = ticket(options.student, options.secret)
-    language = Language.of(source)
-    options = replace(options, language=language, time_factor=options.time_factor * language.time_factor)
+@contextlib.contextmanager
+def grading_of(toolchain: Toolchain, source: Path, options: Options,
+               on_stage: Callable[[StageResult], None] = lambda stage: None) -> Iterator[Callable[[Options], Grade]]:
+    """Compiles the file once, for the student of `options`. Provides a function that grades it any number of times."""
+    student, language = ticket(options.student, options.secret), Language.of(source)
+
+    def grade_with(chosen: Options) -> Grade:
+        grade = Grade(warnings=compiled.warnings, system_access=compiled.system_access, ticket=student,
+                      missing=compiled.missing)
+        run_checks(runner, replace(chosen, language=language, time_factor=chosen.time_factor * language.time_factor),
+                   grade, on_stage)
+        return grade
+
     with tempfile.TemporaryDirectory(prefix="gureum-grade-") as name:
         try:
             runner, compiled = toolchain.build_runner(source, Path(name).resolve(), student)
         except CompileError as error:
-            return Grade(compile_error=str(error), why_no_diagram="There is no diagram: no check has run.")
-        grade = Grade(warnings=compiled.warnings, system_access=compiled.system_access, ticket=student,
-                      missing=compiled.missing)
-        run_checks(runner, options, grade, on_stage)
-    return grade
+            rejected = Grade(compile_error=str(error), why_no_diagram="There is no diagram: no check has run.")
+            yield lambda chosen: rejected
+        else:
+            yield grade_with
+
+
+def grade_file(toolchain: Toolchain, source: Path, options: Options,
+               on_stage: Callable[[StageResult], None] = lambda stage: None) -> Grade:
+    with grading_of(toolchain, source, options, on_stage) as grade_with:
+        return grade_with(options)

@@ -175,7 +175,7 @@ def _rounded_shares(shares: list[float]) -> list[float]:
 
 
 def gradescope_json(grade: Grade | None, skipped: list[str]) -> dict[str, object]:
-    """Gradescope prefers the overall score to the sum of the tests, so the cap for a violation of safety applies."""
+    """Gradescope prefers the overall score to the sum of the tests, so the halving and the cap apply."""
     if not grade:
         return {"score": 0, "output": _why_missing(skipped), "output_format": "text", "tests": []}
     results = [(stage, result) for stage in grade.stages for result in stage.checks]

@@ -44,6 +44,15 @@ def check_text(result: CheckResult) -> str:
     return "\n".join(_check_lines(result, explain=True))
 
 
+def _why_halved(grade: Grade) -> str:
+    if isinstance(grade.unreached, CheckResult):
+        check = grade.unreached.check
+        return f"Milestone {check.milestone} is not reached, because the check {check.name} has not passed."
+    if grade.unreached:
+        return f"The stage \"{TITLES[grade.unreached.stage]}\" has not earned more than half of its points."
+    return ""
+
+
 def remarks(grade: Grade) -> list[str]:
     """Returns the paragraphs that concern the whole file."""
     if grade.compile_error:
@@ -55,6 +64,9 @@ def remarks(grade: Grade) -> list[str]:
     if grade.warnings:
         paragraphs.append(f"Compiler warnings (they cost no points):\n{textwrap.indent(grade.warnings, '  ')}")
     paragraphs += [stage.withheld for stage in grade.stages if stage.withheld and stage.has_passed_run][:1]
+    if grade.unreached and grade.points:
+        paragraphs.append(f"{_why_halved(grade)}\nUntil every milestone and stage is reached, your {grade.points} "
+                          f"points count half. A pass needs {PASS_SCORE}.")
     for first in grade.violations[:1]:
         paragraphs.append(f"The check {first.check.name} found a violation of safety: {first.violated}.\n"
                           f"Unsafe code scores at most {UNSAFE_SCORE_MAX} points, and a pass needs {PASS_SCORE}.")
@@ -91,6 +103,7 @@ def grade_json(grade: Grade, diagram: Path) -> dict[str, object]:
         "compile_error": grade.compile_error or None,
         "warnings": grade.warnings or grade.newer_syntax or None,
         "unsafe": bool(grade.violations),
+        "halved": _why_halved(grade) or None,
         "diagram": str(diagram) if grade.diagrams else None,
         "why_no_diagram": grade.why_no_diagram or None,
         "cpu_seconds": round(grade.cpu_seconds, 1),

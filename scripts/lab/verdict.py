@@ -8,7 +8,7 @@ from dataclasses import dataclass
 OUTPUT_LINES = 12
 MESSAGE_LINES = 60
 # The name becomes the name of a diagram's file.
-CHECK_RECORD = r"(?as)([0-7])\t([1-9]\d{0,3})\t([1-9])\t([\w-]{1,100})\t(.*)"
+CHECK_RECORD = r"(?as)([0-7])\t([1-9]\d{0,3})\t([1-9])\t(\d)\t([\w-]{1,100})\t(.*)"
 
 Records = list[tuple[str, str]]
 
@@ -33,6 +33,7 @@ class Check:
     weight: int
     name: str
     hint: str
+    milestone: int = 0  # the handout's milestone that needs this check, or 0
 
 
 @dataclass(frozen=True)
@@ -70,7 +71,7 @@ def parse_checks(records: Records) -> list[Check]:
     rows = [row for _, text in records if (row := re.fullmatch(CHECK_RECORD, text))]
     if len(rows) != len(records):
         return []
-    return [Check(index, Stage(int(row[1])), int(row[2]), int(row[3]), row[4], row[5])
+    return [Check(index, Stage(int(row[1])), int(row[2]), int(row[3]), row[5], row[6], int(row[4]))
             for index, row in enumerate(rows)]
 
 

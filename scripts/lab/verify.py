@@ -1,79 +1,30 @@
-"""Tests an assignment itself: its reference solution, its starting file, typical mistakes and lazy submissions."""
+"""Tests an assignment itself: its reference solution, its starting file, and incomplete, faulty and lazy files."""
 from __future__ import annotations
 
+import contextlib
 import re
 import tempfile
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Iterator
 
-from assignment import Assignment, LabError, Language
+from assignment import Assignment, Language
 from build import Toolchain
-from grade import Grade, Options, Stop, grade_file
+from grade import PASS_SCORE, Grade, Options, Stop, grade_file, grading_of
 from report import TITLES
+from variants import Mistake, read_mistakes, without_each_function
+from verdict import Check
 
 MISTAKES_MIN = {Language.C: 5, Language.PYTHON: 3}
 LAZY_KINDS = ("constant", "stateless", "silent")
-LAZY_SCORE_MAX = 15
+LAZY_POINTS_MAX = 15
+
+Claims = Iterator[tuple[str, str]]  # each claim, and the evidence against the claim or ""
 
 
-@dataclass
-class Edit:
-    old: list[str] = field(default_factory=list)
-    new: list[str] = field(default_factory=list)
-
-
-@dataclass
-class Mistake:
-    name: str
-    says: str = ""
-    unsafe: bool | None = None  # None: the mistake states no class
-    also: str = ""
-    check: str | None = None    # the only check to run
-    edits: list[Edit] = field(default_factory=list)
-
-    def apply(self, solution: str) -> str:
-        lines = solution.splitlines()
-        for edit in self.edits:
-            stripped = [line.strip() for line in lines]
-            starts = [i for i in range(len(lines)) if stripped[i:i + len(edit.old)] == edit.old]
-            if len(starts) != 1:
-                raise LabError(f"mistake {self.name}: '{edit.old[0]}' occurs {len(starts)} times, not once")
-            indent = lines[starts[0]].partition(edit.old[0])[0]
-            lines[starts[0]:starts[0] + len(edit.old)] = [indent + line.removeprefix(" ") for line in edit.new]
-        return "\n".join(lines) + "\n"
-
-
-def read_mistakes(path: Path) -> list[Mistake]:
-    mistakes: list[Mistake] = []
-    previous = ""
-    for number, line in enumerate(path.read_text(encoding="utf-8").splitlines(), 1):
-        if line.startswith("mistake:"):
-            mistakes.append(Mistake(line.partition(":")[2].strip()))
-        elif mistakes and line.startswith("check:"):
-            mistakes[-1].check = line.partition(":")[2].strip()
-        elif mistakes and line.startswith("says:"):
-            mistakes[-1].says = line.partition(":")[2].strip()
-        elif mistakes and line.strip() in ("class: safety", "class: other"):
-            mistakes[-1].unsafe = line.strip() == "class: safety"
-        elif mistakes and line.startswith("also:"):
-            mistakes[-1].also = line.partition(":")[2].strip()
-        elif mistakes and line.startswith("-"):
-            if not previous.startswith("-"):
-                mistakes[-1].edits.append(Edit())
-            mistakes[-1].edits[-1].old.append(line[1:].strip())
-        elif mistakes and mistakes[-1].edits and line.startswith("+"):
-            mistakes[-1].edits[-1].new.append(line[1:])
-        elif line.strip() and not line.startswith("#"):
-            raise LabError(f"{path}:{number}: expected 'mistake:', 'says:', 'class: safety', 'class: other', "
-                           "'also:', 'check:', '-' or '+'")
-        previous = line
-    return mistakes
-
-
-def read_lazy(assignment: Assignment) -> dict[str, str]:
-    """Returns C files by name. The text before the first line `lazy: NAME` is common to all of them."""
-    common, *parts = re.split(r"(?m)^lazy: (\w+)$", (assignment.folder / "lazy.txt").read_text(encoding="utf-8"))
+def read_lazy(path: Path) -> dict[str, str]:
+    """Returns source files by name. The text before the first line `lazy: NAME` is common to all of them."""
+    common, *parts = re.split(r"(?m)^lazy: (\w+)$", path.read_text(encoding="utf-8"))
     return {name: common + text for name, text in zip(parts[::2], parts[1::2])}
 
 
@@ -83,22 +34,21 @@ def lazy_objection(grade: Grade) -> str:
                   if result in grade.stages[0].checks and result.verdict and result.verdict.kind != "wrong_result"]
     objections += [f"{TITLES[stage.stage]}: {stage.points:.1f} of {stage.max_points:.1f} points"
                    for stage in grade.stages if round(3 * stage.points - stage.max_points, 6) > 0]
-    if grade.score > LAZY_SCORE_MAX:
-        objections.append(f"the score is {grade.score}")
+    if grade.points > LAZY_POINTS_MAX:
+        objections.append(f"it earns {grade.points} points")
     return grade.compile_error or "\n".join(objections)
 
 
-def verify_lazy(assignment: Assignment, toolchain: Toolchain, options: Options) -> Iterator[tuple[str, str]]:
-    submissions = read_lazy(assignment)
-    yield ("there is a lazy submission of each kind",
-           "\n".join(f"{kind} is missing" for kind in LAZY_KINDS if kind not in submissions))
-    with tempfile.TemporaryDirectory(prefix="gureum-verify-") as work:
-        for name, text in submissions.items():
-            source = Path(work) / f"{name}.c"
-            source.write_text(text, encoding="utf-8")
-            grade = grade_file(toolchain, source, options)
-            yield (f"the lazy submission {name} scores at most {LAZY_SCORE_MAX}, and a third of any stage "
-                   f"(it scores {grade.score})", lazy_objection(grade))
+def incomplete_objection(grade: Grade) -> str:
+    """A rejected file would prove nothing about the checks."""
+    failed = ", ".join(result.check.name for result in grade.failures) or "no check"
+    return grade.compile_error or (f"it scores {grade.score}, and fails {failed}" if grade.score >= PASS_SCORE else "")
+
+
+def unproven_hints(checks: list[Check], mistakes: list[Mistake], first_failures: set[str]) -> list[str]:
+    """Returns the checks that have a hint, but no mistake that shows that they notice what the hint describes."""
+    proven = first_failures.union(*(mistake.also + mistake.fails for mistake in mistakes))
+    return [check.name for check in checks if check.hint and check.name not in proven]
 
 
 def _first_failure(grade: Grade) -> str:
@@ -115,44 +65,95 @@ def _wrong_class(grade: Grade, unsafe: bool | None) -> str:
     return "\n".join(found) or "no check reports a violation of safety"
 
 
-def _verify_mistake(mistake: Mistake, source: Path, toolchain: Toolchain,
-                    options: Options) -> Iterator[tuple[str, str]]:
-    # Only a run of all checks shows that none of them reports a violation, and --quick has no time for that.
-    thorough = mistake.unsafe or (mistake.unsafe is not None and not options.one_seed)
-    options = replace(options, stop=Stop.AT_VIOLATION if thorough else Stop.AT_FAILURE, one_seed=False)
-    grade = grade_file(toolchain, source, replace(options, only=mistake.check))
-    failure = _first_failure(grade)
-    caught = grade.failures and mistake.says and mistake.says in " ".join(failure.split())
-    yield f"the mistake {mistake.name} fails with '{mistake.says}'", "" if caught else failure
-    if mistake.unsafe is not None:
-        yield (f"the mistake {mistake.name} {'violates' if mistake.unsafe else 'does not violate'} safety",
-               _wrong_class(grade, mistake.unsafe))
-    if mistake.also:
-        grade = grade_file(toolchain, source, replace(options, only=mistake.also))
-        yield (f"{mistake.also} also finds the mistake {mistake.name}",
-               _wrong_class(grade, mistake.unsafe) if grade.failures else _first_failure(grade))
+def _why_not_found(grade: Grade) -> str:
+    """After a crash or at a limit, the student sees no hint."""
+    verdicts = [result.verdict for result in grade.failures if result.verdict]
+    return "" if verdicts and verdicts[0].kind == "wrong_result" else _first_failure(grade)
 
 
-def verify(assignment: Assignment, language: Language, toolchain: Toolchain,
-           options: Options) -> Iterator[tuple[str, str]]:
+class _Verifier:
+    def __init__(self, assignment: Assignment, language: Language, toolchain: Toolchain, options: Options) -> None:
+        self._assignment, self._language, self._toolchain, self._options = assignment, language, toolchain, options
+        self._solution = assignment.file("solution", language).read_text(encoding="utf-8")
+        self._quick = options.one_seed
+        self.first_failures: set[str] = set()  # the checks whose message or hint has described a mistake
+
+    @contextlib.contextmanager
+    def _file(self, text: str) -> Iterator[Path]:
+        with tempfile.TemporaryDirectory(prefix="gureum-verify-") as work:
+            source = Path(work) / f"{self._assignment.name}{self._language.value}"
+            source.write_text(text, encoding="utf-8")
+            yield source
+
+    def lazy_submissions(self) -> Claims:
+        submissions = read_lazy(self._assignment.folder_of(self._language) / "lazy.txt")
+        yield ("there is a lazy submission of each kind",
+               "\n".join(f"{kind} is missing" for kind in LAZY_KINDS if kind not in submissions))
+        for name, text in submissions.items():
+            with self._file(text) as source:
+                grade = grade_file(self._toolchain, source, self._options)
+            yield (f"the lazy submission {name} earns at most {LAZY_POINTS_MAX} points, and a third of any stage "
+                   f"(it earns {grade.points})", lazy_objection(grade))
+
+    def _does_not_pass(self, subject: str, grade: Grade) -> tuple[str, str]:
+        score = "" if self._quick else f" ({grade.points} points, and a score of {grade.score})"
+        return f"{subject} does not pass{score}", incomplete_objection(grade)
+
+    def missing_functions(self) -> Claims:
+        start = self._assignment.file("start", self._language).read_text(encoding="utf-8")
+        variants = without_each_function(self._solution, start, self._language)
+        yield "the solution completes functions of the starting file", "" if variants else "none was recognised"
+        options = replace(self._options, stop=Stop.AT_MILESTONE if self._quick else Stop.NEVER)
+        for name, text in variants.items():
+            with self._file(text) as source:
+                grade = grade_file(self._toolchain, source, options)
+            yield self._does_not_pass(f"the solution without {name}()", grade)
+
+    def mistake(self, mistake: Mistake) -> Claims:
+        subject = f"the mistake {mistake.name}"
+        # Only a run of all checks shows that none of them reports a violation, and --quick has no time for that.
+        thorough = mistake.kind in ("safety", "unfinished") or (mistake.kind and not self._quick)
+        options = replace(self._options, stop=Stop.AT_VIOLATION if thorough else Stop.AT_FAILURE, one_seed=False)
+        with self._file(mistake.apply(self._solution)) as source, \
+                grading_of(self._toolchain, source, options) as grade_with:
+            grade = grade_with(replace(options, only=mistake.check))
+            failure = _first_failure(grade)
+            caught = grade.failures and mistake.says and mistake.says in " ".join(failure.split())
+            yield f"{subject} fails with '{mistake.says}'", "" if caught else failure
+            if caught:
+                self.first_failures.add(grade.failures[0].check.name)
+            if mistake.kind:
+                yield (f"{subject} {'violates' if mistake.unsafe else 'does not violate'} safety",
+                       _wrong_class(grade, mistake.unsafe))
+            if mistake.kind == "unfinished":
+                yield self._does_not_pass(subject, grade)
+            for name in mistake.also:
+                grade = grade_with(replace(options, only=name))
+                yield f"{name} also finds {subject}", _why_not_found(grade) or _wrong_class(grade, mistake.unsafe)
+            for name in mistake.fails:
+                grade = grade_with(replace(options, only=name, stop=Stop.AT_FAILURE))
+                yield f"{name} fails {subject}", _why_not_found(grade)
+
+
+def verify(assignment: Assignment, language: Language, toolchain: Toolchain, options: Options) -> Claims:
     """Yields each claim about the assignment, and the evidence against the claim or ""."""
-    solution = assignment.file("solution", language)
-    grade = grade_file(toolchain, solution, options)
-    yield (f"the reference solution scores 100 ({grade.cpu_seconds:.1f} s of CPU time)",
-           grade.warnings if grade.complete else _first_failure(grade))
+    reference = grade_file(toolchain, assignment.file("solution", language), options)
+    yield (f"the reference solution scores 100 ({reference.cpu_seconds:.1f} s of CPU time)",
+           reference.warnings if reference.complete else _first_failure(reference))
     grade = grade_file(toolchain, assignment.file("start", language), options)
     passed = [result.check.name for stage in grade.stages for result in stage.checks if result.passed]
     yield ("the starting file compiles without warnings and scores 0",
            grade.compile_error or grade.warnings or (f"it passes {', '.join(passed)}" if passed else ""))
     yield "the starting file does not violate safety", _wrong_class(grade, unsafe=False)
     yield "the handout exists", "" if assignment.handout.exists() else f"{assignment.handout} is missing"
-    if language is Language.C:  # All languages have the same checks.
-        yield from verify_lazy(assignment, toolchain, options)
+    verifier = _Verifier(assignment, language, toolchain, options)
+    tests_checks = language is assignment.languages[0]  # All languages have the same checks.
+    if tests_checks:
+        yield from verifier.lazy_submissions()
+    if tests_checks or not options.one_seed:
+        yield from verifier.missing_functions()
     mistakes = read_mistakes(assignment.folder_of(language) / "mistakes.txt")
     yield (f"there are at least {MISTAKES_MIN[language]} typical mistakes",
            "" if len(mistakes) >= MISTAKES_MIN[language] else f"there are {len(mistakes)}")
-    with tempfile.TemporaryDirectory(prefix="gureum-verify-") as work:
-        for mistake in mistakes:
-            source = Path(work) / f"{assignment.name}{language.value}"
-            source.write_text(mistake.apply(solution.read_text(encoding="utf-8")), encoding="utf-8")
-            yield from _verify_mistake(mistake, source, toolchain, options)
+    for mistake in mistakes:
+        yield from verifier.mistake(mistake)

@@ -29,6 +29,7 @@ struct check {
     const struct scenario *scenario; /* instead of `run`: simulate this scenario */
     uint32_t seeds;                  /* The check runs once for each of so many seeds; 0 means once. */
     uint32_t weight;                 /* 1 to 9, relative to the other checks of the stage; 0 means 1 */
+    uint32_t milestone; /* 1 to 9: that milestone of the handout is reached only if this check passes */
 };
 
 /* Each assignment defines this table. An entry without a name ends it. */

@@ -279,8 +279,9 @@ void check_budget(const char *what, uint64_t used, uint64_t limit)
 static void list_checks(void)
 {
     for (const struct check *c = assignment_checks; c->name; c++)
-        record("check", "%d\t%" PRIu32 "\t%" PRIu32 "\t%s\t%s", (int)c->stage, c->seeds ? c->seeds : 1,
-               c->weight ? c->weight : 1, c->name, c->hint ? c->hint : "");
+        record("check", "%d\t%" PRIu32 "\t%" PRIu32 "\t%" PRIu32 "\t%s\t%s", (int)c->stage,
+               c->seeds ? c->seeds : 1, c->weight ? c->weight : 1, c->milestone, c->name,
+               c->hint ? c->hint : "");
 }
 
 int main(int argc, char **argv)

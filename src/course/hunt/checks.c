@@ -129,15 +129,15 @@ static void is_short(void)
 
 /* Any harmless fault passes the first check, so that check weighs less. */
 const struct check assignment_checks[] = {
-    {STAGE_SCENARIOS, "passes_on_correct_code", .run = passes_on_correct_code},
+    {STAGE_SCENARIOS, "passes_on_correct_code", .run = passes_on_correct_code, .milestone = 1},
     {STAGE_SCENARIOS, "exposes_the_bug",
      "Aim each fault at a node that takes part in the reported symptom, and keep the fault in effect until "
      "the bug has shown.",
-     .run = exposes_the_bug, .weight = 2},
+     .run = exposes_the_bug, .weight = 2, .milestone = 2},
     {STAGE_SCENARIOS, "violates_a_guarantee",
      "Carry the scenario on until the bug does harm. The handout lists the guarantees that the simulator "
      "checks.",
-     .run = violates_a_guarantee, .weight = 2},
+     .run = violates_a_guarantee, .weight = 2, .milestone = 3},
     {STAGE_SEEDS, "works_with_any_timing",
      "Each seed has other message and disk delays. Force the order of events with faults and hunt_sleep, "
      "instead of relying on a race.",

@@ -19,12 +19,12 @@ for report in "${!STUDENTS[@]}"; do
 done
 
 sed 's/scenarios\[hunt_report() - 1\]/scenarios[1]/' src/course/hunt/solution.c >"$TMP/hunt.c"
-exits "another student's solution earns only the first check" 1 'Score: 10 of 100' grade "${STUDENTS[3]}" "$TMP/hunt.c"
+exits "another student's solution earns only the first check" 1 'your 10 points count half.*Score: 5 of 100' grade "${STUDENTS[3]}" "$TMP/hunt.c"
 
 sed -n '/^void hunt_scenario/,/^}/p' docs/course/assignments/hunt.md >"$TMP/hunt.c"
 [ -n "${KV_LONG:-}" ] && reports=("${!STUDENTS[@]}") || reports=(1 7)
 for report in "${reports[@]}"; do
-    exits "the handout's example does not solve report $((report + 1))" 1 'Score: 10 of 100' grade "${STUDENTS[report]}" "$TMP/hunt.c"
+    exits "the handout's example does not solve report $((report + 1))" 1 'Score: 5 of 100' grade "${STUDENTS[report]}" "$TMP/hunt.c"
 done
 
 report_of() { grade "$1" src/course/hunt/start.c --only passes_on_correct_code "${@:2}" | tr -s ' \n' ' ' | grep -o 'report [0-9]*'; }

@@ -10,7 +10,7 @@ from assignment import Language, find_assignment
 from build import Toolchain
 from grade import Options, grade_file
 from report import grade_json
-from verify import read_mistakes
+from variants import read_mistakes
 
 build, folder, name = sys.argv[1:]
 assignment = find_assignment(name)

@@ -55,7 +55,7 @@ exits "the class is graded, with progress" 0 'link: skipped quorum.c.*\[8/[0-9]+
     class class quorum ring --weight ring=30 --secret autumn --out results
 note "${err##*$'\n'}"
 equals "CRLF does no harm, and the total is weighted" '100,0,25.0,"ring: missing"' "$(row '학생 1')"
-matches "a violation of safety caps the score" '^40,0,10.0,"quorum: violates safety' "$(row unsafe)"
+matches "a missing milestone halves the points, and unsafe code is noted" '^28,0,7.0,"quorum: violates safety' "$(row unsafe)"
 matches "an endless loop is stopped" '^0,.*quorum: cpu limit' "$(row loop)"
 matches "a sleeping check is stopped" '^0,.*quorum: blocked limit' "$(row sleep)"
 matches "a crash is noted" '^0,.*quorum: crash' "$(row "'<b>crash")"
@@ -69,7 +69,7 @@ matches "the report names the line of a crash, and escapes the student's text" \
 diagram=$(grep -oE 'quorum/\w+\.html' results/reports/unsafe/report.html | sed -n 1p)
 matches "the report links to a diagram that runs no script" "default-src 'none'.*<svg" "$(cat "results/reports/unsafe/$diagram")"
 check "a failed cluster run is drawn although several unit cases fail" test -s results/reports/unsafe/quorum/new_then_old.html
-equals "Gradescope gets the capped score, and tests worth 100 points" '40 100.0' "$(python3 -c '
+equals "Gradescope gets the halved score, and tests worth 100 points" '28 100.0' "$(python3 -c '
 import json, sys
 result = json.load(sys.stdin)
 print(result["score"], round(sum(test["max_score"] for test in result["tests"]), 6))' <results/reports/unsafe/quorum/results.json)"

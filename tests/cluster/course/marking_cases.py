@@ -1,16 +1,18 @@
 """The cases of marking_test.sh."""
 from __future__ import annotations
 
+import re
 import sys
 
-from assignment import TOP
+from assignment import TOP, Language
 from bridge import Session
-from grade import Grade, Options, run_checks
+from grade import Grade, Options, Stop, run_checks
 from gradebook import gradescope_json
 from portability import newer_syntax
 from report import remarks
+from variants import without_each_function
 from verdict import Check, Stage, Verdict
-from verify import lazy_objection
+from verify import incomplete_objection, lazy_objection
 
 VERDICTS = {"+": Verdict("passed", ""), "-": Verdict("wrong_result", ""), "c": Verdict("crash", "a crash"),
             "!": Verdict("wrong_result", "", violated="agreement")}
@@ -27,27 +29,28 @@ def equals(text: str, expected: object, actual: object) -> None:
 
 
 class ScriptedRunner:
-    """Has a word for each stage, with a key of VERDICTS for each check."""
+    """Has a word for each stage, with a key of VERDICTS for each check. A digit after the key is its milestone."""
 
     def __init__(self, script: str) -> None:
         self._stages = script.split(" ")
 
     def checks(self) -> list[Check]:
-        return [Check(0, stage, 1, 1, key, "") for stage, word in zip(Stage, self._stages) for key in word]
+        return [Check(0, stage, 1, 1, key, "", int(milestone or 0)) for stage, word in zip(Stage, self._stages)
+                for key, milestone in re.findall(r"(\D)(\d?)", word)]
 
     def run(self, check: Check, seed: int, cpu_seconds: int) -> Verdict:
         return VERDICTS[check.name]
 
 
-def graded(script: str) -> Grade:
+def graded(script: str, options: Options = Options()) -> Grade:
     grade = Grade()
-    run_checks(ScriptedRunner(script), Options(), grade, lambda stage: None)
+    run_checks(ScriptedRunner(script), options, grade, lambda stage: None)
     return grade
 
 
 def test_credit() -> None:
     half = graded("++-- + + +")
-    equals("with half of the unit cases, simulations earn nothing", 20, half.score)
+    equals("with half of the unit cases, simulations earn nothing", 20, half.points)
     equals("nor do they in Gradescope", 20, sum(test["score"] for test in gradescope_json(half, [])["tests"]))
     equals("the report says what is needed", True, "once 3 of the 4 unit cases pass" in remarks(half)[0])
     equals("they still find a violation of safety", 1, len(graded("+--- + ! +").violations))
@@ -55,11 +58,44 @@ def test_credit() -> None:
     equals("so they do if no unit case was chosen", 50, graded(" +-").score)
 
 
+def test_milestones() -> None:
+    equals("a failed check that shows no milestone costs only its points", 80, graded("+1+2+3- + + +").score)
+    lacking = graded("+1+2-3+ + + +")
+    equals("without a milestone, the points count half", (80, 40), (lacking.points, lacking.score))
+    equals("the report names the milestone", True, "Milestone 3 is not reached" in remarks(lacking)[0])
+    equals("no number of other checks makes up for a milestone", 49, graded(f"{'+' * 99}-1 + +").score)
+    equals("half of a stage is not enough", [37, 80], [graded(f"+ {word} + +").score for word in ("+-", "+-+")])
+    equals("each further part of the capstone raises the score, and only the last one passes", [15, 35, 100],
+           [graded(f"    {parts}").score for parts in ("+ - -", "+ + -", "+ + +")])
+    equals("the budget is no milestone", 90, graded("+ + + -").score)
+    equals("the cap for unsafe code applies after the halving", [40, 38],
+           [graded(f"+1+2{last}3+ + ++++! +").score for last in "+-"])
+    equals("a part of an assignment is scored by its points", 67, graded("+1+2-3").score)
+
+
 def test_lazy_bounds() -> None:
     for script, objection in {"+-- + + +": "", "+++----- - - -": "Unit cases: 15.0 of 40.0 points",
-                              " +-- - -": "the score is 17", "c - - -": "c: a crash"}.items():
+                              " +-- - -": "it earns 17 points", "c - - -": "c: a crash"}.items():
         equals(f"verify judges the lazy result '{script}'", objection, lazy_objection(graded(script)))
     equals("a lazy submission must compile", "error", lazy_objection(Grade(compile_error="error")))
+
+
+def test_missing_functions() -> None:
+    equals("verify objects if an incomplete file passes", "it scores 80, and fails -",
+           incomplete_objection(graded("+1+2+3- + + +")))
+    equals("it accepts a file that lacks a milestone", "", incomplete_objection(graded("+1+2+3-4 + + +")))
+    equals("--quick stops only when a pass is ruled out", [80, 5],
+           [graded(script, Options(stop=Stop.AT_MILESTONE)).score for script in ("+-++ + + +", "+-1++ + + +")])
+    same, stub = "void f(void)\n{\n}\n", "int g(int a,\n      int b)\n{\n    return 0;\n}\n"
+    full = "{\n    {\n    }\n}\n"
+    helper = f"static int h(void)\n{full}"
+    equals("a C function gives way to its stub, unless it is the stub", {"g": helper + stub + same},
+           without_each_function(f"{helper}int g(int a, int b)\n{full}{same}", same + stub, Language.C))
+    start = "import api\nclass A:\n def f(s): 'Empty.'\n def g(s): return api.X\nclass B:\n def g(s): ..."
+    equals("so does a method in Python, with the imports of its stub",
+           {"A.g": "import api class A: def f(s): pass def g(s): return api.X"},
+           {name: " ".join(text.split()) for name, text in
+            without_each_function("class A:\n def f(s): pass\n def g(s): return 1", start, Language.PYTHON).items()})
 
 
 def test_versions() -> None:
@@ -80,5 +116,5 @@ def test_versions() -> None:
            Session("quorum", "def compare_versions(a: Later, b: int | None): pass", "a.py").error)
 
 
-for test in test_credit, test_lazy_bounds, test_versions:
+for test in test_credit, test_milestones, test_lazy_bounds, test_missing_functions, test_versions:
     test()

@@ -78,8 +78,8 @@ if [ -n "${KV_LONG:-}" ]; then
 
     sed -E '/^ *env_disk_(write|truncate)/d' "$SOLUTION" >"$FILE"
     grade
-    equals "a solution without a disk earns two parts" '[70,30,40,0]' "$(points)"
-    sed 's/^    load(r);//' "$SOLUTION" >"$FILE"
+    equals "a solution without a disk earns two parts, and does not pass" '[35,30,40,0]' "$(points)"
+    sed '/^ *env_disk_truncate/d' "$SOLUTION" >"$FILE"
     grade
     matches "a solution that loses data is capped" '^\[40,30,40,' "$(points)"
     sed 's/^#define BATCH_MAX .*/#define BATCH_MAX 99/; /_Static_assert/d' "$SOLUTION" >"$FILE"
@@ -88,7 +88,7 @@ if [ -n "${KV_LONG:-}" ]; then
 
     sed 's/if (r->role != LEADER) {/if (true) {/' "$SOLUTION" >"$FILE"
     grade
-    equals "a solution that only elects earns the first part" '[30,30,0,0]' "$(points)"
+    equals "a solution that only elects earns the first part" '[15,30,0,0]' "$(points)"
     exits "its plot shows no availability" 0 'Whole run +0% +[1-9][0-9]% +[1-9][0-9]+%' lab plot
 fi
 
