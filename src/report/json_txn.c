@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "kv_update.h"
 #include "model/collection/collection.h"
 #include "report/json_scalars.h"
 
@@ -95,15 +96,17 @@ static int parse_write(struct parser *p, const json_t *item)
             p->draft, KV_E_INVALID,
             "a write needs \"key\" and either \"value\", with an optional \"ttl\", or \"delete\": true");
     json_int_t ttl_s = json_integer_value(ttl);
-    if (ttl && (ttl_s < 1 || ttl_s > TXN_TTL_MAX_S))
-        return txn_draft_fail(p->draft, KV_E_INVALID, "\"ttl\" must be an integer from 1 to %lld seconds",
+    bool keeps_ttl = bytes_eq(bytes_of(json_string_value(ttl), json_string_length(ttl)), bytes_str("keep"));
+    if (ttl && !keeps_ttl && (ttl_s < 1 || ttl_s > TXN_TTL_MAX_S))
+        return txn_draft_fail(p->draft, KV_E_INVALID,
+                              "\"ttl\" must be an integer from 1 to %lld seconds, or \"keep\"",
                               (long long)TXN_TTL_MAX_S);
     int rc = take_key(p, json_object_get(item, "key"), &write.key);
     if (rc == KV_OK && value) {
         rc = take_bytes(p, value, "value", &p->value);
         write.value = p->value.data;
         write.value_len = p->value.len;
-        write.ttl_ms = (uint64_t)ttl_s * 1000;
+        write.ttl_ms = keeps_ttl ? KV_TTL_KEEP : (uint64_t)ttl_s * 1000;
     }
     return rc ? rc : txn_draft_write(p->draft, write);
 }

@@ -11,7 +11,8 @@ import sys
 import jsonschema
 
 TOP, PORT, CLUSTER_DIR = sys.argv[1], int(sys.argv[2]), sys.argv[3]
-OWN_HEADERS = "ETag", "Gureum-Context", "Gureum-Session", "Gureum-TTL-Ms"
+OWN_HEADERS = ("ETag", "Gureum-Collection", "Gureum-Context", "Gureum-Heartbeat", "Gureum-Session", "Gureum-Time-Ms",
+               "Gureum-TTL-Ms")
 exercised = set()
 
 
@@ -124,6 +125,10 @@ def keys():
     cursor = conforms("GET", "/kv?prefix=app/&limit=1", 200).json["cursor"]
     conforms("GET", f"/kv?values=1&cursor={cursor}", 200)
     conforms("POST", "/kv", 200, '["app/1", "none"]')
+    entry = conforms("POST", "/kv", 200, '[{"base64": "YXBwL/8="}]').json["keys"][0]
+    equals("a list of keys may have any bytes", {"base64": "/w=="}, entry.get("value"))
+    for wrong in '[{}]', '[{"base64": 1}]', '[{"base64": "!"}]', '[{"base64": "YQ==", "more": 1}]':
+        conforms("POST", "/kv", 400, wrong)
     conforms("PUT", "/renew?ttl=1000", 200, '["app/1", "none"]')
     conforms("PUT", "/renew?ttl=1000", 404, '["none"]')
     conforms("PUT", "/renew?ttl=1000&prefix=app/", 200)
@@ -134,7 +139,8 @@ def keys():
 
 
 def transactions():
-    writes = [{"key": "a", "value": {"base64": "/w=="}, "ttl": 1000}, {"key": "b", "delete": True}]
+    writes = [{"key": "a", "value": {"base64": "/w=="}, "ttl": 1000}, {"key": "b", "delete": True},
+              {"key": "c", "value": "", "ttl": "keep"}]
     body = {"conditions": [{"key": "a", "exists": False}], "reads": ["a", "app/1"], "writes": writes}
     equals("the request is as described", [], violations(DOCUMENT["components"]["schemas"]["Transaction"], body))
     conforms("POST", "/txn", 200, json.dumps(body))

@@ -19,10 +19,14 @@
 #include "gate/watch/watch_pool.h"
 #include "gate/http/http.h"
 #include "gate/watch/watch_budget.h"
+#include "gate/word.h"
 #include "kv_keys.h"
 
-#define BEAT_MS    15000u /* a line of no meaning, by which both sides notice that the other is gone */
-#define KEPT_BYTES 65536u /* A stream keeps an empty buffer up to this size. */
+/* A heartbeat is a line of no meaning, by which both sides notice that the other is gone. A client may ask for a shorter
+ * interval. It does so in a header, because older gateways refuse an unknown parameter but ignore an unknown header. */
+#define HEADER_HEARTBEAT "Gureum-Heartbeat"
+#define HEARTBEAT_MAX_S  15u
+#define KEPT_BYTES       65536u /* A stream keeps an empty buffer up to this size. */
 #define SLICE_NS \
     UINT64_C(5000000) /* All streams together format events for this long, then requests have a turn. */
 #define WAKES_PER_TURN 64u
@@ -53,6 +57,7 @@ struct stream {
     struct feed_reader reader;
     enum stream_state state;
     enum shared_state reported;
+    uint32_t heartbeat_s, since_heartbeat_s;
     bool begins, beat;
 };
 
@@ -329,6 +334,9 @@ static void on_beat(uv_timer_t *timer)
     struct followers *all = timer->data;
     list_each (it, &all->streams) {
         struct stream *s = container_of(it, struct stream, link);
+        if (++s->since_heartbeat_s < s->heartbeat_s)
+            continue;
+        s->since_heartbeat_s = 0;
         s->beat = true;
         wake(s, 0);
     }
@@ -350,7 +358,7 @@ struct followers *followers_make(struct gate *g, struct httpd *server)
     uv_timer_init(g->loop, &all->beat);
     uv_check_init(g->loop, &all->turn);
     all->beat.data = all->turn.data = all;
-    uv_timer_start(&all->beat, on_beat, BEAT_MS, BEAT_MS);
+    uv_timer_start(&all->beat, on_beat, 1000, 1000);
     uv_unref((uv_handle_t *)&all->beat);
     uv_unref((uv_handle_t *)&all->turn);
     return all;
@@ -396,9 +404,23 @@ static const char *refusal_text(int status)
     return status == KV_E_OVERLOADED ? WATCH_TOO_LARGE : kv_error_text(status);
 }
 
+/* Returns the interval in seconds, or 0 after an answer. */
+static uint32_t take_heartbeat(struct http_request *q)
+{
+    const char *text = http_request_header(q, HEADER_HEARTBEAT);
+    int64_t seconds = HEARTBEAT_MAX_S;
+    if (!text || (word_integer(bytes_str(text), &seconds) && seconds >= 1 && seconds <= HEARTBEAT_MAX_S))
+        return (uint32_t)seconds;
+    http_fail(q, KV_E_INVALID, HEADER_HEARTBEAT " must be a number of seconds from 1 to 15", NULL);
+    return 0;
+}
+
 void http_follow(struct http_request *q)
 {
     struct followers *all = q->context;
+    uint32_t heartbeat_s = take_heartbeat(q);
+    if (!heartbeat_s)
+        return;
     if (kv_certificate_rejected(q->gate->kv)) {
         http_fail(q, KV_E_NOT_PERMITTED, WATCH_REVOKED, NULL);
         return;
@@ -408,7 +430,10 @@ void http_follow(struct http_request *q)
         http_fail(q, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY), NULL);
         return;
     }
-    *s = (struct stream){.all = all, .connection = q->connection, .began_ms = gate_now_ms(q->gate)};
+    *s = (struct stream){.all = all,
+                         .connection = q->connection,
+                         .began_ms = gate_now_ms(q->gate),
+                         .heartbeat_s = heartbeat_s};
     (void)http_argument(q, "prefix", &s->prefix);
     static const struct watch_calls calls = {.notify = on_news, .has_hung_up = has_hung_up};
     int rc = watch_join(q->gate->watches, &s->member, WATCH_FEED, buf_bytes(&s->prefix), &calls);
@@ -421,4 +446,5 @@ void http_follow(struct http_request *q)
     list_push_back(&all->streams, &s->link);
     http_answer_stream(q, "text/event-stream", on_read, on_gone, s);
     http_header(q, "X-Accel-Buffering", "no"); /* nginx: pass each event on at once */
+    http_number_header(q, HEADER_HEARTBEAT, heartbeat_s);
 }

@@ -1,6 +1,5 @@
 /* /kv: values by their keys. A value's stamp is its ETag, so If-Match and If-None-Match are conditional
  * writes. */
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "app/cursor.h"
@@ -12,6 +11,7 @@
 #include "gate/http/http_tag.h"
 #include "kv_gateway.h"
 #include "kv_update.h"
+#include "model/collection/collection.h"
 
 #define HTTP_HEADER_CONTEXT "Gureum-Context"
 
@@ -94,7 +94,6 @@ static void on_value(const struct kv_causal_result *read, void *arg)
     const struct kv_result *r = &read->result;
     struct http_request *q = arg;
     struct bytes value = bytes_of(r->value, r->value_len);
-    char ttl[32];
     if (!http_reserve_response(q, read->state.len ? read->state.len : value.len))
         return;
     if (explains(q)) {
@@ -118,10 +117,11 @@ static void on_value(const struct kv_causal_result *read, void *arg)
     http_add_etag(q, r->stamp);
     if (read->kind == KV_KIND_CAUSAL)
         http_header(q, HTTP_HEADER_CONTEXT, read->context);
-    if (r->ttl_ms) {
-        (void)snprintf(ttl, sizeof ttl, "%llu", (unsigned long long)r->ttl_ms);
-        http_header(q, "Gureum-TTL-Ms", ttl);
-    }
+    enum collection_kind collection = collection_kind_of(value);
+    if (!kind_is_mergeable(read->kind) && collection != COLLECTION_NONE)
+        http_header(q, "Gureum-Collection", collection_name(collection));
+    if (r->ttl_ms)
+        http_number_header(q, "Gureum-TTL-Ms", r->ttl_ms);
 }
 
 void http_get(struct http_request *q)

@@ -51,6 +51,10 @@ static void answer(struct http_request *q, const struct kv_txn_result *result, b
         http_answer(q, code, "application/json", bytes_str(brief));
     }
     free(text);
+    /* The fencing tokens of a lock follow the cluster's time, and a client has no other way to learn it. */
+    uint64_t now_ms = kv_time_ms(q->gate->kv);
+    if (code == MHD_HTTP_OK && now_ms)
+        http_number_header(q, "Gureum-Time-Ms", now_ms);
 }
 
 static void on_result(const struct kv_txn_result *result, void *arg)

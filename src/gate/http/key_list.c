@@ -4,6 +4,7 @@
 
 #include "gate/http/http.h"
 #include "kv_many.h"
+#include "report/json.h"
 
 #define SLICE_BYTES    (128U << 10)                /* parsed in one turn of the event loop */
 #define KEY_TEXT_BYTES (6U * KV_KEY_MAX_BYTES + 2) /* the longest key, with every byte escaped */
@@ -47,6 +48,7 @@ struct parser {
     struct http_request *q;
     size_t at;
     struct key_list keys;
+    struct buf key; /* The latest key, decoded. */
     bool writes;
     key_list_fn then;
     uint64_t arg;
@@ -64,7 +66,7 @@ static int peek(struct parser *p)
     return -1;
 }
 
-/* jansson sees one string at a time, because a tree of the whole body could take many times the body's size. */
+/* jansson sees one key at a time, because a tree of the whole body could take many times the body's size. */
 static int parse_key(struct parser *p)
 {
     struct http_request *q = p->q;
@@ -72,7 +74,7 @@ static int parse_key(struct parser *p)
     if (peek(p) != (p->keys.ends.len ? ',' : '[') || key_list_count(&p->keys) == KV_MANY_MAX)
         return KV_E_INVALID;
     p->at++;
-    if (peek(p) != '"')
+    if (peek(p) != '"' && peek(p) != '{')
         return KV_E_INVALID;
     size_t left = q->body.len - p->at;
     json_t *word =
@@ -81,11 +83,14 @@ static int parse_key(struct parser *p)
     if (!word)
         return KV_E_INVALID;
     p->at += (size_t)error.position;
-    struct bytes key = bytes_of(json_string_value(word), json_string_length(word));
-    bool allowed = !gate_asks_who(q->gate) || identity_may(&q->who, p->writes, key);
-    int rc = allowed ? key_list_add(&p->keys, q->gate, key) : KV_E_NOT_PERMITTED;
+    buf_clear(&p->key);
+    int rc = json_object_size(word) > 1 ? KV_E_MALFORMED : json_append_bytes(word, &p->key);
     json_decref(word);
-    return rc;
+    if (rc != KV_OK)
+        return rc == KV_E_MALFORMED ? KV_E_INVALID : rc;
+    struct bytes key = buf_bytes(&p->key);
+    bool allowed = !gate_asks_who(q->gate) || identity_may(&q->who, p->writes, key);
+    return allowed ? key_list_add(&p->keys, q->gate, key) : KV_E_NOT_PERMITTED;
 }
 
 static void refuse(struct http_request *q, int status)
@@ -125,6 +130,7 @@ static void parse_slice(uv_timer_t *timer)
         key_list_deinit(&p->keys, p->q->gate);
         refuse(p->q, rc ? rc : KV_E_INVALID);
     }
+    buf_deinit(&p->key);
     uv_close((uv_handle_t *)timer, on_closed);
 }
 

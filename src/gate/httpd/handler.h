@@ -97,6 +97,7 @@ unsigned http_status_code(const struct http_request *q, int status); /* The code
 void http_fail_with(struct http_request *q, int status, const char *message, json_t *fields);
 void http_fail(struct http_request *q, int status, const char *message, const struct kv_result *r);
 void http_header(struct http_request *q, const char *name, const char *value); /* after an answer */
+void http_number_header(struct http_request *q, const char *name, uint64_t value);
 
 /* An answer without an end, which `read` gives piece by piece (libmicrohttpd's MHD_ContentReaderCallback). With nothing to
  * say it suspends the connection, until http_resume. */

@@ -1,4 +1,6 @@
 /* Responses: their common headers, their share of --memory, and the status codes of libkv's errors. */
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -110,6 +112,13 @@ void http_header(struct http_request *q, const char *name, const char *value)
         (void)MHD_add_response_header(q->response, name, value);
 }
 
+void http_number_header(struct http_request *q, const char *name, uint64_t value)
+{
+    char text[24];
+    (void)snprintf(text, sizeof text, "%" PRIu64, value);
+    http_header(q, name, text);
+}
+
 void http_answer_json(struct http_request *q, unsigned status, json_t *body)
 {
     static const char NO_MEMORY[] = "{\"status\":\"no_memory\",\"message\":\"" HTTP_NO_MEMORY "\"}\n";
@@ -155,6 +164,8 @@ void http_fail(struct http_request *q, int status, const char *message, const st
     json_t *fields = r ? json_pack("{s:i, s:i, s:i, s:i, s:b}", "asked", r->asked, "acked", r->acked,
                                    "needed", r->needed, "reachable", r->reachable, "unknown", r->unknown)
                        : NULL;
+    if (r && status == KV_E_NOT_FOUND)
+        json_object_set_new(fields, "proven", json_boolean(r->proven));
     http_fail_with(q, status, unproven ? HTTP_UNPROVEN : message, fields);
 }
 
