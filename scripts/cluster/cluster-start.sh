@@ -426,4 +426,20 @@ cmd_env() {
     [ -n "$SECURE" ] || echo 'unset KV_TLS_DIR KV_KEYS'
     # KV_TLS_DIR takes precedence. If it were exported, `KV_KEYS=reader kvcli ...` would run as admin.
     [ "$SECURE" != yes ] || printf 'unset KV_TLS_DIR; KV_TLS_DIR=%q\nexport KV_KEYS=%q\n' "$DIR/keys/admin" "$DIR/keys/admin"
+    local i gateways=()
+    for i in $(nodes); do [[ -n $site && $(site_of "$i") != "$site" ]] || gateways+=("127.0.0.1:$(http_port "$i")"); done
+    print_python_env "$DIR/keys/authority.pem" "$DIR/keys/password" "${gateways[@]}"
+}
+
+# print_python_env CA PASSWORD_FILE GATEWAY...: prints the variables of the Python package. Only the first of several machines has the
+# password.
+# shellcheck disable=SC2016 # The user's shell expands PYTHONPATH.
+print_python_env() {
+    local scheme=http list='' gateway
+    [ "$SECURE" != yes ] || scheme=https
+    for gateway in "${@:3}"; do list+=${list:+,}$scheme://$gateway; done
+    printf 'export PYTHONPATH=%q"${PYTHONPATH:+:$PYTHONPATH}"\nexport KV_GATEWAYS=%q\n' "$TOP/src/python" "$list"
+    echo 'unset KV_TLS_CA KV_PASSWORD_FILE'
+    [ $scheme = http ] || printf 'export KV_TLS_CA=%q\n' "$1"
+    [[ $scheme = http || ! -e $2 ]] || printf 'export KV_PASSWORD_FILE=%q\n' "$2"
 }

@@ -40,7 +40,8 @@ For a computer lab, without TLS and passwords:
 On a member:
   status        show this machine's processes, the members and their health;
                 scripts should test 'kvcli health' instead
-  env           print the shell variables for kvcli: eval "\$($ME env)"
+  env           print the shell variables for kvcli and Python:
+                eval "\$($ME env)"
   down, up      stop and start this machine's node and gateway
   up --service  convert the machine in .cluster, or in --dir, to a service.
                 After an interruption, repeat the command
@@ -521,6 +522,11 @@ machine_env() {
     # As in `cmd_env`, KV_TLS_DIR is not exported, because it would take precedence over a KV_KEYS of one command.
     [ -z "$SECURE" ] || printf 'KV_TLS_DIR=%q\nexport KV_KEYS=%q KV_TLS_CRL=%q\n' "$(keys_of_node)" "$(keys_of_node)" "$ETC/crl.pem"
     [[ -z $SECURE || $RUNNER != service ]] || print_sudo_wrapper
+    # The members know each other's hosts, but not their HTTP ports, which an invitation makes equal by default.
+    local node gateways=()
+    for node in $(lines_of_list "$(address_list "${known[@]}")"); do gateways+=("${node%:*}:$HTTP_PORT"); done
+    mapfile -t gateways < <(lines_of_list "$(address_list "${gateways[@]}")")
+    print_python_env "$ETC/authority.pem" "$DIR/password" "${gateways[@]}"
 }
 
 is_out() {

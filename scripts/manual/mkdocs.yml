@@ -16,6 +16,7 @@ nav:
       - Overview: overview.md
       - docs/getting-started.md
       - docs/locks.md
+      - docs/python.md
       - docs/guarantees.md
       - docs/limits.md
       - docs/known-issues.md

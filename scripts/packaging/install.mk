@@ -70,6 +70,7 @@ stage: all $(LIBKV_SO) $(MAN)
 	    install -m 644 $(OUT)/$$l.so.0 '$(STAGE)$(libdir)'/$$l.so.$(VERSION) && ln -s $$l.so.$(VERSION) '$(STAGE)$(libdir)'/$$l.so.0 || exit; done
 	$(file >$(OUT)/libkv.pc,$(call LIBKV_PC,libkv))$(file >$(OUT)/libkvkeys.pc,$(call LIBKV_PC,libkvkeys,openssl))@$(call place,644,$(libdir)/pkgconfig,$(OUT)/libkv.pc $(OUT)/libkvkeys.pc)
 	@$(call place,644,$(includedir),$(wildcard include/*.h))
+	@$(call place,644,$(datadir)/gureum/src/python/gureum,src/python/gureum/*.py src/python/gureum/py.typed)
 	@$(call place,644,$(datadir)/gureum,proto/gureum.proto)
 	@$(call place,644,$(datadir)/gureum/deploy,scripts/deploy/*)
 	@$(call place,644,$(mandir)/man1,$(MAN))
@@ -85,6 +86,7 @@ install: stage ## install the programs, libkv, headers, man pages, completion, s
 	$(if $(DESTDIR),,@ldconfig 2>/dev/null || true)
 
 uninstall: ## remove the files that make install wrote; use the same prefix
+	@rm -rf '$(DESTDIR)$(datadir)/gureum/src/python/gureum/__pycache__'
 	@scripts/packaging/install.sh remove '$(DESTDIR)' '$(INSTALLED)'
 	$(if $(DESTDIR),,@ldconfig 2>/dev/null || true)
 

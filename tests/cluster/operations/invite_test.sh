@@ -47,6 +47,13 @@ exits "n3 joins with a file that has a BOM, CRLF and an empty line" 0 'the clust
 [ "$FAILED" = 0 ] || exit
 exits "status, env and kvcli work on a machine that has joined" 0 'this machine is n3, with TLS.*n1 +kv1:7600.*hello, cloud$' typed 3 'gureum status'
 soon_exits "HTTP and Redis clients verify the gateways, and log in" 0 '^hello, cloudhello, cloud' typed 1 'curl --cacert'
+mkdir "$TMP/share/src" && cp -r "$TOP/src/python" "$TMP/share/src/"
+through_each='import gureum, os
+for url in os.environ["KV_GATEWAYS"].split(","):
+    os.environ["KV_GATEWAYS"] = url
+    print(url, gureum.connect().get("greeting").text)'
+soon_exits "env lets Python use every gateway" 0 'kv2:8080 hello, cloud.*kv3:8080 hello, cloud' in_shell 1 python3 -c "$through_each"
+exits "on another machine, Python says how to give the password" 1 'NotPermitted.*KV_PASSWORD' in_shell 2 python3 -c "$through_each"
 equals "a gateway refuses a client without a password" 401 "$(https -o /dev/null -w '%{http_code}' https://kv2:8080/kv/greeting)"
 exits "a node refuses a client without a certificate" 6 not_permitted on 0 kvcli -n kv2:7600 get greeting
 

@@ -25,6 +25,9 @@ tour() {
     exits "$2: put" 0 '' ours kvcli -n "$KV_NODES" --timeout "$DEADLINE_MS" put greeting 'hello, cloud'
     exits "$2: gureum kill" 0 '^killed n1' ours gureum kill 1
     exits "$2: get" 0 '^hello, cloud$' ours kvcli -n "$KV_NODES" --timeout "$DEADLINE_MS" get greeting
+    # shellcheck disable=SC2016 # The inner shell evaluates the command.
+    exits "$2: Python imports the installed package" 0 "^$prefix/.* hello, cloud$" ours bash -c \
+        'eval "$(gureum env)" && python3 -B -c "import gureum; print(gureum.__file__, gureum.connect(timeout=60).get(\"greeting\").text)"'
     exits "$2: gureum down" 0 '^stopped 4 nodes' ours gureum down --timeout $((30 * PATIENCE))
     equals "$2: nothing was written beside the programs" "" "$(find "$prefix" -newer "$TMP/installed" ! -type d)"
 }

@@ -1,0 +1,31 @@
+"""A client of the Gureum key-value store. The manual is docs/python.md.
+
+    import gureum
+
+    db = gureum.connect()
+    db.put("greeting", "hello", w=3)
+    print(db.get("greeting", r=1).text)
+
+The modules, from the bottom up:
+
+    errors        the exceptions
+    results       what requests return, and how bytes travel in JSON
+    gateways      HTTP and failover: the only place that decides whether a request is sent again
+    keys          requests for one key, and sessions
+    watch         the stream of changes
+    transactions  transactions, and the read-modify-write that commits exactly once
+    lock          locks with leases and fencing tokens
+    client        requests for many keys, and connect()
+"""
+from .client import Client, connect
+from .errors import (ConditionFailed, Error, IncompleteScan, Invalid, LockBusy, LockLost, NotPermitted, OutcomeUnknown,
+                     Siblings, Unavailable, WrongType)
+from .keys import Keys, Session
+from .lock import Lock
+from .results import Committed, Data, Event, Members, Placement, Result, Total, Written
+from .watch import Watch
+
+__all__ = ["connect", "Client", "Session", "Keys", "Watch", "Lock",
+           "Result", "Written", "Committed", "Event", "Placement", "Total", "Members", "Data",
+           "Error", "Unavailable", "OutcomeUnknown", "ConditionFailed", "WrongType", "Siblings", "Invalid",
+           "NotPermitted", "IncompleteScan", "LockBusy", "LockLost"]

@@ -1,0 +1,157 @@
+"""The client, with its requests for many keys, and how connect() finds the cluster."""
+from __future__ import annotations
+
+import json
+import math
+import os
+import pathlib
+import ssl
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Any
+
+from .errors import IncompleteScan, Invalid, Unavailable
+from .gateways import Gateway, Gateways, Request
+from .keys import Condition, Keys, Session, Unset, condition_headers, key_bytes, whole_seconds
+from .lock import Lock
+from .results import Committed, Data, Result, Written, describe, from_json, is_data, to_json
+from .transactions import TTL, Transaction, Update, Values, check_ttls, key_list
+from .watch import Watch
+
+LOCAL_GATEWAYS = [f"http://127.0.0.1:{port}" for port in range(7901, 7906)]
+PAGE_KEYS = 1000
+
+
+class Client(Keys):
+    """A cluster, as connect() returns it. Threads may share a client."""
+
+    def session(self, token: str | None = None) -> Session:
+        """Begins a session, or continues the one of that token."""
+        return Session(self._gateways, self._options, token or "new")
+
+    def renew(self, key: Data, ttl: float, *, if_version: Condition = Unset.ANY) -> Written | None:
+        """Resets the key's TTL, which makes a new version. Returns None if the key no longer exists."""
+        self._refuse_via("renewal")
+        response = self._gateways.send(Request(
+            "PUT", "/renew", {"ttl": whole_seconds(ttl)}, condition_headers(if_version),
+            json.dumps([to_json(key, "key")]).encode(), writes=True, advice="The TTL may have been reset."))
+        return Written(key, response.version) if response.code == 200 else None
+
+    def keys(self, prefix: Data = "") -> Iterator[Data]:
+        """Yields the keys with this prefix, in no order. Raises IncompleteScan at the end if some may be missing."""
+        return (from_json(entry["key"]) for entry in self._list(prefix, values=False))
+
+    def scan(self, prefix: Data = "") -> Iterator[Result]:
+        """Like keys(), but yields what get() would return for each key."""
+        for entry in self._list(prefix, values=True):
+            if is_data(entry.get("value")) and entry.pop("type", None) != "causal":
+                yield Result.from_json(entry)
+            elif result := self.get(from_json(entry["key"])):  # A listing lacks siblings, and reformats collections.
+                yield result
+
+    def watch(self, prefix: Data = "") -> Watch:
+        """Returns an iterator over the keys with this prefix, and then over their changes."""
+        self._refuse_via("watch")
+        key_bytes(prefix, "prefix")
+        return Watch(self._gateways, prefix)
+
+    def txn(self, *, reads: Iterable[Data] = (), writes: Values | None = None, if_values: Values | None = None,
+            if_versions: Values | None = None, ttls: Mapping[Any, TTL] | None = None) -> Committed:
+        """Checks, reads and writes keys at one instant. None stands for an absent key, so writing None deletes."""
+        check_ttls(ttls or {}, writes or {})
+        return self._commit(Transaction(key_list(reads), writes or {}, if_versions or {}, if_values or {}, ttls or {}))
+
+    def update(self, keys: Iterable[Data], function: Callable[..., Values | None], *,
+               ttls: Mapping[Any, TTL] | None = None, receipts: Data = "receipts/", id: str | int | None = None,
+               timeout: float = 60) -> Values | None:
+        """Reads the keys, calls `function` with their results, and commits the writes that it returns exactly once.
+
+        After a conflict or a failure, the keys are read again, so `function` may run several times. Returns the writes
+        that have committed, or None if an earlier call with the same `id` has committed within the last day.
+        The keys that were read keep their TTLs, unless `ttls` gives them other ones, or None.
+        """
+        return Update(self._commit, receipts, id, timeout).run(key_list(keys), function, ttls or {})
+
+    def lock(self, name: Data, *, ttl: float = 10, wait: float | None = None, hold: float = 0) -> Lock:
+        """Waits for the lock and takes it. The arguments are seconds, and mean the same as for `kvcli lock`."""
+        return Lock(self._gateways, self._options.get("via"), name, ttl, wait, hold)
+
+    def close(self) -> None:
+        """Closes the idle connections. A later request opens a new one."""
+        for gateway in self._gateways.all:
+            gateway.close()
+
+    def __enter__(self) -> Client:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def __repr__(self) -> str:
+        return describe("Client", *(gateway.url for gateway in self._gateways.all), **self._options)
+
+    def _commit(self, transaction: Transaction) -> Committed:
+        return transaction.commit(self._gateways, self._options.get("via"))
+
+    def _refuse_via(self, what: str) -> None:
+        """Ignoring the option would falsify an experiment with a network partition."""
+        if "via" in self._options:
+            raise Invalid(f"a {what} cannot go through a chosen node; use a client without via")
+
+    def _list(self, prefix: Data, values: bool) -> Iterator[dict[str, Any]]:
+        self._refuse_via("scan")
+        query = {"prefix": key_bytes(prefix, "prefix"), "values": values, "limit": PAGE_KEYS}
+        page: dict[str, Any] = {"cursor": None}
+        complete = True
+        while "cursor" in page:
+            page = self._gateways.send(Request("GET", "/kv", {**query, "cursor": page["cursor"]})).json
+            complete &= page["complete"]
+            yield from page["keys"]
+        if not complete:
+            raise IncompleteScan(f"too few replicas answered to list every key that begins with {prefix!r}")
+
+
+def connect(gateways: str | Iterable[str] | None = None, *, user: str | None = None, password: str | None = None,
+            ca: str | os.PathLike[str] | None = None, timeout: float = 10) -> Client:
+    """Returns a client, once a gateway has answered.
+
+    `gateways` is a list of addresses, or one text with commas. Without it, the variables that `gureum env` prints
+    supply all that is not given, and the default is the cluster of `scripts/cluster.sh up`. `ca` is the file of the
+    cluster's certificate authority. A request looks for a gateway for `timeout` seconds, and a write then waits as long
+    for its answer.
+    """
+    if not isinstance(timeout, (int, float)) or not 0 < timeout < math.inf:
+        raise Invalid(f"the timeout must be a positive number of seconds, not {timeout!r}")
+    environment = dict(os.environ) if gateways is None else {}  # One cluster's password must not be sent to another.
+    if gateways is None:
+        gateways = environment.get("KV_GATEWAYS", LOCAL_GATEWAYS)
+    addresses = gateways.replace(",", " ").split() if isinstance(gateways, str) else list(gateways)
+    if not addresses:
+        raise Invalid("the list of gateways, or KV_GATEWAYS, is empty")
+    ca = ca or environment.get("KV_TLS_CA")
+    if password is None and any(not address.startswith("http://") for address in addresses):
+        password = environment.get("KV_PASSWORD") or read_password(environment.get("KV_PASSWORD_FILE"))
+    login = None if password is None else f"{user or environment.get('KV_USER') or 'admin'}:{password}"
+    try:
+        tls = ssl.create_default_context(cafile=ca and os.fspath(ca)) if ca or login else None
+    except OSError as error:
+        raise Invalid(f"the certificate authority {ca} cannot be read: {error.strerror}") from None
+    cluster = Gateways([Gateway(address, tls, login) for address in addresses], timeout)
+    try:
+        name = cluster.send(Request("GET", "/status")).json.get("cluster")
+    except Unavailable as error:
+        if gateways is not LOCAL_GATEWAYS:
+            raise
+        raise Unavailable(f"{error}. Start a cluster with `scripts/cluster.sh up`. If it has TLS or other ports, run "
+                          '`eval "$(scripts/cluster.sh env)"` before Python') from None
+    if name is None:
+        raise Invalid(f"{', '.join(addresses)}: the server that answered is no Gureum gateway")
+    if name != (environment.get("KV_CLUSTER") or name):
+        raise Invalid(f"the gateways belong to the cluster {name!r}, but KV_CLUSTER is {environment['KV_CLUSTER']!r}")
+    return Client(cluster, {})
+
+
+def read_password(path: str | None) -> str | None:
+    try:
+        return pathlib.Path(path).read_text(encoding="utf-8-sig").rstrip("\r\n") if path else None
+    except (OSError, UnicodeError) as error:
+        raise Invalid(f"KV_PASSWORD_FILE cannot be read ({error}); set KV_PASSWORD, or pass password=") from None

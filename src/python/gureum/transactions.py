@@ -1,0 +1,149 @@
+"""Transactions, and the read-modify-write that commits exactly once.
+
+An update has a *receipt*: a key that its transaction also writes, on the condition that the receipt is unchanged. At
+most one attempt can therefore commit, and the receipt names that attempt. After an unknown outcome, the update first
+*fences* the receipt, by writing it on the same condition. Either the fence or the attempt wins, which ends the doubt.
+"""
+from __future__ import annotations
+
+import json
+import time
+import uuid
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Literal, Optional, Union
+
+from .errors import ConditionFailed, Error, Invalid, NotPermitted, OutcomeUnknown, Unavailable, WrongType
+from .gateways import Gateways, Request, Response, backoff
+from .keys import whole_seconds
+from .results import Committed, Data, Result, to_bytes, to_json
+
+# The keys are Data. A Mapping's key type is invariant, so naming that type would refuse the usual dict[str, str].
+Values = Mapping[Any, Optional[Data]]
+TTL = Union[float, Literal["keep"], None]
+
+RECEIPT_TTL_S = 24 * 3600
+UPDATE_TIMEOUT_MAX_S = 3600  # Far below that TTL, because a receipt must outlive every attempt.
+APPLIED, FENCED = b"applied by attempt ", b"not applied"
+RETRY_MAX_S = 0.5
+
+SETTLE = ("Either all writes take effect or none does. To settle it, repeat the transaction if it has a condition that "
+          "cannot hold twice, such as a version, or make such changes with update().")
+
+
+def key_list(keys: Iterable[Data]) -> list[Data]:
+    if isinstance(keys, (str, bytes)):
+        raise TypeError(f"expected a list of keys, such as [{keys!r}]")
+    return list(keys)
+
+
+def by_bytes(ttls: Mapping[Any, TTL]) -> dict[bytes, TTL]:
+    return {to_bytes(key, "key"): ttl for key, ttl in ttls.items()}
+
+
+def check_ttls(ttls: Mapping[Any, TTL], keys: Iterable[Data]) -> None:
+    if misspelt := by_bytes(ttls).keys() - {to_bytes(key, "key") for key in keys}:
+        raise Invalid(f"ttls names {misspelt.pop()!r}, but that key is not written")
+
+
+@dataclass(frozen=True)
+class Transaction:
+    reads: Sequence[Data] = ()
+    writes: Values = field(default_factory=dict)
+    if_versions: Values = field(default_factory=dict)
+    if_values: Values = field(default_factory=dict)
+    ttls: Mapping[Any, TTL] = field(default_factory=dict)
+
+    def send(self, gateways: Gateways, via: object, timeout: float | None = None) -> Response:
+        ttls = by_bytes(self.ttls)
+        body = {"conditions": [condition(key, "stamp", version) for key, version in self.if_versions.items()] +
+                              [condition(key, "value", value) for key, value in self.if_values.items()],
+                "reads": [to_json(key, "key") for key in self.reads],
+                "writes": [write(key, value, ttls.get(to_bytes(key, "key"))) for key, value in self.writes.items()]}
+        return gateways.send(Request("POST", "/txn", {"via": via}, body=json.dumps(body, ensure_ascii=False).encode(),
+                                     writes=bool(self.writes), advice=SETTLE), timeout)
+
+    def commit(self, gateways: Gateways, via: object) -> Committed:
+        answer = self.send(gateways, via).json
+        reads = [] if answer.get("values_omitted") else [Result.from_json(entry) for entry in answer["reads"]]
+        return Committed(reads, answer.get("stamps", [None] * len(self.writes)))
+
+
+def condition(key: Data, name: str, expected: Data | None) -> dict[str, object]:
+    if expected is None or (name, expected) == ("stamp", "*"):
+        return {"key": to_json(key, "key"), "exists": expected is not None}
+    return {"key": to_json(key, "key"), name: to_json(expected, "version" if name == "stamp" else "value")}
+
+
+def write(key: Data, value: Data | None, ttl: TTL) -> dict[str, object]:
+    if value is None:
+        return {"key": to_json(key, "key"), "delete": True}
+    expiry = {} if ttl is None else {"ttl": ttl if ttl == "keep" else whole_seconds(ttl)}
+    return {"key": to_json(key, "key"), "value": to_json(value, "value"), **expiry}
+
+
+class Update:
+    """One call of Client.update()."""
+
+    def __init__(self, commit: Callable[[Transaction], Committed], receipts: Data, id: str | int | None,
+                 timeout: float) -> None:
+        if not 0 <= timeout <= UPDATE_TIMEOUT_MAX_S:
+            raise Invalid(f"the timeout of an update must be from 0 to {UPDATE_TIMEOUT_MAX_S} seconds")
+        if id == "" or not isinstance(id, (str, int, type(None))):
+            raise Invalid(f"the id of an update must be a number or a text that is not empty, not {id!r}")
+        self._commit, self._id = commit, uuid.uuid4().hex if id is None else str(id)
+        self._receipt = to_bytes(receipts, "prefix") + self._id.encode()
+        self._in_doubt = id is not None  # An earlier call may have left an attempt on its way.
+        self._deadline, self._failures = time.monotonic() + timeout, 0
+
+    def run(self, keys: list[Data], function: Callable[..., Values | None], ttls: Mapping[Any, TTL]) -> Values | None:
+        attempts: dict[bytes, Values] = {}
+        while True:
+            if not (read := self._try(Transaction(reads=[*keys, self._receipt]))):
+                continue
+            *old, receipt = read.reads
+            if receipt.value is not None and receipt.value.startswith(APPLIED):
+                return attempts.get(receipt.value)
+            if receipt.value not in (None, FENCED):
+                raise WrongType(f"{receipt.key!r} holds a value that is not a receipt; choose another prefix or id")
+            versions: dict[Data, str | None] = {self._receipt: receipt.version}
+            kept = {to_bytes(result.key, "key"): "keep" for result in old if result.ttl}
+            lifetimes: dict[bytes, Any] = {**kept, **by_bytes(ttls), self._receipt: RECEIPT_TTL_S}
+            if self._in_doubt:
+                if self._try(Transaction((), {self._receipt: FENCED}, versions, ttls=lifetimes)):
+                    self._in_doubt = False
+                continue
+            writes = function(*old)
+            if not isinstance(writes, (Mapping, type(None))):
+                raise TypeError(f"the function must return a dict of keys and values, not {type(writes).__name__}")
+            if not writes:
+                return {}
+            check_ttls(ttls, [*keys, *writes])
+            name = APPLIED + uuid.uuid4().hex.encode()
+            attempts[name] = writes
+            unchanged = {**versions, **{result.key: result.version for result in old}}
+            if self._try(Transaction((), {**writes, self._receipt: name}, unchanged, ttls=lifetimes)):
+                return writes
+
+    def _try(self, transaction: Transaction) -> Committed | None:
+        """Returns None, after a pause, if the update should begin another round."""
+        try:
+            return self._commit(transaction)
+        except Error as error:
+            self._in_doubt |= isinstance(error, OutcomeUnknown)
+            is_temporary = isinstance(error, (ConditionFailed, Unavailable, OutcomeUnknown))
+            if is_temporary and time.monotonic() < self._deadline:
+                time.sleep(backoff(self._failures, RETRY_MAX_S))
+                self._failures += 1
+                return None
+            if self._in_doubt:
+                unknown = OutcomeUnknown("the update may have been applied, or may still be. To settle it, call "
+                                         f"update() again within a day, with id={self._id!r}")
+                unknown.id = self._id
+                raise unknown from error
+            if is_temporary:
+                raise Unavailable(f"the update did not commit in time; the last failure: {error}") from None
+            if isinstance(error, NotPermitted):
+                raise NotPermitted(f"{error}; the receipt {self._receipt!r} needs permission too, and receipts= "
+                                   "chooses its prefix") from None
+            raise
