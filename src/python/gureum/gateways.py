@@ -52,12 +52,11 @@ class Request:
 
 
 class Response:
-    """A response whose body has been read, unless it is a stream. A stream owns its socket."""
+    """A response whose body has been read, unless it is a stream. The reader of a stream closes its connection."""
 
-    def __init__(self, connection: socket.socket, message: http.client.HTTPResponse, is_stream: bool) -> None:
-        self.connection, self.message, self.is_stream = connection, message, is_stream
+    def __init__(self, connection: socket.socket, message: http.client.HTTPResponse, body: bytes) -> None:
+        self.connection, self.message, self.body = connection, message, body
         self.code, self.headers, self.type = message.status, message.headers, message.headers.get_content_type()
-        self.body = b"" if is_stream else message.read()
         self.json: dict[str, Any] = {}
         if self.type == "application/json":  # The gateway gives no stored value this type.
             try:
@@ -73,7 +72,7 @@ class Response:
 
     def may_have_written(self) -> bool:
         if "outcome" in self.json:
-            return bool(self.json["outcome"] == "unknown")
+            return self.json["outcome"] not in ("aborted", "not_applied")
         if self.code in (409, 412):  # The replicas have decided, whatever became of the gateway's earlier attempts.
             return False
         return bool(self.json.get("unknown", self.code >= 500 and self.status not in NOT_TRIED))
@@ -159,16 +158,16 @@ class Gateway:
                 complete = True
                 connection.sendall(request.body or b"0\r\n\r\n")
             message.begin()  # This skips the status 100.
-            response = Response(connection, message, request.streams and message.status == 200)
+            if request.streams and message.status == 200:
+                return Response(connection, message, b"")
+            response = Response(connection, message, message.read())
         except BaseException as error:
             message.close()
             connection.close()
             if request.writes and complete and isinstance(error, TRANSPORT_ERRORS):
                 raise OutcomeUnknown(f"{self.url}: {explain(error)}. {request.advice}") from None
             raise
-        if response.is_stream:
-            pass
-        elif complete and not message.will_close and len(self._idle) < IDLE_CONNECTIONS_MAX:
+        if complete and not message.will_close and len(self._idle) < IDLE_CONNECTIONS_MAX:
             self._idle.append((os.getpid(), connection))
         else:
             connection.close()

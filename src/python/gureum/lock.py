@@ -20,6 +20,7 @@ TOKEN_MAX = 2**53 - 1
 POLL_MAX_S = 0.25  # A waiter polls, because a watch over HTTP would load every key that begins with the lock's name.
 RELEASE_MAX_S = 5.0
 CLOCK_MARGIN_S = 1.0
+LATE_GRANTS_MAX = 3
 
 LEASE = re.compile(rb"state=(held|released) token=(\d{1,16}) lease_ms=(\d{1,16}) id=([0-9a-f]{1,16}) "
                    rb"holder=([^\x00-\x1f\x7f]{0,200})")
@@ -119,11 +120,11 @@ class Lock:
 
     def _take(self, deadline: float, hold: float) -> float:
         """Rules 2, 3 and 6. Returns when the successful write was sent."""
-        seen, free_at, doubt_ends, failures = None, 0.0, None, 0
+        seen, free_at, doubt_ends, failures, late_grants = None, 0.0, None, 0, 0
         while True:
             try:
                 asked = now()
-                lease, cluster_s = self._read()
+                lease, cluster_s = self._read(timeout=None)
                 if lease is None:
                     raise WrongType(f"{self.name!r} holds a value that is not a lock; choose another name")
                 if seen is None and cluster_s:
@@ -131,7 +132,9 @@ class Lock:
                     free_at = now() + min(lease.seconds, ends_s - cluster_s)
                 elif seen is None or lease.version != seen.version:
                     free_at = now() + lease.seconds
-                seen = lease
+                seen, late_grants = lease, late_grants + 1 if lease.id == self._id else 0
+                if late_grants == LATE_GRANTS_MAX:
+                    raise Invalid(f"the cluster answers too slowly for a lock with ttl={self._ttl}; use a longer one")
                 if lease.id != self._id and now() < free_at:
                     doubt_ends = None
                     raise LockBusy(f"the lock {self.name!r} is held by {lease.holder}" if lease.held else
@@ -175,7 +178,7 @@ class Lock:
                     self._write(held, max(self._ttl if held else 0, self._hold_until - sent))
                     return sent
                 except ConditionFailed:
-                    lease, _ = self._read()
+                    lease, _ = self._read(self._ttl / 3)
             except WrongType:
                 lease = None
             except Error as error:
@@ -193,9 +196,9 @@ class Lock:
             break
         return None
 
-    def _read(self) -> tuple[Lease | None, float]:
+    def _read(self, timeout: float | None) -> tuple[Lease | None, float]:
         """Returns the key's state and the cluster's time, or 0. A transaction is linearizable at every gateway."""
-        response = Transaction(reads=[self.name]).send(self._gateways, self._via, self._ttl / 3)
+        response = Transaction(reads=[self.name]).send(self._gateways, self._via, timeout)
         lease = Lease.parse(Result.from_json(response.json["reads"][0]))
         return lease, int(response.headers.get("Gureum-Time-Ms", 0)) / 1000
 

@@ -93,7 +93,8 @@ class Update:
             raise Invalid(f"the id of an update must be a number or a text that is not empty, not {id!r}")
         self._commit, self._id = commit, uuid.uuid4().hex if id is None else str(id)
         self._receipt = to_bytes(receipts, "prefix") + self._id.encode()
-        self._in_doubt = id is not None  # An earlier call may have left an attempt on its way.
+        # Whose attempt may still be on its way. An id from the caller may be that of an earlier call.
+        self._doubt: Literal["this call", "earlier call", None] = None if id is None else "earlier call"
         self._deadline, self._failures = time.monotonic() + timeout, 0
 
     def run(self, keys: list[Data], function: Callable[..., Values | None], ttls: Mapping[Any, TTL]) -> Values | None:
@@ -109,9 +110,9 @@ class Update:
             versions: dict[Data, str | None] = {self._receipt: receipt.version}
             kept = {to_bytes(result.key, "key"): "keep" for result in old if result.ttl}
             lifetimes: dict[bytes, Any] = {**kept, **by_bytes(ttls), self._receipt: RECEIPT_TTL_S}
-            if self._in_doubt:
+            if self._doubt:
                 if self._try(Transaction((), {self._receipt: FENCED}, versions, ttls=lifetimes)):
-                    self._in_doubt = False
+                    self._doubt = None
                 continue
             writes = function(*old)
             if not isinstance(writes, (Mapping, type(None))):
@@ -130,13 +131,13 @@ class Update:
         try:
             return self._commit(transaction)
         except Error as error:
-            self._in_doubt |= isinstance(error, OutcomeUnknown)
+            self._doubt = "this call" if isinstance(error, OutcomeUnknown) else self._doubt
             is_temporary = isinstance(error, (ConditionFailed, Unavailable, OutcomeUnknown))
             if is_temporary and time.monotonic() < self._deadline:
                 time.sleep(backoff(self._failures, RETRY_MAX_S))
                 self._failures += 1
                 return None
-            if self._in_doubt:
+            if self._doubt == "this call" or (self._doubt and is_temporary):
                 unknown = OutcomeUnknown("the update may have been applied, or may still be. To settle it, call "
                                          f"update() again within a day, with id={self._id!r}")
                 unknown.id = self._id

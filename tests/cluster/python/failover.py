@@ -91,6 +91,9 @@ def locks():
     client.lock("l2", ttl=600, wait=0).release()
     equals("a delayed grant fails", [412], proxy.deliver())
 
+    proxy.plan(b"state=held", *["lose answer"] * 3)
+    raises("grants that never arrive in time end the wait", gureum.Invalid, "too slowly", client.lock, "slow", ttl=600)
+
     with client.lock("l3", ttl=6) as lock:
         proxy.plan(b"state=held", "lose answer")
         versions = set()

@@ -17,7 +17,8 @@ app = connect([url.removeprefix("https://") for url in GATEWAYS], ca=CA, user="a
 with app.watch("app/") as events, app.lock("app/lock"):
     app.update(["app/a"], lambda _: {"app/a": "1"}, receipts="app/receipts/")
     equals("a user with a prefix updates, locks and watches", "1", next(e for e in events if e.key == "app/a").text)
-raises("the default receipts are outside that prefix", gureum.NotPermitted, "receipts=", app.update, ["app/a"], dict)
+raises("the default receipts are outside that prefix", gureum.NotPermitted, "receipts=", app.update, ["app/a"], dict,
+       id=17)
 raises("a large value meets the refusal, not a broken pipe", gureum.NotPermitted, "permission", app.put, "other",
        bytes(5 << 20))
 os.environ.update(KV_USER="reader", KV_PASSWORD=PASSWORD)
