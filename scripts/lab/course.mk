@@ -8,7 +8,8 @@ include Makefile
 COURSE_DIR  := src/course/$(ASSIGNMENT)
 ADAPTER_SRC := $(sort $(wildcard $(COURSE_DIR)/adapter*.c))
 HARNESS_SRC := $(filter-out %/program.c,$(sort $(wildcard src/course/harness/*.c)))
-CHECKS_SRC  := $(sort $(wildcard $(COURSE_DIR)/checks*.c))
+TESTBED_SRC := $(call testbed-src,$(ASSIGNMENT))
+CHECKS_SRC  := $(sort $(wildcard $(COURSE_DIR)/checks*.c)) $(filter-out %/bridge.c,$(TESTBED_SRC))
 
 # The adapter and the checks own the buffers that the student's code writes to, so they need the sanitizers as well.
 # The simulator's archives stay as they are, and keep their speed.
@@ -24,10 +25,11 @@ PROGRAM_LIBS := $(LIBGATE) $(LIBCMD) $(LIBUV) $(LIBTLS) $(LIBSTORE) $(LIBCLIENT)
 PROGRAM_LDLIBS := $(ROCKSDB_LIBS) $(UV_LIBS) $(WIRE_LIBS) $(CLI_LIBS) $(CONFUSE_LIBS) $(HTTP_LIBS) $(LUA_LIBS) $(TLS_LIBS)
 
 # The starting file defines exactly the functions that the student must provide.
-START_OBJ := $(call obj-of,$(COURSE_DIR)/start.c)
+START_OBJ := $(call obj-of,$(wildcard $(COURSE_DIR)/start.c))
 
 # These objects take the place of the student's object if the solution is in another language.
-BRIDGE_OBJ := $(if $(wildcard $(COURSE_DIR)/bridge.c),$(call obj-of,$(COURSE_DIR)/bridge.c $(wildcard src/course/bridge/*.c)))
+BRIDGE_SRC := $(COURSE_DIR)/bridge.c $(wildcard src/course/bridge/*.c) $(filter %/bridge.c,$(TESTBED_SRC))
+BRIDGE_OBJ := $(if $(wildcard $(COURSE_DIR)/bridge.c),$(call obj-of,$(BRIDGE_SRC)))
 
 STUDENT_CFLAGS := -std=gnu11 -O1 -g -fPIC -fno-omit-frame-pointer -Wall -Wextra -Werror=implicit-function-declaration \
     -Werror=return-type -fdiagnostics-color=never -D_GNU_SOURCE $(DEPS_CPPFLAGS)

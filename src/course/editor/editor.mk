@@ -13,7 +13,8 @@ EDITOR_SCRIPTS     := $(addprefix $(EDITOR_OUT)/,main.js worker.js)
 EDITOR_PYODIDE     := $(addprefix $(EDITOR_OUT)/pyodide/,pyodide.asm.wasm python_stdlib.zip pyodide-lock.json)
 
 wasm-obj-of = $(patsubst %.c,$(WASM_OBJ)/%.o,$(1))
-runner-src  = $(sort $(filter-out %/program.c %/escape.c %/process.c,$(wildcard $(addprefix src/course/, \
+testbed-src = $(if $(findstring testbed = yes,$(file <src/course/$(1)/assignment.ini)),$(sort $(wildcard src/course/testbed/*.c)))
+runner-src  = $(sort $(filter-out %/program.c %/escape.c %/process.c,$(call testbed-src,$(1)) $(wildcard $(addprefix src/course/, \
                   harness/*.c bridge/*.c editor/*.c $(1)/adapter*.c $(1)/checks*.c $(1)/bridge.c))))
 
 .PHONY: editor-files

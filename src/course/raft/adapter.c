@@ -1,219 +1,55 @@
-/* The student's nodes as processes: their starts, crashes, clocks and timers. */
-#include <stdlib.h>
-
-#include "base/hash.h"
+/* Runs the functions of raft.h as the testbed's program. */
 #include "course/harness/student.h"
 #include "course/raft/judge.h"
-#include "course/raft/timeline.h"
+#include "course/testbed/assignment.h"
 
-#define TICKS_PER_MS (US_PER_MS * FULL_SPEED)
-#define TIMER_MAX_MS UINT32_MAX /* No run lasts as long, and ticks cannot overflow. */
+_Static_assert(RAFT_TIMERS == TESTBED_TIMERS && RAFT_DISK_BYTES == TESTBED_DISK_BYTES &&
+                   RAFT_REQUESTS_MAX == JUDGE_CALLS_MAX,
+               "raft.h must state the limits of the testbed");
 
-struct testbed testbed;
+static struct raft *nodes[RAFT_NODES_MAX + 1];
 
-struct host *host_calling(const char *function)
-{
-    if (!testbed.running)
-        student_error("raft_status() and raft_free() must call no env_ function.",
-                      "%s() was called outside an event", function);
-    return testbed.running;
-}
-
-void host_enter(struct host *host)
-{
-    KV_ASSERT(!testbed.running && host->state == HOST_UP);
-    testbed.running = host;
-    testbed.events++;
-    host->outputs = 0;
-}
-
-void host_leave(struct host *host)
-{
-    KV_ASSERT(testbed.running == host);
-    testbed.running = NULL;
-    if (host->state == HOST_DYING)
-        host_crash(host);
-    else
-        judge_status(host, raft_status(host->node));
-    timeline_end_event();
-}
-
-/* ---- Clocks and timers */
-
-static uint64_t ticks_now(const struct host *host)
-{
-    return host->ticks + (testbed.sim->now_us - host->ticks_at_us) * host->speed;
-}
-
-static void set_deadline(struct host_timer *timer, uint64_t due_ticks)
-{
-    uint64_t speed = timer->host->speed, now = ticks_now(timer->host);
-    uint64_t left = due_ticks > now ? due_ticks - now : 0;
-    timer->due_ticks = due_ticks;
-    if (due_ticks && speed)
-        sim_schedule(testbed.sim, &timer->event, testbed.sim->now_us + (left + speed - 1) / speed);
-    else
-        sim_cancel(testbed.sim, &timer->event);
-}
-
-static void fire_timer(struct sim *sim, struct sim_timer *event)
-{
-    (void)sim;
-    struct host_timer *timer = container_of(event, struct host_timer, event);
-    struct host *host = timer->host;
-    timer->due_ticks = 0;
-    host_enter(host);
-    raft_on_timer(host->node, (int)(timer - host->timers));
-    host_leave(host);
-}
-
-void host_set_speed(struct host *host, uint32_t percent)
-{
-    host->ticks = ticks_now(host);
-    host->ticks_at_us = testbed.sim->now_us;
-    host->speed = percent;
-    for (int i = 0; i < RAFT_TIMERS; i++)
-        set_deadline(&host->timers[i], host->timers[i].due_ticks);
-}
-
-static struct host_timer *find_timer(const char *function, int timer)
-{
-    struct host *host = host_calling(function);
-    if (timer >= 0 && timer < RAFT_TIMERS)
-        return &host->timers[timer];
-    judge_fail(BROKEN_CONTRACT, "n%u called %s() for timer %d, but the timers are 0 to %d.", host->id,
-               function, timer, RAFT_TIMERS - 1);
-    return NULL;
-}
-
-/* A timer is always a little late, so that time passes even if a node keeps asking for 0 ms. */
-void env_set_timer(int timer, uint64_t ms)
-{
-    struct host_timer *found = find_timer(__func__, timer);
-    uint64_t late_ticks = sim_between(testbed.sim, TICKS_PER_MS / 10, TICKS_PER_MS / 5);
-    ms = ms < TIMER_MAX_MS ? ms : TIMER_MAX_MS;
-    if (found)
-        set_deadline(found, ticks_now(found->host) + ms * TICKS_PER_MS + late_ticks);
-}
-
-void env_cancel_timer(int timer)
-{
-    struct host_timer *found = find_timer(__func__, timer);
-    if (found)
-        set_deadline(found, 0);
-}
-
-uint64_t env_now_ms(void)
-{
-    return ticks_now(host_calling(__func__)) / TICKS_PER_MS;
-}
-
-uint64_t env_random(uint64_t bound)
-{
-    struct host *host = host_calling(__func__);
-    if (bound)
-        return prng_below(&host->prng, bound);
-    judge_fail(BROKEN_CONTRACT, "n%u called env_random(0), but the bound must be at least 1.", host->id);
-    return 0;
-}
-
-/* ---- Processes */
-
-void host_start(struct host *host)
+void program_start(struct host *host)
 {
     static const char rule[] =
         "Allocate a new struct raft for each node, and keep no state in global variables.";
-    if (host->state != HOST_DOWN)
-        return;
-    host->state = HOST_UP;
-    /* The numbers do not depend on earlier starts, so that shrinking can remove those. */
-    prng_init(&host->prng, hash64_mix(testbed.sim->config.seed + testbed.sim->now_us) + host->id);
-    if (host->starts++) {
-        testbed.restarts++;
-        timeline_landmark(host->id, SKETCH_UP, "restarts");
-    }
-    host_enter(host);
-    host->node = raft_start((int)host->id, (int)testbed.nodes);
-    if (!host->node)
+    nodes[host->id] = raft_start((int)host->id, (int)testbed.nodes);
+    if (!nodes[host->id])
         student_error(rule, "raft_start() returned NULL");
     hosts_each (other, ~NODE(host->id)) {
-        if (other->node == host->node)
+        if (nodes[other->id] == nodes[host->id])
             student_error(rule, "raft_start() returned the same pointer for n%u and n%u", other->id,
                           host->id);
     }
-    host_leave(host);
 }
 
-void host_crash(struct host *host)
+void program_on_message(struct host *host, uint32_t from, struct bytes data)
 {
-    if (host->state == HOST_DOWN)
-        return;
-    timeline_landmark(host->id, SKETCH_DOWN, "crashes%s%s", host->state == HOST_DYING ? " inside a sync" : "",
-                      host->disk.dirty_to ? ", and loses unsynced writes" : "");
-    raft_free(host->node);
-    host->node = NULL;
-    host->state = HOST_DOWN;
-    host->status = (struct raft_status){0};
-    host->applied = 0;
-    host->doom = DOOM_NONE;
-    host_disk_revert(&host->disk);
-    for (int i = 0; i < RAFT_TIMERS; i++)
-        set_deadline(&host->timers[i], 0);
+    raft_on_message(nodes[host->id], (int)from, data.data, data.len);
 }
 
-void testbed_init(uint32_t nodes, uint64_t seed)
+void program_on_timer(struct host *host, int timer)
 {
-    KV_ASSERT(!testbed.sim && nodes <= RAFT_NODES_MAX);
-    struct sim_config config = {.seed = seed,
-                                .timing = seed,
-                                .nodes = nodes,
-                                .delay_min_us = DELAY_MIN_US,
-                                .delay_max_us = DELAY_MAX_US};
-    testbed = (struct testbed){.sim = sim_create(&config), .nodes = nodes};
-    testbed.sim->reseeds =
-        true;              /* Shrinking a script then leaves the delays of unrelated messages as they were. */
-    srand((unsigned)seed); /* A student who calls rand() still gets repeatable runs. */
-    judge_init();
-    for (uint32_t id = 1; id <= nodes; id++) {
-        struct host *host = &testbed.hosts[id];
-        *host = (struct host){.id = id, .speed = FULL_SPEED};
-        for (int i = 0; i < RAFT_TIMERS; i++)
-            host->timers[i] =
-                (struct host_timer){.event = {.fire = fire_timer, .embedded = true}, .host = host};
-        for (uint32_t to = 1; to <= nodes; to++)
-            list_init(&testbed.routes[id][to].held);
-    }
-    hosts_each (host, ~0u)
-        host_start(host);
+    raft_on_timer(nodes[host->id], timer);
 }
 
-void testbed_deinit(void)
+void program_on_request(struct host *host, const struct call_request *request)
 {
-    routes_heal(); /* Held messages return to the simulation, which frees them. */
-    sim_destroy(testbed.sim);
-    testbed.sim = NULL;
-    hosts_each (host, ~0u) {
-        if (host->node)
-            raft_free(host->node);
-        buf_deinit(&host->disk.cached);
-        buf_deinit(&host->disk.durable);
-    }
+    raft_on_request(nodes[host->id],
+                    &(struct raft_request){.id = request->id,
+                                           .operation = request->operation == CALL_PUT ? RAFT_PUT : RAFT_GET,
+                                           .key = (int)request->key,
+                                           .value = request->value});
 }
 
-struct wait {
-    testbed_condition *done;
-    const void *arg;
-};
-
-static bool is_over(struct sim *sim, void *arg)
+void program_after_event(struct host *host)
 {
-    (void)sim;
-    const struct wait *wait = arg;
-    return judge.violation || (wait->done && wait->done(wait->arg));
+    judge_status(host, raft_status(nodes[host->id]));
 }
 
-bool testbed_run(testbed_condition *done, const void *arg, uint64_t limit_ms)
+void program_stop(struct host *host)
 {
-    return sim_run_until(testbed.sim, is_over, &(struct wait){done, arg}, limit_ms * US_PER_MS) &&
-           !judge.violation;
+    raft_free(nodes[host->id]);
+    nodes[host->id] = NULL;
+    *report_of(host) = (struct node_report){0};
 }

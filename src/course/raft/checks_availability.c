@@ -7,6 +7,7 @@
 
 #include "course/harness/check.h"
 #include "course/raft/script.h"
+#include "course/testbed/assignment.h"
 #include "sim/describe.h"
 
 #define WARM_UP_MS  10000u
@@ -63,8 +64,8 @@ static void set_host_running(struct system *system, uint32_t node, bool running)
 static bool put_at_leader(struct system *system, uint32_t number)
 {
     (void)system;
-    struct host *leader = &testbed.hosts[judge.newest.leader ? judge.newest.leader : 1];
-    const struct call *call = judge_call(leader, RAFT_PUT, number % RAFT_KEYS);
+    struct host *leader = &testbed.hosts[consensus.newest.leader ? consensus.newest.leader : 1];
+    const struct call *call = judge_call(leader, CALL_PUT, number % RAFT_KEYS);
     testbed_run(NULL, NULL, INTERVAL_MS);
     if (judge.violation)
         script_fail();
@@ -73,7 +74,7 @@ static bool put_at_leader(struct system *system, uint32_t number)
 
 static void measure_student(void)
 {
-    testbed_init(RAFT_NODES_MAX, check_seed());
+    rules_begin(&(struct script){.nodes = RAFT_NODES_MAX, .seed = check_seed()});
     measure(&(struct system){
         .name = "raft", .sim = testbed.sim, .set_running = set_host_running, .put = put_at_leader});
     testbed_deinit();

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 
 #include "course/raft/judge.h"
-#include "course/raft/timeline.h"
+#include "course/testbed/timeline.h"
 #include "sim/check/check_history.h"
 #include "sim/describe.h"
 
@@ -10,11 +10,11 @@ static void append_call(struct history *history, const struct call *call)
 {
     static const uint8_t outcomes[] = {
         [CALL_PENDING] = HISTORY_UNKNOWN, [CALL_SUCCEEDED] = HISTORY_OK, [CALL_REFUSED] = HISTORY_REFUSED};
-    const struct raft_request *request = &call->request;
+    const struct call_request *request = &call->request;
     struct history_op op = {.start_ns = call->began,
                             .end_ns = call->ended,
                             .value = HISTORY_ABSENT,
-                            .kind = request->operation == RAFT_PUT ? HISTORY_PUT : HISTORY_GET,
+                            .kind = request->operation == CALL_PUT ? HISTORY_PUT : HISTORY_GET,
                             .outcome = outcomes[call->state],
                             .strict = true};
     KV_ASSERT(history_key(history, bytes_of(&request->key, sizeof request->key), &op.key) == KV_OK);
@@ -27,10 +27,10 @@ static void append_call(struct history *history, const struct call *call)
 static void describe_call(const struct call *call, struct buf *out)
 {
     text_printf(out, "\n  At %" PRIu64 " ms, n%u (in term %" PRIu64 ") received %s, and ",
-                call->began_us / US_PER_MS, call->node, call->term, judge_describe(call->request.id).text);
+                call->began_us / US_PER_MS, call->node, facts_of(call)->term, call_describe(call).text);
     if (call->state != CALL_SUCCEEDED)
         text_printf(out, "%s.", call->state == CALL_REFUSED ? "refused it" : "did not answer");
-    else if (call->request.operation == RAFT_PUT)
+    else if (call->request.operation == CALL_PUT)
         text_printf(out, "acknowledged it at %" PRIu64 " ms.", call->ended_us / US_PER_MS);
     else
         text_printf(out, "returned %" PRIu64 " at %" PRIu64 " ms.", call->request.value,
@@ -43,9 +43,9 @@ static enum violation diagnose(const struct check_violation *proof)
     enum violation violation = NOT_LINEARIZABLE;
     for (uint32_t i = 0; i < proof->count && proof->rule != CHECK_LINEAR_NOBODY; i++) {
         const struct call *call = &judge.calls[proof->ops[i]];
-        if (call->request.operation == RAFT_GET)
-            violation = call->index ? NOT_LINEARIZABLE : call->suspect;
-        else if (!call->index)
+        if (call->request.operation == CALL_GET)
+            violation = facts_of(call)->index ? NOT_LINEARIZABLE : facts_of(call)->suspect;
+        else if (!facts_of(call)->index)
             return EARLY_REPLY;
     }
     return violation;
@@ -67,9 +67,9 @@ static void fail_by(const struct check_violation *proof)
 
 void judge_history(void)
 {
-    if (judge.violation || !judge.unchecked_answers)
+    if (judge.violation || !consensus.unchecked_answers)
         return;
-    judge.unchecked_answers = 0;
+    consensus.unchecked_answers = 0;
     struct history history;
     struct check_report report;
     history_init(&history, RAFT_REQUESTS_MAX);

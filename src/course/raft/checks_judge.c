@@ -1,38 +1,30 @@
-/* Election Safety and State Machine Safety (figure 3 of the paper), and the clients' side of the requests. */
+/* Election Safety and State Machine Safety (figure 3 of the paper), and the meaning of a refusal. */
 #include "course/raft/judge.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "course/raft/timeline.h"
-
-#define FIRST_VALUE 101u /* In a report, a value should not look like a term or an index. */
+#include "course/testbed/assignment.h"
+#include "course/testbed/timeline.h"
 
 /* The first report of an index. */
 struct commit {
-    uint64_t request_id;
+    const struct call *call; /* NULL for a no-op */
     uint32_t node;
     struct raft_status status;
 };
 
-struct judge judge;
+struct consensus consensus;
 
-void judge_init(void)
+void rules_begin(const struct script *script)
 {
-    buf_deinit(&judge.reigns);
-    buf_deinit(&judge.log);
-    memset(&judge, 0, sizeof judge);
-}
-
-void judge_fail(enum violation violation, const char *format, ...)
-{
-    if (judge.violation)
-        return;
-    judge.violation = violation;
-    va_list args;
-    va_start(args, format);
-    vsnprintf(judge.evidence, sizeof judge.evidence, format, args);
-    va_end(args);
+    buf_deinit(&consensus.reigns);
+    buf_deinit(&consensus.log);
+    memset(&consensus, 0, sizeof consensus);
+    testbed_init(&(struct testbed_config){.seed = script->seed,
+                                          .nodes = script->nodes,
+                                          .keys = RAFT_KEYS,
+                                          .message_bytes = RAFT_MESSAGE_BYTES});
 }
 
 /* ---- Leaders */
@@ -40,8 +32,8 @@ void judge_fail(enum violation violation, const char *format, ...)
 /* Returns a reign with a term from `first` to `last`, or NULL. */
 static const struct reign *find_reign(uint64_t first, uint64_t last)
 {
-    const struct reign *reigns = (const void *)judge.reigns.data;
-    for (size_t i = 0; i < judge.reigns.len / sizeof *reigns; i++)
+    const struct reign *reigns = (const void *)consensus.reigns.data;
+    for (size_t i = 0; i < consensus.reigns.len / sizeof *reigns; i++)
         if (reigns[i].term >= first && reigns[i].term <= last)
             return &reigns[i];
     return NULL;
@@ -52,22 +44,23 @@ static void begin_reign(struct reign reign)
     timeline_landmark(reign.leader, SKETCH_STATE, "leads term %" PRIu64, reign.term);
     const struct reign *earlier = find_reign(reign.term, reign.term);
     if (!earlier)
-        KV_ASSERT(buf_append(&judge.reigns, bytes_of(&reign, sizeof reign)) == KV_OK);
+        KV_ASSERT(buf_append(&consensus.reigns, bytes_of(&reign, sizeof reign)) == KV_OK);
     else if (earlier->leader != reign.leader)
         judge_fail(TWO_LEADERS, "Term %" PRIu64 " has two leaders: first n%u, and then n%u.", reign.term,
                    earlier->leader, reign.leader);
-    if (reign.term >= judge.newest.term)
-        judge.newest = reign;
+    if (reign.term >= consensus.newest.term)
+        consensus.newest = reign;
 }
 
 void judge_status(struct host *host, struct raft_status status)
 {
-    struct raft_status before = host->status;
+    struct raft_status before = report_of(host)->status;
+    host->topic = status.term;
     if (status.term == before.term && status.is_leader == before.is_leader)
         return;
-    host->status = status;
-    if (status.term > judge.highest_term)
-        judge.highest_term = status.term;
+    report_of(host)->status = status;
+    if (status.term > consensus.highest_term)
+        consensus.highest_term = status.term;
     if (status.is_leader)
         begin_reign((struct reign){status.term, host->id});
     else
@@ -79,107 +72,49 @@ void judge_status(struct host *host, struct raft_status status)
 
 static uint64_t committed_count(void)
 {
-    return judge.log.len / sizeof(struct commit);
-}
-
-struct phrase judge_describe(uint64_t request_id)
-{
-    struct phrase phrase = {"a no-op"};
-    if (!request_id)
-        return phrase;
-    const struct raft_request *request = &judge.calls[request_id - 1].request;
-    if (request->operation == RAFT_PUT)
-        snprintf(phrase.text, sizeof phrase.text, "put k%d=%" PRIu64, request->key, request->value);
-    else
-        snprintf(phrase.text, sizeof phrase.text, "get k%d (id %" PRIu64 ")", request->key, request_id);
-    return phrase;
+    return consensus.log.len / sizeof(struct commit);
 }
 
 static enum violation suspect_of_read(const struct host *host)
 {
-    if (!host->status.is_leader || host->status.term < judge.newest.term)
+    if (!report_of(host)->status.is_leader || report_of(host)->status.term < consensus.newest.term)
         return DEPOSED_READ;
-    return host->applied < committed_count() ? EARLY_READ : NOT_LINEARIZABLE;
+    return report_of(host)->applied < committed_count() ? EARLY_READ : NOT_LINEARIZABLE;
 }
 
-const struct call *judge_call(struct host *host, enum raft_operation operation, uint32_t key)
+void rules_on_call(const struct call *call)
 {
-    KV_ASSERT(judge.call_count < RAFT_REQUESTS_MAX && key < RAFT_KEYS);
-    struct call *call = &judge.calls[judge.call_count++];
-    struct raft_request request = {.id = judge.call_count, .operation = operation, .key = (int)key};
-    if (operation == RAFT_PUT)
-        request.value = FIRST_VALUE + judge.puts++;
-    judge.counter++;
-    *call = (struct call){.request = request,
-                          .state = host->state == HOST_UP ? CALL_PENDING : CALL_REFUSED,
-                          .node = host->id,
-                          .node_starts = host->starts,
-                          .term = host->status.term,
-                          .began = judge.counter,
-                          .ended = judge.counter,
-                          .began_us = testbed.sim->now_us,
-                          .suspect = suspect_of_read(host)};
-    if (call->state == CALL_PENDING) {
-        timeline_call(call);
-        host_enter(host);
-        raft_on_request(host->node, &request);
-        host_leave(host);
-    }
-    return call;
-}
-
-static bool is_known(const struct host *host, const char *function, uint64_t request_id)
-{
-    if (request_id > judge.call_count)
-        judge_fail(BROKEN_CONTRACT, "n%u called %s() with the id %" PRIu64 ", which no request has.",
-                   host->id, function, request_id);
-    return request_id <= judge.call_count;
+    const struct host *host = &testbed.hosts[call->node];
+    *facts_of(call) =
+        (struct call_facts){.term = report_of(host)->status.term, .suspect = suspect_of_read(host)};
 }
 
 static void check_refusal(const struct call *call)
 {
-    if (call->state == CALL_REFUSED && call->index && call->request.operation == RAFT_PUT)
+    if (call->state == CALL_REFUSED && facts_of(call)->index && call->request.operation == CALL_PUT)
         judge_fail(FALSE_REFUSAL, "n%u refused %s, but that put was applied at index %" PRIu64 ".",
-                   call->node, judge_describe(call->request.id).text, call->index);
+                   call->node, call_describe(call).text, facts_of(call)->index);
 }
 
-static void answer(const char *function, uint64_t request_id, enum call_state state, uint64_t value)
+void rules_on_answer(const struct call *call)
 {
-    struct host *host = host_calling(function);
-    if (host->state == HOST_DYING || !request_id || !is_known(host, function, request_id))
-        return;
-    struct call *call = &judge.calls[request_id - 1];
-    if (call->state != CALL_PENDING || call->node != host->id || call->node_starts != host->starts)
-        return;
-    call->state = state;
-    call->ended = ++judge.counter;
-    call->ended_us = testbed.sim->now_us;
-    if (call->request.operation == RAFT_GET)
-        call->request.value = value;
-    host->outputs++;
-    judge.unchecked_answers += state == CALL_SUCCEEDED;
-    timeline_call(call);
+    consensus.unchecked_answers += call->state == CALL_SUCCEEDED;
     check_refusal(call);
-}
-
-void env_reply(uint64_t request_id, uint64_t value)
-{
-    answer(__func__, request_id, CALL_SUCCEEDED, value);
-}
-
-void env_refuse(uint64_t request_id)
-{
-    answer(__func__, request_id, CALL_REFUSED, 0);
 }
 
 /* ---- The log */
 
+static struct phrase describe_entry(const struct commit *commit)
+{
+    return commit->call ? call_describe(commit->call) : (struct phrase){"a no-op"};
+}
+
 /* In figure 8, a leader commits an entry of an earlier term, and another node has led a term between those two. */
 static const struct reign *find_rival(const struct commit *commit)
 {
-    if (!commit->request_id || !commit->status.is_leader || !commit->status.term)
+    if (!commit->call || !commit->status.is_leader || !commit->status.term)
         return NULL;
-    return find_reign(judge.calls[commit->request_id - 1].term + 1, commit->status.term - 1);
+    return find_reign(facts_of(commit->call)->term + 1, commit->status.term - 1);
 }
 
 static void fail_by_conflict(uint64_t index, const struct commit *first, const struct commit *second)
@@ -189,41 +124,51 @@ static void fail_by_conflict(uint64_t index, const struct commit *first, const s
     if (rival)
         snprintf(origin, sizeof origin,
                  " The first entry dates from term %" PRIu64 ", and n%u led term %" PRIu64 ".",
-                 judge.calls[first->request_id - 1].term, rival->leader, rival->term);
+                 facts_of(first->call)->term, rival->leader, rival->term);
     timeline_highlight_index(index);
-    if (first->request_id)
-        timeline_highlight_call(&judge.calls[first->request_id - 1]);
+    if (first->call)
+        timeline_highlight_call(first->call);
     judge_fail(rival ? OLD_ENTRY_REPLACED : ENTRIES_DIFFER,
                "Two different entries were applied at index %" PRIu64
                ". First n%u applied %s, as %s of term %" PRIu64 ". Then n%u applied %s, as %s.%s",
-               index, first->node, judge_describe(first->request_id).text,
+               index, first->node, describe_entry(first).text,
                first->status.is_leader ? "the leader" : "a follower", first->status.term, second->node,
-               judge_describe(second->request_id).text,
-               second->status.is_leader ? "a later leader" : "a follower", origin);
+               describe_entry(second).text, second->status.is_leader ? "a later leader" : "a follower",
+               origin);
+}
+
+static void record_entry(uint64_t index, const struct commit *commit)
+{
+    char text[80];
+    if (!timeline_is_recording())
+        return;
+    snprintf(text, sizeof text, "applies %" PRIu64 ": %s", index, describe_entry(commit).text);
+    timeline_entry(commit->node, index, text);
 }
 
 void env_applied(uint64_t index, uint64_t request_id)
 {
     struct host *host = host_calling(__func__);
-    if (judge.violation || host->state == HOST_DYING || !is_known(host, __func__, request_id))
+    const struct call *call = host->state == HOST_DYING ? NULL : judge_find(__func__, request_id);
+    if (judge.violation || host->state == HOST_DYING)
         return;
     /* A node may skip what others have applied, because it may have a snapshot. */
-    if (index <= host->applied || index > committed_count() + 1) {
+    if (index <= report_of(host)->applied || index > committed_count() + 1) {
         judge_fail(BROKEN_CONTRACT,
                    "n%u called env_applied() for index %" PRIu64 ", but its next index is %" PRIu64 ".",
-                   host->id, index, host->applied + 1);
+                   host->id, index, report_of(host)->applied + 1);
         return;
     }
-    host->applied = index;
-    timeline_applied(host->id, index, request_id);
-    struct commit commit = {request_id, host->id, host->status};
+    report_of(host)->applied = index;
+    struct commit commit = {call, host->id, report_of(host)->status};
+    record_entry(index, &commit);
     if (index > committed_count())
-        KV_ASSERT(buf_append(&judge.log, bytes_of(&commit, sizeof commit)) == KV_OK);
-    const struct commit *log = (const void *)judge.log.data;
-    if (log[index - 1].request_id != request_id) {
+        KV_ASSERT(buf_append(&consensus.log, bytes_of(&commit, sizeof commit)) == KV_OK);
+    const struct commit *log = (const void *)consensus.log.data;
+    if (log[index - 1].call != call) {
         fail_by_conflict(index, &log[index - 1], &commit);
-    } else if (request_id) {
-        judge.calls[request_id - 1].index = index;
-        check_refusal(&judge.calls[request_id - 1]);
+    } else if (call) {
+        facts_of(call)->index = index;
+        check_refusal(call);
     }
 }

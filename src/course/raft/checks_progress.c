@@ -22,11 +22,11 @@
 static struct host *leader_of(uint32_t group)
 {
     struct host *leader = NULL;
-    uint64_t term = testbed.hosts[__builtin_ctz(group)].status.term;
+    uint64_t term = report_of(first_host(group))->status.term;
     hosts_each (host, group) {
-        if (host->status.term != term)
+        if (report_of(host)->status.term != term)
             return NULL;
-        if (host->status.is_leader)
+        if (report_of(host)->status.is_leader)
             leader = host;
     }
     return leader;
@@ -49,7 +49,7 @@ static struct host *expect_leader(uint32_t group)
     struct buf states = {0};
     hosts_each (host, group)
         text_printf(&states, "%s n%u %s term %" PRIu64, states.len ? "," : "", host->id,
-                    host->status.is_leader ? "leads" : "is in", host->status.term);
+                    report_of(host)->status.is_leader ? "leads" : "is in", report_of(host)->status.term);
     judge_fail(NO_LEADER, "After %u s, the nodes have not agreed on a term and its leader:%s.",
                PROGRESS_SECONDS, (const char *)states.data);
     buf_deinit(&states);
@@ -64,7 +64,7 @@ struct minority {
 static const struct host *usurper_in(const struct minority *minority)
 {
     hosts_each (host, minority->group) {
-        if (host->status.is_leader && host->status.term > minority->term)
+        if (report_of(host)->status.is_leader && report_of(host)->status.term > minority->term)
             return host;
     }
     return NULL;
@@ -77,7 +77,7 @@ static bool has_usurper(const void *minority)
 
 static void expect_no_leader(uint32_t group)
 {
-    struct minority minority = {group, judge.highest_term};
+    struct minority minority = {group, consensus.highest_term};
     testbed.flaky_percent = DUPLICATE_PERCENT;
     if (testbed_run(has_usurper, &minority, CALM_MS))
         judge_fail(MINORITY_LEADER, "n%u has won an election in a group of only %d of the %u nodes.",
@@ -88,11 +88,11 @@ static void expect_no_leader(uint32_t group)
 /* The wait is as long as an election may take, so nodes that take turns by the clock cannot sit it out. */
 static void expect_stalemate(uint32_t group)
 {
-    KV_ASSERT(group == ALL);
+    KV_ASSERT(group == all_hosts());
     hosts_each (from, ALL)
         hosts_each (to, ALL)
             testbed.routes[from->id][to->id].cut = (from->id - 1) / 2 != (to->id - 1) / 2;
-    struct minority everyone = {ALL, judge.highest_term};
+    struct minority everyone = {ALL, consensus.highest_term};
     if (testbed_run(has_usurper, &everyone, PROGRESS_MS))
         judge_fail(MINORITY_LEADER, "n%u has won an election, although no node could reach a majority.",
                    usurper_in(&everyone)->id);
@@ -105,7 +105,7 @@ static void expect_calm(uint32_t group)
     const struct host *leader = expect_leader(group);
     if (!leader)
         return;
-    uint64_t before = testbed.messages, term = leader->status.term;
+    uint64_t before = testbed.messages, term = report_of(leader)->status.term;
     if (testbed_run(has_no_leader, &group, CALM_MS))
         judge_fail(UNSTABLE_LEADER,
                    "n%u led term %" PRIu64 ", and that term ended although nothing had failed.", leader->id,
@@ -127,7 +127,7 @@ struct contest {
 static bool is_outranked(const struct contest *contest)
 {
     hosts_each (member, contest->group) {
-        if (member->status.term <= contest->host->status.term)
+        if (report_of(member)->status.term <= report_of(contest->host)->status.term)
             return false;
     }
     return true;
@@ -137,22 +137,22 @@ static bool is_outranked(const struct contest *contest)
 static bool is_succession_over(const void *arg)
 {
     const struct contest *contest = arg;
-    return leader_of(contest->group) || !contest->host->status.is_leader || !is_outranked(contest);
+    return leader_of(contest->group) || !report_of(contest->host)->status.is_leader || !is_outranked(contest);
 }
 
 static void expect_successor(uint32_t group, const struct host *deposed)
 {
-    uint64_t term = judge.highest_term;
+    uint64_t term = consensus.highest_term;
     hosts_each (host, ALL) {
         testbed.routes[deposed->id][host->id].cut = false;
         testbed.routes[host->id][deposed->id].cut = true;
     }
     if (!testbed_run(is_succession_over, &(struct contest){group, deposed, term}, PROGRESS_MS))
         judge_fail(
-            testbed.hosts[__builtin_ctz(group)].status.term > term ? NO_LEADER : NO_TIMEOUT,
+            report_of(first_host(group))->status.term > term ? NO_LEADER : NO_TIMEOUT,
             "For %u s, the group has elected no leader, while n%u sent heartbeats of the old term %" PRIu64
             ".",
-            PROGRESS_SECONDS, deposed->id, deposed->status.term);
+            PROGRESS_SECONDS, deposed->id, report_of(deposed)->status.term);
 }
 
 /* Only an election of its own takes a node beyond the terms of all nodes that it can hear. */
@@ -160,55 +160,50 @@ static bool has_campaigned_or_leader(const void *arg)
 {
     const struct contest *contest = arg;
     hosts_each (rival, contest->group & ~NODE(contest->host->id)) {
-        if (rival->status.term >= contest->host->status.term)
+        if (report_of(rival)->status.term >= report_of(contest->host)->status.term)
             return leader_of(contest->group);
     }
-    return contest->host->status.term > contest->term;
+    return report_of(contest->host)->status.term > contest->term;
 }
 
 static void expect_campaign(uint32_t group, struct host *slow)
 {
     host_set_speed(slow, SLOW_PERCENT);
-    if (!testbed_run(has_campaigned_or_leader, &(struct contest){group, slow, judge.highest_term},
+    if (!testbed_run(has_campaigned_or_leader, &(struct contest){group, slow, consensus.highest_term},
                      SLOW_SECONDS * UINT64_C(1000) * FULL_SPEED / SLOW_PERCENT))
         judge_fail(NO_TIMEOUT, "For %u s on its own clock, n%u has had no leader, but has begun no election.",
                    SLOW_SECONDS, slow->id);
-}
-
-static bool is_answered(const void *call)
-{
-    return ((const struct call *)call)->state != CALL_PENDING;
 }
 
 static uint32_t count_hosts_beyond(uint64_t index)
 {
     uint32_t count = 0;
     hosts_each (host, ALL)
-        count += host->applied > index;
+        count += report_of(host)->applied > index;
     return count;
 }
 
 /* Code that has applied entries before has another mistake than code that never does. */
 static enum violation suspect_of_silence(const struct host *leader, const struct call *call)
 {
-    if (call->index || call->state == CALL_REFUSED || !count_hosts_beyond(0))
+    if (facts_of(call)->index || call->state == CALL_REFUSED || !count_hosts_beyond(0))
         return NO_SERVICE;
-    return count_hosts_beyond(leader->applied) ? LEADER_BEHIND : REPLICATION_STALLS;
+    return count_hosts_beyond(report_of(leader)->applied) ? LEADER_BEHIND : REPLICATION_STALLS;
 }
 
 /* Sends new requests to the leader until one of them succeeds. Returns NULL after a violation. */
-static const struct call *expect_success(uint32_t group, enum raft_operation operation, uint32_t key)
+static const struct call *expect_success(uint32_t group, enum call_operation operation, uint32_t key)
 {
     uint64_t deadline_us = testbed.sim->now_us + PROGRESS_MS * US_PER_MS;
     for (struct host *leader = expect_leader(group); leader; leader = expect_leader(group)) {
         const struct call *call = judge_call(leader, operation, key);
-        testbed_run(is_answered, call, ANSWER_MS);
+        testbed_run(call_is_answered, call, ANSWER_MS);
         if (call->state == CALL_SUCCEEDED)
             return call;
         if (testbed.sim->now_us >= deadline_us)
             judge_fail(suspect_of_silence(leader, call),
                        "For %u s, no request has succeeded. The last one was %s, which the leader n%u %s.",
-                       PROGRESS_SECONDS, judge_describe(call->request.id).text, leader->id,
+                       PROGRESS_SECONDS, call_describe(call).text, leader->id,
                        call->state == CALL_REFUSED ? "refused" : "did not answer");
         testbed_run(NULL, NULL, RETRY_MS);
     }
@@ -223,30 +218,30 @@ struct catch_up {
 static bool has_caught_up(const void *arg)
 {
     const struct catch_up *goal = arg;
-    return goal->put->index && goal->host->applied >= goal->put->index;
+    return facts_of(goal->put)->index && report_of(goal->host)->applied >= facts_of(goal->put)->index;
 }
 
 /* The put comes first, because a leader without a no-op entry commits nothing until a client writes. For the same reason,
  * a change of the leader during the wait calls for another put. */
 static void expect_service(uint32_t group)
 {
-    const struct call *put = expect_success(group, RAFT_PUT, 0);
+    const struct call *put = expect_success(group, CALL_PUT, 0);
     if (!put)
         return;
     for (uint32_t key = 0; key < RAFT_KEYS; key++) {
-        expect_success(group, RAFT_GET, key);
+        expect_success(group, CALL_GET, key);
         judge_history();
     }
     hosts_each (host, group) {
         struct catch_up goal = {host, put};
-        if (!testbed_run(has_caught_up, &goal, SETTLE_MS) && judge.newest.term != put->term)
-            expect_success(group, RAFT_PUT, 0);
+        if (!testbed_run(has_caught_up, &goal, SETTLE_MS) && consensus.newest.term != facts_of(put)->term)
+            expect_success(group, CALL_PUT, 0);
         if (!testbed_run(has_caught_up, &goal, PROGRESS_MS))
             judge_fail(
                 count_hosts_beyond(0) > 1 ? REPLICATION_STALLS : NODE_BEHIND,
                 "%u s after %s was acknowledged, n%u has not applied it. Its last applied index is %" PRIu64
                 ".",
-                PROGRESS_SECONDS, judge_describe(put->request.id).text, host->id, host->applied);
+                PROGRESS_SECONDS, call_describe(put).text, host->id, report_of(host)->applied);
     }
 }
 
@@ -260,8 +255,8 @@ void script_expect(const struct script_step *step)
     case EXPECT_NO_LEADER: expect_no_leader(group); break;
     case EXPECT_STALEMATE: expect_stalemate(group); break;
     case EXPECT_CALM: expect_calm(group); break;
-    case EXPECT_SUCCESSOR: expect_successor(group, &testbed.hosts[__builtin_ctz(step->peers)]); break;
-    case EXPECT_CAMPAIGN: expect_campaign(group, &testbed.hosts[__builtin_ctz(step->peers)]); break;
+    case EXPECT_SUCCESSOR: expect_successor(group, first_host(step->peers)); break;
+    case EXPECT_CAMPAIGN: expect_campaign(group, first_host(step->peers)); break;
     default: expect_service(group);
     }
 }

@@ -89,7 +89,7 @@ static void add_crash(struct script *s, struct prng *dice)
 }
 
 /* `kinds` ends with NULL. */
-static void write_random(struct script *s, struct prng *dice, script_writer *const *kinds, enum verb goal)
+static void write_random(struct script *s, struct prng *dice, script_writer *const *kinds, uint32_t goal)
 {
     s->nodes = 3 + below(dice, RAFT_NODES_MAX - 2);
     STEP(s, EXPECT_LEADER, ALL);

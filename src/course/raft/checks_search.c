@@ -1,12 +1,8 @@
-/* Searches the variations of a script for a violation, shrinks the script, and reports it with a fitting hint. */
-#include "course/harness/check.h"
+/* The hint for each violation, and the order in which a failing script is simplified. */
 #include "course/raft/script.h"
-#include "course/raft/timeline.h"
-#include "sim/explain/shrink.h"
+#include "course/testbed/assignment.h"
 
-/* Shrinking is limited by work and not by time, so that the report and the diagram show the same run. */
 #define SHRINK_EVENTS_MAX 400000u
-#define SETUP_EVENTS      500u /* the charge for a new testbed */
 #define SHORT_STEPS       10u
 #define SHRINK_SEEDS      8u
 
@@ -118,102 +114,35 @@ static const struct {
     [BROKEN_CONTRACT] = {NULL, "The interface states the rules of each function of env.", NULL},
 };
 
-/* Where the evidence suggests no cause, the hint in the table of checks applies, which knows the scenario. */
-void script_fail(void)
+struct explanation rules_explain(void)
 {
-    KV_ASSERT(judge.violation);
     const char *hint = EXPLANATIONS[judge.violation].hint;
     if (testbed.restarts && EXPLANATIONS[judge.violation].hint_after_restart)
         hint = EXPLANATIONS[judge.violation].hint_after_restart;
-    if (hint)
-        check_hint(hint);
-    check_unsafe(EXPLANATIONS[judge.violation].property);
-    check_fail("%s", judge.evidence);
-}
-
-struct shrinking {
-    struct script *script; /* Its seed is always one with which its steps fail. */
-    enum violation violation;
-    uint32_t seeds; /* to try for each candidate */
-    uint64_t events;
-};
-
-static bool still_fails(const void *steps, uint32_t count, void *arg)
-{
-    struct shrinking *shrinking = arg;
-    struct script candidate = *shrinking->script;
-    memcpy(candidate.steps, steps, count * sizeof(struct script_step));
-    candidate.count = count;
-    for (uint32_t i = 0; i < shrinking->seeds && shrinking->events < SHRINK_EVENTS_MAX;
-         i++, candidate.seed++) {
-        script_play(&candidate, PLAY_QUIETLY);
-        shrinking->events += SETUP_EVENTS + testbed.events;
-        if (judge.violation == shrinking->violation) {
-            shrinking->script->seed = candidate.seed;
-            return true;
-        }
-    }
-    return false;
-}
-
-static void remove_steps(struct shrinking *shrinking, uint32_t seeds)
-{
-    struct script *script = shrinking->script;
-    shrinking->seeds = seeds;
-    script->count =
-        shrink_list(script->steps, script->count, sizeof(struct script_step), still_fails, shrinking);
+    return (struct explanation){EXPLANATIONS[judge.violation].property, hint};
 }
 
 /* Many steps of a random script only shift the timing of later steps, which another seed can do as well. */
-static void shrink_script(struct script *script)
+void rules_shrink(struct script *script)
 {
-    struct shrinking shrinking = {.script = script, .violation = judge.violation, .events = testbed.events};
-    remove_steps(&shrinking, 1);
-    if (script->count > SHORT_STEPS)
-        remove_steps(&shrinking, SHRINK_SEEDS);
+    struct shrinking shrinking = shrinking_begin(script, SHRINK_EVENTS_MAX);
+    shrinking_remove_steps(&shrinking);
+    if (script->count > SHORT_STEPS) {
+        shrinking.seeds = SHRINK_SEEDS;
+        shrinking_remove_steps(&shrinking);
+    }
     for (struct script_step *step = script->steps; step < script->steps + script->count; step++) {
         if (step->verb != PUT)
             continue;
         uint32_t enough = step->amount;
         for (step->amount = 1; step->amount < enough; step->amount *= 2)
-            if (still_fails(script->steps, script->count, &shrinking))
+            if (shrinking_accepts(&shrinking, script->steps, script->count))
                 enough = step->amount;
         step->amount = enough;
     }
 }
 
-static _Noreturn void report(struct script *script)
-{
-    enum violation violation = judge.violation;
-    char evidence[sizeof judge.evidence];
-    memcpy(evidence, judge.evidence, sizeof evidence);
-    check_unsafe(EXPLANATIONS[violation].property); /* It counts even if it does not repeat. */
-    shrink_script(script);
-    script_play(script, PLAY_NARRATED);
-    CHECK_HINTED(judge.violation == violation,
-                 "Keep no global state, and take time and randomness only from env. In C, initialise all of "
-                 "struct raft.",
-                 "%s\nA repetition of that run ended differently, so your code is not deterministic.",
-                 evidence);
-    timeline_sketch(EXPLANATIONS[violation].property ? VIEW_EFFECTS : VIEW_ALL_MESSAGES);
-    script_fail();
-}
-
 void script_check(script_writer *write, uint32_t variations)
 {
-    /* A very slow voter never becomes a rival. A faster one suits designs that send from a timer, or that ignore
-     * candidates until the last leader has timed out. */
-    static const uint32_t slow_percents[] = {10, 30, 3};
-    struct prng dice;
-    prng_init(&dice, check_seed());
-    for (uint32_t i = 0; i < variations; i++) {
-        struct script script = {.nodes = RAFT_NODES_MAX,
-                                .seed = prng_u64(&dice),
-                                .slow_percent =
-                                    slow_percents[i % (sizeof slow_percents / sizeof *slow_percents)]};
-        write(&script, &dice);
-        script.count = script_play(&script, PLAY_QUIETLY);
-        if (judge.violation)
-            report(&script);
-    }
+    script_search(&(struct script){.nodes = RAFT_NODES_MAX}, write, variations);
 }

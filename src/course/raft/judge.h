@@ -1,14 +1,13 @@
-/* The judge plays the clients, and checks the safety of a run. It never looks into a message or a disk. It sees only
- * terms, leaders, applied entries and answers, so whatever it reports is wrong in any design. */
+/* The safety of a run. These rules see only terms, leaders, applied entries and answers. */
 #ifndef COURSE_RAFT_JUDGE_H
 #define COURSE_RAFT_JUDGE_H
 
-#include "course/raft/testbed.h"
+#include "course/raft/raft.h"
+#include "course/testbed/judge.h"
 
 /* Violations of one property are told apart where the evidence points to different mistakes. */
 enum violation {
-    NO_VIOLATION,
-    TWO_LEADERS,
+    TWO_LEADERS = FIRST_OWN_VIOLATION,
     MINORITY_LEADER,
     ENTRIES_DIFFER,
     OLD_ENTRY_REPLACED,
@@ -24,21 +23,17 @@ enum violation {
     NODE_BEHIND,
     LEADER_BEHIND,
     REPLICATION_STALLS,
-    TOO_MANY_MESSAGES,
-    BROKEN_CONTRACT,
 };
 
-enum call_state { CALL_PENDING, CALL_SUCCEEDED, CALL_REFUSED };
+/* What a node has reported since its last start. */
+struct node_report {
+    struct raft_status status; /* after the last event */
+    uint64_t applied;          /* the last index */
+};
 
-/* A request, and what became of it. */
-struct call {
-    struct raft_request request; /* The result of a get replaces its `value`. */
-    enum call_state state;
-    uint32_t node, node_starts;
-    uint64_t term; /* of the node, when the request arrived */
-    uint64_t began,
-        ended; /* on the judge's counter, which also orders what happens in the same microsecond */
-    uint64_t began_us, ended_us;
+/* A call's place in the protocol. */
+struct call_facts {
+    uint64_t term;          /* of the node, when the request arrived */
     uint64_t index;         /* in the log; 0 until a node applies the request */
     enum violation suspect; /* the likely cause, if the result of this get proves to be wrong */
 };
@@ -48,40 +43,31 @@ struct reign {
     uint32_t leader;
 };
 
-struct judge {
-    enum violation violation; /* the first one */
-    char evidence[1024];
+struct consensus {
     struct reign newest;   /* of the highest term that has had a leader */
     uint64_t highest_term; /* of any node */
     struct buf reigns;     /* of struct reign */
     struct buf log;        /* of struct commit; the first is index 1 */
-    struct call calls[RAFT_REQUESTS_MAX];
-    uint32_t call_count, puts, unchecked_answers;
-    uint64_t counter;
+    struct node_report reports[RAFT_NODES_MAX + 1];
+    struct call_facts facts[JUDGE_CALLS_MAX];
+    uint32_t unchecked_answers;
 };
 
-extern struct judge judge;
+extern struct consensus consensus;
 
-/* Forgets the previous run. */
-void judge_init(void);
+static inline struct node_report *report_of(const struct host *host)
+{
+    return &consensus.reports[host->id];
+}
 
-/* Records a violation, unless the run has one already. The evidence consists of whole sentences. */
-void judge_fail(enum violation violation, const char *format, ...) __attribute__((format(printf, 2, 3)));
+static inline struct call_facts *facts_of(const struct call *call)
+{
+    return &consensus.facts[call - judge.calls];
+}
 
 void judge_status(struct host *host, struct raft_status status);
 
-/* Sends a request. Every put has a value of its own. A host that is down refuses the request. */
-const struct call *judge_call(struct host *host, enum raft_operation operation, uint32_t key);
-
 /* Checks that the answers so far are linearizable. */
 void judge_history(void);
-
-/* A short text that can be returned by value. */
-struct phrase {
-    char text[48];
-};
-
-/* For example "put k1=103", or "a no-op" for the id 0. */
-struct phrase judge_describe(uint64_t request_id);
 
 #endif

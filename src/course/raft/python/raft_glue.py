@@ -1,132 +1,29 @@
-"""The Python side of src/course/raft/bridge.c: runs the student's nodes, and collects their effects."""
+"""The Python side of src/course/raft/bridge.c: runs the student's nodes."""
 from __future__ import annotations
 
 from types import ModuleType
-from typing import Any, Iterator
+from typing import Any
 
 import bridge
-from bridge_values import RuleError, brief, decoder, encoder
-from raft_api import DISK_BYTES, Request, Status
-
-SEND, SET_TIMER, CANCEL_TIMER, DISK_WRITE, DISK_TRUNCATE, DISK_SYNC, REPLY, REFUSE, APPLIED, NOTE = range(10)
-MASK = 2**64 - 1
+import bridge_testbed
+from bridge_testbed import OWN, REFUSE, number
+from bridge_values import decoder, encoder
+from raft_api import Request, Status
 
 _decode_request, _encode_status = decoder(Request), encoder(Status, "The result of status()")
 
 
-def _random_words(a: int, b: int, c: int, d: int) -> Iterator[int]:
-    """Continues the generator of src/base/prng.c, so that a seed gives the same run in both languages."""
-    while True:
-        scaled = b * 5 & MASK
-        yield (scaled << 7 | scaled >> 57) * 9 & MASK
-        c, d = c ^ a, d ^ b
-        a, b, c, d = a ^ d, b ^ c, (c ^ b << 17) & MASK, (d << 45 | d >> 19) & MASK
-
-
-def _number(name: str, value: int, low: int = 0) -> int:
-    if not isinstance(value, int) or not low <= value <= MASK:
-        raise RuleError(f"The argument `{name}` must be an int from {low} to 2**64 - 1, but is {brief(value)}.")
-    return int(value)
-
-
-def _hex(data: bytes) -> str:
-    if not isinstance(data, (bytes, bytearray, memoryview)):
-        raise RuleError(f"The argument `data` must be bytes, but is {brief(data)}. Try json.dumps(value).encode().")
-    return data.hex()
-
-
-def _text(text: str) -> str:
-    return str(text).encode(errors="replace").hex()
-
-
-class Env:
-    """Implements raft_api.Env. It mirrors the disk, so that a read needs no call back into the grader."""
-
-    def __init__(self, generator: list[int], disk: bytes) -> None:
-        self._words, self._disk, self._now_ms = _random_words(*generator), bytearray(disk), 0
-        self._effects: list[object] | None = None  # None between events
-
-    def begin_event(self, now_ms: int) -> None:
-        self._now_ms, self._effects = now_ms, []
-
-    def end_event(self) -> list[object]:
-        effects, self._effects = self._event(), None
-        return effects
-
-    def _event(self) -> list[object]:
-        if self._effects is None:
-            raise RuleError("env was used outside an event of its own node. Keep env in `self`, and do not use it in "
-                            "status().")
-        return self._effects
-
-    def _add(self, effect: int, first: int = 0, second: int = 0, data: str = "", text: str = "") -> None:
-        self._event().extend((effect, first, second, data, text))
-
-    def send(self, to: int, data: bytes, label: str = "message") -> None:
-        self._add(SEND, _number("to", to), 0, _hex(data), _text(label))
-
-    def now_ms(self) -> int:
-        self._event()
-        return self._now_ms
-
-    def set_timer(self, timer: int, ms: int) -> None:
-        self._add(SET_TIMER, _number("timer", timer), _number("ms", ms))
-
-    def cancel_timer(self, timer: int) -> None:
-        self._add(CANCEL_TIMER, _number("timer", timer))
-
-    def random(self, bound: int) -> int:
-        self._event()
-        rejected = (MASK + 1) % _number("bound", bound, 1)
-        while True:
-            product = next(self._words) * bound
-            if product & MASK >= rejected:
-                return product >> 64
-
-    def disk_size(self) -> int:
-        self._event()
-        return len(self._disk)
-
-    def disk_read(self, offset: int = 0, size: int = DISK_BYTES) -> bytes:
-        self._event()
-        return bytes(self._disk[_number("offset", offset):offset + _number("size", size)])
-
-    def _extend(self, size: int) -> None:
-        self._disk += bytes(max(0, size - len(self._disk)))
-
-    def disk_write(self, offset: int, data: bytes) -> None:
-        self._add(DISK_WRITE, _number("offset", offset), 0, _hex(data))
-        if data and offset + len(data) <= DISK_BYTES:  # The grader reports an access beyond the limit.
-            self._extend(offset)
-            self._disk[offset:offset + len(data)] = data
-
-    def disk_truncate(self, size: int) -> None:
-        self._add(DISK_TRUNCATE, _number("size", size))
-        if size <= DISK_BYTES:
-            self._extend(size)
-            del self._disk[size:]
-
-    def disk_sync(self) -> None:
-        self._add(DISK_SYNC)
-
-    def reply(self, request_id: int, value: int = 0) -> None:
-        self._add(REPLY, _number("request_id", request_id), _number("value", value))
+class Env(bridge_testbed.Env):
+    """Implements raft_api.Env."""
 
     def refuse(self, request_id: int) -> None:
-        self._add(REFUSE, _number("request_id", request_id))
+        self._add(REFUSE, number("request_id", request_id))
 
     def applied(self, index: int, request_id: int) -> None:
-        self._add(APPLIED, _number("index", index), _number("request_id", request_id))
-
-    def note(self, text: str) -> None:
-        self._add(NOTE, text=_text(text))
+        self._add(OWN, number("index", index), number("request_id", request_id))
 
 
-class Glue(bridge.Glue):
-    RULE = ("Use env.now_ms() and env.random(), and keep all state in attributes of `self`. A global variable or a "
-            "class attribute is shared by the nodes, and survives their crashes.")
-    REPEATED_CALLS = 1000
-
+class Glue(bridge_testbed.Glue):
     def handlers(self, start: ModuleType) -> dict[str, bridge.Handler]:
         self.require(self.student, ["Raft"])
         self.require(self.student.Raft, [name for name in vars(start.Raft) if not name.startswith("_")])
@@ -136,7 +33,7 @@ class Glue(bridge.Glue):
             effects = env.end_event()
             return [_encode_status(node.status()), *effects]
 
-        def on_start(node_id: int, now_ms: int, count: int, generator: list[int], disk: str) -> list[Any]:
+        def on_start(node_id: int, now_ms: int, generator: list[int], disk: str, count: int) -> list[Any]:
             env = Env(generator, bytes.fromhex(disk))
             env.begin_event(now_ms)
             nodes[node_id] = self.student.Raft(env, node_id, count), env

@@ -1,6 +1,6 @@
 /* A node's file, in two copies: what the node reads, and what survives a crash. */
-#include "course/raft/judge.h"
-#include "course/raft/timeline.h"
+#include "course/testbed/judge.h"
+#include "course/testbed/timeline.h"
 
 static size_t smaller(size_t a, size_t b)
 {
@@ -37,10 +37,10 @@ static bool reconcile(struct host_disk *disk, struct buf *target, const struct b
 
 static bool fits(const struct host *host, size_t offset, size_t size)
 {
-    if (offset <= RAFT_DISK_BYTES && size <= RAFT_DISK_BYTES - offset)
+    if (offset <= TESTBED_DISK_BYTES && size <= TESTBED_DISK_BYTES - offset)
         return true;
     judge_fail(BROKEN_CONTRACT, "n%u used %zu bytes at offset %zu of its disk, which has only %d bytes.",
-               host->id, size, offset, RAFT_DISK_BYTES);
+               host->id, size, offset, TESTBED_DISK_BYTES);
     return false;
 }
 
@@ -88,11 +88,23 @@ void env_disk_sync(void)
     struct host_disk *disk = &host->disk;
     if (host->doom == DOOM_NEXT_SYNC || (host->doom == DOOM_LATE_SYNC && host->outputs && disk->dirty_to))
         host->state = HOST_DYING;
-    if (host->state == HOST_UP && reconcile(disk, &disk->durable, &disk->cached))
-        timeline_detail(host->id, SKETCH_DISK, "syncs");
+    if (host->state != HOST_UP || !reconcile(disk, &disk->durable, &disk->cached))
+        return;
+    timeline_detail(host->id, SKETCH_DISK, "syncs");
+    host->usage.growth_bytes +=
+        disk->durable.len - smaller(disk->durable.len, (size_t)host->usage.disk_bytes);
+    host->usage.disk_bytes = disk->durable.len;
 }
 
 void host_disk_revert(struct host_disk *disk)
 {
     (void)reconcile(disk, &disk->cached, &disk->durable);
+}
+
+void host_disk_wipe(struct host *host)
+{
+    KV_ASSERT(host->state == HOST_DOWN);
+    host->disk.cached.len = host->disk.durable.len = 0;
+    host->usage.disk_bytes = 0;
+    timeline_landmark(host->id, SKETCH_DISK, "loses its disk");
 }

@@ -3,8 +3,8 @@
 #include <stdalign.h>
 #include <stdlib.h>
 
-#include "course/raft/judge.h"
-#include "course/raft/timeline.h"
+#include "course/testbed/assignment.h"
+#include "course/testbed/timeline.h"
 #include "sim/world/fault.h"
 
 #define LATE_MAX_US  400000u
@@ -26,8 +26,9 @@ static void deliver(struct sim *sim, struct sim_timer *timer)
     struct host *host = &testbed.hosts[packet->to];
     if (host->state == HOST_UP) {
         timeline_deliver(packet->mark);
+        host->usage.received += packet->from != packet->to;
         host_enter(host);
-        raft_on_message(host->node, (int)packet->from, packet->data, packet->size);
+        program_on_message(host, packet->from, bytes_of(packet->data, packet->size));
         host_leave(host);
     }
     free(packet);
@@ -77,15 +78,19 @@ void env_send(int to, const void *data, size_t size, const char *label, ...)
     if (to < 1 || to > (int)testbed.nodes)
         judge_fail(BROKEN_CONTRACT, "n%u sent a message to node %d, but the nodes are 1 to %u.", host->id, to,
                    testbed.nodes);
-    if (size > RAFT_MESSAGE_BYTES)
+    if (size > testbed.config.message_bytes)
         judge_fail(BROKEN_CONTRACT,
-                   "n%u sent a message of %zu bytes, but the limit is %d. Send fewer entries at a time.",
-                   host->id, size, RAFT_MESSAGE_BYTES);
+                   "n%u sent a message of %zu bytes, but the limit is %u. Send fewer entries at a time.",
+                   host->id, size, testbed.config.message_bytes);
     if (++testbed.messages > MESSAGES_MAX)
         judge_fail(TOO_MANY_MESSAGES, "The nodes sent more than %u messages in one run.", MESSAGES_MAX);
     if (judge.violation || host->state == HOST_DYING)
         return;
     host->outputs++;
+    if ((uint32_t)to != host->id) {
+        host->usage.sent++;
+        host->usage.sent_bytes += size;
+    }
     for (uint32_t copies = draw_copies(sim_link(testbed.sim, host->id, (uint32_t)to)); copies; copies--) {
         va_list args;
         va_start(args, label);
@@ -113,6 +118,13 @@ void route_repeat(struct route *route)
         const struct packet *packet = container_of(link, struct packet, timer.waiting);
         launch(packet->from, packet->to, bytes_of(packet->data, packet->size), timeline_copy(packet->mark));
     }
+}
+
+void routes_set_cut(uint32_t one_side, uint32_t other_side, bool cut)
+{
+    hosts_each (a, one_side)
+        hosts_each (b, other_side)
+            testbed.routes[a->id][b->id].cut = testbed.routes[b->id][a->id].cut = cut;
 }
 
 void routes_heal(void)

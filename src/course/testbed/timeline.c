@@ -1,33 +1,16 @@
-#include "course/raft/timeline.h"
+#include "course/testbed/timeline.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "course/raft/judge.h"
+#include "course/testbed/judge.h"
 
-#define CLIENT_LANE    (RAFT_NODES_MAX + 1u)
+#define CLIENT_LANE    (TESTBED_NODES_MAX + 1u)
 #define NO_MARK        UINT32_MAX
 #define ROWS_MAX       110u
 #define BATCH_ROWS_MAX 4u
 #define STEP_ROWS_MAX  32u
 #define STEP_ROWS_MIN  2u
-#define LOG_ROWS_MAX   12u
-#define LOG_PREFIX     "log" /* of a note in which the student's code describes its log */
-
-enum mark_type { MARK_STEP, MARK_NOTE, MARK_CALL, MARK_SEND, MARK_DELIVERY };
-enum rank { RANK_NOISE, RANK_DETAIL, RANK_LANDMARK };
-
-struct mark {
-    enum mark_type type;
-    enum rank rank; /* A message has its rank in the MARK_SEND. */
-    enum sketch_note note;
-    uint32_t lane, peer;
-    uint32_t cause;   /* the position of the MARK_SEND that this mark delivers, replies to or results from */
-    uint32_t omitted; /* MARK_STEP: the number of its events that found no room */
-    uint64_t at_us, term, index, request_id, applied_id, sketch_id;
-    bool shown;
-    char text[128];
-};
 
 static struct {
     bool enabled;
@@ -41,14 +24,20 @@ static struct mark *mark_at(uint32_t position)
     return (struct mark *)(void *)timeline.marks.data + position;
 }
 
-static bool is_recording(void)
+struct mark *timeline_marks(uint32_t *count)
+{
+    *count = timeline.count;
+    return mark_at(0);
+}
+
+bool timeline_is_recording(void)
 {
     return timeline.enabled && !judge.violation;
 }
 
 __attribute__((format(printf, 2, 0))) static void add_list(struct mark mark, const char *format, va_list args)
 {
-    if (!is_recording())
+    if (!timeline_is_recording())
         return;
     mark.at_us = testbed.sim->now_us;
     vsnprintf(mark.text, sizeof mark.text, format, args);
@@ -121,20 +110,19 @@ void env_note(const char *format, ...)
     va_end(args);
 }
 
-void timeline_applied(uint32_t node, uint64_t index, uint64_t request_id)
+void timeline_entry(uint32_t node, uint64_t index, const char *text)
 {
-    if (!is_recording())
+    if (!timeline_is_recording())
         return;
     struct mark mark = note_of(node, SKETCH_STATE, RANK_DETAIL);
     mark.index = index;
-    mark.applied_id = request_id;
     mark.cause = current_cause();
-    add(mark, "applies %" PRIu64 ": %s", index, judge_describe(request_id).text);
+    add(mark, "%s", text);
 }
 
 void timeline_call(const struct call *call)
 {
-    if (!is_recording())
+    if (!timeline_is_recording())
         return;
     bool is_request = call->state == CALL_PENDING;
     struct mark mark = {.type = MARK_CALL,
@@ -142,10 +130,10 @@ void timeline_call(const struct call *call)
                         .lane = is_request ? CLIENT_LANE : call->node,
                         .peer = is_request ? call->node : CLIENT_LANE,
                         .request_id = call->request.id};
-    struct phrase request = judge_describe(call->request.id);
+    struct phrase request = call_describe(call);
     if (is_request)
         add(mark, "%s", request.text);
-    else if (call->state == CALL_SUCCEEDED && call->request.operation == RAFT_GET)
+    else if (call->state == CALL_SUCCEEDED && call->request.operation == CALL_GET)
         add(mark, "%s: %" PRIu64, request.text, call->request.value);
     else
         add(mark, "%s: %s", request.text, call->state == CALL_REFUSED ? "refused" : "done");
@@ -154,7 +142,7 @@ void timeline_call(const struct call *call)
 uint32_t timeline_send(uint32_t from, uint32_t to, const char *format, va_list args)
 {
     uint32_t position = timeline.count;
-    if (is_recording())
+    if (timeline_is_recording())
         add_list((struct mark){.type = MARK_SEND, .lane = from, .peer = to}, format, args);
     return position;
 }
@@ -162,7 +150,7 @@ uint32_t timeline_send(uint32_t from, uint32_t to, const char *format, va_list a
 uint32_t timeline_copy(uint32_t sent)
 {
     uint32_t position = timeline.count;
-    if (is_recording())
+    if (timeline_is_recording())
         add(*mark_at(sent), "delayed %s", mark_at(sent)->text);
     timeline.event_start = timeline.count;
     return position;
@@ -170,7 +158,7 @@ uint32_t timeline_copy(uint32_t sent)
 
 void timeline_release(uint32_t sent, bool is_landmark)
 {
-    if (!is_recording())
+    if (!timeline_is_recording())
         return;
     struct mark held = *mark_at(sent);
     snprintf(mark_at(sent)->text, sizeof held.text, "delayed %.100s", held.text);
@@ -180,11 +168,11 @@ void timeline_release(uint32_t sent, bool is_landmark)
 void timeline_deliver(uint32_t sent)
 {
     timeline.event_start = timeline.count;
-    if (!is_recording())
+    if (!timeline_is_recording())
         return;
     add((struct mark){.type = MARK_DELIVERY, .cause = sent}, "%s", "");
-    /* A node that wrongly accepts a message of an older term may show no effect at once. */
-    if (mark_at(sent)->term < testbed.hosts[mark_at(sent)->peer].status.term)
+    /* A node that wrongly accepts a message with an outdated topic may show no effect at once. */
+    if (mark_at(sent)->topic < testbed.hosts[mark_at(sent)->peer].topic)
         promote(sent, RANK_DETAIL);
 }
 
@@ -205,13 +193,16 @@ void timeline_end_event(void)
         return;
     timeline.event_start = timeline.count;
     abridge_batch(start);
+    bool serves_client =
+        cause == NO_MARK ? mark_at(start)->lane == CLIENT_LANE : mark_at(cause)->serves_client;
     bool has_effect = false;
     for (uint32_t i = start; i < timeline.count; i++)
         has_effect = has_effect || mark_at(i)->rank > RANK_NOISE;
     for (struct mark *mark = mark_at(start); mark < mark_at(timeline.count); mark++) {
         if (mark->type != MARK_SEND)
             continue;
-        mark->term = testbed.hosts[mark->lane].status.term;
+        mark->serves_client = serves_client;
+        mark->topic = testbed.hosts[mark->lane].topic;
         mark->cause = cause != NO_MARK && mark->peer == mark_at(cause)->lane ? cause : NO_MARK;
         if (has_effect && mark->cause != NO_MARK)
             mark->rank = RANK_DETAIL;
@@ -276,66 +267,18 @@ static void draw(struct mark *mark)
     case MARK_NOTE: sketch_note(mark->lane, mark->note, "%s", mark->text); break;
     case MARK_CALL: SKETCH_MESSAGE(mark->lane, mark->peer, 0, "%s", mark->text); break;
     case MARK_SEND:
-        mark->sketch_id = sketch_send(mark->lane, mark->peer, mark->term, "%s", mark->text);
+        mark->sketch_id = sketch_send(mark->lane, mark->peer, mark->topic, "%s", mark->text);
         break;
     case MARK_DELIVERY: sketch_deliver(mark_at(mark->cause)->sketch_id); break;
     }
 }
 
-static bool describes_log(const struct mark *mark)
-{
-    return mark->type == MARK_NOTE && strncmp(mark->text, LOG_PREFIX, strlen(LOG_PREFIX)) == 0;
-}
-
-/* Each step shows the log with which it leaves each node. */
-static void highlight_logs(void)
-{
-    uint32_t seen = 0;
-    for (uint32_t i = timeline.count; i-- > 0;) {
-        struct mark *mark = mark_at(i);
-        if (mark->type == MARK_STEP)
-            seen = 0;
-        if (describes_log(mark)) {
-            mark->rank = seen & NODE(mark->lane) ? RANK_NOISE : RANK_LANDMARK;
-            seen |= NODE(mark->lane);
-        }
-    }
-}
-
-/* The index 0 stands for the nodes' own descriptions. A row without contents is left out. */
-static void tabulate_index(uint64_t index)
-{
-    const struct mark *last[RAFT_NODES_MAX + 1] = {0}, *any = NULL;
-    for (uint32_t i = 0; i < timeline.count; i++)
-        if (index ? mark_at(i)->index == index : describes_log(mark_at(i)))
-            any = last[mark_at(i)->lane] = mark_at(i);
-    if (!any)
-        return;
-    char title[32] = "last note";
-    if (index)
-        snprintf(title, sizeof title, "index %" PRIu64, index);
-    sketch_row("The nodes' logs, as far as they were applied", testbed.nodes, title);
-    for (uint32_t id = 1; id <= testbed.nodes; id++)
-        sketch_cell(!last[id] ? "" : index ? judge_describe(last[id]->applied_id).text : last[id]->text);
-}
-
-/* The table surrounds the entry that was applied last, which is where two logs conflict if any do. */
-static void tabulate_logs(void)
-{
-    uint64_t centre = 0;
-    for (uint32_t i = 0; i < timeline.count; i++)
-        centre = mark_at(i)->index ? mark_at(i)->index : centre;
-    uint64_t first = centre > LOG_ROWS_MAX / 2 ? centre - LOG_ROWS_MAX / 2 : 1;
-    for (uint64_t index = first; index < first + LOG_ROWS_MAX; index++)
-        tabulate_index(index);
-    tabulate_index(0);
-}
-
 void timeline_sketch(enum timeline_view view)
 {
-    highlight_logs();
-    tabulate_logs();
-    enum rank lowest = view == VIEW_EFFECTS ? RANK_DETAIL : RANK_NOISE;
+    for (uint32_t i = 0; i < timeline.count && view == VIEW_REQUESTS; i++)
+        if (mark_at(i)->serves_client)
+            promote(i, RANK_DETAIL);
+    enum rank lowest = view == VIEW_ALL_MESSAGES ? RANK_NOISE : RANK_DETAIL;
     uint32_t quota = STEP_ROWS_MAX;
     while (choose(lowest, quota) > ROWS_MAX && quota > STEP_ROWS_MIN)
         quota--;
