@@ -72,7 +72,20 @@ class Assignment:
     @property
     def solution(self) -> Path:
         """An exported repository lacks this file."""
-        return self.folder / "solution.c"
+        return self.file("solution", self.languages[0])
+
+    def require(self, language: Language) -> None:
+        if language not in self.languages:
+            raise LabError(f"{self.name} can be solved only in {self.languages[0].name.title()}")
+
+    def starting_point(self, stage: int, language: Language) -> Path:
+        """A later stage begins with the solution of the stage before it, which an exported repository lacks."""
+        path = self.file("start" if stage == 1 else f"solution_{stage - 1}", language)
+        if not self.solution.exists() and not path.exists():
+            raise LabError(f"this repository has no starting point for stage {stage}; ask your teacher for that file")
+        if not path.exists():
+            raise LabError(f"{self.name} has no starting point for stage {stage}")
+        return path
 
     @property
     def handout(self) -> Path:
@@ -111,13 +124,12 @@ def _create(path: Path, text: str) -> bool:
     return True
 
 
-def write_starting_files(assignment: Assignment, source: Path) -> Path:
+def write_starting_files(assignment: Assignment, source: Path, stage: int = 1) -> Path:
     """Writes the starting file and a copy of the interface, and overwrites neither. Returns the path of that copy."""
     language = Language.of(source)
-    if language not in assignment.languages:
-        raise LabError(f"{assignment.name} can be solved only in C")
+    assignment.require(language)
     header = source.with_name(assignment.interface(language).name)
-    text = assignment.file("start", language).read_text(encoding="utf-8")
+    text = assignment.starting_point(stage, language).read_text(encoding="utf-8")
     source.parent.mkdir(parents=True, exist_ok=True)
     if not _create(source, text.replace(f'"course/{assignment.name}/{header.name}"', f'"{header.name}"')):
         raise LabError(f"{source} already exists and was left as it is; to start again, move that file away first")

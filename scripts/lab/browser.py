@@ -14,6 +14,7 @@ from typing import Any, Iterator, NoReturn, Protocol
 
 from assignment import Language
 from bridge import ENDLESS, Session, failure
+from contrast import contrast_svg, contrast_text
 from grade import Grade, Options, run_checks
 from plot import MeasurementError, availability_svg, availability_text, read_availability
 from portability import newer_syntax
@@ -152,12 +153,15 @@ class Grader:
     def grade(self, source: str, part: str, only: str) -> None:
         """`part` names a stage, and `only` names a check. Both are "" for the whole assignment."""
         self._grade, self._printed = self._open(source), {}
-        self._chosen = [check for check in self._all if part in ("", check.stage.name.lower())]
+        self._chosen = [check for check in self._all
+                        if part in ("", check.stage.name.lower()) or check.stage == Stage.CONTRAST]
         if not self._grade.compile_error:
             self._grade.newer_syntax = newer_syntax(source, f"{self._assignment}.py")
-            options = Options(only=only or None, time_factor=TIME_FACTOR, language=Language.PYTHON)
+            options = Options(only=only or None, time_factor=TIME_FACTOR, language=Language.PYTHON, contrast=not only)
             run_checks(self, options, self._grade, lambda stage: None)
         self._post_grade()
+        if contrast := self._grade.contrast:
+            self._post("contrast", page=contrast_svg(contrast), caption=contrast_text(contrast))
 
     def diagram(self, source: str, name: str, seed: int) -> None:
         self._open(source)

@@ -102,11 +102,12 @@ class Toolchain:
                                   " (if a package is missing, run scripts/deps.sh --teaching)")
         lines = (shlex.split(line) for line in output.splitlines() if line.startswith("course "))
         self.settings = {words[1]: words[2:] for words in lines}
-        self._interface = _defined_symbols(self.settings["start"])
+        has_c = Language.C in assignment.languages
+        self._interface = _defined_symbols(self.settings["start"]) if has_c else set()
         course = _defined_symbols(self.settings["objects"])
         self._wraps = _wrap_options(course)
         self._archives = [word for word in self.settings["libraries"] if word.endswith(".a")]
-        provided = course & boundary.declared_functions(assignment.header.read_text("utf-8"))
+        provided = course & boundary.declared_functions(assignment.header.read_text("utf-8") if has_c else "")
         self._private = (course | _defined_symbols(self._archives)) - provided
         self._system_headers = boundary.system_directories(
             _tool_output(["env", "LC_ALL=C", *self.settings["compile"], "-E", "-v", "-x", "c", os.devnull]))
@@ -161,8 +162,6 @@ class Toolchain:
 
     def _load_python(self, source: Path, work: Path) -> Compiled:
         """Loading the file once also leaves the bridge's bytecode in the folder, which speeds up every check."""
-        if Language.PYTHON not in self.assignment.languages:
-            raise CompileError(f"{source} is a Python file, but {self.assignment.name} can be solved only in C.")
         text, folder = _read_source(source), work / interpreter.FOLDER
         program, report = interpreter.stage(self.assignment, text, str(source), folder), folder / "report"
         outcome = self.sandbox.run([str(program), str(report)], Workload.CHECK, LOAD_CPU_SECONDS,
@@ -203,7 +202,11 @@ class Toolchain:
 
     def compile(self, source: Path, work: Path) -> Compiled:
         """The programs must then be linked into the same folder."""
-        if Language.of(source) is Language.PYTHON:
+        language, assignment = Language.of(source), self.assignment
+        if language not in assignment.languages:
+            raise CompileError(f"{source} is a {language.name.title()} file, but {assignment.name} can be solved only "
+                               f"in {assignment.languages[0].name.title()}.")
+        if language is Language.PYTHON:
             return self._load_python(source, work)
         return self._compile_c(source, work / "student.o")
 

@@ -116,7 +116,8 @@ def grade_class(room: Classroom, toolchains: list[Toolchain], options: Options, 
         assignment = toolchain.assignment
         for language in set(map(Language.of, room.files(assignment.name, out).values())) & set(assignment.languages):
             _try_starting_file(toolchain, assignment.file("start", language))
-    jobs = [_Job(toolchain, source, replace(options, student=student, diagrams=DIAGRAMS_PER_SUBMISSION))
+    jobs = [_Job(toolchain, source, replace(options, student=student, diagrams=DIAGRAMS_PER_SUBMISSION,
+                                            contrast=True))
             for toolchain in toolchains for student, source in room.files(toolchain.assignment.name, out).items()]
     for job in jobs:
         job.source.parent.mkdir(parents=True, exist_ok=True)

@@ -13,13 +13,15 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Callable, Iterator, Protocol
 
 from assignment import CompileError, LabError, Language
+from contrast import Contrast, read_figures
 from verdict import Check, Stage, Verdict
 
 if TYPE_CHECKING:
     from build import Toolchain
 
 WEIGHTS = {Stage.UNIT: 40, Stage.SCENARIOS: 30, Stage.SEEDS: 20, Stage.BUDGET: 10,
-           Stage.ELECTION: 30, Stage.REPLICATION: 40, Stage.RECOVERY: 30}
+           Stage.ELECTION: 30, Stage.REPLICATION: 40, Stage.RECOVERY: 30,
+           Stage.SERVER: 10, Stage.HUB: 10, Stage.RING: 20, Stage.QUORUMS: 20, Stage.HANDOFF: 20, Stage.REPAIR: 20}
 PASS_SCORE = 50
 UNSAFE_SCORE_MAX = 40
 UNIT_CPU_SECONDS = 2
@@ -71,6 +73,8 @@ class Options:
     one_seed: bool = False
     stop: Stop = Stop.NEVER
     language: Language = Language.C
+    stage: int | None = None  # the only stage to run, counted from 1
+    contrast: bool = False    # Measure the figures of contrast.py, if the assignment has them.
 
 
 @dataclass
@@ -136,6 +140,7 @@ class Grade:
     variant: str = ""  # what the ticket has chosen, such as "bug report 3"
     cpu_seconds: float = 0.0
     unreached: CheckResult | StageResult | None = None  # the first evidence that a milestone is missing
+    contrast: Contrast = field(default_factory=dict)
 
     @property
     def complete(self) -> bool:
@@ -182,8 +187,17 @@ def _seeds(check: Check, options: Options) -> list[int]:
     return [int.from_bytes(hashlib.sha256(text).digest()[:6], "big") for text in texts]
 
 
+def _checks_of_stage(checks: list[Check], number: int) -> list[Check]:
+    stages = sorted({check.stage for check in checks})
+    if number > len(stages):
+        raise LabError(f"there is no stage {number}; choose one from 1 to {len(stages)}")
+    return [check for check in checks if check.stage == stages[number - 1]]
+
+
 def _plan(checks: list[Check], options: Options) -> list[StageResult]:
     checks = [check for check in checks if check.stage in WEIGHTS]
+    if options.stage:
+        checks = _checks_of_stage(checks, options.stage)
     chosen = [check for check in checks if options.only in (None, check.name)]
     if not chosen:
         raise LabError(f"there is no check '{options.only}'; choose one of: {', '.join(c.name for c in checks)}")
@@ -282,6 +296,11 @@ class _Grading:
             if verdict.hit_limit:
                 return
 
+    def measure(self, check: Check) -> None:
+        verdict = self._runner.run(check, 1, SIMULATION_CPU_SECONDS * self._options.time_factor)
+        self._grade.cpu_seconds += verdict.cpu_seconds
+        self._grade.contrast[check.name] = read_figures(verdict)
+
     def draw_failures(self) -> None:
         grade, seconds = self._grade, float(DIAGRAM_CPU_SECONDS * self._options.time_factor)
         reason = _why_nothing_to_draw(grade.failures)
@@ -303,7 +322,8 @@ class _Grading:
 
 def run_checks(runner: Runner, options: Options, grade: Grade, on_stage: Callable[[StageResult], None]) -> None:
     """Fills in the grade."""
-    grade.stages = _plan(runner.checks(), options)
+    checks = runner.checks()
+    grade.stages = _plan(checks, options)
     grading = _Grading(runner, options, grade)
     for stage in grade.stages:
         stage.withheld = _reason_to_withhold(stage, grade.stages[0])
@@ -312,6 +332,9 @@ def run_checks(runner: Runner, options: Options, grade: Grade, on_stage: Callabl
         on_stage(stage)
     if len(grade.stages) > 1:  # A single stage or check is only a part of the assignment, and neither passes nor fails.
         grade.unreached = _first_unreached(grade.stages)
+    for check in checks:
+        if check.stage == Stage.CONTRAST and options.contrast:
+            grading.measure(check)
     if options.diagrams:
         grading.draw_failures()
 

@@ -10,6 +10,7 @@ import re
 import shlex
 from typing import Iterable, Sequence
 
+from contrast import contrast_svg
 from grade import Grade
 from report import TITLES, check_text, remarks, stage_text
 from roster import Column, Roster, Student
@@ -20,7 +21,7 @@ PAGE_START = ("<!DOCTYPE html>\n<meta charset='utf-8'>\n"
               "<meta http-equiv='Content-Security-Policy' content=\"default-src 'none'; style-src 'unsafe-inline'\">\n")
 STYLE = ("body { font: 16px/1.5 system-ui, sans-serif; max-width: 58rem; margin: 2rem auto; padding: 0 1rem } "
          "pre { font-size: 14px; white-space: pre-wrap; overflow-wrap: anywhere; background: #f4f4f4; padding: 1rem } "
-         "th, td { padding: 0 2rem 0 0; text-align: left }")
+         "svg { max-width: 44rem } th, td { padding: 0 2rem 0 0; text-align: left }")
 
 Grades = dict[str, Grade]  # One student's grades by assignment. A missing file has no entry.
 Weights = dict[str, float]
@@ -153,7 +154,9 @@ def _section(name: str, grade: Grade | None, skipped: list[str]) -> str:
     text = "\n\n".join([*_remarks(grade), *(stage_text(stage, len(stage.checks)) for stage in grade.stages)])
     links = [f"<a href='{name}/{check}.html'>{check}</a>" for check in grade.diagrams]  # See CHECK_RECORD.
     diagrams = f"Diagrams of failed runs: {', '.join(links)}" if links else html.escape(grade.why_no_diagram)
-    return f"<h2 id='{name}'>{name}: {grade.score} of 100</h2>\n<p>{diagrams}</p>\n<pre>{html.escape(text)}</pre>"
+    picture = contrast_svg(grade.contrast) if grade.contrast else ""
+    return (f"<h2 id='{name}'>{name}: {grade.score} of 100</h2>\n{picture}<p>{diagrams}</p>\n"
+            f"<pre>{html.escape(text)}</pre>")
 
 
 def report_html(student: str, grades: Grades, weights: Weights, skipped: list[str]) -> str:

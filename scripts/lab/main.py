@@ -18,6 +18,7 @@ from assignment import (Assignment, CompileError, LabError, Language, all_assign
 from build import Toolchain, without_bom
 from classroom import grade_class, read_class, read_rosters, write_near_copies, write_results
 from cluster import CLUSTER_SCRIPT, start_cluster
+from contrast import contrast_svg, contrast_text
 from export import export
 from grade import Grade, Options, grade_file, ticket
 from gradebook import tickets_csv
@@ -31,6 +32,8 @@ from verify import verify
 
 COMMAND = os.environ.get("LAB_COMMAND", "scripts/lab.sh")
 EXAMPLES = """examples:
+  scripts/lab.sh start dynamo          write assignments/dynamo.py
+  scripts/lab.sh grade dynamo          grade it, and compare its three designs
   scripts/lab.sh start quorum          write assignments/quorum.c and quorum.h
   scripts/lab.sh start quorum --python write assignments/quorum.py instead
   scripts/lab.sh grade quorum          grade that file
@@ -61,8 +64,8 @@ def _source_path(args: argparse.Namespace) -> Path:
         if args.language not in (None, Language.of(Path(args.file))):
             raise LabError(f"--{args.language.name.lower()} needs a {args.language.value} file, not '{args.file}'")
         return Path(args.file)
-    paths = [Path(f"assignments/{args.name}{language.value}") for language in Language
-             if args.language in (None, language)]
+    languages = [args.language] if args.language else find_assignment(args.name).languages
+    paths = [Path(f"assignments/{args.name}{language.value}") for language in languages]
     existing = [path for path in paths if path.exists()]
     if len(existing) > 1:
         raise LabError(f"both {existing[0]} and {existing[1]} exist; add --c or --python")
@@ -95,7 +98,7 @@ def start_command(args: argparse.Namespace) -> int:
     assignment, source = find_assignment(args.name), _source_path(args)
     if source.suffix not in (language.value for language in Language):
         raise LabError(f"--file must end in .c or .py, which '{source}' does not")
-    header = write_starting_files(assignment, source)
+    header = write_starting_files(assignment, source, args.stage)
     student = ["--student", "YOUR_ID"] if assignment.needs_student else []
     print(f"Read the handout:    {_shown(assignment.handout)}\n"
           f"Read the interface:  {header}\n"
@@ -121,7 +124,7 @@ def _print_summary(grade: Grade, args: argparse.Namespace, diagram: Path) -> Non
         student = ["--student", ticket(args.student, args.secret)] if args.student else []
         seed = ["--seed", str(first.seed)] if first.seed != 1 else []
         print(f"Run one check alone: {_command_line('grade', args, *student, '--only', first.check.name, *seed)}")
-    print(f"Score: {grade.score} of 100")
+    print(f"Score{f' of stage {args.stage} alone' if args.stage else ''}: {grade.score} of 100")
 
 
 def _diagram_path(args: argparse.Namespace, source: Path) -> Path:
@@ -142,7 +145,7 @@ def grade_command(args: argparse.Namespace) -> int:
     if args.seed is not None and not args.only:
         raise LabError("--seed repeats one check; add --only CHECK")
     options = Options(student=args.student, secret=args.secret, only=args.only, seed=args.seed,
-                      diagrams=1, time_factor=args.time_factor)
+                      diagrams=1, time_factor=args.time_factor, stage=args.stage, contrast=not args.only)
     diagram = _diagram_path(args, source)
     grade = grade_file(Toolchain(assignment, args.build, "course-runner"), source, options,
                        lambda stage: None if args.json else print(stage_text(stage), flush=True))
@@ -150,6 +153,11 @@ def grade_command(args: argparse.Namespace) -> int:
         grade.newer_syntax = newer_syntax(without_bom(source.read_bytes()).decode(errors="replace"), str(source))
     for page in grade.diagrams.values():
         diagram.write_text(page, encoding="utf-8")
+    picture = source.with_name(f"{source.stem}-contrast.svg")
+    if grade.contrast:
+        picture.write_text(contrast_svg(grade.contrast), encoding="utf-8")
+    if grade.contrast and not args.json:
+        print(f"\n{contrast_text(grade.contrast)}\nThe picture is in {picture}; open it in a browser.\n")
     if args.json:
         print(json.dumps({"assignment": assignment.name, "file": str(source), "student": args.student or None,
                           "only": args.only, **grade_json(grade, diagram)}))
@@ -216,8 +224,8 @@ def _verify_assignment(assignment: Assignment, args: argparse.Namespace) -> bool
 def verify_command(args: argparse.Namespace) -> int:
     assignments = [find_assignment(name) for name in args.names] or all_assignments()
     for assignment in assignments:
-        if args.names and args.language not in (None, *assignment.languages):
-            raise LabError(f"{assignment.name} can be solved only in C")
+        if args.names and args.language:
+            assignment.require(args.language)
         if not assignment.solution.exists():
             raise LabError(f"{assignment.name} has no reference solution here; run verify in the teacher's repository")
     return 0 if all([_verify_assignment(assignment, args) for assignment in assignments]) else 1
@@ -412,10 +420,16 @@ def _parser() -> argparse.ArgumentParser:
         return command
 
     add("list", list_command, "list the assignments")
-    add("start", start_command, "write the starting file and its interface; never overwrites a file", file)
+    start = add("start", start_command, "write the starting file and its interface; never overwrites a file", file)
+    start.add_argument("--stage", metavar="N", type=_integer(1, 99), default=1,
+                       help="for teachers of dynamo: write a file in which the stages before N are solved")
+    start.epilog = "example: scripts/lab.sh start dynamo --stage 4 --file ../stage4/dynamo.py"
     grade = add("grade", grade_command, "run the checks on your file and print the score", file, student, grading,
                 build)
     grade.add_argument("--json", action="store_true", help="print the result as one line of JSON")
+    grade.add_argument("--stage", metavar="N", type=_integer(1, 99),
+                       help="run only the Nth stage, and score it out of 100")
+    grade.epilog = "example: scripts/lab.sh grade dynamo --stage 2"
     grade.add_argument("--only", metavar="CHECK", type=_nonempty, help="run only this check")
     grade.add_argument("--seed", metavar="N", type=_integer(0, 2**64 - 1), help="with --only: use only this seed")
     grade.add_argument("--diagram", metavar="FILE.html",

@@ -67,7 +67,8 @@ def measure(toolchain: Toolchain, source: Path, seed: int) -> Availability:
         runner, _ = toolchain.build_runner(source, Path(name).resolve(), "")
         check = next((check for check in runner.checks() if check.stage == Stage.MEASUREMENT), None)
         if not check:
-            raise LabError(f"{toolchain.assignment.name} has nothing to plot; only raft has")
+            raise LabError(f"{toolchain.assignment.name} has nothing to plot; only raft has. For dynamo, the "
+                           "command grade draws the picture")
         return read_availability(runner.run(check, seed, CPU_SECONDS))
 
 

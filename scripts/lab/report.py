@@ -8,7 +8,10 @@ from grade import PASS_SCORE, UNSAFE_SCORE_MAX, CheckResult, Grade, StageResult
 from verdict import Stage
 
 TITLES = {Stage.UNIT: "Unit cases", Stage.SCENARIOS: "Scenarios", Stage.SEEDS: "Random seeds", Stage.BUDGET: "Budget",
-          Stage.ELECTION: "Election", Stage.REPLICATION: "Replication", Stage.RECOVERY: "Crash recovery"}
+          Stage.ELECTION: "Election", Stage.REPLICATION: "Replication", Stage.RECOVERY: "Crash recovery",
+          Stage.SERVER: "Stage 1, one server", Stage.HUB: "Stage 2, a hub", Stage.RING: "Stage 3, a ring",
+          Stage.QUORUMS: "Stage 4, quorums", Stage.HANDOFF: "Stage 5, hinted handoff",
+          Stage.REPAIR: "Stage 6, gossip and anti-entropy"}
 MARKS = {"passed": "ok", "failed": "FAIL", "skipped": "skip"}
 EXPLAINED_PER_STAGE = 3
 COLUMNS = 100
@@ -106,6 +109,7 @@ def grade_json(grade: Grade, diagram: Path) -> dict[str, object]:
         "halved": _why_halved(grade) or None,
         "diagram": str(diagram) if grade.diagrams else None,
         "why_no_diagram": grade.why_no_diagram or None,
+        "contrast": grade.contrast or None,
         "cpu_seconds": round(grade.cpu_seconds, 1),
         "stages": [{"name": stage.stage.name.lower(), "points": round(stage.points, 1),
                     "max_points": round(stage.max_points, 1), "withheld": stage.withheld or None,

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 OUTPUT_LINES = 12
 MESSAGE_LINES = 60
 # The name becomes the name of a diagram's file.
-CHECK_RECORD = r"(?as)([0-7])\t([1-9]\d{0,3})\t([1-9])\t(\d)\t([\w-]{1,100})\t(.*)"
+CHECK_RECORD = r"(?as)(\d|1[0-4])\t([1-9]\d{0,3})\t([1-9])\t(\d)\t([\w-]{1,100})\t(.*)"
 
 Records = list[tuple[str, str]]
 
@@ -23,6 +23,13 @@ class Stage(enum.IntEnum):
     REPLICATION = 5
     RECOVERY = 6
     MEASUREMENT = 7
+    SERVER = 8
+    HUB = 9
+    RING = 10
+    QUORUMS = 11
+    HANDOFF = 12
+    REPAIR = 13
+    CONTRAST = 14
 
 
 @dataclass(frozen=True)

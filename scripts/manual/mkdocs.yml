@@ -78,6 +78,7 @@ nav:
       - Assignments:
           - docs/course/assignments/README.md
           - docs/course/assignments/browser.md
+          - docs/course/assignments/dynamo.md
           - docs/course/assignments/ring.md
           - docs/course/assignments/clocks.md
           - docs/course/assignments/quorum.md

@@ -174,6 +174,25 @@ await run({
         await picture('plot');
     },
 
+    async dynamo() {
+        await visit('dynamo');
+        await shows('the page shows the handout', '#handout article', 'Stage 6');
+        await grade((await downloaded())[1], 'server');
+        check('the starting file has a diagram', (await diagram('server_answers')).includes('get k0'));
+        check('and a picture without figures', (await page.getAttribute('#contrast img', 'alt')).includes('Not working yet: server, hub, peers'));
+        for (const part of ['server', 'hub', 'ring', 'quorums', 'handoff', 'repair']) {
+            const before = await cpuSeconds();
+            await grade(await input('dynamo-solution.py'), part);
+            const seconds = Math.round(await cpuSeconds() - before);
+            check(`the stage ${part} passes within 60 s of CPU time (${seconds} s)`, [await page.getAttribute('#score', 'class'), seconds <= 60], ['passed', true]);
+        }
+        check('the picture shows that only the peers outlive n1', /n1 is down +0 % +0 % +100 %/.test(await page.getAttribute('#contrast img', 'alt')));
+        await page.locator('#contrast img').scrollIntoViewIfNeeded();
+        await picture('contrast');
+        const [name, image] = await downloaded('#contrast button');
+        check('and downloads', [name, image.includes('Your peers')], ['dynamo-contrast.svg', true]);
+    },
+
     async marks() {
         const name = process.env.KV_ASSIGNMENT;
         await visit(name);

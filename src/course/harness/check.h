@@ -19,6 +19,14 @@ enum stage {
     STAGE_REPLICATION,
     STAGE_RECOVERY,
     STAGE_MEASUREMENT, /* It is not graded; `lab.sh plot` runs it. */
+    /* The six stages of "dynamo" */
+    STAGE_SERVER,
+    STAGE_HUB,
+    STAGE_RING,
+    STAGE_QUORUMS,
+    STAGE_HANDOFF,
+    STAGE_REPAIR,
+    STAGE_CONTRAST, /* It is not graded, but every report shows its figures. */
 };
 
 struct check {

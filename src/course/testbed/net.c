@@ -30,6 +30,8 @@ static void deliver(struct sim *sim, struct sim_timer *timer)
         host_enter(host);
         program_on_message(host, packet->from, bytes_of(packet->data, packet->size));
         host_leave(host);
+    } else {
+        timeline_lose(packet->mark, "the node is down");
     }
     free(packet);
 }
@@ -42,6 +44,7 @@ static void arrive(struct sim *sim, struct sim_timer *timer)
         list_push_back(&route->held, &timer->waiting);
     } else if (route->cut || net_is_cut(sim, packet->from, packet->to) ||
                sim->now_us < route->delivered_us + route->gap_us) {
+        timeline_lose(packet->mark, "the link is cut");
         free(packet);
     } else {
         route->delivered_us = sim->now_us;

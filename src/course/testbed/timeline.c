@@ -11,6 +11,7 @@
 #define BATCH_ROWS_MAX 4u
 #define STEP_ROWS_MAX  32u
 #define STEP_ROWS_MIN  2u
+#define SERVING_US     500000u
 
 static struct {
     bool enabled;
@@ -176,6 +177,11 @@ void timeline_deliver(uint32_t sent)
         promote(sent, RANK_DETAIL);
 }
 
+void timeline_lose(uint32_t sent, const char *reason)
+{
+    add((struct mark){.type = MARK_LOSS, .cause = sent}, "%s", reason);
+}
+
 /* One message can commit dozens of entries, whose rows would crowd that message out. */
 static void abridge_batch(uint32_t start)
 {
@@ -183,6 +189,17 @@ static void abridge_batch(uint32_t start)
     for (struct mark *mark = mark_at(start); mark < mark_at(timeline.count); mark++)
         if (mark->rank == RANK_DETAIL && (mark->index || mark->request_id) && ++rows > BATCH_ROWS_MAX)
             mark->rank = RANK_NOISE;
+}
+
+/* Messages are opaque, so a timer that fires soon after an unanswered request is taken for that request's timeout. */
+static bool is_serving(uint32_t node)
+{
+    uint64_t now_us = testbed.sim->now_us;
+    for (const struct call *call = judge.calls; call < judge.calls + judge.call_count; call++)
+        if (call->node == node && now_us < call->began_us + SERVING_US &&
+            (call->state == CALL_PENDING || call->began_us == now_us))
+            return true;
+    return false;
 }
 
 /* A request and its reply are shown together if either of them has had an effect. */
@@ -193,15 +210,13 @@ void timeline_end_event(void)
         return;
     timeline.event_start = timeline.count;
     abridge_batch(start);
-    bool serves_client =
-        cause == NO_MARK ? mark_at(start)->lane == CLIENT_LANE : mark_at(cause)->serves_client;
     bool has_effect = false;
     for (uint32_t i = start; i < timeline.count; i++)
         has_effect = has_effect || mark_at(i)->rank > RANK_NOISE;
     for (struct mark *mark = mark_at(start); mark < mark_at(timeline.count); mark++) {
         if (mark->type != MARK_SEND)
             continue;
-        mark->serves_client = serves_client;
+        mark->serves_client = cause == NO_MARK ? is_serving(mark->lane) : mark_at(cause)->serves_client;
         mark->topic = testbed.hosts[mark->lane].topic;
         mark->cause = cause != NO_MARK && mark->peer == mark_at(cause)->lane ? cause : NO_MARK;
         if (has_effect && mark->cause != NO_MARK)
@@ -234,14 +249,16 @@ void timeline_highlight_call(const struct call *call)
 
 /* Shows the landmarks, and the last `quota` other events of each step. A message counts where it arrives. Returns the
  * number of rows. */
-static uint32_t choose(enum rank lowest, uint32_t quota)
+static uint32_t choose(enum timeline_view view, uint32_t quota)
 {
+    enum rank lowest = view == VIEW_ALL_MESSAGES ? RANK_NOISE : RANK_DETAIL;
     uint32_t rows = 0, wanted = 0;
     for (uint32_t i = timeline.count; i-- > 0;) {
         struct mark *mark = mark_at(i);
-        if (mark->type == MARK_SEND)
+        if (mark->type == MARK_SEND || (mark->type == MARK_LOSS && view != VIEW_REQUESTS))
             continue;
-        struct mark *subject = mark->type == MARK_DELIVERY ? mark_at(mark->cause) : mark;
+        struct mark *subject =
+            mark->type == MARK_DELIVERY || mark->type == MARK_LOSS ? mark_at(mark->cause) : mark;
         mark->shown = subject->rank == RANK_LANDMARK || (subject->rank >= lowest && wanted++ < quota);
         subject->shown = mark->shown;
         rows += mark->shown;
@@ -270,6 +287,7 @@ static void draw(struct mark *mark)
         mark->sketch_id = sketch_send(mark->lane, mark->peer, mark->topic, "%s", mark->text);
         break;
     case MARK_DELIVERY: sketch_deliver(mark_at(mark->cause)->sketch_id); break;
+    case MARK_LOSS: sketch_drop(mark_at(mark->cause)->sketch_id, mark->text); break;
     }
 }
 
@@ -278,9 +296,8 @@ void timeline_sketch(enum timeline_view view)
     for (uint32_t i = 0; i < timeline.count && view == VIEW_REQUESTS; i++)
         if (mark_at(i)->serves_client)
             promote(i, RANK_DETAIL);
-    enum rank lowest = view == VIEW_ALL_MESSAGES ? RANK_NOISE : RANK_DETAIL;
     uint32_t quota = STEP_ROWS_MAX;
-    while (choose(lowest, quota) > ROWS_MAX && quota > STEP_ROWS_MIN)
+    while (choose(view, quota) > ROWS_MAX && quota > STEP_ROWS_MIN)
         quota--;
     sketch_lane(CLIENT_LANE, "clients");
     for (uint32_t i = 0; i < timeline.count; i++)

@@ -10,7 +10,7 @@
 
 struct call;
 
-enum mark_type { MARK_STEP, MARK_NOTE, MARK_CALL, MARK_SEND, MARK_DELIVERY };
+enum mark_type { MARK_STEP, MARK_NOTE, MARK_CALL, MARK_SEND, MARK_DELIVERY, MARK_LOSS };
 enum rank { RANK_NOISE, RANK_DETAIL, RANK_LANDMARK };
 
 struct mark {
@@ -50,6 +50,7 @@ uint32_t timeline_send(uint32_t from, uint32_t to, const char *format, va_list a
 uint32_t timeline_copy(uint32_t sent);
 void timeline_deliver(uint32_t sent);
 void timeline_end_event(void);
+void timeline_lose(uint32_t sent, const char *reason);
 
 /* Labels a held message as delayed. Such a message can do harm that shows only much later, so the first and the last one
  * of each link are landmarks. */
@@ -64,7 +65,7 @@ struct mark *timeline_marks(uint32_t *count);
 
 enum timeline_view {
     VIEW_EFFECTS,
-    VIEW_REQUESTS,     /* also all messages that serve a client's request */
+    VIEW_REQUESTS,     /* also all messages that serve a client's request, even the lost ones */
     VIEW_ALL_MESSAGES, /* Where progress is missing, the messages without an effect are the interesting ones. */
 };
 void timeline_sketch(enum timeline_view view);

@@ -31,14 +31,16 @@ student_kvcli() { "$programs/kvcli" --nodes "${KV_NODES:?}" --timeout "$DEADLINE
 
 for manifest in "$TOP"/src/course/*/assignment.ini; do
     name=$(basename "$(dirname "$manifest")")
+    start=${manifest%/*}/start.c language=--c
+    [ -e "$start" ] || start=${manifest%/*}/python/start.py language=--python
     if [ -n "${KV_LONG:-}" ]; then
         verify "$name: the grader tells right from wrong" "$name"
-        verify "$name: it does so with secret seeds" "$name" --c --secret 'a secret'
+        verify "$name: it does so with secret seeds" "$name" "$language" --secret 'a secret'
     else
         verify "$name: the grader tells right from wrong" "$name" --quick
     fi
     if grep -qx 'programs *= *' "$manifest"; then
-        exits "$name: it has no real nodes" 2 'only in the simulator' lab run "$name" --file "$TOP/src/course/$name/start.c"
+        exits "$name: it has no real nodes" 2 'only in the simulator' lab run "$name" --file "$start"
         continue
     fi
 

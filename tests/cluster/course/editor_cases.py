@@ -17,7 +17,8 @@ assignment = find_assignment(name)
 toolchain = Toolchain(assignment, build, "course-runner")
 solution = assignment.file("solution", Language.PYTHON)
 sources = {"reference": solution.read_text()}
-for mistake in read_mistakes(solution.with_name("mistakes.txt")):
+mistakes = read_mistakes(solution.with_name("mistakes.txt"))
+for mistake in mistakes[::max(1, len(mistakes) // 4)]:  # The browser needs a minute for a long assignment.
     sources[mistake.name] = mistake.apply(sources["reference"])
 
 os.chdir(folder)  # Messages then name the file as the page does.

@@ -28,11 +28,13 @@ equals "no file names a solution or a list of mistakes" '' "$(grep -rlE '/soluti
 
 cp "$TOP"/tests/gate/{browser,editor}.mjs "$TOP/src/course/quorum/python/solution.py" "$TMP/"
 cp "$TOP/src/course/raft/python/solution.py" "$TMP/raft-solution.py"
+cp "$TOP/src/course/dynamo/python/solution.py" "$TMP/dynamo-solution.py"
 ln -s "$build/node/node_modules" "$TMP/node_modules"
 in_browser() { KV_LONG=1 tap node "$TMP/editor.mjs" "$browser" "$TMP/site" "$@"; }
 in_browser page "${KV_PICTURES:-}"
 in_browser faults
 in_browser raft "${KV_PICTURES:-}"
+in_browser dynamo "${KV_PICTURES:-}"
 for name in ${KV_ASSIGNMENTS-$(basename -s .wasm "$TMP"/site/editor/*.wasm)}; do
     must env PYTHONPATH="$TOP/scripts/lab" python3 -B "$TOP/tests/cluster/course/editor_cases.py" "${build#"$TOP"/}" "$TMP" "$name"
     KV_ASSIGNMENT=$name in_browser marks

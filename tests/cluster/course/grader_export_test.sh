@@ -22,6 +22,7 @@ os.chdir(".devcontainer")
 build = json.load(open("devcontainer.json"))["build"]
 assert os.path.isfile(build["dockerfile"]) and os.path.isfile(build["context"] + "/deps.sh")'
 exits "verify explains that it needs the solutions" 2 "teacher's repository" scripts/lab.sh verify
+exits "a starting point comes only from the teacher" 2 'ask your teacher' scripts/lab.sh start dynamo --stage 2
 
 check "the marking scheme agrees with the grader" env PYTHONPATH=scripts/lab python3 -Bc '
 import re, assignment, grade, report
@@ -31,14 +32,16 @@ claims += [f"| {report.TITLES[stage]} | {points} |" for stage, points in grade.W
 claims += [f"a pass needs {grade.PASS_SCORE}.", f"caps the score at {grade.UNSAFE_SCORE_MAX}."]
 for claim in claims:
     assert claim in page, claim
-assert sum(map(float, re.findall(r"([\d.]+) \| the (?:grader|teacher) \|", page))) == 100'
+courses = [re.findall(r"([\d.]+) \| the (?:grader|teacher) \|", table) for table in page.split("| Part of the ")[1:]]
+assert [sum(map(float, weights)) for weights in courses] == [100, 100]'
 
 for manifest in "$TOP"/src/course/*/assignment.ini; do
     name=$(basename "$(dirname "$manifest")")
     check "$name: the README links to its handout" grep -qF "(docs/course/assignments/$name.md)" README.md
     [ -n "${KV_LONG:-}" ] || continue
     check "$name: a student can start" scripts/lab.sh start "$name"
-    cp "$TOP/src/course/$name/solution.c" "assignments/$name.c"
+    cp "$TOP/src/course/$name/solution.c" "assignments/$name.c" 2>/dev/null ||
+        cp "$TOP/src/course/$name/python/solution.py" "assignments/$name.py"
     exits "$name: the repository builds and grades on its own" 0 'Score: 100' \
         scripts/lab.sh grade "$name" --student s1 --time-factor "$PATIENCE"
 done

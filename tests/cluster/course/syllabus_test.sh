@@ -6,7 +6,8 @@
 . "$(dirname "$0")/../lib.sh"
 
 syllabus=$TOP/docs/course/syllabus.md
-weeks() { grep '^| [0-9]' "$syllabus"; }
+weeks_of() { sed -n "/^## A course of $1 weeks/,/^## /p" "$syllabus" | grep '^| [0-9]'; }
+weeks() { weeks_of fifteen; }
 
 read -r class reading work < <(weeks | awk -F '|' '{ class += $6; reading += $7; work += $8 } END { print class, reading, work }')
 equals "the totals are the sums of the weeks" "| total | | | | $class | $reading | $work |" "$(grep '^| total' "$syllabus")"
@@ -15,8 +16,12 @@ equals "the introduction has the same hours" "$((class + reading + work)) hours:
 
 order=$(weeks | cut -d '|' -f 4 | grep -oE '[0-9]+')
 equals "each exercise is set once" "$(grep -Po '^## \K[0-9]+' "$TOP/docs/course/labs.md")" "$(sort -n <<<"$order")"
-for exercise in $order; do
-    equals "exercise $exercise follows its prerequisites" '' \
-        "$(grep "^| $exercise\. " "$TOP/docs/course/answers.md" | cut -d '|' -f 4 | grep -oE '[0-9]+' | grep -vxFf <(sed "/^$exercise$/q" <<<"$order"))"
+short_order=$(weeks_of six | grep -oP 'labs.md#\K[0-9]+')
+equals "each of the six weeks has one exercise" 6 "$(wc -l <<<"$short_order")"
+for order in "$order" "$short_order"; do
+    for exercise in $order; do
+        equals "exercise $exercise follows its prerequisites" '' \
+            "$(grep "^| $exercise\. " "$TOP/docs/course/answers.md" | cut -d '|' -f 4 | grep -oE '[0-9]+' | grep -vxFf <(sed "/^$exercise$/q" <<<"$order"))"
+    done
 done
 done_testing

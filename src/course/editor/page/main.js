@@ -4,7 +4,7 @@ import { showCode } from './code.js';
 import { SOURCE_BYTES_MAX, download, get } from './files.js';
 import { Grader, Stopped } from './grader.js';
 import { handout, help } from './manual.js';
-import { checksOf, clearResults, showResults } from './results.js';
+import { checksOf, clearResults, showContrast, showResults } from './results.js';
 import { stored } from './storage.js';
 import { openWork } from './work.js';
 
@@ -94,10 +94,18 @@ async function grade(part, only) {
     clearResults();
     showTab('results');
     await perform('Loading your file…', ['grade', page.gradedSource, part, only], (result) => {
+        if (result.kind === 'contrast') {
+            showContrast(result, `${page.name}-contrast.svg`);
+            return;
+        }
         const names = checksOf(result).map((check) => check.name);
         showResults(result, { part, only, titles: page.titles, goTo: page.editor.goTo, repeat: (name) => grade('', name), draw });
         disableActionsWhileBusy();
         if (!result.running) return;
+        if (!names.includes(result.running)) {
+            setStatus(`Measuring your ${result.running}…`);
+            return;
+        }
         byId('progress').hidden = false;
         byId('progress').value = (names.indexOf(result.running) + 0.5) / names.length;
         setStatus(`${names.indexOf(result.running) + 1} of ${names.length}: ${result.running}`);

@@ -1,5 +1,6 @@
 // Shows a grade, which is the JSON of `lab.sh grade` with the additions of scripts/lab/browser.py. Every text enters as a text node.
 import { button, byId, element, setText, showList } from '../../playground/page/dom.js';
+import { download } from './files.js';
 
 const MARKS = { passed: '✓', failed: '✗', skipped: '–', waiting: '·', running: '…' };
 
@@ -44,7 +45,7 @@ function headline(grade, isWhole) {
 
 export function clearResults() {
     Object.assign(byId('score'), { textContent: 'No results yet', className: '' });
-    for (const id of ['remarks', 'stages']) byId(id).replaceChildren();
+    for (const id of ['remarks', 'stages', 'contrast']) byId(id).replaceChildren();
 }
 
 // `run` has the choice of checks (part, only), the stages' titles, and the functions goTo(), repeat() and draw().
@@ -60,4 +61,11 @@ export function showResults(grade, run) {
             showList(view.lastChild, stage.checks, (check) => `${check.name} ${stateOf(check, grade)} ${check.passed}`,
                 (check) => checkView(check, grade, run));
         });
+}
+
+// The picture of scripts/lab/contrast.py. As an image, it can run no script.
+export function showContrast({ page, caption }, filename) {
+    byId('contrast').replaceChildren(element('h2', {}, 'Your three designs'),
+        element('img', { src: `data:image/svg+xml,${encodeURIComponent(page)}`, alt: caption }),
+        element('p', { className: 'actions' }, button('Download', 'Download the picture', () => download(filename, page))));
 }

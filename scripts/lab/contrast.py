@@ -1,0 +1,100 @@
+"""Sets the figures of a student's server, hub and peers side by side, as a table and as a picture.
+
+src/course/dynamo/checks_contrast.c measures them. The notes come from a process that contains the student's code, so
+only numbers are taken from them.
+"""
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+
+from verdict import Verdict
+
+Figures = dict[str, float]     # by the name of a row; empty for a design that does not work yet
+Contrast = dict[str, Figures]  # by design
+
+# The title and the colour of each design, by the name of its measurement
+DESIGNS = {"server": ("Your server", "#767676"), "hub": ("Your hub", "#c8661b"), "peers": ("Your peers", "#1f5f8b")}
+UNFINISHED = "does not work yet"
+WIDTH, MARGIN, LABEL, COLUMN, BAR, HEAD, ROW = 640, 12, 208, 136, 84, 56, 22  # in pixels
+
+
+@dataclass(frozen=True)
+class Panel:
+    title: str
+    meaning: str
+    rows: dict[str, str]  # the labels, by name
+    unit: str = ""
+
+    def format(self, value: float) -> str:
+        return f"{value:.0f}{self.unit}" if self.unit or value >= 100 else f"{value:.1f}"
+
+
+PANELS = (
+    Panel("Availability", "puts that succeed (more is better)",
+          {"no_fault": "nothing fails", "first_down": "n1 is down", "other_down": "n2 is down",
+           "three_down": "n2, n3 and n4 are down", "partition": "the network splits in half"}, " %"),
+    Panel("Durability", "keys that remain (more is better)", {"lost_disks": "each disk is lost in turn"}, " %"),
+    Panel("Busiest node", "requests and messages that it receives, per request (less is better)",
+          {"busiest": "6 nodes", "busiest_large": "12 nodes"}),
+    Panel("Fullest disk", "its share of all stored bytes (less is better)", {"fullest": "6 nodes"}, " %"),
+    Panel("Traffic", "messages between the nodes (less is better)",
+          {"messages": "per request", "idle": "per second when idle"}),
+)
+FOOTNOTE = "Unless a row says otherwise, there are 6 nodes. n1 is the hub, or the only server."
+
+
+def read_figures(verdict: Verdict) -> Figures:
+    notes = re.findall(r"(?am)^(\w+) (\d{1,9})$", verdict.message if verdict.passed else "")
+    return {name: int(hundredths) / 100 for name, hundredths in notes if any(name in panel.rows for panel in PANELS)}
+
+
+def contrast_text(contrast: Contrast) -> str:
+    def line(label: str, cells: list[str]) -> str:
+        return f"{label:<32}" + "".join(f"{cell:>13}" for cell in cells)
+
+    lines = [line("", [title for title, _ in DESIGNS.values()])]
+    for panel in PANELS:
+        lines.append(f"{panel.title}: {panel.meaning}")
+        lines += [line(f"  {label}", [panel.format(contrast[design][name]) if name in contrast[design] else "-"
+                                      for design in DESIGNS]) for name, label in panel.rows.items()]
+    unfinished = [design for design in DESIGNS if not contrast[design]]
+    return "\n".join([*lines, FOOTNOTE, *([f"Not working yet: {', '.join(unfinished)}."] if unfinished else [])])
+
+
+def _text(x: float, y: int, text: str, style: str = "") -> str:
+    return f'<text x="{x:.0f}" y="{y}" {style}>{text}</text>'
+
+
+def _row(contrast: Contrast, panel: Panel, name: str, top: int) -> list[str]:
+    """The rows of a panel share one scale."""
+    values = [figures.get(row, 0) for figures in contrast.values() for row in panel.rows]
+    full = 100 if panel.unit else max(*values, 1)
+    parts = [_text(2 * MARGIN, top + 13, panel.rows[name])]
+    for column, (design, (_, colour)) in enumerate(DESIGNS.items()):
+        if name in contrast[design]:
+            left, value = MARGIN + LABEL + COLUMN * column, contrast[design][name]
+            parts += [f'<rect x="{left}" y="{top}" width="{width:.1f}" height="16" fill="{fill}"/>'
+                      for width, fill in ((BAR, "#ececec"), (BAR * min(value / full, 1), colour))]
+            parts.append(_text(left + BAR + 5, top + 13, panel.format(value)))
+    return parts
+
+
+def contrast_svg(contrast: Contrast) -> str:
+    parts, top = [], HEAD
+    for column, (design, (title, colour)) in enumerate(DESIGNS.items()):
+        left = MARGIN + LABEL + COLUMN * column
+        parts.append(_text(left, 26, title, f'fill="{colour}" font-size="16" font-weight="bold"'))
+        if not contrast[design]:
+            parts.append(_text(left, 44, UNFINISHED, 'fill="#555"'))
+    for panel in PANELS:
+        parts.append(_text(MARGIN, top + 12, f'<tspan font-weight="bold">{panel.title}:</tspan> {panel.meaning}'))
+        for name in panel.rows:
+            top += ROW
+            parts += _row(contrast, panel, name, top)
+        top += ROW + MARGIN
+    parts.append(_text(MARGIN, top + 10, FOOTNOTE, 'fill="#555"'))
+    return "\n".join([
+        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {top + ROW}" font-family="sans-serif" '
+        'font-size="13" role="img"><title>Your server, your hub and your peers</title>',
+        '<rect width="100%" height="100%" fill="white"/>', *parts, "</svg>\n"])

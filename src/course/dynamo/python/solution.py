@@ -1,0 +1,224 @@
+"""The reference solution of the assignment "dynamo". The numbers refer to the sections of the Dynamo paper."""
+from __future__ import annotations
+
+import bisect
+import json
+from dataclasses import dataclass, field
+from typing import Any
+
+from dynamo_api import Env, Operation, Request, stable_hash
+
+POSITIONS = 64  # of each node on the ring
+REPLICAS, QUORUM = 3, 2
+Row = list[int]  # a counter and a value; the value also breaks a tie between concurrent puts
+NO_ROW = [0, 0]
+OVERDUE_MS = 50
+TICK_MS = 250
+SUSPECT_MS = 5000
+
+
+def load(env: Env) -> Any:
+    return json.loads(env.disk_read() or b"{}")
+
+
+def save(env: Env, state: object) -> None:
+    env.disk_truncate(0)
+    env.disk_write(0, json.dumps(state).encode())
+    env.disk_sync()
+
+
+def send(env: Env, to: int, kind: str, *fields: object) -> None:
+    env.send(to, json.dumps([kind, *fields]).encode(), kind)
+
+
+class Server:
+    def __init__(self, env: Env) -> None:
+        self.env = env
+        self.values: dict[str, int] = load(env)
+
+    def serve(self, operation: int, key: str, value: int) -> int:
+        if operation == Operation.PUT:
+            self.values[key] = value
+            save(self.env, self.values)
+        return self.values.get(key, 0)
+
+    def on_request(self, request: Request) -> None:
+        self.env.reply(request.id, self.serve(request.operation, request.key, request.value))
+
+    def on_message(self, sender: int, data: bytes) -> None:
+        _, request_id, operation, key, value = json.loads(data)
+        send(self.env, sender, "result", request_id, self.serve(operation, key, value))
+
+
+class Hub:
+    def __init__(self, env: Env, servers: list[int]) -> None:
+        self.env = env
+        self.servers = servers
+
+    def on_request(self, request: Request) -> None:
+        server = self.servers[stable_hash(request.key) % len(self.servers)]
+        send(self.env, server, "request", request.id, request.operation, request.key, request.value)
+
+    def on_message(self, sender: int, data: bytes) -> None:
+        _, request_id, value = json.loads(data)
+        self.env.reply(request_id, value)
+
+
+@dataclass
+class Round:
+    """A get has a round of reads. A put has one too, which finds the highest counter, and then a round of writes."""
+    request: Request
+    kind: str
+    row: Row
+    asked: int = 0  # the number of nodes, from the start of the preference list
+    answered: set[int] = field(default_factory=set)
+
+
+class Peer:
+    def __init__(self, env: Env, node_id: int, members: list[int]) -> None:
+        self.env = env
+        self.id = node_id
+        self.rows: dict[str, Row] = load(env)
+        self.rounds: dict[int, Round] = {}
+        self.delivered: dict[str, set[int]] = {}  # the replicas that have acknowledged a hint
+        self.heartbeats: dict[int, int] = {}
+        self.heard_ms: dict[int, int] = {}
+        self.partners: list[int] = []
+        self.on_members(members)
+        env.set_timer("tick", TICK_MS)
+
+    def on_message(self, sender: int, data: bytes) -> None:
+        kind, *fields = json.loads(data)
+        getattr(self, f"on_{kind}")(sender, *fields)
+
+    def on_timer(self, name: Any) -> None:
+        if name == "tick":
+            self.env.set_timer("tick", TICK_MS)
+            self.hand_off()
+            self.gossip()
+        else:
+            self.ask(self.rounds[name], 1)
+
+    # The ring (4.2, 4.3)
+
+    def on_members(self, members: list[int]) -> None:
+        """The rows that this node no longer replicates become hints, so hand_off() moves them."""
+        self.members = members
+        self.ring = sorted((stable_hash(f"{node}/{i}"), node) for node in members for i in range(POSITIONS))
+        self.preferences: dict[str, list[int]] = {}
+        for node in members:
+            self.heard_ms.setdefault(node, self.env.now_ms())
+
+    def preference(self, key: str) -> list[int]:
+        if key not in self.preferences:
+            start = bisect.bisect(self.ring, (stable_hash(key), 0))
+            clockwise = [node for _, node in self.ring[start:] + self.ring[:start]]
+            self.preferences[key] = list(dict.fromkeys(clockwise))
+        return self.preferences[key]
+
+    def replicas(self, key: str) -> list[int]:
+        return self.preference(key)[:REPLICAS]
+
+    # A replica (4.4)
+
+    def store(self, rows: dict[str, Row]) -> None:
+        newer = {key: row for key, row in rows.items() if row > self.rows.get(key, NO_ROW)}
+        if newer:
+            self.rows.update(newer)
+            save(self.env, self.rows)
+        for key in newer:
+            self.delivered.pop(key, None)
+
+    def on_read(self, sender: int, request_id: int, key: str, row: Row) -> None:
+        send(self.env, sender, "answer", request_id, "read", self.rows.get(key, NO_ROW))
+
+    def on_write(self, sender: int, request_id: int, key: str, row: Row) -> None:
+        self.store({key: row})
+        send(self.env, sender, "answer", request_id, "write", row)
+
+    # The coordinator (4.5, 4.6)
+
+    def on_request(self, request: Request) -> None:
+        self.begin(Round(request, "read", NO_ROW))
+
+    def begin(self, round: Round) -> None:
+        self.rounds[round.request.id] = round
+        self.ask(round, REPLICAS)
+
+    def ask(self, round: Round, count: int) -> None:
+        request = round.request
+        nodes = self.preference(request.key)[round.asked:round.asked + count]
+        round.asked += count
+        for node in nodes:
+            send(self.env, node, round.kind, request.id, request.key, round.row)
+        if nodes:
+            self.env.set_timer(request.id, OVERDUE_MS)
+        else:
+            del self.rounds[request.id]
+
+    def on_answer(self, sender: int, request_id: int, kind: str, row: Row) -> None:
+        round = self.rounds.get(request_id)
+        if not round or round.kind != kind:
+            return
+        round.answered.add(sender)
+        round.row = max(round.row, row)
+        if len(round.answered) < QUORUM:
+            return
+        if round.request.operation == Operation.PUT and round.kind == "read":
+            self.begin(Round(round.request, "write", [round.row[0] + 1, round.request.value]))
+        else:
+            del self.rounds[request_id]
+            self.env.cancel_timer(request_id)
+            self.env.reply(request_id, round.row[1])
+
+    # Hinted handoff (4.6). A hint is a row of which this node is no replica.
+
+    def hand_off(self) -> None:
+        batches: dict[int, dict[str, Row]] = {}
+        for key, row in self.rows.items():
+            if self.id not in self.replicas(key):
+                for node in set(self.replicas(key)) - self.delivered.get(key, set()):
+                    batches.setdefault(node, {})[key] = row
+        for node in sorted(batches):
+            send(self.env, node, "hints", batches[node])
+
+    def on_hints(self, sender: int, rows: dict[str, Row]) -> None:
+        self.store(rows)
+        send(self.env, sender, "stored", rows)
+
+    def on_stored(self, sender: int, rows: dict[str, Row]) -> None:
+        for key, row in rows.items():
+            if self.rows.get(key) == row:
+                self.delivered.setdefault(key, set()).add(sender)
+                if len(self.delivered[key]) == REPLICAS:
+                    del self.rows[key], self.delivered[key]
+        save(self.env, self.rows)
+
+    # Gossip (4.8) and anti-entropy (4.7)
+
+    def gossip(self) -> None:
+        """The partners take turns in a random order, which bounds the time until two nodes meet."""
+        self.partners = self.partners or [node for node in self.members if node != self.id]
+        partner = self.partners.pop(self.env.random(len(self.partners)))
+        self.heartbeats[self.id] = self.env.now_ms()  # Unlike a counter, the clock survives the loss of the disk.
+        send(self.env, partner, "gossip", list(self.heartbeats.items()), self.digest(partner))
+
+    def on_gossip(self, sender: int, heartbeats: list[list[int]], digest: int) -> None:
+        for node, heartbeat in heartbeats:
+            if heartbeat > self.heartbeats.get(node, 0):
+                self.heartbeats[node], self.heard_ms[node] = heartbeat, self.env.now_ms()
+        if digest != self.digest(sender):
+            send(self.env, sender, "repair", self.shared(sender))
+
+    def on_repair(self, sender: int, rows: dict[str, Row]) -> None:
+        self.store(rows)
+
+    def shared(self, other: int) -> dict[str, Row]:
+        return {key: row for key, row in self.rows.items() if {self.id, other} <= set(self.replicas(key))}
+
+    def digest(self, other: int) -> int:
+        return stable_hash(json.dumps(self.shared(other), sort_keys=True))
+
+    def suspects(self) -> set[int]:
+        silent = {node for node in self.members if self.env.now_ms() - self.heard_ms[node] > SUSPECT_MS}
+        return silent - {self.id}

@@ -1,0 +1,65 @@
+#!/usr/bin/env bash
+# The assignment dynamo: its references pass, the solution of each stage fails the next, and every report has the picture.
+# assignments_test.sh covers mistakes.txt and lazy.txt.
+# long
+# shellcheck source-path=SCRIPTDIR source=../lib.sh
+. "$(dirname "$0")/../lib.sh"
+
+BUILD=$(realpath --relative-to="$TOP" "$KV_BIN/..")
+REFERENCES=("$TOP/src/course/dynamo/python/solution.py")
+LAB=$TOP/scripts/lab.sh
+STAGE_CPU_SECONDS=20
+cd "$TMP" || exit
+
+grade() { run "$LAB" grade dynamo --build "$BUILD" --time-factor "$PATIENCE" "$@"; }
+failures() { jq -r '.compile_error // (.stages[].checks[] | select(.status == "failed") | .name, .message)' <<<"$out"; }
+
+exits "it begins in Python" 0 'assignments/dynamo_api.py.*assignments/dynamo.py' "$LAB" start dynamo
+exits "it has no version in C" 2 'only in Python' "$LAB" start dynamo --c
+exits "it has six starting points" 2 'no starting point for stage 7' "$LAB" start dynamo --stage 7 --file seven.py
+exits "and six stages" 2 'from 1 to 6' "$LAB" grade dynamo --build "$BUILD" --stage 7
+
+points=(10 10 20 20 20 20) expected=(0 0 0 0 0 0)
+for stage in 2 3 4 5 6; do
+    must "$LAB" start dynamo --stage "$stage" --file "class/before$stage/dynamo.py"
+    expected[stage - 2]=${points[stage - 2]}
+    grade --file "class/before$stage/dynamo.py" --json
+    equals "the starting point of stage $stage earns the earlier stages, and safely nothing else" "false ${expected[*]}" \
+        "$(jq -r '[.unsafe, .stages[].points] | join(" ")' <<<"$out")"
+    check "it does not pass" test "$(jq .score <<<"$out")" -lt 50
+    cp <(jq .contrast <<<"$out") "contrast$stage.json"
+done
+
+# figure STAGE DESIGN ROW: from the starting point of that stage
+figure() { jq ".$2.$3 // 0 | floor" "contrast$1.json"; }
+equals "a design that is not written has no figures" '{}' "$(jq -c .hub contrast2.json)"
+equals "the hub's death stops all puts" 0 "$(figure 3 hub first_down)"
+matches "a ring loses a share" '^[6-9][0-9]$' "$(figure 4 peers first_down)"
+equals "replicas lose none" 100 "$(figure 5 peers first_down)"
+check "for more messages" test "$(figure 5 peers messages)" -gt "$(figure 5 hub messages)"
+matches "a partition needs fallback nodes" '^[0-9]{2} 100$' "$(figure 5 peers partition) $(figure 6 peers partition)"
+
+for reference in "${REFERENCES[@]}"; do
+    name=${reference##*/}
+    cp "$reference" "$name"
+    for stage in 1 2 3 4 5 6; do
+        grade --file "$name" --stage "$stage" --secret 'a secret' --json
+        equals "$name passes stage $stage" 100 "$(jq .score <<<"$out")$(failures)"
+        check "in $(jq .cpu_seconds <<<"$out") s of CPU time" jq -e ".cpu_seconds <= $STAGE_CPU_SECONDS * $PATIENCE" <<<"$out"
+    done
+    check "its disks fill again, at a price in messages" jq -e '.contrast | .peers.lost_disks == 100 and .peers.idle > .hub.idle' <<<"$out"
+done
+check "the picture is well-formed" python3 -c 'import xml.dom.minidom as x; x.parse("solution-contrast.svg")'
+
+sed 's/self.rows.update(newer)/pass/' class/before5/dynamo.py >forgets.py
+grade --file forgets.py --only any_node_dies
+matches "a failure is shrunk to one key" '2\. Send a put of (k[0-9]+) to n.\..{1,12}3\. Send a get of k[0-9]+ to n.\.[^.]*A get has missed' "$out"
+grade --file class/before5/dynamo.py --only most_nodes_die
+matches "the diagram shows a request's lost messages" '<svg.*the node is down' "$(cat class/before5/dynamo-failure.html)"
+
+rm -r class/before[356]
+rm class/*/*.{svg,html}
+exits "class marks it" 0 'Gradebook' "$LAB" class class --no-sandbox --secret 'a secret' --build "$BUILD" --out results
+matches "with half of the points while stages are missing" '"before2",5,.*"before4",20,' "$(cat results/gradebook.csv)"
+matches "and a picture in each report" '<svg.*Your hub.*Busiest node' "$(cat results/reports/before4/report.html)"
+done_testing
