@@ -27,6 +27,7 @@ class Mistake:
     also: list[str] = field(default_factory=list)   # checks that find the mistake alone, with its class
     fails: list[str] = field(default_factory=list)  # checks that find the mistake alone, with any class
     check: str | None = None                        # the only check to run
+    student: str = ""                               # the ticket to grade with, if the mistake needs one variant
     edits: list[Edit] = field(default_factory=list)
 
     @property
@@ -54,6 +55,8 @@ def read_mistakes(path: Path) -> list[Mistake]:
             mistakes.append(Mistake(value))
         elif mistakes and keyword == "check":
             mistakes[-1].check = value
+        elif mistakes and keyword == "student":
+            mistakes[-1].student = value
         elif mistakes and keyword == "says":
             mistakes[-1].says = value
         elif mistakes and keyword == "class" and value in CLASSES:
@@ -70,7 +73,7 @@ def read_mistakes(path: Path) -> list[Mistake]:
             mistakes[-1].edits[-1].new.append(line[1:])
         elif line.strip() and not line.startswith("#"):
             raise LabError(f"{path}:{number}: expected 'mistake:', 'says:', 'class: {'|'.join(CLASSES)}', "
-                           "'also:', 'fails:', 'check:', '-' or '+'")
+                           "'also:', 'fails:', 'check:', 'student:', '-' or '+'")
         previous = line
     return mistakes
 

@@ -114,6 +114,8 @@ class _Verifier:
         # Only a run of all checks shows that none of them reports a violation, and --quick has no time for that.
         thorough = mistake.kind in ("safety", "unfinished") or (mistake.kind and not self._quick)
         options = replace(self._options, stop=Stop.AT_VIOLATION if thorough else Stop.AT_FAILURE, one_seed=False)
+        if mistake.student:
+            options = replace(options, student=mistake.student, secret=None)  # A secret would replace the ticket.
         with self._file(mistake.apply(self._solution)) as source, \
                 grading_of(self._toolchain, source, options) as grade_with:
             grade = grade_with(replace(options, only=mistake.check))
@@ -157,3 +159,7 @@ def verify(assignment: Assignment, language: Language, toolchain: Toolchain, opt
            "" if len(mistakes) >= MISTAKES_MIN[language] else f"there are {len(mistakes)}")
     for mistake in mistakes:
         yield from verifier.mistake(mistake)
+    if tests_checks:
+        checks = [result.check for stage in reference.stages for result in stage.checks]
+        yield ("each check with a hint fails a mistake", "\n".join(
+            f"no mistake names {name}" for name in unproven_hints(checks, mistakes, verifier.first_failures)))

@@ -270,41 +270,51 @@ static void stale_accusations(void)
 
 /* ---- simulations ---- */
 
+static bool n5_sees_n3_alive(struct sim *s, void *unused)
+{
+    (void)unused;
+    return sim_look_sees(sim_node(s, 5), sim_member(s, 3)) == MEMBER_ALIVE;
+}
+
 static void crash_and_restart(struct run *r)
 {
     crash(r, 3);
     expect_dead(r, 3, 15000);
+    cut(r, 3, 5); /* A connection would tell n5 of the new generation without the student's code. */
     start(r, 3);
+    expect(r, sim_run_until(sim_of(r), n5_sees_n3_alive, NULL, 15 * SECOND_US),
+           "n5 learns by gossip that n3 is alive");
+    heal(r);
     expect_alive(r, 3, 15000);
 }
 static const struct scenario restart = {"restart", "a node crashes, is declared dead, and restarts", 5,
                                         crash_and_restart};
 
-static bool n2_is_suspected(struct sim *s, void *unused)
+static bool any_node_sees_n2_as(struct sim *s, void *state)
 {
-    (void)unused;
-    return sim_look_sees(sim_node(s, 1), sim_member(s, 2)) == MEMBER_SUSPECT;
-}
-
-static bool n2_is_declared_dead(struct sim *s, void *unused)
-{
-    (void)unused;
     for (uint32_t node = 1; node <= 5; node++)
-        if (node != 2 && sim_look_sees(sim_node(s, node), sim_member(s, 2)) == MEMBER_DEAD)
+        if (node != 2 && sim_look_sees(sim_node(s, node), sim_member(s, 2)) == *(enum member_state *)state)
             return true;
     return false;
 }
 
+static bool n2_becomes(struct run *r, enum member_state state, uint64_t within_us)
+{
+    return sim_run_until(sim_of(r), any_node_sees_n2_as, &state, within_us);
+}
+
+/* Gureum probes a suspect for 360 ms even if the timeout is 0, and min_us is 900 ms. The pause ends in between. */
 static void pause_until_suspected(struct run *r)
 {
     hold(r, 2);
-    expect(r, sim_run_until(sim_of(r), n2_is_suspected, NULL, 15 * SECOND_US), "n1 suspects the paused n2");
+    expect(r, n2_becomes(r, MEMBER_SUSPECT, 15 * SECOND_US), "a node suspects the paused n2");
+    expect(r, !n2_becomes(r, MEMBER_DEAD, SECOND_US / 2), "n2 stays a suspect for at least half a second");
     resume(r, 2);
-    expect(r, !sim_run_until(sim_of(r), n2_is_declared_dead, NULL, 10 * SECOND_US),
+    expect(r, !n2_becomes(r, MEMBER_DEAD, 10 * SECOND_US),
            "n2 refutes the suspicion before any node declares it dead");
     expect_alive(r, 2, 5000);
 }
-static const struct scenario short_pause = {"short_pause", "a paused node resumes as soon as it is suspected",
+static const struct scenario short_pause = {"short_pause", "a paused node resumes soon after it is suspected",
                                             5, pause_until_suspected};
 
 static bool sides_see_each_other_dead(struct sim *s, void *unused)
@@ -322,16 +332,40 @@ static void split_and_heal(struct run *r)
     heal(r);
     for (uint32_t node = 1; node <= 5; node++)
         expect_alive(r, node, 60000);
+    /* So far, refuting a suspicion was enough. After a long isolation, n5 hears only that it is DEAD. */
+    split(r, 1u << 5);
+    rest(r, 20000);
+    heal(r);
+    expect_alive(r, 5, 60000);
 }
 static const struct scenario network_partition = {"network_partition", "the network splits and heals", 5,
                                                   split_and_heal};
 
+static void pause_on_lossy_links(struct run *r)
+{
+    for (uint32_t from = 1; from <= 5; from++)
+        for (uint32_t to = 1; to <= 5; to++)
+            *link_of(r, from, to) =
+                (struct sim_link){.loss_percent = 10, .duplicate_percent = 20, .reorder_percent = 20};
+    uint32_t node = 1 + (uint32_t)(check_seed() % 5);
+    hold(r, node);
+    expect_dead(r, node, 60000);
+    resume(r, node);
+    expect_alive(r, node, 60000);
+}
+static const struct scenario long_pause = {"long_pause", "a node pauses while the network loses gossip", 5,
+                                           pause_on_lossy_links};
+
+/* A detector that never declares a death violates no invariant of a random run, so the scenario demands a death. */
 static void unreliable_network(void)
 {
     check_simulate((struct run_config){.classes = FAULT_BIT(DELAY) | FAULT_BIT(LOSS) | FAULT_BIT(DUPLICATE) |
                                                   FAULT_BIT(REORDER) | FAULT_BIT(ONE_WAY) |
                                                   FAULT_BIT(PARTITION) | FAULT_BIT(CRASH) | FAULT_BIT(STOP) |
                                                   FAULT_BIT(PAUSE)});
+    check_hint(
+        "Even if gossip is lost, a silent suspect must become DEAD, and must refute that when it returns.");
+    check_simulate((struct run_config){.scenario = &long_pause});
 }
 
 static uint64_t datagrams_used;
@@ -392,9 +426,12 @@ const struct check assignment_checks[] = {
      "For a suspect it is one more confirmation, and a member that is DEAD or LEFT stays so.",
      .run = failed_probe, .milestone = 2},
     {STAGE_UNIT, "timeout_formula",
-     "Test C >= K first: that covers K = 0, where the formula divides by zero.", .run = timeout_formula,
-     .milestone = 3},
-    {STAGE_UNIT, "expiry", "Only a suspect can time out. The first accuser is not a confirmation.",
+     "The timeout falls from max_us to min_us. Test C >= K first: that covers K = 0, where the formula "
+     "divides by zero.",
+     .run = timeout_formula, .milestone = 3},
+    {STAGE_UNIT, "expiry",
+     "Only a suspect can time out, and it becomes DEAD once its timeout has passed. The first accuser is not "
+     "a confirmation.",
      .run = expiry, .milestone = 3},
     {STAGE_UNIT, "refutation",
      "Refute every status except ALIVE, with an incarnation above that of the claim.", .run = refutation,

@@ -10,6 +10,8 @@
 #include "course/harness/student.h"
 #include "server/repair/digest.h"
 
+uint64_t adapter_differences;
+
 /* ---- trees ---- */
 
 uint64_t hash_children(uint64_t left, uint64_t right)
@@ -59,6 +61,7 @@ uint64_t tree_differing_leaves(const uint64_t mine[TREE_LEAVES], const uint64_t 
                           leaves[i], TREE_LEAVES - 1);
         differing |= UINT64_C(1) << leaves[i];
     }
+    adapter_differences += count;
     return differing;
 }
 
@@ -176,6 +179,7 @@ void digest_set_judge(struct digest_set *set, const struct page_entry *entries, 
         student_error("Report each key at most once. In C, return the number of differences.",
                       "merkle_diff_rows returned %zu for lists of %zu and %zu rows", found, local.count,
                       remote.count);
+    adapter_differences += found;
     for (size_t i = 0; i < found; i++)
         apply(differences[i], &local, &remote, set, verdicts, indexes);
 

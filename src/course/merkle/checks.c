@@ -293,7 +293,7 @@ bool assignment_answers_for_safety(void)
     return false;
 }
 
-#define KEYS      6
+#define KEYS      20
 #define KEY_BYTES 24
 
 /* Finds keys that share a leaf, or with `same_leaf` false only a partition, and stores them on all three nodes. */
@@ -369,13 +369,14 @@ static void measure_repair(struct run *r)
     rest(r, 40000);
     repair_requests = check_messages(MSG_COMPARE) + check_messages(MSG_MERGE) - before;
 }
-static const struct scenario three_lost_rows = {"three_lost_rows", "the replicas differ in 3 of 106 rows", 3,
+static const struct scenario three_lost_rows = {"three_lost_rows", "the replicas differ in 3 of 120 rows", 3,
                                                 measure_repair};
 
 static void repair_traffic(void)
 {
     check_simulate((struct run_config){.scenario = &three_lost_rows});
-    check_budget("COMPARE and MERGE messages to repair 3 of 106 rows", repair_requests, 8);
+    check_budget("COMPARE and MERGE messages to repair 3 of 120 rows", repair_requests, 8);
+    check_budget("reported differences", adapter_differences, 24);
 }
 
 const struct check assignment_checks[] = {
@@ -393,10 +394,10 @@ const struct check assignment_checks[] = {
      "Start at the root, and skip every subtree whose hash equals the peer's.", .run = few_remote_hashes,
      .milestone = 2},
     {STAGE_UNIT, "missing_rows",
-     "Walk both sorted lists together, and advance only the one with the smaller key.", .run = missing_rows,
-     .milestone = 3},
+     "Walk both sorted lists together, and advance only the one with the smaller key. Skip equal rows.",
+     .run = missing_rows, .milestone = 3},
     {STAGE_UNIT, "different_versions",
-     "Versions are hashes, so test them only for equality. Do not report a row that both replicas have.",
+     "Versions are hashes, so test them only for equality. Report a key exactly if its versions differ.",
      .run = different_versions},
     {STAGE_UNIT, "list_ends", "When one list ends, all remaining rows of the other list are differences.",
      .run = list_ends},
@@ -412,7 +413,6 @@ const struct check assignment_checks[] = {
      .scenario = &missed_write},
     {STAGE_SEEDS, "random_faults", "Every difference that you do not report stays unrepaired.",
      .run = random_faults, .seeds = 20},
-    {STAGE_BUDGET, "repair_traffic",
-     "Equal replicas must have equal roots. Report only leaves and rows that differ.", .run = repair_traffic},
+    {STAGE_BUDGET, "repair_traffic", "Report only leaves and rows that differ.", .run = repair_traffic},
     {0},
 };

@@ -1,4 +1,4 @@
-/* The definition of the peer's tree, which the adapter and the checks share and the student does not see. */
+/* What the adapter and the checks share, and the student does not see. */
 #ifndef COURSE_MERKLE_REMOTE_TREE_H
 #define COURSE_MERKLE_REMOTE_TREE_H
 
@@ -11,5 +11,8 @@ struct remote_tree {
     void (*on_call)(size_t index, uint64_t hash, const void *arg); /* may be NULL */
     const void *arg;
 };
+
+/* The number of leaves and rows that the student's functions have reported in this process. */
+extern uint64_t adapter_differences;
 
 #endif

@@ -84,6 +84,33 @@ static void play_chosen_in_secret(struct run *r)
     expect_new_ring(r, epoch);
 }
 
+/* Both sides propose before they notice the partition. Afterwards a minority would not even try. */
+static void play_both_sides(struct run *r)
+{
+    uint32_t nodes[NODES] = {1, 2, 3, 4, 5};
+    prng_shuffle_u32(sim_prng(sim_of(r)), nodes, NODES);
+    uint64_t epoch = epoch_of(r, nodes[0]);
+    split(r, 1u << nodes[0] | 1u << nodes[1]);
+    clients_reach(r, UINT32_MAX);
+    propose_at(r, nodes[0]);
+    propose_at(r, nodes[2]);
+    rest(r, 2000);
+    expect(r, epoch_of(r, nodes[0]) == epoch, "the minority chooses no ring");
+    heal(r);
+    expect_new_ring(r, epoch);
+}
+
+static void play_partition_during_join(struct run *r)
+{
+    play_both_sides(r);
+    scenario_partition_during_join.play(r);
+}
+
+static const struct scenario partition_during_join = {
+    "partition_during_join", "the network splits while nodes propose, and again while a node joins", NODES,
+    play_partition_during_join};
+static const struct scenario both_sides = {"both_sides", "nodes on both sides of a network partition propose",
+                                           NODES, play_both_sides};
 static const struct scenario one_proposer = {"one_proposer", "one node proposes a new ring", NODES,
                                              play_one_proposer};
 static const struct scenario rival_proposers = {
@@ -101,13 +128,15 @@ static void ring_changes_under_faults(void)
     uint32_t faults = FAULT_BIT(CRASH) | FAULT_BIT(PARTITION) | FAULT_BIT(DELAY);
     check_simulate(
         (struct run_config){.nodes = NODES, .classes = changes | faults, .ops = 100, .seconds = 30});
+    /* Random faults almost never meet two proposers at once. */
+    check_simulate((struct run_config){.scenario = &both_sides});
 }
 
 static void messages_of_rivals(void)
 {
     check_simulate((struct run_config){.scenario = &five_proposers});
     check_budget("PREPARE and ACCEPT messages", check_messages(MSG_PREPARE) + check_messages(MSG_ACCEPT),
-                 600);
+                 450);
 }
 
 /* The proposer's unit cases choose most hints according to the failure. A hint in this table is for a wrong value. */
@@ -163,8 +192,7 @@ const struct check assignment_checks[] = {
      "Any majority of acceptors must be enough. Do not wait for all of them.",
      .scenario = &scenario_proposer_dies},
     {STAGE_SCENARIOS, "partition_during_join",
-     "A minority must choose nothing, and must catch up afterwards.",
-     .scenario = &scenario_partition_during_join},
+     "A minority must choose nothing, and must catch up afterwards.", .scenario = &partition_during_join},
 
     {STAGE_SEEDS, "random_schedules", .run = random_schedules, .seeds = 10},
     {STAGE_SEEDS, "ring_changes_under_faults",
@@ -172,8 +200,6 @@ const struct check assignment_checks[] = {
      .run = ring_changes_under_faults, .seeds = 10},
 
     {STAGE_BUDGET, "messages_of_rivals",
-     "Send ACCEPT once per attempt, retry only for a REJECT of the current ballot, and then exceed the "
-     "rival's ballot.",
-     .run = messages_of_rivals},
+     "Send ACCEPT once per attempt, and not again for each further promise.", .run = messages_of_rivals},
     {0},
 };

@@ -195,8 +195,8 @@ static void note_reply(struct paxos_reply reply, uint32_t from, struct paxos_bal
             "Count acceptors, not messages. This acceptor has already replied in this phase.";
     } else {
         attempt.replied[from] = true;
-        attempt.reason_to_wait =
-            "A majority is more than half of the acceptors. Each phase of each attempt counts from zero.";
+        attempt.reason_to_wait = "A majority is more than half of the acceptors. Each phase of each attempt "
+                                 "counts from zero, and a late PROMISE does not count in phase 2.";
     }
 }
 
@@ -205,13 +205,12 @@ static const char *hint_for_action(enum paxos_action_kind expected)
     switch (expected) {
     case PAXOS_SEND_ACCEPT:
         return "More than half of the acceptors have promised this ballot, which is enough. Each attempt "
-               "must begin with a "
-               "count of zero and with all of replied[] cleared. A reply to an earlier attempt must change "
-               "nothing.";
+               "must begin with a count of zero and with all of replied[] cleared. A reply to an earlier "
+               "attempt must change nothing.";
     case PAXOS_CHOSEN:
         return "More than half of the acceptors have accepted, which is enough. Clear all of replied[] when "
-               "phase 2 begins, "
-               "and keep late promises out of it, so that an acceptor that has promised counts again.";
+               "phase 2 begins, and keep late promises out of it, so that an acceptor that has promised "
+               "counts again.";
     case PAXOS_RETRY: return "A REJECT of the current ballot ends the attempt, in either phase.";
     default: return attempt.reason_to_wait;
     }

@@ -12,6 +12,7 @@
 #define KEY          "key"
 #define ROUNDS       12u
 #define BUDGET_READS 100u
+#define QUORUM_MS    100u
 
 /* The nodes that store KEY. */
 struct replicas {
@@ -32,8 +33,7 @@ static void first_write(struct run *r, const char *value)
     bool written = put(r, KEY, value, true) == KV_OK;
     if (!written)
         check_hint("A client's write first reads the newest version, to choose a higher timestamp. It "
-                   "therefore needs both "
-                   "coordinate_read() and coordinate_write().");
+                   "therefore needs both coordinate_read() and coordinate_write().");
     expect(r, written, "a write succeeds while all replicas are up");
 }
 
@@ -63,21 +63,12 @@ static void play_slow_replica(struct run *r)
     clients_reach(r, 1u << nodes.a);
     hold(r, nodes.b);
     rest(r, 100);
+    uint64_t began_us = sim_now_us(sim_of(r));
     expect_put(r, KEY, "two", true);
     expect_value(r, KEY, "two", true);
+    /* A request that waits for the paused replica succeeds too, once the coordinator has given up on that replica. */
+    expect_elapsed(r, "a write and a read", began_us, 0, QUORUM_MS);
     resume(r, nodes.b);
-}
-
-static void play_quorum_lost(struct run *r)
-{
-    struct replicas nodes = replicas_of_key(r);
-    first_write(r, "one");
-    hold(r, nodes.b);
-    hold(r, nodes.c);
-    expect(r, put(r, KEY, "two", true) != KV_OK, "a write fails while only one of three replicas replies");
-    expect(r, get(r, KEY, true, NULL) != KV_OK, "a read fails while only one of three replicas replies");
-    resume(r, nodes.b);
-    resume(r, nodes.c);
 }
 
 /* Makes the node the only coordinator that clients can reach, and pauses one replica. */
@@ -102,6 +93,19 @@ static void write_to_one_replica(struct run *r, uint32_t replica, const char *va
     for (uint32_t node = 1; node <= NODES; node++)
         if (node != replica)
             fill_disk(r, node, false);
+}
+
+static void play_quorum_lost(struct run *r)
+{
+    struct replicas nodes = replicas_of_key(r);
+    first_write(r, "one");
+    write_to_one_replica(r, nodes.a, "lost"); /* Without replies, a write would already fail at its read. */
+    hold(r, nodes.b);
+    hold(r, nodes.c);
+    expect(r, put(r, KEY, "two", true) != KV_OK, "a write fails while only one of three replicas replies");
+    expect(r, get(r, KEY, true, NULL) != KV_OK, "a read fails while only one of three replicas replies");
+    resume(r, nodes.b);
+    resume(r, nodes.c);
 }
 
 static void play_new_then_old(struct run *r)
@@ -130,25 +134,32 @@ static void play_new_then_old(struct run *r)
     resume(r, nodes.a);
 }
 
+/* Each replica is stale in turn, so that no position in the student's table is always the right one. */
 static void play_stale_replica(struct run *r)
 {
     struct replicas nodes = replicas_of_key(r);
+    const uint32_t turns[] = {nodes.a, nodes.b, nodes.c};
     first_write(r, "old");
-    rest(r, 100);
-    fill_disk(r, nodes.a, true);
-    expect_put(r, KEY, "new", true);
-    rest(r, 100);
-    fill_disk(r, nodes.a, false);
-    choose_quorum(r, nodes.a, nodes.b);
-    expect_no_older_value(r, "new");
-    resume(r, nodes.b);
+    for (uint32_t round = 0; round < 6; round++) {
+        uint32_t stale = turns[round % 3], paused = turns[(round + 1 + round / 3) % 3];
+        char value[16];
+        snprintf(value, sizeof value, "new%u", round + 1);
+        rest(r, 100);
+        fill_disk(r, stale, true);
+        expect_put(r, KEY, value, true);
+        rest(r, 100);
+        fill_disk(r, stale, false);
+        choose_quorum(r, stale, paused);
+        expect_no_older_value(r, value);
+        resume(r, paused);
+    }
 }
 
 static const struct scenario write_then_read = {"write_then_read", "a client writes, reads and deletes a key",
                                                 NODES, play_write_then_read};
 static const struct scenario slow_replica = {"slow_replica", "one of three replicas does not reply", NODES,
                                              play_slow_replica};
-static const struct scenario quorum_lost = {"quorum_lost", "two of three replicas do not reply", NODES,
+static const struct scenario quorum_lost = {"quorum_lost", "two of three replicas fail", NODES,
                                             play_quorum_lost};
 static const struct scenario stale_replica = {
     "stale_replica", "a read quorum includes a replica that missed a write", NODES, play_stale_replica};
@@ -261,8 +272,7 @@ const struct check assignment_checks[] = {
      .scenario = &random_quorums, .seeds = 10},
     {STAGE_SEEDS, "crashes_and_partitions",
      "Every version that a client has seen must be on a majority of the replicas. In the diagram, find the "
-     "answer that "
-     "came before this was true.",
+     "answer that came before this was true.",
      .run = crashes_and_partitions, .seeds = 15},
 
     {STAGE_BUDGET, "reads_without_repair",

@@ -84,8 +84,7 @@ static const char *hint_for_result(const struct play *p, struct version got)
         return "Your compare_versions() does not rank these two versions correctly. In C, compare the "
                "fields with < and >, because their difference does not fit in an int.";
     return "A read quorum may share only one replica with the last write quorum, so the newest version wins. "
-           "A late reply "
-           "can bring a newer version: find the newest one in every call.";
+           "A late reply can bring a newer version: find the newest one in every call.";
 }
 
 static const char *hint_for_early_success(const struct play *p)
@@ -108,12 +107,10 @@ static const char *hint_for_early_success(const struct play *p)
         return "A majority is more than half of n, so 2 of 4 is no majority.";
     if (repairs)
         return "A WRITE in flight can still be lost, so wait for the acknowledgements. Succeed only when the "
-               "table shows "
-               "the version on a majority.";
+               "table shows the version on a majority.";
     if (same_timestamp > p->table.n / 2)
         return "Versions with the same timestamp differ if their writers differ. Count the replicas that "
-               "have the newest "
-               "version with compare_versions().";
+               "have the newest version with compare_versions().";
     return "The newest version is on a minority, so a later read could miss it. Write it to the stale "
            "replicas before you answer.";
 }
@@ -126,20 +123,17 @@ static const char *hint_for_outcome(const struct play *p, enum quorum_outcome ex
         return hint_for_result(p, p->step.version);
     if (p->step.outcome == QUORUM_FAIL)
         return "Fail only if success is impossible. A READY or BUSY replica may still reply, or be repaired. "
-               "A reply counts "
-               "even if its replica is DOWN afterwards.";
+               "A reply counts even if it is {0, 0}, or if its replica is DOWN afterwards.";
     if (expected == QUORUM_FAIL)
         return "Add the replicas that are done to those that are not done and not DOWN. If the sum is below "
-               "the number "
-               "that you need, waiting is useless.";
+               "the number that you need, waiting is useless.";
     if (count_replies(&p->table) > p->table.quorum && p->operation != OPERATION_LINEARIZABLE_READ)
         return "Several replies can arrive between two calls, so the count can skip the quorum. Compare with "
                ">=, not with ==.";
     if (p->operation == OPERATION_LINEARIZABLE_READ)
         return "Succeed once at least R replicas have replied and a majority has the newest version: more "
-               "than half "
-               "of n, whatever R "
-               "is. A reply of {0, 0} counts, and so does the reply of a replica that is DOWN now.";
+               "than half of n, whatever R is. A reply of {0, 0} counts, and so does the reply of a replica "
+               "that is DOWN now.";
     if (p->operation == OPERATION_READ)
         return "If `linearizable` is false, succeed at R replies, even if a replica that has replied is DOWN "
                "now. Do read repair only if `linearizable` is true, and do not wait for all replicas.";
@@ -156,8 +150,7 @@ static const char *hint_for_missing(const struct play *p, enum quorum_message me
         return "In every call, send a READ to each READY replica that has not replied, even during read "
                "repair.";
     return "Send the newest version to each READY replica that has replied with an older version, as "
-           "compare_versions() "
-           "orders them.";
+           "compare_versions() orders them.";
 }
 
 static uint64_t topic_of(struct version version)

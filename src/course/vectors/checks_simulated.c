@@ -34,6 +34,11 @@ static void partitioned_cart(struct run *r)
     uint64_t resolved = perform(r, ALICE, VERB_WRITE, 0);
     expect(r, perform(r, BOB, VERB_READ, 0) == resolved,
            "a write with the context of that read replaces both siblings");
+    perform(r, ALICE, VERB_READ, 0);
+    both = perform(r, ALICE, VERB_WRITE, 1);
+    both |= perform(r, BOB, VERB_WRITE, 1);
+    expect(r, perform(r, ALICE, VERB_READ, 0) == both,
+           "two writes with the same context at the same replica both remain");
 }
 const struct scenario scenario_partitioned_cart = {
     "partitioned_cart", "Alice and Bob change the same cart on two sides of a network partition", 5,
@@ -47,7 +52,13 @@ static void stale_replica(struct run *r)
     rest(r, 20000);
     perform(r, ALICE, VERB_READ, 1);
     uint64_t replacement = perform(r, ALICE, VERB_WRITE, 1);
+    fill_disk(r, 3, true); /* Otherwise a hint would repair n3 before any read has merged its value. */
     start(r, 3);
+    expect_alive(r, 3, 15000);
+    hold(r, 2);
+    expect(r, perform(r, BOB, VERB_READ, 1) == replacement, "a read that asks n3 omits the replaced value");
+    resume(r, 2);
+    fill_disk(r, 3, false);
     rest(r, 30000);
     expect(r, perform(r, BOB, VERB_READ, 3) == replacement,
            "the value that n3 kept while it was down does not return");

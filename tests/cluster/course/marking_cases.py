@@ -10,9 +10,9 @@ from grade import Grade, Options, Stop, run_checks
 from gradebook import gradescope_json
 from portability import newer_syntax
 from report import remarks
-from variants import without_each_function
+from variants import Mistake, without_each_function
 from verdict import Check, Stage, Verdict
-from verify import incomplete_objection, lazy_objection
+from verify import incomplete_objection, lazy_objection, unproven_hints
 
 VERDICTS = {"+": Verdict("passed", ""), "-": Verdict("wrong_result", ""), "c": Verdict("crash", "a crash"),
             "!": Verdict("wrong_result", "", violated="agreement")}
@@ -98,6 +98,13 @@ def test_missing_functions() -> None:
             without_each_function("class A:\n def f(s): pass\n def g(s): return 1", start, Language.PYTHON).items()})
 
 
+def test_hints() -> None:
+    checks = [Check(0, Stage.UNIT, 1, 1, name, "A rule.") for name in ("first", "also", "fails", "idle")]
+    equals("verify names each check whose hint has no mistake", ["idle"],
+           unproven_hints([*checks, Check(0, Stage.UNIT, 1, 1, "hintless", "")],
+                          [Mistake("m", also=["also"], fails=["fails"])], {"first"}))
+
+
 def test_versions() -> None:
     for source, minor in SYNTAX.items():
         try:
@@ -116,5 +123,5 @@ def test_versions() -> None:
            Session("quorum", "def compare_versions(a: Later, b: int | None): pass", "a.py").error)
 
 
-for test in test_credit, test_milestones, test_lazy_bounds, test_missing_functions, test_versions:
+for test in test_credit, test_milestones, test_lazy_bounds, test_missing_functions, test_hints, test_versions:
     test()
