@@ -261,7 +261,9 @@ struct row_pair {
 static void generate_rows(struct prng *prng, struct example *example, void *out)
 {
     for (struct row_pair *row = out; example->count < ROWS_MAX; example->count++, row++) {
-        row->key = example->count * (UINT64_MAX / ROWS_MAX) + prng_below(prng, UINT64_MAX / ROWS_MAX);
+        const uint64_t step = UINT64_MAX / 4 / ROWS_MAX, gap = UINT64_C(3)
+                                                               << 62; /* The gap overflows an int64_t. */
+        row->key = example->count * step + prng_below(prng, step) + (example->count < ROWS_MAX / 2 ? 0 : gap);
         row->mine = " 011"[prng_below(prng, 4)];
         row->theirs = " 011"[prng_below(prng, 4)];
     }

@@ -106,6 +106,7 @@ static void play_quorum_lost(struct run *r)
     expect(r, get(r, KEY, true, NULL) != KV_OK, "a read fails while only one of three replicas replies");
     resume(r, nodes.b);
     resume(r, nodes.c);
+    expect_put(r, KEY, "three", true); /* A final read of "lost" would need the read repair of milestone 3. */
 }
 
 static void play_new_then_old(struct run *r)

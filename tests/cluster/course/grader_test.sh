@@ -78,6 +78,8 @@ sed 's/if (linearizable && .*/if (linearizable \&\& false)/' "$SOLUTION" >$FILE
 run grade --json --secret one --time-factor "$PATIENCE"
 between "a solution without read repair gets partial credit, but no pass" 25 "$(json 'grade["score"]')" 40
 matches "the JSON names the missing milestone" 'Milestone 3' "$(json 'grade["halved"]')"
+equals "it fails only the scenario that the handout names" new_then_old \
+    "$(json '" ".join(c["name"] for c in grade["stages"][1]["checks"] if c["status"] != "passed")')"
 check "its failure is drawn" grep -q '<svg' "$(json 'grade["diagram"]')"
 seed=$(json '[c["seed"] for c in grade["stages"][1]["checks"] if c["name"] == "new_then_old"][0]')
 check "a secret changes the seeds" test "$seed" -gt 1000
