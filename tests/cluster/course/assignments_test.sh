@@ -4,6 +4,7 @@
 # Real nodes run on each reference solution. KV_LONG=1 grades with all seeds, public and secret.
 # modes: none
 # long
+# time-limit: 7200
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
