@@ -33,7 +33,7 @@ class Panel:
 PANELS = (
     Panel("Availability", "puts that succeed (more is better)",
           {"no_fault": "nothing fails", "first_down": "n1 is down", "other_down": "n2 is down",
-           "three_down": "n2, n3 and n4 are down", "partition": "the network splits in half"}, " %"),
+           "three_down": "n2, n3 and n4 are down", "partition": "nodes and clients split in half"}, " %"),
     Panel("Durability", "keys that remain (more is better)", {"lost_disks": "each disk is lost in turn"}, " %"),
     Panel("Busiest node", "requests and messages that it receives, per request (less is better)",
           {"busiest": "6 nodes", "busiest_large": "12 nodes"}),
@@ -67,9 +67,7 @@ def _text(x: float, y: int, text: str, style: str = "") -> str:
 
 
 def _row(contrast: Contrast, panel: Panel, name: str, top: int) -> list[str]:
-    """The rows of a panel share one scale."""
-    values = [figures.get(row, 0) for figures in contrast.values() for row in panel.rows]
-    full = 100 if panel.unit else max(*values, 1)
+    full = 100 if panel.unit else max(1, *(figures.get(name, 0) for figures in contrast.values()))
     parts = [_text(2 * MARGIN, top + 13, panel.rows[name])]
     for column, (design, (_, colour)) in enumerate(DESIGNS.items()):
         if name in contrast[design]:

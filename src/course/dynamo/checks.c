@@ -65,13 +65,13 @@ static void all_restart(struct script *s, struct prng *dice)
 
 static void power_cut(struct script *s, struct prng *dice)
 {
-    for (int round = 0; round < 4; round++) {
-        uint32_t key = below(dice, KEYS);
-        if (round % 2)
-            STEP(s, DOOM, ALL, .amount = DOOM_LATE_SYNC);
-        request_at(s, POWER_CUT, ALL, key, 1);
-        STEP(s, SETTLE, ALL);
-        request_at(s, GETS, ALL, key, 1);
+    static const enum doom dooms[] = {DOOM_NONE, DOOM_LATE_SYNC, DOOM_SECOND_SYNC};
+    request(s, PUTS);
+    for (size_t round = 0; round < sizeof dooms / sizeof *dooms; round++) {
+        if (dooms[round] != DOOM_NONE)
+            STEP(s, DOOM, ALL, .amount = dooms[round]);
+        request_at(s, POWER_CUT, ALL, below(dice, KEYS), 1);
+        settle_and(s, GETS);
     }
 }
 
@@ -129,12 +129,16 @@ static void stale_replica(struct script *s, struct prng *dice)
     request(s, GETS);
 }
 
-static void lone_node(struct script *s, struct prng *dice)
+/* First, only one node is reachable. Then the others answer questions, but die as soon as they sync. */
+static void two_disks(struct script *s, struct prng *dice)
 {
-    uint32_t victim = draw_nodes(s, dice, 1, 0);
-    write_and_read(s);
-    STEP(s, ISOLATE, victim);
-    request_at(s, PUTS, victim, 0, KEYS);
+    uint32_t survivor = draw_nodes(s, dice, 1, 0);
+    request_at(s, PUTS, ALL, KEYS, 1);
+    STEP(s, ISOLATE, survivor);
+    request_at(s, PUTS, survivor, 0, KEYS / 2);
+    STEP(s, SETTLE, ALL);
+    STEP(s, DOOM, ALL & ~survivor, .amount = DOOM_NEXT_SYNC);
+    request_at(s, PUTS, survivor, KEYS / 2, KEYS / 2);
     settle_and(s, GETS);
 }
 
@@ -225,6 +229,8 @@ static void disks_refill(struct script *s, struct prng *dice)
     request_at(s, PUTS, ALL, 0, 2 * KEYS);
     for (uint32_t i = 0; i < s->nodes; i++)
         STEP(s, WIPE, NODE(1 + (first + i) % s->nodes));
+    STEP(s, CRASH, ALL);
+    STEP(s, SETTLE, ALL);
     request_at(s, GETS, ALL, 0, 2 * KEYS);
 }
 
@@ -318,7 +324,7 @@ enum need { ANY, NEEDED }; /* A stage is a milestone, which is reached only if i
     BUDGET(RING, join_moves_little, ANY, budget_join)              \
     SCRIPT(QUORUMS, any_node_dies, NEEDED, any_node_dies, 2)       \
     SCRIPT(QUORUMS, stale_replica, ANY, stale_replica, 4)          \
-    SCRIPT(QUORUMS, lone_node, NEEDED, lone_node, 2)               \
+    SCRIPT(QUORUMS, two_disks, NEEDED, two_disks, 2)               \
     SCRIPT(QUORUMS, rival_puts, ANY, rival_puts, 4)                \
     SCRIPT(QUORUMS, random_deaths, ANY, random_faults, 2)          \
     BUDGET(QUORUMS, replica_storage, ANY, budget_storage)          \

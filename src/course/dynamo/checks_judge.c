@@ -97,17 +97,10 @@ static void note_faults(const struct call *call)
     facts_of(call)->in_disorder |= outage_is_disorder();
 }
 
-static bool is_alone(const struct call *call)
-{
-    return (rules.outage.link_changes || rules.outage.absent) &&
-           hosts_reached(&testbed.hosts[call->node]) == NODE(call->node);
-}
-
 void rules_on_call(const struct call *call)
 {
     note_faults(call);
     facts_of(call)->restarts = testbed.restarts;
-    facts_of(call)->is_alone = is_alone(call);
     if (call->request.operation == CALL_PUT)
         rules.last_put_us = call->began_us;
 }
@@ -142,10 +135,12 @@ static bool was_written_without_a_node(const struct call *get)
 
 static const char *hint_for_missed(const struct call *get, const struct call *put)
 {
-    if (rules.lesson >= QUORUMS && was_written_without_a_node(get))
+    if (rules.lesson >= QUORUMS && testbed.restarts && was_written_without_a_node(get))
         return MISSED_PUT_HINT;
     if (testbed.restarts > facts_of(put)->restarts)
         return CRASH_HINT;
+    if (rules.lesson >= QUORUMS && facts_of(get)->source)
+        return VERSION_HINT;
     if (facts_of(get)->down)
         return DEAD_OWNER_HINT;
     if (rules.lesson == ONE_SERVER)
@@ -236,6 +231,22 @@ static void check_get(const struct call *get)
     }
 }
 
+/* A disk that has not changed since a put began cannot hold that put, nor can an empty one.
+ * Only the first put of a key counts, because a replica may rightly ignore a later one that has lost to a rival. */
+static void check_disks(const struct call *put)
+{
+    uint32_t changed = 0;
+    hosts_each (host, ALL)
+        changed += host->disk.durable.len && host->disk.changed_us >= put->began_us;
+    if (changed >= 2)
+        return;
+    calls_each(other) if (other != put && is_of(other, CALL_PUT, put)) return;
+    FAIL_BY(blame(ONE_DISK, ONE_DISK_HINT, put),
+            changed ? "A put was acknowledged when only one node had synced it, so one death could lose it."
+                    : "A put was acknowledged when no node had synced it.",
+            put);
+}
+
 void rules_on_answer(const struct call *call)
 {
     note_faults(call);
@@ -243,9 +254,6 @@ void rules_on_answer(const struct call *call)
         return;
     if (call->request.operation == CALL_GET)
         check_get(call);
-    else if (rules.lesson >= QUORUMS && facts_of(call)->is_alone && is_alone(call))
-        FAIL_BY(
-            blame(ONE_DISK, ONE_DISK_HINT, call),
-            "A node that could reach no other node has acknowledged a put, which would die with that node.",
-            call);
+    else if (rules.lesson >= QUORUMS)
+        check_disks(call);
 }

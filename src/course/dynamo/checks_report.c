@@ -5,6 +5,7 @@
 
 /* Every check of a stage may fail, and the stage must still be graded in seconds. */
 #define SHRINK_EVENTS_MAX 16000u
+#define NARROW_SEEDS      4u
 
 const char *rules_pattern(const struct script_step *step)
 {
@@ -28,7 +29,10 @@ const char *rules_pattern(const struct script_step *step)
     case POWER_CUT:
         return "Send a put of $r to $w, and crash all nodes at the moment of its acknowledgement.";
     case CUT_LINKS: return "Cut the link between $w and $p.";
-    case SETTLE: return "End all faults, and let the cluster settle for 10 s.";
+    case SETTLE:
+        return hosts_down() || rules.outage.link_changes
+                   ? "End all faults, and let the cluster settle for 10 s."
+                   : "Let the cluster settle for 10 s.";
     case JOIN: return "Let the cluster settle. Then add a node, and wait for 10 s.";
     case WIPE: return "Let the whole cluster settle. Then restart $w with an empty disk, and wait for 10 s.";
     case EXPECT_SUSPECTS: return "Wait for 10 s, and then ask the nodes repeatedly whom they suspect.";
@@ -79,18 +83,23 @@ static bool narrow(struct shrinking *shrinking, uint32_t first, uint32_t last)
 
 /* Most mistakes need one key, and those that confuse requests need its neighbours. Without the other keys, the delays change,
  * so a race may need another seed. */
+static bool narrow_around(struct shrinking *shrinking, uint32_t key)
+{
+    shrinking->seeds = NARROW_SEEDS;
+    bool is_narrowed = narrow(shrinking, key, key) || narrow(shrinking, key ? key - 1 : 0, key + 1);
+    shrinking->seeds = 1;
+    return is_narrowed;
+}
+
+/* Narrowing comes first, because it makes all further runs cheap. */
 void rules_shrink(struct script *script)
 {
-    enum { NARROW_SEEDS = 4 };
     struct shrinking shrinking = shrinking_begin(script, SHRINK_EVENTS_MAX + testbed.events);
-    if (rules.culprit) {
-        uint32_t key = rules.culprit->request.key;
-        shrinking.seeds = NARROW_SEEDS;
-        if (!narrow(&shrinking, key, key))
-            narrow(&shrinking, key ? key - 1 : 0, key + 1);
-        shrinking.seeds = 1;
-    }
+    uint32_t key = rules.culprit ? rules.culprit->request.key : KEYS_MAX;
+    bool is_narrowed = key == KEYS_MAX || narrow_around(&shrinking, key);
     shrinking_remove_steps(&shrinking);
+    if (!is_narrowed)
+        narrow_around(&shrinking, key);
 }
 
 void rules_draw(void)

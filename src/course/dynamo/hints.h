@@ -20,9 +20,9 @@
     "Too few replicas of this key are reachable. When answers are overdue, ask the next nodes on the " \
     "ring, until two nodes have answered or none is left. That also holds for a round that only asks " \
     "for versions (section 4.6)."
-#define SHARE_HINT                                                                                        \
-    "Spread the keys evenly, by their hash. A request for a key on a running node must not wait for the " \
-    "node that is down. On a ring, give each node many positions (section 4.2)."
+#define SHARE_HINT                                                                                      \
+    "Spread the keys evenly, by their hash. On a ring, give each node many positions (section 4.2). A " \
+    "request must not wait for a node that it can do without; from stage 4, a quorum is enough."
 
 /* ---- A wrong answer */
 
@@ -38,14 +38,15 @@
     "A later put must replace an earlier one, whichever nodes receive them. From stage 4, it needs a " \
     "higher version than any acknowledged put of its key. No clock and no counter of a single node "   \
     "ensures that, but a quorum of the replicas knows the highest version (sections 4.4 and 4.5)."
-#define CRASH_HINT                                                                                        \
-    "A crash loses all that is not synced. The node that stores a put must write and sync it before any " \
-    "reply or message reports success, and must load its disk in __init__(). After a restart, a key "     \
-    "must be looked for in the same place."
-#define MISSED_PUT_HINT                                                                                \
-    "A replica that was down has missed a put, and still has the old version. Wait for a quorum, and " \
-    "take the highest version among its answers, both for a get and for the version of a new put "     \
-    "(section 4.5)."
+#define CRASH_HINT                                                                                       \
+    "A crash loses all that is not synced. The node that stores a put must write and sync it before any" \
+    " reply or message reports success, and must load its disk in __init__(). Every sync must leave a "  \
+    "complete file, without old bytes behind a shorter write. After a restart, a key must be looked for" \
+    " in the same place."
+#define MISSED_PUT_HINT                                                                                 \
+    "A node that was down has missed a put, and has returned. Wait for a quorum, and take the highest " \
+    "version among its answers, both for a get and for the version of a new put (section 4.5). From "   \
+    "stage 5, a fallback node counts only after the replicas have had their time to answer."
 #define DEAD_OWNER_HINT                                                                                  \
     "A node is down. Another node that does not store the key must not answer in its place, because no " \
     "answer is better than a wrong one. From stage 5, a fallback node counts only after the replicas "   \
@@ -54,21 +55,21 @@
     "Either of two concurrent puts may win, but it must be the same one everywhere. A replica keeps the " \
     "higher version, whichever arrives last. Two different puts must never have equal versions, even "    \
     "if one node receives both (section 4.4)."
-#define ONE_DISK_HINT                                                                                 \
-    "Acknowledge a put only when two different nodes have synced it. Count nodes, not messages, and " \
-    "only their answers to the write itself (section 4.5)."
-#define MOVE_HINT                                                                                       \
-    "A new member takes over some keys. In on_members(), change the ring, and send each of those keys " \
-    "to the new member. A node that keeps an old copy must never spread it over a newer value "         \
-    "(section 4.9)."
+#define ONE_DISK_HINT                                                                                    \
+    "Acknowledge a put only when two different nodes have synced it. A replica syncs before it answers." \
+    " Count nodes, not messages, and only their answers to the write itself (section 4.5)."
+#define MOVE_HINT                                                                                        \
+    "A new member takes over some keys. In on_members(), change the ring, and send each of those keys "  \
+    "to the new member, which must sync them. A node that keeps an old copy must never spread it over a" \
+    " newer value (section 4.9)."
 #define HANDOFF_HINT                                                                                  \
     "A fallback node may have stored this put. It must keep the put on disk, send it to the key's "   \
     "replicas again and again, also after a restart, and forget it only when they have acknowledged " \
     "it. A replica keeps the higher version (section 4.6)."
 #define REFILL_HINT                                                                                   \
     "No client has asked for this key since a disk was lost. Each node must keep comparing its data " \
-    "with all the nodes that share keys with it, and fetch what is missing or has a higher version "  \
-    "(section 4.7)."
+    "with all the nodes that share keys with it, and fetch and sync what is missing or has a higher " \
+    "version (section 4.7)."
 
 /* ---- Suspicions */
 
@@ -82,8 +83,9 @@
 #define RETURN_HINT                                                                                    \
     "The suspected node has restarted. Its heartbeats must count as news again, although it has lost " \
     "its memory, and perhaps its disk. A counter begins again at 0, but the node's clock goes on."
-#define INDIRECT_HINT                                                                                     \
-    "A link is cut, but other nodes hear from both of its ends. Pass on what you know of all nodes, and " \
-    "not only your own heartbeat (section 4.8)."
+#define INDIRECT_HINT                                                                                    \
+    "A link is cut, but other nodes hear from both of its ends, so news must travel through them. Pass " \
+    "on what you know of all nodes, and not only your own heartbeat; or let others probe for you "       \
+    "(section 4.8)."
 
 #endif

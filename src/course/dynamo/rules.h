@@ -69,7 +69,6 @@ struct call_facts {
     uint32_t down; /* the nodes that were */
     uint64_t restarts;
     bool in_disorder;
-    bool is_alone;             /* At the beginning, its node could reach no other. */
     const struct call *source; /* of an answered get: the put whose value it has returned, or NULL for 0 */
 };
 

@@ -82,15 +82,27 @@ void env_disk_truncate(size_t size)
     resize(&host->disk.cached, size);
 }
 
+static bool is_doomed_now(const struct host *host)
+{
+    switch (host->doom) {
+    case DOOM_NEXT_SYNC: return true;
+    case DOOM_LATE_SYNC: return host->outputs && host->disk.dirty_to;
+    case DOOM_SECOND_SYNC: return host->syncs;
+    default: return false;
+    }
+}
+
 void env_disk_sync(void)
 {
     struct host *host = host_calling(__func__);
     struct host_disk *disk = &host->disk;
-    if (host->doom == DOOM_NEXT_SYNC || (host->doom == DOOM_LATE_SYNC && host->outputs && disk->dirty_to))
+    if (is_doomed_now(host))
         host->state = HOST_DYING;
+    host->syncs++;
     if (host->state != HOST_UP || !reconcile(disk, &disk->durable, &disk->cached))
         return;
     timeline_detail(host->id, SKETCH_DISK, "syncs");
+    disk->changed_us = testbed.sim->now_us;
     host->usage.growth_bytes +=
         disk->durable.len - smaller(disk->durable.len, (size_t)host->usage.disk_bytes);
     host->usage.disk_bytes = disk->durable.len;

@@ -24,7 +24,7 @@ void host_enter(struct host *host)
     KV_ASSERT(!testbed.running && host->state == HOST_UP);
     testbed.running = host;
     testbed.events++;
-    host->outputs = 0;
+    host->outputs = host->syncs = 0;
 }
 
 void host_leave(struct host *host)

@@ -30,8 +30,9 @@ enum host_state {
     HOST_DYING, /* It has crashed inside a sync, and the student's function has not returned yet. */
 };
 
-/* The sync in which a host will crash. A late sync follows a message or an answer of the same event. */
-enum doom { DOOM_NONE, DOOM_NEXT_SYNC, DOOM_LATE_SYNC };
+/* The sync in which a host will crash. A late sync follows a message or an answer of the same event, and a second
+ * sync follows another sync of the same event. */
+enum doom { DOOM_NONE, DOOM_NEXT_SYNC, DOOM_LATE_SYNC, DOOM_SECOND_SYNC };
 
 struct host_timer {
     struct sim_timer event;
@@ -42,6 +43,7 @@ struct host_timer {
 struct host_disk {
     struct buf cached, durable;
     size_t dirty_from, dirty_to; /* Outside this range, `cached` equals `durable` as far as both reach. */
+    uint64_t changed_us;         /* when a sync last changed `durable` */
 };
 
 /* What a host has cost, over all its starts. A message to the sender itself costs nothing. */
@@ -60,6 +62,7 @@ struct host {
     struct host_usage usage;
     enum doom doom;
     uint32_t outputs; /* the messages and answers of the current event */
+    uint32_t syncs;   /* of the current event */
     /* The clock showed `ticks` at `ticks_at_us`, and gains `speed` ticks per microsecond. */
     uint64_t ticks, ticks_at_us;
     uint32_t speed;

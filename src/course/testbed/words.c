@@ -24,6 +24,8 @@ static const char *pattern_of(const struct script_step *step)
     case CLOCK: return "Run the clock of $w at $a% of its speed.";
     case CRASH: return "Crash $w.";
     case DOOM:
+        if (step->amount == DOOM_SECOND_SYNC)
+            return "Crash $w inside the second sync of one event.";
         return step->amount == DOOM_NEXT_SYNC
                    ? "Crash $w inside the next sync."
                    : "Crash $w as soon as it sends a message and syncs only afterwards.";

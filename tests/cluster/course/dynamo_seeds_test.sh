@@ -7,7 +7,7 @@
 . "$(dirname "$0")/../lib.sh"
 
 BUILD=$(realpath --relative-to="$TOP" "$KV_BIN/..")
-REFERENCES=("$TOP/src/course/dynamo/python/solution.py")
+REFERENCES=("$TOP/src/course/dynamo/python/solution.py" "$TOP/tests/cluster/course/dynamo/second_solution.py")
 [ -n "${KV_LONG:-}" ] && seeds=200 || seeds=2
 for reference in "${REFERENCES[@]}"; do
     for ((first = 1; first <= seeds; first += 2)); do

@@ -6,7 +6,7 @@
 . "$(dirname "$0")/../lib.sh"
 
 BUILD=$(realpath --relative-to="$TOP" "$KV_BIN/..")
-REFERENCES=("$TOP/src/course/dynamo/python/solution.py")
+REFERENCES=("$TOP/src/course/dynamo/python/solution.py" "$TOP/tests/cluster/course/dynamo/second_solution.py")
 LAB=$TOP/scripts/lab.sh
 STAGE_CPU_SECONDS=20
 cd "$TMP" || exit
@@ -51,8 +51,8 @@ for reference in "${REFERENCES[@]}"; do
 done
 check "the picture is well-formed" python3 -c 'import xml.dom.minidom as x; x.parse("solution-contrast.svg")'
 
-sed 's/self.rows.update(newer)/pass/' class/before5/dynamo.py >forgets.py
-grade --file forgets.py --only any_node_dies
+sed 's/self.env.reply(request_id, round.row\[1\])/self.env.reply(request_id, 0)/' class/before5/dynamo.py >zero.py
+grade --file zero.py --only any_node_dies
 matches "a failure is shrunk to one key" '2\. Send a put of (k[0-9]+) to n.\..{1,12}3\. Send a get of k[0-9]+ to n.\.[^.]*A get has missed' "$out"
 grade --file class/before5/dynamo.py --only most_nodes_die
 matches "the diagram shows a request's lost messages" '<svg.*the node is down' "$(cat class/before5/dynamo-failure.html)"

@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import enum
+import functools
 import hashlib
 from dataclasses import dataclass
 from typing import Hashable, Protocol
@@ -17,12 +18,13 @@ class Operation(enum.IntEnum):
 @dataclass(frozen=True)
 class Request:
     """A client sends each request once, to one node. Many requests can be pending at once."""
-    id: int  # unique, but in no order
+    id: int  # unique, but in no order; from 1 to 2**31 - 1
     operation: Operation
-    key: str  # a short text
-    value: int  # for a put, and then never 0; every key holds 0 at first
+    key: str  # up to 16 letters and digits
+    value: int  # from 1 to 2**31 - 1 for a put, and 0 for a get; every key holds 0 at first
 
 
+@functools.lru_cache(maxsize=8192)
 def stable_hash(text: str) -> int:
     """Returns an evenly spread number from 0 to 2**64 - 1. Unlike hash(), it is the same on every computer."""
     return int.from_bytes(hashlib.sha256(text.encode()).digest()[:8], "big")
@@ -39,7 +41,7 @@ class Env(Protocol):
         """
 
     def disk_read(self) -> bytes:
-        """The disk is one file. Returns all of that file, which is b"" at the first start."""
+        """The disk is one file. Returns all of that file, which is b"" at the first start, and after a lost disk."""
 
     def disk_size(self) -> int:
         """Returns the length of the file, which may grow to 16 MB."""

@@ -75,6 +75,8 @@ def _suspects(node: Any, env: Env, count: int) -> int:
 
 
 class Glue(bridge_testbed.Glue):
+    REPEATED_CALLS = 300  # This assignment has many short checks, each of which repeats so many calls.
+
     def handlers(self, start: ModuleType) -> dict[str, bridge.Handler]:
         self.require(self.student, ["Server", "Hub", "Peer"])
         nodes: dict[int, tuple[Any, Env]] = {}

@@ -55,7 +55,10 @@ class Hub:
 
 
 class Peer:
-    """Stages 3 to 6: one of several equal nodes. `members` lists them all, including this one and any that are down."""
+    """Stages 3 to 6: one of several equal nodes.
+
+    `members` lists all nodes that have joined so far, in rising order, including this one and any that are down.
+    """
 
     def __init__(self, env: Env, node_id: int, members: list[int]) -> None:
         self.env = env

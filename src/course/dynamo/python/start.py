@@ -10,7 +10,7 @@ JSON turns a tuple into a list, and the keys of a dict into strings.
 
 The grader creates a new object for a node at its first start, and again after every crash. No timer is set then. Keep
 all state in attributes of `self`, because a global variable would be shared by the nodes. Take time and randomness only
-from `env`. Your methods take no simulated time, and must not wait. You may add functions, methods and classes.
+from `env`. Your methods take no simulated time, and must not wait. Keep the three classes, and add what you like.
 """
 from __future__ import annotations
 
@@ -54,7 +54,10 @@ class Hub:
 
 
 class Peer:
-    """Stages 3 to 6: one of several equal nodes. `members` lists them all, including this one and any that are down."""
+    """Stages 3 to 6: one of several equal nodes.
+
+    `members` lists all nodes that have joined so far, in rising order, including this one and any that are down.
+    """
 
     def __init__(self, env: Env, node_id: int, members: list[int]) -> None:
         self.env = env
