@@ -95,19 +95,17 @@ class _Verifier:
             yield (f"the lazy submission {name} earns at most {LAZY_POINTS_MAX} points, and a third of any stage "
                    f"(it earns {grade.points})", lazy_objection(grade))
 
-    def _does_not_pass(self, subject: str, grade: Grade) -> tuple[str, str]:
-        score = "" if self._quick else f" ({grade.points} points, and a score of {grade.score})"
-        return f"{subject} does not pass{score}", incomplete_objection(grade)
-
-    def missing_functions(self) -> Claims:
+    def missing_functions(self, show_scores: bool) -> Claims:
+        """A score needs all checks, whereas the first missing milestone already proves the claim."""
         start = self._assignment.file("start", self._language).read_text(encoding="utf-8")
         variants = without_each_function(self._solution, start, self._language)
         yield "the solution completes functions of the starting file", "" if variants else "none was recognised"
-        options = replace(self._options, stop=Stop.AT_MILESTONE if self._quick else Stop.NEVER)
+        options = replace(self._options, stop=Stop.NEVER if show_scores else Stop.AT_MILESTONE)
         for name, text in variants.items():
             with self._file(text) as source:
                 grade = grade_file(self._toolchain, source, options)
-            yield self._does_not_pass(f"the solution without {name}()", grade)
+            score = f" (it scores {grade.score})" if show_scores else ""
+            yield f"the solution without {name}() does not pass{score}", incomplete_objection(grade)
 
     def mistake(self, mistake: Mistake) -> Claims:
         subject = f"the mistake {mistake.name}"
@@ -128,7 +126,7 @@ class _Verifier:
                 yield (f"{subject} {'violates' if mistake.unsafe else 'does not violate'} safety",
                        _wrong_class(grade, mistake.unsafe))
             if mistake.kind == "unfinished":
-                yield self._does_not_pass(subject, grade)
+                yield f"{subject} does not pass (it scores {grade.score})", incomplete_objection(grade)
             for name in mistake.also:
                 grade = grade_with(replace(options, only=name))
                 yield f"{name} also finds {subject}", _why_not_found(grade) or _wrong_class(grade, mistake.unsafe)
@@ -153,7 +151,7 @@ def verify(assignment: Assignment, language: Language, toolchain: Toolchain, opt
     if tests_checks:
         yield from verifier.lazy_submissions()
     if tests_checks or not options.one_seed:
-        yield from verifier.missing_functions()
+        yield from verifier.missing_functions(show_scores=tests_checks and not options.one_seed)
     mistakes = read_mistakes(assignment.folder_of(language) / "mistakes.txt")
     yield (f"there are at least {MISTAKES_MIN[language]} typical mistakes",
            "" if len(mistakes) >= MISTAKES_MIN[language] else f"there are {len(mistakes)}")
