@@ -44,7 +44,7 @@ def _describe(assignment: Assignment) -> dict[str, object]:
     name = assignment.name
     paths = (assignment.file(stem, Language.PYTHON) for stem in ("start", f"{name}_api", f"{name}_glue"))
     files = _texts(filter(Path.exists, paths))
-    return {"name": name, "title": assignment.title, "files": files,
+    return {"name": name, "title": assignment.title, "files": files, "has_c": Language.C in assignment.languages,
             "start": _narrow(files["start.py"], EDITOR_COLUMNS),
             "panels": {"start": _narrow(files["start.py"], PANEL_COLUMNS),
                        "interface": _narrow(files[f"{name}_api.py"], PANEL_COLUMNS)}}

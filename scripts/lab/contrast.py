@@ -16,7 +16,7 @@ Contrast = dict[str, Figures]  # by design
 # The title and the colour of each design, by the name of its measurement
 DESIGNS = {"server": ("Your server", "#767676"), "hub": ("Your hub", "#c8661b"), "peers": ("Your peers", "#1f5f8b")}
 UNFINISHED = "does not work yet"
-WIDTH, MARGIN, LABEL, COLUMN, BAR, HEAD, ROW = 640, 12, 208, 136, 84, 56, 22  # in pixels
+WIDTH, MARGIN, LABEL, COLUMN, BAR, HEAD, ROW = 570, 8, 194, 122, 70, 52, 21  # in pixels
 
 
 @dataclass(frozen=True)
@@ -33,15 +33,20 @@ class Panel:
 PANELS = (
     Panel("Availability", "puts that succeed (more is better)",
           {"no_fault": "nothing fails", "first_down": "n1 is down", "other_down": "n2 is down",
-           "three_down": "n2, n3 and n4 are down", "partition": "nodes and clients split in half"}, " %"),
+           "three_down": "n2, n3 and n4 are down", "partition": "the network splits"}, " %"),
     Panel("Durability", "keys that remain (more is better)", {"lost_disks": "each disk is lost in turn"}, " %"),
-    Panel("Busiest node", "requests and messages that it receives, per request (less is better)",
+    Panel("Busiest node", "what it receives, per request (less is better)",
           {"busiest": "6 nodes", "busiest_large": "12 nodes"}),
-    Panel("Fullest disk", "its share of all stored bytes (less is better)", {"fullest": "6 nodes"}, " %"),
-    Panel("Traffic", "messages between the nodes (less is better)",
+    Panel("Traffic", "messages between different nodes (less is better)",
           {"messages": "per request", "idle": "per second when idle"}),
+    Panel("Storage", "bytes per key (less is better)",
+          {"all_disks": "on all disks", "fullest_disk": "on the fullest disk"}),
+    Panel("Inconsistency", "acknowledged puts of a split (less is better)",
+          {"stale_gets": "that a get then misses", "lost_puts": "that are lost for good"}, " %"),
 )
-FOOTNOTE = "Unless a row says otherwise, there are 6 nodes. n1 is the hub, or the only server."
+FOOTNOTES = ("There are 6 nodes, and n1 is the hub. The only server is n1, and has no n2.",
+             "Half of the requests are puts. A node receives both requests and messages.",
+             "A split divides the nodes in half, and the clients too.")
 
 
 def read_figures(verdict: Verdict) -> Figures:
@@ -59,7 +64,7 @@ def contrast_text(contrast: Contrast) -> str:
         lines += [line(f"  {label}", [panel.format(contrast[design][name]) if name in contrast[design] else "-"
                                       for design in DESIGNS]) for name, label in panel.rows.items()]
     unfinished = [design for design in DESIGNS if not contrast[design]]
-    return "\n".join([*lines, FOOTNOTE, *([f"Not working yet: {', '.join(unfinished)}."] if unfinished else [])])
+    return "\n".join([*lines, *FOOTNOTES, *([f"Not working yet: {', '.join(unfinished)}."] if unfinished else [])])
 
 
 def _text(x: float, y: int, text: str, style: str = "") -> str:
@@ -70,11 +75,14 @@ def _row(contrast: Contrast, panel: Panel, name: str, top: int) -> list[str]:
     full = 100 if panel.unit else max(1, *(figures.get(name, 0) for figures in contrast.values()))
     parts = [_text(2 * MARGIN, top + 13, panel.rows[name])]
     for column, (design, (_, colour)) in enumerate(DESIGNS.items()):
+        left = MARGIN + LABEL + COLUMN * column
         if name in contrast[design]:
-            left, value = MARGIN + LABEL + COLUMN * column, contrast[design][name]
+            value = contrast[design][name]
             parts += [f'<rect x="{left}" y="{top}" width="{width:.1f}" height="16" fill="{fill}"/>'
                       for width, fill in ((BAR, "#ececec"), (BAR * min(value / full, 1), colour))]
             parts.append(_text(left + BAR + 5, top + 13, panel.format(value)))
+        elif contrast[design]:
+            parts.append(_text(left, top + 13, "does not apply", 'fill="#555"'))
     return parts
 
 
@@ -91,8 +99,10 @@ def contrast_svg(contrast: Contrast) -> str:
             top += ROW
             parts += _row(contrast, panel, name, top)
         top += ROW + MARGIN
-    parts.append(_text(MARGIN, top + 10, FOOTNOTE, 'fill="#555"'))
+    for footnote in FOOTNOTES:
+        parts.append(_text(MARGIN, top + 10, footnote, 'fill="#555"'))
+        top += ROW
     return "\n".join([
-        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {top + ROW}" font-family="sans-serif" '
+        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {top}" font-family="sans-serif" '
         'font-size="13" role="img"><title>Your server, your hub and your peers</title>',
         '<rect width="100%" height="100%" fill="white"/>', *parts, "</svg>\n"])

@@ -187,10 +187,14 @@ await run({
             check(`the stage ${part} passes within 60 s of CPU time (${seconds} s)`, [await page.getAttribute('#score', 'class'), seconds <= 60], ['passed', true]);
         }
         check('the picture shows that only the peers outlive n1', /n1 is down +0 % +0 % +100 %/.test(await page.getAttribute('#contrast img', 'alt')));
+        await visit('dynamo');
+        await page.locator('#part option[value=repair]').waitFor({ state: 'attached' });
+        check('a reload keeps the chosen stage', await page.inputValue('#part'), 'repair');
+        await page.click('#tabs [value=results]');
         await page.locator('#contrast img').scrollIntoViewIfNeeded();
         await picture('contrast');
         const [name, image] = await downloaded('#contrast button');
-        check('and downloads', [name, image.includes('Your peers')], ['dynamo-contrast.svg', true]);
+        check('and the picture, which downloads', [name, image.includes('Your peers')], ['dynamo-contrast.svg', true]);
     },
 
     async marks() {

@@ -9,7 +9,8 @@
 
 #define NODES       6u
 #define LARGE_NODES 12u
-#define KEYS        60u /* Each half of a network partition gets half of them. */
+#define NEAR_SIDE   (N1 | N2 | N3) /* of a network partition */
+#define KEYS        60u            /* Each half of a network partition gets half of them. */
 
 static void note(const char *name, uint64_t count, uint64_t per)
 {
@@ -51,23 +52,52 @@ static void measure_deaths(const char *name, uint32_t victims)
 /* Half of the clients are on each side, and can reach only the nodes there. */
 static void measure_partition(void)
 {
-    const uint32_t near = N1 | N2 | N3;
-    PERFORM(SPLIT, near);
-    uint32_t answered = PERFORM(PUTS, near, .amount = KEYS / 2);
+    PERFORM(SPLIT, NEAR_SIDE);
+    uint32_t answered = PERFORM(PUTS, NEAR_SIDE, .amount = KEYS / 2);
     if (rules.lesson >= RING)
-        answered += PERFORM(PUTS, ALL & ~near, .key = KEYS / 2, .amount = KEYS / 2);
+        answered += PERFORM(PUTS, ALL & ~NEAR_SIDE, .key = KEYS / 2, .amount = KEYS / 2);
     note("partition", UINT64_C(100) * answered, KEYS);
     PERFORM(SETTLE, ALL);
 }
 
+/* Returns the calls of a step, one for each key. */
+static const struct call *request_all_keys(uint32_t verb, uint32_t nodes, uint32_t first_key)
+{
+    const struct call *calls = &judge.calls[judge.call_count];
+    PERFORM(verb, nodes, .key = first_key, .amount = KEYS);
+    KV_ASSERT(calls + KEYS == &judge.calls[judge.call_count]);
+    return calls;
+}
+
+/* Notes the share of the acknowledged puts for which the get has returned something else. */
+static void note_missed(const char *name, const struct call *puts, const struct call *gets)
+{
+    uint64_t acknowledged = 0, missed = 0;
+    for (uint32_t i = 0; i < KEYS; i++) {
+        if (puts[i].state != CALL_SUCCEEDED)
+            continue;
+        acknowledged++;
+        missed += gets[i].state == CALL_SUCCEEDED && gets[i].request.value != puts[i].request.value;
+    }
+    note(name, 100 * missed, acknowledged ? acknowledged : 1);
+}
+
+/* One side overwrites keys that have a history, and the other side reads them. Only the hub's side can reach a hub. */
+static void measure_consistency(void)
+{
+    PERFORM(SPLIT, NEAR_SIDE);
+    const struct call *puts = request_all_keys(PUTS, NEAR_SIDE, 0);
+    note_missed("stale_gets", puts, request_all_keys(GETS, ALL & ~NEAR_SIDE, 0));
+    PERFORM(SETTLE, ALL);
+    note_missed("lost_puts", puts, request_all_keys(GETS, ALL, 0));
+}
+
 static void measure_lost_disks(void)
 {
-    const struct call *puts = &judge.calls[judge.call_count];
-    PERFORM(PUTS, ALL, .key = KEYS, .amount = KEYS);
+    const struct call *puts = request_all_keys(PUTS, ALL, KEYS);
     hosts_each (host, ALL)
         PERFORM(WIPE, NODE(host->id));
-    const struct call *gets = &judge.calls[judge.call_count];
-    PERFORM(GETS, ALL, .key = KEYS, .amount = KEYS);
+    const struct call *gets = request_all_keys(GETS, ALL, KEYS);
     uint64_t found = 0;
     for (uint32_t i = 0; i < KEYS; i++)
         found += gets[i].state == CALL_SUCCEEDED && gets[i].request.value == puts[i].request.value;
@@ -90,15 +120,15 @@ static uint64_t most_received(void)
     return most;
 }
 
-static void note_fullest_disk(void)
+static void note_disks(uint32_t keys)
 {
     uint64_t fullest = 0, total = 0;
     hosts_each (host, ALL) {
         fullest = host->usage.disk_bytes > fullest ? host->usage.disk_bytes : fullest;
         total += host->usage.disk_bytes;
     }
-    if (total)
-        note("fullest", 100 * fullest, total);
+    note("all_disks", total, keys);
+    note("fullest_disk", fullest, keys);
 }
 
 static void measure_load(enum lesson lesson, uint32_t nodes)
@@ -114,7 +144,7 @@ static void measure_load(enum lesson lesson, uint32_t nodes)
     if (nodes == NODES) {
         note("messages", messages_sent(), REQUESTS);
         PERFORM(SETTLE, ALL);
-        note_fullest_disk();
+        note_disks(LOAD_KEYS);
         PERFORM(COUNT, ALL);
         PERFORM(WAIT, ALL, .amount = SETTLE_MS);
         note("idle", messages_sent(), SETTLE_MS / 1000);
@@ -133,6 +163,7 @@ void measure_design(enum lesson lesson)
         measure_deaths("other_down", N2);
         measure_deaths("three_down", N2 | N3 | N4);
     }
+    measure_consistency();
     measure_partition();
     measure_lost_disks();
     testbed_deinit();

@@ -123,13 +123,19 @@ static bool supersedes(const struct call *newer, const struct call *older)
 
 static bool was_written_in_disorder(const struct call *get)
 {
-    calls_each(put) if (is_of(put, CALL_PUT, get) && facts_of(put)->in_disorder) return true;
+    calls_each (put) {
+        if (is_of(put, CALL_PUT, get) && facts_of(put)->in_disorder)
+            return true;
+    }
     return false;
 }
 
 static bool was_written_without_a_node(const struct call *get)
 {
-    calls_each(put) if (is_of(put, CALL_PUT, get) && facts_of(put)->down) return true;
+    calls_each (put) {
+        if (is_of(put, CALL_PUT, get) && facts_of(put)->down)
+            return true;
+    }
     return false;
 }
 
@@ -187,8 +193,10 @@ static void fail_by(uint32_t violation, const char *claim, const struct call *co
 static void check_freshness(const struct call *get)
 {
     const struct call *source = facts_of(get)->source, *missed = NULL;
-    calls_each(put) if (is_of(put, CALL_PUT, get) && precedes(put, get) && supersedes(put, source)) missed =
-        put;
+    calls_each (put) {
+        if (is_of(put, CALL_PUT, get) && precedes(put, get) && supersedes(put, source))
+            missed = put;
+    }
     if (!missed)
         return;
     uint32_t violation = blame_get(get, STALE_READ, hint_for_missed(get, missed));
@@ -206,8 +214,7 @@ static bool has_chosen_among(const struct call *get, const struct call *one, con
 static void check_agreement(const struct call *get)
 {
     const struct call *mine = facts_of(get)->source;
-    calls_each(other)
-    {
+    calls_each (other) {
         const struct call *theirs = facts_of(other)->source;
         if (mine && theirs && theirs != mine && is_of(other, CALL_GET, get) &&
             has_chosen_among(get, mine, theirs) && has_chosen_among(other, mine, theirs)) {
@@ -220,8 +227,10 @@ static void check_agreement(const struct call *get)
 
 static void check_get(const struct call *get)
 {
-    calls_each(put) if (is_of(put, CALL_PUT, get) && put->request.value == get->request.value) facts_of(get)
-        ->source = put;
+    calls_each (put) {
+        if (is_of(put, CALL_PUT, get) && put->request.value == get->request.value)
+            facts_of(get)->source = put;
+    }
     if (get->request.value && !facts_of(get)->source) {
         FAIL_BY(blame(INVENTED_VALUE, INVENTED_HINT, get),
                 "A get has returned a value that no put of its key had.", get);
@@ -240,7 +249,10 @@ static void check_disks(const struct call *put)
         changed += host->disk.durable.len && host->disk.changed_us >= put->began_us;
     if (changed >= 2)
         return;
-    calls_each(other) if (other != put && is_of(other, CALL_PUT, put)) return;
+    calls_each (other) {
+        if (other != put && is_of(other, CALL_PUT, put))
+            return;
+    }
     FAIL_BY(blame(ONE_DISK, ONE_DISK_HINT, put),
             changed ? "A put was acknowledged when only one node had synced it, so one death could lose it."
                     : "A put was acknowledged when no node had synced it.",

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/hash.h"
 #include "course/testbed/assignment.h"
 #include "course/testbed/timeline.h"
 
@@ -57,13 +58,20 @@ static uint64_t label_of(uint32_t serial)
            (testbed.config.seed % SHUFFLED_COUNT + (uint64_t)serial * SHUFFLED_STRIDE) % SHUFFLED_COUNT;
 }
 
+/* Shuffled values differ in length, so that a file of text can also become shorter. */
+static uint64_t value_of(uint32_t serial)
+{
+    uint64_t label = label_of(serial);
+    return testbed.config.shuffles && hash64_mix(label) % 2 ? 100 * label : label;
+}
+
 const struct call *judge_call(struct host *host, enum call_operation operation, uint32_t key)
 {
     KV_ASSERT(judge.call_count < JUDGE_CALLS_MAX && key < testbed.config.keys);
     struct call *call = &judge.calls[judge.call_count++];
     struct call_request request = {.id = label_of(judge.call_count), .operation = operation, .key = key};
     if (operation == CALL_PUT)
-        request.value = label_of(FIRST_VALUE + judge.puts++);
+        request.value = value_of(FIRST_VALUE + judge.puts++);
     judge.counter++;
     *call = (struct call){.request = request,
                           .state = host->state == HOST_UP ? CALL_PENDING : CALL_REFUSED,

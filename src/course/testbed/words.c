@@ -26,10 +26,12 @@ static const char *pattern_of(const struct script_step *step)
     case DOOM:
         if (step->amount == DOOM_SECOND_SYNC)
             return "Crash $w inside the second sync of one event.";
+        if (step->amount == DOOM_LATE_SYNC && everyone)
+            return "Crash any node as soon as it sends a message and syncs only afterwards.";
         return step->amount == DOOM_NEXT_SYNC
                    ? "Crash $w inside the next sync."
                    : "Crash $w as soon as it sends a message and syncs only afterwards.";
-    case RESTART: return everyone ? "Restart the nodes that are down." : "Restart $w.";
+    case RESTART: return everyone ? "Restart any node that is down." : "Restart $w.";
     case WAIT: return "Wait for $a ms.";
     default: return rules_pattern(step);
     }

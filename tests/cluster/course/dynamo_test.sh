@@ -38,6 +38,7 @@ matches "a ring loses a share" '^[6-9][0-9]$' "$(figure 4 peers first_down)"
 equals "replicas lose none" 100 "$(figure 5 peers first_down)"
 check "for more messages" test "$(figure 5 peers messages)" -gt "$(figure 5 hub messages)"
 matches "a partition needs fallback nodes" '^[0-9]{2} 100$' "$(figure 5 peers partition) $(figure 6 peers partition)"
+matches "whose price is stale gets" '^0 0 [1-9]' "$(figure 6 hub stale_gets) $(figure 5 peers stale_gets) $(figure 6 peers stale_gets)"
 
 for reference in "${REFERENCES[@]}"; do
     name=${reference##*/}

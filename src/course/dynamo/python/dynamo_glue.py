@@ -11,6 +11,8 @@ from bridge_values import RuleError, brief
 from dynamo_api import Operation, Request
 
 SERVER, HUB, PEER = range(3)
+DISK_ADVICE = ("The node was restarting, and may have failed to read its own file. A shorter write leaves old bytes "
+               "behind it, unless you call disk_truncate().")
 
 
 class Env(bridge_testbed.Env):
@@ -81,16 +83,23 @@ class Glue(bridge_testbed.Glue):
         self.require(self.student, ["Server", "Hub", "Peer"])
         nodes: dict[int, tuple[Any, Env]] = {}
 
+        def create(env: Env, node_id: int, count: int, kind: int) -> object:
+            if kind == SERVER:
+                return self.student.Server(env)
+            if kind == HUB:
+                return self.student.Hub(env, _members(count)[1:])
+            return self.student.Peer(env, node_id, _members(count))
+
         def on_start(node_id: int, now_ms: int, generator: list[int], disk: str, count: int, kind: int) -> list[Any]:
             env = Env(generator, bytes.fromhex(disk))
             env.begin_event(now_ms)
-            if kind == SERVER:
-                node = self.student.Server(env)
-            elif kind == HUB:
-                node = self.student.Hub(env, _members(count)[1:])
-            else:
-                node = self.student.Peer(env, node_id, _members(count))
-            nodes[node_id] = node, env
+            try:
+                nodes[node_id] = create(env, node_id, count, kind), env
+            except ValueError as error:  # The parser's own message does not suggest the cause.
+                if not disk:
+                    raise
+                advice = f"{type(error).__name__}: {error}. {DISK_ADVICE}"
+                raise RuleError(advice).with_traceback(error.__traceback__) from None
             return env.end_event()
 
         def as_event(action: Callable[..., int | None]) -> bridge.Handler:

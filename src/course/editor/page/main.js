@@ -84,6 +84,11 @@ function plot() {
         (picture) => showPicture('Availability', `${page.name}-availability.svg`, 'image/svg+xml', picture));
 }
 
+// The picture is handed in, so it outlives a reload.
+function showLastContrast(picture = JSON.parse(stored(`${page.name}.contrast`).read())) {
+    if (picture) showContrast(picture, `${page.name}-contrast.svg`);
+}
+
 async function grade(part, only) {
     if (new Blob([page.editor.text()]).size > SOURCE_BYTES_MAX) {
         showProblem('Your file is larger than the limit of 1 MB.');
@@ -95,7 +100,8 @@ async function grade(part, only) {
     showTab('results');
     await perform('Loading your file…', ['grade', page.gradedSource, part, only], (result) => {
         if (result.kind === 'contrast') {
-            showContrast(result, `${page.name}-contrast.svg`);
+            stored(`${page.name}.contrast`).write(JSON.stringify(result));
+            showLastContrast(result);
             return;
         }
         const names = checksOf(result).map((check) => check.name);
@@ -119,6 +125,9 @@ function showParts({ titles, has_plot: hasPlot }) {
     if (byId('part').length > 1) return;
     for (const [value, title] of Object.entries(titles)) byId('part').append(element('option', { value }, `Only: ${title}`));
     if (hasPlot) byId('part').append(element('option', { value: PLOT }, 'Availability plot'));
+    const chosen = stored(`${page.name}.part`);
+    if (Object.hasOwn(titles, chosen.read())) byId('part').value = chosen.read();
+    byId('part').onchange = ({ target }) => chosen.write(target.value);
 }
 
 function chooseAssignment(assignments) {
@@ -157,7 +166,7 @@ async function main() {
     showTab('handout');
     setText(byId('problem'), '');
     const course = await (await get('course.json')).json();
-    const { name, files, start, panels } = chooseAssignment(course.assignments);
+    const { name, files, start, panels, has_c: hasC } = chooseAssignment(course.assignments);
     page.name = name;
     page.editor = openWork(`${name}.py`, start, markStaleResults, showProblem);
     page.grader = new Grader(name, { ...course.grader, ...files }, showParts);
@@ -165,7 +174,8 @@ async function main() {
     showCode(byId('interface'), panels.interface, 'The interface');
     showCode(byId('start'), panels.start, 'The starting file');
     connectControls();
-    for (const [id, article] of [['handout', handout(name)], ['help', help()]]) {
+    showLastContrast();
+    for (const [id, article] of [['handout', handout(name, hasC)], ['help', help()]]) {
         article.catch((error) => `This text cannot be loaded: ${error.message}`).then((content) => byId(id).append(content));
     }
     await page.grader.start();

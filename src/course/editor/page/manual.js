@@ -2,6 +2,8 @@
 import { element } from '../../playground/page/dom.js';
 import { get } from './files.js';
 
+const C_NAMES = 'The handout and the hints use names from the C version of this assignment. The Help tab lists their Python equivalents.';
+
 async function readArticle(name) {
     const response = await get(`../docs/course/assignments/${name}.html`);
     const article = new DOMParser().parseFromString(await response.text(), 'text/html').querySelector('article');
@@ -26,11 +28,10 @@ function withoutIds(article) {
     return article;
 }
 
-export async function handout(name) {
+export async function handout(name, hasC) {
     const article = await readArticle(name);
     [...article.querySelectorAll('pre')].find((block) => block.textContent.includes('lab.sh start'))?.replaceWith(
-        note('On this page you need no commands. Write Python in the editor, and press Run. The handout and the hints use names from '
-            + 'the C version of this assignment. The Help tab lists their Python equivalents.'));
+        note(`On this page you need no commands. Write Python in the editor, and press Run. ${hasC ? C_NAMES : ''}`));
     section(article, 'on-real-nodes')[0]?.after(note('This experiment needs Gureum on Linux. It earns no points from the grader.'));
     section(article, 'the-last-step-availability')[0]?.after(note('On this page, choose "Availability plot" beside the button Run.'));
     return withoutIds(article);

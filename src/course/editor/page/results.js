@@ -65,7 +65,7 @@ export function showResults(grade, run) {
 
 // The picture of scripts/lab/contrast.py. As an image, it can run no script.
 export function showContrast({ page, caption }, filename) {
-    byId('contrast').replaceChildren(element('h2', {}, 'Your three designs'),
+    byId('contrast').replaceChildren(element('h2', {}, 'Your three designs, in the last run'),
         element('img', { src: `data:image/svg+xml,${encodeURIComponent(page)}`, alt: caption }),
         element('p', { className: 'actions' }, button('Download', 'Download the picture', () => download(filename, page))));
 }
