@@ -138,6 +138,7 @@ TEST_ALL_PACKAGES=(
     protobuf-compiler python3-protobuf python3-lz4 # a client of the wire protocol
     python3-jsonschema # checks responses against the OpenAPI description
     git python3-venv python3-wheel-whl # install the Python package without a network
+    jq # reads the reports of the grader
     haproxy # a load balancer that follows a registry of services
     rumur # checks the models of consensus
     nftables # firewalls and packet loss between the machines of a test

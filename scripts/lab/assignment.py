@@ -6,6 +6,8 @@ import enum
 from dataclasses import dataclass
 from pathlib import Path
 
+from layers import flatten
+
 TOP = Path(__file__).resolve().parents[2]
 DEFAULT_WEIGHT = 5
 
@@ -78,14 +80,16 @@ class Assignment:
         if language not in self.languages:
             raise LabError(f"{self.name} can be solved only in {self.languages[0].name.title()}")
 
-    def starting_point(self, stage: int, language: Language) -> Path:
-        """A later stage begins with the solution of the stage before it, which an exported repository lacks."""
+    def starting_point(self, stage: int, language: Language) -> str:
+        """A later stage begins with the solutions of the stages before it, which an exported repository lacks."""
         path = self.file("start" if stage == 1 else f"solution_{stage - 1}", language)
         if not self.solution.exists() and not path.exists():
             raise LabError(f"this repository has no starting point for stage {stage}; ask your teacher for that file")
         if not path.exists():
             raise LabError(f"{self.name} has no starting point for stage {stage}")
-        return path
+        if stage == 1:
+            return path.read_text(encoding="utf-8")
+        return flatten([self.file(name, language) for name in ["start", *(f"solution_{n}" for n in range(1, stage))]])
 
     @property
     def handout(self) -> Path:
@@ -129,7 +133,7 @@ def write_starting_files(assignment: Assignment, source: Path, stage: int = 1) -
     language = Language.of(source)
     assignment.require(language)
     header = source.with_name(assignment.interface(language).name)
-    text = assignment.starting_point(stage, language).read_text(encoding="utf-8")
+    text = assignment.starting_point(stage, language)
     source.parent.mkdir(parents=True, exist_ok=True)
     if not _create(source, text.replace(f'"course/{assignment.name}/{header.name}"', f'"{header.name}"')):
         raise LabError(f"{source} already exists and was left as it is; to start again, move that file away first")

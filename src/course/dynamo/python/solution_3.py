@@ -1,4 +1,4 @@
-"""The assignment "dynamo", solved up to stage 3. Stage 4 can begin with this file."""
+"""Stage 3 of "dynamo": what it adds to the earlier stages, or replaces in them (scripts/lab/layers.py)."""
 from __future__ import annotations
 
 import bisect
@@ -6,55 +6,7 @@ import json
 from typing import Any
 
 from dynamo_api import Env, Operation, Request, stable_hash
-
-POSITIONS = 64  # of each node on the ring
-
-
-def load(env: Env) -> Any:
-    return json.loads(env.disk_read() or b"{}")
-
-
-def save(env: Env, state: object) -> None:
-    env.disk_truncate(0)
-    env.disk_write(0, json.dumps(state).encode())
-    env.disk_sync()
-
-
-def send(env: Env, to: int, kind: str, *fields: object) -> None:
-    env.send(to, json.dumps([kind, *fields]).encode(), kind)
-
-
-class Server:
-    def __init__(self, env: Env) -> None:
-        self.env = env
-        self.values: dict[str, int] = load(env)
-
-    def serve(self, operation: int, key: str, value: int) -> int:
-        if operation == Operation.PUT:
-            self.values[key] = value
-            save(self.env, self.values)
-        return self.values.get(key, 0)
-
-    def on_request(self, request: Request) -> None:
-        self.env.reply(request.id, self.serve(request.operation, request.key, request.value))
-
-    def on_message(self, sender: int, data: bytes) -> None:
-        _, request_id, operation, key, value = json.loads(data)
-        send(self.env, sender, "result", request_id, self.serve(operation, key, value))
-
-
-class Hub:
-    def __init__(self, env: Env, servers: list[int]) -> None:
-        self.env = env
-        self.servers = servers
-
-    def on_request(self, request: Request) -> None:
-        server = self.servers[stable_hash(request.key) % len(self.servers)]
-        send(self.env, server, "request", request.id, request.operation, request.key, request.value)
-
-    def on_message(self, sender: int, data: bytes) -> None:
-        _, request_id, value = json.loads(data)
-        self.env.reply(request_id, value)
+from solution import POSITIONS, Server, save, send
 
 
 class Peer:
