@@ -42,7 +42,7 @@ PANELS = (
     Panel("Storage", "bytes per key (less is better)",
           {"all_disks": "on all disks", "fullest_disk": "on the fullest disk"}),
     Panel("Inconsistency", "acknowledged puts of a split (less is better)",
-          {"stale_gets": "that a get then misses", "lost_puts": "that are lost for good"}, " %"),
+          {"stale_gets": "missed by the other side", "lost_puts": "lost for good"}, " %"),
 )
 FOOTNOTES = ("There are 6 nodes, and n1 is the hub. The only server is n1, and has no n2.",
              "Half of the requests are puts. A node receives both requests and messages.",
