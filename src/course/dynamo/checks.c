@@ -180,6 +180,13 @@ static void hints_survive(struct script *s, struct prng *dice)
     uint32_t side = draw_nodes(s, dice, 2, 0);
     STEP(s, SPLIT, side);
     request_at(s, PUTS, side, 0, KEYS);
+    /* Each of the two nodes with hints may meet replicas that answer before they sync, and die in that sync. */
+    for (uint32_t round = 0; round < 2 * (s->variation % 2); round++) {
+        STEP(s, RESTART, ALL);
+        STEP(s, DOOM, ALL & ~side, .amount = DOOM_LATE_SYNC);
+        STEP(s, SPLIT, ALL);
+        STEP(s, WAIT, ALL, .amount = SETTLE_MS / 4);
+    }
     STEP(s, CRASH, ALL);
     settle_and(s, GETS);
 }

@@ -65,7 +65,7 @@
 #define HANDOFF_HINT                                                                                  \
     "A fallback node may have stored this put. It must keep the put on disk, send it to the key's "   \
     "replicas again and again, also after a restart, and forget it only when they have acknowledged " \
-    "it. A replica keeps the higher version (section 4.6)."
+    "it. A replica keeps the higher version, and syncs before it acknowledges (section 4.6)."
 #define REFILL_HINT                                                                                   \
     "No client has asked for this key since a disk was lost. Each node must keep comparing its data " \
     "with all the nodes that share keys with it, and fetch and sync what is missing or has a higher " \
