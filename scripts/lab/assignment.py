@@ -89,7 +89,8 @@ class Assignment:
             raise LabError(f"{self.name} has no starting point for stage {stage}")
         if stage == 1:
             return path.read_text(encoding="utf-8")
-        return flatten([self.file(name, language) for name in ["start", *(f"solution_{n}" for n in range(1, stage))]])
+        layers = [self.file(name, language) for name in ["start", *(f"solution_{n}" for n in range(1, stage))]]
+        return f"# All stages before stage {stage} are solved in this file.\n{flatten(layers)}"
 
     @property
     def handout(self) -> Path:

@@ -31,8 +31,8 @@ def _statements(path: Path) -> Iterator[tuple[ast.stmt, str]]:
 
 
 def flatten(layers: Sequence[Path]) -> str:
-    """Keeps the docstring of the first layer."""
-    docstring = ""
+    """Keeps the docstrings of the first layer and of its classes, which explain the interface."""
+    docstring, explanations = "", dict[str, str]()
     imported: dict[str, set[str]] = {}
     constants, functions, classes = (dict[tuple[str, ...], str]() for _ in range(3))
     for layer in layers:
@@ -44,6 +44,10 @@ def flatten(layers: Sequence[Path]) -> str:
             elif isinstance(node, ast.Expr):
                 docstring = docstring or source
             elif isinstance(node, ast.ClassDef):
+                if ast.get_docstring(node):
+                    explanations[node.name] = f'    """{ast.get_docstring(node, clean=False)}"""\n\n'
+                elif node.name in explanations:
+                    source = source.replace(":\n", f":\n{explanations[node.name]}", 1)
                 # A new class goes before the last one, which is the class that the later stages grow.
                 last = {} if _names(node) in classes or layer == layers[0] else dict([classes.popitem()])
                 classes.update({_names(node): source, **last})

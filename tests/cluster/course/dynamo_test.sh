@@ -30,6 +30,9 @@ for stage in 2 3 4 5 6; do
     cp <(jq .contrast <<<"$out") "contrast$stage.json"
 done
 
+matches "a starting point says what is solved, and keeps the explanations" 'before stage 6 are solved.*any that are down' \
+    "$(cat class/before6/dynamo.py)"
+
 # figure STAGE DESIGN ROW: from the starting point of that stage
 figure() { jq ".$2.$3 // 0 | floor" "contrast$1.json"; }
 equals "a design that is not written has no figures" '{}' "$(jq -c .hub contrast2.json)"
