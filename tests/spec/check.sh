@@ -2,7 +2,6 @@
 # Checks the Murphi models of this folder with Rumur, and prints the results as TAP.
 set -euo pipefail
 cd "$(dirname "$0")"
-MANUAL=../../docs/internals/specification.md
 CCACHE_SH=$PWD/../../scripts/check/ccache.sh
 # shellcheck source=scripts/check/output-cache.sh
 . ../../scripts/check/output-cache.sh
@@ -17,7 +16,7 @@ Checks the models of consensus and commit exhaustively. docs/internals/specifica
   long    run the larger bounds, and the remaining rules
   MODEL   run ring_floor, ordered_writes, versions, commit, fence or leases once, and print the steps of a violation
 
-The top of tests/spec/MODEL.m lists the constants and the bugs.
+The top of tests/spec/MODEL.m lists the constants, and the rules with their bugs.
 A run with a BUG passes if it finds a history that is not linearizable, or that violates another property of its model.
 
 examples:
@@ -32,7 +31,7 @@ refuse() {
     exit 2
 }
 
-bugs_of() { sed -n '/^  Bug: enum/,/}/s/^    \([a-z]*_[a-z_]*\),\?$/\1/p' "$@"; }
+bugs_of() { sed -n '/^  Bug: enum/,/}/s/^    \([a-z]*_[a-z_]*\).*/\1/p' "$@"; }
 
 check_setting() { # MODEL CONSTANT=VALUE
     local name=${2%%=*} value=${2#*=} constants
@@ -83,14 +82,14 @@ check() {
     [ "$verdict" != ok ] || touch "$dir.passed"
 }
 
-# check_names NUMBER: every rule of a model has a run here, a row in the manual and a planted bug, all under one name.
+# check_names NUMBER: every rule of a model has a statement in that model, a run here and a planted bug, all under one name.
 check_names() {
     local rule missing=''
     while read -r rule; do
-        grep -qw "BUG=$rule" checks.txt && grep -q "^| \`$rule\` |" $MANUAL && grep -q "^$rule " ../sim/planted_bugs.txt ||
+        grep -qw "BUG=$rule" checks.txt && grep -qE "^    $rule,? +-- [A-Z]" ./*.m && grep -q "^$rule " ../sim/planted_bugs.txt ||
             missing+=" $rule"
     done < <(bugs_of ./*.m)
-    echo "${missing:+not }ok $1 - each rule has one name in the model, the manual and a planted bug${missing:+:$missing}"
+    echo "${missing:+not }ok $1 - each rule of a model has a statement, a run and a planted bug${missing:+:$missing}"
     [ -n "$missing" ] || touch "$WORK/$1.passed"
 }
 

@@ -4,16 +4,17 @@
 -- page under the version that a plain read has shown, and may write its root at any later time. One unordered put has any
 -- timestamp, and reaches the majority at any time. Any round may stay undecided, and each reader judges the expiry for itself.
 type
+  -- The rules. Each has the name of the bug that removes it.
   Bug: enum {
     none,
-    page_guard,
-    page_bury,
-    page_fence_buries_now,
-    page_fence_rewrites_now,
-    page_fence_keeps_version,
-    page_fence_ignores_guard,
-    page_fence_passes_ballot,
-    page_fence_shares_version
+    page_guard,               -- The collector spares a page until the key's version exceeds the page's guard.
+    page_bury,                -- Only a tombstone proves that a root is gone.
+    page_fence_buries_now,    -- The tombstone of an expired or absent root gets the least possible version.
+    page_fence_rewrites_now,  -- The rewrite of a live root gets the least possible version.
+    page_fence_keeps_version, -- The fence's version exceeds the stored version.
+    page_fence_ignores_guard, -- The fence's version exceeds every abandoned guard.
+    page_fence_passes_ballot, -- The fence's version never exceeds the ballot of its round.
+    page_fence_shares_version -- Two rewrites never get the same version.
   };
 
 const

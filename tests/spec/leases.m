@@ -1,17 +1,18 @@
 -- Time: a holder renews a lease, while one reader of any kind takes arbitrarily long for each of its steps.
--- docs/internals/specification.md explains the rules, and what this model leaves out.
+-- docs/internals/specification.md has the bounds, and what this model leaves out.
 --
 -- The lease is a linearizable register that holds an expiry time, and all clocks are exact. A second key, the sibling, begins
 -- with the same expiry time and is never renewed.
 type
+  -- The rules. Each has the name of the bug that removes it.
   Bug: enum {
     none,
-    expiry_late_in_get,
-    expiry_late_in_round,
-    expiry_late_in_refusal,
-    expiry_unasked_in_watch,
-    expiry_inside_txn,
-    streak_keeps_old_time
+    expiry_late_in_get,      -- A get judges an expiry at the time of its question.
+    expiry_late_in_round,    -- A linearizable read judges an expiry at its prepare.
+    expiry_late_in_refusal,  -- Without an accept, no write is refused for an expiry that followed its prepare.
+    expiry_unasked_in_watch, -- A watcher reads a key before it reports the expiry.
+    expiry_inside_txn,       -- A transaction does not keep a value that has expired under its lock.
+    streak_keeps_old_time    -- A write leaves the one-round path if the ballot's time is old.
   };
 
 const

@@ -1,29 +1,30 @@
 -- One key on three replicas: offers, verdicts, withdrawals, reservations, deduplication, restarts and full tables.
--- docs/internals/specification.md explains the rules, and what this model leaves out.
+-- docs/internals/specification.md has the bounds, and what this model leaves out.
 --
 -- Clients make PUTS puts, ADDS additions and any number of strict reads. A write that times out simply never returns.
 -- Timestamps are used in any order, so no rule can rely on a wall clock.
 type
+  -- The rules. Each has the name of the bug that removes it.
   Bug: enum {
     none,
-    order_ignores_newer,
-    order_ignores_promise,
-    order_unreserved,
-    sleep_unnoticed,
-    restart_unreserved,
-    order_read_ignores_verdict,
-    order_read_ignores_move,
-    order_read_put_withdrawn,
-    order_unknown_applied,
-    order_plain_put_superseded,
-    version_lost_to_newer_put,
-    order_put_applied_twice,
-    order_put_replaces_lock,
-    update_unrecalled,
-    accept_without_deeds,
-    rejection_forgotten,
-    verdict_evicted,
-    deed_evicted
+    order_ignores_newer,        -- A replica rejects a put below a stored version or ballot.
+    order_ignores_promise,      -- A replica rejects a put below a promise.
+    order_unreserved,           -- A replica rejects every put while a round has reserved the key.
+    sleep_unnoticed,            -- A proposer whose machine has slept prepares again.
+    restart_unreserved,         -- A replica reserves all keys when it restarts.
+    order_read_ignores_verdict, -- A strict read counts only the replicas that vouch for the put.
+    order_read_ignores_move,    -- The floor of a new replica covers the puts that the old replica may have rejected.
+    order_read_put_withdrawn,   -- A replica does not withdraw a put that it has shown to a strict read.
+    order_unknown_applied,      -- A confirmation applies a put again only if half of the replicas have rejected or withdrawn it.
+    order_plain_put_superseded, -- Only a strict put may take its place just before a newer put.
+    version_lost_to_newer_put,  -- A strict put takes its place before a newer put only if no round can have applied it.
+    order_put_applied_twice,    -- A round records the put that it absorbs.
+    order_put_replaces_lock,    -- A put never replaces a ballot or a lock.
+    update_unrecalled,          -- A proposer does not apply a request that the newest row already contains.
+    accept_without_deeds,       -- An accept always lists its requests. A proposer without memory for the list pauses.
+    rejection_forgotten,        -- A restart turns the rejections into floors.
+    verdict_evicted,            -- A replica that may have forgotten its verdict answers unknown, and withdraws nothing.
+    deed_evicted                -- A request that may have left the deduplication table ends as `timeout`.
   };
 
 const

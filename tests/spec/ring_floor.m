@@ -1,23 +1,24 @@
 -- One key under CASPaxos, with puts, repair, one-round strict reads, restarts, full tables and changes of its replicas.
--- docs/internals/specification.md explains the rules, and what this model leaves out.
+-- docs/internals/specification.md has the bounds, and what this model leaves out.
 --
 -- A row is named by its timestamp, and is either a put or the result of a round. Timestamps are used in any order, so no
 -- rule can rely on a clock. A node that is down takes no steps. A node that is no replica can keep a row for ever, as an
 -- evicted member or a fallback node does.
 type
+  -- The rules. Each has the name of the bug that removes it.
   Bug: enum {
     none,
-    no_promise,
-    promise_forgotten,
-    promise_evicted,
-    promise_not_passed_on,
-    promise_skips_successor,
-    repair_ignores_promise,
-    order_old_put_not_late,
-    rejection_forgotten,
-    rejection_evicted,
-    floor_lapses,
-    forget_dual_write
+    no_promise,              -- A replica accepts no ballot below its promise or its floor.
+    promise_forgotten,       -- A promise outlasts a restart.
+    promise_evicted,         -- A promise that leaves its table raises a watermark.
+    promise_not_passed_on,   -- A new replica inherits the highest promise of the nodes from which it streams.
+    promise_skips_successor, -- A moving slot has promised only when both of its nodes have.
+    repair_ignores_promise,  -- A replica rejects a round's row that repair brings below a promise.
+    order_old_put_not_late,  -- A replica rejects a put of any age that repair brings below a promise.
+    rejection_forgotten,     -- A restart turns the rejections into floors.
+    rejection_evicted,       -- A rejection that leaves its table raises the floor.
+    floor_lapses,            -- A floor never falls.
+    forget_dual_write        -- A moving slot has accepted only when both of its nodes have.
   };
 
 const

@@ -1,20 +1,21 @@
 -- One key on three replicas: compare-and-set, refusals, batches, the one-round path, and the versions in the answers.
--- docs/internals/specification.md explains the rules, and what this model leaves out.
+-- docs/internals/specification.md has the bounds, and what this model leaves out.
 --
 -- Clients make two requests and any number of strict reads. A request that times out simply never returns. The deduplication
 -- tables travel with the rows and forget nothing, because ordered_writes.m covers their losses.
 type
+  -- The rules. Each has the name of the bug that removes it.
   Bug: enum {
     none,
-    update_answers_undecided,
-    update_answers_latecomer,
-    update_refusal_unrecorded,
-    streak_answers_alone,
-    streak_leaves_gap,
-    version_shared_in_batch,
-    version_lost_in_rewrite,
-    version_lost_in_retry,
-    version_lost_in_recall
+    update_answers_undecided,  -- A round that writes nothing skips its accept only if a majority holds the newest row.
+    update_answers_latecomer,  -- A round without an accept answers only the requests that arrived before its prepare.
+    update_refusal_unrecorded, -- The refusal of a repeated request is recorded like a write.
+    streak_answers_alone,      -- On the one-round path, a batch that writes nothing still asks the replicas.
+    streak_leaves_gap,         -- An accept promises only the very next ballot.
+    version_shared_in_batch,   -- Two writes in one batch report different versions.
+    version_lost_in_rewrite,   -- A round that changes nothing keeps the version.
+    version_lost_in_retry,     -- A proposer that finds its own accept keeps that version.
+    version_lost_in_recall     -- The deduplication tables record the version of each answer.
   };
 
 const
