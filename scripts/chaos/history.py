@@ -2,6 +2,19 @@
 
 Every write stores a unique token that ends with a dot, so the last token of a value names its writer. Each round has
 its own keys and a bounded number of operations, so the cost of checking is linear in the length of a run.
+
+The rules are relaxed only in these cases:
+
+- A Redis write counts as unordered if gureum_gate_unordered_writes_total rose during the command. A command is judged
+  key by key if gureum_gate_not_atomic_total rose. Each gateway has one client, so an increase belongs to one command.
+  If the gateway dies before these metrics are read, both count as risen. A committed transaction is judged in full.
+- A majority is in doubt while half of a key's replicas are down, while two nodes are down in a round that changes the
+  ring, and during network partitions and message loss. `fresh` and `marked` do not apply then.
+- `marked` assumes that a request which took SLOW_S or more has waited for a lock.
+- The machine is overloaded if its load average, less SCHED_IDLE processes, exceeds the number of processors at the
+  start or end of a round. In that round, a request that takes SLOW_S or more suspends `served` for the rest of the
+  round, and `marked` until LINGER_S after the request ends. The summary and the report count these rounds, and the
+  operations that would otherwise have been violations.
 """
 import subprocess
 import time

@@ -2,7 +2,20 @@
  *
  * A run normally draws everything from one random stream, in which removing an operation shifts all later draws. A run
  * that follows a plan reseeds the stream at every event from `timing` and the virtual time. Removing a step then leaves
- * the delays of unrelated messages as they were. */
+ * the delays of unrelated messages as they were.
+ *
+ * As text, each step is its time in ms and one of these forms. Semicolons separate the steps, and `--plan @FILE` reads one per line.
+ *
+ *     get|put|delete KEY client=N [strict] [ttl=MS]
+ *     update KEY client=N [variant=N]
+ *     mergeable KEY client=N VERB [strict] [via=N] [quorum=N] [variant=N]     VERB is a plan_verb in lower case, such as `blind`
+ *     shared|session|local KEY client=N variant=N                             the run must have such clients
+ *     FAULT node=N [peer=N] [group=BITS] [amount=N] for=MS                    FAULT is a name of `kvsim list`
+ *     scans, watch                                                            the background scans, or the watchers, begin
+ *     heal                                                                    the liveness phase begins
+ *
+ * A crash or a power cut waits up to 40 ms for a disk write to interrupt. A fault that does not apply, such as the crash of a node that
+ * is down or does not exist, is skipped. */
 #ifndef SIM_PLAN_H
 #define SIM_PLAN_H
 

@@ -16,16 +16,19 @@
  *     followed   who follows is told what there is          served     without faults no request fails
  *     durable, own, linear, absent: of what clients saw, in check_history.h
  *     serial, isolated, unlocked: of transactions, in bank.h
- *     fresh, marked, merged, kept: of plain writes among the others, in ordering.h
+ *     fresh, marked, merged, kept: of plain writes among the others, in ordering_check.h
  *     siblings, counted, add_wins, dots, pruned: of mergeable keys, in verify_mergeable.c
  *     session    read-your-writes and monotonic reads, in session_check.h
  *     dropped    expired payloads are dropped only by the rule, in witness.h
  *     local, filled: of data centres, in sites_load.h
  *     whole, reclaimed, kept: of paged collections, in paged.h
  *     usable     keys and health recover after the faults, in verify_usable.c
+ *     exclusive  of the distributed lock, in locks.h
+ *     health     reports claim no more replicas than exist, in sim/check/health.h
  *     recovered  the advice of health ends a disaster, in disaster.c
  *
- * docs/internals/testing.md, "Exemptions", lists what the checkers excuse. */
+ * docs/internals/testing.md, "Exemptions", lists what several checkers excuse. The header of each checker or workload
+ * has its own exemptions. */
 #ifndef SIM_RUN_H
 #define SIM_RUN_H
 

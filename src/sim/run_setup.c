@@ -1,4 +1,11 @@
-/* Chooses the cluster, the network and the faults of a run from its seed. */
+/* Chooses the cluster, the network and the faults of a run from its seed.
+ *
+ *   - One run in eight has no faults. A run has at most one fault that loses whole disks, and none if the replication factor is below three.
+ *   - A third of the seeds may draw the faults of sleep and clock rates, except in the workload `plain`, where --faults must name them.
+ *     Half of the sleeps show only on the wall clock. The fault `rate` also changes a client's clock by up to 200 ppm, and what a node's clock
+ *     gains or loses counts towards the clocks' error.
+ *   - The waits before eviction and before tombstone collection are each shortened to seconds in about half of the seeds. Most seeds with
+ *     mergeable keys shorten the wait before collection. Half of the swarm seeds drop expired values after seconds. */
 #include "sim/run_internal.h"
 
 #define SPARES       3u /* nodes that may join */

@@ -10,7 +10,11 @@
  *     durable   in the end, every acknowledged put is there or was overwritten by a later one
  *     scanned   a complete scan misses no key that was strictly put before it began
  *
- * A violation is the few operations that prove it. */
+ * A violation is the few operations that prove it.
+ *
+ * Exemptions: `durable`, `own` and `absent` do not judge the order of plain writes that are closer than the clocks' error, which
+ * ordering_check.h judges instead. `scanned` ignores incomplete scans, and a key that may have been deleted or have expired
+ * before the scan ended. */
 #ifndef SIM_CHECK_HISTORY_H
 #define SIM_CHECK_HISTORY_H
 

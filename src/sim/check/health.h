@@ -2,7 +2,10 @@
  *
  * Twice a second the report of every running node is judged. If the node says that every partition has k replicas, each
  * write that was acknowledged more than five seconds ago must be on k disks, not counting the members that the node
- * reports as down. */
+ * reports as down.
+ *
+ * Exemptions: writes that are on no live replica, runs without anti-entropy, and a node that has yet to notice a failure, a return or
+ * a new replication factor. */
 #ifndef SIM_HEALTH_H
 #define SIM_HEALTH_H
 

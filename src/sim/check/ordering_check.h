@@ -14,13 +14,21 @@
  *              lost to a write with a later timestamp.
  *     marked   Each mark agrees with the acknowledgements that the network delivered (acks.h). An ordered
  *              put has those of a majority and is on their disks, and an unordered put has W. A strict put
- *              is never unordered, and a default put only for a reason in docs/internals/testing.md,
- *              "Exemptions".
+ *              is never unordered, and a default put only for a reason that is listed below.
  *     versioned  In the answers to ordered operations, one version never names two values, and one write
  *              never has two versions.
  *
  * A client may publish a committed transaction, as a gateway does. Such a transaction counts as ordered,
- * except that plain reads may miss it. */
+ * except that plain reads may miss it.
+ *
+ * Exemptions:
+ *   - `fresh` and `marked` ignore requests without a reachable majority (reach.h).
+ *   - `fresh` judges reads with the default quorum, also while nodes die and the ring changes. A read with a very short timeout, or
+ *     whose client pauses, is judged only if all replicas are reachable.
+ *   - `marked` lets a default put be unordered if it has waited a second or more beside a lock, or if it races with another write
+ *     while a replica is unreachable or the nodes' tables are tiny. The reason is not judged within 1.5 s of a ring change or of the
+ *     loss of a node. In a run without faults, the only excuse is a race with another write while the ring changes.
+ *   - `versioned` accepts a second version of a value if a change of the TTL may lie between the two. */
 #ifndef SIM_ORDERING_CHECK_H
 #define SIM_ORDERING_CHECK_H
 

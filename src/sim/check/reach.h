@@ -2,7 +2,10 @@
  *
  * A client's side is the set of running members to which it has a link. The side is steady if its nodes, their disks and the links
  * between them have been healthy for long enough to reconnect. The side stays steady while the ring changes, and when it loses a
- * node, because neither event keeps a read from the replicas that remain. */
+ * node, because neither event keeps a read from the replicas that remain.
+ *
+ * A request has a *reachable majority* if its side was steady from 1.5 s before the request until its end, and included a majority of
+ * the key's replicas. During a ring change, that means a majority of both the old and the new replicas. */
 #ifndef SIM_REACH_H
 #define SIM_REACH_H
 

@@ -1,6 +1,9 @@
 /* The invariant "served": while nothing fails and nothing is overloaded, no request ends as timeout or
  * unavailable, however far apart the machines are. The other invariants accept any failed request, because they
- * expect faults; so they cannot see a timer that is too short for the network. */
+ * expect faults; so they cannot see a timer that is too short for the network.
+ *
+ * Exemptions: the timeout of a conditional write or transaction that met a ring change, and a request that is confined to a site
+ * which has left the ring (retired.h). */
 #ifndef SIM_SERVED_H
 #define SIM_SERVED_H
 

@@ -1,7 +1,14 @@
 /* Checks read-your-writes and monotonic reads on the recorded operations of sessions. It knows nothing of tokens.
  *
  * A plain key is judged by versions. Each write to a mergeable key adds an element of its own, so a read of such a key is
- * a set of bits: siblings, members, or the bits of a counter's value. */
+ * a set of bits: siblings, members, or the bits of a counter's value.
+ *
+ * Exemptions:
+ *   - A key is not judged after the loss of a disk that held it, because most writes have W = 1. This is wider than the guarantee's
+ *     own exception.
+ *   - A read that finds no key reports no version, so the checker assumes the oldest version that can explain the result.
+ *   - A delete that needed a confirmation counts from the version of its offer on.
+ *   - A version that a plain read has shown does not count while its write may still lose its round. */
 #ifndef SIM_SESSION_CHECK_H
 #define SIM_SESSION_CHECK_H
 

@@ -6,7 +6,9 @@
  *     in SWITCH a majority of the homes before, too, since the change may yet be undone;
  *     so many under any older ring that members still at it are no majority without them (ring/next.c).
  *
- * A client would find out only by luck: by asking just the other homes, before they are repaired. */
+ * A client would find out only by luck: by asking just the other homes, before they are repaired.
+ *
+ * Exemptions: a replica that knows of its damage, and a store that was rolled back to an earlier ring. */
 #ifndef SIM_SETTLED_H
 #define SIM_SETTLED_H
 

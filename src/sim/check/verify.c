@@ -1,4 +1,7 @@
-/* The second half of a run: everything heals, the cluster comes to rest, and every invariant is looked at. */
+/* The second half of a run: everything heals, the cluster comes to rest, and every invariant is looked at.
+ *
+ * Exemptions: `placed` excuses one replica for each loss of the key, and demands no more than the quorum of the smallest replication
+ * factor since the write began. `purged` and `pruned` apply only to runs with a short grace period and continuous anti-entropy. */
 #include <stdio.h>
 
 #include "server/repair/entropy.h"

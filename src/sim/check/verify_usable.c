@@ -1,4 +1,6 @@
-/* The invariant `usable`: once the faults have ended, the cluster works again without an operator's help. */
+/* The invariant `usable`: once the faults have ended, the cluster works again without an operator's help.
+ *
+ * Exemption: a key that has no majority, because a node is dead and the operator has left machines of a retiring site stopped. */
 #include "sim/run_internal.h"
 #include "model/majority.h"
 

@@ -10,7 +10,10 @@
  *
  * An aborted transaction counts as a read of the key whose condition failed. After the faults, the nodes
  * must remove every lock without a client's help. All clients then compete for the same keys, and each
- * must commit. */
+ * must commit.
+ *
+ * `serial` judges the history only up to a rollback or an unsynced power cut. Only every eighth seed may therefore draw these faults,
+ * unless --faults names them. Such runs must still remove every lock. */
 #ifndef SIM_BANK_H
 #define SIM_BANK_H
 

@@ -2,7 +2,9 @@
  * operator then does what the nodes advise, and the invariant `recovered` judges the result.
  *
  * A version is owed if a survivor has it and a majority of the replicas had it. A forced recovery owes every version that its
- * members hold, committed or not. */
+ * members hold, committed or not.
+ *
+ * The survivor must still have the version DETECTION_US after the loss. This workload judges no client histories. */
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -5,7 +5,9 @@
  *
  * A client that keeps what it reads (cached.h) has no old value in the end.
  *
- * One is there from the beginning and follows all keys; another comes in the middle, for some of them. */
+ * One is there from the beginning and follows all keys; another comes in the middle, for some of them.
+ *
+ * Exemptions: a watcher may give up a version that was lost, that lost its round, or whose node is unreachable for 30 s. */
 #ifndef SIM_FOLLOWED_H
 #define SIM_FOLLOWED_H
 

@@ -7,7 +7,9 @@
  *     mixed-1     written with all three types and with plain puts; it is checked only for convergence and dots
  *
  * In the random workload, half of the keys are busy all the time. The others are written in bursts that end with
- * deletes, so that their tombstones are collected before clients with old contexts create them again. */
+ * deletes, so that their tombstones are collected before clients with old contexts create them again.
+ *
+ * The mixed keys get conflicting types on purpose, so `served` accepts their wrong_type refusals. */
 #ifndef SIM_MERGEABLE_H
 #define SIM_MERGEABLE_H
 

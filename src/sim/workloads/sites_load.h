@@ -4,7 +4,11 @@
  *     local    A local put is on a local quorum of disks when it is acknowledged. If nothing fails but the links between
  *              sites, a local request succeeds in less than one round trip of such a link.
  *     filled   No replica that is read lacks an old key, and no read proves an old key absent.
- *     durable  Every acknowledged put is still there after all changes. */
+ *     durable  Every acknowledged put is still there after all changes.
+ *
+ * Exemptions: `local` and `durable` ignore a site without usable replicas, and the local writes of a site that is retired while it is
+ * down. `local` excuses the same missing replicas as `placed` (sim/check/verify.c), and accepts a failed or slow request until one
+ * second after the cluster has formed. `filled` has the exemptions of sim/check/settled.h. */
 #ifndef SIM_SITES_LOAD_H
 #define SIM_SITES_LOAD_H
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Random commands of cluster.sh end in time and tell the truth, and their advice leads back to a healthy cluster (student.py).
+# The commands use no gateways, data centres, hub or TLS.
 # KV_SEEDS='7 8' chooses the sequences, and KV_KEEP=1 keeps their transcripts.
 # modes: release
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
