@@ -15,6 +15,8 @@
  * sides of a network partition. A write is applied at most once. After a failure, `result.unknown` says whether it may
  * have been applied. Repeating such a write can add to a counter twice, or create a second sibling.
  *
+ * A causal put on a plain value keeps that value as a sibling, but is refused if the value has a TTL or exceeds 128 KiB.
+ *
  * The options of kv_request apply as for kv_get and kv_put, but these keys have no TTL. Besides the statuses of kv.h:
  *
  *     KV_E_WRONG_TYPE    the key holds a live value of another kind

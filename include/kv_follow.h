@@ -17,7 +17,8 @@
  *   - Delivery. An acknowledged write is reported as long as one replica of its key is reachable, normally within
  *     milliseconds.
  *   - Order. The versions of one key arrive in increasing order, unless the cluster loses data (see below). Events of
- *     different keys have no order.
+ *     different keys have no order. The versions of a mergeable key arrive in timestamp order, and two versions with the
+ *     same time can arrive in either order.
  *   - Coalescing. A watch is not a log: if a key changes faster than its events are delivered, only the latest version
  *     is reported.
  *   - Short-lived keys. A key that is created and then expires or is deleted before its event is delivered is reported as
@@ -31,8 +32,9 @@
  * A version that was already reported can disappear: the cluster is rebuilt, its disks are restored from snapshots, or the
  * only replica that held a write fails. A key that no longer exists is reported as deleted. If no node has the version
  * and the replicas return an older one, the watch reports KV_EVENT_CUT_OFF, then the older version, then KV_EVENT_READY.
- * The watch waits up to 30 seconds for unreachable nodes before it gives a version up. A map needs no special handling. A
- * program that derives state which it cannot undo should pass KV_REPORT_RESET, and start over on KV_EVENT_RESET.
+ * The watch reports no loss while the version waits for hinted handoff. It waits 30 seconds for an unreachable or evicted node
+ * that may hold the version, and longer while that node returns its data. A map needs no special handling. A program that derives
+ * state which it cannot undo should pass KV_REPORT_RESET, and start over on KV_EVENT_RESET.
  * A write that only a minority has accepted can also lose to the lock of a transaction (kv_txn.h). The
  * watch then reports the same events, without waiting.
  *

@@ -1,4 +1,11 @@
-/* The parts of kv_status and kv_ring from which a program can judge the health of a cluster. Part of kv.h. */
+/* The parts of kv_status and kv_ring from which a program can judge the health of a cluster. Part of kv.h.
+ *
+ * A report is the view of the queried node. That node notices a dead node within a few seconds, and a single failed link within
+ * about one more second per member. After an outage, it uses its old replication factor until it has fetched the ring. A client
+ * that reaches only one side of a network partition cannot distinguish the other side from dead nodes.
+ *
+ * A partition whose replicas are all down never counts as fully replicated. A report covers the last puts of a client that dies
+ * only if that client and all nodes run 0.8.0 or later. */
 #ifndef KV_HEALTH_H
 #define KV_HEALTH_H
 

@@ -16,6 +16,12 @@
  * after the other. Scans and watches are refused with KV_E_INVALID. docs/reference/transactions.md lists the
  * costs and limits.
  *
+ * The guarantee has these exceptions:
+ *   - It covers neither the totals and siblings that writes return, nor a failed write that a plain read has shown.
+ *   - A strict read of a plain key fails while the session's version is only on fallback nodes.
+ *   - It ends if all disks that hold the version are lost. Reads then fail until the key is written again, except that a key
+ *     without any version reads as absent, and a mergeable key returns its later writes.
+ *
  * A transaction sees the session's earlier requests, at the cost of one more read of each key. Wait for its
  * result before you send a request that must follow it. Each write reserves its room in the token before it
  * is sent, so writes in flight count towards a full token.
