@@ -5,6 +5,8 @@
 # System I (1 to 9) has the host name kvI and the address 192.0.2.I, and finds the others in /etc/hosts. As on any Debian, its own
 # name means 127.0.1.1. The network has no route to the outside. The user `operator` has sudo without a password, and `operator` and
 # root can use ssh and scp as either user between the systems. The dependencies of the package gureum are installed, but not the package.
+# The first run installs a minimal Debian in ~/.cache/gureum/systems. The systems share this machine's kernel and have no block devices,
+# so a late volume is a delayed bind mount.
 #
 #   boot_system I...           creates fresh systems, and waits until they have started
 #   as_user I LINE             runs a shell line as `operator`, in a login shell in the home directory. Standard input, output and the

@@ -1,5 +1,10 @@
 /* The kind of request that performs one step of a transaction. A step is a conditional write, except for a publication, which is
- * a put. It bypasses the windows (txn_runner.h). */
+ * a put. It bypasses the windows (txn_runner.h).
+ *
+ * A validating read goes straight to a majority of the replicas. A node reads the key in a Paxos round instead if the replicas differ or
+ * report a lock, or if the key is within EXPIRY_MARGIN_MS of its expiry. The second read of a value above 4 KiB also uses a node, which
+ * returns only the version. So does a gateway while a blocked command waits for one of the keys, because the write that wakes the command
+ * may not have reached a majority yet. */
 #include "base/mutant.h"
 #include "client/kinds/keyed.h"
 #include "client/txn/txn_run.h"

@@ -1,5 +1,9 @@
 /* One pass over one key: it lists the pages, reads their tickets, reads the root, walks the inner pages, and deletes the rest. The
- * listing may be stale or incomplete, because it only proposes candidates. The steps stand in reverse order. */
+ * listing may be stale or incomplete, because it only proposes candidates. The steps stand in reverse order.
+ *
+ * A member before 0.8.0 gives a fence the present time, which beats earlier unordered puts. Each listing reports whether such a member
+ * may exist. If so, the collector writes no fence while a node is down, silent or catching up. That narrows the risk, but a put can
+ * still lose while it crosses a slow link. The same risk remains with a gateway or a `kvcli collections collect` before 0.8.0. */
 #include "collection/pager/collector.h"
 
 #include <stdlib.h>

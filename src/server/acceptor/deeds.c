@@ -7,7 +7,10 @@
  * requests. An accept that does not continue the chain waits in the key's fork first.
  *
  * The locks and releases of transactions leave no deeds. A replica still remembers the keys whose recent rows contain only such
- * steps. A conditional write that loses a round to a transaction is then known not to have been applied, and can be repeated. */
+ * steps. A conditional write that loses a round to a transaction is then known not to have been applied, and can be repeated.
+ *
+ * Of a result above DEED_VALUE_BYTES, a deed holds only a hash. Once the key's value is replaced, only the proposer that computed such a
+ * result can report it, and a repeated request at another node ends as timeout. */
 #include <stdlib.h>
 
 #include "model/lock.h"

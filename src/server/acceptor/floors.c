@@ -8,7 +8,15 @@
  *
  * The record is big-endian, and ends after its header if it is open or no floor has been raised:
  *
- *     | enum floors_record: 1 byte | epoch: 8 | highest_hlc: 8 | generation: 8 | the floor of each partition: 8 | */
+ *     | enum floors_record: 1 byte | epoch: 8 | highest_hlc: 8 | generation: 8 | the floor of each partition: 8 |
+ *
+ * If a full disk refuses the record, the store takes no rows until the record is written. These events raise floors:
+ *
+ *   - A slot moves. That partition's floor rises to the horizon, on the slot's two nodes. The horizon covers the node's clock and
+ *     its highest promise.
+ *   - The number of replicas changes, or the node has missed a ring. All floors rise to the horizon.
+ *   - The node crashes within FLOORS_QUIET_US of a rejection, or has run an older release. All floors rise to the horizon.
+ *   - The node restarts otherwise, or its table of rejections is full. The floors of the rejected rows rise to those rows. */
 #include "server/acceptor/internal.h"
 
 #define FLOOR_BYTES   sizeof(uint64_t)

@@ -2,7 +2,10 @@
  *
  * The same code is atomic when it runs on the cells of a step. A read is also atomic if two passes of strict gets find the same
  * versions, because all keys then had those versions between the passes. A strict get waits for a lock, so
- * the passes cannot show only a part of a transaction. Only a read that finds a change needs a step. */
+ * the passes cannot show only a part of a transaction. Only a read that finds a change needs a step.
+ *
+ * The versions of tombstones count too. The step takes libkv's consistent read, which is not the first choice: it costs more for values
+ * above 4 KiB, bypasses the pacing of large values, and ignores the connection's R. */
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -10,6 +10,9 @@
  * A long commit record is applied one window of locks at a time. A node's resolutions of one transaction share the record, and
  * only one of them walks through it.
  *
+ * Nodes and gateways before 0.7.0 remove a lock without a seal. While they take part, a primary lock also counts as sealed if it is
+ * more than two seconds old and its key has received a put. In the first two seconds, the reservation normally keeps puts from passing.
+ *
  * Each request is safe however late it arrives, so several resolvers and the client may run at once. A resolution that fails is
  * dropped, and the next waiter or sweep that meets the lock starts another. */
 #ifndef COORD_RESOLVER_H

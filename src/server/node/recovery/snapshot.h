@@ -11,7 +11,9 @@
  *   2. compares each partition with all its other replicas before it answers reads of it (damaged.c).
  *
  * A node forgets only what it knows about others. So a single restored disk is still refused by its peers, whatever
- * options it is started with. */
+ * options it is started with.
+ *
+ * A copy that was refused, and then starts in this way alone, announces its earlier refusal. It sends no gossip and accepts no clients. */
 #ifndef NODE_SNAPSHOT_H
 #define NODE_SNAPSHOT_H
 

@@ -3,7 +3,7 @@
  * A client that coordinates a put has its answer when W replicas have acknowledged. If the client then dies or is paused,
  * no node knows whether the other replicas have received the write. The connection of such a write is therefore
  * *unsettled* until the client sends MSG_SETTLED (client/settle/settle.h). If it closes first, or carries no further write for
- * UNSETTLED_SILENT_US, the node asks for an audit.
+ * UNSETTLED_SILENT_US, the node asks for an audit, and logs event=unsettled_writes.
  *
  * The rule applies only to clients whose HELLO announces that message. Any older client would start an audit whenever it
  * exits or becomes idle. */
