@@ -1,7 +1,10 @@
 /* Restores a causal key, a counter or a set from the state in a backup.
  *
  * The state is merged into the key, which keeps later changes and can be repeated. A merge cannot undo a delete or roll a
- * value back, so in those cases a second merge brings a state that has the backup's values under new dots. */
+ * value back, so in those cases a second merge brings a state that has the backup's values under new dots.
+ *
+ * Without --replace, an existing key is kept as it is if it has another type, was created again since the backup, or had its
+ * version vector pruned. A set without members counts as missing. A state is restored even if it exceeds the limits of a write. */
 #ifndef CMD_KVCLI_RESTORE_STATE_H
 #define CMD_KVCLI_RESTORE_STATE_H
 

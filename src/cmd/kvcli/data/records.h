@@ -1,6 +1,9 @@
 /* Keys and values out of a file, in the formats that load and check read: what kvcli dump or scan --values wrote,
  * tab-separated text, CSV as spreadsheets save it, .env files, JSON, exports of Consul and etcd. Which one it is and how it is encoded is found
- * out where the file leaves no doubt; else it is refused, with the line and what to say. */
+ * out where the file leaves no doubt; else it is refused, with the line and what to say.
+ *
+ * The output of scan --values is recognised by its $'...' quotes. TSV with a header row loses its quotes if a quoted cell contains a
+ * tab, a quote or a line break. A flat JSON object with a member named key or value needs --format object. */
 #ifndef CMD_KVCLI_RECORDS_H
 #define CMD_KVCLI_RECORDS_H
 

@@ -1,5 +1,8 @@
 /* Reads keys from Redis in pipelines, and converts their values to the form in which the gateway stores them. Redis may change a
- * key between two commands, so any step can find that the key has vanished or has another type. */
+ * key between two commands, so any step can find that the key has vanished or has another type.
+ *
+ * A large collection is read in pieces, so that it does not fill Redis's memory. Elements that are added or removed meanwhile may be
+ * missed; all others are copied. A large list whose elements keep shifting is refused after three attempts. */
 #ifndef CMD_KVCLI_IMPORT_FETCH_H
 #define CMD_KVCLI_IMPORT_FETCH_H
 

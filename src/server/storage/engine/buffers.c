@@ -2,7 +2,8 @@
  * less often.
  *
  * A small store would gain nothing, and pay with memory, disk space and a longer replay after a restart. And the reserve of a full
- * disk (space.c) holds only small flushes and compactions, so the buffers shrink again long before the disk is full.
+ * disk (space.c) holds only small flushes and compactions, so the buffers shrink again long before the disk is full. The
+ * largest buffers need about 3 GiB of free space, and shrink below 2 GiB.
  *
  * RocksDB's C interface cannot change the log's limit while the engine is open. So RocksDB has the larger limit from the start,
  * and this file enforces the smaller one. */

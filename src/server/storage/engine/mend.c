@@ -11,7 +11,10 @@
  * until the node has had the rows from their other homes (store_gap_close). What the intact tables hold of a gap is
  * copied all the same (view.h).
  *
- * The copy must not take the space that writes need. It begins only if it will probably fit, and is dropped if it does not. */
+ * The copy must not take the space that writes need. It begins only if it will probably fit, and is dropped if it does not. The
+ * next attempt then waits until the free space is twice the size of the rows.
+ *
+ * A flipped bit usually costs one block of 4 KiB. A table that is truncated or has a damaged end is lost as a whole. */
 #include "base/mutant.h"
 #include "base/number.h"
 #include "server/storage/engine/engine.h"
