@@ -13,7 +13,7 @@
  * the keys do not fit, a Bloom filter proves most new keys absent. The filter takes every written key, but answers only for the
  * segments that it *covers*. It covers a segment once it has taken the older keys too: from the segment itself while that was
  * complete, or from a pass over the store. rows_forget ends the coverage, just as it ends completeness.
- * The filter takes a sixteenth of the limit, and at most 64 MiB. The value of a new key then enters the cache with its first get.
+ * The value of a key that the filter has proved new enters the cache with its first get.
  *
  * Every kind of row can lose its value. If a write has to be merged with a payload that is on disk only, the row becomes
  * *unsure*. Its segment stays complete, and whoever needs that row reads it from the store and fills it in.
