@@ -13,8 +13,19 @@
  * A read never returns a version older than one that the session has read, or has written with KV_OK. If no
  * reachable node has such a version, the read fails with KV_E_UNAVAILABLE. A session covers gets, puts, deletes,
  * conditional writes, transactions, kv_get_many, kv_renew and the calls of kv_causal.h. Its requests for one key run one
- * after the other. Scans and watches are refused with KV_E_INVALID. docs/reference/transactions.md lists the
- * costs and limits.
+ * after the other. Scans and watches are refused with KV_E_INVALID. docs/reference/transactions.md has the
+ * size of a token, and the cost of a long session. These costs are rarer:
+ *
+ *   - A read that is too old is repeated with a majority, then at each replica, and then at all members, whatever
+ *     `via` says. A read of one node's own copy fails instead.
+ *   - A version leaves the token only when a majority has confirmed it. Once unconfirmed versions fill half of the
+ *     token, each request makes up to three extra majority reads. If they fill the token, as in a long network
+ *     partition, requests for further keys need a majority.
+ *   - The next read after a conditional write needs a majority, and so does any request for a key of more than about
+ *     1,700 bytes. So does a removal from a set, or a delete without a context, if the session has seen that key.
+ *   - A read can need all members if the session's version is unconfirmed, and the key has been deleted and its
+ *     tombstone collected. The same holds for a changed mergeable key whose unconfirmed version vector did not fit
+ *     into the token. With local quorums, a session asks all members only if it may use other data centres.
  *
  * The guarantee has these exceptions:
  *   - It covers neither the totals and siblings that writes return, nor a failed write that a plain read has shown.

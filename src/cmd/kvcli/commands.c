@@ -73,7 +73,12 @@ const struct cli_command CLI_COMMANDS[] = {
              "unknown. Any other status means that nothing was written. A VALUE may be @FILE. "
              "The clauses can also be in a file, one per line; - reads them from standard input.\n"
              "  kvcli txn get alice get bob\n"
-             "  kvcli txn if alice = 100 if bob = 0 put alice 70 put bob 30",
+             "  kvcli txn if alice = 100 if bob = 0 put alice 70 put bob 30\n"
+             "Clauses may have any order. A get reports an absent key on standard error, without changing "
+             "the exit status. A put without ttl never expires.\n"
+             "Keys and values may be quoted as get prints them, such as $'a\\x00b'; $'@a' is text, and not "
+             "a file. --literal turns this off for values. In a file, quote words as in a shell, and begin "
+             "a comment line with #.",
      .least = 1,
      .most = CLI_ARGS_ANY,
      .options = OPT_LITERAL | OPT_CRASH_AFTER,
@@ -421,7 +426,12 @@ const struct cli_command CLI_COMMANDS[] = {
              "merged. set replaces the name's records of one type. import replaces a whole zone atomically "
              "with a zone file (RFC 1035); the file - is standard input. Unless kvdns has --upgrade-zones, "
              "run upgrade once, when no kvdns or "
-             "kvcli older than 0.4.0 is left; until then, each change keeps 16 bytes of its zone.",
+             "kvcli older than 0.4.0 is left; until then, each change keeps 16 bytes of its zone.\n"
+             "Names are fully qualified and need no trailing dot. Give one argument for each field of DATA, "
+             "or one for all fields. A TXT argument is literal text, which is split into strings of 255 "
+             "bytes, unless it begins with \". A record without a TTL gets that of its set, or else that "
+             "of the SOA record. A TTL given to add applies to all permanent records of the set. A zone "
+             "without a SERVER gets ns.ZONE at 127.0.0.1.",
      .least = 1,
      .most = CLI_ARGS_ANY,
      .options = OPT_QUORUM | OPT_EXPIRES | OPT_CHECK,

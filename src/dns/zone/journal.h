@@ -2,7 +2,8 @@
  *
  * A serial does not identify the content of a zone: two servers can reach the same serial through different changes.
  * The journal therefore offers differences only from a checkpoint, which is a state that this server has transferred,
- * and only to the peers that received that transfer.
+ * and only to the peers that received that transfer. If several listed secondaries share an address and a TSIG key,
+ * the state must have been transferred once for each of them.
  *
  * A checkpoint is an undo log. It keeps the old records of each name that changes before the next checkpoint, so a zone
  * that nobody transfers costs nothing.

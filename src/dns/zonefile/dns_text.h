@@ -1,6 +1,22 @@
 /* Records as text: zone files (RFC 1035, section 5) and the arguments of a command. Where the standard leaves room, the
  * reader does what BIND 9.18 does. The parts are in zonefile/.
  *
+ * A file may be UTF-8 or UTF-16, and may use $ORIGIN, $TTL, $GENERATE and $INCLUDE. A relative $INCLUDE path is
+ * tried in the working directory, and then beside the including file. Every record type of BIND is accepted, except
+ * MD, MF and the records of a signed zone. Any type can also be written as in RFC 3597.
+ *
+ * Owner names are stored in lower case, and names in data keep their case. All records of one name and type share a
+ * TTL: adjacent lines get that of their first line, and a later group of lines overrides it. An import warns when
+ * it changes a TTL, or ignores a record outside the zone.
+ *
+ * An import differs from named-checkzone in these cases:
+ *
+ *   - It refuses a TTL above 2,147,483,647, text after an EUI address, and a negative LOC size, for which BIND
+ *     loads another value.
+ *   - It refuses key flags that are not decimal, a dohpath that is not ASCII, and KEY beside a CNAME.
+ *   - It only warns of a name server in the zone that has no address.
+ *   - It accepts a quoted CAA tag, an unquoted URI, the SVCB key ohttp, and CDS without a matching DNSKEY.
+ *
  * The parser is our own, because the ldns library wraps numbers that are out of range and lacks $GENERATE,
  * and the licence of Knot's scanner does not allow linking. tests/cluster/dns/dns_zonefile_test.sh
  * compares the parser with BIND on generated files. */

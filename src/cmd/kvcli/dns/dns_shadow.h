@@ -1,4 +1,5 @@
-/* Records that a zone still stores, but does not serve, because the cluster has a child zone that contains their name. */
+/* Records that a zone still stores, but does not serve, because the cluster has a child zone that contains their name.
+ * `kvcli dns show NAME` and `del` still find such a record if the child zone has no match. */
 #ifndef CMD_KVCLI_DNS_SHADOW_H
 #define CMD_KVCLI_DNS_SHADOW_H
 
