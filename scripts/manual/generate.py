@@ -1,7 +1,8 @@
 #!/usr/bin/env -S python3 -B
 """Writes the manual's lists of options, Redis commands and metrics from the programs themselves.
 
-A page marks each list with the comments <!-- generated: NAME --> and <!-- end -->. Text outside the marks stays."""
+A page marks each list with the comments <!-- generated: NAME --> and <!-- end -->. Text outside the marks stays.
+The commands' differences from Redis come from redis-differences.txt, beside this program."""
 
 import argparse
 import difflib
@@ -22,6 +23,7 @@ EXAMPLES = """examples:
   scripts/manual/generate.py build/release --check"""
 TOP = Path(__file__).resolve().parents[2]
 PAGES = ("options.md", "commands.md", "metrics.md")
+DIFFERENCES = Path(__file__).resolve().with_name("redis-differences.txt")
 MARKED = re.compile(r"(<!-- generated: (.+?) -->\n).*?(<!-- end -->)", re.DOTALL)
 STATISTIC = re.compile(r'X\((\w+), (COUNTER|GAUGE)\w*,[^"]*("(?:[^"\\]|\\.)*")\)')
 START_S = 60
@@ -90,14 +92,29 @@ def read_resp(reply: BinaryIO) -> Any:
     raise RuntimeError(f"the gateway's reply to COMMAND DOCS has the unexpected line {line!r}")
 
 
+def redis_differences() -> dict[str, list[str]]:
+    text = re.sub(r"(?m)^#.*\n", "", DIFFERENCES.read_text(encoding="utf-8"))
+    differences: dict[str, list[str]] = {}
+    for entry in text.strip().split("\n\n"):
+        names, *lines = entry.splitlines()
+        for name in names.split():
+            differences.setdefault(name, []).extend(lines)
+    return differences
+
+
 def redis_commands(port: int) -> str:
     with reply_to(port, "COMMAND DOCS\r\n") as reply:
         docs = read_resp(reply)
+    differences = redis_differences()
     groups: dict[str, list[list[str]]] = {}
     for name, pairs in zip(docs[::2], docs[1::2]):
         fields = dict(zip(pairs[::2], pairs[1::2]))
-        groups.setdefault(fields["group"], []).append([f"`{name.upper()}`", fields["summary"]])
-    return "\n".join(f"## {group}\n\n{table(['Command', 'Summary'], rows)}" for group, rows in sorted(groups.items()))
+        difference = " ".join(differences.pop(name.upper(), []))
+        groups.setdefault(fields["group"], []).append([f"`{name.upper()}`", fields["summary"], difference])
+    if differences:
+        raise RuntimeError(f"{DIFFERENCES.name} names {next(iter(differences))}, which is no command of the gateway")
+    heading = ["Command", "Summary", "Difference from Redis"]
+    return "\n".join(f"## {group}\n\n{table(heading, rows)}" for group, rows in sorted(groups.items()))
 
 
 def series(port: int) -> str:

@@ -16,6 +16,11 @@ sed -i '/--evict-after/d; /`GETDEL`/d; /`hints_waiting` |/{/gauge/d}' "$pages"/{
 exits "an outdated list fails the check" 1 'evict-after.*GETDEL.*hints_waiting.*run make manual' generate --check --pages "$pages"
 must generate --pages "$pages"
 check "the generator restores the lists" diff -r "$pages" "$TOP/docs/reference"
+check "a command's row has its differences from Redis" grep -q '^| `DBSIZE` |.*INFO keyspace.*script cannot call' "$pages/commands.md"
+mkdir -p "$TMP/misspelt/scripts"
+must cp -r "$TOP/scripts/manual" "$TMP/misspelt/scripts"
+printf '\nGETT\nIt differs.\n' >>"$TMP/misspelt/scripts/manual/redis-differences.txt"
+exits "a difference of an unknown command is refused" 2 'names GETT' "$TMP/misspelt/scripts/manual/generate.py" "$KV_BIN"
 
 [ -n "${KV_LONG:-}" ] || done_testing
 check "the first page's figures of growth are current" "$TOP/scripts/manual/growth.py" --check "$KV_BIN"
