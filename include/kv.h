@@ -137,7 +137,20 @@
  *
  * Processes. A handle belongs to the process that opened it. After fork the parent goes on with it; in the child all
  * calls are refused (KV_E_INVALID) but kv_close, kv_finish and kv_disconnect, which do the parent no harm, and call back
- * for no request. The child opens a handle of its own. */
+ * for no request. The child opens a handle of its own.
+ *
+ * If SIGPIPE has its default action, libkv installs an empty handler, so a write to a closed pipe or socket fails
+ * with EPIPE. If standard input, output or error is closed, libkv reserves that descriptor, which stays unusable.
+ * The programs that you start inherit neither change, nor any of libkv's descriptors. The child of a fork has the
+ * default action again until it opens a handle.
+ *
+ * After asynchronous puts, close the handle, call kv_wait, or keep its loop running. Otherwise the nodes assume that
+ * the program has died, and audit their replicas, which `kvcli health` reports for some seconds.
+ *
+ * Redis collections. A paged collection is returned as one value, up to kv_value_limit. A larger one fails with
+ * KV_E_TOO_LARGE before the request changes anything, and a lost page with KV_E_CORRUPT. kv_scan_values and watches
+ * report such a `status` for the key, and can go on. A failed condition returns the value, so it can have these
+ * errors too. The size in a scan excludes the pages, and kv_renew returns no value for a paged collection. */
 #ifndef KV_H
 #define KV_H
 
