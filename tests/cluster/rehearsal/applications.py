@@ -60,24 +60,33 @@ class Tally:
 class Application:
     CLIENTS = 1
     PAUSE_S = 0.2
+    REJECTIONS = ("TIMEOUT", "UNAVAILABLE", "OVERLOADED", "LOADING", "CLOSING")
 
     def __init__(self):
         self.steps, self.errors = 0, Counter()
         self.served_at, self.longest_pause_s = 0, 0
 
+    def can_run(self, cluster):
+        return True
+
+    def connect(self, cluster):
+        return closing(Gateway(cluster, random.choice(cluster.gateways())))
+
     def drive(self, cluster, stop):
         while not stop.wait(self.PAUSE_S):
+            if not self.can_run(cluster):
+                continue
             try:
-                with closing(Gateway(cluster, random.choice(cluster.gateways()))) as gateway:
+                with self.connect(cluster) as connection:
                     for _ in range(STEPS_PER_CONNECTION):
-                        self.step(gateway)
+                        self.step(connection)
                         self.longest_pause_s = max(self.longest_pause_s, now() - (self.served_at or now()))
                         self.steps, self.served_at = self.steps + 1, now()
-                        if stop.wait(self.PAUSE_S):
+                        if stop.wait(self.PAUSE_S) or not self.can_run(cluster):
                             break
             except Rejected as error:
                 word = str(error).split()[0]
-                require(word in ("TIMEOUT", "UNAVAILABLE", "OVERLOADED", "LOADING", "CLOSING"), f"{self}: {error}")
+                require(word in self.REJECTIONS, f"{self}: {error}")
                 self.errors[word] += 1
             except ERRORS:
                 self.errors["connection"] += 1
@@ -187,8 +196,10 @@ class Bank(Application):
 
     def audit(self, gateway, at_least):
         keys = self.ACCOUNTS + self.COUNTERS
-        reply = gateway.call("EVAL", "return redis.call('MGET', unpack(KEYS))", len(keys), *keys)
-        found = {key: int(value or 0) for key, value in zip(keys, reply)}
+        self.require_whole(gateway.call("EVAL", "return redis.call('MGET', unpack(KEYS))", len(keys), *keys), at_least)
+
+    def require_whole(self, values, at_least):
+        found = {key: int(value or 0) for key, value in zip(self.ACCOUNTS + self.COUNTERS, values)}
         require(sum(map(found.get, self.ACCOUNTS)) == 0, f"the balances do not add up to 0: {found}")
         self.writes.require("transfers", sum(map(found.get, self.COUNTERS)), at_least)
 

@@ -1,13 +1,14 @@
 """The operator's hour, with the commands of the manual. traffic.py runs the clients meanwhile.
 
-usage: rehearsal.py OUT. It runs on machine 0, calls the functions that hosts.sh exports, and prints TAP.
+usage: rehearsal.py OUT LINKED, where LINKED is the program of linked.c.
+It runs on machine 0, calls the functions that hosts.sh exports, and prints TAP.
 """
 import argparse
 import os
 import socket
 import ssl
 import sys
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 import wire
@@ -28,9 +29,12 @@ CACHE_BYTES = (MEMORY_MIB + 8) << 20
 # Each of six nodes holds half of the catalogue.
 CATALOGUE_BYTES = 2 * (10 if LONG else 1) * CACHE_BYTES
 LOST, ADDED, OLD_GATEWAY = 3, 6, 7
+LOCK_NODES = (2, LOST, 5)
 
 
 class Production(Machines):
+    upgraded = False
+
     def gateways(self):
         return [*self.members, OLD_GATEWAY]
 
@@ -39,13 +43,11 @@ class Production(Machines):
         with (self.home(node) / f"etc/n{node}.conf").open("a") as file:
             file.write(f"memory = {MEMORY_MIB}\nevict_after = {10 * MINUTE_S}\n")
 
-    def stat(self, node, name):
-        lines = self.kvcli("--via", self.address(node), "stats", "--tsv").splitlines()
-        return int(dict(line.split("\t") for line in lines).get(name, 0))
-
-    def await_stat(self, name, value):
+    def require_release(self, programs):
         for node in self.members:
-            retry(lambda: require(self.stat(node, name) == value, f"{name} of n{node} is not {value}"))
+            for part, name in ("node", "kvd"), ("gateway", "kvgate"):
+                running = Path("/proc", (self.home(node) / f"{part}.pid").read_text().strip(), "exe")
+                require(running.samefile(programs / name), f"kv{node} runs {running.resolve()}")
 
     def require_evicted(self, node):
         for view in self.views():
@@ -91,7 +93,7 @@ def begin(cluster, traffic):
     for node in cluster.members:
         cluster.configure(node)
         restart(cluster, traffic, node)
-    cluster.await_stat("sealing_support", 0)
+    cluster.require_release(OLD)
     traffic.catalogue.export(CATALOGUE)
     cluster.run(OLD / "kvcli", "--timeout", 60000, "load", CATALOGUE)
     cluster.settle()
@@ -106,14 +108,18 @@ def upgrade(cluster, traffic):
         restart(cluster, traffic, node)
         traffic.carry(MINUTE_S / 2)
     cluster.settle()
-    cluster.await_stat("sealing_support", 2)
+    cluster.require_release(NEW)
+    cluster.upgraded = True
 
 
 def lose_host(cluster, traffic):
-    """a machine is lost, is evicted, and returns with its data"""
-    with traffic.event(f"kv{LOST} is lost", LOST):
-        cluster.members.remove(LOST)
-        cluster.shell(f"cable {LOST} down; crash {LOST}")
+    """a machine is cut off while it holds the lock, crashes, is evicted, and returns with its data"""
+    with ExitStack() as outage:
+        with traffic.journal.held_until_cut_off(cluster, LOST):
+            outage.enter_context(traffic.event(f"kv{LOST} is lost", LOST))
+            cluster.members.remove(LOST)
+            cluster.shell(f"cable {LOST} down")
+        cluster.shell(f"crash {LOST}")
         traffic.carry(15 * MINUTE_S)
         retry(lambda: cluster.require_evicted(LOST))
         cluster.shell(f"cable {LOST} up; gureum {LOST} up")
@@ -163,9 +169,28 @@ def judge_resources(traffic, start, end):
             print(f"# {kind}: {traffic.resources.require_level(kind, start, end)}")
 
 
+def use_old_kvcli(cluster, traffic):
+    """kvcli of the previous release writes to the upgraded cluster, and sees its members"""
+    def old(*words):
+        return cluster.run(OLD / "kvcli", "--timeout", 20000, *words)
+
+    old("--strict", "put", "old/number", 40)
+    old("add", "old/number", 1)
+    old("txn", "if", "old/number", "=", 41, "put", "old/number", 42)
+    require(cluster.kvcli("--strict", "get", "old/number").strip() == "42", "today's kvcli reads another value")
+    old("del", "old/number")
+    cluster.kvcli("put", "old/number", 43, "--if-absent")
+    require(old("--strict", "get", "old/number").strip() == "43", "the old kvcli reads another value")
+    retry(lambda: old("health"))
+    retry(lambda: require(old("status", "--tsv").count("\talive\t") == len(cluster.members), "members are missing"))
+
+
 def judge_data(cluster, traffic):
     with case("no application has seen a wrong result"):
         traffic.stop_clients()
+    with suppress(Failure), case(f"{len(traffic.journal.holders())} holders of the lock had rising tokens, and never "
+                                 "overlapped"):
+        traffic.journal.require_exclusive()
     with case("the catalogue, the queue and the accounts are whole for the programs of both releases"):
         for programs, gateway in (NEW, 1), (OLD, OLD_GATEWAY):
             cluster.run(programs / "kvcli", "--timeout", 20000, "check", CATALOGUE)
@@ -183,7 +208,7 @@ def judge_data(cluster, traffic):
 
 
 def play(cluster, traffic):
-    for step in begin, upgrade, lose_host, add_host, renew:
+    for step in begin, upgrade, lose_host, add_host, renew, use_old_kvcli:
         with case(step.__doc__):
             step(cluster, traffic)
             traffic.await_service()
@@ -205,7 +230,7 @@ def main():
     cluster = Production(Path(os.environ["DIR"]), NEW, 0)
     options = argparse.Namespace(seed=1, rate=10, pages=False, index=False, out=OUT,
                                  checker=NEW / "tests/cluster/chaos_check")
-    traffic = Traffic(Run(options, cluster), CATALOGUE_BYTES)
+    traffic = Traffic(Run(options, cluster), CATALOGUE_BYTES, OUT / "lock-journal", LOCK_NODES, sys.argv[2])
     try:
         with suppress(Failure):  # `case` has reported it.
             play(cluster, traffic)

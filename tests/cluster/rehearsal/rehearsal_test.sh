@@ -14,7 +14,9 @@ KV_TMP='' NETWORKS=7 # The data belongs on a real disk.
 # shellcheck source-path=SCRIPTDIR source=../hosts.sh
 . "$(dirname "$0")/../hosts.sh"
 
-use_release "a rehearsal of production" previous kvd kvcli kvgate
+use_release "a rehearsal of production" previous kvd kvcli kvgate libkvkeys.a
+must "${CC:-gcc}" -I"$OLD/../../include" -o "$TMP/linked" "$TOP/tests/cluster/rehearsal/linked.c" "$OLD/libkvkeys.a" \
+    -luv -lprotobuf-c -llz4 -lssl -lcrypto -lm
 
 # The machines run the servers of this directory, which the upgrade replaces as a package manager would.
 export OLD INSTALLED_BIN=$TMP/installed
@@ -33,7 +35,7 @@ start_job on 7 "$OLD/kvgate" --nodes kv1:7600,kv2:7600 --tls-dir "$authority/old
     --redis 0.0.0.0:6379 --http 0.0.0.0:8080 --host kv7 --announce kv7 --page-collections >"$DIR/n7/gate.log" 2>&1
 disown "$job" # It ends with its network, and the shell would report that.
 
-export PYTHONPATH=$TOP/tests/cluster:$TOP/scripts/chaos:$TOP/scripts/bench/careless
-TAP_LIMIT_S=6900 tap bash -c 'on 0 "$@"' - python3 -Bu "$TOP/tests/cluster/rehearsal/rehearsal.py" "$TMP/rehearsal"
+export PYTHONPATH=$TOP/tests/cluster:$TOP/scripts/chaos:$TOP/scripts/bench/careless:$TOP/src/python
+TAP_LIMIT_S=6900 tap bash -c 'on 0 "$@"' - python3 -Bu "$TOP/tests/cluster/rehearsal/rehearsal.py" "$TMP/rehearsal" "$TMP/linked"
 stop_machines
 done_testing

@@ -9,6 +9,8 @@ from cluster import Failure, retry
 from history import Event, Round, now
 from interfaces import Gateway
 from jobs import ERRORS
+from libraries import LinkedProgram, Tickets, Wallets
+from locks import Contender, Journal, PythonContender
 from main import is_overloaded
 from resources import Resources
 from watcher import Watcher
@@ -34,13 +36,16 @@ def through(cluster, node, action):
 
 
 class Traffic:
-    def __init__(self, chaos, catalogue_bytes):
+    def __init__(self, chaos, catalogue_bytes, journal, lock_nodes, linked_program):
         self.chaos, self.cluster = chaos, chaos.cluster
         self.catalogue, self.queue, self.bank, self.registry = Catalogue(catalogue_bytes), Queue(), Bank(), Registry()
-        self.applications = [self.catalogue, Sessions(), self.queue, self.bank, self.registry]
+        self.wallets, self.journal = Wallets(), Journal(journal)
+        self.applications = [self.catalogue, Sessions(), self.queue, self.bank, self.registry, self.wallets, Tickets(),
+                             LinkedProgram(linked_program), PythonContender(self.journal),
+                             *(Contender(self.journal, node) for node in lock_nodes)]
         self.resources = Resources()
         self.events, self.watchers, self.clients, self.readers = [], [], [], []
-        self.stopping, self.pool = threading.Event(), ThreadPoolExecutor(20)
+        self.stopping, self.pool = threading.Event(), ThreadPoolExecutor(30)
 
     def start(self, releases):
         through(self.cluster, 1, self.queue.open)
@@ -82,7 +87,8 @@ class Traffic:
         def require_served():
             if not any(job.done() for job in self.clients + self.readers):
                 for app in self.applications:
-                    require(app.served_at > since, f"an application is not served: {app}")
+                    require(app.served_at > since or not app.can_run(self.cluster),
+                            f"an application is not served: {app}")
                 for watcher in self.watchers:
                     watcher.require_reported(leases)
         retry(require_served)
@@ -100,7 +106,7 @@ class Traffic:
 
     def auditor(self):
         """Returns a function that checks a copy of the data which is at least as recent as this call."""
-        least = {app: app.writes.at_least() for app in (self.queue, self.bank)}
+        least = {app: app.writes.at_least() for app in (self.queue, self.bank, self.wallets)}
         return lambda gateway: [app.audit(gateway, least[app]) for app in least]
 
     def stop_clients(self):
