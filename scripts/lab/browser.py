@@ -20,6 +20,7 @@ from plot import MeasurementError, availability_svg, availability_text, read_ava
 from portability import newer_syntax
 from report import TITLES, grade_json, remarks
 from verdict import Check, Records, Stage, Verdict, parse_checks, parse_records, parse_verdict, printable
+from wording import Wording
 
 # A page can measure only wall time, and Python is slower here, so the limits are wider than on the command line.
 TIME_FACTOR = 5 * Language.PYTHON.time_factor
@@ -62,6 +63,7 @@ class Grader:
 
     def __init__(self, assignment: str, host: Host) -> None:
         self._assignment, self._host = assignment, host
+        self._wording = Wording(assignment, Language.PYTHON)
         self._session: Session | None = None
         self._source = self._endless = self._output = ""
         self._all = self._chosen = parse_checks(parse_records(host.run("", PICTURE_SECONDS).result))
@@ -157,7 +159,7 @@ class Grader:
                         if part in ("", check.stage.name.lower()) or check.stage == Stage.CONTRAST]
         if not self._grade.compile_error:
             self._grade.newer_syntax = newer_syntax(source, f"{self._assignment}.py")
-            options = Options(only=only or None, time_factor=TIME_FACTOR, language=Language.PYTHON, contrast=not only)
+            options = Options(only=only or None, time_factor=TIME_FACTOR, wording=self._wording, contrast=not only)
             run_checks(self, options, self._grade, lambda stage: None)
         self._post_grade()
         if contrast := self._grade.contrast:
@@ -167,7 +169,7 @@ class Grader:
         self._open(source)
         page, effort = self.draw(next(check for check in self._all if check.name == name), seed, PICTURE_SECONDS)
         if page:
-            self._post("picture", page=page)
+            self._post("picture", page=self._wording.page(page))
         else:
             reason = "took too long" if effort.exceeded else "did not fail in the same way"
             self._post("problem", text=f"There is no diagram, because the repetition of {name} {reason}.")
@@ -176,7 +178,7 @@ class Grader:
         self._open(source)
         check = next(check for check in self._all if check.stage == Stage.MEASUREMENT)
         try:
-            data = read_availability(self._verdict(check, 1, PICTURE_SECONDS))
+            data = read_availability(self._wording.verdict(self._verdict(check, 1, PICTURE_SECONDS)))
         except MeasurementError as error:
             self._post("problem", text=f"There is no plot, because your code failed:\n{error}")
         else:

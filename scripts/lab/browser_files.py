@@ -15,7 +15,7 @@ from assignment import TOP, Assignment, Language, all_assignments
 
 GRADER = [*(f"scripts/lab/{name}.py"
             for name in ("assignment", "browser", "contrast", "grade", "layers", "plot", "portability", "report",
-                         "verdict")),
+                         "verdict", "wording")),
           *(f"src/course/bridge/python/{name}.py" for name in ("bridge", "bridge_testbed", "bridge_values"))]
 EDITOR_COLUMNS, PANEL_COLUMNS = 86, 68  # on a screen that is 1366 pixels wide
 

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Callable, Iterator, Protocol
 from assignment import CompileError, LabError, Language
 from contrast import Contrast, read_figures
 from verdict import Check, Stage, Verdict
+from wording import Wording
 
 if TYPE_CHECKING:
     from build import Toolchain
@@ -28,7 +29,6 @@ UNIT_CPU_SECONDS = 2
 SIMULATION_CPU_SECONDS = 15
 DIAGRAM_CPU_SECONDS = 15
 TOTAL_CPU_SECONDS = 40
-ONLY_FOR_C = " In C, "  # begins the part of a hint that does not apply to other languages
 LIMITS_PER_STAGE = 3  # Each check that exceeds a limit is slow, and more of them would tell the student nothing new.
 
 
@@ -72,7 +72,7 @@ class Options:
     time_factor: int = 1
     one_seed: bool = False
     stop: Stop = Stop.NEVER
-    language: Language = Language.C
+    wording: Wording = Wording()
     stage: int | None = None  # the only stage to run, counted from 1
     contrast: bool = False    # Measure the figures of contrast.py, if the assignment has them.
 
@@ -278,8 +278,7 @@ class _Grading:
         failed_units = [result.check.name for result in self._grade.failures if result.check.stage == Stage.UNIT]
         if not verdict.hint and check.stage != Stage.UNIT and failed_units:
             return f"Make the unit case {failed_units[0]} pass first. This failure may have the same cause."
-        hint = verdict.hint or check.hint
-        return hint if self._options.language is Language.C else hint.partition(ONLY_FOR_C)[0]
+        return self._options.wording.text(verdict.hint or check.hint)
 
     def run_check(self, stage: StageResult, result: CheckResult) -> None:
         limit = (UNIT_CPU_SECONDS if stage.stage == Stage.UNIT else SIMULATION_CPU_SECONDS) * self._options.time_factor
@@ -288,6 +287,7 @@ class _Grading:
             if result.skipped:
                 return
             verdict = self._runner.run(result.check, seed, min(limit, max(UNIT_CPU_SECONDS, self._seconds_left())))
+            verdict = self._options.wording.verdict(verdict)
             self._grade.cpu_seconds += verdict.cpu_seconds
             self._grade.variant = self._grade.variant or verdict.variant
             result.passed += verdict.passed
@@ -311,7 +311,7 @@ class _Grading:
             page, outcome = self._runner.draw(result.check, result.seed, math.ceil(seconds))
             seconds -= outcome.cpu_seconds
             if page:
-                grade.diagrams[result.check.name] = page
+                grade.diagrams[result.check.name] = self._options.wording.page(page)
             elif outcome.exceeded:
                 reason = f"drawing {result.check.name} exceeded a limit; try --time-factor 3"
                 break
@@ -344,11 +344,12 @@ def grading_of(toolchain: Toolchain, source: Path, options: Options,
                on_stage: Callable[[StageResult], None] = lambda stage: None) -> Iterator[Callable[[Options], Grade]]:
     """Compiles the file once, for the student of `options`. Provides a function that grades it any number of times."""
     student, language = ticket(options.student, options.secret), Language.of(source)
+    wording = Wording(toolchain.assignment.name, language)
 
     def grade_with(chosen: Options) -> Grade:
         grade = Grade(warnings=compiled.warnings, system_access=compiled.system_access, ticket=student,
                       missing=compiled.missing)
-        run_checks(runner, replace(chosen, language=language, time_factor=chosen.time_factor * language.time_factor),
+        run_checks(runner, replace(chosen, wording=wording, time_factor=chosen.time_factor * language.time_factor),
                    grade, on_stage)
         return grade
 

@@ -11,8 +11,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from assignment import LabError
+from assignment import LabError, Language
 from verdict import Stage, Verdict
+from wording import Wording
 
 if TYPE_CHECKING:
     from build import Toolchain
@@ -69,7 +70,8 @@ def measure(toolchain: Toolchain, source: Path, seed: int) -> Availability:
         if not check:
             raise LabError(f"{toolchain.assignment.name} has nothing to plot; only raft has. For dynamo, the "
                            "command grade draws the picture")
-        return read_availability(runner.run(check, seed, CPU_SECONDS))
+        wording = Wording(toolchain.assignment.name, Language.of(source))
+        return read_availability(wording.verdict(runner.run(check, seed, CPU_SECONDS)))
 
 
 def read_availability(verdict: Verdict) -> Availability:

@@ -46,7 +46,7 @@ uint64_t hlc_next(uint64_t hlc, uint64_t wall_ms)
                       "hybrid_tick must store the timestamp that it returns in the clock");
     if (issued == 0)
         student_error("A tick must return a timestamp that is higher than the clock was before.",
-                      "hybrid_tick returned {0, 0} at the physical time %" PRIu64, wall_ms);
+                      "hybrid_tick returned (0, 0) at the physical time %" PRIu64, wall_ms);
     return issued;
 }
 

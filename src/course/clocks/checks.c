@@ -9,7 +9,7 @@
 #include "sim/scenarios/scenario_table.h"
 
 #define AT(ms, counter) ((struct timestamp){ms, counter})
-#define TIME            "{%" PRIu64 ", %u}"
+#define TIME            "(%" PRIu64 ", %u)"
 #define TIME_OF(t)      (t).ms, (unsigned)(t).counter
 #define TODAY_MS        UINT64_C(1700000000000)
 
@@ -397,7 +397,7 @@ const struct check assignment_checks[] = {
     {STAGE_UNIT, "order",
      "Compare ms first, then the counter. In C, the difference of two times does not fit an int.",
      .run = order, .milestone = 1},
-    {STAGE_UNIT, "current_time", "The current time is the later of the clock and {physical_ms, 0}.",
+    {STAGE_UNIT, "current_time", "The current time is the later of the clock and (physical_ms, 0).",
      .run = current_time, .milestone = 2},
     {STAGE_UNIT, "time_advances",
      "When the physical time has passed the clock, take it and reset the counter.", .run = time_advances,
@@ -424,7 +424,7 @@ const struct check assignment_checks[] = {
      "A tombstone or an expiring record merges like any other write: only versions count.",
      .run = tombstones},
     {STAGE_UNIT, "visibility",
-     "Only a delete or an expiry hides a record. {0, 0} means no expiry, and at its expiry time a record is "
+     "Only a delete or an expiry hides a record. (0, 0) means no expiry, and at its expiry time a record is "
      "gone.",
      .run = visibility, .milestone = 4},
     {STAGE_SCENARIOS, "life_cycle",

@@ -31,8 +31,7 @@ static void validate(const struct swim *s, const struct table_entry *entry, cons
 {
     if ((unsigned)entry->claim.status > LEFT)
         student_error("Initialise every field of a claim that you build.",
-                      "%s set the status to %d, which is not an enum liveness", function,
-                      (int)entry->claim.status);
+                      "%s set the status to %d, which does not exist", function, (int)entry->claim.status);
     if (entry->claim.status != SUSPECT)
         return;
     if (entry->accuser_count < 1 || entry->accuser_count > MAX_ACCUSERS)

@@ -174,7 +174,7 @@ static void expect_probe(struct table_entry before, struct table_entry expected)
     char call[96];
     struct table_entry actual = before;
     bool news = gossip_probe_failed(&actual, SELF, NOW_US);
-    snprintf(call, sizeof call, "gossip_probe_failed with self %u at %" PRIu64 " us", SELF, NOW_US);
+    snprintf(call, sizeof call, "gossip_probe_failed by the node %u at %" PRIu64 " us", SELF, NOW_US);
     expect_change(call, before, expected, actual, news);
 }
 

@@ -150,7 +150,7 @@ static void apply(struct row_difference d, const struct side *local, const struc
     }
     }
     student_error("Set the kind of every difference that you report.",
-                  "merkle_diff_rows reported the kind %d, which is not an enum difference_kind", (int)d.kind);
+                  "merkle_diff_rows reported the kind %d, which does not exist", (int)d.kind);
 }
 
 /* The rows arrive page by page. A digest of the peer that one page lacks is offered again with the next page. */

@@ -130,7 +130,8 @@ static size_t expect_leaves(size_t leaf_count, const size_t *differing, size_t c
     sketch_note(OWN_LANE, SKETCH_STATE, "reports%.60s", or_none(&actual));
     bool reports_indexes = found && out[found - 1] >= leaf_count;
     CHECK_HINTED(found == count && memcmp(out, differing, count * sizeof *out) == 0,
-                 reports_indexes ? "Report leaf numbers, not array indexes: element i is leaf i - leaf_count."
+                 reports_indexes
+                     ? "Report leaf numbers, not indexes of the tree: element i is leaf i - leaf_count."
                  : found < count && overlooks_empty_leaves()
                      ? "A hash of 0 is an empty leaf, which differs if the other replica has rows there. "
                        "Compare it like any other hash."

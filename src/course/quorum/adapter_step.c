@@ -14,8 +14,8 @@ static void check_message(const char *function, const struct replica *replica, u
     bool reading = operation != OPERATION_WRITE;
     const char *name = message == SEND_READ ? "READ" : "WRITE";
     if (message != SEND_READ && message != SEND_WRITE)
-        student_error("Initialise the step with {0}.", "%s() left the invalid value %d in send[%u]", function,
-                      (int)message, index);
+        student_error("Set every field of the step. In C, initialise it with {0}.",
+                      "%s() left the invalid value %d in send[%u]", function, (int)message, index);
     if (message == SEND_WRITE && operation == OPERATION_READ)
         student_error("Do read repair only if `linearizable` is true. Otherwise succeed as soon as R "
                       "replicas have replied.",
@@ -51,8 +51,8 @@ static void check_version(const struct quorum_request *request, struct version v
                       "coordinate_read() took step.version from a replica that has not replied");
     student_error("Both SEND_WRITE and QUORUM_SUCCEED need step.version, which must come from a reply. "
                   "If versions_are_ordered fails, fix that check first.",
-                  "coordinate_read() set step.version to {%" PRIu64 ", %" PRIu64
-                  "}, but no replica has replied with that version",
+                  "coordinate_read() set step.version to (%" PRIu64 ", %" PRIu64
+                  "), but no replica has replied with that version",
                   version.timestamp, version.writer);
 }
 
@@ -67,8 +67,8 @@ struct quorum_step quorum_next_step(const struct quorum_request *request, enum q
     struct quorum_step step =
         reading ? coordinate_read(&copy, operation == OPERATION_LINEARIZABLE_READ) : coordinate_write(&copy);
     if (step.outcome != QUORUM_WAIT && step.outcome != QUORUM_SUCCEED && step.outcome != QUORUM_FAIL)
-        student_error("Initialise the step with {0}.", "%s() returned the invalid outcome %d", function,
-                      (int)step.outcome);
+        student_error("Set every field of the step. In C, initialise it with {0}.",
+                      "%s() returned the invalid outcome %d", function, (int)step.outcome);
     bool writes = false;
     for (uint32_t i = 0; i < request->n; i++) {
         if (step.send[i] != SEND_NOTHING)
@@ -81,6 +81,6 @@ struct quorum_step quorum_next_step(const struct quorum_request *request, enum q
     if (reading && writes && same_version(step.version, (struct version){0, 0}))
         student_error(
             "Set step.version to the newest version, and repair only the replicas that have an older one.",
-            "coordinate_read() sent a WRITE of the version {0, 0}, which has no value to write");
+            "coordinate_read() sent a WRITE of the version (0, 0), which has no value to write");
     return step;
 }

@@ -253,7 +253,7 @@ const struct check assignment_checks[] = {
     {STAGE_UNIT, "repair_reaches_majority", .run = repair_reaches_majority},
 
     {STAGE_SCENARIOS, "write_then_read",
-     "A read returns the newest version among R replies, even if that version is {0, 0}.",
+     "A read returns the newest version among R replies, even if that version is (0, 0).",
      .scenario = &write_then_read},
     {STAGE_SCENARIOS, "slow_replica", "A quorum is enough. Do not wait for every replica.",
      .scenario = &slow_replica},
@@ -273,7 +273,7 @@ const struct check assignment_checks[] = {
      .scenario = &random_quorums, .seeds = 10},
     {STAGE_SEEDS, "crashes_and_partitions",
      "Every version that a client has seen must be on a majority of the replicas. In the diagram, find the "
-     "answer that came before this was true.",
+     "answer that came before that was so.",
      .run = crashes_and_partitions, .seeds = 15},
 
     {STAGE_BUDGET, "reads_without_repair",

@@ -123,7 +123,7 @@ static const char *hint_for_outcome(const struct play *p, enum quorum_outcome ex
         return hint_for_result(p, p->step.version);
     if (p->step.outcome == QUORUM_FAIL)
         return "Fail only if success is impossible. A READY or BUSY replica may still reply, or be repaired. "
-               "A reply counts even if it is {0, 0}, or if its replica is DOWN afterwards.";
+               "A reply counts even if it is (0, 0), or if its replica is DOWN afterwards.";
     if (expected == QUORUM_FAIL)
         return "Add the replicas that are done to those that are not done and not DOWN. If the sum is below "
                "the number that you need, waiting is useless.";
@@ -132,7 +132,7 @@ static const char *hint_for_outcome(const struct play *p, enum quorum_outcome ex
                ">=, not with ==.";
     if (p->operation == OPERATION_LINEARIZABLE_READ)
         return "Succeed once at least R replicas have replied and a majority has the newest version: more "
-               "than half of n, whatever R is. A reply of {0, 0} counts, and so does the reply of a replica "
+               "than half of n, whatever R is. A reply of (0, 0) counts, and so does the reply of a replica "
                "that is DOWN now.";
     if (p->operation == OPERATION_READ)
         return "If `linearizable` is false, succeed at R replies, even if a replica that has replied is DOWN "

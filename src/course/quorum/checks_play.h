@@ -6,7 +6,7 @@
 
 #include "course/quorum/adapter.h"
 
-#define VERSION         "{%" PRIu64 ", %" PRIu64 "}"
+#define VERSION         "(%" PRIu64 ", %" PRIu64 ")"
 #define VERSION_ARGS(v) (v).timestamp, (v).writer
 
 static const struct version unwritten = {0, 0}, old = {10, 9}, newer = {20, 1}, newest = {20, 2};

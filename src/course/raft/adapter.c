@@ -12,7 +12,7 @@ static struct raft *nodes[RAFT_NODES_MAX + 1];
 void program_start(struct host *host)
 {
     static const char rule[] =
-        "Allocate a new struct raft for each node, and keep no state in global variables.";
+        "Keep no state in global variables. In C, allocate a new struct raft for each node.";
     nodes[host->id] = raft_start((int)host->id, (int)testbed.nodes);
     if (!nodes[host->id])
         student_error(rule, "raft_start() returned NULL");

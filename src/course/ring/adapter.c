@@ -51,7 +51,7 @@ static struct virtual_node *build(const struct ring_value *value, struct physica
     for (size_t i = 0; i < count; i++)
         if (points[i].owner >= value->member_count)
             student_error(
-                "The owner is the node's index in the array, not the node's id.",
+                "The owner is the node's index in `nodes`, not the node's id.",
                 "build_ring gave a virtual node the owner %zu, but the indexes of the nodes are 0 to %u",
                 points[i].owner, value->member_count - 1);
     *ring = (struct hash_ring){nodes, value->member_count, points, count};

@@ -51,10 +51,21 @@ exits "a part of a solution is graded, also in UTF-16" 0 'does not define coordi
 cp "$COURSE/quorum/python/start.py" $FILE
 run grade --only versions_are_ordered --json
 matches "a hint omits its advice for C" 'writer id\.$' "$(json 'grade["stages"][0]["checks"][0]["hint"]')"
+run grade --only write_fails_early
+matches "a report has Python's names" 'Your step: Outcome\.WAIT' "$out"
+check "and so has its diagram" grep -q 'Outcome\.WAIT' assignments/quorum-failure.html
+equals "neither has those of C" '' "$(grep -E 'QUORUM_|SEND_|In C,' - assignments/quorum-failure.html <<<"$out")"
+run grade --only write_fails_early --file "$COURSE/quorum/start.c" --diagram c.html
+matches "a C student keeps C's names" 'Your step: QUORUM_WAIT' "$out"
 
 sed 's/^    return collect_replies(request, Send.WRITE)/    return {}[7]/' "$SOLUTION" >$FILE
 run grade --only write_then_read
 check "an exception in a simulation is drawn" grep -q 'KeyError: 7' assignments/quorum-failure.html
+
+in_python() {
+    PYTHONPATH=$TOP/scripts/lab python3 -Bc 'import sys, wording
+sys.stdout.write(wording.Wording(sys.argv[1], wording.Language.PYTHON).text(sys.stdin.read()))' "$1"
+}
 
 # same_failure NAME CHECK C_EDIT PYTHON_EDIT
 same_failure() {
@@ -65,8 +76,8 @@ same_failure() {
         run "$LAB" grade "$1" --build "$BUILD" --file "assignments/$1.$suffix" --only "$2" --json --diagram "$1-$suffix.html"
         json 'grade["stages"]' >"report.$suffix"
     done
-    check "$2: both languages get the same report" cmp report.c report.py
-    check "$2: both languages get the same diagram" cmp "$1-c.html" "$1-py.html"
+    check "$2: both languages get the same report, but for the names" cmp <(in_python "$1" <report.c) report.py
+    check "$2: and the same diagram" cmp <(in_python "$1" <"$1-c.html") "$1-py.html"
 }
 same_failure quorum new_then_old 's/if (linearizable &&/if (false \&\&/' 's/if linearizable and/if False and/'
 same_failure raft vote_survives 's/save_ballot(r, m->term, from)/r->ballot.voted_for = from/' \

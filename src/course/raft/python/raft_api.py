@@ -32,7 +32,7 @@ class Status:
 
 
 class Env(Protocol):
-    """The machine that a node runs on. The handout and the grader's reports write env_send() for env.send()."""
+    """The machine that a node runs on."""
 
     def send(self, to: int, data: bytes, label: str = "message") -> None:
         """Sends at most MESSAGE_BYTES to a node, at once. `label` names the message in diagrams.
