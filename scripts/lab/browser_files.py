@@ -17,24 +17,31 @@ GRADER = [*(f"scripts/lab/{name}.py"
             for name in ("assignment", "browser", "contrast", "grade", "layers", "plot", "portability", "report",
                          "verdict", "wording")),
           *(f"src/course/bridge/python/{name}.py" for name in ("bridge", "bridge_testbed", "bridge_values"))]
-EDITOR_COLUMNS, PANEL_COLUMNS = 86, 68  # on a screen that is 1366 pixels wide
+COLUMNS = 76  # src/course/editor/page/style.css sizes the font so that a line of this length fits.
 
 
-def _narrow(source: str, columns: int) -> str:
-    """Refills the prose of docstrings and comments, and leaves code and indented examples as they are."""
+def _narrow(source: str) -> str:
+    """Refills the prose of docstrings and comments. Code and indented examples must be short enough already."""
+    def lift_comment(line: re.Match[str]) -> str:
+        indent, code, comment = line.groups()
+        above = textwrap.fill(comment, COLUMNS, initial_indent=f"{indent}# ", subsequent_indent=f"{indent}# ")
+        return f"{above}\n{indent}{code}" if len(line[0]) > COLUMNS else line[0]
+
     def refill(block: re.Match[str]) -> str:
         prefix = block[1]
 
         def fill(paragraph: re.Match[str]) -> str:
             text = " ".join(line.removeprefix(prefix).strip() for line in paragraph[0].split("\n"))
-            hanging = prefix + "  " if text.startswith("- ") else prefix
-            return textwrap.fill(text, columns, initial_indent=prefix, subsequent_indent=hanging,
+            marker = re.match(r"- |\d\. ", text)
+            hanging = prefix + " " * (marker.end() if marker else 0)
+            return textwrap.fill(text, COLUMNS, initial_indent=prefix, subsequent_indent=hanging,
                                  break_long_words=False, break_on_hyphens=False)
 
         return re.sub(rf'(?m)^{prefix}\S.*(\n{prefix}(?!"""|- |\d\. )(  )?\S.*)*', fill, block[0])
 
     source = re.sub(r'(?ms)^( *)""".*?"""', refill, source)
-    return re.sub(r"(?m)^( *# ).*(\n\1.*)*", refill, source).replace("  # noqa: F401", "")
+    source = re.sub(r"(?m)^( *# ).*(\n\1.*)*", refill, source).replace("  # noqa: F401", "")
+    return re.sub(r"(?m)^( *)([^#\s].*?)  # (.*)", lift_comment, source)
 
 
 def _texts(paths: Iterable[Path]) -> dict[str, str]:
@@ -45,10 +52,8 @@ def _describe(assignment: Assignment) -> dict[str, object]:
     name = assignment.name
     paths = (assignment.file(stem, Language.PYTHON) for stem in ("start", f"{name}_api", f"{name}_glue"))
     files = _texts(filter(Path.exists, paths))
-    return {"name": name, "title": assignment.title, "files": files, "has_c": Language.C in assignment.languages,
-            "start": _narrow(files["start.py"], EDITOR_COLUMNS),
-            "panels": {"start": _narrow(files["start.py"], PANEL_COLUMNS),
-                       "interface": _narrow(files[f"{name}_api.py"], PANEL_COLUMNS)}}
+    return {"name": name, "title": assignment.title, "files": files,
+            "start": _narrow(files["start.py"]), "interface": _narrow(files[f"{name}_api.py"])}
 
 
 if __name__ == "__main__":

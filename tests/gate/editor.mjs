@@ -5,6 +5,7 @@ import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { extname } from 'node:path';
 import { PATIENCE_MS, browser, check, folder, run, url } from './browser.mjs';
+import { violations } from './lesson.mjs';
 
 const PREFIX = '/~teacher/course/';
 const TYPES = { '.html': 'text/html', '.js': 'text/javascript', '.css': 'text/css' }; // An old server knows no more.
@@ -18,7 +19,7 @@ const server = createServer(async (request, response) => {
 await once(server, 'listening');
 const site = `http://127.0.0.1:${server.address().port}${PREFIX}`;
 
-const context = await browser.newContext({ viewport: { width: 1366, height: 768 } });
+const context = await browser.newContext({ viewport: { width: 1280, height: 720 } });
 const page = await context.newPage();
 let accepting = true;
 page.setDefaultTimeout(PATIENCE_MS);
@@ -89,6 +90,33 @@ async function diagram(name) {
     return text;
 }
 
+async function look(name) {
+    await page.goto(`${site}editor/index.html?${name}`);
+    for (const part of ['#handout article', '#help article', '.site-navigation']) await page.locator(part).waitFor({ state: 'attached' });
+}
+
+// CodeMirror renders only the lines near the visible ones, so this function scrolls through the file.
+const wrappedLines = (panel) => page.locator(`${panel} .cm-scroller`).evaluate(async (scroller) => {
+    const wrapped = new Set();
+    for (let top = 0; top < scroller.scrollHeight; top += scroller.clientHeight) {
+        scroller.scrollTop = top;
+        for (let frame = 0; frame < 3; frame++) await new Promise(window.requestAnimationFrame);
+        for (const line of scroller.querySelectorAll('.cm-line')) {
+            if (line.offsetHeight > 1.5 * parseFloat(window.getComputedStyle(line).lineHeight)) wrapped.add(line.textContent);
+        }
+    }
+    scroller.scrollTop = 0;
+    return [...wrapped];
+});
+
+function outOfSight() {
+    const hidden = [...document.querySelectorAll('#tabs button, .site-navigation *, #assignment')].filter((control) => {
+        const { right, top, height } = control.getBoundingClientRect();
+        return !control.contains(document.elementFromPoint(right - 3, top + height / 2));
+    });
+    return [...hidden.map((control) => control.textContent), ...document.documentElement.scrollWidth > innerWidth ? ['the page is too wide'] : []];
+}
+
 async function cpuSeconds() {
     const { processInfo } = await (await browser.newBrowserCDPSession()).send('SystemInfo.getProcessInfo');
     return processInfo.reduce((sum, { cpuTime }) => sum + cpuTime, 0);
@@ -99,7 +127,7 @@ await run({
         const solution = await input('solution.py');
         await visit('quorum');
         await shows('the page shows the handout', '#handout article', 'Milestones');
-        await shows('and the names of Python', '#help article', 'Outcome.WAIT');
+        await shows('and the help', '#help article', 'Download to hand in');
         const [, start] = await downloaded();
         await page.focus('#code .cm-content');
         await page.keyboard.insertText('# Größe\n');
@@ -126,6 +154,44 @@ await run({
         await shows('a read without repair is unsafe', '#remarks', 'violation of safety');
         await picture('unsafe');
         await diagram('new_then_old');
+        await grade(start, 'unit');
+        await shows("the results have Python's names", '#results', 'Outcome.WAIT');
+        check("and none of C's", (await page.textContent('#results')).match(/QUORUM_|SEND_|In C,/g), null);
+        check('the results pass axe-core', await violations(page), []);
+        await picture('hint');
+    },
+
+    async layout() {
+        const { assignments } = JSON.parse(await readFile(`${url}/editor/course.json`, 'utf8'));
+        await page.route('**/worker.js', (route) => route.fulfill({ contentType: TYPES['.js'], body: '' })); // The layout needs no Python.
+        for (const { name } of assignments) {
+            await look(name);
+            await picture(`start-${name}`);
+            check(`${name}: the handout has nothing for C`, (await page.textContent('#handout')).match(/In C,|\w\.h\b/g), null);
+            check(`${name}: no line wraps in the editor`, await wrappedLines('#code'), []);
+            for (const tab of ['start', 'interface']) {
+                await page.click(`#tabs [value=${tab}]`);
+                check(`${name}: nor in the tab ${tab}`, await wrappedLines(`#${tab}`), []);
+            }
+            await picture(`interface-${name}`);
+        }
+        const links = await page.locator('.site-navigation a').evaluateAll((all) => all.map((link) => [link.textContent, link.href]));
+        check('the navigation leads to the other pages', links,
+            [['Lesson', site], ['Playground', `${site}playground/index.html`], ['Manual', `${site}overview.html`]]);
+        await shows('and marks the editor', '.site-navigation [aria-current]', 'Editor');
+        for (const [width, height, scheme] of [[1280, 720, 'light'], [390, 844, 'light'], [360, 740, 'dark']]) {
+            await page.setViewportSize({ width, height });
+            await page.emulateMedia({ colorScheme: scheme });
+            await look('vectors'); // Its tabs have the longest names.
+            check(`at ${width} pixels, all tabs and links are in sight`, await page.evaluate(outOfSight), []);
+            for (const tab of ['handout', 'interface', 'start', 'results', 'help']) {
+                await page.click(`#tabs [value=${tab}]`);
+                check(`and the tab ${tab} passes axe-core`, await violations(page), []);
+                await picture(`${width}-${tab}`, scheme);
+            }
+            await page.locator('#run').scrollIntoViewIfNeeded();
+            await picture(`${width}-code`, scheme);
+        }
     },
 
     async faults() {

@@ -9,6 +9,7 @@ WASM_AR         ?= llvm-ar
 EDITOR_ASSIGNMENTS := $(patsubst src/course/%/python/start.py,%,$(wildcard src/course/*/python/start.py))
 EDITOR_RUNNERS     := $(EDITOR_ASSIGNMENTS:%=$(EDITOR_OUT)/%.wasm)
 EDITOR_STATIC      := $(addprefix $(EDITOR_OUT)/,index.html style.css)
+EDITOR_NAVIGATION  := src/gate/lab/page/navigation
 EDITOR_SCRIPTS     := $(addprefix $(EDITOR_OUT)/,main.js worker.js)
 EDITOR_PYODIDE     := $(addprefix $(EDITOR_OUT)/pyodide/,pyodide.asm.wasm python_stdlib.zip pyodide-lock.json)
 
@@ -18,7 +19,8 @@ runner-src  = $(sort $(filter-out %/program.c %/escape.c %/process.c,$(call test
                   harness/*.c bridge/*.c editor/*.c $(1)/adapter*.c $(1)/checks*.c $(1)/bridge.c))))
 
 .PHONY: editor-files
-editor-files: $(EDITOR_RUNNERS) $(EDITOR_STATIC) $(EDITOR_SCRIPTS) $(EDITOR_PYODIDE) $(EDITOR_OUT)/course.json $(EDITOR_OUT)/licenses.txt
+editor-files: $(EDITOR_RUNNERS) $(EDITOR_STATIC) $(EDITOR_SCRIPTS) $(EDITOR_PYODIDE) \
+    $(addprefix $(EDITOR_OUT)/,course.json licenses.txt navigation.css pages.txt)
 
 # An adapter can replace a source file only if that file is in an archive.
 $(WASM_OBJ)/libgureum.a: $(WASM_GEN_OBJ) $(WASM_LIBRARY_OBJ) \
@@ -45,13 +47,21 @@ $(EDITOR_NPM): src/course/editor/package.json src/course/editor/package-lock.jso
 	$(call say,NPM,$(EDITOR_PACKAGES))
 	$(Q)cp $^ $(EDITOR_PACKAGES) && cd $(EDITOR_PACKAGES) && npm ci --ignore-scripts --loglevel=error --no-audit --no-fund
 
-$(EDITOR_SCRIPTS): $(EDITOR_OUT)/%: $(wildcard src/course/editor/page/*.js) $(EDITOR_NPM)
+$(EDITOR_SCRIPTS): $(EDITOR_OUT)/%: $(wildcard src/course/editor/page/*.js) $(EDITOR_NAVIGATION).js $(EDITOR_NPM)
 	$(call say,JS,$@)
 	$(Q)NODE_PATH=$(EDITOR_MODULES) $(EDITOR_MODULES)/.bin/esbuild src/course/editor/page/$* --bundle --minify --format=esm \
 	    '--external:node:*' --external:ws --log-level=warning --outfile=$@
 
 $(EDITOR_STATIC): $(EDITOR_OUT)/%: src/course/editor/page/%
 	$(Q)install -D -m 644 $< $@
+
+$(EDITOR_OUT)/navigation.css: $(EDITOR_NAVIGATION).css
+	$(Q)install -D -m 644 $< $@
+
+# The navigation links the pages in this file. scripts/manual/publish.py adds the other pages of the site.
+$(EDITOR_OUT)/pages.txt:
+	@mkdir -p $(@D)
+	$(Q)echo editor > $@
 
 $(EDITOR_PYODIDE): $(EDITOR_OUT)/%: $(EDITOR_NPM)
 	$(Q)install -D -m 644 $(EDITOR_MODULES)/$* $@

@@ -26,11 +26,12 @@ links() { env -u MAKEFLAGS -u MAKELEVEL make --dry-run --always-make -C "$1" edi
 equals "so do the objects of its WebAssembly modules" "$(links "$TOP" || echo none)" "$(links "$TMP/starter")"
 equals "no file names a solution or a list of mistakes" '' "$(grep -rlE '/solution\.(c|py)|(mistakes|lazy)\.txt|mistake: [a-z]+_' "$TMP/site/editor")"
 
-cp "$TOP"/tests/gate/{browser,editor}.mjs "$TOP/src/course/quorum/python/solution.py" "$TMP/"
+cp "$TOP"/tests/gate/{browser,editor,lesson}.mjs "$TOP/src/course/quorum/python/solution.py" "$TMP/"
 cp "$TOP/src/course/raft/python/solution.py" "$TMP/raft-solution.py"
 cp "$TOP/src/course/dynamo/python/solution.py" "$TMP/dynamo-solution.py"
 ln -s "$build/node/node_modules" "$TMP/node_modules"
 in_browser() { KV_LONG=1 tap node "$TMP/editor.mjs" "$browser" "$TMP/site" "$@"; }
+in_browser layout "${KV_PICTURES:-}"
 in_browser page "${KV_PICTURES:-}"
 in_browser faults
 in_browser raft "${KV_PICTURES:-}"

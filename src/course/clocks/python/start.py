@@ -33,7 +33,8 @@ def hybrid_receive(clock: Clock, received: Timestamp) -> None:
     """Milestone 3. Sets `clock.latest` to the later of its old value and `received`. It issues no timestamp."""
 
 
-def hybrid_accepts(latest: Timestamp, physical_ms: int, received: Timestamp) -> bool:
+def hybrid_accepts(latest: Timestamp, physical_ms: int,
+                   received: Timestamp) -> bool:
     """Milestone 3. Decides whether a node accepts a timestamp.
 
     It does if `received.ms` is at most MAX_OFFSET_MS ahead of `physical_ms`, or at most 1 ms ahead of `latest.ms`.

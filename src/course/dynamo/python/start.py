@@ -21,7 +21,7 @@ from dynamo_api import Env, Operation, Request, stable_hash  # noqa: F401
 
 
 class Server:
-    """Stage 1: the only node. In stage 2, it is one of the hub's servers."""
+    """Stage 1: the only node. Stage 2: one of the hub's servers."""
 
     def __init__(self, env: Env) -> None:
         self.env = env

@@ -10,14 +10,14 @@ import { basicSetup, minimalSetup } from 'codemirror';
 // Indentation has a meaning in Python, so the rest of a wrapped line must not begin at the left margin.
 const hangingIndent = EditorView.decorations.compute(['doc'], ({ doc }) => Decoration.set(Array.from({ length: doc.lines }, (_, i) => {
     const { text, from } = doc.line(i + 1);
-    return Decoration.line({ attributes: { style: `text-indent: ${text.search(/[^ ]|$/) + 6}ch hanging` } }).range(from);
+    return Decoration.line({ attributes: { style: `text-indent: calc(${text.search(/[^ ]|$/)}ch + var(--hang)) hanging` } }).range(from);
 })));
 
 const create = (parent, doc, label, ...extensions) => new EditorView({
     parent,
     doc,
     extensions: [extensions, python(), syntaxHighlighting(classHighlighter), EditorView.lineWrapping, hangingIndent,
-        EditorView.contentAttributes.of({ 'aria-label': label })],
+        EditorView.contentAttributes.of({ 'aria-label': label, tabindex: '0' })],
 });
 
 export const showCode = (parent, text, label) => create(parent, text, label, minimalSetup, EditorState.readOnly.of(true));

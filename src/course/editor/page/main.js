@@ -1,4 +1,5 @@
 // The assignments' web page. The URL's query names the assignment, as in index.html?raft.
+import { listedPages, navigation } from '../../../gate/lab/page/navigation.js';
 import { byId, element, setText } from '../../playground/page/dom.js';
 import { showCode } from './code.js';
 import { SOURCE_BYTES_MAX, download, get } from './files.js';
@@ -165,17 +166,18 @@ function connectControls() {
 async function main() {
     showTab('handout');
     setText(byId('problem'), '');
+    listedPages().then((pages) => document.querySelector('header').prepend(navigation({ current: 'editor', pages })));
     const course = await (await get('course.json')).json();
-    const { name, files, start, panels, has_c: hasC } = chooseAssignment(course.assignments);
+    const { name, files, start, interface: api } = chooseAssignment(course.assignments);
     page.name = name;
     page.editor = openWork(`${name}.py`, start, markStaleResults, showProblem);
     page.grader = new Grader(name, { ...course.grader, ...files }, showParts);
     setText(tabs.find((tab) => tab.value === 'interface'), `${name}_api.py`);
-    showCode(byId('interface'), panels.interface, 'The interface');
-    showCode(byId('start'), panels.start, 'The starting file');
+    showCode(byId('interface'), api, 'The interface');
+    showCode(byId('start'), start, 'The starting file');
     connectControls();
     showLastContrast();
-    for (const [id, article] of [['handout', handout(name, hasC)], ['help', help()]]) {
+    for (const [id, article] of [['handout', handout(name)], ['help', help()]]) {
         article.catch((error) => `This text cannot be loaded: ${error.message}`).then((content) => byId(id).append(content));
     }
     await page.grader.start();

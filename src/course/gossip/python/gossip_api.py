@@ -7,7 +7,8 @@ from dataclasses import dataclass
 MAX_ACCUSERS = 4  # the first accuser of a suspect, and up to three that confirm the suspicion
 
 # These functions change their first argument in place. Changes to any other argument are lost.
-MUTATORS = ("gossip_receive", "gossip_probe_failed", "gossip_check_timeout", "gossip_refute")
+MUTATORS = ("gossip_receive", "gossip_probe_failed",
+            "gossip_check_timeout", "gossip_refute")
 
 
 class Liveness(enum.IntEnum):

@@ -5,7 +5,8 @@ node gossips. Gossip arrives late, twice and in any order. Keep no state in glob
 """
 from __future__ import annotations
 
-from gossip_api import MAX_ACCUSERS, Claim, Entry, Liveness, OwnState, TimeoutPolicy  # noqa: F401
+from gossip_api import (  # noqa: F401
+    MAX_ACCUSERS, Claim, Entry, Liveness, OwnState, TimeoutPolicy)
 
 
 def claim_overrides(received: Claim, known: Claim) -> bool:
@@ -13,7 +14,8 @@ def claim_overrides(received: Claim, known: Claim) -> bool:
     return False
 
 
-def gossip_receive(entry: Entry, claim: Claim, accuser: int, now_us: int) -> bool:
+def gossip_receive(entry: Entry, claim: Claim, accuser: int,
+                   now_us: int) -> bool:
     """Milestone 2. Gossip about the entry's member has arrived. `accuser` matters only if `claim` is a suspicion.
 
     - A claim that overrides the entry's claim replaces it. If it is a suspicion, that suspicion starts at `now_us`,
@@ -36,12 +38,15 @@ def gossip_probe_failed(entry: Entry, own_id: int, now_us: int) -> bool:
 def gossip_timeout_us(policy: TimeoutPolicy, confirmations: int) -> int:
     """Milestone 3. Returns the length of a suspicion with C confirmations, rounded to an int in either direction.
 
-    It is min_us if C >= K, and otherwise max_us - (max_us - min_us) * log(C + 1) / log(K + 1).
+    It is min_us if C >= K, and otherwise:
+
+        max_us - (max_us - min_us) * log(C + 1) / log(K + 1)
     """
     return 0
 
 
-def gossip_check_timeout(entry: Entry, policy: TimeoutPolicy, now_us: int) -> bool:
+def gossip_check_timeout(entry: Entry, policy: TimeoutPolicy,
+                         now_us: int) -> bool:
     """Milestone 3. A timer has fired, and the entry may have any status.
 
     If the member is a suspect and at least its timeout has passed since `suspected_at_us`, gives the entry the same

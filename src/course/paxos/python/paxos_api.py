@@ -5,8 +5,9 @@ import enum
 from dataclasses import dataclass, field
 
 # These functions change their first argument in place. Changes to any other argument are lost.
-MUTATORS = ("acceptor_on_prepare", "acceptor_on_accept", "proposer_begin", "proposer_on_promise",
-            "proposer_on_accepted", "proposer_on_reject")
+MUTATORS = ("acceptor_on_prepare", "acceptor_on_accept", "proposer_begin",
+            "proposer_on_promise", "proposer_on_accepted",
+            "proposer_on_reject")
 
 
 @dataclass(frozen=True)

@@ -10,7 +10,8 @@ reply to an earlier attempt, after a duplicate, and after a PROMISE that arrives
 from __future__ import annotations
 
 from paxos_api import (  # noqa: F401
-    NO_BALLOT, NO_VALUE, Acceptor, Action, ActionKind, Ballot, Phase, Proposer, Reply, ReplyKind)
+    NO_BALLOT, NO_VALUE, Acceptor, Action, ActionKind, Ballot, Phase,
+    Proposer, Reply, ReplyKind)
 
 
 def compare_ballots(a: Ballot, b: Ballot) -> int:
@@ -26,7 +27,8 @@ def acceptor_on_prepare(acceptor: Acceptor, ballot: Ballot) -> Reply:
     return Reply(ReplyKind.NO_REPLY)
 
 
-def acceptor_on_accept(acceptor: Acceptor, ballot: Ballot, value: int) -> Reply:
+def acceptor_on_accept(acceptor: Acceptor, ballot: Ballot,
+                       value: int) -> Reply:
     """Milestone 1. Rejects if a higher ballot was promised. Otherwise accepts, even if the PREPARE never arrived."""
     return Reply(ReplyKind.NO_REPLY)
 
@@ -40,7 +42,8 @@ def proposer_begin(proposer: Proposer, local_promise: Ballot) -> Ballot:
     return NO_BALLOT
 
 
-def proposer_on_promise(proposer: Proposer, sender: int, ballot: Ballot, accepted_ballot: Ballot,
+def proposer_on_promise(proposer: Proposer, sender: int,
+                        ballot: Ballot, accepted_ballot: Ballot,
                         accepted_value: int) -> Action:
     """Milestone 2. Returns SEND_ACCEPT once per attempt, as soon as a majority has promised.
 
@@ -50,12 +53,14 @@ def proposer_on_promise(proposer: Proposer, sender: int, ballot: Ballot, accepte
     return Action(ActionKind.WAIT, NO_VALUE)
 
 
-def proposer_on_accepted(proposer: Proposer, sender: int, ballot: Ballot) -> Action:
+def proposer_on_accepted(proposer: Proposer, sender: int,
+                         ballot: Ballot) -> Action:
     """Milestone 2. Returns CHOSEN as soon as a majority has accepted the current proposal."""
     return Action(ActionKind.WAIT)
 
 
-def proposer_on_reject(proposer: Proposer, sender: int, ballot: Ballot, promised: Ballot) -> Action:
+def proposer_on_reject(proposer: Proposer, sender: int, ballot: Ballot,
+                       promised: Ballot) -> Action:
     """Milestone 3. Returns RETRY for the first REJECT of the current ballot, in either phase.
 
     The attempt is then over, and its other replies are ignored. `promised` is the acceptor's higher ballot.

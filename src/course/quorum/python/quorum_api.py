@@ -56,6 +56,7 @@ class Step:
     """Step() waits and sends nothing. A step that succeeds or fails may also send messages, but need not."""
     outcome: Outcome = Outcome.WAIT
     # By the replica's index, as in `step.send[2] = Send.READ`. Only a READY replica may be sent a message.
-    send: list[Send] = field(default_factory=lambda: [Send.NOTHING] * REPLICAS_MAX)
+    send: list[Send] = field(
+        default_factory=lambda: [Send.NOTHING] * REPLICAS_MAX)
     # Only in a read: the version that a WRITE sends, and that a success returns. It must come from the table.
     version: Version = Version(0, 0)

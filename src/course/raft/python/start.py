@@ -3,7 +3,8 @@
 raft_api.py describes the machine that a node runs on. You design the messages, the timers and the contents of the disk.
 Messages and the disk hold bytes, which the modules json and struct can produce:
 
-    self.env.send(2, json.dumps({"kind": "hello", "term": 7}).encode(), "hello t7")
+    data = json.dumps({"kind": "hello", "term": 7}).encode()
+    self.env.send(2, data, "hello t7")
     message = json.loads(data)
 
 Keep all state in attributes of `self`. A global variable or a class attribute would be shared by the nodes, and would

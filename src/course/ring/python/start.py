@@ -8,7 +8,8 @@ from __future__ import annotations
 from ring_api import PhysicalNode, Ring, VirtualNode, virtual_node_position  # noqa: F401
 
 
-def build_ring(nodes: list[PhysicalNode], per_weight: int) -> list[VirtualNode]:
+def build_ring(nodes: list[PhysicalNode],
+               per_weight: int) -> list[VirtualNode]:
     """Milestone 1. Returns the virtual nodes of all `nodes`, in ascending order of position.
 
     A node has `weight * per_weight` virtual nodes, which are numbered from 0. The position of each is

@@ -23,7 +23,8 @@ def vv_merge(vector: VersionVector, other: VersionVector) -> None:
     """Milestone 1. Changes `vector` so that it covers the writes of both vectors, and no others."""
 
 
-def key_put(key: CausalKey, context: VersionVector, actor: int, value: int) -> None:
+def key_put(key: CausalKey, context: VersionVector, actor: int,
+            value: int) -> None:
     """Milestone 2. `actor` applies a client's write to its own replica `key`.
 
     The write replaces exactly the siblings that `context` covers, and `value` becomes a sibling with the actor's next
