@@ -11,8 +11,8 @@ from assignment import TOP, Language, all_assignments
 from wording import PYTHON_NAMES, Wording
 
 COURSE = TOP / "src/course"
-C_WORDS = (r"\b(?:structs?|enum|NULL|qsort|printf|malloc|unsigned|pointers?|arrays?|header|u?int\d+_t|size_t|env_|In C)\b"
-           r"|\w+\.[ch]\b|\w+\[\]|\bout\[|\{(?:[\da-z_%]+, |0\})|\b(?:got|expected|[Rr]eturns?) (?:true|false)\b")
+C_WORDS = (r"\b(?:structs?|enum|NULL|qsort|printf|malloc|unsigned|pointers?|arrays?|header|u?int\d+_t|size_t|env_)\b"
+           r"|In C,|\w+\.[ch]\b|\w+\[\]|\bout\[|\{(?:[\da-z_%]+, |0\})|\b(?:got|expected|[Rr]eturns?) (?:true|false)\b")
 # The bridge rules these faults out, or reports them in its own words.
 ONLY_C_CAUSES = ("raft_start() returned NULL", "raft_start() returned the same pointer", "sibling_count is")
 C_TOKEN = r'''(?s)/\*.*?\*/|#include[^\n]*|_Static_assert.*?;|'(?:\\.|[^'])'|((?:"(?:\\.|[^"\\])*"\s*)+)'''
@@ -44,7 +44,8 @@ def load(assignment):
 def examine(assignment):
     name, wording, modules = assignment.name, Wording(assignment.name, Language.PYTHON), load(assignment)
     on_testbed = "testbed = yes" in (assignment.folder / "assignment.ini").read_text()
-    header = re.sub(C_TOKEN, "", (assignment.header if assignment.header.exists() else COURSE / "testbed/env.h").read_text())
+    header_path = assignment.header if assignment.header.exists() else COURSE / "testbed/env.h"
+    header = re.sub(C_TOKEN, "", header_path.read_text())
     python = "".join(assignment.file(stem, Language.PYTHON).read_text() for stem in ("start", f"{name}_api"))
     only_c = set(re.findall(r"\w+", header)) - set(re.findall(r"\w+", python))
 
