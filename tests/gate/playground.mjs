@@ -1,19 +1,22 @@
 // The playground in a real browser. URL is the folder build/playground, or the address of a cluster's page.
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
+import axe from 'axe-core';
 import { PATIENCE_MS, browser, check, folder, run, url } from './browser.mjs';
 
 const SUB_PATH = '/some%20course/week-3/';
-const DESKTOP = { viewport: { width: 1400, height: 900 } };
+const DESKTOP = { viewport: { width: 1280, height: 720 } };
 const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true, isMobile: true };
+const CONTROLS_MAX = 12;
 const problems = [];
 
 // A minimal web server: it serves below a sub-path, and does not know the media type of WebAssembly.
-async function serve() {
+// `replaced` has files by name, which it serves instead of the folder's.
+async function serve(replaced = {}) {
     const types = { html: 'text/html', js: 'text/javascript', css: 'text/css' };
     const server = createServer(async (request, response) => {
         const name = request.url.startsWith(SUB_PATH) ? request.url.slice(SUB_PATH.length) || 'index.html' : 'outside';
-        const body = await readFile(`${url}/${name}`).catch(() => null);
+        const body = replaced[name] ?? await readFile(`${url}/${name}`).catch(() => null);
         response.writeHead(body ? 200 : 404, { 'Content-Type': types[name.split('.').pop()] ?? 'application/octet-stream' }).end(body);
     });
     await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -34,6 +37,8 @@ async function open(address, device = DESKTOP) {
 const texts = (page, selector) => page.locator(selector).allTextContents();
 const disks = async (page) => (await texts(page, '.card .value')).slice(0, 5);
 const results = async (page) => (await texts(page, '#actions b')).filter(Boolean).map((text) => text.slice(2));
+const hints = (page) => page.locator('.card').evaluateAll((cards) => cards.filter((card) => card.querySelector('.hint').checkVisibility())
+    .map((card) => `${card.querySelector('b').textContent}: ${card.querySelector('.hint').textContent}`));
 const toEnd = (page) => page.press('#slider', 'End');
 const picture = (page, name) => folder && page.screenshot({ path: `${folder}/${name}.png` });
 
@@ -62,8 +67,13 @@ async function firstPut(page) {
     await page.click('#step');
 }
 
-async function firstScreen(page) {
+async function emptyCluster(page) {
+    await choose(page, '#moment', '');
     await page.uncheck('#autoplay');
+}
+
+async function firstRequest(page) {
+    await emptyCluster(page);
     await firstPut(page);
     check('the first Put is the only action, and sends a write to three replicas',
         [await page.locator('#actions li').count(), (await texts(page, '#flight span')).sort(), await texts(page, '.replica b')],
@@ -151,6 +161,34 @@ async function quorums(page) {
     }
 }
 
+async function hub(page) {
+    await playExample(page, 'hub');
+    check('when the hub is down, a get fails although three running replicas have the value',
+        [await results(page), await texts(page, '.card.down .name'), await texts(page, '.card.replica:not(.down) .value')],
+        [['ok', '“sunny”', 'no node reachable'], ['n1 hub'], Array(3).fill('“sunny”')]);
+    await picture(page, 'hub');
+    await change(page, () => page.check('#diagram'));
+    const messages = (await events(page)).filter((row) => row.includes('→'));
+    check('every message is to or from the hub', [messages.length > 10, messages.filter((row) => !/^n1 →|→ n1:/.test(row))], [true, []]);
+    const other = await open(page.url());
+    check('the URL keeps the topology', await other.inputValue('#topology'), 'central');
+    await other.close();
+    await choose(page, '#topology', 'ring');
+    check('without a hub, the same failure does no harm', await results(page), ['ok', '“sunny”', '“sunny”']);
+}
+
+// The key "seat" has the replicas n4, n3 and n2, and then n1. The key "poem" has n2, n1 and n3, and then n5.
+async function hintsOfSeveralKeys(page) {
+    const actions = ['0,kill,3', '100000,put,A,4,plain,poem,a', '200000,put,A,4,plain,seat,b', '1000000,kill,1', '2000000,restart,3'];
+    const other = await open(`${page.url().split('#')[0]}#v=1&t=900000&key=poem${actions.map((action) => `&do=${action}`).join('')}&end`);
+    const inTable = () => texts(other, '#keys td:has-text("hint")');
+    check('a node shows the hints of the chosen key, and the table those of all keys',
+        [await hints(other), await inTable()], [['n5: hint for n3'], ['“a”, hint for n3', '“b”, hint for n3']]);
+    await toEnd(other);
+    check('a hint stays on the disk of a node that is down', [await hints(other), await inTable()], [[], ['“b”, hint for n3']]);
+    await other.close();
+}
+
 async function skew(page) {
     await playExample(page, 'skew');
     check('with a skewed clock and W = 1, the earlier put wins', [(await results(page)).at(-1), await texts(page, '#party5 .note')], ['“first”', ['clock +0.2 s']]);
@@ -218,17 +256,17 @@ async function transactions(page) {
 async function moreRequests(page) {
     await choose(page, '#moment', '');
     await page.fill('#value', '<i>"0"');
-    await page.fill('#second', 'status');
+    await page.fill('#second', 'poem');
     await page.getByRole('button', { name: 'Transaction' }).click();
-    check('a transaction on one key is refused', await page.textContent('#refusal'), 'A transaction needs two different keys, not “status” twice.');
+    check('a transaction on one key is refused', await page.textContent('#refusal'), 'A transaction needs two different keys, not “poem” twice.');
     await page.fill('#second', '<img src=x> 방');
     await change(page, () => page.check('#diagram'));
-    for (const name of ['Transaction', 'Kill client A', 'Create if absent', 'Causal get', 'Causal put']) {
+    for (const name of ['Transaction', 'Kill A, the client', 'Create if absent', 'Causal get', 'Causal put']) {
         await press(page, name);
         await toEnd(page);
     }
     check('each button sends its request, also after a crash of the client', await results(page), ['ok', 'condition not met', '“<i>"0"”', 'ok']);
-    check('markup stays text in the diagram and the table', [await texts(page, '#keys tbody th'), await page.locator('img, .label *').count()], [['status', '<img src=x> 방'], 0]);
+    check('markup stays text in the diagram and the table', [await texts(page, '#keys tbody th'), await page.locator('img, .label *').count()], [['poem', '<img src=x> 방'], 0]);
 }
 
 async function syllabus(page) {
@@ -317,6 +355,7 @@ async function damagedLinks(page) {
         'v=1&key=%E0&end': 'invalid % escape',
         'v=1&key=a%0Ab&end': 'control characters',
         'example=constructor': 'The example “constructor” is unknown',
+        'v=1&topology=star&end': 'The topology “star” is unknown',
         'v=1&n=6&end': 'The setting N must be a number from 1 to 5',
         'v=1&n=2&w=3&end': 'must not exceed N = 2',
         'v=1&do=0,skew,1,7&end': 'The skew must be one of',
@@ -334,19 +373,23 @@ async function damagedLinks(page) {
     }
 }
 
+// The picture follows a change of its size in the next frame.
+const cardsAreApart = (page) => page.evaluate(async () => {
+    for (let frames = 0; frames < 2; frames++) await new Promise(requestAnimationFrame);
+    const boxes = [...document.querySelectorAll('.card')].map((card) => card.getBoundingClientRect());
+    const apart = (a, b) => a === b || a.right <= b.left || b.right <= a.left || a.bottom <= b.top || b.bottom <= a.top;
+    return boxes.every((a) => boxes.every((b) => apart(a, b)));
+});
+
 async function phone(address) {
     const page = await open(address, PHONE);
-    await page.uncheck('#autoplay');
+    await emptyCluster(page);
     await firstPut(page);
     await page.evaluate(() => window.scrollTo(0, 0));
     await picture(page, 'phone');
-    const fits = () => {
-        const boxes = [...document.querySelectorAll('.card')].map((card) => card.getBoundingClientRect());
-        const apart = (a, b) => a === b || a.right <= b.left || b.right <= a.left || a.bottom <= b.top || b.bottom <= a.top;
-        return [document.documentElement.scrollWidth, boxes.every((a) => boxes.every((b) => apart(a, b))),
-            document.getElementById('faults').getBoundingClientRect().bottom < window.innerHeight];
-    };
-    check('on a phone, the picture, the requests and the faults fit on the first screen', await page.evaluate(fits), [390, true, true]);
+    const fits = () => [document.documentElement.scrollWidth,
+        document.getElementById('faults').getBoundingClientRect().bottom - document.getElementById('stage').getBoundingClientRect().top < window.innerHeight];
+    check('on a phone, the picture, the requests and the faults fit on one screen', [...await page.evaluate(fits), await cardsAreApart(page)], [390, true, true]);
     const coversArrow = (label) => {
         const { left, right, top, bottom } = label.getBoundingClientRect();
         return [...document.querySelectorAll('#wires .request')].some((arrow) => Array.from({ length: arrow.getTotalLength() },
@@ -374,11 +417,143 @@ async function traces(page) {
     check(`${runs.length} runs have the same trace in the browser as natively`, different, []);
 }
 
+// ---- what a beginner sees ----
+
+// Everything that can be pressed or focused, on the whole page. A browser also gives the focus to a box that scrolls.
+const controls = (page) => page.evaluate(() => [...document.querySelectorAll('body *')].filter((it) => it.checkVisibility()
+    && (it.tabIndex >= 0 || (window.getComputedStyle(it).overflowY === 'auto' && it.scrollHeight > it.clientHeight))).map((it) => it.id || it.textContent));
+
+// The parts that are not wholly inside the window, or that would have to be scrolled.
+const cutOff = (page, selector) => page.locator(selector).evaluateAll((parts) => parts.filter((it) => {
+    const { left, top, right, bottom } = it.getBoundingClientRect();
+    const scrolls = window.getComputedStyle(it).overflowY === 'auto' && it.scrollHeight > it.clientHeight + 1;
+    return it.checkVisibility() && (left < 0 || top < 0 || right > window.innerWidth || bottom > window.innerHeight || scrolls);
+}).map((it) => it.id || it.textContent));
+
+async function violations(page) {
+    if (!await page.evaluate(() => 'axe' in window)) await page.evaluate(axe.source);
+    const found = await page.evaluate(async () => (await window.axe.run({ resultTypes: ['violations'] })).violations);
+    return found.map((rule) => `${rule.id}: ${rule.nodes.map((node) => node.target).join(', ')}`);
+}
+
+async function stepTo(page, caption) {
+    while (!(await page.textContent('#caption')).includes(caption)) {
+        if (await page.getAttribute('#step', 'aria-disabled') === 'true') throw new Error(`no step says “${caption}”`);
+        await page.click('#step');
+    }
+}
+
+async function firstScreen(address, name, device) {
+    const page = await open(address, device);
+    await page.waitForSelector('nav');
+    check(`${name}: the page opens on an example, and says what to press`,
+        [await texts(page, '#moment :checked, #shown-key, .primary:visible'), await page.isVisible('#prompt')], [['Quorum write and read', 'poem', 'Play'], true]);
+    check(`${name}: it has at most twelve controls`, (await controls(page)).slice(CONTROLS_MAX), []);
+    check(`${name}: nothing is cut off`, await cutOff(page, 'nav *, #lesson, .card, #transport, #legend, #more'), []);
+    check(`${name}: axe-core finds nothing`, await violations(page), []);
+    await picture(page, `first-${name}`);
+    await press(page, 'Next example');
+    await stepTo(page, 'keeps a hint');
+    check(`${name}: the next example shows where a hint waits`, [await hints(page), await cutOff(page, '.hint')], [['n5: hint for n3'], []]);
+    await picture(page, `hint-${name}`);
+    await page.click('#more');
+    check(`${name}: axe-core finds nothing among all controls`, await violations(page), []);
+    await picture(page, `controls-${name}`);
+    await page.close();
+}
+
+// The end of an example has the most to show: its results and its verdicts.
+async function everyExampleFits(page) {
+    const names = await page.locator('#moment optgroup option').evaluateAll((options) => options.map((option) => option.value));
+    const found = [];
+    for (const name of names) {
+        await playExample(page, name);
+        const parts = await cutOff(page, '#guide, #lesson, #theatre, .card, #legend, #controls, #settings');
+        if (!await cardsAreApart(page)) parts.push('overlapping cards');
+        if (await page.isHidden('#controls')) parts.push(...(await controls(page)).slice(CONTROLS_MAX));
+        found.push(...parts.map((part) => `${name}: ${part}`));
+    }
+    return found;
+}
+
+async function moreControls(address) {
+    const page = await open(address);
+    const isShownAfterReload = async () => {
+        await page.reload();
+        await page.waitForSelector('#loading', { state: 'hidden' });
+        return page.isVisible('#controls');
+    };
+    check('every example fits 1280 × 720, with at most twelve controls', await everyExampleFits(page), []);
+    await page.click('#more');
+    await page.uncheck('#autoplay');
+    check('every example also fits with all controls', await everyExampleFits(page), []);
+    check('the browser remembers More controls', await isShownAfterReload());
+    await page.getByRole('button', { name: 'Fewer controls' }).click();
+    check('and it remembers Fewer controls', await isShownAfterReload(), false);
+    await page.close();
+}
+
+async function hintComesAndGoes(address) {
+    const page = await open(`${address}#example=handoff`);
+    const seen = [];
+    for (const caption of ['n5 receives from n4: write', 'keeps a hint', 'Restart n3', 'n5 receives from n3: ack', 'removes its hint']) {
+        await stepTo(page, caption);
+        seen.push((await hints(page)).join());
+    }
+    check('a hint is shown from when it is stored until it is delivered', seen, ['', ...Array(3).fill('n5: hint for n3'), '']);
+    await page.click('#back');
+    check('Back shows the hint again', await hints(page), ['n5: hint for n3']);
+    await page.close();
+}
+
+// The expectations are what release 0.7.0 shows for these links.
+async function releasedLinks(address) {
+    const links = [
+        ['#example=repair', 'status', ['“new”', '“new”', '“new”', 'no value', 'no value'], ['ok', 'ok', '“new”'], true],
+        ['#example=transaction_commits', 'flight', ['“Ann”', 'no value', '“Ann”', '“Ann”', 'no value'], ['no result', '“Ann”', '“Ann”'], true],
+        ['#v=1&t=900000&do=0,kill,3&do=100000,put,A,4,plain,status,hi&end', 'status', ['“hi”', '“hi”', 'no value', 'no value', '“hi”'], ['ok']],
+        ['#v=1&t=90000&key=seat&n=1&r=1&w=1&latency=2&do=0,put,B,1,strict,seat,Ann&end', 'seat', ['no value', 'no value', 'no value', '“Ann”', 'no value'], ['ok']],
+    ];
+    for (const [fragment, key, stored, answers, isExample = false] of links) {
+        const page = await open(address + fragment);
+        if (isExample) await toEnd(page);
+        check(`the released link ${fragment} shows what it showed`,
+            [await page.inputValue('#key'), await disks(page), await results(page), await page.isHidden('#controls')], [key, stored, answers, isExample]);
+        await page.close();
+    }
+}
+
+async function entries(page) {
+    await page.waitForSelector('nav');
+    return page.locator('nav > *').evaluateAll((parts) => parts.map((it) => [it.textContent, it.getAttribute('href') ?? it.ariaCurrent].join(' ').trim()));
+}
+
+async function navigation(site) {
+    const alone = await open(await serve());
+    check('a playground that is served alone links to no other page', await entries(alone), ['Gureum', 'Playground page']);
+    await alone.close();
+    const page = await open(site, { ...PHONE, viewport: { width: 360, height: 740 } });
+    check('inside the site, it links to the other three pages', await entries(page),
+        ['Gureum', 'Lesson ../', 'Playground page', 'Editor ../editor/index.html', 'Manual ../overview.html']);
+    check('the navigation fits a phone of 360 pixels', [await cutOff(page, 'nav *'), await page.evaluate(() => document.documentElement.scrollWidth)], [[], 360]);
+    await page.close();
+}
+
 await run({
+    async beginner() {
+        const site = await serve({ 'pages.txt': 'lesson playground editor manual\n' });
+        for (const colorScheme of ['light', 'dark']) {
+            await firstScreen(site, `laptop-${colorScheme}`, { ...DESKTOP, colorScheme });
+            await firstScreen(site, `phone-${colorScheme}`, { ...PHONE, colorScheme });
+        }
+        for (const part of [moreControls, hintComesAndGoes, releasedLinks, navigation]) await part(site);
+        check('there was no error and no request to another site', problems, []);
+    },
+
     async page() {
         const address = await serve();
         const page = await open(address);
-        for (const part of [firstScreen, examples, quorums, skew, proposers, adoption, siblings, transactions, moreRequests, syllabus, ownRun, oddInput, damagedLinks, traces]) {
+        for (const part of [firstRequest, examples, hub, hintsOfSeveralKeys, quorums, skew, proposers, adoption, siblings, transactions, moreRequests, syllabus, ownRun, oddInput, damagedLinks, traces]) {
             await part(page);
         }
         await phone(address);
@@ -387,9 +562,12 @@ await run({
 
     async gateway() {
         const page = await open(url);
-        await page.click('#playground a');
+        await page.locator('a[href$="playground/index.html"]:visible').first().click();
+        await page.waitForSelector('#moment-text:not(:empty)');
+        check('the gateway\'s playground links only to the lesson', await entries(page), ['Gureum', 'Lesson ../', 'Playground page']);
+        await page.click('#more');
         await page.getByRole('button', { name: 'Put', exact: true }).click();
-        await page.waitForSelector('#actions li');
+        await page.waitForSelector('#actions li:has-text("“hi”")');
         check('the cluster\'s page links to the playground, which runs there', problems, []);
     },
 });

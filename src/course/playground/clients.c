@@ -46,7 +46,8 @@ static uint8_t quorum_option(const struct script *script, const struct action *a
 static void submit(struct clients *c, const struct action *a, struct client_order order)
 {
     char address[ADDR_TEXT_MAX];
-    addr_format(&sim_setup(c->sim, a->node)->addr, address);
+    uint32_t coordinator = c->script->topology == TOPOLOGY_CENTRAL ? SIM_HUB : a->node;
+    addr_format(&sim_setup(c->sim, coordinator)->addr, address);
     struct kv_request request = {.r = quorum_option(c->script, a, c->script->r),
                                  .w = quorum_option(c->script, a, c->script->w),
                                  .flags = a->strict ? KV_STRICT : 0,

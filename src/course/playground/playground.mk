@@ -6,6 +6,7 @@ WASM_SOURCES := build/sources
 WASM_CC      ?= clang
 
 PLAYGROUND_PAGE := $(patsubst src/course/playground/page/%,$(PLAYGROUND)/%,$(wildcard src/course/playground/page/*))
+PLAYGROUND_NAVIGATION := $(PLAYGROUND)/navigation.js $(PLAYGROUND)/navigation.css
 
 WASM_SRC := $(call src-of,$(NODE_DIRS) collection round wire course/playground) $(CLIENT_PURE_SRC) $(SIM_SRC)
 WASM_LIBRARY_OBJ := $(WASM_OBJ)/lz4/lib/lz4.o $(WASM_OBJ)/protobuf-c/protobuf-c/protobuf-c.o
@@ -26,11 +27,19 @@ playground: ## build the simulator for browsers, as static files in build/playgr
 	@$(MAKE) playground-files
 	@echo "Serve $(PLAYGROUND)/ with any web server, for example: python3 -m http.server --bind 127.0.0.1 -d $(PLAYGROUND)"
 
-playground-files: $(PLAYGROUND)/kvsim.wasm $(PLAYGROUND)/licenses.txt $(PLAYGROUND_PAGE)
+playground-files: $(PLAYGROUND)/kvsim.wasm $(PLAYGROUND)/licenses.txt $(PLAYGROUND)/pages.txt $(PLAYGROUND_PAGE) $(PLAYGROUND_NAVIGATION)
 
 $(PLAYGROUND_PAGE): $(PLAYGROUND)/%: src/course/playground/page/%
 	@mkdir -p $(@D)
 	$(Q)cp $< $@
+
+$(PLAYGROUND_NAVIGATION): $(PLAYGROUND)/%: src/gate/lab/page/%
+	$(Q)install -D -m 644 $< $@
+
+# The navigation links to the pages in this list. The gateway and the site replace the list with their own.
+$(PLAYGROUND)/pages.txt:
+	@mkdir -p $(@D)
+	$(Q)echo playground > $@
 
 # The licences of the libraries in kvsim.wasm require that their notices accompany it.
 $(PLAYGROUND)/licenses.txt: $(wildcard LICENSE* $(foreach usr,/usr .deps/usr,$(patsubst %,$(usr)/share/doc/%/copyright,wasi-libc \

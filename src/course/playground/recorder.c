@@ -9,10 +9,16 @@
 #include "course/playground/judge.h"
 #include "course/playground/labels.h"
 #include "sim/world/rings.h"
+#include "sim/world/store_state.h"
 
 #define BOOTSTRAP_US  UINT64_C(5000000)
 #define ZERO_US       UINT64_C(10000000) /* Time 0 of the script: the clients are connected by then. */
 #define MESSAGE_TYPES 128u
+#define HINTS_MAX     (SCRIPT_ITEMS_MAX * SCRIPT_NODES * SCRIPT_NODES)
+
+struct waiting_hint {
+    uint32_t node, key, member;
+};
 
 struct recorder {
     const struct script *script;
@@ -23,6 +29,8 @@ struct recorder {
     uint32_t sent[SCRIPT_PARTIES + 1][SCRIPT_PARTIES + 1][MESSAGE_TYPES]; /* by sender, receiver and type */
     struct message_name last_sent;
     struct stamp writing[SCRIPT_ITEMS_MAX][SCRIPT_NODES + 1]; /* the newest single write, by key and node */
+    struct waiting_hint hints[HINTS_MAX];
+    uint32_t hint_count;
     struct judge judge;
     struct buf text;
 };
@@ -77,6 +85,36 @@ static uint64_t extra_delay_us(uint64_t message_id, void *arg)
 
 /* ---- disks and results ---- */
 
+static void emit_hint(struct recorder *r, const char *type, struct waiting_hint hint)
+{
+    emit(r, type, "%u\t%u\t%u", hint.node, hint.key, sim_process_of(r->sim, hint.member));
+}
+
+/* A disk has one hint for each key and member, which a newer write only renews. */
+static void record_hint(struct recorder *r, struct waiting_hint hint)
+{
+    emit_hint(r, "hint", hint);
+    for (uint32_t i = 0; i < r->hint_count; i++)
+        if (memcmp(&r->hints[i], &hint, sizeof hint) == 0)
+            return;
+    KV_ASSERT(r->hint_count < HINTS_MAX);
+    r->hints[r->hint_count++] = hint;
+}
+
+/* The simulator has no event for the removal of a hint, so the recorder looks at the disks before each event. */
+static void record_removed_hints(struct recorder *r)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < r->hint_count; i++) {
+        struct waiting_hint hint = r->hints[i];
+        if (table_find(&sim_store(r->sim, hint.node)->hints, hint.member, script_key(r->script, hint.key)))
+            r->hints[kept++] = hint;
+        else
+            emit_hint(r, "unhint", hint);
+    }
+    r->hint_count = kept;
+}
+
 static void record_row(struct recorder *r, const struct sim_event *e)
 {
     uint32_t key = script_find_key(r->script, e->key);
@@ -89,7 +127,7 @@ static void record_row(struct recorder *r, const struct sim_event *e)
         *writing = (struct stamp){0};
         emit(r, "removed", "%u\t%u\t%s", e->party, key, e->text);
     } else if (e->type == SIM_HINT_STORED) {
-        emit(r, "hint", "%u\t%u\t%u", e->party, key, sim_process_of(r->sim, (uint32_t)e->amount));
+        record_hint(r, (struct waiting_hint){e->party, key, (uint32_t)e->amount});
     } else {
         judge_stored(&r->judge, key, e->party, e->row->stamp);
         buf_clear(&r->text);
@@ -146,6 +184,7 @@ static void on_event(const struct sim_event *e, void *arg)
     struct recorder *r = arg;
     if (!is_recording(r))
         return;
+    record_removed_hints(r);
     switch (e->type) {
     case SIM_MESSAGE_SENT: record_sent(r, e); break;
     case SIM_MESSAGE_DELIVERED: emit(r, "delivered", "%" PRIu64, e->id); break;
@@ -227,6 +266,7 @@ static void bootstrap(struct recorder *r)
     /* A write to disk takes longer than two messages, so the user can see whether an acknowledgement waits for it. */
     r->sim = sim_create(&(struct sim_config){.seed = 1,
                                              .nodes = SCRIPT_NODES,
+                                             .topology = r->script->topology,
                                              .replicas = r->script->n,
                                              .partitions = 64,
                                              .delay_min_us = r->script->latency_us,

@@ -10,6 +10,7 @@
  *     stored    AT NODE KEY TEXT write|bulk     bulk: by anti-entropy or re-replication
  *     removed   AT NODE KEY REASON
  *     hint      AT NODE KEY FOR_NODE
+ *     unhint    AT NODE KEY FOR_NODE            The hint has left the disk.
  *     up, down  AT NODE
  *     view      AT NODE MEMBER STATE            of the failure detector
  *     result    AT ACTION ok|unknown|refused STATUS UNORDERED WRITE...

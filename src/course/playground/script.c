@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "kv_error.h"
 #include "sim/world/cluster.h"
 
 static const char *const ACTION_VERBS[ACTION_TYPES] = {
@@ -93,6 +94,8 @@ static bool parse_line(struct script *script, const char *line)
         return (size_t)snprintf(script->bug, sizeof script->bug, "%s", fields) < sizeof script->bug;
     if (strcmp(verb, "cluster") == 0)
         return parse_cluster(script, fields);
+    if (strcmp(verb, "topology") == 0)
+        return topology_parse(fields, &script->topology) == KV_OK;
     if (strcmp(verb, "key") == 0)
         return parse_key(script, fields);
     if (strcmp(verb, "drop") == 0 || strcmp(verb, "delay") == 0)

@@ -5,6 +5,7 @@
  *     bug NAME                              a planted bug of base/mutant_table.h
  *     key HEX                               the next key; keys are numbered from 0
  *     cluster N R W LATENCY_US              the replication factor, the quorums and the shortest network delay
+ *     topology NAME                         of model/topology.h; the default is the ring
  *     REQUEST AT CLIENT NODE STRICT KEY     put, get, delete, create, causal_put or causal_get, through NODE
  *     transaction AT CLIENT NODE STRICT KEY KEY
  *     crash AT CLIENT
@@ -19,6 +20,7 @@
 #define PLAYGROUND_SCRIPT_H
 
 #include "base/bytes.h"
+#include "model/topology.h"
 
 #define SCRIPT_NODES          5u
 #define SCRIPT_CLIENTS        2u
@@ -88,6 +90,7 @@ struct script_key {
 
 struct script {
     char bug[40];
+    enum topology topology;
     uint32_t n, r, w, latency_us;
     uint64_t end_us;
     uint32_t key_count, action_count, fault_count;

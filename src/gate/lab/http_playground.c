@@ -75,7 +75,10 @@ void http_playground(struct http_request *q)
         memcpy(name, q->rest.data, q->rest.len);
     const char *type = strlen(name) == q->rest.len ? media_type(name) : NULL;
     struct buf content = {0};
-    if (type && read_file(q->gate, name, &content))
+    /* The playground's navigation reads this list, and the gateway also has the lesson. */
+    if (type && strcmp(name, "pages.txt") == 0 && playground_is_built(q->gate))
+        http_answer(q, MHD_HTTP_OK, type, bytes_str("lesson playground\n"));
+    else if (type && read_file(q->gate, name, &content))
         http_answer(q, MHD_HTTP_OK, type, buf_bytes(&content));
     else
         http_fail(q, KV_E_NOT_FOUND,

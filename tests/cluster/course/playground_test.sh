@@ -8,8 +8,8 @@
 
 build=${KV_BIN%/*}
 browser=$(command -v chromium || command -v chromium-browser)
-if [ -z "$browser" ] || [ ! -e "$build/node/node_modules/playwright-core" ]; then
-    skip "the playground" "no chromium, or no playwright-core; scripts/deps.sh --web installs them"
+if [ -z "$browser" ] || [ ! -e "$build/node/node_modules/axe-core" ]; then
+    skip "the playground" "no chromium, or no axe-core; scripts/deps.sh --web installs them"
     done_testing
 fi
 if [ ! -d "$TOP/build/sources/protobuf-c" ] || ! clang --target=wasm32-wasi -x c -o "$TMP/probe.wasm" - <<<'int main(void) {}' 2>/dev/null; then
@@ -40,7 +40,7 @@ seeds=6
 } >"$TMP/native"
 equals "the native build ran every seed" $seeds "$(wc -l <"$TMP/native")"
 [ -z "${KV_LONG:-}" ] || native ring --scenario all >>"$TMP/native"
-in_browser "$build/playground" page "${KV_PICTURES:-}"
+for case in beginner page; do in_browser "$build/playground" "$case" "${KV_PICTURES:-}"; done
 
 up playground --nodes 1
 gateway=http://localhost:$(http_port 1)

@@ -1,5 +1,8 @@
 // Holds the state. A change to the actions simulates the whole run again; a change of time only draws another frame.
+import { controlsAreShown, restoreControls, showControls, toggleControls } from './controls.js';
 import { byId, setText } from './dom.js';
+import { MOMENT_ORDER } from './moments.js';
+import { listedPages, navigation } from './navigation.js';
 import { buildPanels, drawPanels, drawSettings } from './panels.js';
 import { frameAt, parseRecording } from './recording.js';
 import { buildSequence, drawSequence } from './sequence.js';
@@ -13,6 +16,7 @@ import {
 const WAIT_US = 10e6;
 const SLOW_MOTION = 150;
 const STEP_MS = { min: 350, max: 1000 }; // of real time, however much simulated time lies between two steps
+const LINGER_MS = 2000; // Play rests this long where a hint comes or goes.
 const URL_DELAY_MS = 400; // Browsers limit how often a page may change its address.
 const LINK_RESERVE = 400; // These characters of a link are kept for later changes to the key, the time and the settings.
 
@@ -60,13 +64,13 @@ async function share() {
 
 async function openLink() {
     const fragment = location.hash.slice(1);
-    let next = emptyState();
+    let next = momentState(MOMENT_ORDER[0]);
     let problem = '';
     try {
         if (fragment) next = parseFragment(fragment);
     } catch (error) {
         if (!(error instanceof InputError)) throw error;
-        problem = `This link cannot be opened. ${error.message} Ask for the link again, or start with the empty cluster below.`;
+        problem = `This link cannot be opened. ${error.message} Ask for the link again, or start with the example below.`;
     }
     await simulate(next);
     byId('key').value = state.key;
@@ -94,22 +98,22 @@ function pause() {
 
 const nextStep = () => recording.steps.find((step) => step.time > state.time);
 
-function playStep() {
+function playStep(restMs = 0) {
     const from = state.time;
-    const to = nextStep()?.time;
+    const { time: to, lingers } = nextStep() ?? {};
     if (to === undefined) {
         seek(from);
         return;
     }
     const duration = Math.min(STEP_MS.max, Math.max(STEP_MS.min, (to - from) / 1000 * SLOW_MOTION));
-    const began = performance.now();
+    const began = performance.now() + restMs;
     const tick = () => {
-        const elapsed = (performance.now() - began) / duration;
+        const elapsed = Math.max(0, performance.now() - began) / duration;
         const glides = !matchMedia('(prefers-reduced-motion: reduce)').matches;
         state.time = elapsed >= 1 ? to : from + (glides ? Math.floor((to - from) * elapsed) : 0);
         if (elapsed < 1) animation = requestAnimationFrame(tick);
         else if (recording.verdicts.some((verdict) => verdict.time === to)) seek(to);
-        else playStep();
+        else playStep(lingers ? LINGER_MS : 0);
         draw();
     };
     animation = requestAnimationFrame(tick);
@@ -148,6 +152,7 @@ async function simulate(next) {
     state = { ...next, time: Math.min(next.time, endOf(next.actions)) };
     show('error', '');
     show('refusal', '');
+    if (!state.moment) showControls(true); // A run that is no example is there to be changed.
     drawSettings(state, recording);
     draw();
 }
@@ -216,7 +221,7 @@ function openMoment(name) {
         await change(name ? momentState(name) : emptyState());
         byId('strict').checked = state.actions.some((action) => action.quorum === 'strict');
         byId('lesson').scrollIntoView({ block: 'nearest' });
-        if (byId('autoplay').checked) play();
+        if (controlsAreShown() && byId('autoplay').checked) play(); // A beginner reads the example first.
     });
 }
 
@@ -231,7 +236,7 @@ function changeSetting(name, value) {
 }
 
 function listen() {
-    for (const name of SETTINGS) byId(name).onchange = ({ target }) => changeSetting(name, Number(target.value));
+    for (const name of SETTINGS) byId(name).onchange = ({ target }) => changeSetting(name, name === 'topology' ? target.value : Number(target.value));
     byId('diagram').onchange = ({ target: { checked } }) => enqueue(async () => {
         await change({ diagram: checked });
         byId('view').scrollIntoView({ block: 'nearest' });
@@ -244,6 +249,8 @@ function listen() {
     byId('request').onsubmit = sendRequest;
     byId('key').onchange = ({ target: { value } }) => enqueue(() => change({ key: parseField('key', value) }));
     byId('moment').onchange = ({ target }) => openMoment(target.value);
+    byId('next').onclick = () => openMoment(MOMENT_ORDER[(MOMENT_ORDER.indexOf(state.moment) + 1) % MOMENT_ORDER.length]);
+    byId('more').onclick = toggleControls;
     byId('bug').onchange = ({ target: { value } }) => enqueue(async () => {
         await change({ bug: value });
         byId('unexposed').scrollIntoView({ block: 'nearest' });
@@ -259,8 +266,10 @@ function listen() {
     new ResizeObserver(draw).observe(byId('stage'));
 }
 
+listedPages().then((pages) => document.querySelector('header').append(navigation({ current: 'playground', pages })));
 try {
     module = await load();
+    restoreControls();
     buildStage();
     buildSequence();
     buildPanels(commands);

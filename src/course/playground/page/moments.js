@@ -1,5 +1,6 @@
 // The prepared examples and the planted bugs. Actions are written as in the URL (state.js).
-// The replicas of the key "status" are n1, n2 and n3. Parties 6 and 7 are the clients, and message kind 30 is a write.
+// KEY stands for the key that the run shows. The replicas of the default keys are n1, n2 and n3.
+// Parties 6 and 7 are the clients, and message kind 30 is a write. A `task` needs the controls that are hidden at first.
 
 // The bugs of base/mutant_table.h that the page's controls can expose and its checks can detect.
 export const BUGS = {
@@ -25,11 +26,11 @@ export const BUGS = {
     },
 };
 
-const OVERWRITE = ['0,put,A,1,strict,status,old', '200000,put,A,1,strict,status,new'];
+const OVERWRITE = ['0,put,A,1,strict,KEY,old', '200000,put,A,1,strict,KEY,new'];
 
 const splitBrain = (quorum) => [
-    `0,put,A,1,${quorum},status,old`, '200000,isolate,1', '201000,isolate,5',
-    `5000000,put,A,1,${quorum},status,new`, `6500000,get,B,2,${quorum},status`,
+    `0,put,A,1,${quorum},KEY,old`, '200000,isolate,1', '201000,isolate,5',
+    `5000000,put,A,1,${quorum},KEY,new`, `6500000,get,B,2,${quorum},KEY`,
 ];
 
 // The primary lock is on "flight", which is the first key in byte order.
@@ -40,33 +41,46 @@ const booking = (crashUs) => [
 export const MOMENTS = {
     quorum: {
         title: 'Quorum write and read',
-        text: 'The coordinator n5 sends a write to all N = 3 replicas, and answers when W = 2 have it on disk. Then client B reads from R = 2.',
-        script: ['0,put,A,5,plain,status,hello', '100000,get,B,4,plain,status'],
+        text: 'Five simulated computers, the nodes, store data together. Three of them, the replicas, keep this key. '
+            + 'A put writes a value, and a get reads it. Each needs answers from two replicas: a quorum.',
+        script: ['0,put,A,5,plain,KEY,hello', '100000,get,B,4,plain,KEY'],
+    },
+    hub: {
+        title: 'A hub fails',
+        settings: { topology: 'central', key: 'weather' },
+        text: 'This cluster is centralised: every request goes through one node, the hub n1. When the hub dies, client B can no longer read, '
+            + 'although all three replicas are running and have the value.',
+        task: 'Set Topology to “no hub”. The same failure then does no harm.',
+        script: ['0,put,A,2,plain,KEY,sunny', '100000,get,B,2,plain,KEY', '200000,kill,1', '300000,get,B,2,plain,KEY'],
     },
     placement: {
         title: 'Where keys live',
-        text: 'The hash of a key determines its replicas. Change N, and see in the table which replicas each key keeps.',
-        script: ['0,put,A,5,plain,status,hello', '100000,put,A,5,plain,city,Seoul', '200000,put,A,5,plain,seat,Ann'],
+        text: 'The hash of a key determines its replicas. The table shows which nodes keep each of three keys.',
+        task: 'Change N, the number of replicas, and watch the table.',
+        script: ['0,put,A,5,plain,KEY,hello', '100000,put,A,5,plain,city,Seoul', '200000,put,A,5,plain,seat,Ann'],
     },
     small_quorums: {
         title: 'R + W ≤ N',
         settings: { r: 1, w: 1 },
-        text: 'The second write is slow to reach n2 and n3. With R = W = 1, client B misses that write after its “ok”. Raise R or W until B cannot.',
-        script: ['0,put,A,1,plain,status,old', '100000,put,A,1,plain,status,new', '107000,delay,1,2,30,2', '107001,delay,1,3,30,2',
-            '200000,get,B,3,plain,status'],
+        text: 'The second write is slow to reach n2 and n3. With R = W = 1, client B misses that write after its “ok”.',
+        task: 'Raise R or W until B cannot miss the write.',
+        script: ['0,put,A,1,plain,KEY,old', '100000,put,A,1,plain,KEY,new', '107000,delay,1,2,30,2', '107001,delay,1,3,30,2',
+            '200000,get,B,3,plain,KEY'],
     },
     write_all: {
         title: 'The price of W = N',
         settings: { r: 1, w: 3 },
-        text: 'With strict quorums of R = 1 and W = 3, a read needs only one replica, but one dead replica stops all writes. Compare R = W = 2.',
-        script: ['0,put,A,1,strict,status,old', '200000,kill,3', '300000,put,A,1,strict,status,new', '3500000,get,B,2,strict,status'],
+        text: 'With strict quorums of R = 1 and W = 3, a read needs only one replica, but one dead replica stops all writes.',
+        task: 'Compare R = W = 2.',
+        script: ['0,put,A,1,strict,KEY,old', '200000,kill,3', '300000,put,A,1,strict,KEY,new', '3500000,get,B,2,strict,KEY'],
     },
     skew: {
         title: 'Clock skew loses a write',
         settings: { r: 3, w: 1 },
-        text: 'Client A takes its time from n5, whose clock is ahead. The later put of client B gets the lower version, and loses if W = 1. Then try W = 2.',
-        script: ['0,skew,5,200', '10000,get,A,5,plain,status', '50000,put,A,5,plain,status,first', '100000,put,B,4,plain,status,second',
-            '400000,get,B,4,plain,status'],
+        text: 'Client A takes its time from n5, whose clock is ahead. The later put of client B gets the lower version, and loses if W = 1.',
+        task: 'Set W to 2.',
+        script: ['0,skew,5,200', '10000,get,A,5,plain,KEY', '50000,put,A,5,plain,KEY,first', '100000,put,B,4,plain,KEY,second',
+            '400000,get,B,4,plain,KEY'],
     },
     stale: {
         title: 'Stale read',
@@ -81,10 +95,10 @@ export const MOMENTS = {
     siblings: {
         title: 'Siblings',
         text: 'Both clients read “tea” and replace it, on two sides of a network partition. Neither version vector covers the other, so both values stay until B merges them.',
-        script: ['0,causal_put,A,1,plain,status,tea', '200000,causal_get,A,1,plain,status', '250000,causal_get,B,2,plain,status',
-            '300000,isolate,1', '301000,isolate,5', '5000000,causal_put,A,1,plain,status,jam', '5500000,causal_put,B,2,plain,status,egg',
-            '6000000,reconnect,1', '6001000,reconnect,5', '10000000,causal_get,B,2,plain,status', '10200000,causal_put,B,2,plain,status,jam+egg',
-            '10400000,causal_get,A,1,plain,status'],
+        script: ['0,causal_put,A,1,plain,KEY,tea', '200000,causal_get,A,1,plain,KEY', '250000,causal_get,B,2,plain,KEY',
+            '300000,isolate,1', '301000,isolate,5', '5000000,causal_put,A,1,plain,KEY,jam', '5500000,causal_put,B,2,plain,KEY,egg',
+            '6000000,reconnect,1', '6001000,reconnect,5', '10000000,causal_get,B,2,plain,KEY', '10200000,causal_put,B,2,plain,KEY,jam+egg',
+            '10400000,causal_get,A,1,plain,KEY'],
     },
     suspicion: {
         title: 'Dead or only silent?',
@@ -93,27 +107,28 @@ export const MOMENTS = {
     },
     handoff: {
         title: 'Hinted handoff',
-        text: 'The replica n3 is down, so a fallback node keeps the write with a hint. The fallback node delivers the write when n3 returns.',
-        script: ['0,kill,3', '100000,put,A,4,plain,status,hello', '1000000,restart,3'],
+        text: 'The replica n3 is down, so another node stands in. This fallback node keeps the write with a hint, a note that says whom the write is for. '
+            + 'When n3 returns, the fallback node delivers the write and removes the hint.',
+        script: ['0,kill,3', '100000,put,A,4,plain,KEY,hello', '1000000,restart,3'],
     },
     repair: {
         title: 'Read repair',
         text: 'The second write never reaches n3. A read through n3 sees two versions, and repairs n3 before it answers.',
-        script: ['0,put,A,4,plain,status,old', '100000,put,A,4,plain,status,new', '109000,drop,4,3,30,2', '200000,get,B,3,plain,status'],
+        script: ['0,put,A,4,plain,KEY,old', '100000,put,A,4,plain,KEY,new', '109000,drop,4,3,30,2', '200000,get,B,3,plain,KEY'],
     },
     proposers: {
         title: 'Paxos: two proposers',
         settings: { latency: 2, diagram: true },
         text: 'n4 and n5 both try to create the key. The replicas promise ballot b1 and then b2, so they reject the accept of b1. '
             + 'n4 retries with b3 while they are still writing the accept of b2 to disk. They finish that write first, so their promises of b3 report “Ben”.',
-        script: ['0,create,A,4,status,Ann', '14000,create,B,5,status,Ben', '500000,get,A,4,strict,status'],
+        script: ['0,create,A,4,KEY,Ann', '14000,create,B,5,KEY,Ben', '500000,get,A,4,strict,KEY'],
     },
     adoption: {
         title: 'Paxos: a value is adopted',
         settings: { latency: 2, diagram: true },
         text: 'Only n1 accepts “Ann” before n4 and n3 die. n5 cannot know whether n3 accepted too, so it must propose “Ann” instead of its own value.',
-        script: ['0,create,A,4,status,Ann', '36000,drop,4,2,30,1', '36001,drop,4,3,30,1', '60000,kill,4', '61000,kill,3',
-            '100000,create,B,5,status,Ben', '500000,get,B,5,strict,status'],
+        script: ['0,create,A,4,KEY,Ann', '36000,drop,4,2,30,1', '36001,drop,4,3,30,1', '60000,kill,4', '61000,kill,3',
+            '100000,create,B,5,KEY,Ben', '500000,get,B,5,strict,KEY'],
     },
     transaction_aborts: {
         title: 'Crash before the commit',
@@ -131,32 +146,41 @@ export const MOMENTS = {
         title: '“ok” with empty disks',
         bug: 'ack_before_sync',
         text: 'Watch the replicas’ disks at the moment when client A gets “ok”.',
-        script: ['0,put,A,5,plain,status,hello'],
+        script: ['0,put,A,5,plain,KEY,hello'],
     },
     quorum_off_by_one: {
         title: 'Disjoint quorums',
         bug: 'quorum_off_by_one',
         text: 'The second write is slow to reach n2 and n3. Meanwhile client B reads from these two replicas.',
         script: [...OVERWRITE, '243000,delay,1,2,30,2', '243001,delay,1,3,30,2',
-            '300000,isolate,1', '400000,get,B,2,strict,status', '600000,reconnect,1'],
+            '300000,isolate,1', '400000,get,B,2,strict,KEY', '600000,reconnect,1'],
     },
     drop_write_back: {
         title: 'Reads go back in time',
         bug: 'drop_write_back',
         text: 'A write has reached only n1. Client B reads it through n1. Then n1 dies, and client B reads again.',
         script: [...OVERWRITE, '243000,drop,1,2,30,2', '243001,drop,1,3,30,2',
-            '300000,get,B,1,strict,status', '400000,kill,1', '450000,get,B,2,strict,status'],
+            '300000,get,B,1,strict,KEY', '400000,kill,1', '450000,get,B,2,strict,KEY'],
     },
     strict_counts_fallbacks: {
         title: 'A hidden write',
         bug: 'strict_counts_fallbacks',
         text: 'A write misses n2 and n3, so fallback nodes keep it. Then n1 dies, and client B reads from the remaining replicas.',
-        script: [...OVERWRITE, '243000,drop,1,2,30,2', '243001,drop,1,3,30,2', '650000,kill,1', '700000,get,B,2,strict,status'],
+        script: [...OVERWRITE, '243000,drop,1,2,30,2', '243001,drop,1,3,30,2', '650000,kill,1', '700000,get,B,2,strict,KEY'],
     },
     resurrect_tombstone: {
         title: 'A deleted value returns',
         bug: 'resurrect_tombstone',
         text: 'A delete misses n3. Client B then reads through n3, which still has the value.',
-        script: ['0,put,A,1,strict,status,old', '200000,delete,A,1,strict,status', '243000,drop,1,3,30,2', '300000,get,B,3,strict,status'],
+        script: ['0,put,A,1,strict,KEY,old', '200000,delete,A,1,strict,KEY', '243000,drop,1,3,30,2', '300000,get,B,3,strict,KEY'],
     },
 };
+
+// The order of the menu, and of the button "Next example".
+export const CHAPTERS = {
+    'First steps': ['quorum', 'handoff', 'hub', 'placement', 'repair', 'suspicion'],
+    'Consistency': ['small_quorums', 'write_all', 'skew', 'stale', 'cap', 'siblings'],
+    'Consensus and transactions': ['proposers', 'adoption', 'transaction_aborts', 'transaction_commits'],
+    'Examples with a planted bug': Object.keys(BUGS),
+};
+export const MOMENT_ORDER = Object.values(CHAPTERS).flat();

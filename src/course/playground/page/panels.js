@@ -1,18 +1,16 @@
 // The controls and lists around the picture. `commands` are the functions of main.js that change the state.
 import { button, byId, element, setText, showList } from './dom.js';
-import { BUGS, MOMENTS } from './moments.js';
-import { FAULT_NAMES, describeSkew, seconds, verbOf } from './phrases.js';
+import { BUGS, CHAPTERS, MOMENTS, MOMENT_ORDER } from './moments.js';
+import { FAULT_NAMES, describeHints, describeSkew, seconds, verbOf } from './phrases.js';
 import { ageOf } from './rows.js';
 import { messageClass } from './stage.js';
-import { CLIENTS, DELAY_US, LATENCIES_MS, NODES, SETTINGS, SKEWS_MS } from './state.js';
+import { CLIENTS, DELAY_US, LATENCIES_MS, NODES, SETTINGS, SKEWS_MS, TOPOLOGIES, hasHub } from './state.js';
 
 const option = (value, textContent) => element('option', { value, textContent });
 
 export function buildPanels(commands) {
-    const group = (label, bugs) => element('optgroup', { label },
-        ...Object.keys(MOMENTS).filter((name) => Boolean(MOMENTS[name].bug) === bugs).map((name) => option(name, MOMENTS[name].title)));
-    byId('moment').append(Object.assign(option('own', 'Your own run'), { hidden: true }), option('', 'Empty cluster'),
-        group('Examples', false), group('Examples with a planted bug', true));
+    const group = ([label, names]) => element('optgroup', { label }, ...names.map((name) => option(name, MOMENTS[name].title)));
+    byId('moment').append(Object.assign(option('own', 'Your own run'), { hidden: true }), option('', 'Empty cluster'), ...Object.entries(CHAPTERS).map(group));
     byId('bug').append(option('', 'No planted bug'), ...Object.entries(BUGS).map(([name, bug]) => option(name, `Plant: ${bug.title}`)));
     byId('client').append(...CLIENTS.map((client) => option(client, client)));
     byId('node').append(...NODES.map((node) => option(node, `n${node}`)));
@@ -20,14 +18,15 @@ export function buildPanels(commands) {
     for (const node of NODES) {
         byId('faults').append(element('b', { textContent: `n${node}` }),
             ...['power', 'link'].map((kind) => element('button', { id: `${kind}${node}`, type: 'button', className: 'small' })));
-        const clock = element('select', { id: `skew${node}`, title: `Clock skew of n${node}` }, ...SKEWS_MS.map((ms) => option(ms, describeSkew(ms))));
+        const clock = element('select', { id: `skew${node}`, title: `Clock skew of n${node}`, ariaLabel: `Clock skew of n${node}` }, ...SKEWS_MS.map((ms) => option(ms, describeSkew(ms))));
         clock.onfocus = commands.pause;
         clock.onchange = () => commands.act({ type: 'skew', node, skew: Number(clock.value) });
         byId('skews').append(clock);
     }
-    byId('wait').before(...CLIENTS.map((client) => button(`Kill ${client}`, `Kill client ${client}`, () => commands.act({ type: 'crash', client }))));
+    byId('wait').before(...CLIENTS.map((client) => button(`Kill ${client}`, `Kill ${client}, the client`, () => commands.act({ type: 'crash', client }))));
     for (const name of ['n', 'r', 'w']) byId(name).append(...NODES.map((count) => option(count, count)));
     byId('latency').append(...LATENCIES_MS.map((ms) => option(ms, `${ms} ms`)));
+    byId('topology').append(...Object.entries(TOPOLOGIES).map(([name, text]) => option(name, text)));
     byId('keys').tHead.rows[0].append(...NODES.map((node) => element('th', { textContent: `n${node}` })));
 }
 
@@ -40,17 +39,24 @@ function drawQuorums(state) {
 // These parts change only when the run changes, not while time passes.
 export function drawSettings(state, recording) {
     const moment = MOMENTS[state.moment];
-    const bugNote = moment?.bug ? `The bug “${BUGS[moment.bug].title}” is ${moment.bug === state.bug ? 'on' : 'off'}. ` : '';
     byId('moment').value = state.moment || (state.actions.length ? 'own' : '');
-    setText(byId('moment-text'), moment ? `${bugNote}${moment.text}`
-        : `${state.actions.length ? '' : 'Press Put, or choose an example. '}Each node shows what its disk holds for the key “${state.key}”.`);
+    setText(byId('moment-label'), moment ? `Example ${MOMENT_ORDER.indexOf(state.moment) + 1} of ${MOMENT_ORDER.length}` : 'Example');
+    setText(byId('moment-text'), moment ? moment.text
+        : state.actions.length ? 'The address of this page holds the whole run.' : 'Send a request with Put, or choose an example.');
+    byId('task').hidden = !moment?.task;
+    setText(byId('task-text'), moment?.task ?? '');
+    byId('next').hidden = !moment;
+    setText(byId('shown-key'), state.key);
+    byId('node').disabled = hasHub(state);
+    byId('background-legend').hidden = !state.background;
     drawQuorums(state);
-    byId('diagram').checked = byId('stage').hidden = state.diagram;
+    byId('diagram').checked = byId('stage').hidden = byId('subject').hidden = state.diagram;
     byId('sequence').hidden = !state.diagram;
     byId('bug').value = state.bug;
-    byId('bug-about').hidden = !state.bug;
+    const bug = BUGS[state.bug || moment?.bug];
+    byId('bug-about').hidden = !bug;
     byId('unexposed').hidden = !state.bug || recording.verdicts.some((verdict) => verdict.kind === 'violated');
-    setText(byId('bug-about'), BUGS[state.bug]?.text ?? '');
+    setText(byId('bug-about'), bug ? `The bug “${bug.title}” is ${state.bug ? `on. ${bug.text}` : 'off.'}` : '');
     byId('background').checked = state.background;
     if (document.activeElement !== byId('key')) byId('key').value = state.key;
 }
@@ -80,7 +86,7 @@ function drawKeys(recording, frame) {
         for (const node of NODES) {
             const { text, lock } = rows.get(node) ?? {};
             line.cells[node].className = `value ${ageOf(rows, node)}${lock ? ' locked' : ''}`;
-            setText(line.cells[node], [text, lock].filter(Boolean).join(', ') || (recording.placement.get(key)?.includes(node) ? 'no value' : ''));
+            setText(line.cells[node], [text, lock, describeHints(frame.hintsAt(node, key))].filter(Boolean).join(', ') || (recording.placement.get(key)?.includes(node) ? 'no value' : ''));
         }
     });
 }
@@ -96,14 +102,15 @@ function drawFlight(frame, commands) {
     });
 }
 
-let currentAction = -1;
+let followed = '';
 
 // scrollIntoView would scroll the page as well.
 function followCurrentAction(index) {
     const list = byId('actions');
     const item = list.children[index];
-    if (item && index !== currentAction) list.scrollTop = item.offsetTop - list.offsetTop - list.clientHeight / 2;
-    currentAction = index;
+    const current = item?.textContent ?? ''; // The item grows when its result arrives.
+    if (item && current !== followed) list.scrollTop = item.offsetTop - list.offsetTop - (list.clientHeight - item.offsetHeight) / 2;
+    followed = current;
 }
 
 function describeOverlaps([first, ...others]) {
@@ -116,6 +123,7 @@ function drawActions(state, recording, frame, commands) {
     const create = (action) => {
         const index = state.actions.indexOf(action);
         return element('li', {},
+            element('time', { className: 'basic', textContent: seconds(action.time) }),
             button(seconds(action.time), `Go to ${seconds(action.time)}`, () => commands.seek(action.time)),
             element('span', {}, title(action), ' ', element('b'), ' ', element('small')),
             button('×', `Remove: ${title(action)}`, () => commands.remove(index)));
@@ -146,7 +154,9 @@ function drawTransport(recording, frame, playing) {
     slider.setAttribute('aria-valuetext', `step ${frame.step} of ${last}, ${seconds(frame.time)}`);
     setText(byId('clock'), seconds(frame.time));
     setText(byId('caption'), recording.steps[frame.step].text);
+    byId('prompt').hidden = playing || frame.time > 0 || last === 0;
     setText(byId('play'), playing ? 'Pause' : frame.step === last && last > 0 ? 'Replay' : 'Play');
+    byId('play').classList.toggle('primary', frame.step < last);
     byId('play').setAttribute('aria-disabled', last === 0);
     byId('back').setAttribute('aria-disabled', frame.time === 0);
     byId('step').setAttribute('aria-disabled', frame.step === last);
@@ -154,6 +164,7 @@ function drawTransport(recording, frame, playing) {
 
 export function drawPanels(state, recording, frame, playing, commands) {
     drawTransport(recording, frame, playing);
+    byId('next').classList.toggle('primary', frame.step === recording.steps.length - 1);
     drawKeys(recording, frame);
     drawVerdicts(frame);
     drawFaults(frame, commands);

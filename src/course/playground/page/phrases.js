@@ -6,6 +6,7 @@ export const FAULT_NAMES = { kill: 'Kill', restart: 'Restart', isolate: 'Cut off
 export const partyName = (party) => (party <= NODES.length ? `n${party}` : `client ${CLIENTS[party - NODES.length - 1]}`);
 export const seconds = (us) => `${(Math.floor(us / 1000) / 1000).toFixed(3)} s`;
 export const describeSkew = (ms) => `${ms < 0 ? '−' : ms > 0 ? '+' : '±'}${Math.abs(ms) / 1000} s`;
+export const describeHints = (replicas) => (replicas.length ? `hint for ${replicas.map(partyName).join(', ')}` : '');
 export const verbOf = (action) => action.type.replace('_', ' ');
 
 export function describeRequest(action) {

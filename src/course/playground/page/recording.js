@@ -1,7 +1,7 @@
 // Turns the simulator's output (course/playground/recorder.h) into messages, state changes and narrated steps.
 import { FAULT_NAMES, describeRequest, describeSkew, excuseAnomaly, partyName } from './phrases.js';
 import { parseRow } from './rows.js';
-import { CLIENTS, DELAY_US, NODES, isMessageFault, isRead, isRequest, keysOf, messageName, partyOf } from './state.js';
+import { CLIENTS, DELAY_US, HUB, NODES, hasHub, isMessageFault, isRead, isRequest, keysOf, messageName, partyOf } from './state.js';
 
 const JITTER = 1.2; // In course/playground/recorder.c, a message takes up to this multiple of the latency.
 const REQUEST_OF_REPLY = { 11: 10, 31: 30, 33: 32 }; // These replies are MSG_RESPONSE, MSG_WRITE_ACK and MSG_READ_REPLY.
@@ -38,7 +38,7 @@ class Reader {
         this.placement = new Map(); // by key
         this.messages = new Map(); // by id
         this.changes = []; // { time, apply(frame) }
-        this.notes = []; // { time, text, background, minor }; a minor note is shown only if its step has no other note
+        this.notes = []; // { time, text, background, minor, lingers }; a minor note is shown only if its step has no other note
         this.results = new Map(); // by action
         this.verdicts = [];
         this.beliefs = new Map(NODES.map((node) => [node, new Map()])); // by member, then by observer: suspect or dead
@@ -145,8 +145,18 @@ class Reader {
         this.note(time, `n${node} removes its copy of ${key} (${reason}).`);
     }
 
-    onHint(time, node, _, replica) {
-        this.note(time, `n${node} keeps a hint to pass the write on to n${replica}.`);
+    onHint(time, node, keyNumber, replica) {
+        const key = this.script.keys[keyNumber];
+        this.change(time, (frame) => frame.hints.add(`${node} ${replica} ${key}`));
+        this.mark(time, node, 'hinted', this.withKey(key, `keeps a hint for n${replica}`));
+        this.note(time, `n${node} keeps a hint to pass the write on to n${replica}.`, { lingers: true });
+    }
+
+    onUnhint(time, node, keyNumber, replica) {
+        const key = this.script.keys[keyNumber];
+        this.change(time, (frame) => frame.hints.delete(`${node} ${replica} ${key}`));
+        this.mark(time, node, 'hinted', this.withKey(key, `removes its hint for n${replica}`));
+        this.note(time, `n${node} removes its hint for n${replica}.`, { lingers: true });
     }
 
     onUp(time, node) {
@@ -268,7 +278,7 @@ class Reader {
     }
 
     describeAction(action) {
-        if (isRequest(action)) return `Client ${action.client}: ${describeRequest(action)} via n${action.node}`;
+        if (isRequest(action)) return `Client ${action.client}: ${describeRequest(action)} via ${hasHub(this.state) ? `the hub n${HUB}` : `n${action.node}`}`;
         if (isMessageFault(action)) return this.describeMessageFault(action);
         if (action.type === 'wait') return 'Wait';
         if (action.type === 'crash') return `Kill client ${action.client}`;
@@ -292,7 +302,8 @@ class Reader {
         }
         return [...byTime].sort(([a], [b]) => a - b).map(([time, notes]) => {
             const major = notes.filter((note) => !note.minor);
-            return { time, text: (major.length ? major : notes).slice(0, 2).map((note) => note.text).join(' ') };
+            const text = (major.length ? major : notes).slice(0, 2).map((note) => note.text).join(' ');
+            return { time, text, lingers: notes.some((note) => note.lingers) };
         });
     }
 }
@@ -326,6 +337,9 @@ export function frameAt(recording, state) {
     const replicas = recording.placement.get(key) ?? [];
     const frame = { time, key, nodes: new Map(NODES.map((node) => [node, { replica: replicas.includes(node) }])) };
     frame.rows = new Map([key, ...recording.keys].map((name) => [name, new Map()])); // by key, then by node
+    frame.hub = hasHub(state) ? HUB : null;
+    frame.hints = new Set();
+    frame.hintsAt = (node, name) => NODES.filter((replica) => frame.hints.has(`${node} ${replica} ${name}`));
     for (const change of recording.changes) if (change.time <= time) change.apply(frame);
     frame.messages = recording.messages.filter((message) => message.sent <= time && time < message.ends);
     frame.step = recording.steps.findLastIndex((step) => step.time <= time);

@@ -1,12 +1,13 @@
 // The picture: clients and nodes on an ellipse, the links between nodes, and the messages in flight.
 import { byId, element, setText, showList } from './dom.js';
-import { describeRequest, describeSkew, partyName, verbOf } from './phrases.js';
+import { describeHints, describeRequest, describeSkew, partyName, verbOf } from './phrases.js';
 import { progress } from './recording.js';
 import { ageOf } from './rows.js';
 import { CLIENTS, NODES } from './state.js';
 
 // From 0 to 1 across the room that the cards' centres can use. Nodes come first, then clients.
 const PLACES = [[0, 0.7], [0.5, 1], [1, 0.7], [1, 0.33], [0, 0.33], [0.2, 0], [0.8, 0]];
+const HUB_PLACES = [[0.5, 0.38], [0, 0.66], [0.2, 1], [0.8, 1], [1, 0.66], [0.1, 0], [0.9, 0]];
 const BEND = 0.45; // Paths bend towards the middle, where there is room for labels.
 const NEIGHBOUR_BEND_PX = 210;
 const LANE_PX = 16; // Opposite directions use separate lanes.
@@ -18,10 +19,10 @@ const cards = new Map();
 export function buildStage() {
     PLACES.forEach((_, i) => {
         const party = i + 1;
-        const parts = Object.fromEntries(['role', 'value', 'version', 'note'].map((name) => [name, element('span', { className: name })]));
+        const parts = Object.fromEntries(['role', 'value', 'version', 'note', 'hint'].map((name) => [name, element('span', { className: name })]));
         const name = element('b', { textContent: partyName(party) });
         const box = element('div', { id: `party${party}`, role: 'listitem' }, element('span', { className: 'name' }, name, ' ', parts.role),
-            element('span', { className: 'stored' }, parts.value, parts.version), parts.note);
+            element('span', { className: 'stored' }, parts.value, parts.version), parts.note, parts.hint);
         cards.set(party, { box, ...parts });
         byId('parties').append(box);
     });
@@ -30,8 +31,9 @@ export function buildStage() {
 function drawNode(card, number, frame) {
     const [node, rows] = [frame.nodes.get(number), frame.rows.get(frame.key)];
     const [row, doubt] = [rows.get(number), node.doubt];
-    card.box.className = ['card', node.replica && 'replica', node.down && 'down', node.isolated && 'isolated'].filter(Boolean).join(' ');
-    setText(card.role, node.replica ? 'replica' : 'fallback');
+    card.box.className = ['card', number === frame.hub && 'hub', node.replica && 'replica', node.down && 'down', node.isolated && 'isolated'].filter(Boolean).join(' ');
+    setText(card.role, number === frame.hub ? `hub${node.replica ? ', replica' : ''}` : node.replica ? 'replica' : 'fallback');
+    setText(card.hint, describeHints(frame.hintsAt(number, frame.key)));
     card.value.className = `value ${ageOf(rows, number)}`;
     setText(card.value, row?.text || 'no value');
     setText(card.version, row?.version ? `v${row.version}` : '');
@@ -55,22 +57,24 @@ function drawClient(card, action, frame) {
     card.box.title = request ? describeRequest(request) : '';
 }
 
-function layOut() {
+function layOut(hub) {
     const { clientWidth: width, clientHeight: height } = byId('stage');
     const { offsetWidth: cardWidth, offsetHeight: cardHeight } = cards.get(1).box;
     const inset = Math.max(0, (width - 1.7 * height) / 2);
-    const centres = new Map(PLACES.map(([x, y], i) => [i + 1, {
+    const centres = new Map((hub ? HUB_PLACES : PLACES).map(([x, y], i) => [i + 1, {
         x: inset + cardWidth / 2 + x * (width - 2 * inset - cardWidth), y: cardHeight / 2 + y * (height - cardHeight),
     }]));
     for (const [party, { x, y }] of centres) cards.get(party).box.style.transform = `translate(${x - cardWidth / 2}px, ${y - cardHeight / 2}px)`;
-    return { centres, middle: { x: width / 2, y: height / 2 }, cardWidth, cardHeight };
+    return { hub, centres, middle: { x: width / 2, y: height / 2 }, cardWidth, cardHeight };
 }
 
 // Points of a quadratic Bézier curve, without those that the two cards cover.
 function route(layout, message) {
     const [from, to] = [layout.centres.get(message.sender), layout.centres.get(message.receiver)];
     const length = Math.hypot(to.x - from.x, to.y - from.y);
-    const bend = length < 2 * layout.cardWidth ? Math.min(NEIGHBOUR_BEND_PX, layout.middle.x) / Math.hypot((from.x + to.x) / 2 - layout.middle.x, (from.y + to.y) / 2 - layout.middle.y) : BEND;
+    const offCentre = Math.hypot((from.x + to.x) / 2 - layout.middle.x, (from.y + to.y) / 2 - layout.middle.y);
+    const ringBend = length < 2 * layout.cardWidth ? Math.min(NEIGHBOUR_BEND_PX, layout.middle.x) / offCentre : BEND;
+    const bend = layout.hub ? 0 : ringBend; // The hub occupies the middle.
     const control = {
         x: (from.x + to.x) / 2 * (1 - bend) + layout.middle.x * bend - (to.y - from.y) / length * LANE_PX,
         y: (from.y + to.y) / 2 * (1 - bend) + layout.middle.y * bend + (to.x - from.x) / length * LANE_PX,
@@ -97,7 +101,7 @@ function arrow(className, points) {
 
 function links(layout, frame) {
     const connected = (a, b) => !a.down && !b.down && Boolean(a.isolated) === Boolean(b.isolated);
-    return NODES.flatMap((a) => NODES.filter((b) => a < b && connected(frame.nodes.get(a), frame.nodes.get(b)))
+    return NODES.flatMap((a) => NODES.filter((b) => a < b && (!frame.hub || a === frame.hub) && connected(frame.nodes.get(a), frame.nodes.get(b)))
         .map((b) => path('link', [layout.centres.get(a), layout.centres.get(b)])));
 }
 
@@ -138,6 +142,8 @@ function drawLabels(layout, frame, routes) {
     const labelled = NARROW.matches ? [...new Map([...routes.keys()].map((message) => [message.label, message])).values()] : [];
     const taken = [
         ...[...layout.centres.values()].map((centre) => ({ ...centre, width: layout.cardWidth, height: layout.cardHeight })),
+        ...NODES.filter((node) => frame.hintsAt(node, frame.key).length).map((node) => layout.centres.get(node))
+            .map(({ x, y }) => ({ x, y: y + layout.cardHeight / 2, width: layout.cardWidth, height: layout.cardHeight / 2 })),
         ...[...routes.values()].flat().map((point) => ({ ...point, width: 12, height: 12 })),
     ];
     showList(byId('labels'), labelled, (message) => message.label, (message) => element('span', { textContent: message.label }), (label, message) => {
@@ -154,7 +160,7 @@ function drawLabels(layout, frame, routes) {
 export function drawStage(frame, selectMessage) {
     for (const node of NODES) drawNode(cards.get(node), node, frame);
     CLIENTS.forEach((_, i) => drawClient(cards.get(NODES.length + 1 + i), frame.lastActions[i], frame));
-    const layout = layOut();
+    const layout = layOut(frame.hub);
     const wires = links(layout, frame);
     const placed = [];
     const routes = new Map();

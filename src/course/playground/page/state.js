@@ -1,5 +1,5 @@
 // The whole state of the page, and its form in the URL's fragment. Times are in microseconds.
-//     #v=1&t=52000&key=status&do=0,put,A,4,plain,status,new&do=20000,kill,2&end
+//     #v=1&t=52000&key=poem&do=0,put,A,4,plain,poem,new&do=20000,kill,2&end
 // The short form #example=NAME opens an example of moments.js.
 import { BUGS, MOMENTS } from './moments.js';
 
@@ -11,8 +11,14 @@ export const AFTERMATH_US = 15e6; // The simulation continues for this long afte
 export const DELAY_US = 500e3;
 export const SKEWS_MS = [-60000, -200, 0, 200, 60000];
 export const LATENCIES_MS = [2, 5];
+export const TOPOLOGIES = { ring: 'no hub', central: 'hub n1' };
+export const HUB = 1; // SIM_HUB
 
-const DEFAULTS = { n: 3, r: 2, w: 2, latency: 5 };
+// The two keys have the same preference list, so an example runs alike with either.
+const DEFAULT_KEY = 'poem';
+const LINK_KEY = 'status'; // A link that names no key has always shown this key.
+
+const DEFAULTS = { n: 3, r: 2, w: 2, latency: 5, topology: 'ring' };
 export const SETTINGS = Object.keys(DEFAULTS);
 
 const VERSION = '1';
@@ -79,6 +85,7 @@ export const keysOf = (action) => [action.key, action.second].filter(Boolean);
 export const partyOf = (client) => NODES.length + 1 + CLIENTS.indexOf(client);
 export const isMessageFault = (action) => 'ordinal' in action;
 export const messageName = (message) => MESSAGE.map((field) => message[field]).join(' ');
+export const hasHub = (state) => state.topology === 'central';
 export const endOf = (actions) => (actions.at(-1)?.time ?? 0) + AFTERMATH_US;
 
 function decode(text) {
@@ -103,11 +110,12 @@ function parseAction(text) {
     return { time: parseField('time', time), ...parseFields(type, fields) };
 }
 
-export const emptyState = () => ({ ...DEFAULTS, time: 0, key: 'status', bug: '', background: false, diagram: false, moment: '', actions: [] });
+export const emptyState = () => ({ ...DEFAULTS, time: 0, key: DEFAULT_KEY, bug: '', background: false, diagram: false, moment: '', actions: [] });
 
-export function momentState(name) {
+export function momentState(name, key = DEFAULT_KEY) {
     const { script, settings, bug = '' } = MOMENTS[name];
-    return { ...emptyState(), ...settings, bug, moment: name, actions: script.map(parseAction) };
+    const state = { ...emptyState(), key, ...settings, bug, moment: name };
+    return { ...state, actions: script.map((text) => parseAction(text.replace('KEY', state.key))) };
 }
 
 function parseParameter(state, name, text) {
@@ -120,6 +128,7 @@ function parseParameter(state, name, text) {
     case 'diagram': state.diagram = integer(0, 1)(text, 'diagram switch') === 1; break;
     case 'n': case 'r': case 'w': state[name] = integer(1, NODES.length)(text, `setting ${name.toUpperCase()}`); break;
     case 'latency': state.latency = listed(LATENCIES_MS)(text, name); break;
+    case 'topology': state.topology = oneOf(Object.keys(TOPOLOGIES))(text, name); break;
     case 'do': state.actions.push(parseAction(text)); break;
     default: throw new InputError(`The parameter ${quoted(name)} is unknown.`);
     }
@@ -128,11 +137,11 @@ function parseParameter(state, name, text) {
 export function parseFragment(fragment) {
     if (fragment.length > FRAGMENT_MAX) throw new InputError(`It has ${fragment.length} characters, and the limit is ${FRAGMENT_MAX}.`);
     const [, example] = /^example=(.*)/.exec(fragment) ?? [];
-    if (example) return momentState(oneOf(Object.keys(MOMENTS))(example, 'example'));
+    if (example) return momentState(oneOf(Object.keys(MOMENTS))(example, 'example'), LINK_KEY);
     const parameters = fragment.split('&');
     if (parameters.shift() !== `v=${VERSION}`) throw new InputError(`It does not begin with “#v=${VERSION}”.`);
     if (parameters.pop() !== 'end') throw new InputError('It is cut off: a complete link ends with “&end”.');
-    const state = emptyState();
+    const state = { ...emptyState(), key: LINK_KEY };
     for (const parameter of parameters) {
         const [name, ...rest] = parameter.split('=');
         parseParameter(state, name, rest.join('='));
@@ -166,7 +175,7 @@ export function compileScript(state) {
     ].filter((field) => field !== undefined).join(' ');
     const faultLine = (a) => `${a.type} ${messageName(a)}${a.type === 'delay' ? ` ${DELAY_US}` : ''}`;
     const lines = [
-        `cluster ${state.n} ${state.r} ${state.w} ${state.latency * 1000}`,
+        `cluster ${state.n} ${state.r} ${state.w} ${state.latency * 1000}`, `topology ${state.topology}`,
         `bug ${state.bug}`, `end ${endOf(state.actions)}`, ...keys.map((key) => `key ${hex(key)}`),
         ...numbered.map(actionLine), ...state.actions.filter(isMessageFault).map(faultLine),
     ];
