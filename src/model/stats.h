@@ -336,6 +336,19 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(control_messages_out, COUNTER, control->messages_out, "Membership messages sent.") \
     X(control_bytes_in, COUNTER, control->bytes_in, "Bytes of membership messages received.") \
     X(control_bytes_out, COUNTER, control->bytes_out, "Bytes of membership messages sent.") \
+    X(control_probes_out, COUNTER, c->control_out[CONTROL_PROBE], \
+      "SWIM probes sent, including those for other members.") \
+    X(control_acks_out, COUNTER, c->control_out[CONTROL_ACK], "Acknowledgements of SWIM probes sent.") \
+    X(control_indirect_out, COUNTER, c->control_out[CONTROL_INDIRECT], \
+      "Requests for indirect SWIM probes and negative acknowledgements sent.") \
+    X(control_gossip_out, COUNTER, c->control_out[CONTROL_GOSSIP], "Messages sent only to spread gossip.") \
+    X(control_syncs_out, COUNTER, c->control_out[CONTROL_SYNC], \
+      "Messages sent to compare membership tables.") \
+    X(control_heartbeats_out, COUNTER, c->control_out[CONTROL_HEARTBEAT], "Heartbeats sent to the hub.") \
+    X(control_heartbeat_acks_out, COUNTER, c->control_out[CONTROL_HEARTBEAT_ACK], \
+      "Heartbeat acknowledgements and calls sent by the hub.") \
+    X(control_lists_out, COUNTER, c->control_out[CONTROL_LIST], \
+      "The hub's membership lists and requests for them sent.") \
     X(ring_messages_in, COUNTER, ring->messages_in, "Messages about ring changes received.") \
     X(ring_messages_out, COUNTER, ring->messages_out, "Messages about ring changes sent.") \
     X(ring_bytes_in, COUNTER, ring->bytes_in, "Bytes of messages about ring changes received.") \

@@ -132,7 +132,7 @@ void conn_send_delayed(struct conn *c, struct bytes frame)
 static void count_frame(struct conn *c, const struct message *m, size_t bytes)
 {
     c->shell->counters.frames_out++;
-    traffic_out(&c->shell->counters, m->type, bytes);
+    traffic_out(&c->shell->counters, m, bytes);
     if (c->member)
         node_count_traffic(c->shell->node, c->member, bytes, 0);
     count_answer(c, m, bytes);

@@ -11,6 +11,7 @@
 #include <uv.h>
 
 #include "base/map.h"
+#include "model/control.h"
 #include "server/node/node.h"
 #include "server/shell/activity.h"
 #include "server/shell/alarm.h"
@@ -69,6 +70,7 @@ struct shell_counters {
     struct traffic {
         uint64_t messages_in, messages_out, bytes_in, bytes_out;
     } traffic[CLASSES]; /* what it is for: enum message_class */
+    uint64_t control_out[CONTROL_KINDS];
 };
 
 /* A whole message, frame and payloads, came or was sent. */
@@ -79,11 +81,13 @@ static inline void traffic_in(struct shell_counters *c, enum message_type type, 
     t->bytes_in += bytes;
 }
 
-static inline void traffic_out(struct shell_counters *c, enum message_type type, uint64_t bytes)
+static inline void traffic_out(struct shell_counters *c, const struct message *m, uint64_t bytes)
 {
-    struct traffic *t = &c->traffic[message_class(type)];
-    t->messages_out++;
-    t->bytes_out += bytes;
+    enum message_class class = message_class(m->type);
+    c->traffic[class].messages_out++;
+    c->traffic[class].bytes_out += bytes;
+    if (class == CLASS_CONTROL)
+        c->control_out[control_kind(m)]++;
 }
 
 /* A dialled connection to a member, made again for as long as the core wants it. */

@@ -164,6 +164,6 @@ void udp_send(struct shell *s, uint32_t member, const struct addr *to, const str
     if (udp && uv_udp_try_send(udp, &buf, 1, (struct sockaddr *)&known.addrs[0]) >= 0) {
         s->counters.udp_packets_out++;
         s->counters.udp_bytes_out += out->len;
-        traffic_out(&s->counters, m->type, out->len);
+        traffic_out(&s->counters, m, out->len);
     }
 }

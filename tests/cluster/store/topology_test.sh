@@ -88,6 +88,12 @@ must cluster wait alive 3
 check "directory: a node joins by the hub" cluster add
 exits "the hub itself cannot leave" 6 'n1 is the hub' kvcli node leave n1
 
+# kinds_add_up NODE: whether the node's counters by kind add up to its total, in one answer.
+kinds_add_up() {
+    kvcli stats "n$1" --tsv | awk '$1 == "control_messages_out" { total = $2; next } $1 ~ /^control_.*_out$/ && $1 !~ /bytes/ { sum += $2 }
+                                   END { exit !(total > 0 && sum == total) }'
+}
+check "the hub counts each control message under one kind" kinds_add_up 1
 for name in control_messages_out control_bytes_out; do
     between "the hub's $name" 1 "$(stat_of 1 "$name")" 100000000
     between "another's $name" 1 "$(stat_of 2 "$name")" 100000000
@@ -122,5 +128,6 @@ between "ring: of $n operations without n1 nearly all succeed" $((n * 99 / 100))
 for name in control_messages_out control_bytes_out control_messages_in control_bytes_in; do
     between "a ring's $name is counted by the same name" 1 "$(stat_of 2 "$name")" 100000000
 done
+check "so does a ring's node, by kind" kinds_add_up 2
 
 done_testing

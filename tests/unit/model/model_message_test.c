@@ -5,6 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "model/control.h"
 #include "model/message.h"
 
 #define KEY   "key"
@@ -168,6 +169,20 @@ static void traffic_is_of_four_kinds(void **state)
         assert_int_equal(message_class(kinds[i].type), kinds[i].class);
 }
 
+static void every_membership_message_has_a_kind(void **state)
+{
+    bool seen[CONTROL_KINDS] = {false};
+    for (enum message_type type = MSG_PING; type <= MSG_LIST; type++)
+        if (strcmp(message_name(type), "?") != 0)
+            seen[control_kind(&(struct message){.type = type})] = true;
+    assert_int_equal(control_kind(&(struct message){.type = MSG_ACK}), CONTROL_GOSSIP);
+    seen[control_kind(&(struct message){.type = MSG_ACK, .probe.sequence = 1})] = true;
+    for (enum control_kind kind = 0; kind < CONTROL_KINDS; kind++) {
+        assert_true(seen[kind]);
+        assert_non_null(control_stat_name(kind));
+    }
+}
+
 static void datagrams_say_whose_they_are(void **state)
 {
     struct message probe = {.type = MSG_NACK, .probe.from = 3};
@@ -205,6 +220,7 @@ int main(void)
         cmocka_unit_test(requests_weigh_their_keys),
         cmocka_unit_test(types_have_names),
         cmocka_unit_test(traffic_is_of_four_kinds),
+        cmocka_unit_test(every_membership_message_has_a_kind),
         cmocka_unit_test(datagrams_say_whose_they_are),
         cmocka_unit_test(states_have_names),
         cmocka_unit_test(clusters_differ_by_name_and_partitions),
