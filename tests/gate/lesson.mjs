@@ -4,7 +4,7 @@ import { browser, check, folder, PATIENCE_MS } from './browser.mjs';
 
 export const LEFT = 'Centralised';
 export const RIGHT = 'Decentralised';
-const SCREENS = { phone: { width: 375, height: 700 }, laptop: { width: 1366, height: 700 } };
+const SCREENS = { phone: { width: 375, height: 700 }, laptop: { width: 1280, height: 720 } };
 
 export async function newPage(options = {}) {
     const page = await browser.newPage({ viewport: SCREENS.laptop, locale: 'en-GB', ...options });
@@ -51,11 +51,15 @@ export async function violations(page) {
 
 function layoutProblems() {
     const top = document.getElementById('tell').getBoundingClientRect().top;
+    const text = [...document.querySelectorAll('#beside, #inside > summary')].map((part) => part.innerText).join('\n');
+    const overflows = (element) => element.scrollWidth > element.clientWidth + 1;
+    const faults = document.documentElement.lang === 'ko' ? /\b[a-z]{3,}|\d %/ : /\bhosts?\b|\bnodes?\b|\bmachines?\b|Build it/i;
     return [
         document.documentElement.scrollWidth > innerWidth && 'the page is too wide',
         document.getElementById('next').getBoundingClientRect().bottom > window.innerHeight && 'the button is out of sight',
         document.getElementById('networks').getBoundingClientRect().bottom > top && 'the text covers a cluster',
-        document.documentElement.lang === 'ko' && document.getElementById('beside').innerText.replace(/make \w+|English/g, '').match(/[a-z]{3,}/)?.[0],
+        [...document.querySelectorAll('.sheet, .lookups, #bar')].some(overflows) && 'a table or a line is cut off',
+        text.replace(/[a-z.]+\.example/g, '').match(faults)?.[0],
     ].filter(Boolean);
 }
 
@@ -68,52 +72,127 @@ async function inspect(page, name) {
             await page.emulateMedia({ colorScheme: language === 'ko' && screen === 'phone' ? 'dark' : 'light' });
             const found = await page.evaluate(layoutProblems);
             problems.push(...[...found, ...await violations(page)].map((text) => `${language}, ${screen}: ${text}`));
-            if (folder) await page.screenshot({ path: `${folder}/${name}-${language}-${screen}.png`, fullPage: name.endsWith('growth') });
+            if (folder) await page.screenshot({ path: `${folder}/${name}-${language}-${screen}.png`, fullPage: name.endsWith('summary') });
         }
         await page.dispatchEvent('#language', 'click');
     }
     check(`${name} fits, is translated, and passes axe-core`, problems, []);
 }
 
-// Takes all steps with the keyboard alone. `confirm(title, share)` checks the share of requests that a cluster answers.
-export async function takeLesson(page, name, confirm) {
+const tableOf = (page, title) => network(page, title).locator('tbody tr').evaluateAll((rows) => rows.map((row) => [...row.cells].map((cell) => cell.textContent)));
+const addressesOf = async (page, title) => (await network(page, title).locator('text.address').allTextContents()).filter(Boolean);
+const shows = (page, title, text) => network(page, title).getByText(text).first().waitFor();
+
+async function failComputers(page, name, confirm) {
     await reads(page, 'All computers are on.');
+    for (const title of [LEFT, RIGHT]) await shows(page, title, /^[a-z.]+\.example → 192\.0\.2\.\d+$/);
     await inspect(page, `${name}-0-start`);
     await tabTo(page, 'Switch off the centre');
     await enter(page, 'Switch off the centre');
-    await reads(page, 'The centre is off. The centralised cluster cannot answer any requests.');
+    await reads(page, 'The centre is off. The centralised cluster cannot answer any lookups.');
+    await shows(page, LEFT, '.example → no answer');
     await confirm(LEFT, 0);
     await confirm(RIGHT, 100);
     await enter(page, 'Switch off n2');
-    await reads(page, 'n2 is off. The decentralised cluster answers every request.');
+    await reads(page, 'Computer n2 is off. The decentralised cluster answers every lookup.');
     await confirm(RIGHT, 100);
-    await inspect(page, `${name}-1-host`);
+    await inspect(page, `${name}-1-computer`);
+    await page.dispatchEvent('#language', 'click');
+    await reads(page, '컴퓨터 n2가 꺼졌습니다.');
+    await page.dispatchEvent('#language', 'click');
     await tabTo(page, 'n5 on, decentralised', 'Shift+Tab');
     await page.keyboard.press('Enter');
-    await reads(page, 'n2 and n5 are off.');
-
+    await reads(page, 'Computers n2 and n5 are off.');
     await tabTo(page, 'Next: A link fails');
-    await enter(page, 'Next: A link fails');
+}
+
+async function cutLinks(page, name) {
     await enter(page, 'Cut the links');
     await reads(page, 'People who cannot reach the centre get no answers.');
     check('after the cut, only one centralised half answers', await becomes(page, LEFT, 11, 89));
-    await network(page, RIGHT).getByText('are stale').waitFor();
+    await shows(page, RIGHT, 'are stale');
     check('both decentralised halves answer, with some stale values', await becomes(page, RIGHT, 81, 100));
     await inspect(page, `${name}-2-link`);
+}
 
-    await enter(page, 'Next: The price');
-    await reads(page, /sent \d+ % more control messages/);
-    const [left, right] = [Number(await figure(page, LEFT)), Number(await figure(page, RIGHT))];
-    check(`the counts of ${left} and ${right} control messages exclude the 320 requests`, left > 50 && left < right && right < 320);
-    await inspect(page, `${name}-3-price`);
+async function changeAddress(page, name) {
+    const field = page.getByRole('spinbutton', { name: 'Last number of the new address' });
+    const holders = (title, address) => network(page, title).getByRole('button', { name: `${address},` });
+    await page.waitForSelector('#next[aria-disabled=false]');
+    for (const wrong of ['', '0', '255', '1.5']) {
+        await field.fill(wrong);
+        await field.press('Enter');
+    }
+    check('an address outside 1 to 254 is not sent', await page.innerText('#next'), 'Change the address');
+    await field.fill('123');
+    await tabTo(page, 'Change the address');
+    await enter(page, 'Change the address');
+    await reads(page, 'Both clusters have stored the new address.');
+    for (const title of [LEFT, RIGHT]) {
+        await holders(title, '192.0.2.123').nth(2).waitFor();
+        await network(page, title).locator('strong', { hasText: '192.0.2.123' }).waitFor();
+    }
+    await inspect(page, `${name}-3-address`);
 
-    await enter(page, 'Next: Growth');
+    await holders(RIGHT, '192.0.2.123').first().click();
+    await page.waitForSelector('.computer.off');
+    await page.waitForSelector('#again[aria-disabled=false]');
+    await field.fill('124');
+    await press(page, 'Change again');
+    await reads(page, 'A computer that is off has missed the change.');
+    check('a computer that is off keeps the old address', await page.textContent('.computer.off .address'), '192.0.2.123');
+    await page.click('.computer.off');
+    await holders(RIGHT, '192.0.2.123').waitFor({ state: 'detached' });
+    check('and it catches up when it returns', [...new Set(await addressesOf(page, RIGHT))], ['192.0.2.124']);
+    await page.focus('#next');
+}
+
+async function compareLists(page, name) {
+    const signs = async (title) => (await tableOf(page, title)).map((row) => row.slice(1).join(''));
+    await enter(page, 'Cut the links of n3');
+    await reads(page, 'the decentralised lists disagree');
+    check('the centre has one list', await signs(LEFT), ['✓✓✕✓✓']);
+    check('the five lists of the peers disagree', await signs(RIGHT), ['✓✓✕✓✓', '✓✓✕✓✓', '✕✕✓✕✕', '✓✓✕✓✓', '✓✓✕✓✓']);
+    await inspect(page, `${name}-4-management`);
+    await enter(page, 'Repair the links');
+    await reads(page, 'The lists agree again.');
+}
+
+async function countMessages(page, name) {
+    await enter(page, 'Switch off n3 in both');
+    await reads(page, /sent [\d.]+ times as many/);
+    const [left, right] = await Promise.all([LEFT, RIGHT].map(async (title) => (await tableOf(page, title)).map((row) => row.slice(1).map(Number))));
+    const [[leftQuiet, leftAfter], [rightQuiet, rightAfter]] = [left.pop(), right.pop()];
+    const sum = (rows) => rows.reduce((all, [, rate]) => all + rate, 0);
+    check('the sides have three and five kinds of messages', [left.length, right.length], [3, 5]);
+    check('which add up to the totals', Math.abs(sum(left) - leftAfter) < 0.3 && Math.abs(sum(right) - rightAfter) < 0.3);
+    // Four heartbeats or five probes, and their answers, are sent every 0.7 s. The 32 lookups per second must not count.
+    check(`the rates without a failure are ${leftQuiet} and ${rightQuiet}`, leftQuiet > 9 && leftQuiet < rightQuiet && rightQuiet < 25);
+    check(`a failure costs the peers more: ${leftAfter} and ${rightAfter}`, rightAfter > rightQuiet && rightAfter > 1.5 * leftAfter);
+    check('it causes new lists, indirect probes and gossip', [left[2], right[3], right[4]].every(([, rate]) => rate > 0));
+    await inspect(page, `${name}-5-price`);
+}
+
+async function grow(page, name) {
     await reads(page, 'only the decentralised cluster gains capacity');
     const factor = async (title) => Number((await figure(page, title)).slice(2));
     check('the figures of growth support that sentence', await factor(LEFT) < 1.2 && await factor(RIGHT) > 5);
-    await inspect(page, `${name}-4-growth`);
-    await enter(page, 'Next: Summary');
-    check('the lesson ends on its summary', await page.evaluate(() => document.activeElement.textContent), 'Summary');
+    for (const text of ['Stored simulation', 'requests per second']) await shows(page, RIGHT, text);
+    check('they are not called real or live', await page.isVisible('#source'), false);
+    await inspect(page, `${name}-6-growth`);
+}
+
+// Takes all steps, mostly with the keyboard. `confirm(title, share)` checks the share of requests that a cluster answers.
+export async function takeLesson(page, name, confirm) {
+    const titles = [];
+    const steps = { 'A link fails': cutLinks, 'A new address': changeAddress, Management: compareLists, 'The price': countMessages, Growth: grow, Summary: () => inspect(page, `${name}-7-summary`) };
+    await failComputers(page, name, confirm);
+    for (const [step, take] of Object.entries(steps)) {
+        titles.push(await page.innerText('#title'));
+        await enter(page, `Next: ${step}`);
+        await take(page, name);
+    }
+    check('each of the seven steps has its own title', new Set([...titles, await page.innerText('#title')]).size, 7);
 }
 
 export async function choosesLanguage(address) {

@@ -13,7 +13,8 @@ async function open(viewport, tourFirst = false) {
     await page.waitForSelector('#beside:not([hidden]), #inside.alone');
     if (await page.isVisible('#beside')) {
         await page.waitForFunction(() => document.querySelectorAll('.minute .answered:not([d=""])').length === 2);
-        await page.click(tourFirst ? '#first-tour-button' : '#inside > summary');
+        if (tourFirst) await page.click('#step-summary');
+        await page.click(tourFirst ? '#next:not([aria-disabled=true])' : '#inside > summary');
     } else if (tourFirst) {
         await page.click('#tour-button');
     }

@@ -4,34 +4,37 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/assert.h"
+#include "gate/lab/lookups.h"
+#include "model/control.h"
+#include "model/key.h"
+#include "ring/ring.h"
 #include "server/node/recovery/standin.h"
 #include "server/repair/entropy.h"
 #include "sim/world/kv.h"
+#include "sim/world/look.h"
 
 #define SECOND_US    UINT64_C(1000000)
 #define BOOTSTRAP_US (10 * SECOND_US)
-#define INTERVAL_US  (SECOND_US / 32)
+#define INTERVAL_US  (SECOND_US / LOOKUP_RATE)
 #define TIMEOUT_MS   1000u
-#define KEYS         500u
 #define SIDES        2u
 #define CHECK_STEPS  1024u /* Frequent checks of the invariants would drain a phone's battery. */
-#define TRACE_EVERY  5u    /* The number is odd, so that puts and gets are traced in turn. */
 
 struct load_request {
-    uint32_t key, side;
-    bool puts;
-    uint32_t value; /* What a put writes, or the newest value that was acknowledged before a get. */
+    struct lookup_request lookup;
+    uint32_t side;
+    uint64_t serial; /* What a put writes, or the newest one that was acknowledged before a get. */
 };
 
 static struct {
     struct sim *sim;
+    uint32_t nodes, hub;
     struct sim_kv *clients[SIDES];
-    uint32_t requests; /* A put writes its own number, so a larger value is newer. */
-    uint32_t acknowledged[KEYS];
-    uint32_t control_messages[SIM_NODES_MAX + 1];
+    uint32_t requests;
+    uint64_t last_serial, acknowledged[LOOKUP_NAMES];
+    uint32_t sent[SIM_NODES_MAX + 1][CONTROL_KINDS];
 } cluster;
 
 static uint64_t elapsed_us(void)
@@ -39,18 +42,13 @@ static uint64_t elapsed_us(void)
     return sim_now_us(cluster.sim) - BOOTSTRAP_US;
 }
 
-static const char *outcome(const struct load_request *request, const struct kv_result *result)
+static const char *outcome(const struct load_request *request, int status, uint64_t serial)
 {
-    uint32_t value;
-    if (result->status == KV_E_NOT_FOUND)
-        return request->value ? "missed" : "ok";
-    if (result->status != KV_OK)
+    if (status == KV_E_NOT_FOUND)
+        return request->serial ? "missed" : "ok";
+    if (status != KV_OK)
         return "failed";
-    if (request->puts)
-        return "ok";
-    KV_ASSERT(result->value_len == sizeof value);
-    memcpy(&value, result->value, sizeof value);
-    return value < request->value ? "old" : "ok";
+    return serial < request->serial ? "old" : "ok";
 }
 
 /* Prints only the kinds of events that the page draws. The names of simulated nodes need no escaping. */
@@ -75,34 +73,42 @@ static void print_trace(const struct kv_result *result)
 static void on_result(const struct kv_result *result, void *arg)
 {
     struct load_request *request = arg;
-    if (request->puts && result->status == KV_OK && request->value > cluster.acknowledged[request->key])
-        cluster.acknowledged[request->key] = request->value;
-    printf("{\"second\":%" PRIu64 ",\"side\":%u,\"end\":\"%s\",\"trace\":[", elapsed_us() / SECOND_US,
-           request->side, outcome(request, result));
+    bool puts_address = request->lookup.octet != 0;
+    struct lookup_record record = puts_address
+                                      ? (struct lookup_record){request->lookup.octet, request->serial}
+                                      : lookup_parse(bytes_of(result->value, result->value_len));
+    uint64_t *acknowledged = &cluster.acknowledged[request->lookup.name];
+    if (puts_address && result->status == KV_OK && request->serial > *acknowledged)
+        *acknowledged = request->serial;
+
+    char name[LOOKUP_TEXT_BYTES];
+    printf("{\"second\":%" PRIu64
+           ",\"side\":%u,\"op\":\"%s\",\"name\":\"%s\",\"octet\":%u,\"end\":\"%s\",\"us\":%u,\"trace\":[",
+           elapsed_us() / SECOND_US, request->side, puts_address ? "put" : "get",
+           lookup_name(request->lookup.name, name), record.octet,
+           outcome(request, result->status, record.serial), result->us);
     print_trace(result);
     puts("]}");
     free(request);
 }
 
-static void submit(uint32_t number)
+static void submit(struct lookup_request lookup)
 {
     struct load_request *request = malloc(sizeof *request);
     KV_ASSERT(request);
-    request->key = (uint32_t)prng_below(sim_prng(cluster.sim), KEYS);
-    request->side = number / 2 % SIDES;
-    request->puts = number % 2 == 0;
-    request->value = request->puts ? number : cluster.acknowledged[request->key];
-
-    char key[32];
-    (void)snprintf(key, sizeof key, "load/%u", request->key);
-    const struct kv_request options = {.flags = number % TRACE_EVERY ? 0u : KV_EXPLAIN,
-                                       .timeout_ms = TIMEOUT_MS};
-    const struct client_order order = {.op = request->puts ? CLIENT_PUT : CLIENT_GET,
-                                       .key = bytes_str(key),
-                                       .value = bytes_of(&number, request->puts ? sizeof number : 0),
-                                       .request = &options,
-                                       .callback.result = on_result,
-                                       .arg = request};
+    *request = (struct load_request){.lookup = lookup,
+                                     .side = (uint32_t)prng_below(sim_prng(cluster.sim), SIDES),
+                                     .serial = lookup.octet ? ++cluster.last_serial
+                                                            : cluster.acknowledged[lookup.name]};
+    char key[LOOKUP_TEXT_BYTES], value[LOOKUP_TEXT_BYTES];
+    const struct kv_request options = {.flags = lookup.traced ? KV_EXPLAIN : 0u, .timeout_ms = TIMEOUT_MS};
+    const struct client_order order = {
+        .op = lookup.octet ? CLIENT_PUT : CLIENT_GET,
+        .key = bytes_str(lookup_key(lookup.name, key)),
+        .value = bytes_str(lookup.octet ? lookup_value(lookup.octet, request->serial, value) : ""),
+        .request = &options,
+        .callback.result = on_result,
+        .arg = request};
     KV_ASSERT(sim_kv_submit(cluster.clients[request->side], &order) == KV_OK);
 }
 
@@ -111,12 +117,14 @@ static void count_control_message(const struct sim_event *event, void *arg)
     (void)arg;
     if (event->type == SIM_MESSAGE_SENT && !sim_party_is_client(event->party) &&
         message_class(event->message->type) == CLASS_CONTROL)
-        cluster.control_messages[event->party]++;
+        cluster.sent[event->party][control_kind(event->message)]++;
 }
 
 void lesson_start(uint32_t nodes, bool centralised)
 {
     KV_ASSERT(!cluster.sim && nodes >= SIDES);
+    cluster.nodes = nodes;
+    cluster.hub = centralised ? SIM_HUB : 0;
     /* Repair runs at the pace of a real node, and not at the simulator's faster default. */
     cluster.sim = sim_create(&(struct sim_config){.seed = 1,
                                                   .nodes = nodes,
@@ -139,7 +147,8 @@ void lesson_run(uint32_t ms)
     uint64_t end_us = elapsed_us() + (uint64_t)ms * 1000;
     while (cluster.requests * INTERVAL_US < end_us) {
         sim_run(cluster.sim, cluster.requests * INTERVAL_US - elapsed_us());
-        submit(++cluster.requests);
+        uint32_t random = (uint32_t)prng_below(sim_prng(cluster.sim), UINT32_MAX);
+        submit(lookup_choose(cluster.requests++, random, cluster.acknowledged));
     }
     sim_run(cluster.sim, end_us - elapsed_us());
     (void)fflush(stdout);
@@ -159,8 +168,42 @@ void lesson_cut(uint32_t from, uint32_t to, bool cut)
     sim_cut(cluster.sim, from, to, cut);
 }
 
-uint32_t lesson_control_messages(uint32_t node)
+void lesson_change_address(uint32_t octet)
 {
-    KV_ASSERT(node <= SIM_NODES_MAX);
-    return cluster.control_messages[node];
+    submit((struct lookup_request){LOOKUP_WATCHED, octet, true});
+}
+
+static void print_view(const struct node *node)
+{
+    printf(",\"sees\":{");
+    for (uint32_t member = 1; member <= cluster.nodes; member++)
+        printf("%s\"n%u\":\"%s\"", member > 1 ? "," : "", member,
+               member_state_name(sim_look_sees(node, member)));
+    printf("}");
+}
+
+static void print_replica(uint32_t node)
+{
+    char text[LOOKUP_TEXT_BYTES];
+    struct bytes key = bytes_str(lookup_key(LOOKUP_WATCHED, text));
+    const struct ring *ring = node_ring(sim_node(cluster.sim, node));
+    const struct row *row = sim_store_row(sim_store(cluster.sim, node), key);
+    /* A value as short as an address is never compressed. */
+    if (row && ring && ring_is_home(ring, ring_partition(ring, key_token(key)), node))
+        printf(",\"octet\":%u", lookup_parse(blob_bytes(row->payload)).octet);
+}
+
+void lesson_describe(uint32_t node)
+{
+    const struct node *running = sim_node(cluster.sim, node);
+    KV_ASSERT(running);
+    printf("{\"at\":%" PRIu64 ",\"sent\":{", elapsed_us());
+    for (enum control_kind kind = 0; kind < CONTROL_KINDS; kind++)
+        printf("%s\"%s\":%u", kind ? "," : "", control_stat_name(kind), cluster.sent[node][kind]);
+    printf("}");
+    if (!cluster.hub || node == cluster.hub)
+        print_view(running);
+    print_replica(node);
+    puts("}");
+    (void)fflush(stdout);
 }

@@ -4,9 +4,10 @@
  * Those two are under load while a page looks, however many do; more pages cause no more requests to the nodes. */
 #include "gate/lab/lab.h"
 #include "gate/lab/load.h"
+#include "gate/lab/lookups.h"
+#include "gate/lab/node_poll.h"
 
-#define BESIDE_RATE \
-    32u /* of each: as many dots as an eye can follow, and next to no work for a small machine */
+#define CENTRE_HUB      1u
 #define BESIDE_PATIENCE 10000u /* ms without a page that looks */
 
 static void answer_load(struct http_request *q, uint64_t after)
@@ -37,14 +38,34 @@ void http_set_load(struct http_request *q)
     answer_load(q, INT64_MAX);
 }
 
-static json_t *network(struct load *l, uint64_t after)
+/* The total of each node that has answered: {"n1": 1234, ...}. */
+static json_t *control_totals(json_t *nodes)
 {
+    json_t *totals = json_object(), *node;
+    const char *name;
+    json_object_foreach(nodes, name, node)
+    {
+        json_t *total = json_object_get(json_object_get(node, "sent"), "control_messages_out");
+        if (total)
+            json_object_set(totals, name, total);
+    }
+    return totals;
+}
+
+static json_t *network(const struct compared *cluster, uint32_t hub, uint64_t after, uint32_t octet)
+{
+    struct load *l = cluster->load;
     const struct lab_state *lab = load_lab(l);
-    if (lab->founded)
-        load_run(l, BESIDE_RATE, BESIDE_PATIENCE);
-    json_t *o = load_json(l);
+    if (lab->founded) {
+        load_run(l, LOOKUP_RATE, BESIDE_PATIENCE);
+        node_poll_run(cluster->poll, lab, hub);
+        if (octet)
+            load_change_address(l, octet);
+    }
+    json_t *o = load_json(l), *nodes = node_poll_json(cluster->poll);
     json_object_set_new(o, "ways", load_ways(l, after));
-    json_object_set_new(o, "control_messages", load_control_messages(l));
+    json_object_set_new(o, "control_messages", control_totals(nodes));
+    json_object_set_new(o, "nodes", nodes);
     json_object_set_new(o, "lab", lab_state_json(lab));
     json_object_set_new(o, "has_datacenters", json_boolean(lab_has_datacenters(lab)));
     return o;
@@ -52,11 +73,12 @@ static json_t *network(struct load *l, uint64_t after)
 
 void http_beside(struct http_request *q)
 {
-    uint64_t after;
-    if (!lab_is_ordered(q) || !http_number(q, "after", INT64_MAX, INT64_MAX, &after))
+    uint64_t after, octet;
+    if (!lab_is_ordered(q) || !http_number(q, "after", INT64_MAX, INT64_MAX, &after) ||
+        !http_number(q, "octet", LOOKUP_OCTET_MAX, 0, &octet))
         return;
     struct lab *lab = q->context;
-    if (!lab->beside[0] || !http_is_from_here(q)) {
+    if (!lab->centre.load || !http_is_from_here(q)) {
         http_fail(q, KV_E_NOT_PERMITTED,
                   "the comparison works only on the web page that cluster.sh starts, and only from the same "
                   "machine",
@@ -65,5 +87,6 @@ void http_beside(struct http_request *q)
     }
     http_answer_json(q, MHD_HTTP_OK,
                      json_pack("{s:I, s:o, s:o}", "clock", (json_int_t)(uv_hrtime() / 1000), "centre",
-                               network(lab->beside[0], after), "ring", network(lab->beside[1], after)));
+                               network(&lab->centre, CENTRE_HUB, after, (uint32_t)octet), "ring",
+                               network(&lab->ring, 0, after, (uint32_t)octet)));
 }

@@ -11,11 +11,14 @@
 
 BUILT_IN(page_html, "index.html");
 BUILT_IN(page_css, "style.css");
+BUILT_IN(page_lesson_css, "lesson.css");
+BUILT_IN(page_navigation_css, "navigation.css");
 
 /* clang-format off */
 #define EACH_SCRIPT(X)                                                                                  \
-    X(api) X(beside) X(carts) X(growth) X(keys) X(lab) X(layout) X(load) X(main) X(network)             \
-    X(placement) X(price) X(reload) X(ring) X(sites) X(steps) X(story) X(tour) X(ways) X(words)
+    X(api) X(beside) X(carts) X(growth) X(keys) X(lab) X(layout) X(load) X(main) X(navigation)          \
+    X(network) X(panel) X(placement) X(price) X(reload) X(ring) X(sites) X(steps) X(story) X(tables)    \
+    X(tour) X(ways) X(words)
 /* clang-format on */
 #define SCRIPT_BYTES(name) BUILT_IN(page_##name, #name ".js");
 #define SCRIPT_ENTRY(name) {#name ".js", "text/javascript; charset=utf-8", page_##name, page_##name##_end},
@@ -26,6 +29,8 @@ static const struct {
     const char *path, *type, *data, *end;
 } FILES[] = {{"", "text/html; charset=utf-8", page_html, page_html_end},
              {"style.css", "text/css; charset=utf-8", page_css, page_css_end},
+             {"lesson.css", "text/css; charset=utf-8", page_lesson_css, page_lesson_css_end},
+             {"navigation.css", "text/css; charset=utf-8", page_navigation_css, page_navigation_css_end},
              EACH_SCRIPT(SCRIPT_ENTRY)};
 
 void http_page(struct http_request *q)

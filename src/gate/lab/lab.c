@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "gate/lab/load.h"
+#include "gate/lab/node_poll.h"
 
 static const char PAGE_POLICY[] = "default-src 'none'; script-src 'self'; style-src 'self'; img-src data:; "
                                   "connect-src 'self' http://localhost:* http://127.0.0.1:* "
@@ -23,11 +24,18 @@ const struct http_route LAB_ROUTES[] = {
     {"GET", "/load", PERMIT_READ_ALL, http_load, "GET /load", .takes = " after "},
     {"POST", "/load", PERMIT_ADMIN_ACTION, http_set_load, "POST /load", .takes = " rate local_quorum "},
     {"GET", "/lab", PERMIT_ADMIN, http_lab, "GET /lab", .takes = NULL},
-    {"POST", "/beside", PERMIT_ADMIN, http_beside, "POST /beside", .takes = " after "},
+    {"POST", "/beside", PERMIT_ADMIN, http_beside, "POST /beside", .takes = " after octet "},
     {"POST", "/lab", PERMIT_ADMIN_ACTION, http_order, "POST /lab", .takes = " order nodes of "},
     {"POST", "/lab/line", PERMIT_ADMIN_ACTION, http_line, "POST /lab/line", .takes = " a b delay loss "},
     {0},
 };
+
+static bool compared_init(struct compared *cluster, struct gate *g, const char *nodes, const char *dir)
+{
+    cluster->load = load_make(g, LOAD_LOOKUPS, nodes, dir);
+    cluster->poll = node_poll_create(g, nodes);
+    return cluster->load && cluster->poll;
+}
 
 bool lab_init(struct lab *lab, struct gate *g)
 {
@@ -37,13 +45,12 @@ bool lab_init(struct lab *lab, struct gate *g)
         return false;
     (void)snprintf(lab->token, sizeof lab->token, "%016llx%016llx", random[0], random[1]);
     lab->viewer = viewer_make(g);
-    lab->load = load_make(g, o->nodes, o->lab_dir);
+    lab->load = load_make(g, LOAD_NUMBERS, o->nodes, o->lab_dir);
     lab->runner = runner_make(g, o->lab_dir);
     if (o->lab_centre) {
         lab->centre_runner = runner_make(g, o->lab_centre_dir);
-        lab->beside[0] = load_make(g, o->lab_centre, o->lab_centre_dir);
-        lab->beside[1] = load_make(g, o->nodes, o->lab_dir);
-        if (!lab->centre_runner || !lab->beside[0] || !lab->beside[1])
+        if (!lab->centre_runner || !compared_init(&lab->centre, g, o->lab_centre, o->lab_centre_dir) ||
+            !compared_init(&lab->ring, g, o->nodes, o->lab_dir))
             return false;
     }
     return lab->viewer && lab->load && lab->runner;
@@ -51,18 +58,24 @@ bool lab_init(struct lab *lab, struct gate *g)
 
 void lab_disconnect(struct lab *lab)
 {
-    struct load *all[] = {lab->load, lab->beside[0], lab->beside[1]};
+    struct load *all[] = {lab->load, lab->centre.load, lab->ring.load};
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++)
         if (all[i])
             load_close(all[i]);
+    if (lab->centre.poll)
+        node_poll_close(lab->centre.poll);
+    if (lab->ring.poll)
+        node_poll_close(lab->ring.poll);
 }
 
 void lab_deinit(struct lab *lab)
 {
     free(lab->viewer);
     load_free(lab->load);
-    load_free(lab->beside[0]);
-    load_free(lab->beside[1]);
+    load_free(lab->centre.load);
+    load_free(lab->ring.load);
+    node_poll_destroy(lab->centre.poll);
+    node_poll_destroy(lab->ring.poll);
     free(lab->runner);
     free(lab->centre_runner);
 }

@@ -19,7 +19,10 @@ struct lab {
     struct load *load;
     struct runner *runner;
     /* These are NULL without --lab-centre. */
-    struct load *beside[2]; /* On the centralised cluster, and on this gateway's cluster. */
+    struct compared {
+        struct load *load;
+        struct node_poll *poll;
+    } centre, ring; /* The centralised cluster, and this gateway's cluster. */
     struct runner *centre_runner;
 };
 

@@ -6,7 +6,8 @@
 
 #include "report/json.h"
 #include "app/keys.h"
-#include "gate/lab/control_count.h"
+#include "base/assert.h"
+#include "gate/lab/lookups.h"
 #include "report/trace.h"
 #include "kv_locality.h"
 
@@ -19,6 +20,8 @@
 #define WAYS          32u
 #define WAYS_A_SECOND 6u /* more dots than an eye can follow */
 #define SIDES         2u /* of a cut */
+
+_Static_assert(LOOKUP_NAMES <= KEYS, "load.stored serves both kinds of load");
 
 struct second {
     uint64_t at; /* since 1970 */
@@ -33,6 +36,7 @@ struct way {
 
 struct load {
     struct gate *gate;
+    enum load_kind kind;
     const char *nodes, *dir;
     struct kv *kv[SIDES]; /* while the network is whole the first does all */
     uv_timer_t timer;
@@ -48,7 +52,6 @@ struct load {
     uint32_t way_count;
     struct lab_state lab;
     uint64_t lab_us; /* when that was read */
-    struct control_count control;
 };
 
 /* One on its way. */
@@ -57,6 +60,7 @@ struct ride {
     uint32_t key;
     uint8_t side;
     bool puts;
+    uint32_t octet;  /* The address that a put of LOAD_LOOKUPS writes. */
     uint64_t number; /* that is put; or the newest stored before the get */
 };
 
@@ -71,9 +75,11 @@ static struct second *this_second(struct load *l)
     return s;
 }
 
-static uint64_t number_in(const struct kv_result *r)
+static uint64_t number_in(const struct load *l, const struct kv_result *r)
 {
     char text[32];
+    if (l->kind == LOAD_LOOKUPS)
+        return lookup_parse(bytes_of(r->value, r->value_len)).serial;
     (void)snprintf(text, sizeof text, "%.*s", (int)(r->value_len < 31 ? r->value_len : 31),
                    (const char *)r->value);
     return strtoull(text, NULL, 10);
@@ -86,6 +92,12 @@ static void keep_way(struct load *l, const struct ride *ride, const struct kv_re
     w->at_us = uv_hrtime() / 1000;
     w->story = json_pack("{s:s, s:s, s:i, s:i, s:o}", "op", ride->puts ? "put" : "get", "end", end, "side",
                          (int)ride->side, "us", (int)r->us, "trace", json_trace(r));
+    if (l->kind != LOAD_LOOKUPS)
+        return;
+    char name[LOOKUP_TEXT_BYTES];
+    uint32_t octet = ride->puts ? ride->octet : lookup_parse(bytes_of(r->value, r->value_len)).octet;
+    json_object_set_new(w->story, "name", json_string(lookup_name(ride->key, name)));
+    json_object_set_new(w->story, "octet", json_integer(octet));
 }
 
 static void on_result(const struct kv_result *r, void *arg)
@@ -94,7 +106,7 @@ static void on_result(const struct kv_result *r, void *arg)
     struct load *l = ride->load;
     struct second *s = this_second(l);
     bool found = r->status == KV_OK, none = !ride->puts && r->status == KV_E_NOT_FOUND;
-    bool missed = none && ride->number, old = !ride->puts && found && number_in(r) < ride->number;
+    bool missed = none && ride->number, old = !ride->puts && found && number_in(l, r) < ride->number;
     l->in_flight--;
     s->slowest_us = r->us > s->slowest_us ? r->us : s->slowest_us;
     s->ok += found || (none && !missed);
@@ -149,31 +161,60 @@ static int ask(struct kv *kv, struct ride *ride, bool explain)
     const struct kv_request request = {.flags =
                                            (explain ? KV_EXPLAIN : 0u) |
                                            (ride->load->local_quorum ? KV_LOCAL_QUORUM : KV_GLOBAL_QUORUM)};
-    char key[32], value[32];
-    size_t key_len = (size_t)snprintf(key, sizeof key, "load/%u", ride->key);
+    char key[LOOKUP_TEXT_BYTES], value[LOOKUP_TEXT_BYTES];
+    if (ride->load->kind == LOAD_LOOKUPS)
+        (void)lookup_key(ride->key, key);
+    else
+        (void)snprintf(key, sizeof key, "load/%u", ride->key);
     if (!ride->puts)
-        return kv_get(kv, key, key_len, &request, on_result, ride);
-    size_t len = (size_t)snprintf(value, sizeof value, "%llu", (unsigned long long)ride->number);
-    return kv_put(kv, key, key_len, value, len, &request, on_result, ride);
+        return kv_get(kv, key, strlen(key), &request, on_result, ride);
+    if (ride->load->kind == LOAD_LOOKUPS)
+        (void)lookup_value(ride->octet, ride->number, value);
+    else
+        (void)snprintf(value, sizeof value, "%llu", (unsigned long long)ride->number);
+    return kv_put(kv, key, strlen(key), value, strlen(value), &request, on_result, ride);
+}
+
+/* `wish` has the key and what to do with it. */
+static void launch(struct load *l, struct ride wish, bool explain)
+{
+    uint32_t side = throw_dice(l) % SIDES;
+    struct kv *kv = client(l, l->lab.cut[0] || l->lab.sites[1][0] ? side : 0);
+    struct ride *ride = kv && l->in_flight < IN_FLIGHT_MAX ? malloc(sizeof *ride) : NULL;
+    if (ride) {
+        *ride = wish;
+        ride->load = l;
+        ride->side = (uint8_t)side;
+        ride->number = ride->puts ? next_number(l) : l->stored[ride->key];
+    }
+    if (ride && ask(kv, ride, explain) == KV_OK) {
+        l->in_flight++;
+    } else {
+        this_second(l)->failed++;
+        free(ride);
+    }
+}
+
+static void launch_lookup(struct load *l, struct lookup_request request)
+{
+    launch(l, (struct ride){.key = request.name, .puts = request.octet != 0, .octet = request.octet},
+           request.traced);
 }
 
 static void make_one(struct load *l)
 {
     uint32_t every = l->rate / WAYS_A_SECOND | 1u; /* odd: puts and gets in turn */
     uint64_t number = l->made++;
-    uint32_t side = throw_dice(l) % SIDES;
-    struct kv *kv = client(l, l->lab.cut[0] || l->lab.sites[1][0] ? side : 0);
-    struct ride *ride = kv && l->in_flight < IN_FLIGHT_MAX ? malloc(sizeof *ride) : NULL;
-    if (ride) {
-        *ride = (struct ride){l, throw_dice(l) % KEYS, (uint8_t)side, number % 2 == 0, 0};
-        ride->number = ride->puts ? next_number(l) : l->stored[ride->key];
-    }
-    if (ride && ask(kv, ride, number % every == 0) == KV_OK) {
-        l->in_flight++;
-    } else {
-        this_second(l)->failed++;
-        free(ride);
-    }
+    if (l->kind == LOAD_LOOKUPS)
+        launch_lookup(l, lookup_choose(number, throw_dice(l), l->stored));
+    else
+        launch(l, (struct ride){.key = throw_dice(l) % KEYS, .puts = number % 2 == 0}, number % every == 0);
+}
+
+void load_change_address(struct load *l, uint32_t octet)
+{
+    KV_ASSERT(l->kind == LOAD_LOOKUPS && octet);
+    launch_lookup(l, (struct lookup_request){LOOKUP_WATCHED, octet, true});
 }
 
 /* ---- cuts ---- */
@@ -305,19 +346,12 @@ json_t *load_ways(const struct load *l, uint64_t after)
     return list;
 }
 
-json_t *load_control_messages(struct load *l)
-{
-    if (l->ready)
-        control_count_poll(&l->control, l->kv[0], &l->lab, uv_now(l->gate->loop));
-    return control_count_json(&l->control);
-}
-
-struct load *load_make(struct gate *g, const char *nodes, const char *dir)
+struct load *load_make(struct gate *g, enum load_kind kind, const char *nodes, const char *dir)
 {
     struct load *l = calloc(1, sizeof *l);
     if (!l)
         return NULL;
-    *l = (struct load){.gate = g, .nodes = nodes, .dir = dir, .dice = gate_wall_ms()};
+    *l = (struct load){.gate = g, .kind = kind, .nodes = nodes, .dir = dir, .dice = gate_wall_ms()};
     uv_timer_init(g->loop, &l->timer);
     l->timer.data = l;
     uv_unref((uv_handle_t *)&l->timer);

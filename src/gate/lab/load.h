@@ -1,4 +1,4 @@
-/* Clients that put and get, so that there is something to watch: half puts, half gets, at a steady rate. What became of
+/* Clients that put and get, so that there is something to watch, at a steady rate. What became of
  * their requests is kept by the second, and of some of them the way that they took.
  *
  * Where the network of a cluster of cluster.sh is cut, clients are on both sides: half of the requests come from each, and
@@ -15,8 +15,13 @@
 
 struct load;
 
+enum load_kind {
+    LOAD_NUMBERS, /* Half puts and half gets, of numbered keys. */
+    LOAD_LOOKUPS, /* The requests of lookups.h. */
+};
+
 /* `nodes`: some of its cluster. `dir`: where cluster.sh has that; NULL: it is not one of cluster.sh. All are borrowed. */
-struct load *load_make(struct gate *g, const char *nodes, const char *dir);
+struct load *load_make(struct gate *g, enum load_kind kind, const char *nodes, const char *dir);
 
 /* So many requests a second, for `ms` from now on; 0: until another rate is set. */
 void load_run(struct load *l, uint32_t rate, uint64_t ms);
@@ -28,11 +33,12 @@ void load_use_local_quorums(struct load *l, bool local);
  * than that of the last put before. */
 json_t *load_json(const struct load *l);
 
-/* Ways of requests that ended after `after` (gate's clock, us), the oldest first. */
+/* Ways of requests that ended after `after` (gate's clock, us), the oldest first. Those of LOAD_LOOKUPS also have
+ * the "name", and the "octet" that was read or written. */
 json_t *load_ways(const struct load *l, uint64_t after);
 
-/* Returns the nodes' latest counters (gate/lab/control_count.h), and asks for new ones. */
-json_t *load_control_messages(struct load *l);
+/* Puts a new address of the watched name of lookups.h. The outcome appears among the ways. */
+void load_change_address(struct load *l, uint32_t octet);
 
 /* As of the last quarter of a second, while it runs. */
 const struct lab_state *load_lab(struct load *l);

@@ -5,7 +5,7 @@ const NODES = [1, 2, 3, 4, 5];
 const KEPT_S = 60;
 const WARM_UP_MS = 3000; // The first picture already has figures.
 const CATCH_UP_MAX_MS = 6000; // A device that has slept continues where it was.
-const WAYS_MAX = 8;
+const WAYS_MAX = 32;
 
 // The columns of a second (gate/lab/load.h) in which each outcome counts.
 const COLUMNS = { ok: [1], failed: [2], missed: [4], old: [1, 5] };
@@ -33,11 +33,17 @@ async function startCluster(module, centralised) {
         lab.cut = groups;
     }
 
-    // `now` is the simulated second in which the run ends.
-    function run(ms, now) {
-        exports.lesson_run(ms);
-        const results = output.stdout.split('\n').slice(0, -1).map((line) => JSON.parse(line));
+    function printedBy(call, operand) {
+        call(operand);
+        const lines = output.stdout.split('\n').slice(0, -1);
         output.stdout = '';
+        return lines.map((line) => JSON.parse(line));
+    }
+
+    // `now` is the simulated second in which the run ends.
+    function run(ms, now, octet) {
+        if (octet) exports.lesson_change_address(octet);
+        const results = printedBy(exports.lesson_run, ms);
         for (const { second, end } of results) {
             if (seconds.at(-1)?.[0] !== second) seconds.push([second, 0, 0, 0, 0, 0]);
             for (const column of COLUMNS[end]) seconds.at(-1)[column]++;
@@ -47,7 +53,7 @@ async function startCluster(module, centralised) {
             now,
             seconds: seconds.filter(([at]) => at < now),
             ways: results.filter(({ trace }) => trace.length).slice(-WAYS_MAX),
-            control_messages: byName(exports.lesson_control_messages),
+            nodes: byName((node) => (lab.is[`n${node}`] === 'runs' ? printedBy(exports.lesson_describe, node)[0] : {})),
             lab: { ...lab },
         };
     }
@@ -76,13 +82,13 @@ export function simulatedClusters(compile, nowMs) {
     }
 
     return {
-        look: () => withClusters((world) => {
+        look: (after, octet) => withClusters((world) => {
             const elapsedMs = Math.floor(nowMs()) - world.seenMs;
             const ms = Math.min(elapsedMs, CATCH_UP_MAX_MS);
             world.seenMs += elapsedMs;
             world.simulatedMs += ms;
             const now = Math.floor(world.simulatedMs / 1000);
-            return { clock: world.simulatedMs * 1000, centre: world.centre.run(ms, now), ring: world.ring.run(ms, now) };
+            return { clock: world.simulatedMs * 1000, centre: world.centre.run(ms, now, octet), ring: world.ring.run(ms, now, octet) };
         }),
         order: (cluster, order, nodes) => withClusters((world) => {
             world[cluster][order](nodes);

@@ -2,29 +2,32 @@
 // just happened, and one button does what comes next.
 //
 // The clusters come from a source, which is the gateway (main.js) or a simulation (src/course/lesson/page/simulation.js):
-//   look(after)                    resolves to the answer of POST /beside
+//   look(after, octet)             resolves to the answer of POST /beside
 //   order(cluster, order, nodes)   resolves to the answer of POST /lab; the cluster is 'centre' or 'ring'
 import { byId, html, onPress, persist, setText, sleep, valueText, waits } from './api.js';
 import { layout } from './layout.js';
-import { halvesOf, makeNetwork } from './network.js';
-import { advanceCount } from './price.js';
-import { STEPS, storyOf } from './story.js';
+import { navigation } from './navigation.js';
+import { halvesOf } from './network.js';
+import { makePanel } from './panel.js';
+import { advancePrice, COUNT_S, KINDS, total } from './price.js';
+import { STEPS, storyOf, victimOf } from './story.js';
 import { otherLanguage, say, switchLanguage, translatePage } from './words.js';
 
 const EVERY_MS = 500;
 const HIDDEN_MS = 5000;
 const STATE_AGE_MS = 300; // The gateway's state of a cluster can be this old.
 
-const centre = makeNetwork('centre', 'n1', flip);
-const ring = makeNetwork('ring', '', flip);
+const centre = makePanel('centre', 'n1', flip);
+const ring = makePanel('ring', '', flip);
 const both = [centre, ring];
 export const networks = { centre, ring };
 
 const lesson = {
     centre,
     ring,
-    step: 'host',
-    count: null, // See price.js.
+    step: 'computer',
+    lastAction: '', // The latest action of the main button.
+    onward: '', // The page that follows the lesson.
     trouble: '', // Why the centralised cluster did not start.
     refusal: '', // Why the last action failed.
     busy: 0, // The number of unfinished actions.
@@ -34,6 +37,7 @@ let clock = 0; // The source's time of the last news.
 let queue = Promise.resolve();
 let onNext = null;
 
+const viewOf = (step) => (['computer', 'link'].includes(step) ? 'requests' : step);
 const retried = (request) => persist(request, () => say('retrying'));
 
 // ---- actions ----
@@ -68,7 +72,7 @@ function enqueue(work) {
 function flip(network, name) {
     if (network.switching.has(name) || !network.founded) return;
     const what = { runs: 'kill', hangs: 'resume' }[network.is[name]] ?? 'start';
-    if (!network.cut) lesson.step = 'host';
+    if (!network.cut && lesson.step === 'link') lesson.step = 'computer';
     network.switching.add(name);
     enqueue(() => order(network, what, name.slice(1)));
 }
@@ -81,74 +85,123 @@ async function mend(network) {
     if (network.cut) await order(network, 'heal');
 }
 
+// Repairs both clusters, and then gives each the order for the nodes that `nodesOf` chooses.
+const failBoth = (what, nodesOf) => enqueue(() => Promise.all(both.map(async (network) => {
+    await mend(network);
+    await order(network, what, nodesOf(network));
+})));
+
+function isolation(network) {
+    const victim = victimOf(network);
+    return `${victim}/${Object.keys(network.is).filter((name) => name !== victim)}`.replaceAll('n', '');
+}
+
+// The field offers an address that differs from the stored ones, so that the change is visible.
+function suggestAddress() {
+    const taken = both.flatMap((network) => [network.change?.octet, ...Object.values(network.octets)]);
+    let octet = 77;
+    while (taken.includes(octet)) octet++;
+    byId('octet').value = octet;
+}
+
+const repair = () => enqueue(() => Promise.all(both.map(mend)));
+
 const ACTIONS = {
     flip,
-    repair: () => enqueue(() => Promise.all(both.map(mend))),
-    cut: () => enqueue(() => Promise.all(both.map(async (network) => {
-        await mend(network);
-        await order(network, 'partition', halvesOf(network.is));
-    }))),
+    repair,
+    mend: repair,
+    cut: () => failBoth('partition', (network) => halvesOf(network.is)),
+    isolate: () => failBoth('partition', isolation),
+    failBoth: () => failBoth('kill', (network) => victimOf(network).slice(1)),
     startCentre: (how) => enqueue(async () => { lesson.trouble = await attempt(centre, how); }),
+    changeAddress() {
+        if (!byId('octet').reportValidity()) return;
+        const octet = byId('octet').valueAsNumber;
+        for (const network of both) network.change = { octet, askedAt: Date.now() };
+        enqueue(async () => {
+            await look(octet);
+            suggestAddress();
+        });
+    },
     // Every step begins with healthy clusters, so the steps work in any order.
     enter(step) {
-        lesson.step = step;
-        lesson.count = null;
-        ACTIONS.repair();
+        Object.assign(lesson, { step, lastAction: '' });
+        for (const network of both) network.beginStep();
+        suggestAddress();
+        repair();
     },
-    conclude() {
-        byId('conclusion').scrollIntoView();
-        byId('conclusion').firstChild.focus({ preventScroll: true });
-    },
+    leave: () => byId(`to-${lesson.onward}`).firstChild.click(),
 };
 
 // ---- drawing ----
+
+function showButton(id, needed) {
+    if (!needed && document.activeElement === byId(id)) byId('next').focus();
+    byId(id).hidden = !needed;
+    waits(byId(id), lesson.busy > 0);
+}
 
 function drawStory() {
     const [happened, explanation, label, action, ...operands] = storyOf(lesson);
     const detail = lesson.refusal ? say('refused', lesson.refusal) : explanation;
     if (byId('say').textContent !== `${happened} ${detail}`) byId('say').replaceChildren(html('b', {}, happened), ` ${detail}`);
-    onNext = () => ACTIONS[action](...operands);
+    onNext = () => {
+        lesson.lastAction = action;
+        ACTIONS[action](...operands);
+    };
     setText(byId('next'), label ?? say('wait'));
     waits(byId('next'), !action || lesson.busy > 0);
-    const needless = action === 'repair' || both.every((network) => network.whole());
-    if (needless && document.activeElement === byId('repair')) byId('next').focus();
-    byId('repair').hidden = needless;
-    waits(byId('repair'), lesson.busy > 0);
+    showButton('repair', viewOf(lesson.step) === 'requests' && action !== 'repair' && !both.every((network) => network.whole()));
+    showButton('again', lesson.step === 'address' && action === 'enter');
 }
 
 function draw() {
-    if (document.body.dataset.tour) lesson.step = 'host'; // The guided tour borrows the drawings of this step.
-    const view = ['price', 'growth'].includes(lesson.step) ? lesson.step : 'requests';
+    if (document.body.dataset.tour) lesson.step = 'computer'; // The guided tour borrows the drawings of this step.
+    const view = viewOf(lesson.step);
     byId('beside').dataset.view = view;
-    byId('language').lang = otherLanguage();
+    setText(byId('title'), say(`${lesson.step}Title`));
+    setText(byId('intro'), say(`${lesson.step}Intro`));
+    setText(byId('period'), say('legendPrice', COUNT_S));
+    document.title = `${say(`${lesson.step}Title`)} · Gureum`;
     for (const step of STEPS) byId(`step-${step}`).setAttribute('aria-current', step === lesson.step ? 'step' : 'false');
-    for (const network of both) network.draw(view, lesson.count);
+    const largestRate = Math.max(1, ...both.flatMap(({ price }) => [price.quiet, price.failure].filter(Boolean).map(total)));
+    for (const network of both) network.draw(view, largestRate);
     drawStory();
 }
 
-async function look() {
-    const news = await retried(() => source.look(clock));
-    clock = news.clock;
-    for (const network of both) network.update(news[network.id]);
-    // A recovery causes extra messages, which are no part of the standing price.
-    const calm = both.every((network) => network.founded && network.whole() && network.settled());
-    lesson.count = lesson.step === 'price' && calm ? advanceCount(lesson.count, news) : null;
+function translate(pages) {
+    const labels = { name: say('site'), ...Object.fromEntries(['lesson', 'playground', 'editor', 'manual'].map((page) => [page, say(page)])) };
+    byId('site').replaceChildren(navigation({ current: 'lesson', pages, labels }));
+    byId('language').lang = otherLanguage();
+    translatePage();
+    draw();
 }
 
-// `page` has the key of the introduction (`intro`), a link for the header (`shortcut`), the addresses of further pages (`links`),
-// and any further `buttons`.
+async function look(octet = 0) {
+    const news = await retried(() => source.look(clock, octet));
+    clock = news.clock;
+    for (const network of both) network.update(news[network.id], viewOf(lesson.step));
+    if (lesson.step !== 'price') return;
+    const calm = both.every((network) => network.founded && network.whole() && network.settled());
+    for (const network of both) network.price = advancePrice(network.price, KINDS[network.id], { ...news[network.id], clock }, calm);
+}
+
+// `page` has the key of the text that names the `source`, the `pages` of the navigation, and the summary's `leads`: a link or a button
+// for each further page, by the key of its name. The lesson ends at the first lead.
 export async function start(clusters, page) {
     source = clusters;
-    byId('beside').replaceChildren(...layout(both.map((network) => network.element), page));
+    [lesson.onward] = Object.keys(page.leads);
+    byId('beside').replaceChildren(layout(both.map((network) => network.element), page));
     byId('next').addEventListener('click', onPress(() => onNext()));
-    byId('repair').addEventListener('click', onPress(ACTIONS.repair));
+    byId('repair').addEventListener('click', onPress(repair));
+    byId('again').addEventListener('click', onPress(ACTIONS.changeAddress));
+    byId('octet').addEventListener('keydown', ({ key }) => key === 'Enter' && !lesson.busy && ACTIONS.changeAddress());
     for (const step of STEPS) byId(`step-${step}`).addEventListener('click', () => ACTIONS.enter(step));
     byId('language').addEventListener('click', () => {
         switchLanguage();
-        draw();
+        translate(page.pages);
     });
-    translatePage();
-    draw();
+    translate(page.pages);
     byId('beside').hidden = false;
     for (;;) {
         await look();

@@ -160,10 +160,10 @@ async function open() {
 let lessonMisses = 0;
 
 const realClusters = {
-    async look(after) {
+    async look(after, octet) {
         try {
             if (lessonMisses) await meet(); // A restarted gateway has a new token.
-            const news = await post(`beside?after=${after}`, LOOK_TIMEOUT_MS);
+            const news = await post(`beside?after=${after}&octet=${octet}`, LOOK_TIMEOUT_MS);
             if (!news.ring) throw new Error(news.message);
             if (news.ring.has_datacenters) location.reload(); // The gateway now offers the view of the data centres instead.
             if (lessonMisses) byId('gone').hidden = true;
@@ -184,10 +184,13 @@ if (about.beside) {
     else inside.addEventListener('toggle', open, { once: true });
     tour.attach(about, beside.networks);
     beside.start(realClusters, {
-        intro: 'introLive',
-        shortcut: phrase('a', 'inside', { href: '#inside', onclick: () => { inside.open = true; } }),
-        links: { playground: about.playground && 'playground/index.html', editor: false },
-        buttons: [byId('first-tour-button')],
+        source: 'live',
+        pages: about.playground ? ['playground'] : [],
+        leads: {
+            tour: byId('first-tour-button'),
+            inside: phrase('a', 'inside', { href: '#inside', onclick: () => { inside.open = true; } }),
+            ...(about.playground && { playground: phrase('a', 'playground', { href: 'playground/index.html' }) }),
+        },
     });
 } else {
     byId('playground').hidden = !about.playground;

@@ -1,16 +1,38 @@
-// Counts the control messages of both clusters over the same period, from the nodes' cumulative counters.
-export const COUNT_S = 10;
+// Measures a cluster's control messages per second, by kind: first while all its computers work, then just after one has failed.
+// The functions are pure. `news` is what the source reports of one cluster, together with the source's `clock` in microseconds.
+export const COUNT_S = 7; // Ten intervals of the probes and heartbeats.
 
-export const total = (counts) => Object.values(counts).reduce((sum, count) => sum + count, 0);
+// Kind K is the nodes' counter control_K_out (model/control.h).
+export const KINDS = { centre: ['heartbeats', 'heartbeat_acks', 'lists'], ring: ['probes', 'acks', 'syncs', 'indirect', 'gossip'] };
 
-const hasAllCounters = ({ lab, control_messages: counters }) => Object.keys(lab.is).every((name) => counters?.[name] !== undefined);
-const sentBetween = (first, last) => Object.fromEntries(Object.keys(last.lab.is).map((name) => [name, last.control_messages[name] - first.control_messages[name]]));
+export const NO_PRICE = { quiet: null, failure: null };
+export const isComplete = (count) => count?.seconds >= COUNT_S;
+export const total = (count) => Object.values(count.rates).reduce((sum, rate) => sum + rate, 0);
 
-// Returns the count after `news`: null before it begins, and then {first, progress, centre, ring}. It is complete at a progress of 1.
-export function advanceCount(count, news) {
-    if (count?.progress === 1 || !hasAllCounters(news.centre) || !hasAllCounters(news.ring)) return count;
-    const first = count?.first ?? news;
-    const [centre, ring] = [sentBetween(first.centre, news.centre), sentBetween(first.ring, news.ring)];
-    if (![centre, ring].flatMap(Object.values).every((sent) => sent >= 0)) return null; // A node has restarted or joined.
-    return { first, progress: Math.min(1, (news.clock - first.clock) / (COUNT_S * 1e6)), centre, ring };
+const running = ({ lab }) => Object.keys(lab.is).filter((name) => lab.is[name] === 'runs');
+const hasCounters = (news) => running(news).every((name) => news.nodes[name]?.sent);
+
+// The nodes answer at different times, so each node's counters are divided by its own period.
+function rateOf(kind, first, last) {
+    return running(last).reduce((sum, name) => {
+        const [before, after] = [first.nodes[name], last.nodes[name]];
+        const sent = after.sent[`control_${kind}_out`] - before?.sent?.[`control_${kind}_out`];
+        return sent > 0 ? sum + (sent * 1e6) / (after.at - before.at) : sum;
+    }, 0);
+}
+
+const countBetween = (kinds, first, last) => ({
+    first,
+    seconds: (last.clock - first.clock) / 1e6,
+    rates: Object.fromEntries(kinds.map((kind) => [kind, rateOf(kind, first, last)])),
+});
+
+// Returns the price after `news`. A recovery causes extra messages, so the first count waits until the cluster is `calm`.
+export function advancePrice(price, kinds, news, calm) {
+    if (isComplete(price.failure) || !hasCounters(news)) return price;
+    if (!isComplete(price.quiet)) {
+        return calm ? { ...NO_PRICE, quiet: countBetween(kinds, price.quiet?.first ?? news, news), beforeFailure: news } : NO_PRICE;
+    }
+    if (running(news).length === Object.keys(news.lab.is).length) return { ...price, failure: null, beforeFailure: news };
+    return { ...price, failure: countBetween(kinds, price.beforeFailure, news) };
 }

@@ -3,7 +3,7 @@
 import * as carts from './carts.js';
 import * as keys from './keys.js';
 import * as load from './load.js';
-import { percent } from './network.js';
+import { percent } from './panel.js';
 
 const RATE = 200; // requests per second
 const MEASURED_S = 4;
@@ -36,7 +36,7 @@ async function killInBothClusters(tour) {
     const { centre, ring } = tour.networks;
     const answered = async (network) => {
         await tour.until(() => network.is.n1 === 'off' && network.settled() && network.answered !== null);
-        return percent(network.answered);
+        return `${percent(network.answered)} %`;
     };
     await tour.ask('Both clusters receive the same requests. In the first cluster, the centre (also called the hub) coordinates all of them.', 'Kill the centre');
     await tour.command('kill', ['n1'], 'centre');

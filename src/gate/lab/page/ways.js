@@ -32,6 +32,12 @@ export function waysOf({ trace, end }) {
     return ways;
 }
 
+// How many legs pass until the request first reaches the place `name`. It is 0 if the request does not go there.
+export function legsUntil(request, name) {
+    const arrivals = waysOf(request).filter(({ stops }) => stops.indexOf(name) > 0).map(({ stops, after }) => after + stops.indexOf(name));
+    return arrivals.length ? Math.min(...arrivals) : 0;
+}
+
 // A layer of dots over a drawing whose `width` units are as wide as the layer.
 export function dotsOver(layer, width) {
     const dots = new Map(); // and the motion of each
@@ -39,8 +45,8 @@ export function dotsOver(layer, width) {
     new ResizeObserver(() => { scale = layer.clientWidth / width; }).observe(layer);
 
     // `wait`: ms before it begins. It is not seen before, nor after its last stop, unless it `stays` there.
-    function run({ stops, lost, stays }, place, kind, wait) {
-        const leg = LEG_MS * (lost ? 2 : 1);
+    function run({ stops, lost, stays }, place, kind, wait, legMs = LEG_MS) {
+        const leg = legMs * (lost ? 2 : 1);
         const now = document.timeline.currentTime;
         const duration = Math.ceil((now + wait + leg * (stops.length - 1)) / ROUND_MS) * ROUND_MS - now;
         const frames = stops.map((name, i) => {
@@ -66,11 +72,11 @@ export function dotsOver(layer, width) {
 
     return {
         // `place` finds where a stop is, in units; undefined: it is not drawn.
-        show(story, place, wait = 0) {
+        show(story, place, wait = 0, kind = story.end, legMs = LEG_MS) {
             if (calm.matches || document.hidden) return;
             clear((motion) => motion.playState === 'finished');
             for (const way of waysOf(story)) {
-                if (way.stops.every((name) => place(name))) run(way, place, story.end, wait + way.after * LEG_MS);
+                if (way.stops.every((name) => place(name))) run(way, place, kind, wait + way.after * legMs, legMs);
             }
         },
         // One step of a trace alone; it stays at its end.

@@ -1,45 +1,102 @@
-// Every text of the lesson, in English and in Korean. {0} and {1} stand for arguments. A Korean particle depends on the sound
-// before it, so no particle follows an argument directly.
+// Every text of the lesson, in English and in Korean. {0} and {1} stand for arguments. {0:이/가} appends the Korean particle that fits
+// the argument, which must end with a digit.
 import { html, setText } from './api.js';
 
 const LANGUAGES = ['en', 'ko'];
 const STORAGE_KEY = 'gureum-language';
+const ENDS_WITH_CONSONANT = /[013678]$/; // 영, 일, 삼, 육, 칠, 팔
 
 const TEXTS = {
-    title: ['What if a computer fails?', '컴퓨터가 고장 나면 어떻게 될까?'],
-    introLive: ['Two real clusters (teams of computers) receive the same requests.',
-        '실제로 실행 중인 두 클러스터(컴퓨터 묶음)가 같은 요청을 받습니다.'],
-    introSimulated: ['Two clusters (teams of computers), simulated in your browser with real server code.',
-        '두 클러스터(컴퓨터 묶음)를 실제 서버 코드로 브라우저에서 시뮬레이션합니다.'],
-    invitation: ['Click a computer to switch it off.', '컴퓨터를 눌러 꺼 보세요.'],
     otherLanguage: ['한국어', 'English'],
+    site: ['Site', '사이트'],
+    lesson: ['Lesson', '수업'],
     steps: ['Steps of the lesson', '학습 단계'],
-    host: ['A host fails', '호스트 고장'],
-    link: ['A link fails', '링크 고장'],
-    price: ['The price', '분산의 대가'],
-    growth: ['Growth', '규모 확장'],
 
-    // The two drawings.
+    // Each step has a name, a title and an introduction.
+    computer: ['A computer fails', '컴퓨터 고장'],
+    computerTitle: ['What if a computer fails?', '컴퓨터가 고장 나면 어떻게 될까?'],
+    computerIntro: ['Like DNS, the Internet’s phone book, two clusters (teams of computers) tell people the address of a name.',
+        '인터넷의 전화번호부인 DNS처럼, 두 클러스터(컴퓨터 묶음)가 사용자에게 이름에 해당하는 주소를 알려 줍니다.'],
+    link: ['A link fails', '링크 고장'],
+    linkTitle: ['What if a link fails?', '링크가 끊어지면 어떻게 될까?'],
+    linkIntro: ['The lines between the computers are links. People on the left and on the right keep looking up names.',
+        '컴퓨터 사이의 선이 링크입니다. 왼쪽과 오른쪽의 사용자들은 계속 이름을 조회합니다.'],
+    address: ['A new address', '주소 변경'],
+    addressTitle: ['How does a new address spread?', '바뀐 주소는 어떻게 퍼질까?'],
+    addressIntro: ['Unlike these clusters, real DNS delegates each name to its owner’s servers and caches (remembers) answers, so a change can take hours.',
+        '이 클러스터와 달리 실제 DNS는 이름을 소유자의 서버에 위임하고 응답을 캐시(임시 저장)하므로, 변경이 퍼지는 데 몇 시간이 걸리기도 합니다.'],
+    management: ['Management', '관리'],
+    managementTitle: ['Which cluster is easier to manage?', '어느 쪽이 관리하기 쉬울까?'],
+    managementIntro: ['An administrator must know which computers work. Each row is a list that the administrator can ask for.',
+        '관리자는 어느 컴퓨터가 동작하는지 알아야 합니다. 표의 한 줄은 관리자가 조회할 수 있는 목록 하나입니다.'],
+    price: ['The price', '분산의 대가'],
+    priceTitle: ['Which cluster sends more messages?', '어느 쪽이 메시지를 더 많이 보낼까?'],
+    priceIntro: ['Apart from lookups, computers send control messages all the time, to find out which of them still work.',
+        '컴퓨터들은 이름 조회와 별도로, 누가 살아 있는지 확인하려고 늘 제어 메시지를 주고받습니다.'],
+    growth: ['Growth', '규모 확장'],
+    growthTitle: ['What if the cluster grows?', '컴퓨터를 늘리면 어떻게 될까?'],
+    growthIntro: ['These figures are not live. They come from a stored simulation of the same code, with up to 100 computers.',
+        '이 수치는 실시간이 아니라, 같은 코드를 컴퓨터 100대까지 미리 시뮬레이션한 결과입니다.'],
+    summary: ['Summary', '정리'],
+    summaryTitle: ['Centralised or decentralised?', '중앙 집중형일까, 분산형일까?'],
+    summaryIntro: ['Neither design is better at everything.', '어느 쪽도 모든 면에서 낫지는 않습니다.'],
+
+    // The two panels.
     centre: ['Centralised', '중앙 집중형'],
     ring: ['Decentralised', '분산형'],
-    centreIdea: ['The centre handles every request.', '중앙 서버가 모든 요청을 처리합니다.'],
+    centreIdea: ['The centre handles every lookup.', '중앙 서버가 모든 조회를 처리합니다.'],
     ringIdea: ['All computers are equal.', '모든 컴퓨터가 대등합니다.'],
     hub: ['centre', '중앙 서버'],
     runs: ['on', '켜짐'],
     off: ['off', '꺼짐'],
     hangs: ['paused', '멈춤'],
-    requests: ['Requests:', '요청:'],
+    percent: ['{0} %', '{0}%'],
     answered: ['answered', '응답 성공'],
-    staleShare: ['{0} % are stale', '{0}%는 예전 값'],
-    stale: ['stale or missing', '예전 값 또는 값 없음'],
-    failed: ['failed', '실패'],
+    staleShare: ['{0} % are stale', '{0}%는 예전 주소'],
     lastMinute: ['last minute', '최근 1분'],
-    controlMessages: ['control messages', '제어 메시지'],
-    growthFactor: ['its capacity with {0} hosts', '{0}대일 때 대비 처리량'],
-    computers: ['{0} hosts', '{0}대'],
-    legendRequests: ['Each dot is a request, and each bar is one second.', '점 하나는 요청 하나, 막대 하나는 1초입니다.'],
-    legendPrice: ['Each number counts control messages, such as “Are you alive?”', '숫자는 각 컴퓨터가 보낸 제어 메시지(“살아 있니?”) 수입니다.'],
-    legendGrowth: ['Requests per second, from an earlier simulation of the same code.', '같은 코드로 미리 시뮬레이션한 초당 처리 요청 수입니다.'],
+    noAnswer: ['no answer', '응답 없음'],
+    notFound: ['not found', '찾지 못함'],
+    oldAddress: ['{0} (stale)', '{0}(예전)'],
+
+    centreLists: ['The centre decides who works.', '중앙 서버가 혼자 판단합니다.'],
+    ringLists: ['Every computer decides for itself.', '컴퓨터마다 스스로 판단합니다.'],
+    oneList: ['list', '개의 목록'],
+    agree: ['lists that agree', '개의 목록이 일치'],
+    disagree: ['lists that disagree', '개의 목록이 불일치'],
+    whoseList: ['{0}’s list', '{0}의 목록'],
+    alive: ['works', '동작 중'],
+    suspect: ['may be down', '고장 의심'],
+    dead: ['is down', '고장'],
+
+    kinds: ['{0} kinds of control messages', '제어 메시지 {0}종류'],
+    perSecond: ['messages per second', '초당 메시지\u00a0수'],
+    perSecondHead: ['Per second', '초당'],
+    quiet: ['No failure', '평상시'],
+    failure: ['After a failure', '고장 직후'],
+    total: ['Total', '합계'],
+    heartbeats: ['“I am alive.”', '“살아 있어.”'],
+    heartbeat_acks: ['“Noted.”', '“알았어.”'],
+    lists: ['“Here is the new list.”', '“새 목록이야.”'],
+    probes: ['“Are you alive?”', '“살아 있니?”'],
+    acks: ['“Yes, I am.”', '“응, 살아 있어.”'],
+    syncs: ['“Let us compare lists.”', '“목록을 맞춰 보자.”'],
+    indirect: ['“Please ask it for me.”', '“대신 물어봐 줘.”'],
+    gossip: ['“I have news about it.”', '“새 소식이 있어.”'],
+
+    stored: ['Stored simulation', '미리 계산한 시뮬레이션'],
+    growthUnit: ['Capacity, in requests per second', '처리량(초당 요청 수)'],
+    growthFactor: ['capacity, compared with {0} computers', '{0}대 대비 처리량'],
+    computers: ['{0} computers', '{0}대'],
+
+    // The legend.
+    requests: ['Each dot is a lookup:', '점 하나는 조회 하나:'],
+    stale: ['stale or missing', '예전 주소 또는 없음'],
+    failed: ['failed', '실패'],
+    change: ['the new address, in slow motion', '새 주소(느리게 재생)'],
+    invitation: ['Click a computer to switch it off.', '컴퓨터를 눌러 꺼 보세요.'],
+    legendPrice: ['Each column is measured for {0} seconds, over all computers.', '각 열은 모든 컴퓨터를 {0}초 동안 측정한 값입니다.'],
+    live: ['Two real clusters', '실제 클러스터 두 개'],
+    simulated: ['Real code, simulated in your browser', '실제 코드를 브라우저에서 시뮬레이션 중'],
 
     // What has happened.
     starting: ['The clusters are starting.', '클러스터를 시작하고 있습니다.'],
@@ -47,73 +104,104 @@ const TEXTS = {
     notStarted: ['The centralised cluster did not start.', '중앙 집중형 클러스터를 시작하지 못했습니다.'],
     allOn: ['All computers are on.', '컴퓨터가 모두 켜져 있습니다.'],
     hubOff: ['The centre is off.', '중앙 서버가 꺼졌습니다.'],
-    oneOff: ['{0} is off.', '{0} 컴퓨터가 꺼졌습니다.'],
-    severalOff: ['{0} are off.', '{0} 컴퓨터가 꺼졌습니다.'],
-    answersAll: ['The {0} cluster answers every request.', '{0} 클러스터는 모든 요청에 응답합니다.'],
-    answersNone: ['The {0} cluster cannot answer any requests.', '{0} 클러스터는 전혀 응답하지 못합니다.'],
-    answersSome: ['The {0} cluster answers only some requests.', '{0} 클러스터는 일부 요청에만 응답합니다.'],
-    linksWork: ['The lines between the computers are links.', '컴퓨터 사이의 선이 링크입니다.'],
+    oneOff: ['Computer {0} is off.', '컴퓨터 {0:이/가} 꺼졌습니다.'],
+    severalOff: ['Computers {0} are off.', '컴퓨터 {0:이/가} 꺼졌습니다.'],
+    answersAll: ['The {0} cluster answers every lookup.', '{0} 클러스터는 모든 조회에 응답합니다.'],
+    answersNone: ['The {0} cluster cannot answer any lookups.', '{0} 클러스터는 전혀 응답하지 못합니다.'],
+    answersSome: ['The {0} cluster answers only some lookups.', '{0} 클러스터는 일부 조회에만 응답합니다.'],
+    linksWork: ['All links work.', '링크가 모두 연결되어 있습니다.'],
     isCut: ['The network is cut in two.', '네트워크가 둘로 나뉘었습니다.'],
     someCut: ['Some links are cut.', '일부 링크가 끊어졌습니다.'],
     notWhole: ['A computer or a link is down.', '꺼진 컴퓨터나 끊어진 링크가 있습니다.'],
+    moves: ['{0} is getting a new address.', '{0}의 주소를 바꾸려고 합니다.'],
+    spreading: ['The new address is on its way.', '새 주소가 전달되고 있습니다.'],
+    spread: ['Both clusters have stored the new address. It really took {0} ms.', '두 클러스터가 새 주소를 저장했습니다. 실제로는 {0}밀리초가 걸렸습니다.'],
+    notSpread: ['The {0} cluster could not store the new address.', '{0} 클러스터는 새 주소를 저장하지 못했습니다.'],
+    oneOrMany: ['The centre keeps one list. Without a centre, every computer keeps its own.', '중앙 서버는 목록 하나를 관리합니다. 분산형은 컴퓨터마다 목록이 따로 있습니다.'],
+    isolated: ['Computer {0} has lost its links.', '컴퓨터 {0}의 링크가 끊어졌습니다.'],
+    listsDiffer: ['Computer {0} has lost its links, and the decentralised lists disagree.', '컴퓨터 {0}의 링크가 끊어지자 분산형의 목록들이 서로 달라졌습니다.'],
+    mended: ['The links work again.', '링크가 복구되었습니다.'],
+    listsAgree: ['The lists agree again. The centralised cluster is easier to manage.', '목록이 다시 일치합니다. 관리는 중앙 집중형이 더 쉽습니다.'],
+    settling: ['Waiting until both clusters are calm …', '두 클러스터가 안정되기를 기다리는 중…'],
     counting: ['Counting control messages for {0} seconds …', '{0}초 동안 제어 메시지를 세는 중…'],
-    costsMore: ['The decentralised cluster sent {0} % more control messages.', '분산형이 제어 메시지를 {0}% 더 많이 보냈습니다.'],
+    costsMore: ['Without a failure, the decentralised cluster sends {0} % more control messages.', '평상시에 분산형이 제어 메시지를 {0}% 더 많이 보냅니다.'],
+    costsMoreAfter: ['Just after the failure, the decentralised cluster sent {0} times as many messages.', '고장 직후에는 분산형이 메시지를 {0}배 보냈습니다.'],
     costsNoMore: ['This time, the decentralised cluster did not send more.', '이번에는 분산형의 제어 메시지가 더 많지 않았습니다.'],
     grows: ['From {0} to {1} computers, only the decentralised cluster gains capacity.', '컴퓨터를 {0}대에서 {1}대로 늘리면 분산형만 처리량이 늘어납니다.'],
+    sameChoice: ['The Internet faced the same choice.', '인터넷도 같은 선택을 해야 했습니다.'],
 
     // Why, and what to try next.
     takesSeconds: ['This takes a few seconds.', '몇 초 정도 걸립니다.'],
     needsMemory: ['The centralised cluster needs about 150 MB more.', '중앙 집중형 클러스터에 약 150MB가 더 필요합니다.'],
-    watch: ['Watch the requests.', '요청이 어떻게 되는지 지켜보세요.'],
-    askHost: ['People store and read data on these computers, called hosts. Can one failed host stop a whole cluster?',
-        '사용자들이 이 컴퓨터(호스트)에 데이터를 저장하고 읽습니다. 한 대만 고장 나도 전체가 멈출까요?'],
+    watch: ['Watch the lookups.', '조회가 어떻게 되는지 지켜보세요.'],
+    askComputer: ['Without an answer to its lookup, a browser cannot find a web site. Can one failed computer stop a whole cluster?',
+        '조회에 응답이 없으면 브라우저는 웹사이트를 찾지 못합니다. 한 대만 고장 나도 전체가 멈출까요?'],
     tryHub: ['Now try the centre of the centralised cluster.', '이번에는 중앙 집중형의 중앙 서버를 꺼 보세요.'],
     singlePoint: ['The centre is a single point of failure. Does the other cluster have one?', '고장 나면 전체가 멈추는 부분을 단일 장애점이라고 합니다. 분산형에도 있을까요?'],
-    takeOver: ['No computer is special. All data is stored on three computers, so the others take over.', '특별한 컴퓨터가 없고 데이터를 세 곳에 저장하므로, 남은 컴퓨터가 일을 대신합니다.'],
-    tooMany: ['A request needs two computers, and a value is stored on only three. Too many are off.', '요청에는 컴퓨터 두 대가 필요하고 값은 세 곳에만 저장되는데, 너무 많이 꺼졌습니다.'],
+    takeOver: ['No computer is special. Every name is stored on three computers, so the others take over.', '특별한 컴퓨터가 없고 이름을 세 곳에 저장하므로, 남은 컴퓨터가 일을 대신합니다.'],
+    tooMany: ['A lookup needs two computers, and a name is stored on only three. Too many are off.', '조회에는 컴퓨터 두 대가 필요하고 이름은 세 곳에만 저장되는데, 너무 많이 꺼졌습니다.'],
     askLink: ['What if links fail, and the people on the right can reach only n2 and n3?', '링크가 끊어져 오른쪽 사용자들이 n2와 n3에만 접속할 수 있다면 어떻게 될까요?'],
-    halves: ['People who cannot reach the centre get no answers. Both decentralised halves answer most requests, but some values are stale (outdated).',
-        '중앙 서버와 연결이 끊긴 사용자는 응답을 받지 못합니다. 분산형은 둘로 나뉘어도 대부분 응답하지만, 예전 값을 돌려줄 때가 있습니다.'],
+    halves: ['People who cannot reach the centre get no answers. Both decentralised halves answer, but miss each other’s changes, so some addresses are stale (outdated).',
+        '중앙 서버와 연결이 끊긴 사용자는 응답을 받지 못합니다. 분산형은 양쪽 모두 응답하지만, 반대쪽의 변경을 몰라 예전 주소를 알려 주기도 합니다.'],
     repairFirst: ['For a fair comparison, repair both clusters.', '공정하게 비교하려면 두 클러스터를 먼저 복구하세요.'],
-    whatIsControl: ['They carry no user data. Computers send them all the time, to find out which of them still work.',
-        '제어 메시지는 사용자 데이터와 상관없이, 어느 컴퓨터가 살아 있는지 확인하려고 늘 주고받는 메시지입니다.'],
-    whyMore: ['A centre simply keeps one list of who is alive. Equal computers must check on each other, which needs a more complex protocol (set of rules).',
-        '중앙 서버는 살아 있는 컴퓨터의 목록을 한곳에서 관리합니다. 분산형은 모두가 서로를 확인해야 하므로 프로토콜도 더 복잡합니다.'],
-    disturbed: ['A recent failure or a different number of computers changes the count.', '방금 고장이 있었거나 컴퓨터 수가 다르면 결과가 달라질 수 있습니다.'],
-    bottleneck: ['The centre is a bottleneck, because every request must pass through it.', '중앙 집중형은 모든 요청이 중앙 서버를 거치므로 병목이 생깁니다.'],
+    askAddress: ['Each cluster stores this name on three computers. Choose the address, and watch it spread.', '각 클러스터는 이 이름을 컴퓨터 세 대에 저장합니다. 새 주소를 정하고 퍼지는 모습을 보세요.'],
+    watchAddress: ['Watch the addresses below the computers.', '컴퓨터 아래의 주소를 지켜보세요.'],
+    howSpread: ['With a centre, the change had to pass through it. Without one, it went straight to the three computers.',
+        '중앙 집중형은 중앙 서버를 거쳤고, 분산형은 이름을 저장한 컴퓨터로 곧장 전달했습니다.'],
+    catchesUp: ['A computer that is off has missed the change. It catches up when you switch it on.', '꺼진 컴퓨터는 변경을 놓치지만, 다시 켜면 새 주소를 받습니다.'],
+    askLists: ['Will these lists still agree after a failure?', '고장이 나도 목록들이 일치할까요?'],
+    watchLists: ['Watch the lists.', '목록이 어떻게 바뀌는지 지켜보세요.'],
+    whomToBelieve: ['{0} blames the others, and they blame {0}. Whom should the administrator believe? The centre gives one answer.',
+        '{0:은/는} 나머지가, 나머지는 {0:이/가} 고장이라고 합니다. 관리자는 누구를 믿어야 할까요? 중앙 서버의 답은 하나입니다.'],
+    whyEasier: ['It has one list in one place. Equal computers need a moment to agree, by passing news to each other (gossip).',
+        '목록이 한곳에 하나뿐이기 때문입니다. 분산형은 서로 소식을 전하며(가십) 목록을 맞추느라 잠시 시간이 걸립니다.'],
+    watchRates: ['Each row is one kind of message.', '표의 한 줄이 메시지 한 종류입니다.'],
+    whyMore: ['All its computers must check on each other. With a centre, the other four computers only report to it.',
+        '분산형은 모든 컴퓨터가 서로 안부를 물어야 합니다. 중앙 집중형은 네 대가 중앙 서버에 보고만 하면 됩니다.'],
+    whyMoreAfter: ['The centre decides alone. Equal computers ask each other to check, and then all spread the news.',
+        '중앙 서버는 혼자 판단합니다. 분산형은 서로 확인을 부탁한 뒤 모두가 소식을 퍼뜨립니다.'],
+    disturbed: ['An earlier failure or a different number of computers changes the count.', '앞선 고장이 있었거나 컴퓨터 수가 다르면 결과가 달라질 수 있습니다.'],
+    bottleneck: ['The centre is a bottleneck, because every lookup must pass through it.', '중앙 집중형은 모든 조회가 중앙 서버를 거치므로 병목이 생깁니다.'],
+    dns: ['One central file listed every computer’s name until the network outgrew it. DNS now spreads the names over many servers.',
+        '처음에는 모든 컴퓨터 이름을 중앙의 파일 하나로 관리했지만, 규모가 커지자 이름을 여러 서버에 나누어 맡기는 DNS로 바꾸었습니다.'],
     retrying: ['A request of this page failed. Trying again …', '페이지의 요청이 실패했습니다. 다시 시도하는 중…'],
     refused: ['That did not work: {0}', '실행하지 못했습니다: {0}'],
 
-    // Buttons.
+    // Controls.
     wait: ['Please wait …', '잠시만 기다리세요…'],
     startIt: ['Start it', '그래도 시작하기'],
     tryAgain: ['Try again', '다시 시도'],
     switchOffHub: ['Switch off the centre', '중앙 서버 끄기'],
     switchOff: ['Switch off {0}', '{0} 끄기'],
+    switchOffBoth: ['Switch off {0} in both', '양쪽의 {0} 끄기'],
     cut: ['Cut the links', '링크 끊기'],
+    isolate: ['Cut the links of {0}', '{0}의 링크 끊기'],
+    mend: ['Repair the links', '링크 복구'],
+    octet: ['Last number of the new address', '새 주소의 마지막 숫자'],
+    changeAddress: ['Change the address', '주소 바꾸기'],
+    changeAgain: ['Change again', '다시 바꾸기'],
     repair: ['Repair all', '모두 복구'],
     next: ['Next: {0}', '다음: {0}'],
-    inside: ['Look inside', '내부 보기(영어)'],
-    tour: ['Guided tour', '심화 실습(영어)'],
 
-    // The conclusion.
-    conclusion: ['Summary', '정리'],
+    // The summary, and the pages that it leads to.
     advantages: ['Advantages', '장점'],
     costs: ['Costs', '단점'],
-    centreAdvantages: ['It is easy to manage from one place. Its protocol is simple, and needs fewer control messages.', '한곳에서 관리하기 쉽습니다. 프로토콜이 단순하고 제어 메시지가 적습니다.'],
+    centreAdvantages: ['One list makes it easy to manage. Its protocol (set of rules) is simple, and needs fewer control messages.', '목록이 하나라서 관리하기 쉽습니다. 프로토콜이 단순하고 제어 메시지가 적습니다.'],
     centreCosts: ['Everything stops when the centre fails, and the centre limits growth.', '중앙 서버가 고장 나면 전체가 멈추고, 규모를 키우는 데 한계가 있습니다.'],
-    ringAdvantages: ['It survives the failure of any single host or link, and more computers give it more capacity.', '호스트나 링크 어느 하나가 고장 나도 계속 동작하고, 컴퓨터를 늘릴수록 처리량이 커집니다.'],
-    ringCosts: ['Its protocol is more complex, and needs more control messages. While links are cut, answers can be stale.',
-        '프로토콜이 복잡하고 제어 메시지가 많습니다. 링크가 끊어진 동안에는 예전 값을 읽을 수도 있습니다.'],
-    dns: ['The Internet faced the same choice: one central file listed every host’s name until the network outgrew it, and DNS now spreads the names over many servers.',
-        '인터넷도 처음에는 모든 호스트 이름을 중앙의 파일 하나로 관리했지만, 규모가 커지자 이름을 여러 서버에 나누어 맡기는 DNS로 바꾸었습니다.'],
-    playground: ['Playground', '플레이그라운드(영어)'],
-    playgroundLead: ['Follow one request message by message, and see what happens if you drop one.', '요청 하나를 메시지 단위로 따라가며, 메시지가 사라지면 어떻게 되는지 살펴보세요.'],
-    editor: ['Editor', '과제 편집기(영어)'],
-    editorLead: ['Write these protocols yourself in Python, and have them graded in your browser.', '이런 프로토콜을 파이썬으로 직접 작성하고 브라우저에서 바로 채점해 보세요.'],
-    manual: ['Manual', '설명서(영어)'],
-    manualLead: ['Run Gureum, the store behind this page, on your own computers.', '이 페이지에 쓰인 분산 저장소 ‘구름’을 내 컴퓨터에서 실행해 보세요.'],
-    buildWith: ['Build it with: ', '빌드 명령: '],
+    ringAdvantages: ['It survives the failure of any single computer or link, and more computers give it more capacity.', '컴퓨터나 링크 어느 하나가 고장 나도 계속 동작하고, 컴퓨터를 늘릴수록 처리량이 커집니다.'],
+    ringCosts: ['It needs more control messages, of more kinds. After a failure, its lists can disagree, and its answers can be stale.',
+        '제어 메시지의 양과 종류가 많습니다. 고장이 나면 목록이 서로 다르거나 예전 주소를 알려 줄 수 있습니다.'],
+    playground: ['Playground', '플레이그라운드'],
+    playgroundLead: ['Follow one request message by message, and see what happens if you drop one.', '요청 하나를 메시지 단위로 따라가며, 메시지가 사라지면 어떻게 되는지 살펴보세요(영어).'],
+    editor: ['Editor', '과제 편집기'],
+    editorLead: ['Write these protocols yourself in Python, and have them graded in your browser.', '이런 프로토콜을 파이썬으로 직접 작성하고 브라우저에서 바로 채점해 보세요(영어).'],
+    manual: ['Manual', '설명서'],
+    manualLead: ['Run Gureum, the store behind this page, on your own computers.', '이 페이지에 쓰인 분산 저장소 ‘구름’을 내 컴퓨터에서 실행해 보세요(영어).'],
+    tour: ['Guided tour', '심화 실습'],
+    tourLead: ['Try short experiments on the decentralised cluster, with one button for each.', '버튼을 하나씩 누르며 분산형 클러스터로 짧은 실험을 해 보세요(영어).'],
+    inside: ['Look inside', '내부 보기'],
+    insideLead: ['See where each value is stored, and cause failures of your own.', '값이 어디에 저장되는지 보고, 직접 고장을 일으켜 보세요(영어).'],
+    fold: ['Look inside the decentralised cluster', '분산형 클러스터 내부 보기(영어)'],
 };
 
 // A browser may forbid storage. The choice of language then lasts until the page is closed.
@@ -128,8 +216,12 @@ function withStorage(action) {
 const preferences = [withStorage((storage) => storage.getItem(STORAGE_KEY)), ...navigator.languages.map((tag) => tag.split('-')[0])];
 let language = preferences.find((tag) => LANGUAGES.includes(tag)) ?? 'en';
 
+export function say(key, ...values) {
+    return TEXTS[key][LANGUAGES.indexOf(language)].replace(/\{(\d)(?::(.)\/(.))?\}/g,
+        (match, index, afterConsonant = '', afterVowel = '') => values[index] + (ENDS_WITH_CONSONANT.test(values[index]) ? afterConsonant : afterVowel));
+}
+
 export const otherLanguage = () => LANGUAGES.find((tag) => tag !== language);
-export const say = (key, ...values) => TEXTS[key][LANGUAGES.indexOf(language)].replace(/\{(\d)\}/g, (match, index) => values[index]);
 export const listOf = (names) => (language === 'ko' ? names.join(', ') : new Intl.ListFormat('en-GB').format(names));
 export const roughly = (number) => number.toLocaleString(language, { maximumSignificantDigits: 2, notation: language === 'ko' ? 'compact' : 'standard' });
 
@@ -138,7 +230,6 @@ export const phrase = (name, key, attributes = {}) => html(name, { ...attributes
 
 export function translatePage() {
     document.documentElement.lang = language;
-    document.title = `${say('title')} · Gureum`;
     for (const element of document.querySelectorAll('[data-text]')) setText(element, say(element.dataset.text));
     for (const element of document.querySelectorAll('[data-label]')) element.setAttribute('aria-label', say(element.dataset.label));
 }
@@ -146,5 +237,4 @@ export function translatePage() {
 export function switchLanguage() {
     language = otherLanguage();
     withStorage((storage) => storage.setItem(STORAGE_KEY, language));
-    translatePage();
 }
