@@ -79,6 +79,8 @@ def stage(tree: Path, playground: Path, source: Path) -> None:
     shutil.copytree(playground, source / "playground")
     shutil.copytree(playground.resolve().with_name("lesson"), source, dirs_exist_ok=True)
     add_editor(playground.resolve().with_name("editor"), source)
+    for folder in ("playground", "editor"):  # navigation.js links only to the pages that this file names.
+        (source / folder / "pages.txt").write_text("lesson playground editor manual\n", encoding="utf-8")
 
 
 class Page(HTMLParser):
@@ -130,6 +132,7 @@ def main() -> int:
         raise RuntimeError("MkDocs is not installed; run scripts/deps.sh --site")
     with tempfile.TemporaryDirectory(prefix="gureum-site-") as name:
         stage(options.tree, options.playground, Path(name, "source"))
+        shutil.copytree(CONFIG.with_name("theme"), Path(name, "theme"))
         config, text = Path(name, CONFIG.name), CONFIG.read_text(encoding="utf-8")
         config.write_text(text if (options.tree / NOT_EXPORTED).exists() else text.replace(f"- {NOT_EXPORTED}", ""),
                           encoding="utf-8")

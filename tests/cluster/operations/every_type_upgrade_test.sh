@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A cluster of 0.5.0 with every type of key is upgraded under load, by the steps of docs/operating/upgrade.md. The programs of
+# A cluster of 0.5.0 with every type of key is upgraded under load, by the steps of docs/changelog.md. The programs of
 # 0.5.0 then work against it, and their backup and dump restore into empty clusters.
 # long
 # shellcheck disable=SC2317 # functions are called by name
