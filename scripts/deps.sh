@@ -40,8 +40,10 @@ These options select the packages:
   --spec       install only the model checker Rumur, for `make spec`
   --costs      install only valgrind, for `make costs`
   --coverage   install only gcovr, for `make coverage`
-  --peers      install only Redis, etcd and Go, for `make benchmarks`. Debian starts both servers as system services,
+  --peers      install only Redis, etcd and Go, for `make bench-peers`. Debian starts both servers as system services,
                which the benchmarks do not use
+  --benchmarks install only what `make benchmarks` needs: gnuplot and, below build/, Valkey, Kvrocks, etcd, Go and the
+               npm modules. This needs micromamba and npm, and starts no service
   --site       install only MkDocs, its theme, LLVM's archiver and npm, for `make site`
   --queues     install only Celery, Sidekiq, Laravel and Messenger, for the test of job queues in `make test-long`
   --regions    install only the virtual wires that delay packets, for the test of distant regions in `make test-long`
@@ -51,7 +53,7 @@ These options select the packages:
   --dns-servers
                only unpack BIND and Knot DNS in build/dns-servers, for the tests of secondary servers. This needs no
                root, and starts no service
-  --etcd       only unpack etcd and etcdctl in build/etcd, for `scripts/bench.sh locks`
+  --etcd       only unpack etcd 3.5 of Debian 13 in build/etcd-3.5, for `scripts/bench.sh locks`
   --prometheus only unpack Prometheus in build/prometheus, for the test of the alert rules
   --locales    only unpack locales, gawk and mawk in build/locales, to test the scripts with them
   --applications
@@ -168,9 +170,11 @@ APPLICATION_PACKAGES=(
     # Symfony finds these by relative paths, so they must be unpacked even if the system has them.
     php-symfony-cache php-symfony-{cache,deprecation,service}-contracts php-symfony-var-exporter php-psr-{cache,container,log}
 )
-PEER_PACKAGES=(
-    redis-server redis-tools etcd-server etcd-client
+GO_PACKAGES=(
     golang-go golang-etcd-server-dev # scripts/bench/driver/etcd-load.go
+)
+PEER_PACKAGES=(
+    redis-server redis-tools etcd-server etcd-client "${GO_PACKAGES[@]}"
 )
 DNS_SERVER_PACKAGES=(
     bind9 knot # never installed, because that would start them on port 53
@@ -188,6 +192,22 @@ install_from_conda() {
     echo "deps.sh: installing ${*:3} from conda-forge in $1"
     micromamba create -y -q -p "$PWD/$1" -c conda-forge "${@:3}"
 }
+
+# Debian 12 has only etcd 3.4. The packages of Debian 13 run there too.
+unpack_etcd() (
+    [ ! -x build/etcd-3.5/usr/bin/etcdctl ] || exit 0
+    echo "deps.sh: unpacking etcd from Debian 13 in build/etcd-3.5"
+    mkdir -p build/etcd-3.5/lists/partial
+    cd build/etcd-3.5
+    mirror=$(apt-get indextargets --no-release-info --format '$(REPO_URI)' | grep -m 1 '/debian/$') || mirror=http://deb.debian.org/debian
+    echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror trixie main" >trixie.list
+    apt=(apt-get -qq -o Dir::Etc::sourcelist="$PWD/trixie.list" -o Dir::Etc::sourceparts=/dev/null
+        -o Dir::State::lists="$PWD/lists" -o Dir::Cache="$PWD" -o APT::Sandbox::User="$(id -un)")
+    "${apt[@]}" update
+    "${apt[@]}" download etcd-server etcd-client
+    for package in etcd-server etcd-client; do dpkg-deb --extract "$package"_*.deb .; done
+    rm -rf lists ./*.{bin,deb,list}
+)
 
 wrong() { echo "deps.sh: $1; see scripts/deps.sh --help" >&2; exit 2; }
 
@@ -218,11 +238,11 @@ for word; do
     --debootstrap) packages+=(debootstrap mmdebstrap debian-archive-keyring) ;;
     --systemd) packages+=(debootstrap debian-archive-keyring systemd-container "${DEB_PACKAGES[@]}") ;;
     --dns-servers) packages+=("${DNS_SERVER_PACKAGES[@]}"); user=yes private=build/dns-servers ;;
-    --etcd) packages+=(etcd-server etcd-client); user=yes private=build/etcd ;;
+    --benchmarks) packages+=("${GO_PACKAGES[@]}"); user=yes web=yes private=build/benchmarks ;;
     --prometheus) packages+=(prometheus); user=yes private=build/prometheus ;;
     --locales) packages+=(locales gawk mawk); user=yes private=build/locales ;;
     --applications) packages+=("${APPLICATION_PACKAGES[@]}"); user=yes private=build/applications ;;
-    --kubernetes | --rocksdb | --kvrocks) private=build/${word#--} ;;
+    --kubernetes | --rocksdb | --kvrocks | --etcd) private=build/${word#--} ;;
     --playground) packages+=("${PLAYGROUND_PACKAGES[@]}"); sources=(lz4 protobuf-c) ;;
     --user) user=yes ;;
     --check) check=yes ;;
@@ -249,6 +269,8 @@ if [ ${#packages[@]} = 0 ]; then
         install_from_conda "$private" bin/coredns 'kubernetes-server=1.34.*' 'kubernetes-client=1.34.*' etcd coredns
     elif [ "$private" = build/kvrocks ]; then
         install_from_conda "$private" bin/kvrocks kvrocks
+    elif [ "$private" = build/etcd ]; then
+        unpack_etcd
     else
         install_from_conda "$private" lib/librocksdb.so 'rocksdb=11.*=*_default'
         echo "deps.sh: to build with this RocksDB, run: export ROCKSDB_PREFIX=\"$PWD/$private\""
@@ -258,6 +280,11 @@ fi
 if [ "$list" = yes ]; then
     printf '%s\n' "${packages[@]}"
     exit 0
+fi
+
+if [[ $private = build/benchmarks && $check = no ]]; then
+    install_from_conda build/valkey bin/valkey-server 'valkey-server=9.*'
+    for word in --kvrocks --etcd --contrast; do scripts/deps.sh $word; done
 fi
 
 # The lock file has the hash of every module, so the modules of another checkout with the same file are as good.

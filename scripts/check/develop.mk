@@ -90,8 +90,8 @@ bench: $(call unless-help,all) ## benchmark a temporary five-node cluster; ARGS=
 bench-peers: $(call unless-help,all) ## run the same benchmark on Redis, Redis Cluster and etcd, if they are installed; takes ARGS
 	@scripts/bench.sh peers $(OUT) $(ARGS)
 
-benchmarks: $(call unless-help,all) ## compare with Valkey and etcd, and write the tables of docs/benchmarks.md and README.md; takes ARGS=--help
-	@scripts/bench.sh publish $(OUT) --dir $(BUILD) --results $(BUILD)/benchmarks.json --plot docs/images/healing.svg $(ARGS)
+benchmarks: $(call unless-help,all) ## measure every table of docs/benchmarks.md and README.md again, in about 70 minutes; takes ARGS=--help
+	@scripts/bench.sh publish $(OUT) --dir $(BUILD) --results $(BUILD)/benchmarks.json $(ARGS)
 
 # The second make sees the packages that the first one has installed.
 lint: ## run clang-tidy, flake8 and mypy on the files added after 0.3.0; T=WORD selects files by path

@@ -139,8 +139,8 @@ END {
         "holds if the ring does it within two minutes")
     say("i", "The ring is more available than central: requests answered over all phases of fixed length",
         percent(f["whole.available", R]), percent(f["whole.available", C]), percent(f["whole.available", D]),
-        judged(known("whole.available"), f["whole.available", R] > f["whole.available", C], f["whole.available", D] > f["whole.available", R] ? "holds; directory answered more than both" : "holds", "does not hold"),
-        "holds if the ring answered more than central")
+        judged(known("whole.available"), f["whole.available", R] > f["whole.available", C] + 2, f["whole.available", D] > f["whole.available", R] + 2 ? "holds; directory answered more than both" : "holds", "does not hold"),
+        "holds if the ring answered over 2 percentage points more than central; a smaller difference can be noise")
     say("i", "Acknowledged writes lost; strict reads that were stale",
         wrongs(R), wrongs(C), wrongs(D),
         judged(known("lost"), f["lost", R] + f["lost", C] + f["lost", D] + f["stale.strict", R] + f["stale.strict", C] + f["stale.strict", D] == 0,

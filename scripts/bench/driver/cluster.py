@@ -24,6 +24,7 @@ class Store:
     def __init__(self, ports: list[int], servers: list[int]) -> None:
         self.ports, self.servers = ports, servers
         self.env: dict[str, str] = {}
+        self.login: list[object] = []  # The options with which redis-benchmark connects.
 
     def pids(self, gateways: bool = False) -> list[int]:
         return self.servers
@@ -95,6 +96,8 @@ def gureum(bench: Bench, options: str = "", name: str = "ours", kvd_args: str = 
         cluster.env["KV_NODES"] = addresses([cluster.base + node for node in cluster.nodes()])
         if "--secure" in options:
             cluster.env["KV_TLS_DIR"] = str(cluster.dir / "keys/admin")
+            cluster.login = ["--tls", "--cacert", cluster.dir / "keys/authority.pem",
+                             "--user", "admin", "-a", (cluster.dir / "keys/password").read_text().strip()]
         # This lock of scripts/cluster/ports.sh keeps other clusters from taking the ports during a restart.
         with suppress(OSError):
             fcntl.flock(stack.enter_context(open(f"/tmp/gureum-ports-{cluster.base}", "w")), fcntl.LOCK_EX)

@@ -82,6 +82,6 @@ def large_values(bench: Bench) -> None:
     Each client has one request in flight, and a timeout of a minute. The traffic is what the nodes receive for a
     write, or send for a get. The suite fails if a request fails, if the median throughput falls below 0.7 of that of
     four clients, if the median traffic exceeds 1.3 times the necessary bytes, or if a node exceeds the memory bound of
-    docs/limits.md."""
+    docs/limits.md. A new client does not know the ring, so its first request often takes one more transfer."""
     if missed := [miss for name in filter(bench.selects, ROWS) for miss in measure_row(bench, name)]:
         raise RuntimeError(f"these figures are out of bounds: {'; '.join(missed)}")

@@ -5,6 +5,7 @@ import itertools
 import json
 import re
 import shlex
+import shutil
 from abc import ABC, abstractmethod
 from contextlib import closing
 from dataclasses import dataclass
@@ -97,13 +98,15 @@ class RedisBenchmark(Load):
 
     def run(self, bench: Bench, store: Store) -> Sample:
         def send(requests: int) -> Sample:
-            return redis_benchmark(store.ports[0], requests, "-d", bench.value_size, "-r", bench.records,
+            return redis_benchmark(store.ports[0], requests, *store.login, "-d", bench.value_size, "-r", bench.records,
                                    "-P", self.pipeline, *shlex.split(self.arguments)).popitem()[1]
 
         def misses() -> object:
             return self.finds_keys and re.findall(rb"keyspace_misses:\d+", call(store.ports[0], "INFO", "stats"))
 
-        before, trial = misses(), 0 if self.requests else 1000 * self.pipeline
+        # In a short trial, the TLS handshakes would hide the rate, and the measurement would end too early.
+        enough = max(1000, int(2000 * bench.seconds)) if store.login else 1000
+        before, trial = misses(), 0 if self.requests else enough * self.pipeline
         sample = send(self.requests or max(trial, int(send(trial)["ops_per_s"] * bench.seconds)))
         if misses() != before:
             raise RuntimeError(f"redis-benchmark {self.arguments} has read absent keys")
@@ -153,6 +156,8 @@ class Jobs(Load):
     jobs: int = 0  # By default, 500 for each second of --seconds.
 
     def missing(self, bench: Bench) -> str:
+        if not shutil.which("node"):
+            return "not installed: node; install Node.js and npm"
         installed = (bench.bin.parent / "node/node_modules" / self.library).exists()
         return "" if installed else f"not installed: {self.library}; run scripts/deps.sh --web"
 

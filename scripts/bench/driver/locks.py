@@ -8,7 +8,7 @@ import shutil
 import signal
 import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
@@ -16,11 +16,11 @@ from statistics import median
 
 from cluster import Cluster, Store, addresses, gureum
 from loads import Load
-from peers import Peers, version
+from peers import ETCD, ETCDCTL, Peers, version
 from report import Sample
 from rounds import Turn, alternate, await_idle
 from settings import Bench
-from system import TOP, with_children
+from system import with_children
 
 NODES = 3
 RENEWALS_PER_TTL = 3  # In both tools.
@@ -35,7 +35,7 @@ class Lock:
     def __init__(self, bench: Bench, store: Store, stack: ExitStack) -> None:
         self.store, self.stack, self.name = store, stack, f"lock-{next(NAMES)}"
         tool = ([str(store.bin / "kvcli")] if isinstance(store, Cluster)
-                else ["etcdctl", "--endpoints", addresses(store.ports)])
+                else [ETCDCTL, "--endpoints", addresses(store.ports)])
         self.prefix = shlex.join([*tool, "lock", "--ttl", str(bench.ttl), self.name, "--"])
         self.log, self.gate, self.stop = (bench.work / f"{self.name}.{kind}" for kind in ("log", "gate", "stop"))
         os.mkfifo(self.gate)
@@ -199,22 +199,33 @@ ROWS: dict[str, Load] = {
        for waiters in (10, 100) for loop in (False, True)}}
 
 
+def missing() -> str:
+    names = [name for name in (ETCD, ETCDCTL) if not shutil.which(name)]
+    return f"not installed: {', '.join(names)}; run scripts/deps.sh --etcd" if names else ""
+
+
+def measure_locks(bench: Bench, names: Collection[str], controls: bool = False) -> dict[str, list[list[Sample]]]:
+    """A control is a second turn of Gureum. A death gets none, because it takes long and depends only on the TTL."""
+    with ExitStack() as stack:
+        ours = stack.enter_context(gureum(bench, f"--nodes {NODES}"))
+        theirs = Peers(bench, ours.base, stack).etcd()
+        ours.wait_until_healthy(PATIENCE_S)
+        results = alternate(bench, {
+            name: [Turn(store, load) for store in [ours, theirs] + [ours] * (controls and not isinstance(load, Death))]
+            for name, load in ROWS.items() if name in names})
+    return results
+
+
 def locks(bench: Bench) -> None:
     """Compares kvcli lock with etcdctl lock, on three nodes each that sync every write, in alternating rounds.
 
     A handover lasts from the end of a command, or from SIGKILL to its holder, until the next command prints a line.
     Waiters that take the lock once each are started before the clock. Looping waiters start a new process for every
-    turn, and also show how fairly they are served. The CPU times include the preparation of each measurement."""
-    os.environ["PATH"] += f":{TOP}/build/etcd/usr/bin"
-    if missing := [name for name in ("etcd", "etcdctl") if not shutil.which(name)]:
-        raise RuntimeError(f"not installed: {', '.join(missing)}; run scripts/deps.sh --etcd")
-    with ExitStack() as stack:
-        ours = stack.enter_context(gureum(bench, f"--nodes {NODES}"))
-        theirs = Peers(bench, ours.base, stack).etcd()
-        ours.wait_until_healthy(PATIENCE_S)
-        rows = {name: [Turn(store, load) for store in (ours, theirs)]
-                for name, load in ROWS.items() if bench.selects(name)}
-        results = alternate(bench, dict(rows))
+    turn, and also show how fairly they are served. The CPU times include the preparation of each measurement.
+    The rows release and death take the median of --trials, and the deaths are spread evenly between two renewals."""
+    if problem := missing():
+        raise RuntimeError(problem)
+    results = measure_locks(bench, list(filter(bench.selects, ROWS)))
     bench.report.text(f"The other side is {version('etcd')}. The TTL is {bench.ttl} s.")
     for name, (our_samples, their_samples) in results.items():
         bench.report.comparison(name, our_samples, their_samples)

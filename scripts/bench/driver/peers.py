@@ -5,20 +5,30 @@ import re
 import shutil
 from contextlib import ExitStack, closing
 from pathlib import Path
-from typing import Any
+from typing import Any, Optional
 
 from cluster import Store, addresses
 from settings import Bench
 from system import HERE, TOP, background, progress, run, wait_for
 from wire import Http, Redis
 
+# scripts/deps.sh puts programs into these folders, which come before PATH.
+PRIVATE = [TOP / "build" / folder for folder in ("valkey/bin", "kvrocks/bin", "etcd-3.5/usr/bin", "benchmarks/usr/bin")]
+
+
+def find(name: str) -> Optional[str]:
+    return shutil.which(name, path=os.pathsep.join(map(str, PRIVATE))) or shutil.which(name)
+
+
 # Debian's redis-tools has the server under another name.
-SERVER = shutil.which("valkey-server") or shutil.which("redis-server") or shutil.which("redis-check-rdb")
-REDIS = "Valkey" if shutil.which("valkey-server") else "Redis"
-CLI, BENCHMARK = (shutil.which(f"valkey-{tool}") or f"redis-{tool}" for tool in ("cli", "benchmark"))
-KVROCKS = shutil.which("kvrocks") or shutil.which("kvrocks", path=str(TOP / "build/kvrocks/bin"))
+SERVER = find("valkey-server") or find("redis-server") or find("redis-check-rdb")
+REDIS = "Valkey" if find("valkey-server") else "Redis"
+CLI, BENCHMARK = (find(f"valkey-{tool}") or f"redis-{tool}" for tool in ("cli", "benchmark"))
+ETCD, ETCDCTL, GO = (find(name) or name for name in ("etcd", "etcdctl", "go"))
+KVROCKS = find("kvrocks")
 DURABLE = "--appendonly yes --appendfsync always"
-GOPATH = [*filter(None, os.environ.get("GOPATH", "").split(":")), "/usr/share/gocode"]
+GOPATH = [*filter(None, os.environ.get("GOPATH", "").split(":")), str(TOP / "build/benchmarks/usr/share/gocode"),
+          "/usr/share/gocode"]
 
 
 def title(peer: str) -> str:
@@ -26,7 +36,7 @@ def title(peer: str) -> str:
 
 
 def version(peer: str) -> str:
-    output = run({"etcd": "etcd", "kvrocks": KVROCKS}.get(peer, SERVER), "--version")
+    output = run({"etcd": ETCD, "kvrocks": KVROCKS}.get(peer, SERVER), "--version")
     return " ".join([title(peer), *re.findall(r"\d+\.\d+\.\d+", output)[:1]])
 
 
@@ -34,11 +44,11 @@ def missing(peer: str) -> str:
     """Returns why the peer cannot run, or an empty string."""
     if peer == "kvrocks" and not KVROCKS:
         return "not installed: kvrocks; run scripts/deps.sh --kvrocks"
-    names = [name for name in (["etcd", "go"] if peer == "etcd" else [SERVER or "redis-server", CLI, BENCHMARK])
+    names = [name for name in ([ETCD, GO] if peer == "etcd" else [SERVER or "redis-server", CLI, BENCHMARK])
              if not shutil.which(name)]
     if peer == "etcd" and not any(Path(root, "src/go.etcd.io/etcd/clientv3").is_dir() for root in GOPATH):
         names.append("golang-etcd-server-dev")
-    return f"not installed: {', '.join(names)}; run scripts/deps.sh --peers" if names else ""
+    return f"not installed: {', '.join(names)}; run scripts/deps.sh --benchmarks" if names else ""
 
 
 def call(port: int, *words: object) -> Any:
@@ -112,7 +122,7 @@ class Peers:
 
     def build_etcd_load(self) -> None:
         progress("building the load generator for etcd")
-        run("go", "build", "-o", self.work / "etcd-load", HERE / "etcd-load.go",
+        run(GO, "build", "-o", self.work / "etcd-load", HERE / "etcd-load.go",
             env={"GOCACHE": str(TOP / "build/go-cache"), **os.environ, "GO111MODULE": "off",
                  "GOPATH": ":".join(GOPATH)})
 
@@ -122,7 +132,7 @@ class Peers:
         for port in store.ports:
             client, peer = f"http://127.0.0.1:{port}", f"http://127.0.0.1:{port + 10}"
             store.servers.append(self.stack.enter_context(background(
-                self.work / f"etcd-{port}/log", "etcd", "--name", f"e{port}", "--log-level", "error",
+                self.work / f"etcd-{port}/log", ETCD, "--name", f"e{port}", "--log-level", "error",
                 "--listen-client-urls", client, "--advertise-client-urls", client, "--listen-peer-urls", peer,
                 "--initial-advertise-peer-urls", peer, "--initial-cluster", members)).pid)
         wait_for("etcd", lambda: all("true" in http_get(port, "/health") for port in store.ports))

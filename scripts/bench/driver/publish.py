@@ -1,117 +1,125 @@
-"""The suite of `make benchmarks`, which measures the rows of pages.py and writes the manual's tables."""
+"""The suite of `make benchmarks`, which runs the parts of parts.py and writes the manual's tables."""
 
-import json
-import math
-import os
-import platform
-import re
+import tempfile
 import time
+import traceback
+from contextlib import ExitStack
 from pathlib import Path
 
-from compare import measure_rows, obstacle, peer_of
-from healing import heal_under_load, plot_phases, summary
-from pages import BLOCK, ROWS, USUAL_ROWS, Result, Row, all_tables, headline_table, replace_block
-from peers import title, version
-from report import column
+from layout import PAGE_BLOCKS, README_BLOCKS, block_pattern, replace_blocks
+from pages import HEALING_PICTURE, ROWS, Place, Row
+from parts import PARTS, obstacles, part_of
+from peers import Peers, title, version
+from results import Results, current_stamp
 from rows import WARM_UP_S
 from settings import Bench, UsageError
-from system import commit, progress
+from system import progress
 
-HEALING_RATE = 2000
-
-
-def describe_run(bench: Bench, compared: list[Row], healed: list[Row]) -> str:
-    model = re.findall(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text()) or [platform.machine()]
-    memory_gib = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / 2**30
-    text = (f"on {time.strftime('%Y-%m-%d', time.gmtime())} at commit {commit()}, with {len(os.sched_getaffinity(0))} "
-            f"processors ({model[0]}), {memory_gib:.0f} GiB of memory and {bench.records:,} keys.")
-    if peers := sorted({version(peer_of(bench, row.source)) for row in compared}):
-        names = " and ".join(filter(None, (", ".join(peers[:-1]), peers[-1])))
-        text += f" The comparison with {names} has {bench.rounds} rounds of {bench.seconds:g} s."
-    return text + (f" Healing has {bench.healing_rounds} rounds." if healed else "")
+Plan = dict[str, list[Row]]  # The parts to run, with their rows.
 
 
-def measure_peers(bench: Bench, rows: list[Row], about: str) -> dict[str, Result]:
-    samples = measure_rows(bench.but(restart=True, settle=min(10, 5 * bench.seconds), idle_limit_s=bench.seconds),
-                           [row.source for row in rows])
-    results = {}
-    for row in rows:
-        sides = samples[row.source]
-        ours, theirs = ([sample.get(row.field, 0) / row.divisor for sample in side] for side in sides)
-        results[row.name] = Result(run=about, peer=title(peer_of(bench, row.source)), ours=ours, theirs=theirs,
-                                   failed=int(sum(column(sides[0] + sides[1], "failures"))),
-                                   rate=int(sides[0][0].get("rate", 0)),
-                                   client_cpu_percent=[column(side, "client_cpu_percent") for side in sides])
-    return results
+def usual_rows(part: str) -> list[Row]:
+    return [row for row in ROWS if part_of(row) == part and row.place is not Place.ON_REQUEST]
 
 
-def measure_healing(bench: Bench, rows: list[Row], about: str) -> dict[str, Result]:
-    rounds = []
-    for number in range(bench.healing_rounds):
-        progress(f"healing, round {number + 1} of {bench.healing_rounds}")
-        phases, _ = heal_under_load(bench.but(seconds=math.ceil(bench.seconds), rate=HEALING_RATE))
-        rounds.append({name: summary(samples) for name, samples in phases.items()})
-    if bench.plot:
-        bench.plot.write_text(plot_phases(phases))
-    return {row.name: Result(run=about, peer="Without failures", client_cpu_percent=[], rate=HEALING_RATE,
-                             ours=[each[row.source]["p99_ms"] for each in rounds],
-                             theirs=[each["quiet"]["p99_ms"] for each in rounds],
-                             failed=int(sum(each[name]["failed"] for each in rounds for name in ("quiet", row.source))))
-            for row in rows}
+def failed_rows(results: Results) -> list[Row]:
+    failed = [name for name, result in results.rows.items()
+              if result["failed"] or min(result["ours"] + result["theirs"] + result["again"]) <= 0]
+    return [row for row in ROWS if row.name in failed]
 
 
-def measure(bench: Bench, results: dict[str, Result]) -> None:
-    """Saves after each part, so that a failure of the second part does not discard the first."""
-    chosen = [row for row in ROWS if bench.selects(row.name)] if bench.only else USUAL_ROWS
-    compared = [row for row in chosen if row.table != "healing"]
-    healed = [row for row in chosen if row.table == "healing"]
-    if bench.seconds <= WARM_UP_S and any(row.table == "latency" for row in compared):
+def is_measured(part: str, results: Results) -> bool:
+    without_rows = {"size": results.size, "contrast": results.claims}
+    return bool(without_rows.get(part, all(row.name in results.rows for row in usual_rows(part))))
+
+
+def make_plan(bench: Bench, results: Results) -> Plan:
+    plan = {}
+    for part in PARTS:
+        if bench.only:
+            is_chosen, extra = bench.selects(part), [row for row in ROWS if bench.selects(row.name)]
+        else:
+            extra = failed_rows(results)
+            is_chosen = not is_measured(part, results) or part in map(part_of, extra)
+        rows = [row for row in ROWS if part_of(row) == part and (row in extra or is_chosen and row in usual_rows(part))]
+        if is_chosen or rows:
+            plan[part] = rows
+    return plan
+
+
+def check_machine(bench: Bench, plan: Plan) -> None:
+    if bench.seconds <= WARM_UP_S and any(row.table == "latency" for rows in plan.values() for row in rows):
         raise UsageError(f"the latency rows need --seconds above their warm-up of {WARM_UP_S} s")
-    if problems := {obstacle(bench, row.source) for row in compared} - {""}:
+    if problems := {problem for part, rows in plan.items() for problem in obstacles(bench, part, rows)}:
         raise RuntimeError("\n".join(sorted(problems)))
-    about = describe_run(bench, compared, healed)
-    for row in compared + healed:
-        results.pop(row.name, None)
-    bench.results.parent.mkdir(parents=True, exist_ok=True)
-    for part, rows in ((measure_peers, compared), (measure_healing, healed)):
-        if rows:
-            results.update(part(bench.but(puts=bench.records, needs_all_keys=True), rows, about))
-            bench.results.write_text(json.dumps(results, indent=1) + "\n")
+    if "etcd" in plan:
+        Peers(bench, 0, ExitStack()).build_etcd_load()
 
 
-def check(results: dict[str, Result], partial: bool) -> None:
-    failed = [name for name, result in results.items()
-              if result["failed"] or min(result["ours"] + result["theirs"]) <= 0]
-    missing = [] if partial else [row.name for row in USUAL_ROWS if row.name not in results]
-    for names, problem in ((failed, "failed operations"), (missing, "no results")):
+def measure(bench: Bench, results: Results) -> list[str]:
+    """Saves the results after each part. A failure does not stop the other parts; this returns those that failed."""
+    plan = make_plan(bench, results)
+    check_machine(bench, plan)
+    peers = {PARTS[part].peer for part in plan} - {""}
+    results.continue_with(current_stamp(bench), {title(peer): version(peer) for peer in peers})
+    began, failures = time.monotonic(), []
+    for number, (part, rows) in enumerate(plan.items()):
+        left = sum(PARTS[later].minutes for later in list(plan)[number:])
+        progress(f"== {part}, part {number + 1} of {len(plan)}, after {(time.monotonic() - began) / 60:.1f} min; "
+                 f"at the default sizes, about {left} min remain")
+        try:
+            with tempfile.TemporaryDirectory(dir=bench.work) as work:
+                PARTS[part].measure(bench.but(work=Path(work), puts=bench.records, needs_all_keys=True), rows, results)
+        except Exception as error:
+            progress(f"{part} has failed: {error if isinstance(error, RuntimeError) else traceback.format_exc()}")
+            failures.append(part)
+        else:
+            results.save(bench.results)
+    return failures
+
+
+def check(results: Results, failures: list[str], partial: bool) -> None:
+    missing = [] if partial else [part for part in PARTS if not is_measured(part, results)]
+    for problem, names in (("some parts have failed", failures),
+                           ("some rows have failed operations", [row.name for row in failed_rows(results)]),
+                           ("some parts have no results", missing)):
         if names:
-            raise RuntimeError(f"some rows have {problem}; measure them with --only '{'|'.join(names)}'")
+            raise RuntimeError(f"{problem}: {', '.join(names)}. The pages are unchanged; "
+                               "--resume measures what is missing")
 
 
 def publish(bench: Bench) -> None:
-    """Compares Gureum with Valkey, Kvrocks and etcd, and writes the tables of docs/benchmarks.md and README.md.
+    """Measures every table of docs/benchmarks.md, and writes that page, its pictures and the table of README.md.
 
-    A full run needs an idle machine. The results of every round are saved, and --only keeps those of the other rows.
-    Some of the rows below are measured only if --only selects them.
-    The pages change only if all rows have results and no operation has failed."""
-    if bench.rewrite and bench.only:
-        raise UsageError("--rewrite cannot be combined with --only")
+    A full run needs an idle machine, and takes about 70 minutes on two cores. scripts/deps.sh --benchmarks installs
+    what it needs. Each part is saved when it ends. --resume and --only keep the saved results, and refuse those of
+    another commit, machine or size. The pages change only if all parts have results and no operation has failed.
+
+    redis-benchmark sends the Redis commands, except for the single GET beside Valkey. It pads the numbers in its keys,
+    so 11 % more keys are loaded to make every read find its key. BullMQ adds and then processes 500 jobs for each of
+    --seconds; its CPU time is compared with one Valkey without persistence. Five clients with ten requests in flight
+    send the linearizable operations. For transactions, Gureum has one client and etcd up to five. Each row of the
+    locks except the death has its own control, and looping waiters run for half of --seconds.
+
+    The first eight names below are the parts. Some rows are measured only if --only selects them."""
+    if sum(map(bool, (bench.rewrite, bench.resume, bench.only))) > 1:
+        raise UsageError("--rewrite, --resume and --only cannot be combined")
     if bench.rewrite and not bench.results.exists():
         raise UsageError(f"{bench.results} does not exist; run without --rewrite first")
-    pages = ((bench.page, all_tables), (bench.readme, headline_table))
-    for page, _ in pages:
-        if not BLOCK.search(page.read_text()):
-            raise RuntimeError(f"{page} lacks the lines <!-- benchmarks: begin --> and <!-- benchmarks: end -->")
-    results: dict[str, Result] = {}
-    if (bench.only or bench.rewrite) and bench.results.exists():
-        try:
-            results = json.loads(bench.results.read_text())
-        except ValueError:
-            raise RuntimeError(f"{bench.results} is not a file of results that this program has saved") from None
-    if not bench.rewrite:
-        measure(bench, results)
-    check(results, bench.partial)
-    print(*all_tables(results), sep="\n\n")
-    for page, tables in pages:
-        page.write_text(replace_block(page.read_text(), tables(results)))
+    pages = ((bench.page, PAGE_BLOCKS), (bench.readme, README_BLOCKS))
+    for page, blocks in pages:
+        for name in blocks:
+            if not block_pattern(name).search(page.read_text()):
+                raise RuntimeError(f"{page} lacks the lines <!-- {name}: begin --> and <!-- {name}: end -->")
+    keeps_results = (bench.rewrite or bench.resume or bench.only) and bench.results.exists()
+    results = Results.load(bench.results) if keeps_results else Results()
+    check(results, [] if bench.rewrite else measure(bench, results), bench.partial)
+    for block in PAGE_BLOCKS.values():
+        print(*block(results), sep="\n\n", end="\n\n")
+    for page, blocks in pages:
+        page.write_text(replace_blocks(page.read_text(), blocks, results))
+    for name, picture in results.pictures.items():
+        path = bench.plot if bench.plot and name == HEALING_PICTURE else bench.page.parent / "images" / name
+        path.parent.mkdir(exist_ok=True)
+        path.write_text(picture)
     progress(f"Wrote {bench.page} and {bench.readme} from {bench.results}.")

@@ -140,6 +140,10 @@ ALL = {
     "BullMQ jobs vs one redis": Row(Jobs("bullmq", 50), "one_redis"),
     "GET vs kvrocks": Row(RedisBenchmark("-t get", finds_keys=True), "kvrocks", store="one_node"),
     "SET vs kvrocks": Row(RedisBenchmark("-t set"), "kvrocks", store="one_node"),
+    "GET with TLS": Row(RedisBenchmark("-t get"), "ours", store="with_tls"),
+    "SET with TLS": Row(RedisBenchmark("-t set"), "ours", store="with_tls"),
+    "get with TLS": Row(GET, "ours", store="with_tls"),
+    "put with TLS": Row(PUT, "ours", store="with_tls"),
 }
 # This row paces the load of FULL_LOAD at half of the slower store's throughput.
 HALF_LOAD, FULL_LOAD = "latency at half load vs redis", "put 50 handles vs redis"

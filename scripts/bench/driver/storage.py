@@ -175,7 +175,7 @@ def loading(bench: Bench) -> None:
     """Repeats the load of the suite storage on new nodes, in rounds that alternate with another build.
 
     The load lasts until the servers are idle. The gets and the restart that follow it show whether it has left work
-    behind."""
+    behind. Compactions come in large steps, so the ratios depend on where a load ends; try several --records."""
     builds = {"ours": bench} | ({"baseline": bench.but(bin=bench.baseline)} if bench.baseline else {})
     samples: dict[str, list[Sample]] = {name: [] for name in builds}
     for number in range(bench.rounds):

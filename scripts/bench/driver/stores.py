@@ -53,9 +53,8 @@ class Stores:
     def __init__(self, bench: Bench, loads: list[Load], stack: ExitStack) -> None:
         self.bench, self.loads, self.stack = bench, loads, stack
         self.memory: dict[Store, Sample] = {}
-        self.ours = stack.enter_context(gureum(bench))
-        self.peers = Peers(bench, self.ours.base, stack)
-        self.loaded("ours", self.ours)
+        self.five = stack.enter_context(gureum(bench))  # The other stores use its range of ports.
+        self.peers = Peers(bench, self.five.base, stack)
 
     def __getitem__(self, name: str) -> Store:
         store: Store = getattr(self, name)
@@ -69,12 +68,21 @@ class Stores:
         return store
 
     @cached_property
+    def ours(self) -> Store:
+        return self.loaded("ours", self.five)
+
+    @cached_property
+    def with_tls(self) -> Store:
+        return self.loaded("with TLS", self.stack.enter_context(gureum(self.bench, "--secure", "secure")))
+
+    @cached_property
     def baseline(self) -> Store:
         cluster = gureum(self.bench.but(bin=self.bench.baseline), name="baseline")
         return self.loaded("baseline", self.stack.enter_context(cluster))
 
     @cached_property
     def without_atomicity(self) -> Store:
+        assert isinstance(self.ours, Cluster)
         return Gateway(self.bench, self.ours, self.ours.base + 357, self.stack, self.bench.bin / "kvgate",
                        "--atomicity", "off")
 
@@ -85,7 +93,7 @@ class Stores:
 
     @cached_property
     def kvrocks(self) -> Store:
-        return self.loaded("kvrocks", Kvrocks(self.bench.but(memory=SMALL_CACHE_MIB), self.ours.base + 358, self.stack))
+        return self.loaded("kvrocks", Kvrocks(self.bench.but(memory=SMALL_CACHE_MIB), self.five.base + 358, self.stack))
 
     @cached_property
     def redis(self) -> Store:
@@ -94,7 +102,7 @@ class Stores:
     @cached_property
     def one_redis(self) -> Store:
         """An empty server without replicas or persistence."""
-        port = self.ours.base + 359
+        port = self.five.base + 359
         return Store([port], [self.peers.server(port)])
 
     @cached_property

@@ -18,6 +18,7 @@ from failover import failover
 from gossip import gossip
 from healing import healing
 from isolation import careless
+from parts import PARTS
 from publish import publish
 from settings import Bench
 
@@ -38,9 +39,9 @@ SUITES = {
     "basic": Suite(throughput.basic, rows.BASIC, **COMMON, million=False),
     "peers": Suite(compare.peers, [*rows.HEALING, *rows.PEERS, rows.MEMORY], rounds=5, seconds=5, records=10000, puts=0,
                    restart=False, settle=10, baseline=None, json=False),
-    "publish": Suite(publish, (row.name for row in pages.ROWS), rewrite=False, partial=False, records=1000000,
-                     seconds=10, rounds=5, healing_rounds=3, results="build/benchmarks.json",
-                     page="docs/benchmarks.md", readme="README.md", plot=None),
+    "publish": Suite(publish, [*PARTS, *(row.name for row in pages.ROWS)], resume=False, rewrite=False, partial=False,
+                     records=1000000, seconds=10, rounds=5, healing_rounds=3, trials=9, ttl=10, contrast="full",
+                     results="build/benchmarks.json", page="docs/benchmarks.md", readme="README.md", plot=None),
     "tls": Suite(throughput.tls, rows.TLS, **COMMON),
     "cold": Suite(throughput.cold, **COMMON | dict(records=1500000, value_size=1000)),
     "storage": Suite(storage.storage, storage.JOBS, records=3000000, value_size=200, memory=64, expiring=10000,

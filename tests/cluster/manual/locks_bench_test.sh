@@ -9,7 +9,7 @@ locks() { "$TOP/scripts/bench.sh" locks "$KV_BIN" --dir "$TMP/bench" "$@"; }
 
 exits "an unknown row is refused" 2 'no row matches' locks --only nothing
 exits "a TTL that etcd would raise is refused" 2 'at least 2' locks --ttl 1
-if ! PATH=$PATH:$TOP/build/etcd/usr/bin command -v etcdctl >/dev/null; then
+if ! PATH=$PATH:$TOP/build/etcd-3.5/usr/bin command -v etcdctl >/dev/null; then
     skip "the measurements" "scripts/deps.sh --etcd provides etcd"
     done_testing
     exit
