@@ -19,7 +19,8 @@ enum kv_gateway_flag {
     /* If a get or a KV_READ finds no value, `stamp` is the version of the tombstone or the expired value, or zero. */
     KV_ABSENT_VERSION = 1 << 16,
     /* A transaction without writes locks its keys and leaves them locked, so that the caller can compute new values while
-     * other writers wait. `versions` has the id of each read's lock. The reads are validated only by the claim. */
+     * other writers wait. `versions` has the id of each read's lock. The reads are validated only by the claim.
+     * Since 0.8.0, the nodes leave the locks in place for at least the request's `ttl_ms`, up to KV_PRELOCK_MAX_MS. */
     KV_TXN_PRELOCK = 1 << 17,
     /* The transaction takes over all locks of a prelock of this handle. Each key has one condition, KV_TXN_VERSION with the
      * id of its lock. The transaction is aborted if the nodes have removed a lock as abandoned. To add keys, give every
@@ -52,6 +53,10 @@ enum kv_gateway_flag {
     /* The `ttl_ms` of kv_update's result is a time, as with KV_UNTIL, even if that of the update is a duration. Since 0.7.0. */
     KV_RESULT_UNTIL = 1 << 28,
 };
+
+/* The usual and the longest time for which the nodes leave a prelock in place. Since 0.8.0. */
+#define KV_PRELOCK_MIN_MS 500u
+#define KV_PRELOCK_MAX_MS 32000u
 
 /* As the `ttl_ms` of a transaction's delete: if the key is already absent, its new tombstone is no change for Redis's WATCH. */
 #define KV_KEEP_ABSENCE (UINT64_MAX - 1)

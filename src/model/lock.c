@@ -12,9 +12,7 @@
 #include "model/deed.h"
 
 /* A live client with few keys needs about four round trips between replicas from its first lock to its commit. */
-#define GRACE_US          UINT64_C(500000)
 #define GRACE_ROUND_TRIPS 8u
-#define GRACE_DOUBLINGS   6u
 
 enum lock_flag { LOCK_COMPRESSED = 1 << 0, LOCK_DISPLACED = 1 << 1, LOCK_TRUSTS_SEAL = 1 << 2 };
 
@@ -73,8 +71,8 @@ bool lock_secondaries_are_long(struct bytes list)
 
 uint64_t lock_grace_us(const struct lock *lock, uint64_t round_trip_us)
 {
-    uint64_t first_us = GRACE_US + GRACE_ROUND_TRIPS * round_trip_us;
-    return backoff_delay(first_us, lock->retries, first_us << GRACE_DOUBLINGS);
+    uint64_t first_us = LOCK_GRACE_US + GRACE_ROUND_TRIPS * round_trip_us;
+    return backoff_delay(first_us, lock->retries, first_us << LOCK_GRACE_DOUBLINGS);
 }
 
 static size_t lock_size(const struct lock *lock)

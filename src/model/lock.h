@@ -91,6 +91,9 @@ static inline bool lock_is_sealed(const struct lock *lock)
     return lock->state == LOCK_HELD && lock->txn.hlc == LOCK_TXN_SEALED;
 }
 
+#define LOCK_GRACE_US        UINT64_C(500000)
+#define LOCK_GRACE_DOUBLINGS 6u
+
 /* How long the nodes leave a lock to its client. `round_trip_us` is that between the key's replicas. */
 uint64_t lock_grace_us(const struct lock *lock, uint64_t round_trip_us);
 
@@ -199,7 +202,7 @@ struct lock_request {
     struct bytes primary; /* Borrowed, like the key of the request. */
     uint32_t age_us; /* The time since the transaction first began. Older transactions get a lock first. */
     uint8_t intent;  /* enum lock_intent */
-    uint8_t retries; /* How often the grace period doubles, for earlier aborts and for the number of keys. */
+    uint8_t retries; /* How often the grace period doubles, for earlier aborts, many keys or slow work. */
     bool waits;
     bool applies;
     bool watches_prelock; /* For a prelock: the client obeys the rule of client/txn/txn_prelock.h. */

@@ -32,6 +32,7 @@ struct round_member {
     struct key_set declared;    /* The other `keys` are those that an earlier attempt has fetched. */
     uint32_t conflicts;         /* Of the rounds that it has led before line_reenter. */
     uint32_t prelocks;          /* Of all rounds that it has led. */
+    uint64_t attempt_ms;        /* How long its last attempt has needed its keys to stay unchanged. */
     struct hashed_key only_key; /* The storage of `keys` for a command on one key. */
     uint32_t turns;             /* The number of leading keys whose turn the command has. */
     uint64_t arrival;           /* Counts the commands that entered any line before it. */

@@ -62,7 +62,8 @@ struct round_port {
     /* As kv_update, kv_txn and kv_reason. A read for WATCH has no step. */
     int (*update)(struct rounds *all, struct step_state *step, struct bytes key, const struct kv_update *u,
                   uint32_t flags, kv_result_fn done, void *arg);
-    int (*txn)(struct step_state *step, const struct kv_txn *txn, uint32_t flags, kv_txn_fn done, void *arg);
+    int (*txn)(struct step_state *step, const struct kv_txn *txn, struct kv_request request, kv_txn_fn done,
+               void *arg);
     const char *(*reason)(void);
 
     uint64_t (*now_ms)(const struct rounds *all, enum round_clock clock);

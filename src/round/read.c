@@ -10,6 +10,8 @@
 
 #define REQUEUES_PER_PRELOCK 4u
 
+#define HOLD_FACTOR 2u /* An attempt may take this many times as long as the previous one. */
+
 bool round_begin_requests(struct round *round)
 {
     round->arrival_limit = round->all->arrivals;
@@ -202,6 +204,13 @@ void round_read_snapshot(struct round *round)
     read_first_keys(round, ROUND_SNAPSHOT);
 }
 
+/* Whether the command needs a longer grace period than usual to keep a prelock, and can get one that is long enough. */
+static bool is_slow(const struct round *round)
+{
+    uint64_t attempt_ms = round->first->attempt_ms;
+    return HOLD_FACTOR * attempt_ms > KV_PRELOCK_MIN_MS && attempt_ms < KV_PRELOCK_MAX_MS;
+}
+
 /* Locks are refused for mergeable keys and by old members, but the round may get by with a compare-and-set. */
 bool round_retry_without_locks(struct round *round, int status)
 {
@@ -260,8 +269,10 @@ static void read_together(struct round *round)
         if (prelocks && key->line)
             line_mark_prelocked(key->line);
     }
-    int rc = round->all->port->txn(&round->step, &txn, ROUND_FLAGS | (prelocks ? KV_TXN_PRELOCK : 0),
-                                   on_read_together, round);
+    struct kv_request request = {.flags = ROUND_FLAGS | (prelocks ? KV_TXN_PRELOCK : 0)};
+    if (prelocks && is_slow(round))
+        request.ttl_ms = HOLD_FACTOR * round->first->attempt_ms;
+    int rc = round->all->port->txn(&round->step, &txn, request, on_read_together, round);
     if (rc != KV_OK)
         round_fail(round, rc, false, round->all->port->reason());
 }
@@ -291,18 +302,23 @@ static bool can_prelock(const struct round *round)
 }
 
 /* A command that keeps fetching new keys may find one locked by a transaction that waits for its prelock. Both then wait until the
- * nodes remove a lock, so this is the last resort against starvation. */
+ * nodes remove a lock, so this is the last resort against starvation. A slow command may have left a long prelock behind, for which
+ * a read would wait, whereas a new prelock replaces it. */
 static bool should_begin_prelocked(const struct round *round)
 {
+    if (can_prelock(round) && is_slow(round) && round->first->prelocks)
+        return true;
     return can_prelock(round) && round->conflicts >= round->all->conflicts_one_key &&
            round->conflicts % REQUEUES_PER_PRELOCK == 0;
 }
 
-/* A round that is too slow to keep a prelock only delays others with it, so it prelocks ever more rarely. */
+/* A slow attempt would probably lose again, and costs more than a prelock. For other rounds, a prelock that has failed only
+ * delays the other writers, so they prelock ever more rarely. */
 static bool should_prelock(const struct round *round)
 {
     uint32_t least = round->first_count == 1 ? round->all->conflicts_one_key : STEP_CONFLICTS_SEVERAL_KEYS;
-    return can_prelock(round) && round->conflicts >= least && __builtin_popcount(round->conflicts) == 1;
+    return can_prelock(round) &&
+           (is_slow(round) || (round->conflicts >= least && __builtin_popcount(round->conflicts) == 1));
 }
 
 void round_retry(struct round *round, const struct kv_result *current)

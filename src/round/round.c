@@ -300,6 +300,7 @@ void round_reset(struct round *round)
 void round_begin_attempt(struct round *round)
 {
     round_enter(round, ROUND_CHOOSING);
+    round->filled_ms = rounds_now_ms(round->all, ROUND_CLOCK_MONOTONIC);
     round->all->port->defer(round->all, &round->task);
 }
 
@@ -312,8 +313,21 @@ static bool all_native(const struct round *round)
     return true;
 }
 
+/* A commit without a prelock may have waited for the locks of others, so it does not count. An attempt that has not reached its
+ * commit gives only a lower bound. */
+static void measure_attempt(const struct round *round)
+{
+    bool is_whole = round->phase == ROUND_COMMITTING;
+    uint64_t end_ms = is_whole && round->source != ROUND_PRELOCKED
+                          ? round->computed_ms
+                          : rounds_now_ms(round->all, ROUND_CLOCK_MONOTONIC);
+    if (is_whole || end_ms - round->filled_ms > round->first->attempt_ms)
+        round->first->attempt_ms = end_ms - round->filled_ms;
+}
+
 bool round_may_retry(struct round *round)
 {
+    measure_attempt(round);
     if (++round->conflicts >= NATIVE_CONFLICTS_MAX && round->fate != MEMBER_STALE && all_native(round))
         dissolve(round);
     else if (round->conflicts >= ROUND_ATTEMPTS_MIN && member_has(round->first, TRAIT_OUT_OF_TIME))

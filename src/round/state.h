@@ -103,6 +103,7 @@ struct round {
     uint32_t member_count; /* Including the joiners. */
     size_t reply_bytes, paging_bytes;
     uint64_t begun_ms;
+    uint64_t filled_ms, computed_ms; /* When the cells were filled, and when the commit began. */
     uint64_t cell_lag_ms; /* How long before its filling the hash fields of a cell are judged, at most. */
 
     struct round_key first_keys[];

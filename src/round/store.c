@@ -262,7 +262,7 @@ static void write_transaction(struct round *round)
     uint32_t flags = ROUND_FLAGS | (can_claim(round, &txn) ? KV_TXN_CLAIM : 0);
     if (!has_strict_member(round) && !rounds_are(round->all, ROUNDS_UPGRADING))
         flags |= KV_TXN_PUBLISH;
-    int rc = round->all->port->txn(step, &txn, flags, on_committed, round);
+    int rc = round->all->port->txn(step, &txn, (struct kv_request){.flags = flags}, on_committed, round);
     if (rc != KV_OK) {
         round_fail(round, rc, false, round->all->port->reason());
         return;
@@ -279,6 +279,7 @@ static void commit_keys(struct round *round)
                                   .tickets = round->ticket_count,
                                   .builds_on_mergeable = step_builds_on_mergeable(&round->step)};
     round_enter(round, ROUND_COMMITTING);
+    round->computed_ms = rounds_now_ms(round->all, ROUND_CLOCK_MONOTONIC);
     for (uint32_t i = 0; i < round->step.count; i++) {
         struct step_cell *cell = round->step.cells[i];
         bool used = cell->dependency != DEPENDS_UNUSED;

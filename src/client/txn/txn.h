@@ -150,6 +150,7 @@ struct txn {
     bool in_session;
     bool publishes; /* KV_TXN_PUBLISH */
     enum txn_role role;
+    uint64_t hold_ms; /* The least grace period that a prelock asks for. */
     enum kv_txn_step stop_after;
     uint32_t window_max;
 

@@ -403,6 +403,8 @@ static int enqueue(struct client *c, uint64_t now_us, const struct client_order 
     run->carrier = request;
     if (request->flags & (KV_TXN_PRELOCK | KV_TXN_CLAIM))
         run->txn.role = request->flags & KV_TXN_CLAIM || run->txn.write_count ? TXN_CLAIMS : TXN_PRELOCKS;
+    if (run->txn.role == TXN_PRELOCKS)
+        run->txn.hold_ms = order->request->ttl_ms;
     run->txn.publishes = request->flags & KV_TXN_PUBLISH;
     run->txn.window_max = (uint32_t)min_u64(run->txn.key_count, txns->window);
     run->txn.stop_after = txns->stop_after;

@@ -1,5 +1,6 @@
 /* What depends on the size of a transaction: its time limits, its commit record, and its window of steps. */
 #include "client/txn/txn.h"
+#include "kv_gateway.h"
 
 /* The keys for which one doubling suffices. A lock then has at least 0.8 ms of grace for each key of its transaction. */
 #define FIRST_SCALE_KEYS 1000u
@@ -7,6 +8,10 @@
 
 #define LOST_LOCK_DOUBLINGS 3u
 #define NARROW_WINDOW       8u
+
+_Static_assert(KV_PRELOCK_MIN_MS == LOCK_GRACE_US / 1000 && KV_PRELOCK_MAX_MS == KV_PRELOCK_MIN_MS
+                                                                                     << LOCK_GRACE_DOUBLINGS,
+               "the bounds of a prelock are those of the grace period");
 
 static bool is_small(const struct txn *t)
 {
@@ -25,8 +30,10 @@ uint32_t txn_scale(const struct txn *t)
 
 uint8_t txn_grace_doublings(const struct txn *t)
 {
-    return (uint8_t)(txn_scale(t) +
-                     (t->lost_locks < LOST_LOCK_DOUBLINGS ? t->lost_locks : LOST_LOCK_DOUBLINGS));
+    uint32_t doublings = txn_scale(t);
+    while (doublings < LOCK_GRACE_DOUBLINGS && (LOCK_GRACE_US << doublings) / 1000 < t->hold_ms)
+        doublings++;
+    return (uint8_t)(doublings + (t->lost_locks < LOST_LOCK_DOUBLINGS ? t->lost_locks : LOST_LOCK_DOUBLINGS));
 }
 
 /* A resolver discards a lock that the record omits, and for a read lock that is the same as applying it. A large transaction

@@ -24,10 +24,11 @@ static void fire_request(struct sim *s, struct sim_timer *t)
     KV_ASSERT(sim_kv_submit(g->kv, &g->request.order) == KV_OK);
 }
 
-static int send_soon(struct gateway *g, uint32_t flags)
+static int send_soon(struct gateway *g, struct kv_request request)
 {
     struct gateway_request *q = &g->request;
-    q->options = (struct kv_request){.flags = flags, .via = g->via, .timeout_ms = PATIENT_MS};
+    q->options = (struct kv_request){
+        .flags = request.flags, .ttl_ms = request.ttl_ms, .via = g->via, .timeout_ms = PATIENT_MS};
     q->order.request = &q->options;
     sim_schedule(g->sim, &q->timer, g->sim->now_us);
     return KV_OK;
@@ -53,11 +54,11 @@ static int update(struct rounds *all, struct step_state *step, struct bytes key,
                                      .update = &q->update,
                                      .callback.result = done,
                                      .arg = arg};
-    return send_soon(gateway_of(all), flags);
+    return send_soon(gateway_of(all), (struct kv_request){.flags = flags});
 }
 
-static int transact(struct step_state *step, const struct kv_txn *txn, uint32_t flags, kv_txn_fn done,
-                    void *arg)
+static int transact(struct step_state *step, const struct kv_txn *txn, struct kv_request request,
+                    kv_txn_fn done, void *arg)
 {
     struct gateway *g = gateway_of(round_member_of(round_members(step)->next)->all);
     struct gateway_request *q = &g->request;
@@ -69,7 +70,7 @@ static int transact(struct step_state *step, const struct kv_txn *txn, uint32_t 
         q->txn.writes = &q->write;
     }
     q->order = (struct client_order){.op = CLIENT_TXN, .txn = &q->txn, .callback.txn = done, .arg = arg};
-    return send_soon(g, flags);
+    return send_soon(g, request);
 }
 
 /* ---- the surroundings ---- */

@@ -175,12 +175,12 @@ static int update(struct rounds *all, struct step_state *step, struct bytes key,
                                         .request.flags = flags, .on_result = done, .arg = arg});
 }
 
-static int transact(struct step_state *step, const struct kv_txn *txn, uint32_t flags, kv_txn_fn done,
-                    void *arg)
+static int transact(struct step_state *step, const struct kv_txn *txn, struct kv_request request,
+                    kv_txn_fn done, void *arg)
 {
     return submit(
         owner_of(step), step,
-        &(struct pager_order){PAGER_TXN, .txn = txn, .request.flags = flags, .on_txn = done, .arg = arg});
+        &(struct pager_order){PAGER_TXN, .txn = txn, .request = request, .on_txn = done, .arg = arg});
 }
 
 static const char *reason(void)

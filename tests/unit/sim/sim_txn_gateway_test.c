@@ -129,6 +129,19 @@ static void a_lock_that_replaces_a_prelock_reads_the_put_beside_it(void **state)
     assert_string_equal(u->values, "7");
 }
 
+static void the_nodes_leave_a_prelock_for_as_long_as_it_asks(void **state)
+{
+    enum { HOLD_MS = 7000 };
+    struct user *u = *state,
+                holder = {.sim = u->sim, .request = {.flags = KV_TXN_PRELOCK, .ttl_ms = HOLD_MS}};
+    connect(&holder);
+    assert_int_equal(run(&holder, TXN(READS(KEY("a"), KEY("b")))), KV_OK);
+    sim_kv_destroy(holder.kv);
+    u->request.flags = KV_PATIENT;
+    assert_int_equal(run(u, TXN(WRITES(PUT("b", "3")))), KV_OK);
+    assert_in_range(u->last.us / 1000, HOLD_MS, 2 * HOLD_MS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -136,6 +149,7 @@ int main(void)
         TXN_TEST(patience_ends_at_a_lock_that_cannot_be_resolved),
         TXN_TEST(a_recorded_commit_is_acknowledged_and_visible),
         TXN_TEST(a_lock_that_replaces_a_prelock_reads_the_put_beside_it),
+        TXN_TEST(the_nodes_leave_a_prelock_for_as_long_as_it_asks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

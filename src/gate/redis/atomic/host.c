@@ -97,13 +97,12 @@ static void on_transaction(const struct kv_txn_result *r, void *arg)
 
 /* A watch wakes a blocked command once, as soon as the first replica has the write. A direct read of the other replicas could
  * miss that write, whereas the key's coordinator queues a read behind it. */
-static int transact(struct step_state *step, const struct kv_txn *txn, uint32_t flags, kv_txn_fn done,
-                    void *arg)
+static int transact(struct step_state *step, const struct kv_txn *txn, struct kv_request request,
+                    kv_txn_fn done, void *arg)
 {
     struct round_host *host = step->host;
     struct command *leader = leader_of(step);
-    struct kv_request request = {
-        .flags = flags | (waits_on_any_key(leader->conn->redis, step) ? KV_THROUGH_NODE : 0)};
+    request.flags |= waits_on_any_key(leader->conn->redis, step) ? KV_THROUGH_NODE : 0;
     host->done = done;
     host->arg = arg;
     int rc = kv_txn(leader->gate->kv, txn, &request, on_transaction, step);
