@@ -227,6 +227,7 @@ bool lock_request_valid(const struct lock_request *request, uint8_t verb, struct
 struct lock_reply {
     uint8_t state; /* enum lock_state */
     struct stamp id;
+    uint64_t expires_hlc; /* For a LOCK: when the intended value expires, or 0. */
 };
 
 #endif

@@ -175,12 +175,11 @@ static bool write_of(const struct round *round, struct cell *cell, struct kv_txn
 
 /* The nodes turn a relative TTL into an expiry time that they do not return, so the next round would have to read the key. Where
  * the latency is a negligible part of the TTL, a shared round chooses that time itself. */
-static void fix_expiry_time(const struct round *round, struct kv_txn_write *w)
+static void fix_expiry_time(const struct round *round, struct kv_txn_write *w, uint64_t now_ms)
 {
     if (!round->uses_cache || !round_is_shared(round) || w->until || w->ttl_ms < LONG_TTL_MIN_MS ||
         w->ttl_ms > LONG_TTL_MAX_MS)
         return;
-    uint64_t now_ms = rounds_now_ms(round->all, ROUND_CLOCK_CLUSTER);
     w->ttl_ms += now_ms;
     w->until = now_ms != 0;
 }
@@ -217,6 +216,7 @@ static bool describe_transaction(struct round *round, struct kv_txn *txn)
     struct kv_txn_condition *conditions = arena_alloc(&round->arena, count * sizeof *conditions);
     struct kv_txn_write *writes = arena_alloc(&round->arena, count * sizeof *writes);
     size_t bytes = step->outbox.len;
+    uint64_t now_ms = rounds_now_ms(round->all, ROUND_CLOCK_CLUSTER); /* Equal TTLs must end together. */
     if (!conditions || !writes)
         return false;
     *txn = (struct kv_txn){.conditions = conditions, .writes = writes};
@@ -231,7 +231,7 @@ static bool describe_transaction(struct round *round, struct kv_txn *txn)
         struct kv_txn_write *write = &writes[txn->write_count++];
         if (!write_of(round, cell, write))
             return false;
-        fix_expiry_time(round, write);
+        fix_expiry_time(round, write, now_ms);
         key->writing = cache_write(round, cell, write);
         bytes += write->value_len;
     }

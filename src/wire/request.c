@@ -215,6 +215,7 @@ static void response_encode(struct encoder *e, const struct message *m)
     body.lock_state = response->lock.state;
     body.lock_hlc = response->lock.id.hlc;
     body.lock_origin = response->lock.id.origin;
+    body.lock_expires_hlc = response->lock.expires_hlc;
     body.dead_hlc = response->dead_stamp.hlc;
     body.dead_origin = response->dead_stamp.origin;
     body.plain_version = response->plain_version;
@@ -254,7 +255,9 @@ static void response_decode(struct decoder *d, const void *body, struct message 
         .ballot = {b->ballot_hlc, b->ballot_origin},
         .trace_count = count,
         .trace = trace,
-        .lock = {wire_take_u8(d, b->lock_state, LOCK_ABORTED), {b->lock_hlc, b->lock_origin}},
+        .lock = {wire_take_u8(d, b->lock_state, LOCK_ABORTED),
+                 {b->lock_hlc, b->lock_origin},
+                 b->lock_expires_hlc},
         .dead_stamp = {b->dead_hlc, b->dead_origin},
         .plain_version = b->plain_version != 0,
         .verdict = wire_take_u8(d, b->verdict, PUT_UNKNOWN),

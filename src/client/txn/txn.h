@@ -79,6 +79,9 @@ struct txn_key {
     uint8_t intent;       /* enum lock_intent */
     struct row row;       /* The value to put. */
 
+    struct txn_key *ttl_leader; /* The first of several keys that have this relative TTL, or NULL. */
+    uint64_t expires_hlc; /* In a leader: when those keys expire, or 0 while its node chooses the time. */
+
     enum txn_verb verb; /* The step of the current round. */
     bool omits_value;
     struct txn_answer answer;
@@ -218,6 +221,15 @@ void txn_step_ended(struct txn *t, const struct txn_key *key);
 
 /* Whether the unsent step for `key` has become useless. The runner then takes it out of the round. */
 bool txn_step_is_futile(const struct txn *t, const struct txn_key *key);
+
+/* txn_ttl.c */
+
+/* Sets `ttl_leader` in the keys. Returns KV_OK or KV_E_NO_MEMORY. */
+int txn_ttl_group(struct txn *t);
+
+/* Call the first when the key's verb for a round is set, and the second when its lock is granted. */
+void txn_ttl_prepare(struct txn_key *key, uint64_t heard_hlc);
+void txn_ttl_locked(struct txn_key *key, uint64_t heard_hlc);
 
 /* txn_outcome.c */
 

@@ -295,7 +295,7 @@ int txn_init(struct txn *t, const struct kv_txn *request)
         rc = copy_write(&t->keys[t->writes[i]], &request->writes[i]);
     for (uint32_t i = 0; rc == KV_OK && i < request->condition_count; i++)
         rc = copy_condition(t, &t->conditions[i], &request->conditions[i]);
-    return rc;
+    return rc ? rc : txn_ttl_group(t);
 }
 
 void txn_deinit(struct txn *t)

@@ -346,12 +346,13 @@ static void after_read(struct txn *t, const struct txn_moment *moment)
         read_lock_free(t);
 }
 
-static void take_lock(struct txn *t, struct txn_key *key)
+static void take_lock(struct txn *t, struct txn_key *key, const struct txn_moment *moment)
 {
     const struct txn_answer *a = &key->answer;
     if (a->status == KV_OK) {
         key->hold = TXN_LOCKED;
         key->lock_id = a->lock.id;
+        txn_ttl_locked(key, moment->heard_hlc);
         see(key, !key->omits_value);
         if (t->role != TXN_CLAIMS) /* The node has compared the id of the lock. */
             (void)txn_conditions_hold(t, key);
@@ -384,7 +385,7 @@ static void after_locks(struct txn *t, const struct txn_moment *moment)
 {
     for (struct txn_key *key = t->keys; key < t->keys + t->key_count; key++)
         if (key->verb)
-            take_lock(t, key);
+            take_lock(t, key, moment);
     struct txn_key *next = next_to_lock(t, t->keys);
     bool reads = t->lock_free_count > 0;
     MUTANT(txn_reads_before_locks, reads = false);
@@ -593,6 +594,8 @@ bool txn_advance(struct txn *t, const struct txn_moment *moment)
     case TXN_DISCARD: after_discard(t, moment); break;
     case TXN_OVER: break;
     }
+    for (struct txn_key *key = t->keys; key < t->keys + t->key_count; key++)
+        txn_ttl_prepare(key, moment->heard_hlc);
     t->previous_round_began_us = t->round_began_us;
     t->round_began_us = moment->now_us;
     t->round_began_hlc = moment->heard_hlc;

@@ -12,13 +12,21 @@
 /* The client only estimates the cluster's time, so a node judges a value that expires within this distance from the question. */
 #define EXPIRY_MARGIN_MS (4 * CLOCK_DRIFT_MAX_MS)
 
+static struct row written_row(const struct txn_key *key)
+{
+    struct row row = row_ref(&key->row);
+    row.kind = ROW_REGISTER;
+    if (key->ttl_leader)
+        row.expires_hlc = key->ttl_leader->expires_hlc;
+    return row;
+}
+
 /* The put has the lock's id as its version. That is above the old value, and below the release and every later write, so the
  * put changes nothing once the lock is gone. */
 static void describe_publication(const struct txn_key *key, struct client_request *r)
 {
     uint64_t ttl_ms = key->update.ttl_ms;
-    r->row = row_ref(&key->row);
-    r->row.kind = ROW_REGISTER;
+    r->row = written_row(key);
     r->row.stamp = key->lock_id;
     MUTANT(txn_publish_restamped, r->row.stamp = (struct stamp){0});
     r->fate = FATE_UNKNOWN;
@@ -52,8 +60,7 @@ void txn_step_describe(struct txn_step *step, struct client_request *r)
         r->update.change.what = key->verb != TXN_STEP_WRITE      ? UPDATE_LOCK
                                 : key->intent == LOCK_INTENT_PUT ? UPDATE_SET
                                                                  : UPDATE_REMOVE;
-        r->row = row_ref(&key->row);
-        r->row.kind = ROW_REGISTER;
+        r->row = written_row(key);
         break;
     case TXN_STEP_COMMIT:
         r->update.change.what = UPDATE_COMMIT;

@@ -1,6 +1,8 @@
 /* libkv's transactions on a simulated cluster. */
 #include "unit/sim/txn_user.h"
 
+#include "kv_gateway.h"
+
 static struct kv_txn_condition unchanged(const struct user *u, uint32_t read, const char *key)
 {
     struct kv_txn_entry entry = u->reads[read];
@@ -73,6 +75,31 @@ static void a_key_that_came_and_went_has_changed(void **state)
     snapshot(u);
     assert_int_equal(u->reads[2].stamp.hlc, 0);
     assert_int_equal(run(u, TXN(IF(c), WRITES(PUT("a", "x")))), KV_OK);
+}
+
+/* Whichever key the transaction waits for, a TTL begins only when the first key with that TTL is locked. */
+static void keys_with_the_same_ttl_expire_together(void **state)
+{
+    enum { TTL_MS = 9000, SLACK_MS = 200 };
+    static const struct kv_key KEYS[KEPT] = {KEY("a"), KEY("b"), KEY("c"), KEY("d")};
+    struct user *u = *state, rival = {.sim = u->sim, .request.flags = KV_TXN_PRELOCK};
+    connect(&rival);
+    for (uint32_t busy = 0; busy <= KEPT; busy++) {
+        for (uint32_t first = 0; first < KEPT - 1; first++) {
+            struct kv_txn_write writes[KEPT];
+            for (uint32_t i = 0; i < KEPT; i++)
+                writes[i] = (struct kv_txn_write){KEYS[i], .ttl_ms = i < first ? 2 * TTL_MS + i : TTL_MS};
+            if (busy < KEPT)
+                assert_int_equal(run(&rival, TXN(READS(KEYS[busy]))), KV_OK);
+            assert_int_equal(run(u, TXN(.writes = writes, .write_count = KEPT)), KV_OK);
+            assert_int_equal(run(u, TXN(.reads = KEYS, .read_count = KEPT)), KV_OK);
+            for (uint32_t i = first + 1; i < KEPT; i++)
+                assert_int_equal(u->reads[i].expires_ms, u->reads[first].expires_ms);
+            if (busy <= first || busy == KEPT)
+                assert_in_range(u->reads[first].ttl_ms, TTL_MS - SLACK_MS, TTL_MS);
+        }
+    }
+    sim_kv_destroy(rival.kv);
 }
 
 static void a_ttl_is_a_span_a_time_or_kept(void **state)
@@ -380,6 +407,7 @@ int main(void)
         TXN_TEST(reads_see_the_state_before_the_writes),
         TXN_TEST(a_failed_condition_is_named_and_changes_no_version),
         TXN_TEST(a_key_that_came_and_went_has_changed),
+        TXN_TEST(keys_with_the_same_ttl_expire_together),
         TXN_TEST(a_ttl_is_a_span_a_time_or_kept),
         TXN_TEST(the_number_of_requests_is_as_documented),
         TXN_TEST(reading_a_key_does_not_undo_its_plain_puts),

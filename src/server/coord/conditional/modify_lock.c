@@ -75,7 +75,7 @@ static int claim(struct modify *c, struct modify_base *base)
         base->lock.txn = c->lock.txn;
         set_intent(c, base);
     }
-    c->reply = (struct lock_reply){base->lock.state, base->lock.id};
+    c->reply = (struct lock_reply){base->lock.state, base->lock.id, base->lock.expires_hlc};
     return KV_OK;
 }
 
@@ -105,7 +105,7 @@ static int acquire(struct modify *c, struct modify_base *base)
         MUTANT(txn_lock_id_reused, base->lock.id = c->row.stamp);
         set_intent(c, base);
     }
-    c->reply = (struct lock_reply){base->lock.state, base->lock.id};
+    c->reply = (struct lock_reply){base->lock.state, base->lock.id, base->lock.expires_hlc};
     return KV_OK;
 }
 
@@ -231,7 +231,7 @@ static int release(struct modify *c, struct modify_base *base)
     if (lock->state == LOCK_NONE ||
         (by_txn ? stamp_cmp(lock->txn, c->lock.txn) : stamp_cmp(lock->id, c->lock.id)) != 0)
         return KV_OK;
-    c->reply = (struct lock_reply){lock->state, lock->id};
+    c->reply = (struct lock_reply){.state = lock->state, .id = lock->id};
     if (lock_is_primary(lock) && c->lock.applies != (lock->state == LOCK_COMMITTED))
         return KV_E_CONDITION;
     MUTANT(txn_read_ignores_seal, base->lock.txn = c->lock.txn);
