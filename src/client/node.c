@@ -531,6 +531,11 @@ void client_node_refused(struct client *c, uint64_t now_us, struct client_node *
                          const struct msg_refused *m)
 {
     char reason[sizeof p->reason];
+    if (m->unread_hlc) {
+        client_tries_take_back(p, m->unread_hlc);
+        client_node_drop(c, now_us, p, "it has stopped");
+        return;
+    }
     p->refusal = m->status < 0 ? m->status : KV_E_UNAVAILABLE;
     (void)snprintf(reason, sizeof reason, "%s: %s", kv_error_word(p->refusal), m->text ? m->text : "");
     client_node_drop(c, now_us, p, reason);

@@ -253,6 +253,7 @@ struct client_request {
     struct {
         struct client_node *node;
         uint64_t process;
+        uint64_t hlc;      /* In the header of that message. */
     } pin;                 /* Where a request with REPEAT_PINNED was last sent. */
     struct detour *detour; /* In the arena, or NULL. */
     uint8_t doubted;       /* nodes that found no row, which proved nothing */
@@ -570,6 +571,8 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t);
 void client_try_end(struct try *t);
 void client_try_unanswered(struct try *t); /* and will not be: what that means for its fate */
 void client_try_lost(struct client *c, uint64_t now_us, struct try *t);
+/* `p` exits. Takes back the pinned writes that it has not read, so that they count as never sent. */
+void client_tries_take_back(struct client_node *p, uint64_t unread_hlc);
 
 /* answer.c */
 /* A node has refused the request, which goes on elsewhere, goes on later, or fails. */

@@ -112,6 +112,19 @@ void client_try_lost(struct client *c, uint64_t now_us, struct try *t)
     client_request_go(c, now_us, r);
 }
 
+void client_tries_take_back(struct client_node *p, uint64_t unread_hlc)
+{
+    list_each_safe (it, &p->sent) {
+        struct try *t = container_of(it, struct try, link);
+        const struct client_request *r = t->request;
+        if (r->rules.repeat != REPEAT_PINNED || r->needs_ring || r->pin.hlc < unread_hlc)
+            continue;
+        t->state = TRY_QUEUED;
+        list_remove(it);
+        list_push_back(&p->queued, it);
+    }
+}
+
 /* ---- messages ---- */
 
 uint32_t client_time_left_us(const struct client_request *r, uint64_t now_us)
@@ -182,8 +195,12 @@ static bool is_withheld(struct client *c, uint64_t now_us, struct try *t)
     return true;
 }
 
-static void pin(struct client_request *r, struct client_node *p)
+/* An exiting node names the writes that it has not read by the clock value in their headers, so each needs a new value. */
+static void pin(struct client *c, uint64_t now_us, struct client_request *r, struct client_node *p)
 {
+    if (r->sent)
+        (void)client_clock_mint(&c->clock, now_us);
+    r->pin.hlc = c->clock.hlc;
     r->pin.node = p;
     r->pin.process = p->process;
     for (uint32_t i = 0; i < CLIENT_TRIES_MAX; i++)
@@ -198,10 +215,10 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t)
     KV_ASSERT(t->state == TRY_QUEUED && p->state == NODE_READY);
     if (is_withheld(c, now_us, t))
         return;
-    if (r->rules.repeat == REPEAT_PINNED && !r->needs_ring)
-        pin(r, p);
     client_request_allow_for(c, r, p);
     client_try_mint(c, now_us, r);
+    if (r->rules.repeat == REPEAT_PINNED && !r->needs_ring)
+        pin(c, now_us, r, p);
     if (client_has_home(r) &&
         (!client_is_write(r) || client_runs_paxos(r))) /* The answer may report an expiry. */
         (void)client_try_note_question(c, now_us, r);

@@ -106,6 +106,8 @@ struct msg_refused {
     int32_t status;         /* KV_E_WRONG_CLUSTER, KV_E_VERSION, KV_E_DUPLICATE_ID, KV_E_OVERLOADED, ... */
     const char *text;       /* one sentence for a person */
     bool knows_datacenters; /* An older node would ignore the data centre in a request to join. */
+    uint64_t
+        unread_hlc; /* If not 0, the exiting node has read no OP_CAUSAL of this connection from this `hlc` on. */
 };
 
 struct msg_ring {

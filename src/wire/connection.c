@@ -188,6 +188,7 @@ static void refused_encode(struct encoder *e, const struct message *m)
     if (body.text.len > WIRE_TEXT_MAX_BYTES)
         body.text.len = WIRE_TEXT_MAX_BYTES;
     body.knows_datacenters = m->refused.knows_datacenters;
+    body.unread_hlc = m->refused.unread_hlc;
     wire_put_body(e, &body);
 }
 
@@ -198,6 +199,7 @@ static void refused_decode(struct decoder *d, const void *body, struct message *
         .status = wire_take_status(d, b->status),
         .text = wire_take_text(d, b->text, WIRE_TEXT_MAX_BYTES),
         .knows_datacenters = b->knows_datacenters != 0,
+        .unread_hlc = b->unread_hlc,
     };
 }
 

@@ -240,6 +240,13 @@ void kv_conn_send(struct kv *kv, const struct client_effect *e)
     }
 }
 
+/* After a reset, the node's last messages can still be read, and reading then ends the connection. */
+static void write_failed(struct stream *stream, int status)
+{
+    if (!stream->reading || (status != UV_EPIPE && status != UV_ECONNRESET))
+        failed(stream, status);
+}
+
 void kv_conn_flush(struct kv_conn *c)
 {
     list_remove(&c->dirty);
@@ -248,13 +255,13 @@ void kv_conn_flush(struct kv_conn *c)
         stream_discard(&c->stream);
     int rc = c->cut || c->state == CONN_CLOSED ? 0 : stream_flush(&c->stream);
     if (rc != 0)
-        failed(&c->stream, rc);
+        write_failed(&c->stream, rc);
 }
 
 static void written(struct stream *stream, int status)
 {
     if (status < 0)
-        failed(stream, status);
+        write_failed(stream, status);
     kv_conn_flush(conn_of(stream));
 }
 

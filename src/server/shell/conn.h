@@ -91,8 +91,10 @@ struct conn {
     uint64_t noticed_us;       /* The latest EV_RECEIVING. */
     struct receive_pool *pool; /* of `booked_bytes` */
     uint32_t booked_bytes;
-    bool begun; /* the first bytes have told whether it speaks TLS */
-    bool clear; /* counted in shell->counters.clear */
+    bool begun;          /* the first bytes have told whether it speaks TLS */
+    bool clear;          /* counted in shell->counters.clear */
+    uint64_t causal_hlc; /* The latest clock value in the header of an OP_CAUSAL request. */
+    bool hears_exit;     /* An older client would take the notice of an exit for a lasting refusal. */
     /* Writing. */
     bool takes_batches;      /* It is a client that has sent one. */
     size_t open_batch_bytes; /* See batch_append. */
@@ -161,6 +163,12 @@ void conn_read_reset(struct conn *c);
 /* Queues a message; it is written at the end of the turn. Takes no ownership: payloads are referenced. A
  * connection that cannot take it is closed. */
 void conn_send(struct conn *c, const struct message *m);
+
+/* Tells a client of the exiting node which mergeable writes it can safely send to another node. */
+void conn_announce_exit(struct conn *c);
+
+/* Whether a close could lose output. The kernel discards its part if the peer has sent something that was not read. */
+bool conn_has_unsent(const struct conn *c);
 
 /* Queues a frame that an emulated link has held back. */
 void conn_send_delayed(struct conn *c, struct bytes frame);

@@ -7,6 +7,7 @@
  * its memory stays until libuv has let go of it, and nothing is read from it after that. */
 #include "base/assert.h"
 #include "kv_error.h"
+#include "model/handshake.h"
 #include "server/shell/shell.h"
 
 static uint32_t frame_max(const struct conn *c)
@@ -130,6 +131,10 @@ static int take_message(struct conn *c, struct bytes body)
     p->message_count++;
     m->from = c->member;
     c->unanswered += m->type == MSG_REQUEST || m->type == MSG_SCAN;
+    if (m->type == MSG_HELLO)
+        c->hears_exit = m->hello.role == ROLE_CLIENT && release_of_hello(&m->hello) >= RELEASE_0_8;
+    if (m->type == MSG_REQUEST && m->request.op == OP_CAUSAL && m->hlc > c->causal_hlc)
+        c->causal_hlc = m->hlc;
     shell_message(s, c, m, body);
     if (!may_wait || p->message_count == STEP_EVENTS_MAX || s->receive_arena.used_bytes > CONN_SCRATCH_BYTES)
         step_queued(s, c);

@@ -1,6 +1,9 @@
 /* What a connection has to say, and how much of it may wait.
  *
  * Invariant: shell->output_bytes is the sum of what all open clients' connections have queued. */
+#include <linux/sockios.h>
+#include <sys/ioctl.h>
+
 #include "base/assert.h"
 #include "kv_error.h"
 #include "server/shell/shell.h"
@@ -180,6 +183,28 @@ void conn_send(struct conn *c, const struct message *m)
     frame_queued(c);
 }
 
+void conn_announce_exit(struct conn *c)
+{
+    struct message m = {.type = MSG_REFUSED,
+                        .cluster = node_cluster_hash(c->shell->node),
+                        .refused = {.status = KV_E_UNAVAILABLE,
+                                    .text = "this node has stopped",
+                                    .unread_hlc = c->causal_hlc + 1}};
+    if (!c->accepted || !c->hears_exit)
+        return;
+    conn_send(c, &m);
+    conn_close_when_flushed(c);
+}
+
+bool conn_has_unsent(const struct conn *c)
+{
+    uv_os_fd_t fd;
+    int in_kernel = 0;
+    if (uv_fileno((const uv_handle_t *)&c->stream.tcp, &fd) == 0)
+        (void)ioctl(fd, SIOCOUTQNSD, &in_kernel);
+    return c->state == CONN_OPEN && (conn_queued(c) > 0 || in_kernel > 0);
+}
+
 /* ---- writing ---- */
 
 void conn_flush(struct conn *c)
@@ -191,7 +216,7 @@ void conn_flush(struct conn *c)
     c->open_batch_bytes = 0;
     int rc = stream_flush(&c->stream);
     conn_write_count(c);
-    if (rc != 0 || (c->close_when_flushed && conn_queued(c) == 0)) {
+    if (rc != 0 || (c->close_when_flushed && !s->ended && conn_queued(c) == 0)) {
         conn_close(c);
     } else if (c->paused && !conn_crowded(c)) {
         c->paused = false;

@@ -347,9 +347,10 @@ static void start_signal(struct shell *s, uv_signal_t *signal, int number)
 static void on_leave(uv_timer_t *timer)
 {
     struct shell *s = container_of(timer, struct shell, second);
-    if (!storage_reads(s->storage) && !s->rows.running) {
+    bool is_late = shell_now_us() - s->end_us > LEAVE_GRACE_US, all_closed = tcp_close_accepted(s, !is_late);
+    if (all_closed && !storage_reads(s->storage) && !s->rows.running) {
         uv_close((uv_handle_t *)timer, NULL);
-    } else if (shell_now_us() - s->end_us > LEAVE_GRACE_US) {
+    } else if (is_late) {
         shell_log(s, LOG_WARN,
                   "event=stopped status=%d text=\"the node exits without waiting for disk reads that are "
                   "still in progress\"",
@@ -363,13 +364,15 @@ void shell_end(struct shell *s, int status)
     if (s->ended)
         return;
     s->ended = true;
-    s->end_us = shell_now_us();
     s->exit_status = status;
+    for (uint32_t i = 0; i < s->conn_cap; i++)
+        if (s->conns[i])
+            conn_announce_exit(s->conns[i]);
     struct list *node;
     while ((node = list_pop_front(&s->dirty)) != NULL)
         conn_flush(container_of(node, struct conn, dirty)); /* the last answers */
     /* The sockets close before the last disk writes, which can be slow. A request that arrived meanwhile would get no answer,
-     * and a client cannot repeat a mergeable write at another node. */
+     * and a client before 0.8.0 cannot repeat a mergeable write at another node. */
     (void)names_end(&s->names, NULL);
     listeners_close(&s->listeners);
     tcp_close_all(s);
@@ -381,6 +384,7 @@ void shell_end(struct shell *s, int status)
                                     (uv_handle_t *)&s->sigint,     (uv_handle_t *)&s->sighup};
     for (size_t i = 0; i < sizeof handles / sizeof *handles; i++)
         uv_close(handles[i], NULL);
+    s->end_us = shell_now_us();
     uv_timer_start(&s->second, on_leave, LEAVE_POLL_MS, LEAVE_POLL_MS);
     on_leave(&s->second);
 }

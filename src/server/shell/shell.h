@@ -226,6 +226,9 @@ struct conn *tcp_slowest_client(struct shell *s); /* with most bytes queued; NUL
 void tcp_check(struct shell *s);
 void tcp_close_revoked(struct shell *s);
 void tcp_close_all(struct shell *s);
+
+/* tcp_close_all spares the clients whose notice of the exit is not sent yet. Returns whether none of them remains. */
+bool tcp_close_accepted(struct shell *s, bool spares_unsent);
 void tcp_deinit(struct shell *s);
 const char *tcp_remote_host(const struct conn *c, char out[HOST_MAX_BYTES + 1]);
 

@@ -443,11 +443,22 @@ static void close_peer(uint64_t key, void *value, void *arg)
     uv_close((uv_handle_t *)&p->retry, NULL);
 }
 
+bool tcp_close_accepted(struct shell *s, bool spares_unsent)
+{
+    bool all_closed = true;
+    for (uint32_t i = 0; i < s->conn_cap; i++) {
+        struct conn *c = s->conns[i];
+        if (c && spares_unsent && c->hears_exit && c->close_when_flushed && conn_has_unsent(c))
+            all_closed = false;
+        else if (c)
+            conn_close(c);
+    }
+    return all_closed;
+}
+
 void tcp_close_all(struct shell *s)
 {
-    for (uint32_t i = 0; i < s->conn_cap; i++)
-        if (s->conns[i])
-            conn_close(s->conns[i]);
+    (void)tcp_close_accepted(s, true);
     map_each(&s->peers, close_peer, NULL);
 }
 

@@ -119,6 +119,39 @@ static void a_write_that_may_be_applied_goes_to_no_other_process(void **state)
     }
 }
 
+static void announce_exit(struct world *w, uint32_t node, uint64_t unread_hlc)
+{
+    struct message m = {.type = MSG_REFUSED,
+                        .refused = {.status = KV_E_UNAVAILABLE, .unread_hlc = unread_hlc}};
+    client_message(w->client, w->now_us, w->nodes[node].slot, &m);
+    world_mode(w, node, NODE_AWAY);
+}
+
+static void only_a_write_that_an_exiting_node_has_never_read_goes_elsewhere(void **state)
+{
+    enum { UNREAD, READ, ONLY_REPETITION_UNREAD, CASES };
+    for (int what = 0; what < CASES; what++) {
+        struct world w;
+        struct causal_call call;
+        uint32_t homes[PREFERENCE_MAX];
+        start_unanswered(&w, homes, &call);
+        uint64_t sent_hlc = w.client->clock.hlc;
+        if (what == ONLY_REPETITION_UNREAD) {
+            w.nodes[homes[0]].say = ANSWER_NOTHING;
+            w.nodes[homes[0]].say_times = 1;
+            world_break(&w, homes[0]);
+            while (w.seen_count < 2 && !call.outcome.over)
+                world_run(&w, MS);
+            assert_int_equal(w.seen_count, 2);
+        }
+        announce_exit(&w, homes[0], sent_hlc + (what != UNREAD));
+        assert_int_equal(finish(&w, &call), what == UNREAD ? KV_OK : KV_E_TIMEOUT);
+        assert_int_equal(w.seen[w.seen_count - 1].node == homes[0], what != UNREAD);
+        world_one_stamp(&w);
+        world_deinit(&w);
+    }
+}
+
 static void a_later_refusal_does_not_make_an_unknown_outcome_known(void **state)
 {
     struct world w;
@@ -261,6 +294,7 @@ int main(void)
         cmocka_unit_test(only_a_refusal_by_the_actor_is_certain),
         cmocka_unit_test(a_write_is_resent_to_the_same_process),
         cmocka_unit_test(a_write_that_may_be_applied_goes_to_no_other_process),
+        cmocka_unit_test(only_a_write_that_an_exiting_node_has_never_read_goes_elsewhere),
         cmocka_unit_test(a_later_refusal_does_not_make_an_unknown_outcome_known),
         cmocka_unit_test(a_write_that_was_not_applied_goes_to_the_next_node),
         cmocka_unit_test(an_older_node_is_read_but_sent_no_write),

@@ -338,7 +338,7 @@ static void random_connection(struct maker *k, struct message *m)
         break;
     case MSG_REFUSED:
         m->refused =
-            (struct msg_refused){any_status(p), any_text(p, k->arena, 0, 255, TEXT_CHARS), any_u8(p, 1)};
+            (struct msg_refused){any_status(p), any_text(p, k->arena, 0, 255, TEXT_CHARS), any_u8(p, 1), 0};
         break;
     case MSG_RING: m->ring.value = any_blob(p, up_to(p, k->value_max)); break;
     case MSG_FOUND:

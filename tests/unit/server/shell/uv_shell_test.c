@@ -75,6 +75,85 @@ static void test_the_second_signal_does_not_wait(void **state)
     raw_close(&r);
 }
 
+static void ask(struct raw *r, struct message question)
+{
+    struct buf b = {0};
+    struct message answer;
+    question.cluster = node_cluster_hash(world.node);
+    frame_append(&b, &question);
+    assert_true(raw_send(&world, r, buf_bytes(&b)));
+    assert_true(raw_next(&world, r, &answer));
+    buf_deinit(&b);
+}
+
+static void hello_as_current_client(struct raw *r)
+{
+    ask(r, (struct message){
+               .type = MSG_HELLO,
+               .hello = {.role = ROLE_CLIENT, .cluster = "test", .name = "", .fencing = SUPPORT_OWN}});
+}
+
+static void test_an_exit_tells_new_clients_which_mergeable_writes_were_read(void **state)
+{
+    struct raw current, older;
+    struct message m;
+    uint64_t hlc = node_now_hlc(world.node);
+    raw_open(&world, &older);
+    raw_hello(&world, &older);
+    raw_open(&world, &current);
+    hello_as_current_client(&current);
+    for (uint64_t id = 1; id <= 2; id++)
+        ask(&current,
+            (struct message){.type = MSG_REQUEST,
+                             .id = id,
+                             .hlc = hlc - id,
+                             .request = {.op = OP_CAUSAL,
+                                         .key = bytes_str("k"),
+                                         .row = {.kind = ROW_REGISTER, .stamp = {hlc, id}},
+                                         .operation = {.kind = ROW_COUNTER, .verb = OPERATION_ADD}}});
+    shell_end(&world.shell, 0);
+    assert_true(raw_next(&world, &current, &m));
+    assert_int_equal(m.type, MSG_REFUSED);
+    assert_int_equal(m.refused.unread_hlc, hlc);
+    assert_false(raw_next(&world, &older, &m));
+    raw_close(&current);
+    raw_close(&older);
+}
+
+static void ask_without_reading(struct raw *r, struct bytes frame, size_t answer_bytes)
+{
+    raw_open_small(&world, r, 32 << 10);
+    hello_as_current_client(r);
+    uint64_t before = world.shell.streams.bytes_out;
+    assert_true(raw_send(&world, r, frame));
+    pump_until(&world, world.shell.streams.bytes_out >= before + answer_bytes);
+}
+
+/* The unread request makes the kernel reset the connection at its close, and discard what it has not sent. */
+static void test_an_exit_waits_briefly_for_a_slow_reader(void **state)
+{
+    struct bytes value = noise(256 << 10, 1);
+    struct raw writer, slow, deaf;
+    struct buf get = {0};
+    struct message m = {0};
+    raw_open(&world, &writer);
+    raw_hello(&world, &writer);
+    raw_put(&world, &writer, "k", value);
+    raw_close(&writer);
+    get_append(&world, &get, 9, "k");
+    ask_without_reading(&slow, buf_bytes(&get), value.len);
+    ask_without_reading(&deaf, buf_bytes(&get), value.len);
+    assert_int_equal(raw_send_some(&slow, buf_bytes(&get)), get.len);
+    shell_end(&world.shell, 0);
+    while (m.type != MSG_REFUSED)
+        assert_true(raw_next(&world, &slow, &m));
+    pump_until(&world, world.shell.counters.connections == 0);
+    raw_close(&slow);
+    raw_close(&deaf);
+    buf_deinit(&get);
+    free((void *)(uintptr_t)value.data);
+}
+
 /* Returns NULL if the connection stayed open while the disk was held. */
 static void *release_disk_after_close(void *arg)
 {
@@ -321,6 +400,8 @@ int main(void)
 #define test(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
         test(test_sigterm_answers_what_is_in_flight_first),
         test(test_the_second_signal_does_not_wait),
+        test(test_an_exit_tells_new_clients_which_mergeable_writes_were_read),
+        test(test_an_exit_waits_briefly_for_a_slow_reader),
         test(test_connections_close_before_the_last_disk_writes),
         test(test_it_may_end_at_any_moment),
         test(test_a_clock_that_jumps_is_told),
