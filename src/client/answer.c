@@ -166,6 +166,14 @@ void client_answer_conclude(struct client *c, uint64_t now_us, const struct try 
         client_request_finish(c, now_us, t->request, KV_OK);
 }
 
+void client_answer_taken(struct client *c, uint64_t now_us, const struct try *t, int rc)
+{
+    if (rc == KV_E_NO_MEMORY)
+        client_request_stop(c, now_us, t->request, rc);
+    else
+        client_answer_conclude(c, now_us, t, rc);
+}
+
 static void deliver(struct client *c, uint64_t now_us, struct try *t, struct client_node *p,
                     const struct message *m)
 {
@@ -179,7 +187,7 @@ static void deliver(struct client *c, uint64_t now_us, struct try *t, struct cli
         client_answer_conclude(c, now_us, &ended,
                                m->refused.status < 0 ? m->refused.status : KV_E_UNAVAILABLE);
     } else if (r->needs_ring) {
-        client_answer_conclude(c, now_us, &ended, client_ring_adopt(c, m->ring.value));
+        client_answer_taken(c, now_us, &ended, client_ring_adopt(c, m->ring.value));
     } else {
         r->kind->judge(c, now_us, &ended, m);
     }

@@ -583,6 +583,8 @@ void client_answer_failed(struct client *c, uint64_t now_us, const struct try *t
                           const struct msg_response *m);
 /* Finishes the request if `status` is KV_OK. Any other status is a refusal. */
 void client_answer_conclude(struct client *c, uint64_t now_us, const struct try *t, int status);
+/* The same for a good answer, which the kind has copied with the result `rc`. A lack of memory is not the node's refusal. */
+void client_answer_taken(struct client *c, uint64_t now_us, const struct try *t, int rc);
 void client_answer(struct client *c, uint64_t now_us, struct client_node *p, const struct message *m);
 
 /* sentence.c */

@@ -77,7 +77,7 @@ static void judge(struct client *c, uint64_t now_us, const struct try *t, const 
 {
     struct client_request *r = t->request;
     r->done.activity.node = client_node_name(t->node);
-    client_answer_conclude(c, now_us, t, copy_report(&r->arena, m->stats.activity, &r->done.activity));
+    client_answer_taken(c, now_us, t, copy_report(&r->arena, m->stats.activity, &r->done.activity));
 }
 
 static void finish(struct client *c, uint64_t now_us, struct client_request *r)

@@ -16,7 +16,7 @@ static void judge_stats(struct client *c, uint64_t now_us, const struct try *t, 
     if (stats)
         r->done.stats =
             (struct kv_stats){.node = client_node_name(t->node), .count = m->stats.count, .stats = stats};
-    client_answer_conclude(c, now_us, t, stats ? KV_OK : KV_E_NO_MEMORY);
+    client_answer_taken(c, now_us, t, stats ? KV_OK : KV_E_NO_MEMORY);
 }
 
 static void finish_stats(struct client *c, uint64_t now_us, struct client_request *r)
@@ -66,8 +66,10 @@ static int take_faults(struct client_request *r, const struct client_node *p, co
 
 static void judge_fault(struct client *c, uint64_t now_us, const struct try *t, const struct message *m)
 {
-    int status = m->fault_reply.status;
-    client_answer_conclude(c, now_us, t, status ? status : take_faults(t->request, t->node, &m->fault_reply));
+    if (m->fault_reply.status)
+        client_answer_conclude(c, now_us, t, m->fault_reply.status);
+    else
+        client_answer_taken(c, now_us, t, take_faults(t->request, t->node, &m->fault_reply));
 }
 
 /* A node refuses faults unless it runs with --lab, so that refusal must not be blamed on a certificate. */

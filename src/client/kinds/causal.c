@@ -189,8 +189,9 @@ static void judge(struct client *c, uint64_t now_us, const struct try *t, const 
     /* The node remembers a refusal, so no other attempt of this write is applied either. */
     r->fate = m->refusal ? FATE_UNDONE : FATE_UNKNOWN;
     int status = m->status;
-    if (client_causal_result(c, r, &m->row, &status) != KV_OK) {
-        keyed_damaged(c, now_us, t, KV_E_CORRUPT, 0);
+    int rc = client_causal_result(c, r, &m->row, &status);
+    if (rc != KV_OK) {
+        keyed_undecoded(c, now_us, t, rc, KV_E_CORRUPT, 0);
         return;
     }
     keyed_result_response(c, now_us, t, m, m->row.stamp);

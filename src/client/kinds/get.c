@@ -99,8 +99,9 @@ void get_judge_with(struct client *c, uint64_t now_us, const struct try *t, cons
         m = &absence;
     }
     int status = m->status;
-    if (take(c, r, &m->row, &status) != KV_OK) {
-        keyed_damaged(c, now_us, t, KV_E_CORRUPT, 0);
+    int rc = take(c, r, &m->row, &status);
+    if (rc != KV_OK) {
+        keyed_undecoded(c, now_us, t, rc, KV_E_CORRUPT, 0);
         return;
     }
     keyed_result_response(c, now_us, t, m, m->row.stamp);
@@ -117,8 +118,10 @@ void get_judge_quorum_with(struct client *c, uint64_t now_us, struct client_requ
     struct kv_result *out = &r->done.result;
     bool dead = row_is_dead(&d->found, d->asked_hlc);
     int status = dead ? KV_E_NOT_FOUND : KV_OK;
-    if (take(c, r, &d->found, &status) != KV_OK) {
-        client_log(c, "node=%s event=damaged_value", client_node_name(d->asked.homes[0]));
+    int rc = take(c, r, &d->found, &status);
+    if (rc != KV_OK) {
+        if (rc != KV_E_NO_MEMORY)
+            client_log(c, "node=%s event=damaged_value", client_node_name(d->asked.homes[0]));
         client_turn_to_node(c, now_us, r);
         return;
     }

@@ -57,9 +57,15 @@ bool keyed_is_answer(struct client *c, uint64_t now_us, const struct try *t, con
     return true;
 }
 
-void keyed_damaged(struct client *c, uint64_t now_us, const struct try *t, int status, uint8_t asked)
+void keyed_undecoded(struct client *c, uint64_t now_us, const struct try *t, int why, int status,
+                     uint8_t asked)
 {
-    client_log(c, "node=%s event=damaged_value", client_node_name(t->node));
+    if (why == KV_E_NO_MEMORY && status != KV_E_TIMEOUT && t->request->fate == FATE_UNDONE) {
+        client_answer_taken(c, now_us, t, why);
+        return;
+    }
+    if (why != KV_E_NO_MEMORY)
+        client_log(c, "node=%s event=damaged_value", client_node_name(t->node));
     client_answer_refused(c, now_us, t->request,
                           (struct refusal){.status = status, .node = t->node, .asked = asked});
 }

@@ -16,8 +16,10 @@ void keyed_fill(uint64_t now_us, const struct client_request *r, enum op op, str
  * Otherwise the engine has taken the response as a refusal, or as an invitation to wait for a lock. */
 bool keyed_is_answer(struct client *c, uint64_t now_us, const struct try *t, const struct msg_response *m,
                      bool decided);
-/* The answer's value cannot be decoded. The engine treats that as a refusal with this status. */
-void keyed_damaged(struct client *c, uint64_t now_us, const struct try *t, int status, uint8_t asked);
+/* Decoding the answer's value has failed with `why`. The engine treats that as a refusal with `status`, which is KV_E_TIMEOUT if the
+ * node may have applied a write. A lack of memory instead ends a request that has changed nothing. */
+void keyed_undecoded(struct client *c, uint64_t now_us, const struct try *t, int why, int status,
+                     uint8_t asked);
 
 /* These fill the result: with a value, from a coordinator's answer, and from the replicas' answers. */
 int keyed_result_value(struct client_request *r, const struct row *row);

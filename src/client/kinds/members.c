@@ -126,7 +126,7 @@ static void fill_status(struct client *c, uint64_t now_us, struct client_request
 
 static void judge_status(struct client *c, uint64_t now_us, const struct try *t, const struct message *m)
 {
-    client_answer_conclude(c, now_us, t, take_status(t->request, t->node, &m->status));
+    client_answer_taken(c, now_us, t, take_status(t->request, t->node, &m->status));
 }
 
 static void finish_status(struct client *c, uint64_t now_us, struct client_request *r)

@@ -102,9 +102,10 @@ static int take_page(struct client *c, struct client_request *r, const struct cl
 
 static void judge(struct client *c, uint64_t now_us, const struct try *t, const struct message *m)
 {
-    int status = m->scan_page.status;
-    client_answer_conclude(c, now_us, t,
-                           status ? status : take_page(c, t->request, t->node, &m->scan_page, now_us));
+    if (m->scan_page.status)
+        client_answer_conclude(c, now_us, t, m->scan_page.status);
+    else
+        client_answer_taken(c, now_us, t, take_page(c, t->request, t->node, &m->scan_page, now_us));
 }
 
 static void finish(struct client *c, uint64_t now_us, struct client_request *r)

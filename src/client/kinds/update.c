@@ -76,9 +76,10 @@ bool update_take(struct client *c, uint64_t now_us, const struct try *t, const s
     if (!keyed_is_answer(c, now_us, t, m, update_is_decided(r, m)) ||
         (reads && client_transfer_drops(c, now_us, r, &m->row)))
         return false;
-    if (m->row.payload && keyed_result_value(r, &m->row) != KV_OK) {
+    int rc = m->row.payload ? keyed_result_value(r, &m->row) : KV_OK;
+    if (rc != KV_OK) {
         /* The node may have applied a write, whose outcome is then unknown. */
-        keyed_damaged(c, now_us, t, reads ? KV_E_CORRUPT : KV_E_TIMEOUT, reads ? 0 : m->asked);
+        keyed_undecoded(c, now_us, t, rc, reads ? KV_E_CORRUPT : KV_E_TIMEOUT, reads ? 0 : m->asked);
         return false;
     }
     keyed_result_response(c, now_us, t, m, m->row.stamp);

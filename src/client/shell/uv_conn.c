@@ -199,8 +199,9 @@ static void received(struct stream *stream, struct bytes plain)
     if (rc) {
         kv_log_line(kv, "node=%s event=bad_frame error=%s", client_node_label(kv->core, c->node),
                     kv_error_word(rc));
-        lost(c, rc == KV_E_VERSION ? "it uses another protocol or protocol version"
-                                   : "it sent a malformed message");
+        lost(c, rc == KV_E_VERSION     ? "it uses another protocol or protocol version"
+                : rc == KV_E_NO_MEMORY ? "this program has no memory for its message"
+                                       : "it sent a malformed message");
     } else if (c->in.header_have > 0) {
         client_heard(kv->core, kv_now_us(), c->node, c->in.begun ? c->in.header.id : 0,
                      c->in.begun ? input_need(&c->in) : 0);
