@@ -86,10 +86,23 @@ bool update_take(struct client *c, uint64_t now_us, const struct try *t, const s
     return true;
 }
 
+/* Whether a round has evaluated the update and refused it. The replicas remember that of an update which came with REQ_AGAIN, so
+ * the lost attempt cannot be applied either (server/coord/conditional/recall.c). */
+static bool is_refused_by_round(const struct msg_response *m)
+{
+    return m->asked &&
+           (m->status == KV_E_CONDITION || m->status == KV_E_NOT_FOUND || m->status == KV_E_INVALID ||
+            m->status == KV_E_TOO_LARGE || m->status == KV_E_WRONG_TYPE);
+}
+
 static void judge(struct client *c, uint64_t now_us, const struct try *t, const struct message *m)
 {
-    if (update_take(c, now_us, t, &m->response))
-        client_request_finish(c, now_us, t->request, m->response.status);
+    struct client_request *r = t->request;
+    if (!update_take(c, now_us, t, &m->response))
+        return;
+    if (r->fate == FATE_UNKNOWN && is_refused_by_round(&m->response))
+        r->fate = FATE_UNDONE;
+    client_request_finish(c, now_us, r, m->response.status);
 }
 
 void update_finish(struct client *c, uint64_t now_us, struct client_request *r)
@@ -107,6 +120,20 @@ void update_finish(struct client *c, uint64_t now_us, struct client_request *r)
     keyed_finish(c, now_us, r);
 }
 
+/* The engine treats a linearizable read like a write, because both travel in the same rounds. */
+static void finish(struct client *c, uint64_t now_us, struct client_request *r)
+{
+    struct kv_result *out = &r->done.result;
+    update_finish(c, now_us, r);
+    if (r->update.change.what != UPDATE_READ)
+        return;
+    out->unknown = false;
+    if (out->status == KV_E_TIMEOUT)
+        out->message = r->counted && r->refusal.status != KV_E_OVERLOADED
+                           ? arena_printf(&r->arena, "no answer in time: %s", r->counted)
+                           : "no answer in time";
+}
+
 const struct request_kind UPDATE_REQUEST = {
     .question = MSG_REQUEST,
     .answer = MSG_RESPONSE,
@@ -116,5 +143,5 @@ const struct request_kind UPDATE_REQUEST = {
     .objection = keyed_objection,
     .fill = fill,
     .judge = judge,
-    .finish = update_finish,
+    .finish = finish,
 };

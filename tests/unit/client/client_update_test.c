@@ -170,6 +170,55 @@ static void an_unreadable_response_leaves_the_outcome_unknown(void **state)
     }
 }
 
+static void a_read_has_no_unknown_outcome(void **state)
+{
+    static const struct kv_update read = {.what = KV_READ};
+    for (int answers = 0; answers <= 1; answers++) {
+        struct world w;
+        struct outcome o = {0};
+        uint32_t homes[PREFERENCE_MAX];
+        begin_with(&w, homes, true);
+        world_say(&w, answers ? KV_E_TIMEOUT : ANSWER_NOTHING, 3);
+        assert_int_equal(world_order(&w, &(struct client_order){.op = CLIENT_UPDATE,
+                                                                .key = bytes_str("key"),
+                                                                .update = &read,
+                                                                .callback.result = on_outcome,
+                                                                .arg = &o}),
+                         KV_OK);
+        world_finish(&w, &o);
+        assert_int_equal(o.status, KV_E_TIMEOUT);
+        assert_false(o.unknown);
+        assert_string_equal(o.message, "no answer in time");
+        world_deinit(&w);
+    }
+}
+
+/* The replicas remember only what a round has decided. After any other refusal, the lost attempt may still be applied. */
+static void only_a_decided_refusal_settles_a_lost_attempt(void **state)
+{
+    static const struct {
+        int status;
+        uint8_t asked;
+        bool unknown;
+    } REFUSALS[] = {{KV_E_CONDITION, 3, false},  {KV_E_NOT_FOUND, 3, false}, {KV_E_INVALID, 3, false},
+                    {KV_E_WRONG_TYPE, 3, false}, {KV_E_TOO_LARGE, 3, false}, {KV_E_TOO_LARGE, 0, true},
+                    {KV_E_CORRUPT, 3, true},     {KV_E_UNAVAILABLE, 3, true}};
+    for (size_t i = 0; i < sizeof REFUSALS / sizeof *REFUSALS; i++) {
+        struct world w;
+        struct outcome o;
+        uint32_t homes[PREFERENCE_MAX];
+        begin_with(&w, homes, true);
+        world_say(&w, REFUSALS[i].status, REFUSALS[i].asked);
+        w.nodes[homes[0]].say = ANSWER_NOTHING;
+        add(&w, &o);
+        world_run(&w, MS);
+        world_mode(&w, homes[0], NODE_AWAY);
+        world_finish(&w, &o);
+        assert_int_equal(o.unknown, REFUSALS[i].unknown);
+        world_deinit(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -180,6 +229,8 @@ int main(void)
         cmocka_unit_test(an_unknown_outcome_is_the_end),
         cmocka_unit_test(an_unreadable_response_leaves_the_outcome_unknown),
         cmocka_unit_test(one_that_still_waits_for_a_connection_goes_elsewhere),
+        cmocka_unit_test(a_read_has_no_unknown_outcome),
+        cmocka_unit_test(only_a_decided_refusal_settles_a_lost_attempt),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
