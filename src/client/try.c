@@ -99,7 +99,7 @@ void client_try_unanswered(struct try *t)
     if (t->state != TRY_SENT)
         return;
     r->unanswered++;
-    if (client_round_writes(r))
+    if (client_round_writes(r) || (r->rules.repeat == REPEAT_PINNED && !r->needs_ring))
         client_request_doubt(r, FATE_UNKNOWN);
 }
 

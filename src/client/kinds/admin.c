@@ -35,6 +35,8 @@ static int init_fault(struct client *c, struct client_request *r, const struct c
 {
     (void)c;
     r->fault = o->fault;
+    if (!r->via && o->fault.kind != KV_FAULT_LIST) /* A second node would inject the fault too. */
+        r->rules.repeat = REPEAT_PINNED;
     return KV_OK;
 }
 

@@ -410,6 +410,41 @@ static void no_two_handles_have_one_origin(void **state)
     }
 }
 
+static void note_fault_status(const struct kv_faults *f, void *status)
+{
+    *(int *)status = f->status;
+}
+
+static void a_fault_reaches_only_one_node(void **state)
+{
+    for (int breaks = 0; breaks <= 1; breaks++) {
+        struct world w;
+        int status = 1;
+        uint32_t receivers = 0;
+        world_init(&w, 5, 0, NULL);
+        world_warm_all(&w);
+        for (uint32_t i = 1; i <= w.count; i++) {
+            w.nodes[i].others = 0;
+            w.nodes[i].delay_us = 2 * CLIENT_HEDGE_MAX_US;
+        }
+        const struct client_order order = {.op = CLIENT_FAULT,
+                                           .fault = {.kind = KV_FAULT_SKEW, .amount = 400},
+                                           .callback.fault = note_fault_status,
+                                           .arg = &status};
+        assert_int_equal(world_order(&w, &order), KV_OK);
+        world_run(&w, MS);
+        for (uint32_t i = 1; breaks && i <= w.count; i++)
+            if (w.nodes[i].others)
+                world_break(&w, i);
+        world_drain(&w);
+        for (uint32_t i = 1; i <= w.count; i++)
+            receivers += w.nodes[i].others > 0;
+        assert_int_equal(receivers, 1);
+        assert_int_equal(status, KV_OK);
+        world_deinit(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -424,6 +459,7 @@ int main(void)
         cmocka_unit_test(ring_is_waited_for),
         cmocka_unit_test(options_are_checked),
         cmocka_unit_test(no_two_handles_have_one_origin),
+        cmocka_unit_test(a_fault_reaches_only_one_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
