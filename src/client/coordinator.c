@@ -415,7 +415,7 @@ void client_homes_avoid(struct client_request *r)
     const struct asked_homes *asked = &r->coordination.asked;
     for (uint32_t i = 0; asked->waiting >> i; i++)
         if (asked->waiting & 1u << i)
-            r->tried[r->tried_count++] = asked->homes[i]->slot;
+            client_route_note_tried(r, asked->homes[i]);
 }
 
 bool client_homes_silent(struct client *c, uint64_t now_us, const struct asked_homes *asked,

@@ -13,6 +13,7 @@
  *
  * Nodes are taken in four passes, from good to hopeless; a pass is only made when those before found none. A
  * node that this request has used is left out, until the request begins a new pass over all. */
+#include "base/assert.h"
 #include "client/state.h"
 
 enum fitness {
@@ -48,6 +49,15 @@ bool client_route_tried(const struct client_request *r, const struct client_node
         if (r->tried[i] == p->slot)
             return true;
     return false;
+}
+
+/* Without duplicates, the list holds at most the nodes of a round's tries and the key's replicas. */
+void client_route_note_tried(struct client_request *r, const struct client_node *p)
+{
+    if (client_route_tried(r, p))
+        return;
+    KV_ASSERT(r->tried_count < sizeof r->tried / sizeof *r->tried);
+    r->tried[r->tried_count++] = p->slot;
 }
 
 /* Members that left are not asked any more; a seed whose identity is unknown may be any of them. */

@@ -474,6 +474,7 @@ bool client_route_connecting(const struct client *c, const struct client_request
 bool client_route_reaches_majority(struct client *c, uint64_t now_us, const struct client_request *r);
 bool client_needs_hub(const struct client *c, const struct client_request *r);
 bool client_route_tried(const struct client_request *r, const struct client_node *p);
+void client_route_note_tried(struct client_request *r, const struct client_node *p);
 
 /* coordinator.c */
 bool client_coordinate(struct client *c, uint64_t now_us,

@@ -79,7 +79,7 @@ void client_try_begin(struct client *c, uint64_t now_us, struct client_request *
     *t = (struct try){.request = r, .node = p, .state = TRY_QUEUED, .begun_us = now_us};
     r->sends++;
     t->number = (uint8_t)(r->numbered++ % UINT8_MAX + 1);
-    r->tried[r->tried_count++] = p->slot;
+    client_route_note_tried(r, p);
     if (r->rules.lane == LANE_URGENT)
         list_push_front(&p->queued, &t->link);
     else

@@ -381,6 +381,28 @@ static void closing_waits_for_late_homes(void **state)
     world_deinit(&w);
 }
 
+/* Each hedge notes the late replicas. With enough nodes to ask, repeated entries would overflow the list. */
+static void late_replicas_are_noted_only_once(void **state)
+{
+    struct world w;
+    struct outcome o;
+    world_init(&w, NODES_MAX, 0, NULL);
+    w.takes_rows = true;
+    world_warm_all(&w);
+    world_run(&w, SECOND);
+    for (uint32_t i = 1; i <= w.count; i++)
+        w.nodes[i].say_row = ANSWER_NOTHING;
+    world_say(&w, KV_E_AGAIN, 0);
+    assert_int_equal(world_put(&w, "key", "v", NULL, &o), KV_OK);
+    while (!o.over) {
+        for (uint32_t i = 0; i < w.client->slot_count; i++)
+            if (w.client->slots[i].request)
+                assert_in_range(w.client->slots[i].request->tried_count, 0, w.count);
+        world_run(&w, MS);
+    }
+    end(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -402,6 +424,7 @@ int main(void)
         cmocka_unit_test(what_is_no_plain_case_goes_through_a_node),
         cmocka_unit_test(nodes_of_the_first_release_coordinate),
         cmocka_unit_test(closing_waits_for_late_homes),
+        cmocka_unit_test(late_replicas_are_noted_only_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
