@@ -13,6 +13,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/number.h"
 
 #define STOOD_STILL_US    UINT64_C(50000)
 #define CROWD             16u   /* requests in flight */
@@ -136,11 +137,12 @@ void kv_before_loop_stops(struct kv *kv)
     kv_effects(kv);
 }
 
-/* libuv updates its time when it stops listening. */
+/* libuv updates its time when it stops listening. The loop cannot have listened beyond its timer: if it returns later, the process was
+ * paused, and libuv runs the timer before it reads what has arrived meanwhile. */
 static void on_check(uv_check_t *check)
 {
     struct kv *kv = check->data;
-    kv->listened_us = uv_now(kv->loop) * 1000;
+    kv->listened_us = min_u64(uv_now(kv->loop) * 1000, max_u64(kv->timer_us, kv->listened_us));
     if (!uv_loop_alive(kv->loop))
         kv_before_loop_stops(kv);
 }

@@ -23,6 +23,7 @@ static struct {
     uint16_t port;
     atomic_int manner;
     atomic_int connections;
+    void (*_Atomic before_welcome)(void); /* It runs in the node's thread. */
     uint64_t hlc;
     struct map rows; /* token -> struct row * */
 } node;
@@ -136,6 +137,8 @@ static void serve(struct link *l, const struct message *q)
     default: break;
     }
     if (q->type == MSG_HELLO) {
+        if (node.before_welcome)
+            node.before_welcome();
         m.type = MSG_WELCOME;
         m.welcome = (struct msg_welcome){.cluster = "c",
                                          .name = "n1",

@@ -1,6 +1,8 @@
 /* The libuv shell of libkv against a small node that runs in a thread of this process: real sockets, frames
  * in pieces, large values, garbage, and every way to open and close a handle. */
+#include <pthread.h>
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -292,14 +294,50 @@ static void bad_options(void **state)
     assert_int_equal(uv_loop_close(&loop), 0);
 }
 
+static pthread_t program_thread;
+
+static void stand_still(int signal)
+{
+    (void)signal;
+    uv_sleep(BRIEF_MS + 200);
+}
+
+/* Like SIGSTOP, the signal interrupts the loop's wait, and the WELCOME arrives during the pause. */
+static void pause_program(void)
+{
+    node.before_welcome = NULL;
+    uv_sleep(20);
+    pthread_kill(program_thread, SIGUSR1);
+    uv_sleep(50);
+}
+
+static void a_paused_program_is_no_slow_node(void **state)
+{
+    struct kv_options options = options_for(WELL, "127.0.0.1");
+    struct kv *kv;
+    options.connect_timeout_ms = BRIEF_MS;
+    program_thread = pthread_self();
+    assert_int_equal(sigaction(SIGUSR1, &(struct sigaction){.sa_handler = stand_still}, NULL), 0);
+    node.before_welcome = pause_program;
+    assert_int_equal(kv_connect(&options, &kv), KV_OK);
+    assert_int_equal(kv_put_wait(kv, "k", 1, "v", 1, NULL, NULL), KV_OK);
+    kv_disconnect(kv);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(blocking_calls),      cmocka_unit_test(values_of_all_sizes),
-        cmocka_unit_test(bad_nodes_are_left),  cmocka_unit_test(nobody_listens),
-        cmocka_unit_test(mute_node_times_out), cmocka_unit_test(many_requests_in_flight),
-        cmocka_unit_test(every_way_to_close),  cmocka_unit_test(bad_options),
-        cmocka_unit_test(cut_lines),           cmocka_unit_test(a_busy_program_is_no_slow_node),
+        cmocka_unit_test(blocking_calls),
+        cmocka_unit_test(values_of_all_sizes),
+        cmocka_unit_test(bad_nodes_are_left),
+        cmocka_unit_test(nobody_listens),
+        cmocka_unit_test(mute_node_times_out),
+        cmocka_unit_test(many_requests_in_flight),
+        cmocka_unit_test(every_way_to_close),
+        cmocka_unit_test(bad_options),
+        cmocka_unit_test(cut_lines),
+        cmocka_unit_test(a_busy_program_is_no_slow_node),
+        cmocka_unit_test(a_paused_program_is_no_slow_node),
     };
     return cmocka_run_group_tests(tests, start_node, stop_node);
 }
