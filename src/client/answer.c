@@ -85,6 +85,30 @@ static bool is_early(const struct client *c, uint64_t now_us, const struct clien
     return lead_ms > CLOCK_WARN_MS && lead_ms <= HLC_RESERVE_MS + CLOCK_DRIFT_MAX_MS;
 }
 
+static void invalid(struct client *c, uint64_t now_us, struct client_request *r, struct client_node *p)
+{
+    bool writes = client_round_writes(r);
+    if (writes && is_early(c, now_us, r)) {
+        client_request_retry(c, now_us, r, AGAIN_US, ++r->again);
+        return;
+    }
+    if (client_is_write(r) && client_clock_retract(&c->clock, r->row.stamp.hlc, now_us) &&
+        r->fate == FATE_UNDONE) {
+        stale(c, now_us, r);
+        return;
+    }
+    bool last = !writes || ++r->invalid >= INVALID_MAX;
+    /* Before the write fails, the other nodes may yet show that the cluster time has stood still, so that it can be retracted. */
+    bool would_fail = last || r->via_node || client_needs_hub(c, r);
+    if (writes && would_fail && r->fate == FATE_UNDONE && client_time_recheck(c, now_us, r->began_us)) {
+        client_request_retry(c, now_us, r, AGAIN_US, ++r->again);
+        return;
+    }
+    elsewhere(c, now_us, r, last);
+    if (!last)
+        client_node_renew(c, now_us, p);
+}
+
 void client_answer_refused(struct client *c, uint64_t now_us, struct client_request *r,
                            struct refusal refusal)
 {
@@ -113,21 +137,7 @@ void client_answer_refused(struct client *c, uint64_t now_us, struct client_requ
         else
             client_request_retry(c, now_us, r, OVERLOADED_US, 2 * r->overloaded);
         break;
-    case KV_E_INVALID:
-        if (client_round_writes(r) && is_early(c, now_us, r)) {
-            client_request_retry(c, now_us, r, AGAIN_US, ++r->again);
-            break;
-        }
-        if (client_is_write(r) && client_clock_retract(&c->clock, r->row.stamp.hlc, now_us) &&
-            r->fate == FATE_UNDONE) {
-            stale(c, now_us, r);
-            break;
-        }
-        last = !client_round_writes(r) || ++r->invalid >= INVALID_MAX;
-        elsewhere(c, now_us, r, last);
-        if (!last)
-            client_node_renew(c, now_us, p);
-        break;
+    case KV_E_INVALID: invalid(c, now_us, r, p); break;
     case KV_E_TOO_LARGE:
     case KV_E_WRONG_TYPE:
     case KV_E_DUPLICATE_ID:

@@ -111,6 +111,20 @@ void client_time_refresh(struct client *c, uint64_t now_us)
     }
 }
 
+/* The header that an older node sends cannot set the time back. */
+bool client_time_recheck(struct client *c, uint64_t now_us, uint64_t since_us)
+{
+    bool awaited = false;
+    for (uint32_t i = 0; i < c->clock.count; i++) {
+        struct client_node *p = c->nodes[c->clock.sources[i].node];
+        if (p->state != NODE_READY || p->release < RELEASE_0_5 || p->time.sampled_us >= since_us)
+            continue;
+        ask(c, now_us, p);
+        awaited |= p->time.awaited && now_us < p->time.asked_us + CLIENT_CONNECT_US;
+    }
+    return awaited;
+}
+
 /* Whatever the old connections still deliver may predate the sleep, and so may the time that it reports. */
 bool client_notice_sleep(struct client *c, struct now now)
 {

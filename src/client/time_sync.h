@@ -46,4 +46,7 @@ void client_time_answer(struct client *c, uint64_t now_us, struct client_node *p
 /* Asks the nodes whose samples are old. */
 void client_time_refresh(struct client *c, uint64_t now_us);
 
+/* Asks the nodes whose samples predate `since_us`. Returns true while an answer is worth waiting for. */
+bool client_time_recheck(struct client *c, uint64_t now_us, uint64_t since_us);
+
 #endif

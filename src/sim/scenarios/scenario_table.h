@@ -139,6 +139,7 @@
     X(cluster_is_ahead)              \
     X(time_stops_in_outage)          \
     X(time_stops_in_sleep)           \
+    X(idle_client_outlasts_sleep)    \
     X(proposer_sleeps)               \
     X(cluster_sleeps)                \
     X(round_outlasts_sleep)          \
