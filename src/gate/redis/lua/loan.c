@@ -12,9 +12,14 @@ struct loan_header {
 struct value_header {
     uint64_t ttl_ms, stored_until_ms;
     uint32_t len;
-    uint8_t there, until;
-    uint16_t same_ttl, only_buried;
+    uint8_t there, until, same_ttl, only_buried;
 };
+
+/* Padding would send uninitialised bytes to the other process. */
+_Static_assert(sizeof(struct loan_header) == 4 * sizeof(uint32_t) + 2 * sizeof(uint64_t),
+               "a loan's header has no padding");
+_Static_assert(sizeof(struct value_header) == 2 * sizeof(uint64_t) + sizeof(uint32_t) + 4,
+               "a value's header has no padding");
 
 /* On the way back, one byte for each cell. A value follows CELL_CHANGED and CELL_CHANGED_UNREAD. */
 enum cell_report { CELL_UNUSED, CELL_USED, CELL_CHANGED, CELL_CHANGED_UNREAD };
