@@ -289,7 +289,8 @@ int family_create(struct store *s, enum family family, const char *name,
                   rocksdb_column_family_handle_t **out);
 int family_drop(struct store *s, rocksdb_column_family_handle_t **handle);
 
-/* Changes an option of a family until the engine is reopened. */
+/* Changes an option of a family until the engine is reopened. In RocksDB 7.8, a flush or compaction that is already running
+ * reinstates the old options for write buffers and write stalls (buffers.c). The choice of compactions always follows the new ones. */
 int family_set_option(struct store *s, enum family family, const char *key, const char *value);
 
 /* Enables or disables the compaction of a family while the engine is open. */
