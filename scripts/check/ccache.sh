@@ -8,7 +8,8 @@ case " $* " in
 *" -c "*)
     # The flags name the packages of `deps.sh --user` by absolute paths, which ccache then makes relative to the checkout.
     [ ! -d .deps ] || export CCACHE_BASEDIR="$PWD"
-    if { warnings=$(ccache "$@" 2>&1 >&3); } 3>&1; then
+    # The locale is part of ccache's key, although it changes only the language of warnings.
+    if { warnings=$(unset LC_ALL LC_CTYPE LC_MESSAGES && LANG=C.UTF-8 ccache "$@" 2>&1 >&3); } 3>&1; then
         [ -z "$warnings" ] || printf '%s\n' "$warnings" >&2
         exit 0
     fi

@@ -130,6 +130,8 @@ compile $OBJECT "${EMBEDDING[@]}" >/dev/null
 clone "$TMP/another one"
 compile $OBJECT >/dev/null
 expect "a clone at another path takes its object from the cache" 0 '^1$' hits
+LANG=POSIX LC_ALL=C LC_CTYPE=C LC_MESSAGES=C compile $OBJECT >/dev/null
+expect "so does a user with another locale" 0 '^2$' hits
 
 echo 'changed page' >>src/gate/lab/page/index.html
 echo 'changed description' >>src/gate/http/openapi.json
