@@ -339,6 +339,15 @@ found() {
     : >"$DIR/founded"
 }
 
+# Nodes that have just started vouch for their replicas only after they have compared them. If that takes long, the status shows it.
+await_replicas() {
+    local deadline=$((SECONDS + TIMEOUT / 3))
+    while [ $SECONDS -lt $deadline ] && best_view && read_health; do
+        [[ ${HEALTH[status]}/${HEALTH[action]}/${HEALTH[data]:-} = 5/@(none|wait)/'at risk'* ]] || return 0
+        sleep 0.2
+    done
+}
+
 cmd_up() {
     local had
     local asked_secure=$SECURE
@@ -384,6 +393,7 @@ cmd_up() {
     sleep 0.05
     found
     wait_until "the web page" gates_listen 0
+    await_replicas
     cmd_status
     for i in kvgate kvdns; do [ -x "$BIN/$i" ] || say "note: $i was not started, because it is not in $BIN"; done
     [ -n "$SITES" ] || ! REPLICAS=$(factor_of default) few_nodes "$(node_count)" || say "note: $FEW"

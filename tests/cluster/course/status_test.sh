@@ -41,6 +41,13 @@ truncate -s 0 "$DIR"/n[25]/log
 equals "status knows without logs that a founder and a later node were removed" '' "$(cluster status | grep -w 'n[25]')"
 must cluster down
 
+# After a write with W = 1, restarted nodes vouch for only one replica until they have compared their data.
+up restarted --slow
+must kvcli -w 1 put key value
+must cluster down
+exits "up after a clean down reports no risk" 0 'data: safe on' cluster up
+must cluster down
+
 # In slow motion, the others take many seconds to notice a pause.
 up unnoticed --nodes 3 --slow
 await 30 kvcli health
