@@ -26,6 +26,20 @@ sed -i '/^key7\t/d' "$TMP/keys.tsv"
 start_job kvbench --timeout "$DEADLINE_MS" --workload a --records 300 --clients 4 --rate 200 --duration 900 --json --history "$TMP/a.jsonl" >"$TMP/a.json"
 load=$job
 
+# Today's watcher begins at the old nodes, and stays throughout the upgrade. The two oldest releases have no watches.
+watches() { [[ $RELEASE != @(f693ebd|3e7f7cb) ]]; }
+has_reported() { grep -q "\"event\":\"$1\".*\"key\":\"$2\"" "$TMP/watched"; } # EVENT KEY
+if watches; then
+    must old put old/listed value
+    start_job kvcli --json follow old >"$TMP/watched" 2>"$TMP/watch.log"
+    watcher=$job
+    soon "today's watcher lists the keys of the old nodes" 30 has_reported put old/listed
+    must old del old/listed
+    soon "it reports a delete" 30 has_reported deleted old/listed
+    must old put old/brief value --ttl 1
+    soon "and an expiry" 30 has_reported expired old/brief
+fi
+
 # A sixth takes over, but for what n1 has.
 phase_is() { new --json status | grep -q "\"phase\":\"$1\""; }
 must cluster stop 1
@@ -82,6 +96,10 @@ for i in 1 2 3 4 5 6; do
     [ "$i" = 6 ] || soon_exits "and what becomes of members that stay away does, too" 0 'no member is evicted until .*n6 (is|are) upgraded' new --via n1 status
 done
 soon "the join ends when all are of today" 60 phase_is stable
+if watches; then
+    for i in 1 2 3 4 5 6; do soon "the watcher has the write that n$i missed" 30 has_reported put "old$i"; done
+    kill "$watcher"
+fi
 equals "with n6" 6 "$(new ring --tsv | wc -l)"
 equals "a refused transaction has written nothing" '' "$(new scan wide/)"
 soon "101 writes in a transaction work after the upgrade" 30 write_101
