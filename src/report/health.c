@@ -447,13 +447,14 @@ void health_requests_line(const struct kv_status *s, struct buf *out)
         return;
     int margin = quorums_strict_margin(s);
     buf_printf(out,
-               "\nplain requests need any %u nodes; strict and conditional requests need %u of a key's "
-               "replicas, and ",
-               h.majority, h.majority);
+               "\nget and put work while any %u nodes are up; strict and conditional requests need %u of a "
+               "key's %u replicas, so they ",
+               h.majority, h.majority, h.replicas);
     if (margin > 0)
-        buf_printf(out, "tolerate %d more %s", margin, human_word((uint64_t)margin, "failure", "failures"));
+        buf_printf(out, "survive the loss of %d more %s", margin,
+                   human_word((uint64_t)margin, "node", "nodes"));
     else
-        buf_printf(out, "can fail %s", margin == 0 ? "if one more node dies" : "now");
+        buf_printf(out, "may fail for some keys %s", margin == 0 ? "if one more node dies" : "now");
     if (s->hub && *s->hub)
         buf_printf(out, "; clients also depend on the hub, %s", s->hub);
 }

@@ -24,7 +24,7 @@ soon_exits "re-replication ends although some partitions have no source" 5 \
 exits "a recovery would lose those partitions" 0 '"partitions_lost":[1-9]' kvcli --json recover --plan
 
 must cluster start 3
-soon_exits "one more node restores all replicas, but no majorities" 0 're-replication is complete.*can fail now' kvcli --via n1 health
+soon_exits "one more node restores all replicas, but no majorities" 0 're-replication is complete.*may fail for some keys now' kvcli --via n1 health
 start_job kvcli node weight n1 n3 2 2>"$TMP/blocked"
 soon "a blocked change names the dead members" 30 grep -q 'waiting with n4, n5 down' "$TMP/blocked"
 equals "and estimates no time" '' "$(grep 'left.*waiting' "$TMP/blocked")"

@@ -314,8 +314,9 @@ static void a_capped_count_is_a_bound_even_without_a_reported_problem(void **sta
 
 static void requests_tolerate_fewer_failures_than_the_data(void **state)
 {
-    static const char *const ENDS[] = {"tolerate 1 more failure", "can fail if one more node dies",
-                                       "can fail now"};
+    static const char *const ENDS[] = {"survive the loss of 1 more node",
+                                       "may fail for some keys if one more node dies",
+                                       "may fail for some keys now"};
     for (uint32_t down = 0; down < 3; down++) {
         struct kv_status s = {
             .count = 1 + down, .members = ALL, .copy_count = 4, .copies = (uint32_t[]){0, 0, 0, 64}};
