@@ -46,7 +46,8 @@ install_and_wait 2
 exits "status suggests the conversion" 0 'systemd runs the node and the gateway.*next: .*sudo gureum up --service' as_user 2 'gureum status'
 exits "logs follows the journal" 124 'kvd\[' as_user 2 'sudo timeout 3 gureum logs'
 must as_user 2 'gureum join n2.invite'
-exits "it is converted" 0 'n2.conf stays in force.*n2 is running' convert 2
+exits "it is converted by the commands of upgrade.md" 0 'n2.conf stays in force.*n2 is running' \
+    type_in 2 "$(block_with "$TOP/docs/operating/upgrade.md" 'ok-to-stop n1' | sed '/apt-get/d; s/n1/n2/')"
 check "with the setting that systemd was using" as_root 2 'grep -x "log_slow = 200" /etc/gureum/n2.conf'
 equals "and the certificate that had not been copied yet" "$(as_root 1 'cat /etc/gureum/authority/n2/cert.pem')" "$(as_root 2 'cat /etc/gureum/keys/n2/cert.pem')"
 
