@@ -82,7 +82,7 @@ async function firstRequest(page) {
     await picture(page, 'desktop');
     await choose(page, '#moment', 'quorum');
     await toEnd(page);
-    await page.click('#back', { clickCount: 2 });
+    await page.click('#back', { clickCount: 3 });
     check('Back goes to the time before the result', await results(page), ['ok']);
     await page.click('#play');
     await page.waitForSelector('#play:text("Replay")');
@@ -175,6 +175,38 @@ async function hub(page) {
     await other.close();
     await choose(page, '#topology', 'ring');
     check('without a hub, the same failure does no harm', await results(page), ['ok', '“sunny”', '“sunny”']);
+    check('the text and the closing caption describe the changed run', [await texts(page, '#moment-text, #caption'), await page.isVisible('#task')], [[
+        'You have changed this example: Topology is “no hub” instead of “hub n1”. '
+            + 'Any node can now coordinate a request, so client B still reads the value after n1 has died.',
+        'The run is over. Client B’s last get returned “sunny”. n3, n4 and n5 have “sunny”. n1 is down.'], false]);
+    await choose(page, '#topology', 'central');
+    check('the original run has its text and its task again', [(await page.textContent('#moment-text')).includes('can no longer read'), await page.isVisible('#task')], [true, true]);
+    await page.click('#back');
+    check('a jump of the clock is explained', await texts(page, '#caption, #clock'),
+        ['3.0 s later: Client B stops waiting. Its get for the key weather fails: no node reachable.', '3.300 s']);
+}
+
+async function changedExamples(page) {
+    const changes = [
+        ['write_all', () => choose(page, '#w', '2'), 'W is 2 instead of 3'],
+        ['hub', () => choose(page, '#n', '5'), 'N is 5 instead of 3, R is 3 instead of 2 and W is 3 instead of 2'],
+        ['proposers', () => choose(page, '#latency', '5'), 'Latency is 5 ms instead of 2 ms'],
+        ['drop_write_back', () => choose(page, '#bug', ''), 'the bug is off'],
+        ['cap', () => choose(page, '#bug', 'strict_counts_fallbacks'), 'a bug is on'],
+        ['handoff', () => page.fill('#key', 'seat').then(() => change(page, () => page.press('#key', 'Tab'))), 'the picture shows another key'],
+    ];
+    for (const [name, makeChange, clause] of changes) {
+        await choose(page, '#moment', name);
+        await makeChange();
+        check(`the text of ${name} gives way when ${clause}`, [await page.textContent('#moment-text'), await page.isVisible('#task')],
+            [`You have changed this example: ${clause}. Compare the results with those of the original.`, false]);
+    }
+    const links = { 'do=0,kill,3&do=100000,put,A,4,plain,status,hello&do=1000000,restart,3': 'The replica n3 is down', 'do=0,kill,2': 'the actions are different' };
+    for (const [actions, text] of Object.entries(links)) {
+        const other = await open(`${page.url().split('#')[0]}#v=1&t=0&moment=handoff&${actions}&end`);
+        check(`a link to an example with ${actions} says “${text}”`, (await other.textContent('#moment-text')).includes(text));
+        await other.close();
+    }
 }
 
 // The key "seat" has the replicas n4, n3 and n2, and then n1. The key "poem" has n2, n1 and n3, and then n5.
@@ -399,7 +431,7 @@ async function phone(address) {
     await page.locator('#chips .chip').last().tap();
     check('a tap on a message leads to its buttons', await page.evaluate(() => document.activeElement.textContent), 'Drop');
     await change(page, () => page.locator(':focus').tap());
-    check('a tap drops the message', await page.locator('#chips .chip').count(), 2);
+    check('a tap drops the message', await page.locator('#chips .chip:not(.arrived)').count(), 2);
 }
 
 // The file `native`, beside this script, has one line per run of the native build: SEED TOPOLOGY HASH [SCENARIO].
@@ -469,6 +501,7 @@ async function everyExampleFits(page) {
     for (const name of names) {
         await playExample(page, name);
         const parts = await cutOff(page, '#guide, #lesson, #theatre, .card, #legend, #controls, #settings');
+        if (!/^The run is over\. ./.test(await page.textContent('#caption'))) parts.push('no outcome');
         if (!await cardsAreApart(page)) parts.push('overlapping cards');
         if (await page.isHidden('#controls')) parts.push(...(await controls(page)).slice(CONTROLS_MAX));
         found.push(...parts.map((part) => `${name}: ${part}`));
@@ -487,6 +520,19 @@ async function moreControls(address) {
     await page.click('#more');
     await page.uncheck('#autoplay');
     check('every example also fits with all controls', await everyExampleFits(page), []);
+    await playExample(page, 'quorum');
+    const beginsBesideTime = (items) => items.map((item) => [...item.querySelector('span').getClientRects()]
+        .every((line) => line.left >= item.querySelector('button').getBoundingClientRect().right));
+    check('the lines of an action stay beside its time', await page.locator('#actions li').evaluateAll(beginsBesideTime), [true, true]);
+    await choose(page, '#bug', 'drop_write_back');
+    await page.fill('#second', 'poem');
+    for (const [value, name] of [['', 'Put'], ['hi', 'Transaction']]) {
+        await page.fill('#value', value);
+        await page.getByRole('button', { name, exact: true }).click();
+        check(`the settings stay in view below a refused ${name} and a notice`,
+            [await page.locator('#refusal:visible, #unexposed:visible').count(), await cutOff(page, '#controls, #settings')], [2, []]);
+    }
+    await playExample(page, 'quorum');
     check('the browser remembers More controls', await isShownAfterReload());
     await page.getByRole('button', { name: 'Fewer controls' }).click();
     check('and it remembers Fewer controls', await isShownAfterReload(), false);
@@ -496,7 +542,7 @@ async function moreControls(address) {
 async function hintComesAndGoes(address) {
     const page = await open(`${address}#example=handoff`);
     const seen = [];
-    for (const caption of ['n5 receives from n4: write', 'keeps a hint', 'Restart n3', 'n5 receives from n3: ack', 'removes its hint']) {
+    for (const caption of ['n5 receives from n4: write', 'keeps a hint', 'n3 restarts', 'n5 receives from n3: ack', 'removes its hint']) {
         await stepTo(page, caption);
         seen.push((await hints(page)).join());
     }
@@ -506,10 +552,68 @@ async function hintComesAndGoes(address) {
     await page.close();
 }
 
-// The expectations are what release 0.7.0 shows for these links.
+async function captionsMatchArrows(address) {
+    const page = await open(`${address}#example=handoff`);
+    check('the first caption reports the fault, and the fallback nodes show their order',
+        await texts(page, '#caption, #party5 .role, #party4 .role'), ['fallback 2', 'fallback 1', 'n3 crashes, and is now down.']);
+    await stepTo(page, 'with a hint');
+    check('the write with the hint is labelled and explained', await texts(page, '#chips .chip:not(.aside), #caption'),
+        ['write “hello”, hint for n3', 'n4 has no answer from n3, so it sends the write with a hint to n5, the key’s first fallback node.']);
+    await stepTo(page, 'sends to n4');
+    check('an ack is explained', await page.textContent('#caption'), 'n1 sends to n4: ack, which acknowledges the write.');
+    await page.press('#slider', 'Home');
+    const steps = await page.evaluate(() => Array.from({ length: Number(document.getElementById('slider').max) }, () => {
+        document.getElementById('step').click();
+        return [document.getElementById('caption').textContent, [...document.querySelectorAll('#chips .chip:not(.aside)')].map((chip) => chip.title.split(':')[0])];
+    }));
+    const named = (caption) => {
+        const [, receiver, from] = /^(n\d) receives from (n\d|client \w)/.exec(caption) ?? [];
+        const [, sender, to] = /^(n\d) .*?sends.*? (n\d)/.exec(caption) ?? /^(Client \w): .* via (n\d)/.exec(caption) ?? [];
+        return receiver ? [`${from} → ${receiver}`] : sender ? [`${sender.replace('C', 'c')} → ${to}`] : [];
+    };
+    check('at every step, exactly the message of the caption stands out', [steps.length > 20, steps], [true, steps.map(([caption]) => [caption, named(caption)])]);
+    await page.close();
+}
+
+// The page's clock is simulated, so the times do not depend on the speed of the machine.
+async function pace(address) {
+    const page = await open(`${address}#example=handoff`);
+    const shown = await page.evaluate(() => {
+        const caption = document.getElementById('caption');
+        const times = {};
+        let [now, callback] = [0, null];
+        performance.now = () => now;
+        window.requestAnimationFrame = (next) => (callback = next) && 1;
+        document.getElementById('play').click();
+        for (; document.getElementById('play').textContent === 'Pause'; callback()) {
+            times[caption.textContent] = (times[caption.textContent] ?? 0) + 100;
+            now += 100;
+        }
+        return Object.entries(times);
+    });
+    const important = ['with a hint', 'keeps a hint', 'has succeeded', 'suspects', 'restarts', 'the write that it has kept', 'removes its hint'];
+    const isReadable = (part) => shown.some(([text, ms]) => text.includes(part) && ms >= Math.max(2000, 40 * text.length));
+    check('Play leaves time to read the important captions', important.filter((part) => !isReadable(part)), []);
+    check('and it ends within 45 s', shown.reduce((sum, [, ms]) => sum + ms, 0) <= 45000);
+    await page.close();
+}
+
+async function legend(address) {
+    const page = await open(address);
+    const lines = async () => (await texts(page, '#legend li:visible')).map((text) => text.trim());
+    const basic = await lines();
+    await choose(page, '#moment', 'stale');
+    check('the legend explains hints, repairs and blocked messages only in a run that has them', [basic.length, (await lines()).filter((text) => !basic.includes(text))],
+        [4, ['a hint waits for a replica', 'a repair updates a replica', 'blocked by a network partition']]);
+    const isBoxed = (part) => part.textContent && ['backgroundColor', 'borderStyle'].some((name) => !/^(none|rgba\(0, 0, 0, 0\))$/.test(window.getComputedStyle(part)[name]));
+    check('no word of the legend has the frame or the fill of a button', (await Promise.all((await page.locator('#legend *').all()).map((part) => part.evaluate(isBoxed)))).some(Boolean), false);
+    await page.close();
+}
+
+// The expectations are what release 0.7.0 shows for these links. A link that names only an example has the example's key.
 async function releasedLinks(address) {
     const links = [
-        ['#example=repair', 'status', ['“new”', '“new”', '“new”', 'no value', 'no value'], ['ok', 'ok', '“new”'], true],
+        ['#example=repair', 'poem', ['“new”', '“new”', '“new”', 'no value', 'no value'], ['ok', 'ok', '“new”'], true],
         ['#example=transaction_commits', 'flight', ['“Ann”', 'no value', '“Ann”', '“Ann”', 'no value'], ['no result', '“Ann”', '“Ann”'], true],
         ['#v=1&t=900000&do=0,kill,3&do=100000,put,A,4,plain,status,hi&end', 'status', ['“hi”', '“hi”', 'no value', 'no value', '“hi”'], ['ok']],
         ['#v=1&t=90000&key=seat&n=1&r=1&w=1&latency=2&do=0,put,B,1,strict,seat,Ann&end', 'seat', ['no value', 'no value', 'no value', '“Ann”', 'no value'], ['ok']],
@@ -546,14 +650,14 @@ await run({
             await firstScreen(site, `laptop-${colorScheme}`, { ...DESKTOP, colorScheme });
             await firstScreen(site, `phone-${colorScheme}`, { ...PHONE, colorScheme });
         }
-        for (const part of [moreControls, hintComesAndGoes, releasedLinks, navigation]) await part(site);
+        for (const part of [moreControls, hintComesAndGoes, captionsMatchArrows, pace, legend, releasedLinks, navigation]) await part(site);
         check('there was no error and no request to another site', problems, []);
     },
 
     async page() {
         const address = await serve();
         const page = await open(address);
-        for (const part of [firstRequest, examples, hub, hintsOfSeveralKeys, quorums, skew, proposers, adoption, siblings, transactions, moreRequests, syllabus, ownRun, oddInput, damagedLinks, traces]) {
+        for (const part of [firstRequest, examples, hub, changedExamples, hintsOfSeveralKeys, quorums, skew, proposers, adoption, siblings, transactions, moreRequests, syllabus, ownRun, oddInput, damagedLinks, traces]) {
             await part(page);
         }
         await phone(address);

@@ -16,7 +16,6 @@ import {
 const WAIT_US = 10e6;
 const SLOW_MOTION = 150;
 const STEP_MS = { min: 350, max: 1000 }; // of real time, however much simulated time lies between two steps
-const LINGER_MS = 2000; // Play rests this long where a hint comes or goes.
 const URL_DELAY_MS = 400; // Browsers limit how often a page may change its address.
 const LINK_RESERVE = 400; // These characters of a link are kept for later changes to the key, the time and the settings.
 
@@ -98,30 +97,33 @@ function pause() {
 
 const nextStep = () => recording.steps.find((step) => step.time > state.time);
 
-function playStep(restMs = 0) {
+// The caption that is shown stays for at least `readingMs`.
+function playStep(readingMs) {
     const from = state.time;
-    const { time: to, lingers } = nextStep() ?? {};
-    if (to === undefined) {
+    const next = nextStep();
+    if (!next) {
         seek(from);
         return;
     }
+    const to = next.time;
     const duration = Math.min(STEP_MS.max, Math.max(STEP_MS.min, (to - from) / 1000 * SLOW_MOTION));
-    const began = performance.now() + restMs;
+    const began = performance.now() + Math.max(0, readingMs - duration);
+    const pauses = next !== recording.steps.at(-2) && recording.verdicts.some((verdict) => verdict.time === to);
     const tick = () => {
         const elapsed = Math.max(0, performance.now() - began) / duration;
         const glides = !matchMedia('(prefers-reduced-motion: reduce)').matches;
         state.time = elapsed >= 1 ? to : from + (glides ? Math.floor((to - from) * elapsed) : 0);
         if (elapsed < 1) animation = requestAnimationFrame(tick);
-        else if (recording.verdicts.some((verdict) => verdict.time === to)) seek(to);
-        else playStep(lingers ? LINGER_MS : 0);
+        else if (pauses) seek(to);
+        else playStep(next.readingMs);
         draw();
     };
     animation = requestAnimationFrame(tick);
 }
 
-function play() {
+function play(readingMs = 0) {
     stop();
-    playStep();
+    playStep(readingMs);
     draw();
 }
 
@@ -130,8 +132,9 @@ function togglePlay() {
         pause();
         return;
     }
-    if (!nextStep()) state.time = 0;
-    play();
+    const replays = !nextStep();
+    if (replays) state.time = 0;
+    play(replays ? recording.steps[0].readingMs : 0);
 }
 
 // ---- changes to the run ----
@@ -221,7 +224,7 @@ function openMoment(name) {
         await change(name ? momentState(name) : emptyState());
         byId('strict').checked = state.actions.some((action) => action.quorum === 'strict');
         byId('lesson').scrollIntoView({ block: 'nearest' });
-        if (controlsAreShown() && byId('autoplay').checked) play(); // A beginner reads the example first.
+        if (controlsAreShown() && byId('autoplay').checked) play(recording.steps[0].readingMs); // A beginner reads the example first.
     });
 }
 

@@ -1,6 +1,7 @@
 // The prepared examples and the planted bugs. Actions are written as in the URL (state.js).
 // KEY stands for the key that the run shows. The replicas of the default keys are n1, n2 and n3.
 // Parties 6 and 7 are the clients, and message kind 30 is a write. A `task` needs the controls that are hidden at first.
+// `sequels` has a text for the run in which only the named setting is changed.
 
 // The bugs of base/mutant_table.h that the page's controls can expose and its checks can detect.
 export const BUGS = {
@@ -41,16 +42,17 @@ const booking = (crashUs) => [
 export const MOMENTS = {
     quorum: {
         title: 'Quorum write and read',
-        text: 'Five simulated computers, the nodes, store data together. Three of them, the replicas, keep this key. '
-            + 'A put writes a value, and a get reads it. Each needs answers from two replicas: a quorum.',
+        text: 'Five simulated computers, the nodes, store values under names called keys. Three nodes, the replicas, keep each key. '
+            + 'A put writes a key’s value, and a get reads it. Both requests need answers from two replicas: a quorum.',
         script: ['0,put,A,5,plain,KEY,hello', '100000,get,B,4,plain,KEY'],
     },
     hub: {
         title: 'A hub fails',
         settings: { topology: 'central', key: 'weather' },
-        text: 'This cluster is centralised: every request goes through one node, the hub n1. When the hub dies, client B can no longer read, '
-            + 'although all three replicas are running and have the value.',
+        text: 'This cluster is centralised: every request goes through one node, the hub n1. (The lesson calls the hub the centre.) '
+            + 'When the hub dies, client B can no longer read, although all three replicas are running and have the value.',
         task: 'Set Topology to “no hub”. The same failure then does no harm.',
+        sequels: { topology: 'Any node can now coordinate a request, so client B still reads the value after n1 has died.' },
         script: ['0,put,A,2,plain,KEY,sunny', '100000,get,B,2,plain,KEY', '200000,kill,1', '300000,get,B,2,plain,KEY'],
     },
     placement: {
@@ -107,8 +109,9 @@ export const MOMENTS = {
     },
     handoff: {
         title: 'Hinted handoff',
-        text: 'The replica n3 is down, so another node stands in. This fallback node keeps the write with a hint, a note that says whom the write is for. '
-            + 'When n3 returns, the fallback node delivers the write and removes the hint.',
+        text: 'The replica n3 is down, so a fallback node stands in. Each key has its own order of fallback nodes. '
+            + 'Here n5 comes before n4, so n5 keeps the write with a hint, the note “pass this on to n3”. '
+            + 'When n3 returns, n5 delivers the write and removes the hint.',
         script: ['0,kill,3', '100000,put,A,4,plain,KEY,hello', '1000000,restart,3'],
     },
     repair: {

@@ -1,10 +1,11 @@
 // The controls and lists around the picture. `commands` are the functions of main.js that change the state.
+import { inList } from './captions.js';
 import { button, byId, element, setText, showList } from './dom.js';
 import { BUGS, CHAPTERS, MOMENTS, MOMENT_ORDER } from './moments.js';
 import { FAULT_NAMES, describeHints, describeSkew, seconds, verbOf } from './phrases.js';
 import { ageOf } from './rows.js';
 import { messageClass } from './stage.js';
-import { CLIENTS, DELAY_US, LATENCIES_MS, NODES, SETTINGS, SKEWS_MS, TOPOLOGIES, hasHub } from './state.js';
+import { CLIENTS, DELAY_US, LATENCIES_MS, NODES, SETTINGS, SKEWS_MS, TOPOLOGIES, changesToMoment, hasHub } from './state.js';
 
 const option = (value, textContent) => element('option', { value, textContent });
 
@@ -36,19 +37,40 @@ function drawQuorums(state) {
     setText(byId('intersection'), state.r + state.w > state.n ? 'R + W > N: strict quorums intersect' : 'R + W ≤ N: a read can miss a write');
 }
 
+// An example's text and task describe the original run, so they give way when the user changes that run.
+function describeRun(state) {
+    const moment = MOMENTS[state.moment];
+    if (!moment) return { text: state.actions.length ? 'The address of this page holds the whole run.' : 'Send a request with Put, or choose an example.' };
+    const changes = changesToMoment(state);
+    if (changes.size === 0) return moment;
+    const sequel = moment.sequels?.[[...changes.keys()].join()] ?? 'Compare the results with those of the original.';
+    return { text: `You have changed this example: ${inList([...changes.values()])}. ${sequel}` };
+}
+
+// The legend leaves out what the run never shows.
+function drawLegend(state, recording) {
+    const shown = {
+        hint: recording.marks.some((mark) => mark.kind === 'hinted'),
+        repair: recording.messages.some((message) => message.repair && !message.background),
+        held: recording.messages.some((message) => message.held < Infinity),
+        background: state.background,
+    };
+    for (const [name, isShown] of Object.entries(shown)) byId(`${name}-legend`).hidden = !isShown;
+}
+
 // These parts change only when the run changes, not while time passes.
 export function drawSettings(state, recording) {
     const moment = MOMENTS[state.moment];
     byId('moment').value = state.moment || (state.actions.length ? 'own' : '');
     setText(byId('moment-label'), moment ? `Example ${MOMENT_ORDER.indexOf(state.moment) + 1} of ${MOMENT_ORDER.length}` : 'Example');
-    setText(byId('moment-text'), moment ? moment.text
-        : state.actions.length ? 'The address of this page holds the whole run.' : 'Send a request with Put, or choose an example.');
-    byId('task').hidden = !moment?.task;
-    setText(byId('task-text'), moment?.task ?? '');
+    const { text, task = '' } = describeRun(state);
+    setText(byId('moment-text'), text);
+    byId('task').hidden = !task;
+    setText(byId('task-text'), task);
     byId('next').hidden = !moment;
     setText(byId('shown-key'), state.key);
     byId('node').disabled = hasHub(state);
-    byId('background-legend').hidden = !state.background;
+    drawLegend(state, recording);
     drawQuorums(state);
     byId('diagram').checked = byId('stage').hidden = byId('subject').hidden = state.diagram;
     byId('sequence').hidden = !state.diagram;
@@ -153,7 +175,7 @@ function drawTransport(recording, frame, playing) {
     slider.value = frame.step;
     slider.setAttribute('aria-valuetext', `step ${frame.step} of ${last}, ${seconds(frame.time)}`);
     setText(byId('clock'), seconds(frame.time));
-    setText(byId('caption'), recording.steps[frame.step].text);
+    setText(byId('caption'), frame.narrated.text);
     byId('prompt').hidden = playing || frame.time > 0 || last === 0;
     setText(byId('play'), playing ? 'Pause' : frame.step === last && last > 0 ? 'Replay' : 'Play');
     byId('play').classList.toggle('primary', frame.step < last);

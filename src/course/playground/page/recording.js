@@ -1,18 +1,19 @@
 // Turns the simulator's output (course/playground/recorder.h) into messages, state changes and narrated steps.
+import { isAck, narrateAction, narrateHintedWrite, narrateOutcome, narrateResult, spellOut, stepsOf, subject } from './captions.js';
 import { FAULT_NAMES, describeRequest, describeSkew, excuseAnomaly, partyName } from './phrases.js';
 import { parseRow } from './rows.js';
-import { CLIENTS, DELAY_US, HUB, NODES, hasHub, isMessageFault, isRead, isRequest, keysOf, messageName, partyOf } from './state.js';
+import { CLIENTS, DELAY_US, HUB, NODES, endOf, hasHub, isMessageFault, isRead, isRequest, keysOf, messageName, partyOf } from './state.js';
 
 const JITTER = 1.2; // In course/playground/recorder.c, a message takes up to this multiple of the latency.
 const REQUEST_OF_REPLY = { 11: 10, 31: 30, 33: 32 }; // These replies are MSG_RESPONSE, MSG_WRITE_ACK and MSG_READ_REPLY.
 const PAXOS_ROLES = { prepare: 'proposes', accept: 'proposes', promise: 'promised', accepted: 'accepted' };
 const HOLD_LIMIT_US = 8e6; // SIM_HOLD_LIMIT_US: a connection breaks after this time in a network partition.
 const STARTUP_US = 1e6; // A node that starts considers its peers dead until it hears from them.
-const DETAILS = / v\d.*| [([].*| \+ .*|(?<=^anti-entropy).*/; // The picture has no room for versions, hints and gossip.
+const DETAILS = / v\d.*| [([].*| \+ .*|(?<=^anti-entropy).*/; // The picture has no room for versions and gossip.
+const HINTS = /, hint for (.*)/;
 
 const capitalised = (text) => text[0].toUpperCase() + text.slice(1);
 const describeRead = (result) => (result.put ? `read ${result.text}` : 'found no value');
-const subject = (party) => partyName(party).replace('client', 'Client');
 
 // A raw timestamp would not match the page's clock, because every party has a clock of its own. Only the order matters.
 function numberTimestamps(text, sign, letter) {
@@ -36,9 +37,10 @@ class Reader {
         this.calls = new Map(); // The key and the ballot of each request, for its reply.
         this.marks = []; // { time, party, kind, text }: the events of the sequence diagram that are not messages
         this.placement = new Map(); // by key
+        this.fallbacks = new Map(); // by key, in the order in which they stand in
         this.messages = new Map(); // by id
         this.changes = []; // { time, apply(frame) }
-        this.notes = []; // { time, text, background, minor, lingers }; a minor note is shown only if its step has no other note
+        this.notes = []; // of captions.js
         this.results = new Map(); // by action
         this.verdicts = [];
         this.beliefs = new Map(NODES.map((node) => [node, new Map()])); // by member, then by observer: suspect or dead
@@ -70,6 +72,7 @@ class Reader {
 
     onPlacement(_, key, ...nodes) {
         this.placement.set(this.script.keys[key], nodes.slice(0, this.state.n).map(Number));
+        this.fallbacks.set(this.script.keys[key], nodes.slice(this.state.n).map(Number));
     }
 
     // Two promises can leave a node in either order, because each waits for a read from disk.
@@ -87,18 +90,28 @@ class Reader {
         const [, verb, ballot] = /^(\w+) (b\d+)/.exec(text) ?? [];
         if (key) this.calls.set(`${sender} ${receiver} ${kind} ${call}`, { key, ballot });
         if (PAXOS_ROLES[verb] && key === this.state.key) this.showBallot(time, Number(sender), PAXOS_ROLES[verb], ballot);
+        const [hints = '', hinted] = HINTS.exec(text) ?? [];
         const message = {
             sender: Number(sender), receiver: Number(receiver), kind: Number(kind), ordinal: Number(ordinal),
             id, background: topic === 'background', sent: time, ends: Infinity, held: Infinity,
             reply: kind in REQUEST_OF_REPLY, due: time + this.state.latency * 1000 * JITTER,
             text: this.withKey(key, this.withValues(text)),
-            label: this.withValues(text.replace(DETAILS, '')),
+            label: this.withValues(text.replace(HINTS, '').replace(DETAILS, '')) + hints,
+            handoff: text.startsWith('hinted handoff'),
             repair: /^(read repair|hinted handoff|anti-entropy)/.test(text),
         };
         message.title = `${partyName(message.sender)} → ${partyName(message.receiver)}: ${message.text}`;
         this.messages.set(id, message);
-        this.note(time, `${subject(message.sender)} sends to ${partyName(message.receiver)}: ${message.text}.`,
-            { background: message.background, minor: true });
+        if (hinted) {
+            const rank = this.fallbacks.get(key).indexOf(message.receiver) + 1;
+            // The explanation is a step of its own, after the event that has caused the write.
+            this.note(time + 1, narrateHintedWrite(message, hinted, rank), { message, topic: 'hinting' });
+        } else if (message.handoff) {
+            this.note(time, `n${sender} sends n${receiver} the write that it has kept: ${message.text}.`, { message, topic: 'handoff' });
+        } else {
+            this.note(time, `${subject(message.sender)} sends to ${partyName(message.receiver)}: ${spellOut(message)}.`,
+                { message, background: message.background, minor: true, topic: isAck(message) && 'ack' });
+        }
     }
 
     // Messages that were sent before time 0 are unknown, and are ignored.
@@ -106,7 +119,8 @@ class Reader {
         const message = this.messages.get(id);
         if (!message) return;
         Object.assign(message, { ends: time, delivered });
-        this.note(time, describe(message), { background: message.background, minor: message.receiver > NODES.length });
+        const topic = delivered && (message.handoff ? 'delivery' : isAck(message) && 'ack');
+        this.note(time, describe(message), { message, topic, background: message.background, minor: message.receiver > NODES.length });
     }
 
     onDelivered(time, id) {
@@ -114,7 +128,7 @@ class Reader {
             && action.time <= time && !this.results.has(action));
         const isLate = (m) => !m.background && m.receiver > NODES.length && !isWaiting(m.receiver);
         const remark = (m) => (isLate(m) ? ' This reply is too late, because the request has ended.' : '');
-        this.endMessage(time, id, true, (m) => `${subject(m.receiver)} receives from ${partyName(m.sender)}: ${m.text}.${remark(m)}`);
+        this.endMessage(time, id, true, (m) => `${subject(m.receiver)} receives from ${partyName(m.sender)}: ${spellOut(m)}.${remark(m)}`);
     }
 
     onLost(time, id, reason) {
@@ -126,7 +140,7 @@ class Reader {
         if (!message) return;
         message.held = time;
         message.ends = time + HOLD_LIMIT_US;
-        this.note(time, `The network partition blocks ${message.title}.`, { background: message.background });
+        this.note(time, `The network partition blocks ${message.title}.`, { message, background: message.background });
     }
 
     onStored(time, node, keyNumber, text, source) {
@@ -135,28 +149,28 @@ class Reader {
         this.change(time, (frame) => frame.rows.get(key).set(Number(node), row));
         this.mark(time, node, 'disk', this.withKey(key, `stores ${this.withValues(text)}`));
         const cause = source === 'bulk' ? ', copied in the background by anti-entropy or re-replication' : '';
-        this.note(time, `n${node} has ${key} = ${this.withValues(text)} on disk${cause}.`);
+        this.note(time, `n${node} has ${key} = ${this.withValues(text)} on disk${cause}.`, { party: Number(node) });
     }
 
     onRemoved(time, node, keyNumber, reason) {
         const key = this.script.keys[keyNumber];
         this.change(time, (frame) => frame.rows.get(key).delete(Number(node)));
         this.mark(time, node, 'disk', this.withKey(key, 'removes its copy'));
-        this.note(time, `n${node} removes its copy of ${key} (${reason}).`);
+        this.note(time, `n${node} removes its copy of ${key} (${reason}).`, { party: Number(node) });
     }
 
     onHint(time, node, keyNumber, replica) {
         const key = this.script.keys[keyNumber];
         this.change(time, (frame) => frame.hints.add(`${node} ${replica} ${key}`));
         this.mark(time, node, 'hinted', this.withKey(key, `keeps a hint for n${replica}`));
-        this.note(time, `n${node} keeps a hint to pass the write on to n${replica}.`, { lingers: true });
+        this.note(time, `n${node} keeps a hint to pass the write on to n${replica}.`, { party: Number(node), topic: 'hint' });
     }
 
     onUnhint(time, node, keyNumber, replica) {
         const key = this.script.keys[keyNumber];
         this.change(time, (frame) => frame.hints.delete(`${node} ${replica} ${key}`));
         this.mark(time, node, 'hinted', this.withKey(key, `removes its hint for n${replica}`));
-        this.note(time, `n${node} removes its hint for n${replica}.`, { lingers: true });
+        this.note(time, `n${node} removes its hint for n${replica}.`, { party: Number(node), topic: 'unhint' });
     }
 
     onUp(time, node) {
@@ -184,10 +198,11 @@ class Reader {
         if (observer === member || (belief !== 'alive' && time < this.startedAt.get(observer) + STARTUP_US)) return;
         const before = [...this.beliefs.get(member).values()];
         this.believe(time, observer, member, belief);
-        if (belief === 'suspect' && before.length === 0) this.note(time, `The failure detector of n${observer} suspects n${member}.`);
-        if (belief === 'dead' && !before.includes('dead')) this.note(time, `n${observer} declares n${member} dead.`);
+        const note = (text) => this.note(time, text, { party: member, topic: 'detector' });
+        if (belief === 'suspect' && before.length === 0) note(`n${member} does not answer, so the failure detector of n${observer} suspects that n${member} is down.`);
+        if (belief === 'dead' && !before.includes('dead')) note(`n${observer} declares n${member} dead.`);
         if (belief !== 'alive' && !before.includes(belief)) this.mark(time, observer, 'belief', `n${member} is ${belief}`);
-        if (before.length > 0 && this.beliefs.get(member).size === 0) this.note(time, `All running nodes consider n${member} alive again.`);
+        if (before.length > 0 && this.beliefs.get(member).size === 0) note(`All running nodes consider n${member} alive again.`);
     }
 
     onResult(time, number, outcome, status, unordered, ...numbers) {
@@ -205,11 +220,11 @@ class Reader {
         }
         const consequence = { unknown: ' The write may or may not take effect.', refused: ' Nothing was written.' }[!isRead(action) && outcome] ?? '';
         const mark = unordered ? ' The write is unordered: no majority of the replicas has ordered it, so last write wins applies.' : '';
-        this.note(time, `Client ${action.client} gets the result of ${describeRequest(action)}: ${text}.${consequence}${mark}`);
+        this.note(time, `${narrateResult(action, this.results.get(action))}${consequence}${mark}`, { party: partyOf(action.client), topic: 'result' });
     }
 
     onAbandoned(time, number) {
-        this.results.set(this.script.numbered[number], { time, text: 'no result', failed: true });
+        this.results.set(this.script.numbered[number], { time, text: 'no result', failed: true, abandoned: true });
     }
 
     onUndurable(time, number, disks) {
@@ -268,8 +283,14 @@ class Reader {
         this.verdicts.sort((a, b) => a.time - b.time);
     }
 
+    // The message that an action drops or delays, or that begins a request.
+    messageOf(action) {
+        const begins = (m) => !m.background && m.sender === partyOf(action.client) && m.sent === action.time;
+        return [...this.messages.values()].find((m) => (isRequest(action) ? begins(m) : messageName(m) === messageName(action)));
+    }
+
     describeMessageFault(action) {
-        const message = [...this.messages.values()].find((m) => messageName(m) === messageName(action));
+        const message = this.messageOf(action);
         if (!message) return `${capitalised(action.type)} a message that is not sent in this run`;
         if (action.type === 'delay') return `Delay by ${DELAY_US / 1e6} s: ${message.title}`;
         message.dropped = true;
@@ -288,24 +309,22 @@ class Reader {
 
     addAction(action, title) {
         const { time, type, client, node } = action;
-        this.note(time, `${title}.`);
+        const message = this.messageOf(action);
+        this.note(time, narrateAction(action, title, message),
+            { message, party: client ? partyOf(client) : node, topic: isRequest(action) ? 'request' : 'fault' });
         if (isRequest(action)) this.mark(time, partyOf(client), 'call', describeRequest(action));
         else if (client || node) this.mark(time, node ?? partyOf(client), 'fault', title);
         if (type === 'isolate' || type === 'reconnect') this.change(time, (frame) => (frame.nodes.get(node).isolated = type === 'isolate'));
         if (type === 'skew') this.change(time, (frame) => (frame.nodes.get(node).skew = action.skew));
     }
+}
 
-    steps(showBackground) {
-        const byTime = new Map([[0, [{ text: 'The cluster is running, and all disks are empty.', minor: true }]]]);
-        for (const note of this.notes.filter((n) => showBackground || !n.background)) {
-            byTime.set(note.time, [...byTime.get(note.time) ?? [], note]);
-        }
-        return [...byTime].sort(([a], [b]) => a - b).map(([time, notes]) => {
-            const major = notes.filter((note) => !note.minor);
-            const text = (major.length ? major : notes).slice(0, 2).map((note) => note.text).join(' ');
-            return { time, text, lingers: notes.some((note) => note.lingers) };
-        });
-    }
+// The outcome is a step of its own, right after the last event.
+function addOutcome(recording, state) {
+    const time = Math.min(recording.steps.at(-1).time + 1, endOf(state.actions));
+    const text = narrateOutcome(state.actions, frameAt(recording, { ...state, time }));
+    if (recording.steps.at(-1).time === time) recording.steps.pop();
+    recording.steps.push({ time, text, readingMs: 0, messages: [], parties: [] });
 }
 
 export function parseRecording(state, script, { text, failure }) {
@@ -318,10 +337,13 @@ export function parseRecording(state, script, { text, failure }) {
         reader.verdicts.push({ time: reader.lastTime, kind: 'violated', actions: [], title: 'The simulation stopped', text: failure });
         reader.note(reader.lastTime, 'The simulation stops here.');
     }
-    const { keys, marks, placement, changes, results, verdicts } = reader;
+    const { keys, marks, placement, fallbacks, changes, results, verdicts } = reader;
     const messages = [...reader.messages.values()].filter((message) => state.background || !message.background);
     const overlaps = new Map(state.actions.filter(isRequest).map((action) => [action, reader.overlapping(action)]));
-    return { keys, marks, placement, changes, results, overlaps, verdicts, titles, messages, steps: reader.steps(state.background) };
+    const steps = stepsOf(reader.notes.filter((note) => state.background || !note.background));
+    const recording = { keys, marks, placement, fallbacks, changes, results, overlaps, verdicts, titles, messages, steps };
+    if (state.actions.length && !failure) addOutcome(recording, state);
+    return recording;
 }
 
 // How far a message has come, from 0 to 1.
@@ -335,7 +357,8 @@ export function progress(message, time) {
 export function frameAt(recording, state) {
     const { time, key } = state;
     const replicas = recording.placement.get(key) ?? [];
-    const frame = { time, key, nodes: new Map(NODES.map((node) => [node, { replica: replicas.includes(node) }])) };
+    const fallbacks = recording.fallbacks.get(key) ?? [];
+    const frame = { time, key, nodes: new Map(NODES.map((node) => [node, { replica: replicas.includes(node), rank: fallbacks.indexOf(node) + 1 }])) };
     frame.rows = new Map([key, ...recording.keys].map((name) => [name, new Map()])); // by key, then by node
     frame.hub = hasHub(state) ? HUB : null;
     frame.hints = new Set();
@@ -343,6 +366,7 @@ export function frameAt(recording, state) {
     for (const change of recording.changes) if (change.time <= time) change.apply(frame);
     frame.messages = recording.messages.filter((message) => message.sent <= time && time < message.ends);
     frame.step = recording.steps.findLastIndex((step) => step.time <= time);
+    frame.narrated = recording.steps[frame.step];
     frame.verdicts = recording.verdicts.filter((verdict) => verdict.time <= time);
     frame.resultOf = (action) => (recording.results.get(action)?.time <= time ? recording.results.get(action) : null);
     frame.lastActions = CLIENTS.map((client) => state.actions.findLast((action) => action.client === client && action.time <= time));

@@ -3,7 +3,7 @@ import { byId, element, setText, showList } from './dom.js';
 import { describeHints, describeRequest, describeSkew, partyName, verbOf } from './phrases.js';
 import { progress } from './recording.js';
 import { ageOf } from './rows.js';
-import { CLIENTS, NODES } from './state.js';
+import { CLIENTS, NODES, partyOf } from './state.js';
 
 // From 0 to 1 across the room that the cards' centres can use. Nodes come first, then clients.
 const PLACES = [[0, 0.7], [0.5, 1], [1, 0.7], [1, 0.33], [0, 0.33], [0.2, 0], [0.8, 0]];
@@ -31,8 +31,9 @@ export function buildStage() {
 function drawNode(card, number, frame) {
     const [node, rows] = [frame.nodes.get(number), frame.rows.get(frame.key)];
     const [row, doubt] = [rows.get(number), node.doubt];
-    card.box.className = ['card', number === frame.hub && 'hub', node.replica && 'replica', node.down && 'down', node.isolated && 'isolated'].filter(Boolean).join(' ');
-    setText(card.role, number === frame.hub ? `hub${node.replica ? ', replica' : ''}` : node.replica ? 'replica' : 'fallback');
+    card.box.className = ['card', number === frame.hub && 'hub', node.replica && 'replica', node.down && 'down', node.isolated && 'isolated',
+        frame.narrated.parties.includes(number) && 'narrated'].filter(Boolean).join(' ');
+    setText(card.role, number === frame.hub ? `hub${node.replica ? ', replica' : ''}` : node.replica ? 'replica' : `fallback ${node.rank || ''}`.trim());
     setText(card.hint, describeHints(frame.hintsAt(number, frame.key)));
     card.value.className = `value ${ageOf(rows, number)}`;
     setText(card.value, row?.text || 'no value');
@@ -46,11 +47,11 @@ function drawNode(card, number, frame) {
     card.box.title = doubt ? `${belief} by ${doubt.observers.map(partyName).join(', ')}` : '';
 }
 
-function drawClient(card, action, frame) {
+function drawClient(card, party, action, frame) {
     const down = action?.type === 'crash';
     const request = down ? null : action;
     const result = request && frame.resultOf(request);
-    card.box.className = `card client${down ? ' down' : ''}`;
+    card.box.className = `card client${down ? ' down' : ''}${frame.narrated.parties.includes(party) ? ' narrated' : ''}`;
     card.value.className = `value ${result ? (result.failed ? 'failed' : 'result') : 'absent'}`;
     setText(card.value, request ? result?.text ?? 'waiting …' : down ? '' : 'idle');
     setText(card.note, request ? `${verbOf(request)} ${request.value ? `“${request.value}”` : request.key}` : down ? 'down' : '');
@@ -110,6 +111,16 @@ export function messageClass(message, time) {
     return `${message.background ? 'background' : message.repair ? 'repair' : role}${time >= message.held ? ' held' : ''}`;
 }
 
+// The messages that the caption describes stand out. One that has just arrived stays in the picture as long as its caption.
+function shownMessages(frame) {
+    const narrated = frame.narrated.messages;
+    const arrived = narrated.filter((message) => message.delivered && message.ends <= frame.narrated.time);
+    return new Map([
+        ...arrived.map((message) => [message, `${messageClass(message, message.sent)} arrived`]),
+        ...frame.messages.map((message) => [message, `${messageClass(message, frame.time)}${narrated.includes(message) ? '' : ' aside'}`]),
+    ]);
+}
+
 // Moves a label off the cards at the sides, and then up or down until it covers no label that is already placed.
 function place(chip, wanted, layout, placed) {
     const size = { width: chip.offsetWidth, height: chip.offsetHeight + 2 };
@@ -138,8 +149,11 @@ function freePlace(size, wanted, layout, taken) {
 }
 
 // A narrow picture has no room for labels on the arrows. Its messages are dots, and each different label stands beside an arrow.
-function drawLabels(layout, frame, routes) {
-    const labelled = NARROW.matches ? [...new Map([...routes.keys()].map((message) => [message.label, message])).values()] : [];
+// If the caption describes a message, the others get no label, which could be mistaken for that message's.
+function drawLabels(layout, frame, routes, classes) {
+    const narrated = frame.narrated.messages.filter((message) => routes.has(message));
+    const candidates = narrated.length ? narrated : [...routes.keys()];
+    const labelled = NARROW.matches ? [...new Map(candidates.map((message) => [message.label, message])).values()] : [];
     const taken = [
         ...[...layout.centres.values()].map((centre) => ({ ...centre, width: layout.cardWidth, height: layout.cardHeight })),
         ...NODES.filter((node) => frame.hintsAt(node, frame.key).length).map((node) => layout.centres.get(node))
@@ -148,7 +162,7 @@ function drawLabels(layout, frame, routes) {
     ];
     showList(byId('labels'), labelled, (message) => message.label, (message) => element('span', { textContent: message.label }), (label, message) => {
         const points = routes.get(message);
-        label.className = messageClass(message, frame.time);
+        label.className = classes.get(message);
         const box = freePlace({ width: label.offsetWidth, height: label.offsetHeight }, points[points.length >> 1], layout, taken);
         label.style.visibility = box ? '' : 'hidden';
         if (!box) return;
@@ -159,24 +173,25 @@ function drawLabels(layout, frame, routes) {
 
 export function drawStage(frame, selectMessage) {
     for (const node of NODES) drawNode(cards.get(node), node, frame);
-    CLIENTS.forEach((_, i) => drawClient(cards.get(NODES.length + 1 + i), frame.lastActions[i], frame));
+    CLIENTS.forEach((client, i) => drawClient(cards.get(partyOf(client)), partyOf(client), frame.lastActions[i], frame));
     const layout = layOut(frame.hub);
     const wires = links(layout, frame);
     const placed = [];
     const routes = new Map();
-    showList(byId('chips'), frame.messages, (message) => `${message.id} ${message.title}`,
+    const classes = shownMessages(frame);
+    showList(byId('chips'), [...classes.keys()], (message) => `${message.id} ${message.title}`,
         (message) => element('span', { textContent: message.label, title: message.title, onclick: () => selectMessage(message) }),
         (chip, message) => {
             const points = route(layout, message);
-            const className = messageClass(message, frame.time);
+            const className = classes.get(message);
             chip.className = `chip ${className}`;
             if (points.length < 2) return; // The window is so small that the cards overlap.
             routes.set(message, points);
             wires.push(...arrow(className, points));
-            const point = points[Math.floor((0.35 + 0.4 * progress(message, frame.time)) * points.length)];
+            const point = points[Math.floor((0.35 + 0.4 * (message.ends <= frame.time ? 1 : progress(message, frame.time))) * points.length)];
             if (NARROW.matches) chip.style.transform = `translate(${point.x}px, ${point.y}px) translate(-50%, -50%)`;
             else place(chip, point, layout, placed);
         });
-    drawLabels(layout, frame, routes);
+    drawLabels(layout, frame, routes, classes);
     byId('wires').replaceChildren(...wires);
 }

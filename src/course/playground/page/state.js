@@ -16,7 +16,7 @@ export const HUB = 1; // SIM_HUB
 
 // The two keys have the same preference list, so an example runs alike with either.
 const DEFAULT_KEY = 'poem';
-const LINK_KEY = 'status'; // A link that names no key has always shown this key.
+const LINK_KEY = 'status'; // A link that spells out its actions, but names no key, has always shown this key.
 
 const DEFAULTS = { n: 3, r: 2, w: 2, latency: 5, topology: 'ring' };
 export const SETTINGS = Object.keys(DEFAULTS);
@@ -115,7 +115,22 @@ export const emptyState = () => ({ ...DEFAULTS, time: 0, key: DEFAULT_KEY, bug: 
 export function momentState(name, key = DEFAULT_KEY) {
     const { script, settings, bug = '' } = MOMENTS[name];
     const state = { ...emptyState(), key, ...settings, bug, moment: name };
-    return { ...state, actions: script.map((text) => parseAction(text.replace('KEY', state.key))) };
+    return { ...state, actions: script.map((text) => parseAction(text.replace('KEY', encodeURIComponent(state.key)))) };
+}
+
+const SETTING_NAMES = { n: 'N', r: 'R', w: 'W', latency: 'Latency', topology: 'Topology' };
+const settingText = (name, value) => (name === 'topology' ? `“${TOPOLOGIES[value]}”` : name === 'latency' ? `${value} ms` : value);
+
+// How a run differs from the example that it began as: a clause for each changed part, by the part's name.
+export function changesToMoment(state) {
+    const original = momentState(state.moment, state.actions.find(isRequest)?.key);
+    const keys = original.actions.flatMap(keysOf);
+    const changes = SETTINGS.filter((name) => state[name] !== original[name])
+        .map((name) => [name, `${SETTING_NAMES[name]} is ${settingText(name, state[name])} instead of ${settingText(name, original[name])}`]);
+    if (state.bug !== original.bug) changes.push(['bug', !state.bug ? 'the bug is off' : `${original.bug ? 'another' : 'a'} bug is on`]);
+    if (JSON.stringify(state.actions) !== JSON.stringify(original.actions)) changes.push(['actions', 'the actions are different']);
+    else if (keys.length && !keys.includes(state.key)) changes.push(['key', 'the picture shows another key']);
+    return new Map(changes);
 }
 
 function parseParameter(state, name, text) {
@@ -137,7 +152,7 @@ function parseParameter(state, name, text) {
 export function parseFragment(fragment) {
     if (fragment.length > FRAGMENT_MAX) throw new InputError(`It has ${fragment.length} characters, and the limit is ${FRAGMENT_MAX}.`);
     const [, example] = /^example=(.*)/.exec(fragment) ?? [];
-    if (example) return momentState(oneOf(Object.keys(MOMENTS))(example, 'example'), LINK_KEY);
+    if (example) return momentState(oneOf(Object.keys(MOMENTS))(example, 'example'));
     const parameters = fragment.split('&');
     if (parameters.shift() !== `v=${VERSION}`) throw new InputError(`It does not begin with “#v=${VERSION}”.`);
     if (parameters.pop() !== 'end') throw new InputError('It is cut off: a complete link ends with “&end”.');
