@@ -52,11 +52,12 @@ export async function violations(page) {
 function layoutProblems() {
     const top = document.getElementById('tell').getBoundingClientRect().top;
     const text = [...document.querySelectorAll('#beside, #inside > summary')].map((part) => part.innerText).join('\n');
+    const isSummary = document.getElementById('beside').dataset.view === 'summary'; // On a phone, its links come before its button.
     const overflows = (element) => element.scrollWidth > element.clientWidth + 1;
     const faults = document.documentElement.lang === 'ko' ? /\b[a-z]{3,}|\d %/ : /\bhosts?\b|\bnodes?\b|\bmachines?\b|Build it/i;
     return [
         document.documentElement.scrollWidth > innerWidth && 'the page is too wide',
-        document.getElementById('next').getBoundingClientRect().bottom > window.innerHeight && 'the button is out of sight',
+        document.getElementById('next').getBoundingClientRect().bottom > window.innerHeight && !isSummary && 'the button is out of sight',
         document.getElementById('networks').getBoundingClientRect().bottom > top && 'the text covers a cluster',
         [...document.querySelectorAll('.sheet, .lookups, #bar')].some(overflows) && 'a table or a line is cut off',
         text.replace(/[a-z.]+\.example/g, '').match(faults)?.[0],
@@ -110,7 +111,7 @@ async function cutLinks(page, name) {
     await enter(page, 'Cut the links');
     await reads(page, 'People who cannot reach the centre get no answers.');
     check('after the cut, only one centralised half answers', await becomes(page, LEFT, 11, 89));
-    await shows(page, RIGHT, 'are stale');
+    await shows(page, RIGHT, 'of them stale');
     check('both decentralised halves answer, with some stale values', await becomes(page, RIGHT, 81, 100));
     await inspect(page, `${name}-2-link`);
 }
@@ -127,7 +128,7 @@ async function changeAddress(page, name) {
     await field.fill('123');
     await tabTo(page, 'Change the address');
     await enter(page, 'Change the address');
-    await reads(page, 'Both clusters have stored the new address.');
+    await reads(page, 'Each cluster stored the address on three of its computers');
     for (const title of [LEFT, RIGHT]) {
         await holders(title, '192.0.2.123').nth(2).waitFor();
         await network(page, title).locator('strong', { hasText: '192.0.2.123' }).waitFor();
@@ -153,6 +154,7 @@ async function compareLists(page, name) {
     await reads(page, 'the decentralised lists disagree');
     check('the centre has one list', await signs(LEFT), ['✓✓✕✓✓']);
     check('the five lists of the peers disagree', await signs(RIGHT), ['✓✓✕✓✓', '✓✓✕✓✓', '✕✕✓✕✕', '✓✓✕✓✓', '✓✓✕✓✓']);
+    await shows(page, RIGHT, 'lists, 2 different answers');
     await inspect(page, `${name}-4-management`);
     await enter(page, 'Repair the links');
     await reads(page, 'The lists agree again.');
@@ -165,7 +167,7 @@ async function countMessages(page, name) {
     const [[leftQuiet, leftAfter], [rightQuiet, rightAfter]] = [left.pop(), right.pop()];
     const sum = (rows) => rows.reduce((all, [, rate]) => all + rate, 0);
     check('the sides have three and five kinds of messages', [left.length, right.length], [3, 5]);
-    check('which add up to the totals', Math.abs(sum(left) - leftAfter) < 0.3 && Math.abs(sum(right) - rightAfter) < 0.3);
+    check('which add up to the totals', Math.abs(sum(left) - leftAfter) < 0.01 && Math.abs(sum(right) - rightAfter) < 0.01);
     // Four heartbeats or five probes, and their answers, are sent every 0.7 s. The 32 lookups per second must not count.
     check(`the rates without a failure are ${leftQuiet} and ${rightQuiet}`, leftQuiet > 9 && leftQuiet < rightQuiet && rightQuiet < 25);
     check(`a failure costs the peers more: ${leftAfter} and ${rightAfter}`, rightAfter > rightQuiet && rightAfter > 1.5 * leftAfter);
@@ -175,9 +177,9 @@ async function countMessages(page, name) {
 
 async function grow(page, name) {
     await reads(page, 'only the decentralised cluster gains capacity');
-    const factor = async (title) => Number((await figure(page, title)).slice(2));
+    const factor = async (title) => parseFloat(await figure(page, title));
     check('the figures of growth support that sentence', await factor(LEFT) < 1.2 && await factor(RIGHT) > 5);
-    for (const text of ['Stored simulation', 'requests per second']) await shows(page, RIGHT, text);
+    for (const text of ['Stored simulation', 'Requests (lookups and changes) per second']) await shows(page, RIGHT, text);
     check('they are not called real or live', await page.isVisible('#source'), false);
     await inspect(page, `${name}-6-growth`);
 }

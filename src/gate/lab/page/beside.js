@@ -7,10 +7,10 @@
 import { byId, html, onPress, persist, setText, sleep, valueText, waits } from './api.js';
 import { layout } from './layout.js';
 import { navigation } from './navigation.js';
-import { halvesOf } from './network.js';
+import { halvesOf, victimOf } from './network.js';
 import { makePanel } from './panel.js';
 import { advancePrice, COUNT_S, KINDS, total } from './price.js';
-import { STEPS, storyOf, victimOf } from './story.js';
+import { STEPS, storyOf } from './story.js';
 import { otherLanguage, say, switchLanguage, translatePage } from './words.js';
 
 const EVERY_MS = 500;
@@ -99,8 +99,8 @@ function isolation(network) {
 // The field offers an address that differs from the stored ones, so that the change is visible.
 function suggestAddress() {
     const taken = both.flatMap((network) => [network.change?.octet, ...Object.values(network.octets)]);
-    let octet = 77;
-    while (taken.includes(octet)) octet++;
+    let octet = ring.change?.octet ?? 77;
+    while (taken.includes(octet)) octet = (octet % 254) + 1;
     byId('octet').value = octet;
 }
 
@@ -117,7 +117,7 @@ const ACTIONS = {
     changeAddress() {
         if (!byId('octet').reportValidity()) return;
         const octet = byId('octet').valueAsNumber;
-        for (const network of both) network.change = { octet, askedAt: Date.now() };
+        for (const network of both) network.change = { octet, askedAt: Date.now(), whole: network.whole() };
         enqueue(async () => {
             await look(octet);
             suggestAddress();

@@ -10,6 +10,9 @@ const PEOPLE = [[24, 52], [24, 160], [24, 268], [456, 52], [456, 160], [456, 268
 
 export const ipAddress = (octet) => `192.0.2.${octet}`;
 
+// The computer that fails in both clusters: n3, unless the visitor has changed the members.
+export const victimOf = ({ is }) => Object.keys(is)[2] ?? Object.keys(is).at(-1) ?? 'n3';
+
 // n2 and n3 are beyond the wall, the hub and the larger half on this side.
 export function halvesOf(is) {
     const numbers = Object.keys(is).map((name) => name.slice(1));

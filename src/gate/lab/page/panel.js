@@ -3,7 +3,7 @@ import { html, setText, svg } from './api.js';
 import { GROWTH } from './growth.js';
 import { ipAddress, makeDrawing } from './network.js';
 import { KINDS, NO_PRICE, total } from './price.js';
-import { disputed, growthTable, listsTable, priceTable } from './tables.js';
+import { differentLists, growthTable, listsTable, priceTable } from './tables.js';
 import { legsUntil } from './ways.js';
 import { phrase, roughly, say } from './words.js';
 
@@ -39,7 +39,7 @@ export function makePanel(id, hub, flip) {
         views: {}, // What each computer believes of each member.
         octets: {}, // The address of the watched name that each computer stores, as far as the slow motion has got.
         answer: null, // The latest lookup of the watched name.
-        change: null, // The visitor's change: {octet, askedAt}, and after its end also {request, shownAt}.
+        change: null, // The visitor's change: {octet, askedAt, whole}, and after its end also {request, shownAt}.
         price: NO_PRICE,
     };
     const lookups = [null, null]; // The sampled lookup of the people on the right and on the left.
@@ -87,8 +87,8 @@ export function makePanel(id, hub, flip) {
         },
         management() {
             const count = hub ? 1 : Object.keys(network.is).length;
-            const agree = disputed(network.views).length === 0;
-            drawTop(say(`${id}Lists`), `${count}`, hub ? say('oneList') : say(agree ? 'agree' : 'disagree'), agree ? '' : 'bad');
+            const answers = differentLists(network.views);
+            drawTop(say(`${id}Lists`), `${count}`, hub ? say('oneList') : say(answers > 1 ? 'disagree' : 'agree', answers), answers > 1 ? 'bad' : '');
             drawSheet(listsTable(network));
         },
         price(largestRate) {
@@ -97,7 +97,7 @@ export function makePanel(id, hub, flip) {
             drawSheet(priceTable(network, largestRate));
         },
         growth() {
-            drawTop(say('stored'), `× ${roughly(GROWTH[id].at(-1) / GROWTH[id][0])}`, say('growthFactor', GROWTH.nodes[0]));
+            drawTop(say('stored'), say('times', roughly(GROWTH[id].at(-1) / GROWTH[id][0])), say('growthFactor', GROWTH.nodes[0], GROWTH.nodes.at(-1)));
             drawSheet(growthTable(network));
         },
         summary() {},

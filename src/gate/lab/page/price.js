@@ -24,7 +24,7 @@ function rateOf(kind, first, last) {
 const countBetween = (kinds, first, last) => ({
     first,
     seconds: (last.clock - first.clock) / 1e6,
-    rates: Object.fromEntries(kinds.map((kind) => [kind, rateOf(kind, first, last)])),
+    rates: Object.fromEntries(kinds.map((kind) => [kind, Math.round(10 * rateOf(kind, first, last)) / 10])), // The shown rates add up to the shown total.
 });
 
 // Returns the price after `news`. A recovery causes extra messages, so the first count waits until the cluster is `calm`.

@@ -1,9 +1,10 @@
 // What the lesson says, as a function of its step and of the two clusters. A story is [what happened, why or what to try, the
 // button's label, the button's action, its arguments…]. beside.js has the actions.
 import { GROWTH } from './growth.js';
+import { victimOf } from './network.js';
 import { WATCHED_NAME } from './panel.js';
 import { COUNT_S, isComplete, total } from './price.js';
-import { disputed } from './tables.js';
+import { differentLists } from './tables.js';
 import { listOf, say } from './words.js';
 
 export const STEPS = ['computer', 'link', 'address', 'management', 'price', 'growth', 'summary'];
@@ -12,9 +13,6 @@ const onTo = (step) => [say('next', say(step)), 'enter', step];
 const repair = () => [say('repair'), 'repair'];
 const notWhole = () => [say('notWhole'), say('repairFirst'), ...repair()];
 const areOff = (names) => say(names.length > 1 ? 'severalOff' : 'oneOff', listOf(names));
-
-// The computer that fails in both clusters: n3, unless the visitor has changed the members.
-export const victimOf = ({ is }) => Object.keys(is)[2] ?? Object.keys(is).at(-1);
 
 // The story names an effect only after the figures have shown it, and the button waits for as long.
 function outcome(network, cause, explanation, button) {
@@ -57,7 +55,8 @@ function addressStory({ centre, ring }) {
     const failed = both.find(({ change }) => change.request.end === 'failed');
     if (failed) return [say('notSpread', say(failed.id).toLowerCase()), say('repairFirst'), ...onTo('management')];
     const tookMs = Math.ceil(Math.max(...both.map(({ change }) => change.request.us)) / 1000);
-    return [say('spread', tookMs), say(both.every((network) => network.whole()) ? 'howSpread' : 'catchesUp'), ...onTo('management')];
+    const texts = both.every(({ change }) => change.whole) ? [say('spread', tookMs), say('howSpread')] : [say('spreadPartly'), say('catchesUp')];
+    return [...texts, ...onTo('management')];
 }
 
 // Whether the isolated computer and the others have both noticed the failure.
@@ -76,7 +75,7 @@ function managementStory(lesson) {
     }
     if (!busy && !(centre.whole() && ring.whole())) return notWhole();
     if (lastAction !== 'mend') return [say('oneOrMany'), say('askLists'), say('isolate', victim), 'isolate'];
-    const agree = !disputed(ring.views).length && Object.values(centre.views[centre.hub] ?? {}).every((state) => state === 'alive');
+    const agree = differentLists(ring.views) === 1 && Object.values(centre.views[centre.hub] ?? {}).every((state) => state === 'alive');
     return agree ? [say('listsAgree'), say('whyEasier'), ...onTo('price')] : [say('mended'), say('watchLists')];
 }
 

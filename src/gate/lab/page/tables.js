@@ -1,6 +1,7 @@
 // The tables of the lesson's steps about management, the price and growth. Each function returns the content of one panel.
 import { html } from './api.js';
 import { GROWTH } from './growth.js';
+import { victimOf } from './network.js';
 import { KINDS, total } from './price.js';
 import { roughly, say } from './words.js';
 
@@ -18,10 +19,12 @@ function barCell(share, text) {
 }
 
 // The members about which the views differ. `views` has what each computer believes of each member.
-export function disputed(views) {
+function disputed(views) {
     const lists = Object.values(views);
     return Object.keys(lists[0] ?? {}).filter((member) => new Set(lists.map((list) => beliefOf(list[member]))).size > 1);
 }
+
+export const differentLists = (views) => new Set(Object.values(views).map((list) => `${Object.keys(list).sort().map((member) => beliefOf(list[member]))}`)).size;
 
 export function listsTable({ is, hub, views }) {
     const members = Object.keys(is);
@@ -35,10 +38,11 @@ export function listsTable({ is, hub, views }) {
         (hub ? [hub] : members).map((owner) => html('tr', {}, heading('row', say('whoseList', label(owner))), ...cells(owner))));
 }
 
-export function priceTable({ id, price }, largestRate) {
-    const row = (label, rateOf, attributes) => html('tr', attributes, heading('row', say(label)), ...[price.quiet, price.failure].map((count) =>
+export function priceTable({ id, is, price }, largestRate) {
+    const victim = victimOf({ is });
+    const row = (label, rateOf, attributes) => html('tr', attributes, heading('row', say(label, victim)), ...[price.quiet, price.failure].map((count) =>
         (count?.seconds ? barCell(rateOf(count) / largestRate, rateOf(count).toFixed(1)) : barCell(0, '–'))));
-    return table('bars rates', [heading('col', say('perSecondHead')), heading('col', say('quiet')), heading('col', say('failure'))],
+    return table('bars rates', [heading('col', say('kind')), heading('col', say('quiet')), heading('col', say('failure', victim))],
         [...KINDS[id].map((kind) => row(kind, (count) => count.rates[kind], {})), row('total', total, { class: 'total' })]);
 }
 

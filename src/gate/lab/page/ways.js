@@ -42,7 +42,11 @@ export function legsUntil(request, name) {
 export function dotsOver(layer, width) {
     const dots = new Map(); // and the motion of each
     let scale = 1;
-    new ResizeObserver(() => { scale = layer.clientWidth / width; }).observe(layer);
+    new ResizeObserver(() => {
+        const before = scale;
+        scale = layer.clientWidth / width;
+        if (Math.abs(scale - before) > 0.05) clear(); // The dots on their way would miss their stops.
+    }).observe(layer);
 
     // `wait`: ms before it begins. It is not seen before, nor after its last stop, unless it `stays` there.
     function run({ stops, lost, stays }, place, kind, wait, legMs = LEG_MS) {
