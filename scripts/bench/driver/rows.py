@@ -21,8 +21,8 @@ def fifty_clients(workload: str, in_flight: int = 1, gateway: bool = False) -> K
     return Kvbench(f"--workload {workload} --clients 50 --pipeline {in_flight}", gateway)
 
 
-def paced(workload: str, rate: int) -> Kvbench:
-    return Kvbench(f"--workload {workload} --rate {rate} --warm-up {WARM_UP_S}", latencies=True)
+def paced(workload: str, rate: int, gateway: bool = False) -> Kvbench:
+    return Kvbench(f"--workload {workload} --rate {rate} --warm-up {WARM_UP_S}", gateway, latencies=True)
 
 
 def hset(keys: int, fields: int) -> Steps:
@@ -84,6 +84,7 @@ PEERS = {
         Row(one_client("put", 800), theirs=fifty_clients("put --redis-wait batch", 16)),
     "put 50 handles vs redis": Row(PUT),
     "latency, 5000 puts vs redis": Row(paced("put", 5000)),
+    "latency, 5000 gets by the gate vs redis": Row(paced("get", 5000, gateway=True)),
     "latency, 2000 YCSB A vs redis": Row(paced("a --clients 20", 2000)),
     "set 50 by the gate vs redis": Row(fifty_clients("put", gateway=True)),
     "set 50x16 by the gate vs redis": Row(fifty_clients("put", 16, gateway=True)),

@@ -48,7 +48,7 @@ equals "the pages are unchanged" "$original" "$(pages)"
 exits "a subset alone does not replace the tables" 1 'some parts have no results: locks, tls, kvrocks' benchmarks --rewrite
 exits "another subset joins the saved results" 0 'Wrote ' benchmarks --only 'redis-hset|^tls$' --partial
 matches "the page has both subsets, with ranges" \
-    'are from .* 200 keys.*C library put, 50 in flight[^|]*\| [0-9,]+ \([0-9,]+ to .*HSET. \| [1-9].*one server \| [1-9]' "$(block benchmarks benchmarks)"
+    'are from .* 200 keys.*put: C library with 50 in flight[^|]*\| [0-9,]+ \([0-9,]+ to .*HSET. \| [1-9].*one server \| [1-9]' "$(block benchmarks benchmarks)"
 matches "TLS has its ratios" 'With TLS.*Without TLS.*GET. \| [1-9].*SET. \| [1-9].*library put \| [1-9]' "$(block benchmarks tls)"
 matches "the size per key is measured" 'cache \| [0-9]+ \| [1-9].*tables \| [0-9]+ \| [1-9]' "$(block benchmarks size)"
 equals "no figure of an earlier run is left" '' "$(block benchmarks locks | grep '|'; block benchmarks contrast | grep '|')"
