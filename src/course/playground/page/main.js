@@ -73,6 +73,7 @@ async function openLink() {
     }
     await simulate(next);
     byId('key').value = state.key;
+    byId('strict').checked = hasStrictRequests();
     show('error', problem);
 }
 
@@ -161,6 +162,10 @@ async function simulate(next) {
 }
 
 // The browser's Back button undoes a change.
+function hasStrictRequests() {
+    return state.actions.some((action) => action.quorum === 'strict');
+}
+
 async function change(fields) {
     await simulate({ ...state, ...fields });
     history.pushState(null, '', link());
@@ -222,7 +227,7 @@ function sendRequest(event) {
 function openMoment(name) {
     enqueue(async () => {
         await change(name ? momentState(name) : emptyState());
-        byId('strict').checked = state.actions.some((action) => action.quorum === 'strict');
+        byId('strict').checked = hasStrictRequests();
         byId('lesson').scrollIntoView({ block: 'nearest' });
         if (controlsAreShown() && byId('autoplay').checked) play(recording.steps[0].readingMs); // A beginner reads the example first.
     });
