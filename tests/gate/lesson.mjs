@@ -59,6 +59,7 @@ function layoutProblems() {
         document.documentElement.scrollWidth > innerWidth && 'the page is too wide',
         document.getElementById('next').getBoundingClientRect().bottom > window.innerHeight && !isSummary && 'the button is out of sight',
         document.getElementById('networks').getBoundingClientRect().bottom > top && 'the text covers a cluster',
+        document.getElementById('colours').getBoundingClientRect().bottom > top && 'the text covers the legend',
         [...document.querySelectorAll('.sheet, .lookups, #bar')].some(overflows) && 'a table or a line is cut off',
         text.replace(/[a-z.]+\.example/g, '').match(faults)?.[0],
     ].filter(Boolean);
@@ -128,7 +129,7 @@ async function changeAddress(page, name) {
     await field.fill('123');
     await tabTo(page, 'Change the address');
     await enter(page, 'Change the address');
-    await reads(page, 'Each cluster stored the address on three of its computers');
+    await reads(page, 'Each cluster updated three computers');
     for (const title of [LEFT, RIGHT]) {
         await holders(title, '192.0.2.123').nth(2).waitFor();
         await network(page, title).locator('strong', { hasText: '192.0.2.123' }).waitFor();
