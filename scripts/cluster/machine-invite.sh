@@ -44,6 +44,7 @@ require_authority() {
     [ -e "$DIR/authority/authority.key" ] ||
         die "this machine does not have the certificate authority. Run $COMMAND on the first machine, or restore the backup of its directory 'authority' to $DIR/authority"
     openssl verify -no_check_time -CAfile "$DIR/authority/authority.pem" "$(keys_of_node)/cert.pem" >/dev/null 2>&1 ||
+        cmp -s "$DIR/authority/authority.pem" "$(trusted_authority)" ||
         die "$DIR/authority is the certificate authority of another cluster"
     lock_machine
     [ -e "$DIR/authority/authority.machines" ] || : >"$DIR/authority/authority.machines"

@@ -240,10 +240,10 @@ renew_machine() {
     [ "${INVITED[name]}" = "$NODE" ] ||
         die "this machine is already $NODE of the cluster $CLUSTER, and $INVITATION is for ${INVITED[name]}; to renew this machine, use $NODE.invite"
     [ "${INVITED[issued]}" -ge "$ISSUED" ] || die "$INVITATION is older than the invitation that this machine uses; nothing was changed"
-    if [[ ${INVITED[issued]} = "$ISSUED" && ${GIVEN[address]:-$HOST} = "$HOST" ]]; then
+    if [[ ${INVITED[issued]} = "$ISSUED" && ${GIVEN[address]:-$HOST} = "$HOST" ]] && has_certificates; then
         say "this machine already uses $INVITATION, so its certificates stay as they are"
     else
-        openssl verify -no_check_time -CAfile "$(keys_of_node)/authority.pem" "$SCRATCH/node-cert.pem" >/dev/null 2>&1 ||
+        openssl verify -no_check_time -CAfile "$(trusted_authority)" "$SCRATCH/node-cert.pem" >/dev/null 2>&1 ||
             die "$INVITATION comes from a certificate authority that this machine does not trust; nothing was changed"
         [ "${INVITED[host]}" = "$HOST" ] || check_invited_host
         HOST=${GIVEN[address]:-${INVITED[host]}}

@@ -144,6 +144,10 @@ unlock_machine() {
 
 shown() { echo "${1#"$PWD"/}"; }
 keys_of_node() { echo "$ETC/keys/$NODE"; }
+
+# The clients' copy still identifies the cluster's authority after the node's certificates are lost.
+trusted_authority() { if [ -f "$(keys_of_node)/authority.pem" ]; then echo "$(keys_of_node)/authority.pem"; else echo "$ETC/authority.pem"; fi; }
+has_certificates() { local file; for file in "$(keys_of_node)"{,-gate}/{authority,cert,key}.pem; do [ -f "$file" ] || return 1; done; }
 data_of_node() { if [ "$RUNNER" = service ]; then echo "$SERVICE_DATA/$NODE"; else echo "$DIR/data"; fi; }
 own_node() { with_port "$OWN_HOST" "$NODE_PORT"; }
 has_left() { [ -e "$(data_of_node)/DEPARTED" ]; }

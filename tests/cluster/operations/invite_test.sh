@@ -114,6 +114,12 @@ check "so are values that the operator has changed" cmp "$TMP/gate.conf" "$(home
 exits "the old file does not undo the renewal" 1 'older than the invitation that this machine uses' gureum 2 join old.invite
 equals "everyone can read the authority's certificate" '644 644' "$(stat -c %a "$(home 2)/etc/authority.pem" "$(home 1)/authority/authority.pem" | xargs)"
 
+rm -r "$(home 2)/etc/keys/n2"
+exits "the same file restores lost certificates" 0 'installed the new certificates of n2' gureum 2 join n2.invite
+rm -r "$(home 1)/etc/keys/n1"
+check "the first machine can invite itself after such a loss" gureum 1 invite n1
+exits "and gets its certificates back" 0 'installed the new certificates of n1' gureum 1 join n1.invite
+
 mkdir "$TMP/fast"
 printf '#!/bin/bash\nexec %s "${@/#+%%s%%3N/+$(($(%s +%%s) + 1800))000}"\n' "$(command -v date)"{,} >"$TMP/fast/date"
 chmod +x "$TMP/fast/date"
