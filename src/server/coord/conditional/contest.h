@@ -261,6 +261,9 @@ bool seats_contested(const struct updates *u, const struct contest *c);
 
 /* ---- update_reply.c: what clients are told */
 
+/* Turns away the reads of the batch, whose round goes on for its writes. */
+void update_turn_reads_away(struct updates *u, const struct step *at, struct contest *c, int status);
+
 /* Answers a request without a row, and frees it. After update_turn_away, the client does not take the status for a result. */
 void update_refuse(struct updates *u, const struct step *at, struct contest *c, struct asker *a, int status);
 void update_turn_away(struct updates *u, const struct step *at, struct contest *c, struct asker *a,

@@ -491,13 +491,16 @@ static bool is_first_home(const struct updates *u, const struct ring *ring, cons
     return ring_homes(ring, ring_partition(ring, c->token), homes) && homes[0] == u->self;
 }
 
-/* New requests go to the new first replica, whose rounds could starve the requests that wait here. A request that may
- * have been applied stays, because a refusal would tell its client that it was not. */
+/* New requests go to the new first replica, whose rounds could starve the requests that wait here. A write that may
+ * have been applied stays, because a refusal would tell its client that it was not. A read can always leave. */
 static void redirect_waiters(struct updates *u, const struct step *at, struct contest *c)
 {
-    list_each_safe (it, &c->waiting)
-        if (!container_of(it, struct asker, link)->again && outbox_room(at->out) > OUT_MAX * 3 / 4)
-            update_turn_away(u, at, c, container_of(it, struct asker, link), KV_E_WRONG_RING);
+    list_each_safe (it, &c->waiting) {
+        struct asker *a = container_of(it, struct asker, link);
+        if ((!a->again || a->change.update.what == UPDATE_READ) && outbox_room(at->out) > OUT_MAX * 3 / 4)
+            update_turn_away(u, at, c, a, KV_E_WRONG_RING);
+    }
+    update_turn_reads_away(u, at, c, KV_E_WRONG_RING);
 }
 
 void updates_ring_set(struct updates *u, const struct step *at, const struct ring *ring)

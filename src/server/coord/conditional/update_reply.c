@@ -121,6 +121,17 @@ void update_lose_track(struct updates *u, const struct step *at, struct contest 
     update_turn_away(u, at, c, a, a->again ? KV_E_TIMEOUT : KV_E_STALE);
 }
 
+void update_turn_reads_away(struct updates *u, const struct step *at, struct contest *c, int status)
+{
+    list_each_safe (it, &c->batch) {
+        struct asker *a = container_of(it, struct asker, link);
+        if (a->change.update.what != UPDATE_READ || outbox_room(at->out) <= OUT_MAX * 3 / 4)
+            continue;
+        answer(u, at, c, a, status, row_absent())->asked = 0;
+        list_push_back(&c->gone, &a->link);
+    }
+}
+
 /* Only those that wait have surely done nothing. The others are in the
  * result, which goes on being sent for the rest of the batch, and homes are told of them with it. */
 void update_expire(struct updates *u, const struct step *at, struct contest *c)

@@ -426,6 +426,34 @@ static void concurrent_states_are_merged_and_keep_their_stamp(void **state)
     world_destroy(t.w);
 }
 
+/* The rounds of the new first replica can starve this node's round. A write must stay, because it may have been applied. */
+static void a_read_in_an_open_round_goes_to_the_new_first_replica(void **state)
+{
+    struct table t;
+    struct row absent = row_absent();
+    begin_as(&t, (struct update){.what = UPDATE_ADD, .number = 1});
+    updates_self(t.updates, AT(t.w, 0));
+    struct step at = step_of(&t);
+    struct message m = {
+        .type = MSG_REQUEST,
+        .id = 10,
+        .request = {
+            .op = OP_UPDATE, .timeout_us = 2000000, .key = t.w->key, .update = {.what = UPDATE_READ}}};
+    updates_request(t.updates, &at, to_conn(1), &m);
+    reply(&t, 0, &absent);
+    reply(&t, 1, &absent);
+    assert_true(t.writes == 3 && t.status == 1);
+
+    const uint32_t others[] = {AT(t.w, 1), AT(t.w, 2), AT(t.w, 3)};
+    world_ring(t.w, 3, others, 3);
+    updates_ring_set(t.updates, &at, t.w->ring);
+    assert_int_equal(t.w->out.count, 1);
+    assert_int_equal(t.w->out.effects[0].send.message.id, 10);
+    collect(&t);
+    assert_int_equal(t.status, KV_E_WRONG_RING);
+    end(&t, &absent);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -440,6 +468,7 @@ int main(void)
         cmocka_unit_test(one_full_disk_refuses_nothing),
         cmocka_unit_test(disks_that_turn_out_to_be_full_refuse_too),
         cmocka_unit_test(one_whose_time_is_up_stays_in_the_row),
+        cmocka_unit_test(a_read_in_an_open_round_goes_to_the_new_first_replica),
         cmocka_unit_test(the_next_one_takes_one_round),
         cmocka_unit_test(a_streak_ends),
         cmocka_unit_test(another_node_has_come_between),
