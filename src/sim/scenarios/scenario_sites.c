@@ -248,3 +248,29 @@ static void lone_site_starts(struct run *r)
 }
 SCENARIO(lone_site_starts, FOUNDERS,
          "the only node of a data centre starts while the link is down, and adds to a counter");
+
+/* Gossip declares the nodes of a data centre dead one by one, so the first can be overdue while the others still count as alive. To
+ * make that lag certain, the probes of the others pass for a while. */
+static void cut_site_is_not_evicted(struct run *r)
+{
+    add_site(r, 3);
+    set_factor(r, "us", 2);
+    expect_phase(r, RING_PENDING, 30000);
+    run_verify_ring(r);
+    uint32_t last = join(r); /* The default data centre needs a majority of all members. */
+    expect_members(r, last, 60000);
+    rest(r, sim_between(r->sim, 15000, 25000));
+    uint64_t epoch = epoch_of(r, 1);
+    split(r, 1U << REMOTE);
+    for (uint32_t near = 1; near <= last; near = near == FOUNDERS ? last : near + 1)
+        for (uint32_t far = REMOTE + 1; far < last; far++)
+            link_of(r, near, far)->clogged = link_of(r, far, near)->clogged = true;
+    rest(r, 8000);
+    split(r, 7U << REMOTE);
+    rest(r, 10000);
+    heal(r);
+    rest(r, 5000);
+    expect(r, epoch_of(r, 1) == epoch, "the ring has not changed");
+}
+SCENARIO(cut_site_is_not_evicted, FOUNDERS,
+         "no node is evicted while the link to its data centre is down, however short the wait");

@@ -281,6 +281,7 @@
     X(zone_is_evicted, 5, 600)          \
     X(zone_fails, 5, 600)               \
     X(halves_evict_nobody, 1, 600)      \
+    X(cut_site_is_not_evicted, 1, 600)  \
     X(three_stay, 10, 600)              \
     X(death_in_eviction, 10, 600)       \
     X(away_for_too_long, 10, 40)        \

@@ -162,11 +162,26 @@ static const struct aside_verdict *verdict_on(const struct node *n, uint32_t mem
     return NULL;
 }
 
+/* Gossip can take seconds to declare a whole data centre dead, whereas the pings of aside_member_died show a failed link at once. */
+static bool datacenter_is_silent(const struct node *n, uint32_t datacenter)
+{
+    const struct ring_value *v = &n->ring->value;
+    uint32_t members = 0, answering = 0;
+    for (const struct member *m = v->members; m < v->members + v->member_count; m++) {
+        if (m->datacenter != datacenter || !m->weight || !m->store_id || m->dead)
+            continue;
+        members++;
+        answering += m->id == n->self || !coord_peer_is_down(n->coord, n->now, m->id);
+    }
+    return v->datacenter_count > 1 && 2 * answering < members;
+}
+
 bool aside_unhindered(const struct node *n, uint32_t member)
 {
     const struct aside_verdict *v = verdict_on(n, member);
-    return ring_value_aside(ring_value_find(&n->ring->value, member)) ||
-           (v && v->obstacle.kind == RING_NO_OBSTACLE);
+    const struct member *m = ring_value_find(&n->ring->value, member);
+    return ring_value_aside(m) ||
+           (v && v->obstacle.kind == RING_NO_OBSTACLE && !datacenter_is_silent(n, m->datacenter));
 }
 
 const char *aside_obstacle_text(struct node *n, uint32_t member)
