@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
 # No handout, hint or message shows a Python student a name that only C has.
-# modes: none
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 

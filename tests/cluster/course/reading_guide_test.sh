@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
 # Each section of docs/internals/dynamo.md begins with a header, and each file in its lists defines the functions named beside it.
-# modes: none
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
