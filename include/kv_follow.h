@@ -90,7 +90,8 @@ struct kv_event {
     uint64_t ttl_ms;       /* The remaining TTL of a put; 0 if the key does not expire. */
     const char *message;   /* The reason for KV_EVENT_CUT_OFF, KV_EVENT_RESET or `status`; otherwise "". */
     /* Since 0.6.0. An error if a put's value is a Redis collection that cannot be returned, such as KV_E_TOO_LARGE or
-     * KV_E_CORRUPT. `value` is then only the collection's header, which no write accepts. */
+     * KV_E_CORRUPT. `value` is then only the collection's header, which no write accepts. A value that cannot be
+     * decompressed is empty, and has the status KV_E_CORRUPT. */
     int status;
     /* Since 0.8.0. The enum kv_kind (kv_causal.h) of a put's key. For a causal key, a counter or a set, `value` is only what
      * kv_get returns, and kv_causal reads the siblings or members. Nodes before 0.8.0 report every key as plain. */

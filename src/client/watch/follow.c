@@ -291,12 +291,12 @@ static int fill_put(struct client *c, const struct known_key *e, struct kv_event
     return rc;
 }
 
-static void fill_key(struct client *c, struct kv_follower *f, struct known_key *e)
+/* Returns false if there is no memory for the value. The key then stays first among the news, and is tried again later. */
+static bool fill_key(struct client *c, struct kv_follower *f, struct known_key *e)
 {
     struct kv_event *out = &c->follow.event.event;
     bool put = known_is_put(e);
     struct stamp stamp = put ? e->row.stamp : e->stamp;
-    c->follow.told = e;
     *out = (struct kv_event){
         .kind = put          ? KV_EVENT_PUT
                 : e->expired ? KV_EVENT_EXPIRED
@@ -308,11 +308,17 @@ static void fill_key(struct client *c, struct kv_follower *f, struct known_key *
         .message = "",
         .asked_ms = hlc_to_ms(max_u64(stamp.hlc, f->known.since_hlc)),
     };
-    if (put && fill_put(c, e, out) != KV_OK) {
-        client_log(c, "event=damaged_value follower=%u", f->number);
-        out->value = "";
-        out->value_len = 0;
+    out->status = put ? fill_put(c, e, out) : KV_OK;
+    if (out->status == KV_E_NO_MEMORY) {
+        client_follow_due(c, c->follow.now_us + FOLLOW_DOUBT_US);
+        return false;
     }
+    if (out->status != KV_OK) {
+        client_log(c, "event=damaged_value follower=%u", f->number);
+        out->message = "the value cannot be decompressed";
+    }
+    c->follow.told = e;
+    return true;
 }
 
 static const char *no_node(struct client *c)
@@ -393,15 +399,11 @@ const struct client_event *client_next_event(struct client *c)
         if (f->ended || f->pause != PAUSE_NONE)
             continue;
         struct known_key *e = known_next(&f->known);
-        if (fill_reset(c, f) || fill_word(c, f))
-            e = NULL;
-        else if (!e)
+        if (!fill_reset(c, f) && !fill_word(c, f) && !(e && fill_key(c, f, e)))
             continue;
         c->follow.teller = f;
         c->follow.event.told = f->told;
         c->follow.event.arg = f->arg;
-        if (e)
-            fill_key(c, f, e);
         return &c->follow.event;
     }
     return NULL;
