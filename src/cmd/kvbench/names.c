@@ -10,6 +10,7 @@
 #include "base/prng.h"
 #include "app/keys.h"
 #include "cmd/kvbench/kvbench.h"
+#include "cmd/kvbench/pace.h"
 #include "app/stop.h"
 
 #define NAMES_NODES_MAX   128u
@@ -21,13 +22,13 @@
 struct names {
     const struct bench_options *o;
     uv_loop_t loop;
-    uv_timer_t clock;
+    struct pace pace;
     struct stop stop;
     struct prng prng;
     struct kv *node[NAMES_NODES_MAX];
     char text[NAMES_NODES_MAX][64]; /* their addresses */
     uint32_t node_count;
-    uint64_t begun_ns, started, over, limit;
+    uint64_t started, over, limit;
     double rate;
     uint64_t late;
     struct bench_tally puts;
@@ -55,7 +56,7 @@ static uint64_t us_since(uint64_t ns)
 
 static void names_close(struct names *n)
 {
-    uv_close((uv_handle_t *)&n->clock, NULL);
+    pace_close(&n->pace);
     stop_unwatch(&n->stop);
     for (uint32_t i = 0; i < n->node_count; i++)
         kv_close(n->node[i], NULL, NULL);
@@ -143,17 +144,16 @@ static void change_one(struct names *n, uint64_t due_ns)
         on_changed(&(struct kv_result){.status = rc, .message = kv_error_text(rc)}, c);
 }
 
-static void on_clock(uv_timer_t *timer)
+static void on_clock(void *arg)
 {
-    struct names *n = timer->data;
+    struct names *n = arg;
     uint64_t now = uv_hrtime();
     while (n->started < n->limit) {
-        uint64_t due = n->begun_ns + (uint64_t)((double)n->started / n->rate * 1e9);
+        uint64_t due = pace_due_ns(&n->pace, n->started);
         if (due > now)
             return;
         change_one(n, due);
     }
-    uv_timer_stop(timer);
 }
 
 /* What has begun ends by itself, in NAMES_TIMEOUT_MS. */
@@ -218,10 +218,8 @@ int bench_names(const struct bench_options *o)
         fprintf(stderr, "kvbench: cannot start: %s\n", *kv_reason() ? kv_reason() : kv_error_text(rc));
         return 2;
     }
-    uv_timer_init(&n.loop, &n.clock);
-    n.clock.data = &n;
-    n.begun_ns = uv_hrtime();
-    uv_timer_start(&n.clock, on_clock, 0, 1);
+    n.pace = (struct pace){.begun_ns = uv_hrtime(), .rate = n.rate, .wake = on_clock, .arg = &n};
+    pace_start(&n.pace, &n.loop);
     uv_run(&n.loop, UV_RUN_DEFAULT);
     uv_loop_close(&n.loop);
     report(&n);

@@ -14,6 +14,7 @@
 #include "base/crc16.h"
 #include "base/list.h"
 #include "cmd/kvbench/kvbench.h"
+#include "cmd/kvbench/pace.h"
 #include "app/address.h"
 #include "app/resp_reply.h"
 #include "app/stop.h"
@@ -59,7 +60,7 @@ struct redis {
     struct bench_result *result;
     uv_loop_t loop;
     uv_prepare_t prepare;
-    uv_timer_t clock;
+    struct pace pace; /* It runs only with a rate. */
     struct stop stop;
     struct workload workload;
     bool load_phase, batch, over;
@@ -160,7 +161,7 @@ static bool may_start(const struct redis *r)
 /* With a rate, operation i is due at i / rate, as in run.c. Without a rate, it is due at once. */
 static uint64_t next_due_ns(const struct redis *r, uint64_t now_ns)
 {
-    return r->rate == 0 ? now_ns : r->begun_ns + (uint64_t)((double)r->started / r->rate * 1e9);
+    return r->rate == 0 ? now_ns : pace_due_ns(&r->pace, r->started);
 }
 
 static bool next_is_due(const struct redis *r)
@@ -197,7 +198,8 @@ static void close_all(struct redis *r)
         return;
     r->over = true;
     uv_close((uv_handle_t *)&r->prepare, NULL);
-    uv_close((uv_handle_t *)&r->clock, NULL);
+    if (r->rate != 0)
+        pace_close(&r->pace);
     stop_unwatch(&r->stop);
     for (uint32_t i = 0; i < r->o->clients; i++)
         for (uint32_t n = 0; n < r->node_count; n++)
@@ -344,9 +346,9 @@ static void on_connect(uv_connect_t *request, int status)
         touch(l);
 }
 
-static void on_clock(uv_timer_t *timer)
+static void on_clock(void *arg)
 {
-    struct redis *r = timer->data;
+    struct redis *r = arg;
     fill_due(r);
     if (r->finished == r->started && !may_start(r))
         close_all(r);
@@ -436,11 +438,10 @@ int bench_redis(const struct bench_options *o, bool load_phase, struct bench_res
     uv_prepare_init(&r.loop, &r.prepare);
     r.prepare.data = &r;
     uv_prepare_start(&r.prepare, on_prepare);
-    uv_timer_init(&r.loop, &r.clock);
-    r.clock.data = &r;
-    if (r.rate != 0)
-        uv_timer_start(&r.clock, on_clock, 0, 1);
     r.begun_ns = uv_hrtime();
+    r.pace = (struct pace){.begun_ns = r.begun_ns, .rate = r.rate, .wake = on_clock, .arg = &r};
+    if (r.rate != 0)
+        pace_start(&r.pace, &r.loop);
     if (!load_phase && !o->ops)
         r.end_ns = r.begun_ns + (uint64_t)(o->duration_s * 1e9);
     for (uint32_t i = 0; i < o->clients; i++)

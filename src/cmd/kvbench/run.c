@@ -13,6 +13,7 @@
 #include "cmd/kvbench/contexts.h"
 #include "cmd/kvbench/kvbench.h"
 #include "cmd/kvbench/history.h"
+#include "cmd/kvbench/pace.h"
 #include "app/stop.h"
 #include "kv_causal.h"
 #include "kv_update.h"
@@ -36,7 +37,8 @@ struct run {
     const struct bench_options *o;
     struct bench_result *result;
     uv_loop_t loop;
-    uv_timer_t second, clock;
+    uv_timer_t second;
+    struct pace pace;
     uv_signal_t cut, heal; /* --side */
     struct stop stop;
     struct workload workload;
@@ -78,7 +80,7 @@ static void run_close(struct run *r)
         return;
     r->over = true;
     uv_close((uv_handle_t *)&r->second, NULL);
-    uv_close((uv_handle_t *)&r->clock, NULL);
+    pace_close(&r->pace);
     uv_close((uv_handle_t *)&r->cut, NULL);
     uv_close((uv_handle_t *)&r->heal, NULL);
     stop_unwatch(&r->stop);
@@ -285,7 +287,7 @@ static void run_fill(struct run *r)
     uint64_t now = uv_hrtime();
     uint32_t tried = 0;
     while (run_may_start(r) && tried < r->o->clients) {
-        uint64_t due = r->begun_ns + (uint64_t)((double)r->started / r->rate * 1e9);
+        uint64_t due = pace_due_ns(&r->pace, r->started);
         if (due > now)
             return;
         struct client *c = &r->clients[r->next_client];
@@ -299,9 +301,9 @@ static void run_fill(struct run *r)
     }
 }
 
-static void on_clock(uv_timer_t *timer)
+static void on_clock(void *arg)
 {
-    struct run *r = timer->data;
+    struct run *r = arg;
     run_fill(r);
     if (r->finished == r->started && !run_may_start(r))
         run_close(r);
@@ -367,16 +369,16 @@ static void run_begin(struct run *r)
     if (!r->load_phase && !o->ops)
         r->end_ns = r->begun_ns + (uint64_t)(o->duration_s * 1e9);
     uv_timer_init(&r->loop, &r->second);
-    uv_timer_init(&r->loop, &r->clock);
     uv_signal_init(&r->loop, &r->cut);
     uv_signal_init(&r->loop, &r->heal);
-    r->second.data = r->clock.data = r->cut.data = r->heal.data = r;
+    r->second.data = r->cut.data = r->heal.data = r;
     if (o->side) {
         uv_signal_start(&r->cut, on_side, SIGUSR1);
         uv_signal_start(&r->heal, on_side, SIGUSR2);
     }
     uv_timer_start(&r->second, on_second, 1000, 1000);
-    uv_timer_start(&r->clock, on_clock, 0, 1);
+    r->pace = (struct pace){.begun_ns = r->begun_ns, .rate = r->rate, .wake = on_clock, .arg = r};
+    pace_start(&r->pace, &r->loop);
     if (r->rate == 0)
         for (uint32_t p = 0; p < o->pipeline; p++)
             for (uint32_t i = 0; i < o->clients && run_may_start(r); i++)
