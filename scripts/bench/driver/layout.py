@@ -41,7 +41,7 @@ def verdict(gains: list[float], factor: float) -> str:
     """A store leads if it has won every round, and the median ratio lies beyond the noise."""
     if min(gains) > 1 and median(gains) > factor:
         return "faster"
-    return "slower" if max(gains) < 1 and median(gains) < 1 / factor else "within the noise"
+    return "slower" if max(gains) < 1 and median(gains) < 1 / factor else "not clearly different"
 
 
 def cells(table: Table, row: Row, result: Result, common_noise: Optional[float]) -> dict[str, str]:
@@ -107,8 +107,9 @@ def headline(results: Results) -> list[str]:
     lines = [[label, figure(result["ours"], 0, False),
               *(figure(result["theirs"], 0, False) if result["peer"] == peer else "" for peer in peers)]
              for label, result in chosen]
-    stamp = "Measured on {date} at commit {commit}, with {processors} processors and {records:,} keys.".format(
-        date=results.date, **results.stamp) + " The etcd rows use the C library." * ("etcd" in peers)
+    stamp = ("Measured on {date} at commit {commit}, with {processors} processors and {records:,} keys, without TLS."
+             .format(date=results.date, **results.stamp))
+    stamp += " The etcd rows use Gureum's C library, which batches requests." * ("etcd" in peers)
     return [markdown(["Per second", "Gureum", *peers], lines), stamp] if lines else []
 
 

@@ -51,7 +51,7 @@ TABLES = {
     "tls": Table("tls", "Operations of 50 clients", "per second", 0, "higher", "With TLS", "Without TLS"),
     "handover": Table("locks", "Handover to one waiter", "ms", 1, "lower", has_verdict=True),
     "crowd": Table("locks", "Handovers among many waiters", "per second", 0, "higher", has_verdict=True),
-    "fairness": Table("locks", "Most grants to others during one wait", "grants", 0, "lower"),
+    "fairness": Table("locks", "Unfairness: turns of others during one wait, at most", "turns", 0, "lower"),
 }
 PACED_GET = "latency, 5000 gets by the gate vs redis"
 ROWS = [
@@ -65,11 +65,11 @@ ROWS = [
     Row("redis-mset", "throughput", "atomic `MSET` of ten keys", "redis-benchmark MSET"),
     Row("redis-mset-off", "throughput", "`MSET` of ten keys with `--atomicity off`", "MSET key by key"),
     Row("queue-jobs", "throughput", "BullMQ jobs, 50 at a time", "BullMQ jobs vs redis"),
-    Row("libkv-get", "throughput", "get: C library with 50 in flight, against 50 connections without pipelines",
+    Row("libkv-get", "throughput", "C library get, one client with 50 in flight",
         "get 50, one handle vs redis"),
-    Row("libkv-put", "throughput", "put: C library with 50 in flight, against 50 connections with `WAIT 1`",
+    Row("libkv-put", "throughput", "C library put, one client with 50 in flight",
         "put 50, one handle vs redis"),
-    Row("handles-put", "throughput", "put: C library with 50 clients, against 50 connections with `WAIT 1`", FULL_LOAD),
+    Row("handles-put", "throughput", "C library put, 50 clients", FULL_LOAD),
     Row("queue-cpu", "cpu", "one BullMQ job, beside a single {peer}", "BullMQ jobs vs one redis",
         field="server_cpu_us_per_op", divisor=1000),
     Row("kvrocks-get", "kvrocks", "`GET`", "GET vs kvrocks"),

@@ -48,7 +48,7 @@ equals "the pages are unchanged" "$original" "$(pages)"
 exits "a subset alone does not replace the tables" 1 'some parts have no results: locks, tls, kvrocks' benchmarks --rewrite
 exits "another subset joins the saved results" 0 'Wrote ' benchmarks --only 'redis-hset|^tls$' --partial
 matches "the page has both subsets, with ranges" \
-    'are from .* 200 keys.*put: C library with 50 in flight[^|]*\| [0-9,]+ \([0-9,]+ to .*HSET. \| [1-9].*one server \| [1-9]' "$(block benchmarks benchmarks)"
+    'are from .* 200 keys.*C library put, one client[^|]*\| [0-9,]+ \([0-9,]+ to .*HSET. \| [1-9].*one server \| [1-9]' "$(block benchmarks benchmarks)"
 matches "TLS has its ratios" 'With TLS.*Without TLS.*GET. \| [1-9].*SET. \| [1-9].*library put \| [1-9]' "$(block benchmarks tls)"
 matches "the size per key is measured" 'cache \| [0-9]+ \| [1-9].*tables \| [0-9]+ \| [1-9]' "$(block benchmarks size)"
 equals "no figure of an earlier run is left" '' "$(block benchmarks locks | grep '|'; block benchmarks contrast | grep '|')"
@@ -81,9 +81,9 @@ must saved '[r.update({name: dict(r["redis-hset"], peer="etcd", ours=[ours])}) f
 must benchmarks --rewrite --partial
 matches "the noise is the controls' largest difference" 'factor of up to 1\.25' "$(block benchmarks benchmarks)"
 matches "a lead needs every round, and must exceed the noise" \
-    '3\.00\) \| within the noise.*1\.24\) \| within the noise.*1\.30\) \| faster.*0\.00 \| slower' "$(block benchmarks benchmarks)"
+    '3\.00\) \| not clearly different.*1\.24\) \| not clearly different.*1\.30\) \| faster.*0\.00 \| slower' "$(block benchmarks benchmarks)"
 matches "a shorter handover leads, and a lock's own control can raise the noise" \
-    '0\.72\) \| 1\.25 \| faster.*0\.92\) \| 1\.25 \| within the noise.*1\.50\) \| 1\.50 \| within the noise.*0\.62\) \| 1\.25 \| slower' "$(block benchmarks locks)"
+    '0\.72\) \| 1\.25 \| faster.*0\.92\) \| 1\.25 \| not clearly different.*1\.50\) \| 1\.50 \| not clearly different.*0\.62\) \| 1\.25 \| slower' "$(block benchmarks locks)"
 matches "the README also has the worst row for each store" 'HSET. \| 0 \| 100 \| \|.*two-key transaction \| 30 \| \| 100 \|' "$(block README benchmarks)"
 
 written=$(pages)
@@ -104,7 +104,7 @@ else
     [ "$status" = 0 ] || note "$err"
     equals "it keeps the finished parts" "$tls" "$(saved 'r["tls-get"]')"
     equals "the page has one stamp" 1 "$(grep -c ' at commit ' "$TMP/benchmarks.md")"
-    matches "the locks have verdicts" 'after a release \| [1-9].*100 waiters, looping \| [1-9].*(faster|slower|noise) \|.*Most grants' "$(block benchmarks locks)"
+    matches "the locks have verdicts" 'after a release \| [1-9].*100 waiters, looping \| [1-9].*(faster|slower|different) \|.*Unfairness' "$(block benchmarks locks)"
     matches "the contrast has its table" 'requests answered while it is down \| [0-9.]+ % \| [0-9.]+ %' "$(block benchmarks contrast)"
     equals "both pictures are drawn" 2 "$(cat "$TMP"/images/{availability,healing}.svg | grep -c '</svg>')"
     matches "the README has etcd" 'linearizable get \| [1-9][0-9,]* \| \| [1-9]' "$(block README benchmarks)"
