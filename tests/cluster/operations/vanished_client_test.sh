@@ -4,7 +4,7 @@
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
-nodes_only
+cluster_programs kvd # The test counts the clients of the nodes, so even its long form runs no gateway.
 up vanished --nodes 3
 doubts() { cat "$DIR"/n*/log | grep -c "event=unsettled_writes cause=$1"; }
 has_doubt() { [ "$(doubts "$1")" -gt 0 ]; }
