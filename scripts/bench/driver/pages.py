@@ -45,7 +45,7 @@ TABLES = {
     "linearizable": Table("etcd", "Linearizable operations, 50 in flight", "per second", 0, "higher", has_verdict=True,
                           shows_client=True),
     "txn": Table("etcd", "Transactions on two keys", "per second", 0, "higher", has_verdict=True),
-    "latency": Table("valkey", "Latency", "ms", 1, "lower"),
+    "latency": Table("valkey", "Latency", "ms", 2, "lower"),
     "healing": Table("healing", "p99 of Gureum", "ms", 1, "lower", ours="While healing"),
     "memory": Table("valkey", "Resident memory after the load", "MiB", 0, "lower"),
     "tls": Table("tls", "Operations of 50 clients", "per second", 0, "higher", "With TLS", "Without TLS"),
