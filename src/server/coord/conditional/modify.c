@@ -401,6 +401,7 @@ void modify_apply(struct modify *c, struct modify_base *base)
         return;
     }
     c->found_dead = is_dead(base);
+    c->guarded = base->guarded;
     c->found_plain = base->version == 0 && !(base->row.flags & ROW_UPDATED);
     struct row before = base->there ? row_ref(&base->row) : row_absent();
     uint32_t version = base->version;
@@ -452,11 +453,13 @@ static struct stamp answer_stamp(const struct modify *c, struct stamp stamp, uin
     return (struct stamp){stamp.hlc, stamp.origin - (c->version <= last ? last - c->version : 1)};
 }
 
-/* A value from before the batch has a version already, even if the batch replaces it. So has an answer that the replicas have
- * recalled, unless they run a release that does not record versions. */
+/* A value from before the batch has a version already, even if the batch replaces or buries it. Only an unguarded round that
+ * writes the value again changes that version. An answer that the replicas have recalled has a version too, unless they run a
+ * release that does not record versions. */
 static struct stamp answer_version(const struct modify *c, struct stamp stamp, uint32_t last)
 {
-    bool has_version = c->version == RECALLED ? !stamp_is_zero(c->answer.stamp) : c->version == 0 && last > 0;
+    bool is_older = c->version == 0 && (last > 0 || c->guarded);
+    bool has_version = c->version == RECALLED ? !stamp_is_zero(c->answer.stamp) : is_older;
     return has_version ? c->answer.stamp : answer_stamp(c, stamp, last);
 }
 
@@ -478,6 +481,15 @@ struct deed modify_deed(const struct modify *c, struct stamp id, struct stamp st
     return d;
 }
 
+/* A fence or a renewed tombstone counts as no change, so the deeds of its round may still have DEED_LAST. */
+static bool is_answered_by_row(const struct deed *deed, const struct row *newest)
+{
+    if (!(deed->flags & DEED_LAST) || row_is_overlaid(newest))
+        return false;
+    return !row_is_guarded(newest) || stamp_is_zero(deed->version) ||
+           stamp_cmp(deed->version, row_visible_stamp(newest)) == 0;
+}
+
 bool modify_recall(struct modify *c, const struct deed *deed, const struct row *newest)
 {
     shelve_answer(c);
@@ -485,8 +497,9 @@ bool modify_recall(struct modify *c, const struct deed *deed, const struct row *
     c->found_dead = false;
     if (!(deed->flags & DEED_VALUE))
         return true;
-    if ((deed->flags & DEED_LAST) && !row_is_overlaid(newest)) {
+    if (is_answered_by_row(deed, newest)) {
         c->version = 0;
+        c->guarded = row_is_guarded(newest);
         c->answer = row_ref(newest);
         if (row_unwrap(&c->answer) != KV_OK)
             return false;

@@ -41,6 +41,7 @@ struct modify {
     uint32_t version;  /* of the answer */
     bool found_dead;   /* The answer is absent, but there is a tombstone or an expired row. */
     bool found_plain;  /* No conditional write made the version that the change found. */
+    bool guarded;      /* The round cannot give the value of the answer another version. */
 
     struct row shelved[SHELVED_ANSWERS]; /* The latest large answers of earlier attempts. */
     uint32_t shelved_count;

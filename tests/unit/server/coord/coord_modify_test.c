@@ -294,6 +294,64 @@ static void the_versions_of_a_batch_rise_to_that_of_its_row(void **state)
     row_release(&there);
 }
 
+/* Applies a delete that finds the value expired. Its tombstone has a new version, although the batch counts no change. */
+static struct row bury_expired(struct modify_base *base, struct stamp ballot)
+{
+    struct modify removal;
+    base->there = false;
+    modify_init(&removal, &(struct update){.what = UPDATE_REMOVE}, &(struct row){.kind = ROW_REGISTER});
+    modify_apply(&removal, base);
+    modify_deinit(&removal);
+    struct row then = modify_end(base);
+    then.stamp = ballot;
+    then.flags |= ROW_ROUND_FLAGS;
+    return then;
+}
+
+static void an_answer_keeps_its_version_when_its_batch_buries_the_value(void **state)
+{
+    const struct stamp ballot = {NOW + 10, 1000};
+    struct row there = row_of("5"), none = row_absent();
+    struct modify read;
+    struct modify_base base = modify_begin(&there, NOW, VALUE_MAX);
+    base.guarded = true;
+    base.ballot = ballot;
+    modify_init(&read, &(struct update){.what = UPDATE_READ}, &none);
+    modify_apply(&read, &base);
+    struct row then = bury_expired(&base, ballot);
+    assert_true(stamp_cmp(row_visible_stamp(&then), there.stamp) > 0);
+    struct row answer = modify_answer(&read, row_visible_stamp(&then), base.version);
+    assert_is(&answer, "5");
+    assert_int_equal(stamp_cmp(answer.stamp, there.stamp), 0);
+    row_release(&answer);
+    modify_deinit(&read);
+    row_release(&then);
+    row_release(&there);
+}
+
+/* The round that buries the value repeats the deed of a request that it has recalled, and that deed still names the row as its answer. */
+static void a_recalled_answer_is_not_the_tombstone_of_its_value(void **state)
+{
+    const struct stamp ballot = {NOW + 10, 1000};
+    struct row there = row_of("5"), none = row_absent();
+    const struct deed deed = {
+        .version = there.stamp, .fate = DEED_DONE, .flags = DEED_VALUE | DEED_LAST, .len = 1, .value = "5"};
+    struct modify_base base = modify_begin(&there, NOW, VALUE_MAX);
+    base.guarded = true;
+    base.ballot = ballot;
+    struct row then = bury_expired(&base, ballot);
+    struct modify add;
+    modify_init(&add, &(struct update){.what = UPDATE_ADD, .number = 1}, &none);
+    assert_true(modify_recall(&add, &deed, &then));
+    struct row answer = modify_answer(&add, row_visible_stamp(&then), 0);
+    assert_is(&answer, "5");
+    assert_int_equal(stamp_cmp(answer.stamp, there.stamp), 0);
+    row_release(&answer);
+    modify_deinit(&add);
+    row_release(&then);
+    row_release(&there);
+}
+
 static void a_lock_reports_the_version_that_met_its_condition(void **state)
 {
     struct row there = row_of("5"), none = row_absent();
@@ -347,6 +405,8 @@ int main(void)
         cmocka_unit_test(only_its_own_proposer_recalls_a_large_answer),
         cmocka_unit_test(a_compressed_answer_is_not_recalled_as_raw_bytes),
         cmocka_unit_test(the_versions_of_a_batch_rise_to_that_of_its_row),
+        cmocka_unit_test(an_answer_keeps_its_version_when_its_batch_buries_the_value),
+        cmocka_unit_test(a_recalled_answer_is_not_the_tombstone_of_its_value),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
