@@ -80,7 +80,8 @@ enum ring_step {
  * - GIVE_UP: a displaced home or a leaving member that is no new home has been dead for RING_GIVE_UP_US, and
  *   enough others are alive to take its rows over from; or a member whose removal or replacement is
  *   asked for has been dead for RING_CONFIRM_US.
- * - BACK: a new home has been dead for RING_UNDO_US, and FINISH has to wait.
+ * - BACK: a new home has been dead for RING_UNDO_US, and FINISH has to wait. In a change of factor, this and the UNDO also
+ *   follow the death of a displaced home that cannot be given up.
  * - UNDO: a new home has been dead for RING_UNDO_US, or a member that was to be set aside is back, or `undo`. After a SWITCH it waits until no node can
  *   read under that any more: every new home, but those dead for so long, and of every moving partition's
  *   homes after the change so many that the others are no majority, have adopted PENDING.

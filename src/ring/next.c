@@ -196,6 +196,16 @@ static bool new_home_lost(const struct view *w)
     return false;
 }
 
+/* Whether the next step needs a displaced home that has been dead for so long, and that cannot be given up. */
+static bool awaits_displaced_home(const struct view *w, uint64_t dead_us)
+{
+    for (uint32_t i = 0; i < w->v->member_count; i++)
+        if (view_moves(w, i, RING_LOSES) && view_dead_for(w, i, dead_us) && !view_can_do_without(w, i) &&
+            (w->v->phase == RING_PENDING || !view_adopted(w, i)))
+            return true;
+    return false;
+}
+
 /* A member that has been given up stays out until the change ends, even if it is running again. A change that then waits for
  * a second member would keep both from their partitions. An undo does not help after a SWITCH, because the first member would
  * lose its store (see settle in ring/step.c). It also must not bring back a member that the change is there to take out. */
@@ -210,17 +220,24 @@ static bool excludes_while_it_waits(const struct view *w)
         excludes = excludes || view_is_excluded(w, i);
         patience_us = view_waits_outside(w, i) ? RING_BLOCKING_US : patience_us;
     }
-    if (!excludes || w->v->switched)
-        return false;
-    for (uint32_t i = 0; i < w->v->member_count; i++)
-        if (view_moves(w, i, RING_LOSES) && view_dead_for(w, i, patience_us) && !view_can_do_without(w, i))
-            return true;
-    return view_missing_source(w, patience_us);
+    return excludes && !w->v->switched &&
+           (awaits_displaced_home(w, patience_us) || view_missing_source(w, patience_us));
+}
+
+/* A change of factor can wait in the queue, where it holds up no other change. After a SWITCH, however, the undo would cost a
+ * member that has been given up its store. */
+static bool factor_waits_in_queue(const struct view *w)
+{
+    bool switched = w->v->switched || w->v->phase == RING_SWITCH;
+    for (uint32_t i = 0; switched && i < w->v->member_count; i++)
+        if (w->v->members[i].dead && w->v->members[i].old_weight)
+            return false;
+    return ring_factor_is_target(&w->v->queue[0]) && awaits_displaced_home(w, RING_UNDO_US);
 }
 
 static bool old_home_lost(const struct view *w)
 {
-    return excludes_while_it_waits(w) ||
+    return excludes_while_it_waits(w) || factor_waits_in_queue(w) ||
            (ring_factor_is_target(&w->v->queue[0]) && view_missing_source(w, RING_UNDO_US));
 }
 
@@ -355,12 +372,12 @@ static int next_of_switch(const struct view *w, enum ring_step *step, struct rin
         *step = RING_FINISH;
         return ring_step_finish(w->ring, out);
     }
-    if (new_home_lost(w)) {
+    /* Back in PENDING, an eviction would wait for ever if a new home died. */
+    const struct member *lost = is_eviction(w) ? NULL : next_given_up(w);
+    if (new_home_lost(w) || (!lost && factor_waits_in_queue(w))) {
         *step = RING_BACK;
         return ring_step_back(w->v, out);
     }
-    /* Back in PENDING, an eviction would wait for ever if a new home died. */
-    const struct member *lost = is_eviction(w) ? NULL : next_given_up(w);
     if (!lost)
         return KV_OK;
     *step = RING_GIVE_UP;

@@ -376,7 +376,7 @@ static void one_member_is_a_local_quorum_of_a_site_with_factor_one(void **state)
         run(&b);
         ask(&b, i < ENDINGS ? of_datacenter(RING_RETIRE, "ap", "") : factors("ap=0"));
         assert_step(&b, RING_BEGIN);
-        set_dead(&b, 5, 5, LONG_AGO_US);
+        set_dead(&b, 5, 5, RING_UNDO_US - 1);
         assert_step(&b, RING_WAIT);
         if (i % ENDINGS == RETURNS)
             set_dead(&b, 5, 5, 0);
@@ -400,12 +400,41 @@ static void the_last_replica_of_a_site_that_is_down_is_not_dropped(void **state)
     assert_step(&b, RING_WAIT);
     set_dead(&b, 5, 5, 0);
     assert_step(&b, RING_BEGIN);
-    set_dead(&b, 5, 5, LONG_AGO_US);
+    set_dead(&b, 5, 5, RING_UNDO_US - 1);
     assert_step(&b, RING_WAIT);
     ask(&b, retire_dead("ap"));
     settle(&b);
     assert_int_equal(value(&b)->member_count, 4);
     bench_end(&b);
+}
+
+/* The member may hold the only copy of a local write, so it cannot be given up. It dies in PENDING, or before it adopts SWITCH. */
+static void a_pass_that_waits_for_a_departing_replica_lets_other_changes_go_first(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 4; i++) {
+        struct bench b = bench_of(4);
+        start_nodes(&b, "ap", 3);
+        ask(&b, factors("ap=1"));
+        run(&b);
+        ask(&b, i & 1 ? of_datacenter(RING_RETIRE, "ap", "") : factors("ap=0"));
+        assert_step(&b, RING_BEGIN);
+        b.behind[5] = value(&b)->epoch;
+        if (i & 2)
+            assert_step(&b, RING_TO_SWITCH);
+        set_dead(&b, 5, 5, RING_UNDO_US);
+        if (i & 2)
+            assert_step(&b, RING_BACK);
+        assert_step(&b, RING_UNDO);
+        assert_step(&b, RING_WAIT);
+        assert_true(b.ring->homes == 4 && member(&b, 5)->store_id);
+        ask(&b, (struct ring_change){.kind = RING_WEIGHT, .member = 1, .weight = 2});
+        assert_step(&b, RING_BEGIN);
+        set_dead(&b, 5, 5, b.behind[5] = 0);
+        settle(&b);
+        assert_int_equal(b.ring->homes, 3);
+        bench_end(&b);
+    }
 }
 
 /* The member holds every partition of its site, so it gains none, but each new replica must read it. */
@@ -574,6 +603,7 @@ int main(void)
         cmocka_unit_test(a_site_is_not_emptied_while_a_local_quorum_is_down),
         cmocka_unit_test(one_member_is_a_local_quorum_of_a_site_with_factor_one),
         cmocka_unit_test(the_last_replica_of_a_site_that_is_down_is_not_dropped),
+        cmocka_unit_test(a_pass_that_waits_for_a_departing_replica_lets_other_changes_go_first),
         cmocka_unit_test(a_retirement_waits_in_the_queue_for_a_source_of_its_salvage),
         cmocka_unit_test(a_site_keeps_its_last_member_when_the_successor_fails_to_join),
         cmocka_unit_test(a_pass_waits_for_a_dead_member_and_resumes),
