@@ -29,6 +29,7 @@
  *
  * The guarantee has these exceptions:
  *   - It covers neither the totals and siblings that writes return, nor a failed write that a plain read has shown.
+ *     An unordered put keeps the version that it has reported, even if a plain read has shown it with a higher one.
  *   - A strict read of a plain key fails while the session's version is only on fallback nodes.
  *   - It ends if all disks that hold the version are lost. Reads then fail until the key is written again, except that a key
  *     without any version reads as absent, and a mergeable key returns its later writes.

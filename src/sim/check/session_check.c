@@ -50,12 +50,25 @@ static bool explain_absence(struct history_view h, const struct session_act *rea
     return oldest.hlc != UINT64_MAX;
 }
 
+/* A put that has timed out may be on a single node, which can leave the ring without handing it over. */
+static bool shows_failed_put(struct history_view h, const struct session_act *read)
+{
+    if (read->verb != SESSION_READ || read->strict)
+        return false;
+    for (const struct session_act *a = h.acts; a < h.acts + h.count; a++)
+        if (a->key == read->key && a->outcome == SESSION_UNKNOWN && stamp_cmp(a->stamp, read->stamp) == 0)
+            return true;
+    return false;
+}
+
 static const char *judge_plain(struct history_view h, const struct session_act *a, struct seen *seen)
 {
     struct stamp stamp = a->stamp;
     if (a->verb == SESSION_UPDATE) /* A batch of conditional writes reports origins that no row has. */
         stamp.origin = stamp.hlc == seen->stamp.hlc ? seen->stamp.origin : 0;
     int order = stamp_cmp(stamp, seen->stamp);
+    if (a->outcome == SESSION_OK && order > 0 && shows_failed_put(h, a))
+        return NULL;
     bool was_dead = seen->is_dead;
     seen->is_dead = a->outcome == SESSION_NOT_FOUND || a->verb == SESSION_DELETE;
     if (a->outcome == SESSION_NOT_FOUND)

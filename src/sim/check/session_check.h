@@ -8,7 +8,8 @@
  *     own exception.
  *   - A read that finds no key reports no version, so the checker assumes the oldest version that can explain the result.
  *   - A delete that needed a confirmation counts from the version of its offer on.
- *   - A version that a plain read has shown does not count while its write may still lose its round. */
+ *   - The version of a failed put does not count if only a plain read has shown it. The ordering workload has the same exemption
+ *     for a write that may still lose its round. */
 #ifndef SIM_SESSION_CHECK_H
 #define SIM_SESSION_CHECK_H
 
@@ -38,7 +39,7 @@ struct session_act {
     /* The first version of a write that had to be confirmed; otherwise zero. Each confirming round may give the write a higher
      * version, and a plain read may see any of them. */
     struct stamp offered;
-    bool unordered;
+    bool unordered, strict;
 };
 
 struct session_violation {

@@ -1,4 +1,5 @@
 /* Records the results of the ordering workload, and compares each `unordered` mark with the simulated world. */
+#include "base/number.h"
 #include "model/clock.h"
 #include "model/majority.h"
 #include "sim/check/acks.h"
@@ -63,7 +64,7 @@ static void end_call(const struct ordering_call *call, const struct ordering_op 
     ordering_op_of(call)->serial.end_us = s->now_us;
     sim_note(s, call->op, result->outcome);
     ordering_trace(call, message);
-    /* A round may time out while the ring changes. served_judge still reports the timeout of a put. */
+    /* A round may time out while the ring changes. served_judge still reports the timeout of a plain put. */
     if (s->served.watching && !answered && !(result->outcome == ORDERING_UNKNOWN && ring_has_changed(call)))
         violated(call, "served", first_key(call), "failed although there was no fault");
     if (--ordering_client_of(c)->pending == 0)
@@ -255,14 +256,15 @@ static void verify_mark(const struct ordering_call *call, const struct kv_result
     }
 }
 
-/* A plain read can show a conditional write that then loses its round. A put that has failed still reports its version. */
-static bool may_lose(const struct ordering_call *call, uint32_t writer)
+/* The part of a plain read's version that its write is sure to keep. A plain read can show a round that is then lost: a conditional
+ * write, or the confirmation of a put. A put that is unordered or has failed still reports the version of its offer. */
+static uint64_t lasting_hlc(const struct ordering_call *call, const struct ordering_sight *sight)
 {
-    if (!writer || writer == SERIAL_ABSENT)
-        return false;
-    const struct ordering_op *op = &call->client->bank->ordering->ops[writer - 1];
-    return (op->outcome == ORDERING_UNKNOWN || op->outcome == ORDERING_NOT_APPLIED) &&
-           stamp_is_zero(op->written[first_key(call)]);
+    if (!sight->writer || sight->writer == SERIAL_ABSENT)
+        return sight->stamp.hlc;
+    const struct ordering_op *op = &call->client->bank->ordering->ops[sight->writer - 1];
+    return op->outcome == ORDERING_ORDERED ? sight->stamp.hlc
+                                           : min_u64(sight->stamp.hlc, op->written[first_key(call)].hlc);
 }
 
 /* A batch of conditional writes reports origins that no row has, so only the clock part of a version counts. */
@@ -273,8 +275,7 @@ static void verify_session(const struct ordering_call *call, const struct kv_res
     if (!own->session || r->status != KV_OK || !r->stamp.hlc || call->client->bank->ordering->losses[key])
         return;
     struct ordering_sight *last = &own->session_sights[key];
-    if (!may_lose(call, last->writer))
-        own->session_hlc[key] = last->stamp.hlc;
+    own->session_hlc[key] = max_u64(own->session_hlc[key], lasting_hlc(call, last));
     if (r->stamp.hlc < own->session_hlc[key])
         violated(call, "session", key, "has an older version than its session had seen");
     *last = (struct ordering_sight){.writer = plainly_read, .stamp = r->stamp};

@@ -168,7 +168,8 @@ static void submit(struct user *u, uint32_t key, enum session_verb verb, uint64_
                                   .verb = verb,
                                   .start_us = w->sim->now_us,
                                   .elements = elements,
-                                  .party = sim_kv_party(u->kv)};
+                                  .party = sim_kv_party(u->kv),
+                                  .strict = order.request->flags & KV_STRICT};
     list_push_back(&w->pending, &p->link);
     u->pending++;
     w->counts.pending++;
