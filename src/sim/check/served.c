@@ -2,7 +2,8 @@
 
 #include <stdio.h>
 
-#include "client/client.h"
+#include "client/state.h"
+#include "kv_gateway.h"
 #include "sim/world/internal.h"
 
 #define SITES_MAX 3u
@@ -39,7 +40,30 @@ bool served_allows_via(const struct sim *s)
     return !s->served.watching || !s->config.site_delay_us;
 }
 
-void served_judge(struct sim *s, const struct client_done *done)
+/* Each new ring ends the open rounds, and a strict put is a round while its replicas change. */
+static bool has_met_ring_change(const struct sim *s, const struct client_request *r)
+{
+    bool is_write = r->done.op == CLIENT_PUT || r->done.op == CLIENT_DEL;
+    bool is_round = r->done.op == CLIENT_UPDATE || (is_write && (r->flags & KV_STRICT));
+    return is_round && s->rings.changed_us + r->done.result.us >= s->now_us;
+}
+
+/* The nodes leave the prelock of a slow command in place for longer than a request without KV_PATIENT waits. */
+static bool has_met_slow_command(struct sim *s, const struct client_request *r)
+{
+    if (r->done.op == CLIENT_SCAN || (r->flags & KV_PATIENT))
+        return false;
+    for (uint32_t i = 1; i <= s->config.nodes; i++) {
+        const struct row *row = sim_store_row(sim_store(s, i), blob_bytes(r->key));
+        struct lock lock;
+        if (row && row_lock(row, &lock) && (lock.txn.hlc & LOCK_TXN_PRELOCKS) &&
+            lock_grace_us(&lock, 0) >= TIMEOUT_DEFAULT_US)
+            return true;
+    }
+    return false;
+}
+
+void served_judge(struct sim *s, struct client_done *done)
 {
     static const char *const names[] = {[CLIENT_GET] = "get",
                                         [CLIENT_PUT] = "put",
@@ -53,9 +77,10 @@ void served_judge(struct sim *s, const struct client_done *done)
     if (status != KV_E_TIMEOUT && status != KV_E_UNAVAILABLE && status != KV_E_NO_NODE &&
         status != KV_E_OVERLOADED)
         return;
-    if (status == KV_E_TIMEOUT && done->op == CLIENT_UPDATE &&
-        s->rings.changed_us + done->result.us >= s->now_us)
-        return; /* Each new ring ends the open rounds, and the guarantees allow the timeout that can follow. */
+    const struct client_request *r = container_of(done, struct client_request, done);
+    if ((status == KV_E_TIMEOUT && has_met_ring_change(s, r)) ||
+        (status == KV_E_UNAVAILABLE && has_met_slow_command(s, r)))
+        return;
     (void)snprintf(s->served.failure, sizeof s->served.failure,
                    "at %.3f ms a %s ended as %s, although there was no fault: %s", (double)s->now_us / 1e3,
                    names[done->op], kv_error_word(status),

@@ -2,8 +2,9 @@
  * unavailable, however far apart the machines are. The other invariants accept any failed request, because they
  * expect faults; so they cannot see a timer that is too short for the network.
  *
- * Exemptions: the timeout of a conditional write or transaction that met a ring change, and a request that is confined to a site
- * which has left the ring (retired.h). */
+ * Exemptions, which are all exceptions of the guarantee: the timeout of a conditional write, strict put or transaction that met a
+ * ring change; a request without KV_PATIENT whose key a slow Redis command holds; and a request that is confined to a site which
+ * has left the ring (retired.h). */
 #ifndef SIM_SERVED_H
 #define SIM_SERVED_H
 
@@ -27,6 +28,6 @@ void served_spread_out(struct sim *s, uint64_t seed);
 /* Whether a request may name its coordinator. It must fail once the site of that node is retired, which is no fault. */
 bool served_allows_via(const struct sim *s);
 /* Judges a request that libkv has finished. */
-void served_judge(struct sim *s, const struct client_done *done);
+void served_judge(struct sim *s, struct client_done *done);
 
 #endif
