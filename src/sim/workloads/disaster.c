@@ -157,6 +157,30 @@ static void await_detection(struct disaster *d)
     }
 }
 
+static bool is_on_lost_machine(const struct disaster *d, struct bytes key, const struct row *row)
+{
+    for (uint32_t node = 1; node <= d->run->nodes; node++)
+        if (d->run->faults->lost[node] && includes(sim_store_row(sim_store(d->sim, node), key), row))
+            return true;
+    return false;
+}
+
+/* The same holds for a loss during a recovery. The survivors are busy handing rows over, so only the copies that they have
+ * entrusted to a lost machine are forgiven. */
+static void await_second_detection(struct disaster *d)
+{
+    sim_run(d->sim, DETECTION_US);
+    for (uint32_t node = 1; node <= d->run->nodes; node++) {
+        for (uint32_t k = 0; k < d->keys; k++) {
+            struct bytes key = run_key(d->run, k);
+            const struct row *row = owed_by(d, k, node);
+            if (!row_is_absent(row) && !sim_store_row(sim_store(d->sim, node), key) &&
+                is_on_lost_machine(d, key, row))
+                forgive(d, k, node);
+        }
+    }
+}
+
 /* ---- The operator ---- */
 
 static uint64_t own_epoch(struct sim *s, uint32_t node)
@@ -216,10 +240,12 @@ static void force_recovery(struct disaster *d, uint32_t asked)
 
     /* A second failure strikes some recoveries. */
     sim_run(s, sim_between(s, 0, 300000));
-    if (sim_between(s, 1, 4) == 1)
+    if (sim_between(s, 1, 4) == 1) {
         sim_kill(s, (uint32_t)sim_between(s, 1, d->run->nodes));
-    else if (sim_between(s, 1, 4) == 1 && sim_ring(s)->value.epoch < 3 * RING_GENERATION_EPOCHS)
+    } else if (sim_between(s, 1, 4) == 1 && sim_ring(s)->value.epoch < 3 * RING_GENERATION_EPOCHS) {
         lose_some(d, 40);
+        await_second_detection(d);
+    }
 }
 
 static void ask_voters(struct disaster *d, const struct ring_change *change)
