@@ -220,17 +220,33 @@ static bool must_wait(const struct search *s, uint32_t number)
     return after && op_of(s, after)->outcome == SERIAL_DONE && s->marks[after].open;
 }
 
+static uint64_t likely_moment_us(const struct search *s, uint32_t number)
+{
+    return op_of(s, number)->likely_us ? op_of(s, number)->likely_us : op_of(s, number)->start_us;
+}
+
+static bool is_tried_before(const struct search *s, uint32_t a, uint32_t b)
+{
+    uint64_t a_us = likely_moment_us(s, a), b_us = likely_moment_us(s, b);
+    return a_us != b_us ? a_us < b_us : a < b;
+}
+
 static uint32_t next_runnable(const struct search *s, const struct level *level, uint32_t after,
                               struct state *out)
 {
     uint64_t by_us = s->marks[most_urgent(s, level)].end_us;
-    for (uint32_t n = after ? after + 1 : level->first_open;
-         n <= s->history->count && op_of(s, n)->start_us <= by_us; n++) {
-        *out = level->state;
-        if (s->marks[n].open && !must_wait(s, n) && run(s, n, by_us, out) == SERIAL_KEYS_MAX)
-            return n;
+    uint32_t best = 0;
+    for (uint32_t n = level->first_open; n <= s->history->count && op_of(s, n)->start_us <= by_us; n++) {
+        if (!s->marks[n].open || (after && !is_tried_before(s, after, n)) ||
+            (best && !is_tried_before(s, n, best)))
+            continue;
+        struct state state = level->state;
+        if (!must_wait(s, n) && run(s, n, by_us, &state) == SERIAL_KEYS_MAX) {
+            *out = state;
+            best = n;
+        }
     }
-    return 0;
+    return best;
 }
 
 static bool only_reads(const struct serial_op *op)

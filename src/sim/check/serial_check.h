@@ -27,6 +27,9 @@ struct serial_op {
     enum serial_outcome outcome;
     uint64_t start_us, end_us;
     uint64_t glimpsed_us; /* When a plain read or a watcher first saw one of its values; 0: never. */
+    /* When it probably took effect; 0: at its start. This only decides which orders are tried first. A wrong guess about an
+     * operation that has waited for long may show only a hundred positions later, which is too far for backtracking. */
+    uint64_t likely_us;
     uint64_t ttl_us;
     uint32_t after; /* An overlapping operation that comes first if it is SERIAL_DONE; 0: none. */
     uint32_t

@@ -146,9 +146,12 @@ static int use_value(struct paged_command *c, const struct paged_access *a, uint
 
 static void end_run(struct paged_command *c, bool failed)
 {
+    struct paged *p = c->gateway->paged;
+    struct serial_op *op = paged_op(p, c->number);
     c->run.failed = failed;
+    op->likely_us = p->sim->now_us;
     if (failed)
-        memset(paged_op(c->gateway->paged, c->number)->writes, SERIAL_NO_WRITE, SERIAL_KEYS_MAX);
+        memset(op->writes, SERIAL_NO_WRITE, SERIAL_KEYS_MAX);
     paged_round_port.defer(c->member.all, c->run.resume);
 }
 
