@@ -61,6 +61,12 @@ static const struct mnemonic MNEMONICS[] = {
     {DNS_FIELD_SCHEME, 1, "NOTIFY"},
 };
 
+/* dns_rrtype_number returns 0 both for TYPE0 and for a word that names no type. */
+static bool names_type(struct bytes text)
+{
+    return dns_rrtype_number(text) || dns_word_is(text, "TYPE0");
+}
+
 static bool parse_number(struct dns_scan *s, enum dns_field_kind kind, size_t size)
 {
     struct bytes text;
@@ -70,7 +76,7 @@ static bool parse_number(struct dns_scan *s, enum dns_field_kind kind, size_t si
     for (size_t i = 0; i < sizeof MNEMONICS / sizeof *MNEMONICS; i++)
         if (MNEMONICS[i].kind == kind && dns_word_is(text, MNEMONICS[i].name))
             return dns_put_number(s, MNEMONICS[i].value, size);
-    if (kind == DNS_FIELD_RRTYPE && dns_rrtype_number(text))
+    if (kind == DNS_FIELD_RRTYPE && names_type(text))
         return dns_put_number(s, dns_rrtype_number(text), size);
     bool valid = kind == DNS_FIELD_PERIOD ? dns_scan_period(s, text, UINT32_MAX, &value)
                                           : dns_scan_number(s, text, UINT32_MAX >> (32 - 8 * size), &value);
@@ -195,7 +201,7 @@ static bool parse_hip_key(struct dns_scan *s)
 static bool scan_type(struct dns_scan *s, struct bytes text, uint32_t *type)
 {
     *type = dns_rrtype_number(text);
-    return *type || dns_word_is(text, "TYPE0") || dns_scan_reject(s, text, "is not a record type");
+    return names_type(text) || dns_scan_reject(s, text, "is not a record type");
 }
 
 /* A WKS service is a port number, or a name from /etc/services. The protocol is the last byte of the data so far. */

@@ -125,6 +125,13 @@ static void takes(const char *arguments, const char *expected)
     free(copy);
 }
 
+static void every_printed_type_can_be_read_again(void **state)
+{
+    takes("lab|DSYNC|0|1|53|a.lab", "DSYNC TYPE0 1 53 a.lab.");
+    takes("lab|DSYNC|TYPE0|1|53|a.lab", "DSYNC TYPE0 1 53 a.lab.");
+    takes("lab|CSYNC|1|0|TYPE0|A", "CSYNC 1 0 TYPE0 A");
+}
+
 static void arguments_need_no_second_pair_of_quotes(void **state)
 {
     takes("Lab|IN|1m|MX|10|Mail.lab", "lab. 60 IN MX 10 Mail.lab.");
@@ -163,6 +170,7 @@ int main(void)
         cmocka_unit_test(without_an_origin_the_soa_record_names_the_zone),
         cmocka_unit_test(annotations_give_leases_and_checks),
         cmocka_unit_test(likely_mistakes_get_a_warning),
+        cmocka_unit_test(every_printed_type_can_be_read_again),
         cmocka_unit_test(arguments_need_no_second_pair_of_quotes),
         cmocka_unit_test(mistaken_arguments_are_refused),
     };
