@@ -8,7 +8,7 @@ usage() {
 usage: scripts/check/test-long.sh [PART...] | --list
 
 Runs the named parts, or all parts, and then lists those that failed. $BUILD is the build directory (default build).
-Each part except the rehearsal takes less than an hour on two cores.
+On two cores, a part takes less than an hour unless its description says otherwise.
 
   data        repair, eviction, ring changes, transactions and garbage collection, with more data and faults
   gateways    failover, Sentinel, watches, DNS and malformed input
@@ -24,6 +24,7 @@ Each part except the rehearsal takes less than an hour on two cores.
   packaging   the Makefile, `make install`, the Debian packages and the Kubernetes objects
   browser     the web pages, the playground, the assignments' editor and the manual's site
   course      the exercises, the assignments and every page of the manual
+  dynamo      both reference solutions of that assignment, each graded with 200 seeds; this part takes two hours
   container   the container image, Compose, and the Kubernetes pods under podman
   kubernetes  the manual's commands on a Kubernetes cluster of three workers; this part needs root and micromamba
   systemd     deploy.md and systemd.md on systems that boot with systemd, with late volumes, upgrades and the package's removal;
@@ -58,7 +59,8 @@ declare -A CLUSTER_TESTS=(
     [benchmarks]='*bench*|costs*'
     [packaging]='build|install|package|kubernetes'
     [browser]='page|playground|editor|site'
-    [course]='labs*|assignment*|dynamo*|grader*|readme|gate_page|kvsim_explain'
+    [course]='labs*|assignment*|dynamo|grader*|readme|gate_page|kvsim_explain'
+    [dynamo]=dynamo_seeds
     [container]=container
     [kubernetes]=kubernetes_cluster
     [systemd]='systemd|service|service_upgrade'
@@ -68,7 +70,7 @@ declare -A CLUSTER_TESTS=(
 )
 STORAGE='smoke|kill|all_killed|power|damage|bad_disk|accidents|table|space|full_disk|full_delete|released_data|rocksdb'
 SANITIZED='cli*|redis|redis_generated|redis_paged|replication|keys|http_values|large'
-PARTS=(data gateways hosts rehearsal queues pages libraries upgrades benchmarks packaging browser course container kubernetes systemd debian rocksdb cluster sanitizers checks fuzz spec fresh)
+PARTS=(data gateways hosts rehearsal queues pages libraries upgrades benchmarks packaging browser course dynamo container kubernetes systemd debian rocksdb cluster sanitizers checks fuzz spec fresh)
 for script in tests/sim/*_test.sh; do PARTS+=("sim-$(basename "$script" _test.sh)"); done
 
 build() { env -u MAKEFLAGS -u MAKELEVEL make -s -j"$(nproc)" BUILD="$BUILD" "$@"; }
