@@ -19,7 +19,7 @@ drawn paxos acceptor_keeps_promise 's/compare_ballots(acceptor->promised, ballot
 drawn quorum random_requests 's/done >= needed/done == needed/' 6 'replica 1.*The check random_requests fails'
 drawn vectors random_histories 's/vv_covers(context,/vv_covers(\&key->seen,/' 4 'put with context.*Safety is violated: causality'
 drawn merkle one_leaf 's/= index - leaf_count/= index/' 0 'remote_hash\(1\).*reports leaf 8'
-drawn clocks counter_overflow 's/clock->counter == UINT16_MAX/false/' 0 'Expected: \{101, 0\}.*Your result: \{100, 0\}'
+drawn clocks counter_overflow 's/clock->counter == UINT16_MAX/false/' 0 'Expected: \(101, 0\).*Your result: \(100, 0\)'
 drawn clocks causality 's/clock->counter == UINT16_MAX/false/' 0 '>Alice<.*>Bob<'
 drawn merkle lost_leaves 's/i < local_count || k </i < local_count \&\& k </' 0 'loses.*Merkle roots.*In <b>anti-entropy'
 equals "that page does not explain Paxos" '' "$(grep -o Paxos "$TMP/merkle-failure.html")"
