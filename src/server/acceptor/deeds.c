@@ -45,16 +45,17 @@ struct kept {
     struct deed deed;
 };
 
-static uint64_t key_of(struct stamp id)
+/* Several keys can have a deed with the same id. For example, every repeated read has the id zero. */
+static uint64_t key_of(const struct chain *c, struct stamp id)
 {
-    return hash64_mix(id.hlc + hash64_mix(id.origin));
+    return hash64_mix(id.hlc + hash64_mix(id.origin + hash64_mix(c->token)));
 }
 
 static void forget(struct deeds *all, struct kept *k)
 {
     list_remove(&k->by_age);
     list_remove(&k->of_chain);
-    map_remove(&all->all, key_of(k->deed.id));
+    map_remove(&all->all, key_of(k->chain, k->deed.id));
     all->count--;
     free(k);
 }
@@ -133,13 +134,11 @@ static struct chain *new_chain(struct deeds *all, uint64_t token)
 
 static void keep(struct deeds *all, struct chain *c, const struct deed *deed)
 {
-    struct kept *k = map_get(&all->all, key_of(deed->id));
-    if (k && k->chain == c)
+    uint64_t key = key_of(c, deed->id);
+    if (map_get(&all->all, key))
         return; /* told again */
-    if (k)
-        forget(all, k);
-    k = calloc(1, sizeof *k);
-    if (!k || map_set(&all->all, key_of(deed->id), k) != KV_OK) {
+    struct kept *k = calloc(1, sizeof *k);
+    if (!k || map_set(&all->all, key, k) != KV_OK) {
         free(k);
         c->since = c->puts_since = UINT64_MAX;
         return;
@@ -386,7 +385,7 @@ static void trace_descent(const struct acceptor *a, const struct acceptor_step *
 static const struct deed *find_deed(const struct deeds *all, const struct descent *d, struct stamp id,
                                     struct stamp *made_in)
 {
-    const struct kept *k = d->chain ? map_get(&all->all, key_of(id)) : NULL;
+    const struct kept *k = d->chain ? map_get(&all->all, key_of(d->chain, id)) : NULL;
     if (k && k->chain == d->chain && stamp_cmp(k->deed.id, id) == 0 && stamp_cmp(k->row, d->root) <= 0) {
         *made_in = k->row;
         return &k->deed;

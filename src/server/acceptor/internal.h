@@ -61,7 +61,7 @@ bool reservation_allows_streak(const struct reservations *all, uint64_t now_us, 
 
 struct deeds {
     struct map keys;    /* The chain of each key, by token. */
-    struct map all;     /* The deeds, by the request's id. */
+    struct map all;     /* The deeds, by their key's token and the request's id. */
     struct list by_age; /* The same deeds. */
     uint32_t count, limit;
     struct list empty; /* The chains without deeds, least recently written first. */

@@ -32,6 +32,26 @@ static void a_refused_accept_leaves_its_deeds(void **state)
     rig_destroy(&r);
 }
 
+/* Otherwise the replica would vouch that the first key's row lacks the request, and a repetition would be applied. */
+static void a_deed_of_one_key_leaves_that_of_another_with_the_same_id(void **state)
+{
+    struct rig r;
+    struct deed put = {.id = {15, 1}, .fate = DEED_DONE}, other = {.id = {16, 1}, .fate = DEED_DONE};
+    struct msg_write first = {.row = guarded_row(visible_row("a", 20)), .deed_count = 1, .deeds = &other};
+    struct msg_write second = {
+        .row = guarded_row(visible_row("b", 30)), .base = first.row.stamp, .deed_count = 1, .deeds = &put};
+    rig_start(&r, 0);
+    deeds_note(&r.a->deeds, TOKEN, &first);
+    deeds_note(&r.a->deeds, TOKEN, &second);
+    deeds_note(&r.a->deeds, TOKEN + 1, &second);
+    assert_int_equal(fate_in(&r, &second.row, put.id), DEED_DONE);
+    deeds_note(&r.a->deeds, TOKEN + 2, &second);
+    assert_int_equal(r.a->deeds.count, 4);
+    row_release(&first.row);
+    row_release(&second.row);
+    rig_destroy(&r);
+}
+
 static void a_new_table_vouches_for_the_ballots_after_its_first_row(void **state)
 {
     struct rig r;
@@ -277,6 +297,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_refused_accept_leaves_its_deeds),
+        cmocka_unit_test(a_deed_of_one_key_leaves_that_of_another_with_the_same_id),
         cmocka_unit_test(a_new_table_vouches_for_the_ballots_after_its_first_row),
         cmocka_unit_test(a_request_stays_the_last_while_its_value_keeps_its_version),
         cmocka_unit_test(only_a_newer_absorbed_put_supersedes_a_put),
