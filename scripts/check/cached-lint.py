@@ -68,7 +68,7 @@ def included_headers(files: list[str], tool: Path, flags: list[str]) -> Dependen
     with tempfile.NamedTemporaryFile("w", suffix=".json") as database:
         json.dump([{"directory": os.getcwd(), "file": f, "arguments": [*compiler, f]} for f in files], database)
         database.flush()
-        rules = output_of(str(scanner), f"--compilation-database={database.name}", f"-j={JOBS}")
+        rules = output_of(str(scanner), f"--compilation-database={database.name}", "-j", str(JOBS))
     found = {}
     for rule in rules.replace("\\\n", "").splitlines():
         words = re.findall(r"(?:\\ |\S)+", rule.partition(": ")[2])
