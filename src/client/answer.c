@@ -33,6 +33,10 @@ static bool has_no_effect(const struct client_request *r, const struct refusal *
 static void note_refusal(struct client_request *r, struct refusal refusal)
 {
     int status = refusal.status;
+    /* A node gives up its wait for a lock just before the deadline. The timeout of a later attempt therefore says nothing about
+     * the replicas, and a read still fails because of the lock. */
+    if (status == KV_E_TIMEOUT && r->refusal.status == KV_E_BUSY && !client_is_write(r))
+        return;
     r->refusal = refusal;
     if (!client_round_writes(r))
         return;

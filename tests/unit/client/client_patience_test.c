@@ -63,12 +63,44 @@ static void the_limit_does_not_hide_an_unknown_outcome(void **state)
     assert_in_range(o.us, 3 * SECOND, 3 * SECOND + REPORT_US);
 }
 
+static void answer_last_try(struct world *w, int status)
+{
+    struct message m = {.type = MSG_RESPONSE,
+                        .id = w->seen[w->seen_count - 1].id,
+                        .cluster = w->client->cluster_hash,
+                        .ring_epoch = FAKE_EPOCH};
+    m.response = (struct msg_response){.status = status, .asked = 3};
+    client_message(w->client, w->now_us, w->nodes[1].slot, &m);
+}
+
+/* The last attempt has too little time for a round, so its timeout must not be blamed on the replicas. */
+static void a_read_that_has_waited_for_a_lock_names_the_lock(void **state)
+{
+    struct world w;
+    struct outcome o = {0};
+    world_init(&w, 1, 0, NULL);
+    world_warm(&w);
+    w.nodes[1].say = ANSWER_NOTHING;
+    world_get(&w, "key", &(struct kv_request){.flags = KV_STRICT | KV_THROUGH_NODE}, &o);
+    world_run(&w, 1900 * MS);
+    answer_last_try(&w, KV_E_BUSY);
+    uint32_t asked = world_seen(&w, MSG_REQUEST);
+    world_run(&w, 90 * MS);
+    assert_true(world_seen(&w, MSG_REQUEST) > asked);
+    answer_last_try(&w, KV_E_TIMEOUT);
+    world_finish(&w, &o);
+    assert_int_equal(o.status, KV_E_UNAVAILABLE);
+    assert_non_null(strstr(o.message, "kept the key locked"));
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(without_a_limit_the_wait_lasts_a_minute),
         cmocka_unit_test(the_limit_ends_the_wait_with_its_own_status),
         cmocka_unit_test(the_limit_does_not_hide_an_unknown_outcome),
+        cmocka_unit_test(a_read_that_has_waited_for_a_lock_names_the_lock),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
