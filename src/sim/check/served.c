@@ -48,7 +48,8 @@ static bool has_met_ring_change(const struct sim *s, const struct client_request
     return is_round && s->rings.changed_us + r->done.result.us >= s->now_us;
 }
 
-/* The nodes leave the prelock of a slow command in place for longer than a request without KV_PATIENT waits. */
+/* The nodes leave the prelock of a slow command in place for longer than a request without KV_PATIENT waits. The seal with which
+ * they begin its removal erases the mark of a prelock. */
 static bool has_met_slow_command(struct sim *s, const struct client_request *r)
 {
     if (r->done.op == CLIENT_SCAN || (r->flags & KV_PATIENT))
@@ -56,7 +57,7 @@ static bool has_met_slow_command(struct sim *s, const struct client_request *r)
     for (uint32_t i = 1; i <= s->config.nodes; i++) {
         const struct row *row = sim_store_row(sim_store(s, i), blob_bytes(r->key));
         struct lock lock;
-        if (row && row_lock(row, &lock) && (lock.txn.hlc & LOCK_TXN_PRELOCKS) &&
+        if (row && row_lock(row, &lock) && ((lock.txn.hlc & LOCK_TXN_PRELOCKS) || lock_is_sealed(&lock)) &&
             lock_grace_us(&lock, 0) >= TIMEOUT_DEFAULT_US)
             return true;
     }
