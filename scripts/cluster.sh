@@ -115,6 +115,11 @@ Options of every command:
   --timeout S          seconds to wait; for add and remove, seconds without
                        progress (default: \$KV_TIMEOUT or 30)
 
+Environment:
+  KVD_ARGS, KVGATE_ARGS
+                further options of the nodes and of the gateways. Those of up
+                hold until down; with start or add, they apply to that start
+
 Name a node by its number (2) or its name (n2).
 
 Examples:
@@ -237,6 +242,7 @@ CUT= # "1,2/3,4,5": how the network is partitioned
 SITES= # The data centre of each node, in the order of the node numbers; empty in a cluster without data centres.
 CUT_SITES= # "eu/us", if CUT separates whole data centres.
 KEEP_BIN= # yes if the user chose BIN, so that the next `up` does not build.
+UP_KVD_ARGS='' UP_KVGATE_ARGS='' # The further options that `up` was given. A process that starts later must get the same.
 GATES=yes # no: it is beside another one, whose page shows it
 CLUSTER=gureum # its name, which clients and nodes check
 
@@ -248,6 +254,7 @@ conf_save() {
         "$NODES" "${FOUNDERS:=$NODES}" "$GONE" "$REPLICAS" "$TOPOLOGY" "$SYNC" "$SLOW" "$SECURE" "$BASE" "$BIN" "$CUT" "$GATES" "$CLUSTER" "$KEEP_BIN" >"$new"
     [ -z "$SITES" ] || printf 'LATENCY=%s\nCUT_SITES=%q\nLOCAL_QUORUM=%s\nSITES=%q\n' \
         "$LATENCY" "$CUT_SITES" "$LOCAL_QUORUM" "$SITES" >>"$new"
+    printf 'UP_KVD_ARGS=%q\nUP_KVGATE_ARGS=%q\n' "$UP_KVD_ARGS" "$UP_KVGATE_ARGS" >>"$new"
     mv "$new" "$DIR/cluster.conf"
 }
 

@@ -49,7 +49,7 @@ cmd_centre() {
         problem=$(check_ports) || die "$problem"
         conf_save
     fi
-    export KVD_ARGS="${KVD_ARGS:-} $CENTRE_ARGS"
+    export KVD_ARGS="${KVD_ARGS-$UP_KVD_ARGS} $CENTRE_ARGS"
     for i in $(nodes); do find_pid "$i" || launch "$i"; done
     flock --unlock 8
     [ -e "$DIR/founded" ] || found

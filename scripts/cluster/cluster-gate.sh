@@ -64,7 +64,7 @@ launch_page() {
     mkdir -p "$DIR/n0"
     # shellcheck disable=SC2086
     spawn "$DIR/n0/gate.pid" "$DIR/n0/gate.log" "$BIN/kvgate" --http="$(http_port 0)" --nodes "$(all_addrs)" --lab="$TOP/scripts/cluster.sh" --lab-dir="$DIR" \
-        "${centre[@]}" ${KVGATE_ARGS:-}
+        "${centre[@]}" ${KVGATE_ARGS-$UP_KVGATE_ARGS}
 }
 
 # cut_dns GROUP: the DNS servers beside these nodes reach no others.
@@ -111,7 +111,7 @@ launch_gate() {
     fi
     # shellcheck disable=SC2086 # for experiments, as KVD_ARGS
     spawn "$dir/gate.pid" "$dir/gate.log" "$BIN/kvgate" --redis=$((BASE + REDIS_OFFSET + i)) --http=$((BASE + HTTP_OFFSET + i)) \
-        --lab="$TOP/scripts/cluster.sh" --lab-dir="$DIR" "${options[@]}" ${KVGATE_ARGS:-}
+        --lab="$TOP/scripts/cluster.sh" --lab-dir="$DIR" "${options[@]}" ${KVGATE_ARGS-$UP_KVGATE_ARGS}
 }
 
 # find_ports I NAME: sets SERVER_PORTS to the ports of node I's gateway or DNS server, and OPTIONAL_PORTS to those among them that

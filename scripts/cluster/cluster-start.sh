@@ -174,7 +174,7 @@ launch() {
     extra=KVD_ARGS_n$i # for experiments: KVD_ARGS goes to all nodes, KVD_ARGS_n2 to one
     # shellcheck disable=SC2086
     spawn "$dir/pid" "$dir/log" "$BIN/kvd" --name "n$i" --data "$dir/data" --listen "127.0.0.1:$((BASE + i))" "${how[@]}" \
-        --replicas "$REPLICAS" --sync "$SYNC" --lab ${KVD_ARGS:-} ${!extra:-}
+        --replicas "$REPLICAS" --sync "$SYNC" --lab ${KVD_ARGS-$UP_KVD_ARGS} ${!extra:-}
     [ ! -e "$dir/new" ] || rm "$dir/new"
     launch_gate "$i"
 }
@@ -309,7 +309,7 @@ next: To see what would be lost, run: eval \"\$($(line env))\" && kvcli recover 
 
 # up_running COUNT: some nodes run, for `up` was interrupted or others were killed. It starts those that do not.
 up_running() {
-    local i missing=() present=() RESTARTED='' of
+    local i missing=() present=() RESTARTED='' of variable kept
     of=$(node_count)
     [ "${GIVEN[base-port]:-auto}" = auto ] || [ "${GIVEN[base-port]}" = "$BASE" ] ||
         die "the cluster is running with base port $BASE; run '$(line down)' before you change the port"
@@ -319,6 +319,11 @@ up_running() {
         die "the gateways are running without local quorums; run '$(line down)' before you add --local-quorum"
     [ -z "${GIVEN[bin]:-}" ] || [ "${GIVEN[bin]}" -ef "$BIN" ] ||
         say "warning: --bin is ignored, because the cluster is running the programs in $BIN; run '$(line down)' first" >&2
+    for variable in KVD_ARGS KVGATE_ARGS; do
+        kept=UP_$variable
+        [ "${!variable-${!kept}}" = "${!kept}" ] ||
+            say "warning: $variable does not change the processes that are running; run '$(line down)' first" >&2
+    done
     [ -z "${GIVEN[latency]:-}" ] || [ $((10#${GIVEN[latency]})) = "$LATENCY" ] || change_latency "${GIVEN[latency]}"
     check_lost_data
     for i in $(nodes); do if find_pid "$i"; then present+=("$i"); else missing+=("$i"); fi; done
@@ -383,7 +388,7 @@ cmd_up() {
     # shellcheck disable=SC2046 # numbers
     keys_for $(nodes) || { rmdir "$DIR" 2>/dev/null || true; die "no node was started, because the certificates could not be created"; }
     # shellcheck disable=SC2034 # conf_save writes them.
-    CUT='' CUT_SITES=''
+    CUT='' CUT_SITES='' UP_KVD_ARGS=${KVD_ARGS:-} UP_KVGATE_ARGS=${KVGATE_ARGS:-}
     conf_save
     check_disk
     local i
