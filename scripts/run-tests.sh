@@ -99,7 +99,7 @@ SLEEPING_UNIT_TESTS=(uv_shell_test client_shell_test)
 RESULTS=${KV_RESULTS:-$(mktemp -d)}
 [ -n "${KV_RESULTS:-}" ] || trap 'rm -rf "$RESULTS"' EXIT
 unset KV_RESULTS # A test may call this script, and must not add to this run.
-mkdir -p "$RESULTS/tests"
+mkdir -p "$RESULTS"/{begun,tests}
 # shellcheck source=scripts/check/results.sh
 . scripts/check/results.sh
 
@@ -451,6 +451,7 @@ for group in "${groups[@]}"; do
     begin=$SECONDS idle=$(idle_seconds)
     "group_$group"
     wait
+    fail_unjudged
     echo "$group $((SECONDS - begin)) $(($(idle_seconds) - idle))" >>"$RESULTS/stages"
 done
 

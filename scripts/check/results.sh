@@ -7,6 +7,7 @@
 #
 # The directory $RESULTS holds:
 #   tests/MODE-NAME   "PASSED FAILED SKIPPED SECONDS MODE NAME" of each finished test
+#   begun/MODE-NAME   "MODE NAME" of each test that has begun
 #   failures          the first lines of each failure, because the middle of a long log is easily missed
 #   stages            "NAME SECONDS IDLE_SECONDS" of each finished stage
 
@@ -51,7 +52,7 @@ failure_of() {
     if grep -q '^not ok [0-9]' "$1"; then
         awk '/^(not )?ok [0-9]/ { shown = /^not/ }
             shown { print; if (stray != "") print "#     earlier: " stray; stray = "" }
-            !shown && !/^(ok [0-9]|#|1\.\.|$)/ { stray = $0 }' "$1" | head -n "$SHOWN_LINES"
+            !shown && !/^(ok [0-9]|#|1\.\.|$)/ { stray = $0 }' "$1" | sed -n "1,${SHOWN_LINES}p" # head would break the pipe.
     else
         sed -E '/^  (CC|AR|LD) /d' "$1" | tail -n "$SHOWN_LINES"
     fi
@@ -70,6 +71,7 @@ run_one() {
     local name=$1 log status=0 start end passed failed skipped planned verdict=ok why='' cases
     [ ! -e "$(result_of "$name")" ] || return 0
     shift
+    echo "$MODE $name" >"$RESULTS/begun/$MODE-${name//\//_}"
     log=$BUILD/$MODE/log/${name//\//_}.log
     [ -d "${log%/*}" ] || mkdir -p "${log%/*}"
     start=${EPOCHREALTIME/[.,]/}
@@ -99,6 +101,14 @@ run_one() {
     [ "$skipped" = 0 ] || line+=$'\n'$(skips_of "$log" | sed 's/^/     /')
     [ "$failed" = 0 ] || line+=$'\n'$(failure_of "$log" | sed 's/^/     | /')
     record "$name" "$passed" "$failed" "$skipped" "$seconds" "$line"
+}
+
+# Tests run in background jobs, whose exit status nobody sees. A job that dies must not take its test out of the totals.
+fail_unjudged() {
+    local MODE name
+    while read -r MODE name; do
+        [ -e "$(result_of "$name")" ] || record "$name" 0 1 0 0 "FAIL $MODE $name: its job ended with no verdict"
+    done < <(find "$RESULTS/begun" -type f -exec cat {} +)
 }
 
 # A check whose tool is not here is skipped with the reason, never passed.

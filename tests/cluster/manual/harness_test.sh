@@ -55,6 +55,11 @@ runner() { # CI LINE...: runs a test that prints these lines.
 exits "a test without cases fails" 1 'no case ran' runner ''
 exits "a misspelt check fails" 1 'a command was not found' runner '' 'ok 1 - a' 'a_test.sh: line 7: equal: command not found'
 exits "a failure shows the error of a background job" 1 'not ok 2.*earlier: load: TIMEOUT' runner '' 'load: TIMEOUT' 'ok 1 - a' 'not ok 2 - b'
+mapfile -t explanation < <(seq -f '# Line %g explains the failure.' 5000)
+exits "a failure counts, however long its explanation is" 1 '1 passed, 1 failed$' runner '' 'ok 1 - a' 'not ok 2 - b' "${explanation[@]}"
+# The runner's job is the parent of `timeout`, which is the parent of the test.
+exits "a test counts as failed if its job dies before the verdict" 1 'planted_test.*no verdict.*0 passed, 1 failed' \
+    runner '' 'ok 1 - a' '$(kill -KILL "$(cut -d " " -f 4 /proc/$PPID/stat)")'
 exits "a user's run may skip a case" 0 '1 passed, 0 failed, 1 skipped' runner '' 'ok 1 - a' 'ok 2 - b # SKIP no tool'
 exits "CI may not" 1 'allowed-skips.txt.*no tool' runner true 'ok 1 - a' 'ok 2 - b # SKIP no tool'
 exits "unless the skip is listed" 0 '1 skipped' runner true 'ok 1 - a' 'ok 2 - b # SKIP allowed'
