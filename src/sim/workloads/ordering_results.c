@@ -159,6 +159,12 @@ static enum reach_extent reach_of(const struct ordering_call *call)
     return reach_since(&own->reach, &own->replicas[first_key(call)], ordering_op_of(call)->serial.start_us);
 }
 
+/* A sleep of the client's machine during the call is a pause like any other, and also costs the client its connections. */
+static bool is_hindered(const struct ordering_call *call)
+{
+    return call->hindered || sim_kv_clock(call->client->kv)->wakes_us > ordering_op_of(call)->serial.start_us;
+}
+
 /* A read whose time is up returns what it has, and that may include the answer of a fallback node for a dead replica. */
 static bool must_be_fresh(const struct ordering_call *call)
 {
@@ -172,7 +178,7 @@ static enum reach_extent reach_of_put(const struct ordering_call *call)
     enum reach_extent reach = reach_of(call);
     bool stable =
         ordering_op_of(call)->serial.start_us >= ordering_client_of(call->client)->reach.stable_from_us;
-    return sim_of(call)->served.watching || (stable && !call->hindered) ? reach : REACH_UNCERTAIN;
+    return sim_of(call)->served.watching || (stable && !is_hindered(call)) ? reach : REACH_UNCERTAIN;
 }
 
 /* Whether another request that makes at least such a `change` to the put's key was under way during the put. */
