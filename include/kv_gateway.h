@@ -66,6 +66,10 @@ enum kv_gateway_flag {
  * with KV_E_TIMEOUT instead. 0 removes the limit. Since 0.7.0. */
 void kv_limit_lock_wait(struct kv *kv, uint32_t limit_ms);
 
+/* As kv_time_ms, but also 0 while the time comes from nodes that have met no peer since they started or slept. Such a time
+ * can be late by the whole outage, so an expiry that is computed from it may have passed already. Since 0.8.0. */
+uint64_t kv_confirmed_time_ms(struct kv *kv);
+
 /* 20 to 512 bytes, which the nodes do not interpret. The first 20 bytes identify the gateway. */
 struct kv_registration {
     const void *data;

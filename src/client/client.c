@@ -372,6 +372,11 @@ uint64_t client_time_ms(const struct client *c, uint64_t now_us)
     return known ? hlc_to_ms(client_clock_peek(&c->clock, now_us)) : 0;
 }
 
+uint64_t client_confirmed_time_ms(const struct client *c, uint64_t now_us)
+{
+    return c->clock.unconfirmed ? 0 : client_time_ms(c, now_us);
+}
+
 uint64_t client_origin(const struct client *c)
 {
     return c->origin;

@@ -321,7 +321,8 @@ bool client_next_effect(struct client *c, struct client_effect *out);
  * counts only while no node is connected. It is 0 before the first handshake. */
 uint32_t client_value_limit(const struct client *c);
 uint64_t client_origin(const struct client *c);
-uint64_t client_time_ms(const struct client *c, uint64_t now_us); /* see kv_time_ms */
+uint64_t client_time_ms(const struct client *c, uint64_t now_us);           /* see kv_time_ms */
+uint64_t client_confirmed_time_ms(const struct client *c, uint64_t now_us); /* see kv_confirmed_time_ms */
 
 /* Largest frame that may come from a node: small until it is welcomed. */
 uint32_t client_frame_max_bytes(const struct client *c, uint32_t node);

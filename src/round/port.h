@@ -17,7 +17,7 @@ struct task {
 
 enum round_clock {
     ROUND_CLOCK_MONOTONIC,
-    ROUND_CLOCK_CLUSTER,  /* As kv_time_ms, which is 0 until a node has answered. */
+    ROUND_CLOCK_CLUSTER,  /* As kv_confirmed_time_ms, which is 0 while the time is unknown or may be late. */
     ROUND_CLOCK_ESTIMATE, /* The cluster's time, or an earlier one while that is not known. */
 };
 

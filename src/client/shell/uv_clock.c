@@ -2,6 +2,7 @@
 #include <time.h>
 
 #include "client/shell/uv_handle.h"
+#include "kv_gateway.h"
 
 #define LOOK_EVERY_US 100u   /* A busy handle need not read three clocks for every message. */
 #define READ_MAX_US   10000u /* A thread that is preempted between two clocks would see a sleep. */
@@ -39,4 +40,9 @@ uint64_t kv_awake_us(struct kv *kv)
 uint64_t kv_time_ms(const struct kv *kv)
 {
     return kv ? client_time_ms(kv->core, kv_awake_us((struct kv *)kv)) : 0;
+}
+
+uint64_t kv_confirmed_time_ms(struct kv *kv)
+{
+    return kv ? client_confirmed_time_ms(kv->core, kv_awake_us(kv)) : 0;
 }

@@ -83,7 +83,9 @@ static const char *reason(void)
 static uint64_t now_ms(const struct rounds *all, enum round_clock clock)
 {
     const struct gateway *g = gateway_of(all);
-    return clock == ROUND_CLOCK_MONOTONIC ? g->sim->now_us / 1000 : sim_kv_time_ms(g->kv);
+    if (clock == ROUND_CLOCK_MONOTONIC)
+        return g->sim->now_us / 1000;
+    return clock == ROUND_CLOCK_CLUSTER ? sim_kv_confirmed_time_ms(g->kv) : sim_kv_time_ms(g->kv);
 }
 
 static enum rounds_mode mode(const struct rounds *all)

@@ -195,7 +195,9 @@ static uint64_t now_ms(const struct rounds *all, enum round_clock clock)
     g->cluster_ms = max_u64(max_u64(g->cluster_ms, cluster_ms), SIM_WALL_MS);
     if (clock == ROUND_CLOCK_MONOTONIC)
         return machine_clock_mono_us(g->machine, g->paged->sim->now_us) / 1000;
-    return clock == ROUND_CLOCK_CLUSTER || cluster_ms ? cluster_ms : g->cluster_ms;
+    if (clock == ROUND_CLOCK_CLUSTER)
+        return g->kv ? sim_kv_confirmed_time_ms(g->kv) : 0;
+    return cluster_ms ? cluster_ms : g->cluster_ms;
 }
 
 static enum rounds_mode mode(const struct rounds *all)

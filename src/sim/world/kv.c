@@ -356,6 +356,11 @@ uint64_t sim_kv_time_ms(const struct sim_kv *kv)
     return client_time_ms(kv->core, mono_us(kv));
 }
 
+uint64_t sim_kv_confirmed_time_ms(const struct sim_kv *kv)
+{
+    return client_confirmed_time_ms(kv->core, mono_us(kv));
+}
+
 uint32_t sim_kv_pending(const struct sim_kv *kv)
 {
     return client_pending(kv->core);

@@ -46,6 +46,7 @@ void sim_kv_set_datacenter(struct sim_kv *kv, const char *name);
 void sim_kv_stop_after(struct sim_kv *kv, enum kv_txn_step step); /* See kv_txn_stop_after. */
 
 uint64_t sim_kv_time_ms(const struct sim_kv *kv); /* See kv_time_ms. */
+uint64_t sim_kv_confirmed_time_ms(const struct sim_kv *kv);
 uint32_t sim_kv_pending(const struct sim_kv *kv);
 
 /* As client_follow, until sim_kv_unfollow or the handle's end. */

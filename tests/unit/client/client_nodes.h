@@ -251,6 +251,7 @@ static void answer_other(struct world *w, uint32_t node, const struct message *q
                                           .member_id = node,
                                           .store_id = n->store_id,
                                           .wall_ms = wall_ms(w, n),
+                                          .clock.unconfirmed = n->unconfirmed,
                                           .value_max_bytes = n->value_max_bytes,
                                           .takes_rows = w->takes_rows,
                                           .recalls = w->recalls,

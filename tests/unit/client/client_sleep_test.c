@@ -52,6 +52,24 @@ static void the_time_is_unknown_after_a_jump_of_the_wall_clock(void **state)
     expect_timely_put();
 }
 
+/* Nodes that have slept too, and have not met each other since, go on from the time before the sleep. */
+static void a_time_that_may_be_late_is_not_confirmed(void **state)
+{
+    begin(0);
+    expect_cluster_time(client_confirmed_time_ms(w.client, w.now_us));
+    for (uint32_t i = 1; i <= w.count; i++)
+        w.nodes[i].unconfirmed = true;
+    assert_true(shift_clocks(HOUR_MS, 0));
+    expect_timely_put();
+    assert_int_equal(client_confirmed_time_ms(w.client, w.now_us), 0);
+
+    for (uint32_t i = 1; i <= w.count; i++)
+        w.nodes[i].unconfirmed = false;
+    assert_true(shift_clocks(2 * HOUR_MS, 0));
+    expect_timely_put();
+    expect_cluster_time(client_confirmed_time_ms(w.client, w.now_us));
+}
+
 static void wrong_clocks_do_not_reach_a_version(void **state)
 {
     begin(0);
@@ -82,6 +100,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(the_boot_clock_carries_the_time_across_a_suspend, end),
         cmocka_unit_test_teardown(the_time_is_unknown_after_a_jump_of_the_wall_clock, end),
+        cmocka_unit_test_teardown(a_time_that_may_be_late_is_not_confirmed, end),
         cmocka_unit_test_teardown(wrong_clocks_do_not_reach_a_version, end),
         cmocka_unit_test_teardown(a_put_in_flight_keeps_its_version, end),
     };

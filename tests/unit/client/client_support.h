@@ -49,6 +49,7 @@ struct fake_node {
     uint64_t service_us; /* one request after the other takes so long; 0: any number at once */
     uint64_t free_us;    /* when it is done with those it has */
     int64_t skew_ms;     /* of its wall clock */
+    bool unconfirmed;    /* It has not compared its clock with a peer's. */
     uint64_t hlc;
     int say;            /* the status of its answers; 0: what is right */
     uint32_t say_times; /* so often, then 0 */

@@ -118,7 +118,7 @@ static uint64_t now_ms(const struct rounds *all, enum round_clock clock)
     struct gate *gate = redis_of(all)->gate;
     if (clock == ROUND_CLOCK_MONOTONIC)
         return uv_now(gate->loop);
-    return clock == ROUND_CLOCK_CLUSTER ? kv_time_ms(gate->kv) : gate_now_ms(gate);
+    return clock == ROUND_CLOCK_CLUSTER ? kv_confirmed_time_ms(gate->kv) : gate_now_ms(gate);
 }
 
 static enum rounds_mode mode(const struct rounds *all)
