@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "client/state.h"
-#include "kv_gateway.h"
 #include "sim/world/internal.h"
 
 #define SITES_MAX 3u
