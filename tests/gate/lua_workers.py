@@ -295,7 +295,9 @@ def shutdown(client):
     other.socket.recv(1)  # The gateway closes idle connections when it begins to stop.
     os.kill(GATEWAY, signal.SIGTERM)
     wait_for(lambda: not read_proc(pid, "stat"))
-    check("a gateway that is forced to stop ends its busy worker", not workers())
+    # LeakSanitizer also starts a child of the gateway, while the gateway exits.
+    left = [child for child in workers() if "--script-worker" in read_proc(child, "cmdline")]
+    equal("a gateway that is forced to stop ends its busy worker", [], left)
 
 
 def main():
