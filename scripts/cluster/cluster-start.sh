@@ -240,7 +240,7 @@ serving() {
         listens $((BASE + i)) && gates_listen "$i" || return 1
         WHY="n$i does not serve requests yet"
         ask "$i" stats --tsv >/dev/null || return 1
-        takes_requests "$i" || joining "$i" || return 1
+        takes_requests "$i" || awaits_admission "$i" || return 1
         [ "$TOPOLOGY" = ring ] || [ "$i" != "$HUB" ] || hub_sees_all || joining "$i" || return 1
     done
 }
@@ -253,6 +253,9 @@ takes_requests() {
 }
 
 joining() { ask "$1" status --tsv | awk -F'\t' -v n="n$1" '$1 == n && $6 == "joining" { found = 1 } END { exit !found }'; }
+
+# A joining node has no id until it is admitted. From then on it takes requests, although its join is not complete.
+awaits_admission() { ask "$1" status --tsv | awk -F'\t' -v n="n$1" '$1 == n && $2 == 0 && $6 == "joining" { found = 1 } END { exit !found }'; }
 
 # A node that it cannot hear is left out: a paused one, and beyond a cut all.
 hub_sees_all() {
