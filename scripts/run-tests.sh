@@ -185,11 +185,7 @@ needs() {
             run_build mutants programs "$BUILD"/mutants/{kvsim,tests/unit/store_index_test}
             ;;
         fuzz) run_build fuzz tests CC=clang fuzzers ;;
-        released)
-            build_release previous kvd kvcli kvgate
-            build_release daee8515 kvd kvcli kvgate # 0.6.0, the last release without seals and without the index
-            build_release 303aa7f8 kvd kvcli kvgate kvdns kvbench libkv.a # 0.5.0, the last release without pages
-            ;;
+        released) build_release previous kvd kvcli kvgate kvdns kvbench libkv.a ;;
         esac
     done
     ! has_failures

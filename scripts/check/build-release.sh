@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-PREVIOUS=b3840b5b
+PREVIOUS=1bb7cb22
 
 usage() {
     cat <<TEXT

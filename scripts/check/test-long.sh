@@ -19,7 +19,7 @@ On two cores, a part takes less than an hour unless its description says otherwi
   queues      five job queues, each with a backlog of 50,000 jobs
   pages       the Redis tests and the chaos test, with pages of a few elements
   libraries   rspamd, Symfony, Django Channels, three job queues and redis_exporter, at ordinary sizes
-  upgrades    rolling upgrades from the older releases
+  upgrades    rolling upgrades from the previous release, and the two ways to upgrade an older cluster
   benchmarks  every benchmark at its smallest size, and the recorded costs
   packaging   the Makefile, `make install`, the Debian packages and the Kubernetes objects
   browser     the web pages, the playground, the assignments' editor and the manual's site
@@ -49,7 +49,7 @@ export KV_LONG=1 KV_HOSTILE=100000
 
 # Patterns for the NAME in tests/cluster/*/NAME_test.sh.
 declare -A CLUSTER_TESTS=(
-    [data]='purge|bank|backup_bank|backup_paged|return|aside|last_node|grow|replication|local_quorum|sites|mergeable_repair|txn_readers|ordering|index'
+    [data]='purge|bank|backup_bank|backup_paged|return|aside|last_node|grow|replication|replication_clients|local_quorum|sites|mergeable_repair|txn_readers|ordering|index'
     [gateways]='failover|sentinel|follow|hostile|careless|redis_*|dns_cut|dns_zonefile'
     [hosts]='invite|families|classroom|hosts|hosts_chaos|crowd'
     [rehearsal]=rehearsal
@@ -108,12 +108,8 @@ run_with_new_rocksdb() {
 }
 
 run_part() {
-    local name release system
+    local name system
     case $1 in
-    upgrades)
-        for release in daee8515 303aa7f8 bbbcb717 f693ebd 3e7f7cb; do KV_RELEASE=$release run_cluster upgrade || return; done
-        KV_RELEASE=28698f5 run_cluster "${CLUSTER_TESTS[upgrades]}"
-        ;;
     # Several of these tests need the planted bugs, and two makes in one directory would overwrite each other's libraries.
     course) build MODE=mutants "$BUILD/mutants/kvsim" && run_cluster "${CLUSTER_TESTS[course]}" ;;
     # These tests count suspicions or fill the processors, so they run one after the other.

@@ -4,9 +4,7 @@ usage: every_type.py write PORTS_FILE ROUNDS    prints each further round, until
        every_type.py check PORT ROUNDS
 
 The commands of a round take turns among the gateways that the file lists.
-Any error ends the program, with one exception. A write to a mergeable key has an unknown outcome if its node exits
-before it reads the write. The file PORTS_FILE.restart announces a restart, and allows one such write, which is counted
-and repeated.
+Any error ends the program.
 """
 import sys
 import time
@@ -16,12 +14,12 @@ sys.path.insert(0, str(Path(__file__).parent.parent / "gate"))
 from resp_client import Redis  # noqa: E402
 
 EXPIRY = 4_000_000_000
-PAUSE_STEP_S = 0.002  # The pause grows, so that no collection reaches the 1 MiB of 0.5.0 within an hour.
+PAUSE_STEP_S = 0.002  # The pause grows, so that the collections stay small on a slow machine.
 SCRIPT = "\"redis.call('decr', KEYS[1]) return redis.call('incr', KEYS[2])\""
 
 
 def element(n):
-    """Forty elements exceed the size at which --page-collections pages a collection."""
+    """Forty elements exceed the size at which a gateway pages a collection."""
     return f"{n:0500}"
 
 
@@ -68,15 +66,12 @@ def reads(last):
         ("zrange ranks 0 -1 withscores", [word for n in rounds for word in (element(n), f"{n}.5")]),
         ("xrange stream - +", [[f"{n}-1", ["field", element(n)]] for n in rounds]),
         ("smembers crdt/set", set(numbers)),
+        ("get crdt/count", str(last)),
     ]
 
 
-def expect(redis, command, expected, restart=None):
+def expect(redis, command, expected):
     found = redis(command)
-    if restart and " crdt/" in command and "the outcome is unknown" in str(found) and restart.exists():
-        restart.unlink()
-        expect(redis, f"incr unknown/{command.split()[0]}", int)
-        found, expected = redis(command), int
     if isinstance(expected, set) and isinstance(found, list):
         found, expected = sorted(found), sorted(expected)
     if expected not in (found, type(found)):
@@ -87,7 +82,7 @@ def write(ports_file, n):
     while gateways := [Redis(int(port)) for port in ports_file.read_text().split()]:
         n += 1
         for turn, (command, reply) in enumerate(writes(n), n):
-            expect(gateways[turn % len(gateways)], command, reply, ports_file.with_suffix(".restart"))
+            expect(gateways[turn % len(gateways)], command, reply)
         print(n, flush=True)
         time.sleep(n * PAUSE_STEP_S)
 
@@ -96,9 +91,6 @@ def check(port, last):
     redis = Redis(port)
     for command, reply in reads(last):
         expect(redis, command, reply)
-    total, unknown = int(redis("get crdt/count")), int(redis("get unknown/incr") or 0)
-    if not last <= total <= last + unknown:
-        sys.exit(f"crdt/count is {total} after {last} additions, and {unknown} with an unknown outcome")
 
 
 if sys.argv[1] == "write":

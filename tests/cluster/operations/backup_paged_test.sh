@@ -1,13 +1,11 @@
 #!/usr/bin/env bash
-# kvcli with paged collections: a backup under writes, restore, dump, load, check, lost pages, and release 0.5.0's kvcli.
+# kvcli with paged collections: a backup under writes, restore, dump, load, check, and lost pages.
 # The collections have 10,000 elements, and a million with KV_LONG=1.
 # modes: release
 # shellcheck disable=SC2154 # lib.sh sets out, err and status
 # shellcheck disable=SC2317 # The helpers of lib.sh call the functions.
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
-# shellcheck source-path=SCRIPTDIR source=../release.sh
-. "$(dirname "$0")/../release.sh"
 COUNT=10000 WIDTH=220
 [ -z "${KV_LONG:-}" ] || COUNT=1000000 WIDTH=40
 HELPER=$TOP/tests/gate/paged_backup.py
@@ -83,16 +81,5 @@ for input in restore:medium load:medium.dump load:medium.json; do
     empty
     must kvcli "${input%:*}" "$TMP/${input#*:}"
     equals "${input#*:} pages only the collection that was paged" 1 "$(paged_count)"
-done
-
-use_release "the files and release 0.5.0" 303aa7f8 kvd kvcli
-old() { "$OLD/kvcli" --timeout "$DEADLINE_MS" "$@"; }
-for input in restore: load:.dump load:.json; do
-    empty
-    exits "the released kvcli refuses the collections of large${input#*:}" 6 '^1 (restored|loaded)' old "${input%:*}" "$TMP/large${input#*:}"
-    equals "and stores no part of them" step "$(kvcli scan)"
-    must kvcli del step
-    must old "${input%:*}" "$TMP/medium${input#*:}"
-    exits "it stores all of medium${input#*:}" 0 '^3 equal' kvcli check "$TMP/medium.dump"
 done
 done_testing

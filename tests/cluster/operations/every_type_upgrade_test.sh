@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# A cluster of 0.5.0 with every type of key is upgraded under load, by the steps of docs/changelog.md. The programs of
-# 0.5.0 then work against it, and their backup and dump restore into empty clusters.
+# A cluster of the previous release with every type of key is upgraded under load. The old programs then work against it,
+# and their backup and dump restore into empty clusters.
 # long
 # shellcheck disable=SC2317 # functions are called by name
 # shellcheck disable=SC2154 # lib.sh sets job, out and status
@@ -9,14 +9,14 @@
 # shellcheck source-path=SCRIPTDIR source=../release.sh
 . "$(dirname "$0")/../release.sh"
 
-use_release "the upgrade of every type" 303aa7f8 kvd kvcli kvgate kvdns kvbench libkv.a
+use_release "the upgrade of every type" previous kvd kvcli kvgate kvdns kvbench libkv.a
 KVGATE_ARGS+=' --crdt-prefix crdt/'
 TYPES=$TOP/tests/cluster/every_type.py
 rounds=0
 old() { "$OLD/kvcli" --timeout "$DEADLINE_MS" "$@"; }
 redis() { redis-cli -p "$(redis_port "$1")" "${@:2}"; }
 
-# restart BIN PID_FILE LOG [OPTION...]: restarts one server with its arguments, as systemd does. cluster.sh would also restart the
+# restart BIN PID_FILE LOG: restarts one server with its arguments, as systemd does. cluster.sh would also restart the
 # servers beside it.
 restart() {
     local pid words
@@ -24,7 +24,7 @@ restart() {
     mapfile -d '' words <"/proc/$pid/cmdline"
     kill "$pid"
     await 30 has_ended "$pid"
-    start_job "$1/${words[0]##*/}" "${words[@]:1}" "${@:4}" >>"$DIR/$3" 2>&1
+    start_job "$1/${words[0]##*/}" "${words[@]:1}" >>"$DIR/$3" 2>&1
     echo "$job" >"$DIR/$2"
 }
 has_ended() { ! grep -qs '^State:.[^Z]' "/proc/$1"/task/*/status; }
@@ -39,14 +39,12 @@ without_transfers() {
 restart_node() { # BIN NODE
     # On a busy machine, the previous node needs minutes to catch up.
     without_transfers await 180 kvcli health --ok-to-stop "n$2"
-    touch "$TMP/ports.restart"
     restart "$1" "n$2/pid" "n$2/log"
     await 30 kvcli --via "n$2" status
     more 5 "$TMP/rounds"
-    rm -f "$TMP/ports.restart"
 }
-restart_gateway() { # NODE [OPTION...]
-    restart "$KV_BIN" "n$1/gate.pid" "n$1/gate.log" "${@:2}"
+restart_gateway() { # NODE
+    restart "$KV_BIN" "n$1/gate.pid" "n$1/gate.log"
     await 30 curl -fsS "http://127.0.0.1:$(http_port "$1")/readyz"
 }
 
@@ -81,7 +79,7 @@ has_other_types() {
         } | xargs)
 }
 
-# ---- the cluster of 0.5.0 ----
+# ---- the old cluster ----
 
 use upgraded
 CLUSTERS+=("$DIR")
@@ -108,11 +106,11 @@ stamp=$(old --json get lock | sed 's/.*"stamp":"\([^"]*\)".*/\1/')
 must redis 1 -x rpush jobs < <(head -c 900000 "$TMP/large")
 start_load 1 2 3
 more 40 "$TMP/rounds"
-end_load "0.5.0 stores every Redis type"
+end_load "the old release stores every Redis type"
 
 saved_rounds=$rounds
 must old backup "$TMP/old.backup"
-old dump --types >"$TMP/old.dump" || die "0.5.0 dumps its keys"
+old dump --types >"$TMP/old.dump" || die "the old release dumps its keys"
 
 # ---- the upgrade ----
 
@@ -181,30 +179,12 @@ for i in 1 3; do soon_exits "the DNS server of n$i has the change and the lease"
 must kvcli dns add api.example.lab 5 A 10.0.0.2 --expires 1
 for i in 1 3; do soon_exits "the lease expires at n$i" 0 '^10.0.0.3$' addresses $i; done
 exits "the old kvcli backs up the new nodes" 0 '"consistent":true' old --json backup "$TMP/later.backup"
-equals "nothing has made the upgrade permanent yet" '' "$(grep -h 'upgrade_permanent.*0\.6' "$DIR"/n*/log)"
 
 # ---- paged collections ----
 
-equals "a list of 0.5.0 grows beyond 1 MiB" 2 "$(head -c 900000 "$TMP/large" | redis 2 -x rpush jobs)"
-soon "that makes the upgrade permanent" 30 grep 'upgrade_permanent.*0\.6' "$(log_of 1)"
-restart_gateway 1 --page-collections
-start_load 1 2
-more 4 "$TMP/rounds"
-load_through 1 # The gateway without the option joins the pages of a small collection again.
-more 2 "$TMP/rounds"
-end_load "the collections of 0.5.0 are paged under load"
-exits "all seven are whole" 0 ' 7 whole' kvcli collections check
-for command in 'get list' 'txn get list' 'dump list'; do
-    read -ra words <<<"$command"
-    exits "the old kvcli refuses $command" 6 'exceeds its size limit' old "${words[@]}"
-done
-exits "its backup is incomplete" 3 '7 keys could not be read.*size limit' old backup --no-wait "$TMP/incomplete"
-for command in 'llen list' 'rpush list x' 'hset hash a b' 'copy set copied' 'rename stream renamed'; do
-    matches "the old gateway refuses $command" '^UNSUPPORTED .*exceeds its size limit' "$(redis 3 <<<"$command")"
-done
-check "the refusals have changed nothing" has_rounds 2 "$rounds"
-equals "old programs list, replace and delete paged collections" 'jobs OK 1 plain 0' \
-    "$(old scan jobs) $(redis 3 set jobs plain) $(redis 3 del list) $(redis 1 get jobs) $(redis 1 exists list)"
+equals "an old list grows beyond 1 MiB" 2 "$(head -c 900000 "$TMP/large" | redis 2 -x rpush jobs)"
+equals "the old gateway reads that list" 2 "$(redis 3 llen jobs)"
+for cli in kvcli old; do exits "$cli: all paged collections are whole" 0 ' [1-9] whole, 0 damaged' $cli collections check; done
 must cluster down
 
 # ---- restores ----
@@ -223,7 +203,7 @@ grep -v '"key":"dns/' "$TMP/old.dump" >"$TMP/expected.dump"
 for source in old.backup:restore old.dump:load; do
     restores "${source%:*}" "${source#*:}"
     check "it has every Redis type" has_rounds 1 "$saved_rounds"
-    check "it equals the dump of 0.5.0" kvcli check "$TMP/expected.dump"
+    check "it equals the old dump" kvcli check "$TMP/expected.dump"
     equals "it has no other key" "$(grep -c '"key":' "$TMP/expected.dump")" "$(kvcli scan | grep -vc ^dns/)"
     must cluster down
 done

@@ -1,9 +1,7 @@
 #!/usr/bin/env bash
-# A firewall drops UDP. Requests go on, health warns, and failures are still detected, also beside 0.6.0.
+# A firewall drops UDP. Requests go on, health warns, and failures are still detected.
 # shellcheck source-path=SCRIPTDIR source=../private_net.sh
 . "$(dirname "$0")/../private_net.sh"
-# shellcheck source-path=SCRIPTDIR source=../release.sh
-. "$(dirname "$0")/../release.sh"
 
 make_certificates "$TMP/certs" 1 2 3 4
 export KV_TLS_DIR=$TMP/certs/admin KV_NODES=127.0.0.1:7601,127.0.0.1:7602,127.0.0.1:7603
@@ -47,18 +45,6 @@ firewall "tcp sport $port drop"
 soon "a node replaces a connection that leads nowhere" 30 has_redialled
 firewall
 
-# ---- beside 0.6.0, the last release that probes only over UDP ----
-
-use_release "0.6.0 works beside probes over TCP" daee8515 kvd kvcli
-end_nodes 3
-KVD=$OLD/kvd start_node 3
-soon "0.6.0 rejoins" 30 sees 3 alive 3
-firewall 'udp sport 7601 udp dport 7602 drop' 'udp sport 7601 udp dport 7603 drop'
-soon_exits "the new nodes use TCP between them" 0 'Warning: n2 does not receive UDP' kvcli --via n1 health
-check "all three store a write" kvcli put key mixed --write-quorum 3
-equals "0.6.0 gets no message that it cannot use" 0 "$(stat_of 3 messages_misplaced)"
-soon_exits "its kvcli still reads the health" 0 'nothing is lost' "$OLD/kvcli" --via n1 health
-
 # ---- a join behind a closed port ----
 
 firewall 'tcp dport 7604 drop'
@@ -66,8 +52,7 @@ launch 4 --listen 127.0.0.1:7604 --tls-dir "$TMP/certs/n4" --join 127.0.0.1:7601
 soon "a node that the members cannot reach says so" 30 grep -q 'event=join_waits.*no member has connected' "$(log_of 4)"
 run kvcli --via n1 status
 matches "it stays a joining member" $'\nn4 [^\n]* joining' "$out"
-equals "and is not taken for an old release" '' "$(grep 0.3.0 <<<"$out$err")"
-equals "nor does it blame UDP" '' "$(grep event=udp_blocked "$(log_of 4)")"
+equals "and does not blame UDP" '' "$(grep event=udp_blocked "$(log_of 4)")"
 firewall
 soon_exits "it joins when the port opens" 0 $'\nn4 [^\n]* normal' kvcli --via n1 status
 end_nodes 1 2 3 4

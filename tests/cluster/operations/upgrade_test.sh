@@ -9,8 +9,7 @@
 # shellcheck source-path=SCRIPTDIR source=../release.sh
 . "$(dirname "$0")/../release.sh"
 
-RELEASE=${KV_RELEASE:-previous} # make test-long also upgrades from each older release.
-use_release "from the release to today" "$RELEASE" kvd kvcli
+use_release "from the release to today" previous kvd kvcli
 old() { "$OLD/kvcli" --timeout "$DEADLINE_MS" "$@"; }
 new() { kvcli --timeout "$DEADLINE_MS" "$@"; }
 
@@ -26,41 +25,22 @@ sed -i '/^key7\t/d' "$TMP/keys.tsv"
 start_job kvbench --timeout "$DEADLINE_MS" --workload a --records 300 --clients 4 --rate 200 --duration 900 --json --history "$TMP/a.jsonl" >"$TMP/a.json"
 load=$job
 
-# Today's watcher begins at the old nodes, and stays throughout the upgrade. The two oldest releases have no watches.
-watches() { [[ $RELEASE != @(f693ebd|3e7f7cb) ]]; }
+# Today's watcher begins at the old nodes, and stays throughout the upgrade.
 has_reported() { grep -q "\"event\":\"$1\".*\"key\":\"$2\"" "$TMP/watched"; } # EVENT KEY
-if watches; then
-    must old put old/listed value
-    start_job kvcli --json follow old >"$TMP/watched" 2>"$TMP/watch.log"
-    watcher=$job
-    soon "today's watcher lists the keys of the old nodes" 30 has_reported put old/listed
-    must old del old/listed
-    soon "it reports a delete" 30 has_reported deleted old/listed
-    must old put old/brief value --ttl 1
-    soon "and an expiry" 30 has_reported expired old/brief
-fi
+must old put old/listed value
+start_job kvcli --json follow old >"$TMP/watched" 2>"$TMP/watch.log"
+watcher=$job
+soon "today's watcher lists the keys of the old nodes" 30 has_reported put old/listed
+must old del old/listed
+soon "it reports a delete" 30 has_reported deleted old/listed
+must old put old/brief value --ttl 1
+soon "and an expiry" 30 has_reported expired old/brief
 
 # A sixth takes over, but for what n1 has.
 phase_is() { new --json status | grep -q "\"phase\":\"$1\""; }
 must cluster stop 1
 must cluster add --no-wait
 soon "n6 begins to join" 30 phase_is pending
-
-# Today's gateway runs key by key what the release could, and refuses what needs a transaction.
-redis_without_transactions() {
-    local port=$(($(http_port 1) + 50)) gateway
-    command -v redis-cli >/dev/null || return 0
-    start_job kvgate --redis "$port" --strict --timeout "$DEADLINE_MS" 2>"$TMP/gateway.log"
-    gateway=$job
-    within 10 redis-cli -p "$port" ping || die "today's gateway starts" "$(cat "$TMP/gateway.log")"
-    equals "commands on several keys work beside old nodes" 'OK 1 2 1 OK QUEUED QUEUED OK 2 UNSUPPORTED 3' \
-        "$(printf '%s\n' 'mset r1 1 r2 2' 'mget r1 r2' 'bitop or r3 r1 r2' multi 'set r1 5' 'get r2' exec 'rename r1 r4' \
-            'del r1 r2 r3' | redis-cli -p "$port" | awk 'NF { print $1 }' | xargs)"
-    kill -TERM "$gateway"
-    wait "$gateway"
-}
-
-write_101() { seq -f 'put wide/%.0f 1' 101 | new txn -; }
 
 # On a slow machine, a node is down for 20 s and is left out of the join. It then restarts itself once.
 EXPECTED_ERRORS='event=exit status=not_member .* excluded from the current ring change'
@@ -77,32 +57,12 @@ for i in 1 2 3 4 5 6; do
     exits "n$i: the old kvcli reads what the new one wrote" 0 "^while n$i was away\$" old --via "n$i" get "new$i"
     exits "n$i: and the other way round" 0 "^while n$i was away\$" new --via "n$((i % 6 + 1))" get "old$i"
     soon "n$i gets its hints" 20 no_hints
-    if [[ $RELEASE = @(previous|daee8515|303aa7f8|bbbcb717) ]]; then
-        [[ $i != 3 || $RELEASE = @(previous|daee8515) ]] || exits "101 writes in a transaction wait for the upgrade" 6 'needs 0.6.0 or later on every member' write_101
-        equals "n$i: conditional writes of both releases count once" "$((2 * i))" "$(old add count 1 >/dev/null && new add count 1)"
-        continue
-    fi
-    [ "$i" != 1 ] || exits "slowlog names the nodes that are too old for it" 6 'n2 runs a release before 0.4.0' new slowlog n2
-    if [ "$RELEASE" = 28698f5 ]; then
-        equals "n$i: conditional writes of both releases count once" "$((2 * i))" "$(old add count 1 >/dev/null && new add count 1)"
-        [ "$i" != 4 ] || redis_without_transactions
-        [ "$i" != 4 ] || for via in n1 n5; do
-            soon_exits "health via $via succeeds, and names the old nodes" 0 \
-                '^every partition has 3 replicas; n5, n6 run a release before 0.4.0' new --via "$via" health
-        done
-        continue
-    fi
-    [ "$i" = 6 ] || soon_exits "the change says what it waits for" 0 ': join n6 .*\(waits until these nodes run 0.3.0 or later:.* n6\)' new --via n1 status
-    [ "$i" = 6 ] || soon_exits "and what becomes of members that stay away does, too" 0 'no member is evicted until .*n6 (is|are) upgraded' new --via n1 status
+    equals "n$i: conditional writes of both releases count once" "$((2 * i))" "$(old add count 1 >/dev/null && new add count 1)"
 done
 soon "the join ends when all are of today" 60 phase_is stable
-if watches; then
-    for i in 1 2 3 4 5 6; do soon "the watcher has the write that n$i missed" 30 has_reported put "old$i"; done
-    kill "$watcher"
-fi
+for i in 1 2 3 4 5 6; do soon "the watcher has the write that n$i missed" 30 has_reported put "old$i"; done
+kill "$watcher"
 equals "with n6" 6 "$(new ring --tsv | wc -l)"
-equals "a refused transaction has written nothing" '' "$(new scan wide/)"
-soon "101 writes in a transaction work after the upgrade" 30 write_101
 more 100 "$TMP/a.jsonl"
 kill -TERM "$load"
 wait "$load"

@@ -1,12 +1,9 @@
 #!/usr/bin/env bash
-# The page collector works during a network partition, and erases no put of the other side. Beside a member of 0.7.0, it waits for
-# the end of an outage instead.
+# The page collector works during a network partition, and erases no put of the other side.
 # shellcheck disable=SC2154 # lib.sh sets job
 # shellcheck disable=SC2317 # The helpers of lib.sh call the functions.
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
-# shellcheck source-path=SCRIPTDIR source=../release.sh
-. "$(dirname "$0")/../release.sh"
 
 command -v redis-cli >/dev/null || { skip "the collector's fence" "redis-tools are not installed"; done_testing; }
 cluster_programs kvd
@@ -15,22 +12,19 @@ redis() { redis-cli -p "$(redis_port 2)" "$@"; }
 pages() { KV_NODES=$(addr_of 2) "$KV_BIN/tests/cluster/count_pages" "$1"; }
 counts() { [ "$(pages "$2")" = "$1" ]; }
 is_paged() { redis rpush "$1" {1..100} && [ "$(pages "$1")" -gt 0 ]; }
-is_absent() { kvcli get "$1"; [ $? = 1 ]; }
-reports() { for node in "${@:2}"; do [ "$(stat_of "$node" fencing_support)" = "$1" ] || return; done; }
-start_gateway() { # BIN
-    start_job "$1/kvgate" --nodes "$(addr_of 2)" --datacenter us --redis "$(redis_port 2)" --timeout 2000 --lab-page-bytes 64 \
+start_gateway() {
+    start_job kvgate --nodes "$(addr_of 2)" --datacenter us --redis "$(redis_port 2)" --timeout 2000 --lab-page-bytes 64 \
         --lab-page-grace 0 2>>"$TMP/gateway.log"
     await 30 redis ping
 }
 kill_gateway() { kill -KILL "$job" && wait "$job" 2>/dev/null; }
 write_lists() { # KEY...
-    start_gateway "$KV_BIN"
+    start_gateway
     for key in "$@"; do await 30 is_paged "$key"; done
     kill_gateway
 }
 
 up fence --sync none --datacenters eu:1,us:2 --replicas eu=1,us=2
-soon "all members support the fence" 30 reports 2 1 2 3
 write_lists expired live untouched
 live_pages=$(pages live) untouched_pages=$(pages untouched)
 for key in live absent untouched; do must "$KV_BIN/tests/cluster/abandon_page" $key; done
@@ -38,7 +32,7 @@ must kvcli expire expired 1
 must cluster partition eu/us
 for key in expired live absent; do await 30 kvcli --nodes "$(addr_of 1)" --datacenter eu --local-quorum put $key fresh; done
 
-start_gateway "$KV_BIN"
+start_gateway
 has_at_most() { [ "$(pages "$2")" -le "$1" ]; }
 soon "the majority collects an expired list" 60 counts 0 expired
 soon "and the page of a dead writer beside a live root" 60 has_at_most "$live_pages" live
@@ -49,24 +43,5 @@ for key in expired live absent; do
     soon_exits "the put of the other side survives: $key" 0 '^fresh$' kvcli --via n2 get --strict $key
 done
 soon_exits "a list whose root was rewritten is whole" 0 '^100$' redis lindex untouched -1
-kill_gateway
-
-use_release "a member of 0.7.0" b3840b5b kvd kvcli kvgate
-restart_with "$OLD" 1
-soon "a member can go back to 0.7.0, and the others notice" 30 reports 1 2 3
-write_lists mixed/{1..6} kept
-for key in mixed/{1..6}; do must kvcli expire "$key" 1; done
-start_gateway "$KV_BIN"
-soon "expired lists are collected beside that member" 120 counts 0 mixed/
-kill_gateway
-must cluster kill 1
-must kvcli expire kept 1
-await 30 is_absent kept
-exits "while it is down, an expired list is named and kept" 3 'kept: until every member runs Gureum 0.8.0' kvcli collections collect kept
-
-must cluster start 1
-soon "the member is upgraded again" 30 reports 2 1 2 3
-start_gateway "$OLD"
-soon "a gateway of 0.7.0 collects the list" 120 counts 0 kept
 kill_gateway
 done_testing

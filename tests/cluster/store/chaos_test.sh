@@ -1,14 +1,23 @@
 #!/usr/bin/env bash
-# Three minutes of scripts/chaos.sh find no violation. With KV_LONG=1, the same program must find a lost write in 0.4.0,
-# a transaction that misses a put in 0.6.0, and a live lease that is absent in 0.7.0.
+# Three minutes of scripts/chaos.sh find no violation. With KV_LONG=1, the same program must find three planted bugs:
+# a lost write, a transaction that misses a put, and a live lease that is absent.
 # On an overloaded machine it suspends its rules of availability, so other tests get only the idle time.
 # alone
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
-# shellcheck source-path=SCRIPTDIR source=../release.sh
-. "$(dirname "$0")/../release.sh"
 
 chaos() { "$TOP/scripts/chaos.sh" --build "$KV_BIN" --seed 1 "$@"; }
+
+# finds BUG PATTERN OPTION...: the programs are linked with a constructor that enables this bug of base/mutant_table.h.
+finds() {
+    local build=${KV_BIN%/*}/chaos-bugs
+    must "${CC:-gcc}" -DMUTANTS -I"$TOP/src" -include base/mutant_table.h -x c -c -o "$TMP/$1.o" - \
+        <<<"__attribute__((constructor)) static void wake(void) { mutant_awake = MUTANT_$1; }"
+    build=$(realpath -m --relative-to="$TOP" "$build") # make cannot handle a space in the checkout's path.
+    must env -u MAKEFLAGS -u MAKELEVEL make -s -j"$(nproc)" -C "$TOP" MODE=mutants BUILD="$build" LDLIBS="$TMP/$1.o" \
+        "$build"/mutants/{kvd,kvcli,kvgate}
+    exits "the planted bug $1 is found" 1 "$2" chaos --bin "$TOP/$build/mutants" --minutes 4 --out "$TMP/$1" "${@:3}"
+}
 
 run chaos --minutes 3 ${KV_TINY_PAGES:+--pages} --out "$TMP/today"
 note "$out$err"
@@ -21,11 +30,8 @@ check "the report has a timeline with faults" grep -q '<title>round 2: ' "$TMP/t
 
 if [ -n "${KV_LONG:-}" ]; then
     exits "the guarantees hold with the index" 0 'judged in full' chaos --minutes 3 --index --pages --out "$TMP/index"
-    use_release "0.4.0 loses a write" bbbcb717 kvd kvcli kvgate
-    exits "0.4.0 loses a write" 1 'an acknowledged write is lost' chaos --bin "$OLD" --minutes 1 --only skew --out "$TMP/old"
-    use_release "0.6.0 lets a put past a lock" daee8515 kvd kvcli kvgate
-    exits "0.6.0 lets a put past a lock" 1 "violates 'serial'" chaos --bin "$OLD" --minutes 4 --only stall --out "$TMP/unsealed"
-    use_release "0.7.0 misses a live lease" b3840b5b kvd kvcli kvgate
-    exits "0.7.0 misses a live lease" 1 "violates 'leased'" chaos --bin "$OLD" --minutes 4 --only lease --out "$TMP/leases"
+    finds order_ignores_newer 'an acknowledged write is lost' --only skew
+    finds txn_abort_unsealed "violates 'serial'" --only stall
+    finds expiry_late_in_get "violates 'leased'" --only lease
 fi
 done_testing

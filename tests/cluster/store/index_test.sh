@@ -1,13 +1,9 @@
 #!/usr/bin/env bash
-# A store of 0.6.0 that exceeds its cache is upgraded, indexed, killed, and downgraded again. Small jobs read little
+# A store that exceeds its cache is indexed and killed, and then drops its index. Small jobs read little
 # with the index, and no step changes the data.
 # long
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
-# shellcheck source-path=SCRIPTDIR source=../release.sh
-. "$(dirname "$0")/../release.sh"
-
-use_release "the index" daee8515 kvd kvcli kvgate
 
 SMALL='--memory 1 --purge-interval 1 --lab-grace 5'
 KEYS=$(sized 12000 200000) # Their length makes even these few exceed the cache.
@@ -43,23 +39,18 @@ finds_stored_keys() {
     for i in $(seq 20); do kvcli get "$(printf '%d/%0800d' $((i * 500)) 0)" >/dev/null || return; done
 }
 
-export KVD_ARGS=$SMALL
-use large
-CLUSTERS+=("$DIR")
-must "$OLD/../../scripts/cluster.sh" up --bin "$OLD" --nodes 2 --replicas 2 --base-port auto --timeout "$KV_TIMEOUT" --dir "$DIR"
-use large
+KVD_ARGS="$SMALL --index off" up large --nodes 2 --replicas 2
 head -c $((KEYS * 1500)) /dev/urandom | base64 -w 2000 | awk '{ printf "%d/%0800d\t%s\n", NR, 0, $0 }' >"$TMP/rows"
 must kvcli load "$TMP/rows"
 seq 10 | sed 's|.*|service/&\thost&|' >"$TMP/services"
 must kvcli load "$TMP/services"
 expected=$(all_keys)
-[ "$(kvcli scan '' | wc -l)" = $((KEYS + 10)) ] || die "0.6.0 has stored every key"
+[ "$(kvcli scan '' | wc -l)" = $((KEYS + 10)) ] || die "every key is stored"
 
-restart_with "$KV_BIN" 1
-soon "an upgraded node says why it builds no index" 60 logged 1 'index_waits.*0.7.0'
-equals "and has none while releases are mixed" "0 1" "$(stat_of 1 index_state) $(stat_of 1 index_waits)"
-restart_with "$KV_BIN" 2
-soon "both nodes build an index after the upgrade" 300 eval 'logged 1 index_ready && logged 2 index_ready'
+export KVD_ARGS=$SMALL
+must cluster stop 1 2
+must cluster start 1 2
+soon "both nodes build an index" 300 eval 'logged 1 index_ready && logged 2 index_ready'
 between "the keys exceed the cache (% in memory)" 0 "$(stat_of 1 memory_rows_whole)" 99
 soon "a scan has the same keys in the same order" 60 has_all_keys
 soon "a scan of ten keys reads little" 60 reads_little scan_registry
@@ -75,10 +66,7 @@ soon "the rows are counted" 240 has_stat 1 rows $((KEYS + 10))
 soon "the count has filled the filter that proves keys absent" 120 misses_read_nothing
 check "and the filter hides no stored key" finds_stored_keys
 
-must cluster stop 1
-exits "0.6.0 refuses a store with an index" 1 'families not opened' \
-    "$OLD/kvd" --name n1 --data "$DIR/n1/data" --listen "$(addr_of 1)"
-must cluster stop 2
+must cluster stop 1 2
 KVD_ARGS="$SMALL --index off" must cluster start 1 2
 check "--index off drops the index" logged 1 index_dropped
 must cluster stop 2
@@ -86,8 +74,7 @@ exits "a build is interrupted" 0 '^[0-9]{1,2} %' "$KV_BIN/tests/cluster/rows" be
 KVD_ARGS="$SMALL --index off" must cluster start 2
 equals "--index off drops half an index too" 2 "$(grep -c event=index_dropped "$(log_of 2)")"
 for i in 1 2; do
-    restart_with "$OLD" $i
-    soon "0.6.0 opens the store of n$i whole" 120 has_stat $i rows $((KEYS + 10))
+    soon "n$i has all its rows without the index" 120 has_stat $i rows $((KEYS + 10))
 done
-soon "and has the same keys" 60 has_all_keys
+soon "and a scan has the same keys" 60 has_all_keys
 done_testing

@@ -5,8 +5,6 @@
 # shellcheck disable=SC2317 # The helpers of lib.sh call the functions.
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
-# shellcheck source-path=SCRIPTDIR source=../release.sh
-. "$(dirname "$0")/../release.sh"
 
 up spare --nodes 1 --replicas 1 --sync none
 up large --nodes 5 --sync none
@@ -51,28 +49,19 @@ equals "requests on another key have succeeded throughout" '' "$(grep -v '^[0-9]
 
 # ---- backups ----
 
-use_release "backups beside a large transaction" 303aa7f8 kvd kvcli
-
-# The abandoned locks hold both backups in their last step, with the lock logs open, while the large transaction commits.
-hold_backups() { run kvcli txn --crash-after locks - < <(echo put held 1 && seq -f 'if r/%.0f absent' 4001); }
+# The abandoned locks hold the backup in its last step, with the lock logs open, while the large transaction commits.
+hold_backup() { run kvcli txn --crash-after locks - < <(echo put held 1 && seq -f 'if r/%.0f absent' 4001); }
 must cluster wait alive 2
-hold_backups
+hold_backup
 start_job kvcli --json backup "$TMP/new" >"$TMP/new.json" 2>&1
-new=$job
-start_job "$OLD/kvcli" --json --timeout "$DEADLINE_MS" backup "$TMP/old" >"$TMP/old.json" 2>&1
-exits "it commits beside two backups" 4 abandoned largest 4 --crash-after writes
-exits "a released client reads the key that has the commit record" 0 '^[34]$' "$OLD/kvcli" --timeout "$DEADLINE_MS" get "$FIRST"
-wait "$new" "$job"
-matches "today's backup is consistent" '"consistent":true' "$(cat "$TMP/new.json")"
+exits "it commits beside a backup" 4 abandoned largest 4 --crash-after writes
+exits "the key that has the commit record can be read" 0 '^[34]$' kvcli get "$FIRST"
+wait "$job"
+matches "the backup is consistent" '"consistent":true' "$(cat "$TMP/new.json")"
 matches "and has all of the transaction or none" '^5000 [34]$' "$(restored new)"
-note "$(cat "$TMP/old.json")"
-matches "a released backup claims no consistency that it lacks" '^("consistent":false|5000 [34])$' \
-    "$(grep -o '"consistent":false' "$TMP/old.json" || restored old)"
 
 node=$(kvcli where "$FIRST" | grep -Po '\bn\K[1-5]\b' | head -n 1)
 must cluster stop "$node"
-exits "a released kvd refuses a store that has had a long commit record" 1 'needs-release-0.6.0' \
-    timeout 60 "$OLD/kvd" --name "n$node" --data "$DIR/n$node/data" --listen "$(addr_of "$node")"
-check "and today's opens it" cluster start "$node"
+check "a store that has had a long commit record opens again" cluster start "$node"
 
 done_testing

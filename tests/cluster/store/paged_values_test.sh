@@ -1,24 +1,14 @@
 #!/usr/bin/env bash
-# Paged collections as libkv, HTTP and release 0.5.0 see them.
+# Paged collections as libkv, HTTP and kvcli see them.
 # modes: asan
 # shellcheck disable=SC2154 # lib.sh sets out, err and status
 # shellcheck disable=SC2317 # The helpers of lib.sh call the functions.
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
-# shellcheck source-path=SCRIPTDIR source=../release.sh
-. "$(dirname "$0")/../release.sh"
 
 VALUES=$KV_BIN/tests/cluster/paged_values
-use_release "paged collections as values" 303aa7f8 kvd kvcli
 KVD_ARGS='--value-max 1' up paged --nodes 3 --sync none
 
-support_is() { for node in "${@:2}"; do [ "$(stat_of "$node" large_support)" = "$1" ] || return; done; }
-restart_with "$OLD" 3
-await 30 support_is 1 1 2
-soon_exits "no page is stored while a member runs release 0.5.0" 1 unsupported "$VALUES" store
-check "so the upgrade can still be rolled back" support_is 1 1 2
-restart_with "$KV_BIN" 3
-await 30 support_is 2 1 2 3
 await 30 kvcli health
 tap "$VALUES"
 run kvcli --json stats --hot --limit 100
@@ -43,33 +33,17 @@ await 30 grep -q '"ready"' "$TMP/events"
 kill "$job"
 equals "so has a watch" "$ENTRIES" "$(entries <"$TMP/events")"
 
-# ---- release 0.5.0 ----
+# ---- kvcli ----
 
-old() { "$OLD/kvcli" --timeout "$DEADLINE_MS" "$@"; }
-refused() { exits "a released kvcli is refused: ${*//$TMP/}" 6 'size limit' old "$@"; }
-refused get c/list
-refused get --strict c/list
-refused get --session "$TMP/session" c/list
-refused scan --values c/
-refused txn get c/list
-refused txn get c/list del c/list
-refused put root - < <(printf '\0gureum\354%08000d' 0)
-refused del "\$'c/list\\x00gureum/$(printf %029d 0)'"
-exits "its dump fails" 6 'size limit' old dump c/
-exits "its backup is incomplete" 3 'size limit.*incomplete' old backup --no-wait "$TMP/backup"
-equals "it lists the keys" 'c/hole c/huge c/list c/plain' "$(old scan c/ | sort | xargs)"
-start_job "$OLD/kvcli" follow c/ >"$TMP/old.events"
-await 30 has_lines "$TMP/old.events" 4
-check "it sets a TTL" old expire c/list 100
+equals "kvcli lists the keys" 'c/hole c/huge c/list c/plain' "$(kvcli scan c/ | sort | xargs)"
+start_job kvcli follow c/ >"$TMP/cli.events"
+await 30 has_lines "$TMP/cli.events" 4
+check "it sets a TTL" kvcli expire c/list 100
 equals "which leaves the collection whole" "$(kvcli get copy)" "$(kvcli get c/list)"
 must "$VALUES" store
-check "it replaces and deletes collections" old txn put c/hole x del c/huge
-soon "its watch goes on" 30 grep -q 'deleted c/huge' "$TMP/old.events"
+check "it replaces and deletes collections" kvcli txn put c/hole x del c/huge
+soon "its watch goes on" 30 grep -q 'deleted c/huge' "$TMP/cli.events"
 kill "$job"
-equals "and shows no page" '' "$(grep -v '^[a-z]* c/[a-z]*$' "$TMP/old.events")"
-
-must cluster stop 3
-exits "a released kvd refuses a store with pages" 1 'needs-release-0.6.0' \
-    timeout 60 "$OLD/kvd" --name n3 --data "$DIR/n3/data" --listen "$(addr_of 3)"
+equals "and shows no page" '' "$(grep -v '^[a-z]* c/[a-z]*$' "$TMP/cli.events")"
 
 done_testing

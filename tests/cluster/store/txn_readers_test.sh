@@ -1,12 +1,10 @@
 #!/usr/bin/env bash
 # kvcli txn and POST /txn; what other readers and writers see of a lock; and the locks of a client that has crashed.
-# KV_LONG=1 adds the kvcli of 0.3.0, and backups under load.
+# KV_LONG=1 adds the largest rows, and backups under load.
 # modes: asan
 # shellcheck disable=SC2154 # lib.sh sets out, err and status
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
-# shellcheck source-path=SCRIPTDIR source=../release.sh
-. "$(dirname "$0")/../release.sh"
 
 up txn --nodes 3
 URL=http://localhost:$(http_port 1)
@@ -251,25 +249,4 @@ for i in {1..5}; do
     must kvcli restore "$TMP/load$i" --replace --prefix bank/
     matches "a backup under load has a committed value of each key" '^-?[0-9]+ [0-9]+$' "$(values bank/1 bank/2)"
 done
-
-# ---- a released client ----
-
-RELEASE=previous
-[ -z "${KV_LONG:-}" ] || RELEASE=28698f5 # 0.3.0 is the last release that knows no locks.
-use_release "a released client" "$RELEASE" kvcli
-old_kvcli() { "$OLD/kvcli" --timeout "$DEADLINE_MS" "$@"; }
-must kvcli txn put r/1 old put r/2 old
-start_job "$OLD/kvcli" follow r/ >"$TMP/old_events"
-within 30 has_lines "$TMP/old_events" 2 || die "the released watcher starts"
-crash_after locks put r/1 new del r/2 put r/3 new
-for state in locked unlocked; do
-    exits "the released client dumps $state keys" 0 '^r/1 old r/2 old$' listing old_kvcli dump r/
-    equals "the released client reads $state keys directly" 30 "$(printf 'get r/1\n%.0s' {1..30} | old_kvcli --read 2 | grep -c '^old$')"
-    exits "the released client reads $state keys locally" 1 'not found' old_kvcli get --local r/3
-    exits "the released client reads $state keys strictly" 0 '^old$' old_kvcli --strict get r/2
-    equals "the keys are unchanged" "old old -" "$(values r/{1,2,3})"
-done
-must old_kvcli --strict put r/1 plain
-soon "its strict put wins, and is the watcher's only event" 30 has_lines "$TMP/old_events" 3
-equals "the released watcher saw no lock" "put r/1" "$(tail -n +3 "$TMP/old_events" | xargs)"
 done_testing
