@@ -97,7 +97,6 @@ EOT
 cluster = "$CLUSTER"
 redis = "$(with_port "$ANY" "$REDIS_PORT")"
 http = "$(with_port "$ANY" "$HTTP_PORT")"
-page_collections = true
 $security
 EOT
     chmod 644 "$(conf_of node)" "$(conf_of gateway)"

@@ -17,7 +17,7 @@ x-node: &node
 
 x-gateway: &gateway
   image: ${GUREUM_IMAGE:-gureum}
-  entrypoint: ["kvgate", "--trust-network", "--page-collections", "--lock-wait=10000"]
+  entrypoint: ["kvgate", "--trust-network", "--lock-wait=10000"]
   restart: unless-stopped
   stop_grace_period: 15s
 

@@ -192,7 +192,6 @@ spec:
             - --redis-cluster=0.0.0.0:6380
             - --sentinel=0.0.0.0:26379
             - --http=0.0.0.0:8080
-            - --page-collections
             - --lock-wait=10000
             # Clients are redirected here as soon as the gateway runs. A cached name would still lead to the previous pod.
             - --announce=$(POD_IP)

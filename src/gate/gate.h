@@ -28,8 +28,6 @@ struct gate_announce {
 
 enum gate_atomicity { ATOMICITY_PREFER, ATOMICITY_REQUIRE, ATOMICITY_OFF }; /* See atomicity.h. */
 
-enum page_support { PAGES_UNKNOWN, PAGES_UNSUPPORTED, PAGES_SUPPORTED };
-
 struct gate_options {
     const char *nodes; /* the first is the one whose counters /metrics has */
     const char *cluster;
@@ -54,7 +52,7 @@ struct gate_options {
     uint32_t script_max_mib;  /* Of a script with its arguments. */
     uint32_t request_max_mib; /* of one command or body */
     uint32_t collection_max_mib;
-    bool page_collections;
+    bool inline_collections;
     bool quiet_wildcards;                          /* See topic_is_quiet. */
     uint32_t lab_page_bytes, lab_page_cache_bytes; /* 0: the default */
     int32_t lab_page_grace_ms;                     /* -1: the default */
@@ -101,10 +99,7 @@ struct gate {
     struct reads reads;
     struct stall stall;
     uint32_t majority; /* Of a key's replicas, by the latest status of a node; 0: not known yet. */
-    bool upgrading; /* By that status, a member may be older than 0.5.0, so a put can still replace a lock. */
-    bool has_outage; /* By that status, a member is down or lacks writes. */
-    enum page_support page_support;
-    bool has_large_rows; /* A node has stored a page or a long commit record, which rules out 0.5.0. */
+    bool has_outage;   /* By that status, a member is down or lacks writes. */
     struct watch_pool *watches;
     struct peers *peers; /* NULL without a Redis listener. */
     uv_idle_t awake;

@@ -18,19 +18,13 @@
 #define DECLARED_KEYS_MAX 512u
 #define UNION_MAX_BYTES   (KV_TXN_MAX_BYTES / 2)
 
-/* With this many writes, even a further key that is only read can make the commit record long. */
-static bool is_too_large_to_share(const struct round *round)
-{
-    return round->step.size.writes >= KV_TXN_KEYS_MAX && !rounds_are(round->all, ROUNDS_NORMAL);
-}
-
 bool round_is_full(const struct round *round)
 {
     bool contended = round->conflicts > 0 && round->source != ROUND_PRELOCKED;
     uint32_t most_ms = round->step.count == 1 || contended ? GATHER_MAX_MS
                        : round->uses_cache                 ? UNCONTESTED_GATHER_MAX_MS
                                                            : UNION_GATHER_MAX_MS;
-    return round->reply_bytes >= REPLY_MAX_BYTES || is_too_large_to_share(round) ||
+    return round->reply_bytes >= REPLY_MAX_BYTES ||
            rounds_now_ms(round->all, ROUND_CLOCK_MONOTONIC) - round->begun_ms >= most_ms;
 }
 
@@ -70,8 +64,7 @@ static bool is_in_time(const struct round *round, const struct round_member *m)
 
 static bool may_add_keys(const struct round *round)
 {
-    return round_may_grow(round, STEP_CONFLICTS_SEVERAL_KEYS) && !round->lock_free &&
-           !rounds_are(round->all, ROUNDS_UPGRADING);
+    return round_may_grow(round, STEP_CONFLICTS_SEVERAL_KEYS) && !round->lock_free;
 }
 
 static bool can_join(const struct round *round, const struct round_member *m)
@@ -147,7 +140,7 @@ bool round_must_postpone(const struct round *round, const struct round_member *m
     const struct step_state *step = &round->step;
     if (m == round->first)
         return false;
-    if ((step->count > step->visible_count && step->over_limit) || is_too_large_to_share(round))
+    if (step->count > step->visible_count && step->over_limit)
         return true;
     return m->kind == TURN_FOLLOW && member_has(m, TRAIT_RAN_TOO_EARLY);
 }

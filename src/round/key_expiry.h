@@ -35,7 +35,7 @@ int key_expiry_write(struct kv_update *update, bool *until, struct key_expiry ol
 /* The time at which the hash fields in a result are judged; see expiry_reading_time. */
 uint64_t key_expiry_reading_time(const struct kv_result *r, uint64_t now_ms);
 
-/* A program that does not translate TTLs, such as kvcli 0.4.0, can make a row outlive the last field of its hash. Commands treat
+/* A write that does not translate TTLs, such as a put, can make a row outlive the last field of its hash. Commands treat
  * such an empty hash as an absent key. */
 bool key_expiry_is_empty(const struct kv_result *r, uint64_t now_ms);
 

@@ -142,7 +142,7 @@ static void give_turn(struct task *task)
     list_remove(&m->link);
     if (!take_further_turns(m))
         return;
-    if (rounds_are(m->all, ROUNDS_CLOSED))
+    if (rounds_are_closed(m->all))
         m->all->port->fail(m, KV_E_CLOSED, ROUND_NOT_APPLIED, ROUND_STOPPING);
     else if (m->kind == TURN_STEP || next_can_join(line, m))
         round_lead(m);

@@ -106,7 +106,7 @@ static bool admit_commit(struct paged_write *w, size_t bytes)
 static int begin_commit(struct round *round, struct round_key *key)
 {
     struct cell *cell = &key->state.cell;
-    int rc = rounds_are(round->all, ROUNDS_CLOSED) ? KV_E_CLOSED : cell_encode(cell);
+    int rc = rounds_are_closed(round->all) ? KV_E_CLOSED : cell_encode(cell);
     if (rc != KV_OK)
         return rc;
     struct page_change change = {

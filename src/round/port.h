@@ -21,13 +21,6 @@ enum round_clock {
     ROUND_CLOCK_ESTIMATE, /* The cluster's time, or an earlier one while that is not known. */
 };
 
-enum rounds_mode {
-    ROUNDS_NORMAL,
-    ROUNDS_SMALL, /* Commands must not add up to a long commit record, which rules out nodes before 0.6.0 for good. */
-    ROUNDS_UPGRADING, /* In addition, a node may be older than 0.5.0, so it cannot claim a prelock. */
-    ROUNDS_CLOSED,    /* The host takes no further request. */
-};
-
 enum member_trait {
     TRAIT_ONLY_READS,
     TRAIT_PLAIN_READ, /* By itself, the command is one get. */
@@ -67,7 +60,7 @@ struct round_port {
     const char *(*reason)(void);
 
     uint64_t (*now_ms)(const struct rounds *all, enum round_clock clock);
-    enum rounds_mode (*mode)(const struct rounds *all);
+    bool (*is_closed)(const struct rounds *all); /* Whether the host takes no further request. */
     struct paging_policy (*policy)(const struct rounds *all, struct bytes value, size_t inline_bytes,
                                    bool is_new);
     void (*defer)(struct rounds *all, struct task *task); /* Runs the task once, after this call. */

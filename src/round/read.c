@@ -1,7 +1,7 @@
 /* Fills a round's cells: from the values that the gateway knows, with a read of each key, with a snapshot, or with a prelock.
  *
  * A round retries without a pause. A conflict on one key returns the current value, so that retry needs no read. A round that
- * keeps losing conflicts prelocks its keys. Older nodes cannot claim a prelock, so the gateway takes none during an upgrade. */
+ * keeps losing conflicts prelocks its keys. */
 #include <stdio.h>
 
 #include "base/hash.h"
@@ -15,7 +15,7 @@
 bool round_begin_requests(struct round *round)
 {
     round->arrival_limit = round->all->arrivals;
-    if (!rounds_are(round->all, ROUNDS_CLOSED))
+    if (!rounds_are_closed(round->all))
         return true;
     round_fail(round, KV_E_CLOSED, false, ROUND_STOPPING);
     return false;
@@ -59,8 +59,7 @@ static void begin_if_filled(struct round *round, bool filled)
 /* A command that can work key by key needs its reads, which show early that it has to fall back. */
 bool round_caches(const struct round *round)
 {
-    return round->first->combines && !member_has(round->first, TRAIT_SPLITS) &&
-           !rounds_are(round->all, ROUNDS_UPGRADING);
+    return round->first->combines && !member_has(round->first, TRAIT_SPLITS);
 }
 
 /* Fails the round, and the commands that were already waiting for these keys when the read was sent. Those commands would
@@ -126,7 +125,7 @@ static void read_key(struct round *round, struct round_key *key)
     static const struct kv_update read = {.what = KV_READ};
     struct bytes name = key->state.cell.key;
     struct kv_result known = {.status = KV_E_NOT_FOUND};
-    if (rounds_are(round->all, ROUNDS_CLOSED)) {
+    if (rounds_are_closed(round->all)) {
         round_note_failure(&round->reads, name, KV_E_CLOSED, ROUND_STOPPING);
     } else if (!name.data || assume_value(round, key, &known)) {
         /* A script without declared keys begins every attempt with a cell that has no key. */
@@ -211,10 +210,10 @@ static bool is_slow(const struct round *round)
     return HOLD_FACTOR * attempt_ms > KV_PRELOCK_MIN_MS && attempt_ms < KV_PRELOCK_MAX_MS;
 }
 
-/* Locks are refused for mergeable keys and by old members, but the round may get by with a compare-and-set. */
+/* Locks are refused for mergeable keys, but the round may get by with a compare-and-set. */
 bool round_retry_without_locks(struct round *round, int status)
 {
-    if (round->lock_free || (status != KV_E_UNSUPPORTED && status != KV_E_WRONG_TYPE))
+    if (round->lock_free || status != KV_E_WRONG_TYPE)
         return false;
     round->lock_free = true;
     round_read_each_key(round);
@@ -296,19 +295,14 @@ static void prelock(struct round *round)
 
 /* ---- the choice ---- */
 
-static bool can_prelock(const struct round *round)
-{
-    return !round->lock_free && !rounds_are(round->all, ROUNDS_UPGRADING);
-}
-
 /* A command that keeps fetching new keys may find one locked by a transaction that waits for its prelock. Both then wait until the
  * nodes remove a lock, so this is the last resort against starvation. A slow command may have left a long prelock behind, for which
  * a read would wait, whereas a new prelock replaces it. */
 static bool should_begin_prelocked(const struct round *round)
 {
-    if (can_prelock(round) && is_slow(round) && round->first->prelocks)
+    if (!round->lock_free && is_slow(round) && round->first->prelocks)
         return true;
-    return can_prelock(round) && round->conflicts >= round->all->conflicts_one_key &&
+    return !round->lock_free && round->conflicts >= round->all->conflicts_one_key &&
            round->conflicts % REQUEUES_PER_PRELOCK == 0;
 }
 
@@ -317,7 +311,7 @@ static bool should_begin_prelocked(const struct round *round)
 static bool should_prelock(const struct round *round)
 {
     uint32_t least = round->first_count == 1 ? round->all->conflicts_one_key : STEP_CONFLICTS_SEVERAL_KEYS;
-    return can_prelock(round) &&
+    return !round->lock_free &&
            (is_slow(round) || (round->conflicts >= least && __builtin_popcount(round->conflicts) == 1));
 }
 

@@ -158,9 +158,9 @@ static inline uint64_t rounds_now_ms(const struct rounds *all, enum round_clock 
     return all->port->now_ms(all, clock);
 }
 
-static inline bool rounds_are(const struct rounds *all, enum rounds_mode mode)
+static inline bool rounds_are_closed(const struct rounds *all)
 {
-    return all->port->mode(all) == mode;
+    return all->port->is_closed(all);
 }
 
 static inline bool same_version(struct kv_stamp a, struct kv_stamp b)

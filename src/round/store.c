@@ -260,7 +260,7 @@ static void write_transaction(struct round *round)
     if (!round_begin_requests(round))
         return;
     uint32_t flags = ROUND_FLAGS | (can_claim(round, &txn) ? KV_TXN_CLAIM : 0);
-    if (!has_strict_member(round) && !rounds_are(round->all, ROUNDS_UPGRADING))
+    if (!has_strict_member(round))
         flags |= KV_TXN_PUBLISH;
     int rc = round->all->port->txn(step, &txn, (struct kv_request){.flags = flags}, on_committed, round);
     if (rc != KV_OK) {

@@ -32,7 +32,7 @@ void watch_forget(struct watches *watches)
 static int read_version(struct rounds *all, const struct watched_key *watched, kv_result_fn done, void *arg)
 {
     static const struct kv_update read = {.what = KV_READ};
-    if (rounds_are(all, ROUNDS_CLOSED))
+    if (rounds_are_closed(all))
         return KV_E_CLOSED;
     return all->port->update(all, NULL, watched->key, &read, ROUND_FLAGS | KV_ABSENT_VERSION, done, arg);
 }

@@ -96,7 +96,7 @@ def fields_expire():
 
 
 def empty_hashes():
-    """An older program can make the row outlive the last field. Commands must answer as they do for an absent key."""
+    """A plain put can make the row outlive the last field. Commands must answer as they do for an absent key."""
     cases = ["EXISTS $", "TYPE $", "GET $", "MGET $ $", "TTL $", "OBJECT ENCODING $", "LLEN $", "SUNION $ $",
              "LPUSH $ a", "HSET $ b 1", "SET $ v NX", "SETNX $ v", "SET $ v KEEPTTL", "GETSET $ v", "INCR $",
              "INCRBYFLOAT $ 1", "APPEND $ v", "SETBIT $ 1 1", "EXPIRE $ 100", "PERSIST $", "BLPOP $ 0.01",

@@ -4,7 +4,7 @@
 usage: paged.py REDIS_PORT GATE_PORT OTHER_GATE_PORT PLAIN_GATE_PORT OTHER_GATE_PID
 
 The first two gateways have tiny pages. The first has hardly any cache and no grace period.
-The test kills the second. The plain gateway has --memory 8, and lacks --page-collections.
+The test kills the second. The plain gateway has --memory 8 and --inline-collections.
 """
 import os
 import signal
@@ -120,7 +120,7 @@ def outdated_root(gate, other):
 def limits(plain):
     piece = "x" * 100000
     plain.all(*[("RPUSH", "large", piece)] * 10)
-    equals("without the switch, a collection of 1 MiB is one value", 0, pages("large"))
+    equals("with --inline-collections, a collection of 1 MiB is one value", 0, pages("large"))
     lost = 12  # This element gets the largest page, which the later pushes displace from the cache.
     plain.all(("RPUSH", "large", piece, piece, piece * 2, piece, piece))
     lengths = [plain.all(("RPUSH", "large", *[piece] * 5))[0] for _ in range(29)]
@@ -157,8 +157,6 @@ def killed_gateway(gate, other, pid):
 def main():
     *ports, pid = map(int, sys.argv[1:])
     redis, gate, other, plain = map(Client, ports)
-    for i, client in enumerate((gate, other)):  # A gateway pages small collections once it knows the nodes' release.
-        soon(lambda i=i, client=client: client(f"RPUSH probe{i}", *NAMES) and pages(f"probe{i}"))
     as_redis(redis, gate, other)
     details(gate, other)
     races(*ports[1:3])

@@ -226,7 +226,7 @@ def bursts(publisher_port, port, http_port):
 
     notified = subscriber(port, "PSUBSCRIBE", "*")
     p.call("SET", "wide", 1)
-    check("the pattern * receives keyspace notifications, as in Redis and in 0.3.0",
+    check("the pattern * receives keyspace notifications, as in Redis",
           any(notified.read()[-2:] == [b"__keyspace@0__:wide", b"set"] for _ in range(2)), True)
     notified.socket.close()
 

@@ -4,7 +4,7 @@
 usage: shrink.py GATE_PORT TIGHT_GATE_PORT
 
 The first gateway fills the collections. Each of them exceeds both --memory and --collection-max of the tight gateway,
-which has hardly any cache, and lacks --page-collections.
+which has --inline-collections and hardly any cache.
 """
 import sys
 

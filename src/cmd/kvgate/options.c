@@ -52,6 +52,7 @@ enum {
     KEY_CRDT_PREFIX,
     KEY_ATOMICITY,
     KEY_QUIET_WILDCARDS,
+    KEY_INLINE_COLLECTIONS,
     KEY_PAGE_COLLECTIONS,
     KEY_LAB_PAGE_BYTES,
     KEY_LAB_PAGE_CACHE,
@@ -90,9 +91,9 @@ static const struct argp_option OPTIONS[] = {
      0},
     {"cluster", KEY_CLUSTER, "NAME", 0, "Refuse nodes that do not belong to the cluster NAME", 0},
     {"read-quorum", 'r', "N", 0, "Replicas that must answer a read, R (default: 0, a majority)", 0},
-    {"replicas-read", 0, NULL, OPTION_ALIAS, NULL, 0},
+    {"replicas-read", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0},
     {"write-quorum", 'w', "N", 0, "Replicas that must store a write, W (default: 0, a majority)", 0},
-    {"replicas-write", 0, NULL, OPTION_ALIAS, NULL, 0},
+    {"replicas-write", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0},
     {"strict", KEY_STRICT, NULL, 0,
      "Use strict instead of sloppy quorums, so that requests for a key are linearizable", 0},
     {"quiet-wildcards", KEY_QUIET_WILDCARDS, NULL, 0,
@@ -115,7 +116,7 @@ static const struct argp_option OPTIONS[] = {
      "Names besides localhost and IP addresses to accept in the HTTP Host header", 0},
     {"tls-dir", KEY_KEYS, "DIR", 0,
      "Use TLS for clients and nodes, with the certificate in DIR (see 'gureum certs')", 0},
-    {"keys", 0, NULL, OPTION_ALIAS, NULL, 0},
+    {"keys", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0},
     {"require-crl", KEY_REQUIRE_CRL, NULL, 0, FLAG_REQUIRE_CRL_HELP, 0},
     {"users", KEY_USERS, "FILE", 0, "Require a password of a user in FILE (see 'gureum certs user')", 0},
     {"new-user", KEY_NEW_USER, "NAME:ROLE:PREFIX", 0,
@@ -132,9 +133,9 @@ static const struct argp_option OPTIONS[] = {
     {"request-max", KEY_REQUEST, "MIB", 0, "Maximum size of a Redis command or HTTP body (default: 64)", 0},
     {"collection-max", KEY_COLLECTION, "MIB", 0,
      "Maximum size of a Redis hash, list, set, sorted set or stream, up to 1024 (default: 1024)", 0},
-    {"page-collections", KEY_PAGE_COLLECTIONS, NULL, 0,
-     "Store Redis collections in pages from 16 KiB instead of 1 MiB, and combine more commands in a commit. "
-     "Both are faster, but rule out nodes older than 0.6.0. Older clients cannot read a paged collection",
+    {"inline-collections", KEY_INLINE_COLLECTIONS, NULL, 0,
+     "Store a Redis collection in one value up to 1 MiB instead of 16 KiB. Changes are slower, but local "
+     "reads of that collection keep working while the link between data centres is down",
      0},
     {"memory", KEY_MEMORY, "MIB", 0,
      "Memory limit for the requests, replies and watches of all clients. Beyond it, the client that holds "
@@ -158,8 +159,7 @@ static const struct argp_option OPTIONS[] = {
     {"lab-dir", KEY_LAB_DIR, "DIR", 0, "Directory of the cluster that --lab controls", 0},
     {"lab-centre", KEY_LAB_CENTRE, "HOST:PORT,...", 0,
      "Nodes of the centralised cluster that the web page may start for comparison", 0},
-    {"lab-page-bytes", KEY_LAB_PAGE_BYTES, "BYTES", 0,
-     "For tests: page size of collections; implies --page-collections", 0},
+    {"lab-page-bytes", KEY_LAB_PAGE_BYTES, "BYTES", 0, "For tests: page size of collections", 0},
     {"lab-page-cache", KEY_LAB_PAGE_CACHE, "BYTES", 0, "For tests: size of the page cache", 0},
     {"lab-page-grace", KEY_LAB_PAGE_GRACE, "MS", 0,
      "For tests: delete replaced pages after MS, and search for them often", 0},
@@ -170,11 +170,8 @@ static const struct argp_option OPTIONS[] = {
      "Read options from FILE, as lines of 'name = value' with _ instead of - in the name. The command line "
      "takes precedence",
      0},
-    /* These abbreviations were unambiguous in 0.5.0. */
-    {"req", KEY_REQUEST, "MIB", OPTION_HIDDEN, NULL, 0},
-    {"requ", KEY_REQUEST, "MIB", OPTION_HIDDEN, NULL, 0},
-    {"pa", KEY_PATTERN_MAX, "BYTES", OPTION_HIDDEN, NULL, 0},
-    {"p", KEY_PATTERN_MAX, "BYTES", OPTION_HIDDEN, NULL, 0},
+    /* Service files and manifests still pass this option, which names the default. */
+    {"page-collections", KEY_PAGE_COLLECTIONS, NULL, OPTION_HIDDEN, NULL, 0},
     {0},
 };
 
@@ -260,7 +257,6 @@ static error_t parse_lab(int key, char *arg, struct argp_state *state)
     case KEY_LAB_PAGE_BYTES:
         o->lab_page_bytes =
             (uint32_t)flag_number(state, "--lab-page-bytes", arg, PAGE_MIN_BYTES, PAGE_DEFAULT_BYTES);
-        o->page_collections = true;
         break;
     case KEY_LAB_PAGE_CACHE:
         o->lab_page_cache_bytes = (uint32_t)flag_number(state, "--lab-page-cache", arg, 1, INT32_MAX);
@@ -312,7 +308,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         o->collection_max_mib =
             (uint32_t)flag_number(state, "--collection-max", arg, 1, PAGER_COLLECTION_MAX_BYTES >> 20);
         break;
-    case KEY_PAGE_COLLECTIONS: o->page_collections = true; break;
+    case KEY_INLINE_COLLECTIONS: o->inline_collections = true; break;
     case KEY_QUIET_WILDCARDS: o->quiet_wildcards = true; break;
     case KEY_MEMORY: o->memory_mib = (uint32_t)flag_number(state, "--memory", arg, 1, 1 << 20); break;
     case KEY_IDLE:
@@ -332,6 +328,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_NEW_USER: print_user(state, arg); break;
     case KEY_LOG: o->log_level = flag_log_level(state, arg); break;
     case KEY_LOG_FORMAT: flag_log_format(state, arg); break;
+    case KEY_PAGE_COLLECTIONS:
     case CONFIG_KEY: break;
     case ARGP_KEY_ARG: argp_error(state, "unexpected argument '%s'", arg); break;
     default: return parse_lab(key, arg, state);

@@ -54,7 +54,6 @@ static void fetch(struct task *task)
     task->step = NULL;
 }
 
-/* Nodes before 0.7.0 make the request fail, and leave all garbage to the scan. */
 static void on_fetched(int status, const char *message, void *schedule)
 {
     (void)message;

@@ -5,8 +5,7 @@
  * the first number closes the detour, and the second number paces the other end, whose queue is at the third gateway.
  * A pair has either a link or one detour, and frames of earlier detours are dropped, so no message overtakes another.
  *
- * The gateway with the lower instance opens the detour. Release 0.5.0 ignores the frames, so that gateway tries one third
- * gateway after another. */
+ * The gateway with the lower instance opens the detour. It tries one third gateway after another. */
 #ifndef GATE_PEERS_DETOUR_H
 #define GATE_PEERS_DETOUR_H
 

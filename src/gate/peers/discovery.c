@@ -19,8 +19,6 @@
 #define RENEW_INTERVAL_MS  10000u
 #define MEETING_POINTS     3u
 
-#define SUPPORT_USED 3u /* The final value of a node's metric large_support. */
-
 struct failures {
     uint32_t count; /* In a row. */
     uint64_t first_ms;
@@ -50,7 +48,6 @@ struct discovery {
     struct probe probe;
     struct round round;
     bool only_probes;
-    uint64_t commits_seen; /* The gateway's commits when it last asked for a node's counters. */
 };
 
 struct discovery *discovery_create(struct gate *g, struct registration *self,
@@ -219,24 +216,6 @@ static void on_strict_checked(int status, bool served, void *arg)
         end_probe(arg, served, true);
 }
 
-static void on_stats(const struct kv_stats *s, void *arg)
-{
-    struct gate *g = arg;
-    for (uint32_t i = 0; s->status == KV_OK && i < s->count; i++)
-        if (strcmp(s->stats[i].name, "large_support") == 0 && s->stats[i].value == SUPPORT_USED)
-            g->has_large_rows = true;
-}
-
-/* The status lacks this fact. It matters only for the size of commits, so an idle gateway does not ask. */
-static void ask_about_large_rows(struct discovery *d)
-{
-    struct gate *g = d->gate;
-    if (g->has_large_rows || g->o->page_collections || g->metrics.commits == d->commits_seen)
-        return;
-    d->commits_seen = g->metrics.commits;
-    (void)kv_stats(g->kv, &(struct kv_request){.timeout_ms = REQUEST_TIMEOUT_MS}, on_stats, g);
-}
-
 static void on_probed(const struct kv_status *status, void *arg)
 {
     struct discovery *d = arg;
@@ -247,15 +226,9 @@ static void on_probed(const struct kv_status *status, void *arg)
         return;
     }
     learn_datacenter(d);
-    ask_about_large_rows(d);
     if (status->copy_count > 1)
         d->gate->majority = health_evaluate(status).majority;
     enum readiness readiness = gate_readiness(d->gate, status, NULL);
-    /* A cluster that is still forming denies features that it has. Its yes is always valid, and full disks need the collector. */
-    if (readiness == READY_FOR_BOTH || status->supports_pages) {
-        d->gate->upgrading = !status->orders_writes;
-        d->gate->page_support = status->supports_pages ? PAGES_SUPPORTED : PAGES_UNSUPPORTED;
-    }
     if (readiness == READY_FOR_BOTH && d->gate->o->strict)
         gate_check_strict(d->gate, status, REQUEST_TIMEOUT_MS, on_strict_checked, d);
     else

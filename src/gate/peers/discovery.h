@@ -30,7 +30,7 @@ bool discovery_has_searched(const struct discovery *d);
 /* Only after the gateway's libkv handle has closed. */
 void discovery_destroy(struct discovery *d);
 
-/* For a gateway that may not register. It still has to learn the cluster's features and outages. */
+/* For a gateway that may not register. It still has to learn the cluster's state. */
 void discovery_only_probe(struct discovery *d);
 
 #endif

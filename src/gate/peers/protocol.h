@@ -57,7 +57,7 @@ struct registration {
     char host[PEER_HOST_MAX + 1];
     char listener_host[IP_TEXT_MAX + 1];
     char datacenter[DATACENTER_TEXT_MAX + 1]; /* Empty if the gateway belongs to none. */
-    uint16_t sentinel_port; /* As announced. The encoding omits 0, and 0.4.0 never sends the field. */
+    uint16_t sentinel_port;                   /* As announced. The encoding omits 0. */
 };
 
 int registration_encode(const struct registration *r, struct buf *out);

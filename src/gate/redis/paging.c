@@ -29,7 +29,7 @@ static void on_tick(uv_timer_t *timer)
     bool may_delete = !gate->keys || tls_keys_own(gate->keys)->role != IDENTITY_READER;
     if (gate->kv && gate->has_outage)
         pager_note_outage(redis->paging.pager);
-    if (gate->kv && may_delete && !redis->stopping && gate->page_support == PAGES_SUPPORTED)
+    if (gate->kv && may_delete && !redis->stopping)
         pager_tick(redis->paging.pager, uv_now(timer->loop));
 }
 
@@ -83,18 +83,14 @@ size_t paging_inline_limit_bytes(const struct gate *gate)
 
 size_t paging_limit_bytes(const struct gate *gate)
 {
-    return gate->page_support == PAGES_UNSUPPORTED ? paging_inline_limit_bytes(gate)
-                                                   : (size_t)gate->o->collection_max_mib << 20;
+    return (size_t)gate->o->collection_max_mib << 20;
 }
 
 struct paging_policy paging_policy_for(const struct gate *gate, struct bytes value, size_t stored_bytes,
                                        bool is_new)
 {
     uint32_t page_bytes = gate->o->lab_page_bytes ? gate->o->lab_page_bytes : PAGE_DEFAULT_BYTES;
-    enum page_support support = collection_is_root(value) ? PAGES_SUPPORTED : gate->page_support;
-    if (support == PAGES_UNSUPPORTED)
-        return (struct paging_policy){SIZE_MAX, page_bytes};
-    if (support == PAGES_SUPPORTED && gate->o->page_collections)
+    if (!gate->o->inline_collections)
         return (struct paging_policy){(size_t)page_bytes * (is_new ? NEW_INLINE_FACTOR : 1), page_bytes};
     size_t inline_bytes = max_u64(paging_inline_limit_bytes(gate), stored_bytes);
     size_t value_bytes = max_u64(kv_value_limit(gate->kv), COLLECTION_MAX_BYTES);

@@ -88,10 +88,10 @@ static uint64_t now_ms(const struct rounds *all, enum round_clock clock)
     return clock == ROUND_CLOCK_CLUSTER ? sim_kv_confirmed_time_ms(g->kv) : sim_kv_time_ms(g->kv);
 }
 
-static enum rounds_mode mode(const struct rounds *all)
+static bool is_closed(const struct rounds *all)
 {
     (void)all;
-    return ROUNDS_NORMAL;
+    return false;
 }
 
 static struct paging_policy policy(const struct rounds *all, struct bytes value, size_t inline_bytes,
@@ -196,7 +196,7 @@ static const struct round_port PORT = {.update = update,
                                        .txn = transact,
                                        .reason = reason,
                                        .now_ms = now_ms,
-                                       .mode = mode,
+                                       .is_closed = is_closed,
                                        .policy = policy,
                                        .defer = defer,
                                        .slice_over = slice_over,

@@ -30,7 +30,7 @@ static void start_client(struct paged_client *c)
     c->pipelines_max = 1U << sim_between(s, 0, 3);
     c->writes_every = is_writer ? 1 : 1U << 2 * sim_between(s, 0, 3);
     c->slow_every = is_writer ? 64 : 2U << sim_between(s, 0, 3);
-    c->mode = paged_one_in(p, 16) ? ROUNDS_UPGRADING : ROUNDS_NORMAL;
+    c->closed = false;
     for (uint32_t i = 0; i < 8 * PAGED_KEYS; i++) /* A wrong forecast must do no harm. */
         forecast_learn(&c->rounds.forecasts, hash64(paged_key(i % PAGED_KEYS)), false);
     if (c < p->clients + TICKING_CLIENTS)
@@ -47,7 +47,7 @@ static void stop_client(struct paged_client *c)
     s->tally.counts[TALLY_PAGE_WRITTEN] += stats.pages_written;
     s->tally.counts[TALLY_PAGE_DELETED] += stats.pages_deleted;
     s->tally.counts[TALLY_PAGE_MISSED] += stats.restarts;
-    c->mode = ROUNDS_CLOSED;
+    c->closed = true;
     pager_destroy(c->pager);
     sim_kv_destroy(c->kv);
     c->kv = NULL;

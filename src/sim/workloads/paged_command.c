@@ -186,7 +186,7 @@ void paged_command_continue(struct paged_command *c)
                                             DEPENDS_ON_NOTHING, DEPENDS_ON_PRESENCE, DEPENDS_ON_VALUE,
                                             DEPENDS_ON_VALUE};
     struct step_state *step = c->member.step;
-    int rc = c->gateway->mode == ROUNDS_CLOSED ? KV_E_CLOSED : KV_OK;
+    int rc = c->gateway->closed ? KV_E_CLOSED : KV_OK;
     bool aborts = c->run.at == 0 && watch_is_broken(&c->watches, step);
     while (rc == KV_OK && !aborts && c->run.at < c->access_count && c->accesses[c->run.at].verb != DO_FAIL) {
         const struct paged_access *a = &c->accesses[c->run.at];

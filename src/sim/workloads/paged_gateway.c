@@ -139,8 +139,7 @@ static bool run(struct round_member *m, struct task *resume)
     struct serial_op *op = paged_op(c->gateway->paged, c->number);
     *op = (struct serial_op){.start_us = op->start_us, .after = op->after};
     c->run = (struct paged_run){.resume = resume};
-    c->view =
-        c->gateway->mode == ROUNDS_CLOSED ? NULL : sim_must(page_view_create(c->gateway->pager, SIZE_MAX));
+    c->view = c->gateway->closed ? NULL : sim_must(page_view_create(c->gateway->pager, SIZE_MAX));
     paged_command_continue(c);
     return false;
 }
@@ -200,9 +199,9 @@ static uint64_t now_ms(const struct rounds *all, enum round_clock clock)
     return cluster_ms ? cluster_ms : g->cluster_ms;
 }
 
-static enum rounds_mode mode(const struct rounds *all)
+static bool is_closed(const struct rounds *all)
 {
-    return gateway_of(all)->mode;
+    return gateway_of(all)->closed;
 }
 
 static struct paging_policy policy(const struct rounds *all, struct bytes value, size_t inline_bytes,
@@ -248,7 +247,7 @@ const struct round_port paged_round_port = {.host_bytes = PAGED_KEYS * sizeof(st
                                             .txn = transact,
                                             .reason = reason,
                                             .now_ms = now_ms,
-                                            .mode = mode,
+                                            .is_closed = is_closed,
                                             .policy = policy,
                                             .defer = defer,
                                             .slice_over = slice_over,

@@ -45,7 +45,7 @@ struct paged_client {
 
     /* As a gateway. */
     struct rounds rounds;
-    enum rounds_mode mode;
+    bool closed;
     uint64_t cluster_ms;
     struct pipeline *open_pipeline;
     uint32_t pipelines,

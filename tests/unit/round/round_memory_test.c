@@ -34,12 +34,13 @@ static uint64_t now_ms(const struct rounds *all, enum round_clock clock)
     return host.now_ms;
 }
 
-static enum rounds_mode mode(const struct rounds *all)
+static bool is_closed(const struct rounds *all)
 {
-    return ROUNDS_NORMAL;
+    return false;
 }
 
-static const struct round_port PORT = {.update = update, .reason = reason, .now_ms = now_ms, .mode = mode};
+static const struct round_port PORT = {
+    .update = update, .reason = reason, .now_ms = now_ms, .is_closed = is_closed};
 static struct rounds rounds = {.port = &PORT};
 
 static void the_version_of_a_write_goes_only_to_its_own_value(void **state)

@@ -1,7 +1,7 @@
 /* How kvcli reads and writes paged collections. It holds each one whole, in the inline form, so no file contains a root or a page.
  *
  * A collection that was paged and exceeds 1 MiB is restored in pages. Every other collection that fits into a value is restored as
- * one value, which a gateway with --page-collections pages again at its next change. */
+ * one value, which a gateway pages again at its next change. */
 #ifndef CMD_KVCLI_PAGED_H
 #define CMD_KVCLI_PAGED_H
 

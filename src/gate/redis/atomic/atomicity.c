@@ -15,7 +15,6 @@ static const struct {
     [FALLBACK_OVERLOADED] = {"overloaded", "the gateway or a node has no room for the transaction"},
     [FALLBACK_LIMIT] = {"limit", "it has more than 100 keys or 16 MiB; split it, or use --atomicity require"},
     [FALLBACK_MERGEABLE] = {"mergeable", "a key is a causal key, or a counter or set that merges"},
-    [FALLBACK_UPGRADE] = {"upgrade", "a node is older than 0.5.0; finish the upgrade"},
 };
 
 static const char *reason_text(const struct command *c, enum fallback_reason reason)
@@ -24,7 +23,7 @@ static const char *reason_text(const struct command *c, enum fallback_reason rea
         return "the transaction contains SCRIPT or a command on all keys; send that command outside MULTI";
     if (reason == FALLBACK_LIMIT && c->gate->o->atomicity == ATOMICITY_REQUIRE)
         return "an atomic operation is limited to 10000 keys; split it";
-    if (reason == FALLBACK_LIMIT && c->conn->strict && !c->gate->upgrading)
+    if (reason == FALLBACK_LIMIT && c->conn->strict)
         return "it exceeds a limit of a transaction, such as 10000 keys, 5000 writes or 16 MiB; split it";
     return REASONS[reason].text;
 }
@@ -63,8 +62,7 @@ static bool is_below_majority(const struct gate *g, uint8_t quorum)
 bool atomicity_allows_plain_delete(const struct command *c, int status)
 {
     return prefers_availability(c) &&
-           ((status == KV_E_BUSY && !c->gate->upgrading) ||
-            (status == KV_E_UNAVAILABLE && is_below_majority(c->gate, c->conn->w)));
+           (status == KV_E_BUSY || (status == KV_E_UNAVAILABLE && is_below_majority(c->gate, c->conn->w)));
 }
 
 /* A transaction waits for exactly a majority, so it would not honour a larger W either. */
@@ -76,14 +74,6 @@ static bool has_other_quorum(const struct command *c)
         return is_below_majority(c->gate, c->conn->r);
     return is_below_majority(c->gate, c->conn->w) ||
            (c->conn->w > c->gate->majority && !command_has(c, CMD_DELETES));
-}
-
-/* A concurrent SET could replace a lock, and the transaction would end with an unknown outcome. */
-static bool is_unsafe_during_upgrade(const struct command *c)
-{
-    if (c->gate->o->atomicity == ATOMICITY_REQUIRE)
-        return atomicity_can_split(c);
-    return prefers_availability(c) && !command_has(c, CMD_COMBINES);
 }
 
 static bool is_strict_exec(const struct command *c)
@@ -101,8 +91,8 @@ static bool tries_large_transaction(const struct command *c)
 
 uint32_t atomicity_keys_max(const struct command *c)
 {
-    bool large = c->gate->o->atomicity == ATOMICITY_REQUIRE || is_strict_exec(c) ||
-                 (tries_large_transaction(c) && !c->gate->upgrading);
+    bool large =
+        c->gate->o->atomicity == ATOMICITY_REQUIRE || is_strict_exec(c) || tries_large_transaction(c);
     return large ? KV_TXN_LARGE_KEYS_MAX : KV_TXN_KEYS_MAX;
 }
 
@@ -126,8 +116,6 @@ enum command_route atomicity_choose(struct command *c, enum command_route atomic
         return ROUTE_KEY_BY_KEY;
     if (prefers_availability(c) && has_other_quorum(c))
         obstacle = FALLBACK_QUORUM;
-    else if (c->gate->upgrading && is_unsafe_during_upgrade(c))
-        obstacle = FALLBACK_UPGRADE;
     if (obstacle == FALLBACK_NONE)
         return atomic;
     if (mode == ATOMICITY_REQUIRE) {
@@ -150,8 +138,6 @@ static enum fallback_reason reason_of(const struct command *c, int status)
     bool strict_exec = is_strict_exec(c);
     bool optional = tries_large_transaction(c) && key_count(c) > KV_TXN_KEYS_MAX;
     switch (status) {
-    case KV_E_UNSUPPORTED:
-        return c->place.keys.count > KV_TXN_KEYS_MAX && !optional ? FALLBACK_NONE : FALLBACK_UPGRADE;
     case KV_E_WRONG_TYPE: return strict_exec ? FALLBACK_NONE : FALLBACK_MERGEABLE;
     case KV_E_TOO_LARGE: return strict_exec ? FALLBACK_NONE : FALLBACK_LIMIT;
     case KV_E_AGAIN: /* --lock-wait has passed, and contention is no reason to give up atomicity. */

@@ -121,16 +121,9 @@ static uint64_t now_ms(const struct rounds *all, enum round_clock clock)
     return clock == ROUND_CLOCK_CLUSTER ? kv_confirmed_time_ms(gate->kv) : gate_now_ms(gate);
 }
 
-static enum rounds_mode mode(const struct rounds *all)
+static bool is_closed(const struct rounds *all)
 {
-    const struct gate *gate = redis_of(all)->gate;
-    if (!gate->kv)
-        return ROUNDS_CLOSED;
-    if (gate->upgrading)
-        return ROUNDS_UPGRADING;
-    /* With --page-collections, the operator has given up the downgrade. */
-    bool permanent = gate->has_large_rows || gate->o->page_collections;
-    return permanent && gate->page_support == PAGES_SUPPORTED ? ROUNDS_NORMAL : ROUNDS_SMALL;
+    return !redis_of(all)->gate->kv;
 }
 
 static struct paging_policy policy(const struct rounds *all, struct bytes value, size_t inline_bytes,
@@ -317,7 +310,7 @@ const struct round_port redis_round_port = {.host_bytes = sizeof(struct round_ho
                                             .txn = transact,
                                             .reason = kv_reason,
                                             .now_ms = now_ms,
-                                            .mode = mode,
+                                            .is_closed = is_closed,
                                             .policy = policy,
                                             .defer = defer,
                                             .slice_over = slice_over,

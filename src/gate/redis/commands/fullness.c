@@ -10,10 +10,8 @@
 
 const char *fullness_remedy(const struct gate *gate)
 {
-    size_t limit_bytes = paging_limit_bytes(gate);
-    if (limit_bytes >> 20 < gate->o->collection_max_mib)
-        return "upgrade all nodes to 0.6.0";
-    return limit_bytes < PAGER_COLLECTION_MAX_BYTES ? "raise kvgate --collection-max" : "use several keys";
+    return paging_limit_bytes(gate) < PAGER_COLLECTION_MAX_BYTES ? "raise kvgate --collection-max"
+                                                                 : "use several keys";
 }
 
 /* The search costs little beside the write of a large collection. */

@@ -330,30 +330,19 @@ void run_set(struct command *c)
 
 /* ---- APPEND and SETRANGE ---- */
 
-/* Nodes before 0.5.0 append without looking. Bytes behind a collection do no harm (collection.h), and a round removes them. */
-static void refuse_append(struct command *c)
-{
-    struct bytes value = c->cell->now.value;
-    size_t len = c->form == FORM_REPAIR ? collection_bytes(value) : 0;
-    if (len == 0 || len >= value.len || string_store(c, bytes_of(value.data, len)))
-        command_wrong_type(c);
-}
-
-/* A node also refuses an empty hash, and an old node a compressed value, so only a cell's refusal is final. */
+/* A node also refuses a hash whose fields have all expired, so only a cell's refusal is final. */
 static void on_appended(const struct kv_result *r, void *arg)
 {
     struct command *c = arg;
     command_wrote(c, r);
-    if (r->status == KV_OK && collection_kind_of(value_of(r)) == COLLECTION_NONE) {
+    if (r->status == KV_OK)
         command_integer(c, (int64_t)r->value_len);
-    } else if (r->status != KV_OK && r->status != KV_E_INVALID) {
+    else if (r->status != KV_E_INVALID)
         command_fail(c, r);
-    } else if (c->cell) {
-        refuse_append(c);
-    } else {
-        c->form = r->status == KV_OK ? FORM_REPAIR : FORM_DEFAULT;
+    else if (c->cell)
+        command_wrong_type(c);
+    else
         step_take_over(c);
-    }
 }
 
 void run_append(struct command *c)

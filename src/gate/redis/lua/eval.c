@@ -250,9 +250,8 @@ static bool begin_eval(struct script_job *job, struct script_header *header, str
     e->rights = rights_of(e);
     e->waits_before = part_host(c)->waits;
     if (!loan_put(body,
-                  (struct loan_terms){e->rights, c->database, (uint16_t)c->gate->o->collection_max_mib,
-                                      (uint16_t)c->gate->o->read_max_mib, c->gate->page_support,
-                                      c->gate->clock_offset_us},
+                  (struct loan_terms){e->rights, c->database, c->gate->o->collection_max_mib,
+                                      c->gate->o->read_max_mib, c->gate->clock_offset_us},
                   cell_step(c->cell)) ||
         !command_charge(c, body->len - loan_start)) {
         command_overloaded(c, NO_MEMORY);

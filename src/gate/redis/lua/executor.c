@@ -51,7 +51,6 @@ bool executor_begin(struct executor *e, struct bytes loan)
         return false;
     e->options.collection_max_mib = e->terms.collection_max_mib;
     e->options.read_max_mib = e->terms.read_max_mib;
-    e->gate.page_support = e->terms.page_support;
     e->gate.clock_offset_us = e->terms.clock_offset_us;
     e->script.cell = &e->step.cells[0]->cell;
     e->script.database = e->terms.database;

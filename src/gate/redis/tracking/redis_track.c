@@ -284,7 +284,7 @@ static void log_uncached(struct redis *redis, const struct kv_result *r)
         "event=tracking_uncached node=%s suppressed=%llu text=\"a value was invalidated right after its "
         "read, "
         "because no replica that this gateway watches is known to have answered; replicas are unreachable or "
-        "catching up, the ring is changing, or the node is older than 0.4.0\"",
+        "catching up, or the ring is changing\"",
         r->coordinator, (unsigned long long)all->uncached_suppressed);
     all->uncached_suppressed = 0;
 }

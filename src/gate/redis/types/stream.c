@@ -131,7 +131,7 @@ static void keep_room_for_groups(struct items *stream)
 {
     size_t limit_bytes = max_u64(stream->limit_bytes, COLLECTION_MAX_BYTES);
     size_t needed_bytes = stream->bytes + limit_bytes / GROUPS_SHARE;
-    /* A stream in the released format keeps its released capacity. */
+    /* An inline stream without groups may use the whole limit. */
     if (needed_bytes > limit_bytes && (stream->root || stream_is_record(items_at(stream, stream->count - 1))))
         stream->bytes = needed_bytes;
 }
