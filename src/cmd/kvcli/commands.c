@@ -420,13 +420,11 @@ const struct cli_command CLI_COMMANDS[] = {
      .arguments = "zone add ZONE [SERVER...] | zone del ZONE |\n"
                   "    add NAME [TTL] TYPE DATA... | set NAME [TTL] TYPE DATA... |\n"
                   "    del NAME [TYPE [DATA...]] | show [NAME] |\n"
-                  "    import FILE [ZONE] | export ZONE | upgrade",
+                  "    import FILE [ZONE] | export ZONE",
      .summary = "Edit the DNS zones that kvdns serves.",
      .help = "Any node accepts changes, even during a network partition, and the changes of both sides are "
              "merged. set replaces the name's records of one type. import replaces a whole zone atomically "
-             "with a zone file (RFC 1035); the file - is standard input. Unless kvdns has --upgrade-zones, "
-             "run upgrade once, when no kvdns or "
-             "kvcli older than 0.4.0 is left; until then, each change keeps 16 bytes of its zone.\n"
+             "with a zone file (RFC 1035); the file - is standard input.\n"
              "Names are fully qualified and need no trailing dot. Give one argument for each field of DATA, "
              "or one for all fields. A TXT argument is literal text, which is split into strings of 255 "
              "bytes, unless it begins with \". A record without a TTL gets that of its set, or else that "

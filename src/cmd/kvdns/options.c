@@ -36,7 +36,7 @@ static const struct argp_option OPTIONS[] = {
     {"cluster", KEY_CLUSTER, "NAME", 0, "Refuse nodes that do not belong to the cluster NAME", 0},
     {"tls-dir", KEY_KEYS, "DIR", 0,
      "Connect to the nodes with the TLS certificate in DIR (default: $KV_TLS_DIR)", 0},
-    {"keys", 0, NULL, OPTION_ALIAS, NULL, 0},
+    {"keys", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0},
     {"require-crl", KEY_REQUIRE_CRL, NULL, 0, FLAG_REQUIRE_CRL_HELP, 0},
     LOCALITY_OPTIONS,
     {"secondary", KEY_SECONDARY, "HOST:PORT[/KEY],...", 0,
@@ -54,10 +54,6 @@ static const struct argp_option OPTIONS[] = {
      0},
     {"metrics", KEY_METRICS, "[HOST:]PORT", 0,
      "Serve Prometheus metrics over HTTP at this address, under /metrics, without authentication", 0},
-    {"upgrade-zones", KEY_UPGRADE, NULL, 0,
-     "Drop the history of zones, as after 'kvcli dns upgrade'. Use it unless a kvdns or kvcli older than "
-     "0.4.0 reads the zones",
-     0},
     {"lab-reach", KEY_LAB, "FILE", 0, "For experiments: connect only to the nodes listed in FILE", 0},
     {"rate", KEY_RATE, "N", 0,
      "Maximum UDP responses per second to each client network, for clients without DNS cookies; 0 means no "
@@ -76,7 +72,7 @@ static const struct argp_option OPTIONS[] = {
      "Read options from FILE, as lines of 'name = value' with _ instead of - in the name. The command line "
      "takes precedence",
      0},
-    {"r", KEY_RATE, "N", OPTION_HIDDEN, NULL, 0}, /* This abbreviation was unambiguous in 0.5.0. */
+    {"upgrade-zones", KEY_UPGRADE, NULL, OPTION_HIDDEN, NULL, 0}, /* It has no effect. */
     {0},
 };
 
@@ -138,7 +134,6 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_SIGN: o->update_keys = flag_keep(arg); break;
     case KEY_POLICY: o->update_policy = flag_keep(arg); break;
     case KEY_METRICS: o->metrics = config_address(state, "--metrics", arg, ADDRESS_TO_LISTEN, NULL); break;
-    case KEY_UPGRADE: o->upgrade_zones = true; break;
     case KEY_LAB: o->lab_reach = flag_keep(arg); break;
     case KEY_RATE: o->rate = (uint32_t)flag_number(state, "--rate", arg, 0, 1000000); break;
     case KEY_UDP_MAX:
@@ -146,6 +141,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         break;
     case KEY_LOG: o->log_level = flag_log_level(state, arg); break;
     case KEY_LOG_FORMAT: flag_log_format(state, arg); break;
+    case KEY_UPGRADE:
     case CONFIG_KEY: break;
     case ARGP_KEY_ARG: argp_error(state, "unexpected argument '%s'", arg); break;
     default: return locality_parse(key, arg, state);

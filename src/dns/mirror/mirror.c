@@ -311,11 +311,6 @@ static void put_heartbeat(struct dns_mirror *m, struct bytes key, struct bytes v
         dns_heartbeat_put(t, key, value, version, ttl_ms);
 }
 
-void dns_mirror_upgrade(struct dns_mirror *m)
-{
-    m->always_upgraded = true;
-}
-
 void dns_mirror_set_time(struct dns_mirror *m, uint64_t now_ms)
 {
     m->now_ms = now_ms;
@@ -327,7 +322,6 @@ void dns_mirror_put(struct dns_mirror *m, struct bytes key, struct bytes value, 
     struct dns_key parsed = dns_key_parse(key);
     bool valid = true;
     switch (parsed.kind) {
-    case DNS_KEY_UPGRADED: m->upgraded = true; break;
     case DNS_KEY_BASE: valid = put_base(m, parsed.zone, value, version); break;
     case DNS_KEY_PART:
     case DNS_KEY_WILL:
@@ -336,6 +330,7 @@ void dns_mirror_put(struct dns_mirror *m, struct bytes key, struct bytes value, 
     case DNS_KEY_FINAL_BASE:
     case DNS_KEY_QUESTION:
     case DNS_KEY_EXCERPT:
+    case DNS_KEY_UPGRADED:
     case DNS_KEY_HEAD: break;
     }
     if (!valid)
@@ -347,8 +342,6 @@ void dns_mirror_gone(struct dns_mirror *m, struct bytes key, struct dns_version 
     struct dns_key parsed = dns_key_parse(key);
     struct dns_track *t = parsed.kind == DNS_KEY_BASE ? map_get(&m->tracks, hash64(parsed.zone)) : NULL;
     struct dns_entry *e = dns_entry_find(m, key);
-    if (parsed.kind == DNS_KEY_UPGRADED)
-        m->upgraded = false;
     if (parsed.kind == DNS_KEY_HEARTBEAT)
         dns_heartbeat_deleted(m, key);
     if (t)
@@ -437,7 +430,6 @@ static void track_reload(uint64_t id, void *track, void *arg)
 void dns_mirror_reset(struct dns_mirror *m)
 {
     m->phase = DNS_RELOADING;
-    m->upgraded = false;
     map_each(&m->tracks, track_reload, NULL);
 }
 

@@ -42,7 +42,6 @@ enum dns_mirror_event {
     DNS_MIRROR_KEYS_LOST,     /* Keys of the zone were deleted that no compaction accounts for. */
     DNS_MIRROR_SERIAL_RAISED, /* The zone's serial would have fallen. */
     DNS_MIRROR_NOT_COMPACTED, /* `text` is the reason. */
-    DNS_MIRROR_NOT_UPGRADED,  /* The zone keeps many tags that only programs of 0.3.0 need. */
     DNS_MIRROR_NO_MEMORY,     /* The mirror must not be used any more. */
 };
 
@@ -64,9 +63,6 @@ struct dns_mirror *dns_mirror_create(struct dns_zones *zones, const struct dns_m
 
 /* Every request must have been completed or discarded. */
 void dns_mirror_destroy(struct dns_mirror *m);
-
-/* Compacts zones as if `kvcli dns upgrade` had been run. */
-void dns_mirror_upgrade(struct dns_mirror *m);
 
 /* Call it before each event, because a TTL counts from the mirror's time. */
 void dns_mirror_set_time(struct dns_mirror *m, uint64_t now_ms);

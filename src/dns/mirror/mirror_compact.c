@@ -1,25 +1,20 @@
 /* Compacts a zone into its base (base.h). Any server may begin a round, and the compare-and-set admits only one whose zone
  * includes the current base. A round
  *
- *   1. chooses the tags to forget, if the zones are upgraded, and buries them: a majority deletes their keys;
+ *   1. chooses the tags to forget, and buries them: a majority deletes their keys;
  *   2. replaces the base;
- *   3. stores a copy of the base for programs of 0.3.0, unless the zones are upgraded;
- *   4. sweeps: it deletes the parts that the new base contains.
+ *   3. sweeps: it deletes the parts that the new base contains.
  *
  * A round may stop or pause after any request without harm.
  *
  * A change without records keeps its tag for one more round. A removal whose record is unknown is kept,
  * because the record may still arrive. Such removals accumulate only when a writer with an outdated zone
- * removes a record a second time.
- *
- * Servers of 0.3.0 do not announce themselves, and they would read new zones too. Only the operator can
- * therefore declare the zones upgraded. */
+ * removes a record a second time. */
 #include "dns/mirror/mirror_private.h"
 
 #define ROUND_MS    10000u /* The least time from one base to the next. */
 #define SLACK_LEAST 32u /* A zone may have this many parts or spent tags, and one more per hundred records. */
 #define DELETES_MAX 64u /* at a time */
-#define SPENT_WARN  10000u
 
 static void advance(struct dns_track *t);
 
@@ -42,11 +37,6 @@ void dns_compaction_deinit(struct dns_compaction *c)
     buf_deinit(&c->spent);
     buf_deinit(&c->forget);
     buf_deinit(&c->keys);
-}
-
-static bool is_upgraded(const struct dns_track *t)
-{
-    return t->mirror->always_upgraded || t->mirror->upgraded || t->zone->base.upgraded;
 }
 
 static void end_round(struct dns_track *t, int status, const char *message)
@@ -85,35 +75,12 @@ static void begin_deleting(struct dns_track *t, enum dns_compaction_step step)
     advance(t);
 }
 
-/* ---- steps 2 to 4 ---- */
-
-static void on_copied(const struct dns_request *request, const struct dns_outcome *outcome)
-{
-    if (outcome->status == KV_OK)
-        begin_deleting(request->track, DNS_SWEEPING);
-    else
-        end_round(request->track, outcome->status, outcome->message);
-}
-
-static int put_copy(struct dns_track *t, struct bytes base)
-{
-    struct buf key = {0}, copy = {0};
-    int rc =
-        dns_part_key(dns_track_name(t), dns_zone_next_tag(t->zone, 0, prng_u64(&t->mirror->random)), &key);
-    if (rc == KV_OK)
-        rc = dns_base_write_copy(base, &copy);
-    if (rc == KV_OK)
-        rc = dns_track_request(t, DNS_REQUEST_PUT, buf_bytes(&key), buf_bytes(&copy), on_copied);
-    buf_deinit(&key);
-    buf_deinit(&copy);
-    return rc;
-}
+/* ---- steps 2 and 3 ---- */
 
 static void on_swapped(const struct dns_request *request, const struct dns_outcome *outcome)
 {
     struct dns_track *t = request->track;
     struct bytes value = buf_bytes(&request->value);
-    struct dns_base base;
     if (outcome->status != KV_OK) {
         if (outcome->status == KV_E_CONDITION && outcome->value.len > 0 && request->epoch == t->epoch)
             dns_track_offer_base(t, outcome->value, outcome->version);
@@ -122,14 +89,7 @@ static void on_swapped(const struct dns_request *request, const struct dns_outco
     }
     if (request->epoch == t->epoch)
         dns_track_offer_base(t, value, outcome->version);
-    if (dns_base_read(value, &base) == KV_OK && base.state.upgraded) {
-        begin_deleting(t, DNS_SWEEPING);
-        return;
-    }
-    t->compaction.step = DNS_COPYING;
-    int rc = put_copy(t, value);
-    if (rc != KV_OK)
-        end_round(t, rc, NULL);
+    begin_deleting(t, DNS_SWEEPING);
 }
 
 static bool is_sweepable(const struct dns_entry *e)
@@ -150,7 +110,7 @@ static int swap(struct dns_track *t)
         if (rc == KV_OK && is_sweepable(dns_entry_of(at)))
             rc = queue_key(c, buf_bytes(&dns_entry_of(at)->key));
     if (rc == KV_OK)
-        rc = dns_base_write(t->zone, is_upgraded(t), buf_bytes(&c->forget), &value);
+        rc = dns_base_write(t->zone, buf_bytes(&c->forget), &value);
     if (rc == KV_OK)
         rc = dns_track_request(t, DNS_REQUEST_SWAP, buf_bytes(&key), buf_bytes(&value), on_swapped);
     buf_deinit(&key);
@@ -260,22 +220,16 @@ static bool is_due(struct dns_track *t)
             unlisted_tags += e->part.update_count;
     }
     uint64_t spent_tags = t->compaction.spent.len / DNS_TAG_BYTES;
-    return parts > slack || (is_upgraded(t) && (spent_tags > slack || unlisted_tags > 2 * slack));
+    return parts > slack || spent_tags > slack || unlisted_tags > 2 * slack;
 }
 
 void dns_compaction_tick(struct dns_track *t)
 {
     struct dns_compaction *c = &t->compaction;
-    if (c->step != DNS_IDLE || t->stale || t->mirror->now_ms < c->not_before_ms)
-        return;
-    if (!is_upgraded(t) && !c->warned && t->zone->update_count > t->zone->record_count + SPENT_WARN) {
-        c->warned = true;
-        dns_track_report(t, DNS_MIRROR_NOT_UPGRADED, "");
-    }
-    if (!is_due(t))
+    if (c->step != DNS_IDLE || t->stale || t->mirror->now_ms < c->not_before_ms || !is_due(t))
         return;
     c->epoch = t->epoch;
-    int rc = is_upgraded(t) && c->spent.len > 0 ? read_head(t) : swap(t);
+    int rc = c->spent.len > 0 ? read_head(t) : swap(t);
     if (rc != KV_OK)
         end_round(t, rc, NULL);
 }

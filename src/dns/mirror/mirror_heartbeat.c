@@ -4,8 +4,8 @@
  *
  * If the key holds a withdrawal or has expired, the servers end every lease of the record that was last
  * renewed before that version. If the key holds a copy of a lease and the record has been missing for five
- * seconds, they store a sequel. They do not trust a copy from their first listing, because an older server
- * may have deleted the record without a withdrawal. If the key is absent, they go by the leases alone. */
+ * seconds, they store a sequel. They do not trust a copy from their first listing, because the record
+ * may have been deleted without a withdrawal. If the key is absent, they go by the leases alone. */
 #include <stdlib.h>
 
 #include "base/assert.h"
@@ -15,7 +15,7 @@
 
 enum heartbeat_state {
     HEARTBEAT_LIVE,       /* The record must have a lease. */
-    HEARTBEAT_UNTRUSTED,  /* A program before 0.5.0 may have ended the lease without writing this key. */
+    HEARTBEAT_UNTRUSTED,  /* The lease may have ended without a write of this key. */
     HEARTBEAT_OVERRIDDEN, /* A later change has removed the lease, and no withdrawal has arrived yet. */
     HEARTBEAT_WITHDRAWN,  /* The record was deleted. */
     HEARTBEAT_LAPSED,     /* The last heartbeat has run out. */

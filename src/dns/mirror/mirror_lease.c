@@ -6,7 +6,7 @@
  * again. When a change removes the record, the servers overwrite the lease's key, which sends the next
  * heartbeat through the zone.
  *
- * An end is final, because bases and servers of 0.3.0 cannot take it back. A server that sees an ended
+ * An end is final, because bases cannot take it back. A server that sees an ended
  * lease whose key still has time left therefore stores a sequel (lease.h) for the remaining time. All
  * servers create the same key by compare-and-set, so that they never shorten a later heartbeat.
  *

@@ -54,7 +54,7 @@ struct dns_entry {
     bool busy; /* A put or a delete of the key is under way. */
 };
 
-enum dns_compaction_step { DNS_IDLE, DNS_READING_HEAD, DNS_BURYING, DNS_SWAPPING, DNS_COPYING, DNS_SWEEPING };
+enum dns_compaction_step { DNS_IDLE, DNS_READING_HEAD, DNS_BURYING, DNS_SWAPPING, DNS_SWEEPING };
 
 struct dns_compaction {
     enum dns_compaction_step step;
@@ -65,8 +65,7 @@ struct dns_compaction {
     struct buf keys;   /* The keys that this step deletes, each behind its length. */
     size_t next_key;
     uint32_t deleting;
-    int status;  /* The first failure of this step. */
-    bool warned; /* DNS_MIRROR_NOT_UPGRADED has been reported. */
+    int status; /* The first failure of this step. */
 };
 
 enum dns_reload_step { DNS_RELOAD_DONE, DNS_RELOAD_BASE_UNLISTED, DNS_RELOAD_WAITING };
@@ -113,9 +112,7 @@ struct dns_mirror {
     struct map entries;    /* by hash64 of the key */
     struct map heartbeats; /* by hash64 of the key */
     enum dns_mirror_phase phase;
-    bool upgraded;        /* DNS_UPGRADED_KEY exists. */
-    bool always_upgraded; /* The operator has ruled out programs of 0.3.0. */
-    uint32_t reads;       /* All reads that are under way. */
+    uint32_t reads; /* All reads that are under way. */
     uint64_t now_ms;
     struct prng random;
 };

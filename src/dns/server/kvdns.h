@@ -30,7 +30,6 @@ struct dns_options {
     const char *update_keys, *update_policy; /* files, or NULL */
     const char *metrics;                     /* [HOST:]PORT, or NULL */
     bool secure; /* the cluster asks for keys: being on this machine proves nothing */
-    bool upgrade_zones;
     uint32_t connections_max;
     uint16_t udp_max_bytes;
     uint32_t rate; /* answers a second to a network of clients without cookies */

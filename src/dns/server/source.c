@@ -123,12 +123,6 @@ static void on_report(enum dns_mirror_event event, const struct dns_zone *zone, 
         log_line(&s->log, LOG_WARN, "event=not_summed zone=%s text=\"%.*s\"", name, (int)text.len,
                  (const char *)text.data);
         break;
-    case DNS_MIRROR_NOT_UPGRADED:
-        log_line(&s->log, LOG_WARN,
-                 "event=zone_history_grows zone=%s text=\"run kvcli dns upgrade once no kvdns or kvcli older "
-                 "than 0.4.0 is left\"",
-                 name);
-        break;
     case DNS_MIRROR_NO_MEMORY: fail(s, KV_E_NO_MEMORY);
     }
 }
@@ -250,8 +244,6 @@ int source_open(struct server *s, struct source **out)
         free(source);
         return KV_E_NO_MEMORY;
     }
-    if (s->o->upgrade_zones)
-        dns_mirror_upgrade(source->mirror);
     source->tick.data = source;
     uv_timer_init(s->loop, &source->tick);
     uv_timer_start(&source->tick, on_tick, TICK_MS, TICK_MS);

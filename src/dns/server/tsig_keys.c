@@ -44,7 +44,7 @@ static bool skip_past(struct scanner *s, const char *end)
     return found;
 }
 
-/* Braces and semicolons count as white space, because earlier releases accepted files that lack some of them. */
+/* Braces and semicolons count as white space, because files that lack some of them must stay valid. */
 static bool is_separator(uint8_t c)
 {
     return isspace(c) || c == '{' || c == '}' || c == ';';

@@ -66,7 +66,7 @@ static void mark_forgotten(const struct dns_zone *z, struct bytes tags, bool *om
     }
 }
 
-int dns_base_write(const struct dns_zone *z, bool upgraded, struct bytes forget, struct buf *out)
+int dns_base_write(const struct dns_zone *z, struct bytes forget, struct buf *out)
 {
     struct dns_base_state state = z->base;
     bool *omit = calloc(z->update_count, sizeof *omit);
@@ -75,7 +75,7 @@ int dns_base_write(const struct dns_zone *z, bool upgraded, struct bytes forget,
     mark_forgotten(z, forget, omit, &state);
     int rc = buf_append(out, bytes_str(MAGIC));
     if (rc == KV_OK)
-        rc = buf_append_byte(out, upgraded ? UPGRADED : 0);
+        rc = buf_append_byte(out, UPGRADED);
     if (rc == KV_OK)
         rc = buf_append_be64(out, state.forgotten);
     if (rc == KV_OK)
@@ -84,12 +84,6 @@ int dns_base_write(const struct dns_zone *z, bool upgraded, struct bytes forget,
         rc = dns_zone_sum(z, omit, out);
     free(omit);
     return rc;
-}
-
-int dns_base_write_copy(struct bytes base, struct buf *out)
-{
-    const size_t header = sizeof MAGIC - 1 + 1 + 2 * sizeof(uint64_t);
-    return dns_part_write_copy(bytes_of(base.data + header, base.len - header), out);
 }
 
 enum dns_standing dns_base_judge(const struct dns_zone *z, const struct dns_part *part)

@@ -27,10 +27,7 @@ int dns_base_apply(struct dns_zone *z, const struct dns_base *base);
 int dns_base_spent_tags(const struct dns_base *base, struct buf *out);
 
 /* Appends the zone as its next base, without the tags in `forget`. */
-int dns_base_write(const struct dns_zone *z, bool upgraded, struct bytes forget, struct buf *out);
-
-/* Appends the sum of a valid base as a part that is marked as a copy. */
-int dns_base_write_copy(struct bytes base, struct buf *out);
+int dns_base_write(const struct dns_zone *z, struct bytes forget, struct buf *out);
 
 enum dns_standing {
     DNS_PART_CURRENT,   /* It is applied. */

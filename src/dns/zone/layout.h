@@ -1,5 +1,5 @@
-/* The keys under dns/. Release 0.3.0 knows only parts and heads, and ignores the other keys because they begin as a head
- * does. No head collides with them, since only the root's name begins with a dot. */
+/* The keys under dns/. All but the parts begin as a head does. No head collides with them, since only the root's name begins
+ * with a dot. */
 #ifndef DNS_LAYOUT_H
 #define DNS_LAYOUT_H
 
@@ -16,7 +16,7 @@ enum dns_key_kind {
     DNS_KEY_HEARTBEAT,  /* dns//.heartbeat.HASH: the last lease or withdrawal of the record with this hash */
     DNS_KEY_QUESTION,   /* dns//.question.ID: a name whose records kvcli cannot read (excerpt.h) */
     DNS_KEY_EXCERPT,    /* dns//.excerpt.ID: a server's reply */
-    DNS_KEY_UPGRADED,   /* It exists once no program older than 0.4.0 uses the zones. */
+    DNS_KEY_UPGRADED,   /* kvcli dns upgrade writes it. It stops a kvdns of 0.8.0 from writing copies. */
     DNS_KEY_HEAD,       /* dns//ZONE: the latest updates that had prerequisites */
     DNS_KEY_FOREIGN,
 };

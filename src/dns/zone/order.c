@@ -77,7 +77,7 @@ void dns_node_order(struct dns_node *n, const struct dns_tag *updates, bool apex
     const struct dns_record *before = NULL;
     for (uint32_t i = 0; i < n->count; i++) {
         struct dns_record *r = n->records[i];
-        /* Release 0.3.0 stored malformed records. They are kept so that they can be exported and deleted. */
+        /* Stored zones may have malformed records. They are kept so that they can be exported and deleted. */
         r->hidden = !dns_rdata_valid(r->type, dns_record_data(r));
         if (!r->hidden)
             look(&newest, r, updates);

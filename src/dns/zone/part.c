@@ -197,15 +197,6 @@ int dns_draft_write(const struct dns_draft *d, struct bytes zone, struct buf *ou
     return buf_append(out, buf_bytes(&d->records));
 }
 
-int dns_part_write_copy(struct bytes sum, struct buf *out)
-{
-    size_t flags_at = out->len + sizeof MAGIC - 1;
-    int rc = buf_append(out, sum);
-    if (rc == KV_OK)
-        out->data[flags_at] |= COPY;
-    return rc;
-}
-
 void dns_draft_deinit(struct dns_draft *d)
 {
     buf_deinit(&d->updates);

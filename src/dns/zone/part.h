@@ -14,7 +14,7 @@
  *
  *     | "DNS" 1 | flags 1 | zone's name | serial 4 | n 4 | n tags of 16 | n 4 | bytes 4 | n removed | n 4 | n records |
  *     removed: | tag 16 | place 4 | owner |
- *              A serial floor above 32 bits is the origin of a removal whose time is 0, which 0.3.0 keeps in its sums.
+ *              A serial floor above 32 bits is the origin of a removal whose time is 0.
  *     record:  | flags 1 | owner, unless as before | update 4, place 4, unless the next one | type 2 | ttl 4 | check 2, if it has one | n 2 | data | */
 #ifndef DNS_PART_H
 #define DNS_PART_H
@@ -36,7 +36,7 @@ struct dns_part {
     struct bytes zone;
     bool lease;
     bool sequel;     /* A server wrote this lease to continue one that had ended (lease.h). */
-    bool copy;       /* It repeats a base (base.h) for programs of 0.3.0. */
+    bool copy;       /* It repeats a base (base.h). Copies are read, but no longer written. */
     uint32_t serial; /* The serial floor (serial.h), if it has 32 bits. */
     uint32_t update_count, removed_count, record_count;
     struct bytes updates, removed, records;
@@ -87,9 +87,6 @@ int dns_draft_remove(struct dns_draft *d, const struct dns_removed *r);
 int dns_draft_add(struct dns_draft *d, const struct dns_part_record *r);
 int dns_draft_write(const struct dns_draft *d, struct bytes zone, struct buf *out);
 void dns_draft_deinit(struct dns_draft *d);
-
-/* Appends a copy of a sum that is marked as one. */
-int dns_part_write_copy(struct bytes sum, struct buf *out);
 
 /* Appends the part that says that a lease is over, whose tag is the first one. All who notice write the same. */
 struct dns_tag dns_lease_end(struct dns_tag lease);

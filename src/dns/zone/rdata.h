@@ -64,7 +64,7 @@ static inline bool dns_rdata_valid(uint16_t type, struct bytes data)
 }
 
 /* Checks only the types whose data the server itself interprets. Stored parts are held to this weaker rule, because
- * releases up to 0.3.0 stored malformed data of other types, and a zone with such a record must still load. */
+ * stored data of other types may be malformed, and a zone with such a record must still load. */
 bool dns_rdata_readable(uint16_t type, struct bytes data);
 
 /* Whether a record of this type exists only in a zone that is signed with DNSSEC. */

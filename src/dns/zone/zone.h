@@ -43,7 +43,8 @@ struct dns_base_state {
     uint64_t forgotten;  /* The number of changes whose tags were dropped. */
     uint64_t horizon_ms; /* Later than all of those tags. */
     uint32_t listed;     /* The base lists this many of the zone's `updates`, which come first. */
-    bool upgraded;       /* No copy is written for programs of 0.3.0 any more. */
+    bool
+        upgraded; /* Tags may have been forgotten, so copies (part.h) are ignored. Every new base has this flag. */
 };
 
 struct dns_zone {

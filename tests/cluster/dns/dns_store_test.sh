@@ -115,10 +115,12 @@ soon "a restore brings back the zones and their leases" 20 eval 'all_answer www.
 
 # ---- compaction ----
 
+exits "dns upgrade still writes the key that 0.8.0 reads" 0 '' eval 'kvcli dns upgrade && kvcli get dns//.upgraded'
+must kvcli del dns//.upgraded
 seq -f 'dns set www.example.lab A 10.0.0.%.0f' 150 | must kvcli
 serial=$(stored_serial example.lab)
 is_small() { [ "$(kvcli get dns//.base.example.lab | wc -c)" -lt 1500 ] && [ "$(kvcli scan dns/example.lab/ | wc -l)" -le 33 ] && kvcli get dns//.base.example.lab; }
-soon "without dns upgrade, a new cluster's compaction forgets the changes that were undone" 90 is_small
+soon "compaction forgets the changes that were undone" 90 is_small
 check "and changes neither the serial" all_have_serial example.lab "$serial"
 check "nor the records" all_answer www.example.lab 10.0.0.150
 # A base that has just been written is what a backup sees after a concurrent compaction.

@@ -28,7 +28,7 @@ exits "options that add up or override the file need no warning" 2 '^kvgate: giv
     kvgate --config "$TMP/conf" --idle 2 --host a --host b --crdt-prefix a --crdt-prefix b --req 1
 exits "kvd" 2 "write --join '127.0.0.1:1,127.0.0.1:2'.*only '2' counts; give it only once" \
     kvd -j 127.0.0.1:1 --join=127.0.0.1:2 --replicas 3 --replicas 2
-exits "kvdns" 2 "write --secondary '127.0.0.1:1,127.0.0.1:2'" kvdns --secondary 127.0.0.1:1 --secondary 127.0.0.1:2 --r 1
+exits "kvdns" 2 "write --secondary '127.0.0.1:1,127.0.0.1:2'" kvdns --secondary 127.0.0.1:1 --secondary 127.0.0.1:2 --rate 1
 exits "kvbench" 2 "warning: --nodes is repeated" kvbench -n 127.0.0.1:1 -n 127.0.0.1:2 --workload z
 exits "kvcli" 0 "^kvcli: warning: --ttl is repeated, and only '900' counts" kvcli put k v --ttl 1 --ttl 900
 exits "but a command may override a timeout" 0 '^v$' kvcli get k --timeout 59999

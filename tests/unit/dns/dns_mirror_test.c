@@ -89,16 +89,9 @@ static void assert_servers_agree(void)
 static void servers_converge_and_forget_only_what_is_safe(void **state)
 {
     for (seed = first_seed; seed < first_seed + runs; seed++) {
-        struct dns_zones old = {0};
         begin(seed, SERVERS, seed % 2 ? 1 : UINT32_MAX - 500);
         storm(60);
         assert_servers_agree();
-        map_each(&world.keys, read_as_old, &old);
-        assert_has_acknowledged_changes(dns_zones_get(&old, LAB));
-        assert_int_equal(dns_zone_serial(dns_zones_get(&old, LAB)), world.servers[0].serial);
-        dns_zones_deinit(&old);
-
-        upgrade();
         storm(250);
         assert_servers_agree();
         const struct dns_zone *z = zone_of(&world.servers[0]);
@@ -129,7 +122,6 @@ static void many_changes_leave_a_small_zone(void **state)
     size_t bytes = 0;
     begin(1, 1, 1);
     world.checks_content = false;
-    upgrade();
     for (uint32_t i = 0; i < changes; i++) {
         struct dns_draft draft = {0};
         draft_remove(&draft, zone_of(s), i % CLIENTS);
@@ -150,13 +142,57 @@ static void many_changes_leave_a_small_zone(void **state)
     end();
 }
 
-static void find_copy(uint64_t id, void *key, void *copy)
+/* Stores the zone of `s` as a server does that has not been upgraded: as a base without flags, and as a part that is a copy
+ * of that base. The base's parts are swept. */
+static void compact_with_copy(struct server *s, struct buf *copy)
 {
-    const struct row *row = live_row(key);
-    struct dns_part part;
-    (void)id;
-    if (row && dns_part_read(buf_bytes(&row->value), &part) == KV_OK && part.copy)
-        OK(buf_set(copy, buf_bytes(&row->value)));
+    enum { FLAGS_AT = 4, BASE_HEADER_BYTES = 21, COPY = 2 };
+    const struct dns_zone *z = zone_of(s);
+    struct buf key = {0}, base = {0};
+    OK(dns_base_write(z, bytes_str(""), &base));
+    base.data[FLAGS_AT] = 0;
+    OK(buf_set(copy, bytes_of(base.data + BASE_HEADER_BYTES, base.len - BASE_HEADER_BYTES)));
+    copy->data[FLAGS_AT] |= COPY;
+    OK(dns_base_key(LAB, &key));
+    put(buf_bytes(&key), buf_bytes(&base), next_version());
+    buf_clear(&key);
+    OK(dns_part_key(LAB, dns_zone_next_tag(z, 0, 1), &key));
+    put(buf_bytes(&key), buf_bytes(copy), next_version());
+    for (uint32_t i = 0; i < z->update_count; i++) {
+        buf_clear(&key);
+        OK(dns_part_key(LAB, z->updates[i], &key));
+        write_row(buf_bytes(&key), NULL, next_version(), 0);
+    }
+    buf_deinit(&key);
+    buf_deinit(&base);
+}
+
+static void a_zone_that_was_never_upgraded_is_served_whole(void **state)
+{
+    struct server *s = &world.servers[0];
+    struct dns_draft removal = {0};
+    struct buf copy = {0};
+    begin(1, SERVERS, 1);
+    for (int i = 0; i < 20; i++)
+        add(s, false);
+    compact_with_copy(s, &copy);
+    draft_remove(&removal, zone_of(s), 0);
+    store(s, &removal);
+    pass(10);
+    assert_servers_agree();
+    assert_true(zone_of(s)->base.listed > 20 && !zone_of(s)->base.upgraded);
+    assert_int_equal(dns_zone_serial(zone_of(s)), 1 + 20 + 1);
+
+    add_and_compact(s);
+    pass(60);
+    assert_servers_agree();
+    assert_true(zone_of(s)->base.upgraded);
+    assert_int_equal(dns_zone_serial(zone_of(s)), 1 + 20 + 1 + 50);
+    remove_all_and_forget(s);
+    assert_servers_agree();
+    assert_int_equal(world.events[DNS_MIRROR_KEYS_LOST] + world.events[DNS_MIRROR_SERIAL_RAISED], 0);
+    buf_deinit(&copy);
+    end();
 }
 
 static void a_copy_from_a_paused_server_brings_nothing_back(void **state)
@@ -164,8 +200,8 @@ static void a_copy_from_a_paused_server_brings_nothing_back(void **state)
     struct buf key = {0}, copy = {0};
     begin(1, SERVERS, 1);
     add_and_compact(&world.servers[0]);
-    map_each(&world.keys, find_copy, &copy);
-    assert_true(copy.len > 0);
+    compact_with_copy(&world.servers[0], &copy);
+    pass(1);
     remove_all_and_forget(&world.servers[0]);
     OK(dns_part_key(LAB, (struct dns_tag){1, 1}, &key));
     put(buf_bytes(&key), buf_bytes(&copy), next_version());
@@ -289,14 +325,13 @@ static struct row *renew_unseen(struct key *lease)
 
 static void assert_all_serve(uint32_t id, bool served)
 {
-    struct dns_zones old = {0};
-    map_each(&world.keys, read_as_old, &old);
-    assert_int_equal(find(dns_zones_get(&old, LAB), id) != NULL, served);
+    struct dns_zone *stored = read_stored_zone();
+    assert_int_equal(find(stored, id) != NULL, served);
     for (uint32_t i = 0; i < world.server_count; i++) {
         assert_int_equal(find(zone_of(&world.servers[i]), id) != NULL, served);
-        assert_int_equal(world.servers[i].serial, dns_zone_serial(dns_zones_get(&old, LAB)));
+        assert_int_equal(world.servers[i].serial, dns_zone_serial(stored));
     }
-    dns_zones_deinit(&old);
+    dns_zone_destroy(stored);
 }
 
 /* The record must last until the renewal runs out, and no longer. */
@@ -585,6 +620,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_reload_that_finds_the_base_gone_does_not_wait),
         cmocka_unit_test(deleted_keys_are_reported_and_raise_the_serial),
         cmocka_unit_test(a_greater_serial_is_set_exactly_also_when_it_wraps),
+        cmocka_unit_test(a_zone_that_was_never_upgraded_is_served_whole),
         cmocka_unit_test(a_copy_from_a_paused_server_brings_nothing_back),
         cmocka_unit_test(a_key_is_deleted_by_a_majority_before_its_tag_is_forgotten),
         cmocka_unit_test_teardown(servers_converge_and_forget_only_what_is_safe, tell_seed),

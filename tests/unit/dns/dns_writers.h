@@ -1,7 +1,8 @@
-/* The clients of the model cluster (dns_model.h): they change the zone, renew leases, and read it as 0.3.0 does. */
+/* The clients of the model cluster (dns_model.h): they change the zone, renew leases, and read the stored keys. */
 #ifndef UNIT_DNS_WRITERS_H
 #define UNIT_DNS_WRITERS_H
 
+#include "dns/zone/base.h"
 #include "unit/dns/dns_model.h"
 #include "unit/dns/dns_shortcuts.h"
 
@@ -106,11 +107,6 @@ static struct key *beat(struct key *lease, uint32_t seconds)
     return lease;
 }
 
-static void upgrade(void)
-{
-    write_row(bytes_str(DNS_UPGRADED_KEY), &(struct bytes){0}, next_version(), 0);
-}
-
 static void change(struct server *s)
 {
     struct dns_draft draft = {0};
@@ -142,7 +138,6 @@ static void add_and_compact(struct server *s)
 
 static void remove_all_and_forget(struct server *s)
 {
-    upgrade();
     for (uint32_t id = 0; id < world.record_count; id++) {
         struct dns_draft draft = {0};
         draft_remove(&draft, zone_of(s), id);
@@ -152,16 +147,39 @@ static void remove_all_and_forget(struct server *s)
     assert_true(zone_of(s)->base.forgotten >= world.record_count);
 }
 
-/* Release 0.3.0 reads only the parts, and must find the whole zone in them. */
-static void read_as_old(uint64_t id, void *key, void *zones)
+static void read_base(uint64_t id, void *key, void *zone)
 {
     const struct key *k = key;
     const struct row *row = newest_row(k, true);
-    struct dns_zone *zone;
+    struct dns_base base;
+    (void)id;
+    if (row->deleted || dns_key_parse(buf_bytes(&k->name)).kind != DNS_KEY_BASE)
+        return;
+    OK(dns_base_read(buf_bytes(&row->value), &base));
+    OK(dns_base_apply(zone, &base));
+}
+
+static void read_part(uint64_t id, void *key, void *zone)
+{
+    const struct key *k = key;
+    const struct row *row = newest_row(k, true);
+    struct dns_part part;
     bool news;
     (void)id;
-    if (!row->deleted && dns_key_parse(buf_bytes(&k->name)).kind == DNS_KEY_PART)
-        OK(dns_zones_apply(zones, buf_bytes(&row->value), &zone, &news));
+    if (row->deleted || dns_key_parse(buf_bytes(&k->name)).kind != DNS_KEY_PART)
+        return;
+    OK(dns_part_read(buf_bytes(&row->value), &part));
+    OK(dns_zone_apply(zone, &part, &news));
+}
+
+/* Builds the zone from the stored keys, without a mirror. */
+static struct dns_zone *read_stored_zone(void)
+{
+    struct dns_zone *zone = dns_zone_create(LAB);
+    assert_non_null(zone);
+    map_each(&world.keys, read_base, zone);
+    map_each(&world.keys, read_part, zone);
+    return zone;
 }
 
 static void assert_has_acknowledged_changes(const struct dns_zone *z)

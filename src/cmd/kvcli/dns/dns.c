@@ -187,9 +187,8 @@ int cmd_dns(struct cli *cli)
     while (v->word && strcmp(v->word, cli->argv[1]) != 0)
         v++;
     if (!v->word)
-        return cli_usage(
-            cli, "unknown subcommand '%s'; expected zone, add, set, del, show, import, export or upgrade",
-            cli->argv[1]);
+        return cli_usage(cli, "unknown subcommand '%s'; expected zone, add, set, del, show, import or export",
+                         cli->argv[1]);
     if (cli->argc - 2 < v->least || cli->argc - 2 > v->most)
         return cli_usage(cli, "dns %s: %s", v->word,
                          cli->argc - 2 < v->least ? "an argument is missing" : "too many arguments");

@@ -84,7 +84,7 @@ int dns_work_next_tag(struct dns_work *w, struct dns_tag *out);
 
 int dns_work_no_memory(const struct dns_work *w);
 
-/* kvcli dns upgrade */
+/* kvcli dns upgrade, which the help omits. See DNS_KEY_UPGRADED. */
 int dns_work_upgrade(struct dns_work *w);
 
 /* ---- dns_lease.c ---- */

@@ -6,7 +6,7 @@
 #include "dns/zone/excerpt.h"
 #include "dns/zone/layout.h"
 
-#define PATIENCE_MS 2000u /* No server may be running, and those before 0.5.0 do not reply. */
+#define PATIENCE_MS 2000u /* No server may be running. */
 #define POLL_US     20000u
 
 static int exchange(struct cli *cli, struct bytes question_key, struct bytes excerpt_key, struct bytes name,

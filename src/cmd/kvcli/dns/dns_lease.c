@@ -97,7 +97,7 @@ static bool is_lease_of(const struct dns_part *part, const struct dns_part_recor
 }
 
 /* Whether the lease goes on. A server that has written its will replaces its key when a change removes the record. Without
- * a will, as with servers of 0.3.0, only the zone can tell. Leaves the lease's key in cli->key. */
+ * a will, only the zone can tell. Leaves the lease's key in cli->key. */
 static bool is_current(struct dns_work *w, const struct dns_part *lease, struct bytes part)
 {
     struct buf *key = &w->cli->key;
