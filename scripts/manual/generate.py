@@ -26,6 +26,7 @@ PAGES = ("options.md", "commands.md", "metrics.md")
 DIFFERENCES = Path(__file__).resolve().with_name("redis-differences.txt")
 MARKED = re.compile(r"(<!-- generated: (.+?) -->\n).*?(<!-- end -->)", re.DOTALL)
 STATISTIC = re.compile(r'X\((\w+), (COUNTER|GAUGE)\w*,[^"]*("(?:[^"\\]|\\.)*")\)')
+DEPRECATED_SUFFIX = "_support"  # Nodes still report these constants, but the manual omits them.
 START_S = 60
 # The help would otherwise follow the user's language and layout, and the servers the user's cluster.
 ENVIRONMENT = {"PATH": os.environ.get("PATH", ""), "LC_ALL": "C.UTF-8"}
@@ -130,7 +131,8 @@ def statistics() -> dict[str, str]:
     header = (TOP / "src/model/stats.h").read_text().replace("\\\n", "")
     groups = {name: STATISTIC.findall(body) for name, body in re.findall(r"(?m)^#define (\w+)\(X\)(.*)", header)}
     return {group: table(["Name", "Type", "Meaning"],
-                         ([f"`{name}`", kind.lower(), json.loads(meaning)] for name, kind, meaning in rows))
+                         ([f"`{name}`", kind.lower(), json.loads(meaning)] for name, kind, meaning in rows
+                          if not name.endswith(DEPRECATED_SUFFIX)))
             for group, rows in groups.items() if rows}
 
 

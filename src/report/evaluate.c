@@ -57,14 +57,6 @@ bool health_is_down(const struct kv_member *m)
     return m->in_ring && m->ring != KV_RING_ASIDE && health_is_absent(m);
 }
 
-bool health_is_mixed(const struct kv_status *s)
-{
-    for (uint32_t i = 0; i < s->count; i++)
-        if (s->members[i].ring != KV_RING_ASIDE && (health_problems_of(s, i) & KV_PROBLEM_OLD_RELEASE))
-            return true;
-    return false;
-}
-
 /* A joining member acknowledges a write only together with an older replica, and an eviction has read a quorum. */
 bool health_is_silent_replica(const struct kv_member *m)
 {
@@ -100,15 +92,6 @@ static bool may_strand_writes(const struct kv_status *s)
             return true;
     }
     return s->copy_count && quorum_is_silent(s, NULL, s->copy_count - 1);
-}
-
-/* A node before 0.4.0 does not send its conditional writes to temporary replicas, so the counts may be too high. */
-static bool counts_unconfirmed(const struct kv_status *s)
-{
-    for (uint32_t i = 0; i < s->count; i++)
-        if (health_is_down(&s->members[i]))
-            return health_is_mixed(s);
-    return false;
 }
 
 /* The most replicas that the running members of a data centre, or of the cluster, can hold of a partition. */
@@ -152,14 +135,11 @@ struct data_health health_evaluate(const struct kv_status *s)
         h.fewest++;
     h.is_lower_bound = counts_are_bounds(s);
     uint32_t overdue = datacenters_overdue_replicas(s), held = overdue < h.fewest ? overdue : h.fewest;
-    h.counted_margin = held ? held - 1 : 0;
-    h.margin = counts_unconfirmed(s) ? 0 : h.counted_margin;
+    h.margin = held ? held - 1 : 0;
     if (health_own_problems(s) & KV_PROBLEM_RESTORING)
         h.state = DATA_RESTORING;
     else if (h.fewest < h.replicas)
         h.state = DATA_DEGRADED;
-    else if (counts_unconfirmed(s))
-        h.state = DATA_UNCONFIRMED;
     else
         h.state = overdue == UINT32_MAX ? DATA_WHOLE : DATA_OVERDUE;
     KV_ASSERT(h.margin < h.replicas && (h.state != DATA_WHOLE || h.margin == h.replicas - 1));
@@ -213,14 +193,11 @@ struct sloppy_counts {
 static struct sloppy_counts count_sloppy(const struct kv_status *s, const struct kv_datacenter *local,
                                          uint32_t r, uint32_t w)
 {
-    /* A node older than 0.3.0 does not report the replication factor. */
-    uint32_t assumed = s->count < REPLICAS_DEFAULT ? s->count : REPLICAS_DEFAULT;
-    uint32_t replicas = s->copy_count ? s->copy_count - 1 : assumed;
+    uint32_t replicas = s->copy_count ? s->copy_count - 1 : 0;
     if (local)
         replicas = local->replicas < local->members ? local->replicas : local->members;
     uint32_t majority = majority_of(replicas);
-    struct sloppy_counts n = {
-        .replicas = s->copy_count ? replicas : REPLICAS_MAX, .r = r ? r : majority, .w = w ? w : majority};
+    struct sloppy_counts n = {.replicas = replicas, .r = r ? r : majority, .w = w ? w : majority};
     for (uint32_t i = 0; i < s->count; i++) {
         if (local && strcmp(s->datacenters->of_members[i], local->name) != 0)
             continue;

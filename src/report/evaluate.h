@@ -20,9 +20,6 @@ bool health_is_down(const struct kv_member *m);          /* Absent, and not evic
 /* Whether the node that answered is a member that takes requests. */
 bool health_is_serving(const struct kv_status *s);
 
-/* Whether a member that is up runs a release before 0.4.0. */
-bool health_is_mixed(const struct kv_status *s);
-
 /* Whether the member may have acknowledged writes, and is not known to be alive. */
 bool health_is_silent_replica(const struct kv_member *m);
 
@@ -32,24 +29,22 @@ bool quorums_usable(const struct kv_status *s, uint32_t index, uint32_t problems
 /* ---- The stored data ---- */
 
 enum data_state {
-    DATA_UNKNOWN, /* The node that answered is too old, or no member yet. */
+    DATA_UNKNOWN, /* The node that answered is no member yet. */
     DATA_RESTORING,
-    DATA_DEGRADED,    /* Some partition lacks a replica. */
-    DATA_UNCONFIRMED, /* The counts are full, but an old release may have made them too high. */
-    DATA_OVERDUE,     /* The counts are full, but a data centre lags behind. */
+    DATA_DEGRADED, /* Some partition lacks a replica. */
+    DATA_OVERDUE,  /* The counts are full, but a data centre lags behind. */
     DATA_WHOLE,
 };
 
 struct data_health {
     enum data_state state;
     uint32_t replicas,
-        majority;            /* Of the whole cluster. Both are 0 if the node does not report its factor. */
-    uint32_t fewest;         /* The replicas of the partition that has the fewest. */
-    uint32_t margin;         /* So many nodes may die, whichever they are, without the loss of a key. */
-    uint32_t counted_margin; /* The same, if the counts of old releases could be trusted. */
-    bool is_lower_bound;     /* Partitions may have more replicas than the node has counted. */
-    bool strands_writes;     /* The silent replicas could have formed a write quorum. */
-    bool blocks_majority;    /* The members that are down could be half of a partition's replicas. */
+        majority;         /* Of the whole cluster. Both are 0 if the node does not report its factor. */
+    uint32_t fewest;      /* The replicas of the partition that has the fewest. */
+    uint32_t margin;      /* So many nodes may die, whichever they are, without the loss of a key. */
+    bool is_lower_bound;  /* Partitions may have more replicas than the node has counted. */
+    bool strands_writes;  /* The silent replicas could have formed a write quorum. */
+    bool blocks_majority; /* The members that are down could be half of a partition's replicas. */
 };
 
 struct data_health health_evaluate(const struct kv_status *s);

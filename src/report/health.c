@@ -21,7 +21,6 @@ SAME_BIT(UNREACHABLE);
 SAME_BIT(VERIFYING);
 SAME_BIT(CLOCK_SKEW);
 SAME_BIT(CLOCK_AHEAD);
-SAME_BIT(OLD_RELEASE);
 SAME_BIT(RESTORING);
 SAME_BIT(UDP_BLOCKED);
 SAME_BIT(CERTIFICATE_EXPIRING);
@@ -52,7 +51,6 @@ const struct health_problem HEALTH_PROBLEMS[] = {
      "have clocks that differ from the others"},
     {KV_PROBLEM_CLOCK_AHEAD, "clock_ahead", "issues timestamps that are ahead of the real time",
      "issue timestamps that are ahead of the real time"},
-    {KV_PROBLEM_OLD_RELEASE, "old_release", "runs a release before 0.4.0", "run a release before 0.4.0"},
     {KV_PROBLEM_RESTORING, "restoring", "is waiting for all members to start from snapshots or to recover",
      "are waiting for all members to start from snapshots or to recover"},
     {KV_PROBLEM_UDP_BLOCKED, "udp_blocked",
@@ -293,18 +291,8 @@ static void put_progress(const struct kv_status *s, struct buf *out)
     }
 }
 
-static void put_old_releases(const struct kv_status *s, const char *lead, struct buf *out)
-{
-    put_problems(s, KV_PROBLEM_OLD_RELEASE, lead, "", out);
-    buf_printf(out, ", so some writes may have fewer replicas");
-}
-
 static void put_margin(const struct kv_status *s, uint32_t margin, bool is_bound, struct buf *out)
 {
-    if (health_is_mixed(s)) {
-        put_old_releases(s, margin ? ". " : ". No more nodes may die; ", out);
-        return;
-    }
     /* With data centres, the next lines count the failures that requests tolerate, so this one must name its subject. */
     if (margin && datacenters_count(s))
         buf_printf(out, ". The stored data survives the loss of %s%u more %s", is_bound ? "at least " : "",
@@ -328,11 +316,6 @@ static void put_whole(const struct kv_status *s, struct data_health h, struct bu
         buf_printf(out, "every key has 1 replica: if a node dies, its keys are lost");
         return;
     }
-    if (h.state == DATA_UNCONFIRMED) {
-        put_down(s, "", out);
-        put_old_releases(s, "; re-replication cannot be confirmed: ", out);
-        return;
-    }
     if (datacenters_put_overdue(s, "", out)) {
         put_down(s, "; ", out);
         put_margin(s, h.margin, false, out);
@@ -342,11 +325,6 @@ static void put_whole(const struct kv_status *s, struct data_health h, struct bu
         buf_printf(out, "; %s", any_member(s, is_down_alone, 0) ? "re-replication is complete, and " : "");
     else if (put_clause(s, is_evicted, &EVICTED, "", out))
         buf_printf(out, "; ");
-    if (health_is_mixed(s)) {
-        buf_printf(out, "every partition has %u replicas", full);
-        put_old_releases(s, "; ", out);
-        return;
-    }
     /* No node knows what a forced recovery has lost. */
     bool recovered = s->epoch >= RING_GENERATION_EPOCHS;
     buf_printf(out, "every key has %u replicas: any %u %s may die, %s", full, full - 1,
@@ -378,15 +356,7 @@ static void put_less(const struct kv_status *s, struct data_health h, struct buf
     if (h.fewest == 0)
         buf_printf(out, ". Some keys cannot be read until more nodes are back");
     else
-        put_margin(s, h.counted_margin, h.is_lower_bound, out);
-}
-
-void health_held(const struct kv_status *s, struct buf *out)
-{
-    for (uint32_t i = 0; i < s->older_count; i++)
-        buf_printf(out, "%s%s", i ? ", " : "no member is evicted until ", s->older[i]);
-    if (s->older_count)
-        buf_printf(out, " %s upgraded to 0.3.0 or later", s->older_count == 1 ? "is" : "are");
+        put_margin(s, h.margin, h.is_lower_bound, out);
 }
 
 void health_label(const struct kv_status *s, uint32_t index, char out[HEALTH_LABEL_BYTES])
@@ -463,8 +433,7 @@ bool health_text(const struct kv_status *s, struct buf *out)
 {
     struct data_health h = health_evaluate(s);
     if (h.state == DATA_UNKNOWN) {
-        buf_printf(out, "%s does not know the state of the data, because it %s", s->seen_by,
-                   s->seen_by_id ? "runs a release before 0.3.0" : "is not a member yet");
+        buf_printf(out, "%s does not know the state of the data, because it is not a member yet", s->seen_by);
         return false;
     }
     if (h.state == DATA_RESTORING) {
@@ -475,10 +444,6 @@ bool health_text(const struct kv_status *s, struct buf *out)
         put_less(s, h, out);
     else
         put_whole(s, h, out);
-    if (s->older_count && any_member(s, is_down, 0)) {
-        buf_printf(out, "; ");
-        health_held(s, out);
-    }
     /* The line of an unreachable data centre gives the reason why its members are not evicted. */
     if (s->note && *s->note && (!datacenters_count(s) || any_member(s, is_down_alone, 0)))
         buf_printf(out, ". %s", s->note);

@@ -49,7 +49,4 @@ void health_list_label(const char *label, struct buf *list);
 /* Appends the report that replaces health_text when the members `names` answer although `witness` considers them down. */
 void health_partition(struct bytes names, const char *witness, struct buf *out);
 
-/* Which members of 0.2.0 or older keep others from being set aside; nothing when there is none. */
-void health_held(const struct kv_status *s, struct buf *out);
-
 #endif

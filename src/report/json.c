@@ -214,8 +214,8 @@ json_t *json_health(const struct kv_status *s)
         json_array_append_new(copies, json_integer(s->copies[i]));
     json_t *o = json_pack("{s:b, s:i, s:s%, s:o, s:o, s:o, s:o}", "whole", whole, "may_die",
                           (int)health_evaluate(s).margin, "text", text.data, text.len, "copies", copies,
-                          "behind", names_json(s->behind, s->behind_count), "older",
-                          names_json(s->older, s->older_count), "problems", problems_json(s));
+                          "behind", names_json(s->behind, s->behind_count), "older", json_array(), "problems",
+                          problems_json(s));
     datacenters_add_json(s, o);
     buf_deinit(&text);
     return o;

@@ -45,7 +45,7 @@ static enum next_action urgent_action(const struct kv_status *s)
     if (concerns_any(s, NEXT_WAIT))
         return NEXT_WAIT;
     if (s->advice && *s->advice)
-        return ADVISED[ring_advice_decode(s->advice_code, s->advice)];
+        return ADVISED[ring_advice_decode(s->advice_code)];
     if (concerns_any(s, NEXT_START))
         return NEXT_START;
     if (concerns_any(s, NEXT_MAKE_ROOM))

@@ -24,9 +24,9 @@ static void take_line(struct summary *summary, enum summary_topic topic, struct 
 /* ---- Is the data safe? ---- */
 
 /* A short line would hide the conditions on which the counts hold in these states. */
-static bool needs_full_report(const struct kv_status *s, struct data_health h)
+static bool needs_full_report(struct data_health h)
 {
-    return (h.state != DATA_WHOLE && h.state != DATA_DEGRADED) || health_is_mixed(s);
+    return h.state != DATA_WHOLE && h.state != DATA_DEGRADED;
 }
 
 static void put_stranded(const struct kv_status *s, bool rest_is_safe, struct buf *out)
@@ -133,7 +133,7 @@ void summary_init(struct summary *summary, const struct kv_status *s)
     *summary = (struct summary){.has_status = true};
     put_requests(s, h, &text);
     take_line(summary, SUMMARY_REQUESTS, &text);
-    if (needs_full_report(s, h)) {
+    if (needs_full_report(h)) {
         health_text(s, &text);
     } else {
         health_warnings(s, &text);

@@ -74,21 +74,10 @@ uint32_t ring_advice_encode(enum ring_advice_command command)
     return (uint32_t)command + 1;
 }
 
-/* These are the words of 0.5.0, whose kvcli also looks for them in the sentences above. */
-static enum ring_advice_command command_in_released_text(const char *text)
+enum ring_advice_command ring_advice_decode(uint32_t code)
 {
-    if (strstr(text, "run: kvcli node remove "))
-        return ADVISE_REMOVE;
-    if (strstr(text, "run: kvcli datacenter retire "))
-        return ADVISE_RETIRE;
-    return strstr(text, "recover --plan") ? ADVISE_RECOVER : ADVISE_NOTHING;
-}
-
-enum ring_advice_command ring_advice_decode(uint32_t code, const char *text)
-{
-    if (code == 0)
-        return command_in_released_text(text);
-    return code <= ring_advice_encode(ADVISE_RECOVER) ? (enum ring_advice_command)(code - 1) : ADVISE_NOTHING;
+    return code > 0 && code <= ring_advice_encode(ADVISE_RECOVER) ? (enum ring_advice_command)(code - 1)
+                                                                  : ADVISE_NOTHING;
 }
 
 bool ring_advice_has_operand(const char *text, const char *name)

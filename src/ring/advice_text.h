@@ -18,8 +18,8 @@ void ring_advice_write_blank_hub(const char *address, struct buf *out);
 /* Returns Status.advice_code, which is never 0. */
 uint32_t ring_advice_encode(enum ring_advice_command command);
 
-/* Returns the command with which a status gives up members. The text counts only if the node has sent no code. */
-enum ring_advice_command ring_advice_decode(uint32_t code, const char *text);
+/* Returns the command with which a status gives up members. */
+enum ring_advice_command ring_advice_decode(uint32_t code);
 
 /* Whether the command of an ADVISE_REMOVE or ADVISE_RETIRE names this member or data centre. */
 bool ring_advice_has_operand(const char *text, const char *name);

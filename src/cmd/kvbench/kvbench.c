@@ -94,9 +94,7 @@ static const struct argp_option OPTIONS[] = {
      "Let nodes coordinate all requests. By default the clients coordinate where they can, as libkv does", 0},
     {"tls-dir", KEY_TLS_DIR, "DIR", 0, "Connect with the TLS certificate in DIR (default: $KV_TLS_DIR)", 0},
     {"read-quorum", 'r', "N", 0, "Replicas that must answer a get, R (default: a majority)", 0},
-    {"read", 0, 0, OPTION_ALIAS, 0, 0},
     {"write-quorum", 'w', "N", 0, "Replicas that must store a put, W (default: a majority)", 0},
-    {"write", 0, 0, OPTION_ALIAS, 0, 0},
     {"strict", KEY_STRICT, 0, 0, "Use strict (linearizable) instead of sloppy quorums", 0},
     LOCALITY_OPTIONS,
     {"timeout", KEY_TIMEOUT, "MS", 0, "Timeout of an operation (default: 2000, plus 1000 per MiB of value)",
@@ -133,10 +131,6 @@ static const struct argp_option OPTIONS[] = {
     {0, 0, 0, 0, "Options of names:", 7},
     {"any-node", KEY_ANY_NODE, 0, 0,
      "Let clients route requests as the topology prescribes, instead of only to their own node", 0},
-    /* These abbreviations were unambiguous in 0.3.0. */
-    {"lo", KEY_LOAD, 0, OPTION_HIDDEN, 0, 0},
-    {"l", KEY_LOAD, 0, OPTION_HIDDEN, 0, 0},
-    {"a", KEY_ANY_NODE, 0, OPTION_HIDDEN, 0, 0},
     {0},
 };
 

@@ -155,8 +155,6 @@ static void print_command(const struct cli_command *c, uint64_t options)
     print_wrapped(0, 4, c->summary);
     if (c->help)
         print_wrapped(0, 4, c->help);
-    if (c->alias)
-        printf("    kvcli %s is another name for this command.\n", c->alias);
     if (options) {
         putchar('\n');
         print_options(options, 4);

@@ -31,8 +31,7 @@ const struct argp_option CLI_OPTIONS[] = {
      0},
     {"via", KEY_VIA, "NODE", 0,
      "Contact only this node (a name, HOST:PORT, or 2 for n2), which coordinates the request.", 0},
-    {"tls-dir", KEY_KEYS, "DIR", 0,
-     "Connect with the TLS credentials in DIR. The default is $KV_TLS_DIR. --keys and $KV_KEYS are aliases.",
+    {"tls-dir", KEY_KEYS, "DIR", 0, "Connect with the TLS credentials in DIR. The default is $KV_TLS_DIR.",
      0},
     {"timeout", KEY_TIMEOUT, "MS", 0,
      "Give up on a request after MS milliseconds. The default is 2000, plus 1000 per MiB of value.", 0},
@@ -150,20 +149,7 @@ const struct argp_option CLI_OPTIONS[] = {
      "Fail over to another data centre, which may lack recent writes. KV_ALLOW_REMOTE=1 has the same effect.",
      0},
 
-    /* Released spellings. Those from --s on were unambiguous abbreviations in an earlier release. */
     {"keys", KEY_KEYS, "DIR", OPTION_HIDDEN, 0, 0},
-    {"read", 'r', "N", OPTION_HIDDEN, 0, 0},
-    {"write", 'w', "N", OPTION_HIDDEN, 0, 0},
-    {"s", KEY_STRICT, 0, OPTION_HIDDEN, 0, 0},
-    {"se", KEY_SESSION, "FILE", OPTION_HIDDEN, 0, 0},
-    {"o", KEY(OPT_ONCE), 0, OPTION_HIDDEN, 0, 0},
-    {"ex", KEY(OPT_EXPIRES), "SECONDS", OPTION_HIDDEN, 0, 0},
-    {"cr", KEY(OPT_CRASH_AFTER), "STEP", OPTION_HIDDEN, 0, 0},
-    {"co", KEY(OPT_CONTEXT), "CONTEXT", OPTION_HIDDEN, 0, 0},
-    {"ho", KEY(OPT_HOT), 0, OPTION_HIDDEN, 0, 0},
-    {"lo", KEY(OPT_LOCAL), 0, OPTION_HIDDEN, 0, 0},
-    {"loc", KEY(OPT_LOCAL), 0, OPTION_HIDDEN, 0, 0},
-    {"loca", KEY(OPT_LOCAL), 0, OPTION_HIDDEN, 0, 0},
     {0},
 };
 

@@ -163,7 +163,7 @@ static uint32_t put_down(const struct kv_status *s, bool rejoining, const char *
  * writes other advice and returns true. */
 static bool put_advice_for_empty(const struct kv_status *s, struct buf *out)
 {
-    enum ring_advice_command kind = ring_advice_decode(s->advice_code, s->advice);
+    enum ring_advice_command kind = ring_advice_decode(s->advice_code);
     const char *command = strstr(s->advice, ADVICE_RUN);
     uint32_t empty = command && kind != ADVISE_NOTHING ? put_down(s, true, "", out) : 0;
     if (!empty)
@@ -230,7 +230,7 @@ static void put_node_advice(const struct kv_status *s, struct buf *out)
     (void)buf_printf(out, "%s", s->advice);
 }
 
-bool suggest_next(const struct kv_status *s, struct buf *out)
+void suggest_next(const struct kv_status *s, struct buf *out)
 {
     struct next_step step = next_step_of(s);
     switch (step.action) {
@@ -245,7 +245,6 @@ bool suggest_next(const struct kv_status *s, struct buf *out)
     case NEXT_ADD: put_shortage(s, step.datacenter, out); break;
     default: put_node_advice(s, out);
     }
-    return step.action != NEXT_START;
 }
 
 void suggest_warn_of_loss(const struct kv_status *s)

@@ -28,8 +28,8 @@ void suggest_kvd(const struct new_node *node, struct buf *out);
 void suggest_join(const struct kv_status *s, const struct kv_member *like, const char *datacenter,
                   struct buf *out);
 
-/* Appends what the operator should do next. Returns false if members are down and the node has given no advice. */
-bool suggest_next(const struct kv_status *s, struct buf *out);
+/* Appends what the operator should do next. */
+void suggest_next(const struct kv_status *s, struct buf *out);
 
 /* Appends what the operator should know before giving up members. A space follows each sentence. */
 void suggest_caution(const struct kv_status *s, struct buf *out);

@@ -112,7 +112,7 @@ static const struct argp_option OPTIONS[] = {
     {NULL, 0, NULL, 0, "Security:", 3},
     {"tls-dir", KEY_KEYS, "DIR", 0,
      "Require mutual TLS, with authority.pem, cert.pem and key.pem from DIR. 'gureum certs' creates them", 0},
-    {"keys", KEY_KEYS, NULL, OPTION_ALIAS, NULL, 0},
+    {"keys", KEY_KEYS, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0},
     {"require-crl", KEY_REQUIRE_CRL, NULL, 0, FLAG_REQUIRE_CRL_HELP, 0},
     {"accept-open", KEY_OPEN, NULL, 0,
      "With --tls-dir, also accept connections without TLS, while a running cluster is switched to TLS", 0},
@@ -129,7 +129,7 @@ static const struct argp_option OPTIONS[] = {
      "node rejoins by itself when "
      "it returns; 0 disables eviction (default: 600, with --lab 0)",
      0},
-    {"replace-after", KEY_REPLACE, NULL, OPTION_ALIAS, NULL, 0},
+    {"replace-after", KEY_REPLACE, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0},
     {"return-within", KEY_RETURN, "SECONDS", 0,
      "An evicted node keeps its data if it returns within this time, and starts empty otherwise. Tombstones "
      "are kept until then (default: 259200, 3 days)",
@@ -161,7 +161,7 @@ static const struct argp_option OPTIONS[] = {
     {"value-max", KEY_VALUE_MAX, "MIB", 0, "Largest value accepted, 1 to 64 MiB (default: 8)", 0},
     {"memory", KEY_CACHE, "MIB", 0,
      "Memory for caching data (default: adapts so that half of the machine's memory stays free)", 0},
-    {"block-cache", KEY_CACHE, NULL, OPTION_ALIAS, NULL, 0},
+    {"block-cache", KEY_CACHE, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0},
     {"index", KEY_INDEX, "auto|on|off", 0,
      "When to build an index of keys on disk. auto: once the store has outgrown the cache (default). on: for "
      "a store of any size. off: never, and drop the index, as a downgrade to 0.6.0 requires",

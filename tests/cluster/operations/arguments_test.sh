@@ -62,5 +62,4 @@ exits "the prompt refuses the line, and goes on" 2 '^holder.*Nothing was done' k
 must kvcli put --ttl 300 -- --json --if-absent
 equals "-- passes a key and a value" --if-absent "$(kvcli get -- --json)"
 exits "= passes an option's argument" 0 '^1 deleted' kvcli del --prefix=--json
-exits "--se still abbreviates --session" 0 holder kvcli --se "$TMP/session" get lock
 done_testing

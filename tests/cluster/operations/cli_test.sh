@@ -27,6 +27,16 @@ exits "cluster.sh --version" 0 '^cluster.sh \(Gureum\)' "$TOP/scripts/cluster.sh
 exits "cluster.sh --help has examples" 0 'Usage: .*Examples:' "$TOP/scripts/cluster.sh" --help
 exits "cluster.sh without a command" 2 'Usage:' "$TOP/scripts/cluster.sh"
 
+# The manual of 0.8.0 shows these options, so they work although the help omits them.
+for entry in 'kvd keys=/no' 'kvd replace-after=60' 'kvd block-cache=64' 'kvgate keys=/no' 'kvgate replicas-read=1' \
+    'kvgate replicas-write=1' 'kvdns keys=/no' 'kvdns upgrade-zones' 'kvcli keys=/no'; do
+    read -r program option <<<"$entry"
+    exits "$program accepts --$option" 0 "^$program " "$program" "--$option" --version
+    equals "and its help omits that option" '' "$("$program" --help | grep -E -e "--${option%=*}\b")"
+done
+echo 'upgrade_zones = true' >"$TMP/old.conf"
+exits "kvdns: a file with upgrade_zones" 2 'listen .* is required' kvdns --config "$TMP/old.conf"
+equals "kvcli's help omits its aliases" '' "$(kvcli help | grep -E 'KV_KEYS|kvcli watch|upgrade')"
 echo 'block_cache = 64' >"$TMP/old.conf"
 exits "kvd: a file with a setting's old name" 2 'name, --data and --listen are required' kvd --config "$TMP/old.conf"
 
@@ -81,7 +91,7 @@ equals "put --help is help put" "$(kvcli help put)" "$(kvcli put --help)"
 equals "watch is top" "$(kvcli help top)" "$(kvcli help watch)"
 exits "--help leads with the commands, each with its options" 0 '  scan \[PREFIX\] [^[]*\[--limit N\].*Options of all commands' kvcli --help
 for words in '--read 2 get k' '--rea 2 get k' 'get k --read-quorum 2' '--wr=2 del k' '--write-quorum 2 del k' '--ttl 5 put k v' \
-    'watch --o' 'top --once' '--ex 5 dns add a.lab A 10.0.0.1'; do
+    'watch --once' 'top --once' '--expires 5 dns add a.lab A 10.0.0.1'; do
     # shellcheck disable=SC2086 # words
     exits "kvcli $words is understood" 7 '' kvcli -n 127.0.0.1:1 --timeout 100 $words
 done

@@ -23,7 +23,6 @@ exits "so are several keys" 0 'visits.5' in_session get name visits -r 1
 exits "R is checked" 6 'above the replication factor' in_session get name -r 5
 exits "a scan is refused" 2 'without --session' in_session scan
 equals "one command can feed another" old "$(in_session get name | in_session put copy - && in_session get copy)"
-exits "--s still means --strict" 0 '^old$' kvcli --s get name
 
 must kvcli --session "$TMP/plain" put edited yes
 printf '\r\n %s \r\n \r\n' "$(<"$TMP/plain")" | iconv -t UTF-16 >"$TMP/edited"

@@ -184,26 +184,6 @@ static void who_catches_up_has_no_whole_copies(void **state)
          "the data");
 }
 
-static void older_members_keep_others_from_being_set_aside(void **state)
-{
-    struct kv_status s = {.count = 1,
-                          .members = ALL,
-                          .copy_count = 3,
-                          .copies = (uint32_t[]){0, 0, 64},
-                          .older_count = 2,
-                          .older = BEHIND};
-    struct buf out = {0};
-    assert_true(health_text(&s, &out));
-    assert_int_equal(buf_append_byte(&out, 0), 0);
-    assert_null(strstr((const char *)out.data, "upgraded")); /* none is away */
-    s.count = 2;
-    buf_clear(&out);
-    assert_true(health_text(&s, &out));
-    assert_int_equal(buf_append_byte(&out, 0), 0);
-    assert_non_null(strstr((const char *)out.data, "; no member is evicted until n1, n4 are upgraded"));
-    buf_deinit(&out);
-}
-
 static void expect_text(uint32_t problem, const uint32_t copies[4], bool whole, const char *text)
 {
     struct kv_status s = {
@@ -251,20 +231,6 @@ static void expect_report(uint32_t count, const uint32_t *problems, const uint32
     assert_string_equal((const char *)out.data, text);
     assert_int_equal(health_evaluate(&s).margin, margin);
     buf_deinit(&out);
-}
-
-static void an_old_member_voids_the_guarantee(void **state)
-{
-    const uint32_t problems[4] = {0, KV_PROBLEM_OLD_RELEASE};
-    expect_report(2, problems, (uint32_t[]){0, 0, 0, 64}, true, 2,
-                  "every partition has 3 replicas; n4 runs a release before 0.4.0, so some writes may have "
-                  "fewer replicas");
-    expect_report(4, problems, (uint32_t[]){0, 0, 0, 64}, false, 0,
-                  "n2, n3 are down; re-replication cannot be confirmed: n4 runs a release before 0.4.0, so "
-                  "some writes may have fewer replicas");
-    expect_report(3, problems, (uint32_t[]){0, 0, 64, 0}, false, 0,
-                  "n2 is down: 64 of 64 partitions have 2 replicas. n4 runs a release before 0.4.0, so some "
-                  "writes may have fewer replicas");
 }
 
 static void overdue_garbage_is_only_a_warning(void **state)
@@ -350,9 +316,7 @@ int main(void)
         cmocka_unit_test(a_lower_bound_is_not_shown_as_a_count),
         cmocka_unit_test(the_partition_with_the_fewest_copies_decides),
         cmocka_unit_test(who_catches_up_has_no_whole_copies),
-        cmocka_unit_test(older_members_keep_others_from_being_set_aside),
         cmocka_unit_test(problems_of_members_that_are_up_are_named),
-        cmocka_unit_test(an_old_member_voids_the_guarantee),
         cmocka_unit_test(overdue_garbage_is_only_a_warning),
         cmocka_unit_test(a_start_from_snapshots_names_the_missing_member),
         cmocka_unit_test(failing_requests_are_reported),

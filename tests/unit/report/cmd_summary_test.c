@@ -8,6 +8,7 @@
 
 #include "report/next_step.h"
 #include "report/summary.h"
+#include "ring/advice_text.h"
 
 static struct kv_member members[5];
 static uint32_t problems[5], copies[4];
@@ -69,6 +70,7 @@ static void a_removal_concerns_only_the_members_that_the_node_names(void **state
     (void)state;
     struct kv_status s = cluster(2, 1);
     s.advice = "'remove n4' is unfinished. If n10 is lost for good, run: kvcli node remove n10";
+    s.advice_code = ring_advice_encode(ADVISE_REMOVE);
     assert_int_equal(next_step_of(&s).action, NEXT_REMOVE);
     says(s, SUMMARY_NEXT, "Bring back n10");
     members[2].state = KV_SUSPECT;

@@ -27,21 +27,14 @@ static void assert_advice_has(const struct bench *b, const char *part)
     buf_deinit(&text);
 }
 
-static void the_text_of_advice_counts_only_without_a_code(void **state)
+static void unknown_advice_codes_advise_nothing(void **state)
 {
     (void)state;
-    static const char *const RELEASED[] = {
-        [ADVISE_NOTHING] = "n2 is leaving. To keep it, run: kvcli node cancel n2",
-        [ADVISE_REMOVE] = "If n2 is lost for good, run: kvcli node remove n2",
-        [ADVISE_RETIRE] = "If n2 is lost for good, run: kvcli datacenter retire us --dead",
-        [ADVISE_RECOVER] = "If its disk is lost for good, run: kvcli --nodes 127.0.0.1:1 recover --plan",
-    };
-    for (enum ring_advice_command c = ADVISE_NOTHING; c <= ADVISE_RECOVER; c++) {
-        assert_int_equal(ring_advice_decode(0, RELEASED[c]), c);
-        assert_int_equal(ring_advice_decode(ring_advice_encode(c), RELEASED[ADVISE_REMOVE]), c);
-    }
+    for (enum ring_advice_command c = ADVISE_NOTHING; c <= ADVISE_RECOVER; c++)
+        assert_int_equal(ring_advice_decode(ring_advice_encode(c)), c);
     assert_int_equal(ring_advice_encode(ADVISE_RECOVER), 4);
-    assert_int_equal(ring_advice_decode(99, RELEASED[ADVISE_REMOVE]), ADVISE_NOTHING);
+    assert_int_equal(ring_advice_decode(0), ADVISE_NOTHING);
+    assert_int_equal(ring_advice_decode(99), ADVISE_NOTHING);
 }
 
 static void the_advice_ends_the_wait_of_an_undo(void **state)
@@ -225,7 +218,7 @@ static void an_excluded_member_that_runs_again_needs_no_operator(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_text_of_advice_counts_only_without_a_code),
+        cmocka_unit_test(unknown_advice_codes_advise_nothing),
         cmocka_unit_test(the_advice_ends_the_wait_of_an_undo),
         cmocka_unit_test(an_undo_does_not_wait_for_removed_members_that_were_given_up),
         cmocka_unit_test(the_advice_depends_on_the_majority),

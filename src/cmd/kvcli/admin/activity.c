@@ -4,7 +4,6 @@
 
 struct collection_run {
     struct cli *cli;
-    const char *feature;
     activity_visit *visit;
     void *arg;
     struct buf members;   /* Of struct question. */
@@ -46,11 +45,6 @@ static void on_report(const struct kv_activity_report *report, void *arg)
     } else if (report->status != KV_OK) {
         (void)snprintf(message, sizeof message, "the report of %s is missing: %s", q->name, report->message);
         fail(run, report->status == KV_E_NO_NODE ? KV_E_UNAVAILABLE : report->status, message);
-    } else if (!report->supported) {
-        (void)snprintf(message, sizeof message,
-                       "%s runs a release before 0.4.0, which has no %s; upgrade the node", report->node,
-                       run->feature);
-        fail(run, KV_E_VERSION, message);
     } else if (buf_append(&run->reporters, bytes_of(report->node, strlen(report->node) + 1)) == KV_OK &&
                run->visit(report, run->arg)) {
         run->answered++;
@@ -85,10 +79,9 @@ static void ask(struct kv *kv, struct question *q, const char *node)
         fail(q->run, rc, kv_reason());
 }
 
-int activity_collect(struct cli *cli, const char *feature, activity_visit *visit, void *arg,
-                     uint32_t *answered)
+int activity_collect(struct cli *cli, activity_visit *visit, void *arg, uint32_t *answered)
 {
-    struct collection_run run = {.cli = cli, .feature = feature, .visit = visit, .arg = arg};
+    struct collection_run run = {.cli = cli, .visit = visit, .arg = arg};
     struct question only = {.run = &run};
     *answered = 0;
     for (int i = 1; i < cli->argc; i++)

@@ -16,9 +16,8 @@ int cmd_hot_keys(struct cli *cli);
 typedef bool activity_visit(const struct kv_activity_report *report, void *arg);
 
 /* Passes each node's report to `visit`, and counts these nodes in `*answered`. Every other node is named on standard
- * error, and makes the returned exit status nonzero. `feature` names what a node of an older release lacks. */
-int activity_collect(struct cli *cli, const char *feature, activity_visit *visit, void *arg,
-                     uint32_t *answered);
+ * error, and makes the returned exit status nonzero. */
+int activity_collect(struct cli *cli, activity_visit *visit, void *arg, uint32_t *answered);
 
 /* A key as a node reports it: complete, truncated (len < size) or withheld (len == 0 < size). */
 struct activity_key {

@@ -35,8 +35,7 @@ static void show_advice(struct change_run *r, const struct kv_status *s)
     if (hash != r->advice_hash)
         r->advice_us = kv_now_us() + ADVICE_US;
     r->advice_hash = hash;
-    if (r->over || ring_advice_decode(s->advice_code, s->advice) == ADVISE_NOTHING ||
-        kv_now_us() < r->advice_us)
+    if (r->over || ring_advice_decode(s->advice_code) == ADVISE_NOTHING || kv_now_us() < r->advice_us)
         return;
     r->advice_us = UINT64_MAX;
     suggest_print(r->cli, isatty(STDERR_FILENO) ? "\r\033[Kkvcli: note: " : "kvcli: note: ", s->advice);

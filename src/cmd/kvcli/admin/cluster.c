@@ -26,12 +26,6 @@ static void print_change(const struct kv_status *s)
         printf("the ring changes (%s): %s\n", phase_word(s->phase), s->queue_count ? s->queue[0] : "?");
     for (uint32_t i = s->phase != KV_STABLE; i < s->queue_count; i++)
         printf("waits: %s (this ring change is queued and has not begun)\n", s->queue[i]);
-    if (s->older_count) {
-        struct buf held = {0};
-        health_held(s, &held);
-        printf("%.*s\n", (int)held.len, (const char *)held.data);
-        buf_deinit(&held);
-    }
     for (uint32_t i = 0; i < s->count; i++) {
         const struct kv_member *m = &s->members[i];
         char bytes[HUMAN_MAX];

@@ -1,6 +1,4 @@
 /* health: one node's report on the replicas, corrected by what the other members answer themselves (survey.h). */
-#include <stdlib.h>
-
 #include "app/keys.h"
 #include "cmd/kvcli/admin/no_status.h"
 #include "cmd/kvcli/suggest.h"
@@ -18,16 +16,9 @@ struct report {
     struct buf text;
     struct buf datacenters; /* The lines after the first. */
     struct buf requests;    /* The same without data centres. */
-    struct buf unordering;  /* The names of the members whose release cannot order writes. */
     struct summary summary;
     struct buf advice;
-    struct buf step;                  /* The records of --tsv that describe the advice. */
-    char adviser[NAME_MAX_BYTES + 1]; /* In a mixed cluster, a member that is new enough to give advice. */
-    enum {
-        ADVICE_COMPLETE,
-        ADVICE_IN_DOUBT,
-        ADVICE_MISSING
-    } advice_state; /* Nodes before 0.5.0 give no advice. */
+    struct buf step; /* The records of --tsv that describe the advice. */
     struct no_status failure;
     json_t *json;
     int exit;
@@ -53,13 +44,6 @@ static void discard_advice(struct report *r)
     (void)buf_printf(&r->step, "action\t%s", next_action_word(NEXT_OTHER));
 }
 
-static void take_advice(struct report *r, const struct kv_status *s)
-{
-    buf_clear(&r->advice);
-    r->advice_state = suggest_next(s, &r->advice) ? ADVICE_COMPLETE : ADVICE_IN_DOUBT;
-    take_step(r, s);
-}
-
 static void take_status(struct report *r, const struct kv_status *s)
 {
     buf_clear(&r->text);
@@ -71,36 +55,9 @@ static void take_status(struct report *r, const struct kv_status *s)
     json_decref(r->json);
     r->json = json_health(s);
     summary_init(&r->summary, s);
-    take_advice(r, s);
-}
-
-static void on_stats(const struct kv_stats *s, void *arg)
-{
-    struct report *r = arg;
-    if (s->status != KV_OK)
-        return;
-    for (uint32_t i = 0; i < s->count; i++) {
-        if (strcmp(s->stats[i].name, "ordering_support") == 0) {
-            (void)snprintf(r->adviser, sizeof r->adviser, "%s", s->node);
-            return;
-        }
-    }
-    if (r->advice_state == ADVICE_IN_DOUBT && strcmp(s->node, r->survey.witness) == 0)
-        r->advice_state = ADVICE_MISSING;
-    health_list_label(s->node, &r->unordering);
-}
-
-/* The status does not name the members of 0.4.0, and a cluster that is still forming does not order writes either. */
-static void find_unordering(struct report *r, const struct kv_status *s)
-{
-    if (s->status != KV_OK || s->orders_writes || health_is_mixed(s))
-        return;
-    for (uint32_t i = 0; i < s->count; i++) {
-        struct kv_request request = {.timeout_ms = SURVEY_MS + r->survey.travel_ms,
-                                     .via = s->members[i].address};
-        if (s->members[i].in_ring && !health_is_absent(&s->members[i]))
-            (void)kv_stats(cli_kv(r->cli), &request, on_stats, r);
-    }
+    buf_clear(&r->advice);
+    suggest_next(s, &r->advice);
+    take_step(r, s);
 }
 
 static void on_first_status(const struct kv_status *s, void *arg)
@@ -112,55 +69,6 @@ static void on_first_status(const struct kv_status *s, void *arg)
         r->exit = cli_fail_status(r->cli, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
     else
         take_status(r, s);
-    find_unordering(r, s);
-}
-
-/* If this fails, the first report stands. It names the witness as an old node, and so makes no guarantee either. */
-static void on_second_status(const struct kv_status *s, void *arg)
-{
-    struct report *r = arg;
-    uint32_t *problems = s->status == KV_OK ? calloc(s->count + 1, sizeof *problems) : NULL;
-    if (!problems)
-        return;
-    for (uint32_t i = 0; i < s->count; i++) {
-        problems[i] = health_problems_of(s, i);
-        for (uint32_t k = 0; k < r->survey.count; k++)
-            if (r->survey.members[k].id == s->members[i].id && r->survey.members[k].old_release)
-                problems[i] |= KV_PROBLEM_OLD_RELEASE;
-    }
-    struct kv_status corrected = *s;
-    corrected.problems = problems;
-    take_status(r, &corrected);
-    free(problems);
-}
-
-static void add_old_releases(struct report *r, struct kv *kv)
-{
-    struct kv_request request = {.timeout_ms = r->cli->timeout_ms, .via = r->survey.witness};
-    bool any = false;
-    for (uint32_t i = 0; i < r->survey.count; i++)
-        any |= r->survey.members[i].old_release;
-    if (any && kv_status(kv, &request, on_second_status, r) == KV_OK)
-        kv_wait(kv);
-}
-
-static void on_advice(const struct kv_status *s, void *arg)
-{
-    if (s->status == KV_OK)
-        take_advice(arg, s);
-}
-
-static void add_missing_advice(struct report *r, struct kv *kv)
-{
-    struct kv_request request = {.timeout_ms = r->cli->timeout_ms, .via = r->adviser};
-    if (r->advice_state == ADVICE_MISSING && r->adviser[0] && kv_status(kv, &request, on_advice, r) == KV_OK)
-        kv_wait(kv);
-    if (r->advice_state == ADVICE_MISSING)
-        (void)buf_printf(
-            &r->advice,
-            "%sStart the members that are down, or repair the network. If they are lost for good, upgrade "
-            "%s to 0.5.0 or later, and " ADVICE_RUN "health",
-            r->advice.len ? " " : "", r->survey.witness);
 }
 
 static void add_partition(struct report *r)
@@ -196,7 +104,6 @@ static void report_deinit(struct report *r)
     buf_deinit(&r->text);
     buf_deinit(&r->datacenters);
     buf_deinit(&r->requests);
-    buf_deinit(&r->unordering);
     buf_deinit(&r->advice);
     buf_deinit(&r->step);
     survey_deinit(&r->survey);
@@ -214,8 +121,6 @@ static void gather(struct report *r, struct kv *kv, const char *via)
     if (r->text.len == 0)
         return;
     survey_run(&r->survey, kv, SURVEY_MS);
-    add_old_releases(r, kv);
-    add_missing_advice(r, kv);
     add_partition(r);
     /* With TLS, only an administrator may list faults, and the nodes would log each refusal of a monitor. */
     if (!r->cli->json && (!keys_dir() || r->cli->given & OPT_TSV))
@@ -253,14 +158,10 @@ static int print_report(const struct report *r)
            more->len ? (const char *)more->data : "");
     suggest_print(r->cli, "fault: ", r->summary.lines[SUMMARY_FAULT]);
     suggest_print(r->cli, "next: ", advice);
-    if (r->unordering.len)
-        fprintf(stderr,
-                "kvcli: warning: puts are unordered until every member runs 0.5.0 or later; upgrade %.*s\n",
-                (int)r->unordering.len, (const char *)r->unordering.data);
     return r->exit;
 }
 
-/* The cluster refuses a node of 0.4.0 for its release, so that node never learns that it is no longer a member. */
+/* A node that reaches no member does not learn that it has been removed. */
 static int report_without(struct cli *cli, const char *outsider, const struct survey_member *member)
 {
     struct report r = {.cli = cli, .exit = EXIT_REFUSED};

@@ -82,7 +82,7 @@ int cmd_hot_keys(struct cli *cli)
 {
     struct hot_rows all = {0};
     uint32_t answered;
-    int exit = activity_collect(cli, "statistics of hot keys", take_report, &all, &answered);
+    int exit = activity_collect(cli, take_report, &all, &answered);
     struct hot_row *rows = (struct hot_row *)all.rows.data;
     size_t count = merge(rows, all.rows.len / sizeof *rows);
     size_t limit = cli->given & OPT_LIMIT ? cli->limit : ACTIVITY_ROWS_DEFAULT;

@@ -181,7 +181,7 @@ static void on_first_look(const struct kv_status *s, void *arg)
         return;
     }
     bool removes = r->change.kind == KV_CHANGE_REMOVE;
-    bool needs_recovery = ring_advice_decode(s->advice_code, s->advice) == ADVISE_RECOVER;
+    bool needs_recovery = ring_advice_decode(s->advice_code) == ADVISE_RECOVER;
     if (removes && needs_recovery && r->count > 1)
         refuse(
             r,

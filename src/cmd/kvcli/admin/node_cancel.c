@@ -46,11 +46,6 @@ static void find_cancelled(const struct kv_status *s, void *arg)
                    s->status == KV_OK ? alternative(c, s) : "");
     if (s->status != KV_OK)
         c->run.exit = cli_fail_status(c->run.cli, s->status, s->message);
-    else if (!s->orders_writes)
-        c->run.exit = cli_fail_status(
-            c->run.cli, KV_E_UNSUPPORTED,
-            "a change can be cancelled only when every member runs 0.5.0 or later. Upgrade the members that "
-            "'kvcli health' names, or let the change finish and " HOW_TO_REVERSE);
     else if (!c->entry[0])
         c->run.exit = cli_fail_status(c->run.cli, KV_E_INVALID, text);
 }

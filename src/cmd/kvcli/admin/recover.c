@@ -25,7 +25,7 @@ struct candidate {
     char address[ADDR_TEXT_MAX];
     bool reported_down;
     enum { ROLE_SURVIVOR, ROLE_LOST, ROLE_OUTSIDER } role;
-    enum { ANSWER_NONE, ANSWER_OLD_RELEASE, ANSWER_BLANK, ANSWER_OBJECTS, ANSWER_PLAN } answer;
+    enum { ANSWER_NONE, ANSWER_RUNNING, ANSWER_BLANK, ANSWER_OBJECTS, ANSWER_PLAN } answer;
     struct kv_changed plan; /* Its pointers are not valid. */
     char text[256];         /* The objection, or the keys of the locks in doubt. */
 };
@@ -78,7 +78,7 @@ static void on_status(const struct kv_status *s, void *arg)
         return;
     }
     r->epoch = s->epoch;
-    enum ring_advice_command advised = ring_advice_decode(s->advice_code, s->advice);
+    enum ring_advice_command advised = ring_advice_decode(s->advice_code);
     r->need = advised == ADVISE_REMOVE || advised == ADVISE_RETIRE ? NEED_NONE : NEED_USUAL;
     if (s->queue_count && strcmp(s->queue[0], "recover") == 0)
         r->need = NEED_AGAIN;
@@ -121,10 +121,10 @@ static void on_stats(const struct kv_stats *stats, void *arg)
 {
     struct candidate *it = arg;
     if (stats->status == KV_OK && strcmp(stats->node, it->name) == 0)
-        it->answer = ANSWER_OLD_RELEASE;
+        it->answer = ANSWER_RUNNING;
 }
 
-/* A node before 0.5.0 closes the connection when it gets the plan, and must not be taken for dead. It does report its counters. */
+/* A node whose plan does not arrive must not be taken for dead, so each node is first asked for its counters. */
 static void ask_all(struct recovery *r, const char *lost)
 {
     struct kv_change change = {.kind = KV_CHANGE_RECOVER, .name = lost, .plan = true};
@@ -169,7 +169,7 @@ static int survey(struct recovery *r)
             if (r->nodes[i].answer == ANSWER_OBJECTS)
                 return refuse(r, KV_E_INVALID, "", r->nodes[i].text);
         if (!best)
-            return refuse(r, KV_E_UNAVAILABLE, "", "no member that runs 0.5.0 or later answers");
+            return refuse(r, KV_E_UNAVAILABLE, "", "no member answers");
         if (best == r->proposer && best->plan.epoch == r->epoch)
             return EXIT_OK;
         memcpy(address, best->address, sizeof address);
@@ -236,9 +236,6 @@ static int check_answers(struct recovery *r)
             continue;
         if (it->answer == ANSWER_OBJECTS)
             return refuse(r, KV_E_INVALID, "", it->text);
-        if (it->answer == ANSWER_OLD_RELEASE)
-            return refuse(r, KV_E_UNSUPPORTED, it->name,
-                          "does not take part in a recovery; upgrade it to 0.5.0 or later");
         if (it->answer != ANSWER_PLAN || (it != r->proposer && !is_running(r, it)))
             return refuse(r, KV_E_UNAVAILABLE, it->name,
                           "is not running with its data, and a recovery needs every survivor; start it, or "

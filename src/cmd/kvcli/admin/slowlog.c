@@ -82,7 +82,7 @@ int cmd_slowlog(struct cli *cli)
 {
     struct slow_rows all = {0};
     uint32_t answered;
-    int exit = activity_collect(cli, "slow-request log", take_report, &all, &answered);
+    int exit = activity_collect(cli, take_report, &all, &answered);
     struct slow_row *rows = (struct slow_row *)all.rows.data;
     size_t count = all.rows.len / sizeof *rows,
            limit = cli->given & OPT_LIMIT ? cli->limit : ACTIVITY_ROWS_DEFAULT;

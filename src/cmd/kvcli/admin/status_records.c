@@ -17,7 +17,7 @@ void status_records_print_cluster(const struct kv_status *s)
     printf("cluster\t%s\nreplicas\t%u\n", s->cluster, replicas);
 }
 
-/* Nodes of every release send a change as the words "KIND OPERAND...", and a join as "join NAME ADDRESS ...". */
+/* Nodes send a change as the words "KIND OPERAND...", and a join as "join NAME ADDRESS ...". */
 void status_records_print_changes(const struct kv_status *s)
 {
     for (uint32_t i = 0; i < s->queue_count; i++) {

@@ -12,11 +12,6 @@
 #define CONFIRMATIONS   5u
 #define CONFIRMATION_US 200000u
 
-static bool witness_is_old(const struct kv_status *s)
-{
-    return health_own_problems(s) & KV_PROBLEM_OLD_RELEASE;
-}
-
 int survey_init(struct survey *v, const struct kv_status *s)
 {
     *v = (struct survey){
@@ -29,11 +24,10 @@ int survey_init(struct survey *v, const struct kv_status *s)
         const struct kv_member *m = &s->members[i];
         if (m->rtt_us > rtt_us && m->state == KV_ALIVE)
             rtt_us = m->rtt_us;
-        if (!m->in_ring || m->id == s->seen_by_id || !(health_is_absent(m) || witness_is_old(s)))
+        if (!m->in_ring || m->id == s->seen_by_id || !health_is_absent(m))
             continue;
         struct survey_member *it = &v->members[v->count++];
-        *it = (struct survey_member){
-            .survey = v, .id = m->id, .address = strdup(m->address), .reported_down = health_is_absent(m)};
+        *it = (struct survey_member){.survey = v, .id = m->id, .address = strdup(m->address)};
         (void)snprintf(it->name, sizeof it->name, "%s", m->name);
         health_label(s, i, it->label);
         if (!it->address)
@@ -66,9 +60,8 @@ static void on_member(const struct kv_status *s, void *arg)
     if (s->status != KV_OK || s->seen_by_id != it->id || strcmp(s->seen_by, it->name) != 0 ||
         !health_is_serving(s))
         return;
-    it->finding = it->reported_down ? SURVEY_CUT_OFF : SURVEY_UP;
+    it->finding = SURVEY_CUT_OFF;
     it->disowns = disowns_witness(it->survey, s);
-    it->old_release = witness_is_old(s);
 }
 
 static void on_witness(const struct kv_status *s, void *arg)

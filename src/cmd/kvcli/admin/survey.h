@@ -1,6 +1,5 @@
 /* Checks one node's status by contacting members directly. A node cannot distinguish a dead member from a member on the
- * other side of a network partition, but a client that reaches both sides can. A node older than 0.4.0 does not know
- * the releases of the other members either. */
+ * other side of a network partition, but a client that reaches both sides can. */
 #ifndef CMD_KVCLI_SURVEY_H
 #define CMD_KVCLI_SURVEY_H
 
@@ -21,8 +20,7 @@ struct survey_member {
     char name[NAME_MAX_BYTES + 1];
     char label[HEALTH_LABEL_BYTES];
     char *address; /* Clients cannot look up an evicted member by its name. */
-    bool reported_down, old_release;
-    bool disowns; /* The member has a newer ring that does not contain the witness. */
+    bool disowns;  /* The member has a newer ring that does not contain the witness. */
     enum survey_finding finding;
 };
 

@@ -3,19 +3,16 @@
  * on behind its last part. A part is there whole or not at all.
  *
  *   part-000001, part-000002, ...
- *     "gureum backup 1\n", or "gureum backup 2\n" if the part has mergeable keys. Releases up to 0.3.0 reject the
- *       latter, so they cannot take a key's state for its value.
+ *     "gureum backup 1\n", or "gureum backup 2\n" if the part has mergeable keys.
  *     number u32 | last u32 | begun u64, of the backup, in ms since 1970 | keys u64, up to and with this part
- *       last: 0, or in the last part 1 + enum consistency. Releases before 0.5.0 write 1, and accept any number.
+ *       last: 0, or in the last part 1 + enum consistency.
  *     from: token u64, length u32, key | to: the same
  *     rows u32, each: kind u8 (enum archive_kind) | length of key u24 | length of value u32 | expires u64 | key | value
  *       expires: in ms since 1970; 0: never
  *     only if the backup so far may lack keys: coverage u8 (enum coverage) | last u8
- *       Release 0.3.0 ignores these two bytes. With COVERAGE_GAPS, `last` in the first line is always 0, so that
- *       0.3.0 also asks for --partial.
+ *       With COVERAGE_GAPS, `last` in the first line is always 0.
  *     otherwise, only if the part has ARCHIVE_PAGED rows: ff ff ff ff | the offset u32 of each such row within the rows
- *       These rows have the kind 0. Releases before 0.6.0 ignore the list, so they restore a collection inline, or refuse it by
- *       name if it does not fit into a value. A collection is always one row, so no release can restore a part of it.
+ *       These rows have the kind 0. A collection is always one row, so it is never restored in part.
  *     checksum u64: XXH3 of everything before
  *
  * Keys that transactions created during the backup follow all others. Numbers are big-endian. */

@@ -63,13 +63,13 @@ static const char *reason_of(enum consistency consistency)
     case INCONSISTENT_RESUMED: return "it was resumed";
     case INCONSISTENT_LOCAL: return "it used local quorums";
     case INCONSISTENT_DEGRADED: return "too many nodes were unreachable";
-    case INCONSISTENT_MIXED: return "not every member was known to run 0.5.0 or later";
+    case INCONSISTENT_MIXED: return "some members may not have kept lock logs";
     case INCONSISTENT_LOST_TRACK:
         return "too many nodes failed, joined or dropped their lock logs while it ran";
     case INCONSISTENT_TOO_BUSY:
         return "the transactions that ran meanwhile exceeded its memory or disk space";
     case INCONSISTENT_OUTRUN: return "a large collection changed faster than it could be read";
-    default: return "it is unfinished, or was taken by a release before 0.5.0";
+    default: return "it is unfinished, or does not record its consistency";
     }
 }
 

@@ -175,7 +175,7 @@ static void on_status(const struct kv_status *status, void *arg)
     struct lock_logs *logs = arg;
     if (status->status != KV_OK)
         return;
-    logs->opening = status->orders_writes ? CONSISTENT : INCONSISTENT_MIXED;
+    logs->opening = CONSISTENT;
     logs->nodes = calloc(status->count + 1, sizeof *logs->nodes);
     for (uint32_t i = 0; logs->nodes && i < status->count; i++) {
         const struct kv_member *m = &status->members[i];

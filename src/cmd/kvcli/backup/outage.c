@@ -31,11 +31,7 @@ static void on_status(const struct kv_status *s, void *arg)
         o->down_count++;
     }
     struct data_health health = health_evaluate(s);
-    o->rereplicated =
-        o->down_count > 0 && health.replicas && health.fewest == health.replicas && !health_is_mixed(s);
-    if (o->down_count > 0 && health_is_mixed(s))
-        (void)snprintf(o->obstacle, sizeof o->obstacle,
-                       "nodes of 0.3.0 or earlier cannot confirm re-replication; kvcli health names them");
+    o->rereplicated = o->down_count > 0 && health.replicas && health.fewest == health.replicas;
 }
 
 static void look_for_partition(struct inquiry *q, const struct cli *cli, struct kv *kv)

@@ -1,9 +1,7 @@
 /* A dump divides a collection that does not fit into a value into pieces of its inline form, on consecutive lines:
  *
  *     KEY <TAB> BYTES [<TAB> EXPIRES] <TAB> piece OFFSET/TOTAL
- *     {"key": KEY, "piece": BYTES, "offset": OFFSET, "total": TOTAL, "expires_ms": EXPIRES}
- *
- * Releases before 0.6.0 reject each of these lines, so they cannot store a part of a collection. */
+ *     {"key": KEY, "piece": BYTES, "offset": OFFSET, "total": TOTAL, "expires_ms": EXPIRES} */
 #ifndef CMD_KVCLI_PIECES_H
 #define CMD_KVCLI_PIECES_H
 
@@ -11,7 +9,7 @@
 
 #define PIECE_BYTES (1U << 20)
 
-/* This line precedes a collection that fits into a value, but was paged. Older releases take it for a repeated mark. */
+/* This line precedes a collection that fits into a value, but was paged. */
 #define PAGED_MARK LINES_MARK ": the next collection is paged"
 
 struct piece_place {

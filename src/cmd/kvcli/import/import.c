@@ -364,7 +364,7 @@ static struct import_keys scan(struct import *im, struct buf *cursor)
     struct import_keys page = {.string_max_bytes = limit ? limit : KV_VALUE_MAX_BYTES};
     page.collection_max_bytes =
         im->cli->collection_max_bytes ? im->cli->collection_max_bytes : PAGER_COLLECTION_MAX_BYTES;
-    /* Older gateways can have such a limit, and they cannot read pages. */
+    /* Below such a limit, every collection fits into a value. */
     page.inline_max_bytes = page.collection_max_bytes <= KV_VALUE_MAX_BYTES
                                 ? min_u64(page.collection_max_bytes, page.string_max_bytes)
                                 : COLLECTION_MAX_BYTES;

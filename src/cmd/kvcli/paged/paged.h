@@ -52,7 +52,7 @@ bool paged_may_equal(struct bytes stored, struct bytes value);
 
 /* ---- writing ---- */
 
-/* A collection that fits into a value stays inline unless it `prefers_pages`, because older gateways cannot read pages. */
+/* A collection that fits into a value stays inline unless it `prefers_pages`. */
 bool paged_is_wanted(const struct cli *cli, struct bytes value, bool prefers_pages);
 
 /* Stores a collection in pages, as kv_put or kv_update would store it inline. If the cluster cannot take the pages and the

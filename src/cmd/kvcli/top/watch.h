@@ -1,4 +1,4 @@
-/* kvcli watch: what its files share.
+/* kvcli top: what its files share.
  *
  *     watch.c              the command: a loop, a second's tick, keys and signals; asks the nodes
  *     report/watch.c   the view: what the nodes said, rates, the timeline (pure)

@@ -37,7 +37,7 @@ static void commands_get_the_connection_options(void **state)
 static void advice_is(const struct kv_status *s, const char *expected)
 {
     struct buf out = {0};
-    assert_true(suggest_next(s, &out));
+    suggest_next(s, &out);
     expect_and_free(&out, expected);
 }
 
@@ -77,12 +77,14 @@ static void a_member_that_runs_without_its_data_is_not_to_be_started(void **stat
                                         {.id = 3, .name = "n3", .in_ring = true, .state = KV_DEAD}};
     struct kv_status s = {.seen_by_id = 1, .count = 2, .members = members};
     s.advice = "Start n2, or repair the network. If n2 is lost for good, run: kvcli node remove n2";
+    s.advice_code = ring_advice_encode(ADVISE_REMOVE);
     advice_is(&s, "n2 has asked to rejoin without its data. If it keeps exiting, mount its volume or give up "
                   "its old member. Otherwise wait for the cluster to admit it, or see its log for the "
                   "obstacle. To give up the members that count as down, run: kvcli node remove n2");
     s.count = 3;
     s.advice =
         "Start n2, n3, or repair the network. If these members are lost for good, run: kvcli recover --plan";
+    s.advice_code = ring_advice_encode(ADVISE_RECOVER);
     advice_is(&s, "n2 has asked to rejoin without its data. Start n3, or repair the network. To give up the "
                   "members that count as down, run: kvcli recover --plan");
 }
