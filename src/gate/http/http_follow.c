@@ -23,7 +23,7 @@
 #include "kv_keys.h"
 
 /* A heartbeat is a line of no meaning, by which both sides notice that the other is gone. A client may ask for a shorter
- * interval. It does so in a header, because older gateways refuse an unknown parameter but ignore an unknown header. */
+ * interval. */
 #define HEADER_HEARTBEAT "Gureum-Heartbeat"
 #define HEARTBEAT_MAX_S  15u
 #define KEPT_BYTES       65536u /* A stream keeps an empty buffer up to this size. */

@@ -6,10 +6,6 @@
     db.put("greeting", "hello", w=3)
     print(db.get("greeting", r=1).text)
 
-The package needs gateways of 0.8.0 or later. During an upgrade, an older gateway serves most requests. However, it
-proves no absence, sends a watch's heartbeat only every 15 s, refuses an update() of a key with a TTL, and ignores the
-condition of renew().
-
 The modules, from the bottom up:
 
     errors        the exceptions

@@ -12,7 +12,6 @@ from .gateways import TRANSPORT_ERRORS, Gateways, Request, Response, backoff
 from .results import Data, Event, describe, to_bytes
 
 HEARTBEAT_S = 1
-DEFAULT_HEARTBEAT_S = 15  # Gateways before 0.8.0 ignore the header that asks for another interval.
 MISSED_HEARTBEATS = 3
 RETRY_MAX_S = 2.0
 
@@ -82,7 +81,7 @@ def follow(gateways: Gateways, prefix: bytes, closed: threading.Event) -> Genera
 
 def blocks(stream: Response) -> Iterator[dict[str, str]]:
     """Yields the fields of each event or heartbeat. A block that a broken connection cuts short is dropped."""
-    stream.connection.settimeout(MISSED_HEARTBEATS * int(stream.headers.get("Gureum-Heartbeat", DEFAULT_HEARTBEAT_S)))
+    stream.connection.settimeout(MISSED_HEARTBEATS * int(stream.headers.get("Gureum-Heartbeat", HEARTBEAT_S)))
     fields: dict[str, str] = {}
     while (line := stream.message.readline()).endswith(b"\n"):
         if line == b"\n":
