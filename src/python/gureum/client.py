@@ -67,6 +67,7 @@ class Client(Keys):
 
         After a conflict or a failure, the keys are read again, so `function` may run several times. Returns the writes
         that have committed, or None if an earlier call with the same `id` has committed within the last day.
+        Raises Invalid if that call had other `keys`.
         The keys that were read keep their TTLs, unless `ttls` gives them other ones, or None.
         """
         return Update(self._commit, receipts, id, timeout).run(key_list(keys), function, ttls or {})

@@ -3,9 +3,12 @@
 An update has a *receipt*: a key that its transaction also writes, on the condition that the receipt is unchanged. At
 most one attempt can therefore commit, and the receipt names that attempt. After an unknown outcome, the update first
 *fences* the receipt, by writing it on the same condition. Either the fence or the attempt wins, which ends the doubt.
+
+The receipt also has a digest of the update's keys, so that another update cannot pass for a repetition by its id.
 """
 from __future__ import annotations
 
+import hashlib
 import json
 import time
 import uuid
@@ -25,6 +28,7 @@ TTL = Union[float, Literal["keep"], None]
 RECEIPT_TTL_S = 24 * 3600
 UPDATE_TIMEOUT_MAX_S = 3600  # Far below that TTL, because a receipt must outlive every attempt.
 APPLIED, FENCED = b"applied by attempt ", b"not applied"
+KEYS = b" to keys "
 RETRY_MAX_S = 0.5
 
 SETTLE = ("Either all writes take effect or none does. To settle it, repeat the transaction if it has a condition that "
@@ -82,6 +86,12 @@ def write(key: Data, value: Data | None, ttl: TTL) -> dict[str, object]:
     return {"key": to_json(key, "key"), "value": to_json(value, "value"), **expiry}
 
 
+def digest(keys: Iterable[Data]) -> bytes:
+    """The same for any order of the keys. The names themselves could exceed a value's limit."""
+    names = sorted({to_bytes(key, "key") for key in keys})
+    return hashlib.sha256(b"".join(b"%d:%s" % (len(name), name) for name in names)).hexdigest().encode()
+
+
 class Update:
     """One call of Client.update()."""
 
@@ -99,11 +109,15 @@ class Update:
 
     def run(self, keys: list[Data], function: Callable[..., Values | None], ttls: Mapping[Any, TTL]) -> Values | None:
         attempts: dict[bytes, Values] = {}
+        own_keys = digest(keys)
         while True:
             if not (read := self._try(Transaction(reads=[*keys, self._receipt]))):
                 continue
             *old, receipt = read.reads
             if receipt.value is not None and receipt.value.startswith(APPLIED):
+                if receipt.value.partition(KEYS)[2] not in (own_keys, b""):  # The receipts of 0.8.0 record no keys.
+                    raise Invalid(f"the id {self._id!r} was used for an update of other keys, so this update was not "
+                                  "applied; give each update its own id")
                 return attempts.get(receipt.value)
             if receipt.value not in (None, FENCED):
                 raise WrongType(f"{receipt.key!r} holds a value that is not a receipt; choose another prefix or id")
@@ -120,7 +134,7 @@ class Update:
             if not writes:
                 return {}
             check_ttls(ttls, [*keys, *writes])
-            name = APPLIED + uuid.uuid4().hex.encode()
+            name = APPLIED + uuid.uuid4().hex.encode() + KEYS + own_keys
             attempts[name] = writes
             unchanged = {**versions, **{result.key: result.version for result in old}}
             if self._try(Transaction((), {**writes, self._receipt: name}, unchanged, ttls=lifetimes)):

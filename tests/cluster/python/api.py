@@ -93,6 +93,14 @@ def transactions():
     equals("threads that share a client lose no update", ("40", 40), (db.get("total").text, len([*db.keys("done/")])))
     equals("a receipt lasts for a day", True, next(db.scan("done/")).ttl > 80000)
     equals("calls with one id commit once", [{"total": "41"}, None], [db.update(["total"], add, id=0) for _ in "12"])
+    for keys in ["other"], ["total", "other"], ["tot", "al"], []:
+        raises(f"that id with the keys {keys} is refused", gureum.Invalid, "id '0'", db.update, keys,
+               lambda *_: {"other": "x"}, id=0)
+    equals("the order and type of the keys do not matter", [{"p": "1"}, None, False],
+           [db.update(["p", "q"], lambda *_: {"p": "1"}, id=1), db.update([b"q", "p", "p"], dict, id=1),
+            bool(db.get("other"))])
+    db.put("receipts/2", "applied by attempt " + "0" * 32)
+    equals("a receipt that records no keys counts for any keys", None, db.update(["total"], add, id=2))
     db.put("total", "0", ttl=1000)
     before = db.get("total", strict=True).ttl
     db.update([b"total"], add)
