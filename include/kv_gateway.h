@@ -52,7 +52,12 @@ enum kv_gateway_flag {
     KV_SCAN_ORPHANS = 1 << 27,
     /* The `ttl_ms` of kv_update's result is a time, as with KV_UNTIL, even if that of the update is a duration. Since 0.7.0. */
     KV_RESULT_UNTIL = 1 << 28,
+    /* For a caller that is short of memory. A transaction that fetches more than KV_TXN_SMALL_READS_BYTES of stored values ends
+     * with KV_E_NO_MEMORY before it writes. */
+    KV_TXN_SMALL_READS = 1 << 30,
 };
+
+#define KV_TXN_SMALL_READS_BYTES (64u << 10)
 
 /* The usual and the longest time for which the nodes leave a prelock in place. Since 0.8.0. */
 #define KV_PRELOCK_MIN_MS 500u

@@ -25,7 +25,7 @@ static int append_escaped(struct buf *out, struct bytes text)
     return rc;
 }
 
-static int begin_bytes(struct json_text *text, struct bytes bytes, struct buf *out)
+int json_text_begin_bytes(struct json_text *text, struct bytes bytes, struct buf *out)
 {
     text->rest = bytes;
     text->state = utf8_ok(bytes) ? JSON_TEXT_STRING : JSON_TEXT_BASE64;
@@ -49,7 +49,7 @@ static int continue_bytes(struct json_text *text, struct buf *out)
 int json_text_bytes(struct buf *out, struct bytes bytes)
 {
     struct json_text text;
-    int rc = begin_bytes(&text, bytes, out);
+    int rc = json_text_begin_bytes(&text, bytes, out);
     while (rc == KV_OK && text.state != JSON_TEXT_DONE)
         rc = continue_bytes(&text, out);
     return rc;
@@ -110,7 +110,7 @@ int json_text_begin(struct json_text *text, struct bytes value, uint64_t now_ms,
 {
     enum collection_kind kind = collection_open(value, &text->items);
     if (kind == COLLECTION_NONE || kind == COLLECTION_UNKNOWN)
-        return begin_bytes(text, value, out);
+        return json_text_begin_bytes(text, value, out);
     if (kind == COLLECTION_STREAM) /* The first item is not an entry. */
         (void)collection_next(&text->items, &(struct collection_item){0});
     expiry_skip_expired(&text->items, now_ms);

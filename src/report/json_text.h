@@ -19,6 +19,9 @@ struct json_text {
 /* A hash becomes an object, and another collection an array. Hash fields that expired by `now_ms` are omitted. */
 int json_text_begin(struct json_text *text, struct bytes value, uint64_t now_ms, struct buf *out);
 
+/* Like json_text_begin, but a collection is written as its stored bytes. */
+int json_text_begin_bytes(struct json_text *text, struct bytes bytes, struct buf *out);
+
 /* Appends the next piece, of some kilobytes or one item. Call it until the state is JSON_TEXT_DONE. */
 int json_text_continue(struct json_text *text, struct buf *out);
 

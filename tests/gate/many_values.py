@@ -1,4 +1,4 @@
-"""POST /kv, GET /kv?values=1 and PUT /renew with many or large values. Prints TAP."""
+"""POST /kv, GET /kv?values=1, POST /txn and PUT /renew with many or large values. Prints TAP."""
 import base64
 import http.client
 import json
@@ -48,6 +48,12 @@ expect("200 values of 1 MiB arrive, although --memory is 32", (200, 200), (respo
 if not SANITIZED:
     expect("the gateway does not hold them all", True, peak_mib() - before < 64)
 
+response = request("POST", "/txn", {"reads": ["large"] * 200, "writes": [{"key": "written", "value": "1"}]})
+size = sum(map(len, iter(lambda: response.read(MIB), b"")))
+expect("so do those of a transaction that writes", (200, 200), (response.status, size // MIB))
+if not SANITIZED:
+    expect("the gateway holds the repeated value once", True, peak_mib() - before < 64)
+
 generator = random.Random(1)
 values = {f"v/{i}": b"%d" % i for i in range(1500)}
 for i in range(12):
@@ -60,6 +66,11 @@ keys = generator.sample([*values, "v/absent"], len(values) + 1)
 entries = json.load(request("POST", "/kv", keys))["keys"]
 expect("a streamed response has every key in order, with its exact value", [(key, values.get(key)) for key in keys],
        [(entry["key"], decoded(entry["value"]) if "value" in entry else None) for entry in entries])
+
+result = json.load(request("POST", "/txn", {"reads": keys}))
+expect("so has that of a transaction", [(key, key in values, values.get(key)) for key in keys],
+       [(e["key"], e["exists"], decoded(e["value"]) if "value" in e else None) for e in result.pop("reads")])
+expect("with the usual other fields", {"status": "ok", "outcome": "committed", "stamps": []}, result)
 
 values.update({f"v/more{i}": b"y" * MIB for i in range(20)})
 for i in range(20):
@@ -87,6 +98,36 @@ expect("a malformed list is refused", [400] * len(bodies), [request("POST", "/kv
 renewed = json.load(request("PUT", "/renew?ttl=1000", [f"v/{i}" for i in range(1501)]))
 expect("a renewal covers several batches", {"renewed": 1500, "gone": ["v/1500"]}, renewed)
 
+
+def take(keys):
+    return request("POST", "/txn", {"reads": keys, "writes": [{"key": key, "delete": True} for key in keys]})
+
+
+def refusal(response, keys):
+    return response.status, json.load(response).get("outcome"), store.exists(*keys)
+
+
+def wait_for_memory():
+    deadline = time.monotonic() + 60
+    while counted_bytes() > MIB and time.monotonic() < deadline:
+        time.sleep(0.05)
+
+
+spool = [f"spool/{i}" for i in range(65)]
+for key in spool:
+    store.set(key, b"s" * MIB)
+expect("a transaction that reads more than 64 MiB is refused before it writes", (413, "not_applied", 65),
+       refusal(take(spool), spool))
+unread = request("POST", "/txn", {"reads": spool[:30]})
+expect("so is a large one while an unread response fills the memory", (503, "not_applied", 1),
+       refusal(take(spool[:1]), spool[:1]))
+expect("but not a small one", ["1"], [entry["value"] for entry in json.load(take(["written"]))["reads"]])
+unread.close()
+wait_for_memory()
+expect("a transaction returns the 64 MiB that it deletes", ([MIB] * 64, 1),
+       ([len(entry.get("value", "")) for entry in json.load(take(spool[:64]))["reads"]], store.exists(*spool)))
+wait_for_memory()
+
 body = json.dumps(["large"] * 100).encode()
 stalled = [socket.create_connection(("127.0.0.1", HTTP)) for _ in range(40)]
 for client in stalled:
@@ -106,7 +147,5 @@ for client in stalled:
     client.close()
 expect("when memory runs out, a request fails and never reports null", (True, False),
        (bool(outcomes & {503, "broken off"}), "null" in outcomes))
-deadline = time.monotonic() + 60
-while counted_bytes() > MIB and time.monotonic() < deadline:
-    time.sleep(0.05)
+wait_for_memory()
 expect("clients that leave give their memory back", True, counted_bytes() <= MIB)

@@ -146,6 +146,8 @@ def transactions():
     conforms("POST", "/txn", 200, json.dumps(body))
     conforms("POST", "/txn?via=n1", 412, json.dumps(body))
     conforms("POST", "/txn", 400, "[]")
+    conforms("PUT", "/kv/large?ttl=1000", 204, "x" * 100000)
+    conforms("POST", "/txn", 200, json.dumps({"reads": ["large", "none", "a"], "writes": writes}))
 
 
 def mergeable_keys():

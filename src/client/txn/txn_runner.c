@@ -118,16 +118,18 @@ static void limit_values(struct client_request *r)
     struct txn_step *step = r->update.step;
     struct txn_answer *a = &step->key->answer;
     size_t total = step->run->value_bytes - step->value_bytes + r->value->len;
-    if (total <= KV_TXN_READ_MAX_BYTES) {
+    bool small = step->run->carrier->flags & KV_TXN_SMALL_READS;
+    if (total <= (small ? KV_TXN_SMALL_READS_BYTES : KV_TXN_READ_MAX_BYTES)) {
         step->run->value_bytes = total;
         step->value_bytes = r->value->len;
         return;
     }
     blob_unref(r->value);
     r->value = NULL;
-    *a = (struct txn_answer){.status = KV_E_TOO_LARGE,
+    *a = (struct txn_answer){.status = small ? KV_E_NO_MEMORY : KV_E_TOO_LARGE,
                              .unknown = true, /* The step may have taken a lock. */
-                             .message = "the stored values of its keys exceed the limit of 64 MiB"};
+                             .message = small ? "memory is too short for the stored values of its keys"
+                                              : "the stored values of its keys exceed the limit of 64 MiB"};
 }
 
 static void take_answer(struct client *c, struct client_request *r)

@@ -8,6 +8,7 @@
  *     http_values.c    many values in one response: POST /kv, GET /kv?values=1
  *     http_many.c      /renew
  *     http_txn.c       /txn: transactions
+ *     txn_stream.c     their responses with large values
  *     http_follow.c    /follow: changes, as they happen
  *     http_cluster.c   /status, /ring, /where, /stats, /healthz, /metrics
  *     http_ready.c     /readyz

@@ -3,8 +3,8 @@
 
 #include "report/json_txn.h"
 #include "gate/http/http.h"
-
-#define SMALL_VALUES_BYTES (64U << 10) /* Values up to this size are returned even when memory is short. */
+#include "gate/http/txn_stream.h"
+#include "kv_gateway.h"
 
 static bool may_use(const struct http_request *q, bool writes, struct kv_key key)
 {
@@ -30,51 +30,65 @@ static void refuse(struct http_request *q, int status, const char *message)
     http_fail_with(q, status, message, json_pack("{s:s}", "outcome", txn_outcome_word(KV_TXN_NOT_APPLIED)));
 }
 
-/* The status code must tell the true outcome, so a shortage of memory costs the details and never causes an error. */
-static void answer(struct http_request *q, const struct kv_txn_result *result, bool with_values)
+/* Returns false, without an answer, if an allocation has failed. */
+static bool answer_whole(struct http_request *q, const struct kv_txn_result *result, bool with_values)
 {
-    unsigned code = result->status == KV_OK ? MHD_HTTP_OK : http_status_code(q, result->status);
     json_t *body = json_txn_result(result, with_values);
     char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
     json_decref(body);
-    if (!json_lost_memory() && text) {
+    bool complete = !json_lost_memory() && text;
+    if (complete) {
         size_t len = strlen(text);
         text[len++] = '\n';
         (void)gate_waits(q->gate, q->response_bytes, len);
         q->response_bytes = len;
-        http_answer(q, code, "application/json", bytes_of(text, len));
-    } else {
-        char brief[128];
-        (void)snprintf(brief, sizeof brief,
-                       "{\"status\":\"%s\",\"outcome\":\"%s\",\"values_omitted\":true}\n",
-                       kv_error_word(result->status), txn_outcome_word(result->outcome));
-        http_answer(q, code, "application/json", bytes_str(brief));
+        http_answer(q, result->status == KV_OK ? MHD_HTTP_OK : http_status_code(q, result->status),
+                    "application/json", bytes_of(text, len));
     }
     free(text);
-    /* The fencing tokens of a lock follow the cluster's time, and a client has no other way to learn it. */
-    uint64_t now_ms = kv_time_ms(q->gate->kv);
-    if (code == MHD_HTTP_OK && now_ms)
-        http_number_header(q, "Gureum-Time-Ms", now_ms);
+    return complete;
 }
 
+/* After a failed allocation, the response still has the true outcome. A commit gets neither 200, which promises all reads,
+ * nor 503, which invites a retry. */
+static void answer_briefly(struct http_request *q, const struct kv_txn_result *result)
+{
+    bool committed = result->outcome == KV_TXN_COMMITTED;
+    char text[192];
+    (void)snprintf(
+        text, sizeof text,
+        "{\"status\":\"%s\",\"outcome\":\"%s\",\"message\":\"the gateway has no memory for the result\","
+        "\"values_omitted\":true}\n",
+        kv_error_word(committed ? KV_E_NO_MEMORY : result->status), txn_outcome_word(result->outcome));
+    http_answer(q, committed ? MHD_HTTP_INTERNAL_SERVER_ERROR : http_status_code(q, result->status),
+                "application/json", bytes_str(text));
+}
+
+/* A transaction that has written is answered in full even if the memory has filled meanwhile, since it cannot be repeated. */
 static void on_result(const struct kv_txn_result *result, void *arg)
 {
     struct http_request *q = arg;
     size_t bytes = txn_result_bytes(result);
-    bool fits =
-        bytes <= SMALL_VALUES_BYTES || (bytes <= KV_TXN_MAX_BYTES && http_has_room_for_responses(q->gate));
-    bool only_reads = result->outcome == KV_TXN_COMMITTED && result->version_count == 0;
-    if (fits || !only_reads)
-        answer(q, result, fits);
-    else if (bytes > KV_TXN_MAX_BYTES)
-        refuse(q, KV_E_TOO_LARGE, "the values that were read exceed 16 MiB; read fewer keys at once");
-    else
+    bool small = bytes <= KV_TXN_SMALL_READS_BYTES, has_room = http_has_room_for_responses(q->gate), answered;
+    if (small || result->outcome != KV_TXN_COMMITTED) {
+        answered = answer_whole(q, result, small || (has_room && bytes <= KV_TXN_MAX_BYTES));
+    } else if (has_room || result->version_count > 0) {
+        answered = txn_stream_answer(q, result);
+    } else {
         refuse(q, KV_E_NO_MEMORY, HTTP_NO_MEMORY);
+        return;
+    }
+    if (!answered)
+        answer_briefly(q, result);
+    /* The fencing tokens of a lock follow the cluster's time, and a client has no other way to learn it. */
+    uint64_t now_ms = kv_time_ms(q->gate->kv);
+    if (result->status == KV_OK && now_ms)
+        http_number_header(q, "Gureum-Time-Ms", now_ms);
 }
 
 void http_txn(struct http_request *q)
 {
-    const struct kv_request request = {
+    struct kv_request request = {
         .via = MHD_lookup_connection_value(q->connection, MHD_GET_ARGUMENT_KIND, "via")};
     if (MHD_lookup_connection_value(q->connection, MHD_HEADER_KIND, "If-Match") ||
         MHD_lookup_connection_value(q->connection, MHD_HEADER_KIND, "If-None-Match")) {
@@ -93,6 +107,8 @@ void http_txn(struct http_request *q)
     } else if (!is_permitted(q, &txn)) {
         refuse(q, KV_E_NOT_PERMITTED, "this user lacks permission for at least one of these keys");
     } else {
+        if (txn.read_count > 0 && !http_has_room_for_responses(q->gate))
+            request.flags = KV_TXN_SMALL_READS;
         rc = kv_txn(q->gate->kv, &txn, &request, on_result, q);
         if (rc != KV_OK)
             refuse(q, rc, kv_reason());

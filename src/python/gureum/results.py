@@ -138,7 +138,7 @@ class Written:
 class Committed:
     """The result of a transaction."""
 
-    reads: list[Result]  # Empty if a transaction with writes has read more than 16 MiB.
+    reads: list[Result]  # One for each key that was read.
     versions: list[str | None]  # One for each write. None after a delete, and sometimes on a contended key.
 
 

@@ -69,7 +69,11 @@ class Transaction:
 
     def commit(self, gateways: Gateways, via: object) -> Committed:
         answer = self.send(gateways, via).json
-        reads = [] if answer.get("values_omitted") else [Result.from_json(entry) for entry in answer["reads"]]
+        reads = [Result.from_json(read) for read in answer.get("reads", []) if "value" in read or not read["exists"]]
+        if len(reads) != len(self.reads):  # A value that is missing must not pass for an absent key.
+            if self.writes:
+                raise OutcomeUnknown("the gateway reports a commit, but its answer lacks values that were read")
+            raise Unavailable("the gateway's answer lacks values that were read")
         return Committed(reads, answer.get("stamps", [None] * len(self.writes)))
 
 

@@ -115,6 +115,15 @@ def transactions():
     raises("a session says that it has no transactions", AttributeError, "transactions", lambda: db.session().txn)
 
 
+def large_reads():
+    spool = {f"spool/{number}": bytes([number % 2 * 128 + number]) * 1_000_000 for number in range(20)}
+    for key, value in spool.items():
+        db.put(key, value)
+    for writes in {}, dict.fromkeys(spool):
+        equals(f"a transaction with {len(writes)} deletes returns the 20 MB that it has read", True,
+               {read.key: read.value for read in db.txn(reads=spool, writes=writes).reads} == spool)
+
+
 def awkward_keys():
     names = ["/", "//", "a//b", "a/", "..", "../x", "a/../b", ".", "%", "%41", "%zz", "a b+c", "?x=1&y#z", "구름", "\r\n",
              "\0", "😀", '"\\', b"\xff\xfe", b"a\x80/..", bytes(range(256)), "k" * 4000]
@@ -241,6 +250,6 @@ def network_partition():
     raises("an update gives up without doubt", gureum.Unavailable, "did not commit", db.update, [key], dict, timeout=0)
 
 
-for cases in (plain_keys, conditions, mergeable_keys, transactions, awkward_keys, many_keys, watches, processes,
-              wrong_arguments, network_partition):
+for cases in (plain_keys, conditions, mergeable_keys, transactions, large_reads, awkward_keys, many_keys, watches,
+              processes, wrong_arguments, network_partition):
     cases()

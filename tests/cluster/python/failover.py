@@ -47,6 +47,11 @@ def doubtful_answers():
         proxy.plan(b"", answer)
         raises(f"{name} leaves the outcome unknown", gureum.OutcomeUnknown, "", client.counter_add, "doubts")
     equals("none was repeated", len(answers), db.counter_get("doubts"))
+    for reads in b"", b',"reads":[{"key":"k","exists":true}]':
+        proxy, client = behind_proxy()
+        proxy.plan(b"", response(200, b"application/json", b'{"status":"ok","outcome":"committed"%s}' % reads))
+        raises("a transaction whose answer lacks a value does not return", gureum.OutcomeUnknown, "lacks", client.txn,
+               reads=["k"], writes={"k": "v"})
 
 
 def updates():
