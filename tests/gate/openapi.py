@@ -138,6 +138,19 @@ def keys():
     conforms("PUT", "/renew?ttl=1000", 412, '["lease"]', version)
 
 
+def overridden_methods():
+    put, delete = {"X-HTTP-Method-Override": "PUT"}, {"X-HTTP-Method-Override": "DELETE"}
+    equals("a POST can stand for a PUT or DELETE", [204, 412, 200, 204, 404],
+           [send("POST", "/kv/once", "1", {**put, "If-None-Match": "*"}).status,
+            send("POST", "/kv/once", "2", {**put, "If-None-Match": "*"}).status,
+            send("POST", "/renew?ttl=1000", '["once"]', put).status,
+            send("POST", "/kv/once", None, delete).status, send("GET", "/kv/once").status])
+    equals("no other request can", [405, 400, 400, 400, 404],
+           [send("POST", "/kv/once", "1").status, send("GET", "/kv/once", None, put).status,
+            send("PUT", "/kv/once", "1", delete).status,
+            send("POST", "/kv/once", "1", {"X-HTTP-Method-Override": "GET"}).status, send("GET", "/kv/once").status])
+
+
 def transactions():
     writes = [{"key": "a", "value": {"base64": "/w=="}, "ttl": 1000}, {"key": "b", "delete": True},
               {"key": "c", "value": "", "ttl": "keep"}]
@@ -209,7 +222,7 @@ def outage():
 equals("the document has exactly the routes and query parameters of the gateway", set(),
        set(described_routes()) ^ set(implemented_routes()))
 equals("every integer has a small maximum or 64 bits", [], list(narrow_integers(DOCUMENT)))
-for cases in keys, transactions, mergeable_keys, watch, cluster_and_page, outage:
+for cases in keys, overridden_methods, transactions, mergeable_keys, watch, cluster_and_page, outage:
     cases()
 equals("every operation was sent", set(),
        {(method.upper(), path) for path, operations in DOCUMENT["paths"].items() for method in operations} - exercised)

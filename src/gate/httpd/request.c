@@ -5,6 +5,8 @@
 #include "gate/httpd/internal.h"
 #include "gate/word.h"
 
+#define HEADER_METHOD "X-HTTP-Method-Override"
+
 const char *http_request_header(const struct http_request *q, const char *name)
 {
     return MHD_lookup_connection_value(q->connection, MHD_HEADER_KIND, name);
@@ -135,15 +137,31 @@ static bool take_rest(struct http_request *q, const char *rest)
     return !q->response;
 }
 
+/* A proxy may repeat a PUT or DELETE whose answer was lost, and the client then sees only the outcome of the repetition. No
+ * proxy repeats a POST, so a client may send those requests as a POST that names the method. Returns NULL after an answer. */
+static const char *intended_method(struct http_request *q, const char *method)
+{
+    const char *named = http_request_header(q, HEADER_METHOD);
+    if (!named || strcmp(named, method) == 0)
+        return strcmp(method, "HEAD") == 0 ? "GET" : method;
+    if (strcmp(method, "POST") == 0 && (strcmp(named, "PUT") == 0 || strcmp(named, "DELETE") == 0))
+        return named;
+    http_fail(q, KV_E_INVALID, HEADER_METHOD " must be PUT or DELETE, and the request must be a POST", NULL);
+    return NULL;
+}
+
 bool http_find_route(struct http_request *q, const char *method, const char *path)
 {
+    method = intended_method(q, method);
+    if (!method)
+        return false;
     char allowed[64] = "";
     const struct httpd *h = q->server;
     for (const struct http_mount *m = h->mounts; m < h->mounts + h->mount_count; m++) {
         for (const struct http_route *r = m->routes; r->method; r++) {
             if (!fits(r, path))
                 continue;
-            if (strcmp(strcmp(method, "HEAD") == 0 ? "GET" : method, r->method) == 0) {
+            if (strcmp(method, r->method) == 0) {
                 q->route = r;
                 q->context = m->context;
                 return take_rest(q, path + strlen(r->path));

@@ -4,6 +4,9 @@ A read may go to any number of gateways. A write goes to another gateway only if
 certain in two cases: the gateway has said so, or its body was never sent. To make the second case the usual one, a
 request with a body announces itself with `Expect: 100-continue`, and sends the body only after the gateway's answer.
 A gateway that is dead or paused, or that has closed an idle connection, therefore never receives a complete write.
+
+HTTP lets a proxy repeat a PUT or DELETE whose answer is lost. A write that a repetition would falsify therefore travels
+as a POST, which names the method in a header.
 """
 from __future__ import annotations
 
@@ -49,6 +52,11 @@ class Request:
     writes: bool = False
     advice: str = SETTLE  # What the caller can do after an unknown outcome.
     streams: bool = False
+
+    def needs_post(self) -> bool:
+        """A repetition would fail its own condition, add a second sibling, or break linearizability."""
+        return self.method in ("PUT", "DELETE") and bool(
+            self.headers.keys() & {"If-Match", "If-None-Match"} or self.query.get("causal") or self.query.get("strict"))
 
 
 class Response:
@@ -130,7 +138,9 @@ class Gateway:
             connection.close()  # After a fork, the parent still uses this connection.
 
     def _format_head(self, request: Request) -> bytes:
-        headers = {**self._headers, **request.headers}
+        method, headers = request.method, {**self._headers, **request.headers}
+        if request.needs_post():
+            method, headers["X-HTTP-Method-Override"] = "POST", method
         if request.body is not None:
             # An empty body is chunked, because a request of length 0 would be complete without it.
             headers["Expect"] = "100-continue"
@@ -139,7 +149,7 @@ class Gateway:
         query = {name: int(value) if isinstance(value, bool) else value
                  for name, value in request.query.items() if value is not None}
         target = self._base + request.path + "?" + urllib.parse.urlencode(query, quote_via=urllib.parse.quote)
-        lines = [f"{request.method} {target.removesuffix('?')} HTTP/1.1"]
+        lines = [f"{method} {target.removesuffix('?')} HTTP/1.1"]
         for name, value in headers.items():
             if value is not None and not (isinstance(value, str) and value.isascii() and value.isprintable()):
                 raise Invalid(f"{value!r:.80} is no version, context or token that Gureum has returned")
@@ -223,6 +233,9 @@ def judge(request: Request, response: Response) -> str | None:
     cause: str = response.json.get("message") or text or f"HTTP status {response.code} {response.message.reason}"
     if response.code == 401:
         cause += " (connect() takes user= and password=, or reads KV_USER and KV_PASSWORD)"
+    if response.code == 405 and request.needs_post():
+        cause = ("this write needs the header X-HTTP-Method-Override, which has had no effect; upgrade the gateways, "
+                 "or let the proxy forward it")
     if request.writes and response.may_have_written():
         raise OutcomeUnknown(f"{cause}. {request.advice}")
     if "actual" in response.json:

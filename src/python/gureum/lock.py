@@ -10,9 +10,8 @@ import time
 from typing import NamedTuple
 
 from .errors import ConditionFailed, Error, Invalid, LockBusy, LockLost, OutcomeUnknown, Unavailable, WrongType
-from .gateways import Gateways, Request, backoff
-from .keys import condition_headers, key_bytes
-from .results import Data, Result, describe
+from .gateways import Gateways, backoff
+from .results import Data, Result, describe, to_bytes
 from .transactions import Transaction
 
 TIME_MAX_S = 366 * 24 * 3600
@@ -197,7 +196,7 @@ class Lock:
         return None
 
     def _read(self, timeout: float | None) -> tuple[Lease | None, float]:
-        """Returns the key's state and the cluster's time, or 0. A transaction is linearizable at every gateway."""
+        """Returns the key's state and the cluster's time, or 0. Only the answer to a transaction has that time."""
         response = Transaction(reads=[self.name]).send(self._gateways, self._via, timeout)
         lease = Lease.parse(Result.from_json(response.json["reads"][0]))
         return lease, int(response.headers.get("Gureum-Time-Ms", 0)) / 1000
@@ -207,6 +206,6 @@ class Lock:
         holder = re.sub(r"[^ -~]", "?", socket.gethostname())[:150]
         value = (f"state={'held' if held else 'released'} token={self.token} lease_ms={math.ceil(lease_s * 1000)} "
                  f"id={self._id} holder={holder} pid {self._pid}")
-        request = Request("PUT", "/kv/", {"key": key_bytes(self.name), "via": self._via},
-                          condition_headers(self._version), value.encode(), writes=True, advice="")
-        self._version = self._gateways.send(request, self._ttl / 3).version
+        key = to_bytes(self.name, "key")
+        write = Transaction(writes={key: value}, if_versions={key: self._version})
+        self._version = write.send(self._gateways, self._via, self._ttl / 3, advice="").json["stamps"][0]

@@ -58,14 +58,14 @@ class Transaction:
     if_values: Values = field(default_factory=dict)
     ttls: Mapping[Any, TTL] = field(default_factory=dict)
 
-    def send(self, gateways: Gateways, via: object, timeout: float | None = None) -> Response:
+    def send(self, gateways: Gateways, via: object, timeout: float | None = None, advice: str = SETTLE) -> Response:
         ttls = by_bytes(self.ttls)
         body = {"conditions": [condition(key, "stamp", version) for key, version in self.if_versions.items()] +
                               [condition(key, "value", value) for key, value in self.if_values.items()],
                 "reads": [to_json(key, "key") for key in self.reads],
                 "writes": [write(key, value, ttls.get(to_bytes(key, "key"))) for key, value in self.writes.items()]}
         return gateways.send(Request("POST", "/txn", {"via": via}, body=json.dumps(body, ensure_ascii=False).encode(),
-                                     writes=bool(self.writes), advice=SETTLE), timeout)
+                                     writes=bool(self.writes), advice=advice), timeout)
 
     def commit(self, gateways: Gateways, via: object) -> Committed:
         answer = self.send(gateways, via).json

@@ -1,4 +1,5 @@
 """Each way in which a request can lose its gateway, one at a time. A proxy loses or holds the chosen message."""
+import contextlib
 import os
 import signal
 
@@ -35,9 +36,38 @@ def lost_answers():
     equals("a read is repeated", "x", client.txn(reads=["plain"]).reads[0].text)
 
 
+def repeating_proxy():
+    proxy = Proxy(GATEWAYS[0])
+    client = connect(proxy.url)
+    for name, write, left in [
+            ("conditional put", lambda key, version: client.put(key, "new", if_version=version), "new"),
+            ("conditional put in a session", lambda key, v: client.session().put(key, "new", if_version=v), "new"),
+            ("conditional delete", lambda key, version: client.delete(key, if_version=version), None),
+            ("create-if-absent", lambda key, _: db.delete(key) and client.put(key, "new", if_absent=True), "new"),
+            ("conditional renewal", lambda key, version: client.renew(key, 1000, if_version=version), "old"),
+            ("transaction", lambda key, version: client.txn(if_versions={key: version}, writes={key: "new"}), "new"),
+            ("strict put", lambda key, _: client.put(key, "new", strict=True), "new"),
+            ("causal put", lambda key, _: db.delete(key) and client.causal_put(key, "new"), "new")]:
+        version = db.put(name, "old").version
+        proxy.plan(b"", "repeat")
+        raises(f"a proxy does not repeat a {name}", gureum.OutcomeUnknown, "502", write, name, version)
+        now = db.get(name, strict=True)
+        equals("it was applied once", ([left] if left else [], True), (now.texts, now.version != version))
+
+    proxy.plan(b"applied by", "repeat")
+    equals("an update settles the doubt", ({"r": "1"}, "1"), (client.update(["r"], add), db.get("r").text))
+    proxy.plan(b"state=held", "repeat")
+    with contextlib.suppress(gureum.LockLost), client.lock("repeated", ttl=600, wait=0) as lock:
+        proxy.plan(b"state=released", "repeat")
+    equals("so does a lock, whose release is then no loss", ([], False, True),
+           (proxy.fates, lock.lost, "released" in db.get("repeated").text))
+
+
+def response(code, kind, body):
+    return b"HTTP/1.1 %d No\r\nContent-Type: %s\r\nContent-Length: %d\r\n\r\n%s" % (code, kind, len(body), body)
+
+
 def doubtful_answers():
-    def response(code, kind, body):
-        return b"HTTP/1.1 %d No\r\nContent-Type: %s\r\nContent-Length: %d\r\n\r\n%s" % (code, kind, len(body), body)
     answers = {"a reverse proxy's error": response(502, b"text/html", b"<p>Bad Gateway"),
                "a lack of memory": response(503, b"application/json", b'{"status":"no_memory","message":"m"}'),
                "a timeout": response(504, b"application/json", b'{"status":"timeout","message":"m","unknown":true}'),
@@ -158,5 +188,5 @@ def no_cluster():
     equals("each of them", [], [url for url in GATEWAYS if url not in str(error)])
 
 
-for cases in lost_answers, doubtful_answers, updates, locks, unsent_writes, watches, no_cluster:
+for cases in lost_answers, repeating_proxy, doubtful_answers, updates, locks, unsent_writes, watches, no_cluster:
     cases()

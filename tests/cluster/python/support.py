@@ -83,6 +83,8 @@ class Proxy:
 
     "lose answer"  The gateway runs the request, and the client's connection breaks.
     "hold"         The client's connection breaks, and the gateway gets the request only from deliver().
+    "repeat"       The gateway runs the request, and its answer is lost. Like nginx, the proxy then sends the request
+                   again, unless its method is POST or PATCH, for which it answers 502.
     bytes          The gateway runs the request, and the client gets this response instead.
     """
 
@@ -119,9 +121,11 @@ class Proxy:
     def serve(self, client):
         """Small requests and responses arrive whole on loopback, so each side may be read in turn."""
         server = socket.create_connection(self.upstream)
+        head = b""
         with client:
             while self.is_open and (data := client.recv(65536)):
                 is_body = not data.split(b"\r\n")[0].endswith(b" HTTP/1.1")
+                head = head if is_body else data
                 fate = self.fates.pop(0) if is_body and self.marker in data and self.fates else None
                 if fate == "hold":
                     self.held.append((server, data))
@@ -130,8 +134,15 @@ class Proxy:
                 answer = read_response(server)
                 if fate == "lose answer":
                     break
-                client.sendall(fate or answer)
+                client.sendall(repeat(server, head, data) if fate == "repeat" else fate or answer)
         server.close()
+
+
+def repeat(server, head, body):
+    if head.split()[0] in (b"POST", b"PATCH"):
+        return b"HTTP/1.1 502 Bad Gateway\r\nContent-Length: 0\r\n\r\n"
+    server.sendall(head.replace(b"Expect: 100-continue\r\n", b"") + body)
+    return read_response(server)
 
 
 def read_response(server):
