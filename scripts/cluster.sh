@@ -550,7 +550,8 @@ cmd_clean() {
     end_gates KILL
     for ((i = 1; i <= NODES; i++)); do folders+=("$DIR/n$i"); done
     rm -rf "${folders[@]}" "$DIR/keys" "$DIR/n0"
-    rm -f "$DIR"/cluster.conf.[0-9]* "$DIR/cluster.conf" "$DIR/founded" "$DIR/upgrade-zones" "$DIR/page-collections" "$DIR/centre.lock"
+    rm -f "$DIR"/cluster.conf.[0-9]* "$DIR/cluster.conf" "$DIR/founded" "$DIR/centre.lock"
+    rm -f "$DIR"/{upgrade-zones,page-collections} # A directory of 0.8.0 has these files.
     rmdir "$DIR" 2>/dev/null || say "$DIR was not removed, because it contains other files"
     say "deleted"
 }

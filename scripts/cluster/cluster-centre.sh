@@ -9,7 +9,7 @@
 CENTRE_NODES=5
 CENTRE_BASE=90           # behind the first one's: ports of nodes that only a cluster of more than 90 has
 CENTRE_NEEDS_MIB=512     # of memory that is free; it takes a third of that
-CENTRE_ARGS='--memory 8 --block-cache 8'
+CENTRE_ARGS='--memory 8'
 
 centre_addrs() {
     local list='' i

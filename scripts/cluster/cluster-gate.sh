@@ -18,13 +18,7 @@ find_gate() {
     find_process "$DIR/n$1/${2:-gate}.pid" "$known"
 }
 
-# has_option PROGRAM NAME: the programs may be those of an earlier release.
-declare -A HAS_OPTION=()
-has_option() {
-    [ -n "${HAS_OPTION["$1 $2"]:-}" ] || { LC_ALL=C grep -qF "$2" "$BIN/$1" && HAS_OPTION["$1 $2"]=yes; }
-}
-
-# Earlier releases have no kvdns; and it has to follow keys, which a cluster with a central hub does not offer.
+# kvdns has to follow keys, which a cluster with a central hub does not offer.
 has_gates() { [ "$GATES" = yes ] && [ -x "$BIN/kv${1:-gate}" ] && [ "$TOPOLOGY ${1:-}" != "central dns" ]; }
 
 # The Redis ports of the nodes after n50 are the Cluster ports of the first ones.
@@ -32,14 +26,10 @@ CLUSTER_MODE_NODES_MAX=50
 # shellcheck disable=SC2034 # The other parts of cluster.sh print it.
 NO_CLUSTER_MODE="the gateways open no Redis Cluster ports and no Sentinel ports, because n51 and later nodes need those ports; Sentinel still works on the Redis ports"
 
-# The gateways of releases before 0.4.0 have no Cluster mode.
-has_cluster_mode() {
-    [ "$NODES" -le "$CLUSTER_MODE_NODES_MAX" ] && has_gates && has_option kvgate announce-cluster-port
-}
+has_cluster_mode() { [ "$NODES" -le "$CLUSTER_MODE_NODES_MAX" ] && has_gates; }
 
-# has_sentinel_port I: n51 and later nodes need these ports too, and the centralised cluster has those after n40's. Releases
-# before 0.5.0 have no Sentinel port.
-has_sentinel_port() { [ "$1" -le 40 ] && has_cluster_mode && has_option kvgate announce-sentinel-port; }
+# has_sentinel_port I: n51 and later nodes need these ports too, and the centralised cluster has those after n40's.
+has_sentinel_port() { [ "$1" -le 40 ] && has_cluster_mode; }
 
 # close_cluster_ports: restarts the gateways that have a Cluster port, one at a time and without their optional ports.
 close_cluster_ports() {
@@ -82,11 +72,6 @@ launch_dns() {
     local i=$1 dir=$DIR/n$1 options=("${@:2}")
     has_gates dns && ! find_gate "$i" dns || return 0
     [[ -n $CUT || ! -e $dir/reach ]] || rm -f "$dir/reach"
-    # A cluster that an older release has founded may still have programs of 0.3.0.
-    if has_option kvdns upgrade-zones; then
-        [ -e "$DIR/founded" ] || : >"$DIR/upgrade-zones"
-        [ ! -e "$DIR/upgrade-zones" ] || options+=(--upgrade-zones)
-    fi
     spawn "$dir/dns.pid" "$dir/dns.log" "$BIN/kvdns" --listen=$((BASE + DNS_OFFSET + i)) --lab-reach="$dir/reach" "${options[@]}"
 }
 
@@ -97,25 +82,20 @@ launch_gate() {
     others=$(other_addrs "$i")
     options=(--nodes "127.0.0.1:$((BASE + i))${others:+,$others}")
     [ -z "$SITES" ] || options+=(--datacenter="$(site_of "$i")" ${LOCAL_QUORUM:+--local-quorum})
-    [ "$SECURE" != yes ] || options+=(--keys="$DIR/keys/n$i")
+    [ "$SECURE" != yes ] || options+=(--tls-dir="$DIR/keys/n$i")
     launch_dns "$i" "${options[@]}"
 
     has_gates && ! find_gate "$i" || return 0
     ! has_cluster_mode || options+=(--redis-cluster=$((BASE + REDIS_CLUSTER_OFFSET + i)))
     ! has_sentinel_port "$i" || options+=(--sentinel=$((BASE + SENTINEL_OFFSET + i)))
     [ "$SECURE" != yes ] || options+=(--users="$DIR/keys/users")
-    # A cluster that an older release has founded may still have programs that cannot read pages.
-    if has_option kvgate page-collections; then
-        [ -e "$DIR/founded" ] || : >"$DIR/page-collections"
-        [ ! -e "$DIR/page-collections" ] || options+=(--page-collections)
-    fi
     # shellcheck disable=SC2086 # for experiments, as KVD_ARGS
     spawn "$dir/gate.pid" "$dir/gate.log" "$BIN/kvgate" --redis=$((BASE + REDIS_OFFSET + i)) --http=$((BASE + HTTP_OFFSET + i)) \
         --lab="$TOP/scripts/cluster.sh" --lab-dir="$DIR" "${options[@]}" ${KVGATE_ARGS-$UP_KVGATE_ARGS}
 }
 
 # find_ports I NAME: sets SERVER_PORTS to the ports of node I's gateway or DNS server, and OPTIONAL_PORTS to those among them that
-# a gateway of an earlier release lacks. Gateway 0 serves only the web page.
+# a running gateway may lack. Gateway 0 serves only the web page.
 find_ports() {
     local first=$((BASE + $1))
     OPTIONAL_PORTS=()

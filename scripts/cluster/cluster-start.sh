@@ -164,12 +164,12 @@ launch() {
     fi
     [ "$CLUSTER" = gureum ] || how+=(--cluster "$CLUSTER")
     [ "$TOPOLOGY" = ring ] || how+=(--topology "$TOPOLOGY" --hub "n$HUB")
-    [ -z "$SECURE" ] || how+=(--keys "$DIR/keys/n$i")
+    [ -z "$SECURE" ] || how+=(--tls-dir "$DIR/keys/n$i")
     [ "$SECURE" != open ] || how+=(--accept-open)
     [ -z "$SLOW" ] || how+=(--slow-motion "$SLOW_MOTION")
     [ -z "$SITES" ] || [ "$(site_of "$i")" = default ] || how+=(--datacenter "$(site_of "$i")")
-    # Every node gets the option, since any cluster may gain a data centre. Releases before 0.4.0 do not have it.
-    ! has_option kvd lab-links || how+=(--lab-links "$dir/links")
+    # Every node gets the option, since any cluster may gain a data centre.
+    how+=(--lab-links "$dir/links")
     write_links "$i"
     extra=KVD_ARGS_n$i # for experiments: KVD_ARGS goes to all nodes, KVD_ARGS_n2 to one
     # shellcheck disable=SC2086

@@ -3,7 +3,7 @@
 #
 # An invitation is text: lines of `name = value`, then each file below a line `[FILE]`, then `[end]`. It is never sourced,
 # and only the names listed here are accepted, so an invitation can neither run a command nor choose a path.
-# The checksum is a comment, because release 0.7.0 refuses any setting that it does not know, and it is optional.
+# The checksum is a comment, and it is optional.
 
 INVITATION_FILES=(authority.pem crl.pem users node-cert.pem node-key.pem gate-cert.pem gate-key.pem)
 INVITATION_BYTES_MAX=4000000

@@ -321,7 +321,7 @@ gateway_listens() {
     return 1
 }
 
-# No program of 0.3.0 uses a new cluster, so its DNS zones need no history, whichever options a kvdns gets later.
+# Without this mark, a kvdns of 0.8.0 would keep the whole history of a zone.
 upgrade_zones() { WHY=$(ask_at "$(own_node)" dns upgrade 2>&1); }
 
 start_part() { # PART PORT...

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from report import Report
 from settings import OPTIONS, Bench, UsageError, path
-from suites import FLAGS, REQUIRED, SUITES
+from suites import REQUIRED, SUITES
 from system import TOP
 
 OVERVIEW = """
@@ -29,8 +29,8 @@ examples:
 def take_suite(arguments: list[str]) -> str:
     """`make bench` puts the directory of the programs before the suite."""
     for i, word in enumerate(arguments):
-        if word in FLAGS or word in SUITES and not any(earlier.startswith("-") for earlier in arguments[:i]):
-            return FLAGS.get(arguments.pop(i), word)
+        if word in SUITES and not any(earlier.startswith("-") for earlier in arguments[:i]):
+            return arguments.pop(i)
     return "basic"
 
 

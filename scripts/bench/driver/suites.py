@@ -77,5 +77,3 @@ SUITES = {
     "dns-heartbeat": Suite(zones.dns_heartbeat, beats=300, sync="none"),
     "dns-large": Suite(zones.dns_large, records=200000, sync="none"),
 }
-# Earlier releases selected these suites with a flag.
-FLAGS = {"--keys": "tls", **{f"--{name}": name for name in ("cold", "entropy", "careless", "gossip", "copies")}}

@@ -1,4 +1,4 @@
-/* The same load on Redis, so that scripts/bench-peers.sh compares servers and not load generators: the loop,
+/* The same load on Redis, so that scripts/bench.sh peers compares servers and not load generators: the loop,
  * the workloads, the values and the histogram are kvbench's own.
  *
  * A put is SET, and acknowledged when WAIT 1 says that a replica has it too; with `--redis-wait batch` one

@@ -26,22 +26,22 @@ tear_down() { find "$TMP" -name cluster.conf -printf '%h\n' | while IFS= read -r
 SMALL=(--rounds 1 --seconds 1 --records 100)
 begin bench bench.sh "${SMALL[@]}" --only '^put 1$'
 begin json bench.sh "${SMALL[@]}" --only '^get 50 R=1$' --json --sync none
-begin gossip bench.sh "${SMALL[@]}" --gossip --only n2
-begin entropy bench.sh "${SMALL[@]}" --entropy --only default
-begin keys bench.sh "${SMALL[@]}" --keys --only '^put 50$'
-begin copies bench.sh "${SMALL[@]}" --copies --heavy
-begin peers bench-peers.sh "${SMALL[@]}" --rounds 2 --only '^(put 50 handles|set 50 by the gate) vs redis$' # the stores take turns
-begin latency bench-peers.sh "${SMALL[@]}" --only '^latency|redis batch$|MGET' --baseline "$KV_BIN"
-begin datacenters bench/bench-datacenters.sh "${SMALL[@]}" --rate 100 --latency 5 --sync none
-begin ordering bench/bench-ordering.sh "${SMALL[@]}" --records 2000 --seconds 0.3 --baseline "$KV_BIN"
+begin gossip bench.sh gossip "${SMALL[@]}" --only n2
+begin entropy bench.sh entropy "${SMALL[@]}" --only default
+begin keys bench.sh tls "${SMALL[@]}" --only '^put 50$'
+begin copies bench.sh copies "${SMALL[@]}" --heavy
+begin peers bench.sh peers "${SMALL[@]}" --rounds 2 --only '^(put 50 handles|set 50 by the gate) vs redis$' # the stores take turns
+begin latency bench.sh peers "${SMALL[@]}" --only '^latency|redis batch$|MGET' --baseline "$KV_BIN"
+begin datacenters bench.sh datacenters "${SMALL[@]}" --rate 100 --latency 5 --sync none
+begin ordering bench.sh ordering "${SMALL[@]}" --records 2000 --seconds 0.3 --baseline "$KV_BIN"
 begin collections bench.sh collections --elements 30000 --commands 100 --requests 500
 KVGATE_ARGS+=' --lab-page-grace 0' begin collector bench.sh collector --records 100 --deleted 5 --seconds 1
-begin batches bench/bench-batches.sh --rounds 1
-begin scripts bench/bench-scripts.sh --baseline "$KV_BIN/kvgate" --rounds 1 --scripts 200
-begin heartbeat bench/dns-heartbeat.sh --beats 5
-begin zones bench/dns-large.sh --records 400
+begin batches bench.sh batches --rounds 1
+begin scripts bench.sh scripts --baseline "$KV_BIN/kvgate" --rounds 1 --scripts 200
+begin heartbeat bench.sh dns-heartbeat --beats 5
+begin zones bench.sh dns-large --records 400
 begin growth growth-check.sh --nodes 3 --seconds 1 --records 100 --limit 1000000
-begin cold bench.sh "${SMALL[@]}" --cold --records 1000
+begin cold bench.sh cold "${SMALL[@]}" --records 1000
 cold=$!
 
 # The cold bench starts its nodes a second time. Fails if another cluster could take their ports in between.
@@ -92,10 +92,10 @@ judge() {
 }
 for i in "${!NAMES[@]}"; do judge "$i"; done
 # This benchmark fails if a request of 8 MB times out, so it cannot share the processors with other clusters.
-begin careless bench.sh "${SMALL[@]}" --careless --only '^SUBSCRIBE|limited certificate'
+begin careless bench.sh careless "${SMALL[@]}" --only '^SUBSCRIBE|limited certificate'
 judge $((${#NAMES[@]} - 1))
 # The healing benchmark waits for idle nodes, so it also runs alone.
-KVD_ARGS='--copies-after 1' begin healing bench/bench-healing.py --seconds 1 --records 1000 --rate 100 --only load --plot "$TMP/healing.svg"
+KVD_ARGS='--copies-after 1' begin healing bench.sh healing --seconds 1 --records 1000 --rate 100 --only load --plot "$TMP/healing.svg"
 judge $((${#NAMES[@]} - 1))
 matches "a few rows are not taken for a measure of the disk" 'most gets came from memory' "$(<"$TMP/cold.err")"
 matches "the healing benchmark draws its plot" 'node returns.*<polyline.*p99.*</svg>' "$(<"$TMP/healing.svg")"

@@ -6,7 +6,7 @@
 
 command -v redis-cli >/dev/null || { skip "the failover benchmark" "redis-tools are not installed"; done_testing; }
 
-bench() { "$TOP/scripts/bench/bench-failover.sh" --nodes 3 --dir "$TMP/bench" "$@" "$KV_BIN"; }
+bench() { "$TOP/scripts/bench.sh" failover --nodes 3 --dir "$TMP/bench" "$@" "$KV_BIN"; }
 
 exits "an unknown part is refused" 2 "--parts: .* 'hot'" bench --parts hot
 exits "the hot key is measured on both ports" 0 'plain ports +[0-9]+.*cluster ports +[0-9]+' bench --parts hot-key --seconds 1

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A well-behaved client keeps being served beside each careless client of scripts/bench/careless/, and the gateway's resident
-# memory stays within the documented bound. scripts/bench.sh --careless measures how long that client waits.
+# memory stays within the documented bound. scripts/bench.sh careless measures how long that client waits.
 # long
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"

@@ -26,13 +26,10 @@ def as_rejections():
 class PythonApplication(Application):
     PAUSE_S = 1
 
-    def gateways(self, cluster):
-        return cluster.gateways()
-
     @contextmanager
     def connect(self, cluster):
         """The package prefers the first gateway of its list, so each connection gets another order."""
-        hosts = [f"kv{node}" for node in self.gateways(cluster)]
+        hosts = [f"kv{node}" for node in cluster.gateways()]
         random.shuffle(hosts)
         with as_rejections(), gureum.connect(hosts, ca=cluster.authority(), password=cluster.password()) as db:
             yield db
@@ -56,18 +53,12 @@ class Wallets(PythonApplication, Bank):
 
 
 class Tickets(PythonApplication):
-    """Uses what a gateway of 0.7.0 lacks: an update that keeps a TTL, and a renewal with a condition."""
+    """Uses an update that keeps a TTL, and a renewal with a condition."""
     TTL_S = 600
 
     def __init__(self):
         super().__init__()
         self.numbers = itertools.count()
-
-    def can_run(self, cluster):
-        return cluster.upgraded
-
-    def gateways(self, cluster):
-        return cluster.members
 
     def step(self, db):
         key = f"ticket/{next(self.numbers)}"

@@ -33,8 +33,6 @@ LOCK_NODES = (2, LOST, 5)
 
 
 class Production(Machines):
-    upgraded = False
-
     def gateways(self):
         return [*self.members, OLD_GATEWAY]
 
@@ -109,7 +107,6 @@ def upgrade(cluster, traffic):
         traffic.carry(MINUTE_S / 2)
     cluster.settle()
     cluster.require_release(NEW)
-    cluster.upgraded = True
 
 
 def lose_host(cluster, traffic):

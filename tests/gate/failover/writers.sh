@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Builds and starts the writers, one program for each Redis client library. Sourced by tests/cluster/redis/failover_test.sh and
-# scripts/bench/bench-failover.sh.
+# scripts/bench.sh failover.
 #
 # A writer takes the arguments `sentinel|cluster NAME PORT...`. Step I sets the key NAME:I to I and increments NAME:count, and
 # is repeated until both commands have succeeded. The writer prints `ok TIME_MS I COUNT` or `error TIME_MS TEXT` for each attempt.

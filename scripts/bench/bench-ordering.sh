@@ -1,3 +1,0 @@
-#!/usr/bin/env bash
-# The released name of `scripts/bench.sh ordering`.
-exec "$(dirname "$0")/../bench.sh" ordering "$@"
