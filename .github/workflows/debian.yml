@@ -25,7 +25,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # The upgrade tests build released commits.
+          fetch-depth: 0 # The upgrade tests build the previous release.
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: mount -o remount,exec /dev/shm # Otherwise the tests fall back to the slower disk.

@@ -26,8 +26,8 @@
 #   set_address I ADDRESS      moves the system to another address of 192.0.2.0/24, and updates /etc/hosts on all running systems
 #   on_network COMMAND...      runs a program of this machine on the systems' network, at 192.0.2.254
 #   $PACKAGE                   is the package gureum of this checkout, which is built when this file is sourced
-#   use_released_package [COMMIT]  sets $RELEASED_PACKAGE to the package of that commit (default: the previous release). In a clone without
-#                              the commit, it skips the rest of the test
+#   use_released_package       sets $RELEASED_PACKAGE to the package of the previous release. In a clone without that
+#                              commit, it skips the rest of the test
 #
 # The functions from as_user to install_package, and on_network, return a status. The others end the test if they fail. A test
 # that defines its own `tear_down` calls discard_all_systems in it.
@@ -45,13 +45,13 @@ SYSTEM_TOOLS='systemd, systemd-sysv, dbus, libpam-systemd, sudo, openssh-server,
 make_package() { env -u MAKEFLAGS -u MAKELEVEL make -s -j"$(nproc)" -C "$@" 2>"$TMP/package.log" | grep '/gureum_.*\.deb$'; }
 
 use_released_package() {
-    local commit=${1:-previous} programs tree key
+    local programs tree key
     # shellcheck source=scripts/check/output-cache.sh
     . "$TOP/scripts/check/output-cache.sh"
     # The tests of upgrades ask for the same programs, so their cached build serves here too.
-    programs=$("$TOP/scripts/check/build-release.sh" "${KV_BIN%/*}" "$commit" kvd kvcli kvgate 2>"$TMP/package.log") ||
+    programs=$("$TOP/scripts/check/build-release.sh" "${KV_BIN%/*}" previous kvd kvcli kvgate 2>"$TMP/package.log") ||
         die "the release builds" "$(tail "$TMP/package.log")"
-    [ -n "$programs" ] || cannot_boot "the release '$commit' is not in this clone's history"
+    [ -n "$programs" ] || cannot_boot "the previous release is not in this clone's history"
     tree=${programs%/build/release}
     key=$({ echo package && cat "$programs/kvd"; } | output_key)
     rm -rf "$TMP/released"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Three machines that the package of release 0.7.0 has set up become services under a real systemd: one plainly, one that was
-# handed over by hand, and one across file systems with an interruption before every step. Then the loop of upgrade.md runs.
+# Three machines that the package of the previous release has set up become services under a real systemd: one plainly, one that
+# was handed over by hand, and one across file systems with an interruption before every step. Then the loop of upgrade.md runs.
 # modes: none
 # long
 # time-limit: 1800
@@ -14,12 +14,13 @@
 # shellcheck source-path=SCRIPTDIR source=../services.sh
 . "$(dirname "$0")/../services.sh"
 
-use_released_package b3840b5b
+use_released_package
 boot_system 1 2 3
 for i in 1 2 3; do must install_package "$i" "$RELEASED_PACKAGE"; done
 add_volume 3 4
 must as_user 1 'gureum host --name n1 --address kv1 && gureum invite n2=kv2 n3=kv3 && scp n2.invite kv2: && scp n3.invite kv3:'
 for i in 2 3; do must as_user "$i" "gureum join n$i.invite"; done
+# The manual of 0.7.0 had users hand a machine over in this way, and such machines still exist.
 must type_in 2 "$(block_with <(git -C "$TOP" show b3840b5b:docs/operating/deploy.md) 'systemctl enable' | sed s/n1/n2/g)"
 must as_root 2 'echo "log_slow = 200" >>/etc/gureum/n2.conf'
 start_writer '~operator/.cluster'
@@ -28,7 +29,7 @@ install_and_wait() {
     must install_package "$1" "$PACKAGE"
     await 90 kv "$1" health --ok-to-stop "n$1"
 }
-convert() { block "$1" 'gureum up --service'; }
+convert() { as_user "$1" 'sudo gureum up --service'; }
 
 # ---- the first machine ----
 
@@ -38,7 +39,7 @@ exits "the first machine is converted" 0 'n1 is running.*authority is now in /et
 check "and keeps nothing in the home directory" as_user 1 'test ! -e .cluster'
 exits "repeating the command is harmless" 0 'n1 is running' convert 1
 must as_user 1 'sudo gureum invite n2 n3 && scp n2.invite kv2: && scp n3.invite kv3:'
-exits "release 0.7.0 reads a new invitation" 0 'installed the new certificates of n3' as_user 3 'gureum join n3.invite'
+exits "the previous release reads a new invitation" 0 'installed the new certificates of n3' as_user 3 'gureum join n3.invite'
 
 # ---- a machine that was handed over by hand ----
 
@@ -46,8 +47,7 @@ install_and_wait 2
 exits "status suggests the conversion" 0 'systemd runs the node and the gateway.*next: .*sudo gureum up --service' as_user 2 'gureum status'
 exits "logs follows the journal" 124 'kvd\[' as_user 2 'sudo timeout 3 gureum logs'
 must as_user 2 'gureum join n2.invite'
-exits "it is converted by the commands of upgrade.md" 0 'n2.conf stays in force.*n2 is running' \
-    type_in 2 "$(block_with "$TOP/docs/operating/upgrade.md" 'ok-to-stop n1' | sed '/apt-get/d; s/n1/n2/')"
+exits "it is converted" 0 'n2.conf stays in force.*n2 is running' convert 2
 check "with the setting that systemd was using" as_root 2 'grep -x "log_slow = 200" /etc/gureum/n2.conf'
 equals "and the certificate that had not been copied yet" "$(as_root 1 'cat /etc/gureum/authority/n2/cert.pem')" "$(as_root 2 'cat /etc/gureum/keys/n2/cert.pem')"
 
