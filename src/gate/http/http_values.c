@@ -24,6 +24,7 @@ struct slot {
     struct values *values;
     enum { SLOT_UNREAD, SLOT_READING, SLOT_READY, SLOT_WRITING } state;
     int status;
+    bool unproven;
     struct buf value;
     size_t expected_bytes;
     struct kv_stamp stamp;
@@ -150,6 +151,7 @@ static void on_value(const struct kv_result *r, void *arg)
     v->ahead_bytes -= slot->expected_bytes;
     slot->state = SLOT_READY;
     slot->status = r->status;
+    slot->unproven = r->status == KV_E_NOT_FOUND && !r->proven;
     if (r->value_len < AHEAD_BYTES / WINDOW_MAX && v->window < WINDOW_MAX)
         v->window++;
     if (r->status == KV_OK)
@@ -193,7 +195,8 @@ static void begin_entry(struct values *v, struct slot *slot)
     check_memory(v, json_text_bytes(&v->out, key_list_at(&v->keys, v->next)));
     v->separator = ",";
     if (slot->status != KV_OK) {
-        check_memory(v, buf_printf(&v->out, ",\"status\":\"%s\"}", kv_error_word(slot->status)));
+        check_memory(v, buf_printf(&v->out, ",\"status\":\"%s\"%s}", kv_error_word(slot->status),
+                                   slot->unproven ? ",\"proven\":false" : ""));
         return;
     }
     check_memory(v, buf_printf(&v->out, ",\"value\":"));

@@ -1,8 +1,10 @@
 """Every method of the package, with ordinary and awkward arguments, on five nodes and across a network partition."""
 import http.client
+import json
 import multiprocessing
 import pickle
 import subprocess
+import urllib.request
 
 import gureum
 from support import GATEWAYS, Task, cluster, connect, equals, kvcli, raises, until
@@ -228,16 +230,24 @@ def wrong_arguments():
     equals("none of them has written", False, bool(db.get("k")))
 
 
+def get_many(*keys):
+    with urllib.request.urlopen(GATEWAYS[0] + "/kv", json.dumps(keys).encode()) as response:
+        return json.load(response)["keys"]
+
+
 def network_partition():
-    key = next(key for key in map(str, range(1000)) if not {"n1", "n2"} & set(db.where(key).replicas))
+    def keys_with(minority_replicas):
+        return (key for key in map(str, range(1000))
+                if len({"n1", "n2"} & set(db.where(key).replicas)) == minority_replicas)
+    key, absent = next(keys_with(0)), next(keys_with(1))
     db.put(key, "old", w=3)
     cluster("partition", "1,2/3,4,5")
     cluster("wait", "dead", 1, 2, 3, 4, 5)
     minority, majority = db.using(via="n1"), db.using(via="n4")
-    equals("without a replica, an absence is unproven", f"Result('{key}', absent=True, unproven=True)",
-           repr(minority.get(key)))
+    equals("with one replica, an absence is unproven", f"Result('{absent}', absent=True, unproven=True)",
+           repr(minority.get(absent)))
     equals("so is that of a counter or set", ["0 (unproven)", "set() (unproven)", "0"],
-           [repr(minority.counter_get(key)), repr(minority.set_members(key)), str(minority.counter_get(key))])
+           [repr(minority.counter_get(absent)), repr(minority.set_members(absent)), str(minority.counter_get(absent))])
     equals("a write is then unordered", [True, True, False],
            [minority.put(key, "x").unordered, minority.delete(key).unordered, majority.put(key, "y").unordered])
     raises("a strict write is refused with the cause", gureum.Unavailable, "reach", minority.put, key, "x", strict=True)
@@ -246,6 +256,8 @@ def network_partition():
     equals("both sides' writes survive", True, until(lambda: sorted(db.get("shared").texts) == ["eggs", "milk"]))
     cluster("kill", 3, 4, 5)
     cluster("wait", "dead", 3, 4, 5)
+    equals("POST /kv marks an unproven absence", [{"key": absent, "status": "not_found", "proven": False}],
+           get_many(absent))
     raises("an incomplete listing does not end quietly", gureum.IncompleteScan, "'many/'", list, db.keys("many/"))
     raises("an update gives up without doubt", gureum.Unavailable, "did not commit", db.update, [key], dict, timeout=0)
 
