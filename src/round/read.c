@@ -56,7 +56,7 @@ static void begin_if_filled(struct round *round, bool filled)
 
 /* ---- a read of each key ---- */
 
-/* A command that can work key by key needs its reads, which show early that it has to fall back. */
+/* A command that can work key by key needs its reads, which show early that it has to fall back or fail. */
 bool round_caches(const struct round *round)
 {
     return round->first->combines && !member_has(round->first, TRAIT_SPLITS);

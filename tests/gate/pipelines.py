@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Random pipelines, with transactions and scripts: kvgate has to answer each byte that Redis does.
 
-usage: pipelines.py REDIS_PORT GATE_PORT SEED COUNT
+usage: pipelines.py REDIS_PORT GATE_PORT SEED COUNT [off]
 
+With `off`, the gateway has --atomicity off, so its transactions may contain DBSIZE.
 Prints a line of TAP; a pipeline that is answered otherwise can be run alone by its seed.
 """
 import random
@@ -49,7 +50,7 @@ def some(r, kinds, k):
     return [r.choice(kinds)(r, k or key(r)) for _ in range(r.randrange(6))]
 
 
-def step(r):
+def step(r, in_multi):
     """One command, or a transaction."""
     k, kind = key(r), r.random()
     if kind < 0.7:
@@ -59,20 +60,21 @@ def step(r):
     if kind < 0.9:
         return [("MULTI",), *some(r, ONE, k), (r.choice(["EXEC", "EXEC", "DISCARD"]),)]
     if kind < 0.95:
-        return [("MULTI",), *some(r, SEVERAL, None), ("EXEC",)]
+        return [("MULTI",), *some(r, in_multi, None), ("EXEC",)]
     return [("WATCH", k), *some(r, ONE[:1], None), ("MULTI",), ("SET", k, 7), ("EXEC",)]
 
 
 def main():
-    if len(sys.argv) != 5:
+    if len(sys.argv) < 5:
         sys.exit(__doc__)
-    theirs, ours, first, count = map(int, sys.argv[1:])
+    theirs, ours, first, count = map(int, sys.argv[1:5])
+    in_multi = SEVERAL if sys.argv[5:] == ["off"] else SEVERAL[:-1]
     wrong = []
     for seed in range(first, first + count):
         r = random.Random(seed)
         commands = [("FLUSHALL",)]
         while len(commands) < COMMANDS:
-            commands += step(r)
+            commands += step(r, in_multi)
         data = b"".join(command(*words) for words in commands)
         # Redis 8 blocks a client during a plain FLUSHALL, and drops a blocked client that has closed its sending side.
         for_redis = data.replace(command("FLUSHALL"), command("FLUSHALL", "ASYNC"))

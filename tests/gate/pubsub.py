@@ -150,8 +150,9 @@ def atomicity(p, port):
     p.call("EVAL_RO", publish, 0, 8)
     p.require([("GUREUM.CONSISTENCY", "W", 7)])  # There are fewer replicas, so every write fails.
     p.call("EVAL", publish + "redis.call('SET', KEYS[1], 1)", 1, "k", 9)
-    replies = pipeline(p, ("MULTI",), ("PUBLISH", "t", 10), ("SET", "k", 1), ("SET", "k2", 1), ("PUBLISH", "t", 11),
-                       ("EXEC",))
+    p.require([("GUREUM.CONSISTENCY", "W", 1)])  # The commands now run one by one, and the TTL is invalid.
+    replies = pipeline(p, ("MULTI",), ("PUBLISH", "t", 10), ("SET", "k", 1, "EX", 0), ("SET", "k2", 1),
+                       ("PUBLISH", "t", 11), ("EXEC",))
     p.call("RESET")
     check("PUBLISH reports that an earlier write of its transaction has failed", first_word(replies[-1][-1]), "FAILED")
     check("transactions and scripts that fail publish nothing", drain(s, p, "t"), [])

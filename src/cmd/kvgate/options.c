@@ -101,9 +101,10 @@ static const struct argp_option OPTIONS[] = {
      "port of --sentinel is not affected",
      0},
     {"atomicity", KEY_ATOMICITY, "prefer|require|off", 0,
-     "If MSET, MGET, DEL or a MULTI of such writes cannot be atomic, work key by key (prefer) or fail "
-     "(require). With off, they work key by key, which is faster, except on strict connections "
-     "(default: prefer)",
+     "With prefer, Redis commands on several keys are atomic or fail, except for MGET without a majority, a "
+     "DEL that exceeds a transaction, and commands with smaller quorums or a --crdt-prefix. With require, "
+     "those fail too. With off, MSET, MGET, DEL and a MULTI of such writes work key by key, which is faster, "
+     "except on strict connections (default: prefer)",
      0},
     LOCALITY_OPTIONS,
     {"timeout", KEY_TIMEOUT, "MS", 0,

@@ -23,7 +23,11 @@ for version in 2 3; do
     must redis-cli -p "$port" flushall
 done
 tap python3 "$TOP/tests/gate/wire.py" "$theirs" "$port"
-tap python3 "$TOP/tests/gate/pipelines.py" "$theirs" "$port" 1 10
+tap python3 "$TOP/tests/gate/pipelines.py" "$theirs" "$port" 1 5
+off=$((theirs + 9))
+start_job "$KV_BIN/kvgate" --redis "$off" --atomicity off --timeout "$DEADLINE_MS" 2>"$TMP/off.log"
+must within 30 redis-cli -p "$off" ping
+tap python3 "$TOP/tests/gate/pipelines.py" "$theirs" "$off" 6 5 off
 tap python3 "$TOP/tests/gate/all_types.py" "$theirs" "$port" 1 2000
 
 redis-cli -p "$port" hset hash a 1 b x >/dev/null

@@ -2,9 +2,14 @@
 #include "gate/redis/atomic/atomicity.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "gate/redis/redis.h"
 #include "kv_txn.h"
+
+/* With ADVICE, a longer cause would not fit into an error that exec_adapt_error repeats. */
+#define CAUSE_MAX_BYTES 360
+#define ADVICE          "; if you need no atomicity, start kvgate with --atomicity off"
 
 static const struct {
     const char *label, *text;
@@ -13,7 +18,8 @@ static const struct {
     [FALLBACK_UNAVAILABLE] =
         {"unavailable", "a key lacks a majority of its replicas, or has a lock that cannot be resolved"},
     [FALLBACK_OVERLOADED] = {"overloaded", "the gateway or a node has no room for the transaction"},
-    [FALLBACK_LIMIT] = {"limit", "it has more than 100 keys or 16 MiB; split it, or use --atomicity require"},
+    [FALLBACK_LIMIT] =
+        {"limit", "it exceeds a limit of a transaction, such as 10000 keys, 5000 writes or 16 MiB; split it"},
     [FALLBACK_MERGEABLE] = {"mergeable", "a key is a causal key, or a counter or set that merges"},
 };
 
@@ -21,10 +27,8 @@ static const char *reason_text(const struct command *c, enum fallback_reason rea
 {
     if (reason == FALLBACK_LIMIT && command_has(c, CMD_EXEC) && multi_of(c)->scope == MULTI_CLUSTER)
         return "the transaction contains SCRIPT or a command on all keys; send that command outside MULTI";
-    if (reason == FALLBACK_LIMIT && c->gate->o->atomicity == ATOMICITY_REQUIRE)
-        return "an atomic operation is limited to 10000 keys; split it";
-    if (reason == FALLBACK_LIMIT && c->conn->strict)
-        return "it exceeds a limit of a transaction, such as 10000 keys, 5000 writes or 16 MiB; split it";
+    if (reason == FALLBACK_LIMIT && atomicity_keys_max(c) == KV_TXN_KEYS_MAX)
+        return "it has more than 100 keys or 16 MiB, and the gateway has --atomicity off";
     return REASONS[reason].text;
 }
 
@@ -46,7 +50,8 @@ bool atomicity_can_split(const struct command *c)
     return command_has(c, CMD_EXEC) ? multi_can_split(multi_of(c)) : command_has(c, CMD_SPLITS) && !c->waiter;
 }
 
-/* The other commands that can be split work key by key only where no transaction could ever run them. */
+/* Whether --atomicity off or a smaller quorum makes the command work key by key from the start. The other commands that can be split
+ * do so only where no transaction could run them. */
 static bool prefers_availability(const struct command *c)
 {
     if (c->conn->strict || c->gate->o->atomicity == ATOMICITY_REQUIRE || command_has(c, CMD_STORES))
@@ -65,42 +70,41 @@ bool atomicity_allows_plain_delete(const struct command *c, int status)
            (status == KV_E_BUSY || (status == KV_E_UNAVAILABLE && is_below_majority(c->gate, c->conn->w)));
 }
 
-/* A transaction waits for exactly a majority, so it would not honour a larger W either. */
-static bool has_other_quorum(const struct command *c)
+static bool has_smaller_quorum(const struct command *c)
 {
-    if (command_has(c, CMD_COMBINES))
-        return gate_uses_local_quorums(c->gate->o);
-    if (command_only_reads(c))
-        return is_below_majority(c->gate, c->conn->r);
-    return is_below_majority(c->gate, c->conn->w) ||
-           (c->conn->w > c->gate->majority && !command_has(c, CMD_DELETES));
+    return is_below_majority(c->gate, command_only_reads(c) ? c->conn->r : c->conn->w);
 }
 
-static bool is_strict_exec(const struct command *c)
+static bool skips_transaction(const struct command *c)
 {
-    return command_has(c, CMD_EXEC) && c->conn->strict;
+    return prefers_availability(c) &&
+           (command_has(c, CMD_COMBINES) ? gate_uses_local_quorums(c->gate->o) : has_smaller_quorum(c));
 }
 
-/* Such a command is atomic as far as a transaction can hold it. Beyond that it must not fail, because programs rely on releases in
- * which it always worked key by key. */
-static bool tries_large_transaction(const struct command *c)
+/* Whether the gateway's setting lets the command work key by key, after `reason` has ruled out a transaction. By default, a user who
+ * has not asked for less loses atomicity in two cases only. Reads stay as available as GET, and data can always be deleted. */
+static bool may_split(const struct command *c, enum fallback_reason reason)
 {
-    return c->conn->strict && c->gate->o->atomicity != ATOMICITY_REQUIRE && !command_has(c, CMD_EXEC) &&
-           atomicity_can_split(c);
+    if (c->gate->o->atomicity != ATOMICITY_PREFER)
+        return c->gate->o->atomicity == ATOMICITY_OFF;
+    if (!c->conn->strict && has_smaller_quorum(c))
+        return true;
+    if (reason == FALLBACK_UNAVAILABLE)
+        return command_has(c, CMD_READONLY) && !command_has(c, CMD_COMBINES);
+    return (reason == FALLBACK_LIMIT || reason == FALLBACK_OVERLOADED) && command_has(c, CMD_DELETES);
 }
 
 uint32_t atomicity_keys_max(const struct command *c)
 {
-    bool large =
-        c->gate->o->atomicity == ATOMICITY_REQUIRE || is_strict_exec(c) || tries_large_transaction(c);
-    return large ? KV_TXN_LARGE_KEYS_MAX : KV_TXN_KEYS_MAX;
+    bool is_off = c->gate->o->atomicity == ATOMICITY_OFF && !c->conn->strict;
+    return is_off ? KV_TXN_KEYS_MAX : KV_TXN_LARGE_KEYS_MAX;
 }
 
 bool atomicity_writes_fit(const struct command *c, const struct key_set *keys)
 {
     if (keys->overflowed || keys->count > atomicity_keys_max(c))
         return false;
-    if (!tries_large_transaction(c) || command_has(c, CMD_STORES))
+    if (c->gate->o->atomicity == ATOMICITY_REQUIRE || command_has(c, CMD_STORES))
         return true;
     size_t name_bytes = 0;
     for (uint32_t i = 0; i < keys->count; i++)
@@ -114,13 +118,19 @@ enum command_route atomicity_choose(struct command *c, enum command_route atomic
     enum gate_atomicity mode = c->gate->o->atomicity;
     if (c->form == FORM_KEY_BY_KEY || (mode == ATOMICITY_OFF && prefers_availability(c)))
         return ROUTE_KEY_BY_KEY;
-    if (prefers_availability(c) && has_other_quorum(c))
+    if (skips_transaction(c))
         obstacle = FALLBACK_QUORUM;
     if (obstacle == FALLBACK_NONE)
         return atomic;
     if (mode == ATOMICITY_REQUIRE) {
         command_unsupported(c, "%s cannot be atomic, so --atomicity require refuses it: %s; nothing was done",
                             c->info->name, reason_text(c, obstacle));
+        return ROUTE_REFUSED;
+    }
+    /* The other obstacles are the user's choice: a quorum, or --crdt-prefix. */
+    if (obstacle == FALLBACK_LIMIT && !may_split(c, obstacle)) {
+        command_unsupported(c, "%s cannot be atomic: %s. Nothing was done" ADVICE, c->info->name,
+                            reason_text(c, obstacle));
         return ROUTE_REFUSED;
     }
     record(c, obstacle);
@@ -133,10 +143,13 @@ static uint32_t key_count(const struct command *c)
     return command_has(c, CMD_WRITE) ? c->place.keys.count : command_key_end(c) - command_first_key(c);
 }
 
+/* Returns FALLBACK_NONE if the command must fail with every setting. */
 static enum fallback_reason reason_of(const struct command *c, int status)
 {
-    bool strict_exec = is_strict_exec(c);
-    bool optional = tries_large_transaction(c) && key_count(c) > KV_TXN_KEYS_MAX;
+    bool strict_exec = c->conn->strict && command_has(c, CMD_EXEC);
+    bool strict_and_large = c->conn->strict && !strict_exec && key_count(c) > KV_TXN_KEYS_MAX;
+    if (!atomicity_can_split(c))
+        return FALLBACK_NONE;
     switch (status) {
     case KV_E_WRONG_TYPE: return strict_exec ? FALLBACK_NONE : FALLBACK_MERGEABLE;
     case KV_E_TOO_LARGE: return strict_exec ? FALLBACK_NONE : FALLBACK_LIMIT;
@@ -145,15 +158,16 @@ static enum fallback_reason reason_of(const struct command *c, int status)
     case KV_E_NO_NODE:
     case KV_E_NOT_PERMITTED: return FALLBACK_NONE;
     case KV_E_FULL:
-    case KV_E_OVERLOADED: return optional || prefers_availability(c) ? FALLBACK_OVERLOADED : FALLBACK_NONE;
+    case KV_E_OVERLOADED:
+        return strict_and_large || prefers_availability(c) ? FALLBACK_OVERLOADED : FALLBACK_NONE;
     default: return prefers_availability(c) ? FALLBACK_UNAVAILABLE : FALLBACK_NONE;
     }
 }
 
 bool atomicity_fall_back(struct command *c, int status)
 {
-    enum fallback_reason reason = atomicity_can_split(c) ? reason_of(c, status) : FALLBACK_NONE;
-    if (reason == FALLBACK_NONE || c->gate->o->atomicity == ATOMICITY_REQUIRE || !c->gate->kv)
+    enum fallback_reason reason = reason_of(c, status);
+    if (reason == FALLBACK_NONE || !may_split(c, reason) || !c->gate->kv)
         return false;
     record(c, reason);
     line_leave(&c->place);
@@ -165,6 +179,14 @@ bool atomicity_fall_back(struct command *c, int status)
     else
         c->info->run(c);
     return true;
+}
+
+const char *atomicity_advise(const struct command *c, int status, const char *message, struct advice *storage)
+{
+    if (c->gate->o->atomicity != ATOMICITY_PREFER || reason_of(c, status) == FALLBACK_NONE)
+        return message;
+    (void)snprintf(storage->text, sizeof storage->text, "%.*s" ADVICE, CAUSE_MAX_BYTES, message);
+    return storage->text;
 }
 
 int atomicity_write_metrics(const struct fallbacks *fallbacks, struct buf *out)

@@ -1,7 +1,8 @@
 /* Decides whether a command on several keys is atomic or works key by key.
  *
  * MSET, DEL, MGET, their variants and a MULTI of repeatable writes have both forms. They fall back to the second form only
- * if no transaction of theirs can have committed. Each fallback is counted and logged, unless --atomicity off asks for it. */
+ * if no transaction of theirs can have committed, and by default hardly ever (see may_split). Each fallback is counted and logged,
+ * unless --atomicity off asks for it. */
 #ifndef GATE_REDIS_ATOMICITY_H
 #define GATE_REDIS_ATOMICITY_H
 
@@ -33,7 +34,7 @@ struct fallbacks {
 };
 
 /* The number of keys up to which a command that has both forms is atomic. A large transaction is several times slower than
- * separate requests, so it is used only on a strict connection and with --atomicity require. */
+ * separate requests, so with --atomicity off, only a strict connection uses one. */
 uint32_t atomicity_keys_max(const struct command *c);
 
 /* Whether such a command should try a transaction to write with these distinct keys. */
@@ -49,6 +50,14 @@ enum command_route atomicity_choose(struct command *c, enum command_route atomic
 /* Call it when the atomic form has failed with `status` and has certainly written nothing. If the command may do without
  * atomicity, this runs it again key by key and returns true. */
 bool atomicity_fall_back(struct command *c, int status);
+
+struct advice {
+    char text[512];
+};
+
+/* Returns the message for such a failure. It names --atomicity off if only the default setting keeps the command from falling back. */
+const char *atomicity_advise(const struct command *c, int status, const char *message,
+                             struct advice *storage);
 
 /* Whether a plain delete may replace a conditional one that has failed with `status`. It may beside a lock that cannot be
  * resolved, and if the connection has chosen to write without a majority of all replicas, by W or by local quorums. */

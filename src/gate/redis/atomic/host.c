@@ -250,6 +250,16 @@ static bool run(struct round_member *m, struct task *resume)
     return part_run(&host->part, c->info->run, resume);
 }
 
+/* Most refusals concern a single command, and would be the same key by key. */
+static const char *refusal_message(const struct command *c, struct advice *storage)
+{
+    const struct step_state *step = c->place.step;
+    const char *text = ((const struct step_host *)step->host)->refusal_text;
+    if (c->refusal == REFUSAL_OVERLOADED)
+        return atomicity_advise(c, KV_E_OVERLOADED, text, storage);
+    return step->over_limit ? atomicity_advise(c, KV_E_TOO_LARGE, text, storage) : text;
+}
+
 static bool keep_reply(struct round_member *m, size_t *reply_bytes)
 {
     struct command *c = command_of(m);
@@ -259,7 +269,8 @@ static bool keep_reply(struct round_member *m, size_t *reply_bytes)
     host->shared.refusal = REFUSAL_NONE;
     if (c->refusal) {
         struct reply reply = {.to = &c->scratch};
-        reply_refuse(&reply, c->refusal, "%s", host->shared.refusal_text);
+        struct advice advice;
+        reply_refuse(&reply, c->refusal, "%s", refusal_message(c, &advice));
         c->conn->closed |= reply.failed;
     }
     *reply_bytes += c->scratch.len;
@@ -300,9 +311,11 @@ static void fail(struct round_member *m, int status, enum round_failure failure,
 {
     struct command *c = command_of(m);
     bool unknown = failure == ROUND_OUTCOME_UNKNOWN;
-    if (unknown || (failure == ROUND_NOT_SEPARABLE && command_has(c, CMD_EXEC)) ||
-        !atomicity_fall_back(c, status))
+    struct advice advice;
+    if (unknown || (failure == ROUND_NOT_SEPARABLE && command_has(c, CMD_EXEC)))
         command_fail_status(c, status, unknown, message);
+    else if (!atomicity_fall_back(c, status))
+        command_fail_status(c, status, false, atomicity_advise(c, status, message, &advice));
 }
 
 const struct round_port redis_round_port = {.host_bytes = sizeof(struct round_host),

@@ -29,7 +29,7 @@ static enum command_route route_of_reads(struct command *c)
     if (end < first + 2)
         return command_route_of_key(c);
     enum fallback_reason obstacle = end - first > atomicity_keys_max(c) ? FALLBACK_LIMIT : FALLBACK_NONE;
-    for (uint32_t i = first; i < end && obstacle == FALLBACK_NONE; i++)
+    for (uint32_t i = first; i < end && obstacle != FALLBACK_MERGEABLE; i++)
         if (crdt_covers(c->gate, c->argv[i]))
             obstacle = FALLBACK_MERGEABLE;
     return atomicity_choose(c, ROUTE_TWO_PASSES, obstacle);

@@ -69,9 +69,10 @@ static bool is_answer(int status)
     return status == KV_OK || status == KV_E_NOT_FOUND;
 }
 
-static void fail(struct command *c, const struct parts *p, uint32_t first)
+static void fail(struct command *c, const struct parts *p, uint32_t first, bool validated)
 {
     char text[512];
+    struct advice advice;
     uint32_t done = 0;
     int status = p->all[first].status;
     const char *why =
@@ -87,7 +88,7 @@ static void fail(struct command *c, const struct parts *p, uint32_t first)
     } else {
         (void)snprintf(text, sizeof text, "%s", why);
     }
-    command_fail_status(c, status, false, text);
+    command_fail_status(c, status, false, validated ? atomicity_advise(c, status, text, &advice) : text);
 }
 
 /* Returns `count` if no part has failed. */
@@ -128,7 +129,7 @@ static void finish(struct command *c)
     else if (first == p.count)
         p.end(c, &p);
     else if (!validated || !atomicity_fall_back(c, p.all[first].status))
-        fail(c, &p, first);
+        fail(c, &p, first, validated);
     free(p.all);
 }
 
