@@ -19,15 +19,14 @@
 #define RECALLS_MAX   4u /* Another majority may remember what became of a stored row. */
 
 /* A coordinator passes on the replicas' refusal only if all of them have refused. The actor of a mergeable key may keep such a
- * write in memory, however, and a full disk of an old node may have taken the write that it refused. */
+ * write in memory, however. */
 static bool has_no_effect(const struct client_request *r, const struct refusal *refusal)
 {
     if (refusal->status == KV_E_UNAVAILABLE || refusal->asked == 0)
         return true;
     if (r->rules.repeat == REPEAT_PINNED)
         return false;
-    return refusal->status == KV_E_INVALID ||
-           (refusal->status == KV_E_OVERLOADED && refusal->node->release >= RELEASE_0_3);
+    return refusal->status == KV_E_INVALID || refusal->status == KV_E_OVERLOADED;
 }
 
 static void note_refusal(struct client_request *r, struct refusal refusal)
@@ -117,7 +116,6 @@ void client_answer_refused(struct client *c, uint64_t now_us, struct client_requ
                            struct refusal refusal)
 {
     struct client_node *p = refusal.node;
-    bool last;
     note_refusal(r, refusal);
     switch (refusal.status) {
     case KV_E_UNAVAILABLE:
@@ -126,11 +124,7 @@ void client_answer_refused(struct client *c, uint64_t now_us, struct client_requ
         r->unavailable += !r->doubted && p->member;
         elsewhere(c, now_us, r, r->unavailable >= CLIENT_UNAVAILABLE_MAX);
         break;
-    case KV_E_TIMEOUT:
-        last = (r->rules.repeat != REPEAT_FREELY && !refusal.asked) ||
-               (client_runs_paxos(r) && p->release < RELEASE_0_3);
-        elsewhere(c, now_us, r, last);
-        break;
+    case KV_E_TIMEOUT: elsewhere(c, now_us, r, r->rules.repeat != REPEAT_FREELY && !refusal.asked); break;
     case KV_E_UNSUPPORTED: elsewhere(c, now_us, r, ++r->unavailable >= CLIENT_UNAVAILABLE_MAX); break;
     case KV_E_NOT_COORDINATOR:
         elsewhere(c, now_us, r, r->via_node != NULL);
@@ -198,6 +192,8 @@ static void deliver(struct client *c, uint64_t now_us, struct try *t, struct cli
     client_try_end(t);
     if (m->type == MSG_REFUSED) {
         client_trace(r, now_us, KV_TRACE_REPLY, p, m->refused.status);
+        if (m->refused.status == KV_E_UNSUPPORTED && m->refused.text)
+            r->unsupported = client_keep(r, m->refused.text);
         client_answer_conclude(c, now_us, &ended,
                                m->refused.status < 0 ? m->refused.status : KV_E_UNAVAILABLE);
     } else if (r->needs_ring) {

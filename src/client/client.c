@@ -390,12 +390,6 @@ uint32_t client_frame_max_bytes(const struct client *c, uint32_t node)
     return p->state == NODE_READY ? largest + FRAME_EXTRA_MAX_BYTES : STRANGER_MAX_BYTES;
 }
 
-bool client_node_takes_batches(const struct client *c, uint32_t node)
-{
-    KV_ASSERT(node < c->node_count);
-    return c->nodes[node]->release >= RELEASE_0_6;
-}
-
 const char *client_node_label(const struct client *c, uint32_t node)
 {
     KV_ASSERT(node < c->node_count);

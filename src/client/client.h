@@ -326,7 +326,6 @@ uint64_t client_confirmed_time_ms(const struct client *c, uint64_t now_us); /* s
 
 /* Largest frame that may come from a node: small until it is welcomed. */
 uint32_t client_frame_max_bytes(const struct client *c, uint32_t node);
-bool client_node_takes_batches(const struct client *c, uint32_t node);
 
 /* The node's name, or its address while it has none. */
 const char *client_node_label(const struct client *c, uint32_t node);

@@ -58,7 +58,7 @@ static struct time_source *add_source(struct client_clock *c)
 
 static uint64_t drift_us(const struct time_source *s, uint64_t now_us)
 {
-    return (now_us - s->checked_us) / DRIFT_ONE_IN;
+    return (now_us - s->sample.at_us) / DRIFT_ONE_IN;
 }
 
 /* By how much the source's time can be later than carried_ms. */
@@ -90,27 +90,8 @@ void client_clock_sample(struct client_clock *c, uint32_t source, struct clock_s
     if (s && !supersedes(sample, s))
         return;
     s = s ? s : add_source(c);
-    *s = (struct time_source){.node = source,
-                              .sample = sample,
-                              .ahead_ms = report->unconfirmed ? UINT64_MAX : report->ahead_ms,
-                              .checked_us = sample.at_us};
-}
-
-void client_clock_adjust(struct client_clock *c, uint32_t source, struct clock_sample sample)
-{
-    struct time_source *s = find_source(c, source);
-    if (!s || c->unconfirmed || sample.round_trip_us > uncertainty_us(s, sample.at_us))
-        return;
-    uint64_t expected_ms = carried_ms(s, sample.at_us);
-    uint64_t least_ms = expected_ms - drift_us(s, sample.at_us) / 1000;
-    uint64_t most_ms = expected_ms + (uncertainty_us(s, sample.at_us) - sample.round_trip_us + 999) / 1000;
-    if (sample.ms + CLOCK_DRIFT_MAX_MS < least_ms)
-        return; /* The hybrid clock is held back, because the node cannot persist its bound. */
-    uint64_t ms = sample.ms < least_ms ? least_ms : sample.ms;
-    s->sample.ms += (ms < most_ms ? ms : most_ms) - expected_ms;
-    s->sample.round_trip_us = sample.round_trip_us;
-    s->sample.transit_us = sample.transit_us;
-    s->checked_us = sample.at_us;
+    *s = (struct time_source){
+        .node = source, .sample = sample, .ahead_ms = report->unconfirmed ? UINT64_MAX : report->ahead_ms};
 }
 
 bool client_clock_notice_sleep(struct client_clock *c, struct now now)

@@ -32,8 +32,7 @@ struct clock_sample {
 struct time_source {
     uint32_t node;
     struct clock_sample sample;
-    uint64_t ahead_ms;   /* How much time the node will lose (clock_carry_ms). */
-    uint64_t checked_us; /* When the sample was taken or last adjusted. */
+    uint64_t ahead_ms; /* How much time the node will lose (clock_carry_ms). */
 };
 
 /* After a sleep, the next sample replaces all sources. */
@@ -72,10 +71,6 @@ void client_clock_report(struct client_clock *c, uint32_t source, uint64_t wall_
 /* The same for a sample with a round trip. The source's previous sample stays if it is more exact and agrees. */
 void client_clock_sample(struct client_clock *c, uint32_t source, struct clock_sample sample,
                          const struct clock_report *report);
-
-/* Takes a sample of a source's hybrid clock. That clock may be ahead of the cluster time, so it moves the source's
- * time only as far as the previous sample can be wrong. */
-void client_clock_adjust(struct client_clock *c, uint32_t source, struct clock_sample sample);
 
 /* Forgets the sources for which `keep` returns false. A node that is not connected cannot report a step of its time. */
 void client_clock_keep(struct client_clock *c, bool (*keep)(uint32_t source, void *arg), void *arg);

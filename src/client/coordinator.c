@@ -11,7 +11,7 @@
  * other programs want, which takes the client half as many system calls. Else the way through a node would be the longer
  * one.
  *
- * The read of a transaction is a strict get of a majority here, once the cluster orders puts. It ignores crowding, because a node
+ * The read of a transaction is a strict get of a majority here. It ignores crowding, because a node
  * would need a Paxos prepare for it.
  *
  * A local quorum involves only the replicas of the handle's data centre, and the first of them relays a put to the others.
@@ -64,7 +64,7 @@ static bool fit(const struct client *c, const struct client_node *p, uint64_t no
                 struct client_request *r)
 {
     if (!p || p->state != NODE_READY || !p->takes_rows || p->silent || !client_node_room(p) ||
-        (now_us < p->away_until_us && !writes(r)) || (reads_decided(r) && !p->orders_puts))
+        (now_us < p->away_until_us && !writes(r)))
         return false;
     uint64_t since_us = p->heard_us > p->asked_us ? p->heard_us : p->asked_us;
     bool late = p->in_flight && now_us > since_us + client_node_hedge_us(p, 0);

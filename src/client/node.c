@@ -133,6 +133,7 @@ void client_node_hello(struct client *c, const struct client_node *p, uint64_t i
     m->hello.cluster = c->cluster;
     m->hello.name = "";
     m->hello.datacenter = c->locality.confined ? c->locality.name : "";
+    m->hello.release = RELEASE_OWN;
     m->hello.reads_datacenters = true;
     m->hello.ordering = SUPPORT_OWN;
     m->hello.large = SUPPORT_OWN;
@@ -482,12 +483,19 @@ static void learn_hub(struct client *c, const struct msg_welcome *w)
 void client_node_welcome(struct client *c, uint64_t now_us, struct client_node *p, const struct message *m)
 {
     const struct msg_welcome *w = &m->welcome;
-    if (p->state == NODE_READY && p->release >= RELEASE_0_4 && m->cluster == c->cluster_hash) {
+    if (p->state == NODE_READY && m->cluster == c->cluster_hash) {
         client_time_stepped(c, now_us, p, m);
         return;
     }
     if (p->state != NODE_GREETED) {
         client_node_drop(c, now_us, p, "it repeated its handshake");
+        return;
+    }
+    if (welcome_is_too_old(w)) {
+        p->refusal = KV_E_VERSION;
+        client_node_drop(c, now_us, p,
+                         "this program needs nodes of Gureum " RELEASE_OLDEST_TEXT
+                         " or later; upgrade the cluster");
         return;
     }
     int rc = check_cluster(c, m);
@@ -506,11 +514,9 @@ void client_node_welcome(struct client *c, uint64_t now_us, struct client_node *
     p->round_trip_us =
         (uint32_t)min_u64(now_us - min_u64(p->dialled_us + p->round_trip_us, now_us), CLIENT_CONNECT_US);
     p->takes_rows = w->takes_rows;
-    p->orders_puts = w->ordering >= SUPPORT_ALL;
-    p->release = release_of_welcome(w);
     p->process = w->process;
     p->follows = w->follows;
-    client_settle_welcome(p, w->takes_settled);
+    client_settle_welcome(p);
     p->failures = 0;
     p->refusal = KV_OK;
     p->ever_ready = c->ever_ready = true;

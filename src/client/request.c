@@ -325,9 +325,7 @@ static void hedge(struct client *c, uint64_t now_us, struct client_request *r)
         return;
     struct client_node *p = slowest ? slowest->node : asked->homes[0];
     bool silent = slowest ? is_silent(slowest) : client_homes_silent(c, now_us, asked, asked->sent_us);
-    bool only_there = r->rules.repeat == REPEAT_PINNED
-                          ? !r->needs_ring
-                          : client_runs_paxos(r) && !(silent && p->release >= RELEASE_0_3);
+    bool only_there = r->rules.repeat == REPEAT_PINNED ? !r->needs_ring : client_runs_paxos(r) && !silent;
     if (only_there && slowest && slowest->state == TRY_SENT) {
         if (silent)
             client_node_silent(c, now_us, p); /* others need not wait for it */

@@ -244,9 +244,8 @@ static const char *why(struct client *c, struct client_request *r, int status)
     if (status == KV_E_TOO_LARGE && last && r->row.raw_size > last->value_max_bytes)
         return arena_printf(&r->arena, "the value has %u bytes; %s accepts at most %u (kvd --value-max)",
                             r->row.raw_size, client_node_name(last), last->value_max_bytes);
-    if (status == KV_E_UNSUPPORTED && (collection_is_page_key(blob_bytes(r->key)) || row_is_root(&r->row)))
-        return "large collections need 0.6.0 or later on every member of the cluster; finish the upgrade "
-               "first";
+    if (status == KV_E_UNSUPPORTED)
+        return r->unsupported;
     if (status == KV_E_OVERLOADED && last && !r->counted && !r->refusal.asked &&
         blob_bytes(r->row.payload).len >= TRANSFER_LARGE_BYTES)
         return arena_printf(&r->arena,

@@ -74,7 +74,6 @@ struct client_node {
     char datacenter[NAME_MAX_BYTES + 1]; /* From its WELCOME. Only a seed outside the ring needs it. */
     bool seed;                           /* named in the options or as `via` */
     enum node_state state;
-    enum release release;
     struct node_lineage lineage;
     struct time_sync time;
     struct settle_conn settle;
@@ -83,7 +82,6 @@ struct client_node {
     uint64_t away_until_us; /* it was away, and may have missed rows: no reads until then */
     bool silent;          /* owes an answer for longer than a hedge delay: avoided until it says something */
     bool takes_rows;      /* coordinator.c may ask it */
-    bool orders_puts;     /* Its latest WELCOME has reported that all members order puts. */
     bool follows;         /* it tells of changes (follow.h), */
     bool misses;          /* though not of all that others have, as it said last */
     uint32_t failures;    /* in a row */
@@ -260,6 +258,7 @@ struct client_request {
     struct refusal refusal;
     const char
         *counted; /* how many nodes the last coordinator found, and which, in the arena; NULL: unsaid */
+    const char *unsupported; /* The sentence with which a node has refused a feature, in the arena. */
     /* The story, for KV_EXPLAIN. */
     struct arena arena;
     uint32_t trace_count;

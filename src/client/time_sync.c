@@ -10,23 +10,13 @@
 /* Even if a path has all of its delay in one direction, the nodes must still accept the client's timestamps. */
 #define TRANSIT_MAX_US 100000u
 
-/* A node before 0.5.0 refuses a second HELLO, so it is asked for the ring, whose header has a timestamp. */
-static void ask(struct client *c, uint64_t now_us, struct client_node *p)
+void client_time_greet(struct client *c, uint64_t now_us, struct client_node *p)
 {
     if (p->state != NODE_READY || p->time.awaited || c->closed)
         return;
     p->time.awaited = true;
     p->time.asked_us = now_us;
-    if (p->release >= RELEASE_0_5)
-        client_node_hello(c, p, CLIENT_TIME_ID);
-    else
-        client_send(c, p, MSG_RING_GET, CLIENT_TIME_ID);
-}
-
-void client_time_greet(struct client *c, uint64_t now_us, struct client_node *p)
-{
-    if (p->release >= RELEASE_0_5)
-        ask(c, now_us, p);
+    client_node_hello(c, p, CLIENT_TIME_ID);
 }
 
 /* Half of a sample's own round trip would put the client ahead if the node had stalled before it read its clock. */
@@ -58,10 +48,9 @@ static void learn(struct client *c, uint64_t now_us, struct client_node *p, cons
     client_locality_prefer_clocks(c);
     client_clock_receive(&c->clock, m->hlc);
     p->farthest_us = (uint32_t)min_u64(w->farthest_us, CLIENT_CONNECT_US);
-    /* A header is not asked for at once, because the hybrid clock of a node that has just started is ahead. */
-    if (round_trip_us > QUICK_US && p->release >= RELEASE_0_5 && p->time.retries > 0) {
+    if (round_trip_us > QUICK_US && p->time.retries > 0) {
         p->time.retries--;
-        ask(c, now_us, p);
+        client_time_greet(c, now_us, p);
     }
 }
 
@@ -89,14 +78,10 @@ void client_time_answer(struct client *c, uint64_t now_us, struct client_node *p
     if (!t->awaited)
         return;
     t->awaited = false;
-    if (m->type == MSG_WELCOME) {
-        learn(c, now_us, p, m, now_us - t->asked_us);
-        client_address_take_hub(c, now_us, &m->welcome);
-        p->orders_puts = m->welcome.ordering >= SUPPORT_ALL;
-    } else {
-        client_clock_adjust(&c->clock, p->slot,
-                            sample_of(t, now_us, hlc_to_ms(m->hlc), now_us - t->asked_us));
-    }
+    if (m->type != MSG_WELCOME)
+        return;
+    learn(c, now_us, p, m, now_us - t->asked_us);
+    client_address_take_hub(c, now_us, &m->welcome);
 }
 
 void client_time_refresh(struct client *c, uint64_t now_us)
@@ -107,19 +92,18 @@ void client_time_refresh(struct client *c, uint64_t now_us)
     for (uint32_t i = 0; i < c->clock.count; i++) {
         struct client_node *p = c->nodes[c->clock.sources[i].node];
         if (now_us >= p->time.sampled_us + SAMPLE_EVERY_US)
-            ask(c, now_us, p);
+            client_time_greet(c, now_us, p);
     }
 }
 
-/* The header that an older node sends cannot set the time back. */
 bool client_time_recheck(struct client *c, uint64_t now_us, uint64_t since_us)
 {
     bool awaited = false;
     for (uint32_t i = 0; i < c->clock.count; i++) {
         struct client_node *p = c->nodes[c->clock.sources[i].node];
-        if (p->state != NODE_READY || p->release < RELEASE_0_5 || p->time.sampled_us >= since_us)
+        if (p->state != NODE_READY || p->time.sampled_us >= since_us)
             continue;
-        ask(c, now_us, p);
+        client_time_greet(c, now_us, p);
         awaited |= p->time.awaited && now_us < p->time.asked_us + CLIENT_CONNECT_US;
     }
     return awaited;

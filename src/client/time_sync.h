@@ -31,7 +31,7 @@ struct time_sync {
 /* The TCP connection is made, and the first HELLO is being sent. */
 void client_time_connected(struct client_node *p, uint64_t now_us);
 
-/* Asks a connected node for another WELCOME, if its release allows that. */
+/* Asks a connected node for another WELCOME. */
 void client_time_greet(struct client *c, uint64_t now_us, struct client_node *p);
 
 /* Takes the time from a WELCOME that answers a HELLO. */

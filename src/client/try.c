@@ -162,9 +162,7 @@ uint64_t client_try_note_question(const struct client *c, uint64_t now_us, struc
 /* Whether the node would recognise a write that may have been applied. */
 static bool would_recall(const struct client_request *r, const struct client_node *p)
 {
-    if (client_is_pinned(r))
-        return p->process == r->pin.process;
-    return !client_runs_paxos(r) || r->fate != FATE_UNKNOWN || p->release >= RELEASE_0_3;
+    return !client_is_pinned(r) || p->process == r->pin.process;
 }
 
 /* Returns true if the try cannot be sent. The request has then ended, or goes on without it. */

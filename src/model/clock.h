@@ -55,7 +55,7 @@ static inline bool hlc_is_older(uint64_t began_hlc, uint64_t hlc, uint32_t age_m
  * hours. It cannot be set back, because new writes would then lose against old ones. */
 #define CLOCK_SLOWER_BY 128u
 
-/* What a node reports about time in a WELCOME. All zero: the node runs 0.3.0 or older. */
+/* What a node reports about time in a WELCOME. */
 struct clock_report {
     uint64_t system_ms;  /* its machine's wall clock, which may be wrong */
     uint64_t cluster_ms; /* the time that it goes by */

@@ -33,7 +33,6 @@ enum problem {
 
 #define CONDITION_OWED_MAX 8u
 
-/* Nodes before 0.4.0 send none of this, which reads as all zeros. */
 struct condition {
     uint32_t problems;      /* Bits of enum problem. */
     uint32_t missed_writes; /* Grows when a member has missed a write of the sender and has no hint for it. */

@@ -11,9 +11,6 @@
 #define DATACENTER_DEFAULT "default" /* The data centre of nodes that name none. */
 #define DATACENTER_NONE    UINT32_MAX
 
-#define DATACENTERS_UNSUPPORTED_TEXT \
-    "data centres and changes of the replication factor need Gureum 0.4.0 or later on every member"
-
 /* A factor moves by one replica at a time. While a data centre is on its way from or to zero, it has too few replicas for
  * a local quorum to mean much, so requests there use global quorums. */
 enum datacenter_state {

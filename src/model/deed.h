@@ -35,7 +35,7 @@ static inline bool update_ends_lock(uint8_t what)
     return what == UPDATE_COMMIT || what == UPDATE_ABORT || what == UPDATE_RELEASE;
 }
 
-/* The `number` of an UPDATE_READ with which a member asks for updates_sweep. Release 0.5.0 takes it for a read. */
+/* The `number` of an UPDATE_READ with which a member asks for updates_sweep. */
 #define UPDATE_READ_REWRITES 1
 
 #define UPDATE_TTL_KEEP UINT64_MAX /* as the row there has it */
@@ -78,7 +78,7 @@ enum deed_flag {
 
 struct deed {
     struct stamp id;      /* the request's: of its row, as the client has minted it */
-    struct stamp version; /* The version in the answer. Releases before 0.7.0 leave it zero. */
+    struct stamp version; /* The version in the answer. */
     uint8_t fate;         /* enum deed_fate */
     uint8_t flags;        /* enum deed_flag */
     uint8_t len;          /* of the value */

@@ -28,8 +28,7 @@
 #define LOCK_HEADER_BYTES 84u
 #define BALLOT_BYTES      16u
 
-/* Releases before 0.6.0 reject a commit record with more than LOCK_SHORT_RECORD_MAX entries. Such a long record has the same
- * bound in bytes, so it fits into their rows and frames. */
+/* A commit record with more than LOCK_SHORT_RECORD_MAX entries is long. It has the same bound in bytes as a short one. */
 #define LOCK_SHORT_RECORD_MAX       99u
 #define LOCK_SECONDARY_HEADER_BYTES 20u
 #define LOCK_SECONDARIES_MAX_BYTES  (LOCK_SHORT_RECORD_MAX * (LOCK_SECONDARY_HEADER_BYTES + KEY_MAX_BYTES))
@@ -61,8 +60,7 @@ struct lock {
     uint8_t retries;  /* As in struct lock_request. */
     bool
         displaced; /* The visible row has a write that arrived beside the lock, which the holder did not see. */
-    /* The lock was granted when every member sealed, and only a sealed abort can remove it while its holder reads. Older
-     * releases ignore and drop this flag. */
+    /* Only a sealed abort can remove the lock while its holder reads. A lock that an older release has stored lacks this flag. */
     bool trusts_seal;
     uint64_t acquired_hlc;
 
@@ -82,7 +80,7 @@ static inline bool lock_is_primary(const struct lock *lock)
     return lock->primary.len == 0;
 }
 
-/* A seal replaces `txn.hlc` of a primary lock by this value, which older releases carry along unchanged. */
+/* A seal replaces `txn.hlc` of a primary lock by this value. */
 #define LOCK_TXN_SEALED (UINT64_C(1) << 63)
 
 /* A sealed lock still keeps puts out, but its transaction can no longer succeed. */
@@ -194,8 +192,7 @@ bool lock_secondaries_are_long(struct bytes list);
  *     KV_E_CONDITION   The request would apply an uncommitted primary lock, or discard a committed one.
  *
  * A client that discards a lock must receive the answer before it locks the same key under the same `txn` again.
- * Every other verb waits while the key is locked, and gets KV_E_BUSY shortly before its deadline. If it has a `txn`, it is
- * refused like a LOCK with KV_E_UNSUPPORTED until every member supports transactions. A read with a `txn` obeys `waits`. */
+ * Every other verb waits while the key is locked, and gets KV_E_BUSY shortly before its deadline. A read with a `txn` obeys `waits`. */
 struct lock_request {
     struct stamp txn;
     struct stamp id;

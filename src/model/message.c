@@ -129,7 +129,7 @@ enum message_class message_class(enum message_type type)
         return CLASS_CONTROL;
     if ((type >= MSG_RING_GET && type <= MSG_FOUND) || (type >= MSG_PREPARE && type <= MSG_PROGRESS))
         return CLASS_RING;
-    return type >= MSG_PULL ? CLASS_REPAIR : CLASS_REQUEST;
+    return type >= MSG_ROOTS ? CLASS_REPAIR : CLASS_REQUEST;
 }
 
 const char *message_name(enum message_type type)
@@ -181,7 +181,6 @@ const char *message_name(enum message_type type)
     case MSG_CHANGE: return "CHANGE";
     case MSG_CHANGE_REPLY: return "CHANGE_REPLY";
     case MSG_PROGRESS: return "PROGRESS";
-    case MSG_PULL: return "PULL";
     case MSG_ROOTS: return "ROOTS";
     case MSG_LEAVES: return "LEAVES";
     case MSG_COMPARE: return "COMPARE";

@@ -83,8 +83,6 @@ enum message_type {
     MSG_CHANGE = 80,       /* an operator, or a node that wants to join, asks for a change */
     MSG_CHANGE_REPLY = 81, /* it is decided that it will be made; or it will not be */
     MSG_PROGRESS = 82,     /* between members: how far the sender has taken over what it gains */
-    /* How nodes of 0.2.0 took partitions over. No answer: they wait until they are upgraded. */
-    MSG_PULL = 90,
     /* Anti-entropy, between homes of the same partitions; and taking partitions over, from a home of them. */
     MSG_ROOTS = 100,    /* my hashes of these partitions: which of yours differ? */
     MSG_LEAVES = 101,   /* these, and their leaves' hashes */
@@ -105,7 +103,7 @@ enum message_type {
 struct msg_refused {
     int32_t status;         /* KV_E_WRONG_CLUSTER, KV_E_VERSION, KV_E_DUPLICATE_ID, KV_E_OVERLOADED, ... */
     const char *text;       /* one sentence for a person */
-    bool knows_datacenters; /* An older node would ignore the data centre in a request to join. */
+    bool knows_datacenters; /* A constant that a joining node of 0.8.0 reads. */
     uint64_t
         unread_hlc; /* If not 0, the exiting node has read no OP_CAUSAL of this connection from this `hlc` on. */
 };
@@ -330,7 +328,7 @@ struct msg_read_reply {
 struct msg_range {
     struct cursor after;
     struct bytes prefix;
-    uint32_t limit;    /* rows at most; those without the prefix do not count, but in 0.2.0 and older */
+    uint32_t limit;    /* rows at most; those without the prefix do not count */
     bool local_quorum; /* As in msg_read. */
     bool pages, orphans;
     uint64_t until_token; /* Unless it is 0, the range ends before this token. */

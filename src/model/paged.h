@@ -19,7 +19,7 @@ static inline bool collection_is_ticket_key(struct bytes key)
     return collection_is_page_key(key) && be64_get(key.data + key.len - sizeof(uint64_t)) == 0;
 }
 
-/* Whether a node before 0.6.0 would reject the row, or show it to clients that must not see it. */
+/* Whether the row is a page, a root or a long commit record. */
 bool row_needs_large_support(struct bytes key, const struct row *row, struct bytes payload);
 
 #endif

@@ -19,8 +19,8 @@
  *              | count | and for each: | factor | name       RING_REPLICATION only
  *              | dead                                        RING_RETIRE only
  *
- * The plain encoding, for releases that do not know FLAG_ASIDE, leaves out members that are set aside. While the ring
- * changes for that, it shows a removal. So does a forced recovery, which clients before 0.5.0 could not decode.
+ * The plain encoding, which clients receive, leaves out members that are set aside. While the ring
+ * changes for that, it shows a removal. So does a forced recovery.
  *
  * Each value has exactly one encoding: decoding refuses what ring_value_check refuses, flags that do not
  * exist, and bytes that are left over. */

@@ -99,8 +99,7 @@ int ring_value_copy(const struct ring_value *from, struct ring_value *to);
 /* The canonical encoding, appended to `out`. KV_E_NO_MEMORY. */
 int ring_value_encode(const struct ring_value *v, struct buf *out);
 
-/* The same without members that are set aside: all that clients need, and what 0.2.0 understands unless the value has
- * data centres (ring_value_has_datacenters). */
+/* The same without members that are set aside, which is all that clients need. */
 int ring_value_encode_plain(const struct ring_value *v, struct buf *out);
 
 /* KV_E_MALFORMED for anything that ring_value_check would refuse; `out` is then empty. Bounded by
@@ -160,9 +159,8 @@ static inline bool ring_value_recovers(const struct ring_value *v)
 
 /* The acceptors of the next epoch (ring_paxos/): the members before the change, or the hub alone where there is one. Exactly
  * one ring value has each epoch, so all nodes agree on them. Another member may be lost before the change has ended: so one
- * that is given up counts no more, and where that leaves two, the member that joins is the third. 0.2.0 and older count
- * the one that is given up, which never answers them: their majorities and these have a member in common. The same
- * holds for a member without a store, which 0.4.0 and older count. */
+ * that is given up counts no more, and where that leaves two, the member that joins is the third. A member without a store
+ * does not vote either. */
 bool ring_value_votes(const struct ring_value *v, const struct member *m);
 
 /* ---- data centres ----
@@ -197,7 +195,7 @@ static inline bool ring_change_uses_datacenters(const struct ring_change *c)
     return ring_change_is_of_datacenter(c) || c->datacenter[0] != '\0';
 }
 
-/* Whether the value or its queue uses data centres or a change of factor, which releases before 0.4.0 cannot decode. */
+/* Whether the value or its queue uses data centres or a change of factor. */
 bool ring_value_has_datacenters(const struct ring_value *v);
 
 /* Returns the index of a data centre, which is appended with this factor if it is not listed; DATACENTER_NONE if there is

@@ -6,7 +6,7 @@
 #ifndef MODEL_STATS_H
 #define MODEL_STATS_H
 
-/* Release 0.3.0 exported a few statistics with the wrong type. Their old series are still exported beside the new. */
+/* A few statistics are also exported as a deprecated series of the wrong type. */
 enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER_ONCE_GAUGE };
 
 /* clang-format off */
@@ -114,16 +114,12 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
       "Writes to mergeable keys that arrived again, and were not applied again.") \
     X(causal_sibling_warnings, COUNTER, n->actors.counters.sibling_warnings, \
       "Causal puts that left a key with 25 siblings or more.") \
-    X(causal_support, GAUGE, n->support.level[FEATURES_MERGEABLE], \
-      "1 until all members are known to support mergeable keys, then 2, and 3 once such keys exist.") \
-    X(ordering_support, GAUGE, n->support.level[FEATURES_ORDERING], \
-      "1 until all members are known to support ordered writes, then 2, and 3 once older releases are refused.") \
-    X(large_support, GAUGE, n->support.level[FEATURES_LARGE], \
-      "As ordering_support, for paged collections and transactions of over 100 writes.") \
-    X(sealing_support, GAUGE, n->support.level[FEATURES_SEALING], \
-      "1 until all members are known to seal a lock before they abort it, and then 2.") \
-    X(fencing_support, GAUGE, n->support.level[FEATURES_FENCING], \
-      "1 until all members are known to run 0.8.0, whose page collection spares unordered puts, and then 2.") \
+    X(causal_support, GAUGE, SUPPORT_ALL, "Deprecated. Always 2.") \
+    X(ordering_support, GAUGE, SUPPORT_ALL, "Deprecated. Always 2.") \
+    X(large_support, GAUGE, support_large_level(&n->support), \
+      "Deprecated. 2, and 3 once paged collections or transactions of over 100 writes have existed.") \
+    X(sealing_support, GAUGE, SUPPORT_ALL, "Deprecated. Always 2.") \
+    X(fencing_support, GAUGE, SUPPORT_ALL, "Deprecated. Always 2.") \
     X(requests_in_flight, GAUGE, n->coord ? coord_in_flight(n->coord) : 0, \
       "Gets and puts being coordinated, including answered puts that are still replicating.") \
     X(requests_unanswered, GAUGE, n->coord ? coord_unanswered(n->coord) : 0, \
@@ -411,7 +407,7 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
       "State of the index of keys on disk: 0 none, 1 being built, 2 in use.") \
     X(index_percent, GAUGE, indexing_status(s->storage).percent, "Percentage of the token space that is indexed.") \
     X(index_waits, GAUGE, indexing_obstacle(s->storage), \
-      "Why the build of the index waits: 0 it does not, 1 releases are mixed, 2 the disk is nearly full.") \
+      "Why the build of the index waits: 0 it does not, 2 the disk is nearly full.") \
     X(index_bytes, GAUGE, indexing_status(s->storage).bytes, "Size of the index's table files.") \
     X(slow_requests, COUNTER, activity_slow_requests(s->activity), \
       "Requests and replica operations that took longer than --log-slow.") \

@@ -33,8 +33,7 @@ struct status_member {
     uint32_t partitions_total;
     uint64_t moved_bytes;   /* and what that came to */
     uint8_t behind;         /* it was away, and has not got yet what it missed */
-    uint8_t aside;          /* it is set aside until it is back; its `ring` is REMOVED, as 0.2.0 knows it */
-    uint8_t holds_aside;    /* it is of a release that does not know of that, so no member is set aside */
+    uint8_t aside;          /* it is set aside until it is back; its `ring` is REMOVED */
     uint32_t problems;      /* Bits of enum problem. */
     const char *datacenter; /* NULL or empty if it is not known. */
 };
@@ -82,16 +81,16 @@ struct msg_status {
      * been at it. */
     uint32_t copies_due, copies_made;
     uint64_t copies_ms;
-    bool orders_writes;  /* Every member runs 0.5.0 or later. */
-    bool supports_pages; /* Every member runs 0.6.0 or later. */
-    const char *note;    /* Why a member that is down is not evicted; NULL or empty if nothing prevents it. */
-    const char *advice;  /* What an operator can do next; NULL or empty if nothing is needed. */
+    bool orders_writes; /* This and the next are constants that 0.8.0 reads. */
+    bool supports_pages;
+    const char *note;   /* Why a member that is down is not evicted; NULL or empty if nothing prevents it. */
+    const char *advice; /* What an operator can do next; NULL or empty if nothing is needed. */
     uint32_t advice_code; /* See ring_advice_encode. */
     uint32_t count;
     const struct status_member *members;
     uint32_t gateway_count;
     const struct bytes *gateways; /* Only in the reply to a registration. */
-    uint32_t datacenter_count;    /* 0 without a ring, and before 0.4.0. */
+    uint32_t datacenter_count;    /* 0 without a ring. */
     const struct status_datacenter *datacenters;
 };
 

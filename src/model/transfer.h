@@ -5,7 +5,7 @@
  * large frame, keeps one waiting for memory, or works on it (server/node/transfers.h). The sender's patience begins
  * anew with each report, and with each part of a large answer (server/coord/liveness.h, client/transfer.h).
  *
- * A report is a MSG_RING without an id or a ring, which every release since 0.5.0 accepts at any time. */
+ * A report is a MSG_RING without an id or a ring, which members and libkv accept at any time. */
 #ifndef MODEL_TRANSFER_H
 #define MODEL_TRANSFER_H
 

@@ -224,15 +224,6 @@ static void add_removals(const struct view *w, struct ring_value *begun)
     }
 }
 
-/* A member of 0.4.0 would report a levelling pass as done without having read anything. */
-static bool is_unsupported(const struct view *w, const struct ring_change *c)
-{
-    for (uint32_t i = 0; i < w->v->member_count; i++)
-        if (w->words[i]->doubts_upgrade)
-            return ring_factor_is_target(c) && ring_factor_needs_levelling(w->v);
-    return false;
-}
-
 /* Begins or drops the change at position `at` of the queue. If it has an obstacle, the step is RING_WAIT. */
 static int try_change(const struct view *w, uint32_t at, enum ring_step *step, struct ring_obstacle *obstacle,
                       struct ring_value *out)
@@ -246,7 +237,7 @@ static int try_change(const struct view *w, uint32_t at, enum ring_step *step, s
     if (c->kind == RING_REMOVE && lives(w, c) &&
         !view_adopted(w, (uint32_t)(ring_value_find(w->v, c->member) - w->v->members)))
         return KV_OK;
-    int status = lives(w, c) || is_unsupported(w, c) ? KV_E_INVALID : ring_step_begin(&reordered, c, out);
+    int status = lives(w, c) ? KV_E_INVALID : ring_step_begin(&reordered, c, out);
     *step = status == KV_E_INVALID ? RING_DROP : RING_BEGIN;
     if (status == KV_E_INVALID)
         return ring_step_drop(&reordered, out);

@@ -36,7 +36,6 @@ struct ring_word {
     /* The time, in ms of the cluster's clock, when a member has been away so long that it may be set aside; or,
      * where it is already, that it is too late for what it has. 0: not yet, or this driver may not judge. */
     uint64_t overdue_ms;
-    bool doubts_upgrade; /* It does not know that all members run 0.5.0 or later. */
 };
 
 /* No member is set aside that would leave fewer: two could lose the other, and with it every majority. */

@@ -9,7 +9,7 @@
  *     READ_REPLY   | negated status 1 | ballot 16, if a flag says so | row, unless it is absent |
  *     row          | kind 1 | flags 1 | flattened from 1 | raw size 4 | version 16 | expiry 8 | payload |
  *
- * The fields that only members use are left out. libkv sends batches to nodes of 0.6.0 or later, and a node answers in batches
+ * The fields that only members use are left out. libkv sends batches to every node, and a node answers in batches
  * once it has received one. */
 #ifndef WIRE_BATCH_H
 #define WIRE_BATCH_H

@@ -49,7 +49,6 @@ static const struct codec *const codecs[] = {
     [MSG_CHANGE] = &codec_change,
     [MSG_CHANGE_REPLY] = &codec_change_reply,
     [MSG_PROGRESS] = &codec_progress,
-    [MSG_PULL] = &codec_nothing,
     [MSG_ROOTS] = &codec_roots,
     [MSG_LEAVES] = &codec_leaves,
     [MSG_COMPARE] = &codec_compare,

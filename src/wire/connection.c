@@ -34,6 +34,7 @@ static void hello_encode(struct encoder *e, const struct message *m)
     body.reads_datacenters = hello->reads_datacenters;
     body.settles = hello->settles;
     body.was_refused = hello->was_refused;
+    body.release = hello->release;
     wire_put_body(e, &body);
 }
 
@@ -63,6 +64,7 @@ static void hello_decode(struct decoder *d, const void *body, struct message *m)
         .datacenter = wire_take_name(d, b->datacenter, WIRE_NAME_OR_EMPTY),
         .reads_datacenters = b->reads_datacenters != 0,
         .settles = b->settles != 0,
+        .release = b->release,
         .was_refused = b->was_refused != 0,
     };
 }
@@ -110,6 +112,8 @@ static void welcome_encode(struct encoder *e, const struct message *m)
     body.large = welcome->large;
     body.sealing = welcome->sealing;
     body.fencing = welcome->fencing;
+    body.release = welcome->release;
+    body.common_release = welcome->common_release;
     body.process = welcome->process;
     body.datacenter = wire_text(welcome->datacenter);
     body.problems = welcome->condition.problems;
@@ -157,6 +161,8 @@ static void welcome_decode(struct decoder *d, const void *body, struct message *
         .large = support_decode(b->large),
         .sealing = support_decode(b->sealing),
         .fencing = support_decode(b->fencing),
+        .release = b->release,
+        .common_release = b->common_release,
         .process = b->process,
         .datacenter = wire_take_name(d, b->datacenter, WIRE_NAME_OR_EMPTY),
         .sets_aside = b->sets_aside != 0,

@@ -48,7 +48,6 @@ static void status_member_encode(struct encoder *e, const struct status_member *
     item.moved_bytes = member->moved_bytes;
     item.behind = member->behind;
     item.aside = member->aside;
-    item.holds_aside = member->holds_aside;
     item.problems = member->problems;
     item.datacenter = wire_text(member->datacenter);
     wire_put_item(e, &item);
@@ -75,7 +74,6 @@ static struct status_member status_member_decode(struct decoder *d, const Gureum
         .moved_bytes = item->moved_bytes,
         .behind = item->behind != 0,
         .aside = item->aside != 0,
-        .holds_aside = item->holds_aside != 0,
         .problems = item->problems,
         .datacenter = wire_take_name(d, item->datacenter, WIRE_NAME_OR_EMPTY),
     };

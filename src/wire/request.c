@@ -4,7 +4,7 @@
 #include "kv_error.h"
 #include "model/causal/causal.h"
 
-/* A node of 0.3.0 refuses an unknown flag but ignores an unknown field, so the later flags travel as fields. */
+/* A node refuses an unknown flag but ignores an unknown field, so further flags travel as fields. */
 #define WIRE_FLAGS (REQ_FLAGS & ~(REQ_PATIENT | REQ_OFFER | REQ_LOCAL_QUORUM))
 
 static Gureum__Update update_encode(const struct update *u)

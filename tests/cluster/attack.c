@@ -104,6 +104,7 @@ static void some_frame(struct buf *out)
     case MSG_HELLO: {
         struct addr a = {.host = "127.0.0.1", .port = 9};
         m.hello = (struct msg_hello){.role = ROLE_MEMBER,
+                                     .release = RELEASE_OWN,
                                      .cluster = cluster_name,
                                      .name = "n2",
                                      .member_id = 2,
@@ -357,6 +358,7 @@ static void hello(const char *what)
     struct buf b = {0};
     struct message m = of_type(MSG_HELLO);
     m.hello = (struct msg_hello){.role = ROLE_MEMBER,
+                                 .release = RELEASE_OWN,
                                  .cluster = cluster_name,
                                  .name = "n2",
                                  .store_id = 1,

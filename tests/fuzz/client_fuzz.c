@@ -26,6 +26,7 @@ static void welcome(struct client *c, uint64_t now_us, uint32_t peer, uint64_t i
                                     .member_id = 1,
                                     .store_id = 1,
                                     .generation = 1,
+                                    .release = RELEASE_OWN,
                                     .wall_ms = 1700000000000,
                                     .value_max_bytes = FEED_VALUE_MAX}};
     client_message(c, now_us, peer, &m);

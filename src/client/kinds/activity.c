@@ -41,7 +41,7 @@ static bool copy_hot(struct arena *arena, const struct hot_key *from, struct kv_
     return to->key != NULL;
 }
 
-/* `from` is NULL for a node older than 0.4.0, which ignores the question and replies with its metrics. */
+/* `from` is NULL if the reply has no report. */
 static int copy_report(struct arena *arena, const struct activity_report *from,
                        struct kv_activity_report *out)
 {

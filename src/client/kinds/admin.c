@@ -176,17 +176,6 @@ static int init_change(struct client *c, struct client_request *r, const struct 
     return KV_OK;
 }
 
-/* An older node would close the connection. */
-static int object_to_change(const struct client *c, struct client_request *r, const struct client_node *p)
-{
-    (void)c;
-    if (!release_known_before(p->release, RELEASE_0_4) ||
-        !ring_change_uses_datacenters(&r->change.message->change))
-        return KV_OK;
-    r->change.sentence = DATACENTERS_UNSUPPORTED_TEXT;
-    return KV_E_UNSUPPORTED;
-}
-
 static void fill_change(struct client *c, uint64_t now_us, struct client_request *r, struct message *m)
 {
     (void)c;
@@ -230,7 +219,6 @@ const struct request_kind CHANGE_REQUEST = {
     .patience_us = CLIENT_HEDGE_CHANGE_US,
     .check = check_change,
     .init = init_change,
-    .objection = object_to_change,
     .fill = fill_change,
     .judge = judge_change,
     .finish = finish_change,

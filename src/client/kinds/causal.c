@@ -162,10 +162,7 @@ static int objection(const struct client *c, struct client_request *r, const str
     int status = keyed_objection(c, r, p);
     if (status != KV_OK || r->needs_ring || client_is_pinned(r))
         return status;
-    if (is_leaving(c, p))
-        return KV_E_WRONG_RING;
-    return p->release < RELEASE_0_4 ? KV_E_UNSUPPORTED
-                                    : KV_OK; /* An older node would close the connection. */
+    return is_leaving(c, p) ? KV_E_WRONG_RING : KV_OK;
 }
 
 static void fill(struct client *c, uint64_t now_us, struct client_request *r, struct message *m)

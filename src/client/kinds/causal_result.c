@@ -218,23 +218,10 @@ static const char *wrong_type(struct client_request *r)
                         NAMES[client_kind_of(&(struct row){.kind = r->causal.operation.kind})]);
 }
 
-static const char *unsupported(struct client_request *r)
-{
-    const struct client_node *p = r->refusal.node;
-    return arena_printf(&r->arena,
-                        "causal keys, counters and sets need 0.4.0 or later on every member, and %s %s",
-                        client_node_name(p),
-                        p->release >= RELEASE_0_4
-                            ? "has not had that confirmed by all of them; upgrade or start the other members"
-                            : "runs an older release; upgrade it");
-}
-
 const char *client_causal_why(struct client_request *r, int status)
 {
     if (status == KV_E_WRONG_TYPE)
         return wrong_type(r);
-    if (status == KV_E_UNSUPPORTED && r->refusal.node)
-        return unsupported(r);
     switch ((enum causal_refusal)r->causal.refusal) {
     case CAUSAL_BAD_OPERATION:
         return r->causal.action == KV_STATE_MERGE

@@ -17,13 +17,9 @@ int keyed_check_write(struct client *c, const struct client_order *o, struct byt
     return KV_OK;
 }
 
-/* A node before 0.6.0 has no feature gate for roots and pages, so it must not be sent any. */
 int keyed_objection(const struct client *c, struct client_request *r, const struct client_node *p)
 {
     (void)c;
-    if (release_known_before(p->release, RELEASE_0_6) &&
-        (collection_is_page_key(blob_bytes(r->key)) || row_is_root(&r->row)))
-        return KV_E_UNSUPPORTED;
     return r->row.raw_size > p->value_max_bytes ? KV_E_TOO_LARGE : KV_OK;
 }
 

@@ -9,30 +9,24 @@ static const char *keep_addr(struct client_request *r, const struct addr *addr)
     return client_keep(r, addr_format(addr, text));
 }
 
-static int keep_copies(struct client_request *r, const struct client_node *p, const struct msg_status *m,
-                       const struct kv_member *members)
+static int keep_copies(struct client_request *r, const struct msg_status *m, const struct kv_member *members)
 {
     struct kv_status *out = &r->done.status;
     uint32_t *copies = client_array(r, m->copy_count, sizeof *copies);
-    const char **behind = client_array(r, m->count, sizeof *behind),
-               **older = client_array(r, m->count, sizeof *older);
+    const char **behind = client_array(r, m->count, sizeof *behind);
     uint32_t *problems = client_array(r, m->count, sizeof *problems);
-    if (!copies || !behind || !older || !problems)
+    if (!copies || !behind || !problems)
         return KV_E_NO_MEMORY;
     memcpy(copies, m->copies, m->copy_count * sizeof *copies);
     for (uint32_t i = 0; i < m->count; i++) {
         problems[i] = m->members[i].problems | (m->members[i].behind ? (uint32_t)KV_PROBLEM_CATCHING_UP : 0);
-        if (release_known_before(p->release, RELEASE_0_4) && m->seen_by && m->members[i].id == m->seen_by)
-            problems[i] |= KV_PROBLEM_OLD_RELEASE;
         if (m->members[i].behind)
             behind[out->behind_count++] = members[i].name;
-        if (m->members[i].holds_aside)
-            older[out->older_count++] = members[i].name;
     }
     out->copy_count = m->copy_count;
     out->copies = copies;
     out->behind = behind;
-    out->older = older;
+    out->older = behind; /* The list is empty, but not NULL. */
     out->problems = problems;
     out->note = client_keep(r, m->note ? m->note : "");
     out->advice = client_keep(r, m->advice ? m->advice : "");
@@ -40,8 +34,8 @@ static int keep_copies(struct client_request *r, const struct client_node *p, co
     out->copies_due = m->copies_due;
     out->copies_made = m->copies_made;
     out->copies_ms = m->copies_ms;
-    out->orders_writes = m->orders_writes;
-    out->supports_pages = m->supports_pages;
+    out->orders_writes = true;
+    out->supports_pages = true;
     return KV_OK;
 }
 
@@ -61,7 +55,7 @@ static const struct kv_gateways *keep_gateways(struct client_request *r, const s
     return out;
 }
 
-static int take_status(struct client_request *r, const struct client_node *p, const struct msg_status *m)
+static int take_status(struct client_request *r, const struct msg_status *m)
 {
     struct kv_status *out = &r->done.status;
     struct kv_member *members = client_array(r, m->count, sizeof *members);
@@ -114,7 +108,7 @@ static int take_status(struct client_request *r, const struct client_node *p, co
     out->count = m->count;
     out->members = members;
     out->datacenters = client_datacenters_of_status(&r->arena, m);
-    return out->datacenters ? keep_copies(r, p, m, members) : KV_E_NO_MEMORY;
+    return out->datacenters ? keep_copies(r, m, members) : KV_E_NO_MEMORY;
 }
 
 /* The request's key is a gateway's registration. */
@@ -126,7 +120,7 @@ static void fill_status(struct client *c, uint64_t now_us, struct client_request
 
 static void judge_status(struct client *c, uint64_t now_us, const struct try *t, const struct message *m)
 {
-    client_answer_taken(c, now_us, t, take_status(t->request, t->node, &m->status));
+    client_answer_taken(c, now_us, t, take_status(t->request, &m->status));
 }
 
 static void finish_status(struct client *c, uint64_t now_us, struct client_request *r)

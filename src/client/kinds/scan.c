@@ -14,14 +14,6 @@ static void release(struct client_request *r)
     blob_unref(r->scan.after_key);
 }
 
-/* A node before 0.7.0 would answer a request for orphans with all pages. */
-static int objection(const struct client *c, struct client_request *r, const struct client_node *p)
-{
-    (void)c;
-    return (r->flags & KV_SCAN_ORPHANS) && release_known_before(p->release, RELEASE_0_7) ? KV_E_UNSUPPORTED
-                                                                                         : KV_OK;
-}
-
 static void fill(struct client *c, uint64_t now_us, struct client_request *r, struct message *m)
 {
     (void)c;
@@ -62,12 +54,10 @@ static struct kv_scan_entry entry_of(struct client *c, const struct client_reque
     };
 }
 
-/* An older node ignores the request for pages, and a prefix also matches the pages of longer keys. */
+/* A prefix also matches the pages of longer keys. */
 static bool is_wanted(const struct client_request *r, struct bytes key)
 {
-    if ((r->flags & KV_SCAN_PAGES_OF_KEY) && key.len != blob_bytes(r->key).len + PAGE_SUFFIX_BYTES)
-        return false;
-    return !(r->flags & (KV_SCAN_PAGES | KV_SCAN_PAGES_OF_KEY)) || collection_is_page_key(key);
+    return !(r->flags & KV_SCAN_PAGES_OF_KEY) || key.len == blob_bytes(r->key).len + PAGE_SUFFIX_BYTES;
 }
 
 static int take_page(struct client *c, struct client_request *r, const struct client_node *p,
@@ -122,7 +112,6 @@ const struct request_kind SCAN_REQUEST = {
     .patience_us = CLIENT_HEDGE_SCAN_US,
     .init = init,
     .release = release,
-    .objection = objection,
     .fill = fill,
     .judge = judge,
     .finish = finish,

@@ -52,7 +52,7 @@ void update_fill_round(const struct client *c, uint64_t now_us, const struct cli
 {
     keyed_fill(now_us, r, OP_UPDATE, m);
     m->update = *change;
-    if (r->row.expires_hlc) /* Older nodes know only durations. */
+    if (r->row.expires_hlc) /* On the wire, `ttl_ms` is always a duration. */
         m->update.ttl_ms = client_ttl_left_ms(c, r->row.expires_hlc, now_us);
 }
 
@@ -108,11 +108,11 @@ static void judge(struct client *c, uint64_t now_us, const struct try *t, const 
 void update_finish(struct client *c, uint64_t now_us, struct client_request *r)
 {
     struct kv_result *out = &r->done.result;
-    if (out->status == KV_E_INVALID && out->coordinator) /* A proposer has answered so. */
-        out->message =
-            r->update.change.what == UPDATE_ADD
-                ? "the value is not an integer, or the result overflows 64 bits; nothing was changed"
-                : "the value is stored compressed, and appending to it needs nodes of 0.3.0 or later";
+    bool is_refused = out->status == KV_E_INVALID && out->coordinator; /* A proposer has answered so. */
+    if (is_refused && r->update.change.what == UPDATE_ADD)
+        out->message = "the value is not an integer, or the result overflows 64 bits; nothing was changed";
+    else if (is_refused && r->update.change.what == UPDATE_APPEND && r->update.change.checks_type)
+        out->message = "the key holds a collection, to which nothing can be appended; nothing was changed";
     else if (out->status == KV_E_BUSY)
         out->message = "transactions kept the key locked until the timeout; nothing was changed";
     else if (out->status == KV_E_WRONG_TYPE)

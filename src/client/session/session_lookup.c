@@ -370,13 +370,6 @@ static bool lists_all_members(const struct lookup *l, const struct kv_status *s)
     return s->status == KV_OK && s->epoch == l->epoch;
 }
 
-/* A node before 0.4.0 does not say which tombstone it has found. Only a majority read makes that tombstone stick. */
-static bool may_hide_tombstone(const struct client *c, const struct client_request *r)
-{
-    const struct client_node *p = client_node_named(c, r->done.result.coordinator);
-    return row_is_absent(&r->causal.state) && p && release_known_before(p->release, RELEASE_0_4);
-}
-
 /* The merged row may come from the earliest question, and a value that has expired since then may have been renewed. */
 static void take_time(struct lookup *l, const struct client_request *r)
 {
@@ -403,8 +396,6 @@ static bool take_row(struct client *c, struct lookup *l, const struct client_req
     if (is_majority_read(c, r)) {
         l->has_majority = true;
         l->majority_stamp = row->stamp;
-    } else if (l->step == STEP_USUAL && may_hide_tombstone(c, r)) {
-        l->order.goal = LOOKUP_READ_MAJORITY;
     }
     return true;
 }

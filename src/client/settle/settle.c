@@ -23,15 +23,13 @@ uint32_t client_unsettled(const struct client *c)
     return c->late_count + c->own_count;
 }
 
-void client_settle_welcome(struct client_node *p, bool takes_settled)
+void client_settle_welcome(struct client_node *p)
 {
-    p->settle = (struct settle_conn){.state = takes_settled ? SETTLE_UNUSED : SETTLE_UNSUPPORTED};
+    p->settle = (struct settle_conn){.state = SETTLE_UNUSED};
 }
 
 void client_settle_wrote(struct client *c, uint64_t now_us, struct client_node *p)
 {
-    if (p->settle.state == SETTLE_UNSUPPORTED)
-        return;
     p->settle = (struct settle_conn){.state = SETTLE_OWED, .wrote_us = now_us};
     c->settle.look_us = min_u64(c->settle.look_us, now_us + LOOK_US);
 }

@@ -17,8 +17,7 @@ struct client;
 struct client_node;
 
 enum settle_state {
-    SETTLE_UNSUPPORTED, /* The node has not announced MSG_SETTLED on this connection. */
-    SETTLE_UNUSED,      /* The connection has carried no direct write. */
+    SETTLE_UNUSED, /* The connection has carried no direct write. */
     SETTLE_OWED,
     SETTLE_SENT,
 };
@@ -35,7 +34,7 @@ struct settle {
 };
 
 void client_settle_init(struct settle *s);
-void client_settle_welcome(struct client_node *p, bool takes_settled);
+void client_settle_welcome(struct client_node *p);
 
 /* A direct write is being sent to the node. */
 void client_settle_wrote(struct client *c, uint64_t now_us, struct client_node *p);

@@ -214,7 +214,7 @@ static void received(struct stream *stream, struct bytes plain)
 static int queue_message(struct kv_conn *c, const struct message *m)
 {
     struct output *out = &c->stream.out;
-    if (batch_takes(m) && client_node_takes_batches(c->kv->core, c->node))
+    if (batch_takes(m))
         return batch_append(m, &out->bytes, &c->open_batch_bytes);
     struct wire_frame frame;
     size_t head = out->bytes.len;

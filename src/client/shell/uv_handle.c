@@ -33,8 +33,7 @@ int kv_refuse(int status, const char *why)
     return status;
 }
 
-/* Nodes check the prefix too, but those before 0.4.0 refuse by closing the connection, which would stall the
- * handle's other requests. */
+/* Nodes check the prefix too, but their refusal cannot name it. */
 int kv_check_prefix(const struct kv *kv, const char *what, struct bytes prefix)
 {
     const struct identity *own = &kv->identity;

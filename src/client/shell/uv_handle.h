@@ -72,8 +72,7 @@ uint64_t kv_now_us(void);
 uint64_t kv_awake_us(struct kv *kv);        /* The same, after the core has learned of any sleep. */
 void kv_effects(struct kv *kv);             /* carries out what the core wants */
 int kv_refuse(int status, const char *why); /* remembers it for kv_reason, and returns the status */
-/* Refuses a scan or watch that the handle's certificate does not permit. Nodes before 0.4.0 would answer it by closing
- * the connection, which the handle's other requests share. */
+/* Refuses a scan or watch that the handle's certificate does not permit. */
 int kv_check_prefix(const struct kv *kv, const char *what, struct bytes prefix);
 int kv_submit(struct kv *kv, const struct client_order *order);
 /* The program may exit or sleep next, and the nodes must not take that for a crash (settle.h). */

@@ -210,9 +210,6 @@ uint8_t txn_grace_doublings(const struct txn *t);
 /* Whether the commit record lists the lock on `key`. */
 bool txn_records(const struct txn *t, const struct txn_key *key);
 
-/* Whether this attempt needs a commit record that releases before 0.6.0 reject. */
-bool txn_needs_long_record(const struct txn *t);
-
 /* Sets the window for a round of `phase`. `t->phase` is still that of the previous round. */
 void txn_open_window(struct txn *t, enum txn_phase phase);
 

@@ -39,20 +39,6 @@ void txn_fail(struct txn *t, const struct txn_key *key, int status, const char *
     bool retriable = status == KV_E_TIMEOUT || status == KV_E_BUSY;
     if (t->outcome && !t->retriable)
         return;
-    if (status == KV_E_UNSUPPORTED && txn_needs_long_record(t)) {
-        txn_decide(
-            t, KV_TXN_NOT_APPLIED, status,
-            "a transaction that locks more than %u keys needs 0.6.0 or later on every member of the cluster; "
-            "finish the upgrade first",
-            KV_TXN_KEYS_MAX);
-        return;
-    }
-    if (status == KV_E_UNSUPPORTED) {
-        txn_decide(
-            t, KV_TXN_NOT_APPLIED, status,
-            "transactions need 0.4.0 or later on every member of the cluster; finish the upgrade first");
-        return;
-    }
     if (status == KV_E_WRONG_TYPE)
         why = "it is a causal key, a counter or a set, which a transaction cannot use";
     txn_decide(t, KV_TXN_NOT_APPLIED, retriable ? KV_E_UNAVAILABLE : status,

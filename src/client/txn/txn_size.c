@@ -43,12 +43,6 @@ bool txn_records(const struct txn *t, const struct txn_key *key)
     return key != t->primary && key->hold == TXN_LOCKED && (key->intent != LOCK_INTENT_READ || is_small(t));
 }
 
-bool txn_needs_long_record(const struct txn *t)
-{
-    bool writes_primary = !t->primary || t->primary->intent != LOCK_INTENT_READ;
-    return t->write_count > LOCK_SHORT_RECORD_MAX + writes_primary;
-}
-
 /* A busy key costs the locks that were sent behind it. The window then starts narrow and grows with each success, so that a
  * transaction with many busy keys wastes no more steps than it makes progress. */
 void txn_open_window(struct txn *t, enum txn_phase phase)

@@ -91,14 +91,10 @@ static void enter(struct client *c, uint64_t now_us, struct client_request *r)
     }
 }
 
-/* An older node would close the connection, or reject the commit record. The locks of a transaction that is refused must still be
- * released, on whichever node. A commit record may exceed the limit of a value. */
+/* A commit record may exceed the limit of a value. */
 static int objection(const struct client *c, struct client_request *r, const struct client_node *p)
 {
     const struct txn_step *step = r->update.step;
-    bool long_record = step->key->verb <= TXN_STEP_COMMIT && txn_needs_long_record(&step->run->txn);
-    if (!r->needs_ring && release_known_before(p->release, long_record ? RELEASE_0_6 : RELEASE_0_4))
-        return KV_E_UNSUPPORTED;
     int status = keyed_objection(c, r, p);
     return status == KV_E_TOO_LARGE && step->key->verb == TXN_STEP_COMMIT ? KV_OK : status;
 }

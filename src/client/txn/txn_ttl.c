@@ -53,7 +53,7 @@ void txn_ttl_prepare(struct txn_key *key, uint64_t heard_hlc)
         key->expires_hlc = heard_hlc + hlc_from_ms(key->update.ttl_ms);
 }
 
-/* A node before 0.8.0 does not report the time that it has chosen, but its answer carries a clock value that is hardly later. */
+/* An answer that does not report the chosen time still carries a clock value that is hardly later. */
 void txn_ttl_locked(struct txn_key *key, uint64_t heard_hlc)
 {
     if (key->ttl_leader != key || key->expires_hlc)

@@ -349,7 +349,7 @@ static const char *why(struct client *c, const struct kv_follower *f)
         return "the hub is unreachable, and no other node hands out the current ring";
     for (uint32_t i = 0; i < c->node_count; i++)
         if (c->nodes[i]->state == NODE_READY && !c->nodes[i]->follows)
-            return "a node does not support watches: it is older than 0.3.0, or the topology is central";
+            return "a node does not support watches, because the topology is central";
     if (!list_empty(&f->doubts) || !list_empty(&f->suspects) || f->asked_count)
         return "some keys are missing or outdated on the watched replica, and a quorum has not confirmed "
                "that yet";

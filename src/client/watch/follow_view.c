@@ -1,4 +1,4 @@
-/* What a watcher concludes from the nodes' views of the members. Nodes before 0.5.0 report an empty view.
+/* What a watcher concludes from the nodes' views of the members.
  *
  * Each reply to a heartbeat lists the members that the node regards as down. If the watcher reaches such a
  * member, it asks for that member's list too. Two nodes that list each other show a network partition. The

@@ -13,7 +13,7 @@
  *
  * A key stays live beyond its expiry, until a read has shown that it was not renewed (follow_expiry.c).
  *
- * A higher ballot supersedes an undecided round, and on nodes of 0.4.0 also a put. A put survives the ballot of a guarded row,
+ * A higher ballot supersedes an undecided round. A put survives the ballot of a guarded row,
  * though, and a watcher cannot see how a version was written. A ballot is therefore only a reason to read the key (`outbid`). */
 #ifndef CLIENT_KNOWN_H
 #define CLIENT_KNOWN_H

@@ -164,7 +164,7 @@ static const struct argp_option OPTIONS[] = {
     {"block-cache", KEY_CACHE, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0},
     {"index", KEY_INDEX, "auto|on|off", 0,
      "When to build an index of keys on disk. auto: once the store has outgrown the cache (default). on: for "
-     "a store of any size. off: never, and drop the index, as a downgrade to 0.6.0 requires",
+     "a store of any size. off: never, and drop the index",
      0},
     {"table-size", KEY_TABLE, "KIB", 0,
      "Size of RocksDB's table files; small files let a test imitate a large store (default: 65536)", 0},

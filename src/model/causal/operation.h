@@ -23,12 +23,4 @@ struct operation {
     int64_t amount;
 };
 
-/* What a node knows about the support for the features of a release (server/node/support.h). */
-enum support_level {
-    SUPPORT_NONE,   /* The node runs an older release. */
-    SUPPORT_OWN,    /* The node supports them. */
-    SUPPORT_ALL,    /* Every member supports them. */
-    SUPPORT_IN_USE, /* Such data may exist, so older releases are refused. */
-};
-
 #endif

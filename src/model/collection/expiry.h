@@ -3,8 +3,7 @@
  *     | header, kind H | item | item ... | key expiry 8 | expiry of item 8 | expiry of item 8 ...
  *
  * An expiry is a Unix time in milliseconds, or 0 for a field without a TTL. The table does not count towards
- * COLLECTION_MAX_BYTES. A hash in which no field has a TTL is written with the kind h and without a table. Release
- * 0.3.0 does not know the kind H, so it refuses such a hash instead of serving expired fields.
+ * COLLECTION_MAX_BYTES. A hash in which no field has a TTL is written with the kind h and without a table.
  *
  * A hash must disappear with its last field, but the nodes do not look into values. So when every field has a TTL,
  * the writer shortens the TTL of the stored row to the last field's expiry, and saves the expiry that the client gave

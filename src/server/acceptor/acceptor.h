@@ -99,7 +99,6 @@ bool acceptor_is_last(const struct acceptor *a, const struct acceptor_step *at, 
 /* Whether the proposer should now be asked to rewrite a row for which the replica has not vouched. */
 bool acceptor_asks_rewrite(struct acceptor *a, const struct acceptor_step *at, uint64_t token,
                            const struct row *row);
-void acceptor_pause_rewrites(struct acceptor *a, uint64_t until_us);
 
 /* ---- Writes ---- */
 

@@ -1,7 +1,6 @@
-/* The pace of rewrites. A replica that does not vouch for an old row makes every strict read of it ask another replica, and so
- * does every plain read of a 0.5.0 client. When such a read finds the row, the replica therefore asks the key's proposer to write
- * the row again under a new ballot. The value and the version stay. No reader waits for that, and a request that is lost is made
- * again by a later read. */
+/* The pace of rewrites. A replica that does not vouch for an old row makes every strict read of it ask another replica. When such a
+ * read finds the row, the replica therefore asks the key's proposer to write the row again under a new ballot. The value and the
+ * version stay. No reader waits for that, and a request that is lost is made again by a later read. */
 #include "server/acceptor/internal.h"
 
 #define REWRITE_BYTES_PER_US 8u
@@ -25,9 +24,4 @@ bool acceptor_asks_rewrite(struct acceptor *a, const struct acceptor_step *at, u
     all->paid_us = max_u64(all->paid_us, at->now_us) + row->raw_size / REWRITE_BYTES_PER_US;
     all->asked++;
     return true;
-}
-
-void acceptor_pause_rewrites(struct acceptor *a, uint64_t until_us)
-{
-    a->rewrites.paid_us = until_us;
 }

@@ -2,7 +2,7 @@
  * sent. This file widens or ends that excuse, and grants it to the reads that seem to be large. Small rows have no excuse, so a member
  * with a slow disk is bypassed for them even while it reports progress.
  *
- * A member that reports nothing, such as one of an older release, gets the usual timeouts. Despite its reports, a replica that lags
+ * A member that reports nothing gets the usual timeouts. Despite its reports, a replica that lags
  * behind an answered write is replaced by a fallback node at COORD_LAG_MAX_US or COORD_LAG_MAX_BYTES, and a health report stops counting
  * it after 3 s (lag.h). After a restart, the first large gets are hedged like small ones. client/transfer.h has the client's side. */
 #include "base/mutant.h"

@@ -68,7 +68,6 @@ struct scans {
     const struct ring *ring; /* NULL: none yet */
     struct map reachable;    /* member -> anything */
     struct heap timers;
-    bool least_fence;
     struct scan slots[SCANS_MAX];
 };
 
@@ -122,11 +121,6 @@ int scans_create(uint32_t self, struct scans **out)
     }
     *out = s;
     return KV_OK;
-}
-
-void scans_announce_least_fence(struct scans *s, bool is_supported)
-{
-    s->least_fence = is_supported;
 }
 
 static void scan_clear(struct scan *s)
@@ -359,7 +353,7 @@ static void finish(struct scans *all, struct scan *s, const struct step *at)
     else
         page->count = 0;
     page->all_answered = page->status == KV_OK && count_answered(s) == s->asked_count;
-    page->least_fence = s->pages && all->least_fence;
+    page->least_fence = s->pages;
     heap_remove(&all->timers, &s->timer);
     scan_clear(s);
 }

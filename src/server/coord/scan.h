@@ -34,9 +34,6 @@ void scans_ring_set(struct scans *s, struct now now, const struct ring *ring);
 /* Whether a member can be sent to; self always can. */
 void scans_peer_set(struct scans *s, const struct step *at, uint32_t member, bool reachable);
 
-/* Sets what listings of pages tell the collector: whether every member obeys the `fence_hlc` of an update. */
-void scans_announce_least_fence(struct scans *s, bool is_supported);
-
 /* MSG_SCAN; answered with MSG_SCAN_PAGE, maybe at once. The caller has checked the cursor and the prefix. */
 void scans_request(struct scans *s, const struct step *at, struct endpoint from, const struct message *m);
 /* MSG_RANGE_PAGE or MSG_READ_REPLY, id ID_SCAN's; late and duplicate ones are ignored. */

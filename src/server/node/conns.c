@@ -161,9 +161,6 @@ static struct verdict judge_member(struct node *n, const struct message *m, uint
                                              "this is cluster %s of %u partitions; %s of %s has %s",
                                              n->cluster, n->partitions, h->name, h->cluster, what)};
     }
-    const char *too_old = support_excludes(n, release_of_hello(h));
-    if (too_old)
-        return (struct verdict){KV_E_VERSION, too_old};
     if (!name_ok(h->name) || h->addr.port == 0)
         return (struct verdict){KV_E_INVALID, "a member's HELLO needs a name and an address"};
     if (strcmp(h->name, n->name) == 0 && h->store_id == n->store_id) {
@@ -192,8 +189,7 @@ static void heard_member(struct node *n, const struct message *m, uint32_t membe
     struct peer *p = peers_find(n, member);
     if (!p)
         return;
-    support_heard(n, p, release_of_hello(h),
-                  (const uint8_t[]){h->support, h->ordering, h->large, h->sealing, h->fencing});
+    support_heard(n, p, release_of(h->release, h->fencing), 0, h->large);
     p->advertised = h->addr;
     p->advertised_generation = h->generation;
     membership_heard(n, member, h->generation, &h->addr);
@@ -207,6 +203,9 @@ static struct verdict judge(struct node *n, const struct message *m, uint32_t *m
 {
     const struct msg_hello *h = &m->hello;
     *member = 0;
+    if (hello_is_too_old(h))
+        return (struct verdict){KV_E_VERSION, "this cluster needs Gureum " RELEASE_OLDEST_TEXT
+                                              " or later; upgrade this program"};
     if (h->role == ROLE_CLIENT) {
         if ((m->cluster && m->cluster != n->cluster_hash) ||
             (h->cluster[0] && strcmp(h->cluster, n->cluster) != 0))
@@ -239,8 +238,7 @@ static void say_welcome(struct node *n, uint64_t conn, uint64_t id, uint32_t mem
         .member_id = n->self,
         .store_id = n->store_id,
         .generation = n->generation,
-        /* Members compare their own clocks; clients carry forward what came of that. */
-        .wall_ms = client ? n->now.wall_ms : n->hlc.own_ms,
+        .wall_ms = n->now.wall_ms,
         .clock = hlc_report(n),
         .farthest_us = timing_farthest_us(n),
         .repeats_welcome = true,
@@ -253,11 +251,13 @@ static void say_welcome(struct node *n, uint64_t conn, uint64_t id, uint32_t mem
         .takes_rows = n->topology != TOPOLOGY_CENTRAL,
         .gives_rows = true,
         .recalls = 1,
-        .support = n->support.level[FEATURES_MERGEABLE],
-        .ordering = n->support.level[FEATURES_ORDERING],
-        .large = n->support.level[FEATURES_LARGE],
-        .sealing = n->support.level[FEATURES_SEALING],
-        .fencing = n->support.level[FEATURES_FENCING],
+        .release = RELEASE_OWN,
+        .common_release = n->support.common_release,
+        .support = SUPPORT_ALL,
+        .ordering = SUPPORT_ALL,
+        .large = support_large_level(&n->support),
+        .sealing = SUPPORT_ALL,
+        .fencing = SUPPORT_ALL,
         .process = n->actors.process,
         .datacenter = links_own_name(n),
         .sets_aside = true,
@@ -287,7 +287,8 @@ static struct inbound *remember(struct node *n, uint64_t id, const struct msg_he
     }
     c->id = id;
     c->store_id = h->store_id;
-    c->release = release_of_hello(h);
+    c->hears_rings = h->ordering != SUPPORT_NONE;
+    c->handles_pages = h->large != SUPPORT_NONE;
     c->clock_steps = n->hlc.news.steps;
     unsettled_hello(c, h);
     return c;
@@ -317,7 +318,7 @@ static void refuse_hello(struct node *n, struct endpoint at, const struct messag
                    addr_format(&m->hello.addr, text), kv_error_word(v.status), v.text);
     }
     if (v.status == KV_E_NOT_MEMBER && n->ring)
-        (release_of_hello(&m->hello) >= RELEASE_0_3 ? adopt_send : adopt_send_plain)(n, at, 0);
+        adopt_send(n, at, 0);
     say_refused(n, at, v.status, v.text);
     if (v.status != KV_E_NOT_MEMBER || !keep_guest(n, at.conn, &m->hello))
         outbox_add(n->out, EF_CLOSE)->conn.at = at;
@@ -412,7 +413,7 @@ static void announce_ring(uint64_t id, void *inbound, void *node)
 {
     struct node *n = node;
     const struct inbound *c = inbound;
-    if (c->member || c->guest || c->release < RELEASE_0_5 || outbox_room(n->out) < OUT_MAX / 2)
+    if (c->member || c->guest || !c->hears_rings || outbox_room(n->out) < OUT_MAX / 2)
         return;
     MUTANT(order_switch_unannounced, if (!adopt_leaving(n)) return);
     if (adopt_leaving(n) && n->topology == TOPOLOGY_RING)

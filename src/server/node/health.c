@@ -195,8 +195,6 @@ void health_heard(struct node *n, struct peer *p, const struct msg_welcome *w)
     if (w->condition.missed_writes && w->condition.missed_writes != p->health.said.missed_writes)
         audit_request(n);
     p->health.said = w->condition;
-    if (p->release < RELEASE_0_4)
-        p->health.said.problems |= PROBLEM_OLD_RELEASE;
     p->health.asked_us = 0;
 }
 
@@ -230,8 +228,7 @@ static uint32_t peer_problems(const struct node *n, const struct peer *p)
     if (!p->reachable || (p->health.asked_us && n->now.mono_us >= p->health.asked_us + SILENT_US))
         contact |= PROBLEM_UNREACHABLE;
     if (contact) /* The rest of the peer's latest report may be out of date. */
-        return contact | (p->health.said.problems &
-                          (PROBLEM_OLD_RELEASE | PROBLEM_DISK_FULL | PROBLEM_CERTIFICATE_EXPIRED));
+        return contact | (p->health.said.problems & (PROBLEM_DISK_FULL | PROBLEM_CERTIFICATE_EXPIRED));
     return p->health.said.problems | (p->behind ? (uint32_t)PROBLEM_CATCHING_UP : 0);
 }
 

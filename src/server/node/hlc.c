@@ -17,8 +17,7 @@
  *    TTL. When the wall clocks are behind it, it runs slower than they do until they have caught up.
  * 4. A node takes over the cluster time of a peer that is ahead. That peer may have stamped rows already, and only
  *    a clock at least as late can overwrite them. Nodes refuse the timestamps of a peer that is ahead, so a node
- *    announces a step at once. By rules 1 and 2 a single wrong clock cannot cause this. A node of 0.3.0 or older
- *    lacks rule 2, so its time is not taken over. */
+ *    announces a step at once. By rules 1 and 2 a single wrong clock cannot cause this. */
 #include "base/mutant.h"
 #include "server/node/internal.h"
 
@@ -142,8 +141,7 @@ static void follow_peer(struct node *n, const struct clock_report *theirs)
 void hlc_compare(struct node *n, struct peer *p, const struct message *m)
 {
     const struct clock_report *theirs = &m->welcome.clock;
-    uint64_t wall_ms = theirs->system_ms ? theirs->system_ms : m->welcome.wall_ms,
-             most_ms = hlc_to_ms(UINT64_MAX);
+    uint64_t wall_ms = theirs->system_ms, most_ms = hlc_to_ms(UINT64_MAX);
     uint64_t round_trip_us = n->now.mono_us - id_serial(m->id);
     p->said_hlc = m->hlc;
     MUTANT(old_time_believed, round_trip_us = 0);
@@ -178,7 +176,6 @@ void hlc_begin(struct node *n, struct now now)
         n->hlc.taken_us = now.mono_us;
     }
     n->hlc.wall_ms = now.wall_ms;
-    n->hlc.own_ms = carried_ms(n) > now.wall_ms ? carried_ms(n) : now.wall_ms;
     if (now.mono_us >= n->hlc.looked_us + CLOCK_LOOK_US)
         hlc_look(n);
     take_wall(n);
@@ -257,7 +254,6 @@ static bool may_begin(struct node *n)
     return waited && (n->hlc.witnesses || n->clock.floor);
 }
 
-/* A client of 0.3.0 or older takes a second WELCOME for an error and connects again, which has the same effect. */
 static void send_time(uint64_t id, void *inbound, void *node)
 {
     struct node *n = node;

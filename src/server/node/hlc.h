@@ -26,7 +26,6 @@ struct hlc_state {
     bool begun;             /* the wait for the peers' clocks is over */
     uint64_t wait_until_us; /* for peers' clocks, at most; 0: not waiting yet */
     uint64_t wall_ms;       /* of this step, as the machine has it */
-    uint64_t own_ms;        /* ... never set back: what peers of 0.3.0 and older compare with */
     uint64_t taken_ms;      /* the cluster time, at taken_us */
     uint64_t taken_us;
     uint64_t cluster_ahead_ms; /* how far the cluster time is ahead of the wall clocks */

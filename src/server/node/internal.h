@@ -19,7 +19,6 @@
  *     adopt.c      fetching and adopting a ring       gains.c      partitions to stream
  *     aside.c      eviction and return                datacenters.c  the node's data centre and factors
  *     recover.c    forced recovery                    advice.c     what an operator should do next
- *     released.c   the ring as clients before 0.4.0 get it
  *     waiting.c    why a joining node waits
  *
  *   conditional/
@@ -145,7 +144,6 @@ struct peer {
     bool up;                /* ... and it answered our HELLO as the member it should be */
     bool reachable;         /* up, and not seen dead: what coord, scans and hints were told */
     bool behind;            /* it was away, and has not got yet what it missed, as it said last */
-    bool says_kept;         /* what it keeps for this node; 0.2.0 and older do not */
     uint64_t done_for;      /* as its WELCOME said last */
     bool owes;              /* it keeps rows for this node, or has not said yet that it does not */
     bool offset_known;      /* wall_offset_ms was learned */
@@ -159,10 +157,8 @@ struct peer {
     uint64_t twin_generation; /* of a process that said HELLO while the member's own was connected */
     uint64_t twin_since_us;
     uint64_t retry_us;            /* it refused us and is left alone until then; UINT64_MAX: no */
-    enum release release;         /* The release of the process that last welcomed this node. */
-    enum release announced;       /* The release in its latest HELLO or WELCOME, for the feature gates. */
+    uint32_t release;             /* From its latest HELLO or WELCOME; 0 until then. */
     uint64_t forward_after_us;    /* Nothing is forwarded to it before this time. */
-    bool knows_datacenters;       /* As its refusal of this guest said. */
     bool guest;                   /* it refused us because we are no member, and hears us all the same */
     uint64_t epoch;               /* of the ring that it has adopted, as far as we heard */
     uint64_t dead_since_us;       /* as membership says; 0: it is not */
@@ -185,7 +181,6 @@ struct peers {
 };
 
 struct peer *peers_find(const struct node *n, uint32_t member);
-void peers_recall(const struct node *n);   /* tells n->updates who does */
 bool peers_are_most(const struct node *n); /* the reachable ones and this node, of all that are not evicted */
 bool peers_most_answer(const struct node *n); /* The same, without those that have left a ping unanswered. */
 const char *peers_name(const struct node *n, uint32_t member);
@@ -226,9 +221,10 @@ void membership_deinit(struct node *n);
 
 struct inbound {
     uint64_t id;
-    uint32_t member; /* 0: a client, or a guest */
-    bool guest;      /* a node that is no member: it may ask to become one, within a stranger's limits */
-    enum release release;
+    uint32_t member;  /* 0: a client, or a guest */
+    bool guest;       /* a node that is no member: it may ask to become one, within a stranger's limits */
+    bool hears_rings; /* It accepts a MSG_RING that it has not asked for. */
+    bool handles_pages;
     uint64_t store_id;
     uint32_t clock_steps;          /* struct clock_news, when the time was last sent */
     uint32_t requests;             /* a client's, not answered yet */
@@ -279,12 +275,11 @@ struct adopt {
     bool written;            /* it is on disk */
     struct blob *value;      /* of n->ring, */
     struct blob *plain; /* and for those who do not know of members that are set aside; NULL: it has none */
-    struct blob *released; /* For clients before 0.4.0; NULL if they can decode `plain`. */
-    uint64_t asked_us;     /* a newer ring was last asked for */
-    uint64_t retry_us;     /* the disk was full; UINT64_MAX: no */
-    uint32_t member;       /* as which this store was taken into a ring, as the disk has it; 0: never */
-    uint64_t mark_us;      /* that is written again then; UINT64_MAX: no */
-    unsigned unchecked;    /* node_setting bits that have not been compared with the ring yet */
+    uint64_t asked_us;  /* a newer ring was last asked for */
+    uint64_t retry_us;  /* the disk was full; UINT64_MAX: no */
+    uint32_t member;    /* as which this store was taken into a ring, as the disk has it; 0: never */
+    uint64_t mark_us;   /* that is written again then; UINT64_MAX: no */
+    unsigned unchecked; /* node_setting bits that have not been compared with the ring yet */
 };
 
 uint64_t adopt_epoch(const struct node *n);
@@ -292,7 +287,6 @@ bool adopt_leaving(const struct node *n); /* the change under way is that this n
 bool adopt_stays(const struct node *n);   /* a member whether the change is undone or done */
 void adopt_heard(struct node *n, struct endpoint from, uint64_t epoch);
 void adopt_send(struct node *n, struct endpoint to, uint64_t id); /* as they understand it */
-void adopt_send_plain(struct node *n, struct endpoint to, uint64_t id);
 void adopt_message(struct node *n, const struct message *m);
 void adopt_begin(struct node *n, struct bytes value);
 void adopt_written(struct node *n, int status);
@@ -559,13 +553,13 @@ static inline bool log_may(struct node *n, struct log_limit *limit)
 }
 
 /* The argument `at` of the acceptor. Each use takes the current values, because the clock advances within a step. */
-#define ACCEPTOR_STEP(n)                                                                       \
-    (&(const struct acceptor_step){.now_us = (n)->now.mono_us,                                 \
-                                   .hlc = hlc_now(n),                                          \
-                                   .hlc_floor = (n)->clock.floor,                              \
-                                   .ring = (n)->ring,                                          \
-                                   .lost = &(n)->damaged.gaps,                                 \
-                                   .orders = support_allows(&(n)->support, FEATURES_ORDERING), \
+#define ACCEPTOR_STEP(n)                                          \
+    (&(const struct acceptor_step){.now_us = (n)->now.mono_us,    \
+                                   .hlc = hlc_now(n),             \
+                                   .hlc_floor = (n)->clock.floor, \
+                                   .ring = (n)->ring,             \
+                                   .lost = &(n)->damaged.gaps,    \
+                                   .orders = true,                \
                                    .out = (n)->out})
 
 /* `op` is an enum node_op, and `value` must outlast the step. */

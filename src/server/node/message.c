@@ -83,7 +83,6 @@ static void member_message(struct node *n, struct endpoint from, struct message 
     case MSG_RANGE: replica_message(n, from, m, false); break;
     case MSG_REQUEST: requests_check(n, conns_find(n, from.conn), m); break; /* conditional/forward.h */
     case MSG_RELAY: links_receive(n, from, m); break;
-    case MSG_PULL: break;
     case MSG_ROOTS:
     case MSG_COMPARE:
     case MSG_MERGE: comparing_question(n, from, m); break;

@@ -28,7 +28,7 @@
 #define META_ADDRESSES  "addresses"  /* where members live that have moved (addresses.c) */
 #define META_RETURNS    "returns"    /* which members came back after a long absence (aside.c) */
 #define META_SNAPSHOT   "snapshot"   /* 1 byte: enum snapshot_stage (recovery/snapshot.h) */
-#define META_SUPPORT    "support"    /* 1 byte for each gate: enum support_level (support.h) */
+#define META_SUPPORT    "support"    /* See SUPPORT_RECORD_BYTES (support.h). */
 #define META_LOCKS      "locks"  /* Exists once the store has had a locked row (conditional/lock_sweep.h). */
 #define META_DOUBTS     "doubts" /* struct doubt_record (recovery/doubts.h) */
 #define META_FLOORS     "floors" /* The floors of the partitions (server/acceptor/floors.c). */
@@ -167,9 +167,6 @@ bool node_is_remote(const struct node *n, uint32_t member);
 
 /* The shell has exchanged frames of these sizes with a member. */
 void node_count_traffic(struct node *n, uint32_t member, uint64_t bytes_out, uint64_t bytes_in);
-
-/* Whether all members run a release that can open a store with an index. */
-bool node_allows_index(const struct node *n);
 
 /* The time by which the node judges expiries, as of its last step. */
 uint64_t node_now_hlc(const struct node *n);

@@ -5,25 +5,23 @@
 
 bool paged_is_hidden_from(const struct inbound *c)
 {
-    return c && !c->member && c->release < RELEASE_0_6;
+    return c && !c->member && !c->handles_pages;
 }
 
-int paged_check_write(const struct node *n, const struct inbound *c, struct bytes key, const struct row *row)
+int paged_check_write(const struct inbound *c, struct bytes key, const struct row *row)
 {
-    int refusal = support_allows(&n->support, FEATURES_LARGE) ? KV_OK : KV_E_UNSUPPORTED;
-    if (paged_is_hidden_from(c))
-        refusal = KV_E_TOO_LARGE;
-    return refusal != KV_OK && (collection_is_page_key(key) || row_is_root(row)) ? refusal : KV_OK;
+    bool is_refused = paged_is_hidden_from(c) && (collection_is_page_key(key) || row_is_root(row));
+    return is_refused ? KV_E_TOO_LARGE : KV_OK;
 }
 
-int paged_check_request(const struct node *n, const struct inbound *c, struct msg_request *q)
+int paged_check_request(const struct inbound *c, struct msg_request *q)
 {
     bool updates = q->op == OP_UPDATE;
     if (q->op == OP_GET || (updates && (q->update.what == UPDATE_READ || update_ends_lock(q->update.what))))
         return KV_OK;
     if (updates && !q->omits_value && paged_is_hidden_from(c))
         q->update.collection_max_bytes = 1;
-    return paged_check_write(n, c, q->key, &q->row);
+    return paged_check_write(c, q->key, &q->row);
 }
 
 void paged_withhold_root(const struct node *n, uint64_t conn, struct message *answer)

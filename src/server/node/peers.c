@@ -29,17 +29,6 @@ struct peer *peers_find(const struct node *n, uint32_t member)
     return find_in(&n->peers, member);
 }
 
-void peers_recall(const struct node *n)
-{
-    uint32_t recall = 0, forget = 0;
-    for (uint32_t i = 0; i < n->peers.count; i++) {
-        recall += n->peers.items[i].release >= RELEASE_0_3;
-        forget += release_known_before(n->peers.items[i].release, RELEASE_0_3);
-    }
-    if (n->updates)
-        updates_recall(n->updates, recall == n->peers.count, forget > 0);
-}
-
 static bool are_most(const struct node *n, bool counts_silent)
 {
     uint32_t reached = 1, all = 1;
@@ -301,11 +290,12 @@ void peers_say_hello(struct node *n, struct peer *p)
         .topology = (uint8_t)n->topology,
         .hub = n->hub,
         .sets_aside = true,
-        .support = n->support.level[FEATURES_MERGEABLE],
-        .ordering = n->support.level[FEATURES_ORDERING],
-        .large = n->support.level[FEATURES_LARGE],
-        .sealing = n->support.level[FEATURES_SEALING],
-        .fencing = n->support.level[FEATURES_FENCING],
+        .release = RELEASE_OWN,
+        .support = SUPPORT_ALL,
+        .ordering = SUPPORT_ALL,
+        .large = support_large_level(&n->support),
+        .sealing = SUPPORT_ALL,
+        .fencing = SUPPORT_ALL,
         .datacenter = links_own_name(n),
     };
 }
@@ -379,12 +369,22 @@ static void learn_copies(struct node *n, struct peer *p, const struct msg_welcom
 {
     bool was_behind = p->behind;
     p->behind = w->behind;
-    support_heard(n, p, p->release,
-                  (const uint8_t[]){w->support, w->ordering, w->large, w->sealing, w->fencing});
+    support_heard(n, p, release_of(w->release, w->fencing), w->common_release, w->large);
     p->done_for = w->done_for;
     health_heard(n, p, w);
     if (was_behind != p->behind && p->reachable)
         standin_look(n);
+}
+
+static void disconnect_old_release(struct node *n, struct peer *p)
+{
+    if (log_may(n, &p->refused))
+        outbox_log(n->out, LOG_ERROR,
+                   "event=old_release peer=%s text=\"this peer runs a release before " RELEASE_OLDEST_TEXT
+                   "; upgrade every node to " RELEASE_OLDEST_TEXT
+                   " first, or stop all nodes and upgrade them together\"",
+                   peers_name(n, p->id));
+    peers_leave_alone(n, p, REFUSED_RETRY_US);
 }
 
 static void welcomed(struct node *n, struct peer *p, const struct message *m)
@@ -407,9 +407,8 @@ static void welcomed(struct node *n, struct peer *p, const struct message *m)
         peers_not_there(n, p, REFUSED_RETRY_US);
         return;
     }
-    enum release release = release_of_welcome(w);
-    if (support_excludes(n, release)) {
-        support_disconnect(n, p);
+    if (welcome_is_too_old(w)) {
+        disconnect_old_release(n, p);
         return;
     }
     if (!stores_began(n, w->store_id, w->generation, w->sequence, w->was_refused)) {
@@ -428,8 +427,6 @@ static void welcomed(struct node *n, struct peer *p, const struct message *m)
     if (n->purge && p->generation != w->generation)
         purge_peer_restarted(n->purge, step_of(n), p->id);
     p->generation = w->generation;
-    p->release = release;
-    peers_recall(n);
     timing_measured(n, p, id_serial(m->id));
     hlc_compare(n, p, m);
     learn_copies(n, p, w);
@@ -449,7 +446,6 @@ static void refused(struct node *n, struct peer *p, const struct message *m)
 {
     const struct msg_refused *r = &m->refused;
     if (r->status == KV_E_NOT_MEMBER && join_active(n) && m->cluster == n->cluster_hash) {
-        p->knows_datacenters = r->knows_datacenters;
         join_refused(n, p);
         return;
     }
@@ -495,12 +491,8 @@ void peers_message(struct node *n, struct peer *p, struct message *m)
         return;
     }
     if (p->up) {
-        if (m->type != MSG_WELCOME)
+        if (m->type != MSG_WELCOME || welcome_is_too_old(&m->welcome))
             return;
-        if (support_excludes(n, p->release)) {
-            support_disconnect(n, p);
-            return;
-        }
         timing_measured(n, p, id_serial(m->id));
         hlc_compare(n, p, m); /* as it was asked to by ask_time */
         stores_acknowledged(n, p, m->welcome.durable);

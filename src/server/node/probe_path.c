@@ -53,7 +53,7 @@ static struct message *add_copy(struct node *n, struct endpoint to, const struct
 
 static void copy_if_doubted(struct node *n, const struct peer *p, const struct message *m)
 {
-    if (!p->up || p->release < RELEASE_0_7)
+    if (!p->up)
         return;
     MUTANT(no_tcp_probe, return);
     if (p->path.state == PATH_ASKED && is_question(m) && !(p->health.said.problems & PROBLEM_UDP_BLOCKED))

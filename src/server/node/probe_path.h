@@ -13,8 +13,7 @@
  *   TCP        only TCP has answered since then         everything
  *
  * A message that came over TCP is answered on both paths. Every copy has a datagram as its twin, so the path returns to UDP
- * as soon as that works, and a node that receives only copies knows that its UDP port is blocked. Nodes before 0.7.0 get no
- * copies, because they would discard them. */
+ * as soon as that works, and a node that receives only copies knows that its UDP port is blocked. */
 #ifndef NODE_PROBE_PATH_H
 #define NODE_PROBE_PATH_H
 

@@ -251,7 +251,7 @@ static int write(struct node *n, struct endpoint from, struct message *m, bool c
     op->counts = counts;
     uint64_t token = key_token(w->key);
     op->write = acceptor_write_begins(n->acceptor, at, token, w, lock_sweep_has(&n->lock_sweep, token));
-    if (w->offer && row_is_put(&w->row) && support_allows(&n->support, FEATURES_ORDERING)) {
+    if (w->offer && row_is_put(&w->row)) {
         op->offer = OFFER_BEGUN;
         read_store(n, op, w->key, true);
     }
@@ -470,7 +470,7 @@ static void answer_read(struct node *n, struct replica_op *op, const struct even
         reply->guarded = guarded;
         reply->locked = locked;
         reply->rejected = rejected;
-        /* With a locked row, released clients then ask a coordinator, which knows about locks. */
+        /* With a locked row, clients then ask a coordinator, which knows about locks. */
         reply->behind = locked || r->full || catchup_behind_for(n, op->local);
         recall(n, op);
     } else {

@@ -8,9 +8,6 @@
 #include "ring/quorum.h"
 #include "server/node/paged.h"
 
-/* With a longer round trip, the two rounds of Paxos come close to the 20 ms that a released client waits at least. */
-#define DISTANT_US 5000u
-
 uint64_t requests_bytes(const struct node *n)
 {
     return n->replica.bytes + n->actors.pending_bytes + n->forwarding.bytes +
@@ -86,21 +83,6 @@ static int check_row(struct node *n, const struct row *row)
 
 /* ---- REQUEST ---- */
 
-/* A lock that exists must be able to end, so of the requests that end one, only a long COMMIT depends on a feature gate. */
-static int check_verb(const struct node *n, const struct msg_request *q)
-{
-    uint8_t verb = q->update.what;
-    if (verb == UPDATE_PUT)
-        return support_allows(&n->support, FEATURES_ORDERING) ? KV_OK : KV_E_UNSUPPORTED;
-    if (update_is_lock_verb(verb) && !lock_request_valid(&q->lock, verb, q->key, &q->row))
-        return KV_E_INVALID;
-    if (verb == UPDATE_COMMIT && !support_allows(&n->support, FEATURES_LARGE) &&
-        lock_secondaries_are_long(blob_bytes(q->row.payload)))
-        return KV_E_UNSUPPORTED;
-    bool gated = !stamp_is_zero(q->lock.txn) && !update_ends_lock(verb);
-    return gated && !support_allows(&n->support, FEATURES_MERGEABLE) ? KV_E_UNSUPPORTED : KV_OK;
-}
-
 static int check_request(struct node *n, const struct msg_request *q)
 {
     if (q->key.len > KEY_MAX_BYTES)
@@ -114,7 +96,9 @@ static int check_request(struct node *n, const struct msg_request *q)
     if (q->op == OP_GET || q->op == OP_STAMP)
         return KV_OK;
     int rc = check_row(n, &q->row);
-    return rc == KV_OK && q->op == OP_UPDATE ? check_verb(n, q) : rc;
+    if (rc != KV_OK || q->op != OP_UPDATE || !update_is_lock_verb(q->update.what))
+        return rc;
+    return lock_request_valid(&q->lock, q->update.what, q->key, &q->row) ? KV_OK : KV_E_INVALID;
 }
 
 static void refuse_request(struct node *n, struct endpoint to, const struct message *m, int status)
@@ -128,15 +112,6 @@ static void refuse_request(struct node *n, struct endpoint to, const struct mess
     struct message *r = outbox_send(n->out, to, MSG_RESPONSE, m->id);
     r->response.status = status;
     r->response.coordinator = n->self;
-}
-
-/* A client of 0.3.0 abandons a conditional write if the node sends nothing for 20 to 150 ms, and repeats it at the next node.
- * Over a slow link the abandoned rounds would preempt each other until the client's deadline. Any message keeps the client
- * waiting, and the ring is the only one that it accepts without having asked. */
-static void show_life_to_released_client(struct node *n, const struct inbound *c)
-{
-    if (!c->member && c->release < RELEASE_0_4 && timing_farthest_us(n) >= DISTANT_US)
-        adopt_send(n, to_conn(c->id), 0);
 }
 
 /* Whether a strict put should go to its proposer instead of being offered. A round cannot wait for more than a majority. */
@@ -161,7 +136,7 @@ static void request(struct node *n, struct inbound *c, struct message *m)
     if (rc == KV_OK)
         rc = check_request(n, q);
     if (rc == KV_OK)
-        rc = paged_check_request(n, c, q);
+        rc = paged_check_request(c, q);
     if (rc == KV_OK)
         rc = transfers_admit(n, c, m);
     if (rc != KV_OK) {
@@ -183,9 +158,6 @@ static void request(struct node *n, struct inbound *c, struct message *m)
         outbox_send(n->out, from, MSG_RESPONSE, m->id)->response.status = KV_OK;
         rewrite_begin(n, q->key);
     } else if (q->op == OP_UPDATE) {
-        show_life_to_released_client(n, c);
-        if (q->update.what == UPDATE_LOCK)
-            support_use(n, FEATURES_MERGEABLE);
         if (!may_forward(n, c, m) || !forward_request(n, from, m))
             updates_request(n->updates, step_of(n), from, m);
     } else if (q->op == OP_CAUSAL) {
@@ -235,7 +207,7 @@ static int check_rows(struct node *n, struct inbound *c, struct message *m, int 
     m->write.began_hlc = m->write.row.stamp.hlc;
     MUTANT(direct_stamps, m->write.began_hlc = hlc_now(n); return KV_OK);
     rc = check_row(n, &m->write.row);
-    return rc == KV_OK ? paged_check_write(n, c, key, &m->write.row) : rc;
+    return rc == KV_OK ? paged_check_write(c, key, &m->write.row) : rc;
 }
 
 static void refuse_rows(struct node *n, struct endpoint to, const struct message *m, int status)
@@ -275,8 +247,6 @@ static void scan(struct node *n, struct inbound *c, struct message *m)
     int rc = admit(n, c, m);
     if (rc == KV_OK && (q->after.key.len > KEY_MAX_BYTES || q->prefix.len > KEY_MAX_BYTES))
         rc = KV_E_TOO_LARGE;
-    if (rc == KV_OK && q->orphans && !support_allows(&n->support, FEATURES_SEALING))
-        rc = KV_E_UNSUPPORTED; /* An older member would list all its pages. */
     if (rc != KV_OK) {
         outbox_send(n->out, to_conn(c->id), MSG_SCAN_PAGE, m->id)->scan_page.status = rc;
         return;
@@ -285,7 +255,6 @@ static void scan(struct node *n, struct inbound *c, struct message *m)
         q->limit = SCAN_PAGE_MAX;
     q->timeout_us = bounded_timeout_us(q->timeout_us);
     n->asked.scans++;
-    scans_announce_least_fence(n->scans, support_allows(&n->support, FEATURES_FENCING));
     scans_request(n->scans, step_of(n), to_conn(c->id), m);
 }
 

@@ -69,7 +69,6 @@ static struct status_member member_status(const struct node *n, const struct mem
         s.state = MEMBER_ALIVE;
         s.generation = p->generation;
     }
-    s.holds_aside = p && p->release != RELEASE_UNKNOWN && aside_held_by(n, p);
     s.behind = m->id == n->self ? n->catchup.behind : p && p->reachable && p->behind;
     s.problems = health_problems(n, m->id);
     if (m->id == n->self && n->stopping)
@@ -148,16 +147,6 @@ static uint32_t list_members(const struct node *n, struct status_member *members
     return count + list_newcomers(n, &members[count]);
 }
 
-/* Members that do not know yet how partitions are taken over now. */
-static const char *list_behind(struct node *n)
-{
-    const char *names = "";
-    for (uint32_t i = 0; i < n->peers.count; i++)
-        if (n->peers.items[i].up && n->peers.items[i].release < RELEASE_0_3)
-            names = arena_printf(&n->out->arena, "%s %s", names, peers_name(n, n->peers.items[i].id));
-    return names;
-}
-
 static const char *const *list_queue(struct node *n, uint32_t *count)
 {
     const struct ring_value *v = n->ring ? &n->ring->value : NULL;
@@ -167,10 +156,6 @@ static const char *const *list_queue(struct node *n, uint32_t *count)
         *count = 0;
     for (uint32_t i = 0; i < *count; i++)
         queue[i] = ask_text(n, &v->queue[i]);
-    const char *behind = v && v->phase != RING_STABLE ? list_behind(n) : "";
-    if (*count && *behind)
-        queue[0] = arena_printf(&n->out->arena, "%s (waits until these nodes run 0.3.0 or later:%s)",
-                                queue[0], behind);
     return queue;
 }
 
@@ -204,8 +189,8 @@ void status_send(struct node *n, struct endpoint to, const struct message *reque
         .members = members,
     };
     m->status.queue = list_queue(n, &m->status.queue_count);
-    m->status.orders_writes = support_allows(&n->support, FEATURES_ORDERING);
-    m->status.supports_pages = support_allows(&n->support, FEATURES_LARGE);
+    m->status.orders_writes = true;
+    m->status.supports_pages = true;
     advice_report(n, &m->status);
     count_copies(n, &m->status);
     datacenters_report(n, &m->status);

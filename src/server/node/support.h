@@ -1,9 +1,8 @@
-/* The feature gates. An older release cannot read what the features of a later one store, so nothing of that kind may
- * exist until every member is upgraded. Nodes exchange the level of each gate (enum support_level) in HELLO and WELCOME,
- * and persist it.
+/* What a node remembers about the whole cluster: the release that all members run, and whether pages may exist. Nodes exchange
+ * both facts in the handshake and persist them, so a member that is down does not make them unknown again.
  *
- * SUPPORT_ALL is revoked when a member turns out to run an older release, so an upgrade can be rolled back. The first
- * such row or ring raises the level to SUPPORT_IN_USE, which is final. Part of internal.h. */
+ * A feature that needs every member has no fallback. Its request calls support_refuses with the release that adds the feature.
+ * Part of internal.h. */
 #ifndef NODE_SUPPORT_H
 #define NODE_SUPPORT_H
 
@@ -12,44 +11,46 @@
 struct node;
 struct peer;
 
-enum features {
-    FEATURES_MERGEABLE, /* 0.4.0: mergeable rows, the rows of transactions, and rings with data centres. */
-    FEATURES_ORDERING,  /* 0.5.0: verdicts on puts, and guarded rows. */
-    FEATURES_LARGE,     /* 0.6.0: long commit records and paged collections. */
-    FEATURES_SEALING, /* 0.7.0: sealed locks. Older releases can read them, so this gate never becomes final. */
-    FEATURES_FENCING, /* 0.8.0: the collector's fence with the least version. This gate never becomes final either. */
-    FEATURES_COUNT,
-};
+/* META_SUPPORT has one enum support_level for each of five features, and then the common release, big-endian. Release 0.8.0 reads
+ * the levels after a downgrade, and would otherwise turn those features off until it has met every member. */
+#define SUPPORT_LEVELS       5u
+#define SUPPORT_LARGE_AT     2u
+#define SUPPORT_RECORD_BYTES (SUPPORT_LEVELS + 4u)
 
 struct support {
-    uint8_t level[FEATURES_COUNT];
-    uint8_t stored[FEATURES_COUNT];
-    uint8_t writing[FEATURES_COUNT]; /* SUPPORT_NONE: no write of META_SUPPORT is in progress. */
+    uint8_t levels[SUPPORT_LEVELS];
+    uint32_t common_release; /* It falls again if a member turns out to run an older release. */
+    enum support_disk {
+        SUPPORT_STORED,
+        SUPPORT_CHANGED,
+        SUPPORT_WRITING,
+        SUPPORT_CHANGED_WHILE_WRITING,
+    } disk;
 };
 
-static inline bool support_allows(const struct support *s, enum features features)
+static inline uint8_t support_large_level(const struct support *s)
 {
-    return s->level[features] >= SUPPORT_ALL;
+    return s->levels[SUPPORT_LARGE_AT];
 }
 
-static inline bool support_is_used(const struct support *s, enum features features)
+/* A node that has never had pages need not search its store for orphans. */
+static inline bool support_has_pages(const struct support *s)
 {
-    return s->level[features] == SUPPORT_IN_USE;
+    return support_large_level(s) == SUPPORT_IN_USE;
 }
 
 void support_restore(struct node *n, struct bytes stored);
 int support_ring_set(struct node *n);
 void support_written(struct node *n, int status);
 
-/* Why a node of this release must be kept out of the cluster, or NULL. */
-const char *support_excludes(const struct node *n, enum release release);
-void support_heard(struct node *n, struct peer *p, enum release release,
-                   const uint8_t theirs[FEATURES_COUNT]);
-/* Logs that an excluded peer has answered, and disconnects from it. */
-void support_disconnect(struct node *n, struct peer *p);
+/* Takes the facts of a peer's HELLO or WELCOME. `common_release` is 0 if the message has none. */
+void support_heard(struct node *n, struct peer *p, uint32_t release, uint32_t common_release, uint8_t large);
 
-/* Records that this node is about to create or store something that an older release cannot read. */
-void support_use(struct node *n, enum features features);
-void support_use_row(struct node *n, struct bytes key, const struct row *row, struct bytes payload);
+/* To be called before a row is stored. */
+void support_note_row(struct node *n, struct bytes key, const struct row *row, struct bytes payload);
+
+/* Returns false if every member runs `release` or a later one. Otherwise it answers the client's request `id` with
+ * KV_E_UNSUPPORTED and a sentence that begins with `feature` and names the member to upgrade. */
+bool support_refuses(struct node *n, uint64_t conn, uint64_t id, uint32_t release, const char *feature);
 
 #endif

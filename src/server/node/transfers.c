@@ -44,7 +44,7 @@ static void follow(struct node *n, struct inbound *c)
 static void report(struct node *n, struct inbound *c)
 {
     MUTANT(transfer_unreported, return);
-    if (c->release < RELEASE_0_5 || outbox_room(n->out) < OUT_MAX / 4)
+    if (!c->hears_rings || outbox_room(n->out) < OUT_MAX / 4)
         return;
     c->transfer.reported_us = n->now.mono_us;
     outbox_send(n->out, to_conn(c->id), MSG_RING, 0);

@@ -77,9 +77,8 @@ void wake_hear(struct node *n, const struct clock_report *theirs)
     uint32_t answers = 0;
     for (uint32_t i = 0; i < n->peers.count; i++)
         answers += has_answered(n, &n->peers.items[i]);
-    /* A peer of an older release does not notice its own sleep, but its wall clock is then ahead of its time. */
-    bool peer_knows =
-        theirs->cluster_ms && !theirs->unconfirmed && theirs->system_ms <= theirs->cluster_ms + CLOCK_WARN_MS;
+    /* A peer whose wall clock is ahead of its time may have slept too. */
+    bool peer_knows = !theirs->unconfirmed && theirs->system_ms <= theirs->cluster_ms + CLOCK_WARN_MS;
     if (peer_knows || 2 * answers >= n->hlc.witnesses)
         n->hlc.wake.state = WAKE_INFORMED;
 }

@@ -9,12 +9,12 @@
 struct effect *node_write_row(struct node *n, uint64_t op, struct bytes key, const struct row *row)
 {
     hlc_heard(n, row->stamp.hlc);
-    support_use_row(n, key, row, blob_bytes(row->payload));
+    support_note_row(n, key, row, blob_bytes(row->payload));
     purge_wrote(n->purge, step_of(n), key, row);
     follow_write(n, op, key, row);
     lock_log_note(n, key, row, blob_bytes(row->payload));
     lock_sweep_note(n, key, row, blob_bytes(row->payload));
-    if (support_is_used(&n->support, FEATURES_LARGE))
+    if (support_has_pages(&n->support))
         orphans_note(n, key, row, blob_bytes(row->payload));
     struct effect *e = outbox_add(n->out, EF_STORE_WRITE);
     e->op = op;
@@ -32,7 +32,7 @@ void write_pack(void *node, uint64_t op, struct blob *pack)
     bool delays_prepares = acceptor_pack_begins(n->acceptor, op, pack);
     while (rest.len && pack_take(&rest, &p) == KV_OK) {
         uint64_t hlc = p.row.stamp.hlc;
-        support_use_row(n, p.key, &p.row, p.payload);
+        support_note_row(n, p.key, &p.row, p.payload);
         struct row_view row = {p.row, p.payload};
         acceptor_pack_row(n->acceptor, ACCEPTOR_STEP(n), key_token(p.key), row, delays_prepares);
         purge_wrote(n->purge, step_of(n), p.key, &p.row);

@@ -36,7 +36,6 @@ _Static_assert(SLOTS <= 1u << SLOT_BITS, "a slot fits its bits");
 struct partner {
     uint32_t id;
     bool reachable;
-    bool gives;        /* it knows askers that take over */
     uint8_t giving;    /* sessions that take over from it */
     uint64_t given_us; /* it is not asked by more of them before */
     bool at_once;      /* in the pass that is under way out of turn */

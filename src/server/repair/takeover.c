@@ -132,7 +132,7 @@ static uint32_t open_sources(const struct entropy *e, const struct want *w)
     uint32_t local = positions_below(from->local_count), unread = ~(uint32_t)w->read;
     for (uint32_t i = 0; i < from->local_count; i++) {
         const struct partner *p = entropy_peer(e, from->members[i]);
-        if (p && p->reachable && p->gives && !((w->read | w->failed) >> i & 1))
+        if (p && p->reachable && !((w->read | w->failed) >> i & 1))
             return unread & local;
     }
     bool needs_remote = (uint32_t)__builtin_popcount(w->read & ~local) + from->local_needed < from->needed;
@@ -148,8 +148,7 @@ static struct partner *choose_source(const struct entropy *e, const struct want 
     uint32_t least = UINT32_MAX, open = open_sources(e, w);
     for (uint32_t i = 0; i < w->what.from.count; i++) {
         struct partner *p = entropy_peer(e, w->what.from.members[i]);
-        bool can = p && p->reachable && (p->gives || w->what.mends);
-        if (!(open >> i & 1) || !can || p->giving >= per_source(e))
+        if (!(open >> i & 1) || !p || !p->reachable || p->giving >= per_source(e))
             continue;
         if (p->given_us > now_us) {
             *again_us = min_u64(*again_us, p->given_us);
@@ -377,15 +376,6 @@ struct takeover_counters takeover_counters(const struct entropy *e)
 }
 
 /* ---- members, and what others ask */
-
-void takeover_source_set(struct entropy *e, struct now now, uint32_t member, bool gives)
-{
-    struct partner *p = entropy_peer(e, member);
-    if (!p || p->gives == gives)
-        return;
-    p->gives = gives;
-    takeover_wake(e, now.mono_us);
-}
 
 bool takeover_busy(const struct entropy *e, uint32_t partition)
 {

@@ -68,9 +68,6 @@ bool takeover_whole(struct entropy *e, uint32_t *partition);
 bool takeover_mended(struct entropy *e, uint32_t *partition); /* likewise, of those that are mended */
 bool takeover_has_news(const struct entropy *e);              /* whether there is one of either kind */
 
-/* Whether a member answers those who take over: 0.2.0 does not, and is waited for. */
-void takeover_source_set(struct entropy *e, struct now now, uint32_t member, bool gives);
-
 /* Since the start. */
 struct takeover_counters {
     uint64_t pages, rows, bytes;

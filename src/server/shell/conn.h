@@ -94,7 +94,7 @@ struct conn {
     bool begun;          /* the first bytes have told whether it speaks TLS */
     bool clear;          /* counted in shell->counters.clear */
     uint64_t causal_hlc; /* The latest clock value in the header of an OP_CAUSAL request. */
-    bool hears_exit;     /* An older client would take the notice of an exit for a lasting refusal. */
+    bool hears_exit;     /* Another client would take the notice of an exit for a lasting refusal. */
     /* Writing. */
     bool takes_batches;      /* It is a client that has sent one. */
     size_t open_batch_bytes; /* See batch_append. */

@@ -132,7 +132,7 @@ static int take_message(struct conn *c, struct bytes body)
     m->from = c->member;
     c->unanswered += m->type == MSG_REQUEST || m->type == MSG_SCAN;
     if (m->type == MSG_HELLO)
-        c->hears_exit = m->hello.role == ROLE_CLIENT && release_of_hello(&m->hello) >= RELEASE_0_8;
+        c->hears_exit = m->hello.role == ROLE_CLIENT && m->hello.fencing != SUPPORT_NONE;
     if (m->type == MSG_REQUEST && m->request.op == OP_CAUSAL && m->hlc > c->causal_hlc)
         c->causal_hlc = m->hlc;
     shell_message(s, c, m, body);

@@ -309,7 +309,6 @@ static void on_second(uv_timer_t *timer)
     check_descriptors(s);
     storage_use_memory(s->storage, s->options.memory_bytes);
     indexing_poll(s->storage, &(struct indexing_poll){.mode = s->options.index,
-                                                      .upgraded = node_allows_index(s->node),
                                                       .now_hlc = node_now_hlc(s->node),
                                                       .log = &s->options.log});
     rowcount_poll(&s->rows, s->loop, &c);
@@ -372,7 +371,7 @@ void shell_end(struct shell *s, int status)
     while ((node = list_pop_front(&s->dirty)) != NULL)
         conn_flush(container_of(node, struct conn, dirty)); /* the last answers */
     /* The sockets close before the last disk writes, which can be slow. A request that arrived meanwhile would get no answer,
-     * and a client before 0.8.0 cannot repeat a mergeable write at another node. */
+     * and a client that is not told of the exit cannot repeat a mergeable write at another node. */
     (void)names_end(&s->names, NULL);
     listeners_close(&s->listeners);
     tcp_close_all(s);

@@ -101,7 +101,7 @@ static void hang_up(struct sim_kv *kv, uint32_t slot)
 static void send_to(struct sim_kv *kv, uint32_t slot, const struct message *m)
 {
     if (kv->conns[slot]) {
-        kv->conns[slot]->ends[0].sends_batches = client_node_takes_batches(kv->core, slot);
+        kv->conns[slot]->ends[0].sends_batches = true;
         net_send(kv->sim, kv->conns[slot], 0, m);
     }
     if (kv->sent && m->type == MSG_REQUEST)

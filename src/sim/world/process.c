@@ -419,10 +419,6 @@ int sim_start(struct sim *s, uint32_t node)
         .doubts = sim_store_meta(p->store, META_DOUBTS),
         .locks = sim_store_meta(p->store, META_LOCKS),
     };
-    /* All simulated nodes run one release, so a run without mergeable keys has nothing to negotiate. */
-    static const uint8_t all_support[] = {SUPPORT_ALL, SUPPORT_ALL};
-    if (config.support.len == 0)
-        config.support = bytes_of(all_support, sizeof all_support);
     char error[256];
     int rc = node_create(&config, &p->node, error);
     if (rc != KV_OK)

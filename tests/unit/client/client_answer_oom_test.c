@@ -45,12 +45,12 @@ static void a_read_fails_for_lack_of_memory(void **state)
     assert_int_equal(ask_without_memory(&(struct kv_update){.what = KV_READ}).status, KV_E_NO_MEMORY);
 }
 
-static void a_write_is_not_reported_as_undone(void **state)
+static void a_write_asks_for_its_answer_again(void **state)
 {
     (void)state;
     struct outcome o = ask_without_memory(&(struct kv_update){.what = KV_REMOVE, .before = true});
-    assert_int_equal(o.status, KV_E_TIMEOUT);
-    assert_true(o.unknown);
+    assert_int_equal(o.status, KV_OK);
+    assert_true(w.seen[w.seen_count - 1].flags & REQ_AGAIN);
 }
 
 static void note_status(const struct kv_stats *stats, void *status)
@@ -93,7 +93,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_read_fails_for_lack_of_memory, begin, end),
-        cmocka_unit_test_setup_teardown(a_write_is_not_reported_as_undone, begin, end),
+        cmocka_unit_test_setup_teardown(a_write_asks_for_its_answer_again, begin, end),
         cmocka_unit_test_setup_teardown(a_report_fails_for_lack_of_memory, begin, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

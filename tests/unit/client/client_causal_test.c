@@ -185,19 +185,13 @@ static void a_write_that_was_not_applied_goes_to_the_next_node(void **state)
     world_deinit(&w);
 }
 
-static void an_older_node_is_read_but_sent_no_write(void **state)
+static void a_plain_value_is_read_as_one(void **state)
 {
     struct world w;
     struct causal_call call;
     struct outcome put;
     uint32_t homes[PREFERENCE_MAX];
-    begin(&w, homes, 0);
-    start(&w, &ADD_ONE, NULL, &call);
-    assert_int_equal(finish(&w, &call), KV_E_UNSUPPORTED);
-    assert_false(call.outcome.unknown);
-    assert_non_null(strstr(call.outcome.message, "runs an older release"));
-    assert_int_equal(w.seen_count, 0);
-
+    begin(&w, homes, 1);
     world_put(&w, "key", "plain", NULL, &put);
     world_finish(&w, &put);
     start(&w, &(struct kv_causal_op){.action = KV_CAUSAL_GET}, NULL, &call);
@@ -297,7 +291,7 @@ int main(void)
         cmocka_unit_test(only_a_write_that_an_exiting_node_has_never_read_goes_elsewhere),
         cmocka_unit_test(a_later_refusal_does_not_make_an_unknown_outcome_known),
         cmocka_unit_test(a_write_that_was_not_applied_goes_to_the_next_node),
-        cmocka_unit_test(an_older_node_is_read_but_sent_no_write),
+        cmocka_unit_test(a_plain_value_is_read_as_one),
         cmocka_unit_test(a_read_decodes_each_kind_on_both_paths),
         cmocka_unit_test(bad_arguments_are_refused_at_once),
     };

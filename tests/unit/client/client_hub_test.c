@@ -228,7 +228,6 @@ static void write_first_to_slow_hub(enum topology topology, enum node_mode other
         struct outcome o = {0};
         hub_init(&w, topology, 3, 0);
         w.hub = hub;
-        w.recalls = true;
         w.nodes[hub].delay_us = 750 * MS;
         for (uint32_t node = 1; node <= 3; node++)
             world_mode(&w, node, node == hub ? NODE_UP : others);

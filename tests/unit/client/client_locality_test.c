@@ -14,7 +14,7 @@ static const struct kv_request GLOBAL = {.flags = KV_GLOBAL_QUORUM}, LOCAL = {.f
 static void begin(struct world *w, const char *seeds, const struct kv_locality *locality)
 {
     world_init(w, 6, 0, &(struct kv_options){.nodes = seeds});
-    w->takes_rows = w->recalls = true;
+    w->takes_rows = true;
     w->ring.datacenter_count = 2;
     w->ring.datacenters[0] = (struct datacenter){.name = "eu", .replicas = 3};
     w->ring.datacenters[1] = (struct datacenter){.name = "us", .replicas = 3};

@@ -137,6 +137,11 @@ static void answer_request(struct world *w, uint32_t node, const struct message 
     struct fake_node *n = &w->nodes[node];
     const struct msg_request *q = &question->request;
     n->requests++;
+    if (n->lacks) {
+        answer(w, node, MSG_REFUSED, question->id)->refused =
+            (struct msg_refused){.status = KV_E_UNSUPPORTED, .text = n->lacks};
+        return;
+    }
     int say = n->in_minority && q->op == OP_UPDATE ? KV_E_UNAVAILABLE : n->say;
     if (say && n->say_times && --n->say_times == 0)
         n->say = 0;
@@ -254,13 +259,9 @@ static void answer_other(struct world *w, uint32_t node, const struct message *q
                                           .clock.unconfirmed = n->unconfirmed,
                                           .value_max_bytes = n->value_max_bytes,
                                           .takes_rows = w->takes_rows,
-                                          .recalls = w->recalls,
-                                          .sets_aside = w->recalls,
-                                          .support = n->process ? SUPPORT_ALL : SUPPORT_NONE,
-                                          .ordering = w->repeats_welcome ? SUPPORT_ALL : SUPPORT_NONE,
+                                          .release = n->release,
+                                          .fencing = n->fencing,
                                           .process = n->process,
-                                          .repeats_welcome = w->repeats_welcome,
-                                          .takes_settled = w->takes_settled,
                                           .topology = (uint8_t)w->topology,
                                           .hub = w->hub,
                                           .hub_name = w->hub ? name_of(w->hub) : "",

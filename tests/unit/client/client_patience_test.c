@@ -11,7 +11,6 @@ static struct outcome wait_in_queue(enum client_op op, uint32_t limit_ms, int st
     struct world w;
     struct outcome o = {0};
     world_init(&w, 1, 0, NULL);
-    w.recalls = true;
     world_warm(&w);
     client_limit_lock_wait(w.client, limit_ms);
     w.nodes[1].ring_changes = true; /* A strict put then goes to its proposer. */

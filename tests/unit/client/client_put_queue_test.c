@@ -121,7 +121,6 @@ static void an_answer_to_the_offer_is_no_confirmation(void **state)
 static const struct outcome *strict_put_in_a_ring_change(int status, uint8_t asked)
 {
     world_init(&w, 5, 0, NULL);
-    w.recalls = true;
     world_warm_all(&w);
     for (uint32_t i = 1; i <= w.count; i++) {
         w.nodes[i].ring_changes = true;

@@ -41,8 +41,7 @@ static void disturb(struct world *w, struct prng *prng)
         n->say = says[prng_below(prng, 8)];
         n->say_times = 1 + (uint32_t)prng_below(prng, 20);
         n->say_asked = n->say == KV_E_OVERLOADED ? (uint8_t)prng_below(prng, 2) : 0;
-        n->say_applied =
-            (n->say == ANSWER_NOTHING || n->say == KV_E_TIMEOUT || n->say_asked) && prng_below(prng, 2);
+        n->say_applied = (n->say == ANSWER_NOTHING || n->say == KV_E_TIMEOUT) && prng_below(prng, 2);
         break;
     default:
         world_mode(w, node, NODE_UP);

@@ -142,7 +142,7 @@ static void refused_stamp_is_tried_at_another(void **state)
     world_put(&w, "key", "v", NULL, &o);
     world_finish(&w, &o);
     assert_int_equal(o.status, KV_E_INVALID);
-    assert_int_equal(o.attempts, 2);
+    assert_int_equal(o.attempts, 3); /* The last attempt follows a new sample of the time. */
     world_get(&w, "key", NULL, &o);
     world_finish(&w, &o);
     assert_int_equal(o.status, KV_E_INVALID);
@@ -187,21 +187,51 @@ static void stamp_ahead_of_the_nodes_waits_for_them(void **state)
     world_deinit(&w);
 }
 
-static void full_disks_refuse_a_put_unless_the_node_is_old(void **state)
+static void full_disks_refuse_a_put(void **state)
 {
-    for (int old = 0; old <= 1; old++) {
+    struct world w;
+    struct outcome o;
+    world_init(&w, 5, 0, NULL);
+    world_warm_all(&w);
+    world_say(&w, KV_E_OVERLOADED, 3);
+    world_put(&w, "key", "v", NULL, &o);
+    world_finish(&w, &o);
+    assert_int_equal(o.status, KV_E_OVERLOADED);
+    assert_false(o.unknown);
+    world_deinit(&w);
+}
+
+static void only_a_node_before_the_oldest_release_is_refused(void **state)
+{
+    for (uint8_t fencing = SUPPORT_NONE; fencing <= SUPPORT_OWN; fencing++) {
         struct world w;
         struct outcome o;
-        world_init(&w, 5, 0, NULL);
-        w.recalls = !old;
-        world_warm_all(&w);
-        world_say(&w, KV_E_OVERLOADED, 3);
+        world_init(&w, 1, 0, NULL);
+        w.nodes[1].release = 0; /* Release 0.8.0 sends no number either. */
+        w.nodes[1].fencing = fencing;
         world_put(&w, "key", "v", NULL, &o);
         world_finish(&w, &o);
-        assert_int_equal(o.status, old ? KV_E_TIMEOUT : KV_E_OVERLOADED);
-        assert_int_equal(o.unknown, old);
+        assert_int_equal(o.status, fencing ? KV_OK : KV_E_VERSION);
+        assert_int_equal(w.seen_count, fencing);
+        assert_true(fencing ||
+                    strstr(o.message, "needs nodes of Gureum 0.8.0 or later; upgrade the cluster"));
         world_deinit(&w);
     }
+}
+
+static void the_refusal_of_a_feature_reaches_the_caller(void **state)
+{
+    struct world w;
+    struct outcome o;
+    world_init(&w, 1, 0, NULL);
+    world_warm_all(&w);
+    w.nodes[1].lacks = "it needs an upgrade";
+    world_put(&w, "key", "v", NULL, &o);
+    world_finish(&w, &o);
+    assert_int_equal(o.status, KV_E_UNSUPPORTED);
+    assert_false(o.unknown);
+    assert_string_equal(o.message, "it needs an upgrade");
+    world_deinit(&w);
 }
 
 static void lower_limit_of_the_next_node_hides_no_timeout(void **state)
@@ -249,7 +279,9 @@ int main(void)
         cmocka_unit_test(wrong_ring_passes),
         cmocka_unit_test(refused_stamp_is_tried_at_another),
         cmocka_unit_test(stamp_ahead_of_the_nodes_waits_for_them),
-        cmocka_unit_test(full_disks_refuse_a_put_unless_the_node_is_old),
+        cmocka_unit_test(full_disks_refuse_a_put),
+        cmocka_unit_test(only_a_node_before_the_oldest_release_is_refused),
+        cmocka_unit_test(the_refusal_of_a_feature_reaches_the_caller),
         cmocka_unit_test(lower_limit_of_the_next_node_hides_no_timeout),
         cmocka_unit_test(refusals_are_final),
     };

@@ -4,11 +4,10 @@
 static struct world w;
 static uint32_t homes[PREFERENCE_MAX]; /* Those of "key". */
 
-static void begin(bool takes_settled)
+static void begin(void)
 {
     world_init(&w, 5, 0, NULL);
     w.takes_rows = true;
-    w.takes_settled = takes_settled;
     world_warm_all(&w);
     world_run(&w, 3 * SECOND);
     w.settled = w.settle_failures = 0;
@@ -31,7 +30,7 @@ static void put(void)
 
 static void only_the_end_of_the_writes_costs_a_message(void **state)
 {
-    begin(true);
+    begin();
     for (uint32_t i = 0; i < 20; i++) {
         put();
         world_run(&w, SECOND);
@@ -48,24 +47,16 @@ static void only_the_end_of_the_writes_costs_a_message(void **state)
 static void gets_cost_no_message(void **state)
 {
     struct outcome o;
-    begin(true);
+    begin();
     assert_int_equal(world_get(&w, "key", NULL, &o), KV_OK);
     world_run(&w, 5 * SECOND);
     assert_true(o.over);
     assert_int_equal(w.settled, 0);
 }
 
-static void an_older_node_is_not_sent_the_message(void **state)
-{
-    begin(false);
-    put();
-    world_run(&w, 5 * SECOND);
-    assert_int_equal(w.settled, 0);
-}
-
 static void a_loop_that_stops_settles_only_what_is_complete(void **state)
 {
-    begin(true);
+    begin();
     w.nodes[homes[2]].delay_us = 100 * MS;
     put();
     world_stop_loop(&w);
@@ -78,7 +69,7 @@ static void a_loop_that_stops_settles_only_what_is_complete(void **state)
 
 static void a_put_that_a_node_has_taken_over_is_settled(void **state)
 {
-    begin(true);
+    begin();
     w.nodes[homes[2]].say_row = KV_E_OVERLOADED;
     put();
     world_run(&w, 3 * SECOND);
@@ -96,7 +87,7 @@ static void make_all_nodes_answer(int status)
 
 static void a_put_that_no_node_takes_over_is_reported(void **state)
 {
-    begin(true);
+    begin();
     w.nodes[homes[2]].say_row = KV_E_OVERLOADED;
     make_all_nodes_answer(KV_E_UNAVAILABLE);
     put();
@@ -107,7 +98,7 @@ static void a_put_that_no_node_takes_over_is_reported(void **state)
 
 static void an_overdue_put_is_reported_and_not_settled(void **state)
 {
-    begin(true);
+    begin();
     w.nodes[homes[2]].say_row = KV_E_OVERLOADED;
     make_all_nodes_answer(ANSWER_NOTHING);
     put();
@@ -121,7 +112,7 @@ static void an_overdue_put_is_reported_and_not_settled(void **state)
 
 static void an_unordered_put_whose_round_has_failed_is_reported(void **state)
 {
-    begin(true);
+    begin();
     w.nodes[homes[0]].verdict = w.nodes[homes[1]].verdict = PUT_REJECTED;
     w.nodes[homes[2]].say_row = ANSWER_NOTHING;
     make_all_nodes_answer(KV_E_UNAVAILABLE);
@@ -135,7 +126,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(only_the_end_of_the_writes_costs_a_message, end),
         cmocka_unit_test_teardown(gets_cost_no_message, end),
-        cmocka_unit_test_teardown(an_older_node_is_not_sent_the_message, end),
         cmocka_unit_test_teardown(a_loop_that_stops_settles_only_what_is_complete, end),
         cmocka_unit_test_teardown(a_put_that_a_node_has_taken_over_is_settled, end),
         cmocka_unit_test_teardown(a_put_that_no_node_takes_over_is_reported, end),

@@ -143,6 +143,7 @@ static void serve(struct link *l, const struct message *q)
         m.welcome = (struct msg_welcome){.cluster = "c",
                                          .name = "n1",
                                          .member_id = 1,
+                                         .release = RELEASE_OWN,
                                          .wall_ms = UINT64_C(1700000000000) + uv_hrtime() / 1000000,
                                          .value_max_bytes = VALUE_MAX_BYTES};
     } else if (q->type == MSG_RING_GET) {

@@ -66,6 +66,7 @@ void world_init(struct world *w, uint32_t count, uint32_t seeds, const struct kv
     make_ring(w);
     for (uint32_t i = 1; i <= count; i++) {
         w->nodes[i].cluster = "test";
+        w->nodes[i].release = RELEASE_OWN;
         w->nodes[i].value_max_bytes = VALUE_MAX_BYTES;
         list_init(&w->nodes[i].held);
     }

@@ -65,9 +65,12 @@ struct fake_node {
     uint32_t answers_as; /* The node that has taken over its address, or 0. */
     uint64_t store_id;   /* In its WELCOME; 0 leaves it out. */
     uint64_t process;    /* Likewise. */
-    bool overtaken;      /* its answers are those to questions under the ring before */
-    int say_row;         /* the status of its answers to WRITE and READ; ANSWER_NOTHING: none */
-    bool forgetful;      /* has lost all rows */
+    uint32_t release;
+    uint8_t fencing;
+    const char *lacks; /* If set, it refuses every REQUEST as unsupported, with this sentence. */
+    bool overtaken;    /* its answers are those to questions under the ring before */
+    int say_row;       /* the status of its answers to WRITE and READ; ANSWER_NOTHING: none */
+    bool forgetful;    /* has lost all rows */
     const char *cluster;
     uint32_t value_max_bytes;
     uint32_t connections; /* made so far */
@@ -86,11 +89,8 @@ struct world {
     uint32_t unchecked; /* steps without client_check */
     uint32_t count;
     bool takes_rows;        /* nodes take WRITE and READ */
-    bool recalls;           /* ... and updates that come again */
     enum topology topology; /* with a hub: */
     uint32_t hub;
-    bool repeats_welcome; /* The nodes offer to answer further HELLOs. */
-    bool takes_settled;   /* The nodes accept MSG_SETTLED. */
     uint32_t settled,
         settle_failures;    /* How many such messages they have received, without and with `failed`. */
     bool headers_show_time; /* Their hybrid clocks follow their wall clocks. */

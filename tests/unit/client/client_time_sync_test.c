@@ -3,10 +3,9 @@
 
 static struct world w;
 
-static void begin(bool repeats_welcome)
+static void begin(void)
 {
     world_init(&w, 1, 0, NULL);
-    w.repeats_welcome = repeats_welcome;
     w.headers_show_time = true;
 }
 
@@ -35,24 +34,14 @@ static void connect_with_late_welcome(void)
 
 static void a_late_welcome_is_replaced_at_once(void **state)
 {
-    begin(true);
+    begin();
     connect_with_late_welcome();
     expect_error_ms(-2, 0);
-}
-
-static void an_older_node_corrects_a_late_welcome_without_a_second_hello(void **state)
-{
-    begin(false);
-    connect_with_late_welcome();
-    world_run(&w, 10 * SECOND);
-    get_and_run(SECOND);
-    expect_error_ms(-2, 0);
-    assert_int_equal(w.nodes[1].hellos, 1);
 }
 
 static void a_hybrid_clock_that_is_ahead_is_not_taken_for_the_time(void **state)
 {
-    begin(false);
+    begin();
     get_and_run(6 * SECOND);
     w.nodes[1].hlc = hlc_from_ms(FAKE_WALL_MS + w.now_us / MS + 500);
     get_and_run(SECOND);
@@ -61,7 +50,7 @@ static void a_hybrid_clock_that_is_ahead_is_not_taken_for_the_time(void **state)
 
 static void a_node_that_stalls_does_not_put_the_client_ahead(void **state)
 {
-    begin(false);
+    begin();
     world_mode(&w, 1, NODE_STOPPED);
     get_and_run(300 * MS);
     world_mode(&w, 1, NODE_UP);
@@ -71,7 +60,7 @@ static void a_node_that_stalls_does_not_put_the_client_ahead(void **state)
 
 static void a_slow_sample_does_not_replace_a_quick_one(void **state)
 {
-    begin(true);
+    begin();
     get_and_run(10 * SECOND);
     w.nodes[1].delay_us = 300 * MS;
     get_and_run(3 * SECOND);
@@ -81,7 +70,7 @@ static void a_slow_sample_does_not_replace_a_quick_one(void **state)
 
 static void follows_a_drifting_clock(void **state)
 {
-    begin(true);
+    begin();
     for (int i = 0; i < 20; i++) {
         w.nodes[1].skew_ms += i < 10 ? 7 : -7;
         get_and_run(10 * SECOND);
@@ -92,7 +81,7 @@ static void follows_a_drifting_clock(void **state)
 
 static void adds_the_way_back_from_a_distant_node(void **state)
 {
-    begin(true);
+    begin();
     w.distance_us = 40 * MS;
     get_and_run(SECOND);
     expect_error_ms(-2, 0);
@@ -108,7 +97,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(a_late_welcome_is_replaced_at_once, end),
-        cmocka_unit_test_teardown(an_older_node_corrects_a_late_welcome_without_a_second_hello, end),
         cmocka_unit_test_teardown(a_hybrid_clock_that_is_ahead_is_not_taken_for_the_time, end),
         cmocka_unit_test_teardown(a_node_that_stalls_does_not_put_the_client_ahead, end),
         cmocka_unit_test_teardown(a_slow_sample_does_not_replace_a_quick_one, end),

@@ -1,4 +1,4 @@
-/* Transactions that libkv refuses or cannot begin: bad requests, limits, old nodes and a lack of memory. */
+/* Transactions that libkv refuses or cannot begin: bad requests, limits and a lack of memory. */
 #include "unit/client/client_support.h"
 #include "unit/oom.h"
 
@@ -55,8 +55,6 @@ static void the_idle_time_before_a_transaction_does_not_prolong_its_timeout(void
     struct world *w = *state;
     struct result result = {0};
     struct client_order order = order_of(&(struct kv_txn){.writes = TWO_WRITES, .write_count = 2}, &result);
-    for (uint32_t i = 0; i < w->client->node_count; i++)
-        w->client->nodes[i]->release = RELEASE_0_7;
     world_say(w, KV_E_BUSY, 3);
     order.request = &(struct kv_request){.timeout_ms = 100};
     assert_int_equal(world_order(w, &order), KV_OK);
@@ -120,21 +118,6 @@ static void a_request_beyond_a_limit_is_refused(void **state)
                    "have 104857600 bytes; the limit is 16777216");
 }
 
-/* The fake nodes introduce themselves as an old release. */
-static void an_old_node_is_sent_no_step(void **state)
-{
-    struct world *w = *state;
-    struct result result = {0};
-    uint32_t sent = world_seen(w, MSG_REQUEST);
-    struct client_order order = order_of(&(struct kv_txn){.writes = TWO_WRITES, .write_count = 2}, &result);
-    assert_int_equal(world_order(w, &order), KV_OK);
-    world_finish(w, &result.base);
-    assert_int_equal(result.base.status, KV_E_UNSUPPORTED);
-    assert_int_equal(result.outcome, KV_TXN_NOT_APPLIED);
-    assert_non_null(strstr(result.base.message, "0.4.0 or later on every member"));
-    assert_int_equal(world_seen(w, MSG_REQUEST), sent);
-}
-
 static void a_lack_of_memory_is_reported_exactly_once(void **state)
 {
     struct world *w = *state;
@@ -149,7 +132,10 @@ static void a_lack_of_memory_is_reported_exactly_once(void **state)
         world_drain(w);
         assert_true(rc == KV_OK || rc == KV_E_NO_MEMORY);
         assert_int_equal(result.base.over, rc == KV_OK);
-        assert_int_equal(result.outcome, rc == KV_OK ? KV_TXN_NOT_APPLIED : 0);
+        if (rc == KV_OK)
+            assert_int_equal(result.outcome,
+                             result.base.status == KV_OK ? KV_TXN_COMMITTED : KV_TXN_NOT_APPLIED);
+        assert_true(refused || result.outcome == KV_TXN_COMMITTED);
         assert_int_equal(client_pending(w->client), 0);
     }
 }
@@ -161,7 +147,6 @@ int main(void)
                                         set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_invalid_request_is_refused_with_its_reason, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_request_beyond_a_limit_is_refused, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(an_old_node_is_sent_no_step, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_lack_of_memory_is_reported_exactly_once, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

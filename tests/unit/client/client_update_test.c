@@ -15,17 +15,11 @@ static void add(struct world *w, struct outcome *o)
 }
 
 /* The homes of "key", and a client that is connected to all nodes. */
-static void begin_with(struct world *w, uint32_t homes[PREFERENCE_MAX], bool recalls)
-{
-    world_init(w, 5, 0, NULL);
-    w->recalls = recalls;
-    world_warm_all(w);
-    world_homes(w, "key", homes);
-}
-
 static void begin(struct world *w, uint32_t homes[PREFERENCE_MAX])
 {
-    begin_with(w, homes, false);
+    world_init(w, 5, 0, NULL);
+    world_warm_all(w);
+    world_homes(w, "key", homes);
 }
 
 /* With its stamp, by which it is known, and saying that it may have been made. */
@@ -35,7 +29,7 @@ static void one_that_was_sent_comes_again(void **state)
         struct world w;
         struct outcome o;
         uint32_t homes[PREFERENCE_MAX];
-        begin_with(&w, homes, true);
+        begin(&w, homes);
         w.nodes[homes[0]].say = ANSWER_NOTHING;
         w.nodes[homes[1]].say = KV_E_CONDITION;
         w.nodes[homes[1]].say_asked = 3;
@@ -59,7 +53,7 @@ static void it_ends_where_nothing_is_recalled(void **state)
     struct world w;
     struct outcome o;
     uint32_t homes[PREFERENCE_MAX];
-    begin_with(&w, homes, true);
+    begin(&w, homes);
     w.nodes[homes[0]].say = w.nodes[homes[1]].say = KV_E_TIMEOUT;
     w.nodes[homes[0]].say_asked = 3;
     add(&w, &o);
@@ -70,29 +64,7 @@ static void it_ends_where_nothing_is_recalled(void **state)
     world_deinit(&w);
 }
 
-static void one_that_was_sent_is_not_sent_again(void **state)
-{
-    for (enum node_mode mode = NODE_AWAY; mode <= NODE_STOPPED; mode++) {
-        struct world w;
-        struct outcome o;
-        uint32_t homes[PREFERENCE_MAX];
-        begin(&w, homes);
-        w.nodes[homes[0]].say = ANSWER_NOTHING;
-        add(&w, &o);
-        world_run(&w, MS);
-        assert_int_equal(w.seen_count, 1);
-        assert_int_equal(w.seen[0].node, homes[0]);
-        assert_int_equal(w.seen[0].op, OP_UPDATE);
-        world_mode(&w, homes[0], mode);
-        world_finish(&w, &o);
-        assert_int_equal(o.status, KV_E_TIMEOUT);
-        assert_true(o.unknown);
-        assert_int_equal(w.seen_count, 1);
-        world_deinit(&w);
-    }
-}
-
-static void one_that_was_refused_is(void **state)
+static void one_that_was_refused_is_sent_again(void **state)
 {
     struct world w;
     struct outcome o;
@@ -106,22 +78,6 @@ static void one_that_was_refused_is(void **state)
     assert_int_equal(w.seen_count, 2);
     assert_int_equal(o.status, KV_E_CONDITION);
     assert_false(o.unknown);
-    world_deinit(&w);
-}
-
-static void an_unknown_outcome_is_the_end(void **state)
-{
-    struct world w;
-    struct outcome o;
-    uint32_t homes[PREFERENCE_MAX];
-    begin(&w, homes);
-    w.nodes[homes[0]].say = KV_E_TIMEOUT;
-    w.nodes[homes[0]].say_asked = 3;
-    add(&w, &o);
-    world_finish(&w, &o);
-    assert_int_equal(w.seen_count, 1);
-    assert_int_equal(o.status, KV_E_TIMEOUT);
-    assert_true(o.unknown);
     world_deinit(&w);
 }
 
@@ -147,27 +103,25 @@ static void one_that_still_waits_for_a_connection_goes_elsewhere(void **state)
 static void an_unreadable_response_leaves_the_outcome_unknown(void **state)
 {
     static const uint8_t zeros[4096];
-    for (int recalls = 0; recalls <= 1; recalls++) {
-        struct world w;
-        struct outcome o;
-        uint32_t homes[PREFERENCE_MAX];
-        begin_with(&w, homes, recalls);
-        assert_int_equal(world_order(&w, &(struct client_order){.op = CLIENT_PUT,
-                                                                .key = bytes_str("key"),
-                                                                .value = bytes_of(zeros, sizeof zeros)}),
-                         KV_OK);
-        world_run(&w, 10 * MS);
-        ((struct row *)world_row(&w, "key"))->raw_size++;
-        uint32_t first = w.seen_count;
-        add(&w, &o);
-        world_finish(&w, &o);
-        assert_int_equal(o.status, KV_E_TIMEOUT);
-        assert_true(o.unknown);
-        assert_int_equal(w.seen_count > first + 1, recalls);
-        for (uint32_t i = first + 1; i < w.seen_count; i++)
-            assert_true(w.seen[i].flags & REQ_AGAIN);
-        world_deinit(&w);
-    }
+    struct world w;
+    struct outcome o;
+    uint32_t homes[PREFERENCE_MAX];
+    begin(&w, homes);
+    assert_int_equal(world_order(&w, &(struct client_order){.op = CLIENT_PUT,
+                                                            .key = bytes_str("key"),
+                                                            .value = bytes_of(zeros, sizeof zeros)}),
+                     KV_OK);
+    world_run(&w, 10 * MS);
+    ((struct row *)world_row(&w, "key"))->raw_size++;
+    uint32_t first = w.seen_count;
+    add(&w, &o);
+    world_finish(&w, &o);
+    assert_int_equal(o.status, KV_E_TIMEOUT);
+    assert_true(o.unknown);
+    assert_true(w.seen_count > first + 1);
+    for (uint32_t i = first + 1; i < w.seen_count; i++)
+        assert_true(w.seen[i].flags & REQ_AGAIN);
+    world_deinit(&w);
 }
 
 static void a_read_has_no_unknown_outcome(void **state)
@@ -177,7 +131,7 @@ static void a_read_has_no_unknown_outcome(void **state)
         struct world w;
         struct outcome o = {0};
         uint32_t homes[PREFERENCE_MAX];
-        begin_with(&w, homes, true);
+        begin(&w, homes);
         world_say(&w, answers ? KV_E_TIMEOUT : ANSWER_NOTHING, 3);
         assert_int_equal(world_order(&w, &(struct client_order){.op = CLIENT_UPDATE,
                                                                 .key = bytes_str("key"),
@@ -207,7 +161,7 @@ static void only_a_decided_refusal_settles_a_lost_attempt(void **state)
         struct world w;
         struct outcome o;
         uint32_t homes[PREFERENCE_MAX];
-        begin_with(&w, homes, true);
+        begin(&w, homes);
         world_say(&w, REFUSALS[i].status, REFUSALS[i].asked);
         w.nodes[homes[0]].say = ANSWER_NOTHING;
         add(&w, &o);
@@ -222,11 +176,9 @@ static void only_a_decided_refusal_settles_a_lost_attempt(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(one_that_was_sent_is_not_sent_again),
         cmocka_unit_test(one_that_was_sent_comes_again),
         cmocka_unit_test(it_ends_where_nothing_is_recalled),
-        cmocka_unit_test(one_that_was_refused_is),
-        cmocka_unit_test(an_unknown_outcome_is_the_end),
+        cmocka_unit_test(one_that_was_refused_is_sent_again),
         cmocka_unit_test(an_unreadable_response_leaves_the_outcome_unknown),
         cmocka_unit_test(one_that_still_waits_for_a_connection_goes_elsewhere),
         cmocka_unit_test(a_read_has_no_unknown_outcome),

@@ -17,7 +17,7 @@ static void back(struct bench *b, uint32_t id)
     b->dead_us[id] = b->overdue_ms[id] = 0;
 }
 
-/* What 0.1.0 and 0.2.0 decode, and place every key by as the members do. */
+/* What clients decode, and place every key by as the members do. */
 static void assert_plain(const struct bench *b)
 {
     struct buf whole = {0}, plain = {0};

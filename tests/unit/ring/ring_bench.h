@@ -18,7 +18,6 @@ struct bench {
     uint64_t dead_us[IDS]; /* 0: it lives */
     bool partial[IDS];     /* it is not whole */
     bool unheard[IDS];
-    bool doubts_upgrade;
     uint64_t overdue_ms[IDS];
 };
 
@@ -91,7 +90,6 @@ static inline uint32_t words_of(const struct bench *b, struct ring_word words[ID
                                                                                : value(b)->source_epoch,
                                .alive = !b->dead_us[id],
                                .dead_us = b->dead_us[id],
-                               .doubts_upgrade = b->doubts_upgrade,
                                .overdue_ms = b->overdue_ms[id]};
     }
     return count;

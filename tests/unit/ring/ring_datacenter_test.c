@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "ring/quorum.h"
+#include "ring/step.h"
 #include "server/repair/heirs.h"
 #include "unit/ring/ring_bench.h"
 
@@ -158,9 +159,13 @@ static void half_of_a_changed_factor_proves_nothing(void **state)
 {
     (void)state;
     struct bench b = bench_of(6);
-    b.doubts_upgrade = true; /* No levelling pass follows. */
+    struct ring_value unlevelled;
     ask(&b, factors("4"));
-    settle(&b);
+    assert_step(&b, RING_BEGIN);
+    assert_step(&b, RING_TO_SWITCH);
+    assert_step(&b, RING_FINISH);
+    assert_int_equal(ring_step_drop(value(&b), &unlevelled), KV_OK); /* No levelling pass follows. */
+    become(&b, &unlevelled);
     assert_int_equal(quorum_of_ring(b.ring, STRICT_READ).cover, 3);
     ask(&b, join_in(&b, ""));
     run(&b);

@@ -141,25 +141,19 @@ static void read_locks_stay_out_of_the_record(void **state)
     sim_kv_stop_after(u->kv, KV_TXN_STEP_NONE);
     expect(u->sim, sim_run_until(u->sim, is_resolved, NULL, 7 * SECOND_US));
     assert_string_equal(ends(u), "-,x");
-    assert_int_equal(sim_node(u->sim, 1)->support.level[FEATURES_LARGE], SUPPORT_ALL);
+    assert_false(support_has_pages(&sim_node(u->sim, 1)->support));
 }
 
-static void a_long_record_waits_for_the_upgrade(void **state)
+static void only_a_long_record_is_noted_as_large(void **state)
 {
     struct user *u = *state;
     uint32_t at[PREFERENCE_MAX];
     places(u->sim, names[0], at);
-    for (uint32_t node = 1; node <= NODES; node++)
-        sim_node(u->sim, node)->support.level[FEATURES_LARGE] = SUPPORT_OWN;
-    assert_int_equal(run(u, TXN(.writes = writes, .write_count = 101)), KV_E_UNSUPPORTED);
-    assert_non_null(strstr(u->message, "0.6.0"));
-    assert_string_equal(ends(u), "-,-");
     assert_int_equal(run(u, TXN(.reads = keys, .read_count = 300, .writes = writes, .write_count = 100)),
                      KV_OK);
-    for (uint32_t node = 1; node <= NODES; node++)
-        sim_node(u->sim, node)->support.level[FEATURES_LARGE] = SUPPORT_ALL;
+    assert_false(support_has_pages(&sim_node(u->sim, at[0])->support));
     assert_int_equal(run(u, TXN(.writes = writes, .write_count = 101)), KV_OK);
-    assert_non_null(support_excludes(sim_node(u->sim, at[0]), RELEASE_0_5));
+    assert_true(support_has_pages(&sim_node(u->sim, at[0])->support));
 }
 
 static void distant_nodes_need_no_longer_timeout(void **state)
@@ -189,7 +183,7 @@ int main(void)
         TXN_TEST(small_transactions_pass_large_ones_that_wait),
         TXN_TEST(the_nodes_resolve_it_with_room_to_spare),
         TXN_TEST(read_locks_stay_out_of_the_record),
-        TXN_TEST(a_long_record_waits_for_the_upgrade),
+        TXN_TEST(only_a_long_record_is_noted_as_large),
         TXN_TEST(distant_nodes_need_no_longer_timeout),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

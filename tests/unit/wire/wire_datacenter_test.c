@@ -46,7 +46,7 @@ static void reads_and_scans_carry_the_option(void **state)
 }
 
 /* The body of the local request is that of the global one, followed by field 11. */
-static void a_request_has_no_flag_that_an_older_node_refuses(void **state)
+static void a_request_has_no_flag_that_a_node_refuses(void **state)
 {
     struct message m = {.type = MSG_REQUEST,
                         .request = {.op = OP_GET, .flags = REQ_EXPLAIN, .key = bytes_str("k")}};
@@ -65,7 +65,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_handshake_names_data_centres),
         cmocka_unit_test(reads_and_scans_carry_the_option),
-        cmocka_unit_test(a_request_has_no_flag_that_an_older_node_refuses),
+        cmocka_unit_test(a_request_has_no_flag_that_a_node_refuses),
     };
     arena_init(&arena, WIRE_ARENA_MAX_BYTES);
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

@@ -254,7 +254,6 @@ static const struct refusal refusals[] = {
     {"leaves without hashes", MSG_LEAVES, "7a09 190300000000000000", 0, KV_E_MALFORMED},
     {"leaf hashes as they are", MSG_LEAVES, "7a1b 190300000000000000 2210 00000000000000000000000000000000",
      0, KV_OK},
-    {"a page asked for as by 0.2.0", MSG_PULL, "0805 12090902000000000000 00 18e807", 0, KV_OK},
     {"digests", MSG_COMPARE, "2808", 8, KV_OK},
     {"half a digest", MSG_COMPARE, "2808", 4, KV_E_MALFORMED},
     {"a conflict", MSG_COMPARED, "7a03 08ff1f", 0, KV_OK},

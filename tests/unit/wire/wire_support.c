@@ -7,16 +7,16 @@
 #include "unit/wire/wire_text.h"
 
 const enum message_type all_types[] = {
-    MSG_HELLO,         MSG_WELCOME,    MSG_REFUSED,      MSG_RING_GET,    MSG_RING,         MSG_FOUND,
-    MSG_REQUEST,       MSG_RESPONSE,   MSG_SCAN,         MSG_SCAN_PAGE,   MSG_STATUS_GET,   MSG_STATUS,
-    MSG_STATS_GET,     MSG_STATS,      MSG_FAULT,        MSG_FAULT_REPLY, MSG_WRITE,        MSG_WRITE_ACK,
-    MSG_READ,          MSG_READ_REPLY, MSG_RANGE,        MSG_RANGE_PAGE,  MSG_PING,         MSG_PING_REQ,
-    MSG_ACK,           MSG_NACK,       MSG_SYNC,         MSG_SYNC_REPLY,  MSG_PREPARE,      MSG_PROMISE,
-    MSG_ACCEPT,        MSG_ACCEPTED,   MSG_PREEMPTED,    MSG_CHANGE,      MSG_CHANGE_REPLY, MSG_PROGRESS,
-    MSG_PULL,          MSG_ROOTS,      MSG_LEAVES,       MSG_COMPARE,     MSG_COMPARED,     MSG_MERGE,
-    MSG_MERGED,        MSG_REPAIR,     MSG_REPAIR_REPLY, MSG_PURGE,       MSG_PURGE_REPLY,  MSG_HEARTBEAT,
-    MSG_HEARTBEAT_ACK, MSG_LIST_GET,   MSG_LIST,         MSG_FOLLOW,      MSG_FOLLOWED,     MSG_RELAY,
-    MSG_RELAYED,       MSG_SETTLED,
+    MSG_HELLO,     MSG_WELCOME,      MSG_REFUSED,   MSG_RING_GET,    MSG_RING,         MSG_FOUND,
+    MSG_REQUEST,   MSG_RESPONSE,     MSG_SCAN,      MSG_SCAN_PAGE,   MSG_STATUS_GET,   MSG_STATUS,
+    MSG_STATS_GET, MSG_STATS,        MSG_FAULT,     MSG_FAULT_REPLY, MSG_WRITE,        MSG_WRITE_ACK,
+    MSG_READ,      MSG_READ_REPLY,   MSG_RANGE,     MSG_RANGE_PAGE,  MSG_PING,         MSG_PING_REQ,
+    MSG_ACK,       MSG_NACK,         MSG_SYNC,      MSG_SYNC_REPLY,  MSG_PREPARE,      MSG_PROMISE,
+    MSG_ACCEPT,    MSG_ACCEPTED,     MSG_PREEMPTED, MSG_CHANGE,      MSG_CHANGE_REPLY, MSG_PROGRESS,
+    MSG_ROOTS,     MSG_LEAVES,       MSG_COMPARE,   MSG_COMPARED,    MSG_MERGE,        MSG_MERGED,
+    MSG_REPAIR,    MSG_REPAIR_REPLY, MSG_PURGE,     MSG_PURGE_REPLY, MSG_HEARTBEAT,    MSG_HEARTBEAT_ACK,
+    MSG_LIST_GET,  MSG_LIST,         MSG_FOLLOW,    MSG_FOLLOWED,    MSG_RELAY,        MSG_RELAYED,
+    MSG_SETTLED,
 };
 const size_t all_types_count = sizeof all_types / sizeof all_types[0];
 
@@ -299,6 +299,7 @@ static void random_connection(struct maker *k, struct message *m)
             .sequence = any_u64(p),
             .topology = any_u8(p, TOPOLOGY_DIRECTORY),
             .hub = any_text(p, k->arena, 0, NAME_MAX_BYTES, NAME_CHARS),
+            .release = any_u32(p),
             .settles = prng_below(p, 2) != 0,
             .was_refused = prng_below(p, 2) != 0,
         };
@@ -314,6 +315,8 @@ static void random_connection(struct maker *k, struct message *m)
             .wall_ms = any_u64(p),
             .clock = {any_u64(p), any_u64(p), any_u64(p), any_u32(p) % 2},
             .farthest_us = any_u32(p),
+            .release = any_u32(p),
+            .common_release = any_u32(p),
             .repeats_welcome = prng_below(p, 2) != 0,
             .takes_settled = prng_below(p, 2) != 0,
             .was_refused = prng_below(p, 2) != 0,

@@ -116,6 +116,8 @@ static void say_connection(struct buf *out, const struct message *m)
         say_u64(out, "topology", m->hello.topology);
         say_text(out, "hub", m->hello.hub);
         say_u64(out, "sets_aside", m->hello.sets_aside);
+        if (m->hello.release)
+            say_u64(out, "release", m->hello.release);
         if (m->hello.settles)
             say_u64(out, "settles", 1);
         if (m->hello.was_refused)
@@ -128,13 +130,15 @@ static void say_connection(struct buf *out, const struct message *m)
         say_u64(out, "store_id", m->welcome.store_id);
         say_u64(out, "generation", m->welcome.generation);
         say_u64(out, "wall_ms", m->welcome.wall_ms);
-        if (m->welcome.clock.system_ms || m->welcome.farthest_us) { /* frames of 0.3.0 have neither */
+        if (m->welcome.clock.system_ms || m->welcome.farthest_us) {
             say_u64(out, "system_ms", m->welcome.clock.system_ms);
             say_u64(out, "cluster_ms", m->welcome.clock.cluster_ms);
             say_u64(out, "ahead_ms", m->welcome.clock.ahead_ms);
             say_u64(out, "unconfirmed", m->welcome.clock.unconfirmed);
             say_u64(out, "farthest_us", m->welcome.farthest_us);
         }
+        if (m->welcome.release || m->welcome.common_release)
+            SAY(out, {"release", m->welcome.release}, {"common_release", m->welcome.common_release});
         if (m->welcome.repeats_welcome)
             say_u64(out, "repeats_welcome", 1);
         if (m->welcome.takes_settled)
@@ -291,7 +295,7 @@ static void say_members(struct buf *out, const struct msg_status *status)
             {"incarnation", s->incarnation}, {"partitions", s->partitions}, {"rtt_us", s->rtt_us},
             {"weight", s->weight}, {"ring", s->ring}, {"epoch", s->epoch}, {"done", s->partitions_done},
             {"total", s->partitions_total}, {"moved_bytes", s->moved_bytes}, {"aside", s->aside},
-            {"holds", s->holds_aside}, {"problems", s->problems});
+            {"problems", s->problems});
         say_datacenter(out, s->datacenter);
     }
     for (uint32_t i = 0; i < status->datacenter_count; i++) {

@@ -6,7 +6,6 @@
 #define SLOW_NETWORK_US UINT64_C(10000) /* at shorter round trips, backing off is enough */
 #define AVOID_US        UINT64_C(10000000) /* A home that has found no majority gets no requests for this long. */
 #define REWRITE_ID      id_make(ID_FORWARD, 0) /* Forwarded requests count from 1. */
-#define OLD_PROPOSER_US UINT64_C(30000000)
 
 struct forwarded {
     struct list link;
@@ -20,7 +19,7 @@ struct forwarded {
     uint8_t keys[]; /* The request's key, and then the primary key of its lock. */
 };
 
-/* The key's first live replica. Returns 0 if that is this node, or runs a release that takes no requests from members. */
+/* The key's first live replica. Returns 0 if that is this node. */
 static uint32_t first_home(struct node *n, uint64_t token)
 {
     uint32_t homes[REPLICAS_MAX];
@@ -28,7 +27,7 @@ static uint32_t first_home(struct node *n, uint64_t token)
     for (uint32_t i = 0; i < count && homes[i] != n->self; i++) {
         const struct peer *p = peers_find(n, homes[i]);
         if (p && n->now.mono_us >= p->forward_after_us && coord_peer_awaited(n->coord, n->now, p->id))
-            return p->release >= RELEASE_0_4 ? p->id : 0;
+            return p->id;
     }
     return 0;
 }
@@ -133,9 +132,6 @@ static bool lacks_majority(const struct msg_response *r)
 
 void forward_answer(struct node *n, const struct message *m)
 {
-    /* A proposer of release 0.5.0 asks the replicas as for a read, which reserves the key and may rewrite nothing. */
-    if (m->id == REWRITE_ID && m->response.asked)
-        acceptor_pause_rewrites(n->acceptor, n->now.mono_us + OLD_PROPOSER_US);
     struct forwarded *f = n->forwarding.count ? map_get(&n->forwarding.by_id, m->id) : NULL;
     if (!f || f->home != m->from)
         return;
@@ -198,7 +194,7 @@ void forward_deinit(struct node *n)
 
 void rewrite_begin(struct node *n, struct bytes key)
 {
-    if (support_allows(&n->support, FEATURES_ORDERING) && updates_have_spare_room(n->updates))
+    if (updates_have_spare_room(n->updates))
         updates_sweep(n->updates, step_of(n), key);
 }
 

@@ -151,7 +151,6 @@ static void apply_and_put(struct node *n, struct actor_key *k, const struct row 
         end_batch(n, k);
         return;
     }
-    support_use(n, FEATURES_MERGEABLE);
     hlc_heard(n, k->own.stamp.hlc);
     if (actor_op_of(k->batch.next)->flags & REQ_EXPLAIN)
         batch_trace(k, (struct trace_line){.at_us = (uint32_t)(n->now.mono_us - k->trace_us),
@@ -335,8 +334,6 @@ static int admit(struct node *n, const struct msg_request *q)
         return KV_E_UNAVAILABLE;
     if (n->ring->value.phase == RING_SWITCH && adopt_leaving(n) && !(q->flags & REQ_AGAIN))
         return KV_E_WRONG_RING; /* This node is about to exit, which would leave the outcome unknown. */
-    if (!support_allows(&n->support, FEATURES_MERGEABLE))
-        return KV_E_UNSUPPORTED;
     return allocate_tables(&n->actors) == KV_OK ? KV_OK : KV_E_OVERLOADED;
 }
 

@@ -112,8 +112,7 @@ bool orphans_range(struct node *n, struct endpoint from, const struct message *m
 
 void orphans_init(struct node *n)
 {
-    n->orphans.search.state =
-        support_is_used(&n->support, FEATURES_LARGE) ? ROOT_SEARCH_DUE : ROOT_SEARCH_DONE;
+    n->orphans.search.state = support_has_pages(&n->support) ? ROOT_SEARCH_DUE : ROOT_SEARCH_DONE;
 }
 
 void orphans_deinit(struct node *n)

@@ -42,7 +42,7 @@ static void ask_all(struct node *n)
 {
     n->catchup.doubted_us = n->now.mono_us;
     for (uint32_t i = 0; i < n->peers.count; i++)
-        n->peers.items[i].owes = n->peers.items[i].up && n->peers.items[i].says_kept;
+        n->peers.items[i].owes = n->peers.items[i].up;
 }
 
 static void look_locally(struct node *n)
@@ -108,22 +108,13 @@ void catchup_begin(struct node *n, bool away)
         n->catchup.ask_us = n->now.mono_us;
 }
 
-/* A peer reports its hints only once it has a ring, so a node that stands still just after the bootstrap cannot rely on that. */
-static bool all_report_hints(const struct node *n)
-{
-    for (uint32_t i = 0; i < n->peers.count; i++)
-        if (n->peers.items[i].up && !n->peers.items[i].says_kept)
-            return false;
-    return true;
-}
-
 /* A member that runs probes in every period. The first thing that it reads after a pause may be a get. */
 void catchup_idled(struct node *n, uint64_t idle_us)
 {
     const struct swim_config *c = &n->swim_config;
     MUTANT(waits_to_be_told, return);
     if (idle_us > c->probe_interval_us + c->probe_deadline_us && n->started && !n->stopping)
-        catchup_begin(n, !all_report_hints(n));
+        catchup_begin(n, false);
 }
 
 int catchup_ring_set(struct node *n)
@@ -144,7 +135,6 @@ void catchup_peer_set(struct node *n, uint32_t member, bool reachable)
 
 void catchup_told(struct node *n, struct peer *p, uint64_t keeps, bool first)
 {
-    p->says_kept = keeps > 0;
     if (first || p->owes)
         p->owes = keeps > 1;
     look(n);

@@ -41,17 +41,13 @@ int comparing_ring_set(struct node *n)
 
 void comparing_peer_set(struct node *n, uint32_t member, bool reachable)
 {
-    const struct peer *p = peers_find(n, member); /* NULL: it is out of the ring */
     entropy_peer_set(n->entropy, n->now, member, reachable);
-    takeover_source_set(n->entropy, n->now, member, p && p->release >= RELEASE_0_3);
 }
 
 /* Whether the acceptor holds back rows of the pack, whose partitions are then compared again soon. `*pack` then becomes a new
  * pack of the other rows, or NULL. */
 static bool holds_back(struct node *n, struct blob **pack)
 {
-    if (support_allows(&n->support, FEATURES_ORDERING))
-        return false;
     struct bytes rest = blob_bytes(*pack);
     struct buf admitted = {0};
     struct packed_row p;

@@ -6,7 +6,7 @@
 #include "server/node/node.h"
 
 enum doubt {
-    /* Release 0.5.0 uses bit 0 for what the floors now record. */
+    /* Bit 0 is reserved, because stored records may have it. */
     DOUBT_LONE_WRITES = 1 << 1, /* A write may be on a single disk (health.h). */
 };
 

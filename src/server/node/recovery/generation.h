@@ -6,7 +6,7 @@
  *
  *   - No clock is involved, so a wrong clock can neither repeat a generation nor push it far ahead.
  *   - A start from a later state is in a later block, and outranks all starts from earlier states.
- *   - Releases before 0.8.0 add one. The first number of a block is never drawn, so their successor differs from ours.
+ *   - The first number of a block is never drawn, because the stores of older releases may have reached it by adding one.
  *   - Membership ignores gossip that is more than 2^20 ahead, until the member says HELLO. That allows for 15 unseen restarts. */
 #ifndef NODE_RECOVERY_GENERATION_H
 #define NODE_RECOVERY_GENERATION_H

@@ -193,8 +193,7 @@ static void leave(struct node *n, uint32_t partition)
     bit_set(s->stale, partition, false);
 }
 
-/* Coordinators before 0.4.0 send conditional writes to homes only, and a put may have been too late for a copy: so it is
- * compared again now and then, and stays whole meanwhile. */
+/* A write may have been too late for a copy, so the copy is compared again now and then. It stays whole meanwhile. */
 static void compare_again(struct node *n)
 {
     struct standin *s = &n->standin;

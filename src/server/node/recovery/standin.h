@@ -33,7 +33,7 @@ void standin_deinit(struct node *n);
 void standin_look(struct node *n);
 
 /* Of which members all copies are here that this node has to make: a hash of their ids; 0: not of all.
- * If only orphans are missing, the hash is a different one, which nodes before 0.6.0 take to mean "not of all". */
+ * If only orphans are missing, the hash is a different one. */
 uint64_t standin_done_for(const struct node *n);
 
 /* Compares the complete temporary replicas with their sources again. KV_E_NO_MEMORY. */

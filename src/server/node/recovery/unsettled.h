@@ -5,7 +5,7 @@
  * *unsettled* until the client sends MSG_SETTLED (client/settle/settle.h). If it closes first, or carries no further write for
  * UNSETTLED_SILENT_US, the node asks for an audit, and logs event=unsettled_writes.
  *
- * The rule applies only to clients whose HELLO announces that message. Any older client would start an audit whenever it
+ * The rule applies only to clients whose HELLO announces that message. Any other client would start an audit whenever it
  * exits or becomes idle. */
 #ifndef NODE_UNSETTLED_H
 #define NODE_UNSETTLED_H

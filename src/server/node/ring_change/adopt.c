@@ -11,7 +11,6 @@
 #include "base/mutant.h"
 #include "ring/voters.h"
 #include "server/node/internal.h"
-#include "server/node/ring_change/released.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -52,17 +51,9 @@ void adopt_send(struct node *n, struct endpoint to, uint64_t id)
 {
     const struct inbound *c = to.conn ? conns_find(n, to.conn) : NULL;
     struct blob *value = n->adopt.value;
-    if (c && !c->member && (!c->guest || c->release < RELEASE_0_3) && n->adopt.plain)
+    if (c && !c->member && !c->guest && n->adopt.plain)
         value = n->adopt.plain;
-    if (c && !c->member && c->release < RELEASE_0_4 && n->adopt.released)
-        value = n->adopt.released;
     outbox_send(n->out, to, MSG_RING, id)->ring.value = blob_ref(value);
-}
-
-void adopt_send_plain(struct node *n, struct endpoint to, uint64_t id)
-{
-    struct message *m = outbox_send(n->out, to, MSG_RING, id);
-    m->ring.value = blob_ref(n->adopt.plain ? n->adopt.plain : n->adopt.value);
 }
 
 /* Takes the value over. KV_E_NO_MEMORY: it is the ring's all the same. */
@@ -72,14 +63,8 @@ static int set_value(struct node *n, struct blob *value)
     struct buf plain = {0};
     blob_unref(n->adopt.value);
     blob_unref(n->adopt.plain);
-    blob_unref(n->adopt.released);
     n->adopt.value = value;
-    n->adopt.plain = n->adopt.released = NULL;
-    if (ring_value_has_datacenters(v)) {
-        n->adopt.released = released_ring(v, n->name);
-        if (!n->adopt.released)
-            return KV_E_NO_MEMORY;
-    }
+    n->adopt.plain = NULL;
     uint32_t i = 0;
     while (i < v->member_count && !v->members[i].aside_ms)
         i++;
@@ -179,8 +164,6 @@ static void begin(struct node *n, struct bytes value, uint64_t stored_epoch)
         return;
     }
     n->adopt.known_us = n->now.mono_us;
-    if (find_self(n, n->adopt.next))
-        datacenters_use(n, &n->adopt.next->value);
     write_next(n);
 }
 
@@ -565,7 +548,6 @@ void adopt_deinit(struct node *n)
     drop_next(n);
     blob_unref(n->adopt.value);
     blob_unref(n->adopt.plain);
-    blob_unref(n->adopt.released);
     if (n->ring)
         ring_destroy(n->ring);
 }

@@ -122,22 +122,6 @@ static uint64_t patience_us(const struct node *n, uint32_t member)
     return a->after_us;
 }
 
-/* Of one that was not there since this node started nothing is known. */
-bool aside_held_by(const struct node *n, const struct peer *p)
-{
-    bool known = p->generation || membership_alive(n, p->id);
-    return n->aside.after_us != UINT64_MAX && known && p->release < RELEASE_0_3;
-}
-
-/* Whether all members understand the ring that comes of it. */
-static bool all_understand(const struct node *n)
-{
-    for (uint32_t i = 0; i < n->peers.count; i++)
-        if (aside_held_by(n, &n->peers.items[i]))
-            return false;
-    return true;
-}
-
 uint64_t aside_overdue_ms(const struct node *n, const struct peer *p)
 {
     const struct aside *a = &n->aside;
@@ -148,7 +132,7 @@ uint64_t aside_overdue_ms(const struct node *n, const struct peer *p)
     uint64_t away_us = n->now.mono_us - since_us, now_ms = hlc_to_ms(hlc_now(n));
     if (ring_value_aside(m))
         return away_us >= a->after_us && now_ms >= m->aside_ms + a->within_ms ? now_ms : 0;
-    return away_us >= patience_us(n, p->id) && all_understand(n) ? now_ms : 0;
+    return away_us >= patience_us(n, p->id) ? now_ms : 0;
 }
 
 /* ---- changes that could not finish */

@@ -61,9 +61,6 @@ bool aside_here(const struct node *n); /* this node is set aside */
 bool aside_given(const struct node *n);
 void aside_gave(struct node *n); /* another partition */
 
-/* It runs a release that does not understand such rings: while it does no member is set aside. */
-bool aside_held_by(const struct node *n, const struct peer *p);
-
 /* Why a member that is due for eviction, or for its return, has to wait: a sentence in the outbox's arena, or NULL. */
 const char *aside_obstacle_text(struct node *n, uint32_t member);
 

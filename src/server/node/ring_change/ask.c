@@ -120,14 +120,6 @@ static int check_life(const struct node *n, const struct ring_change *c, char er
     return KV_OK;
 }
 
-static int check_support(const struct node *n, const struct ring_change *c, char error[TEXT_MAX])
-{
-    if (support_allows(&n->support, FEATURES_MERGEABLE) || !ring_change_uses_datacenters(c))
-        return KV_OK;
-    snprintf(error, TEXT_MAX, DATACENTERS_UNSUPPORTED_TEXT);
-    return KV_E_UNSUPPORTED;
-}
-
 static bool is_reached(const struct member *m, const void *node)
 {
     const struct node *n = node;
@@ -169,15 +161,9 @@ static int check_snapshots(const struct node *n, const struct ring_change *c, ch
 }
 
 /* Only a node itself may ask for its place; an operator may ask what it would cost. */
-static int check_asker(const struct node *n, const struct inbound *c, const struct msg_change *q,
-                       char error[TEXT_MAX])
+static int check_asker(const struct inbound *c, const struct msg_change *q, char error[TEXT_MAX])
 {
     const struct ring_change *change = &q->change;
-    if (c->guest && c->release < RELEASE_0_3 && n->adopt.plain) {
-        snprintf(error, TEXT_MAX,
-                 "a member is evicted: until it returns, nodes older than 0.3.0 cannot join");
-        return KV_E_NOT_PERMITTED;
-    }
     bool own = c->guest && change->store_id == c->store_id && change->store_id &&
                strcmp(change->name, c->name) == 0 && change->addr.port;
     if (change->kind == RING_JOIN ? own || (q->plan && !c->guest) : !c->guest)
@@ -265,7 +251,7 @@ void ask_message(struct node *n, const struct inbound *c, const struct message *
         reply(n, to_conn(c->id), m->id, KV_E_NOT_COORDINATOR, centre_text(n))->hub_addr = centre_addr(n);
         return;
     }
-    int rc = n->self && !n->stopping ? check_asker(n, c, &m->change, error) : KV_E_UNAVAILABLE;
+    int rc = n->self && !n->stopping ? check_asker(c, &m->change, error) : KV_E_UNAVAILABLE;
     if (rc == KV_OK)
         rc = resolve(n, &m->change.change, &change, error);
     if (rc == KV_OK && m->change.plan) {
@@ -278,8 +264,6 @@ void ask_message(struct node *n, const struct inbound *c, const struct message *
         rc = ring_change_check(&n->ring->value, &change, &known, error);
     if (rc == KV_OK && !known)
         rc = check_age(n, c, m, error);
-    if (rc == KV_OK && !known)
-        rc = check_support(n, &change, error);
     if (rc == KV_OK && !known)
         rc = check_life(n, &change, error);
     if (rc == KV_OK && !known)

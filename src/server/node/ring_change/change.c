@@ -31,11 +31,8 @@ static uint64_t whole(const struct node *n)
 static struct ring_word word_of(const struct node *n, uint32_t member)
 {
     if (member == n->self)
-        return (struct ring_word){.member = member,
-                                  .epoch = adopt_epoch(n),
-                                  .whole_epoch = whole(n),
-                                  .alive = true,
-                                  .doubts_upgrade = !support_allows(&n->support, FEATURES_ORDERING)};
+        return (struct ring_word){
+            .member = member, .epoch = adopt_epoch(n), .whole_epoch = whole(n), .alive = true};
     struct ring_word w = {.member = member, .alive = membership_alive(n, member)};
     const struct peer *p = peers_find(n, member);
     if (!p) { /* it is given up: once back it answers under no older ring than it says */
@@ -86,7 +83,6 @@ int change_propose(struct node *n, struct ring_value *next, const char *what)
 {
     struct buf encoded = {0};
     addresses_renew(n, next);
-    datacenters_use(n, next);
     int rc = ring_value_encode(next, &encoded);
     struct blob *value = rc == KV_OK ? blob_copy(buf_bytes(&encoded)) : NULL;
     buf_deinit(&encoded);

@@ -89,14 +89,6 @@ int datacenters_found(const struct node *n, struct ring_value *v, char error[256
 
 /* ---- a member ---- */
 
-void datacenters_use(struct node *n, const struct ring_value *v)
-{
-    if (ring_value_has_datacenters(v))
-        support_use(n, FEATURES_MERGEABLE);
-    if (ring_value_recovers(v) || ring_factor_levels(v))
-        support_use(n, FEATURES_ORDERING);
-}
-
 static bool factors_are(const struct replication *r, const struct ring_value *v, uint32_t own)
 {
     for (uint32_t i = 0; i < r->count; i++) {

@@ -17,9 +17,6 @@ int datacenters_check_member(const struct node *n, const struct member *self, ch
 /* Sets the data centres and factors of the first ring, whose members are the founders. */
 int datacenters_found(const struct node *n, struct ring_value *v, char error[256]);
 
-/* Closes the cluster to older releases if they cannot read this value. Call it before the value is stored or sent. */
-void datacenters_use(struct node *n, const struct ring_value *v);
-
 /* Warns about those of the `given` settings (node_setting bits) that differ from the ring. */
 void datacenters_log_ignored(struct node *n, unsigned given);
 

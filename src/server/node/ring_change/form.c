@@ -235,8 +235,6 @@ static void accept(struct node *n)
     char error[256] = "";
     int rc = first_ring(n, &v, error);
     if (rc == KV_OK)
-        datacenters_use(n, &v);
-    if (rc == KV_OK)
         rc = ring_value_encode(&v, &encoded);
     if (rc == KV_OK) {
         n->form.accepted = blob_copy(buf_bytes(&encoded));

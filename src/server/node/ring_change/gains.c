@@ -86,12 +86,6 @@ static bool same_change(const struct node *n, uint64_t epoch)
     return epoch && epoch >= n->ring->value.since && epoch <= n->ring->value.source_epoch;
 }
 
-/* A member of 0.4.0 gives only the partitions that it is a replica of. */
-static bool salvages(const struct node *n, uint32_t partition)
-{
-    return ring_salvages(n->ring, partition) && support_allows(&n->support, FEATURES_ORDERING);
-}
-
 /* A member that is down is waited for, unless it has been given up or evicted. */
 static bool is_source(const struct node *n, const struct member *m)
 {
@@ -127,7 +121,7 @@ static void count(struct node *n)
             continue;
         g->total++;
         lost += from.lossy;
-        if (done && (!salvages(n, p) || (g->noted_whole && g->noted_epoch == epoch)))
+        if (done && (!ring_salvages(n->ring, p) || (g->noted_whole && g->noted_epoch == epoch)))
             set_done(g, p);
     }
     g->whole = restarted && g->noted_whole && g->noted_epoch == epoch ? epoch : 0;
@@ -218,7 +212,7 @@ void gains_noted(struct node *n, const struct event *in)
 static bool can_read(const struct node *n, uint32_t member)
 {
     const struct peer *p = peers_find(n, member);
-    return p && p->reachable && p->release >= RELEASE_0_3;
+    return p && p->reachable;
 }
 
 static void say_if_stuck(struct node *n)
@@ -241,7 +235,7 @@ static void say_if_stuck(struct node *n)
     if (waiting)
         outbox_log(n->out, LOG_WARN,
                    "event=takeover_waits partitions=%u first=%u text=\"streaming waits: too few replicas of "
-                   "these partitions are reachable; one that runs a release before 0.3.0 does not count\"",
+                   "these partitions are reachable\"",
                    waiting, first);
 }
 
@@ -252,7 +246,7 @@ static void begin_next_round(struct node *n)
         return;
     g->round++;
     for (uint32_t p = 0; p < n->partitions; p++) {
-        if (!is_done(g, p) || !salvages(n, p))
+        if (!is_done(g, p) || !ring_salvages(n->ring, p))
             continue;
         g->done[p / 8] &= (uint8_t) ~(1u << p % 8);
         g->done_count--;

@@ -109,13 +109,6 @@ static void ask(struct node *n, const struct peer *p)
             refuse_to_displace(n, displaced);
         return;
     }
-    if (n->datacenter_settings.name[0] && !p->knows_datacenters) {
-        if (log_may(n, &n->join.refused))
-            outbox_log(n->out, LOG_WARN,
-                       "event=join_refused peer=%s status=%s text=\"" DATACENTERS_UNSUPPORTED_TEXT "\"",
-                       peers_name(n, p->id), kv_error_word(KV_E_UNSUPPORTED));
-        return;
-    }
     struct message *m = outbox_send(n->out, to_peer(p->id), MSG_CHANGE, id_make(ID_CHANGE, p->id));
     struct ring_change *c = &m->change.change;
     *c = (struct ring_change){

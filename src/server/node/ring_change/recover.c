@@ -86,9 +86,6 @@ static const char *objection(struct node *n, const char *names)
             return arena_printf(&n->out->arena,
                                 "%s still answers %s; stop it, and wait until it is reported dead", m->name,
                                 n->name);
-        if (!lost && p && p->up && p->announced < RELEASE_0_5)
-            return arena_printf(&n->out->arena,
-                                "a recovery needs 0.5.0 or later on every survivor; upgrade %s", m->name);
     }
     return NULL;
 }

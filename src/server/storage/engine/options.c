@@ -59,7 +59,7 @@ static rocksdb_options_t *database_options(const struct store_options *options, 
 }
 
 /* An open table would otherwise hold its whole index and filter, about 1 MiB. In partitions of 4 KiB, they share the block cache,
- * and a miss costs one small read. A table records its own layout, so older releases read these tables too. */
+ * and a miss costs one small read. A table records its own layout. */
 static void partition_metadata(rocksdb_block_based_table_options_t *table)
 {
     rocksdb_block_based_options_set_index_type(table,

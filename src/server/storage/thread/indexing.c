@@ -40,11 +40,6 @@ static void log_progress(const struct log *log, const struct index_status *old,
 
 static void log_obstacle(const struct log *log, enum index_obstacle obstacle)
 {
-    if (obstacle == INDEX_AWAITS_UPGRADE)
-        log_line(
-            log, LOG_INFO,
-            "event=index_waits text=\"the index will be built when all members are known to run Gureum 0.7.0 "
-            "or later\"");
     if (obstacle == INDEX_AWAITS_SPACE)
         log_line(
             log, LOG_WARN,
@@ -64,9 +59,6 @@ void indexing_poll(struct storage *s, const struct indexing_poll *poll)
         goal = INDEX_BUILD;
     if (goal == INDEX_BUILD && status.state == INDEX_READY) {
         goal = INDEX_KEEP;
-    } else if (goal == INDEX_BUILD && !poll->upgraded) {
-        goal = INDEX_KEEP;
-        obstacle = INDEX_AWAITS_UPGRADE;
     } else if (goal == INDEX_BUILD && status.lacks_space) {
         obstacle = INDEX_AWAITS_SPACE;
     }

@@ -16,7 +16,7 @@ struct storage;
 enum index_mode { INDEX_AUTO, INDEX_ON, INDEX_OFF };
 
 /* The values of the metric index_waits. */
-enum index_obstacle { INDEX_UNHINDERED, INDEX_AWAITS_UPGRADE, INDEX_AWAITS_SPACE };
+enum index_obstacle { INDEX_UNHINDERED, INDEX_AWAITS_SPACE = 2 };
 
 struct indexing {
     /* The event loop passes these to the storage thread. */
@@ -30,7 +30,6 @@ struct indexing {
 
 struct indexing_poll {
     enum index_mode mode;
-    bool upgraded; /* No member runs a release that cannot open a store with an index. */
     uint64_t now_hlc;
     const struct log *log;
 };

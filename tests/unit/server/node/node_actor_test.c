@@ -409,46 +409,6 @@ static void a_node_with_an_unconfirmed_clock_does_not_act(void **state)
     end(&g);
 }
 
-static const struct message *hello_of_old_release(struct rig *g, uint32_t i)
-{
-    struct message m = member_hello(&g->b, i);
-    m.hello.support = SUPPORT_NONE;
-    say(&g->b, to_conn(++g->b.next_conn), &m);
-    collect(g);
-    return sent(&g->b, MSG_REFUSED);
-}
-
-static void an_old_member_closes_the_gate_until_the_first_use_keeps_it_out(void **state)
-{
-    struct rig g;
-    begin(&g, 3, true);
-    assert_null(hello_of_old_release(&g, 3));
-    assert_int_equal(meta_write(&g.b, META_SUPPORT)->meta.value.data[0], SUPPORT_OWN);
-    assert_int_equal(run(&g, addition(&g, 1)), KV_E_UNSUPPORTED);
-
-    member(&g.b, 3);
-    collect(&g);
-    assert_int_equal(run(&g, addition(&g, 1)), KV_OK);
-    assert_int_equal(g.b.node->support.stored[FEATURES_MERGEABLE], SUPPORT_IN_USE);
-    assert_int_equal(hello_of_old_release(&g, 3)->refused.status, KV_E_VERSION);
-    end(&g);
-}
-
-static void a_peer_vouches_for_members_that_are_down(void **state)
-{
-    struct rig g = {.key = "key"};
-    bench_member(&g.b, 3);
-    support_restore(g.b.node, bytes_str(""));
-    peer_up(&g.b, 2);
-    g.client = client(&g.b);
-    assert_int_equal(run(&g, addition(&g, 1)), KV_E_UNSUPPORTED);
-    struct message m = member_hello(&g.b, 2);
-    m.hello.support = SUPPORT_ALL;
-    say(&g.b, to_conn(++g.b.next_conn), &m);
-    assert_int_equal(run(&g, addition(&g, 1)), KV_OK);
-    end(&g);
-}
-
 static void an_evicted_outcome_is_never_taken_for_a_new_write(void **state)
 {
     const uint64_t count = UINT64_C(2) * OUTCOME_SETS * OUTCOME_WAYS;
@@ -481,8 +441,6 @@ int main(void)
         cmocka_unit_test(many_siblings_are_logged_and_then_refused),
         cmocka_unit_test(a_state_enters_only_by_a_checked_merge),
         cmocka_unit_test(a_node_with_an_unconfirmed_clock_does_not_act),
-        cmocka_unit_test(an_old_member_closes_the_gate_until_the_first_use_keeps_it_out),
-        cmocka_unit_test(a_peer_vouches_for_members_that_are_down),
         cmocka_unit_test(an_evicted_outcome_is_never_taken_for_a_new_write),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

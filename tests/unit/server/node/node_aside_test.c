@@ -52,34 +52,10 @@ static void returns_are_remembered(void **state)
     bench_destroy(&b);
 }
 
-/* None is set aside while a member would not understand the ring that comes of it. Of one that has not been there
- * since this node started nothing is known: it does not count. */
-static void older_members_are_waited_for(void **state)
-{
-    struct bench b;
-    struct node_config *c = bench_config(4);
-    c->aside_after_us = 10000000;
-    c->ring = bench_ring(4);
-    bench_start(&b, c);
-    struct peer *older = peers_find(b.node, 3), *away = peers_find(b.node, 2);
-    away->dead_since_us = 1;
-    b.node->now.mono_us = b.node->aside.awake_us + 10000000;
-    assert_false(aside_held_by(b.node, older));
-    assert_true(aside_overdue_ms(b.node, away) > 0);
-    older->generation = 1;
-    assert_true(aside_held_by(b.node, older));
-    assert_int_equal(aside_overdue_ms(b.node, away), 0);
-    older->release = RELEASE_0_3; /* it was upgraded */
-    assert_false(aside_held_by(b.node, older));
-    assert_true(aside_overdue_ms(b.node, away) > 0);
-    bench_destroy(&b);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(returns_are_remembered),
-        cmocka_unit_test(older_members_are_waited_for),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

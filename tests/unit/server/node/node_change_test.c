@@ -10,6 +10,7 @@ static struct message stranger_hello(struct bench *b, const char *name, uint64_t
 {
     struct message m = message_of(b, MSG_HELLO);
     m.hello = (struct msg_hello){.role = ROLE_MEMBER,
+                                 .release = RELEASE_OWN,
                                  .cluster = "test",
                                  .name = name,
                                  .store_id = store_id,
@@ -506,6 +507,7 @@ static void a_stale_store_is_not_heard_either(void **state)
     step(&b, &e);
     struct message m = message_of(&b, MSG_WELCOME);
     m.welcome = (struct msg_welcome){.cluster = "test",
+                                     .release = RELEASE_OWN,
                                      .name = "n2",
                                      .member_id = 2,
                                      .store_id = SELF_STORE(2),

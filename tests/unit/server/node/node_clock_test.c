@@ -34,6 +34,7 @@ static void report_wall(struct bench *b, uint32_t peer, uint64_t wall_ms)
     m.welcome =
         (struct msg_welcome){.cluster = "test",
                              .name = "peer",
+                             .release = RELEASE_OWN,
                              .member_id = peer,
                              .store_id = SELF_STORE(peer),
                              .generation = 1,
@@ -121,11 +122,12 @@ static void what_no_clock_can_show_is_not_believed(void **state)
     member_of_five(&b);
     int64_t before = peers_find(b.node, 2)->wall_offset_ms;
     struct message m = message_of(&b, MSG_WELCOME);
-    m.welcome = (struct msg_welcome){.cluster = "test", .name = "n2", .wall_ms = UINT64_C(1) << 63};
+    m.welcome = member_welcome(&b, 2).welcome;
+    m.welcome.clock.system_ms = UINT64_C(1) << 63;
     say(&b, to_peer(2), &m);
     assert_int_equal(peers_find(b.node, 2)->wall_offset_ms, before);
-    m = message_of(&b, MSG_WELCOME);
-    m.welcome = (struct msg_welcome){.cluster = "test", .name = "n2", .wall_ms = b.now.wall_ms + 7};
+    m = member_welcome(&b, 2);
+    m.welcome.clock.system_ms += 7;
     say(&b, to_peer(2), &m);
     assert_int_equal(peers_find(b.node, 2)->wall_offset_ms, before + 7);
     bench_destroy(&b);
@@ -139,7 +141,7 @@ static void an_old_answer_is_not_taken_for_that_to_a_new_question(void **state)
     struct peer *p = peers_find(b.node, 2);
     int64_t before = p->wall_offset_ms;
     struct message m = message_of(&b, MSG_WELCOME);
-    m.welcome = (struct msg_welcome){.cluster = "test", .name = "n2", .wall_ms = b.now.wall_ms, .keeps = 1};
+    m.welcome = member_welcome(&b, 2).welcome;
     say(&b, to_peer(2), &m);
     b.now.mono_us += 9000000;
     b.now.wall_ms += 9000;

@@ -67,8 +67,7 @@ static void a_member_hears_that_rows_are_on_their_way_from_others(void **state)
     peer_up_keeping(&b, 3, 7);
     assert_true(lacks(&b, 2));
     assert_false(lacks(&b, 3));
-    struct message m = message_of(&b, MSG_WELCOME);
-    m.welcome = (struct msg_welcome){.wall_ms = b.now.wall_ms, .keeps = 1};
+    struct message m = member_welcome(&b, 3);
     say(&b, to_peer(3), &m);
     assert_false(lacks(&b, 2));
     bench_destroy(&b);

@@ -1,4 +1,4 @@
-/* A node's data centre and factors: founding, restarts, the gate of 0.4.0, and the ring that each client gets. */
+/* A node's data centre and factors: founding, restarts, and the ring that each client gets. */
 #include "unit/server/node/node_support.h"
 
 #include <stdio.h>
@@ -96,12 +96,13 @@ static void a_member_stays_in_its_datacenter(void **state)
     buf_deinit(&encoded);
 }
 
-static bool gets_datacenters(struct bench *b, bool reads_datacenters)
+static bool gets_datacenters(struct bench *b, bool is_libkv)
 {
     struct endpoint at = to_conn(++b->next_conn);
     struct message m = message_of(b, MSG_HELLO);
     struct ring_value v;
-    m.hello = (struct msg_hello){.cluster = "", .name = "", .reads_datacenters = reads_datacenters};
+    m.hello = (struct msg_hello){
+        .cluster = "", .name = "", .reads_datacenters = is_libkv, .release = is_libkv ? RELEASE_OWN : 0};
     say(b, at, &m);
     m = message_of(b, MSG_RING_GET);
     say(b, at, &m);
@@ -111,34 +112,15 @@ static bool gets_datacenters(struct bench *b, bool reads_datacenters)
     return has;
 }
 
-static void each_client_gets_a_ring_that_it_can_decode(void **state)
+static void every_client_gets_the_data_centres(void **state)
 {
     struct buf encoded = {0};
     struct bench b;
     bench_start(&b, member_config(&encoded, NULL));
     assert_true(gets_datacenters(&b, true));
-    assert_false(gets_datacenters(&b, false));
+    assert_true(gets_datacenters(&b, false));
     bench_destroy(&b);
     buf_deinit(&encoded);
-}
-
-static void a_change_of_factor_needs_the_release_on_all_members(void **state)
-{
-    struct bench b;
-    bench_member(&b, 3);
-    peer_up(&b, 2);
-    peer_up(&b, 3);
-    struct endpoint at = client(&b);
-    struct message m = message_of(&b, MSG_CHANGE);
-    m.change.change = (struct ring_change){.kind = RING_REPLICATION, .replication = factors("2")};
-    b.node->support.level[FEATURES_MERGEABLE] = SUPPORT_OWN;
-    say(&b, at, &m);
-    assert_int_equal(sent_to(&b, MSG_CHANGE_REPLY, at)->change_reply.status, KV_E_UNSUPPORTED);
-    b.node->support.level[FEATURES_MERGEABLE] = SUPPORT_ALL;
-    say(&b, at, &m);
-    assert_null(sent_to(&b, MSG_CHANGE_REPLY, at));
-    assert_int_equal(b.node->support.level[FEATURES_MERGEABLE], SUPPORT_IN_USE);
-    bench_destroy(&b);
 }
 
 int main(void)
@@ -147,8 +129,7 @@ int main(void)
         cmocka_unit_test(founders_get_their_factors),
         cmocka_unit_test(founders_must_all_name_a_datacenter),
         cmocka_unit_test(a_member_stays_in_its_datacenter),
-        cmocka_unit_test(each_client_gets_a_ring_that_it_can_decode),
-        cmocka_unit_test(a_change_of_factor_needs_the_release_on_all_members),
+        cmocka_unit_test(every_client_gets_the_data_centres),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,7 +12,6 @@ static void begin(struct bench *b)
 {
     uint8_t bound[8];
     bench_member(b, 3);
-    b->node->support.level[FEATURES_ORDERING] = SUPPORT_IN_USE;
     be64_put(bound, PROMISE_HLC);
     assert_int_equal(promises_restore(&b->node->acceptor->promises, bytes_of(bound, sizeof bound)), KV_OK);
 }
@@ -37,7 +36,6 @@ static void from_member(struct bench *b, struct message *m)
 {
     struct endpoint at = to_conn(++b->next_conn);
     struct message hello = member_hello(b, 2);
-    hello.hello.support = hello.hello.ordering = SUPPORT_IN_USE;
     say(b, at, &hello);
     say(b, at, m);
 }
@@ -193,11 +191,6 @@ static void rewrites_are_bounded(void **state)
     b.node->out = &b.out;
     rewrite_ask(b.node, bytes_str("large"), &large);
     rewrite_ask(b.node, bytes_str("next"), &large);
-    assert_int_equal(b.node->acceptor->rewrites.asked, 3);
-
-    forward_answer(b.node, &(struct message){.id = id_make(ID_FORWARD, 0), .response.asked = 3});
-    b.now.mono_us += 4 * REWRITE_PAUSE_US;
-    assert_true(rejects(&b, "k", LATE_HLC));
     assert_int_equal(b.node->acceptor->rewrites.asked, 3);
     bench_destroy(&b);
 }

@@ -151,18 +151,6 @@ static void a_ring_that_changes_meanwhile_spoils_the_page(void **state)
     bench_destroy(&b);
 }
 
-/* A node of 0.2.0 asks so, and goes on asking until it is of this one too. */
-static void a_question_of_the_release_before_does_no_harm(void **state)
-{
-    struct bench b;
-    bench_moving(&b, 4, 4, RING_PENDING, NOTHING);
-    struct endpoint at = member(&b, 4);
-    struct message m = message_of(&b, MSG_PULL);
-    say(&b, at, &m);
-    assert_int_equal(b.out.count, 0);
-    bench_destroy(&b);
-}
-
 /* ---- this node is the new home */
 
 /* What the node asked of its store and of others, and was not answered yet. */
@@ -249,7 +237,6 @@ int main(void)
         cmocka_unit_test(pages_are_given_to_new_homes),
         cmocka_unit_test(not_under_another_ring_nor_by_another_node),
         cmocka_unit_test(a_ring_that_changes_meanwhile_spoils_the_page),
-        cmocka_unit_test(a_question_of_the_release_before_does_no_harm),
         cmocka_unit_test(a_new_home_is_whole_when_all_is_noted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -8,9 +8,12 @@ static const char *large_text(void)
     return memset(text, 'x', TRANSFER_LARGE_BYTES);
 }
 
+/* A put of a reserved key would delay no prepare, so this writes the row of a round. */
 static uint64_t begin_write(struct bench *b, struct endpoint from, const char *key, const char *value)
 {
     struct message m = write_of(b, key, value);
+    m.write.flags = WRITE_HANDOFF;
+    m.write.row.flags = ROW_ROUND_FLAGS;
     say(b, from, &m);
     return effect(b, EF_STORE_WRITE)->op;
 }
@@ -123,7 +126,6 @@ static void a_held_accept_is_reported_until_the_disk_has_stalled(void **state)
     struct bench b;
     bench_member(&b, 3);
     struct endpoint from = member(&b, 2);
-    conns_find(b.node, from.conn)->release = RELEASE_0_5;
     hold_accept(&b, from, TRANSFER_LARGE_BYTES);
     uint64_t reported_us = 0;
     for (uint64_t us = 0; us < 4000000; us += TRANSFER_REPORT_US) {

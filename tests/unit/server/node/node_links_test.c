@@ -216,28 +216,6 @@ static void only_a_node_with_replicas_verifies_them(void **state)
     assert_false(verifies_after_a_missed_write());
 }
 
-static bool gets_sign_of_life(bool is_released)
-{
-    struct endpoint from = client(&b);
-    struct message m = put_of(&b, "k", "v");
-    conns_find(b.node, from.conn)->release = is_released ? RELEASE_0_2 : RELEASE_0_4;
-    m.request.op = OP_UPDATE;
-    m.request.update.what = UPDATE_SET;
-    say(&b, from, &m);
-    const struct message *sign = sent_to(&b, MSG_RING, from);
-    assert_null(sent_to(&b, MSG_RESPONSE, from));
-    return sign && sign->id == 0;
-}
-
-static void a_released_client_hears_from_the_node_before_a_distant_round_ends(void **state)
-{
-    start(3, 6);
-    assert_false(gets_sign_of_life(true));
-    peers_find(b.node, 4)->timing.round_trip_us = 120000;
-    assert_true(gets_sign_of_life(true));
-    assert_false(gets_sign_of_life(false));
-}
-
 static void the_loss_of_a_local_member_puts_its_queue_in_doubt(void **state)
 {
     start(3, 6);
@@ -460,7 +438,6 @@ int main(void)
         cmocka_unit_test_teardown(health_counts_the_replicas_that_local_reads_trust, stop),
         cmocka_unit_test_teardown(members_that_leave_put_nobody_behind, stop),
         cmocka_unit_test_teardown(only_a_node_with_replicas_verifies_them, stop),
-        cmocka_unit_test_teardown(a_released_client_hears_from_the_node_before_a_distant_round_ends, stop),
         cmocka_unit_test_teardown(the_loss_of_a_local_member_puts_its_queue_in_doubt, stop),
         cmocka_unit_test_teardown(another_data_centre_cannot_declare_a_local_member_dead, stop),
         cmocka_unit_test_teardown(hints_for_other_data_centres_get_half_of_the_room, stop),

@@ -107,20 +107,17 @@ static void a_listing_is_ordered_bounded_and_confined_to_its_prefix(void **state
     assert_int_equal(count, 1000);
 }
 
-static void a_cluster_with_an_older_member_refuses_the_listing(void **state)
+static void the_listing_of_orphans_reads_no_range(void **state)
 {
     struct bench b;
     bench_member(&b, 1);
     struct endpoint user = client(&b);
-    for (int level = SUPPORT_OWN; level <= SUPPORT_ALL; level++) {
-        struct message m = message_of(&b, MSG_SCAN);
-        m.scan = (struct msg_scan){.pages = true, .orphans = true};
-        b.node->support.level[FEATURES_SEALING] = (uint8_t)level;
-        say(&b, user, &m);
-        assert_int_equal(sent(&b, MSG_SCAN_PAGE)->scan_page.status,
-                         level == SUPPORT_ALL ? KV_OK : KV_E_UNSUPPORTED);
-        assert_null(effect(&b, EF_STORE_RANGE));
-    }
+    struct message m = message_of(&b, MSG_SCAN);
+    m.scan = (struct msg_scan){.pages = true, .orphans = true};
+    say(&b, user, &m);
+    assert_int_equal(sent(&b, MSG_SCAN_PAGE)->scan_page.status, KV_OK);
+    assert_true(sent(&b, MSG_SCAN_PAGE)->scan_page.least_fence);
+    assert_null(effect(&b, EF_STORE_RANGE));
     bench_destroy(&b);
 }
 
@@ -134,7 +131,7 @@ int main(void)
         TEST(a_shrunk_or_replaced_root_gets_one_visit),
         TEST(only_the_latest_ttl_counts),
         TEST(a_listing_is_ordered_bounded_and_confined_to_its_prefix),
-        TEST(a_cluster_with_an_older_member_refuses_the_listing),
+        TEST(the_listing_of_orphans_reads_no_range),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* A node hides pages, and keeps roots from clients before 0.6.0. */
+/* A node hides pages, and keeps roots from clients whose HELLO lacks `large`. */
 #include "unit/server/node/node_support.h"
 
 #include "model/paged.h"
@@ -24,20 +24,22 @@ static struct row root_row(enum root_form form)
     return form == LOCKED ? wrap_row(row, &SOME_LOCK, NOW_HLC) : row;
 }
 
-static struct endpoint client_of(struct bench *b, enum release release)
+static struct endpoint client_of(struct bench *b, enum support_level large)
 {
-    struct endpoint user = client(b);
-    conns_find(b->node, user.conn)->release = release;
+    struct endpoint user = to_conn(++b->next_conn);
+    struct message m = {
+        .type = MSG_HELLO, .id = 5, .hello = {.cluster = "", .name = "", .large = (uint8_t)large}};
+    say(b, user, &m);
     return user;
 }
 
-static void only_a_current_client_reads_a_root(void **state)
+static void only_a_client_that_handles_pages_reads_a_root(void **state)
 {
     struct bench b;
     bench_member(&b, 1);
-    for (enum release release = RELEASE_0_5; release <= RELEASE_0_6; release++) {
-        struct endpoint user = client_of(&b, release);
-        int status = release == RELEASE_0_6 ? KV_OK : KV_E_TOO_LARGE;
+    for (enum support_level large = SUPPORT_NONE; large <= SUPPORT_OWN; large++) {
+        struct endpoint user = client_of(&b, large);
+        int status = large == SUPPORT_OWN ? KV_OK : KV_E_TOO_LARGE;
         for (enum root_form form = RAW; form < FORMS; form++) {
             const struct msg_read_reply *reply = read_as(&b, user, (struct msg_read){0}, root_row(form));
             assert_int_equal(reply->status, status);
@@ -74,20 +76,18 @@ static int write_directly(struct bench *b, struct endpoint from, struct bytes ke
     return sent(b, MSG_WRITE_ACK)->write_ack.status;
 }
 
-static void writes_need_a_current_client_and_end_rollbacks(void **state)
+static void writes_need_a_client_that_handles_pages_and_are_noted(void **state)
 {
     for (int page = 0; page < 2; page++) {
         struct bench b;
         bench_member(&b, 3);
-        struct endpoint old = client_of(&b, RELEASE_0_5), current = client_of(&b, RELEASE_0_6);
+        struct endpoint old = client_of(&b, SUPPORT_NONE), current = client_of(&b, SUPPORT_OWN);
         struct bytes key = page ? PAGE : bytes_str("k");
         struct row row = page ? row_absent() : root_row(COMPRESSED);
-        assert_int_equal(write_directly(&b, current, key, row_ref(&row)), KV_E_UNSUPPORTED);
-        b.node->support.level[FEATURES_LARGE] = SUPPORT_ALL;
         assert_int_equal(write_directly(&b, old, key, row_ref(&row)), KV_E_TOO_LARGE);
-        assert_null(support_excludes(b.node, RELEASE_0_5));
+        assert_false(support_has_pages(&b.node->support));
         assert_int_equal(write_directly(&b, current, key, row), KV_OK);
-        assert_non_null(support_excludes(b.node, RELEASE_0_5));
+        assert_true(support_has_pages(&b.node->support));
         bench_destroy(&b);
     }
 }
@@ -120,17 +120,17 @@ static void a_write_fails_before_it_loses_an_unreadable_value(void **state)
     row_release(&root);
 }
 
-static void an_older_backup_gets_no_image_of_a_root(void **state)
+static void only_a_backup_that_handles_pages_gets_the_image_of_a_root(void **state)
 {
-    for (enum release release = RELEASE_0_5; release <= RELEASE_0_6; release++) {
+    for (enum support_level large = SUPPORT_NONE; large <= SUPPORT_OWN; large++) {
         struct bench b;
         bench_member(&b, 3);
-        struct endpoint peer = member(&b, 2), user = client_of(&b, release);
+        struct endpoint peer = member(&b, 2), user = client_of(&b, large);
         struct message m = message_of(&b, MSG_SCAN);
         m.scan = (struct msg_scan){.lock_log = true, .lock_images = true};
         say(&b, user, &m);
         assert_int_equal(write_directly(&b, peer, bytes_str("k"), root_row(LOCKED)), KV_OK);
-        assert_int_equal(b.node->lock_log.bytes.len > 0, release == RELEASE_0_6);
+        assert_int_equal(b.node->lock_log.bytes.len > 0, large == SUPPORT_OWN);
         bench_destroy(&b);
     }
 }
@@ -171,10 +171,10 @@ static void a_scan_for_the_pages_of_a_key_reads_one_partition(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_a_current_client_reads_a_root),
-        cmocka_unit_test(writes_need_a_current_client_and_end_rollbacks),
+        cmocka_unit_test(only_a_client_that_handles_pages_reads_a_root),
+        cmocka_unit_test(writes_need_a_client_that_handles_pages_and_are_noted),
         cmocka_unit_test(a_write_fails_before_it_loses_an_unreadable_value),
-        cmocka_unit_test(an_older_backup_gets_no_image_of_a_root),
+        cmocka_unit_test(only_a_backup_that_handles_pages_gets_the_image_of_a_root),
         cmocka_unit_test(a_watch_receives_roots_but_no_pages),
         cmocka_unit_test(a_scan_for_the_pages_of_a_key_reads_one_partition),
     };

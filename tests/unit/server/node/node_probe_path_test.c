@@ -6,10 +6,8 @@ static struct bench b;
 static int set_up(void **state)
 {
     bench_member(&b, 3);
-    for (uint32_t i = 2; i <= 3; i++) {
+    for (uint32_t i = 2; i <= 3; i++)
         peer_up(&b, i);
-        peers_find(b.node, i)->release = RELEASE_0_7;
-    }
     return 0;
 }
 
@@ -81,14 +79,6 @@ static void an_old_answer_proves_nothing(void **state)
     copy(to_peer(p.target), probe_of(MSG_ACK, p.target, p.target, p.sequence - 1));
     pass_deadline();
     assert_int_equal(state_of(p.target), MEMBER_SUSPECT);
-}
-
-static void an_older_release_gets_no_copy(void **state)
-{
-    peers_find(b.node, 2)->release = peers_find(b.node, 3)->release = RELEASE_0_6;
-    (void)next_ping();
-    (void)next_ping();
-    assert_null(sent(&b, MSG_PING));
 }
 
 static void a_copy_is_answered_on_both_paths(void **state)
@@ -172,7 +162,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         test(only_an_unanswered_ping_is_copied),
         test(an_old_answer_proves_nothing),
-        test(an_older_release_gets_no_copy),
         test(a_copy_is_answered_on_both_paths),
         test(a_death_that_tcp_reports_is_only_a_suspicion),
         test(a_burst_of_copies_is_no_blocked_port),

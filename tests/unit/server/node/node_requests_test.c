@@ -22,24 +22,6 @@ static struct message get_of(struct bench *b, const char *key)
     return m;
 }
 
-static void transactions_need_every_member_to_be_upgraded(void **state)
-{
-    struct bench b;
-    bench_member(&b, 3);
-    support_restore(b.node, bytes_str(""));
-    struct endpoint at = client(&b);
-    static const uint8_t verbs[] = {UPDATE_LOCK, UPDATE_READ, UPDATE_SET};
-    for (size_t i = 0; i < sizeof verbs; i++) {
-        struct message m = put_of(&b, "k", "v");
-        m.request.op = OP_UPDATE;
-        m.request.update.what = verbs[i];
-        m.request.lock.txn = (struct stamp){1, 1};
-        assert_int_equal(refused_with(&b, at, m), KV_E_UNSUPPORTED);
-    }
-    assert_int_equal(b.node->support.level[FEATURES_MERGEABLE], SUPPORT_OWN);
-    bench_destroy(&b);
-}
-
 static void requests_are_checked(void **state)
 {
     struct bench b;
@@ -357,7 +339,6 @@ int main(void)
         cmocka_unit_test(only_homes_take_rows),
         cmocka_unit_test(a_request_counts_once),
         cmocka_unit_test(requests_are_checked),
-        cmocka_unit_test(transactions_need_every_member_to_be_upgraded),
         cmocka_unit_test(a_value_must_decompress_on_either_path),
         cmocka_unit_test(stamps_too_far_ahead_move_no_clock),
         cmocka_unit_test(put_and_get_alone),

@@ -4,7 +4,7 @@
 
 static struct node_founder founders[16];
 static struct node_config config;
-static const uint8_t all_support = SUPPORT_ALL;
+static uint8_t support_record[SUPPORT_RECORD_BYTES];
 static char names[16][8];
 
 struct addr addr_of(uint32_t i)
@@ -20,6 +20,8 @@ struct node_config *bench_config(uint32_t count)
         snprintf(founders[i].name, sizeof founders[i].name, "n%u", i + 1);
         founders[i].addr = addr_of(i + 1);
     }
+    memset(support_record, SUPPORT_ALL, SUPPORT_LEVELS);
+    be32_put(support_record + SUPPORT_LEVELS, RELEASE_OWN);
     config = (struct node_config){
         .name = "n1",
         .cluster = "test",
@@ -36,7 +38,7 @@ struct node_config *bench_config(uint32_t count)
         .store_id = SELF_STORE(1),
         .generation = 1,
         .aside_after_us = UINT64_MAX,
-        .support = {&all_support, 1},
+        .support = {support_record, sizeof support_record},
     };
     return &config;
 }
@@ -214,9 +216,30 @@ struct message member_hello(struct bench *b, uint32_t i)
                                  .store_id = SELF_STORE(i),
                                  .generation = 1,
                                  .addr = addr_of(i),
-                                 .support = SUPPORT_OWN,
+                                 .release = RELEASE_OWN,
+                                 .ordering = SUPPORT_ALL,
+                                 .large = SUPPORT_ALL,
+                                 .fencing = SUPPORT_ALL,
                                  .topology = (uint8_t)b->node->topology,
                                  .hub = b->node->hub};
+    return m;
+}
+
+struct message member_welcome(struct bench *b, uint32_t i)
+{
+    struct message m = message_of(b, MSG_WELCOME);
+    snprintf(names[i], sizeof names[i], "n%u", i);
+    m.welcome = (struct msg_welcome){.cluster = "test",
+                                     .name = names[i],
+                                     .member_id = i,
+                                     .store_id = SELF_STORE(i),
+                                     .generation = 1,
+                                     .release = RELEASE_OWN,
+                                     .large = SUPPORT_ALL,
+                                     .fencing = SUPPORT_ALL,
+                                     .keeps = 1,
+                                     .wall_ms = b->now.wall_ms,
+                                     .clock = {.system_ms = b->now.wall_ms, .cluster_ms = b->now.wall_ms}};
     return m;
 }
 
@@ -250,17 +273,8 @@ void peer_up_keeping(struct bench *b, uint32_t i, uint64_t rows)
     e.peer = i;
     step(b, &e);
     assert_non_null(sent_to(b, MSG_HELLO, to_peer(i)));
-    struct message m = message_of(b, MSG_WELCOME);
-    snprintf(names[i], sizeof names[i], "n%u", i);
-    m.welcome = (struct msg_welcome){.cluster = "test",
-                                     .name = names[i],
-                                     .member_id = i,
-                                     .store_id = SELF_STORE(i),
-                                     .generation = 1,
-                                     .gives_rows = true,
-                                     .support = SUPPORT_OWN,
-                                     .keeps = rows + 1,
-                                     .wall_ms = b->now.wall_ms};
+    struct message m = member_welcome(b, i);
+    m.welcome.keeps = rows + 1;
     say(b, to_peer(i), &m);
     assert_true(peers_find(b->node, i)->up);
 }

@@ -58,6 +58,7 @@ void peer_up_keeping(struct bench *b, uint32_t i, uint64_t rows); /* which it wi
 /* Messages with a right header; addresses as in the ring. */
 struct message message_of(struct bench *b, enum message_type type);
 struct message member_hello(struct bench *b, uint32_t i);
+struct message member_welcome(struct bench *b, uint32_t i);
 struct message put_of(struct bench *b, const char *key, const char *value);
 struct message write_of(struct bench *b, const char *key, const char *value);
 struct addr addr_of(uint32_t i);

@@ -7,7 +7,6 @@ static uint32_t damage_after(struct bench *b, enum tables_state state)
     return health_condition(b->node).problems & (PROBLEM_DAMAGED | PROBLEM_DAMAGE_NEEDS_SPACE);
 }
 
-/* Release 0.7.0 knows only the first bit, and must not count the waiting node as a replica either. */
 static void a_node_is_damaged_from_the_first_failed_read(void **state)
 {
     static struct bench b;

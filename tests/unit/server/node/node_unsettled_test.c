@@ -80,7 +80,7 @@ static void a_settled_client_may_fall_silent_and_close(void **state)
     assert_int_equal(audits_after(300), 0);
 }
 
-static void an_older_client_starts_no_audit(void **state)
+static void a_client_that_does_not_settle_starts_no_audit(void **state)
 {
     struct endpoint at = begin(false);
     write_directly(at);
@@ -107,7 +107,7 @@ int main(void)
         cmocka_unit_test_teardown(a_close_without_the_message_starts_an_audit, end),
         cmocka_unit_test_teardown(silence_starts_one_audit, end),
         cmocka_unit_test_teardown(a_settled_client_may_fall_silent_and_close, end),
-        cmocka_unit_test_teardown(an_older_client_starts_no_audit, end),
+        cmocka_unit_test_teardown(a_client_that_does_not_settle_starts_no_audit, end),
         cmocka_unit_test_teardown(only_a_writer_may_ask_for_an_audit, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

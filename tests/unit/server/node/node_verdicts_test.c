@@ -10,7 +10,6 @@
 static void begin(struct bench *b)
 {
     bench_member(b, 3);
-    b->node->support.level[FEATURES_ORDERING] = SUPPORT_IN_USE;
 }
 
 /* The rejections of the test are durable at once. */
@@ -59,7 +58,6 @@ static bool advises_round(uint8_t w)
     bench_member(&b, 3);
     peer_up(&b, 2);
     peer_up(&b, 3);
-    b.node->support.level[FEATURES_ORDERING] = SUPPORT_IN_USE;
     b.node->out = &b.out;
     acceptor_ring_set(b.node->acceptor, ACCEPTOR_STEP(b.node), b.node->self);
     struct endpoint from = client(&b);
@@ -100,7 +98,6 @@ static bool state_preempts_round(bool is_locked)
     assert_int_equal(acceptor_prepare(b.node->acceptor, ACCEPTOR_STEP(b.node), &prepare), KV_OK);
     struct endpoint from = to_conn(++b.next_conn);
     struct message hello = member_hello(&b, 2), m = write_of(&b, "k", "v");
-    hello.hello.support = hello.hello.ordering = SUPPORT_IN_USE;
     say(&b, from, &hello);
     row_release(&m.write.row);
     m.write.row = counter_of(2, SOON_HLC + 1, 1);

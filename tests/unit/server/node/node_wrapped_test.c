@@ -137,9 +137,8 @@ static void watchers_receive_the_visible_row_and_the_ballot(void **state)
     assert_true(p.row.flags == 0 && p.row.stamp.hlc == VERSION && bytes_eq(p.payload, bytes_str("old")));
     p = notification_of(&b, peer, locked_row(NULL, 0, NOW_HLC));
     assert_true(p.row.flags == ROW_TOMBSTONE && p.row.stamp.hlc < VERSION);
-    assert_int_equal(b.node->support.level[FEATURES_MERGEABLE], SUPPORT_IN_USE);
 
-    /* Without the ballot, a watcher of 0.4.0 takes a mergeable state for a write that has lost to the lock. */
+    /* Without the ballot, a watcher would take a mergeable state for a write that has lost to the lock. */
     const struct causal_author author = {1, 1, VERSION, CAUSAL_STATE_MAX_BYTES, 0};
     const struct causal_op add = {.kind = ROW_COUNTER, .verb = CAUSAL_ADD, .amount = 2};
     struct row none = row_absent(), stored = guarded_row(locked_row(NULL, 0, NOW_HLC));

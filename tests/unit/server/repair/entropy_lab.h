@@ -406,8 +406,6 @@ static void lab_reach(struct lab *lab, uint32_t node, bool reachable)
             continue;
         entropy_peer_set(lab->nodes[id], lab->now, node, reachable);
         entropy_peer_set(lab->nodes[node], lab->now, id, reachable);
-        takeover_source_set(lab->nodes[id], lab->now, node, true);
-        takeover_source_set(lab->nodes[node], lab->now, id, true);
     }
 }
 

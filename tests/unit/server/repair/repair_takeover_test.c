@@ -205,23 +205,6 @@ static void as_many_sources_are_read_as_are_needed(void **state)
     lab_destroy(lab);
 }
 
-static void a_source_of_the_release_before_is_waited_for(void **state)
-{
-    struct lab *lab = lab_joining(64, 500, 50, 5);
-    lab_connect(lab);
-    for (uint32_t id = 1; id < JOINER; id++)
-        takeover_source_set(lab->nodes[JOINER], lab->now, id, false);
-    uint32_t total = want_all(lab);
-    uint64_t before = lab->mail.messages;
-    lab_run(lab, 5 * SECOND);
-    assert_int_equal(lab->mail.messages, before);
-    for (uint32_t id = 1; id < JOINER; id++)
-        takeover_source_set(lab->nodes[JOINER], lab->now, id, true);
-    lab_run(lab, SECOND);
-    assert_int_equal(take_whole(lab), total);
-    lab_destroy(lab);
-}
-
 /* All partitions that n1 is a home of, of which it has lost what its store had. Returns how many. */
 static uint32_t mend_all(struct lab *lab)
 {
@@ -258,7 +241,6 @@ static void a_damaged_home_waits_for_those_that_are_away(void **state)
     lab_connect(lab);
     lab_reach(lab, 3, false);
     lab->stores[1].gaps = lab->stores[2].gaps = true;
-    takeover_source_set(lab->nodes[1], lab->now, 4, false); /* it runs 0.2.0 */
     uint32_t total = mend_all(lab);
     lab_run(lab, 60 * SECOND);
     for (; takeover_mended(lab->nodes[1], &partition); mended++)
@@ -507,7 +489,6 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_damaged_source_does_not_count),
         cmocka_unit_test(the_most_urgent_come_first),
         cmocka_unit_test(as_many_sources_are_read_as_are_needed),
-        cmocka_unit_test(a_source_of_the_release_before_is_waited_for),
         cmocka_unit_test(a_damaged_home_waits_for_those_that_are_away),
         cmocka_unit_test(a_home_that_lacks_rows_itself_is_asked_again),
         cmocka_unit_test(what_is_cancelled_is_not_taken),

@@ -229,6 +229,7 @@ static void test_another_cluster_is_refused_by_name(void **state)
     struct message m = {.type = MSG_HELLO,
                         .cluster = cluster_hash("test", RING_PARTITIONS * 2),
                         .hello = {.role = ROLE_MEMBER,
+                                  .release = RELEASE_OWN,
                                   .cluster = "test",
                                   .name = "n2",
                                   .store_id = 9,
