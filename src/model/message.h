@@ -200,7 +200,7 @@ struct msg_response {
     struct stamp dead_stamp; /* The version of the tombstone or expired row that was found. */
     struct stamp ballot;     /* A get of the state: the outer stamp, if `row` was unwrapped. */
     bool guarded;            /* As in struct msg_read_reply. */
-    bool plain_version;      /* A transaction's read, or a `minority` get: no round made the key's version. */
+    bool plain_version;      /* A `minority` get: no round made the key's version. */
     uint8_t verdict;         /* enum put_verdict, for REQ_OFFER. */
     bool minority;           /* The request aimed at a majority of the replicas, but needed fallback nodes. */
     bool changed_nothing;    /* Not on the wire. The response may be replaced by a refusal (conn.h). */

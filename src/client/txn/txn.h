@@ -38,7 +38,6 @@ enum txn_verb {
 
 struct txn_version {
     bool found;
-    bool plain; /* A plain write made this version, and a member is too old to order such writes. */
     struct stamp stamp;
     uint64_t expires_hlc;
 };
@@ -65,7 +64,7 @@ enum txn_hold { TXN_UNLOCKED, TXN_MAYBE_LOCKED, TXN_LOCKED };
 /* What the latest read says about a key that is not locked. The values ascend in severity. */
 enum txn_stability {
     TXN_STABLE,
-    TXN_UNCONFIRMED, /* The key was read for the first time, or a plain write has changed it. */
+    TXN_UNCONFIRMED, /* The key was read for the first time. */
     TXN_CHANGED,
     TXN_BUSY, /* Another transaction holds the key. */
 };
@@ -88,8 +87,7 @@ struct txn_key {
 
     enum txn_hold hold;
     enum txn_stability stability;
-    uint32_t
-        conflicts; /* Changes by conditional writes that the reads of all attempts have found since the last plain write. */
+    uint32_t conflicts; /* Changes that the reads of all attempts have found. */
     struct stamp lock_id;
     struct txn_version seen;
     bool has_value; /* `value` belongs to the version `seen`. */

@@ -5,7 +5,7 @@
 
 #define READ_ROUNDS_MAX 3u
 
-/* A key that is only read gets a lock after this many conflicts. One conflict may be a delete between two plain puts. */
+/* A key that is only read gets a lock after this many conflicts. */
 #define CONFLICTS_BEFORE_LOCK 2u
 
 /* After this many attempts, quiet keys are locked too, since a transaction could otherwise fail at one key after the other. */
@@ -286,7 +286,7 @@ static enum txn_stability compare_reads(const struct txn *t, const struct txn_ke
     if (t->repeats == 0)
         return needs_one_read(t, moment) ? TXN_STABLE : TXN_UNCONFIRMED;
     if (stamp_cmp(key->seen.stamp, now->stamp) != 0)
-        return versioned && now->plain ? TXN_UNCONFIRMED : TXN_CHANGED;
+        return TXN_CHANGED;
     uint64_t span_us = min_u64(UNVERSIONED_SPAN_US << txn_scale(t), UNVERSIONED_SPAN_MAX_US);
     bool too_slow = !versioned && moment->now_us - t->previous_round_began_us >= span_us;
     return too_slow || key->seen.found != now->found ? TXN_CHANGED : TXN_STABLE;
@@ -307,8 +307,6 @@ static void take_read(struct txn *t, struct txn_key *key, const struct txn_momen
     key->stability = compare_reads(t, key, moment);
     if (key->stability == TXN_CHANGED)
         key->conflicts++;
-    else if (key->stability == TXN_UNCONFIRMED && t->repeats > 0)
-        key->conflicts = 0;
     if (!key->has_value || !same_version(&key->seen, &a->version))
         see(key, !key->omits_value);
     if (key->has_value)
@@ -319,14 +317,13 @@ static void take_read(struct txn *t, struct txn_key *key, const struct txn_momen
 static void restart_with_locks(struct txn *t, const struct txn_key *contended)
 {
     for (struct txn_key *key = t->keys; key < t->keys + t->key_count; key++)
-        key->needs_lock |=
-            key->conflicts >= CONFLICTS_BEFORE_LOCK || (t->attempts >= SPARING_ATTEMPTS && !key->seen.plain);
+        key->needs_lock |= key->conflicts >= CONFLICTS_BEFORE_LOCK || t->attempts >= SPARING_ATTEMPTS;
     txn_fail(t, contended, KV_E_BUSY, "other transactions kept changing it until the timeout");
     discard_all(t);
 }
 
 /* If no key changed between two rounds, all keys had these versions at a moment between the rounds, and the locks were held
- * at that moment. While a member is older than 0.5.0, a lock does not stop plain writes, so the last round accepts their changes. */
+ * at that moment. */
 static void after_read(struct txn *t, const struct txn_moment *moment)
 {
     const struct txn_key *worst = t->keys;
@@ -338,7 +335,7 @@ static void after_read(struct txn *t, const struct txn_moment *moment)
     }
     if (t->outcome)
         discard_all(t);
-    else if (worst->stability <= (is_last_read(t) ? TXN_UNCONFIRMED : TXN_STABLE))
+    else if (worst->stability == TXN_STABLE)
         end_reading(t, t->round_began_hlc);
     else if (worst->stability == TXN_BUSY || is_last_read(t))
         restart_with_locks(t, worst);
@@ -464,8 +461,7 @@ static void after_commit(struct txn *t, const struct txn_moment *moment)
         if (a->lock.state == LOCK_ABORTED)
             lose_lock(t);
         else
-            lose_track(t, "its commit record is gone. Either the nodes have resolved its locks, or a put has "
-                          "replaced the record while a member is older than 0.5.0");
+            lose_track(t, "its commit record is gone, because the nodes have resolved its locks");
         discard_all(t);
     } else if (t->phase == TXN_COMMIT && !a->unknown) {
         fail_step(t, t->primary);

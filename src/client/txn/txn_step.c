@@ -137,8 +137,8 @@ static void judge(struct client *c, uint64_t now_us, const struct try *t, const 
     bool found = !row_is_absent(&m->row) && !(m->row.flags & ROW_TOMBSTONE);
     a->lock = m->lock;
     a->mergeable = found && m->row.flattened_from && step->run->txn.phase == TXN_READ;
-    a->version = (struct txn_version){
-        found, m->plain_version, row_is_absent(&m->row) ? m->dead_stamp : m->row.stamp, m->row.expires_hlc};
+    a->version = (struct txn_version){found, row_is_absent(&m->row) ? m->dead_stamp : m->row.stamp,
+                                      m->row.expires_hlc};
     client_request_finish(c, now_us, t->request, m->status);
 }
 

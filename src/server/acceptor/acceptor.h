@@ -8,7 +8,7 @@
  *     strict read   read the row, acceptor_vouch
  *     accept, put   acceptor_admit, acceptor_write_begins, write the row, acceptor_write_ended
  *     offered put   as a put; meanwhile read the row, acceptor_offer_read; after both, acceptor_verdict
- *     repair        acceptor_admits_repair, acceptor_pack_begins, acceptor_pack_row, write the pack, acceptor_pack_ended
+ *     repair        acceptor_pack_begins, acceptor_pack_row, write the pack, acceptor_pack_ended
  *
  * The acceptor's only effects are writes of two records, which let its guarantees outlast a crash: an upper bound on its
  * promises, and its floors. The store must complete all writes in their order. */
@@ -30,7 +30,6 @@ struct acceptor_step {
     uint64_t hlc, hlc_floor; /* The hybrid clock, and the value at which it would restart. */
     const struct ring *ring;
     const struct gaps *lost; /* The tokens whose rows the store may have lost. */
-    bool orders;             /* All members know verdicts and rejected rows, which came with release 0.5.0. */
     struct outbox *out;
 };
 
@@ -89,8 +88,8 @@ bool acceptor_vouch(struct acceptor *a, const struct acceptor_step *at, uint64_t
                     uint64_t began_us);
 
 /* Fills in what became of the requests `asked`, as seen from this row of the key. */
-void acceptor_recall(const struct acceptor *a, const struct acceptor_step *at, uint64_t token,
-                     const struct row *row, struct deed *asked, uint32_t count);
+void acceptor_recall(const struct acceptor *a, uint64_t token, const struct row *row, struct deed *asked,
+                     uint32_t count);
 
 /* Whether nothing has happened to the key since this ballot, so that its proposer may skip the next prepare. */
 bool acceptor_is_last(const struct acceptor *a, const struct acceptor_step *at, uint64_t token,
@@ -139,10 +138,6 @@ void acceptor_offer_read(struct acceptor *a, const struct acceptor_step *at, str
 /* The verdict on an offered put that is durable. */
 enum put_verdict acceptor_verdict(struct acceptor *a, const struct acceptor_step *at,
                                   const struct acceptor_write *offer);
-
-/* A late row is held back only while its round may still run, and a member would count the row although it is rejected. */
-bool acceptor_admits_repair(const struct acceptor *a, const struct acceptor_step *at, uint64_t token,
-                            const struct row *row);
 
 /* Returns whether prepares will wait for the pack, which needs memory. Pass the result on with each row. */
 bool acceptor_pack_begins(struct acceptor *a, uint64_t op, struct blob *pack);

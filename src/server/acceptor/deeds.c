@@ -367,10 +367,9 @@ struct descent {
     uint64_t since, puts_since;
 };
 
-static void trace_descent(const struct acceptor *a, const struct acceptor_step *at, uint64_t token,
-                          const struct row *row, struct descent *d)
+static void trace_descent(const struct acceptor *a, uint64_t token, const struct row *row, struct descent *d)
 {
-    struct stamp ballot = at->orders ? row_ballot(row_view_of(row)) : row->stamp;
+    struct stamp ballot = row_ballot(row_view_of(row));
     trace(fork_of(&a->deeds, token), ballot, &d->recent);
     const struct accept *oldest = d->recent.count ? d->recent.accepts[d->recent.count - 1] : NULL;
     bool root_is_put = oldest ? oldest->base_put : !(row->flags & ROW_ROUND_FLAGS);
@@ -431,13 +430,13 @@ static bool is_current(const struct deed *deed, struct stamp made_in, const stru
     return stamp_cmp(made_in, row->stamp) == 0 || stamp_cmp(version, row_visible_stamp(row)) == 0;
 }
 
-void acceptor_recall(const struct acceptor *a, const struct acceptor_step *at, uint64_t token,
-                     const struct row *row, struct deed *asked, uint32_t count)
+void acceptor_recall(const struct acceptor *a, uint64_t token, const struct row *row, struct deed *asked,
+                     uint32_t count)
 {
     if (!count)
         return;
     struct descent d;
-    trace_descent(a, at, token, row, &d);
+    trace_descent(a, token, row, &d);
     for (uint32_t i = 0; i < count; i++) {
         struct stamp id = asked[i].id, made_in;
         bool is_put = asked[i].flags & DEED_PUT;

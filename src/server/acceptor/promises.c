@@ -194,7 +194,7 @@ bool acceptor_is_last(const struct acceptor *a, const struct acceptor_step *at, 
 {
     const struct promise *p = a->promises.table ? slot(a, token) : NULL;
     return p && p->token == token && stamp_cmp(p->own, ballot) == 0 &&
-           (!at->orders || reservation_allows_streak(&a->reservations, at->now_us, token));
+           reservation_allows_streak(&a->reservations, at->now_us, token);
 }
 
 /* An upper bound on the key's promises, of any age, whose rounds have left no row here. */
@@ -228,25 +228,13 @@ static bool meets_promise(const struct acceptor *a, const struct acceptor_step *
            !is_too_old(a, at, promise.hlc);
 }
 
-/* A member of release 0.4.0 or older would count a rejected row. */
-bool acceptor_admits_repair(const struct acceptor *a, const struct acceptor_step *at, uint64_t token,
-                            const struct row *row)
-{
-    return at->orders || !meets_promise(a, at, token, row);
-}
-
 bool promise_admit(const struct acceptor *a, const struct acceptor_step *at, const struct msg_write *w)
 {
-    if (!(w->row.flags & ROW_UPDATED))
+    if (!(w->row.flags & ROW_UPDATED) || (w->flags & WRITE_HANDOFF))
         return true;
     uint64_t token = key_token(w->key);
-    if (w->flags & WRITE_HANDOFF)
-        return acceptor_admits_repair(a, at, token, &w->row);
-    if (w->flags & WRITE_BACK) { /* The reader counts the acknowledgement towards its majority. */
-        const struct bare *b = map_get(&a->promises.bare, token);
-        bool by_its_holder = b && !stamp_is_zero(w->base) && stamp_cmp(b->stamp, w->base) == 0;
-        return by_its_holder || !meets_promise(a, at, token, &w->row);
-    }
+    if (w->flags & WRITE_BACK) /* The reader counts the acknowledgement towards its majority. */
+        return !meets_promise(a, at, token, &w->row);
     MUTANT(no_promise, return true);
     return w->row.stamp.hlc <= a->promises.until && !is_preempted(a, at, token, w->row.stamp);
 }

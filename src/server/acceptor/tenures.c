@@ -43,7 +43,7 @@ bool acceptor_is_unsteady(const struct acceptor *a, const struct acceptor_step *
     bool unsteady = at->now_us < a->tenures.steady_us;
     for (uint32_t i = ring_slots(at->ring, ring_partition(at->ring, token), slots); i-- > 0;)
         unsteady |= slots[i].from != slots[i].to;
-    return unsteady && at->orders;
+    return unsteady;
 }
 
 /* A tenure lasts only through consecutive rings. Majorities overlap if their sizes differ by one step, but not by two. */

@@ -93,14 +93,13 @@ struct admission verdicts_arrive(struct acceptor *a, const struct acceptor_step 
 {
     struct admission admission = {0};
     struct stamp put = row_unabsorbed_put(row), position = row_position(row);
-    if (at->orders && !stamp_is_zero(put))
+    if (!stamp_is_zero(put))
         admission = admit_put(a, at, token, put);
-    else if (!stamp_is_zero(put) ||
-             (row.head.flags & ROW_UPDATED)) /* A row that is late during an upgrade stays late after it. */
+    else if (row.head.flags & ROW_UPDATED)
         admission.rejected = promise_is_above(a, at, token, position);
     MUTANT(repair_ignores_promise, admission.rejected &= !stamp_is_zero(put));
     /* A state preempts a delete, which it would otherwise undo. It must not starve the release of a lock. */
-    if (at->orders && row_shows_state(row))
+    if (row_shows_state(row))
         admission.yields = reservation_meets_put(&a->reservations, at->now_us, token) && is_locked;
     if (admission.rejected)
         rejection_add(a, at, token, position);
@@ -162,8 +161,6 @@ bool acceptor_vouch(struct acceptor *a, const struct acceptor_step *at, uint64_t
     struct stamp put = row_unabsorbed_put(row_view_of(row));
     rejection_settle(a, at, token, row_position(row_view_of(row)));
     MUTANT(order_read_ignores_verdict, if (!stamp_is_zero(put)) return true);
-    if (!at->orders)
-        return true;
     if (!vouches_for(claim_of_row(row), rejection_bound(a, at, token, began_us)))
         return false;
     remember(a, at, &a->verdicts.in_order, token, put);

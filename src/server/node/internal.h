@@ -559,7 +559,6 @@ static inline bool log_may(struct node *n, struct log_limit *limit)
                                    .hlc_floor = (n)->clock.floor, \
                                    .ring = (n)->ring,             \
                                    .lost = &(n)->damaged.gaps,    \
-                                   .orders = true,                \
                                    .out = (n)->out})
 
 /* `op` is an enum node_op, and `value` must outlast the step. */

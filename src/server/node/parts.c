@@ -104,9 +104,6 @@ static int create_updates(struct node *n)
         return rc;
     updates_limit(n->updates, 8 * table_limit(n, CONTESTS_MAX / 8)); /* A small transaction must still fit. */
     updates_self(n->updates, n->self);
-    updates_recall(n->updates, true, false);
-    updates_guard(n->updates, true);
-    updates_trust_seals(n->updates, true);
     updates_last(n->updates, is_last, n);
     return KV_OK;
 }

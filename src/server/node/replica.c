@@ -235,8 +235,6 @@ static int write(struct node *n, struct endpoint from, struct message *m, bool c
     int rc = check_write(n, at, w);
     if (rc == ACCEPTOR_WAITS)
         return hold(n, from, m, counts);
-    if (rc == KV_E_AGAIN && (w->flags & WRITE_HANDOFF))
-        catchup_hint_held_back(n);
     if (rc == KV_OK && w->hint_count &&
         !takes_hints(n, (uint64_t)hint_bytes(w) * w->hint_count + links_hint_reserve_bytes(n, w)))
         rc = KV_E_OVERLOADED;
@@ -359,7 +357,7 @@ static void recall(struct node *n, const struct replica_op *op)
     if (!deeds || r->status != KV_OK)
         return;
     memcpy(deeds, op->asked, op->asked_count * sizeof *deeds);
-    acceptor_recall(n->acceptor, ACCEPTOR_STEP(n), op->token, &r->row, deeds, op->asked_count);
+    acceptor_recall(n->acceptor, op->token, &r->row, deeds, op->asked_count);
     r->deeds = deeds;
     r->deed_count = op->asked_count;
 }

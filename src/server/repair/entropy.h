@@ -123,9 +123,6 @@ enum entropy_audit { ENTROPY_AUDIT_RUNNING, ENTROPY_AUDIT_DONE, ENTROPY_AUDIT_FA
 void entropy_audit(struct entropy *e, struct now now);
 enum entropy_audit entropy_audit_progress(const struct entropy *e);
 
-/* A row of this partition was held back: it is compared again soon, with the homes that this one asks. */
-void entropy_again(struct entropy *e, struct now now, uint32_t partition);
-
 /* While this is set, comparisons with other data centres are put off. */
 void entropy_defer_remote(struct entropy *e, bool defer);
 

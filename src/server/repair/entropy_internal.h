@@ -107,7 +107,7 @@ struct pass {
  * and ask again later. */
 
 /* Why a partition is compared again. Each reason involves the replicas of the previous one, and more. */
-enum again { AGAIN_NO, AGAIN_FOR_ORDER, AGAIN_IN_ROUND, AGAIN_FOR_HELD_ROW };
+enum again { AGAIN_NO, AGAIN_FOR_ORDER, AGAIN_IN_ROUND };
 
 struct partition_state {
     uint8_t held;   /* by purging: how often */
@@ -382,7 +382,6 @@ bool serve_busy(const struct serve *v, uint32_t partition);
 void takeover_init(struct entropy *e);
 void takeover_drop(struct entropy *e); /* all that is wanted */
 void takeover_wake(struct entropy *e, uint64_t now_us);
-void takeover_again(struct entropy *e, uint32_t partition, uint64_t now_us); /* a row of it was held back */
 void takeover_tick(struct entropy *e, const struct step *t);
 bool takeover_busy(const struct entropy *e, uint32_t partition);
 

@@ -34,8 +34,7 @@ static bool pair_wanted(const struct entropy *e, const struct partner *p, bool e
     case SLICE_OF_PASS: return p->at_once && (earlier || e->pass.repair || e->pass.catch_up);
     case SLICE_OF_LINKS: return p->at_once && earlier;
     case SLICE_OF_CROSSCHECK: return true;
-    case SLICE_AGAIN:
-        return tree_owed_to(e, tree, p->id) || tree->again >= (earlier ? AGAIN_IN_ROUND : AGAIN_FOR_HELD_ROW);
+    case SLICE_AGAIN: return tree_owed_to(e, tree, p->id) || (earlier && tree->again == AGAIN_IN_ROUND);
     }
     return false;
 }
@@ -148,17 +147,6 @@ void round_again(struct entropy *e, const struct tree *tree, uint32_t member, ui
     MUTANT(repair_postponed_once, if (e->slice.kind == SLICE_AGAIN) return);
     p->owed |= tree_owed_to(e, tree, member);
     p->spreads |= tree->spreads;
-}
-
-void entropy_again(struct entropy *e, struct now now, uint32_t partition)
-{
-    if (!e->ring || partition >= e->partition_count)
-        return;
-    /* The sender believes that the row has arrived, so this replica must ask even if it is later in the list. */
-    mark_again(e, &e->partitions[partition], AGAIN_FOR_HELD_ROW, now.mono_us);
-    if (e->slice.state != SLICE_NONE && slice_is_ordered(e))
-        e->partitions[partition].owed = ALL_REPLICAS;
-    takeover_again(e, partition, now.mono_us);
 }
 
 /* The slices sweep over all partitions, and then pause so that those of the next sweep are well filled. */

@@ -73,13 +73,6 @@ void takeover_cancel(struct entropy *e, uint32_t partition)
     *w = (struct want){0};
 }
 
-void takeover_again(struct entropy *e, uint32_t partition, uint64_t now_us)
-{
-    struct want *w = want_of(e, partition);
-    if (w && w->session && w->what.mends)
-        w->at_us = now_us + ENTROPY_AGAIN_US;
-}
-
 static bool next_whole(struct entropy *e, bool mended, uint32_t *partition)
 {
     struct takeovers *all = &e->takeovers;

@@ -35,7 +35,6 @@ enum accept_kind {
     ACCEPT_PREPARED,
     ACCEPT_FINAL,  /* After a prepare. It ends the reservation of the key, and with it the streak. */
     ACCEPT_SINGLE, /* Without a prepare (streak.h). */
-    ACCEPT_RESTORE, /* The newest row under its own stamp. Only unguarded rows need this to keep their version. */
 };
 
 /* A request that has left WAIT_NEVER is counted in `waiting_by_conn`. */
@@ -144,9 +143,6 @@ struct updates {
     uint64_t origin, last_hlc;
     uint32_t value_max_bytes;
     uint32_t contests_max;
-    bool recalls; /* every member does, */
-    bool forgets; /* ... or one is known not to */
-    bool guarded; /* See updates_guard. */
     bool (*is_last)(void *node, uint64_t token, struct stamp row);
     void *node;
     uint64_t isolated_until_us; /* A round has just failed because a majority was down (seats.c). */
@@ -163,10 +159,10 @@ struct updates {
     struct update_counters counters;
 };
 
-/* The stamp under which the deduplication tables know a row. A put erases that history unless rows are guarded. */
-static inline struct stamp contest_ballot_of(const struct updates *u, const struct row *row)
+/* The stamp under which the deduplication tables know a row. */
+static inline struct stamp contest_ballot_of(const struct row *row)
 {
-    return u->guarded ? row_ballot(row_view_of(row)) : row->stamp;
+    return row_ballot(row_view_of(row));
 }
 
 /* ---- contest.c */
@@ -223,8 +219,7 @@ void waiters_dismiss_client(struct updates *u, const struct step *at, struct con
 
 /* ---- seats.c */
 
-void seats_hear_promise(struct updates *u, struct contest *c, uint32_t member,
-                        const struct msg_read_reply *r);
+void seats_hear_promise(struct contest *c, uint32_t member, const struct msg_read_reply *r);
 void seats_hear_ack(struct contest *c, uint32_t member, int status);
 struct prepared seats_summarize(const struct updates *u, const struct contest *c, position_set awaited);
 
@@ -298,7 +293,7 @@ uint32_t recall_ask(struct contest *c, struct arena *arena, const struct deed **
 void recall_heard(struct contest *c, const struct msg_read_reply *r, struct stamp ballot, uint32_t seat);
 
 /* Whether the acceptors that have answered cannot tell what became of some put or repeated request. */
-bool recall_is_open(const struct updates *u, const struct contest *c);
+bool recall_is_open(const struct contest *c);
 
 enum withdrawal {
     WITHDRAWAL_SETTLED, /* No put depends on a replica that can still withdraw it. */
@@ -313,8 +308,7 @@ enum withdrawal recall_withdrawal(struct updates *u, const struct step *at, cons
 bool recall_has_answered(const struct contest *c);
 
 /* Of one that waits. */
-enum recall recall_judge(const struct updates *u, const struct contest *c, struct asker *a,
-                         const struct modify_base *base);
+enum recall recall_judge(const struct contest *c, struct asker *a, const struct modify_base *base);
 
 /* A request that waits for a lock grows old, and the replicas could no longer vouch for it. So the coordinator notes that
  * the request is not in the newest row, and carries that fact over to each row that it decides from there. */

@@ -39,7 +39,7 @@ static void apply(const struct contest *c, struct asker *a, struct modify_base *
     base->there &= !reads_earlier;
     MUTANT(update_refusal_unrecorded, return);
     if (a->again && base->version == before && !update_is_lock_verb(a->change.update.what))
-        modify_leave_trace(&a->change, base);
+        base->rewrites = true; /* The replicas must recall the answer. The visible row keeps its version. */
 }
 
 /* A write must replace the unordered puts that preceded it. A put or a delete therefore needs a ballot above its own timestamp.
@@ -92,15 +92,14 @@ static void fill(struct updates *u, const struct step *at, struct contest *c, st
             update_turn_away(u, at, c, a, KV_E_AGAIN);
             continue;
         }
-        enum recall recall = recall_judge(u, c, a, base);
+        enum recall recall = recall_judge(c, a, base);
         if ((recall == RECALL_MAKE || recall == RECALL_WAIT) && modify_is_blocked(&a->change, base)) {
             if (recall == RECALL_MAKE)
                 recall_note_unapplied(c, a);
             waiter_block(u, at, c, a, &base->lock);
             continue;
         }
-        if (recall == RECALL_WAIT ||
-            (u->guarded && (needs_later_ballot(c, a) || needs_fresh_prepare(u, c, a))))
+        if (recall == RECALL_WAIT || needs_later_ballot(c, a) || needs_fresh_prepare(u, c, a))
             return;
         count++;
         if (recall == RECALL_LOST) {
@@ -143,10 +142,8 @@ void contest_apply(struct updates *u, const struct step *at, struct contest *c)
 {
     struct modify_base base = modify_begin(&c->newest, at->hlc, u->value_max_bytes);
     base.ballot = c->ballot;
-    base.guarded = u->guarded;
-    base.all_seal = u->resolver.all_seal;
     c->base = (struct basis){.stamp = c->newest.stamp,
-                             .ballot = contest_ballot_of(u, &c->newest),
+                             .ballot = contest_ballot_of(&c->newest),
                              .put = !(c->newest.flags & ROW_ROUND_FLAGS)};
     bool expired_late = has_expired_since_prepare(c, &base);
     MUTANT(expiry_late_in_refusal, expired_late = false);
@@ -156,8 +153,7 @@ void contest_apply(struct updates *u, const struct step *at, struct contest *c)
         fill(u, at, c, &base);
     else
         update_fail_all(u, at, c, &c->waiting, base.status == KV_E_CORRUPT ? KV_E_CORRUPT : KV_E_OVERLOADED);
-    if (u->guarded)
-        c->base.absorbed = base.absorbed;
+    c->base.absorbed = base.absorbed;
     c->changes = base.version;
     c->writes = base.version || base.rewrites;
     row_release(&c->result);
@@ -172,10 +168,8 @@ void contest_apply(struct updates *u, const struct step *at, struct contest *c)
 }
 
 /* Another's row is there: whether ours was before it the homes may recall. */
-static void doubt(struct updates *u, const struct step *at, struct contest *c)
+static void doubt(struct contest *c)
 {
-    if (u->forgets)
-        update_fail_all(u, at, c, &c->batch, KV_E_TIMEOUT);
     list_each (it, &c->batch)
         container_of(it, struct asker, link)->again = true;
     c->repeats = true;
@@ -188,7 +182,7 @@ void contest_renew_batch(struct updates *u, const struct step *at, struct contes
                      stamp_cmp(c->newest.stamp, c->base.stamp) != 0;
     MUTANT(update_blind, overtaken = false);
     if (overtaken)
-        doubt(u, at, c);
+        doubt(c);
     if (!c->open_accepts)
         contest_take_back(c);
     if (list_empty(&c->batch)) {

@@ -315,7 +315,7 @@ static void confirm_put(struct modify *c, struct modify_base *base)
 static void renew_tombstone_at(struct modify_base *base, uint64_t hlc)
 {
     struct stamp old = base->row.stamp;
-    if (!base->guarded || base->version || old.hlc >= hlc)
+    if (base->version || old.hlc >= hlc)
         return;
     /* A tombstone would forget which additions were deleted, and a concurrent addition would bring them back. */
     if (base->row.kind == ROW_COUNTER)
@@ -359,7 +359,7 @@ static bool fence_live_row(struct modify_base *base, const struct update *u)
     bool is_below_ballot = hlc < base->ballot.hlc;
     MUTANT(page_fence_rewrites_now, return false);
     MUTANT(page_fence_passes_ballot, is_below_ballot = true);
-    if (!is_fence || !base->guarded || !is_below_ballot)
+    if (!is_fence || !is_below_ballot)
         return false;
     /* A plain read may have shown an undecided fence with the same clock value and another value. */
     base->row.stamp = (struct stamp){hlc, hash64_mix(base->ballot.hlc + hash64_mix(base->ballot.origin))};
@@ -401,8 +401,7 @@ void modify_apply(struct modify *c, struct modify_base *base)
         return;
     }
     c->found_dead = is_dead(base);
-    c->guarded = base->guarded;
-    c->found_plain = base->version == 0 && !(base->row.flags & ROW_UPDATED);
+    c->guarded = true;
     struct row before = base->there ? row_ref(&base->row) : row_absent();
     uint32_t version = base->version;
     shelve_answer(c);
@@ -433,18 +432,6 @@ void modify_apply(struct modify *c, struct modify_base *base)
     flatten_answer(c);
 }
 
-void modify_leave_trace(struct modify *c, struct modify_base *base)
-{
-    if (row_is_mergeable(&base->row) && !base->guarded)
-        return; /* A state cannot be written under another stamp. */
-    if (base->guarded || row_is_wrapped(&base->wrapped) || base->rewrites) {
-        base->rewrites = true; /* The visible row keeps its version. */
-        return;
-    }
-    base->version++;
-    c->version += !c->update.before;
-}
-
 /* A value that its own batch replaces gets a version just below the row's, because a session expects the key to have at least the
  * version that it has seen. */
 static struct stamp answer_stamp(const struct modify *c, struct stamp stamp, uint32_t last)
@@ -453,9 +440,8 @@ static struct stamp answer_stamp(const struct modify *c, struct stamp stamp, uin
     return (struct stamp){stamp.hlc, stamp.origin - (c->version <= last ? last - c->version : 1)};
 }
 
-/* A value from before the batch has a version already, even if the batch replaces or buries it. Only an unguarded round that
- * writes the value again changes that version. An answer that the replicas have recalled has a version too, unless they run a
- * release that does not record versions. */
+/* A value from before the batch has a version already, even if the batch replaces or buries it. An answer that the
+ * replicas have recalled has a version too. */
 static struct stamp answer_version(const struct modify *c, struct stamp stamp, uint32_t last)
 {
     bool is_older = c->version == 0 && (last > 0 || c->guarded);
@@ -526,11 +512,6 @@ static void prepare_for_wrapping(struct modify_base *base)
     if (base->version) {
         base->row.stamp = base->ballot;
         base->row.flags |= ROW_UPDATED;
-    } else if (row_is_mergeable(&base->row) &&
-               !base->guarded) { /* Older releases wrap no state. This one is dead. */
-        struct stamp stamp = base->row.stamp;
-        row_release(&base->row);
-        base->row = (struct row){.kind = ROW_REGISTER, .flags = ROW_TOMBSTONE, .stamp = stamp};
     }
 }
 

@@ -14,15 +14,13 @@ struct modify_base {
     uint32_t value_max_bytes;
     int status; /* Not KV_OK if the row could not be unwrapped or wrapped. */
 
-    bool guarded;          /* The caller sets it if the result will be a guarded row. */
     struct stamp absorbed; /* The put that takes effect with this round, or zero. */
 
     /* For transactions (modify_lock.h). */
     struct row wrapped; /* The newest row, if it is wrapped. */
     struct lock lock;   /* It borrows from `wrapped` and from the changes that were applied. */
     struct stamp
-        ballot;    /* The caller sets it. It gives locks their ids, and a changed visible row its version. */
-    bool all_seal; /* The caller sets it if every member seals locks. */
+        ballot; /* The caller sets it. It gives locks their ids, and a changed visible row its version. */
     uint32_t acquisitions;
     bool rewrites; /* The row has to be written even if `version` is 0. */
 };
@@ -40,7 +38,6 @@ struct modify {
     struct row answer; /* absent: nothing was there */
     uint32_t version;  /* of the answer */
     bool found_dead;   /* The answer is absent, but there is a tombstone or an expired row. */
-    bool found_plain;  /* No conditional write made the version that the change found. */
     bool guarded;      /* The round cannot give the value of the answer another version. */
 
     struct row shelved[SHELVED_ANSWERS]; /* The latest large answers of earlier attempts. */
@@ -69,9 +66,6 @@ bool modify_condition_holds(const struct modify_base *base, const struct update 
 
 /* When the value that `c` writes will expire; 0: never. */
 uint64_t modify_expiry(const struct modify_base *base, const struct modify *c);
-
-/* The row is written again though the change did nothing. */
-void modify_leave_trace(struct modify *c, struct modify_base *base);
 
 /* What homes are to recall of it, after `last` changes; and the way back, when the row is `newest`. False: the answer is
  * not known any more. `stamp` is as for modify_answer. */

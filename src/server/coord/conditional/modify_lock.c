@@ -57,7 +57,7 @@ static void unlock(struct modify_base *base)
 
 static void set_intent(const struct modify *c, struct modify_base *base)
 {
-    bool buries = c->lock.intent == LOCK_INTENT_DELETE && c->update.before && base->guarded;
+    bool buries = c->lock.intent == LOCK_INTENT_DELETE && c->update.before;
     base->lock.intent = buries ? (uint8_t)LOCK_INTENT_BURY : c->lock.intent;
     if (c->lock.intent == LOCK_INTENT_PUT) {
         base->lock.compressed = c->row.flags & ROW_LZ4;
@@ -96,8 +96,7 @@ static int acquire(struct modify *c, struct modify_base *base)
             .txn = c->lock.txn,
             .state = LOCK_HELD,
             .retries = c->lock.retries,
-            .trusts_seal =
-                base->all_seal && (c->lock.watches_prelock || !(c->lock.txn.hlc & LOCK_TXN_PRELOCKS)),
+            .trusts_seal = c->lock.watches_prelock || !(c->lock.txn.hlc & LOCK_TXN_PRELOCKS),
             .acquired_hlc = base->hlc,
             .primary = c->lock.primary,
             .primary_id = c->lock.id,
@@ -109,12 +108,12 @@ static int acquire(struct modify *c, struct modify_base *base)
     return KV_OK;
 }
 
-/* Whether an older release may have let a put past the lock, by a removal that only a minority has accepted. The reservation keeps
+/* Whether a removal without a seal, which only a minority has accepted, may have let a put past the lock. The reservation keeps
  * puts out at first. A put can arrive long after its timestamp, so the age of the lock counts. */
 static bool put_may_have_passed(const struct modify_base *base)
 {
     const struct lock *lock = &base->lock;
-    return !(lock->trusts_seal && base->all_seal) && lock->displaced &&
+    return !lock->trusts_seal && lock->displaced &&
            hlc_is_older(lock->acquired_hlc, base->hlc, RESERVATION_USABLE_US / 1000);
 }
 
@@ -251,9 +250,7 @@ int modify_lock_verb(struct modify *c, struct modify_base *base)
     case UPDATE_COMMIT: return commit(c, base);
     case UPDATE_ABORT: return abort_unless_committed(c, base);
     case UPDATE_RELEASE: return release(c, base);
-    case UPDATE_SWEEP:
-        base->rewrites |= !c->waited && (base->guarded || !row_is_mergeable(&base->row));
-        return KV_OK;
+    case UPDATE_SWEEP: base->rewrites |= !c->waited; return KV_OK;
     default: return KV_E_INVALID;
     }
 }

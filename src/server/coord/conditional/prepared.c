@@ -8,11 +8,7 @@ static enum next_step accept_if_room(const struct prepared *p)
     return p->has_room ? NEXT_ACCEPT : NEXT_REFUSE;
 }
 
-/* A read may return only a decided row. The ways to establish that are tried in the order of their cost.
- *
- * The newest row is sent again under its own ballot only if every acceptor has promised. A silent acceptor
- * may still accept another row between that ballot and this round's, so the row otherwise needs the new
- * ballot. */
+/* A read may return only a decided row. The ways to establish that are tried in the order of their cost. */
 static enum next_step settle(const struct prepared *p)
 {
     MUTANT(update_answers_undecided, return NEXT_ANSWER);
@@ -20,8 +16,6 @@ static enum next_step settle(const struct prepared *p)
         return NEXT_ANSWER;
     if (p->agreement == QUORUM_PENDING)
         return NEXT_LINGER;
-    if (p->restorable && p->stable && p->unanimous)
-        return NEXT_RESTORE;
     return p->effect == EFFECT_READS_STATE ? NEXT_ANSWER : accept_if_room(p);
 }
 

@@ -16,19 +16,16 @@ enum batch_effect {
 struct prepared {
     enum batch_effect effect;
     enum quorum_result agreement; /* Among the acceptors that have promised and hold the newest row. */
-    bool unanimous;               /* Every acceptor has promised. */
     bool awaited;                 /* A silent acceptor is still worth waiting for. */
     bool has_room;                /* A quorum has room for the result. */
-    bool any_full;   /* An acceptor has a full disk, although it may have room for a tombstone. */
-    bool stable;     /* The ring is not changing. */
-    bool restorable; /* The newest row may be sent again under its own stamp. */
+    bool any_full; /* An acceptor has a full disk, although it may have room for a tombstone. */
+    bool stable;   /* The ring is not changing. */
 };
 
 enum next_step {
     NEXT_SKIP,
     NEXT_ANSWER, /* The newest row is decided already. */
     NEXT_LINGER,
-    NEXT_RESTORE,
     NEXT_REFUSE, /* Too many disks are full. */
     NEXT_ACCEPT,
 };

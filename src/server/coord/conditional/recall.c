@@ -137,9 +137,9 @@ static bool is_known(const struct asker *a, struct stamp ballot)
     return a->found.fate != DEED_UNKNOWN && stamp_cmp(a->of_row, ballot) == 0;
 }
 
-bool recall_is_open(const struct updates *u, const struct contest *c)
+bool recall_is_open(const struct contest *c)
 {
-    struct stamp ballot = contest_ballot_of(u, &c->newest);
+    struct stamp ballot = contest_ballot_of(&c->newest);
     list_each (it, &c->waiting) {
         const struct asker *a = container_of(it, struct asker, link);
         bool would_fail = is_put(a) || (a->again && !is_lock_verb(a));
@@ -150,12 +150,12 @@ bool recall_is_open(const struct updates *u, const struct contest *c)
 }
 
 /* Whether the confirmation of a put succeeds without applying the put again. */
-static bool has_place(const struct updates *u, const struct contest *c, const struct asker *a)
+static bool has_place(const struct contest *c, const struct asker *a)
 {
     int order = stamp_cmp(row_unabsorbed_put(row_view_of(&c->newest)), a->stamp);
     if (!row_is_locked(&c->newest) && (order == 0 || (order > 0 && a->change.strict)))
         return true;
-    return is_known(a, contest_ballot_of(u, &c->newest)) &&
+    return is_known(a, contest_ballot_of(&c->newest)) &&
            (a->found.fate == DEED_DONE || (a->change.strict && (a->found.flags & DEED_SUPERSEDED)));
 }
 
@@ -167,7 +167,7 @@ enum withdrawal recall_withdrawal(struct updates *u, const struct step *at, cons
         return result;
     list_each (it, &c->waiting) {
         const struct asker *a = container_of(it, struct asker, link);
-        if (!may_be_chosen(a) || a->asked != c->serial || has_place(u, c, a))
+        if (!may_be_chosen(a) || a->asked != c->serial || has_place(c, a))
             continue;
         position_set missing = seats_missing(u, at, c);
         if (is_surely_unread(&c->seats.quorum, a, a->unread | (missing & ~c->seats.failed)))
@@ -241,8 +241,7 @@ static bool keeps_own_version(const struct contest *c, const struct asker *a, co
            !is_late(a, c->base.ballot);
 }
 
-enum recall recall_judge(const struct updates *u, const struct contest *c, struct asker *a,
-                         const struct modify_base *base)
+enum recall recall_judge(const struct contest *c, struct asker *a, const struct modify_base *base)
 {
     a->change.superseded = false;
     if (a->history == HISTORY_APPLIED) /* That was in a round that has failed. */
@@ -267,7 +266,7 @@ enum recall recall_judge(const struct updates *u, const struct contest *c, struc
     if (a->asked != c->serial)
         return RECALL_WAIT;
     if (!is_known(a, c->base.ballot))
-        return a->again || !u->forgets ? RECALL_LOST : RECALL_MAKE; /* older nodes go on as they did */
+        return RECALL_LOST;
     if (a->found.fate == DEED_NONE) {
         a->change.superseded = may_be_chosen(a) && (a->found.flags & DEED_SUPERSEDED);
         return RECALL_MAKE;

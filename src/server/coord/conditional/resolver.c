@@ -33,8 +33,8 @@ _Static_assert(STAGE_REQUESTS_MAX <= 1u << INDEX_BITS, "every request of a stage
 
 enum stage {
     STAGE_FOLLOW, /* Waits until another resolution has learned the outcome, which may bring the commit record. */
-    STAGE_SEAL, /* Dooms the transaction unless it has committed. */
-    STAGE_ABORT, /* Removes the sealed lock. A coordinator of an older release may have committed it all the same. */
+    STAGE_SEAL,              /* Dooms the transaction unless it has committed. */
+    STAGE_ABORT,             /* Removes the sealed lock. */
     STAGE_APPLY_SECONDARIES, /* Applies the next window of the commit record. */
     STAGE_APPLY_PRIMARY,
     STAGE_APPLY_OWN, /* Applies only the lock that was met, because another resolution applies the rest. */
@@ -71,11 +71,6 @@ void resolver_init(struct resolver *r)
 {
     *r = (struct resolver){.due_us = UINT64_MAX};
     list_init(&r->resolutions);
-}
-
-void updates_trust_seals(struct updates *u, bool all_seal)
-{
-    u->resolver.all_seal = all_seal;
 }
 
 static bool seeks_outcome(const struct resolution *job)

@@ -10,8 +10,8 @@
  * A long commit record is applied one window of locks at a time. A node's resolutions of one transaction share the record, and
  * only one of them walks through it.
  *
- * Nodes and gateways before 0.7.0 remove a lock without a seal. While they take part, a primary lock also counts as sealed if it is
- * more than two seconds old and its key has received a put. In the first two seconds, the reservation normally keeps puts from passing.
+ * A primary lock without `trusts_seal` may be removed without a seal. It therefore also counts as sealed if it is more than two
+ * seconds old and its key has received a put. In the first two seconds, the reservation normally keeps puts from passing.
  *
  * Each request is safe however late it arrives, so several resolvers and the client may run at once. A resolution that fails is
  * dropped, and the next waiter or sweep that meets the lock starts another. */
@@ -31,7 +31,6 @@ struct resolver {
     uint32_t count;
     uint64_t serial;
     uint64_t due_us; /* No resolution is due earlier. */
-    bool all_seal;   /* See updates_trust_seals. */
 };
 
 void resolver_init(struct resolver *r);

@@ -65,7 +65,7 @@ static void set_position(position_set *set, uint32_t position, bool included)
     *set = included ? *set | position_bit(position) : *set & ~position_bit(position);
 }
 
-void seats_hear_promise(struct updates *u, struct contest *c, uint32_t member, const struct msg_read_reply *r)
+void seats_hear_promise(struct contest *c, uint32_t member, const struct msg_read_reply *r)
 {
     struct seats *s = &c->seats;
     uint32_t p = open_seat(s, member);
@@ -76,10 +76,9 @@ void seats_hear_promise(struct updates *u, struct contest *c, uint32_t member, c
         set_position(&s->failed, p, r->status != KV_OK || !r->promised);
         return;
     }
-    u->guarded |= row_is_guarded(&r->row); /* This node may be the last to learn of the upgrade. */
     bool promised = r->status == KV_OK && r->promised && row_merge(&c->newest, &r->row, NULL) == KV_OK;
     if (promised)
-        recall_heard(c, r, contest_ballot_of(u, &r->row), p);
+        recall_heard(c, r, contest_ballot_of(&r->row), p);
     set_position(&s->yes, p, promised);
     set_position(&s->failed, p, !promised);
     set_position(&s->full, p, r->full);
@@ -122,13 +121,10 @@ struct prepared seats_summarize(const struct updates *u, const struct contest *c
     return (struct prepared){
         .effect = effect_of(c),
         .agreement = quorum_judge(&s->quorum, &agreeing),
-        .unanimous = s->yes == s->asked,
         .awaited = awaited,
         .has_room = (c->result.flags & ROW_TOMBSTONE) || quorum_is_won_by(&s->quorum, s->asked & ~s->full),
         .any_full = s->full,
         .stable = u->ring->value.phase == RING_STABLE,
-        .restorable =
-            !u->guarded && !c->open_accepts && c->accept != ACCEPT_RESTORE && !(holding & s->rejecting),
     };
 }
 

@@ -158,11 +158,11 @@ static void decide(struct updates *u, const struct step *at, struct contest *c, 
 {
     struct msg_write w = {.began_hlc = c->ballot.hlc, .ends_reservation = kind == ACCEPT_FINAL};
     c->result.stamp = c->ballot;
-    if (!u->forgets && recall_tell(c, &at->out->arena, &w) != KV_OK) {
+    if (recall_tell(c, &at->out->arena, &w) != KV_OK) {
         pause(u, at, c);
         return;
     }
-    c->result.flags |= u->guarded ? ROW_ROUND_FLAGS : ROW_UPDATED;
+    c->result.flags |= ROW_ROUND_FLAGS;
     c->tried[c->tried_count++ % TRIES_MAX] = c->ballot;
     c->open_accepts++;
     c->accept = kind;
@@ -172,24 +172,6 @@ static void decide(struct updates *u, const struct step *at, struct contest *c, 
         write_to(u, c, at, p, &w);
         if (c->seats.quorum.twin[p])
             write_to(u, c, at, c->seats.quorum.twin[p], &w);
-    }
-    await_answers(u, at, c);
-}
-
-/* Every home has promised to accept nothing below the ballot, so the newest row is decided once a majority has it, under
- * the stamp that it has. If a home is silent this is not enough: it may yet accept a row between the two. */
-static void restore(struct updates *u, const struct step *at, struct contest *c)
-{
-    struct msg_write w = {.flags = WRITE_BACK, .began_hlc = c->ballot.hlc, .base = c->ballot};
-    c->accept = ACCEPT_RESTORE;
-    c->phase = PHASE_DECIDE;
-    KV_ASSERT(!quorum_moves(&c->seats.quorum));
-    seats_begin(&c->seats);
-    for (uint32_t p = 0; p < c->seats.quorum.homes; p++) {
-        if (stamp_cmp(c->seats.held[p], c->newest.stamp) == 0)
-            c->seats.yes |= position_bit(p);
-        else
-            write_to(u, c, at, p, &w);
     }
     await_answers(u, at, c);
 }
@@ -210,7 +192,7 @@ static void rest(struct updates *u, const struct step *at, struct contest *c)
 /* A round that writes nothing leaves the promise of `ballot` in force, so the lock's holder still needs only one round. */
 static void keep_streak_for_holder(struct updates *u, struct contest *c, struct stamp ballot)
 {
-    if (u->recalls && row_is_locked(&c->newest))
+    if (row_is_locked(&c->newest))
         streak_keep(&u->streaks, c->token, buf_bytes(&c->key), c->epoch, ballot, &c->newest);
 }
 
@@ -218,7 +200,7 @@ static void keep_streak_for_holder(struct updates *u, struct contest *c, struct 
 static bool go_on(struct updates *u, const struct step *at, struct contest *c)
 {
     struct stamp last;
-    if (!u->recalls || !u->is_last || !u->ring || u->ring->value.phase != RING_STABLE)
+    if (!u->is_last || !u->ring || u->ring->value.phase != RING_STABLE)
         return false;
     struct row row =
         streak_take(&u->streaks, c->token, buf_bytes(&c->key), u->ring->value.epoch, at->hlc, &last);
@@ -270,9 +252,9 @@ static void over(struct updates *u, const struct step *at, struct contest *c, st
 static void succeed(struct updates *u, const struct step *at, struct contest *c, const struct row *row)
 {
     struct stamp stamp = row_visible_stamp(row);
-    recall_carry_over(c, contest_ballot_of(u, row));
+    recall_carry_over(c, contest_ballot_of(row));
     stragglers_await(&u->stragglers, u->coord, at, c, contest_id(c), row);
-    if (u->recalls && c->accept != ACCEPT_FINAL)
+    if (c->accept != ACCEPT_FINAL)
         streak_keep(&u->streaks, c->token, buf_bytes(&c->key), c->epoch, c->ballot, row);
     over(u, at, c, stamp);
 }
@@ -297,7 +279,7 @@ static void prepared(struct updates *u, const struct step *at, struct contest *c
         return;
     }
     enum withdrawal withdrawal = recall_withdrawal(u, at, c);
-    if (withdrawal == WITHDRAWAL_PENDING || (awaited && recall_is_open(u, c))) {
+    if (withdrawal == WITHDRAWAL_PENDING || (awaited && recall_is_open(c))) {
         linger(u, at, c);
         return;
     }
@@ -315,13 +297,12 @@ static void prepared(struct updates *u, const struct step *at, struct contest *c
         break;
     case NEXT_ANSWER: succeed(u, at, c, &c->newest); break;
     case NEXT_LINGER: linger(u, at, c); break;
-    case NEXT_RESTORE: restore(u, at, c); break;
     case NEXT_REFUSE:
         update_fail_all(u, at, c, &c->batch, c->open_accepts ? KV_E_TIMEOUT : KV_E_OVERLOADED);
         over(u, at, c, c->ballot);
         break;
     case NEXT_ACCEPT:
-        if (u->guarded && contest_keep_version(c) != KV_OK)
+        if (contest_keep_version(c) != KV_OK)
             pause(u, at, c);
         else
             decide(u, at, c, ends_reservation(c) ? ACCEPT_FINAL : ACCEPT_PREPARED);
@@ -375,11 +356,6 @@ void updates_request(struct updates *u, const struct step *at, struct endpoint f
     const struct msg_request *q = &m->request;
     bool lock_verb = update_is_lock_verb(q->update.what);
     bool again = (q->flags & REQ_AGAIN) && (!lock_verb || q->update.what == UPDATE_COMMIT);
-    if (again && !u->recalls && !lock_verb) {
-        outbox_send(at->out, from, MSG_RESPONSE, m->id)->response.status = KV_E_TIMEOUT;
-        u->counters.unknown++;
-        return;
-    }
     struct asker *a = asker_create(at, from, m, again);
     struct contest *c = a ? contest_with_room(u, q) : NULL;
     if (!c) {
@@ -409,7 +385,7 @@ static struct contest *contest_of(const struct updates *u, uint64_t id)
 static void lose(struct updates *u, const struct step *at, struct contest *c)
 {
     position_set homes = positions_below(c->seats.quorum.homes);
-    if (c->phase == PHASE_DECIDE && c->accept != ACCEPT_RESTORE && c->seats.denied == c->seats.asked)
+    if (c->phase == PHASE_DECIDE && c->seats.denied == c->seats.asked)
         c->open_accepts--;
     if (c->phase == PHASE_PREPARE || !(seats_votes(&c->seats).pending & homes))
         pause(u, at, c);
@@ -428,7 +404,7 @@ void updates_answer(struct updates *u, const struct step *at, uint32_t member, c
     if (c->phase == PHASE_LINGER && !c->open_accepts)
         contest_take_back(c); /* The batch will be judged again, and only waiting requests hear the reply. */
     if (reading)
-        seats_hear_promise(u, c, member, &m->read_reply);
+        seats_hear_promise(c, member, &m->read_reply);
     else
         seats_hear_ack(c, member, m->write_ack.status);
     struct votes votes = seats_votes(&c->seats);
@@ -457,7 +433,7 @@ static void silence(struct updates *u, const struct step *at, struct contest *c)
     if (c->phase == PHASE_PREPARE && (c->failures >= SILENCES_MAX || isolated))
         update_fail_all(u, at, c, &c->waiting, KV_E_UNAVAILABLE);
     /* A coordinator on the majority's side can find out what became of the batch, so the clients should go there. */
-    if (c->phase == PHASE_PREPARE && isolated && u->recalls)
+    if (c->phase == PHASE_PREPARE && isolated)
         update_fail_all(u, at, c, &c->batch, c->open_accepts ? KV_E_TIMEOUT : KV_E_UNAVAILABLE);
     if (c->count)
         pause(u, at, c);
@@ -520,17 +496,6 @@ void updates_ring_set(struct updates *u, const struct step *at, const struct rin
 void updates_self(struct updates *u, uint32_t member)
 {
     u->self = member;
-}
-
-void updates_recall(struct updates *u, bool all, bool some_forget)
-{
-    u->recalls = all;
-    u->forgets = some_forget;
-}
-
-void updates_guard(struct updates *u, bool guarded)
-{
-    u->guarded = guarded;
 }
 
 void updates_last(struct updates *u, bool (*is_last)(void *node, uint64_t token, struct stamp row),

@@ -52,16 +52,6 @@ void updates_wake(struct updates *u, const struct step *at);
 /* This node's member id, to which the resolver addresses the answers of its own requests. */
 void updates_self(struct updates *u, uint32_t member);
 
-/* Whether every member has said that it recalls the updates it has accepted: else none that comes again is taken; and
- * whether one does not: then all goes on as in its release. */
-void updates_recall(struct updates *u, bool all, bool some_forget);
-
-/* Whether every member supports ordered writes, so that rounds write guarded rows (model/guarded.h). */
-void updates_guard(struct updates *u, bool guarded);
-
-/* Whether every member seals a lock before it aborts the lock's transaction (resolver.h). */
-void updates_trust_seals(struct updates *u, bool all_seal);
-
 /* Tells whether this row is the last that has happened to its key on this node itself: without it no update is made in one
  * round (server/coord/conditional/streak.h). */
 void updates_last(struct updates *u, bool (*is_last)(void *node, uint64_t token, struct stamp row),

@@ -90,7 +90,6 @@ static void reply_result(struct updates *u, const struct step *at, struct contes
     struct msg_response *response = answer(u, at, c, a, change->status, row);
     response->lock = change->reply;
     response->dead_stamp = modify_dead_stamp(change, stamp, c->changes);
-    response->plain_version = !u->guarded && change->found_plain && !stamp_is_zero(change->lock.txn);
     u->counters.puts += change->update.what == UPDATE_PUT && change->status == KV_OK;
     u->counters.locks += change->update.what == UPDATE_LOCK && change->status == KV_OK;
     u->counters.commits += change->update.what == UPDATE_COMMIT && change->status == KV_OK;

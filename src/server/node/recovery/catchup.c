@@ -156,18 +156,12 @@ bool catchup_behind_for(const struct node *n, bool local_quorum)
     return n->catchup.local != CATCHUP_LOCAL_WHOLE || n->catchup.owed_locally;
 }
 
-void catchup_hint_held_back(struct node *n)
-{
-    n->catchup.holds_back_until_us = n->now.mono_us + 4 * HINTS_RETRY_US;
-}
-
 /* What the member itself keeps for this node does not count: it may have lost just that, and would wait for ever for what
  * only waits for it. Two that are damaged can do that to each other through a third: hence the limit. */
 bool catchup_lacks(const struct node *n, uint32_t member)
 {
     const struct catchup *c = &n->catchup;
-    if (!c->behind || n->now.mono_us >= c->since_us + CATCHUP_LONG_US ||
-        n->now.mono_us < c->holds_back_until_us)
+    if (!c->behind || n->now.mono_us >= c->since_us + CATCHUP_LONG_US)
         return false;
     for (uint32_t i = 0; i < n->peers.count; i++) {
         const struct peer *p = &n->peers.items[i];

@@ -16,10 +16,9 @@ enum catchup_stage { CATCHUP_DONE, CATCHUP_HINTS, CATCHUP_COMPARE };
 enum catchup_local { CATCHUP_LOCAL_WHOLE, CATCHUP_LOCAL_CUT_OFF, CATCHUP_LOCAL_RETURNED };
 
 struct catchup {
-    uint64_t holds_back_until_us; /* A promise has just made this node refuse a hinted row. */
-    enum catchup_stage stage;     /* of what a node does that was away; one that was not is done */
-    bool behind;                  /* it was away, or a peer keeps rows for it */
-    bool cut_off;                 /* it does not reach most members any more */
+    enum catchup_stage stage; /* of what a node does that was away; one that was not is done */
+    bool behind;              /* it was away, or a peer keeps rows for it */
+    bool cut_off;             /* it does not reach most members any more */
     enum catchup_local local;
     bool owed_locally; /* A member of this data centre keeps rows for this node. */
     uint64_t since_us;
@@ -38,8 +37,5 @@ bool catchup_behind_for(const struct node *n, bool local_quorum);
 bool catchup_lacks(const struct node *n, uint32_t member);
 void catchup_tick(struct node *n);
 uint64_t catchup_deadline_us(const struct node *n);
-
-/* The promise may belong to rounds that fail until the other replicas are repaired, so those must not wait for the hint. */
-void catchup_hint_held_back(struct node *n);
 
 #endif

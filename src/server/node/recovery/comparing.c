@@ -44,60 +44,23 @@ void comparing_peer_set(struct node *n, uint32_t member, bool reachable)
     entropy_peer_set(n->entropy, n->now, member, reachable);
 }
 
-/* Whether the acceptor holds back rows of the pack, whose partitions are then compared again soon. `*pack` then becomes a new
- * pack of the other rows, or NULL. */
-static bool holds_back(struct node *n, struct blob **pack)
-{
-    struct bytes rest = blob_bytes(*pack);
-    struct buf admitted = {0};
-    struct packed_row p;
-    bool holds = false, fits = true;
-    for (const uint8_t *row = rest.data; rest.len && pack_take(&rest, &p) == KV_OK; row = rest.data) {
-        uint64_t token = key_token(p.key);
-        if (acceptor_admits_repair(n->acceptor, ACCEPTOR_STEP(n), token, &p.row)) {
-            fits &= buf_append(&admitted, bytes_of(row, (size_t)(rest.data - row))) == KV_OK;
-        } else {
-            holds = true;
-            entropy_again(n->entropy, n->now, token_partition(token, n->partitions));
-        }
-    }
-    if (holds)
-        *pack = fits ? blob_copy(buf_bytes(&admitted)) : NULL;
-    buf_deinit(&admitted);
-    return holds;
-}
-
 /* ROOTS, COMPARE, MERGE. */
 void comparing_question(struct node *n, struct endpoint from, const struct message *m)
 {
-    struct message rest = *m;
     if (!n->entropy || n->stopping)
         return;
-    bool lacks = catchup_lacks(n, m->from);
-    if (m->type != MSG_MERGE || !holds_back(n, &rest.merge.pack)) {
-        entropy_question(n->entropy, step_of(n), from, m, lacks);
-        return;
-    }
-    if (rest.merge.pack)
-        entropy_question(n->entropy, step_of(n), from, &rest, lacks);
-    else /* else the peer would wait, and send no other rows meanwhile */
-        outbox_send(n->out, from, MSG_MERGED, m->id)->merged.status = KV_OK;
-    blob_unref(rest.merge.pack);
+    entropy_question(n->entropy, step_of(n), from, m, catchup_lacks(n, m->from));
 }
 
 void comparing_answer(struct node *n, const struct message *m)
 {
-    struct message rest = *m;
     if (!n->entropy || n->stopping)
         return;
     bool takes = id_owner(m->id) == ID_TAKEOVER; /* once, and so whole */
     if (takes && m->type != MSG_MERGED && n->ring->value.phase != RING_STABLE)
         acceptor_inherit(n->acceptor, ACCEPTOR_STEP(n),
                          m->type == MSG_LEAVES ? m->leaves.promised_hlc : m->compared.promised_hlc);
-    bool holds = m->type == MSG_COMPARED && !takes && holds_back(n, &rest.compared.pack);
-    entropy_answer(n->entropy, step_of(n), m->from, &rest);
-    if (holds)
-        blob_unref(rest.compared.pack);
+    entropy_answer(n->entropy, step_of(n), m->from, m);
 }
 
 void comparing_stored(struct node *n, const struct event *in)

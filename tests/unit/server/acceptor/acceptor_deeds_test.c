@@ -10,7 +10,7 @@
 static uint8_t fate_in(struct rig *r, const struct row *row, struct stamp put)
 {
     struct deed asked = {.id = put, .flags = DEED_PUT};
-    acceptor_recall(r->a, &r->at, TOKEN, row, &asked, 1);
+    acceptor_recall(r->a, TOKEN, row, &asked, 1);
     return asked.fate;
 }
 
@@ -60,7 +60,7 @@ static void a_new_table_vouches_for_the_ballots_after_its_first_row(void **state
         {.id = {25, 1}}, {.id = {25, 1}, .first_ballot_hlc = 20}, {.id = {25, 1}, .first_ballot_hlc = 21}};
     rig_start(&r, 0);
     deeds_note(&r.a->deeds, TOKEN, &accept);
-    acceptor_recall(r.a, &r.at, TOKEN, &accept.row, asked, 3);
+    acceptor_recall(r.a, TOKEN, &accept.row, asked, 3);
     assert_int_equal(asked[0].fate, DEED_UNKNOWN);
     assert_int_equal(asked[1].fate, DEED_UNKNOWN);
     assert_int_equal(asked[2].fate, DEED_NONE);
@@ -71,7 +71,7 @@ static void a_new_table_vouches_for_the_ballots_after_its_first_row(void **state
 static bool is_last_in(struct rig *r, const struct row *row, struct stamp id)
 {
     struct deed asked = {.id = id};
-    acceptor_recall(r->a, &r->at, TOKEN, row, &asked, 1);
+    acceptor_recall(r->a, TOKEN, row, &asked, 1);
     assert_int_equal(asked.fate, DEED_DONE);
     return asked.flags & DEED_LAST;
 }
@@ -99,7 +99,7 @@ static void a_request_stays_the_last_while_its_value_keeps_its_version(void **st
 static bool is_superseded_in(struct rig *r, const struct row *row, uint64_t put_hlc)
 {
     struct deed asked = {.id = {put_hlc, 1}, .flags = DEED_PUT};
-    acceptor_recall(r->a, &r->at, TOKEN, row, &asked, 1);
+    acceptor_recall(r->a, TOKEN, row, &asked, 1);
     return asked.flags & DEED_SUPERSEDED;
 }
 
@@ -125,7 +125,7 @@ static void only_a_newer_absorbed_put_supersedes_a_put(void **state)
 static uint8_t fate_of(struct rig *r, uint64_t hlc, const struct row *row)
 {
     struct deed asked = {.id = {hlc, 9}};
-    acceptor_recall(r->a, &r->at, 1, row, &asked, 1);
+    acceptor_recall(r->a, 1, row, &asked, 1);
     return asked.fate;
 }
 
@@ -135,7 +135,6 @@ static void a_put_ends_what_updates_did(void **state)
 {
     struct rig r;
     rig_start(&r, 0);
-    r.at.orders = false;
     struct row put = {.stamp = {hlc_from_ms(5000), 1}}, updated = put;
     updated.flags = ROW_UPDATED;
     assert_int_equal(fate_of(&r, put.stamp.hlc + 1, &put), DEED_NONE);
@@ -158,7 +157,6 @@ static void rows_of_transactions_contain_no_other_request(void **state)
 {
     struct rig r;
     rig_start(&r, 0);
-    r.at.orders = false;
     struct row locked = {.stamp = {hlc_from_ms(5000), 1}, .flags = ROW_UPDATED | ROW_WRAPPED | ROW_LOCKED};
     struct row released = {.stamp = {hlc_from_ms(5100), 1}, .flags = ROW_UPDATED};
     deeds_note(&r.a->deeds, 1, &(struct msg_write){.row = locked});
@@ -200,7 +198,7 @@ static uint8_t recall(struct rig *r, uint64_t token, uint32_t row, uint32_t requ
 {
     struct deed asked = {.id = request_of(request)};
     struct row head = head_of(row);
-    acceptor_recall(r->a, &r->at, token, &head, &asked, 1);
+    acceptor_recall(r->a, token, &head, &asked, 1);
     return asked.fate;
 }
 

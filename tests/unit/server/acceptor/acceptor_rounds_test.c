@@ -196,21 +196,15 @@ static void only_a_higher_row_ends_the_doubt_about_a_late_row(void **state)
     rig_destroy(&r);
 }
 
-static void an_upgrade_holds_a_late_row_back_while_its_round_may_run(void **state)
+static void a_late_row_is_rejected_after_a_crash_and_any_time(void **state)
 {
     struct rig r;
     struct row late = round_row(SOON_HLC);
     rig_start(&r, 0);
     assert_int_equal(rig_prepare(&r, KEY, SOON_HLC + 10), KV_OK);
-    assert_true(acceptor_admits_repair(r.a, &r.at, TOKEN, &late));
-    r.at.orders = false;
-    assert_false(acceptor_admits_repair(r.a, &r.at, TOKEN, &late));
     rig_crash(&r);
-    assert_false(acceptor_admits_repair(r.a, &r.at, TOKEN, &late));
     rig_pass(&r, UINT64_C(2000) * RIG_AGE_MS);
-    assert_true(acceptor_admits_repair(r.a, &r.at, TOKEN, &late));
     acceptor_pack_row(r.a, &r.at, TOKEN, row_view_of(&late), true);
-    r.at.orders = true;
     assert_false(rig_vouches(&r, KEY, late));
     rig_destroy(&r);
 }
@@ -409,7 +403,7 @@ int main(void)
         cmocka_unit_test(a_lost_key_gets_no_promise),
         cmocka_unit_test(promises_and_reservations_outlast_a_crash),
         cmocka_unit_test(only_a_higher_row_ends_the_doubt_about_a_late_row),
-        cmocka_unit_test(an_upgrade_holds_a_late_row_back_while_its_round_may_run),
+        cmocka_unit_test(a_late_row_is_rejected_after_a_crash_and_any_time),
         cmocka_unit_test(a_rejection_ends_only_if_the_store_has_surely_refused_the_row),
         cmocka_unit_test(a_crash_soon_after_a_rejection_raises_all_floors),
         cmocka_unit_test(a_stop_or_a_quiet_time_leaves_only_the_floors_of_rejected_rows),

@@ -12,13 +12,12 @@ static void boot(struct rig *r)
 
 static void begin(struct rig *r, uint32_t table_max)
 {
-    *r = (struct rig){
-        .config = {.partitions = RINGS_PARTITIONS,
-                   .row_age_max_ms = RIG_AGE_MS,
-                   .table_max = table_max,
-                   .promises = {"promises", RECORD_PROMISES},
-                   .floors = {"floors", RECORD_FLOORS}},
-        .at = {.now_us = 1000000, .hlc = START_HLC, .lost = &r->lost, .orders = true, .out = &r->out}};
+    *r = (struct rig){.config = {.partitions = RINGS_PARTITIONS,
+                                 .row_age_max_ms = RIG_AGE_MS,
+                                 .table_max = table_max,
+                                 .promises = {"promises", RECORD_PROMISES},
+                                 .floors = {"floors", RECORD_FLOORS}},
+                      .at = {.now_us = 1000000, .hlc = START_HLC, .lost = &r->lost, .out = &r->out}};
     assert_int_equal(outbox_init(&r->out), KV_OK);
     r->at.hlc_floor = hlc_add_ms(r->at.hlc, 1000);
     boot(r);

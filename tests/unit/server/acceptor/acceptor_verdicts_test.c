@@ -226,8 +226,6 @@ static void verdicts_are_unsteady_around_a_change_of_the_replicas(void **state)
     rig_adopt(&r, &fewer);
     rig_pass(&r, 1000000);
     assert_true(acceptor_is_unsteady(r.a, &r.at, TOKEN));
-    r.at.orders = false; /* An older member would not understand the round. */
-    assert_false(acceptor_is_unsteady(r.a, &r.at, TOKEN));
     rig_destroy(&r);
 }
 

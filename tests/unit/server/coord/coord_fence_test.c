@@ -46,7 +46,6 @@ static int decide(struct row *row, struct stamp ballot, const struct update *upd
     int status = KV_OK;
     struct modify_base base = modify_begin(row, ballot.hlc, VALUE_MAX_CEILING_BYTES);
     base.ballot = ballot;
-    base.guarded = true;
     for (size_t i = 0; i < count; i++) {
         struct modify change;
         modify_init(&change, &updates[i], &(struct row){.kind = ROW_REGISTER});

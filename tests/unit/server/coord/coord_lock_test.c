@@ -362,8 +362,6 @@ static uint32_t prepares_beside_a_write(uint32_t key, bool wants_state)
 /* A mergeable write may have been acknowledged since the last prepare. */
 static void a_read_of_a_state_needs_a_prepare_after_its_arrival(void **state)
 {
-    for (uint32_t id = 1; id <= NODES; id++)
-        updates_guard(c->nodes[id].updates, true);
     assert_int_equal(prepares_beside_a_write(A, false), 1);
     assert_int_equal(prepares_beside_a_write(B, true), 2);
     /* The key is now on the one-round path. */

@@ -118,10 +118,8 @@ static void conditional_writes_do_not_build_on_a_live_state(void **state)
         modify_init(&change, &cases[i].update, &(struct row){.kind = ROW_REGISTER, .stamp = {30, 1}});
         modify_apply(&change, &base);
         assert_int_equal(change.status, cases[i].status);
-        if (!cases[i].changes) {
+        if (!cases[i].changes)
             assert_flat_counter(&change.answer, "5");
-            modify_leave_trace(&change, &base);
-        }
         assert_int_equal(base.version, cases[i].changes);
         struct row result = modify_end(&base);
         assert_int_equal(row_is_mergeable(&result), !cases[i].changes);

@@ -314,7 +314,6 @@ static void an_answer_keeps_its_version_when_its_batch_buries_the_value(void **s
     struct row there = row_of("5"), none = row_absent();
     struct modify read;
     struct modify_base base = modify_begin(&there, NOW, VALUE_MAX);
-    base.guarded = true;
     base.ballot = ballot;
     modify_init(&read, &(struct update){.what = UPDATE_READ}, &none);
     modify_apply(&read, &base);
@@ -337,7 +336,6 @@ static void a_recalled_answer_is_not_the_tombstone_of_its_value(void **state)
     const struct deed deed = {
         .version = there.stamp, .fate = DEED_DONE, .flags = DEED_VALUE | DEED_LAST, .len = 1, .value = "5"};
     struct modify_base base = modify_begin(&there, NOW, VALUE_MAX);
-    base.guarded = true;
     base.ballot = ballot;
     struct row then = bury_expired(&base, ballot);
     struct modify add;

@@ -11,8 +11,6 @@ static struct cluster *c;
 static int set_up(void **state)
 {
     c = cluster_create(1);
-    for (uint32_t id = 1; id <= NODES; id++)
-        updates_guard(c->nodes[id].updates, true);
     return 0;
 }
 

@@ -16,7 +16,6 @@ static const struct stamp TXN = {1, 7};
 struct key {
     struct row row;
     uint64_t now_ms;
-    bool all_seal;
     struct stamp lock_id;
 };
 
@@ -25,8 +24,6 @@ static struct lock_reply apply(struct key *k, enum update_what verb, struct lock
     struct modify change;
     struct modify_base base = modify_begin(&k->row, hlc_from_ms(++k->now_ms), VALUE_MAX_CEILING_BYTES);
     base.ballot = (struct stamp){base.hlc, 1};
-    base.guarded = true;
-    base.all_seal = k->all_seal;
     modify_init(&change, &(struct update){.what = (uint8_t)verb}, &(struct row){.kind = ROW_REGISTER});
     assert_int_equal(modify_set_lock(&change, &request), KV_OK);
     modify_apply(&change, &base);
@@ -39,9 +36,9 @@ static struct lock_reply apply(struct key *k, enum update_what verb, struct lock
     return reply;
 }
 
-static struct key locked_key(bool all_seal, struct lock_request request)
+static struct key locked_key(struct lock_request request)
 {
-    struct key k = {.all_seal = all_seal};
+    struct key k = {0};
     k.lock_id = apply(&k, UPDATE_LOCK, request).id;
     return k;
 }
@@ -59,7 +56,7 @@ static uint8_t finish(struct key *k, enum update_what verb)
 static void a_seal_keeps_the_lock_and_dooms_its_transaction(void **state)
 {
     for (enum update_what verb = UPDATE_COMMIT; verb <= UPDATE_RELEASE; verb++) {
-        struct key k = locked_key(true, (struct lock_request){.txn = TXN});
+        struct key k = locked_key((struct lock_request){.txn = TXN});
         assert_int_equal(seal(&k), LOCK_HELD);
         assert_int_equal(seal(&k), LOCK_HELD);
         assert_true(row_is_locked(&k.row));
@@ -72,37 +69,53 @@ static void a_seal_keeps_the_lock_and_dooms_its_transaction(void **state)
 
 static void a_seal_cannot_undo_a_commit(void **state)
 {
-    struct key k = locked_key(true, (struct lock_request){.txn = TXN});
+    struct key k = locked_key((struct lock_request){.txn = TXN});
     assert_int_equal(finish(&k, UPDATE_COMMIT), LOCK_COMMITTED);
     assert_int_equal(seal(&k), LOCK_COMMITTED);
     assert_int_equal(finish(&k, UPDATE_COMMIT), LOCK_COMMITTED);
     row_release(&k.row);
 }
 
-static void the_age_of_a_displaced_lock_counts_only_beside_older_releases(void **state)
+/* Releases before 0.7.0 stored their locks without `trusts_seal`. */
+static void drop_trust(struct key *k)
+{
+    struct lock lock;
+    struct row visible = row_ref(&k->row), wrapped;
+    assert_true(row_lock(&k->row, &lock));
+    assert_int_equal(row_unwrap(&visible), KV_OK);
+    lock.trusts_seal = false;
+    assert_int_equal(row_wrap(&visible, &lock, &wrapped), KV_OK);
+    wrapped.stamp = k->row.stamp;
+    wrapped.flags = k->row.flags;
+    row_release(&visible);
+    row_release(&k->row);
+    k->row = wrapped;
+}
+
+static void the_age_of_a_displaced_lock_counts_only_if_it_does_not_trust_seals(void **state)
 {
     static const struct {
         uint32_t age_ms;
-        bool sealed_then, seals_now, prelock, watched, has_put, is_lost;
+        bool stored_long_ago, prelock, watched, has_put, is_lost;
     } CASES[] = {
-        {9000, .sealed_then = true, .seals_now = true, .has_put = true},
-        {9000, .sealed_then = true, .seals_now = true, .prelock = true, .watched = true, .has_put = true},
-        {2100, .sealed_then = true, .seals_now = true, .prelock = true, .has_put = true, .is_lost = true},
-        {2100, .sealed_then = true, .has_put = true, .is_lost = true},
-        {2100, .seals_now = true, .has_put = true, .is_lost = true},
-        {1900, .has_put = true},
-        {9000, .has_put = false},
+        {9000, .has_put = true},
+        {9000, .prelock = true, .watched = true, .has_put = true},
+        {2100, .prelock = true, .has_put = true, .is_lost = true},
+        {2100, .stored_long_ago = true, .has_put = true, .is_lost = true},
+        {1900, .stored_long_ago = true, .has_put = true},
+        {9000, .stored_long_ago = true},
     };
     for (size_t i = 0; i < 2 * (sizeof CASES / sizeof *CASES); i++) {
         struct lock_request request = {.txn = TXN, .watches_prelock = CASES[i / 2].watched};
         request.txn.hlc |= CASES[i / 2].prelock ? LOCK_TXN_PRELOCKS : 0;
-        struct key k = locked_key(CASES[i / 2].sealed_then, request);
+        struct key k = locked_key(request);
+        if (CASES[i / 2].stored_long_ago)
+            drop_trust(&k);
         /* The put is hardly newer than the lock, however late it may have arrived. */
         struct row put = {.kind = ROW_REGISTER, .stamp = {hlc_from_ms(k.now_ms + 1), 9}};
         if (CASES[i / 2].has_put)
             assert_int_equal(row_merge(&k.row, &put, NULL), KV_OK);
         k.now_ms += CASES[i / 2].age_ms;
-        k.all_seal = CASES[i / 2].seals_now;
         assert_int_equal(finish(&k, i % 2 ? UPDATE_COMMIT : UPDATE_RELEASE) == LOCK_ABORTED,
                          CASES[i / 2].is_lost);
         row_release(&k.row);
@@ -114,7 +127,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_seal_keeps_the_lock_and_dooms_its_transaction),
         cmocka_unit_test(a_seal_cannot_undo_a_commit),
-        cmocka_unit_test(the_age_of_a_displaced_lock_counts_only_beside_older_releases),
+        cmocka_unit_test(the_age_of_a_displaced_lock_counts_only_if_it_does_not_trust_seals),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

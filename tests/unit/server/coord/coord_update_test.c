@@ -215,7 +215,7 @@ static void begin_in_doubt(struct table *t, struct row *row)
     reply(t, 0, row);
     reply(t, 1, &absent);
     reply(t, 2, &absent);
-    assert_true(t->writes == 2 && stamp_cmp(t->written, row->stamp) == 0);
+    assert_true(t->writes == 3 && stamp_cmp(t->written, row->stamp) > 0);
 }
 
 static void a_row_in_doubt_keeps_its_version(void **state)
@@ -224,24 +224,29 @@ static void a_row_in_doubt_keeps_its_version(void **state)
     struct row row;
     (void)state;
     begin_in_doubt(&t, &row);
+    written(&t, 1, KV_OK);
     written(&t, 2, KV_OK);
     assert_true(t.status == KV_OK && stamp_cmp(t.stamp, row.stamp) == 0);
     end(&t, &row);
 }
 
-static void older_homes_take_it_as_another_version(void **state)
+static void it_keeps_its_version_when_the_round_is_repeated(void **state)
 {
     struct table t;
     struct row row, absent = row_absent();
     (void)state;
     begin_in_doubt(&t, &row);
+    written(&t, 0, KV_E_AGAIN);
     written(&t, 1, KV_E_AGAIN);
     written(&t, 2, KV_E_AGAIN);
     wait(&t, 10000);
     reply(&t, 0, &row);
     reply(&t, 1, &absent);
     reply(&t, 2, &absent);
-    assert_true(t.writes == 5 && stamp_cmp(t.written, row.stamp) > 0);
+    assert_int_equal(t.writes, 6);
+    written(&t, 1, KV_OK);
+    written(&t, 2, KV_OK);
+    assert_true(t.status == KV_OK && stamp_cmp(t.stamp, row.stamp) == 0);
     end(&t, &row);
 }
 
@@ -338,7 +343,6 @@ static void begin_streak(struct table *t)
     struct row absent = row_absent();
     begin_as(t, INCREMENT);
     updates_last(t->updates, is_last, t);
-    updates_recall(t->updates, true, false);
     reply(t, 0, &absent);
     reply(t, 1, &absent);
     written(t, 0, KV_OK);
@@ -463,7 +467,7 @@ int main(void)
         cmocka_unit_test(a_round_waits_longer_for_a_large_row),
         cmocka_unit_test(a_refusal_just_after_a_new_ring_is_not_taken_for_a_rival),
         cmocka_unit_test(a_row_in_doubt_keeps_its_version),
-        cmocka_unit_test(older_homes_take_it_as_another_version),
+        cmocka_unit_test(it_keeps_its_version_when_the_round_is_repeated),
         cmocka_unit_test(full_disks_refuse_at_once),
         cmocka_unit_test(one_full_disk_refuses_nothing),
         cmocka_unit_test(disks_that_turn_out_to_be_full_refuse_too),

@@ -95,7 +95,6 @@ static inline struct cluster *cluster_create(uint64_t seed)
         assert_int_equal(updates_create(c->world->coord, seed * NODES + id, 1000, &node->updates), KV_OK);
         updates_self(node->updates, id);
         updates_last(node->updates, is_last_row, node);
-        updates_recall(node->updates, true, false);
         updates_ring_set(node->updates, &at, c->world->ring);
     }
     return c;

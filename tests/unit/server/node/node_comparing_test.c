@@ -73,8 +73,7 @@ static void a_member_hears_that_rows_are_on_their_way_from_others(void **state)
     bench_destroy(&b);
 }
 
-/* Its partition is compared again soon. Without an answer the peer would wait, and send no other rows meanwhile. */
-static void rows_that_a_promise_holds_back_are_answered(void **state)
+static void a_repaired_row_below_a_promise_is_stored_but_not_vouched_for(void **state)
 {
     struct bench b;
     bench_member(&b, 3);
@@ -92,9 +91,9 @@ static void rows_that_a_promise_holds_back_are_answered(void **state)
     struct message m = message_of(&b, MSG_MERGE);
     m.merge = (struct msg_merge){.began_hlc = hlc, .pack = pack_rows(&row, 1)};
     say(&b, at, &m);
-    assert_non_null(sent_to(&b, MSG_MERGED, at));
-    assert_int_equal(sent_to(&b, MSG_MERGED, at)->merged.status, KV_OK);
-    assert_null(effect(&b, EF_STORE_MERGE));
+    assert_non_null(effect(&b, EF_STORE_MERGE));
+    assert_false(
+        acceptor_vouch(b.node->acceptor, ACCEPTOR_STEP(b.node), key_token(key), &row.row, b.now.mono_us));
     row_release(&row.row);
     bench_destroy(&b);
 }
@@ -218,13 +217,10 @@ static void who_stops_begins_nothing(void **state)
     bench_destroy(&b);
 }
 
-static void a_repair_does_not_wait_for_a_hint_that_a_promise_holds_back(void **state)
+static void a_hinted_row_below_a_promise_is_stored_but_not_vouched_for(void **state)
 {
     struct bench b;
     bench_member(&b, 3);
-    peer_up(&b, 2);
-    peer_up_keeping(&b, 3, 7);
-    assert_true(lacks(&b, 2));
     uint64_t hlc = hlc_from_ms(b.now.wall_ms);
     b.node->acceptor->promises.before = (struct stamp){hlc, UINT64_MAX};
     assert_false(promise_waits(b.node->acceptor, ACCEPTOR_STEP(b.node), key_token(bytes_str("k")),
@@ -233,11 +229,12 @@ static void a_repair_does_not_wait_for_a_hint_that_a_promise_holds_back(void **s
     m.write.flags = WRITE_HANDOFF;
     m.write.row.flags = ROW_ROUND_FLAGS;
     m.write.row.stamp.hlc = hlc - 1;
+    struct row row = m.write.row;
+    row.payload = NULL;
     say(&b, member(&b, 3), &m);
-    assert_int_equal(sent(&b, MSG_WRITE_ACK)->write_ack.status, KV_E_AGAIN);
-    assert_false(lacks(&b, 2));
-    b.now.mono_us += 4 * HINTS_RETRY_US;
-    assert_true(lacks(&b, 2));
+    assert_non_null(effect(&b, EF_STORE_WRITE));
+    assert_false(acceptor_vouch(b.node->acceptor, ACCEPTOR_STEP(b.node), key_token(bytes_str("k")), &row,
+                                b.now.mono_us));
     bench_destroy(&b);
 }
 
@@ -256,8 +253,10 @@ static void a_prepare_does_not_hold_back_the_repair_of_a_lost_key(void **state)
     assert_int_equal(sent(&b, MSG_READ_REPLY)->read_reply.status, KV_E_CORRUPT);
     struct page_entry row = {.key = bytes_str("k"),
                              .row = {.kind = ROW_REGISTER, .flags = ROW_ROUND_FLAGS, .stamp = {hlc - 1, 9}}};
-    assert_true(
-        acceptor_admits_repair(b.node->acceptor, ACCEPTOR_STEP(b.node), key_token(row.key), &row.row));
+    m = message_of(&b, MSG_MERGE);
+    m.merge = (struct msg_merge){.began_hlc = hlc, .pack = pack_rows(&row, 1)};
+    say(&b, at, &m);
+    assert_non_null(effect(&b, EF_STORE_MERGE));
     bench_destroy(&b);
 }
 
@@ -266,7 +265,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_member_is_told_where_we_differ),
         cmocka_unit_test(a_member_hears_that_rows_are_on_their_way_from_others),
-        cmocka_unit_test(rows_that_a_promise_holds_back_are_answered),
+        cmocka_unit_test(a_repaired_row_below_a_promise_is_stored_but_not_vouched_for),
         cmocka_unit_test(under_another_ring_nothing_is_compared),
         cmocka_unit_test(a_client_has_no_business_with_it),
         cmocka_unit_test(an_operator_orders_a_repair),
@@ -274,7 +273,7 @@ int main(void)
         cmocka_unit_test(before_there_is_a_ring_there_is_nothing_to_repair),
         cmocka_unit_test(rounds_can_be_switched_off),
         cmocka_unit_test(who_stops_begins_nothing),
-        cmocka_unit_test(a_repair_does_not_wait_for_a_hint_that_a_promise_holds_back),
+        cmocka_unit_test(a_hinted_row_below_a_promise_is_stored_but_not_vouched_for),
         cmocka_unit_test(a_prepare_does_not_hold_back_the_repair_of_a_lost_key),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -240,7 +240,7 @@ static void an_accept_under_another_ring_leaves_its_deeds(void **state)
     say(&b, proposer, &m);
     assert_int_equal(sent(&b, MSG_WRITE_ACK)->write_ack.status, KV_E_WRONG_RING);
     struct deed asked = {.id = put.id, .flags = DEED_PUT};
-    acceptor_recall(b.node->acceptor, ACCEPTOR_STEP(b.node), key_token(bytes_str("k")), &row, &asked, 1);
+    acceptor_recall(b.node->acceptor, key_token(bytes_str("k")), &row, &asked, 1);
     assert_int_equal(asked.fate, DEED_DONE);
     row_release(&row);
     bench_destroy(&b);

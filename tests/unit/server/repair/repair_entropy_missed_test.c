@@ -198,22 +198,6 @@ static void an_order_waits_for_a_partition_that_stays_held(void **state)
     lab_destroy(lab);
 }
 
-/* In the periodic round, only the earlier replica of a pair asks. */
-static void the_last_replica_asks_again_for_a_row_that_it_held_back(void **state)
-{
-    struct lab *lab = settled_lab();
-    char text[LAB_KEY_MAX];
-    struct bytes key = lab_key(1000, text);
-    uint32_t homes[PREFERENCE_MAX], last = lab_homes(lab, key, homes) - 1;
-    lab_put(lab, 1000, 1, 100, 3);
-    lab_run(lab, 2 * ENTROPY_AGAIN_US);
-    assert_null(lab_find(&lab->stores[homes[last]], key));
-    entropy_again(lab->nodes[homes[last]], lab->now, ring_partition(lab->ring, key_token(key)));
-    lab_run(lab, 2 * ENTROPY_AGAIN_US);
-    assert_non_null(lab_find(&lab->stores[homes[last]], key));
-    lab_destroy(lab);
-}
-
 /* Rows of the future keep every partition different, as a write load does, so each comparison engages its peer. */
 static void order_all_while_differing(uint64_t round_us)
 {
@@ -326,7 +310,6 @@ int main(void)
         cmocka_unit_test(what_was_not_ordered_is_not_told),
         cmocka_unit_test(a_new_ring_forgets_no_order),
         cmocka_unit_test(an_order_waits_for_a_partition_that_stays_held),
-        cmocka_unit_test(the_last_replica_asks_again_for_a_row_that_it_held_back),
         cmocka_unit_test(concurrent_orders_end_while_the_replicas_keep_differing),
         cmocka_unit_test(frequent_rounds_do_not_starve_an_order),
         cmocka_unit_test(an_order_waits_only_once_for_a_silent_peer),
