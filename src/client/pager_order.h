@@ -3,7 +3,6 @@
 #define CLIENT_PAGER_ORDER_H
 
 #include "client/client.h"
-#include "client/scan.h"
 #include "collection/pager/port.h"
 
 /* The result borrows from `from`. */
@@ -27,11 +26,6 @@ static inline struct client_order client_pager_order(const struct pager_order *f
     if (from->op == PAGER_SCAN)
         order.callback.scan = from->on_scan;
     return order;
-}
-
-static inline bool client_pager_has_least_fence(const struct kv_scan_page *listing)
-{
-    return client_scan_page_of(listing)->least_fence;
 }
 
 #endif

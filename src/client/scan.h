@@ -17,7 +17,6 @@ struct client_scan_page {
     uint32_t locked_count;
     const struct bytes *locked; /* A key that does not exist may be locked too. */
     struct lock_log_page lock_log;
-    bool least_fence; /* See ScanPage in gureum.proto. */
 };
 
 static inline const struct client_scan_page *client_scan_page_of(const struct kv_scan_page *page)

@@ -99,7 +99,6 @@ struct gate {
     struct reads reads;
     struct stall stall;
     uint32_t majority; /* Of a key's replicas, by the latest status of a node; 0: not known yet. */
-    bool has_outage;   /* By that status, a member is down or lacks writes. */
     struct watch_pool *watches;
     struct peers *peers; /* NULL without a Redis listener. */
     uv_idle_t awake;

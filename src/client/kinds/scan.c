@@ -83,7 +83,6 @@ static int take_page(struct client *c, struct client_request *r, const struct cl
     out.page.done = m->done;
     out.page.complete = m->complete;
     out.page.all_answered = m->all_answered;
-    out.least_fence = m->least_fence;
     out.page.next = (struct kv_cursor){m->next.token, next.data, next.len};
     out.page.coordinator = client_node_name(p);
     r->done.whole_scan = out;

@@ -76,6 +76,5 @@ struct pager *uv_pager_create(struct kv *kv, const struct pager_config *config)
     own.prefix = kv->identity.prefix;
     if (uv_random(NULL, NULL, &seed, sizeof seed, 0, NULL) != 0)
         return NULL;
-    return pager_create(&(struct pager_port){submit, sleep_for, time_ms, kv, client_pager_has_least_fence},
-                        &own, seed);
+    return pager_create(&(struct pager_port){submit, sleep_for, time_ms, kv}, &own, seed);
 }

@@ -1,9 +1,5 @@
 /* One pass over one key: it lists the pages, reads their tickets, reads the root, walks the inner pages, and deletes the rest. The
- * listing may be stale or incomplete, because it only proposes candidates. The steps stand in reverse order.
- *
- * A member before 0.8.0 gives a fence the present time, which beats earlier unordered puts. Each listing reports whether such a member
- * may exist. If so, the collector writes no fence while a node is down, silent or catching up. That narrows the risk, but a put can
- * still lose while it crosses a slow link. The same risk remains with a gateway or a `kvcli collections collect` before 0.8.0. */
+ * listing may be stale or incomplete, because it only proposes candidates. The steps stand in reverse order. */
 #include "collection/pager/collector.h"
 
 #include <stdlib.h>
@@ -148,27 +144,16 @@ static void write_fence(struct task *task)
     task->step = read_root;
 }
 
-static bool may_fence(const struct sweep *s)
-{
-    return s->fence == FENCE_ALLOWED ||
-           (s->fence == FENCE_UNLESS_OUTAGE && !pager_is_in_outage(s->task.pager));
-}
-
 enum finding { FOUND_VALUE, FOUND_TOMBSTONE, FOUND_NO_PROOF };
 
 static void judge_root(struct task *task, enum finding found, struct bytes value)
 {
     struct sweep *s = sweep_of(task);
-    if (may_fence(s) && (found == FOUND_NO_PROOF || hlc_above_guards(s))) {
+    if (s->fence == FENCE_ALLOWED && (found == FOUND_NO_PROOF || hlc_above_guards(s))) {
         s->fence = found == FOUND_VALUE ? FENCE_TOUCHED : FENCE_BURIED;
         task->step = write_fence;
-    } else if (found == FOUND_NO_PROOF && s->fence >= FENCE_BURIED) {
-        task_fail(task, KV_E_STALE, "the key has changed or expired during its collection; try again");
     } else if (found == FOUND_NO_PROOF) {
-        task_fail(task, KV_E_STALE,
-                  "until every member runs Gureum 0.8.0, the pages of this key are kept while a node is down "
-                  "or catching up; "
-                  "try again when kvcli health succeeds");
+        task_fail(task, KV_E_STALE, "the key has changed or expired during its collection; try again");
     } else {
         s->root_bytes = collection_is_root(value) ? collection_counted_bytes(value) : 0;
         page_walk_begin(&s->walk, value);
@@ -309,10 +294,7 @@ static void on_listed(struct task *task, struct reply reply)
             task_check(task, buf_append(&s->candidates, bytes_of(&c, sizeof c)));
     }
     task_check(task, cursor_advance(&s->cursor, &s->cursor_key, reply.scan));
-    /* A member that was silent during the listing may be cut off, long before the failure detector reports an outage. */
-    s->fence = reply.scan->all_answered ? FENCE_UNLESS_OUTAGE : FENCE_FORBIDDEN;
-    if (task->pager->port.has_least_fence(reply.scan))
-        s->fence = FENCE_ALLOWED;
+    s->fence = FENCE_ALLOWED;
     if (reply.scan->done || candidate_count(s) >= CANDIDATES_MAX)
         task->step = group_candidates;
 }
@@ -328,21 +310,6 @@ static void list_pages(struct task *task)
 }
 
 /* ---- the interface ---- */
-
-bool pager_status_shows_outage(const struct kv_status *status)
-{
-    const uint32_t problems = KV_PROBLEM_CATCHING_UP | KV_PROBLEM_HINTS_PENDING | KV_PROBLEM_UNREACHABLE;
-    for (uint32_t i = 0; status->status == KV_OK && i < status->count; i++)
-        if (status->members[i].in_ring &&
-            (status->members[i].state != KV_ALIVE || (status->problems[i] & problems)))
-            return true;
-    return status->status != KV_OK;
-}
-
-void pager_note_outage(struct pager *pager)
-{
-    pager->outage_end_ms = pager_time_ms(pager) + pager->config.scan_ms;
-}
 
 struct sweep *sweep_create(struct pager *pager, struct bytes key)
 {

@@ -16,12 +16,6 @@ void pager_tick(struct pager *pager, uint64_t now_ms);
  * is cheap, and merely makes the space return sooner. */
 void pager_note_write(struct pager *pager, struct bytes key, struct bytes value);
 
-/* Reports that a member is down or lacks writes. This matters only while some member is older than 0.8.0. Such a member gives a
- * fence the present time, which beats an unordered put that is waiting for its replicas. For the next `scan_ms`, the collector then
- * leaves the garbage that needs a fence. */
-void pager_note_outage(struct pager *pager);
-bool pager_status_shows_outage(const struct kv_status *status);
-
 struct pager_demand {
     struct bytes prefix;
     /* The collector has given up on `key`. If `key` is empty, the scan has failed, and meets no further key. */
@@ -33,8 +27,8 @@ struct pager_demand {
     bool has_ended;
 };
 
-/* Makes the ticks visit each collection once, as fast as they can, instead of collecting in the background. The grace period and
- * the pause during an outage still apply. Call it before the first tick. `demand` is borrowed until it has ended. */
+/* Makes the ticks visit each collection once, as fast as they can, instead of collecting in the background. The grace period
+ * still applies. Call it before the first tick. `demand` is borrowed until it has ended. */
 int pager_collect_all(struct pager *pager, struct pager_demand *demand);
 
 #endif

@@ -29,8 +29,6 @@ struct pager_port {
     int (*sleep)(void *context, uint32_t ms, void (*wake)(void *arg), void *arg);
     uint64_t (*time_ms)(void *context); /* As kv_time_ms. */
     void *context;
-    /* Whether the listing of pages or orphans, which a callback has just received, reports that every member obeys `fence_hlc`. */
-    bool (*has_least_fence)(const struct kv_scan_page *listing);
 };
 
 #endif

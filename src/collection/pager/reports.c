@@ -12,15 +12,12 @@ static void rest(struct schedule *s)
         s->now_ms + backoff_jitter(&s->pager->prng, s->pager->config.scan_ms / POLLS_PER_SCAN);
 }
 
-/* An expired root needs a fence. While an outage forbids that fence, the root gets no visit, so that the nodes keep its report. */
 static bool take_keys(struct schedule *s, const struct kv_scan_page *page)
 {
-    bool has_queued = false,
-         may_fence = s->pager->port.has_least_fence(page) || !pager_is_in_outage(s->pager);
+    bool has_queued = false;
     for (uint32_t i = 0; i < page->count; i++) {
         const struct kv_scan_entry *entry = &page->entries[i];
-        if (entry->value_len == 0 || may_fence)
-            has_queued |= schedule_add(s, &s->reports.source, bytes_of(entry->key, entry->key_len));
+        has_queued |= schedule_add(s, &s->reports.source, bytes_of(entry->key, entry->key_len));
     }
     return has_queued;
 }

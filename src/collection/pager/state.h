@@ -17,18 +17,12 @@ struct pager {
     struct page_set fetches;
     struct list tasks;
     struct schedule *schedule; /* NULL until the first tick. */
-    uint64_t outage_end_ms;    /* In the cluster's time. */
     bool is_closing;
 };
 
 static inline uint64_t pager_time_ms(const struct pager *pager)
 {
     return pager->port.time_ms(pager->port.context);
-}
-
-static inline bool pager_is_in_outage(const struct pager *pager)
-{
-    return pager_time_ms(pager) < pager->outage_end_ms;
 }
 
 static inline struct bytes pager_prefix(const struct pager *pager)
@@ -108,8 +102,7 @@ struct sweep {
     struct kv_cursor cursor;
     struct kv_stamp version;
     enum {
-        FENCE_FORBIDDEN,
-        FENCE_UNLESS_OUTAGE, /* Some member is older than 0.8.0, and would give the fence the present time. */
+        FENCE_FORBIDDEN, /* The pass has not listed the pages. */
         FENCE_ALLOWED,
         FENCE_BURIED, /* In this state and the next, the pass has written its only fence. */
         FENCE_TOUCHED,

@@ -219,7 +219,6 @@ static void on_strict_checked(int status, bool served, void *arg)
 static void on_probed(const struct kv_status *status, void *arg)
 {
     struct discovery *d = arg;
-    d->gate->has_outage = pager_status_shows_outage(status);
     if (status->status != KV_OK) {
         end_probe(d, false, false);
         d->round.due_ms = 0; /* The nodes may have restarted with empty directories. */

@@ -27,8 +27,6 @@ static void on_tick(uv_timer_t *timer)
     struct redis *redis = container_of(timer, struct redis, paging.timer);
     const struct gate *gate = redis->gate;
     bool may_delete = !gate->keys || tls_keys_own(gate->keys)->role != IDENTITY_READER;
-    if (gate->kv && gate->has_outage)
-        pager_note_outage(redis->paging.pager);
     if (gate->kv && may_delete && !redis->stopping)
         pager_tick(redis->paging.pager, uv_now(timer->loop));
 }

@@ -235,7 +235,7 @@ static uint64_t time_ms(void *client)
 
 struct pager_port paged_port(struct paged_client *c)
 {
-    return (struct pager_port){paged_submit, sleep_for, time_ms, c, client_pager_has_least_fence};
+    return (struct pager_port){paged_submit, sleep_for, time_ms, c};
 }
 
 void paged_close_calls(struct paged_client *c)

@@ -499,7 +499,6 @@ static void a_fence_passes_the_highest_abandoned_guard_even_during_an_outage(voi
     page_commit_destroy(prepare_shift(100, undecided));
     pass_ms(pager_defaults().abandon_ms);
     store.has_silent_member = true;
-    pager_note_outage(pager);
     collect(KEY);
     assert_int_equal(row_of(KEY)->stamp.hlc, undecided.hlc + 1);
     assert_int_equal(count_pages(), pages);
@@ -531,26 +530,6 @@ static void a_guard_from_the_future_causes_no_fence(void **state)
     collect(KEY);
     assert_int_equal(row_of(KEY)->stamp.hlc, version);
     assert_int_equal(count_pages(), pages);
-}
-
-static void beside_an_old_member_no_key_gets_a_new_version_during_an_outage(void **state)
-{
-    store.has_old_member = true;
-    must(write_list(KEY, 500));
-    page_commit_destroy(prepare_shift(100, row_of(KEY)->stamp));
-    pass_ms(pager_defaults().abandon_ms);
-    uint64_t version = row_of(KEY)->stamp.hlc;
-    uint32_t pages = count_pages();
-    pager_note_outage(pager);
-    collect(KEY);
-    row_of(KEY)->live = false; /* The root expires. */
-    assert_int_equal(AWAIT(pager_collect, pager, KEY, on_done), KV_E_STALE);
-    assert_int_equal(row_of(KEY)->stamp.hlc, version);
-    assert_int_equal(count_pages(), pages);
-    pass_ms(pager_defaults().scan_ms);
-    collect(KEY);
-    assert_true(row_of(KEY)->stamp.hlc > version);
-    assert_int_equal(count_pages(), 0);
 }
 
 static struct offloaded {
@@ -614,7 +593,6 @@ int main(void)
         TEST(a_fence_passes_the_highest_abandoned_guard_even_during_an_outage),
         TEST(a_ticket_that_only_a_minority_has_accepted_is_revoked),
         TEST(a_guard_from_the_future_causes_no_fence),
-        TEST(beside_an_old_member_no_key_gets_a_new_version_during_an_outage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -107,25 +107,12 @@ static void expire_lists_in_an_outage(void)
     }
     store.listings = 0;
     store.lacks_quorum = true;
-    for (uint32_t second = 0; second < 300; second++) {
-        for (uint32_t i = 0; i < GATEWAYS; i++)
-            pager_note_outage(gateways[i]);
-        pass_ms(1000);
-    }
+    pass_ms(300 * 1000);
 }
 
 static void expired_lists_are_collected_during_an_outage(void **state)
 {
     expire_lists_in_an_outage();
-    assert_int_equal(count_pages(), 0);
-}
-
-static void beside_an_old_member_the_report_of_an_expiry_outlasts_an_outage(void **state)
-{
-    store.has_old_member = true;
-    expire_lists_in_an_outage();
-    assert_int_equal(store.listings, 0);
-    pass_ms(2 * SCAN_MS);
     assert_int_equal(count_pages(), 0);
 }
 
@@ -171,7 +158,6 @@ static void on_failure(struct pager_demand *demand, struct bytes key, int status
     failures++;
 }
 
-/* The silent member may have an unordered put of the expired key, which an old member's fence would beat. */
 static void a_scan_on_demand_does_not_rest_and_names_what_it_leaves(void **state)
 {
     struct pager_demand demand = {.on_failure = on_failure};
@@ -179,7 +165,7 @@ static void a_scan_on_demand_does_not_rest_and_names_what_it_leaves(void **state
     restart(1);
     delete_lists(100);
     list_row(LISTS - 1)->live = false;
-    store.has_silent_member = store.has_old_member = true;
+    store.unwritable_key = buf_bytes(&list_row(LISTS - 1)->key);
     must(pager_collect_all(gateways[0], &demand));
     pass_ms(pager_defaults().grace_ms);
     assert_false(demand.has_ended);
@@ -201,7 +187,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(reports_overtake_the_scan_and_are_divided),
         TEST(expired_lists_are_collected_during_an_outage),
-        TEST(beside_an_old_member_the_report_of_an_expiry_outlasts_an_outage),
         TEST(restarted_gateways_continue_one_scan),
         TEST(the_scan_needs_neither_reports_nor_room_for_its_record),
         TEST(a_scan_that_cannot_finish_grows_old),

@@ -47,8 +47,9 @@ static struct fake_store {
     uint32_t refusals; /* So many requests for pages end with `refusal`. */
     int refusal;
     bool is_sloppy; /* Puts are unordered. */
-    bool is_full, lacks_quorum, has_silent_member, has_old_member;
-    uint32_t scan_us; /* What a scan reports as its duration. */
+    bool is_full, lacks_quorum, has_silent_member;
+    struct bytes unwritable_key; /* Its conditional writes fail. */
+    uint32_t scan_us;            /* What a scan reports as its duration. */
     struct orphan_table orphans;
 } store;
 
@@ -105,12 +106,14 @@ static inline uint32_t count_pages(void)
 static inline int fake_update(struct fake_row *row, const struct kv_update *u, uint64_t fence_hlc)
 {
     struct fake_row old = *row;
+    if (bytes_eq(buf_bytes(&row->key), store.unwritable_key))
+        return KV_E_UNAVAILABLE;
     if ((u->condition == KV_IF_ABSENT && row->live) ||
         (u->condition == KV_IF_STAMP && row->stamp.hlc != u->stamp.hlc))
         return KV_E_CONDITION;
     row->live = u->what != KV_REMOVE;
     row->stamp = next_stamp();
-    if (fence_hlc && !store.has_old_member)
+    if (fence_hlc)
         row->stamp.hlc = max_u64(old.stamp.hlc + 1, fence_hlc);
     if (!row->live)
         buf_clear(&row->value);
@@ -267,13 +270,7 @@ static inline uint64_t fake_time_ms(void *context)
     return store.now_ms;
 }
 
-static inline bool fake_has_least_fence(const struct kv_scan_page *listing)
-{
-    return !store.has_old_member;
-}
-
-static const struct pager_port FAKE_PORT = {fake_submit, fake_sleep, fake_time_ms, NULL,
-                                            fake_has_least_fence};
+static const struct pager_port FAKE_PORT = {fake_submit, fake_sleep, fake_time_ms, NULL};
 
 static inline void store_advance(void)
 {

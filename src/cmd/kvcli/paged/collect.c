@@ -9,14 +9,12 @@
 #include "cmd/kvcli/paged/paged.h"
 #include "collection/pager/collector.h"
 
-#define TICK_MS           10U /* The scan makes at most one request per tick. */
-#define PROBE_INTERVAL_MS 2000U
+#define TICK_MS 10U /* The scan makes at most one request per tick. */
 
 struct collecting {
     struct cli *cli;
     struct cli_progress progress;
     struct pager_demand demand;
-    uint64_t probe_ms; /* When the next status is due. UINT64_MAX: one is awaited. */
     uint64_t failed;
     int exit;
 };
@@ -35,23 +33,13 @@ static void on_failure(struct pager_demand *demand, struct bytes key, int status
 static void on_status(const struct kv_status *status, void *arg)
 {
     struct collecting *c = arg;
-    c->probe_ms = uv_now(c->cli->kv->loop) + PROBE_INTERVAL_MS;
-    if (pager_status_shows_outage(status))
-        pager_note_outage(paged_pager(c->cli));
-}
-
-static void on_first_status(const struct kv_status *status, void *arg)
-{
-    struct collecting *c = arg;
     if (status->status != KV_OK)
         c->exit = cli_fail_status(c->cli, status->status, status->message);
-    on_status(status, arg);
 }
 
 static void probe(struct collecting *c, kv_status_fn done)
 {
     struct kv_request request = {.timeout_ms = c->cli->timeout_ms};
-    c->probe_ms = UINT64_MAX;
     int rc = kv_status(c->cli->kv, &request, done, c);
     if (rc != KV_OK)
         done(&(struct kv_status){.status = rc, .message = kv_error_text(rc)}, c);
@@ -60,8 +48,6 @@ static void probe(struct collecting *c, kv_status_fn done)
 static void on_tick(uv_timer_t *timer)
 {
     struct collecting *c = timer->data;
-    if (uv_now(timer->loop) >= c->probe_ms)
-        probe(c, on_status);
     pager_tick(paged_pager(c->cli), uv_now(timer->loop));
     if (c->demand.part < 1)
         cli_progress_draw(&c->progress, c->demand.part, c->demand.key_count, "collections");
@@ -109,7 +95,7 @@ int paged_collect(struct cli *cli, struct bytes prefix)
     struct collecting c = {.cli = cli,
                            .progress.shown = isatty(STDERR_FILENO) && !cli->json,
                            .demand = {.prefix = prefix, .on_failure = on_failure}};
-    probe(&c, on_first_status);
+    probe(&c, on_status);
     kv_wait(cli->kv);
     if (c.exit != EXIT_OK)
         return c.exit;
@@ -117,7 +103,7 @@ int paged_collect(struct cli *cli, struct bytes prefix)
     run(&c);
     if (c.exit == EXIT_OK || c.demand.key_count > 0)
         summarize(&c);
-    pager_destroy(cli->pager); /* It refers to `c`, and so may a probe. */
+    pager_destroy(cli->pager); /* It refers to `c`. */
     cli->pager = NULL;
     kv_wait(cli->kv);
     cli_end_stopped();
