@@ -281,7 +281,7 @@ struct kv_trace {
     uint32_t at_us;        /* since the call */
     uint8_t kind;          /* enum kv_trace_kind */
     uint8_t client;        /* 1: seen by this library, 0: told by the coordinator */
-    uint8_t version_round; /* Since 0.4.0. 1: from a strict write's first round, which reads the version. */
+    uint8_t version_round; /* 1: from a strict write's first round, which reads the version. */
     int status;
     const char *node; /* its name, or address while the name is not known; "" : none */
     const char *other;
@@ -309,10 +309,10 @@ struct kv_result {
     uint32_t trace_count;    /* KV_EXPLAIN */
     const struct kv_trace *trace;
     bool from_homes; /* get: a connected replica of the key answered, so a cache may keep it (kv_follow.h) */
-    uint8_t kind;    /* Since 0.4.0. The enum kv_kind (kv_causal.h) of the key that a get has found. */
-    /* Since 0.5.0. No majority has ordered this put or delete, so it is merged by timestamp (docs/guarantees.md). */
+    uint8_t kind;    /* The enum kv_kind (kv_causal.h) of the key that a get has found. */
+    /* No majority has ordered this put or delete, so it is merged by timestamp (docs/guarantees.md). */
     bool unordered;
-    /* Since 0.8.0. The low 32 bits of kv_time_ms when a get or an update first asked the nodes; 0: unknown. Compare an expiry
+    /* The low 32 bits of kv_time_ms when a get or an update first asked the nodes; 0: unknown. Compare an expiry
      * inside the value with this time and not with the present, because a later write may have renewed it. */
     uint32_t asked_mark;
 };
@@ -341,7 +341,7 @@ struct kv_scan_entry {
     size_t key_len;
     struct kv_stamp stamp;
     uint32_t value_len; /* For a causal key, a counter or a set, the size of the stored state. */
-    uint8_t kind;       /* Since 0.5.0. The key's enum kv_kind (kv_causal.h). */
+    uint8_t kind;       /* The key's enum kv_kind (kv_causal.h). */
     uint64_t ttl_ms;    /* 0: for ever */
 };
 
@@ -350,7 +350,7 @@ struct kv_scan_page {
     const char *message;
     bool done;             /* nothing is behind `next` */
     bool complete;         /* Enough replicas answered that no key from a strict write is missing. */
-    bool all_answered;     /* every node that is up took part. Always false from nodes older than 0.4.0 */
+    bool all_answered;     /* every node that is up took part */
     struct kv_cursor next; /* where to go on */
     uint32_t count;        /* may be 0 although more follows */
     const struct kv_scan_entry *entries;
@@ -428,16 +428,16 @@ struct kv_status {
     uint32_t copies_due;       /* partitions that this node makes copies of for members that are away, */
     uint32_t copies_made;      /* those that are there, */
     uint64_t copies_ms;        /* and how long it has been at it */
-    uint32_t older_count;      /* members older than 0.3.0: until they are upgraded, */
-    const char *const *older;  /* no node that stays down is evicted */
-    const uint32_t *problems;  /* Since 0.4.0. For each of `members`, bits of enum kv_problem. */
-    const char *note;          /* Since 0.4.0. Why a member that is down is not evicted, or "". */
-    const struct kv_gateways *gateways;       /* Since 0.4.0. See kv_gateway.h; NULL from kv_status. */
-    const struct kv_datacenters *datacenters; /* Since 0.4.0. See kv_datacenter.h. */
-    bool orders_writes;                       /* Since 0.5.0. Every member runs 0.5.0 or later. */
-    const char *advice;                       /* Since 0.5.0. What an operator can do next, or "". */
-    uint32_t advice_code; /* Since 0.6.0. See Status in gureum.proto; 0 from older nodes. */
-    bool supports_pages;  /* Since 0.6.0. Every member can store paged collections. */
+    uint32_t older_count;      /* Deprecated. Always 0. */
+    const char *const *older;  /* Deprecated. Always empty. */
+    const uint32_t *problems;  /* For each of `members`, bits of enum kv_problem. */
+    const char *note;          /* Why a member that is down is not evicted, or "". */
+    const struct kv_gateways *gateways;       /* See kv_gateway.h; NULL from kv_status. */
+    const struct kv_datacenters *datacenters; /* See kv_datacenter.h. */
+    bool orders_writes;                       /* Deprecated. Always true. */
+    const char *advice;                       /* What an operator can do next, or "". */
+    uint32_t advice_code;                     /* See Status in gureum.proto. */
+    bool supports_pages;                      /* Deprecated. Always true. */
 };
 
 struct kv_ring {
@@ -451,8 +451,8 @@ struct kv_ring {
     double max_over_mean;
     uint32_t count;
     const struct kv_member *members;
-    struct kv_placement placement;            /* Since 0.4.0. */
-    const struct kv_datacenters *datacenters; /* Since 0.4.0. See kv_datacenter.h. */
+    struct kv_placement placement;
+    const struct kv_datacenters *datacenters; /* See kv_datacenter.h. */
 };
 
 /* A key's place, by the ring alone, whether members are alive or not. */
@@ -467,7 +467,7 @@ struct kv_where {
     const char *const *fallbacks;
     uint32_t move_count; /* while the ring changes: of its copies, those that move */
     const struct kv_move *moves;
-    const struct kv_datacenters *datacenters; /* Since 0.4.0. See kv_datacenter.h. */
+    const struct kv_datacenters *datacenters; /* See kv_datacenter.h. */
 };
 
 struct kv_stat {
@@ -504,8 +504,8 @@ enum kv_change_kind {
     KV_CHANGE_REMOVE = 3,   /* a dead member is given up: the others take its share over from each other */
     KV_CHANGE_WEIGHT = 4,   /* `weight` */
     KV_CHANGE_ZONE = 5,     /* `zone` */
-    KV_CHANGE_CANCEL = 10,  /* Since 0.5.0. Withdraws the member's unfinished changes. */
-    KV_CHANGE_RECOVER = 11, /* Since 0.5.0. One step of 'kvcli recover'; `name` lists the lost: "n4,n5". */
+    KV_CHANGE_CANCEL = 10,  /* Withdraws the member's unfinished changes. */
+    KV_CHANGE_RECOVER = 11, /* One step of 'kvcli recover'; `name` lists the lost: "n4,n5". */
 };
 
 struct kv_change {
@@ -528,7 +528,7 @@ struct kv_changed {
     uint32_t moved, least, total;
     double max_over_mean;
     uint32_t us;
-    uint32_t lost, stale, locks; /* Since 0.5.0. KV_CHANGE_RECOVER: see ChangeReply in gureum.proto. */
+    uint32_t lost, stale, locks; /* KV_CHANGE_RECOVER: see ChangeReply in gureum.proto. */
 };
 
 typedef void (*kv_change_fn)(const struct kv_changed *changed, void *arg);

@@ -1,4 +1,4 @@
-/* The recent activity of one node: its slow requests and its busiest keys. Since 0.4.0. */
+/* The recent activity of one node: its slow requests and its busiest keys. */
 #ifndef KV_ACTIVITY_H
 #define KV_ACTIVITY_H
 
@@ -36,7 +36,7 @@ struct kv_activity_report {
     int status;
     const char *message;
     const char *node;
-    bool supported;             /* False for a node older than 0.4.0; the fields below are then 0. */
+    bool supported;             /* Deprecated. True whenever the request succeeds. */
     uint32_t slow_threshold_ms; /* 0 if the node's slow-request log is disabled. */
     uint32_t slow_count;
     const struct kv_slow_request *slow; /* The oldest comes first. */

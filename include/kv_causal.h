@@ -1,4 +1,4 @@
-/* Keys that keep or merge concurrent writes: causal keys, counters and sets. Since 0.4.0.
+/* Keys that keep or merge concurrent writes: causal keys, counters and sets.
  *
  * A causal key keeps concurrent values side by side, as siblings. A read returns them with a context, and a write that
  * carries this context replaces exactly the siblings of that read:
@@ -22,8 +22,7 @@
  *     KV_E_WRONG_TYPE    the key holds a live value of another kind
  *     KV_E_SIBLINGS      the put would exceed KV_SIBLINGS_MAX; read the key, and write with the context
  *     KV_E_TOO_LARGE     the key's state would exceed its size limit, or the counter its range
- *     KV_E_INVALID       the context is damaged, or belongs to another key
- *     KV_E_UNSUPPORTED   some member of the cluster is not known to run 0.4.0 or later */
+ *     KV_E_INVALID       the context is damaged, or belongs to another key */
 #ifndef KV_CAUSAL_H
 #define KV_CAUSAL_H
 
@@ -51,7 +50,7 @@ enum kv_kind {
 };
 
 enum kv_causal_action {
-    KV_CAUSAL_GET, /* Reads a key of any kind, also from nodes before 0.4.0. A plain value is a single sibling. */
+    KV_CAUSAL_GET, /* Reads a key of any kind. A plain value is a single sibling. */
     KV_CAUSAL_PUT, /* Adds `value` as a sibling, and replaces the siblings that `context` covers. */
     KV_CAUSAL_DEL, /* Removes the siblings that `context` covers, or without one those that a read quorum has. */
     KV_COUNTER_GET, /* As KV_CAUSAL_GET, but KV_E_WRONG_TYPE for a live value of another kind. */

@@ -1,4 +1,4 @@
-/* Data centres and their replication factors. Since 0.4.0.
+/* Data centres and their replication factors.
  *
  * Every member belongs to one data centre, and each data centre has its own replication factor. A cluster whose nodes
  * name no data centre has a single one, "default". */
@@ -34,13 +34,12 @@ struct kv_datacenter {
 
 /* The field `datacenters` of kv_status, kv_ring and kv_where. It is never NULL after success. */
 struct kv_datacenters {
-    uint32_t count; /* 0 in the status of a node that has no ring yet, or that is older than 0.4.0. */
+    uint32_t count; /* 0 in the status of a node that has no ring yet. */
     const struct kv_datacenter *list;
     /* The name of each member's data centre, or "" if it is not known. The order is that of `members`; in kv_where, that
      * of `homes` followed by `fallbacks`. */
     const char *const *of_members;
-    const char *const
-        *former_names; /* Since 0.6.0. For each of `list`, its name before the last renaming, or "". */
+    const char *const *former_names; /* For each of `list`, its name before the last renaming, or "". */
 };
 
 enum kv_datacenter_change_kind {
@@ -62,7 +61,7 @@ struct kv_datacenter_change {
     bool dead;
 };
 
-/* Works as kv_change. The result is KV_E_UNSUPPORTED until every member runs 0.4.0 or later. */
+/* Works as kv_change. */
 int kv_datacenter_change(struct kv *kv, const struct kv_datacenter_change *change,
                          const struct kv_request *request, kv_change_fn done, void *arg);
 

@@ -41,7 +41,7 @@
  * Costs and limits
  * Each key is watched at one of its replicas. When that node fails, the next replica lists its keys, and the library
  * reports the differences. The library therefore keeps about 200 bytes plus the key for every key under the prefix; the
- * nodes keep nothing per key. All nodes must run 0.3.0 or later, and the `central` topology has no watches. A node
+ * nodes keep nothing per key. The `central` topology has no watches. A node
  * accepts 2,048 watchers; a further one receives KV_EVENT_CUT_OFF and starts when there is room.
  *
  * Invalidating a cache
@@ -89,14 +89,14 @@ struct kv_event {
     struct kv_stamp stamp; /* The version of the put, of the delete, or of the value that expired. */
     uint64_t ttl_ms;       /* The remaining TTL of a put; 0 if the key does not expire. */
     const char *message;   /* The reason for KV_EVENT_CUT_OFF, KV_EVENT_RESET or `status`; otherwise "". */
-    /* Since 0.6.0. An error if a put's value is a Redis collection that cannot be returned, such as KV_E_TOO_LARGE or
+    /* An error if a put's value is a Redis collection that cannot be returned, such as KV_E_TOO_LARGE or
      * KV_E_CORRUPT. `value` is then only the collection's header, which no write accepts. A value that cannot be
      * decompressed is empty, and has the status KV_E_CORRUPT. */
     int status;
-    /* Since 0.8.0. The enum kv_kind (kv_causal.h) of a put's key. For a causal key, a counter or a set, `value` is only what
-     * kv_get returns, and kv_causal reads the siblings or members. Nodes before 0.8.0 report every key as plain. */
+    /* The enum kv_kind (kv_causal.h) of a put's key. For a causal key, a counter or a set, `value` is only what
+     * kv_get returns, and kv_causal reads the siblings or members. */
     uint8_t key_kind;
-    /* Since 0.8.0. The time at which to judge an expiry inside a put's value: that of its version, or of the watch's
+    /* The time at which to judge an expiry inside a put's value: that of its version, or of the watch's
      * beginning if that is later. */
     uint64_t asked_ms;
 };
@@ -107,7 +107,7 @@ enum kv_follow_flag {
     KV_FROM_NOW = 1 << 0, /* Do not report the keys that already exist. */
     KV_ONE_KEY = 1 << 1,  /* Watch only the key that equals the prefix. This is much cheaper for the nodes. */
     KV_EVERY_COPY = 1 << 2,   /* Report each write once per replica; see "Invalidating a cache" above. */
-    KV_REPORT_RESET = 1 << 3, /* Deliver KV_EVENT_RESET. Since 0.4.0. */
+    KV_REPORT_RESET = 1 << 3, /* Deliver KV_EVENT_RESET. */
 };
 
 struct kv_follower;
@@ -127,11 +127,11 @@ void kv_unfollow(struct kv *kv, struct kv_follower *follower);
 /* Returns how many milliseconds ago the watch last heard from the quietest of its nodes; the events delivered so far
  * include everything that those nodes had reported by then. On a healthy cluster the lag is at most about one second.
  * Returns KV_LAG_UNKNOWN while the watch is listing keys, lacks a replica, or has undelivered events. KV_EVENT_CUT_OFF
- * tolerates three seconds of that, so use this function before acting on the map as a whole. Since 0.4.0. */
+ * tolerates three seconds of that, so use this function before acting on the map as a whole. */
 uint64_t kv_follow_lag_ms(struct kv *kv, const struct kv_follower *follower);
 
 /* Returns roughly how many bytes the library uses to remember the keys of this watch. The figure also grows during the
- * listing of a KV_FROM_NOW watch, which delivers no events. Since 0.4.0. */
+ * listing of a KV_FROM_NOW watch, which delivers no events. */
 size_t kv_follow_memory(const struct kv_follower *follower);
 
 #ifdef __GNUC__

@@ -1,4 +1,4 @@
-/* What only gateways (kvgate) need, such as the directory through which they find each other. Since 0.4.0. */
+/* What only gateways (kvgate) need, such as the directory through which they find each other. */
 #ifndef KV_GATEWAY_H
 #define KV_GATEWAY_H
 
@@ -11,16 +11,16 @@ extern "C" {
 #pragma GCC visibility push(default)
 #endif
 
-/* Further flags of struct kv_request. Since 0.5.0. */
+/* Further flags of struct kv_request. */
 enum kv_gateway_flag {
     /* For a get or a KV_READ. While 32 MiB of their values wait for callbacks, a further large value is dropped on arrival. Its
-     * request fails with KV_E_TOO_LARGE, and `value` holds only the size, as a uint32_t. Since 0.7.0. */
+     * request fails with KV_E_TOO_LARGE, and `value` holds only the size, as a uint32_t. */
     KV_DROPPABLE = 1 << 15,
     /* If a get or a KV_READ finds no value, `stamp` is the version of the tombstone or the expired value, or zero. */
     KV_ABSENT_VERSION = 1 << 16,
     /* A transaction without writes locks its keys and leaves them locked, so that the caller can compute new values while
      * other writers wait. `versions` has the id of each read's lock. The reads are validated only by the claim.
-     * Since 0.8.0, the nodes leave the locks in place for at least the request's `ttl_ms`, up to KV_PRELOCK_MAX_MS. */
+     * The nodes leave the locks in place for at least the request's `ttl_ms`, up to KV_PRELOCK_MAX_MS. */
     KV_TXN_PRELOCK = 1 << 17,
     /* The transaction takes over all locks of a prelock of this handle. Each key has one condition, KV_TXN_VERSION with the
      * id of its lock. The transaction is aborted if the nodes have removed a lock as abandoned. To add keys, give every
@@ -33,24 +33,23 @@ enum kv_gateway_flag {
      * quorums, and ends as committed and `unordered`. */
     KV_TXN_PUBLISH = 1 << 20,
     /* KV_REMOVE fails with KV_E_WRONG_TYPE on a mergeable key, and KV_APPEND fails with KV_E_INVALID on a value that begins like a
-     * collection. Older nodes ignore the flag. */
+     * collection. */
     KV_CHECK_TYPE = 1 << 21,
-    /* An R or W of 0 means a majority under the current ring, whatever the handle's defaults are. Since 0.6.0. */
+    /* An R or W of 0 means a majority under the current ring, whatever the handle's defaults are. */
     KV_MAJORITY = 1 << 22,
-    /* A paged collection is returned as its root, and the request may write roots and pages. kv_follow takes this flag too.
-     * Such writes fail with KV_E_UNSUPPORTED until kv_status reports `supports_pages`. Since 0.6.0. */
+    /* A paged collection is returned as its root, and the request may write roots and pages. kv_follow takes this flag too. */
     KV_PAGED = 1 << 23,
-    /* kv_scan lists the keys of pages, and no others. Since 0.6.0. */
+    /* kv_scan lists the keys of pages, and no others. */
     KV_SCAN_PAGES = 1 << 24,
-    /* The same for the one collection whose key is given as the prefix. Only its partition is read. Since 0.6.0. */
+    /* The same for the one collection whose key is given as the prefix. Only its partition is read. */
     KV_SCAN_PAGES_OF_KEY = 1 << 25,
     /* For a get with KV_THROUGH_NODE: `stamp` is the version of the key's tombstone, and zero for any other row, even an expired
-     * one. The value is unspecified. Since 0.6.0. */
+     * one. The value is unspecified. */
     KV_TOMBSTONE_VERSION = 1 << 26,
     /* kv_scan lists the collections that may have orphaned pages. Listing a key's pages removes it from this list for a while. An
-     * entry's `value_len` is 1 if the root has expired. Older nodes make the scan fail with KV_E_UNSUPPORTED. Since 0.7.0. */
+     * entry's `value_len` is 1 if the root has expired. */
     KV_SCAN_ORPHANS = 1 << 27,
-    /* The `ttl_ms` of kv_update's result is a time, as with KV_UNTIL, even if that of the update is a duration. Since 0.7.0. */
+    /* The `ttl_ms` of kv_update's result is a time, as with KV_UNTIL, even if that of the update is a duration. */
     KV_RESULT_UNTIL = 1 << 28,
     /* For a caller that is short of memory. A transaction that fetches more than KV_TXN_SMALL_READS_BYTES of stored values ends
      * with KV_E_NO_MEMORY before it writes. */
@@ -59,7 +58,7 @@ enum kv_gateway_flag {
 
 #define KV_TXN_SMALL_READS_BYTES (64u << 10)
 
-/* The usual and the longest time for which the nodes leave a prelock in place. Since 0.8.0. */
+/* The usual and the longest time for which the nodes leave a prelock in place. */
 #define KV_PRELOCK_MIN_MS 500u
 #define KV_PRELOCK_MAX_MS 32000u
 
@@ -68,11 +67,11 @@ enum kv_gateway_flag {
 
 /* A request with KV_PATIENT fails with KV_E_AGAIN if it is older than `limit_ms` when a node reports that it still waits in a
  * moving queue for a lock. A node does so after half of the timeout. A write that may have been applied, as a put usually is, ends
- * with KV_E_TIMEOUT instead. 0 removes the limit. Since 0.7.0. */
+ * with KV_E_TIMEOUT instead. 0 removes the limit. */
 void kv_limit_lock_wait(struct kv *kv, uint32_t limit_ms);
 
 /* As kv_time_ms, but also 0 while the time comes from nodes that have met no peer since they started or slept. Such a time
- * can be late by the whole outage, so an expiry that is computed from it may have passed already. Since 0.8.0. */
+ * can be late by the whole outage, so an expiry that is computed from it may have passed already. */
 uint64_t kv_confirmed_time_ms(struct kv *kv);
 
 /* 20 to 512 bytes, which the nodes do not interpret. The first 20 bytes identify the gateway. */
@@ -82,7 +81,7 @@ struct kv_registration {
 };
 
 struct kv_gateways {
-    uint32_t count; /* 0 from a node older than 0.4.0. At most 256. */
+    uint32_t count; /* At most 256. */
     const struct kv_registration *registrations;
 };
 

@@ -4,8 +4,7 @@
  * about one more second per member. After an outage, it uses its old replication factor until it has fetched the ring. A client
  * that reaches only one side of a network partition cannot distinguish the other side from dead nodes.
  *
- * A partition whose replicas are all down never counts as fully replicated. A report covers the last puts of a client that dies
- * only if that client and all nodes run 0.8.0 or later. */
+ * A partition whose replicas are all down never counts as fully replicated. */
 #ifndef KV_HEALTH_H
 #define KV_HEALTH_H
 
@@ -23,16 +22,14 @@ enum kv_problem {
     KV_PROBLEM_VERIFYING = 1 << 6,   /* It is comparing its partitions with other replicas after a failure. */
     KV_PROBLEM_CLOCK_SKEW = 1 << 7,  /* Its wall clock differs from those of its peers. */
     KV_PROBLEM_CLOCK_AHEAD = 1 << 8, /* The timestamps that it issues are ahead of the real time. */
-    KV_PROBLEM_OLD_RELEASE =
-        1 << 9, /* It runs a release before 0.4.0, which reports few of these problems. */
+    KV_PROBLEM_OLD_RELEASE = 1 << 9, /* Deprecated. Never set. */
     KV_PROBLEM_RESTORING =
         1 << 10, /* It started from a snapshot, and waits for all members. It is UNREACHABLE too. */
-    KV_PROBLEM_UDP_BLOCKED = 1 << 11, /* Since 0.7.0. Probes from some member reach it only over TCP. */
-    KV_PROBLEM_CERTIFICATE_EXPIRING = 1 << 12, /* Since 0.7.0. Its TLS certificate expires within 30 days. */
-    KV_PROBLEM_CERTIFICATE_EXPIRED = 1 << 13,  /* Since 0.7.0. It cannot make or accept new connections. */
-    KV_PROBLEM_GARBAGE =
-        1 << 14, /* Since 0.7.0. The collection of its tombstones or expired keys is overdue. */
-    /* Since 0.8.0. Its disk has too little free space to repair a damaged table. It is DAMAGED too. */
+    KV_PROBLEM_UDP_BLOCKED = 1 << 11,          /* Probes from some member reach it only over TCP. */
+    KV_PROBLEM_CERTIFICATE_EXPIRING = 1 << 12, /* Its TLS certificate expires within 30 days. */
+    KV_PROBLEM_CERTIFICATE_EXPIRED = 1 << 13,  /* It cannot make or accept new connections. */
+    KV_PROBLEM_GARBAGE = 1 << 14, /* The collection of its tombstones or expired keys is overdue. */
+    /* Its disk has too little free space to repair a damaged table. It is DAMAGED too. */
     KV_PROBLEM_DAMAGE_NEEDS_SPACE = 1 << 15,
 };
 

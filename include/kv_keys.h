@@ -29,15 +29,14 @@ extern "C" {
 int kv_use_keys(struct kv *kv, const char *dir);
 
 /* Returns the key prefix to which the handle's certificate is limited, or "" if there is none. kv_scan and kv_follow return
- * KV_E_NOT_PERMITTED for a prefix that does not begin with it. Since 0.4.0. */
+ * KV_E_NOT_PERMITTED for a prefix that does not begin with it. */
 const char *kv_permitted_prefix(const struct kv *kv);
 
 /* Returns whether a node has rejected the handle's certificate as revoked. Retrying cannot help then, and a watch stays cut
- * off, until kv_use_keys loads another certificate. An expired certificate does not count. Since 0.4.0. */
+ * off, until kv_use_keys loads another certificate. An expired certificate does not count. */
 bool kv_certificate_revoked(const struct kv *kv);
 
-/* Like kv_certificate_revoked, but also true if a node has rejected the certificate as expired and the local clock agrees.
- * Since 0.6.0. */
+/* Like kv_certificate_revoked, but also true if a node has rejected the certificate as expired and the local clock agrees. */
 bool kv_certificate_rejected(const struct kv *kv);
 
 #ifdef __GNUC__

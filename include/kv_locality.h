@@ -1,4 +1,4 @@
-/* Clients of a cluster that spans several data centres. Since 0.4.0.
+/* Clients of a cluster that spans several data centres.
  *
  *     kv_open(loop, &options, &kv);
  *     struct kv_locality locality = {.datacenter = "eu", .local_quorum = true};

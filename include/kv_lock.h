@@ -1,4 +1,4 @@
-/* Locks with leases and fencing tokens, which also elect a leader. They exclude those of `kvcli lock`. Since 0.8.0.
+/* Locks with leases and fencing tokens, which also elect a leader. They exclude those of `kvcli lock`.
  *
  *     static void on_lock(struct kv_lock *lock, const struct kv_lock_event *e, void *job)
  *     {

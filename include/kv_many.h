@@ -56,7 +56,7 @@ int kv_renew(struct kv *kv, const struct kv_key *keys, uint32_t count, uint64_t 
              const struct kv_request *request, kv_many_fn done, void *arg);
 
 /* Renews one key only if it still has the version `stamp`, and otherwise fails with KV_E_CONDITION. The result has the key's
- * new version, which the next renewal must name. Since 0.8.0. */
+ * new version, which the next renewal must name. */
 int kv_renew_if(struct kv *kv, struct kv_key key, struct kv_stamp stamp, uint64_t ttl_ms,
                 const struct kv_request *request, kv_many_fn done, void *arg);
 

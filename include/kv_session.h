@@ -1,4 +1,4 @@
-/* Read-your-writes and monotonic reads, for any key, at any node, even with R = 1. Since 0.4.0.
+/* Read-your-writes and monotonic reads, for any key, at any node, even with R = 1.
  *
  *     struct kv_session *session;
  *     if (kv_session_open(token, &session) != KV_OK)        // NULL begins a new session

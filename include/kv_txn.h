@@ -1,4 +1,4 @@
-/* Transactions over several keys: compare-and-commit, and consistent reads. Since 0.4.0.
+/* Transactions over several keys: compare-and-commit, and consistent reads.
  *
  * A transaction checks its conditions, reads keys and writes keys, all at one instant. This example reads two accounts,
  * and then moves money if neither account has changed:
@@ -15,8 +15,7 @@
  *         ...                                                    // another client was faster: read again
  *
  * Transactions are strictly serializable with each other, with conditional writes (kv_update.h), with ordered puts
- * and deletes (kv.h), and with strict gets. Every member of the
- * cluster must run 0.4.0 or later. docs/reference/transactions.md has the details.
+ * and deletes (kv.h), and with strict gets. docs/reference/transactions.md has the details.
  *
  * Time. The default timeout is 5 s, plus 1 s per MiB of values, plus 80 round trips. Above KV_TXN_KEYS_MAX keys, it grows with
  * their number. A transaction that has all its locks may overrun the timeout to finish, by up to 0.5 s for each of its last
@@ -46,15 +45,15 @@ extern "C" {
 #pragma GCC visibility push(default)
 #endif
 
-/* The distinct keys of a transaction, and the length of each of its three lists. Since 0.6.0. */
+/* The distinct keys of a transaction, and the length of each of its three lists. */
 #define KV_TXN_LARGE_KEYS_MAX 10000u
 
-/* The written keys, and the size of the commit record that lists them; see kv_txn_writes_fit. Since 0.6.0. */
+/* The written keys, and the size of the commit record that lists them; see kv_txn_writes_fit. */
 #define KV_TXN_WRITES_MAX       5000u
 #define KV_TXN_RECORD_MAX_BYTES 407484u
 #define KV_TXN_RECORD_KEY_BYTES 20u /* What a key takes in the record besides its name. */
 
-/* A transaction within these limits works with any key names, and on every release since 0.4.0. */
+/* A transaction within these limits works with any key names. */
 #define KV_TXN_KEYS_MAX  100u
 #define KV_TXN_ITEMS_MAX 1000u
 
@@ -63,8 +62,7 @@ extern "C" {
 /* The stored values of the keys in the reads and conditions. A transaction that fetches more ends with KV_E_TOO_LARGE. */
 #define KV_TXN_READ_MAX_BYTES (64u << 20)
 
-/* Whether a transaction may write `count` keys whose names have `name_bytes` in all. More than KV_TXN_KEYS_MAX writes end with
- * KV_E_UNSUPPORTED until every member runs 0.6.0. */
+/* Whether a transaction may write `count` keys whose names have `name_bytes` in all. */
 static inline bool kv_txn_writes_fit(size_t count, size_t name_bytes)
 {
     return count <= KV_TXN_KEYS_MAX ||
@@ -123,8 +121,8 @@ struct kv_txn_entry {
 enum kv_txn_outcome {
     KV_TXN_COMMITTED = 1, /* KV_OK. Every write is applied. */
     KV_TXN_ABORTED,       /* KV_E_CONDITION. A condition does not hold, and nothing is written. */
-    /* Nothing is written, nor will be. `status` gives the reason, for example KV_E_UNAVAILABLE, KV_E_UNSUPPORTED (a member
-     * runs an older release) or KV_E_WRONG_TYPE (a key is a causal key, a counter or a set of kv_causal.h). */
+    /* Nothing is written, nor will be. `status` gives the reason, for example KV_E_UNAVAILABLE or KV_E_WRONG_TYPE (a key is
+     * a causal key, a counter or a set of kv_causal.h). */
     KV_TXN_NOT_APPLIED,
     KV_TXN_UNKNOWN, /* KV_E_TIMEOUT. Either all writes take effect or none does. kv_update.h explains how to learn which. */
 };
@@ -145,8 +143,8 @@ struct kv_txn_result {
     uint32_t us;         /* The time from the call to the result. */
     uint32_t attempts;   /* More than 1 if libkv had to start the transaction again. */
     uint8_t acked;       /* If committed: each write is on at least this many replicas. */
-    bool unordered;      /* Only with KV_TXN_PUBLISH (kv_gateway.h). Since 0.5.0. */
-    uint32_t asked_mark; /* As in struct kv_result. Since 0.8.0. */
+    bool unordered;      /* Only with KV_TXN_PUBLISH (kv_gateway.h). */
+    uint32_t asked_mark; /* As in struct kv_result. */
 };
 
 typedef void (*kv_txn_fn)(const struct kv_txn_result *result, void *arg);

@@ -67,7 +67,7 @@ int kv_update_wait(struct kv *kv, const void *key, size_t key_len, const struct 
                    const struct kv_request *request, struct kv_result *result);
 
 /* Returns the size of the largest value that all connected nodes accept in a put or an update, or 0 before the handle has
- * reached a node. Since 0.4.0. */
+ * reached a node. */
 size_t kv_value_limit(const struct kv *kv);
 
 #ifdef __GNUC__

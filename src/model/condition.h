@@ -17,7 +17,7 @@ enum problem {
     PROBLEM_VERIFYING = 1 << 6,
     PROBLEM_CLOCK_SKEW = 1 << 7,
     PROBLEM_CLOCK_AHEAD = 1 << 8,
-    PROBLEM_OLD_RELEASE = 1 << 9,
+    /* Bit 9 is reserved. */
     PROBLEM_RESTORING = 1 << 10,
     PROBLEM_UDP_BLOCKED = 1 << 11,
     PROBLEM_CERTIFICATE_EXPIRING = 1 << 12,
