@@ -3,8 +3,11 @@
 #include <strings.h>
 
 #include "app/utf8.h"
+#include "base/base64.h"
 #include "base/number.h"
 #include "kv_error.h"
+
+#define STATE_WORD "state "
 
 void lines_init(struct lines *l, FILE *file)
 {
@@ -17,6 +20,7 @@ void lines_deinit(struct lines *l)
     text_deinit(&l->text);
     buf_deinit(&l->key);
     buf_deinit(&l->value);
+    buf_deinit(&l->state);
 }
 
 int lines_unescape(struct bytes field, struct buf *out)
@@ -79,9 +83,26 @@ static bool parse_time(struct bytes field, uint64_t *out)
     return field.len > 0 && field.len <= 18;
 }
 
+static int parse_third_column(struct lines *l, struct bytes field)
+{
+    if (!bytes_starts_with(field, bytes_str(STATE_WORD)))
+        return parse_time(field, &l->expires_ms) ? KV_OK : KV_E_MALFORMED;
+    struct base64_decoder decoder = {.variant = BASE64_STANDARD};
+    int rc = KV_OK;
+    while (field.data[field.len - 1] == '=')
+        field.len--;
+    for (size_t i = strlen(STATE_WORD); i < field.len && rc == KV_OK; i++) {
+        int byte = base64_feed(&decoder, field.data[i]);
+        if (byte != BASE64_MORE)
+            rc = byte == BASE64_NOT_DIGIT ? KV_E_MALFORMED : buf_append_byte(&l->state, (uint8_t)byte);
+    }
+    return rc == KV_OK && l->state.len == 0 ? KV_E_MALFORMED : rc;
+}
+
 int lines_parse(struct lines *l, struct bytes line)
 {
     l->expires_ms = 0;
+    buf_clear(&l->state);
     if (line.len == 0)
         return 0;
     const uint8_t *tab = memchr(line.data, '\t', line.len);
@@ -96,8 +117,9 @@ int lines_parse(struct lines *l, struct bytes line)
     const uint8_t *third = l->marked && value.len ? memchr(value.data, '\t', value.len) : NULL;
     if (third) {
         size_t n = (size_t)(third - value.data);
-        if (!parse_time(bytes_of(third + 1, value.len - n - 1), &l->expires_ms))
-            return KV_E_MALFORMED;
+        int rc = parse_third_column(l, bytes_of(third + 1, value.len - n - 1));
+        if (rc != KV_OK)
+            return rc;
         value.len = n;
     }
     buf_clear(&l->key);
@@ -152,18 +174,33 @@ int lines_write_mark(struct buf *out)
         bytes_str(LINES_MARK ": \\t \\n \\\\ \\xHH from here on; third column: expires, ms since 1970\n"));
 }
 
-int lines_write(struct bytes key, struct bytes value, uint64_t expires_ms, bool *marked, struct buf *out)
+static int write_key_and_value(struct bytes key, struct bytes value, bool has_third_column, bool *marked,
+                               struct buf *out)
 {
     int rc = KV_OK;
-    if (!*marked &&
-        (expires_ms || !is_plain(key) || !is_plain(value) || key.data[0] == '{' || is_header(key, value))) {
+    if (!*marked && (has_third_column || !is_plain(key) || !is_plain(value) || key.data[0] == '{' ||
+                     is_header(key, value))) {
         rc = lines_write_mark(out);
         *marked = true;
     }
     rc = rc ? rc : lines_escape(key, out);
     rc = rc ? rc : buf_append_byte(out, '\t');
-    rc = rc ? rc : lines_escape(value, out);
+    return rc ? rc : lines_escape(value, out);
+}
+
+int lines_write(struct bytes key, struct bytes value, uint64_t expires_ms, bool *marked, struct buf *out)
+{
+    int rc = write_key_and_value(key, value, expires_ms != 0, marked, out);
     if (rc == KV_OK && expires_ms)
         rc = buf_printf(out, "\t%llu", (unsigned long long)expires_ms);
+    return rc ? rc : buf_append_byte(out, '\n');
+}
+
+int lines_write_mergeable(struct bytes key, struct bytes value, struct bytes state, bool *marked,
+                          struct buf *out)
+{
+    int rc = write_key_and_value(key, value, true, marked, out);
+    rc = rc ? rc : buf_append(out, bytes_str("\t" STATE_WORD));
+    rc = rc ? rc : base64_append(BASE64_STANDARD, state, out);
     return rc ? rc : buf_append_byte(out, '\n');
 }

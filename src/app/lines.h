@@ -1,6 +1,7 @@
 /* What kvcli dump writes: lines of key<TAB>value. They are plain as long as they can be; in front of the
  * first that needs escapes, or has a time to live, stands a mark. From there on \t \n \\ \xHH are read, and a
- * third column is the time at which the key expires, in ms since 1970. */
+ * third column is the time at which the key expires, in ms since 1970. For a causal key, a counter or a
+ * set, the value is the plain view, and the third column is "state " and the whole state in base64. */
 #ifndef CMD_LINES_H
 #define CMD_LINES_H
 
@@ -13,6 +14,7 @@ struct lines {
     struct text text;
     bool marked;
     struct buf key, value;
+    struct buf state;    /* Of a mergeable key; otherwise empty. */
     uint64_t expires_ms; /* 0: never */
 };
 
@@ -29,6 +31,10 @@ int lines_parse(struct lines *l, struct bytes line);
 
 /* Writes a line, and the mark where it is needed (`*marked`). */
 int lines_write(struct bytes key, struct bytes value, uint64_t expires_ms, bool *marked, struct buf *out);
+
+/* The same for a mergeable key, which never expires. */
+int lines_write_mergeable(struct bytes key, struct bytes value, struct bytes state, bool *marked,
+                          struct buf *out);
 
 /* Whether a field is `word`, ignoring case and surrounding spaces, as in a header row. */
 bool lines_is_word(struct bytes field, const char *word);

@@ -12,7 +12,8 @@ const struct cli_command CLI_COMMANDS[] = {
      .name = "put",
      .arguments = "KEY VALUE|-|@FILE",
      .summary = "Store a value.",
-     .help = "The value - reads standard input, and @FILE reads a file. With --if-absent or --if-stamp, the "
+     .help = "The value - reads standard input, and @FILE reads a file, except after --. With --if-absent or "
+             "--if-stamp, the "
              "write is a linearizable compare-and-set, and exits with 5 if the condition does not hold.\n"
              "With --causal, the value becomes a sibling of the key's other values, and replaces only those "
              "that --context covers:\n"
@@ -77,7 +78,8 @@ const struct cli_command CLI_COMMANDS[] = {
              "Clauses may have any order. A get reports an absent key on standard error, without changing "
              "the exit status. A put without ttl never expires.\n"
              "Keys and values may be quoted as get prints them, such as $'a\\x00b'; $'@a' is text, and not "
-             "a file. --literal turns this off for values. In a file, quote words as in a shell, and begin "
+             "a file. Values are only text after -- or with --literal. In a file, quote words as in a shell, "
+             "and begin "
              "a comment line with #.",
      .least = 1,
      .most = CLI_ARGS_ANY,
@@ -178,7 +180,7 @@ const struct cli_command CLI_COMMANDS[] = {
      .summary = "Store the keys and values of a file.",
      .help = "The file - is standard input. load detects the format unless --format names it:\n"
              "  tsv     KEY<TAB>VALUE lines, without escapes or quotes\n"
-             "  dump    the output of kvcli dump, with escapes and TTLs\n"
+             "  dump    the output of kvcli dump, with escapes, types and TTLs\n"
              "  scan    the output of kvcli scan --values, with its $'...' quotes\n"
              "  csv     quoted fields, separated by commas, semicolons or tabs\n"
              "  env     NAME=VALUE lines of a .env file; variables are not expanded\n"
@@ -213,9 +215,9 @@ const struct cli_command CLI_COMMANDS[] = {
      .run = cmd_import},
     {.name = "dump",
      .arguments = "[PREFIX]",
-     .summary = "Print keys, values and TTLs for load.",
-     .help = "With --json, each key is one line of JSON. Causal keys, counters and sets are printed as plain "
-             "values, with a warning, unless --types is given.",
+     .summary = "Print keys, values, types and TTLs for load.",
+     .help = "With --json, each key is one line of JSON. The line of a causal key, counter or set has its "
+             "plain value and its whole state.",
      .most = 1,
      .options = OPT_TYPES | OPT_QUORUM,
      .run = cmd_dump},
@@ -224,7 +226,7 @@ const struct cli_command CLI_COMMANDS[] = {
      .summary = "Compare a file with the stored values.",
      .help = "check reads the same formats as load. It exits with 1 if a key is missing, differs or "
              "cannot be read. "
-             "For the output of dump --types, it also compares types and siblings.",
+             "Where a dump has the type or the state of a key, check compares those too.",
      .least = 1,
      .most = 1,
      .options = OPT_FORMAT | OPT_ENCODING | OPT_QUORUM,
@@ -234,10 +236,10 @@ const struct cli_command CLI_COMMANDS[] = {
      .summary = "Save all keys in a directory.",
      .help =
          "The backup holds values, TTLs and checksums. Clients may write and nodes may fail while it runs. "
-         "Each transaction is saved entirely or not at all, unless a warning says otherwise. "
-         "With --require-consistent, such a backup starts again if that can help, and otherwise exits with "
-         "3. "
-         "To resume an interrupted backup, run the same command again. If too many nodes are down, backup "
+         "Each transaction is saved entirely or not at all. If failures prevent that, the backup starts "
+         "again, up to five times. A backup that stays inconsistent exits with 3, but keeps its files for "
+         "restore --partial. The same command resumes an interrupted backup, which then counts as "
+         "inconsistent. If too many nodes are down, backup "
          "waits up to 60 s for them or for re-replication. Then it saves the keys that it can read and exits "
          "with 3.",
      .least = 1,
@@ -427,7 +429,8 @@ const struct cli_command CLI_COMMANDS[] = {
              "with a zone file (RFC 1035); the file - is standard input.\n"
              "Names are fully qualified and need no trailing dot. Give one argument for each field of DATA, "
              "or one for all fields. A TXT argument is literal text, which is split into strings of 255 "
-             "bytes, unless it begins with \". A record without a TTL gets that of its set, or else that "
+             "bytes, unless it begins with \" and precedes any --. A record without a TTL gets that of its "
+             "set, or else that "
              "of the SOA record. A TTL given to add applies to all permanent records of the set. A zone "
              "without a SERVER gets ns.ZONE at 127.0.0.1.",
      .least = 1,

@@ -83,10 +83,9 @@ const struct argp_option CLI_OPTIONS[] = {
     {"encoding", KEY(OPT_ENCODING), "NAME", 0,
      "Convert the file from this encoding (see iconv -l); none reads raw bytes.", 0},
     {"replace", KEY(OPT_REPLACE), 0, 0, "Overwrite existing keys with the backup's values.", 0},
-    {"require-consistent", KEY(OPT_REQUIRE_CONSISTENT), 0, 0,
-     "Fail if the backup may hold only part of a transaction.", 0},
-    {"types", KEY(OPT_TYPES), 0, 0, "Print JSON that keeps causal keys, counters and sets.", 0},
-    {"partial", KEY(OPT_PARTIAL), 0, 0, "Accept an unfinished or incomplete backup.", 0},
+    {"require-consistent", KEY(OPT_REQUIRE_CONSISTENT), 0, OPTION_HIDDEN, 0, 0},
+    {"types", KEY(OPT_TYPES), 0, 0, "Print JSON that names the type of every key.", 0},
+    {"partial", KEY(OPT_PARTIAL), 0, 0, "Accept an unfinished, incomplete or inconsistent backup.", 0},
     {"from", KEY(OPT_FROM), "NODE", 0,
      "Affect only messages from this node. For a node that has left the ring, use former-member:ID, as "
      "'fault list' shows it.",

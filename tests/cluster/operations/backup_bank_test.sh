@@ -38,9 +38,9 @@ run kvcli txn --crash-after commit del gone/a del gone/b
 exits "a restore sees a committed delete that is still locked" 0 '2 restored' kvcli restore --prefix gone/ "$TMP/gone"
 must kvcli txn del gone/a del gone/b
 exits "the backup records that it is consistent" 0 '"consistent":true}$' kvcli --json restore "$TMP/dead"
-exits "a local backup says that it is not" 0 '"consistent":false.*not consistent, because it used local' \
+exits "a local backup says that it is not" 3 '"consistent":false.*not consistent, because it used local' \
     kvcli --json --local-quorum backup "$TMP/local"
-exits "and so does its restore" 0 '"consistent":false.*not consistent, because it used local' kvcli --json restore "$TMP/local"
+exits "and so does its restore" 0 '"consistent":false.*because it used local' kvcli --json restore --partial "$TMP/local"
 
 # ---- transfers ----
 
@@ -59,7 +59,8 @@ for ((round = 1; round <= BACKUPS; round++)); do
     more 200 "$TMP/commits"
     start_job "$KV_BIN/kvcli" --json backup "$TMP/bank$round" >"$TMP/report$round" 2>&1
     ((round % 2 == 1)) || must cluster kill $node
-    wait "$job" || die "backup $round succeeds" "$(cat "$TMP/report$round")"
+    wait "$job" || grep -q 'the backup is not consistent' "$TMP/report$round" ||
+        die "backup $round succeeds, or is inconsistent" "$(cat "$TMP/report$round")"
     must cluster start $node
 done
 kill "${clients[@]}"
@@ -108,6 +109,6 @@ must cluster start 1
 kill -CONT "$backup"
 wait "$backup"
 matches "a backup that may have missed a commit starts again" 'starting again.*"consistent":true' "$(cat "$TMP/gap.report")"
-exits "a resumed backup is not consistent" 0 '"consistent":false.*because it was resumed' kvcli --json backup "$TMP/interrupted"
+exits "a resumed backup is not consistent" 3 '"consistent":false.*because it was resumed' kvcli --json backup "$TMP/interrupted"
 
 done_testing

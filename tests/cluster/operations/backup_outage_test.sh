@@ -49,12 +49,12 @@ must cli load -w 3 "$TMP/items.tsv"
 must cli dns zone add example.lab
 must cluster kill 2 4
 must cluster wait dead 2 4
-exits "backup waits for re-replication, and warns" 0 '^1501 keys in .*warning: n2, n4 are down' cli backup "$TMP/two"
-matches "also that it is not consistent" 'not consistent, because too many nodes' "$(cat "$TMP/err")"
+exits "backup waits for re-replication, and keeps all keys" 3 'warning: n2, n4 are down.* has its 1501 keys' cli backup "$TMP/two"
+matches "but fails, because it is not consistent" 'not consistent, because too many nodes' "$(cat "$TMP/err")"
 exits "dump succeeds too, and says what may be missing" 0 'warning: n2, n4 are down; the dump lacks' cli dump item/
 check "and has every key" cmp <(sort "$TMP/out") <(sort "$TMP/items.tsv")
 seq -f 'del item/%.0f' 200 | must cli
-exits "restore stores deleted keys" 0 '^200 restored, 1301 already present.*taken while nodes were down' cli restore "$TMP/two"
+exits "restore stores deleted keys" 0 '^200 restored, 1301 already present.*taken while nodes were down' cli restore --partial "$TMP/two"
 exits "and keys whose absence cannot be proven" 0 '^200 restored.*warning: n2, n4 are down' cli restore "$TMP/foreign"
 exits "with their values" 0 '^1700 equal' cli check <(cat "$TMP/items.tsv" "$TMP/foreign.tsv")
 
@@ -89,14 +89,14 @@ for sibling in x y; do must cli put --causal m/causal $sibling -w 3; done
 must cli put m/plain p -w 3
 must cluster kill 2 3
 exits "the survivor's backup has every type of key" 3 '"keys":4,.*"consistent":false' cli --json backup --no-wait "$TMP/survivor.backup"
-exits "and so has its dump" 3 '"type":"counter".*"complete":false' cli dump --types
+exits "and so has its dump" 3 '"type":"counter".*"complete":false' cli dump --json
 grep '"key"' "$TMP/out" >"$TMP/typed"
 must cluster down
 up heir --nodes 1 --replicas 1 --sync none
 soon_exits "a new cluster restores the backup" 0 ' 0 failed' cli restore --partial "$TMP/survivor.backup"
 equals "with all values" "5 member x y" "$(mergeable_keys)"
 
-# ---- dump --types ----
+# ---- dumps of mergeable keys ----
 
 must cli counter add m/counter 100
 must cli del m/set

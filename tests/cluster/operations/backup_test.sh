@@ -39,12 +39,18 @@ within 30 catches || die "kvcli backup catches SIGINT"
 kill -INT "$job"
 wait "$job"
 equals "Ctrl-C ends a backup" 130 "$?"
-matches "which says how to go on" 'not finished: interrupted. [0-9]+ keys are saved; run the same command' "$(cat "$TMP/backup.err")"
+matches "which says how to go on" 'not finished: interrupted. [0-9]+ keys are saved; take a new backup' "$(cat "$TMP/backup.err")"
 if [ -e "$backup/part-000001" ]; then
     exits "what is there is no whole backup" 2 'is not finished; kvcli backup resumes' kvcli restore "$backup"
     exits "and cannot become a consistent one" 2 'cannot become consistent' kvcli backup --require-consistent "$backup"
 fi
 must kvcli fault clear
+if [ -e "$backup/part-000001" ]; then
+    exits "a resumed backup is finished, but not consistent" 3 'resuming.*because it was resumed.*needs --partial' kvcli backup "$backup"
+    exits "so it is restored only with --partial" 2 'is not consistent.*--partial' kvcli restore "$backup"
+    exits "which accepts it" 0 ' 0 failed' kvcli restore --partial --prefix still/ "$backup"
+    rm -r "$backup"
+fi
 must cluster kill 2 4 # two are the homes of some keys: it has to wait for those
 start_job kvcli backup "$backup" >"$TMP/backup.out" 2>"$TMP/backup.err"
 must cluster start 2

@@ -24,7 +24,7 @@ exits "a dump protects a value that looks like a listing's" 0 '^1 equal[^:]*$' k
 exits "a file that scan did not print keeps its quotes" 0 'warning: .*line 2 .*--format scan' kvcli load <(printf "a\t-x\nb\t\$''\n")
 must redis-cli -p "$(redis_port 1)" hset l/hash field 1
 must kvcli counter add m/visits 7
-exits "scan says what will not load back" 0 'warning: .*2 of its keys.*kvcli backup' kvcli scan --values
+exits "scan says what will not load back" 0 'warning: .*2 of its keys.*kvcli dump' kvcli scan --values
 kvcli scan --values l/ >listing 2>/dev/null
 exits "a listing does not replace a collection" 6 '^6 loaded, 1 failed.*l/hash: .*was kept' kvcli load listing
 equals "which is intact" 1 "$(redis-cli -p "$(redis_port 1)" hget l/hash field)"

@@ -25,7 +25,7 @@ exits "items that cannot match" 2 "'a/\*' is not a pattern.*' b' includes the sp
     kvgate --crdt-prefix 'a/*' --host 'a, b,c:80'
 echo 'idle = 1' >"$TMP/conf"
 exits "options that add up or override the file need no warning" 2 '^kvgate: give --redis' \
-    kvgate --config "$TMP/conf" --idle 2 --host a --host b --crdt-prefix a --crdt-prefix b --req 1
+    kvgate --config "$TMP/conf" --idle 2 --host a --host b --crdt-prefix a --crdt-prefix b --request-max 1
 exits "kvd" 2 "write --join '127.0.0.1:1,127.0.0.1:2'.*only '2' counts; give it only once" \
     kvd -j 127.0.0.1:1 --join=127.0.0.1:2 --replicas 3 --replicas 2
 exits "kvdns" 2 "write --secondary '127.0.0.1:1,127.0.0.1:2'" kvdns --secondary 127.0.0.1:1 --secondary 127.0.0.1:2 --rate 1
@@ -88,8 +88,8 @@ for sibling in old new; do must kvcli put --causal t/causal $sibling; done
 kvcli dump --types t/ >"$TMP/typed"
 edited() { sed "$2" "$TMP/typed" | kvcli "$1" -; }
 exits "a dump equals its source" 0 '^4 equal[^:]*$' kvcli check "$TMP/typed"
-exits "an edited value is refused" 6 '^1 loaded, 3 failed.*"value" disagrees' edited load 's/"value":"[^"]*"/"value":"7"/'
-exits "also by check" 1 '^3 equal.*"value" disagrees' edited check 's/"42"/"100"/'
+exits "an edited value is refused" 6 '^1 loaded, 3 failed.*value disagrees' edited load 's/"value":"[^"]*"/"value":"7"/'
+exits "also by check" 1 '^3 equal.*value disagrees' edited check 's/"42"/"100"/'
 exits "an edited type" 6 '^3 loaded, 1 failed.*"type" disagrees' edited load 's/"type":"set"/"type":"plain"/'
 exits "a type without its state" 6 '^1 loaded, 3 failed.*needs the "mergeable_state"' edited load 's/,"mergeable_state.*/}/'
 must kvcli put t/counter 42
@@ -100,11 +100,30 @@ exits "check notices changed types and a lost sibling" 1 '^1 equal, 3 different.
 must kvcli load "$TMP/typed"
 exits "and a load repairs them" 0 '^4 equal' kvcli check "$TMP/typed"
 for option in --strict --json; do
-    kvcli dump $option t/ >"$TMP/untyped" 2>/dev/null
-    exits "dump $option: load names the keys that lose their type" 0 '^4 loaded.*t/counter: .*plain value.* 3 keys .*dump --types' kvcli load "$TMP/untyped"
-    exits "and no others" 0 '^4 loaded[^:]*$' kvcli load "$TMP/untyped"
-    must kvcli load "$TMP/typed"
+    exits "dump $option needs no warning" 0 '' kvcli dump $option t/
+    equals "so it prints none" '' "$err"
+    cp "$TMP/out" "$TMP/plain$option"
+    for key in set counter causal; do must kvcli put t/$key other; done
+    exits "load restores that dump" 0 '^4 loaded[^:]*$' kvcli load "$TMP/plain$option"
+    exits "with every type and sibling" 0 '^4 equal' kvcli check "$TMP/typed"
+    equals "and the counter still counts" 43 "$(kvcli counter add t/counter 1)"
+    exits "check compares the state too" 1 '^3 equal, 1 different' kvcli check "$TMP/plain$option"
+    exits "a pipe is loaded too" 0 '^4 loaded[^:]*$' kvcli load - < <(cat "$TMP/plain$option")
 done
+plain=$TMP/plain--strict
+equals "the second column is still the value" 42 "$(grep ^t/counter "$plain" | cut -f2)"
+exits "an edited value is refused in a plain dump too" 6 '^3 loaded, 1 failed.*value disagrees' \
+    kvcli load --failed "$TMP/failed" <(sed 's/\t42\t/\t43\t/' "$plain")
+exits "the file of failed lines keeps the state" 0 '^1 loaded' kvcli load <(sed 's/\t43\t/\t42\t/' "$TMP/failed")
+for state in '' '!' AAAA; do
+    exits "the state '$state' is refused" 6 '^1 loaded, 3 failed' kvcli load <(sed "s/\tstate .*/\tstate $state/" "$plain")
+done
+exits "a dump that ends before a state is refused" 6 '^0 loaded, 1 failed.*cut short' \
+    kvcli load <(printf '#gureum-escapes\nt/counter\t42')
+exits "none of this has changed a key" 0 '^4 equal' kvcli check "$TMP/typed"
+exits "an old dump, which has no states, is loaded and names the keys that lose their type" 0 \
+    '^4 loaded.*t/counter: .*plain value.* 3 keys have lost' kvcli load <(cut -f1,2 "$plain")
+exits "and no others" 0 '^4 loaded[^:]*$' kvcli load <(cut -f1,2 "$plain")
 must kvcli load <(printf 't/plain\t%s\n' first last)
 equals "a record does not overtake one whose key is being read" last "$(kvcli get t/plain)"
 
@@ -131,12 +150,15 @@ kill "$job"
 # ---- backups that may hold part of a transaction ----
 
 must kvcli txn put pair/a 1 put pair/b 1
-new_backup() { rm -rf "$TMP/good" && kvcli backup --require-consistent "$TMP/good"; }
-soon "a consistent backup meets --require-consistent" 30 new_backup
-exits "an inconsistent one fails" 3 '"status":"failed".*used local quorums.*fails --require-consistent' \
-    kvcli --json --local-quorum backup --require-consistent "$TMP/local"
+exits "--require-consistent is still accepted" 0 ' keys in ' kvcli backup --require-consistent "$TMP/good"
+exits "an inconsistent backup fails" 3 '"status":"failed".*"complete":true,"consistent":false.*used local quorums.*needs --partial' \
+    kvcli --json --local-quorum backup "$TMP/local"
 must kvcli txn del pair/a put pair/b 2
-exits "and is not restored" 2 'nothing was restored' kvcli restore --require-consistent "$TMP/local"
+exits "and is not restored" 2 'is not consistent.*used local quorums. --partial restores' kvcli restore "$TMP/local"
+exits "--require-consistent overrules --partial" 2 'nothing was restored' kvcli restore --partial --require-consistent "$TMP/local"
+exits "so the deleted key is still absent" 1 '' kvcli get pair/a
+exits "--partial accepts its files" 0 '^1 restored.*may hold part of a transaction' kvcli restore --partial --prefix pair/a "$TMP/local"
+must kvcli del pair/a
 exits "a restore that mixes two states says so" 0 '"restored":1,.*"differing":1,.*only partly restored' \
     kvcli --json restore --require-consistent --prefix pair/ "$TMP/good"
 must kvcli del pair/b

@@ -128,10 +128,15 @@ loads "a dumped row that looks like a header is data" key value
 echo '[{"key":"name","flags":7,"value":"aGVsbG8="}]' >"$TMP/file"
 loads "an export of Consul" name hello
 matches "... with a warning about its flags" 'export of Consul.*flags of 1 key' "$err"
-echo '{"header":{"revision":2},"kvs":[{"key":"bmFtZQ==","value":"aGk=","lease":7}],"more":true}' >"$TMP/file"
-exits "an incomplete export of etcd" 3 'incomplete export.*1 key had an etcd lease' kvcli load "$TMP/file"
+echo '{"header":{"revision":2},"kvs":[{"key":"bmFtZQ==","value":"aGk="}],"more":true}' >"$TMP/file"
+exits "an incomplete export of etcd" 3 'incomplete export' kvcli load "$TMP/file"
 equals "... is loaded as far as it goes" hi "$(kvcli get name)"
 exits "... and marked in JSON" 3 '"status":"failed".*"complete":false' kvcli --json check "$TMP/file"
+echo '{"header":{},"kvs":[{"key":"bGVhc2Vk","value":"aGk=","lease":7},{"key":"bmFtZQ==","value":"aGk="}]}' >"$TMP/file"
+exits "a key with an etcd lease does not become permanent" 6 '^1 loaded, 1 failed.*leased: .*etcd lease' \
+    kvcli load --failed "$TMP/leased" "$TMP/file"
+exits "... but is loaded with a TTL" 0 '^1 loaded' kvcli load --ttl 600 "$TMP/leased"
+must kvcli del leased
 echo '[{"key":"name","flags":"n/a","value":"aGVsbG8="}]' >"$TMP/file"
 loads "flags that are not a number make plain JSON" name aGVsbG8=
 matches "... with a warning" 'not decoded from base64' "$err"

@@ -60,7 +60,7 @@ counters_and_sets() {
     equals "a set counts its changes" "3 1 1" "$(kvcli <<<$'set add s c b a\nset add s a d\nset remove s b x' | paste -sd ' ')"
     equals "and lists its members" "a c d" "$(kvcli set members s | paste -sd ' ')"
     exits "set without a subcommand points to put" 2 'kvcli put' kvcli set colour blue
-    exits "dump warns that it flattens" 0 'warning.*backup' kvcli dump s
+    exits "dump has the state" 0 $'\tstate ' kvcli dump s
 }
 
 partition() {

@@ -23,10 +23,7 @@
 #define PATIENCE_MS   60000u /* with a page that cannot be read */
 #define PART_MS       10000u /* a part is closed after this: a crash loses no more */
 #define RETRY_WAIT_US 200000u
-#define RESTARTS_MAX  2u
-#define RESTART_MS    60000u /* A backup that has run for longer is too expensive to repeat. */
-
-#define REQUIRED_RESTARTS_MAX 5u /* With --require-consistent, however long the backup has run. */
+#define RESTARTS_MAX  5u
 
 struct backup {
     struct cli *cli;
@@ -57,7 +54,7 @@ int backup_open(const char *path, bool write)
     return dir;
 }
 
-static const char *reason_of(enum consistency consistency)
+const char *backup_inconsistency_text(enum consistency consistency)
 {
     switch (consistency) {
     case INCONSISTENT_RESUMED: return "it was resumed";
@@ -69,17 +66,8 @@ static const char *reason_of(enum consistency consistency)
     case INCONSISTENT_TOO_BUSY:
         return "the transactions that ran meanwhile exceeded its memory or disk space";
     case INCONSISTENT_OUTRUN: return "a large collection changed faster than it could be read";
-    default: return "it is unfinished, or does not record its consistency";
+    default: return "it does not record its consistency";
     }
-}
-
-void backup_warn_if_inconsistent(enum consistency consistency)
-{
-    if (consistency != CONSISTENT)
-        fprintf(
-            stderr,
-            "kvcli: warning: the backup is not consistent, because %s; it may hold part of a transaction\n",
-            reason_of(consistency));
 }
 
 static const char *date(uint64_t ms, char out[32])
@@ -88,11 +76,6 @@ static const char *date(uint64_t ms, char out[32])
     struct tm t;
     strftime(out, 32, "%Y-%m-%d %H:%M:%S", localtime_r(&s, &t));
     return out;
-}
-
-static bool must_be_consistent(const struct backup *b)
-{
-    return b->cli->given & OPT_REQUIRE_CONSISTENT;
 }
 
 /* Finds where an interrupted one ended. EXIT_OK, or another status after a message. */
@@ -126,7 +109,7 @@ static int resume(struct backup *b)
                 date(b->part.begun_ms, text));
         return EXIT_USAGE;
     }
-    if (must_be_consistent(b)) {
+    if (b->cli->given & OPT_REQUIRE_CONSISTENT) {
         fprintf(stderr,
                 "kvcli: %s holds an interrupted backup, which cannot become consistent; name another "
                 "directory, or resume it without --require-consistent\n",
@@ -283,20 +266,13 @@ static int copy(struct backup *b, struct sweep *s, struct kv *kv)
     }
     if (rc != KV_OK) {
         const char *why = rc == KV_E_CLOSED ? "interrupted" : *s->message ? s->message : kv_error_text(rc);
-        fprintf(stderr, "kvcli: not finished: %s. %llu %s saved; %s\n", why, (unsigned long long)b->part.keys,
-                human_word(b->part.keys, "key is", "keys are"),
-                must_be_consistent(b) ? "take a new backup in another directory"
-                                      : "run the same command to resume");
+        fprintf(stderr,
+                "kvcli: not finished: %s. %llu %s saved; take a new backup in another directory. The same "
+                "command resumes this one, but only for restore --partial\n",
+                why, (unsigned long long)b->part.keys, human_word(b->part.keys, "key is", "keys are"));
         return cli_exit_of(rc);
     }
     return EXIT_OK;
-}
-
-static bool can_afford_restart(const struct backup *b, uint32_t restarts, uint64_t begun_ms)
-{
-    if (must_be_consistent(b))
-        return restarts < REQUIRED_RESTARTS_MAX;
-    return restarts < RESTARTS_MAX && cli_now_ms() - begun_ms < RESTART_MS;
 }
 
 /* Whether failures have spoiled the copy, and a new one can be consistent. If so, its transactions are being followed. */
@@ -305,8 +281,14 @@ static bool may_restart(struct backup *b, const struct sweep *s)
     enum consistency before = b->txn.consistency;
     if (s->coverage != COVERAGE_ALL || (before != INCONSISTENT_LOST_TRACK && before != INCONSISTENT_DEGRADED))
         return false;
-    backup_txn_deinit(&b->txn);
-    backup_txn_begin(&b->txn, b->cli, b->spool);
+    /* The nodes whose failure has spoiled the copy may still be starting. */
+    for (uint64_t begun_ms = cli_now_ms();; usleep(RETRY_WAIT_US)) {
+        backup_txn_deinit(&b->txn);
+        backup_txn_begin(&b->txn, b->cli, b->spool);
+        if (b->txn.consistency == CONSISTENT || !s->waits || stop_signal() ||
+            cli_now_ms() - begun_ms >= PATIENCE_MS)
+            break;
+    }
     if (b->txn.consistency != CONSISTENT)
         b->txn.consistency = before;
     return b->txn.consistency == CONSISTENT;
@@ -326,7 +308,6 @@ static int restart(struct backup *b, struct sweep *s, struct kv *kv)
 
 static int take(struct backup *b, struct sweep *s, struct kv *kv)
 {
-    uint64_t begun_ms = cli_now_ms();
     if (b->part.number > 1)
         b->txn.consistency = INCONSISTENT_RESUMED;
     else if (is_local(b))
@@ -334,20 +315,22 @@ static int take(struct backup *b, struct sweep *s, struct kv *kv)
     else
         backup_txn_begin(&b->txn, b->cli, b->spool);
     int status = copy(b, s, kv);
-    for (uint32_t i = 0; status == EXIT_OK && can_afford_restart(b, i, begun_ms) && may_restart(b, s); i++)
+    for (uint32_t i = 0; status == EXIT_OK && i < RESTARTS_MAX && may_restart(b, s); i++)
         status = restart(b, s, kv);
     if (status != EXIT_OK)
         return status;
     if (report_disk(b, backup_txn_finish(&b->txn, b->dir, &b->part, &b->bytes)) != KV_OK)
         return EXIT_REFUSED;
     note_local_scope(b, kv);
-    backup_warn_if_inconsistent(b->txn.consistency);
     status = report_coverage(b, s);
-    if (status != EXIT_OK || b->txn.consistency == CONSISTENT || !must_be_consistent(b))
+    if (status != EXIT_OK || b->txn.consistency == CONSISTENT)
         return status;
     fprintf(stderr,
-            "kvcli: %s is saved, but fails --require-consistent; remove the cause, and take another backup\n",
-            b->path);
+            "kvcli: the backup is not consistent, because %s; it may hold part of a transaction. %s has its "
+            "%llu %s, "
+            "and restoring them needs --partial. Remove the cause, and take another backup\n",
+            backup_inconsistency_text(b->txn.consistency), b->path, (unsigned long long)b->part.keys,
+            human_word(b->part.keys, "key", "keys"));
     return EXIT_UNAVAILABLE;
 }
 
@@ -359,7 +342,7 @@ static void summary(const struct backup *b, int status, double seconds)
         json_print(json_pack("{s:s, s:I, s:i, s:I, s:f, s:b, s:b}", "status",
                              status == EXIT_OK ? "ok" : "failed", "keys", (json_int_t)keys, "parts",
                              (int)b->part.number - 1, "bytes", (json_int_t)b->bytes, "seconds", seconds,
-                             "complete", status == EXIT_OK && b->part.coverage == COVERAGE_ALL, "consistent",
+                             "complete", b->part.last && b->part.coverage == COVERAGE_ALL, "consistent",
                              status == EXIT_OK && b->txn.consistency == CONSISTENT));
     else if (status == EXIT_OK)
         printf("%llu %s in %s, %s, %.1f s, %.0f/s\n", (unsigned long long)keys,

@@ -9,7 +9,7 @@
  * does the opposite meanwhile. -1 after a message. */
 int backup_open(const char *path, bool write);
 
-/* Prints a warning with the reason, unless the backup is consistent. */
-void backup_warn_if_inconsistent(enum consistency consistency);
+/* Returns why a finished backup may hold part of a transaction, as the clause after "because". */
+const char *backup_inconsistency_text(enum consistency consistency);
 
 #endif

@@ -428,15 +428,20 @@ static uint32_t look(struct restore *r)
                 "kvcli: warning: %s was taken while nodes were down, and lacks any writes that reached no "
                 "other node\n",
                 r->path);
-    if ((r->part.last && r->part.coverage != COVERAGE_GAPS) || (r->cli->given & OPT_PARTIAL)) {
-        r->consistency = r->part.consistency;
-        backup_warn_if_inconsistent(r->consistency);
+    r->consistency = r->part.consistency;
+    bool whole = r->part.last && r->part.coverage != COVERAGE_GAPS;
+    const char *why = r->part.last ? backup_inconsistency_text(r->consistency) : "it is unfinished";
+    /* The oldest backups do not record their consistency, and must still be restored. */
+    if ((whole && r->consistency <= CONSISTENT) || (r->cli->given & OPT_PARTIAL)) {
+        if (r->consistency != CONSISTENT)
+            fprintf(stderr, "kvcli: warning: the backup may hold part of a transaction, because %s\n", why);
         return last;
     }
-    fprintf(stderr, "kvcli: %s %s. --partial restores the %llu %s that it has\n", r->path,
-            r->part.last ? "is incomplete, because too many nodes were down or a collection was unreadable"
-                         : "is not finished; kvcli backup resumes it",
-            (unsigned long long)r->part.keys, human_word(r->part.keys, "key", "keys"));
+    fprintf(stderr, "kvcli: %s %s%s. --partial restores the %llu %s that it has\n", r->path,
+            whole          ? "is not consistent, and may hold part of a transaction, because "
+            : r->part.last ? "is incomplete, because too many nodes were down or a collection was unreadable"
+                           : "is not finished; kvcli backup resumes it",
+            whole ? why : "", (unsigned long long)r->part.keys, human_word(r->part.keys, "key", "keys"));
     return 0;
 }
 

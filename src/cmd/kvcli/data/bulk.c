@@ -165,7 +165,7 @@ static void on_type_read(const struct kv_result *r, void *arg)
         on_put(&(struct kv_result){.status = KV_E_INVALID,
                                    .message =
                                        "this collection or mergeable key was kept, because scan --values "
-                                       "shows it only as text; copy it with kvcli dump --types"},
+                                       "shows it only as text; copy it with kvcli dump"},
                it);
         return;
     }
@@ -175,7 +175,7 @@ static void on_type_read(const struct kv_result *r, void *arg)
         on_put(&(struct kv_result){.status = rc, .message = kv_error_text(rc)}, it);
 }
 
-/* A dump without types may hold the plain views of mergeable keys. It is recognised by the token order of its keys, so that
+/* An old dump may hold the plain views of mergeable keys. It is recognised by the token order of its keys, so that
  * other files do not pay for a read of every key. */
 static bool may_be_flattened(struct bulk *b, struct bytes key)
 {
@@ -254,10 +254,10 @@ static int begin_check(struct item *it, struct kv_request *request)
     static const struct kv_causal_op GET = {.action = KV_CAUSAL_GET};
     const struct bulk *b = it->bulk;
     request->flags |= KV_PAGED;
-    if (!b->records.state.len && !b->records.typed)
+    if (!b->records.lines.state.len && !b->records.typed)
         return kv_get(b->kv, it->data, it->key_len, request, on_get, it);
     return kv_causal(b->kv, it->data, it->key_len, &GET, request,
-                     b->records.state.len ? on_get_state : on_get_plain, it);
+                     b->records.lines.state.len ? on_get_state : on_get_plain, it);
 }
 
 static bool bulk_is_load(const struct bulk *b)
@@ -306,7 +306,7 @@ static bool has_key(struct list *items, struct bytes key)
 static void send_value(struct bulk *b, uint64_t line, struct bytes value, struct bytes raw)
 {
     struct records *from = &b->records;
-    bool is_state = from->state.len && bulk_is_load(b);
+    bool is_state = from->lines.state.len && bulk_is_load(b);
     bool is_paged = bulk_is_load(b) && paged_is_wanted(b->cli, value, from->was_paged || from->piece.total);
     struct bytes key = buf_bytes(&from->lines.key);
     struct kv_request request = b->request;
@@ -321,6 +321,12 @@ static void send_value(struct bulk *b, uint64_t line, struct bytes value, struct
     }
     if (is_state && request.ttl_ms) {
         record_failed(b, line, key, raw, "a causal key, counter or set cannot have a TTL");
+        return;
+    }
+    if (from->exports.leased && bulk_is_load(b) && !request.ttl_ms) {
+        record_failed(b, line, key, raw,
+                      "this key has an etcd lease, whose TTL is not in the export; collect such keys with "
+                      "--failed FILE, and load that file with --ttl");
         return;
     }
     struct item *it = malloc(sizeof *it + key.len + value.len + raw.len);
@@ -393,7 +399,8 @@ static void bulk_send(struct bulk *b)
     if (from->piece.total)
         take_piece(b);
     else
-        send_value(b, from->number, buf_bytes(from->state.len ? &from->state : &from->lines.value),
+        send_value(b, from->number,
+                   buf_bytes(from->lines.state.len ? &from->lines.state : &from->lines.value),
                    b->failed ? buf_bytes(&from->raw) : bytes_of(NULL, 0));
 }
 
@@ -432,7 +439,8 @@ static void report_format(const struct bulk *b)
     const struct records *r = &b->records;
     const char *path = b->cli->argv[1];
     records_report(r, path);
-    if (r->lines.text.lacks_newline && r->format <= FORMAT_TSV && !b->refused && !stop_signal())
+    if (r->lines.text.lacks_newline && r->format <= FORMAT_TSV && !r->lines.marked && !b->refused &&
+        !stop_signal())
         fprintf(stderr,
                 "kvcli: warning: %s does not end with a newline; if the file was cut short, the value in "
                 "line %llu is incomplete\n",
@@ -455,11 +463,6 @@ static void report_format(const struct bulk *b)
     if (r->exports.flagged && bulk_is_load(b))
         fprintf(stderr, "kvcli: warning: the Consul flags of %llu %s were not stored\n",
                 (unsigned long long)r->exports.flagged, human_word(r->exports.flagged, "key", "keys"));
-    if (r->exports.leased && bulk_is_load(b) && !(b->cli->given & OPT_TTL))
-        fprintf(stderr,
-                "kvcli: warning: %llu %s had an etcd lease and will not expire here, because the export has "
-                "no TTLs\n",
-                (unsigned long long)r->exports.leased, human_word(r->exports.leased, "key", "keys"));
 }
 
 static void summary(struct bulk *b)
@@ -473,8 +476,8 @@ static void summary(struct bulk *b)
     report_format(b);
     if (b->flattened)
         fprintf(stderr,
-                "kvcli: warning: %llu %s the type counter, set or causal; dump --types and kvcli backup keep "
-                "these types\n",
+                "kvcli: warning: %llu %s the type counter, set or causal, because the file has only a plain "
+                "value\n",
                 (unsigned long long)b->flattened, human_word(b->flattened, "key has lost", "keys have lost"));
     if (b->expired && !b->cli->json)
         fprintf(stderr, "kvcli: %llu expired %s skipped\n", (unsigned long long)b->expired,

@@ -1,4 +1,4 @@
-/* dump: every key, value and time to live, as load reads them. */
+/* dump: every key with its value, type and time to live, as load reads them. */
 #include <string.h>
 #include <unistd.h>
 
@@ -29,24 +29,22 @@ static void print_json(const struct sweep_row *row, struct bytes value, struct p
         json_object_set_new(o, "paged", json_true());
     if (row->expires_ms)
         json_object_set_new(o, "expires_ms", json_integer((json_int_t)row->expires_ms));
-    if (typed)
+    if (typed || row->state.len)
         json_object_set_new(o, "type", json_string(kind_word(row->kind)));
-    if (typed && row->state.len)
+    if (row->state.len)
         json_object_set_new(o, "mergeable_state", json_bytes(row->state.data, row->state.len));
     json_print(o);
 }
 
-static int print_line(const struct sweep_row *row, struct bytes value, struct piece_place piece, bool *marked,
+static int write_line(const struct sweep_row *row, struct bytes value, struct piece_place piece, bool *marked,
                       struct buf *text)
 {
     buf_clear(text);
+    if (row->state.len)
+        return lines_write_mergeable(row->key, value, row->state, marked, text);
     int rc = needs_paged_mark(row, piece) ? buf_printf(text, PAGED_MARK "\n") : KV_OK;
     rc = rc ? rc : lines_write(row->key, value, row->expires_ms, marked, text);
-    if (rc == KV_OK && piece.total)
-        rc = piece_append_column(piece, text);
-    if (rc == KV_OK)
-        fwrite(text->data, 1, text->len, stdout);
-    return rc;
+    return rc == KV_OK && piece.total ? piece_append_column(piece, text) : rc;
 }
 
 static int print_row(const struct cli *cli, const struct sweep_row *row, bool *marked, struct buf *text)
@@ -60,8 +58,8 @@ static int print_row(const struct cli *cli, const struct sweep_row *row, bool *m
             value = bytes_of(value.data + piece.offset, min_u64(PIECE_BYTES, piece.total - piece.offset));
         if (cli->json)
             print_json(row, value, piece, cli->given & OPT_TYPES);
-        else
-            rc = print_line(row, value, piece, marked, text);
+        else if ((rc = write_line(row, value, piece, marked, text)) == KV_OK)
+            fwrite(text->data, 1, text->len, stdout);
         piece.offset += value.len;
     } while (rc == KV_OK && piece.offset < piece.total);
     return rc;
@@ -87,7 +85,7 @@ int cmd_dump(struct cli *cli)
         return EXIT_USAGE;
     bool marked = false, json = cli->json;
     cli->json |= (cli->given & OPT_TYPES) != 0;
-    uint64_t failed = 0, flattened = 0;
+    uint64_t failed = 0;
     struct buf text = {0};
     int status = KV_OK;
     stop_hold();
@@ -102,17 +100,8 @@ int cmd_dump(struct cli *cli)
         }
         uint64_t without = print_page(&s, &marked, &text);
         failed += without;
-        for (uint32_t i = 0; i < s.count; i++)
-            flattened += s.rows[i].status == KV_OK && s.rows[i].state.len;
         status = without ? s.status : status;
     }
-    if (flattened && !(cli->given & OPT_TYPES))
-        fprintf(stderr,
-                "kvcli: warning: causal keys, counters and sets (%llu of the keys) are printed as plain "
-                "values: only the newest sibling, the total, or the members as lines. dump --types and kvcli "
-                "backup keep "
-                "their type and state\n",
-                (unsigned long long)flattened);
     if (failed)
         fprintf(stderr, "kvcli: %llu %s could not be read: %s\n", (unsigned long long)failed,
                 human_word(failed, "key", "keys"), s.message);

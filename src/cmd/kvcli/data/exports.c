@@ -130,7 +130,7 @@ int exports_waiting(struct records *r)
     if (!entry)
         return 0;
     r->exports.next++;
-    r->exports.leased += is_nonzero(json_object_get(entry, "lease"));
+    r->exports.leased = is_nonzero(json_object_get(entry, "lease"));
     int rc = keep_raw(r, entry);
     rc = rc ? rc : decode(json_object_get(entry, "key"), &r->lines.key);
     rc = rc ? rc : decode(json_object_get(entry, "value"), &r->lines.value);

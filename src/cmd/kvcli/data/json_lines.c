@@ -2,7 +2,6 @@
  * as programs save them. */
 #include <jansson.h>
 
-#include "cmd/kvcli/backup/saved_state.h"
 #include "cmd/kvcli/data/records.h"
 #include "report/json_causal.h"
 #include "report/json_scalars.h"
@@ -50,30 +49,20 @@ bool json_whole(struct bytes line)
     return whole;
 }
 
-/* ---- the fields of dump --types ---- */
+/* ---- the fields of mergeable keys ---- */
 
 static bool names_kind(const json_t *type, enum kv_kind kind)
 {
     return json_is_string(type) && strcmp(json_string_value(type), kind_word(kind)) == 0;
 }
 
-/* Only the state is stored, so an edit of the other fields would be lost. */
 static int check_state(struct records *r, const json_t *type)
 {
-    struct saved_state saved;
-    struct row plain = row_absent();
-    int rc = saved_state_init(&saved, buf_bytes(&r->state));
-    rc = rc ? rc : causal_flatten(saved_state_row(buf_bytes(&r->state)), &plain);
-    if (rc != KV_OK)
-        rc = rc == KV_E_NO_MEMORY ? rc : malformed(r, "the saved state is damaged");
-    else if (type && !names_kind(type, saved.kind))
+    enum kv_kind kind;
+    int rc = records_check_state(r, &kind);
+    if (rc == KV_OK && type && !names_kind(type, kind))
         rc = malformed(
             r, "\"type\" disagrees with \"mergeable_state\"; to store a plain value, remove both fields");
-    else if (!bytes_eq(blob_bytes(plain.payload), buf_bytes(&r->lines.value)))
-        rc = malformed(r, "\"value\" disagrees with \"mergeable_state\"; load the unedited line, and then "
-                          "change the key with kvcli counter, set or put --causal");
-    row_release(&plain);
-    saved_state_deinit(&saved);
     return rc;
 }
 
@@ -82,14 +71,14 @@ static int read_type(struct records *r, const json_t *o)
 {
     const json_t *state = json_object_get(o, "mergeable_state"), *type = json_object_get(o, "type");
     r->typed = type && (state || names_kind(type, KV_KIND_PLAIN));
-    if (state && (json_to_bytes(state, &r->state) != KV_OK || r->state.len == 0))
-        return malformed(r, "\"mergeable_state\" must be as kvcli dump --types printed it");
+    if (state && (json_to_bytes(state, &r->lines.state) != KV_OK || r->lines.state.len == 0))
+        return malformed(r, "\"mergeable_state\" must be as kvcli dump printed it");
     if (state)
         return check_state(r, type);
     if (names_kind(type, KV_KIND_CAUSAL) || names_kind(type, KV_KIND_COUNTER) ||
         names_kind(type, KV_KIND_SET))
         return malformed(
-            r, "this \"type\" needs the \"mergeable_state\" of kvcli dump --types; create the key with kvcli "
+            r, "this \"type\" needs the \"mergeable_state\" of kvcli dump; create the key with kvcli "
                "counter, set or put --causal, or remove \"type\" to store a plain value");
     return KV_OK;
 }
@@ -101,7 +90,7 @@ static bool has_surplus(const struct records *r, const json_t *o)
 {
     bool has_time = json_object_get(o, "expires_ms") || json_object_get(o, "ttl_ms");
     size_t fields_read =
-        2u + has_time + r->typed + (r->state.len > 0) + r->was_paged + (r->piece.total ? 2 : 0);
+        2u + has_time + r->typed + (r->lines.state.len > 0) + r->was_paged + (r->piece.total ? 2 : 0);
     return json_object_size(o) > fields_read && !json_object_get(o, "stamp");
 }
 
@@ -205,8 +194,8 @@ static int object(struct records *r)
     enum record_format format = r->guessing ? exports_format(o) : r->format;
     r->exports.undecoded |= r->guessing && format == FORMAT_JSON && json_object_get(o, "flags");
     r->lines.expires_ms = r->ttl_ms = 0;
-    buf_clear(&r->state);
-    r->typed = false;
+    buf_clear(&r->lines.state);
+    r->typed = r->exports.leased = false;
     r->json.objects++;
     bool may_be_flat = format == FORMAT_JSON && stands_alone(&r->json) && object_may_be_flat(o);
     int rc = !json_is_object(o)        ? malformed(r, "expected a JSON object")

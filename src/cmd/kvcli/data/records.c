@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "app/utf8.h"
+#include "cmd/kvcli/backup/saved_state.h"
 #include "cmd/kvcli/import/rdb.h"
 #include "cmd/kvcli/key.h"
 #include "kv_error.h"
@@ -113,15 +114,47 @@ static void judge_record(struct records *r, struct bytes key, struct bytes value
         r->judge.foreign_line = 0;
 }
 
+int records_check_state(struct records *r, enum kv_kind *kind)
+{
+    struct bytes state = buf_bytes(&r->lines.state);
+    struct saved_state saved;
+    struct row plain = row_absent();
+    int rc = saved_state_init(&saved, state);
+    rc = rc ? rc : causal_flatten(saved_state_row(state), &plain);
+    if (rc != KV_OK && rc != KV_E_NO_MEMORY) {
+        PROBLEM(r, "the saved state is damaged");
+        rc = KV_E_MALFORMED;
+    } else if (rc == KV_OK && !bytes_eq(blob_bytes(plain.payload), buf_bytes(&r->lines.value))) {
+        PROBLEM(r,
+                "the value disagrees with the saved state; load the unedited line, and then change the key "
+                "with kvcli counter, set or put --causal");
+        rc = KV_E_MALFORMED;
+    }
+    *kind = saved.kind;
+    row_release(&plain);
+    saved_state_deinit(&saved);
+    return rc;
+}
+
 static int dump_record(struct records *r, struct bytes line)
 {
+    /* Without its end, the line may still be valid, with a shorter value, an earlier expiry or no state. */
+    if (r->lines.marked && r->lines.text.lacks_newline) {
+        PROBLEM(
+            r, "the dump ends within this line, so it was cut short; if the line is complete, add a newline");
+        return KV_E_MALFORMED;
+    }
     r->was_paged |= bytes_eq(line, bytes_str(PAGED_MARK));
     if (r->lines.marked)
         r->piece = piece_take_column(&line);
     int rc = lines_parse(&r->lines, line);
     if (rc == KV_E_MALFORMED)
         PROBLEM(r, "expected KEY<TAB>VALUE as dump writes it; a field is missing, or an escape is invalid");
-    return rc;
+    if (rc != 1 || r->lines.state.len == 0)
+        return rc;
+    enum kv_kind kind;
+    rc = records_check_state(r, &kind);
+    return rc ? rc : 1;
 }
 
 static int scan_record(struct records *r, struct bytes key, struct bytes value)
@@ -422,7 +455,6 @@ void records_deinit(struct records *r)
 {
     lines_deinit(&r->lines);
     buf_deinit(&r->raw);
-    buf_deinit(&r->state);
     csv_deinit(&r->csv);
     json_deinit(&r->json);
     object_deinit(&r->object);

@@ -12,6 +12,7 @@
 #include "app/lines.h"
 #include "cmd/kvcli/data/judge.h"
 #include "cmd/kvcli/data/pieces.h"
+#include "kv_causal.h"
 
 /* FORMAT_TEXT: tab-separated, by default. */
 enum record_format {
@@ -93,7 +94,7 @@ struct tsv {
 struct exports {
     enum record_format seen; /* FORMAT_TEXT: neither */
     uint64_t flagged;        /* Consul entries with flags */
-    uint64_t leased;         /* etcd keys with a lease */
+    bool leased;             /* The current record is an etcd key with a lease. */
     bool truncated;          /* the export, or a JSON dump, says that it lacks keys */
     bool undecoded;          /* an entry was read literally only because its "flags" is not a number */
     /* Private. */
@@ -108,11 +109,10 @@ struct exports {
 bool records_format(const char *word, enum record_format *out);
 
 struct records {
-    struct lines lines; /* its key, value and expires_ms are the record's */
+    struct lines lines; /* its key, value, state and expires_ms are the record's */
     enum record_format format;
-    uint64_t ttl_ms;  /* of a record that gives a duration instead of expires_ms; 0: none */
-    struct buf state; /* The state of a mergeable key from dump --types; otherwise empty. */
-    bool typed;       /* The record names its type. Without a state, that type is plain. */
+    uint64_t ttl_ms; /* of a record that gives a duration instead of expires_ms; 0: none */
+    bool typed;      /* The record names its type. Without a state, that type is plain. */
     struct piece_place piece;
     bool was_paged;        /* The value is a collection that was stored in pages. */
     uint64_t surplus_line; /* The first line with a field or column that is not read, or 0. */
@@ -150,6 +150,10 @@ void records_report(const struct records *r, const char *path);
 /* 1: a record; 0: the end; KV_E_MALFORMED: this is none, go on; KV_E_INVALID: refused from here on; KV_E_IO.
  */
 int records_next(struct records *r);
+
+/* Checks the state of the current record against its value, and returns the key's type. Only the state is stored, so an
+ * edit of the value would be lost. Returns KV_E_MALFORMED with r->problem, or KV_E_NO_MEMORY. */
+int records_check_state(struct records *r, enum kv_kind *kind);
 
 /* The current record has a field or column that is not read. */
 void records_note_surplus(struct records *r);

@@ -147,7 +147,7 @@ static void report_end(struct scan *s)
         fprintf(stderr,
                 "kvcli: warning: this listing shows counters, sets, causal keys and collections (%llu of its "
                 "keys) only "
-                "as text; kvcli backup makes a copy that can be restored\n",
+                "as text; kvcli dump makes a copy that can be loaded\n",
                 (unsigned long long)s->typed);
     if (s->incomplete) {
         s->status = KV_E_UNAVAILABLE;
