@@ -45,7 +45,7 @@ static int add_first_records(struct dns_work *w, const char *zone, int count, ch
 static int zone_add(struct dns_work *w, const char *zone, struct bytes name, int count, char *const *servers)
 {
     int exit = dns_work_open(w, name);
-    if (exit == EXIT_OK && dns_zone_soa(w->zone))
+    if (exit == EXIT_OK && (dns_zone_soa(w->zone) || dns_work_find_unlisted_soa(w)))
         return cli_fail_status(w->cli, KV_E_CONDITION, "the zone already exists");
     if (exit == EXIT_OK)
         exit = add_first_records(w, zone, count, servers);
@@ -98,8 +98,9 @@ static int zone_del(struct dns_work *w, struct bytes name)
     struct removal removal = {w, dns_work_open(w, name)};
     if (removal.exit != EXIT_OK)
         return removal.exit;
+    (void)dns_work_find_unlisted_soa(w);
     if (w->zone->record_count == 0)
-        return cli_fail_status(w->cli, KV_E_NOT_FOUND, "no such zone");
+        return dns_work_not_found(w, "zone");
     const struct dns_node *apex = w->zone->apex;
     for (uint32_t i = 0; i < apex->count; i++)
         if (apex->records[i]->type == DNS_SOA)
@@ -146,7 +147,7 @@ static int show_name(struct dns_work *w, struct bytes name)
             if (w->zone == own || dns_is_shadowed(w->zone, n, n->records[i]))
                 return dns_print(w, n, w->zone == own ? NULL : own);
     }
-    return exit == EXIT_OK ? cli_fail_status(w->cli, KV_E_NOT_FOUND, "no such name") : exit;
+    return exit == EXIT_OK ? dns_work_not_found(w, "name") : exit;
 }
 
 static int show(struct dns_work *w)
@@ -199,7 +200,7 @@ int cmd_dns(struct cli *cli)
     if (exit == EXIT_OK)
         exit = v->run(&w);
     bool listing = v->run == show || v->run == dns_export;
-    if (listing && w.incomplete && (exit == EXIT_OK || exit == EXIT_NOT_FOUND))
+    if (listing && w.incomplete && exit == EXIT_OK)
         exit = cli_incomplete(cli, "some records may be missing, " CLI_BECAUSE_REPLICAS);
     dns_work_end(&w);
     return exit;

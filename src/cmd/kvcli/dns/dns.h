@@ -64,6 +64,10 @@ int dns_work_open(struct dns_work *w, struct bytes name);
 /* Sets w->zone to a server's excerpt, which suffices to change `name`. Returns false, without a message, if none arrives. */
 bool dns_work_ask_servers(struct dns_work *w, struct bytes name);
 
+/* If an incomplete listing has left w->zone without an SOA record, adds the servers' records of its apex. Returns whether
+ * that has brought an SOA record. */
+bool dns_work_find_unlisted_soa(struct dns_work *w);
+
 /* ---- dns_work.c ---- */
 
 /* Into the draft: a record of the zone that goes, one that comes. */
@@ -83,6 +87,9 @@ int dns_work_commit(struct dns_work *w, struct kv_result *result, bool *stored);
 int dns_work_next_tag(struct dns_work *w, struct dns_tag *out);
 
 int dns_work_no_memory(const struct dns_work *w);
+
+/* Reports that there is no such record, name or zone. After an incomplete listing, that is unknown instead. */
+int dns_work_not_found(const struct dns_work *w, const char *what);
 
 /* kvcli dns upgrade, which the help omits. See DNS_KEY_UPGRADED. */
 int dns_work_upgrade(struct dns_work *w);

@@ -40,3 +40,13 @@ bool dns_work_ask_servers(struct dns_work *w, struct bytes name)
     w->zone = answered ? dns_zones_find(&w->zones, name) : NULL;
     return w->zone != NULL;
 }
+
+bool dns_work_find_unlisted_soa(struct dns_work *w)
+{
+    struct dns_zone *zone = w->zone;
+    if (!w->incomplete || dns_zone_soa(zone))
+        return false;
+    (void)dns_work_ask_servers(w, dns_node_name(zone->apex));
+    w->zone = zone;
+    return dns_zone_soa(zone) != NULL;
+}

@@ -30,33 +30,52 @@ static bool equals(const struct dns_record *here, const struct dns_part_record *
     return here->type == r->type && dns_rdata_equal(r->type, dns_record_data(here), r->data);
 }
 
-int dns_edit_find_zone(struct dns_work *w, struct bytes name)
+/* Fails if `name` is in no zone. */
+static int require_zone(struct dns_work *w, struct bytes name)
 {
     char text[DNS_NAME_TEXT_MAX], why[DNS_WHY_MAX];
-    int exit = dns_work_list(w);
-    if (exit != EXIT_OK || (w->incomplete && w->cli->expires_s && dns_work_ask_servers(w, name)))
-        return exit;
-    exit = dns_work_find(w, name);
-    if (exit != EXIT_OK || w->zone)
-        return exit;
+    if (w->zone)
+        return EXIT_OK;
     if (w->incomplete && w->cli->expires_s)
         return cli_fail_status(w->cli, KV_E_UNAVAILABLE,
                                "the zone's replicas may be down, so the lease was not stored or renewed; "
                                "repeat the command, if possible with --via and a node that reaches them");
     if (w->incomplete)
-        return cli_fail_status(
-            w->cli, KV_E_UNAVAILABLE,
-            "the zone's replicas may be down; a running kvdns still serves the zone and accepts nsupdate");
+        return cli_fail_status(w->cli, KV_E_UNAVAILABLE,
+                               "the zone's replicas may be down; repeat the command when kvcli health "
+                               "succeeds, or send a dynamic update to a kvdns");
     dns_name_print(name, text);
     snprintf(why, sizeof why, "%.200s is not in any zone; kvcli dns zone add creates one", text);
     return cli_fail_status(w->cli, KV_E_NOT_FOUND, why);
+}
+
+int dns_edit_find_zone(struct dns_work *w, struct bytes name)
+{
+    int exit = dns_work_find(w, name);
+    return exit == EXIT_OK ? require_zone(w, name) : exit;
+}
+
+/* An incomplete listing may lack the zone, or the records that a change has to remove, so the servers add theirs. The stored
+ * parts are read too, because a server may not have seen the previous command yet. A heartbeat does without them. */
+static int find_zone_to_change(struct dns_work *w, struct bytes name)
+{
+    bool is_heartbeat = w->cli->expires_s > 0;
+    int exit = dns_work_list(w);
+    if (exit != EXIT_OK || (w->incomplete && is_heartbeat && dns_work_ask_servers(w, name)))
+        return exit;
+    exit = dns_work_find(w, name);
+    if (exit != EXIT_OK)
+        return exit;
+    if (w->incomplete && !is_heartbeat && !dns_work_ask_servers(w, name))
+        w->zone = dns_zones_find(&w->zones, name);
+    return require_zone(w, name);
 }
 
 /* The DS records of a zone's name belong to the parent zone (RFC 4035, section 2.4), if the cluster has that too. */
 static int find_zone_for(struct dns_work *w, const struct dns_part_record *r)
 {
     uint32_t count;
-    int exit = dns_edit_find_zone(w, r->owner);
+    int exit = find_zone_to_change(w, r->owner);
     if (exit != EXIT_OK || r->type != DNS_DS || r->owner.len == 1 || !is_apex(w, r->owner) ||
         dns_node_set(w->zone->apex, DNS_DS, &count))
         return exit;
@@ -304,6 +323,6 @@ int dns_edit_del(struct dns_work *w)
     if (exit != EXIT_OK)
         return exit;
     if (!w->zone)
-        return cli_fail_status(w->cli, KV_E_NOT_FOUND, "no such record");
+        return dns_work_not_found(w, "record");
     return dns_work_store(w);
 }

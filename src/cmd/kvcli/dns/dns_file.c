@@ -192,5 +192,5 @@ int dns_export(struct dns_work *w)
     if (exit != EXIT_OK)
         return exit;
     return dns_zone_soa(w->zone) ? print_zone(w, NULL, NULL, TTL_WITHOUT_LEASES)
-                                 : cli_fail_status(w->cli, KV_E_NOT_FOUND, "no such zone");
+                                 : dns_work_not_found(w, "zone");
 }

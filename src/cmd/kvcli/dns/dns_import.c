@@ -119,6 +119,11 @@ static int store(struct import *im)
     int exit = dns_work_open(w, bytes_of(im->file.zone, im->file.zone_len));
     if (exit != EXIT_OK)
         return exit;
+    if (dns_work_find_unlisted_soa(w))
+        return cli_fail_status(
+            w->cli, KV_E_UNAVAILABLE,
+            "the zone exists, but its replicas are unreachable, so its records cannot be replaced; "
+            "repeat the import when kvcli health succeeds, or use dns add, set and del");
     dns_zone_each(w->zone, remove_outdated, im);
     exit = im->rc ? dns_work_no_memory(w) : add_missing(im);
     if (exit == EXIT_OK)

@@ -99,7 +99,8 @@ static int read_base(struct reading *r)
                      bytes_eq(base.sum.zone, dns_node_name(r->zone->apex))
                  ? dns_base_apply(r->zone, &base)
                  : ignore(buf_bytes(&key));
-    else if (rc != KV_E_NO_MEMORY && !is_listed(r->work, buf_bytes(&key)))
+    else if ((rc == KV_E_NOT_FOUND || (rc != KV_E_NO_MEMORY && r->work->incomplete)) &&
+             !is_listed(r->work, buf_bytes(&key)))
         rc = KV_OK;
     buf_deinit(&key);
     return rc;

@@ -12,6 +12,18 @@ int dns_work_no_memory(const struct dns_work *w)
     return cli_fail_status(w->cli, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
 }
 
+int dns_work_not_found(const struct dns_work *w, const char *what)
+{
+    char text[160];
+    (void)snprintf(
+        text, sizeof text,
+        w->incomplete
+            ? "the %s may exist on nodes that are unreachable; repeat the command when kvcli health succeeds"
+            : "no such %s",
+        what);
+    return cli_fail_status(w->cli, w->incomplete ? KV_E_UNAVAILABLE : KV_E_NOT_FOUND, text);
+}
+
 int dns_work_begin(struct dns_work *w, struct cli *cli)
 {
     *w = (struct dns_work){.cli = cli};
