@@ -225,9 +225,16 @@ int cli_incomplete(const struct cli *cli, const char *why);
 #define CLI_BECAUSE_REPLICAS "because too many of their replicas are down, starting or catching up"
 #define CLI_REPLICAS_DOWN    "some keys may be missing, " CLI_BECAUSE_REPLICAS
 
-/* data.c: the value that a word stands for: itself, @FILE, or - for standard input. KV_OK or a status
- * after a message. */
-int cli_read_value(struct cli *cli, const char *word, void **data, size_t *len);
+/* Whether argv[index] follows the line's "--". Such a value is only text. */
+static inline bool cli_is_after_dashes(const struct cli *cli, int index)
+{
+    return index >= cli->argc - cli->words_after_dashes;
+}
+
+/* data.c: the value that argv[index] stands for: itself, @FILE, or - for standard input. KV_OK or a status
+ * after a message. cli_read_source takes only the last two forms. */
+int cli_read_value(struct cli *cli, int index, void **data, size_t *len);
+int cli_read_source(const char *word, void **data, size_t *len);
 int cli_finish(struct cli *cli, const struct kv_result *r,
                bool with_value); /* tells how a change ended; its exit status */
 void cli_print_attempts(const struct cli *cli, const struct kv_result *r); /* for --verbose */
@@ -252,9 +259,12 @@ void cli_print_value(struct cli *cli, const struct kv_key *key, const struct kv_
 /* prompt.c */
 int cli_prompt(struct cli *cli);
 
+/* Where $'@a' and $'-' keep their quotes for key_parse. */
+enum cli_quotes { QUOTES_NOWHERE, QUOTES_BEFORE_DASHES, QUOTES_EVERYWHERE };
+
 /* Splits a line in place into words, with the quotes and backslashes of a shell. Returns the number of words, or -1 for
- * an unclosed quote. With `quoted_values`, $'@a' and $'-' keep their quotes for key_parse. */
-int cli_split_words(char *line, char **words, bool quoted_values);
+ * an unclosed quote. */
+int cli_split_words(char *line, char **words, enum cli_quotes kept);
 
 /* The room that `words` needs for a line of this length. */
 #define CLI_WORDS_IN(line_bytes) ((line_bytes) / 2 + 1)

@@ -34,7 +34,7 @@ static bool quotes_source(const char *from, const char *end)
     return (!*end || *end == ' ' || *end == '\t') && (from[2] == '@' || strncmp(from, "$'-'", 4) == 0);
 }
 
-int cli_split_words(char *line, char **words, bool quoted_values)
+int cli_split_words(char *line, char **words, enum cli_quotes kept)
 {
     int n = 0;
     char *out = line;
@@ -47,7 +47,7 @@ int cli_split_words(char *line, char **words, bool quoted_values)
         char quote = 0;
         for (; *p && (quote || (*p != ' ' && *p != '\t')); p++) {
             const char *end = quote ? NULL : key_quoted_end(p);
-            if (end && quoted_values && out == words[n - 1] && quotes_source(p, end)) {
+            if (end && kept != QUOTES_NOWHERE && out == words[n - 1] && quotes_source(p, end)) {
                 out = (char *)memmove(out, p, (size_t)(end - p)) + (end - p);
                 p += end - p - 1;
             } else if (end) {
@@ -66,6 +66,8 @@ int cli_split_words(char *line, char **words, bool quoted_values)
         if (*p)
             p++;
         *out++ = 0;
+        if (kept == QUOTES_BEFORE_DASHES && strcmp(words[n - 1], "--") == 0)
+            kept = QUOTES_NOWHERE;
     }
     return n;
 }
@@ -132,7 +134,8 @@ static int run_line(struct cli *cli, char *text)
         return cli_fail_status(cli, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
     argv[0] = (char *)"kvcli";
     bool is_txn = strncmp(text + strspn(text, " \t"), "txn ", strlen("txn ")) == 0;
-    int count = cli_split_words(text, argv + 1, is_txn), exit = count < 0 ? EXIT_USAGE : EXIT_OK;
+    int count = cli_split_words(text, argv + 1, is_txn ? QUOTES_BEFORE_DASHES : QUOTES_NOWHERE);
+    int exit = count < 0 ? EXIT_USAGE : EXIT_OK;
     if (count < 0)
         fprintf(stderr, "kvcli: the line has an unclosed quote\n");
     else if (count > 0)

@@ -36,6 +36,7 @@
 #define DNS_ANNOTATION "gureum:"
 
 struct dns_text {
+    int text_words; /* So many of the last arguments of a TXT record are literal text, whatever they begin with. */
     /* These describe the last record or error. */
     const char *path; /* of its file, which may be an included one; valid until dns_text_deinit */
     uint64_t line;

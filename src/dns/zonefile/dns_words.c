@@ -62,15 +62,16 @@ static bool is_generic(const char *word)
     return strncmp(word, "\\#", 2) == 0 && (word[2] == 0 || word[2] == ' ');
 }
 
-/* An argument of a TXT record is literal text unless it begins with a quote. For other types, a single argument is the
- * whole data in zone file syntax, and each of several arguments is one field. */
-static int join_data(struct buf *line, uint16_t type, int count, char *const *words)
+/* An argument of a TXT record is literal text unless it begins with a quote; from `first_text` on, it always is.
+ * For other types, a single argument is the whole data in zone file syntax, and each of several arguments is one field. */
+static int join_data(struct buf *line, uint16_t type, int count, char *const *words, int first_text)
 {
-    bool generic = count > 0 && is_generic(words[0]);
-    bool literal = !generic && (type == DNS_TXT || type == DNS_SPF);
+    bool is_txt = type == DNS_TXT || type == DNS_SPF;
+    bool generic = count > 0 && is_generic(words[0]) && !(is_txt && first_text <= 0);
+    bool literal = !generic && is_txt;
     int rc = KV_OK;
     for (int i = 0; i < count && rc == KV_OK; i++) {
-        if (literal && words[i][0] != '"')
+        if (literal && (words[i][0] != '"' || i >= first_text))
             rc = append_literal(line, words[i]);
         else if (count == 1 || generic)
             rc = buf_printf(line, " %s", words[i]);
@@ -116,10 +117,11 @@ static bool scan_words(struct dns_text *t, struct buf *line, int count, char *co
     s.rest = buf_bytes(line);
     if (!dns_scan_header(&s, out, &t->has_ttl) || !dns_scan_end(&s))
         return false;
-    if ((out->type == DNS_TXT || out->type == DNS_SPF) && !check_quotes(&s, count - used, words + used))
+    int first_text = count - used - t->text_words;
+    if ((out->type == DNS_TXT || out->type == DNS_SPF) && !check_quotes(&s, first_text, words + used))
         return false;
     buf_clear(line);
-    if (join_data(line, out->type, count - used, words + used))
+    if (join_data(line, out->type, count - used, words + used, first_text))
         return dns_scan_fail(&s, "%s", kv_error_text(KV_E_NO_MEMORY));
     s.rest = buf_bytes(line);
     if (!dns_scan_data(&s, out, validate))

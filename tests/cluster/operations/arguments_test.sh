@@ -62,4 +62,34 @@ exits "the prompt refuses the line, and goes on" 2 '^holder.*Nothing was done' k
 must kvcli put --ttl 300 -- --json --if-absent
 equals "-- passes a key and a value" --if-absent "$(kvcli get -- --json)"
 exits "= passes an option's argument" 0 '^1 deleted' kvcli del --prefix=--json
+
+# ---- after --, a value is only text ----
+
+cd "$TMP" && echo private >notes || die "the file is written"
+for value in @notes - "\$'a\\tb'"; do
+    for words in 'put -- text' 'put text --' '-- put text' 'explain put -- text' 'txn -- put text' 'txn put text --'; do
+        must kvcli del text
+        # shellcheck disable=SC2086 # words
+        must kvcli $words "$value" <notes
+        equals "kvcli $words $value stores the text" "$value" "$(kvcli get text)"
+    done
+    check "a condition compares $value as text" kvcli txn -- if text = "$value"
+    must kvcli put --if-absent -- "new$value" "$value" <notes
+    equals "a conditional put stores $value" "$value" "$(kvcli get "new$value")"
+    must kvcli put --causal -- "causal$value" "$value" <notes
+    equals "so does a causal put" "$value" "$(kvcli get "causal$value")"
+done
+must kvcli set add -- members "\$'a'"
+equals "a member is only text too" 0 "$(kvcli set remove members a)"
+must kvcli dns zone add lab
+must kvcli dns add -- quote.lab TXT '"open'
+exits "so is the data of a TXT record" 0 'TXT\s"\\"open"$' kvcli dns show quote.lab
+must kvcli dns add -- generic.lab TXT '\# 2 0161'
+exits "even in the generic form" 0 'TXT\s"\\\\# 2 0161"$' kvcli dns show generic.lab
+must kvcli txn put file @notes -- put text @notes
+equals "a value before -- still names a file" 'private @notes' "$(kvcli get file) $(kvcli get text)"
+must kvcli txn -- - <<<'put file2 @notes'
+equals "so does a value in a file of clauses" private "$(kvcli get file2)"
+must kvcli <<<"txn put a \$'@notes' -- put b \$'@notes'"$'\nput -- c @notes\nput d @notes'
+equals "at the prompt, -- holds for its own line" '@notes @notes @notes private' "$(for key in a b c d; do kvcli get $key; echo; done | xargs)"
 done_testing

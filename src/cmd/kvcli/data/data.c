@@ -40,17 +40,13 @@ static int read_all(FILE *f, void **data, size_t *len)
     return KV_OK;
 }
 
-int cli_read_value(struct cli *cli, const char *word, void **data, size_t *len)
+int cli_read_source(const char *word, void **data, size_t *len)
 {
-    bool input = strcmp(word, "-") == 0, file = word[0] == '@';
-    if ((cli->given & OPT_LITERAL) || (!input && !file)) {
-        *len = strlen(word);
-        *data = strdup(word);
-        return *data ? KV_OK : KV_E_NO_MEMORY;
-    }
+    bool input = strcmp(word, "-") == 0;
     FILE *f = input ? stdin : file_open(word + 1);
     if (!f) {
-        fprintf(stderr, "kvcli: cannot read %s: %m (a value that begins with @ needs --literal)\n", word + 1);
+        fprintf(stderr, "kvcli: cannot read %s: %m (a value that begins with @ needs -- before it)\n",
+                word + 1);
         return KV_E_INVALID;
     }
     int rc = read_all(f, data, len);
@@ -59,6 +55,17 @@ int cli_read_value(struct cli *cli, const char *word, void **data, size_t *len)
     if (rc != KV_OK)
         fprintf(stderr, "kvcli: %s: %s\n", input ? "standard input" : word + 1, kv_error_text(rc));
     return rc;
+}
+
+int cli_read_value(struct cli *cli, int index, void **data, size_t *len)
+{
+    const char *word = cli->argv[index];
+    bool is_text = (cli->given & OPT_LITERAL) || cli_is_after_dashes(cli, index);
+    if (!is_text && (word[0] == '@' || strcmp(word, "-") == 0))
+        return cli_read_source(word, data, len);
+    *len = strlen(word);
+    *data = strdup(word);
+    return *data ? KV_OK : KV_E_NO_MEMORY;
 }
 
 void cli_print_attempts(const struct cli *cli, const struct kv_result *r)
@@ -100,7 +107,7 @@ int cmd_put(struct cli *cli)
 {
     void *value = NULL;
     size_t len = 0;
-    if (cli_check_causal_options(cli) != EXIT_OK || cli_read_value(cli, cli->argv[2], &value, &len) != KV_OK)
+    if (cli_check_causal_options(cli) != EXIT_OK || cli_read_value(cli, 2, &value, &len) != KV_OK)
         return EXIT_USAGE;
     if (cli->given & OPT_CAUSAL) {
         int exit = cli_run_causal(

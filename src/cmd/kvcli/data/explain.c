@@ -105,7 +105,7 @@ int cmd_explain(struct cli *cli)
         return exit;
     void *value = NULL;
     size_t len = 0;
-    if (put && cli_read_value(cli, cli->argv[3], &value, &len) != KV_OK)
+    if (put && cli_read_value(cli, 3, &value, &len) != KV_OK)
         return EXIT_USAGE;
     struct kv *kv = cli_kv(cli);
     if (!kv) {

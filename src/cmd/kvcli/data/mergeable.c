@@ -171,7 +171,8 @@ static int run_with_members(struct cli *cli, enum kv_causal_action action)
     size_t count = 0;
     int rc = parsed && members ? KV_OK : KV_E_NO_MEMORY;
     for (int i = ARG_OPERANDS; rc == KV_OK && i < cli->argc; i++, count++) {
-        rc = key_parse(cli->argv[i], &parsed[count]);
+        rc = cli_is_after_dashes(cli, i) ? buf_append(&parsed[count], bytes_str(cli->argv[i]))
+                                         : key_parse(cli->argv[i], &parsed[count]);
         members[count] = (struct kv_bytes){parsed[count].data, parsed[count].len};
     }
     const struct kv_causal_op op = {.action = action, .members = members, .member_count = count};

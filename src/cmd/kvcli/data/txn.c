@@ -14,6 +14,7 @@ struct parser {
     struct txn_draft draft;
     char **words; /* The rest of the command line, or of one line of the file. */
     int count;
+    bool from_file;
     struct buf key, value;
 };
 
@@ -47,7 +48,8 @@ static int take_value(struct parser *p, const char *clause)
     if (!word)
         return txn_draft_fail(&p->draft, KV_E_INVALID, "'%s' needs a value", clause);
     buf_clear(&p->value);
-    if (p->cli->given & OPT_LITERAL)
+    if ((p->cli->given & OPT_LITERAL) ||
+        (!p->from_file && cli_is_after_dashes(p->cli, p->cli->argc - p->count - 1)))
         return check_memory(p, buf_append(&p->value, bytes_str(word)));
     if (strcmp(word, "-") == 0)
         return txn_draft_fail(
@@ -57,7 +59,7 @@ static int take_value(struct parser *p, const char *clause)
         return check_memory(p, key_parse(word, &p->value));
     void *data = NULL;
     size_t len = 0;
-    if (cli_read_value(p->cli, word, &data, &len) != KV_OK)
+    if (cli_read_source(word, &data, &len) != KV_OK)
         return txn_draft_fail(&p->draft, KV_E_INVALID, "the value %.100s could not be read", word);
     int rc = buf_append(&p->value, bytes_of(data, len));
     free(data);
@@ -155,7 +157,7 @@ static int parse_line(struct parser *p, char *line)
     char **words = calloc(CLI_WORDS_IN(strlen(line)), sizeof *words);
     if (!words)
         return check_memory(p, KV_E_NO_MEMORY);
-    int count = cli_split_words(line, words, true);
+    int count = cli_split_words(line, words, QUOTES_EVERYWHERE);
     int rc = count >= 0 ? parse_words(p, words, count)
                         : txn_draft_fail(&p->draft, KV_E_INVALID, "the line has an unclosed quote");
     free(words);
@@ -343,9 +345,9 @@ int cmd_txn(struct cli *cli)
 {
     struct parser p = {.cli = cli};
     const char *first = cli->argv[1];
-    bool from_file = cli->argc == 2 && (first[0] == '@' || strcmp(first, "-") == 0);
+    p.from_file = cli->argc == 2 && (first[0] == '@' || strcmp(first, "-") == 0);
     txn_draft_init(&p.draft);
-    int rc = from_file ? parse_file(&p, first) : parse_words(&p, cli->argv + 1, cli->argc - 1);
+    int rc = p.from_file ? parse_file(&p, first) : parse_words(&p, cli->argv + 1, cli->argc - 1);
     const struct kv_txn txn = txn_draft_view(&p.draft);
     int exit = rc == KV_OK          ? run(cli, &txn)
                : rc == KV_E_INVALID ? cli_usage(cli, "%s", p.draft.error)

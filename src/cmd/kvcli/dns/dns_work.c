@@ -29,6 +29,7 @@ int dns_work_begin(struct dns_work *w, struct cli *cli)
     *w = (struct dns_work){.cli = cli};
     if (dns_text_init(&w->text, NULL, "") != KV_OK)
         return dns_work_no_memory(w);
+    w->text.text_words = cli->words_after_dashes;
     return cli_kv(cli) ? EXIT_OK : EXIT_USAGE;
 }
 
