@@ -56,6 +56,12 @@ int key_expiry_write(struct kv_update *update, bool *until, struct key_expiry ol
     return KV_OK;
 }
 
+bool key_expiry_has_fields(struct bytes value)
+{
+    struct expiry_summary fields;
+    return expiry_summarize(value, 0, &fields);
+}
+
 uint64_t key_expiry_reading_time(const struct kv_result *r, uint64_t now_ms)
 {
     MUTANT(expiry_late_in_field, return now_ms);

@@ -32,6 +32,8 @@ struct key_expiry key_expiry_read(struct bytes value, uint64_t row_ttl_ms, bool 
 int key_expiry_write(struct kv_update *update, bool *until, struct key_expiry old, uint64_t now_ms,
                      struct buf *storage);
 
+bool key_expiry_has_fields(struct bytes value); /* Whether the value is a hash whose fields have TTLs. */
+
 /* The time at which the hash fields in a result are judged; see expiry_reading_time. */
 uint64_t key_expiry_reading_time(const struct kv_result *r, uint64_t now_ms);
 

@@ -29,10 +29,10 @@ class Redis:
 
     def read(self):
         line = self.file.readline().decode()
+        while line.startswith(">"):
+            self.pushes.append([self.read() for _ in range(int(line[1:-2]))])
+            line = self.file.readline().decode()
         kind, text = line[:1], line[1:-2]
-        if kind == ">":
-            self.pushes.append([self.read() for _ in range(int(text))])
-            return self.read()
         if kind in ("*", "%"):
             return [self.read() for _ in range(int(text) * (2 if kind == "%" else 1))]
         if kind == "$":

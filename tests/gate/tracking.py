@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Which values a tracking client may keep, on four nodes behind a gateway with --read-quorum 1. Prints TAP.
 
-usage: tracking.py CLUSTER_SH CLUSTER_DIR REDIS_PORT_OF_NODE_1
+usage: tracking.py CLUSTER_SH CLUSTER_DIR REDIS_PORT_OF_NODE_1 PORT_OF_GATEWAY_WITH_LITTLE_MEMORY
 """
 import os
 import signal
@@ -12,6 +12,7 @@ import time
 from resp_client import Redis, equals, soon
 
 SCRIPT, DIR, PORT = sys.argv[1], sys.argv[2], int(sys.argv[3])
+SMALL_PORT = int(sys.argv[4])
 KEYS = [f"key{i}" for i in range(40)]
 
 
@@ -83,6 +84,71 @@ def test_expiry_of_older_keys():
     equals("BCAST reports the expiry of older keys, in every database", True, soon(reports_expiry))
 
 
+class BroadcastCache:
+    """Caches the replies to one command, which it reads through another gateway than the one that tracks the prefix."""
+
+    def __init__(self, port, prefix):
+        self.tracker, self.reader, self.replies = Redis(port), Redis(PORT + 1), {}
+        self.tracker("HELLO 3")
+        self.tracker("CLIENT TRACKING ON BCAST PREFIX", prefix)
+
+    def read(self, command, keys):
+        self.tracker("PING")
+        pushes, self.tracker.pushes = self.tracker.pushes, []
+        for _, stale in pushes:
+            self.replies = {key: reply for key, reply in self.replies.items() if stale and key not in stale}
+        self.replies.update({key: self.reader(command, key) for key in keys if key not in self.replies})
+        return {self.replies[key] for key in keys}
+
+
+def test_broadcast_of_fields():
+    """Three fields of each hash expire at different times, and the other fields stay."""
+    writer = Redis(PORT + 1)
+
+    def fill(key, count):
+        writer("HSET", key, *(f"{i:040} 1" for i in range(count + 3)))
+        for i in range(3):
+            writer("HPEXPIRE", key, 3000 + 2000 * i, "FIELDS 1", f"{i:040}")
+
+    fill("fields:old", 1)
+    fill("fields:old-paged", 1000)
+    time.sleep(0.3)  # Otherwise the last replica's write could reveal the TTL.
+    cache = BroadcastCache(PORT, "fields:")
+    fill("fields:new", 1)
+    fill("fields:new-paged", 1000)
+    keys = ["fields:old", "fields:old-paged", "fields:new", "fields:new-paged"]
+    equals("BCAST reports the expiry of every field, in older and newer hashes", True,
+           soon(lambda: cache.read("HLEN", keys) == {1, 1000}))
+
+    def is_quiet():  # The gateway reports an expiry in the same pass in which it would invalidate the hashes.
+        writer("SET fields:clock 1 PX 1500")
+        soon(lambda: not writer("EXISTS fields:clock"))
+        return invalidated(cache.tracker) == {"fields:clock"}
+    equals("and then leaves the hashes cached", True, soon(is_quiet))
+
+
+def test_broadcast_without_room():
+    """The keys that expire first are the ones that a full table would drop."""
+    writer = Redis(PORT + 1)
+    keys = [f"many:{i}" for i in range(20)]
+
+    def fill(cache):
+        for key in keys:
+            writer("SET", key, 1, "PX 5000")
+        for i in range(300):
+            writer(f"SET many:{i:02000} 1 EX 3600")
+            if cache:  # Unread invalidations would exceed the gateway's memory.
+                cache.read("EXISTS", [])
+
+    for when in "after", "before":
+        cache = BroadcastCache(SMALL_PORT, "many:") if when == "after" else None
+        fill(cache)
+        cache = cache or BroadcastCache(SMALL_PORT, "many:")
+        equals(f"BCAST misses no expiry if too many keys have got a TTL {when} it began", True,
+               soon(lambda cache=cache: cache.read("EXISTS", keys) == {0}))
+        cache.tracker("CLIENT TRACKING OFF")
+
+
 def test_expired_fields(client):
     """Another gateway writes the hashes, so this one lacks their pages. Each keeps an expired field."""
     writer, hashes = Redis(PORT + 1), {"plain", "scripted"}
@@ -142,6 +208,8 @@ def main():
     test_expired_fields(client)
     test_broadcast_expiry()
     test_expiry_of_older_keys()
+    test_broadcast_of_fields()
+    test_broadcast_without_room()
 
     subprocess.run([SCRIPT, "kill", "2", "3", "4", "--dir", DIR], stdout=subprocess.DEVNULL, check=True)
     equals("a read that no replica answered is invalidated, and logged", True,

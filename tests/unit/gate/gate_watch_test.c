@@ -132,11 +132,12 @@ static void a_key_keeps_its_earliest_deadline(void **state)
 {
     struct deadlines all = {0};
     struct bytes a = bytes_str("a"), b = bytes_str("b"), due;
-    assert_int_equal(deadlines_add(&all, a, 30), KV_OK);
+    assert_int_equal(deadlines_add(&all, a, 30, false), KV_OK);
     size_t bytes_of_one = all.bytes;
-    assert_int_equal(deadlines_add(&all, b, 20), KV_OK);
-    assert_int_equal(deadlines_add(&all, a, 10), KV_OK);
-    assert_int_equal(deadlines_add(&all, a, 40), KV_OK);
+    assert_int_equal(deadlines_add(&all, b, 20, false), KV_OK);
+    assert_int_equal(deadlines_add(&all, a, 10, true), KV_OK);
+    assert_int_equal(deadlines_add(&all, a, 40, false), KV_OK);
+    assert_true(deadlines_recur(&all, a) && !deadlines_recur(&all, b));
     assert_false(deadlines_due(&all, 9, &due));
     assert_true(deadlines_due(&all, 10, &due) && bytes_eq(due, a));
     deadlines_remove(&all, due);

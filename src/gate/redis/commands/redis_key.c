@@ -111,12 +111,6 @@ static struct kv_update update_of(const struct expire *e)
     return (struct kv_update){.what = e->ttl_ms || e->persist ? KV_EXPIRE : KV_REMOVE, .ttl_ms = e->ttl_ms};
 }
 
-static bool has_field_ttls(struct bytes value)
-{
-    struct expiry_summary fields;
-    return expiry_summarize(value, 0, &fields);
-}
-
 static void note_ttl(const struct kv_result *r, void *arg)
 {
     *(uint64_t *)arg = r->ttl_ms;
@@ -142,7 +136,7 @@ static void expire_cell(struct command *c, const struct expire *e)
         command_integer(c, 0);
     } else if (c->form == FORM_REPAIR && cell_encode(cell) != KV_OK) {
         command_overloaded(c, "out of memory");
-    } else if (c->form == FORM_REPAIR && !has_field_ttls(cell->now.value)) {
+    } else if (c->form == FORM_REPAIR && !key_expiry_has_fields(cell->now.value)) {
         command_integer(c, 1);
     } else if (!cell->now.there || !condition_holds(c, e)) {
         command_integer(c, 0);
@@ -159,7 +153,7 @@ static void on_expired(const struct kv_result *r, void *arg)
     command_wrote(c, r);
     if (r->status != KV_OK && r->status != KV_E_NOT_FOUND) {
         command_fail(c, r);
-    } else if (r->status == KV_OK && has_field_ttls(bytes_of(r->value, r->value_len))) {
+    } else if (r->status == KV_OK && key_expiry_has_fields(bytes_of(r->value, r->value_len))) {
         c->form = FORM_REPAIR;
         step_change(c);
     } else {

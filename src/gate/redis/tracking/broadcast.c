@@ -83,6 +83,14 @@ bool broadcast_matches(const struct broadcast *b, struct bytes key)
     return false;
 }
 
+bool broadcast_is_scanned(const struct broadcast *b)
+{
+    list_each (it, &b->prefixes)
+        if (container_of(it, struct broadcast_prefix, link)->state != PREFIX_SCANNED)
+            return false;
+    return true;
+}
+
 bool broadcast_move(struct broadcast *b, enum prefix_state from, enum prefix_state to)
 {
     bool moved = false;

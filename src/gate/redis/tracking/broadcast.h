@@ -42,6 +42,8 @@ int broadcast_add(struct broadcast *b, struct bytes prefix);
 void broadcast_truncate(struct broadcast *b, uint32_t count); /* Keeps the oldest `count` prefixes. */
 bool broadcast_matches(const struct broadcast *b, struct bytes key);
 
+bool broadcast_is_scanned(const struct broadcast *b); /* Whether all its prefixes are. */
+
 /* Changes the state of the prefixes that are in the state `from`. Returns whether there were any. */
 bool broadcast_move(struct broadcast *b, enum prefix_state from, enum prefix_state to);
 

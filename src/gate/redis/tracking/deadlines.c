@@ -9,7 +9,8 @@
 struct deadline {
     struct map_link same_hash;
     struct heap_node time;
-    size_t len;
+    uint32_t len;
+    bool recurs;
     uint8_t key[];
 };
 
@@ -34,17 +35,26 @@ bool deadlines_contain(const struct deadlines *all, struct bytes key)
     return find(all, key) != NULL;
 }
 
-int deadlines_add(struct deadlines *all, struct bytes key, uint64_t at_ms)
+bool deadlines_recur(const struct deadlines *all, struct bytes key)
+{
+    const struct deadline *d = find(all, key);
+    return d && d->recurs;
+}
+
+int deadlines_add(struct deadlines *all, struct bytes key, uint64_t at_ms, bool recurs)
 {
     struct deadline *d = find(all, key);
-    if (d)
+    if (d) {
+        d->recurs |= recurs;
         return at_ms < d->time.at ? heap_set(&all->by_time, &d->time, at_ms) : KV_OK;
+    }
     d = calloc(1, sizeof *d + key.len);
     if (!d || map_push(&all->by_key, hash64(key), &d->same_hash) != KV_OK) {
         free(d);
         return KV_E_NO_MEMORY;
     }
-    d->len = key.len;
+    d->len = (uint32_t)key.len;
+    d->recurs = recurs;
     memcpy(d->key, key.data, key.len);
     all->bytes += cost_of(key);
     int rc = heap_set(&all->by_time, &d->time, at_ms);

@@ -14,8 +14,10 @@ struct deadlines {
     size_t bytes;
 };
 
-/* A key that is present keeps the earlier time. Returns KV_OK or KV_E_NO_MEMORY. */
-int deadlines_add(struct deadlines *all, struct bytes key, uint64_t at_ms);
+/* A key that is present keeps the earlier time. It `recurs` if further expiries may follow, as in a hash whose fields have TTLs.
+ * Returns KV_OK or KV_E_NO_MEMORY. */
+int deadlines_add(struct deadlines *all, struct bytes key, uint64_t at_ms, bool recurs);
+bool deadlines_recur(const struct deadlines *all, struct bytes key);
 void deadlines_remove(struct deadlines *all, struct bytes key); /* Accepts an absent key. */
 bool deadlines_contain(const struct deadlines *all, struct bytes key);
 void deadlines_clear(struct deadlines *all);

@@ -182,9 +182,12 @@ static void tell_expired(void *conn, void *key)
     tell(conn, *(const struct bytes *)key);
 }
 
-static void broadcast_expiry(struct tracks *all, struct bytes key)
+static void broadcast_expiry(struct redis *redis, struct bytes key)
 {
+    struct tracks *all = &redis->track;
     broadcasts_visit(&all->broadcasts, database_name_of(key), tell_expired, &key);
+    if (deadlines_recur(&all->deadlines, key) && track_is_broadcast(redis, key))
+        expiry_scan_inspect(redis, key);
     deadlines_remove(&all->deadlines, key);
 }
 
@@ -194,17 +197,15 @@ size_t track_deadlines_max_bytes(const struct gate *g)
 }
 
 /* A pool reads on other connections than the one that tracks, so every read and every write counts. If memory is short, the
- * keys that would expire next are invalidated early. */
-static void expect_expiry(struct redis *redis, struct bytes key, uint64_t ttl_ms)
+ * time is not kept, and the clients must distrust their whole cache. */
+static void expect_expiry(struct redis *redis, struct bytes key, uint64_t ttl_ms, bool recurs)
 {
-    struct tracks *all = &redis->track;
-    size_t most = track_deadlines_max_bytes(redis->gate);
+    struct deadlines *all = &redis->track.deadlines;
     if (ttl_ms == 0 || !track_is_broadcast(redis, key))
         return;
-    for (struct bytes next; all->deadlines.bytes > most && deadlines_due(&all->deadlines, UINT64_MAX, &next);)
-        broadcast_expiry(all, next);
-    if (deadlines_add(&all->deadlines, key, gate_now_ms(redis->gate) + ttl_ms) != KV_OK)
-        broadcast_expiry(all, key);
+    if (all->bytes > track_deadlines_max_bytes(redis->gate) ||
+        deadlines_add(all, key, gate_now_ms(redis->gate) + ttl_ms, recurs) != KV_OK)
+        expiry_scan_overflow(redis);
 }
 
 /* ---- what commands read ---- */
@@ -252,7 +253,7 @@ bool track_reads(struct command *c)
 /* What the command has read becomes stale in `ttl_ms`; 0 means never. */
 static void track_ends(const struct command *c, struct bytes key, uint64_t ttl_ms)
 {
-    expect_expiry(c->conn->redis, key, ttl_ms);
+    expect_expiry(c->conn->redis, key, ttl_ms, false);
     struct noted *n = c->reads && ttl_ms ? find(c->conn, key) : NULL;
     if (!n)
         return;
@@ -389,13 +390,12 @@ static void on_event(struct watch_member *m, const struct kv_event *e)
 {
     struct redis *redis = container_of(m, struct redis, track.watch);
     if (e->kind <= KV_EVENT_EXPIRED) {
-        struct bytes key = bytes_of(e->key, e->key_len);
+        struct bytes key = bytes_of(e->key, e->key_len), value = bytes_of(e->value, e->value_len);
         key_changed(redis, key, e->stamp);
         deadlines_remove(&redis->track.deadlines, key);
         if (e->kind == KV_EVENT_PUT && track_is_broadcast(redis, key))
-            expect_expiry(
-                redis, key,
-                key_expiry_next(bytes_of(e->value, e->value_len), e->ttl_ms, gate_now_ms(redis->gate)));
+            expect_expiry(redis, key, key_expiry_next(value, e->ttl_ms, gate_now_ms(redis->gate)),
+                          key_expiry_has_fields(value));
         return;
     }
     log_state(redis, e);
@@ -412,8 +412,9 @@ void track_tick(struct redis *redis)
     if (list_empty(&redis->track.conns))
         deadlines_clear(&redis->track.deadlines);
     for (struct bytes key; deadlines_due(&redis->track.deadlines, now, &key);)
-        broadcast_expiry(&redis->track, key);
-    watch_charge(redis->gate, &redis->track.deadlines_counted, redis->track.deadlines.bytes);
+        broadcast_expiry(redis, key);
+    watch_charge(redis->gate, &redis->track.deadlines_counted,
+                 redis->track.deadlines.bytes + redis->track.scan.uninspected.bytes);
     expiry_scan_tick(redis);
 }
 
@@ -485,6 +486,7 @@ void tracks_init(struct redis *redis)
 void tracks_deinit(struct redis *redis)
 {
     deadlines_clear(&redis->track.deadlines);
+    deadlines_clear(&redis->track.scan.uninspected);
     map_deinit(&redis->track.tokens);
     heap_deinit(&redis->track.ending);
 }
