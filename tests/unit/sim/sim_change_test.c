@@ -199,6 +199,7 @@ static void given_up_with_hints(void **state)
         sim_kill(s, home);
         sim_run(s, 15 * SECOND_US);
         put_ok(s, client, other, "key", "v", NULL);
+        sim_run(s, SECOND_US); /* The two other replicas may have answered before the hint was stored. */
         expect(s, sim_store_hints(sim_store(s, keeper), home, &bytes) == 1);
         sim_kill(s, keeper);
         sim_start(s, home);
@@ -389,6 +390,14 @@ static void random_fault(struct chaos *c)
     c->up[node] = !c->up[node];
 }
 
+/* A node that stays down during its join is told to start again with an empty data directory. */
+static bool join_was_undone(struct sim *s, uint32_t node)
+{
+    int status;
+    return node == 6 && sim_exited(s, node, &status) && status == KV_E_NOT_MEMBER &&
+           !ring_value_find_name(&sim_ring(s)->value, "n6");
+}
+
 /* A member that was given up for a change exits when it hears of that. kvd then restarts by itself, and the queued
  * changes may be waiting for it. */
 static void keep_running_until_rest(struct sim *s, uint32_t members)
@@ -399,6 +408,8 @@ static void keep_running_until_rest(struct sim *s, uint32_t members)
         started = 0;
         for (uint32_t i = 1; i <= members; i++) {
             if (!sim_node(s, i)) {
+                if (join_was_undone(s, i))
+                    sim_wipe(s, i);
                 sim_start(s, i);
                 started++;
             }
