@@ -203,12 +203,12 @@ static void full_disks_refuse_a_put(void **state)
 
 static void only_a_node_before_the_oldest_release_is_refused(void **state)
 {
-    for (uint8_t fencing = SUPPORT_NONE; fencing <= SUPPORT_OWN; fencing++) {
+    for (enum support_level fencing = SUPPORT_NONE; fencing <= SUPPORT_OWN; fencing++) {
         struct world w;
         struct outcome o;
         world_init(&w, 1, 0, NULL);
         w.nodes[1].release = 0; /* Release 0.8.0 sends no number either. */
-        w.nodes[1].fencing = fencing;
+        w.nodes[1].fencing = (uint8_t)fencing;
         world_put(&w, "key", "v", NULL, &o);
         world_finish(&w, &o);
         assert_int_equal(o.status, fencing ? KV_OK : KV_E_VERSION);

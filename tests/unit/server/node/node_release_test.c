@@ -63,11 +63,11 @@ static void dial(uint32_t member)
 static void an_older_peer_that_welcomes_this_node_is_not_used(void **state)
 {
     bench_member(&b, 3);
-    for (uint8_t fencing = SUPPORT_NONE; fencing <= SUPPORT_OWN; fencing++) {
+    for (enum support_level fencing = SUPPORT_NONE; fencing <= SUPPORT_OWN; fencing++) {
         uint32_t member = 2u + fencing;
         struct message m = member_welcome(&b, member);
         m.welcome.release = NUMBERLESS;
-        m.welcome.fencing = fencing;
+        m.welcome.fencing = (uint8_t)fencing;
         dial(member);
         say(&b, to_peer(member), &m);
         assert_int_equal(peers_find(b.node, member)->up, fencing);
