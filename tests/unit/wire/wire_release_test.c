@@ -1,7 +1,8 @@
-/* What nodes and clients of 0.1.0 send is understood: a frame of each type as the release encoded it, and
+/* What nodes and clients of 0.8.0 send is understood: a frame of each type as the release encoded it, and
  * what it says. Fields may have come since; those that it has mean the same.
  *
- * With KV_RECORD=1 this prints such frames: so tests/release/frames.txt was made, by the release itself. */
+ * With KV_RECORD=1 this prints such frames: so tests/release/frames.txt was made, by the release itself.
+ * The file omits PULL, which that release only knew for the sake of older ones. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -66,7 +67,7 @@ static void says(const char *text, char *recorded)
     }
 }
 
-static void frames_of_the_first_release_are_read(void **state)
+static void frames_of_the_previous_release_are_read(void **state)
 {
     static char line[1u << 16], recorded[1u << 16];
     static uint8_t bytes[1u << 15];
@@ -90,7 +91,7 @@ static void frames_of_the_first_release_are_read(void **state)
         message_release(&m);
         arena_reset(&arena);
     }
-    assert_int_equal(frames, 50);
+    assert_int_equal(frames, 55);
     fclose(in);
     buf_deinit(&text);
     buf_deinit(&again);
@@ -104,7 +105,7 @@ int main(void)
             print_frame(all_types[i]);
         return 0;
     }
-    const struct CMUnitTest tests[] = {cmocka_unit_test(frames_of_the_first_release_are_read)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(frames_of_the_previous_release_are_read)};
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     arena_deinit(&arena);
     return failed;
