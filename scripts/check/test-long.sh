@@ -68,7 +68,7 @@ declare -A CLUSTER_TESTS=(
     [rocksdb]=rocksdb
     [sanitizers]=tsan
 )
-STORAGE='smoke|kill|all_killed|power|damage|bad_disk|accidents|table|space|full_disk|full_delete|released_data|rocksdb'
+STORAGE='smoke|kill|all_killed|power|damage|bad_disk|accidents|table|space|full_disk|full_delete|released_*|rocksdb'
 SANITIZED='cli*|redis|redis_generated|redis_paged|replication|keys|http_values|large'
 PARTS=(data gateways hosts rehearsal queues pages libraries upgrades benchmarks packaging browser course dynamo container kubernetes systemd debian rocksdb cluster sanitizers checks fuzz spec fresh)
 for script in tests/sim/*_test.sh; do PARTS+=("sim-$(basename "$script" _test.sh)"); done
