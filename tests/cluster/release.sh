@@ -11,10 +11,20 @@ use_release() {
     done_testing
 }
 
+# up_released NAME [OPTION...]: like `up`, but with the programs in $OLD and their own cluster.sh.
+up_released() {
+    use "$1"
+    CLUSTERS+=("$DIR")
+    must "$OLD/../../scripts/cluster.sh" up --bin "$OLD" --base-port auto --timeout "$KV_TIMEOUT" --dir "$DIR" "${@:2}"
+    use "$1"
+}
+
+# install_programs BIN: cluster.sh runs these programs from now on. As with a new package, nothing restarts.
+install_programs() { sed -i "s|^BIN=.*|BIN=$(printf %q "$1")|" "$DIR/cluster.conf"; }
+
 # restart_with BIN NODE
 restart_with() {
     must cluster stop "$2"
-    sed -i "s|^BIN=.*|BIN=$(printf %q "$1")|" "$DIR/cluster.conf"
+    install_programs "$1"
     must cluster start "$2"
-    sed -i "s|^BIN=.*|BIN=$(printf %q "$KV_BIN")|" "$DIR/cluster.conf"
 }

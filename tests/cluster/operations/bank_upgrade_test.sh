@@ -20,10 +20,7 @@ abandon() { # KVCLI PREFIX
 
 gateways=() history=$TMP/history
 use_release "an upgrade under transfers" previous kvd kvcli kvgate
-use bank
-CLUSTERS+=("$DIR")
-must "$OLD/../../scripts/cluster.sh" up --bin "$OLD" --base-port auto --timeout $((30 * PATIENCE)) --dir "$DIR"
-use bank
+up_released bank
 for i in 1 2 3 4 5; do gateways+=("$(redis_port $i):$(http_port $i)"); done
 start_job python3 "$TOP/tests/gate/leases.py" steady "${gateways[@]}" >"$TMP/leases" 2>&1
 leases=$job

@@ -81,10 +81,7 @@ has_other_types() {
 
 # ---- the old cluster ----
 
-use upgraded
-CLUSTERS+=("$DIR")
-must "$OLD/../../scripts/cluster.sh" up --nodes 3 --bin "$OLD" --base-port auto --timeout "$KV_TIMEOUT" --dir "$DIR"
-use upgraded
+up_released upgraded --nodes 3
 head -c 3000000 /dev/urandom >"$TMP/large"
 await 30 old put --causal cart milk
 must old <<COMMANDS

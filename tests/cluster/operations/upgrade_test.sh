@@ -13,11 +13,7 @@ use_release "from the release to today" previous kvd kvcli
 old() { "$OLD/kvcli" --timeout "$DEADLINE_MS" "$@"; }
 new() { kvcli --timeout "$DEADLINE_MS" "$@"; }
 
-# By its own script; ours goes on with what that has left.
-use upgrade
-CLUSTERS+=("$DIR")
-must "$OLD/../../scripts/cluster.sh" up --bin "$OLD" --base-port auto --timeout $((30 * PATIENCE)) --dir "$DIR"
-use upgrade
+up_released upgrade
 awk 'BEGIN { for (i = 0; i < 1000; i++) print "key" i "\tvalue " i }' </dev/null >"$TMP/keys.tsv"
 must old load "$TMP/keys.tsv"
 must old del key7
@@ -45,7 +41,7 @@ soon "n6 begins to join" 30 phase_is pending
 # On a slow machine, a node is down for 20 s and is left out of the join. It then restarts itself once.
 EXPECTED_ERRORS='event=exit status=not_member .* excluded from the current ring change'
 export KVD_ARGS='--replace-after 3600'
-sed -i "s|^BIN=.*|BIN=$(printf %q "$KV_BIN")|" "$DIR/cluster.conf"
+install_programs "$KV_BIN"
 for i in 1 2 3 4 5 6; do
     more 100 "$TMP/a.jsonl"
     must cluster stop "$i"
