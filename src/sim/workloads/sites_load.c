@@ -162,6 +162,7 @@ void sites_load_look(struct sites_load *l)
     for (uint32_t i = 0; i < l->request_count; i++)
         update_quorum(l->sim, &l->requests[i]);
     for (struct near_key *key = l->keys; ring && key < l->keys + l->key_count; key++) {
+        weigh_losses(l->sim, key); /* A rollback may have been heard since the loss. */
         uint32_t lacking = replica_without(l->sim, key);
         if (key->state < KEY_OLD && is_abandoned(&ring->value, key))
             key->state = KEY_LOST;
