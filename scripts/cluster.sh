@@ -31,7 +31,7 @@ Cluster:
   logs I        follow the log of node I
   env           print the cluster's shell variables: PATH, KV_NODES, KV_CLUSTER,
                 KV_DNS (node I serves DNS on port KV_DNS + I) and, with TLS,
-                KV_TLS_DIR and KV_KEYS. Python gets PYTHONPATH, KV_GATEWAYS and,
+                the TLS credentials. Python gets PYTHONPATH, KV_GATEWAYS and,
                 with TLS, KV_TLS_CA and KV_PASSWORD_FILE. Use it as:
                 eval "\$($ME env)"
 

@@ -77,8 +77,9 @@ static void the_manual_lists_every_statistic(void **state)
         char line[256];
         (void)snprintf(line, sizeof line, "| `%s` | %s | %s |", ROWS[i].name, counter ? "counter" : "gauge",
                        ROWS[i].help);
-        if (!strstr(page, line))
-            fail_msg("docs/reference/metrics.md lacks this line: %s", line);
+        bool is_deprecated = bytes_starts_with(bytes_str(ROWS[i].help), bytes_str("Deprecated."));
+        if (!strstr(page, line) != is_deprecated)
+            fail_msg("docs/reference/metrics.md %s this line: %s", is_deprecated ? "has" : "lacks", line);
     }
 }
 
