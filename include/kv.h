@@ -71,7 +71,8 @@
  *     KV_E_NOT_FOUND      no such key; `proven`: no majority of its homes has it. Even then there may be a sloppy
  *                         put that was acknowledged while homes were away: it is seen when the nodes that kept
  *                         it for them have handed it over. A home that is slow is waited for; only those that
- *                         are away are done without
+ *                         are away are done without. If no node that holds the key's partition answers, the get is
+ *                         KV_E_UNAVAILABLE instead
  *     KV_E_UNAVAILABLE    too few nodes could be reached, and no attempt of a write can have been applied
  *     KV_E_TIMEOUT        no answer in time: a write may have been applied, or may still be (`unknown`)
  *     KV_E_OVERLOADED     a limit is reached or a disk is full, there or here; try again later

@@ -13,6 +13,9 @@ extern "C" {
 
 /* Further flags of struct kv_request. */
 enum kv_gateway_flag {
+    /* The get only prepares a write, which must stay available. If no node that holds the key's partition answers, the result is an
+     * unproven KV_E_NOT_FOUND instead of KV_E_UNAVAILABLE. */
+    KV_BEFORE_WRITE = 1 << 14,
     /* For a get or a KV_READ. While 32 MiB of their values wait for callbacks, a further large value is dropped on arrival. Its
      * request fails with KV_E_TOO_LARGE, and `value` holds only the size, as a uint32_t. */
     KV_DROPPABLE = 1 << 15,

@@ -21,6 +21,8 @@
     X(transfer_hides_partition, "a node that is cut off from the replicas goes on reporting progress")    \
     X(quorum_off_by_one, "a put is answered one acknowledgement early")                                   \
     X(drop_write_back, "a get answers without writing the newest row back")                               \
+    X(absence_without_holder, "fallback nodes report a key absent")                                       \
+    X(absence_while_catching_up, "a replica that is catching up reports a key absent")                    \
     X(strict_counts_fallbacks, "strict requests count fallbacks too")                                     \
     X(forget_hint, "a fallback acknowledges a row and keeps no hint")                                     \
     X(handoff_refused, "a hint is forgotten though the replica refused the row")                          \
@@ -209,33 +211,38 @@
     X(version_lost_in_retry, "a write that is proposed again gets a second version")
 
 /* Bugs in the ordering of puts, which `--workload ordering` finds. */
-#define MUTANT_ORDER_TABLE(X)                                                             \
-    X(txn_replies_at_commit, "a transaction succeeds before its locks are released")      \
-    X(txn_claim_ignores_id, "a claim takes a new lock in place of its prelock")           \
-    X(version_shared_in_batch, "all answers of a batch have the same version")            \
-    X(version_lost_in_rewrite, "a round that only reads gives the value a new version")   \
-    X(version_lost_to_newer_put, "a newer put hides the version of a repeated put")       \
-    X(floors_overtaken, "a disk takes a rejected row after it has refused the floors")    \
-    X(order_ignores_newer, "a put is in order below a version that the replica holds")    \
-    X(order_ignores_promise, "a put is in order below a promise and under a reservation") \
-    X(order_ignores_lock, "a put is in order beside a lock")                              \
-    X(order_unreserved, "a put preempts a round")                                         \
-    X(order_read_put_withdrawn, "a put is applied again after a read has returned it")    \
-    X(order_withdrawal_unawaited, "a confirmation waits for no withdrawal")               \
-    X(order_switch_unannounced, "an idle client hears nothing of a ring's switch")        \
-    X(order_resize_ignored, "half of the replicas withdraw a put from before a resize")   \
-    X(order_read_ignores_move, "a read trusts a replica without its verdicts")            \
-    X(order_ring_erases_verdicts, "any ring change makes a replica forget its verdicts")  \
-    X(order_plain_put_superseded, "a put yields to an earlier put with a faster clock")   \
-    X(order_put_replaces_lock, "a put replaces a lock or a ballot")                       \
-    X(order_abort_discards_put, "a round that changes nothing discards an older put")     \
-    X(order_release_discards_put, "a release overwrites the put beside its lock")         \
-    X(order_put_applied_twice, "a round does not record the put that it absorbs")         \
-    X(order_unknown_applied, "a put that may have been chosen is applied again")          \
-    X(order_old_put_not_late, "an old put counts although it has bypassed a promise")     \
-    X(order_read_ignores_verdict, "a strict read returns a put that was rejected")        \
-    X(order_counts_fallbacks, "a put that needed fallback nodes counts as ordered")       \
-    X(order_delete_leaves_nothing, "a delete of an absent key writes no tombstone")       \
+#define MUTANT_ORDER_TABLE(X)                                                                    \
+    X(get_ignores_lock, "a plain get returns the old value of a committed transaction's lock")   \
+    X(get_takes_undecided_commit, "a plain get relies on a commit record that a minority holds") \
+    X(get_takes_unrecorded, "a plain get returns a lock that the commit record does not list")   \
+    X(get_skips_second_read, "a plain get takes a missing primary lock for an abort")            \
+    X(get_takes_undecided_row, "a plain get returns a conditional write that a minority holds")  \
+    X(txn_replies_at_commit, "a transaction succeeds before its locks are released")             \
+    X(txn_claim_ignores_id, "a claim takes a new lock in place of its prelock")                  \
+    X(version_shared_in_batch, "all answers of a batch have the same version")                   \
+    X(version_lost_in_rewrite, "a round that only reads gives the value a new version")          \
+    X(version_lost_to_newer_put, "a newer put hides the version of a repeated put")              \
+    X(floors_overtaken, "a disk takes a rejected row after it has refused the floors")           \
+    X(order_ignores_newer, "a put is in order below a version that the replica holds")           \
+    X(order_ignores_promise, "a put is in order below a promise and under a reservation")        \
+    X(order_ignores_lock, "a put is in order beside a lock")                                     \
+    X(order_unreserved, "a put preempts a round")                                                \
+    X(order_read_put_withdrawn, "a put is applied again after a read has returned it")           \
+    X(order_withdrawal_unawaited, "a confirmation waits for no withdrawal")                      \
+    X(order_switch_unannounced, "an idle client hears nothing of a ring's switch")               \
+    X(order_resize_ignored, "half of the replicas withdraw a put from before a resize")          \
+    X(order_read_ignores_move, "a read trusts a replica without its verdicts")                   \
+    X(order_ring_erases_verdicts, "any ring change makes a replica forget its verdicts")         \
+    X(order_plain_put_superseded, "a put yields to an earlier put with a faster clock")          \
+    X(order_put_replaces_lock, "a put replaces a lock or a ballot")                              \
+    X(order_abort_discards_put, "a round that changes nothing discards an older put")            \
+    X(order_release_discards_put, "a release overwrites the put beside its lock")                \
+    X(order_put_applied_twice, "a round does not record the put that it absorbs")                \
+    X(order_unknown_applied, "a put that may have been chosen is applied again")                 \
+    X(order_old_put_not_late, "an old put counts although it has bypassed a promise")            \
+    X(order_read_ignores_verdict, "a strict read returns a put that was rejected")               \
+    X(order_counts_fallbacks, "a put that needed fallback nodes counts as ordered")              \
+    X(order_delete_leaves_nothing, "a delete of an absent key writes no tombstone")              \
     X(order_puts_overtake, "a client sends a put before its previous put of the key has ended")
 
 /* Each of these bugs breaks one rule of collection/pager/pager.h. */

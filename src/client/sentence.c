@@ -57,6 +57,11 @@ const char *client_counted(struct client *c, struct client_request *r, const str
     if (m->trace_count == 0 || m->needed == 0)
         return NULL;
     const char *there = name_all(c, r, m, TRACE_ASK), *away = name_all(c, r, m, TRACE_SKIP);
+    if (m->no_holder)
+        return arena_printf(&r->arena,
+                            "the key's replicas are unreachable or catching up, so it is unknown whether the "
+                            "key exists%s%s%s",
+                            *away ? "; " : "", away, *away ? " cannot be reached" : "");
     if (m->asked == 0 && m->reachable >= m->needed)
         return arena_printf(&r->arena, "enough %s can be reached, but the coordinator asked none", nodes);
     if (m->asked == 0)

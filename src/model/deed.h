@@ -37,6 +37,8 @@ static inline bool update_ends_lock(uint8_t what)
 
 /* The `number` of an UPDATE_READ with which a member asks for updates_sweep. */
 #define UPDATE_READ_REWRITES 1
+/* The `number` of an UPDATE_READ with which a member asks for the decided row as it is stored. Such a read waits for no lock. */
+#define UPDATE_READ_STORED 2
 
 #define UPDATE_TTL_KEEP UINT64_MAX /* as the row there has it */
 
@@ -51,6 +53,11 @@ struct update {
     uint64_t ttl_ms;    /* 0: for ever; UPDATE_TTL_KEEP. ADD and APPEND leave it as it is */
     uint64_t fence_hlc; /* See Update in gureum.proto. */
 };
+
+static inline bool update_reads_stored(const struct update *u)
+{
+    return u->what == UPDATE_READ && u->number == UPDATE_READ_STORED;
+}
 
 #define DEEDS_MAX        512u /* in one message */
 #define DEED_VALUE_BYTES 24u  /* of an answer, at most: a number, a lock's owner */

@@ -4,6 +4,7 @@
 #include "base/mutant.h"
 #include "kv_error.h"
 #include "model/causal/flatten.h"
+#include "model/clock.h"
 
 static bool is_unwrapped_round(const struct row *row)
 {
@@ -134,6 +135,13 @@ struct stamp row_position(struct row_view row)
     if (row_is_overlaid(&row.head))
         return stamp_max(row_ballot(row), row_unabsorbed_put(row));
     return row_is_mergeable(&row.head) ? (struct stamp){0} : row.head.stamp;
+}
+
+/* A node takes a request until it is ROW_AGE_MAX_MS old, and then answers within the request's timeout. */
+bool row_may_be_refused(const struct row *row, uint64_t hlc)
+{
+    return (row->flags & ROW_UPDATED) && !row_is_overlaid(row) &&
+           !hlc_is_older(row->stamp.hlc, hlc, ROW_AGE_MAX_MS + TIMEOUT_MAX_US / 1000);
 }
 
 bool row_shows_state(struct row_view row)

@@ -43,6 +43,10 @@ struct stamp row_unabsorbed_put(struct row_view row);
 /* The place of the row in the order of its key: the higher of its ballot and its unabsorbed put. */
 struct stamp row_position(struct row_view row);
 
+/* Whether the row comes from a round so recent that a request in it may still be waiting for its answer. If the round has lost,
+ * that answer can be a refusal. */
+bool row_may_be_refused(const struct row *row, uint64_t hlc);
+
 /* Whether the row is a mergeable state, or wraps one. A wrapped row must have its payload. */
 bool row_shows_state(struct row_view row);
 

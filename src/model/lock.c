@@ -60,6 +60,15 @@ bool lock_secondaries_valid(struct bytes list)
     return list.len == 0;
 }
 
+bool lock_secondaries_include(struct bytes list, struct stamp id)
+{
+    struct lock_secondary secondary;
+    while (lock_secondary_take(&list, &secondary))
+        if (stamp_cmp(secondary.id, id) == 0)
+            return true;
+    return false;
+}
+
 bool lock_secondaries_are_long(struct bytes list)
 {
     struct lock_secondary secondary;
@@ -243,6 +252,36 @@ bool row_lock(const struct row *row, struct lock *out)
         return false;
     *out = wrapped.lock;
     return true;
+}
+
+bool lock_is_superseded(const struct lock *lock, const struct row *visible)
+{
+    struct stamp shown = {visible->stamp.hlc, row_is_mergeable(visible) ? 0 : visible->stamp.origin};
+    return lock->displaced && stamp_cmp(shown, lock->id) > 0;
+}
+
+bool row_hides_write(const struct row *row, struct lock *out)
+{
+    struct wrapped parts;
+    if (!row_is_locked(row) || wrapped_decode(row, blob_bytes(row->payload), &parts) != KV_OK)
+        return false;
+    *out = parts.lock;
+    bool is_published = stamp_cmp(parts.visible.stamp, out->id) == 0;
+    if (out->intent == LOCK_INTENT_READ || is_published || lock_is_superseded(out, &parts.visible))
+        return false;
+    return out->intent == LOCK_INTENT_PUT || !row_is_dead(&parts.visible, 0);
+}
+
+int lock_intended_row(const struct lock *lock, struct row *out)
+{
+    *out = (struct row){.kind = ROW_REGISTER, .flags = ROW_TOMBSTONE};
+    if (lock->intent == LOCK_INTENT_PUT)
+        *out = (struct row){.kind = ROW_REGISTER,
+                            .flags = lock->compressed ? ROW_LZ4 : 0,
+                            .raw_size = lock->raw_size,
+                            .expires_hlc = lock->expires_hlc,
+                            .payload = blob_copy(lock->value)};
+    return lock->value.len && !out->payload ? KV_E_NO_MEMORY : KV_OK;
 }
 
 bool row_has_long_record(const struct row *row, struct bytes payload)

@@ -142,6 +142,15 @@ int row_unwrap(struct row *row);
 /* Returns false if the row has no lock. The lock borrows from the row's payload. */
 bool row_lock(const struct row *row, struct lock *out);
 
+/* As row_lock, but only if the release of a committed lock would change what the row shows. */
+bool row_hides_write(const struct row *row, struct lock *out);
+
+/* Whether a write has arrived beside the lock that will outlast the lock's own. */
+bool lock_is_superseded(const struct lock *lock, const struct row *visible);
+
+/* The row that the lock writes, without a stamp. The caller owns it. Returns KV_E_NO_MEMORY. */
+int lock_intended_row(const struct lock *lock, struct row *out);
+
 bool row_has_long_record(const struct row *row, struct bytes payload);
 
 /* The version that clients see. The row must have its payload. */
@@ -160,6 +169,7 @@ int lock_secondary_append(struct buf *list, struct lock_secondary secondary);
 bool lock_secondary_take(struct bytes *list, struct lock_secondary *out);
 
 bool lock_secondaries_valid(struct bytes list);
+bool lock_secondaries_include(struct bytes list, struct stamp id);
 bool lock_secondaries_are_long(struct bytes list);
 
 /* ---- The verbs ----

@@ -203,7 +203,8 @@ struct msg_response {
     bool plain_version;      /* A `minority` get: no round made the key's version. */
     uint8_t verdict;         /* enum put_verdict, for REQ_OFFER. */
     bool minority;           /* The request aimed at a majority of the replicas, but needed fallback nodes. */
-    bool changed_nothing;    /* Not on the wire. The response may be replaced by a refusal (conn.h). */
+    bool no_holder; /* A get is unavailable, because no node that holds the key's partition has answered. */
+    bool changed_nothing; /* Not on the wire. The response may be replaced by a refusal (conn.h). */
 };
 
 struct msg_scan {
@@ -303,7 +304,7 @@ struct msg_read {
     struct bytes key;
     uint8_t stamp_only;   /* leave the payload out */
     bool wants_state;     /* A client asks for the row as it is stored. Members always get that. */
-    bool plain;           /* The reader does not need the replica to vouch for the row. */
+    bool plain;           /* The replica need vouch only for a row of a round that is recent or locked. */
     struct stamp promise; /* not zero: from now on accept no update of the key below it */
     uint32_t deed_count;
     const struct deed *deeds; /* whether these are in the row: by id */
@@ -319,6 +320,8 @@ struct msg_read_reply {
     uint32_t deed_count;
     const struct deed *deeds; /* that were asked for */
     struct replica_time time;
+    bool
+        holds; /* To a member, without a row: this is a replica or a filled temporary replica, and is not catching up. */
     bool rejected;       /* To a member: the replica does not vouch for the row. */
     bool locked;         /* To a client: the row is locked or rejected, so a node must coordinate the read. */
     struct stamp ballot; /* To a client: the outer stamp, if the stored row is wrapped. */

@@ -23,7 +23,8 @@ static inline enum kv_causal_action kind_delete_action(enum kv_kind mergeable)
  * needs no more nodes than the delete, and waits for no lock. */
 static inline struct kv_request delete_type_read(struct kv_request request)
 {
-    request.flags = (request.flags & ~(uint32_t)(KV_STRICT | KV_EXPLAIN)) | KV_SLOPPY | KV_PAGED;
+    request.flags =
+        (request.flags & ~(uint32_t)(KV_STRICT | KV_EXPLAIN)) | KV_SLOPPY | KV_PAGED | KV_BEFORE_WRITE;
     request.r = request.w;
     return request;
 }

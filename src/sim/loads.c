@@ -40,6 +40,7 @@ static const struct {
     [LOAD_LOCAL] = {FEATURE_BIT(LOCAL), 2},
     [LOAD_PAGED] = {FEATURE_BIT(GATEWAY) | FEATURE_BIT(TRANSACTION), 4},
     [LOAD_LEASES] = {FEATURE_BIT(TTL) | FEATURE_BIT(CONDITIONAL), 3},
+    [LOAD_OLD_KEYS] = {FEATURE_BIT(PLAIN), 2},
 };
 
 const char *run_workload_name(enum run_workload workload)
@@ -110,6 +111,8 @@ static void begin_drawn(struct run *r)
 
 void loads_begin(struct run *r, uint64_t us)
 {
+    if (r->loads & LOAD_BIT(OLD_KEYS) && !r->early)
+        r->old_keys = old_keys_create(r, us);
     begin_drawn(r);
     if (r->loads & LOAD_BIT(PAGED))
         r->paged = paged_create(r, us);
@@ -162,6 +165,8 @@ void loads_destroy(struct run *r)
     r->leases = NULL;
     locks_destroy(r->locks);
     r->locks = NULL;
+    old_keys_destroy(r->old_keys);
+    r->old_keys = NULL;
     out->ops += workload_done(r->workload);
     out->ops_ok += workload_ok(r->workload);
     out->ops_judged += workload_judged(r->workload);
@@ -240,6 +245,7 @@ void loads_rolled_back(struct bytes key, void *arg)
         workload_rolled_back(r->workload, key);
     if (r->bank)
         bank_lost(r->bank, key);
+    old_keys_lost(r->old_keys, key);
 }
 
 void loads_lost(struct bytes key, bool wiped, void *arg)
@@ -255,6 +261,7 @@ void loads_lost(struct bytes key, bool wiped, void *arg)
         locks_lost(r->locks, key);
     ordering_lost(r->bank, key);
     paged_lost(r->paged, key);
+    old_keys_lost(r->old_keys, key);
     /* A tombstone that was collected between two snapshots is missing from all of them. */
     bool is_total = r->mergeable && rolls_many_disks_back(r->sim) &&
                     witness_may_be_purged(&r->witness, key, (struct stamp){0});

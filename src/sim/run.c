@@ -14,7 +14,7 @@ const char *const run_invariants[] = {
     "absent",    "scanned",   "updated", "followed",  "served",    "health",   "siblings",  "counted",
     "add_wins",  "dots",      "pruned",  "session",   "serial",    "isolated", "unlocked",  "fresh",
     "marked",    "merged",    "kept",    "local",     "filled",    "usable",   "recovered", "whole",
-    "reclaimed", "versioned", "dropped", "exclusive", "scenario",  NULL};
+    "reclaimed", "versioned", "dropped", "exclusive", "atomic",    "present",  "scenario",  NULL};
 const char *const run_invariant_texts[] = {
     "the founders agree on a ring within a minute",
     "no node exits without a reason",
@@ -50,7 +50,7 @@ const char *const run_invariant_texts[] = {
     "a session never gets an older version than it has read or written, and can read again after all faults",
     "transactions, conditional writes, ordered puts and strict gets are strictly serializable",
     "a plain get, a scan or a watcher never sees a lock, or an uncommitted write of a transaction on several "
-    "keys",
+    "keys. A get with a majority never sees a conditional write that is refused",
     "after all faults have ended, the nodes remove all locks, and every client can commit a transaction",
     "a plain read that can reach a majority returns the latest ordered write or a newer one",
     "an ordered put is on a majority of the replicas, and a put is unordered only for a reason",
@@ -69,6 +69,9 @@ const char *const run_invariant_texts[] = {
     "version",
     "a lock's tokens only grow, and its leases never overlap. After all faults have ended, every contender "
     "gets the lock",
+    "once a get has returned a write of a transaction, no later get with a majority returns the state before "
+    "it",
+    "a get never reports a key absent that was on all its replicas and has not been deleted",
     "the expectations of a scenario hold",
     NULL,
 };

@@ -16,7 +16,8 @@
  *     followed   who follows is told what there is          served     without faults no request fails
  *     durable, own, linear, absent: of what clients saw, in check_history.h
  *     serial, isolated, unlocked: of transactions, in bank.h
- *     fresh, marked, merged, kept: of plain writes among the others, in ordering_check.h
+ *     fresh, atomic, marked, merged, kept: of plain requests among the others, in ordering_check.h
+ *     present    stored keys are never reported absent, in old_keys.h
  *     siblings, counted, add_wins, dots, pruned: of mergeable keys, in verify_mergeable.c
  *     session    read-your-writes and monotonic reads, in session_check.h
  *     dropped    expired payloads are dropped only by the rule, in witness.h

@@ -8,6 +8,7 @@
 #include "sim/workloads/leases.h"
 #include "sim/workloads/locks.h"
 #include "sim/workloads/mergeable.h"
+#include "sim/workloads/old_keys.h"
 #include "sim/workloads/paged.h"
 #include "sim/world/operator.h"
 #include "sim/plan.h"
@@ -48,6 +49,7 @@ enum load {
     LOAD_LOCAL,
     LOAD_PAGED,
     LOAD_LEASES,
+    LOAD_OLD_KEYS,
     LOAD_LOCKS, /* The swarm does not draw this one, which has faults of its own. */
     LOAD_COUNT
 };
@@ -71,6 +73,7 @@ struct run {
     struct paged *paged;         /* The same. */
     struct leases *leases;       /* The same. */
     struct locks *locks;         /* The same. */
+    struct old_keys *old_keys;   /* The same. */
     struct mergeable *mergeable; /* NULL until run_mergeable is called */
     struct followed *followed;   /* NULL: a scenario, or a topology without followers */
     struct sessions *sessions;   /* NULL: another workload */

@@ -151,6 +151,7 @@ static void read_reply_encode(struct encoder *e, const struct message *m)
     body.row = wire_row(&m->read_reply.row, &row);
     body.promised = m->read_reply.promised;
     body.behind = m->read_reply.behind;
+    body.holds = m->read_reply.holds;
     body.full = m->read_reply.full;
     body.ballot_hlc = m->read_reply.ballot.hlc;
     body.ballot_origin = m->read_reply.ballot.origin;
@@ -172,6 +173,7 @@ static void read_reply_decode(struct decoder *d, const void *body, struct messag
         .row = wire_take_row(d, b->row, WIRE_ROW_ANY),
         .promised = b->promised != 0,
         .behind = b->behind != 0,
+        .holds = b->holds != 0,
         .full = b->full != 0,
         .ballot = {b->ballot_hlc, b->ballot_origin},
         .locked = b->locked != 0,

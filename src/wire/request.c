@@ -221,6 +221,7 @@ static void response_encode(struct encoder *e, const struct message *m)
     body.plain_version = response->plain_version;
     body.verdict = response->verdict;
     body.minority = response->minority;
+    body.no_holder = response->no_holder;
     body.guarded = response->guarded;
     body.row = wire_row(&response->row, &row);
     wire_put_body(e, &body);
@@ -262,6 +263,7 @@ static void response_decode(struct decoder *d, const void *body, struct message 
         .plain_version = b->plain_version != 0,
         .verdict = wire_take_u8(d, b->verdict, PUT_UNKNOWN),
         .minority = b->minority != 0,
+        .no_holder = b->no_holder != 0,
         .guarded = b->guarded != 0,
     };
 }

@@ -87,10 +87,17 @@ void get_judge_with(struct client *c, uint64_t now_us, const struct try *t, cons
                     get_take_fn *take)
 {
     struct client_request *r = t->request;
+    struct msg_response absence;
+    /* A second opinion must not turn an earlier answer into a failure, and a write must stay available. */
+    if (m->no_holder && (r->doubted || r->detour || (r->flags & KV_BEFORE_WRITE))) {
+        absence = *m;
+        absence.status = KV_E_NOT_FOUND;
+        absence.no_holder = false;
+        m = &absence;
+    }
     if (!keyed_is_answer(c, now_us, t, m, false) || looks_further(c, now_us, t, m))
         return;
     detour_end(r);
-    struct msg_response absence;
     if (m->status == KV_OK && !shows_state(m) && stamp_cmp(m->row.stamp, r->get.deleted) < 0) {
         absence = *m; /* This node has missed the delete. */
         absence.status = KV_E_NOT_FOUND;

@@ -204,7 +204,8 @@ static void read_quorum(struct client *c, uint64_t now_us, struct lookup *l, uin
     const struct client_request *like = l->order.like;
     bool own = l->order.goal != LOOKUP_SETTLE;
     struct kv_request request = {.r = own ? like->r : 0, .timeout_ms = timeout_ms};
-    request.flags = own ? like->flags & (KV_EXPLAIN | KV_LOCAL | KV_THROUGH_NODE | KV_MAJORITY) : 0;
+    request.flags =
+        own ? like->flags & (KV_EXPLAIN | KV_LOCAL | KV_THROUGH_NODE | KV_MAJORITY | KV_BEFORE_WRITE) : 0;
     request.flags |= l->step == STEP_MAJORITY || (like->flags & KV_STRICT) ? KV_STRICT : KV_SLOPPY;
     request.flags |= like->flags & KV_LOCAL_QUORUM ? KV_LOCAL_QUORUM : KV_GLOBAL_QUORUM;
     request.flags |= !l->order.optional && waits_for_locks(c, like) ? KV_PATIENT : 0u;

@@ -455,6 +455,11 @@ void coord_answer(struct coord *c, const struct step *at, uint32_t member, const
     struct step t = step_of(c, at);
     uint32_t attempt;
     struct request *r = request_of(c, m->id, &attempt);
+    if (m->type == MSG_RESPONSE) {
+        if (r)
+            isolation_answered(c, &t, r, attempt, &m->response);
+        return;
+    }
     uint32_t p = r ? request_position(r, member) : PLAN_NONE;
     bool fits = m->type == MSG_WRITE_ACK || (r && r->op != OP_PUT && m->type == MSG_READ_REPLY);
     if (p == PLAN_NONE || !r->targets[p].asked || attempt < r->targets[p].first_attempt || !fits) {
@@ -517,7 +522,8 @@ static void request_check(const struct coord *c, const struct request *r)
         const struct target *g = &r->targets[p];
         KV_ASSERT(g->state != TARGET_SENT || (g->asked && peer_reachable(g->peer)));
         KV_ASSERT(!g->ok || g->asked);
-        KV_ASSERT(row_has_parts(&r->row) || stamp_cmp(g->held, r->row.stamp) <= 0);
+        KV_ASSERT(row_has_parts(&r->row) || request_awaits_question(r) ||
+                  stamp_cmp(g->held, r->row.stamp) <= 0);
         KV_ASSERT(g->peer >= c->peers && g->peer < c->peers + PEERS_MAX && g->peer->member != 0);
         for (uint32_t q = 0; q < p; q++)
             KV_ASSERT(r->targets[q].peer != g->peer); /* so that no member counts twice */

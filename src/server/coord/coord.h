@@ -22,11 +22,12 @@
  * the write-back. A fallback is only ever sent the row with hints for the homes that have not answered.
  *
  * Absent everywhere: all of the N are asked, until N-M+1 homes prove it. A home that is slow is waited for,
- * and the get is `timeout` when it says nothing in time; only in the place of those that cannot be reached
- * may fallbacks say it, and a sloppy answer come without proof (`proven` 0). A tombstone or an expired row is
- * a row that was found: not_found, and `proven` if R is a majority.
+ * and the get is `timeout` when it says nothing in time; if homes cannot be reached, a sloppy answer comes
+ * without proof (`proven` 0). It still needs a majority of the replicas, or one node that holds the partition, and is otherwise
+ * "unavailable" with `no_holder`. A tombstone or an expired row is a row that was found: not_found, and `proven` if R is a
+ * majority. isolation.h has the gets that find the row of a round.
  *
- * Only "unavailable" means that nothing was sent. Once a member was sent anything, too few answers are a
+ * Only "unavailable" means that no write was sent. Once a member was sent anything, too few answers are a
  * "timeout", given before the deadline when no member is left that could answer. The exception: when every
  * member that was asked has refused, nothing was applied, and the refusal is the answer ("overloaded",
  * "invalid", ...).
@@ -77,7 +78,7 @@ struct coord;
 struct coord_config {
     uint32_t self;
     uint32_t value_max_bytes;
-    /* Takes over a strict get that finds an update's row at too few homes: whether that was decided, only
+    /* Takes over a get that finds an update's row at too few homes: whether that was decided, only
      * another round of updates can tell (server/coord/conditional/update.h). `m` asks for it. */
     void (*settle)(void *arg, const struct step *at, struct endpoint client, const struct message *m);
     /* Asks a member for a sign of life; coord_peer_answered reports the answer. May be NULL. */
@@ -148,7 +149,8 @@ void coord_backfill(struct coord *c, const struct step *at, const struct backfil
 /* Whether a member that is `alive` has missed a write since the last call, and no hint makes up for it. */
 bool coord_take_missed(struct coord *c, bool (*alive)(void *arg, uint32_t member), void *arg);
 
-/* WRITE_ACK and READ_REPLY from `member` whose id is ID_COORD's; late and duplicate ones are ignored. */
+/* WRITE_ACK and READ_REPLY from `member`, and RESPONSE from this node, whose id is ID_COORD's; late and duplicate ones are
+ * ignored. */
 void coord_answer(struct coord *c, const struct step *at, uint32_t member, const struct message *m);
 
 void coord_tick(struct coord *c, const struct step *at);

@@ -65,11 +65,12 @@ static position_set sure(const struct request *r)
     return ok;
 }
 
-/* If a replica does not vouch for its row, a strict read asks another replica, which costs less than a round. */
+/* If a replica does not vouch for its row, the get asks another replica, which costs less than a round. */
 static position_set conclusive(const struct request *r)
 {
     position_set ok = sure(r);
-    for (uint32_t p = 0; request_strict(r) && r->op == OP_GET && p < r->quorum.width; p++)
+    bool wants_decided = r->op == OP_GET && (request_strict(r) || request_needs_majority(r));
+    for (uint32_t p = 0; wants_decided && p < r->quorum.width; p++)
         if (r->targets[p].verdict == PUT_REJECTED)
             ok &= ~position_bit(p);
     return ok;
@@ -156,9 +157,14 @@ static void finish(struct coord *c, const struct step *t, struct request *r, int
     request_end(c, r);
 }
 
+void get_fail(struct coord *c, const struct step *t, struct request *r, int status)
+{
+    finish(c, t, r, status, false, row_absent());
+}
+
 static void fail(struct coord *c, const struct step *t, struct request *r)
 {
-    finish(c, t, r, request_failure(r), false, row_absent());
+    get_fail(c, t, r, request_failure(r));
 }
 
 static bool holds_newest(const struct request *r, const struct target *g)
@@ -198,7 +204,7 @@ static void repair_stale(struct coord *c, const struct step *t, struct request *
 
 /* First the winner was picked; only now is asked whether it is dead. The answers may be as old as the request, so a value that
  * has expired since then may have been renewed in time. */
-static void answer_row(struct coord *c, const struct step *t, struct request *r)
+void get_answer(struct coord *c, const struct step *t, struct request *r)
 {
     struct row row = row_absent();
     int status = KV_OK;
@@ -206,7 +212,6 @@ static void answer_row(struct coord *c, const struct step *t, struct request *r)
     if (r->op == OP_STAMP) {
         row = row_stamp_header(&r->row);
     } else {
-        repair_stale(c, t, r);
         struct row visible = row_visible_header(&r->row, blob_bytes(r->row.payload));
         MUTANT(expiry_late_in_get, r->began_hlc = t->hlc);
         if (row_is_dead(&visible, r->began_hlc)) {
@@ -221,6 +226,13 @@ static void answer_row(struct coord *c, const struct step *t, struct request *r)
     if (!r->wants_state && row_flatten(&row) != KV_OK)
         status = KV_E_UNAVAILABLE;
     finish(c, t, r, status, proven, row);
+}
+
+static void answer_row(struct coord *c, const struct step *t, struct request *r)
+{
+    if (r->op == OP_GET)
+        repair_stale(c, t, r);
+    get_answer(c, t, r);
 }
 
 /* ---- writing back */
@@ -313,6 +325,8 @@ static void write_back(struct coord *c, const struct step *t, struct request *r)
 {
     uint64_t now_us = t->now.mono_us;
     position_set has = 0;
+    if (isolation_begin(c, t, r)) /* A late answer may have brought another row. */
+        return;
     for (uint32_t p = 0; p < r->quorum.width; p++)
         has |= holds_newest(r, &r->targets[p]) ? position_bit(p) : 0;
     repair_stale(c, t, r);
@@ -391,7 +405,7 @@ static void explore(struct coord *c, const struct step *t, struct request *r)
     struct target *g = &r->targets[farthest];
     target_read(c, t, r, farthest, false);
     if (g->state == TARGET_SENT) {
-        g->peer->probe_id = target_id(r, g);
+        g->peer->probe_id = request_id(r, g->attempt);
         g->peer->probe_us = t->now.mono_us;
     }
 }
@@ -401,6 +415,24 @@ static bool refused_for_now(const struct target *g)
 {
     return g->state == TARGET_REFUSED && peer_reachable(g->peer) &&
            (g->status == KV_E_OVERLOADED || g->status == KV_E_NO_MEMORY);
+}
+
+/* A fallback node has only the rows that it was sent, and a replica that is catching up has not yet received all. A majority of
+ * the replicas has every ordered write even then. The node's own reads prepare writes, which must stay available. */
+static bool may_report_absence(const struct request *r)
+{
+    MUTANT(absence_without_holder, return true);
+    for (uint32_t p = 0; p < r->quorum.width; p++)
+        if (r->targets[p].ok && r->targets[p].holds_partition)
+            return true;
+    return !r->client.conn ||
+           quorum_judge_majority(&r->quorum, &(struct votes){.yes = request_ok(r)}) == QUORUM_WON;
+}
+
+static void fail_without_holder(struct coord *c, const struct step *t, struct request *r)
+{
+    request_reply(c, t, r, KV_E_UNAVAILABLE, false, row_absent())->no_holder = true;
+    request_end(c, r);
 }
 
 /* R answers, and no row: absence is proven by the answers of `cover` homes; without them the rest of the N
@@ -433,6 +465,8 @@ static void prove_absence(struct coord *c, const struct step *t, struct request 
         fail(c, t, r);
     else if (busy & positions_below(r->quorum.homes))
         finish(c, t, r, KV_E_OVERLOADED, false, row_absent());
+    else if (!may_report_absence(r))
+        fail_without_holder(c, t, r);
     else
         finish(c, t, r, KV_E_NOT_FOUND, false, row_absent());
 }
@@ -467,7 +501,7 @@ static void judge(struct coord *c, const struct step *t, struct request *r)
         hand_over(c, t, r);
     } else if (!writes_back(r)) {
         answer_row(c, t, r);
-    } else {
+    } else if (!isolation_begin(c, t, r)) {
         MUTANT(drop_write_back, answer_row(c, t, r); return);
         r->phase = PHASE_WRITE_BACK;
     }
@@ -502,6 +536,8 @@ void get_run(struct coord *c, const struct step *t, struct request *r)
     }
     if (r->phase == PHASE_WRITE_BACK)
         write_back(c, t, r);
+    if (request_awaits_question(r) && t->now.mono_us >= r->deadline_us)
+        get_fail(c, t, r, KV_E_TIMEOUT);
     if (r->phase == PHASE_FREE)
         return;
     uint64_t next = next_wake_us(r, t->now.mono_us), look = request_watch_overdue(c, t, r);
@@ -565,6 +601,7 @@ static void read_answered(struct coord *c, const struct step *t, struct request 
     if (status == KV_OK) {
         g->ok = true;
         g->was_away = a->behind || damaged;
+        g->holds_partition = a->holds;
         if (a->rejected)
             g->verdict = PUT_REJECTED;
         target_done(g, latest);
@@ -580,7 +617,10 @@ void get_answered(struct coord *c, const struct step *t, struct request *r, uint
 {
     struct target *g = &r->targets[position];
     bool latest = attempt == g->attempt;
-    if (m->type == MSG_READ_REPLY) {
+    if (request_awaits_question(r)) { /* The question is about the row that the get has now. */
+        if (latest && g->state == TARGET_SENT)
+            target_move(g, TARGET_IDLE);
+    } else if (m->type == MSG_READ_REPLY) {
         read_answered(c, t, r, g, latest, m);
     } else if (latest && g->writing) {
         trace(r, t, TRACE_ANSWER, g->peer->member, 0, m->write_ack.status, g->written);

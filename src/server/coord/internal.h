@@ -6,6 +6,7 @@
  *     plan.c    which members to ask: pure
  *     put.c     puts
  *     get.c     gets
+ *     isolation.c  plain gets that meet an undecided row or a lock
  *     excuse.c  how long a large transfer is awaited
  *     lag.c     which replicas are overdue with an answered write
  *     reply.c   what the client is told, and how failures are named
@@ -24,6 +25,7 @@
 #include "base/number.h"
 #include "server/coord/coord.h"
 #include "server/coord/get_window.h"
+#include "server/coord/isolation.h"
 #include "server/coord/plan.h"
 #include "kv_error.h"
 #include "model/id.h"
@@ -102,6 +104,7 @@ struct target {
     bool writing;            /* the latest message to it is a WRITE */
     bool behind;             /* held: its ring is older than ours */
     bool was_away;           /* get: it answered, and may have missed newer rows */
+    bool holds_partition;    /* get: See `holds` in struct msg_read_reply. */
 };
 
 enum phase {
@@ -110,6 +113,8 @@ enum phase {
     PHASE_SETTLE,     /* a put that is answered; homes still need the row or a hint */
     PHASE_READ,       /* not R answers yet, or no proof of absence */
     PHASE_WRITE_BACK, /* the newest row is not on enough members yet */
+    PHASE_ROUND,      /* A plain get waits for the proposer to decide its row. */
+    PHASE_PRIMARY,    /* A plain get waits for the primary key of the lock that it has met. */
 };
 
 /* A request whose data centre stops serving local quorums becomes global, and stays so. */
@@ -147,6 +152,7 @@ struct request {
     struct row row;        /* put: the row; get: the newest found */
     uint64_t weight_bytes; /* of key and row, as counted in coord.bytes */
     struct get_room room;
+    struct isolation isolation;
     uint8_t trace_count;
     struct trace_line *trace; /* TRACE_MAX of them, allocated for the first explained request and kept */
     struct target targets[];  /* POSITIONS_MAX, of them shape.width in use, by position */
@@ -206,6 +212,22 @@ static inline bool request_offers(const struct request *r)
 static inline bool request_has_large_row(const struct request *r)
 {
     return blob_bytes(r->row.payload).len >= TRANSFER_MIN_BYTES;
+}
+
+static inline bool request_awaits_question(const struct request *r)
+{
+    return r->phase == PHASE_ROUND || r->phase == PHASE_PRIMARY;
+}
+
+/* Whether the request is the question of another get about a primary key. */
+static inline bool request_reads_primary(const struct request *r)
+{
+    return !r->client.conn && id_owner(r->client_id) == ID_COORD;
+}
+
+static inline uint64_t request_id(const struct request *r, uint32_t attempt)
+{
+    return id_make(ID_COORD, ((uint64_t)r->generation << ATTEMPT_BITS | attempt) << SLOT_BITS | r->slot);
 }
 
 static inline bool request_answered(const struct request *r)
@@ -281,9 +303,6 @@ static inline bool target_overdue(const struct target *g, uint64_t now_us)
     return g->state == TARGET_SENT && now_us >= target_overdue_us(g);
 }
 
-/* The id of the latest message to it. */
-uint64_t target_id(const struct request *r, const struct target *g);
-
 void target_read(struct coord *c, const struct step *t, struct request *r, uint32_t position, bool hedge);
 
 /* Sends r->row; `hints` are the holders whose hints go with it. */
@@ -320,12 +339,16 @@ void get_run(struct coord *c, const struct step *t, struct request *r);
 void get_answered(struct coord *c, const struct step *t, struct request *r, uint32_t position,
                   uint32_t attempt, const struct message *m);
 
+/* These end a get, with r->row or with an error. */
+void get_answer(struct coord *c, const struct step *t, struct request *r);
+void get_fail(struct coord *c, const struct step *t, struct request *r, int status);
+
 /* ---- reply.c */
 
 /* Tells the client. The caller moves the request to its next phase or ends it. `owned` is the row of the
  * answer. */
-void request_reply(struct coord *c, const struct step *t, struct request *r, int status, bool proven,
-                   struct row owned);
+struct msg_response *request_reply(struct coord *c, const struct step *t, struct request *r, int status,
+                                   bool proven, struct row owned);
 
 /* Refuses a request that has no slot. */
 void reply_refusal(struct coord *c, struct outbox *out, struct endpoint client, const struct message *m,

@@ -79,14 +79,16 @@ static uint32_t read_home(const struct coord *c, const struct request *r)
     uint32_t member = 0;
     for (uint32_t p = 0; r->op == OP_GET && p < r->quorum.homes; p++) {
         const struct target *g = &r->targets[p];
-        if (g->ok && !g->was_away && (!member || g->peer->member == c->config.self))
+        /* A round may have decided against the replica's row, and that replica would not report the row again. */
+        bool is_ahead = r->isolation.attempt && stamp_cmp(g->held, r->row.stamp) > 0;
+        if (g->ok && !g->was_away && !is_ahead && (!member || g->peer->member == c->config.self))
             member = g->peer->member;
     }
     return member;
 }
 
-void request_reply(struct coord *c, const struct step *t, struct request *r, int status, bool proven,
-                   struct row owned)
+struct msg_response *request_reply(struct coord *c, const struct step *t, struct request *r, int status,
+                                   bool proven, struct row owned)
 {
     KV_ASSERT(!request_answered(r));
     struct stamp ballot = {0};
@@ -134,8 +136,9 @@ void request_reply(struct coord *c, const struct step *t, struct request *r, int
     KV_ASSERT(a->acked <= a->asked);
     KV_ASSERT(c->unanswered > 0);
     c->unanswered--;
-    if (r->reach != REACH_RELAYED)
+    if (r->reach != REACH_RELAYED && !request_reads_primary(r))
         count(c, r->op, status);
+    return a;
 }
 
 void reply_refusal(struct coord *c, struct outbox *out, struct endpoint client, const struct message *m,

@@ -33,12 +33,6 @@ bool target_open(const struct request *r, const struct target *g)
            r->attempts < ATTEMPTS_MAX;
 }
 
-uint64_t target_id(const struct request *r, const struct target *g)
-{
-    uint64_t serial = ((uint64_t)r->generation << ATTEMPT_BITS | g->attempt) << SLOT_BITS | r->slot;
-    return id_make(ID_COORD, serial);
-}
-
 static struct message *send(struct coord *c, const struct step *t, struct request *r, struct target *g,
                             enum message_type type)
 {
@@ -47,7 +41,7 @@ static struct message *send(struct coord *c, const struct step *t, struct reques
     g->attempt = ++r->attempts;
     g->sent_us = t->now.mono_us;
     g->sent_epoch = c->ring->value.epoch;
-    return outbox_send(t->out, to_peer(g->peer->member), type, target_id(r, g));
+    return outbox_send(t->out, to_peer(g->peer->member), type, request_id(r, g->attempt));
 }
 
 /* The key, valid as long as the outbox: the slot may be another request's before the outbox is empty. */

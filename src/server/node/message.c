@@ -142,6 +142,8 @@ static void answer_message(struct node *n, struct endpoint from, struct message 
     case MSG_RESPONSE:
         if (m->from == n->self && id_owner(m->id) == ID_ACTOR)
             actors_answer(n, m);
+        else if (m->from == n->self && id_owner(m->id) == ID_COORD)
+            coord_answer(n->coord, step_of(n), m->from, m);
         else if (n->updates && id_owner(m->id) == ID_UPDATE)
             updates_resolver_answer(n->updates, step_of(n), m);
         else if (m->from == n->self && id_owner(m->id) == ID_RELAY)

@@ -436,12 +436,31 @@ static int prepare_for_client(const struct replica_op *op, struct row *row)
     return op->wants_state ? row_unwrap(row) : row_flatten(row);
 }
 
+/* A full disk misses writes just as an absent node does. */
+static bool holds_partition(const struct node *n, const struct replica_op *op)
+{
+    uint32_t homes[REPLICAS_MAX], partition = ring_partition(n->ring, op->token);
+    bool holds = standin_holds(n, partition);
+    for (uint32_t i = ring_homes(n->ring, partition, homes); i-- > 0;)
+        holds |= homes[i] == n->self;
+    MUTANT(absence_while_catching_up, return holds);
+    return holds && !n->replica.full && !catchup_is_under_way(n, op->local);
+}
+
+/* A plain get relies on the order of a row only in the cases of server/coord/isolation.h. */
+static bool must_vouch(const struct node *n, const struct replica_op *op, const struct row *row)
+{
+    bool is_plain = op->type == MSG_READ && !op->local && !op->promised;
+    return op->strict || (is_plain && (row->flags & ROW_UPDATED) &&
+                          (row_is_locked(row) || row_may_be_refused(row, hlc_now(n))));
+}
+
 static void answer_read(struct node *n, struct replica_op *op, const struct event *in)
 {
     struct replica *r = &n->replica;
     struct row row = row_ref(&in->read.row);
     int status = in->read.status;
-    bool rejected = op->strict && status == KV_OK &&
+    bool rejected = status == KV_OK && must_vouch(n, op, &row) &&
                     !acceptor_vouch(n->acceptor, ACCEPTOR_STEP(n), op->token, &row, op->began_us);
     if (rejected && op->key.len)
         rewrite_ask(n, buf_bytes(&op->key), &row);
@@ -468,6 +487,7 @@ static void answer_read(struct node *n, struct replica_op *op, const struct even
         reply->guarded = guarded;
         reply->locked = locked;
         reply->rejected = rejected;
+        reply->holds = !for_client && row_is_absent(&row) && holds_partition(n, op);
         /* With a locked row, clients then ask a coordinator, which knows about locks. */
         reply->behind = locked || r->full || catchup_behind_for(n, op->local);
         recall(n, op);

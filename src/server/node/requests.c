@@ -150,10 +150,13 @@ static void request(struct node *n, struct inbound *c, struct message *m)
     }
     if (q->op == OP_STAMP && !advises_round(n, q))
         q->flags &= (uint8_t)~REQ_OFFER; /* The coordinator gives that advice if the flag stays. */
+    /* The special reads are for members. A stored row would show a client the other keys of a transaction. */
+    if (!c->member && q->op == OP_UPDATE && q->update.what == UPDATE_READ)
+        q->update.number = 0;
     if (q->flags & REQ_LOCAL) {
         n->asked.local_gets++;
         replica_local_get(n, from, m);
-    } else if (c->member && q->op == OP_UPDATE && q->update.what == UPDATE_READ &&
+    } else if (q->op == OP_UPDATE && q->update.what == UPDATE_READ &&
                q->update.number == UPDATE_READ_REWRITES) {
         outbox_send(n->out, from, MSG_RESPONSE, m->id)->response.status = KV_OK;
         rewrite_begin(n, q->key);

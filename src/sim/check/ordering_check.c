@@ -8,6 +8,7 @@
 struct check {
     const struct ordering_history *history;
     struct ordering_verdict verdict;
+    uint64_t *shown_us; /* By number: when a read first returned a write of this operation, or 0. */
 };
 
 static const struct ordering_op *op_of(const struct check *c, uint32_t number)
@@ -28,7 +29,26 @@ static bool is_ordered_before(const struct ordering_op *op, const struct orderin
            (!op->published || later->outcome == ORDERING_ORDERED);
 }
 
-/* Stale reads. A plain read is not isolated, so only the operations on its own key are evidence against it. */
+/* Stale reads. A plain read is not linearizable, so the evidence against it is an operation on its own key that has ended, or a
+ * transaction that another read has shown. */
+
+static bool is_shown_before(const struct check *c, uint32_t number, const struct ordering_op *later)
+{
+    const struct ordering_op *op = op_of(c, number);
+    return later->outcome == ORDERING_MAJORITY_READ && __builtin_popcount(op->keys) > 1 &&
+           !(op->keys & ~later->majority_keys) && c->shown_us[number] &&
+           c->shown_us[number] < later->serial.start_us;
+}
+
+static void note_shown(struct check *c, uint32_t number, uint32_t key)
+{
+    const struct ordering_op *reader = op_of(c, number);
+    uint32_t seen = reader->serial.reads[key];
+    bool answered = reader->outcome != ORDERING_UNKNOWN && reader->outcome != ORDERING_NOT_APPLIED;
+    if (answered && seen != SERIAL_ABSENT &&
+        (!c->shown_us[seen] || reader->serial.end_us < c->shown_us[seen]))
+        c->shown_us[seen] = reader->serial.end_us;
+}
 
 /* Returns the writer of the key's value just after an ordered operation, SERIAL_ABSENT, or 0 if that is not known. */
 static uint32_t state_after(const struct check *c, uint32_t number, uint32_t key)
@@ -67,12 +87,19 @@ static void check_fresh(struct check *c, uint32_t number, uint32_t key)
     uint64_t by_us = written_by_us(c, reader, key);
     for (uint32_t n = number - 1; n > 0; n--) {
         const struct ordering_op *op = op_of(c, n);
-        uint32_t state = is_ordered_before(op, reader) ? state_after(c, n, key) : 0;
+        bool has_ended = is_ordered_before(op, reader);
+        bool precedes = has_ended || (op->serial.writes[key] && is_shown_before(c, n, reader));
+        uint32_t state = precedes ? state_after(c, n, key) : 0;
         bool follows =
             op->serial.start_us > by_us || (seen != SERIAL_ABSENT && op->serial.reads[key] == seen);
-        if (state && state != seen && follows)
+        if (!state || state == seen || !follows)
+            continue;
+        if (has_ended)
             reject(c, reader->outcome == ORDERING_ORDERED ? "serial" : "fresh",
                    "saw a state that had been replaced before it began", number, key, n);
+        else
+            reject(c, "atomic", "saw the state before a transaction that an earlier read had shown", number,
+                   key, n);
     }
 }
 
@@ -87,7 +114,8 @@ static void check_version(struct check *c, uint32_t number, uint32_t key)
             reject(c, "merged", "saw an older version than an earlier ordered write has", number, key, n);
 }
 
-/* A plain read may see a write of one key that is never decided, but no write of a transaction that does not commit. */
+/* Without a majority, a plain read may see a write of one key that is then refused. No read sees a write of a transaction that
+ * does not commit. */
 static void check_isolated(struct check *c, uint32_t number, uint32_t key, struct serial_op *serial)
 {
     const struct serial_op *reader = &op_of(c, number)->serial;
@@ -96,7 +124,8 @@ static void check_isolated(struct check *c, uint32_t number, uint32_t key, struc
         return;
     struct serial_op *writer = &serial[seen - 1];
     bool atomic = __builtin_popcount(op_of(c, seen)->keys) > 1;
-    if (writer->outcome == SERIAL_NOT_APPLIED || (atomic && !writer->writes[key]))
+    bool has_majority = op_of(c, number)->outcome == ORDERING_MAJORITY_READ;
+    if (writer->outcome == SERIAL_NOT_APPLIED || ((atomic || has_majority) && !writer->writes[key]))
         reject(c, "isolated", "saw the value of an operation that was not applied", number, key, seen);
     if (atomic && (!writer->glimpsed_us || reader->end_us < writer->glimpsed_us))
         writer->glimpsed_us = reader->end_us;
@@ -149,7 +178,8 @@ static struct serial_op *serial_ops(const struct ordering_history *history)
 /* The rules that need no search come first, because they name the operations at fault exactly. */
 struct ordering_verdict ordering_check(const struct ordering_history *history)
 {
-    struct check c = {.history = history};
+    struct check c = {.history = history,
+                      .shown_us = sim_must(calloc(history->count + 1, sizeof *c.shown_us))};
     struct serial_op *serial = serial_ops(history);
     uint32_t majority_reads = 0;
     for (uint32_t n = 1; n <= history->count; n++) {
@@ -164,6 +194,7 @@ struct ordering_verdict ordering_check(const struct ordering_history *history)
                 check_isolated(&c, n, key, serial);
             if (outcome == ORDERING_MAJORITY_READ || outcome == ORDERING_ORDERED)
                 check_fresh(&c, n, key);
+            note_shown(&c, n, key);
         }
     }
     for (uint32_t key = 0; key < ORDERING_KEYS; key++)
@@ -175,5 +206,6 @@ struct ordering_verdict ordering_check(const struct ordering_history *history)
         c.verdict.detail.judged += majority_reads;
     }
     free(serial);
+    free(c.shown_us);
     return c.verdict;
 }

@@ -8,6 +8,10 @@
  *              its start.
  *     fresh    A plain get that can reach a majority (reach.h) never returns a state that an ordered write
  *              had replaced before the get began.
+ *     atomic   Once any get has returned a write of a transaction, no later such get returns the state before that
+ *              transaction, provided that it can reach a majority of each of the transaction's keys.
+ *     isolated No read sees a write of a transaction that does not commit, and no such get sees a conditional write
+ *              that is refused.
  *     merged   Neither such a get nor an ordered read returns an older version than an earlier ordered
  *              write has, even if that write was a delete that found no key.
  *     kept     No store hides a put behind an older version. In the end, each unordered put is there or has
@@ -22,7 +26,7 @@
  * except that plain reads may miss it.
  *
  * Exemptions:
- *   - `fresh` and `marked` ignore requests without a reachable majority (reach.h).
+ *   - `fresh`, `atomic` and `marked` ignore requests without a reachable majority (reach.h).
  *   - `fresh` judges reads with the default quorum, also while nodes die and the ring changes. A read with a very short timeout, or
  *     whose client pauses, is judged only if all replicas are reachable.
  *   - `marked` lets a default put be unordered if it has waited a second or more beside a lock, or if it races with another write
@@ -56,14 +60,16 @@ enum ordering_change { ORDERING_READS, ORDERING_WRITES, ORDERING_LOCKS };
 struct ordering_op {
     enum ordering_outcome outcome;
     enum ordering_change change;
+    bool is_conditional;     /* A conditional write or a transaction. */
     struct serial_op serial; /* Its `outcome` is not used. */
     const char *verb, *manner;
     uint32_t client, party;
     uint32_t spare_copies; /* An acknowledged put survives this many losses: its W less one. */
     bool
         published; /* A transaction that has committed, but whose writes a plain read may miss until its locks are resolved. */
-    uint32_t keys, deletes;              /* Bit masks of what the request named, whatever its outcome. */
-    struct stamp seen[ORDERING_KEYS];    /* The versions that it read; zero: not known. */
+    uint32_t keys, deletes;           /* Bit masks of what the request named, whatever its outcome. */
+    uint32_t majority_keys;           /* For a get: a bit mask of the keys whose majority it could reach. */
+    struct stamp seen[ORDERING_KEYS]; /* The versions that it read; zero: not known. */
     struct stamp written[ORDERING_KEYS]; /* The versions that it wrote; for a delete, a lower bound. */
 };
 

@@ -94,6 +94,13 @@ static const struct guarantee guarantees[] = {
     {"served", "Availability is violated", "In a run without faults, every request must succeed."},
     {"health", "A health report is wrong",
      "A node must not report more replicas than the disks really hold."},
+    {"atomic", "Gets saw a part of a transaction",
+     "Once a get has returned a write of a transaction, no later get that reaches a majority may return the "
+     "state before "
+     "that transaction."},
+    {"present", "A stored key was reported absent",
+     "Only a node that holds a key's partition may report the key absent. Without such a node, the get must "
+     "fail."},
     {"fresh", "A read is stale",
      "A plain read that can reach a majority must return the latest ordered write or a newer one."},
     {"marked", "A put has the wrong mark",

@@ -112,6 +112,16 @@
     X(new_ring_spoils_round)         \
     X(old_ring_routes_request)       \
     X(late_lock_after_commit)        \
+    X(absence_needs_holder)          \
+    X(absence_after_refill)          \
+    X(absence_while_behind)          \
+    X(get_meets_locks)               \
+    X(client_asks_for_stored_row)    \
+    X(get_lacks_primary)             \
+    X(get_meets_late_lock)           \
+    X(get_is_overtaken)              \
+    X(get_meets_undecided_commit)    \
+    X(get_meets_losing_write)        \
     X(put_beside_lock)               \
     X(delete_of_unseen_put)          \
     X(forgotten_verdicts)            \

@@ -58,7 +58,7 @@ static uint64_t pause_us(struct bank_client *c)
 {
     const struct ordering *o = c->bank->ordering;
     struct sim *s = c->bank->sim;
-    if (sim_between(s, 0, 2) == 0)
+    if (ordering_client_of(c)->pursued || sim_between(s, 0, 2) == 0)
         return 1;
     uint64_t next = beat_number(o) + sim_between(s, 1, 2);
     uint64_t spread_us = (s->config.delay_max_us + s->config.disk_max_us) << hash64_mix(o->salt - next) % 4;
@@ -119,6 +119,13 @@ static void begin_any(struct bank_client *c)
     for (uint64_t left = sim_between(s, 1, 2); left > 0; left--)
         keys |= 1u << key_of_rank(o, sim_between(s, 0, HOT_KEYS - 1));
     ordering_client_of(c)->pending = 0; /* A crash leaves requests unanswered. */
+    uint32_t pursued = ordering_client_of(c)->pursued;
+    ordering_client_of(c)->pursued = 0;
+    if (pursued) {
+        c->bank->left++; /* Polling must not displace the other operations. */
+        ordering_get(c, (uint32_t)__builtin_ctz(pursued), false);
+        return;
+    }
     switch (draw_operation(o)) {
     case PUT: ordering_put(c, key); break;
     case GET: ordering_get(c, key, false); break;

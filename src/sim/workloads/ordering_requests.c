@@ -116,6 +116,7 @@ static void submit(struct ordering_call *call, struct client_order order, struct
     order.request = &request;
     order.arg = call;
     ordering_op_of(call)->change = change_of(&order);
+    ordering_op_of(call)->is_conditional = order.op == CLIENT_UPDATE || order.op == CLIENT_TXN;
     if (order.op != CLIENT_TXN && order.op != CLIENT_SCAN)
         order.session = ordering_client_of(c)->session;
     ordering_trace(call, "begins");
@@ -235,6 +236,16 @@ static void draft_expire(struct ordering_call *call, uint32_t key, struct kv_upd
     op->serial.writes[ORDERING_TTL(key)] = u->ttl_ms ? SERIAL_PUT : SERIAL_DELETE;
 }
 
+/* Another coordinator than the first replica competes with it, so that a round can lose on a healthy network. */
+static const char *draw_rival_coordinator(const struct bank_client *c)
+{
+    struct sim *s = c->bank->sim;
+    uint32_t node = 1 + draw(c, s->config.nodes);
+    bool competes =
+        c->bank->faulty && s->config.topology != TOPOLOGY_CENTRAL && sim_member(s, node) && draw(c, 2);
+    return competes ? sim_setup(s, node)->name : NULL;
+}
+
 void ordering_update(struct bank_client *c, uint32_t key)
 {
     struct ordering_call *call = begin_call(c, "swap", 1u << key);
@@ -269,7 +280,7 @@ void ordering_update(struct bank_client *c, uint32_t key)
                               .update = &u,
                               .value = bytes_str(u.what == KV_SET || u.what == KV_APPEND ? token.text : ""),
                               .callback.result = ordering_on_update},
-        (struct kv_request){0});
+        (struct kv_request){.via = u.condition ? draw_rival_coordinator(c) : NULL});
 }
 
 /* Transactions. */

@@ -7,7 +7,8 @@
 #include "sim/world/rings.h"
 #include "sim/check/settled.h"
 
-#define RIVAL_US UINT64_C(5000000) /* By then the nodes have resolved the lock of a client that crashed. */
+#define RIVAL_US   UINT64_C(5000000) /* By then the nodes have resolved the lock of a client that crashed. */
+#define POLLS_MEAN 6u
 
 static struct sim *sim_of(const struct ordering_call *call)
 {
@@ -150,13 +151,13 @@ void ordering_look(struct bank_client *c)
         reach_look_key(&own->reach, c->bank->sim, ordering_key(key), &own->replicas[key]);
 }
 
-static enum reach_extent reach_of(const struct ordering_call *call)
+static enum reach_extent reach_of(const struct ordering_call *call, uint32_t key)
 {
     const struct ordering_client *own = ordering_client_of(call->client);
     if (sim_of(call)->served.watching)
         return REACH_COMPLETE;
     ordering_look(call->client);
-    return reach_since(&own->reach, &own->replicas[first_key(call)], ordering_op_of(call)->serial.start_us);
+    return reach_since(&own->reach, &own->replicas[key], ordering_op_of(call)->serial.start_us);
 }
 
 /* A sleep of the client's machine during the call is a pause like any other, and also costs the client its connections. */
@@ -166,16 +167,19 @@ static bool is_hindered(const struct ordering_call *call)
 }
 
 /* A read whose time is up returns what it has, and that may include the answer of a fallback node for a dead replica. */
-static bool must_be_fresh(const struct ordering_call *call)
+static uint32_t majority_keys(const struct ordering_call *call)
 {
-    return call->quorum == ORDERING_DEFAULT &&
-           reach_of(call) >= (call->hindered ? REACH_COMPLETE : REACH_MAJORITY);
+    uint32_t keys = 0;
+    for (uint32_t key = 0; key < ORDERING_KEYS && call->quorum == ORDERING_DEFAULT; key++)
+        if (reach_of(call, key) >= (call->hindered ? REACH_COMPLETE : REACH_MAJORITY))
+            keys |= 1u << key;
+    return keys;
 }
 
 /* A put needs more than a read: both replicas of a slot that moves, and a proposer that survives its confirmation. */
 static enum reach_extent reach_of_put(const struct ordering_call *call)
 {
-    enum reach_extent reach = reach_of(call);
+    enum reach_extent reach = reach_of(call, first_key(call));
     bool stable =
         ordering_op_of(call)->serial.start_us >= ordering_client_of(call->client)->reach.stable_from_us;
     return sim_of(call)->served.watching || (stable && !is_hindered(call)) ? reach : REACH_UNCERTAIN;
@@ -307,6 +311,24 @@ void ordering_on_put(const struct kv_result *r, void *arg)
     end_call(call, &op, r->message);
 }
 
+/* An undecided write, or a transaction that is releasing its locks, is visible only for a moment. A client therefore polls the
+ * last key of such an operation. Once it sees the write, it turns to the first key, whose lock is released last. */
+static uint32_t key_to_pursue(const struct ordering_call *call, uint32_t seen)
+{
+    const struct ordering *o = call->client->bank->ordering;
+    struct sim *s = sim_of(call);
+    for (uint32_t n = o->count; n > 0 && o->ops[n - 1].serial.start_us + RIVAL_US > s->now_us; n--) {
+        const struct ordering_op *op = &o->ops[n - 1];
+        if (op->outcome != ORDERING_UNKNOWN || !op->is_conditional || !(op->keys >> first_key(call) & 1))
+            continue;
+        uint32_t first = op->keys & -op->keys, last = 1u << (31 - __builtin_clz(op->keys));
+        if (n == seen)
+            return first & ~ordering_op_of(call)->keys;
+        return prng_below(&s->prng, POLLS_MEAN) ? last : 0;
+    }
+    return 0;
+}
+
 void ordering_on_get(const struct kv_result *r, void *arg)
 {
     const struct ordering_call *call = arg;
@@ -315,10 +337,12 @@ void ordering_on_get(const struct kv_result *r, void *arg)
     if (r->status == KV_OK || r->status == KV_E_NOT_FOUND) {
         take_value(call, r, &op);
         verify_session(call, r, call->quorum == ORDERING_STRICT ? 0 : op.serial.reads[first_key(call)]);
+        op.majority_keys = majority_keys(call);
         if (call->quorum == ORDERING_STRICT)
             op.outcome = ORDERING_ORDERED;
         else
-            op.outcome = must_be_fresh(call) ? ORDERING_MAJORITY_READ : ORDERING_SLOPPY_READ;
+            op.outcome = op.majority_keys & op.keys ? ORDERING_MAJORITY_READ : ORDERING_SLOPPY_READ;
+        ordering_client_of(call->client)->pursued = key_to_pursue(call, op.serial.reads[first_key(call)]);
     }
     end_call(call, &op, r->message);
 }

@@ -41,6 +41,7 @@ struct ordering_call {
 struct ordering_client {
     struct ordering_call calls[ORDERING_PIPELINE_MAX];
     uint32_t pending;
+    uint32_t pursued; /* The bit of a key that the client gets next, without a pause; 0: none. */
     struct kv_request
         options; /* While there are faults, its flags, coordinator and timeout apply to each request. */
     struct ordering_sight sights[ORDERING_KEYS];

@@ -104,6 +104,22 @@ static void no_read_sees_a_write_that_was_not_applied(void **state)
     EXPECT("isolated", PUT(NOT_APPLIED, 1, 2), GET(SLOPPY_READ, 3, 4, 1));
     EXPECT("isolated", OP(ORDERED, 1, 4, 3, .serial.reads[1] = NONE), GET(SLOPPY_READ, 2, 3, 1));
     EXPECT("serial", BOTH(UNKNOWN, 1, 2), GET(SLOPPY_READ, 3, 4, 1), GET(ORDERED, 5, 6, NONE));
+    EXPECT("ok", GET(ORDERED, 1, 4, NONE), GET(SLOPPY_READ, 2, 3, 1));
+    EXPECT("isolated", GET(ORDERED, 1, 4, NONE), GET(MAJORITY_READ, 2, 3, 1));
+}
+
+#define GET_OTHER(result, start, end, writer) OP(result, start, end, 2, .serial.reads[1] = (writer))
+
+static void no_get_returns_the_state_before_a_transaction_that_was_shown(void **state)
+{
+    EXPECT("atomic", BOTH(ORDERED, 1, 9), GET_OTHER(SLOPPY_READ, 2, 3, 1),
+           GET(MAJORITY_READ, 4, 5, NONE, .majority_keys = 3));
+    EXPECT("atomic", PUT(ORDERED, 1, 2), BOTH(UNKNOWN, 3, 4), GET_OTHER(ORDERED, 5, 6, 2),
+           GET(MAJORITY_READ, 7, 8, 1, .majority_keys = 3));
+    EXPECT("ok", BOTH(ORDERED, 1, 9), GET_OTHER(SLOPPY_READ, 2, 4, 1),
+           GET(MAJORITY_READ, 3, 5, NONE, .majority_keys = 3));
+    EXPECT("ok", BOTH(ORDERED, 1, 9), GET_OTHER(SLOPPY_READ, 2, 3, 1),
+           GET(MAJORITY_READ, 4, 5, NONE, .majority_keys = 1));
 }
 
 static void a_delete_beats_an_unordered_put_with_an_earlier_timestamp(void **state)
@@ -168,6 +184,7 @@ int main(void)
         cmocka_unit_test(a_change_of_the_ttl_is_a_write),
         cmocka_unit_test(a_majority_read_may_be_early_but_not_stale),
         cmocka_unit_test(no_read_sees_a_write_that_was_not_applied),
+        cmocka_unit_test(no_get_returns_the_state_before_a_transaction_that_was_shown),
         cmocka_unit_test(a_delete_beats_an_unordered_put_with_an_earlier_timestamp),
         cmocka_unit_test(only_a_later_write_discards_an_unordered_put),
         cmocka_unit_test(the_witness_sees_a_ballot_hide_a_put),

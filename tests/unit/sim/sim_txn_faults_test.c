@@ -10,7 +10,7 @@ static void an_abandoned_transaction_is_resolved_within_a_second(void **state)
         assert_int_equal(run(u, TXN(WRITES(PUT("a", "x"), REMOVE("b"), PUT("c", "z")))), KV_E_TIMEOUT);
         assert_int_equal(u->last.outcome, KV_TXN_UNKNOWN);
         sim_kv_stop_after(u->kv, KV_TXN_STEP_NONE);
-        get_is(u->sim, sim_client(u->sim), 1, "a", "1", NULL);
+        get_is(u->sim, sim_client(u->sim), 1, "a", step >= KV_TXN_STEP_COMMITTED ? "x" : "1", NULL);
         assert_string_equal(snapshot(u), step >= KV_TXN_STEP_COMMITTED ? "x,-,z" : "1,2,-");
         assert_in_range(u->last.us, 1, SECOND_US);
     }

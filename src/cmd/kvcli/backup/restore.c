@@ -231,7 +231,7 @@ static void on_get(const struct kv_result *result, void *arg)
 static void get(struct item *it, uint32_t flags, kv_result_fn done)
 {
     struct kv_request request = cli_request(it->restore->cli);
-    request.flags |= flags | KV_PAGED;
+    request.flags |= flags | KV_PAGED | KV_BEFORE_WRITE;
     int rc = kv_get(it->restore->kv, it->row.key.data, it->row.key.len, &request, done, it);
     if (rc != KV_OK)
         failed(it, rc, kv_error_text(rc));

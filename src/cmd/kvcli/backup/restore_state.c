@@ -29,8 +29,8 @@ static void fail(struct run *run, const struct kv_result *r)
 static void submit(struct run *run, struct kv_causal_op op, kv_causal_fn then)
 {
     struct bytes key = run->job.row->key;
-    run->job.request.flags |=
-        KV_PAGED; /* The key may have become a collection, whose pages are of no interest. */
+    /* The key may have become a collection, whose pages are of no interest. */
+    run->job.request.flags |= KV_PAGED | KV_BEFORE_WRITE;
     int rc = kv_causal(run->job.kv, key.data, key.len, &op, &run->job.request, then, run);
     if (rc != KV_OK)
         finish(run, RESTORE_STATE_FAILED, rc, kv_reason());

@@ -270,6 +270,10 @@ void update_invite_back(struct updates *u, const struct step *at, struct contest
 void update_fail_all(struct updates *u, const struct step *at, struct contest *c, struct list *askers,
                      int status);
 
+/* Answers the batch's requests with UPDATE_READ_STORED, which take effect after all its writes. */
+void update_answer_stored_reads(struct updates *u, const struct step *at, struct contest *c,
+                                const struct row *decided);
+
 /* The batch is decided, or has changed nothing. */
 void update_answer_batch(struct updates *u, const struct step *at, struct contest *c, struct stamp stamp);
 

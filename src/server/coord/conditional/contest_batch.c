@@ -108,7 +108,7 @@ static void fill(struct updates *u, const struct step *at, struct contest *c, st
         }
         bool was_locked = base->lock.state != LOCK_NONE;
         uint64_t holder = base->lock.txn.origin;
-        if (recall == RECALL_MAKE)
+        if (recall == RECALL_MAKE && !update_reads_stored(&a->change.update))
             apply(c, a, base);
         base->rewrites |= row_is_overlaid(&c->newest) && relies_on_ballot(a, recall, base);
         a->first_ballot_hlc = min_u64(a->first_ballot_hlc, c->ballot.hlc);

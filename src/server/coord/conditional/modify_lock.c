@@ -34,7 +34,7 @@ static bool is_claim(const struct modify *c, const struct modify_base *base)
 
 bool modify_is_blocked(const struct modify *c, const struct modify_base *base)
 {
-    if (base->lock.state == LOCK_NONE)
+    if (base->lock.state == LOCK_NONE || update_reads_stored(&c->update))
         return false;
     MUTANT(txn_reader_ignores_lock, if (c->update.what == UPDATE_READ) return false);
     if (c->update.what == UPDATE_PUT)
@@ -174,18 +174,6 @@ static int abort_unless_committed(struct modify *c, struct modify_base *base)
     return KV_OK;
 }
 
-static int row_of_intent(const struct lock *lock, struct row *out)
-{
-    *out = (struct row){.kind = ROW_REGISTER, .flags = ROW_TOMBSTONE};
-    if (lock->intent == LOCK_INTENT_PUT)
-        *out = (struct row){.kind = ROW_REGISTER,
-                            .flags = lock->compressed ? ROW_LZ4 : 0,
-                            .raw_size = lock->raw_size,
-                            .expires_hlc = lock->expires_hlc,
-                            .payload = blob_copy(lock->value)};
-    return lock->value.len && !out->payload ? KV_E_OVERLOADED : KV_OK;
-}
-
 /* A put that has arrived since the lock replaces the transaction's write. A state meets it like a concurrent put. */
 static int apply_beneath(struct modify_base *base, struct row intent)
 {
@@ -199,8 +187,7 @@ static int apply_beneath(struct modify_base *base, struct row intent)
 static int apply_intent(struct modify_base *base)
 {
     const struct lock *lock = &base->lock;
-    struct stamp shown = {base->row.stamp.hlc, row_is_mergeable(&base->row) ? 0 : base->row.stamp.origin};
-    bool superseded = lock->displaced && stamp_cmp(shown, lock->id) > 0;
+    bool superseded = lock_is_superseded(lock, &base->row);
     struct row intent;
     MUTANT(order_release_discards_put, superseded = false);
     if (lock->intent == LOCK_INTENT_READ)
@@ -209,7 +196,7 @@ static int apply_intent(struct modify_base *base)
         modify_renew_tombstone(base);
         return KV_OK;
     }
-    if (row_of_intent(lock, &intent) != KV_OK)
+    if (lock_intended_row(lock, &intent) != KV_OK)
         return KV_E_OVERLOADED;
     if (superseded)
         return apply_beneath(base, intent);

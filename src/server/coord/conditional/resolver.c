@@ -220,15 +220,6 @@ static bool met_primary(const struct resolution *job)
     return stamp_cmp(job->own.id, job->primary.id) == 0;
 }
 
-static bool is_recorded(struct bytes record, struct stamp id)
-{
-    struct lock_secondary secondary;
-    while (lock_secondary_take(&record, &secondary))
-        if (stamp_cmp(secondary.id, id) == 0)
-            return true;
-    return false;
-}
-
 /* The lock that was met has waiters, so it does not wait for its turn in the record. */
 static void send_window(struct updates *u, const struct step *at, struct resolution *job)
 {
@@ -300,7 +291,7 @@ static enum stage stage_after_commit(const struct resolver *r, const struct reso
 {
     if (met_primary(job))
         return job->record ? STAGE_APPLY_SECONDARIES : STAGE_APPLY_PRIMARY;
-    if (!is_recorded(blob_bytes(job->record), job->own.id)) {
+    if (!lock_secondaries_include(blob_bytes(job->record), job->own.id)) {
         MUTANT(txn_resolver_applies_unrecorded, return STAGE_APPLY_OWN);
         return STAGE_DISCARD_OWN;
     }

@@ -256,6 +256,7 @@ static void succeed(struct updates *u, const struct step *at, struct contest *c,
     stragglers_await(&u->stragglers, u->coord, at, c, contest_id(c), row);
     if (c->accept != ACCEPT_FINAL)
         streak_keep(&u->streaks, c->token, buf_bytes(&c->key), c->epoch, c->ballot, row);
+    update_answer_stored_reads(u, at, c, row);
     over(u, at, c, stamp);
 }
 

@@ -103,6 +103,18 @@ void update_fail_all(struct updates *u, const struct step *at, struct contest *c
         update_refuse(u, at, c, container_of(askers->next, struct asker, link), status);
 }
 
+void update_answer_stored_reads(struct updates *u, const struct step *at, struct contest *c,
+                                const struct row *decided)
+{
+    list_each_safe (it, &c->batch) {
+        struct asker *a = container_of(it, struct asker, link);
+        if (!update_reads_stored(&a->change.update))
+            continue;
+        answer(u, at, c, a, KV_OK, row_absent())->row = row_ref(decided);
+        asker_free(a);
+    }
+}
+
 void update_answer_batch(struct updates *u, const struct step *at, struct contest *c, struct stamp stamp)
 {
     while (!list_empty(&c->batch))

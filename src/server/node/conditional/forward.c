@@ -70,12 +70,12 @@ bool forward_request(struct node *n, struct endpoint client, const struct messag
 {
     MUTANT(rivals_duel, return false);
     struct msg_request q = m->request;
-    bool wanted = n->topology != TOPOLOGY_CENTRAL && timing_farthest_us(n) >= SLOW_NETWORK_US;
+    /* Clients send a plain get to any node, whose round would preempt the very write that the get has met. */
+    bool wanted = n->topology != TOPOLOGY_CENTRAL &&
+                  (timing_farthest_us(n) >= SLOW_NETWORK_US || update_reads_stored(&q.update));
     uint32_t home = wanted ? first_home(n, key_token(q.key)) : 0;
     if (!home || n->forwarding.count >= table_limit(n, FORWARD_MAX))
         return false;
-    if (q.update.what == UPDATE_READ) /* A client's read must not pass for UPDATE_READ_REWRITES. */
-        q.update.number = 0;
     q.key = arena_copy(&n->out->arena, q.key);
     q.lock.primary = arena_copy(&n->out->arena, q.lock.primary);
     bool copied = q.key.len && q.lock.primary.len == m->request.lock.primary.len;

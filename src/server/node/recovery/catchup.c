@@ -156,6 +156,11 @@ bool catchup_behind_for(const struct node *n, bool local_quorum)
     return n->catchup.local != CATCHUP_LOCAL_WHOLE || n->catchup.owed_locally;
 }
 
+bool catchup_is_under_way(const struct node *n, bool local_quorum)
+{
+    return n->catchup.behind && catchup_behind_for(n, local_quorum);
+}
+
 /* What the member itself keeps for this node does not count: it may have lost just that, and would wait for ever for what
  * only waits for it. Two that are damaged can do that to each other through a third: hence the limit. */
 bool catchup_lacks(const struct node *n, uint32_t member)

@@ -33,6 +33,8 @@ int catchup_ring_set(struct node *n);
 void catchup_peer_set(struct node *n, uint32_t member, bool reachable);
 bool catchup_behind(const struct node *n); /* others may have rows that it lacks, and will get later */
 bool catchup_behind_for(const struct node *n, bool local_quorum);
+/* As catchup_behind_for, but false if the node is only cut off from most members, and so has nothing to wait for. */
+bool catchup_is_under_way(const struct node *n, bool local_quorum);
 /* Rows that it missed are on their way from others than `member`, which would rely on what is here. */
 bool catchup_lacks(const struct node *n, uint32_t member);
 void catchup_tick(struct node *n);

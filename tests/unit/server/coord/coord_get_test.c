@@ -90,6 +90,25 @@ static void without_enough_homes_absence_is_not_proven(void **state)
     world_destroy(w);
 }
 
+static void only_a_holder_of_the_partition_reports_an_absence(void **state)
+{
+    enum { ALL_DOWN, ONE_CATCHES_UP, TWO_CATCH_UP, FALLBACK_IS_FILLED, CASES };
+    for (int i = 0; i < CASES; i++) {
+        struct world *w = world_create(5, 3, 3);
+        for (uint32_t p = 0; p < 3; p++) {
+            w->replicas[AT(w, p)].behind = true;
+            world_peer(w, AT(w, p), (p == 0 && i == ONE_CATCHES_UP) || (p < 2 && i == TWO_CATCH_UP));
+        }
+        w->replicas[AT(w, 4)].is_filled = i == FALLBACK_IS_FILLED;
+        world_get(w, 0, 2);
+        world_serve_all(w);
+        assert_int_equal(world_answer(w)->status, i < TWO_CATCH_UP ? KV_E_UNAVAILABLE : KV_E_NOT_FOUND);
+        assert_int_equal(world_answer(w)->no_holder, i < TWO_CATCH_UP);
+        assert_false(world_answer(w)->proven);
+        world_destroy(w);
+    }
+}
+
 /* The first two homes were away while the value was put, and a fallback was in their place. */
 static void who_was_away_proves_nothing(void **state)
 {
@@ -503,6 +522,7 @@ int main(void)
         cmocka_unit_test(absence_is_proven_by_a_majority_of_homes),
         cmocka_unit_test(one_absent_answer_is_no_proof),
         cmocka_unit_test(without_enough_homes_absence_is_not_proven),
+        cmocka_unit_test(only_a_holder_of_the_partition_reports_an_absence),
         cmocka_unit_test(who_was_away_proves_nothing),
         cmocka_unit_test(who_was_away_counts_where_no_other_is_left),
         cmocka_unit_test(a_damaged_store_says_what_it_has),

@@ -108,7 +108,7 @@ static void look_at_answers(struct run *r)
         r->counts[op->put][-a->status]++;
         assert_true(a->acked <= a->asked && a->reachable <= homes_of(r));
         assert_true(a->us <= op->timeout_us);
-        assert_true(a->status != KV_E_UNAVAILABLE || a->asked == 0);
+        assert_true(a->status != KV_E_UNAVAILABLE || a->asked == 0 || (a->no_holder && !op->put));
         if (!op->put && a->status == KV_OK)
             op->hlc = world_hlc_of(&a->row);
         if (op->put)

@@ -309,6 +309,9 @@ void world_reply_id(struct world *w, uint32_t member, uint64_t id, int status, c
                         .read_reply = {.status = status, .behind = w->replicas[member].behind}};
     if (row)
         m.read_reply.row = *row;
+    m.read_reply.holds = w->replicas[member].is_filled;
+    for (uint32_t p = 0; p < w->ring->homes && p < w->width; p++)
+        m.read_reply.holds |= w->list[p] == member && !m.read_reply.behind;
     answer_it(w, member, &m);
 }
 

@@ -32,6 +32,7 @@ struct replica {
     uint32_t hints[WORLD_MEMBERS_MAX + 1]; /* hints by member id */
     int refuses;                           /* the status it answers everything with; KV_OK: it serves */
     bool behind;                           /* it was away, and says so */
+    bool is_filled;                        /* It is a complete temporary replica. */
     uint32_t writes, reads;
 };
 

@@ -60,9 +60,7 @@ static uint32_t succeeds(uint32_t dead, bool put, uint8_t flags, uint8_t quorum)
     else if (alive < (quorum ? quorum : 2u))
         assert_int_equal(status, KV_E_UNAVAILABLE);
     else
-        assert_int_equal(status, put || homes > 0 ? KV_OK : KV_E_NOT_FOUND);
-    if (status == KV_E_NOT_FOUND)
-        assert_int_equal(world_answer(w)->proven, 0);
+        assert_int_equal(status, put || homes > 0 ? KV_OK : KV_E_UNAVAILABLE);
     world_destroy(w);
     return status == KV_OK;
 }

@@ -89,7 +89,10 @@ static void a_late_row_is_stored_and_stays_rejected(void **state)
     store_late_row(&b, KV_OK);
     tick_at(&b, b.now.mono_us + UINT64_C(10000) * ROW_AGE_MAX_MS);
     assert_true(rejects(&b, "k", LATE_HLC));
+    assert_true(ends_rejected(&b, begin_read(&b, "k", true), LATE_HLC));
+    tick_at(&b, b.now.mono_us + TIMEOUT_MAX_US); /* No request of that round can be refused any more. */
     assert_false(ends_rejected(&b, begin_read(&b, "k", true), LATE_HLC));
+    assert_true(rejects(&b, "k", LATE_HLC));
     assert_false(rejects(&b, "other", LATE_HLC));
     assert_false(rejects(&b, "k", PROMISE_HLC + 1));
     bench_destroy(&b);

@@ -1,0 +1,308 @@
+/* Scenarios of plain gets whose key has lost its replicas, is locked, or has an undecided row. */
+#include <string.h>
+
+#include "kv_gateway.h"
+#include "sim/scenarios/scenario_table.h"
+#include "sim/scenarios/writer.h"
+
+#define UNUSED_ID (UINT64_C(1) << 62)
+
+static void begin_get(struct writer *w, uint32_t node, uint32_t flags, const char *key)
+{
+    writer_submit(w, node, flags, (struct client_order){.op = CLIENT_GET, .key = bytes_str(key)});
+}
+
+static int status_of_get(struct run *r, uint32_t node, uint32_t flags, const char *key)
+{
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    begin_get(&w, node, flags, key);
+    int status = writer_await(r, &w);
+    sim_kv_destroy(w.kv);
+    return status;
+}
+
+/* ---- Absence ---- */
+
+static void absence_needs_holder(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, "k", at);
+    rest(r, 3000);
+    crash(r, at[0]);
+    crash(r, at[1]);
+    rest(r, 100);
+    expect(r, status_of_get(r, at[3], 0, "k") == KV_E_NOT_FOUND, "the last replica reports an absent key");
+    crash(r, at[2]);
+    rest(r, 100);
+    expect(r, status_of_get(r, at[3], 0, "k") == KV_E_UNAVAILABLE, "fallback nodes cannot report it");
+    expect(r, status_of_get(r, at[3], KV_BEFORE_WRITE, "k") == KV_E_NOT_FOUND,
+           "a read before a write goes on");
+    rest(r, 2 * SIM_STANDIN_US / 1000 + 20000);
+    expect(r, status_of_get(r, at[3], 0, "k") == KV_E_UNAVAILABLE,
+           "nor can temporary replicas that had no source");
+    expect_put(r, "k", "new", false);
+    expect_value(r, "k", "new", false);
+    expect(r, del(r, "k", false) == KV_OK, "a delete succeeds");
+    expect(r, status_of_get(r, at[3], 0, "k") == KV_E_NOT_FOUND, "the tombstone on a fallback node counts");
+}
+SCENARIO(absence_needs_holder, 5, "all replicas of a key die, and a get cannot know whether the key exists");
+
+static void absence_after_refill(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, "k", at);
+    rest(r, 3000);
+    crash(r, at[0]);
+    rest(r, SIM_STANDIN_US / 1000 + 30000);
+    crash(r, at[1]);
+    crash(r, at[2]);
+    expect_dead(r, at[1], 30000);
+    expect_dead(r, at[2], 30000);
+    rest(r, 1000);
+    expect(r, status_of_get(r, at[4], 0, "k") == KV_E_NOT_FOUND,
+           "a temporary replica that was filled reports an absent key");
+}
+SCENARIO(absence_after_refill, 5, "the replicas of a key die after re-replication has finished");
+
+static void absence_while_behind(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, "k", at);
+    rest(r, 3000);
+    crash(r, at[0]);
+    expect_put(r, "k", "new", false);
+    rest(r, 100);
+    for (uint32_t place = 1; place <= 3; place++)
+        crash(r, at[place]);
+    start(r, at[0]);
+    for (uint32_t i = 0; i < 6; i++) {
+        rest(r, 100);
+        struct writer w = {.kv = sim_kv_create(sim_of(r))};
+        begin_get(&w, at[4], 0, "k");
+        rest(r, 30);
+        expect(r, w.busy || w.status != KV_E_NOT_FOUND,
+               "a replica that is catching up does not report the key absent");
+        sim_kv_destroy(w.kv);
+    }
+}
+SCENARIO(absence_while_behind, 5, "a replica returns when all nodes that have a new key are down");
+
+/* ---- Locks ---- */
+
+static const struct kv_txn_write WRITES[] = {{.key = {"a", 1}, .value = "txn", .value_len = 3},
+                                             {.key = {"b", 1}, .value = "txn", .value_len = 3}};
+static const struct kv_txn BOTH = {.writes = WRITES, .write_count = 2};
+
+static void put_both(struct run *r, const char *value)
+{
+    expect_put(r, "a", value, true);
+    expect_put(r, "b", value, true);
+}
+
+static void abandon_after(struct run *r, struct writer *w, enum kv_txn_step step)
+{
+    sim_kv_stop_after(w->kv, step);
+    writer_begin_txn(w, &BOTH, &(struct kv_request){0});
+    (void)writer_await(r, w);
+}
+
+/* The final checks know only the values of puts. */
+static void end_transactions(struct run *r, struct writer *w)
+{
+    sim_kv_destroy(w->kv);
+    put_both(r, "last");
+}
+
+static void get_meets_locks(struct run *r)
+{
+    static const enum kv_txn_step STEPS[] = {KV_TXN_STEP_LOCKED, KV_TXN_STEP_COMMITTED, KV_TXN_STEP_APPLIED};
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    rest(r, 3000);
+    for (uint32_t i = 0; i < 3; i++) {
+        const char *value = STEPS[i] == KV_TXN_STEP_LOCKED ? "old" : "txn";
+        put_both(r, "old");
+        abandon_after(r, &w, STEPS[i]);
+        uint64_t began_us = sim_now_us(sim_of(r));
+        expect(r, is_read_as(r, 1 + i, 0, "b", value) && is_read_as(r, 2 + i, 0, "a", value),
+               "gets see both writes after the commit, and neither before it");
+        expect_elapsed(r, "two gets of locked keys", began_us, 0, 200);
+    }
+    end_transactions(r, &w);
+}
+SCENARIO(get_meets_locks, 5, "gets meet the locks of a transaction that was abandoned at each step");
+
+static void client_asks_for_stored_row(struct run *r)
+{
+    static const struct kv_update STORED = {.what = KV_READ, .number = UPDATE_READ_STORED};
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    rest(r, 3000);
+    put_both(r, "old");
+    abandon_after(r, &w, KV_TXN_STEP_LOCKED);
+    writer_submit(&w, 1, 0,
+                  (struct client_order){.op = CLIENT_UPDATE, .key = bytes_str("b"), .update = &STORED});
+    expect(r, writer_await(r, &w) == KV_OK && strcmp(w.value, "old") == 0,
+           "the client gets the value, and not the lock");
+    end_transactions(r, &w);
+}
+SCENARIO(client_asks_for_stored_row, 5,
+         "a client sends the read with which members fetch a row and its lock");
+
+static void get_lacks_primary(struct run *r)
+{
+    uint32_t primary[PREFERENCE_MAX], own[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    places_of(r, "a", primary);
+    places_of(r, "b", own);
+    rest(r, 3000);
+    put_both(r, "old");
+    abandon_after(r, &w, KV_TXN_STEP_LOCKED);
+    uint32_t crashed = 0;
+    for (uint32_t p = 0; p < 3; p++)
+        if (primary[p] != own[0] && primary[p] != own[1] && crashed++ < 2)
+            crash(r, primary[p]);
+    expect(r, crashed >= 2, "the primary key loses its majority");
+    rest(r, 100);
+    expect(r, is_read_as(r, own[0], 0, "b", "old"), "a get returns the visible value");
+    for (uint32_t p = 0; p < 3; p++)
+        if (!sim_node(sim_of(r), primary[p]))
+            start(r, primary[p]);
+    rest(r, 5000);
+    end_transactions(r, &w);
+}
+SCENARIO(get_lacks_primary, 9, "a get meets a lock whose primary key has lost its majority");
+
+static void copy_secondary_lock(const struct message *m, void *arg)
+{
+    struct message *copy = arg;
+    if (copy->id || m->request.lock.primary.len == 0)
+        return;
+    *copy = *m;
+    copy->id = UNUSED_ID;
+    copy->request.key = bytes_str("b");
+    copy->request.lock.primary = bytes_str("a");
+    copy->request.row = row_ref(&m->request.row);
+}
+
+static void get_meets_late_lock(struct run *r)
+{
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    struct message lock = {0};
+    rest(r, 3000);
+    sim_kv_tap(w.kv, copy_secondary_lock, &lock);
+    abandon_after(r, &w, KV_TXN_STEP_APPLIED);
+    expect_put(r, "b", "new", true);
+    expect(r, lock.id && sim_kv_inject(w.kv, &lock), "the lock request for b arrives again");
+    rest(r, 100);
+    expect(r, is_read_as(r, 1, 0, "b", "new"), "a get ignores the lock that the commit record does not list");
+    row_release(&lock.request.row);
+    end_transactions(r, &w);
+}
+SCENARIO(get_meets_late_lock, 5, "a get meets a duplicate lock of a committed transaction");
+
+static void get_is_overtaken(struct run *r)
+{
+    struct writer w = {.kv = sim_kv_create(sim_of(r))}, reader = {.kv = sim_kv_create(sim_of(r))};
+    uint32_t a[PREFERENCE_MAX], b[PREFERENCE_MAX];
+    places_of(r, "a", a);
+    places_of(r, "b", b);
+    uint32_t slow = a[3] == b[0] ? a[4] : a[3];
+    writer_connect(r, &reader, slow);
+    put_both(r, "old");
+    abandon_after(r, &w, KV_TXN_STEP_COMMITTED);
+    expect(r, is_read_as(r, a[0], 0, "a", "txn"), "a get returns a committed write");
+    rest(r, 600);
+    for (uint32_t node = 1; node <= 5; node++)
+        if (node != slow)
+            slow_link(r, slow, node, 200);
+    begin_get(&reader, slow, 0, "b");
+    rest(r, 220);
+    expect(r, is_read_as(r, b[0], KV_STRICT, "b", "txn"), "the nodes finish the transaction");
+    expect(r, writer_await(r, &reader) == KV_OK && strcmp(reader.value, "txn") == 0,
+           "a later get returns the other write");
+    heal(r);
+    sim_kv_destroy(reader.kv);
+    end_transactions(r, &w);
+}
+SCENARIO(get_is_overtaken, 5, "a transaction ends between a get's reads of its key and of the primary key");
+
+/* ---- Undecided rows ---- */
+
+/* One node's rows of rounds reach no other node, from its first commit record or its first row without a lock on. */
+struct isolated_rows {
+    uint32_t node;
+    bool has_begun;
+};
+
+static bool drops_rows(uint32_t from, uint32_t to, const struct message *m, void *arg)
+{
+    struct isolated_rows *rows = arg;
+    struct lock lock;
+    (void)to;
+    if (from != rows->node || m->type != MSG_WRITE || !sim_round_key(m).len)
+        return m->type == MSG_ROOTS; /* Anti-entropy would spread the rows. */
+    rows->has_begun |= !row_lock(&m->write.row, &lock) || lock.state == LOCK_COMMITTED;
+    return rows->has_begun;
+}
+
+static void get_meets_undecided_commit(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))}, reader = {.kv = sim_kv_create(sim_of(r))};
+    places_of(r, "a", at);
+    struct isolated_rows rows = {.node = at[0]};
+    writer_connect(r, &w, at[0]);
+    writer_connect(r, &reader, at[0]);
+    put_both(r, "old");
+    sim_filter(sim_of(r), drops_rows, &rows);
+    writer_begin_txn(&w, &BOTH, &(struct kv_request){.via = sim_setup(sim_of(r), at[0])->name});
+    rest(r, 200);
+    expect(r, rows.has_begun, "only one replica accepts the commit record");
+    begin_get(&reader, at[0], 0, "b");
+    rest(r, 200);
+    sim_kv_destroy(w.kv);
+    crash(r, at[0]);
+    sim_filter(sim_of(r), NULL, NULL);
+    expect(r, is_read_as(r, at[1], KV_STRICT, "b", "old"), "the other replicas abort the transaction");
+    expect(r, strcmp(reader.value, "txn") != 0, "the get has not returned its write");
+    end_transactions(r, &reader);
+}
+SCENARIO(get_meets_undecided_commit, 5, "a get finds a commit record that only a minority has accepted");
+
+static void begin_creation(struct writer *w, uint32_t node, const char *value)
+{
+    static const struct kv_update CREATE = {.what = KV_SET, .condition = KV_IF_ABSENT};
+    writer_submit(
+        w, node, 0,
+        (struct client_order){
+            .op = CLIENT_UPDATE, .key = bytes_str("k"), .update = &CREATE, .value = bytes_str(value)});
+}
+
+static void get_meets_losing_write(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX];
+    struct writer loser = {.kv = sim_kv_create(sim_of(r))}, winner = {.kv = sim_kv_create(sim_of(r))},
+                  reader = {.kv = sim_kv_create(sim_of(r))};
+    places_of(r, "k", at);
+    struct isolated_rows rows = {.node = at[0]};
+    writer_connect(r, &loser, at[0]);
+    writer_connect(r, &winner, at[1]);
+    writer_connect(r, &reader, at[0]);
+    sim_filter(sim_of(r), drops_rows, &rows);
+    begin_creation(&loser, at[0], "loser");
+    rest(r, 50);
+    begin_get(&reader, at[0], 0, "k");
+    rest(r, 700);
+    hold(r, at[0]);
+    begin_creation(&winner, at[1], "winner");
+    expect(r, writer_await(r, &winner) == KV_OK, "the other replicas create the key for a rival");
+    sim_filter(sim_of(r), NULL, NULL);
+    resume(r, at[0]);
+    expect(r, writer_await(r, &loser) != KV_OK, "the first write does not succeed");
+    expect(r, writer_await(r, &reader) != KV_OK || strcmp(reader.value, "loser") != 0,
+           "the get has not returned the first write");
+    expect_put(r, "k", "last", true);
+    sim_kv_destroy(loser.kv);
+    sim_kv_destroy(winner.kv);
+    sim_kv_destroy(reader.kv);
+}
+SCENARIO(get_meets_losing_write, 5, "a get finds a conditional write that only a minority has accepted");
