@@ -11,6 +11,7 @@ from typing import Optional
 from cluster import SCRIPT, Cluster, Failure, retry
 from history import ABSENT, KEYS, Event, Op, Outcome, Round, now
 from lease import Lease
+from readers import find_absent_key, race_transactions
 from stall import Stall
 
 NODES = 5
@@ -63,6 +64,13 @@ def kill(s: Scene) -> Steps:
 
 def kill_many(s: Scene) -> Steps:
     return s.interrupt("kill-many", "kill", s.nodes[:s.draw.choice([2, 2, 3, len(s.nodes)])])
+
+
+def kill_replicas(s: Scene) -> Steps:
+    """An action may already have taken a node out of `nodes`, so only one is certain to survive."""
+    with contextmanager(s.interrupt)("kill-replicas", "kill", s.nodes[:3]):
+        s.history.violation = find_absent_key(s.cluster, s.nodes[3], s.draw)
+        yield
 
 
 def restart(s: Scene) -> Steps:
@@ -139,6 +147,12 @@ def lease(s: Scene) -> Steps:
     s.begin("lease", f"renew a lease, and pause the gateway of n{case.reader}, n{case.coordinator} "
             f"and the gateway of n{case.holder}", case.coordinator)
     s.history.violation = case.play()
+    yield
+
+
+def race(s: Scene) -> Steps:
+    s.begin("race", "race gets against transactions")
+    race_transactions(s.cluster, s.history)
     yield
 
 
@@ -232,7 +246,7 @@ def backup(s: Scene) -> Steps:
 
 Disturbance = Callable[[Scene], Steps]
 FAULTS: list[Disturbance] = [kill, kill_many, restart, kill_gateway, pause, partition, loss, delay, slow_disk, skew,
-                             stall, lease]
+                             stall, lease, kill_replicas, race]
 ACTIONS: list[Disturbance] = [resize, resize, replace, factor, repair, certificate, backup, nothing, nothing]
 
 

@@ -5,11 +5,11 @@ its own keys and a bounded number of operations, so the cost of checking is line
 
 The rules are relaxed only in these cases:
 
-- A Redis write counts as unordered if gureum_gate_unordered_writes_total rose during the command. A command is judged
+- A Redis write counts as unordered if gureum_gate_unordered_writes_total rose during the command. MGET is judged
   key by key if gureum_gate_not_atomic_total rose. Each gateway has one client, so an increase belongs to one command.
   If the gateway dies before these metrics are read, both count as risen. A committed transaction is judged in full.
 - A majority is in doubt while half of a key's replicas are down, while two nodes are down in a round that changes the
-  ring, and during network partitions and message loss. `fresh` and `marked` do not apply then.
+  ring, and during network partitions and message loss. `fresh`, `atomic` and `marked` do not apply then.
 - `marked` assumes that a request which took SLOW_S or more has waited for a lock.
 - The machine is overloaded if its load average, less SCHED_IDLE processes, exceeds the number of processors at the
   start or end of a round. In that round, a request that takes SLOW_S or more suspends `served` for the rest of the
@@ -25,7 +25,7 @@ from pathlib import Path
 from typing import NamedTuple, Optional, TypeVar
 
 KEYS = "abcd"
-QUIET_KEYS = "ef"  # Only the fault "stall" uses them.
+QUIET_KEYS = "ef"  # Only the faults "stall" and "race" use them.
 ALL_KEYS = KEYS + QUIET_KEYS
 ABSENT = "(absent)"  # As a written value, it stands for a delete.
 NEW_TTL = "(new TTL)"
@@ -171,6 +171,7 @@ class Ordering:
     def __init__(self, history: Round, checker: Path) -> None:
         parts = sorted((part for op in history.ops for part in op.parts()), key=lambda op: op.start)
         self.checker, self.ops = checker, dict(enumerate(parts, 1))
+        self.history = history
         self.audit = parts.index(history.audit) + 1 if history.audit else 0
         self.reads = {(number, key) for number, op in self.ops.items() for key in op.reads}
         self.writers = {(key, value): number for number, op in self.ops.items() for key, value in op.writes.items()}
@@ -190,12 +191,18 @@ class Ordering:
                     return violation("serial", "saw an append that was applied twice", key, op)
         return None
 
+    def majority_keys(self, op: Op) -> int:
+        """A bit for each key whose majority a get could reach."""
+        known = self.history.replicas or ALL_KEYS
+        return sum(1 << ALL_KEYS.index(key) for key in known if len(op.keys()) == 1 and self.history.had_majority(op, key))
+
     def verdict(self, reads: set[Read], certain: set[int]) -> Optional[Verdict]:
         """Only the given reads count, and an operation outside `certain` has an unknown outcome."""
         numbers, outcomes = [len(self.ops), self.audit], list(Outcome)
         for number, op in self.ops.items():
             outcome = op.outcome if number in certain else Outcome.UNKNOWN
-            numbers += [outcomes.index(outcome), int(op.start * 1e6), int(op.end * 1e6), len(op.keys())]
+            numbers += [outcomes.index(outcome), int(op.start * 1e6), int(op.end * 1e6)]
+            numbers += [self.majority_keys(op), len(op.keys())]
             for key in op.keys():
                 read, seen = (self.writer(op, key), op.seen.get(key, 0)) if (number, key) in reads else (0, 0)
                 write = {"": 0, ABSENT: 2, NEW_TTL: 3}.get(op.writes.get(key, ""), 1)
@@ -230,7 +237,7 @@ class Ordering:
         if not found:
             return None
         needed = {found.op, found.other, self.writer(self.ops[found.op], found.key)} & set(self.ops)
-        if found.rule in ("serial", "fresh") and "gave up" not in found.text:
+        if found.rule in ("serial", "fresh", "atomic") and "gave up" not in found.text:
             found, needed = self.explain(found)
         op, text = self.ops[found.op], found.text
         if "had been replaced" in text and self.ops[found.other].writes.get(found.key, NEW_TTL) != NEW_TTL:

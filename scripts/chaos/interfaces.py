@@ -72,6 +72,9 @@ def plan_transaction(r: Request) -> str:
     if r.op.verb == "txn if":
         r.op.reads, r.op.writes = {r.key: r.guess}, {r.key: r.token, r.other: r.token}
         return ""
+    if r.op.verb == "txn write":
+        r.op.writes = {r.key: r.token, r.other: r.token}
+        return ""
     if r.op.verb == "txn move":
         r.op.writes = {r.key: r.token, r.other: ABSENT}
         return r.key + r.other
@@ -158,9 +161,8 @@ class Gateway:
                                           "MSET", "MGET", "DEL", "MULTI", "WATCH", "EVAL", "EVAL computed", "EVAL_RO",
                                           "pipeline")]
     VERBS += [("http", verb) for verb in ("PUT", "PUT", "GET", "GET", "DELETE", "txn if", "txn move", "txn read")]
-    MAY_FALL_BACK = ("MSET", "MGET", "DEL")
     # A transaction that loses a majority after its commit counts as an unordered write, but must stay serializable.
-    COUNTED = ("SET", "MULTI", "WATCH", "EVAL", "EVAL computed", *MAY_FALL_BACK)
+    COUNTED = ("SET", "MULTI", "WATCH", "EVAL", "EVAL computed", "MSET", "MGET", "DEL")
 
     def __init__(self, cluster: Cluster, node: int) -> None:
         tls = ssl.create_default_context(cafile=cluster.authority())
@@ -282,14 +284,10 @@ class Gateway:
             before, self.counted = self.counted, self.counters()
             unordered, fell_back, _ = (new > old for new, old in zip(self.counted, before))
         finally:
-            op.key_by_key = fell_back and op.verb in self.MAY_FALL_BACK
-            if op.key_by_key and op.verb == "DEL":
-                op.reads = {}  # Its count may come from a plain read.
-            if op.key_by_key and op.outcome is Outcome.NOT_APPLIED:
-                op.outcome = Outcome.UNKNOWN  # Each key succeeds or fails by itself.
-            elif op.outcome is Outcome.ORDERED and op.key_by_key and op.verb == "MGET":
+            op.key_by_key = fell_back and op.verb == "MGET"  # Writes are always judged as transactions.
+            if op.outcome is Outcome.ORDERED and op.key_by_key:
                 op.outcome = Outcome.READ
-            elif op.outcome is Outcome.ORDERED and unordered and (op.key_by_key or op.verb == "SET"):
+            elif op.outcome is Outcome.ORDERED and unordered and op.verb == "SET":
                 op.outcome = Outcome.UNORDERED
 
     def pipeline(self, first: Request) -> None:

@@ -22,9 +22,9 @@ from cluster import SCRIPT, Cluster, Failure
 from contenders import Contenders
 from history import KEYS, Round, Violation, check, now
 from jobs import TINY_PAGES, Jobs
+from readers import STATIC_KEYS
 from workload import Workload
 
-STATIC_KEYS = 500  # They are written once, and every ring change and backup must preserve them.
 PROGRESS_S = 10
 SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 NAMES = list(dict.fromkeys(map(faults.title, faults.FAULTS + faults.ACTIONS)))

@@ -69,6 +69,15 @@ case("an append that is applied twice", "serial", write("a1"), write("a2"), read
 case("a refused write that is visible", "isolated", write("a1", NOT_APPLIED), read("a1", READ), down=(1, 2))
 
 
+def torn():
+    return write("a1 b1"), write("a2 b2", takes=5), read("b2", READ), read("a1", READ)
+
+
+case("gets that see a transaction, and then the state before it", "atomic", *torn())
+case("such gets without a majority", None, *torn(), down=(1, 2))
+case("gets that see a transaction late", None, write("a1 b1"), write("a2 b2", takes=5), read("a1", READ), read("b2", READ))
+
+
 def unanswered(outcome):
     """A transaction whose condition names the value of another transaction that has aborted."""
     return Op("test", "txn if", 0, 0.5, outcome, values("a9"), values("a2"), error="no reply")

@@ -1,7 +1,7 @@
 /* Runs the simulator's ordering checker on a history of real processes. scripts/chaos/history.py writes the input:
  *
  *     COUNT AUDIT
- *     OUTCOME START_US END_US KEYS [KEY READ WRITE SEEN_HLC WRITTEN_HLC]...
+ *     OUTCOME START_US END_US MAJORITY_KEYS KEYS [KEY READ WRITE SEEN_HLC WRITTEN_HLC]...
  *
  * The second line occurs COUNT times. OUTCOME and WRITE are indexes into the tables below, and the other numbers are as
  * in ordering_check.h. The output is "ok", or "RULE OP KEY OTHER_OP TEXT". */
@@ -58,6 +58,7 @@ int main(void)
         op->outcome = OUTCOMES[read_number(sizeof OUTCOMES / sizeof *OUTCOMES - 1)];
         op->serial.start_us = read_number(UINT64_MAX);
         op->serial.end_us = read_number(UINT64_MAX);
+        op->majority_keys = (uint32_t)read_number((1u << ORDERING_KEYS) - 1);
         for (uint64_t keys = read_number(ORDERING_KEYS); keys > 0; keys--)
             read_access(op, history.count);
     }
