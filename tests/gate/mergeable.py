@@ -132,6 +132,11 @@ def redis_without_prefix():
         equals(f"{commands} is refused for a counter", (True, True, "3"),
                (reply.startswith("WRONGTYPE"), "subtract" in reply, redis(f"GET taken{i}")))
 
+    for i, commands in enumerate(["UNLINK @ @x", "MSET @ 0 @x 0", "MULTI; GET @x; DEL @; EXEC"]):
+        reply = str(on_new_counter(f"split{i}", commands))
+        equals(f"{commands} cannot be atomic with a counter, and fails", (True, True, "3"),
+               (reply.startswith("WRONGTYPE"), "--atomicity off" in reply, redis(f"GET split{i}")))
+
     # A remembered value cannot be validated together with a counter, so the script runs twice.
     script = "EVAL redis.call('HGET','hint','f');return(redis.call('GET','@')) 0"
     redis("HSET hint f v")
@@ -140,8 +145,8 @@ def redis_without_prefix():
 
     # Only a state, unlike a tombstone, records which additions the delete has observed.
     for i, (commands, expected) in enumerate([
-            ("DEL @", 1), ("UNLINK @ @x", 1), ("DEL @; PING; DEL @ @x; DEL @", 0), ("GETDEL @; GET @; DEL @", 1),
-            ("MULTI; EXISTS @; DEL @; EXEC", [1, 1]), ("MULTI; GET @x; DEL @; EXEC", [None, 1]),
+            ("DEL @", 1), ("UNLINK @", 1), ("DEL @; PING; DEL @ @x", 0), ("GETDEL @; GET @; DEL @", 1),
+            ("MULTI; EXISTS @; DEL @; EXEC", [1, 1]),
             ("EVAL return(redis.call('DEL',KEYS[1])) 1 @", 1), ("GUREUM.CONSISTENCY STRICT; DEL @", 1),
             ("EXPIRE @ 0", 1), ("FLUSHDB", "OK")]):
         reply = on_new_counter(f"deleted{i}", commands)

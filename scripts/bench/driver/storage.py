@@ -18,8 +18,7 @@ from wire import Redis
 LISTED_KEYS = 10
 EXPIRIES_PER_S = 100
 INDEX_BUILDING, INDEX_READY = 1, 2
-MSET_KEYS, MSET_BYTES = 1000, 4 << 20
-ATOMIC_KEYS = 100  # The gateway runs an MSET of up to this many keys as a transaction.
+BATCH_KEYS, BATCH_BYTES = 1000, 4 << 20
 Cost = tuple[float, float]  # The MB that were read, and the seconds of CPU time.
 
 
@@ -38,16 +37,12 @@ def consumed(store: Store) -> Cost:
 
 
 def load(bench: Bench, store: Store) -> None:
-    """Writes plain puts. A batch of large values is a pipeline of SET, because its MSET would be a transaction."""
-    batch = max(1, min(MSET_KEYS, MSET_BYTES // bench.value_size))
+    """Writes plain puts. A batch is a pipeline of SET, because an MSET would be a transaction."""
+    batch = max(1, min(BATCH_KEYS, BATCH_BYTES // bench.value_size))
     with closing(Redis(store.ports[0])) as client:
         for first in range(0, bench.records, batch):
             keys = range(first, min(first + batch, bench.records))
-            pairs = [(f"key:{key:012}", os.urandom(bench.value_size)) for key in keys]
-            if len(pairs) > ATOMIC_KEYS:
-                client.require([("MSET", *(word for pair in pairs for word in pair))])
-            else:
-                client.require(("SET", *pair) for pair in pairs)
+            client.require(("SET", f"key:{key:012}", os.urandom(bench.value_size)) for key in keys)
         client.require(("SET", f"service/{key}", os.urandom(bench.value_size)) for key in range(LISTED_KEYS))
 
 

@@ -47,8 +47,10 @@ redis() {
     exec 3<&-
     echo "$line"
 }
+GATE=$(($(http_port 1) + 51))
+start_job kvgate --redis "$GATE" --atomicity off --nodes "$KV_NODES" 2>/dev/null
 # shellcheck disable=SC2046 # one word per key
-soon_exits "Redis DEL says how many keys it deleted" 0 '^-UNAVAILABLE .*item/[0-9]+.* [1-9][0-9]* of 100 were done' redis DEL $(seq -f item/%g 100)
+soon_exits "with --atomicity off, Redis DEL says how many keys it deleted" 0 '^-UNAVAILABLE .*item/[0-9]+.* [1-9][0-9]* of 100 were done' redis DEL $(seq -f item/%g 100)
 lacks "... without denying it" 'nothing was'
 
 # ---- a write whose outcome is unknown ----
