@@ -7,7 +7,7 @@ class Error(Exception):
 
 
 class Unavailable(Error):
-    """No gateway or no quorum could serve the request. Nothing was changed, so the request may be sent again."""
+    """No gateway, quorum or replica could serve the request. Nothing was changed, so it may be sent again."""
 
 
 class OutcomeUnknown(Error):

@@ -74,7 +74,7 @@ class Keys:
         return view
 
     def get(self, key: Data, *, r: int | None = None, strict: bool | None = None, via: str | None = None) -> Result:
-        """Reads a key of any type. An absent key gives a result that is false."""
+        """Reads a key of any type. An absent key gives a false result, and unreachable replicas raise Unavailable."""
         response = self._request("GET", "/kv/", key, r=r, strict=strict, via=via)
         if response.code == 404:
             return Result(key, unproven=is_unproven(response))

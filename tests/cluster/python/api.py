@@ -1,5 +1,6 @@
 """Every method of the package, with ordinary and awkward arguments, on five nodes and across a network partition."""
 import http.client
+import itertools
 import json
 import multiprocessing
 import pickle
@@ -239,11 +240,20 @@ def network_partition():
     def keys_with(minority_replicas):
         return (key for key in map(str, range(1000))
                 if len({"n1", "n2"} & set(db.where(key).replicas)) == minority_replicas)
-    key, absent = next(keys_with(0)), next(keys_with(1))
+    key, plain, causal, counter, members = itertools.islice(keys_with(0), 5)
+    absent = next(keys_with(1))
+    db.put(plain, "x"), db.causal_put(causal, "x"), db.counter_add(counter), db.set_add(members, "x")
+
+    def nothing_is_absent(when, client):
+        for kind, read, name in [("plain key", client.get, plain), ("key in a session", client.session().get, plain),
+                                 ("causal key", client.get, causal), ("counter", client.counter_get, counter),
+                                 ("set", client.set_members, members)]:
+            raises(f"a {kind} whose replicas are {when} is not absent", gureum.Unavailable, "replicas", read, name)
     db.put(key, "old", w=3)
     cluster("partition", "1,2/3,4,5")
     cluster("wait", "dead", 1, 2, 3, 4, 5)
     minority, majority = db.using(via="n1"), db.using(via="n4")
+    nothing_is_absent("cut off", minority)
     equals("with one replica, an absence is unproven", f"Result('{absent}', absent=True, unproven=True)",
            repr(minority.get(absent)))
     equals("so is that of a counter or set", ["0 (unproven)", "set() (unproven)", "0"],
@@ -256,8 +266,17 @@ def network_partition():
     equals("both sides' writes survive", True, until(lambda: sorted(db.get("shared").texts) == ["eggs", "milk"]))
     cluster("kill", 3, 4, 5)
     cluster("wait", "dead", 3, 4, 5)
-    equals("POST /kv marks an unproven absence", [{"key": absent, "status": "not_found", "proven": False}],
-           get_many(absent))
+    nothing_is_absent("dead", db)
+    raises("nor does a renewal take it for absent", gureum.Unavailable, "", db.renew, plain, 1000)
+    equals("POST /kv distinguishes it from an unproven absence",
+           [{"key": plain, "status": "unavailable"}, {"key": absent, "status": "not_found", "proven": False}],
+           get_many(plain, absent))
+    with db.watch(plain) as events:
+        equals("a watch does not call its listing complete", "cut_off",
+               next(event.kind for event in events if event.kind in ("ready", "cut_off")))
+    equals("such keys still take writes", [True] * 4,
+           [db.delete(plain).unordered, bool(db.causal_put(causal, "y")), db.counter_add(counter) > 0,
+            db.set_add(members, "y") == 1])
     raises("an incomplete listing does not end quietly", gureum.IncompleteScan, "'many/'", list, db.keys("many/"))
     raises("an update gives up without doubt", gureum.Unavailable, "did not commit", db.update, [key], dict, timeout=0)
 
