@@ -235,6 +235,7 @@ static int start_delete(struct command *c, struct bytes key, struct kv_request r
     if (!relay)
         return KV_E_NO_MEMORY;
     relay->request = request;
+    request.flags |= KV_BEFORE_WRITE;
     return gate_get_state(c->gate, key, KV_CAUSAL_GET, &request, NULL, on_kind_read, relay);
 }
 
