@@ -360,7 +360,7 @@ async function deaths() {
     shell(`kill ${homes.join(' ')}`);
     const port = new URL(url).port - 1 + Number(others[0].slice(1));
     const rest = await open({}, `http://localhost:${port}/`);
-    check('what is not proven to be missing is not called so', await get(rest, 'lost').then((text) => text.includes('a replica that is down may have the key')));
+    check('a key without replicas is not called missing', await get(rest, 'lost').then((text) => text.includes('replicas are unreachable')));
     shell(`kill ${others.join(' ')}`);
     await rest.waitForSelector('#gone code');
     const command = await rest.textContent('#gone code');

@@ -38,7 +38,7 @@ check "a put works while the link is down" eu put split eu
 exits "and a get" 0 '^eu$' eu get split
 exits "the other side has not seen the put" 1 'not found' us get split
 exits "a scan is complete" 0 '^split$' eu scan split
-exits "a backup succeeds" 0 '' eu backup "$TMP/local.backup"
+exits "a backup fails, because it may hold a part of a transaction" 3 'not consistent' eu backup "$TMP/local.backup"
 matches "and says what it lacks" 'writes that have not reached the data centre eu' "$err"
 exits "a counter merges locally" 0 '^5$' us counter add views 5
 start_job "$KV_BIN/kvcli" --datacenter eu --local-quorum --json follow watched/ >"$TMP/watch"
