@@ -1,7 +1,6 @@
 /* Scenarios of plain gets whose key has lost its replicas, is locked, or has an undecided row. */
 #include <string.h>
 
-#include "kv_gateway.h"
 #include "sim/scenarios/scenario_table.h"
 #include "sim/scenarios/writer.h"
 
@@ -306,3 +305,52 @@ static void get_meets_losing_write(struct run *r)
     sim_kv_destroy(reader.kv);
 }
 SCENARIO(get_meets_losing_write, 5, "a get finds a conditional write that only a minority has accepted");
+
+#define DUELS 100U
+
+static bool is_either_busy(const struct writer *rivals)
+{
+    return rivals[0].busy || rivals[1].busy;
+}
+
+/* No message is lost here. The seed alone decides when the two rounds meet, and what the gets find meanwhile. */
+static void gets_watch_duels(struct run *r)
+{
+    static const char *const VALUES[] = {"first", "second"};
+    struct sim *s = sim_of(r);
+    struct writer rivals[2], readers[2];
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, "k", at);
+    for (uint32_t i = 0; i < 2; i++) {
+        rivals[i] = (struct writer){.kv = sim_kv_create(s)};
+        readers[i] = (struct writer){.kv = sim_kv_create(s)};
+        writer_connect(r, &rivals[i], at[i]);
+        writer_connect(r, &readers[i], at[i]);
+    }
+    for (uint32_t duel = 0; duel < DUELS; duel++) {
+        bool is_seen[2] = {false, false};
+        begin_creation(&rivals[0], at[0], VALUES[0]);
+        sim_run(s, sim_between(s, 0, 3 * s->config.delay_max_us));
+        begin_creation(&rivals[1], at[1], VALUES[1]);
+        while (is_either_busy(rivals) || is_either_busy(readers)) {
+            for (uint32_t i = 0; i < 2 && is_either_busy(rivals); i++)
+                if (!readers[i].busy)
+                    begin_get(&readers[i], at[i], 0, "k");
+            sim_run(s, s->config.delay_max_us / 4 + 1);
+            for (uint32_t i = 0; i < 2; i++)
+                is_seen[i] |= !readers[i].busy && strcmp(readers[i].value, VALUES[i]) == 0;
+        }
+        for (uint32_t i = 0; i < 2; i++) {
+            expect(r, !is_seen[i] || rivals[i].status != KV_E_CONDITION,
+                   "no get returns a write that is refused");
+            readers[i].value[0] = 0;
+        }
+        (void)writer_update(r, &rivals[0], at[0], (struct kv_update){.what = KV_REMOVE});
+    }
+    expect_put(r, "k", "last", true);
+    for (uint32_t i = 0; i < 2; i++) {
+        sim_kv_destroy(rivals[i].kv);
+        sim_kv_destroy(readers[i].kv);
+    }
+}
+SCENARIO(gets_watch_duels, 5, "two coordinators compete to create a key again and again, while gets poll it");

@@ -122,6 +122,7 @@
     X(get_is_overtaken)              \
     X(get_meets_undecided_commit)    \
     X(get_meets_losing_write)        \
+    X(gets_watch_duels)              \
     X(put_beside_lock)               \
     X(delete_of_unseen_put)          \
     X(forgotten_verdicts)            \
