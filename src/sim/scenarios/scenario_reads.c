@@ -146,29 +146,47 @@ static void client_asks_for_stored_row(struct run *r)
 SCENARIO(client_asks_for_stored_row, 5,
          "a client sends the read with which members fetch a row and its lock");
 
-static void get_lacks_primary(struct run *r)
+static void read_without_primary(struct run *r, const char *value, const char *claim)
 {
     uint32_t primary[PREFERENCE_MAX], own[PREFERENCE_MAX];
-    struct writer w = {.kv = sim_kv_create(sim_of(r))};
     places_of(r, "a", primary);
     places_of(r, "b", own);
-    rest(r, 3000);
-    put_both(r, "old");
-    abandon_after(r, &w, KV_TXN_STEP_LOCKED);
     uint32_t crashed = 0;
     for (uint32_t p = 0; p < 3; p++)
         if (primary[p] != own[0] && primary[p] != own[1] && crashed++ < 2)
             crash(r, primary[p]);
     expect(r, crashed >= 2, "the primary key loses its majority");
     rest(r, 100);
-    expect(r, is_read_as(r, own[0], 0, "b", "old"), "a get returns the visible value");
+    expect(r, is_read_as(r, own[0], 0, "b", value), claim);
     for (uint32_t p = 0; p < 3; p++)
         if (!sim_node(sim_of(r), primary[p]))
             start(r, primary[p]);
     rest(r, 5000);
+}
+
+static void get_lacks_primary(struct run *r)
+{
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    rest(r, 3000);
+    put_both(r, "old");
+    abandon_after(r, &w, KV_TXN_STEP_LOCKED);
+    read_without_primary(r, "old", "a get returns the visible value");
     end_transactions(r, &w);
 }
 SCENARIO(get_lacks_primary, 9, "a get meets a lock whose primary key has lost its majority");
+
+static void commit_outlives_primary(struct run *r)
+{
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    rest(r, 3000);
+    put_both(r, "old");
+    writer_begin_txn(&w, &BOTH, &(struct kv_request){0});
+    expect(r, writer_await(r, &w) == KV_OK, "the transaction commits");
+    read_without_primary(r, "txn", "a get returns its write without the commit record");
+    end_transactions(r, &w);
+}
+SCENARIO(commit_outlives_primary, 9,
+         "the primary key loses its majority just after its transaction has succeeded");
 
 static void copy_secondary_lock(const struct message *m, void *arg)
 {

@@ -116,8 +116,10 @@ static void undecided_row_repaired(struct run *r)
     rest(r, 2 * LATE_MS);
     append(r, &d, 1, "two");
     rest(r, LATE_MS / 4);
+    /* With the default R, the get would decide the row in a round instead of copying it. */
     say(r, "a get finds the first one's row, and brings it to n%u", d.homes[2]);
-    (void)sim_wait(s, sim_get(s, d.client, d.homes[2], "list", NULL));
+    (void)sim_wait(s, sim_get(s, d.client, d.homes[0], "list", &(struct sim_options){.r = 1, .there = true}));
+    rest(r, LATE_MS / 4);
     const struct sim_reply *seen =
         sim_wait(s, sim_get(s, d.client, d.homes[2], "list", &(struct sim_options){.strict = true}));
     if (seen->status == KV_OK && strstr((const char *)seen->value.data, "one"))
