@@ -47,6 +47,16 @@ static void last_look(void)
     _exit(lost_status);
 }
 
+void output_set_failure_status(int status)
+{
+    lost_status = status;
+}
+
+int output_failure_status(void)
+{
+    return lost_status;
+}
+
 void output_guard(const char *program, int status)
 {
     name = program;

@@ -9,6 +9,10 @@
  * wanted: then it ends as any program does, quietly, by SIGPIPE. */
 void output_guard(const char *program, int status);
 
+/* Replaces the status of output_guard. A program calls it once it has done something that the first status would deny. */
+void output_set_failure_status(int status);
+int output_failure_status(void);
+
 /* Writes out what is buffered. False when this or anything before did not get out: no use to go on. */
 bool output_flush(void);
 

@@ -218,7 +218,7 @@ int cli_run_line(struct cli *cli, int argc, char **argv)
 void cli_exit_without_memory(void)
 {
     fputs("kvcli: out of memory; the output is incomplete\n", stderr);
-    exit(EXIT_REFUSED);
+    exit(output_failure_status());
 }
 
 int main(int argc, char **argv)

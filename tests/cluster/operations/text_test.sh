@@ -18,6 +18,8 @@ for words in dump scan 'get k' status '--json scan' "load $TMP/many.tsv" "check 
     # shellcheck disable=SC2086 # words
     exits "kvcli $words on a full disk" 6 'standard output: No space left on device' full kvcli $words
 done
+exits "a transaction that has written does not exit as if it had not" 4 'No space left' full kvcli txn get k put k v
+exits "one that only reads exits like a get" 6 'No space left' full kvcli txn get k
 exits "the prompt too" 6 'standard output: No space' bash -c 'echo scan | kvcli >/dev/full'
 exits "and the other programs" 6 'kvbench: standard output: No space' full kvbench --version
 exits "a standard output that is closed" 6 'standard output: Bad file' bash -c 'kvcli scan >&-'

@@ -5,6 +5,7 @@
 #include "cmd/kvcli/key.h"
 #include "cmd/kvcli/kvcli.h"
 #include "app/file.h"
+#include "app/output.h"
 #include "report/json_txn.h"
 #include "app/typed.h"
 #include "model/collection/collection.h"
@@ -238,8 +239,7 @@ static void print_reads(const struct kv_txn_result *result)
     for (uint32_t i = 0; i < result->read_count; i++) {
         buf_clear(&text);
         if (print_read(&result->reads[i], &text) != KV_OK)
-            (void)fprintf(stderr,
-                          "kvcli: the transaction has committed, but memory is too short to print a read\n");
+            cli_exit_without_memory();
     }
     buf_deinit(&text);
 }
@@ -300,6 +300,9 @@ static int report(struct cli *cli, const struct kv_txn *txn, const struct kv_txn
     if (cli->verbose)
         (void)fprintf(stderr, "kvcli: %s in %u us, %u attempts\n", txn_outcome_word(result->outcome),
                       result->us, result->attempts);
+    /* Every status but this one and 0 tells a script that it may run the transaction again. */
+    if (txn->write_count && (result->outcome == KV_TXN_COMMITTED || result->outcome == KV_TXN_UNKNOWN))
+        output_set_failure_status(EXIT_TIMEOUT);
     if (cli->json)
         json_print(json_txn_result(result, true));
     else if (result->outcome == KV_TXN_COMMITTED)
