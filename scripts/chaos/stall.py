@@ -52,7 +52,6 @@ class Stall:
 
     def touch(self, client: Library) -> None:
         """Starts a resolver if the lock is overdue. The coordinator then skips its next prepare."""
-        client.call("status")  # kvcli of 0.6.0 adds the time since its last request to a transaction's timeout.
         client.call(f"--timeout 40 txn get {self.history.name(self.key)}")
 
     def take_step(self, holder: Library, is_stranded: bool) -> None:

@@ -22,7 +22,8 @@ C_ENUMS = dict(MessageType="message_type", StatusCode="kv_error", RowKind="row_k
                CausalRefusal="causal_refusal", LockIntent="lock_intent", LockState="lock_state",
                PutVerdict="put_verdict")
 # proto3 demands a zero in every enum, and C has a mask of all request flags.
-ONLY_IN_PROTO = {"ROW_NONE", "ROW_PLAIN", "OP_NONE", "REQ_SLOPPY", "TRACE_NONE", "PROBLEM_NONE", "RING_NO_CHANGE"}
+ONLY_IN_PROTO = {"ROW_NONE", "ROW_PLAIN", "OP_NONE", "REQ_SLOPPY", "TRACE_NONE", "PROBLEM_NONE", "RING_NO_CHANGE",
+                 "PROBLEM_OLD_RELEASE"}
 ONLY_IN_C = {"UpdateAction": "case UPDATE_SWEEP:", "LockIntent": "case LOCK_INTENT_BURY:",
              "RequestFlag": "case REQ_FLAGS: case REQ_PATIENT: case REQ_OFFER: case REQ_LOCAL_QUORUM:"}
 

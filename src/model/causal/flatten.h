@@ -1,4 +1,4 @@
-/* What a client sees of a wrapped row, and of a mergeable row unless it asks for the state. Released clients know only
+/* What a client sees of a wrapped row, and of a mergeable row unless it asks for the state. Clients know only
  * plain rows, so every answer to a client passes through here. A flattened row must never be stored. */
 #ifndef MODEL_FLATTEN_H
 #define MODEL_FLATTEN_H

@@ -62,7 +62,7 @@ function noteChanges() {
 function draw() {
     noteChanges();
     setText(byId('summary'), summary());
-    setText(byId('health'), view.summary?.join('\n') ?? view.health); // An older gateway has no summary.
+    setText(byId('health'), view.summary?.join('\n'));
     byId('health').title = view.health ?? '';
     sites.draw(view, about.lab);
     load.offerLocalQuorums(Boolean(view.datacenters));
