@@ -156,12 +156,14 @@ launch() {
     if [ -e "$DIR/founded" ] && lost_data "$i"; then
         [ -n "$(other_addrs "$i")" ] || die "the data of n$i is gone, and no other node has it; '$(line clean)' deletes the cluster"
         say "warning: the data of n$i is gone, so it rejoins empty; writes that no other node has are lost" >&2
+        : >"$dir/replaces"
     fi
     # The node may be stopped before it is admitted, and its directory is then no longer empty.
     [ ! -e "$DIR/founded" ] || ! blank "$i" || : >"$dir/rejoins"
     if [ "$i" -gt "$FOUNDERS" ] || [ -e "$dir/rejoins" ]; then
         how=(--join "$(other_addrs "$i")")
     fi
+    [ ! -e "$dir/replaces" ] || how+=(--replace)
     [ "$CLUSTER" = gureum ] || how+=(--cluster "$CLUSTER")
     [ "$TOPOLOGY" = ring ] || how+=(--topology "$TOPOLOGY" --hub "n$HUB")
     [ -z "$SECURE" ] || how+=(--tls-dir "$DIR/keys/n$i")

@@ -87,7 +87,6 @@ write_configuration() {
 name = "$NODE"
 cluster = "$CLUSTER"
 listen = "$(with_port "$ANY" "$NODE_PORT")"
-no_replace = true
 $security
 EOT
     # shellcheck disable=SC2016

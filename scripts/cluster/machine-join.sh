@@ -182,7 +182,7 @@ name_is_taken() {
     die "the name $NODE is taken${1:-}. $advice. If that member is lost for good, first run 'kvcli node remove $NODE' on another member"
 }
 
-# The node has no_replace and would refuse too. This check can name the other machine, and starts nothing.
+# The node would refuse too. This check can name the other machine, and starts nothing.
 check_name_is_free() {
     local holder
     holder=$(awk -F'\t' -v name="$NODE" '$1 == "member" && $2 "" == name "" { print "the member at " $4 ", which is " ($6 == "left" ? "stopped" : $6) }

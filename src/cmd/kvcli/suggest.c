@@ -180,7 +180,7 @@ static bool put_advice_for_empty(const struct kv_status *s, struct buf *out)
         (void)buf_printf(out,
                          "Too few members are up to admit a node. Start from the original data directories "
                          "if they still exist");
-    else /* The status does not show whether such a node has --join, without which it exits. */
+    else /* The status does not show whether such a node has --replace, without which it exits. */
         (void)buf_printf(out,
                          "If %s exiting, mount its volume or give up its old member. Otherwise wait for the "
                          "cluster to admit it, or see its log for the obstacle",

@@ -159,7 +159,7 @@ static int make_node(const struct kvd_options *o, const struct boot *boot, const
         .founder_count = may_found(o, boot) ? o->founder_count : 0,
         .join = o->join,
         .join_count = o->join_count,
-        .no_replace = o->no_replace,
+        .no_replace = o->join_count && !o->replace,
         .transfer_rate_bytes = o->transfer_rate_bytes,
         .scheduled = true,
         .repair_round_us = o->repair_round_us,
@@ -361,7 +361,7 @@ static void start_again(const struct places *others, char **argv)
     static char *again[1024];
     struct buf join = {0};
     size_t argc = 0;
-    for (; argv[argc] && argc < sizeof again / sizeof *again - 3; argc++)
+    for (; argv[argc] && argc < sizeof again / sizeof *again - 4; argc++)
         again[argc] = argv[argc];
     for (uint32_t i = 0; i < others->count && i < MEMBERS_MAX; i++) {
         char text[ADDR_TEXT_MAX];
@@ -370,6 +370,7 @@ static void start_again(const struct places *others, char **argv)
     if (others->count && buf_append_byte(&join, 0) == KV_OK) {
         again[argc++] = "--join";
         again[argc++] = (char *)join.data;
+        again[argc++] = "--replace";
     }
     again[argc] = NULL;
     (void)execv("/proc/self/exe", again);

@@ -44,6 +44,7 @@ enum {
     KEY_SLOW_MOTION,
     KEY_ADVERTISE,
     KEY_SNAPSHOTS,
+    KEY_REPLACE_MEMBER,
     KEY_NO_REPLACE,
     KEY_DATACENTER,
 };
@@ -76,12 +77,12 @@ static const struct argp_option OPTIONS[] = {
      "same list. After the first "
      "start the list only helps to find the other nodes",
      0},
-    {"join", 'j', "HOST:PORT,...", 0,
-     "Join the cluster that has nodes at these addresses. With an empty data directory, this node replaces a "
-     "dead member of the same name",
+    {"join", 'j', "HOST:PORT,...", 0, "Join the cluster that has nodes at these addresses", 0},
+    {"replace", KEY_REPLACE_MEMBER, NULL, 0,
+     "With --join and an empty data directory, take the place of the member of the same name, whose disk is "
+     "lost",
      0},
-    {"no-replace", KEY_NO_REPLACE, NULL, 0,
-     "Exit instead of replacing a member of the same name, as after a failed mount", 0},
+    {"no-replace", KEY_NO_REPLACE, NULL, OPTION_HIDDEN, NULL, 0},
     {"cluster", KEY_CLUSTER, "NAME", 0,
      "Name of the cluster; nodes of different clusters refuse each other (default: gureum)", 0},
     {"replicas", KEY_REPLICAS, "N|NAME=N,...", 0,
@@ -337,7 +338,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         break;
     case 'i': parse_founders(state, arg, o); break;
     case 'j': parse_join(state, arg, o); break;
-    case KEY_NO_REPLACE: o->no_replace = true; break;
+    case KEY_REPLACE_MEMBER: o->replace = true; break;
+    case KEY_NO_REPLACE: break;
     case KEY_SNAPSHOTS: copy_name(state, "--from-snapshots", arg, o->snapshots); break;
     case KEY_CLUSTER: copy_name(state, "--cluster", arg, o->cluster); break;
     case KEY_REPLICAS: parse_replicas(state, arg, &o->replication); break;
@@ -420,7 +422,7 @@ static const char DOC[] =
     "membership. The address may change between starts. If all nodes move at once,\n"
     "give each node the new address of one other node with --join.\n\n"
     "To replace a lost disk, start the node under its old name with an empty data\n"
-    "directory and --join. A hub also needs 'kvcli recover'.\n\n"
+    "directory, --join and --replace. A hub also needs 'kvcli recover'.\n\n"
     "Signals:\n"
     "  SIGTERM  finish the requests in flight, sync the data and exit\n"
     "  SIGHUP   reload the TLS certificates and the revocation list, if any\n\n"

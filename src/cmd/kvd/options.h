@@ -17,7 +17,7 @@ struct kvd_options {
     uint32_t founder_count;
     struct addr join[MEMBERS_MAX];
     uint32_t join_count;
-    bool no_replace;
+    bool replace;
     uint64_t transfer_rate_bytes;       /* 0: the default */
     uint64_t standin_after_us;          /* 0: the default; UINT64_MAX: never */
     uint64_t aside_after_us;            /* 0: the default; UINT64_MAX: never */

@@ -19,7 +19,7 @@ ends_with() { # TEXT ENDING COMMAND...
     run "${@:3}"
     matches "$1" "^1 [^"$'\n'"]*$2\$" "$status $(grep -E 'code(=|":)' <<<"$err")"
 }
-ends_with "a running member's name is taken" ' code=name_taken' blank --join "$PLAIN" --no-replace
+ends_with "a running member's name is taken" ' code=name_taken' blank --join "$PLAIN"
 must cluster stop 3
 ends_with "so is a stopped member's, also in JSON" ',"code":"name_taken"}' blank --join "$PLAIN" --no-replace --log-format json
 ends_with "a failure to start has its status as the code" ' code=busy' \

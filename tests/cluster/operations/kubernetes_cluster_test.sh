@@ -92,8 +92,8 @@ types "the cluster is scaled down" 'node leave'
 await_healthy "six nodes remain" 6
 
 before=$(member_id 5)
-types "a later pod loses its volume" 'pvc data-gureum-5'
-await_healthy "it rejoins by itself" 6
+types "a later pod loses its volume" 'pvc data-gureum-2' 's/gureum-2/gureum-5/'
+await_healthy "it rejoins once its old member is removed" 6
 between "it is a new member" $((before + 1)) "$(member_id 5)" 99
 
 # The page's last command waits here, so that the test sees the cluster with a member that is really down.

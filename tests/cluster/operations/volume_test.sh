@@ -25,10 +25,10 @@ placement() { kvcli --json ring | grep -o '{[^{]*"n3"[^}]*}' | grep -oE '"(zone|
 n3_on() { timeout $((30 * PATIENCE)) kvd --name n3 --data "$1" --listen "$2" --join "$(addr_of 1)" --lab "${@:3}"; }
 
 must cluster stop 3
-exits "--no-replace keeps the member" 1 'Is the volume mounted.*without --no-replace' n3_on "$TMP/unmounted" "$(addr_of 3)" --no-replace
+exits "--join alone keeps the member" 1 'Is the volume mounted.*--join and --replace' n3_on "$TMP/unmounted" "$(addr_of 3)"
 mv "$DATA" "$TMP/disk"
 KVD_ARGS='--weight 2' must cluster start 3
-soon "the start on the mount point replaces the member" 60 has_id 4
+soon "a start with --replace on the mount point replaces the member" 60 has_id 4
 equals "the replacement inherits only what its settings leave open" 'zone:rack1 weight:2' "$(placement)"
 must kvcli del deleted
 
@@ -81,8 +81,8 @@ must within 60 has_id 9
 
 must kvcli replication set 1
 must cluster stop 3
-exits "--join does not discard the only replica" 1 "Is the volume mounted\? If the data is lost, run 'kvcli node remove n3'.* code=data_missing" \
-    n3_on "$TMP/mountpoint" "$(addr_of 3)"
+exits "--replace does not discard the only replica" 1 "Is the volume mounted\? If the data is lost, run 'kvcli node remove n3'.* code=data_missing" \
+    n3_on "$TMP/mountpoint" "$(addr_of 3)" --replace
 must cluster start 3
 soon_exits "which returns with the volume" 0 '^200 equal' kvcli check "$TMP/items.tsv"
 

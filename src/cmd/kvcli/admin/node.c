@@ -346,7 +346,7 @@ static void explain_replacement(struct replacement *r, const struct kv_status *s
     } else {
         struct buf command = {0};
         suggest_join(s, m, datacenter_of_member(s->datacenters, (uint32_t)(m - s->members)), &command);
-        printf("Start the new node under the old node's name, with an empty data directory:\n  %s\n"
+        printf("Start the new node under the old node's name, with an empty data directory:\n  %s --replace\n"
                "It streams the data of %s from the other replicas; 'kvcli top' shows its progress.\n",
                command.len ? (const char *)command.data : "", name);
         buf_deinit(&command);

@@ -28,7 +28,7 @@ bool node_stale(const struct node *n)
 
 /* ---- refusal */
 
-#define ONE_DISK_ADVICE "put the current directory back, or empty this one and start with --join"
+#define ONE_DISK_ADVICE "put the current directory back, or empty this one and start with --join --replace"
 
 static void exit_stale(struct node *n, const char *witness)
 {
@@ -160,7 +160,7 @@ void snapshot_tick(struct node *n)
             "event=snapshots_waiting peer=%s text=\"no requests are served until %s runs with "
             "--from-snapshots too. If it has no snapshot, run 'kvcli node remove %s'. If only this disk was "
             "restored, or this node joined after the other snapshots were taken, empty this data directory "
-            "and start with --join\"",
+            "and start with --join --replace\"",
             name, name, name);
     }
 }

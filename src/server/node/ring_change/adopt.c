@@ -211,7 +211,7 @@ static bool given_up(const struct member *self)
     return self && ring_value_expelled(self);
 }
 
-/* The successor had this node's address, so it is not running. It was most likely this node, started with --join before its
+/* The successor had this node's address, so it is not running. It was most likely this node, started with --replace before its
  * volume was mounted. The successor can be replaced in turn, provided that its keys have other replicas. */
 static bool replaced_in_place(const struct node *n, const struct ring_value *v)
 {
@@ -280,7 +280,7 @@ static void leave(struct node *n, const struct ring *old, const struct ring *nex
         n->fate = NODE_REJOINS;
         node_exit(
             n, KV_E_NOT_MEMBER, "replaced",
-            "this member was replaced by a start with --join on another data directory, perhaps before "
+            "this member was replaced by a start with --replace on another data directory, perhaps before "
             "the volume was mounted. The node now joins again, and streams its keys from the other replicas");
         return;
     }

@@ -56,8 +56,8 @@ static bool has_only_replicas(const struct node *n, const struct member *m)
 }
 
 /* The member whose place this node would take without having been told to; NULL: none. An empty data directory may be
- * the mount point of a volume that comes late, and a replacement would make that volume useless. --join may be left over
- * from the first start, so it does not suffice to discard the only replica of some keys. */
+ * the mount point of a volume that comes late, and a replacement would make that volume useless. --replace may be left over
+ * from an earlier repair, so it does not suffice to discard the only replica of some keys. */
 static const struct member *displaced_unasked(const struct node *n)
 {
     const struct ring_value *v = &n->ring->value;
@@ -79,8 +79,7 @@ static const struct member *displaced_unasked(const struct node *n)
  * Scripts erase a joining machine's files after the code name_taken, so no other exit may have that code. */
 static void refuse_to_displace(struct node *n, const struct member *m)
 {
-    const char *way =
-        n->join.no_replace ? "start with --join and without --no-replace, or " : "start with --join, or ";
+    const char *way = "start with --join and --replace, or ";
     node_exit(
         n, KV_E_NOT_MEMBER, n->join.no_replace ? "name_taken" : "data_missing",
         arena_printf(&n->out->arena,

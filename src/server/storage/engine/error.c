@@ -144,12 +144,12 @@ int errno_refusal(char error[STORE_ERROR_MAX], const char *what, const char *pat
 
 int damage_refusal(char error[STORE_ERROR_MAX], const char *dir, const char *detail)
 {
-    snprintf(error, STORE_ERROR_MAX,
-             "the store in %s is damaged and may have lost acknowledged writes; put back any file that was "
-             "moved, or "
-             "move the directory away and start the node with --join, or restore a backup into a new cluster "
-             "if no other replica is left (%s)",
-             dir, detail);
+    snprintf(
+        error, STORE_ERROR_MAX,
+        "the store in %s is damaged and may have lost acknowledged writes; put back any file that was "
+        "moved, or move the directory away and start the node with --join --replace, or restore a backup "
+        "into a new cluster if no other replica is left (%s)",
+        dir, detail);
     /* RocksDB reports a missing table under the extension of its earlier releases. */
     for (char *at = error; (at = strstr(at, ".ldb: ")) != NULL;)
         memcpy(at, ".sst", strlen(".sst"));

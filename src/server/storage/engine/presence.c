@@ -108,7 +108,7 @@ int store_check_presence(struct store *s, char error[STORE_ERROR_MAX])
         error, STORE_ERROR_MAX,
         "the data directory %.128s or its files were deleted, moved, replaced or unmounted while "
         "the node ran. If the files still exist, put them back and start the node. Otherwise start "
-        "it with an empty directory and --join, or restore a backup if no other replica is left",
+        "it with an empty directory and --join --replace, or restore a backup if no other replica is left",
         s->dir);
     return KV_E_IO;
 }

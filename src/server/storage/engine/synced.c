@@ -70,8 +70,8 @@ static int refuse(const struct store *s, char error[STORE_ERROR_MAX])
     (void)snprintf(error, STORE_ERROR_MAX,
                    "the store in %.128s has lost synced writes: its write-ahead log ends at sequence %llu "
                    "instead of %llu. If a majority of the nodes is intact and has other replicas, move the "
-                   "directory away and start the node with --join. Otherwise accept the loss: stop all "
-                   "nodes, and start each with --from-snapshots LABEL, using a new label",
+                   "directory away and start the node with --join --replace. Otherwise accept the loss: "
+                   "stop all nodes, and start each with --from-snapshots LABEL, using a new label",
                    s->dir, (unsigned long long)s->written, (unsigned long long)s->synced.sequence);
     return KV_E_CORRUPT;
 }
