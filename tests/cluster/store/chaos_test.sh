@@ -30,8 +30,8 @@ check "the report has a timeline with faults" grep -q '<title>round 2: ' "$TMP/t
 
 if [ -n "${KV_LONG:-}" ]; then
     exits "the guarantees hold with the index" 0 'judged in full' chaos --minutes 3 --index --pages --out "$TMP/index"
-    finds order_ignores_newer 'an acknowledged write is lost' --only skew
+    finds update_minority 'an acknowledged write is (lost|not visible)' --only partition
     finds txn_abort_unsealed "violates 'serial'" --only stall
-    finds expiry_late_in_get "violates 'leased'" --only lease
+    finds expiry_late_in_field "violates 'leased'" --only lease
 fi
 done_testing
