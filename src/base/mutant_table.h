@@ -165,6 +165,7 @@
     X(session_no_summary, "a key that falls out of a session token leaves no trace")                      \
     X(session_settles_blindly, "a version falls out of a session token before a majority has it")         \
     X(session_counts_fallbacks, "a session counts fallback nodes toward the majority that has its write") \
+    X(session_ignores_lock, "a session with a small R misses a committed write that it has seen")         \
     X(session_ignores_clock, "a session's write may get an older timestamp than a version that it has seen")
 
 /* Bugs that need several data centres, or a replication factor that changes. */

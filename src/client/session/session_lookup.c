@@ -13,7 +13,7 @@ enum lookup_step {
     STEP_USUAL,
     STEP_MAJORITY,
     STEP_REPLICAS,
-    STEP_GLOBAL, /* A local coordinator reads the replicas that a confined handle does not contact itself. */
+    STEP_GLOBAL, /* A coordinator reads distant replicas for a confined handle, and looks behind a lock. */
     STEP_MEMBERS,
     STEP_STATUS,
     STEP_RECHECK,
@@ -304,6 +304,14 @@ static bool proof_holds(const struct client *c, const struct lookup *l)
     return l->unanswered == 0 && same_ring && meets_all(l, EVIDENCE_ALL_MEMBERS);
 }
 
+/* The session may have seen a committed write that is still behind its lock, where only a get of a majority finds it. */
+static bool needs_global_read(const struct client *c, const struct lookup *l)
+{
+    bool is_confined = c->locality.confined && client_spans_datacenters(c);
+    MUTANT(session_ignores_lock, return is_confined);
+    return is_confined || !stamp_is_zero(l->result.ballot);
+}
+
 /* Returns the step after one that has not met the versions, or STEP_OVER and the verdict. */
 static enum lookup_step next_step(const struct client *c, const struct lookup *l,
                                   enum lookup_verdict *verdict)
@@ -332,8 +340,7 @@ static enum lookup_step next_step(const struct client *c, const struct lookup *l
         if (!l->unanswered && !l->has_majority && c->ring_stale)
             return STEP_MAJORITY; /* The ring has changed, so the request's own R may no longer be a majority. */
         return !settles ? STEP_REPLICAS : meets_all(l, EVIDENCE_ALL_MEMBERS) ? STEP_MEMBERS : STEP_OVER;
-    case STEP_REPLICAS:
-        return c->locality.confined && client_spans_datacenters(c) ? STEP_GLOBAL : STEP_MEMBERS;
+    case STEP_REPLICAS: return needs_global_read(c, l) ? STEP_GLOBAL : STEP_MEMBERS;
     case STEP_GLOBAL: return STEP_MEMBERS;
     case STEP_MEMBERS: return proof_holds(c, l) ? STEP_STATUS : STEP_OVER;
     case STEP_STATUS: return proof_holds(c, l) ? STEP_RECHECK : STEP_OVER;

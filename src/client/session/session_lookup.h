@@ -3,6 +3,7 @@
  *     USUAL      the read that the application asked for
  *     MAJORITY   a strict read, which meets every settled version and settles the version that it returns
  *     REPLICAS   the own row of each replica
+ *     GLOBAL     a plain read of a majority, if replicas are in other data centres or a lock may hide the version
  *     MEMBERS    the own row of every member, since a fallback may hold the version with a hint
  *     STATUS     whether the ring is stable and no member is evicted
  *     RECHECK    the replicas again, since a hint may have been delivered meanwhile

@@ -1,6 +1,7 @@
 /* Scenarios of plain gets whose key has lost its replicas, is locked, or has an undecided row. */
 #include <string.h>
 
+#include "client/session/session.h"
 #include "sim/scenarios/scenario_table.h"
 #include "sim/scenarios/writer.h"
 
@@ -129,6 +130,36 @@ static void get_meets_locks(struct run *r)
     end_transactions(r, &w);
 }
 SCENARIO(get_meets_locks, 5, "gets meet the locks of a transaction that was abandoned at each step");
+
+static bool session_reads(struct run *r, struct kv_session *session, uint8_t quorum, const char *value)
+{
+    struct writer w = {.kv = sim_kv_create(sim_of(r)), .busy = true};
+    struct client_order order = {.op = CLIENT_GET,
+                                 .key = bytes_str("b"),
+                                 .request = &(struct kv_request){.r = quorum},
+                                 .session = session,
+                                 .callback.result = writer_on_result,
+                                 .arg = &w};
+    KV_ASSERT(sim_kv_submit(w.kv, &order) == KV_OK);
+    int status = writer_await(r, &w);
+    sim_kv_destroy(w.kv);
+    return status == KV_OK && strcmp(w.value, value) == 0;
+}
+
+static void session_meets_commit(struct run *r)
+{
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    struct kv_session *session;
+    KV_ASSERT(session_open(bytes_str(KV_SESSION_NEW), &session) == KV_OK);
+    rest(r, 3000);
+    put_both(r, "old");
+    abandon_after(r, &w, KV_TXN_STEP_COMMITTED);
+    expect(r, session_reads(r, session, 0, "txn"), "a session reads the write behind a lock");
+    expect(r, session_reads(r, session, 1, "txn"), "it finds that write again with R = 1");
+    session_unref(session);
+    end_transactions(r, &w);
+}
+SCENARIO(session_meets_commit, 5, "a session has seen a committed write that no replica shows yet");
 
 static void client_asks_for_stored_row(struct run *r)
 {

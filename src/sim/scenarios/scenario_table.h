@@ -119,6 +119,7 @@
     X(client_asks_for_stored_row)    \
     X(get_lacks_primary)             \
     X(commit_outlives_primary)       \
+    X(session_meets_commit)          \
     X(get_meets_late_lock)           \
     X(get_is_overtaken)              \
     X(get_meets_undecided_commit)    \
