@@ -194,7 +194,8 @@ class Ordering:
     def majority_keys(self, op: Op) -> int:
         """A bit for each key whose majority a get could reach."""
         known = self.history.replicas or ALL_KEYS
-        return sum(1 << ALL_KEYS.index(key) for key in known if len(op.keys()) == 1 and self.history.had_majority(op, key))
+        return sum(1 << ALL_KEYS.index(key) for key in known
+                   if len(op.keys()) == 1 and self.history.had_majority(op, key))
 
     def verdict(self, reads: set[Read], certain: set[int]) -> Optional[Verdict]:
         """Only the given reads count, and an operation outside `certain` has an unknown outcome."""

@@ -1,4 +1,4 @@
-"""Plain gets that aim at two moments: while all replicas of a key are down, and while a transaction releases its locks."""
+"""Plain gets that run while all replicas of a key are down, or while a transaction releases its locks."""
 import itertools
 import random
 from collections.abc import Callable

@@ -75,7 +75,8 @@ def torn():
 
 case("gets that see a transaction, and then the state before it", "atomic", *torn())
 case("such gets without a majority", None, *torn(), down=(1, 2))
-case("gets that see a transaction late", None, write("a1 b1"), write("a2 b2", takes=5), read("a1", READ), read("b2", READ))
+case("gets that see a transaction late", None, write("a1 b1"), write("a2 b2", takes=5),
+     read("a1", READ), read("b2", READ))
 
 
 def unanswered(outcome):
