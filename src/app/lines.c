@@ -7,8 +7,6 @@
 #include "base/number.h"
 #include "kv_error.h"
 
-#define STATE_WORD "state "
-
 void lines_init(struct lines *l, FILE *file)
 {
     *l = (struct lines){0};
@@ -85,13 +83,13 @@ static bool parse_time(struct bytes field, uint64_t *out)
 
 static int parse_third_column(struct lines *l, struct bytes field)
 {
-    if (!bytes_starts_with(field, bytes_str(STATE_WORD)))
+    if (!bytes_starts_with(field, bytes_str(LINES_STATE_WORD)))
         return parse_time(field, &l->expires_ms) ? KV_OK : KV_E_MALFORMED;
     struct base64_decoder decoder = {.variant = BASE64_STANDARD};
     int rc = KV_OK;
     while (field.data[field.len - 1] == '=')
         field.len--;
-    for (size_t i = strlen(STATE_WORD); i < field.len && rc == KV_OK; i++) {
+    for (size_t i = strlen(LINES_STATE_WORD); i < field.len && rc == KV_OK; i++) {
         int byte = base64_feed(&decoder, field.data[i]);
         if (byte != BASE64_MORE)
             rc = byte == BASE64_NOT_DIGIT ? KV_E_MALFORMED : buf_append_byte(&l->state, (uint8_t)byte);
@@ -170,8 +168,8 @@ static bool is_header(struct bytes key, struct bytes value)
 int lines_write_mark(struct buf *out)
 {
     return buf_append(
-        out,
-        bytes_str(LINES_MARK ": \\t \\n \\\\ \\xHH from here on; third column: expires, ms since 1970\n"));
+        out, bytes_str(LINES_MARK
+                       ": \\t \\n \\\\ \\xHH from here on; third column: expiry (ms since 1970) or state\n"));
 }
 
 static int write_key_and_value(struct bytes key, struct bytes value, bool has_third_column, bool *marked,
@@ -200,7 +198,7 @@ int lines_write_mergeable(struct bytes key, struct bytes value, struct bytes sta
                           struct buf *out)
 {
     int rc = write_key_and_value(key, value, true, marked, out);
-    rc = rc ? rc : buf_append(out, bytes_str("\t" STATE_WORD));
+    rc = rc ? rc : buf_append(out, bytes_str("\t" LINES_STATE_WORD));
     rc = rc ? rc : base64_append(BASE64_STANDARD, state, out);
     return rc ? rc : buf_append_byte(out, '\n');
 }

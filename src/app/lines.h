@@ -10,6 +10,8 @@
 /* The mark: a line that begins so and has no tab. */
 #define LINES_MARK "#gureum-escapes"
 
+#define LINES_STATE_WORD "state "
+
 struct lines {
     struct text text;
     bool marked;

@@ -269,11 +269,29 @@ static bool is_blank(struct bytes line)
     return i == line.len;
 }
 
+/* A filter such as grep separates a dump's lines from their mark, and the state would then become part of a plain value. */
+static bool has_saved_state(struct bytes line)
+{
+    if (!memmem(line.data, line.len, "\t" LINES_STATE_WORD, strlen("\t" LINES_STATE_WORD)))
+        return false;
+    struct lines parsed = {.marked = true};
+    struct saved_state saved = {0};
+    bool found = lines_parse(&parsed, line) == 1 && parsed.state.len &&
+                 saved_state_init(&saved, buf_bytes(&parsed.state)) == KV_OK;
+    saved_state_deinit(&saved);
+    lines_deinit(&parsed);
+    return found;
+}
+
 static int record(struct records *r, struct bytes line)
 {
     bool dump = r->format == FORMAT_DUMP || r->lines.marked;
     if (!dump && is_blank(line))
         return 0;
+    if (!r->lines.marked && (dump || r->guessing) && has_saved_state(line)) {
+        PROBLEM(r, "this line of a dump holds a mergeable key, so the line " LINES_MARK " must precede it");
+        return KV_E_MALFORMED;
+    }
     if (!r->begun && !r->sure) {
         r->format = guess(r, line);
         r->sure = r->format != FORMAT_TEXT;
