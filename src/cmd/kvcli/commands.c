@@ -226,7 +226,7 @@ const struct cli_command CLI_COMMANDS[] = {
      .arguments = "FILE",
      .summary = "Compare a file with the stored values.",
      .help = "check reads the same formats as load. It exits with 1 if a key is missing, differs or "
-             "cannot be read. "
+             "cannot be read, but with 3 if its only finding is that keys are unavailable. "
              "Where a dump has the type or the state of a key, check compares those too.",
      .least = 1,
      .most = 1,

@@ -42,6 +42,7 @@ struct bulk {
     bool failed_begun;
     uint64_t size;                        /* of the file; 0: unknown */
     uint64_t done, bad, missing, expired; /* records: all that are done with, and three kinds of them */
+    uint64_t unavailable;                 /* The bad records of a check whose keys could not be read. */
     uint64_t unordered;                   /* The puts that no majority has ordered. */
     uint64_t flattened;                   /* The mergeable keys that a plain value has replaced. */
     uint64_t replaced_collections;        /* The collections that a string has replaced. */
@@ -194,6 +195,7 @@ static void finish_check(struct item *it, const struct kv_result *r, const char 
         b->done++;
         b->missing++;
     } else if (r->status != KV_OK) {
+        b->unavailable += r->status == KV_E_UNAVAILABLE;
         record_failed(b, it->number, item_key(it), item_raw(it), r->message);
     } else if (difference) {
         record_failed(b, it->number, item_key(it), item_raw(it), difference);
@@ -558,8 +560,10 @@ static int bulk_status(const struct bulk *b)
 {
     if (b->refused)
         return b->refused == KV_E_INVALID ? EXIT_USAGE : EXIT_REFUSED;
-    if (b->missing || (b->bad && !bulk_is_load(b)))
+    if (b->missing || (b->bad > b->unavailable && !bulk_is_load(b)))
         return EXIT_NOT_FOUND;
+    if (b->unavailable)
+        return EXIT_UNAVAILABLE;
     return b->bad ? EXIT_REFUSED : b->records.exports.truncated ? EXIT_UNAVAILABLE : EXIT_OK;
 }
 
