@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Three minutes of scripts/chaos.sh find no violation. With KV_LONG=1, the same program must find three planted bugs:
-# a lost write, a transaction that misses a put, and a live lease that is absent.
+# Three minutes of scripts/chaos.sh find no violation. With KV_LONG=1, the same program must find planted bugs: a lost write,
+# a transaction that misses a put, a live lease or a stored key that is absent, and gets that see half a transaction.
 # On an overloaded machine it suspends its rules of availability, so other tests get only the idle time.
 # alone
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
@@ -33,5 +33,7 @@ if [ -n "${KV_LONG:-}" ]; then
     finds update_minority 'an acknowledged write is (lost|not visible)' --only partition
     finds txn_abort_unsealed "violates 'serial'" --only stall
     finds expiry_late_in_field "violates 'leased'" --only lease
+    finds absence_without_holder "violates 'present'" --only kill-replicas
+    finds get_ignores_lock "violates 'atomic'" --only race
 fi
 done_testing
