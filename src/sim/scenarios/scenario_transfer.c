@@ -243,6 +243,13 @@ static bool has_hint(struct sim *s, void *node)
     return sim_look_hints(sim_node(s, *(uint32_t *)node), 0) > 0;
 }
 
+static struct stamp stored_stamp(struct sim *s, uint32_t node)
+{
+    const struct row *row = sim_store_row(sim_store(s, node), bytes_str("key 0"));
+    KV_ASSERT(row);
+    return row->stamp;
+}
+
 /* Begins with a put that makes the connections carry progress reports. */
 static uint64_t put_after_fault(struct crowd *c, void (*fault)(struct run *r, const uint32_t *at),
                                 uint32_t *at)
@@ -300,7 +307,8 @@ static void large_put_bypasses_faults(struct run *r)
     case 2:
         put_after_fault(&c, stall_disk, at);
         rest(r, 5000);
-        expect(r, sim_node(s, at[2])->replica.active == 0 || has_hint(s, &at[3]),
+        /* The delay of the disk is random, so the write itself may have been quick. */
+        expect(r, stamp_cmp(stored_stamp(s, at[2]), stored_stamp(s, at[0])) == 0 || has_hint(s, &at[3]),
                "a replica with a stalled disk gets a hint");
         slow_disk(r, at[2], 0);
         rest(r, 20000);
