@@ -100,7 +100,7 @@
     X(member_returns_unheard)        \
     X(only_temporary_replicas)       \
     X(update_comes_again)            \
-    X(refused_write_is_read)         \
+    X(read_decides_write)            \
     X(timeout_is_fenced)             \
     X(timeout_is_repeated)           \
     X(fence_meets_future_guard)      \

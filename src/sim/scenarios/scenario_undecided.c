@@ -33,8 +33,8 @@ static void isolate_proposer(struct run *r, struct writer *w, const uint32_t *at
     cut_one_way(r, at[0], at[2]);
 }
 
-/* An even seed shows that the staging works: a plain read returns the write, which is then refused. */
-static void refused_write_is_read(struct run *r)
+/* The read is strict with an odd seed. */
+static void read_decides_write(struct run *r)
 {
     uint32_t at[PREFERENCE_MAX];
     struct writer first = {.kv = sim_kv_create(sim_of(r))}, second = {.kv = sim_kv_create(sim_of(r))};
@@ -54,18 +54,13 @@ static void refused_write_is_read(struct run *r)
     heal(r);
     int status = writer_await(r, &first);
     expect(r, seen, "the read returns the first write");
-    if (strict)
-        expect(r, status != KV_E_CONDITION && rival == KV_E_CONDITION,
-               "the strict read has decided the first write");
-    else
-        expect(r, status != KV_OK && rival == KV_OK, "the first write loses all the same");
-    expect(r, is_read_as(r, at[3], KV_STRICT, "k", strict ? "first" : "second"),
-           "the key has the value of the winner");
+    expect(r, status != KV_E_CONDITION && rival == KV_E_CONDITION, "the read has decided the first write");
+    expect(r, is_read_as(r, at[3], KV_STRICT, "k", "first"), "the key has the value of the winner");
     sim_kv_destroy(first.kv);
     sim_kv_destroy(second.kv);
 }
-SCENARIO(refused_write_is_read, 5,
-         "a plain read shows a conditional write that then loses, but a strict read never does");
+SCENARIO(read_decides_write, 5,
+         "a plain or strict read shows a conditional write, which can then no longer lose");
 
 /* The key has a value with an odd seed, and is absent with an even seed. */
 static void timeout_is_fenced(struct run *r)
