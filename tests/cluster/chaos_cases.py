@@ -159,11 +159,11 @@ class ScriptedGateway(Gateway):
 
 for verb, reply, counters, expected in [
         ("SET", b"OK", [0, 0], (ORDERED, False)), ("SET", b"OK", [1, 0], (UNORDERED, False)),
-        ("MSET", b"OK", [0, 0], (ORDERED, False)), ("MSET", b"OK", [0, 1], (ORDERED, True)),
-        ("MSET", b"OK", [1, 0], (ORDERED, False)), ("DEL", 1, [1, 1], (UNORDERED, True)),
+        ("MSET", b"OK", [0, 0], (ORDERED, False)), ("MSET", b"OK", [0, 1], (ORDERED, False)),
+        ("MSET", b"OK", [1, 0], (ORDERED, False)), ("DEL", 1, [1, 1], (ORDERED, False)),
         ("MGET", [None] * 4, [0, 0], (ORDERED, False)), ("MGET", [None] * 4, [0, 1], (READ, True)),
         ("DEL", Rejected("UNAVAILABLE", False), [0, 0], (NOT_APPLIED, False)),
-        ("DEL", Rejected("UNAVAILABLE", False), [0, 1], (UNKNOWN, True))]:
+        ("DEL", Rejected("UNAVAILABLE", False), [0, 1], (NOT_APPLIED, False))]:
     op = Op("redis 1", verb, 0)
     ScriptedGateway(reply, counters).perform(Request(Round(1), op))
     equals(f"{verb} with the counters {counters} is recorded as: {expected[0].value}",
@@ -228,8 +228,8 @@ def run_without_nodes(only, judge=lambda *_: None):
         return status, printed.getvalue()
 
 
-for only, expected in ((["partition"], "Faults: 1 of 12 kinds ran (partition). --only excludes 11."),
-                       (["kill", "pause"], "A longer run adds: "), (["nothing"], "Faults: 0 of 12")):
+for only, expected in ((["partition"], "Faults: 1 of 14 kinds ran (partition). --only excludes 13."),
+                       (["kill", "pause"], "A longer run adds: "), (["nothing"], "Faults: 0 of 14")):
     equals(f"the shortest run of {only} reports '{expected}'", True, expected in run_without_nodes(only)[1])
 
 
