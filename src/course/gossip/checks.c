@@ -352,6 +352,12 @@ static void pause_on_lossy_links(struct run *r)
     expect_dead(r, node, 60000);
     resume(r, node);
     expect_alive(r, node, 60000);
+
+    /* A paused node usually finds the suspicion in its queue. An isolated one hears only that it is DEAD. */
+    split(r, 1u << node);
+    rest(r, 20000);
+    heal(r);
+    expect_alive(r, node, 60000);
 }
 static const struct scenario long_pause = {"long_pause", "a node pauses while the network loses gossip", 5,
                                            pause_on_lossy_links};

@@ -99,10 +99,11 @@ static void refused_hint_dropped(void)
     hunt_sleep(20000);
 }
 
-/* One replica acknowledges again before the write has reached another one. */
+/* One replica acknowledges again before the write has reached another one. The coordinator waits for a second before it
+ * sends the put again. */
 static void acknowledgement_counted_twice(void)
 {
-    hunt_delay(a, 700);
+    hunt_delay(a, 1100);
     hunt_put(a, KEY, "one", HUNT_STRICT);
 }
 
