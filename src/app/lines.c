@@ -2,7 +2,6 @@
 
 #include <strings.h>
 
-#include "app/utf8.h"
 #include "base/base64.h"
 #include "base/number.h"
 #include "kv_error.h"
@@ -136,19 +135,6 @@ int lines_next(struct lines *l)
     return rc;
 }
 
-/* Whether a field means the same in every format: with escapes, with quotes, and as plain text. */
-static bool is_plain(struct bytes field)
-{
-    if (field.len > 0 && (field.data[0] == '"' || bytes_starts_with(field, bytes_of(MARK, sizeof MARK))))
-        return false;
-    if (bytes_starts_with(field, bytes_str("$'"))) /* scan --values quotes in this way */
-        return false;
-    for (size_t i = 0; i < field.len; i++)
-        if (field.data[i] < 0x20 || field.data[i] == 0x7f || field.data[i] == '\\')
-            return false;
-    return utf8_ok(field);
-}
-
 bool lines_is_word(struct bytes field, const char *word)
 {
     while (field.len > 0 && field.data[0] == ' ')
@@ -158,47 +144,17 @@ bool lines_is_word(struct bytes field, const char *word)
     return field.len == strlen(word) && strncasecmp((const char *)field.data, word, field.len) == 0;
 }
 
-/* Without the mark, load would skip such a line as a header row. */
-static bool is_header(struct bytes key, struct bytes value)
+int lines_write(struct bytes key, struct bytes value, uint64_t expires_ms, struct bytes state,
+                struct buf *out)
 {
-    return (lines_is_word(key, "key") && lines_is_word(value, "value")) ||
-           (lines_is_word(key, "value") && lines_is_word(value, "key"));
-}
-
-int lines_write_mark(struct buf *out)
-{
-    return buf_append(
-        out, bytes_str(LINES_MARK
-                       ": \\t \\n \\\\ \\xHH from here on; third column: expiry (ms since 1970) or state\n"));
-}
-
-static int write_key_and_value(struct bytes key, struct bytes value, bool has_third_column, bool *marked,
-                               struct buf *out)
-{
-    int rc = KV_OK;
-    if (!*marked && (has_third_column || !is_plain(key) || !is_plain(value) || key.data[0] == '{' ||
-                     is_header(key, value))) {
-        rc = lines_write_mark(out);
-        *marked = true;
-    }
-    rc = rc ? rc : lines_escape(key, out);
+    int rc = lines_escape(key, out);
     rc = rc ? rc : buf_append_byte(out, '\t');
-    return rc ? rc : lines_escape(value, out);
-}
-
-int lines_write(struct bytes key, struct bytes value, uint64_t expires_ms, bool *marked, struct buf *out)
-{
-    int rc = write_key_and_value(key, value, expires_ms != 0, marked, out);
-    if (rc == KV_OK && expires_ms)
+    rc = rc ? rc : lines_escape(value, out);
+    if (rc == KV_OK && state.len) {
+        rc = buf_append(out, bytes_str("\t" LINES_STATE_WORD));
+        rc = rc ? rc : base64_append(BASE64_STANDARD, state, out);
+    } else if (rc == KV_OK && expires_ms) {
         rc = buf_printf(out, "\t%llu", (unsigned long long)expires_ms);
-    return rc ? rc : buf_append_byte(out, '\n');
-}
-
-int lines_write_mergeable(struct bytes key, struct bytes value, struct bytes state, bool *marked,
-                          struct buf *out)
-{
-    int rc = write_key_and_value(key, value, true, marked, out);
-    rc = rc ? rc : buf_append(out, bytes_str("\t" LINES_STATE_WORD));
-    rc = rc ? rc : base64_append(BASE64_STANDARD, state, out);
+    }
     return rc ? rc : buf_append_byte(out, '\n');
 }

@@ -1,5 +1,4 @@
-/* What kvcli dump writes: lines of key<TAB>value. They are plain as long as they can be; in front of the
- * first that needs escapes, or has a time to live, stands a mark. From there on \t \n \\ \xHH are read, and a
+/* What kvcli dump writes: lines of key<TAB>value with the escapes \t \n \\ \xHH, between two marks. A
  * third column is the time at which the key expires, in ms since 1970. For a causal key, a counter or a
  * set, the value is the plain view, and the third column is "state " and the whole state in base64. */
 #ifndef CMD_LINES_H
@@ -7,8 +6,14 @@
 
 #include "app/text.h"
 
-/* The mark: a line that begins so and has no tab. */
+/* A mark is a line that begins so and has no tab. Every release since 0.2.0 skips such a line. Up to 0.8.0, a dump had
+ * only one mark, before the first line that needed escapes or a third column. */
 #define LINES_MARK "#gureum-escapes"
+#define LINES_BEGIN \
+    LINES_MARK      \
+        ": beginning of a dump; escapes: \\t \\n \\\\ \\xHH; third column: expiry (ms since 1970) or state"
+#define LINES_END            LINES_MARK ": end of the dump"
+#define LINES_END_INCOMPLETE LINES_MARK ": end of an incomplete dump"
 
 #define LINES_STATE_WORD "state "
 
@@ -31,18 +36,12 @@ int lines_next(struct lines *l);
 /* The same of one line that was read; 0: it is empty, or the mark. */
 int lines_parse(struct lines *l, struct bytes line);
 
-/* Writes a line, and the mark where it is needed (`*marked`). */
-int lines_write(struct bytes key, struct bytes value, uint64_t expires_ms, bool *marked, struct buf *out);
-
-/* The same for a mergeable key, which never expires. */
-int lines_write_mergeable(struct bytes key, struct bytes value, struct bytes state, bool *marked,
-                          struct buf *out);
+/* Appends a line. `state` is empty unless the key is mergeable, and such a key never expires. */
+int lines_write(struct bytes key, struct bytes value, uint64_t expires_ms, struct bytes state,
+                struct buf *out);
 
 /* Whether a field is `word`, ignoring case and surrounding spaces, as in a header row. */
 bool lines_is_word(struct bytes field, const char *word);
-
-/* Appends the mark. */
-int lines_write_mark(struct buf *out);
 
 /* Appends a field with its escapes. */
 int lines_escape(struct bytes field, struct buf *out);

@@ -16,7 +16,7 @@ up bank --nodes 5 --sync none
 restored() (
     use spare
     kvcli scan | sed 's/^/del /' | kvcli >/dev/null
-    kvcli restore "$TMP/$1" >/dev/null && kvcli dump "$2" | sort
+    kvcli restore "$TMP/$1" >/dev/null && kvcli scan --values "$2" | sort
 )
 
 # ---- dead clients ----

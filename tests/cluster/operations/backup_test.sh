@@ -73,7 +73,7 @@ equals "a key that exists is kept" mine "$(kvcli get still/1)"
 sed 1d "$TMP/still.tsv" >"$TMP/others.tsv"
 exits "every other is there, with its newest value" 0 "^$((KEYS - 1)) equal, 0 different or failed, 0 missing" kvcli check "$TMP/others.tsv"
 equals "those that were written meanwhile too" "200 none" \
-    "$(kvcli dump busy/ | awk -F'\t' '$2 < 100 { old++ } END { print NR, old ? old : "none" }')"
+    "$(kvcli scan --values busy/ | awk -F'\t' '$2 < 100 { old++ } END { print NR, old ? old : "none" }')"
 equals "any bytes" NUL "$(kvcli get "\$'a\\x00b'")"
 equals "and" $'two\nlines' "$(kvcli get session)"
 between "with the time that it had left (ms)" 1000000 "$(number_of "$(kvcli --json get session)" ttl_ms)" 5000000

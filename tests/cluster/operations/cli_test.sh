@@ -338,7 +338,7 @@ for ((i = 0; i < 40; i++)); do printf 'scan/%d\\t\tvalue\\n%d\n' "$i" "$i"; done
 exits "load" 0 '^40 loaded, 0 failed, ' kvcli load --format dump "$TMP/scan.tsv"
 exits "JSON of load" 0 '^\{"status":"ok","loaded":40,"failed":0,"missing":0,"seconds":' kvcli --json load --format dump "$TMP/scan.tsv"
 exits "load of standard input" 0 '^40 loaded' bash -c "kvcli load --format dump - <'$TMP/scan.tsv'"
-check "dump is what load takes" cmp <(kvcli dump scan/ | sed 1d | sort) <(sort "$TMP/scan.tsv")
+check "dump is what load takes" cmp <(kvcli dump scan/ | sed '1d;$d' | sort) <(sort "$TMP/scan.tsv")
 equals "scan shows the keys with a prefix" 40 "$(kvcli scan scan/ | grep -c "^\$'scan/[0-9]*\\\\t'\$")"
 exits "a scan with a limit says how to go on" 0 "more follows: --cursor '[0-9a-f]{16}:scan" kvcli scan scan/ --limit 7
 cursor='' pages=0

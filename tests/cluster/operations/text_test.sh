@@ -165,7 +165,7 @@ for option in -v --json; do
     between "with the time that it had left" 500000 "$left" 600000
     check "bytes of every kind among it" cmp <(all_bytes) <(kvcli get bytes)
 done
-equals "plain keys and values are dumped as they are" 'many/7	value' "$(kvcli dump many/7)"
+equals "plain keys and values are dumped as they are" 'many/7	value' "$(kvcli dump many/7 | sed '1d;$d')"
 
 # ---- settings and lines ----
 

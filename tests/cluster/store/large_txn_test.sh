@@ -13,7 +13,7 @@ FIRST=$(seq -f $WRITTEN 1 1) LAST=$(seq -f $WRITTEN 5000 5000)
 
 # largest VALUE [OPTION...]
 largest() { { seq -f "put $WRITTEN $1" 5000 && seq -f 'if r/%.0f absent' 5000; } | kvcli --timeout 60000 txn "${@:2}" -; }
-tally() { kvcli dump w/ | cut -f2 | sort | uniq -c | xargs; }
+tally() { kvcli dump w/ | cut -s -f2 | sort | uniq -c | xargs; }
 no_locks() { [ "$(for i in 1 2 3 4 5; do stat_of $i locks_held; done | add_up)" = 0 ]; }
 restored() (
     use spare

@@ -126,7 +126,7 @@ exits "so does a local get" 0 "\"value\":\"old\".*$VERSION" kvcli --json --via n
 exits "a locked absent key is absent" 1 '^kvcli: not found: k/new$' kvcli get k/new
 exits "a scan has the old keys" 0 '^k/doomed k/old$' listing kvcli scan k/
 exits "with their old size and version" 0 "\"size\":3,\"stamp\":\"$VERSION\"" kvcli --json scan k/old
-exits "a dump has the old values" 0 '^k/doomed doomed k/old old$' listing kvcli dump k/
+exits "a dump has the old values" 0 '^k/doomed doomed k/old old$' listing eval 'kvcli dump k/ | grep -v ^#'
 exits "a session reads the old value" 0 '^old$' kvcli --session "$TMP/session" get k/old
 exits "a gateway's direct reads return it" 0 '^(old){12}$' curl -sS "$URL"/kv/k/old{,,,,,,,,,,,}
 exits "Redis counts the old keys" 0 '^2$' redis-cli -p "$(redis_port 1)" exists k/old k/new k/doomed

@@ -35,7 +35,7 @@ exits "check finds one that differs and one that is missing" 1 '18 equal, 1 diff
 # ---- dump is the inverse of load ----
 
 exits "dump ends well" 0 '' kvcli dump
-cp "$TMP/out" "$TMP/dump.tsv"
+sed '1d;$d' "$TMP/out" >"$TMP/dump.tsv"
 check "a dump holds just what was loaded" cmp <(sort "$TMP/dump.tsv") <(sort "$TMP/both.tsv")
 
 # ---- values ----

@@ -72,25 +72,23 @@ static void test_marks(void **state)
     } ROWS[] = {
         {"port", "5432", 0, NULL},
         {"이름", "{\"a\":1} 'x' 5\"", 0, NULL},
-        {"path", "C:\\new", 0, "path\tC:\\\\new"}, /* from here on escapes */
+        {"path", "C:\\new", 0, "path\tC:\\\\new"},
         {"port", "5433", 0, NULL},
         {"s", "v\n", 1766034000123, "s\tv\\n\t1766034000123"},
         {"\xef\xbb\xbfkey", "x", 0, "\\xef\xbb\xbfkey\tx"},
     };
     enum { COUNT = sizeof ROWS / sizeof *ROWS };
     struct buf file = {0}, wanted = {0};
-    bool marked = false;
+    buf_printf(&file, "%s\n", LINES_BEGIN);
+    buf_printf(&wanted, "%s\n", LINES_BEGIN);
     for (size_t i = 0; i < COUNT; i++) {
-        if (i == 2)
-            lines_write_mark(&wanted);
         if (ROWS[i].line)
             buf_printf(&wanted, "%s\n", ROWS[i].line);
         else
             buf_printf(&wanted, "%s\t%s\n", ROWS[i].key, ROWS[i].value);
-        assert_int_equal(
-            lines_write(bytes_str(ROWS[i].key), bytes_str(ROWS[i].value), ROWS[i].expires_ms, &marked, &file),
-            KV_OK);
-        assert_int_equal(marked, i >= 2);
+        assert_int_equal(lines_write(bytes_str(ROWS[i].key), bytes_str(ROWS[i].value), ROWS[i].expires_ms,
+                                     bytes_str(""), &file),
+                         KV_OK);
     }
     assert_true(bytes_eq(buf_bytes(&file), buf_bytes(&wanted)));
     FILE *f = fmemopen(file.data, file.len, "r");

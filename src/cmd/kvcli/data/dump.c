@@ -36,18 +36,16 @@ static void print_json(const struct sweep_row *row, struct bytes value, struct p
     json_print(o);
 }
 
-static int write_line(const struct sweep_row *row, struct bytes value, struct piece_place piece, bool *marked,
+static int write_line(const struct sweep_row *row, struct bytes value, struct piece_place piece,
                       struct buf *text)
 {
     buf_clear(text);
-    if (row->state.len)
-        return lines_write_mergeable(row->key, value, row->state, marked, text);
     int rc = needs_paged_mark(row, piece) ? buf_printf(text, PAGED_MARK "\n") : KV_OK;
-    rc = rc ? rc : lines_write(row->key, value, row->expires_ms, marked, text);
+    rc = rc ? rc : lines_write(row->key, value, row->expires_ms, row->state, text);
     return rc == KV_OK && piece.total ? piece_append_column(piece, text) : rc;
 }
 
-static int print_row(const struct cli *cli, const struct sweep_row *row, bool *marked, struct buf *text)
+static int print_row(const struct cli *cli, const struct sweep_row *row, struct buf *text)
 {
     struct piece_place piece = {.total =
                                     row->is_paged && !paged_fits_value(cli, row->value) ? row->value.len : 0};
@@ -58,7 +56,7 @@ static int print_row(const struct cli *cli, const struct sweep_row *row, bool *m
             value = bytes_of(value.data + piece.offset, min_u64(PIECE_BYTES, piece.total - piece.offset));
         if (cli->json)
             print_json(row, value, piece, cli->given & OPT_TYPES);
-        else if ((rc = write_line(row, value, piece, marked, text)) == KV_OK)
+        else if ((rc = write_line(row, value, piece, text)) == KV_OK)
             fwrite(text->data, 1, text->len, stdout);
         piece.offset += value.len;
     } while (rc == KV_OK && piece.offset < piece.total);
@@ -66,11 +64,11 @@ static int print_row(const struct cli *cli, const struct sweep_row *row, bool *m
 }
 
 /* Returns how many of a page have no value. */
-static uint64_t print_page(const struct sweep *s, bool *marked, struct buf *text)
+static uint64_t print_page(const struct sweep *s, struct buf *text)
 {
     uint64_t failed = 0;
     for (uint32_t i = 0; i < s->count; i++)
-        failed += s->rows[i].status != KV_OK || print_row(s->cli, &s->rows[i], marked, text) != KV_OK;
+        failed += s->rows[i].status != KV_OK || print_row(s->cli, &s->rows[i], text) != KV_OK;
     return failed;
 }
 
@@ -83,12 +81,14 @@ int cmd_dump(struct cli *cli)
     struct kv *kv = cli_kv(cli);
     if (!kv || cli_prefix(cli) != KV_OK)
         return EXIT_USAGE;
-    bool marked = false, json = cli->json;
+    bool json = cli->json;
     cli->json |= (cli->given & OPT_TYPES) != 0;
     uint64_t failed = 0;
     struct buf text = {0};
     int status = KV_OK;
     stop_hold();
+    if (!cli->json)
+        puts(LINES_BEGIN);
     while (!s.done && !stop_signal() && output_flush()) {
         int rc = sweep_next(&s, kv);
         cli_progress_clear(&progress);
@@ -98,7 +98,7 @@ int cmd_dump(struct cli *cli)
                 cli_fail_status(cli, rc, s.message);
             break;
         }
-        uint64_t without = print_page(&s, &marked, &text);
+        uint64_t without = print_page(&s, &text);
         failed += without;
         status = without ? s.status : status;
     }
@@ -112,6 +112,8 @@ int cmd_dump(struct cli *cli)
     }
     if (stop_signal() && !s.done)
         fprintf(stderr, "kvcli: interrupted: the dump is incomplete\n");
+    if (!cli->json)
+        puts(s.done && status == KV_OK ? LINES_END : LINES_END_INCOMPLETE);
     cli->json = json;
     buf_deinit(&text);
     sweep_deinit(&s);

@@ -547,7 +547,7 @@ void records_report(const struct records *r, const char *path)
 int records_head(const struct records *r, struct buf *out)
 {
     if (r->lines.marked)
-        return lines_write_mark(out);
+        return buf_printf(out, LINES_MARK "\n");
     if (r->tsv.header_line)
         return buf_printf(out, "%.*s\n", (int)r->tsv.header.len, (const char *)r->tsv.header.data);
     if (r->format != FORMAT_CSV || !r->csv.separator)
