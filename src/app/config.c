@@ -98,13 +98,10 @@ static _Noreturn void refuse(const struct settings *s, const char *path, const c
 /* The file as libconfuse reads it. */
 static FILE *open_config(struct settings *s, const char *path, struct buf *content)
 {
-    const char *names[SETTINGS_MAX + 1] = {NULL};
     char why[sizeof s->warning] = "";
     FILE *f = file_open(path);
-    for (size_t i = 0; i < s->count; i++)
-        names[i] = s->all[i].name;
-    int rc = f ? config_text(f, names, content, why, sizeof why) : KV_E_IO;
-    if (rc == KV_E_MALFORMED || rc == KV_E_INVALID) {
+    int rc = f ? config_text(f, content, why, sizeof why) : KV_E_IO;
+    if (rc == KV_E_MALFORMED) {
         fprintf(stderr, "%s:%s\n", path, why);
         refuse(s, path, "is not understood");
     }

@@ -7,10 +7,9 @@
 
 #include "base/buf.h"
 
-/* Appends the file to `out` with as many lines, in UTF-8 whatever it was saved in. `NAME = VALUE` gets quotes
- * around the value, which goes to the end of its line, and the name as it is in `names` (ended by NULL): case
- * and - for _ make no difference. All else stays as it is. KV_E_MALFORMED, KV_E_INVALID: `why` says it, beginning
- * with the line's number; KV_E_IO (errno), KV_E_NO_MEMORY. After success, `why` is unchanged or holds a warning. */
-int config_text(FILE *file, const char *const names[], struct buf *out, char *why, size_t size);
+/* Appends the file to `out` with as many lines. Each line is empty, a comment, or `NAME = VALUE`. The name becomes lower case
+ * with _ for -, and a bare value gets quotes. Returns KV_E_IO (errno), or KV_E_MALFORMED with the line's number and the cause in
+ * `why`. After success, `why` is unchanged or holds a warning. */
+int config_text(FILE *file, struct buf *out, char *why, size_t size);
 
 #endif

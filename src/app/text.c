@@ -2,22 +2,25 @@
 
 #include <errno.h>
 #include <stdlib.h>
-#include <unistd.h>
 
+#include "app/utf8.h"
 #include "kv_error.h"
 
 #define NO_CONVERTER ((iconv_t)-1)
 
-static const uint8_t UTF8_MARK[] = {0xef, 0xbb, 0xbf};
-
-int text_init(struct text *t, FILE *file, const char *encoding)
+static int open_converter(struct text *t, const char *encoding)
 {
-    *t = (struct text){.file = file, .encoding = encoding, .converter = NO_CONVERTER};
+    t->encoding = encoding;
     if (!encoding || strcmp(encoding, TEXT_BYTES) == 0)
         return KV_OK;
     t->converter = iconv_open("UTF-8", encoding);
-    t->split = true;
     return t->converter == NO_CONVERTER ? KV_E_INVALID : KV_OK;
+}
+
+int text_init(struct text *t, FILE *file, const char *encoding)
+{
+    *t = (struct text){.file = file, .converter = NO_CONVERTER};
+    return open_converter(t, encoding);
 }
 
 static void close_converter(struct text *t)
@@ -45,207 +48,128 @@ int text_rewind(struct text *t)
     return text_init(t, file, encoding);
 }
 
-/* What its first bytes say; the NULs of ASCII in wider characters say it too. NULL: nothing. */
-static const char *marked_encoding(const uint8_t *c, size_t len)
-{
-    if (len < 2)
-        return NULL;
-    bool four = len >= 4;
-    if (c[0] == 0xff && c[1] == 0xfe)
-        return four && !c[2] && !c[3] ? "UTF-32LE" : "UTF-16LE";
-    if (c[0] == 0xfe && c[1] == 0xff)
-        return "UTF-16BE";
-    if (!four)
-        return NULL;
-    if (!c[0] && !c[1])
-        return (c[2] == 0xfe && c[3] == 0xff) || (!c[2] && c[3]) ? "UTF-32BE" : NULL;
-    if (c[0] && !c[1] && !c[3])
-        return c[2] ? "UTF-16LE" : "UTF-32LE";
-    return !c[0] && c[1] && !c[2] && c[3] ? "UTF-16BE" : NULL;
-}
-
-/* How many characters are an LF, of so many bytes each, with that one at `at` and NULs beside it. */
-static size_t wide_ends(struct bytes s, size_t width, size_t at)
-{
-    size_t n = 0;
-    for (size_t i = 0; i + width <= s.len; i += width) {
-        size_t nuls = 0;
-        for (size_t k = 0; k < width; k++)
-            nuls += k != at && !s.data[i + k];
-        n += s.data[i + at] == '\n' && nuls == width - 1;
-    }
-    return n;
-}
-
-/* What the line ends at the beginning of a file say, where it can be looked at without reading on: its first
- * line may be empty, or begin with characters that have no NULs. */
-static const char *encoding_of_ends(const struct text *t, size_t chunk)
+/* Drops a byte-order mark from the start of a file, and lets the mark choose the encoding. */
+static int take_mark(struct text *t, struct bytes *start)
 {
     static const struct {
-        const char *name;
-        size_t width, at;
-    } WIDE[] = {{"UTF-32LE", 4, 0}, {"UTF-32BE", 4, 3}, {"UTF-16LE", 2, 0}, {"UTF-16BE", 2, 1}};
-    uint8_t sample[4096];
-    off_t at = ftello(t->file);
-    ssize_t len = at < 0 ? -1 : pread(fileno(t->file), sample, sizeof sample, at - (off_t)chunk);
-    size_t ends = 0;
-    for (ssize_t i = 0; i < len; i++)
-        ends += sample[i] == '\n';
-    for (size_t i = 0; i < sizeof WIDE / sizeof *WIDE && ends > 0; i++)
-        if (2 * wide_ends(bytes_of(sample, (size_t)len), WIDE[i].width, WIDE[i].at) > ends)
-            return WIDE[i].name;
-    return NULL;
+        const char *mark, *encoding;
+        size_t len;
+    } MARKS[] = {{"\xef\xbb\xbf", NULL, 3},
+                 {"\xff\xfe\0\0", "UTF-32LE", 4},
+                 {"\0\0\xfe\xff", "UTF-32BE", 4},
+                 {"\xff\xfe", "UTF-16LE", 2},
+                 {"\xfe\xff", "UTF-16BE", 2}};
+    bool raw = t->encoding && t->converter == NO_CONVERTER;
+    for (size_t i = 0; i < (raw ? 1 : sizeof MARKS / sizeof *MARKS); i++) {
+        if (!bytes_starts_with(*start, bytes_of(MARKS[i].mark, MARKS[i].len)))
+            continue;
+        *start = bytes_of(start->data + MARKS[i].len, start->len - MARKS[i].len);
+        close_converter(t);
+        return open_converter(t, raw ? TEXT_BYTES : MARKS[i].encoding) == KV_OK ? KV_OK : KV_E_MALFORMED;
+    }
+    return KV_OK;
 }
 
 /* Converts what it is given and what was left over; a character that is not whole waits. */
 static int convert(struct text *t, struct bytes more)
 {
-    int rc = buf_append(&t->rest, more);
-    char *in = (char *)t->rest.data;
+    if (t->converter == NO_CONVERTER)
+        return buf_append(&t->decoded, more);
+    int rc = buf_append(&t->rest, more), error = E2BIG;
+    char *in = t->rest.len ? (char *)t->rest.data : NULL; /* At the end, NULL flushes the converter. */
     size_t left = t->rest.len;
-    while (rc == KV_OK && left > 0) {
-        rc = buf_reserve(&t->decoded, left + 16);
-        if (rc != KV_OK)
-            return rc;
+    while (rc == KV_OK && error == E2BIG && (rc = buf_reserve(&t->decoded, left + 16)) == KV_OK) {
         char *out = (char *)t->decoded.data + t->decoded.len;
         size_t room = t->decoded.cap - t->decoded.len;
-        size_t done = iconv(t->converter, &in, &left, &out, &room);
+        error = iconv(t->converter, &in, &left, &out, &room) == (size_t)-1 ? errno : 0;
         t->decoded.len = t->decoded.cap - room;
-        if (done == (size_t)-1 && errno == EINVAL)
-            break;
-        t->broken = done == (size_t)-1 && errno != E2BIG;
-        if (t->broken) /* the lines in front of it are whole */
-            break;
     }
+    t->ended |= error == EILSEQ;
     if (left > 0)
         memmove(t->rest.data, in, left);
     t->rest.len = left;
     return rc;
 }
 
-/* The first bytes of the file decide how the others are read. */
-static int begin(struct text *t, struct bytes *chunk)
+/* Decodes the file up to the next LF byte, which in UTF-16 may be half a character. */
+static int read_chunk(struct text *t)
 {
-    t->begun = true;
-    const char *found = t->encoding ? NULL : marked_encoding(chunk->data, chunk->len);
-    if (!found && !t->encoding)
-        found = encoding_of_ends(t, chunk->len);
-    if (found) {
-        t->encoding = found;
-        t->converter = iconv_open("UTF-8", found);
-        t->split = true;
-        if (t->converter == NO_CONVERTER)
-            return KV_E_MALFORMED;
-    } else if (t->converter == NO_CONVERTER && t->ended && memchr(chunk->data, '\r', chunk->len)) {
-        t->split = true; /* not one LF in the whole file */
+    if (t->at > 0) {
+        memmove(t->decoded.data, t->decoded.data + t->at, t->decoded.len - t->at);
+        t->decoded.len -= t->at;
+        t->at = 0;
     }
-    return KV_OK;
-}
-
-/* Up to the next LF byte, which in UTF-16 may be half a character. 1, 0 or an error. */
-static int read_chunk(struct text *t, struct bytes *chunk)
-{
     ssize_t n = getline(&t->chunk, &t->cap, t->file);
-    if (n < 0) {
-        t->ended = true;
-        return ferror(t->file) ? KV_E_IO : 0;
-    }
-    t->bytes += (uint64_t)n;
-    t->ended = t->chunk[n - 1] != '\n';
-    *chunk = bytes_of(t->chunk, (size_t)n);
-    return 1;
+    t->ended = n < 0;
+    if (t->ended && !feof(t->file))
+        return KV_E_IO;
+    struct bytes chunk = bytes_of(t->chunk, t->ended ? 0 : (size_t)n);
+    int rc = t->bytes == 0 ? take_mark(t, &chunk) : KV_OK;
+    t->bytes += t->ended ? 0 : (uint64_t)n;
+    return rc ? rc : convert(t, chunk);
 }
 
 /* The line at t->at, where it is whole. CR ends lines only in a file that has no LF. */
-static bool take_decoded(struct text *t, struct bytes *line)
+static bool take_line(struct text *t, struct bytes *line)
 {
     size_t left = t->decoded.len - t->at;
-    const uint8_t *from = t->decoded.data + t->at;
-    const uint8_t *end = left ? memchr(from, t->lines_by_cr ? '\r' : '\n', left) : NULL;
-    if (!end && t->ended && left && t->number == 0 && memchr(from, '\r', left)) {
-        t->lines_by_cr = true;
-        end = memchr(from, '\r', left);
-    }
-    if (!end && (!t->ended || left == 0))
+    if (left == 0)
         return false;
-    size_t n = end ? (size_t)(end - from) : left;
-    *line = bytes_of(from, n);
-    t->at += n + (end ? 1 : 0);
+    const uint8_t *from = t->decoded.data + t->at;
+    t->lines_by_cr |= t->ended && t->number == 0 && !memchr(from, '\n', left);
+    const uint8_t *end = memchr(from, t->lines_by_cr ? '\r' : '\n', left);
+    if (!end && (!t->ended || t->rest.len > 0))
+        return false;
+    *line = bytes_of(from, end ? (size_t)(end - from) : left);
+    t->at += line->len + (end ? 1 : 0);
+    t->lacks_newline = !end;
     return true;
-}
-
-static int next_decoded(struct text *t, struct bytes *line)
-{
-    struct bytes chunk;
-    while (!take_decoded(t, line)) {
-        if (t->broken || t->ended)
-            return t->broken || t->rest.len ? KV_E_MALFORMED : 0;
-        if (t->at > 0) { /* its lines are done with */
-            memmove(t->decoded.data, t->decoded.data + t->at, t->decoded.len - t->at);
-            t->decoded.len -= t->at;
-            t->at = 0;
-        }
-        int rc = read_chunk(t, &chunk);
-        rc = rc == 1 ? convert(t, chunk) : rc;
-        if (rc != KV_OK)
-            return rc;
-    }
-    return 1;
-}
-
-static int next_line(struct text *t, struct bytes *line)
-{
-    if (t->begun)
-        return t->split ? next_decoded(t, line) : read_chunk(t, line);
-    int rc = read_chunk(t, line);
-    if (rc == 1)
-        rc = begin(t, line) == KV_OK ? 1 : KV_E_MALFORMED;
-    if (rc != 1 || !t->split)
-        return rc;
-    rc = t->converter == NO_CONVERTER ? buf_append(&t->decoded, *line) : convert(t, *line);
-    return rc == KV_OK ? next_decoded(t, line) : rc;
 }
 
 int text_next(struct text *t, struct bytes *line)
 {
-    int rc = next_line(t, line);
-    if (rc != 1)
-        return rc;
-    t->number++;
-    t->lacks_newline = !t->split && line->len > 0 && line->data[line->len - 1] != '\n';
-    if (line->len > 0 && line->data[line->len - 1] == '\n')
-        line->len--;
+    while (!take_line(t, line)) {
+        if (t->ended)
+            return t->rest.len > 0 ? KV_E_MALFORMED : 0;
+        int rc = read_chunk(t);
+        if (rc != KV_OK)
+            return rc;
+    }
     bool cr = line->len > 0 && line->data[line->len - 1] == '\r';
     line->len -= cr;
-    if (t->number > 1)
-        return 1;
-    t->windows = cr || t->converter != NO_CONVERTER;
-    if (bytes_starts_with(*line, bytes_of(UTF8_MARK, sizeof UTF8_MARK))) {
-        *line = bytes_of(line->data + sizeof UTF8_MARK, line->len - sizeof UTF8_MARK);
-        t->windows = true;
-    }
+    t->windows |= ++t->number == 1 && (cr || t->converter != NO_CONVERTER);
     return 1;
 }
 
-static int convert_whole(struct buf *text, const char *encoding)
+bool text_is_utf8(struct bytes text)
 {
-    struct text t;
-    int rc = text_init(&t, NULL, encoding) == KV_OK ? convert(&t, buf_bytes(text)) : KV_E_MALFORMED;
-    if (rc == KV_OK)
-        rc = t.rest.len > 0 ? KV_E_MALFORMED : buf_set(text, buf_bytes(&t.decoded));
-    text_deinit(&t);
+    return text.len == 0 || (!memchr(text.data, 0, text.len) && utf8_ok(text));
+}
+
+int text_next_utf8(struct text *t, struct bytes *line, const char **problem)
+{
+    int rc = text_next(t, line);
+    if (rc == 1 && !text_is_utf8(*line))
+        rc = KV_E_MALFORMED;
+    else if (rc < 0)
+        t->number++;
+    if (rc < 0)
+        *problem = rc == KV_E_IO          ? strerror(errno)
+                   : rc == KV_E_MALFORMED ? "the text is not UTF-8, or has a NUL byte; save the file as UTF-8"
+                                          : kv_error_text(rc);
     return rc;
 }
 
 int text_to_utf8(struct buf *text, size_t convert_max_bytes)
 {
-    const char *encoding = marked_encoding(text->data, text->len);
-    if (encoding && text->len > convert_max_bytes)
-        return KV_E_TOO_LARGE;
-    int rc = encoding ? convert_whole(text, encoding) : KV_OK;
-    if (rc == KV_OK && bytes_starts_with(buf_bytes(text), bytes_of(UTF8_MARK, sizeof UTF8_MARK))) {
-        text->len -= sizeof UTF8_MARK;
-        memmove(text->data, text->data + sizeof UTF8_MARK, text->len);
+    struct text t = {.converter = NO_CONVERTER};
+    struct bytes body = buf_bytes(text);
+    int rc = take_mark(&t, &body);
+    if (rc == KV_OK && body.len < text->len) {
+        rc = t.encoding && text->len > convert_max_bytes ? KV_E_TOO_LARGE : convert(&t, body);
+        if (rc == KV_OK)
+            rc = t.rest.len > 0 ? KV_E_MALFORMED : buf_set(text, buf_bytes(&t.decoded));
     }
-    return rc;
+    text_deinit(&t);
+    return rc == KV_OK && text->len > 0 && memchr(text->data, 0, text->len) ? KV_E_MALFORMED : rc;
 }

@@ -1,5 +1,5 @@
-/* Text files as editors save them, line by line in UTF-8: with a byte-order mark or none, in UTF-16 or
- * UTF-32, or in any encoding that is named; ended by LF, CR LF, or CR alone. */
+/* Reads text line by line. A file is in the encoding that its byte-order mark or else the caller names, and otherwise in
+ * UTF-8. Lines end in LF, CR LF, or CR alone. */
 #ifndef CMD_SHARED_TEXT_H
 #define CMD_SHARED_TEXT_H
 
@@ -12,22 +12,22 @@
 
 struct text {
     FILE *file;
-    const char *encoding; /* what it is read as; NULL: UTF-8, or not known yet */
+    const char *encoding; /* what it is read as; NULL: UTF-8 */
     uint64_t number;      /* of the line read last, from 1 */
     uint64_t bytes;       /* read so far */
-    bool windows;         /* begins with a byte-order mark, or its first line ends in CR LF */
-    bool lacks_newline;   /* The file ends within the line read last. Converted text is not checked. */
+    bool windows;         /* is converted, or its first line ends in CR LF */
+    bool lacks_newline;   /* The file ends within the line read last. */
     /* Private. */
     iconv_t converter;
     char *chunk; /* of getline */
     size_t cap;
-    struct buf decoded; /* what is converted or split at CR; the next line begins at `at` */
+    struct buf decoded; /* the next line begins at `at` */
     size_t at;
     struct buf rest; /* a character that is not whole yet */
-    bool begun, ended, split, lines_by_cr, broken;
+    bool ended, lines_by_cr;
 };
 
-/* `encoding`: any name that iconv knows, TEXT_BYTES, or NULL: found out. KV_E_INVALID: no such encoding. */
+/* `encoding`: any name that iconv knows, TEXT_BYTES, or NULL for UTF-8. KV_E_INVALID: no such encoding. */
 int text_init(struct text *t, FILE *file, const char *encoding);
 void text_deinit(struct text *t);
 
@@ -39,8 +39,15 @@ int text_rewind(struct text *t);
  * this line, as long as nothing must be converted. */
 int text_next(struct text *t, struct bytes *line);
 
-/* The same for a text in memory: converts UTF-16 and UTF-32 to UTF-8, and removes a byte-order mark. Line ends stay as they
- * are. Returns KV_E_TOO_LARGE if more than `convert_max_bytes` need converting, KV_E_MALFORMED or KV_E_NO_MEMORY. */
+/* text_next does not check a file without t->encoding, because a dump holds raw bytes. Other text must pass this check.
+ * It rejects NUL bytes too, or else UTF-16 without a byte-order mark would pass for UTF-8. */
+bool text_is_utf8(struct bytes text);
+
+/* As text_next with that check, for a file without an --encoding option. An error sets `problem`, at line t->number. */
+int text_next_utf8(struct text *t, struct bytes *line, const char **problem);
+
+/* Decodes a text in memory by its byte-order mark. Returns KV_E_TOO_LARGE if more than `convert_max_bytes` need converting,
+ * KV_E_MALFORMED, also for a NUL byte, or KV_E_NO_MEMORY. */
 int text_to_utf8(struct buf *text, size_t convert_max_bytes);
 
 #endif

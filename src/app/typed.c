@@ -1,11 +1,7 @@
 #include "app/typed.h"
 
-#include <errno.h>
-
+#include "app/utf8.h"
 #include "kv_error.h"
-
-/* Web pages add no-break spaces, and joining two files leaves a byte-order mark inside. */
-static const char *const BLANKS[] = {" ", "\t", "\xc2\xa0", "\xef\xbb\xbf"};
 
 void typed_init(struct typed *t, FILE *file)
 {
@@ -19,23 +15,13 @@ void typed_deinit(struct typed *t)
     buf_deinit(&t->lines);
 }
 
-/* Returns the length of the blank with which the text begins, or 0. */
-static size_t blank_bytes(const char *text)
-{
-    for (size_t i = 0; i < sizeof BLANKS / sizeof *BLANKS; i++)
-        if (*text == *BLANKS[i] && strncmp(text, BLANKS[i], strlen(BLANKS[i])) == 0)
-            return strlen(BLANKS[i]);
-    return 0;
-}
-
 static char *trim(char *line)
 {
-    while (blank_bytes(line))
-        line += blank_bytes(line);
+    line += strspn(line, " \t");
     char *end = line;
     for (char *at = line; *at;) {
-        size_t blank = blank_bytes(at);
-        at += blank ? blank : *at == '\\' && at[1] ? 2 : 1;
+        bool blank = *at == ' ' || *at == '\t';
+        at += *at == '\\' && at[1] ? 2 : 1;
         end = blank ? end : at;
     }
     *end = '\0';
@@ -45,27 +31,29 @@ static char *trim(char *line)
 static void refill(struct typed *t)
 {
     struct bytes line;
-    int rc = text_next(&t->text, &line);
-    if (rc == 0)
-        return;
-    if (rc == KV_E_IO)
-        t->problem = strerror(errno);
-    else if (rc == KV_E_MALFORMED)
-        t->problem = "the file is neither UTF-8 nor UTF-16";
-    else if (rc < 0 || buf_set(&t->lines, line) != KV_OK || buf_append_byte(&t->lines, 0) != KV_OK)
+    int rc = text_next_utf8(&t->text, &line, &t->problem);
+    if (rc == 1 && (buf_set(&t->lines, line) != KV_OK || buf_append_byte(&t->lines, 0) != KV_OK))
         t->problem = kv_error_text(KV_E_NO_MEMORY);
-    else if (memchr(t->lines.data, 0, line.len))
-        t->problem = "the text has a NUL byte";
-    else
+    else if (rc == 1)
         t->rest = (char *)t->lines.data;
     t->number += t->problem != NULL;
+}
+
+const char *typed_lookalike(struct bytes text)
+{
+    static const char *const LOOKALIKES[] = {"\u00a0", "\u3000", "\u200b", "\ufeff", "‘", "’", "“", "”", "„"};
+    for (size_t i = 0; i < sizeof LOOKALIKES / sizeof *LOOKALIKES; i++)
+        if (memmem(text.data, text.len, LOOKALIKES[i], strlen(LOOKALIKES[i])))
+            return i < 4 ? "it has a no-break space or another invisible character; retype the line"
+                         : "it has a typographic quote; use straight quotes";
+    return NULL;
 }
 
 char *typed_line(struct typed *t)
 {
     if (!t->rest && !t->problem)
         refill(t);
-    if (!t->rest)
+    if (!t->rest || t->problem)
         return NULL;
     t->number++;
     return trim(strsep(&t->rest, "\r"));
@@ -77,5 +65,12 @@ char *typed_entry(struct typed *t)
     do
         line = typed_line(t);
     while (line && (!*line || *line == '#'));
-    return line;
+    if (!line)
+        return NULL;
+    const char *last = line + strlen(line) - 1;
+    while (((uint8_t)*last & 0xc0) == 0x80)
+        last--;
+    t->problem = typed_lookalike(bytes_of(line, utf8_next(bytes_str(line))));
+    t->problem = t->problem ? t->problem : typed_lookalike(bytes_str(last));
+    return t->problem ? NULL : line;
 }

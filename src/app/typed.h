@@ -19,12 +19,14 @@ struct typed {
 void typed_init(struct typed *t, FILE *file);
 void typed_deinit(struct typed *t);
 
-/* Returns the next line, or NULL at the end or after a problem. LF, CR LF and CR each end a line. Blanks and byte-order
- * marks around the line are dropped, except for a blank behind a backslash. The caller may modify the line until the next
- * call. */
+/* Returns the next line, or NULL at the end or after a problem. LF, CR LF and CR each end a line. Spaces and tabs around the
+ * line are dropped, except for one behind a backslash. The caller may modify the line until the next call. */
 char *typed_line(struct typed *t);
 
-/* As typed_line, but skips empty lines and those that begin with '#'. */
+/* As typed_line, but skips empty lines and those that begin with '#'. A lookalike at either end of a line is a problem. */
 char *typed_entry(struct typed *t);
+
+/* Returns a problem if the text has a character that only looks like a space or a quote, and otherwise NULL. */
+const char *typed_lookalike(struct bytes text);
 
 #endif

@@ -63,8 +63,8 @@ static void table_deinit(struct table *t)
     free(t->all);
 }
 
-/* Returns 0, or the number of the first line that cannot be used. */
-static uint32_t read_entries(FILE *f, struct table *t)
+/* Returns 0, or the number of the first line that cannot be used, and its problem. */
+static uint32_t read_entries(FILE *f, struct table *t, const char **problem)
 {
     struct typed text;
     bool valid = true;
@@ -75,6 +75,7 @@ static uint32_t read_entries(FILE *f, struct table *t)
         valid = more && strlen(line) < USERS_LINE_MAX && take_line(line, &t->all[t->count++]);
     }
     uint32_t bad_line = valid && !text.problem ? 0 : (uint32_t)text.number;
+    *problem = text.problem ? text.problem : "invalid entry; create entries with 'gureum certs user'";
     typed_deinit(&text);
     return bad_line;
 }
@@ -115,7 +116,8 @@ int users_reload(struct users *u, char error[USERS_ERROR_MAX])
         (void)snprintf(error, USERS_ERROR_MAX, "%.250s cannot be read", u->path);
         return KV_E_IO;
     }
-    uint32_t bad_line = read_entries(f, &t);
+    const char *problem;
+    uint32_t bad_line = read_entries(f, &t, &problem);
     (void)fclose(f);
     int rc = bad_line ? KV_E_INVALID : index_entries(u, &t);
     if (rc == KV_OK) {
@@ -126,9 +128,7 @@ int users_reload(struct users *u, char error[USERS_ERROR_MAX])
         return KV_OK;
     }
     if (bad_line)
-        (void)snprintf(error, USERS_ERROR_MAX,
-                       "%.230s, line %u: invalid entry; create entries with 'gureum certs user'", u->path,
-                       bad_line);
+        (void)snprintf(error, USERS_ERROR_MAX, "%.200s, line %u: %s", u->path, bad_line, problem);
     else
         (void)snprintf(error, USERS_ERROR_MAX, "out of memory");
     table_deinit(&t);

@@ -154,8 +154,9 @@ static int run_script(struct cli *cli)
 {
     struct text text;
     struct bytes line;
+    const char *problem = NULL;
     int worst = EXIT_OK, rc = text_init(&text, stdin, NULL);
-    while (rc == KV_OK && output_flush() && (rc = text_next(&text, &line)) == 1) {
+    while (rc == KV_OK && output_flush() && (rc = text_next_utf8(&text, &line, &problem)) == 1) {
         char *copy = strndup((const char *)line.data, line.len);
         bool quit = !copy || is_quit(copy);
         int status = quit ? EXIT_OK : run_line(cli, copy);
@@ -166,8 +167,7 @@ static int run_script(struct cli *cli)
             break;
     }
     if (rc < 0) {
-        fprintf(stderr, "kvcli: standard input, after line %llu: %s\n", (unsigned long long)text.number,
-                kv_error_text(rc));
+        fprintf(stderr, "kvcli: standard input, line %llu: %s\n", (unsigned long long)text.number, problem);
         worst = EXIT_USAGE;
     }
     text_deinit(&text);

@@ -9,7 +9,6 @@
 #include "dns/zonefile/record.h"
 #include "dns/zonefile/statement.h"
 #include "app/file.h"
-#include "app/utf8.h"
 #include "kv_error.h"
 
 #define INCLUDE_DEPTH_MAX 16u
@@ -387,8 +386,6 @@ static bool read_record(struct dns_text *t, struct dns_scan *s, struct dns_part_
     if (!bytes_eq(name_bytes(&owner), name_bytes(&r->source->owner)))
         buf_clear(&r->set_ttls);
     r->source->owner = owner;
-    if (!utf8_ok(s->rest))
-        snprintf(t->warning, sizeof t->warning, "the line is not UTF-8; its bytes are stored unchanged");
     return scan_record(t, s, &owner, out) && (t->expires_s > 0 || unify_ttl(t, s, out));
 }
 

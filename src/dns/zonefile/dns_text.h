@@ -1,7 +1,7 @@
 /* Records as text: zone files (RFC 1035, section 5) and the arguments of a command. Where the standard leaves room, the
  * reader does what BIND 9.18 does. The parts are in zonefile/.
  *
- * A file may be UTF-8 or UTF-16, and may use $ORIGIN, $TTL, $GENERATE and $INCLUDE. A relative $INCLUDE path is
+ * A file is read as app/text.h says, and may use $ORIGIN, $TTL, $GENERATE and $INCLUDE. A relative $INCLUDE path is
  * tried in the working directory, and then beside the including file. Every record type of BIND is accepted, except
  * MD, MF and the records of a signed zone. Any type can also be written as in RFC 3597.
  *

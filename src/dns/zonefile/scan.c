@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "app/typed.h"
 #include "base/base64.h"
 #include "base/buf.h"
 #include "base/number.h"
@@ -31,10 +32,10 @@ bool dns_scan_reject(struct dns_scan *s, struct bytes text, const char *format, 
     va_start(args, format);
     vsnprintf(reason, sizeof reason, format, args);
     va_end(args);
-    /* Text that was copied from a web page can hold this character, which looks like a blank. */
-    const char *hint = strstr(shown, "\xc2\xa0") ? "; it contains a no-break space (U+00A0)" : "";
-    return dns_scan_fail(s, "%s%s%s '%s%s' %s%s", s->subject ? s->subject : "", s->subject ? " " : "",
-                         s->field, shown, text.len > SHOWN_MAX ? "..." : "", reason, hint);
+    const char *hint = typed_lookalike(bytes_str(shown));
+    return dns_scan_fail(s, "%s%s%s '%s%s' %s%s%s", s->subject ? s->subject : "", s->subject ? " " : "",
+                         s->field, shown, text.len > SHOWN_MAX ? "..." : "", reason, hint ? "; " : "",
+                         hint ? hint : "");
 }
 
 /* ---- words ---- */

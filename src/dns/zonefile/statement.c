@@ -1,7 +1,5 @@
 #include "dns/zonefile/statement.h"
 
-#include <errno.h>
-
 #include "kv_error.h"
 
 /* What is still open at the end of a line. */
@@ -56,15 +54,12 @@ static bool is_blank(const struct buf *text)
 
 static int read_line(struct dns_statement *st, struct text *file, struct bytes *line, const char **problem)
 {
-    int rc = text_next(file, line);
+    int rc = text_next_utf8(file, line, problem);
     if (rc == 1 && (buf_reserve(&st->text, line->len + 1) || buf_reserve(&st->comment, line->len + 1)))
-        rc = KV_E_NO_MEMORY;
-    if (rc >= 0)
+        *problem = kv_error_text(KV_E_NO_MEMORY);
+    else if (rc >= 0)
         return rc;
-    st->line = file->number + 1;
-    *problem = rc == KV_E_IO          ? strerror(errno)
-               : rc == KV_E_MALFORMED ? "the text is neither UTF-8 nor valid UTF-16 or UTF-32"
-                                      : kv_error_text(rc);
+    st->line = file->number;
     return KV_E_IO;
 }
 

@@ -13,7 +13,8 @@ bool http_decode_body(struct http_request *q)
     if (rc == KV_E_TOO_LARGE)
         http_fail(q, rc, "a body in UTF-16 or UTF-32 is limited to 8 MiB; send it in UTF-8", NULL);
     else if (rc == KV_E_MALFORMED)
-        http_fail(q, KV_E_INVALID, "the body begins as UTF-16 or UTF-32, but is not valid; send it in UTF-8",
+        http_fail(q, KV_E_INVALID,
+                  "the body is neither UTF-8 nor valid UTF-16 with a byte-order mark; send it in UTF-8",
                   NULL);
     else if (rc != KV_OK)
         http_fail(q, KV_E_NO_MEMORY, HTTP_NO_MEMORY, NULL);

@@ -57,7 +57,7 @@ done
 send() { curl -sS --fail-with-body -X "$1" --data-binary @body "127.0.0.1:$(http_port 1)$2"; }
 save() { printf '%b%s\r\n' "$mark" "$1" | iconv -f UTF-8 -t "$encoding" >body; }
 soon "mergeable keys are available" 30 kvcli set add ready x
-for form in 'UTF-8 \xef\xbb\xbf' 'UTF-16LE \xef\xbb\xbf' 'UTF-16BE ' 'UTF-32LE \xef\xbb\xbf'; do
+for form in 'UTF-8 \xef\xbb\xbf' 'UTF-16LE \xef\xbb\xbf' 'UTF-16BE \xef\xbb\xbf' 'UTF-32LE \xef\xbb\xbf'; do
     encoding=${form% *} mark=${form#* }
     save '{"writes": [{"key": "구름", "value": 1.10, "ttl": 600}], "conditions": [{"key": "debug", "value": true}]}'
     exits "$encoding: a transaction" 0 committed send POST /txn
@@ -76,6 +76,8 @@ for form in 'UTF-8 \xef\xbb\xbf' 'UTF-16LE \xef\xbb\xbf' 'UTF-16BE ' 'UTF-32LE \
 done
 printf '\xff\xfe[\0"\0\0\xdc"\0]\0' >body
 exits "damaged UTF-16 is refused" 22 'send it in UTF-8' send POST /kv
+echo '["k"]' | iconv -t UTF-16LE >body
+exits "and UTF-16 without its mark" 22 'byte-order mark; send it in UTF-8' send POST /kv
 echo '{"writes": [{"key": "k", "value": 01}]}' >body
 exits "and so is a number that JSON forbids" 22 'not a valid JSON' send POST /txn
 done_testing

@@ -13,7 +13,7 @@ certs() { "$TOP/scripts/keys.sh" "$@" --dir "$TMP/keys"; }
 # These servers lack a required option, so they exit after their warnings.
 configured() { printf '%s\n' "${@:2}" >"$TMP/conf" && "$1" --config "$TMP/conf"; }
 exits "a repeated list in a file" 2 "only 'c/' counts; to use all values, write crdt_prefix = 'a/,b/,c/'" \
-    configured kvgate 'crdt_prefix = a/' 'Crdt-Prefix = "b/" crdt_prefix = c/'
+    configured kvgate 'crdt_prefix = a/' 'Crdt-Prefix = "b/"' 'crdt_prefix = c/'
 exits "the advised spelling, and a line that is merely doubled" 2 '^kvgate: give --redis' \
     configured kvgate "crdt_prefix = 'a/,b/,c/'" 'idle = 5' 'idle = 5'
 exits "two names of one setting" 2 "tls_dir is repeated in .*only 'old' counts; give it only once" \

@@ -84,7 +84,7 @@ lines 1 | sed 's/$/\r/' >"$TMP/file"
 loads "line ends of Windows" name '구름 1'
 lines 2 | tr '\n' '\r' >"$TMP/file"
 loads "of old spreadsheets on a Mac" name '구름 2'
-for encoding in UTF-16 UTF-16LE UTF-16BE UTF-32; do
+for encoding in UTF-16 UTF-32; do
     lines "$encoding" | iconv -t "$encoding" >"$TMP/file"
     loads "$encoding" port 5432
 done
@@ -173,11 +173,10 @@ printf 'get k\r\nput k -\nx\n\ny' | kvcli >"$TMP/out"
 equals "commands with line ends of Windows" v "$(cat "$TMP/out")"
 equals "and the rest of standard input is a value" $'x\n\ny' "$(kvcli get k)"
 for encoding in UTF-8 UTF-16LE UTF-16BE; do
-    for mark in '\ufeff' ''; do
-        printf "$mark"'\r\nname = n1\r\nweight = none\r\n' | iconv -f UTF-8 -t $encoding >"$TMP/kvd.conf"
-        exits "a settings file of Windows, in $encoding${mark:+ with its mark}" 2 "^kvd: --weight 'none': expected a number" kvd --config "$TMP/kvd.conf"
-    done
+    printf '\xef\xbb\xbf\r\nname = n1\r\nweight = none\r\n' | iconv -f UTF-8 -t $encoding >"$TMP/kvd.conf"
+    exits "a settings file of Windows, in $encoding" 2 "^kvd: --weight 'none': expected a number" kvd --config "$TMP/kvd.conf"
 done
+exits "commands in UTF-16 without its mark" 2 'line 1: .*save the file as UTF-8' kvcli < <(echo get k | iconv -t UTF-16BE)
 printf 'users = ${HERE}/users\nhttp = none\n' >"$TMP/gate.conf"
 exits "a variable and more is one value" 2 "^kvgate: --http 'none'" env HERE="$TMP" kvgate --config "$TMP/gate.conf"
 

@@ -12,8 +12,6 @@
 
 #define BYTES(text) bytes_of(text, sizeof(text) - 1)
 
-static const char *const NAMES[] = {"name", "data", "initial", "accept_open", NULL};
-
 static void reads(struct bytes content, const char *expected)
 {
     struct buf out = {0};
@@ -21,7 +19,7 @@ static void reads(struct bytes content, const char *expected)
     FILE *f = tmpfile();
     fwrite(content.data, 1, content.len, f);
     rewind(f);
-    int rc = config_text(f, NAMES, &out, why, sizeof why);
+    int rc = config_text(f, &out, why, sizeof why);
     assert_int_equal(buf_append_byte(&out, 0), KV_OK);
     assert_string_equal(rc == KV_OK ? (char *)out.data : why, expected);
     buf_deinit(&out);
@@ -30,50 +28,46 @@ static void reads(struct bytes content, const char *expected)
 
 static void test_values(void **state)
 {
-    reads(BYTES("name = n1\r\n\r\n# data = x\r\n"), "name = \"n1\"\n\n# data = x\n");
+    reads(BYTES("name = n1\r\n\r\n# data = x\r\n"), "name = \"n1\"\n\n\n");
     reads(BYTES("Accept-Open=yes // of them\n"), "accept_open = \"yes\"\n");
     reads(BYTES("initial = n1=[::1]:1, n2=[::1]:2 # two\n"), "initial = \"n1=[::1]:1, n2=[::1]:2\"\n");
     reads(BYTES("data = ${HOME}/my data\n"), "data = \"${HOME}/my data\"\n");
     reads(BYTES("data = C:\\new\n"), "data = \"C:\\\\new\"\n");
-    reads(BYTES("name\u00a0=\u3000“n1”\u00a0\n"), "name = \"n1\"\n");
-}
-
-/* What libconfuse reads by itself means what it always did. */
-static void test_left_alone(void **state)
-{
-    reads(BYTES("other = 1\n/* name = 2 */\n"), "other = 1\n/* name = 2 */\n");
-    reads(BYTES("/* don't\nname = 2 */ data = 'x'\nname=n1\n"),
-          "/* don't\nname = 2 */ data = 'x'\nname = \"n1\"\n");
-    reads(BYTES("name = n1 data = \"x\"\n"), "name = n1 data = \"x\"\n");
-    reads(BYTES("name = n1 data = x\n"), "name = n1 data = x\n");
-    reads(BYTES("name = 'it is' # don't\ndata = x\n"), "name = 'it is' # don't\ndata = \"x\"\n");
-    reads(BYTES("initial = \"n1=a:1,\\\ndata=b:2,\\\nname=c:3\"\ndata=x\n"),
-          "initial = \"n1=a:1,\\\ndata=b:2,\\\nname=c:3\"\ndata = \"x\"\n");
-    reads(BYTES("name =\n\n n1\ndata = x\n"), "name =\n\n n1\ndata = \"x\"\n");
+    reads(BYTES("name = 'it’s \\' # x' # don't\n"), "name = 'it’s \\' # x' # don't\n");
+    reads(BYTES("data = /구름 # “x”\u00a0\n"), "data = \"/구름\"\n");
 }
 
 static void test_encodings(void **state)
 {
     reads(BYTES("\xef\xbb\xbfname = n1\n"), "name = \"n1\"\n");
     reads(BYTES("\xff\xfen\0a\0m\0e\0=\0\x6c\xad\n\0"), "name = \"구\"\n");
-    reads(BYTES("#\0\n\0n\0a\0m\0e\0=\0x\0\n\0"), "#\nname = \"x\"\n");
 }
 
 static void test_refused(void **state)
 {
-    reads(BYTES("\nname =\n# none\ndata = x\n"), "2: 'name' has no value");
-    reads(BYTES("name = # none\n"), "1: 'name' has no value");
-    reads(BYTES("name = n1\ndata = \"x\n\nname = n2\n"), "2: a quote is never closed");
-    reads(BYTES("name = n1 /* x\n"), "1: a comment is never closed");
-    reads(BYTES("name = n1\nd\0\n"), "2: the file is not text; save it as UTF-8");
-    reads(BYTES("\xff\xfen\0\n\0\0\xdc\n\0"), "2: the line is not valid UTF-16LE");
+    const char *not_utf8 = "2: the text is not UTF-8, or has a NUL byte; save the file as UTF-8",
+               *invisible = "1: it has a no-break space or another invisible character; retype the line",
+               *doubtful =
+                   "1: write one setting per line, start a comment with #, and put any other value in quotes";
+    reads(BYTES("\nname =\n# none\ndata = x\n"), "2: the setting has no value");
+    reads(BYTES("name = # none\n"), "1: the setting has no value");
+    reads(BYTES("name = n1\ndata = \"x\n\nname = n2\n"), "2: a quote is not closed in this line");
+    reads(BYTES("name = 'n1' data = x\n"), "1: only a comment may follow the closing quote");
+    reads(BYTES("/* x\nname = n1 */\n"), "1: expected NAME = VALUE, or a comment that starts with #");
+    reads(BYTES("name = n1 /* x\n"), doubtful);
+    reads(BYTES("name = n1 data=x\n"), doubtful);
+    reads(BYTES("name = n1\nd\0\n"), not_utf8);
+    reads(BYTES("name = n1\nzone = caf\xe9\n"), not_utf8);
+    reads(BYTES("\xff\xfe#\0\n\0\0\xdc\n\0"), not_utf8);
+    reads(BYTES("name\u00a0= n1\n"), invisible);
+    reads(BYTES("name = n1\u3000\n"), invisible);
+    reads(BYTES("name = “n1”\n"), "1: it has a typographic quote; use straight quotes");
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_values),
-        cmocka_unit_test(test_left_alone),
         cmocka_unit_test(test_encodings),
         cmocka_unit_test(test_refused),
     };

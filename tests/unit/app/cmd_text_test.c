@@ -56,26 +56,20 @@ static void test_encodings(void **state)
                               "a\nb\n",
                               NULL),
                         "a|b|");
-    assert_string_equal(LINES("\xef\xbb\xbf", NULL), "|");
+    assert_string_equal(LINES("\xef\xbb\xbf", NULL), "");
     assert_string_equal(LINES("\xff\xfe"
                               "a\0\t\0\n\0\x6c\xad\r\0\n\0",
                               NULL),
                         "a\t|구|");
     assert_string_equal(LINES("\xfe\xff\0a\0\n\xad\x6c", NULL), "a|구|");
-    assert_string_equal(LINES("a\0\t\0\n\0\x6c\xad", NULL), "a\t|구|"); /* without a mark */
-    assert_string_equal(LINES("\0a\0\t\0\n\xad\x6c\0\r", NULL), "a\t|구|");
+    assert_string_equal(LINES("a\0\t\0\n\0\x6c\xad", "utf-16le"), "a\t|구|");
     assert_string_equal(LINES("\xff\xfe\0\0a\0\0\0\n\0\0\0b\0\0\0", NULL), "a|b|");
-    assert_string_equal(LINES("\0\0\0a\0\0\0\n\0\0\0b", NULL), "a|b|");
     assert_string_equal(LINES("\xff\xfe"
                               "a\0\r\0b\0",
                               NULL),
                         "a|b|");
-    /* Nor does the first line tell: it is empty, or has no character of ASCII. */
-    assert_string_equal(LINES("\n\0a\0\n\0", NULL), "|a|");
-    assert_string_equal(LINES("\0\n\0a\0\r\0\n", NULL), "|a|");
-    assert_string_equal(LINES("\x6c\xad\x6c\xad\n\0a\0\n\0", NULL), "구구|a|");
-    assert_string_equal(LINES("\n\0\0\0a\0\0\0", NULL), "|a|");
-    assert_string_equal(LINES("a\nb\n", NULL), "a|b|");
+    assert_string_equal(LINES("\ufeffé", "windows-1252"), "é|"); /* The mark overrides the name. */
+    assert_string_equal(LINES("a", "windows-1258"), "a|");       /* This converter waits for an accent. */
     /* Characters with the byte of an LF in them. */
     assert_string_equal(LINES("\xff\xfe\x0a\x4e\x0a\x00\x0a\x4e", NULL), "上|上|");
     assert_string_equal(LINES("caf\xe9\n", "windows-1252"), "café|");
@@ -101,12 +95,12 @@ static void test_what_is_wrong(void **state)
 
 static void test_typed_files(void **state)
 {
-    char content[] = "# note\r a b\t\r\n \n\xef\xbb\xbfx\xc2\xa0\ry\\  \nz\0\nunread\n";
+    char content[] = "# note\r a b\t\r\n \nx’x\ry\\  \nz\0\nunread\n";
     FILE *f = fmemopen(content, sizeof content - 1, "r");
     struct typed t;
     typed_init(&t, f);
     assert_string_equal(typed_entry(&t), "a b");
-    assert_string_equal(typed_entry(&t), "x");
+    assert_string_equal(typed_entry(&t), "x’x");
     assert_int_equal(t.number, 4);
     assert_string_equal(typed_entry(&t), "y\\ ");
     for (int i = 0; i < 2; i++) {
@@ -118,6 +112,27 @@ static void test_typed_files(void **state)
     fclose(f);
 }
 
+static void refuses(struct bytes content, const char *cause)
+{
+    FILE *f = fmemopen((void *)(uintptr_t)content.data, content.len, "r");
+    struct typed t;
+    typed_init(&t, f);
+    assert_null(typed_entry(&t));
+    assert_non_null(strstr(t.problem, cause));
+    assert_int_equal(t.number, 1);
+    typed_deinit(&t);
+    fclose(f);
+}
+
+static void test_typed_files_name_the_cause(void **state)
+{
+    refuses(bytes_str("caf\xe9\n"), "save the file as UTF-8");
+    refuses(bytes_of("\0a\0\n", 4), "save the file as UTF-8");
+    refuses(bytes_str("put k v\u00a0 \n"), "no-break space");
+    refuses(bytes_str("\u3000put k v\n"), "invisible character");
+    refuses(bytes_str("put k “v”\n"), "typographic quote");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -125,6 +140,7 @@ int main(void)
         cmocka_unit_test(test_encodings),
         cmocka_unit_test(test_what_is_wrong),
         cmocka_unit_test(test_typed_files),
+        cmocka_unit_test(test_typed_files_name_the_cause),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -99,7 +99,7 @@ static void likely_mistakes_get_a_warning(void **state)
           "2: warning\na.lab. 1 IN TXT \"v=spf1\" \"mx\"\n"
           "3: warning\nb\\195\\188.lab. 1 IN TXT \"a\"\n"
           "b\\195\\188._ipp.lab. 1 IN TXT \"a\"\n"
-          "5: warning\nc.lab. 1 IN TXT \"\\252\"\n");
+          "5: the text is not UTF-8, or has a NUL byte; save the file as UTF-8\n");
 }
 
 /* `arguments` are separated by '|'. `expected` is part of the record or of the error. */
