@@ -261,15 +261,14 @@ EOT
     echo "$to: $2, valid for $DAYS days"
 }
 
-# Prints the lines of the users file as a gateway reads them (src/app/typed.h). A line that is overlooked here would keep
-# an old password valid. UTF-16 shows in its byte-order mark, or in a NUL beside the first character.
-user_lines() {
-    local decode=(cat)
-    case $(od -An -N2 -tx1 "$DIR/users" | tr -d ' ') in
-    fffe | ??00) decode=(iconv -f UTF-16LE -t UTF-8) ;;
-    feff | 00??) decode=(iconv -f UTF-16BE -t UTF-8) ;;
-    esac
-    "${decode[@]}" <"$DIR/users" | LC_ALL=C sed 's/\r$//; s/\r/\n/g; s/\x00//g' | LC_ALL=C sed -E 's/^([ \t]|\xc2\xa0|\xef\xbb\xbf)+//'
+# Prints the lines of the users file as a gateway reads them (src/app/typed.h).
+user_lines() { LC_ALL=C sed '1s/^\xef\xbb\xbf//; s/\r$//; s/\r/\n/g' "$DIR/users" | LC_ALL=C sed 's/^[ \t]*//'; }
+
+# An entry that is overlooked would keep an old password valid.
+check_users_file() {
+    local line
+    [ ! -e "$DIR/users" ] || ! line=$(user_lines | tr '\0' '\377' | grep -anvxE '([ -~].*)?' | cut -d: -f1) ||
+        die "$DIR/users, line ${line%%$'\n'*}: the text is not UTF-8, or begins with an invisible character; save the file as UTF-8, or retype the line"
 }
 
 # The empty strings keep awk from comparing names such as 1 and 01 as numbers.
@@ -283,6 +282,7 @@ remove_user() {
     check_user_name "$1"
     [ -e "$DIR/users" ] || die "there is no users file in $DIR"
     lock
+    check_users_file
     user_lines | cut -d: -f1 | grep -xF -e "$1" >/dev/null || die "there is no user '$1' in $DIR/users"
     other_users "$1" >"$DIR/users.new"
     mv "$DIR/users.new" "$DIR/users"
@@ -295,6 +295,7 @@ new_user() {
     local kvgate line
     kvgate=$(command -v kvgate || echo "$(dirname "$(readlink -f "$0")")/../build/release/kvgate")
     check_user_name "$1"
+    check_users_file
     [ ! -t 0 ] || { printf 'Password for %s: ' "$1" >&2; trap 'stty echo' EXIT; stty -echo; }
     line=$("$kvgate" --new-user "$1:$ROLE:$PREFIX") || exit
     mkdir -p "$DIR"

@@ -9,15 +9,10 @@ INVITATION_FILES=(authority.pem crl.pem users node-cert.pem node-key.pem gate-ce
 INVITATION_BYTES_MAX=4000000
 declare -A INVITED=() # The settings of the invitation that was read.
 
-# plain_text FILE: prints the file in UTF-8, without indentation, the marks of a quotation, and empty lines.
+# plain_text FILE [NAME]: prints the file without indentation and the marks of a quotation.
 plain_text() {
-    local decode=(cat)
-    case $(od -An -N2 -tx1 "$1" | tr -d ' ') in
-    fffe | ??00) decode=(iconv -c -f UTF-16LE -t UTF-8) ;;
-    feff | 00??) decode=(iconv -c -f UTF-16BE -t UTF-8) ;;
-    esac
-    { "${decode[@]}" <"$1" 2>/dev/null || true; } | tr -d '\0' | LC_ALL=C sed 's/\r*$//; s/\r/\n/g' |
-        LC_ALL=C sed -E 's/^([ \t>]|\xc2\xa0|\xef\xbb\xbf)+//; /^[^:]*$/ s/\xc2\xa0/ /g; /^[a-z]+\xc2\xa0=/ s/\xc2\xa0/ /g'
+    [ "$(tr -cd '\0' <"$1" | wc -c)" = 0 ] || die "${2:-$1} is not UTF-8, because it has NUL bytes; save it as UTF-8"
+    LC_ALL=C sed '1s/^\xef\xbb\xbf//; s/\r*$//; s/\r/\n/g' "$1" | LC_ALL=C sed 's/^[ \t>]*//'
 }
 
 # Reads the plain text of an invitation, joins the lines that mail has wrapped, and drops the comments and the text around it.
@@ -35,7 +30,7 @@ unwrap_invitation() {
             if (held != "") print held
             held = ""
         }
-        { raw = $0; sub(/([ \t]|\302\240)+$/, "") }
+        { raw = $0; sub(/[ \t]+$/, "") }
         /^format = [0-9]+$/ { if (begun++) fail("it contains a second invitation"); print; next }
         !begun || section == "end" || $0 == "" { next }
         section == "users" && held != "" && !/^\[[a-z.-]+\]$/ && !/^[^:]+:(read|write|admin):/ {
@@ -97,7 +92,7 @@ issued = $issued"
         case $file in
         node-*) text+=$(<"$from/$1/${file#*-}") ;;
         gate-*) text+=$(<"$from/$1-gate/${file#*-}") ;;
-        *) text+=$(plain_text "$from/$file") ;;
+        *) text+=$(plain_text "$from/$file") || exit ;;
         esac
     done
     rm -f "$from/$1/key.pem" "$from/$1-gate/key.pem" # Only the invited machine needs its private keys.
@@ -123,7 +118,9 @@ read_invitation() {
     [ -e "$1" ] || die "there is no file '$1'$(! is_host "${1%:*}" || [[ $1 = *.invite ]] || echo "; to join a cluster without TLS at that address, add --trust-network")"
     [[ -r $1 && ! -d $1 ]] || die "cannot read the file $1"
     head -c "$INVITATION_BYTES_MAX" -- "$1" >"$SCRATCH/received"
-    plain_text "$SCRATCH/received" >"$SCRATCH/plain"
+    plain_text "$SCRATCH/received" "$1" >"$SCRATCH/plain"
+    line=$(LC_ALL=C sed -n '/^[^A-Za-z]*format[^A-Za-z]*=/,/^\[users\]/ { /^[^#]*[^\t -~]/ { =; q; } }' "$SCRATCH/plain")
+    [ -z "$line" ] || damaged "line $line has a character that is not ASCII, such as a no-break space; send it as an attachment"
     ! grep -aqE 'format = 1 +cluster =' "$SCRATCH/plain" || damaged "its line breaks were removed; send it as an attachment"
     line=$(grep -aoE -m 1 '^format =(3D)? [0-9]+' "$SCRATCH/plain") || die "$1 is not an invitation; '$(public_name) invite' on the first machine writes one"
     [[ $line != *3D* ]] || die "$1 is the source text of a mail (quoted-printable); save the attachment, or the text as your mail program shows it"

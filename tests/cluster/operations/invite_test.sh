@@ -80,6 +80,8 @@ refuses "a truncated file is refused" 'last line \[end\] is missing' '30,$d'
 refuses "another kind of file is refused" 'is not an invitation' '3,$d'
 refuses "a newer format is refused" 'newer release' 's/^format = 1/format = 2/'
 refuses "a setting is data" 'no valid host' 's/^host = .*/host = $(touch ran)/'
+refuses "UTF-16 is named" 'save it as UTF-8' 's/./&\x00/g'
+refuses "and so is a no-break space" 'line 3 has .* no-break space' '/^[a-z]* = / s/ /\xc2\xa0/g'
 refuses "a file cannot choose a path" 'line [0-9]+ is not understood' 's|^\[users\]|[../ran]|'
 refuses "the name must be the certificate's" 'not issued to n5' 's/^name = n4/name = n5/'
 refuses "a file for another machine is refused" 'written for kv3, but kv3 \(10.213.1.3\) is not an address of this machine' '/^#/d; s/^host = kv4/host = kv3/'
@@ -141,8 +143,6 @@ reshaped() {
     check "and its files are whole" diff -r "$TMP/etc" "$(home 2)/etc"
 }
 cp -a "$(home 2)/etc" "$TMP/etc"
-reshaped "in UTF-16" "sed 's/\$/\r/' | iconv -t UTF-16"
-reshaped "with non-breaking spaces" "sed '/^[a-z]* = / s/ /\\xc2\\xa0/g'"
 reshaped "quoted and wrapped in a mail" "{ echo Hello,; fold -s -w 40 | sed 's/^/  > /'; printf -- '-- \nA signature\n'; }"
 reshaped "wrapped without its checksum, as release 0.7.0 wrote it" "grep -v '^#' | fold -w 40"
 
