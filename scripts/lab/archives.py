@@ -1,6 +1,6 @@
 """Lists the files of folders and archives, within limits. Nothing is extracted, so no name can choose a place on disk.
 
-A name that is not UTF-8 keeps its bytes as surrogates, as in os.fsdecode(), until a roster shows what it means.
+A name that is not UTF-8 keeps its bytes as surrogates, as in os.fsdecode(), until download.py applies --encoding.
 """
 from __future__ import annotations
 

@@ -140,3 +140,10 @@ def write_starting_files(assignment: Assignment, source: Path, stage: int = 1) -
         raise LabError(f"{source} already exists and was left as it is; to start again, move that file away first")
     _create(header, assignment.interface(language).read_text(encoding="utf-8"))
     return header
+
+
+def marked_encoding(data: bytes) -> str | None:
+    """Returns the encoding that a byte order mark at the start names. Decoding with it removes the mark."""
+    marks = {(b"\xef\xbb\xbf",): "utf-8-sig", (b"\xff\xfe\0\0", b"\0\0\xfe\xff"): "utf-32",
+             (b"\xff\xfe", b"\xfe\xff"): "utf-16"}
+    return next((encoding for mark, encoding in marks.items() if data.startswith(mark)), None)

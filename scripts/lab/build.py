@@ -1,7 +1,6 @@
 """Compiles a student's file, and links it into the simulator or into the real programs."""
 from __future__ import annotations
 
-import codecs
 import fcntl
 import os
 import re
@@ -15,7 +14,7 @@ from pathlib import Path
 
 import boundary
 import interpreter
-from assignment import TOP, Assignment, CompileError, LabError, Language
+from assignment import TOP, Assignment, CompileError, LabError, Language, marked_encoding
 from limits import OUTPUT_KEPT_BYTES, Workload
 from runner import Runner
 from sandbox import Sandbox, read_untrusted
@@ -68,10 +67,8 @@ def _shorten(diagnostics: str) -> str:
 
 def without_bom(text: bytes) -> bytes:
     """Converts a text with a byte order mark to plain UTF-8. An oversized text stays oversized."""
-    for encoding in ("utf-32-le", "utf-32-be", "utf-16-le", "utf-16-be"):
-        if text.startswith("\ufeff".encode(encoding)) and len(text) <= SOURCE_BYTES_MAX:
-            return text.decode(encoding, "replace")[1:].encode()
-    return text.removeprefix(codecs.BOM_UTF8) if len(text) <= SOURCE_BYTES_MAX else text
+    encoding = marked_encoding(text)
+    return text.decode(encoding, "replace").encode() if encoding and len(text) <= SOURCE_BYTES_MAX else text
 
 
 def _read_source(source: Path) -> bytes:

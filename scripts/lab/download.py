@@ -17,8 +17,8 @@ SOURCE_SUFFIX = re.compile(r"(?i)\.(c|py)(\.txt)?$")
 CANVAS = re.compile(r"(?s)(?P<name>[^ .]*?)(?P<late>_LATE|_late)?_(?P<number>\d+)_"
                     r"(?:(?P<serial>\d{1,20})_|(?=(?:text|link)\.html$))(?P<file>.+)")
 MOODLE = re.compile(r"(?s)(?P<name>.+?)_(?P<number>\d+)_assignsubmission_[a-z]+_?(?P<file>.*)")
+UNDECODED = re.compile("[\udc80-\udcff]")  # See archives.py.
 DOWNLOAD = re.compile(r"(?i)(?:(?P<slug>.+)-|.+[ _])?submissions(?: ?\(\d+\))?")
-LEGACY_ENCODINGS = ("cp850", "cp1252", "cp949", "cp932", "gbk", "cp950", "cp866", "cp1251", "cp852", "cp1250", "cp857")
 
 
 class Platform(enum.Enum):
@@ -69,10 +69,16 @@ def _entries(files: list[File]) -> dict[str, list[File]]:
     return dict(sorted(entries.items()))
 
 
+def _without_slug(name: str, folder: str) -> str:
+    """GitHub Classroom clones into SLUG-submissions/SLUG-LOGIN."""
+    download = DOWNLOAD.fullmatch(_stem(folder))
+    return name.removeprefix(f"{download['slug']}-") or name if download and download["slug"] else name
+
+
 class Download:
     def __init__(self, roster: Roster, assignments: list[str], encoding: str | None = None) -> None:
         self._roster, self._assignments = roster, assignments
-        self._encodings = (encoding, *LEGACY_ENCODINGS) if encoding else LEGACY_ENCODINGS
+        self._encoding = encoding
         self.budget = Budget(megabytes=1024, files=1_000_000)
 
     def _platform_upload(self, entry: str, files: list[File], place: tuple[str, ...]) -> Upload | None:
@@ -91,9 +97,7 @@ class Download:
             return True
         if 2 * sum(bool(self._platform_upload(*entry, ())) for entry in entries.items()) > len(entries):
             return True
-        shared = os.path.commonprefix(list(entries))
-        listed = {student for entry in entries
-                  for student in self._roster.with_id(self._folder_name(_stem(entry), (name,), shared))}
+        listed = {student for entry in entries for student in self._roster.with_id(_stem(entry))}
         if len(listed) > max(1, len(entries) // 2):
             return True
         has_work = any(_stem(entry).lower() in self._assignments for entry in filter(SOURCE_SUFFIX.search, entries))
@@ -111,51 +115,29 @@ class Download:
         self.budget = budget
         return inner
 
-    def _folder_name(self, name: str, place: tuple[str, ...], shared: str) -> str:
-        """GitHub Classroom clones into SLUG-submissions/SLUG-LOGIN. A slug and a login can both contain hyphens."""
-        download = DOWNLOAD.fullmatch(_stem(place[-1]))
-        if download and download["slug"] and name.startswith(f"{download['slug']}-"):
-            logins = [name[len(download["slug"]) + 1:] or name]
-        else:
-            logins = [name, *(name[hyphen.end():] for hyphen in re.finditer("-", shared) if name.startswith(shared))]
-        logins += [re.sub("-(main|master)$", "", login) for login in logins]
-        # GitHub appends a number if the repository's name is taken.
-        logins += [re.sub(r"(?<=.)-\d\d?$", "", login) for login in logins
-                   if not name.startswith(login) and re.search("[A-Za-z]", login)]
-        return next(filter(self._roster.with_id, logins), logins[0])
-
     def uploads(self, files: list[File], place: tuple[str, ...]) -> Iterator[Upload]:
         entries = _entries(files)
-        packed = [entry for entry, own in entries.items() if len(own[0].path) > 1 or own[0].is_archive]
-        shared = os.path.commonprefix(packed)
         is_wrapper = len(entries) == 1 and bool(ARCHIVE_SUFFIX.search(place[-1]))
         for entry, own in entries.items():
             # The names inside a known student's folder must not make its files count for another student.
-            name = self._folder_name(entry if len(own[0].path) > 1 else _stem(entry), place, shared)
-            is_known = self._roster.with_id(name) and not (name.isdigit() and name != _stem(entry))  # not week-2.zip
-            may_nest = len(place) <= DEPTH_MAX and not is_known
-            is_numbered = re.search(rf"-{re.escape(name)}-\d+(-main|-master)?$", _stem(entry))
-            note = f"took {printable(entry)} for a repository of {printable(name)}" if is_numbered else ""
+            name = _without_slug(entry if len(own[0].path) > 1 else _stem(entry), place[-1])
+            may_nest = len(place) <= DEPTH_MAX and not self._roster.with_id(name)
             if upload := self._platform_upload(entry, own, place):
                 yield upload
             elif may_nest and (inner := self._inner_download(entry, own, is_wrapper)):
                 yield from self.uploads(inner, (*place, entry))
             elif inner := _below(own):
-                yield Upload(Platform.FOLDERS, name, inner, place, note=note)
+                yield Upload(Platform.FOLDERS, name, inner, place)
             elif _stem(entry) != entry:
-                yield Upload(Platform.FOLDERS, name, own, place, note=note)
+                yield Upload(Platform.FOLDERS, name, own, place)
             else:
                 yield Upload(Platform.NONE, os.path.splitext(entry)[0], own, place)
 
-    def _decoded(self, name: str) -> tuple[str, str]:
-        """Also returns the legacy encoding, if any. The roster decides among the encodings."""
-        data, readings = name.encode(errors="surrogateescape"), []
-        with contextlib.suppress(UnicodeError):
-            return printable(unicodedata.normalize("NFC", data.decode())), ""
-        for encoding in self._encodings:
-            with contextlib.suppress(UnicodeError):
-                readings.append((printable(data.decode(encoding)), encoding))
-        return max(readings, key=lambda reading: bool(self._roster.with_name(reading[0])))
+    def _decoded(self, name: str) -> str:
+        """Bytes that cannot be decoded appear as escapes, so that two such names stay distinct."""
+        if UNDECODED.search(name):
+            name = name.encode(errors="surrogateescape").decode(self._encoding or "utf-8", "backslashreplace")
+        return printable(unicodedata.normalize("NFC", name))
 
     def _ids_in(self, text: str) -> dict[str, set[str]]:
         """Maps the ids in a file's name to their students. A short number, as in raft-2.py, counts a copy."""
@@ -184,8 +166,8 @@ class Download:
             numbered = roster.with_id(upload.number)
             if roster.is_canvas:
                 found = numbered = {key for key, student in roster.students.items() if upload.number in student.numbers}
-            elif found:  # The ids of another list may equal Canvas's numbers by chance.
-                numbered = numbered & found
+            else:  # The ids of another list may equal Canvas's numbers by chance.
+                numbered = numbered & found if roster.has_names else numbered
         else:
             numbered = {student for student in found if upload.number in roster.students[student].numbers}
         return numbered or found, len(numbered) == 1 or (len(found) == 1 and not has_namesake)
@@ -194,14 +176,14 @@ class Download:
         """Returns the names that several accounts of one download have, in any spelling that the roster accepts."""
         groups = defaultdict(list)
         for upload in uploads:
-            found = frozenset(self._roster.with_name(self._decoded(upload.name)[0]))
+            found = frozenset(self._roster.with_name(self._decoded(upload.name)))
             groups[upload.place, found or upload.name].append(upload)
         return {upload.name for group in groups.values() if len({upload.number for upload in group} - {""}) > 1
                 for upload in group}
 
     def _match_all(self, uploads: list[Upload], namesakes: set[str]) -> Iterator[tuple[Upload, set[str], bool]]:
         """An id in a file's name decides among namesakes. Students name their files, so a disputed id is void."""
-        matches = [(upload, *self._matches(upload, self._decoded(upload.name)[0], upload.name in namesakes))
+        matches = [(upload, *self._matches(upload, self._decoded(upload.name), upload.name in namesakes))
                    for upload in uploads]
         claims: dict[tuple[str, ...], dict[str, set[str]]] = defaultdict(lambda: defaultdict(set))
         for upload, found, is_certain in matches:
@@ -218,8 +200,9 @@ class Download:
         """Maps ids to uploads. A doubtful upload gets a row of its own, and "" has the files that belong to nobody."""
         owners = defaultdict(Owner, {student: Owner() for student in self._roster.students})
         namesakes = self._namesakes(uploads)
+        unknown = "not in the roster" + ("" if self._roster.has_names else ", which lacks the heading Name")
         for upload, found, is_certain in self._match_all(uploads, namesakes):
-            name, encoding = self._decoded(upload.name)
+            name = self._decoded(upload.name)
             numbered = f"{name} ({upload.number})" if upload.number else name
             is_moodle = upload.platform is Platform.MOODLE
             worksheet = "pass Moodle's grading worksheet as a --roster, or " if is_moodle else ""
@@ -227,14 +210,12 @@ class Download:
             if is_certain:
                 student = min(found)
                 if is_moodle:
-                    listed = self._roster.students[student]
-                    listed.name = listed.name or name  # The roster's headings may be in an unknown language.
-                    upload = replace(upload, late=upload.number in listed.late)
+                    upload = replace(upload, late=upload.number in self._roster.students[student].late)
             elif upload.platform is Platform.NONE:
                 student = ""
             elif self._roster.students:
                 student = numbered
-                owners[student].notes.append(ambiguous if found else "not in the roster")
+                owners[student].notes.append(ambiguous if found else unknown)
                 for other in found:
                     owners[other].notes.append(f"may be the author of the row {student}")
             elif upload.platform is Platform.CANVAS:
@@ -247,6 +228,6 @@ class Download:
             owners[student].uploads.append(upload)
             if upload.note:
                 owners[student].notes.append(upload.note)
-            if encoding:
-                owners[student].notes.append(f"name read as {encoding}")
+            if UNDECODED.search(upload.name) and not self._encoding:
+                owners[student].notes.append("the name is not UTF-8; add an option such as --encoding cp949")
         return dict(owners)

@@ -367,7 +367,7 @@ def _add_roster_arguments(command: argparse.ArgumentParser) -> None:
     command.add_argument("--id-column", metavar="HEADING", type=_nonempty,
                          help="the roster's column of ids (default: a heading such as ID or Email address)")
     command.add_argument("--encoding", metavar="NAME", type=_encoding,
-                         help="the encoding of a roster or a file name that is not Unicode, such as cp949")
+                         help="the encoding of rosters, and of file names that are not UTF-8, such as cp949")
 
 
 def _add_class_arguments(command: argparse.ArgumentParser) -> None:

@@ -1,7 +1,6 @@
 """The list of a class, from CSV as Canvas, Moodle, GitHub Classroom and spreadsheets save it."""
 from __future__ import annotations
 
-import codecs
 import csv
 import io
 import itertools
@@ -9,7 +8,7 @@ import re
 import unicodedata
 from dataclasses import dataclass, field
 
-from assignment import LabError
+from assignment import LabError, marked_encoding
 
 # Patterns for headings after squash(). The first one that a roster has chooses the column of ids.
 ID_HEADINGS = ("student(id|number|no)|sid", "id", "(roster)?identifier", "e?mail(add?resse?)?", "idnumber",
@@ -20,14 +19,12 @@ NAME_HEADINGS = ("student|(full|student|vollständiger)?name|nomcomplet|nom(br)?
 LATE_STATUS = re.compile(r"\d.*\b(late|spät|verspätet|retard)\b")
 CANVAS_HEADINGS = ("Student", "LastName", "FirstName", "ID", "SIS User ID", "SIS Login ID", "Integration ID",
                    "Root Account", "Section")
-# Nearly all other Korean family names have one syllable.
-LONG_FAMILY_NAMES = {"남궁", "황보", "제갈", "사공", "선우", "서문", "독고", "동방"}
 TITLE_ROWS_MAX = 20
 
 
 def squash(text: str) -> str:
     """Platforms drop the case, the spaces and the punctuation of a name, and macOS decomposes its letters."""
-    return re.sub(r"[\W_]", "", unicodedata.normalize("NFKC", text).casefold())
+    return "".join(c for c in unicodedata.normalize("NFKC", text).casefold() if unicodedata.category(c)[0] in "LMN")
 
 
 def _id_key(text: str) -> str:
@@ -57,20 +54,13 @@ class Column:
         return float(self.maximum.replace(",", ".")) if re.fullmatch(r"\d+([.,]\d\d?)?", self.maximum) else 0
 
 
-def _decode(data: bytes, encoding: str | None, warnings: list[str]) -> str:
+def _decode(data: bytes, encoding: str | None) -> str:
     if data.startswith((b"PK\3\4", b"\xd0\xcf\x11\xe0")):
         raise LabError("it is a workbook or an archive; save the sheet as CSV")
-    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        return data.decode("utf-16")
-    try:
-        return data.decode("utf-8-sig")
-    except UnicodeError:
-        if encoding:
-            return data.decode(encoding)
-        if re.search(rb"[\x80-\xff]{3}", data):  # Western names do not have so many accents in a row.
-            raise
-    warnings.append("the roster is not UTF-8, and was read as cp1252; --encoding chooses another encoding")
-    return data.decode("cp1252")
+    text = data.decode(marked_encoding(data) or encoding or "utf-8")
+    if "\0" in text:
+        raise LabError("it has NUL bytes; save it as CSV UTF-8, or add an option such as --encoding utf-16-le")
+    return text
 
 
 def _columns(header: list[str], *patterns: str) -> list[int]:
@@ -117,11 +107,19 @@ def _canvas_assignments(header: list[str], rows: list[list[str]]) -> dict[str, C
             if re.search(r"\(\d+\)$", heading)}
 
 
-def _spellings(row: list[str], name: str) -> set[str]:
-    """Headings can be in any language, so any cell or two adjacent cells may be the name, beginning with any word."""
-    texts = (text.split() for text in (name, *row, *map(" ".join, zip(row, row[1:]))))
-    keys = {squash("".join(words[i:] + words[:i])) for words in texts if len(words) < 10 for i in range(len(words))}
-    return {key for key in keys if key and not key.isdigit()}
+def _name_columns(header: list[str]) -> tuple[list[int], list[int]]:
+    """Returns the columns of whole names, and those of a name's parts. Beside a single part, "Name" is the other."""
+    whole, parts = _columns(header, NAME_HEADINGS[0]), _columns(header, *NAME_HEADINGS[1:])
+    if parts == _columns(header, "이름"):  # Without a column of family names, this heading means the whole name.
+        return parts + whole, []
+    other = _columns(header, "name")[:1] if len(parts) == 1 else []
+    return [i for i in whole if i not in other], parts + other
+
+
+def _orders(name: str) -> set[str]:
+    """The family name may come first or last. Without a comma, any space may be the one that sets it apart."""
+    parts = name.split("," if "," in name else None)
+    return {squash("".join(parts[i:] + parts[:i])) for i in range(len(parts))} - {""}
 
 
 class Roster:
@@ -137,6 +135,10 @@ class Roster:
     @property
     def is_canvas(self) -> bool:
         return len(self.headings) > 1
+
+    @property
+    def has_names(self) -> bool:
+        return bool(self._by_name)
 
     def name_of(self, student: str) -> str:
         return self.students[student].name if student in self.students else ""
@@ -164,25 +166,19 @@ class Roster:
 
     def with_name(self, text: str) -> set[str]:
         """A Korean name in a roster is often one word that begins with the family name. `text` may end with it."""
-        key, words = squash(text), re.findall(r"[^\W_]+", unicodedata.normalize("NFKC", text))
-        found = self._by_name.get(key, set())
-        if not re.fullmatch("[가-힣]+", key):
-            return found
-        if len(words) > 1:
-            endings = words[-1:]
-        else:  # A reversed name of two syllables is likely another person's.
-            endings = [] if found or len(key) < 3 else [key[-1:], key[-2:]]
-        return found.union(*(self._by_name.get(family + key.removesuffix(family), ()) for family in endings
-                             if len(family) == 1 or family in LONG_FAMILY_NAMES))
+        *words, family = re.findall(r"[^\W_]+", unicodedata.normalize("NFKC", text)) or [""]
+        given = "".join(words)
+        is_korean = re.fullmatch("[가-힣]+", given + family) and len(family) <= len(given)
+        return self._by_name.get(squash(text), set()).union(self._by_name.get(family + given, ()) if is_korean else ())
 
     def read(self, data: bytes, id_column: str | None = None, encoding: str | None = None) -> None:
         """A further file adds students, or further names and numbers of the same students."""
         patterns = (re.escape(squash(id_column)),) if id_column else ID_HEADINGS
         try:
-            header, rows = _table(unicodedata.normalize("NFC", _decode(data, encoding, self.warnings)), patterns)
+            header, rows = _table(unicodedata.normalize("NFC", _decode(data, encoding)), patterns)
         except UnicodeError:
-            raise LabError("its encoding is unknown; save it as CSV UTF-8, or add an option such as --encoding cp949") \
-                from None
+            raise LabError(f"it is not {marked_encoding(data) or encoding or 'UTF-8'}; save it as CSV UTF-8, or name "
+                           "its encoding, as in --encoding cp1252 or --encoding cp949") from None
         except csv.Error as error:
             raise LabError(f"it is not CSV: {error}") from None
         canvas = _canvas_columns(header)
@@ -197,16 +193,16 @@ class Roster:
         self.headings = self.headings or list(identity)
         if len(identity) != len(self.headings):
             raise LabError("an export of Canvas cannot be combined with another kind; add a column to the export")
-        names = _columns(header, NAME_HEADINGS[0])[:1] or _columns(header, *NAME_HEADINGS[1:])
+        whole, parts = _name_columns(header)
         statuses, logins = _columns(header, "statu[st]"), _columns(header, "github(username)?")
         self._maximums |= {row[i] for i in _columns(header, "maximumgrade|bestwertung|notemaximale")
                            for row in rows.values()}
         ids, seen = [column, *_columns(header, *ID_HEADINGS)], dict[str, str]()
         for line, row in rows.items():
-            name = " ".join(row[i] for i in names).strip()
+            name = " ".join(row[i] for i in whole[:1] or parts).strip()
             student = Student(row[column], name, [row[i] for i in identity.values()])
-            if not student.id:
-                self.warnings.append(f"line {line} of the roster is skipped, because its {header[column]} is empty")
+            if not squash(student.id):
+                self.warnings.append(f"line {line} of the roster is skipped, because it has no {header[column]}")
                 continue
             if any(row[len(header):]):
                 raise LabError(f"line {line} has more cells than the header; put a name with a comma in quotes")
@@ -219,10 +215,11 @@ class Roster:
             student.marks.update((heading, cell) for heading, cell in zip(header, row) if heading in self._assignments)
             student.late.update(_participant(row[0]) for i in statuses if LATE_STATUS.search(row[i]))
             student.name = student.name or name or " ".join(row[i] for i in logins)
-            self._index(student, [row[i] for i in ids if row[i]], _spellings(row, name))
+            names = (",".join(row[i] for i in parts), *(row[i] for i in whole))
+            self._index(student, [row[i] for i in ids if row[i]], set().union(*map(_orders, names)))
 
     def _index(self, student: Student, ids: list[str], names: set[str]) -> None:
-        for text in (*ids, *(text.partition("@")[0] for text in ids)):
+        for text in ids:
             self._by_id.setdefault(_id_key(text), set()).add(student.id)
         for name in names:
             self._by_name.setdefault(name, set()).add(student.id)

@@ -56,9 +56,9 @@ def roster_of(*texts, **options):
     return roster
 
 
-def read(files, *rosters):
+def read(files, *rosters, encoding=None):
     Path("download.zip").write_bytes(zipped(files) if isinstance(files, dict) else files)
-    return read_class(Path("download.zip"), roster_of(*rosters), [], None)
+    return read_class(Path("download.zip"), roster_of(*rosters), [], encoding)
 
 
 def texts(room):
@@ -109,7 +109,25 @@ def test_moodle():
     for name, encoding, student in (("학생일", "cp949", "b"), ("Élève Un", "cp437", "a"), ("Élève Un", "utf-8", "a")):
         raw = name.encode(encoding)
         data = zipped({f"{'Q' * len(raw)}_1_assignsubmission_file/raft.c": "x"}).replace(b"Q" * len(raw), raw)
-        equals(f"a name in unmarked {encoding} is matched", "x", texts(read(data, MOODLE))[f"{student}@x.test"])
+        equals(f"a name in unmarked {encoding} is matched", "x",
+               texts(read(data, MOODLE, encoding=encoding))[f"{student}@x.test"])
+        equals("any encoding but UTF-8 must be named", encoding != "utf-8",
+               any("--encoding" in note for s in read(data, MOODLE).submissions.values() for note in s.warnings))
+
+
+def test_nobody_is_guessed():
+    for text, path, roster in (("another column", "Ann Lee_1_assignsubmission_file/", "ID,Name,Tutor\ns,Bo,Ann Lee"),
+                               ("half a name", "Lee/", "ID,Name,Vorname\ns,Lee,Ann"),
+                               ("a part of an address", "ann/", "Email\nann@x.test"),
+                               ("the end of a folder's name", "hw-mary-ann/", "ID\nann"),
+                               ("a login with a number", "hw-submissions/hw-ann-1/", "ID\nann"),
+                               ("Canvas's number in another list", "leeann_1001_5_", "ID,Name\n1001,Bo"),
+                               ("a name with other vowel signs", "रमा/", "ID,Name\ns,राम"),
+                               ("a third order of the words", "Ann Lee Mary/", 'ID,Name\ns,"Lee, Mary Ann"'),
+                               ("a reordered word", "수진이/", "ID,Name\ns,이수진")):
+        room = read({f"{path}raft.c": "x", f"{path}ring.c": "y"}, roster)
+        equals(f"{text} gives no student a mark, and is reported", [(False, False), (True, True)],
+               [(bool(s.sources), bool(s.warnings)) for s in room.submissions.values()])
 
 
 def test_import():
@@ -142,10 +160,10 @@ def test_korean_names():
         return {f"{name}_{i}_assignsubmission_file/{file}": str(i) for i, (name, file) in enumerate(uploads, 1)}
 
     for family, given in ("이", "바다"), ("남궁", "구름"):
-        forms = [gap.join(words) for words in ((family, given), (given, family)) for gap in ("", " ")]
-        equals(f"a family name of length {len(family)} matches in either order", [{"s": "1"}] * 12,
+        forms = [family + given, f"{family} {given}", f"{given} {family}"]
+        equals(f"a family name of length {len(family)} matches in either order", [{"s": "1"}] * 9,
                [texts(read(moodle((name, "raft.c")), f"ID,Name\ns,{listed}"))
-                for name in forms for listed in forms if listed != given + family])
+                for name in forms for listed in forms])
     for stranger in "진이수", "진 이수":
         equals("another person with the same syllables does not match", "2",
                texts(read(moodle((stranger, "raft.c"), ("이수진", "raft.c")), "ID,Name\ns,이수진"))["s"])
@@ -165,7 +183,7 @@ def test_korean_names():
 
 def test_folders():
     clone = {"scripts/lab.sh": "", "src/model/ring.c": "ours", "src/course/raft/start.c": START, "README.md": ""}
-    for folder in "lab-1-submissions/lab-1-", "lab-1-", "lab-1-2026/":
+    for folder in "lab-1-submissions/lab-1-", "lab-1-2026/":
         room = read({f"{folder}{login}/{name}": text for login in ("one", "no-one", "some-one")
                      for name, text in {**clone, "assignments/raft.c": login}.items()}, GITHUB)
         equals(f"GitHub: {folder}LOGIN", (["one", "no-one", "", "some-one"], []),
@@ -218,10 +236,7 @@ def test_resubmissions():
         equals(f"{encoding} is recognised", True, upload({"hw.py": f"\ufeff{NEW}".encode(encoding)})[0] == NEW)
     room = read({f"hw-1-submissions/hw-1-{login}/ring.c": login for login in ("a-1", "b-1", "c-1")},
                 "identifier,github_username\ns1,a\ns2,b\ns3,b-1")
-    equals("GitHub's suffix is dropped unless it is part of a login",
-           {"s1": "a-1", "s2": "", "s3": "b-1", "c-1": "c-1"}, texts(room))
-    equals("that guess is noted", ["took hw-1-a-1 for a repository of a"], room.submissions["s1"].warnings)
-    equals("a stranger is counted apart", "submitted by 2 of 3, plus 1 not matched to the roster", room.turnout("ring"))
+    equals("a stranger is counted apart", "submitted by 1 of 3, plus 2 not matched to the roster", room.turnout("ring"))
 
 
 def test_strays():
@@ -250,7 +265,10 @@ def test_messages():
     equals("a worksheet has lateness and points", (["ring: late"], 20),
            (room.submissions["a"].notes, room.roster.columns(["ring"])["ring"].points))
     equals("German headings give names", "A B", roster_of("Vorname,Nachname,ID\nA,B,a").name_of("a"))
-    equals("otherwise the download does", "A B", read(files, "Imię,Nazwisko,ID\nA,B,a").roster.name_of("a"))
+    for roster in "ID,Name,Surname\na,A,B", "ID,이름,Name\na,가,B A", "ID,Name,Name\na,C,A B":
+        equals(f"the name is found under {roster.split()[0]!a}", {"a": "x"}, texts(read(files, roster)))
+    equals("unknown headings are reported", True,
+           "heading Name" in read(files, "Imię,Nazwisko,ID\nA,B,a").submissions["A B (7)"].warnings[0])
     equals("namesakes need the worksheet", True,
            "worksheet" in read(files, "Name,ID\nA B,a\nA B,b").submissions["A B (7)"].warnings[0])
 
@@ -277,9 +295,10 @@ def test_archives():
 
 def test_rosters():
     plain = "Name,Student ID\nÉlève Un,007\n"
-    for form, data in {"UTF-16 with tabs": plain.replace(",", "\t").encode("utf-16"), "cp1252": plain.encode("cp1252"),
+    for form, data in {"UTF-16 with tabs": plain.replace(",", "\t").encode("utf-16"),
                        "a title": "\ufeffsep=;\rClass list\r;\r" + plain.replace(",", " ; ").replace("\n", "\r"),
-                       "protected zeros": plain.replace("007", '="007"'), "a repeated part": plain * 2}.items():
+                       "protected zeros": plain.replace("007", '="007"'), "a repeated part": plain * 2,
+                       "a code fence": "```\nID,Name\n007,Élève Un\n```"}.items():
         equals(f"a roster with {form}", [("007", "Élève Un")],
                [(s.id, s.name) for s in roster_of(data).students.values()])
     edited = roster_of("section,id,sis login id,student\nA,1001.0,s1,One")
@@ -288,7 +307,7 @@ def test_rosters():
     equals("options name a column and an encoding", {"1"},
            roster_of(korean, id_column="학번", encoding="cp949").with_name("학생일"))
     for advice, data in {"--encoding": korean, "--id-column": "a,b\n1,2", "as CSV": zipped({"a": ""}),
-                         "no student": "ID",
+                         "no student": "ID", "not UTF-8": plain.encode("cp1252"), "NUL": "ID\n1".encode("utf-16-le"),
                          "line 3": plain + "Other,007", "rounded": "ID\n2.02E+11", "quotes": plain + "A, B,8"}.items():
         try:
             message = str(roster_of(data).students)
@@ -302,6 +321,7 @@ def test_similarity():
            similar.python_as_c('def f(\n  a):  # it\'s mine\n    """Halves."""\n\n    return a//2\n'))
 
 
-for test in (test_canvas, test_moodle, test_import, test_korean_names, test_folders, test_choices, test_resubmissions,
-             test_strays, test_messages, test_archives, test_rosters, test_similarity):
+for test in (test_canvas, test_moodle, test_nobody_is_guessed, test_import, test_korean_names, test_folders,
+             test_choices, test_resubmissions, test_strays, test_messages, test_archives, test_rosters,
+             test_similarity):
     test()
