@@ -105,6 +105,9 @@
     X(fallback_for_slow_home,                                                                             \
       "a fallback counts toward a quorum in the place of a replica that is only slow")                    \
     X(slow_update_resent, "libkv resends a slow conditional write to another coordinator")                \
+    X(late_peer_awaited, "a node keeps waiting for peers whose answers come seconds late")                \
+    X(far_proposer_tries, "a proposer takes a request for which its replicas are too far away")           \
+    X(late_proposer_kept, "libkv stays with a proposer whose answers come seconds late")                  \
     X(new_ring_taken_for_rival, "a proposer backs off when a new ring has spoiled its round")             \
     X(forwarded_only_once, "a former proposer keeps a request that an older ring has routed")             \
     X(rivals_duel, "rival coordinators on a slow network go on preempting each other")                    \

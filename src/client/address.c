@@ -23,8 +23,7 @@ static void ask(struct client *c, uint64_t now_us)
         client_time_greet(c, now_us, p);
         return;
     }
-    p->ping_out = true;
-    client_send(c, p, MSG_STATUS_GET, CLIENT_PING_ID);
+    client_node_ping(c, now_us, p, MSG_STATUS_GET);
 }
 
 static bool any_lost(const struct client *c)

@@ -208,7 +208,8 @@ void client_answer(struct client *c, uint64_t now_us, struct client_node *p, con
     if (m->type == MSG_RING && m->id == 0 && !m->ring.value) /* Its header announces a new ring. */
         return;
     if (m->id == CLIENT_PING_ID || (m->type == MSG_RING && m->id == 0)) {
-        p->ping_out = p->ping_out && m->id != CLIENT_PING_ID;
+        if (m->id == CLIENT_PING_ID)
+            client_node_ping_answered(c, now_us, p);
         bool searching = c->locality.state == LOCALITY_SEARCHING;
         if (m->type == MSG_RING && client_ring_adopt(c, m->ring.value) != KV_OK)
             c->ring_stale = true;

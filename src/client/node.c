@@ -7,7 +7,10 @@
  *
  * A node that failed is dialled again in the background, so that no request waits to find out that it is
  * still away. A node that is connected and silent is avoided until it sends anything at all; one question
- * (RING_GET) is left with it to have something to answer. */
+ * (RING_GET) is left with it to have something to answer.
+ *
+ * A node whose messages are delayed by seconds need not be silent, because its answers to earlier requests keep
+ * arriving. Such a node is *late*, and is avoided until it answers a ping in time. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -15,7 +18,8 @@
 #include "base/backoff.h"
 #include "client/state.h"
 
-#define CROWDED_TIMES 4u /* the quickest answer's time */
+#define CROWDED_TIMES 4u                /* the quickest answer's time */
+#define LATE_US       UINT64_C(1000000) /* for the answer to a ping, besides two round trips */
 
 static void set_state(struct client *c, struct client_node *p, enum node_state state)
 {
@@ -181,7 +185,7 @@ static void give_back_work(struct client *c, uint64_t now_us, struct client_node
 static void forget_connection(struct client_node *p)
 {
     p->silent = false;
-    p->ping_out = false;
+    p->ping_out = p->late = false;
     p->in_flight = 0;
     p->quickest_us = 0;
     p->progress = (struct transfer_signs){0};
@@ -263,10 +267,37 @@ void client_node_silent(struct client *c, uint64_t now_us, struct client_node *p
     p->silence_said = false;
     p->silent_since_us = now_us;
     set_timer(c, p, now_us + CLIENT_SILENT_SAY_US);
-    if (!p->ping_out) {
-        p->ping_out = true;
-        client_send(c, p, MSG_RING_GET, CLIENT_PING_ID);
-    }
+    client_node_ping(c, now_us, p, MSG_RING_GET);
+}
+
+void client_node_ping(struct client *c, uint64_t now_us, struct client_node *p, enum message_type type)
+{
+    if (p->ping_out)
+        return;
+    p->ping_out = true;
+    p->pinged_us = now_us;
+    client_send(c, p, type, CLIENT_PING_ID);
+}
+
+/* A ping waits behind the large values on its connection, so their progress excuses it. */
+static bool is_ping_overdue(const struct client_node *p, uint64_t now_us)
+{
+    MUTANT(late_proposer_kept, return false);
+    return p->ping_out &&
+           now_us >= max_u64(p->pinged_us, p->progress.any_us) + LATE_US + 2 * (uint64_t)p->round_trip_us;
+}
+
+void client_node_ping_answered(struct client *c, uint64_t now_us, struct client_node *p)
+{
+    p->late = is_ping_overdue(p, now_us);
+    p->ping_out = false;
+    if (p->late)
+        client_node_ping(c, now_us, p, MSG_RING_GET);
+}
+
+bool client_node_is_late(const struct client_node *p, uint64_t now_us)
+{
+    return p->late || is_ping_overdue(p, now_us);
 }
 
 uint64_t client_node_down_us(const struct client_node *p)
@@ -404,6 +435,8 @@ void client_node_tick(struct client *c, uint64_t now_us, struct client_node *p)
 /* What it owes may be there already, unread. */
 void client_node_stood_still(struct client *c, uint64_t now_us, struct client_node *p)
 {
+    if (p->ping_out)
+        p->pinged_us = now_us;
     if (p->state == NODE_DIALLING || p->state == NODE_GREETED) {
         p->dialled_us = now_us;
         set_timer(c, p, now_us + c->connect_us);

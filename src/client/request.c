@@ -289,6 +289,18 @@ static bool is_silent(const struct try *t)
     return p->state != NODE_READY || p->silent || (t->state == TRY_SENT && p->heard_us <= t->sent_us);
 }
 
+/* The try is at a late node, and the request can go to a better one. Other messages may keep arriving from a late node, so only
+ * a ping shows the delay. */
+static bool is_held_up(struct client *c, uint64_t now_us, const struct try *t)
+{
+    struct client_node *p = t->node;
+    if (p->state == NODE_READY && now_us >= max_u64(t->begun_us, p->pinged_us) + CLIENT_PING_US)
+        client_node_ping(c, now_us, p, MSG_RING_GET);
+    const struct client_node *next =
+        client_node_is_late(p, now_us) ? client_route(c, now_us, t->request) : NULL;
+    return next && !client_node_is_late(next, now_us);
+}
+
 /* A node that has not answered may only be waiting for distant replicas. Its answer to a ping shows that. */
 static bool keeps_coordinator(struct client *c, uint64_t now_us, struct client_request *r,
                               const struct try *t)
@@ -299,7 +311,7 @@ static bool keeps_coordinator(struct client *c, uint64_t now_us, struct client_r
         client_node_silent(c, now_us, p);
     bool doubted = p->silent || p->state != NODE_READY;
     bool down = doubted && now_us >= client_node_down_us(p);
-    if (down && (t->state == TRY_SENT || client_route(c, now_us, r)))
+    if ((down && (t->state == TRY_SENT || client_route(c, now_us, r))) || is_held_up(c, now_us, t))
         return false;
     r->hedge_us = now_us + client_try_patience_us(c, r, p);
     if (doubted && !down)
@@ -324,7 +336,8 @@ static void hedge(struct client *c, uint64_t now_us, struct client_request *r)
     if (slowest && r->rules.route == ROUTE_PROPOSER && keeps_coordinator(c, now_us, r, slowest))
         return;
     struct client_node *p = slowest ? slowest->node : asked->homes[0];
-    bool silent = slowest ? is_silent(slowest) : client_homes_silent(c, now_us, asked, asked->sent_us);
+    bool silent = slowest ? is_silent(slowest) || client_node_is_late(p, now_us)
+                          : client_homes_silent(c, now_us, asked, asked->sent_us);
     bool only_there = r->rules.repeat == REPEAT_PINNED ? !r->needs_ring : client_runs_paxos(r) && !silent;
     if (only_there && slowest && slowest->state == TRY_SENT) {
         if (silent)

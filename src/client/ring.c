@@ -41,8 +41,7 @@ void client_ring_want(struct client *c, uint64_t now_us, struct client_node *p)
     if (!p || p->state != NODE_READY || p->ping_out)
         return;
     c->ring_asked_us = now_us;
-    p->ping_out = true;
-    client_send(c, p, MSG_RING_GET, CLIENT_PING_ID);
+    client_node_ping(c, now_us, p, MSG_RING_GET);
 }
 
 void client_ring_heard(struct client *c, uint64_t now_us, struct client_node *p, uint64_t epoch)

@@ -20,7 +20,7 @@ enum fitness {
     FIT_GOOD,    /* connected, and answers */
     FIT_OPENING, /* being dialled, for the first time */
     FIT_NEW,     /* never dialled */
-    FIT_POOR,    /* silent, or being dialled again after a failure */
+    FIT_POOR,    /* silent, late, or being dialled again after a failure */
     FIT_FAILED,  /* not to be reached, waits to be dialled again */
 };
 
@@ -31,7 +31,7 @@ static enum fitness fitness(const struct client_node *p, uint64_t now_us)
     case NODE_DIALLING:
     case NODE_GREETED:
         return p->failures > 0 || now_us - p->dialled_us > CLIENT_HEDGE_MIN_US ? FIT_POOR : FIT_OPENING;
-    case NODE_READY: return p->silent ? FIT_POOR : FIT_GOOD;
+    case NODE_READY: return p->silent || client_node_is_late(p, now_us) ? FIT_POOR : FIT_GOOD;
     case NODE_WAITING: break;
     }
     return FIT_FAILED;
@@ -40,7 +40,8 @@ static enum fitness fitness(const struct client_node *p, uint64_t now_us)
 static bool is_alive(const struct client_node *p, uint64_t now_us)
 {
     enum fitness fit = fitness(p, now_us);
-    return fit <= FIT_NEW || (fit == FIT_POOR && now_us < client_node_down_us(p));
+    return fit <= FIT_NEW ||
+           (fit == FIT_POOR && !client_node_is_late(p, now_us) && now_us < client_node_down_us(p));
 }
 
 bool client_route_tried(const struct client_request *r, const struct client_node *p)

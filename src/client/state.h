@@ -95,6 +95,8 @@ struct client_node {
     struct transfer_signs progress;
     bool silence_said;   /* in the log */
     bool ping_out;       /* a question of our own is not answered */
+    bool late;           /* It took too long to answer the previous one. */
+    uint64_t pinged_us;  /* when the latest one was sent */
     uint64_t renewed_us; /* last dialled anew because it refused a stamp */
     uint32_t value_max_bytes;
     uint64_t process;   /* From its WELCOME. */
@@ -422,6 +424,10 @@ void client_node_renew(struct client *c, uint64_t now_us,
                        struct client_node *p); /* dial anew: its clock may have moved */
 void client_node_silent(struct client *c, uint64_t now_us, struct client_node *p);
 void client_node_heard(struct client *c, uint64_t now_us, struct client_node *p);
+/* Sends a question for which no request waits, unless one is still unanswered. */
+void client_node_ping(struct client *c, uint64_t now_us, struct client_node *p, enum message_type type);
+void client_node_ping_answered(struct client *c, uint64_t now_us, struct client_node *p);
+bool client_node_is_late(const struct client_node *p, uint64_t now_us);
 /* When a node that is silent, or still being dialled, counts as down (CLIENT_PING_US). */
 uint64_t client_node_down_us(const struct client_node *p);
 void client_node_measure(struct client_node *p, uint64_t took_us);

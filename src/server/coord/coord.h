@@ -118,6 +118,13 @@ bool coord_peer_is_transferring(const struct coord *c, struct now now, uint32_t 
 /* For a member whose answer is overdue: pings it if that is due, and returns whether it may still answer. */
 bool coord_peer_awaited(struct coord *c, struct now now, uint32_t member);
 
+/* The same, except that a late member (liveness.h) is not worth waiting for. */
+bool coord_peer_is_prompt(struct coord *c, struct now now, uint32_t member);
+
+/* The member has answered the ping of `asked_us`, which `took_too_long` or not. */
+void coord_peer_set_late(struct coord *c, uint32_t member, uint64_t asked_us, bool took_too_long);
+bool coord_peer_is_late(const struct coord *c, uint32_t member);
+
 /* Whether the member is unreachable, or has left a ping unanswered for too long. This sends no ping. */
 bool coord_peer_is_down(const struct coord *c, struct now now, uint32_t member);
 

@@ -485,12 +485,26 @@ static bool another_may_answer(const struct request *r, const struct votes *vote
     return false;
 }
 
+/* libkv leaves a strict get with a coordinator that answers pings, although another one may reach the replicas in time. */
+static bool is_stalled(const struct request *r, struct votes votes, uint64_t now_us)
+{
+    if (r->op != OP_GET || !request_strict(r))
+        return false;
+    for (uint32_t p = 0; p < r->quorum.width; p++)
+        if (target_overdue(&r->targets[p], now_us) && r->targets[p].peer->liveness.late)
+            votes.pending &= ~position_bit(p);
+    votes.pending &= ~votes.silent;
+    votes.silent = 0;
+    return quorum_judge(&r->quorum, &votes) == QUORUM_LOST;
+}
+
 static void judge(struct coord *c, const struct step *t, struct request *r)
 {
     struct votes votes = request_votes(r, t->now.mono_us);
     enum quorum_result result = quorum_judge(&r->quorum, &votes);
     if (result != QUORUM_WON) {
-        bool hopeless = result == QUORUM_LOST && !request_expects(r, t->now.mono_us);
+        bool hopeless = (result == QUORUM_LOST || is_stalled(r, votes, t->now.mono_us)) &&
+                        !request_expects(r, t->now.mono_us);
         if (hopeless || t->now.mono_us >= r->deadline_us)
             fail(c, t, r);
     } else if (another_may_answer(r, &votes, t->now.mono_us) && t->now.mono_us < r->deadline_us) {

@@ -8,6 +8,10 @@
  * A ping waits behind the large values on its connection. A member's progress with those values (model/transfer.h)
  * therefore counts as an answer, and a large transfer is overdue only when that progress has stalled.
  *
+ * A member whose messages are delayed by seconds never counts as down for long, because its answers to earlier questions keep
+ * arriving. Such a member is *late* from a ping that took too long until a ping that is answered in time. No fallback answers in
+ * its place. But an overdue strict read or Paxos round gives up on it, so that the client has time for another coordinator.
+ *
  * Every wait grows with the member's round-trip time, so that distance alone never looks like a failure. */
 #ifndef COORD_LIVENESS_H
 #define COORD_LIVENESS_H
@@ -27,6 +31,7 @@ struct liveness {
     uint64_t pinged_us;     /* when the unanswered ping was sent; 0: there is none */
     uint64_t connected_us;  /* What was sent earlier is lost, whatever progress the member reports. */
     struct transfer_signs progress;
+    bool late;
 };
 
 static inline uint64_t liveness_patience_us(const struct liveness *l)

@@ -276,6 +276,7 @@ int peers_set(struct node *n)
 void peers_say_hello(struct node *n, struct peer *p)
 {
     struct message *m = outbox_send(n->out, to_peer(p->id), MSG_HELLO, id_make(ID_PEERS, n->now.mono_us));
+    p->timing.asked_us = n->now.mono_us;
     health_asked(n, p);
     m->hello = (struct msg_hello){
         .role = ROLE_MEMBER,

@@ -161,12 +161,18 @@ static void request(struct node *n, struct inbound *c, struct message *m)
         outbox_send(n->out, from, MSG_RESPONSE, m->id)->response.status = KV_OK;
         rewrite_begin(n, q->key);
     } else if (q->op == OP_UPDATE) {
-        if (!may_forward(n, c, m) || !forward_request(n, from, m))
+        if (may_forward(n, c, m) && forward_request(n, from, m))
+            return;
+        if (forward_lacks_time(n, q))
+            refuse_request(n, from, m, KV_E_UNAVAILABLE);
+        else
             updates_request(n->updates, step_of(n), from, m);
     } else if (q->op == OP_CAUSAL) {
         rc = actors_request(n, from, m);
         if (rc != KV_OK)
             refuse_request(n, from, m, rc);
+    } else if (q->op == OP_GET && (q->flags & REQ_STRICT) && forward_lacks_time(n, q)) {
+        refuse_request(n, from, m, KV_E_UNAVAILABLE);
     } else {
         coord_request(n->coord, step_of(n), from, m);
     }

@@ -107,6 +107,9 @@
     X(fence_stays_undecided)         \
     X(slow_replica_is_read)          \
     X(far_conditional_writes)        \
+    X(proposer_is_late)              \
+    X(proposer_is_far)               \
+    X(proposer_answers_late)         \
     X(rival_coordinators)            \
     X(forwarded_requests)            \
     X(new_ring_spoils_round)         \

@@ -133,7 +133,7 @@ bool seats_awaited(struct updates *u, const struct step *at, const struct contes
     const struct seats *s = &c->seats;
     struct votes votes = seats_votes(s);
     for (uint32_t p = 0; p < s->quorum.width; p++)
-        if ((votes.pending & position_bit(p)) && !coord_peer_awaited(u->coord, at->now, s->members[p]))
+        if ((votes.pending & position_bit(p)) && !coord_peer_is_prompt(u->coord, at->now, s->members[p]))
             votes.pending &= ~position_bit(p);
     return quorum_judge(&s->quorum, &votes) != QUORUM_LOST;
 }
@@ -172,7 +172,9 @@ static bool lacks_majority(const struct updates *u, const struct step *at, const
     const struct seats *s = &c->seats;
     position_set up = s->asked;
     for (uint32_t p = 0; p < s->quorum.homes; p++)
-        set_position(&up, p, !coord_peer_is_down(u->coord, at->now, s->members[p]));
+        set_position(&up, p,
+                     !coord_peer_is_down(u->coord, at->now, s->members[p]) &&
+                         !coord_peer_is_late(u->coord, s->members[p]));
     return !quorum_is_won_by(&s->quorum, up);
 }
 

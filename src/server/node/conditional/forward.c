@@ -1,11 +1,13 @@
 #include <stdlib.h>
 
 #include "base/mutant.h"
+#include "ring/quorum.h"
 #include "server/node/internal.h"
 
 #define SLOW_NETWORK_US UINT64_C(10000) /* at shorter round trips, backing off is enough */
 #define AVOID_US        UINT64_C(10000000) /* A home that has found no majority gets no requests for this long. */
 #define REWRITE_ID      id_make(ID_FORWARD, 0) /* Forwarded requests count from 1. */
+#define ROUND_TRIPS     2u                     /* A prepare and an accept, or a read and its repair. */
 
 struct forwarded {
     struct list link;
@@ -19,17 +21,28 @@ struct forwarded {
     uint8_t keys[]; /* The request's key, and then the primary key of its lock. */
 };
 
-/* The key's first live replica. Returns 0 if that is this node. */
-static uint32_t first_home(struct node *n, uint64_t token)
+/* The key's first replica that can answer within `time_us`. Returns 0 if that is this node. */
+static uint32_t first_home(struct node *n, uint64_t token, uint32_t time_us)
 {
     uint32_t homes[REPLICAS_MAX];
     uint32_t count = ring_homes(n->ring, ring_partition(n->ring, token), homes);
     for (uint32_t i = 0; i < count && homes[i] != n->self; i++) {
         const struct peer *p = peers_find(n, homes[i]);
-        if (p && n->now.mono_us >= p->forward_after_us && coord_peer_awaited(n->coord, n->now, p->id))
+        if (p && n->now.mono_us >= p->forward_after_us && coord_peer_is_prompt(n->coord, n->now, p->id) &&
+            !timing_is_too_far(n, p->id, 1 + ROUND_TRIPS, time_us))
             return p->id;
     }
     return 0;
+}
+
+bool forward_lacks_time(const struct node *n, const struct msg_request *q)
+{
+    MUTANT(far_proposer_tries, return false);
+    uint32_t homes[REPLICAS_MAX], near = 0;
+    uint32_t count = ring_homes(n->ring, ring_partition(n->ring, key_token(q->key)), homes);
+    for (uint32_t i = 0; i < count; i++)
+        near += !timing_is_too_far(n, homes[i], ROUND_TRIPS, q->timeout_us);
+    return near < count && !quorum_is_majority(near, count);
 }
 
 static size_t weight_bytes(const struct msg_request *q)
@@ -73,7 +86,7 @@ bool forward_request(struct node *n, struct endpoint client, const struct messag
     /* Clients send a plain get to any node, whose round would preempt the very write that the get has met. */
     bool wanted = n->topology != TOPOLOGY_CENTRAL &&
                   (timing_farthest_us(n) >= SLOW_NETWORK_US || update_reads_stored(&q.update));
-    uint32_t home = wanted ? first_home(n, key_token(q.key)) : 0;
+    uint32_t home = wanted ? first_home(n, key_token(q.key), q.timeout_us) : 0;
     if (!home || n->forwarding.count >= table_limit(n, FORWARD_MAX))
         return false;
     q.key = arena_copy(&n->out->arena, q.key);
@@ -175,7 +188,7 @@ void forward_tick(struct node *n)
         struct forwarded *f = container_of(it, struct forwarded, link);
         if (outbox_room(n->out) <= OUT_MAX / 2)
             return;
-        if (n->now.mono_us >= f->deadline_us || !coord_peer_awaited(n->coord, n->now, f->home))
+        if (n->now.mono_us >= f->deadline_us || !coord_peer_is_prompt(n->coord, n->now, f->home))
             finish(n, f, (struct msg_response){.status = KV_E_TIMEOUT, .asked = 1, .coordinator = n->self});
     }
 }
@@ -204,7 +217,8 @@ void rewrite_ask(struct node *n, struct bytes key, const struct row *doubted)
     if (n->replica.full || n->stopping || !node_serving(n) ||
         !acceptor_asks_rewrite(n->acceptor, ACCEPTOR_STEP(n), token, doubted))
         return;
-    uint32_t proposer = n->topology == TOPOLOGY_CENTRAL ? n->ring->value.hub : first_home(n, token);
+    uint32_t proposer =
+        n->topology == TOPOLOGY_CENTRAL ? n->ring->value.hub : first_home(n, token, UINT32_MAX);
     if (!proposer || proposer == n->self) {
         rewrite_begin(n, key);
         return;

@@ -30,6 +30,11 @@ struct forwarding {
 
 /* Takes a checked conditional write, or a strict get that needs a round. False: this node has to coordinate it. */
 bool forward_request(struct node *n, struct endpoint client, const struct message *m);
+
+/* Whether this node is too far from the key's replicas to coordinate the conditional write or strict get within its
+ * timeout. The client should then spend that time at another node. */
+bool forward_lacks_time(const struct node *n, const struct msg_request *q);
+
 void forward_answer(struct node *n, const struct message *m);
 
 void forward_peer_set(struct node *n, uint32_t member, bool reachable);
