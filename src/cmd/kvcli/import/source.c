@@ -12,6 +12,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include "app/resp_write.h"
 #include "app/exit.h"
 #include "kv_error.h"
 
@@ -180,14 +181,12 @@ void source_disconnect(struct source *s)
 
 void source_begin(struct source *s, size_t words)
 {
-    check_memory(s, buf_printf(&s->out, "*%zu\r\n", words));
+    check_memory(s, resp_write_head(&s->out, '*', (int64_t)words));
 }
 
 void source_word(struct source *s, struct bytes word)
 {
-    int rc = buf_printf(&s->out, "$%zu\r\n", word.len);
-    rc = rc ? rc : buf_append(&s->out, word);
-    check_memory(s, rc ? rc : buf_append(&s->out, bytes_str("\r\n")));
+    check_memory(s, resp_write_string(&s->out, word));
 }
 
 /* Returns the number of words, and queues them unless `s` is NULL. */

@@ -4,31 +4,38 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "app/resp_write.h"
 #include "base/assert.h"
 #include "kv_error.h"
 
 #define ERROR_MAX_BYTES 512u
 
+static bool has_room(struct reply *r, size_t bytes)
+{
+    r->failed = r->failed || (r->limit && r->to->len + bytes > r->limit);
+    return !r->failed;
+}
+
 static void put(struct reply *r, struct bytes bytes)
 {
-    r->failed =
-        r->failed || (r->limit && r->to->len + bytes.len > r->limit) || buf_append(r->to, bytes) != KV_OK;
+    if (has_room(r, bytes.len))
+        r->failed = buf_append(r->to, bytes) != KV_OK;
+}
+
+/* The length of a frame is known only once it has been written, so a frame that exceeds the limit is taken back. */
+static void end_frame(struct reply *r, size_t start, int status)
+{
+    r->failed = status != KV_OK;
+    if (!has_room(r, 0))
+        r->to->len = start;
 }
 
 /* "$5\r\n" */
 static void put_number(struct reply *r, char kind, int64_t number)
 {
-    char line[32], *p = line + sizeof line;
-    uint64_t left = number < 0 ? -(uint64_t)number : (uint64_t)number;
-    *--p = '\n';
-    *--p = '\r';
-    do
-        *--p = (char)('0' + left % 10);
-    while (left /= 10);
-    if (number < 0)
-        *--p = '-';
-    *--p = kind;
-    put(r, bytes_of(p, (size_t)(line + sizeof line - p)));
+    size_t start = r->to->len;
+    if (!r->failed)
+        end_frame(r, start, resp_write_head(r->to, kind, number));
 }
 
 /* An end of line in what is said (a user's word, say) would end the answer. */
@@ -72,52 +79,26 @@ void reply_integer(struct reply *r, int64_t number)
     put_number(r, ':', number);
 }
 
-/* "inf" is how Redis says it. */
-static const char *print_double(double number, char text[32])
-{
-    (void)snprintf(text, 32, "%.17g", number);
-    return text;
-}
-
 void reply_double(struct reply *r, double number)
 {
-    char text[32];
+    char text[RESP_DOUBLE_BYTES];
     if (r->resp3)
-        put_line(r, ',', print_double(number, text));
+        put_line(r, ',', resp_print_double(number, text));
     else
         reply_score(r, number);
 }
 
 void reply_score(struct reply *r, double number)
 {
-    char text[32];
-    reply_text(r, print_double(number, text));
-}
-
-/* A range has thousands of short strings, so their frames are written in place. Returns false if the string is not short, or if the
- * buffer lacks room. */
-static bool put_short_string(struct reply *r, struct bytes bytes)
-{
-    size_t end = r->to->len + bytes.len + sizeof "$99\r\n\r\n";
-    if (bytes.len > 99 || r->failed || end > r->to->cap || (r->limit && end > r->limit))
-        return false;
-    uint8_t *at = r->to->data + r->to->len;
-    *at++ = '$';
-    if (bytes.len > 9)
-        *at++ = (uint8_t)('0' + bytes.len / 10);
-    *at++ = (uint8_t)('0' + bytes.len % 10);
-    at = bytes_put(bytes_put(bytes_put(at, bytes_of("\r\n", 2)), bytes), bytes_of("\r\n", 2));
-    r->to->len = (size_t)(at - r->to->data);
-    return true;
+    char text[RESP_DOUBLE_BYTES];
+    reply_text(r, resp_print_double(number, text));
 }
 
 void reply_bytes(struct reply *r, struct bytes bytes)
 {
-    if (put_short_string(r, bytes))
-        return;
-    put_number(r, '$', (int64_t)bytes.len);
-    put(r, bytes);
-    put(r, bytes_of("\r\n", 2));
+    size_t start = r->to->len;
+    if (has_room(r, bytes.len))
+        end_frame(r, start, resp_write_string(r->to, bytes));
 }
 
 void reply_text(struct reply *r, const char *text)
