@@ -248,7 +248,8 @@ expired() {
 }
 
 # redis_server OPTION...: Redis itself, for start_job; without the service that Debian's package of that name starts.
-redis_server() { LC_ALL=C exec -a redis-server redis-check-rdb --bind 127.0.0.1 --save '' --dir "$TMP" "$@"; }
+# KV_REDIS_SERVER=PATH names another server.
+redis_server() { LC_ALL=C exec -a redis-server "${KV_REDIS_SERVER:-redis-check-rdb}" --bind 127.0.0.1 --save '' --dir "$TMP" "$@"; }
 
 # python_with MODULE...: prints a Python that has these modules. The first one in PATH may not see Debian's packages.
 python_with() {

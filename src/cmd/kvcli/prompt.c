@@ -7,6 +7,7 @@
 
 #include "app/output.h"
 #include "app/text.h"
+#include "cmd/kvcli/import/url.h"
 #include "cmd/kvcli/kvcli.h"
 #include "cmd/kvcli/key.h"
 
@@ -172,11 +173,6 @@ static int run_script(struct cli *cli)
     }
     text_deinit(&text);
     return worst;
-}
-
-static bool may_hold_redis_password(const char *line)
-{
-    return (strstr(line, "redis://") || strstr(line, "rediss://")) && strchr(line, '@');
 }
 
 int cli_prompt(struct cli *cli)

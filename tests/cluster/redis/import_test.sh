@@ -5,7 +5,6 @@
 . "$(dirname "$0")/../lib.sh"
 
 command -v redis-cli >/dev/null || { skip "kvcli import" "redis-tools is not installed"; done_testing; }
-[ -z "${KV_REDIS_SERVER:-}" ] || redis_server() { exec "$KV_REDIS_SERVER" --bind 127.0.0.1 --save '' --dir "$TMP" "$@"; }
 unset REDISCLI_AUTH
 
 KVGATE_ARGS="${KVGATE_ARGS:-} --crdt-prefix n: --crdt-prefix s:" up import --nodes 1
@@ -134,6 +133,9 @@ for bad in redis://:s3cret@ redis://:s3cret@127.0.0.1:80800 redis://user:s3cret 
     secretly "the URL '$bad' is refused" 2 Usage kvcli import "$bad"
 done
 secretly "load points to import" 2 'use kvcli import' kvcli load redis://:s3cret@127.0.0.1
+printf 'import %s://:s3cret@\n' redis rediss valkey valkeys | cat - <(printf 'status\nquit\n') >"$TMP/typed"
+HOME=$TMP TERM=dumb must script -qec kvcli /dev/null <"$TMP/typed"
+equals "the prompt's history keeps no password" "0 1" "$(grep -c s3cret "$TMP/.kvcli_history") $(grep -c status "$TMP/.kvcli_history")"
 
 if command -v openssl >/dev/null; then
     must openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=redis -addext subjectAltName=DNS:localhost \
@@ -143,6 +145,7 @@ if command -v openssl >/dev/null; then
     start_redis --tls-port "$tls" --tls-cert-file "$TMP/cert.pem" --tls-key-file "$TMP/key.pem" --tls-ca-cert-file "$TMP/cert.pem"
     must redis-cli -p "$port" set secure 1
     exits "rediss:// works with a client certificate" 0 '^1 imported' kvcli import "rediss://localhost:$tls?$files"
+    exits "and so does valkeys://" 0 '^1 imported' kvcli import "valkeys://localhost:$tls?$files"
     exits "an unknown authority is refused" 6 'not trusted' kvcli import "rediss://localhost:$tls"
     exits "and so is another host name" 6 'not trusted.*mismatch' kvcli import "rediss://127.0.0.1:$tls?$files"
     exits "a missing file is named" 6 'cannot use .*/none: No such file' kvcli import "rediss://localhost:$tls?cacert=$TMP/none"

@@ -375,17 +375,22 @@ static void add_last_id(struct draft *d, struct import_key *key, struct bytes id
 /* Reads the reply to XINFO STREAM. */
 static void read_stream_info(struct source *s, struct import_key *key, struct draft *d)
 {
-    struct source_reply head, groups;
+    struct source_reply head, number;
+    int64_t entries = (int64_t)(d->items.len / sizeof(struct collection_item));
+    key->has_records = false;
     if (!import_expect(s, key, RESP_ARRAY, &head))
         return;
     for (int64_t i = 0; i < head.number / 2 && source_is_ok(s); i++) {
         struct bytes name = read_word(s, d);
+        bool is_groups = bytes_eq(name, bytes_str("groups"));
         if (bytes_eq(name, bytes_str("last-generated-id")))
             add_last_id(d, key, read_stored_id(s, d));
-        else if (!bytes_eq(name, bytes_str("groups")))
+        else if (bytes_eq(name, bytes_str("max-deleted-entry-id")))
+            key->has_records |= stream_id_cmp(read_id(s), (struct stream_id){0}) != 0;
+        else if (!is_groups && !bytes_eq(name, bytes_str("entries-added")))
             (void)skip_reply(s);
-        else if (import_expect(s, key, RESP_INTEGER, &groups))
-            key->has_groups = groups.number > 0;
+        else if (import_expect(s, key, RESP_INTEGER, &number))
+            key->has_records |= number.number != (is_groups ? 0 : entries);
     }
 }
 

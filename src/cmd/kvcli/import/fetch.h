@@ -36,7 +36,7 @@ struct import_key {
     uint64_t items;
     struct import_probe probe;
     struct buf value;
-    bool has_groups;     /* The stream has consumer groups. */
+    bool has_records;    /* The stream has consumer groups, or counters that its entries do not imply. */
     uint64_t expires_ms; /* By the cluster's clock; 0: never. */
     char reason[256];
 };

@@ -1,4 +1,4 @@
-/* Reads the consumer groups of a stream. A group's position is read before its pending entries, so an entry that Redis delivers
+/* Reads the counters and consumer groups of a stream. A group's position is read before its pending entries, so an entry that Redis delivers
  * in the meantime is delivered again rather than lost. */
 #include <stdio.h>
 
@@ -182,7 +182,7 @@ static void copy_groups(struct reader *r)
 void fetch_groups(struct source *s, struct import_keys keys, uint64_t now_ms)
 {
     for (struct import_key *key = NULL; (key = import_keys_next(keys, IMPORT_FETCHED, key));) {
-        if (key->kind != COLLECTION_STREAM || !key->has_groups)
+        if (key->kind != COLLECTION_STREAM || !key->has_records)
             continue;
         struct arena arena;
         arena_init(&arena, SIZE_MAX / 2);

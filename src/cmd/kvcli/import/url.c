@@ -5,10 +5,29 @@
 
 #define DEFAULT_PORT 6379
 
+static const struct scheme {
+    const char *prefix;
+    bool tls;
+} SCHEMES[] = {{"redis://", false}, {"rediss://", true}, {"valkey://", false}, {"valkeys://", true}};
+
+static const struct scheme *scheme_of(const char *text)
+{
+    for (size_t i = 0; i < sizeof SCHEMES / sizeof *SCHEMES; i++)
+        if (strncmp(text, SCHEMES[i].prefix, strlen(SCHEMES[i].prefix)) == 0)
+            return &SCHEMES[i];
+    return NULL;
+}
+
 bool is_redis_url(const char *text)
 {
-    return strncmp(text, "redis://", strlen("redis://")) == 0 ||
-           strncmp(text, "rediss://", strlen("rediss://")) == 0;
+    return scheme_of(text) != NULL;
+}
+
+bool may_hold_redis_password(const char *line)
+{
+    while (*line && !is_redis_url(line))
+        line++;
+    return strchr(line, '@') != NULL;
 }
 
 /* Ends `text` at the first `separator`, and returns what follows it, or NULL. */
@@ -85,7 +104,8 @@ static const char *parse_query(char *text, struct redis_url *out)
                             : strcmp(text, "key") == 0  ? &out->files.private_key
                                                         : NULL;
         if (!out->tls || !file || !value || !*value || !decode_percents(value))
-            return "the only parameters are cacert=FILE, cert=FILE and key=FILE, and they need rediss://";
+            return "the only parameters are cacert=FILE, cert=FILE and key=FILE, and they need rediss:// or "
+                   "valkeys://";
         *file = value;
     }
     return NULL;
@@ -94,9 +114,11 @@ static const char *parse_query(char *text, struct redis_url *out)
 /* The login ends at the last @, so that a password with an unescaped @, / or ? is not taken for a host and printed. */
 const char *redis_url_parse(char *text, const char *default_password, struct redis_url *out)
 {
-    if (!is_redis_url(text))
-        return "the URL must begin with redis:// or rediss://; to import a file, use kvcli load";
-    *out = (struct redis_url){.tls = text[strlen("redis")] == 's', .database = URL_ALL_DATABASES};
+    const struct scheme *scheme = scheme_of(text);
+    if (!scheme)
+        return "the URL must begin with redis://, rediss://, valkey:// or valkeys://; to import a file, use "
+               "kvcli load";
+    *out = (struct redis_url){.tls = scheme->tls, .database = URL_ALL_DATABASES};
     out->password = default_password && *default_password ? default_password : NULL;
     char *login = strchr(text, '/') + 2, *at = strrchr(login, '@'), *address = at ? at + 1 : login;
     if (at)

@@ -1,4 +1,5 @@
-/* redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], and rediss:// with ?cacert=FILE&cert=FILE&key=FILE. */
+/* redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], and rediss:// with ?cacert=FILE&cert=FILE&key=FILE. The schemes valkey:// and
+ * valkeys:// mean the same. */
 #ifndef CMD_KVCLI_IMPORT_URL_H
 #define CMD_KVCLI_IMPORT_URL_H
 
@@ -20,5 +21,8 @@ struct redis_url {
 const char *redis_url_parse(char *text, const char *default_password, struct redis_url *out);
 
 bool is_redis_url(const char *text);
+
+/* Whether a line contains such a URL with a login, and so must stay out of the history. */
+bool may_hold_redis_password(const char *line);
 
 #endif
