@@ -128,16 +128,20 @@ def read_all(port):
     return found
 
 
-def compare(gateway_port, *redis_ports):
+def report_differences(ours, theirs):
     def same(a, b):
         return (a and b and a[:2] == b[:2] and len(a[2]) == len(b[2])
                 and all(abs(x - y) < TOLERANCE_MS for x, y in zip(a[2], b[2])))
 
-    ours, theirs = read_all(gateway_port), {key: value for port in redis_ports for key, value in read_all(port).items()}
     different = [key for key in ours.keys() | theirs.keys() if not same(ours.get(key), theirs.get(key))]
     for key in different[:10]:
         print("%.60r: %.100r in Redis, %.100r here" % (key, theirs.get(key), ours.get(key)))
     sys.exit(1 if different or not theirs else 0)
+
+
+def compare(gateway_port, *redis_ports):
+    theirs = {key: value for port in redis_ports for key, value in read_all(port).items()}
+    report_differences(read_all(gateway_port), theirs)
 
 
 def encode_reply(reply):
@@ -192,6 +196,7 @@ def proxy(port, redis_port, fault, *command):
 
 
 ACTIONS = {"fill": fill, "refused": refused, "compare": compare, "proxy": proxy}
-if len(sys.argv) < 2 or sys.argv[1] not in ACTIONS:
-    sys.exit(__doc__)
-ACTIONS[sys.argv[1]](*sys.argv[2:])
+if __name__ == "__main__":
+    if len(sys.argv) < 2 or sys.argv[1] not in ACTIONS:
+        sys.exit(__doc__)
+    ACTIONS[sys.argv[1]](*sys.argv[2:])

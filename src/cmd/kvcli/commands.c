@@ -201,26 +201,36 @@ const struct cli_command CLI_COMMANDS[] = {
      .run = cmd_load},
     {.name = "import",
      .arguments = "URL",
-     .summary = "Copy the keys of a running Redis.",
-     .help = "The URL is redis://[[USER]:PASSWORD@]HOST[:PORT][/DB]. The password can also be in "
-             "$REDISCLI_AUTH; the user is then written as redis://USER@HOST. For TLS, write rediss:// and "
-             "append ?cacert=FILE&cert=FILE&key=FILE as needed.\n"
-             "import copies strings, hashes, lists, sets, sorted sets and streams with their TTLs, from all "
-             "databases "
-             "unless the URL names one, and from all masters of a Redis Cluster. It overwrites existing "
-             "keys. --prefix applies to the names in Redis, in each database. import lists each key that it "
-             "cannot copy, and then exits with 6.",
+     .summary = "Copy the keys of a running Redis or Valkey.",
+     .help =
+         "The URL is redis://[[USER]:PASSWORD@]HOST[:PORT][/DB]. The password can also be in "
+         "$REDISCLI_AUTH; the user is then written as redis://USER@HOST. For TLS, write rediss:// and "
+         "append ?cacert=FILE&cert=FILE&key=FILE as needed. valkey:// and valkeys:// work in the same way.\n"
+         "import copies strings, hashes, lists, sets, sorted sets and streams with their TTLs, from all "
+         "databases "
+         "unless the URL names one, and from all masters of a Redis Cluster. It overwrites existing "
+         "keys. --prefix applies to the names in Redis, in each database. import lists each key that it "
+         "cannot copy, and then exits with 6. For example:\n"
+         "  kvcli import redis://localhost:6379\n"
+         "  kvcli import valkey://localhost/2 --prefix session:",
      .least = 1,
      .most = 1,
      .options = OPT_PREFIX | OPT_CRDT_PREFIX | OPT_COLLECTION_MAX | OPT_QUORUM,
      .run = cmd_import},
     {.name = "dump",
      .arguments = "[PREFIX]",
-     .summary = "Print keys, values, types and TTLs for load.",
+     .summary = "Print keys, values, types and TTLs for load or Redis.",
      .help = "With --json, each key is one line of JSON. The line of a causal key, counter or set has its "
-             "plain value and its whole state.",
+             "plain value and its whole state.\n"
+             "--format redis prints commands for redis-cli --pipe, which replace the same keys in Redis or "
+             "Valkey. "
+             "dump lists what Redis cannot hold, and then exits with 6. After an incomplete dump, redis-cli "
+             "fails too. For example:\n"
+             "  kvcli dump city/ >cities.dump\n"
+             "  kvcli dump --format redis | redis-cli -p 6379 --pipe\n"
+             "  kvcli dump --format redis @db2/ >database2.resp",
      .most = 1,
-     .options = OPT_TYPES | OPT_QUORUM,
+     .options = OPT_FORMAT | OPT_TYPES | OPT_QUORUM,
      .run = cmd_dump},
     {.name = "check",
      .arguments = "FILE",

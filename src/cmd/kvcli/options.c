@@ -79,7 +79,7 @@ const struct argp_option CLI_OPTIONS[] = {
     {"failed", KEY(OPT_FAILED), "FILE", 0, "Write the records that failed to FILE, ready to be loaded again.",
      0},
     {"format", KEY(OPT_FORMAT), "FORMAT", 0,
-     "Read the file as dump, tsv, csv, json, object, env, scan, consul or etcd.", 0},
+     "The format of the data. 'kvcli help load' and 'kvcli help dump' list the formats.", 0},
     {"encoding", KEY(OPT_ENCODING), "NAME", 0,
      "Convert the file from this encoding (see iconv -l); none reads raw bytes.", 0},
     {"replace", KEY(OPT_REPLACE), 0, 0, "Overwrite existing keys with the backup's values.", 0},

@@ -1,4 +1,4 @@
-/* dump: every key with its value, type and time to live, as load reads them. */
+/* dump: every key with its value, type and time to live, as load reads them or as commands for Redis. */
 #include <string.h>
 #include <unistd.h>
 
@@ -9,6 +9,7 @@
 #include "base/number.h"
 #include "cmd/kvcli/data/pieces.h"
 #include "cmd/kvcli/data/sweep.h"
+#include "cmd/kvcli/export/export.h"
 #include "app/human.h"
 
 /* load stores smaller collections inline in any case. */
@@ -63,16 +64,21 @@ static int print_row(const struct cli *cli, const struct sweep_row *row, struct 
     return rc;
 }
 
-/* Returns how many of a page have no value. */
-static uint64_t print_page(const struct sweep *s, struct buf *text)
+/* Returns how many of a page have no value. `redis` is NULL unless the rows become commands. */
+static uint64_t print_page(const struct sweep *s, struct redis_export *redis, struct buf *text)
 {
-    uint64_t failed = 0;
-    for (uint32_t i = 0; i < s->count; i++)
-        failed += s->rows[i].status != KV_OK || print_row(s->cli, &s->rows[i], text) != KV_OK;
+    uint64_t failed = 0, now_ms = kv_time_ms(s->cli->kv);
+    for (const struct sweep_row *row = s->rows; row < s->rows + s->count; row++) {
+        if (row->status == KV_OK && redis)
+            export_row(redis, row, now_ms);
+        else
+            failed += row->status != KV_OK || print_row(s->cli, row, text) != KV_OK;
+    }
     return failed;
 }
 
-int cmd_dump(struct cli *cli)
+/* Returns the exit status, and sets `*is_whole` only if every key was printed. */
+static int dump(struct cli *cli, struct redis_export *redis, bool *is_whole)
 {
     static struct sweep s; /* its rows are many */
     struct cli_progress progress = {.shown = isatty(STDERR_FILENO) && !cli->json};
@@ -83,11 +89,12 @@ int cmd_dump(struct cli *cli)
         return EXIT_USAGE;
     bool json = cli->json;
     cli->json |= (cli->given & OPT_TYPES) != 0;
+    bool has_marks = !cli->json && !redis;
     uint64_t failed = 0;
     struct buf text = {0};
     int status = KV_OK;
     stop_hold();
-    if (!cli->json)
+    if (has_marks)
         puts(LINES_BEGIN);
     while (!s.done && !stop_signal() && output_flush()) {
         int rc = sweep_next(&s, kv);
@@ -98,7 +105,7 @@ int cmd_dump(struct cli *cli)
                 cli_fail_status(cli, rc, s.message);
             break;
         }
-        uint64_t without = print_page(&s, &text);
+        uint64_t without = print_page(&s, redis, &text);
         failed += without;
         status = without ? s.status : status;
     }
@@ -112,11 +119,35 @@ int cmd_dump(struct cli *cli)
     }
     if (stop_signal() && !s.done)
         fprintf(stderr, "kvcli: interrupted: the dump is incomplete\n");
-    if (!cli->json)
-        puts(s.done && status == KV_OK ? LINES_END : LINES_END_INCOMPLETE);
+    *is_whole = s.done && status == KV_OK && !failed;
+    if (has_marks)
+        puts(*is_whole ? LINES_END : LINES_END_INCOMPLETE);
     cli->json = json;
     buf_deinit(&text);
     sweep_deinit(&s);
-    cli_end_stopped();
     return cli_exit_of(status);
+}
+
+/* The export begins before the checks, so that redis-cli fails after a usage error too. */
+static int dump_for_redis(struct cli *cli)
+{
+    struct redis_export redis;
+    bool is_whole = false;
+    export_begin(&redis);
+    int status = cli->json || cli->given & OPT_TYPES
+                     ? cli_usage(cli, "--format redis cannot be combined with --json or --types")
+                     : dump(cli, &redis, &is_whole);
+    return export_end(&redis, cli, is_whole, status);
+}
+
+int cmd_dump(struct cli *cli)
+{
+    const char *format = cli->given & OPT_FORMAT ? cli->format : "dump";
+    bool for_redis = strcasecmp(format, "redis") == 0;
+    if (!for_redis && strcasecmp(format, "dump") != 0)
+        return cli_usage(cli, "dump cannot write the format '%s'; use --format dump or --format redis",
+                         format);
+    int status = for_redis ? dump_for_redis(cli) : dump(cli, NULL, &(bool){false});
+    cli_end_stopped();
+    return status;
 }
