@@ -46,7 +46,7 @@ _kvcli() {
     retire/* | rename/* | --into/*) _gureum_offer "$(_kvcli_datacenters)" ;;
     set/*) [ "$command" = replication ] || _gureum_offer "$(_kvcli_verbs set)" ;;
     counter/* | node/* | replication/* | datacenter/* | fault/* | dns/*) _gureum_offer "$(_kvcli_verbs "$before")" ;;
-    --format/*) _gureum_offer "dump tsv csv json consul etcd" ;;
+    --format/*) _gureum_offer "dump tsv csv json object env scan consul etcd" ;;
     explain/*) _gureum_offer "get put" ;;
     */@*) mapfile -t COMPREPLY < <(compgen -f -P @ -- "${word#@}") ;;
     *)

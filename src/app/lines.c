@@ -1,7 +1,5 @@
 #include "app/lines.h"
 
-#include <strings.h>
-
 #include "base/base64.h"
 #include "base/number.h"
 #include "kv_error.h"
@@ -96,6 +94,24 @@ static int parse_third_column(struct lines *l, struct bytes field)
     return rc == KV_OK && l->state.len == 0 ? KV_E_MALFORMED : rc;
 }
 
+bool lines_is_mark(struct bytes line)
+{
+    return bytes_starts_with(line, bytes_str(LINES_MARK)) && !memchr(line.data, '\t', line.len);
+}
+
+static int parse_mark(struct lines *l, struct bytes line)
+{
+    bool begins = bytes_starts_with(line, bytes_str(LINES_BEGIN));
+    bool incomplete = bytes_starts_with(line, bytes_str(LINES_END_INCOMPLETE));
+    if (begins && l->unfinished)
+        return KV_E_MALFORMED;
+    l->marked = true;
+    l->incomplete |= incomplete;
+    l->unfinished =
+        begins || (l->unfinished && !incomplete && !bytes_starts_with(line, bytes_str(LINES_END)));
+    return 0;
+}
+
 int lines_parse(struct lines *l, struct bytes line)
 {
     l->expires_ms = 0;
@@ -103,15 +119,13 @@ int lines_parse(struct lines *l, struct bytes line)
     if (line.len == 0)
         return 0;
     const uint8_t *tab = memchr(line.data, '\t', line.len);
-    if (!tab && bytes_starts_with(line, bytes_str(LINES_MARK))) {
-        l->marked = true;
-        return 0;
-    }
+    if (lines_is_mark(line))
+        return parse_mark(l, line);
     if (!tab || tab == line.data)
         return KV_E_MALFORMED;
     struct bytes key = bytes_of(line.data, (size_t)(tab - line.data));
     struct bytes value = bytes_of(tab + 1, line.len - key.len - 1);
-    const uint8_t *third = l->marked && value.len ? memchr(value.data, '\t', value.len) : NULL;
+    const uint8_t *third = value.len ? memchr(value.data, '\t', value.len) : NULL;
     if (third) {
         size_t n = (size_t)(third - value.data);
         int rc = parse_third_column(l, bytes_of(third + 1, value.len - n - 1));
@@ -132,16 +146,7 @@ int lines_next(struct lines *l)
     int rc;
     while ((rc = text_next(&l->text, &line)) == 1 && (rc = lines_parse(l, line)) == 0)
         ;
-    return rc;
-}
-
-bool lines_is_word(struct bytes field, const char *word)
-{
-    while (field.len > 0 && field.data[0] == ' ')
-        field = bytes_of(field.data + 1, field.len - 1);
-    while (field.len > 0 && field.data[field.len - 1] == ' ')
-        field.len--;
-    return field.len == strlen(word) && strncasecmp((const char *)field.data, word, field.len) == 0;
+    return rc == 0 && l->unfinished ? KV_E_MALFORMED : rc;
 }
 
 int lines_write(struct bytes key, struct bytes value, uint64_t expires_ms, struct bytes state,

@@ -11,7 +11,7 @@
 #define LINES_MARK "#gureum-escapes"
 #define LINES_BEGIN \
     LINES_MARK      \
-        ": beginning of a dump; escapes: \\t \\n \\\\ \\xHH; third column: expiry (ms since 1970) or state"
+    ": beginning of a dump; escapes: \\t \\n \\\\ \\xHH; third column: expiry (ms since 1970) or state"
 #define LINES_END            LINES_MARK ": end of the dump"
 #define LINES_END_INCOMPLETE LINES_MARK ": end of an incomplete dump"
 
@@ -19,7 +19,9 @@
 
 struct lines {
     struct text text;
-    bool marked;
+    bool marked;     /* A mark has been read. */
+    bool unfinished; /* A dump has begun, and its last line has not been read. */
+    bool incomplete; /* A dump has said that it lacks keys. */
     struct buf key, value;
     struct buf state;    /* Of a mergeable key; otherwise empty. */
     uint64_t expires_ms; /* 0: never */
@@ -29,7 +31,7 @@ void lines_init(struct lines *l, FILE *file);
 void lines_deinit(struct lines *l);
 
 /* The next line into l->key and l->value. 1: there is one, 0: the end, negative: KV_E_MALFORMED (no tab, a
- * bad escape, an empty key: `l->text.number` says where; reading may go on), KV_E_IO. Empty lines are
+ * bad escape, an empty key, a dump without its end: `l->text.number` says where; reading may go on), KV_E_IO. Empty lines are
  * skipped. Escapes are read in front of the mark too: dumps of version 0.1 have none. */
 int lines_next(struct lines *l);
 
@@ -40,8 +42,7 @@ int lines_parse(struct lines *l, struct bytes line);
 int lines_write(struct bytes key, struct bytes value, uint64_t expires_ms, struct bytes state,
                 struct buf *out);
 
-/* Whether a field is `word`, ignoring case and surrounding spaces, as in a header row. */
-bool lines_is_word(struct bytes field, const char *word);
+bool lines_is_mark(struct bytes line);
 
 /* Appends a field with its escapes. */
 int lines_escape(struct bytes field, struct buf *out);

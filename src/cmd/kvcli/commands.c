@@ -179,7 +179,9 @@ const struct cli_command CLI_COMMANDS[] = {
      .name = "load",
      .arguments = "FILE",
      .summary = "Store the keys and values of a file.",
-     .help = "The file - is standard input. load detects the format unless --format names it:\n"
+     .help = "The file - is standard input. The format comes from --format, the extension (.csv, .json, "
+             ".env), or an "
+             "unmistakable beginning. Any other file has literal KEY<TAB>VALUE lines.\n"
              "  tsv     KEY<TAB>VALUE lines, without escapes or quotes\n"
              "  dump    the output of kvcli dump, with escapes, types and TTLs\n"
              "  scan    the output of kvcli scan --values, with its $'...' quotes\n"
@@ -189,7 +191,7 @@ const struct cli_command CLI_COMMANDS[] = {
              "  object  one flat JSON object, such as {\"port\": 5432, \"debug\": true}\n"
              "  consul  the output of consul kv export\n"
              "  etcd    the output of etcdctl get --prefix -w json\n"
-             "A header row with the words key and value selects the columns, except with --format tsv. "
+             "A header row such as key,value or name,value selects the columns, except with --format tsv. "
              "UTF-8, UTF-16 and all line endings are detected. Other encodings need --encoding.\n"
              "Examples:\n"
              "  kvcli scan app/ --values >app.tsv && kvcli load app.tsv  # plain keys\n"

@@ -106,7 +106,6 @@ equals "and replaces the values" "5 member x y" "$(mergeable_keys)"
 exits "check reads it too" 0 '^4 equal' cli check "$TMP/typed"
 exits "the counter still counts" 0 '^6$' cli counter add m/counter 1
 exits "mergeable keys take no TTL" 6 '^1 loaded, 3 failed.*cannot have a TTL' cli load --ttl 100 "$TMP/typed"
-exits "damaged states are refused" 6 '^0 loaded, 50000 failed.*state is damaged' \
-    cli load <(seq -f '{"key":"%.0f","value":"","mergeable_state":"x"}' 50000)
+exits "damaged states are refused" 2 '^0 loaded.*state is damaged' cli load - <<<'{"key":"1","value":"","mergeable_state":"x"}'
 
 done_testing

@@ -59,7 +59,7 @@ exits "with the saved values" 0 '^3 equal' kvcli check "$TMP/large.dump"
 
 for file in large.dump large.json; do
     empty
-    exits "$file without one piece of each stores no collection" 6 '^1 loaded, 2 failed.*pieces of this collection' \
+    exits "$file without one piece of each stores no collection" 2 '^[01] loaded.*pieces of a collection' \
         kvcli load - < <(grep -avE '(piece |"offset":)2097152' "$TMP/$file")
     exits "$file is loaded" 0 '^3 loaded, 0 failed[^:]*$' kvcli load "$TMP/$file"
     exits "and equals the cluster" 0 '^3 equal' kvcli check "$TMP/$file"

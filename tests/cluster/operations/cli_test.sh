@@ -353,12 +353,12 @@ done
 check "page by page it finds the same" cmp <(grep . "$TMP/scanned" | sort) <(cut -f1 "$TMP/scan.tsv" | sed "s/.*/\$'&'/" | sort)
 exits "JSON of scan" 0 '^\{"key":"scan/[0-9]+\\t","size":[0-9]+,"stamp":"' kvcli --json scan scan/ --limit 1
 printf 'good\t1\nno tab here\nbad escape\t\\q\n\tno key\nalso good\t2\n' >"$TMP/bad.tsv"
-exits "load says which lines are none" 6 'line 2: expected KEY<TAB>VALUE.*line 3: .*line 4: ' kvcli load --format dump "$TMP/bad.tsv"
-matches "and counts both" '^2 loaded, 3 failed, ' "$out"
-equals "and loads the others" '1 2' "$(kvcli get good) $(kvcli get 'also good')"
-seq 1000 >"$TMP/bad.tsv"
+exits "load refuses a file at its first bad line" 2 'line 2: expected KEY<TAB>VALUE.*Nothing was done' kvcli load --format dump "$TMP/bad.tsv"
+exits "and stops a pipe there" 2 '^1 loaded.*line 2: ' kvcli load --format dump <(cat "$TMP/bad.tsv")
+equals "so later lines are not stored" '1 ' "$(kvcli get good) $(kvcli get 'also good' 2>/dev/null)"
+seq -f $'%05000g\tx' 1000 >"$TMP/bad.tsv"
 run kvcli load "$TMP/bad.tsv"
-equals "of very many it names the first" 21 "$(wc -l <<<"$err")"
+equals "of very many failed records it names the first" 21 "$(wc -l <<<"$err")"
 matches "and counts all" '^0 loaded, 1000 failed, ' "$out"
 
 # What takes long ends in peace when it is told to.

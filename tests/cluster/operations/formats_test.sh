@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# kvcli load reads listings, spreadsheets, JSON objects and .env files, and reports each choice between two readings.
+# kvcli load reads listings, spreadsheets, JSON objects and .env files, and refuses a file that has two readings.
 # The gateway's JSON bodies may be saved in the same ways as files.
 # modes: release
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
@@ -21,7 +21,32 @@ exits "a listing is recognised" 0 "^6 loaded.*has the .* of scan --values" kvcli
 exits "and loads back unchanged" 0 '^6 equal' kvcli check before
 equals "without further keys" 6 "$(kvcli scan l/ | wc -l)"
 exits "a dump protects a value that looks like a listing's" 0 '^1 equal[^:]*$' kvcli check <(kvcli dump l/quoted)
-exits "a file that scan did not print keeps its quotes" 0 'warning: .*line 2 .*--format scan' kvcli load <(printf "a\t-x\nb\t\$''\n")
+for pair in 'name value' 'PORT=1 #fff' 'say "a""b"'; do
+    must kvcli put "${pair% *}" "${pair#* }"
+    kvcli scan --values "${pair% *}" >doubtful
+    exits "a listing of $pair is not taken for another format" 0 '^1 equal' kvcli check doubtful
+    must kvcli del "${pair% *}"
+done
+seq -f 'p/%g	x' 60 | must kvcli load -
+kvcli scan p/ | sed 's/$/\tC:\\new\\table/' >paths.tsv
+must kvcli load paths.tsv
+equals "Windows paths are stored as written, in whatever order" 'C:\new\table' "$(kvcli get p/1)"
+
+# ---- dumps ----
+
+kvcli dump p/ | sed s/^p/q/ >whole
+head -n 30 whole >part
+exits "a dump that ends early is refused" 2 'line 30: .*cut short.*Nothing was done' kvcli load part
+equals "before anything is stored" '' "$(kvcli scan q/)"
+exits "a pipe stops there" 2 '^29 loaded.*line 30: .*cut short' kvcli load <(cat part)
+exits "the advice of that message works" 0 '^29 loaded' kvcli load <(cat part && tail -n 1 whole)
+exits "a dump that says it is incomplete" 3 '^60 loaded.*incomplete' kvcli load <(sed 's/end of the/end of an incomplete/' whole)
+must kvcli put timed 1 --ttl 600
+kvcli dump timed | grep ^timed >filtered
+exits "a line with an expiry but no mark is refused" 2 'third column.*--format dump' kvcli load filtered
+must kvcli load --format dump filtered
+exits "and keeps its TTL as a dump" 0 '"value":"1".*"ttl_ms"' kvcli --json get timed
+
 must redis-cli -p "$(redis_port 1)" hset l/hash field 1
 must kvcli counter add m/visits 7
 exits "scan says what will not load back" 0 'warning: .*2 of its keys.*kvcli dump' kvcli scan --values
@@ -32,17 +57,34 @@ exits "plain text replaces it with a warning" 0 'warning: a string has replaced'
 
 # ---- spreadsheets, JSON and .env ----
 
-printf 'key\tvalue\ncity\t"Seoul\tKorea"\n\t"no\tkey"\n' >cities.tsv
-exits "a doubtful spreadsheet is refused" 2 'line 2 has quotes.*Nothing was done' kvcli load cities.tsv
-sed -i 3d cities.tsv
+printf 'name,value\r\ntimeout,30\r\n' >settings.csv
+exits "a usual header is not stored" 0 '^1 loaded.*line 1 is a header row' kvcli load settings.csv
+printf 'flag\tstate\towner\r\nsearch\ton\tann\r\n' >flags.tsv
+exits "a third column does not join the value" 2 'line 1: .*third column.*Nothing was done' kvcli load flags.tsv
+exits "a piped .env file with tabs" 2 '^0 loaded.*--format env' kvcli load - <<<$'PORT=5432\t# database'
+printf 'key\tvalue\ncity\t"Seoul\tKorea"\n' >cities.tsv
 exits "a spreadsheet's quotes are removed" 0 "^1 loaded.*line 2 has a spreadsheet's quotes" kvcli load cities.tsv
 equals "from a cell with a tab" $'Seoul\tKorea' "$(kvcli get city)"
 exits "quotes that stay are reported" 0 'warning: .*line 1 has a value in quotes' kvcli load <(printf 'a\t"x, y"\n')
 exits "unless the format is named" 0 '^1 loaded[^:]*$' kvcli load --format tsv <(printf 'a\t"x, y"\n')
 echo '{"version": 1.10, "debug": true, "db": {"port": 1}}' >flat.json
-exits "a flat object" 6 '^2 loaded, 1 failed.*"db" is nested.*one JSON object' kvcli load flat.json --failed failed
+exits "a nested member" 2 '"db" is nested.*Nothing was done' kvcli load flat.json
+sed -i 's/, "db.*/}/' flat.json
+exits "a flat object" 0 '^2 loaded.*one JSON object' kvcli load flat.json
 equals "keeps the text of its values" '1.10 true' "$(kvcli get version) $(kvcli get debug)"
-equals "and only the nested member has failed" '{"key":"db","value":{"port":"1"}}' "$(cat failed)"
+must kvcli load - <<<'{"key":"ZW50cnk=","create_revision":2,"mod_revision":2,"version":1,"value":"aGk="}'
+equals "an entry that jq has selected from an export is decoded" hi "$(kvcli get entry)"
+exits "a value that may still be encoded" 0 'warning: .*--format consul' kvcli load - <<<'{"key":"entry","value":"aGk="}'
+printf 'DEBUG=false\nWORKERS=4\nDEBUG=true\n' >twice.env
+must kvcli load twice.env
+exits "check compares the last value of a key" 0 '^2 equal, 0 different.*1 record was not counted' kvcli check twice.env
+exits "also in a pipe, and far apart" 0 '^2001 equal, 0 different' \
+    kvcli check <(echo $'DEBUG\tfalse' && printf 'WORKERS\t4\n%.0s' {1..2000} && echo $'DEBUG\ttrue')
+must kvcli put DEBUG false
+exits "and does not accept an earlier value" 1 ' 1 different.*line 3: DEBUG' kvcli check twice.env
+printf 'A=1\n%05000d=2\n' 0 >long.env
+exits "a record that the cluster refuses" 6 '^1 loaded, 1 failed' kvcli load long.env --failed failed
+exits "is read again as .env" 0 '^1 loaded' kvcli load <(sed 's/^0*=/B=/' failed)
 # shellcheck disable=SC2016 # The variable is data.
 printf '%s\n' '# settings' 'export PORT=80 # web' 'URL=http://$HOST/' 'PEM="a\nb"' >.env
 exits "a .env file" 0 '^3 loaded.*line 3 .*no variable was expanded.*line 4 .*control character' kvcli load .env

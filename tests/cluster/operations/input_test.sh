@@ -88,10 +88,10 @@ for sibling in old new; do must kvcli put --causal t/causal $sibling; done
 kvcli dump --types t/ >"$TMP/typed"
 edited() { sed "$2" "$TMP/typed" | kvcli "$1" -; }
 exits "a dump equals its source" 0 '^4 equal[^:]*$' kvcli check "$TMP/typed"
-exits "an edited value is refused" 6 '^1 loaded, 3 failed.*value disagrees' edited load 's/"value":"[^"]*"/"value":"7"/'
-exits "also by check" 1 '^3 equal.*value disagrees' edited check 's/"42"/"100"/'
-exits "an edited type" 6 '^3 loaded, 1 failed.*"type" disagrees' edited load 's/"type":"set"/"type":"plain"/'
-exits "a type without its state" 6 '^1 loaded, 3 failed.*needs the "mergeable_state"' edited load 's/,"mergeable_state.*/}/'
+exits "an edited value is refused" 2 'value disagrees' edited load 's/"value":"[^"]*"/"value":"7"/'
+exits "also by check" 2 'value disagrees' edited check 's/"42"/"100"/'
+exits "an edited type" 2 '"type" disagrees' edited load 's/"type":"set"/"type":"plain"/'
+exits "a type without its state" 2 'needs the "mergeable_state"' edited load 's/,"mergeable_state.*/}/'
 must kvcli put t/counter 42
 must kvcli del t/plain
 must kvcli counter add t/plain 7
@@ -112,13 +112,13 @@ for option in --strict --json; do
 done
 plain=$TMP/plain--strict
 equals "the second column is still the value" 42 "$(grep ^t/counter "$plain" | cut -f2)"
-exits "an edited value is refused in a plain dump too" 6 '^3 loaded, 1 failed.*value disagrees' \
-    kvcli load --failed "$TMP/failed" <(sed 's/\t42\t/\t43\t/' "$plain")
-exits "the file of failed lines keeps the state" 0 '^1 loaded' kvcli load <(sed 's/\t43\t/\t42\t/' "$TMP/failed")
+exits "an edited value is refused in a plain dump too" 2 'value disagrees' kvcli load <(sed 's/\t42\t/\t43\t/' "$plain")
+exits "a state takes no TTL" 6 '^0 loaded, 1 failed' kvcli load --ttl 600 --failed "$TMP/failed" <(grep -e ^# -e ^t/counter "$plain")
+exits "the file of failed lines keeps the state" 0 '^1 loaded[^:]*$' kvcli load "$TMP/failed"
 for state in '' '!' AAAA; do
-    exits "the state '$state' is refused" 6 '^1 loaded, 3 failed' kvcli load <(sed "s/\tstate .*/\tstate $state/" "$plain")
+    exits "the state '$state' is refused" 2 'third column is invalid|state is damaged' kvcli load <(sed "s/\tstate .*/\tstate $state/" "$plain")
 done
-exits "a dump that ends before a state is refused" 6 '^0 loaded, 1 failed.*cut short' \
+exits "a dump that ends before a state is refused" 2 '^0 loaded.*cut short' \
     kvcli load <(printf '#gureum-escapes\nt/counter\t42')
 exits "none of this has changed a key" 0 '^4 equal' kvcli check "$TMP/typed"
 exits "an old dump, which has no states, is loaded and names the keys that lose their type" 0 \

@@ -28,7 +28,7 @@ for words in dump scan '--json scan' help; do
     # shellcheck disable=SC2086 # words
     equals "kvcli $words | head ends quietly" '' "$( (kvcli $words | head -n 1 >/dev/null) 2>&1)"
 done
-exits "--failed on a full disk" 6 '/dev/full: not all' bash -c 'echo none | kvcli load - --failed /dev/full'
+exits "--failed on a full disk" 6 '/dev/full: not all' bash -c 'printf "%05000d\\tx\\n" 0 | kvcli load - --failed /dev/full'
 
 # ---- keys ----
 
@@ -91,22 +91,21 @@ done
 lines 3 | sed '1s/^/\xef\xbb\xbf/' >"$TMP/file"
 loads "a byte-order mark" name '구름 3'
 lines 4 | iconv -t EUC-KR >"$TMP/file"
-refuses "an encoding that nothing names" 'line 1 is not UTF-8.*--encoding'
+refuses "an encoding that nothing names" 'line 1: .*not UTF-8.*--encoding'
 loads "and when it is named" name '구름 4' --encoding euc-kr
 printf 'name\tC:\\new\\table\n' >"$TMP/file"
-refuses "escapes that may be none" "line 1 has a backslash.*--format tsv .*--format dump"
-loads "text" name 'C:\new\table' --format tsv
+loads "backslashes are data" name 'C:\new\table'
 loads "a dump of version 0.1" name "$(printf 'C:\new\table')" --format dump
 printf 'name\t{"t":"x\\ny"}\n' >"$TMP/file"
 loads "JSON as a value" name '{"t":"x\ny"}'
 printf 'name\t"say ""hi"""\r\n' >"$TMP/file"
-refuses "a spreadsheet's quotes" 'line 1 has quotes.*--format csv'
+refuses "a spreadsheet's quotes" 'line 1: .*quotes.*--format csv'
 loads "without them" name 'say "hi"' --format csv
 printf 'key;value\r\nname;"a; b"\r\n' >"$TMP/file.csv"
 exits "CSV by its name" 0 '^1 loaded' kvcli load "$TMP/file.csv"
 equals "... with its separator" 'a; b' "$(kvcli get name)"
 printf 'Names of all,\r\n\r\nkey,value\r\nname, a b \r\nnone,\r\n' >"$TMP/file.csv"
-exits "CSV with a title above its heading" 0 'from line 3 on.*|^2 loaded' kvcli load "$TMP/file.csv"
+exits "CSV with a title above its heading" 0 '^2 loaded.*line 3 is a header row' kvcli load "$TMP/file.csv"
 equals "... keeps the spaces in its fields" ' a b ' "$(kvcli get name)"
 equals "... and an empty one is an empty value" '' "$(kvcli get none || echo failed)"
 exits "... check agrees" 0 '^2 equal' kvcli check "$TMP/file.csv"
@@ -114,14 +113,13 @@ must kvcli put name 'a b'
 exits "... and sees a space that is missing" 1 'line 4: name: the stored value differs' kvcli check "$TMP/file.csv"
 kvcli --json dump name | sed '1s/^/[/; $!s/$/,/; $s/$/]/' >"$TMP/file.json"
 exits "an array of JSON" 0 '^1 loaded' kvcli load "$TMP/file.json"
-printf 'good\t1\nno tab\nalso good\t2\n' >"$TMP/file"
-exits "lines that are none go to --failed" 6 '2 loaded, 1 failed.*line 2: ' kvcli load "$TMP/file" --failed "$TMP/failed"
-equals "... as they were" 'no tab' "$(cat "$TMP/failed")"
+printf 'name\t1\nno tab\nalso good\t2\n' >"$TMP/file"
+refuses "a line that is no record" 'line 2: .*no tab'
 
-printf 'value\tkey\nAnn\tname\nno key\t\n' >"$TMP/file"
+printf 'value\tkey\nAnn\tname\nlong\t%05000d\n' 0 >"$TMP/file"
 exits "a header row is reported" 6 '1 loaded, 1 failed.*line 1 is a header row' kvcli load "$TMP/file" --failed "$TMP/failed"
 equals "... and selects the columns" Ann "$(kvcli get name)"
-equals "... also in the file of failed rows" $'value\tkey\nno key\t' "$(cat "$TMP/failed")"
+equals "... also in the file of failed rows" $'sep=\t\nvalue\tkey\nlong\t' "$(tr -d 0 <"$TMP/failed")"
 exits "--failed does not overwrite the input" 2 'would overwrite the input' kvcli load "$TMP/failed" --failed "$TMP/failed"
 must kvcli put key value
 kvcli dump key >"$TMP/file"
@@ -140,8 +138,7 @@ exits "a key with an etcd lease does not become permanent" 6 '^1 loaded, 1 faile
 exits "... but is loaded with a TTL" 0 '^1 loaded' kvcli load --ttl 600 "$TMP/leased"
 must kvcli del leased
 echo '[{"key":"name","flags":"n/a","value":"aGVsbG8="}]' >"$TMP/file"
-loads "flags that are not a number make plain JSON" name aGVsbG8=
-matches "... with a warning" 'not decoded from base64' "$err"
+refuses "flags that are not a number leave a doubt" 'base64.*--format consul'
 loads "... unless the format is named, in any letter case" name hello --format Consul
 exits "renew refuses a quoted empty prefix" 2 'is empty' kvcli renew --prefix "\$''" --ttl 1
 

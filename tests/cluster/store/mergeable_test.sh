@@ -61,7 +61,7 @@ counters_and_sets() {
     equals "and lists its members" "a c d" "$(kvcli set members s | paste -sd ' ')"
     exits "set without a subcommand points to put" 2 'kvcli put' kvcli set colour blue
     exits "dump has the state" 0 $'\tstate ' kvcli dump s
-    exits "a dump's line without the mark is refused" 6 '#gureum-escapes must precede' kvcli load <(kvcli dump | grep -a $'^n\t')
+    exits "a dump's line without the mark is refused" 2 'third column.*--format dump' kvcli load <(kvcli dump | grep -a $'^n\t')
     equals "and the counter stays a counter" 1 "$(kvcli counter get n)"
 }
 

@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/list.h"
+#include "base/map.h"
 #include "cmd/kvcli/import/url.h"
 #include "cmd/kvcli/kvcli.h"
 #include "app/file.h"
@@ -39,8 +40,10 @@ struct bulk {
     bool postponed;             /* The current record waits for earlier ones. */
     struct list lengthy, plain; /* The items in flight: those that take several requests, and the others. */
     FILE *failed;
-    bool failed_begun;
-    uint64_t size;                        /* of the file; 0: unknown */
+    enum record_format failed_format; /* The format that the head of that file announces. */
+    struct map findings;              /* Of a check, by the hash of the key. */
+    uint64_t overridden;              /* The differing records of a check whose keys the file sets again. */
+    uint64_t size;                    /* of the file; 0: unknown */
     uint64_t done, bad, missing, expired; /* records: all that are done with, and three kinds of them */
     uint64_t unavailable;                 /* The bad records of a check whose keys could not be read. */
     uint64_t unordered;                   /* The puts that no majority has ordered. */
@@ -66,6 +69,16 @@ struct item {
     struct kv_request request;
     bool flattens, replaces_collection;
     uint8_t data[]; /* key, value, and what it was read from if that may be written to --failed */
+};
+
+/* The last record of a key, while check waits for its value or after it has differed. load stores only the last record of a key,
+ * so a difference counts only at the end of the file. */
+struct finding {
+    const struct item *item;
+    const char *difference;
+    uint64_t number;
+    size_t key_len;
+    uint8_t key[];
 };
 
 static struct bytes item_key(const struct item *it)
@@ -115,8 +128,8 @@ static void record_failed(struct bulk *b, uint64_t line, struct bytes key, struc
     if (!b->failed)
         return;
     buf_clear(&b->text);
-    int rc = b->failed_begun ? KV_OK : records_head(&b->records, &b->text);
-    b->failed_begun = true;
+    int rc = b->failed_format == b->records.format ? KV_OK : records_head(&b->records, &b->text);
+    b->failed_format = b->records.format;
     rc = rc ? rc : buf_append(&b->text, raw);
     if (rc == KV_OK && buf_append_byte(&b->text, '\n') == KV_OK)
         fwrite(b->text.data, 1, b->text.len, b->failed);
@@ -153,6 +166,11 @@ static void on_put(const struct kv_result *r, void *arg)
     item_done(it);
 }
 
+static bool is_listing(const struct records *r)
+{
+    return r->format == FORMAT_SCAN || r->listing_line;
+}
+
 /* The output of scan --values shows collections and mergeable keys as text, which must not replace them. For other files, the
  * read only serves a warning. Its failure does not stop the put. */
 static void on_type_read(const struct kv_result *r, void *arg)
@@ -162,7 +180,7 @@ static void on_type_read(const struct kv_result *r, void *arg)
     it->replaces_collection = r->status == KV_OK && !it->flattens &&
                               collection_kind_of(bytes_of(r->value, r->value_len)) != COLLECTION_NONE &&
                               collection_kind_of(item_value(it)) == COLLECTION_NONE;
-    if ((it->flattens || it->replaces_collection) && it->bulk->records.format == FORMAT_SCAN) {
+    if ((it->flattens || it->replaces_collection) && is_listing(&it->bulk->records)) {
         on_put(&(struct kv_result){.status = KV_E_INVALID,
                                    .message =
                                        "this collection or mergeable key was kept, because scan --values "
@@ -182,13 +200,20 @@ static bool may_be_flattened(struct bulk *b, struct bytes key)
 {
     uint64_t token = hash64(key);
     b->last_token = token > b->last_token && !b->records.typed ? token : UINT64_MAX;
-    return b->last_token != UINT64_MAX || b->records.format == FORMAT_SCAN;
+    return b->last_token != UINT64_MAX || is_listing(&b->records);
 }
 
 /* `difference` is NULL if the key, provided that it was found, equals the record. */
 static void finish_check(struct item *it, const struct kv_result *r, const char *difference)
 {
     struct bulk *b = it->bulk;
+    uint64_t hash = hash64(item_key(it));
+    struct finding *last = map_get(&b->findings, hash);
+    bool is_last = last && last->item == it && !last->difference;
+    if (is_last && r->status == KV_OK && difference)
+        last->difference = difference;
+    else if (is_last)
+        free(map_remove(&b->findings, hash));
     if (r->status == KV_E_NOT_FOUND) {
         complain(b, b->bad + b->missing, it->number, item_key(it),
                  r->proven ? "missing" : "missing (not proven, because too few replicas answered)");
@@ -197,9 +222,8 @@ static void finish_check(struct item *it, const struct kv_result *r, const char 
     } else if (r->status != KV_OK) {
         b->unavailable += r->status == KV_E_UNAVAILABLE;
         record_failed(b, it->number, item_key(it), item_raw(it), r->message);
-    } else if (difference) {
-        record_failed(b, it->number, item_key(it), item_raw(it), difference);
     } else {
+        b->overridden += difference != NULL;
         b->done++;
     }
     item_done(it);
@@ -251,10 +275,28 @@ static void on_get_state(const struct kv_causal_result *r, void *arg)
     finish_check(arg, &r->result, difference);
 }
 
+static void report_finding(uint64_t hash, void *value, void *arg)
+{
+    (void)hash;
+    struct bulk *b = arg;
+    const struct finding *f = value;
+    if (!f->difference)
+        return;
+    b->overridden--;
+    complain(b, b->missing + b->bad++, f->number, bytes_of(f->key, f->key_len), f->difference);
+}
+
 static int begin_check(struct item *it, struct kv_request *request)
 {
     static const struct kv_causal_op GET = {.action = KV_CAUSAL_GET};
-    const struct bulk *b = it->bulk;
+    struct bulk *b = it->bulk;
+    uint64_t hash = hash64(item_key(it));
+    struct finding *f = malloc(sizeof *f + it->key_len);
+    free(map_remove(&b->findings, hash));
+    if (!f || map_set(&b->findings, hash, f) != KV_OK)
+        cli_exit_without_memory();
+    *f = (struct finding){.item = it, .number = it->number, .key_len = it->key_len};
+    memcpy(f->key, it->data, it->key_len);
     request->flags |= KV_PAGED;
     if (!b->records.lines.state.len && !b->records.typed)
         return kv_get(b->kv, it->data, it->key_len, request, on_get, it);
@@ -368,15 +410,6 @@ static void send_value(struct bulk *b, uint64_t line, struct bytes value, struct
     item_done(it);
 }
 
-static void drop_pieces(struct bulk *b)
-{
-    const struct pieces *p = &b->pieces;
-    if (p->state != PIECES_NONE && !stop_signal())
-        record_failed(b, p->first_line, buf_bytes(&p->key), buf_bytes(&p->raw),
-                      "pieces of this collection are missing or out of order, so none of them was used");
-    pieces_deinit(&b->pieces);
-}
-
 /* Reading all pieces takes long, so the requests in flight must end first. */
 static void take_piece(struct bulk *b)
 {
@@ -387,7 +420,7 @@ static void take_piece(struct bulk *b)
     if (pieces_add(p, &b->records, b->failed != NULL) != KV_OK)
         cli_exit_without_memory();
     draw_progress(b);
-    if (p->state != PIECES_WHOLE)
+    if (p->value.len < b->records.piece.total)
         return;
     send_value(b, p->first_line, buf_bytes(&p->value), buf_bytes(&p->raw));
     pieces_deinit(p);
@@ -396,8 +429,6 @@ static void take_piece(struct bulk *b)
 static void bulk_send(struct bulk *b)
 {
     const struct records *from = &b->records;
-    if (b->pieces.state != PIECES_NONE && !pieces_continue_with(&b->pieces, from))
-        drop_pieces(b);
     if (from->piece.total)
         take_piece(b);
     else
@@ -420,15 +451,12 @@ static void bulk_pump(struct bulk *b)
         int rc = records_next(&b->records);
         if (rc == 1) {
             bulk_send(b);
-        } else if (rc == KV_E_MALFORMED) {
-            record_failed(b, b->records.number, bytes_of(NULL, 0), buf_bytes(&b->records.raw),
-                          b->records.problem);
         } else {
             b->reading = false;
             b->refused = rc;
             if (rc == KV_E_IO)
                 snprintf(b->records.problem, sizeof b->records.problem, "after line %llu: %s",
-                         (unsigned long long)b->records.lines.text.number, strerror(errno));
+                         (unsigned long long)b->records.line, strerror(errno));
         }
     }
     b->pumping = false;
@@ -447,34 +475,31 @@ static void report_format(const struct bulk *b)
                 "kvcli: warning: %s does not end with a newline; if the file was cut short, the value in "
                 "line %llu is incomplete\n",
                 path, (unsigned long long)r->lines.text.number);
-    if (r->assumed)
-        fprintf(stderr,
-                "kvcli: %s was read as a dump of version 0.1.0; use --format tsv for plain text, or --format "
-                "scan for the output of scan --values\n",
-                path);
     if (r->exports.seen != FORMAT_TEXT && !b->cli->format)
         fprintf(stderr, "kvcli: %s was read as an export of %s, and decoded from base64\n", path,
                 r->exports.seen == FORMAT_CONSUL ? "Consul" : "etcd");
     if (r->exports.truncated)
         fprintf(stderr, "kvcli: incomplete: %s is an incomplete export; its source has more keys\n", path);
-    if (r->exports.undecoded)
-        fprintf(stderr,
-                "kvcli: warning: %s looks like a Consul export, but some \"flags\" are not numbers, so those "
-                "values were not decoded from base64; choose with --format consul or --format json\n",
-                path);
     if (r->exports.flagged && bulk_is_load(b))
         fprintf(stderr, "kvcli: warning: the Consul flags of %llu %s were not stored\n",
                 (unsigned long long)r->exports.flagged, human_word(r->exports.flagged, "key", "keys"));
+}
+
+static void report_refusal(const struct bulk *b, int rc, const char *consequence)
+{
+    fprintf(stderr, "kvcli: %s: ", b->cli->argv[1]);
+    if (rc == KV_E_MALFORMED)
+        fprintf(stderr, "line %llu: ", (unsigned long long)b->records.number);
+    fprintf(stderr, "%s. %s\n", rc == KV_E_NO_MEMORY ? kv_error_text(rc) : b->records.problem, consequence);
 }
 
 static void summary(struct bulk *b)
 {
     if (stop_signal())
         fprintf(stderr, "kvcli: interrupted after line %llu; later lines were not read\n",
-                (unsigned long long)b->records.lines.text.number);
+                (unsigned long long)b->records.line);
     if (b->refused)
-        fprintf(stderr, "kvcli: %s: %s. The rest of the file was not read\n", b->cli->argv[1],
-                b->refused == KV_E_NO_MEMORY ? kv_error_text(b->refused) : b->records.problem);
+        report_refusal(b, b->refused, "The rest of the input was not read");
     report_format(b);
     if (b->flattened)
         fprintf(stderr,
@@ -484,6 +509,10 @@ static void summary(struct bulk *b)
     if (b->expired && !b->cli->json)
         fprintf(stderr, "kvcli: %llu expired %s skipped\n", (unsigned long long)b->expired,
                 human_word(b->expired, "key was", "keys were"));
+    if (b->overridden && !b->cli->json)
+        fprintf(stderr, "kvcli: %llu %s not counted, because the file sets the same key again\n",
+                (unsigned long long)b->overridden, human_word(b->overridden, "record was", "records were"));
+    b->done -= b->overridden;
     double took = (double)uv_hrtime() / 1e9 - b->begun;
     double rate = (double)b->done / (took + 1e-9);
     if (b->cli->json) {
@@ -537,10 +566,9 @@ static int begin(struct bulk *b, FILE *f)
         return cli_usage(cli, "--format '%s': expected " RECORD_FORMATS, cli->format);
     int rc = records_init(&b->records, f, cli->argv[1], format, cli->encoding);
     if (rc != KV_OK) {
-        fprintf(stderr, "kvcli: %s: %s. Nothing was done\n", cli->argv[1],
-                rc == KV_E_INVALID ? b->records.problem
-                : rc == KV_E_IO    ? strerror(errno)
-                                   : kv_error_text(rc));
+        if (rc == KV_E_IO)
+            records_refuse(&b->records, strerror(errno));
+        report_refusal(b, rc, "Nothing was done");
         return EXIT_USAGE;
     }
     if (cli->failed && is_same_file(f, cli->failed))
@@ -559,7 +587,7 @@ static int begin(struct bulk *b, FILE *f)
 static int bulk_status(const struct bulk *b)
 {
     if (b->refused)
-        return b->refused == KV_E_INVALID ? EXIT_USAGE : EXIT_REFUSED;
+        return b->refused == KV_E_MALFORMED ? EXIT_USAGE : EXIT_REFUSED;
     if (b->missing || (b->bad > b->unavailable && !bulk_is_load(b)))
         return EXIT_NOT_FOUND;
     if (b->unavailable)
@@ -588,7 +616,7 @@ static int bulk_run(struct cli *cli, const char *verb)
         bulk_pump(&b);
         while (b.in_flight > 0)
             paged_wait(cli, &b.progress);
-        drop_pieces(&b);
+        map_each(&b.findings, report_finding, &b);
         cli_progress_clear(&b.progress);
         summary(&b);
         status = bulk_status(&b);
@@ -599,6 +627,8 @@ static int bulk_run(struct cli *cli, const char *verb)
         status = EXIT_REFUSED;
     }
     records_deinit(&b.records);
+    pieces_deinit(&b.pieces);
+    map_deinit_freeing(&b.findings);
     if (f != stdin)
         fclose(f);
     buf_deinit(&b.text);

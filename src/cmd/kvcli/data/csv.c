@@ -1,34 +1,11 @@
 /* CSV as spreadsheets save it and as it is typed (RFC 4180, and what they do besides): fields in quotes may
  * hold the separator, doubled quotes and line ends; spaces are part of a field, but for those around its
- * quotes. A row with the words key and value tells the columns, else they are the only two; titles may stand
+ * quotes. A header row such as key,value or name,value tells the columns, else they are the only two; titles may stand
  * above it. */
-#include <stdio.h>
 #include <strings.h>
 
 #include "cmd/kvcli/data/records.h"
 #include "kv_error.h"
-
-static int problem(struct records *r, const char *text)
-{
-    snprintf(r->problem, sizeof r->problem, "%s", text);
-    return KV_E_MALFORMED;
-}
-
-/* The separator that a line shows outside its quotes; 0: none, or both , and ; */
-static char separator_of(struct bytes line, bool *both)
-{
-    bool quoted = false, comma = false, semicolon = false;
-    for (size_t i = 0; i < line.len; i++) {
-        uint8_t c = line.data[i];
-        quoted ^= c == '"';
-        if (!quoted && c == '\t')
-            return '\t';
-        comma |= !quoted && c == ',';
-        semicolon |= !quoted && c == ';';
-    }
-    *both = comma && semicolon;
-    return *both ? 0 : comma ? ',' : semicolon ? ';' : 0;
-}
 
 static bool at_end(const struct records *r, size_t at)
 {
@@ -46,7 +23,7 @@ static size_t behind_spaces(const struct records *r, size_t at)
 static int quoted_field(struct records *r, size_t *at, struct buf *out)
 {
     for (;; (*at)++) {
-        int rc = *at < r->raw.len ? KV_OK : records_continue_quoted(r);
+        int rc = *at < r->raw.len ? KV_OK : r->csv.probing ? KV_E_MALFORMED : records_continue_quoted(r);
         if (rc != KV_OK)
             return rc;
         bool quote = r->raw.data[*at] == '"';
@@ -70,7 +47,8 @@ static int field(struct records *r, size_t *at, struct buf *out, bool *quoted)
         rc = quoted_field(r, at, out);
         *at = behind_spaces(r, *at);
         if (rc == KV_OK && !at_end(r, *at))
-            rc = problem(r, "unexpected text after a closing quote");
+            rc = records_refuse(r, "unexpected text after a closing quote; put the cell in quotes and double "
+                                   "the quotes inside, or use --format tsv for literal lines");
     } else {
         from += r->csv.spaced && from > 0 && text > from;
         for (*at = text; !at_end(r, *at);)
@@ -90,27 +68,47 @@ static struct bytes trim(struct bytes s)
     return s;
 }
 
+/* A word such as "name" heads the keys only if no column is called "key". */
+enum word_kind { WORD_VALUE, WORD_KEY, WORD_NAME, WORD_KINDS };
+
 /* What a row holds. */
 struct row {
-    size_t filled;    /* fields with something in them */
-    size_t others;    /* of them, those that are neither key nor value */
-    size_t heading;   /* how many of them are the words key and value */
-    size_t titles[2]; /* and where */
-    bool spaced;      /* a space is in front of such a word */
-    bool key, value;  /* it has a key, and a column for the value */
+    size_t filled; /* fields with something in them */
+    size_t width;  /* The number of columns up to the last filled one. */
+    size_t counts[WORD_KINDS],
+        columns[WORD_KINDS]; /* How often each kind of header word occurs, and where. */
+    bool spaced;             /* a space is in front of such a word */
+    bool key, value;         /* it has a key, and a column for the value */
+    bool quoted;
 };
 
 static void take_word(struct row *row, struct bytes text, size_t column)
 {
-    static const char *const WORDS[] = {"key", "value"};
+    static const char *const WORDS[] = {"value",   "values",    "key",      "keys",     "name",   "id",
+                                        "setting", "parameter", "variable", "property", "option", "flag"};
     struct bytes word = trim(text);
-    for (size_t w = 0; w < 2; w++) {
+    for (size_t w = 0; w < sizeof WORDS / sizeof *WORDS; w++) {
         if (word.len != strlen(WORDS[w]) || strncasecmp((const char *)word.data, WORDS[w], word.len) != 0)
             continue;
-        row->titles[w] = column;
-        row->heading++;
+        enum word_kind kind = w < 2 ? WORD_VALUE : w < 4 ? WORD_KEY : WORD_NAME;
+        row->columns[kind] = column;
+        row->counts[kind]++;
         row->spaced |= column > 0 && text.data[0] == ' ';
     }
+}
+
+static bool is_header(const struct row *row)
+{
+    return row->counts[WORD_VALUE] == 1 && row->counts[row->counts[WORD_KEY] ? WORD_KEY : WORD_NAME] == 1;
+}
+
+bool csv_is_header(struct bytes key, struct bytes value)
+{
+    struct row row = {0};
+    take_word(&row, value, 1);
+    if (row.counts[WORD_VALUE] || row.counts[WORD_KEY])
+        take_word(&row, key, 0);
+    return is_header(&row);
 }
 
 static int read_row(struct records *r, struct row *row)
@@ -125,7 +123,8 @@ static int read_row(struct records *r, struct row *row)
         rc = field(r, &at, out, &quoted);
         bool there = trim(buf_bytes(out)).len > 0 || quoted;
         row->filled += there;
-        row->others += there && !key && !value;
+        row->width = there ? i + 1 : row->width;
+        row->quoted |= quoted && (key || value);
         row->key |= key && there && out->len > 0;
         row->value |= value;
         take_word(row, buf_bytes(out), i);
@@ -134,120 +133,124 @@ static int read_row(struct records *r, struct row *row)
     return rc;
 }
 
-/* Of r->raw, when it is known where the columns are. */
-static int data_row(struct records *r)
+int csv_record(struct records *r)
 {
-    bool both = false;
+    const struct csv *c = &r->csv;
     struct row row;
-    if (!r->csv.separator && !(r->csv.separator = separator_of(buf_bytes(&r->raw), &both)))
-        return problem(r, both ? "the separator may be , or ; so add a first line sep=, or sep=;"
-                               : "no comma, semicolon or tab separates the columns");
+    if (!c->separator)
+        return records_refuse(r, "no single separator fits the first rows; add a header row such as "
+                                 "key,value or a first line such as sep=;");
     int rc = read_row(r, &row);
     if (rc != KV_OK || row.filled == 0) /* an empty row of the sheet */
         return rc;
-    if (row.others > 0 && !r->csv.titled)
-        return problem(r, "more than two columns; add a header row that names the columns key and value");
-    if (row.others > 0)
-        records_note_surplus(r);
-    return row.key && row.value ? 1
-                                : problem(r, row.key ? "the row has no value column" : "the key is empty");
+    bool header_like =
+        c->header_line ? bytes_eq(buf_bytes(&r->raw), buf_bytes(&c->heading)) : is_header(&row);
+    if (header_like && r->guessing)
+        return records_refuse(r, "a header row follows other rows; put an empty line after a title, delete a "
+                                 "repeated header, or use --format csv to store the row");
+    if (row.width > c->width)
+        return records_refuse(
+            r, c->header_line
+                   ? "the row has more columns than the header; put a cell in quotes if it contains the "
+                     "separator"
+                   : "more than two columns; add a header row that names the columns key and value");
+    if (!row.key || !row.value)
+        return records_refuse(r, row.key ? "the row has no value column; add the separator, or delete the row"
+                                         : "the key is empty");
+    if (header_like)
+        records_note(r, &r->header_like_line);
+    if (row.width > 2 && row.filled > 1U + (r->lines.value.len > 0))
+        records_note(r, &r->surplus_line);
+    if (c->separator != '\t' || !r->guessing)
+        return 1;
+    if (row.quoted)
+        records_note(r, &r->quotes_line);
+    return tsv_unquote(r);
 }
 
-/* ---- until it is known: rows are held back ---- */
+/* ---- the first lines ---- */
 
-static int hold(struct records *r)
+/* Reads a line of r->ahead as a row. A line that is no row counts as one with many cells. */
+static struct row probe(struct records *r, size_t index)
 {
-    struct csv *c = &r->csv;
-    c->held[c->held_count].number = r->number;
-    return buf_set(&c->held[c->held_count++].raw, buf_bytes(&r->raw));
+    struct row row;
+    r->csv.probing = true;
+    if (buf_set(&r->raw, buf_bytes(&r->ahead[index])) != KV_OK || read_row(r, &row) != KV_OK)
+        row = (struct row){.filled = SIZE_MAX};
+    r->csv.probing = false;
+    return row;
 }
 
-/* Whether the row is the heading: what stands above it is titles, if it is one cell a row, or if an empty row
- * comes between. */
-static bool take_heading(struct records *r, const struct row *row, char separator)
+/* Without an extension, a line with a tab is KEY<TAB>VALUE, whatever else it contains. */
+static bool fits_separator(const struct records *r, const struct buf *line)
+{
+    return r->format == FORMAT_CSV || r->csv.separator == '\t' || !line->len ||
+           !memchr(line->data, '\t', line->len);
+}
+
+/* Titles may stand above the header: comments, rows with one cell, and any rows that an empty row follows. */
+static bool take_header(struct records *r, size_t index)
 {
     struct csv *c = &r->csv;
-    if (row->heading != 2 || row->titles[0] == row->titles[1] || (c->data && !c->gap))
+    struct row row = probe(r, index);
+    if (!is_header(&row) || !fits_separator(r, &r->ahead[index]))
         return false;
-    c->titled = c->known = true;
-    c->spaced = row->spaced;
-    c->separator = separator;
-    c->passed = c->held_count > 0 ? r->number : 0;
-    c->held_count = 0;
-    memcpy(c->columns, row->titles, sizeof c->columns);
+    for (size_t i = index, filled; i-- > r->line && (filled = probe(r, i).filled) > 0;)
+        if (!fits_separator(r, &r->ahead[i]) ||
+            (filled > 1 && (r->ahead[i].data[0] != '#' || c->separator == '\t')))
+            return false;
+    c->columns[0] = row.columns[row.counts[WORD_KEY] ? WORD_KEY : WORD_NAME];
+    c->columns[1] = row.columns[WORD_VALUE];
+    c->width = row.width;
+    c->spaced = row.spaced;
+    r->line = c->header_line = index + 1;
+    r->format = FORMAT_CSV;
     return true;
 }
 
-/* Of a file that may be read on, rows are held until a heading would come too late; of a pipe, which may wait
- * for its next line, until one has two cells. */
-static int first_row(struct records *r)
+static const char SEPARATORS[] = "\t,;|";
+enum { HAS_TAB = 1, HAS_BAR = 8 };
+
+/* Returns one bit for each of the SEPARATORS that the line has outside quotes. Quotes may continue from the line before. */
+static unsigned separators_in(struct bytes line, bool *quoted)
+{
+    unsigned found = 0;
+    for (size_t i = 0; i < line.len; i++) {
+        const char *s = *quoted ? NULL : memchr(SEPARATORS, line.data[i], sizeof SEPARATORS - 1);
+        *quoted ^= line.data[i] == '"' && (*quoted || i == 0 || strchr("\t,;|\" ", line.data[i - 1]));
+        found |= s ? 1U << (s - SEPARATORS) : 0;
+        if (found == HAS_TAB && !memchr(line.data + i, '"', line.len - i))
+            break; /* A key that ends at a tab makes the commas of its value data. */
+    }
+    return found;
+}
+
+int csv_begin(struct records *r)
 {
     struct csv *c = &r->csv;
-    struct row row = {0};
-    bool both = false;
-    char given = c->separator;
-    c->gap |= r->number > c->last + 1;
-    c->separator = given ? given : separator_of(buf_bytes(&r->raw), &both);
-    int rc = c->separator ? read_row(r, &row) : KV_OK;
-    c->last = r->lines.text.number;
-    if (rc == KV_OK && take_heading(r, &row, c->separator))
-        return buf_set(&c->heading, buf_bytes(&r->raw));
-    bool empty = rc == KV_OK && c->separator && row.filled == 0, data = rc != KV_OK || row.filled > 1;
-    c->separator = given;
-    if (rc != KV_OK && rc != KV_E_MALFORMED)
-        return rc;
-    c->gap = empty || (c->gap && !data);
-    c->data |= data;
-    if (empty)
-        return 0;
-    rc = hold(r);
-    c->known = c->held_count == CSV_HELD_MAX || (data && !r->whole);
-    return rc;
-}
-
-int csv_record(struct records *r, struct bytes line)
-{
-    if (!r->csv.separator && line.len == 5 && bytes_starts_with(line, bytes_str("sep="))) {
-        r->csv.separator = (char)line.data[4];
-        return 0;
+    unsigned common = ~0U;
+    bool quoted = false;
+    char given = 0;
+    *c = (struct csv){.columns = {0, 1}, .width = 2};
+    for (size_t i = 0; i < r->ahead_count && !lines_is_mark(buf_bytes(&r->ahead[i])); i++) {
+        struct bytes line = buf_bytes(&r->ahead[i]);
+        if (common == ~0U && !given && line.len == 5 && bytes_starts_with(line, bytes_str("sep="))) {
+            given = (char)line.data[4];
+            r->format = FORMAT_CSV;
+            r->line = i + 1;
+            continue;
+        }
+        bool continued = quoted;
+        for (size_t s = 0; !continued && s < (given ? 1 : sizeof SEPARATORS - 1); s++) {
+            c->separator = given ? given : SEPARATORS[s];
+            if (take_header(r, i))
+                return buf_set(&c->heading, line);
+        }
+        unsigned found = separators_in(line, &quoted);
+        common &= found && !continued ? found : ~0U;
     }
-    return r->csv.known ? data_row(r) : first_row(r);
-}
-
-int csv_waiting(struct records *r)
-{
-    struct csv *c = &r->csv;
-    int rc = 0;
-    while (rc == 0 && c->known && c->held_at < c->held_count) {
-        r->number = c->held[c->held_at].number;
-        rc = buf_set(&r->raw, buf_bytes(&c->held[c->held_at++].raw));
-        rc = rc ? rc : data_row(r);
-    }
-    return rc;
-}
-
-bool csv_end(struct records *r)
-{
-    bool waiting = !r->csv.known && r->csv.held_count > 0;
-    r->csv.known = true;
-    return waiting;
-}
-
-void csv_deinit(struct csv *c)
-{
-    for (size_t i = 0; i < CSV_HELD_MAX; i++)
-        buf_deinit(&c->held[i].raw);
-    buf_deinit(&c->heading);
-    *c = (struct csv){.columns = {0, 1}};
-}
-
-bool csv_is_heading(struct bytes line)
-{
-    struct row row = {0};
-    const uint8_t *tab = memchr(line.data, '\t', line.len);
-    size_t key = tab ? (size_t)(tab - line.data) : line.len;
-    take_word(&row, bytes_of(line.data, key), 0);
-    if (tab)
-        take_word(&row, bytes_of(tab + 1, line.len - key - 1), 1);
-    return row.heading == 2 && row.titles[0] != row.titles[1];
+    common &=
+        common == HAS_BAR ? ~0U : ~(unsigned)HAS_BAR; /* Values contain a bar more often than files use it. */
+    c->separator = given || __builtin_popcount(common) != 1 ? given : SEPARATORS[__builtin_ctz(common)];
+    return KV_OK;
 }

@@ -2,17 +2,9 @@
  * lines. Programs disagree about variables and backslashes in such files. This reader expands no variable, reads escapes
  * only in double quotes, and notes the first line where either choice matters. */
 #include <ctype.h>
-#include <stdio.h>
 
-#include "app/utf8.h"
 #include "cmd/kvcli/data/records.h"
 #include "kv_error.h"
-
-static int problem(struct records *r, const char *text)
-{
-    (void)snprintf(r->problem, sizeof r->problem, "%s", text);
-    return KV_E_MALFORMED;
-}
 
 static bool is_space(uint8_t c)
 {
@@ -102,6 +94,10 @@ static uint8_t unescape(struct records *r, size_t *at)
 static int quoted_value(struct records *r, size_t at)
 {
     uint8_t quote = r->raw.data[at];
+    const uint8_t *text = r->raw.data + at + 1;
+    bool is_path = quote == '"' && at + 4 < r->raw.len && isalpha(text[0]) && text[1] == ':' &&
+                   text[2] == '\\' && text[3] != '\\';
+    size_t from = at + 1;
     buf_clear(&r->lines.value);
     for (at++;; at++) {
         int rc = at < r->raw.len ? KV_OK : records_continue_quoted(r);
@@ -113,11 +109,12 @@ static int quoted_value(struct records *r, size_t at)
         if (rc != KV_OK)
             return rc;
     }
-    if (!r->lines.text.encoding && !utf8_ok(buf_bytes(&r->raw)))
-        return problem(r, "not UTF-8; name the encoding with --encoding");
+    if (is_path && r->lines.value.len < at - from)
+        return records_refuse(
+            r, "a backslash of this Windows path would be an escape in double quotes; use single quotes");
     return only_comment_follows(buf_bytes(&r->raw), at + 1)
                ? KV_OK
-               : problem(r, "unexpected text after a closing quote");
+               : records_refuse(r, "unexpected text after a closing quote");
 }
 
 int env_record(struct records *r)
@@ -128,7 +125,7 @@ int env_record(struct records *r)
         return 0;
     size_t after_equals = find_name(line, &name);
     if (!after_equals)
-        return problem(r, "expected NAME=VALUE, or a comment that begins with #");
+        return records_refuse(r, "expected NAME=VALUE, or a comment that begins with #");
     size_t at = skip_spaces(line, after_equals);
     bool quoted = at < line.len && (line.data[at] == '"' || line.data[at] == '\'');
     int rc = buf_set(&r->lines.key, name);

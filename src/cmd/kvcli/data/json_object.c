@@ -1,7 +1,6 @@
 /* A flat JSON object, whose members are the keys: {"port": 5432, "host": "db"}. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #include "cmd/kvcli/data/records.h"
 #include "kv_error.h"
@@ -10,10 +9,8 @@
 
 bool object_may_be_flat(json_t *o)
 {
-    for (void *it = json_object_iter(o); it; it = json_object_iter_next(o, it))
-        if (strcasecmp(json_object_iter_key(it), "key") == 0 ||
-            strcasecmp(json_object_iter_key(it), "value") == 0)
-            return false;
+    if (json_member(o, "key") || json_member(o, "value"))
+        return false;
     bool is_kvcli_error =
         json_object_get(o, "status") && (json_object_get(o, "message") || json_object_get(o, "complete"));
     return json_object_size(o) > 0 && !is_kvcli_error;

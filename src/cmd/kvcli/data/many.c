@@ -1,11 +1,13 @@
 /* Many keys at once: get with several, and renew. */
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/failure.h"
 #include "base/number.h"
 #include "base/question_time.h"
 #include "cmd/kvcli/key.h"
 #include "cmd/kvcli/data/mergeable.h"
+#include "cmd/kvcli/data/records.h"
 #include "cmd/kvcli/paged/print.h"
 #include "model/collection/collection.h"
 #include "kv_many.h"
@@ -48,6 +50,8 @@ void cli_print_value(struct cli *cli, const struct kv_key *key, const struct kv_
     else if (key_print(bytes, false, text) == KV_OK && buf_append_byte(text, '\t') == KV_OK &&
              append_value(bytes_of(r->value, r->value_len),
                           question_time_ms(r->asked_mark, kv_time_ms(cli->kv)), text) == KV_OK &&
+             (strcmp(cli->argv[0], "scan") != 0 || !tsv_is_doubtful(buf_bytes(text)) ||
+              isatty(STDOUT_FILENO) || tsv_quote_key(bytes, text) == KV_OK) &&
              buf_append_byte(text, '\n') == KV_OK)
         fwrite(text->data, 1, text->len, stdout);
 }

@@ -42,30 +42,33 @@ struct piece_place piece_take_column(struct bytes *line)
     return place;
 }
 
-bool pieces_continue_with(const struct pieces *p, const struct records *from)
+int pieces_check(struct records *r, bool at_end)
 {
-    return from->piece.offset > 0 && from->piece.total == p->total &&
-           bytes_eq(buf_bytes(&from->lines.key), buf_bytes(&p->key));
+    struct piece_place *next = &r->next_piece;
+    struct bytes key = buf_bytes(&r->lines.key);
+    if (!next->total && !r->piece.total)
+        return !at_end;
+    uint64_t end = r->piece.offset + r->lines.value.len;
+    if (at_end || r->piece.offset != next->offset || end > r->piece.total ||
+        (next->total && (r->piece.total != next->total || !bytes_eq(key, buf_bytes(&r->piece_key)))))
+        return records_refuse(r, "pieces of a collection are missing or out of order; keep its lines "
+                                 "together, as dump wrote them");
+    *next = end < r->piece.total ? (struct piece_place){end, r->piece.total} : (struct piece_place){0};
+    return buf_set(&r->piece_key, key) == KV_OK ? 1 : KV_E_NO_MEMORY;
 }
 
 int pieces_add(struct pieces *p, const struct records *from, bool keeps_raw)
 {
     int rc = KV_OK;
-    if (p->state == PIECES_NONE) {
-        *p = (struct pieces){.state = PIECES_PARTIAL, .total = from->piece.total, .first_line = from->number};
+    if (from->piece.offset == 0) {
+        p->first_line = from->number;
         rc = buf_set(&p->key, buf_bytes(&from->lines.key));
     }
     if (rc == KV_OK && p->raw.len)
         rc = buf_append_byte(&p->raw, '\n');
     if (rc == KV_OK && keeps_raw)
         rc = buf_append(&p->raw, buf_bytes(&from->raw));
-    if (from->piece.offset != p->value.len || from->lines.value.len > p->total - p->value.len)
-        p->state = PIECES_BROKEN;
-    if (rc == KV_OK && p->state == PIECES_PARTIAL)
-        rc = buf_append(&p->value, buf_bytes(&from->lines.value));
-    if (p->state == PIECES_PARTIAL && p->value.len == p->total)
-        p->state = PIECES_WHOLE;
-    return rc;
+    return rc ? rc : buf_append(&p->value, buf_bytes(&from->lines.value));
 }
 
 void pieces_deinit(struct pieces *p)

@@ -23,25 +23,17 @@ int piece_append_column(struct piece_place place, struct buf *line);
 /* Removes that column from a line, if the line has one. */
 struct piece_place piece_take_column(struct bytes *line);
 
-enum pieces_state {
-    PIECES_NONE,
-    PIECES_PARTIAL,
-    PIECES_BROKEN, /* A piece is missing, repeated or out of order. */
-    PIECES_WHOLE,
-};
-
 /* The pieces of one collection that have been read so far. */
 struct pieces {
-    enum pieces_state state;
-    uint64_t total, first_line;
+    uint64_t first_line;
     struct buf key, value;
     struct buf raw; /* The lines, if the caller wants to keep them. */
 };
 
 struct records;
 
-/* Returns whether the current record is a further piece of this collection. */
-bool pieces_continue_with(const struct pieces *p, const struct records *from);
+/* Checks that the current record, or the end of the file, may follow the pieces before it. Returns as records_next does. */
+int pieces_check(struct records *r, bool at_end);
 
 /* Adds the current record, which begins or continues the collection. Returns KV_OK or KV_E_NO_MEMORY. */
 int pieces_add(struct pieces *p, const struct records *from, bool keeps_raw);

@@ -1,16 +1,12 @@
-/* Keys and values out of a file, in the formats that load and check read: what kvcli dump or scan --values wrote,
- * tab-separated text, CSV as spreadsheets save it, .env files, JSON, exports of Consul and etcd. Which one it is and how it is encoded is found
- * out where the file leaves no doubt; else it is refused, with the line and what to say.
- *
- * The output of scan --values is recognised by its $'...' quotes. TSV with a header row loses its quotes if a quoted cell contains a
- * tab, a quote or a line break. A flat JSON object with a member named key or value needs --format object. */
+/* Reads the keys and values of a file for load and check. The format comes from --format, the file's extension, or an
+ * unmistakable beginning: a dump's mark, JSON's bracket, or a header row. Any other file has literal KEY<TAB>VALUE lines.
+ * Reading stops at the first line that does not fit the format, or that has a second reading although no format was named. */
 #ifndef CMD_KVCLI_RECORDS_H
 #define CMD_KVCLI_RECORDS_H
 
 #include <jansson.h>
 
 #include "app/lines.h"
-#include "cmd/kvcli/data/judge.h"
 #include "cmd/kvcli/data/pieces.h"
 #include "kv_causal.h"
 
@@ -28,39 +24,25 @@ enum record_format {
     FORMAT_ETCD
 };
 
-/* How many rows may stand above a heading. */
-#define CSV_HELD_MAX 20u
+/* A header row is looked for in this many lines. */
+#define RECORDS_AHEAD_LINES 20u
 
 struct csv {
-    char separator;    /* 0: not known yet */
-    size_t columns[2]; /* where keys and values are, from 0 */
-    uint64_t passed;   /* the line of the heading, if rows above it were passed over as titles */
+    char separator;       /* 0: not known yet */
+    size_t columns[2];    /* where keys and values are, from 0 */
+    size_t width;         /* The number of columns, up to the last one that the header names. */
+    uint64_t header_line; /* 0: there is no header row. */
     /* Private. */
     struct buf heading; /* as it stands in the file */
-    bool titled;        /* there is one */
-    bool known;         /* whether there is one */
     bool spaced;        /* a space stands behind every separator, and belongs to it: so in the heading */
-    bool data, gap;     /* among the rows held is one with two cells; an empty one came behind it */
-    uint64_t last;      /* line that was read of them */
-    struct {
-        uint64_t number;
-        struct buf raw;
-    } held[CSV_HELD_MAX];
-    size_t held_count, held_at;
+    bool probing;       /* The row is a line that was read ahead, so an open quote does not continue. */
 };
 
-/* JSON objects that do not have a line each. */
+/* The position in a sequence of JSON objects, which may stand in arrays. */
 struct json_spread {
-    bool known, on;   /* whether it is so */
-    struct buf text;  /* from the object on that is being read */
-    size_t begin, at; /* of that object; how far it was looked through */
-    size_t depth;     /* of brackets there; 0: none has begun */
-    bool quoted;
-    bool in_array;
-    uint64_t objects; /* How many have been parsed. */
-    /* The first object is flat only if no line follows it, because the records of other programs look the same. */
-    struct buf first, after_first;
-    uint64_t first_line;
+    struct bytes rest; /* What is unread of the current line. */
+    size_t arrays;     /* How many are open. */
+    uint64_t objects;  /* How many have been parsed. */
 };
 
 struct flat_object {
@@ -73,34 +55,19 @@ struct env_file {
     uint64_t variable_line, escape_line;
 };
 
-/* What the lines of a file without a known format have shown. */
-enum env_evidence { ENV_ONLY_COMMENTS, ENV_LIKELY, ENV_EXCLUDED };
-
-/* Positions from 0, and the number of columns. */
-struct tsv_columns {
-    size_t key, value, count;
-};
-
-struct tsv {
-    uint64_t header_line; /* 0: there is no header row */
-    /* Private. */
-    struct tsv_columns columns;
-    struct buf header;
-    uint64_t rows, last_line; /* rows seen while a header may still come, and the line of the latest */
-    bool data;                /* one of those rows has a value */
-};
-
 /* What the exports of Consul and etcd in the file contained. */
 struct exports {
     enum record_format seen; /* FORMAT_TEXT: neither */
     uint64_t flagged;        /* Consul entries with flags */
     bool leased;             /* The current record is an etcd key with a lease. */
     bool truncated;          /* the export, or a JSON dump, says that it lacks keys */
-    bool undecoded;          /* an entry was read literally only because its "flags" is not a number */
+    uint64_t undecoded_line; /* The first value that looks like base64 but was read literally, or 0. */
     /* Private. */
     json_t *entries; /* etcd's "kvs" */
     size_t next;
-    char scope[160]; /* Consul's partition and namespace */
+    bool has_values;      /* An etcd entry had a value. */
+    bool has_plain_value; /* A value was not base64, so the file is not a part of an export. */
+    char scope[160];      /* Consul's partition and namespace */
 };
 
 #define RECORD_FORMATS "dump, tsv, csv, json, object, env, scan, consul or etcd"
@@ -119,27 +86,24 @@ struct records {
     uint64_t number;       /* of the record's first line */
     struct buf raw;        /* the record as it stands in the file, in UTF-8 */
     char problem[300];     /* why a record, or the rest of the file, cannot be read */
-    bool assumed;          /* to be a dump of version 0.1, which nothing says for certain */
+    uint64_t listing_line; /* The first line with the $'...' of scan --values, or 0. */
+    uint64_t line;         /* The number of the line that records_line returned last. */
     struct csv csv;
-    struct tsv tsv;
     struct exports exports;
     /* Private. */
-    enum record_format named; /* by the end of the file's name; FORMAT_TEXT: nothing */
-    bool whole;               /* the file is there to its end, and can be read twice */
-    bool begun;               /* the first line was there */
-    bool guessing;            /* the format was not named */
-    bool sure;                /* the format was named, or found out */
-    bool looking;             /* through the whole file, to find out */
-    struct judge judge;
+    bool guessing; /* the format was not named */
+    struct buf ahead[RECORDS_AHEAD_LINES];
+    size_t ahead_count;
+    uint64_t quotes_line, header_like_line; /* The first lines that records_report names, or 0. */
+    struct piece_place next_piece;          /* Its total is 0 unless a collection is unfinished. */
+    struct buf piece_key;
     struct json_spread json;
     struct flat_object object;
     struct env_file env;
-    enum env_evidence env_evidence;
 };
 
-/* `name`: of the file; one that ends in .csv is CSV. `encoding`: as text_init takes it. Looks at the whole
- * file where it can be read twice. KV_E_INVALID: refused, r->problem says why, nothing was read; KV_E_IO
- * (errno). */
+/* `encoding` is as text_init takes it. If the file can be read twice, this function validates all of it first. It fails as
+ * records_next does, or with KV_E_INVALID if r->problem concerns the whole file. */
 int records_init(struct records *r, FILE *file, const char *name, enum record_format format,
                  const char *encoding);
 void records_deinit(struct records *r);
@@ -147,16 +111,22 @@ void records_deinit(struct records *r);
 /* Prints which lines, columns and fields of the file were not read as data, and which of two readings was chosen. */
 void records_report(const struct records *r, const char *path);
 
-/* 1: a record; 0: the end; KV_E_MALFORMED: this is none, go on; KV_E_INVALID: refused from here on; KV_E_IO.
- */
+/* 1: a record; 0: the end. Every error ends the reading: KV_E_MALFORMED (r->problem, in line r->number), KV_E_IO (errno), or
+ * KV_E_NO_MEMORY. */
 int records_next(struct records *r);
 
 /* Checks the state of the current record against its value, and returns the key's type. Only the state is stored, so an
  * edit of the value would be lost. Returns KV_E_MALFORMED with r->problem, or KV_E_NO_MEMORY. */
 int records_check_state(struct records *r, enum kv_kind *kind);
 
-/* The current record has a field or column that is not read. */
-void records_note_surplus(struct records *r);
+/* Sets r->problem, and returns KV_E_MALFORMED. */
+int records_refuse(struct records *r, const char *problem);
+
+/* Sets `line`, unless it is set already, to the line of the current record. */
+void records_note(const struct records *r, uint64_t *line);
+
+/* The next line, which is valid until the next call. Returns as records_next does. */
+int records_line(struct records *r, struct bytes *line);
 
 /* Appends the next line to r->raw, because a quoted field continues there. */
 int records_continue_quoted(struct records *r);
@@ -164,28 +134,24 @@ int records_continue_quoted(struct records *r);
 /* What must stand in front of r->raw, so that it is read in the same way from another file. */
 int records_head(const struct records *r, struct buf *out);
 
-/* csv.c, json_lines.c: the record that begins with `line`, as records_next; 0: with the next line,
- * or it waits. */
-int csv_record(struct records *r, struct bytes line);
-int json_record(struct records *r, struct bytes line);
+/* csv.c. csv_begin looks in r->ahead for the separator and a header row. If it finds a header, the file is a table.
+ * csv_record reads r->raw as records_next does, but returns 0 for an empty row. */
+int csv_begin(struct records *r);
+int csv_record(struct records *r);
+bool csv_is_header(struct bytes key, struct bytes value);
 
-/* The next record of what was read already; 0: there is none. */
-int csv_waiting(struct records *r);
-int json_waiting(struct records *r);
+/* json_lines.c. json_next returns as records_next does. json_member ignores the letter case of the name. */
+bool json_begins(struct bytes line);
+int json_next(struct records *r);
+json_t *json_member(const json_t *o, const char *name);
 
-/* At the end of the file. csv_end: whether rows wait that were held back. json_end: KV_E_MALFORMED, if an object
- * was not whole. */
-bool csv_end(struct records *r);
-int json_end(struct records *r);
+/* tsv.c. tsv_record returns as csv_record does. tsv_unquote removes the $'...' of scan --values from the current record. */
+int tsv_record(struct records *r);
+int tsv_unquote(struct records *r);
 
-/* tsv.c. tsv_read_header: whether `line` is a header row. tsv_split: NULL, or why the row is not a record. */
-bool tsv_read_header(struct bytes line, struct tsv_columns *out);
-bool tsv_is_quoted_header(struct bytes line); /* which shows that a spreadsheet quoted the whole file */
-const char *tsv_split(const struct tsv_columns *columns, struct bytes line, struct bytes *key,
-                      struct bytes *value);
-
-/* Removes the first column from `rest` and returns it. After the last column, rest->data is NULL. */
-struct bytes tsv_take_column(struct bytes *rest);
+/* A line of a listing may resemble a header row or another format. It loads back if scan then puts its key in $'...'. */
+bool tsv_is_doubtful(struct bytes line);
+int tsv_quote_key(struct bytes key, struct buf *line);
 
 /* env_file.c. env_record reads r->raw, and returns as csv_record does. */
 bool env_is_comment(struct bytes line);
@@ -193,29 +159,19 @@ bool env_is_assignment(struct bytes line);
 int env_record(struct records *r);
 
 /* json_object.c. An object may be flat unless it resembles a record or an error of kvcli. object_begin takes valid JSON.
- * It and object_waiting return as json_record and json_waiting do. */
+ * It and object_waiting return as records_next does, with 0 after the last member. */
 bool object_may_be_flat(json_t *o);
 int object_begin(struct records *r, struct bytes text);
 int object_waiting(struct records *r);
 void object_deinit(struct flat_object *f);
 
 /* exports.c. exports_format: FORMAT_CONSUL, FORMAT_ETCD or FORMAT_JSON, judged by the object's fields. The others
- * return as json_record and json_waiting do. */
+ * return as records_next does. exports_check_literal refuses or notes a plain record that may be an entry of an export. */
 enum record_format exports_format(const json_t *o);
 int exports_consul(struct records *r, const json_t *o);
-int exports_etcd(struct records *r, const json_t *o);
+int exports_etcd(struct records *r, json_t *o);
+int exports_check_literal(struct records *r, const json_t *o);
 int exports_waiting(struct records *r);
 void exports_deinit(struct exports *e);
-
-/* As before the first line. */
-void csv_deinit(struct csv *c);
-void json_deinit(struct json_spread *j);
-
-/* Whether a line with tabs is a heading, or JSON, and no record. */
-bool csv_is_heading(struct bytes line);
-bool json_whole(struct bytes line);
-
-/* The bracket or brace with which a non-empty line begins after its spaces, or 0. */
-char json_opening(struct bytes line);
 
 #endif

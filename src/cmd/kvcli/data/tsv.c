@@ -1,71 +1,131 @@
-/* The header row of tab-separated text: a row that has the columns "key" and "value", in any order and case.
- * A header is recognised only when the format is guessed, so that --format tsv can store any row. */
+/* Literal KEY<TAB>VALUE lines, and the listings of scan --values, which are such lines with $'...' around some fields.
+ * Unless a format was named, a line that another format would read differently is refused. */
 #include "cmd/kvcli/data/records.h"
+#include "cmd/kvcli/key.h"
+#include "kv_error.h"
 
-struct bytes tsv_take_column(struct bytes *rest)
+static const char LISTING_QUOTE[] = "$'";
+
+/* Empty columns at the end are a spreadsheet's, and do not belong to the value. Returns false if the line has no tab. */
+static bool split(struct bytes line, struct bytes *key, struct bytes *value)
 {
-    struct bytes column = *rest;
-    const uint8_t *tab = rest->len ? memchr(rest->data, '\t', rest->len) : NULL;
-    if (tab)
-        column.len = (size_t)(tab - rest->data);
-    *rest = tab ? bytes_of(tab + 1, rest->len - column.len - 1) : bytes_of(NULL, 0);
-    return column;
+    const uint8_t *tab = memchr(line.data, '\t', line.len);
+    *key = bytes_of(line.data, tab ? (size_t)(tab - line.data) : line.len);
+    *value = tab ? bytes_of(tab + 1, line.len - key->len - 1) : bytes_of(NULL, 0);
+    while (value->len > 0 && value->data[value->len - 1] == '\t')
+        value->len--;
+    return tab;
 }
 
-bool tsv_read_header(struct bytes line, struct tsv_columns *out)
+/* A spreadsheet needs quotes for a cell in which it doubles a quote, or which continues in the next line. */
+enum quoting { QUOTED_NOT, QUOTED_PLAIN, QUOTED_NEEDED };
+
+static enum quoting quoting_of(struct bytes field)
 {
-    struct tsv_columns found = {0};
-    size_t keys = 0, values = 0;
-    for (size_t i = 0; line.data; i++) {
-        struct bytes column = tsv_take_column(&line);
-        if (lines_is_word(column, "key")) {
-            found.key = i;
-            keys++;
-        } else if (lines_is_word(column, "value")) {
-            found.value = i;
-            values++;
-        }
-        if (column.len > 0)
-            found.count = i + 1;
+    if (field.len == 0 || field.data[0] != '"')
+        return QUOTED_NOT;
+    bool doubled = false;
+    for (size_t i = 1; i < field.len; i++) {
+        if (field.data[i] != '"')
+            continue;
+        if (i + 1 == field.len)
+            return doubled ? QUOTED_NEEDED : QUOTED_PLAIN;
+        if (field.data[++i] != '"')
+            return QUOTED_NOT;
+        doubled = true;
     }
-    if (keys != 1 || values != 1)
-        return false;
-    *out = found;
-    return true;
+    return QUOTED_NEEDED;
 }
 
-bool tsv_is_quoted_header(struct bytes line)
+/* Returns the second reading of a line, or NULL. `windows`: the file was saved there, so scan did not write it. */
+static const char *second_reading(struct bytes line, struct bytes key, struct bytes value, bool windows)
 {
-    uint8_t plain[256];
-    size_t len = 0;
-    if (line.len == 0 || line.len > sizeof plain || line.data[0] != '"')
-        return false;
-    for (size_t i = 0; i < line.len; i++)
-        if (line.data[i] != '"')
-            plain[len++] = line.data[i];
-    return tsv_read_header(bytes_of(plain, len), &(struct tsv_columns){0});
+    bool has_tab = value.len > 0 && memchr(value.data, '\t', value.len);
+    bool env_like = value.len > 0 && (env_is_comment(value) || bytes_starts_with(value, bytes_str("= ")) ||
+                                      bytes_eq(key, bytes_str("export")));
+    if (env_like && env_is_assignment(line))
+        return "this may be NAME=VALUE or KEY<TAB>VALUE; choose with --format env or --format tsv";
+    if (!bytes_starts_with(key, bytes_str(LISTING_QUOTE)) &&
+        (quoting_of(key) || quoting_of(value) >= (windows || has_tab ? QUOTED_PLAIN : QUOTED_NEEDED)))
+        return "these quotes may be data or a spreadsheet's; --format csv removes them, and --format tsv or "
+               "--format scan keeps them";
+    if (has_tab)
+        return "the line has a third column. Add a header row that names the columns key and value, or use "
+               "--format dump "
+               "for the lines of a dump, or --format tsv if the tab belongs to the value";
+    return NULL;
 }
 
-const char *tsv_split(const struct tsv_columns *columns, struct bytes line, struct bytes *key,
-                      struct bytes *value)
+bool tsv_is_doubtful(struct bytes line)
 {
-    *key = *value = bytes_of(NULL, 0);
-    for (size_t i = 0; line.data; i++) {
-        if (i == columns->value && i + 1 == columns->count) { /* the last column may contain tabs */
-            *value = line;
-            while (value->len > 0 && value->data[value->len - 1] == '\t')
-                value->len--;
-            break;
-        }
-        struct bytes column = tsv_take_column(&line);
-        if (i == columns->key)
-            *key = column;
-        else if (i == columns->value)
-            *value = column;
-        else if (i >= columns->count && column.len > 0)
-            return "the row has more columns than the header";
+    struct bytes key, value;
+    split(line, &key, &value);
+    bool dropped =
+        (key.data[0] == ' ' && env_is_comment(line)) || bytes_starts_with(key, bytes_str("\xef\xbb\xbf"));
+    return dropped || second_reading(line, key, value, false) || csv_is_header(key, value) ||
+           json_begins(line);
+}
+
+int tsv_quote_key(struct bytes key, struct buf *line)
+{
+    struct buf quoted = {0};
+    const uint8_t *tab = memchr(line->data, '\t', line->len);
+    int rc = key_print_quoted(key, &quoted);
+    rc = rc ? rc : buf_append(&quoted, bytes_of(tab, line->len - (size_t)(tab - line->data)));
+    buf_deinit(line);
+    *line = quoted;
+    return rc;
+}
+
+/* Without --format scan, a field loses its $'...' only if scan --values would print it in exactly this way. */
+static int unquote(struct records *r, struct buf *field)
+{
+    if (!bytes_starts_with(buf_bytes(field), bytes_str(LISTING_QUOTE)))
+        return KV_OK;
+    struct buf meant = {0}, printed = {0};
+    bool is_key = field == &r->lines.key;
+    int rc = key_parse_field(buf_bytes(field), &meant);
+    if (rc == KV_OK)
+        rc = is_key ? key_print(buf_bytes(&meant), false, &printed)
+                    : key_print_value(buf_bytes(&meant), &printed);
+    bool listed = r->format == FORMAT_SCAN || bytes_eq(buf_bytes(&printed), buf_bytes(field));
+    if (rc == KV_OK && !listed && is_key && printed.len < field->len &&
+        (rc = buf_append_byte(&printed, '\t')) == KV_OK &&
+        (rc = buf_append(&printed, buf_bytes(&r->lines.value))) == KV_OK)
+        listed = tsv_is_doubtful(buf_bytes(&printed));
+    if (rc == KV_OK && listed) {
+        records_note(r, &r->listing_line);
+        rc = buf_set(field, buf_bytes(&meant));
     }
-    if (!key->data || !value->data)
-        return "the row has fewer columns than the header";
-    return key->len ? NULL : "the key is empty";
+    buf_deinit(&meant);
+    buf_deinit(&printed);
+    return rc;
+}
+
+int tsv_unquote(struct records *r)
+{
+    int rc = unquote(r, &r->lines.key);
+    rc = rc ? rc : unquote(r, &r->lines.value);
+    return rc ? rc : r->lines.key.len ? 1 : records_refuse(r, "the key is empty");
+}
+
+int tsv_record(struct records *r)
+{
+    struct bytes line = buf_bytes(&r->raw), key, value;
+    if (!split(line, &key, &value))
+        return records_refuse(
+            r, "expected KEY<TAB>VALUE, but found no tab (--format csv reads commas and semicolons, "
+               "and --format env reads NAME=VALUE)");
+    const char *problem = !key.len      ? "the key is empty"
+                          : r->guessing ? second_reading(line, key, value, r->lines.text.windows)
+                                        : NULL;
+    if (problem)
+        return records_refuse(r, problem);
+    if (r->guessing && quoting_of(value) == QUOTED_PLAIN)
+        records_note(r, &r->quotes_line);
+    if (r->guessing && csv_is_header(key, value))
+        records_note(r, &r->header_like_line);
+    int rc = buf_set(&r->lines.key, key);
+    rc = rc ? rc : buf_set(&r->lines.value, value);
+    return rc ? rc : r->format == FORMAT_TSV ? 1 : tsv_unquote(r);
 }
