@@ -13,6 +13,9 @@
  * The library renews the lease on the handle's event loop, so that loop must keep running while the lock is held. With a handle from
  * kv_connect, kv_wait runs it until the lock has ended.
  *
+ * Waiters normally get the lock in the order of their arrival. Their queue is kept in keys that begin with the lock's name and
+ * `.lock-queue`, and that expire by themselves.
+ *
  * A holder that is paused may outlive its lease before it learns of the loss. It should therefore pass its token to whatever the lock
  * protects, which refuses a token below the highest that it has seen. */
 #ifndef KV_LOCK_H
@@ -35,8 +38,10 @@ extern "C" {
 
 /* NULL or zero selects the default. */
 struct kv_lock_options {
-    uint64_t ttl_ms;  /* The length of the lease. A dead holder blocks the lock for this long. */
-    uint64_t wait_ms; /* The longest wait for the lock, or KV_LOCK_NO_WAIT. By default there is no limit. */
+    uint64_t ttl_ms; /* The length of the lease. A dead holder blocks the lock for this long. */
+    uint64_t
+        wait_ms; /* The longest wait for the lock and for the cluster, or KV_LOCK_NO_WAIT. By default there is no limit. If the
+ * holder seems dead at the end of the wait, the contender takes up to that holder's TTL to make sure. */
     uint64_t
         hold_ms; /* Nobody else gets the lock for this long after the grant, even if it is released earlier. */
     const char *holder; /* One line of text that names the holder. The default is "HOST pid PID". */
@@ -71,6 +76,10 @@ typedef void (*kv_lock_fn)(struct kv_lock *lock, const struct kv_lock_event *eve
  * KV_E_TOO_LARGE, KV_E_CLOSED or KV_E_NO_MEMORY; kv_reason says why. kv_close ends a lock without releasing it. */
 KV_CALL(int kv_lock(struct kv *kv, const void *name, size_t name_len, const struct kv_lock_options *options,
                     kv_lock_fn told, void *arg, struct kv_lock **out);)
+
+/* Lets the lock's key expire `after_ms` after its release, or after its hold if that ends later. Call it before kv_unlock. By default,
+ * and with 0, the key stays. Returns KV_OK, or KV_E_INVALID unless `after_ms` is 0 or from KV_LOCK_TTL_MIN_MS to KV_LOCK_TIME_MAX_MS. */
+int kv_lock_expire(struct kv_lock *lock, uint64_t after_ms);
 
 /* Releases the lock, or stops waiting for it. The next event is the last. It is KV_LOCK_LOST if the lock turns out to have been lost
  * before this call. Further calls before that event change nothing. */

@@ -299,12 +299,21 @@
     X(expiry_inside_txn, "a transaction keeps a value that has expired under its lock")            \
     X(streak_keeps_old_time, "a write on the one-round path has a version that is seconds old")
 
-#define MUTANT_LOCK_TABLE(X)                                                                             \
-    X(lock_lease_from_answer, "a lock's holder counts its lease from the answer, not from the sending")  \
-    X(lock_renewal_unnoticed, "a waiter does not count a lock's lease anew after a renewal")             \
-    X(lock_timeout_is_refusal, "a contender for a lock assumes that a write has failed after a timeout") \
-    X(lock_release_unconditional, "a lock is released without a condition")                              \
-    X(lock_token_from_clock, "a fencing token is only the cluster's time")
+#define MUTANT_LOCK_TABLE(X)                                                                                 \
+    X(lock_lease_from_answer, "a lock's holder counts its lease from the answer, not from the sending")      \
+    X(lock_renewal_unnoticed, "a waiter does not count a lock's lease anew after a renewal")                 \
+    X(lock_timeout_is_refusal, "a contender for a lock assumes that a write has failed after a timeout")     \
+    X(lock_release_unconditional, "a lock is released without a condition")                                  \
+    X(lock_token_from_clock, "a fencing token is only the cluster's time")                                   \
+    X(lock_lease_from_timestamp, "a newcomer replaces a lease that only its timestamp has ended")            \
+    X(lock_dead_holder_is_busy, "a contender that does not wait never outlasts a dead holder")               \
+    X(lock_creator_keeps_token, "a contender that creates a lock keeps the token that it had chosen before") \
+    X(lock_expires_in_hold, "a released lock expires although its hold is running")                          \
+    X(lock_expires_before_token, "a released lock expires while its token is ahead of the cluster's time")   \
+    X(lock_waiter_ignores_queue, "a waiter takes a free lock although others are ahead of it")               \
+    X(lock_waiter_leaves_silently, "a waiter that gives up does not tell its successor")                     \
+    X(lock_dead_waiter_blocks, "a waiter never overtakes a dead one")                                        \
+    X(lock_overtaken_waiter_stays, "a waiter that was overtaken does not join the queue again")
 
 /* Each of these bugs breaks one rule of round/rounds.h. */
 #define MUTANT_ROUND_TABLE(X)                                                        \

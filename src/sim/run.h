@@ -24,7 +24,7 @@
  *     local, filled: of data centres, in sites_load.h
  *     whole, reclaimed, kept: of paged collections, in paged.h
  *     usable     keys and health recover after the faults, in verify_usable.c
- *     exclusive  of the distributed lock, in locks.h
+ *     exclusive, fair: of the distributed lock, in locks_check.h
  *     health     reports claim no more replicas than exist, in sim/check/health.h
  *     recovered  the advice of health ends a disaster, in disaster.c
  *

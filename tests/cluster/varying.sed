@@ -16,7 +16,7 @@ s/^ring [0-9a-f]{16}/ring #/
 s/^time=[^ ]+/time=#/
 
 # The token, the id and the holder of a lock.
-s/token=[0-9]+ (lease_ms=[0-9]+) id=[0-9a-f]{16} holder=.+ pid [0-9]+$/token=# \1 id=# holder=#/
+s/token=[0-9]+ (lease_ms=[0-9]+) id=[0-9a-f]{16} holder=.+ pid [0-9]+ ttl_ms=[0-9]+$/token=# \1 id=# holder=#/
 
 # Measured times, rates and sizes, and the counts of a load that runs until it is stopped.
 s/no answer yet/# us, ok/

@@ -14,9 +14,17 @@ bool lease_holder_is_valid(struct bytes holder)
 
 size_t lease_format(const struct lease *r, char out[LEASE_MAX_BYTES])
 {
+    char optional[64] = "";
+    int len = r->ttl_ms ? snprintf(optional, sizeof optional, " ttl_ms=%" PRIu64, r->ttl_ms) : 0;
+    if (r->ttl_ms && r->turn)
+        len += snprintf(optional + len, sizeof optional - (size_t)len, " turn=%016" PRIx64, r->turn);
+    size_t kept = strnlen(r->holder, KV_LOCK_HOLDER_MAX_BYTES - (size_t)len);
+    while (kept > 0 && (r->holder[kept] & 0xc0) == 0x80) /* A character of UTF-8 stays whole. */
+        kept--;
     return (size_t)snprintf(out, LEASE_MAX_BYTES,
-                            "state=%s token=%" PRIu64 " lease_ms=%" PRIu64 " id=%016" PRIx64 " holder=%s",
-                            r->held ? "held" : "released", r->token, r->lease_ms, r->id, r->holder);
+                            "state=%s token=%" PRIu64 " lease_ms=%" PRIu64 " id=%016" PRIx64 " holder=%.*s%s",
+                            r->held ? "held" : "released", r->token, r->lease_ms, r->id, (int)kept, r->holder,
+                            optional);
 }
 
 static bool take_text(struct bytes *rest, const char *text)
@@ -42,6 +50,25 @@ static bool take_number(struct bytes *rest, const char *label, unsigned base, ui
     return len > 0;
 }
 
+/* Removes the last word if it is the label and a number, and returns that number or 0. */
+static uint64_t take_last(struct bytes *rest, const char *label, unsigned base)
+{
+    uint64_t number;
+    size_t at = rest->len;
+    while (at > 0 && rest->data[--at] != ' ')
+        continue;
+    struct bytes word = bytes_of(rest->data + at, rest->len - at);
+    if (!take_number(&word, label, base, &number) || word.len > 0)
+        return 0;
+    rest->len = at;
+    return number;
+}
+
+bool lease_parse_id(struct bytes text, uint64_t *out)
+{
+    return text.len == 16 && take_number(&text, "", 16, out) && text.len == 0;
+}
+
 bool lease_parse(struct bytes value, struct lease *out)
 {
     out->held = take_text(&value, "state=held");
@@ -51,6 +78,8 @@ bool lease_parse(struct bytes value, struct lease *out)
         !take_number(&value, " id=", 16, &out->id) || !take_text(&value, " holder=") ||
         !lease_holder_is_valid(value))
         return false;
+    out->turn = take_last(&value, " turn=", 16);
+    out->ttl_ms = take_last(&value, " ttl_ms=", 10);
     *bytes_put((uint8_t *)out->holder, value) = 0;
     return out->token < LEASE_TOKEN_MAX && out->lease_ms <= KV_LOCK_TIME_MAX_MS;
 }

@@ -16,11 +16,11 @@ struct kv_lock {
     struct kv_follower *watch;
     uv_timer_t timer;
     uint32_t forks; /* A child process calls nothing back, and may have freed the handle. */
-    uint32_t users; /* The timer, and a request in flight. */
+    uint32_t users; /* The timer, and the requests in flight. */
     kv_lock_fn told;
     void *arg;
     size_t name_len;
-    char name[];
+    char name[]; /* It has room for the suffix of a queue's key. */
 };
 
 static uint64_t boot_us(void)
@@ -67,6 +67,14 @@ static void on_answer(const struct kv_result *result, void *arg)
     unref(lock);
 }
 
+static void on_queue_answer(const struct kv_result *result, void *arg)
+{
+    struct kv_lock *lock = arg;
+    queue_answered(&lock->core.queue, result);
+    run(lock);
+    unref(lock);
+}
+
 static void on_event(const struct kv_event *event, void *arg)
 {
     struct kv_lock *lock = arg;
@@ -84,23 +92,38 @@ static void on_timer(uv_timer_t *timer)
     lock->kv->telling = false;
 }
 
+/* Returns the length of the key that `name` then holds. */
+static size_t append_suffix(struct kv_lock *lock, const char *suffix)
+{
+    memcpy(lock->name + lock->name_len, suffix, strlen(suffix));
+    return lock->name_len + strlen(suffix);
+}
+
 /* A lock's requests are linearizable, so they need no session, even if the program has chosen one for its own. */
 static void perform(struct kv_lock *lock, enum contender_action action)
 {
     struct kv *kv = lock->kv;
+    struct contender *c = &lock->core;
     struct kv_session *session = kv->session;
     kv->session = NULL;
     if (action == CONTENDER_WATCH) {
-        (void)kv_follow(kv, lock->name, lock->name_len, KV_ONE_KEY, on_event, lock, &lock->watch);
+        lock->watch = NULL;
+        (void)kv_follow(kv, lock->name, append_suffix(lock, c->watch.suffix), KV_ONE_KEY, on_event, lock,
+                        &lock->watch);
     } else if (action == CONTENDER_UNWATCH) {
         kv_unfollow(kv, kv->closing ? NULL : lock->watch);
     } else {
-        int rc = kv_update(kv, lock->name, lock->name_len, &lock->core.update, NULL, on_answer, lock);
+        int rc = action == CONTENDER_SEND
+                     ? kv_update(kv, lock->name, lock->name_len, &c->update, NULL, on_answer, lock)
+                     : kv_update(kv, lock->name, append_suffix(lock, c->queue.suffix), &c->queue.update, NULL,
+                                 on_queue_answer, lock);
+        struct kv_result refusal = {.status = rc, .message = kv_reason()};
         if (rc == KV_OK)
             lock->users++;
+        else if (action == CONTENDER_SEND)
+            contender_answered(c, time_of(lock), &refusal);
         else
-            contender_answered(&lock->core, time_of(lock),
-                               &(struct kv_result){.status = rc, .message = kv_reason()});
+            queue_answered(&c->queue, &refusal);
     }
     kv->session = session;
 }
@@ -138,7 +161,7 @@ static void close_locks(struct kv *kv)
             uv_timer_start(&lock->timer, on_timer, 0, 0);
             continue;
         }
-        /* The lock is the parent's, and its request will never be answered here. */
+        /* The lock is the parent's, and its requests will never be answered here. */
         lock->users = 1;
         end(lock);
     }
@@ -164,8 +187,9 @@ int kv_lock(struct kv *kv, const void *name, size_t name_len, const struct kv_lo
     o.holder = o.holder ? o.holder : holder;
     if (contender_check_options(&o))
         return kv_refuse(KV_E_INVALID, contender_check_options(&o));
-    struct kv_lock *lock =
-        uv_random(NULL, NULL, &id, sizeof id, 0, NULL) == 0 ? malloc(sizeof *lock + name_len) : NULL;
+    struct kv_lock *lock = uv_random(NULL, NULL, &id, sizeof id, 0, NULL) == 0
+                               ? malloc(sizeof *lock + name_len + QUEUE_SUFFIX_BYTES)
+                               : NULL;
     if (!lock)
         return kv_refuse(KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
     *lock = (struct kv_lock){.kv = kv,
@@ -185,6 +209,14 @@ int kv_lock(struct kv *kv, const void *name, size_t name_len, const struct kv_lo
     uv_timer_start(&lock->timer, on_timer, 0, 0);
     if (out)
         *out = lock;
+    return KV_OK;
+}
+
+int kv_lock_expire(struct kv_lock *lock, uint64_t after_ms)
+{
+    if (!lock || (after_ms && after_ms < KV_LOCK_TTL_MIN_MS) || after_ms > KV_LOCK_TIME_MAX_MS)
+        return kv_refuse(KV_E_INVALID, "a released lock expires after one second to 366 days");
+    lock->core.expire_ms = after_ms;
     return KV_OK;
 }
 

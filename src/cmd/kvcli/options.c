@@ -113,7 +113,9 @@ const struct argp_option CLI_OPTIONS[] = {
     {"dead", KEY(OPT_DEAD), 0, 0,
      "With retire or recover: give up stopped nodes, and the writes that only they have.", 0},
     {"expires", KEY(OPT_EXPIRES), "SECONDS", 0,
-     "With add or set: remove the record after this time unless it is added again.", 0},
+     "With dns add or set: remove the record after this time unless it is added again. With lock: remove the "
+     "key this long after the release and the hold.",
+     0},
     {"check", KEY(OPT_CHECK), "tcp:PORT", 0,
      "With add or set: omit the address from answers while PORT accepts no connections.", 0},
     {"hot", KEY(OPT_HOT), 0, 0, "Print the busiest keys instead of the metrics.", 0},

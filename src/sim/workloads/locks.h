@@ -1,9 +1,6 @@
 /* The workload of locks. Contenders take one lock with libkv's state machine (client/lock/contender.h), work for a while, and
  * release it. They are placed beside nodes, so that network partitions cut them off, and they are paused and killed at random.
- *
- * The checker `exclusive` judges each grant by the virtual time. The token must exceed all earlier ones, and no other holder may
- * have any time left on its lease. A holder that was merely paused therefore cannot overlap with the next either, provided that
- * something stops its work on time, as `kvcli lock` does. The exemptions are those of docs/locks.md. */
+ * Some have a wrong idea of the cluster's time, and in some runs one node is seconds late. locks_check.h has the checkers. */
 #ifndef SIM_LOCKS_H
 #define SIM_LOCKS_H
 

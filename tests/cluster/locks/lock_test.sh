@@ -51,6 +51,7 @@ exits "an unset name does not make the command the name" 2 'one NAME, then --' k
 exits "an empty name is a mistake" 2 'variable unset' kvcli lock '' -- true
 exits "and so is an unknown option in its place" 2 "unrecognized option '--nonblock'" kvcli lock --nonblock -- true
 exits "the command must follow --" 2 'one NAME, then --' kvcli lock untouched true -v
+exits "an expiry has a limit" 2 'the --expires of a lock is at most' kvcli lock --expires 99999999 untouched -- true
 exits "the prompt refuses the command" 2 'not work at the prompt' kvcli <<<'lock untouched -- true'
 exits "none of these took the lock" 1 'not found' kvcli get untouched
 printf '#!/no/such/interpreter\n' >orphan && chmod +x orphan
@@ -77,7 +78,7 @@ between "a token is below 2^53" 1 "$(tail -n 1 tokens)" 9007199254740991
 start_job kvcli lock --ttl $LONG_TTL busy -- sh -c 'trap "echo USR1 >got" USR1; trap "exit 42" TERM; : >ready; while :; do sleep 0.05; done' 2>/dev/null
 holder=$job
 await 30 test -e ready
-matches "get shows the holder" "^state=held token=[0-9]+ lease_ms=${LONG_TTL}000 id=[0-9a-f]{16} holder=.* pid $holder\$" "$(kvcli get busy)"
+matches "get shows the holder" "^state=held token=[0-9]+ lease_ms=${LONG_TTL}000 id=[0-9a-f]{16} holder=.* pid $holder ttl_ms=${LONG_TTL}000\$" "$(kvcli get busy)"
 exits "a busy lock is silent" $BUSY '^$' kvcli lock --wait 0 busy -- touch ran
 exits "--verbose names its holder" $BUSY "pid $holder" kvcli lock -v --wait 0 busy -- touch ran
 exits "--json does too, at the end of a wait" $BUSY "\"status\":\"busy\".*pid $holder" kvcli lock --json --wait 1 busy -- touch ran
@@ -177,9 +178,18 @@ matches "a holder without a majority loses the lock" "^$LOST .*lost the lock cut
 check "its group has ended" ./successor cut
 soon_exits "without a majority, the lock is unavailable rather than busy" 3 unavailable kvcli lock --wait 0 cut -- true
 
+# ---- a cluster that starts after its leader ----
+
+start_job env KV_NODES="$(addr_of "$first")" kvcli --timeout 500 lock boot -- touch booted 2>boot.err
+await 30 grep -q 'waiting for boot' boot.err
+must cluster start "$first" "$second"
+finished "$job"
+equals "without --wait, kvcli waits for a cluster that has never answered" "0 booted" "$status $(ls booted)"
+
 [ -n "${KV_LONG:-}" ] || done_testing
 
 EXPECTED_ERRORS='event=takeover_loss'
+must cluster kill "$first" "$second"
 must cluster remove "$first" "$second" --dead
 between "after the dead nodes are removed, the next holder has a higher token" $((before + 1)) "$(token_of cut)" 9007199254740991
 

@@ -134,6 +134,9 @@ static int run(struct locking *l, uv_loop_t *loop, const struct kv_lock_options 
         int rc = kv_lock(l->kv, l->cli->key.data, l->cli->key.len, options, on_lock, l, &l->lock);
         if (rc != KV_OK)
             note_end(l, KV_LOCK_FAILED, rc, kv_reason());
+        else
+            (void)kv_lock_expire(l->lock,
+                                 l->cli->expires_s * UINT64_C(1000)); /* check_line has checked it. */
     } else {
         kv_close(l->kv, NULL, NULL);
     }
@@ -154,8 +157,9 @@ static int check_line(struct cli *cli)
     if (cli->argv[1][0] == '-')
         return cli_usage(cli, "unrecognized option '%s'; the name of a lock does not begin with -",
                          cli->argv[1]);
-    if (cli->ttl_ms > KV_LOCK_TIME_MAX_MS)
-        return cli_usage(cli, "the --ttl of a lock is at most %" PRIu64 " seconds",
+    if (cli->ttl_ms > KV_LOCK_TIME_MAX_MS || cli->expires_s > KV_LOCK_TIME_MAX_MS / 1000)
+        return cli_usage(cli, "the %s of a lock is at most %" PRIu64 " seconds",
+                         cli->ttl_ms > KV_LOCK_TIME_MAX_MS ? "--ttl" : "--expires",
                          KV_LOCK_TIME_MAX_MS / 1000);
     if (!cli_key(cli, cli->argv[1], &exit))
         return exit;
