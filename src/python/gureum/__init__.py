@@ -14,12 +14,14 @@ The modules, from the bottom up:
     keys          requests for one key, and sessions
     watch         the stream of changes
     transactions  transactions, and the read-modify-write that commits exactly once
+    lease         the value of a lock's key
+    lock_queue    the order of a lock's waiters
     lock          locks with leases and fencing tokens
     client        requests for many keys, and connect()
 """
 from .client import Client, connect
-from .errors import (ConditionFailed, Error, IncompleteScan, Invalid, LockBusy, LockLost, NotPermitted, OutcomeUnknown,
-                     Siblings, Unavailable, WrongType)
+from .errors import (ConditionFailed, Error, IncompleteScan, Invalid, LockBusy, LockCancelled, LockLost, NotPermitted,
+                     OutcomeUnknown, Siblings, Unavailable, WrongType)
 from .keys import Keys, Session
 from .lock import Lock
 from .results import Committed, Data, Event, Members, Placement, Result, Total, Written
@@ -28,4 +30,4 @@ from .watch import Watch
 __all__ = ["connect", "Client", "Session", "Keys", "Watch", "Lock",
            "Result", "Written", "Committed", "Event", "Placement", "Total", "Members", "Data",
            "Error", "Unavailable", "OutcomeUnknown", "ConditionFailed", "WrongType", "Siblings", "Invalid",
-           "NotPermitted", "IncompleteScan", "LockBusy", "LockLost"]
+           "NotPermitted", "IncompleteScan", "LockBusy", "LockCancelled", "LockLost"]

@@ -6,6 +6,7 @@ import math
 import os
 import pathlib
 import ssl
+import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
@@ -72,9 +73,13 @@ class Client(Keys):
         """
         return Update(self._commit, receipts, id, timeout).run(key_list(keys), function, ttls or {})
 
-    def lock(self, name: Data, *, ttl: float = 10, wait: float | None = None, hold: float = 0) -> Lock:
-        """Waits for the lock and takes it. The arguments are seconds, and mean the same as for `kvcli lock`."""
-        return Lock(self._gateways, self._options.get("via"), name, ttl, wait, hold)
+    def lock(self, name: Data, *, ttl: float = 10, wait: float | None = None, hold: float = 0,
+             expires: float | None = None, cancel: threading.Event | None = None) -> Lock:
+        """Waits for the lock and takes it. The times are seconds, and mean the same as for `kvcli lock`.
+
+        Another thread can end the wait by setting `cancel`. Keep the result, because a dropped Lock is not renewed.
+        """
+        return Lock(self._gateways, self._options.get("via"), name, ttl, wait, hold, expires, cancel)
 
     def close(self) -> None:
         """Closes the idle connections. A later request opens a new one."""

@@ -44,5 +44,9 @@ class LockBusy(Error):
     """Another holder kept the lock for the whole wait."""
 
 
+class LockCancelled(Error):
+    """The event `cancel` was set during the wait, and the lock is not held."""
+
+
 class LockLost(Error):
     """The lease ended or was broken, so another holder may have run at the same time."""

@@ -7,74 +7,71 @@ import re
 import socket
 import threading
 import time
+import warnings
+import weakref
 from typing import NamedTuple
 
-from .errors import ConditionFailed, Error, Invalid, LockBusy, LockLost, OutcomeUnknown, Unavailable, WrongType
+from .errors import (ConditionFailed, Error, Invalid, LockBusy, LockCancelled, LockLost, OutcomeUnknown, Unavailable,
+                     WrongType)
 from .gateways import Gateways, backoff
+from .lease import TIME_MAX_S, Lease, now, time_ms
+from .lock_queue import Place
 from .results import Data, Result, describe, to_bytes
 from .transactions import Transaction
 
-TIME_MAX_S = 366 * 24 * 3600
-TOKEN_MAX = 2**53 - 1
-POLL_MAX_S = 0.25  # A waiter polls, because a watch over HTTP would load every key that begins with the lock's name.
+POLL_MIN_S, POLL_MAX_S = 0.001, 0.25
 RELEASE_MAX_S = 5.0
 CLOCK_MARGIN_S = 1.0
 LATE_GRANTS_MAX = 3
 
-LEASE = re.compile(rb"state=(held|released) token=(\d{1,16}) lease_ms=(\d{1,16}) id=([0-9a-f]{1,16}) "
-                   rb"holder=([^\x00-\x1f\x7f]{0,200})")
 
-# Rule 4 needs a clock that includes sleep: CLOCK_BOOTTIME on Linux, CLOCK_MONOTONIC on macOS, and Windows' only one.
-CLOCK = getattr(time, "CLOCK_BOOTTIME", getattr(time, "CLOCK_MONOTONIC", None))
+class View(NamedTuple):
+    """Rule 2: one version of the lock, and what it means on a waiter's clock."""
 
-
-def now() -> float:
-    return time.monotonic() if CLOCK is None else time.clock_gettime(CLOCK)
-
-
-class Lease(NamedTuple):
-    """One version of a lock's key. The defaults stand for an absent key."""
-
-    version: str | None = None
-    held: bool = False
-    token: int = 0
-    seconds: float = 0
-    id: str = ""
-    holder: str = ""
+    lease: Lease
+    free_at: float
+    overdue_at: float  # When it has ended, if its time and the margin are believed.
+    idle_at: float  # Since when it is free, as well as its time can tell.
+    changed_at: float  # When the holder or the state was first seen.
 
     @staticmethod
-    def parse(key: Result) -> Lease | None:
-        if key.value is None:
-            return Lease()
-        fields = LEASE.fullmatch(key.value)
-        if not fields or int(fields[2]) >= TOKEN_MAX or int(fields[3]) > TIME_MAX_S * 1000:
-            return None
-        return Lease(key.version, fields[1] == b"held", int(fields[2]), int(fields[3]) / 1000, fields[4].decode(),
-                     fields[5].decode(errors="replace"))
-
-    def written_s(self) -> float:
-        """A version begins with 48 bits of the cluster's time in milliseconds."""
-        return int(self.version[:12], 16) / 1000 if self.version else 0
+    def of(lease: Lease, before: View | None, cluster_s: float, round_trip: float) -> View:
+        if before and lease.version == before.lease.version:
+            return before
+        seen = now()
+        ends, age = seen + lease.seconds, max(0, cluster_s - time_ms(lease.version) / 1000)
+        overdue = ends - (0 if before else max(0, age - CLOCK_MARGIN_S - 4 * round_trip))
+        running = min(lease.ttl, lease.seconds) if lease.held else 0
+        changed = before.changed_at if before and before.lease.held and before.lease.id == lease.id else seen
+        return View(lease, max(overdue, seen + running), overdue, ends - age, changed)
 
 
 class Lock:
     """A lock that Client.lock() has taken. A thread renews its lease until release(), or until the end of `with`."""
 
-    def __init__(self, gateways: Gateways, via: object, name: Data, ttl: float, wait: float | None,
-                 hold: float) -> None:
+    def __init__(self, gateways: Gateways, via: object, name: Data, ttl: float, wait: float | None, hold: float,
+                 expires: float | None, cancel: threading.Event | None) -> None:
         if not 1 <= ttl <= TIME_MAX_S or not 0 <= hold <= TIME_MAX_S or not (wait is None or wait >= 0):
             raise Invalid("a lock needs a ttl from 1 second to 366 days, a hold of up to 366 days, and a wait >= 0")
+        if expires is not None and not 1 <= expires <= TIME_MAX_S:
+            raise Invalid("a released lock expires after 1 second to 366 days")
         self.name = name
         self.token = 0  # The fencing token, which is higher than that of every earlier holder.
-        self._gateways, self._via, self._ttl = gateways, via, ttl
+        self._gateways, self._via, self._ttl, self._expires = gateways, via, ttl, expires
         self._id, self._pid = os.urandom(8).hex(), os.getpid()
+        self._place = Place(gateways, via, to_bytes(name, "key"), self._id, ttl)
         self._version: str | None = None  # The condition of the next write.
         self._hold_until = self._valid_until = 0.0
         self._loss: str | None = None
         self._obstacle = "this process was paused"  # Why the lease has not been renewed yet.
         self._state, self._entered, self._releasing = threading.Lock(), threading.Lock(), threading.Event()
-        sent = self._take(math.inf if wait is None else now() + wait, hold)
-        self._renewer = threading.Thread(target=self._renew, args=(sent,), name=f"gureum lock {name!r}", daemon=True)
+        try:
+            sent = self._take(math.inf if wait is None else now() + wait, hold, cancel or threading.Event())
+        except BaseException:
+            self._place.leave(is_served=False)
+            raise
+        self._renewer = threading.Thread(target=renew, name=f"gureum lock {name!r}", daemon=True,
+                                         args=(weakref.ref(self), name, self._place, self._releasing, sent + ttl / 3))
         self._renewer.start()
 
     @property
@@ -117,55 +114,88 @@ class Lock:
             self._loss = f"the lease was not renewed in time: {self._obstacle}"
         return self._loss is not None
 
-    def _take(self, deadline: float, hold: float) -> float:
+    def _take(self, deadline: float, hold: float, cancel: threading.Event) -> float:
         """Rules 2, 3 and 6. Returns when the successful write was sent."""
-        seen, free_at, doubt_ends, failures, late_grants = None, 0.0, None, 0, 0
-        while True:
+        view, doubt_ends, failures, late_grants = None, 0.0, 0, 0
+        while not cancel.is_set():
             try:
                 asked = now()
                 lease, cluster_s = self._read(timeout=None)
                 if lease is None:
                     raise WrongType(f"{self.name!r} holds a value that is not a lock; choose another name")
-                if seen is None and cluster_s:
-                    ends_s = lease.written_s() + lease.seconds + CLOCK_MARGIN_S + 4 * (now() - asked)
-                    free_at = now() + min(lease.seconds, ends_s - cluster_s)
-                elif seen is None or lease.version != seen.version:
-                    free_at = now() + lease.seconds
-                seen, late_grants = lease, late_grants + 1 if lease.id == self._id else 0
+                view = View.of(lease, view, cluster_s, now() - asked)
+                late_grants = late_grants + 1 if self._owns(lease) else 0
                 if late_grants == LATE_GRANTS_MAX:
                     raise Invalid(f"the cluster answers too slowly for a lock with ttl={self._ttl}; use a longer one")
-                if lease.id != self._id and now() < free_at:
-                    doubt_ends = None
-                    raise LockBusy(f"the lock {self.name!r} is held by {lease.holder}" if lease.held else
-                                   f"the lock {self.name!r} is kept for another {math.ceil(free_at - now())} s "
-                                   f"after its release by {lease.holder}")
-                self._version, self.token = lease.version, max(lease.token + 1, self.token, round(cluster_s * 1000))
-                sent = now()
-                self._write(held=True, lease_s=max(self._ttl, hold))
-                if now() - sent > self._ttl / 2:
-                    raise OutcomeUnknown("the cluster took more than half of the TTL to answer")
-                self._valid_until, self._hold_until = sent + 0.9 * self._ttl, now() + hold
-                return sent
+                pause = 0 if self._owns(lease) else self._await_turn(view, deadline, now() - asked)
+                if pause == 0:
+                    sent = self._claim(lease, cluster_s, hold)
+                    if not cancel.is_set():
+                        return sent
+                    doubt_ends = math.inf
+                else:
+                    doubt_ends = failures = 0
             except ConditionFailed:
                 continue  # The next read shows who has won.
-            except (LockBusy, Unavailable, OutcomeUnknown) as error:
-                if isinstance(error, OutcomeUnknown) and doubt_ends is None:
+            except (Unavailable, OutcomeUnknown) as error:
+                if isinstance(error, OutcomeUnknown) and not doubt_ends:
                     doubt_ends = now() + self._ttl  # Others may believe that write, so giving up would block them.
-                if now() >= max(deadline, doubt_ends or 0):
-                    if isinstance(error, LockBusy):
-                        raise
+                if now() >= max(deadline, doubt_ends):
                     raise Unavailable(f"the lock {self.name!r} could not be taken: {error}") from None
-            time.sleep(max(0, min(backoff(failures, POLL_MAX_S), max(deadline, doubt_ends or 0) - now())))
-            failures += 1
+                pause, failures = min(backoff(failures, POLL_MAX_S), max(deadline, doubt_ends) - now()), failures + 1
+            cancel.wait(pause)
+        if doubt_ends:
+            self._hold_until = 0
+            self._rewrite(held=False, deadline=now() + min(self._ttl, RELEASE_MAX_S))
+        raise LockCancelled(f"the wait for the lock {self.name!r} was cancelled")
 
-    def _renew(self, sent: float) -> None:
-        """Rule 4."""
-        while not self._releasing.wait(sent + self._ttl / 3 - now()) and not self.lost:
-            renewed = self._rewrite(held=True, deadline=self._valid_until)
-            with self._state:
-                if renewed is None or self._check_lease():
-                    return
-                sent, self._valid_until = renewed, renewed + 0.9 * self._ttl
+    def _owns(self, lease: Lease) -> bool:
+        return lease.id == self._id
+
+    def _await_turn(self, view: View, deadline: float, round_trip: float) -> float:
+        """Returns how long to pause before the next read, or 0 if this contender may take the lock."""
+        lease, is_free = view.lease, now() >= view.free_at
+        if now() >= deadline:
+            self._place.leave(is_served=False)
+            if now() < view.overdue_at:  # A holder that seems dead is outwaited even now.
+                raise LockBusy(f"the lock {self.name!r} is held by {lease.holder}" if lease.held else
+                               f"the lock {self.name!r} is kept for another {math.ceil(view.free_at - now())} s "
+                               f"after its release by {lease.holder}")
+
+        def turn_at() -> float:
+            return max(view.free_at, view.idle_at + self._place.grace(view.idle_at, round_trip))
+        if lease.version and now() < turn_at():
+            self._place.advance(lease, is_free)
+        if not lease.version or now() >= turn_at():
+            return 0
+        pause = min(POLL_MAX_S, max((now() - view.changed_at) / 4, self._place.distance(lease) / 2))
+        return max(POLL_MIN_S, min(pause, turn_at() - now(), deadline - now() if now() < deadline else math.inf))
+
+    def _claim(self, lease: Lease, cluster_s: float, hold: float) -> float:
+        """Rule 3. Returns when the successful write was sent."""
+        self._version = lease.version
+        self.token = max(lease.token + 1, self.token, round(cluster_s * 1000), time_ms(lease.version))
+        sent = now()
+        self._write(held=True, lease_s=max(self._ttl, hold))
+        if lease.version is None and self.token < time_ms(self._version):
+            self.token, sent = time_ms(self._version), now()
+            try:
+                self._write(held=True, lease_s=max(self._ttl, hold))
+            except Unavailable as error:
+                raise OutcomeUnknown(str(error)) from None  # The first write blocks the others.
+        if now() - sent > self._ttl / 2:
+            raise OutcomeUnknown("the cluster took more than half of the TTL to answer")
+        self._valid_until, self._hold_until = sent + 0.9 * self._ttl, now() + hold
+        return sent
+
+    def _renew(self) -> float | None:
+        """Rule 4. Returns when the next renewal is due, or None."""
+        renewed = None if self.lost else self._rewrite(held=True, deadline=self._valid_until)
+        with self._state:
+            if renewed is None or self._check_lease():
+                return None
+            self._valid_until = renewed + 0.9 * self._ttl
+        return renewed + self._ttl / 3
 
     def _rewrite(self, held: bool, deadline: float) -> float | None:
         """Rules 5 and 6. Returns when the successful write was sent, or None."""
@@ -186,7 +216,7 @@ class Lock:
                 time.sleep(backoff(failures, self._ttl / 20))
                 failures += 1
                 continue
-            if lease and lease.id == self._id and lease.held:
+            if lease and self._owns(lease) and lease.held:
                 self._version = lease.version  # An earlier attempt was applied, which does not extend the lease.
                 continue
             # A stranger's value is no loss if it may have followed the release, or the end of the lease.
@@ -202,10 +232,25 @@ class Lock:
         return lease, int(response.headers.get("Gureum-Time-Ms", 0)) / 1000
 
     def _write(self, held: bool, lease_s: float) -> None:
-        """Rule 1."""
-        holder = re.sub(r"[^ -~]", "?", socket.gethostname())[:150]
-        value = (f"state={'held' if held else 'released'} token={self.token} lease_ms={math.ceil(lease_s * 1000)} "
-                 f"id={self._id} holder={holder} pid {self._pid}")
-        key = to_bytes(self.name, "key")
-        write = Transaction(writes={key: value}, if_versions={key: self._version})
+        """Rules 1 and 5."""
+        holder = re.sub(r"[^ -~]", "?", socket.gethostname())[:128] + f" pid {self._pid}"
+        value = Lease(None, held, self.token, lease_s, self._id, holder, self._ttl, self._place.turn).format()
+        key, key_ttl = to_bytes(self.name, "key"), None
+        ahead_s = (self.token - time_ms(self._version)) / 1000 if self._version else 0
+        if not held and self._expires and ahead_s <= TIME_MAX_S:
+            key_ttl = max(lease_s, ahead_s) + self._expires
+        write = Transaction(writes={key: value}, if_versions={key: self._version}, ttls={key: key_ttl})
         self._version = write.send(self._gateways, self._via, self._ttl / 3, advice="").json["stamps"][0]
+
+
+def renew(reference: weakref.ref[Lock], name: Data, place: Place, releasing: threading.Event,
+          due: float | None) -> None:
+    """The thread of a lock. Between renewals it holds no reference, so a lock that nobody can release runs out."""
+    place.leave(is_served=True)
+    while due is not None and not releasing.wait(due - now()):
+        if (lock := reference()) is None:
+            warnings.warn(f"the lock {name!r} was dropped without release(), so its lease is not renewed",
+                          RuntimeWarning, stacklevel=1)
+            return
+        due = lock._renew()
+        del lock

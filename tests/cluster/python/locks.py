@@ -3,18 +3,24 @@ import pathlib
 import signal
 import subprocess
 import sys
+import threading
 import time
 
 import gureum
-from support import DIR, Task, connect, equals, kvcli, raises, until
+from support import DIR, PATIENCE, Task, connect, equals, kvcli, raises, until
 
 db = connect()
 BUSY = 121
 LONG_TTL = 600  # No lease of this length ends during the test.
 
 
-def token_of_kvcli(name):
-    return int(kvcli("lock", name, "--", "printenv", "KV_LOCK_TOKEN").stdout)
+def token_of_kvcli(*words):
+    return int(kvcli("lock", *words, "--", "printenv", "KV_LOCK_TOKEN").stdout)
+
+
+def python_token(name, **options):
+    with db.lock(name, **options) as lock:
+        return lock.token
 
 
 def exclusion():
@@ -108,5 +114,90 @@ def losses():
     equals("the holder sees its loss at once, and `with` raises", ("True\n", True), (output, "LockLost" in error))
 
 
-for task in [Task(cases) for cases in (exclusion, tokens, leases, losses)]:
+def dead_holders():
+    """A timestamp that is too old looks the same as one that a wrong clock has written."""
+    contenders = {"Python": lambda name: db.lock(name, wait=0).release(),
+                  "kvcli": lambda name: kvcli("lock", "--wait", "0", name, "--", "true").check_returncode()}
+    for name in contenders:
+        db.put(name, "state=held token=5 lease_ms=1000 id=0000000000000001 holder=test ttl_ms=1000")
+    written_ms = int(db.get("kvcli").version[:12], 16)
+    until(lambda: token_of_kvcli("time") > written_ms + 2000 + 500 * PATIENCE)
+    for name, contend in contenders.items():
+        began = time.monotonic()
+        contend(name)
+        equals(f"{name} watches a holder that seems dead for its TTL", True, time.monotonic() - began >= 1)
+
+
+def expiry():
+    db.lock("order/1", hold=LONG_TTL, expires=1).release()
+    kvcli("lock", "--hold", str(LONG_TTL), "--expires", "1", "order/2", "--", "true")
+    equals("a released lock does not expire in its hold", [True, True],
+           [LONG_TTL / 2 < db.get(name, strict=True).ttl < 2 * LONG_TTL for name in ("order/1", "order/2")])
+    for take in (lambda: token_of_kvcli("order/3", "--expires", "1"), lambda: python_token("order/3", expires=1)):
+        before = take()
+        until(lambda: not db.get("order/3", strict=True))
+        equals("otherwise it does, and the next token is higher", True, take() > before)
+    with db.lock("order/3"):
+        equals("a held lock has no TTL", None, db.get("order/3", strict=True).ttl)
+    raises("an expiry has limits", gureum.Invalid, "expires after", db.lock, "order/4", expires=0)
+
+
+def cancellation():
+    cancel = threading.Event()
+    with db.lock("cancelled", ttl=LONG_TTL):
+        waiter = Task(db.lock, "cancelled", cancel=cancel)
+        until(lambda: db.get("cancelled.lock-queue"))
+        cancel.set()
+        raises("a wait can be cancelled", gureum.LockCancelled, "cancelled", waiter.result)
+    raises("a cancelled wait takes no free lock", gureum.LockCancelled, "", db.lock, "cancelled", cancel=cancel)
+    db.lock("cancelled", wait=0).release()
+    program = "import gureum\ngureum.connect().lock('dropped', ttl=2)\nprint(flush=True)\ninput()"
+    holder = subprocess.Popen([sys.executable, "-c", program], text=True,
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    holder.stdout.readline()
+    equals("a lock that its program has dropped ends", 0,
+           kvcli("lock", "--wait", str(30 * PATIENCE), "dropped", "--", "true").returncode)
+    equals("and that program is warned", True, "dropped without release()" in holder.communicate("\n")[1])
+
+
+def order():
+    log = pathlib.Path(DIR / "order")
+
+    def command(number):
+        return ["sh", "-c", f'echo {number} >>"$0"', log]
+
+    def in_python(number, cancel=None):
+        with db.lock("line", ttl=LONG_TTL, cancel=cancel):
+            subprocess.run(command(number))
+
+    def in_kvcli(number):
+        return subprocess.Popen(["kvcli", "lock", "--ttl", str(LONG_TTL), "line", "--", *command(number)])
+
+    def joined(start, *arguments):
+        last = db.get("line.lock-queue", strict=True).value
+        waiter = start(*arguments)
+        until(lambda: db.get("line.lock-queue", strict=True).value != last)
+        return waiter
+
+    cancel = threading.Event()
+    with db.lock("line", ttl=LONG_TTL):
+        waiters = [joined(Task, in_python, number, cancel if number == 4 else None) if number % 2 == 0 else
+                   joined(in_kvcli, number) for number in range(10)]
+        cancel.set()
+        waiters[7].terminate()
+        waiters[7].wait()
+        waiters[4].join()
+    for waiter in waiters:
+        waiter.join() if isinstance(waiter, Task) else waiter.wait()
+    equals("waiters of both kinds take turns, also if some give up", "0 1 2 3 5 6 8 9".split(), log.read_text().split())
+    with db.lock("line", ttl=LONG_TTL):
+        dead, successor = joined(in_kvcli, "dead"), joined(Task, in_python, "alive")
+        dead.kill()
+        dead.wait()
+    successor.result()
+    equals("a dead waiter does not block the next", "alive", log.read_text().split()[-1])
+
+
+CASES = exclusion, tokens, leases, losses, dead_holders, expiry, cancellation, order
+for task in [Task(cases) for cases in CASES]:
     task.result()
