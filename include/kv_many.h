@@ -40,6 +40,7 @@ struct kv_many {
     const struct kv_result *const *results; /* of each */
     /* Of a page, as in struct kv_scan_page: */
     bool done, complete;
+    uint32_t spared; /* The locks that kv_scan_renew has left unchanged. They are not among `keys`. */
     struct kv_cursor next;
 };
 
@@ -65,7 +66,8 @@ int kv_scan_values(struct kv *kv, const void *prefix, size_t prefix_len, struct 
                    uint32_t limit, const struct kv_request *request, kv_many_fn done, void *arg);
 
 /* The same for kv_renew: of a page of keys. A node whose rows do not fit its memory reads all of them
- * for it, so there who renews often should name the keys. An empty prefix is refused (KV_E_INVALID). */
+ * for it, so there who renews often should name the keys. An empty prefix is refused (KV_E_INVALID).
+ * Locks (kv_lock.h) are spared, because a new TTL would break them. */
 int kv_scan_renew(struct kv *kv, const void *prefix, size_t prefix_len, struct kv_cursor after,
                   uint32_t limit, uint64_t ttl_ms, const struct kv_request *request, kv_many_fn done,
                   void *arg);

@@ -315,6 +315,13 @@
     X(lock_dead_waiter_blocks, "a waiter never overtakes a dead one")                                        \
     X(lock_overtaken_waiter_stays, "a waiter that was overtaken does not join the queue again")
 
+/* Each of these bugs breaks one rule of client/lock/spare.h. */
+#define MUTANT_SPARE_TABLE(X)                                                                    \
+    X(spare_lease_by_timestamp, "a bulk command takes a held lock with an old version for free") \
+    X(spare_unconditional, "a bulk command changes a free lock without a condition")             \
+    X(spare_token_lowered, "a restore replaces a free lock that has a higher token")             \
+    X(spare_hold_revived, "a restored lock counts its hold from the restore")
+
 /* Each of these bugs breaks one rule of round/rounds.h. */
 #define MUTANT_ROUND_TABLE(X)                                                        \
     X(round_used_keys, "a commit has no condition on a key that was only read")      \
@@ -389,7 +396,7 @@
     MUTANT_TABLE(X) MUTANT_HUB_TABLE(X) MUTANT_CAUSAL_TABLE(X) MUTANT_SESSION_TABLE(X)            \
     MUTANT_DATACENTER_TABLE(X) MUTANT_TXN_TABLE(X) MUTANT_COMMIT_TABLE(X) MUTANT_ORDER_TABLE(X)   \
     MUTANT_PAGE_TABLE(X) MUTANT_EXPIRY_TABLE(X) MUTANT_ROUND_TABLE(X) MUTANT_LEASE_TABLE(X)       \
-    MUTANT_LOCK_TABLE(X)                                                                          \
+    MUTANT_LOCK_TABLE(X) MUTANT_SPARE_TABLE(X)                                                    \
     MUTANT_INDEX_TABLE(X) MUTANT_DISK_TABLE(X) MUTANT_FILES_TABLE(X) MUTANT_CACHE_TABLE(X)
 /* clang-format on */
 

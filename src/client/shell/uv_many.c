@@ -7,6 +7,7 @@
 #include "base/failure.h"
 #include "base/number.h"
 #include "client/shell/uv_handle.h"
+#include "client/shell/uv_spare.h"
 #include "kv_many.h"
 #include "model/collection/expiry.h"
 #include "model/key.h"
@@ -16,6 +17,7 @@
 struct one {
     struct client_done *answer;
     struct kv_result refused; /* without an answer: it was not sent */
+    char *message;            /* The text of `refused`, if it is not a constant. */
 };
 
 struct many {
@@ -39,9 +41,11 @@ struct many {
 
 static void many_free(struct many *m)
 {
-    for (uint32_t i = 0; i < m->count; i++)
+    for (uint32_t i = 0; i < m->count; i++) {
         if (m->ones[i].answer)
             client_done_release(m->kv->core, m->ones[i].answer);
+        free(m->ones[i].message);
+    }
     if (m->page)
         client_done_release(m->kv->core, m->page);
     buf_deinit(&m->key_bytes);
@@ -232,6 +236,14 @@ static struct kv_result refusal(int rc)
     return (struct kv_result){.status = rc, .message = kv_error_text(rc), .value = "", .coordinator = ""};
 }
 
+static void end_one(struct one_of *one)
+{
+    struct many *m = one->many;
+    free(one);
+    if (--m->left == 0)
+        finish(m);
+}
+
 static void on_one(const struct kv_result *r, void *arg)
 {
     struct one_of *one = arg;
@@ -250,9 +262,25 @@ static void on_one(const struct kv_result *r, void *arg)
         m->kv->keep = m->ones[one->at].answer = done;
     else
         m->ones[one->at].refused = refusal(rc);
-    free(one);
-    if (--m->left == 0)
-        finish(m);
+    end_one(one);
+}
+
+/* A spared lock is left out of the page, like a key that has vanished. */
+static void on_examined(const struct spare_result *r, void *arg)
+{
+    struct one_of *one = arg;
+    struct many *m = one->many;
+    struct one *slot = &m->ones[one->at];
+    int rc = r->outcome == SPARE_NO_LOCK  ? send_update(one, &m->update)
+             : r->outcome == SPARE_FAILED ? r->result.status
+                                          : KV_E_NOT_FOUND;
+    if (rc == KV_OK)
+        return;
+    m->out.spared += r->outcome == SPARE_SPARED;
+    slot->refused = refusal(rc);
+    if (r->outcome == SPARE_FAILED && (slot->message = strdup(r->result.message)))
+        slot->refused.message = slot->message;
+    end_one(one);
 }
 
 /* ---- the beginning ---- */
@@ -265,8 +293,15 @@ static int send_one(struct many *m, uint32_t at)
         return KV_E_NO_MEMORY;
     *one = (struct one_of){.many = m, .at = at};
     struct kv_request request = first_request(m, key);
-    int rc = m->update.what == KV_READ ? kv_get(m->kv, key->data, key->len, &request, on_one, one)
-                                       : send_update(one, &m->update);
+    int rc;
+    if (m->update.what == KV_READ) {
+        rc = kv_get(m->kv, key->data, key->len, &request, on_one, one);
+    } else if (m->page && spare_may_be_lock(&m->page->scan.entries[at])) {
+        struct spare_order order = {SPARE_RENEW, bytes_of(key->data, key->len), .request = request};
+        rc = uv_spare(m->kv, &order, on_examined, one);
+    } else {
+        rc = send_update(one, &m->update);
+    }
     if (rc != KV_OK)
         free(one);
     return rc;

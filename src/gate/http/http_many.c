@@ -57,6 +57,7 @@ struct walk {
     struct kv_cursor after;
     uint64_t ttl_ms;
     struct tally tally;
+    uint64_t spared;
     bool complete;
 };
 
@@ -67,19 +68,28 @@ static void walk_free(struct walk *w)
     free(w);
 }
 
+static json_t *json_spared(const struct walk *w)
+{
+    return w->spared ? json_integer((json_int_t)w->spared) : NULL;
+}
+
 static void answer_renewed(struct walk *w)
 {
     if (w->tally.status != KV_OK)
-        fail_renewal(w->q, &w->tally, w->complete, json_pack("{s:b}", "complete", w->complete));
+        fail_renewal(w->q, &w->tally, w->complete,
+                     json_pack("{s:b, s:o*}", "complete", w->complete, "spared", json_spared(w)));
     else if (w->tally.renewed)
-        http_answer_json(
-            w->q, MHD_HTTP_OK,
-            json_pack("{s:I, s:b}", "renewed", (json_int_t)w->tally.renewed, "complete", w->complete));
+        http_answer_json(w->q, MHD_HTTP_OK,
+                         json_pack("{s:I, s:b, s:o*}", "renewed", (json_int_t)w->tally.renewed, "complete",
+                                   w->complete, "spared", json_spared(w)));
     else if (!w->complete)
         http_fail(w->q, KV_E_UNAVAILABLE,
                   "no key was renewed, but too few replicas are reachable to know that none has this prefix; "
                   "retry later",
                   NULL);
+    else if (w->spared)
+        http_fail_with(w->q, KV_E_NOT_FOUND, "only locks have this prefix, and they were spared",
+                       json_pack("{s:o}", "spared", json_spared(w)));
     else
         http_fail(w->q, KV_E_NOT_FOUND, "no key has this prefix; keys that have expired must be put again",
                   NULL);
@@ -106,6 +116,7 @@ static void on_page(const struct kv_many *page, void *arg)
     for (uint32_t i = 0; i < page->count; i++)
         (void)tally_add(&w->tally, page->results[i]);
     w->complete = w->complete && page->complete;
+    w->spared += page->spared;
     if (page->status != KV_OK && page->count == 0) {
         walk_fail(w, page->status, page->message);
         return;

@@ -37,7 +37,7 @@ must kvcli backup "$TMP/gone"
 run kvcli txn --crash-after commit del gone/a del gone/b
 exits "a restore sees a committed delete that is still locked" 0 '2 restored' kvcli restore --prefix gone/ "$TMP/gone"
 must kvcli txn del gone/a del gone/b
-exits "the backup records that it is consistent" 0 '"consistent":true}$' kvcli --json restore "$TMP/dead"
+exits "the backup records that it is consistent" 0 '"consistent":true,"spared":0}$' kvcli --json restore "$TMP/dead"
 exits "a local backup says that it is not" 3 '"consistent":false.*not consistent, because it used local' \
     kvcli --json --local-quorum backup "$TMP/local"
 exits "and so does its restore" 0 '"consistent":false.*because it used local' kvcli --json restore --partial "$TMP/local"

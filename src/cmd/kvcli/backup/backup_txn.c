@@ -6,6 +6,7 @@
 #include "report/json_causal.h"
 #include "app/stop.h"
 #include "base/assert.h"
+#include "client/lock/spare.h"
 #include "model/lock.h"
 
 #define POLL_MS       250u
@@ -57,7 +58,9 @@ static void on_read(const struct kv_causal_result *read, void *arg)
 {
     struct reread *r = arg;
     const struct kv_result *result = &read->result;
-    struct archive_row row = {.value = bytes_of(result->value, result->value_len),
+    char lock[LEASE_MAX_BYTES];
+    struct archive_row row = {.value =
+                                  spare_save(bytes_of(result->value, result->value_len), result->stamp, lock),
                               .expires_ms = result->ttl_ms};
     if (kind_is_mergeable(read->kind))
         row =

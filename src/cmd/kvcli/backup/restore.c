@@ -16,6 +16,7 @@
 #include "cmd/kvcli/backup/restore_dns.h"
 #include "cmd/kvcli/backup/restore_state.h"
 #include "cmd/kvcli/paged/paged.h"
+#include "cmd/kvcli/spared.h"
 #include "app/human.h"
 #include "kv_update.h"
 
@@ -25,7 +26,7 @@
 #define RETRY_WAIT_US 200000u
 #define SHOWN_MAX     20u /* failures listed one by one */
 
-enum fate { FATE_OPEN, FATE_RESTORED, FATE_KEPT, FATE_EXPIRED, FATE_FAILED, FATES };
+enum fate { FATE_OPEN, FATE_RESTORED, FATE_KEPT, FATE_EXPIRED, FATE_SPARED, FATE_FAILED, FATES };
 
 /* How the value that the latest read found compares with the backup. Only a walk can decide LIKENESS_SAME_SIZE. */
 enum likeness { LIKENESS_EQUAL, LIKENESS_DIFFERENT, LIKENESS_SAME_SIZE };
@@ -259,18 +260,49 @@ static void on_first_get(const struct kv_result *result, void *arg)
         on_get(result, arg);
 }
 
+static void on_examined(const struct spare_result *result, void *arg)
+{
+    struct item *it = arg;
+    struct restore *r = it->restore;
+    if (result->outcome == SPARE_SPARED) {
+        it->fate = FATE_SPARED;
+        spared_note(&r->count[FATE_SPARED], &r->progress, result);
+    } else if (result->outcome == SPARE_PRESENT) {
+        it->fate = FATE_KEPT;
+    } else if (result->outcome != SPARE_NO_LOCK) {
+        on_put(&result->result, it);
+    } else if (it->row.kind == ARCHIVE_STATE) {
+        restore_state(it, false);
+    } else {
+        put(it);
+    }
+}
+
+/* For a row that is a lock, or that may overwrite one. */
+static void examine(struct item *it, enum spare_intent intent)
+{
+    struct spare_order order = {intent, it->row.key, it->row.value, cli_request(it->restore->cli)};
+    if (skip_if_expired(it))
+        return;
+    order.request.flags |= KV_UNTIL;
+    order.request.ttl_ms = it->row.expires_ms;
+    int rc = uv_spare(it->restore->kv, &order, on_examined, it);
+    if (rc != KV_OK)
+        failed(it, rc, kv_error_text(rc));
+}
+
 static void begin(struct item *it)
 {
-    struct restore *r = it->restore;
-    if (it->row.kind == ARCHIVE_STATE) {
+    struct lease lock;
+    bool is_state = it->row.kind == ARCHIVE_STATE;
+    if (it->restore->cli->given & OPT_REPLACE)
+        examine(it, is_state || wants_pages(it) ? SPARE_REPLACE_LATER : SPARE_REPLACE);
+    else if (is_state)
         restore_state(it, false);
-        return;
-    }
-    if (r->cli->given & OPT_REPLACE) {
-        put(it);
-        return;
-    }
-    get(it, 0, on_first_get);
+    else if (lease_parse(it->row.value, &lock))
+        examine(it, SPARE_CREATE);
+    else
+        get(it, 0, on_first_get);
 }
 
 /* Whether the row is to be put as it is. */
@@ -343,8 +375,8 @@ static int restore_part(struct restore *r, uint32_t last)
         rc = stop_signal() ? KV_E_CLOSED : settle(r, n);
         if (rc == KV_OK)
             compare_collections(r, n);
-        for (uint32_t i = 0; i < n; i++) { /* those that failed are counted */
-            r->count[r->items[i].fate] += r->items[i].fate != FATE_FAILED;
+        for (uint32_t i = 0; i < n; i++) { /* Failed and spared keys are already counted. */
+            r->count[r->items[i].fate] += r->items[i].fate != FATE_FAILED && r->items[i].fate != FATE_SPARED;
             r->differing += r->items[i].fate == FATE_KEPT && r->items[i].likeness == LIKENESS_DIFFERENT;
         }
         double part = 1 - (double)r->part.left.len / (double)(r->part.file.len + 1);
@@ -478,19 +510,20 @@ static int report(const struct restore *r, int rc, uint32_t lost, double seconds
                 r->message);
     }
     int status = rc != KV_OK ? cli_exit_of(rc) : lost || n[FATE_FAILED] ? EXIT_REFUSED : EXIT_OK;
-    uint64_t selected = n[FATE_RESTORED] + n[FATE_KEPT] + n[FATE_EXPIRED];
+    uint64_t selected = n[FATE_RESTORED] + n[FATE_KEPT] + n[FATE_EXPIRED] + n[FATE_SPARED];
     if (status == EXIT_OK && r->prefix.len > 0 && selected == 0) {
         fprintf(stderr, "kvcli: %s has no key that begins with %s\n", r->path, r->cli->prefix);
         status = EXIT_NOT_FOUND;
     }
+    spared_report(n[FATE_SPARED]);
     if (r->cli->json)
-        json_print(json_pack("{s:s, s:I, s:I, s:I, s:I, s:i, s:f, s:I, s:I, s:I, s:b}", "status",
+        json_print(json_pack("{s:s, s:I, s:I, s:I, s:I, s:i, s:f, s:I, s:I, s:I, s:b, s:I}", "status",
                              status == EXIT_OK ? "ok" : "failed", "restored", (json_int_t)n[FATE_RESTORED],
                              "kept", (json_int_t)n[FATE_KEPT], "expired", (json_int_t)n[FATE_EXPIRED],
                              "failed", (json_int_t)n[FATE_FAILED], "parts_lost", (int)lost, "seconds",
                              seconds, "skipped", (json_int_t)n[FATE_OPEN], "unordered",
                              (json_int_t)r->unordered, "differing", (json_int_t)r->differing, "consistent",
-                             r->consistency == CONSISTENT && !lost));
+                             r->consistency == CONSISTENT && !lost, "spared", (json_int_t)n[FATE_SPARED]));
     else
         printf("%llu restored, %llu already present, %llu expired, %llu failed, %.1f s, %.0f/s\n",
                (unsigned long long)n[FATE_RESTORED], (unsigned long long)n[FATE_KEPT],

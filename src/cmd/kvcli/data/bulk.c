@@ -1,5 +1,5 @@
-/* load and check: many requests in flight on one handle. A handle's puts of one key keep their order, because
- * their stamps are minted in the order of the calls. */
+/* load and check: many requests in flight on one handle. A load reads each key before it writes, in order to spare
+ * locks, so a record waits until earlier records of its key have been stored. */
 #include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -9,7 +9,6 @@
 
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "base/list.h"
 #include "base/map.h"
 #include "cmd/kvcli/import/url.h"
 #include "cmd/kvcli/kvcli.h"
@@ -21,11 +20,12 @@
 #include "cmd/kvcli/backup/restore_state.h"
 #include "cmd/kvcli/backup/saved_state.h"
 #include "cmd/kvcli/paged/paged.h"
+#include "cmd/kvcli/spared.h"
 #include "app/human.h"
 #include "model/collection/collection.h"
 #include "report/json_causal.h"
 
-#define BULK_WINDOW       512u        /* requests in flight */
+#define BULK_WINDOW       1024u       /* requests in flight */
 #define BULK_WINDOW_BYTES (32u << 20) /* and their values */
 #define BULK_SHOWN_MAX    20u         /* problems listed one by one */
 
@@ -35,10 +35,10 @@ struct bulk {
     const char *verb; /* "loaded" */
     struct records records;
     struct pieces pieces;
-    bool reading;               /* there is more in the file */
-    bool pumping;               /* A state can fail inside bulk_pump, which must not recurse then. */
-    bool postponed;             /* The current record waits for earlier ones. */
-    struct list lengthy, plain; /* The items in flight: those that take several requests, and the others. */
+    bool reading;       /* there is more in the file */
+    bool pumping;       /* A state can fail inside bulk_pump, which must not recurse then. */
+    bool postponed;     /* The current record waits for earlier ones. */
+    struct map loading; /* The items of a load that are in flight, by the hash of the key. */
     FILE *failed;
     enum record_format failed_format; /* The format that the head of that file announces. */
     struct map findings;              /* Of a check, by the hash of the key. */
@@ -49,6 +49,7 @@ struct bulk {
     uint64_t unordered;                   /* The puts that no majority has ordered. */
     uint64_t flattened;                   /* The mergeable keys that a plain value has replaced. */
     uint64_t replaced_collections;        /* The collections that a string has replaced. */
+    uint64_t spared;                      /* The locks that a load has left unchanged. */
     uint64_t last_token;                  /* UINT64_MAX once the file is known not to be a dump. */
     int refused;                          /* why the rest of the file was not read; KV_OK */
     uint32_t in_flight;
@@ -62,12 +63,11 @@ struct bulk {
 /* One record on its way. */
 struct item {
     struct bulk *bulk;
-    uint64_t number;
+    uint64_t number, token;
     size_t key_len, value_len, raw_len;
-    struct list link;
     struct archive_row state;
     struct kv_request request;
-    bool flattens, replaces_collection;
+    bool is_state, is_paged, checks_type, flattens, replaces_collection;
     uint8_t data[]; /* key, value, and what it was read from if that may be written to --failed */
 };
 
@@ -140,7 +140,7 @@ static void bulk_pump(struct bulk *b);
 static void item_done(struct item *it)
 {
     struct bulk *b = it->bulk;
-    list_remove(&it->link);
+    (void)map_remove(&b->loading, it->token);
     b->in_flight--;
     b->in_flight_bytes -= it->value_len + it->raw_len;
     free(it);
@@ -172,10 +172,9 @@ static bool is_listing(const struct records *r)
 }
 
 /* The output of scan --values shows collections and mergeable keys as text, which must not replace them. For other files, the
- * read only serves a warning. Its failure does not stop the put. */
-static void on_type_read(const struct kv_result *r, void *arg)
+ * type only serves a warning. */
+static bool type_allows_put(struct item *it, const struct kv_result *r)
 {
-    struct item *it = arg;
     it->flattens = r->status == KV_OK && kind_is_mergeable(r->kind);
     it->replaces_collection = r->status == KV_OK && !it->flattens &&
                               collection_kind_of(bytes_of(r->value, r->value_len)) != COLLECTION_NONE &&
@@ -186,19 +185,14 @@ static void on_type_read(const struct kv_result *r, void *arg)
                                        "this collection or mergeable key was kept, because scan --values "
                                        "shows it only as text; copy it with kvcli dump"},
                it);
-        return;
+        return false;
     }
-    int rc = kv_put(it->bulk->kv, it->data, it->key_len, item_value(it).data, it->value_len, &it->request,
-                    on_put, it);
-    if (rc != KV_OK)
-        on_put(&(struct kv_result){.status = rc, .message = kv_error_text(rc)}, it);
+    return true;
 }
 
-/* An old dump may hold the plain views of mergeable keys. It is recognised by the token order of its keys, so that
- * other files do not pay for a read of every key. */
-static bool may_be_flattened(struct bulk *b, struct bytes key)
+/* An old dump may hold the plain views of mergeable keys. It is recognised by the token order of its keys. */
+static bool may_be_flattened(struct bulk *b, uint64_t token)
 {
-    uint64_t token = hash64(key);
     b->last_token = token > b->last_token && !b->records.typed ? token : UINT64_MAX;
     return b->last_token != UINT64_MAX || is_listing(&b->records);
 }
@@ -247,7 +241,10 @@ static void on_get(const struct kv_result *r, void *arg)
     if (r->status == KV_OK && !kind_is_mergeable(r->kind) && paged_may_equal(stored, item_value(it)))
         rc = pager_read(paged_pager(it->bulk->cli), &read, on_walked, it);
     else
-        finish_check(it, r, bytes_eq(stored, item_value(it)) ? NULL : VALUE_DIFFERS);
+        finish_check(it, r,
+                     bytes_eq(stored, item_value(it)) || spare_is_same_grant(stored, item_value(it))
+                         ? NULL
+                         : VALUE_DIFFERS);
     if (rc != KV_OK)
         finish_check(it, r, kv_error_text(rc));
 }
@@ -339,12 +336,42 @@ static void load_state(struct item *it)
                                                     .arg = it});
 }
 
-static bool has_key(struct list *items, struct bytes key)
+static void store_item(struct item *it)
 {
-    list_each (link, items)
-        if (bytes_eq(item_key(container_of(link, struct item, link)), key))
-            return true;
-    return false;
+    struct bulk *b = it->bulk;
+    int rc = KV_OK;
+    if (it->is_state)
+        load_state(it);
+    else if (it->is_paged)
+        rc = paged_store(b->cli, item_key(it), item_value(it), KV_ALWAYS, &it->request, on_put, it);
+    else
+        rc = kv_put(b->kv, it->data, it->key_len, item_value(it).data, it->value_len, &it->request, on_put,
+                    it);
+    if (rc != KV_OK)
+        on_put(&(struct kv_result){.status = rc, .message = kv_error_text(rc)}, it);
+}
+
+static void on_examined(const struct spare_result *r, void *arg)
+{
+    struct item *it = arg;
+    if (r->outcome == SPARE_SPARED) {
+        spared_note(&it->bulk->spared, &it->bulk->progress, r);
+        it->bulk->done++;
+        item_done(it);
+    } else if (r->outcome != SPARE_NO_LOCK) {
+        on_put(&r->result, it);
+    } else if (!it->checks_type || type_allows_put(it, &r->result)) {
+        store_item(it);
+    }
+}
+
+static int begin_load(struct item *it)
+{
+    struct spare_order order = {it->is_state || it->is_paged ? SPARE_REPLACE_LATER : SPARE_REPLACE,
+                                item_key(it), item_value(it), it->request};
+    it->checks_type = may_be_flattened(it->bulk, it->token) && order.intent == SPARE_REPLACE;
+    int rc = map_set(&it->bulk->loading, it->token, it);
+    return rc ? rc : uv_spare(it->bulk->kv, &order, on_examined, it);
 }
 
 static void send_value(struct bulk *b, uint64_t line, struct bytes value, struct bytes raw)
@@ -354,8 +381,8 @@ static void send_value(struct bulk *b, uint64_t line, struct bytes value, struct
     bool is_paged = bulk_is_load(b) && paged_is_wanted(b->cli, value, from->was_paged || from->piece.total);
     struct bytes key = buf_bytes(&from->lines.key);
     struct kv_request request = b->request;
-    /* The handle cannot keep a lengthy record in order with other records of its key. */
-    b->postponed = has_key(&b->lengthy, key) || ((is_state || is_paged) && has_key(&b->plain, key));
+    uint64_t token = hash64(key);
+    b->postponed = map_get(&b->loading, token) != NULL;
     if (b->postponed)
         return;
     if (!apply_ttl(b, &request)) {
@@ -380,6 +407,9 @@ static void send_value(struct bulk *b, uint64_t line, struct bytes value, struct
     }
     *it = (struct item){.bulk = b,
                         .number = line,
+                        .token = token,
+                        .is_state = is_state,
+                        .is_paged = is_paged,
                         .key_len = key.len,
                         .value_len = value.len,
                         .raw_len = raw.len,
@@ -389,21 +419,9 @@ static void send_value(struct bulk *b, uint64_t line, struct bytes value, struct
         memcpy(it->data + key.len, value.data, value.len);
     if (raw.len)
         memcpy(it->data + key.len + value.len, raw.data, raw.len);
-    bool reads_type = bulk_is_load(b) && may_be_flattened(b, key);
-    list_push_back(is_state || is_paged || reads_type ? &b->lengthy : &b->plain, &it->link);
     b->in_flight++;
     b->in_flight_bytes += value.len + raw.len;
-    if (is_state) {
-        load_state(it);
-        return;
-    }
-    struct kv_request type_read = delete_type_read(b->request);
-    type_read.ttl_ms = 0;
-    int rc = is_paged     ? paged_store(b->cli, key, item_value(it), KV_ALWAYS, &request, on_put, it)
-             : reads_type ? kv_get(b->kv, it->data, key.len, &type_read, on_type_read, it)
-             : bulk_is_load(b)
-                 ? kv_put(b->kv, it->data, key.len, it->data + key.len, value.len, &request, on_put, it)
-                 : begin_check(it, &request);
+    int rc = bulk_is_load(b) ? begin_load(it) : begin_check(it, &request);
     if (rc == KV_OK)
         return;
     record_failed(b, it->number, key, raw, kv_error_text(rc));
@@ -513,20 +531,23 @@ static void summary(struct bulk *b)
         fprintf(stderr, "kvcli: %llu %s not counted, because the file sets the same key again\n",
                 (unsigned long long)b->overridden, human_word(b->overridden, "record was", "records were"));
     b->done -= b->overridden;
+    spared_report(b->spared);
     double took = (double)uv_hrtime() / 1e9 - b->begun;
     double rate = (double)b->done / (took + 1e-9);
     if (b->cli->json) {
         bool truncated = b->records.exports.truncated;
         json_t *unordered = bulk_is_load(b) ? json_integer((json_int_t)b->unordered) : NULL;
-        json_print(json_pack("{s:s, s:I, s:I, s:I, s:f, s:I, s:o*, s:o*}", "status",
+        json_t *spared = bulk_is_load(b) ? json_integer((json_int_t)b->spared) : NULL;
+        json_print(json_pack("{s:s, s:I, s:I, s:I, s:f, s:I, s:o*, s:o*, s:o*}", "status",
                              b->bad + b->missing || b->refused || truncated ? "failed" : "ok", b->verb,
-                             (json_int_t)(b->done - b->bad - b->missing - b->expired), "failed",
+                             (json_int_t)(b->done - b->bad - b->missing - b->expired - b->spared), "failed",
                              (json_int_t)b->bad, "missing", (json_int_t)b->missing, "seconds", took,
                              "expired", (json_int_t)b->expired, "unordered", unordered, "complete",
-                             truncated ? json_false() : NULL));
+                             truncated ? json_false() : NULL, "spared", spared));
     } else if (bulk_is_load(b)) {
         printf("%llu loaded, %llu failed, %.1f s, %.0f/s\n",
-               (unsigned long long)(b->done - b->bad - b->expired), (unsigned long long)b->bad, took, rate);
+               (unsigned long long)(b->done - b->bad - b->expired - b->spared), (unsigned long long)b->bad,
+               took, rate);
     } else {
         printf("%llu equal, %llu different or failed, %llu missing, %.1f s, %.0f/s\n",
                (unsigned long long)(b->done - b->bad - b->missing - b->expired), (unsigned long long)b->bad,
@@ -611,8 +632,6 @@ static int bulk_run(struct cli *cli, const char *verb)
             stop_hold();
         b.progress.shown = isatty(STDERR_FILENO) && b.size > 0 && !cli->json;
         b.reading = true;
-        list_init(&b.lengthy);
-        list_init(&b.plain);
         bulk_pump(&b);
         while (b.in_flight > 0)
             paged_wait(cli, &b.progress);
@@ -627,6 +646,7 @@ static int bulk_run(struct cli *cli, const char *verb)
         status = EXIT_REFUSED;
     }
     records_deinit(&b.records);
+    map_deinit(&b.loading);
     pieces_deinit(&b.pieces);
     map_deinit_freeing(&b.findings);
     if (f != stdin)

@@ -11,6 +11,7 @@
 #include "app/stop.h"
 #include "base/failure.h"
 #include "cmd/kvcli/key.h"
+#include "cmd/kvcli/spared.h"
 #include "report/json_causal.h"
 
 #define PAGE_KEYS 1000u
@@ -25,7 +26,7 @@ struct deletion {
     enum scan_state scan;
     bool has_gaps;
     uint32_t in_flight;
-    uint64_t deleted, failed, unordered;
+    uint64_t deleted, failed, unordered, spared;
     int status; /* The first failure. */
     struct cli_progress progress;
 };
@@ -76,17 +77,40 @@ static void scan_if_room(struct deletion *d)
         fail_scan(d, rc, kv_reason());
 }
 
+static void end_key(struct doomed_key *key)
+{
+    struct deletion *d = key->deletion;
+    d->in_flight--;
+    free(key);
+    scan_if_room(d);
+}
+
 static void on_deleted(const struct kv_result *r, void *arg)
 {
     struct doomed_key *key = arg;
     struct deletion *d = key->deletion;
-    d->in_flight--;
     d->deleted += r->status == KV_OK;
     d->unordered += r->status == KV_OK && r->unordered;
     if (r->status != KV_OK && r->status != KV_E_NOT_FOUND)
         fail_key(d, bytes_of(key->data, key->len), r->status, r->message);
-    free(key);
-    scan_if_room(d);
+    end_key(key);
+}
+
+static void on_examined(const struct spare_result *r, void *arg)
+{
+    struct doomed_key *key = arg;
+    struct deletion *d = key->deletion;
+    if (r->outcome == SPARE_SPARED) {
+        spared_note(&d->spared, &d->progress, r);
+        end_key(key);
+    } else if (r->outcome == SPARE_NO_LOCK) {
+        struct kv_request request = cli_request(d->cli);
+        int rc = kv_del(d->cli->kv, key->data, key->len, &request, on_deleted, key);
+        if (rc != KV_OK)
+            on_deleted(&(struct kv_result){.status = rc, .message = kv_reason()}, key);
+    } else {
+        on_deleted(&r->result, key);
+    }
 }
 
 static void on_counter_deleted(const struct kv_causal_result *r, void *arg)
@@ -108,6 +132,9 @@ static void delete_key(struct deletion *d, const struct kv_scan_entry *e)
     if (e->kind == KV_KIND_COUNTER) {
         request.r = delete_type_read(request).r;
         rc = kv_causal(d->cli->kv, e->key, e->key_len, &DELETE_COUNTER, &request, on_counter_deleted, key);
+    } else if (spare_may_be_lock(e)) {
+        struct spare_order order = {SPARE_DELETE, bytes_of(key->data, key->len), .request = request};
+        rc = uv_spare(d->cli->kv, &order, on_examined, key);
     } else {
         rc = kv_del(d->cli->kv, e->key, e->key_len, &request, on_deleted, key);
     }
@@ -154,13 +181,16 @@ static int report(struct deletion *d)
                     stderr);
     if (stop_signal() && d->scan != SCAN_FINISHED)
         (void)fputs("kvcli: interrupted: some keys may remain\n", stderr);
+    spared_report(d->spared);
     if (cli->json)
-        json_print(json_pack("{s:s, s:I, s:I, s:b, s:o*}", "status", kv_error_word(d->status), "deleted",
-                             (json_int_t)d->deleted, "failed", (json_int_t)d->failed, "complete", complete,
-                             "unordered", d->unordered ? json_integer((json_int_t)d->unordered) : NULL));
+        json_print(json_pack("{s:s, s:I, s:I, s:b, s:o*, s:o*}", "status", kv_error_word(d->status),
+                             "deleted", (json_int_t)d->deleted, "failed", (json_int_t)d->failed, "complete",
+                             complete, "unordered",
+                             d->unordered ? json_integer((json_int_t)d->unordered) : NULL, "spared",
+                             d->spared ? json_integer((json_int_t)d->spared) : NULL));
     else
         printf("%" PRIu64 " deleted, %" PRIu64 " failed\n", d->deleted, d->failed);
-    if (d->status == KV_OK && !d->deleted && strchr(cli->prefix, '*'))
+    if (d->status == KV_OK && !d->deleted && !d->spared && strchr(cli->prefix, '*'))
         (void)fprintf(stderr, "kvcli: no key begins with '%s'; --prefix takes a prefix, not a pattern\n",
                       cli->prefix);
     return cli_exit_of(d->status);

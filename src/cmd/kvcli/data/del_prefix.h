@@ -1,4 +1,4 @@
-/* del --prefix: deletes every key that a scan of the prefix lists. */
+/* del --prefix: deletes every key that a scan of the prefix lists, except locks that are in use. */
 #ifndef CMD_KVCLI_DEL_PREFIX_H
 #define CMD_KVCLI_DEL_PREFIX_H
 

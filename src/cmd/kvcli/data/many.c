@@ -9,6 +9,7 @@
 #include "cmd/kvcli/data/mergeable.h"
 #include "cmd/kvcli/data/records.h"
 #include "cmd/kvcli/paged/print.h"
+#include "cmd/kvcli/spared.h"
 #include "model/collection/collection.h"
 #include "kv_many.h"
 
@@ -20,7 +21,7 @@ struct many {
     bool values; /* are printed */
     struct buf text, after_key, large_keys;
     struct kv_cursor after;
-    uint64_t succeeded, failed;
+    uint64_t succeeded, failed, spared;
     bool done, incomplete;
     int exit;
 };
@@ -142,6 +143,7 @@ static void on_page(const struct kv_many *page, void *arg)
 {
     struct many *m = arg;
     on_keys(page, m);
+    m->spared += page->spared;
     bool scanned = page->status == KV_OK || page->count > 0;
     if (!scanned)
         fail(m, cli_fail_status(m->cli, page->status, page->message));
@@ -168,8 +170,10 @@ static int renew_prefix(struct many *m, struct kv *kv)
     if (m->incomplete)
         fail(m, cli_fail_status(cli, KV_E_UNAVAILABLE,
                                 "some keys may not have been renewed, " CLI_BECAUSE_REPLICAS));
+    spared_report(m->spared);
     if (!m->succeeded && !m->exit)
-        m->exit = cli_fail_status(cli, KV_E_NOT_FOUND, "no key has this prefix");
+        m->exit = cli_fail_status(cli, KV_E_NOT_FOUND,
+                                  m->spared ? "only locks have this prefix" : "no key has this prefix");
     return m->exit;
 }
 

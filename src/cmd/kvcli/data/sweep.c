@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/lock/spare.h"
 #include "client/scan.h"
 #include "app/human.h"
 #include "report/json_causal.h"
@@ -82,11 +83,15 @@ static void on_row(const struct kv_causal_result *read, void *arg)
     bool newest = r->stamp.hlc > row->seen.hlc ||
                   (r->stamp.hlc == row->seen.hlc && r->stamp.origin >= row->seen.origin);
     struct bytes state = bytes_of(read->state.data, mergeable ? read->state.len : 0);
+    struct bytes value = bytes_of(r->value, r->value_len);
+    char lock[LEASE_MAX_BYTES];
+    if (!mergeable)
+        value = spare_save(value, r->stamp, lock);
     row->kind = read->kind;
     row->value_at = s->bytes.len;
-    row->value_len = r->value_len;
+    row->value_len = value.len;
     row->expires_ms = r->ttl_ms; /* KV_UNTIL */
-    row->status = buf_append(&s->bytes, bytes_of(r->value, r->value_len));
+    row->status = buf_append(&s->bytes, value);
     row->status = row->status ? row->status : buf_append(&s->bytes, state);
     row->state_len = row->status ? 0 : state.len;
     /* Even the newest replica may lack concurrent writes, so a quorum is asked next. */

@@ -13,8 +13,8 @@
 #define SWEEP_ROWS_MAX 1000u
 
 struct sweep_row {
-    struct bytes key, value;
-    uint64_t expires_ms; /* since 1970, by the cluster's clock; 0: never */
+    struct bytes key, value; /* A lock has the form that spare_save gives it. */
+    uint64_t expires_ms;     /* since 1970, by the cluster's clock; 0: never */
     enum kv_kind kind;
     struct bytes
         state; /* The whole state of a mergeable key, whose `value` is its plain view. Otherwise it is empty. */

@@ -17,6 +17,7 @@ enum import_state {
     IMPORT_LARGE,    /* The collection must be read in pieces. */
     IMPORT_FETCHED,  /* `value` and `expires_ms` are ready to be stored. */
     IMPORT_STORED,
+    IMPORT_SPARED,   /* The cluster has a lock of that name, which stays as it is. */
     IMPORT_VANISHED, /* The key was deleted or has expired since it was listed. */
     IMPORT_FAILED,   /* `reason` says why. */
 };

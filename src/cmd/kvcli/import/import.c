@@ -10,6 +10,7 @@
 #include "cmd/kvcli/import/rdb.h"
 #include "cmd/kvcli/key.h"
 #include "cmd/kvcli/paged/paged.h"
+#include "cmd/kvcli/spared.h"
 #include "app/progress_line.h"
 #include "app/human.h"
 #include "app/stop.h"
@@ -19,7 +20,7 @@
 
 #define SCAN_ARGUMENTS "COUNT 2000"
 #define GROUP_BYTES    (16u << 20)
-#define PUTS_IN_FLIGHT 512u
+#define PUTS_IN_FLIGHT 1024u
 #define ATTEMPTS \
     3u /* For a key that changes while it is read, or whose write fails for a reason that may pass. */
 #define SOURCE_TIMEOUT_MS 10000u
@@ -35,7 +36,7 @@ struct import {
     bool field_ttls;
     struct buf pattern; /* For SCAN's MATCH. */
     struct buf text;
-    uint64_t imported, failed, vanished, unordered;
+    uint64_t imported, failed, vanished, unordered, spared;
     uint64_t begun_ms;
     struct cli_progress progress;
 };
@@ -53,6 +54,9 @@ struct writer {
 struct put {
     struct writer *writer;
     struct import_key *key;
+    struct spare_order order;
+    bool merges, pages;
+    uint8_t name[]; /* The key as it is stored. */
 };
 
 static void send_puts(struct writer *w);
@@ -72,14 +76,48 @@ static void note_result(struct writer *w, struct import_key *key, int status, co
     }
 }
 
+static void end_put(struct put *put)
+{
+    struct writer *w = put->writer;
+    free(put);
+    w->in_flight--;
+    send_puts(w);
+}
+
 static void on_put(const struct kv_result *r, void *arg)
 {
-    struct put put = *(struct put *)arg;
-    free(arg);
-    put.writer->in_flight--;
-    put.writer->import->unordered += r->unordered;
-    note_result(put.writer, put.key, r->status, r->message);
-    send_puts(put.writer);
+    struct put *put = arg;
+    put->writer->import->unordered += r->unordered;
+    note_result(put->writer, put->key, r->status, r->message);
+    end_put(put);
+}
+
+static int store_key(struct put *put)
+{
+    struct cli *cli = put->writer->import->cli;
+    const struct spare_order *o = &put->order;
+    if (put->merges)
+        return import_crdt_store(cli->kv, o->key, put->key, &o->request, on_put, put);
+    if (put->pages)
+        return paged_store(cli, o->key, o->value, KV_ALWAYS, &o->request, on_put, put);
+    return kv_put(cli->kv, o->key.data, o->key.len, o->value.data, o->value.len, &o->request, on_put, put);
+}
+
+static void on_examined(const struct spare_result *r, void *arg)
+{
+    struct put *put = arg;
+    struct import *im = put->writer->import;
+    if (r->outcome == SPARE_SPARED) {
+        put->key->state = IMPORT_SPARED;
+        spared_note(&im->spared, &im->progress, r);
+        end_put(put);
+    } else if (r->outcome == SPARE_NO_LOCK) {
+        int rc = store_key(put);
+        if (rc != KV_OK)
+            on_put(&(struct kv_result){.status = rc, .message = kv_reason()}, put);
+    } else {
+        on_put(&r->result, put);
+    }
 }
 
 /* Commas separate the prefixes, as in the gateway's option. */
@@ -117,20 +155,18 @@ static void send_put(struct writer *w, struct import_key *key)
     }
     request.ttl_ms = key->expires_ms;
     request.flags |= key->expires_ms ? (unsigned)KV_UNTIL : 0U;
-    struct put *put = malloc(sizeof *put);
-    if (!put || buf_set(&im->text, database_prefix(im->database)) != KV_OK ||
-        buf_append(&im->text, buf_bytes(&key->name)) != KV_OK) {
+    struct bytes prefix = database_prefix(im->database), value = buf_bytes(&key->value);
+    struct put *put = malloc(sizeof *put + prefix.len + key->name.len);
+    if (!put) {
         import_key_fail(key, "%s", kv_error_text(KV_E_NO_MEMORY));
-        free(put);
         return;
     }
-    *put = (struct put){w, key};
-    struct bytes value = buf_bytes(&key->value);
     bool pages = paged_is_wanted(im->cli, value, collection_counted_bytes(value) > w->keys.inline_max_bytes);
-    int rc = merges  ? import_crdt_store(im->cli->kv, buf_bytes(&im->text), key, &request, on_put, put)
-             : pages ? paged_store(im->cli, buf_bytes(&im->text), value, KV_ALWAYS, &request, on_put, put)
-                     : kv_put(im->cli->kv, im->text.data, im->text.len, key->value.data, key->value.len,
-                              &request, on_put, put);
+    struct spare_order order = {merges || pages ? SPARE_REPLACE_LATER : SPARE_REPLACE,
+                                bytes_of(put->name, prefix.len + key->name.len), value, request};
+    *put = (struct put){w, key, order, merges, pages};
+    (void)bytes_put(bytes_put(put->name, prefix), buf_bytes(&key->name));
+    int rc = uv_spare(im->cli->kv, &put->order, on_examined, put);
     if (rc == KV_OK) {
         w->in_flight++;
         return;
@@ -223,14 +259,15 @@ static int summarize(struct import *im)
     if (!complete)
         fprintf(stderr, "kvcli: incomplete: %s. Run the import again to copy all keys\n",
                 stop_signal() ? "interrupted" : im->failure.text);
-    else if (im->cli->prefix && im->imported + im->failed + im->vanished == 0)
+    else if (im->cli->prefix && im->imported + im->failed + im->vanished + im->spared == 0)
         warn_of_no_match(im);
+    spared_report(im->spared);
     if (im->cli->json) {
-        json_print(json_pack("{s:s, s:I, s:I, s:I, s:f, s:I, s:b}", "status",
+        json_print(json_pack("{s:s, s:I, s:I, s:I, s:f, s:I, s:b, s:I}", "status",
                              complete && !im->failed ? "ok" : "failed", "imported", (json_int_t)im->imported,
                              "failed", (json_int_t)im->failed, "vanished", (json_int_t)im->vanished,
-                             "seconds", seconds, "unordered", (json_int_t)im->unordered, "complete",
-                             complete));
+                             "seconds", seconds, "unordered", (json_int_t)im->unordered, "complete", complete,
+                             "spared", (json_int_t)im->spared));
     } else {
         if (im->vanished)
             fprintf(stderr, "kvcli: %" PRIu64 " %s deleted or expired during the import\n", im->vanished,

@@ -1,6 +1,7 @@
 /* The sixteen databases: which keys a command means, SELECT, and what is done to a whole one. */
 #include "base/failure.h"
 #include "app/human.h"
+#include "client/shell/uv_spare.h"
 #include "gate/redis/cluster/cluster.h"
 #include "gate/redis/cluster/key_spec.h"
 #include "model/collection/database.h"
@@ -9,8 +10,9 @@
 #include "gate/redis/commands/walk.h"
 #include "gate/word.h"
 
-#define PAGE_KEYS 4096u
-#define AT_ONCE   128u
+#define PAGE_KEYS          4096u
+#define AT_ONCE            512u
+#define SPARED_NAMES_BYTES 200U
 
 /* ---- one of them ---- */
 
@@ -109,15 +111,16 @@ void run_select(struct command *c)
     command_ok(c);
 }
 
-/* ---- FLUSHDB and FLUSHALL: what a scan finds is deleted, page by page ---- */
+/* ---- FLUSHDB and FLUSHALL: what a scan finds is deleted, page by page, except locks that are in use ---- */
 
 struct flush {
     struct command *command;
     struct walk walk;
     struct bytes left; /* of the page's keys */
     uint32_t in_flight;
-    uint64_t deleted;
-    int status; /* of the first that failed */
+    uint64_t deleted, spared;
+    char spared_names[SPARED_NAMES_BYTES]; /* For the log, as far as they fit. */
+    int status;                            /* of the first that failed */
 };
 
 static void end_flush(struct flush *f, int status, const char *message)
@@ -125,8 +128,9 @@ static void end_flush(struct flush *f, int status, const char *message)
     struct command *c = f->command;
     walk_deinit(&f->walk);
     session_audit(c->conn, AUDIT_FLUSHED,
-                  audit_details("command=%s database=%u keys=%llu status=%s", c->info->name, c->database,
-                                (unsigned long long)f->deleted, kv_error_word(status)));
+                  audit_details("command=%s database=%u keys=%llu status=%s spared=%llu locks=\"%s\"",
+                                c->info->name, c->database, (unsigned long long)f->deleted,
+                                kv_error_word(status), (unsigned long long)f->spared, f->spared_names));
     if (status == KV_OK)
         command_ok(c);
     else
@@ -157,6 +161,30 @@ static void on_counter_deleted(const struct kv_causal_result *r, void *arg)
     on_deleted(&result, arg);
 }
 
+static void note_spared(struct flush *f, struct bytes key)
+{
+    size_t len = strlen(f->spared_names);
+    (void)snprintf(f->spared_names + len, sizeof f->spared_names - len, "%s%.*s", f->spared++ ? " " : "",
+                   (int)key.len, (const char *)key.data);
+}
+
+static void on_examined(const struct spare_result *r, void *arg)
+{
+    struct flush *f = arg;
+    if (r->outcome == SPARE_SPARED) {
+        note_spared(f, r->key);
+        f->in_flight--;
+        delete_page(f);
+    } else if (r->outcome == SPARE_NO_LOCK) {
+        struct kv_request request = command_request(f->command);
+        int rc = kv_del(f->command->gate->kv, r->key.data, r->key.len, &request, on_deleted, f);
+        if (rc != KV_OK)
+            on_deleted(&(struct kv_result){.status = rc}, f);
+    } else {
+        on_deleted(&r->result, f);
+    }
+}
+
 /* The additions to a counter could outlive a plain tombstone. */
 static int delete_next(struct flush *f)
 {
@@ -164,10 +192,13 @@ static int delete_next(struct flush *f)
     struct kv *kv = f->command->gate->kv;
     struct kv_request request = command_request(f->command);
     enum kv_kind kind = walk_next_kind(f->left);
+    bool may_be_lock = walk_next_may_be_lock(f->left);
     struct bytes key = {0};
     (void)walk_key(&f->left, &key);
     if (kind == KV_KIND_COUNTER)
         return kv_causal(kv, key.data, key.len, &COUNTER_DEL, &request, on_counter_deleted, f);
+    if (may_be_lock)
+        return uv_spare(kv, &(struct spare_order){SPARE_DELETE, key, .request = request}, on_examined, f);
     return kv_del(kv, key.data, key.len, &request, on_deleted, f);
 }
 
@@ -185,8 +216,11 @@ static void delete_page(struct flush *f)
     }
     /* A client in Cluster mode may not know all gateways, so a second pass covers all slots. Gateways that flush at the same
      * time have deleted their own shares by then. */
-    if (f->walk.next == 0)
+    if (f->walk.next == 0) {
         f->walk.by_slot = false;
+        f->spared = 0; /* That pass meets the same locks again. */
+        f->spared_names[0] = 0;
+    }
     walk_go_on(&f->walk);
 }
 

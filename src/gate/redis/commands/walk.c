@@ -3,11 +3,14 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
+#include "client/lock/spare.h"
 #include "gate/redis/glob.h"
 
 #define PREFIX_MAX 256u             /* bytes that a node is told */
 #define PAGE_KEYS  4096u            /* and more: as many as a page holds */
 #define PAUSE_US   UINT64_C(100000) /* so long a caller waits for a page that does not fill */
+
+#define MAY_BE_LOCK 0x80U /* A flag in the byte that holds a key's kind. */
 
 static uint64_t place_of(struct bytes key)
 {
@@ -59,7 +62,7 @@ static void note(struct walk *w, const struct glob *pattern, const struct kv_sca
     reads_note_size(w->gate, key, e->value_len);
     if (w->sizes)
         count(&w->sizes[database_of(key)], e);
-    else if (!append_key(w, e->kind, key))
+    else if (!append_key(w, e->kind | (spare_may_be_lock(e) ? MAY_BE_LOCK : 0), key))
         w->wanted = UINT64_MAX; /* out of memory is too many */
 }
 
@@ -185,5 +188,10 @@ bool walk_key(struct bytes *keys, struct bytes *out)
 
 enum kv_kind walk_next_kind(struct bytes keys)
 {
-    return keys.len ? keys.data[0] : KV_KIND_NONE;
+    return keys.len ? keys.data[0] & ~MAY_BE_LOCK : KV_KIND_NONE;
+}
+
+bool walk_next_may_be_lock(struct bytes keys)
+{
+    return keys.len && (keys.data[0] & MAY_BE_LOCK);
 }

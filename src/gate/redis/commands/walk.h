@@ -65,5 +65,6 @@ bool walk_key(struct bytes *keys, struct bytes *out);
 
 /* The kind of the key that walk_key takes next. */
 enum kv_kind walk_next_kind(struct bytes keys);
+bool walk_next_may_be_lock(struct bytes keys); /* As spare_may_be_lock. */
 
 #endif
