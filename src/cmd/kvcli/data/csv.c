@@ -225,6 +225,33 @@ static unsigned separators_in(struct bytes line, bool *quoted)
     return found;
 }
 
+/* Without a header row, the first rows show whether a space belongs to the separator, and whether the first one is in doubt. */
+static int begin_without_header(struct records *r)
+{
+    struct csv *c = &r->csv;
+    c->separator = r->format == FORMAT_CSV ? c->separator : '\t';
+    c->spaced = r->format == FORMAT_CSV && c->separator != '\t';
+    for (size_t i = r->line; i < r->ahead_count && c->spaced; i++) {
+        const struct buf *line = &r->ahead[i];
+        const uint8_t *at = line->len ? memchr(line->data, c->separator, line->len - 1) : NULL;
+        c->spaced = !at || at[1] == ' ';
+    }
+    if (!r->guessing || !c->separator || r->line + 2 > r->ahead_count ||
+        lines_is_mark(buf_bytes(&r->ahead[r->line])))
+        return KV_OK;
+    struct row first = probe(r, r->line);
+    r->number = r->line + 1;
+    if (first.filled == 1 && first.value && probe(r, r->line + 1).filled == 0)
+        return records_refuse(r, "this may be a title or a key with an empty value; add a header row below a "
+                                 "title, or name the format with --format");
+    if (r->format == FORMAT_CSV && first.filled == 2 &&
+        first.counts[WORD_KEY] + first.counts[WORD_VALUE] == 1 && !is_header(&first))
+        return records_refuse(
+            r,
+            "this may be a header row; name the columns key and value, or use --format csv to store the row");
+    return KV_OK;
+}
+
 int csv_begin(struct records *r)
 {
     struct csv *c = &r->csv;
@@ -249,8 +276,8 @@ int csv_begin(struct records *r)
         unsigned found = separators_in(line, &quoted);
         common &= found && !continued ? found : ~0U;
     }
-    common &=
-        common == HAS_BAR ? ~0U : ~(unsigned)HAS_BAR; /* Values contain a bar more often than files use it. */
+    /* Values contain a bar more often than files use it as their separator. */
+    common &= common == HAS_BAR ? ~0U : ~(unsigned)HAS_BAR;
     c->separator = given || __builtin_popcount(common) != 1 ? given : SEPARATORS[__builtin_ctz(common)];
-    return KV_OK;
+    return begin_without_header(r);
 }

@@ -53,7 +53,7 @@ json_t *json_member(const json_t *o, const char *name)
 static const json_t *find_key(const json_t *o)
 {
     const json_t *key = json_member(o, "key");
-    return key ? key : json_member(o, "name");
+    return key || json_object_size(o) != 2 ? key : json_member(o, "name");
 }
 
 /* ---- the fields of mergeable keys ---- */

@@ -28,7 +28,7 @@ enum record_format {
 #define RECORDS_AHEAD_LINES 20u
 
 struct csv {
-    char separator;       /* 0: not known yet */
+    char separator;       /* 0: none fits. */
     size_t columns[2];    /* where keys and values are, from 0 */
     size_t width;         /* The number of columns, up to the last one that the header names. */
     uint64_t header_line; /* 0: there is no header row. */
