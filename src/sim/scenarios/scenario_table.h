@@ -172,6 +172,8 @@
     X(lease_at_slow_node)            \
     X(lease_at_paused_client)        \
     X(lease_at_late_watcher)         \
+    X(lock_taken_during_flush)       \
+    X(lock_returns_from_backup)      \
     X(field_at_paused_gateway)       \
     X(expiry_between_two_keys)       \
     X(write_after_unordered_put)     \
