@@ -45,7 +45,7 @@ const struct cli_command CLI_COMMANDS[] = {
              "With --prefix instead of KEY, del scans for the keys, deletes them one by one, and prints "
              "their number. "
              "It fails if a delete fails, and exits with 3 if too many nodes are down to list every key. "
-             "Keys that are written meanwhile may survive.\n"
+             "Keys that are written meanwhile may survive, and locks in use are spared.\n"
              "  kvcli scan session/            # what would be deleted\n"
              "  kvcli del --prefix session/",
      .least = 1,
@@ -143,7 +143,8 @@ const struct cli_command CLI_COMMANDS[] = {
     {.name = "renew",
      .arguments = "[KEY...]",
      .summary = "Restart the TTL of keys, as a heartbeat.",
-     .help = "--ttl is required. Name the keys, or select them with --prefix, which costs a scan. This is a "
+     .help = "--ttl is required. Name the keys, or select them with --prefix, which costs a scan and spares "
+             "locks. This is a "
              "conditional write, so it needs a majority of each key's replicas.\n"
              "With --if-stamp, renew takes one key, and exits with 5 if that key has another version or has "
              "expired. "

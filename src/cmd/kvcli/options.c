@@ -82,7 +82,7 @@ const struct argp_option CLI_OPTIONS[] = {
      "The format of the data. 'kvcli help load' and 'kvcli help dump' list the formats.", 0},
     {"encoding", KEY(OPT_ENCODING), "NAME", 0,
      "Convert the file from this encoding (see iconv -l); none reads raw bytes.", 0},
-    {"replace", KEY(OPT_REPLACE), 0, 0, "Overwrite existing keys with the backup's values.", 0},
+    {"replace", KEY(OPT_REPLACE), 0, 0, "Overwrite existing keys, except locks in use.", 0},
     {"require-consistent", KEY(OPT_REQUIRE_CONSISTENT), 0, OPTION_HIDDEN, 0, 0},
     {"types", KEY(OPT_TYPES), 0, 0, "Print JSON that names the type of every key.", 0},
     {"partial", KEY(OPT_PARTIAL), 0, 0, "Accept an unfinished, incomplete or inconsistent backup.", 0},
