@@ -66,7 +66,7 @@ static const struct {
                        MUTANT_TXN_TABLE(TXN_ROW) MUTANT_COMMIT_TABLE(COMMIT_ROW) MUTANT_ORDER_TABLE(ORDER_ROW)
                            MUTANT_PAGE_TABLE(PAGE_ROW) MUTANT_EXPIRY_TABLE(PLAIN_ROW)
                                MUTANT_ROUND_TABLE(PAGE_ROW) MUTANT_LEASE_TABLE(LEASE_ROW)
-                                   MUTANT_LOCK_TABLE(LOCK_ROW)};
+                                   MUTANT_LOCK_TABLE(LOCK_ROW) MUTANT_SPARE_TABLE(PLAIN_ROW)};
 
 /* What a child, which may end by an assertion, leaves behind. */
 struct finding {
