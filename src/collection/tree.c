@@ -83,6 +83,27 @@ static void permute(struct collection_item *items, struct ranked *order, uint32_
     }
 }
 
+static size_t common_prefix_bytes(const struct collection_item *items, uint32_t count)
+{
+    size_t common = items[0].name.len;
+    for (uint32_t i = 1; i < count && common > 0; i++) {
+        size_t same = 0, most = min_u64(common, items[i].name.len);
+        while (same < most && items[i].name.data[same] == items[0].name.data[same])
+            same++;
+        common = same;
+    }
+    return common;
+}
+
+/* The first bytes in which names differ decide most comparisons, which then need not fetch the names from all over the memory. */
+static uint64_t rank_of_name(struct bytes name, size_t common_bytes)
+{
+    uint64_t rank = 0;
+    for (size_t at = common_bytes; at < common_bytes + sizeof rank; at++)
+        rank = rank << 8 | (at < name.len ? name.data[at] : 0);
+    return rank;
+}
+
 void tree_sort(const struct tree *t, struct collection_item *items, uint32_t count)
 {
     if (t->order == ORDER_PLACE || count < 2)
@@ -91,8 +112,11 @@ void tree_sort(const struct tree *t, struct collection_item *items, uint32_t cou
     t->owner->failed |= !order;
     if (!order)
         return;
+    size_t common_bytes = t->order == ORDER_NAME ? common_prefix_bytes(items, count) : 0;
     for (uint32_t i = 0; i < count; i++)
-        order[i] = (struct ranked){key_of(t->order, &items[i]).rank, &items[i]};
+        order[i] = (struct ranked){t->order == ORDER_NAME ? rank_of_name(items[i].name, common_bytes)
+                                                          : key_of(t->order, &items[i]).rank,
+                                   &items[i]};
     qsort(order, count, sizeof *order, compare_ranked);
     permute(items, order, count);
     free(order);
