@@ -7,6 +7,7 @@ import shlex
 import shutil
 import signal
 import subprocess
+import sys
 import time
 from collections.abc import Collection, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -20,20 +21,31 @@ from peers import ETCD, ETCDCTL, Peers, version
 from report import Sample
 from rounds import Turn, alternate, await_idle
 from settings import Bench
-from system import with_children
+from system import TOP, with_children
 
 NODES = 3
 RENEWALS_PER_TTL = 3  # In both tools.
 PATIENCE_S = 120
 NAMES = itertools.count(1)
 Line = tuple[float, str]  # What a command has printed, with the time of its arrival.
+HTTP_PORT_OFFSET = 200  # From a gateway's Redis port.
+PYTHON_WAITER = """
+import os, sys, gureum
+gateway, name, ttl, stop, number = sys.argv[1:]
+db = gureum.connect(gateway)
+while True:
+    with db.lock(name, ttl=int(ttl)):
+        os.write(1, f"{number}\\n".encode())
+    if os.path.exists(stop):
+        break
+"""
 
 
 class Lock:
     """A fresh lock and its contenders, whose commands all print to one pipe. They end when `stack` closes."""
 
     def __init__(self, bench: Bench, store: Store, stack: ExitStack) -> None:
-        self.store, self.stack, self.name = store, stack, f"lock-{next(NAMES)}"
+        self.store, self.stack, self.ttl, self.name = store, stack, bench.ttl, f"lock-{next(NAMES)}"
         tool = ([str(store.bin / "kvcli")] if isinstance(store, Cluster)
                 else [ETCDCTL, "--endpoints", addresses(store.ports)])
         self.prefix = shlex.join([*tool, "lock", "--ttl", str(bench.ttl), self.name, "--"])
@@ -65,9 +77,14 @@ class Lock:
         self.start(f"{self.prefix} {command} || echo failed")
         return self.hear()[0]
 
-    def queue(self, waiters: int) -> None:
+    def queue(self, waiters: int, in_python: int = 0) -> None:
         """Each waiter prints its number under the lock, and asks again until the file `stop` exists."""
-        for number in range(waiters):
+        for number in range(in_python):
+            gateway = f"127.0.0.1:{self.store.ports[number % NODES] + HTTP_PORT_OFFSET}"
+            self.start(shlex.join(["env", f"PYTHONPATH={TOP / 'src/python'}", sys.executable, "-Bc", PYTHON_WAITER,
+                                   gateway, self.name, str(self.ttl), str(self.stop), str(number)])
+                       + " || echo failed; echo left")
+        for number in range(in_python, waiters):
             self.start(f"until {self.prefix} echo {number} || echo failed; [ -e {shlex.quote(str(self.stop))} ]; "
                        "do :; done; echo left")
         started = with_children([process.pid for process in self.processes])
@@ -174,13 +191,14 @@ class Crowd(Load):
     """All waiters are queued before the first release. With `loop`, each starts a new process after its turn."""
     waiters: int
     loop: bool
+    in_python: int = 0  # So many of Gureum's waiters are Python programs, which loop within one process.
     gateway = False
 
     def run(self, bench: Bench, store: Store) -> Sample:
         with ExitStack() as stack:
             lock = Lock(bench, store, stack)
             lock.hold()
-            lock.queue(self.waiters)
+            lock.queue(self.waiters, self.in_python if isinstance(store, Cluster) else 0)
             if not self.loop:
                 lock.stop.touch()
             begin, grants = lock.release(), list[Line]()
@@ -196,7 +214,8 @@ class Crowd(Load):
 ROWS: dict[str, Load] = {
     "release": Release(), "death": Death(),
     **{f"{waiters} waiters, {'looping' if loop else 'once each'}": Crowd(waiters, loop)
-       for waiters in (10, 100) for loop in (False, True)}}
+       for waiters in (10, 100) for loop in (False, True)},
+    "10 waiters, half in Python": Crowd(10, loop=True, in_python=5)}
 
 
 def missing() -> str:

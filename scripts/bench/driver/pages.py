@@ -98,6 +98,8 @@ ROWS = [
     Row("lock-100-once", "crowd", "100 waiters, once each", "100 waiters, once each"),
     Row("lock-100-looping", "crowd", "100 waiters, looping", "100 waiters, looping"),
     Row("lock-fairness", "fairness", "10 waiters, looping", "10 waiters, looping", field="most_grants_during_a_wait"),
+    Row("lock-fairness-python", "fairness", "10 waiters, looping, of which 5 use Gureum's Python package",
+        "10 waiters, half in Python", field="most_grants_during_a_wait"),
 ] + [row._replace(place=Place.ON_REQUEST) for row in (
     Row("handles-get", "throughput", "C library get, 50 clients", "get 50 handles vs redis"),
     Row("redis-get", "throughput", "`GET` from redis-benchmark", "redis-benchmark GET"),
