@@ -13,18 +13,18 @@ boot_system 1
 must install_package 1 "$PACKAGE"
 must as_root 1 'install /dev/stdin /usr/local/bin/scheduler' <<'TEXT'
 #!/bin/bash
-trap 'echo TERM >>/root/events; left=20' TERM
-echo started >>/root/events
+trap 'echo TERM >>/run/events; left=20' TERM
+echo started >>/run/events
 for ((left = -1; left != 0; left--)); do sleep 0.1; done
-echo finished >>/root/events
+echo finished >>/run/events
 TEXT
 must as_root 1 'cat >/etc/systemd/system/scheduler.service && systemctl enable --now scheduler' \
     < <(block_with "$TOP/docs/locks.md" KillMode | sed 's/kv1:7600/127.0.0.1:7601/')
 soon "the service says that it waits for the cluster" 60 as_root 1 'journalctl -u scheduler | grep "waiting for scheduler"'
 must as_user 1 'gureum up --nodes 3'
-soon "the leader starts once the cluster is up" 120 as_root 1 'grep started /root/events'
+soon "the leader starts once the cluster is up" 120 as_root 1 'grep started /run/events'
 equals "kvcli has not exited meanwhile" 0 "$(as_root 1 'systemctl show --value -p NRestarts scheduler')"
 must as_root 1 'systemctl stop scheduler'
-equals "the leader gets one SIGTERM, and can finish" 'started TERM finished' "$(as_root 1 'xargs </root/events')"
+equals "the leader gets one SIGTERM, and can finish" 'started TERM finished' "$(as_root 1 'xargs </run/events')"
 check "the lock is free" as_user 1 'kvcli lock --wait 0 scheduler -- true'
 done_testing
