@@ -38,16 +38,6 @@ void text_deinit(struct text *t)
     buf_deinit(&t->rest);
 }
 
-int text_rewind(struct text *t)
-{
-    FILE *file = t->file;
-    const char *encoding = t->encoding;
-    if (fseek(file, 0, SEEK_SET) != 0)
-        return KV_E_IO;
-    text_deinit(t);
-    return text_init(t, file, encoding);
-}
-
 /* Drops a byte-order mark from the start of a file, and lets the mark choose the encoding. */
 static int take_mark(struct text *t, struct bytes *start)
 {

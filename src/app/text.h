@@ -31,9 +31,6 @@ struct text {
 int text_init(struct text *t, FILE *file, const char *encoding);
 void text_deinit(struct text *t);
 
-/* From the beginning again. KV_E_IO: this file cannot. */
-int text_rewind(struct text *t);
-
 /* The next line, without its end; valid until the next call. 1: there is one, 0: the end, KV_E_IO (errno),
  * KV_E_MALFORMED: from here on it is not in t->encoding, KV_E_NO_MEMORY. Of the file no more is read than
  * this line, as long as nothing must be converted. */

@@ -194,7 +194,7 @@ const struct cli_command CLI_COMMANDS[] = {
              "  consul  the output of consul kv export\n"
              "  etcd    the output of etcdctl get --prefix -w json\n"
              "A header row such as key,value or name,value selects the columns, except with --format tsv. "
-             "UTF-8, UTF-16 and all line endings are detected. Other encodings need --encoding.\n"
+             "Text is UTF-8, or UTF-16 with a byte-order mark. Other encodings need --encoding.\n"
              "Examples:\n"
              "  kvcli scan app/ --values >app.tsv && kvcli load app.tsv  # plain keys\n"
              "  kvcli load .env\n"

@@ -22,15 +22,11 @@ static const char *lines_of(struct bytes content, const char *encoding)
     fwrite(content.data, 1, content.len, f);
     rewind(f);
     assert_int_equal(text_init(&t, f, encoding), KV_OK);
-    for (int round = 0; round < 2; round++) { /* the second time it must be the same */
-        n = 0;
-        out[0] = 0;
-        while ((rc = text_next(&t, &line)) == 1)
-            n += snprintf(out + n, sizeof out - (size_t)n, "%.*s|", (int)line.len, (const char *)line.data);
-        if (rc)
-            snprintf(out + n, sizeof out - (size_t)n, "%s after %d", kv_error_word(rc), (int)t.number);
-        assert_int_equal(text_rewind(&t), KV_OK);
-    }
+    out[0] = 0;
+    while ((rc = text_next(&t, &line)) == 1)
+        n += snprintf(out + n, sizeof out - (size_t)n, "%.*s|", (int)line.len, (const char *)line.data);
+    if (rc)
+        snprintf(out + n, sizeof out - (size_t)n, "%s after %d", kv_error_word(rc), (int)t.number);
     text_deinit(&t);
     fclose(f);
     return out;
