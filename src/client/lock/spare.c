@@ -100,9 +100,11 @@ static enum spare_step write_saved(struct spare *s, const struct kv_result *foun
     saved.held = false;
     saved.id = now_ms;
     (void)write_over(s, found, KV_SET, bytes_of(s->value, lease_format(&saved, s->value)));
-    if (s->update.ttl_ms && saved.lease_ms) /* The key must outlive the hold. */
-        s->update.ttl_ms = max_u64(s->update.ttl_ms, saved.lease_ms + HOLD_MARGIN_MS +
-                                                         (s->request.flags & KV_UNTIL ? now_ms : 0));
+    /* The key must outlive the hold, and last until the cluster's time has passed the token. */
+    uint64_t needed_ms = max_u64(saved.lease_ms, saved.token - min_u64(saved.token, now_ms));
+    if (s->update.ttl_ms && needed_ms)
+        s->update.ttl_ms = max_u64(s->update.ttl_ms,
+                                   needed_ms + HOLD_MARGIN_MS + (s->request.flags & KV_UNTIL ? now_ms : 0));
     return SPARE_UPDATE;
 }
 

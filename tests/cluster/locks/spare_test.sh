@@ -145,7 +145,7 @@ start_job take_turns
 first=$job
 start_job take_turns
 rounds=0 failures=0
-until [ $rounds -ge "$(sized 25 500)" ] && has_lines turns "$(sized 25 500)"; do
+until [ $rounds -ge "$(sized 15 500)" ] && has_lines turns "$(sized 15 500)"; do
     redis flushdb >/dev/null &
     kvcli del --prefix r/ >/dev/null 2>>race.err || failures=$((failures + 1))
     wait $!

@@ -215,20 +215,21 @@ static void a_lock_without_a_saved_time_counts_from_its_token_and_loses_its_id(v
     assert_true(bytes_eq(spare_save(bytes_str("other"), version_at(NOW_MS), text), bytes_str("other")));
 }
 
-static uint64_t restored_ttl_ms(struct kv_request request)
+static uint64_t restored_ttl_ms(uint64_t token, struct kv_request request)
 {
-    begin_saved(SPARE_REPLACE, false, 7, 60000, 0);
+    begin_saved(SPARE_REPLACE, false, token, 60000, 0);
     job.order.request = request;
     assert_int_equal(answer_status(KV_E_NOT_FOUND), SPARE_UPDATE);
     return job.update.ttl_ms;
 }
 
-static void a_restored_key_outlives_its_hold(void **state)
+static void a_restored_key_outlives_its_hold_and_its_token(void **state)
 {
-    assert_int_equal(restored_ttl_ms((struct kv_request){0}), 0);
-    assert_int_equal(restored_ttl_ms((struct kv_request){.ttl_ms = DAY_MS}), DAY_MS);
-    assert_int_equal(restored_ttl_ms((struct kv_request){.ttl_ms = 5}), 61000);
-    assert_int_equal(restored_ttl_ms((struct kv_request){.ttl_ms = NOW_MS + 5, .flags = KV_UNTIL}),
+    assert_int_equal(restored_ttl_ms(7, (struct kv_request){0}), 0);
+    assert_int_equal(restored_ttl_ms(7, (struct kv_request){.ttl_ms = DAY_MS}), DAY_MS);
+    assert_int_equal(restored_ttl_ms(7, (struct kv_request){.ttl_ms = 5}), 61000);
+    assert_int_equal(restored_ttl_ms(NOW_MS + DAY_MS, (struct kv_request){.ttl_ms = 5}), DAY_MS + 1000);
+    assert_int_equal(restored_ttl_ms(7, (struct kv_request){.ttl_ms = NOW_MS + 5, .flags = KV_UNTIL}),
                      NOW_MS + 61000);
 }
 
@@ -264,7 +265,7 @@ int main(void)
         cmocka_unit_test(tokens_never_go_down),
         cmocka_unit_test(a_saved_lock_keeps_only_the_rest_of_its_time),
         cmocka_unit_test(a_lock_without_a_saved_time_counts_from_its_token_and_loses_its_id),
-        cmocka_unit_test(a_restored_key_outlives_its_hold),
+        cmocka_unit_test(a_restored_key_outlives_its_hold_and_its_token),
         cmocka_unit_test(a_failure_never_leads_to_a_blind_write_over_a_lock),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
