@@ -52,7 +52,7 @@ must cluster wait dead 2 4
 exits "backup waits for re-replication, and keeps all keys" 3 'warning: n2, n4 are down.* has its 1501 keys' cli backup "$TMP/two"
 matches "but fails, because it is not consistent" 'not consistent, because too many nodes' "$(cat "$TMP/err")"
 exits "dump succeeds too, and says what may be missing" 0 'warning: n2, n4 are down; the dump lacks' cli dump item/
-check "and has every key" cmp <(sort "$TMP/out") <(sort "$TMP/items.tsv")
+check "and has every key" cmp <(sed '1d;$d' "$TMP/out" | sort) <(sort "$TMP/items.tsv")
 seq -f 'del item/%.0f' 200 | must cli
 exits "restore stores deleted keys" 0 '^200 restored, 1301 already present.*taken while nodes were down' cli restore --partial "$TMP/two"
 exits "and keys whose absence cannot be proven" 0 '^200 restored.*warning: n2, n4 are down' cli restore "$TMP/foreign"

@@ -485,7 +485,7 @@ equals "and no other phase is begun" '' "$(grep '^run:' <<<"$out")"
 exits "kvbench: some that fail are a measurement" 0 'unavailable +[0-9]+ ' kvbench -r 1 --workload a --ops 200 --clients 2
 exits "one is enough for R = 1" 0 '^v2$' kvcli -r 1 get k
 exits "load writes what failed to a file" 6 '^0 loaded, 40 failed' kvcli load --format dump "$TMP/scan.tsv" --failed "$TMP/failed.tsv"
-check "just as it was" cmp <(sort "$TMP/failed.tsv") <(sort "$TMP/scan.tsv")
+check "just as it was" cmp <(sed 1d "$TMP/failed.tsv" | sort) <(sort "$TMP/scan.tsv")
 exits "wait that is in vain" 1 'timed out after 1 s waiting for all nodes to see n2 as alive' cluster wait alive 2 --timeout 1
 exits "start" 0 '' cluster start 2 3
 exits "wait alive" 0 '' cluster wait alive 2 3
