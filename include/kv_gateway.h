@@ -73,8 +73,8 @@ enum kv_gateway_flag {
  * with KV_E_TIMEOUT instead. 0 removes the limit. */
 void kv_limit_lock_wait(struct kv *kv, uint32_t limit_ms);
 
-/* As kv_time_ms, but also 0 while the time comes from nodes that have met no peer since they started or slept. Such a time
- * can be late by the whole outage, so an expiry that is computed from it may have passed already. */
+/* As kv_time_ms, but also 0 while the time comes from nodes that have found no peer with the same time since they started
+ * or slept. Such a time can be late by the whole outage, so an expiry that is computed from it may have passed already. */
 uint64_t kv_confirmed_time_ms(struct kv *kv);
 
 /* 20 to 512 bytes, which the nodes do not interpret. The first 20 bytes identify the gateway. */

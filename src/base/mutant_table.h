@@ -5,131 +5,132 @@
 
 #include "base/mutant.h"
 
-#define MUTANT_TABLE(X)                                                                                   \
-    X(ack_before_sync, "a replica acknowledges a write before it is on disk")                             \
-    X(double_ack, "a second acknowledgement of one member counts again")                                  \
-    X(transfer_unreported, "a node does not report the progress of a large value")                        \
-    X(transfer_overdue, "a coordinator bypasses a replica that is still receiving the value")             \
-    X(transfer_hedged, "a coordinator asks another replica while a large value is arriving")              \
-    X(transfer_round_repeated, "a round begins anew while its large row is still on its way")             \
-    X(transfer_backfilled, "a decided row is sent again to a replica that is still receiving it")         \
-    X(transfer_resent, "libkv sends a large request to a second node although the first makes progress")  \
-    X(transfer_unforeseen, "a node that handles large values reports no progress to a new client")        \
-    X(transfer_unbounded, "a node reads large values for which it has no room")                           \
-    X(transfer_served_late, "a node works on a large write that can no longer finish in time")            \
-    X(transfer_hides_stall, "a node whose disk has stalled goes on reporting progress")                   \
-    X(transfer_hides_partition, "a node that is cut off from the replicas goes on reporting progress")    \
-    X(quorum_off_by_one, "a put is answered one acknowledgement early")                                   \
-    X(drop_write_back, "a get answers without writing the newest row back")                               \
-    X(absence_without_holder, "fallback nodes report a key absent")                                       \
-    X(absence_while_catching_up, "a replica that is catching up reports a key absent")                    \
-    X(strict_counts_fallbacks, "strict requests count fallbacks too")                                     \
-    X(forget_hint, "a fallback acknowledges a row and keeps no hint")                                     \
-    X(handoff_refused, "a hint is forgotten though the replica refused the row")                          \
-    X(resurrect_tombstone, "a get takes a tombstone for nothing at all")                                  \
-    X(expiry_before_winner, "a get drops expired rows before it picks the winner")                        \
-    X(arrival_order, "the row that comes last wins, whatever its timestamp")                              \
-    X(clock_back, "the clock's floor is forgotten over a restart")                                        \
-    X(retry_new_stamp, "a retry of a put mints a new timestamp")                                          \
-    X(no_stamp_round, "a strict put skips its version round and its confirmation")                        \
-    X(timeout_is_failure, "a put that timed out is said to have done nothing")                            \
-    X(wrong_store, "a wiped store is taken for the member that it was")                                   \
-    X(stale_incarnation, "gossip of an older incarnation is believed")                                    \
-    X(no_tcp_probe, "a probe that UDP leaves unanswered is not repeated over TCP")                        \
-    X(no_refutation, "a suspect says nothing")                                                            \
-    X(request_never_ends, "an answered put is kept for ever")                                             \
-    X(stale_epoch, "a replica takes requests of any ring")                                                \
-    X(overtaken_ack, "a replica acknowledges under a ring what came under another")                       \
-    X(forget_dual_write, "a slot that moves is written at its old replica only")                          \
-    X(two_as_two, "the two replicas of a slot that moves count as two")                                   \
-    X(read_before_whole, "new replicas are read before they hold their partitions")                       \
-    X(no_switch_fence, "a change ends before displaced replicas know of SWITCH")                          \
-    X(drop_early, "displaced replicas drop their rows in SWITCH")                                         \
-    X(old_snapshot, "a source gives pages before it knows that the ring changes")                         \
-    X(generation_repeats, "two starts from one copy of a store have the same generation")                 \
-    X(copy_starts_again, "a store may start twice at one sequence number")                                \
-    X(restored_votes, "a store put back to an older copy goes on as it was")                              \
-    X(purge_blind, "a purge overlooks rows and hints of members that are no replicas")                    \
-    X(purge_no_wait, "a purge does not wait until what is under way is too old")                          \
-    X(waits_to_be_told,                                                                                   \
-      "a node that was partitioned or paused takes its rows for the newest until it is told")             \
-    X(believes_itself, "a node that was down takes its rows for the newest at once")                      \
-    X(last_copy_dropped, "copies made for a member that is down are dropped at once")                     \
-    X(aside_loses, "a member is evicted though some of its partitions lack a majority")                   \
-    X(aside_on_edge, "members are evicted until two are left")                                            \
-    X(aside_loops, "an eviction begins though a member that would receive the data is down")              \
-    X(salvage_awaits_dead, "a ring change waits forever for a dead source of its salvage")                \
-    X(lossy_reads_one, "after the loss of a majority, one survivor is read instead of every member")      \
-    X(nothing_salvaged, "after the loss of a majority, the copies on other nodes are not collected")      \
-    X(aside_unheard, "a member that was evicted comes back before it has handed over")                    \
-    X(aside_drops, "a member that is evicted drops what it has")                                          \
-    X(late_returns, "rows are purged that a member which is evicted may bring back")                      \
-    X(gap_closed_early, "a store that has lost rows is taken for whole at once")                          \
-    X(direct_counts_twice, "a client counts an acknowledgement twice")                                    \
-    X(direct_old_ring, "a client's rows are taken and counted under any ring")                            \
-    X(direct_any_answer, "a client takes answers that differ for agreement")                              \
-    X(direct_stamps, "a replica takes any timestamp from a client, and believes it is new")               \
-    X(late_home_forgotten, "no hint is kept for a replica that is late after the answer")                 \
-    X(idle_hub_not_dialled, "libkv knows the hub's new address, but does not dial it")                    \
-    X(moved_node_not_sought, "a request fails before libkv has asked where the lost node lives now")      \
-    X(update_minority, "a conditional write is decided by one replica")                                   \
-    X(update_blind, "a conditional write that failed is made again, whatever came between")               \
-    X(update_unrecalled, "a conditional write that comes again is made again")                            \
-    X(update_not_copied, "a conditional write reaches neither temporary replicas nor hints")              \
-    X(health_trusts_all, "health counts every node that is up as a complete replica")                     \
-    X(health_trusts_returning, "health counts a returning member before it has reported")                 \
-    X(health_ignores_lost_hints, "health counts the survivors of a failure before their audit")           \
-    X(health_ignores_dead_client, "no audit follows when a client dies with an unsettled put")            \
-    X(health_ignores_silent_client, "no audit follows when a client falls silent with an unsettled put")  \
-    X(settle_too_early, "a client declares its puts settled before the last replica has answered")        \
-    X(settle_hides_failure, "a client that cannot settle a put does not ask for an audit")                \
-    X(settle_never_sent, "a client that exits or becomes idle starts an audit")                           \
-    X(stand_in_bypassed, "health counts a temporary replica that a write has bypassed")                   \
-    X(no_promise, "a replica accepts conditional writes below what it has promised")                      \
-    X(streak_overtaken, "a node goes on with one round though another has come between")                  \
-    X(promise_forgotten, "a replica forgets its promises when it is restarted")                           \
-    X(promise_evicted, "a promise that leaves its table is forgotten")                                    \
-    X(promise_table_refuses, "a full table of promises refuses the rounds of other keys")                 \
-    X(promise_not_passed_on, "a new replica streams rows without the promises of its sources")            \
-    X(promise_skips_successor, "only one node of a moving slot is asked for a promise")                   \
-    X(rejection_forgotten, "a replica vouches for the rows that it rejected before a restart")            \
-    X(rejection_evicted, "a rejection that leaves its table is forgotten")                                \
-    X(floor_lapses, "the floor of a partition ends after a minute")                                       \
-    X(verdict_evicted, "a put whose verdict has left its table passes for unread")                        \
-    X(deed_evicted, "a request that has left the deduplication table passes for new")                     \
-    X(accept_without_deeds, "a proposer without memory sends an accept without its requests")             \
-    X(restart_unreserved, "a restart ends the reservations of a replica")                                 \
-    X(repair_ignores_old_promise, "rows that are repaired pass a promise after a minute")                 \
-    X(repair_postponed_once, "an operator's repair omits a partition that is busy twice")                 \
-    X(repair_ignores_promise, "rows that are repaired pass a promise")                                    \
-    X(fallback_for_slow_home,                                                                             \
-      "a fallback counts toward a quorum in the place of a replica that is only slow")                    \
-    X(slow_update_resent, "libkv resends a slow conditional write to another coordinator")                \
-    X(late_peer_awaited, "a node keeps waiting for peers whose answers come seconds late")                \
-    X(far_proposer_tries, "a proposer takes a request for which its replicas are too far away")           \
-    X(late_proposer_kept, "libkv stays with a proposer whose answers come seconds late")                  \
-    X(new_ring_taken_for_rival, "a proposer backs off when a new ring has spoiled its round")             \
-    X(forwarded_only_once, "a former proposer keeps a request that an older ring has routed")             \
-    X(rivals_duel, "rival coordinators on a slow network go on preempting each other")                    \
-    X(timestamps_never_retracted, "libkv keeps timestamps that the cluster time has never reached")       \
-    X(lone_clock_trusted, "a node that starts alone trusts its own wall clock")                           \
-    X(sleep_unnoticed, "a node that has slept keeps its streaks and rounds")                              \
-    X(sleep_keeps_time, "a node that has slept does not ask for the time")                                \
-    X(sleep_serves_early, "a node that has slept serves requests before it knows the time")               \
-    X(sleep_welcomes_early, "a node that has slept gives a new client its old time")                      \
-    X(sleep_proposes_early, "a node that has slept begins a round before it knows the time")              \
-    X(sleep_client_keeps_time, "a client that has slept goes on with its old time")                       \
-    X(scan_one_home, "a scan is complete with one replica of each partition")                             \
-    X(scan_full_ends, "a page of a scan that is full says that it is the last")                           \
-    X(given_up_forgets_hints, "a node that starts while it is given up forgets its hints")                \
-    X(hints_wait_for_expired, "hints wait for an evicted member that may no longer return")               \
-    X(founder_ignores_caller, "a wiped founder asks only the other founders for the ring")                \
-    X(rejoin_at_old_addresses, "a node that returns too late looks for members at their first addresses") \
-    X(old_time_believed, "a paused node believes the time in an answer that has waited")                  \
-    X(follower_keeps_lost_delete, "a watcher never gives up a delete that the cluster has lost")          \
-    X(follower_skips_search, "a watcher gives up a write that is still on its way to the replicas")       \
-    X(follower_lists_once, "a replica that follows one which died does not list what there is")           \
-    X(follower_takes_older, "a watcher is notified of an older version after a newer one")                \
+#define MUTANT_TABLE(X)                                                                                     \
+    X(ack_before_sync, "a replica acknowledges a write before it is on disk")                               \
+    X(double_ack, "a second acknowledgement of one member counts again")                                    \
+    X(transfer_unreported, "a node does not report the progress of a large value")                          \
+    X(transfer_overdue, "a coordinator bypasses a replica that is still receiving the value")               \
+    X(transfer_hedged, "a coordinator asks another replica while a large value is arriving")                \
+    X(transfer_round_repeated, "a round begins anew while its large row is still on its way")               \
+    X(transfer_backfilled, "a decided row is sent again to a replica that is still receiving it")           \
+    X(transfer_resent, "libkv sends a large request to a second node although the first makes progress")    \
+    X(transfer_unforeseen, "a node that handles large values reports no progress to a new client")          \
+    X(transfer_unbounded, "a node reads large values for which it has no room")                             \
+    X(transfer_served_late, "a node works on a large write that can no longer finish in time")              \
+    X(transfer_hides_stall, "a node whose disk has stalled goes on reporting progress")                     \
+    X(transfer_hides_partition, "a node that is cut off from the replicas goes on reporting progress")      \
+    X(quorum_off_by_one, "a put is answered one acknowledgement early")                                     \
+    X(drop_write_back, "a get answers without writing the newest row back")                                 \
+    X(absence_without_holder, "fallback nodes report a key absent")                                         \
+    X(absence_while_catching_up, "a replica that is catching up reports a key absent")                      \
+    X(strict_counts_fallbacks, "strict requests count fallbacks too")                                       \
+    X(forget_hint, "a fallback acknowledges a row and keeps no hint")                                       \
+    X(handoff_refused, "a hint is forgotten though the replica refused the row")                            \
+    X(resurrect_tombstone, "a get takes a tombstone for nothing at all")                                    \
+    X(expiry_before_winner, "a get drops expired rows before it picks the winner")                          \
+    X(arrival_order, "the row that comes last wins, whatever its timestamp")                                \
+    X(clock_back, "the clock's floor is forgotten over a restart")                                          \
+    X(retry_new_stamp, "a retry of a put mints a new timestamp")                                            \
+    X(no_stamp_round, "a strict put skips its version round and its confirmation")                          \
+    X(timeout_is_failure, "a put that timed out is said to have done nothing")                              \
+    X(wrong_store, "a wiped store is taken for the member that it was")                                     \
+    X(stale_incarnation, "gossip of an older incarnation is believed")                                      \
+    X(no_tcp_probe, "a probe that UDP leaves unanswered is not repeated over TCP")                          \
+    X(no_refutation, "a suspect says nothing")                                                              \
+    X(request_never_ends, "an answered put is kept for ever")                                               \
+    X(stale_epoch, "a replica takes requests of any ring")                                                  \
+    X(overtaken_ack, "a replica acknowledges under a ring what came under another")                         \
+    X(forget_dual_write, "a slot that moves is written at its old replica only")                            \
+    X(two_as_two, "the two replicas of a slot that moves count as two")                                     \
+    X(read_before_whole, "new replicas are read before they hold their partitions")                         \
+    X(no_switch_fence, "a change ends before displaced replicas know of SWITCH")                            \
+    X(drop_early, "displaced replicas drop their rows in SWITCH")                                           \
+    X(old_snapshot, "a source gives pages before it knows that the ring changes")                           \
+    X(generation_repeats, "two starts from one copy of a store have the same generation")                   \
+    X(copy_starts_again, "a store may start twice at one sequence number")                                  \
+    X(restored_votes, "a store put back to an older copy goes on as it was")                                \
+    X(purge_blind, "a purge overlooks rows and hints of members that are no replicas")                      \
+    X(purge_no_wait, "a purge does not wait until what is under way is too old")                            \
+    X(waits_to_be_told,                                                                                     \
+      "a node that was partitioned or paused takes its rows for the newest until it is told")               \
+    X(believes_itself, "a node that was down takes its rows for the newest at once")                        \
+    X(last_copy_dropped, "copies made for a member that is down are dropped at once")                       \
+    X(aside_loses, "a member is evicted though some of its partitions lack a majority")                     \
+    X(aside_on_edge, "members are evicted until two are left")                                              \
+    X(aside_loops, "an eviction begins though a member that would receive the data is down")                \
+    X(salvage_awaits_dead, "a ring change waits forever for a dead source of its salvage")                  \
+    X(lossy_reads_one, "after the loss of a majority, one survivor is read instead of every member")        \
+    X(nothing_salvaged, "after the loss of a majority, the copies on other nodes are not collected")        \
+    X(aside_unheard, "a member that was evicted comes back before it has handed over")                      \
+    X(aside_drops, "a member that is evicted drops what it has")                                            \
+    X(late_returns, "rows are purged that a member which is evicted may bring back")                        \
+    X(gap_closed_early, "a store that has lost rows is taken for whole at once")                            \
+    X(direct_counts_twice, "a client counts an acknowledgement twice")                                      \
+    X(direct_old_ring, "a client's rows are taken and counted under any ring")                              \
+    X(direct_any_answer, "a client takes answers that differ for agreement")                                \
+    X(direct_stamps, "a replica takes any timestamp from a client, and believes it is new")                 \
+    X(late_home_forgotten, "no hint is kept for a replica that is late after the answer")                   \
+    X(idle_hub_not_dialled, "libkv knows the hub's new address, but does not dial it")                      \
+    X(moved_node_not_sought, "a request fails before libkv has asked where the lost node lives now")        \
+    X(update_minority, "a conditional write is decided by one replica")                                     \
+    X(update_blind, "a conditional write that failed is made again, whatever came between")                 \
+    X(update_unrecalled, "a conditional write that comes again is made again")                              \
+    X(update_not_copied, "a conditional write reaches neither temporary replicas nor hints")                \
+    X(health_trusts_all, "health counts every node that is up as a complete replica")                       \
+    X(health_trusts_returning, "health counts a returning member before it has reported")                   \
+    X(health_ignores_lost_hints, "health counts the survivors of a failure before their audit")             \
+    X(health_ignores_dead_client, "no audit follows when a client dies with an unsettled put")              \
+    X(health_ignores_silent_client, "no audit follows when a client falls silent with an unsettled put")    \
+    X(settle_too_early, "a client declares its puts settled before the last replica has answered")          \
+    X(settle_hides_failure, "a client that cannot settle a put does not ask for an audit")                  \
+    X(settle_never_sent, "a client that exits or becomes idle starts an audit")                             \
+    X(stand_in_bypassed, "health counts a temporary replica that a write has bypassed")                     \
+    X(no_promise, "a replica accepts conditional writes below what it has promised")                        \
+    X(streak_overtaken, "a node goes on with one round though another has come between")                    \
+    X(promise_forgotten, "a replica forgets its promises when it is restarted")                             \
+    X(promise_evicted, "a promise that leaves its table is forgotten")                                      \
+    X(promise_table_refuses, "a full table of promises refuses the rounds of other keys")                   \
+    X(promise_not_passed_on, "a new replica streams rows without the promises of its sources")              \
+    X(promise_skips_successor, "only one node of a moving slot is asked for a promise")                     \
+    X(rejection_forgotten, "a replica vouches for the rows that it rejected before a restart")              \
+    X(rejection_evicted, "a rejection that leaves its table is forgotten")                                  \
+    X(floor_lapses, "the floor of a partition ends after a minute")                                         \
+    X(verdict_evicted, "a put whose verdict has left its table passes for unread")                          \
+    X(deed_evicted, "a request that has left the deduplication table passes for new")                       \
+    X(accept_without_deeds, "a proposer without memory sends an accept without its requests")               \
+    X(restart_unreserved, "a restart ends the reservations of a replica")                                   \
+    X(repair_ignores_old_promise, "rows that are repaired pass a promise after a minute")                   \
+    X(repair_postponed_once, "an operator's repair omits a partition that is busy twice")                   \
+    X(repair_ignores_promise, "rows that are repaired pass a promise")                                      \
+    X(fallback_for_slow_home,                                                                               \
+      "a fallback counts toward a quorum in the place of a replica that is only slow")                      \
+    X(slow_update_resent, "libkv resends a slow conditional write to another coordinator")                  \
+    X(late_peer_awaited, "a node keeps waiting for peers whose answers come seconds late")                  \
+    X(far_proposer_tries, "a proposer takes a request for which its replicas are too far away")             \
+    X(late_proposer_kept, "libkv stays with a proposer whose answers come seconds late")                    \
+    X(new_ring_taken_for_rival, "a proposer backs off when a new ring has spoiled its round")               \
+    X(forwarded_only_once, "a former proposer keeps a request that an older ring has routed")               \
+    X(rivals_duel, "rival coordinators on a slow network go on preempting each other")                      \
+    X(timestamps_never_retracted, "libkv keeps timestamps that the cluster time has never reached")         \
+    X(lone_clock_trusted, "a node that starts alone trusts its own wall clock")                             \
+    X(disputed_time_trusted, "a node begins TTLs although the only two wall clocks that it knows disagree") \
+    X(sleep_unnoticed, "a node that has slept keeps its streaks and rounds")                                \
+    X(sleep_keeps_time, "a node that has slept does not ask for the time")                                  \
+    X(sleep_serves_early, "a node that has slept serves requests before it knows the time")                 \
+    X(sleep_welcomes_early, "a node that has slept gives a new client its old time")                        \
+    X(sleep_proposes_early, "a node that has slept begins a round before it knows the time")                \
+    X(sleep_client_keeps_time, "a client that has slept goes on with its old time")                         \
+    X(scan_one_home, "a scan is complete with one replica of each partition")                               \
+    X(scan_full_ends, "a page of a scan that is full says that it is the last")                             \
+    X(given_up_forgets_hints, "a node that starts while it is given up forgets its hints")                  \
+    X(hints_wait_for_expired, "hints wait for an evicted member that may no longer return")                 \
+    X(founder_ignores_caller, "a wiped founder asks only the other founders for the ring")                  \
+    X(rejoin_at_old_addresses, "a node that returns too late looks for members at their first addresses")   \
+    X(old_time_believed, "a paused node believes the time in an answer that has waited")                    \
+    X(follower_keeps_lost_delete, "a watcher never gives up a delete that the cluster has lost")            \
+    X(follower_skips_search, "a watcher gives up a write that is still on its way to the replicas")         \
+    X(follower_lists_once, "a replica that follows one which died does not list what there is")             \
+    X(follower_takes_older, "a watcher is notified of an older version after a newer one")                  \
     X(follower_misses_expiry, "a watcher is not notified that a key has expired")
 
 /* Of what there is only where the topology has a hub. */

@@ -66,18 +66,14 @@ static void elsewhere(struct client *c, uint64_t now_us, struct client_request *
  * answer brought their clock. As long as nothing can have been applied, there may be another stamp. */
 static void stale(struct client *c, uint64_t now_us, struct client_request *r)
 {
-    bool stored = r->rules.effect == EFFECT_REWRITES, recalls = stored && client_runs_paxos(r);
+    bool recalls = r->rules.effect == EFFECT_REWRITES && client_runs_paxos(r);
     if (recalls && r->again >= RECALLS_MAX) {
         client_request_fail(c, now_us, r);
         return;
     }
     if (recalls)
         r->tried_count = 0; /* Another proposer would compete with this one. */
-    bool out = stored || r->fate != FATE_UNDONE || r->coordination.asked.waiting;
-    for (uint32_t i = 0; i < CLIENT_TRIES_MAX; i++)
-        out = out || r->tries[i].state == TRY_SENT;
-    if (!out)
-        r->row.stamp = (struct stamp){0};
+    client_try_drop_version(r);
     client_request_retry(c, now_us, r, AGAIN_US, ++r->again);
 }
 
@@ -194,6 +190,8 @@ static void deliver(struct client *c, uint64_t now_us, struct try *t, struct cli
         client_trace(r, now_us, KV_TRACE_REPLY, p, m->refused.status);
         if (m->refused.status == KV_E_UNSUPPORTED && m->refused.text)
             r->unsupported = client_keep(r, m->refused.text);
+        if (m->refused.status == KV_E_UNAVAILABLE && m->refused.text)
+            r->unavailable_why = client_keep(r, m->refused.text);
         client_answer_conclude(c, now_us, &ended,
                                m->refused.status < 0 ? m->refused.status : KV_E_UNAVAILABLE);
     } else if (r->needs_ring) {

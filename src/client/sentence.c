@@ -249,6 +249,8 @@ static const char *why(struct client *c, struct client_request *r, int status)
     if (status == KV_E_TOO_LARGE && last && r->row.raw_size > last->value_max_bytes)
         return arena_printf(&r->arena, "the value has %u bytes; %s accepts at most %u (kvd --value-max)",
                             r->row.raw_size, client_node_name(last), last->value_max_bytes);
+    if (status == KV_E_UNAVAILABLE && r->unavailable_why)
+        return r->unavailable_why;
     if (status == KV_E_UNSUPPORTED)
         return r->unsupported;
     if (status == KV_E_OVERLOADED && last && !r->counted && !r->refusal.asked &&

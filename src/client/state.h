@@ -220,6 +220,7 @@ struct client_request {
     struct blob *key;
     struct row row;    /* What a write sends. Its version is minted at the first sending. */
     uint64_t ttl_ms;   /* The row's expiry, counted from its version. */
+    bool minted_late;  /* That version has come from a time that may have been late. */
     uint64_t asked_ms; /* When a get or an update first asked the nodes; 0 until then. */
     struct {
         struct kv_session *session;
@@ -260,7 +261,8 @@ struct client_request {
     struct refusal refusal;
     const char
         *counted; /* how many nodes the last coordinator found, and which, in the arena; NULL: unsaid */
-    const char *unsupported; /* The sentence with which a node has refused a feature, in the arena. */
+    const char *unsupported;     /* The sentence with which a node has refused a feature, in the arena. */
+    const char *unavailable_why; /* The same, if a node has said why it is unavailable. */
     /* The story, for KV_EXPLAIN. */
     struct arena arena;
     uint32_t trace_count;
@@ -564,6 +566,8 @@ uint64_t client_id(const struct client *c, const struct client_request *r, uint8
 struct client_slot *client_id_slot(const struct client *c, uint64_t id); /* NULL: what had it is over */
 uint8_t client_id_number(uint64_t id);
 struct try *client_try_find(struct client *c, const struct client_node *p, uint64_t id);
+/* Drops the version of a write unless a replica may have it, so that the next sending mints another. */
+void client_try_drop_version(struct client_request *r);
 void client_try_mint(struct client *c, uint64_t now_us, struct client_request *r);
 /* Returns the cluster's time. The first call for a request also stores it in the request's `asked_ms`. */
 uint64_t client_try_note_question(const struct client *c, uint64_t now_us, struct client_request *r);

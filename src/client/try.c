@@ -134,6 +134,15 @@ uint32_t client_time_left_us(const struct client_request *r, uint64_t now_us)
     return (uint32_t)min_u64(left, TIMEOUT_MAX_US);
 }
 
+void client_try_drop_version(struct client_request *r)
+{
+    bool out = r->rules.effect == EFFECT_REWRITES || r->fate != FATE_UNDONE || r->coordination.asked.waiting;
+    for (uint32_t i = 0; i < CLIENT_TRIES_MAX; i++)
+        out = out || r->tries[i].state == TRY_SENT;
+    if (!out)
+        r->row.stamp = (struct stamp){0};
+}
+
 /* A write's stamp: minted when it is first sent, for the clock is known then, and kept for its retries. The write is
  * as old as its stamp, and when it is too old every node refuses it: then its time is up. */
 void client_try_mint(struct client *c, uint64_t now_us, struct client_request *r)
@@ -141,8 +150,11 @@ void client_try_mint(struct client *c, uint64_t now_us, struct client_request *r
     if (!client_round_writes(r))
         return;
     MUTANT(retry_new_stamp, r->row.stamp = (struct stamp){0});
+    if (r->ttl_ms && r->minted_late) /* The TTL would be short by the step that the time may have made. */
+        client_try_drop_version(r);
     if (!stamp_is_zero(r->row.stamp))
         return;
+    r->minted_late = c->clock.unconfirmed;
     r->row.stamp = (struct stamp){client_clock_mint(&c->clock, now_us), c->origin};
     if (r->ttl_ms)
         r->row.expires_hlc = hlc_from_ms(r->ttl_ms) + (r->flags & KV_UNTIL ? 0 : r->row.stamp.hlc);

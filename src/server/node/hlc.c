@@ -11,13 +11,17 @@
  * 1. A wall clock counts only together with another member's. The node takes the lower median of all that it
  *    knows, and lets its own lead that by at most CLOCK_WARN_MS. One wrong clock never moves that median ahead.
  * 2. A node that has met no peer since its start cannot tell a long outage from a clock that is ahead. It goes on
- *    from its floor by the monotonic clock. That time is late, which is harmless: a clock can step forward.
+ *    from its floor by the monotonic clock. That time is late, and steps forward when a peer answers.
  *    The same holds for a node that has met no peer since its machine slept (wake.h).
  * 3. The cluster time never goes back, because new writes would lose against old ones and rows would outlive their
  *    TTL. When the wall clocks are behind it, it runs slower than they do until they have caught up.
  * 4. A node takes over the cluster time of a peer that is ahead. That peer may have stamped rows already, and only
  *    a clock at least as late can overwrite them. Nodes refuse the timestamps of a peer that is ahead, so a node
- *    announces a step at once. By rules 1 and 2 a single wrong clock cannot cause this. */
+ *    announces a step at once. By rules 1 and 2 a single wrong clock cannot cause this.
+ * 5. A step forward shortens every TTL that was measured from the late time, so no TTL begins while a step is possible.
+ *    That is so under rule 2, and while a node knows two wall clocks that disagree. It cannot tell whether one is behind or
+ *    the other is ahead, and either guess would end some TTLs early. A third clock settles that. Only a lone node's writes
+ *    with W = 1 are exempt, because they are meant to work without any peer. */
 #include "base/mutant.h"
 #include "server/node/internal.h"
 
@@ -50,18 +54,28 @@ static uint64_t carried_ms(const struct node *n)
     return clock_carry_ms(n->hlc.taken_ms, UINT64_MAX, n->now.mono_us - n->hlc.taken_us);
 }
 
-/* The lower median of the wall clocks that this node knows, its own included. */
-static void compare_clocks(struct node *n)
+/* Collects this node's wall clock and those of the peers that `counts` selects, in ascending order. Returns their number. */
+static uint32_t sort_clocks(const struct node *n, bool (*counts)(const struct node *n, const struct peer *p),
+                            int64_t offsets[MEMBERS_MAX])
 {
-    int64_t offsets[MEMBERS_MAX];
     uint32_t count = 0;
     offsets[count++] = offset_ms(n, n->hlc.wall_ms);
     for (uint32_t i = 0; i < n->peers.count && count < MEMBERS_MAX; i++)
-        if (wake_counts_clock(n, &n->peers.items[i]))
+        if (counts(n, &n->peers.items[i]))
             offsets[count++] = n->peers.items[i].wall_offset_ms;
-    n->hlc.witnesses = count - 1;
     qsort(offsets, count, sizeof offsets[0], compare_i64);
+    return count;
+}
+
+/* The lower median of three or more clocks is right if only one of them is wrong. Of two clocks, the later one may be right. */
+static void compare_clocks(struct node *n)
+{
+    int64_t offsets[MEMBERS_MAX];
+    uint32_t count = sort_clocks(n, wake_counts_clock, offsets);
+    n->hlc.witnesses = count - 1;
     n->hlc.median_ms = offsets[(count - 1) / 2];
+    count = sort_clocks(n, wake_has_answered, offsets);
+    n->hlc.latest_ms = offsets[count == 2 && n->peers.count > 1 ? 1 : (count - 1) / 2];
 }
 
 /* In every step, because our own wall clock may jump between two looks. */
@@ -87,10 +101,38 @@ static void hlc_look(struct node *n)
     compare_clocks(n);
 }
 
-static bool is_confirmed(const struct node *n)
+bool hlc_is_confirmed(const struct node *n)
 {
     MUTANT(lone_clock_trusted, return n->hlc.begun);
     return n->hlc.begun && (n->hlc.witnesses > 0 || n->peers.count == 0);
+}
+
+/* Whether a further clock could move the cluster time by more than the nodes may differ anyway. */
+static bool is_disputed(const struct node *n)
+{
+    MUTANT(disputed_time_trusted, return false);
+    return n->hlc.witnesses > 0 && n->hlc.latest_ms > offset_ms(n, n->now.wall_ms + CLOCK_DRIFT_MAX_MS);
+}
+
+static bool may_be_late(const struct node *n)
+{
+    return !hlc_is_confirmed(n) || is_disputed(n) || wake_lacks_time(n);
+}
+
+const char *hlc_ttl_obstacle(const struct node *n, bool is_lone_write)
+{
+    if (!hlc_is_confirmed(n))
+        return is_lone_write ? NULL
+                             : "a TTL cannot begin until the node has compared its clock with another "
+                               "node's; start the other nodes";
+    return is_disputed(n) ? "a TTL cannot begin while the wall clocks of the only two reachable nodes "
+                            "disagree; correct the wrong clock, or start a third node"
+                          : NULL;
+}
+
+bool hlc_has_lagged(const struct node *n, uint64_t hlc)
+{
+    return hlc_to_ms(hlc) < n->hlc.lagged_until_ms;
 }
 
 /* This machine's wall clock, corrected by the median. */
@@ -105,6 +147,8 @@ static uint64_t corrected_ms(const struct node *n)
 
 static void step_forward(struct node *n, uint64_t to_ms)
 {
+    if (n->hlc.may_lag && to_ms > n->now.wall_ms + CLOCK_DRIFT_MAX_MS)
+        n->hlc.lagged_until_ms = to_ms - CLOCK_DRIFT_MAX_MS;
     n->now.wall_ms = n->hlc.taken_ms = to_ms;
     n->hlc.taken_us = n->now.mono_us;
 }
@@ -115,7 +159,7 @@ static void take_wall(struct node *n)
     measure_lead(n);
     uint64_t wall_ms = corrected_ms(n);
     n->now.wall_ms = carried_ms(n);
-    if (wall_ms > n->now.wall_ms && is_confirmed(n))
+    if (wall_ms > n->now.wall_ms && hlc_is_confirmed(n))
         step_forward(n, wall_ms);
     n->hlc.cluster_ahead_ms = n->now.wall_ms > wall_ms ? n->now.wall_ms - wall_ms : 0;
 }
@@ -163,7 +207,7 @@ struct clock_report hlc_report(const struct node *n)
         .system_ms = n->hlc.wall_ms,
         .cluster_ms = n->now.wall_ms,
         .ahead_ms = n->hlc.cluster_ahead_ms,
-        .unconfirmed = !is_confirmed(n) || wake_lacks_time(n),
+        .unconfirmed = may_be_late(n),
     };
 }
 
@@ -207,7 +251,7 @@ static void hear_witness(struct node *n, uint64_t ms)
 
 void hlc_heard(struct node *n, uint64_t hlc)
 {
-    if (n->hlc.begun && !is_confirmed(n) && hlc > n->clock.hlc)
+    if (n->hlc.begun && !hlc_is_confirmed(n) && hlc > n->clock.hlc)
         hear_witness(n, hlc_to_ms(hlc));
     if (clock_accepts(&n->clock, n->now.wall_ms, hlc))
         clock_receive(&n->clock, hlc);
@@ -270,6 +314,8 @@ static void send_time(uint64_t id, void *inbound, void *node)
 
 bool hlc_defer_welcome(struct node *n, struct inbound *c)
 {
+    /* A client takes its time from a node even before that node serves. */
+    n->hlc.may_lag |= !c->member && n->peers.count > 0 && may_be_late(n);
     MUTANT(sleep_welcomes_early, return false);
     if (c->member || !n->hlc.news.steps || !wake_lacks_time(n))
         return false;
@@ -285,11 +331,17 @@ static void announce(struct node *n)
         clock_carry_ms(news->report.cluster_ms, news->report.ahead_ms, n->now.mono_us - news->at_us);
     bool stepped = n->now.wall_ms > expected_ms + STEP_MS || n->now.wall_ms + STEP_MS < expected_ms;
     /* After a start, the handshakes tell the peers the time. */
-    bool was_running = news->steps && !news->report.unconfirmed;
+    bool was_running = news->steps && news->confirmed;
     if (was_running && n->now.wall_ms > expected_ms + CLOCK_DRIFT_MAX_MS - STEP_MS)
         news->leap = news->steps + 1;
-    if (stepped || (news->report.unconfirmed && is_confirmed(n)))
-        *news = (struct clock_news){hlc_report(n), n->now.mono_us, news->steps + 1, news->leap, true};
+    if (stepped || (news->report.unconfirmed && !may_be_late(n)) ||
+        (news->steps && !news->confirmed && hlc_is_confirmed(n)))
+        *news = (struct clock_news){.report = hlc_report(n),
+                                    .at_us = n->now.mono_us,
+                                    .steps = news->steps + 1,
+                                    .leap = news->leap,
+                                    .confirmed = hlc_is_confirmed(n),
+                                    .unsent = true};
     if (!news->unsent)
         return;
     news->unsent = false;
@@ -299,7 +351,7 @@ static void announce(struct node *n)
 static void warn_if_ahead(struct node *n)
 {
     struct hlc_state *h = &n->hlc;
-    if (h->cluster_ahead_ms <= CLOCK_AHEAD_WARN_MS || !is_confirmed(n) ||
+    if (h->cluster_ahead_ms <= CLOCK_AHEAD_WARN_MS || !hlc_is_confirmed(n) ||
         (h->ahead_said_us && n->now.mono_us < h->ahead_said_us + AHEAD_REPEAT_US))
         return;
     h->ahead_said_us = n->now.mono_us;
@@ -308,6 +360,18 @@ static void warn_if_ahead(struct node *n)
                "stay in "
                "order, and absolute expiry times come early\"",
                (unsigned long long)h->cluster_ahead_ms);
+}
+
+/* At a start, the third clock normally arrives within the wait for the peers. */
+static void warn_if_disputed(struct node *n)
+{
+    if (is_disputed(n) && n->now.mono_us >= n->hlc.wait_until_us && n->hlc.wake.state == WAKE_OVER &&
+        log_may(n, &n->hlc.dispute_warn))
+        outbox_log(
+            n->out, LOG_WARN,
+            "event=clocks_disagree ms=%lld text=\"the only two wall clocks that this node knows disagree, so "
+            "it refuses writes with a TTL; correct the wrong clock, or start a third node\"",
+            (long long)(n->hlc.latest_ms - n->hlc.median_ms));
 }
 
 void hlc_end(struct node *n)
@@ -319,8 +383,10 @@ void hlc_end(struct node *n)
         n->hlc.begun = true;
         take_wall(n); /* the peers may have been heard in this very step */
     }
+    n->hlc.may_lag = !hlc_is_confirmed(n) || is_disputed(n);
     if (!wake_lacks_time(n))
         announce(n);
+    warn_if_disputed(n);
     warn_if_ahead(n);
     clock_receive(&n->clock, hlc_said(n));
     if (n->hlc.writing)

@@ -19,6 +19,7 @@ struct clock_news {
     uint64_t at_us;
     uint32_t steps; /* how often the cluster time has left that course */
     uint32_t leap;  /* the latest step that was so large that the peers must follow it */
+    bool confirmed; /* the node had compared clocks with a peer */
     bool unsent;    /* some client has not been sent the latest step */
 };
 
@@ -37,10 +38,13 @@ struct hlc_state {
     int64_t ahead_ms;   /* this machine's wall clock against the median; below 0: behind */
     int64_t median_ms;  /* of ours and our peers' wall clocks, less the monotonic clock */
     uint32_t witnesses; /* peers whose wall clocks are in the median */
-    uint64_t refused;   /* clocks of members and clients that were too far ahead */
+    int64_t latest_ms;  /* the most that median_ms can become when more peers answer, if one clock is wrong */
+    bool may_lag;       /* clients may use a time that will step forward (rule 5) */
+    uint64_t lagged_until_ms; /* an earlier timestamp may have come from a time that was late */
+    uint64_t refused;         /* clocks of members and clients that were too far ahead */
     struct clock_news news;
     struct wake wake;
-    struct log_limit warn;
+    struct log_limit warn, dispute_warn;
     uint64_t ahead_said_us; /* when event=cluster_time_ahead was last logged; 0: never */
 };
 
@@ -55,6 +59,15 @@ bool hlc_defer_welcome(struct node *n, struct inbound *c);
 /* Learns a peer's clocks from its WELCOME. */
 void hlc_compare(struct node *n, struct peer *p, const struct message *m);
 struct clock_report hlc_report(const struct node *n);
+
+/* Whether the node has compared clocks with a peer since it started or slept, or has no peers. */
+bool hlc_is_confirmed(const struct node *n);
+
+/* Returns why no TTL may begin now, as a sentence for the client, or NULL (rule 5). `is_lone_write`: the write needs no peer. */
+const char *hlc_ttl_obstacle(const struct node *n, bool is_lone_write);
+
+/* Whether a client may have taken this timestamp from a time that has stepped forward since. */
+bool hlc_has_lagged(const struct node *n, uint64_t hlc);
 
 uint64_t hlc_now(const struct node *n);
 uint64_t hlc_said(const struct node *n);

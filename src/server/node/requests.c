@@ -81,6 +81,12 @@ static int check_row(struct node *n, const struct row *row)
     return check_compressed(n, row);
 }
 
+/* A client measures the TTL of a put from its timestamp, and takes a new timestamp if the old one is stale. */
+static int check_expiry(const struct node *n, const struct row *row)
+{
+    return row->expires_hlc && hlc_has_lagged(n, row->stamp.hlc) ? KV_E_STALE : KV_OK;
+}
+
 /* ---- REQUEST ---- */
 
 static int check_request(struct node *n, const struct msg_request *q)
@@ -96,6 +102,8 @@ static int check_request(struct node *n, const struct msg_request *q)
     if (q->op == OP_GET || q->op == OP_STAMP)
         return KV_OK;
     int rc = check_row(n, &q->row);
+    if (rc == KV_OK && q->op == OP_PUT)
+        rc = check_expiry(n, &q->row);
     if (rc != KV_OK || q->op != OP_UPDATE || !update_is_lock_verb(q->update.what))
         return rc;
     return lock_request_valid(&q->lock, q->update.what, q->key, &q->row) ? KV_OK : KV_E_INVALID;
@@ -112,6 +120,32 @@ static void refuse_request(struct node *n, struct endpoint to, const struct mess
     struct message *r = outbox_send(n->out, to, MSG_RESPONSE, m->id);
     r->response.status = status;
     r->response.coordinator = n->self;
+}
+
+static bool sets_expiry(const struct msg_request *q)
+{
+    if (q->op == OP_UPDATE && q->update.ttl_ms && q->update.ttl_ms != UPDATE_TTL_KEEP)
+        return q->update.what == UPDATE_SET || q->update.what == UPDATE_EXPIRE ||
+               q->update.what == UPDATE_LOCK;
+    return (q->op == OP_PUT || q->op == OP_UPDATE) && q->row.expires_hlc;
+}
+
+/* Returns true if the request sets an expiry while the cluster time may be late (hlc.c, rule 5), and then refuses it. */
+static bool refuses_expiry(struct node *n, const struct inbound *c, const struct message *m)
+{
+    const struct msg_request *q = &m->request;
+    bool is_lone_write =
+        n->ring->homes == 1 || (q->op == OP_PUT && (q->w == 1 || (!q->w && (q->flags & REQ_LOCAL_QUORUM))));
+    const char *obstacle = sets_expiry(q) ? hlc_ttl_obstacle(n, is_lone_write) : NULL;
+    if (obstacle && c->member) {
+        refuse_request(n, to_conn(c->id), m, KV_E_UNAVAILABLE);
+    } else if (obstacle) {
+        n->asked.unavailable++;
+        outbox_send(n->out, to_conn(c->id), MSG_REFUSED, m->id)->refused =
+            (struct msg_refused){.status = KV_E_UNAVAILABLE, .text = obstacle};
+        conns_answered(n, c->id);
+    }
+    return obstacle != NULL;
 }
 
 /* Whether a strict put should go to its proposer instead of being offered. A round cannot wait for more than a majority. */
@@ -133,6 +167,8 @@ static void request(struct node *n, struct inbound *c, struct message *m)
     struct endpoint from = to_conn(c->id);
     struct msg_request *q = &m->request;
     int rc = admit(n, c, m);
+    if (rc == KV_OK && refuses_expiry(n, c, m))
+        return;
     if (rc == KV_OK)
         rc = check_request(n, q);
     if (rc == KV_OK)
@@ -215,7 +251,11 @@ static int check_rows(struct node *n, struct inbound *c, struct message *m, int 
         return KV_E_INVALID;
     m->write.began_hlc = m->write.row.stamp.hlc;
     MUTANT(direct_stamps, m->write.began_hlc = hlc_now(n); return KV_OK);
+    if (m->write.row.expires_hlc && hlc_ttl_obstacle(n, false))
+        return KV_E_UNAVAILABLE;
     rc = check_row(n, &m->write.row);
+    if (rc == KV_OK)
+        rc = check_expiry(n, &m->write.row);
     return rc == KV_OK ? paged_check_write(c, key, &m->write.row) : rc;
 }
 

@@ -58,7 +58,7 @@ uint64_t wake_begin(struct node *n, struct now now)
     return slept_ms * 1000;
 }
 
-static bool has_answered(const struct node *n, const struct peer *p)
+bool wake_has_answered(const struct node *n, const struct peer *p)
 {
     return p->offset_known && p->offset_asked_us >= n->hlc.wake.woke_us;
 }
@@ -67,7 +67,7 @@ static bool has_answered(const struct node *n, const struct peer *p)
  * answer could confirm a wrong clock against all others. */
 bool wake_counts_clock(const struct node *n, const struct peer *p)
 {
-    return has_answered(n, p) || (p->offset_known && p->up && n->hlc.wake.state != WAKE_OVER);
+    return wake_has_answered(n, p) || (p->offset_known && p->up && n->hlc.wake.state != WAKE_OVER);
 }
 
 void wake_hear(struct node *n, const struct clock_report *theirs)
@@ -76,7 +76,7 @@ void wake_hear(struct node *n, const struct clock_report *theirs)
         return;
     uint32_t answers = 0;
     for (uint32_t i = 0; i < n->peers.count; i++)
-        answers += has_answered(n, &n->peers.items[i]);
+        answers += wake_has_answered(n, &n->peers.items[i]);
     /* A peer whose wall clock is ahead of its time may have slept too. */
     bool peer_knows = !theirs->unconfirmed && theirs->system_ms <= theirs->cluster_ms + CLOCK_WARN_MS;
     if (peer_knows || 2 * answers >= n->hlc.witnesses)

@@ -33,6 +33,9 @@ uint64_t wake_begin(struct node *n, struct now now);
 /* A peer has reported its clocks in time, and hlc.c has taken them. */
 void wake_hear(struct node *n, const struct clock_report *theirs);
 
+/* Whether the peer has reported its wall clock since this node started or slept. */
+bool wake_has_answered(const struct node *n, const struct peer *p);
+
 /* Whether the peer's last known wall clock has a vote in the median. */
 bool wake_counts_clock(const struct node *n, const struct peer *p);
 

@@ -151,6 +151,8 @@
     X(rejected_put_outlasts_a_move)  \
     X(nearby_rivals)                 \
     X(races_without_a_verdict)       \
+    X(wrong_clock_of_three)          \
+    X(wrong_clock_of_five)           \
     X(cold_start_wrong_clock)        \
     X(cluster_is_ahead)              \
     X(time_stops_in_outage)          \

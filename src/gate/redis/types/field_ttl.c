@@ -110,6 +110,12 @@ void type_hexpire(struct type_call *t)
     if (!type_open(t, COLLECTION_HASH) || !parse_expiry(t, &expires_ms) ||
         !begin_fields(t, fields_at, "Parameter `numFields` should be greater than 0"))
         return;
+    /* The nodes refuse the TTL of a key at such a time, but they cannot see the TTL of a field. */
+    if (t->time_may_be_late && !(t->info->variant & VAR_AT)) {
+        reply_error(t->reply, "UNAVAILABLE a TTL cannot begin until two nodes agree on the time; correct the "
+                              "wrong clock, or start the other nodes");
+        return;
+    }
     for (uint32_t i = fields_at + 2; i < t->count; i++)
         reply_integer(t->reply, expire_field(t, t->words[i], condition, expires_ms));
 }

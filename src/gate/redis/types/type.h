@@ -47,7 +47,8 @@ struct type_call {
     struct type_value (*lookup)(struct type_call *t, struct bytes key, struct bytes field);
     struct reply *reply;
     struct prng *random;
-    uint64_t now_ms; /* the Unix time against which hash fields expire */
+    uint64_t now_ms;       /* the Unix time against which hash fields expire */
+    bool time_may_be_late; /* That time may yet step forward, which would shorten a new TTL. */
     /* What it leaves behind: */
     bool lacks_keys;     /* `lookup` has yet to fetch a key, so the reply and the items are void. */
     bool changed;        /* the items are the new value; without any, the key goes */

@@ -330,7 +330,7 @@ static int admit(struct node *n, const struct msg_request *q)
         return KV_E_INVALID;
     /* A birth time must lie above every pruned floor. Pruning has seen this node's persistent clock pass the floor, but
      * only a peer can rule out that the disk was rolled back since. A local quorum must not depend on such a peer. */
-    if (hlc_report(n).unconfirmed && lane_of(n, q) == LANE_GLOBAL)
+    if ((!hlc_is_confirmed(n) || wake_lacks_time(n)) && lane_of(n, q) == LANE_GLOBAL)
         return KV_E_UNAVAILABLE;
     if (n->ring->value.phase == RING_SWITCH && adopt_leaving(n) && !(q->flags & REQ_AGAIN))
         return KV_E_WRONG_RING; /* This node is about to exit, which would leave the outcome unknown. */
