@@ -73,6 +73,11 @@ spares "load of a dump" '^0 loaded, 0 failed.*3 locks were spared' kvcli load ot
 printf 'key,value\nl/held,1\nl/hold,2\nl/dead,3\nl/new,4\nl/new,5\n' >plain.csv
 spares "load of CSV" '"loaded":2,.*"spared":3' kvcli --json load plain.csv
 equals "the last record of a key wins" 5 "$(kvcli get l/new)"
+seq 3000 | awk '{ printf "d/%d\t%d\nd/all\t%d\n", $1 / 3, $1, $1 }' >repeated.tsv
+printf 'd/lock\t%s\n' 1 2 "$(lock_value released 9 0)" "$(lock_value released 8 0)" >>repeated.tsv
+exits "records that repeat their keys are loaded" 0 '^6003 loaded, 0 failed.*1 lock was spared' kvcli load repeated.tsv
+equals "in their order" "2999 3000 9" "$(kvcli get d/999) $(kvcli get d/all) $(field d/lock token)"
+must kvcli del --prefix d/
 
 source=$(($(http_port 1) + 50))
 start_job redis_server --port "$source" >redis.log

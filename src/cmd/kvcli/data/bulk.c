@@ -1,5 +1,5 @@
 /* load and check: many requests in flight on one handle. A load reads each key before it writes, in order to spare
- * locks, so a record waits until earlier records of its key have been stored. */
+ * locks, so the records of one key form a queue. */
 #include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -38,7 +38,7 @@ struct bulk {
     bool reading;       /* there is more in the file */
     bool pumping;       /* A state can fail inside bulk_pump, which must not recurse then. */
     bool postponed;     /* The current record waits for earlier ones. */
-    struct map loading; /* The items of a load that are in flight, by the hash of the key. */
+    struct map loading; /* The latest unfinished item of each key, by the hash of the key. */
     FILE *failed;
     enum record_format failed_format; /* The format that the head of that file announces. */
     struct map findings;              /* Of a check, by the hash of the key. */
@@ -65,9 +65,10 @@ struct item {
     struct bulk *bulk;
     uint64_t number, token;
     size_t key_len, value_len, raw_len;
+    struct item *next; /* A later record of the same key, which waits for this one. */
     struct archive_row state;
     struct kv_request request;
-    bool is_state, is_paged, checks_type, flattens, replaces_collection;
+    bool is_state, is_paged, is_putting, checks_type, flattens, replaces_collection;
     uint8_t data[]; /* key, value, and what it was read from if that may be written to --failed */
 };
 
@@ -136,15 +137,26 @@ static void record_failed(struct bulk *b, uint64_t line, struct bytes key, struc
 }
 
 static void bulk_pump(struct bulk *b);
+static void examine(struct item *it);
 
 static void item_done(struct item *it)
 {
     struct bulk *b = it->bulk;
-    (void)map_remove(&b->loading, it->token);
+    struct item *next = it->next;
+    if (map_get(&b->loading, it->token) == it)
+        (void)map_remove(&b->loading, it->token);
     b->in_flight--;
     b->in_flight_bytes -= it->value_len + it->raw_len;
     free(it);
+    if (next)
+        examine(next);
     bulk_pump(b);
+}
+
+static void fail_item(struct item *it, int status)
+{
+    record_failed(it->bulk, it->number, item_key(it), item_raw(it), kv_error_text(status));
+    item_done(it);
 }
 
 static void on_put(const struct kv_result *r, void *arg)
@@ -336,19 +348,43 @@ static void load_state(struct item *it)
                                                     .arg = it});
 }
 
+/* A put that is in flight shows that the key is no lock, and the handle keeps a later put behind it. */
+static bool may_follow(const struct item *earlier, const struct item *it)
+{
+    struct lease lock;
+    return earlier->is_putting && !it->is_state && !it->is_paged &&
+           bytes_eq(item_key(earlier), item_key(it)) && !lease_parse(item_value(it), &lock);
+}
+
+/* Puts the item, and those that wait behind it and may follow. */
+static void put_items(struct item *it)
+{
+    while (it) {
+        int rc = kv_put(it->bulk->kv, it->data, it->key_len, item_value(it).data, it->value_len, &it->request,
+                        on_put, it);
+        if (rc != KV_OK) {
+            fail_item(it, rc);
+            return;
+        }
+        it->is_putting = true;
+        struct item *follower = it->next && may_follow(it, it->next) ? it->next : NULL;
+        if (follower)
+            it->next = NULL;
+        it = follower;
+    }
+}
+
 static void store_item(struct item *it)
 {
-    struct bulk *b = it->bulk;
     int rc = KV_OK;
     if (it->is_state)
         load_state(it);
     else if (it->is_paged)
-        rc = paged_store(b->cli, item_key(it), item_value(it), KV_ALWAYS, &it->request, on_put, it);
+        rc = paged_store(it->bulk->cli, item_key(it), item_value(it), KV_ALWAYS, &it->request, on_put, it);
     else
-        rc = kv_put(b->kv, it->data, it->key_len, item_value(it).data, it->value_len, &it->request, on_put,
-                    it);
+        put_items(it);
     if (rc != KV_OK)
-        on_put(&(struct kv_result){.status = rc, .message = kv_error_text(rc)}, it);
+        fail_item(it, rc);
 }
 
 static void on_examined(const struct spare_result *r, void *arg)
@@ -365,13 +401,27 @@ static void on_examined(const struct spare_result *r, void *arg)
     }
 }
 
-static int begin_load(struct item *it)
+static void examine(struct item *it)
 {
     struct spare_order order = {it->is_state || it->is_paged ? SPARE_REPLACE_LATER : SPARE_REPLACE,
                                 item_key(it), item_value(it), it->request};
-    it->checks_type = may_be_flattened(it->bulk, it->token) && order.intent == SPARE_REPLACE;
-    int rc = map_set(&it->bulk->loading, it->token, it);
-    return rc ? rc : uv_spare(it->bulk->kv, &order, on_examined, it);
+    int rc = uv_spare(it->bulk->kv, &order, on_examined, it);
+    if (rc != KV_OK)
+        fail_item(it, rc);
+}
+
+static void begin_load(struct item *it)
+{
+    struct item *earlier = map_get(&it->bulk->loading, it->token);
+    it->checks_type = may_be_flattened(it->bulk, it->token) && !it->is_state && !it->is_paged;
+    if (map_set(&it->bulk->loading, it->token, it) != KV_OK)
+        cli_exit_without_memory();
+    if (!earlier)
+        examine(it);
+    else if (may_follow(earlier, it))
+        put_items(it);
+    else
+        earlier->next = it;
 }
 
 static void send_value(struct bulk *b, uint64_t line, struct bytes value, struct bytes raw)
@@ -381,10 +431,6 @@ static void send_value(struct bulk *b, uint64_t line, struct bytes value, struct
     bool is_paged = bulk_is_load(b) && paged_is_wanted(b->cli, value, from->was_paged || from->piece.total);
     struct bytes key = buf_bytes(&from->lines.key);
     struct kv_request request = b->request;
-    uint64_t token = hash64(key);
-    b->postponed = map_get(&b->loading, token) != NULL;
-    if (b->postponed)
-        return;
     if (!apply_ttl(b, &request)) {
         b->done++;
         b->expired++;
@@ -407,7 +453,7 @@ static void send_value(struct bulk *b, uint64_t line, struct bytes value, struct
     }
     *it = (struct item){.bulk = b,
                         .number = line,
-                        .token = token,
+                        .token = hash64(key),
                         .is_state = is_state,
                         .is_paged = is_paged,
                         .key_len = key.len,
@@ -421,11 +467,13 @@ static void send_value(struct bulk *b, uint64_t line, struct bytes value, struct
         memcpy(it->data + key.len + value.len, raw.data, raw.len);
     b->in_flight++;
     b->in_flight_bytes += value.len + raw.len;
-    int rc = bulk_is_load(b) ? begin_load(it) : begin_check(it, &request);
-    if (rc == KV_OK)
-        return;
-    record_failed(b, it->number, key, raw, kv_error_text(rc));
-    item_done(it);
+    int rc = KV_OK;
+    if (bulk_is_load(b))
+        begin_load(it);
+    else
+        rc = begin_check(it, &request);
+    if (rc != KV_OK)
+        fail_item(it, rc);
 }
 
 /* Reading all pieces takes long, so the requests in flight must end first. */
