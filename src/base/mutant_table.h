@@ -378,6 +378,8 @@
     FILES_BUG(log_ignores_flush, "a log that a flush has synced is cut like one that was never synced")  \
     FILES_BUG(log_is_not_rescued, "a running store does not save the content of a deleted log")          \
     FILES_BUG(manifest_may_be_short, "a MANIFEST that has lost its end passes for an earlier state")     \
+    FILES_BUG(log_may_be_of_other_run, "an old copy opens with the log of a later run")                  \
+    FILES_BUG(manifest_may_be_outdated, "an old copy opens, and deletes the tables of a later run")      \
     FILES_BUG(damage_spreads, "a damaged table of any family makes the store copy its rows")             \
     FILES_BUG(mend_drops_intact_tables, "a repair drops what the intact tables hold of a damaged range") \
     FILES_BUG(view_revives_rows, "a replica keeps rows that its damaged table may have deleted")         \

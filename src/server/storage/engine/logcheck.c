@@ -17,6 +17,11 @@
  * Column families are flushed one at a time, so the tables of one may hold a batch whose other parts are only in an old log.
  * The MANIFEST (manifest.h) tells which log is the oldest that is needed. It also proves that a flush has synced a log.
  *
+ * A copy that is unpacked over the directory replaces the file CURRENT, but leaves the files of the other state. The engine would
+ * replay that state's logs and delete its tables. Such a *mixture* has a log of another run than the MANIFEST's, or a later MANIFEST
+ * with writes that the logs do not reach. A start that was interrupted also leaves a later MANIFEST, but with no other writes.
+ * The files of an earlier state are harmless, because the engine takes them for obsolete. No file is changed before the verdict.
+ *
  * 0.1.0 wrote no marks. Each of its writes counts as proof that all before it were synced; behind
  * a hole they are found from the next block on.
  *
@@ -70,8 +75,11 @@ struct check {
     bool lost;    /* what was in the hole had been synced */
     bool garbled; /* no write that was cut off looks so */
     struct place hole;
-    bool between_logs;   /* Writes are missing between the end of `last_log` and the hole. */
-    struct place unused; /* Where garbage begins that has replaced no write. Log 0 means none. */
+    bool between_logs;      /* Writes are missing between the end of `last_log` and the hole. */
+    struct place unused;    /* Where garbage begins that has replaced no write. Log 0 means none. */
+    uint64_t judged_log;    /* The last log with the head of a record, even behind a hole. */
+    uint64_t run_first_log; /* The MANIFEST's run began with this log or a later one; 0: not known. */
+    bool is_mixed;
 };
 
 static void set_hole(struct check *c, uint64_t at)
@@ -89,6 +97,21 @@ static bool hole_was_flushed(const struct check *c)
     return last_affected < c->manifest->flushed_log;
 }
 
+/* Whether the mark, or the log before it, is of a run that has not written the MANIFEST and is no leftover. */
+static bool reveals_other_run(const struct check *c, const struct log_mark *mark)
+{
+    const struct manifest *m = c->manifest;
+    MUTANT(log_may_be_of_other_run, return false);
+    return mark->first_log >= (m->run.from ? m->run.until : m->next_file) ||
+           (m->run.from && m->run.from <= c->judged_log && c->judged_log < mark->first_log);
+}
+
+/* The log has a number of the MANIFEST's run, but its run began before that one. Both runs have continued one copy. */
+static bool is_of_earlier_branch(const struct check *c, const struct log_mark *mark)
+{
+    return mark->first_log < c->run_first_log && c->manifest->run.from <= c->block.log;
+}
+
 /* The head of a record is there: what does it say of those before it? */
 static void judge(struct check *c)
 {
@@ -99,6 +122,9 @@ static void judge(struct check *c)
     if (marked)
         mark = log_mark_decode(c->head + LOG_SEQUENCE_BYTES + LOG_TAG_BYTES);
     c->judged = true;
+    if (marked && reveals_other_run(c, &mark))
+        c->is_mixed = true;
+    c->judged_log = c->block.log;
     if (mark.first_log > (c->holed ? c->hole.log : c->last_log)) {
         c->holed = c->lost = c->garbled = false; /* the logs before are only left over */
         c->between_logs = false;
@@ -121,6 +147,8 @@ static void judge(struct check *c)
         c->hole = (struct place){c->needed_log, 0};
         c->holed = true;
     }
+    if (!c->holed && marked && is_of_earlier_branch(c, &mark))
+        c->is_mixed = true;
     if (!c->holed)
         return;
     if (!c->next)
@@ -289,15 +317,16 @@ static int check_log(struct check *c, int fd)
     }
     if (c->in_record)
         set_hole(c, c->record_at);
-    if (got < 0 || (c->blank && ftruncate(fd, (off_t)c->blank_at) != 0))
-        return errno;
-    return 0;
+    return got < 0 ? errno : 0;
 }
 
 /* ---- all logs */
 
+#define WHOLE_LOG UINT64_MAX
+
 struct logs {
     uint64_t *numbers;
+    uint64_t *kept_bytes; /* Of each log, or WHOLE_LOG. */
     size_t count;
 };
 
@@ -342,24 +371,31 @@ static int open_log(int dir, uint64_t number, int flags, char name[LOG_NAME_MAX]
     return openat(dir, name, flags | O_CLOEXEC);
 }
 
-/* Cuts the log with the hole there, and empties all younger ones. Durable before the engine sees it: what it
- * makes of a log that has come back whole would be in its tables twice. Returns errno. */
-static int cut(int dir, const struct logs *logs, const struct place *hole, char name[LOG_NAME_MAX])
+/* Plans to cut the log with the hole there, and to empty the younger ones among the first `count` logs. */
+static void plan_cut(struct logs *logs, size_t count, const struct place *hole)
 {
-    for (size_t i = 0; i < logs->count; i++) {
-        if (logs->numbers[i] < hole->log)
+    for (size_t i = 0; i < count; i++)
+        if (logs->numbers[i] >= hole->log)
+            logs->kept_bytes[i] = min_u64(logs->kept_bytes[i], logs->numbers[i] == hole->log ? hole->at : 0);
+}
+
+/* Cuts the logs as planned, and syncs them before the engine sees them. If a cut log came back whole, its writes would be in the
+ * tables twice. If a log lost its end after an interrupted start, that start's MANIFEST would look like a mixture. Returns errno. */
+static int settle_logs(const struct check *c, int dir, const struct logs *logs, char name[LOG_NAME_MAX])
+{
+    int failed = c->holed && c->garbled ? doubt_begin(dir) : 0;
+    for (size_t i = 0; i < logs->count && !failed; i++) {
+        if (logs->numbers[i] < c->manifest->oldest_log)
             continue;
         int fd = open_log(dir, logs->numbers[i], O_WRONLY, name);
         if (fd < 0)
             return errno;
-        int failed = ftruncate(fd, logs->numbers[i] == hole->log ? (off_t)hole->at : 0) != 0 || fsync(fd) != 0
-                         ? errno
-                         : 0;
+        if ((logs->kept_bytes[i] != WHOLE_LOG && ftruncate(fd, (off_t)logs->kept_bytes[i]) != 0) ||
+            fsync(fd) != 0)
+            failed = errno;
         close(fd);
-        if (failed)
-            return failed;
     }
-    return 0;
+    return failed;
 }
 
 static int refuse(const char *dir, const struct check *c, char error[STORE_ERROR_MAX])
@@ -389,13 +425,45 @@ static int refuse_missing(const char *dir, uint64_t log, char error[STORE_ERROR_
     return damage_refusal(error, dir, detail);
 }
 
-static int check_logs(struct check *c, int dir, const struct logs *logs, char name[LOG_NAME_MAX])
+static bool has_later_writes(const struct check *c, const struct manifest *newest)
+{
+    MUTANT(manifest_may_be_outdated, return false);
+    return newest->end.number > c->manifest->end.number && newest->sequence > c->manifest->sequence &&
+           newest->sequence >= c->next;
+}
+
+/* An earlier state has overwritten no table, log or MANIFEST that the later state needs. */
+static int refuse_mixture(const char *dir, const struct check *c, const struct manifest *newest,
+                          char error[STORE_ERROR_MAX])
+{
+    char undo[160] = "";
+    if (newest->end.number > c->manifest->end.number)
+        (void)snprintf(undo, sizeof undo,
+                       "If that copy was an earlier state of this directory, undo it: write the line "
+                       "MANIFEST-%06llu to the file CURRENT. ",
+                       (unsigned long long)newest->end.number);
+    (void)snprintf(error, STORE_ERROR_MAX,
+                   "the data directory %.128s mixes two states of the store, as when a copy is unpacked over "
+                   "it. %s%s a whole copy into an empty directory, or move the directory away and start the "
+                   "node with --join --replace",
+                   dir, undo, undo[0] ? "Otherwise unpack" : "Unpack");
+    return KV_E_CORRUPT;
+}
+
+/* Reads the logs, and plans their cuts. Returns errno. */
+static int check_logs(struct check *c, int dir, struct logs *logs, char name[LOG_NAME_MAX])
 {
     int failed = 0;
+    logs->kept_bytes = calloc(logs->count + 1, sizeof *logs->kept_bytes);
+    if (!logs->kept_bytes)
+        return ENOMEM;
+    c->run_first_log = c->manifest->run.from;
+    for (size_t i = 0; i < logs->count && logs->numbers[i] < c->manifest->run.until; i++)
+        c->run_first_log = max_u64(c->run_first_log, logs->numbers[i]);
     for (size_t i = 0; i < logs->count && !failed; i++) {
         if (logs->numbers[i] < c->manifest->oldest_log)
             continue;
-        int fd = open_log(dir, logs->numbers[i], O_RDWR, name);
+        int fd = open_log(dir, logs->numbers[i], O_RDONLY, name);
         if (fd < 0)
             return errno;
         c->block = (struct place){logs->numbers[i], 0};
@@ -403,19 +471,26 @@ static int check_logs(struct check *c, int dir, const struct logs *logs, char na
         c->unused.log = 0;
         failed = check_log(c, fd);
         close(fd);
-        if (!failed && c->unused.log)
-            failed = cut(dir, &(struct logs){logs->numbers, i}, &c->unused, name);
+        logs->kept_bytes[i] = c->blank ? c->blank_at : WHOLE_LOG;
+        if (c->unused.log)
+            plan_cut(logs, i, &c->unused);
     }
+    if (c->holed)
+        plan_cut(logs, logs->count, &c->hole);
     return failed;
 }
 
 int logs_check(const char *dir, const struct manifest *manifest, char error[STORE_ERROR_MAX])
 {
+    struct manifest newest;
+    int failed = manifest_read_newest(dir, &newest);
+    if (failed)
+        return errno_refusal(error, "cannot read the MANIFEST of the store in", dir, failed);
     struct logs logs = {0};
     char name[LOG_NAME_MAX] = "";
     struct check *c = calloc(1, sizeof *c);
     int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int failed = c && fd >= 0 ? list_logs(fd, &logs) : errno;
+    failed = c && fd >= 0 ? list_logs(fd, &logs) : errno;
     if (!failed) {
         c->key = log_key(fd);
         c->manifest = manifest;
@@ -423,12 +498,14 @@ int logs_check(const char *dir, const struct manifest *manifest, char error[STOR
         failed = check_logs(c, fd, &logs, name);
     }
     int status = KV_OK;
-    if (!failed && lacks_needed_log(c, &logs))
+    if (!failed && (c->is_mixed || has_later_writes(c, &newest)))
+        status = refuse_mixture(dir, c, &newest, error);
+    else if (!failed && lacks_needed_log(c, &logs))
         status = refuse_missing(dir, c->needed_log, error);
     else if (!failed && c->holed && c->lost)
         status = refuse(dir, c, error);
-    else if (!failed && c->holed)
-        failed = (c->garbled ? doubt_begin(fd) : 0) || cut(fd, &logs, &c->hole, name) ? errno : 0;
+    else if (!failed)
+        failed = settle_logs(c, fd, &logs, name);
     if (failed) {
         char path[PATH_MAX];
         snprintf(path, sizeof path, "%s/%s", dir, name);
@@ -438,6 +515,7 @@ int logs_check(const char *dir, const struct manifest *manifest, char error[STOR
     if (fd >= 0)
         close(fd);
     free(logs.numbers);
+    free(logs.kept_bytes);
     free(c);
     return status;
 }

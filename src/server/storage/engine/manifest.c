@@ -1,5 +1,6 @@
 /* See manifest.h. The MANIFEST has the format of a log (log.h). Each record is an edit: a series of fields, of which each begins
- * with a tag. The numbers of logs precede all fields that are not a single varint, so the rest of an edit need not be understood. */
+ * with a tag. Only two names can precede the numbers that matter here, so the rest of an edit need not be understood. */
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -14,16 +15,19 @@
 
 #define NAME_PREFIX     "MANIFEST-"
 #define FILE_NAME_BYTES 32U
-#define EDIT_HEAD_BYTES 64U /* Five fields with their tags. */
+#define EDIT_HEAD_BYTES 160U /* Two names and six numbers, with their tags. */
 
 enum tag {
+    TAG_COMPARATOR = 1,
     TAG_LOG = 2,
     TAG_NEXT_FILE = 3,
+    TAG_SEQUENCE = 4,
     TAG_DELETED_TABLE = 6,
     TAG_PREVIOUS_LOG = 9,
     TAG_OLDEST_LOG = 10,
     TAG_FAMILY = 200,
     TAG_LAST_FAMILY = 203,
+    TAG_IDENTITY = 8193,
 };
 
 /* ---- Edits */
@@ -44,17 +48,31 @@ static bool take_varint(struct bytes *in, uint64_t *out)
 /* The edit that creates a column family also names a log, but syncs none. It lacks TAG_PREVIOUS_LOG. */
 static void apply_edit(struct manifest *m, struct bytes head)
 {
-    uint64_t tag, value, log = 0;
+    uint64_t tag, value, log = 0, flushed_log = 0;
     while (take_varint(&head, &tag) && take_varint(&head, &value)) {
         switch (tag) {
         case TAG_LOG: log = value; break;
-        case TAG_PREVIOUS_LOG: m->flushed_log = max_u64(m->flushed_log, log); break;
+        case TAG_PREVIOUS_LOG:
+            flushed_log = log;
+            m->flushed_log = max_u64(m->flushed_log, log);
+            break;
         case TAG_OLDEST_LOG: m->oldest_log = max_u64(m->oldest_log, value); break;
-        case TAG_NEXT_FILE:
+        case TAG_NEXT_FILE: m->next_file = max_u64(m->next_file, value); break;
+        case TAG_SEQUENCE: m->sequence = max_u64(m->sequence, value); break;
+        case TAG_COMPARATOR:
+        case TAG_IDENTITY:
+            if (value > head.len)
+                return;
+            head = bytes_of(head.data + value, head.len - value);
+            break;
         case TAG_LAST_FAMILY: break;
         default: return;
         }
     }
+    /* The edit moves the default family to a new log without a table. That marks a start if the MANIFEST was created for it, in
+     * which case RocksDB has numbered no later file. */
+    if (flushed_log && m->next_file <= m->end.number + 1)
+        m->run = (struct manifest_run){flushed_log, m->next_file};
 }
 
 /* ---- Records */
@@ -129,6 +147,12 @@ static FILE *open_file(const struct store *s, const char *name)
     return open_in(s->dir, name, "re");
 }
 
+static const char *name_of(struct manifest_end end, char name[FILE_NAME_BYTES])
+{
+    (void)snprintf(name, FILE_NAME_BYTES, NAME_PREFIX "%06llu", (unsigned long long)end.number);
+    return name;
+}
+
 /* Reads the MANIFEST's name and number from the file CURRENT. Returns errno, which is EBADMSG if that file names none. */
 static int read_current(const struct store *s, char name[FILE_NAME_BYTES], uint64_t *number)
 {
@@ -186,6 +210,31 @@ int manifest_check(struct store *s, char error[STORE_ERROR_MAX])
     return check_file(s, name, error);
 }
 
+int manifest_read_newest(const char *dir, struct manifest *out)
+{
+    char name[FILE_NAME_BYTES];
+    *out = (struct manifest){0};
+    DIR *d = opendir(dir);
+    if (!d)
+        return errno;
+    for (const struct dirent *e = readdir(d); e; e = readdir(d)) {
+        if (!bytes_starts_with(bytes_str(e->d_name), bytes_str(NAME_PREFIX)))
+            continue;
+        struct manifest_end end = {.number = strtoull(e->d_name + strlen(NAME_PREFIX), NULL, 10)};
+        if (end.number > out->end.number && strcmp(e->d_name, name_of(end, name)) == 0)
+            out->end = end;
+    }
+    closedir(d);
+    if (!out->end.number)
+        return 0;
+    FILE *file = open_in(dir, name_of(out->end, name), "re");
+    if (!file)
+        return errno;
+    int failed = read_edits(file, out);
+    (void)fclose(file);
+    return failed == EBADMSG ? 0 : failed;
+}
+
 /* Another thread of RocksDB may not have synced its last edit yet, and the record must never be ahead of the disk. */
 bool manifest_follow(struct store *s)
 {
@@ -207,12 +256,6 @@ bool manifest_follow(struct store *s)
 }
 
 /* ---- Copies */
-
-static const char *name_of(struct manifest_end end, char name[FILE_NAME_BYTES])
-{
-    (void)snprintf(name, FILE_NAME_BYTES, NAME_PREFIX "%06llu", (unsigned long long)end.number);
-    return name;
-}
 
 /* Returns errno, also that of an earlier write. */
 static int close_written(FILE *file)

@@ -14,15 +14,27 @@ struct manifest_end {
     uint64_t bytes;  /* The length of its intact records. */
 };
 
+/* The start that has written a MANIFEST opened its first log with a number in this range, and all logs from `from` on are of its run.
+ * Both are 0 if that is not known, as in a new store or after RocksDB has replaced a long MANIFEST. */
+struct manifest_run {
+    uint64_t from, until;
+};
+
 struct manifest {
     struct manifest_end end;
     uint64_t
         oldest_log; /* The logs below this number are obsolete. After a start, it may be the number of no log. */
     uint64_t flushed_log; /* A flush has synced all logs below this number. */
+    uint64_t next_file;   /* No file that the MANIFEST knows has this number or a higher one. */
+    uint64_t sequence;    /* No table has a later write. */
+    struct manifest_run run;
 };
 
 /* Reads `s->manifest` while the engine is closed, and refuses a MANIFEST that is missing, damaged or shorter than it was. */
 int manifest_check(struct store *s, char error[STORE_ERROR_MAX]);
+
+/* Reads the intact part of the MANIFEST with the highest number, whether or not the file CURRENT names it. Returns errno. */
+int manifest_read_newest(const char *dir, struct manifest *out);
 
 /* Reads what the open engine has appended, and records the new end (synced.c). If it returns false, `s->manifest` is
  * outdated, and the old record stays valid. */

@@ -1,5 +1,6 @@
 /* Every file of a data directory is deleted, truncated, zeroed at either end, or has a bit flipped. The store then repairs itself,
- * or is refused with the true cause and a remedy. It never gives a wrong answer.
+ * or is refused with the true cause and a remedy. It never gives a wrong answer. The same holds if one copy of the store is unpacked
+ * over another.
  *
  * A seed decides the store's history, whether it has an index, whether it was killed, and where the damage falls. Without
  * $KV_LONG, a seed tries one kind of damage on each file. `store_files_test SEED COUNT` runs other seeds. */
@@ -162,6 +163,18 @@ static void build_index(const struct scene *sc, struct store *s)
     expect(status == KV_OK, "the index: %s", store_last_error());
 }
 
+static void end_run(const struct scene *sc, struct store *s, bool is_killed)
+{
+    if (is_killed) {
+        rocksdb_cancel_all_background_work(s->db, 1);
+        (void)manifest_follow(s);
+        copy_dir(sc->dir, sc->sound);
+    }
+    store_close(s);
+    if (!is_killed)
+        copy_dir(sc->dir, sc->sound);
+}
+
 /* The store ends up with tables on two levels and with three logs. The older logs are needed by all families but the rows. */
 static void write_history(struct scene *sc, bool is_killed)
 {
@@ -185,14 +198,7 @@ static void write_history(struct scene *sc, bool is_killed)
     flush_family(s, FAMILY_DATA);
     sc->flushed_hlc = sc->hlc;
     write_some(sc, s);
-    if (is_killed) {
-        rocksdb_cancel_all_background_work(s->db, 1);
-        (void)manifest_follow(s);
-        copy_dir(sc->dir, sc->sound);
-    }
-    store_close(s);
-    if (!is_killed)
-        copy_dir(sc->dir, sc->sound);
+    end_run(sc, s, is_killed);
 }
 
 /* An engine that is opened for reading knows the tables' families, and changes nothing. */
@@ -304,6 +310,20 @@ static int list_keys(const struct scene *sc, struct store *s, struct row_filter 
     return status;
 }
 
+static bool has_names_of(const struct scene *sc, struct store *s)
+{
+    bool has_all = true;
+    for (uint32_t i = 0; i < NAMES && has_all; i++) {
+        char text[KEY_TEXT_BYTES];
+        struct buf value = {0};
+        (void)key_number(i, text);
+        has_all = store_meta_get(s, text, &value) == KV_OK &&
+                  bytes_eq(buf_bytes(&value), bytes_of(&sc->names[i], sizeof sc->names[i]));
+        buf_deinit(&value);
+    }
+    return has_all;
+}
+
 static void check_answers(const struct scene *sc, struct store *s, bool may_fail)
 {
     const struct row_filter filters[] = {{.kind = FILTER_COLLECTABLE}, {.kind = FILTER_NONE}};
@@ -314,15 +334,7 @@ static void check_answers(const struct scene *sc, struct store *s, bool may_fail
         expect(status == KV_OK || (may_fail && status == KV_E_CORRUPT), "a listing: %s", store_last_error());
     }
     check_reads(sc, s, may_fail);
-    for (uint32_t i = 0; i < NAMES; i++) {
-        char text[KEY_TEXT_BYTES];
-        struct buf value = {0};
-        (void)key_number(i, text);
-        expect(store_meta_get(s, text, &value) == KV_OK, "the metadata %s: %s", text, store_last_error());
-        expect(bytes_eq(buf_bytes(&value), bytes_of(&sc->names[i], sizeof sc->names[i])), "the metadata %s",
-               text);
-        buf_deinit(&value);
-    }
+    expect(has_names_of(sc, s), "the metadata is wrong: %s", store_last_error());
 }
 
 static void check_hints(struct store *s, const struct file *file)
@@ -533,6 +545,123 @@ static void no_bit_of_a_footer_keeps_the_store_from_opening(void **state)
     }
 }
 
+/* ---- Copies that are unpacked over each other */
+
+enum { COPIES = 5, COPIES_LONG = 8 };
+
+/* Each copy is a scene whose directory `sound` has the files of a stopped or killed store. */
+struct history {
+    struct scene copies[COPIES_LONG];
+    size_t parents[COPIES_LONG]; /* The copy from which the store was started. It is always an earlier one. */
+};
+
+static bool descends_from(const struct history *h, size_t copy, size_t ancestor)
+{
+    while (copy > ancestor)
+        copy = h->parents[copy];
+    return copy == ancestor;
+}
+
+/* A run may write nothing, and may end with an empty log. Its files then have no mark. */
+static void run_once(struct scene *sc)
+{
+    char error[STORE_ERROR_MAX];
+    struct store *s;
+    expect(open_store(sc->dir, &s, error) == KV_OK, "%s", error);
+    for (uint64_t rounds = prng_below(&sc->prng, 4); rounds > 0; rounds--) {
+        write_some(sc, s);
+        uint64_t upkeep = prng_below(&sc->prng, 4);
+        if (upkeep == 1)
+            compact_family(s, FAMILY_DATA);
+        for (enum family family = 0; family < FAMILY_COUNT && upkeep > 1; family++)
+            if (upkeep == 2 || prng_below(&sc->prng, 2))
+                flush_family(s, family);
+    }
+    end_run(sc, s, prng_below(&sc->prng, 2));
+}
+
+/* Some runs begin with an earlier copy, as after a restore. Two branches then use the same file names for different files. */
+static void make_copies(struct history *h, size_t count, const char *top)
+{
+    begin_scene(&h->copies[0], top);
+    for (size_t i = 1; i < count; i++) {
+        struct scene *sc = &h->copies[i], *last = sc - 1;
+        h->parents[i] = prng_below(&last->prng, 4) ? i - 1 : prng_below(&last->prng, i);
+        *sc = h->copies[h->parents[i]];
+        sc->prng = last->prng;
+        sc->hlc = last->hlc;
+        copy_dir(sc->sound, sc->dir);
+        assert_true(snprintf(sc->sound, PATH_BYTES, "%s/copy-%zu", top, i) < PATH_BYTES);
+        run_once(sc);
+    }
+}
+
+/* A hash of the files' names and contents. */
+static uint64_t fingerprint(const char *dir)
+{
+    static uint8_t block[1 << 16];
+    char path[PATH_BYTES];
+    struct dirent **entries;
+    uint64_t hash = 0;
+    int count = scandir(dir, &entries, NULL, alphasort);
+    for (int i = 0; i < count; free(entries[i++])) {
+        assert_true(snprintf(path, sizeof path, "%s/%s", dir, entries[i]->d_name) < PATH_BYTES);
+        hash = hash64_mix(hash ^ hash64(bytes_str(path)));
+        int fd = open(path, O_RDONLY | O_CLOEXEC);
+        for (ssize_t len; (len = read(fd, block, sizeof block)) > 0;)
+            hash = hash64_mix(hash ^ hash64(bytes_of(block, (size_t)len)));
+        close(fd);
+    }
+    free((void *)entries);
+    return hash;
+}
+
+static void check_state(const struct scene *sc, struct store *s)
+{
+    check_answers(sc, s, false);
+    expect(!store_damaged(s), "a table is damaged");
+    store_close(s);
+}
+
+static void judge_overlay(const struct history *h, size_t upper, size_t lower)
+{
+    char error[STORE_ERROR_MAX];
+    struct store *s;
+    const struct scene *above = &h->copies[upper], *below = &h->copies[lower];
+    bool is_newer = descends_from(h, upper, lower), is_older = descends_from(h, lower, upper);
+    (void)snprintf(trial, sizeof trial, "copy %zu (of %zu) was unpacked over copy %zu (of %zu)", upper,
+                   h->parents[upper], lower, h->parents[lower]);
+    copy_dir(below->sound, above->dir);
+    overlay_dir(above->sound, above->dir);
+    uint64_t before = fingerprint(above->dir);
+    int status = open_store(above->dir, &s, error);
+    if (status == KV_OK) { /* Of two states of one branch, the newer one must survive. */
+        check_state(is_older || (!is_newer && has_names_of(below, s)) ? below : above, s);
+        return;
+    }
+    expect(status == KV_E_CORRUPT && !is_newer && strstr(error, "--join --replace"), "%s", error);
+    expect(fingerprint(above->dir) == before, "the refusal has changed a file: %s", error);
+    if (is_older)
+        undo_overlay(above->dir, error);
+    else
+        copy_dir(above->sound, above->dir);
+    expect(open_store(above->dir, &s, error) == KV_OK, "after the remedy: %s", error);
+    check_state(is_older ? below : above, s);
+}
+
+static void two_copies_in_one_directory_open_as_one_of_them_or_are_refused(void **state)
+{
+    static struct history h;
+    size_t count = is_long() ? COPIES_LONG : COPIES;
+    for (seed = first_seed; seed < first_seed + runs; seed++) {
+        make_copies(&h, count, *state);
+        for (size_t upper = 0; upper < count; upper++)
+            for (size_t lower = 0; lower < count; lower++)
+                if (upper != lower)
+                    judge_overlay(&h, upper, lower);
+    }
+}
+
 static int end_trials(void **state)
 {
     return tell_seed(state) || scratch_teardown(state);
@@ -544,6 +673,8 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(no_damage_to_a_file_gives_a_wrong_answer, scratch_setup, end_trials),
         cmocka_unit_test_setup_teardown(no_bit_of_a_footer_keeps_the_store_from_opening, scratch_setup,
                                         scratch_teardown),
+        cmocka_unit_test_setup_teardown(two_copies_in_one_directory_open_as_one_of_them_or_are_refused,
+                                        scratch_setup, end_trials),
     };
     take_seeds(argc, argv, is_long() ? 4 * SEEDS : rounds_of(SEEDS));
     return cmocka_run_group_tests(tests, NULL, NULL);

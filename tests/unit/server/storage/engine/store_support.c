@@ -321,11 +321,29 @@ void copy_dir(const char *from, const char *to)
 {
     remove_tree(to, NULL);
     assert_int_equal(mkdir(to, 0755), 0);
+    overlay_dir(from, to);
+}
+
+void overlay_dir(const char *from, const char *to)
+{
     union {
         const char *in;
         void *out;
     } arg = {.in = to};
     each_file(from, copy_file, arg.out);
+}
+
+void undo_overlay(const char *dir, const char *refusal)
+{
+    char path[PATH_BYTES];
+    const char *name = strstr(refusal, "the line MANIFEST-");
+    assert_non_null(name);
+    name += strlen("the line ");
+    assert_true(snprintf(path, sizeof path, "%s/CURRENT", dir) < PATH_BYTES);
+    FILE *file = fopen(path, "we");
+    assert_non_null(file);
+    (void)fprintf(file, "%.*s\n", (int)strcspn(name, " "), name);
+    assert_int_equal(fclose(file), 0);
 }
 
 pid_t start_self(const char *mode, const char *argument, int *read_fd)

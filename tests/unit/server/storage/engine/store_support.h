@@ -69,6 +69,12 @@ off_t file_size(const char *path);
 void flip_bit(const char *path, off_t at, unsigned bit);
 void copy_dir(const char *from, const char *to);
 
+/* Like `cp -a`, it keeps the files that only `to` has. */
+void overlay_dir(const char *from, const char *to);
+
+/* Follows the advice of a refusal that names a MANIFEST to write to the file CURRENT. */
+void undo_overlay(const char *dir, const char *refusal);
+
 /* Runs this executable with these arguments; waits; returns its wait status. */
 int run_self(const char *mode, const char *argument);
 pid_t start_self(const char *mode, const char *argument, int *read_fd);
