@@ -120,7 +120,8 @@ struct mend {
 /* The disk space for that copy. This state outlives a reopening of the engine. */
 struct headroom {
     atomic_uint_least64_t lacking_bytes; /* The copy waits until so much more is free; 0: it does not wait. */
-    bool was_exceeded; /* A copy has run out of space, so the next one needs more to begin. */
+    bool was_exceeded;   /* A copy has run out of space, so the next one needs more to begin. */
+    uint64_t view_bytes; /* Of the tables that the last view had to copy, for lack of hard links (view.h). */
 };
 
 /* Keys that were deleted, whose space is reclaimed when the disk is full (reclaim.c). */
@@ -342,7 +343,7 @@ void mend_stop(struct store *s);
 /* ---- logcheck.c */
 
 /* Cuts off what a power cut has left of writes that had not been synced, and refuses logs that are damaged
- * otherwise. The directory must be ours. */
+ * otherwise, and a directory that mixes two states of the store. The directory must be ours. */
 int logs_check(const char *dir, const struct manifest *manifest, char error[STORE_ERROR_MAX]);
 
 /* For marks: the secret of the store in this directory, 0 when there is none yet; the number of its youngest

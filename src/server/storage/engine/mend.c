@@ -147,7 +147,8 @@ static uint64_t copy_needs_bytes(struct store *s, enum family family)
     (void)rocksdb_property_int_cf(s->db, s->families[family], "rocksdb.live-sst-files-size", &tables);
     (void)rocksdb_property_int_cf(s->db, s->families[family], "rocksdb.cur-size-all-mem-tables", &buffers);
     uint64_t bytes = tables + buffers;
-    return bytes + (s->headroom.was_exceeded ? bytes : bytes / 4) + min_u64(bytes, s->log_max_bytes);
+    return bytes + (s->headroom.was_exceeded ? bytes : bytes / 4) + min_u64(bytes, s->log_max_bytes) +
+           s->headroom.view_bytes;
 }
 
 static int copy_begin(struct store *s)
@@ -311,6 +312,7 @@ static int copy_end(struct store *s)
     pthread_rwlock_unlock(&s->gate);
     m->copy = NULL;
     s->headroom.was_exceeded = false;
+    s->headroom.view_bytes = 0;
     for (uint32_t i = 0; i < m->gaps.count; i++)
         tree_touched(s, m->gaps.runs[i]);
 

@@ -50,7 +50,8 @@ int engine_start(struct store *s, char error[STORE_ERROR_MAX])
         status = logs_check(s->dir, &s->manifest, error);
     if (status != KV_OK)
         return status;
-    s->refused = false; /* the failure was that of the previous engine */
+    view_end(s, &s->mend.view); /* After a crash, its links would keep the space of deleted tables. */
+    s->refused = false;         /* the failure was that of the previous engine */
     s->dropped_damage = false;
     status = open_despite_damage(s, error);
     if (status != KV_OK)

@@ -11,13 +11,15 @@
 #include "base/mutant.h"
 #include "server/storage/engine/engine.h"
 
-#define VIEW_DIR "VIEW"
+#define VIEW_DIR   "VIEW"
+#define COPY_BYTES (64U << 10)
 #define OPEN_TABLES \
     32 /* The store's own engine may use all other file descriptors that are meant for tables. */
 
 struct view_table {
     struct manifest_table id;
     struct token_run tokens;
+    uint64_t bytes;
     bool is_wanted;
 };
 
@@ -47,34 +49,65 @@ static int failure(const struct store *s, int error_number)
     return status == KV_OK || status == KV_E_FULL || status == KV_E_NO_MEMORY ? status : KV_E_IO;
 }
 
-static void remove_directory(const struct store *s)
+static void remove_files(const struct store *s, bool tables_only)
 {
     char path[PATH_MAX];
     DIR *d = opendir(path_of(s, path));
     if (!d)
         return;
     for (const struct dirent *e = readdir(d); e; e = readdir(d))
-        (void)unlinkat(dirfd(d), e->d_name, 0);
+        if (!tables_only || is_table_name(e->d_name))
+            (void)unlinkat(dirfd(d), e->d_name, 0);
     closedir(d);
-    (void)rmdir(path);
 }
 
-/* Returns errno. */
-static int link_tables(const struct store *s)
+static void remove_directory(const struct store *s)
 {
-    char target[NAME_MAX + 4], link[NAME_MAX + sizeof VIEW_DIR + 1];
-    int failed = 0;
-    DIR *d = opendir(s->dir);
-    if (!d)
-        return errno;
-    for (const struct dirent *e = readdir(d); e && !failed; e = readdir(d)) {
-        (void)snprintf(target, sizeof target, "../%s", e->d_name);
-        (void)snprintf(link, sizeof link, VIEW_DIR "/%s", e->d_name);
-        if (is_table_name(e->d_name) && symlinkat(target, dirfd(d), link) != 0)
+    char path[PATH_MAX];
+    remove_files(s, false);
+    (void)rmdir(path_of(s, path));
+}
+
+/* A bad sector ends the copy, which the view then finds damaged, like its original. Returns errno. */
+static int copy_table(const char *original, const char *copy)
+{
+    int from = open(original, O_RDONLY | O_CLOEXEC);
+    if (from < 0)
+        return errno == ENOENT ? 0 : errno;
+    uint8_t block[COPY_BYTES];
+    FILE *to = fopen(copy, "wxe");
+    int failed = to ? 0 : errno;
+    for (ssize_t len; !failed && (len = read(from, block, sizeof block)) != 0;) {
+        if (len < 0 && errno == EIO)
+            break;
+        if (len < 0 ? errno != EINTR : fwrite(block, 1, (size_t)len, to) != (size_t)len)
             failed = errno;
     }
-    closedir(d);
+    if (to && fclose(to) != 0 && !failed)
+        failed = errno;
+    close(from);
     return failed;
+}
+
+static uint64_t wanted_bytes(const struct view *v)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < table_count(v); i++)
+        bytes += table_at(v, i)->is_wanted ? table_at(v, i)->bytes : 0;
+    return bytes;
+}
+
+/* Puts a table into the view's directory. A table that is missing stays missing. */
+static int stage(struct store *s, const struct view *v, const struct view_table *table)
+{
+    char original[PATH_MAX], staged[PATH_MAX];
+    unsigned long long number = table->id.number;
+    (void)snprintf(original, sizeof original, "%s/%06llu.sst", s->dir, number);
+    (void)snprintf(staged, sizeof staged, "%s/" VIEW_DIR "/%06llu.sst", s->dir, number);
+    if (link(original, staged) == 0 || errno == ENOENT)
+        return KV_OK;
+    s->headroom.view_bytes = wanted_bytes(v);
+    return space_lacking(s, table->bytes) ? KV_E_FULL : failure(s, copy_table(original, staged));
 }
 
 /* ---- The second engine */
@@ -108,8 +141,16 @@ static int open_engine(struct store *s, struct view *v)
     return engine_status(error);
 }
 
-/* Opens the engine with `only` that table, or with all wanted tables if `only` is NULL. */
-static int reopen_engine(struct store *s, struct view *v, const struct view_table *only)
+/* Some versions of RocksDB delete the tables that a read-only engine does not list when it closes. Each opening therefore gets its
+ * tables anew. */
+static void clear(const struct store *s, struct view *v)
+{
+    close_engine(v);
+    remove_files(s, true);
+}
+
+/* Opens the engine with `only` that table, or with all wanted tables if `only` is NULL. They must have been staged. */
+static int open_with(struct store *s, struct view *v, const struct view_table *only)
 {
     char path[PATH_MAX];
     size_t count = 0;
@@ -119,7 +160,6 @@ static int reopen_engine(struct store *s, struct view *v, const struct view_tabl
     for (size_t i = 0; i < table_count(v); i++)
         if (only ? table_at(v, i) != only : !table_at(v, i)->is_wanted)
             omitted[count++] = table_at(v, i)->id;
-    close_engine(v);
     uint32_t family = rocksdb_column_family_handle_get_id(s->families[FAMILY_DATA]);
     int status = failure(s, manifest_omit(path_of(s, path), v->manifest, family, omitted, count));
     free(omitted);
@@ -147,7 +187,8 @@ static int list_tables(struct store *s, struct view *v, const struct gaps *gaps)
         struct view_table table = {
             .id = {strtoull(rocksdb_livefiles_name(files, i) + 1, NULL, 10),
                    (uint32_t)rocksdb_livefiles_level(files, i)},
-            .tokens = {token_in(first, first_len, 0), token_in(last, last_len, UINT64_MAX)}};
+            .tokens = {token_in(first, first_len, 0), token_in(last, last_len, UINT64_MAX)},
+            .bytes = rocksdb_livefiles_size(files, i)};
         table.is_wanted = gaps_in(gaps, table.tokens) != NULL;
         status = buf_append(&v->tables, bytes_of(&table, sizeof table));
     }
@@ -161,7 +202,7 @@ static int begin(struct store *s, struct view *v, const struct gaps *gaps)
     v->pin = rocksdb_create_iterator_cf(s->db, s->read_any, s->families[FAMILY_DATA]);
     remove_directory(s);
     int failed = mkdir(path_of(s, path), 0777) == 0 ? manifest_copy(s, path, &v->manifest) : errno;
-    int status = failure(s, failed ? failed : link_tables(s));
+    int status = failure(s, failed);
     if (status == KV_OK)
         status = open_engine(s, v);
     return status == KV_OK ? list_tables(s, v, gaps) : status;
@@ -186,7 +227,10 @@ static int read_gaps(struct store *s, const struct gaps *gaps)
 /* RocksDB's errors do not always name their table, so each table is read alone. */
 static int try_table(struct store *s, struct view *v, size_t i, const struct gaps *gaps)
 {
-    int status = reopen_engine(s, v, table_at(v, i));
+    clear(s, v);
+    int status = stage(s, v, table_at(v, i));
+    if (status == KV_OK)
+        status = open_with(s, v, table_at(v, i));
     if (status != KV_OK)
         return status;
     status = read_gaps(s, gaps);
@@ -220,9 +264,19 @@ static bool is_flushing(struct store *s)
     return buffers > 0;
 }
 
+/* Returns NULL after the last one. */
+static struct view_table *next_wanted(struct view *v)
+{
+    while (v->next < table_count(v))
+        if (table_at(v, v->next++)->is_wanted)
+            return table_at(v, v->next - 1);
+    return NULL;
+}
+
 int view_prepare(struct store *s, struct view *v, const struct gaps *gaps)
 {
     int status = KV_OK;
+    const struct view_table *table;
     switch (v->state) {
     case VIEW_NONE: /* A flush fails only with the engine, and the mend's next write deals with that. */
         v->state = !is_flushing(s) && flush(s) == KV_OK ? VIEW_FLUSHING : VIEW_NONE;
@@ -234,14 +288,21 @@ int view_prepare(struct store *s, struct view *v, const struct gaps *gaps)
         status = begin(s, v, gaps);
         break;
     case VIEW_TRYING_TABLES:
-        while (v->tried < table_count(v) && !table_at(v, v->tried)->is_wanted)
-            v->tried++;
-        if (v->tried < table_count(v)) {
-            status = try_table(s, v, v->tried++, gaps);
+        if (next_wanted(v)) {
+            status = try_table(s, v, v->next - 1, gaps);
+            break;
+        }
+        clear(s, v);
+        v->next = 0;
+        v->state = VIEW_STAGING_TABLES;
+        break;
+    case VIEW_STAGING_TABLES:
+        if ((table = next_wanted(v)) != NULL) {
+            status = stage(s, v, table);
             break;
         }
         v->state = VIEW_READY;
-        return reopen_engine(s, v, NULL);
+        return open_with(s, v, NULL);
     case VIEW_READY: return KV_OK;
     }
     return status == KV_OK ? KV_E_AGAIN : status;

@@ -3,8 +3,9 @@
  * A walk reads all tables at once, so one table that cannot be read blocks every key of its range. For a table of level 0, that
  * is the whole store. The view lets a mend (mend.c) save what the other tables hold of such a gap.
  *
- * RocksDB cannot be told to leave out a table. The view is therefore a second, read-only engine in a subdirectory. It has symbolic
- * links to the tables, and a copy of the MANIFEST to which an edit is appended that deletes the unwanted ones.
+ * RocksDB cannot be told to leave out a table. The view is therefore a second, read-only engine in a subdirectory. It has a copy of
+ * the MANIFEST, to which an edit is appended that deletes the unwanted tables. The other tables are *staged* there as hard links, or as
+ * copies on a file system without links. That engine never sees the store's own directory, so it cannot delete a table of the store.
  *
  * A damaged table may hold the deletion of a row that an older table still has. If other replicas exist, the view therefore
  * leaves out all older tables too, because such a row would spread from here. The only replica keeps them, as the lesser harm. */
@@ -16,13 +17,13 @@
 #include "server/storage/engine/manifest.h"
 
 struct view {
-    enum view_state { VIEW_NONE, VIEW_FLUSHING, VIEW_TRYING_TABLES, VIEW_READY } state;
+    enum view_state { VIEW_NONE, VIEW_FLUSHING, VIEW_TRYING_TABLES, VIEW_STAGING_TABLES, VIEW_READY } state;
     rocksdb_iterator_t *pin; /* It keeps a compaction that is still running from deleting the tables. */
     rocksdb_t *db;
     rocksdb_column_family_handle_t *unused, *rows;
     struct manifest_end manifest; /* Of the copy, without the appended edit. */
     struct buf tables;            /* An array of struct view_table, with the newest first. */
-    size_t tried;                 /* So many of them. */
+    size_t next;                  /* The table to try or to stage next. */
 };
 
 /* Takes a step towards a view of these gaps, which a walk with WALK_VIEW can then read. KV_E_AGAIN: more steps are needed. From the

@@ -7,6 +7,9 @@
 #include "server/storage/engine/engine.h"
 #include "unit/mergeable.h"
 
+#include <dlfcn.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,8 +27,23 @@ __attribute__((visibility("default"))) int statvfs(const char *restrict file, st
     return 0;
 }
 
+static bool lacks_links; /* As exFAT does. */
+
+__attribute__((visibility("default"))) int link(const char *from, const char *to)
+{
+    errno = EPERM;
+    return lacks_links ? -1 : linkat(AT_FDCWD, from, AT_FDCWD, to, 0);
+}
+
+__attribute__((visibility("default"))) int symlinkat(const char *from, int tofd, const char *to)
+{
+    errno = EPERM;
+    return -1;
+}
+
 static int setup(void **state)
 {
+    lacks_links = false;
     free_bytes = UINT64_C(1) << 30;
     return scratch_setup(state);
 }
@@ -46,6 +64,20 @@ static size_t find_files(const char *dir, const char *pattern, char first[PATH_B
         (void)snprintf(first, PATH_BYTES, "%s", found.gl_pathv[0]);
     globfree(&found);
     return count;
+}
+
+/* RocksDB 11.1 deletes the tables that a read-only engine does not list when that engine closes. This goes further, and deletes
+ * all tables of the view. */
+static char tidied_dir[PATH_BYTES];
+
+__attribute__((visibility("default"))) void rocksdb_close(rocksdb_t *db)
+{
+    void (*close_engine)(rocksdb_t *);
+    *(void **)&close_engine = dlsym(RTLD_NEXT, "rocksdb_close");
+    close_engine(db);
+    char table[PATH_BYTES];
+    while (tidied_dir[0] && find_files(tidied_dir, "*.sst", table))
+        assert_int_equal(unlink(table), 0);
 }
 
 static void build_index(struct store *s)
@@ -149,6 +181,86 @@ static void a_running_store_saves_the_content_of_a_deleted_log(void **state)
 static void a_running_store_survives_the_deletion_of_all_logs(void **state)
 {
     delete_logs_of_running_store(*state, true);
+}
+
+/* ---- Two states in one directory */
+
+/* With `flushes`, the run ends with an empty log, so that only its MANIFEST reveals it. */
+static void run_and_write(const char *dir, const char *value, bool flushes)
+{
+    char *error = NULL;
+    struct store *s = open_ok(dir);
+    rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
+    assert_int_equal(store_meta_put(s, "run", bytes_str(value)), KV_OK);
+    for (enum family family = 0; family < FAMILY_COUNT && flushes; family++)
+        if (s->families[family])
+            rocksdb_flush_cf(s->db, options, s->families[family], &error);
+    assert_null(error);
+    rocksdb_flushoptions_destroy(options);
+    s->refused = flushes; /* This keeps store_close from writing a last mark. */
+    store_close(s);
+}
+
+static void unpack_old_copy(const char *top, bool flushes)
+{
+    char dir[PATH_BYTES], old[PATH_BYTES], error[STORE_ERROR_MAX];
+    struct store *s;
+    struct buf value = {0};
+    run_and_write(join(dir, top, "store"), "old", false);
+    copy_dir(dir, join(old, top, "old"));
+    run_and_write(dir, "new", flushes);
+    overlay_dir(old, dir);
+    open_refused(dir, KV_E_CORRUPT, "mixes two states");
+    assert_int_equal(store_open(dir, &(struct store_options){0}, &s, error), KV_E_CORRUPT);
+    undo_overlay(dir, error);
+    s = open_ok(dir);
+    assert_int_equal(store_meta_get(s, "run", &value), KV_OK);
+    assert_true(bytes_eq(buf_bytes(&value), bytes_str("new")));
+    buf_deinit(&value);
+    store_close(s);
+}
+
+static void an_old_copy_over_a_newer_log_is_refused_until_it_is_undone(void **state)
+{
+    unpack_old_copy(*state, false);
+}
+
+static void an_old_copy_over_newer_tables_is_refused_until_it_is_undone(void **state)
+{
+    unpack_old_copy(*state, true);
+}
+
+/* The start has written its tables, its log and its MANIFEST, but not yet the file CURRENT. */
+static void an_interrupted_start_is_no_mixture(void **state)
+{
+    char dir[PATH_BYTES], before[PATH_BYTES], log[PATH_BYTES];
+    store_close(with_two_logs(join(dir, *state, "store"), false, log));
+    copy_dir(dir, join(before, *state, "before"));
+    struct store *s = open_ok(dir);
+    engine_stop(s);
+    overlay_dir(before, dir);
+    store_close(s);
+    assert_int_equal(find_files(dir, "MANIFEST-*", NULL), 2);
+    s = open_ok(dir);
+    expect_all_headers(s);
+    store_close(s);
+}
+
+/* A log that outgrows its limit makes RocksDB flush even the empty default family, with an edit like that of a start. */
+static void a_log_that_outgrows_its_limit_is_no_mixture(void **state)
+{
+    static const char PADDING[MIB];
+    for (int run = 0; run < 2; run++) {
+        struct store *s = open_ok(*state);
+        while (manifest_follow(s) && s->manifest.oldest_log <= s->mark.first_log) {
+            if (find_files(*state, "*.log", NULL) == 1)
+                rocksdb_writebatch_put_log_data(s->batch, PADDING, sizeof PADDING);
+            assert_int_equal(put(s, bytes_str("key"), row_text(1, "v"), false), KV_OK);
+        }
+        assert_int_equal(store_meta_put(s, "last", bytes_str("v")), KV_OK);
+        store_close(s);
+    }
+    store_close(open_ok(*state));
 }
 
 /* ---- Other files */
@@ -339,6 +451,30 @@ static void the_only_replica_keeps_the_rows_of_all_intact_tables(void **state)
     store_close(s);
 }
 
+static void a_repair_needs_no_links(void **state)
+{
+    lacks_links = true;
+    the_only_replica_keeps_the_rows_of_all_intact_tables(state);
+}
+
+static void a_repair_survives_an_engine_that_deletes_tables_when_it_closes(void **state)
+{
+    (void)join(tidied_dir, *state, "VIEW");
+    the_only_replica_keeps_the_rows_of_all_intact_tables(state);
+    tidied_dir[0] = '\0';
+}
+
+static void a_start_removes_the_view_that_a_crash_has_left(void **state)
+{
+    char table[PATH_BYTES], view[PATH_BYTES], staged[PATH_BYTES];
+    make_tables(*state, FAMILY_DATA, table);
+    assert_int_equal(mkdir(join(view, *state, "VIEW"), 0700), 0);
+    assert_int_equal(link(table, join(staged, view, strrchr(table, '/') + 1)), 0);
+    struct store *s = open_ok(*state);
+    assert_int_equal(find_files(*state, "VIEW", NULL), 0);
+    store_close(s);
+}
+
 static void one_of_several_replicas_keeps_the_newer_rows_and_revives_none(void **state)
 {
     struct store *s = mend_without_middle_table(*state, &(struct store_options){0});
@@ -417,6 +553,22 @@ static void a_repair_that_runs_out_of_room_gives_its_space_back(void **state)
     store_close(s);
 }
 
+static void a_repair_without_links_waits_for_room_for_its_copies_of_tables(void **state)
+{
+    struct store *s = with_damaged_rows(*state);
+    struct store_mended mended;
+    lacks_links = true;
+    while (s->mend.view.state != VIEW_TRYING_TABLES)
+        assert_int_equal(store_mend(s, &mended), KV_E_AGAIN);
+    free_bytes = RESERVE_BYTES + MIB;
+    assert_int_equal(mend(s), KV_E_FULL);
+    assert_int_equal(find_files(*state, "VIEW", NULL), 0);
+    /* The next attempt needs twice the rows, their log, and the view's copy of their table. */
+    assert_true(free_what_is_lacking(s) >= RESERVE_BYTES + 4 * (uint64_t)ROWS * LARGE_BYTES);
+    assert_int_equal(mend(s), KV_OK);
+    store_close(s);
+}
+
 static void wake_bug(const char *name)
 {
 #ifdef MUTANTS
@@ -435,14 +587,22 @@ int main(void)
         CASE(a_running_store_saves_the_content_of_a_deleted_log),
         CASE(a_running_store_survives_the_deletion_of_all_logs),
         CASE(a_store_that_is_closed_saves_the_content_of_a_deleted_log),
+        CASE(an_old_copy_over_a_newer_log_is_refused_until_it_is_undone),
+        CASE(an_old_copy_over_newer_tables_is_refused_until_it_is_undone),
+        CASE(an_interrupted_start_is_no_mixture),
+        CASE(a_log_that_outgrows_its_limit_is_no_mixture),
         CASE(a_manifest_that_has_lost_a_whole_edit_is_refused),
         CASE(edits_are_appended_across_the_blocks_of_a_manifest),
         CASE(a_store_without_its_options_still_merges_the_rows_of_its_journal),
         CASE(a_lost_table_of_the_index_costs_only_the_index),
         CASE(the_only_replica_keeps_the_rows_of_all_intact_tables),
+        CASE(a_repair_needs_no_links),
+        CASE(a_repair_survives_an_engine_that_deletes_tables_when_it_closes),
+        CASE(a_start_removes_the_view_that_a_crash_has_left),
         CASE(one_of_several_replicas_keeps_the_newer_rows_and_revives_none),
         CASE(a_repair_waits_for_room_while_writes_go_on),
         CASE(a_repair_that_runs_out_of_room_gives_its_space_back),
+        CASE(a_repair_without_links_waits_for_room_for_its_copies_of_tables),
     };
     wake_bug(getenv("KV_BUG"));
     return cmocka_run_group_tests(tests, NULL, NULL);
