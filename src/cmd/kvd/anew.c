@@ -5,11 +5,12 @@
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <stdio.h>
+#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define KEPT     "late-"
-#define MOVING   "MOVING" /* A symbolic link to the subdirectory, which exists until all files are there. */
+#define MOVING   "MOVING" /* The name of the subdirectory until all files are there. */
 #define DEPARTED "DEPARTED"
 #define STORE_FILES                                                                                    \
     "@(+([0-9]).@(log|sst|dbtmp)|MANIFEST-*|OPTIONS-*|LOG?(.old.*)|CURRENT|IDENTITY|LOCK|OWNER|DOUBT|" \
@@ -25,9 +26,7 @@ static int move_store(DIR *from, int to)
         if (fnmatch(STORE_FILES, name, FNM_EXTMATCH) == 0 && renameat(dirfd(from), name, to, name) != 0)
             return errno;
     }
-    if (errno || fsync(to) != 0 || fsync(dirfd(from)) != 0 || unlinkat(dirfd(from), MOVING, 0) != 0)
-        return errno;
-    return fsync(dirfd(from)) == 0 ? 0 : errno;
+    return errno || fsync(to) != 0 || fsync(dirfd(from)) != 0 ? errno : 0;
 }
 
 static const char *path_in(const char *data, const char *name, char out[4200])
@@ -36,15 +35,20 @@ static const char *path_in(const char *data, const char *name, char out[4200])
     return out;
 }
 
-int anew_resume(const char *data)
+/* The name is random, because the same store may be put away twice. */
+static int finish_move(const char *data, char kept[4200])
 {
-    char path[4200];
-    struct stat link;
-    if (lstat(path_in(data, MOVING, path), &link) != 0)
-        return 0;
-    int to = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    char path[4200], name[32];
+    unsigned long long random;
+    if (getrandom(&random, sizeof random, 0) != sizeof random)
+        return errno;
+    (void)snprintf(name, sizeof name, KEPT "%016llx", random);
+    int to = open(path_in(data, MOVING, path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *from = to >= 0 ? opendir(data) : NULL;
     int rc = from ? move_store(from, to) : errno;
+    (void)path_in(data, name, kept);
+    if (from && !rc && (rename(path, kept) != 0 || fsync(dirfd(from)) != 0))
+        rc = errno;
     if (to >= 0)
         (void)close(to);
     if (from)
@@ -52,13 +56,16 @@ int anew_resume(const char *data)
     return rc;
 }
 
-int anew_begin(const char *data, uint64_t store_id, char kept[4200])
+int anew_resume(const char *data)
 {
-    char name[32], link[4200];
-    (void)snprintf(name, sizeof name, KEPT "%016llx", (unsigned long long)store_id);
-    if (mkdir(path_in(data, name, kept), 0700) != 0 && errno != EEXIST)
-        return errno;
-    return symlink(name, path_in(data, MOVING, link)) == 0 ? anew_resume(data) : errno;
+    char path[4200];
+    struct stat moving;
+    return lstat(path_in(data, MOVING, path), &moving) == 0 ? finish_move(data, path) : 0;
+}
+
+int anew_begin(const char *data, char kept[4200])
+{
+    return mkdir(path_in(data, MOVING, kept), 0700) == 0 ? finish_move(data, kept) : errno;
 }
 
 int anew_mark_departed(const char *data)

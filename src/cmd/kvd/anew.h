@@ -2,11 +2,9 @@
 #ifndef CMD_KVD_ANEW_H
 #define CMD_KVD_ANEW_H
 
-#include <stdint.h>
-
 /* Moves the files of the closed store into the subdirectory `kept`, so that the next start creates an empty store. Other
  * files, such as lost+found, stay. */
-int anew_begin(const char *data, uint64_t store_id, char kept[4200]);
+int anew_begin(const char *data, char kept[4200]);
 
 /* Completes a move that a crash or an error has interrupted. Half a store would otherwise be reported as damaged. */
 int anew_resume(const char *data);

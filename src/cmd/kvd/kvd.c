@@ -378,11 +378,11 @@ static void start_again(const struct places *others, char **argv)
 }
 
 /* As a new member under its name. Returns when that is not possible. */
-static void begin_anew(const struct kvd_options *o, const struct boot *boot, const struct log *log,
-                       uint64_t rows, const struct places *others, char **argv)
+static void begin_anew(const struct kvd_options *o, const struct log *log, uint64_t rows,
+                       const struct places *others, char **argv)
 {
     char kept[4200];
-    int error = anew_begin(o->data, boot->store_id, kept);
+    int error = anew_begin(o->data, kept);
     if (error) {
         log_line(log, LOG_ERROR, "event=not_anew reason=\"%.400s cannot be moved to %.400s: %s\" code=io",
                  o->data, kept, strerror(error));
@@ -487,7 +487,7 @@ out:
     if (fate == NODE_WAITS)
         (void)execv("/proc/self/exe", argv);
     if (fate == NODE_REJOINS)
-        begin_anew(o, &boot, log, rows, &others, argv);
+        begin_anew(o, log, rows, &others, argv);
     boot_deinit(&boot);
     return status;
 }

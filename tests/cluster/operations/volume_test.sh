@@ -50,9 +50,8 @@ equals "it has its zone and weight" 'zone:rack1 weight:2' "$(placement)"
 check "the old store is kept, and foreign files stay in place" ls -d "$DATA"/{late-*/CURRENT,lost+found,n3.conf}
 
 must cluster stop 3
-mkdir "$DATA/late-0"
-ln -s late-0 "$DATA/MOVING"
-mv "$DATA/CURRENT" "$DATA/late-0"
+mkdir "$DATA/MOVING"
+mv "$DATA/CURRENT" "$DATA/MOVING"
 KVD_ARGS="--join $(addr_of 1)" must cluster start 3
 soon "a node that crashed while it moved its store finishes the move" 60 has_id 6
 
