@@ -336,6 +336,8 @@ observers() {
 . "$TOP/scripts/cluster/cluster-centre.sh"
 # shellcheck source-path=SCRIPTDIR source=cluster/cluster-process.sh
 . "$TOP/scripts/cluster/cluster-process.sh"
+# shellcheck source-path=SCRIPTDIR source=cluster/cluster-copy.sh
+. "$TOP/scripts/cluster/cluster-copy.sh"
 # shellcheck source-path=SCRIPTDIR source=cluster/cluster-ring.sh
 . "$TOP/scripts/cluster/cluster-ring.sh"
 # shellcheck source-path=SCRIPTDIR source=cluster/cluster-sites.sh
@@ -550,7 +552,7 @@ cmd_clean() {
     end_gates KILL
     for ((i = 1; i <= NODES; i++)); do folders+=("$DIR/n$i"); done
     rm -rf "${folders[@]}" "$DIR/keys" "$DIR/n0"
-    rm -f "$DIR"/cluster.conf.[0-9]* "$DIR/cluster.conf" "$DIR/founded" "$DIR/centre.lock"
+    rm -f "$DIR"/cluster.conf.[0-9]* "$DIR/cluster.conf" "$DIR/founded" "$DIR/centre.lock" "$DIR/place"
     rm -f "$DIR"/{upgrade-zones,page-collections} # A directory of 0.8.0 has these files.
     rmdir "$DIR" 2>/dev/null || say "$DIR was not removed, because it contains other files"
     say "deleted"
@@ -605,6 +607,8 @@ if is_machine_command || [[ -n $COMMAND && (-e $RECORD || -n ${GIVEN[service]:-}
 [ -z "$NO_WAIT" ] || [ "$COMMAND" = add ] || wrong "--no-wait applies only to add"
 [ "$COMMAND" = up ] || for i in datacenters local-quorum slow; do [ -z "${GIVEN[$i]+given}" ] || wrong "--$i applies only to up"; done
 [ "$COMMAND" = up ] || [ -z "${GIVEN[latency]:-}" ] || wrong "--latency applies only to up; change it later with: $(line latency "$LATENCY")"
+[ "$COMMAND" = up ] || [ -z "${GIVEN[bin]+given}" ] ||
+    wrong "--bin applies only to up; to change the programs, run: $(line down) && $(line up --bin "$(printf %q "${GIVEN[bin]}")")"
 [ "$COMMAND" = add ] || [ -z "${GIVEN[datacenter]+given}" ] || wrong "--datacenter applies only to add; up takes --datacenters eu:3,us:3"
 [ "$COMMAND" = up ] || for i in nodes replicas topology sync; do
     [[ -z ${GIVEN[$i]:-} || $COMMAND/$i = add/nodes ]] || say "warning: $COMMAND ignores --$i, which is an option of up" >&2
@@ -612,6 +616,7 @@ done
 case $COMMAND in
 up | down | clean | status | heal | secure | centre) [ ${#ARGS[@]} -eq 0 ] || wrong "$COMMAND takes no arguments, but got '${ARGS[0]}'" ;;
 esac
+[[ -z $COMMAND || ! -f $DIR/cluster.conf ]] || refuse_copy
 case $COMMAND in
 up) cmd_up ;;
 status | env | secure) conf_load; DIR=$(readlink -f "$DIR"); refresh_members; "cmd_$COMMAND" ;;

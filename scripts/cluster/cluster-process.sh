@@ -2,7 +2,8 @@
 # The part of cluster.sh that starts a process in the background and recognises it later.
 #
 # A pid file may outlive its process and then name a stranger. The command line cannot tell them apart while a new process is
-# still on its way through fork and exec, so FILE.born records when the process began.
+# still on its way through fork and exec, so FILE.born records when the process began. Its second line is the path of FILE,
+# so that a copy of the directory does not take the original's processes for its own.
 
 # Sets STATE to the state letter of process PID, and BORN to a text that no other process shares.
 find_state() {
@@ -18,11 +19,13 @@ find_state() {
 # find_process FILE WORD: sets PID from a pid file, and succeeds if that process runs. A process that an earlier release or the
 # user has started is recognised by WORD in its command line.
 find_process() {
-    local word
+    local word born='' original='' pid=''
     PID=
     {
         read -r PID <"$1" && find_state && [ "$STATE" != Z ] || return 1
-        ! read -r word <"$1.born" || [ "$word" != "$BORN" ] || return 0
+        { read -r born && IFS= read -r original; } <"$1.born" || true
+        [[ -z $original || $original -ef $1 ]] || ! read -r pid <"$original" || [ "$pid" != "$PID" ] || return 1
+        [ "$born" != "$BORN" ] || return 0
         while IFS= read -r -d '' word; do
             [ "$word" != "$2" ] || return 0
         done <"/proc/$PID/cmdline"
@@ -54,7 +57,7 @@ spawn() {
     trap 'pending=yes' INT
     { close_descriptors && exec setsid nohup "$@"; } >>"$log" 2>&1 </dev/null &
     PID=$!
-    ! find_state || echo "$BORN" >"$file.born"
+    ! find_state || printf '%s\n' "$BORN" "$file" >"$file.born"
     echo "$PID" >"$file"
     trap interrupted INT
     [ -z "$pending" ] || interrupted

@@ -152,6 +152,7 @@ keys_for() {
 launch() {
     local i=$1 dir=$DIR/n$1 extra how
     [ -d "$dir/data" ] || mkdir -p "$dir/data"
+    claim_place
     how=(--initial "$(initial)")
     if [ -e "$DIR/founded" ] && lost_data "$i"; then
         [ -n "$(other_addrs "$i")" ] || die "the data of n$i is gone, and no other node has it; '$(line clean)' deletes the cluster"

@@ -161,10 +161,45 @@ print_command() {
 # print_step PURPOSE WORDS...: the same for a command of this script.
 print_step() { print_command "$1" "$(line "${@:2}")"; }
 
+# print_refusals I...: names the error with which each of these stopped nodes has ended. Sets REFUSED to those whose data is the
+# cause, and ROLLED_BACK to those among them that --from-snapshots would accept.
+print_refusals() {
+    local i CODE REASON
+    REFUSED=() ROLLED_BACK=()
+    for i; do
+        ! blank "$i" && read_error < <(tail -n 8 "$DIR/n$i/log" 2>/dev/null) && [ "${CODE:-none}" != none ] || continue
+        if is_refusal; then
+            say_wrapped "n$i was refused ($CODE): $REASON"
+            REFUSED+=("$i")
+            ! is_rollback || ROLLED_BACK+=("$i")
+        else
+            say_wrapped "n$i has ended with an error ($CODE): $REASON"
+        fi
+    done
+}
+
+# Empty nodes rejoin only through a majority of the members, and only other replicas can refill them.
+print_remedy() {
+    local i moves='' lost=${#REFUSED[@]} factor=$REPLICAS all stamp
+    mapfile -t all < <(nodes)
+    printf -v stamp '%(%Y%m%d-%H%M%S)T' -1
+    for i in "${all[@]}"; do ! blank "$i" || lost=$((lost + 1)); done
+    for i in "${REFUSED[@]}"; do moves+="mv $(printf %q "$(shown "$DIR/n$i/data")"){,.$stamp} && "; done
+    [[ -z $WITNESS || -n $SITES ]] || factor=$(factor_of default)
+    if [[ $factor != 1 && $((2 * lost)) -lt ${#all[@]} ]]; then
+        print_command "refill $(names "${REFUSED[@]}") from the other replicas" "$moves$(line start "${REFUSED[@]}")"
+    elif [ "${ROLLED_BACK[*]}" = "${REFUSED[*]}" ]; then
+        print_command "accept the old data, which can lose writes and bring back deleted keys" \
+            "$(line down) && KVD_ARGS=$(printf %q "--from-snapshots=$stamp${UP_KVD_ARGS:+ $UP_KVD_ARGS}") $(line up)"
+    else
+        say "next: The other nodes cannot refill $(names "${REFUSED[@]}"). Unless you have the right files, restore a backup into a new cluster"
+    fi
+    say "If you have put the right files back instead, run: $(line start "${REFUSED[@]}")"
+}
+
 # The nodes cannot tell a paused, cut-off or delayed member from a lost one, so their advice waits until those faults have ended.
 print_next_steps() {
-    local i frozen=() stopped=() removed=() needed=() orphaned=() STEP_LEAD=To
-    [ -n "$(running)" ] || { say "no node is running; start them with: $(line up)"; return; }
+    local i frozen=() stopped=() removed=() needed=() orphaned=() startable=() STEP_LEAD=To REFUSED ROLLED_BACK
     for i in $(nodes); do
         if find_pid "$i"; then
             if was_removed "$i"; then removed+=("$i"); elif paused "$i"; then frozen+=("$i"); fi
@@ -179,10 +214,14 @@ print_next_steps() {
     for ((i = 1; i <= NODES; i++)); do [[ " $DEPARTED " != *" $i "* ]] || gates_gone "$i" || orphaned+=("$i"); done
     # Any other step may complete the removal of a node, which then cannot start.
     [ -n "$CUT$DROPS${frozen[*]}${stopped[*]}" ] || stopped=("${needed[@]}")
+    print_refusals "${stopped[@]}"
+    [ -n "$(running)${REFUSED[*]}" ] || { say "no node is running; start them with: $(line up)"; return; }
+    for i in "${stopped[@]}"; do [[ " ${REFUSED[*]} " = *" $i "* ]] || startable+=("$i"); done
     [ ${#frozen[@]} = 0 ] || print_step "unfreeze $(names "${frozen[@]}")" resume "${frozen[@]}"
     [ -z "$CUT$DROPS" ] || print_step "repair the network" heal
     [ -z "${HEALTH[fault]:-}" ] || print_command "end the injected faults" "kvcli fault clear"
-    [ ${#stopped[@]} = 0 ] || print_step "start $(names "${stopped[@]}")" start "${stopped[@]}"
+    [ ${#startable[@]} = 0 ] || print_step "start $(names "${startable[@]}")" start "${startable[@]}"
+    [ ${#REFUSED[@]} = 0 ] || print_remedy
     [ ${#removed[@]} = 0 ] || print_step "stop the nodes that have left the ring" remove "${removed[@]}"
     [ ${#orphaned[@]} = 0 ] ||
         print_step "stop the gateways and DNS servers of the nodes that have left the ring" remove "${orphaned[@]}"

@@ -139,7 +139,7 @@ machine_convert() {
     [ "$(ETC=$SERVICE_ETC setting node cluster)" = "$CLUSTER" ] ||
         die "this machine has got another service since the conversion began, so the files in $DIR are kept"
     enable_units
-    rm -rf "${DIR:?}"/{etc,authority,password} "$DIR"/{node,gateway}.{log,pid,pid.born}
+    rm -rf "${DIR:?}"/{etc,authority,password,place} "$DIR"/{node,gateway}.{log,pid,pid.born}
     rm -d "$RECORD" "$DIR" 2>/dev/null || [ ! -e "$RECORD" ] # The directory may have files of the user.
     unlock_machine
     use_service

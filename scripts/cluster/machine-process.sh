@@ -16,10 +16,15 @@ log_place() { "${RUNNER}_log_place" "$1"; }
 parts_gone() { ! find_part node && ! find_part gateway; }
 
 # last_error PART: sets CODE and REASON from the error with which a program has ended. Both are empty if there is none.
-last_error() {
+last_error() { read_error < <(part_log "$1"); }
+
+# The same for the end of a log on standard input.
+read_error() {
     # shellcheck disable=SC2034 # The callers read these variables.
-    IFS=$'\t' read -r CODE REASON < <(part_log "$1" | as_logfmt | awk '
-        / event="?(starting|listening|stopped"? status="?0)([" ]|$)/ { code = reason = "" }
+    IFS=$'\t' read -r CODE REASON < <(as_logfmt | awk '
+        / event="?(starting|stopped"? status="?0)([" ]|$)/ { code = reason = exited = "" }
+        / event="?exit[" ]/ { exited = 1 } # A node that refuses its own store logs that before it reports its listener.
+        / event="?listening([" ]|$)/ && !exited { code = reason = "" }
         /^kv(d|gate): / { code = "options"; reason = detail $0 }
         { detail = / level=/ ? "" : $0 "; " } # The line before an error in a file names the setting.
         / level="?error[" ]/ {
@@ -32,6 +37,12 @@ last_error() {
         }
         END { print code "\t" reason }')
 }
+
+# The node has ended because of what its data directory holds, so another start would fail too.
+is_refusal() { [[ $CODE = @(stale_store|corrupt) ]]; }
+
+# --from-snapshots would accept that directory.
+is_rollback() { [[ $CODE = stale_store || $REASON = *--from-snapshots* ]]; }
 
 # The operator may have chosen the log format JSON.
 as_logfmt() { sed -E '/^\{/ { s/^\{"//; s/\}$//; s/,"([a-z_]+)":/ \1=/g; }'; }
@@ -51,6 +62,7 @@ process_launch() {
     # `initial` is not in the file, where it would found a second cluster after the loss of the disk.
     [ "$1/$STAGE" != node/founding ] || command+=(--initial "$NODE=${SEEDS%%,*}")
     process_watch "$1"
+    claim_place
     spawn "$DIR/$1.pid" "$DIR/$1.log" env -u KV_NODES -u KV_CLUSTER -u KV_TLS_CRL \
         ${SECURE:+CREDENTIALS_DIRECTORY="$keys" KV_TLS_CRL="$ETC/crl.pem"} "${command[@]}" --config="$(conf_of "$1")"
 }

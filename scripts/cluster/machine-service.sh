@@ -97,6 +97,13 @@ service_log() {
     journalctl --quiet --output cat --lines 8 "_SYSTEMD_INVOCATION_ID=$run" || true
 }
 
+# systemd starts a refused node again every second, and only the end of an attempt shows the reason.
+await_attempt() {
+    local deadline=$((SECONDS + 5))
+    service_watch node
+    while [[ $(unit_property node ActiveState) = activating && $SECONDS -lt $deadline ]] && service_find node; do sleep 0.1; done
+}
+
 service_launch() {
     local said status=0
     said=$(systemctl start "$(unit_of "$1").service" 2>&1) || status=$?

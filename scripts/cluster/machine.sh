@@ -116,6 +116,7 @@ machine_load() {
     # shellcheck disable=SC1090
     . "$RECORD"
     resolve_directory
+    [ "$RUNNER" = service ] || refuse_copy
     [ -z "${GIVEN[bin]+given}" ] || { BIN=${GIVEN[bin]} && build; }
     [ "$RUNNER" != service ] || BIN=$INSTALLED
     split_ports "$PORTS"
@@ -181,7 +182,7 @@ members_down() { awk -F'\t' -v own="$NODE" 'NF && $1 "" != own "" && ($5 == "dea
 
 # Deletes what host and join have written, except for a certificate authority that other machines need.
 erase_machine() {
-    if [ "$RUNNER" = service ]; then erase_service; else rm -rf "${DIR:?}"/{data,etc} "$DIR"/{node,gateway}.{log,pid,pid.born}; fi
+    if [ "$RUNNER" = service ]; then erase_service; else rm -rf "${DIR:?}"/{data,etc,place} "$DIR"/{node,gateway}.{log,pid,pid.born}; fi
     rm -f "$RECORD".[0-9]* "$RECORD"
     if [ -e "$DIR/authority" ] && awk -v own="$NODE" '$1 "" != own "" { exit 1 }' "$DIR/authority/authority.machines"; then
         rm -rf "$DIR/authority" "$DIR/password"
@@ -207,7 +208,21 @@ part_ended() {
         die "the cluster has undone the join of $NODE. $(inbound_advice). Then run join again"
     fi
     ! has_left || no_longer_member
-    die "the node has ended${REASON:+: $REASON}; see $(log_place node)"
+    die "the node has ended${REASON:+: $REASON}; see $(log_place node)$(! is_refusal || { echo && refusal_advice; })"
+}
+
+# The node's own advice names options of kvd. This is the same in the commands of this script.
+refusal_advice() {
+    local data
+    data=$(printf %q "$(data_of_node)")
+    echo "The data of $NODE was refused. If you can put the right files into $data, do so and run: $(line up)"
+    if [ "$RUNNER" = service ]; then
+        echo "If the other members have its keys, run '$(line down)', move $data away, run 'kvcli node remove $NODE', and then: $(line up)"
+    else
+        echo "If the other members have its keys, run 'kvcli node remove $NODE' on one of them, then '$(line clean)' here, and join again"
+    fi
+    ! is_rollback ||
+        echo "Otherwise accept the old data: on every machine, run '$(line down)' and add 'from_snapshots = LABEL' to the node's file (here $(conf_of node)), and then run: $(line up)"
 }
 
 inbound_advice() {
@@ -455,7 +470,7 @@ machine_down() {
     fi
 }
 
-# Prints a line for each process. Fails unless both run.
+# Prints a line for each process. Fails unless both run, and sets REMEDY if the node's data was refused.
 print_parts() {
     local part CODE REASON status=0
     for part in "${PARTS[@]}"; do
@@ -463,6 +478,7 @@ print_parts() {
             last_error "$part"
             say_wrapped "$part: not running${REASON:+: $REASON}"
             status=1
+            [ "$part" != node ] || ! is_refusal || is_empty "$(data_of_node)" || REMEDY=$(refusal_advice)
         elif [ "$part" = node ]; then
             say "node: pid $PID, port $NODE_PORT"
         else
@@ -488,7 +504,7 @@ print_members() {
 }
 
 machine_status() {
-    local next='' ADVICE='' WHY STEP why
+    local next='' ADVICE='' REMEDY='' WHY STEP why
     say "this machine is $NODE, $([ -n "$SECURE" ] && echo with || echo without) TLS, in $(shown "$DIR")"
     if is_handed_over; then
         if holder "$REDIS_PORT" >/dev/null; then
@@ -505,11 +521,13 @@ machine_status() {
         if [ "$RUNNER" = service ]; then
             say "services: $(service_names)"
             [ "$(on_units is-enabled | sort -u)" = enabled ] || next="The services do not start at boot. To enable them, run: $(line up)"
+            await_attempt
         fi
         print_parts || next="To start this machine's processes, run: $(line up)"
     fi
     ! why=$(advise_restart) || next=$why
     ! address_is_stale || next="This machine's address has changed. To announce the new one, run: $(line up)"
+    next=${REMEDY:-$next}
     ! why=$(obstacle) || next=$why
     print_members
     [[ $STAGE != joining || -n $next ]] || is_admitted || say_wrapped "the join of $NODE is not complete: $WHY"

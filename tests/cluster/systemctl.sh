@@ -5,6 +5,8 @@ set -euo pipefail
 
 is_running() { [ -e "$state.pid" ] && grep -qs '^State:.[^Z]' "/proc/$(<"$state.pid")/status"; }
 
+is_ready() { grep -qs event=listening "$ROOT/run/journal.$(<"$state.run")"; }
+
 load_credentials() {
     local id path
     mkdir -p "$state.credentials"
@@ -50,6 +52,7 @@ for unit; do
     is-enabled*) if [ -e "$state.enabled" ]; then echo enabled; else echo disabled; fi ;;
     reset-failed*) ;;
     show*MainPID*) if is_running; then cat "$state.pid"; else echo 0; fi ;;
+    show*ActiveState*) if ! is_running; then echo inactive; elif is_ready; then echo active; else echo activating; fi ;;
     show*StartTimestamp*) date -r "$state.pid" ;;
     show*InvocationID*) cat "$state.run" 2>/dev/null || true ;;
     *) echo "systemctl $*: not known to the stand-in" >&2 && exit 1 ;;

@@ -4,6 +4,7 @@
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 NETWORKS=1
+EXPECTED_ERRORS='event=start_failed.*mixes two states'
 # shellcheck source-path=SCRIPTDIR source=../hosts.sh
 . "$(dirname "$0")/../hosts.sh"
 
@@ -22,6 +23,10 @@ seq 300 | awk '{ print "key/" $1 "\t" $1 }' >"$TMP/keys.tsv"
 must gureum 1 host --name n1 --address kv1
 must cli 1 -w 1 load "$TMP/keys.tsv"
 echo 'log_slow = 200' >>"$old/etc/n1.conf"
+
+cp -a "$old" "$TMP/copy" 2>/dev/null
+exits "a copy of the directory cannot act for the machine" 1 "is a copy of $old" gureum 1 leave --dir "$TMP/copy"
+exits "nor stop its node" 0 'n1 is not running' gureum 1 down --dir "$TMP/copy"
 
 # ---- the conversion ----
 
@@ -64,6 +69,16 @@ equals "and leaves neither files nor enabled units" '' "$(find "$etc" "${store%/
 
 exits "host --service founds a cluster" 0 'n1 is running at kv1:7600' gureum 1 host --service --name n1 --address kv1
 equals "which it cannot found again" '' "$(grep ^initial "$etc/n1.conf")"
+must gureum 1 down
+cp -a "$store" "$TMP/earlier"
+must gureum 1 up
+must gureum 1 down
+cp -a "$TMP/earlier/." "$store"
+exits "up names a refusal and its remedy" 1 'mixes two states.*The data of n1 was refused.*kvcli node remove n1' gureum 1 up
+exits "so does status" 0 'node: not running: the data directory.*next: The data of n1 was refused' gureum 1 status
+grep -o 'MANIFEST-[0-9]*' <<<"$out" >"$store/CURRENT"
+exits "the service starts after the remedy" 0 'n1 is running' gureum 1 up
+exits "and status has forgotten the refusal" 1 '' grep refused <(gureum 1 status)
 must gureum 1 down
 rm -r "$store"
 exits "up does not start without the data" 1 "The data of n1 is not in $store" gureum 1 up
