@@ -432,7 +432,7 @@ int dns_text_next(struct dns_text *t, struct dns_part_record *out)
                 give_up(r);
             return KV_E_MALFORMED;
         }
-        s.rest = buf_bytes(&r->statement.text);
+        s.rest = s.source = buf_bytes(&r->statement.text);
         if (s.rest.data[0] != '$')
             return finish_record(r, read_record(t, &s, out), out);
         if (!run_directive(r, &s))

@@ -20,6 +20,10 @@ bool dns_scan_fail(struct dns_scan *s, const char *format, ...)
     va_start(args, format);
     vsnprintf(s->why, DNS_WHY_MAX, format, args);
     va_end(args);
+    const char *hint = s->source.len ? typed_lookalike(s->source) : NULL;
+    size_t len = strlen(s->why);
+    if (hint)
+        snprintf(s->why + len, DNS_WHY_MAX - len, "; %s", hint);
     return false;
 }
 
@@ -32,10 +36,9 @@ bool dns_scan_reject(struct dns_scan *s, struct bytes text, const char *format, 
     va_start(args, format);
     vsnprintf(reason, sizeof reason, format, args);
     va_end(args);
-    const char *hint = typed_lookalike(bytes_str(shown));
-    return dns_scan_fail(s, "%s%s%s '%s%s' %s%s%s", s->subject ? s->subject : "", s->subject ? " " : "",
-                         s->field, shown, text.len > SHOWN_MAX ? "..." : "", reason, hint ? "; " : "",
-                         hint ? hint : "");
+    s->source = s->source.len ? s->source : text;
+    return dns_scan_fail(s, "%s%s%s '%s%s' %s", s->subject ? s->subject : "", s->subject ? " " : "", s->field,
+                         shown, text.len > SHOWN_MAX ? "..." : "", reason);
 }
 
 /* ---- words ---- */

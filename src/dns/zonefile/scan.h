@@ -17,6 +17,7 @@ struct dns_word {
 
 struct dns_scan {
     struct bytes rest;   /* the text that has not been read */
+    struct bytes source; /* The statement, in which a failure looks for an invisible cause; may be empty. */
     struct bytes origin; /* completes relative names; if it is empty, a name must contain a dot */
     const char *subject; /* what is being read, for messages: a type or a directive; may be NULL */
     const char *field;

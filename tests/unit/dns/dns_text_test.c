@@ -58,6 +58,9 @@ static void errors_name_the_line_the_field_and_the_value(void **state)
           "a.lab. 1 IN A 192.0.2.255\n"
           "9: A address '192.0.2.256' is not an IPv4 address\n"
           "10: $GENERATE range '0-2000000000' has more than 1,000,000 numbers\n");
+    reads(
+        "lab", "a\u00a01\u00a0A\u00a0192.0.2.1\n",
+        "1: the type is missing; it has a no-break space or another invisible character; retype the line\n");
 }
 
 static void a_missing_ttl_is_the_soa_minimum_or_the_previous_ttl(void **state)
