@@ -58,7 +58,8 @@ static void check_exclusive(struct lock_check *c, const struct lock_witness *w, 
     }
 }
 
-/* Only contenders without a limit on their wait count, because the others take a free lock at that limit. */
+/* Only contenders without a limit on their wait count, because the others take a free lock at that limit. So does a newcomer whose
+ * clock makes the lock look idle. Neither publishes a turn, so neither overtakes anybody for good. */
 static void check_fair(struct lock_check *c, const struct lock_witness *w)
 {
     uint64_t now_us = c->run->sim->now_us;
@@ -70,7 +71,8 @@ static void check_fair(struct lock_check *c, const struct lock_witness *w)
             now_us > max_u64(c->free_since_us, other->joined_us) + IDLE_MAX_US)
             violate(c, "fair", other, "has waited for a free lock since %.3f ms",
                     (double)c->free_since_us / 1e3);
-        if (w->contender.wait_until_us != UINT64_MAX || w->began_us <= other->joined_us)
+        if (w->contender.wait_until_us != UINT64_MAX || (w->clock_error_ms && !w->joined_us) ||
+            w->began_us <= other->joined_us)
             continue;
         other->passed_us = other->passed_us ? other->passed_us : now_us;
         if (!c->has_deaths || now_us > other->passed_us + PASSED_MAX_US)
