@@ -9,7 +9,7 @@
 # shellcheck source-path=SCRIPTDIR source=../release.sh
 . "$(dirname "$0")/../release.sh"
 
-use_release "an upgrade without a failed request" previous kvd kvcli kvgate
+use_release "an upgrade without a failed request" previous kvd kvcli kvgate kvdns
 declare -A BINS=([old]=$OLD [new]=$KV_BIN) PORTS=()
 LEASE_S=$((15 * PATIENCE))
 TRANSFER="redis.call('RPUSH', 'ledger', string.rep('x', 500))
@@ -89,11 +89,14 @@ must kvcli dns add www.example.lab A 10.0.0.1
 # The old gateway lacks --page-collections, and has joined the pages after each of its transfers.
 must redis new rpush ledger "$(printf %020000d 0)"
 exits "the ledger is paged" 0 ' 1 whole' kvcli collections check
-kvcli dump --types --strict | grep -vE '"key":"(lease/|dns/)' >"$TMP/dump"
+# A dump changes the id of a lock, which the old check does not expect.
+kvcli dump --types --strict | grep -vE '"key":"(lease/|dns/|turns|leader/)' >"$TMP/dump"
+locks=$(kvcli get --strict turns leader/old leader/new) || die "the locks are readable"
 must cluster kill 1 2 3
 install_programs "$OLD"
 must cluster start 1 2 3
 soon_exits "the old release opens the stores that today's has left in a crash" 0 ' equal, 0 different' cli old check "$TMP/dump"
+equals "it has the same locks" "$locks" "$(cli old get --strict turns leader/old leader/new)"
 soon_exits "it reads the paged ledger" 0 "^$((transfers + 1))\$" redis old llen ledger
 soon_exits "and serves the zone" 0 '^10.0.0.1$' dig @127.0.0.1 -p $((KV_DNS + 1)) +short www.example.lab
 kill "${gateways[@]}"
