@@ -7,6 +7,7 @@
 
 #include "base/number.h"
 #include "kv_error.h"
+#include "kv_gateway.h"
 
 /* libkv supplies the millisecond, and the monotonic clock the rest. A script's worker has no handle, only the offset. */
 uint64_t gate_now_us(struct gate *g)
@@ -21,6 +22,11 @@ uint64_t gate_now_us(struct gate *g)
 uint64_t gate_now_ms(struct gate *g)
 {
     return gate_now_us(g) / 1000;
+}
+
+bool gate_time_may_be_late(struct gate *g)
+{
+    return g->kv ? !kv_confirmed_time_ms(g->kv) : g->time_may_be_late;
 }
 
 uint64_t gate_wall_ms(void)

@@ -104,6 +104,7 @@ struct gate {
     uv_idle_t awake;
     uint64_t begun_us;
     uint64_t clock_offset_us; /* The cluster's time minus the monotonic clock; 0: no node has answered yet. */
+    bool time_may_be_late;    /* In a script's worker, which has no handle to ask. */
     size_t waiting_bytes;     /* what options.memory_mib limits */
     size_t watch_bytes;       /* The part of waiting_bytes that watches use; see watch_budget.h. */
     char own_node[256];       /* the first of options.nodes */
@@ -121,6 +122,8 @@ static inline int gate_stamp_cmp(struct kv_stamp a, struct kv_stamp b)
  * Before the first reply after a start or a sleep, the result may be late, so nothing expires early. */
 uint64_t gate_now_ms(struct gate *g);
 uint64_t gate_now_us(struct gate *g);
+/* Whether that time may yet step forward, which would shorten a new TTL. */
+bool gate_time_may_be_late(struct gate *g);
 
 /* This machine's wall clock, for certificates and labels. */
 uint64_t gate_wall_ms(void);

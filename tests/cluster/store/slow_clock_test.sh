@@ -21,9 +21,10 @@ exits "they refuse a put with a TTL, and name the cause" 3 'wall clocks .* disag
 exits "they refuse a new TTL for a key" 3 'wall clocks .* disagree' kvcli expire old 600
 equals "an older TTL has not ended" value "$(kvcli --strict get old)"
 if has_redis; then
-    writes_hash() { [[ $(redis hset hash field value) = [01] ]]; }
+    writes_hash() { [[ $(redis hset hash field value other value) = [012] ]]; } # The other field keeps the key without a TTL.
     soon "the gateway writes a hash" 30 writes_hash
     matches "the gateway refuses the TTL of a field" '^UNAVAILABLE a TTL cannot begin' "$(redis hexpire hash 600 fields 1 field)"
+    matches "also in a script" 'a TTL cannot begin' "$(redis eval "return redis.call('hexpire', KEYS[1], 600, 'fields', 1, 'field')" 1 hash)"
 else
     skip "Redis clients" "redis-tools are not installed"
 fi

@@ -5,7 +5,6 @@
 #include "gate/redis/redis.h"
 #include "gate/redis/refusal.h"
 #include "gate/word.h"
-#include "kv_gateway.h"
 
 static struct type_call make_call(struct command *c, struct reply *reply, struct arena *arena)
 {
@@ -18,7 +17,7 @@ static struct type_call make_call(struct command *c, struct reply *reply, struct
                               .reply = reply,
                               .random = &c->conn->redis->random,
                               .now_ms = c->cell ? c->cell->now_ms : gate_now_ms(c->gate),
-                              .time_may_be_late = c->gate->kv && !kv_confirmed_time_ms(c->gate->kv),
+                              .time_may_be_late = gate_time_may_be_late(c->gate),
                               .items = {.arena = arena, .limit_bytes = paging_limit_bytes(c->gate)}};
 }
 

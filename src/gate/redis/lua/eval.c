@@ -251,7 +251,8 @@ static bool begin_eval(struct script_job *job, struct script_header *header, str
     e->waits_before = part_host(c)->waits;
     if (!loan_put(body,
                   (struct loan_terms){e->rights, c->database, c->gate->o->collection_max_mib,
-                                      c->gate->o->read_max_mib, c->gate->clock_offset_us},
+                                      c->gate->o->read_max_mib, c->gate->clock_offset_us,
+                                      gate_time_may_be_late(c->gate)},
                   cell_step(c->cell)) ||
         !command_charge(c, body->len - loan_start)) {
         command_overloaded(c, NO_MEMORY);

@@ -52,6 +52,7 @@ bool executor_begin(struct executor *e, struct bytes loan)
     e->options.collection_max_mib = e->terms.collection_max_mib;
     e->options.read_max_mib = e->terms.read_max_mib;
     e->gate.clock_offset_us = e->terms.clock_offset_us;
+    e->gate.time_may_be_late = e->terms.time_may_be_late;
     e->script.cell = &e->step.cells[0]->cell;
     e->script.database = e->terms.database;
     e->host.refusal = REFUSAL_NONE;

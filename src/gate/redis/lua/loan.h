@@ -15,8 +15,8 @@ enum loan_rights { LOAN_NONE, LOAN_READ, LOAN_WRITE };
 struct loan_terms {
     enum loan_rights rights; /* With LOAN_NONE, the values stay in the gateway. */
     uint32_t database;
-    uint32_t collection_max_mib, read_max_mib; /* This width leaves no padding in the message. */
-    uint64_t clock_offset_us;                  /* As in struct gate. */
+    uint32_t collection_max_mib, read_max_mib;  /* This width leaves no padding in the message. */
+    uint64_t clock_offset_us, time_may_be_late; /* As in struct gate. */
 };
 
 /* The gateway appends a loan of the visible cells to a message. Returns false if memory is short. */
