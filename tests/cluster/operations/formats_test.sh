@@ -17,7 +17,7 @@ JSON
 kvcli dump l/ >before
 kvcli scan --values l/ >listing
 must kvcli put l/heap changed
-exits "a listing is recognised" 0 "^6 loaded.*has the .* of scan --values" kvcli load listing
+exits "a listing is recognised" 0 '^6 loaded[^:]*$' kvcli load listing
 exits "and loads back unchanged" 0 '^6 equal' kvcli check before
 equals "without further keys" 6 "$(kvcli scan l/ | wc -l)"
 exits "a dump protects a value that looks like a listing's" 0 '^1 equal[^:]*$' kvcli check <(kvcli dump l/quoted)
@@ -53,7 +53,7 @@ exits "scan says what will not load back" 0 'warning: .*2 of its keys.*kvcli dum
 kvcli scan --values l/ >listing 2>/dev/null
 exits "a listing does not replace a collection" 6 '^6 loaded, 1 failed.*l/hash: .*was kept' kvcli load listing
 equals "which is intact" 1 "$(redis-cli -p "$(redis_port 1)" hget l/hash field)"
-exits "plain text replaces it with a warning" 0 'warning: a string has replaced' kvcli load <(kvcli scan --values l/hash 2>/dev/null)
+exits "plain text replaces it with a warning" 0 'l/hash: a plain value has replaced.*warning: 1 key has lost its type' kvcli load <(kvcli scan --values l/hash 2>/dev/null)
 
 # ---- spreadsheets, JSON and .env ----
 
@@ -63,10 +63,11 @@ printf 'flag\tstate\towner\r\nsearch\ton\tann\r\n' >flags.tsv
 exits "a third column does not join the value" 2 'line 1: .*third column.*Nothing was done' kvcli load flags.tsv
 exits "a piped .env file with tabs" 2 '^0 loaded.*--format env' kvcli load - <<<$'PORT=5432\t# database'
 printf 'key\tvalue\ncity\t"Seoul\tKorea"\n' >cities.tsv
-exits "a spreadsheet's quotes are removed" 0 "^1 loaded.*line 2 has a spreadsheet's quotes" kvcli load cities.tsv
+exits "a spreadsheet's quotes are removed" 0 '^1 loaded' kvcli load cities.tsv
 equals "from a cell with a tab" $'Seoul\tKorea' "$(kvcli get city)"
-exits "quotes that stay are reported" 0 'warning: .*line 1 has a value in quotes' kvcli load <(printf 'a\t"x, y"\n')
-exits "unless the format is named" 0 '^1 loaded[^:]*$' kvcli load --format tsv <(printf 'a\t"x, y"\n')
+exits "a value in quotes is literal" 0 '^1 loaded[^:]*$' kvcli load <(printf 'a\t"x, y"\n')
+equals "and keeps them" '"x, y"' "$(kvcli get a)"
+exits "a header below a row is refused" 2 'line 2: a header row.*--format tsv' kvcli load <(printf 'By\tKim\nkey\tvalue\n')
 echo '{"version": 1.10, "debug": true, "db": {"port": 1}}' >flat.json
 exits "a nested member" 2 '"db" is nested.*Nothing was done' kvcli load flat.json
 sed -i 's/, "db.*/}/' flat.json
@@ -74,7 +75,10 @@ exits "a flat object" 0 '^2 loaded.*one JSON object' kvcli load flat.json
 equals "keeps the text of its values" '1.10 true' "$(kvcli get version) $(kvcli get debug)"
 must kvcli load - <<<'{"key":"ZW50cnk=","create_revision":2,"mod_revision":2,"version":1,"value":"aGk="}'
 equals "an entry that jq has selected from an export is decoded" hi "$(kvcli get entry)"
-exits "a value that may still be encoded" 0 'warning: .*--format consul' kvcli load - <<<'{"key":"entry","value":"aGk="}'
+must kvcli put entry aGk=
+kvcli --json dump entry >encoded.json
+exits "a dumped value that resembles base64" 0 '^1 loaded[^:]*$' kvcli load encoded.json
+equals "loads unchanged" aGk= "$(kvcli get entry)"
 printf 'DEBUG=false\nWORKERS=4\nDEBUG=true\n' >twice.env
 must kvcli load twice.env
 exits "check compares the last value of a key" 0 '^2 equal, 0 different.*1 record was not counted' kvcli check twice.env
@@ -87,8 +91,9 @@ exits "a record that the cluster refuses" 6 '^1 loaded, 1 failed' kvcli load lon
 exits "is read again as .env" 0 '^1 loaded' kvcli load <(sed 's/^0*=/B=/' failed)
 # shellcheck disable=SC2016 # The variable is data.
 printf '%s\n' '# settings' 'export PORT=80 # web' 'URL=http://$HOST/' 'PEM="a\nb"' >.env
-exits "a .env file" 0 '^3 loaded.*line 3 .*no variable was expanded.*line 4 .*control character' kvcli load .env
-equals "is stored without its comments" 80 "$(kvcli get PORT)"
+exits "a .env file" 0 '^3 loaded[^:]*$' kvcli load .env
+equals "is stored without comments, with its variables, and unescaped" $'80 http://$HOST/ a\nb' \
+    "$(kvcli get PORT) $(kvcli get URL) $(kvcli get PEM)"
 printf 'REDIS0009\xfe\x00\x00\x01k\x01v\xff\0\0\0\0\0\0\0\0' >snapshot
 for command in load check import restore; do
     exits "$command names an RDB file" 2 'RDB file.*redis-server .*kvcli import redis://' kvcli $command snapshot

@@ -47,11 +47,9 @@ struct bulk {
     uint64_t done, bad, missing, expired; /* records: all that are done with, and three kinds of them */
     uint64_t unavailable;                 /* The bad records of a check whose keys could not be read. */
     uint64_t unordered;                   /* The puts that no majority has ordered. */
-    uint64_t flattened;                   /* The mergeable keys that a plain value has replaced. */
-    uint64_t replaced_collections;        /* The collections that a string has replaced. */
-    uint64_t spared;                      /* The locks that a load has left unchanged. */
-    uint64_t last_token;                  /* UINT64_MAX once the file is known not to be a dump. */
-    int refused;                          /* why the rest of the file was not read; KV_OK */
+    uint64_t flattened; /* The collections and mergeable keys that a plain value has replaced. */
+    uint64_t spared;    /* The locks that a load has left unchanged. */
+    int refused;        /* why the rest of the file was not read; KV_OK */
     uint32_t in_flight;
     uint64_t in_flight_bytes;
     double begun;
@@ -68,7 +66,7 @@ struct item {
     struct item *next; /* A later record of the same key, which waits for this one. */
     struct archive_row state;
     struct kv_request request;
-    bool is_state, is_paged, is_putting, checks_type, flattens, replaces_collection;
+    bool is_state, is_paged, is_putting, flattens;
     uint8_t data[]; /* key, value, and what it was read from if that may be written to --failed */
 };
 
@@ -166,11 +164,7 @@ static void on_put(const struct kv_result *r, void *arg)
     b->unordered += r->unordered;
     if (r->status == KV_OK && it->flattens)
         complain(b, b->flattened++, it->number, item_key(it),
-                 "a plain value has replaced this mergeable key");
-    if (r->status == KV_OK && it->replaces_collection)
-        complain(
-            b, b->replaced_collections++, it->number, item_key(it),
-            "warning: a string has replaced this collection; only kvcli dump and backup keep collections");
+                 "a plain value has replaced this collection or mergeable key");
     if (r->status == KV_OK)
         b->done++;
     else
@@ -178,35 +172,13 @@ static void on_put(const struct kv_result *r, void *arg)
     item_done(it);
 }
 
-static bool is_listing(const struct records *r)
+static bool would_flatten(const struct item *it, const struct kv_result *stored)
 {
-    return r->format == FORMAT_SCAN || r->listing_line;
-}
-
-/* The output of scan --values shows collections and mergeable keys as text, which must not replace them. For other files, the
- * type only serves a warning. */
-static bool type_allows_put(struct item *it, const struct kv_result *r)
-{
-    it->flattens = r->status == KV_OK && kind_is_mergeable(r->kind);
-    it->replaces_collection = r->status == KV_OK && !it->flattens &&
-                              collection_kind_of(bytes_of(r->value, r->value_len)) != COLLECTION_NONE &&
-                              collection_kind_of(item_value(it)) == COLLECTION_NONE;
-    if ((it->flattens || it->replaces_collection) && is_listing(&it->bulk->records)) {
-        on_put(&(struct kv_result){.status = KV_E_INVALID,
-                                   .message =
-                                       "this collection or mergeable key was kept, because scan --values "
-                                       "shows it only as text; copy it with kvcli dump"},
-               it);
+    if (stored->status != KV_OK || it->is_state || it->is_paged)
         return false;
-    }
-    return true;
-}
-
-/* An old dump may hold the plain views of mergeable keys. It is recognised by the token order of its keys. */
-static bool may_be_flattened(struct bulk *b, uint64_t token)
-{
-    b->last_token = token > b->last_token && !b->records.typed ? token : UINT64_MAX;
-    return b->last_token != UINT64_MAX || is_listing(&b->records);
+    return kind_is_mergeable(stored->kind) ||
+           (collection_kind_of(bytes_of(stored->value, stored->value_len)) != COLLECTION_NONE &&
+            collection_kind_of(item_value(it)) == COLLECTION_NONE);
 }
 
 /* `difference` is NULL if the key, provided that it was found, equals the record. */
@@ -390,13 +362,19 @@ static void store_item(struct item *it)
 static void on_examined(const struct spare_result *r, void *arg)
 {
     struct item *it = arg;
+    it->flattens = r->outcome == SPARE_NO_LOCK && would_flatten(it, &r->result);
     if (r->outcome == SPARE_SPARED) {
         spared_note(&it->bulk->spared, &it->bulk->progress, r);
         it->bulk->done++;
         item_done(it);
     } else if (r->outcome != SPARE_NO_LOCK) {
         on_put(&r->result, it);
-    } else if (!it->checks_type || type_allows_put(it, &r->result)) {
+    } else if (it->flattens && it->bulk->records.is_listing) {
+        record_failed(it->bulk, it->number, item_key(it), item_raw(it),
+                      "this collection or mergeable key was kept, because scan --values shows it only as "
+                      "text; copy it with kvcli dump");
+        item_done(it);
+    } else {
         store_item(it);
     }
 }
@@ -413,7 +391,6 @@ static void examine(struct item *it)
 static void begin_load(struct item *it)
 {
     struct item *earlier = map_get(&it->bulk->loading, it->token);
-    it->checks_type = may_be_flattened(it->bulk, it->token) && !it->is_state && !it->is_paged;
     if (map_set(&it->bulk->loading, it->token, it) != KV_OK)
         cli_exit_without_memory();
     if (!earlier)
@@ -529,7 +506,7 @@ static void bulk_pump(struct bulk *b)
     draw_progress(b);
 }
 
-/* Reports what was guessed about the file, and what the file holds that Gureum does not store. */
+/* Reports how the file was read, and what the file holds that Gureum does not store. */
 static void report_format(const struct bulk *b)
 {
     const struct records *r = &b->records;
@@ -568,10 +545,9 @@ static void summary(struct bulk *b)
         report_refusal(b, b->refused, "The rest of the input was not read");
     report_format(b);
     if (b->flattened)
-        fprintf(stderr,
-                "kvcli: warning: %llu %s the type counter, set or causal, because the file has only a plain "
-                "value\n",
-                (unsigned long long)b->flattened, human_word(b->flattened, "key has lost", "keys have lost"));
+        fprintf(stderr, "kvcli: warning: %llu %s, because the file has only a plain value\n",
+                (unsigned long long)b->flattened,
+                human_word(b->flattened, "key has lost its type", "keys have lost their types"));
     if (b->expired && !b->cli->json)
         fprintf(stderr, "kvcli: %llu expired %s skipped\n", (unsigned long long)b->expired,
                 human_word(b->expired, "key was", "keys were"));

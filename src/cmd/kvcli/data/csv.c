@@ -79,7 +79,6 @@ struct row {
         columns[WORD_KINDS]; /* How often each kind of header word occurs, and where. */
     bool spaced;             /* a space is in front of such a word */
     bool key, value;         /* it has a key, and a column for the value */
-    bool quoted;
 };
 
 static void take_word(struct row *row, struct bytes text, size_t column)
@@ -124,7 +123,6 @@ static int read_row(struct records *r, struct row *row)
         bool there = trim(buf_bytes(out)).len > 0 || quoted;
         row->filled += there;
         row->width = there ? i + 1 : row->width;
-        row->quoted |= quoted && (key || value);
         row->key |= key && there && out->len > 0;
         row->value |= value;
         take_word(row, buf_bytes(out), i);
@@ -145,7 +143,7 @@ int csv_record(struct records *r)
         return rc;
     bool header_like =
         c->header_line ? bytes_eq(buf_bytes(&r->raw), buf_bytes(&c->heading)) : is_header(&row);
-    if (header_like && r->guessing)
+    if (header_like && !r->format_named)
         return records_refuse(r, "a header row follows other rows; put an empty line after a title, delete a "
                                  "repeated header, or use --format csv to store the row");
     if (row.width > c->width)
@@ -157,15 +155,9 @@ int csv_record(struct records *r)
     if (!row.key || !row.value)
         return records_refuse(r, row.key ? "the row has no value column; add the separator, or delete the row"
                                          : "the key is empty");
-    if (header_like)
-        records_note(r, &r->header_like_line);
-    if (row.width > 2 && row.filled > 1U + (r->lines.value.len > 0))
-        records_note(r, &r->surplus_line);
-    if (c->separator != '\t' || !r->guessing)
-        return 1;
-    if (row.quoted)
-        records_note(r, &r->quotes_line);
-    return tsv_unquote(r);
+    if (!r->surplus_line && row.width > 2 && row.filled > 1U + (r->lines.value.len > 0))
+        r->surplus_line = r->number;
+    return c->separator != '\t' || r->format_named ? 1 : tsv_unquote(r);
 }
 
 /* ---- the first lines ---- */
@@ -236,7 +228,7 @@ static int begin_without_header(struct records *r)
         const uint8_t *at = line->len ? memchr(line->data, c->separator, line->len - 1) : NULL;
         c->spaced = !at || at[1] == ' ';
     }
-    if (!r->guessing || !c->separator || r->line + 2 > r->ahead_count ||
+    if (r->format_named || !c->separator || r->line + 2 > r->ahead_count ||
         lines_is_mark(buf_bytes(&r->ahead[r->line])))
         return KV_OK;
     struct row first = probe(r, r->line);

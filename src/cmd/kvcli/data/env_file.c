@@ -1,6 +1,6 @@
 /* .env files: NAME=VALUE lines with comments, an optional `export`, and values in single or double quotes, which may span
- * lines. Programs disagree about variables and backslashes in such files. This reader expands no variable, reads escapes
- * only in double quotes, and notes the first line where either choice matters. */
+ * lines. Programs disagree about variables and backslashes in such files. This reader expands no variable, and reads
+ * escapes only in double quotes. */
 #include <ctype.h>
 
 #include "cmd/kvcli/data/records.h"
@@ -54,13 +54,6 @@ bool env_is_assignment(struct bytes line)
     return find_name(line, &name) > 0;
 }
 
-static void note_variable(struct records *r, size_t at)
-{
-    uint8_t next = at + 1 < r->raw.len ? r->raw.data[at + 1] : 0;
-    if (!r->env.variable_line && r->raw.data[at] == '$' && (isalpha(next) || (next && strchr("_{(", next))))
-        r->env.variable_line = r->number;
-}
-
 /* A # begins a comment only after a space, so that colours and URLs keep theirs. */
 static int bare_value(struct records *r, size_t after_equals)
 {
@@ -69,7 +62,6 @@ static int bare_value(struct records *r, size_t after_equals)
     for (size_t at = begin; at < r->raw.len; at++) {
         if (r->raw.data[at] == '#' && is_space(r->raw.data[at - 1]))
             break;
-        note_variable(r, at);
         end = is_space(r->raw.data[at]) ? end : at + 1;
     }
     return buf_set(&r->lines.value, bytes_of(r->raw.data + begin, end - begin));
@@ -82,11 +74,8 @@ static uint8_t unescape(struct records *r, size_t *at)
     static const char MEANINGS[] = "\n\r\t\\\"$`";
     uint8_t next = *at + 1 < r->raw.len ? r->raw.data[*at + 1] : 0;
     const char *letter = r->raw.data[*at] == '\\' && next ? strchr(LETTERS, next) : NULL;
-    note_variable(r, *at);
     if (!letter)
         return r->raw.data[*at];
-    if (isalpha(next) && !r->env.escape_line)
-        r->env.escape_line = r->number;
     ++*at;
     return (uint8_t)MEANINGS[letter - LETTERS];
 }

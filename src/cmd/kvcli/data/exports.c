@@ -69,21 +69,21 @@ int exports_check_literal(struct records *r, const json_t *o)
 {
     struct exports *e = &r->exports;
     const json_t *key = json_member(o, "key"), *value = json_member(o, "value");
-    e->has_plain_value |= !key || r->typed || r->lines.expires_ms || json_object_get(o, "stamp") ||
-                          json_string_length(value) % 4 != 0;
-    if (e->has_plain_value || e->undecoded_line)
+    e->is_literal |= !key || r->typed || r->lines.expires_ms || json_object_get(o, "stamp") ||
+                     json_string_length(value) % 4 != 0;
+    if (e->is_literal)
         return 1;
     if (is_encoded_text(key, false) && is_encoded_text(value, !is_encoded_text(key, true)))
         return records_refuse(r, "the key and the value may be in base64, as in an export of etcd; --format "
                                  "etcd decodes them, and --format json does not");
-    e->has_plain_value = json_string_length(value) > 0 && !is_encoded_text(value, false);
+    e->is_literal = json_string_length(value) > 0 && !is_encoded_text(value, false);
     if (!is_encoded_text(value, true))
         return 1;
     if (r->json.arrays || json_object_size(o) > 2 ||
         !bytes_starts_with(buf_bytes(&r->raw), bytes_str("{\"key\":\"")))
         return records_refuse(r, "the value may be in base64, as in an export of Consul; --format consul "
                                  "decodes it, and --format json does not");
-    e->undecoded_line = r->number;
+    e->is_literal = true;
     return 1;
 }
 
@@ -133,7 +133,7 @@ int exports_etcd(struct records *r, json_t *o)
         return KV_E_NO_MEMORY;
     for (size_t i = 0; i < json_array_size(entries); i++)
         r->exports.has_values |= json_object_get(json_array_get(entries, i), "value") != NULL;
-    if (r->guessing && json_array_size(entries) > 0 && !r->exports.has_values)
+    if (!r->format_named && json_array_size(entries) > 0 && !r->exports.has_values)
         return records_refuse(
             r, "no key of this etcd export has a value. Export it without --keys-only, or use --format "
                "etcd to store empty values");

@@ -134,9 +134,9 @@ static int key_and_value(struct records *r, const json_t *o, const json_t *texts
     if (read_time(o, r) != KV_OK)
         return records_refuse(r, "\"expires_ms\" and \"ttl_ms\" must be whole numbers of milliseconds");
     int rc = read_type(r, o);
-    if (rc == KV_OK && has_surplus(r, o))
-        records_note(r, &r->surplus_line);
-    return rc ? rc : r->guessing ? exports_check_literal(r, o) : 1;
+    if (rc == KV_OK && !r->surplus_line && has_surplus(r, o))
+        r->surplus_line = r->number;
+    return rc ? rc : r->format_named ? 1 : exports_check_literal(r, o);
 }
 
 static bool is_scalar(const json_t *field)
@@ -225,7 +225,7 @@ static int object(struct records *r)
         (void)snprintf(r->problem, sizeof r->problem, "invalid JSON: %s", error.text);
         return KV_E_MALFORMED;
     }
-    enum record_format format = r->guessing ? exports_format(o) : r->format;
+    enum record_format format = r->format_named ? r->format : exports_format(o);
     r->lines.expires_ms = r->ttl_ms = 0;
     buf_clear(&r->lines.state);
     r->typed = r->exports.leased = false;

@@ -95,7 +95,7 @@ static bool is_blank(struct bytes line)
 static int record(struct records *r, struct bytes line)
 {
     /* Up to 0.8.0, a dump had plain lines before its mark. */
-    if (lines_is_mark(line) && (r->format <= FORMAT_TSV || (r->guessing && r->csv.separator == '\t')))
+    if (lines_is_mark(line) && (r->format <= FORMAT_TSV || (!r->format_named && r->csv.separator == '\t')))
         r->format = FORMAT_DUMP;
     if (r->format == FORMAT_DUMP)
         return line.len ? dump_record(r, line) : 0;
@@ -214,7 +214,8 @@ static int begin(struct records *r, FILE *file, const char *name, enum record_fo
 {
     struct bytes line, first = bytes_of(NULL, 0);
     int rc = 0;
-    *r = (struct records){.format = format, .guessing = format == FORMAT_TEXT};
+    *r = (struct records){
+        .format = format, .format_named = format != FORMAT_TEXT, .is_listing = format == FORMAT_SCAN};
     if (text_init(&r->lines.text, file, encoding) != KV_OK) {
         PROBLEM(r, "unknown encoding '%s'; iconv --list shows the names", encoding);
         return KV_E_INVALID;
@@ -230,7 +231,7 @@ static int begin(struct records *r, FILE *file, const char *name, enum record_fo
     if (rc < 0 &&
         rc != KV_E_MALFORMED) /* records_line meets a wrong encoding again, after the lines before it. */
         return rc;
-    r->format = r->guessing ? choose_format(name, first) : format;
+    r->format = r->format_named ? format : choose_format(name, first);
     return r->format == FORMAT_TEXT || r->format == FORMAT_CSV ? csv_begin(r) : KV_OK;
 }
 
@@ -246,11 +247,11 @@ int records_init(struct records *r, FILE *file, const char *name, enum record_fo
         ;
     if (rc != 0)
         return rc;
-    uint64_t listing_line = r->listing_line; /* load treats the lines before it as a listing too. */
+    bool is_listing = r->is_listing; /* It holds for the lines before the first $'...' too. */
     records_deinit(r);
     *r = (struct records){0};
     rc = fseeko(file, start, SEEK_SET) == 0 ? begin(r, file, name, format, encoding) : KV_E_IO;
-    r->listing_line = listing_line;
+    r->is_listing = is_listing;
     return rc;
 }
 
@@ -266,46 +267,15 @@ void records_deinit(struct records *r)
     exports_deinit(&r->exports);
 }
 
-void records_note(const struct records *r, uint64_t *line)
-{
-    *line = *line ? *line : r->number;
-}
-
-static void report_line(const char *kind, const char *path, uint64_t line, const char *text)
-{
-    if (line)
-        fprintf(stderr, "kvcli: %s%s: line %llu %s\n", kind, path, (unsigned long long)line, text);
-}
-
 void records_report(const struct records *r, const char *path)
 {
-    report_line("", path, r->guessing ? r->listing_line : 0,
-                "has the $'...' of scan --values, so such quotes were removed; --format tsv keeps them");
-    report_line(
-        r->format == FORMAT_CSV ? "" : "warning: ", path, r->quotes_line,
-        r->format == FORMAT_CSV
-            ? "has a spreadsheet's quotes, so the quotes of all cells were removed; --format tsv keeps them"
-            : "has a value in quotes, which were kept as data; --format csv removes a spreadsheet's "
-              "quotes, and --format tsv keeps them");
-    report_line(
-        "warning: ", path, r->header_like_line,
-        "looks like a header row, but was read as data; put an empty line between a title and its header");
-    report_line(
-        "warning: ", path, r->exports.undecoded_line,
-        "has a value that looks like base64, and was not decoded; --format consul decodes the values of an "
-        "export, and --format json reads them as they are");
     if (r->object.members && r->format != FORMAT_OBJECT)
         fprintf(stderr, "kvcli: %s was read as one JSON object whose members are the keys\n", path);
-    report_line("warning: ", path, r->env.variable_line,
-                "has a $ that may begin a variable, but no variable was expanded; single quotes mark a value "
-                "as literal");
-    report_line("warning: ", path, r->env.escape_line,
-                "has \\n, \\r or \\t in double quotes, which was read as a control character; single quotes "
-                "keep the backslash");
     /* The header key,value in the first line of CSV leaves no doubt. */
-    if (r->csv.header_line > 1 || r->csv.separator == '\t' ||
-        !bytes_starts_with(buf_bytes(&r->csv.heading), bytes_str("key")))
-        report_line("", path, r->csv.header_line, "is a header row, and only the rows below it were read");
+    if (r->csv.header_line && (r->csv.header_line > 1 || r->csv.separator == '\t' ||
+                               !bytes_starts_with(buf_bytes(&r->csv.heading), bytes_str("key"))))
+        fprintf(stderr, "kvcli: %s: line %llu is a header row, and only the rows below it were read\n", path,
+                (unsigned long long)r->csv.header_line);
     if (r->surplus_line)
         fprintf(stderr, "kvcli: warning: %s has further %s, first in line %llu; only %s were read\n", path,
                 r->format == FORMAT_JSON ? "fields" : "columns", (unsigned long long)r->surplus_line,

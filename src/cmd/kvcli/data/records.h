@@ -50,24 +50,18 @@ struct flat_object {
     void *next;      /* An iterator of `members`. */
 };
 
-/* The first lines of a .env file that other programs may read differently, or 0. */
-struct env_file {
-    uint64_t variable_line, escape_line;
-};
-
 /* What the exports of Consul and etcd in the file contained. */
 struct exports {
     enum record_format seen; /* FORMAT_TEXT: neither */
     uint64_t flagged;        /* Consul entries with flags */
     bool leased;             /* The current record is an etcd key with a lease. */
     bool truncated;          /* the export, or a JSON dump, says that it lacks keys */
-    uint64_t undecoded_line; /* The first value that looks like base64 but was read literally, or 0. */
     /* Private. */
     json_t *entries; /* etcd's "kvs" */
     size_t next;
-    bool has_values;      /* An etcd entry had a value. */
-    bool has_plain_value; /* A value was not base64, so the file is not a part of an export. */
-    char scope[160];      /* Consul's partition and namespace */
+    bool has_values; /* An etcd entry had a value. */
+    bool is_literal; /* A record has shown that the file is not a part of an export. */
+    char scope[160]; /* Consul's partition and namespace */
 };
 
 #define RECORD_FORMATS "dump, tsv, csv, json, object, env, scan, consul or etcd"
@@ -86,20 +80,18 @@ struct records {
     uint64_t number;       /* of the record's first line */
     struct buf raw;        /* the record as it stands in the file, in UTF-8 */
     char problem[300];     /* why a record, or the rest of the file, cannot be read */
-    uint64_t listing_line; /* The first line with the $'...' of scan --values, or 0. */
+    bool is_listing;       /* The file is the output of scan --values, as --format or a $'...' shows. */
     uint64_t line;         /* The number of the line that records_line returned last. */
     struct csv csv;
     struct exports exports;
     /* Private. */
-    bool guessing; /* the format was not named */
+    bool format_named; /* by --format, so no line has a second reading */
     struct buf ahead[RECORDS_AHEAD_LINES];
     size_t ahead_count;
-    uint64_t quotes_line, header_like_line; /* The first lines that records_report names, or 0. */
-    struct piece_place next_piece;          /* Its total is 0 unless a collection is unfinished. */
+    struct piece_place next_piece; /* Its total is 0 unless a collection is unfinished. */
     struct buf piece_key;
     struct json_spread json;
     struct flat_object object;
-    struct env_file env;
 };
 
 /* `encoding` is as text_init takes it. If the file can be read twice, this function validates all of it first. It fails as
@@ -108,7 +100,7 @@ int records_init(struct records *r, FILE *file, const char *name, enum record_fo
                  const char *encoding);
 void records_deinit(struct records *r);
 
-/* Prints which lines, columns and fields of the file were not read as data, and which of two readings was chosen. */
+/* Prints which lines, columns and fields of the file were not read as data. */
 void records_report(const struct records *r, const char *path);
 
 /* 1: a record; 0: the end. Every error ends the reading: KV_E_MALFORMED (r->problem, in line r->number), KV_E_IO (errno), or
@@ -121,9 +113,6 @@ int records_check_state(struct records *r, enum kv_kind *kind);
 
 /* Sets r->problem, and returns KV_E_MALFORMED. */
 int records_refuse(struct records *r, const char *problem);
-
-/* Sets `line`, unless it is set already, to the line of the current record. */
-void records_note(const struct records *r, uint64_t *line);
 
 /* The next line, which is valid until the next call. Returns as records_next does. */
 int records_line(struct records *r, struct bytes *line);
@@ -166,7 +155,7 @@ int object_waiting(struct records *r);
 void object_deinit(struct flat_object *f);
 
 /* exports.c. exports_format: FORMAT_CONSUL, FORMAT_ETCD or FORMAT_JSON, judged by the object's fields. The others
- * return as records_next does. exports_check_literal refuses or notes a plain record that may be an entry of an export. */
+ * return as records_next does. exports_check_literal refuses a plain record that may be an entry of an export. */
 enum record_format exports_format(const json_t *o);
 int exports_consul(struct records *r, const json_t *o);
 int exports_etcd(struct records *r, json_t *o);

@@ -49,10 +49,12 @@ static const char *second_reading(struct bytes line, struct bytes key, struct by
         (quoting_of(key) || quoting_of(value) >= (windows || has_tab ? QUOTED_PLAIN : QUOTED_NEEDED)))
         return "these quotes may be data or a spreadsheet's; --format csv removes them, and --format tsv or "
                "--format scan keeps them";
+    if (csv_is_header(key, value))
+        return "a header row follows other rows; put an empty line after a title, or use --format tsv or "
+               "--format scan to store the row";
     if (has_tab)
         return "the line has a third column. Add a header row that names the columns key and value, or use "
-               "--format dump "
-               "for the lines of a dump, or --format tsv if the tab belongs to the value";
+               "--format dump for the lines of a dump, or --format tsv if the tab belongs to the value";
     return NULL;
 }
 
@@ -62,8 +64,7 @@ bool tsv_is_doubtful(struct bytes line)
     split(line, &key, &value);
     bool dropped =
         (key.data[0] == ' ' && env_is_comment(line)) || bytes_starts_with(key, bytes_str("\xef\xbb\xbf"));
-    return dropped || second_reading(line, key, value, false) || csv_is_header(key, value) ||
-           json_begins(line);
+    return dropped || second_reading(line, key, value, false) || json_begins(line);
 }
 
 int tsv_quote_key(struct bytes key, struct buf *line)
@@ -77,28 +78,15 @@ int tsv_quote_key(struct bytes key, struct buf *line)
     return rc;
 }
 
-/* Without --format scan, a field loses its $'...' only if scan --values would print it in exactly this way. */
 static int unquote(struct records *r, struct buf *field)
 {
     if (!bytes_starts_with(buf_bytes(field), bytes_str(LISTING_QUOTE)))
         return KV_OK;
-    struct buf meant = {0}, printed = {0};
-    bool is_key = field == &r->lines.key;
+    struct buf meant = {0};
     int rc = key_parse_field(buf_bytes(field), &meant);
-    if (rc == KV_OK)
-        rc = is_key ? key_print(buf_bytes(&meant), false, &printed)
-                    : key_print_value(buf_bytes(&meant), &printed);
-    bool listed = r->format == FORMAT_SCAN || bytes_eq(buf_bytes(&printed), buf_bytes(field));
-    if (rc == KV_OK && !listed && is_key && printed.len < field->len &&
-        (rc = buf_append_byte(&printed, '\t')) == KV_OK &&
-        (rc = buf_append(&printed, buf_bytes(&r->lines.value))) == KV_OK)
-        listed = tsv_is_doubtful(buf_bytes(&printed));
-    if (rc == KV_OK && listed) {
-        records_note(r, &r->listing_line);
-        rc = buf_set(field, buf_bytes(&meant));
-    }
-    buf_deinit(&meant);
-    buf_deinit(&printed);
+    r->is_listing |= meant.len < field->len;
+    buf_deinit(field);
+    *field = meant;
     return rc;
 }
 
@@ -116,15 +104,11 @@ int tsv_record(struct records *r)
         return records_refuse(
             r, "expected KEY<TAB>VALUE, but found no tab (--format csv reads commas and semicolons, "
                "and --format env reads NAME=VALUE)");
-    const char *problem = !key.len      ? "the key is empty"
-                          : r->guessing ? second_reading(line, key, value, r->lines.text.windows)
-                                        : NULL;
+    const char *problem = !key.len          ? "the key is empty"
+                          : r->format_named ? NULL
+                                            : second_reading(line, key, value, r->lines.text.windows);
     if (problem)
         return records_refuse(r, problem);
-    if (r->guessing && quoting_of(value) == QUOTED_PLAIN)
-        records_note(r, &r->quotes_line);
-    if (r->guessing && csv_is_header(key, value))
-        records_note(r, &r->header_like_line);
     int rc = buf_set(&r->lines.key, key);
     rc = rc ? rc : buf_set(&r->lines.value, value);
     return rc ? rc : r->format == FORMAT_TSV ? 1 : tsv_unquote(r);

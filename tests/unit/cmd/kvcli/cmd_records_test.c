@@ -118,7 +118,7 @@ static void test_listings(void **state)
 {
     READ(CASE("c\tC:\\new\na\t$'-Xmx1g'\n$'-b\\t'\t$''\ne\t$'$\\'x\\''\nf\t-1\n",
               "c=C:\\new|a=-Xmx1g|-b\t=|e=$'x'|f=-1|"),
-         CASE("$'plain'\t$'plain'\n", "$'plain'=$'plain'|"),
+         CASE("$'plain'\t$'plain'\n$'a\t$'b'c\n", "plain=plain|$'a=$'b'c|"),
          CASE("$'name'\tvalue\n$'A=1'\t#fff\n$'a'\t\"x\"\"\"\n", "name=value|A=1=#fff|a=\"x\"\"\"|"),
          CASE("key\tvalue\na\t$'-x'\n", "a=-x|"),
          CASE("key\tvalue\na\t-x\nb\t$'y'\n$''\t1\n", "key=value|a=-x|b=y|!4 key is empty",
@@ -139,7 +139,7 @@ static void test_dumps(void **state)
          CASE(BEGIN "a\t1\nb\t2", "a=1|!3 cut short"),
          CASE(BEGIN "a\t1\n" LINES_MARK ": en", "a=1|!3 cut short"),
          /* Up to 0.8.0, the only mark came late or never. 0.1.0 had escapes without it. */
-         CASE("a\t$'x'\n" LINES_MARK "\nb\\t\t$''\t99\nc\t\\q\n", "a=$'x'|b\t=$''|!4 escape"),
+         CASE("a\tx\n" LINES_MARK "\nb\\t\t$''\t99\nc\t\\q\n", "a=x|b\t=$''|!4 escape"),
          CASE("a\t1,2\n" LINES_MARK "\nb\t\\t\n", "a=1,2|b=\t|", "f.csv"),
          CASE("a\tC:\\\\new\nb\tx\\ty\t99\nc\t1\tz\n", "a=C:\\new|b=x\ty|!3 third column",
               .format = FORMAT_DUMP));
@@ -182,7 +182,8 @@ static void test_headers(void **state)
          CASE("# of x, by y\nname,value\na,1\n", "a=1|"),
          CASE("\"a, b\",\nBy,Kim\n,\nkey,value\na,1\n", "a=1|"),
          CASE("By,Kim\nkey,value\n", "By=Kim|!2 empty line after a title", "f.csv"),
-         CASE("a\t1\nkey,value\n", "a=1|!2 no tab"), CASE("a\t1\nkey\tvalue\n", "a=1|key=value|"),
+         CASE("a\t1\nkey,value\n", "a=1|!2 no tab"),
+         CASE("a\t1\nkey\tvalue\n", "a=1|!2 empty line after a title"),
          CASE("a,\"1\n\nkey,value\n\"\n", "a=1\n\nkey,value\n|", "f.csv"));
 }
 
