@@ -99,7 +99,8 @@ void queue_see_lock(struct queue *q, const struct lease *lock)
         q->state = QUEUE_FIRST;
 }
 
-/* Rule 3. The period is shorter for those who have waited longer, so the order usually survives a death. */
+/* Rule 3. The period is shorter for those who have waited longer, so the order usually survives a death. Short round trips
+ * do not count, because their noise would outweigh that difference. */
 uint64_t queue_grace_us(const struct queue *q, uint64_t free_since_us, uint64_t round_trip_us)
 {
     if (q->state == QUEUE_ALONE || q->state > QUEUE_BEHIND)
@@ -107,6 +108,6 @@ uint64_t queue_grace_us(const struct queue *q, uint64_t free_since_us, uint64_t 
     MUTANT(lock_waiter_ignores_queue, return 0);
     MUTANT(lock_dead_waiter_blocks, if (q->state == QUEUE_BEHIND) return UINT64_MAX / 2);
     uint64_t waited_us = q->since_us ? free_since_us - min_u64(free_since_us, q->since_us) : 0;
-    return GRACE_US + GRACE_US * SENIORITY_US / (SENIORITY_US + waited_us) +
-           GRACE_ROUND_TRIPS * round_trip_us;
+    return max_u64(GRACE_US, GRACE_ROUND_TRIPS * round_trip_us) +
+           GRACE_US * SENIORITY_US / (SENIORITY_US + waited_us);
 }

@@ -101,7 +101,7 @@ const struct cli_command CLI_COMMANDS[] = {
              "  kvcli lock deploy -- make install             # one at a time\n"
              "  kvcli lock --wait 0 --hold 60 daily -- ./job  # cron on many hosts\n"
              "  kvcli lock --ttl 5 leader -- ./scheduler      # leader election\n"
-             "  kvcli lock --expires 60 order/17 -- ./ship    # leaves no key\n"
+             "  kvcli lock --expires 60 order/17 -- ./ship    # the key expires\n"
              "  kvcli lock demo -- sh -c 'echo $KV_LOCK_TOKEN'",
      .least = 1,
      .most = CLI_ARGS_ANY,

@@ -60,7 +60,7 @@ class Place:
         if self.state not in (State.OUTSIDE, State.BEHIND):
             return 0
         waited = max(0, free_since - self._since)
-        return GRACE_S + GRACE_S * SENIORITY_S / (SENIORITY_S + waited) + GRACE_ROUND_TRIPS * round_trip
+        return max(GRACE_S, GRACE_ROUND_TRIPS * round_trip) + GRACE_S * SENIORITY_S / (SENIORITY_S + waited)
 
     def distance(self, lock: Lease) -> float:
         """How many seconds after the holder it has arrived, which in a steady queue is the rest of its wait."""
