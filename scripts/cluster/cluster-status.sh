@@ -192,9 +192,9 @@ print_remedy() {
         print_command "accept the old data, which can lose writes and bring back deleted keys" \
             "$(line down) && KVD_ARGS=$(printf %q "--from-snapshots=$stamp${UP_KVD_ARGS:+ $UP_KVD_ARGS}") $(line up)"
     else
-        say "next: The other nodes cannot refill $(names "${REFUSED[@]}"). Unless you have the right files, restore a backup into a new cluster"
+        say "next: The other nodes cannot refill $(names "${REFUSED[@]}"). Correct the files as described above, or else restore a backup into a new cluster"
     fi
-    say "If you have put the right files back instead, run: $(line start "${REFUSED[@]}")"
+    say "If you have corrected the files instead, run: $(line start "${REFUSED[@]}")"
 }
 
 # The nodes cannot tell a paused, cut-off or delayed member from a lost one, so their advice waits until those faults have ended.

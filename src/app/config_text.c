@@ -37,8 +37,8 @@ static const char *check_bare(char *value, bool *touches_comment)
         end--;
     *end = '\0';
     const char *problem = typed_lookalike(bytes_str(value));
-    if (!problem &&
-        (strpbrk(value, "\"'") || strstr(value, "/*") || fnmatch("*[!, \t][ \t]*=*", value, 0) == 0))
+    if (!problem && (strpbrk(value, "\"'") || strstr(value, "/*") || strstr(value, " ;") ||
+                     fnmatch("*[!, \t][ \t]*=*", value, 0) == 0))
         return "write one setting per line, start a comment with #, and put any other value in quotes";
     return *value ? problem : "the setting has no value";
 }

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "app/lines.h"
-#include "app/utf8.h"
 #include "kv_error.h"
 #include "model/key.h"
 
@@ -12,14 +11,8 @@
 
 int cursor_write(const struct kv_cursor *c, struct buf *out)
 {
-    struct bytes key = bytes_of(c->key, c->key_len);
     int rc = buf_printf(out, "%016" PRIx64 ":", c->token);
-    if (utf8_ok(key))
-        return rc ? rc : lines_escape(key, out);
-    for (size_t i = 0; i < key.len && rc == KV_OK; i++)
-        rc = key.data[i] < 0x80 ? lines_escape(bytes_of(key.data + i, 1), out)
-                                : buf_printf(out, "\\x%02x", key.data[i]);
-    return rc;
+    return rc ? rc : lines_escape(bytes_of(c->key, c->key_len), out);
 }
 
 int cursor_read(struct bytes text, struct buf *key, struct kv_cursor *out)

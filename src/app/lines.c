@@ -1,5 +1,6 @@
 #include "app/lines.h"
 
+#include "app/utf8.h"
 #include "base/base64.h"
 #include "base/number.h"
 #include "kv_error.h"
@@ -45,6 +46,7 @@ static const uint8_t MARK[] = {0xef, 0xbb, 0xbf}; /* of byte order: it means not
 
 int lines_escape(struct bytes field, struct buf *out)
 {
+    static const char HEX[] = "0123456789abcdef";
     int rc = KV_OK;
     if (bytes_starts_with(field, bytes_of(MARK, sizeof MARK))) {
         rc = buf_printf(out, "\\x%02x", field.data[0]);
@@ -52,16 +54,19 @@ int lines_escape(struct bytes field, struct buf *out)
     }
     for (size_t i = 0; i < field.len && rc == KV_OK; i++) {
         uint8_t c = field.data[i];
+        size_t len = utf8_next(bytes_of(field.data + i, field.len - i));
         if (c == '\t')
             rc = buf_append(out, bytes_str("\\t"));
         else if (c == '\n')
             rc = buf_append(out, bytes_str("\\n"));
         else if (c == '\\')
             rc = buf_append(out, bytes_str("\\\\"));
-        else if (c < 0x20 || c == 0x7f)
-            rc = buf_printf(out, "\\x%02x", c);
+        else if (c < 0x20 || c == 0x7f ||
+                 len == 0) /* An editor or grep would change or drop a line that is not UTF-8. */
+            rc = buf_append(out, bytes_of((char[]){'\\', 'x', HEX[c >> 4], HEX[c & 15]}, 4));
         else
-            rc = buf_append_byte(out, c);
+            rc = len == 1 ? buf_append_byte(out, c) : buf_append(out, bytes_of(field.data + i, len));
+        i += len > 1 ? len - 1 : 0;
     }
     return rc;
 }

@@ -182,7 +182,7 @@ const struct cli_command CLI_COMMANDS[] = {
      .arguments = "FILE",
      .summary = "Store the keys and values of a file.",
      .help = "The file - is standard input. The format comes from --format, the extension (.csv, .json, "
-             ".env), or an "
+             ".env, .dump), or an "
              "unmistakable beginning. Any other file has literal KEY<TAB>VALUE lines, in which only the "
              "$'...' of scan --values are removed.\n"
              "  tsv     KEY<TAB>VALUE lines, without escapes or quotes\n"

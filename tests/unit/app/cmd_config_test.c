@@ -56,6 +56,7 @@ static void test_refused(void **state)
     reads(BYTES("/* x\nname = n1 */\n"), "1: expected NAME = VALUE, or a comment that starts with #");
     reads(BYTES("name = n1 /* x\n"), doubtful);
     reads(BYTES("name = n1 data=x\n"), doubtful);
+    reads(BYTES("data = d ; the data\n"), doubtful);
     reads(BYTES("name = n1\nd\0\n"), not_utf8);
     reads(BYTES("name = n1\nzone = caf\xe9\n"), not_utf8);
     reads(BYTES("\xff\xfe#\0\n\0\0\xdc\n\0"), not_utf8);

@@ -23,6 +23,7 @@ static void test_every_byte_survives(void **state)
     assert_int_equal(lines_escape(bytes_of(all, 256), &text), KV_OK);
     assert_null(memchr(text.data, '\n', text.len));
     assert_null(memchr(text.data, '\t', text.len));
+    assert_true(text_is_utf8(buf_bytes(&text)));
     assert_int_equal(lines_unescape(buf_bytes(&text), &back), KV_OK);
     assert_true(bytes_eq(buf_bytes(&back), bytes_of(all, 256)));
 }
@@ -75,7 +76,7 @@ static void test_marks(void **state)
         {"path", "C:\\new", 0, "path\tC:\\\\new"},
         {"port", "5433", 0, NULL},
         {"s", "v\n", 1766034000123, "s\tv\\n\t1766034000123"},
-        {"\xef\xbb\xbfkey", "x", 0, "\\xef\xbb\xbfkey\tx"},
+        {"\xef\xbb\xbfkey", "x", 0, "\\xef\\xbb\\xbfkey\tx"},
     };
     enum { COUNT = sizeof ROWS / sizeof *ROWS };
     struct buf file = {0}, wanted = {0};

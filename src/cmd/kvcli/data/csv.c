@@ -77,19 +77,26 @@ struct row {
     size_t width;  /* The number of columns up to the last filled one. */
     size_t counts[WORD_KINDS],
         columns[WORD_KINDS]; /* How often each kind of header word occurs, and where. */
+    size_t hints;            /* The cells that end with a header word, such as "Default value". */
     bool spaced;             /* a space is in front of such a word */
     bool key, value;         /* it has a key, and a column for the value */
 };
 
 static void take_word(struct row *row, struct bytes text, size_t column)
 {
-    static const char *const WORDS[] = {"value",   "values",    "key",      "keys",     "name",   "id",
-                                        "setting", "parameter", "variable", "property", "option", "flag"};
-    struct bytes word = trim(text);
+    static const char *const WORDS[] = {"value",    "values",   "값",     "key",     "keys",
+                                        "키",       "name",     "id",     "setting", "parameter",
+                                        "variable", "property", "option", "flag"};
+    struct bytes cell = trim(text);
+    const uint8_t *space = cell.len ? memrchr(cell.data, ' ', cell.len) : NULL;
+    struct bytes word = space ? bytes_of(space + 1, (size_t)(cell.data + cell.len - space - 1)) : cell;
     for (size_t w = 0; w < sizeof WORDS / sizeof *WORDS; w++) {
         if (word.len != strlen(WORDS[w]) || strncasecmp((const char *)word.data, WORDS[w], word.len) != 0)
             continue;
-        enum word_kind kind = w < 2 ? WORD_VALUE : w < 4 ? WORD_KEY : WORD_NAME;
+        row->hints++;
+        if (space)
+            return;
+        enum word_kind kind = w < 3 ? WORD_VALUE : w < 6 ? WORD_KEY : WORD_NAME;
         row->columns[kind] = column;
         row->counts[kind]++;
         row->spaced |= column > 0 && text.data[0] == ' ';
@@ -144,8 +151,9 @@ int csv_record(struct records *r)
     bool header_like =
         c->header_line ? bytes_eq(buf_bytes(&r->raw), buf_bytes(&c->heading)) : is_header(&row);
     if (header_like && !r->format_named)
-        return records_refuse(r, "a header row follows other rows; put an empty line after a title, delete a "
-                                 "repeated header, or use --format csv to store the row");
+        return records_refuse(
+            r, "a header row follows other rows; put an empty line after a title, delete the other rows or a "
+               "repeated header, or use --format csv to store the row");
     if (row.width > c->width)
         return records_refuse(
             r, c->header_line
@@ -180,7 +188,8 @@ static bool fits_separator(const struct records *r, const struct buf *line)
            !memchr(line->data, '\t', line->len);
 }
 
-/* Titles may stand above the header: comments, rows with one cell, and any rows that an empty row follows. */
+/* Titles may stand above the header: comments, rows with one cell, and any rows that an empty row follows.
+ * Several rows with two cells are data, which must not be dropped. */
 static bool take_header(struct records *r, size_t index)
 {
     struct csv *c = &r->csv;
@@ -190,6 +199,9 @@ static bool take_header(struct records *r, size_t index)
     for (size_t i = index, filled; i-- > r->line && (filled = probe(r, i).filled) > 0;)
         if (!fits_separator(r, &r->ahead[i]) ||
             (filled > 1 && (r->ahead[i].data[0] != '#' || c->separator == '\t')))
+            return false;
+    for (size_t i = r->line, pairs = 0; i < index; i++)
+        if (probe(r, i).filled > 1 && r->ahead[i].data[0] != '#' && ++pairs > 1)
             return false;
     c->columns[0] = row.columns[row.counts[WORD_KEY] ? WORD_KEY : WORD_NAME];
     c->columns[1] = row.columns[WORD_VALUE];
@@ -236,8 +248,8 @@ static int begin_without_header(struct records *r)
     if (first.filled == 1 && first.value && probe(r, r->line + 1).filled == 0)
         return records_refuse(r, "this may be a title or a key with an empty value; add a header row below a "
                                  "title, or name the format with --format");
-    if (r->format == FORMAT_CSV && first.filled == 2 &&
-        first.counts[WORD_KEY] + first.counts[WORD_VALUE] == 1 && !is_header(&first))
+    if (r->format == FORMAT_CSV && !is_header(&first) &&
+        (first.hints > 1 || (first.filled == 2 && first.counts[WORD_KEY] + first.counts[WORD_VALUE] == 1)))
         return records_refuse(
             r,
             "this may be a header row; name the columns key and value, or use --format csv to store the row");

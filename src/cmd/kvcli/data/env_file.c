@@ -94,7 +94,11 @@ static int quoted_value(struct records *r, size_t at)
             return rc;
         if (r->raw.data[at] == quote)
             break;
+        size_t before = at;
         rc = buf_append_byte(&r->lines.value, quote == '"' ? unescape(r, &at) : r->raw.data[at]);
+        /* In \\host\share, a writer of escapes would also have doubled the last backslash. */
+        is_path |= at == before && at > from && r->raw.data[at] == '\\' && r->raw.data[from] == '\\' &&
+                   r->raw.data[from + 1] == '\\';
         if (rc != KV_OK)
             return rc;
     }
@@ -116,6 +120,8 @@ int env_record(struct records *r)
     if (!after_equals)
         return records_refuse(r, "expected NAME=VALUE, or a comment that begins with #");
     size_t at = skip_spaces(line, after_equals);
+    if (at < line.len && line.data[at] == '`')
+        return records_refuse(r, "programs disagree about backticks; put the value in single quotes");
     bool quoted = at < line.len && (line.data[at] == '"' || line.data[at] == '\'');
     int rc = buf_set(&r->lines.key, name);
     if (rc == KV_OK)

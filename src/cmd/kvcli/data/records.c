@@ -74,8 +74,9 @@ static int dump_record(struct records *r, struct bytes line)
     if (rc == KV_E_MALFORMED && lines_is_mark(line))
         return refuse_cut_dump(r);
     if (rc == KV_E_MALFORMED)
-        PROBLEM(r, "expected KEY<TAB>VALUE as dump writes it; a field is missing, or an escape or the third "
-                   "column is invalid");
+        PROBLEM(r,
+                "expected KEY<TAB>VALUE as dump writes it: with a tab even before an empty value, with "
+                "\\\\ as the escape for a backslash, and with only an expiry or a state in the third column");
     if (rc != 1 || r->lines.state.len == 0)
         return rc;
     enum kv_kind kind;
@@ -119,8 +120,8 @@ static int take_line(struct records *r, struct bytes *line)
         r->number = r->line;
         PROBLEM(r,
                 "the text is not %s. Name the encoding (--encoding windows-1252, euc-kr, utf-16le, "
-                "...; " TEXT_BYTES
-                " stores the raw bytes), or use --format dump if kvcli dump wrote the file",
+                "...; " TEXT_BYTES " stores the raw bytes), or use --format dump if kvcli dump wrote the "
+                "file. Unpack an archive, and save a workbook as CSV",
                 encoding ? encoding : "UTF-8, or has a NUL byte");
         return KV_E_MALFORMED;
     }
@@ -182,11 +183,8 @@ static enum record_format format_of(const char *name)
     static const struct {
         const char *end;
         enum record_format format;
-    } NAMES[] = {{".csv", FORMAT_CSV},
-                 {".json", FORMAT_JSON},
-                 {".jsonl", FORMAT_JSON},
-                 {".ndjson", FORMAT_JSON},
-                 {".env", FORMAT_ENV}};
+    } NAMES[] = {{".csv", FORMAT_CSV},     {".json", FORMAT_JSON}, {".jsonl", FORMAT_JSON},
+                 {".ndjson", FORMAT_JSON}, {".env", FORMAT_ENV},   {".dump", FORMAT_DUMP}};
     size_t n = strlen(name);
     for (size_t i = 0; i < sizeof NAMES / sizeof *NAMES; i++) {
         size_t end = strlen(NAMES[i].end);
@@ -204,8 +202,8 @@ static enum record_format choose_format(const char *name, struct bytes line)
     enum record_format named = format_of(name);
     if (lines_is_mark(line))
         return FORMAT_DUMP;
-    if (named != FORMAT_TEXT)
-        return named;
+    if (named != FORMAT_TEXT) /* dump also writes JSON. */
+        return named == FORMAT_DUMP && json_begins(line) ? FORMAT_JSON : named;
     return json_begins(line) ? FORMAT_JSON : bytes_eq(line, bytes_str(ENV_MARK)) ? FORMAT_ENV : FORMAT_TEXT;
 }
 

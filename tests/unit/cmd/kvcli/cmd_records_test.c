@@ -135,6 +135,7 @@ static void test_dumps(void **state)
          CASE(BEGIN "a\t1\n" END BEGIN "b\t2\n" LINES_END, "a=1|b=2|", "f.json"),
          CASE(BEGIN "a\t1\n" LINES_END_INCOMPLETE "\n", "a=1|"), CASE(BEGIN "a\t1\n", "a=1|!2 cut short"),
          CASE(BEGIN "a\t1\n", "a=1|!2 cut short", .format = FORMAT_DUMP),
+         CASE("a\tx\\ny\n", "a=x\ny|", "f.dump"), CASE("{\"key\":\"a\",\"value\":\"1\"}\n", "a=1|", "f.dump"),
          CASE(BEGIN "a\t1\n" BEGIN "b\t2\n" END, "a=1|!3 cut short"),
          CASE(BEGIN "a\t1\nb\t2", "a=1|!3 cut short"),
          CASE(BEGIN "a\t1\n" LINES_MARK ": en", "a=1|!3 cut short"),
@@ -199,6 +200,10 @@ static void test_csv(void **state)
          CASE("Report\t\n\t\na\t1\n", "!1 may be a title"),
          CASE("Report,\n,\na,1\n", "Report=|a=1|", .format = FORMAT_CSV),
          CASE("Region,Value\na,1\n", "!1 may be a header row", "f.csv"),
+         CASE("Config Key,Config Value\na,1\n", "!1 may be a header row", "f.csv"),
+         CASE("id,name\n1,Kim\n", "!1 may be a header row", "f.csv"), CASE("키,값\na,1\n", "a=1|", "f.csv"),
+         CASE("name,Kim\na,1\n", "name=Kim|a=1|", "f.csv"),
+         CASE("a,1\nb,2\n\nkey,value\nc,3\n", "a=1|b=2|!4 follows other rows", "f.csv"),
          CASE("a,b,c\n", "!1 more than two columns", "f.csv"),
          CASE("a,1\nb\n", "a=1|!2 no value column", "f.csv"), CASE(" , d\n", "!1 key is empty", "f.csv"),
          CASE("a,1\n\"f\"g,h\n", "a=1|!2 closing quote", "f.csv"),
@@ -278,7 +283,8 @@ static void test_env(void **state)
          CASE("D=\"x\"y\n", "!1 closing quote", "prod.env"), CASE("a\t1\n", "!1 NAME=VALUE", "prod.env"),
          CASE("A=C:\\new\nB=\"C:\\\\new\"\nC=\"C:\\Users\"\nD=\"C:\\new\"\n",
               "A=C:\\new|B=C:\\new|C=C:\\Users|!4 single quotes", .format = FORMAT_ENV),
-         CASE("# .env\nA=1\n", "A=1|"));
+         CASE("A=\"\\\\srv\\share\"\n", "!1 single quotes", ".env"),
+         CASE("A=`a # b`\n", "!1 backticks", ".env"), CASE("# .env\nA=1\n", "A=1|"));
 }
 
 static void test_bytes(void **state)
