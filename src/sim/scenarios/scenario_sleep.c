@@ -62,9 +62,9 @@ static void begin_lock(struct writer *w, uint32_t node, const char *key)
                       .op = CLIENT_UPDATE, .key = bytes_str(key), .value = bytes_str("7"), .update = &set});
 }
 
-static void begin_lease(struct writer *w, const char *key)
+static void begin_put(struct writer *w, const char *key, uint64_t ttl_ms)
 {
-    const struct kv_request request = {.ttl_ms = TTL_MS};
+    const struct kv_request request = {.ttl_ms = ttl_ms};
     const struct client_order order = {.op = CLIENT_PUT,
                                        .key = bytes_str(key),
                                        .value = bytes_str("7"),
@@ -91,10 +91,16 @@ static void cluster_sleeps(struct run *r)
     faults_begin(r->faults, FAULT_CLUSTER_SLEEP, 1, 0, SLEEP_MS * UINT64_C(1000));
     rest(r, SLEEP_MS);
     set_peer_delay(r, 50);
-    begin_lease(&w, "new");
+    uint64_t woke_ms = SIM_WALL_MS + sim_now_us(r->sim) / 1000;
+    struct writer plain = {.kv = w.kv};
+    begin_put(&w, "new", TTL_MS);
+    begin_put(&plain, "plain", 0);
     expect(r, sim_wait(r->sim, sim_get(r->sim, reader, at[0], "old", &own))->status != KV_OK,
            "the key has expired during the sleep");
     expect(r, writer_await(r, &w) == KV_OK, "a put succeeds right after the sleep");
+    /* Nodes refuse a TTL that counts from the old time, so only a put without one shows which time the client has. */
+    expect(r, writer_await(r, &plain) == KV_OK && hlc_to_ms(plain.version.hlc) + 1000 >= woke_ms,
+           "a put has a version from after the sleep");
     rest(r, TTL_MS - 2000);
     expect(r, is_read_as(r, 1, KV_STRICT, "new", "7"), "the put has its whole TTL");
     rest(r, 3000);

@@ -9,6 +9,7 @@
 #include "gate/watch/key_watch.h"
 #include "gate/watch/watch_pool.h"
 #include "kv_keys.h"
+#include "kv_gateway.h"
 
 static struct gate gate;
 static kv_event_fn deliver;
@@ -34,6 +35,11 @@ void kv_unfollow(struct kv *kv, struct kv_follower *follower)
 size_t kv_follow_memory(const struct kv_follower *follower)
 {
     return watch_bytes;
+}
+
+uint64_t kv_confirmed_time_ms(struct kv *kv)
+{
+    return kv_time_ms(kv);
 }
 
 uint64_t kv_time_ms(const struct kv *kv)
