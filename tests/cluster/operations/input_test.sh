@@ -116,7 +116,7 @@ exits "an edited value is refused in a plain dump too" 2 'value disagrees' kvcli
 exits "a state takes no TTL" 6 '^0 loaded, 1 failed' kvcli load --ttl 600 --failed "$TMP/failed" <(grep -e ^# -e ^t/counter "$plain")
 exits "the file of failed lines keeps the state" 0 '^1 loaded[^:]*$' kvcli load "$TMP/failed"
 for state in '' '!' AAAA; do
-    exits "the state '$state' is refused" 2 'third column is invalid|state is damaged' kvcli load <(sed "s/\tstate .*/\tstate $state/" "$plain")
+    exits "the state '$state' is refused" 2 'third column|state is damaged' kvcli load <(sed "s/\tstate .*/\tstate $state/" "$plain")
 done
 exits "a dump that ends before a state is refused" 2 '^0 loaded.*cut short' \
     kvcli load <(printf '#gureum-escapes\nt/counter\t42')

@@ -35,13 +35,15 @@ open_cluster() {
     KVD_ARGS_n2='--index on' must cluster start 1 2 4
 }
 
+# hints_waiting is only an upper bound, because the nodes hint a key again when they resolve its abandoned lock.
 check_hints() {
-    local waiting
-    waiting=$(total_of hints_waiting 1 2 4)
-    between "$version: the hints for n3 are found" 10 "$waiting" 1000
+    local key missed
+    missed=$(for key in {1..30}; do kvcli where "key/$key"; done | grep -cE '^homes.* n3( |$)')
+    between "$version: n3 has missed some of the recorded writes" 10 "$missed" 30
+    between "$version: the hints for n3 are found" "$missed" "$(total_of hints_waiting 1 2 4)" 1000
     must cluster start 3
     soon "$version: no hint remains" 60 no_hints
-    between "$version: they were handed over" "$waiting" "$(total_of hints_handed_over 1 2 4)" 10000
+    between "$version: they were handed over" "$missed" "$(total_of hints_handed_over 1 2 4)" 10000
     soon "$version: the cluster is healthy" 60 kvcli health
 }
 

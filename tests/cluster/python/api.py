@@ -242,7 +242,8 @@ def network_partition():
                 if len({"n1", "n2"} & set(db.where(key).replicas)) == minority_replicas)
     key, plain, causal, counter, members = itertools.islice(keys_with(0), 5)
     absent = next(keys_with(1))
-    db.put(plain, "x"), db.causal_put(causal, "x"), db.counter_add(counter), db.set_add(members, "x")
+    every = db.using(w=3)  # A replica that answers late would get a hint on n1 or n2, which could then serve the key.
+    every.put(plain, "x"), every.causal_put(causal, "x"), every.counter_add(counter), every.set_add(members, "x")
 
     def nothing_is_absent(when, client):
         for kind, read, name in [("plain key", client.get, plain), ("key in a session", client.session().get, plain),
@@ -264,6 +265,7 @@ def network_partition():
     minority.causal_put("shared", "milk"), majority.causal_put("shared", "eggs")
     cluster("heal")
     equals("both sides' writes survive", True, until(lambda: sorted(db.get("shared").texts) == ["eggs", "milk"]))
+    until(lambda: all("hints_waiting\t0\n" in kvcli("stats", node, "--tsv").stdout for node in ("n1", "n2")))
     cluster("kill", 3, 4, 5)
     cluster("wait", "dead", 3, 4, 5)
     nothing_is_absent("dead", db)
