@@ -40,9 +40,10 @@ for node in 1 3; do
     soon "and none of the deleted records" 30 answers $node "old$node.%s" ''
 done
 
+# The message differs if the zone lab is itself invisible.
 for words in 'del none.lab' 'show none.lab' 'export none.test' 'zone del none.test'; do
     # shellcheck disable=SC2086 # words
-    exits "dns $words does not report an absence" 3 'may exist on nodes that are unreachable' kvcli --via n1 dns $words
+    exits "dns $words does not report an absence" 3 "may exist on nodes that are unreachable|zone's replicas may be down" kvcli --via n1 dns $words
 done
 exits "a zone that only the servers know is not created again" 5 'already exists' kvcli --via n1 dns zone add "${hidden[0]}"
 exits "nor is it imported over" 3 'cannot be replaced' kvcli --via n1 dns import - "${hidden[0]}" \
