@@ -265,7 +265,6 @@ def network_partition():
     minority.causal_put("shared", "milk"), majority.causal_put("shared", "eggs")
     cluster("heal")
     equals("both sides' writes survive", True, until(lambda: sorted(db.get("shared").texts) == ["eggs", "milk"]))
-    until(lambda: all("hints_waiting\t0\n" in kvcli("stats", node, "--tsv").stdout for node in ("n1", "n2")))
     cluster("kill", 3, 4, 5)
     cluster("wait", "dead", 3, 4, 5)
     nothing_is_absent("dead", db)

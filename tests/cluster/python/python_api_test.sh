@@ -6,6 +6,7 @@
 # shellcheck source-path=SCRIPTDIR source=python.sh
 . "$(dirname "$0")/python.sh"
 
+export KVD_ARGS='--copies-after 0' # A temporary replica could serve a key whose replicas are all dead.
 up api
 use_python
 cases locks

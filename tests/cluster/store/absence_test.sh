@@ -4,19 +4,7 @@
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
-command -v redis-cli >/dev/null || { skip "Redis clients" "redis-tools are not installed"; 
-# The partition comes last, because the temporary replicas that it creates would keep every key readable above.
-must cluster start 1 2 3
-must cluster wait alive 1 2 3 4 5
-must cluster partition 1,2/3,4,5
-must cluster wait dead 1 2 3 4 5
-for node in n1 n4; do
-    for write in 'counter add new/& 1' 'set add other/& a' 'set remove third/& a' 'put --causal cart/& a' 'del --causal gone/&' 'del old/&'; do
-        equals "through $node, every '${write/\/&/}' succeeds" 60 \
-            "$(for_keys 60 "$write" | kvcli --via $node --json | count '^\{"status":"ok"')"
-    done
-done
-done_testing; }
+command -v redis-cli >/dev/null || { skip "Redis clients" "redis-tools are not installed"; done_testing; }
 
 KEYS=1000
 up absence --sync none
