@@ -45,11 +45,19 @@ for words in 'del none.lab' 'show none.lab' 'export none.test' 'zone del none.te
     # shellcheck disable=SC2086 # words
     exits "dns $words does not report an absence" 3 "may exist on nodes that are unreachable|zone's replicas may be down" kvcli --via n1 dns $words
 done
-exits "a zone that only the servers know is not created again" 5 'already exists' kvcli --via n1 dns zone add "${hidden[0]}"
-exits "nor is it imported over" 3 'cannot be replaced' kvcli --via n1 dns import - "${hidden[0]}" \
-    <<<$'@ 60 SOA ns.example.net. root 1 1 1 1 1\n@ 60 NS ns.example.net.'
-check "but it can be deleted" kvcli --via n1 dns zone del "${hidden[0]}"
-check "and a new zone can be added" kvcli --via n1 dns zone add new.test
+ZONE_FILE=$'@ 60 SOA ns.example.net. root 1 1 1 1 1\n@ 60 NS ns.example.net.'
+patient() { kvcli --via n1 --timeout "$DEADLINE_MS" dns "$@"; }
+exits "a zone that only the servers know is not created again" 5 'already exists' patient zone add "${hidden[0]}"
+exits "nor is it imported over" 3 'cannot be replaced' patient import - "${hidden[0]}" <<<"$ZONE_FILE"
+
+signal_servers() { kill "-$1" "$(<"$DIR/n1/dns.pid")" "$(<"$DIR/n2/dns.pid")"; }
+signal_servers STOP
+exits "nor while the servers are silent" 3 'zone may exist' kvcli --via n1 dns import - "${hidden[0]}" <<<"$ZONE_FILE"
+exits "nor is it created then" 3 'zone may exist' kvcli --via n1 dns zone add "${hidden[0]}"
+signal_servers CONT
+
+check "but it can be deleted" patient zone del "${hidden[0]}"
+check "and a new zone can be added" patient zone add new.test
 
 must cluster heal
 for node in 1 5; do

@@ -45,10 +45,14 @@ static int add_first_records(struct dns_work *w, const char *zone, int count, ch
 static int zone_add(struct dns_work *w, const char *zone, struct bytes name, int count, char *const *servers)
 {
     int exit = dns_work_open(w, name);
-    if (exit == EXIT_OK && (dns_zone_soa(w->zone) || dns_work_find_unlisted_soa(w)))
+    if (exit != EXIT_OK)
+        return exit;
+    enum dns_soa soa = dns_work_find_soa(w);
+    if (soa == DNS_SOA_UNKNOWN)
+        return dns_work_not_found(w, "zone");
+    if (soa != DNS_SOA_ABSENT)
         return cli_fail_status(w->cli, KV_E_CONDITION, "the zone already exists");
-    if (exit == EXIT_OK)
-        exit = add_first_records(w, zone, count, servers);
+    exit = add_first_records(w, zone, count, servers);
     if (exit == EXIT_OK)
         exit = dns_work_store(w);
     if (exit == EXIT_OK)
@@ -98,7 +102,7 @@ static int zone_del(struct dns_work *w, struct bytes name)
     struct removal removal = {w, dns_work_open(w, name)};
     if (removal.exit != EXIT_OK)
         return removal.exit;
-    (void)dns_work_find_unlisted_soa(w);
+    (void)dns_work_find_soa(w);
     if (w->zone->record_count == 0)
         return dns_work_not_found(w, "zone");
     const struct dns_node *apex = w->zone->apex;

@@ -64,9 +64,15 @@ int dns_work_open(struct dns_work *w, struct bytes name);
 /* Sets w->zone to a server's excerpt, which suffices to change `name`. Returns false, without a message, if none arrives. */
 bool dns_work_ask_servers(struct dns_work *w, struct bytes name);
 
-/* If an incomplete listing has left w->zone without an SOA record, adds the servers' records of its apex. Returns whether
- * that has brought an SOA record. */
-bool dns_work_find_unlisted_soa(struct dns_work *w);
+enum dns_soa {
+    DNS_SOA_ABSENT,
+    DNS_SOA_LISTED,
+    DNS_SOA_AT_SERVERS,
+    DNS_SOA_UNKNOWN, /* The listing is incomplete, and no server has answered. */
+};
+
+/* If an incomplete listing has left w->zone without an SOA record, adds the servers' records of its apex. */
+enum dns_soa dns_work_find_soa(struct dns_work *w);
 
 /* ---- dns_work.c ---- */
 

@@ -6,7 +6,7 @@
 #include "dns/zone/excerpt.h"
 #include "dns/zone/layout.h"
 
-#define PATIENCE_MS 2000u /* No server may be running. */
+#define PATIENCE_MS 2000u /* No server may be running. A longer --timeout extends the wait. */
 #define POLL_US     20000u
 
 static int exchange(struct cli *cli, struct bytes question_key, struct bytes excerpt_key, struct bytes name,
@@ -17,7 +17,7 @@ static int exchange(struct cli *cli, struct bytes question_key, struct bytes exc
     int rc = kv_put_wait(cli->kv, question_key.data, question_key.len, name.data, name.len, &put, reply);
     if (rc != KV_OK)
         return rc;
-    uint64_t deadline_ms = cli_now_ms() + PATIENCE_MS;
+    uint64_t deadline_ms = cli_now_ms() + (cli->timeout_ms > PATIENCE_MS ? cli->timeout_ms : PATIENCE_MS);
     do {
         usleep(POLL_US);
         rc = kv_get_wait(cli->kv, excerpt_key.data, excerpt_key.len, &get, reply);
@@ -25,7 +25,8 @@ static int exchange(struct cli *cli, struct bytes question_key, struct bytes exc
     return rc;
 }
 
-bool dns_work_ask_servers(struct dns_work *w, struct bytes name)
+/* Returns whether a server has answered. Its excerpt, which may be empty, is then in w->zones. */
+static bool ask(struct dns_work *w, struct bytes name)
 {
     struct buf question_key = {0}, excerpt_key = {0};
     struct kv_result reply;
@@ -37,16 +38,20 @@ bool dns_work_ask_servers(struct dns_work *w, struct bytes name)
         dns_excerpt_apply(&w->zones, bytes_of(reply.value, reply.value_len)) == KV_OK;
     buf_deinit(&question_key);
     buf_deinit(&excerpt_key);
-    w->zone = answered ? dns_zones_find(&w->zones, name) : NULL;
+    return answered;
+}
+
+bool dns_work_ask_servers(struct dns_work *w, struct bytes name)
+{
+    w->zone = ask(w, name) ? dns_zones_find(&w->zones, name) : NULL;
     return w->zone != NULL;
 }
 
-bool dns_work_find_unlisted_soa(struct dns_work *w)
+enum dns_soa dns_work_find_soa(struct dns_work *w)
 {
-    struct dns_zone *zone = w->zone;
-    if (!w->incomplete || dns_zone_soa(zone))
-        return false;
-    (void)dns_work_ask_servers(w, dns_node_name(zone->apex));
-    w->zone = zone;
-    return dns_zone_soa(zone) != NULL;
+    if (dns_zone_soa(w->zone))
+        return DNS_SOA_LISTED;
+    if (w->incomplete && !ask(w, dns_node_name(w->zone->apex)))
+        return DNS_SOA_UNKNOWN;
+    return dns_zone_soa(w->zone) ? DNS_SOA_AT_SERVERS : DNS_SOA_ABSENT;
 }

@@ -119,7 +119,10 @@ static int store(struct import *im)
     int exit = dns_work_open(w, bytes_of(im->file.zone, im->file.zone_len));
     if (exit != EXIT_OK)
         return exit;
-    if (dns_work_find_unlisted_soa(w))
+    enum dns_soa soa = dns_work_find_soa(w);
+    if (soa == DNS_SOA_UNKNOWN)
+        return dns_work_not_found(w, "zone");
+    if (soa == DNS_SOA_AT_SERVERS)
         return cli_fail_status(
             w->cli, KV_E_UNAVAILABLE,
             "the zone exists, but its replicas are unreachable, so its records cannot be replaced; "
