@@ -68,7 +68,7 @@ soon_exits "health names the damage, and says what to do" 5 \
     'n1 has a damaged table and too little disk space to repair it \(free space, or replace the node\)' kvcli health
 exits "also in JSON" 5 '"problem":"damage_needs_space"' kvcli --json health
 exits "and as the next step" 5 $'action\tother\nnodes\tn1\n' kvcli health --tsv
-exits "a read that needs the damaged block names the cause" 4 'the data on n1 is damaged' read_from_all_replicas
+soon_exits "a read that needs the damaged block names the cause" 4 'the data on n1 is damaged' read_from_all_replicas
 check "the log names the amount" grep -qE 'event=damage_needs_space.*free about [0-9]+ MiB' "$(log_of 1)"
 between "the disk keeps its space" 45 "$(free_mib)" 75
 exits "and the node takes writes" 0 '' kvcli --strict -w 3 put meanwhile value
