@@ -316,6 +316,20 @@
     X(lock_dead_waiter_blocks, "a waiter never overtakes a dead one")                                        \
     X(lock_overtaken_waiter_stays, "a waiter that was overtaken does not join the queue again")
 
+/* Each of these bugs breaks one rule of server/coord/scan_order.h or of client/prefix/. */
+#define MUTANT_PREFIX_TABLE(X)                                                                        \
+    X(range_ignores_frontier, "a page of a range has rows that not all members have covered")         \
+    X(range_forgets_skipped, "a page goes on although a member has skipped a level for a stale key")  \
+    X(range_checks_one_partition, "a page of a range is complete if one partition has a majority")    \
+    X(range_resumes_in_level, "the page after a level begins inside that level")                      \
+    X(listing_unconfirmed, "a consistent listing ends without a scan after its reads")                \
+    X(listing_ignores_new_keys, "a consistent listing ignores the keys that its last scan has found") \
+    X(listing_ignores_locks, "a consistent listing takes a locked key for unchanged")                 \
+    X(listing_ignores_dead_keys, "a consistent listing overlooks a key that was created and deleted") \
+    X(listing_ignores_expiry, "a consistent listing keeps a key that has expired since its read")     \
+    X(listing_accepts_minority, "a consistent listing accepts an incomplete scan")                    \
+    X(listing_renews_any_value, "a watcher's listing takes a new value with a TTL for a renewal")
+
 /* Each of these bugs breaks one rule of client/lock/spare.h. */
 #define MUTANT_SPARE_TABLE(X)                                                                    \
     X(spare_lease_by_timestamp, "a bulk command takes a held lock with an old version for free") \
@@ -399,7 +413,7 @@
     MUTANT_TABLE(X) MUTANT_HUB_TABLE(X) MUTANT_CAUSAL_TABLE(X) MUTANT_SESSION_TABLE(X)            \
     MUTANT_DATACENTER_TABLE(X) MUTANT_TXN_TABLE(X) MUTANT_COMMIT_TABLE(X) MUTANT_ORDER_TABLE(X)   \
     MUTANT_PAGE_TABLE(X) MUTANT_EXPIRY_TABLE(X) MUTANT_ROUND_TABLE(X) MUTANT_LEASE_TABLE(X)       \
-    MUTANT_LOCK_TABLE(X) MUTANT_SPARE_TABLE(X)                                                    \
+    MUTANT_LOCK_TABLE(X) MUTANT_SPARE_TABLE(X) MUTANT_PREFIX_TABLE(X)                             \
     MUTANT_INDEX_TABLE(X) MUTANT_DISK_TABLE(X) MUTANT_FILES_TABLE(X) MUTANT_CACHE_TABLE(X)
 /* clang-format on */
 

@@ -20,7 +20,7 @@ enum event_type {
     EV_CONN_CLOSED,    /* an accepted connection is gone */
     EV_STORE_WRITTEN,  /* EF_STORE_WRITE, _MERGE, _META, _HINT_DONE, _DELETE: durable as asked, or failed */
     EV_STORE_READ,     /* EF_STORE_READ */
-    EV_STORE_PAGE,     /* EF_STORE_RANGE, EF_STORE_HINTS, EF_STORE_ROWS */
+    EV_STORE_PAGE,     /* EF_STORE_RANGE, EF_STORE_ORDERED, EF_STORE_HINTS, EF_STORE_ROWS */
     EV_STORE_HAS,      /* EF_STORE_HAS */
     EV_STORE_TREE,     /* EF_STORE_TREE */
     EV_STORE_TOTALS,   /* EF_STORE_TOTALS */

@@ -85,6 +85,11 @@ void message_release(struct message *m)
     }
 }
 
+static size_t range_weight(const struct key_range *range)
+{
+    return range->from.len + range->to.len + range->separator.len;
+}
+
 size_t message_weight(const struct message *m)
 {
     switch (m->type) {
@@ -102,14 +107,14 @@ size_t message_weight(const struct message *m)
     case MSG_PURGE: return keys_weight(m->purge.rows, m->purge.count);
     case MSG_REQUEST: return m->request.key.len + row_weight(&m->request.row);
     case MSG_RESPONSE: return row_weight(&m->response.row);
-    case MSG_SCAN: return m->scan.after.key.len + m->scan.prefix.len;
+    case MSG_SCAN: return m->scan.after.key.len + m->scan.prefix.len + range_weight(&m->scan.range);
     case MSG_SCAN_PAGE:
         return m->scan_page.next.key.len + m->scan_page.lock_log.bytes.len +
                entries_weight(m->scan_page.entries, m->scan_page.count);
     case MSG_WRITE: return m->write.key.len + row_weight(&m->write.row);
     case MSG_READ: return m->read.key.len;
     case MSG_READ_REPLY: return row_weight(&m->read_reply.row);
-    case MSG_RANGE: return m->range.after.key.len + m->range.prefix.len;
+    case MSG_RANGE: return m->range.after.key.len + m->range.prefix.len + range_weight(&m->range.range);
     case MSG_RANGE_PAGE:
         return m->range_page.next.key.len + entries_weight(m->range_page.entries, m->range_page.count);
     default: return 0;

@@ -14,6 +14,7 @@
 #include "model/deed.h"
 #include "model/follow.h"
 #include "model/handshake.h"
+#include "model/range/key_range.h"
 #include "model/lock.h"
 #include "model/lock_log.h"
 #include "model/membership.h"
@@ -217,6 +218,8 @@ struct msg_scan {
     bool locked_keys;                   /* Locked keys are marked, and listed even if they are dead. */
     bool lock_log, lock_images;         /* See server/node/conditional/lock_log.h. */
     bool pages, one_partition, orphans; /* See Scan in gureum.proto. */
+    bool ordered, dead_keys;            /* If `ordered`, `range` takes the place of `after`. */
+    struct key_range range;
 };
 
 struct scan_entry {
@@ -230,6 +233,7 @@ struct msg_scan_page {
     uint8_t complete;     /* enough homes of every partition answered */
     uint8_t all_answered; /* every member that the coordinator could reach answered */
     uint8_t least_fence;  /* See ScanPage in gureum.proto. */
+    uint8_t ordered;      /* The key of `next` is a bound (key_range.h). */
     struct cursor next;
     uint32_t count;
     const struct scan_entry *entries;
@@ -335,6 +339,9 @@ struct msg_range {
     bool local_quorum; /* As in msg_read. */
     bool pages, orphans;
     uint64_t until_token; /* Unless it is 0, the range ends before this token. */
+    bool ordered;         /* The next two fields then replace `after`, as in struct range_request. */
+    struct key_range range;
+    uint64_t live_hlc;
 };
 
 struct msg_range_page {
@@ -342,6 +349,7 @@ struct msg_range_page {
     uint8_t done;
     struct cursor next; /* everything up to here has been looked at */
     uint8_t behind;     /* as in msg_read_reply */
+    uint8_t ordered;    /* As in msg_scan_page. */
     uint32_t count;
     const struct scan_entry *entries;
     struct replica_time time;

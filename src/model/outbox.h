@@ -8,6 +8,7 @@
 #include "base/arena.h"
 #include "base/log.h"
 #include "model/event.h"
+#include "model/range/range_page.h"
 #include "model/garbage/row_filter.h"
 
 enum effect_type {
@@ -22,7 +23,8 @@ enum effect_type {
     EF_STORE_READ,  /* EV_STORE_READ */
     EF_STORE_META,  /* a named value, always synced; EV_STORE_WRITTEN */
     EF_STORE_RANGE, /* a page of the store's own rows in token order; EV_STORE_PAGE */
-    EF_STORE_HINTS, /* a page of the hints for one member with their rows; EV_STORE_PAGE */
+    EF_STORE_ORDERED,   /* A page of headers in byte order; EV_STORE_PAGE. */
+    EF_STORE_HINTS,     /* a page of the hints for one member with their rows; EV_STORE_PAGE */
     EF_STORE_HINT_DONE, /* delete a hint if it is not newer than `stamp`; EV_STORE_WRITTEN */
     EF_STORE_ROWS,      /* a page of rows of a run of tokens; EV_STORE_PAGE */
     EF_STORE_DELETE,    /* delete rows that are still what they were; EV_STORE_WRITTEN */
@@ -85,6 +87,7 @@ struct effect {
             enum key_class keys;
             uint64_t until_token; /* As in `rows`. */
         } range;
+        struct range_request ordered;
         struct {
             uint32_t member;
             struct cursor after;

@@ -394,6 +394,10 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(store_cold_reads, COUNTER, st.cold_reads, "Reads that waited for the disk in a worker thread.") \
     X(memory_rows, GAUGE_ONCE_COUNTER, st.rows_held, "Rows held in memory.") \
     X(memory_rows_bytes, GAUGE_ONCE_COUNTER, st.rows_bytes, "Memory used by the rows in memory.") \
+    X(key_order_state, GAUGE, st.key_order_state, \
+      "State of the keys that are sorted in memory for ranges: 0 never needed, 1 sorting, 2 ready, 3 too large.") \
+    X(key_order_bytes, GAUGE, st.key_order_bytes, \
+      "Memory for the keys that are sorted for ranges.") \
     X(memory_rows_whole, GAUGE_ONCE_COUNTER, st.rows_whole, \
       "Percentage of the token space that is completely loaded into memory.") \
     X(store_pages, COUNTER, st.pages, "Pages read from the store for scans and repair.") \

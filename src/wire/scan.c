@@ -1,4 +1,4 @@
-/* Pages of rows in token order: SCAN and SCAN_PAGE with clients, RANGE and RANGE_PAGE between nodes. */
+/* Pages of rows: SCAN and SCAN_PAGE with clients, RANGE and RANGE_PAGE between nodes. */
 #include "wire/codec.h"
 
 static void entries_encode(struct encoder *e, const struct scan_entry *entries, uint32_t count)
@@ -30,10 +30,34 @@ static struct scan_entry *entries_decode(struct decoder *d, Gureum__Entry *const
     return entries;
 }
 
+static Gureum__KeyRange key_range_encode(struct encoder *e, const struct key_range *range)
+{
+    Gureum__KeyRange out = GUREUM__KEY_RANGE__INIT;
+    out.from = wire_key(e, range->from);
+    out.to = wire_key(e, range->to);
+    out.separator = wire_key(e, range->separator);
+    out.reverse = range->reverse;
+    return out;
+}
+
+static struct key_range key_range_decode(struct decoder *d, const Gureum__KeyRange *range, size_t prefix_len)
+{
+    if (!range)
+        return (struct key_range){0};
+    return (struct key_range){
+        .from = wire_take_prefix(d, range->from),
+        .to = wire_take_prefix(d, range->to),
+        .separator = wire_take_prefix(d, range->separator),
+        .prefix_len = (uint32_t)prefix_len,
+        .reverse = range->reverse != 0,
+    };
+}
+
 static void scan_encode(struct encoder *e, const struct message *m)
 {
     const struct msg_scan *scan = &m->scan;
     Gureum__Cursor after = wire_cursor(e, &scan->after);
+    Gureum__KeyRange keys = key_range_encode(e, &scan->range);
     Gureum__Scan body = GUREUM__SCAN__INIT;
     body.after = &after;
     body.prefix = wire_key(e, scan->prefix);
@@ -47,6 +71,8 @@ static void scan_encode(struct encoder *e, const struct message *m)
     body.pages = scan->pages;
     body.orphans = scan->orphans;
     body.one_partition = scan->one_partition;
+    body.range = scan->ordered ? &keys : NULL;
+    body.dead_keys = scan->dead_keys;
     wire_put_body(e, &body);
 }
 
@@ -66,6 +92,9 @@ static void scan_decode(struct decoder *d, const void *body, struct message *m)
         .pages = b->pages != 0,
         .orphans = b->orphans != 0,
         .one_partition = b->one_partition != 0,
+        .ordered = b->range != NULL,
+        .dead_keys = b->dead_keys != 0,
+        .range = key_range_decode(d, b->range, b->prefix.len),
     };
 }
 
@@ -106,6 +135,7 @@ static void scan_page_encode(struct encoder *e, const struct message *m)
     body.complete = page->complete;
     body.all_answered = page->all_answered;
     body.least_fence = page->least_fence;
+    body.ordered = page->ordered;
     body.lock_log = lock_log.id ? &lock_log : NULL;
     body.next = &next;
     wire_put_body(e, &body);
@@ -122,6 +152,7 @@ static void scan_page_decode(struct decoder *d, const void *body, struct message
         .complete = b->complete != 0,
         .all_answered = b->all_answered != 0,
         .least_fence = b->least_fence != 0,
+        .ordered = b->ordered != 0,
         .lock_log = lock_log_decode(b->lock_log),
         .next = wire_take_cursor(d, b->next),
         .count = entries ? (uint32_t)b->n_entries : 0,
@@ -133,6 +164,7 @@ static void range_encode(struct encoder *e, const struct message *m)
 {
     const struct msg_range *range = &m->range;
     Gureum__Cursor after = wire_cursor(e, &range->after);
+    Gureum__KeyRange keys = key_range_encode(e, &range->range);
     Gureum__Range body = GUREUM__RANGE__INIT;
     body.after = &after;
     body.prefix = wire_key(e, range->prefix);
@@ -141,6 +173,8 @@ static void range_encode(struct encoder *e, const struct message *m)
     body.pages = range->pages;
     body.orphans = range->orphans;
     body.until_token = range->until_token;
+    body.range = range->ordered ? &keys : NULL;
+    body.live_hlc = range->live_hlc;
     wire_put_body(e, &body);
 }
 
@@ -155,6 +189,9 @@ static void range_decode(struct decoder *d, const void *body, struct message *m)
         .pages = b->pages != 0,
         .orphans = b->orphans != 0,
         .until_token = b->until_token,
+        .ordered = b->range != NULL,
+        .range = key_range_decode(d, b->range, b->prefix.len),
+        .live_hlc = b->live_hlc,
     };
 }
 
@@ -166,6 +203,7 @@ static void range_page_encode(struct encoder *e, const struct message *m)
     body.status = page->status;
     body.done = page->done;
     body.behind = page->behind;
+    body.ordered = page->ordered;
     body.next = &next;
     body.queue_us = m->range_page.time.queue_us;
     body.disk_us = m->range_page.time.disk_us;
@@ -181,6 +219,7 @@ static void range_page_decode(struct decoder *d, const void *body, struct messag
         .status = wire_take_status(d, b->status),
         .done = b->done != 0,
         .behind = b->behind != 0,
+        .ordered = b->ordered != 0,
         .next = wire_take_cursor(d, b->next),
         .count = entries ? (uint32_t)b->n_entries : 0,
         .entries = entries,

@@ -65,6 +65,7 @@ static void remember(const struct effect *e)
         d->read.op = e->op;
         break;
     case EF_STORE_RANGE:
+    case EF_STORE_ORDERED:
     case EF_STORE_HINTS:
     case EF_STORE_ROWS:
         d->type = EV_STORE_PAGE;

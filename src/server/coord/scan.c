@@ -7,7 +7,8 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "base/mutant.h"
-#include "server/coord/scan_rows.h"
+#include "base/number.h"
+#include "server/coord/scan_order.h"
 #include "ring/quorum.h"
 #include "kv_error.h"
 #include "model/causal/flatten.h"
@@ -61,6 +62,7 @@ struct scan {
     struct buf front_key; /* the frontier: what all answers cover, up to and with it */
     uint64_t front_token;
     bool front_end;
+    struct scan_order order; /* In byte order, the tokens and the frontier above cover the whole ring. */
 };
 
 struct scans {
@@ -74,6 +76,11 @@ struct scans {
 static bool in_progress(const struct scan *s)
 {
     return heap_contains(&s->timer);
+}
+
+static bool is_ordered(const struct scan *s)
+{
+    return s->order.kind == ORDER_OF_KEYS;
 }
 
 static int place_cmp(struct place a, struct place b)
@@ -129,6 +136,7 @@ static void scan_clear(struct scan *s)
     buf_deinit(&s->prefix);
     buf_deinit(&s->front_key);
     free(s->asked);
+    scan_order_deinit(&s->order);
     scan_rows_deinit(&s->rows);
     *s = (struct scan){.generation = s->generation + 1};
 }
@@ -165,6 +173,7 @@ static int page_begin(struct scan *s)
     s->retry_us = UINT64_MAX;
     s->front_token = s->after_token;
     s->front_end = true;
+    buf_clear(&s->order.frontier);
     return buf_set(&s->front_key, buf_bytes(&s->after_key));
 }
 
@@ -188,7 +197,9 @@ static uint32_t rows_of_each(const struct ring *ring, const struct scan *s)
 {
     uint32_t members = s->scope == SCOPE_GLOBAL ? ring->value.member_count : s->asked_count;
     uint32_t rows = SCAN_PAGE_MAX * scope_homes(ring, s->scope) / members;
-    return rows > SCAN_READ_MIN ? rows : SCAN_READ_MIN;
+    rows = rows > SCAN_READ_MIN ? rows : SCAN_READ_MIN;
+    /* One more than the limit shows whether the range ends with this page. */
+    return is_ordered(s) ? min_u32(rows, s->limit + 1) : rows;
 }
 
 static void set_cursor(struct arena *arena, struct cursor *out, uint64_t token, struct bytes key)
@@ -204,7 +215,12 @@ static void ask(struct scans *all, struct scan *s, struct outbox *out)
     struct cursor after;
     struct bytes prefix = arena_copy(&out->arena, buf_bytes(&s->prefix));
     set_cursor(&out->arena, &after, s->after_token, buf_bytes(&s->after_key));
+    struct key_range range = s->order.asked.range;
+    bool is_copied = key_range_copy(&range, &out->arena) && prefix.len == s->prefix.len;
     s->retry_us = UINT64_MAX;
+    if (is_ordered(s) &&
+        !is_copied) /* Other bounds would select other rows, so the page times out instead. */
+        return;
     for (uint32_t i = 0; i < s->asked_count; i++) {
         if (s->asked[i].state != ASKED_HELD)
             continue;
@@ -218,6 +234,9 @@ static void ask(struct scans *all, struct scan *s, struct outbox *out)
         m->range.pages = s->pages;
         m->range.orphans = s->orphans;
         m->range.until_token = s->until_token;
+        m->range.ordered = is_ordered(s);
+        m->range.range = range;
+        m->range.live_hlc = is_ordered(s) ? s->began_hlc : 0;
     }
 }
 
@@ -262,6 +281,7 @@ static bool complete(const struct scans *all, const struct scan *s)
         quorum_of_ring(ring, (struct quorum_level){.access = QUORUM_READ, .scope = s->scope});
     bool won = true, proven = true;
     MUTANT(scan_one_home, read.needed = 1);
+    MUTANT(range_checks_one_partition, last = is_ordered(s) ? 0 : last);
     for (uint32_t p = ring_partition(ring, s->after_token); p <= last; p++) {
         won = won && quorum_is_won_by(&read, quorum_positions(ring, p, s->scope, answered));
         proven = proven && quorum_proves_absence(&read, quorum_positions(ring, p, s->scope, caught_up));
@@ -304,17 +324,12 @@ static int fill_page(struct scan *s, struct arena *arena, struct msg_scan_page *
         if (!live && !locked)
             continue;
         bytes += key.len;
-        struct bytes kept = arena_copy(arena, key);
-        if (kept.len != key.len)
+        if (scan_rows_entry(&s->rows, i, live, s->locked_keys, arena, &entries[page->count++]) != KV_OK)
             return KV_E_OVERLOADED;
-        struct row header = live ? *live : row_locked_absence();
-        (void)row_flatten(&header); /* A header cannot fail. */
-        header.under_lock = locked;
-        entries[page->count++] = (struct scan_entry){kept, header};
         if (page->count == s->limit || bytes >= SCAN_PAGE_MAX_BYTES) {
             page->done = s->front_end && i + 1 == s->rows.count;
             MUTANT(scan_full_ends, page->done = s->front_end);
-            page->next = (struct cursor){s->rows.at[i].token, kept};
+            page->next = (struct cursor){s->rows.at[i].token, entries[page->count - 1].key};
             break;
         }
     }
@@ -347,13 +362,16 @@ static void finish(struct scans *all, struct scan *s, const struct step *at)
     page->status = judge(all, s, is_complete);
     MUTANT(expiry_late_in_scan, s->began_hlc = at->hlc);
     if (page->status == KV_OK)
-        page->status = fill_page(s, &at->out->arena, page);
+        page->status = is_ordered(s) ? scan_order_fill(&s->order, &s->rows, s->limit, s->began_hlc,
+                                                       &at->out->arena, page)
+                                     : fill_page(s, &at->out->arena, page);
     if (page->status == KV_OK)
         page->complete = is_complete;
     else
         page->count = 0;
     page->all_answered = page->status == KV_OK && count_answered(s) == s->asked_count;
     page->least_fence = s->pages;
+    page->ordered = is_ordered(s);
     heap_remove(&all->timers, &s->timer);
     scan_clear(s);
 }
@@ -370,6 +388,31 @@ static bool goes_on(struct scans *all, struct scan *s, const struct step *at)
     return page_begin(s) == KV_OK && ask_everybody(all, s, at->out) == KV_OK;
 }
 
+static void sort_rows(struct scan *s)
+{
+    struct scan_rows *rows = &s->rows;
+    if (is_ordered(s)) {
+        scan_order_sort(&s->order, rows);
+        return;
+    }
+    scan_rows_sort(rows);
+    while (rows->count && place_cmp(place_of(s, rows->count - 1), front_of(s)) > 0)
+        rows->count--;
+}
+
+/* Moves the frontier back to the row before `end`. */
+static void end_rows_at(struct scan *s, size_t end)
+{
+    struct bytes key = scan_rows_key(&s->rows, end - 1);
+    if ((is_ordered(s) ? scan_order_end_at(&s->order, key) : buf_set(&s->front_key, key)) != KV_OK)
+        return;
+    if (!is_ordered(s)) {
+        s->front_token = s->rows.at[end - 1].token;
+        s->front_end = false;
+    }
+    s->rows.count = end;
+}
+
 /* Ends the listing, and answers unless states must be read first. Their members have just answered, so the wait for them
  * is short. */
 static void close_page(struct scans *all, struct scan *s, const struct step *at)
@@ -379,16 +422,13 @@ static void close_page(struct scans *all, struct scan *s, const struct step *at)
         if (s->asked[i].state != ASKED_ANSWERED)
             s->asked[i].state = ASKED_FAILED;
     s->waiting = 0;
-    scan_rows_sort(rows);
-    while (rows->count && place_cmp(place_of(s, rows->count - 1), front_of(s)) > 0)
-        rows->count--;
-    size_t end = scan_rows_read_states(rows, at->out, s->began_hlc, s->limit,
+    sort_rows(s);
+    /* Several live keys may make one entry of a level. */
+    uint32_t limit = s->order.asked.range.separator.len ? UINT32_MAX : s->limit + is_ordered(s);
+    size_t end = scan_rows_read_states(rows, at->out, s->began_hlc, limit,
                                        id_make(ID_SCAN, serial_of(all, s) * SCAN_STATES_MAX));
-    if (end < rows->count && rows->awaited && buf_set(&s->front_key, scan_rows_key(rows, end - 1)) == KV_OK) {
-        s->front_token = rows->at[end - 1].token;
-        s->front_end = false;
-        rows->count = end;
-    }
+    if (end < rows->count && rows->awaited)
+        end_rows_at(s, end);
     uint64_t due_us = at->now.mono_us + (at->now.mono_us - s->began_us) + SCAN_PATIENCE_US;
     if (rows->awaited)
         wake(all, s, due_us < s->deadline_us ? due_us : s->deadline_us);
@@ -453,7 +493,8 @@ static int scan_begin(struct scan *s, const struct ring *ring, const struct step
             after = (struct cursor){.token = partition_first_token(partition, ring->value.partitions)};
     }
     s->after_token = after.token;
-    if (buf_set(&s->after_key, after.key) || buf_set(&s->prefix, q->prefix) || page_begin(s))
+    if (buf_set(&s->after_key, after.key) || buf_set(&s->prefix, q->prefix) ||
+        scan_order_init(&s->order, q) || page_begin(s))
         return KV_E_OVERLOADED;
     return KV_OK;
 }
@@ -534,7 +575,8 @@ void scans_answer(struct scans *s, const struct step *at, uint32_t member, const
         return;
     int status = m->range_page.status;
     if (status == KV_OK)
-        status = page_add(scan, member, &m->range_page);
+        status = is_ordered(scan) ? scan_order_add(&scan->order, &scan->rows, member, &m->range_page)
+                                  : page_add(scan, member, &m->range_page);
     if (status == KV_E_WRONG_RING) {
         asked->state = ASKED_HELD;
         if (scan->retry_us == UINT64_MAX)

@@ -5,6 +5,8 @@
  * stall a scan: a page may be empty and not `done`. When no member has found anything, as is usual for a rare
  * prefix, the next rows are asked for at once, and the client waits for one page instead of many.
  *
+ * A scan of a range follows the same rules in byte order (scan_order.h). Each of its pages covers all partitions.
+ *
  * A member that cannot be reached, fails or is silent is left out; one that has another ring is asked again.
  * A page waits SCAN_PATIENCE_US for the silent, and longer only while it would be incomplete without them,
  * but never beyond three quarters of the request's time, so that its answer arrives in time. No member

@@ -59,6 +59,7 @@ static int compare_rows(const void *a, const void *b, void *rows)
     if (x->token != y->token)
         return x->token < y->token ? -1 : 1;
     int order = bytes_cmp(key_of(rows, x), key_of(rows, y));
+    order = ((const struct scan_rows *)rows)->reverse ? -order : order;
     order = order ? order : stamp_cmp(y->header.stamp, x->header.stamp);
     return order ? order : (x->member > y->member) - (x->member < y->member);
 }
@@ -109,6 +110,16 @@ bool scan_rows_locked(const struct scan_rows *rows, size_t first)
         if (rows->at[i].header.under_lock)
             return true;
     return false;
+}
+
+int scan_rows_entry(const struct scan_rows *rows, size_t first, const struct row *live, bool marks_locks,
+                    struct arena *arena, struct scan_entry *out)
+{
+    struct row dead = {.kind = ROW_REGISTER, .flags = ROW_TOMBSTONE, .stamp = rows->at[first].header.stamp};
+    *out = (struct scan_entry){arena_copy(arena, scan_rows_key(rows, first)), live ? *live : dead};
+    (void)row_flatten(&out->row); /* A header cannot fail. */
+    out->row.under_lock = marks_locks && scan_rows_locked(rows, first);
+    return out->key.len ? KV_OK : KV_E_OVERLOADED;
 }
 
 static bool differ(const struct scan_rows *rows, size_t a, size_t b)

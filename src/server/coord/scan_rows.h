@@ -29,6 +29,7 @@ struct scan_rows {
     struct state_read *reads;
     uint32_t read_count;
     uint32_t awaited; /* Reads without an answer. */
+    bool reverse;     /* Keys of one token are sorted in descending order. */
 };
 
 void scan_rows_deinit(struct scan_rows *rows);
@@ -50,6 +51,11 @@ const struct row *scan_rows_live(const struct scan_rows *rows, size_t first, uin
 
 /* Whether any member has locked the key that begins at `first`. */
 bool scan_rows_locked(const struct scan_rows *rows, size_t first);
+
+/* Makes the client's entry for the key that begins at `first`, from the result of scan_rows_live. A dead key becomes a tombstone
+ * with its newest version. KV_E_OVERLOADED. */
+int scan_rows_entry(const struct scan_rows *rows, size_t first, const struct row *live, bool marks_locks,
+                    struct arena *arena, struct scan_entry *out);
 
 /* Reads the differing states among the first `limit` keys that may be live. Read number i has the id `first_id` + i.
  * Returns the index at which the page must end, because later keys are not examined. */

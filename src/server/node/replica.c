@@ -528,13 +528,19 @@ static int range(struct node *n, struct endpoint from, const struct message *m)
     if (rc != KV_OK)
         return rc;
     op->local = q->local_quorum;
-    struct effect *e = outbox_add(n->out, EF_STORE_RANGE);
+    op->ordered = q->ordered;
+    uint32_t limit = q->limit == 0 || q->limit > SCAN_PAGE_MAX ? SCAN_PAGE_MAX : q->limit;
+    struct effect *e = outbox_add(n->out, q->ordered ? EF_STORE_ORDERED : EF_STORE_RANGE);
     e->op = op_id(&n->replica, op);
+    if (q->ordered) {
+        e->ordered = (struct range_request){q->range, limit, q->live_hlc};
+        return KV_OK;
+    }
     e->range.after = q->after;
     e->range.prefix = q->prefix;
     e->range.keys = q->pages ? KEYS_OF_PAGES : KEYS_OF_USERS;
     e->range.until_token = q->until_token;
-    e->range.limit = q->limit == 0 || q->limit > SCAN_PAGE_MAX ? SCAN_PAGE_MAX : q->limit;
+    e->range.limit = limit;
     return KV_OK;
 }
 
@@ -563,6 +569,7 @@ void replica_page(struct node *n, const struct event *in)
     outbox_send(n->out, op->from, MSG_RANGE_PAGE, op->id)->range_page = (struct msg_range_page){
         .done = in->page.done,
         .behind = catchup_behind_for(n, op->local),
+        .ordered = op->ordered,
         .next = in->page.next,
         .count = count,
         .entries = entries,

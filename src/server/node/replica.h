@@ -32,6 +32,7 @@ struct replica_op {
     bool counts;      /* as a client's request */
     bool wants_state; /* A client's read is not flattened. */
     bool local;       /* READ, RANGE: for a local quorum. */
+    bool ordered;     /* RANGE: in byte order. */
     uint8_t hint_count;
     uint32_t hints[HOLDERS_MAX];
 };

@@ -290,16 +290,27 @@ void requests_check_rows(struct node *n, struct inbound *c, struct message *m)
 
 /* ---- SCAN ---- */
 
+/* A certificate's prefix is checked against the request's, so the range must not reach beyond that. */
+static bool is_valid_range(const struct msg_scan *q)
+{
+    return key_range_is_within(&q->range, q->prefix) && !q->after.token && !q->after.key.len &&
+           !q->locked_keys && !q->pages && !q->one_partition && !q->orphans;
+}
+
 static void scan(struct node *n, struct inbound *c, struct message *m)
 {
     struct msg_scan *q = &m->scan;
     int rc = admit(n, c, m);
     if (rc == KV_OK && (q->after.key.len > KEY_MAX_BYTES || q->prefix.len > KEY_MAX_BYTES))
         rc = KV_E_TOO_LARGE;
+    if (rc == KV_OK && q->ordered && !is_valid_range(q))
+        rc = KV_E_INVALID;
     if (rc != KV_OK) {
         outbox_send(n->out, to_conn(c->id), MSG_SCAN_PAGE, m->id)->scan_page.status = rc;
         return;
     }
+    if (q->ordered && support_refuses(n, c->id, m->id, RELEASE(0, 9, 0), "a listing in order"))
+        return;
     if (q->limit == 0 || q->limit > SCAN_PAGE_MAX)
         q->limit = SCAN_PAGE_MAX;
     q->timeout_us = bounded_timeout_us(q->timeout_us);

@@ -93,6 +93,7 @@ static void run_one(struct shell *s, struct effect *e)
     case EF_STORE_READ:
     case EF_STORE_META:
     case EF_STORE_RANGE:
+    case EF_STORE_ORDERED:
     case EF_STORE_HINTS:
     case EF_STORE_HINT_DONE:
     case EF_STORE_ROWS:

@@ -72,6 +72,7 @@ static void job_free(struct sim_job *job)
         blob_unref(job->effect.merge.pack);
     buf_deinit(&job->held[0]);
     buf_deinit(&job->held[1]);
+    buf_deinit(&job->held[2]);
     free(job->versions);
     free(job->keys);
     free(job);
@@ -217,6 +218,11 @@ struct sim_job *sim_store_submit(struct sim_store *st, struct effect *e)
     case EF_STORE_RANGE:
         hold(job, 0, &job->effect.range.after.key);
         hold(job, 1, &job->effect.range.prefix);
+        break;
+    case EF_STORE_ORDERED:
+        hold(job, 0, &job->effect.ordered.range.from);
+        hold(job, 1, &job->effect.ordered.range.to);
+        hold(job, 2, &job->effect.ordered.range.separator);
         break;
     case EF_STORE_HINTS: hold(job, 0, &job->effect.hints.after.key); break;
     case EF_STORE_ROWS:

@@ -5,7 +5,8 @@
 #include "model/lock.h"
 #include "sim/world/store_state.h"
 
-#define PASSED_MAX 30u /* rows without the prefix: so few that scans here end pages for it, too */
+#define PASSED_MAX       30u /* rows without the prefix: so few that scans here end pages for it, too */
+#define ORDERED_ROWS_MAX 6u  /* So few that the members' pages of a range end at different keys. */
 
 static void read_row(const struct sim_store *st, const struct effect *e, struct event *out)
 {
@@ -136,6 +137,23 @@ static void read_page(const struct sim_store *st, const struct effect *e, struct
         read_rows(st, e, limit, entries, out);
 }
 
+/* Like the real store without an index, this offers all rows. */
+static void read_ordered(const struct sim_store *st, const struct effect *e, struct arena *arena,
+                         struct event *out)
+{
+    struct range_page page;
+    range_page_init(&page, &e->ordered);
+    page.rows_max = ORDERED_ROWS_MAX;
+    for (size_t i = 0; i < st->rows.count; i++) {
+        const struct record *r = &st->rows.records[i];
+        struct row header = row_visible_header(&r->row, blob_bytes(r->row.payload));
+        KV_ASSERT(collection_is_page_key(r->at.key) || range_page_offer(&page, r->at.key, &header) == KV_OK);
+    }
+    range_page_finish(&page, st->gaps.count ? KV_E_CORRUPT : KV_OK, arena, out);
+    out->page.op = e->op;
+    range_page_deinit(&page);
+}
+
 static void read_has(const struct sim_store *st, const struct effect *e, struct arena *arena,
                      struct event *out)
 {
@@ -205,6 +223,7 @@ void store_look(struct sim_store *st, const struct effect *e, struct arena *aren
     case EF_STORE_HAS: read_has(st, e, arena, out); break;
     case EF_STORE_TREE: read_tree(st, e, arena, out); break;
     case EF_STORE_TOTALS: read_totals(st, e, arena, out); break;
+    case EF_STORE_ORDERED: read_ordered(st, e, arena, out); break;
     default: read_page(st, e, arena, out);
     }
 }

@@ -51,7 +51,7 @@ struct sim_store {
 struct sim_job {
     struct list link;
     struct effect effect; /* its bytes are in `held` */
-    struct buf held[2];
+    struct buf held[3];
     struct row_version *versions; /* EF_STORE_DELETE: its keys are in `held` too */
     struct bytes *keys;           /* EF_STORE_HAS: likewise */
 };

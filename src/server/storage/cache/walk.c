@@ -194,6 +194,20 @@ int rows_page(const struct rows *t, struct rows_page *page)
     return status;
 }
 
+bool rows_visible_header(const struct rows *t, struct bytes key, struct row *header)
+{
+    uint64_t token = key_token(key);
+    const struct segment *g = &t->segments[rows_segment(token)];
+    uint32_t at = segment_find(g, token, key);
+    *header = row_absent();
+    if (at == SEGMENT_NONE)
+        return g->complete;
+    struct row head = held_head(g->rows[at]);
+    struct bytes start = held_payload_start(g->rows[at], *segment_marks(g, at));
+    *header = row_visible_header(&head, start);
+    return !(*segment_marks(g, at) & MARK_UNSURE) && (start.len || !row_is_wrapped(&head));
+}
+
 /* ---- hashes */
 
 /* Returns false at an unsure row. */

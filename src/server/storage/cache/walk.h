@@ -43,6 +43,9 @@ struct rows_page {
 /* KV_E_AGAIN: not all of the next keys are in memory, or the store finds them faster. KV_E_NO_MEMORY. */
 int rows_page(const struct rows *t, struct rows_page *page);
 
+/* Gives the header that a scan shows for the key, which may be absent. Returns false if only the store knows it. */
+bool rows_visible_header(const struct rows *t, struct bytes key, struct row *header);
+
 /* The leaves of a partition's hash tree. False: not all its rows are in memory, or they are too many for one call. */
 bool rows_hash(const struct rows *t, uint32_t partition, uint32_t partitions, uint64_t hashes[TREE_LEAVES]);
 

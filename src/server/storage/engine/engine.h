@@ -520,6 +520,12 @@ static inline void walk_begin(struct walk *w, struct store *s, enum family famil
 bool walk_valid(const struct walk *w);
 void walk_next(struct walk *w);
 void walk_seek(struct walk *w, struct bytes key);
+
+/* These move to the last key before `key` or before the present one, even out of the run's beginning. The sorter cannot be read
+ * backwards, so they are not for the data family. */
+void walk_seek_before(struct walk *w, struct bytes key);
+void walk_previous(struct walk *w);
+
 struct bytes walk_key(const struct walk *w);
 struct bytes walk_value(const struct walk *w);
 

@@ -227,6 +227,23 @@ void walk_seek(struct walk *w, struct bytes key)
     choose(w);
 }
 
+void walk_previous(struct walk *w)
+{
+    KV_ASSERT(w->family != FAMILY_DATA && w->at_engine);
+    rocksdb_iter_prev(w->it);
+    choose(w);
+}
+
+void walk_seek_before(struct walk *w, struct bytes key)
+{
+    KV_ASSERT(w->family != FAMILY_DATA);
+    if (w->it)
+        rocksdb_iter_seek_for_prev(w->it, (const char *)key.data, key.len);
+    choose(w);
+    if (walk_valid(w) && bytes_eq(walk_key(w), key))
+        walk_previous(w);
+}
+
 struct bytes walk_key(const struct walk *w)
 {
     return w->at_engine ? engine_key(w) : w->waiting.key;

@@ -18,19 +18,19 @@
 /* In a table that cannot be opened, every wrong guess fails slowly. The hand moves only a few steps per entry. */
 #define FAILED_LOOKUPS_MAX 32u
 
-struct key_range {
+struct table_range {
     uint64_t first_number, last_number, last_hand;
     bool
         renumbered; /* the newest table lacks the largest key: release 0.3.0 may have restarted the numbering */
 };
 
 /* Returns KV_E_CORRUPT if the journal has no tables, or keys of an unknown format. */
-static int find_key_range(struct store *s, struct key_range *out)
+static int find_key_range(struct store *s, struct table_range *out)
 {
     const rocksdb_livefiles_t *files = rocksdb_livefiles(s->db);
     uint64_t newest_table = 0, its_last_number = 0;
     bool well_formed = true;
-    *out = (struct key_range){.first_number = UINT64_MAX};
+    *out = (struct table_range){.first_number = UINT64_MAX};
     for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
         if (family_named(rocksdb_livefiles_column_family_name(files, i)) != FAMILY_JOURNAL)
             continue;
@@ -99,7 +99,7 @@ static int find_entry(struct store *s, uint64_t number, uint64_t newest_hand, ui
 }
 
 /* Collects the readable live entries in `found`, the oldest first. */
-static int collect(struct store *s, const struct key_range *range, struct list *found, bool *lost)
+static int collect(struct store *s, const struct table_range *range, struct list *found, bool *lost)
 {
     uint64_t hand = range->last_hand, oldest_hand = hand < SORTER_STEPS ? 0 : hand - (SORTER_STEPS - 1);
     unsigned absent = 0;
@@ -124,7 +124,7 @@ static int collect(struct store *s, const struct key_range *range, struct list *
 
 int journal_salvage(struct store *s, bool *lost)
 {
-    struct key_range range;
+    struct table_range range;
     struct list found, *link;
     sorter_clear(&s->sorter);
     *lost = find_key_range(s, &range) != KV_OK;

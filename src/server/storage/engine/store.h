@@ -26,6 +26,7 @@
 #include "model/event.h"
 #include "model/gaps.h"
 #include "model/pack.h"
+#include "model/range/range_page.h"
 #include "model/garbage/row_filter.h"
 
 struct store;
@@ -158,6 +159,20 @@ int store_each(struct store *s, struct token_run run, store_visit *visit, void *
 /* Like store_each, but a value of more than `value_max` bytes may be left out, so that the index can answer. Of such a payload,
  * only a wrapped row's visible header remains. */
 int store_each_key(struct store *s, struct token_run run, size_t value_max, store_visit *visit, void *arg);
+
+/* A pass over the users' keys, without values. {0} is its beginning. */
+struct key_pass {
+    uint64_t token;
+};
+
+/* Visits the next slice of the pass, as store_each_key does. KV_E_AGAIN: more slices follow. */
+int store_pass_keys(struct store *s, struct key_pass *pass, store_visit *visit, void *arg);
+
+/* Offers the page all the rows that it wants. Without an index, this reads the whole store. KV_E_CORRUPT: also if there is a gap. */
+int store_fill_range(struct store *s, struct range_page *page);
+
+/* Reads the header that a scan shows for the key. */
+int store_read_visible(struct store *s, struct bytes key, struct row *header);
 
 /* A page of the hints for `member`, each with its data row (payload included: the caller releases the rows).
  * Bounded by `limit` and about 1 MiB of payload; after an error there is nothing to release. A row that

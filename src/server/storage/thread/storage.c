@@ -172,7 +172,7 @@ static void finish_writes(struct storage *s, struct list *jobs)
         if (i++ % ROWS_EXPECTED == 0)
             rows_foresee(&s->rows, it, jobs);
         struct storage_job *job = container_of(it, struct storage_job, link);
-        rows_follow(&s->rows, job);
+        rows_follow(s, job);
         s->cache_queries -= job->type == EF_STORE_HAS && job->flag;
         if (job->type == EF_STORE_WRITE)
             s->heard_batch = job->batch;
@@ -376,6 +376,7 @@ int storage_create(uv_loop_t *loop, struct store *store, enum sync_mode mode, st
     pthread_condattr_destroy(&monotonic);
     s->loader.in_vain = SEGMENT_NONE;
     s->indexing.due_us = INDEXING_IDLE;
+    ordering_init(&s->ordering);
     if (rows_init(&s->rows) != KV_OK || uv_async_init(loop, &s->wake, on_wake) != 0 ||
         pthread_create(&s->thread, NULL, run_thread, s) != 0) {
         rows_deinit(&s->rows);
@@ -384,6 +385,7 @@ int storage_create(uv_loop_t *loop, struct store *store, enum sync_mode mode, st
     }
     background_init(s);
     s->rows.limit_bytes = MEMORY_LEAST_BYTES;
+    ordering_limit(&s->ordering, MEMORY_LEAST_BYTES);
     struct gaps gaps;
     (void)store_gaps(store, &gaps);
     struct storage_job *told = gaps.count ? job_of_gaps(s) : NULL;
@@ -413,6 +415,8 @@ struct storage_counters storage_counters(struct storage *s)
     c.rows_bytes = s->rows.bytes;
     c.rows_whole = s->rows.complete * UINT64_C(100) / ROWS_SEGMENTS;
     c.rows_loading = s->loader.running;
+    c.key_order_state = s->ordering.state;
+    c.key_order_bytes = ordering_bytes(&s->ordering);
     c.cold_reads = s->reads.cold_reads;
     c.pages = s->reads.pages;
     return c;
@@ -447,7 +451,8 @@ void storage_stop(struct storage *s)
 void storage_destroy(struct storage *s)
 {
     KV_ASSERT(s->joined && s->pool_jobs == 0);
-    struct list *const left[] = {&s->finished, &s->postponed, &s->cold, &s->background, &s->walks, &s->spare};
+    struct list *const left[] = {&s->finished, &s->postponed,        &s->cold, &s->background,
+                                 &s->walks,    &s->ordering.waiting, &s->spare};
     struct list *node;
     for (size_t i = 0; i < sizeof left / sizeof *left; i++)
         while ((node = list_pop_front(left[i])) != NULL)
@@ -456,6 +461,7 @@ void storage_destroy(struct storage *s)
             else
                 storage_job_release(container_of(node, struct storage_job, link));
     rows_deinit(&s->rows);
+    ordering_deinit(&s->ordering);
     pthread_cond_destroy(&s->work);
     pthread_mutex_destroy(&s->lock);
     free(s);

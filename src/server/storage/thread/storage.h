@@ -81,7 +81,8 @@ struct storage_job {
     struct row *tombstones;       /* EF_STORE_EXPIRE: the result for each key, */
     uint64_t by_hlc;              /* and its argument. */
     struct store_has *has;
-    struct store_tree *tree; /* in the arena too */
+    struct store_tree *tree;       /* in the arena too */
+    struct range_request *ordered; /* EF_STORE_ORDERED: the same. */
     struct fetch
         *fetch; /* The rows that the job reads singly (storage_fetch.c), or NULL. It is in the arena. */
     struct hint_total *totals; /* EF_STORE_TOTALS: likewise */
@@ -101,6 +102,7 @@ struct storage_counters {
     uint64_t rows_held, pages_held, rows_bytes; /* in memory now */
     uint64_t rows_whole;                        /* percent of all tokens whose rows are all there */
     bool rows_loading;                          /* more are being read */
+    uint64_t key_order_state, key_order_bytes;  /* See ordering.h. */
     uint64_t last_sync_us;
     uint64_t mean_sync_us;              /* a moving average */
     uint64_t mended;                    /* rows that were copied out of damaged tables */

@@ -161,6 +161,16 @@ static int fill_filter(struct storage_job *job, struct bytes prefix, enum key_cl
     return rc;
 }
 
+static int fill_ordered(struct storage_job *job, const struct effect *e)
+{
+    arena_begin(job);
+    job->ordered = arena_alloc(&job->arena, sizeof *job->ordered);
+    if (!job->ordered)
+        return KV_E_NO_MEMORY;
+    *job->ordered = e->ordered;
+    return key_range_copy(&job->ordered->range, &job->arena) ? KV_OK : KV_E_NO_MEMORY;
+}
+
 static int fill_read(struct storage_job *job, const struct effect *e)
 {
     int rc;
@@ -170,6 +180,7 @@ static int fill_read(struct storage_job *job, const struct effect *e)
         rc = fill_page(job, e->range.after, e->range.limit);
         job->run.until_token = e->range.until_token;
         return rc == KV_OK ? fill_filter(job, e->range.prefix, e->range.keys) : rc;
+    case EF_STORE_ORDERED: return fill_ordered(job, e);
     case EF_STORE_HINTS: job->member = e->hints.member; return fill_page(job, e->hints.after, e->hints.limit);
     case EF_STORE_ROWS:
         rc = fill_page(job, e->rows.after, e->rows.limit);
@@ -281,6 +292,7 @@ bool job_is_write(const struct storage_job *job)
     switch (job->type) {
     case EF_STORE_READ:
     case EF_STORE_RANGE:
+    case EF_STORE_ORDERED:
     case EF_STORE_HINTS:
     case EF_STORE_ROWS:
     case EF_STORE_TREE:

@@ -91,6 +91,8 @@ static void read_in_pool(struct storage_job *job)
     }
     if (job->type == EF_STORE_TOTALS)
         read_totals(job);
+    else if (job->type == EF_STORE_ORDERED)
+        ordering_read_in_pool(job);
     else
         read_page(job);
 }
@@ -288,6 +290,10 @@ static void start_read(struct storage *s, struct storage_job *job)
             read_finish(s, job);
             return;
         }
+    } else if (job->type == EF_STORE_ORDERED) {
+        s->reads.pages++;
+        ordering_start_job(s, job);
+        return;
     } else if (job->type != EF_STORE_TOTALS) {
         s->reads.pages++;
         if (job->type == EF_STORE_RANGE && walk_page(s, job))

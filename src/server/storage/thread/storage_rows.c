@@ -10,27 +10,40 @@
 
 /* ---- what writes mean */
 
-static void forget_key(struct rows *rows, struct bytes key)
+static void forget_key(struct storage *s, struct bytes key)
 {
-    rows_forget(rows, (struct token_run){key_token(key), key_token(key)});
+    rows_forget(&s->rows, (struct token_run){key_token(key), key_token(key)});
+    ordering_written(&s->ordering, key);
 }
 
-static void follow_puts(struct rows *rows, const struct storage_job *job)
+static void follow_row(struct storage *s, struct keyed_row row)
+{
+    rows_written(&s->rows, row);
+    ordering_written(&s->ordering, row.key);
+}
+
+static void follow_delete(struct storage *s, struct bytes key, struct stamp stamp)
+{
+    rows_deleted(&s->rows, key, stamp);
+    ordering_deleted(&s->ordering, key);
+}
+
+static void follow_puts(struct storage *s, const struct storage_job *job)
 {
     uint64_t tokens[STEP_EVENTS_MAX] = {0};
     for (uint32_t i = 0; i < job->put_count; i++)
         tokens[i] = key_token(job->puts[i].key);
-    rows_expect(rows, tokens, job->put_count);
+    rows_expect(&s->rows, tokens, job->put_count);
     for (uint32_t i = 0; i < job->put_count; i++)
-        rows_written(rows, keyed_row_of(job->puts[i].key, &job->puts[i].row));
+        follow_row(s, keyed_row_of(job->puts[i].key, &job->puts[i].row));
 }
 
-static void follow_pack(struct rows *rows, const struct blob *pack)
+static void follow_pack(struct storage *s, const struct blob *pack)
 {
     struct bytes rest = blob_bytes(pack);
     struct packed_row row;
     while (rest.len && pack_take(&rest, &row) == KV_OK)
-        rows_written(rows, (struct keyed_row){row.key, &row.row, row.payload});
+        follow_row(s, (struct keyed_row){row.key, &row.row, row.payload});
 }
 
 static void follow_gaps(struct rows *rows, const struct gaps *gaps)
@@ -40,27 +53,27 @@ static void follow_gaps(struct rows *rows, const struct gaps *gaps)
 }
 
 /* A full disk may end with the engine opened anew, and in it what was refused before. */
-static void follow_refused(struct rows *rows, const struct storage_job *job)
+static void follow_refused(struct storage *s, const struct storage_job *job)
 {
     struct bytes rest = blob_bytes(job->pack);
     struct packed_row row;
     switch (job->type) {
     case EF_STORE_WRITE:
         for (uint32_t i = 0; i < job->put_count; i++)
-            forget_key(rows, job->puts[i].key);
+            forget_key(s, job->puts[i].key);
         break;
-    case EF_STORE_HINT_DONE: forget_key(rows, job->put.key); break;
+    case EF_STORE_HINT_DONE: forget_key(s, job->put.key); break;
     case EF_STORE_MERGE:
         while (rest.len && pack_take(&rest, &row) == KV_OK)
-            forget_key(rows, row.key);
+            forget_key(s, row.key);
         break;
     case EF_STORE_DELETE:
         for (uint32_t i = 0; i < job->count; i++)
-            forget_key(rows, job->versions[i].key);
+            forget_key(s, job->versions[i].key);
         break;
     case EF_STORE_EXPIRE:
         for (uint32_t i = 0; i < job->count; i++)
-            forget_key(rows, job->keys[i]);
+            forget_key(s, job->keys[i]);
         break;
     default: break;
     }
@@ -114,8 +127,9 @@ static void answer_has(struct rows *rows, struct storage_job *job)
     }
 }
 
-void rows_follow(struct rows *rows, struct storage_job *job)
+void rows_follow(struct storage *s, struct storage_job *job)
 {
+    struct rows *rows = &s->rows;
     if (job->event.type == EV_STORE_HAS && job->flag)
         answer_has(rows, job);
     if (job->event.type == EV_STORE_GAPS)
@@ -123,16 +137,16 @@ void rows_follow(struct rows *rows, struct storage_job *job)
     if (job->event.type != EV_STORE_WRITTEN)
         return;
     if (job->event.written.status == KV_E_FULL) {
-        follow_refused(rows, job);
+        follow_refused(s, job);
         return;
     }
     switch (job->type) {
-    case EF_STORE_WRITE: follow_puts(rows, job); break;
-    case EF_STORE_MERGE: follow_pack(rows, job->pack); break;
+    case EF_STORE_WRITE: follow_puts(s, job); break;
+    case EF_STORE_MERGE: follow_pack(s, job->pack); break;
     case EF_STORE_DELETE:
         for (uint32_t i = 0; i < job->count; i++)
             if (!stamp_is_zero(job->versions[i].stamp))
-                rows_deleted(rows, job->versions[i].key, job->versions[i].stamp);
+                follow_delete(s, job->versions[i].key, job->versions[i].stamp);
         break;
     case EF_STORE_EXPIRE:
         for (uint32_t i = 0; i < job->count; i++)
@@ -141,7 +155,7 @@ void rows_follow(struct rows *rows, struct storage_job *job)
         break;
     case EF_STORE_HINT_DONE:
         if (job->flag)
-            rows_deleted(rows, job->put.key, job->stamp);
+            follow_delete(s, job->put.key, job->stamp);
         break;
     default: break;
     }
@@ -194,8 +208,10 @@ void load_next(struct storage *s)
 
 void storage_use_memory(struct storage *s, size_t bytes)
 {
-    size_t used = s->rows.bytes, share = bytes ? bytes : memory_share(memory_now(), used);
-    s->rows.limit_bytes = share + ROWS_MORE_BYTES;
+    size_t used = s->rows.bytes + ordering_bytes(&s->ordering);
+    size_t share = bytes ? bytes : memory_share(memory_now(), used);
+    ordering_limit(&s->ordering, share + ROWS_MORE_BYTES);
+    s->rows.limit_bytes = share + ROWS_MORE_BYTES - ordering_bytes(&s->ordering);
     s->rows.limit_grows = !bytes && share > used + used / 4;
     load_next(s);
     if (s->full || (!s->loader.running && (s->rows.complete < ROWS_SEGMENTS || s->rows.stripped)))

@@ -8,6 +8,7 @@
 #include "server/storage/cache/walk.h"
 #include "server/storage/thread/indexing.h"
 #include "server/storage/thread/linger.h"
+#include "server/storage/thread/ordering.h"
 #include "server/storage/thread/storage.h"
 
 /* Reads segments of the rows in memory whole, in the pool: storage_rows.c. */
@@ -76,6 +77,7 @@ struct storage {
     struct background scheduling;
     struct lingering linger;
     struct indexing indexing;
+    struct ordering ordering;
     pthread_t thread;
     bool joined;
 };
@@ -100,7 +102,7 @@ void try_recover(struct storage *s);
 _Noreturn void storage_die(const char *what, int rc);
 
 /* storage_rows.c: for the loop's thread. What a job of the write side means for the rows in memory. */
-void rows_follow(struct rows *rows, struct storage_job *job);
+void rows_follow(struct storage *s, struct storage_job *job);
 bool rows_know_all(struct storage *s, const struct storage_job *job); /* The keys of an EF_STORE_HAS. */
 bool rows_must_shrink(const struct storage *s);
 uint64_t rows_wins_below(struct storage *s, const struct store_put *put); /* See store_put.wins_below. */
