@@ -56,6 +56,9 @@
 #define CLIENT_WINDOW_MIN   128u
 #define CLIENT_WINDOW_MAX   4096u
 
+#define CLIENT_RANGE_TIMEOUT_US \
+    UINT64_C(20000000) /* A node sorts its keys when it is first asked for a range. */
+
 #define CLIENT_TRIES_MAX       3u   /* of one request at the same time */
 #define CLIENT_SENDS_MAX       200u /* of one request in all; below 256: one byte of the id */
 #define CLIENT_UNAVAILABLE_MAX 3u   /* nodes that say so before it is believed */
@@ -127,6 +130,8 @@ struct client_order {
     struct bytes key; /* get, put, del, where; the prefix of a scan; status: a gateway's registration */
     struct bytes value;
     struct kv_cursor after;
+    const struct key_range *range; /* A scan in byte order. The key of its page's `next` is a bound. */
+    bool dead_keys; /* With `range`: the page also has the keys that are deleted, expired or merely locked. */
     uint32_t limit;
     struct kv_fault fault;
     const struct kv_change *change;

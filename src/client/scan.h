@@ -1,4 +1,4 @@
-/* What kv_scan offers to kvcli backup beyond the public interface. */
+/* What kv_scan offers to kvcli backup and to consistent listings beyond the public interface. */
 #ifndef CLIENT_SCAN_H
 #define CLIENT_SCAN_H
 
@@ -11,12 +11,17 @@
     (1u << 30) /* Reads the lock log of the node `via`, from the position `after.token`. */
 #define CLIENT_SCAN_LOCK_IMAGES (1u << 31) /* The node also logs images for a few seconds. */
 
+struct client_scan_mark {
+    bool is_dead, is_locked;
+};
+
 /* The page that the callback of kv_scan receives is the first member of this structure. */
 struct client_scan_page {
     struct kv_scan_page page;
     uint32_t locked_count;
     const struct bytes *locked; /* A key that does not exist may be locked too. */
     struct lock_log_page lock_log;
+    const struct client_scan_mark *marks; /* With `dead_keys` in the order: one for each entry. */
 };
 
 static inline const struct client_scan_page *client_scan_page_of(const struct kv_scan_page *page)

@@ -260,7 +260,8 @@ int client_request_create(struct client *c, uint64_t now_us, const struct reques
     if (!r)
         return KV_E_NO_MEMORY;
     r->weight_bytes = o->key.len + (size_t)value_bytes + o->after.key_len;
-    r->timeout_us = min_u64(TIMEOUT_DEFAULT_US + (value_bytes * TIMEOUT_PER_MIB_US >> 20), TIMEOUT_MAX_US);
+    uint64_t default_us = o->range ? CLIENT_RANGE_TIMEOUT_US : TIMEOUT_DEFAULT_US;
+    r->timeout_us = min_u64(default_us + (value_bytes * TIMEOUT_PER_MIB_US >> 20), TIMEOUT_MAX_US);
     rc = fill(c, o, r);
     if (rc) {
         client_request_destroy(r);

@@ -36,7 +36,9 @@ struct update_state {
 struct scan_state {
     uint64_t after_token;
     struct blob *after_key;
+    struct key_range *range; /* In the request's arena. NULL: the scan is in token order. */
     uint32_t limit;
+    bool dead_keys;
 };
 
 struct change_state {

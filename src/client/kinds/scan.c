@@ -6,6 +6,12 @@ static int init(struct client *c, struct client_request *r, const struct client_
     (void)c;
     r->scan.after_token = o->after.token;
     r->scan.limit = o->limit;
+    r->scan.dead_keys = o->dead_keys;
+    r->scan.range = o->range ? arena_alloc(&r->arena, sizeof *o->range) : NULL;
+    if (r->scan.range)
+        *r->scan.range = *o->range;
+    if (o->range && (!r->scan.range || !key_range_copy(r->scan.range, &r->arena)))
+        return KV_E_NO_MEMORY;
     return client_copy_bytes(bytes_of(o->after.key, o->after.key_len), &r->scan.after_key);
 }
 
@@ -30,6 +36,9 @@ static void fill(struct client *c, uint64_t now_us, struct client_request *r, st
         .pages = r->flags & (KV_SCAN_PAGES | KV_SCAN_PAGES_OF_KEY | KV_SCAN_ORPHANS),
         .orphans = r->flags & KV_SCAN_ORPHANS,
         .one_partition = r->flags & KV_SCAN_PAGES_OF_KEY,
+        .ordered = r->scan.range != NULL,
+        .dead_keys = r->scan.dead_keys,
+        .range = r->scan.range ? *r->scan.range : (struct key_range){.reverse = false},
     };
 }
 
@@ -65,8 +74,10 @@ static int take_page(struct client *c, struct client_request *r, const struct cl
 {
     struct kv_scan_entry *entries = arena_alloc(&r->arena, (m->count + 1) * sizeof *entries);
     struct bytes *locked = arena_alloc(&r->arena, (m->count + 1) * sizeof *locked), next = m->next.key;
-    struct client_scan_page out = {.page.entries = entries, .locked = locked, .lock_log = m->lock_log};
-    if (!entries || !locked || !keep(r, &next) || !keep(r, &out.lock_log.bytes))
+    struct client_scan_mark *marks = arena_alloc(&r->arena, (m->count + 1) * sizeof *marks);
+    struct client_scan_page out = {
+        .page.entries = entries, .locked = locked, .lock_log = m->lock_log, .marks = marks};
+    if (!entries || !locked || !marks || !keep(r, &next) || !keep(r, &out.lock_log.bytes))
         return KV_E_NO_MEMORY;
     for (uint32_t i = 0; i < m->count; i++) {
         const struct row *row = &m->entries[i].row;
@@ -77,7 +88,11 @@ static int take_page(struct client *c, struct client_request *r, const struct cl
             return KV_E_NO_MEMORY;
         if (row->under_lock)
             locked[out.locked_count++] = key;
-        if (!(row->flags & ROW_TOMBSTONE))
+        struct bytes level = r->scan.range ? key_range_level(r->scan.range, key) : (struct bytes){0};
+        marks[out.page.count] = (struct client_scan_mark){row->flags & ROW_TOMBSTONE, row->under_lock};
+        if (level.len)
+            entries[out.page.count++] = (struct kv_scan_entry){.key = level.data, .key_len = level.len};
+        else if (!(row->flags & ROW_TOMBSTONE) || r->scan.dead_keys)
             entries[out.page.count++] = entry_of(c, r, key, row, now_us);
     }
     out.page.done = m->done;
@@ -91,10 +106,18 @@ static int take_page(struct client *c, struct client_request *r, const struct cl
 
 static void judge(struct client *c, uint64_t now_us, const struct try *t, const struct message *m)
 {
-    if (m->scan_page.status)
-        client_answer_conclude(c, now_us, t, m->scan_page.status);
+    struct client_request *r = t->request;
+    int status = m->scan_page.status;
+    if (status == KV_OK && r->scan.range && !m->scan_page.ordered) { /* The node has ignored the range. */
+        r->unsupported = arena_printf(
+            &r->arena, "a listing in order needs Gureum 0.9.0 or later on every member, but %s is older",
+            client_node_name(t->node));
+        status = KV_E_UNSUPPORTED;
+    }
+    if (status != KV_OK)
+        client_answer_conclude(c, now_us, t, status);
     else
-        client_answer_taken(c, now_us, t, take_page(c, t->request, t->node, &m->scan_page, now_us));
+        client_answer_taken(c, now_us, t, take_page(c, r, t->node, &m->scan_page, now_us));
 }
 
 static void finish(struct client *c, uint64_t now_us, struct client_request *r)

@@ -7,6 +7,7 @@
 
 #include "client/shell/host_process.h"
 #include "client/shell/uv_handle.h"
+#include "kv_prefix.h"
 
 struct kv_blocking {
     uv_loop_t loop;
@@ -233,25 +234,41 @@ int kv_txn_wait(struct kv *kv, const struct kv_txn *txn, const struct kv_request
 
 /* A page that did not come leaves the last one where it is: `after` is a cursor in it, and the way to go on.
  */
+static int await_page(struct call *call, int rc, struct kv_cursor after, struct kv_scan_page *page)
+{
+    struct kv *kv = call->kv;
+    if (rc == KV_OK) {
+        run(kv, &call->over);
+        rc = call->done->scan.status;
+        if (rc != KV_OK)
+            (void)kv_refuse(rc, call->done->scan.message);
+        release(kv, rc ? &call->done : &kv->blocking->page);
+    }
+    if (rc == KV_OK) {
+        kv->blocking->page = call->done;
+        *page = call->done->scan;
+    } else {
+        *page = (struct kv_scan_page){
+            .status = rc, .message = own_message(kv, kv_reason()), .next = after, .coordinator = ""};
+    }
+    return rc;
+}
+
 int kv_scan_wait(struct kv *kv, const void *prefix, size_t prefix_len, struct kv_cursor after, uint32_t limit,
                  const struct kv_request *request, struct kv_scan_page *page)
 {
     struct call call = {.kv = kv};
     int rc = may_wait(kv);
     rc = rc ? rc : kv_scan(kv, prefix, prefix_len, after, limit, request, on_page, &call);
-    if (rc == KV_OK) {
-        run(kv, &call.over);
-        rc = call.done->scan.status;
-        if (rc != KV_OK)
-            (void)kv_refuse(rc, call.done->scan.message);
-        release(kv, rc ? &call.done : &kv->blocking->page);
-    }
-    if (rc == KV_OK) {
-        kv->blocking->page = call.done;
-        *page = call.done->scan;
-    } else {
-        *page = (struct kv_scan_page){
-            .status = rc, .message = own_message(kv, kv_reason()), .next = after, .coordinator = ""};
-    }
-    return rc;
+    return await_page(&call, rc, after, page);
+}
+
+int kv_scan_range_wait(struct kv *kv, const struct kv_range *range, const struct kv_request *request,
+                       struct kv_scan_page *page)
+{
+    struct call call = {.kv = kv};
+    struct kv_key after = range ? range->after : (struct kv_key){0};
+    int rc = may_wait(kv);
+    rc = rc ? rc : kv_scan_range(kv, range, request, on_page, &call);
+    return await_page(&call, rc, (struct kv_cursor){.key = after.data, .key_len = after.len}, page);
 }

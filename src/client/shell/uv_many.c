@@ -9,6 +9,7 @@
 #include "client/shell/uv_handle.h"
 #include "client/shell/uv_spare.h"
 #include "kv_many.h"
+#include "kv_prefix.h"
 #include "model/collection/expiry.h"
 #include "model/key.h"
 
@@ -28,7 +29,8 @@ struct many {
     char *via;
     struct kv_update update; /* KV_READ: these are gets */
     struct client_done *page;
-    struct buf key_bytes; /* when there is no page */
+    struct owned_range levels; /* Only its separator and the length of its prefix are set. */
+    struct buf key_bytes;      /* when there is no page */
     struct one *ones;
     struct kv_key *keys;
     const struct kv_result **results;
@@ -49,6 +51,7 @@ static void many_free(struct many *m)
     if (m->page)
         client_done_release(m->kv->core, m->page);
     buf_deinit(&m->key_bytes);
+    owned_range_deinit(&m->levels);
     free(m->via);
     free(m->ones);
     free(m->keys);
@@ -312,8 +315,9 @@ static int send_all(struct many *m)
 {
     int first = KV_OK;
     for (uint32_t i = 0; i < m->count; i++) {
-        int rc = send_one(m, i);
-        m->left += rc == KV_OK;
+        bool is_level = key_range_level(&m->levels.range, bytes_of(m->keys[i].data, m->keys[i].len)).len > 0;
+        int rc = is_level ? KV_OK : send_one(m, i);
+        m->left += rc == KV_OK && !is_level;
         first = first ? first : rc;
         m->ones[i].refused = refusal(rc);
     }
@@ -434,6 +438,24 @@ int kv_scan_values(struct kv *kv, const void *prefix, size_t prefix_len, struct 
     struct many *m;
     int rc = many_make(kv, request, done, arg, &m);
     return rc ? rc : begin_scan(m, bytes_of(prefix, prefix_len), after, limit);
+}
+
+int kv_scan_range_values(struct kv *kv, const struct kv_range *range, const struct kv_request *request,
+                         kv_many_fn done, void *arg)
+{
+    struct many *m;
+    int rc = many_make(kv, request, done, arg, &m);
+    if (rc != KV_OK)
+        return rc;
+    if (range && range->separator.data &&
+        owned_range_set(&m->levels, &(struct key_range){
+                                        .separator = bytes_of(range->separator.data, range->separator.len),
+                                        .prefix_len = (uint32_t)range->prefix.len}) != KV_OK)
+        rc = kv_refuse(KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
+    rc = rc ? rc : kv_scan_range(kv, range, &m->request, on_page, m);
+    if (rc != KV_OK)
+        many_free(m);
+    return rc;
 }
 
 int kv_scan_renew(struct kv *kv, const void *prefix, size_t prefix_len, struct kv_cursor after,

@@ -50,6 +50,9 @@ for i in 1 2 3 4 5 6; do
     cluster start "$i" >/dev/null 2>&1 || must cluster start "$i"
     must cluster wait alive "$i"
     equals "n$i runs today's kvd" "$(readlink -f "$KV_BIN/kvd")" "$(readlink "/proc/$(pid_of "$i")/exe")"
+    [ "$i" != 1 ] || for node in n1 n2; do
+        exits "$node refuses a range while members are old" 6 'needs Gureum 0.9.0 or later' new --via $node scan key --sort
+    done
     exits "n$i: the old kvcli reads what the new one wrote" 0 "^while n$i was away\$" old --via "n$i" get "new$i"
     exits "n$i: and the other way round" 0 "^while n$i was away\$" new --via "n$((i % 6 + 1))" get "old$i"
     soon "n$i gets its hints" 20 no_hints
@@ -57,6 +60,7 @@ for i in 1 2 3 4 5 6; do
 done
 soon "the join ends when all are of today" 60 phase_is stable
 for i in 1 2 3 4 5 6; do soon "the watcher has the write that n$i missed" 30 has_reported put "old$i"; done
+soon_exits "ranges work when all are of today" 0 '^key999$' new scan key --reverse --limit 1
 kill "$watcher"
 equals "with n6" 6 "$(new ring --tsv | wc -l)"
 more 100 "$TMP/a.jsonl"
