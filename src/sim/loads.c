@@ -25,6 +25,7 @@ static const struct {
     [WORKLOAD_SWARM] = {"swarm", LOAD_BIT(ORDERING), {300, 16}},
     [WORKLOAD_RECOVERY] = {"recovery", LOAD_BIT(REGISTERS) | LOAD_BIT(MERGEABLE) | LOAD_BIT(BANK), {100, 10}},
     [WORKLOAD_LOCKS] = {"locks", LOAD_BIT(LOCKS), {300, 30}},
+    [WORKLOAD_PREFIXES] = {"prefixes", LOAD_BIT(PREFIXES), {600, 25}},
 };
 
 /* A swarm run that has the features of a load adds that load in one of `every` cases. */
@@ -120,6 +121,8 @@ void loads_begin(struct run *r, uint64_t us)
         r->leases = leases_create(r, us);
     if (r->loads & LOAD_BIT(LOCKS))
         r->locks = locks_create(r, us);
+    if (r->loads & LOAD_BIT(PREFIXES))
+        r->prefixes = prefixes_create(r, us);
     uint32_t random = r->config->plan ? 0 : r->loads;
     if (random & LOAD_BIT(MERGEABLE))
         mergeable_begin(run_mergeable(r), loads_side_ops(r), us);
@@ -141,6 +144,7 @@ void loads_end(struct run *r)
     workload_end(r->workload);
     paged_end(r->paged);
     leases_end(r->leases);
+    prefixes_end(r->prefixes);
     if (r->mergeable)
         mergeable_end(r->mergeable);
     if (r->sessions)
@@ -165,6 +169,8 @@ void loads_destroy(struct run *r)
     r->leases = NULL;
     locks_destroy(r->locks);
     r->locks = NULL;
+    prefixes_destroy(r->prefixes);
+    r->prefixes = NULL;
     old_keys_destroy(r->old_keys);
     r->old_keys = NULL;
     out->ops += workload_done(r->workload);
@@ -245,6 +251,8 @@ void loads_rolled_back(struct bytes key, void *arg)
         workload_rolled_back(r->workload, key);
     if (r->bank)
         bank_lost(r->bank, key);
+    if (r->prefixes)
+        prefixes_lost(r->prefixes);
     old_keys_lost(r->old_keys, key);
 }
 
@@ -259,6 +267,8 @@ void loads_lost(struct bytes key, bool wiped, void *arg)
         leases_lost(r->leases, key);
     if (r->locks && may_lose_commits(r->sim))
         locks_lost(r->locks, key);
+    if (r->prefixes && may_lose_commits(r->sim))
+        prefixes_lost(r->prefixes);
     ordering_lost(r->bank, key);
     paged_lost(r->paged, key);
     old_keys_lost(r->old_keys, key);

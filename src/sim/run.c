@@ -9,13 +9,13 @@
 #define FORM_LIMIT_US UINT64_C(60000000)
 
 const char *const run_invariants[] = {
-    "formed",  "alive",     "members",  "ring",      "converged", "placed",    "settled",
-    "crossed", "purged",    "risen",    "stamped",   "bounded",   "clock",     "durable",
-    "own",     "linear",    "absent",   "scanned",   "updated",   "followed",  "served",
-    "health",  "siblings",  "counted",  "add_wins",  "dots",      "pruned",    "session",
-    "serial",  "isolated",  "unlocked", "fresh",     "marked",    "merged",    "kept",
-    "local",   "filled",    "usable",   "recovered", "whole",     "reclaimed", "versioned",
-    "dropped", "exclusive", "atomic",   "present",   "fair",      "scenario",  NULL};
+    "formed",    "alive",     "members", "ring",      "converged", "placed",   "settled",   "crossed",
+    "purged",    "risen",     "stamped", "bounded",   "clock",     "durable",  "own",       "linear",
+    "absent",    "scanned",   "updated", "followed",  "served",    "health",   "siblings",  "counted",
+    "add_wins",  "dots",      "pruned",  "session",   "serial",    "isolated", "unlocked",  "fresh",
+    "marked",    "merged",    "kept",    "local",     "filled",    "usable",   "recovered", "whole",
+    "reclaimed", "versioned", "dropped", "exclusive", "atomic",    "present",  "fair",      "sorted",
+    "instant",   "scenario",  NULL};
 const char *const run_invariant_texts[] = {
     "the founders agree on a ring within a minute",
     "no node exits without a reason",
@@ -75,6 +75,10 @@ const char *const run_invariant_texts[] = {
     "a get never reports a key absent that was on all its replicas and has not been deleted",
     "without faults, waiters get a lock in the order of their arrival, and a dead one delays them only "
     "briefly",
+    "the pages of a range have no key twice or out of order, and a complete range agrees with the strict "
+    "writes before it",
+    "a consistent listing shows a state that its prefix had, with no part of a transaction and no key "
+    "missing",
     "the expectations of a scenario hold",
     NULL,
 };

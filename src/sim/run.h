@@ -50,6 +50,7 @@ enum run_workload {
     WORKLOAD_SWARM,    /* Each seed draws its features, its settings and some of the other workloads. */
     WORKLOAD_RECOVERY, /* sim/workloads/disaster.c */
     WORKLOAD_LOCKS,    /* sim/workloads/locks.h */
+    WORKLOAD_PREFIXES, /* sim/workloads/prefixes.h */
     WORKLOAD_COUNT
 };
 

@@ -7,6 +7,7 @@
 #include "sim/world/internal.h"
 #include "sim/workloads/leases.h"
 #include "sim/workloads/locks.h"
+#include "sim/workloads/prefixes.h"
 #include "sim/workloads/mergeable.h"
 #include "sim/workloads/old_keys.h"
 #include "sim/workloads/paged.h"
@@ -50,7 +51,8 @@ enum load {
     LOAD_PAGED,
     LOAD_LEASES,
     LOAD_OLD_KEYS,
-    LOAD_LOCKS, /* The swarm does not draw this one, which has faults of its own. */
+    LOAD_LOCKS,    /* The swarm does not draw this one, which has faults of its own. */
+    LOAD_PREFIXES, /* Nor this one, whose listings are costly. */
     LOAD_COUNT
 };
 #define LOAD_BIT(name) (UINT32_C(1) << LOAD_##name)
@@ -69,15 +71,16 @@ struct run {
     struct witness witness;
     struct workload *workload;
     struct commit_load *commit;
-    struct bank *bank;           /* NULL in a run with another workload. */
-    struct paged *paged;         /* The same. */
-    struct leases *leases;       /* The same. */
-    struct locks *locks;         /* The same. */
-    struct old_keys *old_keys;   /* The same. */
-    struct mergeable *mergeable; /* NULL until run_mergeable is called */
-    struct followed *followed;   /* NULL: a scenario, or a topology without followers */
-    struct sessions *sessions;   /* NULL: another workload */
-    struct sites *sites;         /* NULL in a run without data centres, as is the next. */
+    struct bank *bank;              /* NULL in a run with another workload. */
+    struct paged *paged;            /* The same. */
+    struct leases *leases;          /* The same. */
+    struct locks *locks;            /* The same. */
+    struct prefixes_load *prefixes; /* The same. */
+    struct old_keys *old_keys;      /* The same. */
+    struct mergeable *mergeable;    /* NULL until run_mergeable is called */
+    struct followed *followed;      /* NULL: a scenario, or a topology without followers */
+    struct sessions *sessions;      /* NULL: another workload */
+    struct sites *sites;            /* NULL in a run without data centres, as is the next. */
     struct sites_load *sites_load;
     struct faults *faults;
     struct plan_player *player;    /* NULL: the run follows no plan. */

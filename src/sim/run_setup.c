@@ -252,7 +252,8 @@ void run_set_up(struct run *r)
         if (!datacenters)
             choose_factor(r, &world, &prng);
     }
-    if ((r->loads & (LOAD_BIT(BANK) | LOAD_BIT(ORDERING) | LOAD_BIT(LEASES) | LOAD_BIT(LOCKS)) ||
+    if ((r->loads & (LOAD_BIT(BANK) | LOAD_BIT(ORDERING) | LOAD_BIT(LEASES) | LOAD_BIT(LOCKS) |
+                     LOAD_BIT(PREFIXES)) ||
          config->workload == WORKLOAD_PAGED) &&
         !config->scenario)
         spare_commits(r, &world);

@@ -42,7 +42,8 @@ enum habitat {
     ORDERING_RUNS,
     PAGED_RUNS,
     LEASE_RUNS,
-    LOCK_RUNS
+    LOCK_RUNS,
+    PREFIX_RUNS
 };
 
 #define PLAIN_ROW(name, text)      {#name, text, PLAIN_RUNS},
@@ -54,6 +55,7 @@ enum habitat {
 #define PAGE_ROW(name, text)       {#name, text, PAGED_RUNS},
 #define LEASE_ROW(name, text)      {#name, text, LEASE_RUNS},
 #define LOCK_ROW(name, text)       {#name, text, LOCK_RUNS},
+#define PREFIX_ROW(name, text)     {#name, text, PREFIX_RUNS},
 #define TXN_ROW(name, text)        {#name, text, BANK_RUNS},
 #define DATACENTER_ROW(name, text) {#name, text, DATACENTER_RUNS},
 
@@ -66,7 +68,8 @@ static const struct {
                        MUTANT_TXN_TABLE(TXN_ROW) MUTANT_COMMIT_TABLE(COMMIT_ROW) MUTANT_ORDER_TABLE(ORDER_ROW)
                            MUTANT_PAGE_TABLE(PAGE_ROW) MUTANT_EXPIRY_TABLE(PLAIN_ROW)
                                MUTANT_ROUND_TABLE(PAGE_ROW) MUTANT_LEASE_TABLE(LEASE_ROW)
-                                   MUTANT_LOCK_TABLE(LOCK_ROW) MUTANT_SPARE_TABLE(PLAIN_ROW)};
+                                   MUTANT_LOCK_TABLE(LOCK_ROW) MUTANT_SPARE_TABLE(PLAIN_ROW)
+                                       MUTANT_PREFIX_TABLE(PREFIX_ROW)};
 
 /* What a child, which may end by an assertion, leaves behind. */
 struct finding {
@@ -93,6 +96,7 @@ static bool hunt(struct finding *f, uint64_t seeds, enum habitat habitat, const 
                                  : habitat == PAGED_RUNS    ? WORKLOAD_PAGED
                                  : habitat == LEASE_RUNS    ? WORKLOAD_LEASES
                                  : habitat == LOCK_RUNS     ? WORKLOAD_LOCKS
+                                 : habitat == PREFIX_RUNS   ? WORKLOAD_PREFIXES
                                                             : WORKLOAD_PLAIN;
     snprintf(f->scenario, sizeof f->scenario, "%s", scenario ? scenario->name : "");
     for (f->seed = 1; f->seed <= seeds; f->seed++) {

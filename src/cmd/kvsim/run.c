@@ -37,6 +37,7 @@ static const char doc[] =
     "  paged      Redis gateways, and garbage collection of large collections\n"
     "  leases     a key is renewed, while its readers and their coordinators pause\n"
     "  locks      contenders for one lock are paused, killed and cut off\n"
+    "  prefixes   ranges, levels and consistent listings, while their keys change\n"
     "  swarm      each seed draws a mix of features and settings\n"
     "  recovery   nodes are lost for good during a ring change\n\n"
     "Examples:\n"
@@ -72,7 +73,7 @@ static const struct argp_option option_table[] = {
     {"workload", LONG('W'), "NAME", 0, "What the clients do; see Workloads below (default: plain)", 0},
     {"ops", LONG('o'), "N", 0,
      "Client requests per run (default: 1200; 300 with --workload causal, leases or swarm, 600 with session, "
-     "bank or commit, 400 with ordering, 60 with paged, 100 with recovery; 240 with --datacenters)",
+     "bank, commit or prefixes, 400 with ordering, 60 with paged, 100 with recovery; 240 with --datacenters)",
      0},
     {"seconds", LONG('v'), "V", 0,
      "Virtual seconds with faults (default: 45; 16 with --workload ordering or swarm; "

@@ -535,12 +535,14 @@ void run_verify(struct run *r)
     /* Whose store the others refuse finds out after its start, and comes back as a new member: so the ring
      * and its members are looked at twice. */
     static void (*const steps[])(struct run *) = {
-        run_verify_survivors, run_verify_ring,    verify_drained,     verify_members,    run_verify_ring,
-        verify_members,       verify_hints,       verify_mended,      verify_placed,     read_as_clients,
-        verify_equal,         run_verify_healthy, run_read_mergeable, run_verify_pruned, run_verify_collected,
-        run_verify_sessions,  run_verify_bank,    run_verify_paged,   run_verify_leases, run_verify_locks,
-        verify_purged,        verify_followed,    read_finally,       verify_updated,    run_verify_usable,
-        verify_leftovers,     verify_stays,       run_verify_history, run_verify_scans};
+        run_verify_survivors, run_verify_ring,   verify_drained,       verify_members,
+        run_verify_ring,      verify_members,    verify_hints,         verify_mended,
+        verify_placed,        read_as_clients,   verify_equal,         run_verify_healthy,
+        run_read_mergeable,   run_verify_pruned, run_verify_collected, run_verify_sessions,
+        run_verify_bank,      run_verify_paged,  run_verify_leases,    run_verify_locks,
+        run_verify_prefixes,  verify_purged,     verify_followed,      read_finally,
+        verify_updated,       run_verify_usable, verify_leftovers,     verify_stays,
+        run_verify_history,   run_verify_scans};
     for (size_t i = 0; i < sizeof steps / sizeof steps[0] && !run_failed(r); i++)
         steps[i](r);
     run_verify_mergeable(r);

@@ -54,6 +54,11 @@ static const struct guarantee guarantees[] = {
     {"exclusive", "A lock had two holders",
      "Each grant must have a higher token than all earlier ones, and must wait until the previous lease has "
      "ended."},
+    {"sorted", "A range is wrong",
+     "The pages of a range must be in order, and if they are complete, they must show every strict write "
+     "before them."},
+    {"instant", "A consistent listing shows a state that never existed",
+     "All keys of a consistent listing must be as they were at one instant."},
     {"whole", "A collection has lost a page",
      "Every page that the root of a collection reaches must be on a majority of the replicas, and hold what "
      "was written."},
