@@ -9,6 +9,7 @@
 #include "app/stop.h"
 #include "cmd/kvcli/backup/archive.h"
 #include "cmd/kvcli/backup/backup.h"
+#include "cmd/kvcli/backup/leftovers.h"
 #include "cmd/kvcli/import/rdb.h"
 #include "cmd/kvcli/key.h"
 #include "cmd/kvcli/backup/outage.h"
@@ -57,6 +58,7 @@ struct restore {
     struct cli_progress progress;
     struct buf prefix; /* Only keys that begin with it are restored. */
     struct restore_dns zones;
+    struct leftovers leftovers;
     struct item items[BATCH_ROWS];
 };
 
@@ -329,6 +331,8 @@ static uint32_t take(struct restore *r)
         r->items[n] = (struct item){.restore = r};
         if (!archive_next(&r->part, &r->items[n].row))
             break;
+        if (r->cli->given & OPT_REPLACE)
+            leftovers_note(&r->leftovers, &r->items[n].row);
         if (is_plain_row(r, &r->items[n]))
             bytes += r->items[n++].row.value.len;
     }
@@ -517,19 +521,22 @@ static int report(const struct restore *r, int rc, uint32_t lost, double seconds
     }
     spared_report(n[FATE_SPARED]);
     if (r->cli->json)
-        json_print(json_pack("{s:s, s:I, s:I, s:I, s:I, s:i, s:f, s:I, s:I, s:I, s:b, s:I}", "status",
-                             status == EXIT_OK ? "ok" : "failed", "restored", (json_int_t)n[FATE_RESTORED],
-                             "kept", (json_int_t)n[FATE_KEPT], "expired", (json_int_t)n[FATE_EXPIRED],
-                             "failed", (json_int_t)n[FATE_FAILED], "parts_lost", (int)lost, "seconds",
-                             seconds, "skipped", (json_int_t)n[FATE_OPEN], "unordered",
-                             (json_int_t)r->unordered, "differing", (json_int_t)r->differing, "consistent",
-                             r->consistency == CONSISTENT && !lost, "spared", (json_int_t)n[FATE_SPARED]));
+        json_print(json_pack(
+            "{s:s, s:I, s:I, s:I, s:I, s:i, s:f, s:I, s:I, s:I, s:b, s:I, s:o*}", "status",
+            status == EXIT_OK ? "ok" : "failed", "restored", (json_int_t)n[FATE_RESTORED], "kept",
+            (json_int_t)n[FATE_KEPT], "expired", (json_int_t)n[FATE_EXPIRED], "failed",
+            (json_int_t)n[FATE_FAILED], "parts_lost", (int)lost, "seconds", seconds, "skipped",
+            (json_int_t)n[FATE_OPEN], "unordered", (json_int_t)r->unordered, "differing",
+            (json_int_t)r->differing, "consistent", r->consistency == CONSISTENT && !lost, "spared",
+            (json_int_t)n[FATE_SPARED], "remaining",
+            r->leftovers.state == LEFTOVERS_COUNTED ? json_integer((json_int_t)r->leftovers.count) : NULL));
     else
         printf("%llu restored, %llu already present, %llu expired, %llu failed, %.1f s, %.0f/s\n",
                (unsigned long long)n[FATE_RESTORED], (unsigned long long)n[FATE_KEPT],
                (unsigned long long)n[FATE_EXPIRED], (unsigned long long)n[FATE_FAILED], seconds,
                (double)(n[FATE_RESTORED] + n[FATE_KEPT]) / (seconds + 1e-9));
     report_kept(r);
+    leftovers_report(&r->leftovers);
     return status;
 }
 
@@ -560,13 +567,19 @@ int cmd_restore(struct cli *cli)
         r.progress.shown = isatty(STDERR_FILENO) && !cli->json;
         uint64_t begun = cli_now_ms();
         stop_hold();
+        r.leftovers = (struct leftovers){
+            .dir = r.dir, .last_part = last, .begun_ms = cli->given & OPT_REPLACE ? cli_cluster_ms(cli) : 0};
         int rc = restore_parts(&r, last, &lost);
         if (rc == KV_OK)
             restore_zones(&r, lost);
+        if (rc == KV_OK && !lost && cli->given & OPT_REPLACE)
+            leftovers_count(&r.leftovers, r.kv, buf_bytes(&r.prefix),
+                            &(struct kv_request){.timeout_ms = cli->timeout_ms, .via = cli->via});
         status = report(&r, rc, lost, (double)(cli_now_ms() - begun) / 1000);
     }
     archive_part_deinit(&r.part);
     restore_dns_deinit(&r.zones);
+    leftovers_deinit(&r.leftovers);
     buf_deinit(&r.prefix);
     close(r.dir);
     cli_end_stopped();
