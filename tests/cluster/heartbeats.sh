@@ -20,11 +20,12 @@ start_services() {
         touch "$TMP/alive-$name"
         start_job heartbeat "$name"
     done
-    start_job kvcli follow svc/ --interval 0 --exec "cut -f1 | xargs >>'$TMP/listings'" 2>"$TMP/warnings"
+    start_job kvcli follow svc/ --interval 0 --exec "cut -f1 | xargs >>'$TMP/listings'; echo \$KV_CONSISTENT >'$TMP/consistent'" 2>"$TMP/warnings"
     watchers=("$job")
     start_job kvcli follow svc/ >"$TMP/events" 2>/dev/null
     watchers+=("$job")
     soon "--exec lists both services" 30 listed 'svc/a svc/b'
+    await 30 grep -qx 1 "$TMP/consistent" # Otherwise the command would run again with the same input.
     listings=$(lines_of "$TMP/listings")
 }
 

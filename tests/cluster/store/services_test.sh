@@ -70,9 +70,9 @@ CONFIG
 names() { for _ in 1 2 3 4 5 6; do curl -s --max-time 2 "http://127.0.0.1:$FRONT/"; done | sort -u | tr '\n' ' '; }
 names_are() { [ "$(names)" = "$1" ]; }
 
-# Each configuration is also recorded, as a count of servers and a checksum.
+# Each configuration is also recorded, as a count of servers, a checksum and its consistency.
 script_with 'haproxy -D' >reload-haproxy
-echo 'echo "$(grep -c " server .* check" haproxy.cfg) $(cksum <haproxy.cfg)" >>runs' >>reload-haproxy
+echo 'echo "$(grep -c " server .* check" haproxy.cfg) $(cksum <haproxy.cfg) $KV_CONSISTENT" >>runs' >>reload-haproxy
 start_script "$(script_with "--exec")"
 for i in 1 2 3; do
     serve "web$i" $((FRONT + i))

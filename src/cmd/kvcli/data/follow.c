@@ -5,6 +5,7 @@
 #include "cmd/kvcli/data/follow_check.h"
 #include "cmd/kvcli/data/follow_exec.h"
 #include "cmd/kvcli/data/follow_listing.h"
+#include "cmd/kvcli/data/follow_verifier.h"
 #include "cmd/kvcli/key.h"
 #include "cmd/kvcli/kvcli.h"
 #include "app/keys.h"
@@ -22,6 +23,7 @@ struct following {
     struct kv_follower *follower;
     struct listing listing;
     struct checker checker;
+    struct verifier verifier;
     struct exec exec;
     int status;
     struct stop stop;
@@ -69,6 +71,45 @@ static void on_look(uv_timer_t *timer)
         end(timer->data);
 }
 
+static void run_command(struct following *f)
+{
+    const struct verifier *v = &f->verifier;
+    int rc = listing_render(&f->listing, f->cli->json, &f->text);
+    if (rc != KV_OK) {
+        fail(f, rc);
+        return;
+    }
+    if (!exec_wants(&f->exec, buf_bytes(&f->text), v->status))
+        return;
+    if (v->status != KV_OK && f->exec.input_status == KV_OK)
+        (void)fprintf(stderr, "kvcli: warning: the command's input may hold part of a transaction: %s\n",
+                      v->why);
+    else if (v->status == KV_OK && f->exec.input_status != KV_OK)
+        (void)fputs("kvcli: the command's input is consistent again\n", stderr);
+    exec_start(&f->exec, buf_bytes(&f->text), v->status);
+}
+
+static void on_exec_time(uv_timer_t *timer);
+
+/* The watch equals the result only until the next change, so the comparison does not wait for the timer. */
+static void on_listed(const struct kv_listing *result, void *arg)
+{
+    struct following *f = arg;
+    if (f->over)
+        return;
+    verifier_listed(&f->verifier, result, uv_now(f->exec.loop));
+    uv_timer_start(&f->look, on_exec_time, 0, EXEC_MS);
+}
+
+static void list_consistently(struct following *f)
+{
+    const struct kv_request request = {.timeout_ms = verifier_timeout_ms(&f->listing)};
+    int rc = kv_list_consistent(f->kv, f->cli->key.data, f->cli->key.len, KV_LISTING_WATCHER, &request,
+                                on_listed, f);
+    if (rc != KV_OK)
+        on_listed(&(struct kv_listing){.status = rc, .message = kv_reason()}, f);
+}
+
 /* The first run waits for KV_EVENT_READY too: the lag is unknown until the initial listing is complete. */
 static void on_exec_time(uv_timer_t *timer)
 {
@@ -82,13 +123,13 @@ static void on_exec_time(uv_timer_t *timer)
         return;
     listing_confirm(&f->listing, uv_now(timer->loop), lag_ms);
     checker_run(&f->checker);
-    if (!exec_is_due(&f->exec) || (!f->listing.changed && f->exec.state == EXEC_DONE))
+    if (!exec_is_due(&f->exec))
         return;
-    int rc = listing_render(&f->listing, f->cli->json, &f->text);
-    if (rc == KV_OK)
-        exec_offer(&f->exec, buf_bytes(&f->text));
-    else
-        fail(f, rc);
+    enum verifier_action action = verifier_step(&f->verifier, &f->listing, uv_now(timer->loop));
+    if (action == VERIFIER_LIST)
+        list_consistently(f);
+    else if (action == VERIFIER_RUN || (action == VERIFIER_UNCHANGED && f->exec.state == EXEC_OWED))
+        run_command(f);
 }
 
 static void print_line(struct following *f, const struct kv_event *e)
@@ -180,6 +221,7 @@ int cmd_follow(struct cli *cli)
     int status = run(&f, &loop);
     uv_loop_close(&loop);
     buf_deinit(&f.text);
+    verifier_deinit(&f.verifier);
     listing_deinit(&f.listing);
     if (cli->interactive)
         stop_forget();

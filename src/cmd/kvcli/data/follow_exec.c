@@ -14,9 +14,11 @@
 #include "cmd/kvcli/data/follow_processes.h"
 #include "kv_error.h"
 
-#define RETRY_MIN_MS 1000u
-#define RETRY_MAX_MS 30000u
-#define MARK_NAME    "KVCLI_EXEC_RUN"
+#define RETRY_MIN_MS    1000u
+#define RETRY_MAX_MS    30000u
+#define MARK_NAME       "KVCLI_EXEC_RUN"
+#define CONSISTENT_NAME "KV_CONSISTENT"
+#define WHY_NAME        "KV_INCONSISTENT_WHY"
 
 bool exec_is_due(const struct exec *x)
 {
@@ -72,19 +74,31 @@ static int input_file(struct bytes input)
     return fd;
 }
 
-/* Returns kvcli's environment with a new mark, or NULL. The caller frees the array. */
+static bool is_own_variable(const char *variable)
+{
+    struct bytes name = bytes_of(variable, strcspn(variable, "="));
+    return bytes_eq(name, bytes_str(MARK_NAME)) || bytes_eq(name, bytes_str(CONSISTENT_NAME)) ||
+           bytes_eq(name, bytes_str(WHY_NAME));
+}
+
+/* Returns kvcli's environment with the variables of a new run, or NULL. The caller frees the array. */
 static char **marked_environment(struct exec *x)
 {
     size_t count = 0;
     while (environ[count])
         count++;
-    char **all = calloc(count + 2, sizeof *all);
+    char **all = calloc(count + 4, sizeof *all);
     if (!all)
         return NULL;
     (void)snprintf(x->mark, sizeof x->mark, MARK_NAME "=%d.%" PRIu64, (int)getpid(), uv_hrtime());
-    all[0] = x->mark;
-    for (size_t from = 0, to = 1; from < count; from++)
-        if (!bytes_starts_with(bytes_str(environ[from]), bytes_str(MARK_NAME "=")))
+    (void)snprintf(x->why, sizeof x->why, WHY_NAME "=%s", kv_error_word(x->input_status));
+    size_t to = 0;
+    all[to++] = x->mark;
+    all[to++] = (char *)(x->input_status == KV_OK ? CONSISTENT_NAME "=1" : CONSISTENT_NAME "=0");
+    if (x->input_status != KV_OK)
+        all[to++] = x->why;
+    for (size_t from = 0; from < count; from++)
+        if (!is_own_variable(environ[from]))
             all[to++] = environ[from];
     return all;
 }
@@ -112,11 +126,16 @@ static void spawn(struct exec *x, int input_fd)
     }
 }
 
-void exec_offer(struct exec *x, struct bytes input)
+bool exec_wants(const struct exec *x, struct bytes input, int status)
 {
-    if (x->state == EXEC_DONE && bytes_eq(input, buf_bytes(&x->input)))
-        return;
+    return x->state != EXEC_DONE || !bytes_eq(input, buf_bytes(&x->input)) ||
+           (status == KV_OK && x->input_status != KV_OK);
+}
+
+void exec_start(struct exec *x, struct bytes input, int status)
+{
     x->state = EXEC_OWED;
+    x->input_status = status;
     if (buf_set(&x->input, input) != KV_OK) {
         failed(x, strerror(ENOMEM));
         return;

@@ -23,7 +23,9 @@ struct exec {
     enum exec_state state;
     uv_process_t process;
     char mark[64]; /* The variable in the environment that identifies the processes of this run. */
+    char why[64];  /* The variable that names `input_status`. */
     struct buf input;
+    int input_status; /* KV_OK if `input` is a consistent state, and otherwise the reason why it may not be. */
     uint64_t next_ms;  /* No run starts before this time of the loop. */
     uint32_t retry_ms; /* The back-off after the last run; 0 if that run succeeded. */
 };
@@ -31,8 +33,12 @@ struct exec {
 /* Whether a run may start now. */
 bool exec_is_due(const struct exec *x);
 
-/* Starts the command with `input` on its standard input, unless its last run succeeded with the same input. */
-void exec_offer(struct exec *x, struct bytes input);
+/* Whether the command must run, which it need not if its last run succeeded with the same input. A command may skip input that
+ * is not consistent, so it gets that input again when `status` has become KV_OK. */
+bool exec_wants(const struct exec *x, struct bytes input, int status);
+
+/* Starts the command with `input` on its standard input. */
+void exec_start(struct exec *x, struct bytes input, int status);
 
 /* Sends SIGTERM to all processes of a running command, and does not wait for them. */
 void exec_close(struct exec *x);

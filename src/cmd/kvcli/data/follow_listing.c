@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "cmd/kvcli/key.h"
+#include "kv_prefix.h"
 #include "report/json_causal.h"
 #include "model/collection/collection.h"
 
@@ -44,7 +45,7 @@ static struct bytes value_of(const struct entry *e)
 
 void listing_init(struct listing *l)
 {
-    *l = (struct listing){.changed = true};
+    *l = (struct listing){0};
     list_init(&l->entries);
     list_init(&l->expired);
 }
@@ -73,7 +74,7 @@ static void drop(struct listing *l, struct entry *e)
     list_remove(&e->expired);
     free(e);
     l->count--;
-    l->changed = true;
+    l->changes++;
 }
 
 static int add(struct listing *l, const struct kv_event *put)
@@ -95,7 +96,7 @@ static int add(struct listing *l, const struct kv_event *put)
     }
     list_push_back(&l->entries, &e->all);
     l->count++;
-    l->changed = true;
+    l->changes++;
     return KV_OK;
 }
 
@@ -182,6 +183,51 @@ void listing_confirm(struct listing *l, uint64_t now_ms, uint64_t lag_ms)
     }
 }
 
+static bool has_expired(const struct entry *e)
+{
+    return list_linked(&e->expired);
+}
+
+int listing_state_append(struct buf *state, struct bytes key, struct bytes value)
+{
+    int rc = collection_append_string(state, key);
+    return rc ? rc : collection_append_string(state, value);
+}
+
+bool listing_equals(const struct listing *l, struct bytes state)
+{
+    size_t explained = 0;
+    for (struct bytes key, value;
+         collection_take_string(&state, &key) && collection_take_string(&state, &value);) {
+        const struct entry *e = find(l, key);
+        if (!e || !bytes_eq(value_of(e), value))
+            return false;
+        explained += !has_expired(e);
+    }
+    list_each (it, &l->expired)
+        explained++;
+    return explained == l->count;
+}
+
+int listing_obstacle(const struct listing *l, const char **why)
+{
+    size_t live = 0;
+    list_each (it, &l->entries) {
+        const struct entry *e = container_of(it, struct entry, all);
+        if (kind_is_mergeable(e->key_kind)) {
+            *why = "the prefix has a causal key, a counter or a set";
+            return KV_E_WRONG_TYPE;
+        }
+        if (e->status != KV_OK && !has_expired(e)) {
+            *why = "the prefix has a value that is too large or damaged";
+            return e->status;
+        }
+        live += !has_expired(e);
+    }
+    *why = "the prefix has more than 10,000 keys";
+    return live > KV_LISTING_KEYS_MAX ? KV_E_TOO_LARGE : KV_OK;
+}
+
 /* Takes the reference to `o`. */
 static int append_json(json_t *o, struct buf *out)
 {
@@ -217,7 +263,7 @@ static int by_key(const void *a, const void *b)
     return bytes_cmp(key_of(*(const struct entry *const *)a), key_of(*(const struct entry *const *)b));
 }
 
-int listing_render(struct listing *l, bool json, struct buf *out)
+int listing_render(const struct listing *l, bool json, struct buf *out)
 {
     const struct entry **sorted = calloc(l->count + 1, sizeof(struct entry *));
     if (!sorted)
@@ -234,6 +280,5 @@ int listing_render(struct listing *l, bool json, struct buf *out)
             rc = buf_append_byte(out, '\n');
     }
     free(sorted);
-    l->changed = rc != KV_OK;
     return rc;
 }

@@ -29,7 +29,7 @@ struct listing {
     uint64_t confirmed_ms; /* The watch was complete as of this time; 0 until it first is. */
     uint64_t recovered_ms; /* When the last outage ended; 0 if there was none. */
     bool has_ttls;         /* Some key has had a TTL. */
-    bool changed;          /* A key or a value has changed since listing_render. */
+    uint64_t changes;      /* How often a key or a value has changed. A renewal is no change. */
 };
 
 void listing_init(struct listing *l);
@@ -50,7 +50,16 @@ bool listing_next_check(struct listing *l, uint64_t now_ms, struct bytes *key);
 /* Records the status of the check that was picked at `asked_ms`. Returns whether renewals of the key may be failing. */
 bool listing_checked(struct listing *l, struct bytes key, uint64_t asked_ms, int status, uint64_t now_ms);
 
+/* Appends a key and its value to a state for listing_equals. Returns KV_OK or KV_E_NO_MEMORY. */
+int listing_state_append(struct buf *state, struct bytes key, struct bytes value);
+
+/* Whether the listing has exactly the keys and values of `state`, apart from the expired keys that it keeps. */
+bool listing_equals(const struct listing *l, struct bytes state);
+
+/* Returns the status with which a consistent listing of these keys must fail, and its reason; or KV_OK. */
+int listing_obstacle(const struct listing *l, const char **why);
+
 /* Replaces `out` with one line per key, sorted by key: KEY<TAB>VALUE, or a JSON object. Returns KV_OK or KV_E_NO_MEMORY. */
-int listing_render(struct listing *l, bool json, struct buf *out);
+int listing_render(const struct listing *l, bool json, struct buf *out);
 
 #endif

@@ -53,7 +53,6 @@ static void lines_are_sorted_and_quoted(void **state)
 {
     struct listing l;
     listing_init(&l);
-    assert_true(l.changed);
     expect_text(&l, false, "");
     apply(&l, KV_EVENT_PUT, "b", "two\nlines", 1000);
     apply(&l, KV_EVENT_PUT, "a", "1", 1000);
@@ -71,9 +70,9 @@ static void a_heartbeat_is_no_change(void **state)
     expect_text(&l, false, "a\t1\n");
     apply(&l, KV_EVENT_PUT, "a", "1", 2000);
     apply(&l, KV_EVENT_DELETED, "unknown", "", 2000);
-    assert_false(l.changed);
+    assert_int_equal(l.changes, 1);
     apply(&l, KV_EVENT_PUT, "a", "2", 3000);
-    assert_true(l.changed);
+    assert_true(l.changes > 1);
     listing_deinit(&l);
 }
 
@@ -105,7 +104,7 @@ static void keys_get_one_more_ttl_after_an_outage(void **state)
     stay_healthy(&l, 12500, 15000);
     apply(&l, KV_EVENT_PUT, "live", "1", 15000);
     stay_healthy(&l, 15000, 12000 + TTL_MS - 100);
-    assert_false(l.changed);
+    assert_int_equal(l.changes, 2);
     stay_healthy(&l, 12000 + TTL_MS, 12000 + TTL_MS);
     expect_text(&l, false, "live\t1\n");
     listing_deinit(&l);
