@@ -156,23 +156,33 @@ const struct cli_command CLI_COMMANDS[] = {
     {.name = "scan",
      .arguments = "[PREFIX]",
      .summary = "List keys.",
-     .help = "Keys come in token (hash) order. If too many nodes are down to list every key, scan prints the "
-             "keys that it can read and exits with 3. With --json, the size of a large Redis collection "
-             "excludes the pages that hold its elements.\n"
-             "With --sort or --separator, scan reads all keys with the prefix before it prints the first. It "
-             "refuses "
-             "more than 1,000,000 lines or 256 MiB of keys, with status 6.\n"
-             "  kvcli scan config/ --sort --values\n"
-             "  kvcli scan service/ --separator /     # service/db/, service/web/",
+     .help =
+         "Keys come in token (hash) order. If too many nodes are down to list every key, scan prints the "
+         "keys that it can read and exits with 3. With --json, the size of a large Redis collection "
+         "excludes the pages that hold its elements.\n"
+         "--sort, --separator, --reverse, --first, --last and --after each select byte order. If --limit "
+         "cuts such a listing, scan prints the --after that continues it.\n"
+         "A listing can show part of a transaction, except with --consistent. That needs a majority of each "
+         "key's replicas, and a prefix without causal keys, counters and sets.\n"
+         "  kvcli scan service/ --separator /     # service/db/, service/web/\n"
+         "  kvcli scan log/ --reverse --limit 20  # the last 20 keys\n"
+         "  kvcli scan log/ --after log/2027-01-05 --limit 20\n"
+         "  kvcli scan config/ --consistent --values",
      .most = 1,
-     .options = OPT_SORT | OPT_SEPARATOR | OPT_LIMIT | OPT_CURSOR | OPT_NULL | OPT_VALUES,
+     .options = OPT_SORT | OPT_SEPARATOR | OPT_REVERSE | OPT_FIRST | OPT_LAST | OPT_AFTER | OPT_CONSISTENT |
+                OPT_LIMIT | OPT_CURSOR | OPT_NULL | OPT_VALUES,
      .run = cmd_scan},
     {.name = "follow",
      .arguments = "[PREFIX]",
      .summary = "Watch keys and print each change.",
-     .help = "Each line has an event (put, deleted or expired) and a key. The existing keys come first. With "
-             "--json, the lines also have the values, and the type of a causal key, counter or set. Of a "
-             "causal key, they have only the newest sibling; get prints them all.",
+     .help =
+         "Each line has an event (put, deleted or expired) and a key. The existing keys come first. With "
+         "--json, the lines also have the values, and the type of a causal key, counter or set. Of a "
+         "causal key, they have only the newest sibling; get prints them all.\n"
+         "With --exec, the command gets the keys as they all were at one instant, and $KV_CONSISTENT is 1. "
+         "If no such listing is available, the input may hold part of a transaction. $KV_CONSISTENT is then "
+         "0, $KV_INCONSISTENT_WHY names the cause, and the command runs again when the cause has ended.\n"
+         "  kvcli follow config/ --exec 'cat >new.tsv && mv new.tsv config.tsv'",
      .most = 1,
      .options = OPT_FROM_NOW | OPT_EXEC | OPT_INTERVAL,
      .run = cmd_follow},
@@ -181,29 +191,38 @@ const struct cli_command CLI_COMMANDS[] = {
      .name = "load",
      .arguments = "FILE",
      .summary = "Store the keys and values of a file.",
-     .help = "The file - is standard input. The format comes from --format, the extension (.csv, .json, "
-             ".env, .dump), or an "
-             "unmistakable beginning. Any other file has literal KEY<TAB>VALUE lines, in which only the "
-             "$'...' of scan --values are removed.\n"
-             "  tsv     KEY<TAB>VALUE lines, without escapes or quotes\n"
-             "  dump    the output of kvcli dump, with escapes, types and TTLs\n"
-             "  scan    the output of kvcli scan --values, with its $'...' quotes\n"
-             "  csv     quoted fields, separated by commas, semicolons or tabs\n"
-             "  env     NAME=VALUE lines of a .env file; variables are not expanded,\n"
-             "          and escapes such as \\n are read only in double quotes\n"
-             "  json    {\"key\": \"...\", \"value\": \"...\"} objects, as --json prints them\n"
-             "  object  one flat JSON object, such as {\"port\": 5432, \"debug\": true}\n"
-             "  consul  the output of consul kv export\n"
-             "  etcd    the output of etcdctl get --prefix -w json\n"
-             "A header row such as key,value or name,value selects the columns, except with --format tsv. "
-             "Text is UTF-8, or UTF-16 with a byte-order mark. Other encodings need --encoding.\n"
-             "Examples:\n"
-             "  kvcli scan app/ --values >app.tsv && kvcli load app.tsv  # plain keys\n"
-             "  kvcli load .env\n"
-             "  kvcli load settings.json --format object",
+     .help =
+         "The file - is standard input. The format comes from --format, the extension (.csv, .json, "
+         ".env, .dump), or an "
+         "unmistakable beginning. Any other file has literal KEY<TAB>VALUE lines, in which only the "
+         "$'...' of scan --values are removed.\n"
+         "  tsv     KEY<TAB>VALUE lines, without escapes or quotes\n"
+         "  dump    the output of kvcli dump, with escapes, types and TTLs\n"
+         "  scan    the output of kvcli scan --values, with its $'...' quotes\n"
+         "  csv     quoted fields, separated by commas, semicolons or tabs\n"
+         "  env     NAME=VALUE lines of a .env file; variables are not expanded,\n"
+         "          and escapes such as \\n are read only in double quotes\n"
+         "  json    {\"key\": \"...\", \"value\": \"...\"} objects, as --json prints them\n"
+         "  object  one flat JSON object, such as {\"port\": 5432, \"debug\": true}\n"
+         "  consul  the output of consul kv export\n"
+         "  etcd    the output of etcdctl get --prefix -w json\n"
+         "A header row such as key,value or name,value selects the columns, except with --format tsv. "
+         "Text is UTF-8, or UTF-16 with a byte-order mark. Other encodings need --encoding.\n"
+         "With --replace, load makes a prefix equal to the file in one transaction, of up to 10,000 keys and "
+         "5,000 changes. Name the prefix with --prefix if the file's keys lack it, and with --within if they "
+         "have it. Locks stay as they are.\n"
+         "Examples:\n"
+         "  kvcli scan app/ --values >app.tsv && kvcli load app.tsv  # plain keys\n"
+         "  kvcli load .env\n"
+         "  kvcli load settings.json --format object\n"
+         "  kvcli dump app/ >before.dump\n"
+         "  kvcli load app.env --replace --prefix app/ --dry-run\n"
+         "  kvcli load app.env --replace --prefix app/       # a deployment\n"
+         "  kvcli load before.dump --replace --within app/   # its rollback",
      .least = 1,
      .most = 1,
-     .options = OPT_TTL | OPT_FAILED | OPT_FORMAT | OPT_ENCODING | OPT_QUORUM,
+     .options = OPT_PREFIX | OPT_WITHIN | OPT_REPLACE | OPT_DRY_RUN | OPT_TTL | OPT_FAILED | OPT_FORMAT |
+                OPT_ENCODING | OPT_QUORUM,
      .run = cmd_load},
     {.name = "import",
      .arguments = "URL",
@@ -246,7 +265,7 @@ const struct cli_command CLI_COMMANDS[] = {
              "Where a dump has the type or the state of a key, check compares those too.",
      .least = 1,
      .most = 1,
-     .options = OPT_FORMAT | OPT_ENCODING | OPT_QUORUM,
+     .options = OPT_PREFIX | OPT_FORMAT | OPT_ENCODING | OPT_QUORUM,
      .run = cmd_check},
     {.name = "backup",
      .arguments = "DIR",
@@ -268,7 +287,8 @@ const struct cli_command CLI_COMMANDS[] = {
      .summary = "Store the keys of a backup.",
      .help = "The cluster may have any size. Existing keys keep their values unless --replace is given. A "
              "DNS zone is restored name by name, and --prefix dns/ZONE/ selects one zone. Causal keys, "
-             "counters and sets are merged with the existing ones.",
+             "counters and sets are merged with the existing ones. restore deletes no key; with --replace, "
+             "it warns of the keys that the backup lacks.",
      .least = 1,
      .most = 1,
      .options = OPT_PREFIX | OPT_REPLACE | OPT_PARTIAL | OPT_REQUIRE_CONSISTENT | OPT_NO_WAIT | OPT_QUORUM,

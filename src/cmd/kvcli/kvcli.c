@@ -130,6 +130,18 @@ bool cli_key(struct cli *cli, const char *word, int *exit)
     return false;
 }
 
+bool cli_option_key(const struct cli *cli, uint64_t option, const char *word, struct buf *out)
+{
+    if (!(cli->given & option))
+        return true;
+    if (key_parse(word, out) != KV_OK)
+        cli_exit_without_memory();
+    if (out->len > 0 && out->len <= KEY_MAX_BYTES)
+        return true;
+    (void)cli_usage(cli, "--%s must have 1 to %u bytes", cli_option_word(option), KEY_MAX_BYTES);
+    return false;
+}
+
 void cli_end_stopped(void)
 {
     output_flush();

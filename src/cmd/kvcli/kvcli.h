@@ -62,6 +62,13 @@
 #define OPT_CONTEXT    OPT_BIT(32)
 #define OPT_RECORDS    OPT_BIT(33)
 #define OPT_BRIEF      OPT_BIT(34)
+#define OPT_AFTER      OPT_BIT(35)
+#define OPT_FIRST      OPT_BIT(36)
+#define OPT_LAST       OPT_BIT(37)
+#define OPT_REVERSE    OPT_BIT(38)
+#define OPT_CONSISTENT OPT_BIT(39)
+#define OPT_WITHIN     OPT_BIT(47)
+#define OPT_DRY_RUN    OPT_BIT(48)
 
 #define OPT_CRASH_AFTER    OPT_BIT(50)
 #define OPT_CRDT_PREFIX    OPT_BIT(51)
@@ -97,11 +104,11 @@ struct cli {
     uint64_t ttl_ms;
     uint32_t limit;
     const char *cursor;
-    const char *separator;
+    const char *separator, *after, *first, *last;
     const char *failed;
     const char *if_stamp;
     const char *context;
-    const char *prefix;
+    const char *prefix, *within;
     const char *crdt_prefixes[CLI_CRDT_PREFIXES_MAX];
     uint32_t crdt_prefix_count;
     size_t collection_max_bytes;
@@ -161,6 +168,10 @@ _Noreturn void cli_exit_without_memory(void);
 /* Reads a word that stands for a key (key.h) into cli->key. False when it cannot be one: says why, and
  * which exit status that is. */
 bool cli_key(struct cli *cli, const char *word, int *exit);
+
+/* Reads the argument of `option` (an OPT_ bit), a key or a part of one, into `out`. Does nothing if the option was not given.
+ * Returns false after a usage message. */
+bool cli_option_key(const struct cli *cli, uint64_t option, const char *word, struct buf *out);
 
 /* Prints why something failed, with the numbers (text or JSON), and returns the exit status. */
 int cli_fail(const struct cli *cli, const struct kv_result *r);

@@ -54,13 +54,24 @@ const struct argp_option CLI_OPTIONS[] = {
      0},
     {"local", KEY(OPT_LOCAL), 0, 0, "Read only the replica on the contacted node (see --via).", 0},
     {"limit", KEY(OPT_LIMIT), "N", 0, "List at most N keys or requests.", 0},
-    {"cursor", KEY(OPT_CURSOR), "CURSOR", 0, "Continue the scan that printed this cursor.", 0},
+    {"cursor", KEY(OPT_CURSOR), "CURSOR", 0, "Continue the scan in token order that printed this cursor.", 0},
     {"values", KEY(OPT_VALUES), 0, 0, "Print each value too, as KEY<TAB>VALUE or in the JSON.", 0},
     {"sort", KEY(OPT_SORT), 0, 0, "List the keys in byte order.", 0},
     {"separator", KEY(OPT_SEPARATOR), "TEXT", 0,
      "List one level, as ls lists a folder. TEXT separates the levels, and deeper keys share one line.", 0},
+    {"reverse", KEY(OPT_REVERSE), 0, 0, "List the keys in descending byte order.", 0},
+    {"first", KEY(OPT_FIRST), "KEY", 0, "List in byte order, and omit the keys that are smaller than KEY.",
+     0},
+    {"last", KEY(OPT_LAST), "KEY", 0, "List in byte order, and omit the keys that are larger than KEY.", 0},
+    {"after", KEY(OPT_AFTER), "KEY", 0, "Continue a listing in byte order after this key or level.", 0},
+    {"consistent", KEY(OPT_CONSISTENT), 0, 0,
+     "List up to 10,000 keys in byte order, as they all were at one instant.", 0},
     {"prefix", KEY(OPT_PREFIX), "PREFIX", 0,
-     "Act on every key that begins with PREFIX, which must not be empty.", 0},
+     "Act on every key that begins with PREFIX, which must not be empty. load and check put PREFIX before "
+     "each key of the file.",
+     0},
+    {"within", KEY(OPT_WITHIN), "PREFIX", 0,
+     "With --replace: replace PREFIX by a file whose keys already begin with it, such as a dump.", 0},
     {"crdt-prefix", KEY(OPT_CRDT_PREFIX), "PREFIX", OPTION_REPEATABLE,
      "Store the keys that begin with PREFIX as counters and sets that merge. Give the gateways' "
      "prefixes, with commas between them or by repeating the option.",
@@ -82,7 +93,10 @@ const struct argp_option CLI_OPTIONS[] = {
      "The format of the data. 'kvcli help load' and 'kvcli help dump' list the formats.", 0},
     {"encoding", KEY(OPT_ENCODING), "NAME", 0,
      "Convert the file from this encoding (see iconv -l); none reads raw bytes.", 0},
-    {"replace", KEY(OPT_REPLACE), 0, 0, "Overwrite existing keys, except locks in use.", 0},
+    {"replace", KEY(OPT_REPLACE), 0, 0,
+     "Overwrite existing keys, except locks in use. load also deletes the keys that the file lacks.", 0},
+    {"dry-run", KEY(OPT_DRY_RUN), 0, 0,
+     "With --replace: list the keys that would be added, changed and deleted, and write nothing.", 0},
     {"require-consistent", KEY(OPT_REQUIRE_CONSISTENT), 0, OPTION_HIDDEN, 0, 0},
     {"types", KEY(OPT_TYPES), 0, 0, "Print JSON that names the type of every key.", 0},
     {"partial", KEY(OPT_PARTIAL), 0, 0, "Accept an unfinished, incomplete or inconsistent backup.", 0},
@@ -230,6 +244,10 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY(OPT_LIMIT): c->limit = (uint32_t)number(state, "--limit", arg, 1, 1000000000); break;
     case KEY(OPT_CURSOR): c->cursor = arg; break;
     case KEY(OPT_SEPARATOR): c->separator = nonempty(state, "--separator", arg); break;
+    case KEY(OPT_AFTER): c->after = nonempty(state, "--after", arg); break;
+    case KEY(OPT_FIRST): c->first = nonempty(state, "--first", arg); break;
+    case KEY(OPT_LAST): c->last = nonempty(state, "--last", arg); break;
+    case KEY(OPT_WITHIN): c->within = nonempty(state, "--within", arg); break;
     case KEY(OPT_CRASH_AFTER): c->crash_after = arg; break;
     case KEY(OPT_FAILED): c->failed = arg; break;
     case KEY(OPT_IF_STAMP): c->if_stamp = arg; break;
@@ -273,6 +291,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY(OPT_FROM_NOW):
     case KEY(OPT_VALUES):
     case KEY(OPT_SORT):
+    case KEY(OPT_REVERSE):
+    case KEY(OPT_CONSISTENT):
+    case KEY(OPT_DRY_RUN):
     case KEY(OPT_TSV):
     case KEY(OPT_RECORDS):
     case KEY(OPT_BRIEF):

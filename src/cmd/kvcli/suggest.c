@@ -13,7 +13,7 @@
 
 #define SHELL_SAFE "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+.,:/@"
 
-static void put_quoted(const char *word, struct buf *out)
+void suggest_word(const char *word, struct buf *out)
 {
     const char *quote = word[strspn(word, SHELL_SAFE)] ? "'" : "";
     (void)buf_printf(out, "%s", quote);
@@ -29,7 +29,7 @@ static void put_option(const char *name, const char *value, struct buf *out)
     if (!value)
         return;
     (void)buf_printf(out, "--%s ", name);
-    put_quoted(value, out);
+    suggest_word(value, out);
     (void)buf_printf(out, " ");
 }
 
@@ -78,7 +78,7 @@ static void put_tls_dir(const char *own, const char *name, struct buf *out)
     (void)snprintf(dir, sizeof dir, "%.*s%s", (int)len, own, name);
     (void)snprintf(key, sizeof key, "%s/key.pem", dir);
     (void)buf_printf(out, " --tls-dir ");
-    put_quoted(access(key, F_OK) == 0 ? dir : "TLS_DIR", out);
+    suggest_word(access(key, F_OK) == 0 ? dir : "TLS_DIR", out);
 }
 
 void suggest_kvd(const struct new_node *node, struct buf *out)
@@ -86,7 +86,7 @@ void suggest_kvd(const struct new_node *node, struct buf *out)
     struct addr at;
     const char *credentials = keys_dir();
     (void)buf_printf(out, "kvd --name %s --data DIR --listen ", node->name);
-    put_quoted(node->listen, out);
+    suggest_word(node->listen, out);
     if (credentials)
         put_tls_dir(credentials, node->name, out);
     else if (addr_parse(node->neighbour, &at) == KV_OK && !addr_is_loopback(&at))
@@ -114,7 +114,7 @@ void suggest_join(const struct kv_status *s, const struct kv_member *like, const
         if (s->members[i].state != KV_ALIVE || !s->members[i].in_ring)
             continue;
         (void)buf_printf(out, "%s", separator);
-        put_quoted(s->members[i].address, out);
+        suggest_word(s->members[i].address, out);
         separator = ",";
     }
 }

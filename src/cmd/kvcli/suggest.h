@@ -5,6 +5,9 @@
 #include "cmd/kvcli/kvcli.h"
 #include "ring/advice_text.h"
 
+/* Appends a word, in quotes if a shell would change it. */
+void suggest_word(const char *word, struct buf *out);
+
 /* Appends the connection options of the command line, each followed by a space. A command that has its own --nodes gets
  * none of the options that select nodes. */
 void suggest_options(const struct cli *cli, bool has_nodes, struct buf *out);

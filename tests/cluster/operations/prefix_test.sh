@@ -55,7 +55,7 @@ for watcher in cli http exec; do
 done
 kill "${JOBS[@]}"
 
-# ---- scan --sort and --separator ----
+# ---- scan in byte order ----
 
 must kvcli put apple v
 must kvcli put app/z v
@@ -64,12 +64,41 @@ equals "--separator lists one level" 'app/cart app/count app/db/ app/z' "$(kvcli
 equals "and counts only after the prefix" 'app/ apple' "$(kvcli scan ap --separator / | xargs)"
 equals "JSON marks a level" '{"prefix":"app/db/"}' "$(kvcli --json scan app/d --separator /)"
 equals "mergeable values keep the order" 'app/cart milk app/cart eggs app/count 3 app/db/ app/z v' "$(kvcli scan app/ --separator / --values | xargs)"
-exits "--limit takes the first lines" 0 $'^app/cart\napp/countkvcli: --limit left out 5 of 7' kvcli scan app --sort --limit 2
+exits "--limit names the next page" 0 $'^app/cart\napp/countkvcli: more follows: --after app/count$' kvcli scan app --sort --limit 2
+exits "but not after the last key" 0 $'^app/z\napple$' kvcli scan app --after app/db/tags --limit 2
+equals "JSON names it too" '{"prefix":"app/db/"} {"after":"app/db/"}' \
+    "$(kvcli --json scan app/ --separator / --after app/count --limit 1 | paste -sd ' ')"
+equals "a level is a cursor" app/z "$(kvcli scan app/ --separator / --after app/db/)"
+equals "also in reverse" 'app/count app/cart' "$(kvcli scan app/ --separator / --after app/db/ --reverse | xargs)"
+equals "--first and --last are inclusive" 'app/count app/db/host' "$(kvcli scan --first app/count --last app/db/host | xargs)"
+equals "and keep their meaning in reverse" 'app/db/host h app/count 3' \
+    "$(kvcli scan --first app/count --last app/db/host --reverse --values | xargs)"
+exits "swapped bounds are refused" 2 'larger than --last' kvcli scan --first b --last a --reverse
+for empty in '' "\$''"; do exits "the cursor [$empty] is refused" 2 'empty|1 to 4096 bytes' kvcli scan --after "$empty"; done
+for key in "odd/\$HOME *" "odd/it's" "\$'odd/n\\x00l\\n'" odd/z; do must kvcli put "$key" v; done
+paged() {
+    local more=--sort
+    while [ -n "$more" ]; do
+        eval "kvcli scan odd/ --limit 1 $more" 2>"$TMP/more"
+        more=$(sed 's/^kvcli: more follows: //' "$TMP/more")
+    done | head
+}
+equals "a shell reads every cursor back" "$(kvcli scan odd/ --sort)" "$(paged)"
 exits "a sorted scan has no cursor" 2 'cannot be combined' kvcli scan --sort --cursor 0
 exits "a separator must not be empty" 2 'must not be empty' kvcli scan --separator ''
 seq -f $'app/many/%04g\tv' 3500 >"$TMP/many.tsv"
 must kvcli load "$TMP/many.tsv"
 check "several pages are sorted with their values" cmp "$TMP/many.tsv" <(kvcli scan app/many/ --sort --values)
+check "and in reverse" cmp <(cut -f1 "$TMP/many.tsv" | tac) <(kvcli scan app/many/ --reverse)
+exits "a limit may end with a page" 0 'app/many/2000kvcli: more follows: --after app/many/2000$' kvcli scan app/many/ --sort --limit 2000
+
+# ---- scan --consistent ----
+
+equals "a consistent listing is sorted" "$(kvcli scan odd/ --sort)" "$(kvcli scan odd/ --consistent)"
+check "and has the values" cmp <(grep many/1 "$TMP/many.tsv") <(kvcli scan app/many/1 --consistent --values)
+exits "check reads its JSON" 0 '^4 equal, 0 different[^:]*$' kvcli check <(kvcli --json scan odd/ --consistent --values)
+exits "mergeable keys are refused" 6 'wrong_type' kvcli scan app/c --consistent
+exits "and so is a part of the prefix" 2 'cannot be combined with --limit' kvcli scan app/ --consistent --limit 2
 
 # ---- del --prefix ----
 
@@ -89,7 +118,7 @@ equals "a deleted counter starts from zero" 1 "$(kvcli counter add app/count 1)"
 equals "JSON has the count" '{"status":"ok","deleted":1,"failed":0,"complete":true}' "$(kvcli --json del --prefix app/)"
 
 must kvcli load "$TMP/many.tsv" -w 3
-matches "a terminal shows the progress" '%.*keys.*1000 deleted' "$(script -qec 'kvcli scan app/ --sort >/dev/null; kvcli del --prefix app/many/1' /dev/null </dev/null)"
+matches "a terminal shows the progress" '%.*keys.*1000 deleted' "$(script -qec 'kvcli del --prefix app/many/1' /dev/null </dev/null)"
 must cluster kill 5
 must cluster wait dead 5
 exits "failed deletes fail the command" 3 '^[0-9]+ deleted, [1-9][0-9]* failed.*app/many/2' kvcli del --prefix app/many/2 --strict -w 3
@@ -97,4 +126,5 @@ must cluster kill 3 4
 must cluster wait dead 3 4
 exits "an incomplete scan fails the command" 3 '^0 deleted, 0 failed.*incomplete' kvcli del --prefix none/
 exits "and a sorted listing" 3 'incomplete' kvcli scan app/many/3 --sort
+exits "a consistent listing prints no key" 3 '^kvcli: unavailable' kvcli scan app/many/3 --consistent
 done_testing

@@ -16,6 +16,7 @@
 #include "app/stop.h"
 #include "cmd/kvcli/key.h"
 #include "app/progress_line.h"
+#include "cmd/kvcli/data/deploy.h"
 #include "cmd/kvcli/data/records.h"
 #include "cmd/kvcli/backup/restore_state.h"
 #include "cmd/kvcli/backup/saved_state.h"
@@ -56,6 +57,9 @@ struct bulk {
     struct cli_progress progress;
     struct kv_request request;
     struct buf text;
+    struct buf prefix; /* It is put before each key. */
+    struct buf key;    /* The whole key of the current record. */
+    uint64_t doubled;  /* The keys that began with the prefix already. */
 };
 
 /* One record on its way. */
@@ -401,12 +405,23 @@ static void begin_load(struct item *it)
         earlier->next = it;
 }
 
+static struct bytes whole_key(struct bulk *b)
+{
+    struct bytes key = buf_bytes(&b->records.lines.key);
+    if (!b->prefix.len)
+        return key;
+    b->doubled += bytes_starts_with(key, buf_bytes(&b->prefix));
+    if (buf_set(&b->key, buf_bytes(&b->prefix)) != KV_OK || buf_append(&b->key, key) != KV_OK)
+        cli_exit_without_memory();
+    return buf_bytes(&b->key);
+}
+
 static void send_value(struct bulk *b, uint64_t line, struct bytes value, struct bytes raw)
 {
     struct records *from = &b->records;
     bool is_state = from->lines.state.len && bulk_is_load(b);
     bool is_paged = bulk_is_load(b) && paged_is_wanted(b->cli, value, from->was_paged || from->piece.total);
-    struct bytes key = buf_bytes(&from->lines.key);
+    struct bytes key = whole_key(b);
     struct kv_request request = b->request;
     if (!apply_ttl(b, &request)) {
         b->done++;
@@ -544,6 +559,9 @@ static void summary(struct bulk *b)
     if (b->refused)
         report_refusal(b, b->refused, "The rest of the input was not read");
     report_format(b);
+    if (b->doubled)
+        (void)fprintf(stderr, "kvcli: warning: --prefix was put before %llu %s that already began with it\n",
+                      (unsigned long long)b->doubled, human_word(b->doubled, "key", "keys"));
     if (b->flattened)
         fprintf(stderr, "kvcli: warning: %llu %s, because the file has only a plain value\n",
                 (unsigned long long)b->flattened,
@@ -607,6 +625,9 @@ static int begin(struct bulk *b, FILE *f)
 {
     struct cli *cli = b->cli;
     enum record_format format = FORMAT_TEXT;
+    if (!cli_option_key(cli, OPT_PREFIX, cli->prefix, &b->prefix) ||
+        !cli_option_key(cli, OPT_WITHIN, cli->within, &b->prefix))
+        return EXIT_USAGE;
     if (cli->format && !records_format(cli->format, &format))
         return cli_usage(cli, "--format '%s': expected " RECORD_FORMATS, cli->format);
     int rc = records_init(&b->records, f, cli->argv[1], format, cli->encoding);
@@ -640,6 +661,31 @@ static int bulk_status(const struct bulk *b)
     return b->bad ? EXIT_REFUSED : b->records.exports.truncated ? EXIT_UNAVAILABLE : EXIT_OK;
 }
 
+/* The whole file is read before anything is written, even from a pipe. */
+static int replace_prefix(struct bulk *b)
+{
+    struct deployment d;
+    deployment_init(&d, buf_bytes(&b->prefix), b->cli->given & OPT_WITHIN);
+    int rc, status = EXIT_USAGE;
+    while ((rc = records_next(&b->records)) == 1 && (rc = deploy_take(b->cli, &d, &b->records)) == KV_OK)
+        ;
+    if (rc == KV_E_IO)
+        (void)records_refuse(&b->records, strerror(errno));
+    if (rc != KV_OK) {
+        report_refusal(b, rc, "Nothing was done");
+    } else {
+        report_format(b);
+        status =
+            b->records.exports.truncated
+                ? cli_fail_status(
+                      b->cli, KV_E_UNAVAILABLE,
+                      "--replace would delete the keys that the incomplete file lacks; nothing was changed")
+                : deploy_run(b->cli, &d, b->records.is_listing);
+    }
+    deployment_deinit(&d);
+    return status;
+}
+
 static int bulk_run(struct cli *cli, const char *verb)
 {
     struct bulk b = {
@@ -651,7 +697,9 @@ static int bulk_run(struct cli *cli, const char *verb)
     if (!f)
         return EXIT_USAGE;
     int status = begin(&b, f);
-    if (status == EXIT_OK) {
+    if (status == EXIT_OK && cli->given & OPT_REPLACE) {
+        status = replace_prefix(&b);
+    } else if (status == EXIT_OK) {
         if (b.size > 0) /* a pipe may make it wait for any time */
             stop_hold();
         b.progress.shown = isatty(STDERR_FILENO) && b.size > 0 && !cli->json;
@@ -676,13 +724,15 @@ static int bulk_run(struct cli *cli, const char *verb)
     if (f != stdin)
         fclose(f);
     buf_deinit(&b.text);
+    buf_deinit(&b.prefix);
+    buf_deinit(&b.key);
     cli_end_stopped();
     return status;
 }
 
 int cmd_load(struct cli *cli)
 {
-    return bulk_run(cli, "loaded");
+    return deploy_check_options(cli) ? bulk_run(cli, "loaded") : EXIT_USAGE;
 }
 
 int cmd_check(struct cli *cli)

@@ -1,0 +1,247 @@
+/* See deploy.h. */
+#include "cmd/kvcli/data/deploy.h"
+
+#include <unistd.h>
+
+#include "app/human.h"
+#include "base/backoff.h"
+#include "base/failure.h"
+#include "cmd/kvcli/key.h"
+#include "cmd/kvcli/paged/paged.h"
+#include "cmd/kvcli/spared.h"
+
+#define ATTEMPTS_MAX 10U
+#define PAUSE_MIN_US 20000U
+#define PAUSE_MAX_US 1000000U
+
+struct deploy {
+    struct cli *cli;
+    const struct deployment *file;
+    bool is_listing;
+    struct deploy_plan plan;
+    struct buf keys;              /* The plan's keys, each after a byte with its fate. */
+    uint32_t count[DEPLOY_FATES]; /* What is reported. */
+    int status;
+    char message[600];
+};
+
+bool deploy_check_options(const struct cli *cli)
+{
+    uint64_t dependent = cli->given & (OPT_WITHIN | OPT_DRY_RUN),
+             scope = cli->given & (OPT_PREFIX | OPT_WITHIN);
+    bool replaces = cli->given & OPT_REPLACE;
+    if (!replaces && dependent)
+        (void)cli_usage(cli, "--%s applies only to --replace", cli_option_word(dependent));
+    else if (replaces && scope != OPT_PREFIX && scope != OPT_WITHIN)
+        (void)cli_usage(
+            cli, "--replace needs either --prefix PREFIX, which is put before each key of the file, or "
+                 "--within PREFIX for a dump or another file of whole keys");
+    else if (replaces && (cli->failed || cli->r || cli->w))
+        (void)cli_usage(cli, "--replace is one transaction, so it takes none of --failed, -r and -w");
+    else
+        return true;
+    return false;
+}
+
+int deploy_take(const struct cli *cli, struct deployment *d, struct records *from)
+{
+    struct deploy_record record = {
+        .key = buf_bytes(&from->lines.key), .value = buf_bytes(&from->lines.value), .ttl_ms = cli->ttl_ms};
+    if (!(cli->given & OPT_TTL)) {
+        record.until = from->lines.expires_ms != 0;
+        record.ttl_ms = record.until ? from->lines.expires_ms : from->ttl_ms;
+    }
+    const char *problem;
+    if (from->lines.state.len)
+        problem =
+            "a transaction cannot write a causal key, a counter or a set; load such keys without --replace";
+    else if (from->piece.total || !paged_fits_value(cli, record.value))
+        problem =
+            "the value is too large for a transaction; a large collection can be loaded without --replace";
+    else if (from->exports.leased && !record.ttl_ms)
+        problem = "this key has an etcd lease, whose TTL is not in the export; remove the key, or give --ttl";
+    else
+        problem = deployment_add(d, record);
+    return problem ? records_refuse(from, problem) : KV_OK;
+}
+
+static int fail(struct deploy *d, int status, const char *lead, const char *cause, const char *advice)
+{
+    (void)snprintf(d->message, sizeof d->message, "%s%.*s; %s", lead, failure_cause_len(cause), cause,
+                   advice);
+    d->status = status;
+    return status;
+}
+
+static void on_key(enum deploy_fate fate, struct bytes key, void *arg)
+{
+    struct deploy *d = arg;
+    if (fate != DEPLOY_UNCHANGED && (buf_append_byte(&d->keys, (uint8_t)fate) != KV_OK ||
+                                     collection_append_string(&d->keys, key) != KV_OK))
+        cli_exit_without_memory();
+}
+
+static void on_listing(const struct kv_listing *stored, void *arg)
+{
+    struct deploy *d = arg;
+    if (stored->status != KV_OK) {
+        (void)fail(d, stored->status, "cannot list the prefix: ", stored->message, "nothing was changed");
+        return;
+    }
+    int rc = deploy_plan_make(&d->plan, d->file, stored, kv_time_ms(d->cli->kv));
+    if (rc != KV_OK)
+        (void)fail(d, rc, "the changes do not fit into one transaction: ", d->plan.draft.error,
+                   "nothing was changed. Divide the file by longer prefixes");
+    else if (d->plan.flattened && d->is_listing)
+        (void)fail(d, KV_E_WRONG_TYPE, "",
+                   "the prefix has a collection, which scan --values shows only as text",
+                   "nothing was changed. Save the prefix with kvcli dump");
+}
+
+static int make_plan(struct deploy *d)
+{
+    const struct kv_request request = {.timeout_ms = d->cli->timeout_ms, .via = d->cli->via};
+    deploy_plan_deinit(&d->plan);
+    deploy_plan_init(&d->plan);
+    d->plan.on_key = on_key;
+    d->plan.arg = d;
+    buf_clear(&d->keys);
+    d->status = KV_OK;
+    int rc =
+        kv_list_consistent(d->cli->kv, d->file->prefix.data, d->file->prefix.len, 0, &request, on_listing, d);
+    if (rc != KV_OK)
+        on_listing(&(struct kv_listing){.status = rc, .message = kv_reason()}, d);
+    kv_wait(d->cli->kv);
+    return d->status;
+}
+
+static int commit(struct deploy *d)
+{
+    const struct kv_request request = {.timeout_ms = d->cli->timeout_ms, .via = d->cli->via};
+    const struct kv_txn txn = txn_draft_view(&d->plan.draft);
+    struct kv_txn_result result;
+    if (txn.write_count == 0 || d->cli->given & OPT_DRY_RUN ||
+        kv_txn_wait(d->cli->kv, &txn, &request, &result) == KV_OK)
+        return KV_OK;
+    if (result.outcome == KV_TXN_UNKNOWN)
+        return fail(d, KV_E_TIMEOUT, "", result.message,
+                    "either all changes take effect or none does, so repeat the command");
+    if (result.outcome != KV_TXN_ABORTED)
+        return fail(d, result.status, "", result.message, "nothing was changed");
+    const struct kv_key *key = &txn.conditions[result.failed].key;
+    struct buf name = {0};
+    if (key_print(bytes_of(key->data, key->len), false, &name) != KV_OK || buf_append_byte(&name, 0) != KV_OK)
+        cli_exit_without_memory();
+    (void)snprintf(
+        d->message, sizeof d->message,
+        "other clients wrote to the prefix during each of %u attempts, last to %.200s; nothing was changed",
+        ATTEMPTS_MAX, (const char *)name.data);
+    buf_deinit(&name);
+    d->status = KV_E_CONDITION;
+    return d->status;
+}
+
+/* With `only_to_delete`, the transaction is sent only if the prefix has keys that the file lacks. */
+static int replace(struct deploy *d, bool only_to_delete)
+{
+    struct prng prng;
+    prng_init(&prng, cli_now_ms() ^ (uint64_t)getpid() << 32);
+    for (uint32_t attempt = 1; make_plan(d) == KV_OK; attempt++) {
+        if ((only_to_delete && !d->plan.count[DEPLOY_DELETED]) || commit(d) != KV_E_CONDITION ||
+            attempt == ATTEMPTS_MAX)
+            break;
+        (void)usleep(
+            (useconds_t)backoff_jitter(&prng, backoff_delay(PAUSE_MIN_US, attempt - 1, PAUSE_MAX_US)));
+    }
+    return d->status;
+}
+
+/* An empty prefix has no key on which two deployments could conflict, so both may have committed. */
+static void remove_rivals(struct deploy *d)
+{
+    if (replace(d, true) == KV_OK)
+        d->count[DEPLOY_DELETED] += d->plan.count[DEPLOY_DELETED];
+    else
+        (void)fprintf(
+            stderr,
+            "kvcli: warning: the file is stored, but the keys of a concurrent deployment could not be "
+            "ruled out (%s); repeat the command\n",
+            kv_error_word(d->status));
+}
+
+static void print_change(const struct cli *cli, enum deploy_fate fate, struct bytes key, struct buf *text)
+{
+    static const char *const WORDS[] = {
+        [DEPLOY_ADDED] = "add", [DEPLOY_CHANGED] = "change", [DEPLOY_DELETED] = "delete"};
+    buf_clear(text);
+    if (cli->json)
+        json_print(json_pack("{s:s, s:o}", "action", WORDS[fate], "key", json_bytes(key.data, key.len)));
+    else if (key_print(key, false, text) == KV_OK)
+        printf("%s %.*s\n", WORDS[fate], (int)text->len, (const char *)text->data);
+    else
+        cli_exit_without_memory();
+}
+
+static void report_plan(const struct deploy *d)
+{
+    struct cli_progress no_progress = {0};
+    struct buf text = {0};
+    uint64_t spared = 0;
+    uint8_t fate;
+    for (struct bytes rest = buf_bytes(&d->keys), key;
+         bytes_take_byte(&rest, &fate) == KV_OK && collection_take_string(&rest, &key);) {
+        if (fate == DEPLOY_SPARED)
+            spared_note(&spared, &no_progress,
+                        &(struct spare_result){.key = key, .why = "--replace changes no lock"});
+        else if (d->cli->given & OPT_DRY_RUN)
+            print_change(d->cli, fate, key, &text);
+    }
+    buf_deinit(&text);
+    spared_report(spared);
+    if (d->plan.flattened)
+        (void)fprintf(stderr, "kvcli: warning: the file has only a plain value for %u %s\n",
+                      d->plan.flattened, human_word(d->plan.flattened, "collection", "collections"));
+    if (d->plan.expired && !d->cli->json)
+        (void)fprintf(stderr, "kvcli: %u expired %s as absent from the file\n", d->plan.expired,
+                      human_word(d->plan.expired, "key counts", "keys count"));
+}
+
+static void print_summary(const struct deploy *d, uint32_t expired)
+{
+    const uint32_t *n = d->count;
+    bool is_dry = d->cli->given & OPT_DRY_RUN;
+    if (d->cli->json)
+        json_print(json_pack("{s:s, s:i, s:i, s:i, s:i, s:i, s:i, s:b}", "status", "ok", "added",
+                             (int)n[DEPLOY_ADDED], "changed", (int)n[DEPLOY_CHANGED], "deleted",
+                             (int)n[DEPLOY_DELETED], "unchanged", (int)n[DEPLOY_UNCHANGED], "expired",
+                             (int)expired, "spared", (int)n[DEPLOY_SPARED], "dry_run", is_dry));
+    else
+        printf("%u added, %u changed, %u deleted, %u unchanged%s\n", n[DEPLOY_ADDED], n[DEPLOY_CHANGED],
+               n[DEPLOY_DELETED], n[DEPLOY_UNCHANGED], is_dry ? " (dry run: nothing was written)" : "");
+}
+
+int deploy_run(struct cli *cli, struct deployment *file, bool is_listing)
+{
+    if (deployment_finish(file, kv_time_ms(cli->kv)) == 0)
+        return cli_usage(
+            cli,
+            "%s has no key to store, so --replace would delete the whole prefix; if you mean that, "
+            "use kvcli del --prefix",
+            cli->argv[1]);
+    struct deploy d = {.cli = cli, .file = file, .is_listing = is_listing};
+    deploy_plan_init(&d.plan);
+    int exit = EXIT_OK;
+    if (replace(&d, false) == KV_OK) {
+        uint32_t expired = d.plan.expired;
+        memcpy(d.count, d.plan.count, sizeof d.count);
+        report_plan(&d);
+        if (!d.plan.has_guard && d.count[DEPLOY_ADDED] && !(cli->given & OPT_DRY_RUN))
+            remove_rivals(&d);
+        print_summary(&d, expired);
+    } else {
+        exit = cli_fail_status(cli, d.status, d.message);
+    }
+    deploy_plan_deinit(&d.plan);
+    buf_deinit(&d.keys);
+    return exit;
+}
