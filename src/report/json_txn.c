@@ -187,7 +187,7 @@ static json_t *json_stamp(struct kv_stamp stamp)
 }
 
 /* A collection is returned as its stored bytes, because those are what conditions compare and writes store. */
-static json_t *json_txn_entry(const struct kv_txn_entry *entry, bool with_value)
+json_t *json_txn_entry(const struct kv_txn_entry *entry, bool with_value)
 {
     json_t *o =
         json_pack("{s:o, s:b}", "key", json_bytes(entry->key.data, entry->key.len), "exists", entry->found);

@@ -13,6 +13,9 @@ const char *txn_outcome_word(enum kv_txn_outcome outcome);
 /* The size of the values in the result. */
 size_t txn_result_bytes(const struct kv_txn_result *result);
 
+/* Returns a new reference to the state of one key. */
+json_t *json_txn_entry(const struct kv_txn_entry *entry, bool with_value);
+
 /* Returns a new reference. Without `with_values`, the entries have everything but the values. */
 json_t *json_txn_result(const struct kv_txn_result *result, bool with_values);
 

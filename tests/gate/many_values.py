@@ -84,6 +84,13 @@ while cursor is not None:
 expect("a listing ends a page at 16 MiB, and its cursor loses no key",
        (2, sorted(values.items())), (pages, sorted(listed)))
 
+first = json.load(request("GET", "/kv?prefix=v/&values=1&limit=10000&sort=1"))
+second = json.load(request("GET", "/kv?prefix=v/&values=1&limit=10000&after=" + first["after"]))
+expect("so does a sorted listing", sorted(values.items()),
+       [(entry["key"], decoded(entry["value"])) for entry in first["keys"] + second["keys"]])
+expect("a consistent listing has all values in one response", sorted(values.items()),
+       [(e["key"], decoded(e["value"])) for e in json.load(request("GET", "/kv?prefix=v/&consistent=1"))["keys"]])
+
 store.hset("hash", mapping={"a": "1", "b": b"\xff"})
 store.zadd("sorted", {"a": 1, "b": 2.5, "c": float("inf")})
 store.rpush("list", "a", "")
@@ -118,8 +125,14 @@ for key in spool:
     store.set(key, b"s" * MIB)
 expect("a transaction that reads more than 64 MiB is refused before it writes", (413, "not_applied", 65),
        refusal(take(spool), spool))
+expect("so is such a consistent listing", 413, request("GET", "/kv?prefix=spool/&consistent=1").status)
+unread = request("GET", "/kv?prefix=v/&consistent=1")
+expect("an unread listing counts against the memory, so that only small ones are still served", [503, 200],
+       [request("GET", f"/kv?prefix={prefix}&consistent=1").status for prefix in ("spool/1", "written")])
+unread.close()
+wait_for_memory()
 unread = request("POST", "/txn", {"reads": spool[:30]})
-expect("so is a large one while an unread response fills the memory", (503, "not_applied", 1),
+expect("a large transaction is refused while an unread response fills the memory", (503, "not_applied", 1),
        refusal(take(spool[:1]), spool[:1]))
 expect("but not a small one", ["1"], [entry["value"] for entry in json.load(take(["written"]))["reads"]])
 unread.close()

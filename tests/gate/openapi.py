@@ -124,6 +124,10 @@ def keys():
     conforms("GET", "/kv/none", 421, headers={"Host": "elsewhere.example"})
     cursor = conforms("GET", "/kv?prefix=app/&limit=1", 200).json["cursor"]
     conforms("GET", f"/kv?values=1&cursor={cursor}", 200)
+    for query in ("sort=1&limit=1&reverse=1&prefix=app/", "separator=/", "separator=/&values=1",
+                  "prefix=app/&consistent=1", "prefix=app/&watcher=1"):
+        conforms("GET", f"/kv?{query}", 200)
+    conforms("GET", "/kv?consistent=1&limit=1", 400)
     conforms("POST", "/kv", 200, '["app/1", "none"]')
     entry = conforms("POST", "/kv", 200, '[{"base64": "YXBwL/8="}]').json["keys"][0]
     equals("a list of keys may have any bytes", {"base64": "/w=="}, entry.get("value"))
@@ -172,6 +176,7 @@ def mergeable_keys():
     conforms("PATCH", "/set/tags", 200, '{"add": ["a", "b"]}')
     conforms("PATCH", "/set/tags", 200, '{"remove": ["a"]}')
     conforms("GET", "/counter/tags", 409)
+    conforms("GET", "/kv?prefix=tags&consistent=1", 409)
     conforms("POST", "/kv", 200, '["cart", "visits", "tags"]')
     for key in "cart", "visits", "tags":
         conforms("GET", f"/kv/{key}?explain=1", 200)
@@ -215,6 +220,7 @@ def outage():
         subprocess.run([f"{TOP}/scripts/cluster.sh", *words, "--dir", CLUSTER_DIR], check=True, capture_output=True)
     conforms("PUT", "/kv/app/1", 503, "")
     conforms("PUT", "/renew?ttl=1000", 503, '["app/1"]')
+    conforms("GET", "/kv?prefix=app/&consistent=1", 503)
     conforms("GET", "/readyz", 503)
     conforms("GET", "/status", 200)
 

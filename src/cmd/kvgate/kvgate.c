@@ -33,9 +33,9 @@ __attribute__((visibility("default"))) const char *malloc_conf = "narenas:1,thp:
 
 struct kvgate {
     struct gate gate;
-    struct redis *redis;         /* NULL without --redis. */
-    struct httpd *httpd;         /* NULL without --http. */
-    struct followers *followers; /* The state of the HTTP API. */
+    struct redis *redis; /* NULL without --redis. */
+    struct httpd *httpd; /* NULL without --http. */
+    struct http_api api;
     struct lab lab;
     struct stop stop;
     uv_timer_t stop_timer;
@@ -123,7 +123,7 @@ static void on_drained(uv_timer_t *timer)
     if (k->redis)
         redis_stop(k->redis);
     if (k->httpd) {
-        followers_stop(k->followers);
+        followers_stop(k->api.followers);
         httpd_stop(k->httpd);
     }
     uv_timer_start(&k->stop_timer, on_tick, 0, 10);
@@ -176,7 +176,7 @@ static void close_all(struct kvgate *k)
     if (k->httpd)
         httpd_destroy(k->httpd);
     lab_deinit(&k->lab);
-    followers_free(k->followers);
+    followers_free(k->api.followers);
     if (k->redis)
         redis_destroy(k->redis);
     watch_pool_destroy(g->watches);
@@ -188,10 +188,11 @@ static int start_http(struct kvgate *k, const char **why)
     int rc = httpd_start(&k->gate, &k->httpd, why);
     if (rc != 0)
         return rc;
-    k->followers = followers_make(&k->gate, k->httpd);
-    if (!k->followers || !lab_init(&k->lab, &k->gate))
+    list_init(&k->api.listings.waiting);
+    k->api.followers = followers_make(&k->gate, k->httpd);
+    if (!k->api.followers || !lab_init(&k->lab, &k->gate))
         return UV_ENOMEM;
-    httpd_mount(k->httpd, HTTP_ROUTES, k->followers);
+    httpd_mount(k->httpd, HTTP_ROUTES, &k->api);
     httpd_mount(k->httpd, LAB_ROUTES, &k->lab);
     return 0;
 }

@@ -5,10 +5,13 @@
  *     http_tag.c       for which of them a request is meant: If-Match, If-None-Match
  *     http_body.c      the encodings of JSON bodies
  *     http_mergeable.c /counter and /set
+ *     http_list.c      GET /kv: listings
+ *     list_query.c     their parameters
+ *     http_consistent.c  a prefix at one instant
  *     http_values.c    many values in one response: POST /kv, GET /kv?values=1
  *     http_many.c      /renew
  *     http_txn.c       /txn: transactions
- *     txn_stream.c     their responses with large values
+ *     txn_stream.c     responses with the values of a transaction or a consistent listing
  *     http_follow.c    /follow: changes, as they happen
  *     http_cluster.c   /status, /ring, /where, /stats, /healthz, /metrics
  *     http_ready.c     /readyz
@@ -17,9 +20,22 @@
 #ifndef GATE_HTTP_H
 #define GATE_HTTP_H
 
+#include "gate/http/list_query.h"
 #include "gate/httpd/handler.h"
 
-/* The context of these routes is a struct followers, because only /follow keeps state between requests. */
+/* The consistent listings that run, and those that wait for their turn. */
+struct listing_queue {
+    uint32_t running;
+    struct list waiting;
+};
+
+/* What the routes keep between requests. */
+struct http_api {
+    struct followers *followers;
+    struct listing_queue listings;
+};
+
+/* The context of these routes is a struct http_api. */
 extern const struct http_route HTTP_ROUTES[];
 
 struct followers *followers_make(struct gate *g, struct httpd *server);
@@ -46,6 +62,10 @@ bool http_condition_holds(const struct http_request *q, struct kv_stamp there);
 /* Adds the ETag header to the answer, unless `stamp` is zero. */
 void http_add_etag(struct http_request *q, struct kv_stamp stamp);
 
+/* The forms of http_list that return values. They take ownership of `query`. */
+void http_list_values(struct http_request *q, struct list_query query);
+void http_list_consistent(struct http_request *q, struct list_query query);
+
 /* The handlers of the routes. */
 void http_get(struct http_request *q);
 void http_put(struct http_request *q);
@@ -53,8 +73,6 @@ void http_delete(struct http_request *q);
 void http_counter(struct http_request *q);
 void http_set(struct http_request *q);
 void http_list(struct http_request *q);
-void http_list_values(struct http_request *q, struct kv_cursor after,
-                      uint64_t limit); /* http_list?values=1 */
 void http_get_many(struct http_request *q);
 void http_renew(struct http_request *q);
 void http_txn(struct http_request *q);

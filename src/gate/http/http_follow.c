@@ -417,7 +417,7 @@ static uint32_t take_heartbeat(struct http_request *q)
 
 void http_follow(struct http_request *q)
 {
-    struct followers *all = q->context;
+    struct followers *all = ((struct http_api *)q->context)->followers;
     uint32_t heartbeat_s = take_heartbeat(q);
     if (!heartbeat_s)
         return;

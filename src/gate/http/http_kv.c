@@ -2,7 +2,6 @@
  * writes. */
 #include <stdlib.h>
 
-#include "app/cursor.h"
 #include "report/json_causal.h"
 #include "report/trace.h"
 #include "app/utf8.h"
@@ -15,11 +14,8 @@
 
 #define HTTP_HEADER_CONTEXT "Gureum-Context"
 
-#define TTL_MAX_S    (UINT64_C(3600) * 24 * 365 * 100)
-#define LIST_DEFAULT 100u
-#define LIST_MAX     1000u
-#define VALUES_MAX   10000u
-#define FOR_EVER     UINT64_MAX
+#define TTL_MAX_S (UINT64_C(3600) * 24 * 365 * 100)
+#define FOR_EVER  UINT64_MAX
 
 /* ?r=, ?w=, ?strict=1, ?local_quorum=1, over what the gate was told; ?via=n2 asks that node only; ?explain=1: the answer is the request's
  * story. False after an answer. */
@@ -313,55 +309,4 @@ void http_put(struct http_request *q)
 void http_delete(struct http_request *q)
 {
     write_key(q, (struct kv_update){.what = KV_REMOVE}, NULL);
-}
-
-/* ---- GET /kv?prefix=&limit=&cursor= ---- */
-
-static void on_page(const struct kv_scan_page *page, void *arg)
-{
-    struct http_request *q = arg;
-    struct buf cursor = {0};
-    if (page->status != KV_OK) {
-        http_fail(q, page->status, page->message, NULL);
-        return;
-    }
-    size_t bytes = 0;
-    for (uint32_t i = 0; i < page->count; i++) {
-        const struct kv_scan_entry *e = &page->entries[i];
-        bytes += e->key_len;
-        reads_note_size(q->gate, bytes_of(e->key, e->key_len), e->value_len);
-    }
-    if (!http_reserve_response(q, bytes))
-        return;
-    if (!page->done && cursor_write(&page->next, &cursor) != KV_OK) {
-        buf_deinit(&cursor);
-        http_fail(q, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY), NULL);
-        return;
-    }
-    json_t *keys = json_array(), *o = json_pack("{s:o, s:b}", "keys", keys, "complete", page->complete);
-    for (uint32_t i = 0; i < page->count; i++)
-        json_array_append_new(keys, json_entry(&page->entries[i]));
-    if (!page->done)
-        json_object_set_new(o, "cursor", json_stringn((const char *)cursor.data, cursor.len));
-    buf_deinit(&cursor);
-    http_answer_json(q, MHD_HTTP_OK, o);
-}
-
-void http_list(struct http_request *q)
-{
-    struct buf prefix = {0}, text = {0}, key = {0};
-    struct kv_cursor after = {0};
-    uint64_t limit, values;
-    (void)http_argument(q, "prefix", &prefix);
-    if (http_argument(q, "cursor", &text) && cursor_read(buf_bytes(&text), &key, &after) != KV_OK)
-        http_fail(q, KV_E_INVALID, "invalid cursor; use the cursor of the previous response", NULL);
-    else if (!http_number(q, "values", 1, 0, &values) ||
-             !http_number(q, "limit", values ? VALUES_MAX : LIST_MAX, LIST_DEFAULT, &limit)) {
-    } else if (values)
-        http_list_values(q, after, limit);
-    else
-        http_sent(q, kv_scan(q->gate->kv, prefix.data, prefix.len, after, (uint32_t)limit, NULL, on_page, q));
-    buf_deinit(&prefix);
-    buf_deinit(&text);
-    buf_deinit(&key);
 }

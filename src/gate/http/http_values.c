@@ -13,12 +13,11 @@
 #include "gate/reads.h"
 #include "kv_many.h"
 
-#define WINDOW_FIRST  4U /* reads in flight before the size of any value is known */
-#define WINDOW_MAX    256U
-#define AHEAD_BYTES   (2U << 20)   /* of values that wait for their turn */
-#define WHOLE_BYTES   (256U << 10) /* a longer response is streamed */
-#define DEFAULT_LIMIT 1000U
-#define CHUNK_BYTES   (64U << 10)
+#define WINDOW_FIRST 4U /* reads in flight before the size of any value is known */
+#define WINDOW_MAX   256U
+#define AHEAD_BYTES  (2U << 20)   /* of values that wait for their turn */
+#define WHOLE_BYTES  (256U << 10) /* a longer response is streamed */
+#define CHUNK_BYTES  (64U << 10)
 
 struct slot {
     struct values *values;
@@ -34,9 +33,8 @@ struct slot {
 
 /* What only GET /kv?values=1 has. */
 struct listing {
-    struct buf prefix, cursor_key;
-    struct kv_cursor cursor;
-    uint64_t keys_left, value_bytes;
+    struct list_query query; /* Its limit counts down. */
+    uint64_t value_bytes;
     bool done, complete;
 };
 
@@ -95,8 +93,7 @@ static void release(struct values *v)
     for (size_t i = 0; i < WINDOW_MAX; i++)
         drop_value(v, &v->slots[i]);
     if (v->listing) {
-        buf_deinit(&v->listing->prefix);
-        buf_deinit(&v->listing->cursor_key);
+        list_query_deinit(&v->listing->query);
         free(v->listing);
     }
     (void)gate_waits(v->gate, v->counted_bytes, 0);
@@ -112,6 +109,11 @@ static void advance(struct values *v);
 static struct slot *slot_of(struct values *v, size_t key)
 {
     return &v->slots[key % WINDOW_MAX];
+}
+
+static bool is_level(const struct values *v, size_t key)
+{
+    return v->listing && list_query_is_level(&v->listing->query, key_list_at(&v->keys, key));
 }
 
 /* A value that arrives too far ahead of the client is discarded, and read again when there is room for it. */
@@ -171,6 +173,10 @@ static void read_ahead(struct values *v)
         struct slot *slot = slot_of(v, key);
         if (slot->state != SLOT_UNREAD)
             continue;
+        if (is_level(v, key)) {
+            slot->state = SLOT_READY;
+            continue;
+        }
         if (slot->expected_bytes == 0)
             slot->expected_bytes = reads_expected_size(v->gate, key_list_at(&v->keys, key));
         if (key > v->next && v->ahead_bytes + slot->expected_bytes > AHEAD_BYTES)
@@ -194,6 +200,10 @@ static void begin_entry(struct values *v, struct slot *slot)
     check_memory(v, buf_printf(&v->out, "%s{\"key\":", v->separator));
     check_memory(v, json_text_bytes(&v->out, key_list_at(&v->keys, v->next)));
     v->separator = ",";
+    if (is_level(v, v->next)) {
+        check_memory(v, buf_printf(&v->out, ",\"level\":true}"));
+        return;
+    }
     if (slot->status != KV_OK) {
         check_memory(v, buf_printf(&v->out, ",\"status\":\"%s\"%s}", kv_error_word(slot->status),
                                    slot->unproven ? ",\"proven\":false" : ""));
@@ -220,14 +230,7 @@ static void end_response(struct values *v)
     const struct listing *listing = v->listing;
     check_memory(v, buf_append_byte(&v->out, ']'));
     if (listing)
-        check_memory(v, buf_printf(&v->out, ",\"complete\":%s", listing->complete ? "true" : "false"));
-    if (listing && !listing->done) {
-        struct buf cursor = {0};
-        check_memory(v, cursor_write(&listing->cursor, &cursor));
-        check_memory(v, buf_printf(&v->out, ",\"cursor\":"));
-        check_memory(v, json_text_bytes(&v->out, buf_bytes(&cursor)));
-        buf_deinit(&cursor);
-    }
+        check_memory(v, list_query_write_ending(&listing->query, listing->complete, listing->done, &v->out));
     check_memory(v, buf_printf(&v->out, "}\n"));
 }
 
@@ -360,18 +363,11 @@ void http_get_many(struct http_request *q)
 
 /* ---- GET /kv?values=1 ---- */
 
-static void scan_from(struct values *v, struct kv_cursor cursor);
-
-static void keep_cursor(struct values *v, struct kv_cursor cursor)
-{
-    struct listing *listing = v->listing;
-    check_memory(v, buf_set(&listing->cursor_key, bytes_of(cursor.key, cursor.key_len)));
-    listing->cursor = (struct kv_cursor){cursor.token, listing->cursor_key.data, listing->cursor_key.len};
-}
+static void scan_next(struct values *v);
 
 static bool wants_more(const struct listing *listing)
 {
-    return listing->keys_left && listing->value_bytes < KV_MANY_MAX_BYTES;
+    return listing->query.limit && listing->value_bytes < KV_MANY_MAX_BYTES;
 }
 
 static void on_page(const struct kv_scan_page *page, void *arg)
@@ -386,45 +382,44 @@ static void on_page(const struct kv_scan_page *page, void *arg)
         const struct kv_scan_entry *entry = &page->entries[taken];
         key = bytes_of(entry->key, entry->key_len);
         check_memory(v, key_list_add(&v->keys, v->gate, key));
+        listing->query.limit--;
+        if (list_query_is_level(&listing->query, key))
+            continue;
         reads_note_size(v->gate, key, entry->value_len);
-        listing->keys_left--;
         listing->value_bytes += entry->value_len;
     }
     listing->complete &= page->complete;
     listing->done = page->done && taken == page->count;
     struct kv_cursor cursor = taken > 0 && taken < page->count ? cursor_after(key) : page->next;
-    if (!v->failure && !listing->done && wants_more(listing)) {
-        scan_from(v, cursor);
-        return;
-    }
-    keep_cursor(v, cursor);
-    advance(v);
+    check_memory(v, list_query_advance(&listing->query, cursor));
+    if (!v->failure && !listing->done && wants_more(listing))
+        scan_next(v);
+    else
+        advance(v);
 }
 
-static void scan_from(struct values *v, struct kv_cursor cursor)
+static void scan_next(struct values *v)
 {
-    const struct listing *listing = v->listing;
-    int rc = kv_scan(v->gate->kv, listing->prefix.data, listing->prefix.len, cursor,
-                     (uint32_t)listing->keys_left, NULL, on_page, v);
+    int rc = list_query_scan(&v->listing->query, v->gate, on_page, v);
     if (rc == KV_OK)
         return;
     fail(v, rc, kv_reason());
     advance(v);
 }
 
-void http_list_values(struct http_request *q, struct kv_cursor after, uint64_t limit)
+void http_list_values(struct http_request *q, struct list_query query)
 {
     struct values *v = values_make(q);
-    if (!v)
-        return;
-    v->listing = calloc(1, sizeof *v->listing);
-    if (!v->listing) {
-        check_memory(v, KV_E_NO_MEMORY);
-        advance(v);
+    if (v)
+        v->listing = malloc(sizeof *v->listing);
+    if (v && v->listing) {
+        *v->listing = (struct listing){.query = query, .complete = true};
+        scan_next(v);
         return;
     }
-    v->listing->keys_left = limit ? limit : DEFAULT_LIMIT;
-    v->listing->complete = true;
-    (void)http_argument(q, "prefix", &v->listing->prefix);
-    scan_from(v, after);
+    list_query_deinit(&query);
+    if (v) {
+        check_memory(v, KV_E_NO_MEMORY);
+        advance(v);
+    }
 }

@@ -51,17 +51,17 @@ static int by_address(const void *a, const void *b)
 }
 
 /* libkv gives all reads of one key the same address. */
-static int copy_values(struct txn_stream *s, const struct kv_txn_result *result, size_t *bytes)
+static int copy_values(struct txn_stream *s, const struct kv_txn_entry *entries, uint32_t count,
+                       size_t *bytes)
 {
-    struct source *sources = calloc(result->read_count, sizeof *sources);
+    struct source *sources = calloc(s->count, sizeof *sources);
     if (!sources)
         return KV_E_NO_MEMORY;
-    for (uint32_t i = 0; i < result->read_count; i++)
-        sources[i] =
-            (struct source){bytes_of(result->reads[i].value, result->reads[i].value_len), &s->parts[i]};
-    qsort(sources, result->read_count, sizeof *sources, by_address);
+    for (uint32_t i = 0; i < count; i++)
+        sources[i] = (struct source){bytes_of(entries[i].value, entries[i].value_len), &s->parts[i]};
+    qsort(sources, count, sizeof *sources, by_address);
     int rc = KV_OK;
-    for (struct source *it = sources; rc == KV_OK && it < sources + result->read_count; it++) {
+    for (struct source *it = sources; rc == KV_OK && it < sources + count; it++) {
         if (it->value.len == 0)
             continue;
         bool repeats = it > sources && it[-1].value.data == it->value.data;
@@ -84,25 +84,24 @@ static int append_members(struct buf *out, const json_t *object)
     return json_dump_callback(object, append_text, out, JSON_COMPACT | JSON_EMBED) ? KV_E_NO_MEMORY : KV_OK;
 }
 
-static int write_frame(struct txn_stream *s, const struct kv_txn_result *result)
+static int write_frame(struct txn_stream *s, const json_t *head, const char *name,
+                       const struct kv_txn_entry *entries, uint32_t count)
 {
-    json_t *body = json_txn_result(result, false), *reads = json_incref(json_object_get(body, "reads"));
-    json_object_del(body, "reads");
-    json_object_del(body, "values_omitted");
     int rc = buf_printf(&s->frame, "{");
-    rc = rc ? rc : append_members(&s->frame, body);
-    rc = rc ? rc : buf_printf(&s->frame, ",\"reads\":[{");
-    for (uint32_t i = 0; rc == KV_OK && i < result->read_count; i++) {
-        rc = append_members(&s->frame, json_array_get(reads, i));
-        if (rc == KV_OK && result->reads[i].found)
+    rc = rc ? rc : append_members(&s->frame, head);
+    rc = rc ? rc : buf_printf(&s->frame, ",\"%s\":[", name);
+    for (uint32_t i = 0; rc == KV_OK && i < count; i++) {
+        json_t *entry = json_txn_entry(&entries[i], false);
+        rc = buf_printf(&s->frame, i ? "},{" : "{");
+        rc = rc ? rc : append_members(&s->frame, entry);
+        json_decref(entry);
+        if (rc == KV_OK && entries[i].found)
             rc = buf_printf(&s->frame, ",\"value\":");
-        s->parts[i].has_value = result->reads[i].found;
+        s->parts[i].has_value = entries[i].found;
         s->parts[i].frame_end = s->frame.len;
-        rc = rc ? rc : buf_printf(&s->frame, i + 1 < result->read_count ? "},{" : "}]}\n");
     }
-    s->parts[result->read_count].frame_end = s->frame.len;
-    json_decref(reads);
-    json_decref(body);
+    rc = rc ? rc : buf_printf(&s->frame, count ? "}]}\n" : "]}\n");
+    s->parts[count].frame_end = s->frame.len;
     return json_lost_memory() ? KV_E_NO_MEMORY : rc;
 }
 
@@ -139,23 +138,37 @@ static ssize_t on_writable(void *arg, uint64_t position, char *to, size_t most)
     return (ssize_t)len;
 }
 
-bool txn_stream_answer(struct http_request *q, const struct kv_txn_result *result)
+bool txn_stream_entries(struct http_request *q, json_t *head, const char *name,
+                        const struct kv_txn_entry *entries, uint32_t count)
 {
-    KV_ASSERT(result->outcome == KV_TXN_COMMITTED && result->read_count > 0);
-    size_t count = (size_t)result->read_count + 1;
-    size_t bytes = sizeof(struct txn_stream) + count * sizeof(struct part);
+    size_t bytes = sizeof(struct txn_stream) + ((size_t)count + 1) * sizeof(struct part);
     struct txn_stream *s = calloc(1, bytes);
-    if (!s)
-        return false;
-    s->gate = q->gate;
-    s->count = count;
-    s->value.state = JSON_TEXT_DONE;
-    if (copy_values(s, result, &bytes) != KV_OK || write_frame(s, result) != KV_OK) {
-        destroy(s);
+    int rc = KV_E_NO_MEMORY;
+    if (s) {
+        s->gate = q->gate;
+        s->count = (size_t)count + 1;
+        s->value.state = JSON_TEXT_DONE;
+        rc = copy_values(s, entries, count, &bytes);
+        rc = rc ? rc : write_frame(s, head, name, entries, count);
+    }
+    json_decref(head);
+    if (rc != KV_OK) {
+        if (s)
+            destroy(s);
         return false;
     }
     s->counted_bytes = bytes + s->frame.cap;
     (void)gate_waits(s->gate, 0, s->counted_bytes);
     http_answer_stream(q, "application/json", on_writable, destroy, s);
     return true;
+}
+
+bool txn_stream_answer(struct http_request *q, const struct kv_txn_result *result)
+{
+    KV_ASSERT(result->outcome == KV_TXN_COMMITTED);
+    struct kv_txn_result without_reads = *result;
+    without_reads.read_count = 0;
+    json_t *head = json_txn_result(&without_reads, true);
+    json_object_del(head, "reads");
+    return txn_stream_entries(q, head, "reads", result->reads, result->read_count);
 }
