@@ -13,6 +13,8 @@ The modules, from the bottom up:
     gateways      HTTP and failover: the only place that decides whether a request is sent again
     keys          requests for one key, and sessions
     watch         the stream of changes
+    listings      ranges of keys, and a prefix at one instant
+    states        the successive states of a prefix
     transactions  transactions, and the read-modify-write that commits exactly once
     lease         the value of a lock's key
     lock_queue    the order of a lock's waiters
@@ -20,14 +22,15 @@ The modules, from the bottom up:
     client        requests for many keys, and connect()
 """
 from .client import Client, connect
-from .errors import (ConditionFailed, Error, IncompleteScan, Invalid, LockBusy, LockCancelled, LockLost, NotPermitted,
-                     OutcomeUnknown, Siblings, Unavailable, WrongType)
+from .errors import (ConditionFailed, Contended, Error, IncompleteScan, Invalid, LockBusy, LockCancelled, LockLost,
+                     NotPermitted, OutcomeUnknown, Siblings, Unavailable, WrongType)
 from .keys import Keys, Session
 from .lock import Lock
-from .results import Committed, Data, Event, Members, Placement, Result, Total, Written
+from .results import Committed, Data, Event, Members, Placement, Result, State, Total, Written
+from .states import States
 from .watch import Watch
 
-__all__ = ["connect", "Client", "Session", "Keys", "Watch", "Lock",
-           "Result", "Written", "Committed", "Event", "Placement", "Total", "Members", "Data",
-           "Error", "Unavailable", "OutcomeUnknown", "ConditionFailed", "WrongType", "Siblings", "Invalid",
+__all__ = ["connect", "Client", "Session", "Keys", "Watch", "States", "Lock",
+           "Result", "State", "Written", "Committed", "Event", "Placement", "Total", "Members", "Data",
+           "Error", "Unavailable", "Contended", "OutcomeUnknown", "ConditionFailed", "WrongType", "Siblings", "Invalid",
            "NotPermitted", "IncompleteScan", "LockBusy", "LockCancelled", "LockLost"]

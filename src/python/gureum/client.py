@@ -10,16 +10,17 @@ import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
-from .errors import IncompleteScan, Invalid, Unavailable
+from .errors import Invalid, Unavailable
 from .gateways import Gateway, Gateways, Request
 from .keys import Condition, Keys, Session, Unset, condition_headers, key_bytes, whole_seconds
+from .listings import Range, list_consistent, list_range
 from .lock import Lock
-from .results import Committed, Data, Result, Written, describe, from_json, is_data, to_json
+from .results import Committed, Data, Result, State, Written, describe, from_json, is_data, to_json
+from .states import States
 from .transactions import TTL, Transaction, Update, Values, check_ttls, key_list
 from .watch import Watch
 
 LOCAL_GATEWAYS = [f"http://127.0.0.1:{port}" for port in range(7901, 7906)]
-PAGE_KEYS = 1000
 
 
 class Client(Keys):
@@ -37,17 +38,40 @@ class Client(Keys):
             json.dumps([to_json(key, "key")]).encode(), writes=True, advice="The TTL may have been reset."))
         return Written(key, response.version) if response.code == 200 else None
 
-    def keys(self, prefix: Data = "") -> Iterator[Data]:
-        """Yields the keys with this prefix, in no order. Raises IncompleteScan at the end if some may be missing."""
-        return (from_json(entry["key"]) for entry in self._list(prefix, values=False))
+    def keys(self, prefix: Data = "", *, sort: bool = False, after: Data | None = None, first: Data | None = None,
+             last: Data | None = None, reverse: bool = False, separator: Data | None = None,
+             limit: int | None = None) -> Iterator[Data]:
+        """Yields the keys with this prefix. Raises IncompleteScan at the end if some may be missing.
 
-    def scan(self, prefix: Data = "") -> Iterator[Result]:
-        """Like keys(), but yields what get() would return for each key."""
-        for entry in self._list(prefix, values=True):
-            if is_data(entry.get("value")) and entry.pop("type", None) != "causal":
-                yield Result.from_json(entry)
-            elif result := self.get(from_json(entry["key"])):  # A listing lacks siblings, and reformats collections.
-                yield result
+        The keys come in no order, unless a keyword argument is given. They then come in byte order, or its reverse.
+        `first` and `last` are the smallest and the largest key in either direction, and the listing begins behind
+        `after`. With `separator`, one name that ends with the separator stands for each subtree.
+        """
+        self._refuse_via("scan")
+        return list_range(self._gateways, Range(prefix, sort, after, first, last, reverse, separator, limit), False,
+                          lambda entry: from_json(entry["key"]))
+
+    def scan(self, prefix: Data = "", *, sort: bool = False, after: Data | None = None, first: Data | None = None,
+             last: Data | None = None, reverse: bool = False, separator: Data | None = None,
+             limit: int | None = None) -> Iterator[Result]:
+        """Like keys(), but yields what get() would return for each key. A subtree's result has `level` and no value."""
+        self._refuse_via("scan")
+        return list_range(self._gateways, Range(prefix, sort, after, first, last, reverse, separator, limit), True,
+                          self._listed_result)
+
+    def snapshot(self, prefix: Data = "") -> State:
+        """Returns a dict of all keys with this prefix and their values, as they were at one instant."""
+        self._refuse_via("snapshot")
+        return list_consistent(self._gateways, prefix)[0]
+
+    def states(self, prefix: Data = "") -> States:
+        """Returns an iterator that yields a snapshot of the prefix now, and another one after every change.
+
+        While no snapshot can be taken, it yields what its watch has seen, with `consistent` false and a `reason`.
+        """
+        self._refuse_via("watch")
+        key_bytes(prefix, "prefix")
+        return States(self._gateways, prefix)
 
     def watch(self, prefix: Data = "") -> Watch:
         """Returns an iterator over the keys with this prefix, and then over their changes."""
@@ -103,17 +127,10 @@ class Client(Keys):
         if "via" in self._options:
             raise Invalid(f"a {what} cannot go through a chosen node; use a client without via")
 
-    def _list(self, prefix: Data, values: bool) -> Iterator[dict[str, Any]]:
-        self._refuse_via("scan")
-        query = {"prefix": key_bytes(prefix, "prefix"), "values": values, "limit": PAGE_KEYS}
-        page: dict[str, Any] = {"cursor": None}
-        complete = True
-        while "cursor" in page:
-            page = self._gateways.send(Request("GET", "/kv", {**query, "cursor": page["cursor"]})).json
-            complete &= page["complete"]
-            yield from page["keys"]
-        if not complete:
-            raise IncompleteScan(f"too few replicas answered to list every key that begins with {prefix!r}")
+    def _listed_result(self, entry: dict[str, Any]) -> Result | None:
+        if "level" in entry or (is_data(entry.get("value")) and entry.pop("type", None) != "causal"):
+            return Result.from_json(entry)
+        return self.get(from_json(entry["key"])) or None  # A listing lacks siblings, and reformats collections.
 
 
 def connect(gateways: str | Iterable[str] | None = None, *, user: str | None = None, password: str | None = None,

@@ -10,6 +10,10 @@ class Unavailable(Error):
     """No gateway, quorum or replica could serve the request. Nothing was changed, so it may be sent again."""
 
 
+class Contended(Unavailable):
+    """The keys of a consistent listing kept changing."""
+
+
 class OutcomeUnknown(Error):
     """The write may have been applied, or may still be. Sending it again could apply it twice."""
 

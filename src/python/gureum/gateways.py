@@ -16,15 +16,17 @@ import http.client
 import json
 import os
 import random
+import selectors
 import socket
 import ssl
 import time
 import urllib.parse
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, cast
+from typing import Any, Literal, cast
 
-from .errors import ConditionFailed, Error, Invalid, NotPermitted, OutcomeUnknown, Siblings, Unavailable, WrongType
+from .errors import (ConditionFailed, Contended, Error, Invalid, NotPermitted, OutcomeUnknown, Siblings, Unavailable,
+                     WrongType)
 from .results import from_json
 
 PATIENCE_S = 1.0  # For the first gateway's sign of life. The next ones get longer, in case the network is slow.
@@ -52,6 +54,8 @@ class Request:
     writes: bool = False
     advice: str = SETTLE  # What the caller can do after an unknown outcome.
     streams: bool = False
+    # The field by which the answer must confirm its kind. Such a listing can take seconds, and is costly to repeat.
+    listing: Literal["sorted", "consistent"] | None = None
 
     def needs_post(self) -> bool:
         """A repetition would fail its own condition, add a second sibling, or break linearizability."""
@@ -62,11 +66,11 @@ class Request:
 class Response:
     """A response whose body has been read, unless it is a stream. The reader of a stream closes its connection."""
 
-    def __init__(self, connection: socket.socket, message: http.client.HTTPResponse, body: bytes) -> None:
-        self.connection, self.message, self.body = connection, message, body
+    def __init__(self, connection: socket.socket, message: http.client.HTTPResponse, body: bytes | None) -> None:
+        self.connection, self.message, self.body = connection, message, body or b""
         self.code, self.headers, self.type = message.status, message.headers, message.headers.get_content_type()
         self.json: dict[str, Any] = {}
-        if self.type == "application/json":  # The gateway gives no stored value this type.
+        if self.type == "application/json" and body is not None:  # The gateway gives no stored value this type.
             try:
                 self.json = dict(json.loads(self.body))
             except (ValueError, TypeError):
@@ -167,10 +171,13 @@ class Gateway:
                 connection.settimeout(timeout if request.writes else patience)
                 complete = True
                 connection.sendall(request.body or b"0\r\n\r\n")
+            if request.listing:
+                self._await_answer(connection, patience, timeout)
             message.begin()  # This skips the status 100.
             if request.streams and message.status == 200:
-                return Response(connection, message, b"")
-            response = Response(connection, message, message.read())
+                return Response(connection, message, None)
+            body = message.read()
+            response = Response(connection, message, None if request.method == "HEAD" else body)
         except BaseException as error:
             message.close()
             connection.close()
@@ -182,6 +189,16 @@ class Gateway:
         else:
             connection.close()
         return response
+
+    def _await_answer(self, connection: socket.socket, patience: float, timeout: float) -> None:
+        """Waits for as long as the gateway answers other requests, which a dead or paused one does not."""
+        deadline = time.monotonic() + timeout
+        with selectors.DefaultSelector() as selector:
+            selector.register(connection, selectors.EVENT_READ)
+            while not selector.select(min(patience, deadline - time.monotonic())):
+                if time.monotonic() >= deadline:
+                    raise socket.timeout
+                self.exchange(Request("HEAD", "/openapi.json"), patience, timeout)
 
 
 class Gateways:
@@ -203,7 +220,7 @@ class Gateways:
             gateway = untried.popleft()
             following = (self.all.index(gateway) + 1) % len(self.all)
             try:
-                response = gateway.exchange(request, min(patience, left), timeout)
+                response = gateway.exchange(request, min(patience, left), left if request.listing else timeout)
                 cause = judge(request, response)
             except OutcomeUnknown:
                 self._first = following
@@ -227,6 +244,8 @@ class Gateways:
 
 def judge(request: Request, response: Response) -> str | None:
     """Returns None for a usable response, or why another gateway should be asked. Raises if none should."""
+    if request.listing and ignores_listing(request.listing, response):
+        return f"it has no {request.listing} listings; upgrade the gateways to 0.9.0 or later"
     if response.code <= 300 or response.status == "not_found" or (response.code == 404 and "gone" in response.json):
         return None
     text = response.body[:200].decode(errors="replace").strip() if response.type == "text/plain" else ""
@@ -240,9 +259,20 @@ def judge(request: Request, response: Response) -> str | None:
         raise OutcomeUnknown(f"{cause}. {request.advice}")
     if "actual" in response.json:
         cause = f"the condition on {from_json(response.json['actual']['key'])!r} does not hold; nothing was changed"
+    if request.listing and response.status == "busy":
+        raise Contended(cause)
+    if request.listing and response.code == 414:
+        raise Invalid("the prefix and the bounds together are too long for a URL; use shorter bounds")
     if response.status in ANSWERS:
         raise ANSWERS[response.status](cause)
     return cause
+
+
+def ignores_listing(kind: str, response: Response) -> bool:
+    """An old gateway refuses the parameters, and a proxy that drops them gets an answer of another kind."""
+    if response.code == 200:
+        return response.json.get(kind) is not True
+    return response.status == "invalid" and str(response.json.get("message")).startswith("unknown parameter")
 
 
 def explain(error: BaseException) -> str:

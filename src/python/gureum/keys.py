@@ -210,7 +210,7 @@ class Session(Keys):
 
     if not TYPE_CHECKING:  # A type checker should go on reporting unknown attributes.
         def __getattr__(self, name: str) -> object:
-            if name not in ("txn", "update", "lock", "renew", "scan", "keys", "watch"):
+            if name not in ("txn", "update", "lock", "renew", "scan", "keys", "snapshot", "watch", "states"):
                 return object.__getattribute__(self, name)
             raise AttributeError("transactions, locks, renewals, scans and watches take no session; "
                                  f"call {name}() on the client instead")

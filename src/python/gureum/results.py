@@ -4,6 +4,7 @@ from __future__ import annotations
 import base64
 import json
 import reprlib
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any, Literal, Union
 
@@ -23,12 +24,16 @@ def to_bytes(data: Data, what: str) -> bytes:
     return bytes(data)
 
 
-def to_json(data: Data, what: str) -> object:
-    raw = to_bytes(data, what)
+def text_or_bytes(raw: bytes) -> Data:
     try:
         return raw.decode()
     except UnicodeDecodeError:
-        return {"base64": base64.b64encode(raw).decode()}
+        return raw
+
+
+def to_json(data: Data, what: str) -> object:
+    item = text_or_bytes(to_bytes(data, what))
+    return item if isinstance(item, str) else {"base64": base64.b64encode(item).decode()}
 
 
 def is_data(item: Any) -> bool:
@@ -67,12 +72,13 @@ class Result:
     context: str | None = None  # Of a causal key, for the write that replaces these siblings.
     unproven: bool = False  # The key seems absent, but a replica that is down may have it.
     collection: str | None = None  # Such as "hash", if `value` has the stored bytes of a Redis collection.
+    level: bool = False  # In a scan with a separator, the result stands for all keys that begin with `key`.
 
     @staticmethod
     def from_json(entry: dict[str, Any]) -> Result:
         siblings = (value_from_json(entry["value"]),) if "value" in entry else ()
         return Result(from_json(entry["key"]), siblings, entry.get("stamp"), seconds(entry.get("ttl_ms")),
-                      collection=entry.get("type"))
+                      collection=entry.get("type"), level=entry.get("level", False))
 
     @property
     def value(self) -> bytes | None:
@@ -96,6 +102,8 @@ class Result:
         return bool(self.siblings)
 
     def __repr__(self) -> str:
+        if self.level:
+            return describe("Result", self.key, level=True)
         try:
             name, values = "text", list[Data](self.texts)
         except (UnicodeDecodeError, WrongType):
@@ -103,6 +111,38 @@ class Result:
         content: dict[str, object] = {name: values[0]} if len(values) == 1 else {"siblings": values or None}
         return describe("Result", self.key, **content, absent=not self, unproven=self.unproven, ttl=self.ttl,
                         collection=self.collection, version=self.version)
+
+
+class State(dict[Data, Data]):
+    """The keys of a prefix in byte order, with their values. Like a key, a value is text if it is valid UTF-8."""
+
+    results: dict[Data, Result]  # What get() would return for each key.
+    reason: str | None = None  # Why the state is not consistent.
+
+    @staticmethod
+    def of(results: Iterable[Result], reason: str | None = None) -> State:
+        state = State()
+        state.results, state.reason = {result.key: result for result in results}, reason
+        state.update((key, text_or_bytes(result.siblings[0])) for key, result in state.results.items())
+        return state
+
+    @property
+    def consistent(self) -> bool:
+        """Whether the keys had these values at one instant. Only Client.states() can yield a state that is not."""
+        return self.reason is None
+
+    @property
+    def versions(self) -> dict[Data, str | None]:
+        """For the argument `if_versions` of Client.txn()."""
+        return {key: result.version for key, result in self.results.items()}
+
+    @property
+    def ttls(self) -> dict[Data, float]:
+        """The remaining seconds of the keys that expire, for the argument `ttls` of Client.txn()."""
+        return {key: result.ttl for key, result in self.results.items() if result.ttl}
+
+    def __repr__(self) -> str:
+        return dict.__repr__(self) + ("" if self.consistent else f" (not consistent: {self.reason})")
 
 
 class Total(int):
