@@ -3,6 +3,7 @@
 // `kvbench --json` would. With RATE it is what `kvbench follow` does: one connection puts so often, and the others watch
 // all keys, each PIPELINE times; or, where keys have so many PREFIXES, one of these each time.
 // The WORKLOAD is put, get, compare-and-set, or txn-put or txn-transfer as in `kvbench txn`; fill writes every key once.
+// etcd-ranges.go has further workloads.
 package main
 
 import (
@@ -244,6 +245,10 @@ func follow(endpoints []string, clients, pipeline int, length time.Duration, rec
 }
 
 func main() {
+	if len(os.Args) == 7 && rangeWorkloads[os.Args[6]] != nil {
+		timeRanges(strings.Split(os.Args[1], ","), duration(4), number(5), rangeWorkloads[os.Args[6]])
+		return
+	}
 	if len(os.Args) != 8 && (len(os.Args) != 7 || workloads[os.Args[6]] == nil && os.Args[6] != "fill") {
 		fmt.Fprintln(os.Stderr, "usage: etcd-load ENDPOINT,... CLIENTS PIPELINE SECONDS RECORDS (RATE PREFIXES | WORKLOAD)")
 		os.Exit(2)

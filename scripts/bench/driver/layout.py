@@ -114,7 +114,8 @@ def headline(results: Results) -> list[str]:
 
 
 PAGE_BLOCKS: dict[str, Block] = {"benchmarks": comparisons, "tls": partial(tables, ("tls",)), "size": size,
-                                 "locks": partial(tables, ("locks",)), "contrast": contrast}
+                                 "locks": partial(tables, ("locks",)), "ranges": lambda results: results.ranges,
+                                 "contrast": contrast}
 README_BLOCKS: dict[str, Block] = {"benchmarks": headline}
 
 

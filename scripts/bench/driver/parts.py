@@ -8,13 +8,14 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 import locks
+import ranges
 from cluster import HOUR_S, gureum
 from compare import measure_rows, obstacle, peer_of
 from healing import heal_under_load, plot_phases, summary
 from loads import fill
 from pages import HEALING_PICTURE, TABLES, TOPOLOGIES_PICTURE, Row
-from peers import title
-from report import Sample, column
+from peers import missing, title
+from report import Report, Sample, column
 from results import Result, Results
 from settings import Bench
 from stores import padded
@@ -82,6 +83,12 @@ def measure_size(bench: Bench, rows: list[Row], results: Results) -> None:
     results.size = size
 
 
+def measure_ranges(bench: Bench, rows: list[Row], results: Results) -> None:
+    silent = Report(as_json=True)  # publish prints all tables at the end.
+    results.ranges = ranges.measure_ranges(bench.but(**ranges.DEFAULTS, seconds=bench.seconds / 20, only="",
+                                                     memory=max(1, 64 * bench.records // 10**6), report=silent))
+
+
 def run_contrast(bench: Bench, rows: list[Row], results: Results) -> None:
     out = bench.dir / "contrast"
     length = [] if bench.contrast == "full" else [f"--{bench.contrast}"]
@@ -107,6 +114,7 @@ PARTS = {
     "kvrocks": Part(compare, 6, "kvrocks"),
     "etcd": Part(compare, 9, "etcd"),
     "valkey": Part(compare, 24, "redis"),
+    "ranges": Part(measure_ranges, 8, "etcd"),
     "healing": Part(measure_healing, 4),
     "contrast": Part(run_contrast, 10, programs=("gnuplot",)),
 }
@@ -125,6 +133,8 @@ def obstacles(bench: Bench, name: str, rows: list[Row]) -> set[str]:
               ("kvd", "kvgate", "kvcli", "kvbench", "kvsim") if not (bench.bin / program).exists()}
     if name == "locks":
         found.add(locks.missing())
+    elif name == "ranges":
+        found.add(missing("etcd"))
     elif name != "healing":
         found |= {obstacle(bench, row.source) for row in rows}
     return found - {""}

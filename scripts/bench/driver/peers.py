@@ -122,11 +122,11 @@ class Peers:
 
     def build_etcd_load(self) -> None:
         progress("building the load generator for etcd")
-        run(GO, "build", "-o", self.work / "etcd-load", HERE / "etcd-load.go",
+        run(GO, "build", "-o", self.work / "etcd-load", HERE / "etcd-load.go", HERE / "etcd-ranges.go",
             env={"GOCACHE": str(TOP / "build/go-cache"), **os.environ, "GO111MODULE": "off",
                  "GOPATH": ":".join(GOPATH)})
 
-    def etcd(self) -> Store:
+    def etcd(self, options: str = "") -> Store:
         store = Store(self.ports(381, 3), [])
         members = ",".join(f"e{port}=http://127.0.0.1:{port + 10}" for port in store.ports)
         for port in store.ports:
@@ -134,7 +134,7 @@ class Peers:
             store.servers.append(self.stack.enter_context(background(
                 self.work / f"etcd-{port}/log", ETCD, "--name", f"e{port}", "--log-level", "error",
                 "--listen-client-urls", client, "--advertise-client-urls", client, "--listen-peer-urls", peer,
-                "--initial-advertise-peer-urls", peer, "--initial-cluster", members)).pid)
+                "--initial-advertise-peer-urls", peer, "--initial-cluster", members, *options.split())).pid)
         wait_for("etcd", lambda: all("true" in http_get(port, "/health") for port in store.ports))
         return store
 

@@ -29,7 +29,7 @@ def failed_rows(results: Results) -> list[Row]:
 
 
 def is_measured(part: str, results: Results) -> bool:
-    without_rows = {"size": results.size, "contrast": results.claims}
+    without_rows = {"size": results.size, "ranges": results.ranges, "contrast": results.claims}
     return bool(without_rows.get(part, all(row.name in results.rows for row in usual_rows(part))))
 
 
@@ -52,7 +52,7 @@ def check_machine(bench: Bench, plan: Plan) -> None:
         raise UsageError(f"the latency rows need --seconds above their warm-up of {WARM_UP_S} s")
     if problems := {problem for part, rows in plan.items() for problem in obstacles(bench, part, rows)}:
         raise RuntimeError("\n".join(sorted(problems)))
-    if "etcd" in plan:
+    if "etcd" in plan or "ranges" in plan:
         Peers(bench, 0, ExitStack()).build_etcd_load()
 
 
@@ -91,7 +91,7 @@ def check(results: Results, failures: list[str], partial: bool) -> None:
 def publish(bench: Bench) -> None:
     """Measures every table of docs/benchmarks.md, and writes that page, its pictures and the table of README.md.
 
-    A full run needs an idle machine, and takes about 70 minutes on two cores. scripts/deps.sh --benchmarks installs
+    A full run needs an idle machine, and takes about 80 minutes on two cores. scripts/deps.sh --benchmarks installs
     what it needs. Each part is saved when it ends. --resume and --only keep the saved results, and refuse those of
     another commit, machine or size. The pages change only if all parts have results and no operation has failed.
 
@@ -99,9 +99,10 @@ def publish(bench: Bench) -> None:
     so 11 % more keys are loaded to make every read find its key. BullMQ adds and then processes 500 jobs for each of
     --seconds; its CPU time is compared with one Valkey without persistence. Five clients with ten requests in flight
     send the linearizable operations. For transactions, Gureum has one client and etcd up to five. Each row of the
-    locks except the death has its own control, and looping waiters run for half of --seconds.
+    locks except the death has its own control, and looping waiters run for half of --seconds. The part ranges
+    is the suite of that name, with a twentieth of --seconds.
 
-    The first eight names below are the parts. Some rows are measured only if --only selects them."""
+    The first nine names below are the parts. Some rows are measured only if --only selects them."""
     if sum(map(bool, (bench.rewrite, bench.resume, bench.only))) > 1:
         raise UsageError("--rewrite, --resume and --only cannot be combined")
     if bench.rewrite and not bench.results.exists():

@@ -34,11 +34,14 @@ def source_version() -> str:
     return commit()
 
 
-def current_stamp(bench: Bench) -> dict[str, Any]:
+def current_machine() -> dict[str, Any]:
     model = re.findall(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text()) or [platform.machine()]
     return {"commit": source_version(), "processors": len(os.sched_getaffinity(0)), "model": model[0],
-            "memory_gib": round(os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / 2**30),
-            **{option: getattr(bench, option) for option in OPTIONS}}
+            "memory_gib": round(os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / 2**30)}
+
+
+def current_stamp(bench: Bench) -> dict[str, Any]:
+    return current_machine() | {option: getattr(bench, option) for option in OPTIONS}
 
 
 @dataclass
@@ -49,6 +52,7 @@ class Results:
     rows: dict[str, Result] = field(default_factory=dict)
     size: dict[str, float] = field(default_factory=dict)  # Bytes in all nodes together.
     claims: list[list[str]] = field(default_factory=list)  # The contrast's table.
+    ranges: list[str] = field(default_factory=list)  # The paragraphs of ranges.py.
     pictures: dict[str, str] = field(default_factory=dict)  # SVG, by file name.
 
     @staticmethod

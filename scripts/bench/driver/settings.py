@@ -86,6 +86,7 @@ OPTIONS: dict[str, tuple[Optional[Callable[[str], object]], str]] = {
     "dir": (path, "the servers keep their data in a temporary directory below this one"),
     "elements": (POSITIVE, "size of the large collections"),
     "expiring": (POSITIVE, "number of keys that expire"),
+    "few_records": (POSITIVE, "number of keys in the small prefix"),
     "healing_rounds": (POSITIVE, "rounds of the healing rows"),
     "heavy": (None, "for many GiB: the killed node is a replica of nearly every key, and its data is deleted"),
     "idle_remote": (None, "run the nodes of us at idle priority, so that they leave the processors to eu"),

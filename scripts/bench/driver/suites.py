@@ -6,6 +6,7 @@ import compare
 import large_values
 import locks
 import pages
+import ranges
 import rebalancing
 import rows
 import sizes
@@ -62,6 +63,8 @@ SUITES = {
     "transactions": Suite(sizes.transactions, rounds=5),
     "large-values": Suite(large_values.large_values, large_values.ROWS, rounds=3, clients=50, total_mib=400),
     "locks": Suite(locks.locks, locks.ROWS, rounds=5, trials=9, seconds=5, ttl=10, json=False),
+    "ranges": Suite(ranges.ranges, ranges.PARTS, records=1000000, **ranges.DEFAULTS, memory=64, rounds=3,
+                    seconds=0.5, baseline=None, page=None),
     "careless": Suite(careless, **COMMON | dict(seconds=0)),
     "gossip": Suite(gossip, ("n1", "n2", "n3", "n4", "n5"), **COMMON | dict(seconds=120)),
     "copies": Suite(rebalancing.copies, **COMMON, heavy=False),

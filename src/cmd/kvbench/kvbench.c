@@ -53,10 +53,10 @@ enum {
 
 static const struct argp_option OPTIONS[] = {
     {0, 0, 0, 0, "Workload:", 1},
-    {"workload", KEY_WORKLOAD, "a|b|c|d|f|put|get|cas|add|causal|counter", 0,
+    {"workload", KEY_WORKLOAD, "a|b|c|d|f|put|get|cas|add|renew|causal|counter", 0,
      "YCSB workload a (50 % updates), b (5 % updates), c (reads only), d (read latest, 5 % inserts) or f (50 "
      "% read-modify-write); or only put, get, cas (get and compare-and-set, repeated after a conflict), "
-     "add (increment by a conditional write), causal (put with the "
+     "add (increment by a conditional write), renew (reset the TTL to one hour), causal (put with the "
      "context of the key's last result) or counter (add to a CRDT counter)",
      0},
     {"load", KEY_LOAD, 0, 0, "Write every record once before the workload", 0},
@@ -243,15 +243,18 @@ static const char DOC[] =
     "txn runs transactions on two uniformly chosen keys, and prints JSON. With\n"
     "--workload put it writes both keys. With --workload transfer it reads both,\n"
     "writes them if neither has changed, and starts again after a conflict.\n\n"
-    "Exit status: 0 success, even if some operations failed; 1 check found\n"
+    "range times listings in byte order, checks their keys, and prints JSON. Run\n"
+    "--workload fill first. Then choose page (20 keys), reverse, level (20\n"
+    "subtrees), all (in pages) or consistent. The first failure ends the run.\n\n"
+    "Exit status: 0 success, even if some operations failed; 1 check or range found\n"
     "violations; 2 usage error. If no operation succeeded, the most common failure\n"
     "decides: 3 unavailable; 4 timeout, outcome unknown; 6 refused (too large,\n"
     "invalid, overloaded or not permitted); 7 no node reachable.";
 
-static const struct argp PARSER = {
-    OPTIONS, parse, "\ncheck HISTORY...\ntimeline HISTORY...\nnames\nfollow\ntxn\nclock", DOC, 0, 0, 0};
+static const char COMMANDS[] = "\ncheck HISTORY...\ntimeline HISTORY...\nnames\nfollow\ntxn\nrange\nclock";
+static const struct argp PARSER = {OPTIONS, parse, COMMANDS, DOC, 0, 0, 0};
 
-static int usage(const char *text)
+int bench_usage(const char *text)
 {
     fprintf(stderr, "kvbench: %s\nTry 'kvbench --help'.\n", text);
     return 2;
@@ -288,19 +291,20 @@ static int run(const struct bench_options *o)
 {
     struct workload probe;
     if (o->file_count)
-        return usage("unknown command or extra argument; the commands are check HISTORY..., timeline "
-                     "HISTORY..., names, follow, txn and clock");
+        return bench_usage("unknown command or extra argument; the commands are check HISTORY..., timeline "
+                           "HISTORY..., names, follow, txn, range and clock");
     if (!o->workload && !o->load)
-        return usage("--workload or --load is needed");
+        return bench_usage("--workload or --load is needed");
     if (o->workload && workload_init(&probe, o->workload, DIST_UNIFORM, 2, false, 1) != KV_OK)
-        return usage("--workload must be a, b, c, d, f, put, get, cas, add, causal or counter");
+        return bench_usage("--workload must be a, b, c, d, f, put, get, cas, add, renew, causal or counter");
     if (o->history && o->workload && strchr("+=", probe.letter))
-        return usage("--history records only puts and gets, and cannot be used with --workload cas, add, "
-                     "causal or counter");
+        return bench_usage(
+            "--history records only puts and gets, and cannot be used with --workload cas, add, "
+            "renew, causal or counter");
     if (o->redis && o->workload && !suits_redis(o->workload))
-        return usage("--redis supports only the workloads put, get and a");
+        return bench_usage("--redis supports only the workloads put, get and a");
     if (!o->ops && o->warm_up_s >= o->duration_s)
-        return usage("--warm-up must be shorter than --duration");
+        return bench_usage("--warm-up must be shorter than --duration");
     stop_hold();
     int rc = o->load ? run_phase(o, true) : 0;
     if (rc == 0 && !stop_signal() && o->workload)
@@ -334,14 +338,14 @@ int main(int argc, char **argv)
         o.nodes = env;
     if (o.file_count && strcmp(o.files[0], "check") == 0) {
         if (o.file_count < 2)
-            return usage("check needs a history file; record one with --history");
+            return bench_usage("check needs a history file; record one with --history");
         return bench_check(&o);
     }
     if (o.file_count && strcmp(o.files[0], "timeline") == 0) {
         if (o.file_count < 2)
-            return usage("timeline needs a history file; record one with --history");
+            return bench_usage("timeline needs a history file; record one with --history");
         if (o.phases && !o.events)
-            return usage("--phases needs --events");
+            return bench_usage("--phases needs --events");
         return bench_timeline(&o);
     }
     if (o.file_count == 1 && strcmp(o.files[0], "clock") == 0) {
@@ -354,5 +358,7 @@ int main(int argc, char **argv)
         return bench_follow(&o);
     if (o.file_count == 1 && strcmp(o.files[0], "txn") == 0)
         return bench_txn(&o);
+    if (o.file_count == 1 && strcmp(o.files[0], "range") == 0)
+        return bench_range(&o);
     return run(&o);
 }

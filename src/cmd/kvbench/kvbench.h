@@ -77,4 +77,10 @@ int bench_follow(const struct bench_options *o);
 /* kvbench txn: transactions on two keys. Returns the exit status. */
 int bench_txn(const struct bench_options *o);
 
+/* kvbench range: listings in byte order. Returns the exit status, which is 1 if a listing was wrong. */
+int bench_range(const struct bench_options *o);
+
+/* Prints a usage error, and returns its exit status. */
+int bench_usage(const char *text);
+
 #endif

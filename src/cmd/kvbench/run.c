@@ -19,6 +19,8 @@
 #include "kv_update.h"
 #include "model/key.h"
 
+#define RENEW_TTL_MS 3600000u /* Keys are chosen at random, so none must depend on its next renewal. */
+
 struct run;
 
 struct client {
@@ -182,7 +184,7 @@ static struct kv_request request_of(const struct bench_options *o)
 
 static bool adds(const struct run *r)
 {
-    return r->workload.letter == '+' && !r->workload.mergeable && !r->load_phase;
+    return r->workload.letter == '+' && !r->workload.mergeable && !r->workload.renews && !r->load_phase;
 }
 
 static struct bytes key_of(const struct run *r, uint64_t number, char key[BENCH_KEY_BYTES])
@@ -240,6 +242,11 @@ static int send_put(struct task *t)
     if (adds(r))
         return kv_update(t->client->kv, t->key, strlen(t->key),
                          &(struct kv_update){.what = KV_ADD, .number = 1}, &request, on_done, t);
+    if (r->workload.renews && !r->load_phase)
+        return kv_update(t->client->kv, t->key, strlen(t->key),
+                         &(struct kv_update){.what = KV_EXPIRE, .ttl_ms = RENEW_TTL_MS}, &request, on_done,
+                         t);
+    request.ttl_ms = r->workload.renews ? RENEW_TTL_MS : 0;
     size_t len = make_value(r, t);
     if (r->workload.letter != '=' || r->load_phase)
         return kv_put(t->client->kv, t->key, strlen(t->key), r->value, len, &request, on_done, t);

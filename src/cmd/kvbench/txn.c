@@ -211,10 +211,8 @@ int bench_txn(const struct bench_options *o)
 {
     static struct bench b; /* The histogram is too large for the stack. */
     const char *error = option_error(o);
-    if (error) {
-        (void)fprintf(stderr, "kvbench: %s\nTry 'kvbench --help'.\n", error);
-        return EXIT_USAGE;
-    }
+    if (error)
+        return bench_usage(error);
     b.options = o;
     b.transfers = strcmp(o->workload, "transfer") == 0;
     prng_init(&b.prng, o->seed);

@@ -43,12 +43,13 @@ static uint64_t zipf_rank(const struct zipf *z, struct prng *prng)
 int workload_init(struct workload *w, const char *name, enum distribution d, uint64_t records, bool unique,
                   uint64_t seed)
 {
-    static const char *const NAMES[] = {"a",   "b",    "c",       "d",        "f",   "put",
-                                        "get", "+add", "+causal", "+counter", "=cas"};
+    static const char *const NAMES[] = {"a",   "b",    "c",      "d",       "f",        "put",
+                                        "get", "+add", "+renew", "+causal", "+counter", "=cas"};
     *w = (struct workload){.distribution = d, .records = records, .unique = unique};
     w->mergeable = strcmp(name, "causal") == 0    ? MERGEABLE_CAUSAL
                    : strcmp(name, "counter") == 0 ? MERGEABLE_COUNTER
                                                   : MERGEABLE_NONE;
+    w->renews = strcmp(name, "renew") == 0;
     for (size_t i = 0; i < sizeof NAMES / sizeof *NAMES; i++)
         if (strcmp(name, NAMES[i] + strspn(NAMES[i], "+=")) == 0)
             w->letter = NAMES[i][0];

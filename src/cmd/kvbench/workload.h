@@ -24,16 +24,17 @@ struct zipf {
 enum mergeable_workload { MERGEABLE_NONE, MERGEABLE_CAUSAL, MERGEABLE_COUNTER };
 
 struct workload {
-    char letter; /* a b c d f, p (put), g (get), + (add, causal, counter), = (cas) */
+    char letter; /* a b c d f, p (put), g (get), + (add, renew, causal, counter), = (cas) */
     enum mergeable_workload mergeable;
     enum distribution distribution;
+    bool renews;
     bool unique;      /* puts only, each to a key of its own */
     uint64_t records; /* keys there are; grows by inserts */
     struct zipf zipf;
     struct prng prng, text;
 };
 
-/* `name`: a b c d f put get cas add causal counter. KV_E_INVALID for another. */
+/* `name`: a b c d f put get cas add renew causal counter. KV_E_INVALID for another. */
 int workload_init(struct workload *w, const char *name, enum distribution d, uint64_t records, bool unique,
                   uint64_t seed);
 

@@ -23,6 +23,7 @@ begin() {
 }
 # Also when the test is stopped in between.
 tear_down() { find "$TMP" -name cluster.conf -printf '%h\n' | while IFS= read -r DIR; do cluster clean >/dev/null 2>&1; done; }
+cp docs/benchmarks.md "$TMP"
 SMALL=(--rounds 1 --seconds 1 --records 100)
 begin bench bench.sh "${SMALL[@]}" --only '^put 1$'
 begin json bench.sh "${SMALL[@]}" --only '^get 50 R=1$' --json --sync none
@@ -40,6 +41,8 @@ begin batches bench.sh batches --rounds 1
 begin scripts bench.sh scripts --baseline "$KV_BIN/kvgate" --rounds 1 --scripts 200
 begin heartbeat bench.sh dns-heartbeat --beats 5
 begin zones bench.sh dns-large --records 400
+begin ranges bench.sh ranges "${SMALL[@]}" --seconds 0.2 --few-records 30 --clients 2 --rate 100 --alone --baseline "$KV_BIN" \
+    --memory 1 --page "$TMP/benchmarks.md"
 begin growth growth-check.sh --nodes 3 --seconds 1 --records 100 --limit 1000000
 begin cold bench.sh cold "${SMALL[@]}" --records 1000
 cold=$!
@@ -76,6 +79,7 @@ declare -A SAYS=(
     [scripts]='ratio of clients 50, keys 10000 +[0-9]'
     [heartbeat]='kvcli +[1-9].*kvdns +[0-9].*kvd +[1-9]'
     [zones]='names: import +[1-9].*set: delete the zone +[1-9]'
+    [ranges]='level of 20 entries \| [0-9].*new keys, ratio to the older build \| [0-9].*longest \| [0-9].*consistent listing [1-9].*values \| [0-9]'
     [growth]='3 put x16 +[1-9].*3 get x1 +[1-9]'
 )
 judge() {
@@ -99,6 +103,8 @@ KVD_ARGS='--copies-after 1' begin healing bench.sh healing --seconds 1 --records
 judge $((${#NAMES[@]} - 1))
 matches "a few rows are not taken for a measure of the disk" 'most gets came from memory' "$(<"$TMP/cold.err")"
 matches "the healing benchmark draws its plot" 'node returns.*<polyline.*p99.*</svg>' "$(<"$TMP/healing.svg")"
+matches "the ranges benchmark fills its block of the page" 'ranges: begin.* at commit .*100 beyond a cache.*ranges: end' "$(<"$TMP/benchmarks.md")"
+equals "and changes nothing else" "$(sed '/ranges: begin/,/ranges: end/d' docs/benchmarks.md)" "$(sed '/ranges: begin/,/ranges: end/d' "$TMP/benchmarks.md")"
 equals "no cluster is left" '' "$(find "$TMP" -name cluster.conf)"
 
 done_testing

@@ -44,6 +44,15 @@ between "those that were taken are there" $((300 - $(number_of "$out" refused)))
 equals "with the same values at every node" 1 "$(for i in 1 2 3 4 5; do names_by "n$i" | md5sum; done | sort -u | wc -l)"
 run kvbench txn --workload transfer --records 10 --clients 2 --ops 20 --key-prefix account --timeout "$DEADLINE_MS"
 matches "kvbench measures transactions" '"ops":20,.*"failures":\{"txn":0\}' "$out"
+range() { kvbench range --key-prefix tree/ --ops 1 --timeout "$DEADLINE_MS" --workload "$@"; }
+must range fill --records 50
+for workload in page reverse level all consistent; do
+    exits "kvbench times a listing: $workload" 0 '"ops":1,.*"p50_us":[1-9]' range "$workload" --records 50
+done
+exits "kvbench notices a listing with other keys" 1 'has the key .* instead of' range all --records 60
+must kvcli put lease0 owner
+must kvbench --workload renew --records 1 --clients 1 --ops 3 --key-prefix lease --timeout "$DEADLINE_MS"
+matches "kvbench renews a key for an hour" '"ttl_ms":3[0-9]{6}' "$(kvcli --json get lease0)"
 
 must cluster kill 1 2 3 4 5
 must cluster start 1 2 3 4 5
