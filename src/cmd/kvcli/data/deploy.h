@@ -13,6 +13,6 @@ bool deploy_check_options(const struct cli *cli);
 int deploy_take(const struct cli *cli, struct deployment *d, struct records *from);
 
 /* Lists the prefix, and writes or prints the differences. `is_listing` is as in struct records. Returns the exit status. */
-int deploy_run(struct cli *cli, struct deployment *d, bool is_listing);
+int deploy_run(struct cli *cli, struct deployment *file, bool is_listing);
 
 #endif

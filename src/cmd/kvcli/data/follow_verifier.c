@@ -99,7 +99,8 @@ enum verifier_action verifier_step(struct verifier *v, const struct listing *wat
 void verifier_listed(struct verifier *v, const struct kv_listing *result, uint64_t now_ms)
 {
     KV_ASSERT(v->state == VERIFIER_LISTING);
-    set_status(v, result->status, result->message);
+    /* The message of KV_E_BUSY advises to try again, which the verifier does by itself. */
+    set_status(v, result->status, result->status == KV_E_BUSY ? "the keys keep changing" : result->message);
     buf_clear(&v->result);
     for (uint32_t i = 0; v->status == KV_OK && i < result->count; i++) {
         const struct kv_txn_entry *e = &result->entries[i];
