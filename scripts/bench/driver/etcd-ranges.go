@@ -2,13 +2,13 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"math/rand"
 	"os"
 	"sort"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -38,6 +38,10 @@ func require(holds bool, problem interface{}) {
 
 func (r ranges) key(number int) string {
 	return fmt.Sprintf("%s%02d/%0*d", r.prefix, number*pageEntries/r.records, keyDigits, number)
+}
+
+func behindSubtree(key string) string {
+	return clientv3.GetPrefixRangeEnd(key[:strings.LastIndexByte(key, '/')+1])
 }
 
 // get requires `count` keys from `from` to before `to`, whose numbers begin with `first` and go on in steps of `step`.
@@ -88,10 +92,12 @@ func (r ranges) level() {
 	for subtree := 0; subtree < pageEntries; subtree++ {
 		first := (subtree*r.records + pageEntries - 1) / pageEntries
 		key := r.get(from, r.end, 1, first, 1, clientv3.WithKeysOnly(), clientv3.WithLimit(1)).Kvs[0].Key
-		from = clientv3.GetPrefixRangeEnd(string(key[:bytes.LastIndexByte(key, '/')+1]))
+		from = behindSubtree(string(key))
 	}
 }
 
+// etcd counts all keys of a range for each page, so with open ranges the time would grow with the square of the keys.
+// Each range therefore ends with the subtree in which its page ends.
 func (r ranges) all() {
 	from := r.prefix
 	for first := 0; first < r.records; first += longPage {
@@ -99,8 +105,9 @@ func (r ranges) all() {
 		if count > longPage {
 			count = longPage
 		}
-		reply := r.get(from, r.end, count, first, 1, clientv3.WithKeysOnly(), clientv3.WithLimit(longPage))
-		require(reply.More == (first+count < r.records), "the listing has the wrong number of entries")
+		to := behindSubtree(r.key(first + count - 1))
+		reply := r.get(from, to, count, first, 1, clientv3.WithKeysOnly(), clientv3.WithLimit(longPage))
+		require(first+count < r.records || !reply.More, "the listing has the wrong number of entries")
 		from = string(reply.Kvs[count-1].Key) + "\x00"
 	}
 }
