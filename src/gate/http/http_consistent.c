@@ -83,9 +83,11 @@ static bool start(struct consistent_listing *l, struct gate *g)
 static void start_waiting(struct listing_queue *queue, struct gate *g)
 {
     uint64_t running_max = max_u64(RUNNING_MIN, ((uint64_t)g->o->memory_mib << 20) / KV_LISTING_MAX_BYTES);
-    while (queue->running < running_max && !list_empty(&queue->waiting)) {
-        struct consistent_listing *l =
-            container_of(list_pop_front(&queue->waiting), struct consistent_listing, link);
+    list_each_safe (it, &queue->waiting) {
+        if (queue->running >= running_max)
+            return;
+        struct consistent_listing *l = container_of(it, struct consistent_listing, link);
+        list_remove(it);
         if (start(l, g))
             queue->running++;
         else
