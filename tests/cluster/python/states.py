@@ -98,6 +98,25 @@ def mergeable_key():
            [state for state, following in zip(seen, seen[1:]) if state == following])
 
 
+def contention():
+    db.put("h/0", "0")
+    reader, done = Reader("h/"), threading.Event()
+
+    def write(key):
+        for number in itertools.takewhile(lambda _: not done.is_set(), itertools.count()):
+            db.put(key, str(number))
+    assert kvcli("fault", "delay", "30").returncode == 0  # Several writes then fall into every listing.
+    writers = [Task(write, f"h/{number}") for number in range(6)]
+    reason = until(lambda: reader.seen[-1].reason)
+    done.set()
+    for writer in writers:
+        writer.result()
+    assert kvcli("fault", "clear").returncode == 0
+    equals("lasting contention is named, and ends in a consistent state", (True, True),
+           ("changing" in reason, reader.reaches(db.snapshot("h/")).consistent))
+    reader.close()
+
+
 def closing():
     def threads():
         return [thread for thread in threading.enumerate() if thread.name.startswith("gureum")]
@@ -123,5 +142,5 @@ def outage():
            [consistent for _, consistent in reader.close()])
 
 
-for cases in transactions, renewals, mergeable_key, closing, outage:
+for cases in transactions, renewals, mergeable_key, contention, closing, outage:
     cases()
