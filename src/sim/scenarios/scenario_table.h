@@ -176,6 +176,8 @@
     X(lease_at_late_watcher)         \
     X(lock_taken_during_flush)       \
     X(lock_returns_from_backup)      \
+    X(stale_key_hides_level)         \
+    X(key_expires_during_listing)    \
     X(field_at_paused_gateway)       \
     X(expiry_between_two_keys)       \
     X(write_after_unordered_put)     \

@@ -4,8 +4,10 @@
 #include "sim/workloads/prefixes_state.h"
 
 #define SHORT_PAUSE_US UINT64_C(700000)
-#define LONG_PAUSE_US  UINT64_C(6000000)  /* This outlasts a lease and the wait for its heir. */
-#define IDLE_LIMIT_US  UINT64_C(90000000) /* For the last requests, after all faults have ended. */
+#define LONG_PAUSE_US  UINT64_C(6000000) /* This outlasts a lease and the wait for its heir. */
+#define SETTLE_US \
+    UINT64_C(5000000) /* A node that has only just left the ring answers with an incomplete page. */
+#define IDLE_LIMIT_US UINT64_C(90000000) /* For the last requests, after all faults have ended. */
 
 uint32_t prefixes_below(struct prefixes_load *l, uint32_t count)
 {
@@ -133,6 +135,7 @@ void run_verify_prefixes(struct run *r)
     if (!r->prefixes)
         return;
     await_idle(r->prefixes);
+    sim_run(r->sim, SETTLE_US);
     if (!run_failed(r))
         tree_load_verify(r->prefixes);
     if (!run_failed(r))
