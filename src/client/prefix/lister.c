@@ -9,7 +9,10 @@
 #include "base/mutant.h"
 #include "base/number.h"
 
-#define READS_IN_FLIGHT      256U
+#define READS_MAX         256U /* In flight. */
+#define READS_OF_WATCHERS 16U
+#define WATCHER_READ_US \
+    25U /* Over a longer round trip, a watcher has one read in flight for each such interval. */
 #define ATTEMPTS_UNLOCKED    3U /* The first of them only finds the keys. */
 #define ATTEMPTS_OF_WATCHERS 6U
 #define ATTEMPTS_MAX         64U
@@ -39,6 +42,7 @@ struct lister {
     char *via;
     enum phase phase;
     uint32_t attempts, pending;
+    uint32_t quickest_us; /* Of a read; 0 before the first. */
     uint64_t now_us, deadline_us, attempt_us;
     struct range_pages pages;
     bool scan_is_done;
@@ -333,6 +337,7 @@ static void on_read(const struct kv_result *r, void *arg)
                                .value_len = r->value_len,
                                .stamp = r->stamp,
                                .expires_ms = r->status == KV_OK ? r->ttl_ms : 0};
+    l->quickest_us = l->quickest_us ? min_u32(l->quickest_us, r->us) : r->us;
     if (!now.found && r->status != KV_E_NOT_FOUND)
         fail_order(l, r->status, r->message);
     if (now.found && r->kind != KV_KIND_PLAIN)
@@ -344,9 +349,16 @@ static void on_read(const struct kv_result *r, void *arg)
     end_order(l);
 }
 
+/* All watchers of a prefix list at the same moment, and their reads would queue in front of everybody else's requests. */
+static uint32_t read_window(const struct lister *l)
+{
+    uint64_t for_watcher = max_u64(READS_OF_WATCHERS, l->quickest_us / WATCHER_READ_US);
+    return l->flags & KV_LISTING_WATCHER ? (uint32_t)min_u64(for_watcher, READS_MAX) : READS_MAX;
+}
+
 static void send_reads(struct lister *l)
 {
-    while (l->phase == PHASE_READING && l->pending < READS_IN_FLIGHT && l->cursor < key_count(&l->keys)) {
+    while (l->phase == PHASE_READING && l->pending < read_window(l) && l->cursor < key_count(&l->keys)) {
         struct key *k = key_at(&l->keys, l->cursor++);
         if (k->standing == KEY_DOUBTED)
             submit(l,
