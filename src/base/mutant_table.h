@@ -106,6 +106,7 @@
       "a fallback counts toward a quorum in the place of a replica that is only slow")                      \
     X(slow_update_resent, "libkv resends a slow conditional write to another coordinator")                  \
     X(late_peer_awaited, "a node keeps waiting for peers whose answers come seconds late")                  \
+    X(late_peer_never_awaited, "a strict get gives up on a late replica that could answer in time")         \
     X(far_proposer_tries, "a proposer takes a request for which its replicas are too far away")             \
     X(late_proposer_kept, "libkv stays with a proposer whose answers come seconds late")                    \
     X(new_ring_taken_for_rival, "a proposer backs off when a new ring has spoiled its round")               \

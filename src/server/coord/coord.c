@@ -280,18 +280,20 @@ bool coord_peer_is_prompt(struct coord *c, struct now now, uint32_t member)
 }
 
 /* A ping that has waited behind a large value says nothing about the member. */
-void coord_peer_set_late(struct coord *c, uint32_t member, uint64_t asked_us, bool took_too_long)
+void coord_peer_set_late(struct coord *c, struct now now, uint32_t member, uint64_t asked_us,
+                         bool took_too_long)
 {
     uint32_t i = peer_index(c, member);
     MUTANT(late_peer_awaited, return);
     if (i < PEERS_MAX)
-        c->peers[i].liveness.late = took_too_long && c->peers[i].liveness.progress.any_us <= asked_us;
+        c->peers[i].liveness.late_us =
+            took_too_long && c->peers[i].liveness.progress.any_us <= asked_us ? now.mono_us - asked_us : 0;
 }
 
 bool coord_peer_is_late(const struct coord *c, uint32_t member)
 {
     uint32_t i = peer_index(c, member);
-    return i < PEERS_MAX && c->peers[i].liveness.late;
+    return i < PEERS_MAX && c->peers[i].liveness.late_us;
 }
 
 bool coord_peer_is_down(const struct coord *c, struct now now, uint32_t member)

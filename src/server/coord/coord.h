@@ -122,7 +122,8 @@ bool coord_peer_awaited(struct coord *c, struct now now, uint32_t member);
 bool coord_peer_is_prompt(struct coord *c, struct now now, uint32_t member);
 
 /* The member has answered the ping of `asked_us`, which `took_too_long` or not. */
-void coord_peer_set_late(struct coord *c, uint32_t member, uint64_t asked_us, bool took_too_long);
+void coord_peer_set_late(struct coord *c, struct now now, uint32_t member, uint64_t asked_us,
+                         bool took_too_long);
 bool coord_peer_is_late(const struct coord *c, uint32_t member);
 
 /* Whether the member is unreachable, or has left a ping unanswered for too long. This sends no ping. */

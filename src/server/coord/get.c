@@ -490,9 +490,12 @@ static bool is_stalled(const struct request *r, struct votes votes, uint64_t now
 {
     if (r->op != OP_GET || !request_strict(r))
         return false;
-    for (uint32_t p = 0; p < r->quorum.width; p++)
-        if (target_overdue(&r->targets[p], now_us) && r->targets[p].peer->liveness.late)
+    for (uint32_t p = 0; p < r->quorum.width; p++) {
+        const struct target *g = &r->targets[p];
+        MUTANT(late_peer_never_awaited, if (target_overdue(g, now_us) && g->peer->liveness.late_us) votes.pending &= ~position_bit(p));
+        if (target_overdue(g, now_us) && g->sent_us + g->peer->liveness.late_us > r->deadline_us)
             votes.pending &= ~position_bit(p);
+    }
     votes.pending &= ~votes.silent;
     votes.silent = 0;
     return quorum_judge(&r->quorum, &votes) == QUORUM_LOST;

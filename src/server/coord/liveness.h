@@ -10,7 +10,8 @@
  *
  * A member whose messages are delayed by seconds never counts as down for long, because its answers to earlier questions keep
  * arriving. Such a member is *late* from a ping that took too long until a ping that is answered in time. No fallback answers in
- * its place. But an overdue strict read or Paxos round gives up on it, so that the client has time for another coordinator.
+ * its place. But an overdue Paxos round gives up on it, so that the client has time for another coordinator. So does a strict read
+ * whose deadline that member would miss.
  *
  * Every wait grows with the member's round-trip time, so that distance alone never looks like a failure. */
 #ifndef COORD_LIVENESS_H
@@ -31,7 +32,7 @@ struct liveness {
     uint64_t pinged_us;     /* when the unanswered ping was sent; 0: there is none */
     uint64_t connected_us;  /* What was sent earlier is lost, whatever progress the member reports. */
     struct transfer_signs progress;
-    bool late;
+    uint64_t late_us; /* How long the last ping took if the member is late, and otherwise 0. */
 };
 
 static inline uint64_t liveness_patience_us(const struct liveness *l)

@@ -14,7 +14,7 @@ void timing_measured(struct node *n, struct peer *p, uint64_t asked_us)
     if (!n->coord)
         return;
     coord_peer_answered(n->coord, n->now, p->id, t->round_trip_us);
-    coord_peer_set_late(n->coord, p->id, asked_us, took_us > TIMING_ROUND_TRIP_MAX_US);
+    coord_peer_set_late(n->coord, n->now, p->id, asked_us, took_us > TIMING_ROUND_TRIP_MAX_US);
     /* Requests avoid such a peer, so the next sample must show soon whether the delay lasts. */
     if (took_us > TIMING_SUPPORTED_US && asked_us == t->asked_us)
         timing_ping(n, p->id);

@@ -144,3 +144,26 @@ static void proposer_answers_late(struct run *r)
     outlive_delay(r, directions, 1100 + prng_below(dice, 3000));
 }
 SCENARIO(proposer_answers_late, 5, "the first replica's connections to its clients are seconds late");
+
+/* No other coordinator would do better here. */
+static void needed_replica_is_late(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX];
+    struct workload_ask get_all = {
+        .kind = HISTORY_GET, .key = "key", .strict = true, .r = 3, .timeout_ms = 8000};
+    places_of(r, "key", at);
+    expect_put(r, "key", "value", true);
+    delay(r, at[0], LATE_TO_PEERS, 1050 + prng_below(sim_prng(r->sim), 400));
+    uint32_t answered = 0;
+    for (uint32_t i = 0; i < 8; i++) {
+        workload_ask(r->workload, &get_all, &r->answer);
+        while (!r->answer.done)
+            rest(r, 10);
+        /* A get may still be unavailable, because the failure detector declares such a replica dead now and then. */
+        expect(r, r->answer.status != KV_E_TIMEOUT,
+               "a strict get waits for a late replica that can answer within its timeout");
+        answered += r->answer.status == KV_OK;
+    }
+    expect(r, answered >= 4, "most gets succeed");
+}
+SCENARIO(needed_replica_is_late, 5, "a strict get needs a replica whose messages take more than a second");
