@@ -268,14 +268,18 @@ static bool complete(const struct scans *all, const struct scan *s)
     const struct ring *ring = all->ring;
     const struct ring_value *v = &ring->value;
     bool answered[MEMBERS_MAX] = {false}, caught_up[MEMBERS_MAX] = {false};
-    uint32_t a = 0;
+    uint32_t a = 0, answers = 0;
     for (uint32_t i = 0; i < v->member_count; i++) { /* both in order of id */
         while (a < s->asked_count && s->asked[a].member < v->members[i].id)
             a++;
         answered[i] = a < s->asked_count && s->asked[a].member == v->members[i].id &&
                       s->asked[a].state == ASKED_ANSWERED;
         caught_up[i] = answered[i] && !s->asked[a].behind;
+        answers += answered[i];
     }
+    /* A page of a range covers every partition, and looking at each would cost more than the page. */
+    if (is_ordered(s) && s->scope == SCOPE_GLOBAL && answers == v->member_count)
+        return true;
     uint32_t last = ring_partition(ring, s->front_end ? s->until_token - 1 : s->front_token);
     struct quorum read =
         quorum_of_ring(ring, (struct quorum_level){.access = QUORUM_READ, .scope = s->scope});
