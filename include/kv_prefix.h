@@ -32,7 +32,7 @@ struct kv_range {
     struct kv_key prefix;
     struct kv_key first, last; /* The smallest and the largest key, inclusive, in either direction. */
     /* The page begins behind this key or level, in the direction of the listing. The last entry of a page is thus the cursor
-     * of the next page, and stays valid across restarts and ring changes. */
+     * of the next page, and stays valid across restarts and ring changes. With a separator, a key stands for its whole level. */
     struct kv_key after;
     /* Lists one level. All keys that contain the separator behind the prefix are represented by one entry, which ends with
      * its first occurrence. The nodes skip the rest of such a subtree. */

@@ -139,12 +139,12 @@ int store_fill_range(struct store *s, struct range_page *page)
     return has_gap(s) ? KV_E_CORRUPT : status;
 }
 
-int store_read_visible(struct store *s, struct bytes key, struct row *header)
+int store_read_visible(struct store *s, struct bytes key, enum store_tier tier, struct row *header)
 {
     struct row row;
-    int status = store_read(s, key, STORE_ANY, true, &row);
+    int status = store_read(s, key, tier, true, &row);
     if (status == KV_OK && row_is_wrapped(&row) && !row.payload)
-        status = store_read(s, key, STORE_ANY, false, &row);
+        status = store_read(s, key, tier, false, &row);
     *header = row_visible_header(&row, blob_bytes(row.payload));
     row_release(&row);
     return status;

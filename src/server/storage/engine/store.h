@@ -172,7 +172,7 @@ int store_pass_keys(struct store *s, struct key_pass *pass, store_visit *visit, 
 int store_fill_range(struct store *s, struct range_page *page);
 
 /* Reads the header that a scan shows for the key. */
-int store_read_visible(struct store *s, struct bytes key, struct row *header);
+int store_read_visible(struct store *s, struct bytes key, enum store_tier tier, struct row *header);
 
 /* A page of the hints for `member`, each with its data row (payload included: the caller releases the rows).
  * Bounded by `limit` and about 1 MiB of payload; after an error there is nothing to release. A row that

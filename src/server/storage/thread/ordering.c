@@ -3,6 +3,9 @@
 #include "kv_error.h"
 #include "server/storage/thread/storage_state.h"
 
+#define LOOP_ROWS_MAX 64U   /* A larger page reads the store only in the pool. */
+#define LOOP_US       1000U /* For the reads of one page on the event loop. */
+
 void ordering_init(struct ordering *o)
 {
     pthread_mutex_init(&o->lock, NULL);
@@ -80,17 +83,30 @@ size_t ordering_bytes(struct ordering *o)
 
 /* ---- Pages */
 
-/* KV_E_AGAIN: the header is not in memory. */
-typedef int header_source(struct storage *s, struct bytes key, struct row *header);
+struct reader {
+    struct storage *storage;
+    enum { READER_ON_LOOP, READER_IN_POOL } place;
+    uint64_t until_us; /* On the loop, no read of the store begins from this time on. */
+    uint32_t reads;    /* In the pool. */
+};
 
-static int header_from_cache(struct storage *s, struct bytes key, struct row *header)
+/* While the store answers from the kernel's page cache, a small page costs a third as much on the loop as in the pool. KV_E_AGAIN: the
+ * pool has to read the page. */
+static int read_header(struct reader *r, struct bytes key, struct row *header)
 {
-    return rows_visible_header(&s->rows, key, header) ? KV_OK : KV_E_AGAIN;
-}
-
-static int header_from_store(struct storage *s, struct bytes key, struct row *header)
-{
-    return store_read_visible(s->store, key, header);
+    struct storage *s = r->storage;
+    if (r->place == READER_IN_POOL) {
+        r->reads++;
+        return store_read_visible(s->store, key, STORE_ANY, header);
+    }
+    if (rows_visible_header(&s->rows, key, header))
+        return KV_OK;
+    uint64_t began_us = mono_us();
+    if (began_us >= r->until_us || s->disk_us >= STORAGE_WARM_US)
+        return KV_E_AGAIN;
+    int status = store_read_visible(s->store, key, STORE_SOON, header);
+    read_measure(s, mono_us() - began_us);
+    return status;
 }
 
 /* The keys are copied, so that no thread holds the lock while it reads the disk. KV_E_NOT_FOUND: the set is not ready. */
@@ -102,7 +118,7 @@ static int take_batch(struct ordering *o, const struct key_range *range, struct 
     return status;
 }
 
-static int fill_from_set(struct storage *s, header_source *source, struct range_page *page)
+static int fill_from_set(struct reader *reader, struct range_page *page)
 {
     struct key_range rest = page->wanted;
     struct key_batch batch = {0};
@@ -111,12 +127,13 @@ static int fill_from_set(struct storage *s, header_source *source, struct range_
     for (size_t at = 0; status == KV_OK; at++) {
         if (at == key_batch_count(&batch) || !key_range_has(&rest, key_batch_at(&batch, at))) {
             at = 0;
-            if ((status = take_batch(&s->ordering, &rest, &batch)) != KV_OK || key_batch_count(&batch) == 0)
+            if ((status = take_batch(&reader->storage->ordering, &rest, &batch)) != KV_OK ||
+                key_batch_count(&batch) == 0)
                 break;
         }
         struct bytes key = key_batch_at(&batch, at);
         struct row header;
-        if ((status = source(s, key, &header)) == KV_OK &&
+        if ((status = read_header(reader, key, &header)) == KV_OK &&
             (status = range_page_offer(page, key, &header)) == KV_OK &&
             !range_page_rest(page, key, &header, &passed, &rest))
             break;
@@ -135,7 +152,9 @@ void ordering_read_in_pool(struct storage_job *job)
 {
     struct range_page page;
     range_page_init(&page, job->ordered);
-    int status = fill_from_set(job->storage, header_from_store, &page);
+    struct reader reader = {job->storage, READER_IN_POOL, 0, 0};
+    int status = fill_from_set(&reader, &page);
+    job->count = reader.reads;
     end_page(job, &page, status == KV_E_NOT_FOUND ? store_fill_range(job->storage->store, &page) : status);
     range_page_deinit(&page);
 }
@@ -144,7 +163,8 @@ static void read_page(struct storage *s, struct storage_job *job)
 {
     struct range_page page;
     range_page_init(&page, job->ordered);
-    if (fill_from_set(s, header_from_cache, &page) == KV_OK) {
+    struct reader reader = {s, READER_ON_LOOP, page.limit <= LOOP_ROWS_MAX ? mono_us() + LOOP_US : 0, 0};
+    if (fill_from_set(&reader, &page) == KV_OK) {
         end_page(job, &page, KV_OK);
         read_finish(s, job);
     } else {

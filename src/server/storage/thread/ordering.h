@@ -62,6 +62,8 @@ void ordering_deleted(struct ordering *o, struct bytes key);
 
 /* Takes over a job of EF_STORE_ORDERED. */
 void ordering_start_job(struct storage *s, struct storage_job *job);
+
+/* Sets the job's `count` to the number of headers that it has read singly. */
 void ordering_read_in_pool(struct storage_job *job);
 
 #endif

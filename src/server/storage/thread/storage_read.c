@@ -136,7 +136,7 @@ static void keep_row(struct storage *s, const struct storage_job *job, int statu
 }
 
 /* One that was slow counts for long. */
-static void measure_read(struct storage *s, uint64_t took_us)
+void read_measure(struct storage *s, uint64_t took_us)
 {
     s->disk_us = took_us > s->disk_us ? took_us : s->disk_us - (s->disk_us - took_us + 7) / 8;
 }
@@ -147,9 +147,11 @@ static void pool_done(uv_work_t *work, int status)
     struct storage_job *job = container_of(work, struct storage_job, work);
     struct storage *s = job->storage;
     if (job->type == EF_STORE_READ) {
-        measure_read(s, job->took_us);
+        read_measure(s, job->took_us);
         keep_row(s, job, job->event.read.status, &job->event.read.row);
     }
+    if (job->type == EF_STORE_ORDERED && job->count)
+        read_measure(s, job->took_us / job->count);
     s->pool_jobs--;
     s->pool_background -= is_background(job);
     if (fetch_is_due(job))
@@ -196,7 +198,7 @@ static int read_from_store(struct storage *s, struct storage_job *job, struct ro
         uint64_t begun_us = mono_us();
         rc = store_read(s->store, job->put.key, STORE_SOON, job->flag, row);
         job->took_us = mono_us() - begun_us;
-        measure_read(s, job->took_us);
+        read_measure(s, job->took_us);
         s->reads.cold_reads++;
         return rc;
     }

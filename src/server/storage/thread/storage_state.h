@@ -160,5 +160,6 @@ bool storage_at_rest(struct storage *s);
 void read_continue(struct storage *s);
 void read_cold(struct storage *s, struct storage_job *job); /* in the pool */
 void read_finish(struct storage *s, struct storage_job *job);
+void read_measure(struct storage *s, uint64_t took_us); /* Of one row from the store; see `disk_us`. */
 
 #endif
