@@ -11,8 +11,9 @@
 #include "base/bytes.h"
 #include "kv_lock.h"
 
-#define LEASE_MAX_BYTES (KV_LOCK_HOLDER_MAX_BYTES + 100)
-#define LEASE_TOKEN_MAX ((UINT64_C(1) << 53) - 1)
+#define LEASE_QUEUE_SUFFIX ".lock-queue" /* The keys of a lock's queue have this behind its name (queue.h). */
+#define LEASE_MAX_BYTES    (KV_LOCK_HOLDER_MAX_BYTES + 100)
+#define LEASE_TOKEN_MAX    ((UINT64_C(1) << 53) - 1)
 
 struct lease {
     bool held;

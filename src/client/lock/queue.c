@@ -8,7 +8,6 @@
 #include "base/mutant.h"
 #include "base/number.h"
 
-#define TAIL_SUFFIX ".lock-queue"
 #define DONE        "done"
 #define TAIL_TTL_MS 86400000U /* Waiters that arrive further apart are in no order. */
 #define MARK_TTL_MS 60000U
@@ -19,7 +18,7 @@
 
 void queue_mark_suffix(uint64_t id, char out[QUEUE_SUFFIX_BYTES])
 {
-    (void)snprintf(out, QUEUE_SUFFIX_BYTES, TAIL_SUFFIX "/%016" PRIx64, id);
+    (void)snprintf(out, QUEUE_SUFFIX_BYTES, LEASE_QUEUE_SUFFIX "/%016" PRIx64, id);
 }
 
 static void prepare_id(struct queue *q, uint64_t id, uint64_t ttl_ms)
@@ -35,7 +34,7 @@ void queue_join(struct queue *q, uint64_t now_us, const struct lease *lock, bool
     q->state = QUEUE_JOINING;
     q->turn = q->turn_before = lock->turn;
     q->since_us = q->since_us ? q->since_us : now_us;
-    (void)snprintf(q->suffix, sizeof q->suffix, TAIL_SUFFIX);
+    (void)snprintf(q->suffix, sizeof q->suffix, LEASE_QUEUE_SUFFIX);
     prepare_id(q, q->id, TAIL_TTL_MS);
     q->update.condition = is_free ? KV_IF_PRESENT : KV_ALWAYS;
     q->update.before = true;

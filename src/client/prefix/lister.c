@@ -13,6 +13,7 @@
 #define READS_OF_WATCHERS 16U
 #define WATCHER_READ_US \
     25U /* Over a longer round trip, a watcher has one read in flight for each such interval. */
+#define NAME_SHOWN_BYTES     120U
 #define ATTEMPTS_UNLOCKED    3U /* The first of them only finds the keys. */
 #define ATTEMPTS_OF_WATCHERS 6U
 #define ATTEMPTS_MAX         64U
@@ -81,10 +82,14 @@ static void fail_busy(struct lister *l)
          l->changed == CHANGED_NEW_KEYS ? "new keys kept appearing" : "the keys kept changing");
 }
 
-static void fail_mergeable(struct lister *l)
+/* A message must be printable text, whatever bytes the key has. */
+static void fail_mergeable(struct lister *l, struct bytes key)
 {
-    fail(l, KV_E_WRONG_TYPE,
-         "the prefix has a causal key, a counter or a set, which has no state at one instant");
+    char name[NAME_SHOWN_BYTES + 1] = "";
+    for (size_t i = 0; i < key.len && i < NAME_SHOWN_BYTES; i++)
+        name[i] = (char)(key.data[i] >= ' ' && key.data[i] <= '~' ? key.data[i] : '?');
+    fail(l, KV_E_WRONG_TYPE, "%s is a causal key, a counter or a set, which has no state at one instant",
+         name);
 }
 
 static void check_limits(struct lister *l)
@@ -198,8 +203,6 @@ static void end_order(struct lister *l)
 
 static void fail_order(struct lister *l, int status, const char *message)
 {
-    if (status == KV_E_WRONG_TYPE)
-        fail_mergeable(l);
     if (status == KV_E_UNAVAILABLE || status == KV_E_TIMEOUT)
         fail(l, status, "a consistent listing needs a majority of every key's replicas: %s", message);
     fail(l, status, "%s", message);
@@ -244,7 +247,7 @@ static void take_entry(struct lister *l, const struct kv_scan_entry *e, struct c
     else
         fail_without_memory(l);
     if (e->kind != KV_KIND_PLAIN)
-        fail_mergeable(l);
+        fail_mergeable(l, name);
     l->live += !mark.is_dead;
     l->dead += mark.is_dead;
     l->listed_bytes += e->value_len;
@@ -341,7 +344,7 @@ static void on_read(const struct kv_result *r, void *arg)
     if (!now.found && r->status != KV_E_NOT_FOUND)
         fail_order(l, r->status, r->message);
     if (now.found && r->kind != KV_KIND_PLAIN)
-        fail_mergeable(l);
+        fail_mergeable(l, name_of(k));
     if (l->phase == PHASE_READING) {
         judge_read(k, &now);
         remember(k, &now);

@@ -47,6 +47,9 @@ exits "--replace needs a prefix" 2 'needs either --prefix' kvcli load one.env --
 exits "only one" 2 'needs either --prefix' kvcli load one.env --replace --prefix cfg/ --within cfg/
 for empty in '' "\$''"; do exits "which is not [$empty]" 2 'empty|1 to 4096 bytes' kvcli load before.dump --replace --within "$empty"; done
 exits "a dry run needs --replace" 2 'only to --replace' kvcli load two.env --prefix cfg/ --dry-run
+for option in --prefix --within; do
+    exits "$option without a separator would take the neighbours" 2 'ends with a letter or a digit.*cfg/' kvcli load before.dump --replace $option cfg
+done
 exits "a key outside the prefix is refused" 2 'line 1: the key does not begin' kvcli load two.env --replace --within cfg/
 exits "so is an empty file" 2 'no key to store' kvcli load /dev/null --replace --prefix cfg/
 exits "and the dump of a misspelt prefix" 2 'no key to store' kvcli load <(kvcli dump cgf/) --replace --within cfg/
@@ -55,7 +58,7 @@ exits "and an incomplete dump" 3 'nothing was changed' kvcli load <(sed 's/end o
 exits "and too many changes" 6 'at most 5000 writes' kvcli load <(seq -f $'%g\tv' 5001) --replace --prefix cfg/
 must kvcli counter add mixed/n 1
 exits "and a counter in the file" 2 'cannot write a causal key, a counter' kvcli load <(kvcli dump mixed/) --replace --within mixed/
-exits "or under the prefix" 6 'wrong_type.*nothing was changed' kvcli load one.env --replace --prefix mixed/
+exits "or under the prefix" 6 'wrong_type.*mixed/.*nothing was changed' kvcli load one.env --replace --prefix mixed/
 equals "none of them has changed a key" "$before" "$(state)"
 
 # ---- locks ----
@@ -65,6 +68,11 @@ exits "a deployment spares the lock that it runs under" 0 '^0 added, 0 changed, 
 exits "which was released as usual" 0 '^state=released' kvcli get cfg/lock
 
 # ---- concurrent deployments ----
+
+must kvcli lock taken/a -- true
+must kvcli put taken/other 1
+exits "a setting is not dropped for a lock of its name" 6 'taken/a is a lock.*nothing was changed' kvcli load one.env --replace --prefix taken/
+equals "and the other keys stay" 1 "$(kvcli get taken/other)"
 
 # Each file only adds a key, so no condition of one deployment names the key of another. The first round has an empty prefix.
 must kvcli fault delay 10

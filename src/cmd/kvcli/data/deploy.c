@@ -1,6 +1,7 @@
 /* See deploy.h. */
 #include "cmd/kvcli/data/deploy.h"
 
+#include <ctype.h>
 #include <unistd.h>
 
 #include "app/human.h"
@@ -25,17 +26,34 @@ struct deploy {
     char message[600];
 };
 
+/* The prefix shop also covers shop2/ and shopping, which would be deleted. */
+static bool ends_within_word(const char *argument)
+{
+    struct buf prefix = {0};
+    if (key_parse(argument, &prefix) != KV_OK)
+        cli_exit_without_memory();
+    uint8_t last = prefix.len ? prefix.data[prefix.len - 1] : 0;
+    buf_deinit(&prefix);
+    return isalnum(last) || !isascii(last);
+}
+
 bool deploy_check_options(const struct cli *cli)
 {
     uint64_t dependent = cli->given & (OPT_WITHIN | OPT_DRY_RUN),
              scope = cli->given & (OPT_PREFIX | OPT_WITHIN);
     bool replaces = cli->given & OPT_REPLACE;
+    const char *prefix = scope == OPT_PREFIX ? cli->prefix : cli->within;
     if (!replaces && dependent)
         (void)cli_usage(cli, "--%s applies only to --replace", cli_option_word(dependent));
     else if (replaces && scope != OPT_PREFIX && scope != OPT_WITHIN)
         (void)cli_usage(
             cli, "--replace needs either --prefix PREFIX, which is put before each key of the file, or "
                  "--within PREFIX for a dump or another file of whole keys");
+    else if (replaces && ends_within_word(prefix))
+        (void)cli_usage(cli,
+                        "the prefix ends with a letter or a digit, so --replace would also delete the keys "
+                        "of longer names; end it with a separator, as in %s/",
+                        prefix);
     else if (replaces && (cli->failed || cli->r || cli->w))
         (void)cli_usage(cli, "--replace is one transaction, so it takes none of --failed, -r and -w");
     else
@@ -81,6 +99,19 @@ static void on_key(enum deploy_fate fate, struct bytes key, void *arg)
         cli_exit_without_memory();
 }
 
+static void fail_blocked(struct deploy *d)
+{
+    struct buf name = {0};
+    if (key_print(d->plan.blocked, false, &name) != KV_OK || buf_append_byte(&name, 0) != KV_OK)
+        cli_exit_without_memory();
+    (void)snprintf(d->message, sizeof d->message,
+                   "%.200s is a lock, which the file would overwrite; nothing was changed. Rename the key in "
+                   "the file, or delete the lock",
+                   (const char *)name.data);
+    buf_deinit(&name);
+    d->status = KV_E_WRONG_TYPE;
+}
+
 static void on_listing(const struct kv_listing *stored, void *arg)
 {
     struct deploy *d = arg;
@@ -92,6 +123,8 @@ static void on_listing(const struct kv_listing *stored, void *arg)
     if (rc != KV_OK)
         (void)fail(d, rc, "the changes do not fit into one transaction: ", d->plan.draft.error,
                    "nothing was changed. Divide the file by longer prefixes");
+    else if (d->plan.blocked.len)
+        fail_blocked(d);
     else if (d->plan.flattened && d->is_listing)
         (void)fail(d, KV_E_WRONG_TYPE, "",
                    "the prefix has a collection, which scan --values shows only as text",
@@ -223,11 +256,10 @@ static void print_summary(const struct deploy *d, uint32_t expired)
 int deploy_run(struct cli *cli, struct deployment *file, bool is_listing)
 {
     if (deployment_finish(file, kv_time_ms(cli->kv)) == 0)
-        return cli_usage(
-            cli,
-            "%s has no key to store, so --replace would delete the whole prefix; if you mean that, "
-            "use kvcli del --prefix",
-            cli->argv[1]);
+        return cli_usage(cli,
+                         "%s has no key to store, so it may be empty or cut short; --replace does not delete "
+                         "a whole prefix",
+                         cli->argv[1]);
     struct deploy d = {.cli = cli, .file = file, .is_listing = is_listing};
     deploy_plan_init(&d.plan);
     int exit = EXIT_OK;

@@ -7,8 +7,6 @@
 #include "client/lock/lease.h"
 #include "model/collection/collection.h"
 
-#define QUEUE_TAIL ".lock-queue" /* See client/lock/queue.h. */
-
 /* ---- The file ---- */
 
 void deployment_init(struct deployment *d, struct bytes prefix, bool has_whole_keys)
@@ -82,9 +80,9 @@ static bool is_lock(struct bytes value)
 
 static bool is_queue_key(struct bytes key)
 {
-    struct bytes tail = bytes_str(QUEUE_TAIL);
+    struct bytes tail = bytes_str(LEASE_QUEUE_SUFFIX);
     return (key.len > tail.len && bytes_eq(bytes_of(key.data + key.len - tail.len, tail.len), tail)) ||
-           memmem(key.data, key.len, QUEUE_TAIL "/", tail.len + 1);
+           memmem(key.data, key.len, LEASE_QUEUE_SUFFIX "/", tail.len + 1);
 }
 
 size_t deployment_finish(struct deployment *d, uint64_t now_ms)
@@ -153,8 +151,11 @@ static int plan_key(struct planning *s, struct bytes key, const struct deploy_re
     p->count[fate]++;
     if (p->on_key)
         p->on_key(fate, key, p->arg);
-    if (fate == DEPLOY_SPARED)
+    if (fate == DEPLOY_SPARED) {
+        if (wanted && !is_lock(wanted->value))
+            p->blocked = wanted->key;
         return KV_OK;
+    }
     if (fate == DEPLOY_UNCHANGED && !p->has_guard)
         s->guard = stored;
     p->has_guard |= stored != NULL;

@@ -53,6 +53,8 @@ struct deploy_plan {
     void *arg;
     struct txn_draft draft; /* It has no writes if the prefix already equals the file. */
     uint32_t count[DEPLOY_FATES];
+    struct bytes
+        blocked; /* A key of the file that cannot be stored, because a lock has its name. Empty if there is none. */
     uint32_t expired;   /* The records that count as absent, because their time has passed. */
     uint32_t flattened; /* The collections that a plain value replaces. */
     bool has_guard; /* The transaction conflicts with every other deployment. False if the prefix is empty. */

@@ -143,6 +143,7 @@ static void locks_and_their_queues_are_left_out(void **state)
     store("p/b.lock-queue/1", "done", 0);
     expect("then");
     assert_int_equal(plan.count[DEPLOY_SPARED], 3);
+    assert_true(bytes_eq(plan.blocked, bytes_str("p/a")));
     assert_false(plan.has_guard);
 }
 
