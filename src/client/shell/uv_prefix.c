@@ -62,7 +62,10 @@ int kv_scan_range(struct kv *kv, const struct kv_range *range, const struct kv_r
         .kv = kv, .request = request ? *request : call->request, .done = done, .arg = arg};
     bool has_via = !call->request.via || (call->request.via = call->via = strdup(call->request.via));
     int status = has_via ? range_pages_init(&call->pages, range, &why) : KV_E_NO_MEMORY;
-    status = status == KV_OK ? ask(call) : kv_refuse(status, why);
+    if (status == KV_OK)
+        status = ask(call);
+    else
+        (void)kv_refuse(status, why);
     if (status != KV_OK)
         range_call_free(call);
     return status;
