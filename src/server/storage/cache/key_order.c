@@ -7,9 +7,9 @@
 #include "base/number.h"
 #include "kv_error.h"
 
-#define HEAD_BYTES 4U
-#define SPLIT_BYTES \
-    384U /* Behind the first key. A search reads half a block, and a split moves half of the pointers. */
+#define HEAD_BYTES      4U
+#define SPLIT_BYTES     384U /* Behind the first key. */
+#define SPLIT_DIVISOR   256U
 #define GRANULE_BYTES   64U /* Blocks grow by this much, so that most insertions need no allocation. */
 #define ALLOCATOR_BYTES 24U /* What a block costs besides its capacity. */
 
@@ -65,6 +65,9 @@ static size_t block_of(const struct key_order *o, struct bytes key)
     size_t low = 1, high = block_count(o);
     while (low < high) {
         size_t middle = low + (high - low) / 2;
+        /* The blocks of the last steps are not in the processor's cache, so both candidates for the next step are fetched now. */
+        __builtin_prefetch(*block_at(o, low + (middle - low) / 2));
+        __builtin_prefetch(*block_at(o, middle + (high - middle) / 2));
         if (bytes_cmp(entry_at(*block_at(o, middle), 0).rest, key) <= 0)
             low = middle + 1;
         else
@@ -85,6 +88,8 @@ struct spot {
 static struct spot find(const struct block *b, struct bytes key)
 {
     struct spot s = {0};
+    for (size_t line = GRANULE_BYTES; line < b->len; line += GRANULE_BYTES)
+        __builtin_prefetch(b->data + line);
     for (struct entry e; s.at < b->len; s.at += entry_bytes(e)) {
         e = entry_at(b, s.at);
         if (e.shared < s.shared)
@@ -153,14 +158,15 @@ void key_order_deinit(struct key_order *o)
     KV_ASSERT(o->bytes == 0);
 }
 
-/* Without memory the block merely stays long. */
+/* A search reads half a block, and a split moves half of the pointers. Blocks therefore grow with the square root of a large set.
+ * Without memory the block merely stays long. */
 static void split_if_long(struct key_order *o, size_t i)
 {
     struct block *b = *block_at(o, i);
     struct entry e = entry_at(b, 0);
     size_t at = 0, first_bytes = entry_bytes(e);
     struct key_bound key;
-    if (b->len - first_bytes <= SPLIT_BYTES)
+    if (b->len - first_bytes <= max_u64(SPLIT_BYTES, o->blocks.len / SPLIT_DIVISOR))
         return;
     decode(e, &key);
     do {

@@ -20,12 +20,6 @@ void ordering_deinit(struct ordering *o)
 
 /* ---- The set */
 
-static bool has_set(const struct ordering *o)
-{
-    enum ordering_state state = o->state;
-    return state == ORDERING_BUILDING || state == ORDERING_READY;
-}
-
 /* Under the lock. */
 static void give_up(struct ordering *o, enum ordering_state state)
 {
@@ -38,21 +32,21 @@ static void give_up(struct ordering *o, enum ordering_state state)
 static bool add(struct ordering *o, struct bytes key)
 {
     pthread_mutex_lock(&o->lock);
-    if (has_set(o) && (key_order_add(&o->keys, key) != KV_OK || o->keys.bytes > o->limit_bytes))
+    if (ordering_has_set(o) && (key_order_add(&o->keys, key) != KV_OK || o->keys.bytes > o->limit_bytes))
         give_up(o, ORDERING_OUTGROWN);
     pthread_mutex_unlock(&o->lock);
-    return has_set(o);
+    return ordering_has_set(o);
 }
 
 void ordering_written(struct ordering *o, struct bytes key)
 {
-    if (has_set(o) && !collection_is_page_key(key))
+    if (ordering_has_set(o) && !collection_is_page_key(key))
         (void)add(o, key);
 }
 
 void ordering_deleted(struct ordering *o, struct bytes key)
 {
-    if (!has_set(o))
+    if (!ordering_has_set(o))
         return;
     pthread_mutex_lock(&o->lock);
     key_order_remove(&o->keys, key);
@@ -224,7 +218,7 @@ static void slice_done(uv_work_t *work, int status)
 static void build_if_due(struct storage *s)
 {
     struct ordering *o = &s->ordering;
-    if (has_set(o) || o->is_in_pool || s->full || s->joined)
+    if (ordering_has_set(o) || o->is_in_pool || s->full || s->joined)
         return;
     pthread_mutex_lock(&o->lock);
     if (o->state == ORDERING_NONE || mono_us() >= o->outgrown_us + ORDERING_RETRY_US)

@@ -56,6 +56,12 @@ void ordering_deinit(struct ordering *o);
 void ordering_limit(struct ordering *o, size_t cache_bytes);
 size_t ordering_bytes(struct ordering *o);
 
+static inline bool ordering_has_set(const struct ordering *o)
+{
+    enum ordering_state state = o->state;
+    return state == ORDERING_BUILDING || state == ORDERING_READY;
+}
+
 /* A write of the key has ended, successfully or not; or its row has left the store. */
 void ordering_written(struct ordering *o, struct bytes key);
 void ordering_deleted(struct ordering *o, struct bytes key);

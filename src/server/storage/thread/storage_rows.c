@@ -16,10 +16,20 @@ static void forget_key(struct storage *s, struct bytes key)
     ordering_written(&s->ordering, key);
 }
 
+/* A read may have brought this row or a later one into the cache ahead of this report, so only an older row proves that the key
+ * has been reported before. */
+static bool overwrites(const struct rows *rows, struct keyed_row row)
+{
+    struct row there;
+    return rows_peek(rows, row.key, &there) && !row_is_absent(&there) &&
+           rows_merge_by_stamp(&there, row.row) && row_wins(row.row, &there);
+}
+
 static void follow_row(struct storage *s, struct keyed_row row)
 {
+    if (ordering_has_set(&s->ordering) && !overwrites(&s->rows, row))
+        ordering_written(&s->ordering, row.key);
     rows_written(&s->rows, row);
-    ordering_written(&s->ordering, row.key);
 }
 
 static void follow_delete(struct storage *s, struct bytes key, struct stamp stamp)
