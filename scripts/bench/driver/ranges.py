@@ -165,11 +165,11 @@ def puts(bench: Bench, stack: ExitStack) -> list[str]:
 
 
 class Renewals(Load):
-    """Renews random keys at a fixed rate, while another key of their prefix gets a new value every second."""
+    """Renews random keys at a fixed rate, while another key of their prefix may get a new value every second."""
     gateway = False
 
-    def __init__(self, watchers: int) -> None:
-        self.watchers = watchers
+    def __init__(self, watchers: int, changes: bool) -> None:
+        self.watchers, self.changes = watchers, changes
 
     def run(self, bench: Bench, store: Store) -> Sample:
         assert isinstance(store, Cluster)
@@ -191,8 +191,9 @@ class Renewals(Load):
             wait_for("the watchers' first runs", lambda: len(runs.read_text().split()) >= self.watchers, PATIENCE_S)
             await_idle({store}, 2)
             runs.write_text("")
-            start("writer", *Kvbench("--workload put --clients 1 --rate 1").command(
-                bench.but(records=1, key_prefix="leases/setting", seconds=0), store))
+            if self.changes:
+                start("writer", *Kvbench("--workload put --clients 1 --rate 1").command(
+                    bench.but(records=1, key_prefix="leases/setting", seconds=0), store))
             output = run(*Kvbench(f"--workload renew --clients 1 --pipeline 1000 --rate {bench.rate} --timeout 20000 "
                                   f"--warm-up {bench.seconds / 10}").command(bench, store), env=store.env)
         flags = runs.read_text().split()
@@ -204,14 +205,14 @@ def renewals(bench: Bench, stack: ExitStack) -> list[str]:
     bench = bench.but(records=min(bench.records, RENEWED_KEYS), key_prefix="leases/", seconds=8 * bench.seconds)
     cluster = three_nodes(bench, stack, "renewals")
     fill(bench.but(needs_all_keys=True), cluster, "--workload renew")
-    quiet, watched = alternate(bench, {"": [Turn(cluster, Renewals(0)), Turn(cluster, Renewals(bench.clients))]})[""]
-    require_success("renewals", quiet + watched)
-    lines = [[label, *(figure([us / 1000 for us in column(side, field)], 2) for side in (quiet, watched)),
-              figure(ratios(column(watched, field), column(quiet, field)), 2)]
+    loads = [Renewals(0, True), Renewals(bench.clients, False), Renewals(bench.clients, True)]
+    sides = alternate(bench, {"": [Turn(cluster, load) for load in loads]})[""]
+    require_success("renewals", [sample for side in sides for sample in side])
+    lines = [[label, *(figure([us / 1000 for us in column(side, field)], 2) for side in sides)]
              for label, field in (("p50", "p50_us"), ("p99", "p99_us"), ("longest", "max_us"))]
-    runs, consistent_runs = (int(sum(column(watched, field))) for field in ("runs", "consistent"))
-    return [markdown([f"{bench.rate:,} renewals per second, of {bench.records:,} keys", "Without watchers, ms",
-                      f"With {bench.clients} watchers, ms", "Median ratio (lower is better)"], lines),
+    runs, consistent_runs = (int(sum(column(sides[-1], field))) for field in ("runs", "consistent"))
+    return [markdown([f"{bench.rate:,} renewals per second, of {bench.records:,} keys, ms", "Without watchers",
+                      f"With {bench.clients} watchers", "The same, and a new value every second"], lines),
             f"The watchers' commands ran {runs} times, and got a consistent listing {consistent_runs} times."]
 
 
