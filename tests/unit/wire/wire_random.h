@@ -128,32 +128,45 @@ static const struct compare_conflict *random_conflicts(struct maker *k, uint32_t
     return conflicts;
 }
 
+static struct key_range random_range(struct maker *k, struct bytes prefix)
+{
+    return (struct key_range){
+        any_bytes(k->p, k->arena, 0, k->key_max), any_bytes(k->p, k->arena, 0, k->key_max),
+        any_bytes(k->p, k->arena, 0, k->key_max), (uint32_t)prefix.len, any_u8(k->p, 1)};
+}
+
 static void random_scan(struct maker *k, struct message *m)
 {
     struct prng *p = k->p;
     struct cursor cursor = any_cursor(p, k->arena, k->key_max);
     struct bytes prefix = any_bytes(p, k->arena, 0, k->key_max);
+    bool ordered = any_u8(p, 1);
+    struct key_range range = ordered ? random_range(k, prefix) : (struct key_range){.reverse = false};
     switch (m->type) {
     case MSG_SCAN:
-        m->scan = (struct msg_scan){cursor,       prefix,       any_u32(p),   any_u8(p, 1),
-                                    any_u32(p),   any_u8(p, 1), any_u8(p, 1), any_u8(p, 1),
-                                    any_u8(p, 1), any_u8(p, 1), any_u8(p, 1), any_u8(p, 1)};
+        m->scan = (struct msg_scan){cursor,       prefix,       any_u32(p),   any_u8(p, 1), any_u32(p),
+                                    any_u8(p, 1), any_u8(p, 1), any_u8(p, 1), any_u8(p, 1), any_u8(p, 1),
+                                    any_u8(p, 1), any_u8(p, 1), ordered,      any_u8(p, 1), range};
         break;
     case MSG_SCAN_PAGE:
         m->scan_page = (struct msg_scan_page){.status = any_status(p),
                                               .done = any_u8(p, 1),
                                               .complete = any_u8(p, 1),
                                               .least_fence = any_u8(p, 1),
+                                              .ordered = ordered,
                                               .next = cursor};
         m->scan_page.entries = random_entries(k, &m->scan_page.count);
         break;
     case MSG_RANGE:
-        m->range = (struct msg_range){cursor,       prefix,       any_u32(p), any_u8(p, 1),
-                                      any_u8(p, 1), any_u8(p, 1), any_u64(p)};
+        m->range = (struct msg_range){cursor,       prefix,     any_u32(p), any_u8(p, 1), any_u8(p, 1),
+                                      any_u8(p, 1), any_u64(p), ordered,    range,        any_u64(p)};
         break;
     default:
-        m->range_page = (struct msg_range_page){
-            .status = any_status(p), .done = any_u8(p, 1), .behind = any_u8(p, 1), .next = cursor};
+        m->range_page = (struct msg_range_page){.status = any_status(p),
+                                                .done = any_u8(p, 1),
+                                                .behind = any_u8(p, 1),
+                                                .ordered = ordered,
+                                                .next = cursor};
         m->range_page.entries = random_entries(k, &m->range_page.count);
     }
 }

@@ -237,6 +237,14 @@ static void say_follow(struct buf *out, const struct message *m)
     say_bytes(out, "pack", blob_bytes(m->followed.pack));
 }
 
+static void say_range(struct buf *out, const struct key_range *range)
+{
+    say_bytes(out, "from", range->from);
+    say_bytes(out, "to", range->to);
+    say_bytes(out, "separator", range->separator);
+    SAY(out, {"prefix_len", range->prefix_len}, {"reverse", range->reverse});
+}
+
 static void say_scan(struct buf *out, const struct message *m)
 {
     switch (m->type) {
@@ -246,11 +254,17 @@ static void say_scan(struct buf *out, const struct message *m)
         SAY(out, {"limit", m->scan.limit}, {"strict_complete", m->scan.strict_complete},
             {"timeout_us", m->scan.timeout_us}, {"pages", m->scan.pages},
             {"one_partition", m->scan.one_partition}, {"orphans", m->scan.orphans});
+        if (m->scan.ordered)
+            say_range(out, &m->scan.range);
+        if (m->scan.dead_keys)
+            say_u64(out, "dead_keys", 1);
         break;
     case MSG_SCAN_PAGE:
         say_status(out, m->scan_page.status);
         SAY(out, {"done", m->scan_page.done}, {"complete", m->scan_page.complete},
             {"least_fence", m->scan_page.least_fence});
+        if (m->scan_page.ordered)
+            say_u64(out, "ordered", 1);
         say_cursor(out, &m->scan_page.next);
         say_entries(out, m->scan_page.entries, m->scan_page.count);
         break;
@@ -259,11 +273,17 @@ static void say_scan(struct buf *out, const struct message *m)
         say_bytes(out, "prefix", m->range.prefix);
         SAY(out, {"limit", m->range.limit}, {"pages", m->range.pages}, {"until_token", m->range.until_token},
             {"orphans", m->range.orphans});
+        if (m->range.ordered)
+            say_range(out, &m->range.range);
+        if (m->range.live_hlc)
+            say_u64(out, "live_hlc", m->range.live_hlc);
         break;
     case MSG_RANGE_PAGE:
         say_status(out, m->range_page.status);
         say_u64(out, "done", m->range_page.done);
         say_u64(out, "behind", m->range_page.behind);
+        if (m->range_page.ordered)
+            say_u64(out, "ordered", 1);
         say_cursor(out, &m->range_page.next);
         say_entries(out, m->range_page.entries, m->range_page.count);
         break;
