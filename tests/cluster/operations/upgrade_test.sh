@@ -60,7 +60,7 @@ for i in 1 2 3 4 5 6; do
 done
 soon "the join ends when all are of today" 60 phase_is stable
 for i in 1 2 3 4 5 6; do soon "the watcher has the write that n$i missed" 30 has_reported put "old$i"; done
-soon_exits "ranges work when all are of today" 0 '^key999$' new scan key --reverse --limit 1
+soon_exits "ranges work when all are of today" 0 '^key999.*--after key999$' new scan key --reverse --limit 1
 kill "$watcher"
 equals "with n6" 6 "$(new ring --tsv | wc -l)"
 more 100 "$TMP/a.jsonl"

@@ -15,6 +15,11 @@ export KV_HANG_SYNCS=$TMP/hanging
 lost=
 gone() { ! kill -0 "${pids[@]}"; }
 has_put() { [ "$(stat_of 1 rows_written)" -gt "$1" ]; }
+# Until the nodes have found each other, they cannot tell that a key is absent. A check that has found a loss is not repeated.
+check_is_final() {
+    run kvbench check --skew-ms "$SKEW_MS" "$1"
+    [[ $out != *'could not be read, of the others 0 lost'* ]]
+}
 have_journals() {
     local i
     for i in 1 2 3 4 5; do grep -qs 'CFOptions "journal"' "$DIR/n$i"/data/OPTIONS-* || return; done
@@ -49,7 +54,7 @@ for round in 1 2 3 4; do
     await 10 gone
     lost+=$("$KV_BIN/tests/cluster/power" "$round" "$DIR"/n{1,2,3,4,5}/data)$'\n'
     exits "round $round: all five start" 0 '' started 1 2 3 4 5
-    run kvbench check --skew-ms "$SKEW_MS" "$TMP/$round.jsonl"
+    within 30 check_is_final "$TMP/$round.jsonl"
     matches "and nothing acknowledged is missing" ' [1-9][0-9]* acknowledged: 0 lost' "$out$err"
 done
 matches "there were pages to lose" 'pages lost' "$lost"
