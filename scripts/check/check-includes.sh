@@ -23,7 +23,8 @@ PURE="base model model/* collection collection/pager round ring $NODE_PARTS serv
 PROGRAM="base model include app report" # What every program may use.
 PAGER="collection collection/pager client/shell/uv_pager.h"
 SPARE="client/lock/spare.h client/shell/uv_spare.h" # How commands on many keys treat locks.
-GATE="base include app report model/collection $PAGER $SPARE round net/*"
+ACCESS="model/access client/shell/uv_access.h" # The access list, and how libkv exchanges it.
+GATE="base include app report model/collection $ACCESS $PAGER $SPARE round net/*"
 
 # Layer -> the layers whose headers it may include, besides its own. A file belongs to the innermost folder that is listed.
 # The layer `include` is the interface of libkv. Its error codes are a layer of their own, below all others.
@@ -31,14 +32,16 @@ declare -A MAY=(
     [include/kv_error.h]=""
     [include]=""
     [base]=""
-    [model]="base"
+    [model]="base model/access"
+    [model/access]="base"
     [model/collection]="base"
     [collection]="base model/collection"
     [collection/pager]="base model model/collection collection include"
     [round]="base model/collection collection collection/pager include"
     [ring]="base model"
     [wire]="base model"
-    [net/tls]="base"
+    [net/tls]="base model/access"
+    [net/ca]="base model/access net/tls"
     [net/stream]="base net/tls"
     [server/membership/swim]="base model"
     [server/membership/hub]="base model"
@@ -52,12 +55,13 @@ declare -A MAY=(
     [server/storage/cache]="base model"
     [server/storage/engine]="base model server/storage/scheduler"
     [server/storage/thread]="base model server/storage/*"
-    [server/shell]="base model wire net/* server/node server/storage/*"
+    [server/shell]="base model model/access wire net/* server/node server/storage/*"
     [client]="base model collection/pager ring wire include client/lock/spare.h"
     [client/lock/spare.h]="include client"
-    [client/shell]="base model model/collection $PAGER $SPARE ring wire include net/* client"
+    [client/shell]="base model model/collection $ACCESS $PAGER $SPARE ring wire include net/* client"
     [client/shell/uv_pager.h]="collection/pager"
     [client/shell/uv_spare.h]="client/lock/spare.h"
+    [client/shell/uv_access.h]="model/access"
     [app]="base model include"
     [report]="base model model/collection ring include app"
     [gate]="$GATE"
@@ -76,7 +80,8 @@ declare -A MAY=(
     [course/lesson]="base model ring server/node server/repair client sim gate/lab/lookups.h"
     [course/playground]="base model sim"
     [cmd/kvd]="$PROGRAM server/*"
-    [cmd/kvcli]="$PROGRAM model/collection $PAGER $SPARE round ring net/* client client/shell dns/zone dns/mirror dns/zonefile"
+    [cmd/kvcerts]="$PROGRAM $ACCESS net/tls net/ca"
+    [cmd/kvcli]="$PROGRAM $ACCESS model/collection $PAGER $SPARE round ring net/* client client/shell dns/zone dns/mirror dns/zonefile"
     [cmd/kvbench]="$PROGRAM sim"
     [cmd/kvgate]="$PROGRAM net/tls gate gate/*"
     [cmd/kvdns]="$PROGRAM net/tls dns/*"
@@ -87,7 +92,7 @@ declare -A MAY=(
 OWNED=(
     "uv.h              net/stream */shell server/storage/thread app gate gate/* dns/server cmd/*"
     "rocksdb/*         server/storage/engine"
-    "openssl/*         net/tls"
+    "openssl/*         net/tls net/ca"
     "lz4*.h            model"
     "protobuf-c/*      wire"
     "google/protobuf*  wire"

@@ -15,7 +15,7 @@ TEXT
 [ $# = 1 ] || { usage >&2; exit 2; }
 library=$1
 
-ALLOWED='mem(cpy|move|set|cmp|chr|rchr|mem)|str(len|nlen|cmp|ncmp|casecmp|ncasecmp|chr|rchr|chrnul|str|spn|cspn|dup|ndup|pbrk)
+ALLOWED='mem(cpy|move|set|cmp|chr|rchr|mem)|str(len|nlen|cmp|ncmp|casecmp|ncasecmp|chr|rchr|chrnul|str|spn|cspn|dup|ndup|pbrk|sep)
 str(tol|toul|toll|toull|tod)|__isoc23_strto[a-z]+|stpcpy
 malloc|calloc|realloc|free|qsort|qsort_r|bsearch|abort
 sscanf|__isoc99_sscanf|v?snprintf|__v?snprintf_chk|__(mem|str|stp)[a-z]+_chk|__stack_chk_fail|_GLOBAL_OFFSET_TABLE_

@@ -12,8 +12,11 @@ int keys_connect(const struct kv_options *options, struct kv **out);
 /* Whether this thread's latest attempt to load the TLS credentials has failed. */
 bool keys_unusable(void);
 
-/* The directory of the TLS credentials: $KV_TLS_DIR, or else $KV_KEYS. NULL if both are unset or empty. */
+/* The TLS credentials: $KV_TLS_DIR, or else $KV_KEYS, or else $KV_CLIENT_FILE. NULL if all are unset or empty. */
 const char *keys_dir(void);
+
+/* $KV_CLIENT_FILE, or NULL. A handle whose options name no nodes takes them from this file. */
+const char *keys_client_file(void);
 
 /* Sets both variables, for --tls-dir. */
 void keys_set(const char *dir);

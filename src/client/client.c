@@ -276,6 +276,7 @@ void client_message(struct client *c, uint64_t now_us, uint32_t node, const stru
     case MSG_STATUS:
     case MSG_STATS:
     case MSG_FAULT_REPLY:
+    case MSG_ACCESS_REPLY:
     case MSG_CHANGE_REPLY:
     case MSG_REPAIR_REPLY: client_answer(c, now_us, p, m); break;
     case MSG_WRITE_ACK:

@@ -105,6 +105,7 @@ enum client_op {
     CLIENT_CHANGE,
     CLIENT_REPAIR,
     CLIENT_ACTIVITY,
+    CLIENT_ACCESS,
     CLIENT_TXN, /* Never sent itself; its steps are CLIENT_UPDATE. */
 };
 
@@ -122,6 +123,7 @@ union client_callback {
     kv_fault_fn fault;
     kv_change_fn change;
     kv_repair_fn repair;
+    access_answer_fn access;
 };
 
 /* What is asked for; all borrowed. */
@@ -134,6 +136,7 @@ struct client_order {
     bool dead_keys; /* With `range`: the page also has the keys that are deleted, expired or merely locked. */
     uint32_t limit;
     struct kv_fault fault;
+    const struct msg_access *access;
     const struct kv_change *change;
     const struct kv_datacenter_change *datacenter_change; /* Takes the place of `change`. */
     const struct kv_update *update;
@@ -189,6 +192,7 @@ struct client_done {
         struct kv_faults faults;
         struct kv_changed changed;
         struct kv_repair_begun repair;
+        struct access_answer access;
     };
     struct client_cause cause;
 };

@@ -541,6 +541,7 @@ void client_node_welcome(struct client *c, uint64_t now_us, struct client_node *
     set_state(c, p, NODE_READY); /* First, so that the ring does not overwrite who the node says it is. */
     identify(c, p, w);
     learn_hub(c, w);
+    p->release = release_of(w->release, w->fencing);
     p->value_max_bytes =
         w->value_max_bytes < VALUE_MAX_CEILING_BYTES ? w->value_max_bytes : VALUE_MAX_CEILING_BYTES;
     /* Measured again, since the TCP handshake may have ended at a proxy nearby. */

@@ -99,6 +99,7 @@ struct client_node {
     uint64_t pinged_us;  /* when the latest one was sent */
     uint64_t renewed_us; /* last dialled anew because it refused a stamp */
     uint32_t value_max_bytes;
+    uint32_t release;   /* See release_of. */
     uint64_t process;   /* From its WELCOME. */
     uint32_t in_flight; /* frames sent and not answered, abandoned tries included */
     uint32_t mean_us;   /* of answers: RFC 6298 */
@@ -211,8 +212,9 @@ struct client_request {
         struct scan_state scan;
         struct kv_fault fault;
         struct change_state change;
-        struct txn_run *txn;    /* The transaction whose result the request carries (txn/txn_runner.c). */
-        uint64_t first_sent_us; /* Of a put that is delivered again (settle/late.c). */
+        struct msg_access access; /* Owns the text of the question, and then that of the reply. */
+        struct txn_run *txn;      /* The transaction whose result the request carries (txn/txn_runner.c). */
+        uint64_t first_sent_us;   /* Of a put that is delivered again (settle/late.c). */
     };
     bool needs_ring; /* The current round only fetches the ring. */
     uint32_t flags;  /* enum kv_flag */

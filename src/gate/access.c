@@ -69,6 +69,7 @@ static void on_hangup(uv_signal_t *signal, int number)
     bool ok = !keys_dir() || reload_certificates(g);
     if (g->keys) {
         (void)tls_revocations_reload(g->keys, &g->log);
+        list_poll_credentials_reloaded(g);
         g->hooks->close_invalid_sessions(g);
     }
     if (g->users)
@@ -98,7 +99,13 @@ void access_login(struct gate *g, const char *host, struct bytes name, struct by
 {
     if (users_file_changed(g->users)) /* a new user or password works without delay */
         (void)reload_users(g);
-    logins_check(g->access.logins, host, name, password, done, arg);
+    if (g->access.poll.state == LIST_POLL_UNHEARD && users_are_none(g->users))
+        done(&(struct login_result){.name = name,
+                                    .why = "this gateway has reached no node yet, and so knows no user",
+                                    .is_unavailable = true},
+             arg);
+    else
+        logins_check(g->access.logins, host, name, password, done, arg);
 }
 
 int access_start(struct gate *g)
@@ -139,5 +146,6 @@ void access_destroy(struct gate *g)
     audit_flush(&g->access.audit);
     logins_destroy(g->access.logins);
     users_free(g->users);
+    held_list_deinit(&g->access.poll.held);
     tls_keys_free(g->keys);
 }

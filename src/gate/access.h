@@ -6,12 +6,14 @@
 #include <uv.h>
 
 #include "gate/audit.h"
+#include "gate/list_poll.h"
 #include "gate/logins.h"
 
 struct gate;
 
 struct gate_access {
     struct audit audit;
+    struct list_poll poll;
     struct logins *logins; /* NULL: there is no users file */
     uv_timer_t timer;      /* looks for changed files once per second */
     uv_signal_t hangup;

@@ -36,6 +36,7 @@ struct login_result {
     const struct user *user; /* NULL: the login failed */
     struct bytes name;       /* as the client gave it, cut off after the longest valid name */
     const char *why;         /* of a failure */
+    bool is_unavailable;     /* The gateway cannot know yet, so the client should try another one. */
 };
 
 /* Calls `done` once, either immediately or later. The arguments need not outlive the call. */

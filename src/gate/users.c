@@ -9,7 +9,6 @@
 #include "base/map.h"
 #include "app/file.h"
 #include "app/typed.h"
-#include "gate/word.h"
 #include "kv_error.h"
 
 struct table {
@@ -20,41 +19,33 @@ struct table {
 
 struct users {
     char path[4096];
-    struct stat file; /* when it was read */
-    struct table table;
+    struct stat file;     /* when it was read */
+    struct table of_file; /* Its `by_name` is unused. */
+    const struct access_list *list;
+    struct table table;          /* The users in force. */
     enum users_file_state state; /* The outcome of the last reload. */
 };
 
 /* ---- the file ---- */
 
-static bool take_hex(struct bytes text, uint8_t *out, size_t size)
+static bool append(struct table *t, const struct user *user)
 {
-    for (size_t i = 0; i < size; i++) {
-        int high = text.len == 2 * size ? hex_digit(text.data[2 * i]) : -1,
-            low = high >= 0 ? hex_digit(text.data[2 * i + 1]) : -1;
-        if (low < 0)
-            return false;
-        out[i] = (uint8_t)(high << 4 | low);
-    }
-    return true;
+    struct user *more = realloc(t->all, (t->count + 1) * sizeof *more);
+    t->all = more ? more : t->all;
+    if (more)
+        t->all[t->count++] = *user;
+    return more != NULL;
 }
 
-/* A prefix may have colons; what stands behind it has none. */
-static bool take_line(char *line, struct user *out)
+static bool take_line(const char *line, struct user *out)
 {
-    char uri[USERS_LINE_MAX + 32], *role = strchr(line, ':'), *hash = strrchr(line, ':'), *salt;
-    *out = (struct user){.credential = hash64(bytes_str(line)) | 1};
-    if (!role || hash == role)
+    struct user_line parsed;
+    if (!user_line_parse(line, &parsed))
         return false;
-    *role++ = *hash++ = 0;
-    salt = strrchr(role, ':');
-    if (!salt)
-        return false;
-    *salt++ = 0;
-    (void)snprintf(uri, sizeof uri, "gureum:client:%s", role);
-    return identity_parse(bytes_str(line), bytes_str(uri), &out->who) == KV_OK &&
-           take_hex(bytes_str(salt), out->salt, sizeof out->salt) &&
-           take_hex(bytes_str(hash), out->hash, sizeof out->hash);
+    *out = (struct user){.who = parsed.who, .credential = hash64(bytes_str(line)) | 1};
+    memcpy(out->salt, parsed.salt, sizeof out->salt);
+    memcpy(out->hash, parsed.hash, sizeof out->hash);
+    return true;
 }
 
 static void table_deinit(struct table *t)
@@ -70,9 +61,8 @@ static uint32_t read_entries(FILE *f, struct table *t, const char **problem)
     bool valid = true;
     typed_init(&text, f);
     for (char *line; valid && (line = typed_entry(&text));) {
-        struct user *more = realloc(t->all, (t->count + 1) * sizeof *more);
-        t->all = more ? more : t->all;
-        valid = more && strlen(line) < USERS_LINE_MAX && take_line(line, &t->all[t->count++]);
+        struct user user;
+        valid = take_line(line, &user) && append(t, &user);
     }
     uint32_t bad_line = valid && !text.problem ? 0 : (uint32_t)text.number;
     *problem = text.problem ? text.problem : "invalid entry; create entries with 'gureum certs user'";
@@ -92,6 +82,37 @@ static int index_entries(const struct users *u, struct table *t)
         rc = map_set(&t->by_name, hash64(name), &t->all[i]);
     }
     return rc;
+}
+
+/* A failure leaves no user in force, because the previous table may have one that was removed. */
+static int compose(struct users *u)
+{
+    struct table t = {0};
+    struct user user;
+    bool ok = true;
+    for (const struct access_entry *e = NULL;
+         ok && u->list && (e = access_list_next(u->list, ACCESS_USER, e));)
+        ok = !take_line(e->data, &user) || append(&t, &user);
+    for (uint32_t i = 0; ok && i < u->of_file.count; i++)
+        if (!u->list || !access_list_find(u->list, ACCESS_USER, u->of_file.all[i].who.name))
+            ok = append(&t, &u->of_file.all[i]);
+    ok = ok && index_entries(u, &t) == KV_OK;
+    table_deinit(&u->table);
+    if (!ok)
+        table_deinit(&t);
+    u->table = ok ? t : (struct table){0};
+    return ok ? KV_OK : KV_E_NO_MEMORY;
+}
+
+int users_use_list(struct users *u, const struct access_list *list)
+{
+    u->list = list;
+    return compose(u);
+}
+
+bool users_are_none(const struct users *u)
+{
+    return u->table.count == 0;
 }
 
 static void describe_repeats(const struct users *u, char warning[USERS_ERROR_MAX])
@@ -119,20 +140,20 @@ int users_reload(struct users *u, char error[USERS_ERROR_MAX])
     const char *problem;
     uint32_t bad_line = read_entries(f, &t, &problem);
     (void)fclose(f);
-    int rc = bad_line ? KV_E_INVALID : index_entries(u, &t);
-    if (rc == KV_OK) {
-        table_deinit(&u->table);
-        u->table = t;
-        describe_repeats(u, error);
-        u->state = *error ? USERS_FILE_REPEATED : USERS_FILE_OK;
-        return KV_OK;
-    }
-    if (bad_line)
+    if (bad_line) {
         (void)snprintf(error, USERS_ERROR_MAX, "%.200s, line %u: %s", u->path, bad_line, problem);
-    else
+        table_deinit(&t);
+        return KV_E_INVALID;
+    }
+    table_deinit(&u->of_file);
+    u->of_file = t;
+    if (compose(u) != KV_OK) {
         (void)snprintf(error, USERS_ERROR_MAX, "out of memory");
-    table_deinit(&t);
-    return rc;
+        return KV_E_NO_MEMORY;
+    }
+    describe_repeats(u, error);
+    u->state = *error ? USERS_FILE_REPEATED : USERS_FILE_OK;
+    return KV_OK;
 }
 
 int users_load(const char *path, struct users **out, char error[USERS_ERROR_MAX])
@@ -145,14 +166,16 @@ int users_load(const char *path, struct users **out, char error[USERS_ERROR_MAX]
     if (rc == KV_OK)
         *out = u;
     else
-        free(u);
+        users_free(u);
     return rc;
 }
 
 void users_free(struct users *u)
 {
-    if (u)
-        table_deinit(&u->table);
+    if (!u)
+        return;
+    table_deinit(&u->of_file);
+    table_deinit(&u->table);
     free(u);
 }
 
@@ -189,26 +212,16 @@ bool users_still_valid(const struct users *u, const char *name, uint64_t credent
 
 /* ---- a new one ---- */
 
-static void print_hex(const uint8_t *data, size_t len)
-{
-    for (size_t i = 0; i < len; i++)
-        printf("%02x", data[i]);
-}
-
 int users_print_line(const char *name, const char *role, const char *prefix)
 {
     char password[USERS_LINE_MAX];
-    uint8_t salt[PASSWORD_SALT_BYTES], hash[PASSWORD_HASH_BYTES];
-    bool whole = fgets(password, sizeof password, stdin) && (strchr(password, '\n') || feof(stdin));
-    password[whole ? strcspn(password, "\r\n") : 0] = 0;
-    if (!password[0] || password_make(bytes_str(password), salt, hash) != KV_OK) {
+    struct buf line = {0};
+    bool ok =
+        user_line_read_password(password) && user_line_make(name, role, prefix, password, &line) == KV_OK;
+    if (ok)
+        puts((const char *)line.data);
+    else
         fprintf(stderr, "kvgate: expected a password as one line on standard input\n");
-        return 2;
-    }
-    printf("%s:%s:%s:", name, role, prefix);
-    print_hex(salt, sizeof salt);
-    putchar(':');
-    print_hex(hash, sizeof hash);
-    putchar('\n');
-    return 0;
+    buf_deinit(&line);
+    return ok ? 0 : 2;
 }

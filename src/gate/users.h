@@ -1,15 +1,11 @@
-/* The users of a gateway. Their file has one line per user, as `gureum certs user` writes it:
- *
- *     NAME:ROLE:PREFIX:SALT:HASH        scrypt (RFC 7914) of the password, both in hex
- *
- * logins.h checks passwords against these entries. */
+/* The users of a gateway: those of the cluster's access list, and those of a file with one line per user (user_line.h). The
+ * list decides for every name that it has, also for one that it has removed. logins.h checks passwords against these entries. */
 #ifndef GATE_USERS_H
 #define GATE_USERS_H
 
-#include "net/tls/identity.h"
-#include "net/tls/password.h"
+#include "model/access/list.h"
+#include "net/tls/user_line.h"
 
-#define USERS_LINE_MAX  1024u
 #define USERS_ERROR_MAX 320u
 
 struct user {
@@ -36,6 +32,11 @@ int users_load(const char *path, struct users **out, char error[USERS_ERROR_MAX]
 /* After a failure, the previous entries stay in force. */
 int users_reload(struct users *u, char error[USERS_ERROR_MAX]);
 void users_free(struct users *u);
+
+/* Keeps the pointer. Call this again whenever the list has changed. After KV_E_NO_MEMORY, no user is in force. */
+int users_use_list(struct users *u, const struct access_list *list);
+
+bool users_are_none(const struct users *u);
 
 /* Whether the file differs from the one that was read last. */
 bool users_file_changed(const struct users *u);

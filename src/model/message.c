@@ -75,6 +75,8 @@ void message_release(struct message *m)
     case MSG_RELAY:
     case MSG_MERGE: release_blob(&m->merge.pack); break;
     case MSG_FOLLOWED: release_blob(&m->followed.pack); break;
+    case MSG_ACCESS:
+    case MSG_ACCESS_REPLY: release_blob(&m->access.text); break;
     case MSG_REQUEST: row_release(&m->request.row); break;
     case MSG_RESPONSE: row_release(&m->response.row); break;
     case MSG_WRITE: row_release(&m->write.row); break;
@@ -104,6 +106,8 @@ size_t message_weight(const struct message *m)
     case MSG_RELAY:
     case MSG_MERGE: return blob_bytes(m->merge.pack).len;
     case MSG_FOLLOWED: return blob_bytes(m->followed.pack).len;
+    case MSG_ACCESS:
+    case MSG_ACCESS_REPLY: return blob_bytes(m->access.text).len;
     case MSG_PURGE: return keys_weight(m->purge.rows, m->purge.count);
     case MSG_REQUEST: return m->request.key.len + row_weight(&m->request.row);
     case MSG_RESPONSE: return row_weight(&m->response.row);
@@ -158,6 +162,8 @@ const char *message_name(enum message_type type)
     case MSG_FAULT: return "FAULT";
     case MSG_FAULT_REPLY: return "FAULT_REPLY";
     case MSG_SETTLED: return "SETTLED";
+    case MSG_ACCESS: return "ACCESS";
+    case MSG_ACCESS_REPLY: return "ACCESS_REPLY";
     case MSG_FOLLOW: return "FOLLOW";
     case MSG_FOLLOWED: return "FOLLOWED";
     case MSG_WRITE: return "WRITE";

@@ -7,6 +7,7 @@
 #ifndef MODEL_MESSAGE_H
 #define MODEL_MESSAGE_H
 
+#include "model/access/exchange.h"
 #include "model/activity.h"
 #include "model/addr.h"
 #include "model/clock.h"
@@ -53,6 +54,9 @@ enum message_type {
     MSG_FOLLOWED = 21,
     /* A client that coordinates its own puts (server/node/recovery/unsettled.h). */
     MSG_SETTLED = 22,
+    /* The access list and enrolments (model/access/exchange.h); handled in the shell. */
+    MSG_ACCESS = 23,
+    MSG_ACCESS_REPLY = 24,
     /* Between coordinator and replica. */
     MSG_WRITE = 30,
     MSG_WRITE_ACK = 31,
@@ -525,6 +529,7 @@ struct message {
         struct msg_stats stats;
         struct msg_fault fault;
         struct msg_fault_reply fault_reply;
+        struct msg_access access;
         struct msg_write write;
         struct msg_write_ack write_ack;
         struct msg_settled settled;

@@ -161,6 +161,7 @@ extern const struct codec codec_status_get;                                     
 extern const struct codec codec_write, codec_write_ack, codec_read, codec_read_reply;    /* replica.c */
 extern const struct codec codec_settled;                                                 /* replica.c */
 extern const struct codec codec_follow, codec_followed;                                  /* follow.c */
+extern const struct codec codec_access;                                                  /* access.c */
 extern const struct codec codec_heartbeat, codec_list;                                   /* hub.c */
 extern const struct codec codec_probe, codec_sync;                                       /* membership.c */
 extern const struct codec codec_paxos, codec_change, codec_change_reply, codec_progress; /* change.c */

@@ -6,13 +6,21 @@
 const struct request_kind *request_kind_of(const struct client_order *o)
 {
     static const struct request_kind *const KINDS[] = {
-        [CLIENT_GET] = &GET_REQUEST,       [CLIENT_PUT] = &PUT_REQUEST,
-        [CLIENT_DEL] = &PUT_REQUEST,       [CLIENT_UPDATE] = &UPDATE_REQUEST,
-        [CLIENT_CAUSAL] = &CAUSAL_REQUEST, [CLIENT_SCAN] = &SCAN_REQUEST,
-        [CLIENT_STATUS] = &STATUS_REQUEST, [CLIENT_STATS] = &STATS_REQUEST,
-        [CLIENT_RING] = &RING_REQUEST,     [CLIENT_WHERE] = &WHERE_REQUEST,
-        [CLIENT_FAULT] = &FAULT_REQUEST,   [CLIENT_CHANGE] = &CHANGE_REQUEST,
-        [CLIENT_REPAIR] = &REPAIR_REQUEST, [CLIENT_ACTIVITY] = &ACTIVITY_REQUEST,
+        [CLIENT_GET] = &GET_REQUEST,
+        [CLIENT_PUT] = &PUT_REQUEST,
+        [CLIENT_DEL] = &PUT_REQUEST,
+        [CLIENT_UPDATE] = &UPDATE_REQUEST,
+        [CLIENT_CAUSAL] = &CAUSAL_REQUEST,
+        [CLIENT_SCAN] = &SCAN_REQUEST,
+        [CLIENT_STATUS] = &STATUS_REQUEST,
+        [CLIENT_STATS] = &STATS_REQUEST,
+        [CLIENT_RING] = &RING_REQUEST,
+        [CLIENT_WHERE] = &WHERE_REQUEST,
+        [CLIENT_FAULT] = &FAULT_REQUEST,
+        [CLIENT_CHANGE] = &CHANGE_REQUEST,
+        [CLIENT_REPAIR] = &REPAIR_REQUEST,
+        [CLIENT_ACTIVITY] = &ACTIVITY_REQUEST,
+        [CLIENT_ACCESS] = &ACCESS_EXCHANGE_REQUEST,
     };
     KV_ASSERT(o->op != CLIENT_TXN);
     return o->op == CLIENT_GET && o->causal ? &CAUSAL_GET_REQUEST : KINDS[o->op];
@@ -38,5 +46,6 @@ void client_done_call(const struct client_done *d)
     case CLIENT_FAULT: CALL(fault, faults); break;
     case CLIENT_CHANGE: CALL(change, changed); break;
     case CLIENT_REPAIR: CALL(repair, repair); break;
+    case CLIENT_ACCESS: CALL(access, access); break;
     }
 }

@@ -11,14 +11,15 @@
 #include "client/kinds/causal.h"
 #include "client/kinds/put.h"
 
-extern const struct request_kind GET_REQUEST;        /* get.c */
-extern const struct request_kind PUT_REQUEST;        /* put.c */
-extern const struct request_kind UPDATE_REQUEST;     /* update.c: a conditional write */
-extern const struct request_kind CAUSAL_REQUEST;     /* causal.c: a write of a mergeable key */
-extern const struct request_kind CAUSAL_GET_REQUEST; /* causal.c: its read */
-extern const struct request_kind SCAN_REQUEST;       /* scan.c */
-extern const struct request_kind ACTIVITY_REQUEST;   /* activity.c */
-extern const struct request_kind STEP_REQUEST;       /* client/txn/txn_step.c: a step of a transaction */
+extern const struct request_kind GET_REQUEST;             /* get.c */
+extern const struct request_kind PUT_REQUEST;             /* put.c */
+extern const struct request_kind UPDATE_REQUEST;          /* update.c: a conditional write */
+extern const struct request_kind CAUSAL_REQUEST;          /* causal.c: a write of a mergeable key */
+extern const struct request_kind CAUSAL_GET_REQUEST;      /* causal.c: its read */
+extern const struct request_kind SCAN_REQUEST;            /* scan.c */
+extern const struct request_kind ACTIVITY_REQUEST;        /* activity.c */
+extern const struct request_kind ACCESS_EXCHANGE_REQUEST; /* access.c */
+extern const struct request_kind STEP_REQUEST;            /* client/txn/txn_step.c: a step of a transaction */
 extern const struct request_kind STATUS_REQUEST, RING_REQUEST, WHERE_REQUEST;                  /* members.c */
 extern const struct request_kind STATS_REQUEST, FAULT_REQUEST, REPAIR_REQUEST, CHANGE_REQUEST; /* admin.c */
 

@@ -2,6 +2,7 @@
 #include "client/shell/uv_handle.h"
 #include "client/paged.h"
 #include "client/shell/host_process.h"
+#include "client/shell/uv_client_file.h"
 #include "kv_gateway.h"
 #include "kv_session.h"
 #include "kv_update.h"
@@ -52,7 +53,7 @@ size_t kv_value_limit(const struct kv *kv)
 
 void kv_log_line(struct kv *kv, const char *format, ...)
 {
-    char line[256];
+    char line[512];
     va_list args;
     if (!kv->log)
         return;
@@ -335,6 +336,11 @@ int kv_open(struct uv_loop_s *loop, const struct kv_options *options, struct kv 
     options = options ? options : &defaults;
     if (!loop || !out)
         return kv_refuse(KV_E_INVALID, "kv_open needs a loop and an output pointer");
+    const char *file = options->nodes ? NULL : getenv("KV_CLIENT_FILE");
+    if (file && *file)
+        return kv_open_client_file
+                   ? kv_open_client_file(loop, options, file, out)
+                   : kv_refuse(KV_E_INVALID, "$KV_CLIENT_FILE needs TLS; link the program with libkvkeys");
     int rc = KV_E_NO_MEMORY;
     struct kv *kv = calloc(1, sizeof *kv);
     if (!kv)

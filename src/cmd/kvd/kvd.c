@@ -294,6 +294,7 @@ static int serve(const struct kvd_options *o, const struct boot *boot, const str
         .lab_links = o->lab_links[0] ? o->lab_links : NULL,
         .lab_data = o->lab ? o->data : NULL,
         .open = o->accept_open,
+        .keeper = {.cluster = o->cluster, .data = o->data, .joins = !boot->ring.len && o->join_count},
         .index = o->index,
         .memory_bytes = (size_t)o->memory_mib << 20,
         .clock_skew_ms = o->clock_skew_ms,

@@ -249,13 +249,14 @@ static int run(const struct gate_options *o)
     stall_start(&g->stall, g->loop);
     if (o->redis && !(g->peers = peers_create(g)))
         return 1;
-    if (open_doors(k) != 0)
-        return 1;
     if (keys_open(g->loop, &options, &g->kv) != KV_OK) {
         log_line(&g->log, LOG_ERROR, "event=start_failed reason=\"%s\"", kv_reason());
         return 1;
     }
     kv_limit_lock_wait(g->kv, o->lock_wait_ms);
+    list_poll_start(g);
+    if (open_doors(k) != 0)
+        return 1;
     if (k->redis && !paging_start(k->redis)) {
         log_line(&g->log, LOG_ERROR, "event=start_failed reason=\"out of memory\"");
         return 1;

@@ -35,6 +35,10 @@ static bool authorise(struct http_request *q, bool has_body)
 static void on_checked(const struct login_result *r, void *arg)
 {
     struct http_request *q = arg;
+    if (r->is_unavailable) {
+        http_fail(q, KV_E_NO_NODE, r->why, NULL);
+        return;
+    }
     if (!r->user) {
         http_audit(q, AUDIT_LOGIN_FAILED, r->name,
                    audit_details("request=\"%s\" text=\"%s\"", q->route->name, r->why));

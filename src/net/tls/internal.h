@@ -10,6 +10,7 @@
 
 #define TLS_PATH_BYTES 4096u
 #define TLS_TIME_BYTES 24u
+#define DAY_S          INT64_C(86400)
 
 /* Then both sides take new keys. AES-GCM is safe for 24 million full records of a key (RFC 8446, 5.5). */
 #define TLS_RENEW_RECORDS (1u << 23)
@@ -25,6 +26,7 @@ struct revocations {
     struct crl_file files[CRL_FILES];
     struct map revoked; /* a set of ids, as in struct tls_chain; it only grows */
     size_t unlisted;    /* ids in the set that the files no longer contain */
+    struct map spread;  /* The same for the access lists that the process has held. */
     bool expired;
     struct log on_use; /* see tls_revocations_poll_on_use; without a sink, the owner polls */
     time_t polled_s;
@@ -35,6 +37,8 @@ struct tls_keys {
     uint32_t references; /* the owner and each connection */
     struct revocations revocations;
     char dir[TLS_PATH_BYTES];
+    bool is_one_file;       /* `dir` names a file that holds everything. */
+    time_t expiry_warned_s; /* When the log of `revocations.on_use` was last warned. */
     SSL_CTX *context;
     struct map authorities; /* The CAs of `context`: a set of digests, as in tls_chain.root. */
     struct identity own;
@@ -72,6 +76,9 @@ void tls_revocations_use(struct tls_keys *k); /* a connection is about to send o
 /* `certificates` is a verified chain that ends with its root. False: it is too long, or memory ran out. */
 bool tls_chain_read(STACK_OF(X509) * certificates, struct tls_chain *out);
 bool tls_chain_lacks_authority(const struct tls_keys *k, const struct tls_chain *chain);
+bool tls_authority_id(const X509 *authority, uint64_t *out);
+/* Adds a serial number in hexadecimal to k->revocations.spread. False: memory ran out. */
+bool tls_revoke_serial(struct tls_keys *k, const X509 *issuer, const char *serial);
 /* Replaces k->authorities by the CAs of `context`. False: memory ran out, and nothing has changed. */
 bool tls_authorities_read(struct tls_keys *k, SSL_CTX *context);
 

@@ -13,8 +13,6 @@
 #include "net/tls/internal.h"
 #include "net/tls/readers.h"
 
-#define DAY_S INT64_C(86400)
-
 const char *tls_reason(void)
 {
     unsigned long code = ERR_peek_last_error();
@@ -52,6 +50,12 @@ int tls_read_identity(X509 *cert, struct identity *out)
     }
     GENERAL_NAMES_free(names);
     return rc;
+}
+
+static void path_of(const struct tls_keys *k, const char *file, char out[TLS_PATH_BYTES + 16])
+{
+    (void)snprintf(out, TLS_PATH_BYTES + 16, "%s%s%s", k->dir, k->is_one_file ? "" : "/",
+                   k->is_one_file ? "" : file);
 }
 
 /* ---- until when they are good ---- */
@@ -111,13 +115,15 @@ bool tls_keys_end_soon(const struct tls_keys *k, int64_t now_s, char text[TLS_ER
     if (k->end_s - now_s > TLS_KEYS_SOON_DAYS * DAY_S)
         return false;
     (void)strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&end, &tm));
+    char path[TLS_PATH_BYTES + 16];
+    path_of(k, k->end_file, path);
     if (k->end_s > now_s)
         snprintf(text, TLS_ERROR_MAX,
-                 "%.200s/%s expires in %lld days, at %s; renew it, or new connections will fail", k->dir,
-                 k->end_file, (long long)((k->end_s - now_s) / DAY_S), when);
+                 "%.214s expires in %lld days, at %s; renew it, or new connections will fail", path,
+                 (long long)((k->end_s - now_s) / DAY_S), when);
     else
-        snprintf(text, TLS_ERROR_MAX, "%.200s/%s expired at %s; new connections fail until you renew it",
-                 k->dir, k->end_file, when);
+        snprintf(text, TLS_ERROR_MAX, "%.214s expired at %s; new connections fail until you renew it", path,
+                 when);
     return true;
 }
 
@@ -159,13 +165,13 @@ static bool is_private(const char *path, char error[TLS_ERROR_MAX])
     return others == 0;
 }
 
-static bool load_files(SSL_CTX *c, const char *dir, bool may_ask, char error[TLS_ERROR_MAX])
+static bool load_files(SSL_CTX *c, const struct tls_keys *k, bool may_ask, char error[TLS_ERROR_MAX])
 {
     char authority[TLS_PATH_BYTES + 16], cert[TLS_PATH_BYTES + 16], key[TLS_PATH_BYTES + 16];
     struct asking asking = {.may = may_ask};
-    snprintf(authority, sizeof authority, "%s/authority.pem", dir);
-    snprintf(cert, sizeof cert, "%s/cert.pem", dir);
-    snprintf(key, sizeof key, "%s/key.pem", dir);
+    path_of(k, "authority.pem", authority);
+    path_of(k, "cert.pem", cert);
+    path_of(k, "key.pem", key);
     if (!can_open(authority, error) || !can_open(cert, error) || !is_private(key, error) ||
         !can_open(key, error))
         return false;
@@ -186,18 +192,17 @@ static bool load_files(SSL_CTX *c, const char *dir, bool may_ask, char error[TLS
     return false;
 }
 
-static SSL_CTX *load(const char *dir, bool may_ask, struct identity *own, char error[TLS_ERROR_MAX])
+static SSL_CTX *load(const struct tls_keys *k, bool may_ask, struct identity *own, char error[TLS_ERROR_MAX])
 {
     ERR_clear_error();
     SSL_CTX *c = SSL_CTX_new(TLS_method());
     if (!c)
         snprintf(error, TLS_ERROR_MAX, "out of memory");
-    bool ok = c && load_files(c, dir, may_ask, error);
+    bool ok = c && load_files(c, k, may_ask, error);
     if (ok && tls_read_identity(SSL_CTX_get0_certificate(c), own) != KV_OK) {
-        snprintf(
-            error, TLS_ERROR_MAX,
-            "%.180s/cert.pem has no Gureum member or client role; create the certificate with 'gureum certs'",
-            dir);
+        snprintf(error, TLS_ERROR_MAX,
+                 "%.180s%s has no Gureum member or client role; create the certificate with 'gureum certs'",
+                 k->dir, k->is_one_file ? "" : "/cert.pem");
         ok = false;
     }
     if (!ok) {
@@ -217,7 +222,7 @@ static SSL_CTX *load(const char *dir, bool may_ask, struct identity *own, char e
 static int read_keys(struct tls_keys *k, bool may_ask, char error[TLS_ERROR_MAX])
 {
     struct identity own;
-    SSL_CTX *c = load(k->dir, may_ask, &own, error);
+    SSL_CTX *c = load(k, may_ask, &own, error);
     if (!c)
         return KV_E_INVALID;
     if (!tls_authorities_read(k, c)) {
@@ -228,6 +233,7 @@ static int read_keys(struct tls_keys *k, bool may_ask, char error[TLS_ERROR_MAX]
     SSL_CTX_free(k->context); /* open connections have references */
     k->context = c;
     k->own = own;
+    k->expiry_warned_s = 0;
     find_end(k, c);
     return KV_OK;
 }
@@ -242,6 +248,8 @@ int tls_keys_load(const char *dir, struct tls_keys **out, char error[TLS_ERROR_M
         return KV_E_NO_MEMORY;
     }
     memcpy(k->dir, dir, strlen(dir) + 1);
+    struct stat status;
+    k->is_one_file = stat(dir, &status) == 0 && S_ISREG(status.st_mode);
     bool person = isatty(STDIN_FILENO) && tcgetpgrp(STDIN_FILENO) == getpgrp();
     k->references = 1;
     int rc = read_keys(k, person, error);
@@ -285,6 +293,7 @@ void tls_keys_free(struct tls_keys *k)
     if (!k || --k->references > 0)
         return;
     map_deinit(&k->revocations.revoked);
+    map_deinit(&k->revocations.spread);
     map_deinit(&k->authorities);
     X509_free(k->revocations.rejected);
     SSL_CTX_free(k->context);

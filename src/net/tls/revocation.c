@@ -27,7 +27,7 @@ static bool id_of(const X509 *issuer, const ASN1_INTEGER *serial, uint64_t *out)
 }
 
 /* A CA that was renewed with the same key keeps its id, and so its connections. */
-static bool authority_id(const X509 *authority, uint64_t *out)
+bool tls_authority_id(const X509 *authority, uint64_t *out)
 {
     uint8_t digest[EVP_MAX_MD_SIZE];
     bool ok = X509_pubkey_digest(authority, EVP_sha256(), digest, NULL);
@@ -42,7 +42,7 @@ bool tls_authorities_read(struct tls_keys *k, SSL_CTX *context)
     for (int i = 0; i < sk_X509_OBJECT_num(trusted); i++) {
         const X509 *authority = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(trusted, i));
         uint64_t id;
-        if (authority && (!authority_id(authority, &id) || map_set(&ids, id, k) != KV_OK)) {
+        if (authority && (!tls_authority_id(authority, &id) || map_set(&ids, id, k) != KV_OK)) {
             map_deinit(&ids);
             return false;
         }
@@ -60,7 +60,7 @@ bool tls_chain_read(STACK_OF(X509) * certificates, struct tls_chain *out)
             !id_of(sk_X509_value(certificates, i + 1), X509_get0_serialNumber(sk_X509_value(certificates, i)),
                    &out->ids[out->count++]))
             return false;
-    return authority_id(sk_X509_value(certificates, sk_X509_num(certificates) - 1), &out->root);
+    return tls_authority_id(sk_X509_value(certificates, sk_X509_num(certificates) - 1), &out->root);
 }
 
 bool tls_chain_lacks_authority(const struct tls_keys *k, const struct tls_chain *chain)
@@ -71,9 +71,20 @@ bool tls_chain_lacks_authority(const struct tls_keys *k, const struct tls_chain 
 bool tls_chain_is_revoked(const struct tls_keys *k, const struct tls_chain *chain)
 {
     for (uint32_t i = 0; i < chain->count; i++)
-        if (map_get(&k->revocations.revoked, chain->ids[i]))
+        if (map_get(&k->revocations.revoked, chain->ids[i]) || map_get(&k->revocations.spread, chain->ids[i]))
             return true;
     return tls_chain_lacks_authority(k, chain);
+}
+
+bool tls_revoke_serial(struct tls_keys *k, const X509 *issuer, const char *serial)
+{
+    BIGNUM *number = NULL;
+    ASN1_INTEGER *integer = BN_hex2bn(&number, serial) ? BN_to_ASN1_INTEGER(number, NULL) : NULL;
+    uint64_t id;
+    bool ok = integer && id_of(issuer, integer, &id) && map_set(&k->revocations.spread, id, k) == KV_OK;
+    ASN1_INTEGER_free(integer);
+    BN_free(number);
+    return ok;
 }
 
 const struct tls_chain *tls_peer_chain(const struct tls *t)
@@ -196,7 +207,7 @@ int tls_revocations_load(struct tls_keys *k, char error[TLS_ERROR_MAX])
 {
     struct crl_file *files = k->revocations.files;
     const char *shared = getenv("KV_TLS_CRL");
-    (void)snprintf(files[0].path, sizeof files[0].path, "%s/crl.pem", k->dir);
+    (void)snprintf(files[0].path, sizeof files[0].path, "%s%s", k->dir, k->is_one_file ? "" : "/crl.pem");
     (void)snprintf(files[1].path, sizeof files[1].path, "%s", shared ? shared : "");
     if (!read_files(k, error))
         return KV_E_INVALID;
@@ -308,10 +319,20 @@ bool tls_revocations_poll(struct tls_keys *k, const struct log *log)
     return false;
 }
 
+static void warn_of_expiry(struct tls_keys *k, time_t now_s)
+{
+    char text[TLS_ERROR_MAX];
+    if (now_s - k->expiry_warned_s < DAY_S || !tls_keys_end_soon(k, now_s, text))
+        return;
+    k->expiry_warned_s = now_s;
+    log_line(&k->revocations.on_use, LOG_WARN, "event=keys_end %s", text);
+}
+
 void tls_revocations_poll_on_use(struct tls_keys *k, struct log log)
 {
     k->revocations.on_use = log;
     report_missing_lists(&k->revocations, &log);
+    warn_of_expiry(k, time(NULL));
 }
 
 void tls_revocations_use(struct tls_keys *k)
@@ -321,4 +342,5 @@ void tls_revocations_use(struct tls_keys *k)
         return;
     r->polled_s = time(NULL);
     (void)tls_revocations_poll(k, &r->on_use);
+    warn_of_expiry(k, r->polled_s);
 }

@@ -1,6 +1,7 @@
 /* Certificate revocation. The lists are read from crl.pem in the TLS directory, and from the file that $KV_TLS_CRL names.
  * Without $KV_TLS_REQUIRE_CRL, either file may be absent. A process never forgets a revocation, so a damaged, outdated or
- * deleted file cannot let a revoked certificate back in.
+ * deleted file cannot let a revoked certificate back in. Nodes and gateways also learn revocations from the cluster's access
+ * list (held_list.h).
  *
  * Each connection and each datagram key records its peer's chain. When further certificates are revoked,
  * nodes and gateways drop the connections and keys that match. tls_send and tls_receive check too, which
@@ -29,7 +30,8 @@ bool tls_revocations_reload(struct tls_keys *k, const struct log *log);
 /* The same, but only if a file has changed since it was read. */
 bool tls_revocations_poll(struct tls_keys *k, const struct log *log);
 
-/* For a program without a timer: the connections poll, at most once per second, whenever they send or receive. */
+/* For a program without a timer: the connections poll, at most once per second, whenever they send or receive.
+ * The log is also warned, now and once a day, if the certificate expires soon. */
 void tls_revocations_poll_on_use(struct tls_keys *k, struct log log);
 
 /* Logs a list that is named but missing, and how many certificates are revoked, unless none is. */

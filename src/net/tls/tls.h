@@ -22,7 +22,8 @@
 
 /* A folder with authority.pem (whom to believe, one or more), cert.pem (one's own, with those between it and an
  * authority) and key.pem, which only its owner may read. A passphrase is asked for when a person started the program, and
- * never later. */
+ * never later. In place of the folder, one file may hold the certificate, the key, the CAs and the revocation list, in that
+ * order. A client file is of this kind. */
 struct tls_keys;
 
 int tls_keys_load(const char *dir, struct tls_keys **out, char error[TLS_ERROR_MAX]);

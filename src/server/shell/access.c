@@ -31,6 +31,22 @@ static bool may_request(const struct identity *who, const struct message *m)
     return identity_may(who, !reads, q->key) && may_name_keys(who, q);
 }
 
+/* The access list has password hashes, so only servers may read it. */
+static bool may_take_step(const struct identity *who, enum access_step step)
+{
+    size_t len = strlen(who->name), suffix_len = strlen(INVITATION_SUFFIX);
+    switch (step) {
+    case ACCESS_SURVEY: return who->role >= IDENTITY_READER;
+    case ACCESS_SYNC:
+    case ACCESS_FETCH: return identity_is_server(who);
+    case ACCESS_REQUEST:
+        return len > suffix_len && strcmp(who->name + len - suffix_len, INVITATION_SUFFIX) == 0;
+    case ACCESS_COLLECT:
+    case ACCESS_GRANT: return who->role == IDENTITY_ADMIN && who->names_host;
+    }
+    return false;
+}
+
 static bool may(const struct identity *who, const struct conn *c, const struct message *m)
 {
     switch (m->type) {
@@ -43,6 +59,7 @@ static bool may(const struct identity *who, const struct conn *c, const struct m
     case MSG_FOLLOW: return m->follow.step != FOLLOW_BEGIN || identity_may(who, false, m->follow.prefix);
     case MSG_STATUS_GET:
         return m->status_get.gateway.len ? identity_is_server(who) : who->role >= IDENTITY_READER;
+    case MSG_ACCESS: return may_take_step(who, m->access.step);
     case MSG_CHANGE:
     case MSG_REPAIR:
     case MSG_FAULT: return who->role >= IDENTITY_ADMIN;

@@ -176,7 +176,7 @@ void conn_send_delayed(struct conn *c, struct bytes frame);
 /* Takes the value out of an answer for which there is no room, and makes the answer an error. */
 void conn_bound_answer(struct conn *c, struct message *m);
 
-/* Whether a client has to take answers before it may ask for more. */
+/* Whether a client has to take answers, or to wait for the access list (keeper.h), before it may ask for more. */
 bool conn_crowded(const struct conn *c);
 
 /* Writes everything queued. Called once per turn. */

@@ -63,7 +63,7 @@ bool conn_crowded(const struct conn *c)
     if (!c->accepted || c->member)
         return false;
     size_t queued_max = c->paused ? CONN_PAUSE_BYTES / 2 : CONN_PAUSE_BYTES;
-    return conn_queued(c) > queued_max || owes_too_much(c);
+    return conn_queued(c) > queued_max || owes_too_much(c) || keeper_holds_clients(c->shell);
 }
 
 static bool is_refusal(const struct message *m)

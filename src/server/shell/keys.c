@@ -6,7 +6,7 @@
 
 #define SAY_EVERY_US (UINT64_C(86400) * 1000000)
 
-static void drop_revoked_peers(struct shell *s)
+void keys_drop_revoked_peers(struct shell *s)
 {
     tcp_close_revoked(s);
     sealers_forget_revoked(&s->seals, s->options.keys);
@@ -35,7 +35,7 @@ void keys_look(struct shell *s, uint64_t now_us)
 {
     char text[TLS_ERROR_MAX];
     if (s->options.keys && tls_revocations_poll(s->options.keys, &s->options.log))
-        drop_revoked_peers(s);
+        keys_drop_revoked_peers(s);
     report_certificate(s);
     if (!s->options.keys || (s->keys_said_us && now_us - s->keys_said_us < SAY_EVERY_US))
         return;
@@ -58,7 +58,8 @@ static void on_new_keys(uv_signal_t *signal, int number)
         shell_log(s, LOG_ERROR, "event=keys_kept text=\"the previous certificates stay in use: %s\"", error);
     if (s->options.keys) {
         (void)tls_revocations_reload(s->options.keys, &s->options.log);
-        drop_revoked_peers(s);
+        keeper_credentials_reloaded(s);
+        keys_drop_revoked_peers(s);
     }
     s->keys_said_us = 0;
 }

@@ -115,6 +115,8 @@ void shell_message(struct shell *s, struct conn *c, struct message *m, struct by
     if (v.drop || !access_allows(s, c, m))
         return;
     audit_message(s, c, m);
+    if (keeper_message(s, c, m))
+        return;
     if (m->type == MSG_FAULT && c->accepted) {
         lab_order(s, c, m);
         return;
@@ -190,10 +192,12 @@ static void feed(struct shell *s)
         s->feed_wanted = true;
 }
 
-/* A request that begins to wait for a lock makes room on its connection, although no answer is written. */
+/* A request that begins to wait for a lock makes room on its connection, although no answer is written. So does the end of
+ * the wait for the access list. */
 static void reconsider_paused(struct shell *s)
 {
-    if (list_empty(&s->paused) || s->lock_waits == node_lock_waits(s->node))
+    bool is_released = keeper_releases_clients(s);
+    if (list_empty(&s->paused) || (s->lock_waits == node_lock_waits(s->node) && !is_released))
         return;
     s->lock_waits = node_lock_waits(s->node);
     list_each (it, &s->paused) {
@@ -304,6 +308,7 @@ static void on_second(uv_timer_t *timer)
     check_clock(s);
     check_loop(s);
     keys_look(s, s->second_us);
+    keeper_tick(s);
     struct storage_counters c = storage_counters(s->storage);
     check_disk(s, &c);
     check_descriptors(s);
@@ -415,6 +420,8 @@ int shell_start(struct shell *s, uv_loop_t *loop, const struct shell_options *op
     s->activity = activity_create(options->slow_request_ms);
     int rc = s->activity ? outbox_init(&s->out) : KV_E_NO_MEMORY;
     if (rc == KV_OK)
+        rc = keeper_start(s);
+    if (rc == KV_OK)
         rc = listeners_open(s, error);
     if (rc != KV_OK)
         return rc;
@@ -451,6 +458,7 @@ void shell_deinit(struct shell *s)
 {
     storage_destroy(s->storage);
     free(s->activity);
+    keeper_destroy(s->keeper);
     tcp_deinit(s);
     names_deinit(&s->names);
     outbox_deinit(&s->out);

@@ -16,6 +16,7 @@
 #include "server/shell/activity.h"
 #include "server/shell/alarm.h"
 #include "server/shell/conn.h"
+#include "server/shell/keeper.h"
 #include "server/shell/sealers.h"
 #include "server/shell/step.h"
 #include "server/shell/fault.h"
@@ -56,6 +57,7 @@ struct shell_options {
     bool lab;              /* take fault orders */
     struct tls_keys *keys; /* NULL: all that is said is in the clear */
     bool open;             /* with keys: those without any are still let in */
+    struct keeper_options keeper;
     int64_t clock_skew_ms; /* lab: the wall clock is off from the start */
     struct log log;
     const char *lab_links; /* The file of server/shell/wan.h, or NULL. */
@@ -128,6 +130,7 @@ struct shell {
     struct faults faults;
     struct wan wan;
     struct activity *activity;
+    struct keeper *keeper; /* NULL without TLS. */
     struct rowcount rows;
     struct dead_rows dead_rows;
     struct shell_counters counters;
@@ -255,6 +258,7 @@ void audit_revoked(struct shell *s, const struct conn *c);
 
 /* keys.c */
 void keys_watch(struct shell *s);
+void keys_drop_revoked_peers(struct shell *s);
 void keys_look(struct shell *s, uint64_t now_us); /* once a second */
 
 /* delay.c: messages held back by a fault; each is delivered later as if it had just come. */

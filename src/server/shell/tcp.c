@@ -151,6 +151,7 @@ static int peer_dial(struct dialled *p);
 static void tell_lost(struct dialled *p)
 {
     struct event e = {.type = EV_PEER_LOST, .peer = p->member};
+    keeper_member_lost(p->shell, p->member);
     if (!p->shell->ended)
         shell_step(p->shell, &e);
 }

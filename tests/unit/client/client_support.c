@@ -203,6 +203,7 @@ static void tell(struct world *w)
         case CLIENT_STATS: d->callback.stats(&d->stats, d->arg); break;
         case CLIENT_TXN: d->callback.txn(&d->txn, d->arg); break;
         case CLIENT_ACTIVITY: d->callback.activity(&d->activity, d->arg); break;
+        case CLIENT_ACCESS: d->callback.access(&d->access, d->arg); break;
         case CLIENT_RING: d->callback.ring(&d->ring, d->arg); break;
         case CLIENT_WHERE: d->callback.where(&d->where, d->arg); break;
         case CLIENT_FAULT: d->callback.fault(&d->faults, d->arg); break;

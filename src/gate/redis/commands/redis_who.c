@@ -145,6 +145,10 @@ static void on_checked(const struct login_result *r, void *arg)
 {
     struct command *c = arg;
     const struct login *l = c->state;
+    if (r->is_unavailable) {
+        command_error(c, "UNAVAILABLE %s", r->why);
+        return;
+    }
     if (!r->user) {
         struct audit_details why = audit_details("text=\"%s\"", r->why);
         audit_as(c->conn, AUDIT_LOGIN_FAILED, r->name, why.text);
