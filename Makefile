@@ -160,7 +160,7 @@ STORE_SRC  := $(call src-of,server/storage/engine)
 UV_SRC     := $(call src-of,server/shell server/storage/thread)
 SIM_SRC    := $(filter-out src/sim/explain/%,$(call src-of,sim))
 CLIENT_SRC := $(call src-of,client)
-CMD_SRC    := $(call src-of,app report dns/zonefile dns/server sim/explain cmd)
+CMD_SRC    := $(call src-of,app report net/ca dns/zonefile dns/server sim/explain cmd)
 GATE_SRC   := $(call src-of,gate)
 TLS_SRC    := $(call src-of,net/tls)
 STREAM_SRC := $(call src-of,net/stream)
@@ -171,7 +171,7 @@ GEN_SRC    := $(PROTO:proto/%.proto=$(GEN)/%.pb-c.c)
 GEN_HDR    := $(GEN_SRC:.c=.h)
 GEN_OBJ    := $(GEN_SRC:.c=.o)
 
-MAIN_SRC := $(foreach p,kvd kvcli kvbench kvsim kvdns kvgate,src/cmd/$(p)/$(p).c)
+MAIN_SRC := $(foreach p,kvd kvcli kvcerts kvbench kvsim kvdns kvgate,src/cmd/$(p)/$(p).c)
 PROGRAMS := $(patsubst %.c,$(OUT)/%,$(notdir $(MAIN_SRC)))
 main-obj = $(call obj-of,$(filter %/$(1).c,$(MAIN_SRC)))
 
@@ -219,6 +219,8 @@ $(OUT)/kvd:     $(call main-obj,kvd) $(LIBAPP) $(LIBUV) $(LIBTLS) $(LIBSTORE) $(
 $(OUT)/kvd:     BASE_LDLIBS := $(ROCKSDB_LIBS) $(UV_LIBS) $(WIRE_LIBS) $(CONFUSE_LIBS) $(TLS_LIBS) $(KVD_MALLOC)
 $(OUT)/kvcli:   $(call main-obj,kvcli) $(LIBAPP) $(LIBTLS) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
 $(OUT)/kvcli:   BASE_LDLIBS := $(UV_LIBS) $(WIRE_LIBS) $(CLI_LIBS) $(TLS_LIBS)
+$(OUT)/kvcerts: $(call main-obj,kvcerts) $(LIBAPP) $(LIBTLS) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
+$(OUT)/kvcerts: BASE_LDLIBS := $(UV_LIBS) $(WIRE_LIBS) $(TLS_LIBS)
 # kvbench judges what it recorded by the simulator's checkers.
 $(OUT)/kvbench: $(call main-obj,kvbench) $(call obj-of,$(CHECK_SRC)) $(LIBCMD) $(LIBTLS) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
 $(OUT)/kvbench: BASE_LDLIBS := $(UV_LIBS) $(WIRE_LIBS) $(CLI_LIBS) $(TLS_LIBS)
@@ -403,7 +405,7 @@ $(OUT)/gureum: scripts/cluster.sh
 
 all: libs $(PROGRAMS) $(OUT)/gureum ## build the programs and libkv.a in build/MODE/ (MODE=release, debug, asan or tsan)
 
-cluster-programs: $(addprefix $(OUT)/,kvd kvgate kvdns kvcli gureum) $(LIBKV) $(LIBKVKEYS)
+cluster-programs: $(addprefix $(OUT)/,kvd kvgate kvdns kvcli kvcerts gureum) $(LIBKV) $(LIBKVKEYS)
 
 libs: $(ALL_LIBS) $(LIBKV) $(LIBKVKEYS)
 

@@ -583,8 +583,10 @@ fi
 if [[ ${1:-} = certs || ${1:-} = keys ]]; then
     KEYS_NAME="$ME $1" exec "$TOP/scripts/keys.sh" "${@:2}"
 fi
+[ "${1:-}" != grant ] || KEYS_NAME="$ME certs" exec "$TOP/scripts/keys.sh" "$@"
 # The terminal may hold the credentials of another cluster. Each process is given its own.
-unset KV_TLS_DIR KV_KEYS
+unset KV_TLS_DIR KV_KEYS KV_CLIENT_FILE
+[[ ${1:-} != @(backups|secret) ]] || GUREUM_NAME=$ME exec "$TOP/scripts/$1.sh" "${@:2}"
 # This script stands outside all data centres, so that it reaches both sides of a cut link.
 OUTER_DATACENTER=${KV_DATACENTER:-}
 unset KV_DATACENTER KV_LOCAL_QUORUM KV_ALLOW_REMOTE

@@ -62,7 +62,8 @@ stage: all $(LIBKV_SO) $(MAN)
 	@$(call place,755,$(bindir),$(PROGRAMS))
 	@$(call place,755,$(datadir)/gureum/scripts,scripts/cluster.sh scripts/keys.sh scripts/packaging/refresh-credentials.sh)
 	@$(call place,644,$(datadir)/gureum/scripts/cluster,scripts/cluster/*.sh)
-	@sed -i 's|^SERVICE_ETC=/etc/|SERVICE_ETC=$(sysconfdir)/|' '$(STAGE)$(datadir)/gureum/scripts/cluster/machine-service.sh'
+	@sed -i 's|^SERVICE_ETC=/etc/|SERVICE_ETC=$(sysconfdir)/|' '$(STAGE)$(datadir)/gureum/scripts/cluster/machine-service.sh' \
+	    '$(STAGE)$(datadir)/gureum/scripts/keys.sh'
 	@$(call link-to,$(datadir)/gureum/scripts/cluster.sh,$(bindir)/gureum)
 	@$(call link-to,$(bindir),$(datadir)/gureum/bin)
 	@$(call place,644,$(libdir),$(LIBKV) $(LIBKVKEYS))
