@@ -60,7 +60,7 @@ costs: $(call unless-help,$(OUT)/kvd $(OUT)/kvgate $(OUT)/tests/sim/costs) ## co
 	@scripts/costs/main.py $(OUT) $(ARGS)
 
 .PHONY: manual site
-manual: $(addprefix $(OUT)/,kvd kvgate kvdns kvcli) ## write the manual's lists of options, Redis commands and metrics from the programs
+manual: $(addprefix $(OUT)/,kvd kvgate kvdns kvcli kvcerts) ## write the manual's lists of options, Redis commands and metrics from the programs
 	@scripts/manual/generate.py $(OUT)
 
 site: playground ## build a web site with the first lesson, the manual, the playground and the assignments' editor, in build/site/

@@ -137,7 +137,7 @@ def statistics() -> dict[str, str]:
 
 
 def collect_lists(programs: Path) -> dict[str, str]:
-    lists = {name: help_text(programs / name, "--help") for name in ("kvd", "kvgate", "kvdns", "kvcli")}
+    lists = {name: help_text(programs / name, "--help") for name in ("kvd", "kvgate", "kvdns", "kvcli", "kvcerts")}
     lists["kvcli commands"] = kvcli_commands(programs / "kvcli")
     redis, http, dns, metrics = free_ports(4)
     with server(programs / "kvgate", f"--redis={redis}", f"--http={http}"):

@@ -76,7 +76,7 @@ stage: all $(LIBKV_SO) $(MAN)
 	@$(call place,644,$(datadir)/gureum/deploy,scripts/deploy/*)
 	@$(call place,644,$(mandir)/man1,$(MAN))
 	@install -D -m 644 scripts/packaging/completion.bash '$(STAGE)$(datadir)/bash-completion/completions/kvcli'
-	@ln -s kvcli '$(STAGE)$(datadir)/bash-completion/completions/gureum'
+	@for p in gureum kvcerts; do ln -s kvcli '$(STAGE)$(datadir)/bash-completion/completions'/$$p || exit; done
 	@for f in LICENSE README.md $(sort $(shell find docs -type f)); do \
 	    install -D -m 644 $$f '$(STAGE)$(docdir)'/$$f || exit; done
 	@$(call place,644,$(unitdir),scripts/packaging/*.service)

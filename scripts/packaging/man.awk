@@ -103,4 +103,4 @@ skipped > 0 { skipped--; next }
     print plain($0)
 }
 
-END { mode("text"); print ".SH SEE ALSO\n.BR gureum (1),\n.BR kvd (1),\n.BR kvcli (1),\n.BR kvbench (1),\n.BR kvsim (1)" }
+END { mode("text"); print ".SH SEE ALSO\n.BR gureum (1),\n.BR kvd (1),\n.BR kvcli (1),\n.BR kvcerts (1),\n.BR kvbench (1),\n.BR kvsim (1)" }

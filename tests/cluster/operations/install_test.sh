@@ -8,10 +8,11 @@
 BUILD=${KV_BIN%/*}
 # Tests that make packages at the same time write the same files; this is their lock, too.
 make_() { flock "$BUILD/$KV_MODE/deb.lock" env -u MAKEFLAGS -u MAKELEVEL make -s -C "$TOP" BUILD="$BUILD" MODE="$KV_MODE" "$@"; }
+without_openssl() { mkdir "$TMP/broken" && ln -s "$(type -P false)" "$TMP/broken/openssl" && echo "$TMP/broken:/usr/bin:/bin"; }
 must make_ install DESTDIR="$TMP/root" PREFIX=/opt/gureum
 ROOT=$TMP/root/opt/gureum
 
-for program in kvd kvcli kvbench kvgate kvdns; do
+for program in kvd kvcli kvcerts kvbench kvgate kvdns; do
     exits "$program is there and says its version" 0 "^$program .Gureum. " "$ROOT/bin/$program" --version
 done
 mkdir "$TMP/unit"
@@ -35,7 +36,19 @@ bash -c '. "$1/share/bash-completion/completions/kvcli"
     COMP_WORDS=(kvcli --via n2 st) COMP_CWORD=3; _kvcli; echo "${COMPREPLY[@]}"
     COMP_WORDS=(kvcli --via = n1 scan --l) COMP_CWORD=5; _kvcli; echo "${COMPREPLY[@]}"
     COMP_WORDS=(kvcli node re) COMP_CWORD=2; _kvcli; echo "${COMPREPLY[@]}"' - "$ROOT" >"$TMP/completed"
-equals "bash completes commands" "status stats --local-quorum --limit remove replace" "$(xargs <"$TMP/completed")"
+equals "bash completes commands" "status stats --local-quorum --limit --last remove replace" "$(xargs <"$TMP/completed")"
+# shellcheck disable=SC2016 # The inner shell expands the variables.
+completes() { # WORD...
+    PATH=$ROOT/bin:$PATH bash -c '. "$0/share/bash-completion/completions/$1"
+        COMP_WORDS=("$@") COMP_CWORD=$(($# - 1)); $(complete -p "$1" | sed "s/.* -F //"); echo "${COMPREPLY[@]}"' "$ROOT" "$@"
+}
+for entry in 'gureum gr=grant' 'gureum b=backups' 'gureum sec=secure secret' 'gureum certs g=grant' 'gureum certs --dir x s=sync' \
+    'gureum grant app --pr=--prefix' 'gureum grant app --role w=write' 'kvcerts rev=revoke'; do
+    # shellcheck disable=SC2086 # The words are separate arguments.
+    equals "bash completes ${entry%=*}" "${entry#*=}" "$(completes ${entry%=*})"
+done
+exits "gureum certs runs the installed kvcerts, and needs no openssl" 0 'created the certificate authority' \
+    env -u KV_BIN PATH="$(without_openssl)" "$ROOT/bin/gureum" certs init --dir "$TMP/certs"
 for file in share/doc/gureum/README.md share/doc/gureum/LICENSE include/kv_error.h; do check "$file is there" test -s "$ROOT/$file"; done
 
 # ---- GNU's names, and back ----

@@ -29,6 +29,8 @@ tour() {
     exits "$2: Python imports the installed package" 0 "^$prefix/.* hello, cloud$" ours bash -c \
         'eval "$(gureum env)" && python3 -B -c "import gureum; print(gureum.__file__, gureum.connect(timeout=60).get(\"greeting\").text)"'
     exits "$2: gureum down" 0 '^stopped 4 nodes' ours gureum down --timeout $((30 * PATIENCE))
+    must ours gureum certs init
+    exits "$2: gureum certs issues a certificate" 0 '^keys/n1: gureum:member' ours gureum certs node n1
     equals "$2: nothing was written beside the programs" "" "$(find "$prefix" -newer "$TMP/installed" ! -type d)"
 }
 
