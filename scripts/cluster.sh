@@ -42,7 +42,11 @@ Several machines, with one node on each (host --help has the options):
                 write an invitation file for each further machine
   join FILE     join that cluster; status, env, down and up then work there
   leave         hand this machine's data over, and leave the cluster
-  revoke NAME   revoke the certificates of an invited machine
+  grant NAME --role read|write|admin [--prefix PREFIX]
+                write the client file NAME.client for an application
+  revoke NAME...
+                take the access of a client file, a machine or a user away
+  backups       set up nightly backups (see backups --help)
 
 Failures:
   kill I...     crash nodes (SIGKILL)
@@ -81,6 +85,8 @@ Scaling:
 TLS:
   certs         create certificates and gateway users (see certs --help);
                 also available as keys
+  secret        print the Kubernetes secret with a new cluster's certificates
+                and passwords (see secret --help)
   secure [--open]
                 enable TLS by a rolling restart. With --open, clients without a
                 certificate are accepted until you run secure without --open
@@ -178,7 +184,7 @@ parse() {
         -h | --help | help) if is_machine_command; then machine_usage; else usage; fi; exit 0 ;;
         --version) say "$NAME (Gureum) $(version)"; exit 0 ;;
         --nodes | --replicas | --datacenters | --datacenter | --latency | --topology | --sync | --base-port | --bin | --dir | --timeout | \
-            --name | --address | --ports | --days)
+            --name | --address | --ports | --days | --cluster)
             [ $# -ge 2 ] || wrong "$1 needs a value"
             set_option "$1" "$2"
             shift
@@ -204,7 +210,7 @@ set_option() {
     GIVEN[${1#--}]=$2
     case $1 in
     --nodes) { is_number "$2" && [ "$2" -ge 1 ] && [ "$2" -le 99 ]; } || wrong "--nodes '$2': expected a number from 1 to 99"; NODES=$((10#$2)) ;;
-    --datacenters | --datacenter | --name | --address | --ports | --days) ;; # The commands check these values.
+    --datacenters | --datacenter | --name | --address | --ports | --days | --cluster) ;; # The commands check these values.
     --latency) set_latency --latency "$2" ;;
     --replicas) [[ $2 != *=* ]] || return 0; { is_number "$2" && [ "$2" -ge 1 ] && [ "$2" -le 7 ]; } || wrong "--replicas '$2': expected a number from 1 to 7"; REPLICAS=$((10#$2)) ;;
     --topology) case $2 in ring | central | directory) TOPOLOGY=$2 ;; *) wrong "--topology '$2': expected ring, central or directory" ;; esac ;;
@@ -583,7 +589,9 @@ fi
 if [[ ${1:-} = certs || ${1:-} = keys ]]; then
     KEYS_NAME="$ME $1" exec "$TOP/scripts/keys.sh" "${@:2}"
 fi
-[ "${1:-}" != grant ] || KEYS_NAME="$ME certs" exec "$TOP/scripts/keys.sh" "$@"
+# kvcerts puts the first name into its advice, and the second before its errors.
+name_caller() { export KEYS_NAME="$ME certs" KEYS_CALLER=$NAME; }
+[ "${1:-}" != grant ] || { name_caller && exec "$TOP/scripts/keys.sh" "$@"; }
 # The terminal may hold the credentials of another cluster. Each process is given its own.
 unset KV_TLS_DIR KV_KEYS KV_CLIENT_FILE
 [[ ${1:-} != @(backups|secret) ]] || GUREUM_NAME=$ME exec "$TOP/scripts/$1.sh" "${@:2}"

@@ -6,7 +6,7 @@ export KEYS_NAME=${KEYS_NAME:-$0}
 TOP=$(dirname "$(readlink -f "$0")")/..
 SERVICE_ETC=/etc/gureum
 
-die() { printf '%s: %s\n' "$KEYS_NAME" "$*" >&2; exit 1; }
+die() { printf '%s: %s\n' "${KEYS_CALLER:-$KEYS_NAME}" "$*" >&2; exit 1; }
 
 for PROGRAM in "${KV_BIN:-$TOP/bin}/kvcerts" "$TOP/bin/kvcerts" "$TOP/build/release/kvcerts"; do [ ! -x "$PROGRAM" ] || break; done
 if [ ! -x "$PROGRAM" ]; then
@@ -45,11 +45,15 @@ fi
 # The authority of a machine uses that machine's view of the cluster.
 home=$(dirname "$DIR")
 if [[ ${DIR%/} = *authority ]] && record=$(record_in "$home"); then
-    [ -d "$DIR" ] || die "this machine does not have the certificate authority. Run $COMMAND on the first machine, or restore the backup of its directory 'authority' to $DIR"
     # shellcheck disable=SC1090
     . "$record"
+    [ -n "$SECURE" ] || die "this cluster has no TLS, and so has neither certificates nor users"
+    [ -d "$DIR" ] || die "this machine does not have the certificate authority. Run $COMMAND on the first machine, or restore the backup of its directory 'authority' to $DIR"
+    [ -w "$DIR" ] || die "$DIR belongs to the user $(stat -c %U "$DIR"); run the command with sudo"
     [ "${record##*.}" = record ] || home+=/etc
+    # The operator may have moved the node's listener.
+    own=$(sed -En 's/^\s*listen\s*=\s*["\x27]?([^ "\x27#]+:[0-9]+).*/\1/; T; s/^(0\.0\.0\.0|\[::\]):/127.0.0.1:/; p' "$home/$NODE.conf" | tail -n 1) || true
     # shellcheck disable=SC2153 # The record sets the variables.
-    set -- --cluster "$CLUSTER" --nodes "127.0.0.1:${PORTS%%,*},$SEEDS" --ports "$PORTS" --crl "$home/crl.pem" "$@"
+    set -- --cluster "$CLUSTER" --nodes "${own:-127.0.0.1:${PORTS%%,*}},$SEEDS" --ports "$PORTS" --crl "$home/crl.pem" "$@"
 fi
 exec "$PROGRAM" "$@"

@@ -1,8 +1,8 @@
 # shellcheck shell=bash
 # The part of cluster.sh that answers an unknown command with the one that was probably meant; sourced by it.
 
-COMMANDS=(up down clean status logs env host invite join leave revoke kill stop start pause resume partition heal wait latency
-    add remove certs secure centre contrast help)
+COMMANDS=(up down clean status logs env host invite join leave grant revoke kill stop start pause resume partition heal wait latency
+    add remove certs backups secret secure centre contrast help)
 
 # is_typo_of WORD NAME: at most one letter is extra, missing, wrong, or swapped with the next letter.
 is_typo_of() {

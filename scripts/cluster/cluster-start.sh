@@ -444,7 +444,7 @@ cmd_env() {
     { [ -n "$INSTALLED" ] && [ "$(type -P kvcli)" -ef "$BIN/kvcli" ]; } || printf 'export PATH=%q:"$PATH"\n' "$BIN"
     printf 'export KV_NODES=%q\nexport KV_CLUSTER=%q\nexport KV_DNS=%q\n' "$(all_addrs)" "$CLUSTER" "$(dns_port 0)"
     if [ -n "$site" ]; then echo "export KV_DATACENTER=$site"; elif [ -n "$SITES${OUTER_DATACENTER}" ]; then echo 'unset KV_DATACENTER'; fi
-    [ -n "$SECURE" ] || echo 'unset KV_TLS_DIR KV_KEYS'
+    echo "unset KV_CLIENT_FILE$([ -n "$SECURE" ] || echo ' KV_TLS_DIR KV_KEYS')"
     # KV_TLS_DIR takes precedence. If it were exported, `KV_KEYS=reader kvcli ...` would run as admin.
     [ "$SECURE" != yes ] || printf 'unset KV_TLS_DIR; KV_TLS_DIR=%q\nexport KV_KEYS=%q\n' "$DIR/keys/admin" "$DIR/keys/admin"
     local i gateways=()
@@ -452,8 +452,8 @@ cmd_env() {
     print_python_env "$DIR/keys/authority.pem" "$DIR/keys/password" "${gateways[@]}"
 }
 
-# print_python_env CA PASSWORD_FILE GATEWAY...: prints the variables of the Python package. Only the first of several machines has the
-# password.
+# print_python_env CA PASSWORD_FILE GATEWAY...: prints the variables of the Python package. CA is empty if a client file
+# has the credentials. Only the first of several machines has the password.
 # shellcheck disable=SC2016 # The user's shell expands PYTHONPATH.
 print_python_env() {
     local scheme=http list='' gateway
@@ -461,6 +461,7 @@ print_python_env() {
     for gateway in "${@:3}"; do list+=${list:+,}$scheme://$gateway; done
     printf 'export PYTHONPATH=%q"${PYTHONPATH:+:$PYTHONPATH}"\nexport KV_GATEWAYS=%q\n' "$TOP/src/python" "$list"
     echo 'unset KV_TLS_CA KV_PASSWORD_FILE'
-    [ $scheme = http ] || printf 'export KV_TLS_CA=%q\n' "$1"
-    [[ $scheme = http || ! -e $2 ]] || printf 'export KV_PASSWORD_FILE=%q\n' "$2"
+    [[ $scheme = https && -n $1 ]] || return 0
+    printf 'export KV_TLS_CA=%q\n' "$1"
+    [ ! -e "$2" ] || printf 'export KV_PASSWORD_FILE=%q\n' "$2"
 }

@@ -113,6 +113,7 @@ place_configuration() {
         rm -rf "${SERVICE_ETC:?}/$file"
         cp -RL --preserve=mode,timestamps "$DIR/$file" "$SERVICE_ETC/$file"
     done
+    [ ! -e "$DIR/admin.client" ] || ! RUNNER=service has_place_for_client_file || RUNNER=service put_client_file "$DIR/admin.client"
     rm -f "$SERVICE_RECORD".[0-9]*
     sync -f "$SERVICE_ETC"
     RECORD=$SERVICE_RECORD BIN=$INSTALLED machine_save
@@ -139,7 +140,8 @@ machine_convert() {
     [ "$(ETC=$SERVICE_ETC setting node cluster)" = "$CLUSTER" ] ||
         die "this machine has got another service since the conversion began, so the files in $DIR are kept"
     enable_units
-    rm -rf "${DIR:?}"/{etc,authority,password,place} "$DIR"/{node,gateway}.{log,pid,pid.born}
+    ! cmp -s "$DIR/admin.client" "$(RUNNER=service client_file)" || rm "$DIR/admin.client"
+    rm -rf "${DIR:?}"/{etc,authority,password,place,enrolled} "$DIR"/{node,gateway,authority}.{log,pid,pid.born}
     rm -d "$RECORD" "$DIR" 2>/dev/null || [ ! -e "$RECORD" ] # The directory may have files of the user.
     unlock_machine
     use_service

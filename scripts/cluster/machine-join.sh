@@ -42,10 +42,14 @@ prepare_machine() {
     for tool in ip ${SECURE:+openssl}; do
         command -v "$tool" >/dev/null || die "the program $tool is missing; install the package ${tool/#ip/iproute2}"
     done
-    [ -x "$BIN/kvgate" ] || die "there is no kvgate in $BIN"
+    for tool in kvgate ${SECURE:+kvcerts}; do [ -x "$BIN/$tool" ] || die "there is no $tool in $BIN"; done
     why=$(mkdir -p "$DIR" 2>&1) || die "${why#mkdir: }"
     resolve_directory
     lock_machine
+    make_scratch
+}
+
+make_scratch() {
     SCRATCH=$(mktemp -d "$DIR/.new.XXXXXX")
     UNFINISHED=()
     trap '[ -e "$RECORD" ] || rm -rf "${UNFINISHED[@]}"; rm -rf "$SCRATCH"; [ "$RUNNER" = service ] || rmdir "$DIR" 2>/dev/null || true' EXIT
@@ -86,6 +90,7 @@ note_forwarding() {
 
 warn_of_other_address() {
     [ "${GIVEN[address]:-${INVITED[host]}}" = "${INVITED[host]}" ] ||
+        [[ "$(openssl x509 -in "$(keys_of_node)-gate/cert.pem" -noout -ext subjectAltName)," = *":${GIVEN[address]},"* ]] ||
         say_wrapped "warning: the gateway's certificate names ${INVITED[host]}, so its clients cannot verify it as ${GIVEN[address]}. Run '$(public_name) invite $NODE=${GIVEN[address]}' on the first machine, and join here with the new file." >&2
 }
 
@@ -98,11 +103,47 @@ check_machine_disk() {
 
 # ---- host ----
 
+# Sets CLUSTER to the name of the cluster that a saved authority belongs to, and exits if a member of that cluster answers.
+check_saved_authority() {
+    local saved=$DIR/authority addresses address
+    [[ -n $SECURE && -e $saved/authority.key ]] || die "$saved is in the way, because it has no authority.key, or the new cluster has no TLS; move or delete it first"
+    mkdir "$SCRATCH/probe"
+    cp "$saved"/authority.{pem,key} "$SCRATCH/probe/"
+    "$BIN/kvcerts" client probe --role read --days 1 --dir "$SCRATCH/probe" >/dev/null
+    mv "$SCRATCH/probe/probe" "$SCRATCH/keys"
+    addresses=$({ sed -n 's/^nodes = //p' "$saved/authority.cluster" | tr , '\n'; invited_addresses || true; } 2>/dev/null | sort -u) || true
+    address=$(for address in $addresses; do CLUSTER='' LIMIT_S=5 ask_at "$address" status --tsv &>/dev/null && echo "$address" & done)
+    [ -z "$address" ] || die "the cluster of $saved still answers at ${address%%$'\n'*}, so nothing was changed. To add this machine to it, use invite and join. To rebuild it, stop its machines first"
+    CLUSTER=$(sed -n 's/^cluster = //p' "$saved/authority.cluster" 2>/dev/null) || true
+    [[ -z $CLUSTER || ${GIVEN[cluster]:-$CLUSTER} = "$CLUSTER" ]] || die "$saved belongs to the cluster $CLUSTER; leave --cluster out"
+    [ -n "$CLUSTER${GIVEN[cluster]:-}" ] || say_wrapped "note: $saved does not record its cluster's name, so the cluster gets a new one. Clients that check the name need the new one, unless you give the old one with --cluster." >&2
+    cp "$saved/authority.pem" "$SCRATCH/"
+    SAVED=yes
+}
+
+# found_authority HOST...: no member runs yet, so the authority works offline, and start_machine publishes its list.
+found_authority() {
+    local offline=(--offline --cluster "$CLUSTER" --nodes "$SEEDS" --ports "$PORTS")
+    UNFINISHED+=("$DIR/enrolled")
+    if [ -n "$SAVED" ]; then
+        certs revoke --machines "${offline[@]}"
+    else
+        UNFINISHED+=("$DIR/authority" "$DIR/password")
+        certs init >/dev/null
+        (umask 077 && head -c 12 /dev/urandom | base64 | tr '+/' '-_' >"$DIR/password")
+        certs user admin --role admin <"$DIR/password" >/dev/null
+    fi
+    certs invite "$NODE" "$@" --out "$SCRATCH" "${offline[@]}" ${GIVEN[days]:+--days "${GIVEN[days]}"} >/dev/null
+    INVITED["serial"]=host
+    rm -rf "$DIR/enrolled"
+    enrol "$SEEDS" --offline
+}
+
 machine_host() {
     local ip why
     [ ${#ARGS[@]} = 0 ] || wrong "host takes no arguments, but got '${ARGS[0]}'; use --name and --address"
     [ ! -e "$RECORD" ] || { machine_load; die "this machine is already $NODE of the cluster $CLUSTER; '$(line up)' starts it, and '$(line status)' shows it"; }
-    [ ! -e "$DIR/authority" ] || die "$DIR/authority is the certificate authority of an earlier cluster; move or delete it first"
+    is_cluster_name "${GIVEN[cluster]-gureum}" || wrong "--cluster '${GIVEN[cluster]}': use 1 to 31 letters, digits, '.', '_' or '-'"
     choose_name
     choose_ports "$DEFAULT_PORTS"
     prepare_machine
@@ -113,18 +154,14 @@ machine_host() {
         ip=${GIVEN[address]}
     fi
     choose_host "$ip" "$ip"
+    CLUSTER=
+    [ ! -e "$DIR/authority" ] || check_saved_authority
     require_vacant
     check_machine_disk
     # Machines that belonged to an earlier cluster at this address must not take this one for theirs.
-    CLUSTER=gureum-$(od -An -N3 -tx1 /dev/urandom | tr -d ' ')
+    CLUSTER=${CLUSTER:-${GIVEN[cluster]:-gureum-$(od -An -N3 -tx1 /dev/urandom | tr -d ' ')}}
     SEEDS=$(with_port "${HOST:-$ip}" "$NODE_PORT") STAGE=founding
-    if [ -n "$SECURE" ]; then
-        UNFINISHED+=("$DIR/authority" "$DIR/password")
-        make_authority
-        record_machine "$NODE" "${HOST:-$ip}"
-        write_invitation "$NODE" "${HOST:-$ip}" "$SEEDS" "$SCRATCH/invitation"
-        read_invitation "$SCRATCH/invitation"
-    fi
+    [ -z "$SECURE" ] || found_authority "${HOST:-$ip}" "${HOSTS[@]:1}"
     write_configuration
     start_machine
     mention_service
@@ -135,11 +172,12 @@ machine_host() {
         say "For the projector: $(page_address "$ip")"
         return
     fi
-    say_wrapped "Back up $(shown "$DIR")/authority, and keep it secret. It has the private key of the certificate authority, without which no machine can be invited or renewed."
+    say_wrapped "Back up $(shown "$DIR")/authority, and keep it secret. It has the private key of the certificate authority, without which you can neither invite a machine nor change who has access."
     say
-    say "Web page: $(page_address "$ip") (user admin; the password is in $(shown "$DIR")/password)"
+    say "Web page: $(page_address "$ip") ($(if [ -n "$SAVED" ]; then echo "the saved users keep their passwords"; else echo "user admin; the password is in $(shown "$DIR")/password"; fi))"
     say "To use kvcli here, run: eval \"\$($(line env))\""
     say "next: To add machines, run: $(line invite n2=HOST n3=HOST)"
+    [ -z "$SAVED" ] || say "Then restore the data with: kvcli restore BACKUP"
 }
 
 page_address() { echo "http${SECURE:+s}://$(with_port "${HOST:-$1}" "$HTTP_PORT")/"; }
@@ -158,8 +196,7 @@ reach_cluster() {
     done
     wait
     for i in "${!seeds[@]}"; do codes+="$(record error <"$SCRATCH/answer$i") "; done
-    # Members that lack the new revocation list would let the join begin, and the others would keep it from finishing.
-    [[ $codes != *' certificate_revoked '* ]] || die "the certificates in $INVITATION were revoked; ask for a new invitation"
+    [[ $codes != *' certificate_revoked '* ]] || invitation_is_spent # A member that has missed the revocation would let the join begin.
     for i in "${!seeds[@]}"; do
         [ -n "$(record cluster <"$SCRATCH/answer$i")" ] || continue
         VIEW=$(<"$SCRATCH/answer$i") SEED=${seeds[i]}
@@ -216,7 +253,9 @@ join_cluster() { # HOST
     choose_host "${1:-$ip}" "$ip"
     require_vacant
     check_machine_disk
-    mapfile -t known < <(echo "$SEED" && awk -F'\t' '$1 == "member" && $6 == "alive" { print $4 }' <<<"$VIEW" && lines_of_list "$SEEDS")
+    mapfile -t known < <(echo "$SEED" && awk -F'\t' '$1 == "member" && $6 == "alive" { print $4 }' <<<"$VIEW")
+    [ -z "$SECURE" ] || enrol "$(address_list "${known[@]}")"
+    mapfile -t -O ${#known[@]} known < <(lines_of_list "$SEEDS")
     # shellcheck disable=SC2034 # start_machine reads STAGE.
     SEEDS=$(address_list "${known[@]}") STAGE=joining
     write_configuration
@@ -225,7 +264,7 @@ join_cluster() { # HOST
     start_machine
     mention_service
     say "Web page: $(page_address "$ip")"
-    [ -z "$SECURE" ] || say "The certificates are installed, so delete $INVITATION and its copies."
+    [ -z "$SECURE" ] || finish_invitation
     say "next: To use kvcli here, run: eval \"\$($(line env))\""
 }
 
@@ -233,37 +272,52 @@ already_member() {
     die "this machine is already $NODE of the cluster $CLUSTER$1; run '$(line leave)' first, or choose another directory with --dir"
 }
 
-# A member takes new certificates, users, seeds and revocations from an invitation, without a restart.
+finish_invitation() {
+    empty_users_file
+    [ "${INVITED[format]}" != 1 ] || say "$INVITATION contains this machine's private keys, so delete it and its copies."
+}
+
+# Prints a text that sorts like the time of issue of a certificate.
+issue_order() { echo "$(date -d "$(openssl x509 -in "$1" -noout -startdate | cut -d= -f 2)" +%s) $(openssl x509 -in "$1" -noout -serial)"; }
+
+# A member takes new certificates and seeds from an invitation, without a restart.
 renew_machine() {
-    local before=$HOST
+    local before=$HOST known
     [ "${INVITED[cluster]}" = "$CLUSTER" ] || already_member ", and $INVITATION is for the cluster ${INVITED[cluster]}"
     [ "${INVITED[name]}" = "$NODE" ] ||
         die "this machine is already $NODE of the cluster $CLUSTER, and $INVITATION is for ${INVITED[name]}; to renew this machine, use $NODE.invite"
-    [ "${INVITED[issued]}" -ge "$ISSUED" ] || die "$INVITATION is older than the invitation that this machine uses; nothing was changed"
-    if [[ ${INVITED[issued]} = "$ISSUED" && ${GIVEN[address]:-$HOST} = "$HOST" ]] && has_certificates; then
-        say "this machine already uses $INVITATION, so its certificates stay as they are"
+    if [ "${INVITED[serial]}" = "$USED" ] && has_certificates; then
+        say "this machine already uses $INVITATION, so there is nothing to renew"
     else
-        openssl verify -no_check_time -CAfile "$(trusted_authority)" "$SCRATCH/node-cert.pem" >/dev/null 2>&1 ||
+        openssl verify -no_check_time -CAfile "$(trusted_authority)" "$(invited_certificate)" >/dev/null 2>&1 ||
             die "$INVITATION comes from a certificate authority that this machine does not trust; nothing was changed"
+        is_enrolled || require_open_invitation
+        [ "${INVITED[format]}" != 1 ] || ! has_certificates || [[ ! $(issue_order "$(invited_certificate)") < $(issue_order "$(keys_of_node)/cert.pem") ]] ||
+            die "$INVITATION is older than the certificates that this machine uses; nothing was changed"
         [ "${INVITED[host]}" = "$HOST" ] || check_invited_host
+        mapfile -t known < <(own_node && lines_of_list "${INVITED[seeds]},$SEEDS")
+        enrol "$(address_list "${known[@]}")"
         HOST=${GIVEN[address]:-${INVITED[host]}}
         [[ -n $before || $HOST != "$(source_ip "$(resolve "$(host_of "${SEEDS%%,*}")" | head -n 1)")" ]] || HOST=
         note_forwarding
-        warn_of_other_address
         install_invitation
+        warn_of_other_address
         add_seeds "${INVITED[seeds]}"
+        [ "$STAGE" != member ] || rm -rf "$DIR/enrolled"
         say "installed the new certificates of $NODE, valid until $(valid_until)"
         if is_handed_over; then
+            settle_invited_users
             say "next: Copy $(shown "$DIR")/etc/ to /etc/gureum/, and run: systemctl $([ "$HOST" = "$before" ] && echo reload || echo restart) $(service_names)"
             say_wrapped "That copy undoes any changes that you have made in /etc/gureum. To keep them, and to need no copy again, run instead:"
             say "  $(conversion_line)"
             return
         fi
         [ "$HOST" = "$before" ] || stop_parts TERM
+        unset 'GIVEN[address]'
     fi
     reload_parts # An interrupted renewal may have installed the files.
-    unset 'GIVEN[address]'
     machine_up
+    finish_invitation
 }
 
 join_by_invitation() {
@@ -271,11 +325,16 @@ join_by_invitation() {
     prepare_machine
     [ -n "$SECURE" ] || already_member ", which has no TLS"
     read_invitation "${ARGS[0]}"
-    [[ ! -f $INVITATION || $(stat -L -c %a -- "$INVITATION") = ?00 ]] || say "warning: other users can read $INVITATION, which contains private keys" >&2
+    [[ ! -f $INVITATION || $(stat -L -c %a -- "$INVITATION") = ?00 ]] || say "warning: other users can read $INVITATION, which contains a private key" >&2
     [ ! -e "$RECORD" ] || { renew_machine; return; }
     NODE=${INVITED[name]} CLUSTER=${INVITED[cluster]} SEEDS=${INVITED[seeds]}
     choose_ports "${INVITED[ports]}"
-    unpack_keys node "$SCRATCH/keys"
+    if is_enrolled; then
+        copy_keys "$(keys_from node)" "$SCRATCH/keys"
+    else
+        require_open_invitation
+        copy_keys "$(invited_certificate | sed 's/cert.pem$//')" "$SCRATCH/keys"
+    fi
     join_cluster "${INVITED[host]}"
 }
 

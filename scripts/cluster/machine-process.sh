@@ -9,7 +9,7 @@ declare -A WATCHED=() # Where the log of each part's current run begins, so that
 find_part() { "${RUNNER}_find" "$1"; } # Sets PID.
 launch_part() { "${RUNNER}_launch" "$1"; }
 watch_part() { "${RUNNER}_watch" "$1"; }
-stop_parts() { "${RUNNER}_stop" "$1"; } # SIGNAL
+stop_parts() { stop_serving && "${RUNNER}_stop" "$1"; } # SIGNAL
 reload_parts() { "${RUNNER}_reload"; }
 part_log() { "${RUNNER}_log" "$1"; }
 log_place() { "${RUNNER}_log_place" "$1"; }

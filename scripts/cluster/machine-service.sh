@@ -4,6 +4,7 @@
 
 SERVICE_ETC=/etc/gureum
 SERVICE_DATA=/var/lib/private/gureum
+SERVICE_SERVING=/run/gureum-authority
 SERVICE_RECORD=$SERVICE_ETC/machine.record # The name machine.conf would be that of a node's configuration.
 
 unit_of() { if [ "$1" = node ]; then echo "gureum@$NODE"; else echo "gureum-gate@$NODE-gate"; fi; }
@@ -183,16 +184,8 @@ erase_service() {
     disable_units
     mapfile -t files < <(own_service_files)
     rm -rf "${SERVICE_DATA:?}/$NODE" "/var/lib/gureum/${NODE:?}" "${files[@]}"
-    compgen -G "$ETC/*.conf" >/dev/null || rm -f "$ETC"/{crl.pem,authority.pem,keys/users}
+    compgen -G "$ETC/*.conf" >/dev/null || rm -f "$ETC"/{crl.pem,authority.pem,keys/users{,.invited}}
     rmdir "$ETC/keys" 2>/dev/null || true
 }
 
 follow_journal() { exec journalctl --lines 50 --follow --unit "$(unit_of node).service" --unit "$(unit_of gateway).service"; }
-
-# Only root can read the node's key, and a copy for the user would outlive the next renewal. The function leaves kvcli alone
-# when the shell has other credentials.
-# shellcheck disable=SC2016 # The user's shell expands the variables.
-print_sudo_wrapper() {
-    printf '[ -r %q ] || kvcli() { if [ "${KV_KEYS:-}" = %q ]; then sudo --preserve-env=%s %q "$@"; else command kvcli "$@"; fi; }\n' \
-        "$(keys_of_node)" "$(keys_of_node)" KV_NODES,KV_CLUSTER,KV_KEYS,KV_TLS_DIR,KV_TLS_CRL,KV_DATACENTER "$BIN/kvcli"
-}

@@ -4,32 +4,42 @@
 #   machine.conf   what this script remembers        etc/        the configuration and the certificates, as in /etc/gureum
 #   data/          the node's data                   authority/  the certificate authority, on the first machine
 #   node.log, node.pid, gateway.log, gateway.pid     password    that of the gateway user admin, on the first machine
+#   admin.client   the operator's client file        enrolled/   the new certificates, until a join is complete
 #
 # machine-service.sh says where a service keeps these files.
 
 DEFAULT_PORTS=7600,6379,8080
 # shellcheck disable=SC2034 # machine_save and the other parts read these variables.
-NODE='' HOST='' ANY='' PORTS='' SEEDS='' ISSUED=0 FORWARDED=''
+NODE='' HOST='' ANY='' PORTS='' SEEDS='' FORWARDED='' HOSTS=()
+USED=''  # The serial number of the invitation that was used last.
+SAVED='' # yes if host has found the authority in place.
 STAGE='' # founding, joining or member
 OWN_HOST=127.0.0.1
 
 machine_usage() {
     cat <<EOF
-Usage: $ME host|invite|join|leave|revoke [OPTIONS]
+Usage: $ME host|invite|join|leave|grant|revoke [OPTIONS]
 Runs a cluster on several machines, with one node and one gateway on each.
 
 Commands:
-  host          start a new cluster with TLS on this machine
-  invite NAME=HOST...
-                write the file NAME.invite for each further machine. HOST is
-                the name or IP address at which the others reach that machine.
+  host          start a new cluster with TLS on this machine. With a saved
+                authority in the directory, rebuild its cluster: keep the name,
+                the users and the revocations, and revoke the old machines
+  invite NAME=HOST[,HOST...]...
+                write the file NAME.invite for each further machine. The first
+                HOST is the name or IP address at which the others reach that
+                machine; clients may also reach its gateway by the further ones.
                 For a machine that was invited before, NAME is enough
-  join FILE     join the cluster with an invitation. On a member, install the
-                file's certificates, users and revocation list without a restart
+  join FILE     join the cluster with an invitation, which works once and within
+                a day. On a member, renew the certificates without a restart
   leave         hand this machine's data over to the other members, stop, and
                 delete the data and the certificates here
+  grant NAME --role read|write|admin [--prefix PREFIX]
+                write the client file NAME.client for an application
+                (see grant --help)
   revoke NAME...
-                revoke all certificates of these machines
+                take the access of client files, machines, certificates or
+                gateway users away, on all members at once
 
 For a computer lab, without TLS and passwords:
   host --trust-network
@@ -40,8 +50,9 @@ For a computer lab, without TLS and passwords:
 On a member:
   status        show this machine's processes, the members and their health;
                 scripts should test 'kvcli health' instead
-  env           print the shell variables for kvcli and Python:
-                eval "\$($ME env)"
+  env           print the shell variables for kvcli and Python, with the client
+                file that host or join has given you: eval "\$($ME env)"
+  backups       set up nightly backups (see backups --help)
   down, up      stop and start this machine's node and gateway
   up --service  convert the machine in .cluster, or in --dir, to a service.
                 After an interruption, repeat the command
@@ -59,13 +70,17 @@ Options:
   --trust-network      use neither TLS nor passwords
   --address HOST       name or IP address at which the others reach this machine
                        (default: the invitation's, or the machine's IP address);
-                       up also accepts it, after the address has changed
+                       up also accepts it, after the address has changed.
+                       host accepts further names of the gateway, after commas
+  --cluster NAME       name of the cluster that host starts (default: that of a
+                       saved authority, or a random one)
   --ports N,R,H        ports of the node (TCP and UDP), of Redis and of HTTP
                        (default: the invitation's, or $DEFAULT_PORTS)
   --days N             validity of the certificates that host and invite issue
-                       (default: 365)
+                       (default: as long as the authority, at most ten years)
   --force              let leave go below the replication factor, let clean
                        delete a member's data, or let revoke name this machine
+                       or a machine that a restored authority does not know
   --dir DIR            directory for the configuration, the data and the logs
                        (default: .cluster)
   --bin DIR            use the programs in DIR, do not build (default: \$KV_BIN)
@@ -76,7 +91,7 @@ Examples:
   sudo gureum host --service --name n1 --address kv1.example.org
   sudo gureum invite n2=kv2.example.org n3=192.0.2.3
   sudo gureum join --service n2.invite   # on kv2.example.org
-  sudo gureum invite n2                  # a year later, to renew n2
+  sudo gureum grant shop --role write --prefix shop/
   $ME host   # without root; the processes end with a reboot
 
 Exit status: 0 success, 1 failure, 2 usage error.
@@ -98,7 +113,7 @@ resolve_directory() {
 
 machine_save() {
     local name
-    for name in NODE HOST FORWARDED ANY CLUSTER SECURE SEEDS ISSUED STAGE BIN; do printf '%s=%q\n' "$name" "${!name}"; done >"$RECORD.$$"
+    for name in NODE HOST FORWARDED ANY CLUSTER SECURE SEEDS USED SAVED STAGE BIN; do printf '%s=%q\n' "$name" "${!name}"; done >"$RECORD.$$"
     echo "PORTS=$PORTS" >>"$RECORD.$$"
     chmod 644 "$RECORD.$$"
     sync "$RECORD.$$"
@@ -158,7 +173,8 @@ has_left() { [ -e "$(data_of_node)/DEPARTED" ]; }
 machine_cli() (
     unset KV_TLS_CRL KV_CLUSTER
     [ -z "$CLUSTER" ] || export KV_CLUSTER=$CLUSTER
-    [ -z "$SECURE" ] || export KV_TLS_DIR=$ETC/keys/$NODE
+    [ -z "$SECURE" ] || export KV_TLS_DIR=${KV_CLIENT_FILE:-$ETC/keys/$NODE}
+    unset KV_CLIENT_FILE # Only `env` sets it, which needs no root.
     [[ -z $SECURE || -e $RECORD ]] || KV_TLS_DIR=$SCRATCH/keys # An invitation is tried before it is installed.
     [[ -z $SECURE || ! -e $RECORD || ! -e $ETC/crl.pem ]] || export KV_TLS_CRL=$ETC/crl.pem
     KV_NODES=${ASKED:-$(own_node),$SEEDS} exec ${LIMIT_S:+timeout "$LIMIT_S"} "$BIN/kvcli" --timeout "${ASK_MS:-${REQUEST_MS:-3000}}" "$@" 8>&-
@@ -182,19 +198,22 @@ members_down() { awk -F'\t' -v own="$NODE" 'NF && $1 "" != own "" && ($5 == "dea
 
 # Deletes what host and join have written, except for a certificate authority that other machines need.
 erase_machine() {
+    stop_serving
     if [ "$RUNNER" = service ]; then erase_service; else rm -rf "${DIR:?}"/{data,etc,place} "$DIR"/{node,gateway}.{log,pid,pid.born}; fi
-    rm -f "$RECORD".[0-9]* "$RECORD"
-    if [ -e "$DIR/authority" ] && awk -v own="$NODE" '$1 "" != own "" { exit 1 }' "$DIR/authority/authority.machines"; then
+    ! as_caller grep -qsxF "user = $NODE-admin" "$(client_file)" || as_caller rm -f "$(client_file)"
+    [[ $COMMAND = @(join|up) ]] || rm -rf "$DIR/enrolled"
+    rm -f "$RECORD".[0-9]* "$RECORD" "$(serving_file log)"
+    if [[ -e $DIR/authority && -z $SAVED ]] && awk -v own="$NODE" '$1 "" != own "" { exit 1 }' "$DIR/authority/authority.machines"; then
         rm -rf "$DIR/authority" "$DIR/password"
     fi
     [ ! -e "$DIR/authority" ] ||
-        say_wrapped "note: $(shown "$DIR")/authority was kept, because other machines depend on this certificate authority. Move it to a member, or delete it if the cluster is gone. The same holds for $(shown "$DIR")/password, if it exists."
+        say_wrapped "note: $(shown "$DIR")/authority was kept, because other machines or clients depend on this certificate authority. Move it to a member, or delete it if the cluster is gone. The same holds for $(shown "$DIR")/password, if it exists."
     [ "$RUNNER" = service ] || rmdir "$DIR" 2>/dev/null || true
 }
 
 no_longer_member() { die "$NODE is no longer a member of the cluster; run '$(line clean)', and then join again"; }
 
-# part_ended PART: exits. A node that the cluster has refused or given up leaves nothing behind, so that join can be repeated.
+# part_ended PART: exits. A node that the cluster has refused or given up is erased, so that join can be repeated.
 part_ended() {
     local CODE REASON
     last_error "$1"
@@ -278,13 +297,14 @@ is_started() {
 }
 
 # await_progress CONDITION: prints each new WHY. The timeout counts from the last one, so a long queue or a large transfer does
-# not fail the command.
+# not fail the command. Other numbers, such as the time in an error, are no progress.
 await_progress() {
-    local seen=$'\n' deadline=$((SECONDS + TIMEOUT)) quiet_until=$((SECONDS + 3)) pause=0.2
+    local step seen=$'\n' deadline=$((SECONDS + TIMEOUT)) quiet_until=$((SECONDS + 3)) pause=0.2
     until "$1"; do
-        if [[ $seen != *$'\n'"$WHY"$'\n'* && $SECONDS -ge $quiet_until ]]; then
+        if [[ $WHY = @(receiving|handing|waiting\ in)* ]]; then step=$WHY; else step=${WHY//[0-9]/}; fi
+        if [[ $seen != *$'\n'"$step"$'\n'* && $SECONDS -ge $quiet_until ]]; then
             say_wrapped "  $WHY"
-            seen+=$WHY$'\n' deadline=$((SECONDS + TIMEOUT)) quiet_until=$((SECONDS + 2)) pause=1
+            seen+=$step$'\n' deadline=$((SECONDS + TIMEOUT)) quiet_until=$((SECONDS + 2)) pause=1
             [ "${STEP:-}" != far_back ] || pause=3 # A whole class may be asking.
         fi
         [[ $SECONDS -lt $deadline || $SECONDS -lt $quiet_until ]] || return 1
@@ -339,6 +359,8 @@ gateway_listens() {
 # Without this mark, a kvdns of 0.8.0 would keep the whole history of a zone.
 upgrade_zones() { WHY=$(ask_at "$(own_node)" dns upgrade 2>&1); }
 
+publish_access_list() { gateway_listens && WHY=$(certs sync 2>&1) && [[ $WHY = *'gateways that have the change'* ]]; }
+
 start_part() { # PART PORT...
     if find_part "$1"; then watch_part "$1" && return; fi
     # systemd may be about to restart a program that has failed, and that program may hold its port for a moment.
@@ -353,14 +375,18 @@ start_machine() {
     [ "$RUNNER" != service ] || enable_units
     start_part node "$NODE_PORT"
     start_part gateway "$REDIS_PORT" "$HTTP_PORT"
+    start_serving
     unlock_machine
     await_node
     [ "$STAGE" != founding ] || wait_until "the first write" upgrade_zones
     if [ "$STAGE" != member ]; then
+        [ "$STAGE/$SECURE" != founding/yes ] || wait_until "the gateway to take the users" publish_access_list
         STAGE=member
         save_machine_and_settings
+        rm -rf "$DIR/enrolled"
     fi
     wait_until "the gateway" gateway_listens
+    settle_invited_users
     view=$(cluster_view) || true
     count=$(grep -c . <<<"$view") || true
     say "$NODE is running at $(member_field "$NODE" 3 <<<"$view"); the cluster has $count member$([ "$count" = 1 ] || echo s)"
@@ -414,7 +440,7 @@ note_old_certificate() { [ -z "$SECURE" ] || say_wrapped "note: The gateway's ce
 machine_up() {
     local why
     [ "${GIVEN[address]:-$HOST}" = "$HOST" ] || change_address
-    ! is_handed_over || { say "systemd runs this machine's node already"; return; }
+    ! is_handed_over || { start_serving && say "systemd runs this machine's node already"; return; }
     [ "$RUNNER" != service ] || mount_data_volume
     ! has_left || no_longer_member
     ! why=$(obstacle) || die "$why"
@@ -428,11 +454,11 @@ machine_up() {
     ! why=$(advise_restart) || say "next: $why"
 }
 
-# A revoked machine usually lacks the list that names it, and so may some other members. Each of them is therefore asked.
+# A revoked machine does not get the list that names it, and a member that was down may lack it too. Each member is therefore asked.
 is_revoked() {
     local serial seed
     [ -n "$SECURE" ] && serial=$(openssl x509 -in "$(keys_of_node)/cert.pem" -noout -serial) || return 1
-    [[ $(revoked_serials) != *"${serial#*=}"* ]] || return 0
+    [[ $(revoked_serials "$ETC/crl.pem") != *"${serial#*=}"* ]] || return 0
     [[ $(while read -r seed; do
         LIMIT_S=$LOOKUP_S ASK_MS=1000 ask_at "$seed" status --records 2>/dev/null | record error &
     done < <(other_seeds)) = *certificate_revoked* ]]
@@ -457,6 +483,7 @@ address_is_stale() {
 
 machine_down() {
     refuse_handed_over stop
+    stop_serving
     if parts_gone; then
         [ "$RUNNER" != service ] || stop_parts TERM # systemd may be between two attempts.
         say "$NODE is not running"
@@ -534,21 +561,35 @@ machine_status() {
     [ -z "$next$ADVICE" ] || say "next: ${next:-$ADVICE}"
 }
 
+# Prints the credentials of `env`: the caller's client file, or else the node's own, as on a machine that 0.8.0 has set up.
+print_credentials() {
+    local advice
+    if [ -r "$(client_file)" ]; then
+        printf 'unset KV_USER KV_PASSWORD\nexport KV_CLIENT_FILE=%q\n' "$(client_file)"
+    elif [ -r "$(keys_of_node)/key.pem" ]; then
+        # As in `cmd_env`, KV_TLS_DIR is not exported, because it would take precedence over a KV_KEYS of one command.
+        printf 'KV_TLS_DIR=%q\nexport KV_KEYS=%q KV_TLS_CRL=%q\n' "$(keys_of_node)" "$(keys_of_node)" "$ETC/crl.pem"
+    else
+        advice="To get one, run '$(public_name) grant $(id -un) --role admin' on the first machine, and move the file there."
+        [ -n "$USED" ] || advice="A renewal of this machine gives you one. $(renewal_advice)"
+        echo false # Otherwise `eval` would succeed.
+        die "you have no client file $(client_file). $advice"
+    fi
+}
+
 # shellcheck disable=SC2016 # The user's shell expands PATH.
 machine_env() {
-    local known
-    mapfile -t known < <(own_node && member_addresses "$(ASK_MS=1000 ask_at "$(own_node)" status --tsv 2>/dev/null)" && lines_of_list "$SEEDS")
+    local known credentials=''
+    [ -z "$SECURE" ] || credentials=$(print_credentials) || { echo "$credentials" && exit 1; }
+    mapfile -t known < <(own_node && member_addresses "$(eval "$credentials" && ASK_MS=1000 ask_at "$(own_node)" status --tsv 2>/dev/null)" && lines_of_list "$SEEDS")
     { [ -n "$INSTALLED" ] && [ "$(type -P kvcli)" -ef "$BIN/kvcli" ]; } || printf 'export PATH=%q:"$PATH"\n' "$BIN"
     printf 'export KV_NODES=%q\nexport KV_CLUSTER=%q\n' "$(address_list "${known[@]}")" "$CLUSTER"
-    echo 'unset KV_TLS_DIR KV_KEYS KV_TLS_CRL KV_DNS KV_DATACENTER'
-    # As in `cmd_env`, KV_TLS_DIR is not exported, because it would take precedence over a KV_KEYS of one command.
-    [ -z "$SECURE" ] || printf 'KV_TLS_DIR=%q\nexport KV_KEYS=%q KV_TLS_CRL=%q\n' "$(keys_of_node)" "$(keys_of_node)" "$ETC/crl.pem"
-    [[ -z $SECURE || $RUNNER != service ]] || print_sudo_wrapper
+    printf '%s\n' 'unset KV_CLIENT_FILE KV_TLS_DIR KV_KEYS KV_TLS_CRL KV_DNS KV_DATACENTER' ${credentials:+"$credentials"}
     # The members know each other's hosts, but not their HTTP ports, which an invitation makes equal by default.
     local node gateways=()
     for node in $(lines_of_list "$(address_list "${known[@]}")"); do gateways+=("${node%:*}:$HTTP_PORT"); done
     mapfile -t gateways < <(lines_of_list "$(address_list "${gateways[@]}")")
-    print_python_env "$ETC/authority.pem" "$DIR/password" "${gateways[@]}"
+    print_python_env "$([[ $credentials = *KV_CLIENT_FILE=* ]] || echo "$ETC/authority.pem")" "$DIR/password" "${gateways[@]}"
 }
 
 is_out() {
@@ -586,7 +627,7 @@ machine_leave() {
     stop_parts TERM
     say "$NODE has left the cluster$([ ! -e "$(data_of_node)" ] || echo ", and its data on this machine is deleted")"
     erase_machine
-    [ -z "$SECURE" ] || say "next: Its invitation is still valid. To withdraw it, run on a member that has the authority: $(public_name) revoke $NODE"
+    [ -z "$SECURE" ] || say "next: Its certificates are still valid. To withdraw them, run on the first machine: $(public_name) revoke $NODE"
 }
 
 machine_clean() {
@@ -620,7 +661,7 @@ machine_logs() {
 # Exits unless the options that were given belong to the command.
 check_machine_options() {
     local option command=${COMMAND/#convert/up}
-    local -A of=([name]='host join' [address]='host join up' [ports]='host join' [trust-network]='host join' [days]='host invite')
+    local -A of=([name]='host join' [address]='host join up' [ports]='host join' [trust-network]='host join' [days]='host invite' [cluster]=host)
     [[ -z ${GIVEN[address]+given} || $COMMAND != up || -e $RECORD ]] || wrong "--address applies only to a cluster on several machines"
     for option in "${!of[@]}"; do
         [[ -z ${GIVEN[$option]+given} || " ${of[$option]} " = *" $command "* ]] || wrong "--$option applies only to ${of[$option]// / and }"
@@ -631,16 +672,19 @@ machine_main() {
     local option
     # shellcheck disable=SC2034 # `wrong` reads it.
     HELP_TOPIC=host
+    name_caller
     for option in "${!GIVEN[@]}" ${DEAD:+dead} ${SLOW:+slow} ${SECURE:+secure} ${OPEN:+open} ${NO_WAIT:+no-wait}; do
-        [[ $option = @(dir|bin|timeout|name|address|ports|days|trust-network|service) ]] ||
+        [[ $option = @(dir|bin|timeout|name|address|ports|days|cluster|trust-network|service) ]] ||
             wrong "--$option applies only to a local cluster$(is_machine_command || echo ", but $DIR holds a member of a cluster on several machines")"
     done
     [[ -z $FORCE || $COMMAND = @(leave|clean|revoke) ]] || wrong "--force applies only to leave, clean and revoke"
     [[ ${GIVEN[days]-1} =~ ^[1-9][0-9]{0,3}$ ]] || wrong "--days '${GIVEN[days]}': expected a number from 1 to 9999"
+    [[ -z ${GIVEN[address]+given} || $COMMAND != host ]] || { split_hosts --address "${GIVEN[address]}" && GIVEN[address]=${HOSTS[0]}; }
     [ -z "${GIVEN[address]+given}" ] || check_host --address "${GIVEN[address]}"
     case $COMMAND in
     host | join) [ -n "${GIVEN[trust-network]:-}" ] || SECURE=yes ;;
-    invite | revoke) machine_load ;;
+    invite) machine_load ;;
+    revoke) ;;
     convert) [ ${#ARGS[@]} = 0 ] || wrong "up takes no arguments here, but got '${ARGS[0]}'" ;;
     up | down | status | env | leave | clean | logs)
         [ ${#ARGS[@]} = 0 ] || wrong "$COMMAND takes no arguments here, but got '${ARGS[0]}'"

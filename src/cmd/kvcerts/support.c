@@ -26,8 +26,9 @@ const char *me(void)
 
 static void report(const char *lead, const char *format, va_list args)
 {
+    const char *caller = getenv("KEYS_CALLER"); /* The user has typed another command of `gureum`. */
     (void)fflush(stdout);
-    fprintf(stderr, "%s: %s", me(), lead);
+    fprintf(stderr, "%s: %s", caller ? caller : me(), lead);
     vfprintf(stderr, format, args);
     fputc('\n', stderr);
 }

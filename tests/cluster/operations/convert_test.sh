@@ -17,7 +17,8 @@ ln -s "$KV_BIN" "$TMP/share/bin"
 for name in systemctl journalctl; do ln -s "$TOP/tests/cluster/systemctl.sh" "$TMP/path/$name"; done
 ln -s "$(type -P true)" "$TMP/path/systemd-run"
 for name in mv cp rm rmdir find sync; do ln -s "$TOP/tests/cluster/interrupt.sh" "$INTERRUPT/$name"; done
-PATH=$TMP/path:$PATH GUREUM=$TMP/share/scripts/cluster.sh
+unset SUDO_USER
+HOME=$TMP/home PATH=$TMP/path:$PATH GUREUM=$TMP/share/scripts/cluster.sh
 
 seq 300 | awk '{ print "key/" $1 "\t" $1 }' >"$TMP/keys.tsv"
 must gureum 1 host --name n1 --address kv1
