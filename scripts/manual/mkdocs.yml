@@ -22,6 +22,7 @@ nav:
           - docs/limits.md
           - docs/known-issues.md
       - Write a client:
+          - docs/operating/clients.md
           - docs/reference/redis.md
           - docs/reference/failover.md
           - docs/python.md

@@ -7,9 +7,11 @@ import os
 import pathlib
 import ssl
 import threading
+import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
+from .credentials import Revocations, read_client_file
 from .errors import Invalid, Unavailable
 from .gateways import Gateway, Gateways, Request
 from .keys import Condition, Keys, Session, Unset, condition_headers, key_bytes, whole_seconds
@@ -134,31 +136,55 @@ class Client(Keys):
 
 
 def connect(gateways: str | Iterable[str] | None = None, *, user: str | None = None, password: str | None = None,
-            ca: str | os.PathLike[str] | None = None, timeout: float = 10) -> Client:
+            ca: str | os.PathLike[str] | None = None, client_file: str | os.PathLike[str] | None = None,
+            timeout: float = 10) -> Client:
     """Returns a client, once a gateway has answered.
 
-    `gateways` is a list of addresses, or one text with commas. Without it, the variables that `gureum env` prints
-    supply all that is not given, and the default is the cluster of `scripts/cluster.sh up`. `ca` is the file of the
+    `client_file`, or KV_CLIENT_FILE, names a file from `gureum grant`, which supplies all that is not given otherwise.
+    `gateways` is a list of addresses, or one text with commas. Without these two arguments, the variables that
+    `gureum env` prints apply, and the default is the cluster of `scripts/cluster.sh up`. `ca` is the file of the
     cluster's certificate authority. A request looks for a gateway for `timeout` seconds, and a write then waits as long
     for its answer.
     """
     if not isinstance(timeout, (int, float)) or not 0 < timeout < math.inf:
         raise Invalid(f"the timeout must be a positive number of seconds, not {timeout!r}")
-    environment = dict(os.environ) if gateways is None else {}  # One cluster's password must not be sent to another.
+    # One cluster's password must not be sent to another.
+    environment = dict(os.environ) if gateways is None and client_file is None else {}
+    if client_file is None and not (gateways and ca):
+        client_file = os.environ.get("KV_CLIENT_FILE") or None
+    file = {} if client_file is None else read_client_file(os.fspath(client_file))
+    expected = environment.get("KV_CLUSTER")
     if gateways is None:
-        gateways = environment.get("KV_GATEWAYS", LOCAL_GATEWAYS)
+        gateways = environment.get("KV_GATEWAYS", file.get("gateways", LOCAL_GATEWAYS))
+        expected = file.get("cluster") if gateways == file.get("gateways") else expected
     addresses = gateways.replace(",", " ").split() if isinstance(gateways, str) else list(gateways)
     if not addresses:
         raise Invalid("the list of gateways, or KV_GATEWAYS, is empty")
-    ca = ca or environment.get("KV_TLS_CA")
-    if password is None and any(not address.startswith("http://") for address in addresses):
+    ca, user = ca or environment.get("KV_TLS_CA"), user or environment.get("KV_USER")
+    encrypted = any(not address.startswith("http://") for address in addresses)
+    if password is None and encrypted:
         password = environment.get("KV_PASSWORD") or read_password(environment.get("KV_PASSWORD_FILE"))
-    login = None if password is None else f"{user or environment.get('KV_USER') or 'admin'}:{password}"
+        if file and password is None:
+            if user and user != file["user"] or not file.get("password"):
+                raise Invalid(f"{client_file} has no password for the user {user or file['user']}; check user= and "
+                              "KV_USER, or give a password")
+            password = file["password"]
+        elif not user and file.get("password", password) != password:
+            warnings.warn("logging in as admin, because KV_PASSWORD and KV_PASSWORD_FILE override KV_CLIENT_FILE",
+                          stacklevel=2)
+    if not user:  # A file's user and password are one identity, which another password replaces as a whole.
+        user = file["user"] if file and file.get("password", password) == password else "admin"
+    login = None if password is None else f"{user}:{password}"
+    lists = {os.fspath(path): False for path in (client_file, ca) if path}
+    lists.update({os.fspath(path): True for path in (ca and pathlib.Path(ca).parent / "crl.pem",
+                                                     os.environ.get("KV_TLS_CRL")) if path})
+    ca = ca or client_file
     try:
         tls = ssl.create_default_context(cafile=ca and os.fspath(ca)) if ca or login else None
     except OSError as error:
-        raise Invalid(f"the certificate authority {ca} cannot be read: {error.strerror}") from None
-    cluster = Gateways([Gateway(address, tls, login) for address in addresses], timeout)
+        raise Invalid(f"the certificate authority in {ca} cannot be read: {error.strerror}") from None
+    revoked = Revocations(lists if encrypted else {})
+    cluster = Gateways([Gateway(address, tls, login, revoked) for address in addresses], timeout)
     try:
         name = cluster.send(Request("GET", "/status")).json.get("cluster")
     except Unavailable as error:
@@ -168,8 +194,9 @@ def connect(gateways: str | Iterable[str] | None = None, *, user: str | None = N
                           '`eval "$(scripts/cluster.sh env)"` before Python') from None
     if name is None:
         raise Invalid(f"{', '.join(addresses)}: the server that answered is no Gureum gateway")
-    if name != (environment.get("KV_CLUSTER") or name):
-        raise Invalid(f"the gateways belong to the cluster {name!r}, but KV_CLUSTER is {environment['KV_CLUSTER']!r}")
+    if expected and name != expected:
+        source = f"the cluster of {client_file}" if expected == file.get("cluster") else "KV_CLUSTER"
+        raise Invalid(f"the gateways belong to the cluster {name!r}, but {source} is {expected!r}")
     return Client(cluster, {})
 
 

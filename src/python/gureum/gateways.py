@@ -25,6 +25,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal, cast
 
+from .credentials import Revocations
 from .errors import (ConditionFailed, Contended, Error, Invalid, NotPermitted, OutcomeUnknown, Siblings, Unavailable,
                      WrongType)
 from .results import from_json
@@ -93,7 +94,7 @@ class Response:
 class Gateway:
     """One gateway and its idle connections."""
 
-    def __init__(self, address: str, tls: ssl.SSLContext | None, login: str | None) -> None:
+    def __init__(self, address: str, tls: ssl.SSLContext | None, login: str | None, revoked: Revocations) -> None:
         try:
             url = urllib.parse.urlsplit(address if "://" in address else f"{'https' if tls else 'http'}://{address}")
             port = url.port or (DEFAULT_PORT if "://" not in address else 443 if url.scheme == "https" else 80)
@@ -106,6 +107,7 @@ class Gateway:
             raise Invalid(f"a password would travel unencrypted to {address}; use https://")
         self._port, self._base = port, urllib.parse.quote(url.path.rstrip("/"), safe="/%")
         self._tls = (tls or ssl.create_default_context()) if url.scheme == "https" else None
+        self._revoked = revoked
         self._headers = {"Host": f"[{self._host}]:{port}" if ":" in self._host else f"{self._host}:{port}",
                          "Authorization": login and f"Basic {base64.b64encode(login.encode()).decode()}"}
         self.url = f"{url.scheme}://{self._headers['Host']}{self._base}"
@@ -165,6 +167,8 @@ class Gateway:
         message = http.client.HTTPResponse(connection, method=request.method)
         complete = request.body is None
         try:
+            if isinstance(connection, ssl.SSLSocket) and self._revoked.includes(connection.getpeercert(True) or b""):
+                raise ConnectionError("the gateway's certificate is revoked")
             connection.settimeout(patience)
             connection.sendall(head)
             if not complete and cast(Any, message.fp).peek().startswith(b"HTTP/1.1 100"):
@@ -251,7 +255,7 @@ def judge(request: Request, response: Response) -> str | None:
     text = response.body[:200].decode(errors="replace").strip() if response.type == "text/plain" else ""
     cause: str = response.json.get("message") or text or f"HTTP status {response.code} {response.message.reason}"
     if response.code == 401:
-        cause += " (connect() takes user= and password=, or reads KV_USER and KV_PASSWORD)"
+        cause += " (connect() takes user= and password=, or reads KV_USER and KV_PASSWORD, or KV_CLIENT_FILE)"
     if response.code == 405 and request.needs_post():
         cause = ("this write needs the header X-HTTP-Method-Override, which has had no effect; upgrade the gateways, "
                  "or let the proxy forward it")
