@@ -174,6 +174,8 @@ GEN_OBJ    := $(GEN_SRC:.c=.o)
 MAIN_SRC := $(foreach p,kvd kvcli kvcerts kvbench kvsim kvdns kvgate,src/cmd/$(p)/$(p).c)
 PROGRAMS := $(patsubst %.c,$(OUT)/%,$(notdir $(MAIN_SRC)))
 main-obj = $(call obj-of,$(filter %/$(1).c,$(MAIN_SRC)))
+# These stay out of the archives, where a linker could take one of their commands for that of kvcli.
+CERTS_SRC := $(filter src/cmd/kvcerts/%,$(CMD_SRC))
 
 LIBCORE  := $(OUT)/libcore.a
 LIBWIRE  := $(OUT)/libwire.a
@@ -193,8 +195,8 @@ $(LIBSTORE): $(call obj-of,$(STORE_SRC))
 $(LIBUV):    $(call obj-of,$(UV_SRC) $(STREAM_SRC))
 $(LIBSIM):   $(call obj-of,$(SIM_SRC))
 $(LIBPURE):  $(call obj-of,$(CLIENT_PURE_SRC))
-$(LIBCMD):   $(call obj-of,$(filter-out $(MAIN_SRC),$(CMD_SRC)))
-$(LIBAPP):   $(call obj-of,$(filter-out $(MAIN_SRC) src/sim/% src/cmd/kvsim/% src/cmd/kvbench/%,$(CMD_SRC)))
+$(LIBCMD):   $(call obj-of,$(filter-out $(MAIN_SRC) $(CERTS_SRC),$(CMD_SRC)))
+$(LIBAPP):   $(call obj-of,$(filter-out $(MAIN_SRC) $(CERTS_SRC) src/sim/% src/cmd/kvsim/% src/cmd/kvbench/%,$(CMD_SRC)))
 $(LIBTLS):   $(call obj-of,$(TLS_SRC) src/client/shell/uv_keys.c)
 $(LIBGATE):  $(call obj-of,$(GATE_SRC))
 $(LIBCLIENT): $(call obj-of,$(filter-out src/client/shell/uv_keys.c,$(CLIENT_SRC)) $(STREAM_SRC))
@@ -219,7 +221,7 @@ $(OUT)/kvd:     $(call main-obj,kvd) $(LIBAPP) $(LIBUV) $(LIBTLS) $(LIBSTORE) $(
 $(OUT)/kvd:     BASE_LDLIBS := $(ROCKSDB_LIBS) $(UV_LIBS) $(WIRE_LIBS) $(CONFUSE_LIBS) $(TLS_LIBS) $(KVD_MALLOC)
 $(OUT)/kvcli:   $(call main-obj,kvcli) $(LIBAPP) $(LIBTLS) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
 $(OUT)/kvcli:   BASE_LDLIBS := $(UV_LIBS) $(WIRE_LIBS) $(CLI_LIBS) $(TLS_LIBS)
-$(OUT)/kvcerts: $(call main-obj,kvcerts) $(LIBAPP) $(LIBTLS) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
+$(OUT)/kvcerts: $(call obj-of,$(CERTS_SRC)) $(LIBAPP) $(LIBTLS) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
 $(OUT)/kvcerts: BASE_LDLIBS := $(UV_LIBS) $(WIRE_LIBS) $(TLS_LIBS)
 # kvbench judges what it recorded by the simulator's checkers.
 $(OUT)/kvbench: $(call main-obj,kvbench) $(call obj-of,$(CHECK_SRC)) $(LIBCMD) $(LIBTLS) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
