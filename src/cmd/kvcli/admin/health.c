@@ -1,5 +1,6 @@
 /* health: one node's report on the replicas, corrected by what the other members answer themselves (survey.h). */
 #include "app/keys.h"
+#include "cmd/kvcli/admin/list_holders.h"
 #include "cmd/kvcli/admin/no_status.h"
 #include "cmd/kvcli/suggest.h"
 #include "cmd/kvcli/admin/survey.h"
@@ -17,6 +18,7 @@ struct report {
     struct buf datacenters; /* The lines after the first. */
     struct buf requests;    /* The same without data centres. */
     struct summary summary;
+    struct buf lacking; /* The members that lack the newest access list. */
     struct buf advice;
     struct buf step; /* The records of --tsv that describe the advice. */
     struct no_status failure;
@@ -98,6 +100,18 @@ static void add_partition(struct report *r)
     json_object_set_new(r->json, "cut_off", cut_off);
 }
 
+static void add_lacking(struct report *r, struct kv *kv)
+{
+    json_t *names = json_array();
+    list_holders_lacking(kv, r->survey.witness, SURVEY_MS + r->survey.travel_ms, &r->lacking);
+    for (size_t at = 0, len; at < r->lacking.len; at += len + 1) {
+        const char *name = (const char *)r->lacking.data + at;
+        len = strcspn(name, " ");
+        json_array_append_new(names, json_stringn(name, len));
+    }
+    json_object_set_new(r->json, "lack_access_list", names);
+}
+
 static void report_deinit(struct report *r)
 {
     json_decref(r->json);
@@ -106,6 +120,7 @@ static void report_deinit(struct report *r)
     buf_deinit(&r->requests);
     buf_deinit(&r->advice);
     buf_deinit(&r->step);
+    buf_deinit(&r->lacking);
     survey_deinit(&r->survey);
 }
 
@@ -122,6 +137,8 @@ static void gather(struct report *r, struct kv *kv, const char *via)
         return;
     survey_run(&r->survey, kv, SURVEY_MS);
     add_partition(r);
+    if (keys_dir())
+        add_lacking(r, kv);
     /* With TLS, only an administrator may list faults, and the nodes would log each refusal of a monitor. */
     if (!r->cli->json && (!keys_dir() || r->cli->given & OPT_TSV))
         summary_add_faults(&r->summary, survey_faults(&r->survey, kv, SURVEY_MS));
@@ -132,6 +149,8 @@ static void print_records(const struct report *r, const char *advice)
     for (uint32_t topic = 0; topic < SUMMARY_NEXT; topic++)
         if (*r->summary.lines[topic])
             printf("%s\t%s\n", SUMMARY_LABELS[topic], r->summary.lines[topic]);
+    if (r->lacking.len)
+        printf("lack_access_list\t%s\n", (const char *)r->lacking.data);
     if (r->step.len)
         puts((const char *)r->step.data);
     const char *run = strstr(advice, "run: ");
@@ -156,6 +175,9 @@ static int print_report(const struct report *r)
     const struct buf *more = r->requests.len ? &r->requests : &r->datacenters;
     printf("%.*s%.*s\n", (int)r->text.len, (const char *)r->text.data, (int)more->len,
            more->len ? (const char *)more->data : "");
+    if (r->lacking.len)
+        printf("access: these members have not confirmed the latest users and revocations: %s\n",
+               (const char *)r->lacking.data);
     suggest_print(r->cli, "fault: ", r->summary.lines[SUMMARY_FAULT]);
     suggest_print(r->cli, "next: ", advice);
     return r->exit;
