@@ -20,7 +20,7 @@ KV_MODE=${KV_MODE:-release}
 KV_WORDS=${KV_WORDS:-/usr/share/dict/american-english}
 KV_SERVICES=${KV_SERVICES:-/etc/services}
 PATIENCE=${KV_PATIENCE:-4}
-unset KV_NODES KVD_ARGS KV_DATACENTER KV_LOCAL_QUORUM KV_ALLOW_REMOTE
+unset KV_NODES KV_CLIENT_FILE KVD_ARGS KV_DATACENTER KV_LOCAL_QUORUM KV_ALLOW_REMOTE
 export LC_ALL=C.UTF-8
 
 if ! [ -x "$KV_BIN/kvd" ] || ! [ -x "$KV_BIN/kvcli" ] || ! [ -x "$KV_BIN/kvbench" ]; then

@@ -32,7 +32,7 @@ exits "kvdns" 2 "write --secondary '127.0.0.1:1,127.0.0.1:2'" kvdns --secondary 
 exits "kvbench" 2 "warning: --nodes is repeated" kvbench -n 127.0.0.1:1 -n 127.0.0.1:2 --workload z
 exits "kvcli" 0 "^kvcli: warning: --ttl is repeated, and only '900' counts" kvcli put k v --ttl 1 --ttl 900
 exits "but a command may override a timeout" 0 '^v$' kvcli get k --timeout 59999
-exits "certs" 0 "--prefix is repeated, so 'a/' is ignored.*--days is ignored" \
+exits "certs" 0 "--prefix is repeated, and only 'b/' counts.*--days is ignored" \
     certs user anna --role read --prefix a/ --prefix b/ --days 3 <<<secret
 
 # ---- long key prefixes ----

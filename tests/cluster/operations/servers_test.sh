@@ -167,6 +167,6 @@ for words in "kvgate --replicas-r" "kvgate --read-quorum" "kvbench --rea" "kvben
     # shellcheck disable=SC2086
     exits "$words sets R" 2 "read-quorum '9'" $words 9
 done
-for command in certs keys; do exits "cluster.sh $command" 0 "Usage: .* $command init" "$TOP/scripts/cluster.sh" $command --help; done
+for command in certs keys; do exits "cluster.sh $command" 0 "Usage: .* $command .*init" "$TOP/scripts/cluster.sh" $command --help; done
 
 done_testing

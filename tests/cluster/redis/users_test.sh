@@ -158,9 +158,10 @@ equals "plain HTTP is told why it gets no answer" "This port requires HTTPS. Use
 kill -HUP "$job"
 soon "a service says how new certificates reach it" 10 grep -q 'event=keys_read .*systemd.* restart the service' "$TMP/web.log"
 kill "$job"
-exits "no entry of a file in UTF-16 is overlooked" 1 'line 1: .*save the file as UTF-8' "$TOP/scripts/keys.sh" user bert --remove --dir "$KEYS"
-must iconv -f UTF-16 -t UTF-8 -o "$KEYS/users.new" "$KEYS/users"
-must mv "$KEYS/users.new" "$KEYS/users"
+make_keys user bert --remove
+equals "no entry of a file in UTF-16 is overlooked" '' "$(tr -d '\0' <"$KEYS/users" | grep -a bert:)"
+make_keys user bert --role write <<<first
+sed -i 's/^/ /; s/$/\r/' "$KEYS/users"
 make_keys user bert --role read <<<other
 equals "a user is replaced in a file that an editor has saved" bert:read "$(grep -ao 'bert:[a-z]*' "$KEYS/users")"
 

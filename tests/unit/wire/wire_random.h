@@ -244,6 +244,22 @@ static void random_follow(struct maker *k, struct message *m)
         m->followed.next = cursor;
 }
 
+static void random_access(struct maker *k, struct message *m)
+{
+    uint32_t count = up_to(k->p, 5);
+    struct access_holder *holders = arena_alloc(k->arena, 5 * sizeof *holders);
+    for (uint32_t i = 0; i < count; i++)
+        holders[i] = (struct access_holder){any_name(k->p, k->arena), any_u64(k->p), any_u64(k->p)};
+    m->access = (struct msg_access){.step = any_u8(k->p, ACCESS_GRANT),
+                                    .status = any_status(k->p),
+                                    .number = any_u64(k->p),
+                                    .gateway = any_u64(k->p),
+                                    .ticket = any_u64(k->p),
+                                    .text = any_blob(k->p, up_to(k->p, 60)),
+                                    .holder_count = count,
+                                    .holders = holders};
+}
+
 static void random_purge(struct maker *k, struct message *m)
 {
     struct prng *p = k->p;

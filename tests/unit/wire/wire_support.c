@@ -7,16 +7,16 @@
 #include "unit/wire/wire_text.h"
 
 const enum message_type all_types[] = {
-    MSG_HELLO,     MSG_WELCOME,      MSG_REFUSED,   MSG_RING_GET,    MSG_RING,         MSG_FOUND,
-    MSG_REQUEST,   MSG_RESPONSE,     MSG_SCAN,      MSG_SCAN_PAGE,   MSG_STATUS_GET,   MSG_STATUS,
-    MSG_STATS_GET, MSG_STATS,        MSG_FAULT,     MSG_FAULT_REPLY, MSG_WRITE,        MSG_WRITE_ACK,
-    MSG_READ,      MSG_READ_REPLY,   MSG_RANGE,     MSG_RANGE_PAGE,  MSG_PING,         MSG_PING_REQ,
-    MSG_ACK,       MSG_NACK,         MSG_SYNC,      MSG_SYNC_REPLY,  MSG_PREPARE,      MSG_PROMISE,
-    MSG_ACCEPT,    MSG_ACCEPTED,     MSG_PREEMPTED, MSG_CHANGE,      MSG_CHANGE_REPLY, MSG_PROGRESS,
-    MSG_ROOTS,     MSG_LEAVES,       MSG_COMPARE,   MSG_COMPARED,    MSG_MERGE,        MSG_MERGED,
-    MSG_REPAIR,    MSG_REPAIR_REPLY, MSG_PURGE,     MSG_PURGE_REPLY, MSG_HEARTBEAT,    MSG_HEARTBEAT_ACK,
-    MSG_LIST_GET,  MSG_LIST,         MSG_FOLLOW,    MSG_FOLLOWED,    MSG_RELAY,        MSG_RELAYED,
-    MSG_SETTLED,
+    MSG_HELLO,     MSG_WELCOME,      MSG_REFUSED,      MSG_RING_GET,    MSG_RING,         MSG_FOUND,
+    MSG_REQUEST,   MSG_RESPONSE,     MSG_SCAN,         MSG_SCAN_PAGE,   MSG_STATUS_GET,   MSG_STATUS,
+    MSG_STATS_GET, MSG_STATS,        MSG_FAULT,        MSG_FAULT_REPLY, MSG_WRITE,        MSG_WRITE_ACK,
+    MSG_READ,      MSG_READ_REPLY,   MSG_RANGE,        MSG_RANGE_PAGE,  MSG_PING,         MSG_PING_REQ,
+    MSG_ACK,       MSG_NACK,         MSG_SYNC,         MSG_SYNC_REPLY,  MSG_PREPARE,      MSG_PROMISE,
+    MSG_ACCEPT,    MSG_ACCEPTED,     MSG_PREEMPTED,    MSG_CHANGE,      MSG_CHANGE_REPLY, MSG_PROGRESS,
+    MSG_ROOTS,     MSG_LEAVES,       MSG_COMPARE,      MSG_COMPARED,    MSG_MERGE,        MSG_MERGED,
+    MSG_REPAIR,    MSG_REPAIR_REPLY, MSG_PURGE,        MSG_PURGE_REPLY, MSG_HEARTBEAT,    MSG_HEARTBEAT_ACK,
+    MSG_LIST_GET,  MSG_LIST,         MSG_FOLLOW,       MSG_FOLLOWED,    MSG_RELAY,        MSG_RELAYED,
+    MSG_SETTLED,   MSG_ACCESS,       MSG_ACCESS_REPLY,
 };
 const size_t all_types_count = sizeof all_types / sizeof all_types[0];
 
@@ -546,6 +546,8 @@ struct message random_message(struct prng *p, struct arena *arena, enum message_
         random_operator(&k, &m);
     else if (type <= MSG_FOLLOWED)
         random_follow(&k, &m);
+    else if (type == MSG_ACCESS || type == MSG_ACCESS_REPLY)
+        random_access(&k, &m);
     else if (type <= MSG_READ_REPLY)
         random_replica(&k, &m);
     else if (type <= MSG_RELAYED)

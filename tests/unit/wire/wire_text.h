@@ -571,6 +571,17 @@ static void say_purge(struct buf *out, const struct message *m)
     }
 }
 
+static void say_access(struct buf *out, const struct msg_access *m)
+{
+    say_status(out, m->status);
+    SAY(out, {"step", m->step}, {"number", m->number}, {"gateway", m->gateway}, {"ticket", m->ticket});
+    say_bytes(out, "text", blob_bytes(m->text));
+    for (uint32_t i = 0; i < m->holder_count; i++) {
+        say_text(out, "\n  holder", m->holders[i].name);
+        SAY(out, {"gateway", m->holders[i].gateway}, {"number", m->holders[i].number});
+    }
+}
+
 static void say_message(struct buf *out, const struct message *m)
 {
     say_text(out, "type", message_name(m->type));
@@ -580,6 +591,8 @@ static void say_message(struct buf *out, const struct message *m)
         say_request(out, m);
     if (m->type == MSG_FOLLOW || m->type == MSG_FOLLOWED)
         say_follow(out, m);
+    if (m->type == MSG_ACCESS || m->type == MSG_ACCESS_REPLY)
+        say_access(out, &m->access);
     say_scan(out, m);
     say_operator(out, m);
     say_replica(out, m);

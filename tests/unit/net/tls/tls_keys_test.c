@@ -21,7 +21,6 @@
 #include "net/tls/readers.h"
 
 #define HOUR_S 3600L
-#define DAY_S  (24 * HOUR_S)
 
 static char folder[] = "/tmp/gureum-keys.XXXXXX";
 static X509 *authority;
