@@ -13,16 +13,16 @@ export KV_BIN
 cluster_programs kvd kvgate
 up secure --nodes 3 --secure
 NODE=$(addr_of 1) REDIS=$(redis_port 1) HTTP=$(http_port 1)
-gureum() { "$TOP/scripts/cluster.sh" certs "$@" --dir "$DIR/keys"; }
+gureum() { cluster "$@"; }
 
 # This gateway never hears from a node, because the cluster does not use these ports. It opens its listener after five seconds.
 UNHEARD=127.0.0.1:$((HTTP + 8))
-must gureum client unheard --role write 127.0.0.1
+must gureum certs client unheard --role write 127.0.0.1
 : >"$TMP/no-users"
 start_job kvgate --http "$UNHEARD" --nodes "127.0.0.1:$((${NODE##*:} + 8))" --tls-dir "$DIR/keys/unheard" --users "$TMP/no-users" 2>"$TMP/unheard.log"
 unheard=$job
 
-must gureum sync --nodes "$KV_NODES" --ports "${NODE##*:},$REDIS,$HTTP"
+must gureum certs sync --nodes "$KV_NODES" --ports "${NODE##*:},$REDIS,$HTTP"
 LOCAL_ENV=$(cluster env | grep -v '^export PATH=')
 unset KV_NODES KV_CLUSTER KV_TLS_DIR KV_KEYS KV_TLS_CRL KV_GATEWAYS KV_TLS_CA KV_PASSWORD_FILE PYTHONPATH
 
@@ -32,7 +32,9 @@ unset KV_NODES KV_CLUSTER KV_TLS_DIR KV_KEYS KV_TLS_CRL KV_GATEWAYS KV_TLS_CA KV
 mkdir "$TMP"/{kv1,app1}
 sudo() { "$@"; }
 scp() { local words=("${@/#app1:/$TMP/app1/}"); cp "${words[@]/#kv1:\/usr\/share\/gureum/$TOP}"; }
-python3() { command "$PYTHON" "$@"; }
+# Python starts a dozen times, so it skips the launcher of a version manager, and keeps the bytecode of the copied package.
+PYTHON=$("$PYTHON" -c 'import sys; print(sys.executable)')
+python3() { PYTHONDONTWRITEBYTECODE='' "$PYTHON" "$@"; }
 
 # typed MACHINE TEXT: runs the page's block that contains the text.
 typed() {
