@@ -200,7 +200,8 @@ struct uv_loop_s; /* uv_loop_t of <uv.h> */
 
 /* All zero is a good default. */
 struct kv_options {
-    const char *nodes;   /* "HOST:PORT,..."; one live one is enough; NULL: KV_NODES_DEFAULT */
+    /* With NULL for `nodes`, the file that $KV_CLIENT_FILE names gives the nodes and the identity (kv_keys.h). */
+    const char *nodes;   /* "HOST:PORT,..."; one live one is enough; NULL: that file, or KV_NODES_DEFAULT */
     const char *cluster; /* its name: nodes of others are refused. NULL: that of the first that answers */
     const char *via;     /* this node only, "HOST:PORT" or name; a name is looked up in the ring. NULL: any */
     uint8_t r;           /* replicas that must answer a get; 0: a majority */

@@ -1,10 +1,13 @@
-/* Clusters that only holders of a key may use (kvd --keys).
+/* TLS, for clusters whose nodes have --tls-dir.
+ *
+ * If its options have no `nodes`, kv_open or kv_connect reads the client file that $KV_CLIENT_FILE names, which `gureum grant`
+ * writes. The file gives the nodes, the cluster's name and the identity. Otherwise, load the credentials yourself:
  *
  *     kv_open(loop, &options, &kv);
  *     if (kv_use_keys(kv, "/etc/myapp/keys") != KV_OK)                 // before the first request
  *         fprintf(stderr, "%s\n", kv_reason());
  *
- * Programs that use it link libkvkeys instead of libkv, which has all of it, and OpenSSL:
+ * Either way, link OpenSSL, and libkvkeys instead of libkv. Plain libkv refuses $KV_CLIENT_FILE with KV_E_INVALID.
  *
  *     cc app.c $(pkg-config --cflags --libs libkvkeys)
  *     cc app.c -lkvkeys -luv -lprotobuf-c -llz4 -lssl -lcrypto -lm
@@ -21,11 +24,13 @@ extern "C" {
 #pragma GCC visibility push(default)
 #endif
 
-/* `dir` has authority.pem, cert.pem and key.pem, as `gureum keys client` makes them. The keys that a certificate may use,
- * and whether it may write them, is for nodes to judge: KV_E_NOT_PERMITTED. KV_E_INVALID: a file is missing, or no good,
- * or others can read the key. */
-/* The handle refuses nodes that are revoked by crl.pem in `dir`, or by the file that $KV_TLS_CRL names. It notices when those
- * files change. Call the function again to use a renewed certificate for new connections. */
+/* `dir` is a directory with authority.pem, cert.pem and key.pem, as `gureum certs client` writes it, or a client file, whose
+ * addresses are then ignored. The nodes enforce the certificate's role and prefix: KV_E_NOT_PERMITTED. KV_E_INVALID: a file
+ * is missing or damaged, or other users can read the private key.
+ *
+ * The handle refuses nodes that are revoked by crl.pem in `dir`, by the list in the client file, or by the file that $KV_TLS_CRL
+ * names. It notices when those lists change. Call the function again to use a renewed certificate for new connections. During
+ * the certificate's last 30 days, the handle writes event=keys_end to its log once a day. */
 int kv_use_keys(struct kv *kv, const char *dir);
 
 /* Returns the key prefix to which the handle's certificate is limited, or "" if there is none. kv_scan and kv_follow return
