@@ -123,7 +123,7 @@ has_lasting_client_file() {
 
 put_client_file() { # FROM
     # shellcheck disable=SC2016 # The inner shell expands the variables.
-    as_caller sh -ec 'new=$(mktemp "$1.XXXXXX"); cat >"$new"; sync "$new"; mv -T "$new" "$1"' - "$(client_file)" <"$1" ||
+    as_caller sh -ec 'umask 077; rm -f "$1.new"; cat >"$1.new"; sync "$1.new"; mv -T "$1.new" "$1"' - "$(client_file)" <"$1" ||
         die "cannot write the client file $(client_file); repeat the command"
     say "wrote your client file $(shown "$(client_file)"), with the identity $NODE-admin"
 }

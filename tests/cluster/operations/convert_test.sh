@@ -52,21 +52,27 @@ between "the conversion was interrupted before each step" 40 "$attempts" 199
 equals "there were never two stores that could start" '[old][][new]' "$states"
 check "nothing is left of the old place" test ! -e "$old"
 exits "the service has all keys" 0 '^300 equal' cli 1 -r 1 check "$TMP/keys.tsv"
+exits "with the client file that has moved to the caller" 0 "export KV_CLIENT_FILE=$HOME/.config/gureum/gureum-[0-9a-f]+.client" gureum 1 env
 check "and the operator's setting" grep -qx 'log_slow = 200' "$etc/n1.conf"
 
 # ---- the service ----
 
 exits "status finds the service" 0 "this machine is n1, with TLS, in $etc.services: gureum@n1 gureum-gate@n1-gate.node: pid" gureum 1 status
 must gureum 1 invite n1
-exits "one join renews it" 0 'installed the new certificates of n1' gureum 1 join n1.invite
+rm "$HOME"/.config/gureum/*.client
+exits "without a client file, root gets the node's credentials" 0 "export KV_KEYS=$etc/keys/n1 " gureum 1 env
+exits "one join renews it" 0 'wrote your client file.*installed the new certificates of n1' gureum 1 join n1.invite
 check "the node has the new certificate" cmp "$etc/authority/n1/cert.pem" "$ROOT/run/gureum@n1.service.credentials/cert.pem"
 exits "--dir takes precedence" 1 'no cluster in elsewhere' gureum 1 status --dir elsewhere
 exits "leave needs --service" 1 'nothing was changed.*leave --service' gureum 1 leave
 exits "so does clean" 0 'nothing to delete.*clean --service --force' gureum 1 clean --force
 check "the data is still there" test -e "$store/CURRENT"
 exits "clean --service keeps the only copy of the data" 1 'last member.*add --force' gureum 1 clean --service
+must gureum 1 invite n1
+serving=$(<"$ROOT/run/gureum-authority.pid")
 exits "unless it is forced" 0 deleted gureum 1 clean --service --force
-equals "and leaves neither files nor enabled units" '' "$(find "$etc" "${store%/*}" -mindepth 1; find "$ROOT/run" -name '*.enabled')"
+equals "and leaves neither files nor enabled units" '' "$(find "$etc" "${store%/*}" "$HOME/.config/gureum" -mindepth 1; find "$ROOT/run" -name '*.enabled')"
+exits "nor the authority's process" 1 '' grep -qs '^State:.[^Z]' <(cat "/proc/$serving/status" 2>/dev/null)
 
 exits "host --service founds a cluster" 0 'n1 is running at kv1:7600' gureum 1 host --service --name n1 --address kv1
 equals "which it cannot found again" '' "$(grep ^initial "$etc/n1.conf")"

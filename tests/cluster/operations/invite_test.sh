@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The commands of deploy.md without a service, on machines in network namespaces, and the life of an invitation: reuse, damage,
-# renewal and revocation. With KV_LONG=1, machines also replace a revoked member, leave, and move to systemd by hand.
+# renewal, grants and revocation. With KV_LONG=1, machines also replace a revoked member, leave, and move to systemd by hand.
 # modes: release
 # shellcheck disable=SC2154 # lib.sh sets job and out
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
@@ -53,22 +53,30 @@ for url in os.environ["KV_GATEWAYS"].split(","):
     os.environ["KV_GATEWAYS"] = url
     print(url, gureum.connect().get("greeting").text)'
 soon_exits "env lets Python use every gateway" 0 'kv2:8080 hello, cloud.*kv3:8080 hello, cloud' in_shell 1 python3 -c "$through_each"
-exits "on another machine, Python says how to give the password" 1 'NotPermitted.*KV_PASSWORD' in_shell 2 python3 -c "$through_each"
+soon_exits "also on a machine that has joined" 0 'kv3:8080 hello, cloud' in_shell 2 python3 -c "$through_each"
+exits "env exports one identity, and defines no function" 0 "^KV_CLIENT_FILE=$(home 2)/admin.client.KV_CLUSTER=[^=]*KV_GATEWAYS=[^=]*KV_NODES=[^=]*$" \
+    on 2 env -i KV_KEYS=a KV_TLS_DIR=b KV_USER=c KV_PASSWORD=d bash -c 'eval "$("$1" env)" && declare -F && env | grep ^KV_ | sort' - "$GUREUM"
+equals "only its owner can read the client file" 600 "$(stat -c %a "$(home 2)/admin.client")"
+equals "no private key of n2 is on the first machine" '' \
+    "$(grep -rlFf <(awk '/BEGIN.*PRIVATE/ { getline; getline; print }' "$(home 2)"/{admin.client,etc/keys/*/key.pem}) "$DIR/n1/"{*.invite,.cluster/authority})"
+equals "no machine has users in a file" '' "$(cat "$DIR"/n[123]/.cluster/etc/keys/users)"
 equals "a gateway refuses a client without a password" 401 "$(https -o /dev/null -w '%{http_code}' https://kv2:8080/kv/greeting)"
 exits "a node refuses a client without a certificate" 6 not_permitted on 0 kvcli -n kv2:7600 get greeting
 
 # ---- a file that is used again, or is not what it should be ----
 
 processes=$(cat "$(home 2)"/*.pid)
-exits "on its own machine, the same file changes nothing" 0 'already uses n2.invite' gureum 2 join n2.invite
+exits "on its own machine, the same file changes nothing" 0 'already uses n2.invite, so there is nothing to renew' gureum 2 join n2.invite
 give n2 4
-exits "on another machine it is refused" 1 'the name n2 is taken by the member at kv2:7600, which is alive' gureum 4 join n2.invite
+exits "on another machine it is refused" 1 'n2.invite was used or revoked' gureum 4 join n2.invite
 give n3 2
 exits "a member refuses another member's file" 1 'already n2 of the cluster.*use n2.invite$' gureum 2 join n3.invite
 must gureum 3 down
+must gureum 1 invite n3
 give n3 4
 exits "a file does not replace a member that is down" 1 'the name n3 is taken' gureum 4 join n3.invite --address kv4
-must gureum 3 up
+give n3 3
+exits "that refusal has not used the file up" 0 'installed the new certificates of n3.*n3 is running' gureum 3 join n3.invite
 
 must gureum 1 invite n4=kv4
 # refuses TEXT PATTERN SED
@@ -78,90 +86,82 @@ refuses() {
 }
 refuses "a truncated file is refused" 'last line \[end\] is missing' '30,$d'
 refuses "another kind of file is refused" 'is not an invitation' '3,$d'
-refuses "a newer format is refused" 'newer release' 's/^format = 1/format = 2/'
+refuses "a newer format is refused" 'newer release' 's/^format = 2/format = 3/'
 refuses "a setting is data" 'no valid host' 's/^host = .*/host = $(touch ran)/'
 refuses "UTF-16 is named" 'save it as UTF-8' 's/./&\x00/g'
 refuses "and so is a no-break space" 'line 3 has .* no-break space' '/^[a-z]* = / s/ /\xc2\xa0/g'
-refuses "a file cannot choose a path" 'line [0-9]+ is not understood' 's|^\[users\]|[../ran]|'
+refuses "a file cannot choose a path" 'line [0-9]+ is not understood' 's|^\[key.pem\]|[../ran]|'
 refuses "the name must be the certificate's" 'not issued to n5' 's/^name = n4/name = n5/'
 refuses "a file for another machine is refused" 'written for kv3, but kv3 \(10.213.1.3\) is not an address of this machine' '/^#/d; s/^host = kv4/host = kv3/'
-refuses "a changed password hash is refused" 'does not match its checksum' '/^admin:/ s/.\{8\}$/00000000/'
-refuses "so is half a user, also without a checksum" 'gateway user admin is incomplete' '/^#/d; /^admin:/ s/.$//'
+refuses "a changed setting is refused" 'does not match its checksum' 's/^ports = 7600/ports = 7601/'
 refuses "two invitations in one file are refused" 'a second invitation' "\$r $DIR/n1/n2.invite"
 refuses "so is a file without its line breaks" 'line breaks were removed' '/^format/ { N; s/\n/ /; }'
 refuses "the source text of a mail is refused" 'quoted-printable' 's/=/=3D/g'
 equals "the refusals have left nothing behind" '' "$(find "$DIR/n4" -name .cluster -o -name ran)"
 exits "invite checks all its arguments first" 2 "'kv6:7600' is not a host name" gureum 1 invite n5=kv5 n6=kv6:7600
 check "and then writes no file" test ! -e "$DIR/n1/n5.invite"
+exits "a client cannot take a machine's name" 1 '^gureum: the name n2 belongs to the machine n2' gureum 1 grant n2 --role read
+exits "revoke spares this machine" 1 'n1 is this machine' gureum 1 revoke n1
 exits "only the machine with the authority invites" 1 'does not have the certificate authority' gureum 2 invite n5=kv5
 
 # ---- renewal ----
 
 cp -a "$(home 1)/authority" "$TMP/first-backup"
 cp -p "$DIR/n2/n2.invite" "$DIR/n2/old.invite"
+cp "$(home 2)/admin.client" "$TMP/admin.client"
 echo 'log_slow = 200' >>"$(home 2)/etc/n2.conf"
 sed -i 's/^nodes = .*/nodes = "127.0.0.1:7600,kv3:7600"/; s/^host = .*/host = "kv2,lb.example.org"/' "$(home 2)/etc/n2-gate.conf"
 cp "$(home 2)/etc/n2-gate.conf" "$TMP/gate.conf"
-must gureum 1 certs user maps --role read --prefix 'die Städte/am Fluss, und ein langer Name: 구름/' --dir .cluster/authority <<<password
-must gureum 1 certs user app --role write --dir .cluster/authority <<<'app password'
-exits "a member is invited again by its name" 0 'n2 is a member, so joining with this file renews' gureum 1 invite n2 --days 700
+exits "a user is added with one command" 0 'gateways that have the change:( n[123]-gate){3}' gureum 1 certs user app --role write <<<'app password'
+exits "and can log in at once" 0 '^hello, cloud$' https -u 'app:app password' https://kv2:8080/kv/greeting
+exits "a member is invited again, with further names" 0 'n2 is a member, so joining with this file renews' gureum 1 invite n2=kv2,lb.example.org,10.213.1.2
 give n2 2
 exits "join installs the new certificates" 0 'installed the new certificates of n2' gureum 2 join n2.invite
 soon "the node presents the new certificate" 10 serves 2 7600 n2
 soon "so does the gateway" 10 serves 2 8080 n2-gate
-soon_exits "the gateway knows the new user" 0 '^hello, cloud$' https -u 'app:app password' https://kv2:8080/kv/greeting
+check "the operator's client file stays" cmp "$TMP/admin.client" "$(home 2)/admin.client"
+check "the certificate lasts nine years or more" openssl x509 -in "$(home 2)/etc/keys/n2/cert.pem" -noout -checkend $((9 * 365 * 86400))
 equals "nothing was restarted" "$processes" "$(cat "$(home 2)"/*.pid)"
 check "the operator's setting is kept" grep -qx 'log_slow = 200' "$(home 2)/etc/n2.conf"
 check "so are values that the operator has changed" cmp "$TMP/gate.conf" "$(home 2)/etc/n2-gate.conf"
-exits "the old file does not undo the renewal" 1 'older than the invitation that this machine uses' gureum 2 join old.invite
+exits "the old file does not undo the renewal" 1 'was used or revoked' gureum 2 join old.invite
 equals "everyone can read the authority's certificate" '644 644' "$(stat -c %a "$(home 2)/etc/authority.pem" "$(home 1)/authority/authority.pem" | xargs)"
 
-rm -r "$(home 2)/etc/keys/n2"
-exits "the same file restores lost certificates" 0 'installed the new certificates of n2' gureum 2 join n2.invite
 rm -r "$(home 1)/etc/keys/n1"
 check "the first machine can invite itself after such a loss" gureum 1 invite n1
 exits "and gets its certificates back" 0 'installed the new certificates of n1' gureum 1 join n1.invite
 
-mkdir "$TMP/fast"
-printf '#!/bin/bash\nexec %s "${@/#+%%s%%3N/+$(($(%s +%%s) + 1800))000}"\n' "$(command -v date)"{,} >"$TMP/fast/date"
-chmod +x "$TMP/fast/date"
-PATH=$TMP/fast:$PATH must gureum 1 invite n2
-between "an invitation comes from a fast clock" $((EPOCHSECONDS + 1000)) "$(sed -n 's/^issued = \(.*\).../\1/p' "$DIR/n1/n2.invite")" $((EPOCHSECONDS + 1800))
-give n2 2
-must gureum 2 join n2.invite
-SUDO_UID=65534 SUDO_GID=65534 must gureum 1 invite n2
+SUDO_UID=65534 SUDO_GID=65534 must gureum 1 invite n2 --days 700
 equals "an invitation that is made under sudo belongs to the caller" '65534 600' "$(stat -c '%u %a' "$DIR/n1/n2.invite")"
-give n2 2
-exits "the next one is not refused as older" 0 'installed the new certificates of n2' gureum 2 join n2.invite
-
-# reshaped TEXT COMMAND: the reshaped file gives exactly the files of the original.
-reshaped() {
-    (umask 077 && eval "$2" <"$DIR/n1/n2.invite" >"$DIR/n2/mail.invite")
-    sed -i 's/^ISSUED=.*/ISSUED=1/' "$(home 2)/machine.conf"
-    rm "$(home 2)/etc/keys/users"
-    exits "an invitation works $1" 0 'installed the new certificates of n2' gureum 2 join mail.invite
-    check "and its files are whole" diff -r "$TMP/etc" "$(home 2)/etc"
-}
-cp -a "$(home 2)/etc" "$TMP/etc"
-reshaped "quoted and wrapped in a mail" "{ echo Hello,; fold -s -w 40 | sed 's/^/  > /'; printf -- '-- \nA signature\n'; }"
-reshaped "wrapped without its checksum, as release 0.7.0 wrote it" "grep -v '^#' | fold -w 40"
+(umask 077 && { echo Hello,; fold -s -w 40 | sed 's/^/  > /'; printf -- '-- \nSchöne Grüße\n'; } <"$DIR/n1/n2.invite" >"$DIR/n2/mail.invite")
+rm -r "$(home 2)"/{etc/keys/n2,admin.client}
+exits "a file that was quoted and wrapped in a mail restores lost credentials" 0 'wrote your client file.*installed the new certificates of n2' gureum 2 join mail.invite
+soon "the gateway presents the new certificate" 10 serves 2 8080 n2-gate
+for name in lb.example.org 10.213.1.2; do
+    check "the renewal has kept the name $name" https --connect-to ::kv2: "https://$name:8080/healthz"
+done
+exits "--days limits the certificate" 1 'will expire' openssl x509 -in "$(home 2)/etc/keys/n2/cert.pem" -noout -checkend $((701 * 86400))
+exits "the lost client file is revoked" 7 revoked on 0 kvcli --tls-dir "$(install -m 600 "$TMP/admin.client" "$TMP/lost" && echo "$TMP/lost")" -n kv1:7600 get greeting
 
 # ---- revocation ----
 
 give n4 4
 exits "an unused invitation is revoked" 0 'revoked the certificates of n4' gureum 1 revoke n4
-await 10 grep -q 'event=crl_read revoked=66' "$DIR/n1/log"
-exits "it is refused, although only one member has the list" 1 'were revoked' gureum 4 join n4.invite
+exits "and is then refused" 1 'was used or revoked' gureum 4 join n4.invite
+must gureum 1 grant shop --role write --prefix shop/
+shop() { on 0 env KV_CLIENT_FILE="$DIR/n1/shop.client" kvcli --timeout "$DEADLINE_MS" --via "kv$1:7600" put shop/1 paid; }
+check "a client file writes" shop 2
 must gureum 1 invite n4=kv4
 give n4 4
+exits "one command revokes a client file and a user" 0 'nodes that have the change:( n[123]){3}' gureum 1 revoke shop app
+exits "the client can no longer write" 7 revoked shop 2
 exits "a new invitation works" 0 'the cluster has 4 members' gureum 4 join n4.invite
-
-must gureum 1 invite n3
-cp -a "$(home 1)/authority" "$TMP/backup"
+exits "the late join does not revive the client file" 7 revoked shop 4
+equals "nor the user" 401 "$(https -o /dev/null -w '%{http_code}' -u 'app:app password' https://kv4:8080/kv/greeting)"
 
 # The backup is older than all certificates that n2 uses.
 cp -a "$TMP/first-backup" "$(home 4)/authority"
-exits "an old backup of the authority revokes on another member" 0 'is revoked again.*revoked the certificates of n2' gureum 4 revoke n2
+exits "an old backup of the authority revokes on another member" 0 'revoked the certificates of n2.*kvcli node remove n2' gureum 4 revoke n2
 for name in n2 n2-gate; do
     exits "its list has the later certificate of $name" 2 'error 23 ' \
         openssl verify -crl_check -CAfile "$(home 4)/etc/authority.pem" -CRLfile "$(home 4)/etc/crl.pem" "$(home 2)/etc/keys/$name/cert.pem"
@@ -169,29 +169,27 @@ done
 check "but not that of another machine" \
     openssl verify -crl_check -CAfile "$(home 4)/etc/authority.pem" -CRLfile "$(home 4)/etc/crl.pem" "$(home 4)/etc/keys/n4/cert.pem"
 rm -r "$(home 4)/authority"
-cp "$(home 1)/etc/crl.pem" "$(home 4)/etc/"
 
-must gureum 1 revoke n2
-for i in 3 4; do cp "$(home 1)/etc/crl.pem" "$(home "$i")/etc/"; done
 soon_exits "a revoked member counts as dead" 0 'n2 dead' members 3
 exits "and cannot read" 7 revoked on 2 kvcli --tls-dir .cluster/etc/keys/n2 -n kv3:7600 --via kv3:7600 get greeting
 soon_exits "up on that machine names the cause" 1 'certificates of n2 are revoked' gureum 2 up
-give n3 3
-must gureum 3 join n3.invite
-check "an invitation from before the revocation does not undo it" cmp "$(home 1)/etc/crl.pem" "$(home 3)/etc/crl.pem"
 EXPECTED_ERRORS='/n2/'
 [ -n "${KV_LONG:-}" ] || { stop_machines; done_testing; }
 
-cp -a "$TMP/backup" "$(home 3)/authority"
-exits "an old backup of the authority invites on another member" 0 'is revoked again' gureum 3 invite n5=kv5
-equals "and its invitation has all revocations" "$(revoked <"$(home 1)/etc/crl.pem")" \
-    "$(sed -n '/BEGIN X509 CRL/,/END X509 CRL/p' "$DIR/n3/n5.invite" | revoked)"
-
 must gureum 2 clean --force
+must gureum 1 certs user app --role write <<<'app password'
 must gureum 1 invite n2=kv2
 give n2 2
 soon_exits "the revoked member is removed" 0 'done' cli 1 node remove n2
-exits "its name is then free again" 0 'the cluster has 4 members' gureum 2 join n2.invite
+must gureum 1 down
+exits "a join needs the first machine" 1 "certificate authority has not answered.*'gureum up' there" gureum 2 join n2.invite --timeout 3
+must gureum 1 up
+must gureum 1 invite n2
+give n2 2
+firewall 2 'tcp dport 7600 drop'
+exits "a join behind a firewall is withdrawn" 1 'join was withdrawn|undone the join' gureum 2 join n2.invite --timeout 10
+firewall 2
+exits "the same file then works, under the name that is free again" 0 'the cluster has 4 members' gureum 2 join n2.invite
 
 # ---- expiry ----
 
@@ -203,6 +201,13 @@ must gureum 1 invite n3
 give n3 3
 exits "a renewal also helps after the expiry" 0 'installed the new certificates of n3.*n3 is running' gureum 3 join n3.invite
 await 30 all_see 4 1 2 3 4
+
+# The reason of each attempt has the current time.
+mkdir "$TMP/ticking"
+ln -s "$KV_BIN"/{kvd,kvgate,kvcerts} "$TMP/ticking"
+printf '#!/bin/sh\necho "kvcli: the certificate has expired; it is now $(date +%%T)" >&2\nexit 7\n' | install /dev/stdin "$TMP/ticking/kvcli"
+exits "up keeps its timeout although the reason has a new time" 1 'no progress for 4 s' on 3 timeout 30 "$GUREUM" up --timeout 4 --bin "$TMP/ticking"
+must gureum 3 up --bin "$KV_BIN"
 
 # ---- leaving ----
 
