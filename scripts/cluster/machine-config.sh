@@ -46,7 +46,7 @@ derived_settings() {
     echo "node initial $([ "$RUNNER/$STAGE" != service/founding ] || echo "$NODE=${SEEDS%%,*}")"
     echo "gateway nodes $(address_list "$(own_node)" "${seeds[@]}")" # The gateway exports the first node's metrics.
     echo "gateway announce $HOST"
-    [ -z "$HOST" ] || is_ip "$HOST" || echo "gateway host $HOST"
+    echo "gateway host $({ is_ip "$HOST" || echo "$HOST"; lines_of_list "$NAMES"; } | awk 'NF && !seen[$0]++' | paste -sd ,)"
 }
 
 # Writes the derived settings that have changed, and then the record. A value that the operator has chosen stays, except that
@@ -55,14 +55,14 @@ save_machine_and_settings() {
     local part name value current
     local -A before=()
     # shellcheck disable=SC1090
-    [ ! -e "$RECORD" ] || while read -r part name value; do before[$name]=$value; done < <(. "$RECORD" && derived_settings)
+    [ ! -e "$RECORD" ] || while read -r part name value; do before[$name]=$value; done < <(NAMES= && . "$RECORD" && derived_settings)
     while read -r part name value; do
         current=$(setting "$part" "$name")
         [[ $value != "${before[$name]:-}" && $value != "$current" ]] || continue
         if [[ $current = "${before[$name]:-}" || $name = @(advertise|initial) ]]; then
             set_setting "$part" "$name" "$value"
         elif [[ $name = @(announce|host) ]]; then
-            say_wrapped "note: '$name' in $(shown "$(conf_of "$part")") was changed by hand, and is kept. The machine's address is now ${HOST:-found at each start}." >&2
+            say_wrapped "note: '$name' in $(shown "$(conf_of "$part")") was changed by hand, and is kept. Its default is now ${value:-empty}." >&2
         fi
     done < <(derived_settings)
     machine_save

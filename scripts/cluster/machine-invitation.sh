@@ -211,9 +211,11 @@ install_invitation() {
     put_file 644 "$SCRATCH/authority.pem" "$ETC/authority.pem" # Clients need it, and cannot enter the directory of the keys.
     ln -sfn ../users "$(keys_of_node)-gate/users" # systemd, too, puts the users beside the gateway's certificate.
     ! is_enrolled || [ ! -e "$DIR/enrolled/admin.client" ] || put_client_file "$DIR/enrolled/admin.client"
-    # shellcheck disable=SC2034 # machine_save writes it.
-    USED=${INVITED[serial]}
+    # shellcheck disable=SC2034 # machine_save writes them.
+    USED=${INVITED[serial]} NAMES=$(gateway_names | sed -n '/^DNS:localhost$/d; s/^DNS://p' | paste -sd ,)
 }
+
+gateway_names() { openssl x509 -in "$(keys_of_node)-gate/cert.pem" -noout -ext subjectAltName | tr -s ', ' '\n'; }
 
 # The users of an invitation of format 1 may have been removed since, so they count only in a cluster without an access list.
 # The node knows that when it serves requests.

@@ -89,8 +89,7 @@ note_forwarding() {
 }
 
 warn_of_other_address() {
-    [ "${GIVEN[address]:-${INVITED[host]}}" = "${INVITED[host]}" ] ||
-        [[ "$(openssl x509 -in "$(keys_of_node)-gate/cert.pem" -noout -ext subjectAltName)," = *":${GIVEN[address]},"* ]] ||
+    [[ ${GIVEN[address]:-${INVITED[host]}} = "${INVITED[host]}" || $(gateway_names)$'\n' = *":${GIVEN[address]}"$'\n'* ]] ||
         say_wrapped "warning: the gateway's certificate names ${INVITED[host]}, so its clients cannot verify it as ${GIVEN[address]}. Run '$(public_name) invite $NODE=${GIVEN[address]}' on the first machine, and join here with the new file." >&2
 }
 
@@ -282,7 +281,8 @@ issue_order() { echo "$(date -d "$(openssl x509 -in "$1" -noout -startdate | cut
 
 # A member takes new certificates and seeds from an invitation, without a restart.
 renew_machine() {
-    local before=$HOST known
+    local before=$HOST known names
+    names=$(setting gateway host)
     [ "${INVITED[cluster]}" = "$CLUSTER" ] || already_member ", and $INVITATION is for the cluster ${INVITED[cluster]}"
     [ "${INVITED[name]}" = "$NODE" ] ||
         die "this machine is already $NODE of the cluster $CLUSTER, and $INVITATION is for ${INVITED[name]}; to renew this machine, use $NODE.invite"
@@ -313,6 +313,7 @@ renew_machine() {
             return
         fi
         [ "$HOST" = "$before" ] || stop_parts TERM
+        [ "$(setting gateway host)" = "$names" ] || stop_gateway # It reads the names that it accepts only when it starts.
         unset 'GIVEN[address]'
     fi
     reload_parts # An interrupted renewal may have installed the files.

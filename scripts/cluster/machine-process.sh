@@ -14,6 +14,12 @@ reload_parts() { "${RUNNER}_reload"; }
 part_log() { "${RUNNER}_log" "$1"; }
 log_place() { "${RUNNER}_log_place" "$1"; }
 parts_gone() { ! find_part node && ! find_part gateway; }
+gateway_gone() { ! find_part gateway; }
+
+stop_gateway() {
+    if [ "$RUNNER" = service ]; then systemctl stop "$(unit_of gateway).service"; elif find_part gateway; then send_signal TERM; fi
+    wait_until "the gateway to stop" gateway_gone
+}
 
 # last_error PART: sets CODE and REASON from the error with which a program has ended. Both are empty if there is none.
 last_error() { read_error < <(part_log "$1"); }

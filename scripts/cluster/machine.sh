@@ -11,6 +11,7 @@
 DEFAULT_PORTS=7600,6379,8080
 # shellcheck disable=SC2034 # machine_save and the other parts read these variables.
 NODE='' HOST='' ANY='' PORTS='' SEEDS='' FORWARDED='' HOSTS=()
+NAMES='' # The host names in the gateway's certificate.
 USED=''  # The serial number of the invitation that was used last.
 SAVED='' # yes if host has found the authority in place.
 STAGE='' # founding, joining or member
@@ -113,7 +114,7 @@ resolve_directory() {
 
 machine_save() {
     local name
-    for name in NODE HOST FORWARDED ANY CLUSTER SECURE SEEDS USED SAVED STAGE BIN; do printf '%s=%q\n' "$name" "${!name}"; done >"$RECORD.$$"
+    for name in NODE HOST NAMES FORWARDED ANY CLUSTER SECURE SEEDS USED SAVED STAGE BIN; do printf '%s=%q\n' "$name" "${!name}"; done >"$RECORD.$$"
     echo "PORTS=$PORTS" >>"$RECORD.$$"
     chmod 644 "$RECORD.$$"
     sync "$RECORD.$$"

@@ -37,7 +37,7 @@
 
 SYSTEMS=$TMP/systems
 SYSTEM_CACHE=${KV_SYSTEM_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/gureum/systems}
-SYSTEM_TOOLS='systemd, systemd-sysv, dbus, libpam-systemd, sudo, openssh-server, curl, redis-tools, openssl, iproute2, procps, bind9-dnsutils'
+SYSTEM_TOOLS='systemd, systemd-sysv, dbus, libpam-systemd, sudo, openssh-server, curl, redis-tools, openssl, iproute2, procps, bind9-dnsutils, python3'
 
 # ---- packages ----
 

@@ -37,7 +37,7 @@ https() { on 0 curl -sS --cacert "$(home 1)/authority/authority.pem" "$@"; }
 
 # ---- the manual ----
 
-exits "host and invite say what to back up, and what an invitation grants" 0 'gureum up --service.*Back up .cluster/authority.*read and write all data' typed 1 'gureum host'
+exits "host and invite say what to back up, and what an invitation grants" 0 'gureum up --service.*Back up .cluster/authority.*read and write all.*change the ring' typed 1 'gureum host'
 [ "$FAILED" = 0 ] || exit
 equals "an invitation has mode 600" 600 "$(stat -c %a "$DIR/n1/n2.invite")"
 equals "it lacks the authority's key" 0 "$(grep -cF "$(sed -n 2p "$(home 1)/authority/authority.key")" "$DIR/n1/n2.invite")"
@@ -131,6 +131,11 @@ rm -r "$(home 1)/etc/keys/n1"
 check "the first machine can invite itself after such a loss" gureum 1 invite n1
 exits "and gets its certificates back" 0 'installed the new certificates of n1' gureum 1 join n1.invite
 
+if [ -n "${KV_LONG:-}" ]; then
+    must gureum 1 invite n3=kv3,lb.example.org
+    must gureum 3 join "$DIR/n1/n3.invite"
+    check "a running gateway gets a further name" https -f --connect-to ::kv3: https://lb.example.org:8080/healthz
+fi
 SUDO_UID=65534 SUDO_GID=65534 must gureum 1 invite n2 --days 700
 equals "an invitation that is made under sudo belongs to the caller" '65534 600' "$(stat -c '%u %a' "$DIR/n1/n2.invite")"
 (umask 077 && { echo Hello,; fold -s -w 40 | sed 's/^/  > /'; printf -- '-- \nSchöne Grüße\n'; } <"$DIR/n1/n2.invite" >"$DIR/n2/mail.invite")
@@ -138,7 +143,7 @@ rm -r "$(home 2)"/{etc/keys/n2,admin.client}
 exits "a file that was quoted and wrapped in a mail restores lost credentials" 0 'wrote your client file.*installed the new certificates of n2' gureum 2 join mail.invite
 soon "the gateway presents the new certificate" 10 serves 2 8080 n2-gate
 for name in lb.example.org 10.213.1.2; do
-    check "the renewal has kept the name $name" https --connect-to ::kv2: "https://$name:8080/healthz"
+    check "the renewal has kept the name $name" https -f --connect-to ::kv2: "https://$name:8080/healthz"
 done
 exits "--days limits the certificate" 1 'will expire' openssl x509 -in "$(home 2)/etc/keys/n2/cert.pem" -noout -checkend $((701 * 86400))
 exits "the lost client file is revoked" 7 revoked on 0 kvcli --tls-dir "$(install -m 600 "$TMP/admin.client" "$TMP/lost" && echo "$TMP/lost")" -n kv1:7600 get greeting

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # deploy.md as typed, on systems with a real systemd and the package: the setup, reboots with late volumes, and every row of
-# "Later changes". A client writes throughout, and no acknowledged write may be lost.
+# "Later changes". A client writes throughout, and no acknowledged write may be lost. Then come clients.md, and the rebuild of recovery.md.
 # modes: none
 # long
 # time-limit: 2400
@@ -23,10 +23,10 @@ fresh_systems() {
 # renew FIRST I...: FIRST has the authority.
 renew() {
     local i names=("${@:2}")
-    must row "$1" 'Renew the' 1 "s/n1 n2 n3/${names[*]/#/n}/"
+    must row "$1" 'Renew one' 1 "s/n2/${names[*]/#/n}/"
     for i in "${@:2}"; do
         [ "$i" = "$1" ] || send "$1" "n$i" "$i"
-        must row "$i" 'Renew the' 2 "s/n1/n$i/"
+        must row "$i" 'Renew one' 2 "s/n2/n$i/"
     done
 }
 
@@ -48,6 +48,10 @@ soon_exits "HTTP and Redis clients log in" 0 '^hello, cloudhello, cloud' block 1
 exits "the commands work in any directory" 0 'this machine is n2' type_in 2 'cd /tmp; sudo gureum status'
 equals "there is no second configuration" '' "$(as_root 1 'find /home /root -name "*.conf"')"
 equals "other users can read no secret" '' "$(as_user 1 'grep -rlsE "PRIVATE KEY|^admin:" /etc/gureum; cat /etc/gureum/password 2>/dev/null')"
+equals "the operator owns the client file" 'operator 600' "$(as_user 2 'stat -c "%U %a" .config/gureum/*.client')"
+exits "a locked job runs as the operator" 0 '^operator$' type_in 2 'kvcli lock job -- id -un'
+must type_in 2 'kvcli put db/password hunter2'
+exits "and no value reaches the journal" 1 '' as_root 2 'journalctl | grep hunter2'
 equals "the founder cannot found the cluster again" '' "$(as_root 1 'grep ^initial /etc/gureum/n1.conf')"
 start_writer /etc/gureum
 
@@ -93,17 +97,46 @@ exits "status shows a changed port" 0 'Redis port 6400' type_in 2 'sudo gureum s
 
 # ---- users, certificates and renewal ----
 
-exits "a new user needs a renewal" 0 'next: .*renew' row 1 'Add a [gateway' 1 <<<'app password'
 as_root 1 'tar -C /etc/gureum -c authority' >"$TMP/authority.tar"
-must row 1 'Issue a' 1
-exits "a client's certificate works" 0 '^hello, cloud$' as_root 1 'kvcli -n kv2:7600 --tls-dir /etc/gureum/authority/billing get greeting'
-earlier="$(main_pids 2) $(as_root 2 'cat /etc/gureum/*.conf')"
-renew 1 1 2 3
-soon_exits "a renewal brings the new user" 0 '^hello, cloud$' https 2 /kv/greeting -u 'app:app password'
-equals "it restarts nothing, and keeps the settings" "$earlier" "$(main_pids 2) $(as_root 2 'cat /etc/gureum/*.conf')"
+exits "one command adds a user" 0 'gateways that have the change:( n[123]-gate){3}' row 1 'Add a [gateway' 1 <<<'app password'
+exits "who can log in at once" 0 '^hello, cloud$' https 2 /kv/greeting -u 'app:app password'
 
-must as_root 1 'date() { command date "${@/+365 days/+20 seconds}"; } && export -f date &&
-    gureum invite n3 && scp n3.invite kv3: && ssh kv3 gureum join n3.invite'
+# page I TEXT: types the block of clients.md that contains the text. The client machine is kv4.
+page() {
+    local page=$TOP/docs/operating/clients.md lines
+    lines=$(block_with "$page" "$2" | sed s/app1/kv4/)
+    [ -n "$lines" ] && as_user "$1" "set -e; $([ "$1" != 4 ] || block_with "$page" 'export KV_CLIENT_FILE')"$'\n'"$lines"
+}
+must page 1 'gureum grant shop '
+exits "a client machine needs one file" 0 '^paid$' page 4 'kvcli put'
+for client in redis-cli 'curl --config'; do exits "$client works with it" 0 '^paid$' page 4 "$client"; done
+exits "so does Python" 0 '^paid$' page 4 python3
+must page 1 'gureum grant shop2'
+must row 3 'Stop and' 1
+exits "access is taken away while a machine is down" 0 'n3 lacks the change' page 1 'gureum revoke'
+exits "the client is refused" 7 revoked page 4 'kvcli put'
+must row 3 'Stop and' 2
+exits "also by that machine" 7 revoked as_user 4 'KV_CLIENT_FILE=shop.client kvcli --via kv3:7600 get shop/42'
+must row 1 'Give an application' 1 's/shop /third /'
+must row 1 'Take access' 1 s/shop/third/
+exits "the list shows who has access" 0 'shop2 +gureum:client:write:shop/.*third .*revoked' row 1 'Take access' 2
+
+must as_user 2 'rm -r .config/gureum && ln -s /etc/gureum .config/gureum'
+exits "env names the command that gives a client file" 1 'no client file.*sudo gureum grant operator --role admin' as_user 2 'gureum env'
+renew 1 2
+equals "root follows no link of the operator" '' "$(as_root 2 'find /etc/gureum -name "*.client*"')"
+must as_user 2 'rm .config/gureum'
+earlier="$(main_pids 2) $(as_root 2 'cat /etc/gureum/*.conf')"
+must row 1 "Change a gateway's" 1
+send 1 n2 2
+exits "a renewal gives the operator a new client file" 0 'wrote your client file' row 2 "Change a gateway's" 2
+equals "it restarts nothing, and keeps the settings" "$earlier" "$(main_pids 2) $(as_root 2 'cat /etc/gureum/*.conf')"
+soon "clients verify a further name" 10 on_network curl -fsS --cacert "$TMP/authority.pem" --connect-to ::192.0.2.2: https://lb.example.org:8080/healthz
+
+as_root 1 'tar -C /etc/gureum -c authority' | tar -x -C "$TMP"
+as_root 3 'tar -C /etc/gureum/keys -c n3' | tar -x -C "$TMP"
+expired "$TMP/authority" ../n3
+must as_root 3 'cat >/etc/gureum/keys/n3/cert.pem' <"$TMP/n3/cert.pem"
 soon_exits "status names an expired certificate" 0 'next: The certificates of n3 have expired' type_in 3 'sudo gureum status'
 equals "and does not speak of lost data" '' "$(grep -i 'data is lost' <<<"$out")"
 reboot_system 3
@@ -129,7 +162,6 @@ exits "a machine leaves" 0 'n4 has left the cluster' row 4 'Take a machine' 1
 equals "and keeps neither files nor units" '' \
     "$(as_root 4 'find /etc/gureum /var/lib/{private/,}gureum -mindepth 1; find /etc/systemd -name "gureum*"; pgrep "kvd|kvgate"')"
 must row 1 'Revoke a' 1
-renew 1 2 3
 for i in 1 2 3; do
     soon_exits "n$i refuses a revoked machine" 7 revoked as_root 4 "kvcli --tls-dir old-keys -n kv$i:7600 --via kv$i:7600 put stolen 1"
 done
@@ -151,7 +183,6 @@ as_root 3 'tar -C /etc/gureum/keys -c n3' >"$TMP/lost-keys.tar"
 discard_system 3
 must row 1 'Replace a lost machine' 1
 soon_exits "a lost machine is removed" 0 'done' row 1 'Replace a lost machine' 2
-renew 1 2 4
 fresh_systems 3
 must row 1 'Replace a lost machine' 3
 send 1 n3 3
@@ -167,7 +198,6 @@ discard_system 1
 must as_root 2 'tar -C /etc/gureum -x' <"$TMP/authority.tar"
 must row 2 'Replace a lost machine' 1 s/n3/n1/
 soon_exits "the first machine is removed" 0 'done' row 2 'Replace a lost machine' 2 s/n3/n1/
-renew 2 3 4
 fresh_systems 1
 must row 2 'Replace a lost machine' 3 s/3/1/g
 send 2 n1 1
@@ -179,4 +209,15 @@ soon "the cluster is healthy in the end" 90 has_members 1 4
 nothing_is_lost 1
 exits "clean --force deletes a member" 0 deleted row 4 'Delete a' 1 's/$/ --force/'
 all_rows_were_typed
+
+# ---- a rebuild ----
+
+must kv 2 backup monday
+as_root 2 'tar -c -C /etc/gureum authority -C ~operator monday' >"$TMP/saved.tar"
+discard_system 1 2 3
+fresh_systems 1
+must as_user 1 'tar -x' <"$TMP/saved.tar"
+exits "host accepts the saved authority" 0 'n1 is running' type_in 1 "$(block_with "$TOP/docs/operating/recovery.md" 'gureum host --service')"
+must type_in 1 "$(block_with "$TOP/docs/operating/recovery.md" 'kvcli restore')"
+exits "an old client file reads the restored data" 0 '^paid$' as_user 4 "KV_CLIENT_FILE=shop2.client kvcli --timeout $DEADLINE_MS get shop/42"
 done_testing

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Three machines that the package of the previous release has set up become services under a real systemd: one plainly, one that
-# was handed over by hand, and one across file systems with an interruption before every step. Then the loop of upgrade.md runs.
+# was handed over by hand, and one across file systems with an interruption before every step. Then the commands of upgrade.md run.
 # modes: none
 # long
 # time-limit: 1800
@@ -25,6 +25,9 @@ must type_in 2 "$(block_with <(git -C "$TOP" show b3840b5b:docs/operating/deploy
 must as_root 2 'echo "log_slow = 200" >>/etc/gureum/n2.conf'
 start_writer '~operator/.cluster'
 
+# Until the renewal, only root has credentials on a converted machine.
+kv() { as_user "$1" "sudo bash -c 'eval \"\$(gureum env)\" && kvcli \"\$@\"' - --timeout $DEADLINE_MS ${*:2}"; }
+
 install_and_wait() {
     must install_package "$1" "$PACKAGE"
     await 90 kv "$1" health --ok-to-stop "n$1"
@@ -38,8 +41,9 @@ exits "host --service names the conversion" 1 'sudo gureum up --service' as_user
 exits "the first machine is converted" 0 'n1 is running.*authority is now in /etc/gureum/authority' convert 1
 check "and keeps nothing in the home directory" as_user 1 'test ! -e .cluster'
 exits "repeating the command is harmless" 0 'n1 is running' convert 1
+exits "env says how to get a client file" 1 'no client file.*sudo gureum invite n1' as_user 1 'gureum env'
 must as_user 1 'sudo gureum invite n2 n3 && scp n2.invite kv2: && scp n3.invite kv3:'
-exits "the previous release reads a new invitation" 0 'installed the new certificates of n3' as_user 3 'gureum join n3.invite'
+exits "the previous release asks for an upgrade before it reads a new invitation" 1 'upgrade this machine' as_user 3 'gureum join n3.invite'
 
 # ---- a machine that was handed over by hand ----
 
@@ -91,6 +95,15 @@ earlier=$(for i in 1 2 3; do main_pids "$i"; done)
 exits "the loop of upgrade.md restarts each machine" 0 'n1 is running.*n2 is running.*n3 is running' \
     type_in 1 "$(block_with "$TOP/docs/operating/upgrade.md" 'sudo gureum down')" </dev/null
 equals "no old process is left" '' "$(for i in 1 2 3; do main_pids "$i"; done | grep -xFf <(echo "$earlier"))"
+earlier=$(for i in 1 2 3; do main_pids "$i"; done)
+exits "one step replaces the yearly certificates" 0 'certificates of n1.*certificates of n2.*certificates of n3' \
+    type_in 1 "$(block_with "$TOP/docs/operating/upgrade.md" 'gureum join n1.invite')" </dev/null
+equals "without a restart" "$earlier" "$(for i in 1 2 3; do main_pids "$i"; done)"
+for i in 1 2 3; do
+    check "the operator of n$i needs no sudo" type_in "$i" 'kvcli put mine 1'
+    check "n$i has a lasting certificate, and no users in a file" \
+        as_root "$i" "cd /etc/gureum/keys && openssl x509 -in n$i/cert.pem -noout -checkend $((9 * 365 * 86400)) && test ! -s users"
+done
 soon "the cluster is healthy" 90 has_members 1 3
 nothing_is_lost 2
 done_testing

@@ -21,13 +21,14 @@ must "${CC:-gcc}" -I"$OLD/../../include" -o "$TMP/linked" "$TOP/tests/cluster/re
 # The machines run the servers of this directory, which the upgrade replaces as a package manager would.
 export OLD INSTALLED_BIN=$TMP/installed
 mkdir "$INSTALLED_BIN"
-ln -s "$OLD"/{kvd,kvgate} "$KV_BIN/kvcli" "$INSTALLED_BIN"
+ln -s "$OLD"/{kvd,kvgate} "$KV_BIN"/{kvcli,kvcerts} "$INSTALLED_BIN"
 
-must gureum 1 host --name n1 --address kv1 --bin "$INSTALLED_BIN"
-must gureum 1 invite n2=kv2 n3=kv3 n4=kv4 n5=kv5
-must gureum 1 certs client operator --role admin --dir .cluster/authority
-must gureum 1 certs client old-gate --role admin kv7 --dir .cluster/authority
-for i in 2 3 4 5; do must gureum "$i" join "$DIR/n1/n$i.invite" --bin "$INSTALLED_BIN"; done
+released() { GUREUM=$OLD/../../scripts/cluster.sh gureum "$@"; }
+must released 1 host --name n1 --address kv1 --bin "$INSTALLED_BIN"
+must released 1 invite n2=kv2 n3=kv3 n4=kv4 n5=kv5
+must released 1 certs client operator --role admin --dir .cluster/authority
+must released 1 certs client old-gate --role admin kv7 --dir .cluster/authority
+for i in 2 3 4 5; do must released "$i" join "$DIR/n1/n$i.invite" --bin "$INSTALLED_BIN"; done
 
 authority=$DIR/n1/.cluster/authority
 mkdir "$DIR/n7/.cluster"
