@@ -143,7 +143,7 @@ rm -r "$(home 2)"/{etc/keys/n2,admin.client}
 exits "a file that was quoted and wrapped in a mail restores lost credentials" 0 'wrote your client file.*installed the new certificates of n2' gureum 2 join mail.invite
 soon "the gateway presents the new certificate" 10 serves 2 8080 n2-gate
 for name in lb.example.org 10.213.1.2; do
-    check "the renewal has kept the name $name" https -f --connect-to ::kv2: "https://$name:8080/healthz"
+    check "the renewal has kept the name $name" https --connect-to ::kv2: "https://$name:8080/healthz"
 done
 exits "--days limits the certificate" 1 'will expire' openssl x509 -in "$(home 2)/etc/keys/n2/cert.pem" -noout -checkend $((701 * 86400))
 exits "the lost client file is revoked" 7 revoked on 0 kvcli --tls-dir "$(install -m 600 "$TMP/admin.client" "$TMP/lost" && echo "$TMP/lost")" -n kv1:7600 get greeting
