@@ -13,19 +13,14 @@ as() { KV_KEYS=$KEYS/$1 timeout $((20 * PATIENCE)) kvcli --timeout "$DEADLINE_MS
 
 # ---- what makes them ----
 
-# all_but PROGRAM: a PATH on which that one is not.
-all_but() {
-    local dir
-    mkdir "$TMP/bin"
-    for dir in ${PATH//:/ }; do ln -s "$dir"/* "$TMP/bin" 2>/dev/null; done
-    rm -f "$TMP/bin/$1"
-    echo "$TMP/bin"
-}
+mkdir "$TMP/bin"
+ln -s "$KV_BIN"/{kvd,kvcli} "$TMP/bin"
+printf '#!/bin/sh\necho "the disk is full" >&2\nexit 1\n' >"$TMP/bin/kvcerts"
+chmod +x "$TMP/bin/kvcerts"
 DIR=$TMP/none
-without=$(all_but openssl)
 for time in first second; do
-    exits "up --secure without openssl starts no node, the $time time" 1 'openssl is not installed.*no node was started' \
-        env PATH="$without" "$TOP/scripts/cluster.sh" up --secure --bin "$KV_BIN" --base-port auto --dir "$DIR"
+    exits "up --secure without certificates starts no node, the $time time" 1 'the disk is full.*no node was started' \
+        env KV_BIN="$TMP/bin" "$TOP/scripts/cluster.sh" up --secure --base-port auto --dir "$DIR"
 done
 equals "and leaves nothing" "" "$(ls "$DIR" 2>/dev/null)"
 
