@@ -86,6 +86,8 @@ static void on_poll(uv_timer_t *timer)
     audit_flush(&g->access.audit);
     if (g->users && users_file_changed(g->users))
         (void)reload_users(g);
+    if (g->users && users_expire(g->users))
+        g->hooks->close_invalid_sessions(g);
     if (g->keys && tls_revocations_poll(g->keys, &g->log))
         g->hooks->close_invalid_sessions(g);
     if (kv_certificate_rejected(g->kv))

@@ -23,6 +23,7 @@ struct users {
     struct table of_file; /* Its `by_name` is unused. */
     const struct access_list *list;
     struct table table;          /* The users in force. */
+    int64_t next_end_s;          /* When the first of them expires. */
     enum users_file_state state; /* The outcome of the last reload. */
 };
 
@@ -84,15 +85,26 @@ static int index_entries(const struct users *u, struct table *t)
     return rc;
 }
 
+static bool append_listed(struct users *u, const struct access_entry *e, struct table *t)
+{
+    struct user user;
+    const struct access_entry *paired = access_list_find(u->list, ACCESS_PAIRED, e->name);
+    int64_t end_s = paired && *paired->data ? strtoll(paired->data, NULL, 10) : INT64_MAX;
+    if (end_s <= time(NULL) || !take_line(e->data, &user))
+        return true;
+    u->next_end_s = end_s < u->next_end_s ? end_s : u->next_end_s;
+    return append(t, &user);
+}
+
 /* A failure leaves no user in force, because the previous table may have one that was removed. */
 static int compose(struct users *u)
 {
     struct table t = {0};
-    struct user user;
     bool ok = true;
+    u->next_end_s = INT64_MAX;
     for (const struct access_entry *e = NULL;
          ok && u->list && (e = access_list_next(u->list, ACCESS_USER, e));)
-        ok = !take_line(e->data, &user) || append(&t, &user);
+        ok = append_listed(u, e, &t);
     for (uint32_t i = 0; ok && i < u->of_file.count; i++)
         if (!u->list || !access_list_find(u->list, ACCESS_USER, u->of_file.all[i].who.name))
             ok = append(&t, &u->of_file.all[i]);
@@ -108,6 +120,14 @@ int users_use_list(struct users *u, const struct access_list *list)
 {
     u->list = list;
     return compose(u);
+}
+
+bool users_expire(struct users *u)
+{
+    if (time(NULL) < u->next_end_s)
+        return false;
+    (void)compose(u);
+    return true;
 }
 
 bool users_are_none(const struct users *u)

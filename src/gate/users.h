@@ -36,6 +36,9 @@ void users_free(struct users *u);
 /* Keeps the pointer. Call this again whenever the list has changed. After KV_E_NO_MEMORY, no user is in force. */
 int users_use_list(struct users *u, const struct access_list *list);
 
+/* Withdraws the users whose client files have expired. Returns whether there were any. */
+bool users_expire(struct users *u);
+
 bool users_are_none(const struct users *u);
 
 /* Whether the file differs from the one that was read last. */

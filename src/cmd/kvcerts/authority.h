@@ -22,8 +22,7 @@
 #define ACCESS_ISSUED  "issued"  /* A serial number; the name in the certificate. */
 #define ACCESS_MACHINE "machine" /* A machine; the hosts of its gateway, of which the first is its address. */
 #define ACCESS_INVITATION \
-    "invitation"               /* A serial number; its end in seconds since 1970, and the machine's --days. */
-#define ACCESS_PAIRED "paired" /* A name whose certificate and password are one identity; "yes". */
+    "invitation" /* A serial number; its end in seconds since 1970, and the machine's --days. */
 
 struct authority {
     const struct options *o;

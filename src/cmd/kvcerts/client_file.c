@@ -100,7 +100,7 @@ const char *client_file_register(struct authority *a, const char *user_line, str
                              .end_s = end_after_days(a, days),
                              .public_key = public_key});
     authority_set(a, ACCESS_USER, name, user_line);
-    authority_set(a, ACCESS_PAIRED, name, "yes");
+    authority_set(a, ACCESS_PAIRED, name, text("%" PRId64, end_after_days(a, days)));
     write_credentials(authority_path(a, name), a->pem, certificate, NULL);
     return certificate;
 }

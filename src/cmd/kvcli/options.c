@@ -31,7 +31,9 @@ const struct argp_option CLI_OPTIONS[] = {
      0},
     {"via", KEY_VIA, "NODE", 0,
      "Contact only this node (a name, HOST:PORT, or 2 for n2), which coordinates the request.", 0},
-    {"tls-dir", KEY_KEYS, "DIR", 0, "Connect with the TLS credentials in DIR. The default is $KV_TLS_DIR.",
+    {"tls-dir", KEY_KEYS, "DIR", 0,
+     "Connect with the TLS credentials in DIR, or in a client file. The default is $KV_TLS_DIR, or else "
+     "$KV_CLIENT_FILE, which also names the nodes.",
      0},
     {"timeout", KEY_TIMEOUT, "MS", 0,
      "Give up on a request after MS milliseconds. The default is 2000, plus 1000 per MiB of value.", 0},

@@ -178,14 +178,15 @@ static bool load_files(SSL_CTX *c, const struct tls_keys *k, bool may_ask, char 
     SSL_CTX_set_default_passwd_cb(c, ask_passphrase);
     SSL_CTX_set_default_passwd_cb_userdata(c, &asking);
     if (SSL_CTX_load_verify_locations(c, authority, NULL) != 1)
-        snprintf(error, TLS_ERROR_MAX, "%.200s contains no valid certificate: %.80s", authority,
-                 tls_reason());
+        snprintf(error, TLS_ERROR_MAX, "%.200s %s: %.60s", authority,
+                 k->is_one_file ? "is damaged or incomplete" : "contains no valid certificate", tls_reason());
     else if (SSL_CTX_use_certificate_chain_file(c, cert) != 1)
         snprintf(error, TLS_ERROR_MAX, "%.200s contains no valid certificate: %.80s", cert, tls_reason());
     else if (SSL_CTX_use_PrivateKey_file(c, key, SSL_FILETYPE_PEM) != 1)
         snprintf(error, TLS_ERROR_MAX, "%.180s %s%.60s", key,
-                 asking.had_to ? "has a passphrase that was not entered; remove it with 'openssl pkey'"
-                               : "is not the private key of cert.pem: ",
+                 asking.had_to    ? "has a passphrase that was not entered; remove it with 'openssl pkey'"
+                 : k->is_one_file ? "lacks the private key of its certificate: "
+                                  : "is not the private key of cert.pem: ",
                  asking.had_to ? "" : tls_reason());
     else
         return true;

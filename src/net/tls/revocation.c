@@ -177,7 +177,10 @@ static bool read_file(struct tls_keys *k, struct crl_file *f, struct map *listed
     }
     const char *problem = add_lists(k, file, listed);
     (void)fclose(file);
-    if (problem)
+    if (problem && k->is_one_file && f == k->revocations.files)
+        (void)snprintf(error, TLS_ERROR_MAX,
+                       "%.180s lacks a valid revocation list; copy the whole file again", f->path);
+    else if (problem)
         (void)snprintf(error, TLS_ERROR_MAX, "%.180s %s; install the file that 'gureum certs revoke' wrote",
                        f->path, problem);
     return !problem;

@@ -1,9 +1,12 @@
 #include "net/tls/settings.h"
 
-#define SPACES " \t\r"
+#define SPACES          " \t\r"
+#define BYTE_ORDER_MARK "\xEF\xBB\xBF"
 
 struct bytes settings_find(const char *text, const char *name)
 {
+    if (bytes_starts_with(bytes_str(text), bytes_str(BYTE_ORDER_MARK)))
+        text += strlen(BYTE_ORDER_MARK);
     for (const char *line = text; *line; line += strcspn(line, "\n"), line += *line == '\n') {
         if (strncmp(line, name, strlen(name)) != 0)
             continue;

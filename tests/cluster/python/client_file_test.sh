@@ -55,7 +55,7 @@ exits "or with the certificate" 0 '^paid$' env -u REDISCLI_AUTH redis-cli -p "$R
 exits "curl reads" 0 '^paid$' typed app1 curl
 
 printf '#!/bin/sh\necho the job ran\n' | install /dev/stdin nightly.sh
-mapfile -t crontab < <(block_with "$PAGE" '* * *' | sed "s|/home/shop|$PWD|; s/^0 3 \* \* \* //")
+mapfile -t crontab < <(block_with "$PAGE" '* * *' | sed "s|/srv/shop|$PWD|; s/^0 3 \* \* \* //")
 exits "the cron job needs no other variable" 0 '^the job ran$' env -i PATH="$PATH" "${crontab[0]}" sh -c "${crontab[1]}"
 
 block_with "$TOP/docs/reference/c-api.md" kv_connect | sed 's|"greeting", 8|"shop/hello", 10|; s|"visits", 6|"shop/visits", 11|' >app.c
@@ -86,7 +86,7 @@ absent.client No such file
 empty.client not a client file
 nightly.sh not a client file
 utf16.client UTF-8
-cut.client no valid certificate|cannot be read
+cut.client damaged or incomplete|cannot be read
 public.client chmod 600
 CASES
 done

@@ -179,9 +179,38 @@ static void a_change_during_the_hash_counts(void **state)
     assert_false(users_still_valid(users, "a", credential));
 }
 
+static void put_listed(struct access_list *list, const char *name, time_t end_s)
+{
+    char text[USERS_LINE_MAX];
+    (void)snprintf(text, sizeof text, "%s:read::%032d:%064d", name, 0, 0);
+    assert_int_equal(access_list_put(list, ACCESS_USER, name, 1, text), KV_OK);
+    (void)snprintf(text, sizeof text, "%lld", (long long)end_s);
+    assert_int_equal(access_list_put(list, ACCESS_PAIRED, name, 1, text), KV_OK);
+}
+
+static void the_password_of_a_client_file_ends_with_its_certificate(void **state)
+{
+    struct access_list list = {0};
+    put_listed(&list, "over", time(NULL) - 1);
+    put_listed(&list, "soon", time(NULL) + 1);
+    put_listed(&list, "lasting", time(NULL) + 86400);
+    assert_int_equal(users_use_list(users, &list), KV_OK);
+    assert_null(users_find(users, bytes_str("over")));
+    for (int polls = 0; users_find(users, bytes_str("soon")); polls++) {
+        assert_true(polls < 1000);
+        if (!users_expire(users))
+            uv_sleep(10);
+    }
+    assert_non_null(users_find(users, bytes_str("lasting")));
+    assert_false(users_expire(users));
+    access_list_deinit(&list);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(the_password_of_a_client_file_ends_with_its_certificate, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(invented_names_share_their_hashes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(parallel_guesses_cost_one_hash, set_up, tear_down),
         cmocka_unit_test_setup_teardown(many_hosts_with_the_right_password_share_a_hash, set_up, tear_down),
