@@ -22,6 +22,7 @@ mv "$ROOT" "$WORK/gureum"
 cd "$WORK"
 rm gureum/usr/share/gureum/installed # dpkg has its own list
 mkdir -p gureum/etc/gureum # root's: systemd would make it for the service's user
+install -D -m 644 "$HERE/needrestart.conf" gureum/etc/needrestart/conf.d/gureum.conf
 mv gureum/usr/include libkv-dev/usr/
 mv gureum/usr/lib/libkv*.so.* libkv0/usr/lib/
 mv gureum/usr/lib/libkv* gureum/usr/lib/pkgconfig libkv-dev/usr/lib/

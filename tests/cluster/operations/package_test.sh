@@ -76,6 +76,13 @@ if command -v dpkg-shlibdeps >/dev/null; then
     exits "and that of the library for what programs link with it" 0 'libuv1-dev, libprotobuf-c-dev, liblz4-dev' dpkg-deb -f "${dev[0]}" Depends
     equals "who loads the library needs no packages for compiling" '' "$(dpkg-deb -f "${lib[0]}" Depends | grep -o '[^ ]*-dev')"
     matches "settings belong to root" ' root/root .* \./etc/gureum/' "$(dpkg-deb -c "${deb[0]}")"
+    equals "the exemption from needrestart is a configuration file" /etc/needrestart/conf.d/gureum.conf "$(dpkg-deb -I "${deb[0]}" conffiles)"
+    # needrestart evaluates the file as Perl, and restarts a service unless a pattern with the value 0 matches it.
+    # shellcheck disable=SC2016 # The variables are Perl's.
+    equals "it covers exactly the package's services" 'gureum@n1.service gureum-gate@n1-gate.service gureum-dns@a.b.service gureum-backup.service' \
+        "$(dpkg-deb --fsys-tarfile "${deb[0]}" | tar -xO ./etc/needrestart/conf.d/gureum.conf | perl -Mstrict -we 'my %nrconf; eval join "", <STDIN>; die if $@;
+            my $rc = $nrconf{override_rc}; print join " ", grep { my $unit = $_; grep { $unit =~ $_ && !$rc->{$_} } keys %$rc } @ARGV' \
+            gureum@n1.service gureum-gate@n1-gate.service gureum-dns@a.b.service gureum-backup.service gureum-app.service my-gureum@n1.service)"
 
     # A root of its own, where dpkg runs the package's scripts without touching this system.
     root=$TMP/root
