@@ -1,4 +1,5 @@
 # Five pods, each with a node and a gateway. docs/operating/containers.md explains how to use this file.
+# The pods need the secret that `gureum secret --namespace NAMESPACE` prints.
 #
 # The headless service gives each pod a stable name, such as gureum-0.gureum.default.svc. The nodes advertise these names to
 # clients, also in other namespaces. The names must resolve before a pod is ready, because the founders need each other.
@@ -38,7 +39,7 @@ spec:
   selector:
     matchLabels: {app.kubernetes.io/name: gureum}
 ---
-# There is no TLS and no password, so only the cluster's own pods and labelled clients may connect.
+# In addition to TLS and passwords, only the cluster's own pods and labelled clients may connect.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -110,6 +111,19 @@ spec:
                 trap 'exit 0' TERM
                 sleep infinity & wait
               fi
+              if [ ! -e "$KV_TLS_DIR" ]; then
+                echo "The secret has no certificate for $POD. Apply: gureum secret --namespace $NAMESPACE --pods $((${POD##*-} + 1))"
+                exit 1
+              fi
+              open=
+              if [ -e /tls/accept-open ]; then
+                open='--accept-open --trust-network'
+              elif [ -e /data/store ] && [ ! -e /data/uses-tls ]; then
+                echo "$POD has run without TLS, and could not reach the other pods with it. Follow 'Enable TLS on an existing" \
+                  "installation' in containers.md, which begins with: gureum secret --namespace $NAMESPACE --accept-open"
+                exit 1
+              fi
+              touch /data/uses-tls && sync /data || exit
               rm -f /dev/shm/was-ready
               domain=gureum.$NAMESPACE.svc founders= addresses=
               for i in 0 1 2 3 4; do
@@ -121,13 +135,14 @@ spec:
                 *) set -- --join "${addresses#,}" ;;
               esac
               exec kvd --name "$POD" --data /data/store --listen 0.0.0.0:7600 --advertise "$POD.$domain:7600" \
-                --trust-network --log-format json "$@"
+                --tls-dir "$KV_TLS_DIR" $open --log-format json "$@"
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - {name: KV_NODES, value: "127.0.0.1:7600"}
+            - {name: KV_TLS_DIR, value: "/tls/$(POD).pem"} # The probes and `kubectl exec` use the node's certificate.
           ports:
             - {name: node, containerPort: 7600}
             - {name: gossip, containerPort: 7600, protocol: UDP}
@@ -156,8 +171,10 @@ spec:
                   own=$(kvcli --via 127.0.0.1:7600 --json status) || exit 1
                   reaches "$own" $POD || { echo "$POD is not a member yet"; exit 1; }
                   members=$(kvcli --via 127.0.0.1:7600 status --tsv) || exit 1
+                  view_of() { kvcli --via $1 --timeout 2000 --json status 2>/dev/null; }
+                  open_view_of() { [ -e /tls/accept-open ] && (unset KV_TLS_DIR; view_of $1); }
                   ask() {
-                    if ! view=$(kvcli --via $2 --timeout 2000 --json status 2>/dev/null) || ! lists "$view" $1 alive; then
+                    if ! view=$(view_of $2 || open_view_of $2) || ! lists "$view" $1 alive; then
                       ! lists "$own" $1 'alive|suspect' || echo "$1 does not answer, but is not known to be down"
                     elif ! reaches "$view" $POD || ! reaches "$own" $1; then
                       echo "$1 and $POD do not reach each other yet"
@@ -183,23 +200,37 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
+            - {name: node-tls, mountPath: /tls, readOnly: true}
         - name: gateway
           image: gureum
           imagePullPolicy: IfNotPresent
-          command: [kvgate]
+          # Clients are redirected to the pod's name as soon as the gateway runs, because they cannot verify an IP address that
+          # is in no certificate. The gateway therefore waits while the DNS cache leads to the previous pod.
+          command:
+            - sh
+            - -c
+            - |
+              trap 'exit 0' TERM
+              until getent ahosts "$POD.gureum.$NAMESPACE.svc" | cut -d' ' -f1 | grep -qxF "$POD_IP"; do
+                echo "waiting until $POD.gureum.$NAMESPACE.svc resolves to $POD_IP"
+                sleep 1
+              done
+              exec kvgate "$@"
+            - kvgate
           args:
             - --redis=0.0.0.0:6379
             - --redis-cluster=0.0.0.0:6380
             - --sentinel=0.0.0.0:26379
             - --http=0.0.0.0:8080
             - --lock-wait=10000
-            # Clients are redirected here as soon as the gateway runs. A cached name would still lead to the previous pod.
-            - --announce=$(POD_IP)
+            - --announce=$(POD).gureum.$(NAMESPACE).svc
             - --host=gureum-gateway,gureum-gateway.$(NAMESPACE),gureum-gateway.$(NAMESPACE).svc
             - --host=gureum-gateway.$(NAMESPACE).svc.cluster.local,$(POD).gureum,$(POD).gureum.$(NAMESPACE).svc
             - --host=$(POD).gureum.$(NAMESPACE).svc.cluster.local
             - --nodes=$(POD).gureum:7600,gureum-0.gureum:7600,gureum-1.gureum:7600,gureum-2.gureum:7600
-            - --trust-network
+            - --tls-dir=/tls
+            - --require-crl
+            - --users=/tls/users
             - --log-format=json
           env:
             - name: POD
@@ -213,8 +244,12 @@ spec:
             - {name: redis-cluster, containerPort: 6380}
             - {name: sentinel, containerPort: 26379}
             - {name: http, containerPort: 8080}
+          startupProbe:
+            tcpSocket: {port: http}
+            periodSeconds: 2
+            failureThreshold: 300
           readinessProbe:
-            httpGet: {path: /readyz, port: http}
+            httpGet: {path: /readyz, port: http, scheme: HTTPS}
             periodSeconds: 2
             timeoutSeconds: 3
           # The service needs a moment to stop sending new connections to a pod that is ending.
@@ -235,6 +270,22 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: gateway-tls, mountPath: /tls, readOnly: true}
+      volumes:
+        - name: node-tls
+          secret: {secretName: gureum, defaultMode: 0440}
+        # The gateway does not see the nodes' keys.
+        - name: gateway-tls
+          secret:
+            secretName: gureum
+            defaultMode: 0440
+            items:
+              - {key: authority.pem, path: authority.pem}
+              - {key: cert.pem, path: cert.pem}
+              - {key: key.pem, path: key.pem}
+              - {key: crl.pem, path: crl.pem}
+              - {key: users, path: users}
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -26,7 +26,7 @@ is_healthy() { # CONTAINER NODES
 
 # The image has no Redis or HTTP client, so this machine's clients enter the container's network.
 in_network_of() { nsenter --net="/proc/$(pod inspect -f '{{.State.Pid}}' "$1")/ns/net" "${@:2}"; }
-redis_in() { in_network_of "$1" redis-cli -p "${@:2}"; }
+redis_in() { REDISCLI_AUTH=$PASSWORD in_network_of "$1" redis-cli --tls --cacert "$STORE/gateway-tls/authority.pem" --user admin -p "${@:2}"; }
 
 lists_gateways() { # COUNT PATTERN COMMAND...
     local found
@@ -55,9 +55,12 @@ test_kubernetes() { # PYTHON
     pod_of() { "$python" "$TOP/tests/deploy/pods.py" "$DEPLOY/kubernetes.yaml" "$@"; }
     play() {
         local ip=10.89.100.$((++host))
-        pod_of "$1" "$ip" >"$TMP/pod.yaml" || die "pods.py prints the pod"
+        pod_of "$1" "$ip" "$STORE" >"$TMP/pod.yaml" || die "pods.py prints the pod"
         must pod kube play --network "trial:ip=$ip,alias=gureum-$1.gureum,alias=gureum-$1.gureum.default.svc" "$TMP/pod.yaml"
     }
+    from_image() { pod run --rm --network none -v gureum-ca:/data --entrypoint "$1" gureum "${@:2}"; }
+    from_image gureum secret --namespace default >"$STORE/secret.yaml" 2>"$TMP/err" || die "the image prints the secret" "$(<"$TMP/err")"
+    PASSWORD=$(from_image cat .gureum/default/password)
     for i in 0 1 2 3 4; do play $i; done
     soon "Kubernetes: five pods form a healthy cluster" 60 is_healthy gureum-0-node 5
     while read -r container probe; do
@@ -66,12 +69,15 @@ test_kubernetes() { # PYTHON
     soon_exits "Kubernetes: a Lua script runs in the restricted container" 0 '^OK$' \
         redis_in gureum-1-gateway 6379 eval 'return redis.call("set", KEYS[1], "hello")' 1 greeting
     equals "Kubernetes: the gateway accepts the full name of its service" hello \
-        "$(in_network_of gureum-1-gateway curl -s -H 'Host: gureum-gateway.default.svc.cluster.local' 127.0.0.1:8080/kv/greeting)"
+        "$(in_network_of gureum-1-gateway curl -s --cacert "$STORE/gateway-tls/authority.pem" -u "admin:$PASSWORD" \
+            --connect-to ::127.0.0.1: https://gureum-gateway.default.svc.cluster.local:8080/kv/greeting)"
+    exits "Kubernetes: a client without a password is refused" 0 NOAUTH in_network_of gureum-1-gateway redis-cli get greeting
     must pod pod rm --force --time 0 gureum-1
+    from_image gureum secret --namespace default --pods 6 >"$STORE/secret.yaml" 2>"$TMP/err" || die "the image adds a pod" "$(<"$TMP/err")"
     play 1
     play 5
     soon "Kubernetes: a pod returns at a new address with its volume, and a sixth pod joins" 90 is_healthy gureum-1-node 6
-    soon "Kubernetes: six gateways announce their pods' addresses" 30 lists_gateways 6 ' 10\.89\.100\.10[1-7]:6380@' redis_in gureum-1-gateway 6380
+    soon "Kubernetes: six gateways announce their pods' names" 30 lists_gateways 6 ' gureum-[0-5]\.gureum\.default\.svc:6380@' redis_in gureum-1-gateway 6380
     equals "Kubernetes: the value is still there" hello "$(redis_in gureum-5-gateway 6379 get greeting)"
     soon "Kubernetes: the first pod sees the sixth too" 30 is_healthy gureum-0-node 6
     must pod exec gureum-0-node kvcli node leave gureum-5

@@ -46,25 +46,49 @@ git -C "$TOP" show "$(basename "${OLD%/build/release}"):scripts/deploy/kubernete
 must kubectl apply -f "$TMP/released.yaml"
 await_healthy "the released manifest and programs start" 5
 types "the policy for another namespace is valid" 'kind: NetworkPolicy'
+must kubectl create namespace shop
+types "an application gets a password" 'gureum-login'
+types "another gets a certificate" 'gureum-jobs'
 start_client
 start_writer plain
 
 before=$(pod_ids)
-types "today's manifest applies over the released one" 'kubernetes.yaml' '1!d'
+types "today's manifest applies over the released one" 'kubernetes.yaml' '2!d'
 equals "that restarts no pod" "$before" "$(pod_ids)"
+must kubectl delete pod gureum-0
+soon_exits "a node does not switch to TLS unprepared" 0 'has run without TLS.*--accept-open' kubectl logs gureum-0 -c node
+equals "only its pod is not ready, so the upgrade loop would wait" gureum-0 "$(unready_pods)"
+
+types "the nodes are to accept both kinds of connection" 'accept-open'
+must kubectl delete pod gureum-0
+soon "a pod with TLS becomes ready among the released ones" 120 kubectl wait --for=condition=ready pod/gureum-0
 types "the upgrade loop ends" 'ok-to-stop'
 await_healthy "the upgraded cluster is healthy" 5
 equals "every pod runs today's image" gureum "$(kubectl get pods -l "$LABEL" -o 'jsonpath={..containers[*].image}' | xargs -n 1 | sort -u)"
+check "the nodes still admit a client without TLS" in_client kvcli --nodes gureum.default:7600 put open yes
+clear_counts() { bash -c "$(page_block connections_in_the_clear)" | cut -f2 | xargs; }
+soon_exits "no connection without TLS is left" 0 '^0 0 0 0 0$' clear_counts
+types "the secret is applied without --accept-open" 'kubernetes.yaml' '1!d'
+types "the second loop ends" 'ok-to-stop'
+await_healthy "the cluster requires TLS, and is healthy" 5
 
 # ---- Clients of another namespace ----
 
-follows_redirections() { in_client sh -c 'for key in a b c d e f g h; do redis-cli -c -h gureum-gateway.default -p 6380 set $key $key; done'; }
+exits "a node refuses a client without a certificate" 6 'requires a TLS certificate' in_client kvcli --nodes gureum.default:7600 get open
+exits "a gateway refuses a client without a password" 0 'NOAUTH' \
+    in_client redis-cli -h gureum-gateway.default --tls --cacert /login/authority.pem get open
+exits "the page's client writes" 0 '^OK$' in_client sh -c "$(page_block REDISCLI_AUTH)"
+follows_redirections() { local key; for key in a b c d e f g h; do redis_cli -c -h gureum-gateway.default -p 6380 set shop/$key $key; done; }
 soon_exits "redis-cli follows the redirections of Cluster mode" 0 '^(OK.?){8}$' follows_redirections
-soon "the gateways announce their pods' addresses" 60 announces_pods
-exits "kvcli reads the keys too" 0 '^abcdefgh$' \
-    in_client sh -c 'for key in a b c d e f g h; do kvcli --nodes gureum.default:7600 get $key; done'
+soon "the gateways announce their pods' names" 60 announces_pods
+for host in $(announced); do
+    check "a client verifies $host" in_client python3 -c "import socket, ssl
+ssl.create_default_context(cafile='/login/authority.pem').wrap_socket(socket.create_connection(('$host', 6380)), server_hostname='$host')"
+done
+reads_keys() { local key; for key in a b c d e f g h; do client_kvcli get shop/$key; done; }
+exits "kvcli reads the keys too" 0 '^abcdefgh$' reads_keys
 for i in 0 1 2 3 4; do
-    exits "kvcli reaches gureum-$i at its advertised address" 0 '^a$' in_client kvcli --nodes gureum.default:7600 --via gureum-$i get a
+    exits "kvcli reaches gureum-$i at its advertised address" 0 '^a$' client_kvcli --via gureum-$i get shop/a
 done
 start_writer sentinel
 start_writer cluster
@@ -113,6 +137,18 @@ for mode in plain sentinel cluster; do
     exits "no write that was acknowledged to the $mode client is lost" 0 '^0 of [0-9]{3,} are lost$' writer check $mode
     note "$out; $(lines_of "$RECORDS/$mode.failed") writes failed; the longest pause was $(<"$RECORDS/$mode.pause") s"
 done
+
+# ---- Access is taken away ----
+
+before=$(pod_ids)
+WRITERS=()
+types "a user is removed, and a certificate is revoked" 'certs revoke'
+for pod in $(placement | cut -d' ' -f1); do
+    soon_exits "$pod refuses the user" 0 'WRONGPASS' redis_cli -h "$pod.gureum.default.svc" get shop/a
+    soon_exits "$pod refuses the certificate" 7 'revoked' client_kvcli --via "$pod.gureum.default.svc:7600" get shop/a
+done
+equals "no pod was replaced for that" "$before" "$(pod_ids)"
+
 equals "no node or gateway failed an assertion" '' "$(grep -rh assertion_failed "$TMP"/machine?/var/log/pods)"
 equals "the kernel's global settings are unchanged" "$SETTINGS" "$(kernel_settings)"
 done_testing

@@ -38,6 +38,14 @@ exits "a container with privileges would be refused" 1 'would violate PodSecurit
     apply --dry-run=server -f <(sed '/allowPrivilegeEscalation/d' "$FILE")
 exits "the server accepts all five objects" 0 '^([^ ]+ created.?){5}$' apply -f "$FILE"
 
+secret() { gureum secret --namespace default "$@" 2>/dev/null; }
+# shellcheck disable=SC2016 # The template has the variables.
+entries() { kube get secret gureum -o 'go-template={{range $name, $_ := .data}}{{$name}} {{end}}'; }
+exits "it accepts the secret" 0 '^secret/gureum created$' apply -f <(secret --dir "$TMP/ca" --accept-open)
+exits "and a later one of the same authority" 0 '^secret/gureum configured$' apply -f <(secret --dir "$TMP/ca" --pods 6)
+equals "which has a further pod, and ends --accept-open" "authority.pem cert.pem crl.pem $(echo gureum-{0..5}.pem) key.pem users " "$(entries)"
+exits "it refuses the secret of another authority" 1 'type: .*field is immutable' apply -f <(secret --dir "$TMP/other")
+
 # No kubelet runs, so the test reports the pods' states. gureum-0 is down.
 cat >"$TMP/kubeconfig" <<YAML
 current-context: test

@@ -5,14 +5,16 @@ LABEL=app.kubernetes.io/name=gureum
 RECORDS=$SHARED/records # The writers list their keys here.
 WRITERS=() WRITER_JOBS=()
 
+# shellcheck source=tests/cluster/pages.sh
+page_block() (. "$TOP/tests/cluster/pages.sh" && block_with "$TOP/docs/operating/containers.md" "$1")
+
 # types CASE TEXT [SED_SCRIPT]: runs the first block of the page that contains TEXT, or the lines of it that the script leaves.
 # The test ends if a command fails. Every writer must then get further writes acknowledged.
 types() {
     local commands mode
-    # shellcheck source=tests/cluster/pages.sh
-    commands=$(. "$TOP/tests/cluster/pages.sh" && block_with "$TOP/docs/operating/containers.md" "$2" | sed "${3:-}")
+    commands=$(page_block "$2" | sed "${3:-}")
     [ -n "$commands" ] || die "$1" "the page has no block with '$2'"
-    run env -C "$TOP" timeout $((200 * PATIENCE)) bash -e -o pipefail -c "$commands" </dev/null
+    run env -C "$TOP" HOME="$TMP/home" timeout $((200 * PATIENCE)) bash -e -o pipefail -c "$commands" </dev/null
     # shellcheck disable=SC2154 # run sets them
     [ "$status" = 0 ] || die "$1" "exit $status of: $commands" "$(tail -n 8 <<<"$out")" "$(tail -n 8 <<<"$err")" "$(describe_pods)"
     ok "$1 (after $SECONDS s)"
@@ -42,6 +44,8 @@ await_healthy() { # CASE COUNT
 uninstall() {
     must kubectl delete -f "$TOP/scripts/deploy/kubernetes.yaml" --cascade=foreground
     must kubectl delete pvc --all
+    must kubectl delete secret gureum
+    rm -r "$TMP/home/.gureum"
 }
 
 # ---- The client ----
@@ -49,15 +53,15 @@ uninstall() {
 in_client() { kubectl --namespace shop exec client -- "$@"; }
 writer() { in_client python3 /records/writer.py "$1" "$2" gureum-gateway.default; }
 
-announces_pods() {
-    diff <(kubectl get pods -l "$LABEL" --no-headers -o custom-columns=:status.podIP | sort) \
-        <(in_client redis-cli -h gureum-gateway.default -p 6380 cluster nodes | awk -F'[ :]' '{ print $2 }' | sort)
-}
+# shellcheck disable=SC2016 # The pod's shell expands the variables.
+redis_cli() { in_client sh -c 'REDISCLI_AUTH=$(cat /login/password) redis-cli --tls --cacert /login/authority.pem --user shop "$@"' - "$@"; }
+client_kvcli() { in_client kvcli --nodes gureum.default:7600 --tls-dir /jobs "$@"; }
+announced() { redis_cli -h gureum-gateway.default -p 6380 cluster nodes | awk -F'[ :]' '{ print $2 }' | sort; }
+announces_pods() { diff <(placement | awk '{ print $1 ".gureum.default.svc" }' | sort) <(announced); }
 
 start_client() {
     mkdir -m 777 "$RECORDS"
     cp "$TOP/tests/deploy/kubernetes/writer.py" "$RECORDS/"
-    must kubectl create namespace shop
     await 30 kubectl --namespace shop get serviceaccount default
     must kubectl apply -f - <<YAML
 apiVersion: v1
@@ -66,9 +70,17 @@ metadata: {name: client, namespace: shop, labels: {gureum-client: "true"}}
 spec:
   nodeName: machine1
   automountServiceAccountToken: false
+  securityContext: {fsGroup: 65532}
   containers:
-    - {name: client, image: gureum, imagePullPolicy: Never, command: [sleep, infinity], volumeMounts: [{name: records, mountPath: /records}]}
-  volumes: [{name: records, hostPath: {path: /shared/records}}]
+    - name: client
+      image: gureum
+      imagePullPolicy: Never
+      command: [sleep, infinity]
+      volumeMounts: [{name: records, mountPath: /records}, {name: login, mountPath: /login}, {name: jobs, mountPath: /jobs}]
+  volumes:
+    - {name: records, hostPath: {path: /shared/records}}
+    - {name: login, secret: {secretName: gureum-login}}
+    - {name: jobs, secret: {secretName: gureum-jobs, defaultMode: 0440}}
 YAML
     await 60 in_client true
 }
