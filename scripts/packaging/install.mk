@@ -42,11 +42,14 @@ $(LIBKV_SO): $(OUT)/%.so.0: $(OUT)/%.a
 	$(Q)$(LINK) -shared -Wl,-z,nodelete -Wl,-soname,$(@F) -o $@ $(OBJ)/$*.o $(UV_LIBS) $(WIRE_LIBS) $(if $(filter libkvkeys,$*),$(TLS_LIBS)) -lm
 
 MACHINE_OPTIONS = sed -n '/^Options:/,/^$$/ { s/^Options:/\nOptions for several machines:/; p; }'
+SECTIONS_OF = sed -nE '/^(Commands|Options.*):$$/,/^$$/ { s/^(Commands|Options)(.*):$$/\n\1 of gureum $(1):/; p; }'
 MAN := $(patsubst $(OUT)/%,$(OUT)/man/%.1,$(PROGRAMS) $(OUT)/gureum)
+$(OUT)/man/gureum.1: scripts/backups.sh scripts/secret.sh
 $(MAN): $(OUT)/man/%.1: $(OUT)/% scripts/packaging/man.awk
 	@mkdir -p $(@D)
 	@export PATH="$(abspath $(OUT)):$$PATH"; { $* --help $(if $(filter kvcli,$*),&& printf '\nEach command:\n' && kvcli help | sed 's/^/  /') \
-	    $(if $(filter gureum,$*),&& gureum host --help | $(MACHINE_OPTIONS)); } | \
+	    $(if $(filter gureum,$*),&& gureum host --help | $(MACHINE_OPTIONS) && \
+	        gureum backups --help | $(call SECTIONS_OF,backups) && gureum secret --help | $(call SECTIONS_OF,secret)); } | \
 	    awk -v name=$* -v version=$(VERSION) -f scripts/packaging/man.awk > $@
 
 # All is put below STAGE first, as it will lie below DESTDIR. scripts/packaging/install.sh copies it, and keeps a list of what it
@@ -60,10 +63,11 @@ stage: all $(LIBKV_SO) $(MAN)
 	$(foreach d,$(INSTALL_DIRS),$(if $(filter /%,$($(d))),,$(error $(d)='$($(d))' is no full path)))
 	@rm -rf $(STAGE)
 	@$(call place,755,$(bindir),$(PROGRAMS))
-	@$(call place,755,$(datadir)/gureum/scripts,scripts/cluster.sh scripts/keys.sh scripts/packaging/refresh-credentials.sh)
+	@$(call place,755,$(datadir)/gureum/scripts,scripts/cluster.sh scripts/keys.sh scripts/backups.sh scripts/secret.sh \
+	    scripts/packaging/refresh-credentials.sh)
 	@$(call place,644,$(datadir)/gureum/scripts/cluster,scripts/cluster/*.sh)
 	@sed -i 's|^SERVICE_ETC=/etc/|SERVICE_ETC=$(sysconfdir)/|' '$(STAGE)$(datadir)/gureum/scripts/cluster/machine-service.sh' \
-	    '$(STAGE)$(datadir)/gureum/scripts/keys.sh'
+	    '$(STAGE)$(datadir)/gureum/scripts/keys.sh' '$(STAGE)$(datadir)/gureum/scripts/backups.sh'
 	@$(call link-to,$(datadir)/gureum/scripts/cluster.sh,$(bindir)/gureum)
 	@$(call link-to,$(bindir),$(datadir)/gureum/bin)
 	@$(call place,644,$(libdir),$(LIBKV) $(LIBKVKEYS))
@@ -79,7 +83,7 @@ stage: all $(LIBKV_SO) $(MAN)
 	@for p in gureum kvcerts; do ln -s kvcli '$(STAGE)$(datadir)/bash-completion/completions'/$$p || exit; done
 	@for f in LICENSE README.md $(sort $(shell find docs -type f)); do \
 	    install -D -m 644 $$f '$(STAGE)$(docdir)'/$$f || exit; done
-	@$(call place,644,$(unitdir),scripts/packaging/*.service)
+	@$(call place,644,$(unitdir),scripts/packaging/*.service scripts/packaging/*.timer)
 	@sed -i 's|@BINDIR@|$(bindir)|; s|@DATADIR@|$(datadir)|$(if $(filter /etc,$(sysconfdir)),,; s|/etc/gureum|$(sysconfdir)/gureum|; s|$${CONFIGURATION_DIRECTORY}|$(sysconfdir)/gureum|; /^ConfigurationDirectory=/d)' '$(STAGE)$(unitdir)'/gureum*.service
 
 install: stage ## install the programs, libkv, headers, man pages, completion, systemd units and docs in prefix (/usr/local) under DESTDIR

@@ -33,7 +33,8 @@
 # that defines its own `tear_down` calls discard_all_systems in it.
 #
 # The systems are overlays on one tree, which debootstrap creates once in ~/.cache/gureum/systems, or in $KV_SYSTEM_CACHE. It has the
-# Debian release of this machine, because the package needs the same libraries. $KV_DEBIAN_MIRROR overrides apt's mirror.
+# Debian release of this machine, because the package needs the same libraries. $KV_DEBIAN_MIRROR overrides apt's mirror. A test that
+# sets $MORE_SYSTEM_TOOLS to further packages, before it sources this file, gets a tree of its own.
 
 SYSTEMS=$TMP/systems
 SYSTEM_CACHE=${KV_SYSTEM_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/gureum/systems}
@@ -97,7 +98,7 @@ SCRIPT
 # find_tree SUITE MIRROR: sets SYSTEM_TREE.
 find_tree() {
     local needs
-    needs="$SYSTEM_TOOLS, $(dpkg-deb -f "$PACKAGE" Depends)"
+    needs="$SYSTEM_TOOLS${MORE_SYSTEM_TOOLS:+, $MORE_SYSTEM_TOOLS}, $(dpkg-deb -f "$PACKAGE" Depends)"
     SYSTEM_TREE=$SYSTEM_CACHE/$1-$({ echo "$needs" && declare -f build_tree; } | sha256sum | cut -c1-16)
     mkdir -p "$SYSTEM_CACHE"
     (

@@ -15,7 +15,7 @@ touch -d 2000-01-01 "$tree/build/release/kvsim"
 exits "a program is built on its first use, and gets its arguments and input" 0 '^two wordskvsim: building' \
     "$tree/build/release/kvsim" 'two words' <<<'two words'
 exits "and is not built again" 1 '^$' "$tree/build/release/kvsim" other <<<'two words'
-for script in scripts/{bench,growth-check,contrast,keys,cluster,packaging/install,run-tests,deps}.sh; do
+for script in scripts/{backups,bench,growth-check,contrast,keys,secret,cluster,packaging/install,run-tests,deps}.sh; do
     exits "$script --help" 0 '[Uu]sage: ' "$script" --help
 done
 

@@ -26,6 +26,13 @@ for unit in gureum=kvd gureum-gate=kvgate gureum-dns=kvdns; do
         skip "and has no mistake" "no systemd-analyze here"
     fi
 done
+if command -v systemd-analyze >/dev/null; then
+    for unit in gureum-backup.{service,timer}; do sed "s|/opt/gureum|$ROOT|" "$ROOT/lib/systemd/system/$unit" >"$TMP/unit/$unit"; done
+    exits "the units of the nightly backup have no mistake" 0 '^$' systemd-analyze verify --man=no "$TMP"/unit/gureum-backup.{service,timer}
+else
+    skip "the units of the nightly backup have no mistake" "no systemd-analyze here"
+fi
+exits "gureum secret is installed" 0 'kind: Secret' env -u KV_BIN "$ROOT/bin/gureum" secret --namespace a --dir "$TMP/secret"
 if command -v man >/dev/null; then
     for page in "$ROOT"/share/man/man1/*.1; do
         exits "man ${page##*/}" 0 'SYNOPSIS.*DESCRIPTION.*EXAMPLES' env MANWIDTH=80 man --warnings -l "$page"
@@ -43,7 +50,8 @@ completes() { # WORD...
         COMP_WORDS=("$@") COMP_CWORD=$(($# - 1)); $(complete -p "$1" | sed "s/.* -F //"); echo "${COMPREPLY[@]}"' "$ROOT" "$@"
 }
 for entry in 'gureum gr=grant' 'gureum b=backups' 'gureum sec=secure secret' 'gureum certs g=grant' 'gureum certs --dir x s=sync' \
-    'gureum grant app --pr=--prefix' 'gureum grant app --role w=write' 'kvcerts rev=revoke'; do
+    'gureum grant app --pr=--prefix' 'gureum grant app --role w=write' 'kvcerts rev=revoke' 'gureum backups e=enable' \
+    'gureum backups enable --k=--keep' 'gureum secret --n=--namespace'; do
     # shellcheck disable=SC2086 # The words are separate arguments.
     equals "bash completes ${entry%=*}" "${entry#*=}" "$(completes ${entry%=*})"
 done
@@ -63,6 +71,7 @@ must make_ install "${names[@]}"
 equals "make install knows GNU's names" "" "$(there /opt/x/{bin/kvd,lib/gnu/libkv.so.0,share/man/man1/kvd.1} /inc/kv.h /data/gureum)"
 equals "settings are where sysconfdir says" "ExecStart=/opt/x/bin/kvd --config /opt/x/etc/gureum/%i.conf" \
     "$(grep -o '^ExecStart=.*%i.conf' "$TMP/gnu/opt/x/lib/systemd/system/gureum@.service")"
+equals "also for the scripts" SERVICE_ETC=/opt/x/etc/gureum "$(grep -rh ^SERVICE_ETC= "$TMP/gnu/data/gureum/scripts" | sort -u)"
 equals "pkg-config finds the headers" "$(readlink -f "$TMP/gnu/inc")" \
     "$(readlink -f "$(PKG_CONFIG_PATH=$TMP/gnu/opt/x/lib/gnu/pkgconfig pkg-config --variable=includedir libkv)")"
 equals "gureum finds the programs" "$(readlink -f "$TMP/gnu/opt/x/bin")" "$(readlink -f "$TMP/gnu/data/gureum/bin")"
