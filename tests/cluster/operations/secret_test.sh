@@ -11,11 +11,11 @@ CA=$TMP/.gureum/shop
 secret() { HOME=$TMP gureum secret "$@"; }
 names() { sed -n 's/^  \([^ ]*\): ".*"$/\1/p' | grep -vx namespace | xargs; }
 
-# mount_secret OPTION...: replaces the files in $TMP/tls, as the kubelet does.
+# Replaces the files in $TMP/tls, as the kubelet does.
 mount_secret() {
     local name content files
     files=$(mktemp -d "$TMP/tls.XXXXXX")
-    secret --namespace shop "$@" 2>/dev/null | sed '1,/^data:/d; s/[:"]//g' | while read -r name content; do
+    secret --namespace shop 2>/dev/null | sed '1,/^data:/d; s/[:"]//g' | while read -r name content; do
         base64 -d <<<"$content" | install -m 600 /dev/stdin "$files/$name"
     done
     ln -sfn "$files" "$TMP/tls"
