@@ -441,4 +441,4 @@ include scripts/packaging/install.mk
 include src/course/playground/playground.mk
 include src/course/editor/editor.mk
 
--include $(shell find $(OUT) -name '*.d' 2>/dev/null)
+-include $(shell find $(OUT) -type f -name '*.d' 2>/dev/null)
