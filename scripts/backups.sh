@@ -13,6 +13,7 @@ GUREUM=${GUREUM_NAME:-gureum}
 TOP=$(dirname "$(readlink -f "$0")")/..
 SERVICE_ETC=/etc/gureum
 SETTINGS=$SERVICE_ETC/backups.settings # The name backups.conf would be that of a node's configuration.
+LOCK=$SERVICE_ETC/backups.lock
 UNIT=gureum-backup
 ANCHOR=.gureum-backups
 OVERDUE_S=$((2 * 86400))
@@ -116,6 +117,8 @@ save_data() {
     fi
     [[ $status = 0 && $report =~ \"keys\":([0-9]+) ]] || die "the backup failed (kvcli exited with $status), so no old one was deleted${report:+: $report}"
     KEYS=${BASH_REMATCH[1]}
+    # `gureum host` writes this key, so a new cluster would not count as empty.
+    if [ "$KEYS" != 0 ] && kvcli get dns//.upgraded >/dev/null 2>&1; then KEYS=$((KEYS - 1)); fi
 }
 
 # After a disaster, the backups of the rebuilt cluster must not displace the one that has yet to be restored.
@@ -136,7 +139,7 @@ cmd_run() {
     local name
     read_settings
     [ -n "$TO" ] || die "no directory is set; run: sudo $GUREUM backups enable --to DIR"
-    exec 9<"$SERVICE_ETC"
+    exec 9<"$LOCK"
     flock -n 9 || die "another backup is running"
     await_volume_and_cluster
     WORK=$TO/.$JOB.work
@@ -158,7 +161,11 @@ cmd_run() {
 
 # ---- enable, disable and status ----
 
-describe() { echo "$TO/$1: $(recorded "$1" keys) keys$([ ! -d "$TO/$1/authority" ] || echo ' and the certificate authority')"; }
+describe() {
+    local count
+    count=$(recorded "$1" keys)
+    echo "$TO/$1: $count key$([ "$count" = 1 ] || echo s)$([ ! -d "$TO/$1/authority" ] || echo ' and the certificate authority')"
+}
 
 cmd_enable() {
     read_settings
@@ -171,6 +178,7 @@ cmd_enable() {
     mkdir -p "$TO" || die "the directory $TO cannot be created"
     [ -z "$(find -H "$TO" -maxdepth 0 -perm -002)" ] || die "every user can write to $TO, and so could replace a backup; choose a directory that belongs to root"
     touch "$TO/$ANCHOR" || die "the directory $TO cannot be written"
+    touch "$LOCK" # The unit cannot create it.
     printf 'TO=%q\nKEEP=%s\n' "$TO" "$KEEP" >"$SETTINGS.new"
     sync "$SETTINGS.new"
     mv "$SETTINGS.new" "$SETTINGS"
@@ -189,8 +197,10 @@ cmd_disable() {
 }
 
 last_words() {
+    local start
+    start=$(TZ=UTC systemctl show --value -p InactiveExitTimestamp $UNIT.service)
     journalctl --sync 2>/dev/null || true
-    journalctl --quiet --output cat --lines 5 "_SYSTEMD_INVOCATION_ID=$(systemctl show --value -p InvocationID $UNIT.service)" || true
+    journalctl --quiet --output cat --lines 5 --identifier $UNIT --since "${start:-today}" || true
     echo "See: sudo journalctl -u $UNIT"
 }
 

@@ -49,8 +49,9 @@ exits "backups are disabled by default" 0 'disabled; enable them with' backups
 
 # ---- retention ----
 
+must kvcli dns upgrade # As `gureum host` does.
 must kvcli put colour blue
-exits "enable takes the first backup" 0 "keeps the last 2.*$JOB-2.*: 1 keys and the certificate authority" backups enable --to "$TO" --keep 2
+exits "enable takes the first backup" 0 "keeps the last 2.*$JOB-2.*: 1 key and the certificate authority" backups enable --to "$TO" --keep 2
 first=$(complete)
 equals "only its owner can read it" 700 "$(stat -c %a "$TO/$first")"
 check "it has the whole authority" diff -r "$ETC/authority" "$TO/$first/authority"
@@ -68,7 +69,7 @@ exits "a third backup displaces the first" 0 "saved.*deleted $TO/$first\$" backu
 equals "two remain, beside all that is not the job's" "$({ printf '%s\n' .gureum-backups "${foreign[@]}" && complete | tail -n 2; } | sort)" "$(ls -A "$TO")"
 last=$(complete | tail -n 1)
 must kvcli del colour
-exits "a backup restores" 0 '1 restored, 1 already present' kvcli restore "$TO/$last/data"
+exits "a backup restores" 0 '^1 restored' kvcli restore "$TO/$last/data"
 
 mv "$TO/$last" "$TO/$JOB-2999-01-01T000000Z"
 exits "enable changes one setting, and keeps the other" 0 "go to $TO, which keeps the last 1" backups enable --keep 1
@@ -78,7 +79,7 @@ last=$(complete)
 # ---- failures ----
 
 before=$(contents)
-exec 8<"$ETC" && flock 8
+exec 8<"$ETC/backups.lock" && flock 8
 exits "two runs do not overlap" 1 'another backup is running' backups run
 exec 8<&-
 mv "$TO" "$TMP/unmounted" && mkdir "$TO"

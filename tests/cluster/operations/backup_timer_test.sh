@@ -27,7 +27,7 @@ must typed 'kvcli put colour blue'
 equals "the timer is off after the installation" 'disabled inactive' "$(timer)"
 
 exits "enable needs root" 1 'run: sudo gureum backups enable --to /srv/backups' as_user 1 'gureum backups enable --to /srv/backups'
-exits "the page's command enables the timer, and takes a backup" 0 'next run: [A-Z][a-z]{2} .* 03:.*1 keys and the certificate authority' block 'backups enable'
+exits "the page's command enables the timer, and takes a backup" 0 'next run: [A-Z][a-z]{2} .* 03:.*1 key and the certificate authority' block 'backups enable'
 equals "the timer runs" 'enabled active' "$(timer)"
 equals "other users can read nothing of the backup" '' "$(as_user 1 'find /srv/backups -type f -readable 2>/dev/null')"
 must typed 'kvcli del colour'
@@ -46,7 +46,7 @@ must as_root 1 'systemctl stop gureum-backup.timer && touch -d "3 days ago" /var
     mkdir /etc/systemd/system/gureum-backup.timer.d && printf "[Timer]\nRandomizedDelaySec=0\n" >/etc/systemd/system/gureum-backup.timer.d/prompt.conf'
 reboot_system 1
 soon "a missed night is caught up after the boot" 60 has_backups 2
-soon_exits "the status lists both backups" 0 '1 keys.*2 keys' as_user 1 'sudo gureum backups'
+soon_exits "the status lists both backups" 0 '1 key.*2 keys' as_user 1 'sudo gureum backups'
 
 # ---- needrestart, set to restart services without asking, as on Ubuntu ----
 

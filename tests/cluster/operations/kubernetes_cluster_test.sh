@@ -47,6 +47,7 @@ must kubectl apply -f "$TMP/released.yaml"
 await_healthy "the released manifest and programs start" 5
 types "the policy for another namespace is valid" 'kind: NetworkPolicy'
 must kubectl create namespace shop
+types "the secret is created" 'kubernetes.yaml' '1!d'
 types "an application gets a password" 'gureum-login'
 types "another gets a certificate" 'gureum-jobs'
 start_client
