@@ -4,6 +4,7 @@
 
 SERVICE_ETC=/etc/gureum
 SERVICE_DATA=/var/lib/private/gureum
+# shellcheck disable=SC2034 # serving_file reads it.
 SERVICE_SERVING=/run/gureum-authority
 SERVICE_RECORD=$SERVICE_ETC/machine.record # The name machine.conf would be that of a node's configuration.
 

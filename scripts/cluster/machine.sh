@@ -11,6 +11,7 @@
 DEFAULT_PORTS=7600,6379,8080
 # shellcheck disable=SC2034 # machine_save and the other parts read these variables.
 NODE='' HOST='' ANY='' PORTS='' SEEDS='' FORWARDED='' HOSTS=()
+# shellcheck disable=SC2034
 NAMES='' # The host names in the gateway's certificate.
 USED=''  # The serial number of the invitation that was used last.
 SAVED='' # yes if host has found the authority in place.

@@ -2,6 +2,7 @@
 # The commands of 0.8.0 set up a machine and write invitations of format 1, which must still work. The cluster is then lost twice,
 # and `host` rebuilds it from a saved authority: from one of today, and from one of 0.8.0.
 # modes: release
+# long
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 NETWORKS=3
@@ -69,11 +70,15 @@ check "so does a password" answers 200 1 stays
 exits "a revoked file stays revoked" 7 revoked as gone get greeting
 exits "an old machine is revoked" 7 revoked on 0 kvcli --tls-dir "$TMP/lost-keys" -n kv1:7600 get greeting
 check "host has given the gateway a second name" on 0 curl -fsS --cacert "$TMP/authority/authority.pem" --connect-to ::kv1: https://lb.example.org:8080/healthz
+must released 1 invite n1
+must released 1 join n1.invite
+check "for a downgrade, a renewal with 0.8.0 puts the users into a file" grep -q ^shop: "$(home 1)/etc/keys/users"
+exits "and the revocations" 2 'error 23 ' openssl verify -crl_check -CAfile "$(home 1)/etc/authority.pem" -CRLfile "$(home 1)/etc/crl.pem" "$DIR/n1/gone.client"
 must gureum 1 clean
-check "clean keeps a saved authority" test -e "$(home 1)/authority/authority.key"
 
 must rebuild "$TMP/old-authority" --cluster "$name"
 check "an authority of 0.8.0 rebuilds the cluster under a given name" as shop put greeting hello
 check "with its users" answers 200 1 stays
-stop_machines
+must gureum 1 clean
+check "clean keeps a saved authority" test -e "$(home 1)/authority/authority.key"
 done_testing

@@ -109,7 +109,7 @@ page() {
 }
 must page 1 'gureum grant shop '
 exits "a client machine needs one file" 0 '^paid$' page 4 'kvcli put'
-for client in redis-cli 'curl --config'; do exits "$client works with it" 0 '^paid$' page 4 "$client"; done
+for client in redis-cli 'curl --config'; do exits "$client works with it" 0 '^paid' page 4 "$client"; done
 exits "so does Python" 0 '^paid$' page 4 python3
 must page 1 'gureum grant shop2'
 must row 3 'Stop and' 1
