@@ -73,7 +73,7 @@ give n3 2
 exits "a member refuses another member's file" 1 'already n2 of the cluster.*use n2.invite$' gureum 2 join n3.invite
 must gureum 3 down
 must gureum 1 invite n3
-exits "status names a member that lacks the access list" 0 'access +list[^.]*n3|n3[^.]*access +list' gureum 1 status
+exits "status names a member that lacks the access list" 0 'not confirmed the latest users and revocations: n3' gureum 1 status
 give n3 4
 exits "a file does not replace a member that is down" 1 'the name n3 is taken' gureum 4 join n3.invite --address kv4
 give n3 3
