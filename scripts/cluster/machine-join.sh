@@ -334,7 +334,7 @@ join_by_invitation() {
         copy_keys "$(keys_from node)" "$SCRATCH/keys"
     else
         require_open_invitation
-        copy_keys "$(invited_certificate | sed 's/cert.pem$//')" "$SCRATCH/keys"
+        copy_keys "$SCRATCH/${INVITED[prefix]}" "$SCRATCH/keys"
     fi
     join_cluster "${INVITED[host]}"
 }

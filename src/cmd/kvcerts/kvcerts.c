@@ -33,7 +33,7 @@ enum {
     KEY_TIMEOUT,
 };
 
-/* The hidden options, like the commands invite, serve and enrol, are for `gureum host`, `invite` and `join`. */
+/* The hidden options, like the commands that the help omits, are for `gureum host`, `invite` and `join`. */
 static const struct argp_option OPTIONS[] = {
     {"role", KEY_ROLE, "ROLE", 0, "read; write (read and write); or admin (also manage the cluster)", 0},
     {"prefix", KEY_PREFIX, "PREFIX", 0, "Allow access only to keys that begin with PREFIX", 0},
@@ -198,6 +198,8 @@ static const struct command COMMANDS[] = {
     {"sync", cmd_sync, 0, 0, NULL},
     {"invite", cmd_invite, 1, INT_MAX, "NAME [HOST...] --out DIR"},
     {"serve", cmd_serve, 0, 0, NULL},
+    {"pack", cmd_pack, 1, INT_MAX, "INVITATION_DIR SETTING..."},
+    {"unpack", cmd_unpack, 1, 1, "FILE --out DIR"},
     {"enrol", cmd_enrol, 1, 1, "INVITATION_DIR --out DIR"},
 };
 
@@ -212,7 +214,7 @@ static void check_usage(const struct command *c, const struct options *o)
         wrong("--remove applies only to user; to withdraw a certificate, use: %s revoke NAME", me());
     if ((o->serial || o->force) && c->run != cmd_revoke)
         wrong("%s applies only to revoke", o->serial ? "--serial" : "--force");
-    if (o->out && !words_have("grant invite enrol", c->name))
+    if (o->out && !words_have("grant invite unpack enrol", c->name))
         wrong("--out applies only to grant");
     if ((*o->role || *o->prefix) && words_have("init node crl list sync", c->name))
         warn("--role and --prefix are ignored; they apply only to grant, client and user");

@@ -36,6 +36,9 @@ int cmd_grant(const struct options *o);
 /* invite.c */
 int cmd_invite(const struct options *o);
 int cmd_serve(const struct options *o);
+/* invitation_file.c */
+int cmd_pack(const struct options *o);
+int cmd_unpack(const struct options *o);
 /* enrol.c */
 int cmd_enrol(const struct options *o);
 

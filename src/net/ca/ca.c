@@ -1,4 +1,5 @@
 /* What the authority's key signs: certificates, CRLs and the access list. */
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -152,15 +153,15 @@ bool ca_has_issued(const struct ca *ca, struct bytes certificate)
 
 bool ca_serial_prefix(struct bytes private_key, const char *name, char out[SERIAL_PREFIX_DIGITS + 1])
 {
-    uint8_t digest[EVP_MAX_MD_SIZE];
-    char digits[2 * EVP_MAX_MD_SIZE + 1];
+    char digits[CA_DIGEST_DIGITS + 1];
     struct buf input = {0};
     bool ok = buf_append(&input, private_key) == KV_OK && buf_printf(&input, "%s\n", name) == KV_OK &&
-              EVP_Digest(input.data, input.len, digest, NULL, EVP_sha256(), NULL) &&
-              OPENSSL_buf2hexstr_ex(digits, sizeof digits, NULL, digest, SHA256_DIGEST_LENGTH, 0);
+              ca_digest(buf_bytes(&input), digits);
     buf_deinit(&input);
-    if (ok) /* The first digit makes the number positive, and fixes its length. */
-        (void)snprintf(out, SERIAL_PREFIX_DIGITS + 1, "4%.*s", SERIAL_PREFIX_DIGITS - 1, digits);
+    out[0] = '4'; /* This digit makes the number positive, and fixes its length. */
+    for (size_t i = 1; ok && i < SERIAL_PREFIX_DIGITS; i++)
+        out[i] = (char)toupper((unsigned char)digits[i - 1]);
+    out[SERIAL_PREFIX_DIGITS] = 0;
     return ok;
 }
 

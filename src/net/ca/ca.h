@@ -6,8 +6,9 @@
 #include "model/access/list.h"
 #include "net/tls/identity.h"
 
-#define CA_BACKDATE_S  3600 /* Certificates and lists begin this early, for machines whose clocks are slow. */
-#define CA_HOSTS_BYTES 4096u
+#define CA_BACKDATE_S    3600 /* Certificates and lists begin this early, for machines whose clocks are slow. */
+#define CA_HOSTS_BYTES   4096u
+#define CA_DIGEST_DIGITS 64
 
 struct ca;
 
@@ -15,6 +16,9 @@ const char *ca_error(void);
 
 /* Returns the block with this label, such as "CERTIFICATE", that follows `index` others. It is empty if there is none. */
 struct bytes pem_block(struct bytes text, const char *label, uint32_t index);
+
+/* SHA-256, in lower-case hexadecimal. */
+bool ca_digest(struct bytes data, char out[CA_DIGEST_DIGITS + 1]);
 
 /* Appends a new key pair. */
 bool ca_make_key(struct buf *private_key, struct buf *public_key);
@@ -43,7 +47,7 @@ struct certificate {
     struct identity who;
     char serial[SERIAL_MAX_DIGITS + 1];
     char hosts[CA_HOSTS_BYTES]; /* As in the order, without localhost and 127.0.0.1. */
-    int64_t end_s;
+    int64_t begin_s, end_s;
 };
 
 /* Reads the first certificate of the text. */
@@ -51,6 +55,7 @@ bool certificate_read(struct bytes text, struct certificate *out);
 bool certificate_has_key(struct bytes text, struct bytes private_key);
 /* Whether one of these CAs has signed it, whatever the date. */
 bool certificate_is_by(struct bytes text, struct bytes authorities);
+bool crl_is_by(struct bytes text, struct bytes authorities);
 bool ca_has_issued(const struct ca *ca, struct bytes certificate);
 
 /* Appends a CRL of the list's revocations. The time of a revocation is written as YYMMDDHHMMSSZ. */

@@ -1,6 +1,7 @@
 /* PEM text to OpenSSL's objects and back, and what can be done with them without an authority. */
 #include <arpa/inet.h>
 #include <stdio.h>
+#include <time.h>
 
 #include "kv_error.h"
 #include "net/ca/internal.h"
@@ -89,6 +90,15 @@ bool serial_to_text(const ASN1_INTEGER *serial, char out[SERIAL_MAX_DIGITS + 1])
     return ok;
 }
 
+bool ca_digest(struct bytes data, char out[CA_DIGEST_DIGITS + 1])
+{
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    bool ok = EVP_Digest(data.data, data.len, digest, NULL, EVP_sha256(), NULL);
+    for (size_t i = 0; ok && i < CA_DIGEST_DIGITS / 2; i++)
+        (void)snprintf(out + 2 * i, 3, "%02x", digest[i]);
+    return ok;
+}
+
 /* ---- Keys ---- */
 
 bool ca_make_key(struct buf *private_key, struct buf *public_key)
@@ -142,6 +152,8 @@ bool certificate_read(struct bytes text, struct certificate *out)
     GENERAL_NAMES *names = ok ? X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL) : NULL;
     for (int i = 0; i < sk_GENERAL_NAME_num(names); i++)
         append_host(sk_GENERAL_NAME_value(names, i), out->hosts);
+    struct tm begin;
+    out->begin_s = ok && ASN1_TIME_to_tm(X509_get0_notBefore(certificate), &begin) ? timegm(&begin) : 0;
     out->end_s = ok ? tls_certificate_end_s(certificate) : 0;
     GENERAL_NAMES_free(names);
     X509_free(certificate);
@@ -158,18 +170,33 @@ bool certificate_has_key(struct bytes text, struct bytes private_key)
     return ok;
 }
 
+static bool is_signed_by(X509 *certificate, X509_CRL *crl, struct bytes authorities)
+{
+    BIO *reader = pem_reader(authorities);
+    bool found = false;
+    for (X509 *it; reader && !found && (it = PEM_read_bio_X509(reader, NULL, NULL, "")); X509_free(it))
+        found = (crl ? X509_CRL_verify(crl, X509_get0_pubkey(it))
+                     : X509_verify(certificate, X509_get0_pubkey(it))) == 1;
+    BIO_free(reader);
+    return found;
+}
+
 bool certificate_is_by(struct bytes text, struct bytes authorities)
 {
     X509 *certificate = pem_certificate(text);
-    BIO *reader = pem_reader(authorities);
-    bool found = false;
-    for (X509 *it; certificate && reader && !found && (it = PEM_read_bio_X509(reader, NULL, NULL, ""));) {
-        found = X509_verify(certificate, X509_get0_pubkey(it)) == 1;
-        X509_free(it);
-    }
-    BIO_free(reader);
+    bool ok = certificate && is_signed_by(certificate, NULL, authorities);
     X509_free(certificate);
-    return found;
+    return ok;
+}
+
+bool crl_is_by(struct bytes text, struct bytes authorities)
+{
+    BIO *reader = pem_reader(text);
+    X509_CRL *crl = reader ? PEM_read_bio_X509_CRL(reader, NULL, NULL, "") : NULL;
+    bool ok = crl && is_signed_by(NULL, crl, authorities);
+    X509_CRL_free(crl);
+    BIO_free(reader);
+    return ok;
 }
 
 bool certificate_has_signed(struct bytes certificate, struct bytes text)

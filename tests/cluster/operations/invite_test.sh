@@ -88,7 +88,7 @@ refuses() {
 refuses "a truncated file is refused" 'last line \[end\] is missing' '30,$d'
 refuses "another kind of file is refused" 'is not an invitation' '3,$d'
 refuses "a newer format is refused" 'newer release' 's/^format = 2/format = 3/'
-refuses "a setting is data" 'no valid host' 's/^host = .*/host = $(touch ran)/'
+refuses "a setting is data" 'no valid host' '/^#/d; s/^host = .*/host = $(touch ran)/'
 refuses "UTF-16 is named" 'save it as UTF-8' 's/./&\x00/g'
 refuses "and so is a no-break space" 'line 3 has .* no-break space' '/^[a-z]* = / s/ /\xc2\xa0/g'
 refuses "a file cannot choose a path" 'line [0-9]+ is not understood' 's|^\[key.pem\]|[../ran]|'
