@@ -24,7 +24,7 @@ exits "a change fails while every node runs 0.8.0" 1 'nothing was changed.*0\.8\
 restart_with "$KV_BIN" 1
 exits "it then names the nodes that run 0.8.0, and fails" 1 'have the change: n1.*n2 lacks the change, because it runs Gureum 0.8.0' \
     certs revoke laptop --nodes "$KV_NODES"
-exits "so does health" 0 'latest users and revocations: n2 n3' cli admin 1 health --timeout "$DEADLINE_MS"
+soon_exits "so does health" 0 'latest users and revocations: n2 n3' cli admin 1 health --timeout "$DEADLINE_MS"
 for i in 2 3; do restart_with "$KV_BIN" "$i"; done
 for name in laptop lost; do soon_exits "an upgraded node refuses the certificate $name" 7 revoked cli "$name" 3 get a; done
 soon_exits "its gateway has the user of 0.8.0" 0 200 login anna 3
