@@ -29,16 +29,20 @@ static int post(struct mailbox *box, uint64_t now_us, struct blob *request, stru
     if (!slot)
         return KV_E_OVERLOADED;
     slot->asked_us = now_us;
+    if (slot->state == MAIL_NOTICED)
+        slot->state = MAIL_REPEATED;
     reply->text = blob_ref(slot->grant);
     if (slot->grant)
         clear(slot);
     return KV_OK;
 }
 
-static int collect(const struct mailbox *box, struct msg_access *reply)
+static int collect(struct mailbox *box, struct msg_access *reply)
 {
-    for (const struct mailbox_slot *slot = box->slots; slot < box->slots + MAILBOX_SLOTS; slot++) {
-        if (!slot->request || slot->grant)
+    for (struct mailbox_slot *slot = box->slots; slot < box->slots + MAILBOX_SLOTS; slot++) {
+        if (slot->request && slot->state == MAIL_POSTED)
+            slot->state = MAIL_NOTICED;
+        if (slot->state != MAIL_REPEATED || slot->grant)
             continue;
         reply->text = blob_ref(slot->request);
         reply->ticket = slot->ticket;

@@ -9,7 +9,11 @@
 #define MAILBOX_SLOTS   64u
 #define MAILBOX_KEEP_US UINT64_C(10000000) /* A request that is not repeated for this long is dropped. */
 
+/* A grant uses the invitation up, so the authority gets only a request whose sender has asked since the authority first looked. */
+enum mailbox_state { MAIL_POSTED, MAIL_NOTICED, MAIL_REPEATED };
+
 struct mailbox_slot {
+    enum mailbox_state state;
     struct blob *request; /* NULL: the slot is free. */
     struct blob *grant;
     uint64_t ticket, asked_us;

@@ -37,9 +37,11 @@ static int empty(void **state)
 
 static void a_grant_goes_to_its_request_once(void **state)
 {
-    assert_int_equal(step(ACCESS_COLLECT, 0, ""), KV_E_NOT_FOUND);
-    assert_int_equal(step(ACCESS_REQUEST, 0, "first"), KV_OK);
-    assert_int_equal(step(ACCESS_REQUEST, 0, "second"), KV_OK);
+    for (int round = 0; round < 2; round++) {
+        assert_int_equal(step(ACCESS_COLLECT, 0, ""), KV_E_NOT_FOUND);
+        assert_int_equal(step(ACCESS_REQUEST, 0, "first"), KV_OK);
+        assert_int_equal(step(ACCESS_REQUEST, 0, "second"), KV_OK);
+    }
     assert_int_equal(step(ACCESS_COLLECT, 0, ""), KV_OK);
     assert_true(reply_is("first"));
     uint64_t ticket = reply.ticket;
@@ -52,6 +54,14 @@ static void a_grant_goes_to_its_request_once(void **state)
     assert_true(reply_is("certificates"));
     assert_int_equal(step(ACCESS_GRANT, ticket, "certificates"), KV_E_NOT_FOUND);
     assert_int_equal(step(ACCESS_GRANT, 0, "for a free slot"), KV_E_NOT_FOUND);
+}
+
+static void a_request_whose_sender_has_given_up_is_not_collected(void **state)
+{
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(step(ACCESS_REQUEST, 0, "abandoned"), KV_OK);
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(step(ACCESS_COLLECT, 0, ""), KV_E_NOT_FOUND);
 }
 
 static void a_full_mailbox_refuses_until_requests_expire(void **state)
@@ -72,6 +82,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(a_grant_goes_to_its_request_once, empty),
+        cmocka_unit_test_teardown(a_request_whose_sender_has_given_up_is_not_collected, empty),
         cmocka_unit_test_teardown(a_full_mailbox_refuses_until_requests_expire, empty),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
