@@ -54,7 +54,7 @@ exits "redis-cli logs in with the password" 0 '^paid$' typed app1 redis-cli
 exits "or with the certificate" 0 '^paid$' env -u REDISCLI_AUTH redis-cli -p "$REDIS" --tls --cacert shop.client --cert shop.client --key shop.client get shop/42
 exits "curl reads" 0 '^paid$' typed app1 curl
 
-printf '#!/bin/sh\necho the job ran\n' | install /dev/stdin nightly.sh
+printf '#!/bin/sh\necho the job ran\n' | install /dev/stdin nightly
 mapfile -t crontab < <(block_with "$PAGE" '* * *' | sed "s|/srv/shop|$PWD|; s/^0 3 \* \* \* //")
 exits "the cron job needs no other variable" 0 '^the job ran$' env -i PATH="$PATH" "${crontab[0]}" sh -c "${crontab[1]}"
 
@@ -84,7 +84,7 @@ for get in kvcli_get python_get; do
     done <<'CASES'
 absent.client No such file
 empty.client not a client file
-nightly.sh not a client file
+nightly not a client file
 utf16.client UTF-8
 cut.client damaged or incomplete|cannot be read
 public.client chmod 600
