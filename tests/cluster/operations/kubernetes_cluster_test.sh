@@ -63,7 +63,7 @@ equals "only its pod is not ready, so the upgrade loop would wait" gureum-0 "$(u
 types "the nodes are to accept both kinds of connection" 'accept-open'
 must kubectl delete pod gureum-0
 soon "a pod with TLS becomes ready among the released ones" 120 kubectl wait --for=condition=ready pod/gureum-0
-types "the upgrade loop ends" 'ok-to-stop'
+types "the upgrade loop ends" 'env -u KV_TLS_DIR'
 await_healthy "the upgraded cluster is healthy" 5
 equals "every pod runs today's image" gureum "$(kubectl get pods -l "$LABEL" -o 'jsonpath={..containers[*].image}' | xargs -n 1 | sort -u)"
 check "the nodes still admit a client without TLS" in_client kvcli --nodes gureum.default:7600 put open yes
