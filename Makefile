@@ -20,7 +20,7 @@ OBJ   := $(OUT)/obj
 GEN   := $(OUT)/gen
 
 ifeq ($(origin CC),default)
-CC := $(if $(filter fuzz,$(MODE)),clang,gcc)
+CC := $(if $(filter fuzz,$(MODE)),clang-22,gcc)
 endif
 # A newer compiler has new warnings, which must not stop a user's build.
 WERROR ?= $(if $(filter true,$(CI)),1,0)
@@ -102,7 +102,7 @@ BASE_CPPFLAGS := -D_GNU_SOURCE -Isrc -Iinclude -Itests $(DEPS_CPPFLAGS) $(sort $
 EDIT_CPPFLAGS := $(call pkg-cflags,libedit)
 LUA_CPPFLAGS  := $(call pkg-cflags,$(LUA))
 # -fPIC: libkv.a goes into plugins and shared libraries, too.
-BASE_CFLAGS := -std=gnu11 -fPIC -fvisibility=hidden -fno-omit-frame-pointer -fno-optimize-sibling-calls
+BASE_CFLAGS := -std=gnu23 -fPIC -fvisibility=hidden -fno-omit-frame-pointer -fno-optimize-sibling-calls
 
 # libuv casts between its handle types, so the optimiser must not assume that their fields are distinct.
 BASE_CFLAGS += -fno-strict-aliasing

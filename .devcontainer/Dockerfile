@@ -1,5 +1,5 @@
 # The dev container, which `scripts/lab.sh export` also gives to students. Its build context is the folder scripts/.
-ARG BASE=debian:12-slim
+ARG BASE=debian:forky-slim
 FROM ${BASE}
 COPY deps.sh /setup/scripts/deps.sh
 RUN apt-get update -q \

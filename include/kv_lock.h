@@ -30,9 +30,9 @@ extern "C" {
 #pragma GCC visibility push(default)
 #endif
 
-#define KV_LOCK_TTL_DEFAULT_MS   10000U
-#define KV_LOCK_TTL_MIN_MS       1000U
-#define KV_LOCK_TIME_MAX_MS      (UINT64_C(366) * 24 * 3600 * 1000) /* The limit for the TTL and for the hold. */
+#define KV_LOCK_TTL_DEFAULT_MS 10000U
+#define KV_LOCK_TTL_MIN_MS     1000U
+#define KV_LOCK_TIME_MAX_MS (UINT64_C(366) * 24 * 3600 * 1000) /* The limit for the TTL and for the hold. */
 #define KV_LOCK_HOLDER_MAX_BYTES 200U
 #define KV_LOCK_NO_WAIT          UINT64_MAX
 

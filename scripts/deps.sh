@@ -44,7 +44,7 @@ These options select the packages:
                which the benchmarks do not use
   --benchmarks install only what `make benchmarks` needs: gnuplot and, below build/, Valkey, Kvrocks, etcd, Go and the
                npm modules. This needs micromamba and npm, and starts no service
-  --site       install only MkDocs, its theme, LLVM's archiver and npm, for `make site`
+  --site       install only MkDocs, its theme and LLVM's archiver, for `make site`, which also needs Node.js 26
   --queues     install only Celery, Sidekiq, Laravel and Messenger, for the test of job queues in `make test-long`
   --regions    install only the virtual wires that delay packets, for the test of distant regions in `make test-long`
   --debootstrap
@@ -76,7 +76,7 @@ TEXT
 # deps/probe.sh finds each dependency without a package manager, and deps/version.sh reads its version.
 TABLE="\
 GROUP     APT                  MINIMUM  DNF (untried)                     PACMAN (untried)
-core      gcc                  10       gcc                               gcc
+core      gcc                  16       gcc                               gcc
 core      libc6-dev            -        glibc-devel                       glibc
 core      make                 4.3      make                              make
 core      pkg-config           -        pkgconf-pkg-config                pkgconf
@@ -147,10 +147,10 @@ TEST_ALL_PACKAGES=(
     tmux # a terminal for the dashboard
     valgrind # counts instructions
     ccache
-    shellcheck clang-format clang libclang-rt-dev
+    shellcheck clang-format-22 clang-22 libclang-rt-22-dev
 )
 LINT_PACKAGES=(
-    clang-tidy flake8 mypy
+    clang-tidy-22 flake8 mypy
 )
 DEB_PACKAGES=(
     dpkg-dev
@@ -160,7 +160,7 @@ WEB_PACKAGES=(
     fonts-nanum # for the layout of the Korean page
 )
 PLAYGROUND_PACKAGES=(
-    clang lld wasi-libc libclang-rt-dev-wasm32
+    clang-22 lld-22 wasi-libc libclang-rt-22-dev-wasm32
 )
 QUEUE_PACKAGES=(
     python3-celery python3-redis ruby-sidekiq php-cli php-redis php-laravel-framework php-symfony-{,redis-}messenger
@@ -232,7 +232,7 @@ for word; do
     --costs) packages+=(valgrind) ;;
     --coverage) packages+=(gcovr) ;;
     --peers) packages+=("${PEER_PACKAGES[@]}") ;;
-    --site) packages+=(mkdocs mkdocs-material llvm); command -v npm >/dev/null || packages+=(npm) ;;
+    --site) packages+=(mkdocs mkdocs-material llvm-22) ;;
     --queues) packages+=("${QUEUE_PACKAGES[@]}") ;;
     --regions) packages+=(vde-switch vde-wirefilter) ;;
     --debootstrap) packages+=(debootstrap mmdebstrap debian-archive-keyring) ;;
@@ -298,7 +298,7 @@ install_npm_modules() {
     echo "deps.sh: npm ci, in build/node"
     mkdir -p build/node
     cp tests/gate/package{,-lock}.json build/node/
-    if (cd build/node && npm ci --loglevel=error --no-audit --no-fund); then
+    if (cd build/node && npm ci --engine-strict --loglevel=error --no-audit --no-fund); then
         store_output "$key" build/node
     else
         rm -f build/node/package-lock.json

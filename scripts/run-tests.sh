@@ -184,7 +184,7 @@ needs() {
             reuse_release_objects
             run_build mutants programs "$BUILD"/mutants/{kvsim,tests/unit/store_index_test}
             ;;
-        fuzz) run_build fuzz tests CC=clang fuzzers ;;
+        fuzz) run_build fuzz tests CC=clang-22 fuzzers ;;
         released) build_release previous kvd kvcli kvgate kvdns kvbench libkv.a ;;
         esac
     done
@@ -218,10 +218,10 @@ run_checks() {
         skip_one eslint "scripts/deps.sh --web installs it"
     fi
     if wanted format; then
-        if "$(command -v clang-format-14 || echo clang-format)" --version 2>/dev/null | grep -q 'version 14\.'; then
+        if command -v clang-format-22 >/dev/null; then
             in_slots $SMALL_JOBS run_one format make fmt-check
         else
-            skip_one format "clang-format 14 is not installed; others format differently"
+            skip_one format "clang-format-22 is not installed; others format differently"
         fi
     fi
 }
@@ -258,8 +258,8 @@ fuzz_one() {
 # build_fuzz: false, with the reason, when there is nothing to run.
 build_fuzz() {
     local MODE=fuzz
-    if ! echo 'int LLVMFuzzerTestOneInput(void){return 0;}' | clang -fsanitize=fuzzer -x c - -o "$RESULTS/probe" 2>/dev/null; then
-        skip_one fuzz "needs clang with libFuzzer (Debian: clang, libclang-rt-dev)"
+    if ! echo 'int LLVMFuzzerTestOneInput(void){return 0;}' | clang-22 -fsanitize=fuzzer -x c - -o "$RESULTS/probe" 2>/dev/null; then
+        skip_one fuzz "needs clang-22 with libFuzzer (Debian: clang-22, libclang-rt-22-dev)"
         return 1
     fi
     rm -f "$RESULTS/probe"

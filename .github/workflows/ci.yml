@@ -21,13 +21,16 @@ jobs:
       name: ${{ matrix.stage }}
       command: scripts/run-tests.sh packages ${{ matrix.stage }}
 
-  # The README's two commands, outside a container, as a user with sudo.
-  ubuntu:
+  # The README's two commands, on a minimal system of each architecture.
+  readme:
     strategy:
       fail-fast: false
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
+    container:
+      image: debian:forky-slim
+      options: --privileged --init --shm-size 4g
     timeout-minutes: 45
     env:
       WERROR: 0 # As for a user, the warnings of another compiler are not errors.

@@ -1,4 +1,4 @@
-# Runs one command on Debian 12, whose compiler and formatter the checks expect.
+# Runs one command on Debian testing, which has GCC 16.
 name: Run on Debian
 
 on:
@@ -17,7 +17,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 180
     container:
-      image: node:20-bookworm
+      image: buildpack-deps:forky
       # The tests create network namespaces and mounts, keep their data in /dev/shm, and need killed daemons to be reaped.
       options: --privileged --init --shm-size 4g
     env:
@@ -27,6 +27,9 @@ jobs:
         with:
           fetch-depth: 0 # The upgrade tests build the previous release.
           persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: mount -o remount,exec /dev/shm # Otherwise the tests fall back to the slower disk.
       - if: inputs.name == 'rocksdb'

@@ -13,11 +13,14 @@ jobs:
   build:
     runs-on: ubuntu-latest
     timeout-minutes: 45
-    container: node:20-bookworm
+    container: buildpack-deps:forky
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: make -j"$(nproc)" site
       - uses: actions/upload-pages-artifact@v3
         with:

@@ -110,7 +110,7 @@ OWNED=(
 
 # All that the pure folders may take from the system: nothing here knows a clock, a thread or a socket. stdio is for
 # snprintf; that nothing is printed shows check-purity.sh.
-PURE_HEADERS="alloca.h ctype.h errno.h float.h inttypes.h limits.h math.h stdalign.h stdarg.h stdbool.h stddef.h
+PURE_HEADERS="alloca.h ctype.h errno.h float.h inttypes.h limits.h math.h stdalign.h stdarg.h stdbool.h stdckdint.h stddef.h
     stdint.h stdio.h stdlib.h string.h uthash.h utlist.h"
 
 # The simulator and the client's pure part live in simulated time; wire knows none.

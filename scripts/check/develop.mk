@@ -8,7 +8,7 @@ unless-help = $(if $(filter --help,$(ARGS)),,$(1))
 
 C_FILES = $(sort $(shell find src include tests -name '*.[ch]'))
 GOLD := $(shell command -v ld.gold)
-CLANG_FORMAT := $(or $(shell command -v clang-format-14),clang-format)
+CLANG_FORMAT := clang-format-22
 
 .PHONY: test-long test-for unit cluster-test sim soak mutants tsan-test fuzz fuzzers bench bench-peers benchmarks lint lint-files tidy fmt fmt-check
 
@@ -102,10 +102,10 @@ lint: ## run clang-tidy, flake8 and mypy on the files added after 0.3.0; T=WORD 
 lint-files: $(GEN_HDR)
 	@scripts/check/lint.sh --match '$(T)' -- $(BASE_CPPFLAGS) $(CPPFLAGS) -I$(GEN) $(EDIT_CPPFLAGS) $(LUA_CPPFLAGS) $(ROCKSDB_CPPFLAGS)
 
-# One file a run: clang-tidy 14 carries state from file to file and then sees va_lists uninitialised.
 tidy: $(GEN_HDR) ## run clang-tidy on all sources, including the files that lint skips
-	@printf '%s\n' $(filter %.c,$(ALL_SRC)) | xargs -I{} -P 2 clang-tidy --quiet --warnings-as-errors='*' \
-	    --checks='-*,$(TIDY_CHECKS)' {} -- -std=gnu11 $(BASE_CPPFLAGS) $(CPPFLAGS) -I$(GEN) $(EDIT_CPPFLAGS) $(LUA_CPPFLAGS) $(ROCKSDB_CPPFLAGS)
+	@printf '%s\n' $(filter %.c,$(ALL_SRC)) | xargs -I{} -P 2 clang-tidy-22 --quiet --warnings-as-errors='*' \
+	    --checks='-*,$(TIDY_CHECKS)' {} --header-filter= -- -std=gnu23 -D__builtin_c23_va_start=__builtin_va_start \
+	    $(BASE_CPPFLAGS) $(CPPFLAGS) -I$(GEN) $(EDIT_CPPFLAGS) $(LUA_CPPFLAGS) $(ROCKSDB_CPPFLAGS)
 
 # A dry run prints each file's real command, including the flags that only some files get.
 .PHONY: compile_commands.json
@@ -113,7 +113,7 @@ compile_commands.json: $(GEN_HDR) ## write the compilation database for clangd a
 	@$(MAKE) --dry-run --always-make STRING_CFLAGS= CCACHE= $(call obj-of,$(filter %.c,$(C_FILES))) | \
 	    awk -v directory=$(call quote,$(CURDIR)) -f scripts/check/compile-commands.awk > $@
 
-fmt: ## format all C sources with clang-format 14
+fmt: ## format all C sources with clang-format 22
 	@$(CLANG_FORMAT) -i $(C_FILES)
 
 fmt-check: ## fail if a C source is not formatted

@@ -33,15 +33,23 @@ TIDY_CHECKS=(
     -clang-analyzer-security.insecureAPI.DeprecatedOrUnsafeBufferHandling -clang-analyzer-optin.performance.Padding
     # These are for other languages and platforms. They find nothing in our C, but take a sixth of the time.
     '-clang-analyzer-'{'*osx','*cplusplus',webkit,fuchsia,nullability,optin.mpi}'.*'
-    # These came after version 14. They report container_of, allocations without a cast, increments that && sequences,
+    # These report container_of, allocations without a cast, increments that && sequences,
     # enums that hold flags, and dirfd, which cannot fail for an open directory.
     -bugprone-casting-through-void -bugprone-multi-level-implicit-pointer-conversion -bugprone-inc-dec-in-conditions
     -clang-analyzer-optin.core.EnumCastOutOfRange -clang-analyzer-unix.StdCLibraryFunctions
+    # These report container_of again, an initialiser that leaves an enum unset, and every number that sscanf reads.
+    -clang-analyzer-security.ArrayBound -bugprone-invalid-enum-default-initialization
+    -bugprone-unchecked-string-to-number-conversion
 )
 # A failed cmocka assertion ends the test, but it is not declared noreturn. The analyzer would follow the path beyond it.
-TEST_CHECKS=(-clang-analyzer-core.NullDereference -clang-analyzer-core.NonNullParamChecker -clang-analyzer-unix.Stream)
+TEST_CHECKS=(
+    -clang-analyzer-core.NullDereference -clang-analyzer-core.NonNullParamChecker -clang-analyzer-unix.Stream
+    -bugprone-suspicious-realloc-usage
+)
 # The analyzer gives up on a function after this many states. Its default, which `make tidy` uses, takes four times as long.
 ANALYZER_BUDGET=(-Xclang -analyzer-config -Xclang max-nodes=25000)
+# The analyzer does not know the builtin behind C23's va_start, and would take every va_list for uninitialised.
+KNOWN_VA_START=-D__builtin_c23_va_start=__builtin_va_start
 PYTHON_COLUMNS=120
 EXEMPT=scripts/check/lint-exempt.txt
 CACHED=$(realpath "$(dirname "$0")/cached-lint.py")
@@ -60,8 +68,7 @@ compiler_flags=("$@")
 cd "$dir"
 export LC_ALL=C
 
-# Other versions of clang-tidy have other checks, so the version of Debian 12 is preferred.
-tidy=$(command -v clang-tidy-14 || echo clang-tidy)
+tidy=clang-tidy-22 # Other versions have other checks.
 for tool in "$tidy" flake8 mypy; do
     command -v "$tool" >/dev/null || { echo "lint.sh: $tool is not installed; run scripts/deps.sh --lint" >&2; exit 1; }
 done
@@ -116,11 +123,11 @@ check_python() {
     return $status
 }
 
-# check_c CHECKS FILE...: one file per process, because clang-tidy 14 carries state from file to file, and then reports va_lists
-# as uninitialised. With --config, it reads no configuration file, which the cache would not know.
+# check_c CHECKS FILE...: with --config, clang-tidy reads no configuration file, which the cache would not know. The
+# empty header filter keeps a file from being blamed for the exempt headers that it includes.
 check_c() {
-    "$CACHED" --language c "${@:2}" -- "$tidy" --quiet --config='{ }' --warnings-as-errors='*' --checks="${1// /,}" {} \
-        -- -x c -std=gnu11 "${ANALYZER_BUDGET[@]}" "${compiler_flags[@]}"
+    "$CACHED" --language c "${@:2}" -- "$tidy" --quiet --config='{ }' --warnings-as-errors='*' --checks="${1// /,}" \
+        --header-filter= {} -- -x c -std=gnu23 $KNOWN_VA_START "${ANALYZER_BUDGET[@]}" "${compiler_flags[@]}"
 }
 
 status=0

@@ -29,7 +29,7 @@ On two cores, a part takes less than an hour unless its description says otherwi
   kubernetes  the manual's commands on a Kubernetes cluster of three workers; this part needs root and micromamba
   systemd     deploy.md and systemd.md on systems that boot with systemd, with late volumes, upgrades and the package's removal;
               this part needs root
-  debian      the README's commands in a minimal Debian 13 and sid, with and without root, and grading in Debian 11;
+  debian      the README's commands in a minimal Debian testing and sid, with and without root, and grading alone;
               this part needs root
   rocksdb     every kind of damage to every file of a store, and with RocksDB 11 also the unit tests and the cluster tests
               of storage; this part needs micromamba
@@ -116,7 +116,7 @@ run_part() {
     hosts) for name in ${CLUSTER_TESTS[hosts]//|/ }; do run_cluster "$name" || return; done ;;
     pages) KV_LONG='' KV_TINY_PAGES=1 run_cluster 'redis_generated|redis_commands|redis_atomic|lua|queues|chaos' ;;
     debian)
-        for system in trixie/root trixie/user sid/sudoer bullseye/teacher; do
+        for system in forky/root forky/user sid/sudoer forky/teacher; do
             KV_DEBIAN=${system%/*} KV_DEBIAN_AS=${system#*/} run_cluster debian || return
         done
         ;;

@@ -35,7 +35,7 @@ is_provided() {
     procps) has ps ;;
     locales) has localedef ;;
     mawk) has awk ;;
-    llvm) has llvm-ar ;;
+    llvm-22) has llvm-ar-22 ;;
     iproute2) has ss ;;
     wamerican) [ -r /usr/share/dict/american-english ] || [ -r /usr/share/dict/words ] ;;
     netbase) [ -r /etc/services ] ;;
@@ -57,11 +57,11 @@ is_provided() {
     php-laravel-framework) php -r 'exit((int)!stream_resolve_include_path("Illuminate/autoload.php"));' 2>/dev/null ;;
     php-symfony-* | php-psr-*) php -r 'exit((int)!stream_resolve_include_path("Symfony/Component/Cache/autoload.php"));' 2>/dev/null ;;
     ruby-sidekiq) has sidekiq ;;
-    libclang-rt-dev) has clang ;; # run-tests.sh skips the fuzzers if clang lacks libFuzzer
-    wasi-libc | libclang-rt-dev-wasm32) echo 'int main(void) {}' | clang --target=wasm32-wasi -x c -o /dev/null - 2>/dev/null ;;
+    libclang-rt-22-dev) has clang-22 ;; # run-tests.sh skips the fuzzers if clang lacks libFuzzer
+    wasi-libc | libclang-rt-22-dev-wasm32) echo 'int main(void) {}' | clang-22 --target=wasm32-wasi -x c -o /dev/null - 2>/dev/null ;;
     bubblewrap) has bwrap ;;
     similarity-tester) has sim_c ;;
-    lld) has wasm-ld ;;
+    lld-22) has wasm-ld-22 ;;
     dpkg-dev) has dpkg-shlibdeps ;;
     netavark | aardvark-dns) compgen -G "/usr/lib*/podman/$1" >/dev/null ;;
     mkdocs-material) has_module material ;;
@@ -104,7 +104,7 @@ refuse_faulty_rocksdb() {
 
 # Judges the version that the build would use: the installed one, or else the one that apt offers.
 refuse_old_versions() {
-    local package found old=() needs='' advice='use Debian 12, Ubuntu 24.04, a later release or the dev container'
+    local package found old=() needs='' advice='use Debian testing or the dev container'
     for package in "${packages[@]}"; do
         [[ -n ${MINIMUM[$package]:-} && " $versioned " == *" ${GROUP[$package]} "* ]] || continue
         [[ $package != librocksdb-dev || -z ${ROCKSDB_PREFIX:-} ]] || refuse_wrong_rocksdb_prefix
@@ -119,6 +119,8 @@ refuse_old_versions() {
     [ -n "$needs" ] || return 0
     if [[ ${old[*]} = librocksdb-dev && -n ${ROCKSDB_PREFIX:-} ]]; then
         advice="set ROCKSDB_PREFIX to a newer RocksDB than '$ROCKSDB_PREFIX'"
+    elif [ "${old[*]}" = gcc ]; then
+        advice="put a newer gcc first in PATH, or $advice"
     elif [ "${old[*]}" = librocksdb-dev ]; then
         advice="set ROCKSDB_PREFIX to a newer RocksDB, or $advice"
     fi

@@ -31,7 +31,7 @@ START_OBJ := $(call obj-of,$(wildcard $(COURSE_DIR)/start.c))
 BRIDGE_SRC := $(COURSE_DIR)/bridge.c $(wildcard src/course/bridge/*.c) $(filter %/bridge.c,$(TESTBED_SRC))
 BRIDGE_OBJ := $(if $(wildcard $(COURSE_DIR)/bridge.c),$(call obj-of,$(BRIDGE_SRC)))
 
-STUDENT_CFLAGS := -std=gnu11 -O1 -g -fPIC -fno-omit-frame-pointer -Wall -Wextra -Werror=implicit-function-declaration \
+STUDENT_CFLAGS := -std=gnu23 -O1 -g -fPIC -fno-omit-frame-pointer -Wall -Wextra -Werror=implicit-function-declaration \
     -Werror=return-type -fdiagnostics-color=never -D_GNU_SOURCE $(DEPS_CPPFLAGS)
 
 $(SANITIZED_OBJ)/%.o: %.c Makefile scripts/lab/course.mk $(OUT)/compile.flags | $(GEN_HDR)

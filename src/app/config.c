@@ -34,7 +34,7 @@ struct settings {
 
 static struct settings *being_read; /* libconfuse passes no argument to its callbacks. */
 
-static _Noreturn void usage(const char *program, const char *text)
+[[noreturn]] static void usage(const char *program, const char *text)
 {
     fprintf(stderr, "%s: %s\nTry '%s --help'.\n", program, text, program);
     exit(2);
@@ -88,7 +88,7 @@ static int write_words(struct settings *s, cfg_t *cfg, char **words)
     return n;
 }
 
-static _Noreturn void refuse(const struct settings *s, const char *path, const char *why)
+[[noreturn]] static void refuse(const struct settings *s, const char *path, const char *why)
 {
     char text[4200];
     snprintf(text, sizeof text, "--config %s %s", path, why);

@@ -3,8 +3,6 @@
 #ifndef CMD_SHARED_DESCRIPTORS_H
 #define CMD_SHARED_DESCRIPTORS_H
 
-#include <stdbool.h>
-
 #include "base/log.h"
 
 /* Raises the soft limit on open files to the hard limit. */

@@ -6,7 +6,7 @@
 #include "app/utf8.h"
 #include "kv_error.h"
 
-#define NO_CONVERTER ((iconv_t)-1)
+#define NO_CONVERTER ((iconv_t) - 1)
 
 static int open_converter(struct text *t, const char *encoding)
 {

@@ -13,7 +13,7 @@ static void write_line(enum log_level level, const char *text, void *arg)
     fprintf(stderr, "level=%s %s\n", log_level_name(level), text);
 }
 
-_Noreturn void kv_assert_failed(const char *expr, const char *file, int line)
+[[noreturn]] void kv_assert_failed(const char *expr, const char *file, int line)
 {
     log_line(&(struct log){LOG_ERROR, write_line, NULL}, LOG_ERROR,
              "event=assertion_failed at=%s:%d expr=\"%s\"", file, line, expr);

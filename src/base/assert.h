@@ -3,7 +3,7 @@
 #ifndef BASE_ASSERT_H
 #define BASE_ASSERT_H
 
-_Noreturn void kv_assert_failed(const char *expr, const char *file, int line);
+[[noreturn]] void kv_assert_failed(const char *expr, const char *file, int line);
 
 #define KV_ASSERT(expr) ((expr) ? (void)0 : kv_assert_failed(#expr, __FILE__, __LINE__))
 

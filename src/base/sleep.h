@@ -6,7 +6,6 @@
 #ifndef BASE_SLEEP_H
 #define BASE_SLEEP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SLEEP_UNNOTICED_MAX_MS 250 /* Shorter sleeps add up until they exceed this limit. */

@@ -38,8 +38,8 @@
 #define CLIENT_HEDGE_MAX_US     UINT64_C(150000)
 #define CLIENT_HEDGE_FIRST_US   UINT64_C(60000) /* for a node not measured yet */
 #define CLIENT_HEDGE_PER_MIB_US UINT64_C(150000)
-#define CLIENT_HEDGE_SCAN_US    UINT64_C(400000) /* the node waits for silent ones itself (SCAN_PATIENCE_US) */
-#define CLIENT_HEDGE_CHANGE_US  UINT64_C(2000000) /* a change is decided on by a majority: give it time */
+#define CLIENT_HEDGE_SCAN_US   UINT64_C(400000) /* the node waits for silent ones itself (SCAN_PATIENCE_US) */
+#define CLIENT_HEDGE_CHANGE_US UINT64_C(2000000) /* a change is decided on by a majority: give it time */
 /* A request that may start a Paxos round goes to a second coordinator only if the first has left a ping
  * unanswered for this long, plus two round trips: two coordinators of one key would preempt each other. */
 #define CLIENT_PING_US UINT64_C(200000)

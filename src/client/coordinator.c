@@ -337,7 +337,7 @@ position_set client_homes_settle(struct asked_homes *asked, const struct client_
     for (uint32_t i = 0; asked->waiting >> i; i++) {
         if (asked->homes[i] != p || !(asked->waiting & 1u << i))
             continue;
-        asked->waiting &= (uint8_t) ~(1u << i);
+        asked->waiting &= (uint8_t)~(1u << i);
         return position_bit(i);
     }
     return 0;

@@ -8,9 +8,9 @@
 /* The result borrows from `from`. */
 static inline struct client_order client_pager_order(const struct pager_order *from)
 {
-    static const enum client_op OPS[] = {
-        [PAGER_GET] = CLIENT_GET,       [PAGER_PUT] = CLIENT_PUT, [PAGER_DEL] = CLIENT_DEL,
-        [PAGER_UPDATE] = CLIENT_UPDATE, [PAGER_TXN] = CLIENT_TXN, [PAGER_SCAN] = CLIENT_SCAN};
+    static const enum client_op OPS[] = {[PAGER_GET] = CLIENT_GET, [PAGER_PUT] = CLIENT_PUT,
+                                         [PAGER_DEL] = CLIENT_DEL, [PAGER_UPDATE] = CLIENT_UPDATE,
+                                         [PAGER_TXN] = CLIENT_TXN, [PAGER_SCAN] = CLIENT_SCAN};
     struct client_order order = {.op = OPS[from->op],
                                  .key = from->key,
                                  .value = from->value,

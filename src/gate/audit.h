@@ -9,7 +9,7 @@
 #include "base/log.h"
 
 #define AUDIT_ADDRESS_BYTES 64u
-#define AUDIT_DISPLACED     "closed, because the connection limit is reached and this client has not logged in"
+#define AUDIT_DISPLACED "closed, because the connection limit is reached and this client has not logged in"
 
 enum audit_event {
     AUDIT_HANDSHAKE_FAILED,

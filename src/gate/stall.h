@@ -6,7 +6,6 @@
 #ifndef GATE_STALL_H
 #define GATE_STALL_H
 
-#include <stdbool.h>
 #include <uv.h>
 
 struct stall {

@@ -55,7 +55,7 @@ static int refuse(char error[REPLICATION_ERROR_BYTES], const char *item, size_t 
     return KV_E_INVALID;
 }
 
-_Static_assert(REPLICAS_MAX == 7, "a factor is one digit, and the messages state the limit");
+static_assert(REPLICAS_MAX == 7, "a factor is one digit, and the messages state the limit");
 
 static bool is_factor(const char *text, size_t len)
 {

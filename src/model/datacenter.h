@@ -2,7 +2,6 @@
 #ifndef MODEL_DATACENTER_H
 #define MODEL_DATACENTER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "model/limits.h"

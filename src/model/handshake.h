@@ -7,10 +7,10 @@
 #include "model/condition.h"
 
 /* Releases are compared as numbers. */
-#define RELEASE(major, minor, patch) ((major)*10000u + (minor)*100u + (patch))
+#define RELEASE(major, minor, patch) ((major) * 10000u + (minor) * 100u + (patch))
 #define RELEASE_OWN                  RELEASE(0, 9, 0)
-#define RELEASE_OLDEST               RELEASE(0, 8, 0) /* Older nodes and older versions of libkv are refused. */
-#define RELEASE_OLDEST_TEXT          "0.8.0"
+#define RELEASE_OLDEST      RELEASE(0, 8, 0) /* Older nodes and older versions of libkv are refused. */
+#define RELEASE_OLDEST_TEXT "0.8.0"
 
 /* Programs of 0.8.0 use a feature only if the handshake reports its support, so nodes send at least SUPPORT_ALL. */
 enum support_level {

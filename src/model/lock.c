@@ -180,6 +180,7 @@ int wrapped_decode(const struct row *outer, struct bytes payload, struct wrapped
     *out = (struct wrapped){0};
     if (!row_is_wrapped(outer) || wrapped_visible_header(payload, &out->visible) != KV_OK)
         return KV_E_CORRUPT;
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullPointerArithm): a payload that has a header has data. */
     struct bytes rest = bytes_of(payload.data + ROW_HEADER_BYTES, payload.len - ROW_HEADER_BYTES);
     if ((row_is_overlaid(outer) && !ballot_take(&rest, &out->ballot)) ||
         (row_is_locked(outer) && !lock_take(&rest, &out->lock)) ||

@@ -12,10 +12,10 @@
 #include "base/number.h"
 #include "model/message.h"
 
-#define TRANSFER_MIN_BYTES   (16u << 10)     /* The progress of a shorter frame is not followed. */
-#define TRANSFER_LARGE_BYTES (64u << 10)     /* A longer frame waits until the node has room for its work. */
-#define TRANSFER_NOTICE_US   UINT64_C(25000) /* How often a shell notifies its node of one frame's progress. */
-#define TRANSFER_REPORT_US   UINT64_C(50000) /* How often a node reports progress on one connection. */
+#define TRANSFER_MIN_BYTES   (16u << 10)   /* The progress of a shorter frame is not followed. */
+#define TRANSFER_LARGE_BYTES (64u << 10)   /* A longer frame waits until the node has room for its work. */
+#define TRANSFER_NOTICE_US UINT64_C(25000) /* How often a shell notifies its node of one frame's progress. */
+#define TRANSFER_REPORT_US UINT64_C(50000) /* How often a node reports progress on one connection. */
 #define TRANSFER_QUIET_US \
     UINT64_C(300000) /* Without progress for this time and two round trips, it has stalled. */
 #define TRANSFER_QUIET_MAX_US UINT64_C(5000000)

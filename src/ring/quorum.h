@@ -19,7 +19,7 @@
 #define POSITIONS_MAX (PREFERENCE_MAX + REPLICAS_MAX)
 
 typedef uint32_t position_set;
-_Static_assert(POSITIONS_MAX < 32, "positions fit their masks");
+static_assert(POSITIONS_MAX < 32, "positions fit their masks");
 
 static inline position_set position_bit(uint32_t position)
 {

@@ -1,5 +1,6 @@
 #include "round/cell.h"
 
+#include <stdckdint.h>
 #include <stdio.h>
 
 #include "base/number.h"
@@ -304,8 +305,7 @@ static int add(struct cell *cell, int64_t number)
 {
     char text[24];
     int64_t sum = 0;
-    if ((cell->now.there && !word_integer(cell->now.value, &sum)) ||
-        __builtin_add_overflow(sum, number, &sum))
+    if ((cell->now.there && !word_integer(cell->now.value, &sum)) || ckd_add(&sum, sum, number))
         return KV_E_INVALID;
     (void)snprintf(text, sizeof text, "%lld", (long long)sum);
     return replace(cell, bytes_str(text));

@@ -2,7 +2,6 @@
 #ifndef ROUND_ENDING_H
 #define ROUND_ENDING_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Where the values of an attempt came from, and so what an attempt that changes nothing has proved. */

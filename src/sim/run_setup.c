@@ -15,9 +15,9 @@
 /* The causal workload has few keys. With few partitions, damage and ring changes still hit them. */
 #define CAUSAL_PARTITIONS 16u
 
-#define LOSSY_BANK_EVERY  8u /* One bank run in this many may lose acknowledged commits. */
-#define SITES_EVERY       3u /* One swarm run in this many has data centres. */
-#define SLEEPS_EVERY      3u /* One run in this many may have machines that sleep, or clocks with a wrong rate. */
+#define LOSSY_BANK_EVERY 8u /* One bank run in this many may lose acknowledged commits. */
+#define SITES_EVERY      3u /* One swarm run in this many has data centres. */
+#define SLEEPS_EVERY 3u /* One run in this many may have machines that sleep, or clocks with a wrong rate. */
 #define TINY_TABLES_EVERY 3u /* One swarm run in this many has tables of 2 to 16 entries. */
 
 /* Some classes, not all at once: a cluster in which everything fails shows little. */

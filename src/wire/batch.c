@@ -147,7 +147,7 @@ static const uint8_t *take(struct decoder *d, struct bytes *in, size_t count)
 
 static struct bytes take_key(struct decoder *d, struct bytes *in, size_t len)
 {
-    _Static_assert(MESSAGE_MAX_BYTES <= KEY_MAX_BYTES, "a key in a batch cannot be too long");
+    static_assert(MESSAGE_MAX_BYTES <= KEY_MAX_BYTES, "a key in a batch cannot be too long");
     if (len == 0 || len > in->len) {
         wire_fail(d, KV_E_MALFORMED);
         return (struct bytes){0};

@@ -72,7 +72,7 @@ static uint8_t *pack_field(const ProtobufCFieldDescriptor *field, const void *me
     uint64_t number;
     switch (field->type) {
     case PROTOBUF_C_TYPE_BOOL: number = 1; break;
-    case PROTOBUF_C_TYPE_ENUM: number = (uint64_t) * (const int32_t *)member; break;
+    case PROTOBUF_C_TYPE_ENUM: number = (uint64_t)*(const int32_t *)member; break;
     case PROTOBUF_C_TYPE_UINT32: number = *(const uint32_t *)member; break;
     case PROTOBUF_C_TYPE_UINT64: number = *(const uint64_t *)member; break;
     case PROTOBUF_C_TYPE_SINT32: number = zigzag(*(const int32_t *)member); break;

@@ -6,9 +6,9 @@
 #include "model/causal/causal.h"
 #include "model/value.h"
 
-_Static_assert(KV_SIBLINGS_MAX == CAUSAL_SIBLINGS_MAX, "kv_causal.h states the limits of the model");
+static_assert(KV_SIBLINGS_MAX == CAUSAL_SIBLINGS_MAX, "kv_causal.h states the limits of the model");
 // NOLINTNEXTLINE(misc-redundant-expression): the two headers spell the limit alike
-_Static_assert(KV_COUNTER_MAX == CAUSAL_COUNTER_MAX, "kv_causal.h states the limits of the model");
+static_assert(KV_COUNTER_MAX == CAUSAL_COUNTER_MAX, "kv_causal.h states the limits of the model");
 
 enum kv_kind client_kind_of(const struct row *row)
 {

@@ -72,6 +72,7 @@ static void release(struct client *c, uint64_t now_us, struct client_request *le
     leader->put.queue = (struct put_queue){.token = leader->put.queue.token};
     leader->retry_us = UINT64_MAX;
     promote(c, now_us, &group);
+    /* NOLINTNEXTLINE(clang-analyzer-core.StackAddressEscape): promote has emptied the group. */
     client_window_fill(c, now_us);
 }
 

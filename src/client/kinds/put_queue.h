@@ -9,7 +9,6 @@
 #ifndef CLIENT_PUT_QUEUE_H
 #define CLIENT_PUT_QUEUE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/list.h"

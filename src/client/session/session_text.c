@@ -14,7 +14,7 @@
 #define CHECKSUM_BYTES 8u
 #define BINARY_BYTES   (HEADER_BYTES + SESSION_SUMMARY_BYTES + SESSION_ENTRIES_BYTES + CHECKSUM_BYTES)
 
-_Static_assert((BINARY_BYTES * 4 + 2) / 3 < KV_SESSION_TOKEN_BYTES, "the largest token fits its buffer");
+static_assert((BINARY_BYTES * 4 + 2) / 3 < KV_SESSION_TOKEN_BYTES, "the largest token fits its buffer");
 
 enum { FORMAT_EXACT = 1, FORMAT_WITH_SUMMARY = 2 };
 

@@ -10,7 +10,6 @@
 #ifndef CLIENT_SETTLE_H
 #define CLIENT_SETTLE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct client;

@@ -1,4 +1,5 @@
 /* Checks a transaction's request, and copies it into a sorted table with one entry for each distinct key. */
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -13,10 +14,10 @@
 
 #define ARENA_MAX_BYTES (3 * (size_t)KV_TXN_MAX_BYTES) /* Keys, values and tables. */
 
-_Static_assert(KV_TXN_KEYS_MAX == LOCK_SHORT_RECORD_MAX + 1 &&
-                   KV_TXN_RECORD_MAX_BYTES == LOCK_SECONDARIES_MAX_BYTES &&
-                   KV_TXN_RECORD_KEY_BYTES == LOCK_SECONDARY_HEADER_BYTES,
-               "a commit record must have room for all writes");
+static_assert(KV_TXN_KEYS_MAX == LOCK_SHORT_RECORD_MAX + 1 &&
+                  KV_TXN_RECORD_MAX_BYTES == LOCK_SECONDARIES_MAX_BYTES &&
+                  KV_TXN_RECORD_KEY_BYTES == LOCK_SECONDARY_HEADER_BYTES,
+              "a commit record must have room for all writes");
 
 /* A write, a condition or a read. The key is borrowed from the request. */
 struct item {
@@ -142,7 +143,7 @@ static int check_values(const struct kv_txn *request, char *why, size_t why_size
                                  : compared_value(&request->conditions[i - request->write_count]);
         if (value.len && !value.data)
             return REFUSE(KV_E_INVALID, "a value of the transaction is NULL, but its length is not 0");
-        if (__builtin_add_overflow(total, value.len, &total))
+        if (ckd_add(&total, total, value.len))
             total = UINT64_MAX;
     }
     if (total > KV_TXN_MAX_BYTES)

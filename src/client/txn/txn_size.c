@@ -9,9 +9,9 @@
 #define LOST_LOCK_DOUBLINGS 3u
 #define NARROW_WINDOW       8u
 
-_Static_assert(KV_PRELOCK_MIN_MS == LOCK_GRACE_US / 1000 && KV_PRELOCK_MAX_MS == KV_PRELOCK_MIN_MS
-                                                                                     << LOCK_GRACE_DOUBLINGS,
-               "the bounds of a prelock are those of the grace period");
+static_assert(KV_PRELOCK_MIN_MS == LOCK_GRACE_US / 1000 && KV_PRELOCK_MAX_MS == KV_PRELOCK_MIN_MS
+                                                                                    << LOCK_GRACE_DOUBLINGS,
+              "the bounds of a prelock are those of the grace period");
 
 static bool is_small(const struct txn *t)
 {

@@ -24,14 +24,14 @@
 #include "client/client.h"
 #include "client/watch/known.h"
 
-#define FOLLOW_PING_US           UINT64_C(1000000) /* Between two heartbeats to a watched node. */
-#define FOLLOW_SILENT_US         UINT64_C(2000000) /* … and given up when it has not answered for so long */
-#define FOLLOW_SHUN_US           UINT64_C(1000000) /* one that refuses is asked again then */
-#define FOLLOW_FULL_US           UINT64_C(10000000) /* … and one that has as many followers as it takes, then */
-#define FOLLOW_SAY_US            UINT64_C(3000000) /* so long something may be missing before that is said */
-#define FOLLOW_DOUBT_US          UINT64_C(1000000) /* a key whose homes say nothing certain is asked for again then */
-#define FOLLOW_LOST_US           UINT64_C(2000000) /* A missing version is searched for after this time. */
-#define FOLLOW_HELD_US           UINT64_C(10000000) /* Between two searches for a version that another node holds. */
+#define FOLLOW_PING_US   UINT64_C(1000000)  /* Between two heartbeats to a watched node. */
+#define FOLLOW_SILENT_US UINT64_C(2000000)  /* … and given up when it has not answered for so long */
+#define FOLLOW_SHUN_US   UINT64_C(1000000)  /* one that refuses is asked again then */
+#define FOLLOW_FULL_US   UINT64_C(10000000) /* … and one that has as many followers as it takes, then */
+#define FOLLOW_SAY_US    UINT64_C(3000000)  /* so long something may be missing before that is said */
+#define FOLLOW_DOUBT_US  UINT64_C(1000000) /* a key whose homes say nothing certain is asked for again then */
+#define FOLLOW_LOST_US   UINT64_C(2000000) /* A missing version is searched for after this time. */
+#define FOLLOW_HELD_US   UINT64_C(10000000) /* Between two searches for a version that another node holds. */
 #define FOLLOW_UNREACHABLE_US    UINT64_C(30000000) /* How long a search waits for unreachable nodes. */
 #define FOLLOW_DOUBTS_MAX        256u               /* keys asked for at the same time */
 #define FOLLOW_EXPIRY_CHECKS_MAX 256u               /* The reads in flight that confirm an expiry. */

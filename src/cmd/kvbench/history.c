@@ -73,11 +73,11 @@ static const struct {
     const char *name;
     char type; /* n: number, s: string, b: true or false */
     bool needed;
-} MEMBER[MEMBERS] = {
-    [CLIENT] = {"client", 'n', true},   [OP] = {"op", 's', true},          [KEY] = {"key", 's', true},
-    [VALUE] = {"value", 's', false},    [START] = {"start_ns", 'n', true}, [END] = {"end_ns", 'n', true},
-    [TTL] = {"ttl_ns", 'n', false},     [STATUS] = {"status", 's', true},  [STRICT] = {"strict", 'b', false},
-    [UNKNOWN] = {"unknown", 'b', false}};
+} MEMBER[MEMBERS] = {[CLIENT] = {"client", 'n', true},  [OP] = {"op", 's', true},
+                     [KEY] = {"key", 's', true},        [VALUE] = {"value", 's', false},
+                     [START] = {"start_ns", 'n', true}, [END] = {"end_ns", 'n', true},
+                     [TTL] = {"ttl_ns", 'n', false},    [STATUS] = {"status", 's', true},
+                     [STRICT] = {"strict", 'b', false}, [UNKNOWN] = {"unknown", 'b', false}};
 
 /* One member's value; type 0: not there. */
 struct part {

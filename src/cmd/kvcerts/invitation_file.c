@@ -44,7 +44,7 @@ struct invitation {
     bool has_machine_keys; /* Format 1. */
 };
 
-static _Noreturn void damaged(const struct invitation *i, const char *problem)
+[[noreturn]] static void damaged(const struct invitation *i, const char *problem)
 {
     die("%s is damaged: %s. Copy the file again, or write a new one with 'gureum invite'", i->path, problem);
 }

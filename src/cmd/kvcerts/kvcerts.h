@@ -47,8 +47,8 @@ int cmd_enrol(const struct options *o);
 /* The program as the user has typed it, such as "gureum certs". */
 const char *me(void);
 
-_Noreturn void die(const char *format, ...) __attribute__((format(printf, 1, 2)));
-_Noreturn void wrong(const char *format, ...) __attribute__((format(printf, 1, 2))); /* A usage error. */
+[[noreturn]] void die(const char *format, ...) __attribute__((format(printf, 1, 2)));
+[[noreturn]] void wrong(const char *format, ...) __attribute__((format(printf, 1, 2))); /* A usage error. */
 void warn(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* Ends the process unless `rc` is KV_OK. */
 void must(int rc);

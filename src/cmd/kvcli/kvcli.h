@@ -163,7 +163,7 @@ int cli_usage_nodes(const struct cli *cli);
 struct kv_request cli_request(const struct cli *cli);
 
 int cli_exit_of(int status);
-_Noreturn void cli_exit_without_memory(void);
+[[noreturn]] void cli_exit_without_memory(void);
 
 /* Reads a word that stands for a key (key.h) into cli->key. False when it cannot be one: says why, and
  * which exit status that is. */

@@ -165,7 +165,7 @@ static const char DOC[] = "Authoritative DNS server for the zones stored in a Gu
 
 static const struct argp PARSER = {OPTIONS, parse, NULL, DOC, NULL, NULL, NULL};
 
-static _Noreturn void refuse(const char *text)
+[[noreturn]] static void refuse(const char *text)
 {
     fprintf(stderr, "kvdns: %s\nTry 'kvdns --help'.\n", text);
     exit(2);

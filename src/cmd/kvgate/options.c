@@ -238,7 +238,7 @@ static enum gate_atomicity atomicity(struct argp_state *state, const char *arg)
     return ATOMICITY_PREFER;
 }
 
-static _Noreturn void print_user(struct argp_state *state, const char *arg)
+[[noreturn]] static void print_user(struct argp_state *state, const char *arg)
 {
     char *name = flag_keep(arg), *role = strchr(name, ':'), *prefix = role ? strchr(role + 1, ':') : NULL;
     if (!prefix)
@@ -353,7 +353,7 @@ static const char DOC[] = "Gateway that serves a Gureum cluster over the Redis p
 
 static const struct argp PARSER = {OPTIONS, parse, NULL, DOC, NULL, NULL, NULL};
 
-static _Noreturn void usage(const char *text)
+[[noreturn]] static void usage(const char *text)
 {
     fprintf(stderr, "kvgate: %s\nTry 'kvgate --help'.\n", text);
     exit(2);

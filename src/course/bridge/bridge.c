@@ -4,6 +4,7 @@
 
 #include <ctype.h>
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -13,7 +14,7 @@
 
 enum reply_status { REPLY_RETURNED, REPLY_REUSABLE, REPLY_CRASHED, REPLY_ENDLESS };
 
-static _Thread_local struct {
+static thread_local struct {
     const char *function;
     struct buf request, reply;
     char *next; /* the unread part of `reply` */
@@ -158,8 +159,7 @@ uint64_t bridge_take_number(const char *name, uint64_t max)
     const char *text = call.next;
     uint64_t number = 0;
     for (call.next += !fits; *call.next >= '0' && *call.next <= '9'; call.next++)
-        fits = fits && !__builtin_mul_overflow(number, 10u, &number) &&
-               !__builtin_add_overflow(number, *call.next - '0', &number);
+        fits = fits && !ckd_mul(&number, number, 10u) && !ckd_add(&number, number, *call.next - '0');
     require(call.next > text);
     if (!fits || number > max)
         student_error("Every number must stay within the range that the interface gives it.",

@@ -57,10 +57,10 @@ static void stop_at_exit(void)
     pthread_mutex_unlock(&child.lock);
 }
 
-_Noreturn void __real__exit(int status);
+[[noreturn]] void __real__exit(int status);
 
 /* A simulation's fork ends with _exit(), perhaps in a signal handler, and its CPU time counts towards the budget for shrinking. */
-_Noreturn void __wrap__exit(int status)
+[[noreturn]] void __wrap__exit(int status)
 {
     if (child.pid)
         kill(child.pid, SIGKILL);

@@ -9,7 +9,7 @@
 #include "model/limits.h"
 #include "model/row.h"
 
-_Static_assert(MAX_OFFSET_MS == CLOCK_DRIFT_MAX_MS, "the assignment must accept what the clients expect");
+static_assert(MAX_OFFSET_MS == CLOCK_DRIFT_MAX_MS, "the assignment must accept what the clients expect");
 
 static struct timestamp unpack(uint64_t hlc)
 {

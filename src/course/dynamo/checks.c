@@ -303,8 +303,8 @@ static void random_faults(struct script *s, struct prng *dice)
 
 static void search(enum lesson lesson, script_writer *write, uint32_t variations)
 {
-    static const uint32_t nodes[] = {
-        [ONE_SERVER] = 1, [HUB] = 6, [RING] = 6, [QUORUMS] = 5, [HANDOFF] = 6, [REPAIR] = 6};
+    static const uint32_t nodes[] = {[ONE_SERVER] = 1, [HUB] = 6,     [RING] = 6,
+                                     [QUORUMS] = 5,    [HANDOFF] = 6, [REPAIR] = 6};
     script_search(&(struct script){.stage = lesson, .nodes = nodes[lesson]}, write, variations);
 }
 
@@ -362,10 +362,10 @@ DEFINE_RUN(server, measure_design(ONE_SERVER))
 DEFINE_RUN(hub, measure_design(HUB))
 DEFINE_RUN(peers, measure_design(REPAIR))
 
-#define TABLE_ROW(lesson, id, need, ...)          \
-    {.stage = STAGE_SERVER + (lesson)-ONE_SERVER, \
-     .name = #id,                                 \
-     .run = run_##id,                             \
+#define TABLE_ROW(lesson, id, need, ...)            \
+    {.stage = STAGE_SERVER + (lesson) - ONE_SERVER, \
+     .name = #id,                                   \
+     .run = run_##id,                               \
      .milestone = (need) == NEEDED ? (lesson) : 0},
 
 const struct check assignment_checks[] = {

@@ -4,7 +4,7 @@ EDITOR_OUT      := $(BUILD)/editor
 EDITOR_PACKAGES := build/editor-packages
 EDITOR_MODULES  := $(EDITOR_PACKAGES)/node_modules
 EDITOR_NPM      := $(EDITOR_MODULES)/.package-lock.json
-WASM_AR         ?= llvm-ar
+WASM_AR         ?= llvm-ar-22
 
 EDITOR_ASSIGNMENTS := $(patsubst src/course/%/python/start.py,%,$(wildcard src/course/*/python/start.py))
 EDITOR_RUNNERS     := $(EDITOR_ASSIGNMENTS:%=$(EDITOR_OUT)/%.wasm)
@@ -28,11 +28,6 @@ $(WASM_OBJ)/libgureum.a: $(WASM_GEN_OBJ) $(WASM_LIBRARY_OBJ) \
 	$(call say,AR,$@)
 	$(Q)rm -f $@ && $(WASM_AR) qcs $@ $^
 
-# The page moves the stack pointer, and the linker exports that variable only if some object has this feature.
-$(WASM_OBJ)/src/course/editor/host.o: WASM_CFLAGS += -mmutable-globals
-# With bulk memory, clang 14 crashes on a thread-local variable, such as errno.
-$(call wasm-obj-of,src/course/bridge/bridge.c src/sim/explain/explain.c): WASM_CFLAGS += -mno-bulk-memory
-
 $(foreach name,$(EDITOR_ASSIGNMENTS),$(eval $(EDITOR_OUT)/$(name).wasm: $(call wasm-obj-of,$(call runner-src,$(name)))))
 $(EDITOR_RUNNERS): $(EDITOR_OUT)/%.wasm: $(WASM_OBJ)/libgureum.a src/course/editor/editor.mk
 	@mkdir -p $(@D)
@@ -45,7 +40,7 @@ $(EDITOR_RUNNERS): $(EDITOR_OUT)/%.wasm: $(WASM_OBJ)/libgureum.a src/course/edit
 $(EDITOR_NPM): src/course/editor/package.json src/course/editor/package-lock.json
 	@mkdir -p $(EDITOR_PACKAGES)
 	$(call say,NPM,$(EDITOR_PACKAGES))
-	$(Q)cp $^ $(EDITOR_PACKAGES) && cd $(EDITOR_PACKAGES) && npm ci --ignore-scripts --loglevel=error --no-audit --no-fund
+	$(Q)cp $^ $(EDITOR_PACKAGES) && cd $(EDITOR_PACKAGES) && npm ci --engine-strict --ignore-scripts --loglevel=error --no-audit --no-fund
 
 $(EDITOR_SCRIPTS): $(EDITOR_OUT)/%: $(wildcard src/course/editor/page/*.js) $(EDITOR_NAVIGATION).js $(EDITOR_NPM)
 	$(call say,JS,$@)

@@ -19,7 +19,7 @@
 IMPORT("request") size_t host_request(const void *line, size_t size); /* returns the size of the reply */
 IMPORT("takeReply") void host_take_reply(void *place);
 IMPORT("catchEscape") bool host_catch_escape(void (*part)(void *arg), void *arg);
-IMPORT("escape") _Noreturn void host_escape(void);
+[[noreturn]] IMPORT("escape") void host_escape(void);
 IMPORT("share") void host_share(void *memory, size_t size);
 IMPORT("unshare") void host_unshare(void *memory);
 IMPORT("fork") void host_fork(void (*work)(void *arg), void *arg);

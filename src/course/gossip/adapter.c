@@ -7,10 +7,10 @@
 #include "course/harness/student.h"
 #include "server/membership/swim/internal.h"
 
-_Static_assert((int)ALIVE == MEMBER_ALIVE && (int)SUSPECT == MEMBER_SUSPECT && (int)DEAD == MEMBER_DEAD &&
-                   (int)LEFT == MEMBER_LEFT,
-               "the states are converted by a cast");
-_Static_assert(MAX_ACCUSERS <= SWIM_CONFIRMATIONS_MAX + 1, "a suspicion must hold the student's accusers");
+static_assert((int)ALIVE == MEMBER_ALIVE && (int)SUSPECT == MEMBER_SUSPECT && (int)DEAD == MEMBER_DEAD &&
+                  (int)LEFT == MEMBER_LEFT,
+              "the states are converted by a cast");
+static_assert(MAX_ACCUSERS <= SWIM_CONFIRMATIONS_MAX + 1, "a suspicion must hold the student's accusers");
 
 #define ROUNDING_US 1000u
 

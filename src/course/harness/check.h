@@ -49,7 +49,7 @@ bool assignment_answers_for_safety(void);
 
 /* Ends the check as failed. The message should state the input, the expected result and the actual result. If the check
  * has sketched nothing, a message of the form "CALL: expected X, got Y" is drawn as that call. */
-_Noreturn void check_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
+[[noreturn]] void check_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 #define CHECK(condition, ...) ((condition) ? (void)0 : check_fail(__VA_ARGS__))
 

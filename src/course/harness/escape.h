@@ -6,6 +6,6 @@
 
 /* Calls `part`, and returns whether escape() has ended that call. Calls must not nest. */
 bool escape_catch(void (*part)(void *arg), void *arg);
-_Noreturn void escape(void);
+[[noreturn]] void escape(void);
 
 #endif

@@ -54,10 +54,10 @@ static const char *outcome(const struct load_request *request, int status, uint6
 /* Prints only the kinds of events that the page draws. The names of simulated nodes need no escaping. */
 static void print_trace(const struct kv_result *result)
 {
-    static const char *const KINDS[] = {
-        [KV_TRACE_SEND] = "send",   [KV_TRACE_ASK] = "ask",   [KV_TRACE_ANSWER] = "answer",
-        [KV_TRACE_HEDGE] = "hedge", [KV_TRACE_HINT] = "hint", [KV_TRACE_LOST] = "lost",
-        [KV_TRACE_REPLY] = "reply"};
+    static const char *const KINDS[] = {[KV_TRACE_SEND] = "send",     [KV_TRACE_ASK] = "ask",
+                                        [KV_TRACE_ANSWER] = "answer", [KV_TRACE_HEDGE] = "hedge",
+                                        [KV_TRACE_HINT] = "hint",     [KV_TRACE_LOST] = "lost",
+                                        [KV_TRACE_REPLY] = "reply"};
     const char *separator = "";
     for (uint32_t i = 0; i < result->trace_count; i++) {
         const struct kv_trace *t = &result->trace[i];

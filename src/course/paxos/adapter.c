@@ -6,7 +6,7 @@
 #include "course/harness/student.h"
 #include "kv_error.h"
 
-_Static_assert(MEMBERS_MAX <= PAXOS_ACCEPTORS_MAX, "every member can be an acceptor");
+static_assert(MEMBERS_MAX <= PAXOS_ACCEPTORS_MAX, "every member can be an acceptor");
 
 /* ---- Values */
 

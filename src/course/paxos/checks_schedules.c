@@ -65,7 +65,7 @@ struct world {
     paxos_value chosen;    /* by the acceptors, whether or not a proposer knows it */
 };
 
-static _Noreturn void violate_agreement(const char *hint, const char *message)
+[[noreturn]] static void violate_agreement(const char *hint, const char *message)
 {
     check_unsafe(AGREEMENT);
     check_hint(hint);

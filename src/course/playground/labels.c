@@ -37,6 +37,7 @@ static bool label_request(const struct msg_request *request, struct buf *out)
     if (request->op == OP_CAUSAL) {
         uint32_t context_len = request->operation.context_len;
         text_printf(out, "causal put ");
+        /* NOLINTNEXTLINE(clang-analyzer-core.NullPointerArithm): the context is a part of the payload. */
         describe_value(bytes_of(payload.data + context_len, payload.len - context_len), out);
         text_printf(out, " (%s a context)", context_len ? "with" : "without");
     } else if (request->op == OP_UPDATE && request->update.what == UPDATE_SET) {

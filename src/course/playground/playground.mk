@@ -3,7 +3,7 @@
 PLAYGROUND   := $(BUILD)/playground
 WASM_OBJ     := $(BUILD)/wasm
 WASM_SOURCES := build/sources
-WASM_CC      ?= clang
+WASM_CC      ?= clang-22
 
 PLAYGROUND_PAGE := $(patsubst src/course/playground/page/%,$(PLAYGROUND)/%,$(wildcard src/course/playground/page/*))
 PLAYGROUND_NAVIGATION := $(PLAYGROUND)/navigation.js $(PLAYGROUND)/navigation.css
@@ -13,7 +13,7 @@ WASM_LIBRARY_OBJ := $(WASM_OBJ)/lz4/lib/lz4.o $(WASM_OBJ)/protobuf-c/protobuf-c/
 WASM_GEN_OBJ     := $(GEN_SRC:$(GEN)/%.c=$(WASM_OBJ)/gen/%.o)
 
 # The headers of xxhash, uthash, lz4 and protobuf-c are portable, so the host's copies serve. wasi-libc's are searched first.
-WASM_CFLAGS := --target=wasm32-wasi -std=gnu11 -O1 -mbulk-memory -fno-strict-aliasing -D_GNU_SOURCE -DMUTANTS -Isrc -Iinclude -I$(GEN) \
+WASM_CFLAGS := --target=wasm32-wasi -std=gnu23 -O1 -mbulk-memory -fno-strict-aliasing -D_GNU_SOURCE -DMUTANTS -Isrc -Iinclude -I$(GEN) \
                -include src/course/playground/wasi_compat.h $(DEPS_CPPFLAGS) -idirafter /usr/include
 # With the stack below the data, a stack overflow traps instead of corrupting memory.
 WASM_LDFLAGS := --target=wasm32-wasi -mexec-model=reactor -Wl,--stack-first,-z,stack-size=2097152,--strip-all \

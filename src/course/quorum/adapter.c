@@ -15,7 +15,7 @@
 #include "model/causal/flatten.h"
 #include "ring/quorum.h"
 
-_Static_assert(REPLICAS_MAX == QUORUM_REPLICAS_MAX, "the student's table has room for all replicas");
+static_assert(REPLICAS_MAX == QUORUM_REPLICAS_MAX, "the student's table has room for all replicas");
 
 void __real_put_run(struct coord *c, const struct step *t, struct request *r);
 void __real_get_run(struct coord *c, const struct step *t, struct request *r);

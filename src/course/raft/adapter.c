@@ -3,9 +3,9 @@
 #include "course/raft/judge.h"
 #include "course/testbed/assignment.h"
 
-_Static_assert(RAFT_TIMERS == TESTBED_TIMERS && RAFT_DISK_BYTES == TESTBED_DISK_BYTES &&
-                   RAFT_REQUESTS_MAX == JUDGE_CALLS_MAX,
-               "raft.h must state the limits of the testbed");
+static_assert(RAFT_TIMERS == TESTBED_TIMERS && RAFT_DISK_BYTES == TESTBED_DISK_BYTES &&
+                  RAFT_REQUESTS_MAX == JUDGE_CALLS_MAX,
+              "raft.h must state the limits of the testbed");
 
 static struct raft *nodes[RAFT_NODES_MAX + 1];
 

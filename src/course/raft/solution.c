@@ -33,7 +33,7 @@ struct message {
     bool success;
     struct entry entries[BATCH_MAX];
 };
-_Static_assert(sizeof(struct message) <= RAFT_MESSAGE_BYTES, "a full batch fits into a message");
+static_assert(sizeof(struct message) <= RAFT_MESSAGE_BYTES, "a full batch fits into a message");
 
 struct raft {
     int id, nodes;

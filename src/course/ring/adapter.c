@@ -13,7 +13,7 @@
 #include "ring/circle.h"
 #include "ring/place.h"
 
-_Static_assert(MAX_NODES == MEMBERS_MAX, "the student's arrays must hold every member");
+static_assert(MAX_NODES == MEMBERS_MAX, "the student's arrays must hold every member");
 
 uint64_t virtual_node_position(uint32_t node_id, uint32_t number)
 {

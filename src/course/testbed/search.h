@@ -14,7 +14,7 @@ void script_search(const struct script *blank, script_writer *write, uint32_t va
 void script_require(struct script *script);
 
 /* Fails the check with the judge's violation. */
-_Noreturn void script_fail(void);
+[[noreturn]] void script_fail(void);
 
 /* ---- For rules_shrink() */
 

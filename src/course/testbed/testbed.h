@@ -22,7 +22,7 @@
 #define NODE(id) (1u << (id))
 #define hosts_each(it, set)                                                                     \
     for (struct host * (it) = &testbed.hosts[1]; (it) <= &testbed.hosts[testbed.nodes]; (it)++) \
-        if ((set)&NODE((it)->id))
+        if ((set) & NODE((it)->id))
 
 enum host_state {
     HOST_DOWN,

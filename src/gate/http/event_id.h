@@ -4,7 +4,6 @@
 #define GATE_HTTP_EVENT_ID_H
 
 #include <gnutls/crypto.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define EVENT_ID_CHARS 32u

@@ -173,7 +173,7 @@ static void order(struct http_request *q, struct runner *l, const struct order *
     char *args[ARGS_MAX] = {(char *)(uintptr_t)q->gate->o->lab, (char *)(uintptr_t)o->command};
     size_t n = 2;
     if (o->operand == SITE_OPTION)
-        args[n++] = (char *)(uintptr_t) "--datacenter";
+        args[n++] = (char *)(uintptr_t)"--datacenter";
     if (o->operand == NODES)
         for (char *one; n < ARGS_MAX - 4 && (one = strsep(&nodes, ",/")) != NULL;)
             args[n++] = one;
@@ -181,7 +181,7 @@ static void order(struct http_request *q, struct runner *l, const struct order *
         args[n++] = nodes;
     if (o->option)
         args[n++] = (char *)(uintptr_t)o->option;
-    args[n++] = (char *)(uintptr_t) "--dir";
+    args[n++] = (char *)(uintptr_t)"--dir";
     args[n++] = (char *)(uintptr_t)(strcmp(o->command, "centre") == 0 ? q->gate->o->lab_dir : l->dir);
     l->q = q;
     int rc = run(l, args);

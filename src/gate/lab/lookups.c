@@ -20,8 +20,8 @@
 static const char *const SERVICES[] = {"www", "mail", "chat", "maps"};
 static const char *const OWNERS[] = {"school", "bank", "city", "news", "museum", "hotel", "games", "shop"};
 #define SERVICE_COUNT (sizeof SERVICES / sizeof SERVICES[0])
-_Static_assert(LOOKUP_NAMES == 1 + SERVICE_COUNT * (sizeof OWNERS / sizeof OWNERS[0]),
-               "each name is distinct");
+static_assert(LOOKUP_NAMES == 1 + SERVICE_COUNT * (sizeof OWNERS / sizeof OWNERS[0]),
+              "each name is distinct");
 
 struct lookup_request lookup_choose(uint64_t number, uint32_t random, const uint64_t serials[LOOKUP_NAMES])
 {

@@ -5,7 +5,6 @@
 #ifndef GATE_LAB_LOOKUPS_H
 #define GATE_LAB_LOOKUPS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bytes.h"

@@ -104,7 +104,7 @@ static bool derive_id(struct registration *self)
     if (is_loopback(self->host))
         (void)uv_os_gethostname(machine, &size);
     (void)snprintf(text, sizeof text, "%s %s %u", machine, self->host, self->redis_port);
-    _Static_assert(sizeof self->id == DIGEST_BYTES, "an id is a digest");
+    static_assert(sizeof self->id == DIGEST_BYTES, "an id is a digest");
     return digest_of(bytes_str(text), self->id) == KV_OK;
 }
 

@@ -10,7 +10,7 @@
 
 #define WATCH_EXACT_MAX    48u
 #define WATCH_PREFIXES_MAX 60u
-#define WATCH_MEASURE_MS   100u /* How often kv_follow_memory is read, since a listing may deliver no events. */
+#define WATCH_MEASURE_MS 100u /* How often kv_follow_memory is read, since a listing may deliver no events. */
 
 #define WATCH_TOO_LARGE \
     "the keys under this prefix exceed the gateway's memory limit; watch a longer prefix or raise --memory"

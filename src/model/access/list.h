@@ -30,7 +30,7 @@
 #define SERIAL_COUNTER_MAX    0xFFFFu
 
 /* The kinds that nodes and gateways act on. */
-#define ACCESS_USER    "user" /* The data is the user's line (net/tls/user_line.h), or empty after a removal. */
+#define ACCESS_USER "user" /* The data is the user's line (net/tls/user_line.h), or empty after a removal. */
 #define ACCESS_REVOKED "revoked" /* The name is a serial number, and the data the time of the revocation. */
 #define ACCESS_THROUGH "through" /* The same, and all earlier numbers of its sequence are revoked too. */
 /* The user of a client file. The data is the end of its certificate in seconds since 1970, at which its password ends too. */

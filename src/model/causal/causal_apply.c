@@ -6,6 +6,7 @@
 #include "model/clock.h"
 #include "model/lock.h"
 
+#include <stdckdint.h>
 #include <stdlib.h>
 
 /* A context may come from a node whose clock is ahead. Beyond this lead, it would drag the key into the future. */
@@ -143,7 +144,7 @@ static void shed_cancelled(struct change *c)
 static int add_to_counter(struct change *c)
 {
     int64_t before = causal_counter_value(&c->state), amount = c->op->amount, after;
-    if (!counter_is_in_range(amount) || __builtin_add_overflow(before, amount, &after) ||
+    if (!counter_is_in_range(amount) || ckd_add(&after, before, amount) ||
         (amount > 0 && after > CAUSAL_COUNTER_MAX) || (amount < 0 && after < -CAUSAL_COUNTER_MAX))
         return refuse(c, CAUSAL_OUT_OF_RANGE);
     shed_cancelled(c);

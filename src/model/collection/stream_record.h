@@ -16,8 +16,8 @@
 #include "model/collection/stream.h"
 
 #define STREAM_RECORDS_KIND_BYTE 'X'
-#define STREAM_NAME_MAX_BYTES    4096U /* Every pending entry repeats the names of its group and its consumer. */
-#define STREAM_UNKNOWN           (-1) /* For the entries that a group has read, and for an active time. */
+#define STREAM_NAME_MAX_BYTES 4096U /* Every pending entry repeats the names of its group and its consumer. */
+#define STREAM_UNKNOWN        (-1)  /* For the entries that a group has read, and for an active time. */
 
 enum stream_record_kind { STREAM_COUNTERS = 1, STREAM_GROUP, STREAM_CONSUMER, STREAM_PENDING, STREAM_OWNED };
 

@@ -6,8 +6,8 @@
 #include "model/access/list.h"
 #include "net/tls/identity.h"
 
-#define CA_BACKDATE_S    3600 /* Certificates and lists begin this early, for machines whose clocks are slow. */
-#define CA_HOSTS_BYTES   4096u
+#define CA_BACKDATE_S  3600 /* Certificates and lists begin this early, for machines whose clocks are slow. */
+#define CA_HOSTS_BYTES 4096u
 #define CA_DIGEST_DIGITS 64
 
 struct ca;

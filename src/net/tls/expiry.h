@@ -2,8 +2,6 @@
 #ifndef TLS_EXPIRY_H
 #define TLS_EXPIRY_H
 
-#include <stdbool.h>
-
 struct tls_keys;
 
 /* Whether a node has rejected the certificate that is now in use as expired, and the local clock agrees. */

@@ -26,7 +26,7 @@ static struct promise *slot(const struct acceptor *a, uint64_t token)
     uint64_t slots = UINT64_C(16) * limit_of(a, PROMISES / 16);
     return &a->promises.table[(token * UINT64_C(0x9e3779b97f4a7c15) >> 48) * slots / PROMISES];
 }
-_Static_assert(PROMISES == 1u << (64 - 48), "the hash has as many bits");
+static_assert(PROMISES == 1u << (64 - 48), "the hash has as many bits");
 
 /* An upper bound on the key's promised and stored ballots. */
 static struct stamp latest(const struct promise *p, uint64_t token)

@@ -17,7 +17,6 @@
 #ifndef COORD_LIVENESS_H
 #define COORD_LIVENESS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "model/transfer.h"

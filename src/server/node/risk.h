@@ -2,7 +2,6 @@
 #ifndef NODE_RISK_H
 #define NODE_RISK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Returns whether the partition of a token has several replicas, of which this node can reach at most one. The signature is

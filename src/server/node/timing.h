@@ -3,7 +3,6 @@
 #ifndef NODE_TIMING_H
 #define NODE_TIMING_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define TIMING_ROUND_TRIP_MAX_US UINT64_C(1000000) /* a longer sample shows a pause, not a distance */

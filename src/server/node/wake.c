@@ -11,8 +11,8 @@
 #define WAKE_ALONE_US UINT64_C(5000000)
 
 /* The guarantees allow each monotonic clock an error of 10 %, because chrony slews a clock by up to 8.3 %. */
-_Static_assert((RESERVATION_USABLE_US + SLEEP_UNNOTICED_MAX_MS * UINT64_C(1000)) * 110 < RESERVATION_US * 90,
-               "a reservation must outlast a proposer with a slow clock and an unnoticed sleep");
+static_assert((RESERVATION_USABLE_US + SLEEP_UNNOTICED_MAX_MS * UINT64_C(1000)) * 110 < RESERVATION_US * 90,
+              "a reservation must outlast a proposer with a slow clock and an unnoticed sleep");
 
 static void ask_peers(struct node *n)
 {

@@ -192,7 +192,7 @@ static bool take_word(struct entry *e, uint32_t member)
     for (uint32_t at = 0; at < e->count; at++) {
         if (e->to[at] != member || !(e->waiting & (1u << at)))
             continue;
-        e->waiting &= (uint16_t) ~(1u << at);
+        e->waiting &= (uint16_t)~(1u << at);
         return true;
     }
     return false;

@@ -38,11 +38,11 @@
 #include "model/outbox.h"
 #include "ring/ring.h"
 
-#define TAKEOVER_SESSIONS        12u
-#define TAKEOVER_PER_SOURCE      2u
-#define TAKEOVER_BATCH           16u /* partitions of a session */
-#define TAKEOVER_FEW_ROWS        64u /* Their digests cost little more than hashes, and are found in one read. */
-#define TAKEOVER_GIVES           8u
+#define TAKEOVER_SESSIONS   12u
+#define TAKEOVER_PER_SOURCE 2u
+#define TAKEOVER_BATCH      16u /* partitions of a session */
+#define TAKEOVER_FEW_ROWS   64u /* Their digests cost little more than hashes, and are found in one read. */
+#define TAKEOVER_GIVES      8u
 #define TAKEOVER_BUSY_PAGE_BYTES (64u << 10)
 #define TAKEOVER_RATE_BYTES      (UINT64_C(32) << 20) /* a second, of all sources together; the default */
 #define TAKEOVER_BUSY_US         UINT64_C(20000)      /* a source that is busy is asked again */

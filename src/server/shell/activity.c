@@ -13,7 +13,7 @@
 
 #define LINES_PER_SECOND 1u
 
-_Static_assert(ACTIVITY_KEY_BYTES >= IDENTITY_PREFIX_MAX, "a truncated key still shows who may read it");
+static_assert(ACTIVITY_KEY_BYTES >= IDENTITY_PREFIX_MAX, "a truncated key still shows who may read it");
 
 struct activity {
     /* When the last two polls began. Bytes that are read now arrived after the earlier of them. */

@@ -33,9 +33,9 @@
 #include "wire/batch.h"
 #include "wire/input.h"
 
-#define FRAME_SMALL_BYTES       4096u       /* times CLIENTS_MAX: 40 MiB at the very most */
-#define FRAME_STRIDE_BYTES      (64u << 10) /* A frame must grow by this much in FRAME_STALL_MAX_US. */
-#define FRAME_HOG_STALLS        6u /* After this many FRAME_STALL_MAX_US, a frame gives way to those that wait. */
+#define FRAME_SMALL_BYTES  4096u       /* times CLIENTS_MAX: 40 MiB at the very most */
+#define FRAME_STRIDE_BYTES (64u << 10) /* A frame must grow by this much in FRAME_STALL_MAX_US. */
+#define FRAME_HOG_STALLS   6u /* After this many FRAME_STALL_MAX_US, a frame gives way to those that wait. */
 #define CONN_VALUES_MAX_BYTES   (32u << 20) /* values queued for a client: this and four of the largest */
 #define MEMBER_VALUES_MAX_BYTES (64u << 20) /* values of READ_REPLY queued for a member */
 #define CONN_QUEUE_EXTRA_BYTES  (16u << 20) /* what else may be queued for a client */

@@ -11,7 +11,6 @@
 #ifndef SIM_SERIAL_CHECK_H
 #define SIM_SERIAL_CHECK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

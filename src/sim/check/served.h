@@ -8,7 +8,6 @@
 #ifndef SIM_SERVED_H
 #define SIM_SERVED_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SERVED_ROUND_TRIP_MAX_US UINT64_C(400000) /* the longest round trip that the guarantee covers */

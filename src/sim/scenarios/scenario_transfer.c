@@ -9,13 +9,13 @@
 #include "sim/world/internal.h"
 #include "sim/world/look.h"
 
-#define NODES       5u
-#define KIB         UINT64_C(1024)
-#define MIB         (KIB * KIB)
-#define CROWD_MAX   100u
-#define PATIENT_MS  50000u
-#define WARM_UP_MS  4000u /* A node that has just started rejects puts, whose confirmation sends them again. */
-#define SETTLE_MS   8000u
+#define NODES      5u
+#define KIB        UINT64_C(1024)
+#define MIB        (KIB * KIB)
+#define CROWD_MAX  100u
+#define PATIENT_MS 50000u
+#define WARM_UP_MS 4000u /* A node that has just started rejects puts, whose confirmation sends them again. */
+#define SETTLE_MS  8000u
 #define SLACK_BYTES (256 * KIB) /* Headers, reports and the cluster's own traffic. */
 
 /* Clients that make one request each at the same moment, each for a key of its own. */

@@ -9,7 +9,7 @@
 build=${KV_BIN%/*}
 browser=$(command -v chromium || command -v chromium-browser)
 if [ -z "$browser" ] || [ ! -e "$build/node/node_modules/playwright-core" ] || [ ! -d "$TOP/build/sources/protobuf-c" ] ||
-    ! hash mkdocs npm llvm-ar 2>/dev/null; then
+    ! hash mkdocs npm llvm-ar-22 2>/dev/null; then
     skip "the editor" "scripts/deps.sh installs what it needs, with --web, with --playground and with --site"
     done_testing
 fi

@@ -12,13 +12,13 @@ if [ -z "$browser" ] || [ ! -e "$build/node/node_modules/axe-core" ]; then
     skip "the playground" "no chromium, or no axe-core; scripts/deps.sh --web installs them"
     done_testing
 fi
-if [ ! -d "$TOP/build/sources/protobuf-c" ] || ! clang --target=wasm32-wasi -x c -o "$TMP/probe.wasm" - <<<'int main(void) {}' 2>/dev/null; then
+if [ ! -d "$TOP/build/sources/protobuf-c" ] || ! clang-22 --target=wasm32-wasi -x c -o "$TMP/probe.wasm" - <<<'int main(void) {}' 2>/dev/null; then
     skip "the playground" "no WebAssembly toolchain, or no library sources; scripts/deps.sh --playground installs them"
     done_testing
 fi
 equals "sources that are unpacked are not downloaded again" "" "$("$TOP/scripts/source-packages.sh" "$TOP/build/sources" lz4 protobuf-c 2>&1)"
 mkdir "$TMP/no-toolchain"
-ln -s /bin/false "$TMP/no-toolchain/clang"
+ln -s /bin/false "$TMP/no-toolchain/clang-22"
 exits "without root, a missing toolchain is refused with the cause" 1 'cannot be installed without root' \
     env PATH="$TMP/no-toolchain:$PATH" "$TOP/scripts/deps.sh" --user --playground
 must flock "$build/playground.lock" env -u MAKEFLAGS -u MAKELEVEL make -s -j2 -C "$TOP" BUILD="${build#"$TOP"/}" playground-files

@@ -15,7 +15,7 @@ C_WORDS = (r"\b(?:structs?|enum|NULL|qsort|printf|malloc|unsigned|pointers?|arra
            r"|In C,|\w+\.[ch]\b|\w+\[\]|\bout\[|\{(?:[\da-z_%]+, |0\})|\b(?:got|expected|[Rr]eturns?) (?:true|false)\b")
 # The bridge rules these faults out, or reports them in its own words.
 ONLY_C_CAUSES = ("raft_start() returned NULL", "raft_start() returned the same pointer", "sibling_count is")
-C_TOKEN = r'''(?s)/\*.*?\*/|#include[^\n]*|_Static_assert.*?;|'(?:\\.|[^'])'|((?:"(?:\\.|[^"\\])*"\s*)+)'''
+C_TOKEN = r'''(?s)/\*.*?\*/|#include[^\n]*|static_assert.*?;|'(?:\\.|[^'])'|((?:"(?:\\.|[^"\\])*"\s*)+)'''
 
 
 def report(claim, faults):

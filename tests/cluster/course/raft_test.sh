@@ -82,7 +82,7 @@ if [ -n "${KV_LONG:-}" ]; then
     sed '/^ *env_disk_truncate/d' "$SOLUTION" >"$FILE"
     grade
     matches "a solution that loses data is capped" '^\[40,30,40,' "$(points)"
-    sed 's/^#define BATCH_MAX .*/#define BATCH_MAX 99/; /_Static_assert/d' "$SOLUTION" >"$FILE"
+    sed 's/^#define BATCH_MAX .*/#define BATCH_MAX 99/; /static_assert/d' "$SOLUTION" >"$FILE"
     grade --only logs_diverge
     matches "a message that is too long is explained" 'but the limit is 512' "$(failures)"
 

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # The README's commands work in a minimal Debian that has no compiler yet. The test needs root for debootstrap and chroot.
 #
-#   KV_DEBIAN=SUITE        the release (trixie, which is Debian 13)
+#   KV_DEBIAN=SUITE        the release (forky, the first that has GCC 16)
 #   KV_DEBIAN_MIRROR=URL   the source of its packages (the Debian mirror in this system's apt configuration)
 #   KV_DEBIAN_AS=NAME      root (the default); sudoer; user, who has neither root nor sudo; or teacher, who has sudo and
-#                          only grades, on a release that is too old for nodes
+#                          only grades
 #
 # Everyone but root works in a German locale, and in a directory with a space and Hangul. The sudoer has gawk, and the others mawk.
 # As in Docker, /dev/shm is mounted with noexec.
@@ -15,7 +15,7 @@ unset KV_TMP # The system takes several GiB, and /dev/shm may forbid programs an
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
-SUITE=${KV_DEBIAN:-trixie} ACCOUNT=${KV_DEBIAN_AS:-root} ROOT=$TMP/root
+SUITE=${KV_DEBIAN:-forky} ACCOUNT=${KV_DEBIAN_AS:-root} ROOT=$TMP/root
 MIRROR=${KV_DEBIAN_MIRROR:-$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' 2>/dev/null | head -n 1)}
 CLONE='/구름 course' EXTRAS=locales
 case $ACCOUNT in
@@ -92,9 +92,7 @@ sudoer)
     ;;
 teacher)
     rm "$ROOT"/var/lib/apt/lists/*_Packages* # A container image has no package lists.
-    typed 'scripts/cluster.sh up 2>&1 | grep "needs at least RocksDB 7.8 (found 6.11" && ! command -v gcc'
     typed 'scripts/deps.sh --teaching' || done_testing
-    typed 'make 2>&1 | grep "needs at least RocksDB" && [ ! -e build/release/obj ]'
     typed 'install -D src/course/quorum/solution.c /tmp/class/student/quorum.c'
     typed "scripts/lab.sh class /tmp/class quorum --no-sandbox --time-factor $PATIENCE --out /tmp/results"
     typed 'grep student.,100, /tmp/results/gradebook.csv'

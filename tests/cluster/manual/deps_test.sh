@@ -24,6 +24,9 @@ for package in $(scripts/deps.sh --table | awk '$3 ~ /^[0-9]/ { print $2 }'); do
     matches "the version of $package agrees with dpkg" "^([0-9]+:)?${found:-nothing}[^0-9]" "$(dpkg-query -W -f='${Version}' "$package")"
 done
 
+printf '#!/bin/sh\necho 14.2.0\n' | install /dev/stdin "$TMP/old-gcc"
+exits "make refuses an old compiler" 2 'needs at least gcc 16 \(found 14.2.0\), so put a newer gcc' make BUILD="$TMP/old" CC="$TMP/old-gcc"
+
 OTHER="$TMP/Kim's 구름"
 mkdir -p "$OTHER"/{include/rocksdb,lib}
 cp /usr/include/rocksdb/c.h "$OTHER/include/rocksdb/"
@@ -69,6 +72,7 @@ CPATH=$OTHER/include exits "the grader's own libraries are checked" 1 'libxxhash
 
 mkdir "$TMP/no-apt"
 ln -s /usr/bin/* "$TMP/no-apt"
+ln -sf "$(command -v gcc)" "$TMP/no-apt/gcc"
 rm -f "$TMP/no-apt"/{apt-get,apt-cache,dnf,pacman}
 without_apt() { PATH=$TMP/no-apt scripts/deps.sh --test; }
 exits "without apt, deps.sh goes on if everything is installed" 0 '' without_apt

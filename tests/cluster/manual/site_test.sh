@@ -25,7 +25,7 @@ exits "a difference of an unknown command is refused" 2 'names GETT' "$TMP/missp
 [ -n "${KV_LONG:-}" ] || done_testing
 check "the first page's figures of growth are current" "$TOP/scripts/manual/growth.py" --check "$KV_BIN"
 build=${KV_BIN%/*}
-if ! hash mkdocs npm llvm-ar 2>/dev/null || [ ! -d "$TOP/build/sources/protobuf-c" ]; then
+if ! hash mkdocs npm llvm-ar-22 2>/dev/null || [ ! -d "$TOP/build/sources/protobuf-c" ]; then
     skip "the web site" "scripts/deps.sh --site and scripts/deps.sh --playground install what it needs"
     done_testing
 fi

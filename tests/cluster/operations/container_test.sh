@@ -15,7 +15,7 @@ fi
 . "$(dirname "$0")/../lib.sh"
 
 no() { skip "the container" "$1"; done_testing; }
-for program in podman mmdebstrap dpkg-shlibdeps; do
+for program in podman mmdebstrap; do
     command -v $program >/dev/null || no "no $program here; scripts/deps.sh --container installs it"
 done
 
@@ -40,7 +40,8 @@ tear_down() {
     rm -rf "$STORE"
 }
 RUNTIME=runc
-run mmdebstrap --quiet --variant=apt "$(. /etc/os-release && echo "$VERSION_CODENAME")" "$STORE/base.tar"
+suite=$(sed -n 's/^ARG BASE=debian:\(.*\)-slim$/\1/p' "$TOP/scripts/Containerfile")
+run mmdebstrap --quiet --variant=apt "$suite" "$STORE/base.tar"
 [ "$status" = 0 ] || no "no base from packages: $(tail -n 1 <<<"$err")"
 run pod import --quiet "$STORE/base.tar" base
 [ "$status" = 0 ] || no "podman takes no image: $(tail -n 1 <<<"$err")"
@@ -51,17 +52,8 @@ for RUNTIME in crun runc; do # crun 1.8 wants control groups of one version
 done
 [ "$status" = 0 ] || no "podman runs no container with a limit: $(tail -n 1 <<<"$err")"
 
-# ---- the image: by default from the package that is there, in `make test-long` from the sources ----
-
-BUILD=${KV_BIN%/*}
-from=()
-if [ -z "${KV_LONG:-}" ]; then
-    must env -u MAKEFLAGS -u MAKELEVEL make -s -C "$TOP" BUILD="$BUILD" deb
-    mkdir -p "$STORE/build/packages"
-    must cp "$BUILD/gureum_$(sed -n 's/^#define KV_VERSION  *"\(.*\)".*/\1/p' "$TOP/include/kv.h")"_*.deb "$STORE/build/packages"
-    from=(--build-context "build=$STORE/build")
-fi
-check "it is built" pod build "${LIMITS[@]}" --network host --build-arg BASE=base "${from[@]}" -t gureum -f "$TOP/scripts/Containerfile" "$TOP" ||
+# ---- the image ----
+check "it is built" pod build "${LIMITS[@]}" --network host --build-arg BASE=base -t gureum -f "$TOP/scripts/Containerfile" "$TOP" ||
     done_testing
 
 # ---- five nodes, in a network that is theirs alone ----

@@ -110,7 +110,7 @@ static void describe_child(char *out, size_t size)
         "i=0; while [ $i -lt %d ]; do [ -e /proc/$$/fd/$i ] && open=\"$open $i\"; i=$((i+1)); done; "
         "echo $open >&9; exec grep -E '^Sig(Ign|Blk)' /proc/self/status >&9",
         DESCRIPTORS_MAX);
-    REQUIRE(system(command) == 0); /* NOLINT(cert-env33-c): the command is a constant. */
+    REQUIRE(system(command) == 0); /* NOLINT(bugprone-command-processor): the command is a constant. */
     memset(out, 0, size);
     REQUIRE(read(8, out, size - 1) > 0 && strstr(out, "SigIgn") && close(8) == 0 && close(9) == 0);
 }

@@ -29,10 +29,7 @@ struct layout {
     size_t size, released_size;
 };
 
-#define LAYOUT(name, released_size)               \
-    {                                             \
-#name, sizeof(struct name), released_size \
-    }
+#define LAYOUT(name, released_size) {#name, sizeof(struct name), released_size}
 
 /* The sizes with 64-bit pointers. Only the library allocates a struct kv_event, one at a time, so that struct may grow. */
 static const struct layout layouts[] = {

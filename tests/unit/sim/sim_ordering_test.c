@@ -8,11 +8,14 @@
 #define NONE SERIAL_ABSENT
 #define TTL  ORDERING_TTL(0)
 
-#define OP(result, start, end, mask, ...)                                         \
-    {                                                                             \
-        .outcome = ORDERING_##result, .verb = "op", .manner = "", .keys = (mask), \
-        .serial.start_us = (start), .serial.end_us = (end), __VA_ARGS__           \
-    }
+#define OP(result, start, end, mask, ...) \
+    {.outcome = ORDERING_##result,        \
+     .verb = "op",                        \
+     .manner = "",                        \
+     .keys = (mask),                      \
+     .serial.start_us = (start),          \
+     .serial.end_us = (end),              \
+     __VA_ARGS__}
 #define PUT(result, start, end, ...) OP(result, start, end, 1, .serial.writes[0] = SERIAL_PUT, __VA_ARGS__)
 #define DEL(result, start, end, ...) \
     OP(result, start, end, 1, .deletes = 1, .serial.writes[0] = SERIAL_DELETE, __VA_ARGS__)

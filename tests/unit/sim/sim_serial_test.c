@@ -11,18 +11,10 @@ enum { X, Y };
 #define PUT    SERIAL_PUT
 #define DELETE SERIAL_DELETE
 
-#define DONE(start, end, ...)                                                     \
-    {                                                                             \
-        .outcome = SERIAL_DONE, .start_us = (start), .end_us = (end), __VA_ARGS__ \
-    }
-#define UNKNOWN(start, ...)                                         \
-    {                                                               \
-        .outcome = SERIAL_UNKNOWN, .start_us = (start), __VA_ARGS__ \
-    }
-#define REFUSED(start, end, ...)                                                         \
-    {                                                                                    \
-        .outcome = SERIAL_NOT_APPLIED, .start_us = (start), .end_us = (end), __VA_ARGS__ \
-    }
+#define DONE(start, end, ...) {.outcome = SERIAL_DONE, .start_us = (start), .end_us = (end), __VA_ARGS__}
+#define UNKNOWN(start, ...)   {.outcome = SERIAL_UNKNOWN, .start_us = (start), __VA_ARGS__}
+#define REFUSED(start, end, ...) \
+    {.outcome = SERIAL_NOT_APPLIED, .start_us = (start), .end_us = (end), __VA_ARGS__}
 
 #define VERDICT(...)                             \
     serial_check(&(struct serial_history){       \

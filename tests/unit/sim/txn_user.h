@@ -12,18 +12,9 @@
 
 enum { NODES = 5, KEPT = 4 };
 
-#define KEY(text)                \
-    {                            \
-        (text), sizeof(text) - 1 \
-    }
-#define PUT(name, text)                                                  \
-    {                                                                    \
-        .key = KEY(name), .value = (text), .value_len = sizeof(text) - 1 \
-    }
-#define REMOVE(name)                     \
-    {                                    \
-        .key = KEY(name), .remove = true \
-    }
+#define KEY(text)       {(text), sizeof(text) - 1}
+#define PUT(name, text) {.key = KEY(name), .value = (text), .value_len = sizeof(text) - 1}
+#define REMOVE(name)    {.key = KEY(name), .remove = true}
 #define LIST(type, field, count, ...) \
     .field = (const type[]){__VA_ARGS__}, .count = sizeof(const type[]){__VA_ARGS__} / sizeof(type)
 #define IF(...)     LIST(struct kv_txn_condition, conditions, condition_count, __VA_ARGS__)

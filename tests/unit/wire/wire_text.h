@@ -39,8 +39,8 @@ static void say_bytes(struct buf *out, const char *name, struct bytes bytes)
 {
     KV_ASSERT(buf_printf(out, "%s=%zu:", name, bytes.len) == KV_OK);
     for (size_t i = 0; i < bytes.len; i++) {
-        KV_ASSERT(buf_append_byte(out, (uint8_t) "0123456789abcdef"[bytes.data[i] >> 4]) == KV_OK);
-        KV_ASSERT(buf_append_byte(out, (uint8_t) "0123456789abcdef"[bytes.data[i] & 15]) == KV_OK);
+        KV_ASSERT(buf_append_byte(out, (uint8_t)"0123456789abcdef"[bytes.data[i] >> 4]) == KV_OK);
+        KV_ASSERT(buf_append_byte(out, (uint8_t)"0123456789abcdef"[bytes.data[i] & 15]) == KV_OK);
     }
     KV_ASSERT(buf_append_byte(out, ' ') == KV_OK);
 }

@@ -2,7 +2,6 @@
 #ifndef CMD_KVCLI_FOLLOW_EXEC_H
 #define CMD_KVCLI_FOLLOW_EXEC_H
 
-#include <stdbool.h>
 #include <uv.h>
 
 #include "base/buf.h"

@@ -10,8 +10,6 @@
 #ifndef CMD_KVCLI_FOLLOW_LISTING_H
 #define CMD_KVCLI_FOLLOW_LISTING_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/list.h"
 #include "base/map.h"
@@ -20,7 +18,7 @@
 #define LISTING_OUTAGE_MS    2500u  /* A healthy watch hears from each of its nodes once per second. */
 #define LISTING_GRACE_MAX_MS 60000u /* The longest that an outage extends a TTL. */
 #define LISTING_RECHECK_MS   1000u  /* The pause between two checks of one key. */
-#define LISTING_SLOW_MS      500u /* A slower check may have waited for a disk, so a second check must agree. */
+#define LISTING_SLOW_MS 500u /* A slower check may have waited for a disk, so a second check must agree. */
 
 struct listing {
     struct map by_hash;

@@ -27,7 +27,7 @@ uint64_t group_now_ms(void)
     return os_clock_us(CLOCK_BOOTTIME) / 1000;
 }
 
-static _Noreturn void lead(int token_fd, char **argv, const struct inherited_signals *signals)
+[[noreturn]] static void lead(int token_fd, char **argv, const struct inherited_signals *signals)
 {
     uint64_t token;
     char text[24];

@@ -6,7 +6,6 @@
 #define CMD_KVCLI_LOCK_GROUP_H
 
 #include <signal.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -41,7 +41,8 @@ static bool sleep_until(int timer_fd, uint64_t until_ms, int kvcli_fd)
     return read(kvcli_fd, &byte, 1) != 1 || send(kvcli_fd, &byte, 1, MSG_NOSIGNAL) != 1;
 }
 
-static _Noreturn void watch(struct group *group, const struct terminal *terminal, int kvcli_fd, int timer_fd)
+[[noreturn]] static void watch(struct group *group, const struct terminal *terminal, int kvcli_fd,
+                               int timer_fd)
 {
     sigset_t all;
     char armed;

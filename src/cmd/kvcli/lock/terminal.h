@@ -7,7 +7,6 @@
 #ifndef CMD_KVCLI_LOCK_TERMINAL_H
 #define CMD_KVCLI_LOCK_TERMINAL_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 struct terminal {

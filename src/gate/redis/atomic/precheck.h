@@ -3,8 +3,6 @@
 #ifndef GATE_REDIS_PRECHECK_H
 #define GATE_REDIS_PRECHECK_H
 
-#include <stdbool.h>
-
 struct command;
 
 /* Checks the keys against the gateway's certificate, and the values and TTLs against their limits. The keys must have been

@@ -2,8 +2,6 @@
 #ifndef GATE_REDIS_ROUTE_H
 #define GATE_REDIS_ROUTE_H
 
-#include <stdbool.h>
-
 struct command;
 
 enum command_route {

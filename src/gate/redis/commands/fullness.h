@@ -2,7 +2,6 @@
 #ifndef GATE_REDIS_FULLNESS_H
 #define GATE_REDIS_FULLNESS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -27,7 +27,7 @@ static void reply_flags(struct reply *reply, uint64_t flags, bool movable)
 {
     static const char *const NAMES[] = {"write",   "readonly", "denyoom", "pubsub",  "blocking",
                                         "loading", "stale",    "fast",    "noscript"};
-    _Static_assert(CMD_NOSCRIPT == 1ULL << (sizeof NAMES / sizeof *NAMES), "Each reported flag has a name.");
+    static_assert(CMD_NOSCRIPT == 1ULL << (sizeof NAMES / sizeof *NAMES), "Each reported flag has a name.");
     flags &= CMD_NOSCRIPT - 1;
     reply_set(reply, (size_t)__builtin_popcountll(flags) + movable);
     for (; flags; flags &= flags - 1)

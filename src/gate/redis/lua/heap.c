@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ALIGNMENT _Alignof(max_align_t)
+#define ALIGNMENT alignof(max_align_t)
 
 struct block {
     struct list link;
-    _Alignas(max_align_t) unsigned char data[];
+    alignas(max_align_t) unsigned char data[];
 };
 
 void script_heap_init(struct script_heap *heap, size_t limit, void (*exhausted)(void))

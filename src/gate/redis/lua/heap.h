@@ -6,7 +6,6 @@
 #ifndef GATE_LUA_HEAP_H
 #define GATE_LUA_HEAP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/list.h"
@@ -15,7 +14,7 @@
 
 struct script_heap {
     /* The first allocations are cut from `region`, and only a restore frees them. Later ones come from malloc. */
-    _Alignas(max_align_t) unsigned char region[SCRIPT_HEAP_REGION_BYTES];
+    alignas(max_align_t) unsigned char region[SCRIPT_HEAP_REGION_BYTES];
     size_t region_used;
     struct list blocks;
     size_t block_bytes, block_limit;

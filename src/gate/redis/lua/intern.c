@@ -10,7 +10,7 @@
 
 #include "base/hash.h"
 
-_Static_assert(LUA_VERSION_NUM == 501, "the structures below are those of Lua 5.1");
+static_assert(LUA_VERSION_NUM == 501, "the structures below are those of Lua 5.1");
 
 /* Lua hashes a shorter string in full. Such a string keeps that hash, so that `pairs` and cjson order keys as they do in Redis. */
 #define SAMPLED_MIN_BYTES 32u
@@ -23,7 +23,7 @@ struct interned {
     uint8_t type, colour, keyword;
     unsigned hash;
     size_t len;
-    _Alignas(LUAI_USER_ALIGNMENT_T) char text[];
+    alignas(LUAI_USER_ALIGNMENT_T) char text[];
 };
 
 struct shared_state {

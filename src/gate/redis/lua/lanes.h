@@ -12,7 +12,6 @@
 #ifndef GATE_LUA_LANES_H
 #define GATE_LUA_LANES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define LANE_SLOWEST     2u

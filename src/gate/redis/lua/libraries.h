@@ -23,7 +23,7 @@ struct script_host {
 struct script_host *script_host_of(lua_State *lua);
 
 /* Ends the script with an error that pcall cannot catch. `error` must outlive the script. */
-_Noreturn void script_refuse(lua_State *lua, enum refusal refusal, const char *error);
+[[noreturn]] void script_refuse(lua_State *lua, enum refusal refusal, const char *error);
 
 /* The safe parts of Lua's standard library, with cjson and bit. */
 void lib_standard_open(lua_State *lua);

@@ -16,10 +16,10 @@ struct value_header {
 };
 
 /* Padding would send uninitialised bytes to the other process. */
-_Static_assert(sizeof(struct loan_header) == 4 * sizeof(uint32_t) + 3 * sizeof(uint64_t),
-               "a loan's header has no padding");
-_Static_assert(sizeof(struct value_header) == 2 * sizeof(uint64_t) + sizeof(uint32_t) + 4,
-               "a value's header has no padding");
+static_assert(sizeof(struct loan_header) == 4 * sizeof(uint32_t) + 3 * sizeof(uint64_t),
+              "a loan's header has no padding");
+static_assert(sizeof(struct value_header) == 2 * sizeof(uint64_t) + sizeof(uint32_t) + 4,
+              "a value's header has no padding");
 
 /* On the way back, one byte for each cell. A value follows CELL_CHANGED and CELL_CHANGED_UNREAD. */
 enum cell_report { CELL_UNUSED, CELL_USED, CELL_CHANGED, CELL_CHANGED_UNREAD };

@@ -10,7 +10,6 @@
 #ifndef GATE_LUA_WATCHDOG_H
 #define GATE_LUA_WATCHDOG_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

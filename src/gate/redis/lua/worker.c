@@ -20,7 +20,7 @@ static struct interpreter interpreter;
 static struct executor *executor;
 static struct buf input, result;
 
-static _Noreturn void exit_out_of_memory(void)
+[[noreturn]] static void exit_out_of_memory(void)
 {
     _exit(WORKER_EXIT_MEMORY);
 }

@@ -2,12 +2,10 @@
 #ifndef GATE_LUA_WORKER_H
 #define GATE_LUA_WORKER_H
 
-#include <stdbool.h>
-
 /* Whether this command line is the one with which the gateway starts a worker. */
 bool script_worker_requested(int argc, char **argv);
 
 /* Serves the gateway until the gateway closes the socket. */
-_Noreturn void script_worker_main(char **argv);
+[[noreturn]] void script_worker_main(char **argv);
 
 #endif

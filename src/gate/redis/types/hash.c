@@ -1,5 +1,6 @@
 /* Hashes. */
 #include <math.h>
+#include <stdckdint.h>
 #include <stdio.h>
 
 #include "gate/redis/types/type.h"
@@ -103,7 +104,7 @@ void type_hincrby(struct type_call *t)
     const struct collection_item *there = items_find(&t->items, t->words[2]);
     if (there && !word_integer(there->value, &sum)) {
         reply_error(t->reply, "ERR hash value is not an integer");
-    } else if (__builtin_add_overflow(sum, more, &sum)) {
+    } else if (ckd_add(&sum, sum, more)) {
         reply_error(t->reply, "ERR increment or decrement would overflow");
     } else {
         (void)snprintf(digits, sizeof digits, "%lld", (long long)sum);

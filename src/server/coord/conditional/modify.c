@@ -1,5 +1,6 @@
 #include "server/coord/conditional/modify.h"
 
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -135,7 +136,7 @@ static int add(struct modify_base *base, int64_t number)
 {
     char text[NUMBER_MAX_BYTES + 2];
     int64_t sum;
-    if (!take_number(base, &sum) || __builtin_add_overflow(sum, number, &sum))
+    if (!take_number(base, &sum) || ckd_add(&sum, sum, number))
         return KV_E_INVALID;
     size_t len = (size_t)snprintf(text, sizeof text, "%lld", (long long)sum);
     return replace(base, blob_copy(bytes_of(text, len)), len, base->there ? base->row.expires_hlc : 0);

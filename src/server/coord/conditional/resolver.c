@@ -29,7 +29,7 @@
 
 /* The id of a request is the serial of its stage, followed by its index within the stage. */
 #define INDEX_BITS 8u
-_Static_assert(STAGE_REQUESTS_MAX <= 1u << INDEX_BITS, "every request of a stage has an index");
+static_assert(STAGE_REQUESTS_MAX <= 1u << INDEX_BITS, "every request of a stage has an index");
 
 enum stage {
     STAGE_FOLLOW, /* Waits until another resolution has learned the outcome, which may bring the commit record. */

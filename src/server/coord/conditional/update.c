@@ -16,7 +16,7 @@
 #define PAUSE_US     UINT64_C(1000) /* doubled with each round that failed */
 #define DENIAL_US    UINT64_C(5000) /* the last homes to refuse a row are waited for: then it is nowhere */
 #define PAUSE_MAX    7u
-#define LAG_US       UINT64_C(20000) /* the last homes to promise are waited for, if a row may be settled by them */
+#define LAG_US UINT64_C(20000) /* the last homes to promise are waited for, if a row may be settled by them */
 
 int updates_create(struct coord *coord, uint64_t seed, uint32_t value_max_bytes, struct updates **out)
 {

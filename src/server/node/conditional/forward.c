@@ -5,9 +5,9 @@
 #include "server/node/internal.h"
 
 #define SLOW_NETWORK_US UINT64_C(10000) /* at shorter round trips, backing off is enough */
-#define AVOID_US        UINT64_C(10000000) /* A home that has found no majority gets no requests for this long. */
-#define REWRITE_ID      id_make(ID_FORWARD, 0) /* Forwarded requests count from 1. */
-#define ROUND_TRIPS     2u                     /* A prepare and an accept, or a read and its repair. */
+#define AVOID_US    UINT64_C(10000000) /* A home that has found no majority gets no requests for this long. */
+#define REWRITE_ID  id_make(ID_FORWARD, 0) /* Forwarded requests count from 1. */
+#define ROUND_TRIPS 2u                     /* A prepare and an accept, or a read and its repair. */
 
 struct forwarded {
     struct list link;

@@ -8,9 +8,9 @@
 #define BATCH_WORK_MAX_BYTES (2u << 20)
 #define LOGGED_KEY_BYTES     64u
 
-_Static_assert((int)OPERATION_PUT == CAUSAL_PUT && (int)OPERATION_ADD == CAUSAL_ADD &&
-                   (int)OPERATION_REMOVE == CAUSAL_REMOVE && (int)OPERATION_DELETE == CAUSAL_DELETE,
-               "the verbs on the wire are those of the model");
+static_assert((int)OPERATION_PUT == CAUSAL_PUT && (int)OPERATION_ADD == CAUSAL_ADD &&
+                  (int)OPERATION_REMOVE == CAUSAL_REMOVE && (int)OPERATION_DELETE == CAUSAL_DELETE,
+              "the verbs on the wire are those of the model");
 
 void actor_op_free(struct actors *a, struct actor_op *op)
 {

@@ -116,7 +116,7 @@ static void count(struct node *n)
     for (uint32_t p = 0; p < n->partitions; p++) {
         struct ring_sources from;
         bool done = (goes_on && is_done(g, p)) || (restarted && g->noted_whole);
-        g->done[p / 8] &= (uint8_t) ~(1u << p % 8);
+        g->done[p / 8] &= (uint8_t)~(1u << p % 8);
         if (!ring_takes_over(n->ring, p, n->self, &from))
             continue;
         g->total++;
@@ -248,7 +248,7 @@ static void begin_next_round(struct node *n)
     for (uint32_t p = 0; p < n->partitions; p++) {
         if (!is_done(g, p) || !ring_salvages(n->ring, p))
             continue;
-        g->done[p / 8] &= (uint8_t) ~(1u << p % 8);
+        g->done[p / 8] &= (uint8_t)~(1u << p % 8);
         g->done_count--;
     }
 }

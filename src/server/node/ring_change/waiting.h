@@ -2,7 +2,6 @@
 #ifndef NODE_WAITING_H
 #define NODE_WAITING_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct node;

@@ -3,7 +3,6 @@
 #ifndef ROWS_KEY_FILTER_H
 #define ROWS_KEY_FILTER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

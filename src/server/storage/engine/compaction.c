@@ -12,9 +12,9 @@
 #define NEW_TABLES_MAX      12u /* Compaction is not postponed beyond this number. */
 #define NEW_TABLES_NORMAL   8u  /* Every family begins to compact at this number or earlier. */
 #define WAITING_BUFFERS_MAX 2u  /* RocksDB slows writes down when 3 write buffers wait for their flush. */
-#define DEBT_MAX_BYTES      (UINT64_C(8) << 30) /* RocksDB slows writes down at 64 GiB of pending compaction. */
-#define BACKLOG_EVERY_US    UINT64_C(20000)
-#define THREAD_NAME_BYTES   16
+#define DEBT_MAX_BYTES    (UINT64_C(8) << 30) /* RocksDB slows writes down at 64 GiB of pending compaction. */
+#define BACKLOG_EVERY_US  UINT64_C(20000)
+#define THREAD_NAME_BYTES 16
 
 /* ---- Pacing
  *
@@ -33,7 +33,7 @@ static enum work_class work_of_this_thread(void)
 
 static unsigned char checkpoint(void *pacer, const char *key, size_t length)
 {
-    static _Thread_local struct paced_task task;
+    static thread_local struct paced_task task;
     (void)key;
     (void)length;
     if (task.pacer != pacer) /* All stores of a process share RocksDB's threads. */

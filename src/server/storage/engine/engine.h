@@ -37,13 +37,13 @@ enum family {
     FAMILY_COUNT,
 };
 
-#define DATA_BUFFER_BYTES    (16u << 20) /* a quarter of that on a small disk, and of LOG_MAX_BYTES */
-#define HINTS_BUFFER_BYTES   (4u << 20)
-#define INDEX_BUFFER_BYTES   (8u << 20)
-#define DUE_BUFFER_BYTES     (4u << 20)
-#define META_BUFFER_BYTES    (1u << 20)
-#define TREE_BUFFER_BYTES    (4u << 20) /* marks of the same partition many times: few flushes */
-#define JOURNAL_ROUND_BYTES  (4u << 20) /* of rows, for one round of the sorter's hand; none on a small disk */
+#define DATA_BUFFER_BYTES   (16u << 20) /* a quarter of that on a small disk, and of LOG_MAX_BYTES */
+#define HINTS_BUFFER_BYTES  (4u << 20)
+#define INDEX_BUFFER_BYTES  (8u << 20)
+#define DUE_BUFFER_BYTES    (4u << 20)
+#define META_BUFFER_BYTES   (1u << 20)
+#define TREE_BUFFER_BYTES   (4u << 20) /* marks of the same partition many times: few flushes */
+#define JOURNAL_ROUND_BYTES (4u << 20) /* of rows, for one round of the sorter's hand; none on a small disk */
 #define JOURNAL_BUFFER_BYTES (8u << 20)  /* of two rounds: half of the entries never reach a table */
 #define LOG_MAX_BYTES        (32u << 20) /* above it the oldest rows are flushed and their log dropped */
 #define DATA_LEVEL0_TRIGGER  8

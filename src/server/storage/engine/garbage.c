@@ -6,8 +6,8 @@
 #define STEP_MS            900u /* Slightly less than the period of the caller, whose timer may be early. */
 #define SAMPLES_PER_STRIDE 16u
 #define GARBAGE_MIN_BYTES  (UINT64_C(4) << 20)
-#define GARBAGE_SHARE      4u /* Of the tables. A compaction then rewrites at most three times what it frees. */
-#define SETTLE_STEPS_MAX   30u /* A series of deletes may continue this long before compaction begins. */
+#define GARBAGE_SHARE    4u /* Of the tables. A compaction then rewrites at most three times what it frees. */
+#define SETTLE_STEPS_MAX 30u /* A series of deletes may continue this long before compaction begins. */
 #define ROUND_STEPS_MAX \
     60u /* A busy store always has a compaction running, so a round cannot wait for none. */
 #define LAST_LEVEL     6u

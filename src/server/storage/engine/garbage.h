@@ -10,7 +10,6 @@
 #define STORE_GARBAGE_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bytes.h"

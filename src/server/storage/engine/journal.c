@@ -16,11 +16,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define ROW_MAX_BYTES 512u                /* packed: to write a longer one twice costs more than its search */
-#define ENTRY_ROWS    3u                  /* at least: an entry costs the engine as much as two rows */
-#define CHAIN_ROWS    16u                 /* a chain is searched from its head */
-#define NEAR_TOKENS   (UINT64_MAX / 4096) /* behind the put before: they come in order, as repair sends them */
-#define TRIM_STEPS    16u                 /* entries are deleted together: those keys are neighbours, too */
+#define ROW_MAX_BYTES 512u              /* packed: to write a longer one twice costs more than its search */
+#define ENTRY_ROWS    3u                /* at least: an entry costs the engine as much as two rows */
+#define CHAIN_ROWS    16u               /* a chain is searched from its head */
+#define NEAR_TOKENS (UINT64_MAX / 4096) /* behind the put before: they come in order, as repair sends them */
+#define TRIM_STEPS  16u                 /* entries are deleted together: those keys are neighbours, too */
 
 static struct sorter_entry *entry_at(const struct list *link)
 {

@@ -11,19 +11,19 @@
 #define TABLE_CACHE_SHARD_BITS \
     2 /* each shard rounds its share up: the default of 64 shards overshoots a low limit */
 #define BLOCK_CACHE_SHARD_BITS 2 /* A shard must hold the unpartitioned index of an older release's table. */
-#define METADATA_SHARE         32u /* Indexes and filters take up to this fraction of a table of small rows. */
-#define OPENING_THREADS        2
-#define BACKGROUND_JOBS        2          /* one flush and one compaction: machines run several nodes */
-#define SYNC_EVERY_BYTES       (1u << 20) /* of flushes and compactions, lest the log's sync wait for all */
-#define MANIFEST_MAX_BYTES     (16u << 20)
-#define MANIFEST_AHEAD_BYTES   (64u << 10) /* the default reserves 4 MiB of what may be a small disk */
-#define INDEX_TABLE_BYTES      (16u << 20)
-#define BUFFER_FILTER_SHARE    0.02
-#define DELETIONS_WINDOW       10000u
-#define DELETIONS_TRIGGER      5000u
-#define WAL_TOLERATE_NOTHING   1
-#define INFO_LOG_NOTHING       5
-#define READ_TIER_CACHE        1
+#define METADATA_SHARE       32u /* Indexes and filters take up to this fraction of a table of small rows. */
+#define OPENING_THREADS      2
+#define BACKGROUND_JOBS      2          /* one flush and one compaction: machines run several nodes */
+#define SYNC_EVERY_BYTES     (1u << 20) /* of flushes and compactions, lest the log's sync wait for all */
+#define MANIFEST_MAX_BYTES   (16u << 20)
+#define MANIFEST_AHEAD_BYTES (64u << 10) /* the default reserves 4 MiB of what may be a small disk */
+#define INDEX_TABLE_BYTES    (16u << 20)
+#define BUFFER_FILTER_SHARE  0.02
+#define DELETIONS_WINDOW     10000u
+#define DELETIONS_TRIGGER    5000u
+#define WAL_TOLERATE_NOTHING 1
+#define INFO_LOG_NOTHING     5
+#define READ_TIER_CACHE      1
 
 static rocksdb_options_t *database_options(const struct store_options *options, uint64_t log_max_bytes)
 {

@@ -77,7 +77,7 @@ static int copy_table(const char *original, const char *copy)
     uint8_t block[COPY_BYTES];
     FILE *to = fopen(copy, "wxe");
     int failed = to ? 0 : errno;
-    for (ssize_t len; !failed && (len = read(from, block, sizeof block)) != 0;) {
+    for (ssize_t len; to && !failed && (len = read(from, block, sizeof block)) != 0;) {
         if (len < 0 && errno == EIO)
             break;
         if (len < 0 ? errno != EINTR : fwrite(block, 1, (size_t)len, to) != (size_t)len)

@@ -29,7 +29,7 @@
 #define SCHEDULER_WINDOW_US     UINT64_C(50000)
 #define SCHEDULER_PROBE_WINDOWS 20u              /* Every 20th window is a probe. */
 #define SCHEDULER_IDLE_US       UINT64_C(200000) /* After this time without a request, the node is idle. */
-#define SCHEDULER_STALL_US      UINT64_C(500000) /* Requests that wait this long may be waiting for the engine. */
+#define SCHEDULER_STALL_US UINT64_C(500000) /* Requests that wait this long may be waiting for the engine. */
 #define SCHEDULER_PAUSE_MAX_US \
     UINT64_C(100000) /* This bound keeps repair within the timeouts of its peers. */
 

@@ -2,7 +2,6 @@
 #ifndef SCHEDULER_WORK_H
 #define SCHEDULER_WORK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum work_class {

@@ -10,12 +10,11 @@
 #ifndef STORAGE_LINGER_H
 #define STORAGE_LINGER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
-#define LINGER_YIELDS_MAX 3u             /* per batch */
-#define LINGER_SWITCH_US  UINT64_C(20)   /* A shorter yield did not run another thread. */
-#define LINGER_HOG_US     UINT64_C(2500) /* A longer yield probably ran a thread that uses up its time slice. */
+#define LINGER_YIELDS_MAX 3u           /* per batch */
+#define LINGER_SWITCH_US  UINT64_C(20) /* A shorter yield did not run another thread. */
+#define LINGER_HOG_US UINT64_C(2500)   /* A longer yield probably ran a thread that uses up its time slice. */
 #define LINGER_SUSPEND_US UINT64_C(100000) /* After such a yield, batches do not linger for this long. */
 
 struct lingering {

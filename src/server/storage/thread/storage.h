@@ -32,7 +32,7 @@ enum sync_mode { SYNC_ALWAYS, SYNC_INTERVAL, SYNC_NONE };
 #define STORAGE_INLINE_LONE      4u /* turns with one write, before that is taken for a lone client's */
 #define STORAGE_WARM_US          UINT64_C(100) /* reads that take less come from memory, not from a disk */
 #define STORAGE_SLOW_US          UINT64_C(1000000) /* a batch of writes that takes longer is logged as slow */
-#define STORAGE_SPACE_US         UINT64_C(2000000) /* Free space is checked this often, even without writes. */
+#define STORAGE_SPACE_US UINT64_C(2000000) /* Free space is checked this often, even without writes. */
 #define STORAGE_WATCH_US \
     UINT64_C(10000) /* A write checks the data directory unless the last check is this recent. */
 #define STORAGE_RECOVER_US      UINT64_C(500000) /* a full disk is tried again this often */

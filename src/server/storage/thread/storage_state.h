@@ -99,7 +99,7 @@ void count_slow(struct storage *s, uint64_t begun_us);
 /* Ends the process if the data directory has gone. Checks at most once in STORAGE_WATCH_US. */
 void watch_directory(struct storage *s);
 void try_recover(struct storage *s);
-_Noreturn void storage_die(const char *what, int rc);
+[[noreturn]] void storage_die(const char *what, int rc);
 
 /* storage_rows.c: for the loop's thread. What a job of the write side means for the rows in memory. */
 void rows_follow(struct storage *s, struct storage_job *job);

@@ -23,7 +23,7 @@ static void write_plain(enum log_level level, const char *text, void *arg)
 struct log storage_fatal_log = {LOG_ERROR, write_plain, NULL};
 
 /* The line is written directly: the loop may be waiting for us. Nothing unacknowledged is acknowledged any more. */
-static _Noreturn void die(const char *what, int rc, const char *detail)
+[[noreturn]] static void die(const char *what, int rc, const char *detail)
 {
     log_line(&storage_fatal_log, LOG_ERROR,
              "event=storage_failed what=%s status=%s text=\"%s; the node exits now\" code=storage_failed",
@@ -31,7 +31,7 @@ static _Noreturn void die(const char *what, int rc, const char *detail)
     _exit(rc == KV_E_NO_MEMORY ? 1 : 70); /* the systemd unit does not restart a node after status 70 */
 }
 
-_Noreturn void storage_die(const char *what, int rc)
+[[noreturn]] void storage_die(const char *what, int rc)
 {
     die(what, rc, rc != KV_E_NO_MEMORY && *store_last_error() ? store_last_error() : kv_error_text(rc));
 }

@@ -82,10 +82,7 @@ static void read_examples(const struct example *examples, size_t count)
 #define READ(...)                                    \
     const struct example examples[] = {__VA_ARGS__}; \
     read_examples(examples, sizeof examples / sizeof *examples)
-#define CASE(text, ...)                                 \
-    {                                                   \
-        .content = BYTES(text), .expected = __VA_ARGS__ \
-    }
+#define CASE(text, ...) {.content = BYTES(text), .expected = __VA_ARGS__}
 
 static void test_literal_lines(void **state)
 {

@@ -189,7 +189,7 @@ static void round_trip(const struct form *form)
     buf_printf(&text, "%s", form->tail);
     FILE *file = tmpfile();
     assert_int_equal(fwrite(text.data, 1, text.len, file), text.len);
-    rewind(file);
+    assert_int_equal(fseek(file, 0, SEEK_SET), 0);
     struct records r;
     int rc = records_init(&r, file, form->name, form->format, NULL);
     for (size_t i = 0; i < count; i++) {

@@ -11,11 +11,8 @@
 #include "report/json.h"
 #include "kv_error.h"
 
-#define ITEM(name_, ...)                                                   \
-    {                                                                      \
-        .name = {(const uint8_t *)(name_), sizeof(name_) - 1}, __VA_ARGS__ \
-    }
-#define VALUE(value_) .value = {(const uint8_t *)(value_), sizeof(value_) - 1}
+#define ITEM(name_, ...) {.name = {(const uint8_t *)(name_), sizeof(name_) - 1}, __VA_ARGS__}
+#define VALUE(value_)    .value = {(const uint8_t *)(value_), sizeof(value_) - 1}
 
 /* What is in the store, and how kvcli shows it. */
 static void bytes_stay_as_they_are(void **state)

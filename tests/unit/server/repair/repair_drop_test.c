@@ -154,7 +154,7 @@ static void answer_delete(struct cellar *c, int status)
 {
     struct event in = {.type = EV_STORE_WRITTEN, .written = {.op = c->asked.op, .status = status}};
     for (uint32_t i = 0; i < c->asked.remove.count && status == KV_OK; i++) {
-        struct kept *k = container_of((const char(*)[16])c->doomed[i].key.data, struct kept, text);
+        struct kept *k = container_of((const char (*)[16])c->doomed[i].key.data, struct kept, text);
         if (k->hinted || stamp_cmp(k->stamp, c->doomed[i].stamp) != 0)
             continue;
         k->stamp = (struct stamp){0, 0};
@@ -213,7 +213,7 @@ static void a_row_that_was_written_meanwhile_stays(void **state)
         else
             tick(c);
     }
-    struct kept *k = container_of((const char(*)[16])c->doomed[0].key.data, struct kept, text);
+    struct kept *k = container_of((const char (*)[16])c->doomed[0].key.data, struct kept, text);
     k->hinted = false;
     k->stamp.hlc += 1000000;
     answer_delete(c, KV_OK);

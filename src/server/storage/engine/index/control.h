@@ -2,7 +2,6 @@
 #ifndef STORE_INDEX_CONTROL_H
 #define STORE_INDEX_CONTROL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct store;

@@ -26,11 +26,11 @@
 #define STEP_KEYS_MAX      4096U
 #define STEP_BYTES         (1U << 20)
 #define REQUESTS_MAX_BYTES (1U << 20)
-#define LIST_KEYS          (STORE_KEYS_MAX + STORE_KEYS_MAX / 8) /* These fill a round of garbage collection. */
+#define LIST_KEYS (STORE_KEYS_MAX + STORE_KEYS_MAX / 8) /* These fill a round of garbage collection. */
 
-#define PRUNE_CREDIT   2U  /* For each write. At most about half of the entries can then be superfluous. */
-#define PRUNE_SAMPLE   61U /* One in so many entries is checked, because a check is a random read. */
-#define PRUNE_RUN      16U /* So many entries are checked behind a superfluous one, which also pays for them. */
+#define PRUNE_CREDIT 2U  /* For each write. At most about half of the entries can then be superfluous. */
+#define PRUNE_SAMPLE 61U /* One in so many entries is checked, because a check is a random read. */
+#define PRUNE_RUN    16U /* So many entries are checked behind a superfluous one, which also pays for them. */
 #define PRUNE_PAUSE_MS 2000U
 
 #define NEVER UINT64_MAX

@@ -47,7 +47,7 @@ static void flush_journal(struct store *s)
 }
 
 /* Leaves two tables, both of the journal. Every entry of the first table is deleted in the second. */
-static _Noreturn void write_and_die(const char *dir, bool purge)
+[[noreturn]] static void write_and_die(const char *dir, bool purge)
 {
     char name[KEY_TEXT_BYTES];
     struct store *s = open_ok(dir);
