@@ -48,7 +48,7 @@ if [[ ${DIR%/} = *authority ]] && record=$(record_in "$home"); then
     # shellcheck disable=SC1090
     . "$record"
     [ -n "$SECURE" ] || die "this cluster has no TLS, and so has neither certificates nor users"
-    [ -d "$DIR" ] || die "this machine does not have the certificate authority. Run $COMMAND on the first machine, or restore the backup of its directory 'authority' to $DIR"
+    [ -d "$DIR" ] || die "this machine does not have the certificate authority. Run this command on the first machine, or restore the backup of its directory 'authority' to $DIR"
     [ -w "$DIR" ] || die "$DIR belongs to the user $(stat -c %U "$DIR"); run the command with sudo"
     [ "${record##*.}" = record ] || home+=/etc
     # The operator may have moved the node's listener.

@@ -20,7 +20,7 @@ start_serving() {
 require_authority() {
     local users=$ETC/keys/users
     [ -e "$DIR/authority/authority.key" ] ||
-        die "this machine does not have the certificate authority. Run $COMMAND on the first machine, or restore the backup of its directory 'authority' to $DIR/authority"
+        die "this machine does not have the certificate authority. Run this command on the first machine, or restore the backup of its directory 'authority' to $DIR/authority"
     openssl verify -no_check_time -CAfile "$DIR/authority/authority.pem" "$(keys_of_node)/cert.pem" >/dev/null 2>&1 ||
         cmp -s "$DIR/authority/authority.pem" "$(trusted_authority)" ||
         die "$DIR/authority is the certificate authority of another cluster"
@@ -75,7 +75,7 @@ machine_invite() {
     add_seeds "$seeds"
     [ $status = 0 ] || exit $status
     say
-    say_wrapped "Keep these files secret. Each works once, within a day, and while this machine is up. Whoever uses one first can join under its name, read and write all data, and change the ring. To withdraw one, run: $(line revoke NAME)"
+    say_wrapped "Keep these files secret. Each works once, within a day, and while this machine is up. Whoever uses one first can join under its name, read and write all data, and change the ring. To withdraw one, run: $(line revoke NAME.invite)"
     say
     say "Copy each file to its machine, and run there:"
     say "  $(public_join) ${names[0]}.invite"
@@ -118,6 +118,7 @@ has_place_for_client_file() {
 # A new file revokes the old one and its copies, so a renewal replaces only a file that is refused, or that ends before the CA.
 has_lasting_client_file() {
     [ "$(as_caller openssl x509 -in "$(client_file)" -noout -enddate 2>/dev/null)" = "$(openssl x509 -in "$SCRATCH/authority.pem" -noout -enddate)" ] &&
+        [[ $(revoked_serials "$SCRATCH/crl.pem") != *"$(as_caller openssl x509 -in "$(client_file)" -noout -serial | cut -d= -f 2)"* ]] &&
         [[ $(KV_NODES=$(own_node),$SEEDS as_caller "$BIN/kvcli" --tls-dir "$(client_file)" --timeout 3000 status --records 2>/dev/null | record error) != certificate_revoked ]]
 }
 

@@ -125,7 +125,7 @@ found_authority() {
     local offline=(--offline --cluster "$CLUSTER" --nodes "$SEEDS" --ports "$PORTS")
     UNFINISHED+=("$DIR/enrolled")
     if [ -n "$SAVED" ]; then
-        certs revoke --machines "${offline[@]}"
+        certs revoke --rebuild "${offline[@]}"
     else
         UNFINISHED+=("$DIR/authority" "$DIR/password")
         certs init >/dev/null
@@ -176,7 +176,7 @@ machine_host() {
     say "Web page: $(page_address "$ip") ($(if [ -n "$SAVED" ]; then echo "the saved users keep their passwords"; else echo "user admin; the password is in $(shown "$DIR")/password"; fi))"
     say "To use kvcli here, run: eval \"\$($(line env))\""
     say "next: To add machines, run: $(line invite n2=HOST n3=HOST)"
-    [ -z "$SAVED" ] || say "Then restore the data with: kvcli restore BACKUP"
+    [ -z "$SAVED" ] || say "Then repeat the changes of access since the backup of the authority, and restore the data with: kvcli restore BACKUP"
 }
 
 page_address() { echo "http${SECURE:+s}://$(with_port "${HOST:-$1}" "$HTTP_PORT")/"; }

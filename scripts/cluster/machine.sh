@@ -361,7 +361,8 @@ gateway_listens() {
 # Without this mark, a kvdns of 0.8.0 would keep the whole history of a zone.
 upgrade_zones() { WHY=$(ask_at "$(own_node)" dns upgrade 2>&1); }
 
-publish_access_list() { gateway_listens && WHY=$(certs sync 2>&1) && [[ $WHY = *'gateways that have the change'* ]]; }
+# This precedes the first gateway, which would otherwise refuse valid passwords.
+publish_access_list() { WHY=$(certs sync 2>&1); }
 
 start_part() { # PART PORT...
     if find_part "$1"; then watch_part "$1" && return; fi
@@ -376,13 +377,13 @@ start_machine() {
     lock_machine
     [ "$RUNNER" != service ] || enable_units
     start_part node "$NODE_PORT"
+    [ "$STAGE/$SECURE" != founding/yes ] || { await_node; wait_until "the node to take the access list" publish_access_list; }
     start_part gateway "$REDIS_PORT" "$HTTP_PORT"
     start_serving
     unlock_machine
     await_node
     [ "$STAGE" != founding ] || wait_until "the first write" upgrade_zones
     if [ "$STAGE" != member ]; then
-        [ "$STAGE/$SECURE" != founding/yes ] || wait_until "the gateway to take the users" publish_access_list
         STAGE=member
         save_machine_and_settings
         rm -rf "$DIR/enrolled"

@@ -232,7 +232,9 @@ void authority_open(struct authority *a, const struct options *o, enum authority
     *a = (struct authority){.o = o};
     bool has_ca = exists(authority_path(a, "authority.key"));
     if (!has_ca && (need == NEED_CA || o->nodes))
-        die("there is no certificate authority in %s; create one with: %s init", o->dir, me());
+        die("there is no certificate authority in %s; name its directory with --dir, or create one with: %s "
+            "init",
+            o->dir, me());
     make_directory(o->dir);
     a->lock = open(o->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (a->lock < 0 || flock(a->lock, LOCK_EX) != 0)

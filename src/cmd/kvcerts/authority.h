@@ -19,10 +19,9 @@
 #include "net/ca/ca.h"
 
 /* The kinds of entry that only the authority reads, with their names and data. Empty data marks a removal. */
-#define ACCESS_ISSUED  "issued"  /* A serial number; the name in the certificate. */
 #define ACCESS_MACHINE "machine" /* A machine; the hosts of its gateway, of which the first is its address. */
-#define ACCESS_INVITATION \
-    "invitation" /* A serial number; its end in seconds since 1970, and the machine's --days. */
+/* A serial number; its end in seconds since 1970, the machine's --days, and the hosts that its gateway will get. */
+#define ACCESS_INVITATION "invitation"
 
 struct authority {
     const struct options *o;

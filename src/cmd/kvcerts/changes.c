@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <termios.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "cmd/kvcerts/cluster.h"
@@ -131,6 +132,8 @@ static const char *revoke_client(struct authority *a, const char *name)
         (void)register_revoke_name(a, name);
         return text("revoked the client file of %s: its certificate and its password\n", name);
     }
+    if (!register_count_valid(a, name))
+        return text("%s was revoked already\n", name);
     for (const char *serials = register_revoke_name(a, name); *serials; serials = words_rest(serials))
         said = text("%srevoked the certificate with serial %s\n", said, words_first(serials));
     if (*authority_get(a, ACCESS_USER, name))
@@ -138,11 +141,24 @@ static const char *revoke_client(struct authority *a, const char *name)
     return said;
 }
 
+static const char *withdraw_invitation(struct authority *a, const char *name, const char *machine)
+{
+    if (!register_count_valid(a, name))
+        die("%s has no unused invitation. If the wrong person has used it, cut the machine off with: %s "
+            "revoke %s",
+            machine, me(), machine);
+    (void)register_revoke_name(a, name);
+    return text("withdrew the invitation of %s\n", machine);
+}
+
 static const char *revoke_name(struct authority *a, const struct cluster *c, const char *name)
 {
     bool is_known =
         register_count_valid(a, name) || (register_count(a, name) && !*authority_get(a, ACCESS_USER, name));
     bool has_machines = access_list_next(&a->list, ACCESS_MACHINE, NULL);
+    const char *machine = register_machine_of(a, name);
+    if (machine && strcmp(name + strlen(machine), INVITATION_SUFFIX) == 0)
+        return withdraw_invitation(a, name, machine);
     if (*authority_get(a, ACCESS_MACHINE, name) || (has_machines && *cluster_host_of(c, name)))
         return revoke_machine(a, name);
     if (is_known)
@@ -158,12 +174,17 @@ static const char *revoke_name(struct authority *a, const struct cluster *c, con
             : "");
 }
 
-static const char *machine_names(const struct authority *a)
+/* Revokes the old machines, and whatever was issued after the backup of the authority. */
+static const char *revoke_for_rebuild(struct authority *a)
 {
-    const char *names = "";
+    const char *names = "", *said = "";
     for (const struct access_entry *e = NULL; (e = access_list_next(&a->list, ACCESS_MACHINE, e));)
         names = *e->data ? words_add(names, e->name) : names;
-    return names;
+    for (; *names; names = words_rest(names))
+        said = text("%s%s", said, revoke_machine(a, words_first(names)));
+    authority_set(a, ACCESS_REBUILT, ACCESS_REBUILT_NAME,
+                  text("%lld", (long long)time(NULL) - CA_BACKDATE_S));
+    return text("%srevoked every certificate that was issued after the backup of the authority\n", said);
 }
 
 static const char *advice_to_copy(const struct authority *a)
@@ -176,15 +197,13 @@ static const char *advice_to_copy(const struct authority *a)
 int cmd_revoke(const struct options *o)
 {
     struct authority a;
-    if ((o->word_count > 0) + (o->serial != NULL) + o->machines != 1 || *o->role || *o->prefix)
+    if ((o->word_count > 0) + (o->serial != NULL) + o->rebuild != 1 || *o->role || *o->prefix)
         wrong("expected: revoke NAME..., or revoke --serial HEX");
     authority_open(&a, o, NEED_CA);
     struct cluster *c = cluster_begin(&a, FOR_ACCESS);
-    const char *said = o->serial ? revoke_serial(&a, o->serial) : "";
+    const char *said = o->serial ? revoke_serial(&a, o->serial) : o->rebuild ? revoke_for_rebuild(&a) : "";
     for (int i = 0; i < o->word_count; i++)
         said = text("%s%s", said, revoke_name(&a, c, o->words[i]));
-    for (const char *names = o->machines ? machine_names(&a) : ""; *names; names = words_rest(names))
-        said = text("%s%s", said, revoke_machine(&a, words_first(names)));
     return finish(c, &a, text("%s%s", said, advice_to_copy(&a)));
 }
 

@@ -142,7 +142,8 @@ static void print_usage(const struct authority *a, const struct cluster *c, cons
            "run there:\n"
            "  export KV_CLIENT_FILE=$PWD/%s\n"
            "A Redis client needs TLS with this file as its CA, the user %s, and the password in the file:\n"
-           "  REDISCLI_AUTH=$(sed -n 's/^password = //p' %s) redis-cli -h %s -p %s --tls --cacert %s --user "
+           "  REDISCLI_AUTH=$(sed -n 's/^password = //p' %s | tr -d '\\r') redis-cli -h %s -p %s --tls "
+           "--cacert %s --user "
            "%s\n",
            file, name, file, host ? host : "HOST", strrchr(address, ':') + 1, file, name);
 }

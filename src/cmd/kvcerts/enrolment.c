@@ -55,8 +55,9 @@ struct grant enrolment_grant(struct authority *a, const struct cluster *c, const
     const char *machine = why ? NULL : register_machine_of(a, invitation.who.name);
     if (!machine || !is_well_formed(request, machine, user_line))
         return (struct grant){.text = text("refused = %s\n", why ? why : "the request is malformed")};
-    uint32_t days =
-        (uint32_t)strtoul(words_rest(authority_get(a, ACCESS_INVITATION, invitation.serial)), NULL, 10);
+    const char *terms = words_rest(authority_get(a, ACCESS_INVITATION, invitation.serial));
+    uint32_t days = (uint32_t)strtoul(terms, NULL, 10);
+    authority_set(a, ACCESS_MACHINE, machine, words_rest(terms));
     const char *node = issue(a, (struct ca_order){.name = machine,
                                                   .uri = MEMBER_URI,
                                                   .hosts = LOCAL_HOSTS,

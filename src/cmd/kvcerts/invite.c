@@ -67,7 +67,9 @@ int cmd_invite(const struct options *o)
     check_machine_name(&a, c, name);
     authority_require_room(&a);
     hosts = choose_hosts(&a, c, name, hosts);
-    authority_set(&a, ACCESS_MACHINE, name, hosts);
+    if (!*authority_get(&a, ACCESS_MACHINE, name) || !register_count_valid(&a, name))
+        authority_set(&a, ACCESS_MACHINE, name,
+                      hosts);               /* A running gateway keeps its hosts until it enrols. */
     (void)register_revoke_name(&a, holder); /* Only the latest invitation of a machine is open. */
     struct key_pair pair = new_key_pair();
     const char *certificate = register_issue(&a, (struct ca_order){.name = holder,
@@ -76,7 +78,8 @@ int cmd_invite(const struct options *o)
                                                                    .end_s = time(NULL) + INVITATION_S,
                                                                    .public_key = bytes_str(pair.public_key)});
     (void)certificate_read(bytes_str(certificate), &issued);
-    authority_set(&a, ACCESS_INVITATION, issued.serial, text("%lld %u", (long long)issued.end_s, o->days));
+    authority_set(&a, ACCESS_INVITATION, issued.serial,
+                  text("%lld %u %s", (long long)issued.end_s, o->days, hosts));
     (void)cluster_commit(c, &a);
     write_credentials(o->out, a.pem, certificate, pair.private_key);
     write_file(text("%s/crl.pem", o->out), read_file(authority_path(&a, "crl.pem")), 0644);

@@ -27,7 +27,7 @@ enum {
     KEY_CLUSTER,
     KEY_CRL,
     KEY_OFFLINE,
-    KEY_MACHINES,
+    KEY_REBUILD,
     KEY_LOCAL,
     KEY_ADMIN,
     KEY_TIMEOUT,
@@ -43,8 +43,7 @@ static const struct argp_option OPTIONS[] = {
      0},
     {"serial", KEY_SERIAL, "HEX", 0, "With revoke: revoke only the certificate with this serial number", 0},
     {"remove", KEY_REMOVE, NULL, 0, "With user: remove the user", 0},
-    {"force", KEY_FORCE, NULL, 0, "With revoke: take a name that the CA does not know for that of a machine",
-     0},
+    {"force", KEY_FORCE, NULL, 0, "With revoke: revoke a machine even if the CA has no record of it", 0},
     {"out", KEY_OUT, "FILE", 0, "With grant: the file to write (default: NAME.client)", 0},
     {"dir", KEY_DIR, "DIR", 0,
      "Directory of the CA (default: keys; 'gureum certs' also finds the CA of this machine's cluster)", 0},
@@ -61,7 +60,8 @@ static const struct argp_option OPTIONS[] = {
      0},
     {"offline", KEY_OFFLINE, NULL, OPTION_HIDDEN,
      "Contact no member, and replace the recorded name and addresses", 0},
-    {"machines", KEY_MACHINES, NULL, OPTION_HIDDEN, "With revoke: revoke every machine", 0},
+    {"rebuild", KEY_REBUILD, NULL, OPTION_HIDDEN,
+     "With revoke: revoke every machine and every unrecorded certificate", 0},
     {"local", KEY_LOCAL, NULL, OPTION_HIDDEN, "With enrol: use the CA in --dir", 0},
     {"admin", KEY_ADMIN, NULL, OPTION_HIDDEN, "With enrol: also get a client file for the operator", 0},
     {"timeout", KEY_TIMEOUT, "S", OPTION_HIDDEN, "With enrol: seconds to wait for the CA", 0},
@@ -77,7 +77,8 @@ static const char DOC[] =
     "                addresses and one identity for kvcli, libkv, Python and Redis\n"
     "  revoke NAME...\n"
     "                take the access of a client file, a machine, a certificate or\n"
-    "                a user away, and write the revocation list DIR/crl.pem\n"
+    "                a user away, and write the revocation list DIR/crl.pem.\n"
+    "                NAME.invite withdraws only the invitation of a machine\n"
     "  user NAME --role ROLE [--prefix PREFIX]\n"
     "                add a gateway user, or change the user's password, which is\n"
     "                read from standard input\n"
@@ -163,7 +164,7 @@ static error_t parse_option(int key, char *arg, struct argp_state *state)
         break;
     case KEY_CRL: o->crl = arg; break;
     case KEY_OFFLINE: o->offline = true; break;
-    case KEY_MACHINES: o->machines = true; break;
+    case KEY_REBUILD: o->rebuild = true; break;
     case KEY_LOCAL: o->local = true; break;
     case KEY_ADMIN: o->admin = true; break;
     case KEY_TIMEOUT: o->timeout_s = (uint32_t)flag_number(state, "--timeout", arg, 1, INT_MAX); break;

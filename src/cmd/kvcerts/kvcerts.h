@@ -16,7 +16,7 @@ struct options {
     const char *crl; /* The revocation list of the machine that has the authority. */
     uint32_t days;   /* 0: as long as the authority. */
     uint32_t timeout_s;
-    bool remove, force, machines, offline, local, admin;
+    bool remove, force, rebuild, offline, local, admin;
     int word_count; /* The command's arguments. */
     char **words;
 };

@@ -82,10 +82,10 @@ static bool explain_lack(const struct cluster_member *m, const struct authority 
         return true;
     }
     if (m->state == MEMBER_SILENT)
-        printf("%s lacks the change, because it does not answer; it gets the change from the other members "
-               "when it "
-               "returns\n",
-               m->name);
+        printf(
+            "%s lacks the change, because it does not answer; it gets the change when it reaches a member. "
+            "If it is running, it keeps the old access until then\n",
+            m->name);
     else if (m->state == MEMBER_OLD)
         printf("%s lacks the change, because it runs Gureum 0.8.0; upgrade or stop it\n", m->name);
     else

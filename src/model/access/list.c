@@ -83,7 +83,7 @@ static bool is_valid(const char *kind, const char *name, uint64_t number, const 
         return false;
     if (strcmp(kind, ACCESS_THROUGH) == 0)
         return counter_of(name) != 0;
-    return strcmp(kind, ACCESS_REVOKED) != 0 || is_serial(name);
+    return (strcmp(kind, ACCESS_REVOKED) != 0 && strcmp(kind, ACCESS_ISSUED) != 0) || is_serial(name);
 }
 
 static bool reserve_entry(struct access_list *l)

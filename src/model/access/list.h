@@ -35,6 +35,12 @@
 #define ACCESS_THROUGH "through" /* The same, and all earlier numbers of its sequence are revoked too. */
 /* The user of a client file. The data is the end of its certificate in seconds since 1970, at which its password ends too. */
 #define ACCESS_PAIRED "paired"
+#define ACCESS_ISSUED "issued" /* The name is a serial number, and the data the name in the certificate. */
+/* The data of the one entry is the time of the latest rebuild, as the beginning of a certificate that was issued then. A
+ * certificate that begins earlier is revoked unless ACCESS_ISSUED records it, because the backup of the authority knows
+ * neither who holds it nor whether it was revoked. */
+#define ACCESS_REBUILT      "rebuilt"
+#define ACCESS_REBUILT_NAME "cluster"
 
 struct access_entry {
     char *kind; /* The start of one allocation for the three strings. */

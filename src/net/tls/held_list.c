@@ -1,6 +1,7 @@
 #include "net/tls/held_list.h"
 
 #include <openssl/x509v3.h>
+#include <stdlib.h>
 
 #include "kv_error.h"
 #include "net/tls/internal.h"
@@ -37,10 +38,23 @@ static bool revoke_serial(const char *serial, const char *data, void *arg)
     return tls_revoke_serial(r->keys, r->issuer, serial);
 }
 
+static bool apply_rebuild(const struct access_list *list, const struct revoking *r)
+{
+    const struct access_entry *rebuilt = access_list_find(list, ACCESS_REBUILT, ACCESS_REBUILT_NAME);
+    if (!rebuilt)
+        return true;
+    for (const struct access_entry *e = NULL; (e = access_list_next(list, ACCESS_ISSUED, e));)
+        if (!tls_record_serial(r->keys, r->issuer, e->name))
+            return false;
+    r->keys->revocations.rebuild.begin_s = strtoll(rebuilt->data, NULL, 10);
+    return tls_authority_id(r->issuer, &r->keys->revocations.rebuild.authority);
+}
+
 bool held_list_apply(const struct held_list *h, struct tls_keys *keys)
 {
     struct revoking r = {keys, signer_of(keys, blob_bytes(h->text))};
-    return !r.issuer || access_list_each_revoked(&h->list, revoke_serial, &r);
+    return !r.issuer ||
+           (access_list_each_revoked(&h->list, revoke_serial, &r) && apply_rebuild(&h->list, &r));
 }
 
 static enum list_verdict judge(const struct held_list *h, const struct tls_keys *keys, const char *cluster,

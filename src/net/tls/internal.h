@@ -22,11 +22,19 @@ struct crl_file {
     struct stat seen;               /* when it was last read; all zero if it was absent */
 };
 
+/* See ACCESS_REBUILT. */
+struct rebuild {
+    uint64_t authority; /* As tls_chain.root; 0 if there was no rebuild. */
+    int64_t begin_s;
+    struct map recorded; /* A set of ids, as in struct tls_chain. */
+};
+
 struct revocations {
     struct crl_file files[CRL_FILES];
     struct map revoked; /* a set of ids, as in struct tls_chain; it only grows */
     size_t unlisted;    /* ids in the set that the files no longer contain */
     struct map spread;  /* The same for the access lists that the process has held. */
+    struct rebuild rebuild;
     bool expired;
     struct log on_use; /* see tls_revocations_poll_on_use; without a sink, the owner polls */
     time_t polled_s;
@@ -79,11 +87,15 @@ bool tls_chain_lacks_authority(const struct tls_keys *k, const struct tls_chain 
 bool tls_authority_id(const X509 *authority, uint64_t *out);
 /* Adds a serial number in hexadecimal to k->revocations.spread. False: memory ran out. */
 bool tls_revoke_serial(struct tls_keys *k, const X509 *issuer, const char *serial);
+/* The same for k->revocations.rebuild.recorded. */
+bool tls_record_serial(struct tls_keys *k, const X509 *issuer, const char *serial);
+bool tls_own_is_revoked(const struct tls_keys *k);
 /* Replaces k->authorities by the CAs of `context`. False: memory ran out, and nothing has changed. */
 bool tls_authorities_read(struct tls_keys *k, SSL_CTX *context);
 
 /* When the certificate expires, in seconds since 1970. */
 int64_t tls_certificate_end_s(const X509 *cert);
+int64_t tls_certificate_begin_s(const X509 *cert);
 
 /* As logs write it; "?" for what is no time. */
 const char *tls_time_text(const ASN1_TIME *t, char out[TLS_TIME_BYTES]);

@@ -60,10 +60,20 @@ static void path_of(const struct tls_keys *k, const char *file, char out[TLS_PAT
 
 /* ---- until when they are good ---- */
 
-int64_t tls_certificate_end_s(const X509 *cert)
+static int64_t seconds_of(const ASN1_TIME *time)
 {
     struct tm tm;
-    return ASN1_TIME_to_tm(X509_get0_notAfter(cert), &tm) == 1 ? (int64_t)timegm(&tm) : 0;
+    return ASN1_TIME_to_tm(time, &tm) == 1 ? (int64_t)timegm(&tm) : 0;
+}
+
+int64_t tls_certificate_end_s(const X509 *cert)
+{
+    return seconds_of(X509_get0_notAfter(cert));
+}
+
+int64_t tls_certificate_begin_s(const X509 *cert)
+{
+    return seconds_of(X509_get0_notBefore(cert));
 }
 
 /* The authority that has issued `cert` may be there twice, when the newer one takes over. 0: it is not there. */
@@ -172,14 +182,19 @@ static bool load_files(SSL_CTX *c, const struct tls_keys *k, bool may_ask, char 
     path_of(k, "authority.pem", authority);
     path_of(k, "cert.pem", cert);
     path_of(k, "key.pem", key);
+    if (access(k->dir, F_OK) != 0) {
+        snprintf(error, TLS_ERROR_MAX, "%.200s: %s", k->dir, strerror(errno));
+        return false;
+    }
     if (!can_open(authority, error) || !can_open(cert, error) || !is_private(key, error) ||
         !can_open(key, error))
         return false;
     SSL_CTX_set_default_passwd_cb(c, ask_passphrase);
     SSL_CTX_set_default_passwd_cb_userdata(c, &asking);
     if (SSL_CTX_load_verify_locations(c, authority, NULL) != 1)
-        snprintf(error, TLS_ERROR_MAX, "%.200s %s: %.60s", authority,
-                 k->is_one_file ? "is damaged or incomplete" : "contains no valid certificate", tls_reason());
+        snprintf(error, TLS_ERROR_MAX, "%.200s %s%.60s", authority,
+                 k->is_one_file ? "is damaged or incomplete; " : "contains no valid certificate: ",
+                 k->is_one_file ? "copy it again" : tls_reason());
     else if (SSL_CTX_use_certificate_chain_file(c, cert) != 1)
         snprintf(error, TLS_ERROR_MAX, "%.200s contains no valid certificate: %.80s", cert, tls_reason());
     else if (SSL_CTX_use_PrivateKey_file(c, key, SSL_FILETYPE_PEM) != 1)
@@ -295,6 +310,7 @@ void tls_keys_free(struct tls_keys *k)
         return;
     map_deinit(&k->revocations.revoked);
     map_deinit(&k->revocations.spread);
+    map_deinit(&k->revocations.rebuild.recorded);
     map_deinit(&k->authorities);
     X509_free(k->revocations.rejected);
     SSL_CTX_free(k->context);

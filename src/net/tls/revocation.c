@@ -54,7 +54,7 @@ bool tls_authorities_read(struct tls_keys *k, SSL_CTX *context)
 
 bool tls_chain_read(STACK_OF(X509) * certificates, struct tls_chain *out)
 {
-    *out = (struct tls_chain){0};
+    *out = (struct tls_chain){.begin_s = tls_certificate_begin_s(sk_X509_value(certificates, 0))};
     for (int i = 0; i + 1 < sk_X509_num(certificates); i++)
         if (out->count == TLS_CHAIN_MAX ||
             !id_of(sk_X509_value(certificates, i + 1), X509_get0_serialNumber(sk_X509_value(certificates, i)),
@@ -68,23 +68,39 @@ bool tls_chain_lacks_authority(const struct tls_keys *k, const struct tls_chain 
     return chain->root && !map_get(&k->authorities, chain->root);
 }
 
+static bool is_lost_in_rebuild(const struct rebuild *r, const struct tls_chain *chain)
+{
+    return chain->count == 1 && chain->root == r->authority && chain->begin_s < r->begin_s &&
+           !map_get(&r->recorded, chain->ids[0]);
+}
+
 bool tls_chain_is_revoked(const struct tls_keys *k, const struct tls_chain *chain)
 {
     for (uint32_t i = 0; i < chain->count; i++)
         if (map_get(&k->revocations.revoked, chain->ids[i]) || map_get(&k->revocations.spread, chain->ids[i]))
             return true;
-    return tls_chain_lacks_authority(k, chain);
+    return tls_chain_lacks_authority(k, chain) || is_lost_in_rebuild(&k->revocations.rebuild, chain);
 }
 
-bool tls_revoke_serial(struct tls_keys *k, const X509 *issuer, const char *serial)
+static bool add_serial(struct map *ids, const X509 *issuer, const char *serial)
 {
     BIGNUM *number = NULL;
     ASN1_INTEGER *integer = BN_hex2bn(&number, serial) ? BN_to_ASN1_INTEGER(number, NULL) : NULL;
     uint64_t id;
-    bool ok = integer && id_of(issuer, integer, &id) && map_set(&k->revocations.spread, id, k) == KV_OK;
+    bool ok = integer && id_of(issuer, integer, &id) && map_set(ids, id, ids) == KV_OK;
     ASN1_INTEGER_free(integer);
     BN_free(number);
     return ok;
+}
+
+bool tls_revoke_serial(struct tls_keys *k, const X509 *issuer, const char *serial)
+{
+    return add_serial(&k->revocations.spread, issuer, serial);
+}
+
+bool tls_record_serial(struct tls_keys *k, const X509 *issuer, const char *serial)
+{
+    return add_serial(&k->revocations.rebuild.recorded, issuer, serial);
 }
 
 const struct tls_chain *tls_peer_chain(const struct tls *t)
@@ -243,7 +259,7 @@ bool tls_own_is_rejected(const struct tls_keys *k)
     return rejected && X509_cmp(rejected, SSL_CTX_get0_certificate(k->context)) == 0;
 }
 
-static bool own_is_revoked(const struct tls_keys *k)
+bool tls_own_is_revoked(const struct tls_keys *k)
 {
     STACK_OF(X509) *intermediates = NULL;
     struct tls_chain chain;
@@ -290,7 +306,7 @@ void tls_revocations_report(const struct tls_keys *k, const struct log *log)
     if (r->expired)
         log_line(log, LOG_WARN,
                  "event=crl_expired text=\"the revocation list is out of date, but stays in force\"");
-    if (own_is_revoked(k))
+    if (tls_own_is_revoked(k))
         log_line(
             log, LOG_WARN,
             "event=own_certificate_revoked text=\"%.200s/cert.pem is revoked; install a new certificate\"",

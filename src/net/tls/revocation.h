@@ -20,6 +20,7 @@ struct tls_keys;
 struct tls_chain {
     uint64_t ids[TLS_CHAIN_MAX];
     uint32_t count;
+    int64_t begin_s; /* When the peer's own certificate begins. */
     uint64_t
         root; /* A digest of the public key of the CA that the chain ends with; 0 if there is no chain. */
 };

@@ -175,14 +175,15 @@ def connect(gateways: str | Iterable[str] | None = None, *, user: str | None = N
     if not user:  # A file's user and password are one identity, which another password replaces as a whole.
         user = file["user"] if file and file.get("password", password) == password else "admin"
     login = None if password is None else f"{user}:{password}"
-    lists = {os.fspath(path): False for path in (client_file, ca) if path}
-    lists.update({os.fspath(path): True for path in (ca and pathlib.Path(ca).parent / "crl.pem",
+    lists = {os.fspath(ca): False} if ca else {}
+    lists.update({os.fspath(path): True for path in (client_file, ca and pathlib.Path(ca).parent / "crl.pem",
                                                      os.environ.get("KV_TLS_CRL")) if path})
     ca = ca or client_file
     try:
         tls = ssl.create_default_context(cafile=ca and os.fspath(ca)) if ca or login else None
     except OSError as error:
-        raise Invalid(f"the certificate authority in {ca} cannot be read: {error.strerror}") from None
+        cause = "it is damaged or incomplete, so copy it again" if isinstance(error, ssl.SSLError) else error.strerror
+        raise Invalid(f"the certificate authority in {ca} cannot be read: {cause}") from None
     revoked = Revocations(lists if encrypted else {})
     cluster = Gateways([Gateway(address, tls, login, revoked) for address in addresses], timeout)
     try:

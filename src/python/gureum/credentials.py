@@ -93,7 +93,7 @@ class Revocations:
             except OSError as error:
                 problems.append(f"cannot read the revocation list {path}: {error.strerror}")
             except (ValueError, IndexError):
-                problems.append(f"the revocation list in {path} is damaged, or is not in PEM format")
+                problems.append(f"{path} is damaged: it has no valid revocation list in PEM format")
         self._read_at = time.monotonic()
         return problems
 

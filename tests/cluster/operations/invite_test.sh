@@ -151,6 +151,12 @@ exits "the lost client file is revoked" 7 revoked on 0 kvcli --tls-dir "$(instal
 
 # ---- revocation ----
 
+must gureum 1 invite n3=kv9
+must gureum 1 grant reader --role read
+equals "an unused invitation changes no gateway's address" '' "$(grep '^gateways.*kv9' "$DIR/n1/reader.client")"
+exits "a member's invitation is withdrawn" 0 'withdrew the invitation of n3.*nodes that have the change:( n[123]){3}' gureum 1 revoke n3.invite
+exits "and the member is not affected" 0 '^hello, cloud$' cli 3 --via kv3:7600 get greeting
+exits "a used invitation cannot be withdrawn" 1 'n2 has no unused invitation.*revoke n2' gureum 1 revoke n2.invite
 give n4 4
 exits "an unused invitation is revoked" 0 'revoked the certificates of n4' gureum 1 revoke n4
 exits "and is then refused" 1 'was used or revoked' gureum 4 join n4.invite
@@ -161,6 +167,7 @@ must gureum 1 invite n4=kv4
 give n4 4
 exits "one command revokes a client file and a user" 0 'nodes that have the change:( n[123]){3}' gureum 1 revoke shop app
 exits "the client can no longer write" 7 revoked shop 2
+exits "a second revocation says so" 0 'shop was revoked already' gureum 1 revoke shop
 exits "a new invitation works" 0 'the cluster has 4 members' gureum 4 join n4.invite
 exits "the late join does not revive the client file" 7 revoked shop 4
 equals "nor the user" 401 "$(https -o /dev/null -w '%{http_code}' -u 'app:app password' https://kv4:8080/kv/greeting)"
@@ -181,6 +188,12 @@ exits "and cannot read" 7 revoked on 2 kvcli --tls-dir .cluster/etc/keys/n2 -n k
 soon_exits "up on that machine names the cause" 1 'certificates of n2 are revoked' gureum 2 up
 EXPECTED_ERRORS='/n2/'
 [ -n "${KV_LONG:-}" ] || { stop_machines; done_testing; }
+
+must gureum 1 invite n2=kv2
+give n2 2
+exits "a revoked machine is renewed, and gets a new client file" 0 'wrote your client file' gureum 2 join n2.invite
+soon_exits "with which its operator reads" 0 '^hello, cloud$' cli 2 get greeting
+must gureum 1 revoke n2
 
 must gureum 2 clean --force
 must gureum 1 certs user app --role write <<<'app password'

@@ -23,6 +23,7 @@ must released 1 host --name n1 --address kv1
 for user in stays leaves; do must released 1 certs user "$user" --role read --dir .cluster/authority <<<word; done
 must released 1 invite n2=kv2 n3=kv3
 must released 1 certs user leaves --remove --dir .cluster/authority
+must released 1 certs client early --role write --dir .cluster/authority
 cp -a "$(home 1)/authority" "$TMP/old-authority"
 name=$(sed -n 's/^CLUSTER=//p' "$(home 1)/machine.conf")
 check "env gives a machine of 0.8.0 its node's credentials" cli 1 put greeting hello
@@ -54,6 +55,7 @@ must gureum 1 revoke gone
 as() { on 0 env KV_CLIENT_FILE="$DIR/n1/$1.client" kvcli --timeout "$DEADLINE_MS" "${@:2}"; }
 must cli 2 backup "$TMP/monday"
 cp -a "$(home 1)/authority" "$TMP/authority"
+must gureum 1 grant late --role write
 mkdir "$DIR/n3/second" && cp -a "$TMP/authority" "$DIR/n3/second/"
 exits "host refuses while the old cluster answers" 1 'still answers at kv' gureum 3 host --dir second --ports 7610,6389,8090
 check "and leaves the saved authority as it was" diff -r "$TMP/authority" "$DIR/n3/second/authority"
@@ -68,6 +70,11 @@ must cli 1 restore "$TMP/monday"
 exits "an old client file works unchanged" 0 '^hello$' as shop get greeting
 check "so does a password" answers 200 1 stays
 exits "a revoked file stays revoked" 7 revoked as gone get greeting
+exits "a file that was granted after the backup is revoked" 7 revoked as late get greeting
+must rm "$DIR/n1/late.client"
+must gureum 1 grant late --role read
+check "and can be granted again" as late get greeting
+matches "the gateway has had the users before it listened" 'event=access_list .*event=listening' "$(<"$(home 1)/gateway.log")"
 exits "an old machine is revoked" 7 revoked on 0 kvcli --tls-dir "$TMP/lost-keys" -n kv1:7600 get greeting
 check "host has given the gateway a second name" on 0 curl -fsS --cacert "$TMP/authority/authority.pem" --connect-to ::kv1: https://lb.example.org:8080/healthz
 must released 1 invite n1
@@ -77,7 +84,7 @@ exits "and the revocations" 2 'error 23 ' openssl verify -crl_check -CAfile "$(h
 must gureum 1 clean
 
 must rebuild "$TMP/old-authority" --cluster "$name"
-check "an authority of 0.8.0 rebuilds the cluster under a given name" as shop put greeting hello
+check "an authority of 0.8.0 rebuilds the cluster under a given name" on 0 kvcli --tls-dir "$TMP/old-authority/early" -n kv1:7600 put greeting hello
 check "with its users" answers 200 1 stays
 must gureum 1 clean
 check "clean keeps a saved authority" test -e "$(home 1)/authority/authority.key"

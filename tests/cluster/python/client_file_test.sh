@@ -72,6 +72,7 @@ saved() { (umask 077 && cat >"$1"); }
 sed '1s/^/\xef\xbb\xbf/; s/$/\r/' shop.client | saved windows.client
 iconv -t UTF-16 shop.client | saved utf16.client
 head -n 12 shop.client | saved cut.client
+sed '/BEGIN X509 CRL/,$ d' shop.client | saved listless.client
 saved empty.client </dev/null
 install -m 644 shop.client public.client
 python_get() { KV_CLIENT_FILE=$1 python3 -c 'import gureum; print(gureum.connect(timeout=60).get("shop/42").text)'; }
@@ -82,11 +83,12 @@ for get in kvcli_get python_get; do
         run "$get" "$file"
         matches "$get: $file is refused with the cause" "^[1-9].*$file.*($cause)" "$status $err"
     done <<'CASES'
-absent.client No such file
+absent.client : No such file
 empty.client not a client file
 nightly not a client file
 utf16.client UTF-8
-cut.client damaged or incomplete|cannot be read
+cut.client damaged or incomplete.*copy it again
+listless.client revocation list
 public.client chmod 600
 CASES
 done

@@ -18,6 +18,7 @@
 
 #define LIST(number, entries) "gureum access list 1\nshop\t" #number "\n" entries
 #define REVOKES_OWN           "revoked\t0A\t5\t\n"
+#define REBUILT_LATER         "rebuilt\tcluster\t5\t99999999999\n"
 
 struct authority {
     struct buf key, certificate;
@@ -165,6 +166,20 @@ static void a_removed_authority_loses_its_list(void **state)
     assert_int_equal(offer(&first.key, LIST(6, REVOKES_OWN)), LIST_TAKEN);
 }
 
+static void a_rebuild_revokes_the_earlier_certificates_that_it_does_not_record(void **state)
+{
+    assert_int_equal(offer(&first.key, LIST(4, "issued\t0B\t4\tn2\nrebuilt\tcluster\t4\t1000\n")),
+                     LIST_TAKEN);
+    assert_false(tls_own_is_revoked(keys));
+    assert_int_equal(offer(&second.key, LIST(5, REBUILT_LATER)), LIST_TAKEN);
+    assert_false(tls_own_is_revoked(keys));
+    assert_int_equal(offer(&first.key, LIST(6, "issued\t0B\t4\tn2\n" REBUILT_LATER)), LIST_TAKEN);
+    assert_true(tls_own_is_revoked(keys));
+    assert_int_equal(offer(&first.key, LIST(7, "issued\t0A\t7\tn1\nissued\t0B\t4\tn2\n" REBUILT_LATER)),
+                     LIST_TAKEN);
+    assert_false(tls_own_is_revoked(keys));
+}
+
 #define CASE(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 
 int main(void)
@@ -175,6 +190,7 @@ int main(void)
         CASE(no_damaged_or_cut_list_is_taken),
         CASE(an_oversized_list_is_refused),
         CASE(a_removed_authority_loses_its_list),
+        CASE(a_rebuild_revokes_the_earlier_certificates_that_it_does_not_record),
     };
     return cmocka_run_group_tests(tests, set_up_group, tear_down_group);
 }
