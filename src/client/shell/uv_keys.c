@@ -69,7 +69,7 @@ int kv_open_client_file(struct uv_loop_s *loop, const struct kv_options *options
                        strerror(failure));
     else if (!settings_find((const char *)text.data, "nodes").len)
         (void)snprintf(error, sizeof error,
-                       "%.200s is not a client file in UTF-8: it has no line 'nodes = ...'", path);
+                       "%.200s is not a client file: it has no line 'nodes = ...' in UTF-8", path);
     else
         rc = tls_keys_load(path, &keys, error);
     rc =

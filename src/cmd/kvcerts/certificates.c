@@ -112,6 +112,8 @@ int cmd_client(const struct options *o)
 
 /* ---- list ---- */
 
+#define SHOWN "shown" /* The kind of the entries in `shown`, which is a set of names. */
+
 struct listing {
     const struct authority *authority;
     struct access_list shown;
@@ -130,7 +132,7 @@ static void print_certificate(const char *name, const char *pem, const struct ce
     else if (c->end_s - time(NULL) < TLS_KEYS_SOON_DAYS * DAY_S)
         remark = " (expired, or expires within 30 days)";
     printf("%-20s %-40s until %s%s\n", name, uri, date_text("%b %e %T %Y GMT", c->end_s), remark);
-    must(access_list_put(&l->shown, ACCESS_ISSUED, name, 1, ""));
+    must(access_list_put(&l->shown, SHOWN, name, 1, ""));
 }
 
 /* A restored authority knows the later certificates only from the cluster's list. */
@@ -138,12 +140,12 @@ static void print_unseen_certificates(struct listing *l)
 {
     const struct access_list *list = &l->authority->list;
     for (const struct access_entry *e = NULL; (e = access_list_next(list, ACCESS_ISSUED, e));) {
-        if (access_list_find(&l->shown, ACCESS_ISSUED, e->data) || access_list_revokes(list, e->name))
+        if (access_list_find(&l->shown, SHOWN, e->data) || access_list_revokes(list, e->name))
             continue;
         bool is_invitation = access_list_find(list, ACCESS_INVITATION, e->name);
         printf("%-20s %s\n", e->data,
                is_invitation ? "an unused invitation" : "a certificate without a copy here");
-        must(access_list_put(&l->shown, ACCESS_ISSUED, e->data, 1, ""));
+        must(access_list_put(&l->shown, SHOWN, e->data, 1, ""));
     }
 }
 

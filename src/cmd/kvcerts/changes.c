@@ -122,7 +122,7 @@ static const char *revoke_serial(struct authority *a, const char *typed)
 static const char *revoke_machine(struct authority *a, const char *name)
 {
     register_revoke_machine(a, name);
-    return text("revoked the certificates of %s\n", name);
+    return text("revoked the certificates of %s, and the client file of its operator\n", name);
 }
 
 static const char *revoke_client(struct authority *a, const char *name)
@@ -144,9 +144,11 @@ static const char *revoke_client(struct authority *a, const char *name)
 static const char *withdraw_invitation(struct authority *a, const char *name, const char *machine)
 {
     if (!register_count_valid(a, name))
-        die("%s has no unused invitation. If the wrong person has used it, cut the machine off with: %s "
-            "revoke %s",
-            machine, me(), machine);
+        die("%s has no unused invitation%s", machine,
+            *authority_get(a, ACCESS_MACHINE, machine)
+                ? text(". If the wrong person has used it, cut the machine off with: gureum revoke %s",
+                       machine)
+                : "");
     (void)register_revoke_name(a, name);
     return text("withdrew the invitation of %s\n", machine);
 }
@@ -156,9 +158,9 @@ static const char *revoke_name(struct authority *a, const struct cluster *c, con
     bool is_known =
         register_count_valid(a, name) || (register_count(a, name) && !*authority_get(a, ACCESS_USER, name));
     bool has_machines = access_list_next(&a->list, ACCESS_MACHINE, NULL);
-    const char *machine = register_machine_of(a, name);
-    if (machine && strcmp(name + strlen(machine), INVITATION_SUFFIX) == 0)
-        return withdraw_invitation(a, name, machine);
+    const char *suffix = strrchr(name, '.');
+    if (suffix && strcmp(suffix, INVITATION_SUFFIX) == 0 && !*authority_get(a, ACCESS_USER, name))
+        return withdraw_invitation(a, name, text_of(bytes_of(name, (size_t)(suffix - name))));
     if (*authority_get(a, ACCESS_MACHINE, name) || (has_machines && *cluster_host_of(c, name)))
         return revoke_machine(a, name);
     if (is_known)
@@ -167,8 +169,12 @@ static const char *revoke_name(struct authority *a, const struct cluster *c, con
         return remove_user(a, name);
     if (has_machines && a->o->force && name_ok(name))
         return revoke_machine(a, name);
-    die("the CA in %s has no record of a certificate for '%s', so nothing was revoked; see: %s list%s",
+    die("the CA in %s has no record of a certificate for '%s', so nothing was revoked; see: %s list%s%s",
         a->o->dir, name, me(),
+        *authority_get(a, ACCESS_REBUILT, ACCESS_REBUILT_NAME)
+            ? "\nIf it was issued after the backup from which the cluster was rebuilt, the cluster refuses "
+              "it already."
+            : "",
         has_machines
             ? "\nIf that is a machine, and the authority is a backup from before its invitation, add --force."
             : "");
@@ -184,7 +190,9 @@ static const char *revoke_for_rebuild(struct authority *a)
         said = text("%s%s", said, revoke_machine(a, words_first(names)));
     authority_set(a, ACCESS_REBUILT, ACCESS_REBUILT_NAME,
                   text("%lld", (long long)time(NULL) - CA_BACKDATE_S));
-    return text("%srevoked every certificate that was issued after the backup of the authority\n", said);
+    return text(
+        "%sthe cluster will refuse every certificate that was issued after the backup of the authority\n",
+        said);
 }
 
 static const char *advice_to_copy(const struct authority *a)

@@ -132,7 +132,8 @@ int cmd_enrol(const struct options *o)
     make_request(&e, o->admin);
     (o->local ? ask_locally : ask_members)(&e, o);
     if (settings_find(e.grant, "refused").len)
-        die("%s; ask for a new invitation", text_of(settings_find(e.grant, "refused")));
+        die("%s; write a new one on the first machine with: gureum invite %s",
+            text_of(settings_find(e.grant, "refused")), e.machine);
     const char *authorities = invitation_file(&e, "authority.pem");
     for (enum enrolment_key key = KEY_OF_NODE; key <= KEY_OF_GATEWAY; key++)
         write_credentials(text("%s/%s", o->out, key == KEY_OF_NODE ? "node" : "gate"), authorities,

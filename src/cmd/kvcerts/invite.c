@@ -42,7 +42,8 @@ static const char *choose_hosts(const struct authority *a, const struct cluster 
     if (*given) {
         for (; *known; known = words_rest(known))
             if (!words_have(given, words_first(known)))
-                warn("the gateway of %s will no longer have the name %s", name, words_first(known));
+                warn("once %s joins with this invitation, its gateway will no longer have the name %s", name,
+                     words_first(known));
         return given;
     }
     if (!*known && !*current)

@@ -78,7 +78,9 @@ static void survey(struct cluster *c, const struct authority *a)
 static bool explain_lack(const struct cluster_member *m, const struct authority *a)
 {
     if (is_revoked(a, m->name)) {
-        printf("%s is revoked, but still a member; remove it with: kvcli node remove %s\n", m->name, m->name);
+        printf(
+            "%s is revoked, but still a member; invite it again, or remove it with: kvcli node remove %s\n",
+            m->name, m->name);
         return true;
     }
     if (m->state == MEMBER_SILENT)

@@ -200,9 +200,9 @@ static bool load_files(SSL_CTX *c, const struct tls_keys *k, bool may_ask, char 
     else if (SSL_CTX_use_PrivateKey_file(c, key, SSL_FILETYPE_PEM) != 1)
         snprintf(error, TLS_ERROR_MAX, "%.180s %s%.60s", key,
                  asking.had_to    ? "has a passphrase that was not entered; remove it with 'openssl pkey'"
-                 : k->is_one_file ? "lacks the private key of its certificate: "
+                 : k->is_one_file ? "lacks the private key of its certificate; copy it again"
                                   : "is not the private key of cert.pem: ",
-                 asking.had_to ? "" : tls_reason());
+                 asking.had_to || k->is_one_file ? "" : tls_reason());
     else
         return true;
     return false;

@@ -72,7 +72,7 @@ class Revocations:
         self._files, self._read_at = {os.path.abspath(path): is_list for path, is_list in files.items()}, 0.0
         self._revoked: set[tuple[bytes, bytes]] = set()
         if problems := self._read():
-            raise Invalid(f"{problems[0]}; install the file that `gureum revoke` or `gureum grant` wrote")
+            raise Invalid(f"{problems[0]}; copy the file again from the machine with the CA")
 
     def includes(self, certificate: bytes) -> bool:
         if time.monotonic() > self._read_at + 1:

@@ -154,6 +154,8 @@ exits "the lost client file is revoked" 7 revoked on 0 kvcli --tls-dir "$(instal
 must gureum 1 invite n3=kv9
 must gureum 1 grant reader --role read
 equals "an unused invitation changes no gateway's address" '' "$(grep '^gateways.*kv9' "$DIR/n1/reader.client")"
+exits "list shows the machines, the invitations, the clients and the users" 0 'n3-gate .*reader .*n3.invite +an unused invitation.*app +password:write' gureum 1 certs list
+exits "a mistyped invitation is not taken for a machine" 1 'n9 has no unused invitation' gureum 1 revoke n9.invite --force
 exits "a member's invitation is withdrawn" 0 'withdrew the invitation of n3.*nodes that have the change:( n[123]){3}' gureum 1 revoke n3.invite
 exits "and the member is not affected" 0 '^hello, cloud$' cli 3 --via kv3:7600 get greeting
 exits "a used invitation cannot be withdrawn" 1 'n2 has no unused invitation.*revoke n2' gureum 1 revoke n2.invite
