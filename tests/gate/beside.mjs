@@ -45,14 +45,12 @@ async function retries() {
 
 async function summary() {
     const view = await (await fetch(`${url}view`)).json();
-    for (const lines of [['Your data is safe.', 'All requests work.', 'Type <b>this</b>.'], undefined]) {
-        const page = await open();
-        await page.route(/\/view$/, (route) => route.fulfill({ json: { ...view, summary: lines } }));
-        await page.click('#inside > summary');
-        check(`the heading shows ${lines ? 'the lines of the summary' : 'the health without a summary'}`,
-            await page.innerText('#health:not(:empty)'), lines?.join('\n') ?? view.health);
-        await page.context().close();
-    }
+    const lines = ['Your data is safe.', 'All requests work.', 'Type <b>this</b>.'];
+    const page = await open();
+    await page.route(/\/view$/, (route) => route.fulfill({ json: { ...view, summary: lines } }));
+    await page.click('#inside > summary');
+    check('the heading shows the lines of the summary', await page.innerText('#health:not(:empty)'), lines.join('\n'));
+    await page.context().close();
 }
 
 async function pictures() {

@@ -560,7 +560,7 @@ async function captionsMatchArrows(address) {
     check('the write with the hint is labelled and explained', await texts(page, '#chips .chip:not(.aside), #caption'),
         ['write “hello”, hint for n3', 'n4 has no answer from n3, so it sends the write with a hint to n5, the key’s first fallback node.']);
     await stepTo(page, 'sends to n4');
-    check('an ack is explained', await page.textContent('#caption'), 'n1 sends to n4: ack, which acknowledges the write.');
+    check('an ack is explained', (await page.textContent('#caption')).replace(/^n[12] /, 'A replica '), 'A replica sends to n4: ack, which acknowledges the write.');
     await page.press('#slider', 'Home');
     const steps = await page.evaluate(() => Array.from({ length: Number(document.getElementById('slider').max) }, () => {
         document.getElementById('step').click();

@@ -112,7 +112,8 @@ static void start_with_wrong_clock(struct run *r)
     for (uint32_t i = 0; i < r->founders; i++)
         power_cut(r, order[i]);
     rest(r, 2000 + prng_below(dice, 20000));
-    shift_clock(r, order[prng_below(dice, 3)], ERRORS_MS[prng_below(dice, 6)]);
+    int64_t error_ms = ERRORS_MS[prng_below(dice, 6)]; /* Compilers evaluate arguments in different orders. */
+    shift_clock(r, order[prng_below(dice, 3)], error_ms);
     if (prng_below(dice, 4))
         renew_writers(r, &all);
     for (uint32_t i = 0; i < r->founders; i++) {
