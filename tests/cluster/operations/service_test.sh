@@ -156,6 +156,8 @@ renew 1 4
 soon_exits "after the renewal, clients verify the new address" 0 '^hello, cloud$' \
     on_network curl -fsS --cacert "$TMP/authority.pem" -u 'app:app password' https://192.0.2.44:8080/kv/greeting
 
+must type_in 1 'sudo gureum invite n4'
+exits "a member's invitation is withdrawn" 0 'withdrew the invitation of n4.*nodes that have the change:( n[1-4]){4}' row 1 'Withdraw an' 1
 exits "clean keeps a member's data" 1 'n4 is still a member' row 4 'Delete a' 1
 must as_root 4 'cp -a /etc/gureum/keys/n4 old-keys'
 exits "a machine leaves" 0 'n4 has left the cluster' row 4 'Take a machine' 1
