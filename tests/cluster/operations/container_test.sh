@@ -41,7 +41,9 @@ tear_down() {
 }
 RUNTIME=runc
 suite=$(sed -n 's/^ARG BASE=debian:\(.*\)-slim$/\1/p' "$TOP/scripts/Containerfile")
-run mmdebstrap --quiet --variant=apt "$suite" "$STORE/base.tar"
+# The base reaches the mirror in the same way as this system.
+apt-config dump | grep -E '^Acquire::(https?::|Check-)' >"$STORE/apt.conf"
+run mmdebstrap --quiet --variant=apt --aptopt="$STORE/apt.conf" "$suite" "$STORE/base.tar"
 [ "$status" = 0 ] || no "no base from packages: $(tail -n 1 <<<"$err")"
 run pod import --quiet "$STORE/base.tar" base
 [ "$status" = 0 ] || no "podman takes no image: $(tail -n 1 <<<"$err")"
