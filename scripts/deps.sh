@@ -384,7 +384,7 @@ if [ "$check" = yes ]; then
 fi
 
 for package in "${packages[@]}"; do
-    if [ "$package" = similarity-tester ] && grep -qsE '^(1[3-9]|[a-z]+/sid)' /etc/debian_version && grep -qx ID=debian /etc/os-release; then
+    if [ "$package" = similarity-tester ] && grep -qsE '^(13|trixie/)' /etc/debian_version && grep -qx ID=debian /etc/os-release; then
         unpack_similarity_tester
     else
         is_there "$package" || missing+=("$package")

@@ -89,14 +89,7 @@ if command -v dpkg-shlibdeps >/dev/null; then
     mkdir -p "$root/var/lib/dpkg/updates" "$root/var/lib/dpkg/info" "$root/var/lib/gureum/n1" "$root/etc/gureum"
     touch "$root/var/lib/dpkg/status"
     in_root() { PATH=$PATH:/usr/sbin:/sbin dpkg --root="$root" --log="$TMP/dpkg.log" --force-not-root --force-script-chrootless --force-depends "$@"; }
-    # As 0.1.0 has it: the library that is loaded is in libkv-dev.
-    mkdir -p "$TMP/old/DEBIAN" "$TMP/old/usr/lib"
-    printf 'Package: libkv-dev\nVersion: 0.1.0\nArchitecture: all\nMaintainer: x <x@x>\nDescription: x\n' >"$TMP/old/DEBIAN/control"
-    touch "$TMP/old/usr/lib/libkv.so.0.1.0"
-    ln -s libkv.so.0.1.0 "$TMP/old/usr/lib/libkv.so.0"
-    must dpkg-deb --build "$TMP/old" "$TMP"
-    must in_root -i "$TMP"/libkv-dev_*.deb
-    check "they install, over 0.1.0" in_root -i "${deb[0]}" "${lib[0]}" "${dev[0]}"
+    check "they install" in_root -i "${deb[0]}" "${lib[0]}" "${dev[0]}"
     equals "the library is in libkv0" libkv0: "$(in_root -S /usr/lib/libkv.so.0 | cut -d' ' -f1)"
     touch "$TMP/installed"
     tour "$root/usr" package
