@@ -111,7 +111,7 @@ for command in load check; do
 done
 for command in repair stats; do wrong "$command of an empty node name" 'the node name is empty' -n 127.0.0.1:1 "$command" ''; done
 wrong "--tls-dir without credentials" '/no/certs' --tls-dir /no/certs get k
-exits "KV_TLS_DIR comes before KV_KEYS, with a warning" 2 'differ.*/no/certs/authority' env KV_TLS_DIR=/no/certs KV_KEYS=/no/keys kvcli get k
+exits "KV_TLS_DIR comes before KV_KEYS, with a warning" 2 'differ.*/no/certs: No such' env KV_TLS_DIR=/no/certs KV_KEYS=/no/keys kvcli get k
 wrong "health takes nodes only with --ok-to-stop" "unexpected argument 'n1'" health n1
 wrong "--ok-to-stop without a node" 'at least one node' health --ok-to-stop
 wrong "an empty prefix to renew" '--prefix must not be empty' renew --prefix '' --ttl 2
@@ -374,16 +374,16 @@ matches "with the number of lines that it loaded" '^[1-9][0-9]* loaded, 0 failed
 matches "and up to which it came" '^kvcli: interrupted after line [1-9][0-9]*; later lines were not read' "$(cat "$TMP/load.err")"
 equals "which are as many" "$(cut -d' ' -f1 "$TMP/load")" "$(sed 's/.*after line \([0-9]*\);.*/\1/' "$TMP/load.err")"
 rm "$TMP/long.tsv"
-seq -f $'dumped/%g\tvalue' 3000 >"$TMP/many.tsv"
+seq -f $'dumped/%g\t'"$(printf %0400d 0)" 3000 >"$TMP/many.tsv"
 must kvcli load "$TMP/many.tsv"
-must kvcli fault delay 100 # so that the first page of several is still to come
-start_job env --default-signal=INT kvcli dump dumped/ >/dev/null 2>"$TMP/dump.err"
+# The first of several pages fills the pipe, so the dump cannot end before the signal.
+start_job env --default-signal=INT kvcli dump dumped/ 2>"$TMP/dump.err" > >(within 60 test -e "$TMP/interrupted"; cat >/dev/null)
 within 30 catches || die "kvcli dump catches SIGINT"
 kill -INT "$job"
+touch "$TMP/interrupted"
 wait "$job"
 equals "Ctrl-C ends a dump" 130 "$?"
 matches "which says that it is not whole" 'kvcli: interrupted: the dump is incomplete' "$(cat "$TMP/dump.err")"
-must kvcli fault clear
 exits "check says what is missing" 1 'line 1: absent: missing' kvcli check <(printf 'absent\tx\n')
 
 # Lines from a pipe, and the prompt.

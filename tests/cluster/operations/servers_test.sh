@@ -156,13 +156,13 @@ for program in "kvgate --http $HTTP" "kvdns --listen $DNS"; do
     for option in tls-dir keys; do
         echo "${option/-/_} = $TMP/none" >"$TMP/conf"
         # shellcheck disable=SC2086
-        exits "${program%% *} --$option" 1 'none/authority.pem' $program "--$option" "$TMP/none"
+        exits "${program%% *} --$option" 1 'none: No such file' $program "--$option" "$TMP/none"
         # shellcheck disable=SC2086
-        exits "also in its configuration file" 1 'none/authority.pem' $program --config "$TMP/conf"
+        exits "also in its configuration file" 1 'none: No such file' $program --config "$TMP/conf"
     done
 done
 run kvbench --tls-dir "$TMP/none" --workload get --ops 1
-matches "kvbench --tls-dir" 'none/authority.pem' "$err"
+matches "kvbench --tls-dir" 'none: No such file' "$err"
 for words in "kvgate --replicas-r" "kvgate --read-quorum" "kvbench --rea" "kvbench --read" "kvbench --read-quorum"; do
     # shellcheck disable=SC2086
     exits "$words sets R" 2 "read-quorum '9'" $words 9
