@@ -108,14 +108,15 @@ bool names_resolve_now(const char *host, uint16_t port, struct names_answer *out
 
 static void *run_lookup(void *arg)
 {
-    struct request *r = arg;
+    /* The program may fork as soon as it has the reply, and its child would have no thread that frees the request. */
+    const struct request r = *(struct request *)arg;
+    free(arg);
     struct reply reply;
     memset(&reply, 0, sizeof reply);
-    reply.key = r->key;
-    (void)names_resolve_now(r->host, r->port, &reply.answer);
-    (void)send(r->socket, &reply, sizeof reply, MSG_NOSIGNAL); /* This fails if the table has ended. */
-    (void)close(r->socket);
-    free(r);
+    reply.key = r.key;
+    (void)names_resolve_now(r.host, r.port, &reply.answer);
+    (void)send(r.socket, &reply, sizeof reply, MSG_NOSIGNAL); /* This fails if the table has ended. */
+    (void)close(r.socket);
     return NULL;
 }
 
