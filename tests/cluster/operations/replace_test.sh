@@ -25,6 +25,7 @@ must kvcli put cfg-neighbour 1
 kvcli dump cfg/ >before.dump
 kvcli --json dump cfg/ >before.json
 before=$(state)
+first=$(version cfg/a)
 exits "a dry run lists the changes" 0 $'^change cfg/b\ndelete cfg/c\nadd cfg/d\ndelete cfg/t\n1 added, 1 changed, 2 deleted, 1 unchanged .dry' \
     kvcli load two.env --replace --prefix cfg/ --dry-run
 exits "also as JSON" 0 '^\{"action":"change","key":"cfg/b"\}.*"deleted":2,.*"dry_run":true' kvcli --json load two.env --replace --prefix cfg/ --dry-run
@@ -36,9 +37,20 @@ for saved in before.dump before.json; do
     exits "$saved rolls back" 0 '^2 added, 1 changed, 1 deleted, 1 unchanged$' kvcli load "$saved" --replace --within cfg/
     check "with the same values and expiry times" diff before.dump <(kvcli dump cfg/)
 done
-first=$(version cfg/a)
+equals "an unchanged key has kept its version" "$first" "$(version cfg/a)"
 exits "a repetition finds no change" 0 '^0 added, 0 changed, 0 deleted, 4 unchanged$' kvcli load before.dump --replace --within cfg/
-equals "and writes nothing" "$first" "$(version cfg/a)"
+exits "the marker of the deployments is not a visible key" 1 '' kvcli get cfg/.replace-marker
+
+start_job kvcli follow cfg/ >events
+watcher=$job
+await 30 grep -q cfg/t events
+must kvcli load two.env --replace --prefix cfg/
+must kvcli load before.dump --replace --within cfg/
+must kvcli put cfg/z last
+await 30 grep -q cfg/z events
+kill "$watcher"
+must kvcli del cfg/z
+equals "nor does a watcher hear of it" 0 "$(grep -c marker events)"
 equals "a neighbour of the prefix stays" 1 "$(kvcli get cfg-neighbour)"
 
 # ---- refusals ----
@@ -59,6 +71,8 @@ exits "and too many changes" 6 'at most 5000 writes' kvcli load <(seq -f $'%g\tv
 must kvcli counter add mixed/n 1
 exits "and a counter in the file" 2 'cannot write a causal key, a counter' kvcli load <(kvcli dump mixed/) --replace --within mixed/
 exits "or under the prefix" 6 'wrong_type.*mixed/.*nothing was changed' kvcli load one.env --replace --prefix mixed/
+must kvcli put reserved/.replace-marker mine
+exits "and a value in the marker's key" 6 'reserves.*nothing was changed' kvcli load one.env --replace --prefix reserved/
 equals "none of them has changed a key" "$before" "$(state)"
 
 # ---- locks ----
@@ -75,7 +89,10 @@ exits "a setting is not dropped for a lock of its name" 6 'taken/a is a lock.*no
 equals "and the other keys stay" 1 "$(kvcli get taken/other)"
 
 # Each file only adds a key, so no condition of one deployment names the key of another. The first round has an empty prefix.
+observe() { until [ -e raced ]; do state race/ 2>/dev/null || true; done; }
 must kvcli fault delay 10
+start_job observe >states
+observer=$job
 for round in 1 2 3; do
     rivals=()
     [ $round = 1 ] || must kvcli load - --replace --prefix race/ <<<$'base\t1'
@@ -87,6 +104,10 @@ for round in 1 2 3; do
     for rival in "${rivals[@]}"; do wait "$rival" || not_ok "a concurrent deployment succeeds"; done
     matches "three deployments leave one of their files" '^(race/base=1 )?race/[xyz]=1$' "$(state race/)"
 done
+await 60 grep -q 'race/[xyz]' states
+touch raced
+wait "$observer"
+equals "no reader has seen two files at once" 0 "$(grep -c '[xyz]=1.*[xyz]=1' states)"
 must kvcli fault clear
 
 # ---- restore --replace ----

@@ -665,7 +665,8 @@ static int bulk_status(const struct bulk *b)
 static int replace_prefix(struct bulk *b)
 {
     struct deployment d;
-    deployment_init(&d, buf_bytes(&b->prefix), b->cli->given & OPT_WITHIN);
+    if (deployment_init(&d, buf_bytes(&b->prefix), b->cli->given & OPT_WITHIN) != KV_OK)
+        cli_exit_without_memory();
     int rc, status = EXIT_USAGE;
     while ((rc = records_next(&b->records)) == 1 && (rc = deploy_take(b->cli, &d, &b->records)) == KV_OK)
         ;

@@ -19,9 +19,9 @@ struct deploy {
     struct cli *cli;
     const struct deployment *file;
     bool is_listing;
+    struct kv_txn_entry marker; /* As it was before the listing. */
     struct deploy_plan plan;
-    struct buf keys;              /* The plan's keys, each after a byte with its fate. */
-    uint32_t count[DEPLOY_FATES]; /* What is reported. */
+    struct buf keys; /* The plan's keys, each after a byte with its fate. */
     int status;
     char message[600];
 };
@@ -119,7 +119,7 @@ static void on_listing(const struct kv_listing *stored, void *arg)
         (void)fail(d, stored->status, "cannot list the prefix: ", stored->message, "nothing was changed");
         return;
     }
-    int rc = deploy_plan_make(&d->plan, d->file, stored, kv_time_ms(d->cli->kv));
+    int rc = deploy_plan_make(&d->plan, d->file, &d->marker, stored, kv_time_ms(d->cli->kv));
     if (rc != KV_OK)
         (void)fail(d, rc, "the changes do not fit into one transaction: ", d->plan.draft.error,
                    "nothing was changed. Divide the file by longer prefixes");
@@ -131,6 +131,20 @@ static void on_listing(const struct kv_listing *stored, void *arg)
                    "nothing was changed. Save the prefix with kvcli dump");
 }
 
+static int read_marker(struct deploy *d, const struct kv_request *request)
+{
+    const struct kv_key key = {d->file->marker.data, d->file->marker.len};
+    struct kv_txn_result result;
+    if (kv_txn_wait(d->cli->kv, &(struct kv_txn){.reads = &key, .read_count = 1}, request, &result) != KV_OK)
+        return fail(d, result.status, "cannot read the prefix: ", result.message, "nothing was changed");
+    if (result.reads[0].found)
+        return fail(d, KV_E_WRONG_TYPE, "",
+                    "the prefix has the key " DEPLOY_MARKER_SUFFIX ", which --replace reserves",
+                    "nothing was changed. Delete that key");
+    d->marker = (struct kv_txn_entry){.key = key, .stamp = result.reads[0].stamp};
+    return KV_OK;
+}
+
 static int make_plan(struct deploy *d)
 {
     const struct kv_request request = {.timeout_ms = d->cli->timeout_ms, .via = d->cli->via};
@@ -140,6 +154,8 @@ static int make_plan(struct deploy *d)
     d->plan.arg = d;
     buf_clear(&d->keys);
     d->status = KV_OK;
+    if (read_marker(d, &request) != KV_OK)
+        return d->status;
     int rc =
         kv_list_consistent(d->cli->kv, d->file->prefix.data, d->file->prefix.len, 0, &request, on_listing, d);
     if (rc != KV_OK)
@@ -174,32 +190,17 @@ static int commit(struct deploy *d)
     return d->status;
 }
 
-/* With `only_to_delete`, the transaction is sent only if the prefix has keys that the file lacks. */
-static int replace(struct deploy *d, bool only_to_delete)
+static int replace(struct deploy *d)
 {
     struct prng prng;
     prng_init(&prng, cli_now_ms() ^ (uint64_t)getpid() << 32);
     for (uint32_t attempt = 1; make_plan(d) == KV_OK; attempt++) {
-        if ((only_to_delete && !d->plan.count[DEPLOY_DELETED]) || commit(d) != KV_E_CONDITION ||
-            attempt == ATTEMPTS_MAX)
+        if (commit(d) != KV_E_CONDITION || attempt == ATTEMPTS_MAX)
             break;
         (void)usleep(
             (useconds_t)backoff_jitter(&prng, backoff_delay(PAUSE_MIN_US, attempt - 1, PAUSE_MAX_US)));
     }
     return d->status;
-}
-
-/* An empty prefix has no key on which two deployments could conflict, so both may have committed. */
-static void remove_rivals(struct deploy *d)
-{
-    if (replace(d, true) == KV_OK)
-        d->count[DEPLOY_DELETED] += d->plan.count[DEPLOY_DELETED];
-    else
-        (void)fprintf(
-            stderr,
-            "kvcli: warning: the file is stored, but the keys of a concurrent deployment could not be "
-            "ruled out (%s); repeat the command\n",
-            kv_error_word(d->status));
 }
 
 static void print_change(const struct cli *cli, enum deploy_fate fate, struct bytes key, struct buf *text)
@@ -239,15 +240,15 @@ static void report_plan(const struct deploy *d)
                       human_word(d->plan.expired, "key counts", "keys count"));
 }
 
-static void print_summary(const struct deploy *d, uint32_t expired)
+static void print_summary(const struct deploy *d)
 {
-    const uint32_t *n = d->count;
+    const uint32_t *n = d->plan.count;
     bool is_dry = d->cli->given & OPT_DRY_RUN;
     if (d->cli->json)
         json_print(json_pack("{s:s, s:i, s:i, s:i, s:i, s:i, s:i, s:b}", "status", "ok", "added",
                              (int)n[DEPLOY_ADDED], "changed", (int)n[DEPLOY_CHANGED], "deleted",
                              (int)n[DEPLOY_DELETED], "unchanged", (int)n[DEPLOY_UNCHANGED], "expired",
-                             (int)expired, "spared", (int)n[DEPLOY_SPARED], "dry_run", is_dry));
+                             (int)d->plan.expired, "spared", (int)n[DEPLOY_SPARED], "dry_run", is_dry));
     else
         printf("%u added, %u changed, %u deleted, %u unchanged%s\n", n[DEPLOY_ADDED], n[DEPLOY_CHANGED],
                n[DEPLOY_DELETED], n[DEPLOY_UNCHANGED], is_dry ? " (dry run: nothing was written)" : "");
@@ -263,13 +264,9 @@ int deploy_run(struct cli *cli, struct deployment *file, bool is_listing)
     struct deploy d = {.cli = cli, .file = file, .is_listing = is_listing};
     deploy_plan_init(&d.plan);
     int exit = EXIT_OK;
-    if (replace(&d, false) == KV_OK) {
-        uint32_t expired = d.plan.expired;
-        memcpy(d.count, d.plan.count, sizeof d.count);
+    if (replace(&d) == KV_OK) {
         report_plan(&d);
-        if (!d.plan.has_guard && d.count[DEPLOY_ADDED] && !(cli->given & OPT_DRY_RUN))
-            remove_rivals(&d);
-        print_summary(&d, expired);
+        print_summary(&d);
     } else {
         exit = cli_fail_status(cli, d.status, d.message);
     }

@@ -9,11 +9,18 @@
 
 /* ---- The file ---- */
 
-void deployment_init(struct deployment *d, struct bytes prefix, bool has_whole_keys)
+int deployment_init(struct deployment *d, struct bytes prefix, bool has_whole_keys)
 {
     KV_ASSERT(prefix.len > 0);
     *d = (struct deployment){.prefix = prefix, .has_whole_keys = has_whole_keys};
     arena_init(&d->arena, SIZE_MAX); /* deployment_add has the limits. */
+    struct bytes suffix = bytes_str(DEPLOY_MARKER_SUFFIX);
+    uint8_t *marker = arena_alloc(&d->arena, prefix.len + suffix.len);
+    if (!marker)
+        return KV_E_NO_MEMORY;
+    (void)bytes_put(bytes_put(marker, prefix), suffix);
+    d->marker = bytes_of(marker, prefix.len + suffix.len);
+    return KV_OK;
 }
 
 void deployment_deinit(struct deployment *d)
@@ -44,8 +51,8 @@ const char *deployment_add(struct deployment *d, struct deploy_record record)
                      "--within instead of --prefix";
     if (key_len > KV_KEY_MAX_BYTES)
         return "the key has more than 4,096 bytes, including the prefix";
-    if (record_count(d) == KV_LISTING_KEYS_MAX)
-        return "--replace takes at most 10,000 records; divide the file by longer prefixes";
+    if (record_count(d) == KV_TXN_LARGE_KEYS_MAX - 1) /* The marker is a key of the transaction too. */
+        return "--replace takes at most 9,999 records; divide the file by longer prefixes";
     d->value_bytes += record.value.len;
     if (d->value_bytes > KV_LISTING_MAX_BYTES)
         return "--replace takes at most 64 MiB of values; divide the file by longer prefixes";
@@ -54,6 +61,8 @@ const char *deployment_add(struct deployment *d, struct deploy_record record)
         return kv_error_text(KV_E_NO_MEMORY);
     (void)bytes_put(bytes_put(bytes_put(copy, front), record.key), record.value);
     record.key = bytes_of(copy, key_len);
+    if (bytes_eq(record.key, d->marker))
+        return "--replace reserves the key " DEPLOY_MARKER_SUFFIX " behind the prefix; rename it";
     record.value.data = copy + key_len;
     record.order = (uint32_t)record_count(d);
     return buf_append(&d->records, bytes_of(&record, sizeof record)) == KV_OK ? NULL
@@ -136,15 +145,9 @@ static enum deploy_fate fate_of(const struct deploy_record *wanted, const struct
     return same_expiry && bytes_eq(wanted->value, value_of(stored)) ? DEPLOY_UNCHANGED : DEPLOY_CHANGED;
 }
 
-struct planning {
-    struct deploy_plan *plan;
-    const struct kv_txn_entry *guard; /* The first listed key, if it is unchanged. */
-};
-
-static int plan_key(struct planning *s, struct bytes key, const struct deploy_record *wanted,
+static int plan_key(struct deploy_plan *p, struct bytes key, const struct deploy_record *wanted,
                     const struct kv_txn_entry *stored)
 {
-    struct deploy_plan *p = s->plan;
     if ((!wanted && !stored) || is_queue_key(key))
         return KV_OK;
     enum deploy_fate fate = fate_of(wanted, stored);
@@ -156,9 +159,6 @@ static int plan_key(struct planning *s, struct bytes key, const struct deploy_re
             p->blocked = wanted->key;
         return KV_OK;
     }
-    if (fate == DEPLOY_UNCHANGED && !p->has_guard)
-        s->guard = stored;
-    p->has_guard |= stored != NULL;
     struct kv_txn_write write = {.key = {key.data, key.len}, .remove = !wanted};
     struct kv_txn_condition absent = {.key = write.key, .test = KV_TXN_ABSENT};
     int rc = txn_draft_condition(&p->draft, stored ? kv_txn_unchanged(stored) : absent);
@@ -173,6 +173,14 @@ static int plan_key(struct planning *s, struct bytes key, const struct deploy_re
                         collection_kind_of(wanted->value) == COLLECTION_NONE;
     }
     return txn_draft_write(&p->draft, write);
+}
+
+/* A delete would not do, because it gives an absent key no new version. */
+static int plan_marker(struct txn_draft *draft, const struct kv_txn_entry *marker)
+{
+    int rc = txn_draft_condition(draft, kv_txn_unchanged(marker));
+    return rc ? rc
+              : txn_draft_write(draft, (struct kv_txn_write){.key = marker->key, .ttl_ms = 1, .until = true});
 }
 
 /* libkv would refuse such a transaction too, but a dry run must find that out. */
@@ -190,10 +198,9 @@ static int check_fit(struct txn_draft *draft)
                           KV_TXN_RECORD_MAX_BYTES);
 }
 
-int deploy_plan_make(struct deploy_plan *p, const struct deployment *d, const struct kv_listing *stored,
-                     uint64_t now_ms)
+int deploy_plan_make(struct deploy_plan *p, const struct deployment *d, const struct kv_txn_entry *marker,
+                     const struct kv_listing *stored, uint64_t now_ms)
 {
-    struct planning s = {.plan = p};
     int rc = KV_OK;
     for (size_t in_file = 0, listed = 0;
          rc == KV_OK && (in_file < record_count(d) || listed < stored->count);) {
@@ -208,12 +215,9 @@ int deploy_plan_make(struct deploy_plan *p, const struct deployment *d, const st
             p->expired++;
             wanted = NULL;
         }
-        rc = plan_key(&s, key, wanted, entry);
+        rc = plan_key(p, key, wanted, entry);
     }
-    if (rc == KV_OK && s.guard && p->draft.writes.len)
-        rc = txn_draft_write(&p->draft, (struct kv_txn_write){.key = s.guard->key,
-                                                              .value = s.guard->value,
-                                                              .value_len = s.guard->value_len,
-                                                              .ttl_ms = KV_TTL_KEEP});
+    if (rc == KV_OK && p->draft.writes.len)
+        rc = plan_marker(&p->draft, marker);
     return rc ? rc : check_fit(&p->draft);
 }

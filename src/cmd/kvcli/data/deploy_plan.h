@@ -2,7 +2,8 @@
  *
  * The transaction has a condition on every listed key and on every new key, and writes only the differences. No condition can
  * exclude a key that nobody has named, so two deployments that only add keys would both commit, and leave the union of their
- * files. A transaction that changes anything therefore also writes the first listed key, on which the two then conflict.
+ * files. Every transaction therefore also writes the prefix's *marker*, on condition that nobody has written it since before the
+ * listing. The marker's value has already expired, so no reader sees it, but its version stays for at least a minute.
  *
  * A lock and the keys of its queue are left out, whether they are stored or in the file. Their versions change all the time, and
  * a transaction cannot follow the rules of client/lock/spare.h. */
@@ -11,6 +12,8 @@
 
 #include "kv_prefix.h"
 #include "report/txn_draft.h"
+
+#define DEPLOY_MARKER_SUFFIX ".replace-marker"
 
 struct deploy_record {
     struct bytes key, value;
@@ -22,14 +25,15 @@ struct deploy_record {
 struct deployment {
     struct bytes prefix;
     bool has_whole_keys; /* The keys of the file begin with the prefix. Otherwise it is put before them. */
+    struct bytes marker;
     /* Private. */
     struct arena arena;
     struct buf records;
     size_t value_bytes;
 };
 
-/* `prefix` is borrowed, and is not empty. */
-void deployment_init(struct deployment *d, struct bytes prefix, bool has_whole_keys);
+/* `prefix` is borrowed, and is not empty. The deployment needs deployment_deinit even after KV_E_NO_MEMORY. */
+int deployment_init(struct deployment *d, struct bytes prefix, bool has_whole_keys);
 void deployment_deinit(struct deployment *d);
 
 /* Copies a record of the file. Returns NULL, or why the record is refused. */
@@ -57,14 +61,14 @@ struct deploy_plan {
         blocked; /* A key of the file that cannot be stored, because a lock has its name. Empty if there is none. */
     uint32_t expired;   /* The records that count as absent, because their time has passed. */
     uint32_t flattened; /* The collections that a plain value replaces. */
-    bool has_guard; /* The transaction conflicts with every other deployment. False if the prefix is empty. */
 };
 
 void deploy_plan_init(struct deploy_plan *p);
 void deploy_plan_deinit(struct deploy_plan *p);
 
-/* Compares the file with a consistent listing of the prefix. A failure, such as KV_E_TOO_LARGE, sets p->draft.error. */
-int deploy_plan_make(struct deploy_plan *p, const struct deployment *d, const struct kv_listing *stored,
-                     uint64_t now_ms);
+/* Compares the file with a consistent listing of the prefix. `marker` is the result of a linearizable read that ended before the
+ * listing began. A failure, such as KV_E_TOO_LARGE, sets p->draft.error. */
+int deploy_plan_make(struct deploy_plan *p, const struct deployment *d, const struct kv_txn_entry *marker,
+                     const struct kv_listing *stored, uint64_t now_ms);
 
 #endif

@@ -21,7 +21,7 @@ static uint32_t stored_count;
 
 static int setup(void **state)
 {
-    deployment_init(&file, bytes_str("p/"), false);
+    assert_int_equal(deployment_init(&file, bytes_str("p/"), false), KV_OK);
     deploy_plan_init(&plan);
     stored_count = 0;
     return 0;
@@ -54,15 +54,25 @@ static void store(const char *key, const char *value, uint64_t expires_ms)
 static int make(void)
 {
     (void)deployment_finish(&file, NOW_MS);
-    return deploy_plan_make(&plan, &file, &(struct kv_listing){.count = stored_count, .entries = stored},
-                            NOW_MS);
+    const struct kv_txn_entry marker = {.key = {file.marker.data, file.marker.len}, .stamp = {7, 7}};
+    return deploy_plan_make(&plan, &file, &marker,
+                            &(struct kv_listing){.count = stored_count, .entries = stored}, NOW_MS);
 }
 
-/* A condition is KEY@ for a version and KEY! for absence. A write is KEY=VALUE, with ~ if it keeps the TTL, or -KEY. */
+/* A condition is KEY@ for a version and KEY! for absence. A write is KEY=VALUE or -KEY. Exactly the transactions
+ * that write end with the marker, which is checked and left out here. */
 static void expect(const char *wanted)
 {
     assert_int_equal(make(), KV_OK);
     struct kv_txn txn = txn_draft_view(&plan.draft);
+    if (txn.write_count) {
+        const struct kv_txn_condition *c = &txn.conditions[--txn.condition_count];
+        const struct kv_txn_write *w = &txn.writes[--txn.write_count];
+        assert_true(bytes_eq(bytes_of(c->key.data, c->key.len), bytes_str("p/.replace-marker")));
+        assert_true(bytes_eq(bytes_of(w->key.data, w->key.len), bytes_str("p/.replace-marker")));
+        assert_true(c->test == KV_TXN_STILL_ABSENT && c->stamp.hlc == 7);
+        assert_true(!w->remove && w->until && w->ttl_ms > 0 && w->ttl_ms < NOW_MS && txn.write_count > 0);
+    }
     struct buf text = {0};
     for (uint32_t i = 0; i < txn.condition_count; i++) {
         const struct kv_txn_condition *c = &txn.conditions[i];
@@ -75,8 +85,7 @@ static void expect(const char *wanted)
         const struct kv_txn_write *w = &txn.writes[i];
         (void)buf_printf(&text, " %s%.*s", w->remove ? "-" : "", (int)w->key.len, (const char *)w->key.data);
         if (!w->remove)
-            (void)buf_printf(&text, "=%.*s%s", (int)w->value_len, (const char *)w->value,
-                             w->ttl_ms == KV_TTL_KEEP ? "~" : "");
+            (void)buf_printf(&text, "=%.*s", (int)w->value_len, (const char *)w->value);
     }
     assert_string_equal((const char *)text.data, wanted);
     buf_deinit(&text);
@@ -103,7 +112,7 @@ static void an_equal_prefix_is_not_written(void **state)
     expect("p/a@ then");
 }
 
-static void an_addition_also_writes_the_first_ordinary_key(void **state)
+static void an_addition_writes_no_other_key(void **state)
 {
     assert_null(add("a", "new", 0));
     assert_null(add("c", "1", 9000));
@@ -111,8 +120,7 @@ static void an_addition_also_writes_the_first_ordinary_key(void **state)
     store("p/b", LOCK, 0);
     store("p/c", "1", 9000);
     store("p/d", "1", 0);
-    expect("p/a! p/c@ p/d@ then p/a=new p/c=1~");
-    assert_true(plan.has_guard);
+    expect("p/a! p/c@ p/d@ then p/a=new");
 }
 
 static void a_ttl_is_a_difference(void **state)
@@ -144,7 +152,6 @@ static void locks_and_their_queues_are_left_out(void **state)
     expect("then");
     assert_int_equal(plan.count[DEPLOY_SPARED], 3);
     assert_true(bytes_eq(plan.blocked, bytes_str("p/a")));
-    assert_false(plan.has_guard);
 }
 
 static void keys_must_fit_the_option(void **state)
@@ -152,6 +159,7 @@ static void keys_must_fit_the_option(void **state)
     assert_non_null(strstr(add("p/a", "1", 0), "--within"));
     file.has_whole_keys = true;
     assert_non_null(strstr(add("a", "1", 0), "--prefix"));
+    assert_non_null(strstr(add("p/.replace-marker", "1", 0), "reserves"));
     assert_null(add("p/a", "1", 0));
     expect("p/a! then p/a=1");
 }
@@ -167,8 +175,8 @@ static void add_numbered(int count, int digits)
 
 static void too_many_records_or_writes_are_refused(void **state)
 {
-    add_numbered(KV_LISTING_KEYS_MAX, 5);
-    assert_non_null(strstr(add("x", "", 0), "10,000"));
+    add_numbered(KV_TXN_LARGE_KEYS_MAX - 1, 5);
+    assert_non_null(strstr(add("x", "", 0), "9,999"));
     assert_int_equal(make(), KV_E_TOO_LARGE);
     assert_non_null(strstr(plan.draft.error, "5000"));
 }
@@ -185,7 +193,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(only_differences_are_written, setup, teardown),
         cmocka_unit_test_setup_teardown(an_equal_prefix_is_not_written, setup, teardown),
-        cmocka_unit_test_setup_teardown(an_addition_also_writes_the_first_ordinary_key, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_addition_writes_no_other_key, setup, teardown),
         cmocka_unit_test_setup_teardown(a_ttl_is_a_difference, setup, teardown),
         cmocka_unit_test_setup_teardown(locks_and_their_queues_are_left_out, setup, teardown),
         cmocka_unit_test_setup_teardown(keys_must_fit_the_option, setup, teardown),
