@@ -56,8 +56,9 @@ enum kv_lock_event_kind {
     KV_LOCK_RELEASED, /* kv_unlock has finished. Unless `status` is KV_OK, the lock stays busy until its lease ends. */
     KV_LOCK_LOST, /* The lease could not be renewed in time (KV_E_TIMEOUT), another write has broken the lock
                          (KV_E_CONDITION), or the handle was closed (KV_E_CLOSED). */
-    KV_LOCK_FAILED, /* The lock was never acquired. KV_E_BUSY means that it was still busy at the end of the wait, and
-                         KV_E_WRONG_TYPE that the key holds something else. */
+    KV_LOCK_FAILED, /* The lock was never acquired. KV_E_BUSY means that it was still busy at the end of the wait,
+                         KV_E_WRONG_TYPE that the key holds something else, and KV_E_NOT_PERMITTED that the handle's
+                         certificate does not permit the lock, is revoked or has expired. */
 };
 
 /* The event and its message are valid only during the callback. */

@@ -5,7 +5,6 @@
 #include "client/shell/uv_client_file.h"
 #include "client/shell/uv_handle.h"
 #include "kv_keys.h"
-#include "net/tls/expiry.h"
 #include "net/tls/settings.h"
 #include "net/tls/tls.h"
 #include "net/tls/whole_file.h"
@@ -108,5 +107,5 @@ bool kv_certificate_revoked(const struct kv *kv)
 
 bool kv_certificate_rejected(const struct kv *kv)
 {
-    return kv && kv->keys && (tls_own_is_rejected(kv->keys) || tls_own_has_expired(kv->keys));
+    return kv && kv->keys && tls_calls.keys_rejected(kv->keys);
 }

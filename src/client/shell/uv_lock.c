@@ -62,7 +62,12 @@ static void run(struct kv_lock *lock);
 static void on_answer(const struct kv_result *result, void *arg)
 {
     struct kv_lock *lock = arg;
-    contender_answered(&lock->core, time_of(lock), result);
+    const struct kv *kv = lock->kv;
+    struct kv_result answer = *result;
+    /* A contender would wait for ever for nodes that never accept its certificate again. */
+    if (answer.status == KV_E_NO_NODE && kv->keys && kv->streams.tls->keys_rejected(kv->keys))
+        answer.status = KV_E_NOT_PERMITTED;
+    contender_answered(&lock->core, time_of(lock), &answer);
     run(lock);
     unref(lock);
 }

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "kv_error.h"
+#include "net/tls/expiry.h"
 #include "net/tls/internal.h"
 
 #define CHUNK_BYTES 16384u /* a record of TLS */
@@ -354,5 +355,11 @@ int tls_secret(struct tls *t, uint8_t out[TLS_SECRET_BYTES])
                : KV_E_INVALID;
 }
 
-const struct tls_calls tls_calls = {tls_create, tls_destroy, tls_receive, tls_send,       tls_end,
-                                    tls_ready,  tls_peer,    tls_why,     tls_failure_of, tls_keys_free};
+static bool keys_rejected(const struct tls_keys *k)
+{
+    return tls_own_is_rejected(k) || tls_own_has_expired(k);
+}
+
+const struct tls_calls tls_calls = {tls_create,     tls_destroy,   tls_receive,  tls_send,
+                                    tls_end,        tls_ready,     tls_peer,     tls_why,
+                                    tls_failure_of, tls_keys_free, keys_rejected};

@@ -83,6 +83,7 @@ struct tls_calls {
     const char *(*why)(const struct tls *t);
     enum tls_failure (*failure)(const struct tls *t);
     void (*keys_free)(struct tls_keys *k);
+    bool (*keys_rejected)(const struct tls_keys *k); /* As kv_certificate_rejected. */
 };
 extern const struct tls_calls tls_calls;
 

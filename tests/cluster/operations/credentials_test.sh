@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Clients without a login cannot take a gateway's connections. A revoked or expired certificate ends watches.
+# Clients without a login cannot take a gateway's connections. A revoked or expired certificate ends watches and the waits for locks.
 # modes: asan
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
@@ -43,20 +43,31 @@ plain=$job
 start_job kvcli --tls-dir "$TMP/app" follow news/ --exec cat >"$TMP/exec" 2>&1
 with_exec=$job
 start_job kvcli --tls-dir "$KEYS/rotated" follow news/ >"$TMP/rotated" 2>&1
+rotated=$job
 for output in plain exec rotated; do
     within 20 grep -q news/1 "$TMP/$output" || die "kvcli follow starts" "$(cat "$TMP/$output")"
 done
+start_job kvcli --tls-dir "$TMP/app" lock --ttl 5 job -- sh -c 'echo runs; exec sleep 600' >"$TMP/holder" 2>&1
+holder=$job
+await 20 grep -q runs "$TMP/holder"
+start_job kvcli --tls-dir "$TMP/app" --verbose lock job -- true >"$TMP/waiter" 2>&1
+waiter=$job
+await 20 grep -q 'waiting for job' "$TMP/waiter"
 must certs revoke app
+ends_revoked "a lock's waiter ends when its certificate is revoked" "$waiter" "$TMP/waiter"
+exits "and none begins to wait" 6 revoked timeout $((30 * PATIENCE)) kvcli --tls-dir "$TMP/app" lock job -- true
 ends_revoked "kvcli follow ends when its certificate is revoked" "$plain" "$TMP/plain"
 ends_revoked "and so does --exec" "$with_exec" "$TMP/exec"
 exits "it does not start with that certificate" 6 revoked timeout $((30 * PATIENCE)) kvcli --tls-dir "$TMP/app" follow
+wait "$holder"
+matches "the holder names the cause of its loss" '^122 kvcli: lost the lock job: .*revoked' "$? $(tail -n 1 "$TMP/holder")"
 
 must certs client rotated --role write
 must certs revoke --serial "$serial"
 within 20 grep -q 'event=access_ended.*user="rotated"' "$(log_of 1)" || die "the node closes the connection"
 must kvcli --tls-dir "$KEYS/admin" put news/2 two
 soon "it continues if the certificate was replaced before the revocation" 20 grep -q news/2 "$TMP/rotated"
-kill "$job"
+kill "$rotated"
 
 # ---- certificates that expire while they are in use ----
 

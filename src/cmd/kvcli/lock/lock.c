@@ -93,6 +93,15 @@ static int report_lost(const struct locking *l, const char *why)
     return EXIT_LOCK_LOST;
 }
 
+/* The release that follows the missed deadline fails for the same reason as the renewals did. */
+static int report_unrenewed(const struct locking *l)
+{
+    char why[sizeof l->message + 64] = "the lease was not renewed in time";
+    if (l->kind == KV_LOCK_RELEASED && l->status != KV_OK)
+        (void)snprintf(why + strlen(why), sizeof why - strlen(why), ": %s", l->message);
+    return report_lost(l, l->kind == KV_LOCK_LOST && l->status == KV_E_TIMEOUT ? l->message : why);
+}
+
 static int report_failed(const struct locking *l)
 {
     if (l->status != KV_E_BUSY)
@@ -108,7 +117,7 @@ static int report(const struct locking *l)
     bool broken = l->kind == KV_LOCK_LOST && l->status == KV_E_CONDITION;
     switch (s->cause) {
     case CAUSE_ORDERED: return l->kind == KV_LOCK_FAILED ? report_failed(l) : report_lost(l, l->message);
-    case CAUSE_DEADLINE: return report_lost(l, "the lease was not renewed in time");
+    case CAUSE_DEADLINE: return report_unrenewed(l);
     case CAUSE_HELPER_DIED: return report_lost(l, "a helper process of kvcli was killed");
     case CAUSE_NO_TERMINAL:
         fputs("kvcli: the command was ended, because it needs the terminal and its shell is gone\n", stderr);
