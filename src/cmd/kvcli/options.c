@@ -188,9 +188,18 @@ static long number(struct argp_state *state, const char *flag, const char *arg, 
     return flag_number(state, flag, arg, min, max);
 }
 
+static uint64_t seconds(struct argp_state *state, const char *flag, const char *arg, long min, long max)
+{
+    if (!flag_is_number(arg, min, max)) {
+        ((struct cli *)state->input)->line = LINE_INVALID;
+        argp_error(state, "%s '%s': expected a number from %ld to %ld, in seconds", flag, arg, min, max);
+    }
+    return (uint64_t)strtol(arg, NULL, 10);
+}
+
 static uint64_t lock_time_ms(struct argp_state *state, const char *flag, const char *arg)
 {
-    return (uint64_t)number(state, flag, arg, 0, KV_LOCK_TIME_MAX_MS / 1000) * 1000;
+    return seconds(state, flag, arg, 0, KV_LOCK_TIME_MAX_MS / 1000) * 1000;
 }
 
 /* An unset shell variable gives an empty value, which would select every key or another cluster. */
@@ -245,7 +254,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_JSON: c->json = true; break;
     case 'v': c->verbose = true; break;
     case '0': c->given |= OPT_NULL; break;
-    case KEY(OPT_TTL): c->ttl_ms = (uint64_t)number(state, "--ttl", arg, 1, 3153600000L) * 1000; break;
+    case KEY(OPT_TTL): c->ttl_ms = seconds(state, "--ttl", arg, 1, 3153600000L) * 1000; break;
     case KEY(OPT_LIMIT): c->limit = (uint32_t)number(state, "--limit", arg, 1, 1000000000); break;
     case KEY(OPT_CURSOR): c->cursor = arg; break;
     case KEY(OPT_SEPARATOR): c->separator = nonempty(state, "--separator", arg); break;
@@ -261,7 +270,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY(OPT_ENCODING): c->encoding = arg; break;
     case KEY(OPT_FROM): c->from = arg; break;
     case KEY(OPT_TO): c->to = arg; break;
-    case KEY(OPT_EXPIRES): c->expires_s = (uint32_t)number(state, "--expires", arg, 1, 315360000L); break;
+    case KEY(OPT_EXPIRES): c->expires_s = (uint32_t)seconds(state, "--expires", arg, 1, 315360000L); break;
     case KEY(OPT_CHECK):
         if (strncmp(arg, "tcp:", 4) != 0) {
             argp_error(state, "--check '%s' is not tcp:PORT", arg);

@@ -48,6 +48,7 @@ equals "the command inherits no descriptor or signal setting from kvcli" "$(inhe
 exits "a missing command gives 127" 127 "cannot run 'no-such-program'" kvcli lock untouched -- no-such-program
 exits "a file that is not executable gives 126" 126 'Permission denied' kvcli lock untouched -- /etc/passwd
 exits "an unset name does not make the command the name" 2 'one NAME, then --' kvcli lock -- untouched true
+exits "a time with a unit is refused, and the right unit is named" 2 'in seconds' kvcli lock --hold 5m untouched -- true
 exits "an empty name is a mistake" 2 'variable unset' kvcli lock '' -- true
 exits "and so is an unknown option in its place" 2 "unrecognized option '--nonblock'" kvcli lock --nonblock -- true
 exits "the command must follow --" 2 'one NAME, then --' kvcli lock untouched true -v

@@ -77,9 +77,9 @@ struct row {
     size_t width;  /* The number of columns up to the last filled one. */
     size_t counts[WORD_KINDS],
         columns[WORD_KINDS]; /* How often each kind of header word occurs, and where. */
-    size_t hints;            /* The cells that end with a header word, such as "Default value". */
-    bool spaced;             /* a space is in front of such a word */
-    bool key, value;         /* it has a key, and a column for the value */
+    size_t hints;    /* The cells that end with a header word, such as "Default value" or "user_id". */
+    bool spaced;     /* a space is in front of such a word */
+    bool key, value; /* it has a key, and a column for the value */
 };
 
 static void take_word(struct row *row, struct bytes text, size_t column)
@@ -88,13 +88,15 @@ static void take_word(struct row *row, struct bytes text, size_t column)
                                         "키",       "name",     "id",     "setting", "parameter",
                                         "variable", "property", "option", "flag"};
     struct bytes cell = trim(text);
-    const uint8_t *space = cell.len ? memrchr(cell.data, ' ', cell.len) : NULL;
-    struct bytes word = space ? bytes_of(space + 1, (size_t)(cell.data + cell.len - space - 1)) : cell;
+    size_t at = cell.len;
+    while (at > 0 && cell.data[at - 1] != ' ' && cell.data[at - 1] != '_')
+        at--;
+    struct bytes word = at ? bytes_of(cell.data + at, cell.len - at) : cell;
     for (size_t w = 0; w < sizeof WORDS / sizeof *WORDS; w++) {
         if (word.len != strlen(WORDS[w]) || strncasecmp((const char *)word.data, WORDS[w], word.len) != 0)
             continue;
         row->hints++;
-        if (space)
+        if (at)
             return;
         enum word_kind kind = w < 3 ? WORD_VALUE : w < 6 ? WORD_KEY : WORD_NAME;
         row->columns[kind] = column;
@@ -248,8 +250,7 @@ static int begin_without_header(struct records *r)
     if (first.filled == 1 && first.value && probe(r, r->line + 1).filled == 0)
         return records_refuse(r, "this may be a title or a key with an empty value; add a header row below a "
                                  "title, or name the format with --format");
-    if (r->format == FORMAT_CSV && !is_header(&first) &&
-        (first.hints > 1 || (first.filled == 2 && first.counts[WORD_KEY] + first.counts[WORD_VALUE] == 1)))
+    if (r->format == FORMAT_CSV && !is_header(&first) && first.hints > 0 && first.filled > 1)
         return records_refuse(
             r,
             "this may be a header row; name the columns key and value, or use --format csv to store the row");

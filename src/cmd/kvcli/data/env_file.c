@@ -80,13 +80,25 @@ static uint8_t unescape(struct records *r, size_t *at)
     return (uint8_t)MEANINGS[letter - LETTERS];
 }
 
+/* Such a path has C:, ., .., ~, %NAME% or \\server before a single backslash. */
+static bool begins_windows_path(struct bytes text)
+{
+    size_t len = bytes_starts_with(text, bytes_str("\\\\")) ? 2 : 0;
+    while (len < text.len && text.data[len] != '\\' && text.data[len] != ' ')
+        len++;
+    if (len == 0 || len + 1 >= text.len || text.data[len] != '\\' || !isalpha(text.data[len + 1]))
+        return false;
+    const uint8_t *root = text.data;
+    return (len == 2 && isalpha(root[0]) && root[1] == ':') || (len <= 2 && memcmp(root, "..", len) == 0) ||
+           (len == 1 && root[0] == '~') || (len > 2 && root[0] == '%' && root[len - 1] == '%') ||
+           (len > 2 && root[0] == '\\' && isalnum(root[2]));
+}
+
 static int quoted_value(struct records *r, size_t at)
 {
     uint8_t quote = r->raw.data[at];
-    const uint8_t *text = r->raw.data + at + 1;
-    bool is_path = quote == '"' && at + 4 < r->raw.len && isalpha(text[0]) && text[1] == ':' &&
-                   text[2] == '\\' && text[3] != '\\';
     size_t from = at + 1;
+    bool has_lone_backslash = false; /* A writer of escapes would have doubled it. */
     buf_clear(&r->lines.value);
     for (at++;; at++) {
         int rc = at < r->raw.len ? KV_OK : records_continue_quoted(r);
@@ -96,18 +108,19 @@ static int quoted_value(struct records *r, size_t at)
             break;
         size_t before = at;
         rc = buf_append_byte(&r->lines.value, quote == '"' ? unescape(r, &at) : r->raw.data[at]);
-        /* In \\host\share, a writer of escapes would also have doubled the last backslash. */
-        is_path |= at == before && at > from && r->raw.data[at] == '\\' && r->raw.data[from] == '\\' &&
-                   r->raw.data[from + 1] == '\\';
+        has_lone_backslash |= at == before && r->raw.data[at] == '\\';
         if (rc != KV_OK)
             return rc;
     }
-    if (is_path && r->lines.value.len < at - from)
-        return records_refuse(
-            r, "a backslash of this Windows path would be an escape in double quotes; use single quotes");
+    struct bytes text = bytes_of(r->raw.data + from, at - from);
+    if (r->lines.value.len < text.len && (has_lone_backslash || begins_windows_path(text)))
+        return records_refuse(r,
+                              "a backslash in these double quotes may be data, as in a Windows path, or an "
+                              "escape; use single quotes, or double each backslash that is data");
     return only_comment_follows(buf_bytes(&r->raw), at + 1)
                ? KV_OK
-               : records_refuse(r, "unexpected text after a closing quote");
+               : records_refuse(r, "unexpected text after a closing quote; put the whole value in double "
+                                   "quotes, and write a double quote inside them as \\\"");
 }
 
 int env_record(struct records *r)

@@ -113,9 +113,12 @@ static const json_t *find_value(struct records *r, const json_t *o)
     return json_object_get(o, "piece");
 }
 
-#define NO_RECORD                                                                                          \
-    "expected an object with \"key\" and \"value\"; --format object stores each member of an object as a " \
-    "key"
+static int refuse_other_fields(struct records *r)
+{
+    return records_refuse(
+        r, "expected an object with \"key\" and \"value\". Rename the fields of records, as with "
+           "jq '{key: .id, value: .city}'; for one object of settings, use --format object");
+}
 
 /* `texts` is `o` with its numbers and booleans as strings, if the key or the value is one. */
 static int key_and_value(struct records *r, const json_t *o, const json_t *texts)
@@ -125,7 +128,7 @@ static int key_and_value(struct records *r, const json_t *o, const json_t *texts
         return 0;
     }
     if (!find_key(o) || !find_value(r, o))
-        return records_refuse(r, NO_RECORD);
+        return refuse_other_fields(r);
     if (json_to_bytes(find_key(texts), &r->lines.key) != KV_OK || r->lines.key.len == 0)
         return records_refuse(r, "\"key\" must be a non-empty string or {\"base64\": ...}");
     if (json_to_bytes(r->piece.total ? find_value(r, o) : json_member(texts, "value"), &r->lines.value) !=
@@ -208,7 +211,7 @@ static int flat_object(struct records *r)
     uint64_t number = r->number;
     int rc = find_object(r);
     r->number = rc < 0 ? r->number : number;
-    return rc < 0 ? rc : rc == 1 ? records_refuse(r, NO_RECORD) : object_begin(r, buf_bytes(&r->raw));
+    return rc < 0 ? rc : rc == 1 ? refuse_other_fields(r) : object_begin(r, buf_bytes(&r->raw));
 }
 
 /* The object that r->raw is. */

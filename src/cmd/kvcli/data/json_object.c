@@ -54,8 +54,9 @@ int object_waiting(struct records *r)
         (void)snprintf(r->problem, sizeof r->problem, "a member has an empty name, which cannot be a key");
     else if (rc == KV_E_MALFORMED)
         (void)snprintf(r->problem, sizeof r->problem,
-                       "the member \"%.100s\" is %s; a value must be a string, a number or a boolean", name,
-                       json_is_null(value) ? "null" : "nested");
+                       "the member \"%.100s\" is %s; a value must be a string, a number or a boolean. Remove "
+                       "the member, or store its JSON text with jq's tojson",
+                       name, json_is_null(value) ? "null" : "nested");
     return rc ? rc : 1;
 }
 

@@ -199,7 +199,11 @@ static void test_csv(void **state)
          CASE("Region,Value\na,1\n", "!1 may be a header row", "f.csv"),
          CASE("Config Key,Config Value\na,1\n", "!1 may be a header row", "f.csv"),
          CASE("id,name\n1,Kim\n", "!1 may be a header row", "f.csv"), CASE("키,값\na,1\n", "a=1|", "f.csv"),
-         CASE("name,Kim\na,1\n", "name=Kim|a=1|", "f.csv"),
+         CASE("id,city\n1,Seoul\n", "!1 may be a header row", "f.csv"),
+         CASE("Parameter,Default\na,1\n", "!1 may be a header row", "f.csv"),
+         CASE("user_id,email\n1,a@example.org\n", "!1 may be a header row", "f.csv"),
+         CASE("name,Kim\na,1\n", "name=Kim|a=1|", "f.csv", .format = FORMAT_CSV),
+         CASE("a,1\nname,Kim\n", "a=1|name=Kim|", "f.csv"),
          CASE("a,1\nb,2\n\nkey,value\nc,3\n", "a=1|b=2|!4 follows other rows", "f.csv"),
          CASE("a,b,c\n", "!1 more than two columns", "f.csv"),
          CASE("a,1\nb\n", "a=1|!2 no value column", "f.csv"), CASE(" , d\n", "!1 key is empty", "f.csv"),
@@ -275,13 +279,20 @@ static void test_env(void **state)
 {
     READ(CASE("# c\r\nexport A=1\r\n B = x y \t# c\r\nC=#fff\r\nD= # c\r\nE=\r\nexport=a=b\r\n[s]\r\n",
               "A=1|B=x y|C=#fff|D=|E=|export=a=b|!8 NAME=VALUE", "dir/.env"),
-         CASE("A='$x \\n # \"' # c\nB=\"1\\n\\\"\\\\\\d\"\nC=\"1\n\n#2\"\nE=${A}\nF='open\n",
-              "A=$x \\n # \"|B=1\n\"\\\\d|C=1\n\n#2|E=${A}|!7 never closed", ".env.local"),
+         CASE("A='$x \\n # \"' # c\nB=\"1\\n\\\"\\\\d\"\nC=\"1\n\n#2\"\nE=${A}\nF='open\n",
+              "A=$x \\n # \"|B=1\n\"\\d|C=1\n\n#2|E=${A}|!7 never closed", ".env.local"),
          CASE("D=\"x\"y\n", "!1 closing quote", "prod.env"), CASE("a\t1\n", "!1 NAME=VALUE", "prod.env"),
          CASE("A=C:\\new\nB=\"C:\\\\new\"\nC=\"C:\\Users\"\nD=\"C:\\new\"\n",
               "A=C:\\new|B=C:\\new|C=C:\\Users|!4 single quotes", .format = FORMAT_ENV),
          CASE("A=\"\\\\srv\\share\"\n", "!1 single quotes", ".env"),
-         CASE("A=`a # b`\n", "!1 backticks", ".env"), CASE("# .env\nA=1\n", "A=1|"));
+         CASE("A=\"\\\\srv\\team\"\n", "!1 single quotes", ".env"),
+         CASE("A=\".\\temp\\run\"\n", "!1 single quotes", ".env"),
+         CASE("A=\"..\\new\"\n", "!1 single quotes", ".env"),
+         CASE("A=\"%APPDATA%\\node\"\n", "!1 single quotes", ".env"),
+         CASE("A=\"logs\\app\\today\"\n", "!1 single quotes", ".env"),
+         CASE("A=\"Hello.\\nBye\"\nB=\"\\d+\"\n", "A=Hello.\nBye|B=\\d+|", ".env"),
+         CASE("A='it'\\''s'\n", "!1 double quotes", ".env"), CASE("A=`a # b`\n", "!1 backticks", ".env"),
+         CASE("# .env\nA=1\n", "A=1|"));
 }
 
 static void test_bytes(void **state)

@@ -97,8 +97,10 @@ static void write_env(const struct form *form, struct bytes key, struct bytes va
     buf_append(out, key);
     buf_append(out, bytes_str("=\""));
     for (size_t i = 0; i < value.len; i++) {
-        buf_append(out, bytes_str(strchr("\\\"$\r", value.data[i]) ? "\\" : ""));
-        buf_append_byte(out, value.data[i] == '\r' ? 'r' : value.data[i]);
+        /* In "\\x41\ra", the escapes would also spell the Windows path of a share, and be refused. */
+        bool escapes_return = value.data[i] == '\r' && value.data[0] != '\\';
+        buf_append(out, bytes_str(strchr("\\\"$", value.data[i]) || escapes_return ? "\\" : ""));
+        buf_append_byte(out, escapes_return ? 'r' : value.data[i]);
     }
     buf_append(out, bytes_str(prng_below(&prng, 2) ? "\"\t# remark" : "\""));
 }
