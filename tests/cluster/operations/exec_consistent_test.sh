@@ -36,6 +36,16 @@ equals "no run gets a mixture, unless its listing timed out" '' "$(grep -v -e ^1
 must kvcli fault clear
 stop_watchers
 
+# The nodes leave the locks of so large a transaction in place for several seconds.
+must kvcli txn put big/a 0 put big/b 0
+watch_into big big/
+await 30 last_run big '1: 0'
+exits "a client dies before it has applied its last write" 4 abandoned \
+    kvcli --timeout "$DEADLINE_MS" txn --crash-after writes - < <(printf 'put big/%s 1\n' a b && seq -f 'put other/%g 1' 2100)
+await 30 last_run big '1: 1'
+equals "its transaction arrives whole too" $'1: 0\n1: 1' "$(cat big)"
+stop_watchers
+
 # ---- renewals ----
 
 seq -f $'%g\tup' "$(sized 200 5000)" >services.tsv

@@ -17,7 +17,9 @@
 #include "cmd/kvcli/data/follow_listing.h"
 #include "kv_prefix.h"
 
-#define VERIFIER_TIMEOUT_MS   2000U /* Of one listing, plus one millisecond per key. */
+/* Of one listing, plus one millisecond per key. It outlasts the 8 s for which the nodes leave a dead client's largest transaction locked. */
+#define VERIFIER_TIMEOUT_MS 10000U
+
 #define VERIFIER_PATIENCE_MS  3000U /* For this long, a run waits for keys that keep changing. */
 #define VERIFIER_COMPARE_MS   300U  /* The time in which the watch should catch up with a listing. */
 #define VERIFIER_PAUSE_MS     100U  /* Between two listings while a run waits. */
@@ -44,7 +46,7 @@ enum verifier_action {
 struct verifier {
     enum verifier_state state;
     int status; /* KV_OK, or why the watch's listing may not be a true state. */
-    char why[240];
+    char why[400];
     /* Private. */
     uint64_t until_ms;
     uint64_t patient_ms;      /* Until then, a listing is repeated if the keys have changed. */
