@@ -21,7 +21,7 @@ check_node_name() {
 # check_host WHAT HOST: other machines must be able to connect to HOST.
 check_host() {
     is_host "$2" || wrong "$1: '$2' is not a host name or an IP address (do not include a port)"
-    { ! is_loopback "$2" && [[ $2 != 0.0.0.0 && $2 != :: ]]; } || wrong "$1: other machines cannot connect to $2"
+    { ! is_loopback "$2" && [[ $2 != 0.0.0.0 && $2 != :: ]]; } || wrong "$1: other machines cannot connect to $2; give this machine's network address, or use 'up' for a cluster on one machine"
 }
 
 with_port() { if [[ $1 = *:* ]]; then echo "[$1]:$2"; else echo "$1:$2"; fi; }

@@ -131,6 +131,18 @@ static void check_name_is_free(const struct authority *a, const char *name)
         die("%s has access already; revoke it first, or choose another name", name);
 }
 
+/* The members do not report their gateways' ports, but their own ports show whether --ports describes this cluster. */
+static void check_ports(const struct authority *a, const struct cluster *c)
+{
+    const char *port = with_port(a, "", PORT_NODE);
+    for (uint32_t i = 0; i < c->count; i++)
+        if (strcmp(strrchr(c->members[i].address, ':'), port) == 0)
+            return;
+    wrong("no member has the port %s, so the gateways' ports are unknown too; give the ports of one node, "
+          "and of its gateway for Redis and HTTP, with --ports N,R,H",
+          port + 1);
+}
+
 static void print_usage(const struct authority *a, const struct cluster *c, const char *name,
                         const char *path)
 {
@@ -162,6 +174,7 @@ int cmd_grant(const struct options *o)
               o->dir);
     struct cluster *c = cluster_begin(&a, FOR_ACCESS);
     check_name_is_free(&a, name);
+    check_ports(&a, c);
     authority_require_room(&a);
     create_file(path, ""); /* A place that cannot be written must not leave an identity that nobody holds. */
     (void)unlink(path);

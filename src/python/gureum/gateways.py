@@ -255,7 +255,8 @@ def judge(request: Request, response: Response) -> str | None:
     text = response.body[:200].decode(errors="replace").strip() if response.type == "text/plain" else ""
     cause: str = response.json.get("message") or text or f"HTTP status {response.code} {response.message.reason}"
     if response.code == 401:
-        cause += " (connect() takes user= and password=, or reads KV_USER and KV_PASSWORD, or KV_CLIENT_FILE)"
+        cause += (" (connect() takes user= and password=, or reads KV_USER and KV_PASSWORD, or KV_CLIENT_FILE; "
+                  "a client file that was revoked must be replaced)")
     if response.code == 405 and request.needs_post():
         cause = ("this write needs the header X-HTTP-Method-Override, which has had no effect; upgrade the gateways, "
                  "or let the proxy forward it")

@@ -22,6 +22,7 @@ must gureum certs client unheard --role write 127.0.0.1
 start_job kvgate --http "$UNHEARD" --nodes "127.0.0.1:$((${NODE##*:} + 8))" --tls-dir "$DIR/keys/unheard" --users "$TMP/no-users" 2>"$TMP/unheard.log"
 unheard=$job
 
+exits "grant does not guess the gateways' ports" 2 'no member.*7600.*--ports' gureum grant early --role read --nodes "$KV_NODES"
 must gureum certs sync --nodes "$KV_NODES" --ports "${NODE##*:},$REDIS,$HTTP"
 LOCAL_ENV=$(cluster env | grep -v '^export PATH=')
 unset KV_NODES KV_CLUSTER KV_TLS_DIR KV_KEYS KV_TLS_CRL KV_GATEWAYS KV_TLS_CA KV_PASSWORD_FILE PYTHONPATH
