@@ -108,6 +108,22 @@ await 60 grep -q 'race/[xyz]' states
 touch raced
 wait "$observer"
 equals "no reader has seen two files at once" 0 "$(grep -c '[xyz]=1.*[xyz]=1' states)"
+
+printf 'sub/a\t1\nx\t1\n' >outer.tsv
+printf 'b\t1\n' >inner.tsv
+for round in 1 2 3 4; do
+    start_job kvcli load outer.tsv --replace --prefix nest$round/ >/dev/null
+    must kvcli load inner.tsv --replace --prefix nest$round/sub/
+    wait "$job" || not_ok "the outer deployment succeeds"
+    matches "of two nested prefixes, the inner one has one file" "^nest$round/sub/[ab]=1 nest$round/x=1\$" "$(state nest$round/)"
+done
+rivals=()
+for host in $(seq 12); do
+    start_job kvcli --timeout "$DEADLINE_MS" load inner.tsv --replace --prefix "hosts/$host/" >/dev/null
+    rivals+=("$job")
+done
+for rival in "${rivals[@]}"; do wait "$rival" || not_ok "a deployment beside its siblings succeeds"; done
+equals "sibling prefixes all get their files" 12 "$(state hosts/ | wc -w)"
 must kvcli fault clear
 
 # ---- restore --replace ----

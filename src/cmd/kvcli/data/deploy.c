@@ -1,7 +1,6 @@
 /* See deploy.h. */
 #include "cmd/kvcli/data/deploy.h"
 
-#include <ctype.h>
 #include <unistd.h>
 
 #include "app/human.h"
@@ -11,22 +10,20 @@
 #include "cmd/kvcli/paged/paged.h"
 #include "cmd/kvcli/spared.h"
 
-#define ATTEMPTS_MAX 10U
+#define ATTEMPTS_MAX 10U /* A message states this number. */
 #define PAUSE_MIN_US 20000U
 #define PAUSE_MAX_US 1000000U
 
 struct deploy {
     struct cli *cli;
-    const struct deployment *file;
+    struct deployment *file;
     bool is_listing;
-    struct kv_txn_entry marker; /* As it was before the listing. */
     struct deploy_plan plan;
     struct buf keys; /* The plan's keys, each after a byte with its fate. */
     int status;
     char message[600];
 };
 
-/* The prefix shop also covers shop2/ and shopping, which would be deleted. */
 static bool ends_within_word(const char *argument)
 {
     struct buf prefix = {0};
@@ -34,7 +31,7 @@ static bool ends_within_word(const char *argument)
         cli_exit_without_memory();
     uint8_t last = prefix.len ? prefix.data[prefix.len - 1] : 0;
     buf_deinit(&prefix);
-    return isalnum(last) || !isascii(last);
+    return !deploy_is_separator(last);
 }
 
 bool deploy_check_options(const struct cli *cli)
@@ -99,17 +96,15 @@ static void on_key(enum deploy_fate fate, struct bytes key, void *arg)
         cli_exit_without_memory();
 }
 
-static void fail_blocked(struct deploy *d)
+static int fail_at_key(struct deploy *d, int status, const char *before, struct bytes key, const char *after)
 {
     struct buf name = {0};
-    if (key_print(d->plan.blocked, false, &name) != KV_OK || buf_append_byte(&name, 0) != KV_OK)
+    if (key_print(key, false, &name) != KV_OK || buf_append_byte(&name, 0) != KV_OK)
         cli_exit_without_memory();
-    (void)snprintf(d->message, sizeof d->message,
-                   "%.200s is a lock, which the file would overwrite; nothing was changed. Rename the key in "
-                   "the file, or delete the lock",
-                   (const char *)name.data);
+    (void)snprintf(d->message, sizeof d->message, "%s%.200s%s", before, (const char *)name.data, after);
     buf_deinit(&name);
-    d->status = KV_E_WRONG_TYPE;
+    d->status = status;
+    return status;
 }
 
 static void on_listing(const struct kv_listing *stored, void *arg)
@@ -119,30 +114,33 @@ static void on_listing(const struct kv_listing *stored, void *arg)
         (void)fail(d, stored->status, "cannot list the prefix: ", stored->message, "nothing was changed");
         return;
     }
-    int rc = deploy_plan_make(&d->plan, d->file, &d->marker, stored, kv_time_ms(d->cli->kv));
+    int rc = deploy_plan_make(&d->plan, d->file, stored, kv_time_ms(d->cli->kv));
     if (rc != KV_OK)
         (void)fail(d, rc, "the changes do not fit into one transaction: ", d->plan.draft.error,
                    "nothing was changed. Divide the file by longer prefixes");
     else if (d->plan.blocked.len)
-        fail_blocked(d);
+        (void)fail_at_key(d, KV_E_WRONG_TYPE, "", d->plan.blocked,
+                          " is a lock, which the file would overwrite; nothing was changed. Rename the key "
+                          "in the file, or delete the lock");
     else if (d->plan.flattened && d->is_listing)
         (void)fail(d, KV_E_WRONG_TYPE, "",
                    "the prefix has a collection, which scan --values shows only as text",
                    "nothing was changed. Save the prefix with kvcli dump");
 }
 
-static int read_marker(struct deploy *d, const struct kv_request *request)
+static int read_marker(struct deploy *d, struct deploy_marker *m)
 {
-    const struct kv_key key = {d->file->marker.data, d->file->marker.len};
+    const struct kv_request request = {.timeout_ms = d->cli->timeout_ms, .via = d->cli->via};
     struct kv_txn_result result;
-    if (kv_txn_wait(d->cli->kv, &(struct kv_txn){.reads = &key, .read_count = 1}, request, &result) != KV_OK)
+    if (kv_txn_wait(d->cli->kv, &(struct kv_txn){.reads = &m->key, .read_count = 1}, &request, &result) !=
+        KV_OK)
         return fail(d, result.status, "cannot read the prefix: ", result.message, "nothing was changed");
-    if (result.reads[0].found)
-        return fail(d, KV_E_WRONG_TYPE, "",
-                    "the prefix has the key " DEPLOY_MARKER_SUFFIX ", which --replace reserves",
-                    "nothing was changed. Delete that key");
-    d->marker = (struct kv_txn_entry){.key = key, .stamp = result.reads[0].stamp};
-    return KV_OK;
+    m->stamp = result.reads[0].stamp;
+    return result.reads[0].found
+               ? fail_at_key(
+                     d, KV_E_WRONG_TYPE, "", bytes_of(m->key.data, m->key.len),
+                     " has a value, but --replace reserves that key; nothing was changed. Delete the key")
+               : KV_OK;
 }
 
 static int make_plan(struct deploy *d)
@@ -154,8 +152,9 @@ static int make_plan(struct deploy *d)
     d->plan.arg = d;
     buf_clear(&d->keys);
     d->status = KV_OK;
-    if (read_marker(d, &request) != KV_OK)
-        return d->status;
+    for (struct deploy_marker *m = d->file->markers; m < d->file->markers + d->file->marker_count; m++)
+        if (m->is_watched && read_marker(d, m) != KV_OK)
+            return d->status;
     int rc =
         kv_list_consistent(d->cli->kv, d->file->prefix.data, d->file->prefix.len, 0, &request, on_listing, d);
     if (rc != KV_OK)
@@ -178,16 +177,9 @@ static int commit(struct deploy *d)
     if (result.outcome != KV_TXN_ABORTED)
         return fail(d, result.status, "", result.message, "nothing was changed");
     const struct kv_key *key = &txn.conditions[result.failed].key;
-    struct buf name = {0};
-    if (key_print(bytes_of(key->data, key->len), false, &name) != KV_OK || buf_append_byte(&name, 0) != KV_OK)
-        cli_exit_without_memory();
-    (void)snprintf(
-        d->message, sizeof d->message,
-        "other clients wrote to the prefix during each of %u attempts, last to %.200s; nothing was changed",
-        ATTEMPTS_MAX, (const char *)name.data);
-    buf_deinit(&name);
-    d->status = KV_E_CONDITION;
-    return d->status;
+    return fail_at_key(d, KV_E_CONDITION,
+                       "other clients wrote to the prefix during each of ten attempts, last to ",
+                       bytes_of(key->data, key->len), "; nothing was changed");
 }
 
 static int replace(struct deploy *d)
@@ -259,7 +251,7 @@ int deploy_run(struct cli *cli, struct deployment *file, bool is_listing)
     if (deployment_finish(file, kv_time_ms(cli->kv)) == 0)
         return cli_usage(cli,
                          "%s has no key to store, so it may be empty or cut short; --replace does not delete "
-                         "a whole prefix",
+                         "a whole prefix, but kvcli del --prefix does",
                          cli->argv[1]);
     struct deploy d = {.cli = cli, .file = file, .is_listing = is_listing};
     deploy_plan_init(&d.plan);

@@ -1,26 +1,59 @@
 /* See deploy_plan.h. */
 #include "cmd/kvcli/data/deploy_plan.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 
 #include "base/assert.h"
 #include "client/lock/lease.h"
 #include "model/collection/collection.h"
 
+#define OWN_MARKER   ".replace-marker"
+#define BELOW_MARKER ".replace-below"
+
 /* ---- The file ---- */
 
-int deployment_init(struct deployment *d, struct bytes prefix, bool has_whole_keys)
+bool deploy_is_separator(uint8_t last)
+{
+    return isascii(last) && !isalnum(last);
+}
+
+static int add_marker(struct deployment *d, size_t prefix_len, const char *suffix,
+                      struct deploy_marker marker)
+{
+    size_t len = prefix_len + strlen(suffix);
+    uint8_t *name = arena_alloc(&d->arena, len);
+    if (!name)
+        return KV_E_NO_MEMORY;
+    (void)bytes_put(bytes_put(name, bytes_of(d->prefix.data, prefix_len)), bytes_str(suffix));
+    marker.key = (struct kv_key){name, len};
+    d->markers[d->marker_count++] = marker;
+    return KV_OK;
+}
+
+int deployment_init(struct deployment *d, struct bytes prefix, size_t permitted_len, bool has_whole_keys)
 {
     KV_ASSERT(prefix.len > 0);
     *d = (struct deployment){.prefix = prefix, .has_whole_keys = has_whole_keys};
     arena_init(&d->arena, SIZE_MAX); /* deployment_add has the limits. */
-    struct bytes suffix = bytes_str(DEPLOY_MARKER_SUFFIX);
-    uint8_t *marker = arena_alloc(&d->arena, prefix.len + suffix.len);
-    if (!marker)
-        return KV_E_NO_MEMORY;
-    (void)bytes_put(bytes_put(marker, prefix), suffix);
-    d->marker = bytes_of(marker, prefix.len + suffix.len);
-    return KV_OK;
+    d->markers = arena_alloc(&d->arena, 2 * prefix.len * sizeof *d->markers);
+    int rc = d->markers ? KV_OK : KV_E_NO_MEMORY;
+    for (size_t len = 1; rc == KV_OK && len <= prefix.len; len++) {
+        bool is_own = len == prefix.len;
+        if (!is_own && (len < permitted_len || !deploy_is_separator(prefix.data[len - 1])))
+            continue;
+        rc = add_marker(d, len, OWN_MARKER, (struct deploy_marker){.is_watched = true, .is_deleted = is_own});
+        rc = rc ? rc
+                : add_marker(d, len, BELOW_MARKER,
+                             (struct deploy_marker){.is_watched = is_own, .is_deleted = !is_own});
+    }
+    return rc;
+}
+
+static bool ends_with(struct bytes key, const char *suffix)
+{
+    struct bytes tail = bytes_str(suffix);
+    return key.len > tail.len && bytes_eq(bytes_of(key.data + key.len - tail.len, tail.len), tail);
 }
 
 void deployment_deinit(struct deployment *d)
@@ -51,8 +84,9 @@ const char *deployment_add(struct deployment *d, struct deploy_record record)
                      "--within instead of --prefix";
     if (key_len > KV_KEY_MAX_BYTES)
         return "the key has more than 4,096 bytes, including the prefix";
-    if (record_count(d) == KV_TXN_LARGE_KEYS_MAX - 1) /* The marker is a key of the transaction too. */
-        return "--replace takes at most 9,999 records; divide the file by longer prefixes";
+    if (record_count(d) + d->marker_count >= KV_TXN_LARGE_KEYS_MAX)
+        return "--replace takes at most 10,000 records, less two for each separator in the prefix; divide "
+               "the file by longer prefixes";
     d->value_bytes += record.value.len;
     if (d->value_bytes > KV_LISTING_MAX_BYTES)
         return "--replace takes at most 64 MiB of values; divide the file by longer prefixes";
@@ -61,8 +95,9 @@ const char *deployment_add(struct deployment *d, struct deploy_record record)
         return kv_error_text(KV_E_NO_MEMORY);
     (void)bytes_put(bytes_put(bytes_put(copy, front), record.key), record.value);
     record.key = bytes_of(copy, key_len);
-    if (bytes_eq(record.key, d->marker))
-        return "--replace reserves the key " DEPLOY_MARKER_SUFFIX " behind the prefix; rename it";
+    if (ends_with(record.key, OWN_MARKER) || ends_with(record.key, BELOW_MARKER))
+        return "--replace reserves the keys that end with " OWN_MARKER " or " BELOW_MARKER
+               "; rename this one";
     record.value.data = copy + key_len;
     record.order = (uint32_t)record_count(d);
     return buf_append(&d->records, bytes_of(&record, sizeof record)) == KV_OK ? NULL
@@ -89,9 +124,8 @@ static bool is_lock(struct bytes value)
 
 static bool is_queue_key(struct bytes key)
 {
-    struct bytes tail = bytes_str(LEASE_QUEUE_SUFFIX);
-    return (key.len > tail.len && bytes_eq(bytes_of(key.data + key.len - tail.len, tail.len), tail)) ||
-           memmem(key.data, key.len, LEASE_QUEUE_SUFFIX "/", tail.len + 1);
+    return ends_with(key, LEASE_QUEUE_SUFFIX) ||
+           memmem(key.data, key.len, LEASE_QUEUE_SUFFIX "/", strlen(LEASE_QUEUE_SUFFIX "/"));
 }
 
 size_t deployment_finish(struct deployment *d, uint64_t now_ms)
@@ -175,12 +209,16 @@ static int plan_key(struct deploy_plan *p, struct bytes key, const struct deploy
     return txn_draft_write(&p->draft, write);
 }
 
-/* A delete would not do, because it gives an absent key no new version. */
-static int plan_marker(struct txn_draft *draft, const struct kv_txn_entry *marker)
+/* The condition of absence keeps a user's value from being deleted as a marker. */
+static int plan_marker(struct txn_draft *draft, const struct deploy_marker *m)
 {
-    int rc = txn_draft_condition(draft, kv_txn_unchanged(marker));
-    return rc ? rc
-              : txn_draft_write(draft, (struct kv_txn_write){.key = marker->key, .ttl_ms = 1, .until = true});
+    int rc = txn_draft_condition(
+        draft, (struct kv_txn_condition){.key = m->key,
+                                         .test = m->is_watched ? KV_TXN_STILL_ABSENT : KV_TXN_ABSENT,
+                                         .stamp = m->stamp});
+    return rc || !m->is_deleted
+               ? rc
+               : txn_draft_write(draft, (struct kv_txn_write){.key = m->key, .remove = true});
 }
 
 /* libkv would refuse such a transaction too, but a dry run must find that out. */
@@ -198,8 +236,8 @@ static int check_fit(struct txn_draft *draft)
                           KV_TXN_RECORD_MAX_BYTES);
 }
 
-int deploy_plan_make(struct deploy_plan *p, const struct deployment *d, const struct kv_txn_entry *marker,
-                     const struct kv_listing *stored, uint64_t now_ms)
+int deploy_plan_make(struct deploy_plan *p, const struct deployment *d, const struct kv_listing *stored,
+                     uint64_t now_ms)
 {
     int rc = KV_OK;
     for (size_t in_file = 0, listed = 0;
@@ -217,7 +255,7 @@ int deploy_plan_make(struct deploy_plan *p, const struct deployment *d, const st
         }
         rc = plan_key(p, key, wanted, entry);
     }
-    if (rc == KV_OK && p->draft.writes.len)
-        rc = plan_marker(&p->draft, marker);
+    for (uint32_t i = 0; rc == KV_OK && p->draft.writes.len && i < d->marker_count; i++)
+        rc = plan_marker(&p->draft, &d->markers[i]);
     return rc ? rc : check_fit(&p->draft);
 }

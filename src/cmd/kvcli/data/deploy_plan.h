@@ -2,8 +2,15 @@
  *
  * The transaction has a condition on every listed key and on every new key, and writes only the differences. No condition can
  * exclude a key that nobody has named, so two deployments that only add keys would both commit, and leave the union of their
- * files. Every transaction therefore also writes the prefix's *marker*, on condition that nobody has written it since before the
- * listing. The marker's value has already expired, so no reader sees it, but its version stays for at least a minute.
+ * files. Deployments therefore also conflict on *markers*, which work like the intention locks of a hierarchy. A marker is a key that
+ * is only ever deleted. No reader sees it, but the version of its tombstone stays for at least a minute.
+ *
+ *                               PREFIX.replace-marker    PREFIX.replace-below
+ *     the deployed prefix       watched and deleted      watched
+ *     each shorter prefix       watched                  deleted
+ *
+ * A watched marker must still have the version that it had before the listing. Two deployments thus conflict if one's prefix
+ * contains the other's, whereas those of sibling prefixes only take turns.
  *
  * A lock and the keys of its queue are left out, whether they are stored or in the file. Their versions change all the time, and
  * a transaction cannot follow the rules of client/lock/spare.h. */
@@ -13,7 +20,11 @@
 #include "kv_prefix.h"
 #include "report/txn_draft.h"
 
-#define DEPLOY_MARKER_SUFFIX ".replace-marker"
+struct deploy_marker {
+    struct kv_key key;
+    bool is_watched, is_deleted;
+    struct kv_stamp stamp; /* The caller sets it in a watched marker. */
+};
 
 struct deploy_record {
     struct bytes key, value;
@@ -25,15 +36,20 @@ struct deploy_record {
 struct deployment {
     struct bytes prefix;
     bool has_whole_keys; /* The keys of the file begin with the prefix. Otherwise it is put before them. */
-    struct bytes marker;
+    struct deploy_marker *markers;
+    uint32_t marker_count;
     /* Private. */
     struct arena arena;
     struct buf records;
     size_t value_bytes;
 };
 
-/* `prefix` is borrowed, and is not empty. The deployment needs deployment_deinit even after KV_E_NO_MEMORY. */
-int deployment_init(struct deployment *d, struct bytes prefix, bool has_whole_keys);
+/* Whether a prefix that ends with this byte can be deployed. The prefix shop also covers shop2/ and shopping, which would be deleted. */
+bool deploy_is_separator(uint8_t last);
+
+/* `prefix` is borrowed, and ends with a separator. The client may use only the keys that share its first `permitted_len` bytes. The
+ * deployment needs deployment_deinit even after KV_E_NO_MEMORY. */
+int deployment_init(struct deployment *d, struct bytes prefix, size_t permitted_len, bool has_whole_keys);
 void deployment_deinit(struct deployment *d);
 
 /* Copies a record of the file. Returns NULL, or why the record is refused. */
@@ -66,9 +82,9 @@ struct deploy_plan {
 void deploy_plan_init(struct deploy_plan *p);
 void deploy_plan_deinit(struct deploy_plan *p);
 
-/* Compares the file with a consistent listing of the prefix. `marker` is the result of a linearizable read that ended before the
- * listing began. A failure, such as KV_E_TOO_LARGE, sets p->draft.error. */
-int deploy_plan_make(struct deploy_plan *p, const struct deployment *d, const struct kv_txn_entry *marker,
-                     const struct kv_listing *stored, uint64_t now_ms);
+/* Compares the file with a consistent listing of the prefix. The watched markers were read linearizably before that listing began.
+ * A failure, such as KV_E_TOO_LARGE, sets p->draft.error. */
+int deploy_plan_make(struct deploy_plan *p, const struct deployment *d, const struct kv_listing *stored,
+                     uint64_t now_ms);
 
 #endif

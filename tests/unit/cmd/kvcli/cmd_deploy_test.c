@@ -21,7 +21,7 @@ static uint32_t stored_count;
 
 static int setup(void **state)
 {
-    assert_int_equal(deployment_init(&file, bytes_str("p/"), false), KV_OK);
+    assert_int_equal(deployment_init(&file, bytes_str("p/"), 0, false), KV_OK);
     deploy_plan_init(&plan);
     stored_count = 0;
     return 0;
@@ -54,31 +54,23 @@ static void store(const char *key, const char *value, uint64_t expires_ms)
 static int make(void)
 {
     (void)deployment_finish(&file, NOW_MS);
-    const struct kv_txn_entry marker = {.key = {file.marker.data, file.marker.len}, .stamp = {7, 7}};
-    return deploy_plan_make(&plan, &file, &marker,
-                            &(struct kv_listing){.count = stored_count, .entries = stored}, NOW_MS);
+    for (uint32_t i = 0; i < file.marker_count; i++)
+        file.markers[i].stamp = (struct kv_stamp){7, 7};
+    return deploy_plan_make(&plan, &file, &(struct kv_listing){.count = stored_count, .entries = stored},
+                            NOW_MS);
 }
 
-/* A condition is KEY@ for a version and KEY! for absence. A write is KEY=VALUE or -KEY. Exactly the transactions
- * that write end with the marker, which is checked and left out here. */
-static void expect(const char *wanted)
+/* A condition is KEY@ for a version, KEY! for absence, and KEY? for an absence without a write. A write is KEY=VALUE or -KEY. */
+static void expect_txn(struct kv_txn txn, const char *wanted)
 {
-    assert_int_equal(make(), KV_OK);
-    struct kv_txn txn = txn_draft_view(&plan.draft);
-    if (txn.write_count) {
-        const struct kv_txn_condition *c = &txn.conditions[--txn.condition_count];
-        const struct kv_txn_write *w = &txn.writes[--txn.write_count];
-        assert_true(bytes_eq(bytes_of(c->key.data, c->key.len), bytes_str("p/.replace-marker")));
-        assert_true(bytes_eq(bytes_of(w->key.data, w->key.len), bytes_str("p/.replace-marker")));
-        assert_true(c->test == KV_TXN_STILL_ABSENT && c->stamp.hlc == 7);
-        assert_true(!w->remove && w->until && w->ttl_ms > 0 && w->ttl_ms < NOW_MS && txn.write_count > 0);
-    }
     struct buf text = {0};
     for (uint32_t i = 0; i < txn.condition_count; i++) {
         const struct kv_txn_condition *c = &txn.conditions[i];
-        assert_true(c->test == KV_TXN_ABSENT || (c->test == KV_TXN_VERSION && c->stamp.hlc == 7));
+        assert_true(c->test == KV_TXN_ABSENT || c->stamp.hlc == 7);
         (void)buf_printf(&text, "%.*s%c ", (int)c->key.len, (const char *)c->key.data,
-                         c->test == KV_TXN_ABSENT ? '!' : '@');
+                         c->test == KV_TXN_ABSENT    ? '!'
+                         : c->test == KV_TXN_VERSION ? '@'
+                                                     : '?');
     }
     (void)buf_printf(&text, "then");
     for (uint32_t i = 0; i < txn.write_count; i++) {
@@ -89,6 +81,40 @@ static void expect(const char *wanted)
     }
     assert_string_equal((const char *)text.data, wanted);
     buf_deinit(&text);
+}
+
+/* Leaves out the markers of the prefix p/, which end every transaction that writes. */
+static void expect(const char *wanted)
+{
+    assert_int_equal(make(), KV_OK);
+    struct kv_txn txn = txn_draft_view(&plan.draft);
+    if (txn.write_count) {
+        txn.condition_count -= 2;
+        txn.write_count -= 1;
+    }
+    expect_txn(txn, wanted);
+}
+
+static void expect_markers(const char *prefix, size_t permitted_len, const char *wanted)
+{
+    deployment_deinit(&file);
+    assert_int_equal(deployment_init(&file, bytes_str(prefix), permitted_len, false), KV_OK);
+    assert_null(add("k", "1", 0));
+    assert_int_equal(make(), KV_OK);
+    expect_txn(txn_draft_view(&plan.draft), wanted);
+}
+
+static void overlapping_prefixes_share_markers(void **state)
+{
+    expect_markers("a/b/", 0,
+                   "a/b/k! a/.replace-marker? a/.replace-below! a/b/.replace-marker? a/b/.replace-below? "
+                   "then a/b/k=1 -a/.replace-below -a/b/.replace-marker");
+}
+
+static void markers_stay_within_the_permitted_prefix(void **state)
+{
+    expect_markers("a/b/", strlen("a/b"),
+                   "a/b/k! a/b/.replace-marker? a/b/.replace-below? then a/b/k=1 -a/b/.replace-marker");
 }
 
 static void only_differences_are_written(void **state)
@@ -175,8 +201,8 @@ static void add_numbered(int count, int digits)
 
 static void too_many_records_or_writes_are_refused(void **state)
 {
-    add_numbered(KV_TXN_LARGE_KEYS_MAX - 1, 5);
-    assert_non_null(strstr(add("x", "", 0), "9,999"));
+    add_numbered(KV_TXN_LARGE_KEYS_MAX - 2, 5);
+    assert_non_null(strstr(add("x", "", 0), "10,000"));
     assert_int_equal(make(), KV_E_TOO_LARGE);
     assert_non_null(strstr(plan.draft.error, "5000"));
 }
@@ -194,6 +220,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(only_differences_are_written, setup, teardown),
         cmocka_unit_test_setup_teardown(an_equal_prefix_is_not_written, setup, teardown),
         cmocka_unit_test_setup_teardown(an_addition_writes_no_other_key, setup, teardown),
+        cmocka_unit_test_setup_teardown(overlapping_prefixes_share_markers, setup, teardown),
+        cmocka_unit_test_setup_teardown(markers_stay_within_the_permitted_prefix, setup, teardown),
         cmocka_unit_test_setup_teardown(a_ttl_is_a_difference, setup, teardown),
         cmocka_unit_test_setup_teardown(locks_and_their_queues_are_left_out, setup, teardown),
         cmocka_unit_test_setup_teardown(keys_must_fit_the_option, setup, teardown),
