@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "kv_error.h"
+#include "net/tls/revocation.h"
 #include "server/shell/shell.h"
 
 /* A node under its own name, or a client. */
@@ -95,10 +96,27 @@ static void answer(struct conn *c, const struct message *m, uint64_t cluster, co
         conn_close_when_flushed(c);
 }
 
+/* The members give a revoked node no access list, so it would admit clients that have lost their access since. Its operator can still
+ * ask it with the node's own certificate. */
+static bool turns_client_away(struct shell *s, struct conn *c, const struct identity *who)
+{
+    static const char TEXT[] = "this node's certificate is revoked, so it serves no client";
+    if (who->role == IDENTITY_MEMBER || !tls_own_is_rejected(s->options.keys))
+        return false;
+    shell_complain_about(s, c, "not_let_in", KV_E_UNAVAILABLE, TEXT);
+    conn_send(c, &(struct message){.type = MSG_REFUSED,
+                                   .cluster = node_cluster_hash(s->node),
+                                   .refused = {.status = KV_E_NO_NODE, .text = TEXT}});
+    conn_close_when_flushed(c);
+    return true;
+}
+
 bool access_allows(struct shell *s, struct conn *c, const struct message *m)
 {
     char text[480];
     const struct identity *who = c->stream.tls ? tls_peer(c->stream.tls) : NULL;
+    if (who && turns_client_away(s, c, who))
+        return false;
     if (!who || (c->member && m->type != MSG_HELLO && m->type != MSG_WELCOME) || may(who, c, m))
         return true;
     snprintf(text, sizeof text, "the certificate of %s (role %s%s%s) does not permit this %s message",

@@ -113,6 +113,14 @@ check "and stores it" same_list 2
 must cluster add
 exits "so has a node that joins" 7 revoked kvcli --tls-dir "$CA/laptop" --via "$(kvcli status --tsv | awk '$1 == "n4" { print $3 }')" get a
 
+# The members give a revoked node no list, so it cannot know who else has lost access.
+must certs client visitor --role write
+cp -a "$CA/visitor" "$TMP/visitor"
+must certs revoke n3 visitor
+soon_exits "a revoked node serves no client" 7 "this node's certificate is revoked" \
+    kvcli --tls-dir "$TMP/visitor" --nodes "$(addr_of 3)" --via "$(addr_of 3)" get --local a
+check "and the others serve a client that lists it" kvcli --timeout "$DEADLINE_MS" put a 2
+
 must cluster down
 cp "$CA/authority.list" "$TMP/last"
 exits "a change without any member fails" 1 'nothing was changed' certs revoke admin
