@@ -296,7 +296,7 @@ renew_machine() {
             die "$INVITATION is older than the certificates that this machine uses; nothing was changed"
         [ "${INVITED[host]}" = "$HOST" ] || check_invited_host
         mapfile -t known < <(own_node && lines_of_list "${INVITED[seeds]},$SEEDS")
-        enrol "$(address_list "${known[@]}")"
+        enrol "$(address_list "${known[@]}")" "$(keys_of_node)/cert.pem"
         HOST=${GIVEN[address]:-${INVITED[host]}}
         [[ -n $before || $HOST != "$(source_ip "$(resolve "$(host_of "${SEEDS%%,*}")" | head -n 1)")" ]] || HOST=
         note_forwarding

@@ -14,6 +14,7 @@
 
 struct enrolment {
     const char *invitation; /* The directory of its credentials. */
+    const char *in_use;     /* The file of the node's present certificate, or NULL. */
     const char *machine, *password;
     struct key_pair keys[ENROLMENT_KEYS];
     const char *request, *grant;
@@ -37,6 +38,10 @@ static void make_request(struct enrolment *e, bool wants_admin)
         die("%s/cert.pem is not the certificate of an invitation", e->invitation);
     e->machine = text_of(bytes_of(invitation.who.name, (size_t)(suffix - invitation.who.name)));
     must(buf_printf(&request, ENROLMENT_FIRST_LINE "%s", certificate));
+    struct certificate present;
+    const char *pem = e->in_use ? read_file_if_any(e->in_use) : NULL;
+    if (pem && certificate_read(bytes_str(pem), &present))
+        must(buf_printf(&request, "since = %lld\n", (long long)present.begin_s));
     if (wants_admin) {
         e->password = new_password();
         must(buf_printf(&request, "user = %s\n",
@@ -125,12 +130,14 @@ static const char *granted_addresses(const struct enrolment *e)
 
 int cmd_enrol(const struct options *o)
 {
-    struct enrolment e = {.invitation = o->words[0]};
+    struct enrolment e = {.invitation = o->words[0], .in_use = o->word_count > 1 ? o->words[1] : NULL};
     if (!o->out || (!o->local && !o->nodes))
         wrong("enrol needs --out, and either --nodes or --local");
     make_directory(o->out);
     make_request(&e, o->admin);
     (o->local ? ask_locally : ask_members)(&e, o);
+    if (settings_find(e.grant, "remedy").len)
+        die("%s; %s", text_of(settings_find(e.grant, "refused")), text_of(settings_find(e.grant, "remedy")));
     if (settings_find(e.grant, "refused").len)
         die("%s; write a new one on the first machine with: gureum invite %s",
             text_of(settings_find(e.grant, "refused")), e.machine);

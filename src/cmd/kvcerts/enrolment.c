@@ -40,6 +40,14 @@ static bool is_well_formed(const char *request, const char *machine, const char 
             strcmp(user.who.name, text("%s" ADMIN_SUFFIX, machine)) == 0);
 }
 
+/* A survivor's data directory belongs to the old cluster, which would run beside the rebuilt one under the same name. */
+static bool has_survived_rebuild(const struct authority *a, const char *request)
+{
+    const char *since = text_of(settings_find(request, "since"));
+    return *since && strtoll(since, NULL, 10) <
+                         strtoll(authority_get(a, ACCESS_REBUILT, ACCESS_REBUILT_NAME), NULL, 10);
+}
+
 static const char *issue(struct authority *a, struct ca_order order)
 {
     const char *certificate = register_issue(a, order);
@@ -55,6 +63,11 @@ struct grant enrolment_grant(struct authority *a, const struct cluster *c, const
     const char *machine = why ? NULL : register_machine_of(a, invitation.who.name);
     if (!machine || !is_well_formed(request, machine, user_line))
         return (struct grant){.text = text("refused = %s\n", why ? why : "the request is malformed")};
+    if (has_survived_rebuild(a, request))
+        return (struct grant){
+            .text = "refused = this machine has the data of the cluster from before it was rebuilt\n"
+                    "remedy = nothing was changed. To delete that data, run 'gureum clean --force' here, "
+                    "with --service for a service. Then join with the same invitation\n"};
     const char *terms = words_rest(authority_get(a, ACCESS_INVITATION, invitation.serial));
     uint32_t days = (uint32_t)strtoul(terms, NULL, 10);
     authority_set(a, ACCESS_MACHINE, machine, words_rest(terms));

@@ -5,9 +5,11 @@
  * machine while an invitation is open. `serve` issues the certificates, and then revokes the invitation.
  *
  * A request is signed text. It has the public keys of the node and the gateway, and the invitation's certificate. If the
- * operator wants a client file, it has a third key and the setting `user`.
+ * operator wants a client file, it has a third key and the setting `user`. A machine that renews its certificates also states
+ * when its present one began, in the setting `since`.
  *
- * A grant has a certificate for each key, and the addresses for the client file; or else the setting `refused`. */
+ * A grant has a certificate for each key, and the addresses for the client file; or else the setting `refused`, and
+ * `remedy` if a new invitation would not help. */
 #ifndef CMD_KVCERTS_ENROLMENT_H
 #define CMD_KVCERTS_ENROLMENT_H
 

@@ -201,7 +201,7 @@ static const struct command COMMANDS[] = {
     {"serve", cmd_serve, 0, 0, NULL},
     {"pack", cmd_pack, 1, INT_MAX, "INVITATION_DIR SETTING..."},
     {"unpack", cmd_unpack, 1, 1, "FILE --out DIR"},
-    {"enrol", cmd_enrol, 1, 1, "INVITATION_DIR --out DIR"},
+    {"enrol", cmd_enrol, 1, 2, "INVITATION_DIR [CERTIFICATE_IN_USE] --out DIR"},
 };
 
 static void check_usage(const struct command *c, const struct options *o)

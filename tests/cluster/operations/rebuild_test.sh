@@ -60,7 +60,7 @@ mkdir "$DIR/n3/second" && cp -a "$TMP/authority" "$DIR/n3/second/"
 exits "host refuses while the old cluster answers" 1 'still answers at kv' gureum 3 host --dir second --ports 7610,6389,8090
 check "and leaves the saved authority as it was" diff -r "$TMP/authority" "$DIR/n3/second/authority"
 cp -a "$(home 2)/etc/keys/n2" "$TMP/lost-keys"
-must at_once '1:clean --force' '2:clean --force' '3:clean --force'
+must at_once '1:clean --force' '2:clean --force' '3:down'
 
 # rebuild AUTHORITY OPTION...
 rebuild() { rm -rf "$(home 1)" && mkdir "$(home 1)" && cp -a "$1" "$(home 1)/authority" && gureum 1 host --name n1 --address kv1,lb.example.org "${@:2}"; }
@@ -77,6 +77,15 @@ check "and can be granted again" as late get greeting
 matches "the gateway has had the users before it listened" 'event=access_list .*event=listening' "$(<"$(home 1)/gateway.log")"
 exits "an old machine is revoked" 7 revoked on 0 kvcli --tls-dir "$TMP/lost-keys" -n kv1:7600 get greeting
 check "host has given the gateway a second name" on 0 curl -fsS --cacert "$TMP/authority/authority.pem" --connect-to ::kv1: https://lb.example.org:8080/healthz
+must gureum 1 invite n3=kv3
+give n3 3
+exits "a survivor is not renewed, because it would revive the old cluster" 1 'before it was rebuilt.*clean --force' gureum 3 join n3.invite
+must gureum 3 clean --force
+exits "without its data, it joins with the same invitation" 0 'the cluster has 2 members' gureum 3 join n3.invite
+must gureum 1 invite n3
+give n3 3
+exits "and can then be renewed" 0 'installed the new certificates' gureum 3 join n3.invite
+must gureum 3 leave --force
 must released 1 invite n1
 must released 1 join n1.invite
 check "for a downgrade, a renewal with 0.8.0 puts the users into a file" grep -q ^shop: "$(home 1)/etc/keys/users"

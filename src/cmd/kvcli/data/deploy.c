@@ -116,8 +116,9 @@ static void on_listing(const struct kv_listing *stored, void *arg)
     }
     int rc = deploy_plan_make(&d->plan, d->file, stored, kv_time_ms(d->cli->kv));
     if (rc != KV_OK)
-        (void)fail(d, rc, "the changes do not fit into one transaction: ", d->plan.draft.error,
-                   "nothing was changed. Divide the file by longer prefixes");
+        (void)fail(
+            d, rc, "the changes do not fit into one transaction: ", d->plan.draft.error,
+            "nothing was changed. --replace adds a few keys of its own. Divide the file by longer prefixes");
     else if (d->plan.blocked.len)
         (void)fail_at_key(d, KV_E_WRONG_TYPE, "", d->plan.blocked,
                           " is a lock, which the file would overwrite; nothing was changed. Rename the key "
