@@ -8,6 +8,7 @@ from __future__ import annotations
 import enum
 import functools
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -18,12 +19,11 @@ from typing import Sequence
 from assignment import TOP
 from limits import OUTPUT_MB, Outcome, Workload, run_limited
 
-# The whole of /usr would be too much, because the repository or the submissions may be in /usr/src.
-SYSTEM_PATHS = [*(f"{prefix}/{name}" for prefix in ("", "/usr", "/usr/local")
-                  for name in ("bin", "include", "lib", "lib64", "libexec")),
+# The whole of a prefix would be too much, because the repository or the submissions may be in /usr/src.
+PREFIX_FOLDERS = ("bin", "include", "lib", "lib64", "libexec")
+SYSTEM_PATHS = [*(f"{prefix}/{name}" for prefix in ("", "/usr", "/usr/local") for name in PREFIX_FOLDERS),
                 "/etc/alternatives", "/etc/ld.so.cache", str(TOP / ".deps")]
 UNPACKED_PROGRAMS = TOP / ".deps" / "run"
-ENVIRONMENT = {"PATH": f"{UNPACKED_PROGRAMS}:/usr/local/bin:/usr/bin:/bin", "LC_ALL": "C.UTF-8"}
 APPARMOR_RESTRICTION = Path("/proc/sys/kernel/apparmor_restrict_unprivileged_userns")
 APPARMOR_ADVICE = """
 AppArmor restricts user namespaces here, as on Ubuntu 24.04. Load its profile for bubblewrap:
@@ -37,6 +37,28 @@ def find_program(name: str) -> str | None:
 
 
 @functools.cache
+def _compiler() -> Path:
+    return Path(find_program("gcc") or "/usr/bin/gcc").absolute()
+
+
+@functools.cache
+def _system_paths() -> tuple[str, ...]:
+    """A system whose own GCC is too old has the compiler under another prefix, often behind a script."""
+    search = subprocess.run([_compiler(), "-print-search-dirs"], env={**os.environ, "LC_ALL": "C"}, capture_output=True,
+                            text=True, check=False).stdout if _compiler().exists() else ""
+    paths = list(SYSTEM_PATHS)
+    for prefix, target in re.findall(r"(?m)^install: (.+)/lib\w*/gcc/([^/]+)/[^/]+/$", search):
+        paths += [os.path.normpath(f"{prefix}/{name}") for name in (*PREFIX_FOLDERS, target)]
+    if not any(_compiler().is_relative_to(path) for path in paths):
+        paths.append(str(_compiler()))
+    return tuple(dict.fromkeys(paths))
+
+
+def _environment() -> dict[str, str]:
+    return {"PATH": f"{UNPACKED_PROGRAMS}:{_compiler().parent}:/usr/local/bin:/usr/bin:/bin", "LC_ALL": "C.UTF-8"}
+
+
+@functools.cache
 def _temporary_folder() -> tuple[str, ...]:
     """A tmpfs takes memory that belongs to no process. An old bubblewrap cannot limit it, so /tmp is then read-only."""
     usage = subprocess.run([find_program("bwrap") or "bwrap", "--help"], capture_output=True, check=False).stdout
@@ -46,7 +68,7 @@ def _temporary_folder() -> tuple[str, ...]:
 def _confined(command: list[str], readable: Sequence[Path], writable: Sequence[Path]) -> list[str]:
     words = [find_program("bwrap") or "bwrap", "--unshare-all", "--die-with-parent", "--cap-drop", "ALL",
              "--proc", "/proc", "--dev", "/dev", *_temporary_folder(), "--dir", str(TOP), "--chdir", str(TOP)]
-    for option, paths in (("--ro-bind-try", SYSTEM_PATHS), ("--ro-bind", readable), ("--bind", writable)):
+    for option, paths in (("--ro-bind-try", _system_paths()), ("--ro-bind", readable), ("--bind", writable)):
         for path in paths:
             words += [option, str(path), str(path)]
     # Bubblewrap does not wait for its own init process, which loses the CPU time. The command cannot be process 1
@@ -61,8 +83,8 @@ def why_unavailable() -> str:
         return "bubblewrap is not installed; scripts/deps.sh --teaching installs it"
     if not Path("/proc/thread-self/children").exists():
         return "the kernel lacks CONFIG_PROC_CHILDREN, which the limits in a sandbox need"
-    done = subprocess.run(_confined(["true"], [], []), env=ENVIRONMENT, stdin=subprocess.DEVNULL, capture_output=True,
-                          text=True, errors="replace", check=False)
+    done = subprocess.run(_confined(["true"], [], []), env=_environment(), stdin=subprocess.DEVNULL,
+                          capture_output=True, text=True, errors="replace", check=False)
     if done.returncode == 0:
         return ""
     reason = done.stderr.strip() or f"bwrap exited with status {done.returncode}"
@@ -87,6 +109,6 @@ class Sandbox(enum.Enum):
         if self is Sandbox.NONE:
             return run_limited(command, workload, cpu_seconds, {**os.environ, **variables}, writable)
         outcome = run_limited(_confined(command, readable, [writable]), workload, cpu_seconds,
-                              {**ENVIRONMENT, "TMPDIR": str(writable), **variables}, writable)
+                              {**_environment(), "TMPDIR": str(writable), **variables}, writable)
         fatal_signal = outcome.status - 128  # Bubblewrap reports a signal as a shell does.
         return replace(outcome, status=-fatal_signal) if 0 < fatal_signal < signal.SIGRTMIN else outcome
