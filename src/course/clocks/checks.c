@@ -438,7 +438,7 @@ const struct check assignment_checks[] = {
      .scenario = &scenario_deleted_while_away},
     {STAGE_SCENARIOS, "clock_runs_ahead",
      "When a fast physical clock is corrected, the current time must not go back with it.",
-     .scenario = &scenario_clock_runs_ahead},
+     .scenario = &scenario_clock_runs_ahead, .seeds = 3},
     {STAGE_SCENARIOS, "clock_jumps_back",
      "A restarted node receives its saved time. No received timestamp may take the clock back.",
      .scenario = &scenario_clock_jumps_back},
