@@ -274,7 +274,7 @@ const struct check assignment_checks[] = {
     {STAGE_SEEDS, "crashes_and_partitions",
      "Every version that a client has seen must be on a majority of the replicas. In the diagram, find the "
      "answer that came before that was so.",
-     .run = crashes_and_partitions, .seeds = 15},
+     .run = crashes_and_partitions, .seeds = 25},
 
     {STAGE_BUDGET, "reads_without_repair",
      "A read needs no WRITE if a majority already has the newest version.", .run = reads_without_repair},
