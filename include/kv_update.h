@@ -45,6 +45,9 @@ enum kv_what {
     KV_APPEND, /* `value`, within the limit of values */
     KV_EXPIRE, /* the value stays, for another `ttl_ms`. KV_E_NOT_FOUND: there is nothing */
     KV_READ,   /* nothing, in its turn */
+    /* Like KV_ADD, but a key that this addition creates gets `ttl_ms`. An existing key keeps its TTL, or its lack of one. Unless
+     * `ttl_ms` is 0 or KV_TTL_KEEP, the request fails with KV_E_UNSUPPORTED while a member runs a release before 0.9.0. */
+    KV_ADD_WITH_TTL,
 };
 
 struct kv_update {

@@ -21,12 +21,14 @@ enum update_what {
     /* Confirms the put whose row the request carries. With UPDATE_IF_PRESENT the put may have been chosen, so it is
      * applied again only if nobody has read it. `number` is the clock value at which the request expires. */
     UPDATE_PUT,
+    /* An UPDATE_ADD whose TTL applies if it creates the key. It is a verb of its own because 0.8.0 would ignore the TTL. */
+    UPDATE_ADD_WITH_TTL,
     UPDATE_SWEEP, /* Only within a node: see updates_sweep. */
 };
 
 static inline bool update_is_lock_verb(uint8_t what)
 {
-    return what >= UPDATE_LOCK && what != UPDATE_PUT;
+    return what >= UPDATE_LOCK && what != UPDATE_PUT && what != UPDATE_ADD_WITH_TTL;
 }
 
 /* These verbs never wait for a lock. */

@@ -31,7 +31,7 @@ static struct update update_decode(struct decoder *d, const Gureum__Update *b)
     }
     return (struct update){
         .condition = wire_take_u8(d, b->condition, UPDATE_IF_STAMP),
-        .what = wire_take_u8(d, b->what, UPDATE_PUT),
+        .what = wire_take_u8(d, b->what, UPDATE_ADD_WITH_TTL),
         .before = b->before != 0,
         .checks_type = b->checks_type != 0,
         .collection_max_bytes = b->collection_max_bytes,

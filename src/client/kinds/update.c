@@ -12,20 +12,28 @@ static int check(struct client *c, const struct client_order *o)
         return client_refuse(c, KV_E_INVALID, "the update is NULL");
     if (u->ttl_ms != KV_TTL_KEEP && client_check_ttl(c, o->request, u->ttl_ms) != KV_OK)
         return KV_E_INVALID;
-    if (u->condition < KV_ALWAYS || u->condition > KV_IF_STAMP || u->what < KV_SET || u->what > KV_READ)
+    if (u->condition < KV_ALWAYS || u->condition > KV_IF_STAMP || u->what < KV_SET ||
+        u->what > KV_ADD_WITH_TTL)
         return client_refuse(c, KV_E_INVALID, "the update has an invalid condition or operation");
     return KV_OK;
 }
 
+/* An addition without a TTL uses the verb that every release knows. */
+static uint8_t verb_of(const struct kv_update *u)
+{
+    static const uint8_t VERBS[] = {UPDATE_SET,    UPDATE_REMOVE, UPDATE_ADD,         UPDATE_APPEND,
+                                    UPDATE_EXPIRE, UPDATE_READ,   UPDATE_ADD_WITH_TTL};
+    bool has_ttl = u->ttl_ms && u->ttl_ms != KV_TTL_KEEP;
+    return u->what == KV_ADD_WITH_TTL && !has_ttl ? UPDATE_ADD : VERBS[u->what];
+}
+
 int update_init(struct client *c, struct client_request *r, const struct client_order *o)
 {
-    static const uint8_t WHATS[] = {UPDATE_SET,    UPDATE_REMOVE, UPDATE_ADD,
-                                    UPDATE_APPEND, UPDATE_EXPIRE, UPDATE_READ};
     const struct kv_update *u = o->update;
     r->flags &= ~(uint32_t)KV_STRICT; /* The round is linearizable anyway. */
     r->update.change = (struct update){
         .condition = (uint8_t)u->condition,
-        .what = WHATS[u->what],
+        .what = verb_of(u),
         .before = u->before,
         .checks_type = (r->flags & KV_CHECK_TYPE) != 0,
         .stamp = {u->stamp.hlc, u->stamp.origin},
@@ -45,6 +53,18 @@ int update_init(struct client *c, struct client_request *r, const struct client_
     if (r->flags & KV_UNTIL && u->ttl_ms != KV_TTL_KEEP)
         r->row.expires_hlc = hlc_from_ms(u->ttl_ms);
     return rc;
+}
+
+/* A node of 0.8.0 would close the connection, which would leave the outcome of all its requests unknown. */
+static int objection(const struct client *c, struct client_request *r, const struct client_node *p)
+{
+    if (r->update.change.what != UPDATE_ADD_WITH_TTL || p->release >= RELEASE(0, 9, 0))
+        return keyed_objection(c, r, p);
+    r->unsupported = arena_printf(
+        &r->arena,
+        "an increment with a TTL needs Gureum 0.9.0 or later on every member, but %s runs 0.8.0; upgrade it",
+        client_node_name(p));
+    return KV_E_UNSUPPORTED;
 }
 
 void update_fill_round(const struct client *c, uint64_t now_us, const struct client_request *r,
@@ -109,9 +129,10 @@ void update_finish(struct client *c, uint64_t now_us, struct client_request *r)
 {
     struct kv_result *out = &r->done.result;
     bool is_refused = out->status == KV_E_INVALID && out->coordinator; /* A proposer has answered so. */
-    if (is_refused && r->update.change.what == UPDATE_ADD)
+    uint8_t verb = r->update.change.what;
+    if (is_refused && (verb == UPDATE_ADD || verb == UPDATE_ADD_WITH_TTL))
         out->message = "the value is not an integer, or the result overflows 64 bits; nothing was changed";
-    else if (is_refused && r->update.change.what == UPDATE_APPEND && r->update.change.checks_type)
+    else if (is_refused && verb == UPDATE_APPEND && r->update.change.checks_type)
         out->message = "the key holds a collection, to which nothing can be appended; nothing was changed";
     else if (out->status == KV_E_BUSY)
         out->message = "transactions kept the key locked until the timeout; nothing was changed";
@@ -140,7 +161,7 @@ const struct request_kind UPDATE_REQUEST = {
     .rules = {.route = ROUTE_PROPOSER, .repeat = REPEAT_DEDUPLICATED, .effect = EFFECT_WRITES},
     .check = check,
     .init = update_init,
-    .objection = keyed_objection,
+    .objection = objection,
     .fill = fill,
     .judge = judge,
     .finish = finish,

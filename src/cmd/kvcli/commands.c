@@ -55,10 +55,14 @@ const struct cli_command CLI_COMMANDS[] = {
     {.name = "add",
      .arguments = "KEY N",
      .summary = "Add N to a counter and print the sum.",
-     .help = "The addition is linearizable. A missing key counts as 0, and N may be negative. For a counter "
-             "that also works during a network partition, see kvcli help counter.",
+     .help =
+         "The addition is linearizable. A missing key counts as 0, and N may be negative. --ttl applies only "
+         "if the addition creates the key, so an existing key keeps its TTL, or its lack of one. For a "
+         "counter "
+         "that also works during a network partition, see kvcli help counter.",
      .least = 2,
      .most = 2,
+     .options = OPT_TTL,
      .run = cmd_add},
     {.name = "txn",
      .arguments = "CLAUSE... | @FILE | -",

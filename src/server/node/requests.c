@@ -126,7 +126,7 @@ static bool sets_expiry(const struct msg_request *q)
 {
     if (q->op == OP_UPDATE && q->update.ttl_ms && q->update.ttl_ms != UPDATE_TTL_KEEP)
         return q->update.what == UPDATE_SET || q->update.what == UPDATE_EXPIRE ||
-               q->update.what == UPDATE_LOCK;
+               q->update.what == UPDATE_LOCK || q->update.what == UPDATE_ADD_WITH_TTL;
     return (q->op == OP_PUT || q->op == OP_UPDATE) && q->row.expires_hlc;
 }
 
@@ -148,6 +148,13 @@ static bool refuses_expiry(struct node *n, const struct inbound *c, const struct
     return obstacle != NULL;
 }
 
+/* Any member may be the key's proposer. A member that forwards the request has made this check already. */
+static bool refuses_new_verb(struct node *n, const struct inbound *c, const struct message *m)
+{
+    return !c->member && m->request.op == OP_UPDATE && m->request.update.what == UPDATE_ADD_WITH_TTL &&
+           support_refuses(n, c->id, m->id, RELEASE(0, 9, 0), "an increment with a TTL");
+}
+
 /* Whether a strict put should go to its proposer instead of being offered. A round cannot wait for more than a majority. */
 static bool advises_round(const struct node *n, const struct msg_request *q)
 {
@@ -167,7 +174,7 @@ static void request(struct node *n, struct inbound *c, struct message *m)
     struct endpoint from = to_conn(c->id);
     struct msg_request *q = &m->request;
     int rc = admit(n, c, m);
-    if (rc == KV_OK && refuses_expiry(n, c, m))
+    if (rc == KV_OK && (refuses_new_verb(n, c, m) || refuses_expiry(n, c, m)))
         return;
     if (rc == KV_OK)
         rc = check_request(n, q);

@@ -232,3 +232,38 @@ static void expired_put_beside_lock(struct run *r)
     sim_kv_destroy(w.kv);
 }
 SCENARIO(expired_put_beside_lock, NODES, "a put displaces a lock that cannot be resolved, and then expires");
+
+static void expect_sum(struct run *r, struct writer *w, uint32_t node, const char *sum, const char *claim)
+{
+    struct kv_update add = {.what = KV_ADD_WITH_TTL, .number = 1, .ttl_ms = 10 * TTL_MS};
+    expect(r, writer_update(r, w, node, add) == KV_OK && strcmp(w->value, sum) == 0, claim);
+}
+
+static void increment_starts_ttl(struct run *r)
+{
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    uint32_t homes[PREFERENCE_MAX];
+    places_of(r, "k", homes);
+    rest(r, 3000);
+    expect_sum(r, &w, homes[1], "1", "an increment creates the key");
+    crash(r, homes[0]);
+    rest(r, 6 * TTL_MS);
+    expect_sum(r, &w, homes[2], "2", "another proposer continues the count");
+    start(r, homes[0]);
+    rest(r, 5 * TTL_MS);
+    expect_sum(r, &w, homes[0], "1",
+               "the second increment has not extended the TTL, and an expired key counts as absent");
+    rest(r, 11 * TTL_MS);
+    expect(r, writer_update(r, &w, homes[1], (struct kv_update){.what = KV_READ}) == KV_E_NOT_FOUND,
+           "the new key expires too");
+    expect(r,
+           writer_update(r, &w, homes[1],
+                         (struct kv_update){.what = KV_ADD, .number = 1, .ttl_ms = TTL_MS}) == KV_OK,
+           "a plain addition creates the key");
+    expect_sum(r, &w, homes[1], "2", "an increment finds the permanent key");
+    rest(r, 11 * TTL_MS);
+    expect_sum(r, &w, homes[2], "3", "neither addition has given the key a TTL");
+    sim_kv_destroy(w.kv);
+}
+SCENARIO(increment_starts_ttl, NODES,
+         "only the increment that creates a key sets its TTL, also when proposers change");

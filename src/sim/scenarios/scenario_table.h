@@ -181,6 +181,7 @@
     X(key_expires_during_listing)    \
     X(field_at_paused_gateway)       \
     X(expiry_between_two_keys)       \
+    X(increment_starts_ttl)          \
     X(write_after_unordered_put)     \
     X(slow_txn_beside_put)           \
     X(refused_write_comes_late)      \

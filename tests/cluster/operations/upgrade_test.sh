@@ -52,6 +52,7 @@ for i in 1 2 3 4 5 6; do
     equals "n$i runs today's kvd" "$(readlink -f "$KV_BIN/kvd")" "$(readlink "/proc/$(pid_of "$i")/exe")"
     [ "$i" != 1 ] || for node in n1 n2; do
         exits "$node refuses a range while members are old" 6 'needs Gureum 0.9.0 or later' new --via $node scan key --sort
+        exits "$node refuses an increment with a TTL" 6 'needs Gureum 0.9.0 or later' new --via $node add window 1 --ttl 600
     done
     exits "n$i: the old kvcli reads what the new one wrote" 0 "^while n$i was away\$" old --via "n$i" get "new$i"
     exits "n$i: and the other way round" 0 "^while n$i was away\$" new --via "n$((i % 6 + 1))" get "old$i"
@@ -61,6 +62,7 @@ done
 soon "the join ends when all are of today" 60 phase_is stable
 for i in 1 2 3 4 5 6; do soon "the watcher has the write that n$i missed" 30 has_reported put "old$i"; done
 soon_exits "ranges work when all are of today" 0 '^key999.*--after key999$' new scan key --reverse --limit 1
+soon_exits "so does an increment with a TTL, and the refused ones have not counted" 0 '^1$' new add window 1 --ttl 600
 kill "$watcher"
 equals "with n6" 6 "$(new ring --tsv | wc -l)"
 more 100 "$TMP/a.jsonl"

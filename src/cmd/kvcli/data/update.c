@@ -30,7 +30,7 @@ static int ask(struct cli *cli, const struct kv_update *update, struct kv_result
         !collection_is_root(bytes_of(update->value, update->value_len)))
         request.flags |= KV_PAGED;
     kv_update_wait(kv, cli->key.data, cli->key.len, update, &request, r);
-    return cli_finish(cli, r, update->what == KV_ADD);
+    return cli_finish(cli, r, update->what == KV_ADD_WITH_TTL);
 }
 
 bool cli_has_condition(const struct cli *cli)
@@ -61,7 +61,7 @@ int cli_change_if(struct cli *cli, struct kv_update *update)
 
 int cmd_add(struct cli *cli)
 {
-    struct kv_update update = {.what = KV_ADD};
+    struct kv_update update = {.what = KV_ADD_WITH_TTL, .ttl_ms = cli->ttl_ms};
     struct kv_result r;
     if (!cli_parse_integer(cli->argv[2], INT64_MIN, INT64_MAX, &update.number))
         return cli_usage(cli, "'%s' is not a 64-bit integer", cli->argv[2]);

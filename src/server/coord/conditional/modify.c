@@ -132,14 +132,16 @@ static int replace(struct modify_base *base, struct blob *payload, size_t len, u
     return KV_OK;
 }
 
-static int add(struct modify_base *base, int64_t number)
+/* `first_expires_hlc` applies only if the addition creates the key. */
+static int add(struct modify_base *base, int64_t number, uint64_t first_expires_hlc)
 {
     char text[NUMBER_MAX_BYTES + 2];
     int64_t sum;
     if (!take_number(base, &sum) || ckd_add(&sum, sum, number))
         return KV_E_INVALID;
     size_t len = (size_t)snprintf(text, sizeof text, "%lld", (long long)sum);
-    return replace(base, blob_copy(bytes_of(text, len)), len, base->there ? base->row.expires_hlc : 0);
+    return replace(base, blob_copy(bytes_of(text, len)), len,
+                   base->there ? base->row.expires_hlc : first_expires_hlc);
 }
 
 /* Rows that were made in this round have no stamp yet, and are raw. */
@@ -191,7 +193,8 @@ static int change(struct modify_base *base, const struct modify *c)
         return KV_OK;
     }
     case UPDATE_REMOVE: return base->there ? KV_OK : KV_E_NOT_FOUND;
-    case UPDATE_ADD: return add(base, u->number);
+    case UPDATE_ADD: return add(base, u->number, 0);
+    case UPDATE_ADD_WITH_TTL: return add(base, u->number, modify_expiry(base, c));
     case UPDATE_APPEND: return append(base, &c->row, u->checks_type);
     case UPDATE_EXPIRE:
         if (base->there)

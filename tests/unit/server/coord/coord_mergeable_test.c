@@ -97,6 +97,7 @@ static void conditional_writes_do_not_build_on_a_live_state(void **state)
     } cases[] = {
         {{.what = UPDATE_READ}, KV_OK, false},
         {{.what = UPDATE_ADD, .number = 1}, KV_E_WRONG_TYPE, false},
+        {{.what = UPDATE_ADD_WITH_TTL, .number = 1, .ttl_ms = 5}, KV_E_WRONG_TYPE, false},
         {{.what = UPDATE_APPEND}, KV_E_WRONG_TYPE, false},
         {{.what = UPDATE_EXPIRE, .ttl_ms = 1}, KV_E_WRONG_TYPE, false},
         {{.what = UPDATE_SET, .condition = UPDATE_IF_STAMP, .stamp = counter.stamp}, KV_E_WRONG_TYPE, false},

@@ -63,6 +63,8 @@ static const struct {
     {"a", {.what = UPDATE_REMOVE}, NULL, KV_OK, NULL},
     {NULL, {.what = UPDATE_REMOVE}, NULL, KV_E_NOT_FOUND, NULL},
     {NULL, {.what = UPDATE_ADD, .number = -3}, NULL, KV_OK, "-3"},
+    {NULL, {.what = UPDATE_ADD_WITH_TTL, .number = 4, .ttl_ms = 5}, NULL, KV_OK, "4"},
+    {"x", {.what = UPDATE_ADD_WITH_TTL, .number = 4, .ttl_ms = 5}, NULL, KV_E_INVALID, "x"},
     {"40", {.what = UPDATE_ADD, .number = 2}, NULL, KV_OK, "42"},
     {"-9223372036854775808", {.what = UPDATE_ADD, .number = 1}, NULL, KV_OK, "-9223372036854775807"},
     {"9223372036854775807", {.what = UPDATE_ADD, .number = 1}, NULL, KV_E_INVALID, "9223372036854775807"},
@@ -183,6 +185,40 @@ static void a_time_to_live_is_kept_or_given(void **state)
         modify_deinit(&m);
     }
     row_release(&there);
+}
+
+/* The second addition of each round finds the key that the first has left. */
+static void only_an_addition_that_creates_the_key_sets_its_ttl(void **state)
+{
+    static const struct {
+        const char *there;
+        uint64_t expires_hlc;
+        const char *then;
+        uint64_t then_expires_hlc;
+    } cases[] = {
+        {NULL, 0, "2", NOW + (UINT64_C(5) << 16)},
+        {"7", NOW - 1, "2", NOW + (UINT64_C(5) << 16)},
+        {"7", NOW + 99, "9", NOW + 99},
+        {"7", 0, "9", 0},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct row there = row_of(cases[i].there), none = row_absent();
+        there.expires_hlc = cases[i].expires_hlc;
+        struct modify_base base = modify_begin(&there, NOW, VALUE_MAX);
+        for (uint64_t ttl_ms = 5; ttl_ms <= 6; ttl_ms++) {
+            struct modify m;
+            modify_init(&m, &(struct update){.what = UPDATE_ADD_WITH_TTL, .number = 1, .ttl_ms = ttl_ms},
+                        &none);
+            modify_apply(&m, &base);
+            assert_int_equal(m.status, KV_OK);
+            modify_deinit(&m);
+        }
+        struct row then = end_of(&base);
+        assert_is(&then, cases[i].then);
+        assert_int_equal(then.expires_hlc, cases[i].then_expires_hlc);
+        row_release(&then);
+        row_release(&there);
+    }
 }
 
 /* Twice in one round: to what was put, and to what the first has made of it. */
@@ -399,6 +435,7 @@ int main(void)
         cmocka_unit_test(several_in_one_round),
         cmocka_unit_test(a_read_of_the_state_returns_the_tombstone),
         cmocka_unit_test(a_time_to_live_is_kept_or_given),
+        cmocka_unit_test(only_an_addition_that_creates_the_key_sets_its_ttl),
         cmocka_unit_test(what_was_put_packed_is_appended_to),
         cmocka_unit_test(only_its_own_proposer_recalls_a_large_answer),
         cmocka_unit_test(a_compressed_answer_is_not_recalled_as_raw_bytes),
