@@ -176,6 +176,9 @@ def mergeable_keys():
     conforms("PATCH", "/set/tags", 200, '{"add": ["a", "b"]}')
     conforms("PATCH", "/set/tags", 200, '{"remove": ["a"]}')
     conforms("GET", "/counter/tags", 409)
+    conforms("PATCH", "/kv/tags", 409, '{"add": 1}')
+    conforms("PATCH", "/kv/rate?ttl=600", 200, '{"add": 9223372036854775807}')
+    conforms("PATCH", "/kv/rate", 400, '{"add": 1}')
     conforms("GET", "/kv?prefix=tags&consistent=1", 409)
     conforms("POST", "/kv", 200, '["cart", "visits", "tags"]')
     for key in "cart", "visits", "tags":

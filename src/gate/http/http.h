@@ -2,8 +2,9 @@
  *
  *     http_route.c     the table, and /openapi.json
  *     http_kv.c        /kv: values by their keys
+ *     http_increment.c PATCH /kv/KEY: atomic increments
  *     http_tag.c       for which of them a request is meant: If-Match, If-None-Match
- *     http_body.c      the encodings of JSON bodies
+ *     http_body.c      JSON bodies: their encodings, and the body of a PATCH
  *     http_mergeable.c /counter and /set
  *     http_list.c      GET /kv: listings
  *     list_query.c     their parameters
@@ -29,6 +30,8 @@ struct listing_queue {
     struct list waiting;
 };
 
+#define HTTP_HEADER_CONTEXT "Gureum-Context"
+
 /* What the routes keep between requests. */
 struct http_api {
     struct followers *followers;
@@ -45,8 +48,20 @@ void followers_free(struct followers *all);
 /* Reads the quorum parameters of the query. Returns false after an answer. */
 bool http_take_request(struct http_request *q, struct kv_request *out);
 
+/* Reads ?ttl=, without which `out_ms` is 0. Returns false after an answer. */
+bool http_take_ttl(struct http_request *q, uint64_t *out_ms);
+
+/* Returns true after an answer if the client has hung up during a pause of the gateway. Its write must then not begin. */
+bool http_refuse_abandoned(struct http_request *q);
+
 /* Turns a JSON body into UTF-8 without a byte-order mark. Returns false after an answer. */
 bool http_decode_body(struct http_request *q);
+
+/* Returns the body as an object with one field, or NULL after an answer. With `as_text`, numbers and booleans become strings. */
+json_t *http_parse_change(struct http_request *q, const char *usage, bool as_text);
+
+/* Reads the body {"add": N}. Returns false after an answer. */
+bool http_take_amount(struct http_request *q, int64_t *out);
 
 /* A write tests one version at a time. Each further attempt means that another write came between. */
 #define HTTP_CONDITION_TRIES_MAX 20u
@@ -70,6 +85,7 @@ void http_list_consistent(struct http_request *q, struct list_query query);
 void http_get(struct http_request *q);
 void http_put(struct http_request *q);
 void http_delete(struct http_request *q);
+void http_increment(struct http_request *q);
 void http_counter(struct http_request *q);
 void http_set(struct http_request *q);
 void http_list(struct http_request *q);

@@ -12,8 +12,6 @@
 #include "kv_update.h"
 #include "model/collection/collection.h"
 
-#define HTTP_HEADER_CONTEXT "Gureum-Context"
-
 #define TTL_MAX_S (UINT64_C(3600) * 24 * 365 * 100)
 #define FOR_EVER  UINT64_MAX
 
@@ -223,11 +221,15 @@ static void write_causal_key(struct http_request *q, const struct kv_update *u,
         http_sent(q, kv_causal(q->gate->kv, q->rest.data, q->rest.len, &op, request, on_causal_write, q));
 }
 
-static bool is_abandoned(struct http_request *q)
+bool http_refuse_abandoned(struct http_request *q)
 {
     const union MHD_ConnectionInfo *info =
         MHD_get_connection_info(q->connection, MHD_CONNECTION_INFO_CONNECTION_FD);
-    return info && stall_outlasted_client(&q->gate->stall, info->connect_fd);
+    if (!info || !stall_outlasted_client(&q->gate->stall, info->connect_fd))
+        return false;
+    http_fail(q, KV_E_UNAVAILABLE, "the client hung up while the gateway was paused; nothing was written",
+              NULL);
+    return true;
 }
 
 static void write_key(struct http_request *q, struct kv_update u, const struct kv_causal_result *found);
@@ -259,10 +261,9 @@ static void write_key(struct http_request *q, struct kv_update u, const struct k
         return;
     if (u.what == KV_SET || found)
         reads_note_size(q->gate, key, u.value_len);
-    if (is_abandoned(q)) {
-        http_fail(q, KV_E_UNAVAILABLE, "the client hung up while the gateway was paused; nothing was written",
-                  NULL);
-    } else if (causal) {
+    if (http_refuse_abandoned(q))
+        return;
+    if (causal) {
         write_causal_key(q, &u, &request, context);
     } else if (context) {
         http_fail(q, KV_E_INVALID, "causal=0 contradicts the header " HTTP_HEADER_CONTEXT, NULL);
@@ -288,22 +289,25 @@ static void write_key(struct http_request *q, struct kv_update u, const struct k
     }
 }
 
-void http_put(struct http_request *q)
+bool http_take_ttl(struct http_request *q, uint64_t *out_ms)
 {
     uint64_t ttl_s;
-    if (http_request_header(q, MHD_HTTP_HEADER_CONTENT_RANGE))
-        http_fail(q, KV_E_INVALID, "Content-Range is not supported; send the whole value", NULL);
-    else if (!http_number(q, "ttl", TTL_MAX_S, FOR_EVER, &ttl_s)) {
-    } else if (ttl_s == 0)
+    if (!http_number(q, "ttl", TTL_MAX_S, FOR_EVER, &ttl_s))
+        return false;
+    if (ttl_s == 0)
         http_fail(q, KV_E_INVALID, "ttl must be at least 1 second; omit it to store the value without a TTL",
                   NULL);
-    else
-        write_key(q,
-                  (struct kv_update){.what = KV_SET,
-                                     .value = q->body.data,
-                                     .value_len = q->body.len,
-                                     .ttl_ms = ttl_s == FOR_EVER ? 0 : ttl_s * 1000},
-                  NULL);
+    *out_ms = ttl_s == FOR_EVER ? 0 : ttl_s * 1000;
+    return ttl_s != 0;
+}
+
+void http_put(struct http_request *q)
+{
+    struct kv_update put = {.what = KV_SET, .value = q->body.data, .value_len = q->body.len};
+    if (http_request_header(q, MHD_HTTP_HEADER_CONTENT_RANGE))
+        http_fail(q, KV_E_INVALID, "Content-Range is not supported; send the whole value", NULL);
+    else if (http_take_ttl(q, &put.ttl_ms))
+        write_key(q, put, NULL);
 }
 
 void http_delete(struct http_request *q)

@@ -4,12 +4,7 @@
 
 #include "gate/http/http.h"
 #include "report/json_causal.h"
-#include "report/json_scalars.h"
 
-/* The body is parsed into a tree, which takes many times its size. No set can hold more than this anyway. */
-#define CHANGE_MAX_BYTES (1u << 20)
-
-#define COUNTER_USAGE "the body must be {\"add\": N}, where N is an integer"
 #define SET_USAGE                                                                                          \
     "the body must be {\"add\": [\"member\", ...]} or {\"remove\": [\"member\", ...]}, with at least one " \
     "member"
@@ -74,35 +69,11 @@ static void submit(struct http_request *q, struct kv_causal_op op, kv_causal_fn 
         http_sent(q, kv_causal(q->gate->kv, q->rest.data, q->rest.len, &op, &request, done, q));
 }
 
-/* Returns the body as an object with one field, or NULL after an answer. With `as_text`, numbers and booleans become strings. */
-static json_t *parse_change(struct http_request *q, const char *usage, bool as_text)
-{
-    if (q->body.len > CHANGE_MAX_BYTES) {
-        http_fail(q, KV_E_TOO_LARGE, "the body of a change to a counter or set is limited to 1 MiB", NULL);
-        return NULL;
-    }
-    if (!http_decode_body(q))
-        return NULL;
-    const size_t flags = JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES;
-    json_t *change = as_text ? json_load_scalars_as_text(buf_bytes(&q->body), NULL, flags, NULL)
-                             : json_loadb((const char *)q->body.data, q->body.len, flags, NULL);
-    if (json_object_size(change) == 1)
-        return change;
-    json_decref(change);
-    http_fail(q, KV_E_INVALID, usage, NULL);
-    return NULL;
-}
-
 static void change_counter(struct http_request *q)
 {
-    json_t *change = parse_change(q, COUNTER_USAGE, false);
-    const json_t *amount = json_object_get(change, "add");
-    if (json_is_integer(amount))
-        submit(q, (struct kv_causal_op){.action = KV_COUNTER_ADD, .amount = json_integer_value(amount)},
-               on_total);
-    else if (change)
-        http_fail(q, KV_E_INVALID, COUNTER_USAGE, NULL);
-    json_decref(change);
+    struct kv_causal_op add = {.action = KV_COUNTER_ADD};
+    if (http_take_amount(q, &add.amount))
+        submit(q, add, on_total);
 }
 
 /* Decodes the members into `storage`, which has room for the whole body and therefore never moves. */
@@ -137,7 +108,7 @@ static void change_members(struct http_request *q, const json_t *list, enum kv_c
 
 static void change_set(struct http_request *q)
 {
-    json_t *change = parse_change(q, SET_USAGE, true);
+    json_t *change = http_parse_change(q, SET_USAGE, true);
     if (json_object_get(change, "add"))
         change_members(q, json_object_get(change, "add"), KV_SET_ADD);
     else if (change)

@@ -102,6 +102,8 @@ while read -r who put outside get all order; do
     equals "HTTP, $who: PUT" "$put" "$(http "$who" /kv/app%2F1 -X PUT -d "$who")"
     equals "HTTP, $who: PUT outside the prefix" "$outside" "$(http "$who" /kv/other -X PUT -d mine)"
     equals "HTTP, $who: PATCH of a counter outside the prefix" "${outside/204/200}" "$(http "$who" /counter/hits -X PATCH -d '{"add":1}')"
+    equals "HTTP, $who: an increment" "${put/204/200}" "$(http "$who" /kv/app%2Fsum -X PATCH -d '{"add":1}')"
+    equals "HTTP, $who: an increment outside the prefix" "${outside/204/200}" "$(http "$who" /kv/sum -X PATCH -d '{"add":1}')"
     equals "HTTP, $who: PATCH of a set" "${put/204/200}" "$(http "$who" /set/app%2Fset -X PATCH -d '{"add":["a"]}')"
     equals "HTTP, $who: GET outside the prefix" "$get" "$(http "$who" /kv/other)"
     equals "HTTP, $who: all keys" "$all" "$(http "$who" /kv)"
