@@ -1,4 +1,4 @@
-/* What kv_scan offers to kvcli backup and to consistent listings beyond the public interface. */
+/* What scans offer to kvcli and to consistent listings beyond the public interface. */
 #ifndef CLIENT_SCAN_H
 #define CLIENT_SCAN_H
 
@@ -6,7 +6,9 @@
 #include "model/lock_log.h"
 
 /* Flags of a struct kv_request. */
-#define CLIENT_SCAN_LOCKED_KEYS (1u << 29) /* The page also reports the keys that any replica has locked. */
+
+/* The page also reports the keys that any replica has locked. A page of kv_scan_range has dead keys too, and `marks`. */
+#define CLIENT_SCAN_LOCKED_KEYS (1u << 29)
 #define CLIENT_SCAN_LOCK_LOG \
     (1u << 30) /* Reads the lock log of the node `via`, from the position `after.token`. */
 #define CLIENT_SCAN_LOCK_IMAGES (1u << 31) /* The node also logs images for a few seconds. */

@@ -6,7 +6,8 @@ static int init(struct client *c, struct client_request *r, const struct client_
     (void)c;
     r->scan.after_token = o->after.token;
     r->scan.limit = o->limit;
-    r->scan.dead_keys = o->dead_keys;
+    r->scan.dead_keys =
+        o->dead_keys || (o->range && o->request && o->request->flags & CLIENT_SCAN_LOCKED_KEYS);
     r->scan.range = o->range ? arena_alloc(&r->arena, sizeof *o->range) : NULL;
     if (r->scan.range)
         *r->scan.range = *o->range;
@@ -30,7 +31,7 @@ static void fill(struct client *c, uint64_t now_us, struct client_request *r, st
         .strict_complete = (r->flags & KV_STRICT) != 0,
         .timeout_us = client_time_left_us(r, now_us),
         .local_quorum = client_wants_local_quorum(r),
-        .locked_keys = r->flags & CLIENT_SCAN_LOCKED_KEYS,
+        .locked_keys = r->flags & CLIENT_SCAN_LOCKED_KEYS && !r->scan.range,
         .lock_log = r->flags & CLIENT_SCAN_LOCK_LOG,
         .lock_images = r->flags & CLIENT_SCAN_LOCK_IMAGES,
         .pages = r->flags & (KV_SCAN_PAGES | KV_SCAN_PAGES_OF_KEY | KV_SCAN_ORPHANS),
