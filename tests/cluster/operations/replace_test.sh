@@ -39,18 +39,6 @@ for saved in before.dump before.json; do
 done
 equals "an unchanged key has kept its version" "$first" "$(version cfg/a)"
 exits "a repetition finds no change" 0 '^0 added, 0 changed, 0 deleted, 4 unchanged$' kvcli load before.dump --replace --within cfg/
-exits "the marker of the deployments is not a visible key" 1 '' kvcli get cfg/.replace-marker
-
-start_job kvcli follow cfg/ >events
-watcher=$job
-await 30 grep -q cfg/t events
-must kvcli load two.env --replace --prefix cfg/
-must kvcli load before.dump --replace --within cfg/
-must kvcli put cfg/z last
-await 30 grep -q cfg/z events
-kill "$watcher"
-must kvcli del cfg/z
-equals "nor does a watcher hear of it" 0 "$(grep -c marker events)"
 equals "a neighbour of the prefix stays" 1 "$(kvcli get cfg-neighbour)"
 
 # ---- refusals ----
@@ -71,8 +59,6 @@ exits "and too many changes" 6 'at most 5000 writes' kvcli load <(seq -f $'%g\tv
 must kvcli counter add mixed/n 1
 exits "and a counter in the file" 2 'cannot write a causal key, a counter' kvcli load <(kvcli dump mixed/) --replace --within mixed/
 exits "or under the prefix" 6 'wrong_type.*mixed/.*nothing was changed' kvcli load one.env --replace --prefix mixed/
-must kvcli put reserved/.replace-marker mine
-exits "and a value in the marker's key" 6 'reserves.*nothing was changed' kvcli load one.env --replace --prefix reserved/
 equals "none of them has changed a key" "$before" "$(state)"
 
 # ---- locks ----

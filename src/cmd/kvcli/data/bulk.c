@@ -22,7 +22,6 @@
 #include "cmd/kvcli/backup/saved_state.h"
 #include "cmd/kvcli/paged/paged.h"
 #include "cmd/kvcli/spared.h"
-#include "kv_keys.h"
 #include "app/human.h"
 #include "model/collection/collection.h"
 #include "report/json_causal.h"
@@ -666,9 +665,7 @@ static int bulk_status(const struct bulk *b)
 static int replace_prefix(struct bulk *b)
 {
     struct deployment d;
-    if (deployment_init(&d, buf_bytes(&b->prefix), strlen(kv_permitted_prefix(b->cli->kv)),
-                        b->cli->given & OPT_WITHIN) != KV_OK)
-        cli_exit_without_memory();
+    deployment_init(&d, buf_bytes(&b->prefix), b->cli->given & OPT_WITHIN);
     int rc, status = EXIT_USAGE;
     while ((rc = records_next(&b->records)) == 1 && (rc = deploy_take(b->cli, &d, &b->records)) == KV_OK)
         ;

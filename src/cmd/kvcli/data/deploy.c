@@ -6,9 +6,11 @@
 #include "app/human.h"
 #include "base/backoff.h"
 #include "base/failure.h"
+#include "base/number.h"
 #include "cmd/kvcli/key.h"
 #include "cmd/kvcli/paged/paged.h"
 #include "cmd/kvcli/spared.h"
+#include "kv_gateway.h"
 
 #define ATTEMPTS_MAX 10U /* A message states this number. */
 #define PAUSE_MIN_US 20000U
@@ -19,7 +21,8 @@ struct deploy {
     struct deployment *file;
     bool is_listing;
     struct deploy_plan plan;
-    struct buf keys; /* The plan's keys, each after a byte with its fate. */
+    struct buf keys;  /* The plan's keys, each after a byte with its fate. */
+    uint64_t hold_ms; /* What the locks need, according to the last attempt that has lost them. */
     int status;
     char message[600];
 };
@@ -116,9 +119,8 @@ static void on_listing(const struct kv_listing *stored, void *arg)
     }
     int rc = deploy_plan_make(&d->plan, d->file, stored, kv_time_ms(d->cli->kv));
     if (rc != KV_OK)
-        (void)fail(
-            d, rc, "the changes do not fit into one transaction: ", d->plan.draft.error,
-            "nothing was changed. --replace adds a few keys of its own. Divide the file by longer prefixes");
+        (void)fail(d, rc, "the changes do not fit into one transaction: ", d->plan.draft.error,
+                   "nothing was changed. Divide the file by longer prefixes");
     else if (d->plan.blocked.len)
         (void)fail_at_key(d, KV_E_WRONG_TYPE, "", d->plan.blocked,
                           " is a lock, which the file would overwrite; nothing was changed. Rename the key "
@@ -129,33 +131,20 @@ static void on_listing(const struct kv_listing *stored, void *arg)
                    "nothing was changed. Save the prefix with kvcli dump");
 }
 
-static int read_marker(struct deploy *d, struct deploy_marker *m)
+static struct kv_request request_with(const struct deploy *d, uint32_t flags)
 {
-    const struct kv_request request = {.timeout_ms = d->cli->timeout_ms, .via = d->cli->via};
-    struct kv_txn_result result;
-    if (kv_txn_wait(d->cli->kv, &(struct kv_txn){.reads = &m->key, .read_count = 1}, &request, &result) !=
-        KV_OK)
-        return fail(d, result.status, "cannot read the prefix: ", result.message, "nothing was changed");
-    m->stamp = result.reads[0].stamp;
-    return result.reads[0].found
-               ? fail_at_key(
-                     d, KV_E_WRONG_TYPE, "", bytes_of(m->key.data, m->key.len),
-                     " has a value, but --replace reserves that key; nothing was changed. Delete the key")
-               : KV_OK;
+    return (struct kv_request){.flags = flags, .timeout_ms = d->cli->timeout_ms, .via = d->cli->via};
 }
 
 static int make_plan(struct deploy *d)
 {
-    const struct kv_request request = {.timeout_ms = d->cli->timeout_ms, .via = d->cli->via};
+    const struct kv_request request = request_with(d, 0);
     deploy_plan_deinit(&d->plan);
     deploy_plan_init(&d->plan);
     d->plan.on_key = on_key;
     d->plan.arg = d;
     buf_clear(&d->keys);
     d->status = KV_OK;
-    for (struct deploy_marker *m = d->file->markers; m < d->file->markers + d->file->marker_count; m++)
-        if (m->is_watched && read_marker(d, m) != KV_OK)
-            return d->status;
     int rc =
         kv_list_consistent(d->cli->kv, d->file->prefix.data, d->file->prefix.len, 0, &request, on_listing, d);
     if (rc != KV_OK)
@@ -164,23 +153,119 @@ static int make_plan(struct deploy *d)
     return d->status;
 }
 
+static int fail_by_conflict(struct deploy *d, struct bytes key)
+{
+    return fail_at_key(d, KV_E_CONDITION,
+                       "other clients used the prefix during each of ten attempts, most recently the key ",
+                       key, "; nothing was changed");
+}
+
+static int fail_in_txn(struct deploy *d, const struct kv_txn_result *r)
+{
+    if (r->outcome == KV_TXN_ABORTED)
+        return fail_by_conflict(d, bytes_of(r->actual.key.data, r->actual.key.len));
+    if (r->outcome == KV_TXN_UNKNOWN)
+        return fail(d, KV_E_TIMEOUT, "", r->message,
+                    "either all changes take effect or none does, so repeat the command");
+    return fail(d, r->status, "cannot write to the prefix: ", r->message, "nothing was changed");
+}
+
+static void need_memory(int status)
+{
+    if (status != KV_OK)
+        cli_exit_without_memory();
+}
+
+struct scan {
+    struct deploy *deploy;
+    struct buf after;
+    bool is_done;
+};
+
+static void on_page(const struct kv_scan_page *page, void *arg)
+{
+    struct scan *s = arg;
+    struct deploy *d = s->deploy;
+    s->is_done = page->status != KV_OK || page->done;
+    if (page->status != KV_OK) {
+        (void)fail(d, page->status, "cannot scan the prefix: ", page->message, "nothing was changed");
+        return;
+    }
+    for (uint32_t i = 0; i < page->count; i++)
+        need_memory(deploy_plan_check_entry(&d->plan, d->file, &page->entries[i],
+                                            client_scan_page_of(page)->marks[i]));
+    need_memory(buf_set(&s->after, bytes_of(page->next.key, page->next.key_len)));
+}
+
+static void on_values(const struct kv_many *many, void *arg)
+{
+    struct deploy *d = arg;
+    if (many->status != KV_OK) {
+        (void)fail(d, many->status, "cannot read the prefix: ", many->message, "nothing was changed");
+        return;
+    }
+    for (uint32_t i = 0; i < many->count; i++) {
+        const struct kv_result *r = many->results[i];
+        need_memory(deploy_plan_check_value(&d->plan, d->file, many->keys[i],
+                                            bytes_of(r->value, r->status == KV_OK ? r->value_len : 0)));
+    }
+}
+
+/* The reads are not strict, because they would wait for a transaction that may be waiting for this one. */
+static void read_possible_leases(struct deploy *d)
+{
+    const struct kv_request request = request_with(d, KV_MAJORITY | KV_PAGED);
+    uint32_t count = (uint32_t)(d->plan.unread.len / sizeof(struct kv_key));
+    int rc = kv_get_many(d->cli->kv, (const void *)d->plan.unread.data, count, &request, on_values, d);
+    if (rc != KV_OK)
+        on_values(&(struct kv_many){.status = rc, .message = kv_reason()}, d);
+    kv_wait(d->cli->kv);
+}
+
+static int check_other_keys(struct deploy *d)
+{
+    const struct kv_request request = request_with(d, KV_STRICT | CLIENT_SCAN_LOCKED_KEYS);
+    struct scan s = {.deploy = d};
+    while (!s.is_done) {
+        struct kv_range range = {.prefix = {d->file->prefix.data, d->file->prefix.len},
+                                 .after = {s.after.data, s.after.len}};
+        int rc = kv_scan_range(d->cli->kv, &range, &request, on_page, &s);
+        if (rc != KV_OK)
+            on_page(&(struct kv_scan_page){.status = rc, .message = kv_reason()}, &s);
+        kv_wait(d->cli->kv);
+    }
+    buf_deinit(&s.after);
+    if (d->status != KV_OK)
+        return d->status;
+    need_memory(deploy_plan_end_scan(&d->plan, d->file));
+    if (d->plan.unread.len)
+        read_possible_leases(d);
+    return d->status == KV_OK && d->plan.conflict.len ? fail_by_conflict(d, d->plan.conflict) : d->status;
+}
+
+/* Steps 2 to 4 of deploy_plan.h. KV_PAGED saves fetching the pages of a collection whose value nobody reads. */
 static int commit(struct deploy *d)
 {
-    const struct kv_request request = {.timeout_ms = d->cli->timeout_ms, .via = d->cli->via};
-    const struct kv_txn txn = txn_draft_view(&d->plan.draft);
+    struct kv_request request = request_with(d, KV_TXN_PRELOCK | KV_PAGED);
+    struct kv_txn txn = deploy_plan_prelock(&d->plan);
     struct kv_txn_result result;
-    if (txn.write_count == 0 || d->cli->given & OPT_DRY_RUN ||
-        kv_txn_wait(d->cli->kv, &txn, &request, &result) == KV_OK)
+    uint64_t began_ms = cli_now_ms();
+    request.ttl_ms = max_u64(d->hold_ms, deploy_plan_hold_ms(&d->plan));
+    if (kv_txn_wait(d->cli->kv, &txn, &request, &result) != KV_OK)
+        return fail_in_txn(d, &result);
+    txn = deploy_plan_claim(&d->plan, result.versions);
+    if (check_other_keys(d) != KV_OK) {
+        /* If the release fails, the nodes remove the locks. */
+        txn.write_count = 0;
+        request = request_with(d, KV_TXN_CLAIM | KV_PAGED);
+        (void)kv_txn_wait(d->cli->kv, &txn, &request, NULL);
+        return d->status;
+    }
+    request = request_with(d, KV_TXN_CLAIM);
+    if (kv_txn_wait(d->cli->kv, &txn, &request, &result) == KV_OK)
         return KV_OK;
-    if (result.outcome == KV_TXN_UNKNOWN)
-        return fail(d, KV_E_TIMEOUT, "", result.message,
-                    "either all changes take effect or none does, so repeat the command");
-    if (result.outcome != KV_TXN_ABORTED)
-        return fail(d, result.status, "", result.message, "nothing was changed");
-    const struct kv_key *key = &txn.conditions[result.failed].key;
-    return fail_at_key(d, KV_E_CONDITION,
-                       "other clients wrote to the prefix during each of ten attempts, last to ",
-                       bytes_of(key->data, key->len), "; nothing was changed");
+    d->hold_ms = min_u64(2 * (cli_now_ms() - began_ms), KV_PRELOCK_MAX_MS);
+    return fail_in_txn(d, &result);
 }
 
 static int replace(struct deploy *d)
@@ -188,6 +273,8 @@ static int replace(struct deploy *d)
     struct prng prng;
     prng_init(&prng, cli_now_ms() ^ (uint64_t)getpid() << 32);
     for (uint32_t attempt = 1; make_plan(d) == KV_OK; attempt++) {
+        if (!d->plan.draft.writes.len || d->cli->given & OPT_DRY_RUN)
+            break;
         if (commit(d) != KV_E_CONDITION || attempt == ATTEMPTS_MAX)
             break;
         (void)usleep(

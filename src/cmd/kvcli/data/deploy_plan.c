@@ -5,11 +5,16 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/number.h"
 #include "client/lock/lease.h"
 #include "model/collection/collection.h"
 
-#define OWN_MARKER   ".replace-marker"
-#define BELOW_MARKER ".replace-below"
+/* The names of the contended keys. A prelock has each name twice, and must stay below KV_TXN_MAX_BYTES. */
+#define CONTENDED_MAX_BYTES (4U << 20)
+
+/* The scan reads every key, so the locks get the grace period of a transaction that names them all. */
+#define HOLD_PER_KEY_US 800U
+#define HOLD_MAX_MS     8000U
 
 /* ---- The file ---- */
 
@@ -18,36 +23,11 @@ bool deploy_is_separator(uint8_t last)
     return isascii(last) && !isalnum(last);
 }
 
-static int add_marker(struct deployment *d, size_t prefix_len, const char *suffix,
-                      struct deploy_marker marker)
-{
-    size_t len = prefix_len + strlen(suffix);
-    uint8_t *name = arena_alloc(&d->arena, len);
-    if (!name)
-        return KV_E_NO_MEMORY;
-    (void)bytes_put(bytes_put(name, bytes_of(d->prefix.data, prefix_len)), bytes_str(suffix));
-    marker.key = (struct kv_key){name, len};
-    d->markers[d->marker_count++] = marker;
-    return KV_OK;
-}
-
-int deployment_init(struct deployment *d, struct bytes prefix, size_t permitted_len, bool has_whole_keys)
+void deployment_init(struct deployment *d, struct bytes prefix, bool has_whole_keys)
 {
     KV_ASSERT(prefix.len > 0);
     *d = (struct deployment){.prefix = prefix, .has_whole_keys = has_whole_keys};
-    arena_init(&d->arena, SIZE_MAX); /* deployment_add has the limits. */
-    d->markers = arena_alloc(&d->arena, 2 * prefix.len * sizeof *d->markers);
-    int rc = d->markers ? KV_OK : KV_E_NO_MEMORY;
-    for (size_t len = 1; rc == KV_OK && len <= prefix.len; len++) {
-        bool is_own = len == prefix.len;
-        if (!is_own && (len < permitted_len || !deploy_is_separator(prefix.data[len - 1])))
-            continue;
-        rc = add_marker(d, len, OWN_MARKER, (struct deploy_marker){.is_watched = true, .is_deleted = is_own});
-        rc = rc ? rc
-                : add_marker(d, len, BELOW_MARKER,
-                             (struct deploy_marker){.is_watched = is_own, .is_deleted = !is_own});
-    }
-    return rc;
+    arena_init(&d->arena, SIZE_MAX); /* deployment_add and note_conflict have the limits. */
 }
 
 static bool ends_with(struct bytes key, const char *suffix)
@@ -60,6 +40,7 @@ void deployment_deinit(struct deployment *d)
 {
     arena_deinit(&d->arena);
     buf_deinit(&d->records);
+    buf_deinit(&d->contended);
 }
 
 static struct deploy_record *records_of(const struct deployment *d)
@@ -84,9 +65,8 @@ const char *deployment_add(struct deployment *d, struct deploy_record record)
                      "--within instead of --prefix";
     if (key_len > KV_KEY_MAX_BYTES)
         return "the key has more than 4,096 bytes, including the prefix";
-    if (record_count(d) + d->marker_count >= KV_TXN_LARGE_KEYS_MAX)
-        return "--replace takes at most 10,000 records, less two for each separator in the prefix; divide "
-               "the file by longer prefixes";
+    if (record_count(d) == KV_LISTING_KEYS_MAX)
+        return "--replace takes at most 10,000 records; divide the file by longer prefixes";
     d->value_bytes += record.value.len;
     if (d->value_bytes > KV_LISTING_MAX_BYTES)
         return "--replace takes at most 64 MiB of values; divide the file by longer prefixes";
@@ -95,9 +75,6 @@ const char *deployment_add(struct deployment *d, struct deploy_record record)
         return kv_error_text(KV_E_NO_MEMORY);
     (void)bytes_put(bytes_put(bytes_put(copy, front), record.key), record.value);
     record.key = bytes_of(copy, key_len);
-    if (ends_with(record.key, OWN_MARKER) || ends_with(record.key, BELOW_MARKER))
-        return "--replace reserves the keys that end with " OWN_MARKER " or " BELOW_MARKER
-               "; rename this one";
     record.value.data = copy + key_len;
     record.order = (uint32_t)record_count(d);
     return buf_append(&d->records, bytes_of(&record, sizeof record)) == KV_OK ? NULL
@@ -144,17 +121,67 @@ size_t deployment_finish(struct deployment *d, uint64_t now_ms)
     return stored;
 }
 
-/* ---- The transaction ---- */
+/* ---- The plan ---- */
+
+/* What the scan must show for a key of the file or of the listing. */
+struct expectation {
+    struct bytes key; /* It comes first, for by_key. */
+    enum { EXPECT_ANYTHING, EXPECT_VERSION, EXPECT_LEASE } kind;
+    struct kv_stamp stamp; /* As listed. */
+    bool is_scanned;
+};
+
+static int by_key(const void *a, const void *b)
+{
+    return bytes_cmp(*(const struct bytes *)a, *(const struct bytes *)b);
+}
+
+static struct expectation *expectations_of(const struct deploy_plan *p)
+{
+    return (void *)p->expected.data;
+}
+
+static size_t expectation_count(const struct deploy_plan *p)
+{
+    return p->expected.len / sizeof(struct expectation);
+}
+
+static struct expectation *find_expectation(const struct deploy_plan *p, size_t sorted, struct bytes key)
+{
+    return sorted ? bsearch(&key, expectations_of(p), sorted, sizeof(struct expectation), by_key) : NULL;
+}
+
+static int expect(struct deploy_plan *p, struct expectation e)
+{
+    e.key = arena_copy(&p->arena, e.key);
+    return e.key.len && buf_append(&p->expected, bytes_of(&e, sizeof e)) == KV_OK
+               ? KV_OK
+               : txn_draft_fail(&p->draft, KV_E_NO_MEMORY, "%s", kv_error_text(KV_E_NO_MEMORY));
+}
+
+/* `listed` is the key's version, or NULL if it is absent. A prelock reports the ids of its reads only. */
+static int lock_key(struct deploy_plan *p, struct bytes key, const struct kv_stamp *listed)
+{
+    struct kv_txn_condition as_listed = {.key = {key.data, key.len},
+                                         .test = listed ? KV_TXN_VERSION : KV_TXN_ABSENT,
+                                         .stamp = listed ? *listed : (struct kv_stamp){0}};
+    int rc = txn_draft_condition(&p->draft, as_listed);
+    return rc ? rc : txn_draft_read(&p->draft, as_listed.key);
+}
 
 void deploy_plan_init(struct deploy_plan *p)
 {
     *p = (struct deploy_plan){0};
     txn_draft_init(&p->draft);
+    arena_init(&p->arena, SIZE_MAX); /* The file, the listing and `unread` have limits. */
 }
 
 void deploy_plan_deinit(struct deploy_plan *p)
 {
     txn_draft_deinit(&p->draft);
+    arena_deinit(&p->arena);
+    buf_deinit(&p->expected);
+    buf_deinit(&p->unread);
 }
 
 static struct bytes key_of(const struct kv_txn_entry *e)
@@ -188,16 +215,16 @@ static int plan_key(struct deploy_plan *p, struct bytes key, const struct deploy
     p->count[fate]++;
     if (p->on_key)
         p->on_key(fate, key, p->arg);
-    if (fate == DEPLOY_SPARED) {
-        if (wanted && !is_lock(wanted->value))
-            p->blocked = wanted->key;
-        return KV_OK;
-    }
-    struct kv_txn_write write = {.key = {key.data, key.len}, .remove = !wanted};
-    struct kv_txn_condition absent = {.key = write.key, .test = KV_TXN_ABSENT};
-    int rc = txn_draft_condition(&p->draft, stored ? kv_txn_unchanged(stored) : absent);
-    if (rc != KV_OK || fate == DEPLOY_UNCHANGED)
+    struct expectation e = {.key = key, .stamp = stored ? stored->stamp : (struct kv_stamp){0}};
+    e.kind = fate == DEPLOY_UNCHANGED           ? EXPECT_VERSION
+             : fate == DEPLOY_SPARED && !wanted ? EXPECT_LEASE
+                                                : EXPECT_ANYTHING;
+    if (fate == DEPLOY_SPARED && wanted && !is_lock(wanted->value))
+        p->blocked = wanted->key;
+    int rc = expect(p, e);
+    if (rc != KV_OK || fate == DEPLOY_SPARED || fate == DEPLOY_UNCHANGED)
         return rc;
+    struct kv_txn_write write = {.key = {key.data, key.len}, .remove = !wanted};
     if (wanted) {
         write.value = wanted->value.data;
         write.value_len = wanted->value.len;
@@ -206,19 +233,32 @@ static int plan_key(struct deploy_plan *p, struct bytes key, const struct deploy
         p->flattened += stored && collection_kind_of(value_of(stored)) != COLLECTION_NONE &&
                         collection_kind_of(wanted->value) == COLLECTION_NONE;
     }
-    return txn_draft_write(&p->draft, write);
+    rc = txn_draft_write(&p->draft, write);
+    return rc ? rc : lock_key(p, key, stored ? &stored->stamp : NULL);
 }
 
-/* The condition of absence keeps a user's value from being deleted as a marker. */
-static int plan_marker(struct txn_draft *draft, const struct deploy_marker *m)
+/* Locking a contended key only serves progress, so the keys that do not fit are left to the scan. */
+static int lock_contended(struct deploy_plan *p, struct deployment *d)
 {
-    int rc = txn_draft_condition(
-        draft, (struct kv_txn_condition){.key = m->key,
-                                         .test = m->is_watched ? KV_TXN_STILL_ABSENT : KV_TXN_ABSENT,
-                                         .stamp = m->stamp});
-    return rc || !m->is_deleted
-               ? rc
-               : txn_draft_write(draft, (struct kv_txn_write){.key = m->key, .remove = true});
+    struct bytes *keys = (void *)d->contended.data;
+    size_t count = d->contended.len / sizeof *keys, sorted = expectation_count(p);
+    if (!count || !p->draft.writes.len)
+        return KV_OK;
+    qsort(keys, count, sizeof *keys, by_key);
+    int rc = KV_OK;
+    for (size_t i = 0; rc == KV_OK && i < count; i++) {
+        struct expectation *e = find_expectation(p, sorted, keys[i]);
+        if ((i && bytes_eq(keys[i - 1], keys[i])) || (e && e->kind != EXPECT_VERSION) ||
+            txn_draft_view(&p->draft).read_count == KV_TXN_LARGE_KEYS_MAX)
+            continue;
+        rc = lock_key(p, keys[i], e ? &e->stamp : NULL);
+        if (e)
+            e->kind = EXPECT_ANYTHING;
+        else if (rc == KV_OK)
+            rc = expect(p, (struct expectation){.key = keys[i], .kind = EXPECT_ANYTHING});
+    }
+    qsort(expectations_of(p), expectation_count(p), sizeof(struct expectation), by_key);
+    return rc;
 }
 
 /* libkv would refuse such a transaction too, but a dry run must find that out. */
@@ -236,7 +276,7 @@ static int check_fit(struct txn_draft *draft)
                           KV_TXN_RECORD_MAX_BYTES);
 }
 
-int deploy_plan_make(struct deploy_plan *p, const struct deployment *d, const struct kv_listing *stored,
+int deploy_plan_make(struct deploy_plan *p, struct deployment *d, const struct kv_listing *stored,
                      uint64_t now_ms)
 {
     int rc = KV_OK;
@@ -255,7 +295,93 @@ int deploy_plan_make(struct deploy_plan *p, const struct deployment *d, const st
         }
         rc = plan_key(p, key, wanted, entry);
     }
-    for (uint32_t i = 0; rc == KV_OK && p->draft.writes.len && i < d->marker_count; i++)
-        rc = plan_marker(&p->draft, &d->markers[i]);
-    return rc ? rc : check_fit(&p->draft);
+    rc = rc ? rc : check_fit(&p->draft);
+    return rc ? rc : lock_contended(p, d);
+}
+
+/* ---- The locks ---- */
+
+struct kv_txn deploy_plan_prelock(const struct deploy_plan *p)
+{
+    struct kv_txn txn = txn_draft_view(&p->draft);
+    txn.write_count = 0;
+    return txn;
+}
+
+uint64_t deploy_plan_hold_ms(const struct deploy_plan *p)
+{
+    return min_u64(expectation_count(p) * HOLD_PER_KEY_US / 1000, HOLD_MAX_MS);
+}
+
+struct kv_txn deploy_plan_claim(struct deploy_plan *p, const struct kv_stamp *lock_ids)
+{
+    struct kv_txn txn = txn_draft_view(&p->draft);
+    struct kv_txn_condition *conditions = (void *)p->draft.conditions.data;
+    for (uint32_t i = 0; i < txn.condition_count; i++) {
+        conditions[i].test = KV_TXN_VERSION;
+        conditions[i].stamp = lock_ids[i];
+    }
+    txn.read_count = 0;
+    return txn;
+}
+
+/* ---- The scan ---- */
+
+static int note_conflict(struct deploy_plan *p, struct deployment *d, struct bytes key)
+{
+    if (!p->conflict.len && !(p->conflict = arena_copy(&p->arena, key)).len)
+        return KV_E_NO_MEMORY;
+    if (d->contended.len / sizeof key == KV_TXN_LARGE_KEYS_MAX ||
+        d->contended_bytes + key.len > CONTENDED_MAX_BYTES)
+        return KV_OK;
+    d->contended_bytes += key.len;
+    key = arena_copy(&d->arena, key);
+    return key.len ? buf_append(&d->contended, bytes_of(&key, sizeof key)) : KV_E_NO_MEMORY;
+}
+
+int deploy_plan_check_entry(struct deploy_plan *p, struct deployment *d, const struct kv_scan_entry *entry,
+                            struct client_scan_mark mark)
+{
+    struct bytes key = bytes_of(entry->key, entry->key_len);
+    struct expectation *e = find_expectation(p, expectation_count(p), key);
+    if (is_queue_key(key) || (e && e->kind == EXPECT_ANYTHING))
+        return KV_OK;
+    bool is_as_listed =
+        e && !mark.is_dead && e->stamp.hlc == entry->stamp.hlc && e->stamp.origin == entry->stamp.origin;
+    if (e && e->kind == EXPECT_VERSION) {
+        e->is_scanned = true;
+        return is_as_listed && !mark.is_locked ? KV_OK : note_conflict(p, d, key);
+    }
+    /* No deployment writes a live lease, so a transaction that holds one does not matter. */
+    if (is_as_listed || (mark.is_dead && !mark.is_locked))
+        return KV_OK;
+    if (mark.is_dead || entry->value_len > LEASE_MAX_BYTES ||
+        p->unread.len / sizeof(struct kv_key) == KV_LISTING_KEYS_MAX)
+        return note_conflict(p, d, key);
+    struct kv_key copy = {arena_copy(&p->arena, key).data, key.len};
+    return copy.data ? buf_append(&p->unread, bytes_of(&copy, sizeof copy)) : KV_E_NO_MEMORY;
+}
+
+/* After a conflict, reading would only delay the release of the locks. The next listing shows which keys are leases. */
+int deploy_plan_end_scan(struct deploy_plan *p, struct deployment *d)
+{
+    int rc = KV_OK;
+    for (size_t i = 0; rc == KV_OK && i < expectation_count(p); i++) {
+        const struct expectation *e = &expectations_of(p)[i];
+        if (e->kind == EXPECT_VERSION && !e->is_scanned)
+            rc = note_conflict(p, d, e->key);
+    }
+    if (!p->conflict.len)
+        return rc;
+    const struct kv_key *unread = (const void *)p->unread.data;
+    for (size_t i = 0; rc == KV_OK && i < p->unread.len / sizeof *unread; i++)
+        rc = note_conflict(p, d, bytes_of(unread[i].data, unread[i].len));
+    buf_clear(&p->unread);
+    return rc;
+}
+
+int deploy_plan_check_value(struct deploy_plan *p, struct deployment *d, struct kv_key key,
+                            struct bytes value)
+{
+    return is_lock(value) ? KV_OK : note_conflict(p, d, bytes_of(key.data, key.len));
 }

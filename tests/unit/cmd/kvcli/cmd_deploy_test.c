@@ -1,4 +1,4 @@
-/* The transaction of kvcli load --replace: its conditions, its writes and its limits. */
+/* The transaction of kvcli load --replace: its locks, its writes, the check of its scan, and its limits. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,8 +11,9 @@
 
 #include "cmd/kvcli/data/deploy_plan.h"
 
-#define NOW_MS 5000U
-#define LOCK   "state=held token=1 lease_ms=10000 id=5f0c2a91d3b47e68 holder=web1"
+#define NOW_MS        5000U
+#define FIRST_LOCK_ID 100U
+#define LOCK          "state=held token=1 lease_ms=10000 id=5f0c2a91d3b47e68 holder=web1"
 
 static struct deployment file;
 static struct deploy_plan plan;
@@ -21,7 +22,7 @@ static uint32_t stored_count;
 
 static int setup(void **state)
 {
-    assert_int_equal(deployment_init(&file, bytes_str("p/"), 0, false), KV_OK);
+    deployment_init(&file, bytes_str("p/"), false);
     deploy_plan_init(&plan);
     stored_count = 0;
     return 0;
@@ -54,23 +55,24 @@ static void store(const char *key, const char *value, uint64_t expires_ms)
 static int make(void)
 {
     (void)deployment_finish(&file, NOW_MS);
-    for (uint32_t i = 0; i < file.marker_count; i++)
-        file.markers[i].stamp = (struct kv_stamp){7, 7};
+    deploy_plan_deinit(&plan);
+    deploy_plan_init(&plan);
     return deploy_plan_make(&plan, &file, &(struct kv_listing){.count = stored_count, .entries = stored},
                             NOW_MS);
 }
 
-/* A condition is KEY@ for a version, KEY! for absence, and KEY? for an absence without a write. A write is KEY=VALUE or -KEY. */
+/* A condition is KEY@ for the listed version, KEY# for a lock's id, and KEY! for absence. A write is KEY=VALUE or -KEY. */
 static void expect_txn(struct kv_txn txn, const char *wanted)
 {
     struct buf text = {0};
     for (uint32_t i = 0; i < txn.condition_count; i++) {
         const struct kv_txn_condition *c = &txn.conditions[i];
-        assert_true(c->test == KV_TXN_ABSENT || c->stamp.hlc == 7);
+        assert_true(c->test == KV_TXN_ABSENT || c->test == KV_TXN_VERSION);
+        assert_true(c->test == KV_TXN_ABSENT || c->stamp.hlc == 7 || c->stamp.hlc == FIRST_LOCK_ID + i);
         (void)buf_printf(&text, "%.*s%c ", (int)c->key.len, (const char *)c->key.data,
-                         c->test == KV_TXN_ABSENT    ? '!'
-                         : c->test == KV_TXN_VERSION ? '@'
-                                                     : '?');
+                         c->test == KV_TXN_ABSENT ? '!'
+                         : c->stamp.hlc == 7      ? '@'
+                                                  : '#');
     }
     (void)buf_printf(&text, "then");
     for (uint32_t i = 0; i < txn.write_count; i++) {
@@ -83,38 +85,136 @@ static void expect_txn(struct kv_txn txn, const char *wanted)
     buf_deinit(&text);
 }
 
-/* Leaves out the markers of the prefix p/, which end every transaction that writes. */
 static void expect(const char *wanted)
 {
-    assert_int_equal(make(), KV_OK);
-    struct kv_txn txn = txn_draft_view(&plan.draft);
-    if (txn.write_count) {
-        txn.condition_count -= 2;
-        txn.write_count -= 1;
-    }
-    expect_txn(txn, wanted);
-}
-
-static void expect_markers(const char *prefix, size_t permitted_len, const char *wanted)
-{
-    deployment_deinit(&file);
-    assert_int_equal(deployment_init(&file, bytes_str(prefix), permitted_len, false), KV_OK);
-    assert_null(add("k", "1", 0));
     assert_int_equal(make(), KV_OK);
     expect_txn(txn_draft_view(&plan.draft), wanted);
 }
 
-static void overlapping_prefixes_share_markers(void **state)
+static const struct client_scan_mark LIVE = {0}, DEAD = {.is_dead = true}, HELD = {.is_locked = true},
+                                     DEAD_AND_HELD = {.is_dead = true, .is_locked = true};
+
+/* Every listed key has the version 7. */
+static void scan(const char *key, uint64_t version, struct client_scan_mark mark)
 {
-    expect_markers("a/b/", 0,
-                   "a/b/k! a/.replace-marker? a/.replace-below! a/b/.replace-marker? a/b/.replace-below? "
-                   "then a/b/k=1 -a/.replace-below -a/b/.replace-marker");
+    struct kv_scan_entry entry = {.key = key, .key_len = strlen(key), .stamp = {version, 7}};
+    assert_int_equal(deploy_plan_check_entry(&plan, &file, &entry, mark), KV_OK);
 }
 
-static void markers_stay_within_the_permitted_prefix(void **state)
+/* Ends a scan whose unread keys all have `value`. */
+static void expect_conflict(const char *value, const char *wanted)
 {
-    expect_markers("a/b/", strlen("a/b"),
-                   "a/b/k! a/b/.replace-marker? a/b/.replace-below? then a/b/k=1 -a/b/.replace-marker");
+    assert_int_equal(deploy_plan_end_scan(&plan, &file), KV_OK);
+    const struct kv_key *unread = (const void *)plan.unread.data;
+    for (size_t i = 0; i < plan.unread.len / sizeof *unread; i++)
+        assert_int_equal(deploy_plan_check_value(&plan, &file, unread[i], bytes_str(value)), KV_OK);
+    assert_true(bytes_eq(plan.conflict, bytes_str(wanted)));
+}
+
+static void add_beside_an_unchanged_key(void)
+{
+    assert_null(add("new", "1", 0));
+    assert_null(add("same", "1", 0));
+    store("p/same", "1", 0);
+    expect("p/new! then p/new=1");
+}
+
+static void a_quiet_prefix_passes_the_scan(void **state)
+{
+    add_beside_an_unchanged_key();
+    scan("p/deleted", 3, DEAD);
+    scan("p/new", 0, DEAD_AND_HELD);
+    scan("p/same", 7, LIVE);
+    expect_conflict("", "");
+}
+
+static void an_unknown_key_is_locked_by_the_next_attempt(void **state)
+{
+    add_beside_an_unchanged_key();
+    scan("p/same", 7, LIVE);
+    scan("p/written", 8, LIVE);
+    expect_conflict("plain", "p/written");
+    expect("p/new! p/written! then p/new=1");
+    scan("p/held", 0, DEAD_AND_HELD);
+    scan("p/same", 7, LIVE);
+    scan("p/written", 8, HELD);
+    expect_conflict("", "p/held");
+    store("p/written", "plain", 0);
+    expect("p/new! p/written@ p/held! then p/new=1 -p/written");
+    scan("p/held", 0, DEAD_AND_HELD);
+    scan("p/same", 7, LIVE);
+    expect_conflict("", "");
+}
+
+static void an_unchanged_key_must_be_as_listed_and_free(void **state)
+{
+    add_beside_an_unchanged_key();
+    const struct {
+        uint64_t version;
+        struct client_scan_mark mark;
+    } cases[] = {{8, LIVE}, {7, HELD}, {7, DEAD}, {0, DEAD}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        buf_clear(&file.contended);
+        expect("p/new! then p/new=1");
+        if (cases[i].version)
+            scan("p/same", cases[i].version, cases[i].mark);
+        expect_conflict(LOCK, "p/same");
+        expect("p/new! p/same@ then p/new=1");
+        scan("p/same", 7, HELD);
+        expect_conflict("", "");
+    }
+}
+
+static void leases_pass_the_scan(void **state)
+{
+    store("p/listed", LOCK, 0);
+    store("p/renewed", LOCK, 0);
+    add_beside_an_unchanged_key();
+    scan("p/appeared", 8, HELD);
+    scan("p/appeared.lock-queue/1", 0, DEAD_AND_HELD);
+    scan("p/listed", 7, LIVE);
+    scan("p/renewed", 8, LIVE);
+    scan("p/same", 7, LIVE);
+    assert_int_equal(plan.unread.len, 2 * sizeof(struct kv_key));
+    expect_conflict(LOCK, "");
+}
+
+static void a_value_in_place_of_a_lease_is_a_conflict(void **state)
+{
+    store("p/lease", LOCK, 0);
+    add_beside_an_unchanged_key();
+    scan("p/lease", 8, LIVE);
+    scan("p/same", 7, LIVE);
+    expect_conflict("plain", "p/lease");
+    expect("p/new! then p/new=1"); /* The key is listed as a lease again, so it gets no lock. */
+}
+
+static void the_claim_names_each_lock_of_the_prelock(void **state)
+{
+    add_beside_an_unchanged_key();
+    scan("p/held", 0, DEAD_AND_HELD);
+    scan("p/held", 0, DEAD_AND_HELD);
+    expect_conflict("", "p/held");
+    assert_int_equal(make(), KV_OK);
+    struct kv_txn prelock = deploy_plan_prelock(&plan);
+    expect_txn(prelock, "p/new! p/held! p/same@ then");
+    assert_int_equal(prelock.read_count, 3);
+    assert_memory_equal(prelock.reads[1].data, "p/held", prelock.reads[1].len);
+    const struct kv_stamp ids[] = {{FIRST_LOCK_ID, 1}, {FIRST_LOCK_ID + 1, 1}, {FIRST_LOCK_ID + 2, 1}};
+    expect_txn(deploy_plan_claim(&plan, ids), "p/new# p/held# p/same# then p/new=1");
+}
+
+static void contended_keys_never_overfill_the_transaction(void **state)
+{
+    char key[20];
+    add_beside_an_unchanged_key();
+    for (uint32_t i = 0; i <= KV_TXN_LARGE_KEYS_MAX; i++) {
+        (void)snprintf(key, sizeof key, "p/%u", i);
+        scan(key, 0, DEAD_AND_HELD);
+    }
+    assert_int_equal(make(), KV_OK);
+    assert_int_equal(deploy_plan_prelock(&plan).read_count, KV_TXN_LARGE_KEYS_MAX);
+    assert_int_equal(deploy_plan_hold_ms(&plan), 8000);
 }
 
 static void only_differences_are_written(void **state)
@@ -126,7 +226,7 @@ static void only_differences_are_written(void **state)
     store("p/a", "1", 0);
     store("p/b", "same", 0);
     store("p/c", "1", 0);
-    expect("p/a@ p/b@ p/c@ p/d! then p/a=2 -p/c p/d=new");
+    expect("p/a@ p/c@ p/d! then p/a=2 -p/c p/d=new");
     for (int fate = DEPLOY_ADDED; fate <= DEPLOY_UNCHANGED; fate++)
         assert_int_equal(plan.count[fate], 1);
 }
@@ -135,7 +235,7 @@ static void an_equal_prefix_is_not_written(void **state)
 {
     assert_null(add("a", "1", 0));
     store("p/a", "1", 0);
-    expect("p/a@ then");
+    expect("then");
 }
 
 static void an_addition_writes_no_other_key(void **state)
@@ -146,7 +246,7 @@ static void an_addition_writes_no_other_key(void **state)
     store("p/b", LOCK, 0);
     store("p/c", "1", 9000);
     store("p/d", "1", 0);
-    expect("p/a! p/c@ p/d@ then p/a=new");
+    expect("p/a! then p/a=new");
 }
 
 static void a_ttl_is_a_difference(void **state)
@@ -185,7 +285,6 @@ static void keys_must_fit_the_option(void **state)
     assert_non_null(strstr(add("p/a", "1", 0), "--within"));
     file.has_whole_keys = true;
     assert_non_null(strstr(add("a", "1", 0), "--prefix"));
-    assert_non_null(strstr(add("p/.replace-marker", "1", 0), "reserves"));
     assert_null(add("p/a", "1", 0));
     expect("p/a! then p/a=1");
 }
@@ -201,7 +300,7 @@ static void add_numbered(int count, int digits)
 
 static void too_many_records_or_writes_are_refused(void **state)
 {
-    add_numbered(KV_TXN_LARGE_KEYS_MAX - 2, 5);
+    add_numbered(KV_LISTING_KEYS_MAX, 5);
     assert_non_null(strstr(add("x", "", 0), "10,000"));
     assert_int_equal(make(), KV_E_TOO_LARGE);
     assert_non_null(strstr(plan.draft.error, "5000"));
@@ -220,8 +319,13 @@ int main(void)
         cmocka_unit_test_setup_teardown(only_differences_are_written, setup, teardown),
         cmocka_unit_test_setup_teardown(an_equal_prefix_is_not_written, setup, teardown),
         cmocka_unit_test_setup_teardown(an_addition_writes_no_other_key, setup, teardown),
-        cmocka_unit_test_setup_teardown(overlapping_prefixes_share_markers, setup, teardown),
-        cmocka_unit_test_setup_teardown(markers_stay_within_the_permitted_prefix, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_quiet_prefix_passes_the_scan, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_unknown_key_is_locked_by_the_next_attempt, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_unchanged_key_must_be_as_listed_and_free, setup, teardown),
+        cmocka_unit_test_setup_teardown(leases_pass_the_scan, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_value_in_place_of_a_lease_is_a_conflict, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_claim_names_each_lock_of_the_prelock, setup, teardown),
+        cmocka_unit_test_setup_teardown(contended_keys_never_overfill_the_transaction, setup, teardown),
         cmocka_unit_test_setup_teardown(a_ttl_is_a_difference, setup, teardown),
         cmocka_unit_test_setup_teardown(locks_and_their_queues_are_left_out, setup, teardown),
         cmocka_unit_test_setup_teardown(keys_must_fit_the_option, setup, teardown),
