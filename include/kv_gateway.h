@@ -73,6 +73,10 @@ enum kv_gateway_flag {
  * with KV_E_TIMEOUT instead. 0 removes the limit. */
 void kv_limit_lock_wait(struct kv *kv, uint32_t limit_ms);
 
+/* The handle calls its callbacks from a uv_prepare_t. This moves that ahead of all others that have been started so far, so that
+ * they can write the callbacks' replies before the loop sleeps. */
+void kv_call_back_first(struct kv *kv);
+
 /* As kv_time_ms, but also 0 while the time comes from nodes that have found no peer with the same time since they started
  * or slept. Such a time can be late by the whole outage, so an expiry that is computed from it may have passed already. */
 uint64_t kv_confirmed_time_ms(struct kv *kv);

@@ -220,6 +220,13 @@ static void on_prepare(uv_prepare_t *prepare)
         uv_unref((uv_handle_t *)&kv->prepare);
 }
 
+/* libuv runs the prepare handle that was started last before the others. */
+void kv_call_back_first(struct kv *kv)
+{
+    uv_prepare_stop(&kv->prepare);
+    uv_prepare_start(&kv->prepare, on_prepare);
+}
+
 /* ---- opening and closing ---- */
 
 void kv_free(struct kv *kv)

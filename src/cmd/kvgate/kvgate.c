@@ -257,6 +257,7 @@ static int run(const struct gate_options *o)
     list_poll_start(g);
     if (open_doors(k) != 0)
         return 1;
+    kv_call_back_first(g->kv);
     if (k->redis && !paging_start(k->redis)) {
         log_line(&g->log, LOG_ERROR, "event=start_failed reason=\"out of memory\"");
         return 1;

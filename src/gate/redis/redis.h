@@ -238,11 +238,11 @@ struct redis {
     uint8_t received[65536];
 };
 
-int redis_start(struct gate *g, struct redis **out); /* before kv_open, so that its turn is after libkv's */
-int redis_start_cluster(struct redis *r);            /* Opens the port of --redis-cluster. */
-int redis_start_sentinel(struct redis *r);           /* Opens the port of --sentinel. */
-void redis_stop(struct redis *r);                    /* no new commands; what is in flight is answered */
-void redis_cut(struct redis *r);                     /* the clients that are left go */
+int redis_start(struct gate *g, struct redis **out);
+int redis_start_cluster(struct redis *r);  /* Opens the port of --redis-cluster. */
+int redis_start_sentinel(struct redis *r); /* Opens the port of --sentinel. */
+void redis_stop(struct redis *r);          /* no new commands; what is in flight is answered */
+void redis_cut(struct redis *r);           /* the clients that are left go */
 bool redis_stopped(const struct redis *r);
 void redis_destroy(struct redis *r);
 int redis_write_metrics(const struct redis *r, struct buf *out);
