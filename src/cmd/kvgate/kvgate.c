@@ -108,12 +108,20 @@ static void keep_members_known(struct gate *g, uv_timer_t *timer)
 
 /* ---- stopping: new clients are refused, what is in flight is answered ---- */
 
+/* The loop may poll once more after uv_stop. */
+static void end_loop(struct kvgate *k)
+{
+    if (k->httpd)
+        httpd_close(k->httpd);
+    uv_stop(k->gate.loop);
+}
+
 static void on_tick(uv_timer_t *timer)
 {
     struct kvgate *k = timer->data;
-    bool over = (!k->redis || redis_stopped(k->redis)) && (!k->httpd || httpd_stopped(k->httpd));
+    bool over = (!k->httpd || httpd_stopped(k->httpd)) && (!k->redis || redis_stopped(k->redis));
     if (over || uv_now(timer->loop) - k->stopping_since_ms > STOP_MAX_MS)
-        uv_stop(timer->loop);
+        end_loop(k);
 }
 
 static void on_drained(uv_timer_t *timer)
@@ -134,7 +142,7 @@ static void on_stop(int times, void *arg)
     struct kvgate *k = arg;
     struct gate *g = &k->gate;
     if (times > 1) {
-        uv_stop(g->loop);
+        end_loop(k);
         return;
     }
     log_line(&g->log, LOG_INFO, "event=stopping");

@@ -347,8 +347,9 @@ static const char DOC[] = "Gateway that serves a Gureum cluster over the Redis p
                           "A gateway stores no data, so you can run any number of them, next to the nodes\n"
                           "or next to your applications.\n\n"
                           "SIGHUP reloads the certificates, the revocation list and the users file.\n"
-                          "SIGTERM redirects Redis clients, completes the requests in flight and then\n"
-                          "stops the gateway.\n\n"
+                          "SIGTERM redirects Redis clients, completes the requests in flight, closes each\n"
+                          "HTTP connection between two requests, and then stops the gateway. It waits at\n"
+                          "most 10 seconds for its clients.\n\n"
                           "Exit status: 0 stopped by a signal, 1 could not start, 2 usage error.";
 
 static const struct argp PARSER = {OPTIONS, parse, NULL, DOC, NULL, NULL, NULL};

@@ -50,7 +50,7 @@ static void on_status(const struct kv_status *s, void *arg)
 void http_ready(struct http_request *q)
 {
     struct kv_request request = {.timeout_ms = READY_TIMEOUT_MS};
-    if (q->gate->peers && peers_self(q->gate->peers)->state == PEER_DRAINING)
+    if (http_is_stopping(q) || (q->gate->peers && peers_self(q->gate->peers)->state == PEER_DRAINING))
         answer(q, "the gateway is stopping");
     else
         http_sent(q, kv_status(q->gate->kv, &request, on_status, q));

@@ -46,7 +46,7 @@ static void on_checked(const struct login_result *r, void *arg)
         return;
     }
     q->who = r->user->who;
-    http_slot_logged_in(q->connection);
+    http_slot_logged_in(http_connection_of(q->connection)->slot);
     if (!authorise(q, true))
         return;
     q->session = (struct http_session){SESSION_ADMITTED, r->user->credential};

@@ -79,6 +79,8 @@ bool http_field(struct http_request *q, const char *name, struct buf *out);
 
 bool http_is_from_here(const struct http_request *q); /* from this machine */
 
+bool http_is_stopping(const struct http_request *q); /* Whether httpd_stop has been called. */
+
 /* ---- answering: response.c ---- */
 
 /* After a call of libkv: a refusal is answered there and then. */

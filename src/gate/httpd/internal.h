@@ -4,6 +4,7 @@
 
 #include <gnutls/abstract.h>
 
+#include "gate/httpd/drain.h"
 #include "gate/httpd/server.h"
 #include "gate/httpd/slots.h"
 
@@ -18,13 +19,27 @@ struct httpd {
     uv_prepare_t prepare;
     struct list requests;
     struct http_slots slots;
+    struct http_drain drain;
     struct http_mount {
         const struct http_route *routes;
         void *context;
     } mounts[HTTPD_MOUNTS_MAX];
     uint32_t mount_count;
-    bool resumed; /* libmicrohttpd has to be run before the loop sleeps */
+    bool resumed;   /* libmicrohttpd has to be run before the loop sleeps */
+    bool is_closed; /* No further request may run. */
 };
+
+/* libmicrohttpd's socket context of a connection. */
+struct http_connection {
+    struct http_slot *slot;
+    struct http_drain_socket socket;
+};
+
+/* Returns NULL if the connection has been hung up for lack of memory. */
+static inline struct http_connection *http_connection_of(struct MHD_Connection *connection)
+{
+    return MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
+}
 
 static inline const struct sockaddr *http_client_address(const struct http_request *q)
 {

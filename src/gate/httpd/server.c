@@ -59,12 +59,14 @@ static enum MHD_Result take_body(struct http_request *q, const char *data, size_
 static enum MHD_Result queue(struct http_request *q)
 {
     q->queued = true;
+    if (q->server->drain.has_begun)
+        http_header(q, MHD_HTTP_HEADER_CONNECTION, "close");
     return MHD_queue_response(q->connection, q->status, q->response);
 }
 
 static struct http_request *begin(struct httpd *h, struct MHD_Connection *connection)
 {
-    struct http_request *q = calloc(1, sizeof *q);
+    struct http_request *q = http_connection_of(connection) ? calloc(1, sizeof *q) : NULL;
     if (!q)
         return NULL;
     *q = (struct http_request){
@@ -116,6 +118,8 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
     }
     if (q->session.state == SESSION_ENDED)
         return MHD_NO;
+    if (q->server->is_closed && !q->asked && !q->response)
+        http_fail(q, KV_E_UNAVAILABLE, "the gateway is stopping; nothing was done", NULL);
     if (!q->reading_body)
         return on_headers(q);
     if (*size)
@@ -134,10 +138,10 @@ static void on_over(void *arg, struct MHD_Connection *connection, void **state,
 {
     struct http_request *q = *state;
     (void)arg;
-    (void)connection;
     (void)how;
     if (!q)
         return;
+    http_connection_of(connection)->socket.used_ms = uv_now(q->gate->loop);
     metrics_add(&q->gate->metrics,
                 metrics_call(&q->gate->metrics, "http", q->route ? q->route->name : "other"),
                 uv_hrtime() / 1000 - q->begun_us, q->status >= 500 || !q->queued);
@@ -211,18 +215,37 @@ static enum MHD_Result may_connect(void *arg, const struct sockaddr *from, sockl
     return http_slots_make_room(arg) ? MHD_YES : MHD_NO;
 }
 
+static struct http_connection *open_connection(struct httpd *h, struct MHD_Connection *connection)
+{
+    struct http_connection *c = calloc(1, sizeof *c);
+    if (!c || !http_slot_open(&h->slots, connection, &c->slot)) {
+        free(c);
+        http_hang_up(connection);
+        return NULL;
+    }
+    int fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+    http_drain_opened(&h->drain, &c->socket, fd, uv_now(h->gate->loop));
+    if (h->gate->o->keys)
+        http_expect_tls(connection);
+    return c;
+}
+
 static void on_connection(void *arg, struct MHD_Connection *connection, void **context,
                           enum MHD_ConnectionNotificationCode what)
 {
     struct httpd *h = arg;
-    if (what == MHD_CONNECTION_NOTIFY_CLOSED) {
-        http_slot_close(&h->slots, context);
-        h->resumed = true; /* At its limit, libmicrohttpd polls the listener again only in its next run. */
+    if (what == MHD_CONNECTION_NOTIFY_STARTED) {
+        *context = open_connection(h, connection);
         return;
     }
-    http_slot_open(&h->slots, connection, context);
-    if (h->gate->o->keys)
-        http_expect_tls(connection);
+    struct http_connection *c = *context;
+    if (c) {
+        http_slot_close(&h->slots, c->slot);
+        http_drain_closing(&h->drain, &c->socket);
+    }
+    free(c);
+    *context = NULL;
+    h->resumed = true; /* At its limit, libmicrohttpd polls the listener again only in its next run. */
 }
 
 /* Connections have what their listener has. */
@@ -246,6 +269,7 @@ int httpd_start(struct gate *g, struct httpd **out, const char **why)
     json_watch_memory(NULL);
     list_init(&h->requests);
     http_slots_init(&h->slots, g);
+    http_drain_init(&h->drain);
     uv_timer_init(g->loop, &h->timer);
     uv_prepare_init(g->loop, &h->prepare);
     h->timer.data = h->prepare.data = h->poll.data = h;
@@ -289,22 +313,52 @@ void httpd_mount(struct httpd *h, const struct http_route *routes, void *context
     h->mounts[h->mount_count++] = (struct http_mount){routes, context};
 }
 
-void httpd_stop(struct httpd *h)
+/* Closing the listener resets the connections in its backlog, whose clients may have sent a request already. */
+static void accept_backlog(struct httpd *h, int listener)
 {
-    MHD_socket listener = MHD_quiesce_daemon(h->daemon);
-    if (listener != MHD_INVALID_SOCKET)
-        close(listener);
+    for (int i = 0; i < SOMAXCONN; i++) {
+        struct sockaddr_storage from;
+        socklen_t len = sizeof from;
+        int fd = accept4(listener, (struct sockaddr *)&from, &len, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        if (fd >= 0)
+            (void)MHD_add_connection(h->daemon, fd, (struct sockaddr *)&from,
+                                     len); /* It closes `fd` on failure. */
+        else if (errno != ECONNABORTED)
+            return;
+    }
 }
 
-bool httpd_stopped(const struct httpd *h)
+void httpd_stop(struct httpd *h)
 {
-    return list_empty(&h->requests);
+    h->drain.has_begun = true;
+    MHD_socket listener = MHD_quiesce_daemon(h->daemon);
+    if (listener == MHD_INVALID_SOCKET)
+        return;
+    accept_backlog(h, listener);
+    close(listener);
+    run(h);
+}
+
+bool http_is_stopping(const struct http_request *q)
+{
+    return q->server->drain.has_begun;
+}
+
+bool httpd_stopped(struct httpd *h)
+{
+    return http_drain_poll(&h->drain, uv_now(h->gate->loop)) && list_empty(&h->requests);
+}
+
+void httpd_close(struct httpd *h)
+{
+    h->is_closed = true;
 }
 
 void httpd_destroy(struct httpd *h)
 {
     if (h->daemon)
         MHD_stop_daemon(h->daemon);
+    http_drain_deinit(&h->drain);
     http_forget_certificate();
     free(h);
 }

@@ -25,7 +25,7 @@ unsigned http_slots_daemon_limit(const struct http_slots *all)
 }
 
 /* libmicrohttpd cannot close a connection on request, but it cleans up after a socket that has failed. */
-static void hang_up(struct MHD_Connection *connection)
+void http_hang_up(struct MHD_Connection *connection)
 {
     (void)shutdown(MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd,
                    SHUT_RDWR);
@@ -45,40 +45,35 @@ bool http_slots_make_room(struct http_slots *all)
     audit_write(&g->access.audit, AUDIT_UNAUTHENTICATED, bytes_str(""), address.text, details.text);
     oldest->displaced = true;
     all->used--;
-    hang_up(oldest->connection);
+    http_hang_up(oldest->connection);
     return true;
 }
 
-void http_slot_open(struct http_slots *all, struct MHD_Connection *connection, void **context)
+bool http_slot_open(struct http_slots *all, struct MHD_Connection *connection, struct http_slot **out)
 {
+    *out = NULL;
     if (!gate_asks_who(all->gate))
-        return;
-    struct http_slot *slot = calloc(1, sizeof *slot);
-    *context = slot;
-    if (!slot) {
-        hang_up(connection);
-        return;
-    }
+        return true;
+    struct http_slot *slot = *out = calloc(1, sizeof *slot);
+    if (!slot)
+        return false;
     slot->connection = connection;
     list_push_back(&all->anonymous, &slot->link);
     all->used++;
+    return true;
 }
 
-void http_slot_close(struct http_slots *all, void **context)
+void http_slot_close(struct http_slots *all, struct http_slot *slot)
 {
-    struct http_slot *slot = *context;
     if (!slot)
         return;
     all->used -= !slot->displaced;
     list_remove(&slot->link);
     free(slot);
-    *context = NULL;
 }
 
-void http_slot_logged_in(struct MHD_Connection *connection)
+void http_slot_logged_in(struct http_slot *slot)
 {
-    struct http_slot *slot =
-        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
     if (slot)
         list_remove(&slot->link);
 }

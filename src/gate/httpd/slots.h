@@ -9,6 +9,8 @@
 #include "base/list.h"
 #include "gate/gate.h"
 
+struct http_slot;
+
 struct http_slots {
     struct gate *gate;
     struct list anonymous; /* The oldest first. */
@@ -23,11 +25,14 @@ unsigned http_slots_daemon_limit(const struct http_slots *all);
 /* Returns whether a new connection may stay, which can displace another one. */
 bool http_slots_make_room(struct http_slots *all);
 
-/* `context` is libmicrohttpd's socket context of the connection. */
-void http_slot_open(struct http_slots *all, struct MHD_Connection *connection, void **context);
-void http_slot_close(struct http_slots *all, void **context);
+/* Sets `out` to NULL if the listener requires no login. Returns false for lack of memory. */
+bool http_slot_open(struct http_slots *all, struct MHD_Connection *connection, struct http_slot **out);
+void http_slot_close(struct http_slots *all, struct http_slot *slot);
 
 /* From now on the connection cannot be displaced. */
-void http_slot_logged_in(struct MHD_Connection *connection);
+void http_slot_logged_in(struct http_slot *slot);
+
+/* Makes libmicrohttpd close the connection. */
+void http_hang_up(struct MHD_Connection *connection);
 
 #endif
