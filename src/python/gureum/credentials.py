@@ -38,7 +38,7 @@ def read_client_file(path: str) -> dict[str, str]:
     if "" < settings.get("expires", "") < time.strftime("%Y-%m-%dT%H:%M:%SZ",
                                                         time.gmtime(time.time() + EXPIRY_WARNING_S)):
         warnings.warn(f"the certificate in {path} expires at {settings['expires']}; replace the file with a new one "
-                      "from `gureum grant`", stacklevel=3)
+                      "from `gureum grant`", stacklevel=1)
     return {name: value for name, value in settings.items() if value}
 
 

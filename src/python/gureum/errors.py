@@ -53,4 +53,4 @@ class LockCancelled(Error):
 
 
 class LockLost(Error):
-    """The lease ended or was broken, so another holder may have run at the same time."""
+    """The lease ended or was broken, so another holder may have run. A write that depended on it was not applied."""

@@ -42,6 +42,7 @@ class Lease(NamedTuple):
     holder: str = ""
     ttl: float = 0
     turn: int = 0
+    value: bytes = b""  # As it was read.
 
     @staticmethod
     def parse(key: Result) -> Lease | None:
@@ -51,9 +52,10 @@ class Lease(NamedTuple):
         if not fields or int(fields[2]) >= TOKEN_MAX or int(fields[3]) > TIME_MAX_S * 1000:
             return None
         return Lease(key.version, fields[1] == b"held", int(fields[2]), int(fields[3]) / 1000, fields[4].decode(),
-                     fields[5].decode(errors="replace"), int(fields[6] or 0) / 1000, int(fields[7] or b"0", 16))
+                     fields[5].decode(errors="replace"), int(fields[6] or 0) / 1000, int(fields[7] or b"0", 16),
+                     key.value)
 
-    def format(self) -> str:
+    def format(self) -> bytes:
         return (f"state={'held' if self.held else 'released'} token={self.token} "
                 f"lease_ms={math.ceil(self.seconds * 1000)} id={self.id} holder={self.holder} "
-                f"ttl_ms={math.ceil(self.ttl * 1000)}" + (f" turn={self.turn:016x}" if self.turn else ""))
+                f"ttl_ms={math.ceil(self.ttl * 1000)}" + (f" turn={self.turn:016x}" if self.turn else "")).encode()

@@ -1,71 +1,68 @@
 """Listings of a prefix: page by page, or at one instant."""
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+import collections
+from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Any, TypeVar
 
 from .errors import IncompleteScan, Invalid
-from .gateways import Gateways, Request
+from .gateways import Gateways
 from .keys import key_bytes
 from .results import Data, Result, State, from_json
+from .wire import Request
 
 PAGE_KEYS = 1000
 
 Item = TypeVar("Item")
 
 
-@dataclass(frozen=True)
-class Range:
-    """The arguments of Client.keys() and Client.scan()."""
+class Listing(AsyncIterator[Item]):
+    """Asks for a page only when the previous one is used up. An entry for which `convert` returns None is left out.
 
-    prefix: Data
-    sort: bool
-    after: Data | None
-    first: Data | None
-    last: Data | None
-    reverse: bool
-    separator: Data | None
-    limit: int | None
+    It is no generator, because that would seem complete once the wait for one item had been cancelled.
+    """
 
-    def query(self) -> dict[str, object]:
-        if self.limit is not None and (type(self.limit) is not int or self.limit < 0):
-            raise Invalid(f"the limit must be a whole number that is not negative, not {self.limit!r}")
-        keys = {"after": self.after, "first": self.first, "last": self.last, "separator": self.separator}
-        query: dict[str, object] = {name: key_bytes(key, f"value of {name}=") for name, key in keys.items()
+    def __init__(self, gateways: Gateways, convert: Callable[[dict[str, Any]], Awaitable[Item | None]], values: bool,
+                 prefix: Data, sort: bool, reverse: bool, limit: int | None, **bounds: Data | None) -> None:
+        if limit is not None and (type(limit) is not int or limit < 0):
+            raise Invalid(f"the limit must be a whole number that is not negative, not {limit!r}")
+        query: dict[str, object] = {name: key_bytes(key, f"value of {name}=") for name, key in bounds.items()
                                     if key is not None}
-        if query or self.sort or self.reverse or self.limit is not None:
-            query.update(sort=True, reverse=bool(self.reverse))
-        return {"prefix": key_bytes(self.prefix, "prefix"), **query}
+        if query or sort or reverse or limit is not None:
+            query.update(sort=True, reverse=bool(reverse))
+        self._request = Request("GET", "/kv", {"prefix": key_bytes(prefix, "prefix"), "values": values, **query},
+                                listing="sorted" if query else None)
+        self._gateways, self._convert, self._prefix, self._left = gateways, convert, prefix, limit
+        self._entries: collections.deque[dict[str, Any]] = collections.deque()
+        self._has_more, self._is_complete = True, True
 
-
-def list_range(gateways: Gateways, wanted: Range, values: bool,
-               convert: Callable[[dict[str, Any]], Item | None]) -> Iterator[Item]:
-    """Asks for a page only when the previous one is used up. An entry for which `convert` returns None is left out."""
-    query = wanted.query()
-    query["values"] = values
-    is_sorted = "sort" in query
-    count, complete = 0, True
-    while count != wanted.limit:
-        query["limit"] = PAGE_KEYS if wanted.limit is None else min(PAGE_KEYS, wanted.limit - count)
-        page = gateways.send(Request("GET", "/kv", query, listing="sorted" if is_sorted else None)).json
-        complete &= page["complete"]
-        for item in map(convert, page["keys"]):
+    async def __anext__(self) -> Item:
+        while self._left != 0 and (self._entries or self._has_more):
+            if not self._entries:
+                await self._fetch()
+                continue
+            item = await self._convert(self._entries[0])
+            self._entries.popleft()
             if item is not None:
-                count += 1
-                yield item
-        if "after" in page:
-            query["after"] = from_json(page["after"])
-        elif "cursor" in page:
-            query["cursor"] = page["cursor"]
-        else:
-            break
-    if not complete:
-        raise IncompleteScan(f"too few replicas answered to list every key that begins with {wanted.prefix!r}")
+                self._left = self._left and self._left - 1
+                return item
+        if not self._is_complete:
+            raise IncompleteScan(f"too few replicas answered to list every key that begins with {self._prefix!r}")
+        raise StopAsyncIteration
+
+    async def _fetch(self) -> None:
+        query = self._request.query
+        query["limit"] = min(PAGE_KEYS, self._left or PAGE_KEYS)
+        page = (await self._gateways.send(self._request)).json
+        self._entries.extend(page["keys"])
+        self._is_complete &= page["complete"]
+        cursors = {name: from_json(page[name]) for name in ("after", "cursor") if name in page}
+        query.update(cursors)
+        self._has_more = bool(cursors)
 
 
-def list_consistent(gateways: Gateways, prefix: Data, watcher: bool = False) -> tuple[State, int]:
+async def list_consistent(gateways: Gateways, prefix: Data, watcher: bool = False) -> tuple[State, int]:
     """Returns the state, and how many keys a watcher's listing has taken for renewed."""
     query = {"prefix": key_bytes(prefix, "prefix"), "consistent": True, "watcher": watcher}
-    answer = gateways.send(Request("GET", "/kv", query, listing="consistent")).json
+    answer = (await gateways.send(Request("GET", "/kv", query, listing="consistent"))).json
     return State.of(map(Result.from_json, answer["keys"])), answer["renewed"] if watcher else 0

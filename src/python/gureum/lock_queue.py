@@ -40,17 +40,17 @@ class Place:
         self._timeout = min(TIMEOUT_S, ttl / 10)  # A holder writes its mark before its first renewal.
         self._predecessor, self._turn_before, self._since, self._mark_due = "", 0, now(), 0.0
 
-    def advance(self, lock: Lease, is_free: bool) -> None:
+    async def advance(self, lock: Lease, is_free: bool) -> None:
         """Joins the queue, or moves up in it."""
         if self.state in (State.BEHIND, State.FIRST) and self._turn_before != lock.turn > self.turn:
             self.state = State.OUTSIDE
         if self.state is State.OUTSIDE or (self.state is State.ALONE and not is_free):
-            self._join(lock, is_free)
+            await self._join(lock, is_free)
         if self.state is State.BEHIND and lock.id == self._predecessor:
             self.state = State.FIRST
         if self.state is State.BEHIND and now() >= self._mark_due:
             with contextlib.suppress(Error):
-                if mark := self._send(Transaction(reads=[self._mark(self._predecessor)])):
+                if mark := await self._send(Transaction(reads=[self._mark(self._predecessor)])):
                     self._follow(mark.value)
                 else:
                     self._mark_due = now() + MARK_POLL_S
@@ -66,19 +66,19 @@ class Place:
         """How many seconds after the holder it has arrived, which in a steady queue is the rest of its wait."""
         return ((self.turn - lock.turn) >> 16) / 1000 if self.state is State.BEHIND and lock.turn else 0
 
-    def leave(self, is_served: bool) -> None:
+    async def leave(self, is_served: bool) -> None:
         state, self.state, self.turn = self.state, State.LEFT, self.turn if is_served else 0
         if state in (State.BEHIND, State.FIRST, State.UNORDERED):
             key, value = self._mark(self._id), self._predecessor if state is State.BEHIND and not is_served else "done"
             with contextlib.suppress(Error):
-                self._send(Transaction(writes={key: value}, ttls={key: MARK_TTL_S}))
+                await self._send(Transaction(writes={key: value}, ttls={key: MARK_TTL_S}))
 
-    def _join(self, lock: Lease, is_free: bool) -> None:
+    async def _join(self, lock: Lease, is_free: bool) -> None:
         self.turn, self._turn_before = 0, lock.turn
         self.state = State.UNORDERED
         try:
-            tail = self._send(Transaction([self._tail], {self._tail: self._id}, {self._tail: "*"} if is_free else {},
-                                          ttls={self._tail: TAIL_TTL_S}))
+            tail = await self._send(Transaction([self._tail], {self._tail: self._id},
+                                                {self._tail: "*"} if is_free else {}, ttls={self._tail: TAIL_TTL_S}))
         except ConditionFailed:
             self.state = State.ALONE
         except Error as error:
@@ -95,7 +95,7 @@ class Place:
     def _mark(self, id: str) -> bytes:
         return self._tail + b"/" + id.encode()
 
-    def _send(self, request: Transaction) -> Result:
+    async def _send(self, request: Transaction) -> Result:
         """Returns the first key that the request reads."""
-        reads = request.send(self._gateways, self._via, self._timeout, advice="").json.get("reads")
+        reads = (await request.send(self._gateways, self._via, self._timeout, advice="")).json.get("reads")
         return Result.from_json(reads[0]) if reads else Result(self._tail)

@@ -75,9 +75,9 @@ class Result:
     level: bool = False  # In a scan with a separator, the result stands for all keys that begin with `key`.
 
     @staticmethod
-    def from_json(entry: dict[str, Any]) -> Result:
+    def from_json(entry: dict[str, Any], key: Data | None = None) -> Result:
         siblings = (value_from_json(entry["value"]),) if "value" in entry else ()
-        return Result(from_json(entry["key"]), siblings, entry.get("stamp"), seconds(entry.get("ttl_ms")),
+        return Result(key or from_json(entry["key"]), siblings, entry.get("stamp"), seconds(entry.get("ttl_ms")),
                       collection=entry.get("type"), level=entry.get("level", False))
 
     @property

@@ -4,22 +4,23 @@ A watch reports the keys of a transaction one by one, so its map can mix two sta
 list. A listing is yielded once the map equals it, because the watch then reports every later difference. If no listing
 succeeds, the map itself is yielded, and marked as not consistent.
 
-One thread applies the events to a Mirror, and each listing runs in a thread of its own. The consumer's thread makes all
-decisions, in a Planner. Only the consumer starts listings, so an iterator that nobody reads costs no more than a watch.
+The events reach a Mirror in the background, where the listings run too. The consumer makes all decisions, in a Planner.
+Only the consumer starts listings, so an iterator that nobody reads costs no more than a watch.
 """
 from __future__ import annotations
 
 import threading
 import time
 import weakref
-from collections.abc import Callable, Iterator
+from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass
 
 from .errors import Contended, Invalid, Unavailable, WrongType
 from .gateways import Gateways, backoff
 from .listings import list_consistent
 from .results import Data, Event, Result, State, describe, to_bytes
-from .watch import Watch
+from .runtime import Signal, run
+from .watch import AsyncWatch
 
 LAG_S = 0.2  # How long a listing waits for the watch to catch up with it.
 CONTENTION_S, CONTENTION_ATTEMPTS = 3.0, 3  # Contention is lasting when both are used up.
@@ -28,10 +29,10 @@ FALLBACK_PAUSE_MIN_S, FALLBACK_PAUSE_MAX_S = 0.25, 5.0
 
 
 class Mirror:
-    """What the watch has reported. `lock` guards it, and is notified of everything but renewals."""
+    """What the watch has reported. `lock` guards it, and `changed` signals everything but renewals."""
 
-    def __init__(self) -> None:
-        self.lock = threading.Condition()
+    def __init__(self, changed: Signal) -> None:
+        self.lock, self.changed = threading.Lock(), changed
         self.puts: dict[Data, Event] = {}
         self.values: dict[Data, object] = {}  # Equal for two puts of a key if the second is only a renewal.
         self.changes = 0  # Counts the new values, and the interruptions of the watch, which may hide some.
@@ -82,12 +83,12 @@ class Mirror:
 
     def _note_change(self) -> None:
         self.changes += 1
-        self.lock.notify_all()
+        self.changed.set()
 
 
 @dataclass
 class Attempt:
-    """One listing. Its thread fills in the outcome."""
+    """One listing. run_attempt() fills in the outcome."""
 
     changes: int  # Mirror.changes at its start.
     ended_at: float | None = None
@@ -165,30 +166,29 @@ class Planner:
         self._fallback_pause = min(2 * self._fallback_pause, FALLBACK_PAUSE_MAX_S)
 
 
-def mirror_events(watch: Watch, mirror: Mirror) -> None:
+async def mirror_events(watch: AsyncWatch, mirror: Mirror) -> None:
     try:
-        for event in watch:
-            with mirror.lock:
-                mirror.apply(event)
-    except Exception as error:  # The consumer's thread raises it.
-        with mirror.lock:
-            mirror.error = error
-            mirror.lock.notify_all()
+        async with watch:
+            async for event in watch:
+                with mirror.lock:
+                    mirror.apply(event)
+    except Exception as error:  # The consumer raises it.
+        mirror.error = error
+        mirror.changed.set()
 
 
-def run_attempt(gateways: Gateways, prefix: Data, mirror: Mirror, attempt: Attempt) -> None:
+async def run_attempt(gateways: Gateways, prefix: Data, mirror: Mirror, attempt: Attempt) -> None:
     try:
-        listing, renewed = list_consistent(gateways, prefix, watcher=True)
+        listing, renewed = await list_consistent(gateways, prefix, watcher=True)
         with mirror.lock:
             attempt.end(mirror, listing, renewed)
     except Exception as error:  # The planner decides what it means.
         attempt.error = error
-    with mirror.lock:
-        attempt.ended_at = time.monotonic()
-        mirror.lock.notify_all()
+    attempt.ended_at = time.monotonic()
+    mirror.changed.set()
 
 
-class States(Iterator[State]):
+class AsyncStates(AsyncIterator[State]):
     """An endless iterator: the state of a prefix, and then a new state whenever a key or value has changed.
 
     A slow reader skips states. A state has no part of a transaction, unless its `consistent` is false.
@@ -196,39 +196,45 @@ class States(Iterator[State]):
 
     def __init__(self, gateways: Gateways, prefix: Data) -> None:
         def start(attempt: Attempt) -> None:
-            threading.Thread(target=run_attempt, args=(gateways, prefix, mirror, attempt), daemon=True,
-                             name="gureum listing").start()
+            gateways.runtime.spawn(run_attempt(gateways, prefix, mirror, attempt), "gureum listing")
 
-        self.prefix = prefix
-        watch = Watch(gateways, prefix)
-        self._mirror = mirror = Mirror()
-        self._planner = Planner(mirror, start)
-        self._close_watch = weakref.finalize(self, watch.close)  # No thread refers to self, so a dropped iterator ends.
-        threading.Thread(target=mirror_events, args=(watch, mirror), daemon=True, name="gureum watch").start()
+        self.prefix, self._runtime, self._reading = prefix, gateways.runtime, gateways.runtime.mutex()
+        self._watch = watch = AsyncWatch(gateways, prefix)
+        self._mirror = mirror = Mirror(gateways.runtime.signal())
+        self._planner, self._has_begun = Planner(mirror, start), False
+        # No background work refers to self, so a dropped iterator ends.
+        self._close_watch = weakref.finalize(self, lambda: run(watch.close()))
 
-    def __next__(self) -> State:
-        with self._mirror.lock:
-            while not self._mirror.is_closed:
-                if self._mirror.error:
-                    raise self._mirror.error
-                now = time.monotonic()
-                if (state := self._planner.step(now)) is not None:
-                    return state
-                self._mirror.lock.wait(None if self._planner.wake_at is None else self._planner.wake_at - now)
-        raise StopIteration
+    async def __anext__(self) -> State:
+        mirror, planner = self._mirror, self._planner
+        async with self._reading:
+            await self.__aenter__()
+            while True:
+                mirror.changed.clear()
+                if mirror.is_closed:
+                    raise StopAsyncIteration
+                if mirror.error:
+                    raise mirror.error
+                with mirror.lock:
+                    if (state := planner.step(now := time.monotonic())) is not None:
+                        return state
+                await mirror.changed.wait_up_to(None if planner.wake_at is None else planner.wake_at - now)
 
-    def close(self) -> None:
-        """Ends the iteration at once, also in another thread that waits for a state."""
+    async def close(self) -> None:
+        """Ends the iteration at once, also in another thread or task that waits for a state."""
         self._close_watch()
-        with self._mirror.lock:
-            self._mirror.is_closed = True
-            self._mirror.lock.notify_all()
+        self._mirror.is_closed = True
+        self._mirror.changed.set()
 
-    def __enter__(self) -> States:
+    async def __aenter__(self) -> AsyncStates:
+        if not self._has_begun:
+            await self._watch.__aenter__()
+            self._runtime.spawn(mirror_events(self._watch, self._mirror), "gureum watch")
+            self._has_begun = True
         return self
 
-    def __exit__(self, *_: object) -> None:
-        self.close()
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
 
     def __repr__(self) -> str:
         return describe("States", self.prefix, closed=self._mirror.is_closed)

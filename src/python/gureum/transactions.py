@@ -12,18 +12,21 @@ import hashlib
 import json
 import time
 import uuid
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal, Optional, Union
 
 from .errors import ConditionFailed, Error, Invalid, NotPermitted, OutcomeUnknown, Unavailable, WrongType
-from .gateways import Gateways, Request, Response, backoff
+from .gateways import Gateways, backoff
 from .keys import whole_seconds
 from .results import Committed, Data, Result, to_bytes, to_json
+from .runtime import Runtime
+from .wire import Request, Response
 
 # The keys are Data. A Mapping's key type is invariant, so naming that type would refuse the usual dict[str, str].
 Values = Mapping[Any, Optional[Data]]
 TTL = Union[float, Literal["keep"], None]
+Commit = Callable[["Transaction"], Awaitable[Committed]]
 
 RECEIPT_TTL_S = 24 * 3600
 UPDATE_TIMEOUT_MAX_S = 3600  # Far below that TTL, because a receipt must outlive every attempt.
@@ -58,17 +61,18 @@ class Transaction:
     if_values: Values = field(default_factory=dict)
     ttls: Mapping[Any, TTL] = field(default_factory=dict)
 
-    def send(self, gateways: Gateways, via: object, timeout: float | None = None, advice: str = SETTLE) -> Response:
+    async def send(self, gateways: Gateways, via: object, timeout: float | None = None,
+                   advice: str = SETTLE) -> Response:
         ttls = by_bytes(self.ttls)
         body = {"conditions": [condition(key, "stamp", version) for key, version in self.if_versions.items()] +
                               [condition(key, "value", value) for key, value in self.if_values.items()],
                 "reads": [to_json(key, "key") for key in self.reads],
                 "writes": [write(key, value, ttls.get(to_bytes(key, "key"))) for key, value in self.writes.items()]}
-        return gateways.send(Request("POST", "/txn", {"via": via}, body=json.dumps(body, ensure_ascii=False).encode(),
-                                     writes=bool(self.writes), advice=advice), timeout)
+        text = json.dumps(body, ensure_ascii=False).encode()
+        return await gateways.send(Request("POST", "/txn", {"via": via}, {}, text, bool(self.writes), advice), timeout)
 
-    def commit(self, gateways: Gateways, via: object) -> Committed:
-        answer = self.send(gateways, via).json
+    async def commit(self, gateways: Gateways, via: object) -> Committed:
+        answer = (await self.send(gateways, via)).json
         reads = [Result.from_json(read) for read in answer.get("reads", []) if "value" in read or not read["exists"]]
         if len(reads) != len(self.reads):  # A value that is missing must not pass for an absent key.
             if self.writes:
@@ -97,25 +101,27 @@ def digest(keys: Iterable[Data]) -> bytes:
 
 
 class Update:
-    """One call of Client.update()."""
+    """One call of Client.update(). Only its attempts go through `guarded`, so it can be settled without its lock."""
 
-    def __init__(self, commit: Callable[[Transaction], Committed], receipts: Data, id: str | int | None,
+    def __init__(self, runtime: Runtime, commit: Commit, guarded: Commit, receipts: Data, id: str | int | None,
                  timeout: float) -> None:
         if not 0 <= timeout <= UPDATE_TIMEOUT_MAX_S:
             raise Invalid(f"the timeout of an update must be from 0 to {UPDATE_TIMEOUT_MAX_S} seconds")
         if id == "" or not isinstance(id, (str, int, type(None))):
             raise Invalid(f"the id of an update must be a number or a text that is not empty, not {id!r}")
-        self._commit, self._id = commit, uuid.uuid4().hex if id is None else str(id)
+        self._runtime, self._commit, self._guarded = runtime, commit, guarded
+        self._id = uuid.uuid4().hex if id is None else str(id)
         self._receipt = to_bytes(receipts, "prefix") + self._id.encode()
         # Whose attempt may still be on its way. An id from the caller may be that of an earlier call.
         self._doubt: Literal["this call", "earlier call", None] = None if id is None else "earlier call"
         self._deadline, self._failures = time.monotonic() + timeout, 0
 
-    def run(self, keys: list[Data], function: Callable[..., Values | None], ttls: Mapping[Any, TTL]) -> Values | None:
+    async def run(self, keys: list[Data], function: Callable[..., Values | None],
+                  ttls: Mapping[Any, TTL]) -> Values | None:
         attempts: dict[bytes, Values] = {}
         own_keys = digest(keys)
         while True:
-            if not (read := self._try(Transaction(reads=[*keys, self._receipt]))):
+            if not (read := await self._try(self._commit, Transaction(reads=[*keys, self._receipt]))):
                 continue
             *old, receipt = read.reads
             if receipt.value is not None and receipt.value.startswith(APPLIED):
@@ -129,7 +135,7 @@ class Update:
             kept = {to_bytes(result.key, "key"): "keep" for result in old if result.ttl}
             lifetimes: dict[bytes, Any] = {**kept, **by_bytes(ttls), self._receipt: RECEIPT_TTL_S}
             if self._doubt:
-                if self._try(Transaction((), {self._receipt: FENCED}, versions, ttls=lifetimes)):
+                if await self._try(self._commit, Transaction((), {self._receipt: FENCED}, versions, ttls=lifetimes)):
                     self._doubt = None
                 continue
             writes = function(*old)
@@ -141,18 +147,19 @@ class Update:
             name = APPLIED + uuid.uuid4().hex.encode() + KEYS + own_keys
             attempts[name] = writes
             unchanged = {**versions, **{result.key: result.version for result in old}}
-            if self._try(Transaction((), {**writes, self._receipt: name}, unchanged, ttls=lifetimes)):
+            attempt = Transaction((), {**writes, self._receipt: name}, unchanged, ttls=lifetimes)
+            if await self._try(self._guarded, attempt):
                 return writes
 
-    def _try(self, transaction: Transaction) -> Committed | None:
+    async def _try(self, commit: Commit, transaction: Transaction) -> Committed | None:
         """Returns None, after a pause, if the update should begin another round."""
         try:
-            return self._commit(transaction)
+            return await commit(transaction)
         except Error as error:
             self._doubt = "this call" if isinstance(error, OutcomeUnknown) else self._doubt
             is_temporary = isinstance(error, (ConditionFailed, Unavailable, OutcomeUnknown))
             if is_temporary and time.monotonic() < self._deadline:
-                time.sleep(backoff(self._failures, RETRY_MAX_S))
+                await self._runtime.sleep(backoff(self._failures, RETRY_MAX_S))
                 self._failures += 1
                 return None
             if self._doubt == "this call" or (self._doubt and is_temporary):

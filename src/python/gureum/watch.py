@@ -1,92 +1,103 @@
 """A watch reads the server-sent events of one gateway, and moves on when their heartbeat stops."""
 from __future__ import annotations
 
-import contextlib
-import itertools
+import collections
 import json
-import threading
-from collections.abc import Generator, Iterator
+from collections.abc import AsyncIterator
 
 from .errors import Unavailable
-from .gateways import TRANSPORT_ERRORS, Gateways, Request, Response, backoff
-from .results import Data, Event, describe, to_bytes
+from .gateways import Gateways, backoff
+from .keys import key_bytes
+from .results import Data, Event, describe
+from .wire import Request, Response
 
 HEARTBEAT_S = 1
 MISSED_HEARTBEATS = 3
 RETRY_MAX_S = 2.0
 
 
-class Watch(Iterator[Event]):
-    """An endless iterator of events.
+class AsyncWatch(AsyncIterator[Event]):
+    """An endless iterator of events. A wait that is cancelled loses no event.
 
     Every `begin` event starts a complete listing, so the reader must then discard its state. While no gateway
     answers, the watch reports `cut_off` once, and keeps trying.
     """
 
+    _stream: Response | None = None
+
     def __init__(self, gateways: Gateways, prefix: Data) -> None:
-        self.prefix = prefix
-        self._closed, self._reading = threading.Event(), threading.Lock()
-        self._source = follow(gateways, to_bytes(prefix, "prefix"), self._closed)
-        self._events = itertools.chain([next(self._source)], self._source)  # A watch that cannot begin raises here.
+        self.prefix, self._gateways = prefix, gateways
+        self._request = Request("GET", "/follow", {"prefix": key_bytes(prefix, "prefix")},
+                                {"Gureum-Heartbeat": str(HEARTBEAT_S)}, streams=True)
+        self._closed, self._reading = gateways.runtime.signal(), gateways.runtime.mutex()
+        self._unparsed = bytearray()
+        self._events: collections.deque[Event] = collections.deque()
+        self._failures, self._has_begun, self._is_cut_off = 0, False, False
 
-    def __next__(self) -> Event:
-        with self._reading:
-            if self._closed.is_set():
-                self._source.close()
-                raise StopIteration
-            return next(self._events)
+    async def __anext__(self) -> Event:
+        async with self._reading:
+            while not self._closed.is_set():
+                if self._events:
+                    return self._events.popleft()
+                await (self._receive(self._stream) if self._stream else self._connect())
+            self._disconnect()
+        raise StopAsyncIteration
 
-    def close(self) -> None:
-        """Ends the iteration. Another thread that waits for an event notices this at the next heartbeat."""
+    async def close(self) -> None:
+        """Ends the iteration. Another thread or task that waits for an event notices this at the next heartbeat."""
         self._closed.set()
-        if self._reading.acquire(blocking=False):
-            self._source.close()
-            self._reading.release()
+        if not self._reading.locked():
+            self._disconnect()
 
-    def __enter__(self) -> Watch:
+    async def __aenter__(self) -> AsyncWatch:
+        if not self._has_begun:
+            await self._connect()
         return self
 
-    def __exit__(self, *_: object) -> None:
-        self.close()
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
 
     def __repr__(self) -> str:
         return describe("Watch", self.prefix, closed=self._closed.is_set())
 
-
-def follow(gateways: Gateways, prefix: bytes, closed: threading.Event) -> Generator[Event, None, None]:
-    """Only the gateway that issued an event's id can resume after it. Any other one starts with `begin`."""
-    last_id, last_kind, failures = None, None, 0
-    while not closed.wait(backoff(failures, RETRY_MAX_S) if failures else 0):
-        failures += 1
-        headers = {"Last-Event-ID": last_id, "Gureum-Heartbeat": str(HEARTBEAT_S)}
+    async def _connect(self) -> None:
+        """Only the gateway that issued an event's id can resume after it. Any other one starts with `begin`."""
+        if self._failures and await self._closed.wait_up_to(backoff(self._failures, RETRY_MAX_S)):
+            return
+        self._failures += 1
         try:
-            stream = gateways.send(Request("GET", "/follow", {"prefix": prefix}, headers, streams=True))
+            self._stream, self._has_begun = await self._gateways.send(self._request), True
         except Unavailable as error:
-            if last_kind is None:
+            if not self._has_begun:
                 raise
-            if last_kind != "cut_off":
-                last_kind = "cut_off"
-                yield Event("cut_off", message=str(error))
-            continue
-        with stream.connection, stream.message, contextlib.suppress(*TRANSPORT_ERRORS):
-            for fields in blocks(stream):
-                if closed.is_set():
-                    return
-                last_id = fields.get("id", last_id)
+            if not self._is_cut_off:
+                self._report(Event("cut_off", message=str(error)))
+
+    async def _receive(self, stream: Response) -> None:
+        try:
+            part = await stream.read_part(MISSED_HEARTBEATS * int(stream.headers.get("gureum-heartbeat", HEARTBEAT_S)))
+        except OSError:
+            part = b""
+        if not part:
+            return self._disconnect()
+        self._unparsed += part
+        if b"\n" in part:  # Otherwise a large value would be searched again for each of its parts.
+            *blocks, self._unparsed = self._unparsed.split(b"\n\n")
+            for block in blocks:
+                fields = dict(line.partition(": ")[::2] for line in block.decode().split("\n"))
+                if "id" in fields:
+                    self._request.headers["Last-Event-ID"] = fields["id"]
                 if "data" in fields:
-                    event = Event.from_json(json.loads(fields["data"]))
-                    last_kind, failures = event.kind, 0 if event.kind == "ready" else failures
-                    yield event
+                    self._report(Event.from_json(json.loads(fields["data"])))
 
+    def _report(self, event: Event) -> None:
+        self._events.append(event)
+        self._is_cut_off, self._failures = event.kind == "cut_off", 0 if event.kind == "ready" else self._failures
 
-def blocks(stream: Response) -> Iterator[dict[str, str]]:
-    """Yields the fields of each event or heartbeat. A block that a broken connection cuts short is dropped."""
-    stream.connection.settimeout(MISSED_HEARTBEATS * int(stream.headers.get("Gureum-Heartbeat", HEARTBEAT_S)))
-    fields: dict[str, str] = {}
-    while (line := stream.message.readline()).endswith(b"\n"):
-        if line == b"\n":
-            yield fields
-            fields = {}
-        else:
-            name, _, text = line[:-1].decode().partition(": ")
-            fields[name] = text
+    def _disconnect(self) -> None:
+        """An event that a broken connection has cut short is dropped."""
+        stream, self._stream, self._unparsed = self._stream, None, bytearray()
+        if stream:
+            stream.connection.stream.close()
+
+    __del__ = _disconnect

@@ -8,7 +8,7 @@ import subprocess
 import urllib.request
 
 import gureum
-from support import GATEWAYS, Task, cluster, connect, equals, kvcli, raises, until
+from support import FORM, GATEWAYS, Task, cluster, connect, equals, kvcli, raises, until
 
 db = connect()
 
@@ -193,8 +193,9 @@ def read_own_key(number):
 
 def processes():
     db.get("warm")
-    with multiprocessing.get_context("fork").Pool(3) as pool:
-        equals("forked children share no connection", [True] * 6, pool.map(read_own_key, range(6)))
+    if FORM == "blocking":  # A forked child lacks the thread of the event loop.
+        with multiprocessing.get_context("fork").Pool(3) as pool:
+            equals("forked children share no connection", [True] * 6, pool.map(read_own_key, range(6)))
     error = gureum.OutcomeUnknown("why")
     error.id = "7"
     equals("an exception crosses processes", "7", pickle.loads(pickle.dumps(error)).id)
@@ -268,6 +269,8 @@ def network_partition():
     cluster("kill", 3, 4, 5)
     cluster("wait", "dead", 3, 4, 5)
     nothing_is_absent("dead", db)
+    raises("nor does get_many() take it for absent", gureum.Unavailable, "replicas", db.get_many, [absent, plain])
+    equals("it marks an unproven absence", [True], [result.unproven for result in db.get_many([absent])])
     raises("nor does a renewal take it for absent", gureum.Unavailable, "", db.renew, plain, 1000)
     equals("POST /kv distinguishes it from an unproven absence",
            [{"key": plain, "status": "unavailable"}, {"key": absent, "status": "not_found", "proven": False}],

@@ -2,9 +2,10 @@
 import contextlib
 import os
 import signal
+import threading
 
 import gureum
-from support import GATEWAYS, Proxy, cluster, connect, equals, raises, signal_server, until
+from support import GATEWAYS, Proxy, Task, cluster, connect, equals, raises, signal_server, until
 
 db = connect()
 
@@ -23,6 +24,7 @@ def lost_answers():
                          ("if_version=", lambda c: c.put("plain", "x")),
                          ("if_version=", lambda c: c.put("plain", "")),
                          ("if_version=", lambda c: c.delete("plain")),
+                         ("count twice", lambda c: c.incr("number")),
                          ("siblings", lambda c: c.causal_put("causal", "x")),
                          ("repeat the write", lambda c: c.set_add("set", "x")),
                          ("all writes", lambda c: c.txn(writes={"plain": "x"}))]:
@@ -30,7 +32,8 @@ def lost_answers():
         proxy.plan(b"", "lose answer")
         raises(f"a write whose answer is lost has an unknown outcome ({words})", gureum.OutcomeUnknown, words,
                write, client)
-    equals("none was repeated", (1, ["x"]), (db.counter_get("counter"), db.get("causal").texts))
+    equals("none was repeated", (1, ["x"], "1"),
+           (db.counter_get("counter"), db.get("causal").texts, db.get("number", strict=True).text))
     proxy, client = behind_proxy()
     proxy.plan(b"", "lose answer", "lose answer")
     equals("a read is repeated", "x", client.txn(reads=["plain"]).reads[0].text)
@@ -46,6 +49,7 @@ def repeating_proxy():
             ("create-if-absent", lambda key, _: db.delete(key) and client.put(key, "new", if_absent=True), "new"),
             ("conditional renewal", lambda key, version: client.renew(key, 1000, if_version=version), "old"),
             ("transaction", lambda key, version: client.txn(if_versions={key: version}, writes={key: "new"}), "new"),
+            ("increment", lambda key, _: db.delete(key) and client.incr(key), "1"),
             ("strict put", lambda key, _: client.put(key, "new", strict=True), "new"),
             ("causal put", lambda key, _: db.delete(key) and client.causal_put(key, "new"), "new")]:
         version = db.put(name, "old").version
@@ -82,6 +86,31 @@ def doubtful_answers():
         proxy.plan(b"", response(200, b"application/json", b'{"status":"ok","outcome":"committed"%s}' % reads))
         raises("a transaction whose answer lacks a value does not return", gureum.OutcomeUnknown, "lacks", client.txn,
                reads=["k"], writes={"k": "v"})
+
+
+def proxy_refusals():
+    for code in 502, 503, 504, 200:
+        proxy, client = behind_proxy()
+        proxy.refusal = response(code, b"text/html", b"<p>No server")
+        equals(f"a write that gets the status {code} before its body is sent moves on", 1, client.incr(f"moved/{code}"))
+    for code, part in (413, "body"), (414, "URL"):
+        proxy, client = behind_proxy()
+        proxy.refusal = response(code, b"text/html", b"<p>Too large")
+        for name, call in ("read", lambda: client.get("k")), ("write", lambda: client.put("k", "v")):
+            raises(f"a proxy's {code} refuses a {name}", gureum.Invalid, f"{part} is too large for a proxy", call)
+
+
+def forgotten_connections():
+    for name, call in ("read", lambda c: c.get("plain").text), ("write", lambda c: c.put("plain", "x") and "x"):
+        proxy = Proxy(GATEWAYS[0])
+        client = connect(proxy.url)
+        client.put("plain", "x")
+        proxy.barrier = threading.Barrier(8)
+        for reader in [Task(client.get, "plain") for _ in range(8)]:
+            reader.result()
+        proxy.barrier = None
+        proxy.forgotten = list(proxy.clients)
+        equals(f"a {name} tries only one of eight silent connections", ("x", 1), (call(client), proxy.lost_heads))
 
 
 def updates():
@@ -143,6 +172,28 @@ def locks():
     raises("and its release raises", gureum.LockLost, "not renewed in time", lock.release)
 
 
+def guarded_updates():
+    for fate, total in ("applied", "1"), ("delayed", None):
+        proxy = Proxy(GATEWAYS[0])
+        client = connect(proxy.url)
+        lock = client.lock(f"guard/{fate}", ttl=600)
+        proxy.plan(b"applied by", "stall")
+        update = Task(client.update, [f"guarded/{fate}"], add, lock=lock)
+        until(lambda: proxy.held)
+        answers = proxy.deliver() if total else []
+        db.delete(lock.name)
+        proxy.hang_up()
+        if total:
+            equals("an update that has committed says so, although its lock is gone", [total],
+                   list(update.result().values()))
+        else:
+            raises("one that was delayed reports the loss", gureum.LockLost, "nothing was written", update.result)
+        equals("which is true", ([200 if total else 412], total),
+               (answers or proxy.deliver(), db.get(f"guarded/{fate}", strict=True).text))
+        with contextlib.suppress(gureum.LockLost):
+            lock.release()
+
+
 def unsent_writes():
     proxy = Proxy(GATEWAYS[0])
     client = connect(proxy.url)
@@ -188,5 +239,6 @@ def no_cluster():
     equals("each of them", [], [url for url in GATEWAYS if url not in str(error)])
 
 
-for cases in lost_answers, repeating_proxy, doubtful_answers, updates, locks, unsent_writes, watches, no_cluster:
+for cases in (lost_answers, repeating_proxy, doubtful_answers, proxy_refusals, forgotten_connections, updates, locks,
+              guarded_updates, unsent_writes, watches, no_cluster):
     cases()

@@ -75,27 +75,27 @@ def inject(server, action, number):
 
 
 def counting_doubts(commit):
-    def counted(transaction):
+    async def counted(transaction):
         try:
-            return commit(transaction)
+            return await commit(transaction)
         except gureum.OutcomeUnknown:
             doubts.append(transaction)
             raise
     return counted
 
 
-db._commit = counting_doubts(db._commit)
+db._core._commit = counting_doubts(db._core._commit)
 connect().txn(writes={account: "" for account in ACCOUNTS})
 released, watched = 0, {}
 watch = db.watch("bank/")
-victim = db._gateways._first + 1
+victim = db._core._gateways._first + 1
 watching = Task(watcher, watch, watched)
 sessions = [Task(session, number) for number in range(2)]
 tellers = [Task(teller, number) for number in range(TELLERS)]
 run_some(TRANSFERS - FAULTS * 2 * (TRANSFERS // FAULTS // 2))
 for server, action in [*itertools.product(("gateway", "node"), (signal.SIGKILL, signal.SIGSTOP))] * (FAULTS // 4):
     inject(server, action, victim)  # The first fault kills the watcher's gateway.
-    victim = db._gateways._first + 1  # The others hit the gateway that is in use, or its node.
+    victim = db._core._gateways._first + 1  # The others hit the gateway that is in use, or its node.
 for task in tellers:
     task.result()
 over.set()

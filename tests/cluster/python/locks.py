@@ -72,7 +72,7 @@ def leases():
         equals("renewals outlast the TTL", (False, BUSY),
                (lock.lost, kvcli("lock", "--wait", "0", "renewed", "--", "true").returncode))
     equals("an ended lease of a lock that was released is no loss", True,
-           until(lambda: time.clock_gettime(time.CLOCK_BOOTTIME) > lock._valid_until) and not lock.lost)
+           until(lambda: time.clock_gettime(time.CLOCK_BOOTTIME) > lock._core._valid_until) and not lock.lost)
     db.lock("cron", wait=0, hold=LONG_TTL).release()
     raises("a hold outlasts the release", gureum.LockBusy, "is kept for another", db.lock, "cron", wait=0)
     equals("also for kvcli", BUSY, kvcli("lock", "--wait", "0", "cron", "--", "true").returncode)

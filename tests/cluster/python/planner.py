@@ -2,6 +2,7 @@
 import gureum
 from gureum import Event, Result, State
 from gureum.states import Mirror, Planner
+from gureum.threads import ThreadSignal
 from support import equals, raises
 
 
@@ -9,7 +10,7 @@ class Scene:
     """Begins with a consistent state in which the keys a and b are 0."""
 
     def __init__(self):
-        self.mirror, self.attempts, self.now = Mirror(), [], 0.0
+        self.mirror, self.attempts, self.now = Mirror(ThreadSignal()), [], 0.0
         self.planner = Planner(self.mirror, self.attempts.append)
         self.report("begin", a="0", b="0"), self.report("ready")
         assert self.answer(a="0", b="0") == ({"a": "0", "b": "0"}, True)

@@ -12,4 +12,5 @@ use_python() {
     export CLUSTER_DIR=$DIR
 }
 
+# cases NAME: runs that file, against the asyncio client if CLIENT_FORM is `asyncio`.
 cases() { tap "$PYTHON" "$HERE/$1.py"; }

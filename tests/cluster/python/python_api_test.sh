@@ -9,6 +9,8 @@
 export KVD_ARGS='--copies-after 0' # A temporary replica could serve a key whose replicas are all dead.
 up api
 use_python
+cases wire
+cases web
 cases locks
 cases api
 done_testing

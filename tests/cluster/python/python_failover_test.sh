@@ -5,16 +5,20 @@
 # shellcheck source-path=SCRIPTDIR source=python.sh
 . "$(dirname "$0")/python.sh"
 
-up failover --nodes 3
-use_python
-cases failover
+for form in blocking asyncio; do
+    up "$form" --nodes 3
+    use_python
+    CLIENT_FORM=$form cases failover
+done
 
 up secure --nodes 3 --secure
 use_python
-must "$TOP/scripts/cluster.sh" certs user app --role write --prefix app/ --dir "$DIR/keys" <<<'열려라 참깨:1'
 must "$TOP/scripts/cluster.sh" certs user reader --role read --dir "$DIR/keys" <<<'열려라 참깨:1'
-for i in 1 2 3; do
-    await 30 curl -fs --cacert "$KV_TLS_CA" -u 'reader:열려라 참깨:1' "https://localhost:$(http_port $i)/status"
+for form in blocking asyncio; do
+    must "$TOP/scripts/cluster.sh" certs user app --role write --prefix app/ --dir "$DIR/keys" <<<'열려라 참깨:1'
+    for i in 1 2 3; do
+        await 30 curl -fs --cacert "$KV_TLS_CA" -u 'app:열려라 참깨:1' "https://localhost:$(http_port $i)/status"
+    done
+    CLIENT_FORM=$form cases tls
 done
-cases tls
 done_testing

@@ -7,7 +7,10 @@
 . "$(dirname "$0")/python.sh"
 
 # With the usual timeout, requests time out at a paused node, and their outcomes must be settled.
-KVGATE_ARGS='' up faults
-use_python
-KVGATE_ARGS='' cases faults
+for form in blocking asyncio; do
+    KVGATE_ARGS='' up "$form"
+    use_python
+    KVGATE_ARGS='' CLIENT_FORM=$form cases faults
+    must cluster down
+done
 done_testing

@@ -7,19 +7,22 @@ import threading
 import time
 
 import gureum
+from bridge import Bridge
 
 TOP = pathlib.Path(__file__).resolve().parents[3]
 DIR = pathlib.Path(os.environ["CLUSTER_DIR"])
 PATIENCE = int(os.environ.get("KV_PATIENCE", 4))
 GATEWAYS = os.environ["KV_GATEWAYS"].split(",")
+FORM = os.environ.get("CLIENT_FORM", "blocking")
 
 
 def connect(*arguments, **options):
     """The client outwaits the gateways, to which the tests give long timeouts."""
-    return gureum.connect(*arguments, **{"timeout": 15 * PATIENCE, **options})
+    return (Bridge.connect if FORM == "asyncio" else gureum.connect)(*arguments, **{"timeout": 15 * PATIENCE, **options})
 
 
 def equals(text, expected, found):
+    text += "" if FORM == "blocking" else f" ({FORM})"
     failure = f"not ok - {text}\n# expected {expected!r:.2000}\n# found {found!r:.2000}"
     print(f"ok - {text}" if expected == found else failure, flush=True)
 
@@ -83,9 +86,12 @@ class Proxy:
 
     "lose answer"  The gateway runs the request, and the client's connection breaks.
     "hold"         The client's connection breaks, and the gateway gets the request only from deliver().
+    "stall"        The same, but the client's connection stays open and silent.
     "repeat"       The gateway runs the request, and its answer is lost. Like nginx, the proxy then sends the request
                    again, unless its method is POST or PATCH, for which it answers 502.
     bytes          The gateway runs the request, and the client gets this response instead.
+
+    While `refusal` is set, it answers every head. The connections in `forgotten` lose all data, as behind a firewall.
     """
 
     def __init__(self, gateway):
@@ -93,7 +99,8 @@ class Proxy:
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.url = f"http://127.0.0.1:{self.listener.getsockname()[1]}"
         self.marker, self.fates, self.held, self.clients = b"", [], [], []
-        self.is_open = True
+        self.is_open, self.refusal, self.forgotten, self.lost_heads = True, None, [], 0
+        self.barrier = None  # Makes requests overlap, so that the client opens that many connections.
         Task(self.accept)
 
     def plan(self, marker, *fates):
@@ -124,11 +131,22 @@ class Proxy:
         head = b""
         with client:
             while self.is_open and (data := client.recv(65536)):
-                is_body = not data.split(b"\r\n")[0].endswith(b" HTTP/1.1")
-                head = head if is_body else data
-                fate = self.fates.pop(0) if is_body and self.marker in data and self.fates else None
-                if fate == "hold":
+                is_head = data.split(b"\r\n")[0].endswith(b" HTTP/1.1")
+                if client in self.forgotten:
+                    self.lost_heads += is_head
+                    continue
+                if barrier := self.barrier:
+                    barrier.wait()
+                if self.refusal:
+                    client.sendall(self.refusal)
+                    continue
+                head = data if is_head else head
+                has_body = not is_head or not data.endswith(b"\r\n\r\n")
+                fate = self.fates.pop(0) if has_body and self.marker in data and self.fates else None
+                if fate in ("hold", "stall"):
                     self.held.append((server, data))
+                    if fate == "stall":
+                        client.recv(1)
                     return
                 server.sendall(data)
                 answer = read_response(server)
