@@ -1,6 +1,7 @@
 """Restarts every node with its gateway, one at a time, while Python clients put, increment and run transactions.
 
-Usage: rolling.py CLUSTER_SCRIPT CLUSTER_DIR ROUNDS. The clients know all gateways from KV_GATEWAYS.
+Usage: rolling.py CLUSTER_SCRIPT CLUSTER_DIR ROUNDS. The clients know all gateways from KV_GATEWAYS, and half of them
+use asyncio.
 """
 import collections
 import os
@@ -10,15 +11,14 @@ import threading
 import time
 
 import gureum
-from gureum.gateways import Request
+from bridge import Bridge
 
 SCRIPT, CLUSTER_DIR, ROUNDS = sys.argv[1], sys.argv[2], int(sys.argv[3])
 GATEWAYS = os.environ["KV_GATEWAYS"].split(",")
 PATIENCE_S = 60
 WRITES = {
     "put": lambda db, i: db.put(f"put/{i}", "v"),
-    "increment": lambda db, i: db._gateways.send(
-        Request("PATCH", "/kv/sum", {"ttl": 3600}, body=b'{"add": 1}', writes=True)),
+    "increment": lambda db, i: db.incr("sum", ttl=3600),
     "transaction": lambda db, i: db.txn(writes={f"left/{i}": "l", f"right/{i}": "r"}),
 }
 CLIENTS = [(kind, i) for kind in WRITES for i in range(4)]
@@ -34,7 +34,7 @@ def cluster(*words):
 
 
 def write(kind, i, gateways, done):
-    with gureum.connect(gateways, timeout=PATIENCE_S) as db:
+    with (gureum.connect if i < 2 else Bridge.connect)(gateways, timeout=PATIENCE_S) as db:
         while not done.is_set():
             try:
                 WRITES[kind](db, i)

@@ -58,8 +58,7 @@ const struct cli_command CLI_COMMANDS[] = {
      .help =
          "The addition is linearizable. A missing key counts as 0, and N may be negative. --ttl applies only "
          "if the addition creates the key, so an existing key keeps its TTL, or its lack of one. For a "
-         "counter "
-         "that also works during a network partition, see kvcli help counter.",
+         "counter that also works during a network partition, see kvcli help counter.",
      .least = 2,
      .most = 2,
      .options = OPT_TTL,

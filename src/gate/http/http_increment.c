@@ -13,12 +13,12 @@ static void on_sum(const struct kv_result *r, void *arg)
     int64_t number;
     bool is_integer = word_integer(bytes_of(r->value, r->value_len), &number);
     bool is_refused = r->status == KV_E_INVALID && r->asked; /* A node also refuses a timestamp as invalid. */
+    /* Only a faulty node reports success without a sum, and the client must not repeat the increment then. */
     if (r->status == KV_OK && is_integer)
         http_answer_json(q, MHD_HTTP_OK,
                          json_pack("{s:o, s:I}", "key", json_bytes(q->rest.data, q->rest.len), "value",
                                    (json_int_t)number));
-    else if (r->status ==
-             KV_OK) /* Only a faulty node answers so, and the client must not repeat the increment. */
+    else if (r->status == KV_OK)
         http_fail_with(q, KV_E_TIMEOUT, "the node's answer has no sum", json_pack("{s:b}", "unknown", true));
     else if (is_refused && is_integer)
         http_fail(q, KV_E_INVALID, "the sum would overflow 64 bits; nothing was changed", r);

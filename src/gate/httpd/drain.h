@@ -17,8 +17,7 @@
 struct http_drain_socket {
     struct list link;
     int fd;
-    uint64_t
-        used_ms; /* When the connection was opened, or its last request ended. The server updates this time. */
+    uint64_t used_ms; /* When the connection was opened, or its last request ended. */
 };
 
 struct http_drain {

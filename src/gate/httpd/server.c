@@ -320,9 +320,8 @@ static void accept_backlog(struct httpd *h, int listener)
         struct sockaddr_storage from;
         socklen_t len = sizeof from;
         int fd = accept4(listener, (struct sockaddr *)&from, &len, SOCK_NONBLOCK | SOCK_CLOEXEC);
-        if (fd >= 0)
-            (void)MHD_add_connection(h->daemon, fd, (struct sockaddr *)&from,
-                                     len); /* It closes `fd` on failure. */
+        if (fd >= 0) /* libmicrohttpd closes `fd` if it fails. */
+            (void)MHD_add_connection(h->daemon, fd, (struct sockaddr *)&from, len);
         else if (errno != ECONNABORTED)
             return;
     }
