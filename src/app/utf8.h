@@ -1,6 +1,8 @@
-/* UTF-8, looked at byte by byte. */
+/* Validates UTF-8. */
 #ifndef CMD_SHARED_UTF8_H
 #define CMD_SHARED_UTF8_H
+
+#include <string.h>
 
 #include "base/bytes.h"
 
@@ -24,10 +26,20 @@ static inline size_t utf8_next(struct bytes text)
     return n;
 }
 
+/* As utf8_next, but it takes a block of ASCII at once, because a gateway checks every value that it serves. */
+static inline size_t utf8_stride(struct bytes text)
+{
+    uint64_t words[4];
+    if (text.data[0] >= 0x80 || text.len < sizeof words)
+        return utf8_next(text);
+    memcpy(words, text.data, sizeof words);
+    return (words[0] | words[1] | words[2] | words[3]) & UINT64_C(0x8080808080808080) ? 1 : sizeof words;
+}
+
 static inline bool utf8_ok(struct bytes text)
 {
     while (text.len > 0) {
-        size_t n = utf8_next(text);
+        size_t n = utf8_stride(text);
         if (n == 0)
             return false;
         text = bytes_of(text.data + n, text.len - n);
