@@ -188,6 +188,6 @@ class AsyncClient(AsyncKeys):
         """An entry lacks siblings and the cause of a failure, and reformats collections, so those are read again."""
         if entry.get("status") == "not_found":
             return Result(key, unproven=entry.get("proven") is False)
-        if "level" in entry or (is_data(entry.get("value")) and entry.get("type") != "causal"):
-            return Result.from_json({**entry, "type": None}, key)
+        if "level" in entry or (is_data(entry.get("value")) and entry.pop("type", None) != "causal"):
+            return Result.from_json(entry, key)
         return await self.get(key)

@@ -14,6 +14,8 @@ if TYPE_CHECKING:
     from typing_extensions import Concatenate, ParamSpec
     Arguments = ParamSpec("Arguments")
 
+RECEIVE_BYTES = 120 << 10  # From 128 KiB on, malloc maps new memory for every call.
+
 T = TypeVar("T")
 Work = Coroutine[Any, Any, T]
 

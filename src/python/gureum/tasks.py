@@ -11,7 +11,7 @@ import socket
 import ssl
 from typing import Any
 
-from .runtime import Work
+from .runtime import RECEIVE_BYTES, Work
 
 UNREAD_PARTS_MAX = 4
 
@@ -52,11 +52,12 @@ class TaskSignal:
             self._waiter.set_result(None)
 
 
-class TransportStream(asyncio.Protocol):
+class TransportStream(asyncio.BufferedProtocol):
     def __init__(self) -> None:
         self.certificate: bytes | None = None
         self._loop, self._pid = asyncio.get_running_loop(), os.getpid()
         self._transport: Any = None
+        self._buffer = memoryview(bytearray(RECEIVE_BYTES))
         self._parts: collections.deque[bytes] = collections.deque()
         self._readable, self._has_ended = TaskSignal(), False
 
@@ -64,8 +65,11 @@ class TransportStream(asyncio.Protocol):
         tls = transport.get_extra_info("ssl_object")
         self._transport, self.certificate = transport, tls and tls.getpeercert(True)
 
-    def data_received(self, data: bytes) -> None:
-        self._parts.append(data)
+    def get_buffer(self, hint: int) -> memoryview:
+        return self._buffer
+
+    def buffer_updated(self, length: int) -> None:
+        self._parts.append(bytes(self._buffer[:length]))
         self._readable.set()
         if len(self._parts) == UNREAD_PARTS_MAX:  # A watch that nobody reads must not fill the memory.
             self._transport.pause_reading()

@@ -7,9 +7,7 @@ import ssl
 import threading
 import time
 
-from .runtime import Work, run
-
-RECEIVE_BYTES = 1 << 16
+from .runtime import RECEIVE_BYTES, Work, run
 
 
 class SocketStream:
