@@ -90,6 +90,7 @@ OPTIONS: dict[str, tuple[Optional[Callable[[str], object]], str]] = {
     "healing_rounds": (POSITIVE, "rounds of the healing rows"),
     "heavy": (None, "for many GiB: the killed node is a replica of nearly every key, and its data is deleted"),
     "idle_remote": (None, "run the nodes of us at idle priority, so that they leave the processors to eu"),
+    "interpreter": (str, "the Python that runs both clients; it needs redis-py"),
     "jobs": (POSITIVE, "jobs per run; a tenth of them with one job at a time"),
     "json": (None, "print JSON lines"),
     "json_file": (path, "save the p99 and the failures of each phase in this file"),

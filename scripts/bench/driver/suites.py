@@ -6,6 +6,7 @@ import compare
 import large_values
 import locks
 import pages
+import python_package
 import ranges
 import rebalancing
 import rows
@@ -63,6 +64,8 @@ SUITES = {
     "transactions": Suite(sizes.transactions, rounds=5),
     "large-values": Suite(large_values.large_values, large_values.ROWS, rounds=3, clients=50, total_mib=400),
     "locks": Suite(locks.locks, locks.ROWS, rounds=5, trials=9, seconds=5, ttl=10, json=False),
+    "python": Suite(python_package.python, python_package.ROWS, interpreter="/usr/bin/python3", rounds=5, seconds=2,
+                    sync="always", json=False),
     "ranges": Suite(ranges.ranges, ranges.PARTS, records=1000000, **ranges.DEFAULTS, memory=64, rounds=3,
                     seconds=0.5, baseline=None, page=None),
     "careless": Suite(careless, **COMMON | dict(seconds=0)),
