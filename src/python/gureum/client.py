@@ -24,7 +24,7 @@ class Opening(Coroutine[Any, Any, T]):
     """A coroutine that also serves `async with`, which then enters its result."""
 
     def __init__(self, work: Work[T]) -> None:
-        self._work = work
+        self._work: Work[Any] = work
 
     def send(self, value: Any) -> Any:
         return self._work.send(value)
@@ -39,7 +39,7 @@ class Opening(Coroutine[Any, Any, T]):
         return self._work.__await__()
 
     async def __aenter__(self) -> T:
-        self._result: Any = await self._work
+        self._result = await self._work
         entered: T = await self._result.__aenter__()
         return entered
 
