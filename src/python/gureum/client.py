@@ -4,7 +4,7 @@ from __future__ import annotations
 import functools
 import json
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterable, Mapping
-from typing import Any, Union
+from typing import TYPE_CHECKING, Any, Union
 
 from .errors import Invalid
 from .keys import AsyncKeys, AsyncSession, Condition, Unset, condition_headers, key_bytes, whole_seconds
@@ -46,6 +46,10 @@ class Opening(Coroutine[Any, Any, T]):
     async def __aexit__(self, *details: Any) -> None:
         await self._result.__aexit__(*details)
 
+    if not TYPE_CHECKING:  # A type checker should go on reporting unknown attributes.
+        def __getattr__(self, name: str) -> object:
+            raise AttributeError(f"await connect() and lock(), or use `async with`, before you use .{name}")
+
 
 class AsyncClient(AsyncKeys):
     """A cluster, as gureum.aio.connect() returns it. The tasks of one event loop may share a client."""
@@ -61,7 +65,7 @@ class AsyncClient(AsyncKeys):
                           "txn(reads=...) for a strict read of many keys")
         if not (names := key_list(keys)):
             return []
-        body = json.dumps([to_json(key, "key") for key in names], ensure_ascii=False).encode()
+        body = json.dumps([to_json(key_bytes(key), "key") for key in names], ensure_ascii=False).encode()
         entries = (await self._gateways.send(Request("POST", "/kv", body=body))).json["keys"]
         return [await self._result(key, entry) for key, entry in zip(names, entries)]
 
@@ -151,8 +155,7 @@ class AsyncClient(AsyncKeys):
 
     async def close(self) -> None:
         """Closes the idle connections. A later request opens a new one."""
-        for gateway in self._gateways.all:
-            gateway.close()
+        self._gateways.close()
 
     async def __aenter__(self) -> AsyncClient:
         return self
@@ -174,7 +177,7 @@ class AsyncClient(AsyncKeys):
             return self._commit
         grant = lock._core if isinstance(lock, Facade) else lock
         if not isinstance(grant, AsyncLock):
-            raise TypeError(f"lock= takes the held lock that lock() has returned, not {type(lock).__name__}")
+            raise TypeError(f"lock= takes a held lock from lock(), awaited under asyncio, not {type(lock).__name__}")
         if not isinstance(grant._runtime, type(self._gateways.runtime)):
             raise TypeError("lock= takes a lock of the same kind of client, either blocking or asyncio")
         return functools.partial(grant._commit, self._commit)

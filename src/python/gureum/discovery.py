@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from typing import Union
 
 from .credentials import Revocations, read_client_file
-from .errors import Invalid, Unavailable
+from .errors import Error, Invalid, Unavailable
 from .gateways import Gateway, Gateways
 from .runtime import Runtime
 from .wire import Request
@@ -64,16 +64,17 @@ async def discover(runtime: Runtime, gateways: str | Iterable[str] | None, user:
     cluster = Gateways(runtime, [Gateway(runtime, address, tls, login, revoked) for address in addresses], timeout)
     try:
         name = (await cluster.send(Request("GET", "/status"))).json.get("cluster")
-    except Unavailable as error:
-        if gateways is not LOCAL_GATEWAYS:
+        if name is None:
+            raise Invalid(f"{', '.join(addresses)}: the server that answered is no Gureum gateway")
+        if expected and name != expected:
+            source = f"the cluster of {client_file}" if expected == file.get("cluster") else "KV_CLUSTER"
+            raise Invalid(f"the gateways belong to the cluster {name!r}, but {source} is {expected!r}")
+    except Error as error:
+        cluster.close()
+        if gateways is not LOCAL_GATEWAYS or not isinstance(error, Unavailable):
             raise
         raise Unavailable(f"{error}. Start a cluster with `scripts/cluster.sh up`. If it has TLS or other ports, run "
                           '`eval "$(scripts/cluster.sh env)"` before Python') from None
-    if name is None:
-        raise Invalid(f"{', '.join(addresses)}: the server that answered is no Gureum gateway")
-    if expected and name != expected:
-        source = f"the cluster of {client_file}" if expected == file.get("cluster") else "KV_CLUSTER"
-        raise Invalid(f"the gateways belong to the cluster {name!r}, but {source} is {expected!r}")
     return cluster
 
 

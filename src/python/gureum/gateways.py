@@ -61,6 +61,7 @@ class Gateway:
         self._headers = f"Host: {authority}\r\n" + (
             f"Authorization: Basic {base64.b64encode(login.encode()).decode()}\r\n" if login else "")
         self.url = f"{url.scheme}://{authority}{self._base}"
+        self.answers = 0  # Only whether this count has changed matters, so threads may race for it.
         self._idle: collections.deque[Connection] = collections.deque()
 
     async def exchange(self, request: Request, patience: float, timeout: float) -> Response:
@@ -115,7 +116,7 @@ class Gateway:
             if request.writes and is_sent and isinstance(error, OSError):
                 raise OutcomeUnknown(f"{self.url}: {explain(error)}. {request.advice}") from None
             raise
-        response.is_early = not is_sent
+        response.is_early, self.answers = not is_sent, self.answers + 1
         if is_sent and not response.will_close and not connection.unread and len(self._idle) < CONNECTIONS_MAX:
             self._idle.append(connection)
         else:
@@ -141,6 +142,10 @@ class Gateways:
         self.runtime, self.all, self.timeout = runtime, gateways, timeout
         self._first = 0  # Threads may race for this, since any value is correct.
 
+    def close(self) -> None:
+        for gateway in self.all:
+            gateway.close()
+
     async def send(self, request: Request, timeout: float | None = None) -> Response:
         """Returns a response that reports success or an absent key. Looks for a gateway for `timeout` seconds."""
         assert request.body is not None or not request.writes
@@ -152,7 +157,7 @@ class Gateways:
         while untried and (left := deadline - time.monotonic()) > 0:
             index = untried.pop(0)
             gateway = self.all[index]
-            following = (index + 1) % len(self.all)
+            following, answers = (index + 1) % len(self.all), gateway.answers
             try:
                 response = await gateway.exchange(request, min(patience, left), left if request.listing else timeout)
                 cause = judge(request, response)
@@ -165,6 +170,11 @@ class Gateways:
                     # The silence after a read may be the cluster's, but a write's handshake needs only the gateway.
                     patience *= PATIENCE_GROWTH if not request.writes or gateway.url in failures else 1
                 failures[gateway.url] = explain(error)
+            except BaseException as error:
+                # A caller whose own deadline is shorter than the patience would never leave a paused gateway.
+                if not isinstance(error, Error) and gateway.answers == answers:
+                    self._first = following
+                raise
             else:
                 if cause is None:
                     self._first = index

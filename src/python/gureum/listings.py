@@ -34,12 +34,12 @@ class Listing(AsyncIterator[Item]):
                                 listing="sorted" if query else None)
         self._gateways, self._convert, self._prefix, self._left = gateways, convert, prefix, limit
         self._entries: collections.deque[dict[str, Any]] = collections.deque()
-        self._has_more, self._is_complete = True, True
+        self._steps, self._has_more, self._is_complete = gateways.runtime.steps(), True, True
 
     async def __anext__(self) -> Item:
         while self._left != 0 and (self._entries or self._has_more):
             if not self._entries:
-                await self._fetch()
+                await self._steps.take(self._fetch)
                 continue
             item = await self._convert(self._entries[0])
             self._entries.popleft()

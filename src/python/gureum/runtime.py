@@ -46,12 +46,18 @@ class Mutex(Protocol):
     async def __aexit__(self, kind: Any, error: Any, traceback: Any) -> None: ...
 
 
+class Steps(Protocol):
+    async def take(self, begin: Callable[[], Work[None]]) -> None:
+        """Awaits one step of an iterator. If the wait is cancelled, the step goes on, and the next call awaits it."""
+
+
 class Runtime(Protocol):
+    def steps(self) -> Steps: ...
     def signal(self) -> Signal: ...
     def mutex(self) -> Mutex: ...
     async def connect(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float) -> Stream: ...
     async def sleep(self, seconds: float) -> None: ...
-    async def shield(self, work: Work[None]) -> None: """Awaits work that goes on if the caller is cancelled."""
+    async def shield(self, work: Work[None]) -> None: """Awaits brief work that nothing can cancel."""
     def spawn(self, work: Work[None], name: str) -> Signal: """Starts work in the background. Its end is signalled."""
 
 

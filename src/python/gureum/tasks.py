@@ -9,6 +9,7 @@ import collections
 import os
 import socket
 import ssl
+from collections.abc import Callable
 from typing import Any
 
 from .runtime import RECEIVE_BYTES, Work
@@ -101,8 +102,27 @@ class TransportStream(asyncio.BufferedProtocol):
             self._transport.abort()
 
 
+class TaskSteps:
+    _step: asyncio.Task[None] | None = None
+
+    async def take(self, begin: Callable[[], Work[None]]) -> None:
+        if not self._step or self._step.done():
+            self._step = keep(asyncio.create_task(begin(), name="gureum step"))
+            # A failure that nobody awaits is no news, because the next step repeats the work.
+            self._step.add_done_callback(lambda step: step.cancelled() or step.exception())
+        await asyncio.wait([self._step])
+        self._step.result()
+
+
+class Cleanup(asyncio.Task[None]):
+    """asyncio.run() cancels all remaining tasks at its end, but then still awaits them."""
+
+    def cancel(self, msg: Any = None) -> bool:
+        return False
+
+
 class Tasks:
-    signal, mutex = TaskSignal, asyncio.Lock
+    steps, signal, mutex = TaskSteps, TaskSignal, asyncio.Lock
 
     async def connect(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float) -> TransportStream:
         loop, stream = asyncio.get_running_loop(), TransportStream()
@@ -121,16 +141,15 @@ class Tasks:
         await asyncio.sleep(seconds)
 
     async def shield(self, work: Work[None]) -> None:
-        await asyncio.shield(start(work, "gureum cleanup"))
+        await asyncio.shield(keep(Cleanup(work, name="gureum cleanup")))
 
     def spawn(self, work: Work[None], name: str) -> TaskSignal:
         ended = TaskSignal()
-        start(work, name).add_done_callback(lambda _: ended.set())
+        keep(asyncio.create_task(work, name=name)).add_done_callback(lambda _: ended.set())
         return ended
 
 
-def start(work: Work[None], name: str) -> asyncio.Task[None]:
-    task = asyncio.create_task(work, name=name)
+def keep(task: asyncio.Task[None]) -> asyncio.Task[None]:
     _running.add(task)
     task.add_done_callback(_running.discard)
     return task

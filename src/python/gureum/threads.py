@@ -6,6 +6,7 @@ import socket
 import ssl
 import threading
 import time
+from collections.abc import Callable
 
 from .runtime import RECEIVE_BYTES, Work, run
 
@@ -64,8 +65,13 @@ class ThreadMutex:
         self._lock.release()
 
 
+class ThreadSteps:
+    async def take(self, begin: Callable[[], Work[None]]) -> None:
+        await begin()
+
+
 class Threads:
-    signal, mutex = ThreadSignal, ThreadMutex
+    steps, signal, mutex = ThreadSteps, ThreadSignal, ThreadMutex
 
     async def connect(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float) -> SocketStream:
         connection = socket.create_connection((host, port), timeout)

@@ -30,7 +30,7 @@ class AsyncWatch(AsyncIterator[Event]):
         self._request = Request("GET", "/follow", {"prefix": key_bytes(prefix, "prefix")},
                                 {"Gureum-Heartbeat": str(HEARTBEAT_S)}, streams=True)
         self._closed, self._reading = gateways.runtime.signal(), gateways.runtime.mutex()
-        self._unparsed = bytearray()
+        self._steps, self._unparsed = gateways.runtime.steps(), bytearray()
         self._events: collections.deque[Event] = collections.deque()
         self._failures, self._has_begun, self._is_cut_off = 0, False, False
 
@@ -39,7 +39,7 @@ class AsyncWatch(AsyncIterator[Event]):
             while not self._closed.is_set():
                 if self._events:
                     return self._events.popleft()
-                await (self._receive(self._stream) if self._stream else self._connect())
+                await self._steps.take(lambda: self._receive(self._stream) if self._stream else self._connect())
             self._disconnect()
         raise StopAsyncIteration
 
@@ -51,7 +51,7 @@ class AsyncWatch(AsyncIterator[Event]):
 
     async def __aenter__(self) -> AsyncWatch:
         if not self._has_begun:
-            await self._connect()
+            await self._steps.take(self._connect)
         return self
 
     async def __aexit__(self, *_: object) -> None:

@@ -117,7 +117,7 @@ class Response:
 
 
 class Connection:
-    """No method consumes input before its last wait, so a read that is cancelled or times out can be repeated."""
+    """No method consumes input before its last wait, so a read that times out can be repeated."""
 
     def __init__(self, stream: Stream) -> None:
         self.stream, self.unread = stream, bytearray()

@@ -4,13 +4,27 @@ import gc
 import itertools
 import os
 import signal
+import subprocess
+import sys
 import time
 
 import gureum
 from gureum import aio
-from support import GATEWAYS, PATIENCE, Proxy, equals, signal_server
+from support import GATEWAYS, PATIENCE, Proxy, equals, raises, signal_server
 
 LONG_TTL = 600  # No lease of this length ends during the test.
+HOLDER = """
+import asyncio, signal
+from gureum import aio
+async def hold(db):
+    async with db.lock("ctrl-c", ttl=600):
+        print(flush=True)
+        await asyncio.sleep(600)
+async def main():
+    await asyncio.gather(hold(await aio.connect()), asyncio.sleep(600))
+signal.signal(signal.SIGINT, signal.default_int_handler)  # A background job inherits SIG_IGN.
+asyncio.run(main())
+"""
 
 
 async def until(condition):
@@ -144,6 +158,50 @@ async def iterators(db):
     print("ok - closed and dropped iterators leave no task")
 
 
+async def impatiently(begin):
+    """Repeats a wait whose deadline is far shorter than the client's patience with a gateway."""
+    deadline = time.monotonic() + 30 * PATIENCE
+    while time.monotonic() < deadline:
+        await asyncio.wait([task := asyncio.ensure_future(begin())], timeout=0.2)
+        task.cancel()
+        if not is_cancelled(result := await outcome(task)):
+            return result
+    return "no progress"
+
+
+async def short_deadlines(db):
+    reader, writer, watcher = [await aio.connect(GATEWAYS[3:], timeout=15 * PATIENCE) for _ in range(3)]
+    async with watcher.watch("nothing/") as events:
+        kinds = [(await events.__anext__()).kind for _ in range(2)]
+        signal_server(4, "gateway", signal.SIGSTOP)
+        found = await asyncio.gather(*map(impatiently, [
+            lambda: reader.get("second"), lambda: writer.put("impatient", "x"), events.__anext__]))
+        signal_server(4, "gateway", signal.SIGCONT)
+    equals("reads, writes and watches leave a paused gateway in spite of short deadlines",
+           (["begin", "ready"], [gureum.Result, gureum.Written, gureum.Event]), (kinds, list(map(type, found))))
+    keys, waits = db.keys("page/", limit=1), 1
+    while is_cancelled(key := await cancel_at(0, keys.__anext__())) and waits < 3000 * PATIENCE:
+        await asyncio.sleep(0.01)
+        waits += 1
+    equals("a listing advances although every wait is cancelled", "page/0000", key)
+
+
+async def interrupted_program(db):
+    """asyncio.run() cancels all tasks that remain when its main task has ended, and so also a release."""
+    holder = subprocess.Popen([sys.executable, "-c", HOLDER], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+    holder.stdout.readline()
+    holder.send_signal(signal.SIGINT)
+    holder.communicate()
+    equals("Ctrl-C releases a lock", "state=released", (await db.get("ctrl-c", strict=True)).text.split()[0])
+
+
+async def mistakes(db):
+    pending = db.lock("forgotten")
+    raises("a forgotten await is named", AttributeError, "await", lambda: pending.token)
+    equals("also for lock=", True, "awaited" in str(await outcome(db.txn(writes={"k": "v"}, lock=pending))))
+    pending.close()
+
+
 async def crowds(db):
     files = len(os.listdir("/proc/self/fd"))
     sums = await asyncio.gather(*(db.incr("crowd") for _ in range(3000)))
@@ -159,7 +217,7 @@ async def crowds(db):
 
 async def main():
     async with aio.connect(timeout=15 * PATIENCE) as db:
-        for cases in locks, requests, iterators, crowds:
+        for cases in locks, requests, iterators, short_deadlines, interrupted_program, mistakes, crowds:
             await cases(db)
     await db.get("second")
     return db

@@ -18,7 +18,8 @@ FORM = os.environ.get("CLIENT_FORM", "blocking")
 
 def connect(*arguments, **options):
     """The client outwaits the gateways, to which the tests give long timeouts."""
-    return (Bridge.connect if FORM == "asyncio" else gureum.connect)(*arguments, **{"timeout": 15 * PATIENCE, **options})
+    function = Bridge.connect if FORM == "asyncio" else gureum.connect
+    return function(*arguments, **{"timeout": 15 * PATIENCE, **options})
 
 
 def equals(text, expected, found):

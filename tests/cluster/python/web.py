@@ -42,6 +42,7 @@ def many_keys():
     equals("it takes no key, and many", [0, 5000], [len(db.get_many(map(str, range(n)))) for n in (0, 5000)])
     raises("but not too many", gureum.Invalid, "65", db.get_many, map(str, range(65537)))
     raises("it does not ignore a quorum", gureum.Invalid, "strict=", db.using(strict=True).get_many, names)
+    raises("nor a long one", gureum.Invalid, "the limit is 4096", db.get_many, ["k" * 70000])
     raises("one key is no list", TypeError, "list of keys", db.get_many, "m/text")
 
 
