@@ -54,7 +54,7 @@ const struct cli_command CLI_COMMANDS[] = {
      .run = cmd_del},
     {.name = "add",
      .arguments = "KEY N",
-     .summary = "Add N to a counter and print the sum.",
+     .summary = "Add N to a key's number and print the sum.",
      .help =
          "The addition is linearizable. A missing key counts as 0, and N may be negative. --ttl applies only "
          "if the addition creates the key, so an existing key keeps its TTL, or its lack of one. For a "

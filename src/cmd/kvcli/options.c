@@ -99,7 +99,9 @@ const struct argp_option CLI_OPTIONS[] = {
     {"encoding", KEY(OPT_ENCODING), "NAME", 0,
      "Convert the file from this encoding (see iconv -l); none reads raw bytes.", 0},
     {"replace", KEY(OPT_REPLACE), 0, 0,
-     "Overwrite the keys that exist. A lock that is in use is never overwritten.", 0},
+     "Overwrite the keys that exist, except for locks that are in use. With load, also delete the keys of "
+     "the prefix that the file lacks.",
+     0},
     {"dry-run", KEY(OPT_DRY_RUN), 0, 0,
      "With --replace: list the keys that would be added, changed and deleted, and write nothing.", 0},
     {"require-consistent", KEY(OPT_REQUIRE_CONSISTENT), 0, OPTION_HIDDEN, 0, 0},

@@ -74,8 +74,8 @@ int deploy_take(const struct cli *cli, struct deployment *d, struct records *fro
         problem =
             "a transaction cannot write a causal key, a counter or a set; load such keys without --replace";
     else if (from->piece.total || !paged_fits_value(cli, record.value))
-        problem =
-            "the value is too large for a transaction; a large collection can be loaded without --replace";
+        problem = "the value is larger than kvd --value-max allows; if it is a collection, load it without "
+                  "--replace";
     else if (from->exports.leased && !record.ttl_ms)
         problem = "this key has an etcd lease, whose TTL is not in the export; remove the key, or give --ttl";
     else
