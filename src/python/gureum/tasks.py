@@ -122,7 +122,7 @@ class Cleanup(asyncio.Task[None]):
 
 
 class Tasks:
-    steps, signal, mutex = TaskSteps, TaskSignal, asyncio.Lock
+    blocks, steps, signal, mutex = False, TaskSteps, TaskSignal, asyncio.Lock
 
     async def connect(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float) -> TransportStream:
         loop, stream = asyncio.get_running_loop(), TransportStream()

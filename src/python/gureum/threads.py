@@ -71,7 +71,7 @@ class ThreadSteps:
 
 
 class Threads:
-    steps, signal, mutex = ThreadSteps, ThreadSignal, ThreadMutex
+    blocks, steps, signal, mutex = True, ThreadSteps, ThreadSignal, ThreadMutex
 
     async def connect(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float) -> SocketStream:
         connection = socket.create_connection((host, port), timeout)

@@ -44,9 +44,9 @@ class AsyncWatch(AsyncIterator[Event]):
         raise StopAsyncIteration
 
     async def close(self) -> None:
-        """Ends the iteration. Another thread or task that waits for an event notices this at the next heartbeat."""
+        """Ends the iteration. Another task that waits notices this at once, and a thread at the next heartbeat."""
         self._closed.set()
-        if not self._reading.locked():
+        if not (self._gateways.runtime.blocks and self._reading.locked()):
             self._disconnect()
 
     async def __aenter__(self) -> AsyncWatch:

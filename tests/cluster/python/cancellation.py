@@ -152,6 +152,14 @@ async def iterators(db):
         await cancel_at(0, states.__anext__())
         await db.txn(writes={"state/a": "1", "state/b": "1"})
         equals("and so do states", [{}, {"state/a": "1", "state/b": "1"}], [first, await states.__anext__()])
+    async with db.watch("nothing/") as events:
+        await events.__anext__(), await events.__anext__()
+        reader = asyncio.ensure_future(events.__anext__())
+        await asyncio.sleep(0)
+    for _ in range(20):  # These turns of the loop wait for no heartbeat.
+        await asyncio.sleep(0)
+    equals("closing a watch ends its reader at once", True,
+           reader.done() and isinstance(reader.exception(), StopAsyncIteration))
     await db.states("state/").__anext__()
     gc.collect()
     await background_ends()
