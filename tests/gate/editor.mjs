@@ -246,6 +246,8 @@ await run({
         await grade((await downloaded())[1], 'server');
         check('the starting file has a diagram', (await diagram('server_answers')).includes('get k0'));
         check('and a picture without figures', (await page.getAttribute('#contrast img', 'alt')).includes('Not working yet: server, hub, peers'));
+        await press('server_answers', 'Run only');
+        check('running one check keeps the picture', await page.locator('#contrast img').count(), 1);
         for (const part of ['server', 'hub', 'ring', 'quorums', 'handoff', 'repair']) {
             const before = await cpuSeconds();
             await grade(await input('dynamo-solution.py'), part);

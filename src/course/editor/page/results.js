@@ -43,9 +43,10 @@ function headline(grade, isWhole) {
     return `${tally(checksOf(grade))} checks passed${grade.running ? ' so far' : ''}`;
 }
 
+// The picture stays, because it is handed in, and not every run draws a new one.
 export function clearResults() {
     Object.assign(byId('score'), { textContent: 'No results yet', className: '' });
-    for (const id of ['remarks', 'stages', 'contrast']) byId(id).replaceChildren();
+    for (const id of ['remarks', 'stages']) byId(id).replaceChildren();
 }
 
 // `run` has the choice of checks (part, only), the stages' titles, and the functions goTo(), repeat() and draw().
@@ -65,7 +66,7 @@ export function showResults(grade, run) {
 
 // The picture of scripts/lab/contrast.py. As an image, it can run no script.
 export function showContrast({ page, caption }, filename) {
-    byId('contrast').replaceChildren(element('h2', {}, 'Your three designs, in the last run'),
+    byId('contrast').replaceChildren(element('h2', {}, 'Your three designs, as last measured'),
         element('img', { src: `data:image/svg+xml,${encodeURIComponent(page)}`, alt: caption }),
         element('p', { className: 'actions' }, button('Download', 'Download the picture', () => download(filename, page))));
 }
