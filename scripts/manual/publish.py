@@ -80,7 +80,7 @@ def stage(tree: Path, playground: Path, source: Path) -> None:
     shutil.copytree(playground.resolve().with_name("lesson"), source, dirs_exist_ok=True)
     add_editor(playground.resolve().with_name("editor"), source)
     for folder in ("playground", "editor"):  # navigation.js links only to the pages that this file names.
-        (source / folder / "pages.txt").write_text("lesson playground editor manual\n", encoding="utf-8")
+        (source / folder / "pages.txt").write_text("lesson course playground editor manual\n", encoding="utf-8")
 
 
 class Page(HTMLParser):

@@ -110,7 +110,7 @@ const wrappedLines = (panel) => page.locator(`${panel} .cm-scroller`).evaluate(a
 });
 
 function outOfSight() {
-    const hidden = [...document.querySelectorAll('#tabs button, .site-navigation *, #assignment')].filter((control) => {
+    const hidden = [...document.querySelectorAll('#tabs button, .site-navigation :not(b), #assignment')].filter((control) => {
         const { right, top, height } = control.getBoundingClientRect();
         return !control.contains(document.elementFromPoint(right - 3, top + height / 2));
     });
@@ -177,7 +177,7 @@ await run({
         }
         const links = await page.locator('.site-navigation a').evaluateAll((all) => all.map((link) => [link.textContent, link.href]));
         check('the navigation leads to the other pages', links,
-            [['Lesson', site], ['Playground', `${site}playground/index.html`], ['Manual', `${site}overview.html`]]);
+            [['Lesson', site], ['Course', `${site}docs/course/syllabus.html#week-1-one-server`], ['Playground', `${site}playground/index.html`], ['Manual', `${site}overview.html`]]);
         await shows('and marks the editor', '.site-navigation [aria-current]', 'Editor');
         for (const [width, height, scheme] of [[1280, 720, 'light'], [390, 844, 'light'], [360, 740, 'dark']]) {
             await page.setViewportSize({ width, height });

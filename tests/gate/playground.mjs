@@ -637,15 +637,15 @@ async function navigation(site) {
     check('a playground that is served alone links to no other page', await entries(alone), ['Gureum', 'Playground page']);
     await alone.close();
     const page = await open(site, { ...PHONE, viewport: { width: 360, height: 740 } });
-    check('inside the site, it links to the other three pages', await entries(page),
-        ['Gureum', 'Lesson ../', 'Playground page', 'Editor ../editor/index.html', 'Manual ../overview.html']);
+    check('inside the site, it links to the other pages', await entries(page),
+        ['Gureum', 'Lesson ../', 'Course ../docs/course/syllabus.html#week-1-one-server', 'Playground page', 'Editor ../editor/index.html', 'Manual ../overview.html']);
     check('the navigation fits a phone of 360 pixels', [await cutOff(page, 'nav *'), await page.evaluate(() => document.documentElement.scrollWidth)], [[], 360]);
     await page.close();
 }
 
 await run({
     async beginner() {
-        const site = await serve({ 'pages.txt': 'lesson playground editor manual\n' });
+        const site = await serve({ 'pages.txt': 'lesson course playground editor manual\n' });
         for (const colorScheme of ['light', 'dark']) {
             await firstScreen(site, `laptop-${colorScheme}`, { ...DESKTOP, colorScheme });
             await firstScreen(site, `phone-${colorScheme}`, { ...PHONE, colorScheme });
@@ -668,7 +668,7 @@ await run({
         const page = await open(url);
         await page.locator('a[href$="playground/index.html"]:visible').first().click();
         await page.waitForSelector('#moment-text:not(:empty)');
-        check('the gateway\'s playground links only to the lesson', await entries(page), ['Gureum', 'Lesson ../', 'Playground page']);
+        check('the gateway\'s playground links only to the lesson', await entries(page), ['Gureum', 'Lesson ../', 'Course ../docs/course/syllabus.html#week-1-one-server', 'Playground page']);
         await page.click('#more');
         await page.getByRole('button', { name: 'Put', exact: true }).click();
         await page.waitForSelector('#actions li:has-text("“hi”")');

@@ -27,7 +27,7 @@ async function lesson() {
     await takeLesson(page, 'site', async (title, share) => check(`${title} answers ${share} %`, await becomes(page, title, share)));
     check(`the lesson has loaded ${servedBytes} bytes without compression`, servedBytes <= 3e6);
     const links = await page.locator('#conclusion a').evaluateAll((all) => all.map((link) => link.href));
-    check('it leads to the playground, the editor and the manual', await Promise.all(links.map(async (link) => (await fetch(link)).status)), [200, 200, 200]);
+    check('it leads to the course, the playground, the editor and the manual', await Promise.all(links.map(async (link) => (await fetch(link)).status)), [200, 200, 200, 200]);
     check('so does its navigation', await page.locator('.site-navigation a').evaluateAll((all) => all.map((link) => link.href)), links);
     for (const pattern of [/lesson\.wasm/, /story\.js/, /style\.css/]) await recovers(page, pattern, () => page.reload(), 'All computers are on.');
     await page.close();

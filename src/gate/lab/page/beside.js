@@ -6,7 +6,7 @@
 //   order(cluster, order, nodes)   resolves to the answer of POST /lab; the cluster is 'centre' or 'ring'
 import { byId, html, onPress, persist, setText, sleep, valueText, waits } from './api.js';
 import { layout } from './layout.js';
-import { navigation } from './navigation.js';
+import { ALL_PAGES, navigation } from './navigation.js';
 import { halvesOf, victimOf } from './network.js';
 import { makePanel } from './panel.js';
 import { advancePrice, COUNT_S, KINDS, total } from './price.js';
@@ -170,7 +170,7 @@ function draw() {
 }
 
 function translate(pages) {
-    const labels = { name: say('site'), ...Object.fromEntries(['lesson', 'playground', 'editor', 'manual'].map((page) => [page, say(page)])) };
+    const labels = { name: say('site'), ...Object.fromEntries(ALL_PAGES.map((page) => [page, say(page)])) };
     byId('site').replaceChildren(navigation({ current: 'lesson', pages, labels }));
     byId('language').lang = otherLanguage();
     translatePage();

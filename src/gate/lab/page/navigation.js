@@ -1,7 +1,13 @@
 // The navigation that the lesson, the playground, the editor and the manual share.
 
-const PATHS = { lesson: '', playground: 'playground/index.html', editor: 'editor/index.html', manual: 'overview.html' };
-const ENGLISH = { name: 'Site', lesson: 'Lesson', playground: 'Playground', editor: 'Editor', manual: 'Manual' };
+export const PATHS = {
+    lesson: '',
+    course: 'docs/course/syllabus.html#week-1-one-server',
+    playground: 'playground/index.html',
+    editor: 'editor/index.html',
+    manual: 'overview.html',
+};
+const ENGLISH = { name: 'Site', lesson: 'Lesson', course: 'Course', playground: 'Playground', editor: 'Editor', manual: 'Manual' };
 
 export const ALL_PAGES = Object.keys(PATHS);
 

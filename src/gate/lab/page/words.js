@@ -197,6 +197,8 @@ const TEXTS = {
     ringAdvantages: ['It survives the failure of any single computer or link, and more computers give it more capacity.', '컴퓨터나 링크 어느 하나가 고장 나도 계속 동작하고, 컴퓨터를 늘릴수록 처리량이 커집니다.'],
     ringCosts: ['It needs more control messages, of more kinds. After a failure, its lists can disagree, and its answers can be stale.',
         '제어 메시지의 양과 종류가 많습니다. 고장이 나면 컴퓨터마다 목록이 달라질 수 있고, 예전 주소로 응답할 수도 있습니다.'],
+    course: ['Course', '강좌'],
+    courseLead: ['Build such a cluster yourself in six weeks. Week 1 begins with one server.', '6주 동안 이런 클러스터를 직접 만들어 보세요. 1주 차는 서버 한 대로 시작합니다(영어).'],
     playground: ['Playground', '플레이그라운드'],
     playgroundLead: ['Follow every message of one request, and see what happens if you drop one.',
         '요청 하나를 메시지 단위로 따라가며, 메시지가 사라지면 어떻게 되는지 살펴보세요(영어).'],
