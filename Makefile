@@ -440,5 +440,6 @@ include scripts/check/develop.mk
 include scripts/packaging/install.mk
 include src/course/playground/playground.mk
 include src/course/editor/editor.mk
+include src/course/dynamo/runtime/runtime.mk
 
 -include $(shell find $(OUT) -type f -name '*.d' 2>/dev/null)

@@ -19,6 +19,7 @@ from build import Toolchain, without_bom
 from classroom import grade_class, read_class, read_rosters, write_near_copies, write_results
 from cluster import CLUSTER_SCRIPT, start_cluster
 from contrast import contrast_svg, contrast_text
+from dynamo_run import add_dynamo_arguments, hand_over_dynamo
 from export import export
 from grade import Grade, Options, grade_file, ticket
 from gradebook import tickets_csv
@@ -167,6 +168,7 @@ def grade_command(args: argparse.Namespace) -> int:
 
 
 def run_command(args: argparse.Namespace) -> int:
+    hand_over_dynamo(args, COMMAND)
     assignment, source = find_assignment(args.name), _existing_source(args)
     directory = Path(args.dir or f".cluster-{assignment.name}")
 
@@ -437,6 +439,7 @@ def _parser() -> argparse.ArgumentParser:
     run = add("run", run_command, "start five real nodes that contain your code", file, build)
     run.add_argument("--dir", help="the directory for the cluster's data and logs (default: .cluster-NAME)")
     run.add_argument("--base-port", metavar="P|auto", help="node I listens on port P + I (default: as in cluster.sh)")
+    add_dynamo_arguments(run)
     plot = add("plot", plot_command, "plot the capstone's availability beside the hub's and the peers'", file, build)
     plot.add_argument("--out", metavar="FILE.svg", type=_nonempty,
                       help="where to write the plot (default: NAME-availability.svg beside your file)")

@@ -40,6 +40,7 @@ for manifest in "$TOP"/src/course/*/assignment.ini; do
     else
         verify "$name: the grader tells right from wrong" "$name" --quick
     fi
+    [ "$name" != dynamo ] || continue # dynamo_run_test.sh covers its nodes.
     if grep -qx 'programs *= *' "$manifest"; then
         exits "$name: it has no real nodes" 2 'only in the simulator' lab run "$name" --file "$start"
         continue
