@@ -1,25 +1,15 @@
 // The assignments' editor. tests/cluster/course/editor_test.sh passes the site's folder as the URL, and puts the inputs beside this file.
 import { Buffer } from 'node:buffer';
-import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
-import { createServer } from 'node:http';
-import { extname } from 'node:path';
-import { PATIENCE_MS, browser, check, folder, run, url } from './browser.mjs';
+import { PATIENCE_MS, browser, check, folder, run, serveSite, tooSmall, url } from './browser.mjs';
 import { violations } from './lesson.mjs';
 
 const PREFIX = '/~teacher/course/';
-const TYPES = { '.html': 'text/html', '.js': 'text/javascript', '.css': 'text/css' }; // An old server knows no more.
 const MARKUP = '</text></svg><img id=injected src=x>';
+const site = await serveSite(PREFIX);
 
-const server = createServer(async (request, response) => {
-    const path = new URL(request.url, 'http://localhost').pathname;
-    const body = await readFile(`${url}/${path.slice(PREFIX.length)}`).catch(() => null);
-    response.writeHead(body ? 200 : 404, { 'Content-Type': TYPES[extname(path)] ?? 'application/octet-stream' }).end(body);
-}).listen(0, '127.0.0.1');
-await once(server, 'listening');
-const site = `http://127.0.0.1:${server.address().port}${PREFIX}`;
-
-const context = await browser.newContext({ viewport: { width: 1280, height: 720 } });
+const device = process.env.KV_PHONE ? { viewport: { width: 360, height: 740 }, hasTouch: true, isMobile: true } : { viewport: { width: 1280, height: 720 } };
+const context = await browser.newContext(device);
 const page = await context.newPage();
 let accepting = true;
 page.setDefaultTimeout(PATIENCE_MS);
@@ -67,6 +57,27 @@ async function press(name, action) {
     await idle();
 }
 
+async function restore(line, tab = page) {
+    await tab.click('#restore');
+    await tab.locator('#version-list button', { has: tab.getByText(line, { exact: true }) }).click();
+}
+
+async function versions(tab = page) {
+    await tab.click('#restore');
+    const lines = await tab.locator('#version-list code').allTextContents();
+    await tab.locator('#versions').getByText('Close').click();
+    return lines;
+}
+
+const codeBecomes = (line, tab = page) => tab.locator('#code .cm-line').first().filter({ hasText: line }).waitFor();
+const withoutPython = () => context.route('**/worker.js', (route) => route.fulfill({ contentType: 'text/javascript', body: '' }));
+
+// The element is inside the window, and nothing covers it.
+const isInSight = (selector) => page.locator(selector).first().evaluate((it) => {
+    const { left, top, width, height } = it.getBoundingClientRect();
+    return it.contains(document.elementFromPoint(left + width / 2, top + height / 2));
+});
+
 async function picture(name, colorScheme = 'light') {
     if (!folder) return;
     await page.emulateMedia({ colorScheme });
@@ -81,6 +92,10 @@ async function diagram(name) {
     check('which has no element of the student, and no rights',
         [await frame.locator('#injected').count(), await page.getAttribute('iframe', 'sandbox')], [0, '']);
     await picture(name);
+    if (device.isMobile) {
+        const scale = await frame.getByRole('img', { name: 'Sequence diagram' }).evaluate((svg) => svg.clientWidth / svg.viewBox.baseVal.width);
+        check('and which has its full size on a phone', [scale, await tooSmall(page), await isInSight('#close-picture')], [1, [], true]);
+    }
     const link = frame.locator('a[href^="#"]').first();
     if (await link.count()) {
         await link.click();
@@ -144,7 +159,7 @@ await run({
         check('a reset gives the starting file', (await downloaded())[1], start);
         await page.click('#reset');
         await visit('quorum');
-        await page.click('#restore');
+        await restore('# Größe');
         check('two resets and a reload lose no work', await downloaded(), edited);
 
         await grade(`${solution}\nprint(${JSON.stringify(MARKUP)})\n`, 'unit');
@@ -161,9 +176,114 @@ await run({
         await picture('hint');
     },
 
+    async versions() {
+        const numbered = (from, to) => Array.from({ length: from - to + 1 }, (_, i) => `# ${from - i}`);
+        await withoutPython();
+        await look('quorum');
+        await page.evaluate((key) => Object.assign(localStorage, { [key]: '# saved', [`${key}.replaced`]: '# replaced' }), `gureum:${PREFIX}editor/quorum.py`);
+        await look('quorum');
+        check('the work that release 0.8.0 has saved opens', [(await downloaded())[1], await versions()], ['# saved', ['# replaced']]);
+        await page.click('#reset');
+        await open('# 1');
+        await page.click('#reset');
+        check('a second Reset loses nothing', await versions(), ['# 1', '# saved', '# replaced']);
+
+        const other = await context.newPage();
+        await other.goto(page.url());
+        for (const line of numbered(12, 2).reverse()) await open(line);
+        await codeBecomes('# 12', other);
+        check('both tabs have the last ten versions', [await versions(), await versions(other)], [numbered(11, 2), numbered(11, 2)]);
+        await restore('# 11', other);
+        await codeBecomes('# 11');
+        await restore('# 2');
+        await codeBecomes('# 2', other);
+        check('restoring pushes no version out', await versions(other), ['# 11', '# 12', ...numbered(10, 3), '']);
+        await page.click('#restore');
+        check('the list passes axe-core', await violations(page), []);
+        await picture('versions');
+        await page.keyboard.press('Escape');
+
+        await page.evaluate((key) => localStorage.setItem(key, '# missed'), `gureum:${PREFIX}editor/quorum.py`); // A tab gets no event of its own.
+        await page.focus('#code .cm-content');
+        await page.keyboard.insertText('#');
+        check('a tab that has missed an edit keeps that edit', (await versions())[0], '# missed');
+        await look('ring');
+        check('another assignment has its own list', await page.isHidden('#restore'));
+    },
+
+    async storage() {
+        const [first, second] = ['# first', '# second'].map((line) => `${line}\n#${'x'.repeat(2000)}`);
+        async function resetKeepsWork(state) {
+            await open(first);
+            await shows(`a ${state} storage is reported`, '#saved', 'cannot save');
+            check('Reset then downloads the code', (await downloaded('#reset'))[1], first);
+            await open(second);
+            await downloaded('#reset');
+            check('and this tab still has both versions', await versions(), ['# second', '# first']);
+            await restore('# first');
+            check('which it restores', (await downloaded())[1], first);
+        }
+        await withoutPython();
+        await look('quorum');
+        await page.evaluate(() => {
+            for (let size = 1 << 23; size > 100; size >>= 1) {
+                try {
+                    localStorage.setItem(`filler ${size}`, 'x'.repeat(size));
+                } catch { /* The next filler is smaller. */ }
+            }
+        });
+        await resetKeepsWork('full');
+        await page.focus('#code .cm-content');
+        await page.keyboard.insertText('# unsaved\n');
+        await (await context.newPage()).goto(page.url());
+        await context.pages()[1].evaluate((key) => localStorage.setItem(key, '#'), `gureum:${PREFIX}editor/quorum.py`);
+        await page.locator('#saved:not(.failed)').waitFor();
+        check("another tab's edit does not destroy unsaved code", (await versions())[0], '# unsaved');
+        await page.addInitScript(() => Object.defineProperty(window, 'localStorage', { get: () => { throw new Error('forbidden'); } }));
+        await look('quorum');
+        await resetKeepsWork('forbidden');
+    },
+
+    async phone() {
+        const fits = async (name) => {
+            await picture(`phone-${name}`);
+            check(`${name}: everything is large enough, fits, and passes axe-core`,
+                [await tooSmall(page), await page.evaluate(() => document.documentElement.scrollWidth), await violations(page)], [[], 360, []]);
+        };
+        const toCode = () => page.evaluate(() => window.scrollTo(0, document.body.scrollHeight));
+        await visit('dynamo');
+        await fits('handout');
+        const [, start] = await downloaded();
+        await open(`# mine\n${start}`);
+        await page.click('#reset');
+        await toCode();
+        await fits('code');
+        await page.click('#restore');
+        await fits('versions');
+        await page.keyboard.press('Escape');
+        await page.selectOption('#part', 'server');
+        await toCode();
+        await page.click('#run');
+        check('Run scrolls to the results, and Stop stays in reach', [await isInSight('#score'), await isInSight('#stop')], [true, true]);
+        await idle();
+        check('the first failure is in sight', await isInSight('.check[open] summary'));
+        await fits('results');
+        await diagram('server_answers');
+        await page.locator('#contrast img').scrollIntoViewIfNeeded();
+        check('the picture has its full size', await page.locator('#contrast img').evaluate((image) => image.offsetWidth), 570);
+        await fits('contrast');
+        await toCode();
+        await open('\0binary');
+        check('a problem scrolls into sight too', await isInSight('#problem'));
+        await visit('raft');
+        await grade(await input('raft-solution.py'), 'plot');
+        check('the plot has its full size', (await page.locator('iframe').boundingBox()).width, 960);
+        await fits('plot');
+    },
+
     async layout() {
         const { assignments } = JSON.parse(await readFile(`${url}/editor/course.json`, 'utf8'));
-        await page.route('**/worker.js', (route) => route.fulfill({ contentType: TYPES['.js'], body: '' })); // The layout needs no Python.
+        await withoutPython();
         for (const { name } of assignments) {
             await look(name);
             await picture(`start-${name}`);

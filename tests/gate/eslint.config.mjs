@@ -24,13 +24,13 @@ export default [{
         'prefer-template': 'error',
     },
 }, {
-    files: ['src/course/{playground,lesson}/page/*.js', 'tests/gate/{playground,lesson,site}.mjs'],
+    files: ['src/course/{playground,lesson}/page/*.js', 'tests/gate/{browser,playground,lesson,site}.mjs'],
     languageOptions: {
         globals: Object.fromEntries(['TextDecoder', 'TextEncoder', 'WebAssembly', 'cancelAnimationFrame', 'clearTimeout', 'performance',
             'requestAnimationFrame', 'window'].map((name) => [name, 'readonly'])),
     },
 }, {
-    files: ['src/course/editor/page/*.js', 'tests/gate/editor.mjs'],
+    files: ['src/course/editor/page/*.js', 'tests/gate/editor.mjs', 'scripts/manual/*.js'],
     languageOptions: {
         globals: Object.fromEntries(['Blob', 'DOMParser', 'TextDecoder', 'TextEncoder', 'WebAssembly', 'Worker', 'clearInterval', 'localStorage',
             'performance', 'self', 'setInterval', 'window'].map((name) => [name, 'readonly'])),

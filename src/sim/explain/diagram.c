@@ -12,7 +12,8 @@
 #define GUTTER         92 /* All lengths are in pixels. */
 #define LANE_WIDTH_MIN 136
 #define LANE_WIDTH_MAX 250
-#define PAGE_WIDTH     1210 /* Fits a window of 1280 pixels. The browser scales a wider diagram down. */
+#define PAGE_WIDTH \
+    1210 /* Fits a window of 1280 pixels. A window scales a wider diagram down; a phone scrolls. */
 #define HEADER_HEIGHT  48
 #define CHAR_WIDTH     7
 #define ROW_HEIGHT     25

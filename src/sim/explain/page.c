@@ -19,6 +19,7 @@ static const char style[] =
     ".key span{padding:1px 6px;border:1px solid;border-radius:4px;white-space:nowrap;font-size:14px}"
     "svg{display:block;max-width:100%;font:13px "
     "system-ui,sans-serif}svg.lanes{position:sticky;top:0;background:#fff}"
+    "@media(max-width:900px){body{margin:12px}svg{max-width:none}}"
     "text{fill:currentColor}.boxed,.number{text-anchor:middle}.end,.time{text-anchor:end}"
     ".name{font-weight:700;font-size:14px}.role,.time{font-size:11px;color:#556}text.pause{font-weight:700}"
     ".label,text.pause{stroke:#fff;stroke-width:5px;stroke-linejoin:round;paint-order:stroke}"
@@ -147,11 +148,11 @@ static void write_background(enum focus_kind kind, struct buf *out)
 
 void page_write_head(const char *title, const char *class, struct buf *out)
 {
-    text_printf(
-        out,
-        "<!doctype html>\n<html lang='en'><meta charset='utf-8'><meta name='viewport' content='width=1280'>"
-        "<title>%s</title>\n<style>%s</style>\n<h1 class='%s'>%s</h1>\n",
-        title, style, class, title);
+    text_printf(out,
+                "<!doctype html>\n<html lang='en'><meta charset='utf-8'>"
+                "<meta name='viewport' content='width=device-width,initial-scale=1'>"
+                "<title>%s</title>\n<style>%s</style>\n<h1 class='%s'>%s</h1>\n",
+                title, style, class, title);
 }
 
 static void write_run_name(const struct run_config *config, struct buf *out)

@@ -32,7 +32,8 @@ cp "$TOP/src/course/dynamo/python/solution.py" "$TMP/dynamo-solution.py"
 ln -s "$build/node/node_modules" "$TMP/node_modules"
 in_browser() { KV_LONG=1 tap node "$TMP/editor.mjs" "$browser" "$TMP/site" "$@"; }
 in_browser layout "${KV_PICTURES:-}"
-in_browser page "${KV_PICTURES:-}"
+for case in page versions storage; do in_browser "$case" "${KV_PICTURES:-}"; done
+KV_PHONE=1 in_browser phone "${KV_PICTURES:-}"
 in_browser faults
 in_browser raft "${KV_PICTURES:-}"
 in_browser dynamo "${KV_PICTURES:-}"

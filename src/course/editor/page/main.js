@@ -22,9 +22,15 @@ function showTab(id) {
     }
 }
 
+// On a phone, the results are above the code.
+function revealResults() {
+    showTab('results');
+    byId('reading').scrollIntoView({ block: 'nearest' });
+}
+
 function showProblem(text) {
     setText(byId('problem'), text);
-    showTab('results');
+    revealResults();
     byId('results').scrollTop = 0;
 }
 
@@ -98,7 +104,7 @@ async function grade(part, only) {
     page.gradedSource = page.editor.text();
     markStaleResults();
     clearResults();
-    showTab('results');
+    revealResults();
     await perform('Loading your file…', ['grade', page.gradedSource, part, only], (result) => {
         if (result.kind === 'contrast') {
             stored(`${page.name}.contrast`).write(JSON.stringify(result));
