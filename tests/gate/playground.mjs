@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import axe from 'axe-core';
-import { PATIENCE_MS, browser, check, folder, run, url } from './browser.mjs';
+import { PATIENCE_MS, browser, check, folder, run, tooSmall, url } from './browser.mjs';
 
 const SUB_PATH = '/some%20course/week-3/';
 const DESKTOP = { viewport: { width: 1280, height: 720 } };
@@ -250,6 +250,7 @@ async function proposers(page) {
     const other = await open(page.url(), PHONE);
     check('the URL keeps the settings and the diagram, which fits a phone',
         [await events(other), await other.evaluate(() => document.documentElement.scrollWidth)], [await events(page), 390]);
+    check('and which can be read there', await tooSmall(other), []);
     await picture(other, 'phone-diagram');
     await other.close();
     await change(page, () => page.uncheck('#diagram'));
@@ -484,6 +485,7 @@ async function firstScreen(address, name, device) {
     check(`${name}: nothing is cut off`, await cutOff(page, 'nav *, #lesson, .card, #transport, #legend, #more'), []);
     check(`${name}: axe-core finds nothing`, await violations(page), []);
     await picture(page, `first-${name}`);
+    if (device.isMobile) check(`${name}: text and controls are large enough`, await tooSmall(page), []);
     await press(page, 'Next example');
     await stepTo(page, 'keeps a hint');
     check(`${name}: the next example shows where a hint waits`, [await hints(page), await cutOff(page, '.hint')], [['n5: hint for n3'], []]);
@@ -491,6 +493,7 @@ async function firstScreen(address, name, device) {
     await page.click('#more');
     check(`${name}: axe-core finds nothing among all controls`, await violations(page), []);
     await picture(page, `controls-${name}`);
+    if (device.isMobile) check(`${name}: all of them are large enough`, await tooSmall(page), []);
     await page.close();
 }
 
@@ -575,6 +578,23 @@ async function captionsMatchArrows(address) {
     await page.close();
 }
 
+// The replicas crash while they write. The simulator decides for each whether the write had left the process.
+async function unsyncedWrite(address) {
+    const kills = [1, 2, 3].map((node) => `&do=${16000 + node},kill,${node}`).join('');
+    const page = await open(`${address}#v=1&t=0&key=poem&do=0,put,A,5,plain,poem,hello${kills}&end`, PHONE);
+    const outcomes = new Set();
+    for (const node of [1, 2, 3]) {
+        await stepTo(page, `n${node} crashes`);
+        const survives = (await disks(page))[node - 1] === '“hello”';
+        const explanation = ' Its write of poem = “hello” v1 survives without a sync, because the operating system already had the data. A power cut could have lost it.';
+        check(`the caption says whether the write of n${node} survives`, await page.textContent('#caption'), `n${node} crashes, and is now down.${survives ? explanation : ''}`);
+        if (survives) await picture(page, 'unsynced');
+        outcomes.add(survives);
+    }
+    check('one write survives, and another does not', outcomes.size, 2);
+    await page.close();
+}
+
 // The page's clock is simulated, so the times do not depend on the speed of the machine.
 async function pace(address) {
     const page = await open(`${address}#example=handoff`);
@@ -650,7 +670,7 @@ await run({
             await firstScreen(site, `laptop-${colorScheme}`, { ...DESKTOP, colorScheme });
             await firstScreen(site, `phone-${colorScheme}`, { ...PHONE, colorScheme });
         }
-        for (const part of [moreControls, hintComesAndGoes, captionsMatchArrows, pace, legend, releasedLinks, navigation]) await part(site);
+        for (const part of [moreControls, hintComesAndGoes, captionsMatchArrows, unsyncedWrite, pace, legend, releasedLinks, navigation]) await part(site);
         check('there was no error and no request to another site', problems, []);
     },
 

@@ -46,6 +46,12 @@ export function narrateAction(action, title, message) {
     }
 }
 
+// `writes` were under way when their node crashed, and are on its disk nevertheless.
+export function narrateSurvival(writes) {
+    return `Its write of ${inList(writes)} survives without a sync, because the operating system already had the data. `
+        + 'A power cut could have lost it.';
+}
+
 export function narrateResult(action, { time, text, put, failed }) {
     const client = `Client ${action.client}`;
     const [verb, keys] = [`${action.quorum === 'strict' ? 'strict ' : ''}${verbOf(action)}`, inList(keysOf(action))];

@@ -133,6 +133,7 @@ function followCurrentAction(index) {
     const current = item?.textContent ?? ''; // The item grows when its result arrives.
     if (item && current !== followed) list.scrollTop = item.offsetTop - list.offsetTop - (list.clientHeight - item.offsetHeight) / 2;
     followed = current;
+    list.tabIndex = list.scrollHeight > list.clientHeight ? 0 : -1; // The keyboard stops here only to scroll.
 }
 
 function describeOverlaps([first, ...others]) {

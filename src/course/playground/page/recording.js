@@ -1,5 +1,5 @@
 // Turns the simulator's output (course/playground/recorder.h) into messages, state changes and narrated steps.
-import { isAck, narrateAction, narrateHintedWrite, narrateOutcome, narrateResult, spellOut, stepsOf, subject } from './captions.js';
+import { isAck, narrateAction, narrateHintedWrite, narrateOutcome, narrateResult, narrateSurvival, spellOut, stepsOf, subject } from './captions.js';
 import { FAULT_NAMES, describeRequest, describeSkew, excuseAnomaly, partyName } from './phrases.js';
 import { parseRow } from './rows.js';
 import { CLIENTS, DELAY_US, HUB, NODES, endOf, hasHub, isMessageFault, isRead, isRequest, keysOf, messageName, partyOf } from './state.js';
@@ -46,6 +46,7 @@ class Reader {
         this.beliefs = new Map(NODES.map((node) => [node, new Map()])); // by member, then by observer: suspect or dead
         this.highestBallot = new Map(); // by node
         this.startedAt = new Map();
+        this.crashes = []; // { time, node, survivors }: the survivors are the writes that reached the disk without a sync
         this.lastTime = 0;
     }
 
@@ -143,11 +144,20 @@ class Reader {
         this.note(time, `The network partition blocks ${message.title}.`, { message, background: message.background });
     }
 
+    crashAt(time, node) {
+        return this.crashes.find((crash) => crash.time === time && crash.node === node);
+    }
+
     onStored(time, node, keyNumber, text, source) {
         const key = this.script.keys[keyNumber];
         const row = parseRow(text, (part) => this.withValues(part));
         this.change(time, (frame) => frame.rows.get(key).set(Number(node), row));
         this.mark(time, node, 'disk', this.withKey(key, `stores ${this.withValues(text)}`));
+        const crash = this.crashAt(time, Number(node));
+        if (crash) {
+            crash.survivors.push(`${key} = ${this.withValues(text)}`);
+            return;
+        }
         const cause = source === 'bulk' ? ', copied in the background by anti-entropy or re-replication' : '';
         this.note(time, `n${node} has ${key} = ${this.withValues(text)} on disk${cause}.`, { party: Number(node) });
     }
@@ -179,6 +189,7 @@ class Reader {
     }
 
     onDown(time, node) {
+        this.crashes.push({ time, node: Number(node), survivors: [] });
         for (const member of NODES) this.believe(time, Number(node), member, 'alive');
         this.change(time, (frame) => (frame.nodes.get(Number(node)).down = true));
     }
@@ -310,7 +321,8 @@ class Reader {
     addAction(action, title) {
         const { time, type, client, node } = action;
         const message = this.messageOf(action);
-        this.note(time, narrateAction(action, title, message),
+        const survivors = type === 'kill' && this.crashAt(time, node)?.survivors;
+        this.note(time, `${narrateAction(action, title, message)}${survivors?.length ? ` ${narrateSurvival(survivors)}` : ''}`,
             { message, party: client ? partyOf(client) : node, topic: isRequest(action) ? 'request' : 'fault' });
         if (isRequest(action)) this.mark(time, partyOf(client), 'call', describeRequest(action));
         else if (client || node) this.mark(time, node ?? partyOf(client), 'fault', title);
