@@ -213,7 +213,7 @@ run_checks() {
     ! wanted checks_test || in_slots $SMALL_JOBS run_one checks_test tests/unit/checks_test.sh
     ! wanted test_for_test || in_slots $SMALL_JOBS run_one test_for_test tests/unit/test_for_test.sh
     if wanted eslint && [ -e "$BUILD/node/node_modules/eslint" ]; then
-        in_slots $SMALL_JOBS run_one eslint "$BUILD/node/node_modules/.bin/eslint" --config tests/gate/eslint.config.mjs src/gate/lab/page src/course/{playground,editor,lesson,dynamo/runtime}/page tests/gate
+        in_slots $SMALL_JOBS run_one eslint "$BUILD/node/node_modules/.bin/eslint" --config tests/gate/eslint.config.mjs src/gate/lab/page src/course/{playground,editor,lesson,dynamo/runtime}/page scripts/manual tests/gate
     elif wanted eslint; then
         skip_one eslint "scripts/deps.sh --web installs it"
     fi

@@ -8,6 +8,7 @@ theme:
   font: false # The site loads nothing from other servers.
   features: [navigation.tabs, navigation.sections]
 extra_css: [page/navigation.css, site.css]
+extra_javascript: [site.js]
 markdown_extensions:
   - toc: {permalink: true}
   - pymdownx.superfences # for code in list items

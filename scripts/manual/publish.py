@@ -54,7 +54,8 @@ def stage(tree: Path, playground: Path, source: Path) -> None:
     shutil.copytree(tree / "docs", source / "docs", ignore=lambda folder, names: [
         name for name in names if WITHHELD.fullmatch(os.path.relpath(Path(folder, name), tree))])
     shutil.copy(tree / "README.md", source / OVERVIEW)
-    shutil.copy(CONFIG.with_name("site.css"), source)
+    for asset in ("site.css", "site.js"):
+        shutil.copy(CONFIG.with_name(asset), source)
     for page in list(source.rglob("*.md")):
         def withhold(link: re.Match[str]) -> str:
             is_withheld = WITHHELD.fullmatch(os.path.relpath(page.parent / link[2], source))
@@ -83,6 +84,14 @@ def stage(tree: Path, playground: Path, source: Path) -> None:
         (source / folder / "pages.txt").write_text("lesson course playground editor manual\n", encoding="utf-8")
 
 
+def rank_pages_first(site: Path) -> None:
+    workers = list(site.glob("assets/javascripts/workers/search*.js"))
+    if not workers:
+        raise RuntimeError("the theme has no search worker; install the mkdocs-material of scripts/deps.sh --site")
+    for worker in workers:
+        worker.write_bytes(CONFIG.with_name("ranking.js").read_bytes() + worker.read_bytes())
+
+
 class Page(HTMLParser):
     def __init__(self, path: Path) -> None:
         super().__init__()
@@ -98,7 +107,7 @@ class Page(HTMLParser):
 def dead_links(site: Path) -> list[str]:
     """MkDocs does not check sections. The fragment of a link to the playground is a setting, and no section."""
     pages = {path: Page(path) for path in (site / "index.html", site / "overview.html", site / "editor/index.html",
-                                           *site.glob("docs/**/*.html"))}
+                                           site / "404.html", *site.glob("docs/**/*.html"))}
     dead = []
     for path, page in pages.items():
         for link in (url for url in map(urlsplit, sorted(page.links)) if not url.scheme):
@@ -137,6 +146,7 @@ def main() -> int:
         config.write_text(text if (options.tree / NOT_EXPORTED).exists() else text.replace(f"- {NOT_EXPORTED}", ""),
                           encoding="utf-8")
         subprocess.run(["mkdocs", "build", "--quiet", "--config-file", config, "--site-dir", site], check=True)
+    rank_pages_first(site)
     problems = unlisted_pages(options.tree) + dead_links(site)
     for problem in problems:
         print(problem, file=sys.stderr)

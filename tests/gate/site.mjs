@@ -1,23 +1,9 @@
-// The site's first page in a real browser. URL is the site's folder.
-import { once } from 'node:events';
-import { readFile } from 'node:fs/promises';
-import { createServer } from 'node:http';
-import { extname } from 'node:path';
-import { check, run, url } from './browser.mjs';
-import { becomes, choosesLanguage, newPage, reads, recovers, takeLesson } from './lesson.mjs';
+// The site's first page and its manual in a real browser. URL is the site's folder.
+import { glob } from 'node:fs/promises';
+import { check, folder, run, serveSite, servedBytes, url } from './browser.mjs';
+import { becomes, choosesLanguage, newPage, reads, recovers, takeLesson, violations } from './lesson.mjs';
 
-const PREFIX = '/repository/'; // GitHub Pages serves a site below a path.
-const TYPES = { '.html': 'text/html', '.js': 'text/javascript', '.css': 'text/css' };
-let servedBytes = 0;
-
-const server = createServer(async (request, response) => {
-    const name = request.url.startsWith(PREFIX) ? request.url.slice(PREFIX.length) || 'index.html' : 'outside';
-    const body = await readFile(`${url}/${name}`).catch(() => null);
-    servedBytes += body?.length ?? 0;
-    response.writeHead(body ? 200 : 404, { 'Content-Type': TYPES[extname(name)] ?? 'application/octet-stream' }).end(body);
-}).listen(0, '127.0.0.1');
-await once(server, 'listening');
-const site = `http://127.0.0.1:${server.address().port}${PREFIX}`;
+const site = await serveSite('/repository/');
 
 async function lesson() {
     const page = await newPage();
@@ -64,4 +50,52 @@ async function pace() {
     check('after the repair, no request fails', failed, [0, 0]);
 }
 
-await run({ lesson, pace });
+const picture = (page, name) => folder && page.screenshot({ path: `${folder}/site-${name}.png` });
+
+async function search() {
+    const page = await newPage();
+    const wanted = {
+        lock: 'locks', Locks: 'locks', backups: 'operating/backup', backup: 'operating/backup', 'leader election': 'locks', upgrade: 'operating/upgrade',
+        transaction: 'reference/transactions', quorums: 'concepts/replication', metric: 'reference/metrics', tls: 'operating/tls',
+    };
+    for (const [query, name] of Object.entries(wanted)) {
+        await page.goto(`${site}overview.html`);
+        await page.locator('.md-search-result__meta', { hasText: 'Type to start' }).waitFor({ state: 'attached' });
+        await page.fill('.md-search__input', query);
+        await page.press('.md-search__input', 'End'); // The theme waits for a key.
+        const first = await page.locator('.md-search-result__link').first().evaluate((link) => link.origin + link.pathname);
+        check(`a search for "${query}" lists that page first`, first, `${site}docs/${name}.html`);
+        if (query === 'backups') await picture(page, 'search');
+    }
+    check('the results pass axe-core', await violations(page), []);
+}
+
+async function wrongAddress() {
+    const page = await newPage({ viewport: { width: 375, height: 700 } });
+    for (const path of ['lost.html', 'docs/course/lost/', 'editor//a/b.html?raft#x']) {
+        await page.goto(site + path);
+        await page.locator('base').waitFor({ state: 'attached' });
+        const links = await page.locator('a').evaluateAll((all) => all.map((link) => link.href));
+        check(`the page for ${path} leads into the site`, [links[0], await Promise.all(links.map(async (link) => (await fetch(link)).status))],
+            [`${site}index.html`, Array(5).fill(200)]);
+    }
+    check('and passes axe-core', await violations(page), []);
+    await picture(page, 'not-found');
+}
+
+async function accessibility() {
+    const page = await newPage();
+    const names = ['overview.html', ...await Array.fromAsync(glob('docs/**/*.html', { cwd: url }))];
+    const found = [];
+    for (const [width, height, sample] of [[1280, 720, names], [375, 700, ['overview.html', 'docs/locks.html', 'docs/course/syllabus.html']]]) {
+        await page.setViewportSize({ width, height });
+        for (const name of sample) {
+            await page.goto(site + name);
+            found.push(...(await violations(page)).map((violation) => `${name} at ${width}: ${violation}`));
+            if (name === 'docs/locks.html') await picture(page, `manual-${width}`);
+        }
+    }
+    check(`the ${names.length} pages of the manual pass axe-core`, [names.length > 50, found], [true, []]);
+}
+
+await run({ lesson, pace, search, wrongAddress, accessibility });

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The manual's generated lists match the programs. With KV_LONG=1, its web site builds without a dead link, and the
-# site's first page works in a browser. KV_PICTURES=DIR saves screenshots.
+# site works in a browser. KV_PICTURES=DIR saves screenshots.
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
@@ -51,10 +51,10 @@ exits "dead links and unlisted pages are reported" 1 'docs/new.md is missing.*#n
 
 browser=$(command -v chromium || command -v chromium-browser)
 if [ -z "$browser" ] || [ ! -e "$build/node/node_modules/axe-core" ]; then
-    skip "the site's first page" "no chromium, or no axe-core; scripts/deps.sh --web installs them"
+    skip "the site in a browser" "no chromium, or no axe-core; scripts/deps.sh --web installs them"
     done_testing
 fi
 cp "$TOP"/tests/gate/{browser,lesson,site}.mjs "$TMP/"
 ln -s "$build/node/node_modules" "$TMP/node_modules"
-for case in lesson pace; do tap node "$TMP/site.mjs" "$browser" "$TMP/site" "$case" "${KV_PICTURES:-}"; done
+for case in lesson pace search wrongAddress accessibility; do tap node "$TMP/site.mjs" "$browser" "$TMP/site" "$case" "${KV_PICTURES:-}"; done
 done_testing
