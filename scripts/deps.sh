@@ -35,6 +35,7 @@ These options select the packages:
                this option accepts a system that is too old for nodes
   --lint       also install the tools that `make lint` needs
   --web        install only a browser and, if npm is available, the npm modules of the gateway tests (in build/node)
+  --firefox    install only Firefox, for the test of the web pages in `make test-long`
   --contrast   install only the plotting tool for `scripts/cluster.sh contrast`
   --container  install only the container tools for the test of scripts/Containerfile
   --spec       install only the model checker Rumur, for `make spec`
@@ -226,6 +227,7 @@ for word; do
     --lint) packages+=("${LINT_PACKAGES[@]}") ;;
     --deb) packages+=("${DEB_PACKAGES[@]}") ;;
     --web) packages+=("${WEB_PACKAGES[@]}"); web=yes ;;
+    --firefox) packages+=(firefox-esr) ;;
     --contrast) packages+=("${CONTRAST_PACKAGES[@]}") ;;
     --container) packages+=("${CONTAINER_PACKAGES[@]}") ;;
     --spec) packages+=(gcc libc6-dev rumur) ;;

@@ -22,7 +22,7 @@ On two cores, a part takes less than an hour unless its description says otherwi
   upgrades    rolling upgrades from the previous release, and the two ways to upgrade an older cluster
   benchmarks  every benchmark at its smallest size, and the recorded costs
   packaging   the Makefile, `make install`, the Debian packages and the Kubernetes objects
-  browser     the web pages, the playground, the assignments' editor and the manual's site
+  browser     the web pages, the playground, the assignments' editor and the manual's site, in Chromium and Firefox
   course      the exercises, the assignments and every page of the manual
   dynamo      both reference solutions of that assignment, each graded with 200 seeds; this part takes two hours
   container   the container image, Compose, and the Kubernetes pods under podman
@@ -58,7 +58,7 @@ declare -A CLUSTER_TESTS=(
     [upgrades]='*upgrade'
     [benchmarks]='*bench*|costs*'
     [packaging]='build|install|package|kubernetes'
-    [browser]='page|playground|editor|site'
+    [browser]='page|playground|editor|site|firefox'
     [course]='labs*|assignment*|dynamo|grader*|readme|gate_page|kvsim_explain'
     [dynamo]=dynamo_seeds
     [container]=container
@@ -86,7 +86,8 @@ install_for() { # PART
     rocksdb) scripts/deps.sh --test && scripts/deps.sh --rocksdb; return ;;
     gateways | queues | pages) groups=(web queues) ;;
     libraries) groups=(web applications) ;;
-    browser | checks) groups=(web playground site) ;;
+    browser) groups=(web firefox playground site) ;;
+    checks) groups=(web playground site) ;;
     container) groups=(deb container) ;;
     kubernetes) groups=(deb debootstrap kubernetes) ;;
     benchmarks) groups=(web kvrocks etcd) ;;
