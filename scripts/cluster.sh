@@ -57,8 +57,8 @@ Failures:
   resume I...   unfreeze nodes (SIGCONT)
   partition 1,2/3,4,5
                 partition the network; unlisted nodes form one more group
-  heal          end the network partition, and wait until the running nodes
-                reach each other again
+  heal [--all]  end the network partition, and wait until the running nodes
+                reach each other again; --all ends every injected fault
   wait alive|dead I...
                 wait until every running node sees these nodes in that state;
                 in a network partition, only the other sides must see them dead
@@ -171,6 +171,7 @@ LOCAL_QUORUM=
 LATENCY=0
 LATENCY_MAX=1000
 FORCE=
+ALL=
 NO_WAIT=
 OPEN=
 REQUEST_MS= # of each request: as long as --timeout says, where it is given
@@ -191,6 +192,7 @@ parse() {
             ;;
         --dead) DEAD=yes ;;
         --force) FORCE=yes ;;
+        --all) ALL=yes ;;
         --slow) SLOW=yes GIVEN[slow]=yes ;;
         --no-slow) SLOW='' GIVEN[slow]='' ;;
         --secure) SECURE=yes ;;
@@ -605,6 +607,7 @@ parse "$@"
 exec {ERRORS}>&2 # Ctrl-C may arrive while a function has redirected the standard error.
 trap interrupted INT
 [ "$COMMAND" != convert ] || wrong "unknown command 'convert'; to make this machine a service, run: $(conversion_line)"
+[ -z "$ALL" ] || [ "$COMMAND" = heal ] || wrong "--all applies only to heal"
 [ -z "$COMMAND" ] || choose_runner
 locate_machine
 check_machine_options

@@ -172,6 +172,14 @@ await_healing() {
     fi
 }
 
+clear_faults() {
+    local i
+    for i in $(running); do
+        takes_orders "$i" || die "n$i cannot end its faults while it or the hub is paused or down; resume or start that node first"
+        order_faults "$i" <<<"fault clear --to n$i" >/dev/null || die "n$i does not answer; repeat the command"
+    done
+}
+
 cmd_heal() {
     local ordered=$CUT between_sites=$CUT_SITES RULES_CHANGED='' OTHER_FAULTS=''
     mark_old_rules
@@ -179,6 +187,7 @@ cmd_heal() {
     write_network_files
     update_rules
     conf_save
+    [ -z "$ALL" ] || { clear_faults; OTHER_FAULTS=''; }
     await_healing
     if [ -n "$ordered$RULES_CHANGED" ]; then
         say "the network partition is healed"
@@ -186,5 +195,6 @@ cmd_heal() {
     else
         say "the network is not partitioned"
     fi
+    [ -z "$ALL" ] || say "all injected faults have ended"
     [ -z "$OTHER_FAULTS" ] || say "note: other injected faults remain; end them with: kvcli fault clear"
 }

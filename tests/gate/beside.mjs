@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { check, folder, run, url } from './browser.mjs';
-import { LEFT, becomes, choosesLanguage, figure, newPage, press, reads, recovers, takeLesson, violations } from './lesson.mjs';
+import { LEFT, RIGHT, becomes, choosesLanguage, figure, inspect, keepsStep, newPage, press, reads, recovers, takeLesson, violations } from './lesson.mjs';
 
 async function open(options) {
     const page = await newPage(options);
@@ -27,11 +27,132 @@ async function beside(page, title) {
 async function lesson() {
     const page = await open();
     await takeLesson(page, 'live', async (title, share) => check(`${title} answers ${share} %, as kvbench finds too`, await beside(page, title), [share, true]));
-    await page.getByRole('link', { name: 'Look inside' }).press('Enter');
+    await page.getByRole('button', { name: 'Look inside', exact: true }).press('Enter');
     await page.getByRole('button', { name: /^n1, runs, seen as alive,/ }).waitFor();
     check('below it is the ring, which passes axe-core', await violations(page), []);
     await page.context().close();
     await choosesLanguage(url);
+}
+
+// ---- off the path of the main button. KV_DIR and KV_CLUSTER_SH name the cluster and its script. ----
+
+const cluster = (...words) => shell(process.env.KV_CLUSTER_SH, [...words, '--dir', process.env.KV_DIR]);
+const click = (page, name) => page.locator('#tell button[aria-disabled=false]:visible', { hasText: name }).click();
+const headingsOf = (page) => page.locator('.rates thead th:last-child').allTextContents();
+
+async function openStep(number, text) {
+    const page = await newPage();
+    await page.goto(`${url}#step=${number}`);
+    await reads(page, text);
+    return page;
+}
+
+async function reloads() {
+    await keepsStep(url);
+    const page = await openStep(4, 'The centre keeps one list.');
+    await click(page, 'Cut the links of n3');
+    await reads(page, 'the decentralised lists disagree');
+    await page.reload();
+    await reads(page, 'Computer n3 has lost its links, and the decentralised lists disagree.');
+    await page.goto('about:blank');
+    await page.goto(url);
+    await reads(page, 'In the centralised cluster, some links are cut. In the decentralised cluster, some links are cut.');
+    await click(page, 'Repair all');
+    await reads(page, 'All computers are on.');
+    check('a reload repairs nothing, and every step describes the cut that it finds', true);
+    await page.close();
+}
+
+async function faultsFromInside() {
+    const page = await openStep(2, 'All links work.');
+    await page.click('#inside > summary');
+    await page.getByRole('button', { name: /^n1, runs/ }).click();
+    for (const [other, loss] of [['n2', '100'], ['n3', '100'], ['n4', '30']]) {
+        await page.waitForSelector('[data-order=heal][aria-disabled=false]');
+        await page.selectOption('#line-to', other);
+        await page.fill('#line-loss', loss);
+        await page.press('#line-loss', 'Enter');
+    }
+    await reads(page, 'Some links lose, delay or repeat messages.');
+    const linksIn = (state) => page.locator(`.links .${state}`).evaluateAll((all) => all.map((link) => link.dataset.ends));
+    check('step 2 draws the links that were damaged inside', [await linksIn('broken'), await linksIn('lossy')], [['n1 n2', 'n1 n3'], ['n1 n4']]);
+    check('opening the inside keeps the step', new URL(page.url()).hash, '#step=2');
+    await page.click('#inside > summary');
+    await inspect(page, 'faults-links');
+    await shell('kvcli', ['fault', 'skew', '50', '--to', 'n5']);
+    await reads(page, 'Computer n5 has a slow disk or a wrong clock.');
+    await click(page, 'Repair all');
+    await reads(page, 'All links work.');
+    check('its button ends all injected faults', await shell('kvcli', ['fault', 'list', '--json']).then((text) => text.includes('"fault":')), false);
+    await page.close();
+}
+
+async function faultsFromTerminal() {
+    const page = await openStep(5, 'Without a failure');
+    await cluster('kill', '5');
+    await reads(page, 'In the decentralised cluster, computer n5 is off.');
+    await page.getByText('After n5 failed').waitFor();
+    check('step 5 names the computer that has failed', await headingsOf(page), ['After a failure', 'After n5 failed']);
+    await inspect(page, 'faults-price');
+    await click(page, 'Repair all');
+    await reads(page, 'Without a failure');
+    check('and drops its figures after the repair', await headingsOf(page), ['After a failure', 'After a failure']);
+
+    await page.click('#step-management');
+    await cluster('kill', '2', '4');
+    await reads(page, 'computers n2 and n4 are off');
+    check('step 4 counts the lists that it shows', await figure(page, RIGHT), '3');
+    await cluster('pause', '1');
+    await reads(page, 'Computer n1 is paused.');
+    await inspect(page, 'faults-lists');
+    await cluster('kill', '1', '3', '5');
+    await reads(page, 'computers n1, n2, n3, n4 and n5 are off');
+    check('a cluster that is off has no figure', await figure(page, RIGHT), '–');
+
+    await page.click('#step-address');
+    await page.waitForSelector('#next[aria-disabled=false]');
+    await page.click('.computer.hub');
+    await page.waitForSelector('.computer.hub.off');
+    await click(page, 'Change the address');
+    await reads(page, 'The centralised cluster did not confirm the new address.');
+    await inspect(page, 'faults-address');
+    await click(page, 'Repair all');
+    await reads(page, 'Nothing is broken now');
+    await page.close();
+}
+
+async function downAndUp() {
+    const page = await openStep(3, 'is getting a new address');
+    const bothShow = (text) => page.waitForFunction((wanted) => [...document.querySelectorAll('.network strong')].every((it) => it.textContent === wanted), text);
+    await page.getByRole('region', { name: RIGHT, exact: true }).locator('.computer', { hasNotText: '192.0.2.' }).first().click();
+    await page.waitForSelector('.computer.off');
+    await page.waitForSelector('#next[aria-disabled=false]');
+    await page.fill('#octet', '201');
+    await click(page, 'Change the address');
+    await reads(page, 'Every computer that stores this name has the new address.');
+    await cluster('down');
+    await reads(page, 'Waiting for the clusters to answer');
+    await bothShow('–');
+    await inspect(page, 'faults-down');
+    await cluster('up');
+    await bothShow('192.0.2.201');
+    check('both clusters have the address after down and up', true);
+    await page.close();
+}
+
+async function memberRemoved() {
+    await cluster('remove', '3');
+    const page = await openStep(2, 'the people on the right can reach only n2 and n4');
+    await click(page, 'Cut the links');
+    await reads(page, 'The network is cut in two. People who cannot reach the centre');
+    await page.click('#step-management');
+    await click(page, 'Cut the links of n5');
+    await reads(page, 'Computer n5 has lost its links, and the decentralised lists disagree.');
+    check('after n3 has left, four lists remain', await figure(page, RIGHT), '4');
+    await click(page, 'Repair the links');
+    await reads(page, 'The lists agree again.');
+    await page.close();
+    await cluster('add');
 }
 
 async function retries() {
@@ -104,4 +225,4 @@ async function viewers() {
     check(`ten viewers cost the nodes as much as one: ${Math.round(ten * 1000)} messages a second, and ${Math.round(one * 1000)}`, ten < one * 1.5);
 }
 
-await run({ lesson, retries, summary, pictures, little, viewers });
+await run({ lesson, reloads, faultsFromInside, faultsFromTerminal, downAndUp, memberRemoved, retries, summary, pictures, little, viewers });

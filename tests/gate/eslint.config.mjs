@@ -1,5 +1,5 @@
 // For the gate's page, and for its tests.
-const browser = ['AbortController', 'AbortSignal', 'DOMPoint', 'EventSource', 'Image', 'ResizeObserver', 'URLSearchParams', 'WebSocket', 'confirm', 'document', 'fetch', 'history', 'innerWidth', 'localStorage', 'location', 'matchMedia', 'navigator', 'scrollTo', 'scrollY', 'setTimeout'];
+const browser = ['AbortController', 'AbortSignal', 'DOMPoint', 'EventSource', 'Image', 'ResizeObserver', 'URLSearchParams', 'WebSocket', 'clearTimeout', 'confirm', 'document', 'fetch', 'history', 'innerWidth', 'localStorage', 'location', 'matchMedia', 'navigator', 'scrollTo', 'scrollY', 'setTimeout'];
 const node = ['URL', 'console', 'process'];
 
 export default [{

@@ -50,7 +50,14 @@ export async function violations(page) {
 }
 
 function layoutProblems() {
+    const isPhone = innerWidth < 700;
+    if (isPhone) document.getElementById('networks').scrollIntoView();
+    else scrollTo(0, 0);
     const top = document.getElementById('tell').getBoundingClientRect().top;
+    const shown = (selector) => [...document.querySelectorAll(`#beside :is(${selector})`)].filter((it) => it.checkVisibility({ visibilityProperty: true }));
+    const hasText = (it) => [...it.childNodes].some((node) => node.nodeName === '#text' && node.data.trim());
+    const fontPx = (it) => parseFloat(window.getComputedStyle(it).fontSize) * (it.getScreenCTM?.().a ?? 1);
+    const tooSmall = [...shown('*').filter((it) => hasText(it) && fontPx(it) < 12.9), ...shown('button, a, input, .computer').filter((it) => it.getBoundingClientRect().height < 43.5)];
     const text = [...document.querySelectorAll('#beside, #inside > summary')].map((part) => part.innerText).join('\n');
     const isSummary = document.getElementById('beside').dataset.view === 'summary'; // On a phone, its links come before its button.
     const overflows = (element) => element.scrollWidth > element.clientWidth + 1;
@@ -61,12 +68,13 @@ function layoutProblems() {
         document.getElementById('networks').getBoundingClientRect().bottom > top && 'the text covers a cluster',
         document.getElementById('colours').getBoundingClientRect().bottom > top && 'the text covers the legend',
         [...document.querySelectorAll('.sheet, .lookups, #bar')].some(overflows) && 'a table or a line is cut off',
-        text.replace(/[a-z.]+\.example/g, '').match(faults)?.[0],
+        isPhone && tooSmall.length && `too small for a phone: ${tooSmall.map((it) => it.textContent)}`,
+        text.replace(/[a-z.]+\.example|docs\/\S+/g, '').match(faults)?.[0],
     ].filter(Boolean);
 }
 
 // Looks at the current step in both languages and on both screens, without moving the focus.
-async function inspect(page, name) {
+export async function inspect(page, name) {
     const problems = [];
     for (const language of ['en', 'ko']) {
         for (const [screen, size] of Object.entries(SCREENS)) {
@@ -129,7 +137,7 @@ async function changeAddress(page, name) {
     await field.fill('123');
     await tabTo(page, 'Change the address');
     await enter(page, 'Change the address');
-    await reads(page, 'Each cluster updated three computers');
+    await reads(page, 'Both clusters stored the new address within');
     for (const title of [LEFT, RIGHT]) {
         await holders(title, '192.0.2.123').nth(2).waitFor();
         await network(page, title).locator('strong', { hasText: '192.0.2.123' }).waitFor();
@@ -141,7 +149,7 @@ async function changeAddress(page, name) {
     await page.waitForSelector('#again[aria-disabled=false]');
     await field.fill('124');
     await press(page, 'Change again');
-    await reads(page, 'A computer that is off has missed the change.');
+    await reads(page, /In the decentralised cluster, computer n\d does not have it yet/);
     check('a computer that is off keeps the old address', await page.textContent('.computer.off .address'), '192.0.2.123');
     await page.click('.computer.off');
     await holders(RIGHT, '192.0.2.123').waitFor({ state: 'detached' });
@@ -196,6 +204,27 @@ export async function takeLesson(page, name, confirm) {
         await take(page, name);
     }
     check('each of the seven steps has its own title', new Set([...titles, await page.innerText('#title')]).size, 7);
+}
+
+export async function keepsStep(address) {
+    const page = await newPage();
+    const titleOf = async (step) => {
+        await page.locator('#steps [aria-current=step]', { hasText: `${step}` }).waitFor();
+        return page.innerText('#title');
+    };
+    const titles = [];
+    await page.goto(address);
+    for (let step = 1; step <= 7; step++) {
+        await page.locator('#steps button').nth(step - 1).click();
+        titles.push(await titleOf(step));
+        await page.reload();
+        check(`a reload keeps step ${step}`, await titleOf(step), titles.at(-1));
+    }
+    for (let step = 6; step >= 1; step--) {
+        await page.goBack();
+        check(`Back leads to step ${step}`, await titleOf(step), titles[step - 1]);
+    }
+    await page.close();
 }
 
 export async function choosesLanguage(address) {

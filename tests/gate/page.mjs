@@ -133,6 +133,29 @@ async function findKey() {
     await page.context().close();
 }
 
+// page_test.sh has stored the collections.
+async function showValues() {
+    const page = await open();
+    const enter = async (field, text, result) => {
+        await page.fill(field, text);
+        await page.press(field, 'Enter');
+        await page.locator('#answer', { hasText: result }).waitFor();
+    };
+    const shown = async () => [(await page.textContent('#answer')).replace(/ \([\d.]+ ms\)$/, ''), await page.textContent('#copies td:nth-child(3)')];
+    await enter('#key', 'long', 'get:');
+    await enter('#value', 'x'.repeat(5000), 'put: ok');
+    await page.fill('#value', '');
+    await enter('#key', 'long', 'get: ok');
+    await page.locator('#copies tr:first-child', { hasText: 'xxx' }).waitFor();
+    check('Enter in the key field reads the key, and a long value is shortened', await shown(), [`get: ok: ${'x'.repeat(48)}…`, `${'x'.repeat(48)}…`]);
+    for (const [key, name] of [['fields', 'a Redis hash'], ['scores', 'a Redis sorted set']]) {
+        await enter('#key', key, 'get: ok');
+        await page.locator('#copies tr:first-child', { hasText: name }).waitFor();
+        check(`${name} is named`, await shown(), [`get: ok: ${name}`, name]);
+    }
+    await page.context().close();
+}
+
 async function grow() {
     const page = await open();
     await order(page, '', 'add');
@@ -396,4 +419,4 @@ async function pictures() {
     }
 }
 
-await run({ seeItHold, cutIt, findKey, oddInput, byKeyboard, byFinger, belowPath, deaths, grow, strangers, hub, pictures });
+await run({ seeItHold, cutIt, findKey, showValues, oddInput, byKeyboard, byFinger, belowPath, deaths, grow, strangers, hub, pictures });

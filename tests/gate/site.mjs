@@ -1,7 +1,7 @@
 // The site's first page and its manual in a real browser. URL is the site's folder.
 import { glob } from 'node:fs/promises';
 import { check, folder, run, serveSite, servedBytes, url } from './browser.mjs';
-import { becomes, choosesLanguage, newPage, reads, recovers, takeLesson, violations } from './lesson.mjs';
+import { becomes, choosesLanguage, keepsStep, newPage, reads, recovers, takeLesson, violations } from './lesson.mjs';
 
 const site = await serveSite('/repository/');
 
@@ -15,9 +15,10 @@ async function lesson() {
     const links = await page.locator('#conclusion a').evaluateAll((all) => all.map((link) => link.href));
     check('it leads to the course, the playground, the editor and the manual', await Promise.all(links.map(async (link) => (await fetch(link)).status)), [200, 200, 200, 200]);
     check('so does its navigation', await page.locator('.site-navigation a').evaluateAll((all) => all.map((link) => link.href)), links);
-    for (const pattern of [/lesson\.wasm/, /story\.js/, /style\.css/]) await recovers(page, pattern, () => page.reload(), 'All computers are on.');
+    for (const pattern of [/lesson\.wasm/, /story\.js/, /style\.css/]) await recovers(page, pattern, () => page.goto(site), 'All computers are on.');
     await page.close();
     await choosesLanguage(site);
+    await keepsStep(site);
 }
 
 // Runs in the page: a visitor gives an arbitrary order every two seconds, then repairs everything, and waits for a minute.
@@ -31,8 +32,8 @@ async function simulateVisit(seconds) {
     let news = first;
     while (nowMs < seconds * 1000) {
         const node = `${1 + random(5)}`;
-        if (nowMs < (seconds - 60) * 1000) await orderBoth(...[['kill', node], ['start', node], ['partition', '2,3/1,4,5'], ['heal']][random(4)]);
-        else await Promise.all([orderBoth('start', '1,2,3,4,5'), orderBoth('heal')]);
+        if (nowMs < (seconds - 60) * 1000) await orderBoth(...[['kill', node], ['start', node], ['partition', '2,3/1,4,5'], ['heal-all']][random(4)]);
+        else await Promise.all([orderBoth('start', '1,2,3,4,5'), orderBoth('heal-all')]);
         nowMs += 2000;
         news = await source.look();
     }

@@ -140,6 +140,7 @@ void lesson_start(uint32_t nodes, bool centralised)
         cluster.clients[side] = sim_kv_create(cluster.sim);
         sim_kv_place(cluster.clients[side], SIDES - side);
     }
+    lesson_change_address(LOOKUP_FIRST_OCTET);
 }
 
 void lesson_run(uint32_t ms)
@@ -188,8 +189,11 @@ static void print_replica(uint32_t node)
     struct bytes key = bytes_str(lookup_key(LOOKUP_WATCHED, text));
     const struct ring *ring = node_ring(sim_node(cluster.sim, node));
     const struct row *row = sim_store_row(sim_store(cluster.sim, node), key);
+    if (!ring || !ring_is_home(ring, ring_partition(ring, key_token(key)), node))
+        return;
+    printf(",\"home\":true");
     /* A value as short as an address is never compressed. */
-    if (row && ring && ring_is_home(ring, ring_partition(ring, key_token(key)), node))
+    if (row)
         printf(",\"octet\":%u", lookup_parse(blob_bytes(row->payload)).octet);
 }
 

@@ -22,7 +22,7 @@ void lesson_cut(uint32_t from, uint32_t to, bool cut);
 /* Puts a new address of the watched name. lesson_run prints the outcome. */
 void lesson_change_address(uint32_t octet);
 
-/* Prints a line of JSON with what gate/lab/node_poll.h reports of a real node. The node must be running. */
+/* Prints a line of JSON with what gate/lab/node_poll.h reports of a real node, except faults. The node must be running. */
 void lesson_describe(uint32_t node);
 
 #endif

@@ -3,8 +3,8 @@
 LESSON_OUT     := $(BUILD)/lesson
 LESSON_EXPORTS := start run switch cut change_address describe
 LESSON_PAGE    := $(wildcard src/course/lesson/page/*.js) src/course/playground/page/simulator.js $(addprefix src/gate/lab/page/, \
-                      style.css lesson.css navigation.css api.js beside.js growth.js layout.js navigation.js network.js panel.js \
-                      price.js reload.js story.js tables.js ways.js words.js)
+                      style.css lesson.css navigation.css api.js beside.js facts.js figures.js growth.js layout.js navigation.js \
+                      network.js panel.js price.js reload.js story.js tables.js ways.js words.js)
 
 .PHONY: lesson-files
 lesson-files: $(LESSON_OUT)/page/lesson.wasm

@@ -4,6 +4,7 @@
 #include "report/json_causal.h"
 #include "gate/http/http.h"
 #include "kv_gateway.h"
+#include "model/collection/collection.h"
 
 #define PATIENCE_MS 500u
 
@@ -40,6 +41,9 @@ static void on_copy(const struct kv_causal_result *read, void *arg)
     if (r->status == KV_OK)
         json_object_set_new(question->node, "value",
                             json_bytes(r->value, r->value_len < 200 ? r->value_len : 200));
+    enum collection_kind collection = collection_kind_of(bytes_of(r->value, r->value_len));
+    if (!kind_is_mergeable(read->kind) && collection != COLLECTION_NONE)
+        json_object_set_new(question->node, "collection", json_string(collection_name(collection)));
     json_add_versions(question->node, read);
     free(question);
     c->outstanding--;

@@ -83,6 +83,14 @@ static void answer_siblings(struct http_request *q, const struct kv_causal_resul
                                json_siblings(r), "context", r->context));
 }
 
+static void add_collection_header(struct http_request *q, const struct kv_causal_result *read)
+{
+    enum collection_kind collection =
+        collection_kind_of(bytes_of(read->result.value, read->result.value_len));
+    if (!kind_is_mergeable(read->kind) && collection != COLLECTION_NONE)
+        http_header(q, "Gureum-Collection", collection_name(collection));
+}
+
 static void on_value(const struct kv_causal_result *read, void *arg)
 {
     const struct kv_result *r = &read->result;
@@ -92,6 +100,7 @@ static void on_value(const struct kv_causal_result *read, void *arg)
         return;
     if (explains(q)) {
         tell(q, r, json_causal_result(buf_bytes(&q->rest), read, gate_now_ms(q->gate)));
+        add_collection_header(q, read);
         return;
     }
     if (r->status != KV_OK) {
@@ -111,9 +120,7 @@ static void on_value(const struct kv_causal_result *read, void *arg)
     http_add_etag(q, r->stamp);
     if (read->kind == KV_KIND_CAUSAL)
         http_header(q, HTTP_HEADER_CONTEXT, read->context);
-    enum collection_kind collection = collection_kind_of(value);
-    if (!kind_is_mergeable(read->kind) && collection != COLLECTION_NONE)
-        http_header(q, "Gureum-Collection", collection_name(collection));
+    add_collection_header(q, read);
     if (r->ttl_ms)
         http_number_header(q, "Gureum-TTL-Ms", r->ttl_ms);
 }

@@ -37,6 +37,7 @@ static const struct order {
     {"partition", "partition", GROUPS, NULL},
     {"partition-sites", "partition", SITES, NULL},
     {"heal", "heal", NO_OPERAND, NULL},
+    {"heal-all", "heal", NO_OPERAND, "--all"},
     {"add", "add", NO_OPERAND, "--no-wait"},
     {"add-to-site", "add", SITE_OPTION, "--no-wait"},
     {"leave", "remove", NODES, NULL},

@@ -52,13 +52,17 @@ static json_t *control_totals(json_t *nodes)
     return totals;
 }
 
-static json_t *network(const struct compared *cluster, uint32_t hub, uint64_t after, uint32_t octet)
+/* `first_octet` is for a cluster that has no address of the watched name yet. */
+static json_t *network(const struct compared *cluster, uint32_t hub, uint64_t after, uint32_t octet,
+                       uint32_t first_octet)
 {
     struct load *l = cluster->load;
     const struct lab_state *lab = load_lab(l);
     if (lab->founded) {
         load_run(l, LOOKUP_RATE, BESIDE_PATIENCE);
         node_poll_run(cluster->poll, lab, hub);
+        if (!octet && load_lacks_address(l))
+            octet = first_octet;
         if (octet)
             load_change_address(l, octet);
     }
@@ -85,8 +89,10 @@ void http_beside(struct http_request *q)
                   NULL);
         return;
     }
+    /* `cluster.sh down` deletes the centralised cluster, so its successor gets the address that the ring has kept. */
+    json_t *centre = network(&lab->centre, CENTRE_HUB, after, (uint32_t)octet, load_address(lab->ring.load));
+    json_t *ring = network(&lab->ring, 0, after, (uint32_t)octet, LOOKUP_FIRST_OCTET);
     http_answer_json(q, MHD_HTTP_OK,
-                     json_pack("{s:I, s:o, s:o}", "clock", (json_int_t)(uv_hrtime() / 1000), "centre",
-                               network(&lab->centre, CENTRE_HUB, after, (uint32_t)octet), "ring",
-                               network(&lab->ring, 0, after, (uint32_t)octet)));
+                     json_pack("{s:I, s:o, s:o}", "clock", (json_int_t)(uv_hrtime() / 1000), "centre", centre,
+                               "ring", ring));
 }

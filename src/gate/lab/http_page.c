@@ -16,7 +16,7 @@ BUILT_IN(page_navigation_css, "navigation.css");
 
 /* clang-format off */
 #define EACH_SCRIPT(X)                                                                                  \
-    X(api) X(beside) X(carts) X(growth) X(keys) X(lab) X(layout) X(load) X(main) X(navigation)          \
+    X(api) X(beside) X(carts) X(facts) X(figures) X(growth) X(keys) X(lab) X(layout) X(load) X(main) X(navigation)          \
     X(network) X(panel) X(placement) X(price) X(reload) X(ring) X(sites) X(steps) X(story) X(tables)    \
     X(tour) X(ways) X(words)
 /* clang-format on */

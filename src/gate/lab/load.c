@@ -47,6 +47,8 @@ struct load {
     uint64_t dice;
     uint64_t number;       /* of the last put: larger ones are newer, also than those of an earlier run */
     uint64_t stored[KEYS]; /* the newest that was acknowledged; 0: none */
+    uint32_t address;      /* The octet of the watched name's newest known address, or 0. */
+    bool lacks_address;    /* A quorum has reported that the watched name has none. */
     struct second seconds[SECONDS]; /* that of second s is at s % SECONDS */
     struct way ways[WAYS];
     uint32_t way_count;
@@ -100,6 +102,25 @@ static void keep_way(struct load *l, const struct ride *ride, const struct kv_re
     json_object_set_new(w->story, "octet", json_integer(octet));
 }
 
+/* The watched name outlives this gateway, so its address is read before any is put. */
+static bool seeks_address(const struct ride *ride)
+{
+    return ride->load->kind == LOAD_LOOKUPS && ride->key == LOOKUP_WATCHED && !ride->number;
+}
+
+static void note_address(struct load *l, const struct ride *ride, const struct kv_result *r)
+{
+    if (r->status != KV_OK && r->status != KV_E_NOT_FOUND)
+        return;
+    struct lookup_record record = ride->puts ? (struct lookup_record){ride->octet, ride->number}
+                                             : lookup_parse(bytes_of(r->value, r->value_len));
+    if (record.serial > l->stored[LOOKUP_WATCHED]) {
+        l->stored[LOOKUP_WATCHED] = record.serial;
+        l->address = record.octet;
+    }
+    l->lacks_address = !l->address;
+}
+
 static void on_result(const struct kv_result *r, void *arg)
 {
     struct ride *ride = arg;
@@ -113,6 +134,8 @@ static void on_result(const struct kv_result *r, void *arg)
     s->missed += missed;
     s->old += old;
     s->failed += !found && !none;
+    if (l->kind == LOAD_LOOKUPS && ride->key == LOOKUP_WATCHED && (ride->puts || seeks_address(ride)))
+        note_address(l, ride, r);
     if (ride->puts && found && ride->number > l->stored[ride->key])
         l->stored[ride->key] = ride->number;
     if (r->trace_count)
@@ -158,9 +181,9 @@ static uint64_t next_number(struct load *l)
 
 static int ask(struct kv *kv, struct ride *ride, bool explain)
 {
-    const struct kv_request request = {.flags =
-                                           (explain ? KV_EXPLAIN : 0u) |
-                                           (ride->load->local_quorum ? KV_LOCAL_QUORUM : KV_GLOBAL_QUORUM)};
+    const struct kv_request request = {
+        .flags = (explain ? KV_EXPLAIN : 0u) | (seeks_address(ride) ? KV_STRICT : 0u) |
+                 (ride->load->local_quorum ? KV_LOCAL_QUORUM : KV_GLOBAL_QUORUM)};
     char key[LOOKUP_TEXT_BYTES], value[LOOKUP_TEXT_BYTES];
     if (ride->load->kind == LOAD_LOOKUPS)
         (void)lookup_key(ride->key, key);
@@ -214,7 +237,18 @@ static void make_one(struct load *l)
 void load_change_address(struct load *l, uint32_t octet)
 {
     KV_ASSERT(l->kind == LOAD_LOOKUPS && octet);
+    l->lacks_address = false;
     launch_lookup(l, (struct lookup_request){LOOKUP_WATCHED, octet, true});
+}
+
+uint32_t load_address(const struct load *l)
+{
+    return l->address;
+}
+
+bool load_lacks_address(const struct load *l)
+{
+    return l->lacks_address;
 }
 
 /* ---- cuts ---- */

@@ -40,6 +40,9 @@ json_t *load_ways(const struct load *l, uint64_t after);
 /* Puts a new address of the watched name of lookups.h. The outcome appears among the ways. */
 void load_change_address(struct load *l, uint32_t octet);
 
+uint32_t load_address(const struct load *l);   /* The octet of the watched name, or 0 if it is not known. */
+bool load_lacks_address(const struct load *l); /* The cluster has reported that the name has no address. */
+
 /* As of the last quarter of a second, while it runs. */
 const struct lab_state *load_lab(struct load *l);
 

@@ -9,9 +9,8 @@
 #include "base/assert.h"
 
 /* RFC 5737 reserves these addresses for documentation, and RFC 2606 the domain .example. */
-#define NETWORK     "192.0.2."
-#define SERIAL      " serial "
-#define FIRST_OCTET 10u
+#define NETWORK "192.0.2."
+#define SERIAL  " serial "
 
 #define TRACE_EVERY   5u
 #define WATCHED_EVERY (3u * TRACE_EVERY)
@@ -28,13 +27,11 @@ struct lookup_request lookup_choose(uint64_t number, uint32_t random, const uint
     struct lookup_request request = {.name = 1 + random % (LOOKUP_NAMES - 1),
                                      .traced = number % TRACE_EVERY == 0};
     if (number < LOOKUP_NAMES)
-        request.name = (uint32_t)number; /* Every name gets an address within the first second. */
+        request.name = (uint32_t)number; /* Every other name gets an address within the first second. */
     else if (number % WATCHED_EVERY == 0)
         request.name = LOOKUP_WATCHED;
 
-    if (request.name == LOOKUP_WATCHED)
-        request.octet = serials[request.name] ? 0 : FIRST_OCTET;
-    else if (!serials[request.name] || number % CHANGE_EVERY == 0)
+    if (request.name != LOOKUP_WATCHED && (!serials[request.name] || number % CHANGE_EVERY == 0))
         request.octet = 1 + random / LOOKUP_NAMES % LOOKUP_OCTET_MAX;
     return request;
 }

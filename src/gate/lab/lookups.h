@@ -9,11 +9,12 @@
 
 #include "base/bytes.h"
 
-#define LOOKUP_RATE       32u /* Requests per second: as many dots as an eye can follow. */
-#define LOOKUP_NAMES      33u
-#define LOOKUP_WATCHED    0u /* Only the visitor changes the address of this name. */
-#define LOOKUP_OCTET_MAX  254u
-#define LOOKUP_TEXT_BYTES 48u
+#define LOOKUP_RATE        32u /* Requests per second: as many dots as an eye can follow. */
+#define LOOKUP_NAMES       33u
+#define LOOKUP_WATCHED     0u  /* Only the visitor changes the address of this name. */
+#define LOOKUP_FIRST_OCTET 10u /* Of the watched name, in a new cluster. */
+#define LOOKUP_OCTET_MAX   254u
+#define LOOKUP_TEXT_BYTES  48u
 
 struct lookup_request {
     uint32_t name;
@@ -21,7 +22,8 @@ struct lookup_request {
     bool traced;
 };
 
-/* Chooses request `number`. `serials` has the newest acknowledged serial number of each name, or 0 if the name has no address yet. */
+/* Chooses request `number`, which never changes the watched name.
+ * `serials` has the newest acknowledged serial number of each name, or 0 if the name has no address yet. */
 struct lookup_request lookup_choose(uint64_t number, uint32_t random, const uint64_t serials[LOOKUP_NAMES]);
 
 /* These return their text, which ends with a NUL, in `out`. */

@@ -14,6 +14,8 @@
 
 struct polled_node {
     json_t *answers; /* NULL until the node is first asked. */
+    struct node_poll *poll;
+    uint32_t id; /* 0 until a view has named the node. */
     uint32_t pending;
     bool
         is_home; /* Of the watched name. The temporary replicas that remain for a while after a failure are not shown. */
@@ -55,12 +57,46 @@ static void on_stats(const struct kv_stats *stats, void *arg)
     note(node, "sent", sent);
 }
 
+static void note_id(struct node_poll *poll, const struct kv_member *member)
+{
+    unsigned long number = member->name[0] == 'n' ? strtoul(member->name + 1, NULL, 10) : 0;
+    if (number >= 1 && number <= LAB_NODES_MAX)
+        poll->nodes[number].id = member->id;
+}
+
 static void on_status(const struct kv_status *status, void *arg)
 {
+    const struct polled_node *node = arg;
     json_t *sees = status->status == KV_OK ? json_object() : NULL;
-    for (uint32_t i = 0; sees && i < status->count; i++)
+    for (uint32_t i = 0; sees && i < status->count; i++) {
         json_object_set_new(sees, status->members[i].name, json_string(state_word(status->members[i].state)));
+        note_id(node->poll, &status->members[i]);
+    }
     note(arg, "sees", sees);
+}
+
+static void add_fault(json_t *faults, const struct node_poll *poll, const struct kv_fault *rule)
+{
+    if (rule->kind == KV_FAULT_DISK || rule->kind == KV_FAULT_SKEW) {
+        json_array_append_new(faults, json_pack("{s:s}", "effect", "local"));
+        return;
+    }
+    const char *effect = rule->kind == KV_FAULT_DROP && rule->percent == 100 ? "broken" : "lossy";
+    if (!rule->from)
+        json_array_append_new(faults, json_pack("{s:s}", "effect", effect));
+    for (uint32_t number = 1; rule->from && number <= LAB_NODES_MAX; number++)
+        if (poll->nodes[number].id == rule->from)
+            json_array_append_new(
+                faults, json_pack("{s:s, s:o}", "effect", effect, "from", json_sprintf("n%u", number)));
+}
+
+static void on_faults(const struct kv_faults *answer, void *arg)
+{
+    const struct polled_node *node = arg;
+    json_t *faults = answer->status == KV_OK ? json_array() : NULL;
+    for (uint32_t i = 0; faults && i < answer->count; i++)
+        add_fault(faults, node->poll, &answer->rules[i]);
+    note(arg, "faults", faults);
 }
 
 static void on_replica(const struct kv_result *result, void *arg)
@@ -88,6 +124,8 @@ static void ask(struct kv *kv, struct polled_node *node, const char *address, co
 {
     struct kv_request request = {.via = address, .timeout_ms = TIMEOUT_MS};
     node->pending += kv_stats(kv, &request, on_stats, node) == KV_OK;
+    node->pending +=
+        kv_fault(kv, &(struct kv_fault){.kind = KV_FAULT_LIST}, &request, on_faults, node) == KV_OK;
     if (for_view)
         node->pending += kv_status(kv, &request, on_status, node) == KV_OK;
     request.flags = KV_LOCAL;
@@ -120,6 +158,7 @@ void node_poll_run(struct node_poll *poll, const struct lab_state *lab, uint32_t
         struct polled_node *node = &poll->nodes[number];
         char address[32];
         (void)snprintf(address, sizeof address, "127.0.0.1:%u", lab->base + number);
+        node->poll = poll;
         if (!node->answers)
             node->answers = json_object();
         if (lab->nodes[i].is != LAB_RUNS)
@@ -137,7 +176,9 @@ json_t *node_poll_json(const struct node_poll *poll)
         if (!poll->nodes[number].answers)
             continue;
         (void)snprintf(name, sizeof name, "n%u", number);
-        json_object_set_new(nodes, name, json_copy(poll->nodes[number].answers));
+        json_t *node = json_copy(poll->nodes[number].answers);
+        json_object_set_new(node, "home", json_boolean(poll->nodes[number].is_home));
+        json_object_set_new(nodes, name, node);
     }
     return nodes;
 }

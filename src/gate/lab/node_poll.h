@@ -1,5 +1,5 @@
 /* What the first web page shows of each node of a local cluster: the control messages that the node has sent, its view of the
- * members, and its replica of the watched name (lookups.h).
+ * members, its injected faults, and its replica of the watched name (lookups.h).
  *
  * The poll has its own handle of libkv. On the load's handle, a failed poll would reveal a fault that the load's requests are
  * meant to discover, and a network partition would hide half of the nodes. */
@@ -23,8 +23,11 @@ void node_poll_run(struct node_poll *poll, const struct lab_state *lab, uint32_t
 /* The latest answers. A member is missing if the node did not answer that question, and `octet` also if it holds no replica.
  *
  *     {"n1": {"at": 81234567, "sent": {"control_messages_out": 120, "control_probes_out": 60, ...},
- *             "sees": {"n1": "alive", "n2": "dead", ...}, "octet": 10}, ...}
+ *             "sees": {"n1": "alive", "n2": "dead", ...}, "home": true, "octet": 10,
+ *             "faults": [{"effect": "broken", "from": "n2"}, {"effect": "lossy"}, {"effect": "local"}]}, ...}
  *
+ * A link is "broken" if it drops all messages, and "lossy" if it drops, delays or repeats some. Without "from", the fault is on all
+ * links of the node. A "local" fault is a slow disk or a wrong clock. `home` is also known of a node that is off.
  * `at` is the gateway's time of the counters in microseconds. The counters restart with their node. */
 json_t *node_poll_json(const struct node_poll *poll);
 

@@ -20,7 +20,7 @@ in_browser() {
 }
 # first_page CASE...
 first_page() {
-    for case; do tap node "$TMP/beside.mjs" "$browser" "$(sed -n 's/^In a browser: //p' "$TMP/page.up")" "$case" "${KV_PICTURES:-}"; done
+    for case; do tap node "$TMP/beside.mjs" "$browser" "http://localhost:$(($(http_port 1) - 1))/" "$case" "${KV_PICTURES:-}"; done
 }
 # tour_case ADDRESS CASE
 tour_case() { tap node "$TMP/tour.mjs" "$browser" "$1" "$2"; }
@@ -28,16 +28,23 @@ tour_case() { tap node "$TMP/tour.mjs" "$browser" "$1" "$2"; }
 echo 'MemAvailable: 100000 kB' >"$TMP/meminfo"
 export KV_MEMINFO=$TMP/meminfo
 up page
+export KV_DIR=$DIR KV_CLUSTER_SH=$TOP/scripts/cluster.sh
+must redis-cli -p "$(redis_port 1)" hset fields a 1
+must redis-cli -p "$(redis_port 1)" zadd scores 1 a
 first_page little
-in_browser findKey strangers
+in_browser findKey showValues strangers
 matches "the gate ends what browsers say to its Redis port" 'event=client_closed' "$(cat "$DIR/n1/gate.log")"
 [ -n "${KV_LONG:-}" ] || done_testing
 
-first_page lesson retries summary pictures viewers
+first_page lesson reloads faultsFromInside faultsFromTerminal retries summary pictures viewers
 for case in placement tour phoneTour; do tour_case "$(sed -n 's/^In a browser: //p' "$TMP/page.up")" "$case"; done
 in_browser oddInput belowPath pictures seeItHold cutIt byKeyboard byFinger deaths grow
 must cluster clean
 equals "the second cluster ends with the first" '' "$(pgrep -f -- "--data $DIR/")"
+KV_MEMINFO=/proc/meminfo up changed
+KV_DIR=$DIR
+KV_MEMINFO=/proc/meminfo first_page downAndUp memberRemoved
+must cluster clean
 KVD_ARGS_n1='--zone rack' KVD_ARGS_n2='--zone rack' up central --topology central
 tour_case "http://localhost:$(http_port 1)/" zones
 in_browser hub

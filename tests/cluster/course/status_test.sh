@@ -27,7 +27,8 @@ soon_exits "status names a fault on any node" 0 'fault: injected message delay.*
 soon_exits "so does health" 0 'fault: injected message delay' kvcli --via 1 health
 soon_exits "so does the page" 0 '"fault: injected message delay' view
 exits "heal says that it leaves the fault" 0 'faults remain.*kvcli fault clear' cluster heal
-must kvcli fault clear
+exits "heal --all ends it" 0 'all injected faults have ended$' cluster heal --all
+equals "on every node" '' "$(kvcli fault list --json | grep '"fault":')"
 
 must cluster kill 2 5
 DATA='data: safe on 3 replicas, except any write that reached only n2, n5'

@@ -45,12 +45,13 @@ static void most_requests_are_lookups_and_the_watched_name_keeps_its_address(voi
     uint32_t changes = 0, watched = 0;
     for (uint32_t number = 0; number < 60 * LOOKUP_RATE; number++) {
         struct lookup_request request = lookup_choose(number, number * 2654435761u, serials);
-        assert_in_range(request.octet, serials[request.name] ? 0 : 1, LOOKUP_OCTET_MAX);
+        assert_in_range(request.octet, serials[request.name] || request.name == LOOKUP_WATCHED ? 0 : 1,
+                        LOOKUP_OCTET_MAX);
         serials[request.name] += request.octet != 0;
         changes += request.octet != 0;
         watched += request.name == LOOKUP_WATCHED && request.traced;
     }
-    assert_int_equal(serials[LOOKUP_WATCHED], 1);
+    assert_int_equal(serials[LOOKUP_WATCHED], 0);
     assert_in_range(changes, LOOKUP_NAMES + 60, 6 * LOOKUP_RATE);
     assert_true(watched >= 60);
 }

@@ -16,10 +16,11 @@ async function startCluster(module, centralised) {
     const { exports, output } = await instantiate(module);
     const lab = { founded: true, cut: '', is: byName(() => 'runs') };
     let seconds = [];
+    let nodes = {};
     exports.lesson_start(NODES.length, centralised);
 
-    function switchNodes(nodes, on) {
-        for (const node of nodes.split(',')) {
+    function switchNodes(numbers, on) {
+        for (const node of numbers.split(',')) {
             exports.lesson_switch(node, on);
             lab.is = { ...lab.is, [`n${node}`]: on ? 'runs' : 'off' };
         }
@@ -49,16 +50,17 @@ async function startCluster(module, centralised) {
             for (const column of COLUMNS[end]) seconds.at(-1)[column]++;
         }
         seconds = seconds.filter(([at]) => at >= now - KEPT_S);
+        nodes = byName((node) => (lab.is[`n${node}`] === 'runs' ? printedBy(exports.lesson_describe, node)[0] : { home: nodes[`n${node}`]?.home }));
         return {
             now,
             seconds: seconds.filter(([at]) => at < now),
             ways: results.filter(({ trace }) => trace.length).slice(-WAYS_MAX),
-            nodes: byName((node) => (lab.is[`n${node}`] === 'runs' ? printedBy(exports.lesson_describe, node)[0] : {})),
+            nodes,
             lab: { ...lab },
         };
     }
 
-    return { run, kill: (nodes) => switchNodes(nodes, false), start: (nodes) => switchNodes(nodes, true), partition, heal: () => partition('') };
+    return { run, kill: (numbers) => switchNodes(numbers, false), start: (numbers) => switchNodes(numbers, true), partition, 'heal-all': () => partition('') };
 }
 
 // `compile` provides the module. Simulated time follows the clock `nowMs`.

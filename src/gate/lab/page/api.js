@@ -27,8 +27,10 @@ export async function meet() {
 // In a path the keys . and .. would mean another address.
 export const addressOf = (route, key, query = {}) => `${route}/?${new URLSearchParams({ key, ...query })}`;
 
-export function send(method, key, query, body) {
-    return fetch(addressOf('kv', key, query), { method, body }).then((response) => response.json());
+// The answer gets the member `collection`, which is the kind of a Redis collection, or null.
+export async function send(method, key, query, body) {
+    const response = await fetch(addressOf('kv', key, query), { method, body });
+    return { ...await response.json(), collection: response.headers.get('Gureum-Collection') };
 }
 
 const SVG = 'http://www.w3.org/2000/svg';

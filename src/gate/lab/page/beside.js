@@ -5,17 +5,18 @@
 //   look(after, octet)             resolves to the answer of POST /beside
 //   order(cluster, order, nodes)   resolves to the answer of POST /lab; the cluster is 'centre' or 'ring'
 import { byId, html, onPress, persist, setText, sleep, valueText, waits } from './api.js';
+import { cutAround, differentLists, hasInjectedFaults, inState, isWhole, numbersOf } from './facts.js';
 import { layout } from './layout.js';
 import { ALL_PAGES, navigation } from './navigation.js';
-import { halvesOf, victimOf } from './network.js';
 import { makePanel } from './panel.js';
-import { advancePrice, COUNT_S, KINDS, total } from './price.js';
+import { advancePrice, COUNT_S, total } from './price.js';
 import { STEPS, storyOf } from './story.js';
-import { otherLanguage, say, switchLanguage, translatePage } from './words.js';
+import { otherLanguage, render, say, switchLanguage, translatePage } from './words.js';
 
 const EVERY_MS = 500;
 const HIDDEN_MS = 5000;
-const STATE_AGE_MS = 300; // The gateway's state of a cluster can be this old.
+const POLL_MS = 450; // The gateway asks the nodes when a page looks, at most this often, and the next look gets their answers.
+const SILENCE_MS = 3000; // Without news for this long, the figures no longer describe the present.
 
 const centre = makePanel('centre', 'n1', flip);
 const ring = makePanel('ring', '', flip);
@@ -26,7 +27,8 @@ const lesson = {
     centre,
     ring,
     step: 'computer',
-    lastAction: '', // The latest action of the main button.
+    silent: true, // The source does not answer.
+    wasSplit: false, // During this step, a network partition has made the decentralised lists disagree.
     onward: '', // The page that follows the lesson.
     trouble: '', // Why the centralised cluster did not start.
     refusal: '', // Why the last action failed.
@@ -38,6 +40,8 @@ let queue = Promise.resolve();
 let onNext = null;
 
 const viewOf = (step) => (['computer', 'link'].includes(step) ? 'requests' : step);
+const shownStep = () => (document.body.dataset.tour ? 'computer' : lesson.step); // The guided tour borrows the drawings of this step.
+const stepInAddress = () => STEPS.find((step, i) => location.hash === `#step=${i + 1}`) ?? STEPS[0];
 const retried = (request) => persist(request, () => say('retrying'));
 
 // ---- actions ----
@@ -62,39 +66,35 @@ function enqueue(work) {
     draw();
     queue = queue.then(async () => {
         await work();
-        await sleep(STATE_AGE_MS);
-        await look();
+        for (let looks = 0; looks < 2; looks++) {
+            await sleep(POLL_MS);
+            await look();
+            draw();
+        }
         if (--lesson.busy === 0) both.forEach((network) => network.switching.clear());
         draw();
     });
 }
 
 function flip(network, name) {
-    if (network.switching.has(name) || !network.founded) return;
+    if (network.switching.has(name) || !network.known) return;
     const what = { runs: 'kill', hangs: 'resume' }[network.is[name]] ?? 'start';
-    if (!network.cut && lesson.step === 'link') lesson.step = 'computer';
     network.switching.add(name);
     enqueue(() => order(network, what, name.slice(1)));
 }
 
+// Only running nodes can end their faults, and only with their hub. The others start last, because faults could keep them out.
 async function mend(network) {
-    const numbers = (state) => Object.keys(network.is).filter((name) => network.is[name] === state).map((name) => name.slice(1)).join();
-    if (!network.founded) return;
-    if (numbers('hangs')) await order(network, 'resume', numbers('hangs'));
-    if (numbers('off')) await order(network, 'start', numbers('off'));
-    if (network.cut) await order(network, 'heal');
+    const [paused, off] = ['hangs', 'off'].map((state) => inState(network, state));
+    const orderFor = (what, names) => names.length && order(network, what, numbersOf(names));
+    if (!network.known) return;
+    await orderFor('resume', paused);
+    await orderFor('start', off.filter((name) => name === network.hub));
+    if (paused.length || hasInjectedFaults(network)) await order(network, 'heal-all'); // A paused node has not reported its faults.
+    await orderFor('start', off.filter((name) => name !== network.hub));
 }
 
-// Repairs both clusters, and then gives each the order for the nodes that `nodesOf` chooses.
-const failBoth = (what, nodesOf) => enqueue(() => Promise.all(both.map(async (network) => {
-    await mend(network);
-    await order(network, what, nodesOf(network));
-})));
-
-function isolation(network) {
-    const victim = victimOf(network);
-    return `${victim}/${Object.keys(network.is).filter((name) => name !== victim)}`.replaceAll('n', '');
-}
+const inBoth = (work) => enqueue(() => Promise.all(both.map(work)));
 
 // The field offers an address that differs from the stored ones, so that the change is visible.
 function suggestAddress() {
@@ -104,31 +104,41 @@ function suggestAddress() {
     byId('octet').value = octet;
 }
 
-const repair = () => enqueue(() => Promise.all(both.map(mend)));
+const repair = () => inBoth(mend);
+
+function forgetStep() {
+    lesson.wasSplit = false;
+    for (const network of both) network.beginStep();
+}
+
+// Every step begins with healthy clusters, so the steps work in any order. A reload only shows what is there.
+function followAddress() {
+    Object.assign(lesson, { step: stepInAddress(), refusal: '' });
+    forgetStep();
+    suggestAddress();
+    scrollTo(0, 0);
+    if (lesson.busy || !both.every(isWhole)) repair();
+    else draw();
+}
 
 const ACTIONS = {
-    flip,
+    flip: (id, name) => flip(networks[id], name),
     repair,
-    mend: repair,
-    cut: () => failBoth('partition', (network) => halvesOf(network.is)),
-    isolate: () => failBoth('partition', isolation),
-    failBoth: () => failBoth('kill', (network) => victimOf(network).slice(1)),
+    cut: (names) => inBoth((network) => order(network, 'partition', cutAround(network, names))),
+    failBoth: (name) => inBoth((network) => order(network, 'kill', numbersOf([name]))),
     startCentre: (how) => enqueue(async () => { lesson.trouble = await attempt(centre, how); }),
     changeAddress() {
-        if (!byId('octet').reportValidity()) return;
+        if (lesson.busy || !both.every(({ known }) => known) || !byId('octet').reportValidity()) return;
         const octet = byId('octet').valueAsNumber;
-        for (const network of both) network.change = { octet, askedAt: Date.now(), whole: network.whole() };
+        for (const network of both) network.change = { octet, askedAt: Date.now(), whole: isWhole(network) };
         enqueue(async () => {
             await look(octet);
             suggestAddress();
         });
     },
-    // Every step begins with healthy clusters, so the steps work in any order.
     enter(step) {
-        Object.assign(lesson, { step, lastAction: '' });
-        for (const network of both) network.beginStep();
-        suggestAddress();
-        repair();
+        if (step !== lesson.step) history.pushState(null, '', `#step=${STEPS.indexOf(step) + 1}`);
+        followAddress();
     },
     leave: () => byId(`to-${lesson.onward}`).firstChild.click(),
 };
@@ -141,32 +151,32 @@ function showButton(id, needed) {
     waits(byId(id), lesson.busy > 0);
 }
 
-function drawStory() {
-    const [happened, explanation, label, action, ...operands] = storyOf(lesson);
-    const detail = lesson.refusal ? say('refused', lesson.refusal) : explanation;
-    if (byId('say').textContent !== `${happened} ${detail}`) byId('say').replaceChildren(html('b', {}, happened), ` ${detail}`);
+function drawStory(step) {
+    const { happened, detail, next, offersRepair, offersChange } = storyOf({ ...lesson, step });
+    const [first, second] = [happened, detail].map((sentences) => sentences.map(render).join(' '));
+    if (byId('say').textContent !== `${first} ${second}`) byId('say').replaceChildren(html('b', {}, first), ` ${second}`);
     onNext = () => {
-        lesson.lastAction = action;
-        ACTIONS[action](...operands);
+        if (next.action !== 'enter') byId('networks').scrollIntoView({ block: 'nearest' }); // A phone has no room for the heading as well.
+        ACTIONS[next.action](...next.operands);
     };
-    setText(byId('next'), label ?? say('wait'));
-    waits(byId('next'), !action || lesson.busy > 0);
-    showButton('repair', viewOf(lesson.step) === 'requests' && action !== 'repair' && !both.every((network) => network.whole()));
-    showButton('again', lesson.step === 'address' && action === 'enter');
+    setText(byId('next'), next ? render(next.label) : say('wait'));
+    waits(byId('next'), !next);
+    showButton('repair', offersRepair);
+    showButton('again', offersChange);
 }
 
 function draw() {
-    if (document.body.dataset.tour) lesson.step = 'computer'; // The guided tour borrows the drawings of this step.
-    const view = viewOf(lesson.step);
+    const shown = shownStep();
+    const view = viewOf(shown);
     byId('beside').dataset.view = view;
-    setText(byId('title'), say(`${lesson.step}Title`));
-    setText(byId('intro'), say(`${lesson.step}Intro`));
+    setText(byId('title'), say(`${shown}Title`));
+    setText(byId('intro'), say(`${shown}Intro`));
     setText(byId('period'), say('legendPrice', COUNT_S));
-    document.title = `${say(`${lesson.step}Title`)} · Gureum`;
-    for (const step of STEPS) byId(`step-${step}`).setAttribute('aria-current', step === lesson.step ? 'step' : 'false');
+    document.title = `${say(`${shown}Title`)} · Gureum`;
+    for (const step of STEPS) byId(`step-${step}`).setAttribute('aria-current', step === shown ? 'step' : 'false');
     const largestRate = Math.max(1, ...both.flatMap(({ price }) => [price.quiet, price.failure].filter(Boolean).map(total)));
     for (const network of both) network.draw(view, largestRate);
-    drawStory();
+    drawStory(shown);
 }
 
 function translate(pages) {
@@ -177,13 +187,24 @@ function translate(pages) {
     draw();
 }
 
+function fallSilent() {
+    lesson.silent = true;
+    for (const network of both) network.known = false;
+    draw();
+}
+
 async function look(octet = 0) {
+    const timer = setTimeout(fallSilent, SILENCE_MS);
     const news = await retried(() => source.look(clock, octet));
+    clearTimeout(timer);
     clock = news.clock;
-    for (const network of both) network.update(news[network.id], viewOf(lesson.step));
+    if (lesson.silent) Object.assign(lesson, { silent: false, trouble: '', refusal: '' }); // These concerned clusters that may be gone.
+    for (const network of both) network.update(news[network.id], viewOf(shownStep()));
+    if (!centre.known) forgetStep(); // A new centralised cluster has none of what this step has seen.
+    lesson.wasSplit ||= !lesson.busy && ring.cut !== '' && differentLists(ring) > 1;
     if (lesson.step !== 'price') return;
-    const calm = both.every((network) => network.founded && network.whole() && network.settled());
-    for (const network of both) network.price = advancePrice(network.price, KINDS[network.id], { ...news[network.id], clock }, calm);
+    const calm = both.every((network) => network.known && network.settled && isWhole(network));
+    for (const network of both) network.price = advancePrice(network, { ...news[network.id], clock }, calm);
 }
 
 // `page` has the key of the text that names the `source`, the `pages` of the navigation, and the summary's `leads`: a link or a button
@@ -195,18 +216,22 @@ export async function start(clusters, page) {
     byId('next').addEventListener('click', onPress(() => onNext()));
     byId('repair').addEventListener('click', onPress(repair));
     byId('again').addEventListener('click', onPress(ACTIONS.changeAddress));
-    byId('octet').addEventListener('keydown', ({ key }) => key === 'Enter' && !lesson.busy && ACTIONS.changeAddress());
+    byId('octet').addEventListener('keydown', ({ key }) => key === 'Enter' && ACTIONS.changeAddress());
     for (const step of STEPS) byId(`step-${step}`).addEventListener('click', () => ACTIONS.enter(step));
     byId('language').addEventListener('click', () => {
         switchLanguage();
         translate(page.pages);
     });
+    globalThis.addEventListener('popstate', followAddress);
+    lesson.step = stepInAddress();
     translate(page.pages);
     byId('beside').hidden = false;
+    await look();
+    suggestAddress();
     for (;;) {
-        await look();
         draw();
-        if (!centre.founded && !lesson.trouble && !lesson.busy) ACTIONS.startCentre('centre');
+        if (!centre.known && !lesson.trouble && !lesson.busy) ACTIONS.startCentre('centre');
         await sleep(document.hidden ? HIDDEN_MS : EVERY_MS);
+        await look();
     }
 }

@@ -59,12 +59,24 @@ export async function change(via, what) {
 const dotText = ({ actor, count }) => `(${actor},${count})`;
 const entryText = ({ actor, count }) => `${actor}:${count}`;
 
+// GET /copies has the first 200 bytes of a value, which are at least this many characters.
+const SHOWN_CHARACTERS = 48;
+const COLLECTIONS = { zset: 'sorted set', unknown: 'collection' };
+
+export const collectionText = (kind) => `a Redis ${COLLECTIONS[kind] ?? kind}`;
+
+export function shorten(text) {
+    const characters = [...text.slice(0, 2 * SHOWN_CHARACTERS + 1)];
+    return characters.length > SHOWN_CHARACTERS ? `${characters.slice(0, SHOWN_CHARACTERS).join('')}…` : text;
+}
+
 // What one node stores of a key, from an entry of GET /copies: each value with its dot, and the version vector.
 export function storedValues(copy) {
-    if (!copy.vector) return [valueText(copy.value)];
+    if (copy.collection) return [collectionText(copy.collection)];
+    if (!copy.vector) return [shorten(valueText(copy.value))];
     const values = copy.type === 'counter' ? [{ value: copy.value }] : copy.dots;
     return [
-        ...values.map(({ value, dot }) => html('div', { class: 'dotted' }, html('b', {}, valueText(value)), ' ', html('span', { class: 'quiet' }, dot ? dotText(dot) : ''))),
+        ...values.map(({ value, dot }) => html('div', { class: 'dotted' }, html('b', {}, shorten(valueText(value))), ' ', html('span', { class: 'quiet' }, dot ? dotText(dot) : ''))),
         html('div', { class: 'quiet vector' }, `vector {${copy.vector.map(entryText).join(', ')}}`),
     ];
 }

@@ -1,6 +1,6 @@
 // One key: where it lives, what each home has of it, and the story of a request.
 import { addressOf, byId, get, html, send, setText, valueText } from './api.js';
-import { storedValues } from './carts.js';
+import { collectionText, shorten, storedValues } from './carts.js';
 import { clearStory, drawStory } from './ring.js';
 
 // `place` is the last answer of GET /copies, or null while there is no key.
@@ -37,9 +37,10 @@ function lineOf(step) {
     return /^(client|n\d+ answers)/.test(step.text) ? step.text : `${step.by} ${step.text}`;
 }
 
-function shownValue({ siblings, members, value }) {
+function shownValue({ siblings, members, value, collection }) {
+    if (collection) return collectionText(collection);
     if (siblings?.length > 1) return `${siblings.length} siblings`;
-    return members?.map(valueText).join(', ') ?? (typeof value === 'number' ? `${value}` : valueText(value));
+    return shorten(members?.map(valueText).join(', ') ?? (typeof value === 'number' ? `${value}` : valueText(value)));
 }
 
 function say(order, answer) {
@@ -89,6 +90,13 @@ byId('key-form').addEventListener('submit', async (event) => {
     } catch {
         setText(byId('answer'), `${order}: no answer from the gateway`);
     }
+});
+
+// Enter presses the form's first button, Get. After typing a value, the user means to put it.
+byId('value').addEventListener('keydown', (event) => {
+    if (event.key !== 'Enter' || event.isComposing || !event.target.value) return;
+    event.preventDefault();
+    byId('key-form').requestSubmit(byId('key-form').querySelector('[value=put]'));
 });
 
 keyField.addEventListener('input', () => {

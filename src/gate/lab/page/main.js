@@ -93,7 +93,8 @@ function showHelp() {
 async function moveOn() {
     byId('gone').hidden = false;
     if (about.beside) {
-        showHelp();
+        byId('gone').removeAttribute('lang');
+        if (!byId('gone').firstChild) byId('gone').append(phrase('span', 'gone'), ' ', html('code', {}, about.up));
         return;
     }
     if (!byId('gone').textContent) setText(byId('gone'), 'This gateway does not answer: its node is down or paused. Looking for another gateway …');
@@ -151,7 +152,7 @@ async function beat() {
 async function open() {
     lab.allow(about.lab);
     listen({ choose: () => lab.draw(), cut: (groups) => lab.cut(groups) }, lab.mayOrder);
-    await inherit();
+    if (!about.beside) await inherit(); // The lesson keeps its step in the address.
     beat();
 }
 
@@ -179,6 +180,13 @@ const realClusters = {
 
 about = await persist(meet, () => say('retrying'));
 const inside = byId('inside');
+
+function showInside() {
+    inside.open = true;
+    inside.firstElementChild.focus();
+    inside.scrollIntoView();
+}
+
 if (about.beside) {
     if (inside.open) open();
     else inside.addEventListener('toggle', open, { once: true });
@@ -188,8 +196,9 @@ if (about.beside) {
         pages: about.playground ? ['playground'] : [],
         leads: {
             tour: byId('first-tour-button'),
-            inside: phrase('a', 'inside', { href: '#inside', onclick: () => { inside.open = true; } }),
+            inside: phrase('button', 'inside', { type: 'button', onclick: showInside }),
             ...(about.playground && { playground: phrase('a', 'playground', { href: 'playground/index.html' }) }),
+            syllabus: phrase('b', 'course'), // A gateway serves no manual, so the lead names the file.
         },
     });
 } else {

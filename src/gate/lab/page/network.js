@@ -8,17 +8,10 @@ const [WIDTH, HEIGHT] = [480, 320];
 const viewBox = `0 0 ${WIDTH} ${HEIGHT}`;
 const PEOPLE = [[24, 52], [24, 160], [24, 268], [456, 52], [456, 160], [456, 268]]; // first those left of a cut
 
-export const ipAddress = (octet) => `192.0.2.${octet}`;
-
-// The computer that fails in both clusters: n3, unless the visitor has changed the members.
-export const victimOf = ({ is }) => Object.keys(is)[2] ?? Object.keys(is).at(-1) ?? 'n3';
+export const ipAddress = (octet) => say('ip', octet);
 
 // n2 and n3 are beyond the wall, the hub and the larger half on this side.
-export function halvesOf(is) {
-    const numbers = Object.keys(is).map((name) => name.slice(1));
-    const beyond = ['2', '3'].filter((number) => numbers.includes(number));
-    return `${beyond}/${numbers.filter((number) => !beyond.includes(number))}`;
-}
+const WALLED_CUT = '2,3/1,4,5';
 
 // Where computers are: round the hub, if there is one.
 function placesOf(names, hub) {
@@ -33,11 +26,12 @@ function placesOf(names, hub) {
     return places;
 }
 
-// A screen on its foot.
+// A screen on its foot. The invisible circle makes it large enough for a finger.
 function computer(hub) {
     const [wide, high] = hub ? [116, 64] : [78, 54];
     const word = svg('text', { class: 'name', y: hub ? -3 : -2 });
     return svg('g', { class: `computer${hub ? ' hub' : ''}`, role: 'button', tabindex: 0 },
+        svg('circle', { class: 'reach', r: 48 }),
         svg('path', { class: 'foot', d: `M${-wide / 5} ${high / 2 + 7}h${wide / 2.5}M0 ${high / 2}v7` }),
         svg('rect', { x: -wide / 2, y: -high / 2, width: wide, height: high, rx: 8 }), word, ' ',
         svg('text', { class: 'state', y: hub ? 17 : 14 }), ' ', svg('text', { class: 'address', y: high / 2 + 22 }));
@@ -85,12 +79,17 @@ export function makeDrawing(network, flip) {
 
     const sideOf = (name) => network.cut.split('/').findIndex((part) => part.split(',').includes(name.slice(1)));
 
-    // Of another cut, ordered elsewhere, only the lines that are left show it.
+    // The wall fits only one cut. `network.links` (facts.js) is optional; without it, the cut tells which links are broken.
     function drawCut() {
-        wall.setAttribute('visibility', network.cut && network.cut === halvesOf(network.is) ? 'visible' : 'hidden');
+        const walled = network.cut === WALLED_CUT && places.size === 5;
+        wall.setAttribute('visibility', walled ? 'visible' : 'hidden');
         for (const link of links.children) {
             const [a, b] = link.dataset.ends.split(' ');
-            link.classList.toggle('broken', network.cut !== '' && sideOf(a) !== sideOf(b));
+            const apart = network.cut !== '' && sideOf(a) !== sideOf(b);
+            const state = network.links ? network.links[link.dataset.ends] : apart && 'broken';
+            link.classList.toggle('broken', state === 'broken');
+            link.classList.toggle('lossy', state === 'lossy');
+            link.classList.toggle('walled', state === 'broken' && walled && apart);
         }
     }
 

@@ -1,13 +1,12 @@
 // The panel of one of the lesson's two clusters. It keeps what the source has reported, and shows the view of the current step.
 import { html, setText, svg } from './api.js';
-import { GROWTH } from './growth.js';
-import { ipAddress, makeDrawing } from './network.js';
-import { KINDS, NO_PRICE, total } from './price.js';
-import { differentLists, growthTable, listsTable, priceTable } from './tables.js';
+import { inState, linksOf, membersOf, WATCHED_NAME } from './facts.js';
+import { answerOf, figureOf } from './figures.js';
+import { makeDrawing } from './network.js';
+import { KINDS, NO_PRICE } from './price.js';
+import { growthTable, listsTable, priceTable } from './tables.js';
 import { legsUntil } from './ways.js';
-import { phrase, roughly, say } from './words.js';
-
-export const WATCHED_NAME = 'www.gureum.example'; // As in gate/lab/lookups.c.
+import { phrase, render, say } from './words.js';
 
 const MINUTE = 60;
 const COUNTED_S = 2; // the large figure follows at once
@@ -17,31 +16,29 @@ const READING_MS = 1500; // A sampled lookup stays for this long, unless the nex
 const LOST_MS = 15000; // A change whose outcome the source has not reported by then counts as failed.
 const SLOW_LEG_MS = 1500; // The visitor's change takes this long from one place to the next.
 
-export const percent = (share) => (share === 1 ? 100 : Math.min(99, Math.round(100 * share)));
-
-function answerOf({ end, octet }) {
-    if (end === 'failed') return say('noAnswer');
-    if (!octet) return say('notFound');
-    return end === 'old' ? say('oldAddress', ipAddress(octet)) : ipAddress(octet);
-}
-
-// `id` is 'centre' or 'ring'.
+// `id` is 'centre' or 'ring'. facts.js describes the members of the result.
 export function makePanel(id, hub, flip) {
     const network = {
         id,
         hub,
+        known: false,
         is: {},
         cut: '',
+        links: {},
+        disturbed: [],
+        settled: true,
         answered: null,
         stale: 0,
-        changed: 0,
-        switching: new Set(),
-        views: {}, // What each computer believes of each member.
-        octets: {}, // The address of the watched name that each computer stores, as far as the slow motion has got.
-        answer: null, // The latest lookup of the watched name.
-        change: null, // The visitor's change: {octet, askedAt, whole}, and after its end also {request, shownAt}.
+        views: {},
+        homes: [],
+        octets: {},
+        answer: null,
+        change: null,
         price: NO_PRICE,
+        switching: new Set(),
     };
+    const stored = {}; // The addresses that the computers have reported. network.octets follows them in slow motion.
+    let changedAt = 0;
     const lookups = [null, null]; // The sampled lookup of the people on the right and on the left.
     const drawing = makeDrawing(network, flip);
     const [idea, figure, unit, remark] = [html('p', { class: 'idea' }), html('strong', {}, '–'), html('span'), html('small')];
@@ -54,12 +51,13 @@ export function makePanel(id, hub, flip) {
         html('div', { class: 'picture' }, drawing.element), sheet, samples,
         html('p', { class: 'past for-requests' }, phrase('span', 'lastMinute'), minute));
 
-    function drawTop(ideaText, text, unitText, tone = '', note = '') {
+    function drawTop(view, ideaText) {
+        const shown = figureOf(view, network);
         setText(idea, ideaText);
-        setText(figure, text);
-        figure.className = tone;
-        setText(unit, unitText);
-        setText(remark, note);
+        setText(figure, render(shown.value));
+        figure.className = shown.tone;
+        setText(unit, render(shown.unit));
+        setText(remark, render(shown.remark));
     }
 
     // An unchanged table stays, so that a screen reader keeps its place.
@@ -69,35 +67,28 @@ export function makePanel(id, hub, flip) {
 
     const VIEWS = {
         requests() {
-            const { answered, stale } = network;
-            drawTop(say(`${id}Idea`), answered === null ? '–' : say('percent', percent(answered)), say('answered'), (answered ?? 1) < 0.8 ? 'bad' : '',
-                stale ? say('staleShare', Math.max(1, Math.round(100 * stale))) : '');
+            drawTop('requests', say(`${id}Idea`));
             lookups.forEach((lookup, side) => {
                 const sample = samples.children[1 - side];
-                setText(sample, lookup ? `${lookup.name} → ${answerOf(lookup)}` : '');
+                setText(sample, lookup ? `${lookup.name} → ${render(answerOf(lookup))}` : '');
                 sample.className = lookup?.end ?? '';
             });
             drawing.draw();
         },
         address() {
-            const { answer, change } = network;
-            const tone = answer?.octet ? `address${answer.octet === change?.octet ? ' new' : ''}` : 'address bad';
-            drawTop(say(`${id}Idea`), answer ? answerOf(answer) : '–', WATCHED_NAME, tone);
-            drawing.draw(network.octets, change?.octet);
+            drawTop('address', say(`${id}Idea`));
+            drawing.draw(network.octets, network.change?.octet);
         },
         management() {
-            const count = hub ? 1 : Object.keys(network.is).length;
-            const answers = differentLists(network.views);
-            drawTop(say(`${id}Lists`), `${count}`, hub ? say('oneList') : say(answers > 1 ? 'disagree' : 'agree', answers), answers > 1 ? 'bad' : '');
+            drawTop('management', say(`${id}Lists`));
             drawSheet(listsTable(network));
         },
         price(largestRate) {
-            const totals = [network.price.quiet, network.price.failure].filter((count) => count?.seconds).map((count) => Math.round(total(count)));
-            drawTop(say('kinds', KINDS[id].length), totals.join(' → ') || '–', say('perSecond'), 'control');
+            drawTop('price', say('kinds', KINDS[id].length));
             drawSheet(priceTable(network, largestRate));
         },
         growth() {
-            drawTop(say('stored'), say('times', roughly(GROWTH[id].at(-1) / GROWTH[id][0])), say('growthFactor', GROWTH.nodes[0], GROWTH.nodes.at(-1)));
+            drawTop('growth', say('stored'));
             drawSheet(growthTable(network));
         },
         summary() {},
@@ -135,41 +126,51 @@ export function makePanel(id, hub, flip) {
     function takeRequest(request, view, wait) {
         const { change } = network;
         if (request.op === 'put') {
-            if (request.name !== WATCHED_NAME || request.octet !== change?.octet || change.request) return;
+            if (request.name !== WATCHED_NAME || !change) return;
+            if (change.request && request.octet !== change.octet) network.change = null; // Another page has changed the address.
+            if (change.request || request.octet !== change.octet) return;
             Object.assign(change, { request, shownAt: Date.now() });
             drawing.showRequest(request, 'change', 0, SLOW_LEG_MS);
             return;
         }
         const shown = lookups[request.side];
         if (request.end !== shown?.end || Date.now() > shown.shownAt + READING_MS) lookups[request.side] = { ...request, shownAt: Date.now() };
-        if (request.name === WATCHED_NAME && network.hasSpread()) network.answer = request;
+        if (request.name === WATCHED_NAME && (!change || change.hasSpread)) network.answer = request;
         if (view === 'requests') drawing.showRequest(request, request.end, wait);
+    }
+
+    function takeFaults({ lab, nodes }) {
+        const having = (name) => nodes[name]?.faults?.some(({ effect }) => effect === 'local');
+        const faults = { is: lab.is, cut: lab.cut, links: linksOf(lab, nodes), disturbed: inState(lab, 'runs').filter(having) };
+        const differs = (name) => JSON.stringify(faults[name]) !== JSON.stringify(network[name]);
+        if (Object.keys(faults).some(differs)) changedAt = Date.now();
+        Object.assign(network, faults, { known: lab.founded, settled: Date.now() > changedAt + SETTLED_MS });
+    }
+
+    function takeAddresses(nodes) {
+        const { change } = network;
+        if (change && !change.request && Date.now() > change.askedAt + LOST_MS) Object.assign(change, { request: { end: 'failed', trace: [] }, shownAt: 0 });
+        if (change) change.hasSpread = membersOf(network).every(hasArrivedAt);
+        network.homes = membersOf(network).filter((name) => nodes[name]?.home);
+        for (const name of inState(network, 'runs')) stored[name] = nodes[name]?.octet;
+        for (const name of membersOf(network).filter(hasArrivedAt)) network.octets[name] = stored[name];
     }
 
     // `news`: what the source says of this network.
     network.update = (news, view) => {
-        const { is, cut, founded } = news.lab;
-        if (network.founded !== undefined && JSON.stringify([is, cut]) !== JSON.stringify([network.is, network.cut])) network.changed = Date.now();
-        Object.assign(network, { is, cut, founded });
-        network.element.classList.toggle('waits', !founded);
+        takeFaults(news);
         takeSeconds(news.seconds, news.now);
         news.ways.forEach((request, i) => takeRequest(request, view, (i * 500) / news.ways.length));
-        const { change } = network;
-        if (change && !change.request && Date.now() > change.askedAt + LOST_MS) Object.assign(change, { request: { end: 'failed', trace: [] }, shownAt: 0 });
-        const reports = Object.entries(news.nodes).filter(([name]) => is[name] === 'runs');
-        network.views = Object.fromEntries(reports.filter(([, { sees }]) => sees).map(([name, { sees }]) => [name, sees]));
-        for (const [name, { octet }] of reports) {
-            if (hasArrivedAt(name)) network.octets[name] = octet;
-        }
+        takeAddresses(news.nodes);
+        network.views = Object.fromEntries(inState(network, 'runs').filter((name) => news.nodes[name]?.sees).map((name) => [name, news.nodes[name].sees]));
     };
-    network.draw = (view, largestRate) => VIEWS[view](largestRate);
+    network.draw = (view, largestRate) => {
+        network.element.classList.toggle('waits', !network.known && view !== 'growth');
+        VIEWS[view](largestRate);
+    };
     network.beginStep = () => {
         Object.assign(network, { change: null, price: NO_PRICE });
         drawing.clearDots();
     };
-    network.hasSpread = () => Object.keys(network.is).every(hasArrivedAt);
-    network.whole = () => !network.cut && !network.off().length;
-    network.settled = () => Date.now() > network.changed + SETTLED_MS;
-    network.off = () => Object.keys(network.is).filter((name) => network.is[name] !== 'runs');
     return network;
 }

@@ -1,9 +1,10 @@
 // The steps of the guided tour: exercises 1 to 6 and 12 of docs/course/labs.md. Each step starts on a healthy cluster, and
 // chooses its nodes from that cluster, so the steps work in any order. tour.js documents the `tour` argument.
 import * as carts from './carts.js';
+import { inState } from './facts.js';
+import { percent } from './figures.js';
 import * as keys from './keys.js';
 import * as load from './load.js';
-import { percent } from './panel.js';
 
 const RATE = 200; // requests per second
 const MEASURED_S = 4;
@@ -35,12 +36,12 @@ async function succeed(request) {
 async function killInBothClusters(tour) {
     const { centre, ring } = tour.networks;
     const answered = async (network) => {
-        await tour.until(() => network.is.n1 === 'off' && network.settled() && network.answered !== null);
+        await tour.until(() => network.is.n1 === 'off' && network.settled && network.answered !== null);
         return `${percent(network.answered)} %`;
     };
     await tour.ask('Both clusters receive the same requests. In the first cluster, the centre (also called the hub) coordinates all of them.', 'Kill the centre');
     await tour.command('kill', ['n1'], 'centre');
-    tour.report(`Centralised: ${await answered(centre)} of the requests are answered, although four nodes are running.`);
+    tour.report(`Centralised: ${await answered(centre)} of the requests are answered, although ${inState(centre, 'runs').length} nodes are running.`);
     await tour.ask('Now kill a node in the cluster without a centre.', 'Kill n1');
     await tour.command('kill', ['n1']);
     tour.report(`Decentralised: ${await answered(ring)} of the requests are answered.`);
@@ -137,11 +138,11 @@ async function grow(tour) {
 
 async function measureGossip(tour) {
     const rates = [];
-    await tour.ask('No client sends requests now, but the nodes keep probing each other. That is the price of having no hub.', 'Measure the gossip');
+    await tour.ask('With or without requests from clients, the nodes keep probing each other. That is the price of having no hub.', 'Measure the gossip');
     const end = Date.now() + MEASURED_S * 1000;
     await tour.until((view) => rates.push(view.gossip_bytes_per_s / view.nodes.length) && Date.now() >= end);
     const mean = rates.reduce((sum, rate) => sum + rate) / rates.length;
-    tour.report(`Each idle node sends and receives ${Math.round(mean)} bytes per second. The manual’s page “Benchmarks” compares this with a centralised cluster.`);
+    tour.report(`Each node sends and receives ${Math.round(mean)} bytes per second for gossip. The manual’s page “Benchmarks” compares this with a centralised cluster.`);
 }
 
 async function shareCart(tour) {

@@ -1,12 +1,11 @@
 // The tables of the lesson's steps about management, the price and growth. Each function returns the content of one panel.
 import { html } from './api.js';
+import { beliefOf, listsOf, membersOf, ownersOf } from './facts.js';
 import { GROWTH } from './growth.js';
-import { victimOf } from './network.js';
 import { KINDS, total } from './price.js';
-import { roughly, say } from './words.js';
+import { listOf, roughly, say } from './words.js';
 
 export const SIGNS = { alive: '✓', suspect: '?', dead: '✕' };
-const beliefOf = (state) => (state in SIGNS ? state : 'dead');
 
 const heading = (scope, text, attributes = {}) => html('th', { scope, ...attributes }, text);
 const table = (kind, head, rows) => html('table', { class: kind }, html('thead', {}, html('tr', {}, ...head)), html('tbody', {}, ...rows));
@@ -18,31 +17,25 @@ function barCell(share, text) {
     return html('td', {}, html('span', {}, bar, html('b', {}, text)));
 }
 
-// The members about which the views differ. `views` has what each computer believes of each member.
-function disputed(views) {
-    const lists = Object.values(views);
-    return Object.keys(lists[0] ?? {}).filter((member) => new Set(lists.map((list) => beliefOf(list[member]))).size > 1);
-}
-
-export const differentLists = (views) => new Set(Object.values(views).map((list) => `${Object.keys(list).sort().map((member) => beliefOf(list[member]))}`)).size;
-
-export function listsTable({ is, hub, views }) {
-    const members = Object.keys(is);
+export function listsTable(cluster) {
+    const { is, hub, views } = cluster;
+    const members = membersOf(cluster);
     const label = (name) => (name === hub ? say('hub') : name);
-    const differing = disputed(views);
+    const lists = listsOf(cluster);
+    const differing = members.filter((member, i) => lists.some((list) => list[i] !== lists[0][i]));
     const cell = (state, member) => html('td', { class: `word-${state}${differing.includes(member) ? ' disputed' : ''}` },
         html('span', { role: 'img', 'aria-label': say(state) }, SIGNS[state]));
     const cells = (owner) => (views[owner] ? members.map((member) => cell(beliefOf(views[owner][member]), member))
         : [html('td', { colspan: members.length, class: 'quiet' }, say(is[owner] === 'runs' ? 'noAnswer' : is[owner] ?? 'off'))]);
     return table('lists', [html('td'), ...members.map((member) => heading('col', label(member)))],
-        (hub ? [hub] : members).map((owner) => html('tr', {}, heading('row', say('whoseList', label(owner))), ...cells(owner))));
+        ownersOf(cluster).map((owner) => html('tr', {}, heading('row', say('whoseList', label(owner))), ...cells(owner))));
 }
 
-export function priceTable({ id, is, price }, largestRate) {
-    const victim = victimOf({ is });
-    const row = (label, rateOf, attributes) => html('tr', attributes, heading('row', say(label, victim)), ...[price.quiet, price.failure].map((count) =>
+export function priceTable({ id, hub, price }, largestRate) {
+    const failed = price.failure?.failed.map((name) => (name === hub ? say('hub') : name));
+    const row = (label, rateOf, attributes) => html('tr', attributes, heading('row', say(label)), ...[price.quiet, price.failure].map((count) =>
         (count?.seconds ? barCell(rateOf(count) / largestRate, rateOf(count).toFixed(1)) : barCell(0, '–'))));
-    return table('bars rates', [heading('col', say('kind')), heading('col', say('quiet')), heading('col', say('failure', victim))],
+    return table('bars rates', [say('kind'), say('quiet'), failed ? say('failure', listOf(failed)) : say('anyFailure')].map((text) => heading('col', text)),
         [...KINDS[id].map((kind) => row(kind, (count) => count.rates[kind], {})), row('total', total, { class: 'total' })]);
 }
 

@@ -110,7 +110,7 @@ async function setUp(run, step) {
     if (view.hub || view.nodes.length < NODES_MIN) throw new Error(`the tour needs ${NODES_MIN} or more nodes and no hub, as in the default local cluster`);
     await repair(run, view.lab);
     for (const { from, to } of slowLines(view)) await post(lineOf(from, to, 0, 0));
-    if (networks?.centre.founded) await repair(run, networks.centre, 'centre');
+    if (networks?.centre.known) await repair(run, networks.centre, 'centre');
     await run.until(isHealthy);
 }
 
@@ -123,7 +123,7 @@ function close() {
 }
 
 function begin(index) {
-    const steps = stepsFor(networks?.centre.founded);
+    const steps = stepsFor(networks?.centre.known);
     const step = steps[index];
     const run = makeRun();
     current?.abandon();

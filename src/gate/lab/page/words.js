@@ -1,8 +1,9 @@
 // Every text of the lesson, in English and in Korean. {0} and {1} stand for arguments. {0:이/가} appends the Korean particle that fits
-// the argument, which must end with a digit.
+// the argument, which must end with a digit. {0:lower} continues a sentence with the argument.
 import { html, setText } from './api.js';
 
 const LANGUAGES = ['en', 'ko'];
+const ENGLISH_LIST = new Intl.ListFormat('en-GB');
 const STORAGE_KEY = 'gureum-language';
 const ENDS_WITH_CONSONANT = /[013678]$/; // 영, 일, 삼, 육, 칠, 팔
 
@@ -44,12 +45,15 @@ const TEXTS = {
     // The two panels.
     centre: ['Centralised', '중앙 집중형'],
     ring: ['Decentralised', '분산형'],
+    centreAdjective: ['centralised', '중앙 집중형'],
+    ringAdjective: ['decentralised', '분산형'],
     centreIdea: ['The centre handles every lookup.', '중앙 서버가 모든 조회를 처리합니다.'],
     ringIdea: ['All computers are equal.', '모든 컴퓨터가 대등합니다.'],
     hub: ['centre', '중앙 서버'],
     runs: ['on', '켜짐'],
     off: ['off', '꺼짐'],
     hangs: ['paused', '멈춤'],
+    ip: ['192.0.2.{0}', '192.0.2.{0}'],
     percent: ['{0} %', '{0}%'],
     answered: ['answered', '응답 성공'],
     staleShare: ['{0} % of them stale', '그중 {0}%는 예전 주소'],
@@ -60,6 +64,7 @@ const TEXTS = {
 
     centreLists: ['The centre judges who is down.', '중앙 서버가 혼자 판단합니다.'],
     ringLists: ['Each computer judges for itself.', '컴퓨터마다 스스로 판단합니다.'],
+    noLists: ['lists', '개의 목록'],
     oneList: ['list', '개의 목록'],
     agree: ['lists, one answer', '개의 목록, 답은 하나'],
     disagree: ['lists, {0} different answers', '개의 목록, 답은 {0}가지'],
@@ -72,7 +77,8 @@ const TEXTS = {
     perSecond: ['messages per second', '초당 메시지\u00a0수'],
     kind: ['Message', '메시지 종류'],
     quiet: ['No failure', '평상시'],
-    failure: ['After {0} fails', '{0} 고장 직후'],
+    anyFailure: ['After a failure', '고장 직후'],
+    failure: ['After {0} failed', '{0} 고장 직후'],
     total: ['Total', '합계'],
     heartbeats: ['“I am alive.”', '“살아 있어.”'],
     heartbeat_acks: ['“Noted.” “Still there?”', '“알았어.” “아직 있니?”'],
@@ -80,8 +86,8 @@ const TEXTS = {
     probes: ['“Are you alive?”', '“살아 있니?”'],
     acks: ['“Yes, I am.”', '“응, 살아 있어.”'],
     syncs: ['“Let us compare lists.”', '“목록을 맞춰 보자.”'],
-    indirect: ['“Can you reach {0}?”', '“{0}에 연락되니?”'],
-    gossip: ['“I have news of {0}.”', '“{0} 소식이 있어.”'],
+    indirect: ['“Can you reach it?”', '“대신 연락해 줄래?”'],
+    gossip: ['“I have news.”', '“새 소식이 있어.”'],
 
     stored: ['Stored simulation', '미리 실행한 시뮬레이션 결과'],
     growthUnit: ['Requests (lookups and changes) per second', '초당 처리 요청 수(조회와 변경)'],
@@ -100,26 +106,34 @@ const TEXTS = {
     simulated: ['Real code, simulated in your browser', '실제 코드를 브라우저에서 시뮬레이션 중'],
 
     // What has happened.
-    starting: ['The clusters are starting.', '클러스터를 시작하고 있습니다.'],
+    noNews: ['Waiting for the clusters to answer …', '클러스터의 응답을 기다리는 중…'],
+    starting: ['The {0} cluster is starting.', '{0} 클러스터를 시작하고 있습니다.'],
+    working: ['Changing the clusters …', '클러스터에 적용하는 중…'],
+    inCluster: ['In the {0} cluster, {1:lower}', '{0} 클러스터에서 {1}'],
     littleMemory: ['Little memory is left on this computer.', '이 컴퓨터에 남은 메모리가 적습니다.'],
     notStarted: ['The centralised cluster did not start.', '중앙 집중형 클러스터를 시작하지 못했습니다.'],
     allOn: ['All computers are on.', '컴퓨터가 모두 켜져 있습니다.'],
     hubOff: ['The centre is off.', '중앙 서버가 꺼졌습니다.'],
+    hubPaused: ['The centre is paused.', '중앙 서버가 멈췄습니다.'],
     oneOff: ['Computer {0} is off.', '컴퓨터 {0:이/가} 꺼졌습니다.'],
     severalOff: ['Computers {0} are off.', '컴퓨터 {0:이/가} 꺼졌습니다.'],
+    onePaused: ['Computer {0} is paused.', '컴퓨터 {0:이/가} 멈췄습니다.'],
+    severalPaused: ['Computers {0} are paused.', '컴퓨터 {0:이/가} 멈췄습니다.'],
+    oneDisturbed: ['Computer {0} has a slow disk or a wrong clock.', '컴퓨터 {0}의 디스크가 느리거나 시계가 틀립니다.'],
+    severalDisturbed: ['Computers {0} have slow disks or wrong clocks.', '컴퓨터 {0}의 디스크가 느리거나 시계가 틀립니다.'],
     answersAll: ['The {0} cluster answers every lookup.', '{0} 클러스터는 모든 조회에 응답합니다.'],
+    answersMost: ['The {0} cluster answers most lookups, but not all.', '{0} 클러스터는 대부분 응답하지만 일부 조회는 실패합니다.'],
     answersNone: ['The {0} cluster cannot answer any lookups.', '{0} 클러스터는 전혀 응답하지 못합니다.'],
     answersSome: ['The {0} cluster answers only some lookups.', '{0} 클러스터는 일부 조회에만 응답합니다.'],
     linksWork: ['All links work.', '링크가 모두 연결되어 있습니다.'],
     isCut: ['The network is cut in two.', '네트워크가 둘로 나뉘었습니다.'],
     someCut: ['Some links are cut.', '일부 링크가 끊어졌습니다.'],
-    notWhole: ['A computer or a link is down.', '꺼진 컴퓨터나 끊어진 링크가 있습니다.'],
+    someLossy: ['Some links lose, delay or repeat messages.', '일부 링크에서 메시지가 사라지거나 늦어지거나 중복됩니다.'],
     moves: ['{0} is getting a new address.', '{0}의 주소를 바꾸려고 합니다.'],
     spreading: ['The new address is on its way.', '새 주소가 전달되고 있습니다.'],
-    spread: ['Each cluster updated three computers within {0} milliseconds.',
-        '두 클러스터 모두 {0}밀리초 안에 새 주소를 컴퓨터 세 대에 저장했습니다.'],
+    spread: ['Both clusters stored the new address within {0} ms.', '두 클러스터 모두 {0}밀리초 안에 새 주소를 저장했습니다.'],
     spreadPartly: ['Both clusters have stored the new address.', '두 클러스터가 새 주소를 저장했습니다.'],
-    notSpread: ['The {0} cluster could not store the new address.', '{0} 클러스터는 새 주소를 저장하지 못했습니다.'],
+    notSpread: ['The {0} cluster did not confirm the new address.', '{0} 클러스터는 새 주소의 저장을 완료하지 못했습니다.'],
     oneOrMany: ['The centre keeps one list. Without a centre, every computer keeps its own.', '중앙 서버는 목록 하나를 관리합니다. 분산형은 컴퓨터마다 목록이 따로 있습니다.'],
     isolated: ['Computer {0} has lost its links.', '컴퓨터 {0}의 링크가 끊어졌습니다.'],
     listsDiffer: ['Computer {0} has lost its links, and the decentralised lists disagree.', '컴퓨터 {0}의 링크가 끊어지자 분산형의 목록들이 서로 달라졌습니다.'],
@@ -128,13 +142,14 @@ const TEXTS = {
     settling: ['Waiting until both clusters are calm …', '두 클러스터가 안정되기를 기다리는 중…'],
     counting: ['Counting control messages for {0} seconds …', '{0}초 동안 제어 메시지를 세는 중…'],
     costsMore: ['Without a failure, the decentralised cluster sends {0} % more control messages.', '평상시에 분산형이 제어 메시지를 {0}% 더 많이 보냅니다.'],
-    costsMoreAfter: ['After the failure, the decentralised cluster sent {0} times as many as the other.',
-        '고장 직후에는 분산형이 중앙 집중형의 {0}배에 이르는 메시지를 보냈습니다.'],
-    costsNoMore: ['This time, the decentralised cluster did not send more.', '이번에는 분산형의 제어 메시지가 더 많지 않았습니다.'],
+    costsMoreAfter: ['After {1} failed, the decentralised cluster sent {0} times as many as the other.', '{1} 고장 직후에는 분산형이 중앙 집중형의 {0}배에 이르는 메시지를 보냈습니다.'],
+    costsAlike: ['This time, both clusters sent about as many.', '이번에는 두 클러스터의 제어 메시지 수가 비슷했습니다.'],
+    costsLess: ['This time, the decentralised cluster sent fewer.', '이번에는 분산형의 제어 메시지가 더 적었습니다.'],
     grows: ['From {0} to {1} computers, only the decentralised cluster gains capacity.', '컴퓨터를 {0}대에서 {1}대로 늘리면 분산형만 처리량이 늘어납니다.'],
     sameChoice: ['The Internet faced the same choice.', '인터넷도 같은 선택을 해야 했습니다.'],
 
     // Why, and what to try next.
+    noFigures: ['Until then, there are no figures.', '그때까지는 수치를 표시하지 않습니다.'],
     takesSeconds: ['This takes a few seconds.', '몇 초 정도 걸립니다.'],
     needsMemory: ['The centralised cluster needs about 150 MB more.', '중앙 집중형 클러스터에 약 150MB가 더 필요합니다.'],
     watch: ['Watch the lookups.', '조회가 어떻게 되는지 지켜보세요.'],
@@ -142,33 +157,39 @@ const TEXTS = {
         '조회에 응답이 없으면 브라우저는 웹사이트를 찾지 못합니다. 한 대만 고장 나도 전체가 멈출까요?'],
     tryHub: ['Now try the centre of the centralised cluster.', '이번에는 중앙 집중형의 중앙 서버를 꺼 보세요.'],
     singlePoint: ['The centre is a single point of failure. Does the other cluster have one?', '고장 나면 전체가 멈추는 부분을 단일 장애점이라고 합니다. 분산형에도 있을까요?'],
-    takeOver: ['No computer is special. Every name is stored on three computers, so the others take over.',
-        '모든 이름이 컴퓨터 세 대에 저장되어 있어서, 어느 한 대가 꺼져도 나머지가 일을 대신합니다.'],
-    tooMany: ['A lookup needs two computers, and a name is stored on only three. Too many are off.', '조회에는 컴퓨터 두 대가 필요하고 이름은 세 곳에만 저장되는데, 너무 많이 꺼졌습니다.'],
-    askLink: ['What if links fail, and the people on the right can reach only n2 and n3?', '링크가 끊어져 오른쪽 사용자들이 n2와 n3에만 접속할 수 있다면 어떻게 될까요?'],
-    halves: ['People who cannot reach the centre get no answers. Both decentralised halves answer most lookups, but some answers are stale (outdated): new addresses cannot cross the cut.',
-        '중앙 서버와 연결이 끊긴 사용자는 응답을 받지 못합니다. 분산형은 양쪽 모두 대부분 응답하지만, 반대쪽에서 주소가 바뀐 것을 몰라 예전 주소를 알려 주기도 합니다.'],
+    takeOver: ['No computer is special. Every name is stored on several computers, so the others take over.', '모든 이름이 여러 컴퓨터에 저장되어 있어서, 꺼진 컴퓨터의 일을 나머지가 대신합니다.'],
+    tooMany: ['A lookup fails if too few computers work, or if none of them stores the name.', '동작하는 컴퓨터가 너무 적거나 그중에 이름을 저장한 컴퓨터가 없으면 조회가 실패합니다.'],
+    tooFew: ['The decentralised cluster has lost too many of its first members for this experiment.', '분산형 클러스터에 처음의 구성원이 너무 적게 남아 이 실험은 할 수 없습니다.'],
+    askLink: ['What if links fail, and the people on the right can reach only {0}?', '링크가 끊어져 오른쪽 사용자들이 {0}에만 접속할 수 있다면 어떻게 될까요?'],
+    beyondCentre: ['People who cannot reach the centre get no answers.', '중앙 서버와 연결이 끊긴 사용자는 응답을 받지 못합니다.'],
+    bothHalves: ['Both decentralised halves answer most lookups.', '분산형은 양쪽 모두 대부분 응답합니다.'],
+    whyStale: ['Some answers are stale (outdated): new addresses cannot cross the cut.', '다만 반대쪽에서 주소가 바뀐 것을 몰라 예전 주소를 알려 주기도 합니다.'],
     repairFirst: ['For a fair comparison, repair both clusters.', '공정하게 비교하려면 두 클러스터를 먼저 복구하세요.'],
-    askAddress: ['Each cluster stores this name on three computers. Choose the address, and watch it spread.', '각 클러스터는 이 이름을 컴퓨터 세 대에 저장합니다. 새 주소를 정하고 퍼지는 모습을 보세요.'],
+    askAddress: ['The computers that store this name show its address. Choose a new one, and watch it spread.', '이 이름을 저장한 컴퓨터 아래에 주소가 보입니다. 새 주소를 정하고 퍼지는 모습을 보세요.'],
     watchAddress: ['Watch the addresses below the computers.', '컴퓨터 아래의 주소를 지켜보세요.'],
-    howSpread: ['The new address had to pass through the centre. In the other cluster, it went straight to the three computers.',
-        '중앙 집중형은 중앙 서버를 거쳤고, 분산형은 이 이름을 맡은 세 대에 곧장 전달했습니다.'],
-    catchesUp: ['A computer that is off has missed the change. It catches up when you switch it on.', '꺼진 컴퓨터는 변경을 놓치지만, 다시 켜면 새 주소를 받습니다.'],
-    askLists: ['Will these lists still agree after a failure?', '고장이 나도 목록들이 일치할까요?'],
+    howSpread: ['The new address had to pass through the centre. In the other cluster, it went straight to the computers that store the name.',
+        '중앙 집중형은 중앙 서버를 거쳤고, 분산형은 이 이름을 맡은 컴퓨터들에 곧장 전달했습니다.'],
+    allHaveIt: ['Every computer that stores this name has the new address.', '이 이름을 맡은 컴퓨터는 모두 새 주소를 갖고 있습니다.'],
+    oneBehind: ['Computer {0} does not have it yet.', '컴퓨터 {0:은/는} 아직 새 주소를 받지 못했습니다.'],
+    severalBehind: ['Computers {0} do not have it yet.', '컴퓨터 {0:은/는} 아직 새 주소를 받지 못했습니다.'],
+    catchesUp: ['A computer catches up when it works and can be reached.', '컴퓨터가 동작하고 연결되면 새 주소를 받습니다.'],
+    changeOnceMore: ['Nothing is broken now, so try again.', '지금은 고장 난 곳이 없으니 다시 시도해 보세요.'],
+    askLists: ['Will these lists agree after a failure?', '고장이 나도 목록들이 일치할까요?'],
     watchLists: ['Watch the lists.', '목록이 어떻게 바뀌는지 지켜보세요.'],
     whomToBelieve: ['{0} blames the others, and they blame {0}. The answer depends on whom the administrator asks. The centre gives one answer.',
         '{0:은/는} 다른 컴퓨터들이, 다른 컴퓨터들은 {0:이/가} 고장 났다고 합니다. 누구에게 묻느냐에 따라 답이 다릅니다. 중앙 서버의 답은 하나입니다.'],
     whyEasier: ['It has one list in one place. Equal computers need a moment to agree, by passing news to each other (gossip).',
         '목록이 한곳에 하나뿐이기 때문입니다. 분산형은 서로 소식을 전하며(가십) 목록을 맞추느라 잠시 시간이 걸립니다.'],
     watchRates: ['Each row is one kind of message.', '표의 한 줄이 메시지 한 종류입니다.'],
-    whyMore: ['All its computers must check on each other. With a centre, the other four computers only report to it.',
-        '분산형은 모든 컴퓨터가 서로 안부를 물어야 합니다. 중앙 집중형은 네 대가 중앙 서버에 보고만 하면 됩니다.'],
-    whyMoreAfter: ['The centre decides alone, and even gets fewer reports. Equal computers ask each other to check, and then all spread the news.',
-        '중앙 서버는 혼자 판단하고, 받는 보고는 오히려 줄어듭니다. 분산형에서는 컴퓨터들이 서로 확인을 부탁한 뒤 모두가 소식을 퍼뜨립니다.'],
-    disturbed: ['An earlier failure or a different number of computers changes the count.', '앞선 고장이 있었거나 컴퓨터 수가 다르면 결과가 달라질 수 있습니다.'],
+    whyMore: ['All its computers must check on each other. With a centre, the other computers only report to it.',
+        '분산형은 모든 컴퓨터가 서로 안부를 물어야 합니다. 중앙 집중형은 나머지가 중앙 서버에 보고만 하면 됩니다.'],
+    whyMoreAfter: ['The centre decides alone. Equal computers ask each other to check, and then all spread the news.',
+        '중앙 서버는 혼자 판단합니다. 분산형에서는 컴퓨터들이 서로 확인을 부탁한 뒤 모두가 소식을 퍼뜨립니다.'],
+    countsVary: ['An earlier failure or a different number of computers changes the count.', '앞선 고장이 있었거나 컴퓨터 수가 다르면 결과가 달라질 수 있습니다.'],
     bottleneck: ['The centre is a bottleneck, because every lookup must pass through it.', '중앙 집중형은 모든 조회가 중앙 서버를 거치므로 병목이 생깁니다.'],
     dns: ['One central file listed every computer’s name until the network outgrew it. DNS decentralised the names over many servers.',
         '처음에는 모든 컴퓨터 이름을 중앙의 파일 하나로 관리했지만, 규모가 커지자 이름을 여러 서버에 분산하는 DNS로 바꾸었습니다.'],
+    gone: ['The program behind this page does not answer. To start it and the cluster, run:', '이 페이지의 프로그램이 응답하지 않습니다. 프로그램과 클러스터를 시작하려면 다음을 실행하세요:'],
     retrying: ['A request of this page failed. Trying again …', '페이지의 요청이 실패했습니다. 다시 시도하는 중…'],
     refused: ['That did not work: {0}', '실행하지 못했습니다: {0}'],
 
@@ -199,6 +220,8 @@ const TEXTS = {
         '제어 메시지의 양과 종류가 많습니다. 고장이 나면 컴퓨터마다 목록이 달라질 수 있고, 예전 주소로 응답할 수도 있습니다.'],
     course: ['Course', '강좌'],
     courseLead: ['Build such a cluster yourself in six weeks. Week 1 begins with one server.', '6주 동안 이런 클러스터를 직접 만들어 보세요. 1주 차는 서버 한 대로 시작합니다(영어).'],
+    syllabusLead: ['Build such a cluster yourself in six weeks. Week 1 is in Gureum’s manual: docs/course/syllabus.md',
+        '6주 동안 이런 클러스터를 직접 만들어 보세요. 1주 차는 설명서에 있습니다(영어): docs/course/syllabus.md'],
     playground: ['Playground', '플레이그라운드'],
     playgroundLead: ['Follow every message of one request, and see what happens if you drop one.',
         '요청 하나를 메시지 단위로 따라가며, 메시지가 사라지면 어떻게 되는지 살펴보세요(영어).'],
@@ -226,14 +249,25 @@ function withStorage(action) {
 const preferences = [withStorage((storage) => storage.getItem(STORAGE_KEY)), ...navigator.languages.map((tag) => tag.split('-')[0])];
 let language = preferences.find((tag) => LANGUAGES.includes(tag)) ?? 'en';
 
-export function say(key, ...values) {
-    return TEXTS[key][LANGUAGES.indexOf(language)].replace(/\{(\d)(?::(.)\/(.))?\}/g,
-        (match, index, afterConsonant = '', afterVowel = '') => values[index] + (ENDS_WITH_CONSONANT.test(values[index]) ? afterConsonant : afterVowel));
+function inflect(value, how = '') {
+    if (how === 'lower') return value[0].toLowerCase() + value.slice(1);
+    const [afterConsonant, afterVowel = ''] = how.split('/');
+    return value + (ENDS_WITH_CONSONANT.test(value) ? afterConsonant : afterVowel);
 }
 
+export const say = (key, ...values) => TEXTS[key][LANGUAGES.indexOf(language)].replace(/\{(\d)(?::([^}]+))?\}/g, (match, index, how) => inflect(`${values[index]}`, how));
+
 export const otherLanguage = () => LANGUAGES.find((tag) => tag !== language);
-export const listOf = (names) => (language === 'ko' ? names.join(', ') : new Intl.ListFormat('en-GB').format(names));
+export const listOf = (names) => (language === 'ko' ? names.join(', ') : ENGLISH_LIST.format(names));
 export const roughly = (number) => number.toLocaleString(language, { maximumSignificantDigits: 2, notation: language === 'ko' ? 'compact' : 'standard' });
+
+// A text in no language yet, which a pure function can return. Its values may be other sentences, or lists of names.
+export const sentence = (key, ...values) => ({ key, values });
+
+export function render(part) {
+    if (Array.isArray(part)) return listOf(part);
+    return part.key ? say(part.key, ...part.values.map(render)) : `${part}`;
+}
 
 // An element whose text follows the language.
 export const phrase = (name, key, attributes = {}) => html(name, { ...attributes, 'data-text': key }, say(key));
