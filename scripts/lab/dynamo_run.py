@@ -19,6 +19,8 @@ EXAMPLES = """examples:
 
 
 def add_dynamo_arguments(run: argparse.ArgumentParser) -> None:
+    run.add_argument("--design", help="only for dynamo: server, hub or peers (default: that of your latest stage)")
+    run.add_argument("--via", metavar="I", help="only for dynamo: the peer that takes a put or get")
     # PARSER takes the rest of the line, with the runtime's own options, from the first word that is no option.
     run.add_argument("words", metavar="COMMAND", nargs=argparse.PARSER, default=[],
                      help="only for dynamo: up (default), put, get, kill, start, status, logs, down and more"
@@ -30,14 +32,15 @@ def hand_over_dynamo(args: argparse.Namespace, command: str) -> None:
     """Returns only if the assignment is another one."""
     if args.name == "dynamo":
         _execute(args, command)
-    if args.words:
-        raise LabError(f"run {args.name} takes no command, but got '{args.words[0]}'; use scripts/cluster.sh")
+    if args.words or args.design or args.via:
+        raise LabError(f"only dynamo takes a command, --design or --via; scripts/cluster.sh controls the nodes of "
+                       f"{args.name}")
 
 
 def _execute(args: argparse.Namespace, command: str) -> NoReturn:
     if args.language:
         find_assignment(args.name).require(args.language)
-    given = {"file": args.file, "dir": args.dir, "base-port": args.base_port}
+    given = {"file": args.file, "dir": args.dir, "base-port": args.base_port, "design": args.design, "via": args.via}
     options = [f"--{name}={value}" for name, value in given.items() if value is not None]
     settings = {"DYNAMO_COMMAND": shlex.join([command, "run", "dynamo"]), "DYNAMO_FILE": "assignments/dynamo.py"}
     program = TOP / "src" / "course" / "dynamo" / "runtime" / "main.py"

@@ -70,6 +70,7 @@ nav:
           - docs/course/assignments/README.md
           - docs/course/assignments/browser.md
           - docs/course/assignments/dynamo.md
+          - docs/course/assignments/running.md
           - docs/course/assignments/ring.md
           - docs/course/assignments/clocks.md
           - docs/course/assignments/quorum.md

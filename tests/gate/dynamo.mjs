@@ -8,7 +8,7 @@ page.on('pageerror', (error) => errors.push(error.message));
 page.on('console', (message) => message.type() === 'error' && errors.push(message.text()));
 
 const click = (design, name) => page.locator(`#${design} .computer`, { hasText: name }).click();
-const picture = (name) => folder && page.screenshot({ path: `${folder}/dynamo-${name}.png`, fullPage: true });
+const picture = (name) => folder && page.screenshot({ path: `${folder}/dynamo-${name}.png` });
 
 async function shows(text, selector, hasText) {
     await page.locator(selector, { hasText }).first().waitFor();
@@ -37,7 +37,7 @@ await run({
     },
     async halfFinished() {
         await page.goto(url);
-        await shows('unwritten peers are explained', '#peers .facts', 'Peer.on_request() was empty');
+        await shows('unwritten peers are explained', '#peers .idea', 'Peer.on_request() was empty');
         await shows('wrong answers are counted', '#server .facts', 'did not return the latest acknowledged put');
         check('the server stands in for the hub', await page.locator('#hub').isHidden());
         await page.locator('#server .computer').click();

@@ -18,7 +18,7 @@ must "$TOP/scripts/lab.sh" start dynamo --stage 2
 exits "after stage 1, it starts a server" 0 'server  n1.*Hub.on_request\(\) is empty.*lab.sh run dynamo put' dynamo --base-port "$BASE"
 exits "the server takes a put" 0 '^OK$' dynamo put apples 3
 exits "options may follow the command" 0 '^3$' dynamo get apples --design server
-exits "an unwritten design is explained" 2 'was empty' dynamo get apples --design peers
+exits "an unwritten design is explained" 2 'was empty' dynamo --design peers get apples
 exits "a mistyped command is refused" 2 "no command 'kil'" dynamo kil 1
 exits "other assignments take no command" 2 'cluster.sh' scripts/lab.sh run quorum kill 1
 exits "clean deletes the store" 0 '^deleted$' dynamo clean

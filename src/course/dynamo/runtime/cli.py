@@ -22,6 +22,7 @@ from parsing import names, parse_node
 from program import LOOPBACK
 
 DEFAULT_DIR = ".cluster-dynamo"
+DEFAULT_FILE = os.environ.get("DYNAMO_FILE", "dynamo.py")  # scripts/lab.sh sets this variable and DYNAMO_COMMAND.
 LOG_LINES = 50
 # For each command: its arguments, their least and greatest number, its own options, and its help.
 COMMANDS: dict[str, tuple[str, int, int, list[str], str]] = {
@@ -40,7 +41,7 @@ COMMANDS: dict[str, tuple[str, int, int, list[str], str]] = {
     "down": ("", 0, 0, [], "stop all nodes, and keep their data"),
     "clean": ("", 0, 0, [], "stop all nodes, and delete their data"),
 }
-EXAMPLES = ("up dynamo.py", "put apples 3", "kill 1", "get apples --via 4", "kill 1 --design hub", "clean")
+EXAMPLES = (f"up {DEFAULT_FILE}", "put apples 3", "kill 1", "get apples --via 4", "kill 1 --design hub", "clean")
 
 
 def _join(words: list[str]) -> str:
@@ -48,7 +49,6 @@ def _join(words: list[str]) -> str:
 
 
 def _program() -> str:
-    """scripts/lab.sh sets the variable."""
     return os.environ.get("DYNAMO_COMMAND") or _join([Path(sys.executable).stem, sys.argv[0]])
 
 
@@ -135,7 +135,7 @@ def _page(directory: Directory) -> str:
 def _read_source(args: argparse.Namespace) -> Source:
     if args.words and args.file:
         raise UsageError("name the file only once")
-    name = args.file or (args.words or [os.environ.get("DYNAMO_FILE", "dynamo.py")])[0]
+    name = args.file or (args.words or [DEFAULT_FILE])[0]
     if not Path(name).is_file():
         raise UsageError(f"there is no file {name}; name your file, as in: {_line(args, 'up', 'FILE')}")
     return Source(name, Path(name).read_text(encoding="utf-8-sig", errors="replace"))

@@ -8,7 +8,7 @@ from typing import Any, Sequence
 
 from directory import Directory
 from errors import Failure
-from program import LOOPBACK, spawn
+from program import LOOPBACK, READY, spawn
 
 COMMAND_S = 180
 
@@ -37,5 +37,9 @@ def send(directory: Directory, command: str, words: Sequence[str] = (), design: 
 def start_supervisor(directory: Directory, port: int) -> None:
     process = spawn("--as-supervisor", str(directory.path), str(port))
     assert process.stdout
-    if (complaint := process.stdout.read().decode(errors="replace").strip()) or not directory.address():
-        raise Failure(complaint or "the background process has ended at once")
+    complaint = ""
+    for line in process.stdout:
+        if (text := line.decode(errors="replace")).strip() == READY:
+            return
+        complaint += text
+    raise Failure(complaint.strip() or "the background process has ended at once")

@@ -16,7 +16,7 @@ from dynamo_api import Operation
 REQUESTS_PER_S = 20
 KEYS = 50  # The keys take turns, and a turn is longer than ANSWER_S, so the requests for one key do not overlap.
 PUT_SHARE = 0.25
-TRACED_EVERY = 7
+TRACED_EVERY = 4
 TRACE_S = 0.2  # The slower replicas get this long to answer, before the page draws a request.
 WATCHED_S = 3
 
@@ -52,7 +52,7 @@ class Load:
     def __init__(self, cluster: Cluster) -> None:
         self._cluster, self._judge = cluster, Judge()
         self._outcomes: collections.deque[Outcome] = collections.deque(maxlen=KEYS)
-        self._samples: collections.deque[dict[str, Any]] = collections.deque(maxlen=3)
+        self._samples: collections.deque[dict[str, Any]] = collections.deque(maxlen=REQUESTS_PER_S // TRACED_EVERY)
         self._numbers = itertools.count(1)
         self._watched_at = -math.inf
 
@@ -66,7 +66,7 @@ class Load:
 
     def _request(self, number: int) -> None:
         key, node = f"load{number % KEYS}", random.choice(self._cluster.entries())
-        trace: Trace | None = None if number % TRACED_EVERY else []
+        trace: Trace | None = None if random.randrange(TRACED_EVERY) else []
         if random.random() < PUT_SHARE:
             outcome = self._judge.put(key, number, self._cluster.request(node, Operation.PUT, key, number, trace))
         else:

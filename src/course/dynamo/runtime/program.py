@@ -10,6 +10,7 @@ SOURCES = Path(os.path.abspath(__file__)).parents[3]  # the folder src, which ma
 PAGE_FOLDERS = ("course/dynamo/runtime/page", "gate/lab/page")
 ROLES = {"--as-supervisor": "supervisor", "--as-node": "node"}
 LOOPBACK = "127.0.0.1"
+READY = "ready"  # The supervisor prints this line once it listens.
 _ENTRY = os.path.abspath(sys.argv[0])
 
 
@@ -20,10 +21,13 @@ def read_file(name: str) -> bytes:
 
 
 def spawn(*arguments: str) -> subprocess.Popen[bytes]:
-    """The new process outlives the terminal, and keeps none of the user's directories in use."""
+    """The new process outlives the terminal, and keeps none of the user's directories in use.
+
+    As in the grader, it can import only the standard library.
+    """
     flags = 0
     if sys.platform == "win32":
         flags = subprocess.CREATE_NO_WINDOW | subprocess.CREATE_NEW_PROCESS_GROUP
-    return subprocess.Popen([sys.executable, "-B", "-X", "utf8", _ENTRY, *arguments], cwd=Path(_ENTRY).anchor,
+    return subprocess.Popen([sys.executable, "-BS", "-X", "utf8", _ENTRY, *arguments], cwd=Path(_ENTRY).anchor,
                             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                             start_new_session=True, creationflags=flags)

@@ -16,7 +16,6 @@ import secrets
 import socketserver
 import sys
 import threading
-import time
 import traceback
 import urllib.parse
 from http import HTTPStatus
@@ -26,7 +25,7 @@ from typing import Any
 from directory import Address, Directory
 from errors import Failure
 from load import REQUESTS_PER_S
-from program import LOOPBACK, PAGE_FOLDERS, read_file
+from program import LOOPBACK, PAGE_FOLDERS, READY, read_file
 from store import Store
 
 TYPES = {"html": "text/html", "css": "text/css", "js": "text/javascript", "json": "application/json"}
@@ -51,6 +50,14 @@ class Server(socketserver.ThreadingTCPServer):
         super().__init__((LOOPBACK, port), Handler)
         self.store, self.ended = Store(directory, port), threading.Event()
         self.address = Address(self.server_address[1], secrets.token_hex(16), str(directory.path))
+        self._directory = directory
+
+    def service_actions(self) -> None:
+        """Ends this process if its directory was deleted, or has passed to another supervisor."""
+        with contextlib.suppress(OSError):
+            if self._directory.address() == self.address:
+                return
+        self.ended.set()
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -126,7 +133,7 @@ class Handler(BaseHTTPRequestHandler):
 
 
 def main() -> int:
-    """Prints nothing if the start succeeds, and closes its output then. The nodes end together with this process."""
+    """The nodes end together with this process, which holds their standard input."""
     directory, port = Directory(sys.argv[2]), int(sys.argv[3])
     try:
         server = Server(directory, port)
@@ -134,10 +141,10 @@ def main() -> int:
         print(f"cannot listen on port {port}: {error.strerror}; choose another --base-port")
         return 1
     directory.save_address(server.address)
+    print(READY, flush=True)
     for stream in (sys.stdout, sys.stderr):
         os.dup2(os.open(os.devnull, os.O_WRONLY), stream.fileno())
     threading.Thread(target=server.serve_forever, args=[0.1], daemon=True).start()
-    while not server.ended.is_set() and directory.address() == server.address:
+    while not server.ended.wait(1 / REQUESTS_PER_S):
         server.store.tick()
-        time.sleep(1 / REQUESTS_PER_S)
     os._exit(0)

@@ -14,6 +14,7 @@ import sys
 import threading
 import time
 import zipfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -34,6 +35,7 @@ ARCHIVE, WORK, BASE_PORT = sys.argv[1], Path(sys.argv[2]), sys.argv[3]
 STORE = WORK / "my store"
 REFERENCES = [COURSE / "dynamo" / "python" / "solution.py", HERE / "second_solution.py"]
 PATIENCE_S = 60
+PUTS_PER_KILL, WRITERS = 14, 5
 
 
 def equals(text, found, wanted):
@@ -159,35 +161,32 @@ def archive():
                ["src/course/dynamo/python/dynamo_api.py"])
 
 
-def kill_in_turn(design):
-    """Puts new keys all the time, so the kills strike in the middle of puts. Returns the acknowledged ones."""
-    acknowledged, ended = {}, threading.Event()
+def kill_among_puts(node, design):
+    """Returns the puts that were acknowledged."""
+    acknowledged, values = {}, iter(range(1, PUTS_PER_KILL + 1))
 
-    def write(writer):
-        for value in range(1, 100000):
-            key, via = f"w{writer}k{value}", random.randint(1, 5) if design == "peers" else ""
+    def write():
+        for value in values:
+            key, via = f"n{node}k{value}", random.randint(1, 5) if design == "peers" else ""
             if attempt("put", key, value, design=design, via=via)["result"]:
                 acknowledged[key] = value
-            if ended.wait(0.1):
-                return
+            if value == PUTS_PER_KILL - WRITERS + 1:  # Other puts are under way, and some follow.
+                do("kill", node, design=design)
 
-    def await_more():
-        wanted = len(acknowledged) + 2
-        wait_until(lambda: len(acknowledged) >= wanted)
+    with ThreadPoolExecutor(WRITERS) as pool:
+        for writer in [pool.submit(write) for _ in range(WRITERS)]:
+            writer.result()
+    assert acknowledged
+    return acknowledged
 
-    writers = [threading.Thread(target=write, args=[writer], daemon=True) for writer in range(3)]
-    for writer in writers:
-        writer.start()
+
+def kill_in_turn(design):
+    acknowledged = {}
     for node in range(1, 6):
-        await_more()
-        do("kill", node, design=design)
+        acknowledged.update(kill_among_puts(node, design))
         if design == "peers":
-            await_more()
-            equals(f"without n{node}, the peers return every acknowledged put", lost(dict(acknowledged), design), {})
+            equals(f"without n{node}, the peers return every acknowledged put", lost(acknowledged, design), {})
         do("start", node, design=design)
-    ended.set()
-    for writer in writers:
-        writer.join()
     return acknowledged
 
 

@@ -12,12 +12,12 @@ const nameOf = (id) => `n${id}`;
 const namesOf = (nodes) => listOf(nodes.map(({ id }) => nameOf(id)));
 
 // Puts a sampled request into the form of Gureum's traces, which ways.js draws.
-function requestOf({ number, entry, end, messages }) {
+function requestOf({ entry, end, messages }) {
     const by = nameOf(entry);
     const asked = [entry, ...messages.filter(([from]) => from === entry).map(([, to]) => to)];
     const answered = [entry, ...messages.filter(([, to]) => to === entry).map(([from]) => from)];
     const steps = (kind, ids) => ids.map((id) => ({ kind, by, node: nameOf(id) }));
-    return { end, side: number % 2, trace: [...steps('send', [entry]), ...steps('ask', asked), ...steps('answer', answered)] };
+    return { end, side: Math.round(Math.random()), trace: [...steps('send', [entry]), ...steps('ask', asked), ...steps('answer', answered)] };
 }
 
 function factsOf({ nodes, cut, joining, requests, failed, stale }) {
@@ -66,18 +66,15 @@ export function makePanel(design) {
     function update(cluster, starting) {
         const { requests = 0, failed = 0, samples = [], cut = '' } = cluster ?? {};
         nodes = cluster?.nodes ?? [];
-        if (nodes.every(({ state }) => state === 'running')) complaint = '';
+        if (nodes.every(({ state }) => state === 'running') || nodes.some(({ error }) => error)) complaint = ''; // A traceback says more.
         Object.assign(network, { cut, is: Object.fromEntries(nodes.map(({ id, state }) => [nameOf(id), state === 'running' ? 'runs' : 'off'])) });
         setText(title, text(design));
-        setText(idea, cluster ? text(`${design}Idea`) : '');
+        setText(idea, cluster ? text(`${network.id}Idea`) : (starting ? text('starting') : text('unwritten', CLASSES[design])));
         setText(figure, requests ? say('percent', Math.floor((100 * (requests - failed)) / requests)) : '–');
         setText(unit, say('answered'));
         figure.className = failed ? 'bad' : '';
-        drawing.element.hidden = !cluster;
-        if (!cluster) {
-            drawFacts([html('li', {}, starting ? text('starting') : text('unwritten', CLASSES[design]))]);
-            return;
-        }
+        for (const part of [figure.parentElement, drawing.element, facts]) part.hidden = !cluster;
+        if (!cluster) return;
         drawFacts([...factsOf(cluster), ...(complaint ? [html('li', { class: 'problem', lang: 'en' }, complaint)] : [])]);
         drawing.draw();
         for (const sample of samples.filter(({ number }) => !drawnSamples.includes(number))) {
