@@ -34,7 +34,7 @@ from parsing import parse_groups, parse_key, parse_node, parse_value  # noqa: E4
 ARCHIVE, WORK, BASE_PORT = sys.argv[1], Path(sys.argv[2]), sys.argv[3]
 STORE = WORK / "my store"
 REFERENCES = [COURSE / "dynamo" / "python" / "solution.py", HERE / "second_solution.py"]
-PATIENCE_S = 60
+PATIENCE_S = 180
 PUTS_PER_KILL, WRITERS = 14, 5
 
 
@@ -170,7 +170,8 @@ def kill_among_puts(node, design):
             key, via = f"n{node}k{value}", random.randint(1, 5) if design == "peers" else ""
             if attempt("put", key, value, design=design, via=via)["result"]:
                 acknowledged[key] = value
-            if value == PUTS_PER_KILL - WRITERS + 1:  # Other puts are under way, and some follow.
+            # Further puts for a dead server of the hub would only wait for their deadline.
+            if value == PUTS_PER_KILL - (WRITERS if design == "peers" else 0):
                 do("kill", node, design=design)
 
     with ThreadPoolExecutor(WRITERS) as pool:

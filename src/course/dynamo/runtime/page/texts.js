@@ -11,7 +11,7 @@ const TEXTS = {
     unwritten: [(name) => `Nothing runs here, because ${name}.on_request() was empty at the last start.`,
         (name) => `마지막으로 시작할 때 ${name}.on_request() 메서드가 비어 있어서 실행하지 않았습니다.`],
     starting: ['The nodes are starting.', '노드를 시작하는 중입니다.'],
-    measuring: ['No request has ended yet.', '아직 끝난 요청이 없습니다.'],
+    measuring: ['The measurement is starting.', '측정을 시작하는 중입니다.'],
     joining: ['The requests pause for 10 s while a peer joins.', '피어가 합류하는 10초 동안 요청을 보내지 않습니다.'],
     share: [(count, all) => `Answered within 2 s: ${count} of the last ${all} requests.`, (count, all) => `최근 요청 ${all}개 중 ${count}개가 2초 안에 응답을 받았습니다.`],
     stale: [(count) => `Gets that did not return the latest acknowledged put: ${count}.`, (count) => `그중 get ${count}개는 마지막으로 성공한 put과 다른 값을 돌려주었습니다.`],
