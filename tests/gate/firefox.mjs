@@ -16,7 +16,7 @@ const shows = (selector, text) => page.waitForFunction((where, what) => document
 
 async function inspect(name) {
     if (folder) await page.screenshot({ path: `${folder}/firefox-${name.replaceAll(' ', '-')}.png` });
-    check(`${name} fits, and passes axe-core`, [await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), await violations(page)], [true, []]);
+    check(`${name}: the page fits, and passes axe-core`, [await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), await violations(page)], [true, []]);
 }
 
 await run({
