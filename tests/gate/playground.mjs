@@ -688,7 +688,7 @@ await run({
         const page = await open(url);
         await page.locator('a[href$="playground/index.html"]:visible').first().click();
         await page.waitForSelector('#moment-text:not(:empty)');
-        check('the gateway\'s playground links only to the lesson', await entries(page), ['Gureum', 'Lesson ../', 'Course ../docs/course/syllabus.html#week-1-one-server', 'Playground page']);
+        check('the gateway\'s playground links only to the lesson', await entries(page), ['Gureum', 'Lesson ../', 'Playground page']);
         await page.click('#more');
         await page.getByRole('button', { name: 'Put', exact: true }).click();
         await page.waitForSelector('#actions li:has-text("“hi”")');
