@@ -137,6 +137,9 @@ async function downAndUp() {
     await cluster('up');
     await bothShow('192.0.2.201');
     check('both clusters have the address after down and up', true);
+    await shell('kvcli', ['del', 'load/www.gureum.example']);
+    await page.locator('.network strong', { hasText: '192.0.2.10' }).waitFor();
+    check('a deleted address is put again', true);
     await page.close();
 }
 

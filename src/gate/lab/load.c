@@ -110,10 +110,14 @@ static bool seeks_address(const struct ride *ride)
 
 static void note_address(struct load *l, const struct ride *ride, const struct kv_result *r)
 {
-    if (r->status != KV_OK && r->status != KV_E_NOT_FOUND)
-        return;
     struct lookup_record record = ride->puts ? (struct lookup_record){ride->octet, ride->number}
                                              : lookup_parse(bytes_of(r->value, r->value_len));
+    if (!ride->puts && !seeks_address(ride)) {
+        /* Somebody may have deleted the name, which would count as a missed lookup for ever. */
+        if (!record.octet && !l->lab.cut[0])
+            l->stored[LOOKUP_WATCHED] = l->address = 0;
+        return;
+    }
     if (record.serial > l->stored[LOOKUP_WATCHED]) {
         l->stored[LOOKUP_WATCHED] = record.serial;
         l->address = record.octet;
@@ -134,7 +138,7 @@ static void on_result(const struct kv_result *r, void *arg)
     s->missed += missed;
     s->old += old;
     s->failed += !found && !none;
-    if (l->kind == LOAD_LOOKUPS && ride->key == LOOKUP_WATCHED && (ride->puts || seeks_address(ride)))
+    if (l->kind == LOAD_LOOKUPS && ride->key == LOOKUP_WATCHED && (found || none))
         note_address(l, ride, r);
     if (ride->puts && found && ride->number > l->stored[ride->key])
         l->stored[ride->key] = ride->number;

@@ -142,9 +142,9 @@ const TEXTS = {
     settling: ['Waiting until both clusters are calm …', '두 클러스터가 안정되기를 기다리는 중…'],
     counting: ['Counting control messages for {0} seconds …', '{0}초 동안 제어 메시지를 세는 중…'],
     costsMore: ['Without a failure, the decentralised cluster sends {0} % more control messages.', '평상시에 분산형이 제어 메시지를 {0}% 더 많이 보냅니다.'],
-    costsMoreAfter: ['After {1} failed, the decentralised cluster sent {0} times as many as the other.', '{1} 고장 직후에는 분산형이 중앙 집중형의 {0}배에 이르는 메시지를 보냈습니다.'],
-    costsAlike: ['This time, both clusters sent about as many.', '이번에는 두 클러스터의 제어 메시지 수가 비슷했습니다.'],
-    costsLess: ['This time, the decentralised cluster sent fewer.', '이번에는 분산형의 제어 메시지가 더 적었습니다.'],
+    costsMoreAfter: ['After {1} failed, the decentralised cluster sent {0} times as many messages as the other.', '{1} 고장 직후에는 분산형이 중앙 집중형의 {0}배에 이르는 메시지를 보냈습니다.'],
+    costsAlike: ['This time, both clusters sent about as many messages.', '이번에는 두 클러스터의 제어 메시지 수가 비슷했습니다.'],
+    costsLess: ['This time, the decentralised cluster sent fewer messages.', '이번에는 분산형의 제어 메시지가 더 적었습니다.'],
     grows: ['From {0} to {1} computers, only the decentralised cluster gains capacity.', '컴퓨터를 {0}대에서 {1}대로 늘리면 분산형만 처리량이 늘어납니다.'],
     sameChoice: ['The Internet faced the same choice.', '인터넷도 같은 선택을 해야 했습니다.'],
 
