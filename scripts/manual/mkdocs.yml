@@ -62,6 +62,7 @@ nav:
   - Course:
       - Contents: docs/course/README.md
       - docs/course/syllabus.md
+      - docs/course/fifteen-weeks.md
       - docs/course/teaching.md
       - docs/course/labs.md
       - docs/course/handout.md

@@ -28,8 +28,9 @@ WITHHELD = re.compile(r"docs/course/.*(answers|internals).*|src/course/.*(soluti
                       r"tests/cluster/course/.*")
 OVERVIEW = "overview.md"  # MkDocs would turn README.md into index.html.
 NOT_EXPORTED = "docs/contributing.md"  # by scripts/lab/export.py
-# The course's pages assume a local web server, for `make site` or for `make playground`.
-LOCAL_PAGES = {"http://localhost:8000/editor/": "editor", "http://localhost:8000/": "playground"}
+# The course's pages assume a local web server, for `make site` or for `make playground`, or else a local cluster.
+LOCAL_PAGES = {"http://localhost:8000/editor/": "editor", "http://localhost:8000/": "playground",
+               "http://localhost:7900/": ""}
 
 
 def indent_item(block: re.Match[str]) -> str:

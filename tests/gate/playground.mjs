@@ -303,7 +303,7 @@ async function moreRequests(page) {
 }
 
 async function syllabus(page) {
-    const weeks = (await readFile(new URL('syllabus.md', import.meta.url), 'utf8')).split(/^###? /m).filter((section) => section.startsWith('Week'));
+    const weeks = (await readFile(new URL('fifteen-weeks.md', import.meta.url), 'utf8')).split(/^###? /m).filter((section) => section.startsWith('Week'));
     const links = weeks.map((week) => [...week.matchAll(/\[([^\]]+)\]\(http:[^#)]+(#example=\w+)\)/g)]);
     check('every week of the syllabus links to an example', weeks.length >= 12 && links.every((week) => week.length > 0));
     await choose(page, '#moment', ''); // This cancels the timer that would overwrite the address.

@@ -22,7 +22,7 @@ ln -s /bin/false "$TMP/no-toolchain/clang-22"
 exits "without root, a missing toolchain is refused with the cause" 1 'cannot be installed without root' \
     env PATH="$TMP/no-toolchain:$PATH" "$TOP/scripts/deps.sh" --user --playground
 must flock "$build/playground.lock" env -u MAKEFLAGS -u MAKELEVEL make -s -j2 -C "$TOP" BUILD="${build#"$TOP"/}" playground-files
-cp "$TOP"/tests/gate/{browser,playground}.mjs "$TOP/docs/course/syllabus.md" "$TMP/"
+cp "$TOP"/tests/gate/{browser,playground}.mjs "$TOP/docs/course/fifteen-weeks.md" "$TMP/"
 ln -s "$build/node/node_modules" "$TMP/node_modules"
 in_browser() { tap node "$TMP/playground.mjs" "$browser" "$@"; }
 
