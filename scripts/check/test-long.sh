@@ -24,7 +24,7 @@ On two cores, a part takes less than an hour unless its description says otherwi
   packaging   the Makefile, `make install`, the Debian packages and the Kubernetes objects
   browser     the web pages, the playground, the assignments' editor and the manual's site, in Chromium and Firefox
   course      the exercises, the assignments and every page of the manual
-  dynamo      both reference solutions of that assignment, each graded with 200 seeds; this part takes two hours
+  dynamo      four correct solutions of that assignment, each graded with 50 seeds; this part takes 80 minutes
   container   the container image, Compose, and the Kubernetes pods under podman
   kubernetes  the manual's commands on a Kubernetes cluster of three workers; this part needs root and micromamba
   systemd     deploy.md and systemd.md on systems that boot with systemd, with late volumes, upgrades and the package's removal;

@@ -43,6 +43,7 @@ class Assignment:
     mode: str                  # the MODE of the Makefile whose archives the runner links
     programs: tuple[str, ...]  # the programs that `run` links with the student's code
     needs_student: bool
+    is_weekly: bool            # Its checks use the WEEKLY_STAGES of verdict.py.
     needs_all_functions: bool  # The functions share a struct of the student's design, so no stub can replace one.
     example: str               # a command that makes real nodes call the student's code
 
@@ -105,6 +106,7 @@ def _load(path: Path) -> Assignment:
                       weight=section.getfloat("weight", DEFAULT_WEIGHT),
                       mode=section.get("mode", "release"), programs=tuple(section.get("programs", "kvd").split()),
                       needs_all_functions=section.get("functions") == "all",
+                      is_weekly=section.getboolean("weekly", False),
                       needs_student=section.get("student") == "required", example=section.get("example", ""))
 
 

@@ -14,11 +14,11 @@ from typing import Any, Iterator, NoReturn, Protocol
 
 from assignment import Language
 from bridge import ENDLESS, Session, failure
-from contrast import contrast_svg, contrast_text
+from contrast import DESIGNS, contrast_svg, contrast_text
 from grade import Grade, Options, run_checks
 from plot import MeasurementError, availability_svg, availability_text, read_availability
 from portability import newer_syntax
-from report import TITLES, grade_json, remarks
+from report import TITLES, grade_json, mark_text, remarks
 from verdict import Check, Records, Stage, Verdict, parse_checks, parse_records, parse_verdict, printable
 from wording import Wording
 
@@ -66,7 +66,7 @@ class Grader:
         self._wording = Wording(assignment, Language.PYTHON)
         self._session: Session | None = None
         self._source = self._endless = self._output = ""
-        self._all = self._chosen = parse_checks(parse_records(host.run("", PICTURE_SECONDS).result))
+        self._all = parse_checks(parse_records(host.run("", PICTURE_SECONDS).result))
         self._grade = Grade()
         self._printed: dict[tuple[str, int | None], str] = {}  # by check and seed
         signal.signal(signal.SIGINT, self._interrupt)
@@ -112,7 +112,7 @@ class Grader:
         return parse_verdict(records, self._output, outcome.seconds, ending)
 
     def checks(self) -> list[Check]:
-        return self._chosen
+        return self._all
 
     def run(self, check: Check, seed: int, cpu_seconds: int) -> Verdict:
         self._post_grade(running=check.name)
@@ -132,6 +132,7 @@ class Grader:
     def _post_grade(self, running: str = "") -> None:
         results = [result for stage in self._grade.stages for result in stage.checks]
         self._post("grade", **grade_json(self._grade, Path()), running=running, remarks=remarks(self._grade),
+                   mark=mark_text(self._grade),
                    drawable=[result.check.name for result in results if result.verdict and result.verdict.drawable],
                    printed={result.check.name: self._printed.get((result.check.name, result.seed))
                             for result in results})
@@ -155,12 +156,13 @@ class Grader:
     def grade(self, source: str, part: str, only: str) -> None:
         """`part` names a stage, and `only` names a check. Both are "" for the whole assignment."""
         self._grade, self._printed = self._open(source), {}
-        self._chosen = [check for check in self._all
-                        if part in ("", check.stage.name.lower()) or check.stage == Stage.CONTRAST]
+        graded = sorted({check.stage for check in self._all} & TITLES.keys())
+        stages = tuple(number for number, stage in enumerate(graded, 1) if stage.name.lower() == part)
         if not self._grade.compile_error:
             self._grade.newer_syntax = newer_syntax(source, f"{self._assignment}.py")
-            options = Options(only=only or None, time_factor=TIME_FACTOR, wording=self._wording, contrast=not only)
-            run_checks(self, options, self._grade, lambda stage: None)
+            options = Options(only=only or None, time_factor=TIME_FACTOR, wording=self._wording, stages=stages,
+                              contrast=() if only else tuple(DESIGNS))
+            run_checks(self, source, options, self._grade, lambda grade, stage: None)
         self._post_grade()
         if contrast := self._grade.contrast:
             self._post("contrast", page=contrast_svg(contrast), caption=contrast_text(contrast))

@@ -14,8 +14,8 @@ from typing import Iterable
 from assignment import TOP, Assignment, Language, all_assignments
 
 GRADER = [*(f"scripts/lab/{name}.py"
-            for name in ("assignment", "browser", "contrast", "grade", "layers", "plot", "portability", "report",
-                         "verdict", "wording")),
+            for name in ("assignment", "browser", "code_size", "contrast", "grade", "layers", "plot", "portability",
+                         "report", "verdict", "wording")),
           *(f"src/course/bridge/python/{name}.py" for name in ("bridge", "bridge_testbed", "bridge_values"))]
 COLUMNS = 76  # src/course/editor/page/style.css sizes the font so that a line of this length fits.
 

@@ -32,6 +32,7 @@ class Compiled:
     system_access: list[str]
     link_arguments: list[str]
     missing: list[str]  # the functions that the starting file's stubs replace
+    python_source: str = ""
 
 
 def _run_tool(command: list[str]) -> subprocess.CompletedProcess[str]:
@@ -171,9 +172,10 @@ class Toolchain:
         if error:
             raise CompileError(printable([*_shorten(error).splitlines(), *interpreter.version_advice(error)]))
         bridge = self.settings["bridge"]
-        return Compiled("", sorted(set(boundary.PYTHON_SYSTEM_ACCESS.findall(text.decode(errors="replace")))),
+        decoded = text.decode(errors="replace")
+        return Compiled("", sorted(set(boundary.PYTHON_SYSTEM_ACCESS.findall(decoded))),
                         [*bridge, *_wrap_options(_defined_symbols(bridge))],
-                        sorted(self._interface.intersection(missing.split())))
+                        sorted(self._interface.intersection(missing.split())), decoded)
 
     def _compile_c(self, source: Path, result: Path) -> Compiled:
         header = self.assignment.header.name

@@ -14,9 +14,11 @@ import similar
 from archives import Unreadable, disk_file, list_archive, list_folder
 from assignment import Assignment, LabError, Language, all_assignments
 from build import Toolchain
+from contrast import DESIGNS
 from download import Download
 from grade import Grade, Options, Stop, grade_file
-from gradebook import Grades, Weights
+from gradebook import Grades, Item, assignments_of, columns_of
+from report import mark_text
 from roster import Roster
 from runner import StartError
 from sandbox import find_program
@@ -40,18 +42,19 @@ class Classroom:
         return (f"submitted by {len(authors) - unmatched} of {len(students)}"
                 + (f", plus {unmatched} not matched to the roster" if unmatched else ""))
 
-    def import_remarks(self, assignments: list[str]) -> list[str]:
+    def import_remarks(self, items: list[Item]) -> list[str]:
+        columns = columns_of(items, self.roster)
         omitted = {"no file was graded": [s for s in self.roster.students if not self.submissions[s].sources],
                    "no single student matches": [s for s in self.submissions if s not in self.roster.students]}
         partial = [self.roster.label(student) for student in self.roster.students
-                   if 0 < len(self.submissions[student].sources) < len(assignments)]
+                   if 0 < len(self.submissions[student].sources) < len(assignments_of(items))]
         gaps = ("repeat the roster's marks, so that export must be current" if self.roster.is_canvas else
                 "are empty, and can erase marks unless you grade one assignment at a time")
-        if not any(column.points for column in self.roster.columns(assignments).values()):
+        if not any(column.points for column in columns.values()):
             return ["the file has no marks, because the possible points cannot be read"]
-        return [*(f"{name} is the column '{column.heading}', out of {column.points:g}" if column.points else
-                  f"{name} is omitted, because '{column.maximum}' cannot be read as its possible points"
-                  for name, column in self.roster.columns(assignments).items()),
+        return [*(f"{item.name} is the column '{column.heading}', out of {column.points:g}" if column.points else
+                  f"{item.name} is omitted, because '{column.maximum}' cannot be read as its possible points"
+                  for item, column in columns.items()),
                 *(f"omitted, because {reason}: {listed(list(map(self.roster.label, students)), OMITTED_SHOWN)}"
                   for reason, students in omitted.items() if students),
                 *([f"cells without a file {gaps}: {listed(partial, OMITTED_SHOWN)}"] if partial else [])]
@@ -116,8 +119,8 @@ def grade_class(room: Classroom, toolchains: list[Toolchain], options: Options, 
         assignment = toolchain.assignment
         for language in set(map(Language.of, room.files(assignment.name, out).values())) & set(assignment.languages):
             _try_starting_file(toolchain, assignment.file("start", language))
-    jobs = [_Job(toolchain, source, replace(options, student=student, diagrams=DIAGRAMS_PER_SUBMISSION,
-                                            contrast=True))
+    due = tuple(name for name, design in DESIGNS.items() if design.stage <= max(options.stages, default=design.stage))
+    jobs = [_Job(toolchain, source, replace(options, student=student, diagrams=DIAGRAMS_PER_SUBMISSION, contrast=due))
             for toolchain in toolchains for student, source in room.files(toolchain.assignment.name, out).items()]
     for job in jobs:
         job.source.parent.mkdir(parents=True, exist_ok=True)
@@ -130,7 +133,8 @@ def grade_class(room: Classroom, toolchains: list[Toolchain], options: Options, 
             student, name, notes = job.options.student, job.toolchain.assignment.name, gradebook.notes(grade)
             students[student][name] = grade
             print(f"[{done}/{len(jobs)}, {time.monotonic() - began:.0f} s] {room.roster.label(student)}, {name}: "
-                  f"{grade.score}" + (f" ({', '.join(notes)})" if notes else ""), file=sys.stderr)
+                  + (mark_text(grade) if options.stages and grade.stages else str(grade.score))
+                  + (f" ({', '.join(notes)})" if notes else ""), file=sys.stderr)
         pool.close()
         pool.join()
     return students
@@ -141,15 +145,15 @@ def _write(path: Path, text: str) -> None:
     path.write_bytes(text.encode(errors="replace"))
 
 
-def write_results(room: Classroom, students: dict[str, Grades], weights: Weights, out: Path) -> None:
+def write_results(room: Classroom, students: dict[str, Grades], items: list[Item], out: Path) -> None:
     choices = {student: submission.notes for student, submission in room.submissions.items()}
-    _write(out / "gradebook.csv", gradebook.gradebook_csv(students, weights, room.roster, {**choices, "": room.strays}))
+    _write(out / "gradebook.csv", gradebook.gradebook_csv(students, items, room.roster, {**choices, "": room.strays}))
     if room.roster.students:
-        _write(out / "import.csv", gradebook.import_csv(students, weights, room.roster))
+        _write(out / "import.csv", gradebook.import_csv(students, items, room.roster))
     for student, grades in students.items():
         folder, skipped = _folder(student, out), room.submissions[student].skipped
-        _write(folder / "report.html", gradebook.report_html(room.roster.label(student), grades, weights, skipped))
-        for name in weights:
+        _write(folder / "report.html", gradebook.report_html(room.roster.label(student), grades, items, skipped))
+        for name in assignments_of(items):
             _write(folder / name / "results.json",
                    json.dumps(gradebook.gradescope_json(grades.get(name), skipped), indent=2))
         for name, grade in grades.items():

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Callable, Iterator, Protocol
 
 from assignment import CompileError, LabError, Language
 from contrast import Contrast, read_figures
-from verdict import Check, Stage, Verdict
+from verdict import WEEKLY_STAGES, Check, Stage, Verdict
 from wording import Wording
 
 if TYPE_CHECKING:
@@ -24,7 +24,7 @@ WEIGHTS = {Stage.UNIT: 40, Stage.SCENARIOS: 30, Stage.SEEDS: 20, Stage.BUDGET: 1
            Stage.ELECTION: 30, Stage.REPLICATION: 40, Stage.RECOVERY: 30,
            Stage.SERVER: 10, Stage.HUB: 10, Stage.RING: 20, Stage.QUORUMS: 20, Stage.HANDOFF: 20, Stage.REPAIR: 20}
 PASS_SCORE = 50
-UNSAFE_SCORE_MAX = 40
+UNSAFE_SCORE_MAX = 40  # in percent, of a weekly stage or else of the whole assignment
 UNIT_CPU_SECONDS = 2
 SIMULATION_CPU_SECONDS = 15
 DIAGRAM_CPU_SECONDS = 15
@@ -54,11 +54,11 @@ class Stop(enum.Enum):
     NEVER = enum.auto()
     AT_FAILURE = enum.auto()
     AT_VIOLATION = enum.auto()
-    AT_MILESTONE = enum.auto()  # at the first failure that rules out a pass by itself
+    AT_MILESTONE = enum.auto()  # at the first failure that rules out a pass by itself, or that is in a weekly stage
 
     def applies_to(self, failure: CheckResult) -> bool:
         if self is Stop.AT_MILESTONE:
-            return bool(failure.violated or failure.check.milestone)
+            return bool(failure.violated or failure.check.milestone or failure.check.stage in WEEKLY_STAGES)
         return self is Stop.AT_FAILURE or (self is Stop.AT_VIOLATION and bool(failure.violated))
 
 
@@ -73,8 +73,8 @@ class Options:
     one_seed: bool = False
     stop: Stop = Stop.NEVER
     wording: Wording = Wording()
-    stage: int | None = None  # the only stage to run, counted from 1
-    contrast: bool = False    # Measure the figures of contrast.py, if the assignment has them.
+    stages: tuple[int, ...] = ()    # the only stages to run, counted from 1
+    contrast: tuple[str, ...] = ()  # the designs of contrast.py to measure, if the assignment has them
 
 
 @dataclass
@@ -113,9 +113,22 @@ class StageResult:
         return 0 if self.withheld else result.passed / result.runs
 
     @property
+    def is_weekly(self) -> bool:
+        return self.stage in WEEKLY_STAGES
+
+    @property
+    def violations(self) -> list[CheckResult]:
+        return [result for result in self.checks if result.violated]
+
+    @property
+    def unsafe_points_max(self) -> float:
+        return self.max_points * UNSAFE_SCORE_MAX / 100
+
+    @property
     def points(self) -> float:
         earned = sum(result.check.weight * self.credit(result) for result in self.checks)
-        return self.max_points * earned / sum(result.check.weight for result in self.checks)
+        points = self.max_points * earned / sum(result.check.weight for result in self.checks)
+        return min(points, self.unsafe_points_max) if self.is_weekly and self.violations else points
 
     @property
     def has_passed_run(self) -> bool:
@@ -147,15 +160,33 @@ class Grade:
         return not self.compile_error and all(stage.complete for stage in self.stages)
 
     @property
+    def is_weekly(self) -> bool:
+        return any(stage.is_weekly for stage in self.stages)
+
+    @property
+    def max_points(self) -> float:
+        """Returns 100, unless only some stages were chosen."""
+        return round(sum(stage.max_points for stage in self.stages), 1)
+
+    @property
     def points(self) -> int:
-        """Only a file that passes every check gets 100."""
-        return 100 if self.complete else min(99, round(sum(stage.points for stage in self.stages)))
+        """Returns a percentage of `max_points`. Only a file that passes every check gets 100."""
+        if self.complete:
+            return 100
+        return min(99, round(100 * sum(stage.points for stage in self.stages) / (self.max_points or 100)))
 
     @property
     def score(self) -> int:
         """Half of 99 points is below PASS_SCORE. Unlike a cap, halving still rewards each further milestone."""
         score = self.points // 2 if self.unreached else self.points
-        return min(score, UNSAFE_SCORE_MAX) if self.violations else score
+        return min(score, UNSAFE_SCORE_MAX) if self.violations and not self.is_weekly else score
+
+    @property
+    def mark(self) -> tuple[float, float]:
+        """Returns the points and their maximum, on the scale of the whole assignment, which has 100."""
+        if self.max_points in (0, 100):
+            return self.score, 100
+        return round(sum(stage.points for stage in self.stages), 1), self.max_points
 
     @property
     def violations(self) -> list[CheckResult]:
@@ -164,6 +195,9 @@ class Grade:
     @property
     def failures(self) -> list[CheckResult]:
         return [result for stage in self.stages for result in stage.checks if result.status == "failed"]
+
+
+OnStage = Callable[[Grade, StageResult], None]  # is called as soon as a stage has its result
 
 
 def ticket(student: str, secret: str | None) -> str:
@@ -187,25 +221,19 @@ def _seeds(check: Check, options: Options) -> list[int]:
     return [int.from_bytes(hashlib.sha256(text).digest()[:6], "big") for text in texts]
 
 
-def _checks_of_stage(checks: list[Check], number: int) -> list[Check]:
-    stages = sorted({check.stage for check in checks})
-    if number > len(stages):
-        raise LabError(f"there is no stage {number}; choose one from 1 to {len(stages)}")
-    return [check for check in checks if check.stage == stages[number - 1]]
-
-
 def _plan(checks: list[Check], options: Options) -> list[StageResult]:
-    checks = [check for check in checks if check.stage in WEIGHTS]
-    if options.stage:
-        checks = _checks_of_stage(checks, options.stage)
+    stages = sorted({check.stage for check in checks if check.stage in WEIGHTS})
+    total = sum(WEIGHTS[stage] for stage in stages)
+    if max(options.stages, default=0) > len(stages):
+        raise LabError(f"there is no stage {max(options.stages)}; choose one from 1 to {len(stages)}")
+    stages = [stages[number - 1] for number in options.stages] or stages
+    checks = [check for check in checks if check.stage in stages]
     chosen = [check for check in checks if options.only in (None, check.name)]
     if not chosen:
         raise LabError(f"there is no check '{options.only}'; choose one of: {', '.join(c.name for c in checks)}")
-    stages = sorted({check.stage for check in chosen})
-    total = sum(WEIGHTS[stage] for stage in stages)
     return [StageResult(stage, 100 * WEIGHTS[stage] / total,
                         [CheckResult(check, len(_seeds(check, options))) for check in chosen if check.stage == stage])
-            for stage in stages]
+            for stage in sorted({check.stage for check in chosen})]
 
 
 def _drawing_order(failures: list[CheckResult]) -> list[CheckResult]:
@@ -259,7 +287,7 @@ class _Grading:
 
     def _reason_to_skip(self, stage: StageResult) -> str:
         earlier = [other for other in self._grade.stages if other.stage < stage.stage]
-        if earlier and not earlier[-1].has_passed_run:
+        if earlier and not earlier[-1].has_passed_run and not stage.is_weekly:
             return "no check of the previous stage passed"
         if stage.stage == Stage.BUDGET and not all(other.complete for other in earlier):
             return "the budget counts only after all other checks have passed"
@@ -296,10 +324,10 @@ class _Grading:
             if verdict.hit_limit:
                 return
 
-    def measure(self, check: Check) -> None:
+    def measure(self, check: Check, source: str) -> None:
         verdict = self._runner.run(check, 1, SIMULATION_CPU_SECONDS * self._options.time_factor)
         self._grade.cpu_seconds += verdict.cpu_seconds
-        self._grade.contrast[check.name] = read_figures(verdict)
+        self._grade.contrast[check.name] = read_figures(check.name, verdict, source)
 
     def draw_failures(self) -> None:
         grade, seconds = self._grade, float(DIAGRAM_CPU_SECONDS * self._options.time_factor)
@@ -320,8 +348,8 @@ class _Grading:
         grade.why_no_diagram = "" if grade.diagrams else f"There is no diagram: {reason}."
 
 
-def run_checks(runner: Runner, options: Options, grade: Grade, on_stage: Callable[[StageResult], None]) -> None:
-    """Fills in the grade."""
+def run_checks(runner: Runner, source: str, options: Options, grade: Grade, on_stage: OnStage) -> None:
+    """Fills in the grade. `source` is the text that the runner has loaded, if that is Python."""
     checks = runner.checks()
     grade.stages = _plan(checks, options)
     grading = _Grading(runner, options, grade)
@@ -329,19 +357,20 @@ def run_checks(runner: Runner, options: Options, grade: Grade, on_stage: Callabl
         stage.withheld = _reason_to_withhold(stage, grade.stages[0])
         for result in stage.checks:
             grading.run_check(stage, result)
-        on_stage(stage)
-    if len(grade.stages) > 1:  # A single stage or check is only a part of the assignment, and neither passes nor fails.
+        on_stage(grade, stage)
+    # Some stages or one check are only a part of the assignment, and neither pass nor fail.
+    if len(grade.stages) > 1 and not options.stages and not grade.is_weekly:
         grade.unreached = _first_unreached(grade.stages)
     for check in checks:
-        if check.stage == Stage.CONTRAST and options.contrast:
-            grading.measure(check)
+        if check.stage == Stage.CONTRAST and check.name in options.contrast:
+            grading.measure(check, source)
     if options.diagrams:
         grading.draw_failures()
 
 
 @contextlib.contextmanager
 def grading_of(toolchain: Toolchain, source: Path, options: Options,
-               on_stage: Callable[[StageResult], None] = lambda stage: None) -> Iterator[Callable[[Options], Grade]]:
+               on_stage: OnStage = lambda grade, stage: None) -> Iterator[Callable[[Options], Grade]]:
     """Compiles the file once, for the student of `options`. Provides a function that grades it any number of times."""
     student, language = ticket(options.student, options.secret), Language.of(source)
     wording = Wording(toolchain.assignment.name, language)
@@ -349,8 +378,8 @@ def grading_of(toolchain: Toolchain, source: Path, options: Options,
     def grade_with(chosen: Options) -> Grade:
         grade = Grade(warnings=compiled.warnings, system_access=compiled.system_access, ticket=student,
                       missing=compiled.missing)
-        run_checks(runner, replace(chosen, wording=wording, time_factor=chosen.time_factor * language.time_factor),
-                   grade, on_stage)
+        chosen = replace(chosen, wording=wording, time_factor=chosen.time_factor * language.time_factor)
+        run_checks(runner, compiled.python_source, chosen, grade, on_stage)
         return grade
 
     with tempfile.TemporaryDirectory(prefix="gureum-grade-") as name:
@@ -364,6 +393,6 @@ def grading_of(toolchain: Toolchain, source: Path, options: Options,
 
 
 def grade_file(toolchain: Toolchain, source: Path, options: Options,
-               on_stage: Callable[[StageResult], None] = lambda stage: None) -> Grade:
+               on_stage: OnStage = lambda grade, stage: None) -> Grade:
     with grading_of(toolchain, source, options, on_stage) as grade_with:
         return grade_with(options)

@@ -18,17 +18,17 @@ from assignment import (Assignment, CompileError, LabError, Language, all_assign
 from build import Toolchain, without_bom
 from classroom import grade_class, read_class, read_rosters, write_near_copies, write_results
 from cluster import CLUSTER_SCRIPT, start_cluster
-from contrast import contrast_svg, contrast_text
+from contrast import DESIGNS, contrast_svg, contrast_text
 from dynamo_run import add_dynamo_arguments, hand_over_dynamo
 from export import export
-from grade import Grade, Options, grade_file, ticket
-from gradebook import tickets_csv
+from grade import Grade, Options, StageResult, grade_file, ticket
+from gradebook import Item, changed_marks, columns_of, tickets_csv
 from plot import MeasurementError, availability_svg, availability_text, measure
-from gradebook import changed_marks
 from portability import newer_syntax
-from report import grade_json, remarks, stage_text
+from report import check_text, grade_json, is_ahead, mark_text, remarks, stage_heading, stage_text
 from roster import Roster
 from sandbox import Sandbox, why_unavailable
+from verdict import WEEKLY_STAGES
 from verify import verify
 
 COMMAND = os.environ.get("LAB_COMMAND", "scripts/lab.sh")
@@ -50,6 +50,7 @@ Exit status: 0 success (for grade: full marks), 1 the student's code failed,
 2 usage error, or the grader could not work."""
 CLASS_EXAMPLES = """examples:
   scripts/lab.sh class submissions.zip --roster grades.csv --secret autumn --out ../results
+  scripts/lab.sh class week3.zip --stage 3 --secret autumn --out ../week3
   scripts/lab.sh class ../week9 ring paxos --weight paxos=20 --out ../marks
 
 Exit status: 0 the class was graded, whatever its scores; 2 it was not."""
@@ -108,6 +109,16 @@ def start_command(args: argparse.Namespace) -> int:
     return 0
 
 
+def _print_stage(grade: Grade, stage: StageResult, args: argparse.Namespace) -> None:
+    if args.only:  # One check does not decide the points of its stage.
+        print(*map(check_text, stage.checks), sep="\n")
+    elif is_ahead(grade, stage):
+        print(f"{stage_heading(stage)} (for its failures, add --stage {WEEKLY_STAGES.index(stage.stage) + 1})")
+    else:
+        print(stage_text(stage))
+    sys.stdout.flush()
+
+
 def _print_summary(grade: Grade, args: argparse.Namespace, diagram: Path) -> None:
     for paragraph in remarks(grade):
         print(paragraph)
@@ -125,7 +136,11 @@ def _print_summary(grade: Grade, args: argparse.Namespace, diagram: Path) -> Non
         student = ["--student", ticket(args.student, args.secret)] if args.student else []
         seed = ["--seed", str(first.seed)] if first.seed != 1 else []
         print(f"Run one check alone: {_command_line('grade', args, *student, '--only', first.check.name, *seed)}")
-    print(f"Score{f' of stage {args.stage} alone' if args.stage else ''}: {grade.score} of 100")
+    if not args.stage:
+        print(f"Score: {mark_text(grade)}")
+    else:
+        stages = f"stage{'s' * (len(args.stage) > 1)} {', '.join(map(str, args.stage))}"
+        print(f"Score of {stages}: {mark_text(grade) if grade.stages else 0}")
 
 
 def _diagram_path(args: argparse.Namespace, source: Path) -> Path:
@@ -146,10 +161,11 @@ def grade_command(args: argparse.Namespace) -> int:
     if args.seed is not None and not args.only:
         raise LabError("--seed repeats one check; add --only CHECK")
     options = Options(student=args.student, secret=args.secret, only=args.only, seed=args.seed,
-                      diagrams=1, time_factor=args.time_factor, stage=args.stage, contrast=not args.only)
+                      diagrams=1, time_factor=args.time_factor, stages=args.stage,
+                      contrast=() if args.only else tuple(DESIGNS))
     diagram = _diagram_path(args, source)
     grade = grade_file(Toolchain(assignment, args.build, "course-runner"), source, options,
-                       lambda stage: None if args.json else print(stage_text(stage), flush=True))
+                       lambda grade, stage: None if args.json else _print_stage(grade, stage, args))
     if Language.of(source) is Language.PYTHON and not grade.compile_error:
         grade.newer_syntax = newer_syntax(without_bom(source.read_bytes()).decode(errors="replace"), str(source))
     for page in grade.diagrams.values():
@@ -281,7 +297,25 @@ def _class_sandbox(args: argparse.Namespace) -> Sandbox:
     return Sandbox.BUBBLEWRAP
 
 
-def _class_weights(assignments: list[Assignment], args: argparse.Namespace) -> dict[str, float]:
+def _class_assignments(args: argparse.Namespace) -> list[Assignment]:
+    """Returns those that the command line has chosen, if any."""
+    chosen = [find_assignment(name) for name in dict.fromkeys(args.names)]
+    if not args.stage:
+        return chosen
+    weekly = [assignment for assignment in all_assignments() if assignment.is_weekly]
+    for assignment in chosen:
+        if not assignment.is_weekly:
+            raise LabError(f"{assignment.name} is marked as a whole; --stage is for {weekly[0].name}")
+    if max(args.stage) > len(WEEKLY_STAGES):
+        raise LabError(f"there is no stage {max(args.stage)}; choose one from 1 to {len(WEEKLY_STAGES)}")
+    if args.weight:
+        raise LabError("--weight cannot be combined with --stage, because a stage's points are its weight")
+    return chosen or weekly
+
+
+def _class_items(assignments: list[Assignment], args: argparse.Namespace) -> list[Item]:
+    if args.stage:
+        return [Item.of_stage(assignment.name, stage) for assignment in assignments for stage in args.stage]
     weights = {assignment.name: assignment.weight for assignment in assignments}
     for name, weight in args.weight:
         if name not in weights:
@@ -289,11 +323,11 @@ def _class_weights(assignments: list[Assignment], args: argparse.Namespace) -> d
         weights[name] = weight
     if not any(weights.values()):
         raise LabError("all weights are 0; give at least one assignment a positive weight")
-    return weights
+    return [Item(name, weight) for name, weight in weights.items()]
 
 
 def class_command(args: argparse.Namespace) -> int:
-    chosen, known = [find_assignment(name) for name in dict.fromkeys(args.names)], all_assignments()
+    chosen, known = _class_assignments(args), all_assignments()
     room = read_class(Path(args.directory), _roster(args), [a.name for a in chosen], args.encoding)
     for note in (*room.strays, *(f"{room.roster.label(student)}: {note}"
                                  for student, submission in room.submissions.items() for note in submission.warnings)):
@@ -304,29 +338,30 @@ def class_command(args: argparse.Namespace) -> int:
                        "names, name exactly one assignment after it")
     if Path(args.out).resolve().is_relative_to(Path(args.directory).resolve()):
         raise LabError(f"--out must be outside {args.directory}, where every folder counts as a student")
-    weights, sandbox, out = _class_weights(assignments, args), _class_sandbox(args), _empty_directory(args.out)
+    items, sandbox, out = _class_items(assignments, args), _class_sandbox(args), _empty_directory(args.out)
     if not args.secret:
         _warn("without --secret, the seeds are those that the students know")
     if not args.roster and any(assignment.needs_student for assignment in assignments):
         _warn(f"without --roster, ids such as '{min(room.submissions)}' choose the bugs of hunt; the marks are right "
               "only if the tickets have the same ids")
-    for column in room.roster.columns(list(weights)).values():
+    for column in columns_of(items, room.roster).values():
         if not column.points:
             _warn(f"import.csv will omit '{column.heading}', because the roster gives its possible points as "
                   f"'{column.maximum}'; write a positive number such as 100 or 12.5 there, and grade again")
     toolchains = []
     for assignment in assignments:
-        print(f"Preparing {assignment.name} (weight {weights[assignment.name]:g}), {room.turnout(assignment.name)}.",
-              file=sys.stderr)
+        marked = ", ".join(f"{item.name} (weight {item.weight:g})" for item in items
+                           if item.assignment == assignment.name)
+        print(f"Preparing {marked}, {room.turnout(assignment.name)}.", file=sys.stderr)
         toolchains.append(Toolchain(assignment, args.build, "course-runner", sandbox))
-    options = Options(secret=args.secret, time_factor=args.time_factor)
+    options = Options(secret=args.secret, time_factor=args.time_factor, stages=args.stage)
     students = grade_class(room, toolchains, options, args.jobs, out)
-    write_results(room, students, weights, out)
-    for heading, changes in changed_marks(students, weights, room.roster).items():
+    write_results(room, students, items, out)
+    for heading, changes in changed_marks(students, items, room.roster).items():
         _warn(f"import.csv changes existing marks in the column '{heading}': {'; '.join(changes)}")
     print(f"Gradebook:   {out / 'gradebook.csv'}\nReports:     {out / 'reports'}")
     if args.roster:
-        print(f"To import:   {out / 'import.csv'}", *room.import_remarks(list(weights)), sep="\n" + " " * 13)
+        print(f"To import:   {out / 'import.csv'}", *room.import_remarks(items), sep="\n" + " " * 13)
     if room.dropped:
         print(f"Not graded:  {', '.join(room.dropped)}, which few or no students have worked on; to choose the "
               "assignments, list them on the command line")
@@ -347,6 +382,14 @@ def _integer(low: int, high: int) -> Callable[[str], int]:
             raise argparse.ArgumentTypeError(f"'{text}' is not an integer from {low} to {high}")
         return int(text)
     return parse
+
+
+def _stages(text: str) -> tuple[int, ...]:
+    ranges = [re.fullmatch(r"([1-9])(?:-([1-9]))?", part) for part in text.split(",")]
+    numbers = [range(int(found[1]), int(found[2] or found[1]) + 1) if found else () for found in ranges]
+    if not all(numbers):
+        raise argparse.ArgumentTypeError(f"'{text}' is not a stage or a list of stages, such as 3 or 1-3 or 2,4")
+    return tuple(sorted(set[int]().union(*numbers)))
 
 
 def _nonempty(text: str) -> str:
@@ -382,6 +425,8 @@ def _add_class_arguments(command: argparse.ArgumentParser) -> None:
                          help="the assignments (default: those that the class has worked on)")
     command.add_argument("--out", metavar="DIR", type=_nonempty, required=True,
                          help="a new or empty directory for the gradebook and the reports")
+    command.add_argument("--stage", metavar="N", type=_stages, default=(),
+                         help="mark only these stages of dynamo, such as 3 or 1-3, each in a column of its own")
     command.add_argument("--weight", metavar="NAME=N", type=_weight, action="append", default=[],
                          help="change the weight of an assignment in the total; can be repeated")
     command.add_argument("--jobs", metavar="N", type=_integer(1, 1024), default=len(os.sched_getaffinity(0)),
@@ -429,8 +474,8 @@ def _parser() -> argparse.ArgumentParser:
     grade = add("grade", grade_command, "run the checks on your file and print the score", file, student, grading,
                 build)
     grade.add_argument("--json", action="store_true", help="print the result as one line of JSON")
-    grade.add_argument("--stage", metavar="N", type=_integer(1, 99),
-                       help="run only the Nth stage, and score it out of 100")
+    grade.add_argument("--stage", metavar="N", type=_stages, default=(),
+                       help="run only these stages, such as 3 or 1-3, and print their points")
     grade.epilog = "example: scripts/lab.sh grade dynamo --stage 2"
     grade.add_argument("--only", metavar="CHECK", type=_nonempty, help="run only this check")
     grade.add_argument("--seed", metavar="N", type=_integer(0, 2**64 - 1), help="with --only: use only this seed")

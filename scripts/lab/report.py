@@ -56,6 +56,21 @@ def _why_halved(grade: Grade) -> str:
     return ""
 
 
+def stage_name(stage: StageResult) -> str:
+    """For a weekly stage, such as "stage 4"."""
+    return TITLES[stage.stage].partition(",")[0].lower()
+
+
+def mark_text(grade: Grade) -> str:
+    return "{:g} of {:g}".format(*grade.mark)
+
+
+def is_ahead(grade: Grade, stage: StageResult) -> bool:
+    """Whether the student has not got as far as this stage: it passes no check, and an earlier stage is unfinished."""
+    return (stage.is_weekly and not stage.has_passed_run
+            and any(other.stage < stage.stage and not other.complete for other in grade.stages))
+
+
 def remarks(grade: Grade) -> list[str]:
     """Returns the paragraphs that concern the whole file."""
     if grade.compile_error:
@@ -70,20 +85,28 @@ def remarks(grade: Grade) -> list[str]:
     if grade.unreached and grade.points:
         paragraphs.append(f"{_why_halved(grade)}\nUntil every milestone and stage is reached, your {grade.points} "
                           f"points count half. A pass needs {PASS_SCORE}.")
+    if grade.is_weekly:
+        return paragraphs + [f"The check {stage.violations[0].check.name} found a violation of safety, so "
+                             f"{stage_name(stage)} earns at most {stage.unsafe_points_max:g} points."
+                             for stage in grade.stages if stage.violations and stage.has_passed_run]
     for first in grade.violations[:1]:
         paragraphs.append(f"The check {first.check.name} found a violation of safety: {first.violated}.\n"
                           f"Unsafe code scores at most {UNSAFE_SCORE_MAX} points, and a pass needs {PASS_SCORE}.")
     return paragraphs
 
 
+def stage_heading(stage: StageResult) -> str:
+    return f"{TITLES[stage.stage]}: {round(stage.points, 1):g} of {round(stage.max_points, 1):g} points"
+
+
 def stage_text(stage: StageResult, explained_max: int = EXPLAINED_PER_STAGE) -> str:
-    title = f"{TITLES[stage.stage]}: {round(stage.points, 1):g} of {round(stage.max_points, 1):g} points"
+    title = stage_heading(stage)
     if not any(result.verdict for result in stage.checks):
         return f"{title} (not run: {stage.checks[0].skipped})"
     if stage.withheld and stage.has_passed_run:
         title += " (too few unit cases passed)"
     explained = [result for result in stage.checks if result.status == "failed"][:explained_max]
-    explained += [result for result in stage.checks if result.violated][:1]
+    explained += stage.violations[:1]
     return "\n".join([title, *(line for result in stage.checks for line in _check_lines(result, result in explained))])
 
 

@@ -46,7 +46,7 @@ class Student:
 class Column:
     """An assignment in the platform's gradebook."""
     heading: str
-    maximum: str = "100"  # as the roster has it
+    maximum: str  # as the roster has it
 
     @property
     def points(self) -> float:
@@ -107,6 +107,11 @@ def _canvas_assignments(header: list[str], rows: list[list[str]]) -> dict[str, C
             if re.search(r"\(\d+\)$", heading)}
 
 
+def _heading_words(heading: str) -> set[str]:
+    """A stage with its number is one word, so that no stage is taken for another, or for the whole assignment."""
+    return {word.replace(" ", "") for word in re.findall(r"stage ?\d+|[a-z]+", heading.lower())}
+
+
 def _name_columns(header: list[str]) -> tuple[list[int], list[int]]:
     """Returns the columns of whole names, and those of a name's parts. Beside a single part, "Name" is the other."""
     whole, parts = _columns(header, NAME_HEADINGS[0]), _columns(header, *NAME_HEADINGS[1:])
@@ -147,17 +152,20 @@ class Roster:
         name = self.name_of(student)
         return student if name in ("", student) else f"{student} ({name})"
 
-    def columns(self, assignments: list[str]) -> dict[str, Column]:
-        """An import overwrites marks, so an existing column is used only if it alone names the assignment."""
-        if len(assignments) == len({Column("", maximum).points for maximum in self._maximums}) == 1:
-            return {assignments[0]: Column(assignments[0], min(self._maximums))}
-        columns = {}
-        for name in assignments:
-            found = [column for column in self._assignments.values()
-                     if set(re.findall("[a-z]+", column.heading.lower())).intersection(assignments) == {name}]
+    def columns(self, items: dict[str, float]) -> dict[str, Column]:
+        """Takes the names of what was marked, with their points.
+
+        An import overwrites marks, so an existing column is used only if its heading names that item and no other.
+        """
+        if len(items) == len({Column("", maximum).points for maximum in self._maximums}) == 1:
+            return {name: Column(name, min(self._maximums)) for name in items}
+        columns, known = {}, set[str]().union(*map(_heading_words, items))
+        for name, points in items.items():
+            found = [column for column in self._assignments.values() if _heading_words(name) ==
+                     {word for word in _heading_words(column.heading) if word in known or word[-1].isdigit()}]
             # A new column with the title of an existing one would be imported over that one.
             found = [column for column in found if column.heading.rpartition(" (")[0] == name] or found
-            columns[name] = found[0] if len(found) == 1 else Column(name)
+            columns[name] = found[0] if len(found) == 1 else Column(name, f"{points:g}")
         return columns
 
     def with_id(self, text: str) -> set[str]:

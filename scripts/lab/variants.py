@@ -23,6 +23,7 @@ class Edit:
 class Mistake:
     name: str
     says: str = ""
+    rule: str = ""  # a quotation from the handout
     kind: str = ""  # one of CLASSES, or "" if the mistake states no class
     also: list[str] = field(default_factory=list)   # checks that find the mistake alone, with its class
     fails: list[str] = field(default_factory=list)  # checks that find the mistake alone, with any class
@@ -57,6 +58,8 @@ def read_mistakes(path: Path) -> list[Mistake]:
             mistakes[-1].check = value
         elif mistakes and keyword == "student":
             mistakes[-1].student = value
+        elif mistakes and keyword == "rule":
+            mistakes[-1].rule = value
         elif mistakes and keyword == "says":
             mistakes[-1].says = value
         elif mistakes and keyword == "class" and value in CLASSES:
@@ -73,7 +76,7 @@ def read_mistakes(path: Path) -> list[Mistake]:
             mistakes[-1].edits[-1].new.append(line[1:])
         elif line.strip() and not line.startswith("#"):
             raise LabError(f"{path}:{number}: expected 'mistake:', 'says:', 'class: {'|'.join(CLASSES)}', "
-                           "'also:', 'fails:', 'check:', 'student:', '-' or '+'")
+                           "'also:', 'fails:', 'check:', 'rule:', 'student:', '-' or '+'")
         previous = line
     return mistakes
 

@@ -32,6 +32,10 @@ class Stage(enum.IntEnum):
     CONTRAST = 14
 
 
+# Each stage of dynamo is the work of one week, and earns its own points whatever happens in the others.
+WEEKLY_STAGES = (Stage.SERVER, Stage.HUB, Stage.RING, Stage.QUORUMS, Stage.HANDOFF, Stage.REPAIR)
+
+
 @dataclass(frozen=True)
 class Check:
     index: int
@@ -89,11 +93,11 @@ def parse_verdict(records: Records, output: str, cpu_seconds: float, ending: tup
         notes = "\n".join(text for keyword, text in records if keyword == "note")
         return Verdict("passed", notes, cpu_seconds=cpu_seconds, variant=found.get("variant", ""))
     if "failed" in found:
-        kind, message = "wrong_result", found.get("steps", "") + found["failed"]
+        kind, message = "wrong_result", found["failed"]
     else:
         kind, message = next((record for record in records if record[0] in ("crash", "cpu_limit")), ending)
     drawable = found.get("drawable") == "yes" and not kind.endswith("_limit")
-    return Verdict(kind, printable(message.splitlines()[:MESSAGE_LINES]),
+    return Verdict(kind, printable((found.get("steps", "") + message).splitlines()[:MESSAGE_LINES]),
                    printable(output.splitlines()[-OUTPUT_LINES:]), cpu_seconds, drawable,
                    found.get("hint", ""), found.get("unsafe", ""),
                    found.get("undrawn", "") if "failed" in found else "", found.get("variant", ""))

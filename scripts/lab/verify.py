@@ -40,15 +40,27 @@ def lazy_objection(grade: Grade) -> str:
 
 
 def incomplete_objection(grade: Grade) -> str:
-    """A rejected file would prove nothing about the checks."""
+    """A rejected file would prove nothing about the checks. With weekly stages, the finished ones may suffice to pass."""
+    is_enough = grade.complete if grade.is_weekly else grade.score >= PASS_SCORE
     failed = ", ".join(result.check.name for result in grade.failures) or "no check"
-    return grade.compile_error or (f"it scores {grade.score}, and fails {failed}" if grade.score >= PASS_SCORE else "")
+    return grade.compile_error or (f"it scores {grade.score}, and fails {failed}" if is_enough else "")
 
 
 def unproven_hints(checks: list[Check], mistakes: list[Mistake], first_failures: set[str]) -> list[str]:
     """Returns the checks that have a hint, but no mistake that shows that they notice what the hint describes."""
     proven = first_failures.union(*(mistake.also + mistake.fails for mistake in mistakes))
     return [check.name for check in checks if check.hint and check.name not in proven]
+
+
+def unguarded_rules(handout: str, mistakes: list[Mistake]) -> list[str]:
+    """Compares the mistakes' quotations with the rules, which are the list items and bold phrases before "## Reading"."""
+    text = re.sub(r"\n  ", " ", handout[handout.index("## The rules"):handout.index("## Reading")])
+    rules = [" ".join(rule.split()) for rule in re.findall(r"(?m)^- .*|\*\*[^*]+\*\*", text)]
+    plain = " ".join(text.replace("*", "").split())
+    return [*(f"no mistake breaks: {rule}" for rule in rules
+              if not any(mistake.rule and mistake.rule in rule.replace("*", "") for mistake in mistakes)),
+            *(f"{mistake.name} lacks a check, or a quotation from the handout" for mistake in mistakes
+              if not (mistake.check and mistake.rule and mistake.rule in plain))]
 
 
 def _first_failure(grade: Grade) -> str:
@@ -105,7 +117,8 @@ class _Verifier:
             with self._file(text) as source:
                 grade = grade_file(self._toolchain, source, options)
             score = f" (it scores {grade.score})" if show_scores else ""
-            yield f"the solution without {name}() does not pass{score}", incomplete_objection(grade)
+            verb = "loses points" if grade.is_weekly else "does not pass"
+            yield f"the solution without {name}() {verb}{score}", incomplete_objection(grade)
 
     def mistake(self, mistake: Mistake) -> Claims:
         subject = f"the mistake {mistake.name}"
@@ -155,6 +168,9 @@ def verify(assignment: Assignment, language: Language, toolchain: Toolchain, opt
     mistakes = read_mistakes(assignment.folder_of(language) / "mistakes.txt")
     yield (f"there are at least {MISTAKES_MIN[language]} typical mistakes",
            "" if len(mistakes) >= MISTAKES_MIN[language] else f"there are {len(mistakes)}")
+    if assignment.is_weekly:
+        yield ("a check and a mistake guard each rule of the handout",
+               "\n".join(unguarded_rules(assignment.handout.read_text(encoding="utf-8"), mistakes)))
     for mistake in mistakes:
         yield from verifier.mistake(mistake)
     if tests_checks:

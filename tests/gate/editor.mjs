@@ -374,6 +374,9 @@ await run({
             const seconds = Math.round(await cpuSeconds() - before);
             check(`the stage ${part} passes within 60 s of CPU time (${seconds} s)`, [await page.getAttribute('#score', 'class'), seconds <= 60], ['passed', true]);
         }
+        check('a stage has the points that the command line gives it', await page.textContent('#score'), 'Score of this stage: 20 of 20');
+        const [runtime, archive] = await downloaded('#runtime a');
+        check('the runtime downloads', [runtime, archive.includes('dynamo_api.py')], ['dynamo-run.pyz', true]);
         check('the picture shows that only the peers outlive n1', /n1 is down +0 % +0 % +100 %/.test(await page.getAttribute('#contrast img', 'alt')));
         await visit('dynamo');
         await page.locator('#part option[value=repair]').waitFor({ state: 'attached' });

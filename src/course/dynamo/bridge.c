@@ -9,6 +9,13 @@ enum student_class { CLASS_SERVER, CLASS_HUB, CLASS_PEER };
 BRIDGE_STRUCT(REQUEST, FIELD(call_request, id, NUMBER), FIELD(call_request, operation, NUMBER),
               FIELD(call_request, key, NUMBER), FIELD(call_request, value, NUMBER));
 
+/* A node that has raised an exception may not even exist, and the run ends after the current step anyway. */
+#define EVENT(function, ...)                           \
+    do {                                               \
+        if (!judge.violation)                          \
+            BRIDGE_EVENT(function, NULL, __VA_ARGS__); \
+    } while (0)
+
 static enum student_class class_of(const struct host *host)
 {
     if (rules.lesson >= RING)
@@ -19,31 +26,31 @@ static enum student_class class_of(const struct host *host)
 void program_start(struct host *host)
 {
     enum student_class chosen = class_of(host);
-    BRIDGE_EVENT("start", NULL, IN_MACHINE(host), IN(testbed.nodes, NUMBER), IN(chosen, NUMBER));
+    EVENT("start", IN_MACHINE(host), IN(testbed.nodes, NUMBER), IN(chosen, NUMBER));
 }
 
 void program_on_message(struct host *host, uint32_t from, struct bytes data)
 {
     (void)host;
-    BRIDGE_EVENT("on_message", NULL, IN(from, NUMBER), IN_BYTES(data.data, data.len));
+    EVENT("on_message", IN(from, NUMBER), IN_BYTES(data.data, data.len));
 }
 
 void program_on_timer(struct host *host, int timer)
 {
     (void)host;
-    BRIDGE_EVENT("on_timer", NULL, IN(timer, NUMBER));
+    EVENT("on_timer", IN(timer, NUMBER));
 }
 
 void program_on_request(struct host *host, const struct call_request *request)
 {
     (void)host;
-    BRIDGE_EVENT("on_request", NULL, IN(*request, REQUEST));
+    EVENT("on_request", IN(*request, REQUEST));
 }
 
 void program_on_members(struct host *host)
 {
     host_enter(host);
-    BRIDGE_EVENT("on_members", NULL, IN(testbed.nodes, NUMBER));
+    EVENT("on_members", IN(testbed.nodes, NUMBER));
     host_leave(host);
 }
 
@@ -51,7 +58,7 @@ uint32_t program_suspects(struct host *host)
 {
     uint32_t suspects = 0;
     host_enter(host);
-    BRIDGE_EVENT("suspects", NULL, IN(testbed.nodes, NUMBER), OUT(suspects, NUMBER));
+    EVENT("suspects", IN(testbed.nodes, NUMBER), OUT(suspects, NUMBER));
     host_leave(host);
     return suspects;
 }

@@ -1,14 +1,17 @@
 /* Measures one of the student's three designs. All get the same requests and the same faults, as far as they have the nodes.
  * Each note has a name and a number of hundredths; scripts/lab/contrast.py knows what the names mean. */
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "course/dynamo/rules.h"
 #include "course/harness/check.h"
 #include "course/testbed/assignment.h"
+#include "course/testbed/timeline.h"
 
 #define NODES       6u
 #define LARGE_NODES 12u
+#define KINDS_MAX   99u
 #define NEAR_SIDE   (N1 | N2 | N3) /* of a network partition */
 #define KEYS        60u            /* Each half of a network partition gets half of them. */
 
@@ -152,8 +155,35 @@ static void measure_load(enum lesson lesson, uint32_t nodes)
     testbed_deinit();
 }
 
+/* A label may go on with a key or a number. Its kind is its first word, in any script. */
+static struct bytes kind_of(const struct mark *send)
+{
+    size_t length = 0;
+    for (const char *c = send->text; isalpha((unsigned char)*c) || *c == '_' || *c == '-' || *c & 0x80; c++)
+        length++;
+    return bytes_of(send->text, length);
+}
+
+static void note_kinds_of_message(void)
+{
+    struct bytes kinds[KINDS_MAX];
+    uint32_t kind_count = 0, mark_count;
+    const struct mark *marks = timeline_marks(&mark_count);
+    for (uint32_t i = 0; i < mark_count && kind_count < KINDS_MAX; i++) {
+        if (marks[i].type != MARK_SEND)
+            continue;
+        kinds[kind_count] = kind_of(&marks[i]);
+        uint32_t first = 0;
+        while (!bytes_eq(kinds[first], kinds[kind_count]))
+            first++;
+        kind_count += first == kind_count;
+    }
+    note("kinds", kind_count, 1);
+}
+
 void measure_design(enum lesson lesson)
 {
+    timeline_enable();
     measure_load(lesson, NODES);
     measure_load(lesson, LARGE_NODES);
     begin(lesson, NODES);
@@ -166,5 +196,6 @@ void measure_design(enum lesson lesson)
     measure_consistency();
     measure_partition();
     measure_lost_disks();
+    note_kinds_of_message();
     testbed_deinit();
 }

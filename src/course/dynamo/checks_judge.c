@@ -3,6 +3,7 @@
  * A get may return any put that is not superseded. A put is superseded by one that began after its acknowledgement, and that
  * was itself acknowledged outside disorder before the get began. A put without an answer may thus take effect at any time. */
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "course/dynamo/hints.h"
 #include "course/dynamo/rules.h"
@@ -31,7 +32,7 @@ void rules_begin(const struct script *script)
 uint32_t blame(enum violation violation, const char *hint, const struct call *culprit)
 {
     if (!judge.violation) {
-        rules.hint = hint;
+        snprintf(rules.hint, sizeof rules.hint, "%s", hint);
         rules.culprit = culprit;
     }
     return violation;
@@ -85,11 +86,6 @@ bool outage_is_disorder(void)
 
 /* ---- The answers */
 
-static struct call_facts *facts_of(const struct call *call)
-{
-    return &rules.facts[call - judge.calls];
-}
-
 static void note_faults(const struct call *call)
 {
     outage_observe();
@@ -100,7 +96,7 @@ static void note_faults(const struct call *call)
 void rules_on_call(const struct call *call)
 {
     note_faults(call);
-    facts_of(call)->restarts = testbed.restarts;
+    facts_of(call)->chronicle = chronicle_now();
     if (call->request.operation == CALL_PUT)
         rules.last_put_us = call->began_us;
 }
@@ -121,50 +117,16 @@ static bool supersedes(const struct call *newer, const struct call *older)
     return !older || (precedes(older, newer) && !facts_of(newer)->in_disorder);
 }
 
-static bool was_written_in_disorder(const struct call *get)
+static uint32_t blame_get(enum violation violation, const struct call *get, const struct call *other_put)
 {
-    calls_each (put) {
-        if (is_of(put, CALL_PUT, get) && facts_of(put)->in_disorder)
-            return true;
-    }
-    return false;
-}
-
-static bool was_written_without_a_node(const struct call *get)
-{
-    calls_each (put) {
-        if (is_of(put, CALL_PUT, get) && facts_of(put)->down)
-            return true;
-    }
-    return false;
-}
-
-static const char *hint_for_missed(const struct call *get, const struct call *put)
-{
-    if (rules.lesson >= QUORUMS && testbed.restarts && was_written_without_a_node(get))
-        return MISSED_PUT_HINT;
-    if (testbed.restarts > facts_of(put)->restarts)
-        return CRASH_HINT;
-    if (rules.lesson >= QUORUMS && facts_of(get)->source)
-        return VERSION_HINT;
-    if (facts_of(get)->down)
-        return DEAD_OWNER_HINT;
-    if (rules.lesson == ONE_SERVER)
-        return STORE_HINT;
-    return rules.lesson >= RING && facts_of(get)->source ? VERSION_HINT : PLACEMENT_HINT;
-}
-
-/* After some events, a wrong answer more likely shows a missing mechanism than a broken one. */
-static uint32_t blame_get(const struct call *get, enum violation violation, const char *hint)
-{
-    if (rules.wipes)
-        return blame(NOT_REFILLED, REFILL_HINT, get);
-    if (rules.joins)
-        return blame(NOT_MOVED, MOVE_HINT, get);
-    if (rules.lesson >= HANDOFF && was_written_in_disorder(get))
-        return blame(NOT_HANDED_OFF, violation == DISAGREEMENT ? HANDOFF_HINT " " TIE_HINT : HANDOFF_HINT,
-                     get);
-    return blame(violation, hint, get);
+    struct buf hint = {0};
+    if (violation == STALE_READ)
+        hint_at_stale_read(get, other_put, &hint);
+    else
+        hint_at_disagreement(get, other_put, &hint);
+    blame(violation, (const char *)hint.data, get);
+    buf_deinit(&hint);
+    return violation;
 }
 
 /* `witnesses` ends with NULL. */
@@ -199,7 +161,7 @@ static void check_freshness(const struct call *get)
     }
     if (!missed)
         return;
-    uint32_t violation = blame_get(get, STALE_READ, hint_for_missed(get, missed));
+    uint32_t violation = blame_get(STALE_READ, get, missed);
     if (source)
         FAIL_BY(violation, "A get has returned a value that a later put had replaced.", source, missed, get);
     else
@@ -218,7 +180,7 @@ static void check_agreement(const struct call *get)
         const struct call *theirs = facts_of(other)->source;
         if (mine && theirs && theirs != mine && is_of(other, CALL_GET, get) &&
             has_chosen_among(get, mine, theirs) && has_chosen_among(other, mine, theirs)) {
-            FAIL_BY(blame_get(get, DISAGREEMENT, TIE_HINT), "Two gets disagree on which of two puts has won.",
+            FAIL_BY(blame_get(DISAGREEMENT, get, theirs), "Two gets disagree on which of two puts has won.",
                     theirs, mine, other, get);
             return;
         }

@@ -22,13 +22,18 @@ const char *rules_pattern(const struct script_step *step)
     case RIVAL_PUTS:
         return is_one_key ? "Send three puts of $r at once, two of them to the same node."
                           : "Send three puts of each of $r at once, two of them to the same node.";
+    case OVERLAP:
+        return is_one_key ? "Send six overlapping gets and puts of $r to $w, within 6 ms."
+                          : "Send six overlapping gets and puts of each of $r to one node, within 6 ms.";
     case POLL:
         return is_one_key ? "Send a get of $r to every running node."
                           : "Send gets of $r to every running node.";
     case EXPECT_SHARE: return "Send gets of $r, and expect answers to most of them.";
     case POWER_CUT:
         return "Send a put of $r to $w, and crash all nodes at the moment of its acknowledgement.";
-    case CUT_LINKS: return "Cut the link between $w and $p.";
+    case CUT_LINKS:
+        return is_one_node ? "Cut the link between $w and $p."
+                           : "Cut the links between the group $w and the group $p.";
     case SETTLE:
         return hosts_down() || rules.outage.link_changes
                    ? "End all faults, and let the cluster settle for 10 s."
@@ -46,13 +51,15 @@ struct explanation rules_explain(void)
     switch (judge.violation) {
     case TOO_MANY_MESSAGES:
         return (struct explanation){
-            NULL, "If every message causes another one, an exchange never ends. Answer only "
+            NULL, "Perhaps every message causes another one, so that an exchange never ends. Answer only "
                   "questions, and repeat a message only from a timer."};
     case BROKEN_CONTRACT:
         return (struct explanation){NULL, "dynamo_api.py states the rules of each method of env."};
+    case RAISED: return (struct explanation){NULL, NULL};
     case INVENTED_VALUE: return (struct explanation){"the integrity of values", rules.hint};
     case STALE_READ: return (struct explanation){"the freshness of gets", rules.hint};
     case DISAGREEMENT: return (struct explanation){"agreement among the replicas", rules.hint};
+    case ONE_DISK: return (struct explanation){"the durability of puts", rules.hint};
     default: return (struct explanation){NULL, rules.hint};
     }
 }
@@ -91,11 +98,21 @@ static bool narrow_around(struct shrinking *shrinking, uint32_t key)
     return is_narrowed;
 }
 
+/* An exception belongs to no request, but a pending one has most likely led to it. */
+static const struct call *suspected_call(void)
+{
+    for (uint32_t i = judge.call_count; judge.violation == RAISED && i-- > 0;)
+        if (judge.calls[i].state == CALL_PENDING)
+            return &judge.calls[i];
+    return rules.culprit;
+}
+
 /* Narrowing comes first, because it makes all further runs cheap. */
 void rules_shrink(struct script *script)
 {
     struct shrinking shrinking = shrinking_begin(script, SHRINK_EVENTS_MAX + testbed.events);
-    uint32_t key = rules.culprit ? rules.culprit->request.key : KEYS_MAX;
+    const struct call *culprit = suspected_call();
+    uint32_t key = culprit ? culprit->request.key : KEYS_MAX;
     bool is_narrowed = key == KEYS_MAX || narrow_around(&shrinking, key);
     shrinking_remove_steps(&shrinking);
     if (!is_narrowed)

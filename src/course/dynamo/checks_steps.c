@@ -8,6 +8,8 @@
 #include "sim/explain/journal.h"
 
 #define DRAIN_MS        10u /* Messages to a node that is down so long are lost. */
+#define WAVES           3u
+#define WAVE_MS         3u /* about half of a round of messages */
 #define SUSPECT_POLLS   10u
 #define SUSPECT_POLL_MS 500u
 
@@ -40,9 +42,15 @@ void rules_resolve(struct script_step *step)
         step->who = NODE(choose_entrance(step, step->key, 0)->id);
 }
 
-static void send_for_key(const struct script_step *step, uint32_t key)
+static void send_for_key(const struct script_step *step, uint32_t key, uint32_t wave)
 {
     switch (step->verb) {
+    case OVERLAP:
+        for (uint32_t i = 0; i < 2 && entrances_of(step); i++) {
+            bool is_put = hash64_mix((uint64_t)step->salt << 32 | key << 8 | wave << 1 | i) % 2;
+            judge_call(choose_entrance(step, key, 0), is_put ? CALL_PUT : CALL_GET, key);
+        }
+        break;
     case POLL:
         hosts_each (host, step->who)
             judge_call(host, CALL_GET, key);
@@ -61,9 +69,13 @@ static void send_for_key(const struct script_step *step, uint32_t key)
 static uint32_t exchange(const struct script_step *step)
 {
     uint32_t first = judge.call_count;
-    for (uint32_t key = step->key; key < step->key + step->amount && entrances_of(step) && !judge.violation;
-         key++)
-        send_for_key(step, key);
+    for (uint32_t wave = 0; wave < (step->verb == OVERLAP ? WAVES : 1); wave++) {
+        if (wave)
+            testbed_run(NULL, NULL, WAVE_MS);
+        for (uint32_t key = step->key;
+             key < step->key + step->amount && entrances_of(step) && !judge.violation; key++)
+            send_for_key(step, key, wave);
+    }
     uint64_t deadline_us = testbed.sim->now_us + ANSWER_MS * US_PER_MS;
     for (uint32_t i = first; i < judge.call_count && testbed.sim->now_us < deadline_us; i++)
         testbed_run(call_is_answered, &judge.calls[i],
@@ -147,7 +159,7 @@ static void join(void)
 {
     settle();
     uint32_t members = all_hosts();
-    rules.joins++;
+    rules.chronicle.joins++;
     timeline_landmark(testbed_add_host()->id, SKETCH_UP, "joins");
     hosts_each (host, members)
         program_on_members(host);
@@ -158,8 +170,8 @@ static void wipe(uint32_t victims)
 {
     KV_ASSERT(__builtin_popcount(victims) <= 2);
     settle();
-    rules.wipes++;
     hosts_each (host, victims) {
+        rules.chronicle.wipes++;
         host_crash(host);
         host_disk_wipe(host);
     }
@@ -216,11 +228,15 @@ static void expect_suspects(void)
 void rules_perform(const struct script *script, const struct script_step *step, struct buf *narration)
 {
     (void)script, (void)narration;
-    rules.outage.link_changes += step->verb == SPLIT || step->verb == ISOLATE || step->verb == CUT_LINKS;
+    if (step->verb == SPLIT || step->verb == ISOLATE || step->verb == CUT_LINKS) {
+        rules.outage.link_changes++;
+        rules.chronicle.cuts++;
+    }
     switch (step->verb) {
     case PUTS:
     case GETS:
     case RIVAL_PUTS:
+    case OVERLAP:
     case POLL:
     case EXPECT_SHARE:
     case POWER_CUT: perform_requests(step); break;

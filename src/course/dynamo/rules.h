@@ -4,7 +4,8 @@
  * cannot order puts. The rules therefore demand fresh reads only outside *disorder*, which begins when a link is cut or a
  * second node fails, and ends once the cluster has been whole for SETTLE_MS.
  *
- * checks_judge.c judges the answers, checks_steps.c carries out the steps, and checks_report.c explains a failure. */
+ * checks_judge.c judges the answers, checks_steps.c carries out the steps, and checks_hints.c and checks_report.c explain a
+ * failure. */
 #ifndef COURSE_DYNAMO_RULES_H
 #define COURSE_DYNAMO_RULES_H
 
@@ -24,17 +25,14 @@
 enum lesson { ONE_SERVER = 1, HUB, RING, QUORUMS, HANDOFF, REPAIR };
 
 enum violation {
-    /* These three violate safety. */
+    /* These four violate safety. */
     INVENTED_VALUE = FIRST_OWN_VIOLATION,
     STALE_READ,
     DISAGREEMENT,
-    /* The others are what the solution of an earlier stage does, so they cost only their own check. */
+    ONE_DISK,
+    /* The others are failures to make progress, so they cost only their own check. */
     NO_ANSWER,
     SHARE_TOO_LARGE,
-    NOT_MOVED,
-    ONE_DISK,
-    NOT_HANDED_OFF,
-    NOT_REFILLED,
     FALSE_SUSPICION,
     MISSED_DEATH,
 };
@@ -45,6 +43,7 @@ enum {
     PUTS = FIRST_OWN_VERB,
     GETS,
     RIVAL_PUTS,   /* three for each key, two of them to the same node */
+    OVERLAP,      /* gets and puts of each key at one node, in waves that meet each other's rounds */
     POLL,         /* gets at each running node of `who` */
     EXPECT_SHARE, /* gets, of which one death may cost SHARE_PERCENT */
     POWER_CUT,    /* puts, and a crash of all nodes at the moment of the last acknowledgement */
@@ -64,10 +63,17 @@ struct outage {
     uint64_t last_seen_us;
 };
 
+/* How often each event has happened in a run. */
+struct chronicle {
+    uint64_t restarts;
+    uint32_t cuts, joins;
+    uint32_t wipes; /* Each one also counts as a restart. */
+};
+
 /* The circumstances of a call, from its beginning to its answer. */
 struct call_facts {
-    uint32_t down; /* the nodes that were */
-    uint64_t restarts;
+    uint32_t down;              /* the nodes that were */
+    struct chronicle chronicle; /* at its beginning */
     bool in_disorder;
     const struct call *source; /* of an answered get: the put whose value it has returned, or NULL for 0 */
 };
@@ -77,14 +83,26 @@ struct rules {
     bool only_measures; /* Missing and stale answers are no violations. */
     struct outage outage;
     uint64_t last_put_us;
-    uint32_t joins, wipes;
+    struct chronicle chronicle; /* The testbed counts the restarts, so read this through chronicle_now(). */
     struct call_facts facts[JUDGE_CALLS_MAX];
     /* Of the violation: */
-    const char *hint;
+    char hint[1536];
     const struct call *culprit; /* may be NULL */
 };
 
 extern struct rules rules;
+
+static inline struct call_facts *facts_of(const struct call *call)
+{
+    return &rules.facts[call - judge.calls];
+}
+
+static inline struct chronicle chronicle_now(void)
+{
+    struct chronicle now = rules.chronicle;
+    now.restarts = testbed.restarts;
+    return now;
+}
 
 /* Brings rules.outage up to date. It must be called before a fault ends, and after a fault has begun. */
 void outage_observe(void);
@@ -97,6 +115,10 @@ uint32_t hosts_reached(const struct host *host);
 
 /* Records the hint and the culprit, and returns the violation for judge_fail(). */
 uint32_t blame(enum violation violation, const char *hint, const struct call *culprit);
+
+/* These write the hint for a get that has missed a put, or that has preferred its source to a put that another get returned. */
+void hint_at_stale_read(const struct call *get, const struct call *missed, struct buf *out);
+void hint_at_disagreement(const struct call *get, const struct call *rival, struct buf *out);
 
 /* The events that only a Peer has, in bridge.c. */
 void program_on_members(struct host *host);

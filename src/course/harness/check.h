@@ -67,6 +67,9 @@ void check_unsafe(const char *property);
 #define CHECK_SAFETY(condition, property, ...) \
     ((condition) ? (void)0 : (check_unsafe(property), check_fail(__VA_ARGS__)))
 
+/* Classes the failure that follows as a crash of the student's code, whose message is the cause and needs no hint. */
+void check_crashed(void);
+
 enum check_verdict { CHECK_PASSES, CHECK_FAILS, CHECK_VIOLATES_SAFETY };
 
 /* Runs a part of a check on trial: a failure ends only that part, and is not reported. The part must own no resources,

@@ -39,6 +39,7 @@ static struct {
     const char *student, *diagram_path;
     const struct check *check;
     const char *hint, *violated; /* of the coming failure; either may be NULL */
+    bool crashed;                /* The coming failure is a crash. */
     bool on_trial;               /* inside check_try() */
     struct bytes key;
     const struct bytes *subject; /* for trial_end_by_contract() */
@@ -98,7 +99,7 @@ void check_fail(const char *format, ...)
     if (runner.hint)
         record("hint", "%s", runner.hint);
     record("steps", "%s", check_steps_text());
-    record("failed", "%s", message);
+    record(runner.crashed ? "crash" : "failed", "%s", message);
     if (sketch_is_empty())
         sketch_call(message);
     if (!sketch_is_empty()) {
@@ -117,6 +118,11 @@ void check_hint(const char *hint)
 void check_unsafe(const char *property)
 {
     runner.violated = property;
+}
+
+void check_crashed(void)
+{
+    runner.crashed = true;
 }
 
 static enum check_verdict end_trial(enum check_verdict verdict)

@@ -1,5 +1,7 @@
 #include "course/testbed/bridge.h"
 
+#include "course/testbed/judge.h"
+
 /* src/course/bridge/python/bridge_testbed.py has the same list. */
 enum env_call {
     SEND,
@@ -11,13 +13,14 @@ enum env_call {
     REPLY,
     REFUSE,
     NOTE,
+    RAISE,
     OWN
 };
 
 /* Every effect has the same five values, of which it ignores those that it does not need. */
 static void perform_effect(own_effect *own)
 {
-    enum env_call effect = (enum env_call)bridge_take_number("effect", own ? OWN : NOTE);
+    enum env_call effect = (enum env_call)bridge_take_number("effect", own ? OWN : RAISE);
     uint64_t first = bridge_take_number("first argument", effect < REPLY ? INT32_MAX : UINT64_MAX);
     uint64_t second = bridge_take_number("second argument", UINT64_MAX);
     struct bytes data = bridge_take_bytes();
@@ -32,6 +35,7 @@ static void perform_effect(own_effect *own)
     case REPLY: env_reply(first, second); break;
     case REFUSE: env_refuse(first); break;
     case NOTE: env_note("%s", text); break;
+    case RAISE: judge_raise(text); break;
     case OWN:
         KV_ASSERT(own);
         own(first, second);

@@ -34,6 +34,14 @@ void judge_fail(uint32_t violation, const char *format, ...)
     va_end(args);
 }
 
+void judge_raise(const char *traceback)
+{
+    const struct host *host = host_calling(__func__);
+    timeline_landmark(host->id, SKETCH_DOWN, "raises %.*s", (int)strcspn(traceback, ".\n"), traceback);
+    judge_fail(RAISED, "n%u raised an exception at %" PRIu64 " ms.\n%s", host->id,
+               testbed.sim->now_us / US_PER_MS, traceback);
+}
+
 struct phrase call_describe(const struct call *call)
 {
     struct phrase phrase;

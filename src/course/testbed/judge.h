@@ -8,7 +8,7 @@
 #define JUDGE_CALLS_MAX 2000u
 
 /* An assignment numbers its own violations from FIRST_OWN_VIOLATION. */
-enum { NO_VIOLATION, TOO_MANY_MESSAGES, BROKEN_CONTRACT, FIRST_OWN_VIOLATION };
+enum { NO_VIOLATION, TOO_MANY_MESSAGES, BROKEN_CONTRACT, RAISED, FIRST_OWN_VIOLATION };
 
 enum call_operation { CALL_GET, CALL_PUT };
 enum call_state { CALL_PENDING, CALL_SUCCEEDED, CALL_REFUSED };
@@ -32,7 +32,7 @@ struct call {
 
 struct judge {
     uint32_t violation; /* the first one */
-    char evidence[1024];
+    char evidence[4096];
     struct call calls[JUDGE_CALLS_MAX];
     uint32_t call_count, puts;
     uint64_t counter;
@@ -45,6 +45,9 @@ void judge_init(void);
 
 /* Records a violation, unless the run has one already. The evidence consists of whole sentences. */
 void judge_fail(uint32_t violation, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* The running host has raised an exception. The run is then shrunk and drawn like any other failing run. */
+void judge_raise(const char *traceback);
 
 /* Sends a request. Every put has a value of its own. A host that is down refuses the request. */
 const struct call *judge_call(struct host *host, enum call_operation operation, uint32_t key);

@@ -13,6 +13,8 @@ void script_fail(void)
     if (explanation.hint)
         check_hint(explanation.hint);
     check_unsafe(explanation.property);
+    if (judge.violation == RAISED)
+        check_crashed();
     check_fail("%s", judge.evidence);
 }
 

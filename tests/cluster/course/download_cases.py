@@ -10,6 +10,7 @@ import similar
 from assignment import TOP, LabError, all_assignments
 from classroom import read_class
 from grade import Grade
+from gradebook import Item
 from roster import Roster
 
 START = (TOP / "src/course/raft/start.c").read_text()
@@ -86,9 +87,9 @@ def test_canvas():
     equals("Canvas: the import has its columns, unchanged ids and no formula",
            ["Student,ID,SIS User ID,SIS Login ID,Section,raft", "Points Possible,,,,,100",
             '"One, Student",1001,007,s1,A,100', '"\'=Two, Student",1002,008,s2,A,100'],
-           gradebook.import_csv(grades, {"raft": 1}, room.roster).splitlines())
+           gradebook.import_csv(grades, [Item("raft", 1)], room.roster).splitlines())
     notes = {"": room.strays, **{student: submission.notes for student, submission in room.submissions.items()}}
-    book = gradebook.gradebook_csv(grades, {"raft": 1}, room.roster, notes)
+    book = gradebook.gradebook_csv(grades, [Item("raft", 1)], room.roster, notes)
     for note in "chose raft-1.py over raft.c; raft: late", "skipped text.html", "not in the roster", "skipped notes":
         equals(f"the gradebook notes: {note}", True, note in book)
 
@@ -133,26 +134,26 @@ def test_nobody_is_guessed():
 def test_import():
     export = ('Student,ID,Section,ring (1),ring quiz (2),Lab: raft (3)\nPoints Possible,,,10,5,"{}"\n'
               'A,1,S,3,,"{}"\nB,2,S,8.50,,\n')
-    grades, weights = {"1": {"ring": Grade()}, "2": {"raft": Grade()}}, {"ring": 1, "raft": 1}
+    grades, items = {"1": {"ring": Grade()}, "2": {"raft": Grade()}}, [Item("ring", 1), Item("raft", 1)]
     files = {"a_1_1_ring.c": "x", "b_2_2_raft.c": "x"}
     for mark in "19.00", "0", "EX", "-1.50", "":
         equals(f"an ungraded cell keeps the mark '{mark}'", [f"A,1,S,10,{mark}", "B,2,S,8.50,20"],
-               gradebook.import_csv(grades, weights, roster_of(export.format(20, mark))).splitlines()[2:])
+               gradebook.import_csv(grades, items, roster_of(export.format(20, mark))).splitlines()[2:])
     for mark, cell, changes in ("EX", "EX", []), ("", "20", []), ("20.00", "20", []), ("7", "20", ["1 (A): 7 to 20"]):
         regraded, roster = {"1": {"raft": Grade()}, "2": {}}, roster_of(export.format(20, mark))
         equals(f"a grade turns the mark '{mark}' into {cell}, and a change is reported", (f"A,1,S,3,{cell}", changes),
-               (gradebook.import_csv(regraded, weights, roster).splitlines()[2],
-                gradebook.changed_marks(regraded, weights, roster).get("Lab: raft (3)", [])))
+               (gradebook.import_csv(regraded, items, roster).splitlines()[2],
+                gradebook.changed_marks(regraded, items, roster).get("Lab: raft (3)", [])))
     for points in "1,000", "20 pts", "0.00", "":
         room = read(files, export.format(points, 7))
         equals(f"the maximum '{points}' is reported, and its column is omitted",
                (["Student,ID,Section,ring (1)", "Points Possible,,,10", "A,1,S,10"], True),
-               (gradebook.import_csv(grades, weights, room.roster).splitlines(),
-                f"'{points}' cannot be read" in room.import_remarks(list(weights))[1]))
+               (gradebook.import_csv(grades, items, room.roster).splitlines(),
+                f"'{points}' cannot be read" in room.import_remarks(items)[1]))
     for text in "Student,ID,Section,ring (1)\nA,1,S,", "Email,Maximum Grade\na,Pass":
-        equals("no other unknown maximum is taken for 100", 0, roster_of(text).columns(["ring"])["ring"].points)
+        equals("no other unknown maximum is taken for 100", 0, roster_of(text).columns({"ring": 100})["ring"].points)
     equals("without the old marks, empty cells are reported", True,
-           "can erase marks" in read(files, "ID,Name\n1,A\n2,B").import_remarks(list(weights))[-1])
+           "can erase marks" in read(files, "ID,Name\n1,A\n2,B").import_remarks(items)[-1])
 
 
 def test_korean_names():
@@ -251,19 +252,19 @@ def test_messages():
                 CANVAS.replace("Quiz", "Lab 1: Ring"))
     equals("only a doubtful mark causes a warning", [0, 0, 1], [len(s.warnings) for s in room.submissions.values()])
     equals("a report names the skipped file", True,
-           "skipped &lt;b&gt;.pdf" in gradebook.report_html("", {}, {"ring": 1}, room.submissions["1003"].skipped))
-    rows = gradebook.import_csv({"1001": {"ring": Grade()}, "1002": {}, "1003": {}}, {"ring": 1}, room.roster)
+           "skipped &lt;b&gt;.pdf" in gradebook.report_html("", {}, [Item("ring", 1)], room.submissions["1003"].skipped))
+    rows = gradebook.import_csv({"1001": {"ring": Grade()}, "1002": {}, "1003": {}}, [Item("ring", 1)], room.roster)
     equals("the import has Canvas's column and points", ["Lab 1: Ring (9)", "10", "10"],
            [row.rpartition(",")[2] for row in rows.splitlines()])
     twice = roster_of(CANVAS.replace("Quiz", "Ring"), CANVAS.replace("Quiz", "Ring quiz"))
-    equals("a doubtful column is not overwritten", "ring", twice.columns(["ring"])["ring"].heading)
-    equals("omitted students are named", True, "1003 (Three, Student)" in room.import_remarks(["ring"])[1])
+    equals("a doubtful column is not overwritten", "ring", twice.columns({"ring": 100})["ring"].heading)
+    equals("omitted students are named", True, "1003 (Three, Student)" in room.import_remarks([Item("ring", 1)])[1])
     equals("near copies have names", '"ring","1001","1002",90,"One, Student","\'=Two, Student"',
            gradebook.similar_csv([similar.NearCopy("ring", "1001", "1002", 90)], room.roster).splitlines()[1])
     files = {"A B_7_assignsubmission_file/ring.c": "x"}
     room = read(files, "Identifier;Full name;Email;Status;Maximum Grade\nParticipant 7;A B;a;Sent - 2 days late;20,00")
     equals("a worksheet has lateness and points", (["ring: late"], 20),
-           (room.submissions["a"].notes, room.roster.columns(["ring"])["ring"].points))
+           (room.submissions["a"].notes, room.roster.columns({"ring": 100})["ring"].points))
     equals("German headings give names", "A B", roster_of("Vorname,Nachname,ID\nA,B,a").name_of("a"))
     for roster in "ID,Name,Surname\na,A,B", "ID,이름,Name\na,가,B A", "ID,Name,Name\na,C,A B":
         equals(f"the name is found under {roster.split()[0]!a}", {"a": "x"}, texts(read(files, roster)))

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Both references of the assignment dynamo score 100 under 200 seeds with KV_LONG=1, and otherwise under 2.
+# Four correct stores for the assignment dynamo score 100 under 50 seeds with KV_LONG=1, and otherwise under 2.
 # modes: none
 # long
 # time-limit: 14400
@@ -8,7 +8,11 @@
 
 BUILD=$(realpath --relative-to="$TOP" "$KV_BIN/..")
 REFERENCES=("$TOP/src/course/dynamo/python/solution.py" "$TOP/tests/cluster/course/dynamo/second_solution.py")
-[ -n "${KV_LONG:-}" ] && seeds=200 || seeds=2
+for design in append_only forwarding; do
+    grep -hv '^from solution import' "${REFERENCES[0]}" "$TOP/tests/cluster/course/dynamo/$design.py" >"$TMP/$design.py"
+    REFERENCES+=("$TMP/$design.py")
+done
+[ -n "${KV_LONG:-}" ] && seeds=50 || seeds=2
 for reference in "${REFERENCES[@]}"; do
     for ((first = 1; first <= seeds; first += 2)); do
         tap env PYTHONPATH="$TOP/scripts/lab" python3 -B "$TOP/tests/cluster/course/dynamo_seeds.py" "$BUILD" "$reference" "$first" $((first + 1))

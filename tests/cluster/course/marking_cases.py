@@ -3,16 +3,19 @@ from __future__ import annotations
 
 import re
 import sys
+from dataclasses import replace
 
-from assignment import TOP, Language
+from assignment import TOP, Language, find_assignment
 from bridge import Session
+from code_size import lines_of_code
 from grade import Grade, Options, Stop, run_checks
-from gradebook import gradescope_json
+from gradebook import Item, gradebook_csv, gradescope_json, import_csv, notes
 from portability import newer_syntax
 from report import remarks
-from variants import Mistake, without_each_function
+from roster import Roster
+from variants import Mistake, read_mistakes, without_each_function
 from verdict import Check, Stage, Verdict
-from verify import incomplete_objection, lazy_objection, unproven_hints
+from verify import incomplete_objection, lazy_objection, unguarded_rules, unproven_hints
 
 VERDICTS = {"+": Verdict("passed", ""), "-": Verdict("wrong_result", ""), "c": Verdict("crash", "a crash"),
             "!": Verdict("wrong_result", "", violated="agreement")}
@@ -44,7 +47,7 @@ class ScriptedRunner:
 
 def graded(script: str, options: Options = Options()) -> Grade:
     grade = Grade()
-    run_checks(ScriptedRunner(script), options, grade, lambda stage: None)
+    run_checks(ScriptedRunner(script), "", options, grade, lambda grade, stage: None)
     return grade
 
 
@@ -71,6 +74,59 @@ def test_milestones() -> None:
     equals("the cap for unsafe code applies after the halving", [40, 38],
            [graded(f"+1+2{last}3+ + ++++! +").score for last in "+-"])
     equals("a part of an assignment is scored by its points", 67, graded("+1+2-3").score)
+
+
+def weekly(stages: str, *chosen: int) -> Grade:
+    return graded(" " * Stage.SERVER + stages, Options(stages=chosen))
+
+
+def test_weekly_stages() -> None:
+    equals("five finished stages pass", 80, weekly("+ + + + + -").score)
+    equals("a stage earns its points without the stage before it", 90, weekly("+ - + + + +").score)
+    unsafe = weekly("+ + + ++++! + +")
+    equals("a violation of safety caps its own stage, and no other", (88, [10, 10, 20, 8, 20, 20]),
+           (unsafe.score, [stage.points for stage in unsafe.stages]))
+    equals("the report and the gradebook name that stage", (True, ["stage 4 violates safety"]),
+           ("stage 4 earns at most 8 points" in remarks(unsafe)[0], notes(unsafe)))
+    ahead = weekly("+ + + - ! c")
+    equals("neither speaks of the stages that the student has not reached", ([], []), (remarks(ahead), notes(ahead)))
+    equals("chosen stages keep their points", [(10, 10), (20, 30), (8, 20)],
+           [weekly("+ + +- ++++! - -", *chosen).mark for chosen in ((1,), (2, 3), (4,))])
+    equals("so they do in Gradescope", 10, gradescope_json(weekly("+ - - - - -", 1), [])["score"])
+
+
+def test_stage_columns() -> None:
+    students = {"7": {"dynamo": weekly("+ + +- ! - -", 2, 3)}, "8": {}}
+    items = [Item.of_stage("dynamo", stage) for stage in (2, 3)]
+    equals("the gradebook has a column for each chosen stage",
+           ['"student","dynamo stage 2","dynamo stage 3","total","notes"', '"7",10,10,66.7,""',
+            '"8",0,0,0.0,"dynamo: missing"'],
+           gradebook_csv(students, items, Roster(), {"7": [], "8": []})[1:].splitlines())
+    roster = Roster()
+    roster.read(b"Student,ID,Section,Dynamo (1),Dynamo stage 1 (2),Dynamo: Stage 3 (3),Stage 2 of Raft (4)\n"
+                b"Points Possible,,,100,10,5,10\nA,7,,,9,,\n")
+    equals("an import fills only the column of that stage, or a new one",
+           ["Student,ID,Section,dynamo stage 2,Dynamo: Stage 3 (3)", "Points Possible,,,10,5", "A,7,,10,2.5"],
+           import_csv(students, items, roster).splitlines())
+    equals("the whole assignment is not taken for a stage", "Dynamo (1)",
+           roster.columns({"dynamo": 100})["dynamo"].heading)
+
+
+def test_rules() -> None:
+    dynamo = find_assignment("dynamo")
+    handout, mistakes = dynamo.handout.read_text("utf-8"), read_mistakes(dynamo.folder / "python" / "mistakes.txt")
+    equals("a check and a mistake guard each rule of dynamo", [], unguarded_rules(handout, mistakes))
+    equals("a new rule needs a mistake", ["no mistake breaks: - Be quick."],
+           unguarded_rules(handout.replace("## Stage 2", "- Be quick.\n\n## Stage 2"), mistakes))
+    equals("a mistake needs a rule that exists", 1,
+           len(unguarded_rules(handout, [*mistakes, replace(mistakes[0], rule="Be quick")])))
+
+
+def test_code_size() -> None:
+    source = ('"""A file."""\nimport json\nA, B = 1, 2\nUNUSED = 3\ndef f():\n    return A\n\nclass Hub:\n'
+              '    """Two\n    lines."""\n    # A comment\n\n    def g(self): f("\f")\nclass Peer(Hub): pass\n')
+    equals("a design counts its classes and what they use, but no prose", [5, 6, 0],
+           [lines_of_code(source, [name]) for name in ("Hub", "Peer", "Server")])
 
 
 def test_lazy_bounds() -> None:
@@ -123,5 +179,6 @@ def test_versions() -> None:
            Session("quorum", "def compare_versions(a: Later, b: int | None): pass", "a.py").error)
 
 
-for test in test_credit, test_milestones, test_lazy_bounds, test_missing_functions, test_hints, test_versions:
+for test in (test_credit, test_milestones, test_weekly_stages, test_stage_columns, test_rules, test_code_size,
+             test_lazy_bounds, test_missing_functions, test_hints, test_versions):
     test()

@@ -13,9 +13,10 @@ import importlib.util
 import io
 import json
 import os
+import re
 import sys
 import traceback
-from types import FrameType, FunctionType, ModuleType
+from types import CodeType, FrameType, FunctionType, ModuleType
 from typing import Any, Callable, Iterable, NoReturn, get_type_hints
 
 from bridge_values import Convert, RuleError, brief, decoder, encoder
@@ -33,6 +34,11 @@ _from_json = json.JSONDecoder().raw_decode
 def _to_json(values: list[Any]) -> str:
     """A reply has only lists, ints and strings of hexadecimal digits. For those, repr() is twice as fast as json."""
     return repr(values).replace("'", '"')
+
+
+def _compile(source: str, filename: str) -> CodeType:
+    """Python 3.14 defers annotations. Without the flag, older versions would reject a name that is defined later."""
+    return compile(source, filename, "exec", __future__.annotations.compiler_flag, dont_inherit=True)
 
 
 class _Unrepeatable:
@@ -54,8 +60,8 @@ class Glue:
     RULE = "A result may depend only on the arguments. Keep no state in global variables."
     REPEATED_CALLS = 200
 
-    def __init__(self, api: ModuleType, student: ModuleType) -> None:
-        self.api, self.student = api, student
+    def __init__(self, api: ModuleType, student: ModuleType, session: Session) -> None:
+        self.api, self.student, self.session = api, student, session
         self.missing: list[str] = []
 
     def decoder(self, kind: Any) -> Convert:
@@ -109,17 +115,22 @@ class Session:
         glue: type[Glue] = importlib.import_module(own_glue).Glue if importlib.util.find_spec(own_glue) else Glue
         self._rule, self._repeated_calls = glue.RULE, glue.REPEATED_CALLS
         with open(os.path.join(os.path.dirname(str(api.__file__)), "start.py"), encoding="utf-8") as file:
-            start = self._load("start", file.read(), file.name)
+            start = self._load("start", _compile(file.read(), file.name))
         self._pure = vars(start).keys()  # The requests that a glue adds, such as the events of Raft, have state.
         try:
-            student = self._load("student", source, filename)
-            first, twin = glue(api, student), glue(api, student)
+            self._code = _compile(source, filename)
+            student = self.load_student()
+            first, twin = glue(api, student, self), glue(api, student, self)
             self._handlers, self._twins = first.handlers(start), twin.handlers(start)
             self.missing = first.missing
         except BaseException as error:  # The student's code may also call exit().
-            self.error = self._explain(error)
+            self.error = self.explain(error)
 
-    def _load(self, name: str, source: str, filename: str) -> ModuleType:
+    def load_student(self, **replaced: object) -> ModuleType:
+        """Runs the file in a new module, as a new process would. The arguments replace built-in names."""
+        return self._load("student", self._code, **replaced)
+
+    def _load(self, name: str, code: CodeType, **replaced: object) -> ModuleType:
         def import_module(module: str, *rest: Any, **keywords: Any) -> object:
             if module in UNREPEATABLE_MODULES:
                 return _Unrepeatable(module, self._rule)
@@ -127,9 +138,8 @@ class Session:
 
         loaded = sys.modules[name] = ModuleType(name)  # dataclasses and pickle look a class up through its module.
         vars(loaded)["__builtins__"] = {**vars(builtins), "__import__": import_module, "exit": sys.exit,
-                                        "print": self._print}
-        # Python 3.14 defers annotations. Without this flag, older versions would reject a name that is defined later.
-        exec(compile(source, filename, "exec", __future__.annotations.compiler_flag, dont_inherit=True), vars(loaded))
+                                        "print": self._print, **replaced}
+        exec(code, vars(loaded))
         return loaded
 
     def _print(self, *values: object, **options: Any) -> None:
@@ -150,7 +160,7 @@ class Session:
             reusable = name in self._pure and not self._printed and self.calls > self._repeated_calls
             return _to_json([REUSABLE if reusable else RETURNED, *reply])
         except BaseException as error:
-            return failure(CRASHED, self._explain(error))
+            return failure(CRASHED, self.explain(error))
 
     def _repeats(self, name: str, values: list[Any], reply: list[Any]) -> bool:
         """The twin shares only the student's module, so it diverges if the code keeps state there."""
@@ -167,12 +177,13 @@ class Session:
         return "".join(f"\n  in {name} at {self._filename}:{number}: {self._lines[number - 1].strip()}"
                        for name, number in list(dict.fromkeys(own))[:FRAMES_SHOWN])
 
-    def _explain(self, error: BaseException) -> str:
+    def explain(self, error: BaseException) -> str:
         if isinstance(error, SyntaxError) and error.filename == self._filename:
             return f"{self._filename}:{error.lineno}: {type(error).__name__}: {error.msg}\n{error.text or ''}".rstrip()
         text = str(error) if isinstance(error, RuleError) else f"{type(error).__name__}: {error}".removesuffix(": ")
         if isinstance(error, ModuleNotFoundError):
             text += ". Your file may import only its assignment's interface and the standard library."
+        text = re.sub(r" at 0x[0-9a-f]+>", ">", text)  # An address would differ when the run is repeated.
         return text[:1000] + self.locate(reversed(list(traceback.walk_tb(error.__traceback__))))
 
 

@@ -6,7 +6,7 @@ from typing import Iterator
 import bridge
 from bridge_values import RuleError, brief
 
-SEND, SET_TIMER, CANCEL_TIMER, DISK_WRITE, DISK_TRUNCATE, DISK_SYNC, REPLY, REFUSE, NOTE, OWN = range(10)
+SEND, SET_TIMER, CANCEL_TIMER, DISK_WRITE, DISK_TRUNCATE, DISK_SYNC, REPLY, REFUSE, NOTE, RAISE, OWN = range(11)
 MASK = 2**64 - 1
 DISK_BYTES = 16777216  # TESTBED_DISK_BYTES
 
@@ -111,6 +111,9 @@ class Env:
 
     def note(self, text: str) -> None:
         self._add(NOTE, text=_text(text))
+
+    def report_exception(self, traceback: str) -> None:
+        self._add(RAISE, text=_text(traceback))
 
 
 class Glue(bridge.Glue):

@@ -1,6 +1,8 @@
 """The Python side of src/course/dynamo/bridge.c: runs the student's servers, hub and peers."""
 from __future__ import annotations
 
+import sys
+from dataclasses import dataclass
 from types import ModuleType
 from typing import Any, Callable, Hashable, Iterator
 
@@ -8,9 +10,9 @@ import bridge
 import bridge_testbed
 from bridge_testbed import number
 from bridge_values import RuleError, brief
-from dynamo_api import Operation, Request
+from dynamo_api import Operation, Request, stable_hash
 
-SERVER, HUB, PEER = range(3)
+CLASSES = ("Server", "Hub", "Peer")  # in the order of `enum student_class`
 DISK_ADVICE = ("The node was restarting, and may have failed to read its own file. A shorter write leaves old bytes "
                "behind it, unless you call disk_truncate().")
 
@@ -46,6 +48,18 @@ class Env(bridge_testbed.Env):
         return super().end_event()
 
 
+def _seeded_hash(seed: int) -> Callable[[object], int]:
+    """Returns the hash() of a new process, in which the hashes of texts, but not those of numbers, have changed."""
+    def seeded(value: object) -> int:
+        if isinstance(value, (str, bytes)):
+            return stable_hash(f"{seed} {value!r}") - 2**63
+        if isinstance(value, tuple):
+            return hash(tuple(map(seeded, value)))
+        return hash(frozenset(map(seeded, value)) if isinstance(value, frozenset) else value)
+
+    return seeded
+
+
 def _members(count: int) -> list[int]:
     return list(range(1, count + 1))
 
@@ -68,7 +82,7 @@ def _on_members(node: Any, env: Env, count: int) -> None:
     node.on_members(_members(count))
 
 
-def _suspects(node: Any, env: Env, count: int) -> int:
+def _suspects(node: Any, count: int) -> int:
     """Returns a bit mask."""
     found = node.suspects()
     if not isinstance(found, (set, frozenset, list, tuple)) or any(each not in _members(count) for each in found):
@@ -76,40 +90,63 @@ def _suspects(node: Any, env: Env, count: int) -> int:
     return sum(1 << member for member in _members(count) if member in found)
 
 
+def _create(module: ModuleType, env: Env, node_id: int, count: int, kind: int) -> object:
+    bridge.Glue.require(module, [CLASSES[kind]])
+    arguments = ((), (_members(count)[1:],), (node_id, _members(count)))[kind]
+    had_file = env.disk_size() > 0
+    try:
+        return getattr(module, CLASSES[kind])(env, *arguments)
+    except ValueError as error:  # The parser's own message does not suggest the cause.
+        if not had_file:
+            raise
+        raise RuleError(f"{type(error).__name__}: {error}. {DISK_ADVICE}").with_traceback(error.__traceback__) from None
+
+
+@dataclass
+class _Process:
+    """One start of a node. It has a module of its own, so it shares no global variable and no class attribute."""
+    env: Env
+    module: ModuleType
+    node: Any = None
+
+
 class Glue(bridge_testbed.Glue):
+    RULE = "Take time and randomness only from env.now_ms() and env.random()."
     REPEATED_CALLS = 300  # This assignment has many short checks, each of which repeats so many calls.
 
     def handlers(self, start: ModuleType) -> dict[str, bridge.Handler]:
-        self.require(self.student, ["Server", "Hub", "Peer"])
-        nodes: dict[int, tuple[Any, Env]] = {}
+        if not any(hasattr(self.student, name) for name in CLASSES):  # A stage needs only its own classes.
+            self.require(self.student, CLASSES)
+        processes: dict[int, _Process] = {}
 
-        def create(env: Env, node_id: int, count: int, kind: int) -> object:
-            if kind == SERVER:
-                return self.student.Server(env)
-            if kind == HUB:
-                return self.student.Hub(env, _members(count)[1:])
-            return self.student.Peer(env, node_id, _members(count))
+        def run_event(process: _Process, now_ms: int, action: Callable[[], object]) -> list[Any]:
+            sys.modules[process.module.__name__] = process.module  # pickle looks a class up there.
+            process.env.begin_event(now_ms)
+            try:
+                action()
+            except Exception as error:
+                process.env.report_exception(self.session.explain(error))
+            return process.env.end_event()
 
         def on_start(node_id: int, now_ms: int, generator: list[int], disk: str, count: int, kind: int) -> list[Any]:
-            env = Env(generator, bytes.fromhex(disk))
-            env.begin_event(now_ms)
-            try:
-                nodes[node_id] = create(env, node_id, count, kind), env
-            except ValueError as error:  # The parser's own message does not suggest the cause.
-                if not disk:
-                    raise
-                advice = f"{type(error).__name__}: {error}. {DISK_ADVICE}"
-                raise RuleError(advice).with_traceback(error.__traceback__) from None
-            return env.end_event()
+            module = self.session.load_student(hash=_seeded_hash(generator[0]))
+            process = processes[node_id] = _Process(Env(generator, bytes.fromhex(disk)), module)
 
-        def as_event(action: Callable[..., int | None]) -> bridge.Handler:
+            def create() -> None:
+                process.node = _create(module, process.env, node_id, count, kind)
+
+            return run_event(process, now_ms, create)
+
+        def suspects(node_id: int, now_ms: int, count: int) -> list[Any]:
+            process, masks = processes[node_id], []
+            effects = run_event(process, now_ms, lambda: masks.append(_suspects(process.node, count)))
+            return [sum(masks), *effects]
+
+        def as_event(action: Callable[..., None]) -> bridge.Handler:
             def handle(node_id: int, now_ms: int, *arguments: object) -> list[Any]:
-                node, env = nodes[node_id]
-                env.begin_event(now_ms)
-                result = action(node, env, *arguments)
-                return env.end_event() if result is None else [result, *env.end_event()]
+                process = processes[node_id]
+                return run_event(process, now_ms, lambda: action(process.node, process.env, *arguments))
             return handle
 
         return {"start": on_start, "on_timer": as_event(_on_timer), "on_request": as_event(_on_request),
-                "on_message": as_event(_on_message), "on_members": as_event(_on_members),
-                "suspects": as_event(_suspects)}
+                "on_message": as_event(_on_message), "on_members": as_event(_on_members), "suspects": suspects}

@@ -8,9 +8,9 @@ disk. Messages and the disk hold bytes, which the module json can produce:
 
 JSON turns a tuple into a list, and the keys of a dict into strings.
 
-The grader creates a new object for a node at its first start, and again after every crash. No timer is set then. Keep
-all state in attributes of `self`, because a global variable would be shared by the nodes. Take time and randomness only
-from `env`. Your methods take no simulated time, and must not wait. Keep the three classes, and add what you like.
+Each node runs this file anew, like a real process: at its first start, and again after every crash. It then has new
+variables, no timer, and other results of hash(). Take time and randomness only from `env`. Your methods take no
+simulated time, and must not wait. Keep the three classes, and add what you like.
 """
 from __future__ import annotations
 

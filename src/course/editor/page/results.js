@@ -37,9 +37,9 @@ function checkView(check, grade, run) {
     return view;
 }
 
-function headline(grade, isWhole) {
+function headline(grade, run) {
     if (grade.compile_error) return 'No check has run';
-    if (isWhole && !grade.running) return `Score: ${grade.score} of 100`;
+    if (!run.only && !grade.running) return `Score${run.part ? ' of this stage' : ''}: ${grade.mark}`;
     return `${tally(checksOf(grade))} checks passed${grade.running ? ' so far' : ''}`;
 }
 
@@ -51,14 +51,13 @@ export function clearResults() {
 
 // `run` has the choice of checks (part, only), the stages' titles, and the functions goTo(), repeat() and draw().
 export function showResults(grade, run) {
-    const isWhole = !run.part && !run.only;
-    setText(byId('score'), headline(grade, isWhole));
+    setText(byId('score'), headline(grade, run));
     byId('score').className = grade.score === 100 ? 'passed' : '';
     showList(byId('remarks'), grade.remarks, String, (text) => message(text, run));
     showList(byId('stages'), grade.stages, (stage) => stage.name,
         (stage) => element('section', {}, element('h2', {}, run.titles[stage.name], element('span')), element('div')),
         (view, stage) => {
-            setText(view.firstChild.lastChild, isWhole ? `${stage.points} of ${stage.max_points} points` : 'Run all checks for a score');
+            setText(view.firstChild.lastChild, run.only ? 'Run the stage for its points' : `${stage.points} of ${stage.max_points} points`);
             showList(view.lastChild, stage.checks, (check) => `${check.name} ${stateOf(check, grade)} ${check.passed}`,
                 (check) => checkView(check, grade, run));
         });
