@@ -8,8 +8,8 @@
 syllabus=$TOP/docs/course/fifteen-weeks.md six=$TOP/docs/course/syllabus.md
 weeks() { grep '^| [0-9]' "$syllabus"; }
 
-read -r class reading work < <(weeks | awk -F '|' '{ class += $6; reading += $7; work += $8 } END { print class, reading, work }')
-equals "the totals are the sums of the weeks" "| total | | | | $class | $reading | $work |" "$(grep '^| total' "$syllabus")"
+read -r class reading work < <(weeks | awk -F '|' '{ class += 3; reading += $6; work += $7 } END { print class, reading, work }')
+equals "the totals are the sums of the weeks" "| total | | | | $reading | $work |" "$(grep '^| total' "$syllabus")"
 equals "the introduction has the same hours" "$((class + reading + work)) hours: $class in class and $((reading + work)) at home" \
     "$(grep -o '[0-9]* hours: .* at home' "$syllabus")"
 
