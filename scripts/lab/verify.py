@@ -40,7 +40,7 @@ def lazy_objection(grade: Grade) -> str:
 
 
 def incomplete_objection(grade: Grade) -> str:
-    """A rejected file would prove nothing about the checks. With weekly stages, the finished ones may suffice to pass."""
+    """A rejected file would prove nothing about the checks. Finished weekly stages may suffice to pass."""
     is_enough = grade.complete if grade.is_weekly else grade.score >= PASS_SCORE
     failed = ", ".join(result.check.name for result in grade.failures) or "no check"
     return grade.compile_error or (f"it scores {grade.score}, and fails {failed}" if is_enough else "")
@@ -53,7 +53,7 @@ def unproven_hints(checks: list[Check], mistakes: list[Mistake], first_failures:
 
 
 def unguarded_rules(handout: str, mistakes: list[Mistake]) -> list[str]:
-    """Compares the mistakes' quotations with the rules, which are the list items and bold phrases before "## Reading"."""
+    """Compares the mistakes' quotations with the rules, which are the handout's list items and bold phrases."""
     text = re.sub(r"\n  ", " ", handout[handout.index("## The rules"):handout.index("## Reading")])
     rules = [" ".join(rule.split()) for rule in re.findall(r"(?m)^- .*|\*\*[^*]+\*\*", text)]
     plain = " ".join(text.replace("*", "").split())

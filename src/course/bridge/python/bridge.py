@@ -38,7 +38,8 @@ def _to_json(values: list[Any]) -> str:
 
 def _compile(source: str, filename: str) -> CodeType:
     """Python 3.14 defers annotations. Without the flag, older versions would reject a name that is defined later."""
-    return compile(source, filename, "exec", __future__.annotations.compiler_flag, dont_inherit=True)
+    code: CodeType = compile(source, filename, "exec", __future__.annotations.compiler_flag, dont_inherit=True)
+    return code
 
 
 class _Unrepeatable:

@@ -11,8 +11,8 @@ from merkle_api import RemoteHash
 
 
 class Glue(bridge.Glue):
-    def __init__(self, api: ModuleType, student: ModuleType) -> None:
-        super().__init__(api, student)
+    def __init__(self, api: ModuleType, student: ModuleType, session: bridge.Session) -> None:
+        super().__init__(api, student, session)
         self._read: list[int] = []
 
     def _remote_hash(self, hashes: list[int], index: int) -> int:

@@ -13,8 +13,8 @@ RINGS_KEPT = 32
 
 
 class Glue(bridge.Glue):
-    def __init__(self, api: ModuleType, student: ModuleType) -> None:
-        super().__init__(api, student)
+    def __init__(self, api: ModuleType, student: ModuleType, session: bridge.Session) -> None:
+        super().__init__(api, student, session)
         self._rings: OrderedDict[int, Ring] = OrderedDict()
 
     def decoder(self, kind: Any) -> Convert:
