@@ -119,7 +119,7 @@ def grade_class(room: Classroom, toolchains: list[Toolchain], options: Options, 
         assignment = toolchain.assignment
         for language in set(map(Language.of, room.files(assignment.name, out).values())) & set(assignment.languages):
             _try_starting_file(toolchain, assignment.file("start", language))
-    due = tuple(name for name, design in DESIGNS.items() if design.stage <= max(options.stages, default=design.stage))
+    due = tuple(name for name, design in DESIGNS.items() if design.stage <= (options.due or design.stage))
     jobs = [_Job(toolchain, source, replace(options, student=student, diagrams=DIAGRAMS_PER_SUBMISSION, contrast=due))
             for toolchain in toolchains for student, source in room.files(toolchain.assignment.name, out).items()]
     for job in jobs:

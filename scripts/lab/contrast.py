@@ -59,7 +59,7 @@ PANELS = (
     Panel("Complexity", "what you had to write (less is better)",
           {"kinds": "kinds of message", "lines": "lines of code"}, is_count=True),
 )
-FOOTNOTES = ("There are 6 nodes, and n1 is the hub. The only server is n1, and has no n2.",
+FOOTNOTES = ("There are 6 nodes, and n1 is the hub. The single server has only the node n1.",
              "Half of the requests are puts. A node receives both requests and messages.",
              "A split divides the nodes in half, and the clients too.",
              "The kind of a message is the first word of its label.")

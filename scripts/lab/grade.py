@@ -74,6 +74,7 @@ class Options:
     stop: Stop = Stop.NEVER
     wording: Wording = Wording()
     stages: tuple[int, ...] = ()    # the only stages to run, counted from 1
+    due: int | None = None          # No hint speaks of a weekly stage after this one.
     contrast: tuple[str, ...] = ()  # the designs of contrast.py to measure, if the assignment has them
 
 
@@ -306,7 +307,11 @@ class _Grading:
         failed_units = [result.check.name for result in self._grade.failures if result.check.stage == Stage.UNIT]
         if not verdict.hint and check.stage != Stage.UNIT and failed_units:
             return f"Make the unit case {failed_units[0]} pass first. This failure may have the same cause."
-        return self._options.wording.text(verdict.hint or check.hint)
+        hint = verdict.hint or check.hint
+        # Later stages change the peers, and can therefore break stage 3, but they leave the server and the hub alone.
+        if due := 2 if check.stage in (Stage.SERVER, Stage.HUB) else self._options.due:
+            hint = re.sub(rf" From stage [{due + 1}-9],.*", "", hint)
+        return self._options.wording.text(hint)
 
     def run_check(self, stage: StageResult, result: CheckResult) -> None:
         limit = (UNIT_CPU_SECONDS if stage.stage == Stage.UNIT else SIMULATION_CPU_SECONDS) * self._options.time_factor

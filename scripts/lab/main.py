@@ -354,7 +354,8 @@ def class_command(args: argparse.Namespace) -> int:
                            if item.assignment == assignment.name)
         print(f"Preparing {marked}, {room.turnout(assignment.name)}.", file=sys.stderr)
         toolchains.append(Toolchain(assignment, args.build, "course-runner", sandbox))
-    options = Options(secret=args.secret, time_factor=args.time_factor, stages=args.stage)
+    options = Options(secret=args.secret, time_factor=args.time_factor, stages=args.stage,
+                      due=max(args.stage, default=None))
     students = grade_class(room, toolchains, options, args.jobs, out)
     write_results(room, students, items, out)
     for heading, changes in changed_marks(students, items, room.roster).items():

@@ -27,6 +27,7 @@ struct cost {
 static struct cost cost_of(struct script *script)
 {
     script_require(script);
+    check_withdraw_diagram("a budget counts messages and bytes, and no request has failed");
     struct cost cost = {0};
     hosts_each (host, ALL) {
         cost.total.sent += host->usage.sent;
@@ -112,12 +113,12 @@ static uint64_t bytes_moved_by_join(enum lesson lesson, uint32_t nodes)
     STEP(&script, JOIN, ALL);
     STEP(&script, GETS, ALL, .amount = SOME_KEYS);
     struct cost cost = cost_of(&script);
-    CHECK_HINTED(
-        10 * cost.newest_bytes * cost.disks > cost.total.disk_bytes,
-        "A new member must take over its share of the keys, which the other nodes send to it (section 4.9).",
-        "%u s after a node has joined %u others, it stores %" PRIu64
-        " bytes, while the average node stores %" PRIu64 ".",
-        SETTLE_MS / 1000, nodes, cost.newest_bytes, cost.total.disk_bytes / cost.disks);
+    CHECK_HINTED(10 * cost.newest_bytes * cost.disks > cost.total.disk_bytes,
+                 "A new member must take over its share of the keys, which the other nodes send to it. Only "
+                 "the bytes that it has synced count (section 4.9).",
+                 "%u s after a node has joined %u others, it stores %" PRIu64
+                 " bytes, while the average node stores %" PRIu64 ".",
+                 SETTLE_MS / 1000, nodes, cost.newest_bytes, cost.total.disk_bytes / cost.disks);
     return cost.total.growth_bytes;
 }
 

@@ -77,7 +77,7 @@ static const char *cause_without_faults(const struct circumstances *seen, bool i
     if (rules.lesson == ONE_SERVER)
         return STORE_CAUSE;
     if (rules.lesson == HUB)
-        return PLACEMENT_CAUSE " " CACHE_CAUSE;
+        return CACHE_CAUSE " " PLACEMENT_CAUSE;
     return is_replaced ? PLACEMENT_CAUSE " " VERSION_CAUSE : PLACEMENT_CAUSE;
 }
 
@@ -95,7 +95,7 @@ void hint_at_stale_read(const struct call *get, const struct call *missed, struc
     struct circumstances seen = circumstances_of(source ? source : missed, missed, get);
     describe_faults(&seen, out);
     if (source)
-        text_printf(out, "Of this key's puts, the get returned number %u instead of number %u. ",
+        text_printf(out, "Counting this key's puts from 1, the get returned put %u and missed put %u. ",
                     position_among_puts(source), position_among_puts(missed));
     const char *cause = cause_in_faults(&seen);
     text_printf(out, "%s", cause ? cause : cause_without_faults(&seen, source));

@@ -1,7 +1,8 @@
 /* The hints follow the evidence and not the check, because a mistake of a late stage can also fail an early check.
  *
  * Every hint begins with what the grader has observed, and marks its guess with "Perhaps". A HINT has a fixed observation, which
- * the code that chooses it has established. checks_hints.c observes the circumstances of a wrong get, and adds a CAUSE. */
+ * the code that chooses it has established. checks_hints.c observes the circumstances of a wrong get, and adds a CAUSE.
+ * A sentence that begins with "From stage N" starts the part that scripts/lab/grade.py omits until that stage is due. */
 #ifndef COURSE_DYNAMO_HINTS_H
 #define COURSE_DYNAMO_HINTS_H
 
@@ -14,10 +15,11 @@
     "All nodes were running and connected. Perhaps the server's result did not come back to the hub, " \
     "which alone can answer the client. Many requests are pending at once, even for one key, so each " \
     "message must name its request."
-#define PEER_SILENT_HINT                                                                                    \
-    "All nodes were running and connected. Perhaps the result did not come back to the node that received " \
-    "the request, which alone can answer it. Many requests are pending at once, even for one key, so each " \
-    "message must name its request. From stage 4, the replicas of a key must be different nodes."
+#define PEER_SILENT_HINT                                                                                     \
+    "All nodes were running and connected. Perhaps on_request() does nothing yet, or the result did not "    \
+    "come back to the node that received the request, which alone can answer it. Many requests are pending " \
+    "at once, even for one key, so each message must name its request. From stage 4, the replicas of a key " \
+    "must be different nodes."
 #define QUORUM_HINT                                                                                    \
     "One node was down. Perhaps the request waited for that node. Every key needs three replicas, on " \
     "three different nodes. Wait for a quorum of their answers, and not for all (sections 4.3 and 4.5)."
@@ -26,20 +28,20 @@
     "for its replicas. When answers are overdue, ask the next nodes on the ring, until two nodes have "     \
     "answered or none is left. That also holds for a round that only asks for versions (section 4.6)."
 #define SHARE_HINT                                                                                          \
-    "One node was down. Perhaps it holds too many keys. Spread the keys evenly, by their hash. On a ring, " \
-    "give each node many positions (section 4.2). A request must not wait for a node that it can do "       \
-    "without; from stage 4, a quorum is enough."
+    "One node was down. Perhaps it holds too many keys. Spread the keys evenly, by their hash, and let no " \
+    "request wait for a node that it can do without. From stage 3, give each node many positions on the "   \
+    "ring (section 4.2). From stage 4, a quorum is enough."
 
 /* ---- A wrong answer */
 
 #define INVENTED_HINT                                                                                    \
     "The value is neither 0 nor that of a put of this key. Perhaps it belongs to another request. Many " \
     "requests are pending at once, so match each answer to its request by the request's id."
-#define ONE_DISK_HINT                                                                                       \
-    "Fewer than two disks have changed since the put began. Perhaps an answer was sent or counted too "     \
-    "early. Acknowledge a put only when two different nodes have synced it. A replica syncs before it "     \
-    "answers, and so does a fallback node. Count nodes, not messages, and only their answers to the write " \
-    "itself (section 4.5)."
+#define ONE_DISK_HINT                                                                                     \
+    "Fewer than two disks have changed since the put began. Perhaps an answer was sent or counted too "   \
+    "early. Acknowledge a put only when two different nodes have synced it. A replica syncs before it "   \
+    "answers. Count nodes, not messages, and only their answers to the write itself (section 4.5). From " \
+    "stage 5, a fallback node also syncs first."
 
 #define STORE_CAUSE \
     "Perhaps the put was not stored. A put replaces the key's value, and a get returns the latest value."
@@ -48,9 +50,9 @@
     "key may depend only on the key and the members. Python's hash() differs from node to node, so use " \
     "stable_hash(). From stage 4, a get must hear from enough replicas to meet one that has stored the " \
     "put: R + W > N."
-#define CACHE_CAUSE                                                                                     \
-    "Perhaps the hub answered from its memory, or acknowledged the put before a server had stored it. " \
-    "Messages can overtake each other, so only the key's server knows which put was the last one."
+#define CACHE_CAUSE                                                                                   \
+    "Perhaps the hub acknowledged a put before a server had stored it, or the hub answered from its " \
+    "memory. Messages can overtake each other, so only the key's server knows which put was the last one."
 #define VERSION_CAUSE                                                                                       \
     "Perhaps the later put did not get a higher version. From stage 4, it needs a higher version than any " \
     "acknowledged put of its key. No clock and no counter of a single node ensures that, but a quorum of "  \
@@ -73,10 +75,11 @@
     "Perhaps the replicas have chosen different winners. A replica keeps the higher version, whichever " \
     "arrives last. Two different puts must never have equal versions, even if one node receives both "   \
     "(section 4.4)."
-#define MOVE_CAUSE                                                                                         \
-    "Perhaps the key has not reached the new member. In on_members(), change the ring, and send each of "  \
-    "its keys to the new member, which must sync them. From stage 4, those are all keys of which it is a " \
-    "replica. A node that keeps an old copy must never spread it over a newer value (section 4.9)."
+#define MOVE_CAUSE                                                                                          \
+    "Perhaps the key has not reached the new member. In on_members(), change the ring, and send each of "   \
+    "its keys to the new member, which must sync them. A node that keeps an old copy must never spread it " \
+    "over a newer value (section 4.9). From stage 4, the new member needs all keys of which it is a "       \
+    "replica."
 #define HANDOFF_CAUSE                                                                                     \
     "Perhaps a fallback node stored a put, and did not hand it over. It must keep the put on disk, send " \
     "it to the key's replicas again and again, also after a restart, and forget it only when they have "  \

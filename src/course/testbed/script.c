@@ -96,9 +96,9 @@ uint32_t script_play(const struct script *script, enum play_mode mode)
     if (mode == PLAY_NARRATED) {
         timeline_enable();
         if (script->nodes == 1)
-            check_step("One node starts with an empty disk.");
+            check_step("Start one node with an empty disk.");
         else
-            check_step("%u nodes start with empty disks.", script->nodes);
+            check_step("Start %u nodes with empty disks.", script->nodes);
     }
     rules_begin(script);
     uint32_t begun = 0;

@@ -27,10 +27,10 @@ static const char *pattern_of(const struct script_step *step)
         if (step->amount == DOOM_SECOND_SYNC)
             return "Crash $w inside the second sync of one event.";
         if (step->amount == DOOM_LATE_SYNC && everyone)
-            return "Crash any node as soon as it sends a message and syncs only afterwards.";
+            return "Crash any node inside a sync that follows a message of the same event.";
         return step->amount == DOOM_NEXT_SYNC
                    ? "Crash $w inside the next sync."
-                   : "Crash $w as soon as it sends a message and syncs only afterwards.";
+                   : "Crash $w inside any sync that follows a message of the same event.";
     case RESTART: return everyone ? "Restart any node that is down." : "Restart $w.";
     case WAIT: return "Wait for $a ms.";
     default: return rules_pattern(step);

@@ -82,7 +82,7 @@ matches "and a picture in each report" '<svg.*Your hub.*Busiest node' "$(cat res
 exits "class marks chosen stages" 0 'Gradebook' "$LAB" class class --stage 1-2 --no-sandbox --build "$BUILD" --out week2
 matches "each in its column" '"dynamo stage 1","dynamo stage 2".*"before2",10,0,50.0,.*"before4",10,10,100.0,"skipped' "$(cat week2/gradebook.csv)"
 matches "a report has those stages" 'dynamo: 20 of 20.*Your hub.*Stage 2, a hub' "$(cat week2/reports/before4/report.html)"
-equals "and nothing that is not yet due" 0 "$(grep -cE 'Your peers<|Stage [3-6]' week2/reports/before4/report.html)"
+equals "and nothing that is not yet due" 0 "$(grep -cE 'Your peers<|[Ss]tage [3-6]' week2/reports/before4/report.html)"
 exits "other assignments have no weekly stages" 2 'ring is marked as a whole' "$LAB" class class ring --stage 1 --out other
 exits "a stage must exist" 2 'from 1 to 6' "$LAB" class class --stage 5-7 --out other
 done_testing

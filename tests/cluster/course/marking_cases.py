@@ -18,7 +18,8 @@ from verdict import Check, Stage, Verdict
 from verify import incomplete_objection, lazy_objection, unguarded_rules, unproven_hints
 
 VERDICTS = {"+": Verdict("passed", ""), "-": Verdict("wrong_result", ""), "c": Verdict("crash", "a crash"),
-            "!": Verdict("wrong_result", "", violated="agreement")}
+            "!": Verdict("wrong_result", "", violated="agreement"),
+            "h": Verdict("wrong_result", "", hint="Now. From stage 4, later. From stage 5, last.")}
 # Each source, with the first Python 3 that accepts it.
 SYNTAX = {'''f"{m['a']:>{w}} \\" \\n {{#}} {'#'}"''': 9, 'f"""{m["a"]\n}"""': 9, "m[(*a, 1)], m[()]": 9,
           '''f"{f'{x:#x}'}" "a"''': 9, "match x:\n case 1: pass": 10, "m[*a]": 11, "try: f()\nexcept* E: pass": 11,
@@ -92,7 +93,10 @@ def test_weekly_stages() -> None:
     equals("neither speaks of the stages that the student has not reached", ([], []), (remarks(ahead), notes(ahead)))
     equals("chosen stages keep their points", [(10, 10), (20, 30), (8, 20)],
            [weekly("+ + +- ++++! - -", *chosen).mark for chosen in ((1,), (2, 3), (4,))])
-    equals("so they do in Gradescope", 10, gradescope_json(weekly("+ - - - - -", 1), [])["score"])
+    equals("a hint omits the stages that are not due", ["Now.", "Now.", "Now. From stage 4, later."],
+           [graded(" " * Stage.SERVER + "+ h h", Options(due=due)).failures[stage].hint
+            for due, stage in ((None, 0), (3, 1), (4, 1))])
+    equals("Gradescope gets the chosen stage's points", 10, gradescope_json(weekly("+ - - - - -", 1), [])["score"])
 
 
 def test_stage_columns() -> None:

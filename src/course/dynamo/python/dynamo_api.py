@@ -24,10 +24,15 @@ class Request:
     value: int  # from 1 to 2**31 - 1 for a put, and 0 for a get; every key holds 0 at first
 
 
+def _digest(text: str) -> int:
+    return int.from_bytes(hashlib.sha256(text.encode()).digest()[:8], "big")
+
+
 @functools.lru_cache(maxsize=8192)
 def stable_hash(text: str) -> int:
     """Returns an evenly spread number from 0 to 2**64 - 1. Unlike hash(), it is the same on every computer."""
-    return int.from_bytes(hashlib.sha256(text.encode()).digest()[:8], "big")
+    # The key k0 gets the largest number, so that every ring has a key beyond its last position.
+    return (_digest(text) - _digest("k0") - 1) % 2**64
 
 
 class Env(Protocol):
