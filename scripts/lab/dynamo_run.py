@@ -19,7 +19,7 @@ EXAMPLES = """examples:
 
 
 def add_dynamo_arguments(run: argparse.ArgumentParser) -> None:
-    run.add_argument("--design", help="only for dynamo: server, hub or peers (default: that of your latest stage)")
+    run.add_argument("--design", help="only for dynamo: server, hub or peers (default: the last of these that runs)")
     run.add_argument("--via", metavar="I", help="only for dynamo: the peer that takes a put or get")
     # PARSER takes the rest of the line, with the runtime's own options, from the first word that is no option.
     run.add_argument("words", metavar="COMMAND", nargs=argparse.PARSER, default=[],

@@ -363,6 +363,10 @@ await run({
     async dynamo() {
         await visit('dynamo');
         await shows('the page shows the handout', '#handout article', 'Stage 6');
+        await shows('with the commands of the downloaded runtime', '#handout pre', 'python3 dynamo-run.pyz up dynamo.py');
+        const [runtime, archive] = await downloaded('#handout a[download]');
+        check('the runtime downloads', [runtime, archive.includes('dynamo_api.py')], ['dynamo-run.pyz', true]);
+        await picture('runtime');
         await grade((await downloaded())[1], 'server');
         check('the starting file has a diagram', (await diagram('server_answers')).includes('get k0'));
         check('and a picture without figures', (await page.getAttribute('#contrast img', 'alt')).includes('Not working yet: server, hub, peers'));
@@ -375,8 +379,6 @@ await run({
             check(`the stage ${part} passes within 60 s of CPU time (${seconds} s)`, [await page.getAttribute('#score', 'class'), seconds <= 60], ['passed', true]);
         }
         check('a stage has the points that the command line gives it', await page.textContent('#score'), 'Score of this stage: 20 of 20');
-        const [runtime, archive] = await downloaded('#runtime a');
-        check('the runtime downloads', [runtime, archive.includes('dynamo_api.py')], ['dynamo-run.pyz', true]);
         check('the picture shows that only the peers outlive n1', /n1 is down +0 % +0 % +100 %/.test(await page.getAttribute('#contrast img', 'alt')));
         await visit('dynamo');
         await page.locator('#part option[value=repair]').waitFor({ state: 'attached' });

@@ -78,7 +78,7 @@ def _parse() -> argparse.Namespace:
                "Exit status: 0 success, 1 failure, 2 usage error.")
     parser.add_argument("words", nargs="*", help=argparse.SUPPRESS)
     parser.add_argument("--design", choices=[design.value for design in Design],
-                        help="the cluster that the command is for (default: that of your latest stage)")
+                        help="the cluster that the command is for (default: peers, or else hub, or else server)")
     parser.add_argument("--via", metavar="I", type=_nonempty,
                         help="put and get: the peer that takes the request (default: the first that runs)")
     parser.add_argument("--no-wait", action="store_true", default=None, help="add: return at once")
@@ -250,5 +250,6 @@ def main() -> int:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return 141
     except (Failure, OSError) as error:
-        print(f"{args.command}: {error}", file=sys.stderr)
+        advice = f"; start it with: {_line(args, 'up')}" if isinstance(error, client.NotRunning) else ""
+        print(f"{args.command}: {error}{advice}", file=sys.stderr)
         return error.status if isinstance(error, Failure) else 1

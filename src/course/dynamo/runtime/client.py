@@ -31,7 +31,7 @@ def send(directory: Directory, command: str, words: Sequence[str] = (), design: 
             pass  # After a reboot, the port is closed or belongs to another program.
         finally:
             connection.close()
-    raise NotRunning("the store is not running; start it with the command up")
+    raise NotRunning("the store is not running")
 
 
 def start_supervisor(directory: Directory, port: int) -> None:

@@ -27,7 +27,8 @@ def _request(cluster: Cluster, via: str, operation: Operation, key: str, value: 
         raise Failure(f"no answer, because {name} is {state.value}")
     answer = cluster.request(node, operation, key, value)
     if answer is None:
-        reason = f"did not reply within {ANSWER_S} s" if cluster.state(node) is State.RUNNING else "ended meanwhile"
+        state = cluster.state(node)
+        reason = f"did not reply within {ANSWER_S} s" if state is State.RUNNING else f"is now {state.value}"
         raise Failure(f"no answer, because {name} {reason}"
                       + ("; the put may still take effect" if operation is Operation.PUT else ""))
     return answer

@@ -183,7 +183,6 @@ async function main() {
     showCode(byId('start'), start, 'The starting file');
     connectControls();
     showLastContrast();
-    byId('runtime').hidden = name !== 'dynamo';
     for (const [id, article] of [['handout', handout(name)], ['help', help()]]) {
         article.catch((error) => `This text cannot be loaded: ${error.message}`).then((content) => byId(id).append(content));
     }

@@ -27,10 +27,18 @@ function withoutIds(article) {
     return article;
 }
 
+// A student in a browser has no repository, so the commands that start real nodes come from a download.
+function offerRuntime(commands) {
+    const link = element('a', { href: 'dynamo-run.pyz', download: 'dynamo-run.pyz' }, 'dynamo-run.pyz');
+    commands.before(element('p', { className: 'note' }, 'Download your file and ', link, ' into one folder, and type these commands there.'));
+    commands.textContent = commands.textContent.replace(/dynamo +#/, 'dynamo up dynamo.py  #').replaceAll('scripts/lab.sh run dynamo', 'python3 dynamo-run.pyz');
+}
+
 export async function handout(name) {
     const article = await readArticle(name);
-    [...article.querySelectorAll('pre')].find((block) => block.textContent.includes('lab.sh start'))?.replaceWith(
-        note('On this page you need no commands. Write Python in the editor, and press Run.'));
+    const blockWith = (text) => [...article.querySelectorAll('pre')].find((block) => block.textContent.includes(text));
+    blockWith('lab.sh start')?.replaceWith(note('Grading needs no commands on this page. Write Python in the editor, and press Run.'));
+    if (name === 'dynamo') offerRuntime(blockWith('lab.sh run'));
     for (const item of article.querySelectorAll('li')) if (item.textContent.trim().startsWith('In C, ')) item.remove();
     section(article, 'on-real-nodes')[0]?.after(note('This experiment needs Gureum on Linux. It earns no points from the grader.'));
     section(article, 'the-last-step-availability')[0]?.after(note('On this page, choose "Availability plot" beside the button Run.'));
