@@ -207,6 +207,12 @@ await run({
         await page.focus('#code .cm-content');
         await page.keyboard.insertText('#');
         check('a tab that has missed an edit keeps that edit', (await versions())[0], '# missed');
+        await open('# a long line');
+        await page.focus('#code .cm-content');
+        await page.keyboard.press('Control+a');
+        await page.keyboard.insertText('x');
+        await look('quorum');
+        check('code that was typed over outlives a reload', (await versions())[0], '# a long line');
         await look('ring');
         check('another assignment has its own list', await page.isHidden('#restore'));
     },

@@ -16,7 +16,7 @@ export function download(name, text) {
 export async function readSource(file) {
     if (file.size > SOURCE_BYTES_MAX) throw new Error(`${file.name} is larger than the limit of 1 MB.`);
     const text = await file.text();
-    if (text.includes('\0') || text.includes('\ufffd')) throw new Error(`${file.name} is not text in UTF-8.`);
+    if (text.includes('\0') || text.includes('\ufffd')) throw new Error(`${file.name} is not text in UTF-8. Save it with that encoding.`);
     if (!text.trim()) throw new Error(`${file.name} is empty.`);
     return text;
 }

@@ -29,6 +29,7 @@ export function openWork(filename, startingText, onChange, onProblem) {
         const text = editor.text();
         if (text !== known) { // Writing another tab's text back could overwrite that tab's next edit.
             if (saved.read() !== known) keep(saved.read(), text); // This tab has not heard of that text yet.
+            else if (text.length < known?.length / 2) keep(known, text); // Undo does not outlive a reload.
             known = saved.write(text) ? text : saved.read();
         }
         const isSaved = text === known;
