@@ -122,7 +122,7 @@ async function faultsFromTerminal() {
 }
 
 async function downAndUp() {
-    const page = await openStep(3, 'is getting a new address');
+    const page = await openStep(3, 'needs a new address');
     const bothShow = (text) => page.waitForFunction((wanted) => [...document.querySelectorAll('.network strong')].every((it) => it.textContent === wanted), text);
     await page.getByRole('region', { name: RIGHT, exact: true }).locator('.computer', { hasNotText: '192.0.2.' }).first().click();
     await page.waitForSelector('.computer.off');

@@ -146,7 +146,7 @@ const CLAIMS = [
     [/^Some answers are stale/, ({ ring }) => ring.remark.includes('stale')],
     [/^For a fair comparison, repair/, ({ both, next }) => !both.every(works) && next.action === 'repair'],
     [/lost too many of its first members/, ({ ring }) => ring.members.filter((name) => FIVE.includes(name)).length <= 2],
-    [/is getting a new address/, ({ both }) => both.some(({ change }) => !change)],
+    [/needs a new address/, ({ both }) => both.some(({ change }) => !change)],
     [/^The new address is on its way/, ({ both }) => both.some(({ change }) => change === 'pending')],
     [/^Both clusters have stored/, ({ both }) => both.every(({ change }) => change === 'ok')],
     [/^Both clusters stored the new address within 5 ms|^Every computer that stores this name has/, ({ both }) => both.every(({ change, behind }) => change === 'ok' && !behind.length)],
@@ -298,6 +298,8 @@ test('the main path reaches its conclusions, whatever is measured', () => {
 
 test('a fault that the step has not asked for is named', () => {
     assert.match(tell('computer', measured({ beyond: ['n3'] }, { beyond: ['n3'] })), /^In the centralised cluster, some links are cut\. In the decentralised cluster, some links are cut/);
+    assert.match(tell('computer', measured({ off: FIVE.slice(1), answered: 0 }, { off: ['n1', 'n2', 'n3'] })),
+        /^In the centralised cluster, computers n2, .* cannot answer any lookups\. In the decentralised cluster, computers n1, n2 and n3 are off/);
     assert.match(tell('link', measured({}, { broken: pairsOf(FIVE).slice(0, 4) })), /^Some links are cut/);
     assert.match(tell('price', measured({}, { off: ['n5'] })), /decentralised cluster, computer n5 is off/);
     assert.match(tell('address', measured({}, { off: ['n1'] })), /Every computer that stores this name has the new address/);

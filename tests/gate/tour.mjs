@@ -1,4 +1,5 @@
 // The guided tour and the drawing of the ring, in a browser. browser.mjs describes the arguments.
+import { execFileSync } from 'node:child_process';
 import { browser, check, folder, PATIENCE_MS, run, url } from './browser.mjs';
 
 const DESKTOP = { width: 1400, height: 900 };
@@ -74,6 +75,23 @@ async function takeSteps(viewport, numbers) {
 const tour = () => takeSteps(DESKTOP, process.env.KV_LONG ? [6, 5, 1, 2, 7, 4, 7, 3] : [1, 2, 7, 3]);
 const phoneTour = () => takeSteps(PHONE, [1, 2, 3, 4, 5, 6, 7]);
 
+// KV_DIR and KV_CLUSTER_SH name the cluster and its script.
+async function interference() {
+    const cluster = (...words) => execFileSync(process.env.KV_CLUSTER_SH, [...words, '--dir', process.env.KV_DIR]);
+    const faults = (...words) => execFileSync(`${process.env.KV_BIN}/kvcli`, ['fault', ...words], { encoding: 'utf8' });
+    const page = await open(DESKTOP, true);
+    for (const [step, presses, interfere] of [[3, 2, () => cluster('kill', '5')], [4, 1, () => cluster('heal')], [7, 0, () => faults('drop', '--percent', '20')]]) {
+        await takeStep(page, step, presses);
+        interfere();
+        await page.locator('#tour-do', { hasText: 'Start the step again' }).waitFor();
+        check(`a fault from the terminal stops step ${step}, and withdraws its results`,
+            [/the tour did not order that/.test(await page.textContent('#tour-text')), await page.textContent('#tour-results')], [true, '']);
+    }
+    await takeStep(page, 6, 0);
+    check('the next step ends the injected faults', faults('list').includes('drop'), false);
+    await page.context().close();
+}
+
 // The walks of many keys, each with the replicas that the cluster itself computes.
 const walksOf = (page, count) => page.evaluate(async (keys) => {
     const { currentRing, walkOf } = await import('./page/placement.js');
@@ -119,4 +137,4 @@ async function zones() {
     await page.context().close();
 }
 
-await run({ tour, phoneTour, placement, zones });
+await run({ tour, phoneTour, interference, placement, zones });

@@ -37,7 +37,7 @@ matches "the gate ends what browsers say to its Redis port" 'event=client_closed
 [ -n "${KV_LONG:-}" ] || done_testing
 
 first_page lesson reloads faultsFromInside faultsFromTerminal retries summary pictures viewers
-for case in placement tour phoneTour; do tour_case "$(sed -n 's/^In a browser: //p' "$TMP/page.up")" "$case"; done
+for case in placement tour phoneTour interference; do tour_case "$(sed -n 's/^In a browser: //p' "$TMP/page.up")" "$case"; done
 in_browser oddInput belowPath pictures seeItHold cutIt byKeyboard byFinger deaths grow
 must cluster clean
 equals "the second cluster ends with the first" '' "$(pgrep -f -- "--data $DIR/")"

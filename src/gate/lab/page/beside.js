@@ -60,7 +60,7 @@ async function order(network, what, nodes) {
 }
 
 // Actions run in turn, so that each one sees the effect of the previous one.
-function enqueue(work) {
+function enqueue(work, afterwards = () => {}) {
     lesson.busy++;
     lesson.refusal = '';
     draw();
@@ -71,6 +71,7 @@ function enqueue(work) {
             await look();
             draw();
         }
+        afterwards();
         if (--lesson.busy === 0) both.forEach((network) => network.switching.clear());
         draw();
     });
@@ -94,7 +95,7 @@ async function mend(network) {
     await orderFor('start', off.filter((name) => name !== network.hub));
 }
 
-const inBoth = (work) => enqueue(() => Promise.all(both.map(work)));
+const inBoth = (work, afterwards) => enqueue(() => Promise.all(both.map(work)), afterwards);
 
 // The field offers an address that differs from the stored ones, so that the change is visible.
 function suggestAddress() {
@@ -104,7 +105,8 @@ function suggestAddress() {
     byId('octet').value = octet;
 }
 
-const repair = () => inBoth(mend);
+// An order can fail because its computer has just left the cluster, which then needs no repair.
+const repair = () => inBoth(mend, () => { if (both.every(isWhole)) lesson.refusal = ''; });
 
 function forgetStep() {
     lesson.wasSplit = false;

@@ -8,7 +8,7 @@ let busy = false;
 let view = { nodes: [], lines: [] };
 
 const numberOf = (name) => name.replace(/^n/, '');
-export const lineOf = (a, b, delay, loss) => `lab/line?${new URLSearchParams({ a: numberOf(a), b: numberOf(b), delay, loss })}`;
+const lineOf = (a, b, delay, loss) => `lab/line?${new URLSearchParams({ a: numberOf(a), b: numberOf(b), delay, loss })}`;
 
 export const mayOrder = () => allowed && !busy;
 

@@ -107,11 +107,14 @@ async function partitionNetwork(tour) {
     await tour.ask(`The key ${key} has the replicas ${listOf(homes)}. Separate two of them from all other nodes.`, `Isolate ${listOf(small)}`);
     await tour.command('partition', [small, large]);
     await tour.until(isSplit(small, large));
-    tour.report('Each side considers the other side dead.');
+    tour.report('Each side has declared the other side dead.');
     await tour.ask('A strict quorum needs two of the key’s three replicas. Which side can write?', 'Strict put on both sides');
-    tour.report(`Strict: ${await put(large[0], 'Jeju', true)}; ${await put(small[0], 'Daegu', true)}. The replicas decide, not the size of a side.`);
+    tour.report(`Strict puts of two values: ${await put(large[0], 'Jeju', true)}; ${await put(small[0], 'Daegu', true)}. The replicas decide, not the size of a side.`);
     await tour.ask('A sloppy quorum lets any reachable node substitute for a replica.', 'Sloppy put on both sides');
-    tour.report(`Sloppy: ${await put(small[0], 'Seoul')}; ${await put(large[0], 'Busan')}. The sides now read ${await read(small[0])} and ${await read(large[0])}.`);
+    const puts = `${await put(small[0], 'Seoul')}; ${await put(large[0], 'Busan')}`;
+    const reads = [await read(small[0]), await read(large[0])];
+    if (reads[0] === reads[1]) throw new Error(`both sides read ${reads[0]}, so they are no longer separated`);
+    tour.report(`Sloppy: ${puts}. The sides now read ${listOf(reads)}.`);
     await tour.ask('The two sides disagree. Which value survives?', 'Heal the network');
     await tour.command('heal');
     const values = () => new Set(keys.shown.place?.copies.filter((copy) => copy.home).map((copy) => copy.value));
@@ -159,7 +162,7 @@ async function shareCart(tour) {
     carts.clear();
     await carts.fill(small[0], ['bread', 'jam']);
     await drawUntilReplicasAgree();
-    await tour.ask('Alice and Bob share a cart with bread and jam. Separate them by a network partition.', `Isolate ${listOf(small)}`);
+    await tour.ask('Alice and Bob share a cart, stored as a plain key, a causal key and a set. Separate them.', `Isolate ${listOf(small)}`);
     await tour.command('partition', [small, large]);
     await tour.until(isSplit(small, large));
     await carts.draw(sides);
@@ -171,6 +174,7 @@ async function shareCart(tour) {
     await tour.ask('Predict what each of the three carts contains after the replicas have merged.', 'Heal the network');
     await tour.command('heal');
     const [plain, siblings, members] = await drawUntilReplicasAgree();
+    if (siblings.length !== 2) throw new Error('the two changes were not concurrent, so the sides were not separated');
     tour.report(`Last write wins keeps ${plain[0]}. The causal key keeps ${siblings.length} siblings. The set merges to ${listOf(members)}.`);
 }
 

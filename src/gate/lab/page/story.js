@@ -67,6 +67,14 @@ function outcome(cluster, detail, next) {
     return story([...faultsOf(cluster), effectOn(cluster)], detail, next);
 }
 
+// The main path has already explained a centre that is off. Any other fault of that cluster must be named beside the ring's.
+function ringOutcome({ centre, ring }, detail, next) {
+    const both = [centre, ring];
+    if (downIn(centre).every((name) => name === centre.hub)) return outcome(ring, detail, next);
+    if (both.some((cluster) => isRunning(cluster) && !isMeasured(cluster))) return story(accountOf(both), s('watch'));
+    return story(both.flatMap((cluster) => [...accountOf([cluster]), effectOn(cluster)]), detail, next);
+}
+
 function whyRingAnswers(ring) {
     if (shareOf(ring) === 1) return s(ring.homes.length > 1 ? 'takeOver' : 'watch');
     return s(downIn(ring).length > 1 ? 'tooMany' : 'watch');
@@ -81,15 +89,15 @@ function otherFaultsStory(lesson) {
 function computerStory(lesson) {
     const { centre, ring } = lesson;
     if ([centre, ring].some(hasInjectedFaults)) return otherFaultsStory(lesson);
-    if (downIn(ring).length > 2 || !isRunning(ring)) return outcome(ring, whyRingAnswers(ring), REPAIR);
+    if (downIn(ring).length > 2 || !isRunning(ring)) return ringOutcome(lesson, whyRingAnswers(ring), REPAIR);
     if (downIn(centre).includes(centre.hub)) {
-        if (!isWhole(ring)) return outcome(ring, whyRingAnswers(ring), onTo('link'));
+        if (!isWhole(ring)) return ringOutcome(lesson, whyRingAnswers(ring), onTo('link'));
         const victim = membersOf(ring)[1] ?? membersOf(ring)[0];
         return outcome(centre, s(shareOf(centre) === 0 ? 'singlePoint' : 'watch'), button(s('switchOff', victim), 'flip', 'ring', victim));
     }
     const offHub = button(s('switchOffHub'), 'flip', 'centre', centre.hub);
-    const faulty = [ring, centre].find((cluster) => !isWhole(cluster));
-    return faulty ? outcome(faulty, s('tryHub'), offHub) : story(s('allOn'), s('askComputer'), offHub);
+    if (!isWhole(ring)) return ringOutcome(lesson, s('tryHub'), offHub);
+    return isWhole(centre) ? story(s('allOn'), s('askComputer'), offHub) : outcome(centre, s('tryHub'), offHub);
 }
 
 function halvesStory({ centre, ring }) {

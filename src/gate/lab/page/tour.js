@@ -1,14 +1,17 @@
 // The guided tour: a card at the bottom of the window with one instruction and the button that carries it out. Before each
-// step, the tour repairs whatever earlier steps or the user have done to the cluster. steps.js has the steps.
+// step, the tour repairs whatever earlier steps or the user have done to the cluster. steps.js has the steps. Their sentences
+// assume that the cluster has only the step's own faults, so any other fault stops the step.
 import { byId, html, onPress, post, setText, valueText, waits } from './api.js';
 import * as keys from './keys.js';
-import { lineOf } from './lab.js';
 import * as load from './load.js';
 import { choose, slowLines } from './ring.js';
 import { stepsFor } from './steps.js';
 
 const NODES_MIN = 5;
 const PATIENCE_MS = 120000;
+const LAG_MS = 20000; // until the views show the effect of a command
+const STATE_AFTER = { kill: 'off', pause: 'hangs', start: 'runs', resume: 'runs' };
+const INTERFERENCE = 'a node or a link has changed, and the tour did not order that';
 
 let view = null;
 let ownAddress = ''; // of the node whose gateway serves this page; empty if the page has a gateway of its own
@@ -26,6 +29,7 @@ export function attach(about, both) {
 
 export function observe(next) {
     view = next;
+    current?.check();
     onView();
 }
 
@@ -38,14 +42,35 @@ function offer(text, label, action) {
     onButton = action;
 }
 
+// `ordered` has the state of each node that was a member when the step began, and the network partition.
+function hasOnly(ordered) {
+    const isLossy = slowLines(view).length > 0 || Object.values(networks?.ring.links ?? {}).includes('lossy');
+    return !isLossy && view.lab.cut === ordered.cut && Object.entries(ordered.is).every(([name, state]) => view.lab.is[name] === state);
+}
+
 // What a step can do. Every method that waits throws once the user has left the step, which ends the step.
 function makeRun() {
     const left = new AbortController();
     const abandoned = new Promise((resolve, reject) => { left.signal.onabort = () => reject(left.signal.reason); });
     abandoned.catch(() => {});
     const unlessAbandoned = (start) => (left.signal.aborted ? abandoned : Promise.race([abandoned, new Promise(start)]));
+    let ordered = null; // null during the setup
+    let isWatching = false; // false while the views may lag behind a command
+    async function watch() {
+        await run.until(() => hasOnly(ordered), LAG_MS, INTERFERENCE);
+        isWatching = true;
+    }
     const run = {
         abandon: () => left.abort(),
+        // Ends the setup.
+        begin() {
+            ordered = { cut: '', is: Object.fromEntries(run.names().map((name) => [name, 'runs'])) };
+            return watch();
+        },
+        end() { isWatching = false; },
+        check() {
+            if (isWatching && !hasOnly(ordered)) left.abort(new Error(INTERFERENCE));
+        },
         networks,
         highlight: choose,
         names: () => view.nodes.map((node) => node.name),
@@ -57,12 +82,12 @@ function makeRun() {
             offer(text, 'Please wait …');
         },
         // Waits for a new view for which `holds` is true, and returns that view.
-        until: (holds) => unlessAbandoned((resolve, reject) => {
-            const deadline = Date.now() + PATIENCE_MS;
+        until: (holds, patienceMs = PATIENCE_MS, complaint = 'the cluster did not reach the expected state') => unlessAbandoned((resolve, reject) => {
+            const deadline = Date.now() + patienceMs;
             onView = () => {
                 try {
                     if (holds(view)) resolve(view);
-                    else if (Date.now() > deadline) reject(new Error('the cluster did not reach the expected state'));
+                    else if (Date.now() > deadline) reject(new Error(complaint));
                 } catch {
                     reject(new Error('the cluster has changed meanwhile'));
                 }
@@ -72,6 +97,7 @@ function makeRun() {
         async command(order, nodes = [], of = '') {
             const query = new URLSearchParams({ order, ...(nodes.length && { nodes: numbersOf(nodes) }), ...(of && { of }) });
             left.signal.throwIfAborted();
+            isWatching = false;
             if (!of) load.note(`${order} ${nodes.flat().join(' ')}`);
             let answer = await post(`lab?${query}`);
             while (answer.status === 'overloaded') { // Another command is still running.
@@ -79,9 +105,13 @@ function makeRun() {
                 answer = await post(`lab?${query}`);
             }
             if (answer.exit !== 0) throw new Error(valueText(answer.text).trim() || answer.message);
+            if (!ordered) return;
+            if (!of && order in STATE_AFTER) for (const name of nodes) ordered.is[name] = STATE_AFTER[order];
+            if (['partition', 'heal'].includes(order)) ordered.cut = numbersOf(nodes);
+            await watch();
         },
         report(text) {
-            if (current !== run) return;
+            left.signal.throwIfAborted();
             byId('tour-results').append(html('li', {}, text));
             byId('tour-results').scrollTop = byId('tour-results').scrollHeight;
         },
@@ -89,11 +119,14 @@ function makeRun() {
     return run;
 }
 
-async function repair(run, { is, cut }, of) {
+// Only running nodes can end their faults, and only with their hub. The others start last, because faults could keep them out.
+async function repair(run, { is, hub }, of) {
     const named = (state) => Object.keys(is).filter((name) => is[name] === state);
-    if (named('hangs').length) await run.command('resume', named('hangs'), of);
-    if (named('off').length) await run.command('start', named('off'), of);
-    if (cut) await run.command('heal', [], of);
+    const command = (order, names) => names.length && run.command(order, names, of);
+    await command('resume', named('hangs'));
+    await command('start', named('off').filter((name) => name === hub));
+    await run.command('heal-all', [], of);
+    await command('start', named('off').filter((name) => name !== hub));
 }
 
 const isHealthy = ({ phase, nodes }) => phase === 'stable' && nodes.every((node) =>
@@ -107,11 +140,12 @@ async function setUp(run, step) {
     // The first view can have been requested before the previous step's last command ended.
     await run.until(() => true);
     await run.until(() => true);
-    if (view.hub || view.nodes.length < NODES_MIN) throw new Error(`the tour needs ${NODES_MIN} or more nodes and no hub, as in the default local cluster`);
+    if (view.hub) throw new Error('the tour needs a cluster without a hub, such as the default local cluster');
+    if (view.nodes.length < NODES_MIN) throw new Error(`the tour needs ${NODES_MIN} nodes; close it, and press “Add a node”`);
     await repair(run, view.lab);
-    for (const { from, to } of slowLines(view)) await post(lineOf(from, to, 0, 0));
     if (networks?.centre.known) await repair(run, networks.centre, 'centre');
     await run.until(isHealthy);
+    await run.begin();
 }
 
 function close() {
@@ -140,10 +174,13 @@ function begin(index) {
         try {
             await setUp(run, step);
             await step.run(run);
+            run.end();
             const last = index === steps.length - 1;
             if (current === run) offer(`Question: ${step.question}`, last ? 'End the tour' : 'Next step', last ? close : () => begin(index + 1));
         } catch (error) {
-            if (current === run) offer(`This step stopped: ${error.message}.`, 'Start the step again', () => begin(index));
+            if (current !== run) return;
+            byId('tour-results').replaceChildren(); // They may no longer be true.
+            offer(`This step stopped: ${error.message}.`, 'Start the step again', () => begin(index));
         }
     });
 }

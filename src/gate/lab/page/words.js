@@ -129,7 +129,7 @@ const TEXTS = {
     isCut: ['The network is cut in two.', '네트워크가 둘로 나뉘었습니다.'],
     someCut: ['Some links are cut.', '일부 링크가 끊어졌습니다.'],
     someLossy: ['Some links lose, delay or repeat messages.', '일부 링크에서 메시지가 사라지거나 늦어지거나 중복됩니다.'],
-    moves: ['{0} is getting a new address.', '{0}의 주소를 바꾸려고 합니다.'],
+    moves: ['{0} needs a new address.', '{0}의 주소를 바꾸려고 합니다.'],
     spreading: ['The new address is on its way.', '새 주소가 전달되고 있습니다.'],
     spread: ['Both clusters stored the new address within {0} ms.', '두 클러스터 모두 {0}밀리초 안에 새 주소를 저장했습니다.'],
     spreadPartly: ['Both clusters have stored the new address.', '두 클러스터가 새 주소를 저장했습니다.'],
