@@ -252,7 +252,8 @@ def test_messages():
                 CANVAS.replace("Quiz", "Lab 1: Ring"))
     equals("only a doubtful mark causes a warning", [0, 0, 1], [len(s.warnings) for s in room.submissions.values()])
     equals("a report names the skipped file", True,
-           "skipped &lt;b&gt;.pdf" in gradebook.report_html("", {}, [Item("ring", 1)], room.submissions["1003"].skipped))
+           "skipped &lt;b&gt;.pdf" in gradebook.report_html("", {}, [Item("ring", 1)],
+                                                            room.submissions["1003"].skipped))
     rows = gradebook.import_csv({"1001": {"ring": Grade()}, "1002": {}, "1003": {}}, [Item("ring", 1)],
                                 room.roster)
     equals("the import has Canvas's column and points", ["Lab 1: Ring (9)", "10", "10"],

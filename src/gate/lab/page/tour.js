@@ -56,16 +56,16 @@ function makeRun() {
     const unlessAbandoned = (start) => (left.signal.aborted ? abandoned : Promise.race([abandoned, new Promise(start)]));
     let ordered = null; // null during the setup
     let isWatching = false; // false while the views may lag behind a command
-    async function watch() {
-        await run.until(() => hasOnly(ordered), LAG_MS, INTERFERENCE);
-        isWatching = true;
-    }
     const run = {
         abandon: () => left.abort(),
         // Ends the setup.
         begin() {
             ordered = { cut: '', is: Object.fromEntries(run.names().map((name) => [name, 'runs'])) };
-            return watch();
+            return run.watch();
+        },
+        async watch() {
+            await run.until(() => hasOnly(ordered), LAG_MS, INTERFERENCE);
+            isWatching = true;
         },
         end() { isWatching = false; },
         check() {
@@ -108,7 +108,7 @@ function makeRun() {
             if (!ordered) return;
             if (!of && order in STATE_AFTER) for (const name of nodes) ordered.is[name] = STATE_AFTER[order];
             if (['partition', 'heal'].includes(order)) ordered.cut = numbersOf(nodes);
-            await watch();
+            await run.watch();
         },
         report(text) {
             left.signal.throwIfAborted();
