@@ -5,7 +5,7 @@
 //   look(after, octet)             resolves to the answer of POST /beside
 //   order(cluster, order, nodes)   resolves to the answer of POST /lab; the cluster is 'centre' or 'ring'
 import { byId, html, onPress, persist, setText, sleep, valueText, waits } from './api.js';
-import { cutAround, differentLists, hasInjectedFaults, inState, isWhole, numbersOf } from './facts.js';
+import { cutAround, differentLists, hasInjectedFaults, inState, isWhole, numbersOf, repairOrders } from './facts.js';
 import { layout } from './layout.js';
 import { ALL_PAGES, navigation } from './navigation.js';
 import { makePanel } from './panel.js';
@@ -84,15 +84,10 @@ function flip(network, name) {
     enqueue(() => order(network, what, name.slice(1)));
 }
 
-// Only running nodes can end their faults, and only with their hub. The others start last, because faults could keep them out.
 async function mend(network) {
-    const [paused, off] = ['hangs', 'off'].map((state) => inState(network, state));
-    const orderFor = (what, names) => names.length && order(network, what, numbersOf(names));
     if (!network.known) return;
-    await orderFor('resume', paused);
-    await orderFor('start', off.filter((name) => name === network.hub));
-    if (paused.length || hasInjectedFaults(network)) await order(network, 'heal-all'); // A paused node has not reported its faults.
-    await orderFor('start', off.filter((name) => name !== network.hub));
+    const mayHaveFaults = hasInjectedFaults(network) || inState(network, 'hangs').length > 0; // A paused node has not reported its faults.
+    for (const [what, names] of repairOrders(network, mayHaveFaults)) await order(network, what, numbersOf(names) || undefined);
 }
 
 const inBoth = (work, afterwards) => enqueue(() => Promise.all(both.map(work)), afterwards);

@@ -27,6 +27,15 @@ export const isWhole = (cluster) => !downIn(cluster).length && !hasInjectedFault
 // The names as cluster.sh takes them.
 export const numbersOf = (names) => names.map((name) => name.slice(1)).join();
 
+// Returns the orders that repair a cluster, each as [order, names]. Only running nodes can end their faults, and only with their hub.
+// The others start last, because faults could keep them out.
+export function repairOrders(cluster, endsFaults) {
+    const off = inState(cluster, 'off');
+    const orderFor = (order, names) => (names.length ? [[order, names]] : []);
+    return [...orderFor('resume', inState(cluster, 'hangs')), ...orderFor('start', off.filter((name) => name === cluster.hub)),
+        ...(endsFaults ? [['heal-all', []]] : []), ...orderFor('start', off.filter((name) => name !== cluster.hub))];
+}
+
 // ---- links ----
 
 const pairsOf = (names) => names.flatMap((a) => names.filter((b) => a < b).map((b) => [a, b]));

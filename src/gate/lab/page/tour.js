@@ -2,6 +2,7 @@
 // step, the tour repairs whatever earlier steps or the user have done to the cluster. steps.js has the steps. Their sentences
 // assume that the cluster has only the step's own faults, so any other fault stops the step.
 import { byId, html, onPress, post, setText, valueText, waits } from './api.js';
+import { repairOrders } from './facts.js';
 import * as keys from './keys.js';
 import * as load from './load.js';
 import { choose, slowLines } from './ring.js';
@@ -119,14 +120,8 @@ function makeRun() {
     return run;
 }
 
-// Only running nodes can end their faults, and only with their hub. The others start last, because faults could keep them out.
-async function repair(run, { is, hub }, of) {
-    const named = (state) => Object.keys(is).filter((name) => is[name] === state);
-    const command = (order, names) => names.length && run.command(order, names, of);
-    await command('resume', named('hangs'));
-    await command('start', named('off').filter((name) => name === hub));
-    await run.command('heal-all', [], of);
-    await command('start', named('off').filter((name) => name !== hub));
+async function repair(run, cluster, of) {
+    for (const [order, names] of repairOrders(cluster, true)) await run.command(order, names, of);
 }
 
 const isHealthy = ({ phase, nodes }) => phase === 'stable' && nodes.every((node) =>
