@@ -28,11 +28,14 @@ def _digest(text: str) -> int:
     return int.from_bytes(hashlib.sha256(text.encode()).digest()[:8], "big")
 
 
+# The key k0 gets the largest hash, so that every ring has a key beyond its last position.
+_ORIGIN = _digest("k0") + 1
+
+
 @functools.lru_cache(maxsize=8192)
 def stable_hash(text: str) -> int:
     """Returns an evenly spread number from 0 to 2**64 - 1. Unlike hash(), it is the same on every computer."""
-    # The key k0 gets the largest number, so that every ring has a key beyond its last position.
-    return (_digest(text) - _digest("k0") - 1) % 2**64
+    return (_digest(text) - _ORIGIN) % 2**64
 
 
 class Env(Protocol):
