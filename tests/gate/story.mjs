@@ -147,6 +147,7 @@ const CLAIMS = [
     [/^For a fair comparison, repair/, ({ both, next }) => !both.every(works) && next.action === 'repair'],
     [/lost too many of its first members/, ({ ring }) => ring.members.filter((name) => FIVE.includes(name)).length <= 2],
     [/needs a new address/, ({ both }) => both.some(({ change }) => !change)],
+    [/^An earlier change has reached only one/, ({ both }) => both.some(({ behind }) => !behind.length) && both.some(({ behind, homes }) => same(behind, homes))],
     [/^The new address is on its way/, ({ both }) => both.some(({ change }) => change === 'pending')],
     [/^Both clusters have stored/, ({ both }) => both.every(({ change }) => change === 'ok')],
     [/^Both clusters stored the new address within 5 ms|^Every computer that stores this name has/, ({ both }) => both.every(({ change, behind }) => change === 'ok' && !behind.length)],
@@ -302,6 +303,7 @@ test('a fault that the step has not asked for is named', () => {
         /^In the centralised cluster, computers n2, .* cannot answer any lookups\. In the decentralised cluster, computers n1, n2 and n3 are off/);
     assert.match(tell('link', measured({}, { broken: pairsOf(FIVE).slice(0, 4) })), /^Some links are cut/);
     assert.match(tell('price', measured({}, { off: ['n5'] })), /decentralised cluster, computer n5 is off/);
+    assert.match(tell('address', measured({ off: FIVE.slice(2), change: null }, { change: null })), /An earlier change has reached only one cluster/);
     assert.match(tell('address', measured({}, { off: ['n1'] })), /Every computer that stores this name has the new address/);
     assert.match(tell('address', measured({}, { off: ['n1', 'n4'] })), /computer n4 does not have it yet/);
 });

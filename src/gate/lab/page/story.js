@@ -122,10 +122,19 @@ function linkStory(lesson) {
 
 const behindIn = ({ homes, octets, change }) => homes.filter((name) => octets[name] !== change.octet);
 
+const addressesIn = ({ homes, octets }) => new Set(homes.map((name) => octets[name]).filter(Boolean));
+
+function haveOtherAddresses({ centre, ring }) {
+    const [left, right] = [centre, ring].map(addressesIn);
+    return left.size > 0 && right.size > 0 && left.isDisjointFrom(right);
+}
+
 function addressStory(lesson) {
     const both = [lesson.centre, lesson.ring];
     const changeAddress = button(s('changeAddress'), 'changeAddress');
-    if (!both.every(({ change }) => change)) return story(s('moves', WATCHED_NAME), s('askAddress'), changeAddress);
+    if (!both.every(({ change }) => change)) {
+        return story(s('moves', WATCHED_NAME), [...(haveOtherAddresses(lesson) ? [s('otherAddresses')] : []), s('askAddress')], changeAddress);
+    }
     if (!both.every(({ change }) => change.hasSpread)) return story(s('spreading'), s('watchAddress'));
     const failures = both.filter(({ change }) => change.request.end === 'failed').map(({ id }) => s('notSpread', s(`${id}Adjective`)));
     if (failures.length) {

@@ -165,6 +165,7 @@ const TEXTS = {
     bothHalves: ['Both decentralised halves answer most lookups.', '분산형은 양쪽 모두 대부분 응답합니다.'],
     whyStale: ['Some answers are stale (outdated): new addresses cannot cross the cut.', '다만 반대쪽에서 주소가 바뀐 것을 몰라 예전 주소를 알려 주기도 합니다.'],
     repairFirst: ['For a fair comparison, repair both clusters.', '공정하게 비교하려면 두 클러스터를 먼저 복구하세요.'],
+    otherAddresses: ['An earlier change has reached only one cluster.', '앞선 변경은 한쪽 클러스터에만 반영되었습니다.'],
     askAddress: ['The computers that store this name show its address. Choose a new one, and watch it spread.', '이 이름을 저장한 컴퓨터 아래에 주소가 보입니다. 새 주소를 정하고 퍼지는 모습을 보세요.'],
     watchAddress: ['Watch the addresses below the computers.', '컴퓨터 아래의 주소를 지켜보세요.'],
     howSpread: ['The new address had to pass through the centre. In the other cluster, it went straight to the computers that store the name.',
