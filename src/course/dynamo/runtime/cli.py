@@ -160,7 +160,7 @@ def _up(args: argparse.Namespace, directory: Directory) -> None:
     for design in Design:
         count = len(answer["clusters"][design.value]["nodes"]) if design in designs else 0
         print(f"  {design.value:<8}" + (names(list(range(1, count + 1))) if count else
-                                        f"not started, because {design.class_name}.on_request() is empty"))
+                                        f"not started, because {design.class_name}.on_request() is empty or missing"))
     others = "; --design chooses another design" if designs[1:] else ""
     print(f"{kept}\nThese commands are for the {designs[-1].value}{others}.")
     for words in (["put", "apples", "3"], ["kill", "1"], ["get", "apples"], ["start", "1"], ["logs", "1"], ["help"]):

@@ -30,20 +30,27 @@ def _does_nothing(statement: ast.stmt) -> bool:
 
 
 def written_designs(source: str, filename: str) -> list[Design]:
-    """Returns all designs except those whose on_request() is empty, as it is in the starting file."""
+    """Returns all designs except those that are missing, or whose on_request() is empty as in the starting file."""
     try:
         tree = ast.parse(source, filename)
     except (SyntaxError, ValueError) as error:
         raise Failure(f"{filename} is not valid Python:\n"
                       f"{''.join(traceback.format_exception_only(type(error), error)).rstrip()}") from None
-    classes = {each.name: each for each in tree.body if isinstance(each, ast.ClassDef)}
-    if missing := [design.class_name for design in Design if design.class_name not in classes]:
-        raise Failure(f"{filename} lacks the class {' and '.join(missing)}; keep the classes of the starting file")
+    # The last definition of a name counts. An assignment such as `Hub = Base` has no methods to look into.
+    definitions: dict[str, list[ast.stmt]] = {}
+    for statement in tree.body:
+        if isinstance(statement, ast.ClassDef):
+            definitions[statement.name] = statement.body
+        elif isinstance(statement, ast.Assign):
+            definitions.update({target.id: [] for target in statement.targets if isinstance(target, ast.Name)})
 
     def is_written(design: Design) -> bool:
-        methods = {each.name: each for each in classes[design.class_name].body if isinstance(each, ast.FunctionDef)}
+        if design.class_name not in definitions:
+            return False
+        methods = {each.name: each for each in definitions[design.class_name] if isinstance(each, ast.FunctionDef)}
         return "on_request" not in methods or not all(map(_does_nothing, methods["on_request"].body))
 
     if designs := list(filter(is_written, Design)):
         return designs
-    raise Failure(f"there is nothing to run yet, because each on_request() in {filename} is empty; begin with stage 1")
+    raise Failure(f"there is nothing to run yet, because each on_request() in {filename} is empty or missing; begin "
+                  "with stage 1")

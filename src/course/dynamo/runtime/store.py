@@ -52,7 +52,7 @@ class Store:
             if design in ("", cluster.design.value):
                 return cluster
         raise UsageError(f"the design '{design}' does not run, because its on_request() in {self._filename} was "
-                         "empty at the last start")
+                         "empty or missing at the last start")
 
     def _up(self) -> None:
         source, running, failures = self._directory.source(), {}, []

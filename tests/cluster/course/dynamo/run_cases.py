@@ -146,7 +146,10 @@ def words():
     first = start.replace('only in stage 1."""', 'only in stage 1."""\n        self.env.reply(request.id)')
     equals("after stage 1, it has a server", written_designs(first, "f.py"), [Design.SERVER])
     matches("a syntax error has its line", refusal(written_designs, "\nif", "f.py"), 'f.py", line 2')
-    matches("a missing class is named", refusal(written_designs, first.replace("class Hub", "class H"), "f.py"), "Hub")
+    equals("as in the grader, stage 1 needs no other class", written_designs(first.partition("class Hub")[0], "f.py"),
+           [Design.SERVER])
+    equals("and an assignment can define a class", written_designs(f"{first}Peer = Server", "f.py"),
+           [Design.SERVER, Design.PEERS])
     judge = Judge()
     judge.put("k", 1, 0), judge.put("k", 2, None), judge.put("k", 3, 0)
     equals("a get may return the latest acknowledged put, or an unanswered one",
@@ -210,7 +213,8 @@ def references():
 
 
 def machine():
-    matches("unwritten designs are left out", up(HERE / "probe.py"), r"^0 .*Hub.on_request\(\) is empty\n  peers   n1")
+    matches("unwritten designs are left out", up(HERE / "probe.py"),
+            r"^0 .*Hub.on_request\(\) is empty or missing\n  peers   n1")
     spinner = threading.Thread(target=attempt, args=["get", "spin"], kwargs={"via": 5})
     spinner.start()
     do("put", "write", 11), do("get", "sync"), do("put", "write", 2)
