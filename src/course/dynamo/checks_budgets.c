@@ -56,9 +56,9 @@ static void require_ratio(const char *what, uint64_t used, uint32_t percent, uin
     check_note(text);
 }
 
-static struct cost cost_of_storing(enum lesson lesson, uint32_t nodes)
+static struct cost cost_of_storing(enum lesson lesson, uint32_t nodes, uint32_t keys)
 {
-    struct script script = script_of(lesson, nodes, KEYS_MAX);
+    struct script script = script_of(lesson, nodes, keys);
     STEP(&script, SETTLE, ALL);
     if (lesson >= QUORUMS)
         STEP(&script, CRASH, N1);
@@ -66,9 +66,27 @@ static struct cost cost_of_storing(enum lesson lesson, uint32_t nodes)
     return cost_of(&script);
 }
 
+/* The difference between two amounts of keys leaves out what a node stores about the cluster. */
+static uint64_t bytes_of_further_keys(enum lesson lesson, uint32_t nodes, struct cost with_all)
+{
+    uint64_t few = cost_of_storing(lesson, nodes, SOME_KEYS).total.disk_bytes;
+    return with_all.total.disk_bytes > few ? with_all.total.disk_bytes - few : 0;
+}
+
+/* Three nodes can hold only three replicas, so a fourth replica shows as a third more bytes. */
+static void require_three_replicas(enum lesson lesson, struct cost small, struct cost large)
+{
+    uint64_t base = bytes_of_further_keys(lesson, SMALL_NODES, small);
+    require_ratio("bytes for 240 further keys on 12 nodes", bytes_of_further_keys(lesson, LARGE_NODES, large),
+                  120, base, "bytes on 3 nodes",
+                  "Perhaps a key has more than three replicas. With N = 4, R + W > N no longer holds, so two "
+                  "quorums need not meet (section 4.5).");
+}
+
 void budget_storage(enum lesson lesson)
 {
-    struct cost small = cost_of_storing(lesson, SMALL_NODES), large = cost_of_storing(lesson, LARGE_NODES);
+    struct cost small = cost_of_storing(lesson, SMALL_NODES, KEYS_MAX);
+    struct cost large = cost_of_storing(lesson, LARGE_NODES, KEYS_MAX);
     CHECK_HINTED(small.total.disk_bytes, "The servers must store the keys. The hub only passes requests on.",
                  "No server has synced anything to its disk.");
     require_ratio(
@@ -81,6 +99,8 @@ void budget_storage(enum lesson lesson)
                   "Spread the keys evenly, by their hash. On a ring, one position per node leaves very "
                   "uneven gaps, so give "
                   "each node 50 positions or more (section 4.2).");
+    if (lesson >= QUORUMS)
+        require_three_replicas(lesson, small, large);
 }
 
 static uint64_t messages_for_requests(enum lesson lesson, uint32_t nodes)
