@@ -210,9 +210,9 @@ await run({
         await open('# a long line');
         await page.focus('#code .cm-content');
         await page.keyboard.press('Control+a');
-        await page.keyboard.insertText('x');
+        await page.keyboard.insertText('# a pasted text that is longer');
         await look('quorum');
-        check('code that was typed over outlives a reload', (await versions())[0], '# a long line');
+        check('code that was pasted over outlives a reload', (await versions())[0], '# a long line');
         await look('ring');
         check('another assignment has its own list', await page.isHidden('#restore'));
     },

@@ -2,7 +2,7 @@
 import { indentWithTab, isolateHistory } from '@codemirror/commands';
 import { python } from '@codemirror/lang-python';
 import { indentUnit, syntaxHighlighting } from '@codemirror/language';
-import { EditorState } from '@codemirror/state';
+import { EditorState, Transaction } from '@codemirror/state';
 import { Decoration, EditorView, keymap } from '@codemirror/view';
 import { classHighlighter } from '@lezer/highlight';
 import { basicSetup, minimalSetup } from 'codemirror';
@@ -22,9 +22,17 @@ const create = (parent, doc, label, ...extensions) => new EditorView({
 
 export const showCode = (parent, text, label) => create(parent, text, label, minimalSetup, EditorState.readOnly.of(true));
 
+// Returns the old text if the student has deleted or replaced most of it at once, and otherwise null.
+function overwrittenBy({ changes, startState, transactions }) {
+    let removed = 0;
+    changes.iterChangedRanges((from, to) => { removed += to - from; });
+    const isStudents = transactions.some((transaction) => transaction.annotation(Transaction.userEvent));
+    return isStudents && removed > Math.max(1, changes.length / 2) ? startState.doc.toString() : null;
+}
+
 export function createEditor(parent, text, onChange) {
     const view = create(parent, text, 'Your code', basicSetup, indentUnit.of('    '), keymap.of([indentWithTab]),
-        EditorView.updateListener.of((update) => update.docChanged && onChange()));
+        EditorView.updateListener.of((update) => update.docChanged && onChange(overwrittenBy(update))));
     return {
         text: () => view.state.doc.toString(),
         replace: (insert) => view.dispatch({ changes: { from: 0, to: view.state.doc.length, insert }, annotations: isolateHistory.of('full') }),

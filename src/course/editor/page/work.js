@@ -21,15 +21,15 @@ export function openWork(filename, startingText, onChange, onProblem) {
     const editor = createEditor(byId('code'), known ?? startingText, save);
 
     function keep(text, successor) {
-        if (![null, startingText, successor].includes(text)) versions.keep(text, successor);
+        if (text?.trim() && ![startingText, successor].includes(text)) versions.keep(text, successor);
         showVersions();
     }
 
-    function save() {
+    function save(overwritten) {
         const text = editor.text();
+        if (overwritten) keep(overwritten, text); // Undo does not outlive a reload.
         if (text !== known) { // Writing another tab's text back could overwrite that tab's next edit.
             if (saved.read() !== known) keep(saved.read(), text); // This tab has not heard of that text yet.
-            else if (text.length < known?.length / 2) keep(known, text); // Undo does not outlive a reload.
             known = saved.write(text) ? text : saved.read();
         }
         const isSaved = text === known;
