@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "app/utf8.h"
 #include "base/base64.h"
 #include "base/question_time.h"
 #include "report/datacenters.h"
@@ -69,6 +70,17 @@ json_t *json_bytes(const void *data, size_t len)
     if (!string)
         lose_memory();
     return string;
+}
+
+json_t *json_first_bytes(const void *data, size_t len, size_t max)
+{
+    if (len <= max)
+        return json_bytes(data, len);
+    const uint8_t *bytes = data;
+    size_t whole = 0, next;
+    while ((next = utf8_next(bytes_of(bytes + whole, len - whole))) && whole + next <= max)
+        whole += next;
+    return json_bytes(data, next ? whole : max);
 }
 
 int json_base64(const char *text, struct buf *out)

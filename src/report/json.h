@@ -11,6 +11,9 @@
 
 json_t *json_bytes(const void *data, size_t len); /* a string, or {"base64": ...} when it is not UTF-8 */
 
+/* As json_bytes, of at most the first `max` bytes. A text is cut between two characters, so that it stays a string. */
+json_t *json_first_bytes(const void *data, size_t len, size_t max);
+
 /* Append the bytes that a result of json_bytes, or base64 text, stands for. KV_E_MALFORMED, KV_E_NO_MEMORY. */
 int json_append_bytes(const json_t *from, struct buf *out);
 int json_base64(const char *text, struct buf *out);

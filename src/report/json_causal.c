@@ -40,9 +40,9 @@ static json_t *json_dotted_values(const struct kv_causal_result *r, size_t count
     json_t *values = json_array();
     for (size_t i = 0; i < r->value_count && i < count_max; i++) {
         const struct kv_causal_value *v = &r->values[i];
-        json_array_append_new(values, json_pack("{s:o, s:o*}", "value",
-                                                json_bytes(v->data, v->len < len_max ? v->len : len_max),
-                                                "dot", v->dot.count ? json_dot(&v->dot) : NULL));
+        json_array_append_new(values,
+                              json_pack("{s:o, s:o*}", "value", json_first_bytes(v->data, v->len, len_max),
+                                        "dot", v->dot.count ? json_dot(&v->dot) : NULL));
     }
     return values;
 }

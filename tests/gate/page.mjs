@@ -148,6 +148,11 @@ async function showValues() {
     await enter('#key', 'long', 'get: ok');
     await page.locator('#copies tr:first-child', { hasText: 'xxx' }).waitFor();
     check('Enter in the key field reads the key, and a long value is shortened', await shown(), [`get: ok: ${'x'.repeat(48)}…`, `${'x'.repeat(48)}…`]);
+    await enter('#key', 'poem', 'get:');
+    await enter('#value', '가'.repeat(100), 'put: ok');
+    await page.locator('#copies tr:first-child', { hasText: '…' }).waitFor();
+    check('a long text stays text where 200 bytes end inside a character', (await shown())[1], `${'가'.repeat(48)}…`);
+    await page.fill('#value', '');
     for (const [key, name] of [['fields', 'a Redis hash'], ['scores', 'a Redis sorted set']]) {
         await enter('#key', key, 'get: ok');
         await page.locator('#copies tr:first-child', { hasText: name }).waitFor();

@@ -39,8 +39,7 @@ static void on_copy(const struct kv_causal_result *read, void *arg)
     if (r->stamp.hlc)
         json_object_set_new(question->node, "stamp", json_string(stamp_text(r->stamp, stamp)));
     if (r->status == KV_OK)
-        json_object_set_new(question->node, "value",
-                            json_bytes(r->value, r->value_len < 200 ? r->value_len : 200));
+        json_object_set_new(question->node, "value", json_first_bytes(r->value, r->value_len, 200));
     enum collection_kind collection = collection_kind_of(bytes_of(r->value, r->value_len));
     if (!kind_is_mergeable(read->kind) && collection != COLLECTION_NONE)
         json_object_set_new(question->node, "collection", json_string(collection_name(collection)));
