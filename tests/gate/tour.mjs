@@ -78,9 +78,14 @@ const phoneTour = () => takeSteps(PHONE, [1, 2, 3, 4, 5, 6, 7]);
 // KV_DIR and KV_CLUSTER_SH name the cluster and its script.
 async function interference() {
     const cluster = (...words) => execFileSync(process.env.KV_CLUSTER_SH, [...words, '--dir', process.env.KV_DIR]);
-    const faults = (...words) => execFileSync(`${process.env.KV_BIN}/kvcli`, ['fault', ...words], { encoding: 'utf8' });
+    const kvcli = (...words) => execFileSync(`${process.env.KV_BIN}/kvcli`, words, { encoding: 'utf8' });
     const page = await open(DESKTOP, true);
-    for (const [step, presses, interfere] of [[3, 2, () => cluster('kill', '5')], [4, 1, () => cluster('heal')], [7, 0, () => faults('drop', '--percent', '20')]]) {
+    await takeStep(page, 3, 2);
+    kvcli('put', 'course/53', 'mine');
+    await page.click('#tour-do');
+    await page.locator('#tour-text', { hasText: 'another client has written the key' }).waitFor();
+    for (const [step, presses, interfere] of [[3, 2, () => cluster('kill', '5')], [4, 1, () => cluster('heal')],
+        [2, 0, () => kvcli('fault', 'skew', '5000', '--to', 'n4')], [7, 0, () => kvcli('fault', 'drop', '--percent', '20')]]) {
         await takeStep(page, step, presses);
         interfere();
         await page.locator('#tour-do', { hasText: 'Start the step again' }).waitFor();
@@ -88,7 +93,7 @@ async function interference() {
             [/the tour did not order that/.test(await page.textContent('#tour-text')), await page.textContent('#tour-results')], [true, '']);
     }
     await takeStep(page, 6, 0);
-    check('the next step ends the injected faults', faults('list').includes('drop'), false);
+    check('the next step ends the injected faults', kvcli('fault', 'list').includes('drop'), false);
     await page.context().close();
 }
 

@@ -226,13 +226,13 @@ export function drawRing(view, key) {
     drawMatrix(view);
 }
 
-// A cut goes through the gaps between its sides: straight, or where there are more than two gaps, from each to the middle.
+// A cut goes from each gap between its sides to the middle. A straight line would cross the nodes of a small side.
 function cutPath(view) {
     const parts = sidesOf(view);
     const side = (name) => parts.findIndex((part) => part.includes(name));
     const names = [...drawn.keys()];
     const gaps = parts.length < 2 ? [] : names.filter((name, i) => side(name) !== side(names.at(i - 1))).map((name) => at(drawn.get(name).from, ARC + 25).join(' '));
-    return gaps.length === 2 ? `M${gaps.join('L')}` : gaps.map((gap) => `M${gap}L0 0`).join('');
+    return gaps.map((gap) => `M${gap}L0 0`).join('');
 }
 
 // Each line once for both ways.

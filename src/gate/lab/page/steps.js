@@ -33,6 +33,15 @@ async function succeed(request) {
     return answer;
 }
 
+// Waits until the replicas of the key panel agree, and returns their value, which must be one that the step has written.
+async function agreedValue(tour, written) {
+    const values = () => new Set(keys.shown.place?.copies.filter((copy) => copy.home).map((copy) => copy.value));
+    await tour.until(() => values().size === 1 && !values().has(undefined));
+    const [value] = values();
+    if (!written.includes(value)) throw new Error('another client has written the key');
+    return value;
+}
+
 async function killInBothClusters(tour) {
     const { centre, ring } = tour.networks;
     const answered = async (network) => {
@@ -88,7 +97,7 @@ async function handOff(tour) {
     tour.report(hint ? `The put succeeded. The fallback node ${hint.node} stores it as a hint for ${hint.other}.` : `The put succeeded without ${victim}.`);
     await tour.ask(`${victim} has missed the value “second”.`, `Start ${victim}`);
     await tour.command('start', [victim]);
-    await tour.until(() => keys.shown.place?.copies.some((copy) => copy.node === victim && copy.value === 'second'));
+    await agreedValue(tour, ['second']);
     tour.report(`${victim} has “second” now, although no client wrote the key again (hinted handoff).`);
 }
 
@@ -104,12 +113,12 @@ async function partitionNetwork(tour) {
     };
     const read = async (via) => (await succeed({ order: 'get', key, via })).value;
     await succeed({ order: 'put', key, value: 'none' });
-    await tour.ask(`The key ${key} has the replicas ${listOf(homes)}. Separate two of them from all other nodes.`, `Isolate ${listOf(small)}`);
+    await tour.ask(`The key ${key} holds a city’s name, on the replicas ${listOf(homes)}. Separate two of them from all other nodes.`, `Isolate ${listOf(small)}`);
     await tour.command('partition', [small, large]);
     await tour.until(isSplit(small, large));
     tour.report('Each side has declared the other side dead.');
     await tour.ask('A strict quorum needs two of the key’s three replicas. Which side can write?', 'Strict put on both sides');
-    tour.report(`Strict puts of two values: ${await put(large[0], 'Jeju', true)}; ${await put(small[0], 'Daegu', true)}. The replicas decide, not the size of a side.`);
+    tour.report(`Strict puts of two cities: ${await put(large[0], 'Jeju', true)}; ${await put(small[0], 'Daegu', true)}. The replicas decide, not the size of a side.`);
     await tour.ask('A sloppy quorum lets any reachable node substitute for a replica.', 'Sloppy put on both sides');
     const puts = `${await put(small[0], 'Seoul')}; ${await put(large[0], 'Busan')}`;
     const reads = [await read(small[0]), await read(large[0])];
@@ -117,9 +126,9 @@ async function partitionNetwork(tour) {
     tour.report(`Sloppy: ${puts}. The sides now read ${listOf(reads)}.`);
     await tour.ask('The two sides disagree. Which value survives?', 'Heal the network');
     await tour.command('heal');
-    const values = () => new Set(keys.shown.place?.copies.filter((copy) => copy.home).map((copy) => copy.value));
-    await tour.until(() => values().size === 1 && !values().has(undefined));
-    tour.report(`All replicas have ${[...values()][0]}: the last write wins, and the other write is discarded.`);
+    const winner = await agreedValue(tour, reads);
+    await read(large[0]); // The panel would otherwise keep the trace of a get during the network partition.
+    tour.report(`All replicas have ${winner}: the last write wins, and the other write is discarded.`);
 }
 
 async function grow(tour) {
@@ -141,7 +150,7 @@ async function grow(tour) {
 
 async function measureGossip(tour) {
     const rates = [];
-    await tour.ask('With or without requests from clients, the nodes keep probing each other. That is the price of having no hub.', 'Measure the gossip');
+    await tour.ask('With or without requests from clients, the nodes keep probing each other, because no hub watches them.', 'Measure the gossip');
     const end = Date.now() + MEASURED_S * 1000;
     await tour.until((view) => rates.push(view.gossip_bytes_per_s / view.nodes.length) && Date.now() >= end);
     const mean = rates.reduce((sum, rate) => sum + rate) / rates.length;

@@ -45,8 +45,9 @@ function offer(text, label, action) {
 
 // `ordered` has the state of each node that was a member when the step began, and the network partition.
 function hasOnly(ordered) {
-    const isLossy = slowLines(view).length > 0 || Object.values(networks?.ring.links ?? {}).includes('lossy');
-    return !isLossy && view.lab.cut === ordered.cut && Object.entries(ordered.is).every(([name, state]) => view.lab.is[name] === state);
+    const { links = {}, disturbed = [] } = networks?.ring ?? {};
+    const isDisturbed = slowLines(view).length > 0 || Object.values(links).includes('lossy') || disturbed.length > 0;
+    return !isDisturbed && view.lab.cut === ordered.cut && Object.entries(ordered.is).every(([name, state]) => view.lab.is[name] === state);
 }
 
 // What a step can do. Every method that waits throws once the user has left the step, which ends the step.
