@@ -81,7 +81,7 @@ await run({
         await page.keyboard.up('Control');
         await page.keyboard.type('print("typed")');
         await grade('server');
-        check('typed code runs', (await texts('.printed'))[0], 'typed');
+        check('typed code runs, at each start of a node', [...new Set((await texts('.printed'))[0].split('\n'))], ['typed']);
         await inspect('the results');
         await click('::-p-text(Show diagram)');
         const frame = await (await page.waitForSelector('iframe')).contentFrame();
