@@ -30,6 +30,7 @@ TTL_S = 3
 CLOCK_ERROR_S = 1.2  # A node that restarts may put its clock a second ahead.
 PAUSE_S = TTL_S + 2.3  # libkv leaves a transaction's read to a node within 2 s of the expiry.
 ATTEMPTS = 8
+SLOW_ATTEMPTS = 30  # In most attempts the coordinator gives up on the replicas, and so reaches no majority.
 DEDICATED_WATCHES = 128
 KEY, HASH, MIXED, NAME = "lease/key", "lease/hash", "lease/mixed", "api.lease.lab"
 RENEW_FIELD = "redis.call('HSET', KEYS[1], 'f', 'mine') redis.call('HPEXPIRE', KEYS[1], ARGV[1], 'FIELDS', 1, 'f')"
@@ -219,7 +220,7 @@ def slow(gateways):
     place = json.loads(kvcli("--json", "where", KEY).stdout)
     node = place["fallbacks"][0]
     commands = [("get", KEY), ("get", KEY, "--strict"), ("scan", KEY), ("txn", "get", KEY)]
-    for _ in range(ATTEMPTS):
+    for _ in range(SLOW_ATTEMPTS):
         began = now()
         for replica in place["homes"]:
             kvcli("fault", "delay", TTL_S * 1000 + 300, "--from", replica, "--to", node)
@@ -228,7 +229,10 @@ def slow(gateways):
         time.sleep(0.3)  # A longer fault would make the node suspect the replicas.
         assert soon(lambda: kvcli("fault", "clear").returncode == 0)
         answers = [reader.communicate()[0] for reader in readers]
-        if holder.renewals.cover(began, now()) and all(reader.returncode in (0, 1) for reader in readers):
+        if not holder.renewals.cover(began, now()):
+            continue
+        assert readers[1].returncode != 1, "a strict get may fail, but it has reported the lease absent"
+        if all(reader.returncode in (0, 1) for reader in readers):
             break
     else:
         sys.exit(f"the holder could not renew its lease in time, or a request kept failing: {answers}")
