@@ -328,10 +328,9 @@ struct msg_read_reply {
     uint32_t deed_count;
     const struct deed *deeds; /* that were asked for */
     struct replica_time time;
-    bool
-        holds; /* To a member, without a row: this is a replica or a filled temporary replica, and is not catching up. */
-    bool rejected;       /* To a member: the replica does not vouch for the row. */
-    bool locked;         /* To a client: the row is locked or rejected, so a node must coordinate the read. */
+    bool holds;    /* To a member: this is a replica or a filled temporary replica, and is not catching up. */
+    bool rejected; /* To a member: the replica does not vouch for the row. */
+    bool locked;   /* To a client: the row is locked or rejected, so a node must coordinate the read. */
     struct stamp ballot; /* To a client: the outer stamp, if the stored row is wrapped. */
     bool guarded;        /* With `ballot`: a write meets the version of the value, and not the outer stamp. */
 };

@@ -231,7 +231,8 @@ def slow(gateways):
         answers = [reader.communicate()[0] for reader in readers]
         if not holder.renewals.cover(began, now()):
             continue
-        assert readers[1].returncode != 1, "a strict get may fail, but it has reported the lease absent"
+        for words, reader in zip(commands, readers[:2]):
+            assert reader.returncode != 1, f"'{' '.join(words)}' may fail, but it has reported the lease absent"
         if all(reader.returncode in (0, 1) for reader in readers):
             break
     else:

@@ -228,11 +228,43 @@ void get_answer(struct coord *c, const struct step *t, struct request *r)
     finish(c, t, r, status, proven, row);
 }
 
+/* A fallback node has only the rows that it was sent, and a replica that is catching up has not yet received all. A majority of
+ * the replicas has every ordered write even then. The node's own reads prepare writes, which must stay available. */
+static bool may_report_absence(const struct request *r)
+{
+    MUTANT(absence_without_holder, return true);
+    for (uint32_t p = 0; p < r->quorum.width; p++)
+        if (r->targets[p].ok && r->targets[p].holds_partition)
+            return true;
+    return !r->client.conn || quorum_proves_absence(&r->quorum, sure(r)) ||
+           quorum_judge_majority(&r->quorum, &(struct votes){.yes = request_ok(r)}) == QUORUM_WON;
+}
+
+/* A tombstone records a delete, but an expired value says nothing about the renewals that its node was not sent. */
+static bool is_expiry_in_doubt(const struct request *r)
+{
+    if (r->op != OP_GET || may_report_absence(r))
+        return false;
+    struct row visible = row_visible_header(&r->row, blob_bytes(r->row.payload));
+    return !row_is_dead(&visible, 0) && row_is_dead(&visible, r->began_hlc);
+}
+
+/* A read before a write accepts this answer, and needs an expired state as the context of that write. */
+static void fail_without_holder(struct coord *c, const struct step *t, struct request *r)
+{
+    struct row state = r->wants_state ? row_ref(&r->row) : row_absent();
+    request_reply(c, t, r, KV_E_UNAVAILABLE, false, state)->no_holder = true;
+    request_end(c, r);
+}
+
 static void answer_row(struct coord *c, const struct step *t, struct request *r)
 {
     if (r->op == OP_GET)
         repair_stale(c, t, r);
-    get_answer(c, t, r);
+    if (is_expiry_in_doubt(r)) /* An answer that came during the write-back may have brought this row. */
+        fail_without_holder(c, t, r);
+    else
+        get_answer(c, t, r);
 }
 
 /* ---- writing back */
@@ -417,28 +449,11 @@ static bool refused_for_now(const struct target *g)
            (g->status == KV_E_OVERLOADED || g->status == KV_E_NO_MEMORY);
 }
 
-/* A fallback node has only the rows that it was sent, and a replica that is catching up has not yet received all. A majority of
- * the replicas has every ordered write even then. The node's own reads prepare writes, which must stay available. */
-static bool may_report_absence(const struct request *r)
-{
-    MUTANT(absence_without_holder, return true);
-    for (uint32_t p = 0; p < r->quorum.width; p++)
-        if (r->targets[p].ok && r->targets[p].holds_partition)
-            return true;
-    return !r->client.conn ||
-           quorum_judge_majority(&r->quorum, &(struct votes){.yes = request_ok(r)}) == QUORUM_WON;
-}
-
-static void fail_without_holder(struct coord *c, const struct step *t, struct request *r)
-{
-    request_reply(c, t, r, KV_E_UNAVAILABLE, false, row_absent())->no_holder = true;
-    request_end(c, r);
-}
-
 /* R answers, and no row: absence is proven by the answers of `cover` homes; without them the rest of the N
  * is asked. A home that is only slow may be the one that has the row, so all answers are awaited, however
  * long it takes: a sloppy answer comes unproven only when homes cannot be reached. Replicas that are catching up prove
- * nothing, but they do complete the majority that has every ordered write, and then a silent replica is not awaited. */
+ * nothing, but they do complete the majority that has every ordered write, and then a silent replica is not awaited.
+ * An expiry that is in doubt takes the same path, until an answer ends the doubt. */
 static void prove_absence(struct coord *c, const struct step *t, struct request *r)
 {
     position_set awaited = 0, busy = 0;
@@ -512,7 +527,7 @@ static void judge(struct coord *c, const struct step *t, struct request *r)
             fail(c, t, r);
     } else if (another_may_answer(r, &votes, t->now.mono_us) && t->now.mono_us < r->deadline_us) {
         return;
-    } else if (row_is_absent(&r->row) && r->op == OP_GET) {
+    } else if ((row_is_absent(&r->row) && r->op == OP_GET) || is_expiry_in_doubt(r)) {
         prove_absence(c, t, r);
     } else if (needs_round(c, r)) {
         hand_over(c, t, r);
@@ -618,7 +633,7 @@ static void read_answered(struct coord *c, const struct step *t, struct request 
     if (status == KV_OK) {
         g->ok = true;
         g->was_away = a->behind || damaged;
-        g->holds_partition = a->holds;
+        g->holds_partition = a->holds && !damaged;
         if (a->rejected)
             g->verdict = PUT_REJECTED;
         target_done(g, latest);

@@ -487,7 +487,7 @@ static void answer_read(struct node *n, struct replica_op *op, const struct even
         reply->guarded = guarded;
         reply->locked = locked;
         reply->rejected = rejected;
-        reply->holds = !for_client && row_is_absent(&row) && holds_partition(n, op);
+        reply->holds = !for_client && holds_partition(n, op);
         /* With a locked row, clients then ask a coordinator, which knows about locks. */
         reply->behind = locked || r->full || catchup_behind_for(n, op->local);
         recall(n, op);

@@ -47,6 +47,26 @@ static void absence_needs_holder(struct run *r)
 }
 SCENARIO(absence_needs_holder, 5, "all replicas of a key die, and a get cannot know whether the key exists");
 
+static void expiry_needs_holder(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, "k", at);
+    rest(r, 3000);
+    crash(r, at[0]);
+    expect(r, put_for(r, "k", "old", 1000) == KV_OK, "a fallback node takes a lease");
+    rest(r, 2000);
+    crash(r, at[1]);
+    rest(r, 100);
+    expect(r, status_of_get(r, at[3], 0, "k") == KV_E_NOT_FOUND, "the last replica reports the expiry");
+    crash(r, at[2]);
+    rest(r, 100);
+    expect(r, status_of_get(r, at[3], 0, "k") == KV_E_UNAVAILABLE,
+           "fallback nodes cannot rule out a renewal");
+    expect(r, status_of_get(r, at[3], KV_BEFORE_WRITE, "k") == KV_E_NOT_FOUND,
+           "a read before a write goes on");
+}
+SCENARIO(expiry_needs_holder, 5, "all replicas of a key die, and a fallback node has an expired copy");
+
 static void absence_after_refill(struct run *r)
 {
     uint32_t at[PREFERENCE_MAX];

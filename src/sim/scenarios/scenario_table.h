@@ -117,6 +117,7 @@
     X(old_ring_routes_request)       \
     X(late_lock_after_commit)        \
     X(absence_needs_holder)          \
+    X(expiry_needs_holder)           \
     X(absence_after_refill)          \
     X(absence_while_behind)          \
     X(get_meets_locks)               \

@@ -109,6 +109,82 @@ static void only_a_holder_of_the_partition_reports_an_absence(void **state)
     }
 }
 
+static void holds_expired(struct world *w, uint32_t position)
+{
+    world_holds(w, position, 5, "lease");
+    w->replicas[AT(w, position)].row.expires_hlc = w->replicas[AT(w, position)].row.stamp.hlc + 1;
+}
+
+/* The replicas may have a renewal that the fallback nodes were never sent. */
+static void only_a_holder_of_the_partition_reports_an_expiry(void **state)
+{
+    enum { ALL_DOWN, ONE_CATCHES_UP, TWO_CATCH_UP, FALLBACK_IS_FILLED, CASES };
+    for (uint8_t r = 1; r <= 2; r++) {
+        for (int i = 0; i < CASES; i++) {
+            struct world *w = world_create(5, 3, 3);
+            for (uint32_t p = 0; p < 3; p++) {
+                w->replicas[AT(w, p)].behind = true;
+                world_peer(w, AT(w, p), (p == 0 && i == ONE_CATCHES_UP) || (p < 2 && i == TWO_CATCH_UP));
+            }
+            holds_expired(w, 3);
+            w->replicas[AT(w, 4)].is_filled = i == FALLBACK_IS_FILLED;
+            world_get(w, 0, r);
+            world_serve_all(w);
+            assert_int_equal(world_answer(w)->status, i < TWO_CATCH_UP ? KV_E_UNAVAILABLE : KV_E_NOT_FOUND);
+            assert_int_equal(world_answer(w)->no_holder, i < TWO_CATCH_UP);
+            assert_false(i < TWO_CATCH_UP && world_answer(w)->proven);
+            world_destroy(w);
+        }
+    }
+}
+
+static void an_expired_copy_waits_for_the_last_replica(void **state)
+{
+    struct world *w = world_create(5, 3, 3);
+    world_peer(w, AT(w, 0), false);
+    world_peer(w, AT(w, 1), false);
+    world_holds(w, 2, 9, "renewed");
+    holds_expired(w, 3);
+    holds_expired(w, 4);
+    world_request(w, &(struct msg_request){.op = OP_GET, .timeout_us = 5000000, .key = w->key});
+    world_serve(w, AT(w, 3));
+    world_wait(w, 1000000);
+    world_serve(w, AT(w, 4));
+    assert_int_equal(w->answer_count, 0);
+    world_serve_all(w);
+    answer_holds(world_answer(w), "renewed");
+    world_destroy(w);
+}
+
+/* A replica of 0.8.0 never says that it holds the partition, so the get needs a second replica even if R is 1. */
+static void a_majority_reports_an_expiry_without_a_holder(void **state)
+{
+    struct world *w = world_create(5, 3, 0);
+    for (uint32_t p = 0; p < 3; p++) {
+        holds_expired(w, p);
+        w->replicas[AT(w, p)].omits_holds = true;
+    }
+    world_get(w, 0, 1);
+    world_serve_all(w);
+    assert_int_equal(world_answer(w)->status, KV_E_NOT_FOUND);
+    assert_true(world_answer(w)->proven);
+    world_destroy(w);
+}
+
+/* A causal put takes its context from this state, and would otherwise not replace the expired siblings. */
+static void a_read_before_a_write_still_gets_the_expired_state(void **state)
+{
+    struct world *w = world_create(5, 3, 3);
+    for (uint32_t p = 0; p < 3; p++)
+        world_peer(w, AT(w, p), false);
+    holds_expired(w, 3);
+    world_request(w, &(struct msg_request){.op = OP_GET, .wants_state = true, .key = w->key});
+    world_serve_all(w);
+    assert_true(world_answer(w)->no_holder);
+    assert_int_equal(stamp_cmp(world_answer(w)->row.stamp, w->replicas[AT(w, 3)].row.stamp), 0);
+    world_destroy(w);
+}
+
 /* The first two homes were away while the value was put, and a fallback was in their place. */
 static void who_was_away_proves_nothing(void **state)
 {
@@ -523,6 +599,10 @@ int main(void)
         cmocka_unit_test(one_absent_answer_is_no_proof),
         cmocka_unit_test(without_enough_homes_absence_is_not_proven),
         cmocka_unit_test(only_a_holder_of_the_partition_reports_an_absence),
+        cmocka_unit_test(only_a_holder_of_the_partition_reports_an_expiry),
+        cmocka_unit_test(an_expired_copy_waits_for_the_last_replica),
+        cmocka_unit_test(a_majority_reports_an_expiry_without_a_holder),
+        cmocka_unit_test(a_read_before_a_write_still_gets_the_expired_state),
         cmocka_unit_test(who_was_away_proves_nothing),
         cmocka_unit_test(who_was_away_counts_where_no_other_is_left),
         cmocka_unit_test(a_damaged_store_says_what_it_has),

@@ -312,6 +312,7 @@ void world_reply_id(struct world *w, uint32_t member, uint64_t id, int status, c
     m.read_reply.holds = w->replicas[member].is_filled;
     for (uint32_t p = 0; p < w->ring->homes && p < w->width; p++)
         m.read_reply.holds |= w->list[p] == member && !m.read_reply.behind;
+    m.read_reply.holds &= !w->replicas[member].omits_holds;
     answer_it(w, member, &m);
 }
 

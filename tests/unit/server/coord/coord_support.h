@@ -33,6 +33,7 @@ struct replica {
     int refuses;                           /* the status it answers everything with; KV_OK: it serves */
     bool behind;                           /* it was away, and says so */
     bool is_filled;                        /* It is a complete temporary replica. */
+    bool omits_holds;                      /* It never says that it holds the partition. */
     uint32_t writes, reads;
 };
 
