@@ -21,6 +21,15 @@ static void name_homes(const struct updates *u, const struct contest *c, struct 
     out->trace = lines;
 }
 
+static uint8_t count_reachable(const struct updates *u, const struct seats *s)
+{
+    uint8_t count = 0;
+    for (uint32_t p = 0; p < s->quorum.homes; p++)
+        if ((s->yes & position_bit(p)) || coord_peer_reachable(u->coord, s->members[p]))
+            count++;
+    return count;
+}
+
 /* It is on no list then, and the caller's. */
 static struct msg_response *answer(struct updates *u, const struct step *at, struct contest *c,
                                    struct asker *a, int status, struct row owned)
@@ -38,7 +47,7 @@ static struct msg_response *answer(struct updates *u, const struct step *at, str
         .asked = q->homes,
         .acked = (uint8_t)acked,
         .needed = q->needed,
-        .reachable = q->homes,
+        .reachable = count_reachable(u, &c->seats),
         .proven = status == KV_E_NOT_FOUND,
         .us = (uint32_t)(at->now.mono_us - a->arrived_us),
         .row = owned,

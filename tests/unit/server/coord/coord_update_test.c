@@ -22,6 +22,7 @@ struct table {
     char value[8];
     bool passed;   /* a put has come to this node */
     uint32_t full; /* members whose disks the answer names */
+    uint8_t reachable;
 };
 
 static struct step step_of(struct table *t)
@@ -39,6 +40,7 @@ static void collect(struct table *t)
             struct bytes value = blob_bytes(m->response.row.payload);
             (void)snprintf(t->value, sizeof t->value, "%.*s", (int)value.len, (const char *)value.data);
             t->full = m->response.trace_count;
+            t->reachable = m->response.reachable;
         } else {
             t->id = m->id;
             t->reads += m->type == MSG_READ;
@@ -458,9 +460,26 @@ static void a_read_in_an_open_round_goes_to_the_new_first_replica(void **state)
     end(&t, &absent);
 }
 
+static void a_refusal_counts_only_the_reachable_replicas(void **state)
+{
+    struct table t = {.w = world_create(5, 3, 0)};
+    world_peer(t.w, AT(t.w, 1), false);
+    world_peer(t.w, AT(t.w, 2), false);
+    assert_int_equal(updates_create(t.w->coord, 1, 1000, &t.updates), KV_OK);
+    struct step at = step_of(&t);
+    updates_ring_set(t.updates, &at, t.w->ring);
+    ask(&t, (struct update){.what = UPDATE_READ});
+    wait(&t, 2000000);
+    assert_int_equal(t.status, KV_E_UNAVAILABLE);
+    assert_int_equal(t.reachable, 1);
+    updates_destroy(t.updates);
+    world_destroy(t.w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_refusal_counts_only_the_reachable_replicas),
         cmocka_unit_test(concurrent_states_are_merged_and_keep_their_stamp),
         cmocka_unit_test(a_home_that_lags_changes_no_version),
         cmocka_unit_test(a_home_that_is_silent_is_not_waited_for_long),
