@@ -101,7 +101,7 @@ bool collection_take_string(struct bytes *in, struct bytes *out)
     return take_string(in, out);
 }
 
-static bool take_score(struct bytes *in, double *out)
+static inline bool take_score(struct bytes *in, double *out)
 {
     uint64_t bits;
     if (bytes_take_be64(in, &bits) != KV_OK)
@@ -120,11 +120,16 @@ int collection_compare(enum collection_kind kind, const struct collection_item *
     return bytes_cmp(a->name, b->name);
 }
 
-bool collection_take_item(struct bytes *in, enum collection_kind kind, struct collection_item *out)
+static inline bool take_parts(struct bytes *in, enum collection_kind kind, struct collection_item *out)
 {
     *out = (struct collection_item){0};
     return (kind != COLLECTION_SORTED || take_score(in, &out->score)) && take_string(in, &out->name) &&
-           (!collection_has_values(kind) || take_string(in, &out->value)) &&
+           (!collection_has_values(kind) || take_string(in, &out->value));
+}
+
+bool collection_take_item(struct bytes *in, enum collection_kind kind, struct collection_item *out)
+{
+    return take_parts(in, kind, out) &&
            (kind != COLLECTION_STREAM || (out->name.len ? out->name : out->value).len == STREAM_ID_BYTES ||
             stream_record_decode(out, &(struct stream_record){0}));
 }
@@ -157,6 +162,33 @@ bool collection_next(struct collection *c, struct collection_item *out)
     }
     c->broken |= c->in.len > 0;
     return false;
+}
+
+/* Names often share their length and their beginning, so the last byte rules most of them out without a call. */
+static inline bool is_same_name(struct bytes a, struct bytes b)
+{
+    return a.len == b.len && (a.len == 0 || a.data[a.len - 1] == b.data[b.len - 1]) && bytes_eq(a, b);
+}
+
+int collection_find(struct bytes value, struct bytes name, struct collection_item *out)
+{
+    struct collection c;
+    enum collection_kind kind = collection_open(value, &c);
+    if (kind == COLLECTION_NONE || kind == COLLECTION_UNKNOWN)
+        return KV_E_CORRUPT;
+    struct bytes in = c.in;
+    int rc = KV_E_NOT_FOUND;
+    for (size_t i = 0; i < c.left; i++) {
+        struct collection_item item;
+        if (!take_parts(&in, kind, &item))
+            return KV_E_CORRUPT;
+        if (!is_same_name(item.name, name))
+            continue;
+        *out = item;
+        out->expires_ms = c.expiries.len ? be64_get(c.expiries.data + i * EXPIRY_BYTES) : 0;
+        rc = KV_OK;
+    }
+    return in.len ? KV_E_CORRUPT : rc;
 }
 
 /* ---- writing ---- */

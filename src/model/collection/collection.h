@@ -88,6 +88,10 @@ bool collection_take_item(struct bytes *in, enum collection_kind kind, struct co
 /* The next item, which lies in the value. False: there is none, or c->broken. */
 bool collection_next(struct collection *c, struct collection_item *out);
 
+/* Searches an inline hash, set or sorted set in place. It checks the lengths of all items, but not their order. Returns KV_OK even
+ * for a field that has expired, and otherwise KV_E_NOT_FOUND or KV_E_CORRUPT. */
+int collection_find(struct bytes value, struct bytes name, struct collection_item *out);
+
 /* The order in which items are written; 0: the same. Lists have none. */
 int collection_compare(enum collection_kind kind, const struct collection_item *a,
                        const struct collection_item *b);

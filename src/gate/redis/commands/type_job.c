@@ -328,6 +328,7 @@ bool type_job_lend(struct type_job *job, struct type_call *call, struct cell *ce
     size_t limit_bytes = call->items.limit_bytes;
     loan->cell = cell;
     call->value = (struct type_value){cell->now.there, cell->now.value};
+    call->shares_items = true;
     call->items = cell_items(cell);
     call->items.limit_bytes = max_u64(limit_bytes, call->items.limit_bytes);
     job->is_paged |= cell_is_paged(cell);

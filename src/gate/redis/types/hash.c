@@ -49,7 +49,7 @@ void type_hsetnx(struct type_call *t)
 /* HGET, HEXISTS, HSTRLEN */
 void type_hget(struct type_call *t)
 {
-    if (!type_open(t, COLLECTION_HASH))
+    if (!type_open_named(t, COLLECTION_HASH))
         return;
     const struct collection_item *there = items_find(&t->items, t->words[2]);
     if (t->info->variant & VAR_EXISTS)
@@ -64,7 +64,7 @@ void type_hget(struct type_call *t)
 
 void type_hmget(struct type_call *t)
 {
-    if (!type_open(t, COLLECTION_HASH))
+    if (!type_open_named(t, COLLECTION_HASH))
         return;
     reply_array(t->reply, t->count - 2);
     for (uint32_t i = 2; i < t->count; i++) {

@@ -16,7 +16,7 @@ void type_sadd(struct type_call *t)
 /* SISMEMBER, SMISMEMBER */
 void type_sismember(struct type_call *t)
 {
-    if (!type_open(t, COLLECTION_SET))
+    if (!type_open_named(t, COLLECTION_SET))
         return;
     if (t->info->variant & VAR_MANY)
         reply_array(t->reply, t->count - 2);

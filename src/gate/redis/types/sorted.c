@@ -88,7 +88,7 @@ void type_zadd(struct type_call *t)
 /* ZSCORE, ZMSCORE */
 void type_zscore(struct type_call *t)
 {
-    if (!type_open(t, COLLECTION_SORTED))
+    if (!type_open_named(t, COLLECTION_SORTED))
         return;
     if (t->info->variant & VAR_MANY)
         reply_array(t->reply, t->count - 2);

@@ -11,6 +11,8 @@
 #include "gate/word.h"
 #include "kv_error.h"
 
+#define SEARCHES_IN_PLACE_MAX 4U /* Decoding a collection costs about as much as this many searches. */
+
 /* ---- the key ---- */
 
 bool type_value_is(struct type_call *t, struct type_value value, enum collection_kind kind)
@@ -37,10 +39,8 @@ void *type_allocate(struct type_call *t, size_t size)
     return memory ? memset(memory, 0, size) : NULL;
 }
 
-static bool decode(struct type_call *t, enum collection_kind kind)
+static bool end_decoding(struct type_call *t, enum collection_kind kind, int rc)
 {
-    t->items.now_ms = t->now_ms;
-    int rc = t->value.there ? items_read(&t->items, t->value.bytes) : KV_OK;
     if (rc != KV_OK)
         t->items = (struct items){.arena = t->items.arena, .pages = t->items.pages, .kind = kind};
     if (rc == KV_E_CORRUPT)
@@ -48,6 +48,12 @@ static bool decode(struct type_call *t, enum collection_kind kind)
     else if (rc != KV_OK)
         reply_refuse(t->reply, REFUSAL_OVERLOADED, "out of memory");
     return rc == KV_OK;
+}
+
+static bool decode(struct type_call *t, enum collection_kind kind)
+{
+    t->items.now_ms = t->now_ms;
+    return end_decoding(t, kind, t->value.there ? items_read(&t->items, t->value.bytes) : KV_OK);
 }
 
 bool type_open(struct type_call *t, enum collection_kind kind)
@@ -59,6 +65,25 @@ bool type_open(struct type_call *t, enum collection_kind kind)
     if (t->info->flags & CMD_WRITE)
         items_expire(&t->items, t->count);
     return true;
+}
+
+bool type_open_named(struct type_call *t, enum collection_kind kind)
+{
+    if (t->shares_items || !t->value.there || collection_is_root(t->value.bytes) ||
+        t->count - 2 > SEARCHES_IN_PLACE_MAX)
+        return type_open(t, kind);
+    if (!type_is(t, kind))
+        return false;
+    t->items = items_view(&t->items);
+    t->items.now_ms = t->now_ms;
+    int rc = KV_OK;
+    for (uint32_t i = 2; i < t->count && rc != KV_E_CORRUPT; i++) {
+        struct collection_item item;
+        rc = collection_find(t->value.bytes, t->words[i], &item);
+        if (rc == KV_OK)
+            (void)items_put(&t->items, item);
+    }
+    return end_decoding(t, kind, rc == KV_E_CORRUPT ? rc : items_status(&t->items));
 }
 
 void type_size_of(struct type_call *t)

@@ -34,6 +34,7 @@ struct type_call {
     uint32_t count;
     struct bytes key; /* as the client calls it */
     struct type_value value;
+    bool shares_items;               /* Later commands of the same step get the decoded `items`. */
     const struct type_value *others; /* of commands on several keys: all of them, in order */
     uint32_t other_count;
     bool
@@ -74,6 +75,8 @@ bool type_sort_looks_up(const struct bytes *words, uint32_t count);
 /* These answer with an error where they return false. The key may be missing: then there are no items. */
 bool type_is(struct type_call *t, enum collection_kind kind);   /* or there is no such key */
 bool type_open(struct type_call *t, enum collection_kind kind); /* the same, and reads the items */
+/* As type_open, for a read that only looks up the words after its key. `items` may lack all other items. */
+bool type_open_named(struct type_call *t, enum collection_kind kind);
 bool type_value_is(struct type_call *t, struct type_value value, enum collection_kind kind);
 bool type_number(struct type_call *t, uint32_t i, int64_t *out);
 bool type_count(struct type_call *t, uint32_t i, int64_t *out); /* not negative */

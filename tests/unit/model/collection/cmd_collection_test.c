@@ -124,12 +124,32 @@ static void a_stream_begins_with_its_last_id(void **state)
     }
 }
 
+static void an_item_is_found_in_place(void **state)
+{
+    /* The fields a and ab expire at 7 and never. */
+    static const char HASH[] = "\0gureumH\0\0\0\2\0\0\0\11\1a\1x\2ab\1y"
+                               "\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\7\0\0\0\0\0\0\0\0";
+    static const char SORTED[] = "\0gureumz\0\0\0\2\0\0\0\23\xbf\xf8\0\0\0\0\0\0\1b\x7f\xf0\0\0\0\0\0\0\0";
+    static const char SHORT[] = "\0gureums\0\0\0\2\0\0\0\4\1a\2b", LONG[] = "\0gureums\0\0\0\1\0\0\0\3\1a\0";
+    struct bytes hash = bytes_of(HASH, sizeof HASH - 1), sorted = bytes_of(SORTED, sizeof SORTED - 1);
+    struct collection_item item;
+    assert_int_equal(collection_find(hash, bytes_str("a"), &item), KV_OK);
+    assert_true(bytes_eq(item.value, bytes_str("x")) && item.expires_ms == 7);
+    assert_int_equal(collection_find(hash, bytes_str("ab"), &item), KV_OK);
+    assert_true(bytes_eq(item.value, bytes_str("y")) && item.expires_ms == 0);
+    assert_int_equal(collection_find(hash, bytes_str("bb"), &item), KV_E_NOT_FOUND);
+    assert_int_equal(collection_find(hash, bytes_str("x"), &item), KV_E_NOT_FOUND);
+    assert_int_equal(collection_find(sorted, bytes_str(""), &item), KV_OK);
+    assert_true(isinf(item.score));
+    assert_int_equal(collection_find(bytes_of(SHORT, sizeof SHORT - 1), bytes_str("a"), &item), KV_E_CORRUPT);
+    assert_int_equal(collection_find(bytes_of(LONG, sizeof LONG - 1), bytes_str("a"), &item), KV_E_CORRUPT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_stream_begins_with_its_last_id),
-        cmocka_unit_test(bytes_stay_as_they_are),
-        cmocka_unit_test(only_one_way_of_writing_is_read),
+        cmocka_unit_test(a_stream_begins_with_its_last_id), cmocka_unit_test(an_item_is_found_in_place),
+        cmocka_unit_test(bytes_stay_as_they_are),           cmocka_unit_test(only_one_way_of_writing_is_read),
         cmocka_unit_test(one_mebibyte_is_the_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
