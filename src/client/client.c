@@ -177,6 +177,7 @@ bool client_shutdown(struct client *c, uint64_t now_us)
             client_request_fail(c, now_us, c->slots[i].request);
     client_sessions_shutdown(c, now_us);
     client_txns_continue(c, now_us);
+    private_tick(c, now_us);
     if (client_unsettled(c))
         return false;
     client_settle_now(c, now_us);
@@ -294,6 +295,7 @@ void client_tick(struct client *c, uint64_t now_us)
 {
     client_sessions_tick(c, now_us);
     client_txns_continue(c, now_us);
+    private_tick(c, now_us);
     client_late_tick(c, now_us);
     while (heap_deadline(&c->node_timers) <= now_us)
         client_node_tick(c, now_us, container_of(heap_first(&c->node_timers), struct client_node, timer));
@@ -324,6 +326,7 @@ uint64_t client_deadline_us(const struct client *c)
         return 0;
     uint64_t nodes = heap_deadline(&c->node_timers), requests = heap_deadline(&c->request_timers);
     uint64_t late = client_late_deadline_us(c), first = nodes < requests ? nodes : requests;
+    first = min_u64(first, c->txns.primaries.due_us);
     first = min_u64(min_u64(first, late), client_sessions_deadline_us(&c->sessions));
     return min_u64(first, min_u64(c->follow.due_us, c->settle.look_us));
 }

@@ -119,5 +119,6 @@ bool client_notice_sleep(struct client *c, struct now now)
         c, "event=clock_jumped text=\"the machine has slept, or its clock was set forward; reconnecting\"");
     client_nodes_reconnect(c, now.mono_us);
     client_follow_slept(c);
+    private_wake(&c->txns.primaries);
     return true;
 }

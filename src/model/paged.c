@@ -36,6 +36,6 @@ bool row_needs_large_support(struct bytes key, const struct row *row, struct byt
     if (is_bare &&
         !collection_is_root(payload)) /* Every write asks this twice, so the usual row makes no call. */
         return collection_is_page_key(key);
-    return collection_is_page_key(key) || row_paged_bytes(row, payload) > 0 ||
-           row_has_long_record(row, payload);
+    return (collection_is_page_key(key) && !key_is_private_primary(key)) ||
+           row_paged_bytes(row, payload) > 0 || row_has_long_record(row, payload);
 }

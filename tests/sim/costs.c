@@ -15,7 +15,8 @@
 #define ONE_WAY_US  UINT64_C(50)
 #define DRAIN_US    (20 * ONE_WAY_US) /* Late replicas and the release of locks follow the reply. */
 #define SETTLE_US   UINT64_C(4000000) /* Reservations and the one-round path of a key have ended by then. */
-#define PENDING     1                 /* No status is positive. */
+#define WARM_UPS    10u /* After so many passes, every set of replicas has its private primaries. */
+#define PENDING     1   /* No status is positive. */
 
 enum action { GET, PUT, DELETE, INCREMENT, COUNTER_ADD, READ_TWO, WRITE_TWO };
 
@@ -23,7 +24,7 @@ static const struct kind {
     const char *name;
     enum action operation;
     uint32_t flags;
-    enum { MANY_KEYS, ABSENT_KEYS, ONE_KEY, IN_SESSION } usage;
+    enum { MANY_KEYS, ABSENT_KEYS, ONE_KEY, IN_SESSION, IN_SERIES } usage;
 } KINDS[] = {
     {"get", GET, 0, MANY_KEYS},
     {"get of an absent key", GET, 0, ABSENT_KEYS},
@@ -39,6 +40,7 @@ static const struct kind {
     {"addition to a CRDT counter", COUNTER_ADD, 0, MANY_KEYS},
     {"transaction that reads two keys", READ_TWO, 0, MANY_KEYS},
     {"transaction that writes two keys", WRITE_TWO, 0, MANY_KEYS},
+    {"the same, with a private primary", WRITE_TWO, 0, IN_SERIES},
 };
 
 struct meter {
@@ -181,10 +183,14 @@ static void measure(const struct kind *kind)
         m.value[i] = (uint8_t)prng_u64(sim_prng(m.sim));
     sim_run(m.sim, SETTLE_US);
     m.kv = sim_kv_create(m.sim);
+    if (kind->operation == WRITE_TWO && kind->usage != IN_SERIES)
+        sim_kv_set_waits(m.kv); /* Such a handle has no private primaries. */
     perform(&m, operation_that_creates_keys(kind), 0, KEYS + KEYS / 4);
     sim_run(m.sim, SETTLE_US);
     perform(&m, kind->operation, KEYS,
             KEYS / 4); /* The first operations after a pause renew the clock and the promises. */
+    for (uint32_t i = 0; kind->usage == IN_SERIES && i < WARM_UPS; i++)
+        perform(&m, kind->operation, (2 + i) * KEYS, KEYS);
     measured_operations(&m);
     printf("%s\t%u\t%g\t%g\t%g\n", kind->name, KEYS, per_operation(m.counts.messages),
            per_operation(m.counts.sequential_messages) / 2, per_operation(m.counts.synced_writes));

@@ -10,6 +10,8 @@
  *     with writes:       COMMIT [-> COMMIT_AGAIN] -> APPLY_SECONDARIES -> APPLY_PRIMARY; if those fail, [PUBLISH]
  *     without writes:    VALIDATE, if any key is locked
  *
+ * With a private primary (txn_private.h), the first attempt begins with TRY_LOCKS, ends at a busy key, and needs no APPLY_PRIMARY.
+ *
  * The first attempt locks only the keys that are written. A failure before the commit leads to DISCARD, and from there to
  * the end or to a new attempt. So does contention on a key that is only read, which the next attempt then locks. */
 #ifndef CLIENT_TXN_H
@@ -143,7 +145,7 @@ struct txn_moment {
 
 struct txn {
     struct arena arena;
-    struct txn_key *keys; /* In byte order. */
+    struct txn_key *keys; /* In byte order. The entry behind them is for a private primary. */
     uint32_t key_count;
     struct txn_condition *conditions;
     uint32_t *reads, *writes; /* Indexes into `keys`, in the order of the request. */
@@ -160,7 +162,7 @@ struct txn {
     uint32_t window;
     uint32_t repeats;         /* The number of earlier rounds of this phase. */
     struct stamp id;          /* Of this attempt. */
-    struct txn_key *primary;  /* The first key that this attempt locks, or NULL. */
+    struct txn_key *primary;  /* A private primary, the first key that this attempt locks, or NULL. */
     uint32_t lock_free_count; /* The keys that this attempt only reads. */
     bool overtaken;           /* See txn_prelock.h. */
     uint32_t attempts;
@@ -180,6 +182,22 @@ struct txn {
     char message[TXN_MESSAGE_BYTES];
 };
 
+static inline struct txn_key *txn_private_entry(const struct txn *t)
+{
+    return t->keys + t->key_count;
+}
+
+static inline bool txn_has_private_primary(const struct txn *t)
+{
+    return t->primary == txn_private_entry(t);
+}
+
+/* The entries of `keys` that can have a step in this attempt. */
+static inline uint32_t txn_step_count(const struct txn *t)
+{
+    return t->key_count + txn_has_private_primary(t);
+}
+
 /* txn_plan.c */
 
 /* Checks the request without copying it. On an error, `why` receives the reason. */
@@ -196,6 +214,12 @@ void txn_deinit(struct txn *t);
 
 /* Interprets the answers of the round that has ended, and sets the verbs of the next round. Returns false at the end. */
 bool txn_advance(struct txn *t, const struct txn_moment *moment);
+
+/* Returns the key that would be the primary of a new transaction, or NULL if a private primary cannot replace it. */
+const struct txn_key *txn_replaceable_primary(struct txn *t);
+
+/* The first attempt stores its commit record in this lock. The key is borrowed for that attempt. */
+void txn_adopt_primary(struct txn *t, struct bytes key, struct stamp lock_id);
 
 /* txn_size.c */
 

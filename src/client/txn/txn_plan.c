@@ -242,13 +242,14 @@ static int copy_condition(struct txn *t, struct txn_condition *to, const struct 
 
 static int allocate_tables(struct txn *t, uint32_t key_count)
 {
-    t->keys = arena_alloc(&t->arena, key_count * sizeof *t->keys);
+    t->keys = arena_alloc(&t->arena, (key_count + 1) * sizeof *t->keys);
     t->conditions = arena_alloc(&t->arena, (t->condition_count + 1) * sizeof *t->conditions);
     t->writes = arena_alloc(&t->arena, (t->write_count + t->read_count + 1) * sizeof *t->writes);
     t->entries = arena_alloc(&t->arena, (t->read_count + 1) * sizeof *t->entries);
     t->versions = arena_alloc(&t->arena, (t->write_count + t->read_count + 1) * sizeof *t->versions);
     if (!t->keys || !t->conditions || !t->writes || !t->entries || !t->versions)
         return KV_E_NO_MEMORY;
+    t->keys[key_count] = (struct txn_key){0};
     t->reads = t->writes + t->write_count;
     return KV_OK;
 }

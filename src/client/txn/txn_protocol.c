@@ -1,4 +1,5 @@
 /* The phases of a transaction; see txn.h. */
+#include "base/assert.h"
 #include "base/mutant.h"
 #include "base/number.h"
 #include "client/txn/txn.h"
@@ -28,7 +29,7 @@ static void enter(struct txn *t, enum txn_phase phase)
     txn_open_window(t, phase);
     t->repeats = t->phase == phase ? t->repeats + 1 : 0;
     t->phase = phase;
-    for (struct txn_key *key = t->keys; key < t->keys + t->key_count; key++)
+    for (struct txn_key *key = t->keys; key < t->keys + txn_step_count(t); key++)
         key->verb = TXN_NO_STEP;
 }
 
@@ -57,7 +58,7 @@ static bool stops_after(struct txn *t, enum kv_txn_step step)
 
 static void discard_locks(struct txn *t)
 {
-    for (struct txn_key *key = t->keys; key < t->keys + t->key_count; key++)
+    for (struct txn_key *key = t->keys; key < t->keys + txn_step_count(t); key++)
         if (key->hold != TXN_UNLOCKED)
             ask(key, TXN_STEP_DISCARD);
 }
@@ -84,6 +85,43 @@ static void lock_next(struct txn *t)
     MUTANT(txn_locks_in_parallel, for (struct txn_key *key = t->keys; (key = next_to_lock(t, key)); key++) ask(key, TXN_STEP_LOCK));
 }
 
+/* A transaction waits only while all its locks are on smaller keys, so no cycle of waiting transactions can form. */
+static void lock_rest(struct txn *t, struct txn_key *first)
+{
+    bool last = !next_to_lock(t, first + 1);
+    enter(t, last ? TXN_LOCK : TXN_TRY_LOCKS);
+    for (struct txn_key *key = first; key; key = next_to_lock(t, key + 1))
+        ask(key, last ? TXN_STEP_LOCK : TXN_STEP_TRY_LOCK);
+}
+
+/* Keys that share a TTL take its beginning from the answer to an earlier LOCK, and a session's reads would let the lock age. */
+const struct txn_key *txn_replaceable_primary(struct txn *t)
+{
+    if (t->role != TXN_STANDALONE || t->in_session || t->stop_after || t->key_count > KV_TXN_KEYS_MAX ||
+        t->write_count < 2 || t->write_count > LOCK_SHORT_RECORD_MAX)
+        return NULL;
+    for (const struct txn_key *key = t->keys; key < t->keys + t->key_count; key++)
+        if (key->ttl_leader)
+            return NULL;
+    return next_to_lock(t, t->keys);
+}
+
+void txn_adopt_primary(struct txn *t, struct bytes key, struct stamp lock_id)
+{
+    KV_ASSERT(t->phase == TXN_NEW);
+    t->primary = txn_private_entry(t);
+    *t->primary = (struct txn_key){.key = key, .hold = TXN_LOCKED, .lock_id = lock_id};
+}
+
+/* The user does not know a private primary, so a message names the key that it has replaced. */
+static const struct txn_key *named_primary(const struct txn *t)
+{
+    const struct txn_key *key = t->keys;
+    while (!key->needs_lock)
+        key++;
+    return key;
+}
+
 static void begin_attempt(struct txn *t, const struct txn_moment *moment)
 {
     t->id = moment->unused_id;
@@ -99,7 +137,8 @@ static void begin_attempt(struct txn *t, const struct txn_moment *moment)
         key->lock_id = (struct stamp){0};
         key->has_value = false;
     }
-    t->primary = next_to_lock(t, t->keys);
+    if (t->attempts > 1 || !txn_has_private_primary(t))
+        t->primary = next_to_lock(t, t->keys);
 }
 
 static bool is_last_read(const struct txn *t)
@@ -130,6 +169,8 @@ static void begin(struct txn *t, const struct txn_moment *moment)
     } else if (t->key_count == 1 && !t->keys->needs_value && !t->stop_after && t->role == TXN_STANDALONE) {
         enter(t, TXN_WRITE);
         ask(t->keys, TXN_STEP_WRITE);
+    } else if (txn_has_private_primary(t)) {
+        lock_rest(t, next_to_lock(t, t->keys));
     } else {
         lock_next(t);
     }
@@ -204,7 +245,7 @@ static int write_commit_record(struct txn *t)
 {
     struct buf list = {0};
     int rc = KV_OK;
-    for (const struct txn_key *key = t->primary + 1; rc == KV_OK && key < t->keys + t->key_count; key++)
+    for (const struct txn_key *key = t->keys; rc == KV_OK && key < t->keys + t->key_count; key++)
         if (txn_records(t, key))
             rc = lock_secondary_append(&list, (struct lock_secondary){key->key, key->lock_id});
     blob_unref(t->commit_record);
@@ -229,7 +270,7 @@ static void commit(struct txn *t)
         return;
     }
     if (write_commit_record(t) != KV_OK) {
-        txn_fail(t, t->primary, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
+        txn_fail(t, named_primary(t), KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
         discard_all(t);
         return;
     }
@@ -361,17 +402,14 @@ static void take_lock(struct txn *t, struct txn_key *key, const struct txn_momen
     }
 }
 
-/* A transaction waits only while all its locks are on smaller keys, so no cycle of waiting transactions can form. */
-static void lock_rest(struct txn *t, struct txn_key *first)
-{
-    bool last = !next_to_lock(t, first + 1);
-    enter(t, last ? TXN_LOCK : TXN_TRY_LOCKS);
-    for (struct txn_key *key = first; key; key = next_to_lock(t, key + 1))
-        ask(key, last ? TXN_STEP_LOCK : TXN_STEP_TRY_LOCK);
-}
-
+/* The nodes would remove a private primary's lock during a long wait, so the next attempt waits without it. */
 static void back_off(struct txn *t, struct txn_key *busy)
 {
+    if (txn_has_private_primary(t)) {
+        txn_fail(t, busy, KV_E_BUSY, "other transactions kept it locked until the timeout");
+        discard_all(t);
+        return;
+    }
     enter(t, TXN_BACK_OFF);
     for (struct txn_key *key = busy; key < t->keys + t->key_count; key++)
         if (key->hold == TXN_LOCKED)
@@ -421,8 +459,13 @@ static void after_back_off(struct txn *t)
 static void apply_rest(struct txn *t)
 {
     bool secondaries = false;
-    for (const struct txn_key *key = t->primary + 1; key < t->keys + t->key_count; key++)
-        secondaries |= key->hold == TXN_LOCKED;
+    for (const struct txn_key *key = t->keys; key < t->keys + t->key_count; key++)
+        secondaries |= key != t->primary && key->hold == TXN_LOCKED;
+    if (!secondaries && txn_has_private_primary(t)) {
+        t->primary->hold = TXN_UNLOCKED; /* Its owner releases it. */
+        succeed(t);
+        return;
+    }
     if (!secondaries && stops_after(t, KV_TXN_STEP_APPLIED))
         return;
     enter(t, secondaries ? TXN_APPLY_SECONDARIES : TXN_APPLY_PRIMARY);
@@ -446,7 +489,8 @@ static void lose_lock(struct txn *t)
 {
     if (t->lost_locks < UINT8_MAX)
         t->lost_locks++;
-    txn_fail(t, t->primary, KV_E_BUSY, "its lock was held for too long, so a node aborted the transaction");
+    txn_fail(t, named_primary(t), KV_E_BUSY,
+             "its lock was held for too long, so a node aborted the transaction");
 }
 
 static void after_commit(struct txn *t, const struct txn_moment *moment)
@@ -464,7 +508,8 @@ static void after_commit(struct txn *t, const struct txn_moment *moment)
             lose_track(t, "its commit record is gone, because the nodes have resolved its locks");
         discard_all(t);
     } else if (t->phase == TXN_COMMIT && !a->unknown) {
-        fail_step(t, t->primary);
+        txn_fail(t, named_primary(t), a->status, a->message);
+        t->retriable |= txn_has_private_primary(t); /* The transaction's own keys may be available. */
         discard_all(t);
     } else if (t->phase == TXN_COMMIT || moment->may_repeat) {
         enter(t, TXN_COMMIT_AGAIN);

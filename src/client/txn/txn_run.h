@@ -19,8 +19,9 @@ struct txn_run {
     struct txn txn;
     struct client_request *carrier;
     struct kv_session *session;
-    struct txn_step *steps; /* One for each key. */
-    uint32_t unsent;        /* The index of the first step that this round has not reached. */
+    struct txn_step *steps;           /* One for each key, and one for a private primary. */
+    struct private_primary *borrowed; /* Until the first attempt ends. */
+    uint32_t unsent;                  /* The index of the first step that this round has not reached. */
     uint32_t pending;
     size_t value_bytes; /* The sum over `steps`. */
     uint64_t phase_deadline_us;

@@ -29,6 +29,7 @@ void client_txns_init(struct client_txns *txns)
     list_init(&txns->prelocking);
     list_init(&txns->answered);
     txns->window = TXN_WINDOW;
+    txns->primaries.due_us = UINT64_MAX;
 }
 
 static uint32_t large_steps(const struct txn_run *run)
@@ -160,7 +161,7 @@ static void take_answer(struct client *c, struct client_request *r)
 
 static void forget_answers(struct client *c, struct txn_run *run)
 {
-    for (struct txn_step *step = run->steps; step < run->steps + run->txn.key_count; step++) {
+    for (struct txn_step *step = run->steps; step <= run->steps + run->txn.key_count; step++) {
         if (step->failed)
             client_request_recycle(c, step->failed);
         step->failed = NULL;
@@ -173,7 +174,7 @@ static void forget_answers(struct client *c, struct txn_run *run)
 static void fill_window(struct client *c, uint64_t now_us, struct txn_run *run, bool expired)
 {
     struct txn *t = &run->txn;
-    for (; run->unsent < t->key_count; run->unsent++) {
+    for (; run->unsent < txn_step_count(t); run->unsent++) {
         struct txn_key *key = &t->keys[run->unsent];
         if (txn_step_is_futile(t, key))
             key->verb = TXN_NO_STEP;
@@ -205,7 +206,7 @@ static void send_round(struct client *c, uint64_t now_us, struct txn_run *run)
 static void continue_round(struct client *c, uint64_t now_us, struct txn_run *run,
                            const struct txn_key *answered)
 {
-    if (run->unsent == run->txn.key_count)
+    if (run->unsent == txn_step_count(&run->txn))
         return;
     if (txn_answer_is_good(&answered->answer)) {
         if (now_us < run->patient_until_us && run->txn.phase != TXN_DISCARD)
@@ -269,13 +270,35 @@ static void renew_timeout(uint64_t now_us, struct txn_run *run)
     const struct txn *t = &run->txn;
     if (now_us >= run->patient_until_us || t->phase == TXN_DISCARD)
         return;
-    for (const struct txn_key *key = t->keys; key < t->keys + t->key_count; key++) {
+    for (const struct txn_key *key = t->keys; key < t->keys + txn_step_count(t); key++) {
         if (has_stalled(key)) {
             run->patient_until_us = min_u64(run->patient_until_us, now_us + run->carrier->timeout_us);
             return;
         }
     }
     run->carrier->admitted_us = now_us;
+}
+
+/* A private primary saves rounds but costs a write, which pays only while the handle has nothing else to wait for. A program that
+ * waits in each call runs no loop in which the lock could be released. */
+static void borrow_primary(struct client *c, uint64_t now_us, struct txn_run *run)
+{
+    bool pays = c->txns.count == 1 || c->txns.primaries.is_eager;
+    bool may_borrow = pays && !c->waits && !c->closed && !run->carrier->via;
+    const struct txn_key *first = may_borrow ? txn_replaceable_primary(&run->txn) : NULL;
+    run->borrowed = first ? private_borrow(c, now_us, first->key) : NULL;
+    if (run->borrowed)
+        txn_adopt_primary(&run->txn, blob_bytes(run->borrowed->key), run->borrowed->lock_id);
+}
+
+static void return_primary(struct client *c, uint64_t now_us, struct txn_run *run)
+{
+    const struct txn *t = &run->txn;
+    enum private_ending ending = t->outcome == KV_TXN_ABORTED ? PRIVATE_ABORTED : PRIVATE_DISTURBED;
+    if (t->outcome == KV_TXN_COMMITTED && t->primary->hold == TXN_UNLOCKED)
+        ending = PRIVATE_APPLIED;
+    private_return(c, now_us, run->borrowed, ending);
+    run->borrowed = NULL;
 }
 
 /* A round in which nothing could be sent took no time, so repeating it would never end. */
@@ -292,6 +315,8 @@ static void advance(struct client *c, uint64_t now_us, struct txn_run *run)
                                         answered && now_us + TXN_REPEAT_PAUSE_US < run->phase_deadline_us};
         bool goes_on = txn_advance(&run->txn, &moment);
         forget_answers(c, run);
+        if (run->borrowed && (!goes_on || !txn_has_private_primary(&run->txn)))
+            return_primary(c, now_us, run);
         if (!goes_on) {
             list_remove(&run->prelock_link);
             c->txns.running_count--;
@@ -341,6 +366,7 @@ static void admit(struct client *c, uint64_t now_us)
         txns->large_steps += large_steps(run);
         r->admitted_us = now_us;
         run->patient_until_us = r->flags & KV_PATIENT ? now_us + CLIENT_PATIENCE_US : 0;
+        borrow_primary(c, now_us, run);
         advance(c, now_us, run);
     }
 }
@@ -398,9 +424,9 @@ static int enqueue(struct client *c, uint64_t now_us, const struct client_order 
         return KV_E_OVERLOADED;
     struct txn_run *run = request->txn = calloc(1, sizeof *run);
     if (!run || txn_init(&run->txn, order->txn) != KV_OK ||
-        !(run->steps = arena_alloc(&run->txn.arena, run->txn.key_count * sizeof *run->steps)))
+        !(run->steps = arena_alloc(&run->txn.arena, (run->txn.key_count + 1) * sizeof *run->steps)))
         return KV_E_NO_MEMORY;
-    for (uint32_t i = 0; i < run->txn.key_count; i++)
+    for (uint32_t i = 0; i <= run->txn.key_count; i++)
         run->steps[i] = (struct txn_step){.run = run, .key = &run->txn.keys[i]};
     run->carrier = request;
     if (request->flags & (KV_TXN_PRELOCK | KV_TXN_CLAIM))
@@ -434,6 +460,7 @@ void client_txn_narrow(struct client *c, uint32_t window)
 {
     KV_ASSERT(window > 0 && window <= TXN_WINDOW);
     c->txns.window = window;
+    c->txns.primaries.is_eager = true;
 }
 
 static void release(struct client_request *carrier)
@@ -441,7 +468,7 @@ static void release(struct client_request *carrier)
     struct txn_run *run = carrier->txn;
     if (!run)
         return;
-    for (uint32_t i = 0; run->steps && i < run->txn.key_count; i++) {
+    for (uint32_t i = 0; run->steps && i <= run->txn.key_count; i++) {
         if (run->steps[i].failed)
             client_request_destroy(run->steps[i].failed);
         blob_unref(run->steps[i].key->answer.value);
@@ -470,4 +497,5 @@ void client_txns_deinit(struct client *c)
     while ((link = list_pop_front(&c->txns.queued)) || (link = list_pop_front(&c->txns.queued_large)) ||
            (link = list_pop_front(&c->txns.running)))
         client_request_destroy(container_of(link, struct txn_run, link)->carrier);
+    private_deinit(&c->txns.primaries);
 }

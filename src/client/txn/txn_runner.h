@@ -7,6 +7,7 @@
 
 #include "base/list.h"
 #include "client/client.h"
+#include "client/txn/txn_private.h"
 
 #define TXN_RUNNING_MAX       256u
 #define TXN_RUNNING_STEPS_MAX 1024u
@@ -26,6 +27,7 @@ struct client_txns {
     size_t bytes;
     uint64_t last_id;
     enum kv_txn_step stop_after;
+    struct private_primaries primaries;
 };
 
 void client_txns_init(struct client_txns *txns);
@@ -33,7 +35,8 @@ void client_txns_deinit(struct client *c);
 
 int client_txn_submit(struct client *c, uint64_t now_us, const struct client_order *order);
 
-/* Gives later transactions a smaller window, so that a simulation needs few keys to fill it. */
+/* Gives later transactions a smaller window, so that a simulation needs few keys to fill it, and private primaries whenever
+ * they can use them. */
 void client_txn_narrow(struct client *c, uint32_t window);
 
 /* Continues the transactions whose steps have ended. On a closed handle, this ends all transactions. */

@@ -50,7 +50,7 @@ void txn_open_window(struct txn *t, enum txn_phase phase)
     t->prospect = TXN_ON_COURSE;
     if (t->phase == TXN_BACK_OFF && phase == TXN_LOCK && !is_small(t) && t->window_max > NARROW_WINDOW)
         t->window = NARROW_WINDOW;
-    else if (phase != TXN_TRY_LOCKS)
+    else if (phase != TXN_TRY_LOCKS || t->phase == TXN_NEW)
         t->window = t->window_max;
 }
 

@@ -5,6 +5,7 @@
  *     | t   | random 12 | nonce 4 | random | nonce |     a page under a ticket
  *     | t   | random 12 | nonce 4 | zeros          |     the ticket itself
  *     | s   | zeros                                |     the record of scan.c, whose guard never ends
+ *     | p   | zeros               | random | nonce |     a private primary (client/txn/txn_private.h), which never has a value
  *
  * The nonce makes the row's key hash into the partition of the collection's key, so the row is available whenever the root is. */
 #ifndef COLLECTION_PAGER_PAGE_ID_H
@@ -12,8 +13,15 @@
 
 #include "base/prng.h"
 #include "collection/pager/pager.h"
+#include "model/paged.h"
 
-enum guard_kind { GUARD_NONE = 0, GUARD_SCAN_RECORD = 's', GUARD_TICKET = 't', GUARD_VERSION = 'v' };
+enum guard_kind {
+    GUARD_NONE = 0,
+    GUARD_PRIVATE_PRIMARY = PRIVATE_PRIMARY_TAG,
+    GUARD_SCAN_RECORD = 's',
+    GUARD_TICKET = 't',
+    GUARD_VERSION = 'v'
+};
 
 static inline enum guard_kind guard_kind_of(const struct page_id *id)
 {

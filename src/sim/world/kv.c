@@ -351,6 +351,11 @@ void sim_kv_stop_after(struct sim_kv *kv, enum kv_txn_step step)
     client_txn_stop_after(kv->core, step);
 }
 
+void sim_kv_set_waits(struct sim_kv *kv)
+{
+    client_set_waits(kv->core);
+}
+
 uint64_t sim_kv_time_ms(const struct sim_kv *kv)
 {
     return client_time_ms(kv->core, mono_us(kv));

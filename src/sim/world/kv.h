@@ -44,6 +44,7 @@ void sim_kv_place(struct sim_kv *kv, uint32_t node);
 /* Confines the handle to a data centre. It must not have been used yet. */
 void sim_kv_set_datacenter(struct sim_kv *kv, const char *name);
 void sim_kv_stop_after(struct sim_kv *kv, enum kv_txn_step step); /* See kv_txn_stop_after. */
+void sim_kv_set_waits(struct sim_kv *kv);                         /* See client_set_waits. */
 
 uint64_t sim_kv_time_ms(const struct sim_kv *kv); /* See kv_time_ms. */
 uint64_t sim_kv_confirmed_time_ms(const struct sim_kv *kv);

@@ -8,6 +8,7 @@
 #include "kv_error.h"
 #include "model/clock.h"
 #include "model/key.h"
+#include "model/paged.h"
 #include "model/value.h"
 
 #define MAP_ENTRY_BYTES 96u
@@ -173,7 +174,9 @@ static bool include(struct cut *c, struct cut_key *k, struct stamp lock)
     if (is_included(k, lock))
         return false;
     k->last_included = lock;
-    make_stale(c, k);
+    if (!key_is_private_primary(
+            bytes_of(k->bytes, k->len))) /* It has no value, and is nearly always locked. */
+        make_stale(c, k);
     return true;
 }
 

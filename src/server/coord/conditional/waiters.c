@@ -10,6 +10,7 @@
 
 #include "server/coord/conditional/contest.h"
 #include "kv_error.h"
+#include "model/paged.h"
 
 #define POLL_US          UINT64_C(50000)
 #define POLL_ROUND_TRIPS 4u
@@ -108,7 +109,8 @@ void waiter_block(struct updates *u, const struct step *at, struct contest *c, s
         return;
     }
     if (a->wait == WAIT_NEVER) {
-        u->counters.lock_waits++;
+        /* A private primary's next lock always waits for its last one, which is no contention. */
+        u->counters.lock_waits += !key_is_private_primary(buf_bytes(&c->key));
         count_waiter(u, a);
     }
     a->wait = WAIT_BLOCKED;

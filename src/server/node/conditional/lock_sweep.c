@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/number.h"
+#include "model/paged.h"
 #include "server/node/internal.h"
 
 #define NOT_IN_BATCH UINT32_MAX
@@ -180,7 +181,7 @@ struct lock_census lock_sweep_census(const struct node *n)
     uint64_t now_hlc = hlc_now(n), oldest_hlc = now_hlc;
     list_each (it, &n->lock_sweep.all) {
         const struct stored_lock *lock = container_of(it, struct stored_lock, link);
-        if (lock->unconfirmed || is_hint(n, lock))
+        if (lock->unconfirmed || is_hint(n, lock) || key_is_private_primary(key_of(lock)))
             continue;
         census.count++;
         oldest_hlc = lock->acquired_hlc < oldest_hlc ? lock->acquired_hlc : oldest_hlc;
