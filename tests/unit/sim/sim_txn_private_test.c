@@ -97,6 +97,15 @@ static void the_nodes_report_nothing_of_it(void **state)
     }
 }
 
+static void a_closing_handle_releases_its_locks(void **state)
+{
+    struct user *u = *state;
+    warm_up(u);
+    sim_kv_destroy(u->kv);
+    u->kv = NULL;
+    expect(u->sim, sim_run_until(u->sim, has_no_locks, NULL, SECOND_US / 10));
+}
+
 static void occasional_or_concurrent_transactions_lock_nothing_in_advance(void **state)
 {
     struct user *u = *state;
@@ -210,6 +219,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TXN_TEST(the_reply_comes_when_every_write_is_visible),
         TXN_TEST(the_nodes_report_nothing_of_it),
+        TXN_TEST(a_closing_handle_releases_its_locks),
         TXN_TEST(occasional_or_concurrent_transactions_lock_nothing_in_advance),
         TXN_TEST(it_has_the_replicas_of_the_first_key),
         TXN_TEST(a_busy_key_is_awaited_without_it),

@@ -27,6 +27,8 @@ struct transfer {
     enum step step;
     struct account *from, *to;
     uint64_t amount;
+    struct stamp
+        private_lock; /* Every other client has locked a private primary after its previous transfer. */
 };
 
 struct model {
@@ -70,8 +72,21 @@ static void commit(struct model *m, struct transfer *t)
     struct buf record = {0};
     assert_int_equal(lock_secondary_append(&record, (struct lock_secondary){key_of(t->to), t->to->lock}),
                      KV_OK);
-    log_row(m, t->from,
+    if (stamp_is_zero(t->private_lock)) {
+        log_row(
+            m, t->from,
             (struct lock){.id = t->from->lock, .state = LOCK_COMMITTED, .secondaries = buf_bytes(&record)});
+    } else {
+        char name[1 + PAGE_SUFFIX_BYTES] = "k" PAGE_MARKER "p";
+        name[0] = (char)(t - m->transfers);
+        assert_int_equal(
+            lock_secondary_append(&record, (struct lock_secondary){key_of(t->from), t->from->lock}), KV_OK);
+        struct wrapped row = {
+            .lock = {.id = t->private_lock, .state = LOCK_COMMITTED, .secondaries = buf_bytes(&record)}};
+        assert_int_equal(
+            lock_record_append(&m->logs[prng_below(&m->prng, NODES)], bytes_of(name, sizeof name), &row),
+            KV_OK);
+    }
     buf_deinit(&record);
     uint64_t amounts[] = {0, t->from->balance, prng_u64(&m->prng), prng_u64(&m->prng)};
     t->amount = amounts[prng_below(&m->prng, 4)];
@@ -98,6 +113,8 @@ static void step(struct model *m, struct transfer *t)
         release(t->to, t->amount);
     else if (t->step == RELEASE_PRIMARY)
         release(t->from, -t->amount);
+    if (t->step == RELEASE_PRIMARY && (t - m->transfers) % 2 == 0)
+        t->private_lock.hlc = ++m->hlc;
     t->step = (t->step + 1) % STEPS;
 }
 
@@ -153,6 +170,7 @@ static void resolve(struct model *m)
     m->cut.horizon_hlc = horizon;
     while (m->cut.stale) {
         for (struct cut_key *key; (key = cut_take_stale(&m->cut)) != NULL; pass_time(m, 4)) {
+            assert_int_equal(key->len, 1); /* A read of a private primary would only wait. */
             const struct account *a = &m->accounts[key->bytes[0]];
             while (!stamp_is_zero(a->lock))
                 pass_time(m, 2);
