@@ -175,7 +175,6 @@ struct peers {
     uint32_t count;
     bool hoped;        /* made before there was a ring: which member has which address was not known */
     bool introduced;   /* a member has welcomed this process: only then it gossips */
-    bool across_links; /* The table was made from a ring with several data centres. */
     uint32_t asked;    /* how often a peer was asked for the time */
     uint64_t asked_us; /* when last */
 };

@@ -240,14 +240,13 @@ int peers_set(struct node *n)
     n->peers.items = items;
     n->peers.count = n->ring ? list_members(n, items) : list_hoped(n, items);
     n->peers.hoped = !n->ring;
-    n->peers.across_links = links_exist(n);
     for (uint32_t i = 0; i < n->peers.count; i++) {
         const struct peer *known = find_in(&old, items[i].id);
         items[i].retry_us = UINT64_MAX;
         items[i].dead_since_us = n->now.mono_us;
         /* The parts look at the remaining peers as soon as they hear that a member is gone. If those seemed unreachable,
-         * this node would catch up, and local quorums would not trust it meanwhile. */
-        if (known && old.across_links) {
+         * this node would catch up, and reads would not trust it meanwhile. */
+        if (known && !old.hoped) {
             struct addr listed = items[i].addr;
             items[i] = *known;
             items[i].addr = listed;

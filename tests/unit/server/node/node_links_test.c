@@ -6,12 +6,12 @@
 
 static struct bench b;
 
-static void start_with(const char *factors, uint32_t eu, uint32_t peers)
+static void start_in(struct sites sites, uint32_t peers)
 {
-    struct ring *ring = sites_ring((struct sites){.epoch = 1, .eu = eu, .us = 3, .factors = factors});
+    struct ring *ring = sites_ring(sites);
     struct buf encoded = {0};
     assert_int_equal(ring_value_encode(&ring->value, &encoded), KV_OK);
-    struct node_config *c = bench_config(eu + 3);
+    struct node_config *c = bench_config(sites.eu + sites.us);
     c->ring = buf_bytes(&encoded);
     c->hlc_floor = hlc_from_ms(WALL_MS + HLC_RESERVE_MS);
     c->hints_max_bytes = 1000;
@@ -23,6 +23,11 @@ static void start_with(const char *factors, uint32_t eu, uint32_t peers)
         peer_up(&b, id);
     buf_deinit(&encoded);
     ring_destroy(ring);
+}
+
+static void start_with(const char *factors, uint32_t eu, uint32_t peers)
+{
+    start_in((struct sites){.epoch = 1, .eu = eu, .us = 3, .factors = factors}, peers);
 }
 
 static void start(uint32_t eu, uint32_t peers)
@@ -199,6 +204,18 @@ static void members_that_leave_put_nobody_behind(void **state)
     assert_int_equal(b.node->peers.count, 3);
     assert_false(catchup_behind_for(b.node, false));
     assert_false(catchup_behind_for(b.node, true));
+}
+
+static void nor_do_they_within_one_data_centre(void **state)
+{
+    struct sites sites = {.epoch = 1, .eu = 5, .factors = "eu=3"};
+    start_in(sites, 5);
+    finish_catching_up();
+    sites.epoch++;
+    sites.eu--;
+    adopt(sites);
+    assert_int_equal(b.node->peers.count, 3);
+    assert_false(catchup_behind(b.node));
 }
 
 static bool verifies_after_a_missed_write(void)
@@ -437,6 +454,7 @@ int main(void)
         cmocka_unit_test_teardown(a_dead_link_puts_a_node_behind_only_for_global_reads, stop),
         cmocka_unit_test_teardown(health_counts_the_replicas_that_local_reads_trust, stop),
         cmocka_unit_test_teardown(members_that_leave_put_nobody_behind, stop),
+        cmocka_unit_test_teardown(nor_do_they_within_one_data_centre, stop),
         cmocka_unit_test_teardown(only_a_node_with_replicas_verifies_them, stop),
         cmocka_unit_test_teardown(the_loss_of_a_local_member_puts_its_queue_in_doubt, stop),
         cmocka_unit_test_teardown(another_data_centre_cannot_declare_a_local_member_dead, stop),
