@@ -40,6 +40,8 @@ for package in gureum libkv0 libkv-dev; do
         [ -e "$file" ] || continue
         case $file in
         *.postinst | *.prerm | *.postrm) install -m 755 "$file" "$package/DEBIAN/${file##*.}" ;;
+        # A program that is built against this release may call functions that earlier libraries lack.
+        *.shlibs) sed "s/@VERSION@/$VERSION/" "$file" >"$package/DEBIAN/shlibs" ;;
         *) install -m 644 "$file" "$package/DEBIAN/${file##*.}" ;;
         esac
     done
