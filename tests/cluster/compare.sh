@@ -20,6 +20,6 @@ compare() {
     touch "$TMP/over"
     # shellcheck disable=SC2154 # of start_job
     wait "$job"
-    equals "$1: all keys are there in each of $(lines_of "$TMP/rounds") rounds" '' "$(grep -v "^$KEYS equal, 0 different or failed, 0 missing" "$TMP/rounds")"
+    lacks "$1: all keys are there in each of $(lines_of "$TMP/rounds") rounds" -v "^$KEYS equal, 0 different or failed, 0 missing" cat "$TMP/rounds"
     rm "$TMP/over" "$TMP/rounds"
 }

@@ -36,7 +36,7 @@ services_expire() {
 
 services_recover() {
     soon "the services register again" 30 are_registered
-    equals "the command did not run during the outage" '' "$(tail -n "+$((listings + 1))" "$TMP/listings")"
+    lacks "the command did not run during the outage" '' tail -n "+$((listings + 1))" "$TMP/listings"
     rm "$TMP/alive-a"
     soon "a service that dies afterwards is removed" 30 listed svc/b
     rm "$TMP/alive-b"

@@ -83,6 +83,25 @@ matches() { # TEXT PATTERN FOUND: an extended regular expression
     if [[ $3 =~ $2 ]]; then ok "$1"; else not_ok "$1" "expected: $2" "found:    $3"; fi
 }
 
+# lacks TEXT [GREP_FLAGS] PATTERN COMMAND...: the command succeeds, and no line of its output matches the pattern. The flags
+# replace -E. The command must print something, because a missing or empty log would lack every pattern. With the pattern '' it
+# must print nothing instead, and grep and pgrep may then exit with 1.
+lacks() {
+    local lacks_text=$1 lacks_flags=-E lacks_status=0 lacks_file=$TMP/lacks # The command sees these names.
+    [[ ! $2 =~ ^-[EFivwx]+$ ]] || { lacks_flags=$2; shift; }
+    ("${@:3}") >"$lacks_file.out" 2>"$lacks_file.err" || lacks_status=$?
+    [[ -n $2 || ! $3/$lacks_status =~ ^p?grep/1$ ]] || lacks_status=0
+    if [ "$lacks_status" != 0 ]; then
+        not_ok "$lacks_text" "exit $lacks_status of: ${*:3}" "$(cat "$lacks_file".{err,out})"
+    elif [ -z "$2" ]; then
+        equals "$lacks_text" '' "$(cat -v "$lacks_file.out")"
+    elif ! grep -aqv '^$' "$lacks_file.out"; then
+        not_ok "$lacks_text" "nothing to search in the output of: ${*:3}"
+    else
+        equals "$lacks_text" '' "$(grep -a "$lacks_flags" -e "$2" "$lacks_file.out" 2>&1 | cat -v)"
+    fi
+}
+
 # between TEXT LEAST NUMBER MOST
 between() {
     if awk -v a="$2" -v x="${3:-nothing}" -v b="$4" 'BEGIN { exit !(x == x + 0 && a <= x && x <= b) }' </dev/null; then
@@ -216,6 +235,7 @@ up() {
     CLUSTERS+=("$DIR")
     cluster up --bin "${CLUSTER_BIN:-$KV_BIN}" --base-port auto "$@" >"$TMP/$name.up" 2>&1 ||
         die "a cluster starts" "$(cat "$TMP/$name.up")" "$(tail -n 3 "$DIR"/n*/log)"
+    must has_logs
     use "$name"
 }
 
@@ -328,12 +348,17 @@ need_words() { [ -r "$KV_WORDS" ] || die "there is a word list" "no $KV_WORDS; s
 # ---- the end ----
 
 # What no log may hold: a failed assertion, a sanitizer's report, an error nobody expected.
+BAD_LOG_LINE='Sanitizer|runtime error:|assertion_failed|level=error'
 bad_log_lines() {
     local dir
     for dir in "${CLUSTERS[@]}"; do
-        grep -HE 'Sanitizer|runtime error:|assertion_failed|level=error' "$dir"/n*/log "$dir"/n*/gate.log "$dir"/n*/dns.log 2>/dev/null
+        grep -HE "$BAD_LOG_LINE" "$dir"/n*/log "$dir"/n*/gate.log "$dir"/n*/dns.log 2>/dev/null
     done | if [ -n "$EXPECTED_ERRORS" ]; then grep -vE "$EXPECTED_ERRORS"; else cat; fi
 }
+
+# has_logs: the current cluster has logs where bad_log_lines looks for them.
+has_logs() { grep -q . "$DIR"/n*/log; }
+logged_errors() { has_logs && { bad_log_lines || true; }; }
 
 done_testing() {
     local bad output

@@ -209,7 +209,7 @@ follow_each() {
         [ -n "$(lines_of "$page" | grep '^[PC] ')" ] || continue
         note "${page#"$TOP"/}"
         if [ -e "$DIR/cluster.conf" ]; then
-            equals "the previous page left no error in a log" '' "$(bad_log_lines)"
+            lacks "the previous page left no error in a log" '' logged_errors
             must cluster clean
         fi
         unset KV_NODES KV_CLUSTER KV_DNS KV_TLS_DIR KV_KEYS
@@ -235,6 +235,6 @@ exceptions_are_needed() {
 # written_in_full PAGE...: a command within a sentence can be copied as well: `kill 1 2` is the shell's own, aimed at the
 # system's processes.
 written_in_full() {
-    equals "commands in sentences are written in full" '' \
-        "$(grep -noE '`(kill|stop|start|pause|resume|partition|heal|add|remove|wait|logs)( [^`]*)?`' "$@")"
+    lacks "commands in sentences are written in full" '' \
+        grep -noE '`(kill|stop|start|pause|resume|partition|heal|add|remove|wait|logs)( [^`]*)?`' "$@"
 }

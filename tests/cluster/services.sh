@@ -23,8 +23,8 @@ row() {
 }
 
 all_rows_were_typed() {
-    equals "every row of the table has been typed" '' \
-        "$(sed -n '/^### Later changes/,/^### Without/ s/^| \([^|]*\) |.*`sudo.*/\1/p' "$DEPLOY" | grep -vFf "$TMP/rows")"
+    lacks "every row of the table has been typed" -vF "$(<"$TMP/rows")" \
+        sed -n '/^### Later changes/,/^### Without/ s/^| \([^|]*\) |.*`sudo.*/\1/p' "$DEPLOY"
 }
 
 kv() { type_in "$1" "kvcli --timeout $DEADLINE_MS $(printf '%q ' "${@:2}")"; } # I WORDS...
@@ -63,14 +63,16 @@ start_writer() {
 has_written() { [ "$(wc -l <"$WRITTEN")" -ge "$1" ]; }
 writes_go_on() { await 30 has_written $(($(wc -l <"$WRITTEN") + 6)); }
 
-nothing_is_lost() { # I
+journals_of() { # I...
     local i
+    for i; do as_root "$i" "journalctl -q -u 'gureum*'" || return; done
+}
+
+nothing_is_lost() { # I
     writes_go_on
     touch "$TMP/stop"
     wait "$WRITER"
     must copy_in "$1" "$WRITTEN"
     exits "no acknowledged write is lost" 0 "^$(wc -l <"$WRITTEN") equal, 0 different or failed, 0 missing" kv "$1" --strict check written.tsv
-    equals "no service has failed an assertion or crashed" '' "$(for i in 1 2 3; do
-        as_root "$i" "journalctl -q -u 'gureum*'" | grep -E 'assertion_failed|status=[0-9]+/(ABRT|SEGV)'
-    done)"
+    lacks "no service has failed an assertion or crashed" 'assertion_failed|status=[0-9]+/(ABRT|SEGV)' journals_of 1 2 3
 }

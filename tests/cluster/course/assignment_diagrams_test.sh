@@ -22,6 +22,6 @@ drawn merkle one_leaf 's/= index - leaf_count/= index/' 0 'remote_hash\(1\).*rep
 drawn clocks counter_overflow 's/clock->counter == UINT16_MAX/false/' 0 'Expected: \(101, 0\).*Your result: \(100, 0\)'
 drawn clocks causality 's/clock->counter == UINT16_MAX/false/' 0 '>Alice<.*>Bob<'
 drawn merkle lost_leaves 's/i < local_count || k </i < local_count \&\& k </' 0 'loses.*Merkle roots.*In <b>anti-entropy'
-equals "that page does not explain Paxos" '' "$(grep -o Paxos "$TMP/merkle-failure.html")"
+lacks "that page does not explain Paxos" Paxos cat "$TMP/merkle-failure.html"
 drawn merkle missed_write 's/local\[i\].version != remote\[k\].version/0/' 0 'of the key "key".*Merkle roots'
 done_testing

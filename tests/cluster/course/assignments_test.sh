@@ -53,7 +53,7 @@ for manifest in "$TOP"/src/course/*/assignment.ini; do
     start_nodes "$name" "$TOP/src/course/$name/solution.c"
     soon_exits "$name: a strict put succeeds" 0 '' student_kvcli put key value --strict
     soon_exits "$name: a strict get returns it" 0 '^value$' student_kvcli get key --strict
-    equals "$name: no node has logged an error" "" "$(bad_log_lines)"
+    lacks "$name: no node has logged an error" '' logged_errors
     case $name in
     paxos)
         check "paxos: the solution chooses a new ring" student_kvcli node weight n1 2

@@ -70,7 +70,7 @@ check "a node does not keep the lock of its caller" flock --nonblock "$TMP/lock"
 if [ "$(id -u)" = 0 ]; then
     chown 65534 "$DIR/cluster.conf"
     run elsewhere status
-    equals "but not one of another user" '' "$(grep -F -- "--dir $DIR" <<<"$err")"
+    lacks "but not one of another user" -F "--dir $DIR" echo "$err"
     chown 0 "$DIR/cluster.conf"
 else
     skip "but not one of another user" "only root can make one"
@@ -118,7 +118,7 @@ too_wide() {
     [ "$(cluster status | wc -L)" -le 80 ] || echo "cluster.sh status"
     (cd "$TOP" && [ "$(scripts/cluster.sh --help | wc -L)" -le 80 ]) || echo "cluster.sh --help"
 }
-equals "what is drawn fits it" '' "$(too_wide)"
+lacks "what is drawn fits it" '' too_wide
 
 # ---- the ring gets smaller ----
 
@@ -127,8 +127,8 @@ soon "a view of four nodes" 10 grep -q '"name":"n4"' "$TMP/watch"
 must cluster remove 4
 gone() { tail -n 1 "$TMP/watch" | grep -q '"name":"n3".*}$' && ! tail -n 1 "$TMP/watch" | grep -q '"name":"n4"'; }
 soon "a node that leaves soon after it came is gone from it" 5 gone
-equals "and did not seem to join again meanwhile" '' \
-    "$(grep -o '"name":"n4"[^}]*}[^}]*' "$TMP/watch" | tail -n 6 | grep '"ring":"joining"' | grep '"answers":false')"
+last_reports() { grep -o '"name":"n4"[^}]*}[^}]*' "$TMP/watch" | tail -n 6; }
+lacks "and did not seem to join again meanwhile" '"ring":"joining".*"answers":false|"answers":false.*"ring":"joining"' last_reports
 exits "fewer nodes than copies: refused" 1 'without n3, 2 nodes can hold only 2 replicas of each key, not 3; use --force' cluster remove 3
 exits "kvcli says so" 0 'note: without n3 each key has 2 replicas instead of 3' kvcli node leave n3 --plan
 exits "unless it is meant" 0 'leave n3: done' cluster remove 3 --force

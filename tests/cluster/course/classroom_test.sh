@@ -103,5 +103,6 @@ must gureum 4 up
 exits "and ends later" 0 'kv2 has left the cluster' gureum 2 leave
 
 check "everyone deletes their node" at_once {1..6}':clean --force'
-equals "no file and no process is left" '' "$(find "$DIR" -name .cluster; for i in {1..6}; do ip netns pids "$NET-$i"; done)"
+leftovers() { find "$DIR" -name .cluster && for i in {1..6}; do ip netns pids "$NET-$i" || return; done; }
+lacks "no file and no process is left" '' leftovers
 done_testing

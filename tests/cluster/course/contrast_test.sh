@@ -115,7 +115,7 @@ equals "phases count the operations of the histories" "$by_hand" "$(awk -F, 'NR 
 equals "so do buckets" "$by_hand" "$(awk -F, 'NR > 1 { n += $3 } END { print n }' "$OUT/ring/buckets-all.csv")"
 
 check "the report asks nobody for anything" bash -c "! grep -qE '(src|href)=\"' '$OUT/report.html'"
-equals "no node of it is left" '' "$(pgrep -f -- "--data $OUT/")"
+lacks "no node of it is left" '' pgrep -f -- "--data $OUT/"
 before=$(cat "$OUT/figures.tsv")
 check "figures and report can be made again from the data" "$TOP/scripts/cluster.sh" contrast --report --out "$OUT" --bin "$KV_BIN"
 equals "they are the same" "$before" "$(cat "$OUT/figures.tsv")"

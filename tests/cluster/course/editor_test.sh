@@ -24,7 +24,7 @@ must mkdir "$TMP/starter/build"
 must ln -s "$TOP/build/sources" "$TMP/starter/build/"
 links() { env -u MAKEFLAGS -u MAKELEVEL make --dry-run --always-make -C "$1" editor-files | grep -E 'libgureum\.a'; }
 equals "so do the objects of its WebAssembly modules" "$(links "$TOP" || echo none)" "$(links "$TMP/starter")"
-equals "no file names a solution or a list of mistakes" '' "$(grep -rlE '/solution\.(c|py)|(mistakes|lazy)\.txt|mistake: [a-z]+_' "$TMP/site/editor")"
+lacks "no file names a solution or a list of mistakes" '' grep -rlE '/solution\.(c|py)|(mistakes|lazy)\.txt|mistake: [a-z]+_' "$TMP/site/editor"
 
 cp "$TOP"/tests/gate/{browser,editor,lesson}.mjs "$TOP/src/course/quorum/python/solution.py" "$TMP/"
 cp "$TOP/src/course/raft/python/solution.py" "$TMP/raft-solution.py"

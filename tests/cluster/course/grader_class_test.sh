@@ -73,10 +73,10 @@ equals "Gradescope gets the halved score, and tests worth 100 points" '28 100.0'
 import json, sys
 result = json.load(sys.stdin)
 print(result["score"], round(sum(test["max_score"] for test in result["tests"]), 6))' <results/reports/unsafe/quorum/results.json)"
-equals "no result contains the secret" '' "$(grep -rl autumn results)"
+lacks "no result contains the secret" '' grep -rl autumn results
 check "a renamed copy of the reference is found" grep -q '"unsafe","the reference solution"' results/similar.csv
 check "a copy of another student is found" grep -q '"unsafe","학생 1"' results/similar.csv
-equals "the starting file makes nobody a copy" '' "$(grep -E 'loop|sleep|crash|early' results/similar.csv)"
+lacks "the starting file makes nobody a copy" 'loop|sleep|crash|early' cat results/similar.csv
 exits "earlier results are kept" 2 'already exists' class class --out results
 
 # The same file reports what it can reach with and without the sandbox. The listener is this test's own.

@@ -10,12 +10,12 @@ exits "export writes a repository" 0 'git init' "$TOP/scripts/lab.sh" export "$S
 exits "export overwrites nothing" 2 'already exists' "$TOP/scripts/lab.sh" export "$STARTER"
 cd "$STARTER" || die "the repository exists"
 
-equals "it has no solutions, mistakes, lazy submissions, answers, tests or history" '' \
-    "$(find . -name 'solution*' -o -name 'mistakes*' -o -name 'lazy*' -o -name answers.md -o -name tests -o -name .git)"
-equals "it lacks the pages for Gureum's developers" '' \
-    "$(find docs -name contributing.md -o -path docs/course/internals.md)"
-equals "its links lead to pages that it has" '' \
-    "$("$TOP/scripts/check/check-references.sh" . | grep -E '^README|^docs/course/|^docs/.*no (section|file .*\.md)')"
+lacks "it has no solutions, mistakes, lazy submissions, answers, tests or history" '' \
+    find . -name 'solution*' -o -name 'mistakes*' -o -name 'lazy*' -o -name answers.md -o -name tests -o -name .git
+lacks "it lacks the pages for Gureum's developers" '' find docs -name contributing.md -o -path docs/course/internals.md
+# The repository omits most of the source, so other references are dead, and the script exits with 1.
+dead_references() { "$TOP/scripts/check/check-references.sh" . || [ $? = 1 ]; }
+lacks "its links lead to pages that it has" '^README|^docs/course/|^docs/.*no (section|file .*\.md)' dead_references
 check "the dev container has its files" python3 -c '
 import json, os
 os.chdir(".devcontainer")

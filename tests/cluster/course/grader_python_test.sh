@@ -54,7 +54,7 @@ matches "a hint omits its advice for C" 'writer id\.$' "$(json 'grade["stages"][
 run grade --only write_fails_early
 matches "a report has Python's names" 'Your step: Outcome\.WAIT' "$out"
 check "and so has its diagram" grep -q 'Outcome\.WAIT' assignments/quorum-failure.html
-equals "neither has those of C" '' "$(grep -E 'QUORUM_|SEND_|In C,' - assignments/quorum-failure.html <<<"$out")"
+lacks "neither has those of C" 'QUORUM_|SEND_|In C,' cat - assignments/quorum-failure.html <<<"$out"
 run grade --only write_fails_early --file "$COURSE/quorum/start.c" --diagram c.html
 matches "a C student keeps C's names" 'Your step: QUORUM_WAIT' "$out"
 

@@ -19,7 +19,7 @@ explains() {
     text=$(sed '/<pre>/d; s/<style>.*<\/style>//; s/<[^>]*>/ /g' "$PAGE")
     matches "$bug: the page names the cause" "$cause" "$text"
     between "$bug: arrows" 2 "$(grep -o "class='message" "$PAGE" | wc -l)" $((seconds ? 45 : 60))
-    equals "$bug: no private words, and no other unit of time" '' "$(grep -oE "$PRIVATE_WORDS|[0-9] (s|ns|us)\\b" <<<"$text")"
+    lacks "$bug: no private words, and no other unit of time" "$PRIVATE_WORDS|[0-9] (s|ns|us)\\b" echo "$text"
     replay=$(sed -n 's/^  replay: //p' <<<"$explained")
     invariant=$(sed -n 's/^seed .* (\([a-z]*\))$/\1/p' <<<"$explained")
     exits "$bug: the command replays the failure" 1 "VIOLATED $invariant," bash -c "$replay"
@@ -50,7 +50,7 @@ explains no_refutation "$MAYBE" 'has not raised its incarnation number' --ops 0 
 offenders() { grep -o "<td class='offender'>[^<]*" "$PAGE"; }
 explains txn_reader_ignores_lock 0 'transaction \(' "${SMALL[@]}" --workload bank
 matches "a transaction is marked as an offender" 'transaction \(' "$(offenders)"
-equals "the steps of a transaction are no retries" '' "$(grep -o 'This retry has a new timestamp' "$PAGE")"
+lacks "the steps of a transaction are no retries" 'This retry has a new timestamp' cat "$PAGE"
 
 # first_seed BUG VERDICT OPTION...: the first seed whose verdict matches.
 first_seed() {

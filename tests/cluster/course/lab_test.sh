@@ -23,7 +23,7 @@ takes() {
 }
 sum_of() { local i; for i in 1 2 3 4 5; do stat_of "$i" "$1"; done | add_up; }
 
-equals "at first there are no faults" '' "$(kvcli fault list || echo failed)"
+lacks "at first there are no faults" '' kvcli fault list
 
 # ---- delay ----
 
@@ -34,7 +34,7 @@ takes "with 100 ms of delay between nodes, a get, there and back" 195000 400000 
 takes "and a put" 195000 400000 --via "$home" put key value2
 between "messages were counted as delayed" 10 "$(sum_of faults_delayed)" 1000000
 must kvcli fault clear
-equals "cleared" '' "$(kvcli fault list || echo failed)"
+lacks "cleared" '' kvcli fault list
 takes "then it is quick again" 0 40000 --via "$home" get key
 
 # ---- a slow disk ----
@@ -117,10 +117,10 @@ exits "which is in n2 only" 0 '"node":"n2","fault":"drop","from":"n1","percent":
 for i in 1 2 3 4 5; do
     for ((k = 0; k < 20; k++)); do kvcli --via "n$i" put "pair$i-$k" v >/dev/null 2>&1 || echo "n$i pair$i-$k"; done
 done >"$TMP/failed"
-equals "with one link cut in one direction every put is taken" '' "$(cat "$TMP/failed")"
+lacks "with one link cut in one direction every put is taken" '' cat "$TMP/failed"
 between "n2 drops what n1 sends" $((before + 1)) "$(stat_of 2 faults_dropped)" 100000000
 must kvcli fault clear --to n2
-equals "cleared" '' "$(kvcli fault list || echo failed)"
+lacks "cleared" '' kvcli fault list
 
 # ---- mistakes ----
 

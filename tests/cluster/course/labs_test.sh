@@ -13,8 +13,8 @@ commands_of() {
         awk '$1 == "H" { exercise = $3 ~ "^[0-9]" ? $3 : exercise == "" || exercise == "begin" ? "begin" : "none" }
             /^[PC] / && exercise != "none" { print exercise, substr($0, 3) }' | sort -u
 }
-equals "no exercise has a command that the answers have not" '' \
-    "$(comm -23 <(commands_of "$TOP/docs/course/labs.md") <(commands_of "$TOP/docs/course/answers.md"))"
+lacks "no exercise has a command that the answers have not" -vxF "$(commands_of "$TOP/docs/course/answers.md")" \
+    commands_of "$TOP/docs/course/labs.md"
 
 open_home
 follow "$TOP/docs/course/answers.md" 1 4

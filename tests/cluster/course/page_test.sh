@@ -40,7 +40,7 @@ first_page lesson reloads faultsFromInside faultsFromTerminal retries summary pi
 for case in placement tour phoneTour interference; do tour_case "$(sed -n 's/^In a browser: //p' "$TMP/page.up")" "$case"; done
 in_browser oddInput belowPath pictures seeItHold cutIt byKeyboard byFinger deaths grow
 must cluster clean
-equals "the second cluster ends with the first" '' "$(pgrep -f -- "--data $DIR/")"
+lacks "the second cluster ends with the first" '' pgrep -f -- "--data $DIR/"
 KV_MEMINFO=/proc/meminfo up changed
 KV_DIR=$DIR
 KV_MEMINFO=/proc/meminfo first_page downAndUp memberRemoved

@@ -16,7 +16,7 @@ if [ ! -d "$TOP/build/sources/protobuf-c" ] || ! clang-22 --target=wasm32-wasi -
     skip "the playground" "no WebAssembly toolchain, or no library sources; scripts/deps.sh --playground installs them"
     done_testing
 fi
-equals "sources that are unpacked are not downloaded again" "" "$("$TOP/scripts/source-packages.sh" "$TOP/build/sources" lz4 protobuf-c 2>&1)"
+exits "sources that are unpacked are not downloaded again" 0 '^$' "$TOP/scripts/source-packages.sh" "$TOP/build/sources" lz4 protobuf-c
 mkdir "$TMP/no-toolchain"
 ln -s /bin/false "$TMP/no-toolchain/clang-22"
 exits "without root, a missing toolchain is refused with the cause" 1 'cannot be installed without root' \

@@ -4,9 +4,9 @@
 . "$(dirname "$0")/../lib.sh"
 
 guide=$TOP/docs/internals/dynamo.md
-equals "each section begins with a link to a header" '' "$(awk -v RS= '
+lacks "each section begins with a link to a header" '' awk -v RS= '
     heading && !/^\[`[a-z_\/]+\.h`\]/ { print heading }
-    { heading = /^## / ? $0 : "" }' "$guide")"
+    { heading = /^## / ? $0 : "" }' "$guide"
 
 undefined_functions() {
     local item file name
@@ -17,7 +17,7 @@ undefined_functions() {
         done < <(grep -oP '`\K\w+(?=\(\)`)' <<<"$item")
     done < <(sed -z 's/\n  / /g' "$guide" | grep '^- \[')
 }
-equals "each listed file defines its functions" '' "$(undefined_functions)"
+lacks "each listed file defines its functions" '' undefined_functions
 check "the section on hinted handoff links the file that delivers a hint" grep -qF \
     "$(cd "$TOP" && grep -l 'flags = WRITE_HANDOFF' src/server/repair/*.c)" <(sed -n '/^## 4\.6/,/^## 4\.7/p' "$guide")
 done_testing

@@ -28,7 +28,7 @@ soon_exits "so does health" 0 'fault: injected message delay' kvcli --via 1 heal
 soon_exits "so does the page" 0 '"fault: injected message delay' view
 exits "heal says that it leaves the fault" 0 'faults remain.*kvcli fault clear' cluster heal
 exits "heal --all ends it" 0 'all injected faults have ended$' cluster heal --all
-equals "on every node" '' "$(kvcli fault list --json | grep '"fault":')"
+lacks "on every node" '' kvcli fault list --json
 
 must cluster kill 2 5
 DATA='data: safe on 3 replicas, except any write that reached only n2, n5'
@@ -39,7 +39,7 @@ soon_exits "the page has the same lines" 0 "\"summary\": ?\[\"$DATA\", ?\"$REQUE
 soon_exits "the advice is data" 0 $'action\tremove\nnodes\tn2 n5\n' kvcli health --tsv
 must kvcli node remove n2 n5
 truncate -s 0 "$DIR"/n[25]/log
-equals "status knows without logs that a founder and a later node were removed" '' "$(cluster status | grep -w 'n[25]')"
+lacks "status knows without logs that a founder and a later node were removed" -w 'n[25]' cluster status
 must cluster down
 
 # After a write with W = 1, restarted nodes vouch for only one replica until they have compared their data.
@@ -53,7 +53,7 @@ must cluster down
 up unnoticed --nodes 3 --slow
 await 30 kvcli health
 must cluster pause 2 3
-equals "status promises nothing while a pause is unnoticed" '' "$(summary | grep -E 'safe|all kinds')"
+lacks "status promises nothing while a pause is unnoticed" 'safe|all kinds' summary
 must cluster kill 2 3
 rm -r "$DIR"/n[23]/data
 exits "status names lost disks at once" 0 'data of n2 n3 is gone' summary
@@ -64,5 +64,5 @@ soon_exits "status warns of unsynced writes" 0 "warning: .*power failure" summar
 options_after() { cluster down >/dev/null && cluster up "$@" >/dev/null && xargs -0 <"/proc/$(pid_of 1)/cmdline"; }
 exits "up after down keeps the options" 0 'slow-motion 4 .*--sync none' options_after
 exits "unless others are given" 0 'sync always' options_after --sync always --no-slow
-equals "which includes --no-slow" '' "$(grep slow-motion <<<"$out")"
+lacks "which includes --no-slow" slow-motion echo "$out"
 done_testing

@@ -42,7 +42,7 @@ exits "status finds a node whose directory was deleted" 0 "n3 +$pid .*data of n3
 exits "and so does kill" 0 '^killed n2 n3$' cluster kill 2 3
 rm -r "${DIR:?}/n2"
 soon_exits "remove does not advise --force in vain" 1 'too many members are down.*next: .*recover --plan' cluster remove 2 3 --dead
-equals "nor a start that cannot help" '' "$(grep 'To start' <<<"$err")"
+lacks "nor a start that cannot help" 'To start' echo "$err"
 exits "start warns of the loss" 0 'data of n2 is gone.*data of n3 is gone' cluster start 2 3
 soon_exits "status does not count on the lost disks" 0 'next: The data of n2 n3 is gone[^:]*: kvcli recover --plan' cluster status
 soon_exits "nor does health" 5 'n2, n3 have asked to rejoin without their data.*recover --plan' kvcli --via "$(addr_of 1)" health

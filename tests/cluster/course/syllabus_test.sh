@@ -21,10 +21,10 @@ equals "each of the six weeks has its goals, a reading, an exercise and a stage"
 equals "each of the assignment's questions has a model answer" \
     "$(sed -n '/^## Questions/,$p' "$TOP/docs/course/assignments/dynamo.md" | grep -oE '^[0-9]+\.')" \
     "$(sed -n '/^## The questions of/,/^#/p' "$TOP/docs/course/answers.md" | grep -oE '^[0-9]+\.')"
+with_prerequisites() { grep "^| $1\. " "$TOP/docs/course/answers.md" | cut -d '|' -f 4 | cat <(echo "$1") - | grep -oE '[0-9]+'; }
 for order in "$order" "$short_order"; do
     for exercise in $order; do
-        equals "exercise $exercise follows its prerequisites" '' \
-            "$(grep "^| $exercise\. " "$TOP/docs/course/answers.md" | cut -d '|' -f 4 | grep -oE '[0-9]+' | grep -vxFf <(sed "/^$exercise$/q" <<<"$order"))"
+        lacks "exercise $exercise follows its prerequisites" -vxF "$(sed "/^$exercise$/q" <<<"$order")" with_prerequisites "$exercise"
     done
 done
 done_testing

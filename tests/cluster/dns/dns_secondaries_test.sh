@@ -185,6 +185,6 @@ between "because the serial has grown" $((before + 1)) "$(serial "$ONE")" $((bef
 must kvcli dns set www.example.lab A 192.0.2.99
 soon "and the next change arrives" 30 agree "$ONE" '192\.0\.2\.99'
 
-equals "no difference failed to apply" "" "$(grep -hiE 'not exact|fallback|failed to apply|refused notify' "$TMP"/{named,knotd}.log)"
+lacks "no difference failed to apply" -iE 'not exact|fallback|failed to apply|refused notify' cat "$TMP"/{named,knotd}.log
 stop "$ONE" "$BIND" "$KNOT"
 done_testing

@@ -61,7 +61,7 @@ must kvcli dns add api.example.lab 5 A 127.0.0.3 --expires 1
 soon "an address that does not answer is left out, one that has expired is gone" 20 all_say "127.0.0.1 " api.example.lab A 1 2 3 4 5
 # update PORT OPTIONS LINE...
 update() { printf '%s\n' "server 127.0.0.1 $1" "zone example.lab" "${@:3}" send | timeout $((20 * PATIENCE)) nsupdate $2 2>&1; }
-equals "nsupdate changes names at any server" "" "$(update "$(dns_port 4)" '' 'add mine.example.lab 5 TXT first')"
+lacks "nsupdate changes names at any server" '' update "$(dns_port 4)" '' 'add mine.example.lab 5 TXT first'
 equals "and sees it there at once" '"first" ' "$(ask 4 mine.example.lab TXT)"
 equals "one of those who want a name gets it" "update failed: YXDOMAIN" \
     "$( (for i in 1 2 3; do update "$(dns_port "$i")" '' 'prereq nxdomain one.example.lab' "add one.example.lab 5 TXT $i" & done; wait) | sort -u)"
@@ -72,8 +72,8 @@ soon "and nobody else" 10 all_say "$(ask 1 one.example.lab TXT)" one.example.lab
 
 cluster partition 1,2/3,4,5 >/dev/null
 cluster wait dead 1 2 3 4 5
-equals "the smaller side of a cut takes changes" "" "$(update "$(dns_port 1)" '' 'add www.example.lab 5 A 10.0.0.1')"
-equals "and so does the larger one" "" "$(update "$(dns_port 5)" '' 'add www.example.lab 5 A 10.0.0.5')"
+lacks "the smaller side of a cut takes changes" '' update "$(dns_port 1)" '' 'add www.example.lab 5 A 10.0.0.1'
+lacks "and so does the larger one" '' update "$(dns_port 5)" '' 'add www.example.lab 5 A 10.0.0.5'
 soon "each side has its own address" 20 all_say "10.0.0.1 10.0.0.8 " www.example.lab A 1 2
 soon "and the other its own" 20 all_say "10.0.0.5 10.0.0.8 " www.example.lab A 3 4 5
 cluster heal >/dev/null

@@ -37,6 +37,6 @@ www 9 A 127.0.0.1
 www A 127.0.0.2
 ZONE
 exits "an invalid default TTL is refused" 6 'bad-ttl:1: ' kvcli dns import "$TMP/bad-ttl" ttl.test
-equals "no warning follows from that error" "" "$(grep warning <<<"$err")"
+lacks "no warning follows from that error" warning echo "$err"
 
 done_testing

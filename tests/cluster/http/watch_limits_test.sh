@@ -32,7 +32,7 @@ if command -v redis-cli >/dev/null; then
         equals "... and writes nothing" old "$(ask get app/kept)"
     done
 fi
-equals "the refusals cost the gateway no connection" "" "$(grep event=lost "$TMP/web.log")"
+lacks "the refusals cost the gateway no connection" event=lost cat "$TMP/web.log"
 
 limited() { KV_TLS_DIR=$KEYS/web timeout $((20 * PATIENCE)) kvcli "$@"; }
 for words in "follow secret/" follow scan dump "backup $TMP/backup"; do

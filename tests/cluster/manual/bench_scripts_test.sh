@@ -105,6 +105,6 @@ matches "a few rows are not taken for a measure of the disk" 'most gets came fro
 matches "the healing benchmark draws its plot" 'node returns.*<polyline.*p99.*</svg>' "$(<"$TMP/healing.svg")"
 matches "the ranges benchmark fills its block of the page" 'ranges: begin.* at commit .*100 beyond a cache.*ranges: end' "$(<"$TMP/benchmarks.md")"
 equals "and changes nothing else" "$(sed '/ranges: begin/,/ranges: end/d' docs/benchmarks.md)" "$(sed '/ranges: begin/,/ranges: end/d' "$TMP/benchmarks.md")"
-equals "no cluster is left" '' "$(find "$TMP" -name cluster.conf)"
+lacks "no cluster is left" '' find "$TMP" -name cluster.conf
 
 done_testing

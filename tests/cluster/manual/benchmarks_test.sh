@@ -51,7 +51,7 @@ matches "the page has both subsets, with ranges" \
     'are from .* 200 keys.*C library put, one client[^|]*\| [0-9,]+ \([0-9,]+ to .*HSET. \| [1-9].*one server \| [1-9]' "$(block benchmarks benchmarks)"
 matches "TLS has its ratios" 'With TLS.*Without TLS.*GET. \| [1-9].*SET. \| [1-9].*library put \| [1-9]' "$(block benchmarks tls)"
 matches "the size per key is measured" 'cache \| [0-9]+ \| [1-9].*tables \| [0-9]+ \| [1-9]' "$(block benchmarks size)"
-equals "no figure of an earlier run is left" '' "$(block benchmarks locks | grep '|'; block benchmarks contrast | grep '|')"
+lacks "no figure of an earlier run is left" -F '|' eval 'block benchmarks locks && block benchmarks contrast'
 matches "the README has the headline rows" '\| .GET. \| [1-9].* 200 keys' "$(block README benchmarks)"
 equals "the text around the tables is unchanged" "$original_prose" "$(prose)"
 
@@ -110,5 +110,5 @@ else
     equals "both pictures are drawn" 2 "$(cat "$TMP"/images/{availability,healing}.svg | grep -c '</svg>')"
     matches "the README has etcd" 'linearizable get \| [1-9][0-9,]* \| \| [1-9]' "$(block README benchmarks)"
 fi
-equals "no data directory is left" '' "$(find "$TMP" -name 'bench-*' -o -name cluster.conf)"
+lacks "no data directory is left" '' find "$TMP" -name 'bench-*' -o -name cluster.conf
 done_testing

@@ -39,7 +39,7 @@ matches "LDFLAGS and LDLIBS add to those of the build" '-fsanitize=.* -s .*-llz4
 BUILT_IN=(build/release/obj/src/gate/{lab/http_page,http/http_route}.o)
 must make CC=gcc CFLAGS=-flto "${BUILT_IN[@]}"
 must gcc -flto -flto-partition=max -flinker-output=nolto-rel -r -nostdlib -o "$TMP/built_in.o" "${BUILT_IN[@]}"
-equals "-flto finds the files that are built into the gateway" '' "$(nm -u "$TMP/built_in.o" | grep -E ' (page|openapi)_')"
+lacks "-flto finds the files that are built into the gateway" ' [Uvw] (page|openapi)_' nm "$TMP/built_in.o"
 
 if [ -n "${KV_LONG:-}" ]; then
     check "everything links with -flto" make -s -j"$(nproc)" WERROR=0 CFLAGS=-flto=auto

@@ -6,8 +6,7 @@ cd "$TOP" || exit
 unset MAKEFLAGS MAKELEVEL MODE BUILD ROCKSDB_PREFIX
 
 exits "deps.sh names packages" 0 'librocksdb-dev' scripts/deps.sh --list
-equals "make test does not install the tools of make test-all and make lint" '' \
-    "$(scripts/deps.sh --test --list | grep -E 'ccache|clang|php|haproxy|mypy' || true)"
+lacks "make test does not install the tools of make test-all and make lint" 'ccache|clang|php|haproxy|mypy' scripts/deps.sh --test --list
 exits "options add up" 0 'wamerican.*rumur' scripts/deps.sh --test --spec --list
 exits "unless their packages go to different places" 2 'cannot be combined' scripts/deps.sh --test --prometheus --list
 exits "--list never installs" 2 'no Debian packages' scripts/deps.sh --rocksdb --list
@@ -110,7 +109,7 @@ offer librocksdb-dev 6.11.4-3
 offer gcovr 1
 
 CC=not-installed exits "a fresh system is refused once apt knows the versions" 1 "apt-get update.*$REFUSAL" private_deps
-equals "and nothing is installed" '' "$(grep 'apt-get install' <<<"$out")"
+lacks "and nothing is installed" 'apt-get install' echo "$out"
 
 for lock in lib/apt/lists/lock lib/dpkg/lock-frontend cache/apt/archives/lock; do
     : >"$APT/var/lib/dpkg/status"

@@ -21,8 +21,29 @@ rejects "tap requires a case" tap true
 rejects "tap sees a numbered failure" tap printf 'ok - fine\nnot ok 2 - wrong\n'
 rejects "tap sees a last line without a newline" tap printf 'ok - fine\nnot ok - wrong'
 
-equals "no test ignores the result of within at its top level" '' \
-    "$(grep -hE '^within ' "$TOP"/tests/cluster/*/*_test.sh | grep -vE '\|\||&&|\\$')"
+printf 'level=info a\nlevel=error b\n' >"$TMP/log"
+: >"$TMP/empty"
+accepts "lacks passes a log without the pattern" lacks '' 'level=(warn|debug)' cat "$TMP/log"
+rejects "lacks finds the pattern" lacks '' 'level=(warn|error)' cat "$TMP/log"
+rejects "also among binary data" lacks '' secret printf '\0\377secret'
+rejects "lacks needs the log" lacks '' level=warn cat "$TMP/missing"
+rejects "and each of several logs" lacks '' level=warn cat "$TMP/log" "$TMP/missing"
+rejects "and a line in it" lacks '' level=warn cat "$TMP/empty"
+rejects "an unset variable has no line either" lacks '' level=warn echo ''
+rejects "lacks reports a malformed pattern" lacks '' '(' cat "$TMP/log"
+accepts "lacks passes its flags to grep" lacks '' -v ^level cat "$TMP/log"
+rejects "which then decide" lacks '' -v ^level=info cat "$TMP/log"
+rejects "a pattern may begin with a dash" lacks '' --force echo 'use --force'
+accepts "the empty pattern accepts silence" lacks '' '' cat "$TMP/empty"
+rejects "but no output" lacks '' '' cat "$TMP/log"
+rejects "and no failure" lacks '' '' false
+accepts "a search may find nothing" lacks '' '' grep level=warn "$TMP/log"
+rejects "if its file exists" lacks '' '' grep level=warn "$TMP/missing"
+DIR=$TMP/missing rejects "a cluster without logs is not free of errors" lacks '' '' logged_errors
+
+lacks "tests use lacks instead of comparing a file's lines with an empty string" "equals .* (''|\"\") \"\\$\\((awk|cat|find|grep|ls|sed|tail) " \
+    grep -rh --include='*.sh' --exclude=lib.sh equals "$TOP/tests/cluster"
+lacks "no test ignores the result of within at its top level" -vE '\|\||&&|\\$' grep -hE '^within ' "$TOP"/tests/cluster/*/*_test.sh
 
 # ---- pages.sh ----
 

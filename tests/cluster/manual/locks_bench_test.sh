@@ -18,5 +18,5 @@ fi
 exits "every row has a ratio" 0 \
     'of release +[0-9.]+ .*of death +[0-9.]+ .*of 10 waiters, once each +[0-9.]+ .*of 100 waiters, looping +[0-9.]+ ' \
     locks --rounds 1 --trials 1 --seconds 0.2
-equals "no data directory is left" '' "$(ls "$TMP/bench")"
+lacks "no data directory is left" '' ls "$TMP/bench"
 done_testing

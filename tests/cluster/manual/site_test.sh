@@ -34,13 +34,13 @@ must flock "$build/playground.lock" env -u MAKEFLAGS -u MAKELEVEL make -s -j2 -C
 publish() { "$TOP/scripts/manual/publish.py" "$build/playground" "$@"; }
 run publish "$TMP/site"
 equals "the site has no dead link" 0 "$status$err"
-equals "no block of code or table has become a paragraph" '' "$(grep -rE '<code>(text|c|python)$|```|\|---\|' "$TMP/site/docs" --include='*.html')"
+lacks "no block of code or table has become a paragraph" '' grep -rE '<code>(text|c|python)$|```|\|---\|' "$TMP/site/docs" --include='*.html'
 check "its search knows the pages" grep -q 'Can an acknowledged write be lost' "$TMP/site/search/search_index.json"
 check "the syllabus links to the site's own playground" grep -q '\./playground/index.html#example=' "$TMP/site/docs/course/fifteen-weeks.html"
 check "and to its own lesson" grep -q '<a href="../../index.html">lesson</a>' "$TMP/site/docs/course/syllabus.html"
 check "which has the simulator" test -s "$TMP/site/playground/kvsim.wasm"
-equals "it has no answers or solutions, even in its search" '' \
-    "$(find "$TMP/site" -name 'answers*' -o -name 'solution*' -o -name 'mistakes*'; grep -rl 'course/answers\.html' "$TMP/site")"
+lacks "it has no answers or solutions" '' find "$TMP/site" -name 'answers*' -o -name 'solution*' -o -name 'mistakes*'
+lacks "nor does its search name them" '' grep -rl 'course/answers\.html' "$TMP/site"
 must "$TOP/scripts/lab.sh" export "$TMP/starter"
 check "the students' repository builds its site" "$TMP/starter/scripts/manual/publish.py" "$build/playground" "$TMP/starter/site"
 exits "an existing directory is not overwritten" 2 'already exists' publish "$TMP/site"

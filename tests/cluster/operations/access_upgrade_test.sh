@@ -28,7 +28,7 @@ soon_exits "so does health" 0 'latest users and revocations: n2 n3' cli admin 1 
 for i in 2 3; do restart_with "$KV_BIN" "$i"; done
 for name in laptop lost; do soon_exits "an upgraded node refuses the certificate $name" 7 revoked cli "$name" 3 get a; done
 soon_exits "its gateway has the user of 0.8.0" 0 200 login anna 3
-equals "no old node was sent a message that it does not know" '' "$(grep -l event=malformed_frame "$DIR"/n*/log)"
+lacks "no old node was sent a message that it does not know" event=malformed_frame cat "$DIR"/n*/log
 
 must old_certs client later --role write
 must old_certs revoke later

@@ -84,7 +84,7 @@ exits "two runs do not overlap" 1 'another backup is running' backups run
 exec 8<&-
 mv "$TO" "$TMP/unmounted" && mkdir "$TO"
 WAIT_S=0 exits "an empty mount point fails the run" 1 'mount the volume' backups run
-equals "and stays empty" '' "$(ls -A "$TO")"
+lacks "and stays empty" '' ls -A "$TO"
 rmdir "$TO" && mv "$TMP/unmounted" "$TO"
 ln -s nowhere "$ETC/authority/lost"
 exits "an authority that cannot be copied fails the run" 1 'authority could not be copied' backups run
@@ -107,7 +107,7 @@ start_job systemctl start
 must cluster up
 wait "$job"
 equals "a run that begins before the nodes waits for them" 0 $?
-equals "its success removes the partial backup" '' "$(compgen -G "$TO/*.inconsistent")"
+lacks "its success removes the partial backup" '^[^.].*\.inconsistent$' ls "$TO"
 check "and the status is good again" backups status
 sed -i "s/^time = .*/time = $(($(date +%s) - 3 * 86400))/" "$TO/$(complete)/complete"
 exits "the status reports an overdue backup" 1 'over two days old' backups

@@ -29,7 +29,7 @@ equals "the timer is off after the installation" 'disabled inactive' "$(timer)"
 exits "enable needs root" 1 'run: sudo gureum backups enable --to /srv/backups' as_user 1 'gureum backups enable --to /srv/backups'
 exits "the page's command enables the timer, and takes a backup" 0 'next run: [A-Z][a-z]{2} .* 03:.*1 key and the certificate authority' block 'backups enable'
 equals "the timer runs" 'enabled active' "$(timer)"
-equals "other users can read nothing of the backup" '' "$(as_user 1 'find /srv/backups -type f -readable 2>/dev/null')"
+lacks "other users can read nothing of the backup" '' as_user 1 'test -d /srv/backups && { find /srv/backups -type f -readable || true; }'
 must typed 'kvcli del colour'
 must typed 'kvcli put size large'
 exits "the page's commands restore it" 0 '1 restored' typed "$(block_with "$TOP/docs/operating/backup.md" 'sudo cp -r' | sed "s|/srv/backups/[^/]*|/srv/backups/$(saved)|")"
@@ -57,7 +57,7 @@ exits "needrestart finds the outdated services, and defers them" 0 'being deferr
 equals "installing the package has restarted nothing" "$before" "$(main_pids)"
 equals "and has left the timer running" 'enabled active' "$(timer)"
 must as_root 1 'rm /etc/needrestart/conf.d/gureum.conf && needrestart -l'
-equals "without the exemption, needrestart restarts both services" '' "$(main_pids | grep -wFf <(tr ' ' '\n' <<<"$before"))"
+lacks "without the exemption, needrestart restarts both services" -wF "${before// /$'\n'}" main_pids
 
 # ---- the end ----
 
@@ -65,7 +65,7 @@ must as_user 1 'sudo gureum backups disable'
 equals "disable stops the timer" 'disabled inactive' "$(timer)"
 must as_user 1 'sudo gureum backups enable'
 must as_root 1 'apt-get remove -qy gureum'
-equals "removing the package stops and disables the timer" '' \
-    "$(as_root 1 'systemctl list-units --no-legend "gureum-backup*"; find /etc/systemd/system -name gureum-backup.timer')"
+lacks "removing the package stops and disables the timer" '' \
+    as_root 1 'systemctl list-units --no-legend "gureum-backup*"; find /etc/systemd/system -name gureum-backup.timer'
 check "the backups stay" has_backups 3
 done_testing

@@ -15,13 +15,13 @@ for program in kvcli kvd kvbench kvgate; do
     exits "$program --version" 0 "^$program \(Gureum\) [0-9]+\.[0-9]+" "$program" --version
     exits "$program --help has examples" 0 'Usage: .*Examples:' "$program" --help
     # argp breaks its own columns where a text ends at an unlucky byte.
-    equals "... and is set in columns of a terminal" '' \
-        "$("$program" --help | awk 'length > 79 || /^ {8,28}[-=]/ || (/^[^ ]/ && before ~ /^ +-/); { before = $0 }')"
+    lacks "... and is set in columns of a terminal" '' \
+        awk 'length > 79 || /^ {8,28}[-=]/ || (/^[^ ]/ && before ~ /^ +-/); { before = $0 }' <<<"${out:?}"
     exits "$program with an unknown option" 2 "unrecognized option '--no-such'" "$program" --no-such
 done
 # argp crashes if an option and its argument are wider than the terminal.
 for command in '' members growth; do exits "kvsim $command --help" 0 '^Usage: kvsim' kvsim $command --help; done
-equals "kvsim --help fits a terminal" '' "$(kvsim --help | awk 'length > 80')"
+lacks "kvsim --help fits a terminal" '.{81}' kvsim --help
 exits "kvsim: a trace that cannot be written" 2 'kvsim: cannot write /no/trace: No such file' kvsim --trace /no/trace
 exits "cluster.sh --version" 0 '^cluster.sh \(Gureum\)' "$TOP/scripts/cluster.sh" --version
 exits "cluster.sh --help has examples" 0 'Usage: .*Examples:' "$TOP/scripts/cluster.sh" --help
@@ -32,11 +32,11 @@ for entry in 'kvd keys=/no' 'kvd replace-after=60' 'kvd block-cache=64' 'kvgate 
     'kvgate replicas-write=1' 'kvdns keys=/no' 'kvdns upgrade-zones' 'kvcli keys=/no'; do
     read -r program option <<<"$entry"
     exits "$program accepts --$option" 0 "^$program " "$program" "--$option" --version
-    equals "and its help omits that option" '' "$("$program" --help | grep -E -e "--${option%=*}\b")"
+    lacks "and its help omits that option" "--${option%=*}\b" "$program" --help
 done
 echo 'upgrade_zones = true' >"$TMP/old.conf"
 exits "kvdns: a file with upgrade_zones" 2 'listen .* is required' kvdns --config "$TMP/old.conf"
-equals "kvcli's help omits its aliases" '' "$(kvcli help | grep -E 'KV_KEYS|kvcli watch|upgrade')"
+lacks "kvcli's help omits its aliases" 'KV_KEYS|kvcli watch|upgrade' kvcli help
 echo 'block_cache = 64' >"$TMP/old.conf"
 exits "kvd: a file with a setting's old name" 2 'name, --data and --listen are required' kvd --config "$TMP/old.conf"
 
@@ -117,7 +117,7 @@ wrong "--ok-to-stop without a node" 'at least one node' health --ok-to-stop
 wrong "an empty prefix to renew" '--prefix must not be empty' renew --prefix '' --ttl 2
 wrong "an empty list of nodes" '--nodes must not be empty' -n '' del k
 exits "a bad option at the prompt stops the command" 2 "--ttl 'soon'" kvcli -n 127.0.0.1:1 <<<'put k v --ttl soon'
-equals "help fits a terminal" '' "$(kvcli help | awk 'length > 80')"
+lacks "help fits a terminal" '.{81}' kvcli help
 exits "help of none" 2 "unknown command 'frob'" kvcli help frob
 
 exits "kvd without what it needs" 2 '--name, --data and --listen are required' kvd --name n1
@@ -303,7 +303,7 @@ interrupt
 wait "$job"
 equals "Ctrl-C ends kvbench" 130 "$?"
 matches "with what it has found out" '^load: [1-9][0-9]* operations in [0-9.]+ s,' "$(cat "$TMP/bench")"
-equals "and no other phase is begun" '' "$(grep '^run:' "$TMP/bench")"
+lacks "and no other phase is begun" '^run:' cat "$TMP/bench"
 must cluster pause 3
 bench -n "$(addr_of 3)" --via "$(addr_of 3)" --timeout 60000
 interrupt
@@ -466,7 +466,7 @@ exits "status checks the partition against the nodes" 0 'the partition is incomp
 must cluster pause 2
 must cluster heal
 must cluster resume 2
-equals "a node that was paused during heal loses its rules too" '' "$(kvcli fault list)"
+lacks "a node that was paused during heal loses its rules too" '' kvcli fault list
 must kvcli fault drop --from n1 --to n3
 exits "heal finds a cut that the script did not order" 0 'is healed' cluster heal
 must cluster wait alive 1 2 3
@@ -481,7 +481,7 @@ exits "as JSON" 3 '^\{"status":"unavailable","key":"k",.*"asked":0,"acked":0,"ne
 exits "kvbench: none of many is a failure, with what most met" 3 '^run: 20 operations.*none of 20 operations succeeded; 20 ended in unavailable: ' \
     kvbench --workload put --ops 20 --clients 2
 exits "kvbench: so is a load" 3 'kvbench: load: none of 20 operations succeeded; ' kvbench --load --workload get --records 20 --clients 2
-equals "and no other phase is begun" '' "$(grep '^run:' <<<"$out")"
+lacks "and no other phase is begun" '^run:' printf '%s\n' "$out" "$err"
 exits "kvbench: some that fail are a measurement" 0 'unavailable +[0-9]+ ' kvbench -r 1 --workload a --ops 200 --clients 2
 exits "one is enough for R = 1" 0 '^v2$' kvcli -r 1 get k
 exits "load writes what failed to a file" 6 '^0 loaded, 40 failed' kvcli load --format dump "$TMP/scan.tsv" --failed "$TMP/failed.tsv"

@@ -15,14 +15,14 @@ must kvcli backup "$TMP/backup"
 
 exits "a put with W=1 is marked" 0 '"unordered":true' kvcli --json -w 1 put k v
 exits "a delete with W=1 is marked" 0 '"unordered":true' kvcli --json -w 1 del k
-equals "without --json, the put prints nothing" '' "$(kvcli -w 1 put k v 2>&1)"
+exits "without --json, the put prints nothing" 0 '^$' kvcli -w 1 put k v
 exits "explain reports the mark" 0 'unordered: no majority' kvcli -w 1 explain put k v
 exits "explain --json reports the mark" 0 '"unordered":true' kvcli --json -w 1 explain put k v
 exits "load counts the marks" 0 '"unordered":2' kvcli --json -w 1 load "$TMP/rows.tsv"
 exits "restore counts the marks" 0 '"unordered":3' kvcli --json -w 1 restore --replace "$TMP/backup"
 
 on_terminal() { script -qec "$*" /dev/null </dev/null; }
-equals "a chosen quorum gets no note on a terminal" '' "$(on_terminal kvcli -w 1 put k v)"
+lacks "a chosen quorum gets no note on a terminal" '' on_terminal kvcli -w 1 put k v
 must cluster kill 3 4
 must cluster wait dead 3 4
 # Half of the keys have replicas on both dead nodes.

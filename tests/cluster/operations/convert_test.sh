@@ -71,11 +71,12 @@ exits "clean --service keeps the only copy of the data" 1 'last member.*add --fo
 must gureum 1 invite n1
 serving=$(<"$ROOT/run/gureum-authority.pid")
 exits "unless it is forced" 0 deleted gureum 1 clean --service --force
-equals "and leaves neither files nor enabled units" '' "$(find "$etc" "${store%/*}" "$HOME/.config/gureum" -mindepth 1; find "$ROOT/run" -name '*.enabled')"
+leftovers() { find "$etc" "${store%/*}" "$HOME/.config/gureum" -mindepth 1; find "$ROOT/run" -name '*.enabled'; } # The first three may be gone.
+lacks "and leaves neither files nor enabled units" '' leftovers
 exits "nor the authority's process" 1 '' grep -qs '^State:.[^Z]' <(cat "/proc/$serving/status" 2>/dev/null)
 
 exits "host --service founds a cluster" 0 'n1 is running at kv1:7600' gureum 1 host --service --name n1 --address kv1
-equals "which it cannot found again" '' "$(grep ^initial "$etc/n1.conf")"
+lacks "which it cannot found again" ^initial cat "$etc/n1.conf"
 must gureum 1 down
 cp -a "$store" "$TMP/earlier"
 must gureum 1 up

@@ -69,7 +69,7 @@ for attempt in first second; do
     start_refused 1
     exits "status names the $attempt refusal of an old directory" 0 'n1 was refused .stale_store.*next: To refill n1' cluster status
 done
-equals "and does not advise another start" '' "$(grep 'To start n1' <<<"$out")"
+lacks "and does not advise another start" 'To start n1' echo "$out"
 follow 'refill n1'
 soon_exits "its remedy refills the node" 0 '^newer$' kvcli --via n1 get --local owner
 must cluster down

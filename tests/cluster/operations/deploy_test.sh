@@ -103,5 +103,5 @@ soon_exits "a gateway serves it without a restart" 0 '^hello, cloud$' \
     curl --cacert certs/authority.pem -u 'app:app password' "https://127.0.0.1:$((BASE + 310))/kv/greeting"
 
 on_each_machine 'systemctl stop gureum-gate@gw1 && systemctl stop gureum@n1'
-equals "no service logged an error" '' "$(grep -h level=error "$TMP"/*.log)"
+lacks "no service logged an error" level=error cat "$TMP"/*.log
 done_testing

@@ -28,7 +28,7 @@ soon_exits "the dashboard calls it excluded" 0 'excluded +[0-9.]+%' kvcli top --
 must cluster kill 4
 soon "the join is undone, and the excluded member returns" 60 status_has '^n2 .* alive +normal'
 check "a log gives the reason" grep -q 'event=change_undone change="join n6.* down=n4 .*stayed down' "$DIR"/n?/log
-equals "the excluded node has not blamed the addresses" '' "$(grep event=alone "$(log_of 2)")"
+lacks "the excluded node has not blamed the addresses" event=alone cat "$(log_of 2)"
 soon "the joiner says why it exits" 30 grep -q 'its join was undone' "$(log_of 6)"
 soon_exits "every key has a majority" 0 '^20000 equal' kvcli check --strict "$TMP/items.tsv"
 done_testing

@@ -32,7 +32,7 @@ for i in $(seq "$changes"); do
 done
 await 30 last_run flags "1: $changes"
 equals "each transaction arrives whole" "$(seq -f '1: %g' 0 "$changes")" "$(grep ^1 flags)"
-equals "no run gets a mixture, unless its listing timed out" '' "$(grep -v -e ^1 -e '^0 timeout' flags)"
+lacks "no run gets a mixture, unless its listing timed out" -vE '^1|^0 timeout' cat flags
 must kvcli fault clear
 stop_watchers
 
@@ -64,7 +64,7 @@ must kvcli put svc/new fresh --ttl 600
 soon "and the next state" 60 all_ran '1: fresh up'
 rm renewing
 wait "$renewer"
-equals "no renewal has failed" '' "$(cat renewals.err)"
+lacks "no renewal has failed" '' cat renewals.err
 equals "the listings took no lock" "$locks" "$(total locks_acquired)"
 check "they count as scans" test "$(total scan_pages)" -gt "$scans"
 start_job kvcli follow svc/ --from-now --json >events

@@ -52,7 +52,7 @@ launch 4 --listen 127.0.0.1:7604 --tls-dir "$TMP/certs/n4" --join 127.0.0.1:7601
 soon "a node that the members cannot reach says so" 30 grep -q 'event=join_waits.*no member has connected' "$(log_of 4)"
 run kvcli --via n1 status
 matches "it stays a joining member" $'\nn4 [^\n]* joining' "$out"
-equals "and does not blame UDP" '' "$(grep event=udp_blocked "$(log_of 4)")"
+lacks "and does not blame UDP" event=udp_blocked cat "$(log_of 4)"
 firewall
 soon_exits "it joins when the port opens" 0 $'\nn4 [^\n]* normal' kvcli --via n1 status
 end_nodes 1 2 3 4

@@ -37,7 +37,7 @@ equals "Windows paths are stored as written, in whatever order" 'C:\new\table' "
 kvcli dump p/ | sed s/^p/q/ >whole
 head -n 30 whole >part
 exits "a dump that ends early is refused" 2 'line 30: .*cut short.*Nothing was done' kvcli load part
-equals "before anything is stored" '' "$(kvcli scan q/)"
+lacks "before anything is stored" '' kvcli scan q/
 exits "a pipe stops there" 2 '^29 loaded.*line 30: .*cut short' kvcli load <(cat part)
 exits "the advice of that message works" 0 '^29 loaded' kvcli load <(cat part && tail -n 1 whole)
 exits "a dump that says it is incomplete" 3 '^60 loaded.*incomplete' kvcli load <(sed 's/end of the/end of an incomplete/' whole)

@@ -3,12 +3,15 @@
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
-# further_options NODE: prints those options of this test that the node and its gateway run with.
-further_options() {
-    local file
-    for file in "$DIR/n$1"/{pid,gate.pid}; do tr '\0' '\n' <"/proc/$(cut -d' ' -f1 "$file")/cmdline"; done |
-        grep -xE -e '--(evict-after=600|strict)' | paste -sd' '
+arguments_of() { # NODE...
+    local node file
+    for node; do
+        for file in "$DIR/n$node"/{pid,gate.pid}; do tr '\0' '\n' <"/proc/$(cut -d' ' -f1 "$file")/cmdline" || return; done
+    done
 }
+
+# further_options NODE: prints those options of this test that the node and its gateway run with.
+further_options() { arguments_of "$1" | grep -xE -e '--(evict-after=600|strict)' | paste -sd' '; }
 
 unset KVGATE_ARGS
 KVD_ARGS=--evict-after=600 KVGATE_ARGS=--strict up options --nodes 3 --sync none
@@ -32,5 +35,5 @@ must cluster down
 must cluster up
 must cluster kill 3
 must cluster start 3
-equals "down ends them" '' "$(further_options 1)$(further_options 3)"
+lacks "down ends them" -xE '--(evict-after=600|strict)' arguments_of 1 3
 done_testing

@@ -56,7 +56,7 @@ suspicions=$(events 'member_suspect|member_dead|denied')
 sleep "$QUIET_S"
 equals "$QUIET_S quiet seconds bring no suspicion" "$suspicions" "$(events 'member_suspect|member_dead|denied')"
 exits "health reports full redundancy" 0 'every key has 3 replicas: any 2 nodes may die' cli 3 health
-equals "and has no warning" '' "$(grep -iE 'warning|UDP' <<<"$out$err")"
+lacks "and has no warning" -iE 'warning|UDP' echo "$out$err"
 
 start_job write_on
 writes_go_on "without a fault" 1 2 3 4 5

@@ -68,7 +68,7 @@ echo mine >"$TMP/gnu/opt/x/bin/mine"
 before=$(below)
 names=(DESTDIR="$TMP/gnu" prefix=/opt/x libdir=/opt/x/lib/gnu includedir=/inc datadir=/data sysconfdir=/opt/x/etc)
 must make_ install "${names[@]}"
-equals "make install knows GNU's names" "" "$(there /opt/x/{bin/kvd,lib/gnu/libkv.so.0,share/man/man1/kvd.1} /inc/kv.h /data/gureum)"
+lacks "make install knows GNU's names" '' there /opt/x/{bin/kvd,lib/gnu/libkv.so.0,share/man/man1/kvd.1} /inc/kv.h /data/gureum
 equals "settings are where sysconfdir says" "ExecStart=/opt/x/bin/kvd --config /opt/x/etc/gureum/%i.conf" \
     "$(grep -o '^ExecStart=.*%i.conf' "$TMP/gnu/opt/x/lib/systemd/system/gureum@.service")"
 equals "also for the scripts" SERVICE_ETC=/opt/x/etc/gureum "$(grep -rh ^SERVICE_ETC= "$TMP/gnu/data/gureum/scripts" | sort -u)"
@@ -157,7 +157,7 @@ if git -C "$TOP" rev-parse --is-inside-work-tree >/dev/null 2>&1; then
     must tar -xzf "$tarball" -C "$TMP"
     top=$(echo "$TMP"/gureum-*/)
     check "it holds what building needs" env -u MAKEFLAGS -u MAKELEVEL make -n -C "$top" all
-    equals "and nothing that is no source" "" "$(find "$top" -name '*.o' -o -name .git -o -name build)"
+    lacks "and nothing that is no source" '' find "$top" -name '*.o' -o -name .git -o -name build
     rm -f "$tarball"
 else
     skip "a tarball is the same each time" "these are not sources under git"

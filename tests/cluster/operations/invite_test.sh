@@ -57,9 +57,9 @@ soon_exits "also on a machine that has joined" 0 'kv3:8080 hello, cloud' in_shel
 exits "env exports one identity, and defines no function" 0 "^KV_CLIENT_FILE=$(home 2)/admin.client.KV_CLUSTER=[^=]*KV_GATEWAYS=[^=]*KV_NODES=[^=]*$" \
     on 2 env -i KV_KEYS=a KV_TLS_DIR=b KV_USER=c KV_PASSWORD=d bash -c 'eval "$("$1" env)" && declare -F && env | grep ^KV_ | sort' - "$GUREUM"
 equals "only its owner can read the client file" 600 "$(stat -c %a "$(home 2)/admin.client")"
-equals "no private key of n2 is on the first machine" '' \
-    "$(grep -rlFf <(awk '/BEGIN.*PRIVATE/ { getline; getline; print }' "$(home 2)"/{admin.client,etc/keys/*/key.pem}) "$DIR/n1/"{*.invite,.cluster/authority})"
-equals "no machine has users in a file" '' "$(cat "$DIR"/n[123]/.cluster/etc/keys/users)"
+key_lines=$(awk '/BEGIN.*PRIVATE/ { getline; getline; print }' "$(home 2)"/{admin.client,etc/keys/*/key.pem})
+lacks "no private key of n2 is on the first machine" '' grep -rlF -e "${key_lines:?}" "$DIR/n1/"{*.invite,.cluster/authority}
+lacks "no machine has users in a file" '' grep -R --include=users . "$DIR"/n[123]/.cluster/etc/keys
 equals "a gateway refuses a client without a password" 401 "$(https -o /dev/null -w '%{http_code}' https://kv2:8080/kv/greeting)"
 exits "a node refuses a client without a certificate" 6 not_permitted on 0 kvcli -n kv2:7600 get greeting
 
@@ -98,7 +98,7 @@ refuses "a changed setting is refused" 'does not match its checksum' 's/^ports =
 refuses "two invitations in one file are refused" 'a second invitation' "\$r $DIR/n1/n2.invite"
 refuses "so is a file without its line breaks" 'line breaks were removed' '/^format/ { N; s/\n/ /; }'
 refuses "the source text of a mail is refused" 'quoted-printable' 's/=/=3D/g'
-equals "the refusals have left nothing behind" '' "$(find "$DIR/n4" -name .cluster -o -name ran)"
+lacks "the refusals have left nothing behind" '' find "$DIR/n4" -name .cluster -o -name ran
 exits "invite checks all its arguments first" 2 "'kv6:7600' is not a host name" gureum 1 invite n5=kv5 n6=kv6:7600
 check "and then writes no file" test ! -e "$DIR/n1/n5.invite"
 exits "a client cannot take a machine's name" 1 '^gureum: the name n2 belongs to the machine n2' gureum 1 grant n2 --role read
@@ -153,7 +153,7 @@ exits "the lost client file is revoked" 7 revoked on 0 kvcli --tls-dir "$(instal
 
 must gureum 1 invite n3=kv9
 must gureum 1 grant reader --role read
-equals "an unused invitation changes no gateway's address" '' "$(grep '^gateways.*kv9' "$DIR/n1/reader.client")"
+lacks "an unused invitation changes no gateway's address" '^gateways.*kv9' cat "$DIR/n1/reader.client"
 exits "list shows the machines, the invitations, the clients and the users" 0 'n3-gate .*reader .*n3.invite +an unused invitation.*app +password:write' gureum 1 certs list
 exits "a mistyped invitation is not taken for a machine" 1 'n9 has no unused invitation' gureum 1 revoke n9.invite --force
 exits "a member's invitation is withdrawn" 0 'withdrew the invitation of n3.*nodes that have the change:( n[123]){3}' gureum 1 revoke n3.invite

@@ -22,7 +22,7 @@ for time in first second; do
     exits "up --secure without certificates starts no node, the $time time" 1 'the disk is full.*no node was started' \
         env KV_BIN="$TMP/bin" "$TOP/scripts/cluster.sh" up --secure --base-port auto --dir "$DIR"
 done
-equals "and leaves nothing" "" "$(ls "$DIR" 2>/dev/null)"
+lacks "and leaves nothing" '' find "$TMP" -path "$DIR/[!.]*"
 
 up secure --secure
 KEYS=$DIR/keys
@@ -150,7 +150,7 @@ EOT
     as admin get secretkey7 >/dev/null
     soon "much is heard" 10 eval '[ "$(stat -c %s "$TMP/heard")" -ge 10000 ]'
     kill "$job"
-    equals "but no key, no value, and no name of a node or cluster" "" "$(grep -aoE 'secret(key|value)|\bn[1-5]\b.{0,3}127\.0\.0\.1|gureum' "$TMP/heard" | sort -u)"
+    lacks "but no key, no value, and no name of a node or cluster" 'secret(key|value)|\bn[1-5]\b.{0,3}127\.0\.0\.1|gureum' cat "$TMP/heard"
     cat >"$TMP/again.py" <<'EOT'
 import socket, sys
 ports = {int(p) for p in sys.argv[1].split(",")}

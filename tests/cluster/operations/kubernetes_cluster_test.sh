@@ -150,6 +150,6 @@ for pod in $(placement | cut -d' ' -f1); do
 done
 equals "no pod was replaced for that" "$before" "$(pod_ids)"
 
-equals "no node or gateway failed an assertion" '' "$(grep -rh assertion_failed "$TMP"/machine?/var/log/pods)"
+lacks "no node or gateway failed an assertion" assertion_failed grep -rah '' "$TMP"/machine?/var/log/pods
 equals "the kernel's global settings are unchanged" "$SETTINGS" "$(kernel_settings)"
 done_testing

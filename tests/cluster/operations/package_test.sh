@@ -31,15 +31,15 @@ tour() {
     exits "$2: gureum down" 0 '^stopped 4 nodes' ours gureum down --timeout $((30 * PATIENCE))
     must ours gureum certs init
     exits "$2: gureum certs issues a certificate" 0 '^keys/n1: gureum:member' ours gureum certs node n1
-    equals "$2: nothing was written beside the programs" "" "$(find "$prefix" -newer "$TMP/installed" ! -type d)"
+    lacks "$2: nothing was written beside the programs" '' find "$prefix" -newer "$TMP/installed" ! -type d
 }
 
 # understood: what systemd has against the units, whose programs are in a root of their own here.
 understood() {
     local unit
     for unit in gureum@n1 gureum-gate@web; do
-        sed "s|=/usr/bin|=$root/usr/bin|" "$root/usr/lib/systemd/system/${unit%@*}@.service" >"$TMP/$unit.service"
-        systemd-analyze verify --man=no "$TMP/$unit.service" 2>&1 | grep -F "$unit.service"
+        sed "s|=/usr/bin|=$root/usr/bin|" "$root/usr/lib/systemd/system/${unit%@*}@.service" >"$TMP/$unit.service" || return
+        systemd-analyze verify --man=no "$TMP/$unit.service" 2>&1 | grep -F "$unit.service" || true
     done
 }
 
@@ -58,7 +58,7 @@ serves() {
         kill "$job"
         wait "$job"
     fi
-    ! command -v systemd-analyze >/dev/null || equals "systemd understands the units" "" "$(understood)"
+    ! command -v systemd-analyze >/dev/null || lacks "systemd understands the units" '' understood
     start_job "${as_service[@]}" 2>"$TMP/service.log"
     soon "the service unit's command serves" 30 kvcli -n "127.0.0.1:$((BASE + 1))" put a b || cat "$settings" "$TMP/service.log"
     kill -TERM "$job"
@@ -74,7 +74,10 @@ if command -v dpkg-shlibdeps >/dev/null; then
     deb=("$BUILD"/gureum_*.deb) lib=("$BUILD"/libkv0_*.deb) dev=("$BUILD"/libkv-dev_*.deb)
     exits "the package asks for the libraries that its programs load" 0 'librocksdb.*libuv1' dpkg-deb -f "${deb[0]}" Depends
     exits "and that of the library for what programs link with it" 0 'libuv1-dev, libprotobuf-c-dev, liblz4-dev' dpkg-deb -f "${dev[0]}" Depends
-    equals "who loads the library needs no packages for compiling" '' "$(dpkg-deb -f "${lib[0]}" Depends | grep -o '[^ ]*-dev')"
+    lacks "who loads the library needs no packages for compiling" -dev dpkg-deb -f "${lib[0]}" Depends
+    version=$(dpkg-deb -f "${lib[0]}" Version)
+    equals "a program that links the libraries depends on this release or a later one" \
+        "libkv 0 libkv0 (>= $version)"$'\n'"libkvkeys 0 libkv0 (>= $version)" "$(dpkg-deb -I "${lib[0]}" shlibs)"
     matches "settings belong to root" ' root/root .* \./etc/gureum/' "$(dpkg-deb -c "${deb[0]}")"
     equals "the exemption from needrestart is a configuration file" /etc/needrestart/conf.d/gureum.conf "$(dpkg-deb -I "${deb[0]}" conffiles)"
     # needrestart evaluates the file as Perl, and restarts a service unless a pattern with the value 0 matches it.
@@ -103,7 +106,7 @@ print(lib.kv_error_word(-3).decode())"
         skip "other languages load the library" "no python3 here"
     fi
     check "they are removed" in_root --purge gureum libkv-dev libkv0
-    equals "with all that they brought" "" "$(find "$root/usr" -type f 2>/dev/null)"
+    lacks "with all that they brought" '' find "$root" -path "$root/usr/*" -type f
     equals "data and settings stay" "$root/etc/gureum/n1.conf $root/var/lib/gureum/n1/CURRENT" \
         "$(find "$root/etc" "$root/var/lib/gureum" -type f | sort | xargs)"
 else

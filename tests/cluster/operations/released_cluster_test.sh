@@ -59,7 +59,7 @@ check_plain_keys() {
         done
     done
     equals "$version: each key has three replicas" 120 "${#found[@]}"
-    equals "$version: each replica has the last put or delete" '' "$(diff <(printf '%s\n' "${wanted[@]}") <(printf '%s\n' "${found[@]}"))"
+    lacks "$version: each replica has the last put or delete" '' diff <(printf '%s\n' "${wanted[@]}") <(printf '%s\n' "${found[@]}")
     has "a scan lists those keys" "$(sorted echo key/{{1..20},{31..40}})" sorted kvcli scan key/
     has "a key with a distant expiry has its value" value redis get lasting
     between "$version: and its expiry" $((FAR - 600)) "$(redis expiretime lasting)" $((FAR + 600))

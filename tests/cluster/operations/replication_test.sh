@@ -134,7 +134,7 @@ done
 touch "$TMP/stop"
 kill -TERM "$strict" "$adder"
 wait "$reader" "$strict" "$adder"
-equals "no read at any level missed an old key" "" "$(grep -v ' 0 missing' "$TMP/reads")"
+lacks "no read at any level missed an old key" -v ' 0 missing' cat "$TMP/reads"
 for level in "${LEVELS[@]}"; do
     check "reads succeeded at level ${level:-default}" grep -qe "^${level:-default}: $KEYS equal" "$TMP/reads"
 done
@@ -150,7 +150,7 @@ if [ -n "${KV_LONG:-}" ]; then
 fi
 exits "no deleted key came back" 1 '0 equal, 0 different or failed, 100 missing' kvcli check "$TMP/gone.tsv"
 soon_exits "the cluster is healthy, without a manual repair" 0 'has 3 replicas' kvcli health
-equals "cluster.sh does not list the retired nodes" '' "$(cluster status | grep '^n[67] ')"
+lacks "cluster.sh does not list the retired nodes" '^n[67] ' cluster status
 check "nor wait for them" cluster wait dead 6 7
 exits "nor know their data centre" 2 "'us' is neither a node" cluster wait dead us
 exits "cluster.sh does not start the retired nodes" 0 'n6 has left the cluster.*n7 has left the cluster' cluster up

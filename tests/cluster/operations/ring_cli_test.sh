@@ -49,7 +49,7 @@ exits "so is leave of who is no member" 6 'no member of the ring is named n9' kv
 exits "remove: a node leaves the ring and ends" 0 'leave n2: done, [0-9.]+ [KM]?i?B moved' cluster remove 2
 soon "it is no member" 10 are_members 'n1 n3 n4'
 matches "it ended in peace" 'event=left .*event=stopped status=0' "$(tail -n 5 "$(log_of 2)")"
-equals "the table has it no more" 0 "$(cluster status | grep -c '^n2 ')"
+lacks "the table has it no more" '^n2 ' cluster status
 exits "start of it is refused" 2 "n2 has left the cluster; .* add.* starts a new node" cluster start 2
 all_there "all keys are there"
 

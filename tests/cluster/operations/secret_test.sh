@@ -47,7 +47,7 @@ for file in users authority.key; do
 done
 
 mount_secret
-equals "the secret has neither the authority's key nor the password" '' "$(grep -lF -e "$(sed -n 2p "$CA/authority.key")" -e "$(<"$CA/password")" "$TMP"/tls/*)"
+lacks "the secret has neither the authority's key nor the password" '' grep -lF -e "$(sed -n 2p "$CA/authority.key")" -e "$(<"$CA/password")" "$TMP"/tls/*
 
 free_range 28000 all_free 1 2 || die "two ports are free"
 NODE=127.0.0.1:$((BASE + 1)) PORT=$((BASE + 2))

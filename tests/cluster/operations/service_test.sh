@@ -37,7 +37,7 @@ for i in 1 2 3; do add_volume "$i" 6; done
 exits "--service needs root" 1 'run: sudo gureum host --service' as_user 1 'gureum host --service'
 must as_root 1 'mkdir /var/lib/private/gureum/n1 && touch /var/lib/private/gureum/n1/CURRENT'
 exits "host does not start on an earlier store" 1 'nothing was changed.*/var/lib/private/gureum/n1' block 1 'gureum host'
-equals "and leaves no file" '' "$(as_root 1 'rm -r /var/lib/private/gureum/n1; ls -A /etc/gureum')"
+lacks "and leaves no file" '' as_root 1 'rm -r /var/lib/private/gureum/n1; find /etc -path "/etc/gureum/*"'
 
 exits "host and invite" 0 'Back up /etc/gureum/authority.*sudo gureum join --service n2.invite' block 1 'gureum host'
 exits "n2 joins" 0 'the cluster has 2 members' block 2 'gureum join --service'
@@ -46,13 +46,14 @@ exits "n3 joins, whatever its umask" 0 'the cluster has 3 members' block 3 'gure
 exits "status, env and kvcli work" 0 'this machine is n3, with TLS, in /etc/gureum.*node: pid.*gateway: pid.*hello, cloud$' block 3 'gureum status'
 soon_exits "HTTP and Redis clients log in" 0 '^hello, cloudhello, cloud' block 1 'curl --cacert'
 exits "the commands work in any directory" 0 'this machine is n2' type_in 2 'cd /tmp; sudo gureum status'
-equals "there is no second configuration" '' "$(as_root 1 'find /home /root -name "*.conf"')"
-equals "other users can read no secret" '' "$(as_user 1 'grep -rlsE "PRIVATE KEY|^admin:" /etc/gureum; cat /etc/gureum/password 2>/dev/null')"
+lacks "there is no second configuration" '' as_root 1 'find /home /root -name "*.conf"'
+lacks "other users can read no secret" '' \
+    as_user 1 'grep -rlsE "PRIVATE KEY|^admin:" /etc/gureum; cat /etc/gureum/password 2>/dev/null; test -d /etc/gureum'
 equals "the operator owns the client file" 'operator 600' "$(as_user 2 'stat -c "%U %a" .config/gureum/*.client')"
 exits "a locked job runs as the operator" 0 '^operator$' type_in 2 'kvcli lock job -- id -un'
 must type_in 2 'kvcli put db/password hunter2'
 exits "and no value reaches the journal" 1 '' as_root 2 'journalctl | grep hunter2'
-equals "the founder cannot found the cluster again" '' "$(as_root 1 'grep ^initial /etc/gureum/n1.conf')"
+lacks "the founder cannot found the cluster again" ^initial as_root 1 'cat /etc/gureum/n1.conf'
 start_writer /etc/gureum
 
 exits "clean needs --service" 1 'nothing was changed.*sudo gureum clean --service' as_user 2 'sudo gureum clean'
@@ -124,7 +125,7 @@ exits "the list shows who has access" 0 'shop2 +gureum:client:write:shop/.*third
 must as_user 2 'rm -r .config/gureum && ln -s /etc/gureum .config/gureum'
 exits "env names the command that gives a client file" 1 'no client file.*sudo gureum grant operator --role admin' as_user 2 'gureum env'
 renew 1 2
-equals "root follows no link of the operator" '' "$(as_root 2 'find /etc/gureum -name "*.client*"')"
+lacks "root follows no link of the operator" '' as_root 2 'find /etc/gureum -name "*.client*"'
 must as_user 2 'rm .config/gureum'
 earlier="$(main_pids 2) $(as_root 2 'cat /etc/gureum/*.conf')"
 must row 1 "Change a gateway's" 1
@@ -138,7 +139,7 @@ as_root 3 'tar -C /etc/gureum/keys -c n3' | tar -x -C "$TMP"
 expired "$TMP/authority" ../n3
 must as_root 3 'cat >/etc/gureum/keys/n3/cert.pem' <"$TMP/n3/cert.pem"
 soon_exits "status names an expired certificate" 0 'next: The certificates of n3 have expired' type_in 3 'sudo gureum status'
-equals "and does not speak of lost data" '' "$(grep -i 'data is lost' <<<"$out")"
+lacks "and does not speak of lost data" -i 'data is lost' echo "$out"
 reboot_system 3
 renew 1 3
 soon "a renewal helps after the expiry and a reboot" 60 has_members 3 3
@@ -161,8 +162,8 @@ exits "a member's invitation is withdrawn" 0 'withdrew the invitation of n4.*nod
 exits "clean keeps a member's data" 1 'n4 is still a member' row 4 'Delete a' 1
 must as_root 4 'cp -a /etc/gureum/keys/n4 old-keys'
 exits "a machine leaves" 0 'n4 has left the cluster' row 4 'Take a machine' 1
-equals "and keeps neither files nor units" '' \
-    "$(as_root 4 'find /etc/gureum /var/lib/{private/,}gureum -mindepth 1; find /etc/systemd -name "gureum*"; pgrep "kvd|kvgate"')"
+lacks "and keeps neither files nor units" '' \
+    as_root 4 'find /etc/gureum /var/lib/{private/,}gureum -mindepth 1; pgrep "kvd|kvgate"; find /etc/systemd -name "gureum*"'
 must row 1 'Revoke a' 1
 for i in 1 2 3; do
     soon_exits "n$i refuses a revoked machine" 7 revoked as_root 4 "kvcli --tls-dir old-keys -n kv$i:7600 --via kv$i:7600 put stolen 1"

@@ -83,7 +83,8 @@ until interrupted >"$TMP/attempt" 2>&1; do
 done
 between "the conversion was interrupted before each step" 40 "$attempts" 199
 equals "there were never two stores that could start" '[old][][new] yes' "$states ${rebooted:-}"
-equals "nothing is left of the old place" '' "$(as_root 3 'ls -d ~operator/.cluster /var/lib/private/gureum/.n3* 2>/dev/null')"
+lacks "nothing is left of the old place" '' \
+    as_root 3 'find ~operator -maxdepth 1 -name .cluster && find /var/lib/private/gureum -maxdepth 1 -name ".n3*"'
 soon "all three are the members that they were" 90 has_members 3 3
 
 # ---- the next upgrade ----
@@ -94,7 +95,7 @@ must copy_in 1 "$PACKAGE" "build/${PACKAGE##*/}"
 earlier=$(for i in 1 2 3; do main_pids "$i"; done)
 exits "the loop of upgrade.md restarts each machine" 0 'n1 is running.*n2 is running.*n3 is running' \
     type_in 1 "$(block_with "$TOP/docs/operating/upgrade.md" 'sudo gureum down')" </dev/null
-equals "no old process is left" '' "$(for i in 1 2 3; do main_pids "$i"; done | grep -xFf <(echo "$earlier"))"
+lacks "no old process is left" -xF "$earlier" eval 'main_pids 1 && main_pids 2 && main_pids 3'
 earlier=$(for i in 1 2 3; do main_pids "$i"; done)
 exits "one step replaces the yearly certificates" 0 'certificates of n1.*certificates of n2.*certificates of n3' \
     type_in 1 "$(block_with "$TOP/docs/operating/upgrade.md" 'gureum join n1.invite')" </dev/null

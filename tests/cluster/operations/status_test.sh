@@ -27,7 +27,7 @@ must cluster start 3
 soon_exits "one more node restores all replicas, but no majorities" 0 're-replication is complete.*may fail for some keys now' kvcli --via n1 health
 start_job kvcli node weight n1 n3 2 2>"$TMP/blocked"
 soon "a blocked change names the dead members" 30 grep -q 'waiting with n4, n5 down' "$TMP/blocked"
-equals "and estimates no time" '' "$(grep 'left.*waiting' "$TMP/blocked")"
+lacks "and estimates no time" 'left.*waiting' cat "$TMP/blocked"
 exits "a list of cancellations reports each member" 6 '^weight n3 2: cancelled.*no change of n1' kvcli node cancel n1 n3
 wait "$job"
 matches "the command separates what is done from what is not" 'weight n1 2 is done, but weight n3 2 was cancelled' "$(cat "$TMP/blocked")"

@@ -36,7 +36,7 @@ else
     exits "the node starts with a flipped bit among the journal's deleted entries" 0 '' cluster start 1
     check "it reports the damage" logged event=journal_damaged
     exits "every key has its newest value" 0 '^20000 equal' kvcli check "$TMP/keys.tsv"
-    equals "it reports no loss" '' "$(grep event=rows_ "$(log_of 1)")"
+    lacks "it reports no loss" event=rows_ cat "$(log_of 1)"
 fi
 
 # ---- more connections than file descriptors ----
@@ -56,7 +56,7 @@ soon "it closes the connections for which it has no descriptor" 10 logged event=
 # 40 MB, so that RocksDB needs new files.
 head -c 30000000 /dev/urandom | base64 -w 100000 | awk '{ print "large" NR "\t" $0 }' >"$TMP/large.tsv"
 exits "a client writes beside 200 idle connections" 0 '' kvcli load "$TMP/large.tsv"
-equals "the store never lacked a descriptor" '' "$(grep event=out_of_files "$(log_of 1)")"
+lacks "the store never lacked a descriptor" event=out_of_files cat "$(log_of 1)"
 for fd in "${idle[@]}"; do exec {fd}>&-; done
 
 # ---- no descriptor at all ----

@@ -222,7 +222,7 @@ test_removal() {
     check "so has a node of gureum up that was paused" as_user 1 'tail -n 1 .cluster/n2/log | grep "stopped status=0"'
     equals "only the operator's mask is left of the units" /etc/systemd/system/gureum@spare.service \
         "$(as_root 1 'find /etc/systemd/system -name "gureum*"')"
-    equals "systemd has forgotten them" '' "$(as_root 1 'systemctl list-units --all --plain --no-legend "gureum*"')"
+    lacks "systemd has forgotten them" ^gureum as_root 1 'systemctl list-units --all --plain --no-legend'
     must as_root 1 "$files >before && grep -q n1/CURRENT before && grep -q n1/key.pem before"
     check "the package is purged" as_root 1 'apt-get purge -y gureum'
     check "the data and the configuration stay" as_root 1 "$files | cmp - before"

@@ -47,10 +47,10 @@ equals "what scan prints get takes" "$(printf 'a\tb')c" "$(kvcli get "$(kvcli sc
 equals "and the prompt" $'two\nlines' "$(echo "get \$'two\\nlines'" | kvcli)"
 odd_keys >"$TMP/odd"
 check "and del" delete_lines <"$TMP/odd"
-equals "then none is left" '' "$(odd_keys)"
+lacks "then none is left" -vE '^(k|many/.*)$' kvcli scan
 must put_odd_keys
 kvcli scan -0 | LC_ALL=C grep -zvE '^(k|many/.*)$' | xargs -0 -n 1 kvcli del
-equals "scan -0 is for xargs -0" '' "$(odd_keys)"
+lacks "scan -0 is for xargs -0" -vE '^(k|many/.*)$' kvcli scan
 
 # ---- values ----
 
@@ -77,7 +77,7 @@ refuses() { # TEXT PATTERN OPTION...: it says why, and stores nothing
     shift 2
     must kvcli del name
     exits "$text" 2 "$pattern" kvcli load "$TMP/file" "$@"
-    equals "... and nothing was stored" '' "$(kvcli scan name || echo failed)"
+    lacks "... and nothing was stored" '' kvcli scan name
 }
 lines() { printf 'name\t구름 %s\nport\t5432\n' "$1"; }
 lines 1 | sed 's/$/\r/' >"$TMP/file"
@@ -107,7 +107,7 @@ equals "... with its separator" 'a; b' "$(kvcli get name)"
 printf 'Names of all,\r\n\r\nkey,value\r\nname, a b \r\nnone,\r\n' >"$TMP/file.csv"
 exits "CSV with a title above its heading" 0 '^2 loaded.*line 3 is a header row' kvcli load "$TMP/file.csv"
 equals "... keeps the spaces in its fields" ' a b ' "$(kvcli get name)"
-equals "... and an empty one is an empty value" '' "$(kvcli get none || echo failed)"
+lacks "... and an empty one is an empty value" '' kvcli get none
 exits "... check agrees" 0 '^2 equal' kvcli check "$TMP/file.csv"
 must kvcli put name 'a b'
 exits "... and sees a space that is missing" 1 'line 4: name: the stored value differs' kvcli check "$TMP/file.csv"

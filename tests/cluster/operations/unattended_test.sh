@@ -33,7 +33,7 @@ exits "also if it reaches only that node" 7 'it is now [0-9T:-]+Z.*next: .*renew
 exits "scripts get a code for that" 7 $'^error\tpeer_expired\t' kvcli status --records --via "$(addr_of 3)"
 run cluster status
 matches "and so does status" 'next: Renew the certificate of n3' "$out"
-equals "which does not advise deleting the cluster" '' "$(grep 'No member answers' <<<"$out")"
+lacks "which does not advise deleting the cluster" 'No member answers' echo "$out"
 soon "the node logs the expiry" 30 grep -q 'event=keys_end.*expired at' "$(log_of 3)"
 exits "ok-to-stop does not count on that node" 5 '' kvcli health --ok-to-stop n1
 cp "$TMP/good.pem" "$certs/n3/cert.pem"

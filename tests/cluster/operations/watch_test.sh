@@ -26,7 +26,7 @@ for ((i = 0; i < 50; i++)); do echo "put key$i value"; done | kvcli || die "keys
 
 soon_exits "--once" 0 'gureum: 5 nodes, 5 alive.*seen by.*n1 +alive +-\.\.\.\. +normal +[0-9.]+% .*n5 +alive +\.\.\.\.- .*operations.*available' \
     kvcli watch --once
-equals "which is no terminal's: no escape sequences" '' "$(grep -c $'\e' "$TMP/out" | grep -v '^0$')"
+lacks "which is no terminal's: no escape sequences" $'\e' cat "$TMP/out"
 soon_exits "as JSON" 0 '^\{"cluster":"gureum","seen_by":"n[1-5]",.*"phase":"stable","queue":\[\],"ops_per_s":[0-9.]+,.*"nodes":\[\{"name":"n1",.*"state":"alive","seen_by":\{"n2":"alive","n3":"alive","n4":"alive","n5":"alive"\},"ring":"normal",.*"answers":true,.*"gossip_bytes_per_s":[0-9.]+' \
     kvcli --json watch --once
 soon_exits "by one node alone" 0 'seen by n3.*n3 +alive +\?\?-\?\? ' kvcli --via n3 watch --once
@@ -125,7 +125,7 @@ soon "and quits" 5 ended
 type_keys 'clear; NO_COLOR=1 LC_ALL=C kvcli watch' Enter
 soon "NO_COLOR and a plain locale" 15 shows '^n5 +alive .*'
 equals "no colours" no "$(colors && echo yes || echo no)"
-equals "nothing but ASCII" '' "$(screen | LC_ALL=C grep -n '[^ -~]')"
+lacks "nothing but ASCII" -vx '[ -~]*' screen
 type_keys q
 soon "it ends" 5 ended
 type_keys 'clear; TERM=dumb kvcli watch' Enter

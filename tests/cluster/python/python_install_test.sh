@@ -51,7 +51,7 @@ must kvcli -w 3 put --causal cart2 bread,jam
 must kvcli -w 3 set add cart3 bread jam
 must cluster partition 1,2/3,4,5
 must cluster wait dead 1 2 3 4 5
-equals "exercise 12 raises nothing" '' "$(exercise 12 | grep -v '^Written\|^1$')"
+lacks "exercise 12 raises nothing" -v '^Written\|^1$' exercise 12
 must cluster heal
 carts() { kvcli get cart2 2>/dev/null | sort && kvcli set members cart3; }
 soon_exits "it leaves the carts of the answers" 0 $'^bread,eggs\nbread,jam,milk\nbread\neggs\nmilk$' carts

@@ -43,7 +43,7 @@ run_exporter() {
         'net_input_bytes_total [1-9]' 'net_output_bytes_total [1-9]'; do
         check "redis_exporter shows $series" grep "^redis_$series" "$TMP/series"
     done
-    equals "and logs no error" '' "$(grep level=error "$TMP/exporter.log")"
+    lacks "and logs no error" level=error cat "$TMP/exporter.log"
     kill "$job"
 }
 
@@ -67,5 +67,5 @@ for application in ${KV_APPLICATIONS:-exporter rspamd symfony channels bull bull
     *) die "KV_APPLICATIONS names known applications" "unknown: $application" ;;
     esac
 done
-equals "the gateway has refused nothing" '' "$(grep 'level=warn.*event=refused_' "$DIR/n1/gate.log")"
+lacks "the gateway has refused nothing" 'level=warn.*event=refused_' cat "$DIR/n1/gate.log"
 done_testing

@@ -36,5 +36,5 @@ if command -v openssl >/dev/null; then
 else
     skip "a gateway with a limited certificate" "openssl is not installed"
 fi
-equals "no gateway logged an error" "" "$(grep -E 'Sanitizer|runtime error:|assertion_failed|level=error' "$TMP/gate.log")"
+lacks "no gateway logged an error" "$BAD_LOG_LINE" cat "$TMP/gate.log"
 done_testing

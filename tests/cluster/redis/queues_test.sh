@@ -39,7 +39,7 @@ stop_worker() {
 }
 
 each_job_ran_once() { diff <(sort -n "$TMP/accepted") <(sort -n "$DONE_FILE"); }
-errors_of_worker() { grep -E 'UNSUPPORTED|CROSSSLOT|OVERLOADED|UNAVAILABLE|TIMEOUT|\<ERR\>|ERROR|CRITICAL|Error|Exception' "$TMP/worker.log"; }
+WORKER_ERROR='UNSUPPORTED|CROSSSLOT|OVERLOADED|UNAVAILABLE|TIMEOUT|\<ERR\>|ERROR|CRITICAL|Error|Exception'
 
 jobs_run() {
     within 60 has_lines "$DONE_FILE" $(($(lines_of "$DONE_FILE") + JOBS_PER_STEP)) ||
@@ -76,7 +76,7 @@ while_nodes_are_killed() { # NAME COMMAND...
     if wait "$producer"; then ok "$name accepts every job"; else not_ok "$name accepts every job" "$(tail "$TMP/producer.log")"; fi
     soon "$name runs each of $(lines_of "$TMP/accepted") jobs once while nodes are killed" 60 each_job_ran_once
     stop_worker
-    equals "the worker of $name logs no error" '' "$(errors_of_worker)"
+    lacks "the worker of $name logs no error" '' grep -E "$WORKER_ERROR" "$TMP/worker.log"
 }
 
 with_backlog() { # NAME COMMAND...
@@ -96,7 +96,7 @@ with_backlog() { # NAME COMMAND...
     done
     stop_worker
     check "$name runs each job of the backlog once while nodes are killed ($((SECONDS - begun)) s)" each_job_ran_once
-    equals "the worker of $name logs no error" '' "$(errors_of_worker)"
+    lacks "the worker of $name logs no error" '' grep -E "$WORKER_ERROR" "$TMP/worker.log"
 }
 
 php_has() { php -r 'exit((int)!(extension_loaded("redis") && stream_resolve_include_path("$argv[1]/autoload.php")));' "$1" 2>/dev/null; }

@@ -161,7 +161,7 @@ kill -HUP "$job"
 soon "a service says how new certificates reach it" 10 grep -q 'event=keys_read .*systemd.* restart the service' "$TMP/web.log"
 kill "$job"
 make_keys user bert --remove
-equals "no entry of a file in UTF-16 is overlooked" '' "$(tr -d '\0' <"$KEYS/users" | grep -a bert:)"
+lacks "no entry of a file in UTF-16 is overlooked" bert: sed 's/\x00//g' "$KEYS/users"
 make_keys user bert --role write <<<first
 sed -i 's/^/ /; s/$/\r/' "$KEYS/users"
 make_keys user bert --role read <<<other
@@ -181,5 +181,5 @@ kill -HUP "$(cat "$DIR/n1/gate.pid")"
 soon "a broken one is named" 10 grep -q 'event=keys_kept.*cert.pem' "$DIR/n1/gate.log"
 equals "and changes nothing" 200 "$(http admin /kv/other)"
 
-equals "a password is in no log" "" "$(grep -lE 'über|toor|guess' "$DIR"/n*/*log)"
+lacks "a password is in no log" 'über|toor|guess' cat "$DIR"/n*/*log
 done_testing

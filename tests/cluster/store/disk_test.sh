@@ -62,7 +62,7 @@ start_shifted() {
 must cluster stop 1
 start_shifted 1 $((10 * 365 * 86400))
 start_shifted 1 $((-10 * 365 * 86400))
-equals "no sound disk was refused" '' "$(grep -h stale_store "$DIR"/n*/log)"
+lacks "no sound disk was refused" stale_store cat "$DIR"/n*/log
 
 # ---- a cold copy, of a node whose clock was far ahead once ----
 
@@ -78,8 +78,8 @@ exits "and at its next start" 1 'status=stale_store' by_hand 1
 
 start_job kvd --name n1 --data "$(data_of 1)" --listen "$(addr_of 1)" --lab --from-snapshots mistake 2>"$TMP/mistake.log"
 soon "--from-snapshots on the copy alone is told what to do" 30 grep -q 'event=snapshot_refused.*current directory back' "$TMP/mistake.log"
-equals "health does not advise that option for the intact nodes" '' \
-    "$(for _ in {1..12}; do kvcli health 2>&1; done | grep -e --from-snapshots)"
+health_reports() { for _ in {1..12}; do kvcli health 2>&1 || true; done; }
+lacks "health does not advise that option for the intact nodes" --from-snapshots health_reports
 kill "$job"
 wait "$job"
 put_back 1 original

@@ -47,7 +47,7 @@ kill "$fruit"
 wait "$fruit"
 equals "it ends when told to" 143 $?
 # On a busy machine a node may be thought dead for a while.
-equals "without a complaint" '' "$(grep -vE '^kvcli: (warning: the watch may be out of date|the watch is up to date again)' "$TMP/fruit.err")"
+lacks "without a complaint" '' grep -vE '^kvcli: (warning: the watch may be out of date|the watch is up to date again)' "$TMP/fruit.err"
 exits "a reader that has enough ends it too" 0 '^put fruit/p' bash -c 'kvcli follow fruit/ | head -n 1'
 
 # ---- other clients ----

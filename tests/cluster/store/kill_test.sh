@@ -35,7 +35,7 @@ wait "$load" "$once"
 
 note "$(cat "$TMP/a.json")"
 cat "$TMP/a.jsonl" "$TMP/once.jsonl" >"$TMP/all.jsonl"
-equals "all $(wc -l <"$TMP/all.jsonl") operations are ok or not_found" '' "$(grep -vE '"status":"(ok|not_found)"' "$TMP/all.jsonl")"
+lacks "all $(wc -l <"$TMP/all.jsonl") operations are ok or not_found" -vE '"status":"(ok|not_found)"' cat "$TMP/all.jsonl"
 
 # ---- nothing acknowledged is lost ----
 

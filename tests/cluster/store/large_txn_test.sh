@@ -45,7 +45,7 @@ soon "the nodes finish the transaction" 60 no_locks
 equals "with all its writes" "5000 3" "$(tally)"
 touch "$TMP/stop"
 wait "$neighbour_job"
-equals "requests on another key have succeeded throughout" '' "$(grep -v '^[0-9]*$' "$TMP/neighbour")"
+lacks "requests on another key have succeeded throughout" -v '^[0-9]*$' cat "$TMP/neighbour"
 
 # ---- backups ----
 

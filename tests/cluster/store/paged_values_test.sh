@@ -44,6 +44,6 @@ must "$VALUES" store
 check "it replaces and deletes collections" kvcli txn put c/hole x del c/huge
 soon "its watch goes on" 30 grep -q 'deleted c/huge' "$TMP/cli.events"
 kill "$job"
-equals "and shows no page" '' "$(grep -v '^[a-z]* c/[a-z]*$' "$TMP/cli.events")"
+lacks "and shows no page" -v '^[a-z]* c/[a-z]*$' cat "$TMP/cli.events"
 
 done_testing

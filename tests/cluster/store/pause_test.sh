@@ -37,7 +37,7 @@ matches "n3 says why" 'event=stalled ms=[0-9]{4}' "$(cat "$(log_of 3)")"
 between "n3 refuted" 1 "$(stat_of 3 swim_refutations)" 100
 for i in 1 2 4 5; do
     # On a machine that is busy enough it may stand still, too, and then says so.
-    grep -q event=stalled "$(log_of "$i")" || equals "nobody ever called n$i dead" "" "$(grep -h "event=member_dead .* name=n$i " "$DIR"/n?/log || true)"
+    grep -q event=stalled "$(log_of "$i")" || lacks "nobody ever called n$i dead" "event=member_dead .* name=n$i " cat "$DIR"/n?/log
 done
 
 done_testing

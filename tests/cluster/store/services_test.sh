@@ -128,8 +128,8 @@ kill -- "-${SCRIPTS[-1]}"
 must cluster resume 1 2 3 4 5
 soon "the service that died during the outage is removed" 60 unconfigured $((FRONT + 41))
 soon "the other 39 are configured" 30 servers_are 39
-equals "no configuration since the outage began was empty" '' "$(tail -n "+$before" runs | grep '^0 ')"
-equals "no configuration was written twice in a row" '' "$(uniq -d runs)"
+lacks "no configuration since the outage began was empty" '^0 ' tail -n "+$before" runs
+lacks "no configuration was written twice in a row" '' uniq -d runs
 note "servers in each configuration: $(cut -d' ' -f1 runs | xargs)"
 tear_down
 wait "${SCRIPTS[@]}" 2>/dev/null

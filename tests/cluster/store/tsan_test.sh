@@ -41,7 +41,7 @@ ends_well "a node killed, another stopped" "$(tail -n 1 "$TMP/a.json")"
 must cluster start 4
 must cluster wait alive 4
 must cluster down
-equals "no data race was seen" "" "$(grep -h 'WARNING: ThreadSanitizer' "$DIR"/n*/log)"
+lacks "no data race was seen" 'WARNING: ThreadSanitizer' cat "$DIR"/n*/log
 for i in 1 2 3 4 5; do matches "n$i stopped by itself" 'event=stopped status=0' "$(tail -n 1 "$(log_of "$i")")"; done
 
 done_testing

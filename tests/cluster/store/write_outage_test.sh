@@ -27,12 +27,11 @@ must cluster wait dead 4 5
 
 renew() { curl -sS --max-time $((30 * PATIENCE)) -w '%{http_code}' -X PUT "http://127.0.0.1:$(http_port 1)/renew?$1" "${@:2}"; }
 soon_exits "PUT /renew with a prefix reports a partial renewal" 0 '"[1-9][0-9]* renewed, [1-9][0-9]* failed.*503$' renew 'ttl=5000&prefix=item/'
-lacks() { if [[ $out$err =~ $2 ]]; then not_ok "$1" "$out" "$err"; else ok "$1"; fi; }
-lacks "... without denying it" 'nothing was'
+lacks "... without denying it" 'nothing was' echo "$out$err"
 list=$(seq -f '"item/%g"' 200 | paste -sd,)
 soon_exits "so does a list of keys" 0 '"gone":\[\],"failed_keys":\["item/.*"renewed":[1-9].*503$' renew ttl=5000 -d "[$list]"
 equals "... which accounts for every key" 200 "$(($(number_of "$out" renewed) + $(number_of "$out" failed)))"
-lacks "... without denying it" 'nothing was'
+lacks "... without denying it" 'nothing was' echo "$out$err"
 
 soon_exits "kvcli renew --prefix names keys, and counts them" 3 'unavailable: item/[0-9]+: .*kvcli: [1-9][0-9]* renewed, [1-9][0-9]* failed' \
     kvcli renew --prefix item/ --ttl 9000
@@ -51,7 +50,7 @@ GATE=$(($(http_port 1) + 51))
 start_job kvgate --redis "$GATE" --atomicity off --nodes "$KV_NODES" 2>/dev/null
 # shellcheck disable=SC2046 # one word per key
 soon_exits "with --atomicity off, Redis DEL says how many keys it deleted" 0 '^-UNAVAILABLE .*item/[0-9]+.* [1-9][0-9]* of 100 were done' redis DEL $(seq -f item/%g 100)
-lacks "... without denying it" 'nothing was'
+lacks "... without denying it" 'nothing was' echo "$out$err"
 
 # ---- a write whose outcome is unknown ----
 
