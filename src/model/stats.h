@@ -96,7 +96,7 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(locks_resolved_aborted, COUNTER, u.resolved_aborts, \
       "Transactions that this node aborted because their client was dead or slow.") \
     X(locks_held, GAUGE, locks.count, \
-      "Keys whose replica on this node is locked by a transaction. Hints do not count.") \
+      "Keys whose replica on this node is locked by a transaction. Hints and private primaries do not count.") \
     X(lock_oldest_age_ms, GAUGE, locks.oldest_age_ms, \
       "Age of the oldest lock on this node, or 0.") \
     X(locks_swept, COUNTER, n->lock_sweep.swept, \

@@ -161,7 +161,7 @@ void get_finish(struct client *c, uint64_t now_us, struct client_request *r)
     if (r->done.result.status == KV_E_UNAVAILABLE && r->refusal.status == KV_E_BUSY)
         r->done.result.message =
             "a transaction kept the key locked until the timeout. The nodes resolve an abandoned lock once "
-            "the transaction's first key has a majority of its replicas; a plain read does not wait for "
+            "the transaction's keys have a majority of their replicas; a plain read does not wait for "
             "locks";
 }
 

@@ -215,8 +215,8 @@ void txn_deinit(struct txn *t);
 /* Interprets the answers of the round that has ended, and sets the verbs of the next round. Returns false at the end. */
 bool txn_advance(struct txn *t, const struct txn_moment *moment);
 
-/* Returns the key that would be the primary of a new transaction, or NULL if a private primary cannot replace it. */
-const struct txn_key *txn_replaceable_primary(struct txn *t);
+/* Whether a new transaction can use a private primary, and would save rounds. */
+bool txn_suits_private_primary(const struct txn *t);
 
 /* The first attempt stores its commit record in this lock. The key is borrowed for that attempt. */
 void txn_adopt_primary(struct txn *t, struct bytes key, struct stamp lock_id);

@@ -99,29 +99,13 @@ static void release(struct client *c, uint64_t now_us, struct blob *key, struct 
 
 /* Borrowing. */
 
-static bool have_same_replicas(const struct ring *ring, uint32_t partition, uint32_t other)
+static uint64_t replicas_of(const struct ring *ring, struct bytes key)
 {
-    uint32_t ours[REPLICAS_MAX], theirs[REPLICAS_MAX], shared = 0;
-    uint32_t count = ring_homes(ring, partition, ours);
-    if (ring_homes(ring, other, theirs) != count)
-        return false;
-    for (uint32_t i = 0; i < count; i++)
-        for (uint32_t k = 0; k < count; k++)
-            shared += ours[i] == theirs[k];
-    return shared == count;
-}
-
-/* The name begins with a key that the handle writes, so the rights of its certificate cover the name. */
-static void create(struct client *c, uint64_t now_us, struct private_primary *p, struct bytes first_key)
-{
-    uint8_t room[KV_KEY_MAX_BYTES];
-    uint32_t partitions = c->ring_value.partitions;
-    struct page_id id = page_id_new(first_key, &(struct page_id){{GUARD_PRIVATE_PRIMARY}}, partitions,
-                                    c->origin ^ hash64_mix(c->txns.last_id));
-    p->partition = token_partition(key_token(first_key), partitions);
-    p->key = blob_copy(page_key_of(first_key, &id, room));
-    if (p->key)
-        lock(c, now_us, p);
+    uint32_t members[REPLICAS_MAX];
+    uint64_t digest = hash64_mix(~ring->value.epoch);
+    for (uint32_t i = ring_homes(ring, ring_partition(ring, key_token(key)), members); i-- > 0;)
+        digest += hash64_mix(members[i]);
+    return digest;
 }
 
 static bool is_idle(const struct private_primary *p, uint64_t now_us)
@@ -129,41 +113,82 @@ static bool is_idle(const struct private_primary *p, uint64_t now_us)
     return !p->since_us || now_us >= p->since_us + PRIVATE_IDLE_US;
 }
 
-struct private_primary *private_borrow(struct client *c, uint64_t now_us, struct bytes first_key)
+/* What the table has for one set of replicas. */
+struct stock {
+    struct private_primary *ready, *wanted;
+    struct private_primary *vacant; /* The entry without a lock that has been unused for the longest time. */
+    uint32_t busy;
+};
+
+static struct stock stock_of(struct private_primaries *primaries, uint64_t now_us, uint64_t replicas)
+{
+    struct stock stock = {0};
+    for (struct private_primary *p = primaries->all; p < primaries->all + PRIVATE_PRIMARIES_MAX; p++) {
+        if (p->state <= PRIVATE_WANTED && (!stock.vacant || p->since_us < stock.vacant->since_us))
+            stock.vacant = p;
+        if (p->replicas != replicas || is_idle(p, now_us))
+            continue;
+        stock.ready = p->state == PRIVATE_READY ? p : stock.ready;
+        stock.wanted = p->state == PRIVATE_WANTED ? p : stock.wanted;
+        stock.busy += p->state == PRIVATE_LOCKING || p->state == PRIVATE_LENT;
+    }
+    return stock;
+}
+
+/* The name begins with a key that the handle writes, so the rights of its certificate cover the name. */
+static void create(struct client *c, uint64_t now_us, struct private_primary *p, struct bytes written)
+{
+    uint8_t room[KV_KEY_MAX_BYTES];
+    struct page_id id = page_id_new(written, &(struct page_id){{GUARD_PRIVATE_PRIMARY}},
+                                    c->ring_value.partitions, c->origin ^ hash64_mix(c->txns.last_id));
+    p->key = blob_copy(page_key_of(written, &id, room));
+    if (p->key)
+        lock(c, now_us, p);
+}
+
+/* Returns whether it has begun to lock a private primary with the replicas of that key. */
+static bool note_lack(struct client *c, uint64_t now_us, struct bytes written, uint64_t replicas)
+{
+    struct private_primaries *primaries = &c->txns.primaries;
+    struct stock stock = stock_of(primaries, now_us, replicas);
+    struct private_primary *p = stock.wanted ? stock.wanted : stock.vacant;
+    if (!p || stock.busy >= PER_REPLICA_SET || written.len > PAGER_KEY_MAX_BYTES)
+        return false;
+    bool recurs = stock.busy || (stock.wanted && stock.wanted->since_us < now_us);
+    bool locks = primaries->is_eager || (recurs && primaries->series >= PRIVATE_SERIES);
+    *p = (struct private_primary){.state = PRIVATE_WANTED, .replicas = replicas, .since_us = now_us};
+    if (locks)
+        create(c, now_us, p, written);
+    return locks;
+}
+
+struct private_primary *private_borrow(struct client *c, uint64_t now_us, const struct bytes *written,
+                                       uint32_t count)
 {
     struct private_primaries *primaries = &c->txns.primaries;
     const struct ring *ring = client_ring(c);
+    uint64_t replicas[PRIVATE_CANDIDATES_MAX];
+    KV_ASSERT(count <= PRIVATE_CANDIDATES_MAX);
+    primaries->series =
+        now_us < primaries->series_until_us ? min_u32(primaries->series + 1, PRIVATE_SERIES) : 1;
+    primaries->series_until_us = now_us + PRIVATE_IDLE_US;
     if (primaries->pause && !primaries->is_eager) {
         primaries->pause--;
         return NULL;
     }
     if (!ring || ring->value.epoch != c->ring_value.epoch || ring->value.phase != RING_STABLE ||
-        c->ring_stale || first_key.len > PAGER_KEY_MAX_BYTES)
+        c->ring_stale)
         return NULL;
-    uint32_t partition = ring_partition(ring, key_token(first_key)), taken = 0;
-    struct private_primary *wanted = NULL, *oldest = NULL;
-    for (struct private_primary *p = primaries->all; p < primaries->all + PRIVATE_PRIMARIES_MAX; p++) {
-        if (p->state <= PRIVATE_WANTED && (!oldest || p->since_us < oldest->since_us))
-            oldest = p;
-        if (p->state == PRIVATE_FREE || is_idle(p, now_us) ||
-            !have_same_replicas(ring, partition, p->partition))
-            continue;
-        if (p->state == PRIVATE_READY) {
+    for (uint32_t i = 0; i < count; i++) {
+        replicas[i] = replicas_of(ring, written[i]);
+        struct private_primary *p = stock_of(primaries, now_us, replicas[i]).ready;
+        if (p) {
             p->state = PRIVATE_LENT;
             return p;
         }
-        taken += p->state != PRIVATE_WANTED;
-        wanted = p->state == PRIVATE_WANTED ? p : wanted;
     }
-    if (taken >= PER_REPLICA_SET || !(wanted || oldest))
-        return NULL;
-    if (!wanted) {
-        wanted = oldest;
-        *wanted = (struct private_primary){.state = PRIVATE_WANTED, .partition = partition};
-    }
-    wanted->since_us = now_us;
-    if (++wanted->demand >= PRIVATE_DEMAND || taken || primaries->is_eager)
-        create(c, now_us, wanted, first_key);
+    for (uint32_t i = 0; i < count && !note_lack(c, now_us, written[i], replicas[i]); i++)
+        continue;
     return NULL;
 }
 

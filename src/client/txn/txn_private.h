@@ -6,8 +6,8 @@
  *                                    |        |
  *                                    +--------+---> FREE
  *
- * A private primary has the same replicas as the key that would otherwise be the primary, so it needs no further majority. Each of
- * its locks serves one transaction. */
+ * A private primary has the same replicas as a key that the transaction writes, so it needs no further majority. Each of its
+ * locks serves one transaction. */
 #ifndef CLIENT_TXN_PRIVATE_H
 #define CLIENT_TXN_PRIVATE_H
 
@@ -18,8 +18,11 @@
 /* An unused lock is released after this time, well before the nodes would take it for abandoned. */
 #define PRIVATE_IDLE_US UINT64_C(2000000)
 
-/* A lock that is never used costs two rounds, so this many transactions must have lacked one, each soon after the other. */
-#define PRIVATE_DEMAND 4U
+/* A lock that is never used costs two rounds. One is therefore taken only after a series of this many transactions, and only for
+ * replicas that a recent transaction has lacked too. */
+#define PRIVATE_SERIES 4U
+
+#define PRIVATE_CANDIDATES_MAX 8U
 
 /* After a transaction has met contention or a failure, this many do without a private primary. */
 #define PRIVATE_PAUSE 64U
@@ -28,23 +31,25 @@ struct client;
 
 struct private_primary {
     enum private_state { PRIVATE_FREE, PRIVATE_WANTED, PRIVATE_LOCKING, PRIVATE_READY, PRIVATE_LENT } state;
-    uint32_t partition;
-    uint32_t demand;
-    uint64_t since_us; /* The latest demand, or the time when the lock was requested. */
+    uint64_t replicas; /* A digest of the members and of the ring's epoch. */
+    uint64_t since_us; /* When it was last lacked, or when its lock was requested. */
     struct blob *key;
     struct stamp lock_id;
 };
 
 struct private_primaries {
     struct private_primary all[PRIVATE_PRIMARIES_MAX];
-    uint32_t pause;
+    uint32_t series, pause;
+    uint64_t series_until_us;
     bool
-        is_eager; /* For the simulator: every transaction that can borrow one does so, without any demand or pause. */
+        is_eager; /* For the simulator: every transaction that can borrow one does so, without a series or a pause. */
     uint64_t due_us; /* No lock becomes idle earlier. */
 };
 
-/* Returns a locked key with the replicas of `first_key`, or NULL. A lack may begin the locking of one for later transactions. */
-struct private_primary *private_borrow(struct client *c, uint64_t now_us, struct bytes first_key);
+/* Returns a locked key with the replicas of one of the `written` keys, or NULL. A lack may begin the locking of one for later
+ * transactions. */
+struct private_primary *private_borrow(struct client *c, uint64_t now_us, const struct bytes *written,
+                                       uint32_t count);
 
 enum private_ending {
     PRIVATE_APPLIED, /* The lock has the commit record, and all secondaries have been applied. */

@@ -95,15 +95,15 @@ static void lock_rest(struct txn *t, struct txn_key *first)
 }
 
 /* Keys that share a TTL take its beginning from the answer to an earlier LOCK, and a session's reads would let the lock age. */
-const struct txn_key *txn_replaceable_primary(struct txn *t)
+bool txn_suits_private_primary(const struct txn *t)
 {
     if (t->role != TXN_STANDALONE || t->in_session || t->stop_after || t->key_count > KV_TXN_KEYS_MAX ||
         t->write_count < 2 || t->write_count > LOCK_SHORT_RECORD_MAX)
-        return NULL;
+        return false;
     for (const struct txn_key *key = t->keys; key < t->keys + t->key_count; key++)
         if (key->ttl_leader)
-            return NULL;
-    return next_to_lock(t, t->keys);
+            return false;
+    return true;
 }
 
 void txn_adopt_primary(struct txn *t, struct bytes key, struct stamp lock_id)
@@ -113,7 +113,7 @@ void txn_adopt_primary(struct txn *t, struct bytes key, struct stamp lock_id)
     *t->primary = (struct txn_key){.key = key, .hold = TXN_LOCKED, .lock_id = lock_id};
 }
 
-/* The user does not know a private primary, so a message names the key that it has replaced. */
+/* The user does not know a private primary, so a message names the first locked key. */
 static const struct txn_key *named_primary(const struct txn *t)
 {
     const struct txn_key *key = t->keys;

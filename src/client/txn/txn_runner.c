@@ -284,9 +284,13 @@ static void renew_timeout(uint64_t now_us, struct txn_run *run)
 static void borrow_primary(struct client *c, uint64_t now_us, struct txn_run *run)
 {
     bool pays = c->txns.count == 1 || c->txns.primaries.is_eager;
-    bool may_borrow = pays && !c->waits && !c->closed && !run->carrier->via;
-    const struct txn_key *first = may_borrow ? txn_replaceable_primary(&run->txn) : NULL;
-    run->borrowed = first ? private_borrow(c, now_us, first->key) : NULL;
+    if (!pays || c->waits || c->closed || run->carrier->via || !txn_suits_private_primary(&run->txn))
+        return;
+    struct bytes written[PRIVATE_CANDIDATES_MAX];
+    uint32_t count = min_u32(run->txn.write_count, PRIVATE_CANDIDATES_MAX);
+    for (uint32_t i = 0; i < count; i++)
+        written[i] = run->txn.keys[run->txn.writes[i]].key;
+    run->borrowed = private_borrow(c, now_us, written, count);
     if (run->borrowed)
         txn_adopt_primary(&run->txn, blob_bytes(run->borrowed->key), run->borrowed->lock_id);
 }

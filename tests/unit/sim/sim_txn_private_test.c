@@ -37,7 +37,7 @@ static bool commits_privately(struct user *u, const struct kv_txn *txn)
 static void warm_up(struct user *u)
 {
     sim_kv_tap(u->kv, note_request, u);
-    for (uint32_t i = 0; i < 3 * PRIVATE_DEMAND; i++)
+    for (uint32_t i = 0; i < 3 * PRIVATE_SERIES; i++)
         assert_int_equal(run(u, BOTH("0")), KV_OK);
     assert_true(commits_privately(u, BOTH("0")));
     sim_run(u->sim, SECOND_US / 10);
@@ -111,37 +111,44 @@ static void occasional_or_concurrent_transactions_lock_nothing_in_advance(void *
     struct user *u = *state;
     sim_kv_tap(u->kv, note_request, u);
     sent.private_locks = 0;
-    for (uint32_t i = 0; i < 2 * PRIVATE_DEMAND; i++) {
+    for (uint32_t i = 0; i < 2 * PRIVATE_SERIES; i++) {
         sim_run(u->sim, PRIVATE_IDLE_US);
-        for (uint32_t k = 0; k < 2 * PRIVATE_DEMAND; k++)
+        for (uint32_t k = 0; k < 2 * PRIVATE_SERIES; k++)
             begin(u, BOTH("1"));
         assert_int_equal(await(u), KV_OK);
     }
     assert_int_equal(sent.private_locks, 0);
 }
 
-static void it_has_the_replicas_of_the_first_key(void **state)
+static uint32_t replicas_of(struct sim *s, struct bytes key)
+{
+    const struct ring *ring = sim_node(s, 1)->ring;
+    uint32_t homes[REPLICAS_MAX], members = 0;
+    for (uint32_t n = ring_homes(ring, ring_partition(ring, key_token(key)), homes); n--;)
+        members |= 1U << homes[n];
+    return members;
+}
+
+static void it_has_the_replicas_of_a_written_key(void **state)
 {
     struct user *u = *state;
     uint32_t borrowed = 0;
     sim_kv_tap(u->kv, note_request, u);
     for (uint32_t i = 0; i < 200; i++) {
-        char first[16];
-        size_t len = (size_t)snprintf(first, sizeof first, "a%u", i);
-        if (!commits_privately(u, TXN(WRITES({.key = {first, len}, .value = ""}, PUT("b", "")))))
-            continue;
-        const struct ring *ring = sim_node(u->sim, 1)->ring;
-        struct bytes keys[] = {bytes_str(first), bytes_of(sent.commit_key, sent.commit_key_len)};
-        uint32_t members[2] = {0};
-        for (size_t k = 0; k < 2; k++) {
-            uint32_t homes[REPLICAS_MAX];
-            for (uint32_t n = ring_homes(ring, ring_partition(ring, key_token(keys[k])), homes); n--;)
-                members[k] |= 1U << homes[n];
+        char names[2][16];
+        struct kv_txn_write writes[2];
+        for (uint32_t k = 0; k < 2; k++) {
+            size_t len = (size_t)snprintf(names[k], sizeof *names, "%u/%u", k, i);
+            writes[k] = (struct kv_txn_write){.key = {names[k], len}, .value = ""};
         }
-        assert_int_equal(members[0], members[1]);
+        if (!commits_privately(u, &(struct kv_txn){.writes = writes, .write_count = 2}))
+            continue;
+        uint32_t members = replicas_of(u->sim, bytes_of(sent.commit_key, sent.commit_key_len));
+        assert_true(members == replicas_of(u->sim, bytes_str(names[0])) ||
+                    members == replicas_of(u->sim, bytes_str(names[1])));
         borrowed++;
     }
-    assert_in_range(borrowed, 100, 200);
+    assert_in_range(borrowed, 170, 200);
 }
 
 static void a_busy_key_is_awaited_without_it(void **state)
@@ -221,7 +228,7 @@ int main(void)
         TXN_TEST(the_nodes_report_nothing_of_it),
         TXN_TEST(a_closing_handle_releases_its_locks),
         TXN_TEST(occasional_or_concurrent_transactions_lock_nothing_in_advance),
-        TXN_TEST(it_has_the_replicas_of_the_first_key),
+        TXN_TEST(it_has_the_replicas_of_a_written_key),
         TXN_TEST(a_busy_key_is_awaited_without_it),
         TXN_TEST(a_failed_condition_leaves_no_lock),
         TXN_TEST(the_nodes_finish_for_a_client_that_stalls_after_its_commit),
