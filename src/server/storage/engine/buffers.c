@@ -1,7 +1,7 @@
 /* The write buffers and the log's limit grow while the store is large and its disk has room. Compactions then rewrite the tables
  * less often.
  *
- * A small store would gain nothing, and pay with memory, disk space and a longer replay after a restart. And the reserve of a full
+ * A small store would gain nothing, and pay with memory, disk space and a longer replay after a crash. And the reserve of a full
  * disk (space.c) holds only small flushes and compactions, so the buffers shrink again long before the disk is full. The
  * largest buffers need about 3 GiB of free space, and shrink below 2 GiB.
  *
@@ -113,6 +113,25 @@ void buffers_before_start(struct store *s)
 {
     if (s->buffers.growth > 1 && wanted_factor(s, size_of_tables(s->dir)) > 1)
         resize(s, s->buffers.growth);
+}
+
+static bool is_flushing(struct store *s)
+{
+    uint64_t buffers = 0;
+    for (enum family family = 0; !buffers && family < FAMILY_COUNT; family++)
+        if (s->families[family])
+            (void)rocksdb_property_int_cf(s->db, s->families[family], "rocksdb.num-immutable-mem-table",
+                                          &buffers);
+    return buffers > 0;
+}
+
+/* A start would write the same tables, but only after it has checked the log, read it again and refilled the buffers. */
+void buffers_before_close(struct store *s)
+{
+    if (s->buffers.factor == 1 || !s->db || s->refused || store_damaged(s))
+        return;
+    reclaim_flush(s);
+    reclaim_await_flush(s, is_flushing);
 }
 
 /* ---- The limit on the log while the buffers are small */

@@ -427,6 +427,9 @@ unsigned buffers_log_factor(unsigned factor); /* That of the log's limit. */
 /* Enlarges the options of a large store before its engine is opened. */
 void buffers_before_start(struct store *s);
 
+/* Flushes write buffers that have grown, so that the next start has no long log to replay. */
+void buffers_before_close(struct store *s);
+
 /* Call this before a batch is written. It may set `refused`. */
 void buffers_count(struct store *s, size_t batch_bytes);
 
@@ -672,6 +675,9 @@ void reclaim_add(struct store *s, uint64_t token);
 void reclaim_flush(struct store *s);
 void reclaim_flush_except(struct store *s, enum family spared);
 void reclaim_compact(struct store *s, uint64_t first, uint64_t last);
+
+/* Closing the engine would cancel a flush. On a full disk that flush never ends, so the wait is bounded. */
+void reclaim_await_flush(struct store *s, bool (*is_pending)(struct store *));
 
 /* Asks the engine for the room of what was deleted; a few times a second while the disk is full. True: it was
  * asked often enough, and may have to be opened anew. */

@@ -229,6 +229,7 @@ void store_close(struct store *s)
 {
     (void)journal_end(s);
     logs_watch_before_close(s);
+    buffers_before_close(s);
     seal(s);
     store_free(s);
 }

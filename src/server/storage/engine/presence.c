@@ -6,14 +6,10 @@
 #include <limits.h>
 #include <stdio.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "base/mutant.h"
 #include "base/number.h"
 #include "server/storage/engine/engine.h"
-
-#define RESCUE_MAX_US  UINT64_C(5000000)
-#define RESCUE_POLL_US 10000U
 
 static bool is_missing(const struct store *s, const char *name, struct stat *st)
 {
@@ -79,15 +75,12 @@ void logs_watch(struct store *s)
         replace_logs(s);
 }
 
-/* Closing the engine would cancel the flush. On a full disk that flush never ends, so the wait is bounded. */
 void logs_watch_before_close(struct store *s)
 {
     if (!lacks_oldest_log(s))
         return;
     replace_logs(s);
-    for (uint64_t until_us = pacer_now_us() + RESCUE_MAX_US;
-         pacer_now_us() < until_us && lacks_oldest_log(s);)
-        (void)usleep(RESCUE_POLL_US);
+    reclaim_await_flush(s, lacks_oldest_log);
 }
 
 static bool has_or_gets_logs(struct store *s)

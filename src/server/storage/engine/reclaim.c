@@ -8,11 +8,16 @@
  * has run out of room makes the engine expect the same of all others, until it is opened anew. Then it is asked
  * again, more and more rarely: other stores may share the disk, and room that one of them gives back is what the
  * compactions of the others lacked. */
+#include <unistd.h>
+
 #include "base/backoff.h"
 #include "server/storage/engine/engine.h"
 
 #define RECLAIM_ROUNDS   8u /* of asking: what a compaction has moved to the next level is compacted there */
 #define RECLAIM_REST_MAX 1024u /* some minutes; then only the next delete begins it anew */
+
+#define FLUSH_WAIT_MAX_US UINT64_C(5000000)
+#define FLUSH_POLL_US     10000U
 
 void reclaim_add(struct store *s, uint64_t token)
 {
@@ -37,6 +42,12 @@ void reclaim_flush_except(struct store *s, enum family spared)
         rocksdb_free(error);
     }
     rocksdb_flushoptions_destroy(options);
+}
+
+void reclaim_await_flush(struct store *s, bool (*is_pending)(struct store *))
+{
+    for (uint64_t until_us = pacer_now_us() + FLUSH_WAIT_MAX_US; pacer_now_us() < until_us && is_pending(s);)
+        (void)usleep(FLUSH_POLL_US);
 }
 
 /* The tables with keys of this run of tokens, but for those of the last level. */

@@ -111,6 +111,26 @@ static void only_a_large_store_on_an_ample_disk_grows(void **state)
     store_close(s);
 }
 
+static void a_clean_stop_leaves_no_long_log(void **state)
+{
+    struct store *s = open_with(*state, 64 * MIB, 16 * GIB);
+    (void)write_mib(s, 70);
+    flush_rows(s);
+    store_close(s);
+
+    s = open_with(*state, 64 * MIB, 16 * GIB);
+    assert_in_range(write_mib(s, 24), 24 * MIB, 70 * MIB);
+    assert_int_equal(store_meta_put(s, "name", bytes_str("is in another family")), KV_OK);
+    store_close(s);
+    assert_in_range(size_of_files(*state, "*.log"), 0, MIB);
+
+    uint64_t rows;
+    s = open_with(*state, 64 * MIB, 16 * GIB);
+    assert_int_equal(store_count_rows(s, NULL, &rows), KV_OK);
+    assert_int_equal(rows, 70 + 24);
+    store_close(s);
+}
+
 static void rows_and_entries_are_inserted_near_their_predecessors(void **state)
 {
     char path[PATH_BYTES], line[4096];
@@ -136,6 +156,7 @@ int main(void)
 #define CASE(f) cmocka_unit_test_setup_teardown(f, scratch_setup, scratch_teardown)
         CASE(memory_and_disk_bound_the_growth),
         CASE(only_a_large_store_on_an_ample_disk_grows),
+        CASE(a_clean_stop_leaves_no_long_log),
         CASE(rows_and_entries_are_inserted_near_their_predecessors),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
