@@ -385,6 +385,9 @@ int storage_create(uv_loop_t *loop, struct store *store, enum sync_mode mode, st
     }
     background_init(s);
     s->rows.limit_bytes = MEMORY_LEAST_BYTES;
+    /* A key takes more room in memory than in the index, so the cache need not load keys to learn that they do not fit. Obsolete
+     * entries may make this figure too high, until the first count corrects it. */
+    s->rows.keys_need_bytes = (size_t)store_index_status(store).bytes;
     ordering_limit(&s->ordering, MEMORY_LEAST_BYTES);
     struct gaps gaps;
     (void)store_gaps(store, &gaps);

@@ -275,6 +275,38 @@ static void test_a_count_fills_the_filter_of_keys(void **state)
     resume_storage_thread();
 }
 
+static void load_within(size_t limit_bytes)
+{
+    t.storage->rows.limit_bytes = limit_bytes;
+    load_next(t.storage);
+    while (t.storage->loader.running)
+        storage_turn();
+}
+
+static void test_a_start_loads_no_keys_that_cannot_fit(void **state)
+{
+    enum { ROWS = 400 };
+    for (uint32_t i = 1; i <= ROWS; i++)
+        write_row(i, 10);
+    wait_for(ROWS);
+    pause_storage_thread();
+    while (store_index_step(t.store, INDEX_BUILD, 1) == KV_E_AGAIN)
+        ;
+    resume_storage_thread();
+    close_storage();
+    open_storage(SYNC_ALWAYS);
+    struct rows *cache = &t.storage->rows;
+    size_t index_bytes = store_index_status(t.store).bytes;
+    load_within(index_bytes);
+    assert_in_range(cache->count, 1, ROWS / 2);
+    assert_int_equal(cache->stripped, 0);
+
+    load_within(1000 * index_bytes);
+    load_within(1000 * index_bytes); /* The segment that had no room waits for the next round. */
+    assert_int_equal(cache->count, ROWS);
+    assert_int_equal(cache->keys_need_bytes, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -286,6 +318,7 @@ int main(void)
         test(test_the_sequence_told_is_durable),
         test(test_deleted_rows_leave_the_count_at_once),
         test(test_a_count_fills_the_filter_of_keys),
+        test(test_a_start_loads_no_keys_that_cannot_fit),
         test(test_waiting_for_the_pool_makes_no_count_dear),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
