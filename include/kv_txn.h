@@ -24,8 +24,8 @@
  *
  * Cost. A write of n keys sends 2n + 1 conditional writes, and a consistent read costs as much as 2n strict gets. A
  * read of one key is one request. So is a write of one key that is not also read and has at most one condition on
- * its presence or version. A handle of kv_open that runs one transaction after the other sends two more, to a hidden key,
- * and then waits for three rounds instead of five.
+ * its presence or version. If a handle of kv_open runs a series of transactions, one at a time, most of them
+ * send 2n + 3 conditional writes, but end sooner (docs/internals/multi-key.md#private-primaries).
  *
  * Concurrency. A handle runs up to 256 transactions, with 1,024 requests in all, at a time. The others wait in
  * order (the large ones in a queue of their own), and their timeout begins with their turn.
