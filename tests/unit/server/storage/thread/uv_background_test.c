@@ -287,7 +287,7 @@ static void test_a_start_loads_no_keys_that_cannot_fit(void **state)
 {
     enum { ROWS = 400 };
     for (uint32_t i = 1; i <= ROWS; i++)
-        write_row(i, 10);
+        write_row(i, 200);
     wait_for(ROWS);
     pause_storage_thread();
     while (store_index_step(t.store, INDEX_BUILD, 1) == KV_E_AGAIN)
