@@ -2,6 +2,7 @@
 #include "unit/sim/txn_user.h"
 
 #include "model/paged.h"
+#include "server/coord/conditional/contest.h"
 
 #define BOTH(text) TXN(WRITES(PUT("a", text), PUT("b", text)))
 
@@ -93,6 +94,7 @@ static void the_nodes_report_nothing_of_it(void **state)
         const struct node *n = sim_node(u->sim, node);
         struct update_counters counters = updates_counters(n->updates);
         assert_int_equal(counters.lock_waits + counters.resolved_aborts + counters.resolved_commits, 0);
+        assert_int_equal(n->updates->resolver.serial, 0);
         assert_false(support_has_pages(&n->support));
     }
 }
@@ -106,18 +108,25 @@ static void a_closing_handle_releases_its_locks(void **state)
     expect(u->sim, sim_run_until(u->sim, has_no_locks, NULL, SECOND_US / 10));
 }
 
-static void occasional_or_concurrent_transactions_lock_nothing_in_advance(void **state)
+static void occasional_transactions_lock_nothing_in_advance(void **state)
 {
     struct user *u = *state;
     sim_kv_tap(u->kv, note_request, u);
     sent.private_locks = 0;
-    for (uint32_t i = 0; i < 2 * PRIVATE_SERIES; i++) {
-        sim_run(u->sim, PRIVATE_IDLE_US);
-        for (uint32_t k = 0; k < 2 * PRIVATE_SERIES; k++)
-            begin(u, BOTH("1"));
-        assert_int_equal(await(u), KV_OK);
+    for (uint32_t i = 0; i < 3 * PRIVATE_SERIES; i++) {
+        sim_run(u->sim, i % 2 ? 0 : PRIVATE_IDLE_US);
+        assert_int_equal(run(u, BOTH("1")), KV_OK);
     }
     assert_int_equal(sent.private_locks, 0);
+}
+
+static void a_transaction_beside_another_has_none(void **state)
+{
+    struct user *u = *state;
+    warm_up(u);
+    begin(u, TXN(READS(KEY("x"), KEY("y"))));
+    assert_false(commits_privately(u, BOTH("1")));
+    assert_true(commits_privately(u, BOTH("2")));
 }
 
 static uint32_t replicas_of(struct sim *s, struct bytes key)
@@ -227,7 +236,8 @@ int main(void)
         TXN_TEST(the_reply_comes_when_every_write_is_visible),
         TXN_TEST(the_nodes_report_nothing_of_it),
         TXN_TEST(a_closing_handle_releases_its_locks),
-        TXN_TEST(occasional_or_concurrent_transactions_lock_nothing_in_advance),
+        TXN_TEST(occasional_transactions_lock_nothing_in_advance),
+        TXN_TEST(a_transaction_beside_another_has_none),
         TXN_TEST(it_has_the_replicas_of_a_written_key),
         TXN_TEST(a_busy_key_is_awaited_without_it),
         TXN_TEST(a_failed_condition_leaves_no_lock),
