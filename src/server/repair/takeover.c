@@ -352,19 +352,13 @@ bool takeover_may_give(struct entropy *e, uint64_t now_us)
     return may;
 }
 
-/* A page delays foreground requests mainly by the number of its rows, but a question can only limit its bytes. The rows that have
- * arrived so far give the size of a row. */
+/* A page delays foreground writes mainly by the number of its rows, so pages of large rows may be larger. */
 uint32_t takeover_page_bytes(const struct entropy *e)
 {
     const struct takeover_counters *c = &e->takeovers.counters;
-    if (!e->foreground)
-        return ENTROPY_PAGE_BYTES;
-    if (c->rows == 0)
-        return TAKEOVER_BUSY_PAGE_BYTES;
-    uint64_t row_bytes = c->bytes / c->rows;
-    if (e->config.scheduled && row_bytes > LARGE_ROW_BYTES)
-        return 2 * TAKEOVER_BUSY_PAGE_BYTES;
-    return (uint32_t)min_u64(row_bytes * TAKEOVER_BUSY_PAGE_ROWS, TAKEOVER_BUSY_PAGE_BYTES);
+    bool large_rows = e->config.scheduled && c->bytes > c->rows * LARGE_ROW_BYTES && c->rows > 0;
+    uint32_t busy_bytes = large_rows ? 2 * TAKEOVER_BUSY_PAGE_BYTES : TAKEOVER_BUSY_PAGE_BYTES;
+    return e->foreground ? busy_bytes : ENTROPY_PAGE_BYTES;
 }
 
 struct takeover_counters takeover_counters(const struct entropy *e)

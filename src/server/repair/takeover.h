@@ -44,7 +44,6 @@
 #define TAKEOVER_FEW_ROWS   64u /* Their digests cost little more than hashes, and are found in one read. */
 #define TAKEOVER_GIVES      8u
 #define TAKEOVER_BUSY_PAGE_BYTES (64u << 10)
-#define TAKEOVER_BUSY_PAGE_ROWS  128u                 /* Storing them takes about half a millisecond. */
 #define TAKEOVER_RATE_BYTES      (UINT64_C(32) << 20) /* a second, of all sources together; the default */
 #define TAKEOVER_BUSY_US         UINT64_C(20000)      /* a source that is busy is asked again */
 #define TAKEOVER_RETRY_US        UINT64_C(500000)     /* ... that refused otherwise */

@@ -345,19 +345,6 @@ static void foreground_comes_first(void **state)
     lab_destroy(lab);
 }
 
-static void under_load_a_page_has_few_rows(void **state)
-{
-    struct lab *lab = lab_joining(4, 20000, 20, 8);
-    lab_connect(lab);
-    entropy_yield_set(lab->nodes[JOINER], true);
-    uint32_t total = want_all(lab);
-    lab_run(lab, 10 * SECOND);
-    assert_int_equal(take_whole(lab), total);
-    struct takeover_counters c = taken(lab);
-    assert_in_range(c.rows / c.pages, TAKEOVER_BUSY_PAGE_ROWS / 2, 3 * TAKEOVER_BUSY_PAGE_ROWS / 2);
-    lab_destroy(lab);
-}
-
 static void a_receiver_pauses_after_each_page(void **state)
 {
     struct lab *lab = lab_joining(4, 8000, 1000, 8);
@@ -507,7 +494,6 @@ int main(int argc, char **argv)
         cmocka_unit_test(what_is_cancelled_is_not_taken),
         cmocka_unit_test(a_new_ring_begins_anew),
         cmocka_unit_test(foreground_comes_first),
-        cmocka_unit_test(under_load_a_page_has_few_rows),
         cmocka_unit_test(a_receiver_pauses_after_each_page),
         cmocka_unit_test(the_rate_is_kept),
         cmocka_unit_test(partitions_become_whole_as_their_rows_come),
