@@ -227,12 +227,6 @@ void private_tick(struct client *c, uint64_t now_us)
     }
 }
 
-void private_wake(struct private_primaries *primaries)
-{
-    for (struct private_primary *p = primaries->all; p < primaries->all + PRIVATE_PRIMARIES_MAX; p++)
-        p->since_us = 0;
-}
-
 void private_deinit(struct private_primaries *primaries)
 {
     for (struct private_primary *p = primaries->all; p < primaries->all + PRIVATE_PRIMARIES_MAX; p++)

@@ -63,7 +63,11 @@ void private_return(struct client *c, uint64_t now_us, struct private_primary *p
 void private_tick(struct client *c, uint64_t now_us);
 
 /* The machine has slept, so the nodes may have removed the locks. */
-void private_wake(struct private_primaries *primaries);
+static inline void private_wake(struct private_primaries *primaries)
+{
+    for (struct private_primary *p = primaries->all; p < primaries->all + PRIVATE_PRIMARIES_MAX; p++)
+        p->since_us = 0;
+}
 
 void private_deinit(struct private_primaries *primaries);
 
