@@ -208,7 +208,10 @@ struct client_request {
             struct causal_request causal; /* A read of a mergeable key has both. */
         };
         struct put_state put;
-        struct update_state update;
+        struct {
+            struct update_state update;
+            struct private_request primary; /* A request on a private primary has both. */
+        };
         struct scan_state scan;
         struct kv_fault fault;
         struct change_state change;

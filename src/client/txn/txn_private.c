@@ -20,17 +20,16 @@ static void forget(struct private_primary *p)
     *p = (struct private_primary){0};
 }
 
-/* Requests. Each keeps its id in `change.stamp`: that of the lock for a RELEASE, and that of its own transaction for a LOCK. */
+/* Requests. */
 
 static void fill(struct client *c, uint64_t now_us, struct client_request *r, struct message *question)
 {
-    const struct update *change = &r->update.change;
     struct msg_request *m = &question->request;
-    update_fill_round(c, now_us, r, &(struct update){.what = change->what}, m);
+    update_fill_round(c, now_us, r, &r->update.change, m);
     m->omits_value = true;
-    m->lock = change->what == UPDATE_LOCK
-                  ? (struct lock_request){.txn = change->stamp, .retries = GRACE_DOUBLINGS, .waits = true}
-                  : (struct lock_request){.id = change->stamp, .applies = change->before};
+    m->lock = r->update.change.what == UPDATE_LOCK
+                  ? (struct lock_request){.txn = r->primary.id, .retries = GRACE_DOUBLINGS, .waits = true}
+                  : (struct lock_request){.id = r->primary.id, .applies = r->primary.applies};
 }
 
 static void judge(struct client *c, uint64_t now_us, const struct try *t, const struct message *answer)
@@ -59,8 +58,8 @@ static void finish(struct client *c, uint64_t now_us, struct client_request *r)
     }
 }
 
-/* `locked` receives the result of a LOCK. Returns false if there is no memory, or no slot. */
-static bool send(struct client *c, uint64_t now_us, struct blob *key, struct update change,
+/* Sends a LOCK, whose result goes to `locked`, or without `locked` a RELEASE. Returns false if there is no memory, or no slot. */
+static bool send(struct client *c, uint64_t now_us, struct blob *key, struct private_request what,
                  struct private_primary *locked)
 {
     static const struct request_kind KIND = {
@@ -75,7 +74,8 @@ static bool send(struct client *c, uint64_t now_us, struct blob *key, struct upd
         client_request_spawn(c, now_us, &KIND, key, &(struct row){.kind = ROW_REGISTER});
     if (!r)
         return false;
-    r->update.change = change;
+    r->update.change = (struct update){.what = locked ? UPDATE_LOCK : UPDATE_RELEASE};
+    r->primary = what;
     r->done.arg = locked;
     c->own_count++;
     client_request_begin(c, now_us, r);
@@ -86,15 +86,13 @@ static void lock(struct client *c, uint64_t now_us, struct private_primary *p)
 {
     p->state = PRIVATE_LOCKING;
     p->since_us = now_us;
-    if (!send(c, now_us, p->key,
-              (struct update){.what = UPDATE_LOCK, .stamp = {++c->txns.last_id, c->origin}}, p))
+    if (!send(c, now_us, p->key, (struct private_request){.id = {++c->txns.last_id, c->origin}}, p))
         forget(p);
 }
 
 static void release(struct client *c, uint64_t now_us, struct blob *key, struct stamp lock_id, bool applies)
 {
-    (void)send(c, now_us, key, (struct update){.what = UPDATE_RELEASE, .stamp = lock_id, .before = applies},
-               NULL);
+    (void)send(c, now_us, key, (struct private_request){.id = lock_id, .applies = applies}, NULL);
 }
 
 /* Borrowing. */

@@ -37,12 +37,17 @@ struct private_primary {
     struct stamp lock_id;
 };
 
+/* A LOCK or a RELEASE of a private primary. */
+struct private_request {
+    struct stamp id; /* For a LOCK, that of its own transaction. For a RELEASE, that of the lock. */
+    bool applies;
+};
+
 struct private_primaries {
     struct private_primary all[PRIVATE_PRIMARIES_MAX];
     uint32_t series, pause;
     uint64_t series_until_us;
-    bool
-        is_eager; /* For the simulator: every transaction that can borrow one does so, without a series or a pause. */
+    bool is_eager;   /* For the simulator: a transaction borrows one without a series or a pause. */
     uint64_t due_us; /* No lock becomes idle earlier. */
 };
 

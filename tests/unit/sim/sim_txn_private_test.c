@@ -1,8 +1,11 @@
 /* Transactions whose commit record is on a private primary of their handle. */
 #include "unit/sim/txn_user.h"
 
+#include "client/txn/txn.h"
 #include "model/paged.h"
 #include "server/coord/conditional/contest.h"
+#include "sim/world/fault.h"
+#include "sim/world/machine_clock.h"
 
 #define BOTH(text) TXN(WRITES(PUT("a", text), PUT("b", text)))
 
@@ -217,6 +220,37 @@ static void a_transaction_starts_again_if_the_nodes_have_aborted_it(void **state
     sim_kv_destroy(other.kv);
 }
 
+/* The monotonic clock has stood still, so the lock seems fresh although the nodes may have removed it. */
+static void a_lock_is_not_lent_after_a_sleep(void **state)
+{
+    struct user *u = *state;
+    struct faults *faults = faults_create(u->sim, 0, SECOND_US);
+    warm_up(u);
+    for (uint32_t machine = 0; machine < SIM_CLIENT_MACHINES; machine++)
+        faults_begin(faults, FAULT_CLIENT_SLEEP, machine, 0, 10 * SECOND_US);
+    sim_run(u->sim, 10 * SECOND_US + SECOND_US / 10);
+    assert_false(commits_privately(u, BOTH("1")));
+    assert_int_equal(u->last.attempts, 1);
+    faults_destroy(faults);
+}
+
+/* No simulated fault refuses only the COMMIT, so this test answers the steps itself. */
+static void a_refused_commit_is_repeated_on_an_own_key(void **state)
+{
+    const struct txn_moment moment = {.may_restart = true};
+    struct txn t;
+    assert_int_equal(txn_init(&t, BOTH("1")), KV_OK);
+    txn_adopt_primary(&t, bytes_str("private"), (struct stamp){1, 1});
+    while (txn_advance(&t, &moment) && t.attempts == 1) {
+        for (struct txn_key *key = t.keys; key < t.keys + txn_step_count(&t); key++)
+            key->answer = (struct txn_answer){
+                .status = key->verb == TXN_STEP_COMMIT ? KV_E_UNAVAILABLE : KV_OK, .message = ""};
+    }
+    assert_int_equal(t.attempts, 2);
+    assert_ptr_equal(t.primary, t.keys);
+    txn_deinit(&t);
+}
+
 /* The handle has heard nothing for a second, so its own idea of the time would shorten the TTL. */
 static void a_shared_ttl_is_not_shortened(void **state)
 {
@@ -243,6 +277,8 @@ int main(void)
         TXN_TEST(a_failed_condition_leaves_no_lock),
         TXN_TEST(the_nodes_finish_for_a_client_that_stalls_after_its_commit),
         TXN_TEST(a_transaction_starts_again_if_the_nodes_have_aborted_it),
+        TXN_TEST(a_lock_is_not_lent_after_a_sleep),
+        cmocka_unit_test(a_refused_commit_is_repeated_on_an_own_key),
         TXN_TEST(a_shared_ttl_is_not_shortened),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
