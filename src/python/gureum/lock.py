@@ -205,7 +205,7 @@ class AsyncLock:
             await self._place.advance(lease, is_free)
         if not lease.version or now() >= turn_at():
             return 0
-        pause = min(POLL_MAX_S, max((now() - view.changed_at) / 4, self._place.distance(lease) / 2))
+        pause = min(POLL_MAX_S, max((now() - view.changed_at) / 4, self._place.wait_left(lease) / 2))
         return max(POLL_MIN_S, min(pause, turn_at() - now(), deadline - now() if now() < deadline else math.inf))
 
     async def _claim(self, lease: Lease, cluster_s: float) -> float:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import enum
 import re
+import weakref
 
 from .errors import ConditionFailed, Error, OutcomeUnknown
 from .gateways import Gateways
@@ -22,6 +23,7 @@ TIMEOUT_S = 1.0
 GRACE_S = 1.0
 GRACE_ROUND_TRIPS = 8
 SENIORITY_S = 10.0
+PLACES: weakref.WeakValueDictionary[str, Place] = weakref.WeakValueDictionary()  # Of this process, by id.
 
 
 class State(enum.Enum):
@@ -39,6 +41,8 @@ class Place:
         self._gateways, self._via, self._tail, self._id = gateways, via, lock + b".lock-queue", id
         self._timeout = min(TIMEOUT_S, ttl / 10)  # A holder writes its mark before its first renewal.
         self._predecessor, self._turn_before, self._since, self._mark_due = "", 0, now(), 0.0
+        self._last_poll = 0, 0.0  # How many waiters of this process were ahead, and when.
+        PLACES[id] = self
 
     async def advance(self, lock: Lease, is_free: bool) -> None:
         """Joins the queue, or moves up in it."""
@@ -62,9 +66,17 @@ class Place:
         waited = max(0, free_since - self._since)
         return max(GRACE_S, GRACE_ROUND_TRIPS * round_trip) + GRACE_S * SENIORITY_S / (SENIORITY_S + waited)
 
-    def distance(self, lock: Lease) -> float:
-        """How many seconds after the holder it has arrived, which in a steady queue is the rest of its wait."""
-        return ((self.turn - lock.turn) >> 16) / 1000 if self.state is State.BEHIND and lock.turn else 0
+    def wait_left(self, lock: Lease) -> float:
+        """Estimates the rest of the wait. In a steady queue, that is how long after the holder this waiter has arrived.
+
+        The waiters of a burst share their turns, but those of this process can be counted, and timed between two polls.
+        """
+        if self.state is not State.BEHIND:
+            return 0
+        (ahead_before, polled_at), ahead = self._last_poll, self._count_ahead()
+        self._last_poll = ahead, now()
+        turn_s = (now() - polled_at) / max(1, ahead_before - ahead) if ahead_before else 0
+        return max(((self.turn - lock.turn) >> 16) / 1000 if lock.turn else 0, (ahead - 1) * turn_s)
 
     async def leave(self, is_served: bool) -> None:
         state, self.state, self.turn = self.state, State.LEFT, self.turn if is_served else 0
@@ -91,6 +103,14 @@ class Place:
         """Anything but another waiter's id means that nobody is ahead."""
         is_waiter = id is not None and re.fullmatch(rb"[0-9a-f]{16}", id) and id.decode() != self._id
         self.state, self._predecessor = (State.BEHIND, id.decode()) if id and is_waiter else (State.FIRST, "")
+
+    def _count_ahead(self) -> int:
+        """Waiters that have joined again can form a cycle."""
+        ahead, place = set[Place](), self
+        while (before := PLACES.get(place._predecessor)) and before.state is not State.LEFT and before not in ahead:
+            ahead.add(before)
+            place = before
+        return len(ahead)
 
     def _mark(self, id: str) -> bytes:
         return self._tail + b"/" + id.encode()

@@ -7,6 +7,8 @@ import threading
 import time
 
 import gureum
+from gureum.lease import Lease
+from gureum.lock_queue import Place, State
 from support import DIR, PATIENCE, Task, connect, equals, kvcli, raises, until
 
 db = connect()
@@ -198,6 +200,21 @@ def order():
     equals("a dead waiter does not block the next", "alive", log.read_text().split()[-1])
 
 
-CASES = exclusion, tokens, leases, losses, dead_holders, expiry, cancellation, order
+def burst():
+    places = [Place(None, None, b"burst", f"{number:016x}", LONG_TTL) for number in range(10)]
+    for before, place in zip(places, places[1:]):
+        place._follow(before._id.encode())
+
+    def pauses():
+        return [place.wait_left(Lease(None)) > 0 for place in places[1:]]
+    pauses()
+    equals("waiters with equal turns poll less if two of their process are ahead", [False] + [True] * 8, pauses())
+    places[6].state = State.LEFT
+    equals("those that have left do not count", [False, False, True], pauses()[6:])
+    places[0]._follow(places[3]._id.encode())
+    equals("a cycle ends the count", 4, places[3]._count_ahead())
+
+
+CASES = exclusion, tokens, leases, losses, dead_holders, expiry, cancellation, order, burst
 for task in [Task(cases) for cases in CASES]:
     task.result()
