@@ -181,7 +181,7 @@ extern "C" {
 #define KV_CALL(declaration) declaration
 #endif
 
-#define KV_VERSION "0.8.0"
+#define KV_VERSION "0.9.0"
 
 /* Where nodes are looked for when options do not say: the first five of scripts/cluster.sh. */
 #define KV_NODES_DEFAULT "127.0.0.1:7601,127.0.0.1:7602,127.0.0.1:7603,127.0.0.1:7604,127.0.0.1:7605"
