@@ -43,8 +43,8 @@ These options select the packages:
   --coverage   install only gcovr, for `make coverage`
   --peers      install only Redis, etcd and Go, for `make bench-peers`. Debian starts both servers as system services,
                which the benchmarks do not use
-  --benchmarks install only what `make benchmarks` needs: gnuplot and, below build/, Valkey, Kvrocks, etcd, Go and the
-               npm modules. This needs micromamba and npm, and starts no service
+  --benchmarks install only what `make benchmarks` needs: gnuplot and, below build/, Valkey, Kvrocks, etcd, Consul, wrk,
+               redis-py, Go and the npm modules. This needs micromamba and npm, and starts no service
   --site       install only MkDocs, its theme and LLVM's archiver, for `make site`, which also needs Node.js 26
   --queues     install only Celery, Sidekiq, Laravel and Messenger, for the test of job queues in `make test-long`
   --regions    install only the virtual wires that delay packets, for the test of distant regions in `make test-long`
@@ -286,6 +286,8 @@ fi
 
 if [[ $private = build/benchmarks && $check = no ]]; then
     install_from_conda build/valkey bin/valkey-server 'valkey-server=9.*'
+    install_from_conda build/http bin/consul consul wrk
+    install_from_conda build/redis-py bin/python3 python redis-py hiredis
     for word in --kvrocks --etcd --contrast; do scripts/deps.sh $word; done
 fi
 

@@ -96,25 +96,25 @@ def contrast(results: Results) -> list[str]:
 
 
 def headline(results: Results) -> list[str]:
-    """The table always includes the rows in which Gureum does worst against Valkey, and against etcd."""
-    chosen: list[tuple[str, Result]] = []
-    for part in ("valkey", "etcd"):
+    """The stores with Gureum's guarantees come first. The table always includes Gureum's worst row of each part."""
+    lines: dict[str, dict[str, list[float]]] = {}
+    for part in ("http", "etcd", "valkey"):
         ratio = {row: median(ratios(results.rows[row.name]["ours"], results.rows[row.name]["theirs"])) for row in ROWS
                  if row.name in results.rows and TABLES[row.table].part == part and TABLES[row.table].has_verdict}
-        chosen += [(row.short or row.label, results.rows[row.name]) for row in ratio
-                   if row.place is Place.README or ratio[row] == min(ratio.values())]
-    peers = list(dict.fromkeys(result["peer"] for _, result in chosen))
-    lines = [[label, figure(result["ours"], 0, False),
-              *(figure(result["theirs"], 0, False) if result["peer"] == peer else "" for peer in peers)]
-             for label, result in chosen]
-    stamp = ("Measured on {date} at commit {commit}, with {processors} processors and {records:,} keys, without TLS."
-             .format(date=results.date, **results.stamp))
-    stamp += " The etcd rows use Gureum's C library, which batches requests." * ("etcd" in peers)
-    return [markdown(["Per second", "Gureum", *peers], lines), stamp] if lines else []
+        for row in (row for row in ratio if row.place is Place.README or ratio[row] == min(ratio.values())):
+            result = results.rows[row.name]
+            lines.setdefault(row.short or row.label, {"Gureum": result["ours"]})[result["peer"]] = result["theirs"]
+    stores = list(dict.fromkeys(store for line in lines.values() for store in line))
+    table = markdown(["Per second", *stores], ([label, *(figure(line[store], 0, False) if store in line else ""
+                                                         for store in stores)] for label, line in lines.items()))
+    stamp = "Measured on {date} at commit {commit}, with {processors} processors, without TLS."
+    return [table, stamp.format(date=results.date, **results.stamp) +
+            " The rows beside etcd are linearizable." * ("etcd" in stores)] if lines else []
 
 
 PAGE_BLOCKS: dict[str, Block] = {"benchmarks": comparisons, "tls": partial(tables, ("tls",)), "size": size,
-                                 "locks": partial(tables, ("locks",)), "ranges": lambda results: results.ranges,
+                                 "locks": partial(tables, ("locks",)), "http": partial(tables, ("http",)),
+                                 "python": partial(tables, ("python",)), "ranges": lambda results: results.ranges,
                                  "contrast": contrast}
 README_BLOCKS: dict[str, Block] = {"benchmarks": headline}
 

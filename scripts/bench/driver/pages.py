@@ -18,7 +18,7 @@ class Row(NamedTuple):
     name: str
     table: str
     label: str
-    source: str  # A row of rows.py or locks.py, or a phase of healing.py.
+    source: str  # A row of the part's suite, or a phase of healing.py.
     field: str = "ops_per_s"
     divisor: int = 1
     place: Place = Place.PAGE
@@ -45,6 +45,9 @@ TABLES = {
     "linearizable": Table("etcd", "Linearizable operations, 50 in flight", "per second", 0, "higher", has_verdict=True,
                           shows_client=True),
     "txn": Table("etcd", "Transactions on two keys", "per second", 0, "higher", has_verdict=True),
+    **{f"http-{peer}": Table("http", "Linearizable operations over HTTP", "per second", 0, "higher", has_verdict=True)
+       for peer in ("etcd", "consul")},
+    "python": Table("python", "Operations in Python", "per second", 0, "higher", ours="Our package"),
     "latency": Table("valkey", "Latency", "ms", 2, "lower"),
     "healing": Table("healing", "p99 of Gureum", "ms", 1, "lower", ours="While healing"),
     "memory": Table("valkey", "Resident memory after the load", "MiB", 0, "lower"),
@@ -74,11 +77,19 @@ ROWS = [
         field="server_cpu_us_per_op", divisor=1000),
     Row("kvrocks-get", "kvrocks", "`GET`", "GET vs kvrocks"),
     Row("kvrocks-set", "kvrocks", "`SET`", "SET vs kvrocks"),
-    Row("etcd-put", "linearizable", "put", "strict put 50 vs etcd", place=Place.README, short="linearizable put"),
-    Row("etcd-get", "linearizable", "get", "strict get 50 vs etcd", place=Place.README, short="linearizable get"),
+    Row("etcd-put", "linearizable", "put", "strict put 50 vs etcd", place=Place.README, short="C library put"),
+    Row("etcd-get", "linearizable", "get", "strict get 50 vs etcd", place=Place.README, short="C library get"),
     Row("txn-put-50", "txn", "put, 50 in flight", "txn put 50 vs etcd", short="two-key transaction"),
     Row("txn-hot-put", "txn", "put, 16 in flight, contending for 10 keys", "txn put 16, 10 keys vs etcd",
         short="contended transaction"),
+    *(Row(f"http-{operation}-{peer}", f"http-{peer}", operation, f"{operation} vs {peer}", place=Place.README,
+          short=f"HTTP {operation}") for peer in ("etcd", "consul") for operation in ("put", "get")),
+    Row("python-get", "python", "get, one thread", "get, 100 B, 1 thread"),
+    Row("python-put", "python", "put, one thread", "put, 100 B, 1 thread"),
+    Row("python-get-many", "python", "get of 100 keys, one thread", "get of 100 keys, 1 thread"),
+    Row("python-incr", "python", "increment of one key, 16 threads", "increment of one key, 16 threads"),
+    Row("python-get-tasks", "python", "get of 100 kB, 16 asyncio tasks", "get, 100 kB, 16 tasks"),
+    Row("python-put-tasks", "python", "put, 16 asyncio tasks", "put, 100 B, 16 tasks"),
     Row("latency-get-p50", "latency", "p50 at 5,000 `GET`s per second", PACED_GET, field="p50_us", divisor=1000),
     Row("latency-get-p99", "latency", "p99 at that rate", PACED_GET, field="p99_us", divisor=1000),
     Row("latency-p50", "latency", "p50 at {rate:,} puts per second, half of the slower store's throughput", HALF_LOAD,

@@ -7,7 +7,9 @@ import sys
 from collections.abc import Callable
 from typing import NamedTuple
 
+import http_stores
 import locks
+import python_package
 import ranges
 from cluster import HOUR_S, gureum
 from compare import measure_rows, obstacle, peer_of
@@ -27,7 +29,7 @@ HEALING_RATE = 2000
 class Part(NamedTuple):
     measure: Callable[[Bench, list[Row], Results], None]
     minutes: int  # With the default options, on two cores.
-    peer: str = ""
+    peers: tuple[str, ...] = ()
     programs: tuple[str, ...] = ()
 
 
@@ -53,6 +55,19 @@ def compare_tls(bench: Bench, rows: list[Row], results: Results) -> None:
 def compare_locks(bench: Bench, rows: list[Row], results: Results) -> None:
     samples = locks.measure_locks(bench.but(seconds=bench.seconds / 2), {row.source for row in rows}, controls=True)
     results.rows.update({row.name: result(row, title("etcd"), samples[row.source]) for row in rows})
+
+
+def compare_http(bench: Bench, rows: list[Row], results: Results) -> None:
+    samples = http_stores.measure_http(bench.but(seconds=bench.seconds / 2))
+    results.rows.update({row.name: result(row, title(row.source.split()[-1]), samples[row.source]) for row in rows})
+
+
+def compare_python(bench: Bench, rows: list[Row], results: Results) -> None:
+    interpreter = python_package.INTERPRETER
+    samples = python_package.measure_python(bench.but(seconds=bench.seconds / 5, interpreter=interpreter),
+                                            [row.source for row in rows])
+    results.rows.update({row.name: result(row, "redis-py", samples[row.source]) for row in rows})
+    results.versions["redis-py"] = run(interpreter, "-c", "import redis; print('redis-py', redis.__version__)").strip()
 
 
 def measure_healing(bench: Bench, rows: list[Row], results: Results) -> None:
@@ -109,12 +124,14 @@ def run_contrast(bench: Bench, rows: list[Row], results: Results) -> None:
 
 PARTS = {
     "size": Part(measure_size, 1, programs=("du",)),
-    "locks": Part(compare_locks, 8, "etcd"),
+    "locks": Part(compare_locks, 8, ("etcd",)),
     "tls": Part(compare_tls, 8, programs=("openssl",)),
-    "kvrocks": Part(compare, 6, "kvrocks"),
-    "etcd": Part(compare, 9, "etcd"),
-    "valkey": Part(compare, 24, "redis"),
-    "ranges": Part(measure_ranges, 8, "etcd"),
+    "kvrocks": Part(compare, 6, ("kvrocks",)),
+    "etcd": Part(compare, 9, ("etcd",)),
+    "http": Part(compare_http, 4, http_stores.PEERS),
+    "python": Part(compare_python, 4),
+    "valkey": Part(compare, 24, ("redis",)),
+    "ranges": Part(measure_ranges, 8, ("etcd",)),
     "healing": Part(measure_healing, 4),
     "contrast": Part(run_contrast, 10, programs=("gnuplot",)),
 }
@@ -131,8 +148,8 @@ def obstacles(bench: Bench, name: str, rows: list[Row]) -> set[str]:
              if not shutil.which(program) and not (TOP / ".deps/run" / program).exists()}
     found |= {f"{bench.bin / program} does not exist; run make" for program in
               ("kvd", "kvgate", "kvcli", "kvbench", "kvsim") if not (bench.bin / program).exists()}
-    if name == "locks":
-        found.add(locks.missing())
+    if own_check := {"locks": locks.missing, "http": http_stores.missing, "python": python_package.missing}.get(name):
+        found.add(own_check())
     elif name == "ranges":
         found.add(missing("etcd"))
     elif name != "healing":

@@ -1,5 +1,6 @@
 """Starts the stores that Gureum is compared with. They use the last 50 of the 400 ports of a Gureum cluster."""
 
+import json
 import os
 import re
 import shutil
@@ -13,7 +14,8 @@ from system import HERE, TOP, background, progress, run, wait_for
 from wire import Http, Redis
 
 # scripts/deps.sh puts programs into these folders, which come before PATH.
-PRIVATE = [TOP / "build" / folder for folder in ("valkey/bin", "kvrocks/bin", "etcd-3.5/usr/bin", "benchmarks/usr/bin")]
+PRIVATE = [TOP / "build" / folder
+           for folder in ("valkey/bin", "kvrocks/bin", "etcd-3.5/usr/bin", "http/bin", "benchmarks/usr/bin")]
 
 
 def find(name: str) -> Optional[str]:
@@ -24,7 +26,7 @@ def find(name: str) -> Optional[str]:
 SERVER = find("valkey-server") or find("redis-server") or find("redis-check-rdb")
 REDIS = "Valkey" if find("valkey-server") else "Redis"
 CLI, BENCHMARK = (find(f"valkey-{tool}") or f"redis-{tool}" for tool in ("cli", "benchmark"))
-ETCD, ETCDCTL, GO = (find(name) or name for name in ("etcd", "etcdctl", "go"))
+ETCD, ETCDCTL, GO, CONSUL, WRK = (find(name) or name for name in ("etcd", "etcdctl", "go", "consul", "wrk"))
 KVROCKS = find("kvrocks")
 DURABLE = "--appendonly yes --appendfsync always"
 GOPATH = [*filter(None, os.environ.get("GOPATH", "").split(":")), str(TOP / "build/benchmarks/usr/share/gocode"),
@@ -32,11 +34,11 @@ GOPATH = [*filter(None, os.environ.get("GOPATH", "").split(":")), str(TOP / "bui
 
 
 def title(peer: str) -> str:
-    return {"etcd": "etcd", "kvrocks": "Kvrocks"}.get(peer, REDIS)
+    return {"etcd": "etcd", "kvrocks": "Kvrocks", "consul": "Consul"}.get(peer, REDIS)
 
 
 def version(peer: str) -> str:
-    output = run({"etcd": ETCD, "kvrocks": KVROCKS}.get(peer, SERVER), "--version")
+    output = run({"etcd": ETCD, "kvrocks": KVROCKS, "consul": CONSUL}.get(peer, SERVER), "--version")
     return " ".join([title(peer), *re.findall(r"\d+\.\d+\.\d+", output)[:1]])
 
 
@@ -136,6 +138,20 @@ class Peers:
                 "--listen-client-urls", client, "--advertise-client-urls", client, "--listen-peer-urls", peer,
                 "--initial-advertise-peer-urls", peer, "--initial-cluster", members, *options.split())).pid)
         wait_for("etcd", lambda: all("true" in http_get(port, "/health") for port in store.ports))
+        return store
+
+    def consul(self) -> Store:
+        store = Store(self.ports(384, 3), [])
+        for port in store.ports:
+            config = self.work / f"consul-{port}.json"
+            config.write_text(json.dumps({
+                "server": True, "bootstrap_expect": 3, "node_name": f"c{port}", "data_dir": ".", "log_level": "err",
+                "bind_addr": "127.0.0.1", "retry_join": [f"127.0.0.1:{other + 10}" for other in store.ports],
+                "ports": {"http": port, "server": port + 3, "serf_lan": port + 10, "serf_wan": -1, "dns": -1},
+                "retry_interval": "1s", "disable_update_check": True}))
+            store.servers.append(self.stack.enter_context(background(
+                self.work / f"consul-{port}/log", CONSUL, "agent", "-config-file", config)).pid)
+        wait_for("Consul", lambda: all(":" in http_get(port, "/v1/status/leader") for port in store.ports))
         return store
 
 

@@ -60,7 +60,7 @@ def measure(bench: Bench, results: Results) -> list[str]:
     """Saves the results after each part. A failure does not stop the other parts; this returns those that failed."""
     plan = make_plan(bench, results)
     check_machine(bench, plan)
-    peers = {PARTS[part].peer for part in plan} - {""}
+    peers = {peer for part in plan for peer in PARTS[part].peers}
     results.continue_with(current_stamp(bench), {title(peer): version(peer) for peer in peers})
     began, failures = time.monotonic(), []
     for number, (part, rows) in enumerate(plan.items()):
@@ -91,7 +91,7 @@ def check(results: Results, failures: list[str], partial: bool) -> None:
 def publish(bench: Bench) -> None:
     """Measures every table of docs/benchmarks.md, and writes that page, its pictures and the table of README.md.
 
-    A full run needs an idle machine, and takes about 80 minutes on two cores. scripts/deps.sh --benchmarks installs
+    A full run needs an idle machine, and takes about 90 minutes on two cores. scripts/deps.sh --benchmarks installs
     what it needs. Each part is saved when it ends. --resume and --only keep the saved results, and refuse those of
     another commit, machine or size. The pages change only if all parts have results and no operation has failed.
 
@@ -99,10 +99,10 @@ def publish(bench: Bench) -> None:
     so 11 % more keys are loaded to make every read find its key. BullMQ adds and then processes 500 jobs for each of
     --seconds; its CPU time is compared with one Valkey without persistence. Five clients with ten requests in flight
     send the linearizable operations. For transactions, Gureum has one client and etcd up to five. Each row of the
-    locks except the death has its own control, and looping waiters run for half of --seconds. The part ranges
-    is the suite of that name, with a twentieth of --seconds.
+    locks except the death has its own control, and looping waiters run for half of --seconds. The parts http,
+    python and ranges are the suites of those names, with a half, a fifth and a twentieth of --seconds.
 
-    The first nine names below are the parts. Some rows are measured only if --only selects them."""
+    The first eleven names below are the parts. Some rows are measured only if --only selects them."""
     if sum(map(bool, (bench.rewrite, bench.resume, bench.only))) > 1:
         raise UsageError("--rewrite, --resume and --only cannot be combined")
     if bench.rewrite and not bench.results.exists():

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterable
 
 import compare
+import http_stores
 import large_values
 import locks
 import pages
@@ -64,8 +65,9 @@ SUITES = {
     "transactions": Suite(sizes.transactions, rounds=5),
     "large-values": Suite(large_values.large_values, large_values.ROWS, rounds=3, clients=50, total_mib=400),
     "locks": Suite(locks.locks, locks.ROWS, rounds=5, trials=9, seconds=5, ttl=10, json=False),
-    "python": Suite(python_package.python, python_package.ROWS, interpreter="/usr/bin/python3", rounds=5, seconds=2,
-                    sync="always", json=False),
+    "python": Suite(python_package.python, python_package.ROWS, interpreter=python_package.INTERPRETER, rounds=5,
+                    seconds=2, sync="always", json=False),
+    "http": Suite(http_stores.http, rounds=5, seconds=5, records=http_stores.KEYS_MAX, value_size=100, json=False),
     "ranges": Suite(ranges.ranges, ranges.PARTS, records=1000000, **ranges.DEFAULTS, memory=64, rounds=3,
                     seconds=0.5, baseline=None, page=None),
     "careless": Suite(careless, **COMMON | dict(seconds=0)),

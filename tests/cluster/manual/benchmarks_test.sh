@@ -52,7 +52,7 @@ matches "the page has both subsets, with ranges" \
 matches "TLS has its ratios" 'With TLS.*Without TLS.*GET. \| [1-9].*SET. \| [1-9].*library put \| [1-9]' "$(block benchmarks tls)"
 matches "the size per key is measured" 'cache \| [0-9]+ \| [1-9].*tables \| [0-9]+ \| [1-9]' "$(block benchmarks size)"
 lacks "no figure of an earlier run is left" -F '|' eval 'block benchmarks locks && block benchmarks contrast'
-matches "the README has the headline rows" '\| .GET. \| [1-9].* 200 keys' "$(block README benchmarks)"
+matches "the README has the headline rows" '\| .GET. \| [1-9].* at commit ' "$(block README benchmarks)"
 equals "the text around the tables is unchanged" "$original_prose" "$(prose)"
 
 equals "one load has one figure" 'True True' "$(saved 'r["libkv-get"]["theirs"] == r["gateway-get"]["theirs"] == r["control-get"]["theirs"]') $(
@@ -84,7 +84,7 @@ matches "a lead needs every round, and must exceed the noise" \
     '3\.00\) \| not clearly different.*1\.24\) \| not clearly different.*1\.30\) \| faster.*0\.00 \| slower' "$(block benchmarks benchmarks)"
 matches "a shorter handover leads, and a lock's own control can raise the noise" \
     '0\.72\) \| 1\.25 \| faster.*0\.92\) \| 1\.25 \| not clearly different.*1\.50\) \| 1\.50 \| not clearly different.*0\.62\) \| 1\.25 \| slower' "$(block benchmarks locks)"
-matches "the README also has the worst row for each store" 'HSET. \| 0 \| 100 \| \|.*two-key transaction \| 30 \| \| 100 \|' "$(block README benchmarks)"
+matches "the README also has the worst row for each store" 'two-key transaction \| 30 \| 100 \| \|.*HSET. \| 0 \| \| 100 \|' "$(block README benchmarks)"
 
 written=$(pages)
 must saved 'r["tls-get"].update(failed=1) or s["stamp"].update(records=300)'
@@ -102,13 +102,18 @@ if [[ $err = *'not installed: '* ]]; then
 else
     equals "--resume completes the run" 0 "$status"
     [ "$status" = 0 ] || note "$err"
+    exits "the suite http runs alone" 0 'ratio of put vs etcd.*ratio of get vs consul' \
+        "$TOP/scripts/bench.sh" http "$KV_BIN" --dir "$TMP" --records 200 --seconds 1 --rounds 1
     equals "it keeps the finished parts" "$tls" "$(saved 'r["tls-get"]')"
     equals "the page has one stamp" 1 "$(grep -c ' at commit ' "$TMP/benchmarks.md")"
     matches "the locks have verdicts" 'after a release \| [1-9].*100 waiters, looping \| [1-9].*(faster|slower|different) \|.*Unfairness' "$(block benchmarks locks)"
     matches "the ranges are measured beside etcd" 'etcd, 200 keys.*Puts to one node.*With 10 watchers.*Gureum, ms \| etcd, ms' "$(block benchmarks ranges)"
     matches "the contrast has its table" 'requests answered while it is down \| [0-9.]+ % \| [0-9.]+ %' "$(block benchmarks contrast)"
     equals "both pictures are drawn" 2 "$(cat "$TMP"/images/{availability,healing}.svg | grep -c '</svg>')"
-    matches "the README has etcd" 'linearizable get \| [1-9][0-9,]* \| \| [1-9]' "$(block README benchmarks)"
+    matches "HTTP is measured beside both stores" 'etcd, per second.*get \| [1-9].*Consul, per second.*get \| [1-9]' "$(block benchmarks http)"
+    matches "Python is measured beside redis-py" 'redis-py, per second.*put, 16 asyncio tasks \| [1-9]' "$(block benchmarks python)"
+    matches "the README leads with etcd and Consul" 'Gureum \| etcd \| Consul \| [A-Za-z]+ \|[-:|[:space:]]*HTTP put( \| [1-9][0-9,]*){3} \| \|' \
+        "$(block README benchmarks)"
 fi
 lacks "no data directory is left" '' find "$TMP" -name 'bench-*' -o -name cluster.conf
 done_testing
