@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # An acknowledged write stays written: plain writes race conditional writes and transactions through several gateways.
+# alone: the default timeouts of the slow network leave no room for a starved gateway
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 

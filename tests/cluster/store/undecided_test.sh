@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Conditional writes that only their proposer has accepted. A strict read never shows such a write if it is then refused, and the
 # recipes of docs/guarantees.md, "After a timeout", settle its outcome.
+# alone: each race has a window of about 100 ms
 # shellcheck source=tests/cluster/lib.sh
 . "$(dirname "$0")/../lib.sh"
 
