@@ -125,7 +125,7 @@ def run_contrast(bench: Bench, rows: list[Row], results: Results) -> None:
 PARTS = {
     "size": Part(measure_size, 1, programs=("du",)),
     "locks": Part(compare_locks, 8, ("etcd",)),
-    "tls": Part(compare_tls, 8, programs=("openssl",)),
+    "tls": Part(compare_tls, 8),
     "kvrocks": Part(compare, 6, ("kvrocks",)),
     "etcd": Part(compare, 9, ("etcd",)),
     "http": Part(compare_http, 4, http_stores.PEERS),

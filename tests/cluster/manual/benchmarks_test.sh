@@ -40,8 +40,9 @@ print(eval(sys.argv[2])); json.dump(s, open(sys.argv[1], "w"), indent=1)' "$TMP/
 
 # The cluster with TLS cannot start, because it gets no certificates.
 mkdir "$TMP/broken"
-ln -s "$(type -P false)" "$TMP/broken/openssl"
-with_broken_tls() { PATH=$TMP/broken:$PATH benchmarks "$@"; }
+ln -s "$KV_BIN"/kv{d,gate,dns,cli,bench,sim} "$TMP/broken"
+ln -s "$(type -P false)" "$TMP/broken/kvcerts"
+with_broken_tls() { KV_BIN=$TMP/broken benchmarks "$@"; }
 exits "a failed part does not stop the others" 1 'tls has failed.*== valkey.*some parts have failed: tls\..*--resume' \
     with_broken_tls --only '^size|tls-set|control|^libkv|gateway-get|handles-put|mset|latency|memory'
 equals "the pages are unchanged" "$original" "$(pages)"
