@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "base/mutant.h"
 #include "kv_error.h"
 #include "ring/step.h"
@@ -254,6 +255,13 @@ bool ring_factor_levels(const struct ring_value *v)
 {
     return v->phase != RING_STABLE && ring_factor_is_target(&v->queue[0]) && lists_only_default(v) &&
            v->datacenters[0].replicas == v->datacenters[0].old_replicas;
+}
+
+void ring_factor_ask_levelling(struct ring_value *v)
+{
+    KV_ASSERT(v->phase == RING_STABLE && v->queue_count < RING_QUEUE_MAX);
+    ring_value_list_datacenters(v);
+    ring_factor_ask(v, &(struct ring_change){.kind = RING_REPLICATION});
 }
 
 bool ring_factor_unfinished(const struct ring_value *v, const struct ring_change *c)

@@ -31,6 +31,9 @@ bool ring_factor_unfinished(const struct ring_value *v, const struct ring_change
 bool ring_factor_needs_levelling(const struct ring_value *v);
 bool ring_factor_levels(const struct ring_value *v); /* Whether that pass is under way. */
 
+/* Queues that pass for a cluster that has outgrown its even factor. The queue must have room. */
+void ring_factor_ask_levelling(struct ring_value *v);
+
 /* Makes the next pass of `c` in a value that has just become PENDING. Returns false if none is needed. */
 bool ring_factor_apply(struct ring_value *v, const struct ring_change *c);
 

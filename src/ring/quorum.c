@@ -22,11 +22,15 @@ bool quorum_is_resizing(const struct ring *ring)
 }
 
 /* The number follows the factor, and follows the members while there are no more of them than the factor. */
-static bool replica_count_may_have_varied(const struct ring *ring)
+static bool replica_count_may_have_varied(const struct ring_value *v)
 {
-    const struct ring_value *v = &ring->value;
-    return v->datacenter_count > 0 || quorum_is_resizing(ring) ||
-           (v->epoch > 1 && v->member_count <= v->replicas);
+    return v->datacenter_count > 0 || (v->epoch > 1 && ring_value_datacenter_size(v, 0, true) <= v->replicas);
+}
+
+bool quorum_needs_levelling(const struct ring_value *before, const struct ring_value *after)
+{
+    return after->replicas % 2 == 0 && !before->datacenter_count && replica_count_may_have_varied(before) &&
+           !replica_count_may_have_varied(after);
 }
 
 /* A majority of another number of replicas can be just half of the present ones: 3 of 5 become 3 of 6. The other half
@@ -39,7 +43,8 @@ struct quorum quorum_of_ring(const struct ring *ring, struct quorum_level level)
     struct quorum q = quorum_among(scope_homes(ring, level.scope), level.size);
     q.access = level.access;
     q.sloppy = level.sloppy;
-    if (replica_count_may_have_varied(ring) && (level.scope == SCOPE_GLOBAL || v->phase != RING_STABLE))
+    if (q.homes % 2 == 0 && (quorum_is_resizing(ring) || replica_count_may_have_varied(v)) &&
+        (level.scope == SCOPE_GLOBAL || v->phase != RING_STABLE))
         q.cover = (uint8_t)majority_of(q.homes);
     if (quorum_is_resizing(ring))
         q.veto = (uint8_t)majority_of(q.homes);

@@ -73,6 +73,10 @@ struct quorum quorum_among(uint32_t replicas, uint32_t size);
 /* Whether the change that is under way adds or removes a slot of every partition. */
 bool quorum_is_resizing(const struct ring *ring);
 
+/* Whether half of the replicas would begin to count as a `cover` when a change ends in `after`, although no levelling pass (factor.h) has
+ * made that true. */
+bool quorum_needs_levelling(const struct ring_value *before, const struct ring_value *after);
+
 /* A size that is a majority both before and after the change that is under way. */
 uint32_t quorum_lasting_majority(const struct ring_value *ring);
 

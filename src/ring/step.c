@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "kv_error.h"
 #include "ring/factor.h"
+#include "ring/quorum.h"
 #include "ring/slots.h"
 
 /* The same one epoch later, with room for one member more. */
@@ -357,6 +358,8 @@ int ring_step_finish(const struct ring *r, struct ring_value *out)
         return status;
     settle(out, false, movers, RING_GAINS); /* it has never been whole */
     end_pass(out);
+    if (quorum_needs_levelling(&r->value, out))
+        ring_factor_ask_levelling(out);
     return KV_OK;
 }
 

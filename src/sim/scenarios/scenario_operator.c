@@ -145,6 +145,27 @@ static void even_factor_is_levelled(struct run *r)
 SCENARIO(even_factor_is_levelled, 5,
          "after a change to an even factor, scans tolerate as much as in a new cluster");
 
+static void outgrown_factor_is_levelled(struct run *r)
+{
+    load(r, 0);
+    rest(r, 3000);
+    set_factor(r, "", 4);
+    run_verify_ring(r);
+    leave(r, 4);
+    expect_members(r, 3, 60000);
+    for (uint32_t members = 4; members <= 5; members++) {
+        join(r);
+        expect_phase(r, RING_PENDING, 10000);
+        expect(r, quorum_of_ring(sim_ring(r->sim), STRICT_READ).cover > sim_ring(r->sim)->homes / 2,
+               "a complete scan needs a majority while the cluster grows");
+        expect_members(r, members, 60000);
+    }
+    expect(r, quorum_of_ring(sim_ring(r->sim), STRICT_READ).cover == 2,
+           "half of the replicas make a scan complete afterwards");
+}
+
+SCENARIO(outgrown_factor_is_levelled, 4, "a cluster grows from fewer members than its even factor to more");
+
 static void lost_majority_returns(struct run *r)
 {
     uint32_t client = sim_client(r->sim);

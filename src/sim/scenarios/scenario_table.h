@@ -52,6 +52,7 @@
     X(leave_is_cancelled)            \
     X(retirement_is_cancelled)       \
     X(even_factor_is_levelled)       \
+    X(outgrown_factor_is_levelled)   \
     X(lost_majority_returns)         \
     X(snapshots_across_a_change)     \
     X(cold_copy_is_refused)          \

@@ -119,8 +119,8 @@ static void check_partition(struct story *s)
 }
 
 /* The `victim`, unless it is 0, dies before the given step, without having adopted that step's ring. */
-static void check_change(uint32_t members, uint32_t replicas, struct ring_change change, uint32_t victim,
-                         uint32_t dies_at)
+static void check_changes(uint32_t members, uint32_t replicas, const struct ring_change *changes,
+                          uint32_t count, uint32_t victim, uint32_t dies_at)
 {
     struct ring_value v = numbered_value(members, 0);
     v.epoch = 10;
@@ -128,7 +128,8 @@ static void check_change(uint32_t members, uint32_t replicas, struct ring_change
     v.replicas = replicas;
     struct bench b = {.ring = ring_taking(&v)};
     struct story s = {.dead = 1u << victim};
-    ask(&b, change);
+    for (uint32_t i = 0; i < count; i++)
+        ask(&b, changes[i]);
     enum ring_step step;
     do {
         assert_true(s.count < STEPS_MAX);
@@ -146,6 +147,12 @@ static void check_change(uint32_t members, uint32_t replicas, struct ring_change
     while (s.count)
         ring_destroy(s.rings[--s.count]);
     bench_end(&b);
+}
+
+static void check_change(uint32_t members, uint32_t replicas, struct ring_change change, uint32_t victim,
+                         uint32_t dies_at)
+{
+    check_changes(members, replicas, &change, 1, victim, dies_at);
 }
 
 static void check_with_each_death(uint32_t members, uint32_t replicas, struct ring_change change)
@@ -166,6 +173,13 @@ static void quorums_intersect_while_members_come_and_go(void **state)
         }
     }
     assert_true((steps_seen & 1u << RING_UNDO) && (steps_seen & 1u << RING_GIVE_UP));
+}
+
+static void quorums_intersect_while_a_cluster_outgrows_its_factor(void **state)
+{
+    const struct ring_change joins[] = {join("a", 97), join("b", 98), join("c", 99)};
+    for (uint32_t replicas = 2; replicas <= REPLICAS_MAX; replicas++)
+        check_changes(replicas - 1, replicas, joins, 3, 0, 0);
 }
 
 static void quorums_intersect_while_the_factor_changes(void **state)
@@ -245,6 +259,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(quorums_intersect_while_members_come_and_go),
+        cmocka_unit_test(quorums_intersect_while_a_cluster_outgrows_its_factor),
         cmocka_unit_test(quorums_intersect_while_the_factor_changes),
         cmocka_unit_test(every_tally_is_won_pending_or_lost),
         cmocka_unit_test(half_a_slot_counts_only_with_its_own_hint),
